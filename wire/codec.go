@@ -1,9 +1,11 @@
 package wire
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 
 	"github.com/vmihailenco/msgpack/v5"
@@ -14,32 +16,43 @@ import (
 type field struct {
 	name  string
 	put   func(*msgpack.Encoder, *Message) error
-	get   func(*msgpack.Decoder, *Message) error
+	get   func(*decoder, *Message) error
 	since uint64 // the first version that has it
 	until uint64 // the last one, 0 while there is none
 	shape Shape
 }
 
 // Codec writes and reads frames as one version of the protocol has them. It is a value that never changes, so any
-// goroutine may use it.
+// goroutine may use it, unless it is Buffered.
 type Codec struct {
 	least, most uint64    // what this side speaks
 	version     uint64    // as which frames are written and read
 	layouts     [][]field // by kind, of all versions
+	buffers     *buffers  // nil if each frame gets its own
 }
 
 // NewCodec is for a connection that has not greeted yet. Hello, the greeting in welcome and error are the same in every
 // version, but that a later one may have more at the end of the greeting.
-func NewCodec() Codec { return Codec{Least, Most, Most, layouts} }
+func NewCodec() Codec { return Codec{Least, Most, Most, layouts, nil} }
 
 // Agree returns the codec for a connection to who greets so: of the versions that both sides speak the latest. False if
 // there is none.
 func (c Codec) Agree(g Greeting) (Codec, bool) {
-	return Codec{c.least, c.most, min(c.most, g.Most), c.layouts}, g.Least <= c.most && g.Most >= c.least
+	return Codec{c.least, c.most, min(c.most, g.Most), c.layouts, c.buffers}, g.Least <= c.most && g.Most >= c.least
 }
 
 // As returns the codec for a connection for which that version has been agreed on.
-func (c Codec) As(version uint64) Codec { return Codec{c.least, c.most, version, c.layouts} }
+func (c Codec) As(version uint64) Codec { return Codec{c.least, c.most, version, c.layouts, c.buffers} }
+
+// Buffered returns the codec for one goroutine, which uses the same working memory for all frames.
+func (c Codec) Buffered() Codec { return Codec{c.least, c.most, c.version, c.layouts, &buffers{}} }
+
+// buffers are the working memory of a codec. Nothing in them counts from one frame to the next.
+type buffers struct {
+	out     bytes.Buffer
+	encoder *msgpack.Encoder // writes to out; nil before the first frame
+	decoder decoder
+}
 
 // Version returns the version as which frames are written and read.
 func (c Codec) Version() uint64 { return c.version }
@@ -142,14 +155,14 @@ var (
 )
 
 // plain is a field of every version since the first.
-func plain(shape Shape, put func(*msgpack.Encoder, *Message) error, get func(*msgpack.Decoder, *Message) error) field {
+func plain(shape Shape, put func(*msgpack.Encoder, *Message) error, get func(*decoder, *Message) error) field {
 	return field{name: shape.Name, put: put, get: get, since: Least, shape: shape}
 }
 
 func number(name string, at func(*Message) *uint64) field {
 	return plain(Shape{Name: name, Type: Unsigned},
 		func(e *msgpack.Encoder, m *Message) error { return e.EncodeUint(*at(m)) },
-		func(d *msgpack.Decoder, m *Message) (err error) {
+		func(d *decoder, m *Message) (err error) {
 			*at(m), err = unsigned(d, math.MaxUint64)
 			return err
 		})
@@ -158,14 +171,14 @@ func number(name string, at func(*Message) *uint64) field {
 func instant(name string, at func(*Message) *int64) field {
 	return plain(Shape{Name: name, Type: Signed},
 		func(e *msgpack.Encoder, m *Message) error { return e.EncodeInt(*at(m)) },
-		func(d *msgpack.Decoder, m *Message) (err error) { *at(m), err = signed(d); return err })
+		func(d *decoder, m *Message) (err error) { *at(m), err = signed(d); return err })
 }
 
 // span is a time of some ns, which is never below zero.
 func span(name string, at func(*Message) *int64) field {
 	return plain(Shape{Name: name, Type: Unsigned},
 		func(e *msgpack.Encoder, m *Message) error { return e.EncodeInt(*at(m)) },
-		func(d *msgpack.Decoder, m *Message) error {
+		func(d *decoder, m *Message) error {
 			n, err := unsigned(d, math.MaxInt64)
 			*at(m) = int64(n)
 			return err
@@ -175,7 +188,7 @@ func span(name string, at func(*Message) *int64) field {
 func small(name string, words []string, at func(*Message) *uint8) field {
 	return plain(Shape{Name: name, Type: Unsigned, Words: words},
 		func(e *msgpack.Encoder, m *Message) error { return e.EncodeUint(uint64(*at(m))) },
-		func(d *msgpack.Decoder, m *Message) error {
+		func(d *decoder, m *Message) error {
 			n, err := unsigned(d, math.MaxUint8)
 			*at(m) = uint8(n)
 			return err
@@ -185,13 +198,13 @@ func small(name string, words []string, at func(*Message) *uint8) field {
 func words(name string, at func(*Message) *string) field {
 	return plain(Shape{Name: name, Type: String},
 		func(e *msgpack.Encoder, m *Message) error { return e.EncodeString(*at(m)) },
-		func(d *msgpack.Decoder, m *Message) (err error) { *at(m), err = str(d); return err })
+		func(d *decoder, m *Message) (err error) { *at(m), err = str(d); return err })
 }
 
 func bytesOf(name string, at func(*Message) *[]byte) field {
 	return plain(Shape{Name: name, Type: Bytes},
 		func(e *msgpack.Encoder, m *Message) error { return e.EncodeBytes(*at(m)) },
-		func(d *msgpack.Decoder, m *Message) (err error) { *at(m), err = blob(d); return err })
+		func(d *decoder, m *Message) (err error) { *at(m), err = blob(d); return err })
 }
 
 // numbers is a list of unsigned integers.
@@ -204,7 +217,7 @@ func numbers(name string, most int, at func(*Message) *[]uint64) field {
 			}
 			return err
 		},
-		func(d *msgpack.Decoder, m *Message) error {
+		func(d *decoder, m *Message) error {
 			n, err := length(d, 0, most)
 			for ; err == nil && n > 0; n-- {
 				var v uint64
@@ -232,7 +245,7 @@ func pairs[T any](name, elements string, most int, at func(*Message) *[]T, pair 
 			}
 			return err
 		},
-		func(d *msgpack.Decoder, m *Message) error {
+		func(d *decoder, m *Message) error {
 			n, err := length(d, 0, 2*most)
 			if err == nil && n%2 != 0 {
 				err = fmt.Errorf("expected pairs of %s, found %d elements", elements, n)
@@ -250,11 +263,8 @@ func pairs[T any](name, elements string, most int, at func(*Message) *[]T, pair 
 // huge unsigned ones, cuts 257 down to 1, and takes bytes for text. None of that may pass for a value.
 
 // unsigned reads a whole number from 0 to most, in any of msgpack's integer formats.
-func unsigned(d *msgpack.Decoder, most uint64) (uint64, error) {
-	c, err := d.PeekCode()
-	if err != nil {
-		return 0, err
-	}
+func unsigned(d *decoder, most uint64) (uint64, error) {
+	c := peek(d)
 	if c >= fixMap && (c < uint8Byte || c > int64Byte) {
 		return 0, fmt.Errorf("expected an unsigned integer, found 0x%02x", c)
 	}
@@ -269,11 +279,8 @@ func unsigned(d *msgpack.Decoder, most uint64) (uint64, error) {
 }
 
 // signed reads a whole number that fits 64 bits with a sign, in any of msgpack's integer formats.
-func signed(d *msgpack.Decoder) (int64, error) {
-	c, err := d.PeekCode()
-	if err != nil {
-		return 0, err
-	}
+func signed(d *decoder) (int64, error) {
+	c := peek(d)
 	if c >= fixMap && c < fixNeg && (c < uint8Byte || c > int64Byte) {
 		return 0, fmt.Errorf("expected an integer, found 0x%02x", c)
 	}
@@ -284,26 +291,31 @@ func signed(d *msgpack.Decoder) (int64, error) {
 	return n, err
 }
 
-// str reads a string.
-func str(d *msgpack.Decoder) (string, error) {
-	c, err := d.PeekCode()
-	if err != nil {
-		return "", err
-	}
+// str reads a string. Those of a body share one copy of it, from the first of them on.
+func str(d *decoder) (string, error) {
+	c := peek(d)
 	if (c < fixStr || c > fixStrEnd) && (c < str8 || c > str32) {
 		return "", fmt.Errorf("expected a string, found 0x%02x", c)
 	}
-	return d.DecodeString()
+	n, err := d.DecodeBytesLen()
+	left := d.in.Len()
+	if err != nil || n == 0 {
+		return "", err
+	}
+	if n > left {
+		return "", io.ErrUnexpectedEOF
+	}
+	if d.tail == "" {
+		d.tail = string(d.body[len(d.body)-left:])
+	}
+	_, err = d.in.Seek(int64(n), io.SeekCurrent)
+	return d.tail[len(d.tail)-left:][:n], err
 }
 
 // boolean reads true or false.
-func boolean(d *msgpack.Decoder) (bool, error) {
-	c, err := d.PeekCode()
-	if err == nil && c != falseByte && c != trueByte {
+func boolean(d *decoder) (bool, error) {
+	if c := peek(d); c != falseByte && c != trueByte {
 		return false, fmt.Errorf("expected a boolean, found 0x%02x", c)
-	}
-	if err != nil {
-		return false, err
 	}
 	return d.DecodeBool()
 }
@@ -312,23 +324,16 @@ func boolean(d *msgpack.Decoder) (bool, error) {
 func beginsBytes(c byte) bool { return c == nilByte || c >= bin8 && c <= bin32 }
 
 // blob reads bytes.
-func blob(d *msgpack.Decoder) ([]byte, error) {
-	c, err := d.PeekCode()
-	if err == nil && !beginsBytes(c) {
-		err = fmt.Errorf("expected bytes, found 0x%02x", c)
-	}
-	if err != nil {
-		return nil, err
+func blob(d *decoder) ([]byte, error) {
+	if c := peek(d); !beginsBytes(c) {
+		return nil, fmt.Errorf("expected bytes, found 0x%02x", c)
 	}
 	return d.DecodeBytes()
 }
 
 // length reads an array's length and refuses one that is not within least and most.
-func length(d *msgpack.Decoder, least, most int) (int, error) {
-	c, err := d.PeekCode()
-	if err != nil {
-		return 0, err
-	}
+func length(d *decoder, least, most int) (int, error) {
+	c := peek(d)
 	n, err := d.DecodeArrayLen()
 	if err != nil || n < 0 {
 		return 0, fmt.Errorf("expected an array, found 0x%02x", c)

@@ -10,10 +10,34 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
+// decoder is the library's, with the body that it reads.
+type decoder struct {
+	msgpack.Decoder
+	in   bytes.Reader
+	body []byte
+	tail string // a copy of the body's end, of which strings are cut; "" before the first one
+}
+
+// peek returns the format byte of the next element; behind the last one, a byte that no format has.
+func peek(d *decoder) byte {
+	if left := d.in.Len(); left > 0 {
+		return d.body[len(d.body)-left]
+	}
+	return neverUsed
+}
+
+// orNew returns the buffers of a codec, or new ones if it has none.
+func orNew(b *buffers) *buffers {
+	if b == nil {
+		return &buffers{}
+	}
+	return b
+}
+
 // Decode reads one body as ReadFrame returned it into m, whatever was there. Strings and bytes of the message are
 // copies; the list of entries is the one that m had, so that who hands it on copies it. Errors are of class ErrFrame,
 // with the byte or the field that was wrong and what was expected, or ErrChecksum; after either the connection is of no
-// use.
+// use. The strings of a message share their memory: who keeps one for long clones it.
 //
 // What follows the greeting of a welcome is of the version that its sender and this side agree on; of a greeting that
 // does not meet this side's versions nothing else is known, so the rest is left alone.
@@ -22,9 +46,10 @@ func (c Codec) Decode(m *Message, body []byte) error {
 		return err
 	}
 	*m = Message{Entries: m.Entries[:0]}
-	in := bytes.NewReader(body)
-	dec := msgpack.GetDecoder()
-	defer msgpack.PutDecoder(dec)
+	dec := &orNew(c.buffers).decoder
+	in := &dec.in
+	dec.body, dec.tail = body, ""
+	in.Reset(body)
 	dec.Reset(in)
 	n, _ := dec.DecodeArrayLen() // Check has seen that it is an array
 	if n < 2 {
@@ -72,15 +97,15 @@ func (c Codec) Decode(m *Message, body []byte) error {
 			return fmt.Errorf("%w: byte %d: field %s: %w", ErrFrame, at, f.name, err)
 		}
 	}
+	return checkSum(m.Kind, body, len(body)-in.Len())
+}
+
+// checkSum looks whether the last element of a body, from byte at on, is the CRC32C over all before it, if its
+// kind bears one. Errors: ErrFrame, ErrChecksum.
+func checkSum(kind Kind, body []byte, at int) error {
 	if !carriesData[kind] {
 		return nil
 	}
-	return checkSum(body, len(body)-in.Len())
-}
-
-// checkSum looks whether the last element of a body, from byte at on, is the CRC32C over all before it. Errors:
-// ErrFrame, ErrChecksum.
-func checkSum(body []byte, at int) error {
 	data, sum := body[:at], body[at:]
 	if len(sum) != checksumSize || sum[0] != Uint32Byte {
 		return fmt.Errorf("%w: byte %d: expected a CRC32C as 0xce and 4 bytes", ErrFrame, len(data))

@@ -30,10 +30,12 @@ func (c Codec) AppendFrame(b []byte, m *Message) []byte {
 	if cap(b)-start < room { // most frames fit, and are copied by no growing buffer
 		b = slices.Grow(b, room)
 	}
-	out := bytes.NewBuffer(append(b, Uint32Byte, 0, 0, 0, 0))
-	enc := msgpack.GetEncoder()
-	enc.Reset(out)
-	enc.UseCompactInts(true)
+	own := orNew(c.buffers)
+	if own.encoder == nil {
+		own.encoder = msgpack.NewEncoder(&own.out)
+	}
+	enc := own.encoder
+	own.out = *bytes.NewBuffer(append(b, Uint32Byte, 0, 0, 0, 0))
 	layout, elements := c.layouts[m.Kind], 2
 	if carriesData[m.Kind] {
 		elements++
@@ -51,8 +53,7 @@ func (c Codec) AppendFrame(b []byte, m *Message) []byte {
 			_ = f.put(enc, m)
 		}
 	}
-	msgpack.PutEncoder(enc)
-	b = out.Bytes()
+	b, own.out = own.out.Bytes(), bytes.Buffer{}
 	body := b[start+HeadSize:]
 	if carriesData[m.Kind] {
 		b = append(b, Uint32Byte)

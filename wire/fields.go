@@ -19,18 +19,14 @@ func joinCount(shard, users uint64) ShardCount      { return ShardCount{shard, u
 
 func putRequest(e *msgpack.Encoder, m *Message) error { return e.EncodeBytes(m.Request[:]) }
 
-func getRequest(d *msgpack.Decoder, m *Message) error { return requestID(d, &m.Request) }
+func getRequest(d *decoder, m *Message) error { return requestID(d, &m.Request) }
 
 // requestID reads the bytes of a request id into r.
-func requestID(d *msgpack.Decoder, r *RequestID) error {
-	c, err := d.PeekCode()
-	if err == nil && !beginsBytes(c) {
-		err = fmt.Errorf("expected bytes, found 0x%02x", c)
+func requestID(d *decoder, r *RequestID) error {
+	if c := peek(d); !beginsBytes(c) {
+		return fmt.Errorf("expected bytes, found 0x%02x", c)
 	}
-	n := 0
-	if err == nil {
-		n, err = d.DecodeBytesLen()
-	}
+	n, err := d.DecodeBytesLen()
 	if err == nil && n != len(r) {
 		err = fmt.Errorf("expected %d bytes, found %d", len(r), max(n, 0))
 	}
@@ -54,7 +50,7 @@ func condition(name string, at func(*Message) *Condition) field {
 			}
 			return err
 		},
-		func(d *msgpack.Decoder, m *Message) error {
+		func(d *decoder, m *Message) error {
 			n, err := length(d, 0, 1+2*maxMatch)
 			if err != nil || n == 0 {
 				return err
@@ -81,7 +77,7 @@ func condition(name string, at func(*Message) *Condition) field {
 
 func putMore(e *msgpack.Encoder, m *Message) error { return e.EncodeBool(m.More) }
 
-func getMore(d *msgpack.Decoder, m *Message) (err error) {
+func getMore(d *decoder, m *Message) (err error) {
 	m.More, err = boolean(d)
 	return err
 }
@@ -91,7 +87,7 @@ func putKnown(e *msgpack.Encoder, m *Message) error {
 	return errors.Join(e.EncodeArrayLen(2), e.EncodeUint(m.Known.Number), e.EncodeUint(m.Known.Nonce))
 }
 
-func getKnown(d *msgpack.Decoder, m *Message) error {
+func getKnown(d *decoder, m *Message) error {
 	_, err := length(d, 2, 2)
 	if err != nil {
 		return err
@@ -107,7 +103,7 @@ func encodeRecord(e *msgpack.Encoder, r *Record) error {
 		e.EncodeInt(r.Group), e.EncodeUint(r.Epoch), e.EncodeUint(r.LSN))
 }
 
-func decodeRecord(d *msgpack.Decoder, r *Record) error {
+func decodeRecord(d *decoder, r *Record) error {
 	_, err := length(d, 6, 6)
 	if err != nil {
 		return err
@@ -135,7 +131,7 @@ func first(errs []error, names string) error {
 
 func putRecord(e *msgpack.Encoder, m *Message) error { return encodeRecord(e, &m.Record) }
 
-func getRecord(d *msgpack.Decoder, m *Message) error { return decodeRecord(d, &m.Record) }
+func getRecord(d *decoder, m *Message) error { return decodeRecord(d, &m.Record) }
 
 func putRecords(e *msgpack.Encoder, m *Message) error {
 	err := e.EncodeArrayLen(len(m.Records))
@@ -145,7 +141,7 @@ func putRecords(e *msgpack.Encoder, m *Message) error {
 	return err
 }
 
-func getRecords(d *msgpack.Decoder, m *Message) error {
+func getRecords(d *decoder, m *Message) error {
 	n, err := length(d, 0, maxRecords)
 	for ; err == nil && n > 0; n-- {
 		var r Record
@@ -156,7 +152,7 @@ func getRecords(d *msgpack.Decoder, m *Message) error {
 }
 
 // fours reads the length of a list of four elements each, written flat; elements names them in the error.
-func fours(d *msgpack.Decoder, most int, elements string) (int, error) {
+func fours(d *decoder, most int, elements string) (int, error) {
 	n, err := length(d, 0, 4*most)
 	if err == nil && n%4 != 0 {
 		err = fmt.Errorf("expected fours of %s, found %d elements", elements, n)
@@ -176,7 +172,7 @@ func putEntries(e *msgpack.Encoder, m *Message) error {
 	return err
 }
 
-func getEntries(d *msgpack.Decoder, m *Message) error {
+func getEntries(d *decoder, m *Message) error {
 	n, err := fours(d, maxEntries, "request, result, record and wall")
 	for ; err == nil && n > 0; n -= 4 {
 		var r Record
@@ -203,7 +199,7 @@ func putViews(e *msgpack.Encoder, m *Message) error {
 	return err
 }
 
-func getViews(d *msgpack.Decoder, m *Message) error {
+func getViews(d *decoder, m *Message) error {
 	n, err := fours(d, maxViews, "epoch, leader, backup and insync")
 	for ; err == nil && n > 0; n -= 4 {
 		var v View
@@ -226,7 +222,7 @@ func putLastEntries(e *msgpack.Encoder, m *Message) error {
 	return err
 }
 
-func getLastEntries(d *msgpack.Decoder, m *Message) error {
+func getLastEntries(d *decoder, m *Message) error {
 	n, err := fours(d, maxLastEntries, "shard, epoch, lastepoch and lsn")
 	for ; err == nil && n > 0; n -= 4 {
 		var l LastEntry

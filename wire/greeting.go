@@ -48,7 +48,7 @@ func greets(fields []field, least, most uint64) field {
 		}
 		return err
 	}
-	get := func(d *msgpack.Decoder, m *Message) error {
+	get := func(d *decoder, m *Message) error {
 		n, err := length(d, rangeFields, greetingMost)
 		g := &m.Greeting
 		for i := 0; i < rangeFields && err == nil; i++ {
@@ -92,7 +92,7 @@ func putIncarnation(e *msgpack.Encoder, m *Message) error {
 	return e.EncodeBytes(b)
 }
 
-func getIncarnation(d *msgpack.Decoder, m *Message) error {
+func getIncarnation(d *decoder, m *Message) error {
 	b, err := blob(d)
 	if err == nil && len(b) != 0 && len(b) != len(m.Greeting.Incarnation) {
 		err = fmt.Errorf("expected no byte or %d, found %d", len(m.Greeting.Incarnation), len(b))

@@ -30,7 +30,7 @@ func speaker(least, most uint64) Codec {
 	}
 	table[Hello] = []field{greets(fields, least, most)}
 	table[Welcome] = append([]field{greets(fields, least, most)}, table[Welcome][1:]...)
-	return Codec{least, most, most, table}
+	return Codec{least, most, most, table, nil}
 }
 
 // TestTwoVersionsOnAConnection: both sides write and read frames of the latest version that both speak, whoever dials,
@@ -156,9 +156,10 @@ func TestAnotherVersionIsKnownByItsRange(t *testing.T) {
 // TestVersionsCostNoMemory: a codec is a value, and choosing one for a connection allocates nothing.
 func TestVersionsCostNoMemory(t *testing.T) {
 	m, buffer := samples()[Get], make([]byte, 0, 4096)
-	before := testing.AllocsPerRun(100, func() { buffer = NewCodec().AppendFrame(buffer[:0], m) })
+	buffered := NewCodec().Buffered()
+	before := testing.AllocsPerRun(100, func() { buffer = buffered.AppendFrame(buffer[:0], m) })
 	g, c := samples()[Hello].Greeting, NewCodec()
-	if n := testing.AllocsPerRun(100, func() { c, _ = c.Agree(g) }); n != 0 || before > 1 {
+	if n := testing.AllocsPerRun(100, func() { c, _ = c.Agree(g) }); n != 0 || before > 0 {
 		t.Errorf("%v allocations to agree, %v to write a frame", n, before)
 	}
 }

@@ -2,6 +2,7 @@ package proc
 
 import (
 	"os"
+	"runtime"
 	"runtime/debug"
 )
 
@@ -15,5 +16,17 @@ func TuneRuntime(garbage int, heapMost int64) {
 	}
 	if os.Getenv("GOMEMLIMIT") == "" { // with much that is unread the heap is not small any more, nor the garbage
 		debug.SetMemoryLimit(heapMost)
+	}
+}
+
+// enough is how many in a queue wait for no more: under overload a turn of all goroutines takes tens of ms.
+const enough = 16
+
+// LetOthersGo lets every goroutine that can run go first, a few times while they add to a queue. What they bring then
+// shares the system call that its reader is about to make.
+func LetOthersGo[T any](queue chan T) {
+	for n, turns := -1, 0; (turns < 2 || n < len(queue)) && turns < 5 && len(queue) < enough; turns++ {
+		n = len(queue)
+		runtime.Gosched()
 	}
 }
