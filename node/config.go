@@ -10,6 +10,7 @@ import (
 
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/replica"
 	"tandem/wire/certs"
 	"tandem/wire/proc"
 )
@@ -100,4 +101,10 @@ func check(c config) ([]member, int, error) {
 // storeOptions returns what the database is told of the settings.
 func storeOptions(c config) store.Options {
 	return store.Options{Data: c.Data, Shards: c.Shards, CacheMB: c.CacheMB}
+}
+
+// cacheRows returns the size of the row cache of each of so many shards: together they take a quarter of what the block
+// cache does, at most.
+func cacheRows(c *config, shards int) int {
+	return min(int(c.CacheMB<<20/4)/shards/replica.RowBytes, 1<<20)
 }

@@ -52,8 +52,8 @@ func awaitGreeting(c accepted) accepted {
 // serveFrames is the loop that reads a connection's frames, from the greeting on.
 func serveFrames(c accepted) accepted {
 	wiring, raw, in := c.wiring, c.raw, c.in
-	codec, m, scratch := c.codec, c.message, c.scratch
-	conn := newConn(&wiring.node, raw, codec, &m.Greeting)
+	codec, m, scratch := c.codec.Buffered(), c.message, c.scratch
+	conn := newConn(&wiring.node, raw, c.codec, &m.Greeting)
 	finished := make(chan struct{})
 	go sendAnswers(&wiring.node, &wiring.clients, conn, finished)
 	defer func() { close(finished); <-conn.Ended }()
@@ -61,13 +61,15 @@ func serveFrames(c accepted) accepted {
 		defer unfollow()
 	}
 	var events []*replica.Event
-	armed := time.Time{} // when the deadline was set; once a second is enough
+	var armed, came int64 // when the deadline was set, once a second is enough, and when the last frames came
 	for {
-		if now := time.Now(); now.Sub(armed) > rearm {
-			armed = now
-			_ = raw.SetReadDeadline(now.Add(quietFor))
+		if armed == 0 || came-armed > int64(rearm) {
+			armed, _ = proc.Clock(), raw.SetReadDeadline(time.Now().Add(quietFor))
 		}
 		body, err := wire.ReadFrameUpTo(in, scratch, frameMost(conn.Peer))
+		if len(events) == 0 {
+			came = proc.Clock()
+		}
 		if err == nil {
 			scratch = body
 			err = codec.Decode(m, body)
@@ -86,7 +88,7 @@ func serveFrames(c accepted) accepted {
 			passOn(&wiring.node, &wiring.peers, conn, m)
 		}
 		if begins(conn, m, refusal) {
-			if event := dispatch(&wiring.node, &wiring.handles, &wiring.clients, conn, m); event != nil {
+			if event := dispatch(&wiring.node, &wiring.handles, &wiring.clients, caller{conn, m.ID, came}, m); event != nil {
 				events = append(events, event)
 			}
 		}
@@ -248,8 +250,14 @@ func begins(conn *conn, m, refusal *wire.Message) bool {
 }
 
 // dispatch makes an event of a frame for the loop that answers it, or answers it.
-func dispatch(node *node, handles *handles, clients *clients, conn *conn, m *wire.Message) *replica.Event {
-	e := &replica.Event{Shard: int(m.Shard), Relayed: conn.Peer >= 0, Caller: conn, Epoch: m.Epoch, LSN: m.LSN}
+func dispatch(node *node, handles *handles, clients *clients, from caller, m *wire.Message) *replica.Event {
+	conn, both := from.conn, &struct { // in one allocation
+		event replica.Event
+		from  caller
+	}{from: from}
+	e := &both.event
+	e.Shard, e.Relayed, e.Caller = int(m.Shard), conn.Peer >= 0, conn
+	e.Epoch, e.LSN = m.Epoch, m.LSN
 	switch m.Kind {
 	case wire.Ping:
 		deliver(conn, answers{Message: &wire.Message{Kind: wire.Pong, ID: m.ID, Clock: proc.Clock(), Text: lacks(node)}})
@@ -265,10 +273,10 @@ func dispatch(node *node, handles *handles, clients *clients, conn *conn, m *wir
 		go listPage(node, handles, clients, conn, &asked)
 		return nil
 	case wire.Get:
-		e.Kind, e.Caller = replica.GetAsked, &caller{conn, m.ID, proc.Clock()}
+		e.Kind, e.Caller = replica.GetAsked, &both.from
 		e.Change.ID = m.Record.ID
 	case wire.Write:
-		e.Kind, e.Caller, e.Deadline = replica.WriteAsked, &caller{conn, m.ID, proc.Clock()}, m.Deadline
+		e.Kind, e.Caller, e.Deadline = replica.WriteAsked, &both.from, m.Deadline
 		e.Change = takeChange(m)
 	case wire.Ask:
 		e.Kind, e.Stream = replica.PositionAsked, m.Stream

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"runtime"
 	"time"
 
 	"tandem/shard/lease"
@@ -68,6 +67,7 @@ func carryControl(k linkRound) linkRound {
 		return k
 	}
 	c, urgent, mail := k.conn, k.peers.Links[k.other].Urgent, k.peers.Views.Out[k.other]
+	c.Codec = c.Codec.Buffered()
 	failed := make(chan error, 1)
 	go readControl(k, failed)
 	ping := time.NewTimer(proc.UntilBeat(proc.Clock(), pingBeside))
@@ -86,7 +86,6 @@ func carryControl(k linkRound) linkRound {
 		case data := <-mail:
 			frames = c.Codec.AppendFrame(frames, &wire.Message{Kind: wire.Raft, Data: data})
 		}
-		runtime.Gosched() // what else is about to be sent shares the system call
 		frames = addUrgent(c.Codec, frames, urgent, mail)
 		_ = c.Raw.SetWriteDeadline(time.Now().Add(silence(k.node.Config)))
 		if _, k.err = c.Raw.Write(frames); k.err != nil {
@@ -112,14 +111,14 @@ func addUrgent(codec wire.Codec, frames []byte, urgent <-chan *wire.Message, mai
 // readControl passes the peer's promises to the lease session until the connection ends.
 func readControl(k linkRound, failed chan<- error) {
 	c, session := k.conn, k.peers.Leases[k.other]
-	var scratch []byte
+	codec, scratch := c.Codec.Buffered(), []byte(nil)
 	m, armed, err := &wire.Message{}, time.Time{}, error(nil)
 	for {
 		if armed, err = awaitFrame(c.Raw, c.In, armed, k.node.Config.Silent); err == nil {
 			scratch, err = wire.ReadFrame(c.In, scratch)
 		}
 		if err == nil {
-			err = c.Codec.Decode(m, scratch)
+			err = codec.Decode(m, scratch)
 		}
 		if err == nil && m.Kind == wire.Error {
 			err = refusalBy(m)

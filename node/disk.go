@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"time"
 
@@ -56,7 +55,7 @@ func runDisk(node *node, handles *handles, storage *storage, l store.Log) {
 		if parts == nil {
 			continue
 		}
-		letOthersGo(storage.Disk)
+		proc.LetOthersGo(storage.Disk) // and links send what they have, as the write may hold up the only processor
 		group = gather(parts, storage.Disk, group[:0])
 		began := proc.Clock()
 		storage.Health <- diskReport{Since: began}
@@ -89,16 +88,6 @@ func runDisk(node *node, handles *handles, storage *storage, l store.Log) {
 		state.Bytes, state.Wrote = state.Bytes+store.LogBytes(stored.Batch), now
 		state = keepUp(storage, db, l, state, now)
 		clear(group)
-	}
-}
-
-// letOthersGo lets every goroutine that can run go before the log's write, a few times while they bring more to be
-// stored: that shares the fsync, and links send what they have before the write, which may hold up the only processor.
-func letOthersGo(more <-chan []store.Part) {
-	runtime.Gosched()
-	for n, turns := -1, 0; n < len(more) && turns < 4; turns++ {
-		n = len(more)
-		runtime.Gosched()
 	}
 }
 
@@ -307,7 +296,7 @@ func tellLoops(handles *handles, news []storedPosition) {
 		}
 		for i := range news {
 			if handles.ByShard[news[i].Shard] == handle {
-				positions = append(positions, news[i])
+				positions = append(slices.Grow(positions, len(news)-i), news[i])
 			}
 		}
 		if len(positions) > 0 {

@@ -21,9 +21,9 @@ const (
 type feed struct {
 	shard  int
 	fx     replica.Effect
-	scan   *store.Scan   // of FeedSnapshot: the shard, opened by the replica's loop
-	window []shard.Entry // of FeedSnapshot: the request-id window
-	most   int           // bytes that its next piece may have, beside one user more (shard.NextPiece)
+	scan   *store.Scan     // of FeedSnapshot: the shard, opened by the replica's loop
+	window []replica.Chunk // of FeedSnapshot: the request-id window
+	most   int             // bytes that its next piece may have, beside one user more (shard.NextPiece)
 }
 
 // feeding is the repairs of the backups at a node, and the piece that was sent last.

@@ -54,7 +54,7 @@ func TestAPageIsOfOneMoment(t *testing.T) {
 			lsn++
 			entries = append(entries, shard.Entry{Result: result, ID: id, Name: "n", Epoch: 1, LSN: lsn})
 		}
-		return storeEntries(wiring.Layout, r, &replica.Effect{Entries: entries}, 1)
+		return storeEntries(nil, wiring.Layout, r, &replica.Effect{Entries: entries}, 1)
 	}
 	keep := func(parts []store.Part) {
 		if err := store.WriteBatch(wiring.DB, store.JoinParts(nil, parts)); err != nil {

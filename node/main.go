@@ -12,6 +12,7 @@ import (
 
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/replica"
 	"tandem/shard/views"
 	"tandem/wire/proc"
 )
@@ -40,13 +41,13 @@ func main() {
 	proc.SetLog(output, config.LogSettings)
 	stop, served := make(chan os.Signal, 1), make(chan starting, 1)
 	signal.Notify(stop, syscall.SIGTERM, syscall.SIGINT)
-	proc.TuneRuntime(garbage, int64(config.UnreadMB)<<20+heapMost)
 	log := slog.Default().With("node", config.Name)
 	members, self, err := check(config)
 	proc.StopIf(output, err)
+	layout := shard.Layout{Nodes: len(members), Shards: config.Shards}
+	proc.TuneRuntime(garbage, heapLimit(&config, len(heldBy(layout, self))))
 	listener, err := proc.Listen(config.Listen)
 	proc.StopIf(output, err)
-	layout := shard.Layout{Nodes: len(members), Shards: config.Shards}
 	node := node{Config: config, Layout: layout, Members: members, Self: self, Output: output, Log: log}
 	s := starting{wiring: newWiring(node), held: heldBy(layout, self), stop: stop}
 	proc.StopIf(output, serveMetrics(config.MetricsListen, s.wiring.Current, output, log))
@@ -90,9 +91,14 @@ func main() {
 // would save less than the memory that is then touched for the first time costs.
 const garbage = 100
 
-// heapMost is the heap in bytes, beside what --unread-mb allows, from which on garbage is collected as it comes.
-// GOMEMLIMIT in the environment overrides it.
-const heapMost = 256 << 20
+// heapBase is the bytes of heap that a node is allowed beside what its settings and its shards may take.
+const heapBase = 256 << 20
+
+// heapLimit returns the heap in bytes from which on a node with so many shards collects garbage as it comes. It is
+// above all that may live there: else the collector would never rest. GOMEMLIMIT in the environment overrides it.
+func heapLimit(c *config, shards int) int64 {
+	return heapBase + int64(c.UnreadMB)<<20 + int64(shards)*int64(replica.MaxWindow+cacheRows(c, shards)*replica.RowBytes)
+}
 
 // exitVersion is the exit code of a node whose binary does not fit the cluster's version: to start it again is of no
 // use before it is another binary.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"math"
+	"slices"
 
 	"tandem/node/store"
 	"tandem/shard"
@@ -14,6 +15,9 @@ import (
 // that it grows.
 const framesAtOnce = 64 << 10
 
+// framesRoom is the size in bytes that such a buffer begins with: what most turns send.
+const framesRoom = 1 << 10
+
 // pileFor returns the piles with one that takes more for a connection, and its place.
 func pileFor(piles []pile, conn *conn) ([]pile, int) {
 	for i := len(piles) - 1; i >= 0; i-- {
@@ -21,7 +25,7 @@ func pileFor(piles []pile, conn *conn) ([]pile, int) {
 			return piles, i
 		}
 	}
-	return append(piles, pile{conn: conn}), len(piles)
+	return append(piles, pile{conn, answers{Frames: make([]byte, 0, framesRoom)}}), len(piles)
 }
 
 // fill puts the frame of what an effect of e sends into the outbox. A goroutine that collects the replies of several
@@ -63,7 +67,7 @@ func fill(box outbox, r *owned, fx *replica.Effect, e *replica.Event) outbox {
 		at := 0
 		box.piles, at = pileFor(box.piles, conn)
 		p := &box.piles[at].answers
-		p.Frames = conn.Codec.AppendFrame(p.Frames, m)
+		p.Frames = r.codec.As(conn.Codec.Version()).AppendFrame(p.Frames, m)
 		if toGateway {
 			p.Count++
 		}
@@ -71,7 +75,7 @@ func fill(box outbox, r *owned, fx *replica.Effect, e *replica.Event) outbox {
 	}
 	queued := &box.outbound[r.peer]
 	if n := len(*queued); n == 0 || (*queued)[n-1].Stream != fx.Stream || len((*queued)[n-1].Frames) > framesAtOnce {
-		*queued = append(*queued, outbound{Stream: fx.Stream})
+		*queued = append(*queued, outbound{Stream: fx.Stream, Frames: make([]byte, 0, framesRoom)})
 	}
 	last := &(*queued)[len(*queued)-1]
 	if fx.Kind != replica.SendAppend {
@@ -107,7 +111,7 @@ func prompt(handles *handles, peers *peers, box outbox, r *owned, fx *replica.Ef
 		f := feed{shard: s, fx: *fx}
 		if fx.Kind == replica.FeedSnapshot {
 			scan := store.OpenScan(r.db, s)
-			f.scan, f.window = &scan, windowOf(&r.state)
+			f.scan, f.window = &scan, replica.CopyChunks(&r.state.Log.Window)
 		}
 		select {
 		case peers.Links[r.peer].Feeds <- f:
@@ -147,7 +151,7 @@ func peerOf(l shard.Layout, s, self int) int {
 // busy lease session does not take is kept for the next time.
 func empty(storage *storage, peers *peers, box outbox) outbox {
 	if len(box.parts) > 0 {
-		storage.Disk <- box.parts
+		storage.Disk <- slices.Clone(box.parts)
 	}
 	if len(box.fetches) > 0 {
 		storage.Fetches <- box.fetches
@@ -177,6 +181,7 @@ func empty(storage *storage, peers *peers, box outbox) outbox {
 		deliver(p.conn, p.answers)
 	}
 	clear(box.piles)
-	box.parts, box.fetches, box.piles = nil, nil, box.piles[:0]
+	clear(box.parts)
+	box.parts, box.fetches, box.piles = box.parts[:0], nil, box.piles[:0]
 	return box
 }

@@ -34,9 +34,10 @@ type owned struct {
 	follows bool
 	scans   []scanAsk  // that wait for RocksDB to have what is stored
 	peer    int        // the node that holds the other replica
-	codec   wire.Codec // of the version that was agreed on for the stream to it
-	epoch   uint64     // of the last entry that was handed to the disk
-	key     []byte     // overwritten for each look-up
+	codec   wire.Codec // of the version that was agreed on for the stream to it; buffered
+	values  *store.Encoder
+	epoch   uint64 // of the last entry that was handed to the disk
+	key     []byte // overwritten for each look-up
 }
 
 // outbox is what a loop sends once it has done a batch of events: everything for one receiver at once.
@@ -116,7 +117,7 @@ func runReplicas(node *node, handles *handles, storage *storage, peers *peers, s
 					fx := &effects[i]
 					if serialize, stores := serializers[fx.Kind]; stores {
 						tellWrites(&node.Events, r.state.Shard, fx)
-						box.parts = append(box.parts, serialize(node.Layout, r, fx, event.Now)...)
+						box.parts = serialize(box.parts, node.Layout, r, fx, event.Now)
 					} else if more, done := prompt(handles, peers, box, r, fx); done {
 						box = more
 					} else {
@@ -222,7 +223,7 @@ func inspect(replicas []owned) []inspection {
 		list[i] = inspection{replicas[i].state, replicas[i].users, replicas[i].served, replicas[i].turns, proc.Clock()}
 		s := &list[i].State
 		s.Leading.Pending, s.Waiting, s.Log.Window = nil, nil, replica.Window{}
-		s.Leading.Newest, s.Backing.Filled = nil, nil
+		s.Leading.Newest, s.Backing.Filled, s.Cache.Rows = nil, nil, nil
 		s.Log.Overlay = replica.Overlay{Written: s.Log.Overlay.Written}
 	}
 	return list
@@ -254,7 +255,7 @@ func note(node *node, r *owned, e *replica.Event, now int64) (served served, cod
 			counted.Changes[shard.ChangeOf(node.Layout, r.state.Shard, view, e.View)]++
 		}
 	case replica.StreamUp:
-		codec = wire.NewCodec().As(e.Version)
+		codec = codec.As(e.Version)
 	case replica.GetAsked:
 		served.Get++
 	case replica.WriteAsked:
@@ -278,8 +279,12 @@ func lookUp(node *node, r *owned, e *replica.Event, before int64) (now int64) {
 		return before
 	}
 	id := e.Change.ID
+	if row := replica.Cached(&r.state, id); row != nil {
+		e.Current, e.Exists = *row, true // only this loop changes that: so it was when the clock was sampled
+		return before
+	}
 	if current, exists, known := replica.Unwritten(&r.state, id); known {
-		e.Current, e.Exists = current, exists // only this loop changes that: so it was when the clock was sampled
+		e.Current, e.Exists = current, exists // likewise
 		return before
 	}
 	_, bucket := shard.ShardOf(node.Layout, id)

@@ -53,21 +53,23 @@ func newConn(node *node, raw net.Conn, codec wire.Codec, hello *wire.Greeting) *
 // no further. After the reader has finished the loop sends what is left and ends.
 func sendAnswers(node *node, clients *clients, conn *conn, finished <-chan struct{}) {
 	defer close(conn.Ended)
-	send, waiting := sender(conn.Raw), []answers(nil)
+	send, waiting, codec := sender(conn.Raw), []answers(nil), conn.Codec.Buffered()
 	var moving batch // what the goroutine pushes; it does while there are frames
 	unread, taken, added := 0, 0, 0
 	pushed, last, broken := make(chan error, 1), false, error(nil)
 	for broken == nil && (!last || len(waiting)+len(moving.frames) > 0) {
 		select {
 		case a := <-conn.Out:
-			runtime.Gosched() // what else is about to be answered shares the system call
-			waiting, added = queueAnswers(conn.Codec, waiting, conn.Out, a)
+			if a.Message == nil { // a pong waits for nobody
+				runtime.Gosched() // what else is about to be answered shares the system call
+			}
+			waiting, added = queueAnswers(codec, waiting, conn.Out, a)
 			unread += added
 		case broken = <-pushed:
 			unread -= moving.unread
 			moving = free(conn, moving)
 		case <-finished:
-			waiting, added = queueAnswers(conn.Codec, waiting, conn.Out, answers{})
+			waiting, added = queueAnswers(codec, waiting, conn.Out, answers{})
 			unread, last, finished = unread+added, true, nil
 		}
 		for sent := 0; broken == nil && len(waiting) > 0 && len(moving.frames) == 0; {

@@ -6,8 +6,8 @@ import (
 	"tandem/shard/replica"
 )
 
-// serializer makes parts of a batch of what a replica wants stored, and keeps its counts.
-type serializer func(l shard.Layout, r *owned, fx *replica.Effect, now int64) []store.Part
+// serializer appends the parts of a batch for what a replica wants stored, and keeps its counts.
+type serializer func(parts []store.Part, l shard.Layout, r *owned, fx *replica.Effect, now int64) []store.Part
 
 // serializers are the effects that go to the disk. The table never changes.
 var serializers = map[replica.EffectKind]serializer{
@@ -18,9 +18,9 @@ var serializers = map[replica.EffectKind]serializer{
 }
 
 // storeEntries makes a part for each epoch of the entries.
-func storeEntries(l shard.Layout, r *owned, fx *replica.Effect, now int64) (parts []store.Part) {
+func storeEntries(parts []store.Part, l shard.Layout, r *owned, fx *replica.Effect, now int64) []store.Part {
 	s := r.state.Shard
-	stored := store.Copy{Layout: l, Shard: s, Family: store.FamilyID(r.db, s), Counts: &r.counts}
+	stored := store.Copy{Layout: l, Shard: s, Family: store.FamilyID(r.db, s), Counts: &r.counts, Values: r.values}
 	for rest := fx.Entries; len(rest) > 0; {
 		n := 1
 		for n < len(rest) && rest[n].Epoch == rest[0].Epoch {
@@ -43,40 +43,40 @@ func storeEntries(l shard.Layout, r *owned, fx *replica.Effect, now int64) (part
 }
 
 // storeNothing drops all that is stored of the shard.
-func storeNothing(_ shard.Layout, r *owned, _ *replica.Effect, _ int64) []store.Part {
+func storeNothing(parts []store.Part, _ shard.Layout, r *owned, _ *replica.Effect, _ int64) []store.Part {
 	// until the disk reports it, every bucket is in doubt
 	r.counts, r.last = store.Buckets{}, store.Buckets{}
 	r.users, r.epoch = 0, 0
-	return []store.Part{store.WipePart(r.state.Shard, store.FamilyID(r.db, r.state.Shard))}
+	return append(parts, store.WipePart(r.state.Shard, store.FamilyID(r.db, r.state.Shard)))
 }
 
 // dropCopy drops all that is stored of the shard, and its files.
-func dropCopy(_ shard.Layout, r *owned, _ *replica.Effect, _ int64) []store.Part {
+func dropCopy(parts []store.Part, _ shard.Layout, r *owned, _ *replica.Effect, _ int64) []store.Part {
 	// until the disk reports it, every bucket is in doubt
 	r.counts, r.last = store.Buckets{}, store.Buckets{}
 	r.users, r.epoch = 0, 0
-	return []store.Part{{Shard: r.state.Shard, Wiped: true, Renewed: true, AtOnce: true}}
+	return append(parts, store.Part{Shard: r.state.Shard, Wiped: true, Renewed: true, AtOnce: true})
 }
 
 // storeRecords makes a part of some users of a snapshot.
-func storeRecords(l shard.Layout, r *owned, fx *replica.Effect, _ int64) []store.Part {
+func storeRecords(parts []store.Part, l shard.Layout, r *owned, fx *replica.Effect, _ int64) []store.Part {
 	r.last = allOf(shard.Unsettled)
 	s := r.state.Shard
-	stored := store.Copy{Layout: l, Shard: s, Family: store.FamilyID(r.db, s), Counts: &r.counts}
+	stored := store.Copy{Layout: l, Shard: s, Family: store.FamilyID(r.db, s), Counts: &r.counts, Values: r.values}
 	part := store.RecordsPart(stored, fx.Records)
 	r.users += uint64(len(fx.Records))
-	return []store.Part{part}
+	return append(parts, part)
 }
 
 // storeWindow makes a part of some of a snapshot's request-id window.
-func storeWindow(_ shard.Layout, r *owned, fx *replica.Effect, now int64) []store.Part {
-	return []store.Part{store.WindowPart(r.state.Shard, store.FamilyID(r.db, r.state.Shard), fx.Entries, now)}
+func storeWindow(parts []store.Part, _ shard.Layout, r *owned, fx *replica.Effect, now int64) []store.Part {
+	return append(parts, store.WindowPart(r.state.Shard, store.FamilyID(r.db, r.state.Shard), fx.Entries, now))
 }
 
 // storeWhole makes the part that says that a snapshot is whole.
-func storeWhole(_ shard.Layout, r *owned, fx *replica.Effect, now int64) []store.Part {
+func storeWhole(parts []store.Part, _ shard.Layout, r *owned, fx *replica.Effect, now int64) []store.Part {
 	r.epoch, r.last = fx.LastEpoch, allOf(fx.LSN)
-	return []store.Part{store.WholePart(r.state.Shard, store.FamilyID(r.db, r.state.Shard), fx, r.counts, now)}
+	return append(parts, store.WholePart(r.state.Shard, store.FamilyID(r.db, r.state.Shard), fx, r.counts, now))
 }
 
 // allOf gives every bucket the same value.

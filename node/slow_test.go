@@ -19,7 +19,7 @@ func TestSlowWritesAreLogged(t *testing.T) {
 	const ms = int64(time.Millisecond)
 	noteStage(node, r, &replica.Event{Kind: replica.WriteAsked}, 5000*ms)
 	r.state.Leading.Next = 1
-	r.state.Leading.Pending = []replica.Pending{{Done: replica.Done{Entry: &shard.Entry{LSN: 1, Request: shard.RequestID{1}}}}}
+	r.state.Leading.Pending = []replica.Pending{{Entry: &shard.Entry{LSN: 1, Request: shard.RequestID{1}}}}
 	noteStage(node, r, &replica.Event{Kind: replica.PeerStored, LSN: 1}, 5090*ms)
 	noteStage(node, r, &replica.Event{Kind: replica.DiskStored, LSN: 1}, 5099*ms)
 	if log.Len() > 0 {

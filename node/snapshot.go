@@ -91,7 +91,7 @@ func feedSnapshot(node *node, handles *handles, link *linkHandle, f feed, at sna
 		data := &wire.Message{Kind: wire.SnapData, Shard: uint64(s), Epoch: f.fx.Epoch, Records: at.records}
 		size = post(link, f.fx.Stream, append(frames, data))
 	case at.ends == nil:
-		at.ends = endFrames(f, at.last, at.history)
+		at.ends = endFrames(f, replica.EntriesOf(f.window), at.last, at.history)
 		fallthrough
 	default:
 		size = post(link, f.fx.Stream, append(frames, at.ends[0]))
@@ -108,12 +108,11 @@ func feedSnapshot(node *node, handles *handles, link *linkHandle, f feed, at sna
 
 // endFrames makes the last frames of a snapshot: those with LSN 0 bring parts of the request-id window, the last one
 // says that it is whole.
-func endFrames(f feed, last uint64, history []shard.Position) []*wire.Message {
+func endFrames(f feed, window []shard.Entry, last uint64, history []shard.Position) []*wire.Message {
 	frames := []*wire.Message{}
 	var m *wire.Message
 	size := 0
-	for i := range f.window {
-		n := &f.window[i]
+	for _, n := range window {
 		if n.LSN > last {
 			continue
 		}
@@ -121,21 +120,12 @@ func endFrames(f feed, last uint64, history []shard.Position) []*wire.Message {
 			m, size = &wire.Message{Kind: wire.SnapEnd, Shard: uint64(f.shard), Epoch: f.fx.Epoch}, 0
 			frames = append(frames, m)
 		}
-		m.Entries = append(m.Entries, wire.Entry(*n))
-		size += sizeOf(n)
+		m.Entries = append(m.Entries, wire.Entry(n))
+		size += sizeOf(&n)
 	}
 	end := &wire.Message{Kind: wire.SnapEnd, Shard: uint64(f.shard), Epoch: f.fx.Epoch, LSN: last}
 	for _, h := range history[max(0, len(history)-snapHistory):] {
 		end.History = append(end.History, wire.LogPosition(h))
 	}
 	return append(frames, end)
-}
-
-// windowOf copies the request-id window as entries, so that it may leave the loop.
-func windowOf(state *replica.State) []shard.Entry {
-	entries := make([]shard.Entry, len(state.Log.Window.Writes))
-	for i, done := range state.Log.Window.Writes {
-		entries[i] = *done.Entry
-	}
-	return entries
 }

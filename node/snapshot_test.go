@@ -18,8 +18,8 @@ func TestEndFramesFit(t *testing.T) {
 		window[i] = shard.Entry{Request: shard.RequestID{byte(i), byte(i >> 8)}, Result: shard.Created, ID: "u",
 			Name: strings.Repeat("n", 16000), LSN: uint64(i + 1), Epoch: 3}
 	}
-	f, got := feed{shard: 5, fx: replica.Effect{Epoch: 7}, window: window, most: shard.RepairWindow}, 0
-	frames := endFrames(f, 2500, []shard.Position{{Epoch: 3, LSN: 1}})
+	f, got := feed{shard: 5, fx: replica.Effect{Epoch: 7}, most: shard.RepairWindow}, 0
+	frames := endFrames(f, window, 2500, []shard.Position{{Epoch: 3, LSN: 1}})
 	for i, m := range frames {
 		if bytes := wire.NewCodec().AppendFrame(nil, m); len(bytes) > wire.MaxFrame/2 {
 			t.Fatalf("a frame of %d bytes", len(bytes))
@@ -38,7 +38,7 @@ func TestEndFramesFit(t *testing.T) {
 		t.Errorf("%d entries of 2500", got)
 	}
 	f.window = nil
-	if frames = endFrames(f, 0, nil); len(frames) != 1 || frames[0].LSN != 0 || len(frames[0].Entries) != 0 {
+	if frames = endFrames(f, window, 0, nil); len(frames) != 1 || frames[0].LSN != 0 || len(frames[0].Entries) != 0 {
 		t.Errorf("of an empty shard: %+v", frames)
 	}
 }
@@ -59,15 +59,15 @@ func TestSnapshotsAreStored(t *testing.T) {
 	now := proc.Clock()
 	for s, whole := range map[int]bool{held[0]: true, held[1]: false} {
 		r := &owned{state: replica.State{Shard: s}, db: wiring.DB}
-		parts := storeEntries(wiring.Layout, r, &replica.Effect{Entries: []shard.Entry{{ID: "old", Result: shard.Created,
+		parts := storeEntries(nil, wiring.Layout, r, &replica.Effect{Entries: []shard.Entry{{ID: "old", Result: shard.Created,
 			Epoch: 1,
 			LSN:   1}}}, 1)
-		parts = append(parts, storeNothing(wiring.Layout, r, nil, 1)...)
-		parts = append(parts, storeRecords(wiring.Layout, r, &replica.Effect{Records: records}, 1)...)
-		parts = append(parts, storeWindow(wiring.Layout, r, &replica.Effect{Entries: earlier}, now)...)
-		parts = append(parts, storeWindow(wiring.Layout, r, &replica.Effect{Entries: former}, now-shard.RememberFor)...)
+		parts = append(parts, storeNothing(nil, wiring.Layout, r, nil, 1)...)
+		parts = append(parts, storeRecords(nil, wiring.Layout, r, &replica.Effect{Records: records}, 1)...)
+		parts = append(parts, storeWindow(nil, wiring.Layout, r, &replica.Effect{Entries: earlier}, now)...)
+		parts = append(parts, storeWindow(nil, wiring.Layout, r, &replica.Effect{Entries: former}, now-shard.RememberFor)...)
 		if whole {
-			parts = append(parts, storeWhole(wiring.Layout, r, &replica.Effect{LSN: 9, LastEpoch: 4,
+			parts = append(parts, storeWhole(nil, wiring.Layout, r, &replica.Effect{LSN: 9, LastEpoch: 4,
 				History: []shard.Position{{Epoch: 3, LSN: 1}, {Epoch: 4, LSN: 8}}, Entries: window}, now)...)
 		}
 		if err = store.WriteBatch(wiring.DB, store.JoinParts(nil, parts)); err != nil {

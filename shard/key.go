@@ -3,6 +3,7 @@ package shard
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/google/uuid"
@@ -70,8 +71,8 @@ const UserPrefix = 'u'
 // bytes.
 func AppendKey(b []byte, bucket byte, id string) []byte {
 	b = append(b, UserPrefix, bucket)
-	if len(id) == 36 {
-		if u, err := uuid.Parse(id); err == nil && u.String() == id {
+	if len(id) == 36 && !strings.ContainsAny(id, "ABCDEF") {
+		if u, err := uuid.Parse(id); err == nil {
 			return append(append(b, tagUUID), u[:]...)
 		}
 	}

@@ -220,3 +220,7 @@ func PruneLog(segments []LogSegment, flushed uint64, now int64, inSync bool, kee
 	}
 	return pruned
 }
+
+// Replays tells whether a start writes a batch of the WAL to a column family whose files have all up to the sequence
+// applied.
+func Replays(applied, sequence uint64) bool { return applied < sequence }

@@ -123,10 +123,9 @@ func EntriesPart(c Copy, entries []shard.Entry, begins bool, now int64) Part {
 		if n.Result == shard.Created {
 			c.Counts[bucket]++
 		}
-		value = appendValue(value[:0], n)
-		b = appendBytes(appendBytes(append(b, put...), key), value)
+		b = appendBytes(appendBytes(append(b, put...), key), encodeValue(c.Values, n))
 	}
-	for bucket, lsn := range changed {
+	for bucket, lsn := range &changed {
 		if lsn > 0 {
 			key = append(append(key[:0], MetaBucket...), byte(bucket))
 			value = appendBucket(value[:0], c.Counts[bucket], lsn)
@@ -207,7 +206,7 @@ func headPart(w Written, parts []Part) (Written, Part) {
 // AppliedPart serializes how far the data of the shards that parts are about, and of Raft, has come when they are
 // written: to the batch with a sequence.
 func AppliedPart(db DB, parts []Part, sequence uint64) Part {
-	p, done := Part{}, [shard.RaftShard + 1]bool{}
+	p, done := Part{Bytes: make([]byte, 0, 16*len(parts))}, [shard.RaftShard + 1]bool{}
 	for i := range parts {
 		s, family, key := parts[i].Shard, uint32(0), MetaApplied
 		switch {

@@ -21,7 +21,7 @@ func TestCachedUserReadsNoFile(t *testing.T) {
 		entries = append(entries, shard.Entry{Result: shard.Created, ID: fmt.Sprint("u", i), Name: "n", Epoch: 1,
 			LSN: uint64(i + 1)})
 	}
-	part := EntriesPart(Copy{shard.Layout{Nodes: 1, Shards: 1}, 0, FamilyID(db, 0), &counts}, entries, true, 1)
+	part := EntriesPart(Copy{shard.Layout{Nodes: 1, Shards: 1}, 0, FamilyID(db, 0), &counts, nil}, entries, true, 1)
 	if err := WriteBatch(db, JoinParts(nil, []Part{part})); err != nil {
 		t.Fatal(err)
 	}

@@ -42,9 +42,9 @@ const (
 // memtableFilter is the share of a memtable that its Bloom filter takes.
 const memtableFilter = 0.02
 
-// hintBytes is how many bytes a key has before what follows the bucket. No range may be deleted that begins with those
-// of a key (WipePart).
-const hintBytes = 3
+// hintBytes is how many bytes at the beginning of a key tell users from the meta. No range may be deleted that begins
+// with those of a key (WipePart).
+const hintBytes = 1
 
 // databaseOptions returns the options of the database, and those of each column family, which are the same.
 func databaseOptions(c Options) *grocksdb.Options {
@@ -80,8 +80,7 @@ func openOptions(o *grocksdb.Options, lenient, compactions bool) *grocksdb.Optio
 	o.SetParanoidChecks(!lenient)
 	o.SetDisableAutoCompactions(!compactions)
 	// A key's place in a memtable is looked for from where the last key with the same beginning went, and not in all of
-	// it: a bucket's record stands where it stood before, a user among those of the bucket. The binding has no function
-	// for it.
+	// it: the keys of a batch are in order. The binding has no function for it.
 	full, err := grocksdb.GetOptionsFromString(o,
 		fmt.Sprintf("memtable_insert_with_hint_prefix_extractor=capped:%d", hintBytes))
 	if err != nil {

@@ -64,7 +64,7 @@ func BenchmarkWriteBatch(b *testing.B) {
 		for s := range group {
 			n := shard.Entry{Result: shard.Created, ID: fmt.Sprintf("user-%d-%d", s, lsn*7919%1000003),
 				Name: "Ada Lovelace", Email: "ada@example.org", Epoch: 1, LSN: lsn}
-			group[s] = EntriesPart(Copy{layout, s, FamilyID(db, s), &counts[s]}, []shard.Entry{n}, lsn == 1, 1)
+			group[s] = EntriesPart(Copy{layout, s, FamilyID(db, s), &counts[s], nil}, []shard.Entry{n}, lsn == 1, 1)
 		}
 		batch = JoinParts(batch, group)
 		if err := WriteBatch(db, batch); err != nil {

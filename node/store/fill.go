@@ -17,6 +17,7 @@ type Copy struct {
 	Shard  int
 	Family uint32   // the id of its column family
 	Counts *Buckets // of its users, which a part brings up to date
+	Values *Encoder // may be nil
 }
 
 // WipePart serializes the dropping of all data of one shard. Its first key begins as none that is put does: RocksDB 7.8
@@ -32,13 +33,13 @@ func WipePart(s int, family uint32) Part {
 func RecordsPart(c Copy, records []shard.Record) Part {
 	p := Part{Shard: c.Shard, Records: uint32(len(records)), AtOnce: true}
 	put := binary.AppendUvarint([]byte{tagFamilyPut}, uint64(c.Family))
-	var key, value []byte
+	var key []byte
 	for i := range records {
 		r := &records[i]
 		_, bucket := shard.ShardOf(c.Layout, r.ID)
 		c.Counts[bucket]++
 		key = shard.AppendKey(key[:0], bucket, r.ID)
-		value = appendValue(value[:0], &shard.Entry{Name: r.Name, Email: r.Email, Group: r.Group, Epoch: r.Epoch, LSN: r.LSN})
+		value := encodeValue(c.Values, &shard.Entry{Name: r.Name, Email: r.Email, Group: r.Group, Epoch: r.Epoch, LSN: r.LSN})
 		p.Bytes = appendBytes(appendBytes(append(p.Bytes, put...), key), value)
 	}
 	return p

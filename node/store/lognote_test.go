@@ -103,7 +103,7 @@ func TestTablesOfBeforeACopyWasReplacedAreFound(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	part := EntriesPart(Copy{testLayout, 0, FamilyID(db, 0), &Buckets{}}, someEntries(), true, 1)
+	part := EntriesPart(Copy{testLayout, 0, FamilyID(db, 0), &Buckets{}, nil}, someEntries(), true, 1)
 	if s := Store(Storing{DB: db, Log: l, Parts: []Part{part}}); s.Err != nil {
 		t.Fatal(s.Err)
 	}

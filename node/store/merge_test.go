@@ -65,7 +65,7 @@ func TestMergedBatches(t *testing.T) {
 					entries = append(entries, shard.Entry{Result: shard.Created + shard.Result(rng.IntN(3)), Epoch: 1, LSN: lsn[s],
 						ID: fmt.Sprint("u", rng.IntN(9)), Name: fmt.Sprint(seed, lsn[s])})
 				}
-				parts = append(parts, EntriesPart(Copy{l, s, uint32(2 + s), &counts[s]}, entries, lsn[s] == 1, 1))
+				parts = append(parts, EntriesPart(Copy{l, s, uint32(2 + s), &counts[s], nil}, entries, lsn[s] == 1, 1))
 			}
 			batches = append(batches, JoinParts(nil, parts))
 			takeBatch(t, want, batches[len(batches)-1])
@@ -103,7 +103,7 @@ func BenchmarkMergeBatches(b *testing.B) {
 			s, _ := shard.ShardOf(l, id)
 			lsn[s]++
 			entries := []shard.Entry{{Result: shard.Created, Epoch: 1, LSN: lsn[s], ID: id, Name: "name", Email: "e@example.org"}}
-			parts = append(parts, EntriesPart(Copy{l, s, uint32(2 + s), &counts[s]}, entries, lsn[s] == 1, 1))
+			parts = append(parts, EntriesPart(Copy{l, s, uint32(2 + s), &counts[s], nil}, entries, lsn[s] == 1, 1))
 		}
 		batches = append(batches, JoinParts(nil, parts))
 	}

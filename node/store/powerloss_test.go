@@ -67,7 +67,7 @@ func runWriter(folder string) error {
 		}
 		lsns[at]++
 		n.LSN = lsns[at]
-		s.Parts = []Part{EntriesPart(Copy{testLayout, at, FamilyID(db, at), counts[at]}, []shard.Entry{n}, lsns[at] == 1, 1)}
+		s.Parts = []Part{EntriesPart(Copy{testLayout, at, FamilyID(db, at), counts[at], nil}, []shard.Entry{n}, lsns[at] == 1, 1)}
 		before := StateOf(s.Log)
 		if s = Store(s); s.Err != nil {
 			break

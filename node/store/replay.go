@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"tandem/node/wal"
+	"tandem/shard"
 )
 
 // Applied returns up to which batch of the WAL the data of each column family goes, by its id: of the shards, and
@@ -71,7 +72,7 @@ func writeMissing(s replaying) replaying {
 		}
 		lacks := func(family uint32) bool {
 			upTo, held := s.reach[family]
-			return held && upTo < p.Sequence
+			return held && shard.Replays(upTo, p.Sequence)
 		}
 		batch, err := unapplied(p.Batch, lacks)
 		if err == nil && batch != nil {

@@ -21,7 +21,7 @@ func someUsers(db DB, first, last uint64, mark bool) Part {
 		n.Name = strings.Map(func(rune) rune { return 'a' + rand.Int32N(26) }, n.Name) // or they take hardly any
 		entries = append(entries, n)
 	}
-	return EntriesPart(Copy{testLayout, 2, FamilyID(db, 2), &Buckets{}}, entries, mark, 1)
+	return EntriesPart(Copy{testLayout, 2, FamilyID(db, 2), &Buckets{}, nil}, entries, mark, 1)
 }
 
 // filesOfShard lists the files of shard 2 on level 0, or on those below.

@@ -13,22 +13,32 @@ import (
 // ErrValue is the class of a stored value that does not decode.
 var ErrValue = errors.New("damaged value")
 
-// appendValue appends a user as RocksDB holds it to b: a msgpack array of epoch, LSN, name, email and group.
-func appendValue(b []byte, r *shard.Entry) []byte {
-	out := bytes.NewBuffer(b)
-	enc := msgpack.GetEncoder()
-	enc.Reset(out)
-	enc.UseCompactInts(true)
+// Encoder is the working memory in which one goroutine encodes values.
+type Encoder struct {
+	out     bytes.Buffer
+	encoder *msgpack.Encoder // writes to out; nil before the first value
+}
+
+// encodeValue returns a user as RocksDB holds it: a msgpack array of epoch, LSN, name, email and group. The bytes are
+// valid until the encoder is used again; with nil they are new.
+func encodeValue(e *Encoder, r *shard.Entry) []byte {
+	if e == nil {
+		e = &Encoder{}
+	}
+	if e.encoder == nil {
+		e.encoder = msgpack.NewEncoder(&e.out)
+	}
+	enc := e.encoder
+	e.out.Reset()
 	err := errors.Join(enc.EncodeArrayLen(5), enc.EncodeUint(r.Epoch), enc.EncodeUint(r.LSN),
 		enc.EncodeString(r.Name), enc.EncodeString(r.Email), enc.EncodeInt(r.Group))
-	msgpack.PutEncoder(enc)
 	if err != nil {
 		panic("node: a buffer refused bytes: " + err.Error())
 	}
-	return out.Bytes()
+	return e.out.Bytes()
 }
 
-// DecodeValue reads what appendValue wrote; the id is not part of it. Error: ErrValue.
+// DecodeValue reads what encodeValue wrote; the id is not part of it. Error: ErrValue.
 func DecodeValue(value []byte) (shard.Record, error) {
 	r := shard.Record{}
 	dec := msgpack.GetDecoder()

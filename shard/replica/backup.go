@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+
 	"tandem/shard"
 )
 
@@ -26,13 +27,13 @@ func noteAsk(r State, e *Event, out []Effect) (State, []Effect) {
 }
 
 // takeEntries hands what the leader appends to this node's disk, and notes what the leader has applied. Entries that
-// are here already are passed over; a gap is refused.
-func takeEntries(r State, e *Event, out []Effect) (State, []Effect) {
+// are here already are passed over; a gap is refused. It returns the new ones.
+func takeEntries(r State, e *Event, out []Effect) (State, []shard.Entry, []Effect) {
 	failed := shard.Reply{Refusal: shard.Unavailable}
 	switch {
 	case e.Caller != r.Backing.Upstream || e.Epoch < r.Backing.UpstreamEpoch || !r.Known || r.View.Leader == r.Self ||
 		r.Backing.Filling:
-		return r, out
+		return r, nil, out
 	case !r.Backing.Compared:
 		r.Backing.Compared = true
 		out = append(out, Effect{Kind: Notify, Notice: shard.LogsCompared, Epoch: r.View.Epoch})
@@ -40,7 +41,7 @@ func takeEntries(r State, e *Event, out []Effect) (State, []Effect) {
 	switch {
 	case e.Kind == LeaderTold:
 		r.Backing.LeaderApplied = max(r.Backing.LeaderApplied, e.LSN)
-		return r, out
+		return r, nil, out
 	case r.Log.DiskError != "":
 		failed = shard.Reply{Refusal: shard.DiskError, Reason: r.Log.DiskError}
 	}
@@ -58,9 +59,6 @@ func takeEntries(r State, e *Event, out []Effect) (State, []Effect) {
 		failed.Reason = fmt.Sprintf("an append of LSN %d where %d was due", fresh[n].LSN, r.Log.Submitted+1)
 	}
 	fresh = fresh[:n:n]
-	for i := range fresh {
-		r.Log.Window = remember(r.Log.Window, Done{&fresh[i], 2, e.Now + shard.RememberFor})
-	}
 	r.Backing.LeaderApplied = max(r.Backing.LeaderApplied, e.Applied)
 	switch {
 	case len(fresh) > 0:
@@ -72,44 +70,42 @@ func takeEntries(r State, e *Event, out []Effect) (State, []Effect) {
 	if failed.Reason != "" {
 		out = append(out, Effect{Kind: SendStreamError, Caller: e.Caller, Epoch: r.View.Epoch, Reply: failed})
 	}
-	return r, out
+	return r, fresh, out
 }
 
 // fill takes a snapshot of the whole shard from the leader: what was here is dropped, the records are stored as they
 // come, and the position is written only with the last of them, so that a snapshot that was broken off is known for
-// what it is.
-func fill(r State, e *Event, out []Effect) (State, []Effect) {
+// what it is. At its end it returns the entries of the snapshot's request-id window.
+func fill(r State, e *Event, out []Effect) (State, []shard.Entry, []Effect) {
 	if e.Caller != r.Backing.Upstream || e.Epoch < r.Backing.UpstreamEpoch || !r.Known || r.View.Leader == r.Self ||
 		r.View.InSync ||
 		e.Kind != SnapshotBegun && !r.Backing.Filling {
-		return r, out
+		return r, nil, out
 	}
 	switch e.Kind {
 	case SnapshotBegun:
 		r.Log = Log{DiskError: r.Log.DiskError, Wiping: r.Log.Wiping}
 		r.Backing.LeaderApplied = 0
 		r.Backing.Filling, r.Backing.Filled, r.Log.Wiping = true, nil, r.Log.Wiping+1
-		return r, append(out, Effect{Kind: Wipe})
+		return r, nil, append(out, Effect{Kind: Wipe})
 	case SnapshotCame:
-		return r, append(out, Effect{Kind: PersistRecords, Records: e.Records})
+		return r, nil, append(out, Effect{Kind: PersistRecords, Records: e.Records})
 	}
 	r.Backing.Filled = append(r.Backing.Filled, e.Entries...)
 	switch {
 	case e.LSN == 0 && len(e.Entries) > 0: // more of the window follows
-		return r, append(out, Effect{Kind: PersistWindow, Entries: e.Entries})
+		return r, nil, append(out, Effect{Kind: PersistWindow, Entries: e.Entries})
 	case e.LSN == 0: // the shard is empty
 		r.Backing.Filling, r.Backing.Filled = false, nil
 		if r.Log.Wiping == 0 {
 			out = append(out, Effect{Kind: SendStored, Caller: r.Backing.Upstream, Epoch: r.View.Epoch})
 		}
-		return r, out
+		return r, nil, out
 	}
-	for i := range r.Backing.Filled {
-		r.Log.Window = remember(r.Log.Window, Done{&r.Backing.Filled[i], 2, e.Now + shard.RememberFor})
-	}
+	window := r.Backing.Filled
 	r.Log.Submitted, r.Log.History = e.LSN, e.History
 	out = append(out, Effect{Kind: PersistHistory, LSN: e.LSN, LastEpoch: e.History[len(e.History)-1].Epoch,
 		History: e.History, Entries: e.Entries})
 	r.Backing.Filling, r.Backing.Filled = false, nil
-	return r, out
+	return r, window, out
 }

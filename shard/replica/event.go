@@ -7,7 +7,7 @@ type EventKind uint8
 
 // The events.
 const (
-	WriteAsked EventKind = iota + 1 // a write; Current and Exists are what Unwritten has, else RocksDB
+	WriteAsked EventKind = iota + 1 // a write; Current and Exists are what Cached or Unwritten has, else RocksDB
 	GetAsked                        // a get; Current and Exists likewise, read before Now
 	CountAsked                      // Users is the count with every write that was handed to the disk
 	PageAsked                       // a view of RocksDB was opened before Now, from which a page is read

@@ -12,13 +12,15 @@ func newest(r *State, e *Event) (current shard.Record, at uint64) {
 			last = n
 		}
 	}
-	for i := len(r.Log.Window.Writes) - 1; last == nil && e.Began > 0 && i >= 0; i-- {
-		n := r.Log.Window.Writes[i].Entry
-		if n.LSN <= e.Seen {
-			break
-		}
-		if n.ID == e.Change.ID {
-			last = n
+	if last == nil && e.Began > 0 {
+		for done, text := range newestFirst(r.Log.Window.Chunks) {
+			if done.LSN <= e.Seen {
+				break
+			}
+			if string(text[done.ID:done.Name]) == e.Change.ID {
+				last = new(entryOf(done, text))
+				break
+			}
 		}
 	}
 	switch {
@@ -75,16 +77,18 @@ type decision struct {
 
 // sequence gives a change the next LSN, or refuses it. A write that was done before is answered as it was then, and
 // one that comes under the request id of another is refused (rule R18); a refusal that rests on a pending write waits
-// until that one is committed. away is what becomes of a write that this replica may not decide, or nil.
-func sequence(r State, e *Event, away *Effect, d decision, out []Effect) (State, []Effect) {
-	result, record, done := d.result, d.record, doneUnder(&r.Log.Window, e.Change.Request)
+// until that one is committed. away is what becomes of a write that this replica may not decide, or nil. It returns
+// the new entry, if there is one.
+func sequence(r State, e *Event, away *Effect, d decision, out []Effect) (State, []shard.Entry, []Effect) {
+	result, record := d.result, d.record
+	done, text := doneUnder(&r.Log.Window, e.Change.Request)
 	refused := shard.Reply{Touched: 1}
 	switch {
 	case away != nil:
-		return r, append(out, *away)
+		return r, nil, append(out, *away)
 	case done != nil:
-		c, was := &e.Change, done.Entry
-		reply := shard.Reply{Result: was.Result, Touched: done.Touched, Record: recordOf(was)}
+		c, was := &e.Change, entryOf(done, text)
+		reply := shard.Reply{Result: was.Result, Touched: int(done.Touched), Record: recordOf(&was)}
 		is := func(field uint8) bool { return c.Op == shard.Create || c.Op == shard.Update && c.Fields&field != 0 }
 		if was.Result != shard.Created+c.Op-shard.Create || was.ID != c.ID ||
 			is(shard.HasName) && was.Name != c.Name || is(shard.HasEmail) && was.Email != c.Email ||
@@ -92,39 +96,61 @@ func sequence(r State, e *Event, away *Effect, d decision, out []Effect) (State,
 			reply = shard.Reply{Result: shard.Reused, Touched: 1}
 		}
 		r.Waiting = append(r.Waiting, Waiting{was.LSN, e.Now + WaitFor, e.Caller, reply})
-		return r, out
+		return r, nil, out
 	case e.Now > e.Deadline:
 		refused.Refusal, refused.Reason = shard.Overdue, "the deadline had passed before the write was sequenced"
 	case result >= shard.Missing:
 		r.Waiting = append(r.Waiting, Waiting{d.at, e.Now + WaitFor, e.Caller,
 			shard.Reply{Result: result, Record: record, Touched: 1}})
-		return r, out
+		return r, nil, out
 	case r.Log.DiskError != "":
 		refused.Refusal, refused.Reason = shard.DiskError, r.Log.DiskError
 	case r.Leading.BackupError != "":
 		refused.Refusal, refused.Reason = shard.DiskError, r.Leading.BackupError
-	case len(r.Leading.Pending) >= MaxPending:
+	case len(r.Leading.Pending) >= MaxPending, isAmplified(&e.Change, &record) && pendingText(&r) >= amplifiedText:
 		refused.Refusal, refused.Reason = shard.Busy, "too many writes of the shard are pending"
+	case r.Log.Window.Bytes >= MaxWindow:
+		refused.Refusal, refused.Reason = shard.Busy, "the shard's writes of the last 10 s take all of its request-id window"
 	}
 	if refused.Refusal != 0 {
-		return r, append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: refused})
+		return r, nil, append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: refused})
 	}
 	r.Leading.Next++
 	if len(r.Leading.Newest) == cap(r.Leading.Newest) { // an entry keeps its place, as others point to it
-		r.Leading.Newest = make([]shard.Entry, 0, len(r.Leading.Pending)+entriesAtOnce)
+		r.Leading.Newest = make([]shard.Entry, 0, 2*len(r.Leading.Pending)+entriesAtOnce)
 		for i := range r.Leading.Pending {
 			r.Leading.Newest = append(r.Leading.Newest, *r.Leading.Pending[i].Entry)
 		}
 	}
 	r.Leading.Newest = append(r.Leading.Newest, shard.Entry{Request: e.Change.Request, Result: result, ID: record.ID,
 		Name: record.Name, Email: record.Email, Group: record.Group, Epoch: r.View.Epoch, LSN: r.Leading.Next, Wall: e.Wall})
-	now := Done{&r.Leading.Newest[len(r.Leading.Newest)-1], 2, e.Now + shard.RememberFor}
-	if !r.View.InSync && !r.Repair.AckRequired {
-		now.Touched = 1
+	entry := r.Leading.Newest[len(r.Leading.Newest)-1:]
+	r.Leading.Pending = append(r.Leading.Pending, Pending{&entry[0], touched(&r), e.Caller})
+	return r, entry, out
+}
+
+// isAmplified tells whether a write stores much more than it brings: a short update of a large user. A gateway bounds
+// the bytes that it has under way, and cannot know these.
+func isAmplified(c *shard.Change, after *shard.Record) bool {
+	return len(after.Name)+len(after.Email) > len(c.Name)+len(c.Email)+amplifiedBy
+}
+
+// pendingText returns the bytes of names and emails in a leader's pending writes of large users.
+func pendingText(r *State) (bytes int) {
+	for _, p := range r.Leading.Pending {
+		if n := len(p.Entry.Name) + len(p.Entry.Email); n > amplifiedBy {
+			bytes += n
+		}
 	}
-	r.Leading.Pending = append(r.Leading.Pending, Pending{now, e.Caller})
-	r.Log.Window = remember(r.Log.Window, now)
-	return r, out
+	return bytes
+}
+
+// touched returns how many nodes the answer to a write needs that comes into the log now.
+func touched(r *State) int {
+	if r.View.Leader == r.Self && !r.View.InSync && !r.Repair.AckRequired {
+		return 1
+	}
+	return 2
 }
 
 // sequenced returns the entries behind LSN from, up to LSN to, of the newest ones.

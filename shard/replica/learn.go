@@ -48,7 +48,7 @@ func learn(r State, e *Event, out []Effect) (State, []Effect) {
 			out = append(out, Effect{Kind: Answer, Caller: r.Leading.Pending[i].Caller, Reply: refusal})
 		}
 		r.Leading.Pending, r.Leading.Newest, r.Leading.Next = nil, nil, r.Log.Submitted
-		r.Log.Window = forgetBehind(r.Log.Window, r.Log.Submitted)
+		r.Cache.Rows = nil
 	}
 	if r.Backing.LaterEpoch == v.Epoch && !leads {
 		r.Backing.Asked = r.Backing.Later

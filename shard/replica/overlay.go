@@ -1,6 +1,10 @@
 package replica
 
-import "tandem/shard"
+import (
+	"slices"
+
+	"tandem/shard"
+)
 
 // Unwritten returns a user as this node has stored it, if RocksDB may lack that; else known is false, and RocksDB has
 // it. It is asked before RocksDB is read (rule R1).
@@ -45,7 +49,7 @@ func showStored(o Overlay, applied uint64) Overlay {
 		}
 		o.Stored = append(o.Stored, entries[:n])
 		if o.Storing[0] = entries[n:]; n == len(entries) {
-			o.Storing[0], o.Storing = nil, o.Storing[1:]
+			o.Storing = slices.Delete(o.Storing, 0, 1)
 		}
 	}
 	return o

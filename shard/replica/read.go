@@ -46,7 +46,7 @@ func kindOf(r *State, e *Event, reason string) EventKind {
 	if !e.Unread || reason != "" || r.View.Leader != r.Self {
 		return e.Kind
 	}
-	again := doneUnder(&r.Log.Window, e.Change.Request) != nil
+	_, again := r.Log.Window.Places[e.Change.Request]
 	pending := slices.ContainsFunc(r.Leading.Pending, func(p Pending) bool { return p.Entry.ID == e.Change.ID })
 	if e.Kind == WriteAsked && (again || pending || e.Now > e.Deadline) {
 		return e.Kind

@@ -128,15 +128,14 @@ func feedLast(r State, out []Effect) (State, []Effect) {
 	}
 	m.LastDue = false
 	entries, due := make([]shard.Entry, m.Barrier-m.Fed), m.Barrier
-	for i := len(r.Log.Window.Writes) - 1; i >= 0 && due > m.Fed; i-- {
-		n := r.Log.Window.Writes[i].Entry
+	for n, text := range newestFirst(r.Log.Window.Chunks) {
 		if n.LSN > due {
 			continue
 		}
-		if n.LSN < due {
+		if n.LSN < due || due == m.Fed {
 			break
 		}
-		entries[due-m.Fed-1] = *n
+		entries[due-m.Fed-1] = entryOf(n, text)
 		due--
 	}
 	if due > m.Fed {

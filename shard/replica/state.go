@@ -4,8 +4,9 @@ import "tandem/shard"
 
 // Pending is a write that the leader has sequenced and not yet applied.
 type Pending struct {
-	Done
-	Caller shard.Caller
+	Entry   *shard.Entry // which never changes
+	Touched int          // how many nodes its answer needs
+	Caller  shard.Caller
 }
 
 // Waiting is an answer that is held back until the log is applied up to LSN.
@@ -52,6 +53,7 @@ type State struct {
 	Damage        Damage
 	ReadError     string // why a file of this node's data cannot be read; "" if none is known that cannot be
 	Log           Log
+	Cache         Cache
 	Stream        Stream
 	Leading       Leading
 	Repair        Repair
@@ -144,6 +146,8 @@ type Backing struct {
 const (
 	MaxPending    = 256               // writes of a shard that are sequenced and not applied
 	entriesAtOnce = 32                // for which a leader makes room at once
+	amplifiedBy   = 1 << 10           // bytes that a write stores beyond what it brings, from which on it is amplified
+	amplifiedText = 12 << 10          // bytes of pending large users, with which amplified writes are refused
 	TellEvery     = 10 * 1000 * 1000  // ns between two notes of the applied LSN
 	AskEvery      = 40 * 1000 * 1000  // ns between two questions where the backup's log ends
 	CaughtUpEvery = 20 * 1000 * 1000  // ns between two notices that a backup has caught up
@@ -165,15 +169,14 @@ type Config struct {
 	LSN     uint64           // of the last entry of its log
 	History []shard.Position // of that log
 	Window  []shard.Entry    // of the request-id window, oldest first
+	Rows    int              // of its row cache
 }
 
 // New returns a replica as it is at a start. It knows no view yet.
 func New(c Config, now int64) State {
-	r := State{Shard: c.Shard, Self: c.Self, Peer: c.Peer,
+	r := State{Shard: c.Shard, Self: c.Self, Peer: c.Peer, Cache: Cache{Size: c.Rows},
 		Log:     Log{Applied: c.LSN, Submitted: c.LSN, History: c.History, Overlay: Overlay{Written: c.LSN}},
 		Leading: Leading{Next: c.LSN, BackoffLeast: BackoffFor, StoredFor: StoredFor, NearEnd: NearEnd}}
-	for i := range c.Window {
-		r.Log.Window = remember(r.Log.Window, Done{&c.Window[i], 2, now + shard.RememberFor})
-	}
+	r.Log.Window = remember(r.Log.Window, c.Window, 2, now)
 	return r
 }

@@ -1,6 +1,10 @@
 package replica
 
-import "tandem/shard"
+import (
+	"slices"
+
+	"tandem/shard"
+)
 
 // Step is the replication protocol: it takes a replica's state and an event and returns the state after it, with the
 // effects appended to out. It has no clock, no disk and no network; a state that went in is spent.
@@ -10,14 +14,14 @@ import "tandem/shard"
 // what is applied is answered, and who asked is told. A write that another event follows at once is sequenced, and goes
 // on with that.
 func Step(r State, e *Event, out []Effect) (State, []Effect) {
-	reason := NotServing(&r, e.Now)
+	reason, logged := NotServing(&r, e.Now), []shard.Entry(nil)
 	r.NotServingSince = shard.Since(r.NotServingSince, reason != "", e.Now) // time alone may have changed it
-	r.Log.Window = forget(r.Log.Window, e.Now)
+	r.Log.Window, r.Cache = forget(r.Log.Window, e.Now), admit(&r, e, reason == "")
 	switch kindOf(&r, e, reason) {
 	case WriteAsked:
 		current, at := newest(&r, e)
 		result, record := decide(&e.Change, current, shard.Weigh(e.Change.Match, e.Change.Unless, current))
-		r, out = sequence(r, e, turnAway(&r, e, aged(&r, e, reason)), decision{result, record, at}, out)
+		r, logged, out = sequence(r, e, turnAway(&r, e, aged(&r, e, reason)), decision{result, record, at}, out)
 	case GetAsked:
 		out = answerRead(e, turnAway(&r, e, aged(&r, e, reason)), out)
 	case CountAsked, PageAsked:
@@ -28,6 +32,7 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		r, out = noteDisk(r, e, out)
 	case ViewLearnt:
 		r, out = learn(r, e, out)
+		r.Log.Window = forgetBehind(r.Log.Window, max(r.Log.Submitted, r.Leading.Next))
 	case LeaseCame, DrainAsked, DrainOff, NodeStopping:
 		r = noteTerms(r, e)
 	case StreamUp, StreamDown:
@@ -41,14 +46,15 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 	case PositionAsked:
 		r, out = noteAsk(r, e, out)
 	case EntriesCame, LeaderTold:
-		r, out = takeEntries(r, e, out)
+		r, logged, out = takeEntries(r, e, out)
 	case SnapshotBegun, SnapshotCame, SnapshotEnded:
-		r, out = fill(r, e, out)
+		r, logged, out = fill(r, e, out)
 	case Ticked:
 		r, out = tell(r, out)
 	case ReadFailed, ReadDue, ReadsWell:
 		r, out = noteReading(r, e, out)
 	}
+	r.Log.Window, r.Cache = remember(r.Log.Window, logged, touched(&r), e.Now), writeThrough(r.Cache, &r.Log)
 	r.Log.Overlay = dropWritten(showStored(r.Log.Overlay, r.Log.Applied), e.Written, r.Log.Wiping)
 	if r.View.Leader == r.Self && !e.More {
 		if !r.View.InSync {
@@ -142,7 +148,6 @@ func release(r *State, now int64, free bool, out []Effect) ([]Pending, []Waiting
 			Touched: p.Touched, Record: recordOf(p.Entry)}})
 		n++
 	}
-	clear(r.Leading.Pending[:n])
 	held := r.Waiting[:0]
 	for _, w := range r.Waiting {
 		switch {
@@ -156,7 +161,7 @@ func release(r *State, now int64, free bool, out []Effect) ([]Pending, []Waiting
 		}
 	}
 	clear(r.Waiting[len(held):])
-	return r.Leading.Pending[n:], held, out
+	return slices.Delete(r.Leading.Pending, 0, n), held, out
 }
 
 // settle drops a damaged copy once nothing rests on it. For a stream that asked it drops a snapshot that was broken

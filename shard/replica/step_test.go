@@ -1,8 +1,9 @@
 package replica
 
 import (
-	"tandem/shard"
 	"testing"
+
+	"tandem/shard"
 )
 
 // drive gives events to a replica and returns it with all effects.
@@ -264,11 +265,11 @@ func TestRequestIDsThatAreUsedAgain(t *testing.T) {
 	}
 	r, _ = drive(r, entry(8, 10), entry(9, shard.RememberFor+10))
 	r, _ = drive(r, Event{Kind: LeaderTold, Caller: stream, Epoch: 1, Now: shard.RememberFor + 20})
-	if done := doneUnder(&r.Log.Window, shard.RequestID{1}); done == nil || done.Entry.LSN != 9 {
+	if done, _ := doneUnder(&r.Log.Window, shard.RequestID{1}); done == nil || done.LSN != 9 {
 		t.Errorf("the window has %+v", done)
 	}
 	r, _ = drive(r, Event{Kind: LeaderTold, Caller: stream, Epoch: 1, Now: 2*shard.RememberFor + 20})
-	if len(r.Log.Window.Places)+len(r.Log.Window.Writes) > 0 {
+	if len(r.Log.Window.Places)+len(r.Log.Window.Chunks) > 0 {
 		t.Errorf("not forgotten: %+v", r.Log.Window)
 	}
 }

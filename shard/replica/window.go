@@ -1,73 +1,163 @@
 package replica
 
-import "tandem/shard"
+import (
+	"iter"
+	"slices"
+
+	"tandem/shard"
+)
 
 // Window is the request-id window: the writes of the last shard.RememberFor, so that one that is asked for again is
-// answered as it was then (rule R18).
+// answered as it was then (rule R18). It is most of a busy node's heap, so a write in it has no pointer for the
+// garbage collector to follow.
 type Window struct {
 	Places map[shard.RequestID]uint64 // of the last write under each request id: its place among all that ever came in
-	Writes []Done                     // in the order of the log
-	Gone   uint64                     // how many have left at the front: the place of the first that is in Writes
+	Chunks []Chunk                    // in the order of the log; none is empty
+	Bytes  int                        // of memory that the chunks take
 }
 
-// Done is a write whose request id is remembered.
-type Done struct {
-	Entry   *shard.Entry // which never changes
-	Touched int          // how many nodes its answer needed
-	Until   int64        // ns on the node's clock; then its request id may be forgotten
+// Chunk is some writes of a window, one after another.
+type Chunk struct {
+	First  uint64 // the place of the first one
+	Writes []Done
+	Text   []byte // their ids, names and emails
 }
+
+// Done is a write whose request id is remembered: its entry, with the texts in those of its chunk.
+type Done struct {
+	Request              shard.RequestID
+	Group, Wall          int64
+	Epoch, LSN           uint64
+	Until                int64  // ns on the node's clock; then its request id may be forgotten
+	ID, Name, Email, End uint32 // where each text begins, and the last one ends
+	Result               shard.Result
+	Touched              uint8 // how many nodes its answer needed
+}
+
+// MaxWindow is how many bytes a window may take before its leader refuses writes. Only large users fill it.
+const MaxWindow = 64 << 20
+
+const (
+	chunkWrites = 64
+	chunkText   = 6 << 10           // bytes, at least
+	chunkLeast  = 8                 // writes as large as its first one fit into a chunk
+	chunkBytes  = chunkWrites * 128 // that a chunk takes beside its text, with its part of Places
+)
 
 // recordOf returns the user after an entry; of one that is deleted only the id and the version say something.
 func recordOf(n *shard.Entry) shard.Record {
 	return shard.Record{ID: n.ID, Name: n.Name, Email: n.Email, Group: n.Group, Epoch: n.Epoch, LSN: n.LSN}
 }
 
-// remember adds a write to a window.
-func remember(w Window, d Done) Window {
-	if w.Places == nil {
+// entryOf returns the entry of a write, of the text of its chunk.
+func entryOf(d *Done, text []byte) shard.Entry {
+	return shard.Entry{Request: d.Request, Result: d.Result, ID: string(text[d.ID:d.Name]),
+		Name: string(text[d.Name:d.Email]), Email: string(text[d.Email:d.End]), Group: d.Group, Epoch: d.Epoch, LSN: d.LSN,
+		Wall: d.Wall}
+}
+
+// remember adds writes to a window at now, whose answers needed so many nodes.
+func remember(w Window, entries []shard.Entry, touched int, now int64) Window {
+	if w.Places == nil && len(entries) > 0 {
 		w.Places = map[shard.RequestID]uint64{}
 	}
-	if n := len(w.Writes); n == cap(w.Writes) { // those at the front leave all the time, so append would copy too often
-		w.Writes = append(make([]Done, 0, 2*n+8), w.Writes...)
+	for i := range entries {
+		n, c := &entries[i], &Chunk{}
+		if len(w.Chunks) > 0 {
+			c = &w.Chunks[len(w.Chunks)-1]
+		}
+		place, size := c.First+uint64(len(c.Writes)), len(n.ID)+len(n.Name)+len(n.Email)
+		if len(c.Writes) == cap(c.Writes) || size > cap(c.Text)-len(c.Text) {
+			room := max(chunkText, chunkLeast*size)
+			w.Chunks = append(w.Chunks, Chunk{place, make([]Done, 0, chunkWrites), make([]byte, 0, room)})
+			c, w.Bytes = &w.Chunks[len(w.Chunks)-1], w.Bytes+chunkBytes+room
+		}
+		id := uint32(len(c.Text))
+		name := id + uint32(len(n.ID))
+		c.Text = append(append(append(c.Text, n.ID...), n.Name...), n.Email...)
+		c.Writes = append(c.Writes, Done{Request: n.Request, Group: n.Group, Wall: n.Wall, Epoch: n.Epoch, LSN: n.LSN,
+			Until: now + shard.RememberFor, ID: id, Name: name, Email: name + uint32(len(n.Name)), End: uint32(len(c.Text)),
+			Result: n.Result, Touched: uint8(touched)})
+		w.Places[n.Request] = place
 	}
-	w.Places[d.Entry.Request] = w.Gone + uint64(len(w.Writes))
-	w.Writes = append(w.Writes, d)
 	return w
 }
 
 // forget drops the request ids that have outlived every deadline, unless a later write has them.
 func forget(w Window, now int64) Window {
-	n := 0
-	for n < len(w.Writes) && w.Writes[n].Until < now {
-		if request := w.Writes[n].Entry.Request; w.Places[request] == w.Gone+uint64(n) {
+	for len(w.Chunks) > 0 && w.Chunks[0].Writes[0].Until < now {
+		c := &w.Chunks[0]
+		if request := c.Writes[0].Request; w.Places[request] == c.First {
 			delete(w.Places, request)
 		}
-		n++
+		if c.First, c.Writes = c.First+1, c.Writes[1:]; len(c.Writes) == 0 {
+			w.Bytes -= chunkBytes + cap(c.Text)
+			*c, w.Chunks = Chunk{}, w.Chunks[1:]
+		}
 	}
-	clear(w.Writes[:n])
-	w.Writes, w.Gone = w.Writes[n:], w.Gone+uint64(n)
+	if len(w.Chunks) == 0 {
+		return Window{} // a map keeps the memory that it once needed
+	}
 	return w
 }
 
 // forgetBehind drops the writes behind an LSN, which are lost.
 func forgetBehind(w Window, lsn uint64) Window {
-	n := len(w.Writes)
-	for n > 0 && w.Writes[n-1].Entry.LSN > lsn {
-		n--
-		if request := w.Writes[n].Entry.Request; w.Places[request] == w.Gone+uint64(n) {
+	for len(w.Chunks) > 0 {
+		c := &w.Chunks[len(w.Chunks)-1]
+		last := len(c.Writes) - 1
+		if c.Writes[last].LSN <= lsn {
+			break
+		}
+		if request := c.Writes[last].Request; w.Places[request] == c.First+uint64(last) {
 			delete(w.Places, request)
 		}
+		if c.Writes = c.Writes[:last]; last == 0 {
+			w.Bytes -= chunkBytes + cap(c.Text)
+			*c, w.Chunks = Chunk{}, w.Chunks[:len(w.Chunks)-1]
+		}
 	}
-	clear(w.Writes[n:])
-	w.Writes = w.Writes[:n]
 	return w
 }
 
-// doneUnder returns the write that was done under a request id, nil if none is remembered.
-func doneUnder(w *Window, request shard.RequestID) *Done {
+// doneUnder returns the write that was done under a request id, with the text of its chunk; nil if none is remembered.
+func doneUnder(w *Window, request shard.RequestID) (*Done, []byte) {
 	place, known := w.Places[request]
-	if !known {
-		return nil
+	for i := len(w.Chunks) - 1; known; i-- {
+		if c := &w.Chunks[i]; c.First <= place {
+			return &c.Writes[place-c.First], c.Text
+		}
 	}
-	return &w.Writes[place-w.Gone]
+	return nil, nil
+}
+
+// newestFirst walks over the writes of a window, each with the text of its chunk.
+func newestFirst(chunks []Chunk) iter.Seq2[*Done, []byte] {
+	return func(yield func(*Done, []byte) bool) {
+		for _, c := range slices.Backward(chunks) {
+			for i := len(c.Writes) - 1; i >= 0; i-- {
+				if !yield(&c.Writes[i], c.Text) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// CopyChunks returns the chunks of a window as they are now, for another goroutine. Texts only grow: it shares them.
+func CopyChunks(w *Window) []Chunk {
+	chunks := slices.Clone(w.Chunks)
+	for i := range chunks {
+		chunks[i].Writes = slices.Clone(chunks[i].Writes)
+	}
+	return chunks
+}
+
+// EntriesOf returns the writes in chunks of a window, oldest first.
+func EntriesOf(chunks []Chunk) (entries []shard.Entry) {
+	for done, text := range newestFirst(chunks) {
+		entries = append(entries, entryOf(done, text))
+	}
+	slices.Reverse(entries)
+	return entries
 }

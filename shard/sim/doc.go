@@ -10,6 +10,7 @@
 //	net_test.go        connections, delays, cuts
 //	disk_test.go       what is written, synced, lost and damaged
 //	log_test.go        the WAL, and how a start reads it
+//	replay_test.go     what a start finds of a log that was pruned
 //	old_test.go        old copies of folders, and nodes of two versions
 //	faults_test.go     which faults happen when
 //	deeds_test.go      faults as they are done

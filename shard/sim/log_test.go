@@ -5,6 +5,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+
 	"tandem/shard"
 	"tandem/shard/replica"
 )
@@ -179,6 +180,7 @@ func (w *simWorld) allMembers() bool {
 func (w *simWorld) recover(n *simNode) {
 	d := &n.disk
 	l := &d.ahead
+	w.checkReplay(n)
 	if len(l.hit)+l.cut > 0 {
 		pieces, shards, entries := []shard.LogPiece{}, copyShards(l.shards), maps.Clone(l.entries)
 		for i, b := range l.log[:len(l.log)-l.cut] {

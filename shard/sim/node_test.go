@@ -127,7 +127,7 @@ func (w *simWorld) boot(number int) {
 		}
 		n.tables[s] = tablesOf(d)
 		r := replica.New(replica.Config{Shard: s, Self: number, Peer: fmt.Sprint("db-", peer), LSN: d.last,
-			History: append([]shard.Position(nil), d.history...), Window: d.window()}, w.clock(n))
+			History: append([]shard.Position(nil), d.history...), Rows: s % 3, Window: d.window()}, w.clock(n))
 		if !w.plan.single {
 			r.Leading.BackoffLeast, r.Leading.NearEnd = w.delay(40*ms), w.plan.near
 		}

@@ -19,6 +19,12 @@ var plantedBugs = []planted{
 	{rule: "I3", name: "the overlay shows what is not stored yet", seed: 10, slow: true, edits: []edit{
 		{"../replica/step.go", "dropWritten(showStored(r.Log.Overlay, r.Log.Applied)", "dropWritten(showStored(r.Log.Overlay, r.Log.Submitted)"},
 		{"../replica/leader.go", "until, noteSubmitted(log.Overlay, entries)", "until, showStored(noteSubmitted(log.Overlay, entries), until)"}}},
+	{rule: "R1", name: "a user is cached that was read before other events", seed: 32, edits: []edit{
+		{"../replica/cache.go", "|| e.Began > 0 ", ""}}},
+	{rule: "R1", name: "the row cache outlives the leadership, and a snapshot", unreached: "a former leader must be sent a whole shard and lead again before its rows are replaced; TestTheRowCacheHasWhatIsStored holds it", edits: []edit{
+		{"../replica/learn.go", "r.Cache.Rows = nil", "_ = r.Cache"}}},
+	{rule: "R1", name: "the row cache keeps a user that was updated", seed: 4, edits: []edit{
+		{"../replica/cache.go", "*row = rowFor(recordOf(n))", "_ = row"}}},
 	{rule: "R1", name: "a scan is opened before RocksDB has what is stored", seed: 4, edits: []edit{
 		{"../replica/overlay.go", "return r.Log.Overlay.Written < from && from <= r.Log.Applied", "return false"}}},
 	{rule: "I4", name: "a refusal does not wait for the pending write that it rests on", seed: 10, edits: []edit{
@@ -119,7 +125,7 @@ var plantedBugs = []planted{
 	{rule: "R10", name: "a new leader serves before its disk has all", unreached: "a disk that takes as long as a grace is unhealthy by then (R12), and a leadership is handed over only when all is stored", edits: []edit{
 		{"../replica/learn.go", "r.Leading.Takeover, r.Leading.Next = r.Log.Submitted, r.Log.Submitted", "r.Leading.Takeover, r.Leading.Next = 0, r.Log.Submitted"}}},
 	{rule: "R10", name: "a new leader forgets the request ids of what it was sent", seed: 4, edits: []edit{
-		{"../replica/backup.go", "for i := range fresh {", "for i := range fresh[:0] {"}}},
+		{"../replica/backup.go", "return r, fresh, out", "return r, nil, out"}}},
 	{rule: "R11", name: "a write takes the epoch in which it is stored", seed: 36, edits: []edit{
 		{"../replica/leader.go", "		n := &entries[i]\n		if h", "		n := &entries[i]\n		n.Epoch = r.View.Epoch\n		if h"}}},
 	{rule: "R11", name: "a leader's history misses an epoch", seed: 18, slow: true, edits: []edit{
@@ -176,12 +182,16 @@ var plantedBugs = []planted{
 	{rule: "R16", name: "the first LSN that is read is not checked", seed: 224, edits: []edit{
 		{"disk_test.go", "if n := &s.wal[i]; replica.Follows(history, first, n) {", "if n := &s.wal[i]; replica.Follows(history, first, n) || len(list) == 0 && n.LSN > first && n.LSN <= last {"},
 		{"disk_test.go", "list, first = append(list, *n), first+1\n		}\n	}\n	return list", "list, first = append(list, *n), n.LSN+1\n		}\n	}\n	return list"}}},
+	{rule: "R17", name: "a replay takes the position of a shard for ahead of its data", seed: 6, edits: []edit{
+		{"../recovery.go", "return applied < sequence", "return applied+1 < sequence"}}},
+	{rule: "R17", name: "the log is pruned before it is flushed", seed: 2, edits: []edit{
+		{"../recovery.go", "s.Last > flushed || ", ""}}},
 	{rule: "R17", name: "the window of a repair that is broken off is not given back", unreached: "the next stream or the next repair of that shard gives it back, so that others only wait longer; TestRepairsGiveTheirPlaceBack holds it", edits: []edit{
 		{"../replica/repair.go", "	if r.Leading.Feeding && !feeding {", "	if r.Leading.Feeding && !feeding && m.Compared {"}}},
 	{rule: "R18", name: "request ids are forgotten", seed: 2, edits: []edit{
 		{"../replica/leader.go", "	case done != nil:\n", "	case done != nil && e.Now < 0:\n"}}},
 	{rule: "R18", name: "request ids are dropped by count", seed: 2, edits: []edit{
-		{"../replica/window.go", "for n < len(w.Writes) && w.Writes[n].Until < now {", "for n < len(w.Writes) && (w.Writes[n].Until < now || len(w.Writes)-n > 2) {"}}},
+		{"../replica/window.go", "w.Chunks[0].Writes[0].Until < now {", "(w.Chunks[0].Writes[0].Until < now || len(w.Places) > 2) {"}}},
 	{rule: "R18", name: "request ids are forgotten at a restart", seed: 438, edits: []edit{
 		{"node_test.go", "d.window()}, w.clock(n))\n", "nil}, w.clock(n))\n"}}},
 	{rule: "R18", name: "request ids are not sent with a snapshot", unreached: "not met in some thousand seeds since a gateway has two tries at a node: a write must be tried again, within its deadline, at a backup that a snapshot has filled and that has become the leader; TestEndFramesFit and TestSnapshotsAreStored hold that the window is sent and stored", edits: []edit{
@@ -232,7 +242,7 @@ var plantedBugs = []planted{
 	{rule: "R24", name: "a leadership is handed to a backup that was not compared", unreached: "not met in some thousand seeds: an old copy of a backup must come back just when its leader hands over, between the connection and the comparison; TestHandingOver holds it", edits: []edit{
 		{"../replica/step.go", "r.Log.Applied == r.Leading.Next && r.Stream.Agreed &&\n		r.Stream.PeerStored >= r.Leading.Next {", "r.Log.Applied == r.Leading.Next {"}}},
 	{rule: "R26", name: "a write that waited for a file is decided without what was written since", seed: 1678, edits: []edit{
-		{"../replica/leader.go", "e.Began > 0 && i >= 0; i--", "e.Began < 0 && i >= 0; i--"}}},
+		{"../replica/leader.go", "last == nil && e.Began > 0 {", "last == nil && e.Began < 0 {"}}},
 	{rule: "R26", name: "what was read from a file before the replica had all acknowledged writes decides a write", unreached: "not met in some thousand seeds: a leadership must be lost and come back while one read is under way; TestWriteThatWaitedForAFileThroughAView holds it", edits: []edit{
 		{"../replica/step.go", "aged(&r, e, reason)), decision{", "reason), decision{"}}},
 	{rule: "R26", name: "a leader whose reads hang keeps its shards", seed: 17, single: true, edits: []edit{

@@ -52,8 +52,12 @@ func (w *simWorld) report(n *simNode, run func()) {
 	w.on(n, n.reported-w.now, run)
 }
 
-// lookUp reads a user as the shell does: what RocksDB may lack the replica has.
+// lookUp reads a user as the shell does: the replica has some cached, and what RocksDB may lack.
 func (w *simWorld) lookUp(n *simNode, s int, id string) (shard.Record, bool) {
+	if row := replica.Cached(n.replicas[s], id); row != nil {
+		w.seen["read: from the row cache"]++
+		return *row, true
+	}
 	if current, exists, known := replica.Unwritten(n.replicas[s], id); known {
 		return current, exists
 	}

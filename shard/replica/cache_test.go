@@ -1,0 +1,38 @@
+package replica
+
+import (
+	"strings"
+	"testing"
+
+	"tandem/shard"
+)
+
+// A cached user changes when its write is stored, not before. It goes when it is deleted or becomes large, and with the
+// leadership.
+func TestTheRowCacheHasWhatIsStored(t *testing.T) {
+	ada := shard.Record{ID: "a", Name: "Ada", Epoch: 1, LSN: 1}
+	write := func(op shard.Op, name string) Event {
+		return Event{Kind: WriteAsked, Exists: true, Current: ada,
+			Change: shard.Change{Op: op, ID: "a", Fields: shard.HasName, Name: name}}
+	}
+	stored := Event{Kind: DiskStored, LSN: 8}
+	for name, c := range map[string]struct {
+		events []Event
+		want   string // the cached name
+	}{
+		"read":             {[]Event{{Kind: GetAsked, Exists: true, Current: ada}}, "Ada"},
+		"read a while ago": {[]Event{{Kind: GetAsked, Exists: true, Current: ada, Began: 1}}, ""},
+		"pending":          {[]Event{write(shard.Update, "Eve")}, "Ada"},
+		"stored":           {[]Event{write(shard.Update, "Eve"), stored}, "Eve"},
+		"large":            {[]Event{write(shard.Update, strings.Repeat("e", rowText)), stored}, ""},
+		"deleted":          {[]Event{write(shard.Delete, ""), stored}, ""},
+		"replaced":         {[]Event{write(shard.Update, "Eve"), {Kind: ViewLearnt, View: shard.View{Epoch: 2, Leader: 1}}}, ""},
+	} {
+		r := replicaAt(0, shard.View{Epoch: 1, Backup: 1}, 0)
+		r.Cache.Size = 1
+		r, _ = drive(r, c.events...)
+		if row := Cached(&r, "a"); (row == nil) != (c.want == "") || row != nil && row.Name != c.want || Cached(&r, "b") != nil {
+			t.Errorf("%s: %+v", name, row)
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package replica
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"tandem/shard"
+)
+
+// The window gives back what a list of its writes would, across chunks, however writes come, expire and are lost.
+func TestTheWindowIsAListOfWrites(t *testing.T) {
+	rng, w, list := rand.New(rand.NewPCG(1, 2)), Window{}, []shard.Entry(nil)
+	now, lsn := int64(0), uint64(0)
+	for round := range 300 {
+		for i := range rng.IntN(40) {
+			lsn++
+			list = append(list, shard.Entry{Request: shard.RequestID{byte(round), byte(round >> 8), byte(i)}, LSN: lsn, Wall: now,
+				ID: fmt.Sprint(lsn), Name: strings.Repeat("n", rng.IntN(1<<rng.IntN(12))), Email: "e", Group: int64(i)})
+			w = remember(w, list[len(list)-1:], 2, now)
+		}
+		if now += rng.Int64N(shard.RememberFor / 5); rng.IntN(8) == 0 {
+			lsn -= min(lsn, rng.Uint64N(100))
+		}
+		w = forgetBehind(forget(w, now), lsn)
+		list = slices.DeleteFunc(list, func(n shard.Entry) bool { return n.LSN > lsn || n.Wall+shard.RememberFor < now })
+		bytes := 0
+		for _, c := range w.Chunks {
+			bytes += chunkBytes + cap(c.Text)
+		}
+		if !slices.Equal(EntriesOf(CopyChunks(&w)), list) || len(w.Places) != len(list) || w.Bytes != bytes {
+			t.Fatalf("round %d: %d request ids in %d bytes, expected %d in %d", round, len(w.Places), w.Bytes, len(list), bytes)
+		}
+		for _, n := range list {
+			if got := entryOf(doneUnder(&w, n.Request)); got != n {
+				t.Fatalf("found %+v, expected %+v", got, n)
+			}
+		}
+	}
+}
+
+// A leader whose window is full refuses new writes until some are forgotten, and still answers those that it has done.
+func TestAFullWindowRefusesWrites(t *testing.T) {
+	r, name := replicaAt(0, shard.View{Epoch: 1, Backup: 1}, 0), strings.Repeat("n", shard.MaxText)
+	write := func(i int, now int64) shard.Reply {
+		var out []Effect
+		r, out = drive(r, Event{Kind: WriteAsked, Now: now, Deadline: now, Change: shard.Change{Op: shard.Create,
+			Request: shard.RequestID{byte(i), byte(i >> 8)}, ID: fmt.Sprint(i), Name: name}},
+			Event{Kind: DiskStored, Now: now, LSN: math.MaxUint64})
+		return out[slices.IndexFunc(out, func(fx Effect) bool { return fx.Kind == Answer })].Reply
+	}
+	n, most := 0, MaxWindow/shard.MaxText
+	for n < most && write(n, 1).Result == shard.Created {
+		n++
+	}
+	if n < most*3/4 || write(n, 1).Refusal != shard.Busy || write(0, 1).Result != shard.Created {
+		t.Errorf("after %d writes: %v", n, write(n, 1).Refusal)
+	}
+	if got := write(n, 2+shard.RememberFor); got.Result != shard.Created {
+		t.Errorf("later: %s", got.Reason)
+	}
+}
+
+// Short updates of large users are refused while one is pending; small users, and writes that bring their bytes, are not.
+func TestAmplifiedWritesAreBounded(t *testing.T) {
+	r, large := replicaAt(0, inSync, 1000), strings.Repeat("n", amplifiedText)
+	for i, c := range []struct {
+		stored, sent string
+		refusals     int
+	}{{large, "", 0}, {large, "", 1}, {"small", "", 0}, {"", large, 0}} {
+		id, out := fmt.Sprint(i), []Effect(nil)
+		r, out = drive(r, Event{Kind: WriteAsked, Exists: true, Current: shard.Record{ID: id, Name: c.stored},
+			Change: shard.Change{Request: shard.RequestID{byte(i)}, Op: shard.Update, ID: id, Fields: shard.HasEmail, Email: c.sent}})
+		if count(out, Answer) != c.refusals || c.refusals > 0 && out[0].Reply.Refusal != shard.Busy {
+			t.Errorf("write %d: %d answers", i, count(out, Answer))
+		}
+	}
+}

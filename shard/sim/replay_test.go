@@ -1,0 +1,49 @@
+package sim
+
+import (
+	"maps"
+	"math/rand/v2"
+
+	"tandem/shard"
+)
+
+// checkReplay holds that a start finds all that a node's log was given, when RocksDB has lost its memory: its files have
+// each shard up to a batch of its own, the log is pruned as early as may be, and the rest is replayed. It draws by a
+// generator of its own, so that a seed's run stays as it is.
+func (w *simWorld) checkReplay(n *simNode) {
+	l := &n.disk.ahead
+	if len(l.log) == 0 {
+		return
+	}
+	rng := rand.New(rand.NewPCG(^w.seed, uint64(n.process)<<8|uint64(n.number)))
+	flushed, segments := l.number-rng.Uint64N(uint64(len(l.log))+1), []shard.LogSegment{}
+	for _, b := range l.log {
+		if rng.IntN(4) == 0 {
+			segments = append(segments, shard.LogSegment{Last: b.head.Number, Bytes: 1})
+		}
+	}
+	pruned := uint64(0)
+	if k := shard.PruneLog(segments, flushed, shard.KeepLogFor, rng.IntN(2) == 0, rng.Int64N(4)); k > 0 {
+		pruned = segments[k-1].Last
+	}
+	given, found := copyShards(l.shards), copyShards(l.shards)
+	for _, s := range w.heldBy(n) {
+		take := func(to *simShard, wanted func(sequence uint64) bool) {
+			for _, b := range l.log {
+				for i := range b.parts {
+					if b.parts[i].shard == s && wanted(b.head.Number) {
+						to.take(&b.parts[i].effect)
+					}
+				}
+			}
+		}
+		applied := flushed + rng.Uint64N(l.number-flushed+1) // a full memtable is flushed by itself
+		take(given[s], func(uint64) bool { return true })
+		take(found[s], func(sequence uint64) bool { return sequence <= applied })
+		take(found[s], func(sequence uint64) bool { return sequence > pruned && shard.Replays(applied, sequence) })
+		if found[s].last != given[s].last || !maps.Equal(found[s].records, given[s].records) {
+			w.fail("node %d: shard %d lacks writes after a replay: its files go to batch %d, the log is pruned to %d",
+				n.number, s, applied, pruned)
+		}
+	}
+}
