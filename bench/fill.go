@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +9,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/bench/cluster"
 )
@@ -155,15 +157,17 @@ const (
 // createBatch sends the creates of some users in one request, and returns an outcome for each.
 func createBatch(client *http.Client, target string, users []user) []string {
 	all := func(why string) []string { return slices.Repeat([]string{why}, len(users)) }
-	body := bytes.Buffer{}
-	for _, u := range users {
-		line, err := json.Marshal(map[string]any{"op": "create", "user": u})
-		if err != nil {
+	body, change := bytes.NewBuffer(make([]byte, 0, 160*len(users))), struct {
+		Op   string `json:"op"`
+		User user   `json:"user"`
+	}{Op: "create"}
+	out := jsontext.NewEncoder(body)
+	for _, change.User = range users {
+		if err := json.MarshalEncode(out, &change); err != nil {
 			return all(err.Error())
 		}
-		body.Write(append(line, '\n'))
 	}
-	answer, err := client.Post(target+"/api/user/batch", "application/x-ndjson", &body)
+	answer, err := client.Post(target+"/api/user/batch", "application/x-ndjson", body)
 	if err != nil {
 		return all(ownShare(cluster.Blame(err), reasonOf(err)))
 	}
@@ -175,10 +179,12 @@ func createBatch(client *http.Client, target string, users []user) []string {
 		}
 		return all("status " + answer.Status)
 	}
-	outcomes, lines := all("an answer broke off"), json.NewDecoder(answer.Body)
+	outcomes, lines := all("an answer broke off"), jsontext.NewDecoder(answer.Body)
 	for i := range outcomes {
-		line := struct{ Status int }{}
-		if err = lines.Decode(&line); err != nil {
+		line := struct {
+			Status int `json:"status"`
+		}{}
+		if err = json.UnmarshalDecode(lines, &line); err != nil {
 			break
 		}
 		if outcomes[i] = ""; line.Status != http.StatusCreated {

@@ -171,8 +171,8 @@ func auditWrite(a *auditing, c *call, status int) {
 	}
 	for i := range c.lines {
 		at := &c.lines[i]
-		if line.ID, line.Status = cutID(at.id), at.answered.status; at.message != nil {
-			line.Op = opNames[at.message.Op]
+		if line.ID, line.Status = cutID(at.user.ID), at.answered.status; at.asks {
+			line.Op = opNames[at.kind.op]
 		}
 		audit(a, line)
 		line.Op = ""

@@ -2,12 +2,10 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strconv"
 	"time"
 
@@ -28,8 +26,9 @@ const (
 	maxIDs     = 100     // users that a list names
 	// turns of lines that nodes are asked about, of all batches: twice as many gain little, and hold others up for twice
 	// the time. A long line takes one for each askBytes of it, as what holds others up then are its bytes
-	batchAsks = 256
-	askBytes  = 2 << 10
+	batchAsks = 768
+	waveAsks  = 128 // of one wave
+	askBytes  = 512
 )
 
 // lineTakes is for how many ns a line is read and answered while other batches are, too: so much earlier its batch
@@ -67,12 +66,14 @@ var changeKinds = map[string]changeKind{
 // batchLine is one on its way: what a node is asked, or the answer that refuses it.
 type batchLine struct {
 	text     []byte
-	id       string // of its user; "" while none is known
-	success  int    // status
+	asks     bool        // it is not refused
+	kind     changeKind  // without an op it is a get
+	user     wire.Record // its id is "" while none is known
+	fields   uint8       // of an update
+	shard    int
 	p        preconditions
-	message  *wire.Message // nil for one that is refused
-	follows  bool          // a line before is about the same user
-	later    *batchLine    // the next one that is; nil for none
+	follows  bool       // a line before is about the same user
+	later    *batchLine // the next one that is; nil for none
 	answered response
 }
 
@@ -125,26 +126,31 @@ func serveBatch(wiring *wiring, c *call) response {
 // splitLines makes lines of a body. Those without text are none.
 func splitLines(b batch) batch {
 	body := b.lines[0].text
-	b.lines = b.lines[:0]
+	b.lines = make([]batchLine, 0, min(maxLines, 1+bytes.Count(body, []byte("\n"))))
+	found := 0
 	for text := range bytes.Lines(body) {
 		if text = bytes.TrimSpace(text); len(text) > 0 {
-			b.lines = append(b.lines, batchLine{text: text})
+			if found++; found <= maxLines { // a body of millions of short lines is only counted
+				b.lines = append(b.lines, batchLine{text: text})
+			}
 		}
 	}
-	if b.refused = len(b.lines) == 0 || len(b.lines) > maxLines; b.refused {
+	if b.refused = found == 0 || found > maxLines; b.refused {
 		status := http.StatusRequestEntityTooLarge
-		if len(b.lines) == 0 {
+		if found == 0 {
 			status = http.StatusBadRequest
 		}
-		b.answer = problem(status, fmt.Sprintf("expected 1 to %d lines, found %d; none was done", maxLines, len(b.lines)), nil)
+		b.answer = problem(status, fmt.Sprintf("expected 1 to %d lines, found %d; none was done", maxLines, found), nil)
 	}
 	return b
 }
 
 // readLines makes the write of each line, or the answer that refuses it.
 func readLines(b batch) batch {
+	in, c := &jsonReader{}, change{}
 	for i := range b.lines {
-		at, c := &b.lines[i], change{}
+		at := &b.lines[i]
+		c = change{User: c.User[:0]}
 		if err := json.Unmarshal(at.text, &c, json.RejectUnknownMembers(true)); err != nil {
 			if wrong := (*json.SemanticError)(nil); errors.As(err, &wrong) && wrong.Err != nil {
 				err = wrong.Err // without the names of Go's types
@@ -159,7 +165,7 @@ func readLines(b batch) batch {
 				[]fieldError{{"op", "expected create, update or delete"}})
 			continue
 		}
-		user, have, bad, err := decodeUser(c.User, kind.required)
+		user, have, bad, err := decodeUser(in, c.User, kind.required)
 		if kind.op == wire.Delete && have&^hasID != 0 {
 			bad = append(bad, fieldError{"user", "expected only the id of a user that is to be deleted"})
 		}
@@ -182,12 +188,10 @@ func readLines(b batch) batch {
 		if have&hasID == 0 {
 			user.ID = uuid.NewString()
 		}
-		s, _ := shard.ShardOf(b.wiring.Layout, user.ID)
-		at.id, at.p, at.success = user.ID, p, kind.success
-		at.message = &wire.Message{Kind: wire.Write, Shard: uint64(s), Request: uuid.New(), Op: kind.op, Record: user,
-			Match: wireCondition(p.match), Unless: wireCondition(p.unless)}
-		if kind.op == wire.Update {
-			at.message.Fields = have &^ hasID
+		at.shard, _ = shard.ShardOf(b.wiring.Layout, user.ID)
+		at.user, at.p, at.kind = user, p, kind
+		if at.asks = true; kind.op == wire.Update {
+			at.fields = have &^ hasID
 		}
 	}
 	return b
@@ -198,75 +202,105 @@ func orderLines(b batch) batch {
 	last := make(map[string]*batchLine, len(b.lines))
 	for i := range b.lines {
 		at := &b.lines[i]
-		if at.message == nil {
+		if !at.asks {
 			continue
 		}
-		if before := last[at.id]; before != nil {
+		if before := last[at.user.ID]; before != nil {
 			before.later, at.follows = at, true
 		}
-		last[at.id] = at
+		last[at.user.ID] = at
 	}
 	return b
 }
 
-// askLines asks for all lines, many at once. Those of a shard go together, since its replicas do them together; which
-// shard comes first differs between batches, so that not all ask the same one.
+// askLines asks for all lines. Those of each pair of nodes have a goroutine, so that a pair that does not answer holds
+// no others up. Those of a shard go together, since its replicas do them together; which shard comes first differs
+// between batches, so that not all ask the same one.
 func askLines(b batch) batch {
-	next, over := make(chan *batchLine, len(b.lines)), make(chan struct{}, atOnce(b.lines))
-	order, shards := make([]*batchLine, 0, len(b.lines)), uint64(b.wiring.Layout.Shards)
+	l := b.wiring.Layout
+	byShard, byPair := make([][]*batchLine, l.Shards), make([][]*batchLine, l.Nodes)
 	for i := range b.lines {
-		if at := &b.lines[i]; at.message != nil && !at.follows {
-			order = append(order, at)
+		if at := &b.lines[i]; at.asks && !at.follows {
+			byShard[at.shard] = append(byShard[at.shard], at)
 		}
 	}
-	first := uint64(b.began) % shards
-	turn := func(at *batchLine) uint64 { return (at.message.Shard + first) % shards }
-	slices.SortStableFunc(order, func(a, b *batchLine) int { return cmp.Compare(turn(a), turn(b)) })
-	for _, at := range order {
-		next <- at
+	for i := range l.Shards {
+		s := int((b.began + int64(i)) % int64(l.Shards))
+		first, _ := shard.Pair(l, s)
+		byPair[first] = append(byPair[first], byShard[s]...)
 	}
-	close(next)
 	deadline := int64(b.wiring.Config.Deadline)
 	began := b.began - min(int64(len(b.lines))*lineTakes, deadline/4)
 	inTime, cancel := context.WithTimeout(context.Background(), time.Duration(began+deadline-proc.Clock()))
 	defer cancel()
-	for range cap(over) {
-		go askNext(inTime, b.wiring, next, began, over)
+	over := make(chan struct{}, len(byPair))
+	for _, lines := range byPair {
+		go askInWaves(inTime, b.wiring, lines, began, over)
 	}
-	for range cap(over) {
+	for range byPair {
 		<-over
 	}
 	return b
 }
 
-// turnsOf returns how many turns a line takes.
-func turnsOf(at *batchLine) int64 { return min(1+int64(len(at.text))/askBytes, batchAsks) }
-
-// atOnce returns how many lines of a batch are asked for, or wait for their turn, at the same time: as many as fill all
-// turns. Turns are given in the order in which they are waited for, so more of one batch would keep others from theirs.
-func atOnce(lines []batchLine) int {
-	turns := int64(0)
-	for i := range lines {
-		turns += turnsOf(&lines[i])
+// cutWave returns how many of the first lines are asked for at once, and how many turns they take. Turns are given in
+// the order in which they are waited for, so larger waves would keep other batches from theirs.
+func cutWave(lines []*batchLine) (n int, turns int64) {
+	for ; n < len(lines); n++ {
+		more := min(1+int64(len(lines[n].text))/askBytes, waveAsks)
+		if turns+more > waveAsks {
+			break
+		}
+		turns += more
 	}
-	return int(min(int64(len(lines)), max(1, batchAsks*int64(len(lines))/max(1, turns))))
+	return n, turns
 }
 
-// askNext is a goroutine that asks for lines, one after the other: after each for those about the same user, so that
-// nobody waits for them who could ask for others. When inTime is done no line waits for its turn any more.
-func askNext(inTime context.Context, wiring *wiring, next <-chan *batchLine, began int64, over chan<- struct{}) {
-	for first := range next {
-		for at := first; at != nil; at = at.later {
-			turns := turnsOf(at)
-			late := wiring.BatchAsks.Acquire(inTime, turns)
-			answered := askLeader(wiring, at.message, began) // which asks nobody after the deadline
-			if late == nil {
-				wiring.BatchAsks.Release(turns)
-			}
-			at.answered = outcomeResponse(at.id, at.p, answered, at.success)
+// askInWaves is a goroutine that asks for lines, and in a later wave for each one that follows about the same user.
+// When inTime is done no wave waits for its turns any more.
+func askInWaves(inTime context.Context, wiring *wiring, lines []*batchLine, began int64, over chan<- struct{}) {
+	for len(lines) > 0 {
+		n, turns := cutWave(lines)
+		late := wiring.BatchAsks.Acquire(inTime, turns)
+		var w *wave
+		select {
+		case w = <-wiring.Waves:
+		default:
 		}
+		w = nextWave(w, n)
+		for i, at := range lines[:n] {
+			w.inquiries[i].message = messageOf(at)
+		}
+		asked := askLeaders(wiring, w, began) // which asks nobody after the deadline
+		if late == nil {
+			wiring.BatchAsks.Release(turns)
+		}
+		for i, at := range lines[:n] {
+			body := []byte(nil)
+			if at.kind.op == 0 {
+				body = make([]byte, 0, 256)
+			}
+			at.answered = outcomeResponse(at.user.ID, at.p, asked[i].outcome, at.kind.success, body)
+			if at.later != nil {
+				lines = append(lines, at.later)
+			}
+		}
+		select {
+		case wiring.Waves <- w:
+		default:
+		}
+		lines = lines[n:]
 	}
 	over <- struct{}{}
+}
+
+// messageOf returns what a node is asked for a line.
+func messageOf(at *batchLine) wire.Message {
+	if at.kind.op == 0 {
+		return wire.Message{Kind: wire.Get, Shard: uint64(at.shard), Record: at.user}
+	}
+	return wire.Message{Kind: wire.Write, Shard: uint64(at.shard), Request: uuid.New(), Op: at.kind.op, Fields: at.fields,
+		Record: at.user, Match: wireCondition(at.p.match), Unless: wireCondition(at.p.unless)}
 }
 
 // answerLines says what became of each line, in their order.
@@ -275,8 +309,8 @@ func answerLines(b batch) batch {
 	for i := range b.lines {
 		at := &b.lines[i]
 		body = strconv.AppendInt(append(body, `{"status":`...), int64(at.answered.status), 10)
-		if at.id != "" {
-			body, _ = jsontext.AppendQuote(append(body, `,"id":`...), at.id)
+		if at.user.ID != "" {
+			body, _ = jsontext.AppendQuote(append(body, `,"id":`...), at.user.ID)
 		}
 		if at.answered.etag != "" {
 			body, _ = jsontext.AppendQuote(append(body, `,"etag":`...), at.answered.etag)
@@ -294,8 +328,8 @@ func answerLines(b batch) batch {
 func touchedBy(b batch) int {
 	views, asked := currentViews(b.wiring.Views).Views, map[int]bool{}
 	for i := range b.lines {
-		if at := &b.lines[i]; at.message != nil && at.answered.touched > 0 {
-			v := views[at.message.Shard]
+		if at := &b.lines[i]; at.asks && at.answered.touched > 0 {
+			v := views[at.shard]
 			asked[v.Leader] = true
 			if at.answered.touched > 1 {
 				asked[v.Backup] = true
@@ -332,8 +366,7 @@ func getUsers(wiring *wiring, c *call) response {
 			continue
 		}
 		s, _ := shard.ShardOf(wiring.Layout, id)
-		b.lines[i] = batchLine{id: id, success: http.StatusOK,
-			message: &wire.Message{Kind: wire.Get, Shard: uint64(s), Record: wire.Record{ID: id}}}
+		b.lines[i] = batchLine{asks: true, kind: changeKind{success: http.StatusOK}, user: wire.Record{ID: id}, shard: s}
 	}
 	if refused := refuseParameters(bad); refused != nil {
 		return *refused

@@ -205,7 +205,7 @@ func TestUsersByTheirIDs(t *testing.T) {
 func TestLinesAboutOneUserHoldNobodyUp(t *testing.T) {
 	r, lines, others := newRig(t, 3*time.Second, 20*time.Millisecond), []string{}, atomic.Bool{}
 	r.must(201, "POST", "/api/user/", ada)
-	for range 2 * batchAsks {
+	for range 4 * waveAsks {
 		lines = append(lines, `{"op":"update","user":{"id":"13AE742","group":8}}`)
 	}
 	lines = append(lines, `{"op":"create","user":`+strings.Replace(ada, "13AE742", "other", 1)+`}`)
@@ -257,7 +257,7 @@ func TestLinesThatGetNoTurn(t *testing.T) {
 // Long lines take several turns each, so that fewer of them are under way.
 func TestLongLinesTakeMoreTurns(t *testing.T) {
 	r, lines := newRig(t, 200*time.Millisecond, ample), []string{}
-	for i := range 40 {
+	for i := range 200 {
 		lines = append(lines, fmt.Sprintf(`{"op":"create","user":{"id":"u%d","name":"%s","email":"a","group":1}}`, i,
 			strings.Repeat("a", 7*askBytes)))
 	}
@@ -271,23 +271,23 @@ func TestLongLinesTakeMoreTurns(t *testing.T) {
 			asked[m.Record.ID] = true
 		}
 	}
-	if len(asked) != batchAsks/8 {
-		t.Errorf("%d lines were under way at once, expected %d", len(asked), batchAsks/8)
+	if want := len(r.nodes) * waveAsks / 8; len(asked) != want {
+		t.Errorf("%d lines were under way at once, expected %d", len(asked), want)
 	}
 }
 
-// A batch has no more lines waiting than fill all turns, however long they are: else short lines of others would wait for
+// A wave takes only a part of all turns, however long its lines are: else short lines of others would wait for
 // all of them.
 func TestABatchLeavesTurnsToOthers(t *testing.T) {
 	for name, c := range map[string]struct{ lines, bytes, want int }{
-		"none": {0, 0, 0}, "few": {3, 100, 3}, "many": {1000, 100, batchAsks}, "long": {240, 7 * askBytes, batchAsks / 8},
+		"none": {0, 0, 0}, "few": {3, 100, 3}, "many": {1000, 100, waveAsks}, "long": {240, 7 * askBytes, waveAsks / 8},
 		"longest": {4, maxBatch / 4, 1},
 	} {
-		lines := make([]batchLine, c.lines)
+		lines := make([]*batchLine, c.lines)
 		for i := range lines {
-			lines[i].text = make([]byte, c.bytes)
+			lines[i] = &batchLine{text: make([]byte, c.bytes)}
 		}
-		if got := atOnce(lines); got != c.want {
+		if got, _ := cutWave(lines); got != c.want {
 			t.Errorf("%s: %d at once, expected %d", name, got, c.want)
 		}
 	}

@@ -17,7 +17,7 @@ func BenchmarkDecodeUser(b *testing.B) {
 	b.SetBytes(int64(len(body)))
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, _, bad, err := decodeUser(body, needed); err != nil || bad != nil {
+		if _, _, bad, err := decodeUser(&jsonReader{}, body, needed); err != nil || bad != nil {
 			b.Fatal(bad, err)
 		}
 	}

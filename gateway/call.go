@@ -3,9 +3,9 @@ package main
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
+	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/proc"
 )
@@ -43,71 +43,156 @@ func failed(uncertainTries int, err error) outcome {
 	return outcome{uncertainTries: uncertainTries, err: err}
 }
 
-// askLeader sends a get or a write to the leader of its shard until it is answered: again with the same request id
-// after a broken connection, a try without an answer and a refusal that may pass, at the replica that nextTry says.
-// Every try is listened to until the end, so an outcome counts that comes after its try was given up. One that the
-// deadline cuts short tells little. began, from when on the deadline counts, is in ns on the boot-time clock; a line of
-// a batch may have waited for its turn since then, and is not asked for if the deadline is over. The message belongs to
-// the links from then on. Errors: errLate and errUnavailable with the last reason that tells something, errNode.
-func askLeader(wiring *wiring, m *wire.Message, began int64) (o outcome) {
-	set := currentViews(wiring.Views)
-	view, most := set.Views[m.Shard], min(wiring.Config.Links, triesAtNode)
-	start, until := proc.Clock(), began+int64(wiring.Config.Deadline)
-	retry, nodes := retryState{view: view, node: view.Leader, due: start}, [2]int{view.Leader, view.Backup}
-	var replies [2]chan reply // by node, as are the numbers of tries that wait for an answer, and of all tries
-	var pending, sent [2]int
-	open := make([]try, 0, 4) // tries of a write that a node may have begun, or may yet begin
-	a := account{message: m, began: began, reason: errUnasked}
-	told, uncertain, accepted := none, false, false // told: of what kind the account's reason is
-	late := time.NewTimer(min(wiring.Config.Try, time.Duration(until-start)))
-	defer func() { late.Stop(); o.account = closeAccount(wiring, a, retry, sent, o) }()
-	for now := start; now < until && retry.persistent < len(nodes); now = proc.Clock() {
-		side := slices.Index(nodes[:], retry.node)
-		if !retry.waiting && retry.due <= now {
-			retry.waiting, retry.due = true, now+int64(patienceWith(wiring.Config.Try, pending[side]))
-			if replies[side] == nil {
-				replies[side] = make(chan reply, most)
-			}
-			if pending[side] < most {
-				at := try{now, min(until, now+int64(wiring.Config.Try-tryMargin))}
-				if sent[0]+sent[1] > 0 {
-					a.shares = append(a.shares, share{lostTo[retry.last], now - began - sumOf(a.shares)})
-					wiring.Metrics.Retries.WithLabelValues(string(retry.last)).Inc()
-				}
-				links := wiring.Links[retry.node] // first tries share a connection, and so its system calls
-				sendTry(links[sent[side]%len(links)], m, replies[side], at)
-				open, pending[side], sent[side] = append(open, at), pending[side]+1, sent[side]+1
-			}
-		}
-		if now > start { // in the first round it has just been set
-			late.Reset(time.Duration(min(retry.due, until) - now))
-		}
-		got, from := awaitReply(replies, late.C, set.Changed)
-		if open, accepted = acceptReply(open, got, m.Kind == wire.Write); accepted {
-			return outcome{message: got.message, node: nodes[from]}
-		}
-		now = proc.Clock()
-		what, why := none, error(nil)
-		switch {
-		case from >= 0:
-			what, why = classifyReply(got, wiring.Members[nodes[from]].Name)
-			pending[from], uncertain = pending[from]-1, uncertain || !notExecuted[what]
-			if what == none {
-				return failed(countUncertain(m, uncertain, pending, sent), fmt.Errorf("%w: %w", errNode, why))
-			}
-		case retry.waiting && (now >= retry.due || now >= until && (told == none || told == notLeader)):
-			what, why, from = silence, isSilent(wiring.Members[retry.node].Name), side
-		}
-		if why != nil && tellsMore(told, what) {
-			a.reason, told = why, what
-		}
-		if !retry.waiting || from != side { // of an earlier try
-			what = none
-		}
-		set = refreshViews(wiring.Views, set)
-		retry = nextTry(retry, set.Views[m.Shard], what, now)
+// inquiry is a get or a write on its way through its tries.
+type inquiry struct {
+	message wire.Message // which links read for as long as a try is pending
+	tries
+}
+
+// tries are the tries of an inquiry so far, and what came of them.
+type tries struct {
+	nodes         [2]int // that hold its shard; the place of each is its side
+	retry         retryState
+	pending, sent [2]int // by side: how many tries wait for an answer, and how many there were
+	open          []try  // tries of a write that a node may have begun, or may yet begin
+	account       account
+	told          failure // of what kind the account's reason is
+	uncertain     bool    // a try that has failed may have done the write
+	outcome       outcome // with a message or an error once it is over
+}
+
+// wave is inquiries that one goroutine makes at the same time.
+type wave struct {
+	inquiries []inquiry
+	replies   chan reply // has a place for the answer to each try that can be pending
+	late      *time.Timer
+	shared    bool // others may still read its messages or reply to them, so its memory is not used again
+}
+
+// nextWave returns a wave of n inquiries, whose messages are to be set: in the memory of the last one, where there is
+// one that allows it.
+func nextWave(last *wave, n int) *wave {
+	if last != nil && !last.shared && n <= cap(last.inquiries) {
+		last.inquiries = last.inquiries[:n]
+		return last
 	}
-	return failed(countUncertain(m, uncertain, pending, sent), unanswered(proc.Clock() >= until, a.reason))
+	return &wave{inquiries: make([]inquiry, n), replies: make(chan reply, 2*triesAtNode*n), late: time.NewTimer(time.Hour)}
+}
+
+// alone returns the wave of a call that asks for one thing.
+func alone(c *call, m *wire.Message) *wave {
+	c.wave = nextWave(c.wave, 1)
+	c.wave.inquiries[0].message = *m
+	return c.wave
+}
+
+// askLeaders sends each get or write of a wave to the leader of its shard until it is answered: again with the same
+// request id after a broken connection, a try without an answer and a refusal that may pass, at the replica that
+// nextTry says. Every try is listened to until the end, so an outcome counts that comes after its try was given up.
+// began, from when on the deadline counts, is in ns on the boot-time clock; nobody is asked if that is over already.
+// It returns the inquiries with their outcomes. Errors in those: errLate and errUnavailable with the last reason that
+// tells something, errNode.
+func askLeaders(wiring *wiring, w *wave, began int64) []inquiry {
+	set, now, until := currentViews(wiring.Views), proc.Clock(), began+int64(wiring.Config.Deadline)
+	beginInquiries(w.inquiries, set.Views, began, now)
+	defer w.late.Stop()
+	got, left := reply{}, len(w.inquiries)
+	from, to := 0, left                    // the inquiries that something may have happened to
+	for due, armed := until, int64(0); ; { // when all are looked at next, and when the timer rings
+		for i := from; i < to; i++ {
+			q := &w.inquiries[i]
+			if isOver(q) {
+				continue
+			}
+			what, why, accepted := none, error(nil), false
+			if isReply(got) && got.to.inquiry == i {
+				q.pending[got.to.side]--
+				if q.open, accepted = acceptReply(q.open, got, q.message.Kind == wire.Write); accepted {
+					q.outcome = outcome{message: got.message, node: q.nodes[got.to.side]}
+				} else {
+					what, why = classifyReply(got, wiring.Members[q.nodes[got.to.side]].Name)
+					what = noteFailure(q, what, why, got.to.side)
+				}
+			} else if isUnanswered(q, now, until) {
+				what = noteFailure(q, silence, isSilent(wiring.Members[q.retry.node].Name), sideAsked(q))
+			}
+			if !isOver(q) {
+				q.retry = nextTry(q.retry, set.Views[q.message.Shard], what, now)
+			}
+			if !isOver(q) && (now >= until || q.retry.persistent >= len(q.nodes)) {
+				q.outcome = failed(countUncertain(q), unanswered(now >= until, q.account.reason))
+			}
+			if isOver(q) {
+				q.account.took, left = now-began, left-1
+				q.outcome.account = closeAccount(wiring, q.account, q.retry, q.sent, q.outcome)
+				w.shared = w.shared || q.pending != [2]int{} || q.outcome.account != nil
+				continue
+			}
+			if !q.retry.waiting && q.retry.due <= now {
+				sendTry(wiring, w, i, try{now, min(until, now+int64(wiring.Config.Try-tryMargin))})
+			}
+			due = min(due, q.retry.due)
+		}
+		if left == 0 {
+			return w.inquiries
+		}
+		if due != armed {
+			armed, _ = due, w.late.Reset(time.Duration(due-now))
+		}
+		changed := set.Changed
+		got = awaitReply(w, changed)
+		set, now = refreshViews(wiring.Views, set), proc.Clock()
+		if from, to = got.to.inquiry, got.to.inquiry+1; !isReply(got) || set.Changed != changed {
+			from, to = 0, len(w.inquiries)
+			due, armed = until, 0
+		}
+	}
+}
+
+// beginInquiries has each inquiry due at the leader of its shard, and forgets what its memory was used for before.
+func beginInquiries(inquiries []inquiry, views []shard.View, began, now int64) {
+	for i := range inquiries {
+		q := &inquiries[i]
+		view := views[q.message.Shard]
+		q.tries = tries{nodes: [2]int{view.Leader, view.Backup}, open: q.open[:0],
+			retry:   retryState{view: view, node: view.Leader, due: now},
+			account: account{message: &q.message, began: began, reason: errUnasked}}
+	}
+}
+
+// isOver tells whether an inquiry has its outcome.
+func isOver(q *inquiry) bool { return q.outcome.message != nil || q.outcome.err != nil }
+
+// isReply tells a reply from none.
+func isReply(got reply) bool { return got.message != nil || got.err != nil }
+
+// isUnanswered tells whether the time of the try under way is over. One that the deadline cuts short tells little, and
+// counts only if no other has told more.
+func isUnanswered(q *inquiry, now, until int64) bool {
+	return q.retry.waiting && (now >= q.retry.due || now >= until && (q.told == none || q.told == notLeader))
+}
+
+// sideAsked returns the side of the node that is asked now, or next.
+func sideAsked(q *inquiry) int {
+	if q.retry.node == q.nodes[0] {
+		return 0
+	}
+	return 1
+}
+
+// noteFailure notes why a try at one side has brought no outcome; none, a refusal that will not pass, ends the inquiry.
+// It returns what became of the try under way: none if the failure is of an earlier one.
+func noteFailure(q *inquiry, what failure, why error, side int) failure {
+	q.uncertain = q.uncertain || what != silence && !notExecuted[what] // a silent one is still pending
+	if what == none {
+		q.outcome = failed(countUncertain(q), fmt.Errorf("%w: %w", errNode, why))
+	} else if tellsMore(q.told, what) {
+		q.account.reason, q.told = why, what
+	}
+	if !q.retry.waiting || side != sideAsked(q) {
+		return none
+	}
+	return what
 }
 
 // tellsMore tells whether why a try has failed is of more use to a client than why an earlier one has: who does not
@@ -132,9 +217,9 @@ func patienceWith(try time.Duration, unanswered int) time.Duration {
 
 // countUncertain returns how many tries there were, if one of them may have done a write: one that still waits for its
 // answer, or one whose failure leaves that open. Else it is 0.
-func countUncertain(m *wire.Message, uncertain bool, pending, sent [2]int) int {
-	if m.Kind == wire.Write && (uncertain || pending[0]+pending[1] > 0) {
-		return sent[0] + sent[1]
+func countUncertain(q *inquiry) int {
+	if q.message.Kind == wire.Write && (q.uncertain || q.pending != [2]int{}) {
+		return q.sent[0] + q.sent[1]
 	}
 	return 0
 }
@@ -183,24 +268,39 @@ func classifyReply(got reply, node string) (failure, error) {
 	return failures[got.message.Code], fmt.Errorf("%s: %s", node, got.message.Text)
 }
 
-// sendTry hands a request to a link, or fails it at once. It never waits.
-func sendTry(link *linkHandle, m *wire.Message, replies chan reply, at try) {
+// sendTry hands a try of a wave's inquiry to a link of the node that is due, or fails it at once. A node that has as
+// many as it may is only waited for again. It never waits.
+func sendTry(wiring *wiring, w *wave, i int, at try) {
+	q := &w.inquiries[i]
+	a, side := &q.account, sideAsked(q)
+	q.retry.waiting, q.retry.due = true, at.sent+int64(patienceWith(wiring.Config.Try, q.pending[side]))
+	if q.pending[side] >= min(wiring.Config.Links, triesAtNode) {
+		return
+	}
+	if q.sent != [2]int{} {
+		a.shares = append(a.shares, share{lostTo[q.retry.last], at.sent - a.began - sumOf(a.shares)})
+		wiring.Metrics.Retries.WithLabelValues(string(q.retry.last)).Inc()
+	}
+	links := wiring.Links[q.retry.node] // first tries share a connection, and so its system calls
+	link, to := links[q.sent[side]%len(links)], replyTo{i, side}
+	q.open, q.pending[side], q.sent[side] = append(q.open, at), q.pending[side]+1, q.sent[side]+1
 	select {
-	case link.In <- request{message: m, reply: replies, try: at}:
+	case link.In <- request{message: &q.message, reply: w.replies, try: at, to: to}:
 	default:
-		replies <- reply{err: queueFull(link.Name), try: at}
+		w.replies <- reply{err: queueFull(link.Name), try: at, to: to}
 	}
 }
 
-// awaitReply waits for a reply and says of which node it is; when it is late, or when the views have changed, -1.
-func awaitReply(replies [2]chan reply, late <-chan time.Time, changed <-chan struct{}) (got reply, from int) {
+// awaitReply waits for a reply to a wave. It returns none when the timer rings or the views have changed; replies that
+// are there go first, so that no try is taken for silent that has been answered.
+func awaitReply(w *wave, changed <-chan struct{}) (got reply) {
+	if len(w.replies) > 0 {
+		return <-w.replies
+	}
 	select {
-	case got = <-replies[0]:
-		return got, 0
-	case got = <-replies[1]:
-		return got, 1
-	case <-late:
+	case got = <-w.replies:
+	case <-w.late.C:
 	case <-changed:
 	}
-	return reply{}, -1
+	return got
 }

@@ -157,7 +157,7 @@ func TestIDsInBodies(t *testing.T) {
 		strings.Repeat("x", 128): true,
 		"":                       false, "count": false, "changes": false, ".": false, "..": false, strings.Repeat("x", 129): false, "a b": false,
 		"é": false, "a/b": false, "a%b": false} {
-		user, have, bad, err := decodeUser([]byte(`{"name":"n","id":"`+id+`","email":"e","group":1}`), needed)
+		user, have, bad, err := decodeUser(&jsonReader{}, []byte(`{"name":"n","id":"`+id+`","email":"e","group":1}`), needed)
 		if err != nil || (len(bad) == 0) != good || have&hasID == 0 || good && user.ID != id {
 			t.Errorf("%q: %v %v", id, bad, err)
 		}

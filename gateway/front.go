@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"time"
@@ -69,8 +70,16 @@ func (c resumedConn) Read(b []byte) (int, error) { return c.in.Read(b) }
 // plainClient is who asked a plain request: what write and writeBody need of a response writer.
 type plainClient struct {
 	net.Conn
-	header http.Header // what the router sets
-	space  []byte      // for the head of an answer
+	header    http.Header // what the router sets
+	space     []byte      // for the head of an answer
+	second    *second
+	workspace *workspace
+}
+
+// second is that in which a connection's write deadline was last set, with its Date header.
+type second struct {
+	unix int64
+	date []byte
 }
 
 func (c plainClient) Header() http.Header { return c.header }
@@ -145,7 +154,8 @@ func runClients(f front, closed <-chan struct{}, over chan<- struct{}) {
 // serveClient is a goroutine that serves the plain requests of a connection, until there is one that is not: that one
 // and all behind it net/http serves.
 func serveClient(f front, conn net.Conn) {
-	who, in := plainClient{conn, http.Header{}, make([]byte, 0, headSpace)}, bufio.NewReaderSize(conn, readAhead)
+	in, heads, space := bufio.NewReaderSize(conn, readAhead), &headCache{}, &workspace{}
+	who := http.ResponseWriter(plainClient{conn, http.Header{}, make([]byte, 0, headSpace), &second{}, space})
 	passedOn, from := false, conn.RemoteAddr().String()
 	passOn := func(conn net.Conn) {
 		select {
@@ -164,12 +174,10 @@ func serveClient(f front, conn net.Conn) {
 		}
 	}()
 	if secured, is := conn.(*tls.Conn); is {
-		_ = conn.SetDeadline(time.Now().Add(readFor))
-		if err := secured.Handshake(); err != nil {
+		if err := shakeHands(secured); err != nil {
 			refuseHTTP(err)
 			return
 		}
-		_ = conn.SetDeadline(time.Time{})
 		if secured.ConnectionState().NegotiatedProtocol == "h2" { // which is all of the library's
 			passOn(conn)
 			return
@@ -188,7 +196,7 @@ func serveClient(f front, conn net.Conn) {
 		if _, err := in.Peek(first); err != nil {
 			return
 		}
-		request, rest := readPlain(conn, in)
+		request, rest := readPlain(conn, in, heads)
 		if request == nil {
 			_ = conn.SetDeadline(time.Time{})
 			passOn(resumedConn{conn, io.MultiReader(bytes.NewReader(rest), conn)})
@@ -198,11 +206,30 @@ func serveClient(f front, conn net.Conn) {
 		request.RemoteAddr = from
 		f.handler.ServeHTTP(who, request)
 		_, _ = in.Discard(in.Buffered() - beyond) // what of the body has not been read
-		clear(who.header)
+		clear(who.Header())
+		yieldIfQuick(space)
 		if within == readFor {
 			within, first, armed = idleFor, 4, time.Time{} // as net/http has it
 		}
 	}
+}
+
+// yieldIfQuick lets others go first after a quick call: the client's next request is there by then, which saves a read
+// that finds nothing. Under overload goroutines would always be waiting, and the runtime would seldom look for answers.
+func yieldIfQuick(space *workspace) {
+	if space.quick {
+		space.quick = false
+		runtime.Gosched()
+	}
+}
+
+// shakeHands does TLS's handshake, within the time that a request has.
+func shakeHands(conn *tls.Conn) error {
+	_ = conn.SetDeadline(time.Now().Add(readFor))
+	if err := conn.Handshake(); err != nil {
+		return err
+	}
+	return conn.SetDeadline(time.Time{})
 }
 
 // plainMethods begin a plain request.
@@ -212,7 +239,7 @@ var plainMethods = [...]string{"GET /api/user", "POST /api/user", "PUT /api/user
 // readPlain reads a request that is plain: one of HTTP/1.1 for users that is there whole, or will be in a moment, with
 // nothing that has the request or its connection treated otherwise. Else request is nil, and rest is what has been read
 // and is still to be served.
-func readPlain(conn net.Conn, in *bufio.Reader) (request *http.Request, rest []byte) {
+func readPlain(conn net.Conn, in *bufio.Reader, heads *headCache) (request *http.Request, rest []byte) {
 	known, end := false, -1
 	for waits := 0; ; waits++ {
 		rest, _ = in.Peek(in.Buffered())
@@ -229,9 +256,16 @@ func readPlain(conn net.Conn, in *bufio.Reader) (request *http.Request, rest []b
 	if !known || end < 0 {
 		return nil, bytes.Clone(rest)
 	}
+	if r := readCached(heads, in, rest[:end+4]); r != nil {
+		return r, nil
+	}
+	heads.parsed = append(heads.parsed[:0], rest[:end+4]...)
 	r, err := http.ReadRequest(in) // which moves nothing in the buffer, as all of the head is there
 	if err != nil || !isPlain(r) {
 		return nil, bytes.Clone(rest)
+	}
+	if len(rest)-in.Buffered() == end+4 { // else an empty line without CR has ended it earlier
+		cacheHead(heads, r)
 	}
 	if have := in.Buffered(); have < int(r.ContentLength) {
 		rest = bytes.Clone(rest)

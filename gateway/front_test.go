@@ -187,6 +187,7 @@ func TestRequestsInPieces(t *testing.T) {
 func FuzzFront(f *testing.F) {
 	for _, text := range requestsOfAllKinds {
 		f.Add(text)
+		f.Add(text + text)
 	}
 	front, library := serveEcho(f, true), serveEcho(f, false)
 	f.Fuzz(func(t *testing.T, text string) {

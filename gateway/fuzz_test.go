@@ -27,7 +27,7 @@ func FuzzUser(f *testing.F) {
 		if create {
 			required = wire.HasName | wire.HasEmail | wire.HasGroup
 		}
-		user, have, bad, err := decodeUser(body, required)
+		user, have, bad, err := decodeUser(&jsonReader{}, body, required)
 		switch {
 		case err != nil && (!errors.Is(err, errJSON) || bad != nil):
 			t.Fatalf("%v with %v", err, bad)
@@ -42,7 +42,7 @@ func FuzzUser(f *testing.F) {
 		case have&hasID == 0:
 			user.ID = "made"
 		}
-		again, _, bad, err := decodeUser(appendUser(nil, &user), hasID)
+		again, _, bad, err := decodeUser(&jsonReader{}, appendUser(nil, &user), hasID)
 		if err != nil || bad != nil || again != user {
 			t.Fatalf("%+v became %+v, %v, %v", user, again, bad, err)
 		}

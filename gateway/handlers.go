@@ -113,8 +113,9 @@ func uncertaintyText(uncertainTries int) string {
 	return fmt.Sprintf(ofAll, uncertainTries)
 }
 
-// outcomeResponse makes the answer about the user with an id, of what became of a get or a write.
-func outcomeResponse(id string, p preconditions, o outcome, success int) response {
+// outcomeResponse makes the answer about the user with an id, of what became of a get or a write. The user is
+// appended to body, unless that is nil.
+func outcomeResponse(id string, p preconditions, o outcome, success int, body []byte) response {
 	if o.err != nil {
 		status := http.StatusServiceUnavailable
 		if errors.Is(o.err, errNode) {
@@ -146,7 +147,9 @@ func outcomeResponse(id string, p preconditions, o outcome, success int) respons
 		a.status = http.StatusNoContent
 	default:
 		m.Record.ID = id
-		a.status, a.body = success, append(appendUser(make([]byte, 0, 256), &m.Record), '\n')
+		if a.status = success; body != nil {
+			a.body = append(appendUser(body, &m.Record), '\n')
+		}
 		a.version = shard.Position{Epoch: current.Epoch, LSN: current.LSN}
 		a.etag = string(appendTag(make([]byte, 0, 48), current.Epoch, current.LSN))
 	}
@@ -171,7 +174,7 @@ func createUser(wiring *wiring, c *call) response {
 	if refused != nil {
 		return *refused
 	}
-	user, _, bad, err := decodeUser(body, wire.HasName|wire.HasEmail|wire.HasGroup)
+	user, _, bad, err := decodeUser(&c.json, body, wire.HasName|wire.HasEmail|wire.HasGroup)
 	if refused = refuseUser(c.http.Method, bad, err); refused != nil {
 		return *refused
 	}
@@ -187,8 +190,8 @@ func createUser(wiring *wiring, c *call) response {
 	s, _ := shard.ShardOf(wiring.Layout, user.ID)
 	m := &wire.Message{Kind: wire.Write, Shard: uint64(s), Request: request, Op: wire.Create, Record: user,
 		Match: wireCondition(p.match), Unless: wireCondition(p.unless)}
-	answered := askLeader(wiring, m, c.began)
-	a := outcomeResponse(user.ID, p, answered, http.StatusCreated)
+	answered := askLeaders(wiring, alone(c, m), c.began)[0].outcome
+	a := outcomeResponse(user.ID, p, answered, http.StatusCreated, c.body[:0])
 	if a.status == http.StatusCreated {
 		a.location = reference(c.http, user.ID)
 	}
@@ -208,7 +211,7 @@ func updateUser(wiring *wiring, c *call) response {
 	if refused != nil {
 		return *refused
 	}
-	user, have, bad, err := decodeUser(body, required)
+	user, have, bad, err := decodeUser(&c.json, body, required)
 	if c.id != "" {
 		user.ID, bad = patchedID(c.id, user.ID, have, bad)
 	}
@@ -227,8 +230,8 @@ func updateUser(wiring *wiring, c *call) response {
 	s, _ := shard.ShardOf(wiring.Layout, user.ID)
 	m := &wire.Message{Kind: wire.Write, Shard: uint64(s), Request: request, Op: wire.Update, Fields: have &^ hasID,
 		Record: user, Match: wireCondition(p.match), Unless: wireCondition(p.unless)}
-	answered := askLeader(wiring, m, c.began)
-	a := outcomeResponse(user.ID, p, answered, http.StatusOK)
+	answered := askLeaders(wiring, alone(c, m), c.began)[0].outcome
+	a := outcomeResponse(user.ID, p, answered, http.StatusOK, c.body[:0])
 	if a.status == http.StatusOK && c.id == "" {
 		a.about = reference(c.http, user.ID)
 	}
@@ -262,8 +265,8 @@ func deleteUser(wiring *wiring, c *call) response {
 	s, _ := shard.ShardOf(wiring.Layout, c.id)
 	m := &wire.Message{Kind: wire.Write, Shard: uint64(s), Request: request, Op: wire.Delete,
 		Record: wire.Record{ID: c.id}, Match: wireCondition(p.match), Unless: wireCondition(p.unless)}
-	answered := askLeader(wiring, m, c.began)
-	return outcomeResponse(c.id, p, answered, http.StatusNoContent)
+	answered := askLeaders(wiring, alone(c, m), c.began)[0].outcome
+	return outcomeResponse(c.id, p, answered, http.StatusNoContent, nil)
 }
 
 func getUser(wiring *wiring, c *call) response {
@@ -272,8 +275,8 @@ func getUser(wiring *wiring, c *call) response {
 	}
 	s, _ := shard.ShardOf(wiring.Layout, c.id)
 	m := &wire.Message{Kind: wire.Get, Shard: uint64(s), Request: c.request, Record: wire.Record{ID: c.id}}
-	answered := askLeader(wiring, m, c.began)
-	return outcomeResponse(c.id, preconditions{}, answered, http.StatusOK)
+	answered := askLeaders(wiring, alone(c, m), c.began)[0].outcome
+	return outcomeResponse(c.id, preconditions{}, answered, http.StatusOK, c.body[:0])
 }
 
 // refuseCountWrite answers a DELETE or a PATCH of the count.

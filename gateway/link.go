@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"runtime"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -44,7 +43,7 @@ const (
 type session struct {
 	raw    net.Conn
 	in     *bufio.Reader
-	codec  wire.Codec // of the version that was agreed on
+	codec  wire.Codec // of the version that was agreed on; buffered, for the link's loop
 	offset int64      // at least so many ns is the node's clock ahead of ours
 	lacks  string     // what the node lacks, as it says; "" if nothing
 	err    error
@@ -59,6 +58,7 @@ type session struct {
 type linkRound struct {
 	wiring  *wiring
 	node    int
+	active  chan struct{} // as in the wiring
 	link    *linkHandle
 	up      prometheus.Gauge
 	misfits *prometheus.GaugeVec
@@ -80,6 +80,7 @@ var linkStages = [...]func(linkRound) linkRound{openSession, serveLink, endSessi
 func runLink(wiring *wiring, node int, link *linkHandle) {
 	member := wiring.Members[node]
 	k := linkRound{wiring: wiring, node: node, link: link, pause: minRedialPause, since: time.Now(),
+		active:  wiring.Active,
 		up:      wiring.Metrics.LinksUp.WithLabelValues(member.Name),
 		misfits: wiring.Metrics.Refused.MustCurryWith(prometheus.Labels{"node": member.Name}),
 		reason:  notReached(member, "cannot be reached", errors.New("it is being dialled"), errLink, errNotSent)}
@@ -157,7 +158,7 @@ func connect(wiring *wiring, node int, link *linkHandle, reason error, asks bool
 	if c.Err != nil {
 		return session{err: c.Err}
 	}
-	s := session{raw: c.Raw, in: c.In, codec: c.Codec, offset: c.Offset, incarnation: c.Theirs.Incarnation,
+	s := session{raw: c.Raw, in: c.In, codec: c.Codec.Buffered(), offset: c.Offset, incarnation: c.Theirs.Incarnation,
 		views: wiring.Views}
 	wiring.ClusterReports <- clusterReport{node, s.incarnation, taken}
 	rejectUntil(link, reason, taken, nil)
@@ -191,7 +192,7 @@ func rejectUntil[T any](link *linkHandle, reason error, over <-chan T, nudge <-c
 	for {
 		select {
 		case r := <-link.In:
-			r.reply <- reply{err: reason, try: r.try}
+			r.reply <- reply{err: reason, try: r.try, to: r.to}
 		case ask := <-link.State:
 			state, misfit := linkState{Reason: reason.Error()}, peer.MisfitError{}
 			if errors.As(reason, &misfit) { // which says all by itself
@@ -213,7 +214,7 @@ func serveLink(k linkRound) linkRound {
 	if err != nil {
 		return k
 	}
-	out := outgoing{pending: map[uint64]request{}, scratch: &wire.Message{}}
+	out := outgoing{pending: map[uint64]request{}, scratch: &wire.Message{}, holdOver: time.NewTimer(holdFor)}
 	// ticks since a frame was heard, since the last ping, and since one that nothing has followed
 	quiet, pinged, asked := 0, 0, 0
 	answers, quit := make(chan []*wire.Message, 16), make(chan struct{})
@@ -223,14 +224,15 @@ func serveLink(k linkRound) linkRound {
 	for err == nil {
 		out.frames = out.frames[:0]
 		select {
-		case r := <-link.In:
-			runtime.Gosched() // whoever else is about to ask goes first, and shares the system call
-			out = appendRequests(link, s, r, out)
+		case r := <-unlessHeld(link.In, out):
+			proc.LetOthersGo(link.In)
+			out = appendRequests(link, s, r, holdBehind(out, len(k.active)))
+		case <-out.holdOver.C:
+			out.awaited = 0
 		case batch, open := <-answers:
-			if !open {
+			if quiet, asked = 0, 0; !open {
 				err = errors.New("the connection broke")
 			}
-			quiet, asked = 0, 0
 			s = deliverAnswers(out.pending, batch, s)
 		case ask := <-link.State:
 			ask <- linkState{Up: true, Lacks: s.lacks}
@@ -261,7 +263,7 @@ func serveLink(k linkRound) linkRound {
 	}
 	close(quit)
 	for _, r := range out.pending {
-		r.reply <- reply{err: classified{fmt.Errorf("%s: %w", link.Name, err), []error{errLink}}, try: r.try}
+		r.reply <- reply{err: classified{fmt.Errorf("%s: %w", link.Name, err), []error{errLink}}, try: r.try, to: r.to}
 	}
 	k.session.err = err
 	return k
@@ -281,7 +283,7 @@ func deliverAnswers(pending map[uint64]request, batch []*wire.Message, s session
 		if m, whole := mergePages(&r, m); whole {
 			delete(pending, m.ID)
 			m.At = r.written
-			r.reply <- reply{message: m, try: r.try}
+			r.reply <- reply{message: m, try: r.try, to: r.to}
 			continue
 		}
 		pending[m.ID] = r
@@ -307,47 +309,14 @@ func mergePages(r *request, m *wire.Message) (answer *wire.Message, whole bool) 
 	return m, !m.More || uint64(len(m.Records)) > r.message.Limit
 }
 
-// outgoing is what a link sends by a session.
-type outgoing struct {
-	frames  []byte             // to be sent next
-	pending map[uint64]request // by request id: those that wait for an answer
-	last    uint64             // the last request id
-	scratch *wire.Message      // is overwritten: messages themselves are shared and stay as they are
-}
-
-// appendRequests appends the frames of first and of what else is waiting, and notes who waits for the answers.
-func appendRequests(link *linkHandle, s session, first request, out outgoing) outgoing {
-	now := proc.Clock()
-	for r := first; ; {
-		if len(out.pending) < linkPending {
-			out.last++
-			r.written = max(now, r.try.sent) // it may have come in meanwhile
-			out.pending[out.last] = r
-			*out.scratch = *r.message
-			out.scratch.ID, out.scratch.Deadline = out.last, r.try.until+s.offset // only a write's frame bears it
-			out.frames = s.codec.AppendFrame(out.frames, out.scratch)
-		} else {
-			r.reply <- reply{err: queueFull(link.Name), try: r.try}
-		}
-		if len(out.frames) > wire.PageBytes {
-			return out
-		}
-		select {
-		case r = <-link.In:
-		default:
-			return out
-		}
-	}
-}
-
 // readLink reads answers and hands over all that have arrived at a time. The clock in a pong it turns at once into how
 // far the node's clock is ahead of ours: the way here makes that too small by itself, never too large, so no deadline
 // ends up later than it is (rule R18). Views go to the loop that merges them, which waits for nobody.
 func readLink(link *linkHandle, s session, out chan<- []*wire.Message, quit <-chan struct{}) {
 	defer close(out)
-	var scratch []byte
+	codec, scratch := s.codec.Buffered(), []byte(nil)
 	for {
-		batch := []*wire.Message(nil)
+		batch := make([]*wire.Message, 0, 16)
 		for len(batch) == 0 || s.in.Buffered() >= wire.HeadSize && len(batch) < 64 {
 			body, err := wire.ReadFrame(s.in, scratch)
 			if err != nil {
@@ -355,7 +324,7 @@ func readLink(link *linkHandle, s session, out chan<- []*wire.Message, quit <-ch
 			}
 			scratch = body
 			m := &wire.Message{}
-			if err = s.codec.Decode(m, body); err != nil {
+			if err = codec.Decode(m, body); err != nil {
 				return
 			}
 			if m.Kind == wire.Pong {

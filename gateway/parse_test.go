@@ -28,7 +28,7 @@ func TestMalformedJSON(t *testing.T) {
 		`{} {}`: "byte 3", `{}x`: "byte 2", `{}]`: "byte 2", `[1`: "byte 2", `[] 1`: "byte 3", `nul`: "byte 3",
 		`"a`: "byte 2", "\xef\xbb\xbf{}": "byte 0",
 	} {
-		_, _, bad, err := decodeUser([]byte(body), needed)
+		_, _, bad, err := decodeUser(&jsonReader{}, []byte(body), needed)
 		if !errors.Is(err, errJSON) || !strings.Contains(err.Error(), at) {
 			t.Errorf("%q: %v, expected %q; fields %v", body, err, at, bad)
 		}
@@ -52,7 +52,7 @@ func TestSchema(t *testing.T) {
 		`{"name":"","email":"","group":0}`: "",
 		`{"name":1,"name":2,"email":"e"}`:  "name name group", `[]`: "", `null`: "", `1`: "", `"a"`: "",
 	} {
-		_, _, bad, err := decodeUser([]byte(body), needed)
+		_, _, bad, err := decodeUser(&jsonReader{}, []byte(body), needed)
 		got := []string{}
 		for _, f := range bad {
 			got = append(got, f.Field)
@@ -71,12 +71,12 @@ func TestFieldsOfAnUpdate(t *testing.T) {
 	for body, want := range map[string]uint8{`{"id":"a"}`: 0, `{"id":"a","name":"n"}`: wire.HasName,
 		`{"email":"e","id":"a"}`: wire.HasEmail, `{"id":"a","group":0}`: wire.HasGroup,
 		`{"id":"a","group":1,"name":"n","email":"e"}`: needed} {
-		user, have, bad, err := decodeUser([]byte(body), hasID)
+		user, have, bad, err := decodeUser(&jsonReader{}, []byte(body), hasID)
 		if err != nil || bad != nil || have&^hasID != want || user.ID != "a" {
 			t.Errorf("%s: %+v, fields %b, expected %b; %v %v", body, user, have, want, bad, err)
 		}
 	}
-	if _, _, bad, _ := decodeUser([]byte(`{"name":"n"}`), hasID); !slices.Equal(bad, []fieldError{{"id", "required"}}) {
+	if _, _, bad, _ := decodeUser(&jsonReader{}, []byte(`{"name":"n"}`), hasID); !slices.Equal(bad, []fieldError{{"id", "required"}}) {
 		t.Errorf("%v", bad)
 	}
 }
@@ -84,7 +84,7 @@ func TestFieldsOfAnUpdate(t *testing.T) {
 func TestTextSurvives(t *testing.T) {
 	for _, text := range []string{"", "é", "日本語", "😀", `"\/`, "a\x00b\n\t\u2028<>&", strings.Repeat("x", 5000)} {
 		want := wire.Record{ID: "a", Name: text, Email: text, Group: -1 << 63}
-		user, _, bad, err := decodeUser(appendUser(nil, &want), needed)
+		user, _, bad, err := decodeUser(&jsonReader{}, appendUser(nil, &want), needed)
 		if err != nil || bad != nil || user != want {
 			t.Errorf("%q: %+v %v %v", text, user, bad, err)
 		}

@@ -34,7 +34,7 @@ func TestWhatA503Says(t *testing.T) {
 		{passed, queueFull("db-1"), 0, "no answer within the deadline: too many requests wait for db-1"},
 	} {
 		got := outcomeResponse("x", preconditions{}, outcome{uncertainTries: c.uncertainTries, err: unanswered(c.late, c.reason)},
-			http.StatusOK)
+			http.StatusOK, nil)
 		if !strings.Contains(string(got.body), `"detail":"`+c.want+`"`) || got.status != http.StatusServiceUnavailable {
 			t.Errorf("expected %s, found %d %s", c.want, got.status, got.body)
 		}

@@ -51,7 +51,7 @@ func TestWhatIsStoredCanBePutBack(t *testing.T) {
 		if got.body != made.body {
 			t.Errorf("%s: made %.100s, got %.100s", name, made.body, got.body)
 		}
-		if user, _, bad, err := decodeUser([]byte(got.body), needed); err != nil || bad != nil || user.Name != texts[0] ||
+		if user, _, bad, err := decodeUser(&jsonReader{}, []byte(got.body), needed); err != nil || bad != nil || user.Name != texts[0] ||
 			user.Email != texts[1] || user.Group != -1<<63 {
 			t.Errorf("%s: %v %v", name, bad, err)
 		}

@@ -32,6 +32,29 @@ type call struct {
 	entered bool           // it counts among those that are under way
 	large   int64          // bytes that it takes of those that large users have
 	began   int64          // from when on its deadline counts, in ns on the boot-time clock
+	*workspace
+}
+
+// workspace is the memory that the calls of a connection use one after another.
+type workspace struct {
+	call  call
+	wave  *wave // of the last one that asked for one user; nil before
+	json  jsonReader
+	body  [256]byte // most users fit in as JSON
+	quick bool      // the last call was answered by a node, within quickCall
+}
+
+// quickCall is what calls take at most while a gateway keeps up.
+const quickCall = 10 * time.Millisecond
+
+// newCall returns the call of a request: in its connection's workspace, if the front serves it.
+func newCall(w http.ResponseWriter, r *http.Request, id string, request wire.RequestID) *call {
+	client, plain := w.(plainClient)
+	if !plain {
+		client.workspace = &workspace{}
+	}
+	client.workspace.call = call{http: r, id: id, request: request, workspace: client.workspace}
+	return &client.workspace.call
 }
 
 // handler answers one kind of call.
@@ -158,14 +181,13 @@ func wrap(wiring *wiring, operation string, h handler, parameters ...string) htt
 	readsBody := operation == "create" || operation == "update" || operation == "batch"
 	anything, asksAll := operation == "none" || operation == "options", operation == "list" || operation == "count"
 	durations := wiring.Metrics.Durations.WithLabelValues(operation)
-	touched := wiring.Metrics.Touched.WithLabelValues(operation)
-	counters := map[int]prometheus.Counter{}
+	touched, counters := wiring.Metrics.Touched.WithLabelValues(operation), map[int]prometheus.Counter{}
 	for _, status := range statuses {
 		counters[status] = wiring.Metrics.Requests.WithLabelValues(operation, strconv.Itoa(status))
 	}
 	return func(w http.ResponseWriter, r *http.Request, params httprouter.Params) {
 		came, request := time.Now(), uuid.New()
-		c := call{http: r, id: params.ByName("id"), request: request}
+		c := newCall(w, r, params.ByName("id"), request)
 		if !readsBody {
 			c.began = proc.Clock()
 		}
@@ -184,7 +206,7 @@ func wrap(wiring *wiring, operation string, h handler, parameters ...string) htt
 		if refused != nil {
 			a = *refused
 		} else {
-			a = h(wiring, &c)
+			a = h(wiring, c)
 		}
 		if len(a.body) > leastGzip && a.vary == "" {
 			a = compress(r, a)
@@ -200,7 +222,7 @@ func wrap(wiring *wiring, operation string, h handler, parameters ...string) htt
 		if a.account != nil || a.status >= http.StatusInternalServerError {
 			logRequest(wiring, r, requestID(r, request), &a)
 		}
-		auditWrite(wiring.Audit, &c, a.status)
+		auditWrite(wiring.Audit, c, a.status)
 		handToTraces(wiring, r, traced{operation: operation, made: request, came: came, answer: a})
 		if a.unread != nil {
 			defer func() { wiring.Reservations <- *a.unread }()
@@ -208,7 +230,9 @@ func wrap(wiring *wiring, operation string, h handler, parameters ...string) htt
 				wiring.Metrics.SlowClients.Inc()
 			}
 		}
-		durations.Observe(time.Since(came).Seconds())
+		took := time.Since(came)
+		c.quick, c.lines = a.touched > 0 && took < quickCall, nil // an idle connection keeps no lines
+		durations.Observe(took.Seconds())
 		touched.Observe(float64(a.touched))
 		counters[a.status].Inc()
 	}
@@ -255,7 +279,10 @@ func countOrUser(count, user httprouter.Handle) httprouter.Handle {
 
 // requestID is the client's own id of the request, if it has 1 to 128 visible ASCII characters, else the one made here.
 func requestID(r *http.Request, made uuid.UUID) string {
-	own := r.Header.Get("X-Request-Id")
+	own := ""
+	if lines := r.Header["X-Request-Id"]; lines != nil {
+		own = lines[0]
+	}
 	for i := range len(own) {
 		if own[i] <= ' ' || own[i] > '~' || len(own) > 128 {
 			own = ""

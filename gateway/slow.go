@@ -59,7 +59,6 @@ func closeAccount(wiring *wiring, a account, retry retryState, sent [2]int, o ou
 	answer := o.message
 	a.tries, a.node, a.answered = sent[0]+sent[1], o.node, answer != nil
 	wiring.Metrics.Tries.Observe(float64(a.tries))
-	a.took = proc.Clock() - a.began
 	if answer != nil && a.took < int64(wiring.Config.SlowRequest) && wiring.Traces == nil {
 		return nil
 	}

@@ -51,11 +51,19 @@ var fieldNames = [...]string{"id", "name", "email", "group"}
 // fieldOrder has their bits.
 var fieldOrder = [...]uint8{hasID, wire.HasName, wire.HasEmail, wire.HasGroup}
 
+// jsonReader is the working memory in which one goroutine decodes users.
+type jsonReader struct {
+	buffer  bytes.Buffer
+	decoder jsontext.Decoder
+}
+
 // decodeUser reads a user from a JSON body: the fields that are there, as bits, and every field that is wrong; required
 // has the bits of those that must be there. Error: errJSON, with the byte.
-func decodeUser(body []byte, required uint8) (wire.Record, uint8, []fieldError, error) {
+func decodeUser(in *jsonReader, body []byte, required uint8) (wire.Record, uint8, []fieldError, error) {
 	user, have, bad := wire.Record{}, uint8(0), []fieldError(nil)
-	dec := jsontext.NewDecoder(bytes.NewBuffer(body), jsontext.AllowDuplicateNames(true))
+	dec := &in.decoder
+	in.buffer = *bytes.NewBuffer(body)
+	dec.Reset(&in.buffer, jsontext.AllowDuplicateNames(true))
 	object, err := dec.PeekKind() == '{', error(nil)
 	if object {
 		_, err = dec.ReadToken()

@@ -33,6 +33,7 @@ type wiring struct {
 	Active         chan struct{}       // has an element for each request for users that is under way
 	Large          *semaphore.Weighted // the bytes of large users that nodes are being asked to write
 	BatchAsks      *semaphore.Weighted // the turns of their lines that nodes are being asked about
+	Waves          chan *wave          // of batches, whose memory may be used again
 	Metrics        metrics
 	Names          []proc.Names  // by node: where it is dialled
 	Failures       *rate.Limiter // of the log's lines about single requests
@@ -67,6 +68,7 @@ type request struct {
 	message  *wire.Message
 	reply    chan reply
 	try      try
+	to       replyTo
 	progress chan<- struct{} // of a list, one place: gets an element when a part of its answer has come
 	pages    []wire.Record   // that part
 	written  int64           // when its frame was, in ns on the boot-time clock
@@ -75,9 +77,13 @@ type request struct {
 // try is when a try was made, and until when a node may still begin what it asks; both in ns on the boot-time clock.
 type try struct{ sent, until int64 }
 
+// replyTo says whose try a request is: the place of its inquiry in a wave, and the side that is asked.
+type replyTo struct{ inquiry, side int }
+
 // reply is the answer to a request, or why there is none.
 type reply struct {
 	message *wire.Message
 	err     error
-	try     try // of the request
+	try     try     // of the request
+	to      replyTo // likewise
 }

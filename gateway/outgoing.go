@@ -1,0 +1,67 @@
+package main
+
+import (
+	"time"
+
+	"tandem/wire"
+	"tandem/wire/proc"
+)
+
+// A busy gateway holds requests back while the node has not begun to answer what was sent last, as Nagle's algorithm
+// does (RFC 896). They then share a system call, a turn of the node and a sync, which saves more time than they wait.
+const (
+	holdFrom = 24                   // requests of clients under way, from which on a gateway is busy
+	holdFor  = 2 * time.Millisecond // at most, so that a slow request holds no others up
+)
+
+// outgoing is what a link sends by a session.
+type outgoing struct {
+	frames   []byte             // to be sent next
+	pending  map[uint64]request // by request id: those that wait for an answer
+	last     uint64             // the last request id
+	scratch  *wire.Message      // is overwritten: messages themselves are shared and stay as they are
+	awaited  uint64             // the request id whose answer further requests are held for; 0 for none
+	holdOver *time.Timer        // rings when they go without it
+}
+
+// appendRequests appends the frames of first and of what else is waiting, and notes who waits for the answers.
+func appendRequests(link *linkHandle, s session, first request, out outgoing) outgoing {
+	now := proc.Clock()
+	for r := first; ; {
+		if len(out.pending) < linkPending {
+			out.last++
+			r.written = max(now, r.try.sent) // it may have come in meanwhile
+			out.pending[out.last] = r
+			*out.scratch = *r.message
+			out.scratch.ID, out.scratch.Deadline = out.last, r.try.until+s.offset // only a write's frame bears it
+			out.frames = s.codec.AppendFrame(out.frames, out.scratch)
+		} else {
+			r.reply <- reply{err: queueFull(link.Name), try: r.try, to: r.to}
+		}
+		if len(out.frames) > wire.PageBytes {
+			return out
+		}
+		select {
+		case r = <-link.In:
+		default:
+			return out
+		}
+	}
+}
+
+// holdBehind has later requests held for the answer to the next one, if so many under way make the gateway busy.
+func holdBehind(out outgoing, active int) outgoing {
+	if active >= holdFrom {
+		out.awaited = out.last + 1
+		out.holdOver.Reset(holdFor)
+	}
+	return out
+}
+
+// unlessHeld returns the requests that wait to be sent, or nil while they are held.
+func unlessHeld(in chan request, out outgoing) chan request {
+	if _, held := out.pending[out.awaited]; held {
+		return nil
+	}
+	return in
+}
