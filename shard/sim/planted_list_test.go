@@ -130,6 +130,8 @@ var plantedBugs = []planted{
 		{"../replica/leader.go", "		n := &entries[i]\n		if h", "		n := &entries[i]\n		n.Epoch = r.View.Epoch\n		if h"}}},
 	{rule: "R11", name: "a leader's history misses an epoch", seed: 18, slow: true, edits: []edit{
 		{"../replica/leader.go", "			log.History = append(log.History, shard.Position{Epoch: n.Epoch, LSN: n.LSN})\n", ""}}},
+	{rule: "R12", name: "a Raft leader that steps down in a stall waits for its turn to stand again", seed: 6012335, single: true, edits: []edit{
+		{"../views/ready.go", "c.heard -= c.turn", "c.heard -= 0"}}},
 	{rule: "R12", name: "a node with a slow disk goes on promising", seed: 27, single: true, edits: []edit{
 		{"../diskhealth.go", "return disk == DiskSlow ||", "return"}}},
 	{rule: "R12", name: "a disk is distrusted though its neighbour's was slow, too", seed: 853, single: true, slow: true, edits: []edit{

@@ -3,6 +3,7 @@ package views
 import (
 	"encoding/binary"
 	"fmt"
+
 	"tandem/shard"
 
 	"go.etcd.io/raft/v3"
@@ -43,7 +44,9 @@ func keepTime(c Service, now int64) Service {
 		for range ticks {
 			c.Raft.Tick()
 		}
-		c.heard = now
+		if c.heard = now; c.Raft.BasicStatus().RaftState != raft.StateLeader {
+			c.heard -= c.turn // it has stepped down for want of a quorum, and would be the last in rank (rule R12)
+		}
 		if now < c.nudge {
 			return c
 		}
