@@ -24,8 +24,8 @@ const (
 	maxBatch   = 4 << 20 // bytes of its body
 	maxBatches = 16      // that are read or served at once
 	maxIDs     = 100     // users that a list names
-	// turns of lines that nodes are asked about, of all batches: twice as many gain little, and hold others up for twice
-	// the time. A long line takes one for each askBytes of it, as what holds others up then are its bytes
+	// turns of lines that nodes are asked about, of all batches: more would hold other requests up for longer. A long line
+	// takes one more for each askBytes of it, as what holds others up then are its bytes
 	batchAsks = 768
 	waveAsks  = 128 // of one wave
 	askBytes  = 512

@@ -11,7 +11,8 @@
 //     answer, or a refusal that may pass, it sends the same request id again, until the deadline: at the replica that
 //     try.go says. An outcome of any of the tries counts, but for a refusal while an earlier try may yet be done (rule
 //     R20).
-//  5. link.go writes all requests that are waiting in one system call, and hands each answer to who waits for it.
+//  5. link.go writes all requests that are waiting in one system call, and hands each answer to who waits for it. A
+//     busy gateway holds them for up to 2 ms, until the node answers what was sent before (outgoing.go).
 //  6. handlers.go makes the response of the outcome; problem.go writes it.
 //
 // A GET is the same without a body. A count asks a cover of the nodes (shard.Cover) for the counts of its shards; a
@@ -122,8 +123,9 @@
 //	audit.go     the audit log: writes and refused calls
 //	limits.go    how much one client's address may ask
 //	front.go     connections, as long as their requests are plain
+//	headcache.go headers that a connection repeats, parsed once
 //	canned.go    what net/http answers by itself, said as a problem
-//	call.go      asking the leader of a shard, until the deadline
+//	call.go      asking the leaders of shards, until the deadline
 //	reload.go    settings that are taken while it serves
 //	trace.go     spans of requests, for a collector
 //	slow.go      where the time of a slow request went
@@ -135,6 +137,7 @@
 //	view.go      the view set: what nodes report, merged
 //	cluster.go   which cluster is served
 //	link.go      one connection's loop
+//	outgoing.go  what it sends, and when
 //	outage.go    which nodes the log says there is no connection to
 //	health.go    /livez, /readyz, /healthz and the probe of containers
 //	metrics.go   /metrics

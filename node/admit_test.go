@@ -82,7 +82,7 @@ func greetAs(t *testing.T, conn net.Conn, wiring *wiring, role, name string) *wi
 	if role == shard.RoleGateway {
 		g.Lease, g.Grace, g.Member = 0, 0, 0
 	}
-	return client{t, conn, bufio.NewReader(conn)}.ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(g)})
+	return newClient(t, conn).ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(g)})
 }
 
 // TestWhoMaySpeak is the table of SECURITY.md, each cell by a connection to a node of a cluster with TLS; and that
@@ -162,7 +162,7 @@ func testRevocation(t *testing.T, node *wiring, gateway certs.Pair) {
 	if m := greetAs(t, conn, node, shard.RoleGateway, "gw"); m.Kind != wire.Welcome {
 		t.Fatalf("%+v", m)
 	}
-	c := client{t, conn, bufio.NewReader(conn)}
+	c := newClient(t, conn)
 	if m := c.ask(&wire.Message{Kind: wire.Append, Shard: 2}); m.Kind != wire.Error {
 		t.Errorf("an append by a gateway: %+v", m)
 	}

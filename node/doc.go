@@ -128,7 +128,7 @@
 // # How a write travels
 //
 //  1. conn.go reads the frame and checks it; the write goes to the loop of its shard.
-//  2. replica.go looks for the user in RocksDB's memory, or has it read from a file, and asks replica.Step, which
+//  2. replica.go looks for the user in memory, or has it read from a file, and asks replica.Step, which
 //     sequences the write and says: append to the backup.
 //  3. outbox.go encodes the append, and link.go sends it, with those of other shards, in one system call.
 //  4. At the backup, conn.go hands the entries to the replica's loop, which makes its part of a batch

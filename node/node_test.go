@@ -19,9 +19,14 @@ import (
 
 // client is a connection that has greeted.
 type client struct {
-	t   testing.TB
-	raw net.Conn
-	in  *bufio.Reader
+	t     testing.TB
+	raw   net.Conn
+	in    *bufio.Reader
+	codec wire.Codec
+}
+
+func newClient(t testing.TB, raw net.Conn) client {
+	return client{t, raw, bufio.NewReader(raw), wire.NewCodec().Buffered()}
 }
 
 func connect(t testing.TB, wiring *wiring) client {
@@ -30,7 +35,7 @@ func connect(t testing.TB, wiring *wiring) client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { raw.Close() })
-	c := client{t, raw, bufio.NewReader(raw)}
+	c := newClient(t, raw)
 	g := greeting(&wiring.node)
 	g.Role, g.Name = "gateway", "test"
 	if m := c.ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(g)}); m.Kind != wire.Welcome ||
@@ -45,7 +50,7 @@ func connect(t testing.TB, wiring *wiring) client {
 func (c client) ask(m *wire.Message) *wire.Message {
 	c.t.Helper()
 	_ = c.raw.SetDeadline(time.Now().Add(time.Minute))
-	if _, err := c.raw.Write(wire.NewCodec().AppendFrame(nil, m)); err != nil {
+	if _, err := c.raw.Write(c.codec.AppendFrame(nil, m)); err != nil {
 		c.t.Fatal(err)
 	}
 	return c.hear()
@@ -69,7 +74,7 @@ func (c client) hear() *wire.Message {
 		c.t.Fatal(err)
 	}
 	m := &wire.Message{}
-	err = wire.NewCodec().Decode(m, body)
+	err = c.codec.Decode(m, body)
 	if err != nil {
 		c.t.Fatal(err)
 	}
