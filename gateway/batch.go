@@ -26,7 +26,7 @@ const (
 	maxIDs     = 100     // users that a list names
 	// turns of lines that nodes are asked about, of all batches: more would hold other requests up for longer. A long line
 	// takes one more for each askBytes of it, as what holds others up then are its bytes
-	batchAsks = 768
+	batchAsks = 384
 	waveAsks  = 128 // of one wave
 	askBytes  = 512
 )

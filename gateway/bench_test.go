@@ -13,11 +13,12 @@ import (
 )
 
 func BenchmarkDecodeUser(b *testing.B) {
+	in := &jsonReader{}
 	body := []byte(`{"id":"0198c0de-7a11-7000-8000-0123456789ab","name":"Ada Lovelace","email":"ada.lovelace@example.org","group":7}`)
 	b.SetBytes(int64(len(body)))
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, _, bad, err := decodeUser(&jsonReader{}, body, needed); err != nil || bad != nil {
+		if _, _, bad, err := decodeUser(in, body, needed); err != nil || bad != nil {
 			b.Fatal(bad, err)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	writeTablesAt    = 4 << 20                // bytes of batches that wait, with which they are written to the tables
+	writeTablesAt    = 1 << 20                // bytes of batches that wait, with which they are written to the tables
 	writeTablesAfter = 500 * time.Millisecond // and after the first of them has waited for so long
 	tablesQueue      = 16                     // batches that wait while others are written
 	askFlushedEvery  = 20 * time.Millisecond  // it takes as long as some users' writes

@@ -25,11 +25,12 @@ func hot() map[string]*Message {
 func BenchmarkAppendFrame(b *testing.B) {
 	for name, m := range hot() {
 		b.Run(name, func(b *testing.B) {
-			buffer := NewCodec().AppendFrame(nil, m)
+			codec := NewCodec().Buffered()
+			buffer := codec.AppendFrame(nil, m)
 			b.SetBytes(int64(len(buffer)))
 			b.ReportAllocs()
 			for b.Loop() {
-				buffer = NewCodec().AppendFrame(buffer[:0], m)
+				buffer = codec.AppendFrame(buffer[:0], m)
 			}
 		})
 	}
@@ -38,7 +39,8 @@ func BenchmarkAppendFrame(b *testing.B) {
 func BenchmarkDecode(b *testing.B) {
 	for name, m := range hot() {
 		b.Run(name, func(b *testing.B) {
-			body := NewCodec().AppendFrame(nil, m)[HeadSize:]
+			codec := NewCodec().Buffered()
+			body := codec.AppendFrame(nil, m)[HeadSize:]
 			b.SetBytes(int64(len(body)))
 			b.ReportAllocs()
 			for b.Loop() {
