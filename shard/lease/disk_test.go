@@ -1,8 +1,9 @@
 package lease
 
 import (
-	"tandem/shard"
 	"testing"
+
+	"tandem/shard"
 )
 
 // TestWhoseDiskIsDistrusted: of a neighbour that can take over, nothing is asked once a slow write is done, and it is

@@ -1,8 +1,9 @@
 package lease
 
 import (
-	"tandem/shard"
 	"testing"
+
+	"tandem/shard"
 )
 
 // TestALeaseThatTheGraceDoesNotCover is not promised, and that is said once; one that it covers is. Who restarts with

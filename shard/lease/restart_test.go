@@ -1,8 +1,9 @@
 package lease
 
 import (
-	"tandem/shard"
 	"testing"
+
+	"tandem/shard"
 )
 
 // A backup that has restarted together with its leader does not take over with a log that ends before the leader's,

@@ -1,8 +1,9 @@
 package lease
 
 import (
-	"tandem/shard"
 	"testing"
+
+	"tandem/shard"
 )
 
 const ms = int64(1000 * 1000)

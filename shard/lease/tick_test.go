@@ -1,8 +1,9 @@
 package lease
 
 import (
-	"tandem/shard"
 	"testing"
+
+	"tandem/shard"
 )
 
 // TestTicksAndPingsGoByTheBeat: a lease session to which nothing can come due pings and is ticked at each beat of its

@@ -2,9 +2,10 @@ package replica
 
 import (
 	"encoding/binary"
-	"tandem/shard"
 	"testing"
 	"unsafe"
+
+	"tandem/shard"
 )
 
 // BenchmarkWrite takes a write through the decisions of both replicas: sequenced and sent, stored at the backup, stored

@@ -3,8 +3,9 @@ package replica
 import (
 	"errors"
 	"strings"
-	"tandem/shard"
 	"testing"
+
+	"tandem/shard"
 )
 
 // TestPreconditionsOfWrites is RFC 9110, sections 13.1.1, 13.1.2 and 13.2.2, for each kind of write on a user of

@@ -107,7 +107,7 @@ func sequence(r State, e *Event, away *Effect, d decision, out []Effect) (State,
 		refused.Refusal, refused.Reason = shard.DiskError, r.Log.DiskError
 	case r.Leading.BackupError != "":
 		refused.Refusal, refused.Reason = shard.DiskError, r.Leading.BackupError
-	case len(r.Leading.Pending) >= MaxPending, isAmplified(&e.Change, &record) && pendingText(&r) >= amplifiedText:
+	case len(r.Leading.Pending) >= MaxPending:
 		refused.Refusal, refused.Reason = shard.Busy, "too many writes of the shard are pending"
 	case r.Log.Window.Bytes >= MaxWindow:
 		refused.Refusal, refused.Reason = shard.Busy, "the shard's writes of the last 10 s take all of its request-id window"
@@ -129,22 +129,6 @@ func sequence(r State, e *Event, away *Effect, d decision, out []Effect) (State,
 	return r, entry, out
 }
 
-// isAmplified tells whether a write stores much more than it brings: a short update of a large user. A gateway bounds
-// the bytes that it has under way, and cannot know these.
-func isAmplified(c *shard.Change, after *shard.Record) bool {
-	return len(after.Name)+len(after.Email) > len(c.Name)+len(c.Email)+amplifiedBy
-}
-
-// pendingText returns the bytes of names and emails in a leader's pending writes of large users.
-func pendingText(r *State) (bytes int) {
-	for _, p := range r.Leading.Pending {
-		if n := len(p.Entry.Name) + len(p.Entry.Email); n > amplifiedBy {
-			bytes += n
-		}
-	}
-	return bytes
-}
-
 // touched returns how many nodes the answer to a write needs that comes into the log now.
 func touched(r *State) int {
 	if r.View.Leader == r.Self && !r.View.InSync && !r.Repair.AckRequired {
@@ -159,15 +143,29 @@ func sequenced(newest []shard.Entry, from, to uint64) []shard.Entry {
 	return newest[from+1-first : to+1-first : to+1-first]
 }
 
-// send passes to the backup what is sequenced and was not sent on this stream.
+// send passes to the backup what is sequenced and was not sent on this stream, as far as few bytes are in flight: a
+// burst of large users would keep a healthy backup from saying "stored" in time (rule R26).
 func send(r *State, out []Effect) (Stream, []Effect) {
 	stream := r.Stream
 	if !stream.Agreed || stream.Sent >= r.Leading.Next {
 		return stream, out
 	}
+	until, inFlight := r.Leading.Next, 0
+	for _, p := range r.Leading.Pending {
+		if inFlight >= r.Leading.MaxInFlight {
+			until = p.Entry.LSN - 1
+			break
+		}
+		if p.Entry.LSN > stream.PeerStored {
+			inFlight += len(p.Entry.Name) + len(p.Entry.Email)
+		}
+	}
+	if until <= stream.Sent {
+		return stream, out
+	}
 	out = append(out, Effect{Kind: SendAppend, Stream: r.Stream.Number, Epoch: r.View.Epoch,
-		Entries: sequenced(r.Leading.Newest, stream.Sent, r.Leading.Next), Applied: r.Log.Applied})
-	stream.Sent, stream.AppliedSent = r.Leading.Next, r.Log.Applied
+		Entries: sequenced(r.Leading.Newest, stream.Sent, until), Applied: r.Log.Applied})
+	stream.Sent, stream.AppliedSent = until, r.Log.Applied
 	return stream, out
 }
 

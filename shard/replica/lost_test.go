@@ -2,8 +2,9 @@ package replica
 
 import (
 	"strconv"
-	"tandem/shard"
 	"testing"
+
+	"tandem/shard"
 )
 
 // A backup that comes back with less than it had stored behind the barrier is fed all of that before new writes follow,

@@ -2,8 +2,9 @@ package replica
 
 import (
 	"slices"
-	"tandem/shard"
 	"testing"
+
+	"tandem/shard"
 )
 
 var alone = shard.View{Epoch: 2, Leader: 0, Backup: 1}

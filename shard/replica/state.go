@@ -113,6 +113,7 @@ type Leading struct {
 	Feeding     bool          // a part of a repair is under way and not stored: it has its place among other shards
 	StoredFor   int64         // ns that the backup may owe a "stored", before the leader goes on alone
 	NearEnd     uint64        // writes that the backup may lack when the leader sets the barrier
+	MaxInFlight int           // bytes of names and emails that the backup has not stored, with which no more are sent
 	LateFrom    int64         // ns since when it has owed one, pauses of this process left out; 0 if it owes none
 	LookedAt    int64         // ns of the event before; while something is owed a tick is one
 	Alarm       bool          // a tick is under way
@@ -146,8 +147,7 @@ type Backing struct {
 const (
 	MaxPending    = 256               // writes of a shard that are sequenced and not applied
 	entriesAtOnce = 32                // for which a leader makes room at once
-	amplifiedBy   = 1 << 10           // bytes that a write stores beyond what it brings, from which on it is amplified
-	amplifiedText = 12 << 10          // bytes of pending large users, with which amplified writes are refused
+	MaxInFlight   = 12 << 10          // bytes, the MaxInFlight of a replica that is told no other
 	TellEvery     = 10 * 1000 * 1000  // ns between two notes of the applied LSN
 	AskEvery      = 40 * 1000 * 1000  // ns between two questions where the backup's log ends
 	CaughtUpEvery = 20 * 1000 * 1000  // ns between two notices that a backup has caught up
@@ -163,20 +163,21 @@ const (
 
 // Config is what a replica begins with.
 type Config struct {
-	Shard   int
-	Self    int              // this node
-	Peer    string           // the name of the node that holds the other replica
-	LSN     uint64           // of the last entry of its log
-	History []shard.Position // of that log
-	Window  []shard.Entry    // of the request-id window, oldest first
-	Rows    int              // of its row cache
+	Shard     int
+	Self      int              // this node
+	Peer      string           // the name of the node that holds the other replica
+	LSN       uint64           // of the last entry of its log
+	History   []shard.Position // of that log
+	Window    []shard.Entry    // of the request-id window, oldest first
+	CacheSize int              // rows of its row cache
 }
 
 // New returns a replica as it is at a start. It knows no view yet.
 func New(c Config, now int64) State {
-	r := State{Shard: c.Shard, Self: c.Self, Peer: c.Peer, Cache: Cache{Size: c.Rows},
-		Log:     Log{Applied: c.LSN, Submitted: c.LSN, History: c.History, Overlay: Overlay{Written: c.LSN}},
-		Leading: Leading{Next: c.LSN, BackoffLeast: BackoffFor, StoredFor: StoredFor, NearEnd: NearEnd}}
+	r := State{Shard: c.Shard, Self: c.Self, Peer: c.Peer, Cache: Cache{Size: c.CacheSize},
+		Log: Log{Applied: c.LSN, Submitted: c.LSN, History: c.History, Overlay: Overlay{Written: c.LSN}},
+		Leading: Leading{Next: c.LSN, BackoffLeast: BackoffFor, StoredFor: StoredFor, NearEnd: NearEnd,
+			MaxInFlight: MaxInFlight}}
 	r.Log.Window = remember(r.Log.Window, c.Window, 2, now)
 	return r
 }

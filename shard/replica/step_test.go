@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"tandem/shard"
@@ -271,5 +273,20 @@ func TestRequestIDsThatAreUsedAgain(t *testing.T) {
 	r, _ = drive(r, Event{Kind: LeaderTold, Caller: stream, Epoch: 1, Now: 2*shard.RememberFor + 20})
 	if len(r.Log.Window.Places)+len(r.Log.Window.Chunks) > 0 {
 		t.Errorf("not forgotten: %+v", r.Log.Window)
+	}
+}
+
+// Large users go to the backup as fast as it stores them, and none is refused for that.
+func TestBytesInFlightAreBounded(t *testing.T) {
+	r, _ := drive(replicaAt(0, inSync, 1000), Event{Kind: StreamUp, Stream: 1},
+		Event{Kind: PeerPosition, Stream: 1, Epoch: 1, LSN: 7, LastEpoch: 1})
+	for i := range 5 {
+		r, _ = drive(r, Event{Kind: WriteAsked, Change: shard.Change{Request: shard.RequestID{byte(i)}, Op: shard.Create,
+			ID: fmt.Sprint(i), Name: strings.Repeat("n", MaxInFlight/2)}})
+	}
+	for _, c := range []struct{ stored, sent uint64 }{{7, 9}, {8, 10}, {10, 12}} {
+		if r, _ = drive(r, Event{Kind: PeerStored, Stream: 1, Epoch: 1, LSN: c.stored}); r.Stream.Sent != c.sent {
+			t.Errorf("with %d stored %d is sent, expected %d", c.stored, r.Stream.Sent, c.sent)
+		}
 	}
 }

@@ -1,8 +1,9 @@
 package replica
 
 import (
-	"tandem/shard"
 	"testing"
+
+	"tandem/shard"
 )
 
 // A stream of an epoch that is not known here yet waits until it is; one of an older epoch is passed over.

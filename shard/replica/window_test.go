@@ -63,19 +63,3 @@ func TestAFullWindowRefusesWrites(t *testing.T) {
 		t.Errorf("later: %s", got.Reason)
 	}
 }
-
-// Short updates of large users are refused while one is pending; small users, and writes that bring their bytes, are not.
-func TestAmplifiedWritesAreBounded(t *testing.T) {
-	r, large := replicaAt(0, inSync, 1000), strings.Repeat("n", amplifiedText)
-	for i, c := range []struct {
-		stored, sent string
-		refusals     int
-	}{{large, "", 0}, {large, "", 1}, {"small", "", 0}, {"", large, 0}} {
-		id, out := fmt.Sprint(i), []Effect(nil)
-		r, out = drive(r, Event{Kind: WriteAsked, Exists: true, Current: shard.Record{ID: id, Name: c.stored},
-			Change: shard.Change{Request: shard.RequestID{byte(i)}, Op: shard.Update, ID: id, Fields: shard.HasEmail, Email: c.sent}})
-		if count(out, Answer) != c.refusals || c.refusals > 0 && out[0].Reply.Refusal != shard.Busy {
-			t.Errorf("write %d: %d answers", i, count(out, Answer))
-		}
-	}
-}

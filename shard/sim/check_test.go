@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"sort"
+
 	"tandem/shard"
 	"tandem/shard/replica"
 )

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"sort"
+
 	"tandem/shard"
 	"tandem/shard/replica"
 )

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"slices"
+
 	"tandem/shard"
 )
 

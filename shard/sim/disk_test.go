@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/replica"

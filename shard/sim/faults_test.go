@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+
 	"tandem/shard/lease"
 )
 

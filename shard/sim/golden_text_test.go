@@ -8,11 +8,12 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"unicode"
+
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
 	"tandem/shard/views"
-	"unicode"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"

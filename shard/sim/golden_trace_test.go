@@ -11,11 +11,12 @@ import (
 	"reflect"
 	"regexp"
 	"strings"
+	"testing"
+
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
 	"tandem/shard/views"
-	"testing"
 )
 
 var update = flag.Bool("update", false, "write the golden traces instead of comparing with them")

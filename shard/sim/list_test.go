@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sort"
+
 	"tandem/shard"
 	"tandem/shard/replica"
 )

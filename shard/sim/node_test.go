@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -127,10 +128,11 @@ func (w *simWorld) boot(number int) {
 		}
 		n.tables[s] = tablesOf(d)
 		r := replica.New(replica.Config{Shard: s, Self: number, Peer: fmt.Sprint("db-", peer), LSN: d.last,
-			History: append([]shard.Position(nil), d.history...), Rows: s % 3, Window: d.window()}, w.clock(n))
+			History: append([]shard.Position(nil), d.history...), CacheSize: s % 3, Window: d.window()}, w.clock(n))
 		if !w.plan.single {
 			r.Leading.BackoffLeast, r.Leading.NearEnd = w.delay(40*ms), w.plan.near
 		}
+		r.Leading.MaxInFlight = cmp.Or(w.plan.inFlight, replica.MaxInFlight)
 		n.replicas[s], n.users[s], n.counts[s] = &r, len(d.records), countRows(inOrder(d.records))
 		if h := len(d.history); h > 0 {
 			ends[s] = shard.Position{Epoch: d.history[h-1].Epoch, LSN: d.last}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/views"

@@ -3,8 +3,9 @@ package sim
 import (
 	"fmt"
 	"math"
-	"tandem/shard"
 	"time"
+
+	"tandem/shard"
 
 	"github.com/anishathalye/porcupine"
 )

@@ -1,8 +1,9 @@
 package sim
 
 import (
-	"tandem/shard"
 	"testing"
+
+	"tandem/shard"
 )
 
 // repeat gives every third request of a client the request id of its last write that was done: the same write once

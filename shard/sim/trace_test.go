@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"strings"
+
 	"tandem/shard/replica"
 )
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+
 	"tandem/shard"
 	"tandem/shard/replica"
 )
@@ -61,6 +62,7 @@ type plan struct {
 	miss     int     // of 100 users that are looked for so many must be read from a file
 	tables   int64   // ns that RocksDB lags behind the log at most
 	near     uint64  // writes that a backup may lack when its leader sets the barrier; the others come from the WAL
+	inFlight int     // the MaxInFlight of replicas; 0 for their own
 	joined   bool    // half of the writes wait a moment for what comes next, as within a turn of the loop
 	shortLog bool    // the WAL keeps three entries of a shard
 	think    int64   // ns that a client waits between two requests at most
@@ -218,6 +220,9 @@ func planOf(seed uint64, rng, times *rand.Rand) plan {
 		} else {
 			p.faults = append(p.faults, halfFaults...)
 		}
+	}
+	if seed%16 == 8 { // its users are small
+		p.inFlight = 1 + int(seed/16%24)
 	}
 	p.joined = seed/2%3 == 0
 	if p.near = replica.NearEnd; seed%4 == 0 {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log"
 	"slices"
+
 	"tandem/shard"
 
 	"go.etcd.io/raft/v3"

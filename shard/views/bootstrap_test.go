@@ -2,8 +2,9 @@ package views
 
 import (
 	"slices"
-	"tandem/shard"
 	"testing"
+
+	"tandem/shard"
 )
 
 func TestBootstrapIsDecided(t *testing.T) {

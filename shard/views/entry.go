@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
 	"tandem/shard"
 
 	"github.com/vmihailenco/msgpack/v5"

@@ -3,6 +3,7 @@ package views
 import (
 	"fmt"
 	"slices"
+
 	"tandem/shard"
 
 	"go.etcd.io/raft/v3"

@@ -4,8 +4,9 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"tandem/shard"
 	"testing"
+
+	"tandem/shard"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"

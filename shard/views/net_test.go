@@ -8,8 +8,9 @@ import (
 	"hash/fnv"
 	"math/rand/v2"
 	"slices"
-	"tandem/shard"
 	"testing"
+
+	"tandem/shard"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"

@@ -3,6 +3,7 @@ package views
 import (
 	"errors"
 	"fmt"
+
 	"tandem/shard"
 
 	"go.etcd.io/raft/v3"

@@ -3,8 +3,9 @@ package views
 import (
 	"fmt"
 	"slices"
-	"tandem/shard"
 	"testing"
+
+	"tandem/shard"
 )
 
 func TestServiceBootstrapsAlikeEverywhere(t *testing.T) {

@@ -5,8 +5,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"tandem/shard"
 	"testing"
+
+	"tandem/shard"
 )
 
 func TestServiceDecides(t *testing.T) {
