@@ -47,6 +47,7 @@
 //
 //	job.go       a whole run: phases, script, collector
 //	drive.go     the schedule and the requests under way
+//	load.go      the load phase in batches
 //	persist.go   an operation for each user, done again until it is answered
 //	rest.go      an operation as an HTTP request
 //	answer.go    and what its answer says

@@ -154,9 +154,21 @@ const (
 	noBatch = "many at once are not offered" // users of such a service are created one by one
 )
 
-// createBatch sends the creates of some users in one request, and returns an outcome for each.
-func createBatch(client *http.Client, target string, users []user) []string {
-	all := func(why string) []string { return slices.Repeat([]string{why}, len(users)) }
+// batchPath is where a gateway takes batches.
+const batchPath = "/api/user/batch"
+
+// lineAnswer is the answer to a line of a batch.
+type lineAnswer struct {
+	Status int    `json:"status"`
+	ETag   string `json:"etag"`
+}
+
+// statusOf returns a status with its words.
+func statusOf(code int) string { return fmt.Sprintf("%d %s", code, http.StatusText(code)) }
+
+// postCreates sends the creates of some users in one request, and returns an answer for each. Of a batch that is
+// refused each has its status. Errors: of the connection, or of an answer that breaks off.
+func postCreates(client *http.Client, target string, users []user) ([]lineAnswer, error) {
 	body, change := bytes.NewBuffer(make([]byte, 0, 160*len(users))), struct {
 		Op   string `json:"op"`
 		User user   `json:"user"`
@@ -164,34 +176,38 @@ func createBatch(client *http.Client, target string, users []user) []string {
 	out := jsontext.NewEncoder(body)
 	for _, change.User = range users {
 		if err := json.MarshalEncode(out, &change); err != nil {
-			return all(err.Error())
+			return nil, err
 		}
 	}
-	answer, err := client.Post(target+"/api/user/batch", "application/x-ndjson", body)
+	answer, err := client.Post(target+batchPath, "application/x-ndjson", body)
 	if err != nil {
-		return all(ownShare(cluster.Blame(err), reasonOf(err)))
+		return nil, err
 	}
 	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		_, _ = io.Copy(io.Discard, answer.Body)
-		if answer.StatusCode == http.StatusNotFound || answer.StatusCode == http.StatusMethodNotAllowed {
-			return all(noBatch)
-		}
-		return all("status " + answer.Status)
-	}
-	outcomes, lines := all("an answer broke off"), jsontext.NewDecoder(answer.Body)
-	for i := range outcomes {
-		line := struct {
-			Status int `json:"status"`
-		}{}
-		if err = json.UnmarshalDecode(lines, &line); err != nil {
-			break
-		}
-		if outcomes[i] = ""; line.Status != http.StatusCreated {
-			outcomes[i] = fmt.Sprintf("status %d %s", line.Status, http.StatusText(line.Status))
-		}
+	lines, in := slices.Repeat([]lineAnswer{{Status: answer.StatusCode}}, len(users)), jsontext.NewDecoder(answer.Body)
+	for i := 0; i < len(lines) && answer.StatusCode == http.StatusOK && err == nil; i++ {
+		err = json.UnmarshalDecode(in, &lines[i])
 	}
 	_, _ = io.Copy(io.Discard, answer.Body)
+	return lines, err
+}
+
+// createBatch creates some users by one request, and returns an outcome for each.
+func createBatch(client *http.Client, target string, users []user) []string {
+	lines, err := postCreates(client, target, users)
+	if err != nil {
+		return slices.Repeat([]string{ownShare(cluster.Blame(err), reasonOf(err))}, len(users))
+	}
+	outcomes := make([]string, len(users))
+	for i, line := range lines {
+		switch line.Status {
+		case http.StatusCreated:
+		case http.StatusNotFound, http.StatusMethodNotAllowed:
+			outcomes[i] = noBatch
+		default:
+			outcomes[i] = "status " + statusOf(line.Status)
+		}
+	}
 	return outcomes
 }
 

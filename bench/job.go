@@ -122,7 +122,11 @@ func loadUsers(r jobRun) jobRun {
 		loading := phase{Name: phaseLoad, Closed: min(loaders, j.Connections), Next: loadOperation, Workload: r.w}
 		loaded := make(chan []uint64, 1)
 		g := generator{r.client, j.Beat, r.in.Samples}
-		go persist(g, loading, numbers(r.w.Records), from.Add(j.Settle), loaded)
+		keys := numbers(r.w.Records)
+		if j.Target.Fields == nil && offersBatches(r.client) {
+			keys = loadInBatches(g, loading, keys)
+		}
+		go persist(g, loading, keys, from.Add(j.Settle), loaded)
 		r.missing = len(<-loaded)
 		r.seconds[phaseLoad] = time.Since(from).Seconds()
 	}
