@@ -27,8 +27,9 @@ const (
 	// turns of lines that nodes are asked about, of all batches: more would hold other requests up for longer. A long line
 	// takes one more for each askBytes of it, as what holds others up then are its bytes
 	batchAsks = 384
-	waveAsks  = 128 // of one wave
+	waveAsks  = 32 // of one wave
 	askBytes  = 512
+	keptWaves = 64 // whose memory waits to be used again
 )
 
 // lineTakes is for how many ns a line is read and answered while other batches are, too: so much earlier its batch
@@ -190,7 +191,8 @@ func readLines(b batch) batch {
 		}
 		at.shard, _ = shard.ShardOf(b.wiring.Layout, user.ID)
 		at.user, at.p, at.kind = user, p, kind
-		if at.asks = true; kind.op == wire.Update {
+		at.asks = true
+		if kind.op == wire.Update {
 			at.fields = have &^ hasID
 		}
 	}
@@ -213,31 +215,24 @@ func orderLines(b batch) batch {
 	return b
 }
 
-// askLines asks for all lines. Those of each pair of nodes have a goroutine, so that a pair that does not answer holds
-// no others up. Those of a shard go together, since its replicas do them together; which shard comes first differs
-// between batches, so that not all ask the same one.
+// askLines asks for all lines. Those of a shard go together, since its replicas do them together. Each shard has a
+// goroutine, so that one that does not answer holds no others up.
 func askLines(b batch) batch {
-	l := b.wiring.Layout
-	byShard, byPair := make([][]*batchLine, l.Shards), make([][]*batchLine, l.Nodes)
+	byShard := map[int][]*batchLine{} // in no order, so that not all batches ask the same shard first
 	for i := range b.lines {
 		if at := &b.lines[i]; at.asks && !at.follows {
 			byShard[at.shard] = append(byShard[at.shard], at)
 		}
 	}
-	for i := range l.Shards {
-		s := int((b.began + int64(i)) % int64(l.Shards))
-		first, _ := shard.Pair(l, s)
-		byPair[first] = append(byPair[first], byShard[s]...)
-	}
 	deadline := int64(b.wiring.Config.Deadline)
 	began := b.began - min(int64(len(b.lines))*lineTakes, deadline/4)
 	inTime, cancel := context.WithTimeout(context.Background(), time.Duration(began+deadline-proc.Clock()))
 	defer cancel()
-	over := make(chan struct{}, len(byPair))
-	for _, lines := range byPair {
+	over := make(chan struct{}, len(byShard))
+	for _, lines := range byShard {
 		go askInWaves(inTime, b.wiring, lines, began, over)
 	}
-	for range byPair {
+	for range byShard {
 		<-over
 	}
 	return b

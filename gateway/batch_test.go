@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -205,7 +206,7 @@ func TestUsersByTheirIDs(t *testing.T) {
 func TestLinesAboutOneUserHoldNobodyUp(t *testing.T) {
 	r, lines, others := newRig(t, 3*time.Second, 20*time.Millisecond), []string{}, atomic.Bool{}
 	r.must(201, "POST", "/api/user/", ada)
-	for range 4 * waveAsks {
+	for range 2 * batchAsks {
 		lines = append(lines, `{"op":"update","user":{"id":"13AE742","group":8}}`)
 	}
 	lines = append(lines, `{"op":"create","user":`+strings.Replace(ada, "13AE742", "other", 1)+`}`)
@@ -271,7 +272,7 @@ func TestLongLinesTakeMoreTurns(t *testing.T) {
 			asked[m.Record.ID] = true
 		}
 	}
-	if want := len(r.nodes) * waveAsks / 8; len(asked) != want {
+	if want := batchAsks / 8; len(asked) > want || len(asked) <= want-waveAsks/8 {
 		t.Errorf("%d lines were under way at once, expected %d", len(asked), want)
 	}
 }
@@ -289,6 +290,32 @@ func TestABatchLeavesTurnsToOthers(t *testing.T) {
 		}
 		if got, _ := cutWave(lines); got != c.want {
 			t.Errorf("%s: %d at once, expected %d", name, got, c.want)
+		}
+	}
+}
+
+// A shard that is busy until all other lines have been asked for keeps none of them waiting.
+func TestABusyShardHoldsNoOtherLinesUp(t *testing.T) {
+	r, lines, others := newRig(t, ample, ample/2), []string{}, atomic.Int64{}
+	for i := range maxLines {
+		lines = append(lines, fmt.Sprintf(`{"op":"create","user":{"id":"u%d","name":"a","email":"a","group":1}}`, i))
+		if s, _ := shard.ShardOf(r.wiring.Layout, fmt.Sprint("u", i)); s%12 != 0 {
+			others.Add(1)
+		}
+	}
+	for _, n := range r.nodes {
+		n.set(func(m *wire.Message) (verdict, *wire.Message) {
+			if m.Shard%12 != 0 {
+				others.Add(-1)
+			} else if others.Load() > 0 {
+				return refuse, &wire.Message{Kind: wire.Error, Code: wire.Busy}
+			}
+			return answer, nil
+		})
+	}
+	for i, a := range r.batch(lines...) {
+		if a.Status != http.StatusCreated {
+			t.Fatalf("line %d: %+v", i, a)
 		}
 	}
 }

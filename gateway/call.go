@@ -79,8 +79,8 @@ func nextWave(last *wave, n int) *wave {
 	return &wave{inquiries: make([]inquiry, n), replies: make(chan reply, 2*triesAtNode*n), late: time.NewTimer(time.Hour)}
 }
 
-// alone returns the wave of a call that asks for one thing.
-func alone(c *call, m *wire.Message) *wave {
+// waveOfOne returns the wave of a call that asks for one thing.
+func waveOfOne(c *call, m *wire.Message) *wave {
 	c.wave = nextWave(c.wave, 1)
 	c.wave.inquiries[0].message = *m
 	return c.wave

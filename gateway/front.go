@@ -72,12 +72,12 @@ type plainClient struct {
 	net.Conn
 	header    http.Header // what the router sets
 	space     []byte      // for the head of an answer
-	second    *second
+	dates     *dateCache
 	workspace *workspace
 }
 
-// second is that in which a connection's write deadline was last set, with its Date header.
-type second struct {
+// dateCache has the Date header of a connection's last answer. Its write deadline is set whenever that changes.
+type dateCache struct {
 	unix int64
 	date []byte
 }
@@ -155,7 +155,7 @@ func runClients(f front, closed <-chan struct{}, over chan<- struct{}) {
 // and all behind it net/http serves.
 func serveClient(f front, conn net.Conn) {
 	in, heads, space := bufio.NewReaderSize(conn, readAhead), &headCache{}, &workspace{}
-	who := http.ResponseWriter(plainClient{conn, http.Header{}, make([]byte, 0, headSpace), &second{}, space})
+	who := http.ResponseWriter(plainClient{conn, http.Header{}, make([]byte, 0, headSpace), &dateCache{}, space})
 	passedOn, from := false, conn.RemoteAddr().String()
 	passOn := func(conn net.Conn) {
 		select {
@@ -259,7 +259,7 @@ func readPlain(conn net.Conn, in *bufio.Reader, heads *headCache) (request *http
 	if r := readCached(heads, in, rest[:end+4]); r != nil {
 		return r, nil
 	}
-	heads.parsed = append(heads.parsed[:0], rest[:end+4]...)
+	heads.raw = append(heads.raw[:0], rest[:end+4]...)
 	r, err := http.ReadRequest(in) // which moves nothing in the buffer, as all of the head is there
 	if err != nil || !isPlain(r) {
 		return nil, bytes.Clone(rest)

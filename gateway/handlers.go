@@ -190,7 +190,7 @@ func createUser(wiring *wiring, c *call) response {
 	s, _ := shard.ShardOf(wiring.Layout, user.ID)
 	m := &wire.Message{Kind: wire.Write, Shard: uint64(s), Request: request, Op: wire.Create, Record: user,
 		Match: wireCondition(p.match), Unless: wireCondition(p.unless)}
-	answered := askLeaders(wiring, alone(c, m), c.began)[0].outcome
+	answered := askLeaders(wiring, waveOfOne(c, m), c.began)[0].outcome
 	a := outcomeResponse(user.ID, p, answered, http.StatusCreated, c.body[:0])
 	if a.status == http.StatusCreated {
 		a.location = reference(c.http, user.ID)
@@ -230,7 +230,7 @@ func updateUser(wiring *wiring, c *call) response {
 	s, _ := shard.ShardOf(wiring.Layout, user.ID)
 	m := &wire.Message{Kind: wire.Write, Shard: uint64(s), Request: request, Op: wire.Update, Fields: have &^ hasID,
 		Record: user, Match: wireCondition(p.match), Unless: wireCondition(p.unless)}
-	answered := askLeaders(wiring, alone(c, m), c.began)[0].outcome
+	answered := askLeaders(wiring, waveOfOne(c, m), c.began)[0].outcome
 	a := outcomeResponse(user.ID, p, answered, http.StatusOK, c.body[:0])
 	if a.status == http.StatusOK && c.id == "" {
 		a.about = reference(c.http, user.ID)
@@ -265,7 +265,7 @@ func deleteUser(wiring *wiring, c *call) response {
 	s, _ := shard.ShardOf(wiring.Layout, c.id)
 	m := &wire.Message{Kind: wire.Write, Shard: uint64(s), Request: request, Op: wire.Delete,
 		Record: wire.Record{ID: c.id}, Match: wireCondition(p.match), Unless: wireCondition(p.unless)}
-	answered := askLeaders(wiring, alone(c, m), c.began)[0].outcome
+	answered := askLeaders(wiring, waveOfOne(c, m), c.began)[0].outcome
 	return outcomeResponse(c.id, p, answered, http.StatusNoContent, nil)
 }
 
@@ -275,7 +275,7 @@ func getUser(wiring *wiring, c *call) response {
 	}
 	s, _ := shard.ShardOf(wiring.Layout, c.id)
 	m := &wire.Message{Kind: wire.Get, Shard: uint64(s), Request: c.request, Record: wire.Record{ID: c.id}}
-	answered := askLeaders(wiring, alone(c, m), c.began)[0].outcome
+	answered := askLeaders(wiring, waveOfOne(c, m), c.began)[0].outcome
 	return outcomeResponse(c.id, preconditions{}, answered, http.StatusOK, c.body[:0])
 }
 
@@ -294,6 +294,7 @@ func respondUnavailable(err error) response {
 func countUsers(wiring *wiring, c *call) response {
 	until := c.began + int64(wiring.Config.Deadline)
 	counts, err := countAll(wiring, noneExcluded(wiring.Layout), int(c.request[0]), until)
+	spend(c, onCounts)
 	if err != nil {
 		return respondUnavailable(err)
 	}
@@ -317,6 +318,7 @@ func listUsers(wiring *wiring, c *call) response {
 	case <-late.C:
 		return respondUnavailable(fmt.Errorf("%w: %d other lists are under way", errLate, cap(wiring.Lists)))
 	}
+	spend(c, atGateway)
 	reason, first := errors.New("its shards were emptied again and again"), 0
 	without := noneExcluded(wiring.Layout)
 	if q.After != "" {
@@ -324,11 +326,13 @@ func listUsers(wiring *wiring, c *call) response {
 	}
 	for proc.Clock() < until {
 		counts, err := countAll(wiring, without, int(c.request[0]), until)
+		spend(c, onCounts)
 		if err != nil {
 			return respondUnavailable(err)
 		}
 		frames, behind := planPage(wiring.Layout, q, first, counts)
 		users, total, failed, err := readPage(wiring, frames, counts, q.Limit, until)
+		spend(c, onPages)
 		more := behind < wiring.Layout.Shards
 		switch {
 		case err != nil:
@@ -340,18 +344,7 @@ func listUsers(wiring *wiring, c *call) response {
 			first = behind
 			continue
 		}
-		size := 0
-		for i := range users {
-			size += len(users[i].ID) + len(users[i].Name) + len(users[i].Email) + 80
-		}
-		body, last := append(make([]byte, 0, size), '['), ""
-		for i := range users {
-			if i > 0 {
-				body = append(body, ',')
-			}
-			body, last = appendUser(body, &users[i]), users[i].ID
-		}
-		body = append(body, "]\n"...)
+		body, last := encodePage(users)
 		unread, refused := reserve(wiring, len(body), until)
 		if refused != nil {
 			return *refused

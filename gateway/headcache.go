@@ -21,13 +21,13 @@ const (
 type headCache struct {
 	bare, bodied cachedHead
 	body         cachedBody
-	parsed       []byte // the head that net/http reads, as it came: it changes the case of names in place
+	raw          []byte // the head that net/http reads, as it came: it changes the case of names in place
 }
 
 // cachedHead is a request with the bytes of its head behind the path, but for the number in Content-Length.
 type cachedHead struct {
 	request        *http.Request // nil for none
-	before, behind []byte        // that number; without a body all is before
+	before, behind []byte        // the bytes before and behind that number; without a body all are before
 }
 
 // cachedBody is the body of a request with a cached head.
@@ -40,7 +40,7 @@ const lengthField = "\ncontent-length: "
 
 // cacheHead keeps the plain request that was just parsed, unless its head is long or spells its length in a rare way.
 func cacheHead(heads *headCache, r *http.Request) {
-	head := heads.parsed
+	head := heads.raw
 	if len(head) > cachedBytes || len(r.Header) > cachedHeaders {
 		return
 	}

@@ -158,7 +158,7 @@ func connect(wiring *wiring, node int, link *linkHandle, reason error, asks bool
 	if c.Err != nil {
 		return session{err: c.Err}
 	}
-	s := session{raw: c.Raw, in: c.In, codec: c.Codec.Buffered(), offset: c.Offset, incarnation: c.Theirs.Incarnation,
+	s := session{raw: c.Raw, in: c.In, codec: c.Codec.WithBuffers(), offset: c.Offset, incarnation: c.Theirs.Incarnation,
 		views: wiring.Views}
 	wiring.ClusterReports <- clusterReport{node, s.incarnation, taken}
 	rejectUntil(link, reason, taken, nil)
@@ -314,7 +314,7 @@ func mergePages(r *request, m *wire.Message) (answer *wire.Message, whole bool) 
 // ends up later than it is (rule R18). Views go to the loop that merges them, which waits for nobody.
 func readLink(link *linkHandle, s session, out chan<- []*wire.Message, quit <-chan struct{}) {
 	defer close(out)
-	codec, scratch := s.codec.Buffered(), []byte(nil)
+	codec, scratch := s.codec.WithBuffers(), []byte(nil)
 	for {
 		batch := make([]*wire.Message, 0, 16)
 		for len(batch) == 0 || s.in.Buffered() >= wire.HeadSize && len(batch) < 64 {

@@ -62,3 +62,19 @@ func readPage(wiring *wiring, frames []nodeFrame, c shardCounts, limit uint64, u
 	}
 	return users, total, -1, nil
 }
+
+// encodePage returns users as a JSON array, and the id of the last one; "" if there is none.
+func encodePage(users []wire.Record) (body []byte, last string) {
+	size := 0
+	for i := range users {
+		size += len(users[i].ID) + len(users[i].Name) + len(users[i].Email) + 80
+	}
+	body = append(make([]byte, 0, size), '[')
+	for i := range users {
+		if i > 0 {
+			body = append(body, ',')
+		}
+		body, last = appendUser(body, &users[i]), users[i].ID
+	}
+	return append(body, "]\n"...), last
+}

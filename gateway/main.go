@@ -146,7 +146,7 @@ func open(config config, members []member, layout shard.Layout, source certs.Sou
 		Watches: make(chan watch),
 		Lists:   make(chan struct{}, config.Lists), Bodies: make(chan struct{}, maxBodies), Metrics: newMetrics(),
 		Clients: newClients(config), Batches: make(chan struct{}, maxBatches), BatchAsks: semaphore.NewWeighted(batchAsks),
-		Large: semaphore.NewWeighted(largeAtOnce), Waves: make(chan *wave, maxBatches),
+		Large: semaphore.NewWeighted(largeAtOnce), Waves: make(chan *wave, keptWaves),
 		Failures: rate.NewLimiter(1, failureLines), Slow: rate.NewLimiter(1, failureLines), Certs: source, Log: log}
 	reservations, long, small := make(chan reservation, 64), maxLong(config), config.UnreadMB<<20-maxLong(config)
 	wiring.Reservations = reservations

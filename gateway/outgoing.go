@@ -49,7 +49,7 @@ func appendRequests(link *linkHandle, s session, first request, out outgoing) ou
 	}
 }
 
-// holdBehind has later requests held for the answer to the next one, if so many under way make the gateway busy.
+// holdBehind begins a hold if the gateway is busy, with active requests under way. The next frame's answer ends it.
 func holdBehind(out outgoing, active int) outgoing {
 	if active >= holdFrom {
 		out.awaited = out.last + 1

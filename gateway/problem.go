@@ -102,11 +102,11 @@ func write(w http.ResponseWriter, id string, a *response) {
 	}
 	now, b := time.Now(), strconv.AppendInt(append(client.space, "HTTP/1.1 "...), int64(a.status), 10)
 	b = append(append(b, ' '), http.StatusText(a.status)...)
-	if s := client.second; s.unix != now.Unix() {
+	if s := client.dates; s.unix != now.Unix() {
 		s.unix, s.date = now.Unix(), now.UTC().AppendFormat(s.date[:0], http.TimeFormat)
 		_ = client.SetWriteDeadline(now.Add(writeFor))
 	}
-	b = append(append(b, "\r\nDate: "...), client.second.date...)
+	b = append(append(b, "\r\nDate: "...), client.dates.date...)
 	for i, v := range &values {
 		if v != "" {
 			b = append(append(append(append(b, "\r\n"...), headerNames[i]...), ": "...), v...)
@@ -115,7 +115,7 @@ func write(w http.ResponseWriter, id string, a *response) {
 	if b = append(b, "\r\n\r\n"...); a.unread == nil {
 		b = append(b, a.body...)
 	} else {
-		client.second.unix = 0 // writeBody sets deadlines of its own
+		client.dates.unix = 0 // writeBody sets deadlines of its own
 	}
 	if _, err := client.Conn.Write(b); err != nil || a.hangUp {
 		client.Close()

@@ -32,6 +32,7 @@ type call struct {
 	entered bool           // it counts among those that are under way
 	large   int64          // bytes that it takes of those that large users have
 	began   int64          // from when on its deadline counts, in ns on the boot-time clock
+	shares  []share        // of a count or a list: where its time has gone so far
 	*workspace
 }
 
@@ -216,7 +217,7 @@ func wrap(wiring *wiring, operation string, h handler, parameters ...string) htt
 		}
 		a.hangUp = a.hangUp || r.ContentLength != 0 && (!readsBody || refused != nil)
 		if asksAll && a.account == nil { // of one user's it is there, if it was slow
-			a.account = accountOfAll(wiring, c.began)
+			a.account = accountOfAll(wiring, c)
 		}
 		write(w, requestID(r, request), &a)
 		if a.account != nil || a.status >= http.StatusInternalServerError {

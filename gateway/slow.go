@@ -85,10 +85,21 @@ func closeAccount(wiring *wiring, a account, retry retryState, sent [2]int, o ou
 	return &kept
 }
 
+// The shares of a count or a list, beside atGateway.
+const (
+	onCounts = "counts"
+	onPages  = "pages"
+)
+
+// spend notes what the time of a count or a list went on since its last share.
+func spend(c *call, on string) {
+	c.shares = append(c.shares, share{on, proc.Clock() - c.began - sumOf(c.shares)})
+}
+
 // accountOfAll is the account of a request that asked for more than one user, if it was slow; else nil.
-func accountOfAll(wiring *wiring, began int64) *account {
-	if took := proc.Clock() - began; took >= int64(wiring.Config.SlowRequest) {
-		return &account{began: began, took: took}
+func accountOfAll(wiring *wiring, c *call) *account {
+	if took := proc.Clock() - c.began; took >= int64(wiring.Config.SlowRequest) {
+		return &account{began: c.began, took: took, shares: append(c.shares, share{atGateway, took - sumOf(c.shares)})}
 	}
 	return nil
 }
@@ -127,10 +138,13 @@ func logRequest(wiring *wiring, r *http.Request, request string, a *response) {
 	if a.account != nil && a.account.message != nil {
 		line = append(line, accountLine(wiring, a.account)...)
 	}
+	if a.account != nil {
+		line = append(line, spentOn(a.account.shares))
+	}
 	wiring.Log.Warn(text, line...)
 }
 
-// accountLine is what the log says of an account. Shares that went on the same are one.
+// accountLine is what the log says of the tries of a get or a write.
 func accountLine(wiring *wiring, a *account) []any {
 	line := []any{"shard", a.message.Shard, "tries", a.tries}
 	if a.answered {
@@ -142,8 +156,13 @@ func accountLine(wiring *wiring, a *account) []any {
 	if a.reason != errUnasked {
 		line = append(line, "earlier", a.reason.Error())
 	}
+	return line
+}
+
+// spentOn is what the log says of shares. Those that went on the same are one.
+func spentOn(shares []share) slog.Attr {
 	spent, at := []any(nil), map[string]int{}
-	for _, s := range a.shares {
+	for _, s := range shares {
 		if i, there := at[s.on]; there {
 			spent[i] = slog.Duration(s.on, spent[i].(slog.Attr).Value.Duration()+time.Duration(s.took))
 			continue
@@ -151,5 +170,5 @@ func accountLine(wiring *wiring, a *account) []any {
 		at[s.on] = len(spent)
 		spent = append(spent, slog.Duration(s.on, time.Duration(s.took)))
 	}
-	return append(line, slog.Group("spent", spent...))
+	return slog.Group("spent", spent...)
 }

@@ -77,7 +77,10 @@ func TestASlowRequestIsLoggedOnce(t *testing.T) {
 		t.Errorf("found %v", spent)
 	}
 	if lines = logOf(t, r, 0, httptest.NewRequest("GET", "/api/user", nil)); len(lines) != 1 || lines[0]["took"] == nil {
-		t.Errorf("of a list found %v", lines)
+		t.Fatalf("of a list found %v", lines)
+	}
+	if spent, _ = lines[0]["spent"].(map[string]any); spent[onCounts] == nil || spent[onPages] == nil {
+		t.Errorf("of a list found %v", spent)
 	}
 }
 

@@ -23,7 +23,7 @@ type config struct {
 	Nodes          string           `help:"All nodes in ring order, name=host:port, separated by commas; the same on every node." placeholder:"db-0=host:port,…"`
 	Cluster        string           `help:"Name of the cluster; kept in the data folder and checked on every connection." default:"tandem"`
 	Shards         int              `help:"Number of shards; fixed when the cluster is first started." default:"24"`
-	CacheMB        uint64           `name:"cache-mb" help:"Block cache of RocksDB, MiB." default:"128"`
+	CacheMB        uint64           `name:"cache-mb" help:"Block cache of RocksDB, MiB. Row caches take up to a quarter more." default:"128"`
 	WalKeepMB      uint64           `name:"wal-keep-mb" help:"How much of its WAL a node keeps at most for a peer that is away, MiB; what was written in the last seconds is kept in any case." default:"1024"`
 	RepairMB       uint64           `name:"repair-mb" help:"How much a repair sends to one node, MiB a second at most; requests go first." default:"16"`
 	Lease          time.Duration    `help:"For how long a node may serve after it asked its neighbour; less than --grace by more than clocks drift apart in it." default:"100ms"`

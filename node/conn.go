@@ -52,7 +52,7 @@ func awaitGreeting(c accepted) accepted {
 // serveFrames is the loop that reads a connection's frames, from the greeting on.
 func serveFrames(c accepted) accepted {
 	wiring, raw, in := c.wiring, c.raw, c.in
-	codec, m, scratch := c.codec.Buffered(), c.message, c.scratch
+	codec, m, scratch := c.codec.WithBuffers(), c.message, c.scratch
 	conn := newConn(&wiring.node, raw, c.codec, &m.Greeting)
 	finished := make(chan struct{})
 	go sendAnswers(&wiring.node, &wiring.clients, conn, finished)

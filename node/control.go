@@ -67,7 +67,7 @@ func carryControl(k linkRound) linkRound {
 		return k
 	}
 	c, urgent, mail := k.conn, k.peers.Links[k.other].Urgent, k.peers.Views.Out[k.other]
-	c.Codec = c.Codec.Buffered()
+	c.Codec = c.Codec.WithBuffers()
 	failed := make(chan error, 1)
 	go readControl(k, failed)
 	ping := time.NewTimer(proc.UntilBeat(proc.Clock(), pingBeside))
@@ -111,7 +111,7 @@ func addUrgent(codec wire.Codec, frames []byte, urgent <-chan *wire.Message, mai
 // readControl passes the peer's promises to the lease session until the connection ends.
 func readControl(k linkRound, failed chan<- error) {
 	c, session := k.conn, k.peers.Leases[k.other]
-	codec, scratch := c.Codec.Buffered(), []byte(nil)
+	codec, scratch := c.Codec.WithBuffers(), []byte(nil)
 	m, armed, err := &wire.Message{}, time.Time{}, error(nil)
 	for {
 		if armed, err = awaitFrame(c.Raw, c.In, armed, k.node.Config.Silent); err == nil {

@@ -55,7 +55,7 @@ func runDisk(node *node, handles *handles, storage *storage, l store.Log) {
 		if parts == nil {
 			continue
 		}
-		proc.LetOthersGo(storage.Disk) // and links send what they have, as the write may hold up the only processor
+		proc.LetOthersGo(storage.Disk) // links send first, too: the write may hold up the only processor
 		group = gather(parts, storage.Disk, group[:0])
 		began := proc.Clock()
 		storage.Health <- diskReport{Since: began}

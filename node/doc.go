@@ -86,7 +86,7 @@
 // Work is handed over in batches: a reader hands over all requests that have arrived, a loop does all that waits and
 // then sends one list to each receiver, a writer sends one system call. Before each takes what waits it lets every
 // other goroutine that can run go first (runtime.Gosched): under load that makes the batches large, and without load it
-// costs nothing.
+// costs nothing. Pings, their answers and Raft's messages wait for nobody.
 //
 // Nothing waits in a circle. A replicas' loop waits only for the disk's queue, which has room for all that can be
 // pending, and for the loop that has files read, which waits for nobody; a lease session waits only for replicas; the
@@ -121,6 +121,8 @@
 //	                       half of --unread-mb in all; who waits for 200 ms is told that the node is busy
 //	lines of text          4 at a time whose answers may be long, until they are written; LIST at most 1 MiB of users
 //	WATCH                  16 connections at a time, 1,024 lines that wait for each, 1,000 lines a second
+//	request-id windows     64 MiB a shard; beyond that its leader is busy
+//	row caches             a quarter of --cache-mb
 //	requests passed on     512 to each peer
 //
 // STATUS shows how much of that is taken. Neither a loop of replicas nor one of leases waits for any of it.

@@ -194,7 +194,7 @@ func carryStream(k linkRound) linkRound {
 		return k
 	}
 	c, link := k.conn, k.peers.Links[k.other]
-	c.Codec = c.Codec.Buffered()
+	c.Codec = c.Codec.WithBuffers()
 	failed := make(chan error, 1)
 	go readLink(k, failed)
 	ping := time.NewTimer(proc.UntilBeat(proc.Clock(), pingBeside))
@@ -311,7 +311,7 @@ func readLink(k linkRound, failed chan<- error) {
 	c, link := k.conn, k.peers.Links[k.other]
 	kinds := map[wire.Kind]replica.EventKind{wire.Stored: replica.PeerStored, wire.Position: replica.PeerPosition,
 		wire.StreamError: replica.PeerStreamError, wire.StoredPiece: replica.PeerStoredPiece}
-	codec, scratch := c.Codec.Buffered(), []byte(nil)
+	codec, scratch := c.Codec.WithBuffers(), []byte(nil)
 	m, armed, err := &wire.Message{}, time.Time{}, error(nil) // each frame takes the place of the one before
 	var events []*replica.Event                               // handed over when all that has arrived is read
 	quickest := int64(0)                                      // ns until a ping was answered that nothing held up

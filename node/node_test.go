@@ -26,7 +26,7 @@ type client struct {
 }
 
 func newClient(t testing.TB, raw net.Conn) client {
-	return client{t, raw, bufio.NewReader(raw), wire.NewCodec().Buffered()}
+	return client{t, raw, bufio.NewReader(raw), wire.NewCodec().WithBuffers()}
 }
 
 func connect(t testing.TB, wiring *wiring) client {

@@ -53,7 +53,7 @@ func newConn(node *node, raw net.Conn, codec wire.Codec, hello *wire.Greeting) *
 // no further. After the reader has finished the loop sends what is left and ends.
 func sendAnswers(node *node, clients *clients, conn *conn, finished <-chan struct{}) {
 	defer close(conn.Ended)
-	send, waiting, codec := sender(conn.Raw), []answers(nil), conn.Codec.Buffered()
+	send, waiting, codec := sender(conn.Raw), []answers(nil), conn.Codec.WithBuffers()
 	var moving batch // what the goroutine pushes; it does while there are frames
 	unread, taken, added := 0, 0, 0
 	pushed, last, broken := make(chan error, 1), false, error(nil)

@@ -291,7 +291,7 @@ func runLoops(start starting) starting {
 		state := replica.New(replica.Config{Shard: s, Self: wiring.Self, Peer: wiring.Members[peer].Name, LSN: at.Last,
 			History: at.History, Window: at.Log, CacheSize: cacheRows(&wiring.Config, len(start.held))}, proc.Clock())
 		state.Leading.StoredFor = int64(wiring.Config.Silent)
-		r := owned{state: state, db: wiring.DB, peer: peer, codec: wire.NewCodec().Buffered(), counts: at.Counts,
+		r := owned{state: state, db: wiring.DB, peer: peer, codec: wire.NewCodec().WithBuffers(), counts: at.Counts,
 			users: store.Total(at.Counts), epoch: newestEpoch(at.History), stages: &stages{}, values: &store.Encoder{}}
 		ends[s] = shard.Position{Epoch: r.epoch, LSN: at.Last}
 		shares[i%loops] = append(shares[i%loops], r)

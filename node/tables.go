@@ -40,13 +40,14 @@ func runTables(storage *storage) {
 	waiting, late, looks := gathered{}, time.NewTimer(time.Hour), time.NewTimer(time.Hour)
 	// flushing: up to which batch memory is being moved into files
 	db, flushing, failed := store.DB{}, uint64(0), error(nil)
-	for {
+	for hurried := 0; ; { // how many of the queue are taken before all is written at once
 		due, work := false, tablesWork{}
 		select {
 		case work = <-storage.Tables:
-			db = work.DB
-		case <-storage.Hurry:
-			due = true
+			db, due, hurried = work.DB, hurried == 1, max(0, hurried-1)
+		case <-storage.Hurry: // what it is about may still be in the queue
+			hurried = len(storage.Tables)
+			due = hurried == 0
 		case <-late.C:
 			due = true
 		case <-looks.C:

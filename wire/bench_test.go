@@ -25,7 +25,7 @@ func hot() map[string]*Message {
 func BenchmarkAppendFrame(b *testing.B) {
 	for name, m := range hot() {
 		b.Run(name, func(b *testing.B) {
-			codec := NewCodec().Buffered()
+			codec := NewCodec().WithBuffers()
 			buffer := codec.AppendFrame(nil, m)
 			b.SetBytes(int64(len(buffer)))
 			b.ReportAllocs()
@@ -39,13 +39,13 @@ func BenchmarkAppendFrame(b *testing.B) {
 func BenchmarkDecode(b *testing.B) {
 	for name, m := range hot() {
 		b.Run(name, func(b *testing.B) {
-			codec := NewCodec().Buffered()
+			codec := NewCodec().WithBuffers()
 			body := codec.AppendFrame(nil, m)[HeadSize:]
 			b.SetBytes(int64(len(body)))
 			b.ReportAllocs()
 			for b.Loop() {
-				got, err := decoded(body)
-				if err != nil {
+				got := &Message{}
+				if err := codec.Decode(got, body); err != nil {
 					b.Fatal(err)
 				}
 				runtime.KeepAlive(got)

@@ -23,7 +23,7 @@ type field struct {
 }
 
 // Codec writes and reads frames as one version of the protocol has them. It is a value that never changes, so any
-// goroutine may use it, unless it is Buffered.
+// goroutine may use it, but for what WithBuffers returns.
 type Codec struct {
 	least, most uint64    // what this side speaks
 	version     uint64    // as which frames are written and read
@@ -44,8 +44,8 @@ func (c Codec) Agree(g Greeting) (Codec, bool) {
 // As returns the codec for a connection for which that version has been agreed on.
 func (c Codec) As(version uint64) Codec { return Codec{c.least, c.most, version, c.layouts, c.buffers} }
 
-// Buffered returns the codec for one goroutine, which uses the same working memory for all frames.
-func (c Codec) Buffered() Codec { return Codec{c.least, c.most, c.version, c.layouts, &buffers{}} }
+// WithBuffers returns the codec for one goroutine, which uses the same working memory for all frames.
+func (c Codec) WithBuffers() Codec { return Codec{c.least, c.most, c.version, c.layouts, &buffers{}} }
 
 // buffers are the working memory of a codec. Nothing in them counts from one frame to the next.
 type buffers struct {

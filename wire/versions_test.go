@@ -156,7 +156,7 @@ func TestAnotherVersionIsKnownByItsRange(t *testing.T) {
 // TestVersionsCostNoMemory: a codec is a value, and choosing one for a connection allocates nothing.
 func TestVersionsCostNoMemory(t *testing.T) {
 	m, buffer := samples()[Get], make([]byte, 0, 4096)
-	buffered := NewCodec().Buffered()
+	buffered := NewCodec().WithBuffers()
 	before := testing.AllocsPerRun(100, func() { buffer = buffered.AppendFrame(buffer[:0], m) })
 	g, c := samples()[Hello].Greeting, NewCodec()
 	if n := testing.AllocsPerRun(100, func() { c, _ = c.Agree(g) }); n != 0 || before > 0 {

@@ -46,9 +46,9 @@ func Cached(r *State, id string) *shard.Record {
 	return nil
 }
 
-// admit caches the user that a leader which serves has just looked up for a request. What was read before other events
-// may be old by now.
-func admit(r *State, e *Event, serves bool) Cache {
+// cacheUser caches the user that a leader which serves has just looked up for a request. What was read before
+// other events may be old by now.
+func cacheUser(r *State, e *Event, serves bool) Cache {
 	c := r.Cache
 	if !e.Exists || e.Unread || e.Began > 0 || !serves || r.View.Leader != r.Self || c.Size == 0 {
 		return c

@@ -17,7 +17,7 @@ func newest(r *State, e *Event) (current shard.Record, at uint64) {
 			if done.LSN <= e.Seen {
 				break
 			}
-			if string(text[done.ID:done.Name]) == e.Change.ID {
+			if string(text[done.IDAt:done.NameAt]) == e.Change.ID {
 				last = new(entryOf(done, text))
 				break
 			}
@@ -109,7 +109,7 @@ func sequence(r State, e *Event, away *Effect, d decision, out []Effect) (State,
 		refused.Refusal, refused.Reason = shard.DiskError, r.Leading.BackupError
 	case len(r.Leading.Pending) >= MaxPending:
 		refused.Refusal, refused.Reason = shard.Busy, "too many writes of the shard are pending"
-	case r.Log.Window.Bytes >= MaxWindow:
+	case isFull(&r.Log.Window, &record):
 		refused.Refusal, refused.Reason = shard.Busy, "the shard's writes of the last 10 s take all of its request-id window"
 	}
 	if refused.Refusal != 0 {

@@ -16,7 +16,7 @@ import (
 func Step(r State, e *Event, out []Effect) (State, []Effect) {
 	reason, logged := NotServing(&r, e.Now), []shard.Entry(nil)
 	r.NotServingSince = shard.Since(r.NotServingSince, reason != "", e.Now) // time alone may have changed it
-	r.Log.Window, r.Cache = forget(r.Log.Window, e.Now), admit(&r, e, reason == "")
+	r.Log.Window, r.Cache = forget(r.Log.Window, e.Now), cacheUser(&r, e, reason == "")
 	switch kindOf(&r, e, reason) {
 	case WriteAsked:
 		current, at := newest(&r, e)

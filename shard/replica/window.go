@@ -25,24 +25,33 @@ type Chunk struct {
 
 // Done is a write whose request id is remembered: its entry, with the texts in those of its chunk.
 type Done struct {
-	Request              shard.RequestID
-	Group, Wall          int64
-	Epoch, LSN           uint64
-	Until                int64  // ns on the node's clock; then its request id may be forgotten
-	ID, Name, Email, End uint32 // where each text begins, and the last one ends
-	Result               shard.Result
-	Touched              uint8 // how many nodes its answer needed
+	Request                    shard.RequestID
+	Group, Wall                int64
+	Epoch, LSN                 uint64
+	Until                      int64  // ns on the node's clock; then its request id may be forgotten
+	IDAt, NameAt, EmailAt, End uint32 // where each text begins, and the last one ends
+	Result                     shard.Result
+	Touched                    uint8 // how many nodes its answer needed
 }
 
-// MaxWindow is how many bytes a window may take before its leader refuses writes. Only large users fill it.
+// MaxWindow is how many bytes a window may take before its leader refuses writes.
 const MaxWindow = 64 << 20
 
 const (
-	chunkWrites = 64
-	chunkText   = 6 << 10           // bytes, at least
-	chunkLeast  = 8                 // writes as large as its first one fit into a chunk
-	chunkBytes  = chunkWrites * 128 // that a chunk takes beside its text, with its part of Places
+	chunkWrites      = 64
+	chunkText        = 6 << 10           // bytes, at least
+	chunkLargeWrites = 8                 // writes as large as its first one fit into a chunk
+	chunkBytes       = chunkWrites * 128 // that a chunk takes beside its text, with its part of Places
 )
+
+// largeText is the bytes of name and email beyond which a user is large.
+const largeText = 1 << 10
+
+// isFull tells whether a window has no room for a write of a user. Its last quarter is for small users: one client that
+// writes a large one again and again would keep everybody else out.
+func isFull(w *Window, user *shard.Record) bool {
+	return w.Bytes >= MaxWindow || w.Bytes >= MaxWindow/4*3 && len(user.Name)+len(user.Email) > largeText
+}
 
 // recordOf returns the user after an entry; of one that is deleted only the id and the version say something.
 func recordOf(n *shard.Entry) shard.Record {
@@ -51,9 +60,9 @@ func recordOf(n *shard.Entry) shard.Record {
 
 // entryOf returns the entry of a write, of the text of its chunk.
 func entryOf(d *Done, text []byte) shard.Entry {
-	return shard.Entry{Request: d.Request, Result: d.Result, ID: string(text[d.ID:d.Name]),
-		Name: string(text[d.Name:d.Email]), Email: string(text[d.Email:d.End]), Group: d.Group, Epoch: d.Epoch, LSN: d.LSN,
-		Wall: d.Wall}
+	return shard.Entry{Request: d.Request, Result: d.Result, ID: string(text[d.IDAt:d.NameAt]),
+		Name: string(text[d.NameAt:d.EmailAt]), Email: string(text[d.EmailAt:d.End]),
+		Group: d.Group, Epoch: d.Epoch, LSN: d.LSN, Wall: d.Wall}
 }
 
 // remember adds writes to a window at now, whose answers needed so many nodes.
@@ -68,7 +77,7 @@ func remember(w Window, entries []shard.Entry, touched int, now int64) Window {
 		}
 		place, size := c.First+uint64(len(c.Writes)), len(n.ID)+len(n.Name)+len(n.Email)
 		if len(c.Writes) == cap(c.Writes) || size > cap(c.Text)-len(c.Text) {
-			room := max(chunkText, chunkLeast*size)
+			room := max(chunkText, chunkLargeWrites*size)
 			w.Chunks = append(w.Chunks, Chunk{place, make([]Done, 0, chunkWrites), make([]byte, 0, room)})
 			c, w.Bytes = &w.Chunks[len(w.Chunks)-1], w.Bytes+chunkBytes+room
 		}
@@ -76,7 +85,8 @@ func remember(w Window, entries []shard.Entry, touched int, now int64) Window {
 		name := id + uint32(len(n.ID))
 		c.Text = append(append(append(c.Text, n.ID...), n.Name...), n.Email...)
 		c.Writes = append(c.Writes, Done{Request: n.Request, Group: n.Group, Wall: n.Wall, Epoch: n.Epoch, LSN: n.LSN,
-			Until: now + shard.RememberFor, ID: id, Name: name, Email: name + uint32(len(n.Name)), End: uint32(len(c.Text)),
+			Until: now + shard.RememberFor,
+			IDAt:  id, NameAt: name, EmailAt: name + uint32(len(n.Name)), End: uint32(len(c.Text)),
 			Result: n.Result, Touched: uint8(touched)})
 		w.Places[n.Request] = place
 	}

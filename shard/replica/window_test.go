@@ -56,9 +56,14 @@ func TestAFullWindowRefusesWrites(t *testing.T) {
 	for n < most && write(n, 1).Result == shard.Created {
 		n++
 	}
-	if n < most*3/4 || write(n, 1).Refusal != shard.Busy || write(0, 1).Result != shard.Created {
+	if n < most/2 || write(n, 1).Refusal != shard.Busy || write(0, 1).Result != shard.Created {
 		t.Errorf("after %d writes: %v", n, write(n, 1).Refusal)
 	}
+	large := name
+	if name = "small"; write(n+1, 1).Result != shard.Created {
+		t.Error("large users keep a small one out")
+	}
+	name = large
 	if got := write(n, 2+shard.RememberFor); got.Result != shard.Created {
 		t.Errorf("later: %s", got.Reason)
 	}

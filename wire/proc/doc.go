@@ -10,7 +10,7 @@
 //	route.go    which address is dialled next, and when a name is looked up, pure
 //	clock.go    the boot-time clock
 //	timers.go   timers that may ring a little late, so that the runtime wakes less often
-//	runtime.go  when the runtime collects garbage
+//	runtime.go  when the runtime collects garbage, and which goroutine goes first
 //	reach.go    listening, and where a process that listens is reached
 //	restart.go  starting anew in place, and ending
 //	build.go    which program this is

@@ -19,13 +19,13 @@ func TuneRuntime(garbage int, heapMost int64) {
 	}
 }
 
-// enough is how many in a queue wait for no more: under overload a turn of all goroutines takes tens of ms.
-const enough = 16
+// fullBatch is the length of a queue at which nobody goes first any more. Under overload that would take tens of ms.
+const fullBatch = 16
 
 // LetOthersGo lets every goroutine that can run go first, a few times while they add to a queue. What they bring then
 // shares the system call that its reader is about to make.
 func LetOthersGo[T any](queue chan T) {
-	for n, turns := -1, 0; (turns < 2 || n < len(queue)) && turns < 5 && len(queue) < enough; turns++ {
+	for n, turns := -1, 0; (turns < 2 || n < len(queue)) && turns < 5 && len(queue) < fullBatch; turns++ {
 		n = len(queue)
 		runtime.Gosched()
 	}
