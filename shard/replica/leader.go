@@ -107,9 +107,9 @@ func sequence(r State, e *Event, away *Effect, d decision, out []Effect) (State,
 		refused.Refusal, refused.Reason = shard.DiskError, r.Log.DiskError
 	case r.Leading.BackupError != "":
 		refused.Refusal, refused.Reason = shard.DiskError, r.Leading.BackupError
-	case len(r.Leading.Pending) >= MaxPending:
+	case len(r.Leading.Pending) >= MaxPending, isLarge(&record) && pendingText(&r) >= maxPendingText:
 		refused.Refusal, refused.Reason = shard.Busy, "too many writes of the shard are pending"
-	case isFull(&r.Log.Window, &record):
+	case isFull(&r.Log.Window, isLarge(&record)):
 		refused.Refusal, refused.Reason = shard.Busy, "the shard's writes of the last 10 s take all of its request-id window"
 	}
 	if refused.Refusal != 0 {
@@ -127,6 +127,14 @@ func sequence(r State, e *Event, away *Effect, d decision, out []Effect) (State,
 	entry := r.Leading.Newest[len(r.Leading.Newest)-1:]
 	r.Leading.Pending = append(r.Leading.Pending, Pending{&entry[0], touched(&r), e.Caller})
 	return r, entry, out
+}
+
+// pendingText returns the bytes of names and emails in a leader's pending writes.
+func pendingText(r *State) (bytes int) {
+	for _, p := range r.Leading.Pending {
+		bytes += len(p.Entry.Name) + len(p.Entry.Email)
+	}
+	return bytes
 }
 
 // touched returns how many nodes the answer to a write needs that comes into the log now.

@@ -145,18 +145,19 @@ type Backing struct {
 
 // The limits of a replica.
 const (
-	MaxPending    = 256               // writes of a shard that are sequenced and not applied
-	entriesAtOnce = 32                // for which a leader makes room at once
-	MaxInFlight   = 12 << 10          // bytes, the MaxInFlight of a replica that is told no other
-	TellEvery     = 10 * 1000 * 1000  // ns between two notes of the applied LSN
-	AskEvery      = 40 * 1000 * 1000  // ns between two questions where the backup's log ends
-	CaughtUpEvery = 20 * 1000 * 1000  // ns between two notices that a backup has caught up
-	StoredFor     = 80 * 1000 * 1000  // ns, the StoredFor of a replica that is told no other
-	BackoffFor    = 400 * 1000 * 1000 // ns, the least Backoff; the greatest is BackoffTimes as long
-	BackoffTimes  = 8
-	CalmFor       = 5000 * 1000 * 1000 // ns in sync, after which the waiting begins anew with the least
-	NearEnd       = 64                 // writes, the NearEnd of a replica that is told no other
-	WaitFor       = 1000 * 1000 * 1000 // ns that an answer is held back at most: its caller has given up by then
+	MaxPending     = 256               // writes of a shard that are sequenced and not applied
+	entriesAtOnce  = 32                // for which a leader makes room at once
+	MaxInFlight    = 12 << 10          // bytes, the MaxInFlight of a replica that is told no other
+	maxPendingText = 512 << 10         // bytes of pending users, with which large ones are refused
+	TellEvery      = 10 * 1000 * 1000  // ns between two notes of the applied LSN
+	AskEvery       = 40 * 1000 * 1000  // ns between two questions where the backup's log ends
+	CaughtUpEvery  = 20 * 1000 * 1000  // ns between two notices that a backup has caught up
+	StoredFor      = 80 * 1000 * 1000  // ns, the StoredFor of a replica that is told no other
+	BackoffFor     = 400 * 1000 * 1000 // ns, the least Backoff; the greatest is BackoffTimes as long
+	BackoffTimes   = 8
+	CalmFor        = 5000 * 1000 * 1000 // ns in sync, after which the waiting begins anew with the least
+	NearEnd        = 64                 // writes, the NearEnd of a replica that is told no other
+	WaitFor        = 1000 * 1000 * 1000 // ns that an answer is held back at most: its caller has given up by then
 	// ns after which a user that could not be read is read once more, to see whether the disk gives it back
 	ReadAgainAfter = 1000 * 1000 * 1000
 )

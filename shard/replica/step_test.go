@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -288,5 +289,17 @@ func TestBytesInFlightAreBounded(t *testing.T) {
 		if r, _ = drive(r, Event{Kind: PeerStored, Stream: 1, Epoch: 1, LSN: c.stored}); r.Stream.Sent != c.sent {
 			t.Errorf("with %d stored %d is sent, expected %d", c.stored, r.Stream.Sent, c.sent)
 		}
+	}
+}
+
+// A small user waits behind few large ones: more of those are refused.
+func TestPendingBytesAreBounded(t *testing.T) {
+	r, most := replicaAt(0, inSync, 1000), maxPendingText/shard.MaxText
+	for i, name := range append(slices.Repeat([]string{strings.Repeat("n", shard.MaxText)}, 2*most), "small") {
+		r, _ = drive(r, Event{Kind: WriteAsked, Change: shard.Change{Request: shard.RequestID{byte(i)}, Op: shard.Create,
+			ID: fmt.Sprint(i), Name: name}})
+	}
+	if p := r.Leading.Pending; len(p) != most+1 || p[most].Entry.Name != "small" {
+		t.Errorf("%d are pending, expected %d large ones and the small one", len(p), most)
 	}
 }

@@ -47,10 +47,13 @@ const (
 // largeText is the bytes of name and email beyond which a user is large.
 const largeText = 1 << 10
 
+// isLarge tells whether a user is.
+func isLarge(user *shard.Record) bool { return len(user.Name)+len(user.Email) > largeText }
+
 // isFull tells whether a window has no room for a write of a user. Its last quarter is for small users: one client that
 // writes a large one again and again would keep everybody else out.
-func isFull(w *Window, user *shard.Record) bool {
-	return w.Bytes >= MaxWindow || w.Bytes >= MaxWindow/4*3 && len(user.Name)+len(user.Email) > largeText
+func isFull(w *Window, large bool) bool {
+	return w.Bytes >= MaxWindow || w.Bytes >= MaxWindow/4*3 && large
 }
 
 // recordOf returns the user after an entry; of one that is deleted only the id and the version say something.
