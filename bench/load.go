@@ -68,6 +68,10 @@ func loadBatches(g generator, p phase, batches <-chan []uint64, failed chan<- []
 		lines, err := postCreates(way, c.target, users)
 		done := time.Since(c.begin)
 		for i, op := range ops {
+			if err == nil && lines[i].Status/100 == 4 { // a proxy may refuse batches; a single create tells what is wrong
+				left = append(left, op.Key)
+				continue
+			}
 			s := sample{Op: op, Phase: p.Name, Intended: sent, Sent: sent, Done: done, Cell: cellOf(op)}
 			if err != nil {
 				s.Failed, s.Whose, s.Err = true, cluster.Blame(err), reasonOf(err)
