@@ -26,7 +26,7 @@ const (
 	maxIDs     = 100     // users that a list names
 	// turns of lines that nodes are asked about, of all batches: more would hold other requests up for longer. A long line
 	// takes one more for each askBytes of it, as what holds others up then are its bytes
-	batchAsks = 384
+	batchAsks = 512
 	waveAsks  = 32 // of one wave
 	askBytes  = 512
 	keptWaves = 64 // whose memory waits to be used again
@@ -216,7 +216,7 @@ func orderLines(b batch) batch {
 }
 
 // askLines asks for all lines. Those of a shard go together, since its replicas do them together. Each shard has a
-// goroutine, so that one that does not answer holds no others up.
+// goroutine, so that one that does not answer keeps only the turns of one wave from the others.
 func askLines(b batch) batch {
 	byShard := map[int][]*batchLine{} // in no order, so that not all batches ask the same shard first
 	for i := range b.lines {

@@ -206,7 +206,7 @@ func TestUsersByTheirIDs(t *testing.T) {
 func TestLinesAboutOneUserHoldNobodyUp(t *testing.T) {
 	r, lines, others := newRig(t, 3*time.Second, 20*time.Millisecond), []string{}, atomic.Bool{}
 	r.must(201, "POST", "/api/user/", ada)
-	for range 2 * batchAsks {
+	for range batchAsks + 1 {
 		lines = append(lines, `{"op":"update","user":{"id":"13AE742","group":8}}`)
 	}
 	lines = append(lines, `{"op":"create","user":`+strings.Replace(ada, "13AE742", "other", 1)+`}`)

@@ -33,7 +33,7 @@ const spaceEvery = int64(5 * time.Millisecond)
 // the log, which is synced, for many requests (group commit); the tables get it later. While the disk is full the group
 // waits, since its entries are promised to the peer. l is the log as the start has left it.
 func runDisk(node *node, handles *handles, storage *storage, l store.Log) {
-	var group []store.Part
+	group, stored := []store.Part(nil), store.Storing{}
 	db, state, looked := storage.DB, flush{}, int64(0) // looked: when, whether there is space
 	boot, ticks := store.ThisBoot(), time.NewTicker(lookEvery)
 	for {
@@ -64,7 +64,7 @@ func runDisk(node *node, handles *handles, storage *storage, l store.Log) {
 			awaitSpace(node, handles, storage)
 		}
 		before, synced := store.StateOf(l), store.LastSynced(l, boot)
-		stored := store.Store(store.Storing{DB: db, Log: l, Parts: group, Later: true})
+		stored = store.Store(store.Storing{DB: db, Log: l, Parts: group, Batch: stored.Batch, Later: true})
 		l, err = stored.Log, passOnToTables(storage, db, stored, group)
 		for i := range group {
 			if group[i].Renewed && err == nil {
@@ -106,11 +106,10 @@ func passOnToTables(storage *storage, db store.DB, stored store.Storing, group [
 	if stored.Err != nil {
 		return stored.Err
 	}
-	work := tablesWork{DB: db, Batch: stored.Batch, Positions: positionsOf(group, &db)}
 	if slices.ContainsFunc(group, func(p store.Part) bool { return p.AtOnce }) {
-		return awaitTables(storage, work)
+		return awaitTables(storage, tablesWork{DB: db, Batch: stored.Batch})
 	}
-	storage.Tables <- work
+	storage.Tables <- tablesWork{DB: db, Parts: slices.Clone(group), Sequence: store.StateOf(stored.Log).Sequence}
 	return nil
 }
 

@@ -307,7 +307,7 @@ func giveScan(storage *storage, r *owned, ask scanAsk, events []*replica.Event) 
 	}
 	if replica.LacksForScan(&r.state, ask.from) {
 		r.scans = append(r.scans, ask)
-		hurryTables(storage)
+		hurryTables(storage, ask.shard)
 		return events
 	}
 	open := store.OpenScan

@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"tandem/node/store"
+	"tandem/shard"
 )
 
 const (
-	writeTablesAt    = 1 << 20                // bytes of batches that wait, with which they are written to the tables
-	writeTablesAfter = 500 * time.Millisecond // and after the first of them has waited for so long
+	writeShardAt     = 192 << 10              // bytes of a shard's parts that wait, with which they are due for the tables
+	writeAllAt       = 8 << 20                // bytes of all, with which no more are taken until they are written
+	writeTablesAfter = 500 * time.Millisecond // after which all that waits is due
 	tablesQueue      = 16                     // batches that wait while others are written
 	askFlushedEvery  = 20 * time.Millisecond  // it takes as long as some users' writes
 )
@@ -18,120 +20,161 @@ const (
 // tablesWork is a batch of the WAL on its way into the tables, or asks that what is in their memory be moved into
 // files.
 type tablesWork struct {
-	DB        store.DB // as it is from now on
-	Batch     []byte
-	Sequence  uint64 // of the batch
-	Positions []storedPosition
-	Done      chan<- error // told when the tables have it, which they get at once; nil if nobody waits
-	Flush     bool
+	DB       store.DB     // as it is from now on
+	Parts    []store.Part // of a batch that they may get later
+	Batch    []byte       // that they get at once, behind all that waits
+	Sequence uint64       // of the batch
+	Done     chan<- error // told when they have what they get at once; nil if nobody waits
+	Flush    bool
 }
 
-// gathered is what waits to be written to the tables.
-type gathered struct {
-	batches   [][]byte
-	bytes     int
-	positions []storedPosition
+// backlog is what waits to be written to the tables.
+type backlog struct {
+	shards     map[int]shardBacklog // Raft's is that of shard.RaftShard
+	bytes      int
+	due        []int // the shards that are written next, in order; flushNext stands for a flush
+	hurried    []int // those that lists wait for, in order
+	wasHurried bool  // the last one that was written
 }
 
-// runTables is the loop that writes to RocksDB, later than the log: what has come meanwhile goes into one batch, in the
-// order of keys, with the last state of each. Until then the replicas have it in memory (replica.Overlay). Their loops
-// hear of it by the disk's, in order with what is stored. A failure it tells once, and writes no more.
+// shardBacklog is what waits of one shard.
+type shardBacklog struct {
+	parts    []store.Part
+	bytes    int
+	sequence uint64 // of the last batch with one of them
+}
+
+// flushNext is no shard: all that was due before it is moved into files.
+const flushNext = -1
+
+// runTables is the loop that writes to RocksDB, later than the log and one shard at a time, so that a list waits for
+// little but its own. Until then the replicas have the writes in memory (replica.Overlay). Their loops hear of it by
+// the disk's, in order with what is stored. A failure it tells once, and writes no more.
 func runTables(storage *storage) {
-	waiting, late, looks := gathered{}, time.NewTimer(time.Hour), time.NewTimer(time.Hour)
+	b, late, looks := backlog{shards: map[int]shardBacklog{}}, time.NewTimer(time.Hour), time.NewTimer(time.Hour)
 	// flushing: up to which batch memory is being moved into files
-	db, flushing, failed := store.DB{}, uint64(0), error(nil)
-	for hurried := 0; ; { // how many of the queue are taken before all is written at once
-		due, work := false, tablesWork{}
+	db, flushing, rings := store.DB{}, uint64(0), false
+	for {
+		work, err := tablesWork{}, error(nil)
 		select {
 		case work = <-storage.Tables:
-			db, due, hurried = work.DB, hurried == 1, max(0, hurried-1)
-		case <-storage.Hurry: // what it is about may still be in the queue
-			hurried = len(storage.Tables)
-			due = hurried == 0
+			if db, b = work.DB, addParts(b, work); !rings {
+				rings, _ = true, late.Reset(writeTablesAfter)
+			}
+		case s := <-storage.Hurry:
+			b.hurried = append(b.hurried, s)
 		case <-late.C:
-			due = true
+			b.due, rings = allDue(b), false
 		case <-looks.C:
-			if failed == nil && !store.Flushed(db) {
-				looks.Reset(askFlushedEvery)
-			} else if failed == nil {
+			if store.Flushed(db) {
 				storage.Flushed <- flushing
+			} else {
+				looks.Reset(askFlushedEvery)
 			}
-			continue
 		}
-		if failed != nil {
-			tellWritten(work.Done, failed)
-			continue
+		atOnce := work.Done != nil || b.bytes >= writeAllAt
+		if atOnce {
+			b.due = allDue(b)
 		}
-		if work.Batch != nil && work.Done == nil {
-			if len(waiting.batches) == 0 {
-				late.Reset(writeTablesAfter)
+		if work.Flush {
+			b.due, flushing = append(allDue(b), flushNext), work.Sequence
+		}
+		for err == nil && (atOnce && len(b.due) > 0 || isIdle(storage) && len(b.due)+len(b.hurried) > 0) {
+			s, own := 0, shardBacklog{}
+			if b, s, own = takeNext(b, len(storage.Tables) == 0); s == flushNext {
+				looks.Reset(askFlushedEvery)
+				err = store.Flush(db, false)
+			} else if own.parts != nil {
+				merged, bad := store.MergeParts(append(own.parts, store.AppliedPart(db, own.parts, own.sequence)))
+				if err = bad; err == nil {
+					err = writeShard(storage, db, merged, own.parts[len(own.parts)-1])
+				}
 			}
-			waiting = addWork(waiting, work)
 		}
-		if due || work.Done != nil || work.Flush || waiting.bytes >= writeTablesAt {
-			var merged [][]byte
-			if merged, failed = store.MergeBatches(waiting.batches); failed == nil {
-				failed = writeMerged(storage, db, merged, waiting.positions)
-			}
-			waiting = gathered{}
+		if err == nil && work.Batch != nil {
+			err = store.WriteBatch(db, work.Batch)
 		}
-		if failed == nil && work.Done != nil && work.Batch != nil {
-			failed = store.WriteBatch(db, work.Batch)
-		}
-		if failed == nil && work.Flush {
-			flushing = work.Sequence
-			looks.Reset(askFlushedEvery)
-			failed = store.Flush(db, false)
-		}
-		if failed != nil && work.Done == nil { // else who waits hears it
-			storage.TablesFailed <- failed
-		}
-		tellWritten(work.Done, failed)
+		tellOutcome(storage, work, err)
 	}
 }
 
-// tellWritten tells who waits for a batch what became of it, if somebody does.
-func tellWritten(done chan<- error, err error) {
-	if done != nil {
-		done <- err
+// tellOutcome tells who waits for some work what became of it. After an error it never returns, and tells all that wait
+// later the same.
+func tellOutcome(storage *storage, work tablesWork, err error) {
+	if work.Done == nil && err != nil {
+		storage.TablesFailed <- err
+	}
+	for ; ; work = <-storage.Tables {
+		if work.Done != nil {
+			work.Done <- err
+		}
+		if err == nil {
+			return
+		}
 	}
 }
 
-// addWork adds a batch to what waits. Of each shard the newest position counts.
-func addWork(waiting gathered, work tablesWork) gathered {
-	waiting.batches, waiting.bytes = append(waiting.batches, work.Batch), waiting.bytes+len(work.Batch)
-	for _, m := range work.Positions {
-		m.InTables, m.Known = true, true
-		at := slices.IndexFunc(waiting.positions, func(p storedPosition) bool { return p.Shard == m.Shard })
-		if at < 0 {
-			at, waiting.positions = len(waiting.positions), append(waiting.positions, m)
-		}
-		waiting.positions[at] = m
+// isIdle tells whether the tables' loop has taken all that it was given.
+func isIdle(storage *storage) bool { return len(storage.Tables)+len(storage.Hurry) == 0 }
+
+// takeNext takes the shard that is written next off the backlog, with what waits of it. Those that are hurried and
+// those that are due take turns. A hurry counts only once the queue is drained: it may be about what is still in there.
+func takeNext(b backlog, drained bool) (rest backlog, s int, own shardBacklog) {
+	b.wasHurried = len(b.due) == 0 || drained && len(b.hurried) > 0 && !b.wasHurried
+	if b.wasHurried {
+		s, b.hurried = b.hurried[0], b.hurried[1:]
+	} else {
+		s, b.due = b.due[0], b.due[1:]
 	}
-	return waiting
+	own = b.shards[s]
+	delete(b.shards, s)
+	b.bytes -= own.bytes
+	return b, s, own
 }
 
-// writeMerged writes batches to the tables, one by one, so that others run between them, and tells how far these are.
-func writeMerged(storage *storage, db store.DB, merged [][]byte, positions []storedPosition) error {
-	for _, batch := range merged {
-		if err := store.WriteBatch(db, batch); err != nil {
-			return err
+// addParts adds the parts of a batch to what waits. A shard of which much waits becomes due.
+func addParts(b backlog, work tablesWork) backlog {
+	for _, p := range work.Parts {
+		s := p.Shard
+		if p.Raft {
+			s = shard.RaftShard
 		}
-		runtime.Gosched() // the write may have held the only processor up
+		before := b.shards[s]
+		now := shardBacklog{append(before.parts, p), before.bytes + len(p.Bytes), work.Sequence}
+		b.shards[s], b.bytes = now, b.bytes+len(p.Bytes)
+		if now.bytes >= writeShardAt && !slices.Contains(b.due, s) {
+			b.due = append(b.due, s)
+		}
 	}
+	return b
+}
+
+// allDue returns the shards that are due, and behind them all others of which something waits.
+func allDue(b backlog) []int {
+	for s := range b.shards {
+		if !slices.Contains(b.due, s) {
+			b.due = append(b.due, s)
+		}
+	}
+	return b.due
+}
+
+// writeShard writes a shard's merged parts to the tables, and tells that they have all up to the last of these. Error:
+// ErrStore.
+func writeShard(storage *storage, db store.DB, merged []byte, last store.Part) error {
+	err := store.WriteBatch(db, merged)
+	if err == nil && !last.Raft {
+		at := storedPosition{Shard: last.Shard, LSN: last.Last, InTables: true, Known: true}
+		storage.Written <- append(takeWritten(storage), at)
+	}
+	runtime.Gosched() // the write may have held the only processor up
+	return err
+}
+
+// hurryTables has what waits of a shard written to the tables next.
+func hurryTables(storage *storage, s int) {
 	select {
-	case before := <-storage.Written: // not taken yet
-		positions = append(before, positions...)
-	default:
-	}
-	storage.Written <- positions
-	return nil
-}
-
-// hurryTables has what waits written to the tables at once.
-func hurryTables(storage *storage) {
-	select {
-	case storage.Hurry <- struct{}{}:
-	default:
+	case storage.Hurry <- s:
+	default: // it is due after writeTablesAfter
 	}
 }

@@ -1,21 +1,54 @@
 package main
 
 import (
+	"fmt"
 	"testing"
 
 	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/replica"
 )
 
-// A hurry is for all that the log had when it was asked, also for what the loop had not taken yet.
-func TestAHurryIsForQueuedBatchesToo(t *testing.T) {
-	s := &storage{Tables: make(chan tablesWork, tablesQueue), Hurry: make(chan struct{}, 1),
-		Written: make(chan []storedPosition)}
-	for lsn := range uint64(tablesQueue) {
-		s.Tables <- tablesWork{Batch: store.JoinParts(nil, nil), Positions: []storedPosition{{LSN: lsn + 1}}}
+// queuedTables returns a storage whose tables' queue has ten batches, each with a write of the shards 0 and 2.
+func queuedTables(t *testing.T) *storage {
+	s := &storage{Tables: make(chan tablesWork, tablesQueue), Hurry: make(chan int, 1),
+		Written: make(chan []storedPosition, 1), Flushed: make(chan uint64, 1)}
+	var err error
+	if s.DB, err = store.AddFamilies(serviceWiring(t, t.TempDir(), testLayout, 0).DB, []int{0, 2}); err != nil {
+		t.Fatal(err)
 	}
-	hurryTables(s)
+	for lsn := uint64(1); lsn <= 10; lsn++ {
+		work := tablesWork{DB: s.DB, Sequence: lsn}
+		for _, at := range []int{0, 2} {
+			work.Parts = storeEntries(work.Parts, testLayout, &owned{state: replica.State{Shard: at}, db: s.DB},
+				&replica.Effect{Entries: []shard.Entry{{Result: shard.Created, ID: fmt.Sprint(lsn), Epoch: 1, LSN: lsn}}}, 1)
+		}
+		s.Tables <- work
+	}
+	return s
+}
+
+// A shard that is hurried is written first, with all that the log had of it, also what the loop had not taken yet.
+func TestAHurryIsForQueuedBatchesToo(t *testing.T) {
+	s := queuedTables(t)
+	hurryTables(s, 2)
 	go runTables(s)
-	if written := <-s.Written; len(written) != 1 || written[0].LSN != tablesQueue {
+	if written := <-s.Written; written[0].Shard != 2 || written[0].LSN != 10 {
 		t.Errorf("the first write has %+v", written)
+	}
+	if err := awaitTables(s, tablesWork{DB: s.DB}); err != nil {
+		t.Error(err)
+	}
+}
+
+// The log is pruned up to what is said to be flushed. So every shard is written before, and says how far that goes.
+func TestAFlushHasAllThatWaited(t *testing.T) {
+	s := queuedTables(t)
+	s.Tables <- tablesWork{DB: s.DB, Sequence: 10, Flush: true}
+	go runTables(s)
+	flushed := <-s.Flushed
+	applied, err := store.Applied(s.DB)
+	if err != nil || flushed != 10 || applied[store.FamilyID(s.DB, 0)] != 10 || applied[store.FamilyID(s.DB, 2)] != 10 {
+		t.Errorf("flushed up to %d, and the tables go to %v: %v", flushed, applied, err)
 	}
 }

@@ -69,7 +69,7 @@ type storage struct {
 	Disk    chan []store.Part
 	Fetches chan []fetch          // users that are to be read from files
 	Tables  chan tablesWork       // what the log has and the tables are to get
-	Hurry   chan struct{}         // one slot: they are to get it at once
+	Hurry   chan int              // shards of which they are to get it next
 	Written chan []storedPosition // one slot: up to where they have each shard
 	Flushed chan uint64           // one slot: up to which batch they have all in files
 	// one slot: why they could not be written to, which ends the writing of this process
@@ -131,7 +131,7 @@ func newWiring(node node) *wiring {
 		node,
 		handles{ByShard: make([]*replicaHandle, l.Shards)},
 		storage{Damage: make(chan damageNote, 64), Disk: make(chan []store.Part, 2*replica.MaxPending*l.Shards),
-			Fetches: make(chan []fetch, 64), Tables: make(chan tablesWork, tablesQueue), Hurry: make(chan struct{}, 1),
+			Fetches: make(chan []fetch, 64), Tables: make(chan tablesWork, tablesQueue), Hurry: make(chan int, 1<<10),
 			Flushed: make(chan uint64, 1), Written: make(chan []storedPosition, 1), TablesFailed: make(chan error, 1),
 			Synced: make(chan store.SyncNote, 1), Closed: make(chan segmentNote, 1<<10),
 			Health: make(chan diskReport, 64), Figures: make(chan chan<- diskFigures), Index: make(chan indexNote, 1<<10),

@@ -30,21 +30,17 @@ func compareKeyed(x, y keyed) int {
 	return int(x.place) - int(y.place)
 }
 
-// MergeBatches makes batches, one for each column family, that leave the tables as these do one after another: of each
-// key they have the last record only, and the keys are in order, so that a memtable takes them fast. How far a shard is
-// written is a record of its own column family, and so in the same batch as the data. None of what is merged may delete
-// a range of keys. Error: ErrBatch.
-func MergeBatches(batches [][]byte) ([][]byte, error) {
-	size, all := 0, uint32(0)
-	for _, one := range batches {
-		if len(one) < batchHead {
-			return nil, fmt.Errorf("%w: %d bytes", ErrBatch, len(one))
-		}
-		size, all = size+len(one), all+binary.LittleEndian.Uint32(one[8:])
+// MergeParts makes a batch that leaves the tables as these parts do one after another: of each key it has the last
+// record only, and the keys are in order, so that a memtable takes them fast. None of the parts may delete a range of
+// keys. Error: ErrBatch.
+func MergeParts(parts []Part) ([]byte, error) {
+	size, all := batchHead, uint32(0)
+	for i := range parts {
+		size, all = size+len(parts[i].Bytes), all+parts[i].Records
 	}
-	records := make([]keyed, 0, min(int(all), size))
-	for _, one := range batches {
-		for rest := one[batchHead:]; len(rest) > 0; {
+	records := make([]keyed, 0, all)
+	for i := range parts {
+		for rest := parts[i].Bytes; len(rest) > 0; {
 			record, tag, family := rest, rest[0], uint64(0)
 			rest = rest[1:]
 			switch tag {
@@ -74,18 +70,13 @@ func MergeBatches(batches [][]byte) ([][]byte, error) {
 		}
 	}
 	slices.SortFunc(records, compareKeyed)
-	merged, b, count := [][]byte(nil), make([]byte, batchHead, size+64*batchHead), uint32(0)
+	merged, count := make([]byte, batchHead, size), uint32(0)
 	for i := range records {
-		r, ends := &records[i], i+1 == len(records) || records[i].order>>32 != records[i+1].order>>32
-		if !ends && bytes.Equal(keyOf(r), keyOf(&records[i+1])) {
-			continue
-		}
-		b, count = append(b, r.record...), count+1
-		if ends {
-			binary.LittleEndian.PutUint32(b[8:], count)
-			merged = append(merged, b[:len(b):len(b)])
-			b, count = append(b[len(b):], make([]byte, batchHead)...), 0
+		r := &records[i]
+		if i+1 == len(records) || r.order != records[i+1].order || !bytes.Equal(keyOf(r), keyOf(&records[i+1])) {
+			merged, count = append(merged, r.record...), count+1
 		}
 	}
+	binary.LittleEndian.PutUint32(merged[8:], count)
 	return merged, nil
 }

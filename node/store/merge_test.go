@@ -54,7 +54,7 @@ func TestMergedBatches(t *testing.T) {
 	l := shard.Layout{Nodes: 3, Shards: 4}
 	for seed := range uint64(200) {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		lsn, counts, batches := [4]uint64{}, [4]Buckets{}, [][]byte{}
+		lsn, counts, all := [4]uint64{}, [4]Buckets{}, []Part{}
 		want, got := map[string]string{}, map[string]string{}
 		for range 1 + rng.IntN(12) {
 			parts := []Part{{Bytes: appendBatchHead(nil, shard.BatchHead{Start: 1, Number: 2})}}
@@ -67,34 +67,32 @@ func TestMergedBatches(t *testing.T) {
 				}
 				parts = append(parts, EntriesPart(Copy{l, s, uint32(2 + s), &counts[s], nil}, entries, lsn[s] == 1, 1))
 			}
-			batches = append(batches, JoinParts(nil, parts))
-			takeBatch(t, want, batches[len(batches)-1])
+			all = append(all, parts...)
+			takeBatch(t, want, JoinParts(nil, parts))
 		}
-		merged, err := MergeBatches(batches)
+		merged, err := MergeParts(all)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for i, batch := range merged {
-			if !takeBatch(t, got, batch) {
-				t.Errorf("seed %d: the keys of batch %d are not in order: %q", seed, i, batch)
-			}
+		if !takeBatch(t, got, merged) {
+			t.Errorf("seed %d: the keys are not in order: %q", seed, merged)
 		}
-		if !reflect.DeepEqual(got, want) || len(merged) > 4 {
-			t.Fatalf("seed %d: %d merged: %q, one after another: %q", seed, len(merged), got, want)
+		if !reflect.DeepEqual(got, want) {
+			t.Fatalf("seed %d: merged: %q, one after another: %q", seed, got, want)
 		}
 	}
 }
 
 // A range that is deleted has no place among keys in order.
 func TestRangesAreNotMerged(t *testing.T) {
-	if _, err := MergeBatches([][]byte{JoinParts(nil, []Part{WipePart(1, 2)})}); !errors.Is(err, ErrBatch) {
+	if _, err := MergeParts([]Part{WipePart(1, 2)}); !errors.Is(err, ErrBatch) {
 		t.Errorf("a batch that drops a shard is merged: %v", err)
 	}
 }
 
-// BenchmarkMergeBatches merges 1,000 creates of 24 shards, as the tables get them under load.
-func BenchmarkMergeBatches(b *testing.B) {
-	l, counts, batches := shard.Layout{Nodes: 3, Shards: 24}, [24]Buckets{}, [][]byte{}
+// BenchmarkMergeParts merges 1,000 creates of 24 shards.
+func BenchmarkMergeParts(b *testing.B) {
+	l, counts, all := shard.Layout{Nodes: 3, Shards: 24}, [24]Buckets{}, []Part{}
 	lsn := [24]uint64{}
 	for i := range 100 {
 		parts := []Part{{Bytes: appendBatchHead(nil, shard.BatchHead{Start: 1, Number: 2})}}
@@ -105,10 +103,10 @@ func BenchmarkMergeBatches(b *testing.B) {
 			entries := []shard.Entry{{Result: shard.Created, Epoch: 1, LSN: lsn[s], ID: id, Name: "name", Email: "e@example.org"}}
 			parts = append(parts, EntriesPart(Copy{l, s, uint32(2 + s), &counts[s], nil}, entries, lsn[s] == 1, 1))
 		}
-		batches = append(batches, JoinParts(nil, parts))
+		all = append(all, parts...)
 	}
 	for b.Loop() {
-		if _, err := MergeBatches(batches); err != nil {
+		if _, err := MergeParts(all); err != nil {
 			b.Fatal(err)
 		}
 	}
