@@ -12,7 +12,7 @@ const ada = `{"id":"13AE742","name":"Ada Lovelace","email":"ada@example.org","gr
 
 func TestUsersThroughREST(t *testing.T) {
 	t.Parallel()
-	c := startPatient(t, 3)
+	c := startPatient(t, 3).judged()
 	t.Run("create", c.createUsers)
 	t.Run("read", c.readUsers)
 	t.Run("update", c.updateUsers)

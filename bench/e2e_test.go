@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
+	"tandem/gateway/judge"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -122,7 +123,8 @@ type testCluster struct {
 	plan      cluster.Plan
 	processes []cluster.Process // the nodes in order, then the gateway
 	client    *http.Client
-	measured  int // requests whose nodes were counted
+	measured  int         // requests whose nodes were counted
+	judge     judge.Judge // of all that is asked, if there is one
 }
 
 // planTest returns a settled plan in a folder of its own.
@@ -168,11 +170,22 @@ func startPatient(t *testing.T, nodes int) *testCluster {
 	return startPlan(t, plan)
 }
 
+// judged has all that a cluster is asked and answers held against the OpenAPI description.
+func (c *testCluster) judged() *testCluster {
+	c.t.Helper()
+	by, err := judge.By("../gateway/page/openapi.yaml")
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.judge = by
+	return c
+}
+
 // adopt ends the processes of a plan with the test.
 func adopt(t *testing.T, plan cluster.Plan, processes []cluster.Process, err error) *testCluster {
 	t.Helper()
 	c := &testCluster{t, plan, processes, &http.Client{Timeout: 10 * time.Second,
-		Transport: &http.Transport{MaxIdleConnsPerHost: 64}}, 0}
+		Transport: &http.Transport{MaxIdleConnsPerHost: 64}}, 0, nil}
 	t.Cleanup(func() {
 		c.client.CloseIdleConnections()
 		cluster.StopProcesses(c.processes, cluster.StopGrace)
@@ -298,6 +311,10 @@ func (c *testCluster) ask(method, path, body string, headers ...string) (reply, 
 	}
 	defer answer.Body.Close()
 	text, err := io.ReadAll(answer.Body)
+	if err == nil && c.judge != nil {
+		err = judge.Check(c.judge, judge.Exchange{Request: request, Sent: body, Status: answer.StatusCode,
+			Header: answer.Header, Body: string(text)})
+	}
 	return reply{answer.StatusCode, answer.Header, string(text), answer.Request.URL}, err
 }
 
@@ -317,9 +334,9 @@ func (c *testCluster) must(want int, method, path, body string, headers ...strin
 
 // eventually is must with patience: 503 is asked again. A create that was answered so may have been done all the same,
 // so that the next try gets 409.
-func (c *testCluster) eventually(want int, method, path, body string) reply {
+func (c *testCluster) eventually(want int, method, path, body string, headers ...string) reply {
 	c.t.Helper()
-	got, err := c.insist(want, method, path, body)
+	got, err := c.insist(want, method, path, body, headers...)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -327,10 +344,10 @@ func (c *testCluster) eventually(want int, method, path, body string) reply {
 }
 
 // insist is eventually for a goroutine, which must not end the test.
-func (c *testCluster) insist(want int, method, path, body string) (reply, error) {
+func (c *testCluster) insist(want int, method, path, body string, headers ...string) (reply, error) {
 	again := false
 	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
-		got, err := c.ask(method, path, body)
+		got, err := c.ask(method, path, body, headers...)
 		if err == nil && (got.status == want || again && want == http.StatusCreated && got.status == http.StatusConflict) {
 			return got, nil
 		}

@@ -20,7 +20,7 @@ import (
 // TestRESTRules holds the rules of docs/rest.md against the real processes.
 func TestRESTRules(t *testing.T) {
 	t.Parallel()
-	c := startPatient(t, 3)
+	c := startPatient(t, 3).judged()
 	upload := make(chan string, 1)
 	go slowUpload(c.plan.HTTP, upload)
 	t.Run("preconditions", c.preconditions)

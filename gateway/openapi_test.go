@@ -2,84 +2,33 @@ package main
 
 import (
 	"bytes"
-	"compress/gzip"
 	"encoding/json"
-	"io"
 	"net/http"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"sigs.k8s.io/yaml"
+
+	"tandem/gateway/judge"
 )
 
-// isDescribed holds that the description has an answer, and a request that was not refused. Every answer that a test of
-// this package gets goes through here. What HEAD and OPTIONS do is said of all resources at once, as is an answer without
-// its body; what is asked behind a prefix the description cannot know, and the dots of a path the judge takes out.
+// described returns the judge by page/openapi.yaml.
+var described = sync.OnceValues(func() (judge.Judge, error) { return judge.By("page/openapi.yaml") })
+
+// isDescribed holds an answer and its request against the description. Every answer that a test of this package gets
+// goes through here.
 func isDescribed(t testing.TB, asked *http.Request, body string, got result) {
 	t.Helper()
-	path := strings.TrimSuffix(asked.URL.Path, "/")
-	known := regexp.MustCompile(`^/(api/user(/[^/]+)?|livez|readyz|healthz|metrics|docs(/[^/]+)?|openapi\.(yaml|json))$`)
-	unsaid := asked.Method == "HEAD" || asked.Method == "OPTIONS" || got.header.Get("Preference-Applied") != ""
-	if unsaid || !known.MatchString(path) || got.status == 405 || strings.HasSuffix(path, "/.") || strings.HasSuffix(path, "/..") {
-		return
+	by, err := described()
+	if err == nil {
+		err = judge.Check(by, judge.Exchange{Request: asked, Sent: body, Status: got.status, Header: got.header, Body: got.body})
 	}
-	user := strings.HasSuffix(path, "/batch") && asked.Method != "POST"
-	if user || strings.Contains(got.body, "nothing is served at") { // a path that only looks like a described one
-		return
-	}
-	if got.header.Get("Content-Type") == ndjson && got.header.Get("X-Line") == "" {
-		areDescribed(t, asked, body, got)
-		return
-	}
-	request, err := http.NewRequest(asked.Method, "http://x/", strings.NewReader(body))
 	if err != nil {
-		t.Fatal(err)
-	}
-	request.URL.Path, request.URL.RawQuery, request.Header = path, asked.URL.RawQuery, asked.Header.Clone()
-	if body != "" && request.Header.Get("Content-Type") == "" {
-		kind := "application/json"
-		if asked.Method == "PATCH" {
-			kind = mergePatch
-		} else if strings.HasSuffix(path, "/batch") {
-			kind = ndjson
-		}
-		request.Header.Set("Content-Type", kind)
-	}
-	response := &http.Response{StatusCode: got.status, Header: got.header, Body: io.NopCloser(strings.NewReader(got.body)),
-		Request: request}
-	if got.header.Get("Content-Encoding") == "gzip" {
-		if response.Body, err = gzip.NewReader(strings.NewReader(got.body)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	ofAnswer, ofRequest := judged(request, response)
-	if ofAnswer != "" {
-		t.Errorf("%s %s: the answer %d %.300q is not as it is described: %s", asked.Method, path, got.status, got.body, ofAnswer)
-	}
-	if got.status < 400 && ofRequest != "" {
-		t.Errorf("%s %s %.300q was answered %d, and the description refuses it: %s", asked.Method, asked.URL, body, got.status,
-			ofRequest)
-	}
-}
-
-// areDescribed is isDescribed for each line of a batch and its answer: the description has what a line is.
-func areDescribed(t testing.TB, asked *http.Request, body string, got result) {
-	t.Helper()
-	lines := slices.DeleteFunc(strings.Split(body, "\n"), func(line string) bool { return strings.TrimSpace(line) == "" })
-	for i, answer := range strings.Split(strings.TrimSpace(got.body), "\n") {
-		of, line := struct{ Status int }{}, lines[i]
-		if err := json.Unmarshal([]byte(answer), &of); err != nil {
-			t.Fatal(err)
-		}
-		if of.Status >= 400 { // the line may be as wrong as it likes
-			line = `{"op":"delete","user":{"id":"a"}}`
-		}
-		header := got.header.Clone()
-		header.Set("X-Line", "1")
-		isDescribed(t, asked, line, result{got.status, header, answer})
+		t.Error(err)
 	}
 }
 

@@ -1,0 +1,75 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+func readREADME(t *testing.T) string {
+	t.Helper()
+	text, err := os.ReadFile("../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// TestREADMEExamples runs those that ask a running cluster by REST, in order and as they stand but for the addresses.
+func TestREADMEExamples(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("curl"); err != nil {
+		t.Skip(err)
+	}
+	c, dir := startPatient(t, 3), t.TempDir()
+	c.must(201, "POST", "/api/user/", `{"name":"n","email":"e","group":1}`) // to be exported
+	if err := os.Symlink(binaries, filepath.Join(dir, "bin")); err != nil {
+		t.Fatal(err)
+	}
+	examples := regexp.MustCompile(`(?m)^(curl|bin/gateway (ex|im)port) .*`).FindAllString(readREADME(t), -1)
+	if len(examples) < 10 {
+		t.Fatalf("only these examples were found: %q", examples)
+	}
+	here := strings.NewReplacer("127.0.0.1:8080", c.plan.HTTP, "curl ", "curl --fail --noproxy '*' ",
+		"port users", "port --gateway http://"+c.plan.HTTP+" users")
+	for _, example := range examples {
+		run := exec.CommandContext(t.Context(), "sh", "-c", here.Replace(example))
+		run.Dir = dir
+		if said, err := run.CombinedOutput(); err != nil {
+			t.Errorf("%s: %v\n%s", example, err, said)
+		}
+	}
+}
+
+// varying matches what "gateway status" says that is of one run: times, ports, space, builds and how many there are.
+var varying = regexp.MustCompile(`\d{4}-\S+ \S+|:\d+\)|\d+ users|[\d.]+ GiB.*|\d+ shards?|cannot be reached.*`)
+
+// statusLines returns the lines of a status without what varies, nor the widths of columns.
+func statusLines(status string) (lines []string) {
+	for line := range strings.Lines(varying.ReplaceAllString(status, "")) {
+		lines = append(lines, strings.Join(strings.Fields(strings.TrimSuffix(line, "…\n")), " "))
+	}
+	return lines
+}
+
+// TestREADMEStatus: a cluster whose db-1 is down says each line that README shows.
+func TestREADMEStatus(t *testing.T) {
+	t.Parallel()
+	shown := regexp.MustCompile("(?s)```text\n(DEGRADED.*?)```").FindStringSubmatch(readREADME(t))
+	if shown == nil {
+		t.Fatal("README shows no status")
+	}
+	c, said := startPatient(t, 3), ""
+	c.must(200, "GET", "/status", "")
+	c.kill(1)
+	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+		if _, said = askStatusOf(t, c.plan.HTTP); containsAll(strings.Join(statusLines(said), "\n"), statusLines(shown[1])) {
+			return
+		}
+	}
+	t.Errorf("README shows\n%s\nthe cluster says\n%s", shown[1], said)
+}
