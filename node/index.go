@@ -2,8 +2,12 @@ package main
 
 import "sort"
 
-// indexStep is how many LSNs of a shard lie at least between two points of the index.
-const indexStep = 32
+// A point of the index is kept if it lies so far behind the one before it, by either measure. The second is for shards
+// that are seldom written to: most of the log between two of their entries is of others.
+const (
+	indexStep    = 32 // LSNs of the shard
+	indexBatches = 64 // batches of the log
+)
 
 // indexMost is how many points of a shard are kept.
 const indexMost = 1 << 14
@@ -33,34 +37,38 @@ func runIndex(storage *storage, points [][]indexPoint) {
 		case note := <-storage.Index:
 			points = addPoints(points, note)
 		case ask := <-storage.Lookups:
-			list := points[ask.shard]
-			at := sort.Search(len(list), func(i int) bool { return list[i].lsn >= ask.lsn })
-			if at == 0 {
-				ask.reply <- 0
-				continue
-			}
-			ask.reply <- list[at-1].sequence
+			ask.reply <- sequenceBefore(points[ask.shard], ask.lsn)
 		}
 	}
 }
 
-// addPoints notes where some shards are. A shard that begins anew at a lower LSN forgets its points.
+// sequenceBefore returns a sequence behind which an LSN stands, by the points of its shard; 0 if none is known.
+func sequenceBefore(list []indexPoint, lsn uint64) uint64 {
+	if at := sort.Search(len(list), func(i int) bool { return list[i].lsn >= lsn }); at > 0 {
+		return list[at-1].sequence
+	}
+	return 0
+}
+
+// addPoints notes where some shards are. It must be told of every batch with their entries: the last point of a shard
+// is always its newest entry, and moves up to the batch of the next one. A shard that begins anew at a lower LSN
+// forgets its points.
 func addPoints(points [][]indexPoint, note indexNote) [][]indexPoint {
 	for _, m := range note.Positions {
 		list := points[m.Shard]
-		last := indexPoint{}
-		if len(list) > 0 {
-			last = list[len(list)-1]
+		if len(list) == 0 || m.Wiped || m.LSN < list[len(list)-1].lsn {
+			list = []indexPoint{{}}
 		}
+		last := len(list) - 1
+		list[last].sequence = note.Sequence - 1
 		switch {
-		case m.Wiped || m.LSN < last.lsn:
-			points[m.Shard] = nil
-		case m.LSN >= last.lsn+indexStep:
-			if len(list) >= indexMost { // the WAL does not reach back for ever
-				list = append([]indexPoint(nil), list[len(list)/2:]...)
-			}
-			points[m.Shard] = append(list, indexPoint{m.LSN, note.Sequence})
+		case last > 0 && list[last].lsn < list[last-1].lsn+indexStep &&
+			list[last].sequence < list[last-1].sequence+indexBatches:
+			list = list[:last]
+		case last >= indexMost: // the WAL does not reach back for ever
+			list = append([]indexPoint(nil), list[last/2:]...)
 		}
+		points[m.Shard] = append(list, indexPoint{m.LSN, note.Sequence})
 	}
 	return points
 }

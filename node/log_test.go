@@ -213,7 +213,7 @@ func TestAStartKeepsWhatItNeedsOfTheLog(t *testing.T) {
 			[]shard.Entry{loggedEntry(5, uint64(n+1)*indexStep, 1)}, false, stamp)
 		l = keepParts(keepParts(l, store.JoinParts(nil, []store.Part{part})), []byte("no batch"))
 	}
-	if len(l.recent[5]) != 1 || l.recent[5][0].LSN != 2*indexStep || len(l.points[5]) != 3 || len(l.unread) != 3 {
+	if len(l.recent[5]) != 1 || l.recent[5][0].LSN != 2*indexStep || len(l.points[5]) != 4 || len(l.unread) != 3 {
 		t.Errorf("%d entries, %+v, %v", len(l.recent[5]), l.points[5], l.unread)
 	}
 	s := starting{logged: l, loaded: make([]loaded, testLayout.Shards)}

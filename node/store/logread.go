@@ -1,10 +1,12 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"sort"
 
 	"tandem/node/wal"
 )
@@ -24,6 +26,7 @@ type LogReader struct {
 	number uint64 // of the segment that is read, or is to be opened next
 	next   int    // the block with which the next batch begins
 	window []byte // what was read of the segment from there on
+	buffer []byte // that windows are read into
 	last   uint64 // sequence of the last batch that was read
 }
 
@@ -42,7 +45,7 @@ type opening struct {
 // found.
 var (
 	openStages = [...]func(opening) opening{listForReading, nameLog, chooseSegment}
-	seekStages = [...]func(opening) opening{openSegment, seekBatch}
+	seekStages = [...]func(opening) opening{openSegment, bisectSegment, scanSegment}
 )
 
 // OpenLog opens the WAL at the batch with a sequence, or at the oldest one after it that is left and can be read.
@@ -56,12 +59,13 @@ func OpenLog(db DB, from uint64) (LogReader, error) {
 	}
 	for o.err == nil && !o.found && o.at < len(o.numbers) {
 		for _, stage := range seekStages {
-			if o.err == nil {
+			if o.err == nil && !o.found {
 				o = stage(o)
 			}
 		}
 	}
 	if o.err != nil {
+		CloseLog(o.reader)
 		return LogReader{}, fmt.Errorf("%w: opening the WAL at %d: %w", ErrStore, from, o.err)
 	}
 	return o.reader, nil
@@ -81,16 +85,16 @@ func nameLog(o opening) opening {
 
 // chooseSegment finds the last segment that begins with a batch before the one that is looked for.
 func chooseSegment(o opening) opening {
-	head := make([]byte, 2*wal.BlockSize)
+	block := make([]byte, wal.BlockSize)
 	for low, high := 0, len(o.numbers); low < high; {
 		middle := (low + high) / 2
 		first := uint64(0)
 		f, err := openFile(SegmentPath(o.reader.folder, o.numbers[middle]), os.O_RDONLY)
 		if err == nil {
 			n, bad := 0, error(nil)
-			n, bad = readFrom(f, head, 0)
+			n, bad = readFrom(f, block, wal.BlockSize)
 			closeFile(f)
-			first, err = wal.FirstSequence(head[:n], o.reader.logID, o.numbers[middle]), bad
+			first, err = wal.SequenceOf(block[:n], o.reader.logID, o.numbers[middle]), bad
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			o.err = err
@@ -122,9 +126,30 @@ func openSegment(o opening) opening {
 	return o
 }
 
-// seekBatch finds the first whole batch from the sequence on in the open segment. In the last segment a batch that is
-// not there yet is looked for behind all that are.
-func seekBatch(o opening) opening {
+// bisectSegment finds the first batch from the sequence on in the open segment by some ten of its blocks. It finds none
+// where that batch is not whole, or where damage leads the search astray.
+func bisectSegment(o opening) opening {
+	r, block := o.reader, make([]byte, wal.BlockSize)
+	if !r.open {
+		return o
+	}
+	r.next = 1 + sort.Search(SegmentBytes/wal.BlockSize, func(i int) bool {
+		n, err := readFrom(r.file, block, int64(1+i)*wal.BlockSize)
+		o.err = cmp.Or(o.err, err)
+		sequence := wal.SequenceOf(block[:n], r.logID, r.number)
+		return sequence == 0 || sequence >= o.from
+	})
+	s := readWindow(reading{reader: r})
+	first := wal.First(s.reader.window, r.logID, r.number)
+	if o.err = cmp.Or(o.err, s.err); first.Blocks > 0 && first.Sequence >= o.from {
+		o.reader, o.found = s.reader, true
+	}
+	return o
+}
+
+// scanSegment finds the first whole batch from the sequence on in the open segment, of which it reads all. In the last
+// segment a batch that is not there yet is looked for behind all that are.
+func scanSegment(o opening) opening {
 	r := o.reader
 	o.at++
 	if !r.open {
@@ -211,7 +236,10 @@ func readWindow(s reading) reading {
 	r := s.reader
 	_, missing := os.Stat(SegmentPath(r.folder, r.number+1))
 	s.more = missing == nil
-	b := make([]byte, windowBytes)
+	if r.buffer == nil {
+		r.buffer = make([]byte, windowBytes)
+	}
+	b := r.buffer
 	n, err := readFrom(r.file, b, int64(r.next)*wal.BlockSize)
 	if next := wal.First(b[:n], r.logID, r.number); err == nil && next.Blocks == 0 && next.Want*wal.BlockSize > n {
 		b = make([]byte, next.Want*wal.BlockSize)

@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"os"
+	"runtime"
 	"testing"
 
 	"tandem/node/wal"
@@ -69,5 +70,97 @@ func TestTheLogIsReadBehindATornAppend(t *testing.T) {
 	store(next, 100)
 	if last, bad := readAll(db); bad != nil || err != nil || last != found.Last+1 {
 		t.Errorf("behind a torn append: batch %d, expected %d, %v", last, found.Last+1, errors.Join(bad, err))
+	}
+}
+
+// logOfBatches returns a store whose log has so many batches of one to five blocks.
+func logOfBatches(t *testing.T, batches int) DB {
+	t.Helper()
+	db, err := openForTest(Options{Data: t.TempDir(), Shards: 1, CacheMB: 1})
+	if err == nil {
+		db, err = AddFamilies(db, nil)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, err := BeginLog(db, wal.Recovery{}, 1, nil)
+	for n := 0; n < batches && err == nil; n++ {
+		saved := []views.SavedEntry{{Key: "h", Value: make([]byte, n%5*wal.BlockSize)}}
+		s := Store(Storing{DB: db, Log: l, Parts: []Part{SavedPart(RaftFamilyID(db), saved, nil)}})
+		l, err = s.Log, s.Err
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return db
+}
+
+// firstFrom returns the sequence of the first batch that is read of a log that is opened at one; 0 if there is none.
+func firstFrom(t *testing.T, db DB, from uint64) uint64 {
+	t.Helper()
+	r, err := OpenLog(db, from)
+	batch := []byte(nil)
+	if err == nil {
+		r, batch, err = NextBatch(r)
+	}
+	if CloseLog(r); err != nil {
+		t.Fatalf("from %d on: %v", from, err)
+	}
+	if batch == nil {
+		return 0
+	}
+	return SequenceBehind(batch) - 1
+}
+
+// A repair opens the log for each shard. To read a whole segment each time kept a node from answering just when it had
+// taken over.
+func TestABatchIsFoundWithoutReadingItsSegment(t *testing.T) {
+	const batches = 400 // in two segments
+	db := logOfBatches(t, batches)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for from := uint64(1); from <= batches; from++ {
+		if first := firstFrom(t, db, from); first != from {
+			t.Fatalf("opened at %d, the log begins with %d", from, first)
+		}
+	}
+	runtime.ReadMemStats(&after)
+	if each := (after.TotalAlloc - before.TotalAlloc) / batches; each > SegmentBytes/4 {
+		t.Errorf("%d bytes to find a batch", each)
+	}
+	if first := firstFrom(t, db, batches+1); first != 0 {
+		t.Errorf("behind the end of the log there is batch %d", first)
+	}
+}
+
+// Whichever block is damaged, its batch alone is passed over.
+func TestABatchIsFoundBesideDamage(t *testing.T) {
+	const batches = 7
+	db := logOfBatches(t, batches)
+	path := SegmentPath(db.folder, 1)
+	segment, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	header, _ := wal.ReadHeader(segment)
+	for at := wal.BlockSize; ; at += wal.BlockSize {
+		damaged := wal.SequenceOf(segment[at:], header.LogID, 1)
+		if damaged == batches {
+			return
+		}
+		segment[at+100] ^= 1
+		if err = os.WriteFile(path, segment, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		segment[at+100] ^= 1
+		for from := uint64(1); from <= batches; from++ {
+			want := from
+			if from == damaged {
+				want++
+			}
+			if first := firstFrom(t, db, from); first != want {
+				t.Errorf("batch %d is damaged; opened at %d, the log begins with %d", damaged, from, first)
+			}
+		}
 	}
 }

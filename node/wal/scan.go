@@ -195,16 +195,15 @@ func First(window []byte, logID, number uint64) Next {
 	return n
 }
 
-// FirstSequence returns the sequence of the batch with which a segment begins, of which the first two blocks are given;
-// 0 if it cannot be told.
-func FirstSequence(segment []byte, logID, number uint64) uint64 {
-	if len(segment) < 2*BlockSize {
+// SequenceOf returns the sequence of the batch that a block of a segment belongs to; 0 if it is of none, or not whole.
+func SequenceOf(block []byte, logID, number uint64) uint64 {
+	if len(block) < BlockSize {
 		return 0
 	}
-	first := headOf(segment[BlockSize:])
-	if first.mark != blockMark || crc32.Checksum(segment[BlockSize+4:2*BlockSize], castagnoli) != first.sum ||
-		first.logID != logID || first.segment != number {
+	h := headOf(block)
+	if h.mark != blockMark || crc32.Checksum(block[4:BlockSize], castagnoli) != h.sum || h.logID != logID ||
+		h.segment != number {
 		return 0
 	}
-	return first.sequence
+	return h.sequence
 }

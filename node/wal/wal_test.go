@@ -259,7 +259,7 @@ func TestFirstBatchOfAWindow(t *testing.T) {
 	if next := First(file[at:], testLog, 1); next.Blocks != 0 || !next.Closed {
 		t.Error("no footer behind the last batch")
 	}
-	if first := FirstSequence(file, testLog, 1); first != 1 {
+	if first := SequenceOf(file[BlockSize:], testLog, 1); first != 1 {
 		t.Errorf("the segment begins with batch %d", first)
 	}
 }

@@ -1,0 +1,32 @@
+package main
+
+import "testing"
+
+// Every entry is looked for before its batch, and not long before it, however seldom its shard is written to.
+func TestTheIndexPointsCloseBeforeEachEntry(t *testing.T) {
+	const batches = 20000
+	for _, every := range []uint64{1, 7, 100, 5000} {
+		points := make([][]indexPoint, 1)
+		for lsn := uint64(1); lsn*every <= batches; lsn++ {
+			points = addPoints(points, indexNote{lsn * every, []storedPosition{{LSN: lsn}}})
+		}
+		for lsn := uint64(1); lsn*every <= batches; lsn++ {
+			if from := sequenceBefore(points[0], lsn); from >= lsn*every || lsn*every-from > indexBatches {
+				t.Fatalf("LSN %d is in batch %d, and is looked for from %d on", lsn, lsn*every, from)
+			}
+		}
+		if len(points[0]) > batches/indexStep+2 {
+			t.Errorf("a write every %d batches: %d points", every, len(points[0]))
+		}
+	}
+}
+
+func TestTheIndexFollowsAShardThatBeginsAnew(t *testing.T) {
+	points := make([][]indexPoint, 1)
+	for i, lsn := range []uint64{100, 200, 50, 150} {
+		points = addPoints(points, indexNote{uint64(i+1) * 1000, []storedPosition{{LSN: lsn}}})
+	}
+	if first, second := sequenceBefore(points[0], 50), sequenceBefore(points[0], 100); first != 2999 || second != 3999 {
+		t.Errorf("what batches 3000 and 4000 have is looked for from %d and %d on", first, second)
+	}
+}
