@@ -140,7 +140,7 @@ func chaosVerdict(r chaosReport, strict bool, wanted int) verdict {
 	case len(r.Short) > 0:
 		why := "NOT JUDGED: it failed for what this machine lacked: " + r.Short[0]
 		return verdict{Code: exitLagged, Word: why, Reasons: r.Short}
-	case r.Faults < wanted:
+	case r.Faults < wanted || r.Stopped:
 		return verdict{Code: exitUsage, Word: "it was ended early; nothing was wrong until then"}
 	case strict && len(r.Lagged) > 0:
 		return verdict{Code: exitLagged, Word: words[exitLagged] + ": " + r.Lagged[0], Reasons: r.Lagged}

@@ -179,7 +179,8 @@ func readPages(b backRead) backRead {
 // walkBack lists all users, if they are known and not too many.
 func walkBack(b backRead) backRead {
 	if isKnown(b) && b.base+b.found.Present <= walkLimit && b.found.Listed == "" {
-		b.found.Walked, b.found.Listed = true, walkUsers(b.c, b.found.Users, b.base)
+		b.found.Listed = walkUsers(b.c, b.found.Users, b.base)
+		b.found.Walked = !isClosed(b.c.Early)
 	}
 	return b
 }
@@ -194,6 +195,9 @@ func checkPages(c client, users map[string]user, all uint64) string {
 		for tries := 0; err != nil && !errors.Is(err, cluster.ErrInterrupted) && tries < walkTries; tries++ {
 			time.Sleep(retryPause)
 			page, _, err = fetchPage(c, c.target+path)
+		}
+		if errors.Is(err, cluster.ErrInterrupted) {
+			return ""
 		}
 		if err != nil {
 			return fmt.Sprintf("GET %s was not answered: %v", path, err)
@@ -220,8 +224,11 @@ func walkUsers(c client, users map[string]user, others uint64) string {
 	}
 	for url != "" {
 		page, answer, err := fetchPage(c, url)
+		if errors.Is(err, cluster.ErrInterrupted) { // which is no fault of the target
+			return ""
+		}
 		if err != nil {
-			if tries++; tries > walkTries || errors.Is(err, cluster.ErrInterrupted) {
+			if tries++; tries > walkTries {
 				return fmt.Sprintf("the walk over all users could not be ended: %v", err)
 			}
 			time.Sleep(retryPause)
