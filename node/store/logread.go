@@ -65,7 +65,6 @@ func OpenLog(db DB, from uint64) (LogReader, error) {
 		}
 	}
 	if o.err != nil {
-		CloseLog(o.reader)
 		return LogReader{}, fmt.Errorf("%w: opening the WAL at %d: %w", ErrStore, from, o.err)
 	}
 	return o.reader, nil
@@ -139,10 +138,12 @@ func bisectSegment(o opening) opening {
 		sequence := wal.SequenceOf(block[:n], r.logID, r.number)
 		return sequence == 0 || sequence >= o.from
 	})
-	s := readWindow(reading{reader: r})
-	first := wal.First(s.reader.window, r.logID, r.number)
-	if o.err = cmp.Or(o.err, s.err); first.Blocks > 0 && first.Sequence >= o.from {
-		o.reader, o.found = s.reader, true
+	n, err := readFrom(r.file, block, int64(r.next)*wal.BlockSize)
+	window := make([]byte, wal.First(block[:n], r.logID, r.number).Want*wal.BlockSize)
+	n, bad := readFrom(r.file, window, int64(r.next)*wal.BlockSize)
+	r.window, o.err = window[:n], cmp.Or(o.err, err, bad)
+	if first := wal.First(r.window, r.logID, r.number); first.Blocks > 0 && first.Sequence >= o.from {
+		o.reader, o.found = r, true
 	}
 	return o
 }
