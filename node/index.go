@@ -2,7 +2,7 @@ package main
 
 import "sort"
 
-// A point of the index is kept if it lies so far behind the one before it, by either measure. The second is for shards
+// A point of the index is kept if it lies so far from the one before it, by either measure. The second is for shards
 // that are seldom written to: most of the log between two of their entries is of others.
 const (
 	indexStep    = 32 // LSNs of the shard
@@ -25,7 +25,7 @@ type indexAsk struct {
 	reply chan<- uint64
 }
 
-// indexPoint is a point of the sparse index: all entries of the shard with a greater LSN stand behind the sequence.
+// indexPoint is a point of the sparse index: all entries of the shard with a greater LSN come after the sequence.
 type indexPoint struct{ lsn, sequence uint64 }
 
 // runIndex is the loop that knows where in the WAL the entries of each shard stand, roughly: searching the log from its
@@ -42,7 +42,7 @@ func runIndex(storage *storage, points [][]indexPoint) {
 	}
 }
 
-// sequenceBefore returns a sequence behind which an LSN stands, by the points of its shard; 0 if none is known.
+// sequenceBefore returns a sequence after which an LSN comes, by the points of its shard; 0 if none is known.
 func sequenceBefore(list []indexPoint, lsn uint64) uint64 {
 	if at := sort.Search(len(list), func(i int) bool { return list[i].lsn >= lsn }); at > 0 {
 		return list[at-1].sequence

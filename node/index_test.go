@@ -30,3 +30,23 @@ func TestTheIndexFollowsAShardThatBeginsAnew(t *testing.T) {
 		t.Errorf("what batches 3000 and 4000 have is looked for from %d and %d on", first, second)
 	}
 }
+
+func TestTheIndexForgetsAShardThatIsWiped(t *testing.T) {
+	points := addPoints(make([][]indexPoint, 1), indexNote{1000, []storedPosition{{LSN: 100}}})
+	points = addPoints(points, indexNote{2000, []storedPosition{{LSN: 200, Wiped: true}}})
+	if from := sequenceBefore(points[0], 100); from != 1999 {
+		t.Errorf("a shard that was wiped in batch 2000 is looked for from %d on", from)
+	}
+}
+
+func TestTheIndexIsBounded(t *testing.T) {
+	const batches = 3 * indexMost
+	points := make([][]indexPoint, 1)
+	for n := uint64(1); n <= batches; n++ {
+		points = addPoints(points, indexNote{n, []storedPosition{{LSN: n * indexStep}}})
+	}
+	oldest, newest := sequenceBefore(points[0], 2*indexStep), sequenceBefore(points[0], batches*indexStep)
+	if len(points[0]) > indexMost+1 || oldest != 0 || newest != batches-1 {
+		t.Errorf("%d points; an old entry is looked for from %d on, the newest from %d on", len(points[0]), oldest, newest)
+	}
+}

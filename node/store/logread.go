@@ -64,10 +64,13 @@ func OpenLog(db DB, from uint64) (LogReader, error) {
 			}
 		}
 	}
-	if o.err != nil {
-		return LogReader{}, fmt.Errorf("%w: opening the WAL at %d: %w", ErrStore, from, o.err)
+	if o.err == nil {
+		return o.reader, nil
 	}
-	return o.reader, nil
+	if o.reader.open {
+		closeFile(o.reader.file)
+	}
+	return LogReader{}, fmt.Errorf("%w: opening the WAL at %d: %w", ErrStore, from, o.err)
 }
 
 func listForReading(o opening) opening {
@@ -125,8 +128,8 @@ func openSegment(o opening) opening {
 	return o
 }
 
-// bisectSegment finds the first batch from the sequence on in the open segment by some ten of its blocks. It finds none
-// where that batch is not whole, or where damage leads the search astray.
+// bisectSegment finds the first batch from the sequence on in the open segment. It reads about ten blocks. It finds
+// none where that batch is not whole, or where damage leads the search astray.
 func bisectSegment(o opening) opening {
 	r, block := o.reader, make([]byte, wal.BlockSize)
 	if !r.open {

@@ -3,7 +3,9 @@ package store
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"runtime"
+	"syscall"
 	"testing"
 
 	"tandem/node/wal"
@@ -129,7 +131,7 @@ func TestABatchIsFoundWithoutReadingItsSegment(t *testing.T) {
 		t.Errorf("%d bytes to find a batch", each)
 	}
 	if first := firstFrom(t, db, batches+1); first != 0 {
-		t.Errorf("behind the end of the log there is batch %d", first)
+		t.Errorf("after the end of the log there is batch %d", first)
 	}
 }
 
@@ -145,7 +147,7 @@ func TestABatchIsFoundBesideDamage(t *testing.T) {
 	header, _ := wal.ReadHeader(segment)
 	for at := wal.BlockSize; ; at += wal.BlockSize {
 		damaged := wal.SequenceOf(segment[at:], header.LogID, 1)
-		if damaged == batches {
+		if damaged == 0 {
 			return
 		}
 		segment[at+100] ^= 1
@@ -156,11 +158,29 @@ func TestABatchIsFoundBesideDamage(t *testing.T) {
 		for from := uint64(1); from <= batches; from++ {
 			want := from
 			if from == damaged {
-				want++
+				want = (from + 1) % (batches + 1) // none follows the last
 			}
 			if first := firstFrom(t, db, from); first != want {
 				t.Errorf("batch %d is damaged; opened at %d, the log begins with %d", damaged, from, first)
 			}
+		}
+	}
+}
+
+func TestALogThatCannotBeReadIsNotLeftOpen(t *testing.T) {
+	db := logOfBatches(t, 1)
+	unreadable := SegmentPath(db.folder, 4) // a folder, which the search comes to after two empty segments
+	if err := errors.Join(os.WriteFile(SegmentPath(db.folder, 2), nil, 0o644),
+		os.WriteFile(SegmentPath(db.folder, 3), nil, 0o644), os.Mkdir(unreadable, 0o755)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := OpenLog(db, 2); !errors.Is(err, syscall.EISDIR) {
+		t.Fatalf("found %v", err)
+	}
+	open, _ := filepath.Glob("/proc/self/fd/*")
+	for _, link := range open {
+		if path, _ := os.Readlink(link); path == unreadable {
+			t.Errorf("%s is open", path)
 		}
 	}
 }
