@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -32,11 +31,7 @@ func Start(p Plan) ([]Process, error) {
 	}
 	names := append(slices.Clone(p.Names), "gateway")
 	for i, addr := range append(slices.Clone(p.Addrs), p.HTTP) {
-		probe, err := net.Listen("tcp", addr)
-		if err == nil {
-			err = probe.Close()
-		}
-		if err != nil {
+		if err := CheckFree(addr); err != nil {
 			return nil, fmt.Errorf("%w: %s cannot listen on %s: %w", ErrPlan, names[i], addr, err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"syscall"
 )
 
 // OwnSettings are those of an own cluster. When Early is closed its start is given up. Running has its folder while its
@@ -157,11 +158,7 @@ func freeAddresses(n int) ([]string, error) {
 	found := []string{}
 	for range 200 * n {
 		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(leastPort+rand.IntN(MostPort-leastPort)))
-		listen, err := net.Listen("tcp", addr)
-		if err != nil {
-			continue
-		}
-		if listen.Close() == nil && !slices.Contains(found, addr) {
+		if CheckFree(addr) == nil && !slices.Contains(found, addr) {
 			found = append(found, addr)
 		}
 		if len(found) == n {
@@ -169,6 +166,22 @@ func freeAddresses(n int) ([]string, error) {
 		}
 	}
 	return nil, fmt.Errorf("%w: no %d free ports from %d to %d", ErrPlan, n, leastPort, MostPort)
+}
+
+// CheckFree returns why nothing can listen at an address (host:port); nil if something can.
+func CheckFree(addr string) error {
+	probe, err := net.Listen("tcp", addr)
+	if err != nil {
+		return err
+	}
+	defer probe.Close()
+	socket, err := probe.(*net.TCPListener).SyscallConn()
+	if err != nil {
+		return err
+	}
+	// A child that was forked meanwhile shares the socket until it runs its program. Closing alone would leave the port
+	// taken for that long.
+	return socket.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RDWR) })
 }
 
 // The ports that a cluster for one run may use.

@@ -1,0 +1,27 @@
+package cluster
+
+import (
+	"os/exec"
+	"testing"
+)
+
+func TestACheckedPortIsFreeWhileChildrenAreForked(t *testing.T) {
+	addrs, err := freeAddresses(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	forked := make(chan error, 1)
+	go func() {
+		err := error(nil)
+		for i := 0; i < 200 && err == nil; i++ {
+			err = exec.Command("true").Run()
+		}
+		forked <- err
+	}()
+	for len(forked) == 0 && err == nil {
+		err = CheckFree(addrs[0])
+	}
+	if failed := <-forked; failed != nil || err != nil {
+		t.Error(failed, err)
+	}
+}
