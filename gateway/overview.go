@@ -254,21 +254,27 @@ func describeRepairs(s survey) survey {
 	return s
 }
 
-// describeChanges lists the changes of views, those of the same kind at the same time in one line.
+// describeChanges lists the newest changes of views.
 func describeChanges(s survey) survey {
-	s.o.Changes = []changesOverview{}
-	for i := len(s.set.History) - 1; i >= 0; i-- {
-		c := s.set.History[i]
-		one := changesOverview{c.At, shard.ChangeNames[c.Change], []int{c.Shard}, s.wiring.Members[c.View.Leader].Name,
-			s.wiring.Members[c.View.Backup].Name}
-		at := slices.IndexFunc(s.o.Changes, func(o changesOverview) bool {
+	all := groupChanges(s.wiring.Members, s.set.History)
+	s.o.Changes = all[:min(len(all), changesMost)]
+	return s
+}
+
+// groupChanges makes one change of those that are of the same kind, nodes and time. The newest comes first.
+func groupChanges(members []member, history []viewChange) []changesOverview {
+	groups := []changesOverview{}
+	for _, c := range slices.Backward(history) {
+		one := changesOverview{c.At, shard.ChangeNames[c.Change], []int{c.Shard}, members[c.View.Leader].Name,
+			members[c.View.Backup].Name}
+		at := slices.IndexFunc(groups, func(o changesOverview) bool {
 			return o.Reason == one.Reason && o.Leader == one.Leader && o.Backup == one.Backup && o.At.Sub(one.At) < changesWithin
 		})
 		if at >= 0 {
-			s.o.Changes[at].Shards = append(s.o.Changes[at].Shards, c.Shard)
-		} else if len(s.o.Changes) < changesMost {
-			s.o.Changes = append(s.o.Changes, one)
+			groups[at].Shards = append(groups[at].Shards, c.Shard)
+		} else {
+			groups = append(groups, one)
 		}
 	}
-	return s
+	return groups
 }

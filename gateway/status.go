@@ -99,7 +99,7 @@ func askStatus(client *http.Client, gateway string) (string, overview, error) {
 var changeWords = map[string]string{
 	shard.ChangeNames[shard.Takeover]:   "%[1]s took %[2]s over from %[3]s",
 	shard.ChangeNames[shard.WentAlone]:  "%[1]s goes on without %[3]s: %[2]s",
-	shard.ChangeNames[shard.SyncedBack]: "%[3]s has all writes of %[2]s again",
+	shard.ChangeNames[shard.SyncedBack]: "%[3]s is in sync with %[1]s again: %[2]s",
 	shard.ChangeNames[shard.HandedOver]: "%[3]s handed %[2]s over to %[1]s",
 	shard.ChangeNames[shard.HandedBack]: "%[3]s handed %[2]s back to %[1]s",
 	shard.ChangeNames[shard.Renewed]:    "%[1]s leads %[2]s in a new epoch",

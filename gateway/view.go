@@ -65,7 +65,7 @@ func refreshViews(cell chan viewSet, set viewSet) viewSet {
 // nudges the connections to the nodes concerned (rule R19). Views of any other cluster are left out.
 func mergeReports(wiring *wiring) {
 	logged, waited := time.Time{}, time.NewTimer(chooseClusterAfter)
-	by, late := make([][16]byte, len(wiring.Members)), false
+	by, late, unlogged := make([][16]byte, len(wiring.Members)), false, unloggedChanges{}
 	for {
 		var report viewReport
 		select {
@@ -76,6 +76,10 @@ func mergeReports(wiring *wiring) {
 				nudge(slices.Concat(wiring.Links...))
 			}
 			s.done <- struct{}{}
+			continue
+		case <-unlogged.due:
+			logChanges(wiring, unlogged.changes)
+			unlogged = unloggedChanges{}
 			continue
 		case <-waited.C:
 			if late = true; updateCluster(wiring, by, late) {
@@ -105,7 +109,7 @@ func mergeReports(wiring *wiring) {
 			logged = time.Now()
 			wiring.Log.Warn("a node's views are left out", "peer", report.by, "error", err)
 		}
-		countChanges(wiring, set.History[max(0, len(set.History)-len(changed)):])
+		unlogged = countChanges(wiring, unlogged, set.History[max(0, len(set.History)-len(changed)):])
 		concerned := make([]bool, wiring.Layout.Nodes)
 		for _, s := range changed {
 			concerned[views[s].Leader], concerned[views[s].Backup] = true, true
@@ -131,21 +135,30 @@ func addChanges(l shard.Layout, old viewSet, views []shard.View, changed []int) 
 	return history
 }
 
-// countChanges counts changes of views by what changed, and writes a line of the log for all of them.
-func countChanges(wiring *wiring, changes []viewChange) {
-	sums := [len(shard.ChangeNames)]int{}
+// unloggedChanges are changes of views that wait for more of their kind: shards are handed back one by one, and an
+// operator wants one line for that.
+type unloggedChanges struct {
+	changes []viewChange
+	due     <-chan time.Time // nil while there are none
+}
+
+// countChanges counts changes of views by what changed, and adds them to those that are to be logged.
+func countChanges(wiring *wiring, u unloggedChanges, changes []viewChange) unloggedChanges {
 	for _, c := range changes {
-		sums[c.Change]++
+		wiring.Metrics.ViewChanges.WithLabelValues(shard.ChangeNames[c.Change]).Inc()
 	}
-	line := []any{}
-	for change, n := range sums {
-		if n > 0 {
-			wiring.Metrics.ViewChanges.WithLabelValues(shard.ChangeNames[change]).Add(float64(n))
-			line = append(line, shard.ChangeNames[change], n)
-		}
+	if u.changes = append(u.changes, changes...); u.due == nil && len(changes) > 0 {
+		u.due = time.After(changesWithin)
 	}
-	if len(line) > 0 {
-		wiring.Log.Info("the views of shards have changed", line...)
+	return u
+}
+
+// logChanges writes a line for each kind of change and pair of nodes, the oldest first.
+func logChanges(wiring *wiring, changes []viewChange) {
+	for _, c := range slices.Backward(groupChanges(wiring.Members, changes)) {
+		slices.Sort(c.Shards)
+		wiring.Log.Info("the views of shards have changed", "reason", c.Reason, "leader", c.Leader, "backup", c.Backup,
+			"shards", slices.Compact(c.Shards), "at", c.At)
 	}
 }
 

@@ -58,7 +58,7 @@ func noteStage(node *node, r *owned, e *replica.Event, now int64) {
 		}
 		backed := max(s.backed[first.LSN%replica.MaxPending], sequenced) // alone it waits for no backup
 		s.logged = now
-		node.Log.Warn("a write was slow", "request", uuid.UUID(first.Request), "shard", state.Shard, "took",
+		node.Log.Warn("a write was slow", "write", uuid.UUID(first.Request), "shard", state.Shard, "took",
 			time.Duration(took), "backup", time.Duration(backed-sequenced), "disk", time.Duration(now-backed))
 	}
 }

@@ -29,7 +29,7 @@ func TestSlowWritesAreLogged(t *testing.T) {
 		noteStage(node, r, &replica.Event{Kind: replica.DiskStored, LSN: 1}, 5120*ms)
 	}
 	text := log.String()
-	if strings.Count(text, "\n") != 1 || !strings.Contains(text, "request=01000000-0000") ||
+	if strings.Count(text, "\n") != 1 || !strings.Contains(text, "write=01000000-0000") ||
 		!strings.Contains(text, "took=120ms backup=90ms disk=30ms") {
 		t.Errorf("found %s", text)
 	}

@@ -139,7 +139,7 @@ const showOperations = o => $('operations').replaceChildren(...o.operations.map(
 const deeds = {
   takeover: (c, n) => `${c.leader} took ${n} over from ${c.backup}`,
   went_alone: (c, n) => `${c.leader} goes on without ${c.backup}: ${n}`,
-  back_in_sync: (c, n) => `${c.backup} has all writes of ${n} again`,
+  back_in_sync: (c, n) => `${c.backup} is in sync with ${c.leader} again: ${n}`,
   handed_over: (c, n) => `${c.backup} handed ${n} over to ${c.leader}`,
   handed_back: (c, n) => `${c.backup} handed ${n} back to ${c.leader}`,
   renewed: (c, n) => `${c.leader} leads ${n} in a new epoch`,
