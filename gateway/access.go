@@ -26,8 +26,8 @@ type accessFlags struct {
 // localGateway is where a local gateway listens by default.
 const localGateway = "http://127.0.0.1:8080"
 
-// errDenied is the class of answers that no later try changes: the gateway wants another token.
-var errDenied = errors.New("the gateway wants a token that allows this (--token)")
+// errPermanent is the class of failures that no later try changes: of a wrong URL, token or certificate.
+var errPermanent = errors.New("permanent")
 
 // tokenCarrier shows a token to the gateway that it is for, and to no other server that an answer may lead to. Answers
 // that refuse are errors, which say why.
@@ -44,6 +44,9 @@ func (c tokenCarrier) RoundTrip(r *http.Request) (*http.Response, error) {
 		r.Header.Set("Authorization", c.header)
 	}
 	answer, err := c.RoundTripper.RoundTrip(r)
+	if _, distrusted := errors.AsType[*tls.CertificateVerificationError](err); distrusted {
+		return nil, classified{err, []error{errPermanent}}
+	}
 	if err != nil || answer.StatusCode < http.StatusBadRequest {
 		return answer, err
 	}
@@ -52,7 +55,11 @@ func (c tokenCarrier) RoundTrip(r *http.Request) (*http.Response, error) {
 	_ = json.NewDecoder(io.LimitReader(answer.Body, maxAnswer)).Decode(&problem) // others say nothing more
 	err = errors.New(strings.TrimSpace("the gateway answers " + answer.Status + " " + problem.Detail))
 	if answer.StatusCode == http.StatusUnauthorized || answer.StatusCode == http.StatusForbidden {
-		err = fmt.Errorf("%w: %w", errDenied, err)
+		err = fmt.Errorf("the gateway wants a token that allows this (--token): %w", err)
+	}
+	mayPass := answer.StatusCode == http.StatusRequestTimeout || answer.StatusCode == http.StatusTooManyRequests
+	if answer.StatusCode < http.StatusInternalServerError && !mayPass {
+		err = classified{err, []error{errPermanent}}
 	}
 	return nil, err
 }

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -32,7 +33,7 @@ type exportFlags struct {
 	accessFlags
 	File   string `arg:"" optional:"" help:"The file; - for standard output." default:"-"`
 	Format string `help:"ndjson or csv; by default what the file's name ends in, else ndjson." enum:",ndjson,csv" default:""`
-	After  string `help:"Go on behind the users that an export which ended early has written to the file."`
+	After  string `help:"Go on after the users that an export which ended early has written."`
 }
 
 // exportPage is a page of users as JSON, and the URL of the next one; "" for none.
@@ -105,13 +106,9 @@ func runExport(args []string, _ io.Reader, out, log io.Writer) int {
 		fmt.Fprintln(log, "gateway:", err)
 		return exitEndedEarly
 	}
+	file := (*os.File)(nil)
 	if told.File != "-" {
-		how := os.O_CREATE | os.O_WRONLY | os.O_TRUNC
-		if told.After != "" {
-			how = os.O_WRONLY | os.O_APPEND
-		}
-		file, err := os.OpenFile(told.File, how, 0o644)
-		if err != nil {
+		if file, err = openExport(told); err != nil {
 			fmt.Fprintln(log, "gateway:", err)
 			return exitEndedEarly
 		}
@@ -124,7 +121,44 @@ func runExport(args []string, _ io.Reader, out, log io.Writer) int {
 			_ = rows.Write([]string{"id", "name", "email", "group"})
 		}
 	}
-	return exportUsers(client, told, buffer, rows, log)
+	code := exportUsers(client, told, buffer, rows, log)
+	if file == nil || file.Name() == told.File {
+		return code
+	}
+	if code != 0 {
+		fmt.Fprintf(log, "the users so far are in %s; %s is not changed\n", file.Name(), told.File)
+		return code
+	}
+	if err = file.Sync(); err == nil {
+		err = os.Rename(file.Name(), strings.TrimSuffix(file.Name(), partSuffix))
+	}
+	if err != nil {
+		fmt.Fprintln(log, "gateway:", err)
+		return exitEndedEarly
+	}
+	return 0
+}
+
+// partSuffix ends the name of an export until it is whole: one that fails must not cost the one before.
+const partSuffix = ".part"
+
+// openExport opens what an export writes to: a file beside the one that is named, with no more permissions than that
+// has. A pipe or a device is written to itself.
+func openExport(told exportFlags) (*os.File, error) {
+	path, mode := told.File, os.FileMode(0o644)
+	if info, err := os.Stat(path); err == nil {
+		if mode = info.Mode(); !mode.IsRegular() {
+			return os.OpenFile(path, os.O_WRONLY, 0)
+		}
+		if path, err = filepath.EvalSymlinks(path); err != nil {
+			return nil, err
+		}
+	}
+	if told.After != "" {
+		return os.OpenFile(path+partSuffix, os.O_WRONLY|os.O_APPEND, 0)
+	}
+	_ = os.Remove(path + partSuffix) // where it stays, opening it fails
+	return os.OpenFile(path+partSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 }
 
 // exportUsers walks through all users and writes them, page by page, and returns the exit code.
@@ -139,7 +173,7 @@ func exportUsers(client *http.Client, told exportFlags, out *bufio.Writer, rows 
 		switch {
 		case stop.Err() != nil:
 			failed = errStopped
-		case err != nil && (tries >= importTries || errors.Is(err, errDenied)):
+		case err != nil && (tries >= importTries || errors.Is(err, errPermanent)):
 			failed = err
 		case err != nil:
 			time.Sleep(importPause)

@@ -37,7 +37,7 @@ type importFlags struct {
 	Format     string `help:"ndjson or csv; by default what the file's name ends in, else ndjson." enum:",ndjson,csv" default:""`
 	OnConflict string `help:"What becomes of a line whose user exists: fail rejects it, skip leaves the user, replace changes the user." enum:"fail,skip,replace" default:"fail"`
 	First      int    `help:"Number of the first line to take: an import that ended early says which." default:"1"`
-	Rejected   string `help:"Where rejected lines go, with the reasons, if there are any." default:"rejected.ndjson"`
+	Rejected   string `help:"The file that rejected lines are added to, with the reasons, if there are any." default:"rejected.ndjson"`
 }
 
 const (
@@ -185,7 +185,7 @@ func sendBatches(client *http.Client, told importFlags, batches <-chan importBat
 				time.Sleep(importPause)
 			}
 			err := postLines(client, told.Gateway, left)
-			if try == importTries || errors.Is(err, errDenied) {
+			if try == importTries || errors.Is(err, errPermanent) {
 				batch.err = cmp.Or(err, errLate)
 				break
 			}
@@ -274,9 +274,26 @@ func postLines(client *http.Client, gateway string, lines []*importLine) error {
 	return nil
 }
 
+// checkInput returns the bytes of an input that is a file, else 0. Error: it is the file of rejected lines, and so
+// would grow for as long as it is read.
+func checkInput(in io.Reader, rejected string) (int64, error) {
+	file, isFile := in.(*os.File)
+	if !isFile {
+		return 0, nil
+	}
+	info, err := file.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return 0, err
+	}
+	if other, err := os.Stat(rejected); err == nil && os.SameFile(info, other) {
+		return 0, fmt.Errorf("--rejected %s: expected another file than the one that is imported", rejected)
+	}
+	return info.Size(), nil
+}
+
 // runImport is what "gateway import" with these arguments runs. It returns the exit code.
 func runImport(args []string, in io.Reader, _, log io.Writer) int {
-	told, size := importFlags{}, int64(0)
+	told := importFlags{}
 	parser := kong.Must(&told, kong.Name("gateway import"), kong.Description(importHelp), kong.DefaultEnvars("TANDEM"))
 	_, err := parser.Parse(args)
 	parser.FatalIfErrorf(err)
@@ -292,10 +309,12 @@ func runImport(args []string, in io.Reader, _, log io.Writer) int {
 			return exitEndedEarly
 		}
 		defer file.Close()
-		if info, err := file.Stat(); err == nil {
-			size = info.Size()
-		}
 		in = file
+	}
+	size, err := checkInput(in, told.Rejected)
+	if err != nil {
+		fmt.Fprintln(log, "gateway:", err)
+		return exitEndedEarly
 	}
 	next := readNDJSON(in)
 	if told.Format == "csv" || told.Format == "" && strings.HasSuffix(told.File, ".csv") {

@@ -183,3 +183,23 @@ func TestAnImportGoesOnBehindOthers(t *testing.T) {
 		t.Errorf("%d %s%s", code, log.String(), rejected)
 	}
 }
+
+func TestRejectedLinesOfAllImportsStay(t *testing.T) {
+	r, out := newRig(t, ample, ample/2), filepath.Join(t.TempDir(), "rejected")
+	r.bring(`{"id":"a"}`, "--rejected", out)
+	r.bring("{\"id\":\"b\"}\n"+strings.Repeat("x", maxImportLine+1), "--rejected", out) // which ends early
+	log := bytes.Buffer{}
+	if code := runImport([]string{out, "--gateway", r.url, "--rejected", out}, nil, nil, &log); code != exitEndedEarly {
+		t.Errorf("an import of its own rejected lines: %d %s", code, &log)
+	}
+	if kept, err := os.ReadFile(out); bytes.Count(kept, []byte("\n")) != 2 {
+		t.Errorf("%v: found\n%s", err, kept)
+	}
+}
+
+func TestARejectedLineThatCannotBeKeptIsNotDone(t *testing.T) {
+	code, says, _ := newRig(t, ample, ample/2).bring(`{"id":"a"}`, "--rejected", "/dev/full")
+	if code != exitEndedEarly || !strings.Contains(says, "--first 1\n") {
+		t.Errorf("%d %s", code, says)
+	}
+}

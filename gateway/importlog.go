@@ -35,10 +35,11 @@ type rejectedLine struct {
 	Status int            `json:"status"`
 	Reason string         `json:"reason"`
 	User   jsontext.Value `json:"user"`
+	File   string         `json:"file"` // that was imported
 }
 
 // countBatch adds a batch that is done, and returns what of it is rejected.
-func countBatch(c importCounts, batch importBatch, onConflict string) (importCounts, []rejectedLine) {
+func countBatch(c importCounts, batch importBatch, told importFlags) (importCounts, []rejectedLine) {
 	rejected, last := []rejectedLine(nil), end{}
 	for i := range batch.lines {
 		at := &batch.lines[i]
@@ -48,7 +49,7 @@ func countBatch(c importCounts, batch importBatch, onConflict string) (importCou
 			c.created++
 		case at.status == http.StatusOK:
 			c.changed++
-		case at.status == http.StatusConflict && onConflict == "skip":
+		case at.status == http.StatusConflict && told.OnConflict == "skip":
 			c.skipped++
 		case at.status != 0:
 			c.rejected++
@@ -56,7 +57,7 @@ func countBatch(c importCounts, batch importBatch, onConflict string) (importCou
 			if !text.IsValid() { // as text, so that the file of rejected lines can be read
 				text, _ = jsontext.AppendQuote(nil, string(text))
 			}
-			rejected = append(rejected, rejectedLine{at.line, at.status, at.reason, text})
+			rejected = append(rejected, rejectedLine{at.line, at.status, at.reason, text, told.File})
 		}
 	}
 	if batch.err == nil {
@@ -75,29 +76,23 @@ func countBatch(c importCounts, batch importBatch, onConflict string) (importCou
 // something keeps it from going on it has the rest stop.
 func tellImport(told importFlags, size int64, done <-chan importBatch, stop func(), log io.Writer) int {
 	counts, began, failed := importCounts{upTo: told.First - 1, later: map[int]end{}}, time.Now(), error(nil)
-	out, whole, tick := (*os.File)(nil), false, time.NewTicker(importTold)
+	whole, tick := false, time.NewTicker(importTold)
 	defer tick.Stop()
-	how := os.O_CREATE | os.O_WRONLY | os.O_TRUNC
-	if told.First > 1 { // those of the import that this one goes on with stay
-		how = os.O_CREATE | os.O_WRONLY | os.O_APPEND
-	}
+	unkept := error(nil) // why rejected lines cannot be written
 	for open := true; open; {
-		batch, rejected := importBatch{}, []rejectedLine(nil)
+		batch, rejected, upTo := importBatch{}, []rejectedLine(nil), counts.upTo
 		select {
 		case batch, open = <-done:
-			counts, rejected = countBatch(counts, batch, told.OnConflict)
+			counts, rejected = countBatch(counts, batch, told)
 			failed, whole = cmp.Or(failed, batch.err), whole || batch.last
 		case <-tick.C:
 			tellProgress(counts, size, time.Since(began), log)
 		}
-		for _, line := range rejected {
-			if out == nil && failed == nil {
-				out, failed = os.OpenFile(told.Rejected, how, 0o644)
-			}
-			if failed == nil {
-				failed = json.MarshalWrite(out, line)
-				_, _ = out.WriteString("\n")
-			}
+		if len(rejected) > 0 && unkept == nil {
+			unkept = keepRejected(told.Rejected, rejected)
+		}
+		if unkept != nil { // a rejected line is done only when it is kept
+			counts.upTo, failed = upTo, cmp.Or(failed, unkept)
 		}
 		if failed != nil {
 			stop()
@@ -105,9 +100,8 @@ func tellImport(told importFlags, size int64, done <-chan importBatch, stop func
 	}
 	fmt.Fprintf(log, "%d created, %d changed, %d skipped, %d rejected in %v\n", counts.created, counts.changed, counts.skipped,
 		counts.rejected, time.Since(began).Round(time.Millisecond))
-	if out != nil {
-		fmt.Fprintf(log, "rejected lines, with the reasons: %s\n", told.Rejected)
-		failed = cmp.Or(failed, out.Close())
+	if counts.rejected > 0 && unkept == nil {
+		fmt.Fprintf(log, "rejected lines, with the reasons, were added to %s\n", told.Rejected)
 	}
 	if failed != nil || !whole {
 		why := cmp.Or(failed, errStopped)
@@ -116,6 +110,24 @@ func tellImport(told importFlags, size int64, done <-chan importBatch, stop func
 		return exitEndedEarly
 	}
 	return min(counts.rejected, exitRejected)
+}
+
+// keepRejected adds lines to a file. Those of earlier imports stay: of standard input they are the only copy.
+func keepRejected(path string, lines []rejectedLine) error {
+	text := []byte(nil)
+	for _, line := range lines {
+		one, err := json.Marshal(line, jsontext.AllowInvalidUTF8(true)) // a file's name may be any bytes
+		if err != nil {
+			return err
+		}
+		text = append(append(text, one...), '\n')
+	}
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(text)
+	return errors.Join(err, file.Close())
 }
 
 // errStopped is why an import or an export ended that was told to.

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"bytes"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+)
+
+func TestAnExportReplacesAFileOnlyWhenItIsWhole(t *testing.T) {
+	r, file, log := newRig(t, ample, ample/2), filepath.Join(t.TempDir(), "users.csv"), bytes.Buffer{}
+	r.fill(1500)
+	if err := os.WriteFile(file, []byte("yesterday"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	gateway := routes(r.wiring)
+	onePage := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		if q.URL.Query().Get("after") != "" {
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		gateway.ServeHTTP(w, q)
+	}))
+	defer onePage.Close()
+	code := runExport([]string{file, "--gateway", onePage.URL}, nil, nil, &log)
+	after := regexp.MustCompile(`--after '(.+)'`).FindStringSubmatch(log.String())
+	if text, _ := os.ReadFile(file); code != exitEndedEarly || after == nil || string(text) != "yesterday" {
+		t.Fatalf("%d %s, the file has %.50q", code, &log, text)
+	}
+	code = runExport([]string{file, "--gateway", r.url, "--after=" + after[1]}, nil, nil, &log)
+	if text, _ := os.ReadFile(file); code != 0 || bytes.Count(text, []byte("\n")) != 1+1500 {
+		t.Errorf("%d %s, the file has %d lines", code, &log, bytes.Count(text, []byte("\n")))
+	}
+	if info, err := os.Stat(file); err != nil || info.Mode() != 0o600 {
+		t.Errorf("the file was its owner's alone: %v, %v", info, err)
+	}
+}
+
+func TestCommandsAskAgainOnlyWhereThatMayHelp(t *testing.T) {
+	for status, want := range map[int]int{400: exitEndedEarly, 404: exitEndedEarly, 408: 0, 429: 0, 502: 0} {
+		first := make(chan struct{}, 1)
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			select {
+			case first <- struct{}{}:
+				w.WriteHeader(status)
+			default:
+				_, _ = w.Write([]byte("[]"))
+			}
+		}))
+		log := bytes.Buffer{}
+		if code := runExport([]string{"--gateway", server.URL}, nil, &log, &log); code != want {
+			t.Errorf("after a %d: exit code %d, expected %d: %s", status, code, want, &log)
+		}
+		server.Close()
+	}
+}
