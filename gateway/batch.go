@@ -102,6 +102,9 @@ func serveBatch(wiring *wiring, c *call) response {
 	}
 	body, refused := readBody(bodyLimits{ndjson, maxBatch, make(chan struct{}, 1)}, c.http)
 	if refused == nil {
+		refused = refuseKey(c.http.Header)
+	}
+	if refused == nil {
 		refused = enter(wiring, c, 0) // its lines take turns
 	}
 	if refused != nil {

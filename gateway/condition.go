@@ -54,15 +54,15 @@ func unmetDetail(unmet shard.Unmet, unless shard.Condition, current shard.Record
 	case unmet == shard.UnlessUnmet && current.LSN == 0:
 		return "If-None-Match: something is there"
 	case unmet == shard.UnlessUnmet && unless.Kind == shard.AnyVersion:
-		return "If-None-Match: * wants no such user, but there is one; this answer's ETag has its version"
+		return "If-None-Match: * wants no such user, but there is one; its version is in ETag"
 	case unmet == shard.UnlessUnmet:
-		return "If-None-Match names the version of the user, which this answer's ETag has"
+		return "If-None-Match names the version of the user; the current version is in ETag"
 	case current.ID == "":
 		return "If-Match: there is no such user"
 	case current.LSN == 0:
 		return "If-Match names a version, and what is there has none"
 	}
-	return "If-Match does not name the version of the user, which this answer's ETag has"
+	return "If-Match does not name the version of the user; the current version is in ETag"
 }
 
 // conditional makes of a resource's answer to a GET or a HEAD what its preconditions want: 412 or 304. They count for

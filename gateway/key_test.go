@@ -39,3 +39,14 @@ func TestWritesWithAKey(t *testing.T) {
 	}
 	r.must(400, "PUT", "/api/user/", ada, "Idempotency-Key", "a", "Idempotency-Key", "b")
 }
+
+// A client that sends a key counts on it: to pass over it would create this user once for each try.
+func TestABatchWithAKeyIsRefused(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	got := r.must(400, "POST", "/api/user/batch", `{"op":"create","user":{"name":"n","email":"e","group":1}}`,
+		"Idempotency-Key", "k")
+	count := r.must(200, "GET", "/api/user/count", "").body
+	if !strings.Contains(got.body, "Idempotency-Key") || count != "{\"count\":0}\n" {
+		t.Errorf("%s%s", got.body, count)
+	}
+}
