@@ -46,6 +46,8 @@ func (r *rig) ask(method, path, body string, headers ...string) result {
 		r.t.Fatal(err)
 	}
 	got := result{response.StatusCode, response.Header, string(text)}
+	request = request.Clone(request.Context())
+	request.URL.Path = strings.TrimPrefix(request.URL.Path, r.prefix)
 	isDescribed(r.t, request, body, got)
 	return got
 }

@@ -15,37 +15,43 @@ import (
 //go:embed console
 var consoleFiles embed.FS
 
-// consolePaths are where these files are served. The table never changes.
-var consolePaths = map[string]string{"/": "index.html", "/console.css": "console.css", "/console.js": "console.js",
-	"/icon.svg": "icon.svg"}
+// isOfConsole tells whether a path is that of a file of the console, or of what the console shows.
+func isOfConsole(path string) bool {
+	for _, r := range served {
+		if r.path == path {
+			return r.operation == "console" || r.operation == "status"
+		}
+	}
+	return false
+}
 
 // consolePolicy keeps a browser from loading anything from elsewhere, and other pages from framing the console.
 const consolePolicy = "default-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
 
-// showConsole makes the route of one of the console's files.
-func showConsole(name string) httprouter.Handle {
-	text, err := consoleFiles.ReadFile("console/" + name)
-	return func(w http.ResponseWriter, r *http.Request, _ httprouter.Params) {
-		if err != nil { // it was built without it
-			http.Error(w, err.Error(), http.StatusInternalServerError)
-			return
-		}
+// withConsolePolicy makes the route of one of the console's files. It passes over a query, which links and proxies add
+// to the address of a page.
+func withConsolePolicy(handle httprouter.Handle) httprouter.Handle {
+	return func(w http.ResponseWriter, r *http.Request, params httprouter.Params) {
 		w.Header().Set("Content-Security-Policy", consolePolicy)
 		w.Header().Set("X-Content-Type-Options", "nosniff")
-		w.Header().Set("Cache-Control", "no-cache")
-		http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(text))
+		r = r.Clone(r.Context())
+		r.URL.RawQuery = ""
+		handle(w, r, params)
 	}
 }
 
 // eventFor is how long a console may take to receive an overview before it is cut off.
 const eventFor = 10 * time.Second
 
-// showEvents makes the route of server-sent events: each is an overview, as /status answers it.
-func showEvents(wiring *wiring) httprouter.Handle {
-	return func(w http.ResponseWriter, r *http.Request, _ httprouter.Params) {
+// showEvents makes the handler of server-sent events: each is an overview, as /status answers it.
+func showEvents(wiring *wiring) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
 		out, connection := make(chan []byte, 1), http.NewResponseController(w)
 		w.Header().Set("Content-Type", "text/event-stream")
 		w.Header().Set("Cache-Control", "no-store")
+		if r.Method == http.MethodHead {
+			return
+		}
 		_ = connection.SetReadDeadline(time.Time{}) // else it would count as gone when a request must have arrived
 		wiring.Watches <- watch{out: out}
 		defer func() { wiring.Watches <- watch{out, true} }()

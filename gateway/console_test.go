@@ -15,7 +15,7 @@ import (
 // The console's page is there with all that it names, and a browser may load nothing from elsewhere.
 func TestConsoleIsWhole(t *testing.T) {
 	r := newRig(t, ample, ample/2)
-	page := r.ask("GET", "/", "")
+	page := r.must(200, "GET", "/?from=mail", "")
 	if page.status != 200 || !strings.HasPrefix(page.header.Get("Content-Type"), "text/html") ||
 		!strings.HasPrefix(page.header.Get("Content-Security-Policy"), "default-src 'self'") {
 		t.Fatalf("found %d, %v", page.status, page.header)
@@ -51,6 +51,7 @@ func TestConsolesAreTold(t *testing.T) {
 	if err != nil || !told || json.Unmarshal([]byte(text), &o) != nil || len(o.Nodes) != 3 || len(o.Shards) != 24 {
 		t.Errorf("%v: found %q", err, line)
 	}
+	isDescribed(t, answer.Request, "", result{answer.StatusCode, answer.Header, line})
 	late, cancel := context.WithTimeout(t.Context(), ample)
 	defer cancel()
 	if err = server.Shutdown(late); err != nil {

@@ -21,12 +21,12 @@ var pageFiles embed.FS
 // kinds are the media types of the files, by extension.
 var kinds = map[string]string{".css": "text/css; charset=utf-8", ".html": "text/html; charset=utf-8",
 	".js": "text/javascript; charset=utf-8", ".json": "application/json", ".png": "image/png",
-	".yaml": "application/yaml"}
+	".svg": "image/svg+xml", ".yaml": "application/yaml"}
 
-// showFile makes the handler of a file of the page.
-func showFile(name string) handler {
+// showFile makes the handler of an embedded file.
+func showFile(files embed.FS, name string) handler {
 	return func(*wiring, *call) response {
-		body, err := pageFiles.ReadFile("page/" + name)
+		body, err := files.ReadFile(name)
 		if err != nil {
 			return problem(http.StatusInternalServerError, err.Error(), nil)
 		}

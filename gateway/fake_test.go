@@ -57,6 +57,7 @@ type fakeNode struct {
 type rig struct {
 	t       testing.TB
 	url     string
+	prefix  string       // that a proxy at the url takes off each path
 	handler http.Handler // is asked itself if there is no url
 	wiring  *wiring
 	store   *fakeStore

@@ -89,7 +89,9 @@ func TestTheExamplesRun(t *testing.T) {
 				continue
 			}
 			asked := strings.NewReplacer("{id}", "13AE742", "{file}", "swagger-ui.css").Replace(path)
-			if len(operation.RequestBody.Content) == 0 {
+			if path == eventsPath { // its body has no end; TestConsolesAreTold reads it
+				r.must(200, "HEAD", asked, "")
+			} else if len(operation.RequestBody.Content) == 0 {
 				r.must(map[string]int{"get": 200, "delete": 204}[method], strings.ToUpper(method), asked, "")
 			}
 			for kind, body := range operation.RequestBody.Content {

@@ -19,7 +19,7 @@ func (r *rig) behind(prefix string) {
 	proxy := httptest.NewServer(http.StripPrefix(prefix,
 		&httputil.ReverseProxy{Rewrite: func(p *httputil.ProxyRequest) { p.SetURL(to) }}))
 	r.t.Cleanup(proxy.Close)
-	r.url = proxy.URL
+	r.url, r.prefix = proxy.URL, prefix
 }
 
 // TestReferencesHoldBehindAPrefix: a client that resolves Location, Content-Location and Link against the URL that it
@@ -93,7 +93,7 @@ func TestPathsAreTakenAsTheyAre(t *testing.T) {
 	}
 	for _, path := range []string{"//api/user/", "/api//user", "/api/user//", "/api/./user", "/api/user%2f", "/API/user"} {
 		for _, method := range []string{"PUT", "POST"} {
-			if got := r.ask(method, path, ada); got.status != 404 && got.status != 405 || got.header.Get("Location") != "" {
+			if got := r.ask(method, path, ada); got.status != 404 || got.header.Get("Location") != "" {
 				t.Errorf("%s %s: %d %v", method, path, got.status, got.header)
 			}
 		}

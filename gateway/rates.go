@@ -36,7 +36,8 @@ type counted struct {
 type rateHistory []counted
 
 // unwatched are the operations that are no users' requests. The table never changes.
-var unwatched = map[string]bool{"none": true, "options": true, "health": true, "live": true, "status": true}
+var unwatched = map[string]bool{"none": true, "options": true, "health": true, "live": true, "status": true,
+	"console": true, "docs": true}
 
 // collect reads what a collector has counted.
 func collect(from prometheus.Collector) []*dto.Metric {

@@ -63,8 +63,8 @@ type handler func(wiring *wiring, c *call) response
 
 // route is a method of a resource.
 type route struct {
-	method, path, operation string // the operation names it in the metrics
-	handler                 handler
+	method, path, operation string   // the operation names it in the metrics
+	handler                 handler  // nil for an answer that is streamed
 	parameters              []string // that it knows
 }
 
@@ -74,6 +74,7 @@ const (
 	userPath    = "/api/user/:id"
 	countPath   = "/api/user/count"
 	metricsPath = "/metrics"
+	eventsPath  = "/status/events"
 )
 
 // served is the table of what is served. A GET may be a HEAD, and a path of users may have a slash at its end. The
@@ -92,9 +93,14 @@ var served = [...]route{
 	{http.MethodGet, "/healthz", "health", health, []string{"verbose"}},
 	{http.MethodGet, metricsPath, "metrics", nil, []string{"name[]"}},
 	{http.MethodGet, "/status", "status", showStatus, nil},
-	{http.MethodGet, "/openapi.yaml", "docs", showFile("openapi.yaml"), nil},
+	{http.MethodGet, eventsPath, "status", nil, nil},
+	{http.MethodGet, "/", "console", showFile(consoleFiles, "console/index.html"), nil},
+	{http.MethodGet, "/console.css", "console", showFile(consoleFiles, "console/console.css"), nil},
+	{http.MethodGet, "/console.js", "console", showFile(consoleFiles, "console/console.js"), nil},
+	{http.MethodGet, "/icon.svg", "console", showFile(consoleFiles, "console/icon.svg"), nil},
+	{http.MethodGet, "/openapi.yaml", "docs", showFile(pageFiles, "page/openapi.yaml"), nil},
 	{http.MethodGet, "/openapi.json", "docs", describe, nil},
-	{http.MethodGet, "/docs", "docs", showFile("index.html"), nil},
+	{http.MethodGet, "/docs", "docs", showFile(pageFiles, "page/index.html"), nil},
 	{http.MethodGet, "/docs/:id", "docs", showAsset, nil},
 }
 
@@ -121,10 +127,11 @@ func routes(wiring *wiring) http.Handler {
 		write(w, id, &a)
 	}
 	counted, uncounted := httprouter.Handle(nil), wrap(wiring, "count", refuseCountWrite)
+	streams := map[string]http.Handler{metricsPath: showMetrics(wiring), eventsPath: showEvents(wiring)}
 	for _, r := range served {
-		if r.path == metricsPath {
-			router.GET(r.path, showMetrics(wiring))
-			router.HEAD(r.path, showMetrics(wiring))
+		if r.handler == nil {
+			router.GET(r.path, wrapStream(streams[r.path], r.parameters))
+			router.HEAD(r.path, wrapStream(streams[r.path], r.parameters))
 			continue
 		}
 		h := r.handler
@@ -138,6 +145,8 @@ func routes(wiring *wiring) http.Handler {
 			continue
 		case r.path == userPath && r.method == http.MethodGet:
 			handle = countOrUser(counted, handle)
+		case r.operation == "console":
+			handle = withConsolePolicy(handle)
 		case r.path == userPath:
 			handle = countOrUser(uncounted, handle)
 		}
@@ -152,19 +161,14 @@ func routes(wiring *wiring) http.Handler {
 			router.Handle(methods[i%len(methods)], paths[i/len(methods)], handle)
 		}
 	}
-	for path, name := range consolePaths {
-		router.GET(path, showConsole(name))
-		router.HEAD(path, showConsole(name))
-	}
-	router.GET("/status/events", showEvents(wiring))
-	return unlessSlashEncoded(router, unrouted("none", notFound))
+	return unlessMisread(router, unrouted("none", notFound))
 }
 
-// unlessSlashEncoded gives other the requests whose path has an encoded slash: that is data, and no delimiter (RFC
-// 3986, section 2.2), but the router sees it decoded.
-func unlessSlashEncoded(router, other http.Handler) http.Handler {
+// unlessMisread gives other the requests whose path the router would misread. An encoded slash is data, and no
+// delimiter (RFC 3986, section 2.2), but the router sees it decoded. An empty segment it would take for an id.
+func unlessMisread(router, other http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.Contains(strings.ToLower(r.URL.RawPath), "%2f") {
+		if strings.Contains(strings.ToLower(r.URL.RawPath), "%2f") || strings.HasSuffix(r.URL.Path, "//") {
 			other.ServeHTTP(w, r)
 			return
 		}
@@ -239,16 +243,23 @@ func wrap(wiring *wiring, operation string, h handler, parameters ...string) htt
 	}
 }
 
-// showMetrics makes the route of the metrics, which the library writes, but for what is refused.
-func showMetrics(wiring *wiring) httprouter.Handle {
+// showMetrics makes the handler of the metrics, which the library writes.
+func showMetrics(wiring *wiring) http.HandlerFunc {
 	library := promhttp.HandlerFor(wiring.Metrics.Registry, promhttp.HandlerOpts{})
-	return func(w http.ResponseWriter, r *http.Request, _ httprouter.Params) {
+	return func(w http.ResponseWriter, r *http.Request) {
 		views := currentViews(wiring.Views).Views
 		for i, n := range askLinks(wiring) {
 			under := shard.UnderReplicated(views, i)
 			wiring.Metrics.showNode(wiring.Members[i].Name, n, under)
 		}
-		_, bad, refused := checkQuery(r.URL.RawQuery, []string{"name[]"})
+		library.ServeHTTP(w, r)
+	}
+}
+
+// wrapStream is wrap for a handler that writes its answer itself: it is asked unless the request is refused.
+func wrapStream(stream http.Handler, parameters []string) httprouter.Handle {
+	return func(w http.ResponseWriter, r *http.Request, _ httprouter.Params) {
+		_, bad, refused := checkQuery(r.URL.RawQuery, parameters)
 		p, malformed := readConditions(r.Header, http.DefaultMaxHeaderBytes)
 		a, id := conditional(p, response{status: http.StatusOK}), requestID(r, uuid.New())
 		if refused = cmp.Or(refused, refuseParameters(bad), malformed); refused != nil {
@@ -263,7 +274,7 @@ func showMetrics(wiring *wiring) httprouter.Handle {
 		if a.hangUp {
 			w.Header().Set("Connection", "close")
 		}
-		library.ServeHTTP(w, r)
+		stream.ServeHTTP(w, r)
 	}
 }
 

@@ -85,7 +85,7 @@ func isHealth(path string) bool { return path == "/livez" || path == "/readyz" |
 func neededRole(c config, method, path string) int {
 	isRead := method == http.MethodGet || method == http.MethodHead
 	isDocs := strings.HasPrefix(path, "/docs") || strings.HasPrefix(path, "/openapi.")
-	isConsole := path == "/status" || path == "/status/events" || consolePaths[path] != ""
+	isConsole := isOfConsole(path)
 	isOpen := isDocs || path == metricsPath && c.OpenMetrics || isConsole && c.OpenConsole
 	switch {
 	case method == http.MethodOptions, isHealth(path), isRead && isOpen:

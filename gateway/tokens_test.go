@@ -61,15 +61,16 @@ var leastRoles = map[string]string{
 	"GET /openapi.yaml": "", "GET /openapi.json": "", "OPTIONS /api/user": "",
 	"GET /metrics": "read", "GET /status": "read", "GET /api/user": "read", "GET /api/user/count": "read",
 	"GET /api/user/{id}": "read", "GET /": "read", "GET /console.js": "read", "GET /status/events": "read",
-	"HEAD /api/user/{id}": "read",
-	"POST /api/user":      "write", "PUT /api/user": "write", "POST /api/user/batch": "write", "PATCH /api/user/{id}": "write",
+	"HEAD /api/user/{id}": "read", "GET /console.css": "read", "GET /icon.svg": "read",
+	"POST /api/user": "write", "PUT /api/user": "write", "POST /api/user/batch": "write", "PATCH /api/user/{id}": "write",
 	"DELETE /api/user/{id}": "write",
 	"GET /anything":         "admin", "POST /": "admin", "DELETE /status": "admin", "POST /metrics": "admin",
 }
 
 // opened are the settings that show some of them to everybody.
 var opened = map[string]config{"GET /metrics": {OpenMetrics: true}, "GET /status": {OpenConsole: true},
-	"GET /status/events": {OpenConsole: true}, "GET /": {OpenConsole: true}, "GET /console.js": {OpenConsole: true}}
+	"GET /status/events": {OpenConsole: true}, "GET /": {OpenConsole: true}, "GET /console.js": {OpenConsole: true},
+	"GET /console.css": {OpenConsole: true}, "GET /icon.svg": {OpenConsole: true}}
 
 // TestWhatSettingsOpen to everybody is what SECURITY.md says, and nothing else.
 func TestWhatSettingsOpen(t *testing.T) {

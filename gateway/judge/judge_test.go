@@ -5,6 +5,9 @@ package judge
 import (
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -31,5 +34,53 @@ func TestWhatIsNotDescribedIsFound(t *testing.T) {
 		if (err == nil) != c.described {
 			t.Errorf("%+v: %v", c, err)
 		}
+	}
+}
+
+// What the description says of all resources at once is checked, too.
+func TestWhatIsNoOperationIsChecked(t *testing.T) {
+	by, err := By("../page/openapi.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const problem = `{"type":"about:blank","title":"t","status":404,"detail":"d"}`
+	for _, c := range []struct {
+		method, path string
+		status       int
+		allow, body  string
+		described    bool
+	}{
+		{"GET", "/other", 404, "", problem, true},
+		{"GET", "/other", 404, "", "{}", false},
+		{"GET", "/other", 200, "", problem, false},
+		{"PUT", "/livez", 405, "GET, HEAD, OPTIONS", problem, true},
+		{"PUT", "/livez", 405, "GET, OPTIONS", problem, false},
+		{"GET", "/livez", 405, "GET, HEAD, OPTIONS", problem, false},
+		{"OPTIONS", "/livez", 204, "GET, HEAD, OPTIONS", "", true},
+		{"OPTIONS", "/livez", 204, "GET, HEAD, OPTIONS, PUT", "", false},
+		{"HEAD", "/api/user/a", 404, "", "", true},
+		{"HEAD", "/api/user/a", 404, "", problem, false},
+		{"HEAD", "/api/user/a", 409, "", "", false},
+		{"HEAD", "/api/user?limit=0", 200, "", "", false},
+	} {
+		header := http.Header{"Content-Type": {"application/problem+json"}, "Allow": {c.allow}}
+		err := Check(by, Exchange{httptest.NewRequest(c.method, c.path, nil), "", c.status, header, c.body})
+		if (err == nil) != c.described {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+func TestABrokenDescriptionIsRefused(t *testing.T) {
+	text, err := os.ReadFile("../page/openapi.yaml")
+	broken := filepath.Join(t.TempDir(), "openapi.yaml")
+	if err == nil {
+		err = os.WriteFile(broken, []byte(strings.Replace(string(text), "\ninfo:", "\ninformation:", 1)), 0o644)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err = By(broken); err == nil {
+		t.Error("a description without info is taken")
 	}
 }

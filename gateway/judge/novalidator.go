@@ -2,10 +2,8 @@
 
 package judge
 
-import "net/http"
-
 // By returns a judge that says nothing: to build the validator for the race detector, or for fuzzing, takes minutes.
 // The same tests run with it otherwise.
 func By(string) (Judge, error) {
-	return func(*http.Request, *http.Response) (ofAnswer, ofRequest string) { return "", "" }, nil
+	return Judge{}, nil
 }

@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"regexp"
+	"slices"
+	"strings"
 
 	"github.com/pb33f/libopenapi"
 	validator "github.com/pb33f/libopenapi-validator"
@@ -17,20 +20,32 @@ import (
 func By(file string) (Judge, error) {
 	description, err := os.ReadFile(file)
 	if err != nil {
-		return nil, err
+		return Judge{}, err
 	}
 	document, err := libopenapi.NewDocument(description)
 	if err != nil {
-		return nil, err
+		return Judge{}, err
 	}
 	v, errs := validator.NewValidator(document)
 	if len(errs) > 0 {
-		return nil, errors.Join(errs...)
+		return Judge{}, errors.Join(errs...)
 	}
 	if good, errs := v.ValidateDocument(); !good {
-		return nil, errors.New(fmt.Sprint(errs))
+		return Judge{}, errors.New(fmt.Sprint(errs))
 	}
-	return func(request *http.Request, response *http.Response) (ofAnswer, ofRequest string) {
+	model, err := document.BuildV3Model()
+	if err != nil {
+		return Judge{}, err
+	}
+	statuses, parameter := map[string]map[string][]string{}, regexp.MustCompile(`\{\w+\}`)
+	for path, item := range model.Model.Paths.PathItems.FromOldest() {
+		methods := map[string][]string{}
+		for method, operation := range item.GetOperations().FromOldest() {
+			methods[strings.ToUpper(method)] = slices.Collect(operation.Responses.Codes.KeysFromOldest())
+		}
+		statuses[parameter.ReplaceAllString(path, "*")] = methods
+	}
+	return Judge{statuses, func(request *http.Request, response *http.Response) (ofAnswer, ofRequest string) {
 		if good, errs := v.ValidateHttpResponse(request, response); !good {
 			ofAnswer = fmt.Sprint(errs)
 		}
@@ -38,5 +53,5 @@ func By(file string) (Judge, error) {
 			ofRequest = fmt.Sprint(errs)
 		}
 		return ofAnswer, ofRequest
-	}, nil
+	}}, nil
 }

@@ -9,7 +9,8 @@ info:
   description: |
     Every answer is linearizable, and is there within 250 ms, whatever becomes of one node.
 
-    - Every GET may be a HEAD. OPTIONS names the methods of a resource. A trailing slash makes no difference.
+    - Every GET may be a HEAD. OPTIONS names the methods of a resource. A slash at the end of a path of users makes
+      no difference.
     - Every answer has `X-Request-Id`, the client's own if it sent one, and `Tandem-Nodes-Touched`.
     - Errors are problems (RFC 9457) that name every field and every parameter that is wrong.
     - An answer of more than 1 KiB is compressed with gzip for clients that accept it.
@@ -23,6 +24,7 @@ security: [{}, {token: []}, {browser: []}]
 tags:
   - {name: users, description: "A user is `id`, `name`, `email` and `group`."}
   - {name: operators, description: Health and metrics of this gateway.}
+  - {name: console, description: The page for operators and what it loads.}
 
 paths:
   /api/user:
@@ -176,7 +178,7 @@ paths:
         transaction: each line is done or refused by itself, and those about the same user one after the other.
 
         The answer has a line for each, in the same order: `status`, `id`, `etag`, and `problem` where there is one. Ask
-        again for lines with 503 only.
+        again for lines with 503 only. A batch with an `Idempotency-Key` is refused (400).
       requestBody:
         required: true
         content:
@@ -341,6 +343,67 @@ paths:
       summary: How the cluster is, as the console shows it
       responses:
         "200": {description: "What is wrong, the nodes, the shards, changes of views, and rates.", content: {application/json: {schema: {type: object}}}}
+        "304": {$ref: "#/components/responses/Same"}
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "412": {$ref: "#/components/responses/Unmet"}
+        "429": {$ref: "#/components/responses/TooMany"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+  /status/events:
+    get:
+      tags: [console]
+      operationId: statusEvents
+      summary: What /status answers, twice a second
+      responses:
+        "200": {description: "Server-sent events without an end: try `curl -N`, not this page.", content: {text/event-stream: {schema: {type: string}}}}
+        "304": {$ref: "#/components/responses/Same"}
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "412": {$ref: "#/components/responses/Unmet"}
+        "429": {$ref: "#/components/responses/TooMany"}
+  /:
+    get:
+      tags: [console]
+      operationId: console
+      summary: The console
+      responses:
+        "200": {description: The page., content: {text/html: {schema: {type: string}}}}
+        "304": {$ref: "#/components/responses/Same"}
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "412": {$ref: "#/components/responses/Unmet"}
+        "429": {$ref: "#/components/responses/TooMany"}
+  /console.css:
+    get:
+      tags: [console]
+      operationId: consoleStyle
+      summary: Its style
+      responses:
+        "200": {description: The file., content: {text/css: {schema: {type: string}}}}
+        "304": {$ref: "#/components/responses/Same"}
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "412": {$ref: "#/components/responses/Unmet"}
+        "429": {$ref: "#/components/responses/TooMany"}
+  /console.js:
+    get:
+      tags: [console]
+      operationId: consoleScript
+      summary: Its script
+      responses:
+        "200": {description: The file., content: {text/javascript: {schema: {type: string}}}}
+        "304": {$ref: "#/components/responses/Same"}
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "412": {$ref: "#/components/responses/Unmet"}
+        "429": {$ref: "#/components/responses/TooMany"}
+  /icon.svg:
+    get:
+      tags: [console]
+      operationId: consoleIcon
+      summary: Its icon
+      responses:
+        "200": {description: The file., content: {image/svg+xml: {schema: {type: string}}}}
         "304": {$ref: "#/components/responses/Same"}
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
