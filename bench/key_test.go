@@ -42,7 +42,7 @@ func TestAKeyOutlastsItsLeaderAndItsGateway(t *testing.T) {
 
 	again := func(w keyedWrite, status int) reply {
 		got, err := c.insist(status, w.method, w.path, w.body, "Idempotency-Key", w.key, "Content-Type", typeFor(w.method))
-		if time.Since(began) >= shard.RememberFor {
+		if time.Since(began) >= shard.RememberFor && got.status != 0 && got.status < http.StatusInternalServerError {
 			t.Skip("this machine took longer than keys are kept")
 		}
 		if err != nil {

@@ -13,7 +13,7 @@ func TestAnInterruptedListProvesNothing(t *testing.T) {
 	c.Early = early
 	b := backRead{c: c, found: returned{Present: 1, Count: 1, Users: map[string]user{"a": {ID: "a"}}}}
 	if readPages(b).found.Listed == "" || walkBack(b).found.Listed == "" {
-		t.Fatal("a user that is not listed is not missed")
+		t.Fatal("the list lacks a user, and that is not reported")
 	}
 	close(early)
 	if found := walkBack(readPages(b)).found; found.Listed != "" || found.Walked {

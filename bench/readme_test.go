@@ -26,7 +26,6 @@ func TestREADMEExamples(t *testing.T) {
 		t.Skip(err)
 	}
 	c, dir := startPatient(t, 3), t.TempDir()
-	c.must(201, "POST", "/api/user/", `{"name":"n","email":"e","group":1}`) // to be exported
 	if err := os.Symlink(binaries, filepath.Join(dir, "bin")); err != nil {
 		t.Fatal(err)
 	}
@@ -36,17 +35,25 @@ func TestREADMEExamples(t *testing.T) {
 	}
 	here := strings.NewReplacer("127.0.0.1:8080", c.plan.HTTP, "curl ", "curl --fail --noproxy '*' ",
 		"port users", "port --gateway http://"+c.plan.HTTP+" users")
+	all := ""
 	for _, example := range examples {
 		run := exec.CommandContext(t.Context(), "sh", "-c", here.Replace(example))
 		run.Dir = dir
-		if said, err := run.CombinedOutput(); err != nil {
+		said, err := run.CombinedOutput()
+		if all += string(said); err != nil {
 			t.Errorf("%s: %v\n%s", example, err, said)
 		}
 	}
+	wanted := []string{"201 Created", `[{"id":"13AE742","name":"Ada Lovelace","email":"ada@lovelace.example","group":7}]`,
+		`{"count":1}`, `{"status":201,`, "204 No Content", `"ready":true`, "0 created, 0 changed, 1 skipped, 0 rejected"}
+	if !containsAll(all, wanted) {
+		t.Errorf("expected each of %q, found\n%s", wanted, all)
+	}
 }
 
-// varying matches what "gateway status" says that is of one run: times, ports, space, builds and how many there are.
-var varying = regexp.MustCompile(`\d{4}-\S+ \S+|:\d+\)|\d+ users|[\d.]+ GiB.*|\d+ shards?|cannot be reached.*`)
+// varying matches what "gateway status" says that is of one run: times, ports, space, builds, the number of users,
+// and how many shards changed at once.
+var varying = regexp.MustCompile(`\d{4}-\S+ \S+|:\d+\)|\d+ users|[\d.]+ GiB.*|(handed|took|db-1:) \d+ shards?`)
 
 // statusLines returns the lines of a status without what varies, nor the widths of columns.
 func statusLines(status string) (lines []string) {
