@@ -44,7 +44,8 @@ func (c tokenCarrier) RoundTrip(r *http.Request) (*http.Response, error) {
 		r.Header.Set("Authorization", c.header)
 	}
 	answer, err := c.RoundTripper.RoundTrip(r)
-	if _, distrusted := errors.AsType[*tls.CertificateVerificationError](err); distrusted {
+	_, distrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	if _, plain := errors.AsType[tls.RecordHeaderError](err); distrusted || plain {
 		return nil, classified{err, []error{errPermanent}}
 	}
 	if err != nil || answer.StatusCode < http.StatusBadRequest {
@@ -57,8 +58,8 @@ func (c tokenCarrier) RoundTrip(r *http.Request) (*http.Response, error) {
 	if answer.StatusCode == http.StatusUnauthorized || answer.StatusCode == http.StatusForbidden {
 		err = fmt.Errorf("the gateway wants a token that allows this (--token): %w", err)
 	}
-	mayPass := answer.StatusCode == http.StatusRequestTimeout || answer.StatusCode == http.StatusTooManyRequests
-	if answer.StatusCode < http.StatusInternalServerError && !mayPass {
+	temporary := answer.StatusCode == http.StatusRequestTimeout || answer.StatusCode == http.StatusTooManyRequests
+	if answer.StatusCode < http.StatusInternalServerError && !temporary {
 		err = classified{err, []error{errPermanent}}
 	}
 	return nil, err

@@ -1,18 +1,17 @@
 package main
 
 import (
-	"bufio"
-	"cmp"
+	"bytes"
 	"context"
 	"encoding/csv"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"net/http"
 	"net/url"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -26,21 +25,22 @@ import (
 
 // exportHelp says what the command is.
 const exportHelp = "Writes all users to a file: a JSON object a line, or CSV. It asks a gateway, page by page: each shard " +
-	"as it is when its page is read. Exit code: 0 all are there, 2 it ended early, and says how it can go on."
+	"as it is when its page is read. FILE.part takes the place of FILE when it is whole. " +
+	"Exit code: 0 all are there, 2 it ended early, and says how it can go on."
 
 // exportFlags are the flags of "gateway export".
 type exportFlags struct {
 	accessFlags
 	File   string `arg:"" optional:"" help:"The file; - for standard output." default:"-"`
 	Format string `help:"ndjson or csv; by default what the file's name ends in, else ndjson." enum:",ndjson,csv" default:""`
-	After  string `help:"Go on after the users that an export which ended early has written."`
+	After  string `help:"Where to go on: an export that ended early says it."`
 }
 
-// exportPage is a page of users as JSON, and the URL of the next one; "" for none.
+// exportPage is a page of users as JSON, and the cursor of the next one; "" for none.
 type exportPage struct {
 	users []jsontext.Value
 	next  string
-	total string
+	total int
 }
 
 // userFields are those of a user, as JSON has them.
@@ -64,35 +64,37 @@ func readExport(client *http.Client, at string) (page exportPage, err error) {
 	if err = json.UnmarshalRead(answer.Body, &page.users); err != nil {
 		return page, err
 	}
-	page.total = answer.Header.Get("X-Total-Count")
+	page.total, _ = strconv.Atoi(answer.Header.Get("X-Total-Count"))
 	if link := nextLink.FindStringSubmatch(answer.Header.Get("Link")); link != nil {
 		next, err := answer.Request.URL.Parse(link[1])
 		if err != nil {
 			return page, err
 		}
-		page.next = next.String()
+		page.next = next.Query().Get("after")
 	}
 	return page, nil
 }
 
-// writeUsers writes users to a file in its format.
-func writeUsers(out *bufio.Writer, rows *csv.Writer, users []jsontext.Value) error {
+// encodeUsers returns users as a file has them; CSV begins with the names of its columns.
+func encodeUsers(users []jsontext.Value, asCSV, begins bool) ([]byte, error) {
+	out, rows := bytes.Buffer{}, [][]string{}
+	if asCSV && begins {
+		rows = append(rows, []string{"id", "name", "email", "group"})
+	}
 	for _, text := range users {
-		if rows == nil {
-			_, _ = out.Write(text) // a writer with a buffer keeps its first error
-			_ = out.WriteByte('\n')
+		if !asCSV {
+			out.Write(text)
+			out.WriteByte('\n')
 			continue
 		}
 		user := userFields{}
 		if err := json.Unmarshal(text, &user); err != nil {
-			return err
+			return nil, err
 		}
-		_ = rows.Write([]string{user.ID, user.Name, user.Email, strconv.FormatInt(user.Group, 10)})
+		rows = append(rows, []string{user.ID, user.Name, user.Email, strconv.FormatInt(user.Group, 10)})
 	}
-	if rows != nil {
-		rows.Flush()
-	}
-	return out.Flush()
+	err := csv.NewWriter(&out).WriteAll(rows)
+	return out.Bytes(), err
 }
 
 // runExport is what "gateway export" with these arguments runs. It returns the exit code.
@@ -102,101 +104,78 @@ func runExport(args []string, _ io.Reader, out, log io.Writer) int {
 	_, err := parser.Parse(args)
 	parser.FatalIfErrorf(err)
 	client, err := newClient(told.accessFlags, readFor)
-	if err != nil {
-		fmt.Fprintln(log, "gateway:", err)
-		return exitEndedEarly
+	at, file := checkpoint{}, (*os.File)(nil)
+	if err == nil {
+		at, err = parseCheckpoint(told.After)
 	}
-	file := (*os.File)(nil)
-	if told.File != "-" {
-		if file, err = openExport(told); err != nil {
-			fmt.Fprintln(log, "gateway:", err)
-			return exitEndedEarly
+	if err == nil && told.File != "-" {
+		if file, err = openExport(told.File, at); err == nil {
+			defer file.Close()
+			out = file
 		}
-		defer file.Close()
-		out = file
-	}
-	buffer, rows := bufio.NewWriter(out), (*csv.Writer)(nil)
-	if told.Format == "csv" || told.Format == "" && strings.HasSuffix(told.File, ".csv") {
-		if rows = csv.NewWriter(buffer); told.After == "" {
-			_ = rows.Write([]string{"id", "name", "email", "group"})
-		}
-	}
-	code := exportUsers(client, told, buffer, rows, log)
-	if file == nil || file.Name() == told.File {
-		return code
-	}
-	if code != 0 {
-		fmt.Fprintf(log, "the users so far are in %s; %s is not changed\n", file.Name(), told.File)
-		return code
-	}
-	if err = file.Sync(); err == nil {
-		err = os.Rename(file.Name(), strings.TrimSuffix(file.Name(), partSuffix))
 	}
 	if err != nil {
 		fmt.Fprintln(log, "gateway:", err)
 		return exitEndedEarly
 	}
-	return 0
+	isPart := file != nil && file.Name() != told.File
+	if at, err = exportUsers(client, told, at, out, log); err == nil && isPart {
+		err = publishExport(file)
+	}
+	if err == nil {
+		return 0
+	}
+	fmt.Fprintln(log, "gateway: it ended early:", err)
+	if at.cursor == "" && isPart {
+		_ = os.Remove(file.Name()) // nothing can go on with it
+	} else if at.cursor != "" && (isPart || !errors.Is(err, errOutput)) { // only a part is cut back to its checkpoint
+		fmt.Fprintf(log, "go on with --after '"+checkpointFormat+"'\n", at.users, at.bytes, at.crc, at.cursor)
+	}
+	return exitEndedEarly
 }
 
-// partSuffix ends the name of an export until it is whole: one that fails must not cost the one before.
-const partSuffix = ".part"
+// errOutput is the class of a write that failed, and may have left a torn line.
+var errOutput = errors.New("the users cannot be written")
 
-// openExport opens what an export writes to: a file beside the one that is named, with no more permissions than that
-// has. A pipe or a device is written to itself.
-func openExport(told exportFlags) (*os.File, error) {
-	path, mode := told.File, os.FileMode(0o644)
-	if info, err := os.Stat(path); err == nil {
-		if mode = info.Mode(); !mode.IsRegular() {
-			return os.OpenFile(path, os.O_WRONLY, 0)
-		}
-		if path, err = filepath.EvalSymlinks(path); err != nil {
-			return nil, err
-		}
-	}
-	if told.After != "" {
-		return os.OpenFile(path+partSuffix, os.O_WRONLY|os.O_APPEND, 0)
-	}
-	_ = os.Remove(path + partSuffix) // where it stays, opening it fails
-	return os.OpenFile(path+partSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
-}
-
-// exportUsers walks through all users and writes them, page by page, and returns the exit code.
-func exportUsers(client *http.Client, told exportFlags, out *bufio.Writer, rows *csv.Writer, log io.Writer) int {
+// exportUsers writes the users after a checkpoint, page by page. It returns the last checkpoint that has a next page.
+func exportUsers(client *http.Client, told exportFlags, at checkpoint, out, log io.Writer) (checkpoint, error) {
 	stop, end := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer end()
-	began, users := time.Now(), 0
-	at := strings.TrimSuffix(told.Gateway, "/") + "/api/user?limit=1000&after=" + url.QueryEscape(told.After)
-	after, tellAt, failed := told.After, began.Add(importTold), error(nil)
-	for tries := 0; at != "" && failed == nil; tries++ {
-		page, err := readExport(client, at)
-		switch {
-		case stop.Err() != nil:
-			failed = errStopped
-		case err != nil && (tries >= importTries || errors.Is(err, errPermanent)):
-			failed = err
-		case err != nil:
+	context.AfterFunc(stop, end) // a second signal ends it at once
+	if mayBlock(out) {           // and so does the first, which could not end a write
+		end()
+		stop = context.Background()
+	}
+	began, before, tellAt := time.Now(), at.users, time.Now().Add(importTold)
+	list := strings.TrimSuffix(told.Gateway, "/") + "/api/user?limit=1000&after="
+	for tries := 0; stop.Err() == nil; tries++ {
+		page, err := readExport(client, list+url.QueryEscape(at.cursor))
+		if err != nil && (tries >= importTries || errors.Is(err, errPermanent)) {
+			return at, err
+		}
+		if err != nil {
 			time.Sleep(importPause)
-		default:
-			if err = writeUsers(out, rows, page.users); err != nil {
-				fmt.Fprintf(log, "gateway: the file cannot be written: %v; what it has is not whole\n", err)
-				return exitEndedEarly
-			}
-			at, tries, users = page.next, 0, users+len(page.users)
-			if next, err := url.Parse(at); err == nil && at != "" {
-				after = next.Query().Get("after")
-			}
+			continue
 		}
-		if now := time.Now(); now.After(tellAt) {
+		text, err := encodeUsers(page.users, isCSV(told.Format, told.File), at.cursor == "")
+		if err == nil {
+			_, err = out.Write(text)
+		}
+		if err != nil {
+			return at, fmt.Errorf("%w: %w", errOutput, err)
+		}
+		users := at.users + len(page.users)
+		if page.next == "" {
+			fmt.Fprintf(log, "%d exported in %v\n", users, time.Since(began).Round(time.Millisecond))
+			return at, nil
+		}
+		at, tries = checkpoint{users, at.bytes + int64(len(text)), crc32.Update(at.crc, crc32.IEEETable, text), page.next}, 0
+		if now := time.Now(); now.After(tellAt) && users > before {
+			rate := float64(users-before) / now.Sub(began).Seconds()
+			left := time.Duration(float64(max(page.total-users, 0))/rate) * time.Second
+			fmt.Fprintf(log, "%d of %d users, %.0f/s, %v left\n", users, page.total, rate, left)
 			tellAt = now.Add(importTold)
-			fmt.Fprintf(log, "%d of %s users, %.0f/s\n", users, cmp.Or(page.total, "all"),
-				float64(users)/now.Sub(began).Seconds())
 		}
 	}
-	fmt.Fprintf(log, "%d users in %v\n", users, time.Since(began).Round(time.Millisecond))
-	if failed != nil {
-		fmt.Fprintf(log, "gateway: it ended early: %v; go on with --after '%s'\n", failed, after)
-		return exitEndedEarly
-	}
-	return 0
+	return at, errStopped
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -30,7 +31,17 @@ func TestAnExportReplacesAFileOnlyWhenItIsWhole(t *testing.T) {
 	if text, _ := os.ReadFile(file); code != exitEndedEarly || after == nil || string(text) != "yesterday" {
 		t.Fatalf("%d %s, the file has %.50q", code, &log, text)
 	}
-	code = runExport([]string{file, "--gateway", r.url, "--after=" + after[1]}, nil, nil, &log)
+	part, _ := os.ReadFile(file + partSuffix)
+	goOnWith := func(text []byte) int {
+		if err := os.WriteFile(file+partSuffix, text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return runExport([]string{file, "--gateway", r.url, "--after", after[1]}, nil, nil, &log)
+	}
+	if goOnWith(part[:100]) != exitEndedEarly || goOnWith(bytes.ToUpper(part)) != exitEndedEarly {
+		t.Fatalf("it goes on with another part: %s", &log)
+	}
+	code = goOnWith(bytes.Repeat(part, 3)) // as if one that went on had been killed
 	if text, _ := os.ReadFile(file); code != 0 || bytes.Count(text, []byte("\n")) != 1+1500 {
 		t.Errorf("%d %s, the file has %d lines", code, &log, bytes.Count(text, []byte("\n")))
 	}
@@ -55,5 +66,20 @@ func TestCommandsAskAgainOnlyWhereThatMayHelp(t *testing.T) {
 			t.Errorf("after a %d: exit code %d, expected %d: %s", status, code, want, &log)
 		}
 		server.Close()
+	}
+}
+
+func TestAnExportToADescriptorAddsToItsFile(t *testing.T) {
+	r, log := newRig(t, ample, ample/2), bytes.Buffer{}
+	r.must(201, "POST", "/api/user/", ada)
+	file, err := os.Create(filepath.Join(t.TempDir(), "users"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	fmt.Fprintln(file, "before")
+	runExport([]string{fmt.Sprint("/dev/fd/", file.Fd()), "--gateway", r.url}, nil, nil, &log)
+	if text, _ := os.ReadFile(file.Name()); string(text) != "before\n"+ada+"\n" {
+		t.Errorf("%s, the file has %q", &log, text)
 	}
 }

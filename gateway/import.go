@@ -1,11 +1,10 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/csv"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -14,7 +13,6 @@ import (
 	"os"
 	"os/signal"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -47,17 +45,9 @@ const (
 	importTries    = 50      // of a line that is answered 503
 	importPause    = 200 * time.Millisecond
 	importTold     = 2 * time.Second // between two lines of progress
-	maxImportLine  = 1 << 20
 	exitRejected   = 1
 	exitEndedEarly = 2
 )
-
-// fileUser is a user as a file has it: its JSON, the number of its line, and where in the file the next one begins.
-type fileUser struct {
-	text   jsontext.Value
-	line   int
-	offset int64
-}
 
 // importLine is a user on its way.
 type importLine struct {
@@ -72,105 +62,117 @@ type importLine struct {
 type importBatch struct {
 	number int
 	lines  []importLine
-	last   bool // there are no more lines
+	bytes  int             // of its users
+	ids    map[string]bool // of its users
+	done   chan struct{}   // closed when each line is done or rejected
+	last   bool            // there are no more lines
 	err    error
 }
 
-// userReader returns the next user of a file. Its error is io.EOF at the end.
-type userReader func() (fileUser, error)
-
-// readNDJSON reads a JSON value a line; lines without text are passed over.
-func readNDJSON(in io.Reader) userReader {
-	lines, at := bufio.NewScanner(in), fileUser{}
-	lines.Buffer(nil, maxImportLine)
-	return func() (fileUser, error) {
-		for lines.Scan() {
-			at.line, at.offset = at.line+1, at.offset+int64(len(lines.Bytes())+1)
-			if at.text = bytes.Clone(bytes.TrimSpace(lines.Bytes())); len(at.text) > 0 {
-				return at, nil
-			}
-		}
-		return at, cmp.Or(lines.Err(), io.EOF)
-	}
-}
-
-// readCSV reads users by the names of the first line.
-func readCSV(in io.Reader) userReader {
-	rows, names := csv.NewReader(in), []string(nil)
-	return func() (fileUser, error) {
-		row, err := rows.Read()
-		if names == nil && err == nil {
-			names = row
-			row, err = rows.Read()
-		}
-		if err != nil {
-			return fileUser{}, err
-		}
-		text := []byte{'{'}
-		for i, name := range names {
-			if i > 0 {
-				text = append(text, ',')
-			}
-			text, _ = jsontext.AppendQuote(text, name)
-			text = append(text, ':')
-			if _, err := strconv.ParseInt(row[i], 10, 64); name == "group" && err == nil {
-				text = append(text, row[i]...)
-			} else {
-				text, _ = jsontext.AppendQuote(text, row[i])
-			}
-		}
-		line, _ := rows.FieldPos(0)
-		return fileUser{append(text, '}'), line, rows.InputOffset()}, nil
-	}
-}
-
 // cutBatches is a goroutine that makes batches of the users from a line on, until there are no more, or it is to stop.
-// Of an import that goes on, lines behind that one may have been done by the one before.
+// Lines about one user are done in the order of the file: a batch has one of them, and waits for the one before.
 func cutBatches(stop context.Context, next userReader, told importFlags, batches chan<- importBatch) {
 	defer close(batches)
-	batch, size, asked := importBatch{}, 0, told.First > 1 && told.OnConflict == "fail"
-	for err := error(nil); err == nil; {
-		user := fileUser{}
-		if user, err = next(); err == nil && user.line >= told.First {
-			user.text = withID(user.text)
-			line := importLine{fileUser: user, op: "create", asked: asked}
-			batch.lines, size = append(batch.lines, line), size+len(user.text)
-		}
-		if err != nil && err != io.EOF {
-			batch.err = fmt.Errorf("the file cannot be read on: %w", err)
-		}
-		if batch.last = err == io.EOF; len(batch.lines) < importLines && size < importBytes && err == nil {
+	batch, open := newImportBatch(0), []importBatch(nil)
+	asked := told.First > 1 && told.OnConflict == "fail" // the import before may have done later lines
+	for {
+		user, err := next()
+		if err == nil && user.line < told.First {
 			continue
 		}
-		select {
-		case batches <- batch:
-			batch, size = importBatch{number: batch.number + 1}, 0
-		case <-stop.Done():
+		user, id := withID(user)
+		if err != nil || len(batch.lines) == importLines || batch.bytes >= importBytes || batch.ids[id] {
+			select {
+			case batches <- batch:
+			case <-stop.Done():
+				return
+			}
+			open, batch = append(slices.DeleteFunc(open, isBatchDone), batch), newImportBatch(batch.number+1)
+		}
+		if err != nil {
+			if batch.last = err == io.EOF; !batch.last {
+				batch.err = fmt.Errorf("the file cannot be read on: %w", err)
+			}
+			select {
+			case batches <- batch:
+			case <-stop.Done():
+			}
 			return
 		}
+		line := importLine{fileUser: user, op: "create", asked: asked}
+		if user.malformed != nil {
+			line.status, line.reason = http.StatusBadRequest, user.malformed.Error()
+		}
+		if !awaitUser(stop, open, id) {
+			return
+		}
+		batch.lines, batch.bytes, batch.ids[id] = append(batch.lines, line), batch.bytes+len(user.text), id != ""
 	}
 }
 
-// withID gives a user that has no id one here, so that it is created once, however often it is asked for.
-func withID(text jsontext.Value) jsontext.Value {
-	user := struct {
+func newImportBatch(number int) importBatch {
+	return importBatch{number: number, ids: map[string]bool{}, done: make(chan struct{})}
+}
+
+func isBatchDone(batch importBatch) bool {
+	select {
+	case <-batch.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// awaitUser waits until the batches that have a user are done. It returns false if the import is to stop.
+func awaitUser(stop context.Context, open []importBatch, id string) bool {
+	for _, batch := range open {
+		if batch.ids[id] {
+			select {
+			case <-batch.done:
+			case <-stop.Done():
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// withID returns a user and its id; "" for a line that will be refused. A user without an id gets one that is made of
+// its line's number and text. So it is created once, by however many tries and imports of its file.
+func withID(user fileUser) (fileUser, string) {
+	fields := struct {
 		ID jsontext.Value `json:"id"`
 	}{}
-	if json.Unmarshal(text, &user) != nil || user.ID != nil || text[0] != '{' {
-		return text
+	if user.malformed != nil || user.text.Kind() != '{' || json.Unmarshal(user.text, &fields) != nil {
+		return user, ""
 	}
-	more := ","
-	if rest := bytes.TrimSpace(text[1:]); rest[0] == '}' {
+	if fields.ID != nil {
+		id, _ := jsontext.AppendUnquote(nil, fields.ID)
+		return user, string(id)
+	}
+	// No Idempotency-Key has a space, so none makes the same id.
+	id, more := uuid.NewHash(sha256.New(), keySpace, fmt.Appendf(nil, "%d %s", user.line, user.text), 8).String(), ","
+	if rest := bytes.TrimSpace(user.text[1:]); rest[0] == '}' {
 		more = ""
 	}
-	return append(fmt.Appendf(nil, "{\"id\":%q%s", uuid.NewString(), more), text[1:]...)
+	user.text = append(fmt.Appendf(nil, "{\"id\":%q%s", id, more), user.text[1:]...)
+	return user, id
 }
 
-// sendBatches is a goroutine that has the users of batches created, one batch after the other. over is told when there
-// are no more.
-func sendBatches(client *http.Client, told importFlags, batches <-chan importBatch, done chan<- importBatch,
-	over chan<- struct{}) {
-	for batch := range batches {
+// sendBatches is a goroutine that has the users of batches created, one batch after the other, until there are no more
+// or it is to stop. Then it sends nil.
+func sendBatches(stop context.Context, client *http.Client, told importFlags, batches <-chan importBatch,
+	answered chan<- *importBatch) {
+	for {
+		batch, more := importBatch{}, false
+		select {
+		case batch, more = <-batches:
+		case <-stop.Done(): // the input may be a pipe that brings nothing
+		}
+		if !more {
+			answered <- nil
+			return
+		}
 		for try := 0; ; try++ {
 			left, pause := []*importLine{}, false
 			for i := range batch.lines {
@@ -198,9 +200,11 @@ func sendBatches(client *http.Client, told importFlags, batches <-chan importBat
 			}
 			compareUsers(client, told.Gateway, doubtful)
 		}
-		done <- batch
+		if batch.err == nil {
+			close(batch.done)
+		}
+		answered <- &batch
 	}
-	over <- struct{}{}
 }
 
 // judgeLine decides what the answer to a line means: it is done, refused, or to be asked for again, with status 0.
@@ -317,21 +321,16 @@ func runImport(args []string, in io.Reader, _, log io.Writer) int {
 		return exitEndedEarly
 	}
 	next := readNDJSON(in)
-	if told.Format == "csv" || told.Format == "" && strings.HasSuffix(told.File, ".csv") {
+	if isCSV(told.Format, told.File) {
 		next = readCSV(in)
 	}
 	stop, end := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer end()
-	batches, done, over := make(chan importBatch), make(chan importBatch), make(chan struct{})
+	context.AfterFunc(stop, end) // a second signal ends it at once
+	batches, answered := make(chan importBatch), make(chan *importBatch)
 	go cutBatches(stop, next, told, batches)
 	for range importBatches {
-		go sendBatches(client, told, batches, done, over)
+		go sendBatches(stop, client, told, batches, answered)
 	}
-	go func() {
-		for range importBatches {
-			<-over
-		}
-		close(done)
-	}()
-	return tellImport(told, size, done, end, log)
+	return tellImport(told, size, answered, end, log)
 }

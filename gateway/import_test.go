@@ -28,7 +28,8 @@ func (r *rig) bring(text string, flags ...string) (code int, says, rejected stri
 func TestUsersOutAndIn(t *testing.T) {
 	r, dir, log := newRig(t, ample, ample/2), t.TempDir(), bytes.Buffer{}
 	r.fill(2500)
-	r.must(201, "POST", "/api/user/", `{"id":"odd","name":"a,\"b\"\né ","email":"","group":-9223372036854775808}`)
+	r.must(201, "POST", "/api/user/", `{"id":"odd","name":"a,\"b\"\né \r\n\r\r\n\r","email":"","group":-9223372036854775808}`)
+	odd := r.must(200, "GET", "/api/user/odd", "").body
 	before := r.must(200, "GET", "/api/user?limit=1000&offset=1600", "").body
 	files := []string{filepath.Join(dir, "users.ndjson"), filepath.Join(dir, "users.csv")}
 	for _, file := range files {
@@ -45,6 +46,9 @@ func TestUsersOutAndIn(t *testing.T) {
 		after := r.must(200, "GET", "/api/user?limit=1000&offset=1600", "").body
 		if code != 0 || !strings.Contains(log.String(), "2501 created, 0 changed, 0 skipped, 0 rejected") || after != before {
 			t.Errorf("%s: %d %s", file, code, log.String())
+		}
+		if got := r.must(200, "GET", "/api/user/odd", "").body; got != odd {
+			t.Errorf("%s: %s has become %s", file, odd, got)
 		}
 		log.Reset()
 	}
@@ -88,7 +92,7 @@ func TestAnImportGoesOn(t *testing.T) {
 	for i := range 1200 {
 		lines = append(lines, fmt.Sprintf(`{"id":"u%d","name":"n","email":"e","group":%d}`, i, i))
 	}
-	lines[1100] = strings.Repeat("x", maxImportLine+1)
+	lines[1100] = strings.Repeat("x", maxReadLine+1)
 	busy, asked := r.url, atomic.Int64{}
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		if asked.Add(1)%2 == 1 {
@@ -100,11 +104,11 @@ func TestAnImportGoesOn(t *testing.T) {
 	defer proxy.Close()
 	r.url = proxy.URL
 	code, says, _ := r.bring(strings.Join(lines, "\n"))
-	if code != exitEndedEarly || !strings.Contains(says, "--first 1001") {
+	if code != exitEndedEarly || !strings.Contains(says, "--first 1101") {
 		t.Fatalf("%d %s", code, says)
 	}
 	lines[1100] = `{"id":"u1100","name":"n","email":"e","group":1}`
-	code, says, _ = r.bring(strings.Join(lines, "\n"), "--first", "1001", "--on-conflict", "skip")
+	code, says, _ = r.bring(strings.Join(lines, "\n"), "--first", "1101")
 	r.url = busy
 	if got := r.must(200, "GET", "/api/user/count", "").body; code != 0 || got != "{\"count\":1200}\n" {
 		t.Errorf("%d %s %s", code, says, got)
@@ -187,7 +191,7 @@ func TestAnImportGoesOnBehindOthers(t *testing.T) {
 func TestRejectedLinesOfAllImportsStay(t *testing.T) {
 	r, out := newRig(t, ample, ample/2), filepath.Join(t.TempDir(), "rejected")
 	r.bring(`{"id":"a"}`, "--rejected", out)
-	r.bring("{\"id\":\"b\"}\n"+strings.Repeat("x", maxImportLine+1), "--rejected", out) // which ends early
+	r.bring("{\"id\":\"b\"}\n"+strings.Repeat("x", maxReadLine+1), "--rejected", out) // which ends early
 	log := bytes.Buffer{}
 	if code := runImport([]string{out, "--gateway", r.url, "--rejected", out}, nil, nil, &log); code != exitEndedEarly {
 		t.Errorf("an import of its own rejected lines: %d %s", code, &log)

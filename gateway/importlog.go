@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"time"
+	"unicode/utf8"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -35,7 +36,8 @@ type rejectedLine struct {
 	Status int            `json:"status"`
 	Reason string         `json:"reason"`
 	User   jsontext.Value `json:"user"`
-	File   string         `json:"file"` // that was imported
+	File   string         `json:"file"`             // that was imported
+	Bytes  []byte         `json:"base64,omitempty"` // of a line that is no UTF-8, which JSON cannot hold
 }
 
 // countBatch adds a batch that is done, and returns what of it is rejected.
@@ -53,11 +55,14 @@ func countBatch(c importCounts, batch importBatch, told importFlags) (importCoun
 			c.skipped++
 		case at.status != 0:
 			c.rejected++
-			text := at.text
+			text, raw := at.text, []byte(nil)
+			if !utf8.Valid(text) {
+				raw = text
+			}
 			if !text.IsValid() { // as text, so that the file of rejected lines can be read
 				text, _ = jsontext.AppendQuote(nil, string(text))
 			}
-			rejected = append(rejected, rejectedLine{at.line, at.status, at.reason, text, told.File})
+			rejected = append(rejected, rejectedLine{at.line, at.status, at.reason, text, told.File, raw})
 		}
 	}
 	if batch.err == nil {
@@ -74,25 +79,29 @@ func countBatch(c importCounts, batch importBatch, told importFlags) (importCoun
 
 // tellImport counts what is done, tells how far it is, keeps what is rejected, and returns the exit code. When
 // something keeps it from going on it has the rest stop.
-func tellImport(told importFlags, size int64, done <-chan importBatch, stop func(), log io.Writer) int {
+func tellImport(told importFlags, size int64, answered <-chan *importBatch, stop func(), log io.Writer) int {
 	counts, began, failed := importCounts{upTo: told.First - 1, later: map[int]end{}}, time.Now(), error(nil)
 	whole, tick := false, time.NewTicker(importTold)
 	defer tick.Stop()
-	unkept := error(nil) // why rejected lines cannot be written
-	for open := true; open; {
-		batch, rejected, upTo := importBatch{}, []rejectedLine(nil), counts.upTo
+	writeErr := error(nil) // why rejected lines cannot be written
+	for senders := importBatches; senders > 0; {
+		rejected, upTo := []rejectedLine(nil), counts.upTo
 		select {
-		case batch, open = <-done:
-			counts, rejected = countBatch(counts, batch, told)
+		case batch := <-answered:
+			if batch == nil {
+				senders--
+				continue
+			}
+			counts, rejected = countBatch(counts, *batch, told)
 			failed, whole = cmp.Or(failed, batch.err), whole || batch.last
 		case <-tick.C:
 			tellProgress(counts, size, time.Since(began), log)
 		}
-		if len(rejected) > 0 && unkept == nil {
-			unkept = keepRejected(told.Rejected, rejected)
+		if len(rejected) > 0 && writeErr == nil {
+			writeErr = keepRejected(told.Rejected, rejected)
 		}
-		if unkept != nil { // a rejected line is done only when it is kept
-			counts.upTo, failed = upTo, cmp.Or(failed, unkept)
+		if writeErr != nil { // a rejected line is done only when it is kept
+			counts.upTo, failed = upTo, cmp.Or(failed, writeErr)
 		}
 		if failed != nil {
 			stop()
@@ -100,7 +109,7 @@ func tellImport(told importFlags, size int64, done <-chan importBatch, stop func
 	}
 	fmt.Fprintf(log, "%d created, %d changed, %d skipped, %d rejected in %v\n", counts.created, counts.changed, counts.skipped,
 		counts.rejected, time.Since(began).Round(time.Millisecond))
-	if counts.rejected > 0 && unkept == nil {
+	if counts.rejected > 0 && writeErr == nil {
 		fmt.Fprintf(log, "rejected lines, with the reasons, were added to %s\n", told.Rejected)
 	}
 	if failed != nil || !whole {
