@@ -226,6 +226,11 @@ func authorize(wiring *wiring, find lookup, handler http.Handler) http.Handler {
 			if wiring.Audit != nil {
 				r = r.WithContext(context.WithValue(r.Context(), tokenName{}, t.name))
 			}
+			if r.URL.Path == eventsPath {
+				stream, end := context.WithCancel(r.Context())
+				go endWithToken(stream, end, find, sent, needed)
+				r = r.WithContext(stream)
+			}
 			handler.ServeHTTP(w, r)
 			return
 		}
@@ -327,5 +332,23 @@ func countFailures(failures <-chan failure401) {
 		a = attempts{min(max(2*a.slow, slowLeast), slowMost), now}
 		known[f.site] = a
 		f.wait <- a.slow
+	}
+}
+
+// recheckEvery is how often the token of a stream of events is checked again.
+const recheckEvery = time.Second
+
+// endWithToken is a goroutine that ends a stream when its token has expired or was revoked.
+func endWithToken(stream context.Context, end func(), find lookup, sent string, needed int) {
+	defer end()
+	for {
+		select {
+		case <-stream.Done():
+			return
+		case <-time.After(recheckEvery):
+		}
+		if t, wrong := find(sent); wrong != nil || t.role < needed {
+			return
+		}
 	}
 }

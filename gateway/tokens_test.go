@@ -288,3 +288,19 @@ func TestFailedAttemptsAreSlowedDown(t *testing.T) {
 		t.Errorf("after many: %v", got)
 	}
 }
+
+func TestAStreamEndsWithItsToken(t *testing.T) {
+	holds := make(chan error, 2)
+	holds <- nil
+	holds <- errUnknown
+	find := func(string) (token, error) { return token{}, <-holds }
+	request := httptest.NewRequest("GET", eventsPath, nil)
+	request.Header.Set("Authorization", "Bearer r")
+	authorize(&wiring{}, find, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		select {
+		case <-r.Context().Done():
+		case <-time.After(patience):
+			t.Error("the stream goes on")
+		}
+	})).ServeHTTP(httptest.NewRecorder(), request)
+}

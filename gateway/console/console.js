@@ -158,7 +158,8 @@ events.onmessage = e => {
   for (const show of [showHealth, showFigures, showRing, showNodes, showOperations, showChanges, showShards]) show(o);
 };
 events.onerror = () => {
-  $('health').textContent = 'The gateway does not answer; trying again';
+  $('health').textContent = events.readyState === EventSource.CLOSED
+    ? 'The gateway has refused this page; reload it' : 'The gateway does not answer; trying again';
   $('health').dataset.health = 'lost';
 };
 
