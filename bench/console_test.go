@@ -209,7 +209,6 @@ func TestConsole(t *testing.T) {
 	says("said", "13AE742 is deleted")
 	c.must(404, "GET", "/api/user/13AE742", "")
 	b.becomes("document.querySelectorAll('#operations tr:not(.idle)').length >= 3")
-	b.shoot("console-light")
 
 	c.settle() // a shard that db-1 leads alone, as its other node was slow, would stand still without it
 	end, lost, killed := make(chan struct{}), make(chan time.Duration, 1), time.Now()
@@ -246,6 +245,9 @@ func TestConsole(t *testing.T) {
 	if bars = slices.Compact(bars); len(bars) < 3 || slices.Max(bars) < 0.5 {
 		t.Errorf("the bar of the repair went through %v", bars)
 	}
+	b.run(chromedp.Click("#theme"), chromedp.Click("#all"))
+	says("page", "1 to ")
+	b.shoot("console-light")
 	load.finish(t)
 	b.run(chromedp.EmulateViewport(390, 844))
 	b.becomes("document.documentElement.scrollWidth <= 390")

@@ -28,7 +28,7 @@ func isOfConsole(path string) bool {
 // consolePolicy keeps a browser from loading anything from elsewhere, and other pages from framing the console.
 const consolePolicy = "default-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
 
-// withConsolePolicy makes the route of one of the console's files. It passes over a query, which links and proxies add
+// withConsolePolicy makes the route of one of the console's files. It ignores a query, which links and proxies add
 // to the address of a page.
 func withConsolePolicy(handle httprouter.Handle) httprouter.Handle {
 	return func(w http.ResponseWriter, r *http.Request, params httprouter.Params) {

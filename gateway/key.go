@@ -44,13 +44,13 @@ func chooseRequest(c *call, named string) (request wire.RequestID, id string, re
 	return request, id, nil
 }
 
-// refuseKey refuses a batch that has an Idempotency-Key; nil if it has none. The key could not be kept to: nodes forget
-// a line that they have refused, so it might be done when it comes again, after lines that followed it.
+// refuseKey refuses a batch that has an Idempotency-Key; nil if it has none. The key could not be honoured: nodes
+// forget a line that they have refused, so it might be done when it comes again, after lines that followed it.
 func refuseKey(header http.Header) *response {
 	if header["Idempotency-Key"] == nil {
 		return nil
 	}
 	a := problem(http.StatusBadRequest, "Idempotency-Key: expected none on a batch, and no line was done; "+
-		"to send lines again safely, give each create an id and each other line if_match", nil)
+		"to send lines again safely, give each create an id and each update and delete an if_match", nil)
 	return &a
 }

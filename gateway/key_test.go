@@ -40,7 +40,7 @@ func TestWritesWithAKey(t *testing.T) {
 	r.must(400, "PUT", "/api/user/", ada, "Idempotency-Key", "a", "Idempotency-Key", "b")
 }
 
-// A client that sends a key counts on it: to pass over it would create this user once for each try.
+// A client that sends a key counts on it: to ignore it would create this user once for each try.
 func TestABatchWithAKeyIsRefused(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	got := r.must(400, "POST", "/api/user/batch", `{"op":"create","user":{"name":"n","email":"e","group":1}}`,

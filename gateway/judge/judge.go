@@ -125,7 +125,7 @@ func checkUndescribed(by Judge, e Exchange, methods []string) error {
 	wrong, _ := by.validate(other, &http.Response{StatusCode: http.StatusBadRequest, Header: e.Header, Request: other,
 		Body: io.NopCloser(strings.NewReader(e.Body))})
 	if wrong != "" {
-		return fmt.Errorf("%s %s: the answer %.300q is no problem: %s", e.Request.Method, e.Request.URL, e.Body, wrong)
+		return fmt.Errorf("%s %s: the answer %.300q is not a problem document: %s", e.Request.Method, e.Request.URL, e.Body, wrong)
 	}
 	return nil
 }
@@ -140,7 +140,7 @@ func decompress(body string) (string, error) {
 }
 
 // plainRequest returns the request of an exchange as the validator understands it. A HEAD is a GET. A body without a
-// type is of the one that its route expects. An id that the validator would take for something else is another id.
+// type is of the one that its route expects. An id that the validator would take for something else is replaced.
 func plainRequest(e Exchange) *http.Request {
 	request := e.Request.Clone(context.Background())
 	request.Body = io.NopCloser(strings.NewReader(e.Sent))

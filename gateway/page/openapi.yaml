@@ -9,7 +9,7 @@ info:
   description: |
     Every answer is linearizable, and is there within 250 ms, whatever becomes of one node.
 
-    - Every GET may be a HEAD. OPTIONS names the methods of a resource. A slash at the end of a path of users makes
+    - Every GET may be a HEAD. OPTIONS names the methods of a resource. Under `/api` a trailing slash makes
       no difference.
     - Every answer has `X-Request-Id`, the client's own if it sent one, and `Tandem-Nodes-Touched`.
     - Errors are problems (RFC 9457) that name every field and every parameter that is wrong.
