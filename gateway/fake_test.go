@@ -99,11 +99,22 @@ func newSilenceRig(t testing.TB, deadline, try, silence time.Duration) *rig {
 		for _, n := range r.nodes {
 			n.stop()
 		}
+		parkLinks(r.wiring)
 	})
 	for i := range r.nodes {
 		r.await(i, true)
 	}
 	return r
+}
+
+// parkLinks blocks the links of a gateway for good, by a question whose answer nobody takes. They end only with the
+// process: those of all earlier tests would go on dialling, and take most of the processor from later ones.
+func parkLinks(w *wiring) {
+	for _, links := range w.Links {
+		for _, link := range links {
+			go func() { link.State <- make(chan linkState) }()
+		}
+	}
 }
 
 // byLibrary has all requests served by net/http, so that the same tests show that it answers as the front does.

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -12,14 +13,24 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
+	"testing/iotest"
 )
+
+// unreadable marks the place in the text of an import at which reading it fails.
+const unreadable = "<EIO>"
 
 // bring runs an import of a text, and returns the exit code, what it says, and the file of rejected lines.
 func (r *rig) bring(text string, flags ...string) (code int, says, rejected string) {
 	r.t.Helper()
 	out, log := filepath.Join(r.t.TempDir(), "rejected"), bytes.Buffer{}
-	code = runImport(append([]string{"-", "--gateway", r.url, "--rejected", out}, flags...), strings.NewReader(text), nil, &log)
+	text, _, fails := strings.Cut(text, unreadable)
+	in := io.Reader(strings.NewReader(text))
+	if fails {
+		in = io.MultiReader(in, iotest.ErrReader(syscall.EIO))
+	}
+	code = runImport(append([]string{"-", "--gateway", r.url, "--rejected", out}, flags...), in, nil, &log)
 	all, _ := os.ReadFile(out)
 	return code, log.String(), string(all)
 }
@@ -92,7 +103,7 @@ func TestAnImportGoesOn(t *testing.T) {
 	for i := range 1200 {
 		lines = append(lines, fmt.Sprintf(`{"id":"u%d","name":"n","email":"e","group":%d}`, i, i))
 	}
-	lines[1100] = strings.Repeat("x", maxReadLine+1)
+	lines[1100] = `{"id":` + unreadable
 	busy, asked := r.url, atomic.Int64{}
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		if asked.Add(1)%2 == 1 {
@@ -191,7 +202,7 @@ func TestAnImportGoesOnBehindOthers(t *testing.T) {
 func TestRejectedLinesOfAllImportsStay(t *testing.T) {
 	r, out := newRig(t, ample, ample/2), filepath.Join(t.TempDir(), "rejected")
 	r.bring(`{"id":"a"}`, "--rejected", out)
-	r.bring("{\"id\":\"b\"}\n"+strings.Repeat("x", maxReadLine+1), "--rejected", out) // which ends early
+	r.bring("{\"id\":\"b\"}\n"+unreadable, "--rejected", out) // which ends early
 	log := bytes.Buffer{}
 	if code := runImport([]string{out, "--gateway", r.url, "--rejected", out}, nil, nil, &log); code != exitEndedEarly {
 		t.Errorf("an import of its own rejected lines: %d %s", code, &log)
