@@ -222,11 +222,11 @@ func TestConsole(t *testing.T) {
 	}
 	t.Logf("a dead node is shown after %v", took)
 	says("changes", "took")
-	long := strings.Repeat("n", 4000)
+	long := "Grace Hopper" + strings.Repeat(" ", 4000)
 	for i := range 2500 {
 		until := time.Now().Add(patience)
 		for status := 0; status != 201 && status != 409; { // on a busy machine some are refused, and may be done all the same
-			got, err := c.ask("POST", "/api/user/", fmt.Sprintf(`{"id":"long-%d","name":"%s","email":"e","group":1}`, i, long))
+			got, err := c.ask("POST", "/api/user/", fmt.Sprintf(`{"id":"long-%d","name":"%s","email":"g@example.org","group":1}`, i, long))
 			if status = got.status; err != nil || time.Now().After(until) {
 				t.Fatalf("user long-%d cannot be created: %v, %d %s", i, err, got.status, got.body)
 			}
@@ -245,10 +245,10 @@ func TestConsole(t *testing.T) {
 	if bars = slices.Compact(bars); len(bars) < 3 || slices.Max(bars) < 0.5 {
 		t.Errorf("the bar of the repair went through %v", bars)
 	}
-	b.run(chromedp.Click("#theme"), chromedp.Click("#all"))
-	says("page", "1 to ")
-	b.shoot("console-light")
 	load.finish(t)
+	b.run(chromedp.Click("#theme"), chromedp.Click("#all"))
+	says("page", "1 to 10 of")
+	b.shoot("console-light")
 	b.run(chromedp.EmulateViewport(390, 844))
 	b.becomes("document.documentElement.scrollWidth <= 390")
 	b.shoot("console-phone")
