@@ -18,6 +18,7 @@ const maxChain = 3
 // go, the initialiser of a package-level variable).
 type place struct {
 	name    string
+	pkg     string // empty for a nameless place
 	pos     token.Position
 	calls   []types.Object // functions of ours
 	methods []string       // methods called through an interface of ours
@@ -150,7 +151,7 @@ func callGraph(packages []housePackage) *graph {
 					walk(g, p, decl, start)
 					continue
 				}
-				at := &place{name: p.name + "." + f.Name.Name, pos: p.fset.Position(f.Pos())}
+				at := &place{name: p.name + "." + f.Name.Name, pkg: p.name, pos: p.fset.Position(f.Pos())}
 				at.inlined = p.inlined[fmt.Sprintf("%s:%d", at.pos.Filename, at.pos.Line)]
 				o := p.info.Defs[f.Name]
 				g.places[o] = at
@@ -180,58 +181,93 @@ func callGraph(packages []housePackage) *graph {
 	return g
 }
 
-// follow walks a chain and notes for each function the longest chain that reaches it; a function that meets itself is a
-// breach.
-func follow(g *graph, at *place, chain []*place, longest map[*place][]*place, loops map[*place]string) {
+// depths is the result of walking call chains.
+type depths struct {
+	perPackage bool                // a call into another package starts a new count
+	longest    map[*place][]*place // the longest chain that reaches each function
+	loops      map[*place]string   // functions that call themselves, with the cycle
+}
+
+// follow walks a chain and records the longest chain that reaches each function.
+func follow(g *graph, at *place, chain []*place, d depths) {
 	if i := slices.Index(chain, at); i >= 0 {
-		names := []string{}
-		for _, p := range append(slices.Clone(chain[i:]), at) {
-			names = append(names, p.name)
-		}
-		loops[at] = strings.Join(names, " → ")
+		d.loops[at] = chainText(append(slices.Clone(chain[i:]), at))
 		return
 	}
+	if d.perPackage && len(chain) > 0 && chain[len(chain)-1].pkg != at.pkg {
+		chain = nil
+	}
+
 	chain = append(slices.Clone(chain), at)
-	if len(chain) <= len(longest[at]) {
+	if len(chain) <= len(d.longest[at]) {
 		return
 	}
-	longest[at] = chain
+	d.longest[at] = chain
+
 	for _, o := range at.calls {
 		if next := g.places[o]; next != nil {
-			follow(g, next, chain, longest, loops)
+			follow(g, next, chain, d)
 		}
 	}
 }
 
-// checkChains holds how long a chain of our own functions may be, from main, the start of a goroutine, or a function
-// that is used as a value. What nothing calls starts a chain too.
+func chainText(chain []*place) string {
+	names := []string{}
+	for _, p := range chain {
+		names = append(names, p.name)
+	}
+	return strings.Join(names, " → ")
+}
+
+// isStartUp tells whether a chain that begins at a function is start-up code or a command-line tool: main, a step of a
+// node's start, a subcommand (its first parameter is the arguments), or anything in bench.
+func isStartUp(o types.Object, at *place) bool {
+	first := ""
+	if params := o.(*types.Func).Signature().Params(); params.Len() > 0 {
+		first = params.At(0).Type().String()
+	}
+	return o.Name() == "main" || first == "[]string" || first == modulePath+"/node.starting" ||
+		strings.HasPrefix(at.pkg, "bench")
+}
+
+// checkChains limits how long a chain of our own functions may be, from main, the start of a goroutine, or a function
+// that is used as a value. What nothing calls starts a chain too. Serving code is counted across packages, start-up code
+// and tools within each package.
 func checkChains(packages []housePackage) []breach {
 	g := callGraph(packages)
-	longest, loops := map[*place][]*place{}, map[*place]string{}
+	loops := map[*place]string{}
+	serving := depths{false, map[*place][]*place{}, loops}
+	startUp := depths{true, map[*place][]*place{}, loops}
+
 	for o, at := range g.places {
-		if g.roots[o] || g.callers[o] == 0 || o.Name() == "main" {
-			follow(g, at, nil, longest, loops)
+		switch {
+		case !g.roots[o] && g.callers[o] > 0 && o.Name() != "main":
+		case isStartUp(o, at):
+			follow(g, at, nil, startUp)
+		default:
+			follow(g, at, nil, serving)
 		}
 	}
 	for _, start := range g.starts {
-		follow(g, start, nil, longest, loops)
+		follow(g, start, nil, serving)
 	}
 	for _, at := range g.places { // a loop that nothing outside of it calls
-		if longest[at] == nil {
-			follow(g, at, nil, longest, loops)
+		if serving.longest[at] == nil && startUp.longest[at] == nil {
+			follow(g, at, nil, serving)
 		}
 	}
+
 	found := []breach{}
 	for at, way := range loops {
 		found = append(found, breach{at.pos, "recursion", way})
 	}
-	for at, chain := range longest {
+	for _, at := range g.places {
+		chain := serving.longest[at]
+		if len(startUp.longest[at]) > len(chain) {
+			chain = startUp.longest[at]
+		}
 		if len(chain) > maxChain {
-			names := []string{}
-			for _, p := range chain {
-				names = append(names, p.name)
-			}
-			found = append(found, breach{at.pos, "chain", strings.Join(names, " → ")})
+			found = append(found, breach{at.pos, "chain", chainText(chain)})
 		}
 	}
 	return found

@@ -3,7 +3,7 @@
 //
 //	house_test.go  the test of the sources, and the tests of the rules
 //	load_test.go   parsing and typing of our packages
-//	rules_test.go  imports, sizes, state, nested calls
+//	rules_test.go  imports, line length, state, nested calls
 //	calls_test.go  the call graph: how deep our functions call each other
 //	waits_test.go  goroutines that are calls in disguise
 //	images_test.go the Dockerfiles, which share what they build

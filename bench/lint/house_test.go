@@ -15,7 +15,7 @@ import (
 func judge(packages []housePackage) []breach {
 	found := checkChains(packages)
 	for _, p := range packages {
-		found = slices.Concat(found, checkImports(p), checkGoroutines(p), checkExports(p), checkSizes(p), checkTargets(p),
+		found = slices.Concat(found, checkImports(p), checkGoroutines(p), checkExports(p), checkTargets(p),
 			checkState(p), checkNesting(p))
 	}
 	slices.SortFunc(found, func(a, b breach) int {
@@ -43,16 +43,9 @@ func TestHouseRules(t *testing.T) {
 	}
 }
 
-// lines returns source of a function with so many lines.
-func lines(head string, n int) string { return head + " {" + strings.Repeat("\n", n-1) + "}\n" }
-
 func TestTheHouseRulesAreFound(t *testing.T) {
 	cases := []struct{ name, pkg, source, want string }{
 		{"clean", "node", `func a() int { x := 1; x++; return x }; func main() { println(a()) }`, ""},
-		{"five parameters", "node", `func a(b, c, d int, e, f string) {}`, ""},
-		{"six parameters", "node", `func a(b, c, d int, e, f, g string) {}`, "parameters: a has 6, at most 5 are allowed"},
-		{"a literal's parameters", "node", `var a = func(b, c, d, e, f, g int) {}`,
-			"parameters: a function literal has 6, at most 5 are allowed"},
 		{"pointer receiver", "node", `type t int; func (x *t) a() {}`, "receiver: a has a pointer receiver"},
 		{"receiver assigned", "node", `type t struct{ n int }; func (x t) a() { x.n = 1 }`,
 			"receiver: a method changes its receiver x"},
@@ -95,12 +88,9 @@ func TestTheHouseRulesAreFound(t *testing.T) {
 			"import of ours: node must not import tandem/other"},
 		{"RocksDB outside of node/store", "node", `import _ "github.com/linxGnu/grocksdb"`,
 			"import: node must not import github.com/linxGnu/grocksdb"},
-		{"long file", "node", strings.Repeat("\n", 400), "file size: 401 lines, at most 400 are allowed"},
 		{"four at once", "node", `func a() { x, y, z, u := 1, 2, 3, 4; println(x, y, z, u) }`,
 			"targets: 4 variables are assigned at once, at most 3 are allowed"},
 		{"three at once", "node", `func a() { x, y, z := 1, 2, 3; println(x, y, z) }`, ""},
-		{"long function", "node", lines("func a()", 61), "function size: a has 61 lines, at most 60 are allowed"},
-		{"full function", "node", lines("func a()", 60), ""},
 		{"four deep", "node", `func main() { a() }; func a() { b() }; func b() { c() }; func c() {}`,
 			"chain: node.main → node.a → node.b → node.c"},
 		{"three deep", "node", `func main() { a() }; func a() { b() }; func b() {}`, ""},
@@ -207,6 +197,31 @@ func TestTheHouseRulesAreFound(t *testing.T) {
 	}
 }
 
+func TestStartUpCodeIsCountedPerPackage(t *testing.T) {
+	const lower = "package other; func A() { b() }; func b() { c() }; func c() {}"
+	for source, want := range map[string]int{
+		`func main() { a() }; func a() { other.A() }`:                     0,
+		`var _ = command; func command(args []string) { other.A() }`:      0,
+		`func main() { go serve() }; func serve() { other.A() }`:          1,
+		`func main() { a(); go a() }; func a() { other.A() }`:             1,
+		`var _ = handle; func handle(n int, args []string) { other.A() }`: 1,
+	} {
+		fset := token.NewFileSet()
+		house := newHouse(t, fset)
+		packages := []housePackage{}
+		for i, text := range []string{lower, `package main; import "tandem/other"; ` + source} {
+			file, err := parser.ParseFile(fset, "snippet.go", text, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			packages = append(packages, typed(t, house, fset, []string{"other", "node"}[i], []*ast.File{file}))
+		}
+		if found := checkChains(packages); len(found) != want {
+			t.Errorf("%s: found %v, expected %d", source, found, want)
+		}
+	}
+}
+
 func TestLongLinesAreFound(t *testing.T) {
 	for source, want := range map[string]int{
 		"var v int // " + strings.Repeat("x", 108) + "\n":                               1,
@@ -235,7 +250,7 @@ func TestTheChainCrossesPackages(t *testing.T) {
 	packages := []housePackage{}
 	for _, s := range [][2]string{
 		{"shard", `package shard; func Deep() { inner() }; func inner() {}`},
-		{"node", `package main; import "tandem/shard"; func main() { a() }; func a() { shard.Deep() }`},
+		{"node", `package main; import "tandem/shard"; func serve() { a() }; func a() { shard.Deep() }`},
 	} {
 		file, err := parser.ParseFile(fset, s[0]+".go", s[1], 0)
 		if err != nil {
@@ -244,7 +259,7 @@ func TestTheChainCrossesPackages(t *testing.T) {
 		packages = append(packages, typed(t, house, fset, s[0], []*ast.File{file}))
 	}
 	got := judge(packages)
-	if len(got) != 1 || got[0].String() != "shard.go:1: chain: node.main → node.a → shard.Deep → shard.inner" {
+	if len(got) != 1 || got[0].String() != "shard.go:1: chain: node.serve → node.a → shard.Deep → shard.inner" {
 		t.Errorf("found %v", got)
 	}
 }

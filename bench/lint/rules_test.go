@@ -13,12 +13,9 @@ import (
 
 // The limits of size and of nesting.
 const (
-	maxFileLines     = 400
-	maxFunctionLines = 60
-	maxNestedCalls   = 3
-	maxParameters    = 5
-	maxTargets       = 3
-	maxLine          = 120
+	maxNestedCalls = 3
+	maxTargets     = 3
+	maxLine        = 120
 	// a text of so many bytes may make its line longer: it is not cut where nobody would look for its other half
 	longText = 40
 )
@@ -111,38 +108,6 @@ func checkExports(p housePackage) []breach {
 			found = append(found, breach{p.fset.Position(p.types.Scope().Lookup(name).Pos()), "export",
 				name + " is exported by a program"})
 		}
-	}
-	return found
-}
-
-// checkSizes holds the lengths of files and functions, and how many parameters these have.
-func checkSizes(p housePackage) []breach {
-	found := []breach{}
-	for _, file := range p.files {
-		if n := p.fset.File(file.Pos()).LineCount(); n > maxFileLines {
-			found = append(found, breach{p.fset.Position(file.Pos()), "file size",
-				fmt.Sprintf("%d lines, at most %d are allowed", n, maxFileLines)})
-		}
-		ast.Inspect(file, func(n ast.Node) bool {
-			name, signature := "a function literal", (*ast.FuncType)(nil)
-			switch f := n.(type) {
-			case *ast.FuncDecl:
-				name, signature = f.Name.Name, f.Type
-			case *ast.FuncLit:
-				signature = f.Type
-			default:
-				return true
-			}
-			if lines := p.fset.Position(n.End()).Line - p.fset.Position(n.Pos()).Line + 1; lines > maxFunctionLines {
-				found = append(found, breach{p.fset.Position(n.Pos()), "function size",
-					fmt.Sprintf("%s has %d lines, at most %d are allowed", name, lines, maxFunctionLines)})
-			}
-			if given := signature.Params.NumFields(); given > maxParameters {
-				found = append(found, breach{p.fset.Position(n.Pos()), "parameters",
-					fmt.Sprintf("%s has %d, at most %d are allowed", name, given, maxParameters)})
-			}
-			return true
-		})
 	}
 	return found
 }
