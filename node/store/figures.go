@@ -31,7 +31,7 @@ func DiskRoom(db DB) (free, size uint64) {
 	if unix.Statfs(db.folder, &disk) != nil {
 		return 0, 0
 	}
-	return disk.Bavail * uint64(disk.Bsize), disk.Blocks * uint64(disk.Bsize)
+	return fileSystemBytes(&disk)
 }
 
 // FiguresOf asks RocksDB and the file system for figures. What they do not say is 0.

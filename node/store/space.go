@@ -42,15 +42,22 @@ var (
 	Opening = space{4 << 20, 16, "are wanted for a start"}
 )
 
+// fileSystemBytes returns the free and the total bytes of a file system. Blocks are counted in units of Frsize
+// (statvfs(3)); Bsize is only the preferred size of a transfer, and 256 times larger on virtiofs.
+func fileSystemBytes(fs *unix.Statfs_t) (free, size uint64) {
+	return fs.Bavail * uint64(fs.Frsize), fs.Blocks * uint64(fs.Frsize)
+}
+
 // CheckSpace returns an error of class ErrFull unless the file system of a folder has that much free.
 func CheckSpace(dir string, w space) error {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrFull, dir, err)
 	}
-	unit := uint64(fs.Bsize)
-	least := min(w.most, fs.Blocks*unit/w.share)
-	if free := fs.Bavail * unit; free < least {
+
+	free, size := fileSystemBytes(&fs)
+	least := min(w.most, size/w.share)
+	if free < least {
 		return fmt.Errorf("%w: no space left: %d KiB are free in %s and %d %s", ErrFull, free>>10, dir, least>>10, w.what)
 	}
 	return nil
