@@ -42,11 +42,12 @@ type heldReplica struct {
 	Lag    uint64 `json:"lag,omitempty"`    // of a leader: writes that its backup has not stored
 	Stands bool   `json:"stands,omitempty"` // it may not answer for its shard
 	// why it answers nothing or cannot be read, or why the pair takes no writes
-	Error  string `json:"error,omitempty"`
-	served served
-	turns  turns
-	state  replica.State
-	now    int64
+	Error   string `json:"error,omitempty"`
+	Trouble string `json:"trouble,omitempty"` // Error, under the name that the first release gave it
+	served  served
+	turns   turns
+	state   replica.State
+	now     int64
 }
 
 // unknownRole is what a replica is until the views are learnt.
@@ -77,6 +78,7 @@ func holdings(node *node, handles *handles) []heldReplica {
 		if h.Error == "" && r.View.Leader == node.Self {
 			h.Error = r.Leading.BackupError
 		}
+		h.Trouble = h.Error
 		list = append(list, h)
 	}
 	slices.SortFunc(list, func(a, b heldReplica) int { return a.Shard - b.Shard })
@@ -136,6 +138,7 @@ func lineStatus(wiring *wiring, _ []string) any {
 	}
 	status["ring"], status["build"] = wiring.Mine.Names, wiring.Mine.Build
 	status["lease"], status["grace"] = wiring.Config.Lease.String(), wiring.Config.Grace.String()
+	status["trouble"] = errs // the first release's name of "errors"
 	status["logDropped"] = wiring.Output.Dropped()
 	status["tls"] = tlsStatus(&wiring.node)
 	counted := make(chan connStats, 1)

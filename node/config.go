@@ -40,6 +40,9 @@ type config struct {
 	Version        kong.VersionFlag `help:"Say which program this is, and exit." env:"-"`
 	Health         bool             `help:"Ask the node at --listen whether it is ready (READY), and exit with 0 or 1." env:"-"`
 
+	// Pace has no effect: group commit needs no delay. Command lines written for earlier releases still set it.
+	Pace time.Duration `hidden:"" help:"Ignored."`
+
 	certs.Settings
 	proc.LogSettings
 	proc.FileSettings

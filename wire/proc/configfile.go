@@ -113,7 +113,7 @@ func (p printFlag) AfterApply(k *kong.Kong) error {
 		return nil
 	}
 	for _, flag := range k.Model.Flags {
-		if !isSetting(flag) {
+		if !isSetting(flag) || flag.Hidden {
 			continue
 		}
 		value := flag.Target.Interface()
