@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"tandem/wire/proc"
 )
 
 // What a run may open beside its connections.
@@ -89,9 +91,9 @@ func checkMemory(need, there float64) error {
 		errSettings, need/(1<<30), there/(1<<30))
 }
 
-// freeMemory returns how many bytes this process may take, from /proc/meminfo and the files of its control group
-// (version 2), as their texts are; what is absent limits nothing.
-func freeMemory(meminfo, most, used string) float64 {
+// freeMemory returns how many bytes this process may take, from the text of /proc/meminfo and the memory limit of its
+// cgroup. An empty text limits nothing.
+func freeMemory(meminfo string, limit int64) float64 {
 	there := map[string]float64{}
 	for line := range strings.Lines(meminfo) {
 		if words := strings.Fields(line); len(words) >= 2 {
@@ -104,22 +106,13 @@ func freeMemory(meminfo, most, used string) float64 {
 	if free += there["SwapFree:"]; !known {
 		free = 1 << 60
 	}
-	limit, err := strconv.ParseFloat(strings.TrimSpace(most), 64) // "max" is no limit
-	taken, bad := strconv.ParseFloat(strings.TrimSpace(used), 64)
-	if err == nil && bad == nil {
-		free = min(free, limit-taken)
-	}
-	return free
+	return min(free, float64(limit))
 }
 
 // memoryHere returns how many bytes this process may take.
 func memoryHere() float64 {
-	texts := [3]string{}
-	for i, path := range []string{"/proc/meminfo", "/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory.current"} {
-		text, _ := os.ReadFile(path) // what cannot be read limits nothing
-		texts[i] = string(text)
-	}
-	return freeMemory(texts[0], texts[1], texts[2])
+	meminfo, _ := os.ReadFile("/proc/meminfo") // what cannot be read limits nothing
+	return freeMemory(string(meminfo), proc.MemoryLimit())
 }
 
 // trialSize is how many bytes are written to see whether a folder takes anything: more than most reports have.

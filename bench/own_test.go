@@ -135,13 +135,13 @@ func TestConnectionsFitTheLimit(t *testing.T) {
 func TestMemoryIsKnown(t *testing.T) {
 	info := "MemTotal: 100 kB\nMemAvailable:      50 kB\nSwapFree: 10 kB\n"
 	for _, c := range []struct {
-		info, most, used string
-		want             float64
+		info  string
+		limit int64
+		want  float64
 	}{
-		{info, "max\n", "5\n", 61440}, {info, "", "", 61440},
-		{info, "4096\n", "1024\n", 3072}, {"", "4096", "x", 1 << 60},
+		{info, 1 << 62, 61440}, {info, 4096, 4096}, {"", 4096, 4096}, {"", 1 << 62, 1 << 60},
 	} {
-		if got := freeMemory(c.info, c.most, c.used); got != c.want {
+		if got := freeMemory(c.info, c.limit); got != c.want {
 			t.Errorf("%+v: %v bytes", c, got)
 		}
 	}

@@ -69,7 +69,7 @@ func main() {
 	proc.SetLog(output, config.LogSettings)
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGTERM, syscall.SIGINT)
-	proc.TuneRuntime(garbage, int64(config.UnreadMB)<<20+maxHeap)
+	proc.TuneRuntime(garbage, int64(config.UnreadMB)<<20+maxHeap, 0)
 	uuid.EnableRandPool()
 	log := slog.Default()
 	members, layout, err := check(config)

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"runtime"
 	"slices"
 	"time"
 
@@ -99,6 +100,11 @@ func check(c config) ([]member, int, error) {
 			c.Name)
 	}
 	return members, self, nil
+}
+
+// loopCount returns how many loops share the node's replicas. Unlike NumCPU, GOMAXPROCS follows a cgroup's CPU quota.
+func loopCount(c *config) int {
+	return cmp.Or(c.Loops, max(1, runtime.GOMAXPROCS(0)/2))
 }
 
 // storeOptions returns what the database is told of the settings.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -45,6 +46,18 @@ func TestSettingsAreChecked(t *testing.T) {
 		names := errors.Is(err, errConfig) && strings.Contains(err.Error(), c.name)
 		if c.name == "" && err != nil || c.name != "" && !names {
 			t.Errorf("%q with a grace of %v: %v", c.name, time.Duration(changed.Grace), err)
+		}
+	}
+}
+
+// The runtime derives GOMAXPROCS from the CPU quota, so the default must follow it and not the machine's CPU count.
+func TestLoopsFollowTheUsableCPUs(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+
+	for _, c := range []struct{ cpus, flag, loops int }{{1, 0, 1}, {2, 0, 1}, {6, 0, 3}, {6, 5, 5}} {
+		runtime.GOMAXPROCS(c.cpus)
+		if got := loopCount(&config{Loops: c.flag}); got != c.loops {
+			t.Errorf("%d CPUs and --loops %d: %d loops, expected %d", c.cpus, c.flag, got, c.loops)
 		}
 	}
 }

@@ -45,7 +45,7 @@ func main() {
 	members, self, err := check(config)
 	proc.StopIf(output, err)
 	layout := shard.Layout{Nodes: len(members), Shards: config.Shards}
-	proc.TuneRuntime(garbage, heapLimit(&config, len(heldBy(layout, self))))
+	proc.TuneRuntime(garbage, heapLimit(&config, len(heldBy(layout, self))), offHeap(&config))
 	listener, err := proc.Listen(config.Listen)
 	proc.StopIf(output, err)
 	node := node{Config: config, Layout: layout, Members: members, Self: self, Output: output, Log: log}
@@ -98,6 +98,15 @@ const heapBase = 256 << 20
 // above all that may live there: else the collector would never rest. GOMEMLIMIT in the environment overrides it.
 func heapLimit(c *config, shards int) int64 {
 	return heapBase + int64(c.UnreadMB)<<20 + int64(shards)*int64(replica.MaxWindow+cacheRows(c, shards)*replica.RowBytes)
+}
+
+// rocksOverhead is the bytes that RocksDB takes beside its block cache: 64 MiB of memtables, and 32 MiB allowed for
+// compactions and table readers.
+const rocksOverhead = 96 << 20
+
+// offHeap returns the bytes that a node uses outside Go's heap. They count against a container's memory limit, too.
+func offHeap(c *config) int64 {
+	return int64(c.CacheMB)<<20 + rocksOverhead
 }
 
 // exitVersion is the exit code of a node whose binary does not fit the cluster's version: to start it again is of no

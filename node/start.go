@@ -1,12 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net"
 	"os"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -277,7 +275,7 @@ func loadViews(s starting) starting {
 // runLoops sets all loops going but the one that accepts connections.
 func runLoops(start starting) starting {
 	wiring := start.wiring
-	loops := cmp.Or(wiring.Config.Loops, max(1, runtime.NumCPU()/2))
+	loops := loopCount(&wiring.Config)
 	for range loops {
 		wiring.Loops = append(wiring.Loops, newReplicaHandle())
 	}

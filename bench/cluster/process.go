@@ -49,7 +49,7 @@ func Launch(dir, name string, argv []string) (Process, error) {
 	defer log.Close()
 	p.Cmd.Stdout, p.Cmd.Stderr = log, log
 	// the last of a name counts
-	threads := "GOMAXPROCS=" + strconv.Itoa(max(1, runtime.NumCPU()/sharers))
+	threads := "GOMAXPROCS=" + strconv.Itoa(max(1, runtime.GOMAXPROCS(0)/sharers))
 	p.Cmd.Env = slices.Concat([]string{threads}, os.Environ(), []string{runMark})
 	p.Cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err = p.Cmd.Start(); err != nil {

@@ -11,6 +11,7 @@
 //	clock.go    the boot-time clock
 //	timers.go   timers that may ring a little late, so that the runtime wakes less often
 //	runtime.go  when the runtime collects garbage, and which goroutine goes first
+//	memory.go   the memory limit of the cgroup, and the heap that fits it
 //	reach.go    listening, and where a process that listens is reached
 //	restart.go  starting anew in place, and ending
 //	build.go    which program this is

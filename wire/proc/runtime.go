@@ -7,15 +7,16 @@ import (
 )
 
 // TuneRuntime makes the runtime's timers coarse, and sets when garbage is collected: when there is garbage percent as
-// much of it as lives on the heap, and with a heap of more than heapMost bytes as it comes. GOGC and GOMEMLIMIT in the
-// environment override that.
-func TuneRuntime(garbage int, heapMost int64) {
+// much of it as lives on the heap, and with a heap of more than heapMost bytes as it comes. That limit is lowered to
+// fit the cgroup's memory limit, of which the process uses offHeap bytes outside Go's heap. GOGC and GOMEMLIMIT in the
+// environment override all of it.
+func TuneRuntime(garbage int, heapMost, offHeap int64) {
 	CoarseTimers()
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(garbage)
 	}
 	if os.Getenv("GOMEMLIMIT") == "" { // with much that is unread the heap is not small any more, nor the garbage
-		debug.SetMemoryLimit(heapMost)
+		debug.SetMemoryLimit(fitHeap(heapMost, offHeap, MemoryLimit()))
 	}
 }
 

@@ -1,0 +1,28 @@
+package proc
+
+import (
+	"math"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+)
+
+// MemoryLimit returns the memory limit in bytes of this process's cgroup (v1 or v2) and its parents. Without a limit
+// that can be read it returns math.MaxInt64. Go's runtime follows a cgroup's CPU quota, but not its memory limit.
+func MemoryLimit() int64 {
+	limit, err := memlimit.FromCgroup()
+	if err != nil {
+		return math.MaxInt64
+	}
+
+	return int64(min(limit, math.MaxInt64))
+}
+
+// fitHeap lowers the wanted heap limit so that the heap and offHeap bytes beside it stay within a memory limit.
+func fitHeap(wanted, offHeap, limit int64) int64 {
+	// The last tenth is for what neither counts: the binary, C stacks and socket buffers.
+	room := limit - limit/10 - offHeap
+
+	// offHeap is an upper bound that a small database never reaches, and a heap limit near zero would only keep the
+	// collector running.
+	return min(wanted, max(room, limit/4))
+}
