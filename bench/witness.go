@@ -10,13 +10,14 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// version reads an ETag as two numbers in order of writing, as Tandem's are: "epoch-lsn". One that says nothing is the
-// last.
+// version reads an ETag as two numbers in order of writing, as Tandem's are: "epoch-lsn", and perhaps the cluster's
+// suffix. One that says nothing is the last.
 func version(tag string) [2]uint64 {
 	left, right, two := strings.Cut(strings.Trim(tag, `"`), "-")
 	if !two {
 		left, right = "0", left
 	}
+	right, _, _ = strings.Cut(right, "-")
 	epoch, bad := strconv.ParseUint(left, 10, 64)
 	lsn, worse := strconv.ParseUint(right, 10, 64)
 	if bad != nil || worse != nil {

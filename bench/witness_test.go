@@ -62,6 +62,14 @@ func proves(history []porcupine.Operation) bool {
 	return witness(seen, versions, userModel(believed{Known: true}))
 }
 
+func TestVersionIsReadFromTagsOfBothKinds(t *testing.T) {
+	for _, tag := range []string{`"3-17"`, `"3-17-5f3a9c01"`} {
+		if got := version(tag); got != [2]uint64{3, 17} {
+			t.Errorf("%s is read as %v", tag, got)
+		}
+	}
+}
+
 func TestCrowdedHistoriesAreDecided(t *testing.T) {
 	proven := 0
 	for seed := range uint64(20) {

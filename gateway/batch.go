@@ -268,6 +268,7 @@ func askInWaves(inTime context.Context, wiring *wiring, lines []*batchLine, bega
 		w = nextWave(w, n)
 		for i, at := range lines[:n] {
 			w.inquiries[i].message = messageOf(at)
+			w.inquiries[i].conditions = at.p
 		}
 		asked := askLeaders(wiring, w, began) // which asks nobody after the deadline
 		if late == nil {
@@ -298,7 +299,7 @@ func messageOf(at *batchLine) wire.Message {
 		return wire.Message{Kind: wire.Get, Shard: uint64(at.shard), Record: at.user}
 	}
 	return wire.Message{Kind: wire.Write, Shard: uint64(at.shard), Request: uuid.New(), Op: at.kind.op, Fields: at.fields,
-		Record: at.user, Match: wireCondition(at.p.match), Unless: wireCondition(at.p.unless)}
+		Record: at.user}
 }
 
 // answerLines says what became of each line, in their order.

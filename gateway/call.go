@@ -35,6 +35,7 @@ type outcome struct {
 	uncertainTries int
 	err            error
 	node           int      // that answered
+	tagSuffix      string   // of the cluster that answered
 	account        *account // where the time went, if it was slow, failed or is traced; else nil
 }
 
@@ -45,7 +46,8 @@ func failed(uncertainTries int, err error) outcome {
 
 // inquiry is a get or a write on its way through its tries.
 type inquiry struct {
-	message wire.Message // which links read for as long as a try is pending
+	message    wire.Message  // which links read for as long as a try is pending
+	conditions preconditions // of a write; links read them likewise
 	tries
 }
 
@@ -80,9 +82,10 @@ func nextWave(last *wave, n int) *wave {
 }
 
 // waveOfOne returns the wave of a call that asks for one thing.
-func waveOfOne(c *call, m *wire.Message) *wave {
+func waveOfOne(c *call, m *wire.Message, p preconditions) *wave {
 	c.wave = nextWave(c.wave, 1)
 	c.wave.inquiries[0].message = *m
+	c.wave.inquiries[0].conditions = p
 	return c.wave
 }
 
@@ -108,7 +111,7 @@ func askLeaders(wiring *wiring, w *wave, began int64) []inquiry {
 			if isReply(got) && got.to.inquiry == i {
 				q.pending[got.to.side]--
 				if q.open, accepted = acceptReply(q.open, got, q.message.Kind == wire.Write); accepted {
-					q.outcome = outcome{message: got.message, node: q.nodes[got.to.side]}
+					q.outcome = outcome{message: got.message, node: q.nodes[got.to.side], tagSuffix: got.tagSuffix}
 				} else {
 					what, why = classifyReply(got, wiring.Members[q.nodes[got.to.side]].Name)
 					what = noteFailure(q, what, why, got.to.side)
@@ -285,7 +288,7 @@ func sendTry(wiring *wiring, w *wave, i int, at try) {
 	link, to := links[q.sent[side]%len(links)], replyTo{i, side}
 	q.open, q.pending[side], q.sent[side] = append(q.open, at), q.pending[side]+1, q.sent[side]+1
 	select {
-	case link.In <- request{message: &q.message, reply: w.replies, try: at, to: to}:
+	case link.In <- request{message: &q.message, conditions: &q.conditions, reply: w.replies, try: at, to: to}:
 	default:
 		w.replies <- reply{err: queueFull(link.Name), try: at, to: to}
 	}

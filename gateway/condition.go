@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"tandem/shard"
@@ -10,7 +11,7 @@ import (
 )
 
 // preconditions are those of a request: If-Match and If-None-Match.
-type preconditions struct{ match, unless shard.Condition }
+type preconditions struct{ match, unless tagList }
 
 // readConditions reads the preconditions of a request, each of which names at most so many versions, or says what is
 // wrong with them. Nothing here has a modification date, so If-Modified-Since and If-Unmodified-Since are passed over
@@ -22,8 +23,8 @@ func readConditions(h http.Header, most int) (p preconditions, refused *response
 			continue
 		}
 		c, err := parseTags(strings.Join(lines, ","), name == "If-None-Match")
-		if err == nil && len(c.Versions) > most {
-			err = fmt.Errorf("%w: expected at most %d versions for a write, found %d", errTag, most, len(c.Versions))
+		if err == nil && len(c.tags) > most {
+			err = fmt.Errorf("%w: expected at most %d versions for a write, found %d", errTag, most, len(c.tags))
 		}
 		if err != nil {
 			a := problem(http.StatusBadRequest, name+": "+err.Error(), nil)
@@ -38,22 +39,36 @@ func readConditions(h http.Header, most int) (p preconditions, refused *response
 	return p, nil
 }
 
-// wireCondition makes the wire's precondition of the core's.
-func wireCondition(c shard.Condition) wire.Condition {
-	w := wire.Condition{Kind: uint8(c.Kind)}
-	for _, p := range c.Versions {
-		w.Versions = append(w.Versions, wire.LogPosition(p))
+// wireCondition returns a precondition as it is sent to the cluster with this tag suffix: without the tags of other
+// clusters. The link calls it, because the gateway may turn to another cluster between two tries of a request.
+func wireCondition(list tagList, suffix string) wire.Condition {
+	w := wire.Condition{Kind: uint8(list.kind)}
+	for _, tag := range list.tags {
+		if tag.suffix == suffix {
+			w.Versions = append(w.Versions, wire.LogPosition(tag.at))
+		}
 	}
+
 	return w
+}
+
+// conditionOn returns a precondition as shard.Weigh needs it for the user whose tag is current. A list that names
+// that tag means the same as *, and one that does not means the same as an empty list.
+func conditionOn(list tagList, current entityTag) shard.Condition {
+	if slices.Contains(list.tags, current) {
+		return shard.Condition{Kind: shard.AnyVersion}
+	}
+
+	return shard.Condition{Kind: list.kind}
 }
 
 // unmetDetail says which precondition is not met by a user, by none (an empty id), or by what has no version. unless is
 // If-None-Match.
-func unmetDetail(unmet shard.Unmet, unless shard.Condition, current shard.Record) string {
+func unmetDetail(unmet shard.Unmet, unless tagList, current shard.Record) string {
 	switch {
 	case unmet == shard.UnlessUnmet && current.LSN == 0:
 		return "If-None-Match: something is there"
-	case unmet == shard.UnlessUnmet && unless.Kind == shard.AnyVersion:
+	case unmet == shard.UnlessUnmet && unless.kind == shard.AnyVersion:
 		return "If-None-Match: * wants no such user, but there is one; its version is in ETag"
 	case unmet == shard.UnlessUnmet:
 		return "If-None-Match names the version of the user; the current version is in ETag"
@@ -68,13 +83,13 @@ func unmetDetail(unmet shard.Unmet, unless shard.Condition, current shard.Record
 // conditional makes of a resource's answer to a GET or a HEAD what its preconditions want: 412 or 304. They count for
 // what is there, and for a user that is not; any other failure comes before them (RFC 9110, section 13.2.1).
 func conditional(p preconditions, a response) response {
-	current := shard.Record{ID: "there", Epoch: a.version.Epoch, LSN: a.version.LSN}
+	current := shard.Record{ID: "there", Epoch: a.version.at.Epoch, LSN: a.version.at.LSN}
 	if a.status == http.StatusNotFound {
 		current.ID = ""
 	} else if a.status != http.StatusOK {
 		return a
 	}
-	unmet := shard.Weigh(p.match, p.unless, current)
+	unmet := shard.Weigh(conditionOn(p.match, a.version), conditionOn(p.unless, a.version), current)
 	if unmet == shard.MatchUnmet {
 		b := problem(http.StatusPreconditionFailed, unmetDetail(unmet, p.unless, current), nil)
 		b.etag, b.touched = a.etag, a.touched

@@ -92,28 +92,28 @@ func FuzzQuery(f *testing.F) {
 // matches.
 func FuzzTags(f *testing.F) {
 	for _, text := range []string{`"1-2"`, `*`, `W/"1-2"`, `"a,b" , ,"1-2"`, `"01-2"`, `"1-2" "3-4"`, `"1-2-gzip"`, `"`, `W/`,
-		"\t\"18446744073709551615-1\""} {
+		`"1-2-0123abcd-gzip"`, "\t\"18446744073709551615-1\""} {
 		f.Add(text, true)
 		f.Add(text, false)
 	}
 	f.Fuzz(func(t *testing.T, text string, weak bool) {
 		c, err := parseTags(text, weak)
 		switch {
-		case err != nil && (!errors.Is(err, errTag) || c.Kind != 0 || c.Versions != nil):
+		case err != nil && (!errors.Is(err, errTag) || c.kind != 0 || c.tags != nil):
 			t.Fatalf("%v %v", c, err)
-		case err == nil && (c.Kind != shard.OneOf && c.Kind != shard.AnyVersion ||
-			c.Kind == shard.AnyVersion && c.Versions != nil):
+		case err == nil && (c.kind != shard.OneOf && c.kind != shard.AnyVersion ||
+			c.kind == shard.AnyVersion && c.tags != nil):
 			t.Fatalf("%q gives %v", text, c)
 		}
-		for _, v := range c.Versions {
-			tag := strings.TrimSuffix(string(appendTag(nil, v.Epoch, v.LSN)), `"`)
-			if v.LSN == 0 || !strings.Contains(text, tag+`"`) && !strings.Contains(text, tag+gzipMark+`"`) {
+		for _, v := range c.tags {
+			tag := strings.TrimSuffix(string(appendTag(nil, v)), `"`)
+			if v.at.LSN == 0 || !strings.Contains(text, tag+`"`) && !strings.Contains(text, tag+gzipMark+`"`) {
 				t.Fatalf("%q gives %s", text, tag)
 			}
 		}
 		more, failed := parseTags(text+`,"7-8"`, weak)
-		if c.Kind == shard.OneOf && (failed != nil || len(more.Versions) < len(c.Versions) ||
-			!slices.Contains(more.Versions, shard.Position{Epoch: 7, LSN: 8})) {
+		if c.kind == shard.OneOf && (failed != nil || len(more.tags) < len(c.tags) ||
+			!slices.Contains(more.tags, entityTag{at: shard.Position{Epoch: 7, LSN: 8}})) {
 			t.Fatalf("%q and one more: %v %v", text, more, failed)
 		}
 	})

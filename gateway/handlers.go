@@ -127,16 +127,17 @@ func outcomeResponse(id string, p preconditions, o outcome, success int, body []
 	}
 	a, m := response{}, o.message
 	current := shard.Record{ID: m.Record.ID, Epoch: m.Record.Epoch, LSN: m.Record.LSN}
+	tag := entityTag{shard.Position{Epoch: current.Epoch, LSN: current.LSN}, o.tagSuffix}
 	switch m.Result {
 	case wire.Missing:
 		a = problem(http.StatusNotFound, "no user has the id "+id, nil)
 	case wire.Exists:
 		a = problem(http.StatusConflict, "a user has the id "+id+" already", nil)
 	case wire.Mismatch:
-		unmet := shard.Weigh(p.match, p.unless, current)
+		unmet := shard.Weigh(conditionOn(p.match, tag), conditionOn(p.unless, tag), current)
 		a = problem(http.StatusPreconditionFailed, unmetDetail(unmet, p.unless, current), nil)
 		if current.ID != "" {
-			a.etag = string(appendTag(nil, current.Epoch, current.LSN))
+			a.etag = string(appendTag(nil, tag))
 		}
 	case wire.Oversized:
 		a = problem(http.StatusUnprocessableEntity, "the user would be too large",
@@ -150,8 +151,8 @@ func outcomeResponse(id string, p preconditions, o outcome, success int, body []
 		if a.status = success; body != nil {
 			a.body = append(appendUser(body, &m.Record), '\n')
 		}
-		a.version = shard.Position{Epoch: current.Epoch, LSN: current.LSN}
-		a.etag = string(appendTag(make([]byte, 0, 48), current.Epoch, current.LSN))
+		a.version = tag
+		a.etag = string(appendTag(make([]byte, 0, maxTagBytes), tag))
 	}
 	a.touched, a.account = int(m.Touched), o.account
 	return a
@@ -188,9 +189,8 @@ func createUser(wiring *wiring, c *call) response {
 	}
 	user.ID, c.about = id, id
 	s, _ := shard.ShardOf(wiring.Layout, user.ID)
-	m := &wire.Message{Kind: wire.Write, Shard: uint64(s), Request: request, Op: wire.Create, Record: user,
-		Match: wireCondition(p.match), Unless: wireCondition(p.unless)}
-	answered := askLeaders(wiring, waveOfOne(c, m), c.began)[0].outcome
+	m := &wire.Message{Kind: wire.Write, Shard: uint64(s), Request: request, Op: wire.Create, Record: user}
+	answered := askLeaders(wiring, waveOfOne(c, m, p), c.began)[0].outcome
 	a := outcomeResponse(user.ID, p, answered, http.StatusCreated, c.body[:0])
 	if a.status == http.StatusCreated {
 		a.location = reference(c.http, user.ID)
@@ -229,8 +229,8 @@ func updateUser(wiring *wiring, c *call) response {
 	}
 	s, _ := shard.ShardOf(wiring.Layout, user.ID)
 	m := &wire.Message{Kind: wire.Write, Shard: uint64(s), Request: request, Op: wire.Update, Fields: have &^ hasID,
-		Record: user, Match: wireCondition(p.match), Unless: wireCondition(p.unless)}
-	answered := askLeaders(wiring, waveOfOne(c, m), c.began)[0].outcome
+		Record: user}
+	answered := askLeaders(wiring, waveOfOne(c, m, p), c.began)[0].outcome
 	a := outcomeResponse(user.ID, p, answered, http.StatusOK, c.body[:0])
 	if a.status == http.StatusOK && c.id == "" {
 		a.about = reference(c.http, user.ID)
@@ -264,8 +264,8 @@ func deleteUser(wiring *wiring, c *call) response {
 	}
 	s, _ := shard.ShardOf(wiring.Layout, c.id)
 	m := &wire.Message{Kind: wire.Write, Shard: uint64(s), Request: request, Op: wire.Delete,
-		Record: wire.Record{ID: c.id}, Match: wireCondition(p.match), Unless: wireCondition(p.unless)}
-	answered := askLeaders(wiring, waveOfOne(c, m), c.began)[0].outcome
+		Record: wire.Record{ID: c.id}}
+	answered := askLeaders(wiring, waveOfOne(c, m, p), c.began)[0].outcome
 	return outcomeResponse(c.id, p, answered, http.StatusNoContent, nil)
 }
 
@@ -275,7 +275,7 @@ func getUser(wiring *wiring, c *call) response {
 	}
 	s, _ := shard.ShardOf(wiring.Layout, c.id)
 	m := &wire.Message{Kind: wire.Get, Shard: uint64(s), Request: c.request, Record: wire.Record{ID: c.id}}
-	answered := askLeaders(wiring, waveOfOne(c, m), c.began)[0].outcome
+	answered := askLeaders(wiring, waveOfOne(c, m, preconditions{}), c.began)[0].outcome
 	return outcomeResponse(c.id, preconditions{}, answered, http.StatusOK, c.body[:0])
 }
 

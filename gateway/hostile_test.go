@@ -110,7 +110,7 @@ func TestNoInsertPushesAUserOutOfAWalk(t *testing.T) {
 				defer r.store.lock.Unlock()
 				for range 3 {
 					r.store.last++
-					id := "x" + string(appendTag(nil, 0, r.store.last)[3:])
+					id := "x" + string(appendTag(nil, entityTag{at: shard.Position{LSN: r.store.last}})[3:])
 					id = strings.TrimSuffix(id, `"`)
 					r.store.users[id], r.store.order = wire.Record{ID: id, Epoch: 1, LSN: r.store.last}, nil
 				}

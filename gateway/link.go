@@ -49,6 +49,7 @@ type session struct {
 	err    error
 
 	incarnation [16]byte     // of the node's cluster
+	tagSuffix   string       // of that cluster's entity tags
 	views       chan viewSet // the cell in the wiring
 	set         viewSet      // for which clusterErr was found; newer ones are looked at when it changes
 	clusterErr  error        // why no request may go out yet; nil if they may
@@ -159,7 +160,7 @@ func connect(wiring *wiring, node int, link *linkHandle, reason error, asks bool
 		return session{err: c.Err}
 	}
 	s := session{raw: c.Raw, in: c.In, codec: c.Codec.WithBuffers(), offset: c.Offset, incarnation: c.Theirs.Incarnation,
-		views: wiring.Views}
+		tagSuffix: shard.TagSuffix(c.Theirs.Incarnation), views: wiring.Views}
 	wiring.ClusterReports <- clusterReport{node, s.incarnation, taken}
 	rejectUntil(link, reason, taken, nil)
 	s.set = currentViews(wiring.Views)
@@ -283,7 +284,7 @@ func deliverAnswers(pending map[uint64]request, batch []*wire.Message, s session
 		if m, whole := mergePages(&r, m); whole {
 			delete(pending, m.ID)
 			m.At = r.written
-			r.reply <- reply{message: m, try: r.try, to: r.to}
+			r.reply <- reply{message: m, tagSuffix: s.tagSuffix, try: r.try, to: r.to}
 			continue
 		}
 		pending[m.ID] = r

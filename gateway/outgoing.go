@@ -34,6 +34,10 @@ func appendRequests(link *linkHandle, s session, first request, out outgoing) ou
 			out.pending[out.last] = r
 			*out.scratch = *r.message
 			out.scratch.ID, out.scratch.Deadline = out.last, r.try.until+s.offset // only a write's frame bears it
+			if r.conditions != nil {
+				out.scratch.Match = wireCondition(r.conditions.match, s.tagSuffix)
+				out.scratch.Unless = wireCondition(r.conditions.unless, s.tagSuffix)
+			}
 			out.frames = s.codec.AppendFrame(out.frames, out.scratch)
 		} else {
 			r.reply <- reply{err: queueFull(link.Name), try: r.try, to: r.to}

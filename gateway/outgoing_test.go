@@ -56,7 +56,7 @@ func TestALateAnswerReachesNoLaterRequest(t *testing.T) {
 		give(next, "b")
 	}()
 	for _, id := range []string{"a", "b"} {
-		got := askLeaders(w, waveOfOne(c, &wire.Message{Kind: wire.Get}), proc.Clock())[0].outcome
+		got := askLeaders(w, waveOfOne(c, &wire.Message{Kind: wire.Get}, preconditions{}), proc.Clock())[0].outcome
 		if got.err != nil || got.message.Record.ID != id {
 			t.Errorf("for %s: %+v, %v", id, got.message, got.err)
 		}

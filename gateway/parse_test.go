@@ -140,24 +140,26 @@ func TestEveryWrongParameterIsNamed(t *testing.T) {
 }
 
 func TestTags(t *testing.T) {
-	if got := string(appendTag(nil, 1, 1<<63)); got != `"1-9223372036854775808"` {
+	if got := string(appendTag(nil, entityTag{at: shard.Position{Epoch: 1, LSN: 1 << 63}})); got != `"1-9223372036854775808"` {
 		t.Error(got)
 	}
-	one, other := shard.Position{Epoch: 1, LSN: 2}, shard.Position{Epoch: 3, LSN: 4}
-	for text, want := range map[string][]shard.Position{
+	one, other := entityTag{at: shard.Position{Epoch: 1, LSN: 2}}, entityTag{at: shard.Position{Epoch: 3, LSN: 4}}
+	suffixed := entityTag{one.at, "-0123abcd"}
+	for text, want := range map[string][]entityTag{
+		`"1-2-0123abcd"`: {suffixed}, `"1-2-0123abcd-gzip", "1-2-gzip"`: {suffixed, one}, `"1-2-"`: {}, `"1--0123abcd"`: {},
 		`"1-2"`: {one}, ` "1-2" `: {one}, `"1-2","1-2"`: {one}, `, "1-2" ,,`: {one}, `W/"1-2"`: {}, `"1-2-3"`: {}, `"1"`: {},
 		`""`: {}, `"+1-2"`: {}, `"01-2"`: {}, `"1-2",W/"3-4"`: {one},
 		`"a,b"`: {}, `"a,b","1-2"`: {one}, `"3-4","1-2"`: {other, one}, `"-"`: {}, `"18446744073709551616-1"`: {},
 		`"0-0"`: {}, `"1-0"`: {}, `"*"`: {}, "\"\xff\"": {},
 	} {
-		if c, err := parseTags(text, false); err != nil || c.Kind != shard.OneOf || !slices.Equal(c.Versions, want) {
+		if c, err := parseTags(text, false); err != nil || c.kind != shard.OneOf || !slices.Equal(c.tags, want) {
 			t.Errorf("%s: %v %v, expected %v", text, c, err, want)
 		}
 	}
-	if c, err := parseTags(`W/"1-2"`, true); err != nil || !slices.Equal(c.Versions, []shard.Position{one}) {
+	if c, err := parseTags(`W/"1-2"`, true); err != nil || !slices.Equal(c.tags, []entityTag{one}) {
 		t.Errorf("weak: %v %v", c, err)
 	}
-	if c, err := parseTags(" * ", false); err != nil || c.Kind != shard.AnyVersion {
+	if c, err := parseTags(" * ", false); err != nil || c.kind != shard.AnyVersion {
 		t.Errorf("star: %v %v", c, err)
 	}
 	for _, text := range []string{",", "1-2", `"1-2`, `1-2"`, `w/"1-2"`, `"1-2" "1-2"`, `*, "1-2"`, `"1-2", *`, `"a"b"`,

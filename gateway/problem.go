@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
-
-	"tandem/shard"
 )
 
 // response is an answer before it is written. Fields that are empty make no header.
@@ -17,9 +15,9 @@ type response struct {
 	detail      string // of a problem; the body has it, too
 	kind        string // media type of the body, if it is neither JSON nor a problem
 	body        []byte
-	encoding    string         // of the body
-	vary        string         // the headers of the request that the form of the body depends on
-	version     shard.Position // of the user, 0-0 for none; etag says it
+	encoding    string    // of the body
+	vary        string    // the headers of the request that the form of the body depends on
+	version     entityTag // of the user, zero for none; etag says it
 	etag        string
 	location    string // of what was created
 	about       string // the resource that the body shows, if it is not the one that was asked

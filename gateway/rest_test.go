@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"tandem/shard"
 )
 
 const (
@@ -73,7 +75,7 @@ func TestConditions(t *testing.T) {
 	r.must(404, "GET", "/api/user/nobody", "", "If-None-Match", `*`)
 	many, tooMany := strings.TrimSuffix(strings.Repeat(`"5-5",`, 17), ","), ``
 	for i := range maxTags + 1 {
-		tooMany += string(appendTag(nil, 5, uint64(i+5))) + ","
+		tooMany += string(appendTag(nil, entityTag{at: shard.Position{Epoch: 5, LSN: uint64(i + 5)}})) + ","
 	}
 	for value, status := range map[string]int{`"9-9"`: 412, `W/"1-1"`: 412, `"foreign"`: 412, `"0-0"`: 412, `"01-1"`: 412,
 		`x`: 400, `"1-1`: 400, `""1-1""`: 400, many: 412, tooMany: 400} {

@@ -20,21 +20,39 @@ var errTag = errors.New("bad entity tag")
 // section 8.8.3.3).
 const gzipMark = "-gzip"
 
-// appendTag appends the entity tag of a version: "epoch-lsn", quoted.
-func appendTag(b []byte, epoch, lsn uint64) []byte {
-	b = strconv.AppendUint(append(b, '"'), epoch, 10)
-	b = strconv.AppendUint(append(b, '-'), lsn, 10)
-	return append(b, '"')
+// maxTagBytes is the length of the longest tag: two 20-digit numbers, the hyphen, a suffix and the quotes.
+const maxTagBytes = 20 + 1 + 20 + suffixBytes + 2
+
+// suffixBytes is the length of a shard.TagSuffix that is not empty.
+const suffixBytes = len("-0123abcd")
+
+// entityTag names a version of a user in one cluster.
+type entityTag struct {
+	at     shard.Position
+	suffix string // the cluster's shard.TagSuffix
+}
+
+// tagList is the value of If-Match or If-None-Match. It may name versions of several clusters.
+type tagList struct {
+	kind shard.ConditionKind // 0 without the header
+	tags []entityTag
+}
+
+// appendTag appends a quoted entity tag: "epoch-lsn" and the cluster's suffix.
+func appendTag(b []byte, tag entityTag) []byte {
+	b = strconv.AppendUint(append(b, '"'), tag.at.Epoch, 10)
+	b = strconv.AppendUint(append(b, '-'), tag.at.LSN, 10)
+	return append(append(b, tag.suffix...), '"')
 }
 
 // parseTags reads the value of If-Match, or of If-None-Match if weak is set: a user of any version for *, else of one
 // of the versions that it names. A tag that no version has names none, nor does a weak one where it does not count (RFC
 // 9110, section 8.8.3.2). Error: errTag.
-func parseTags(text string, weak bool) (shard.Condition, error) {
+func parseTags(text string, weak bool) (tagList, error) {
 	if strings.Trim(text, " \t") == "*" {
-		return shard.Condition{Kind: shard.AnyVersion}, nil
+		return tagList{kind: shard.AnyVersion}, nil
 	}
-	c, tags := shard.Condition{Kind: shard.OneOf}, 0
+	c, tags := tagList{kind: shard.OneOf}, 0
 	for rest := strings.TrimLeft(text, " \t,"); rest != ""; rest = strings.TrimLeft(rest, " \t,") {
 		bare, isWeak := strings.CutPrefix(rest, "W/")
 		end := 0
@@ -44,22 +62,25 @@ func parseTags(text string, weak bool) (shard.Condition, error) {
 		after := strings.TrimLeft(bare[min(end+1, len(bare)):], " \t")
 		if end < 1 || strings.ContainsFunc(bare[:end], func(c rune) bool { return c <= ' ' || c == 0x7f }) ||
 			after != "" && after[0] != ',' {
-			return shard.Condition{}, fmt.Errorf(`%w: expected * or a list of tags like "1-42", found %q`, errTag, text)
+			return tagList{}, fmt.Errorf(`%w: expected * or a list of tags like "1-42", found %q`, errTag, text)
 		}
-		tag := strings.TrimSuffix(bare[1:end], gzipMark) // the same version in another form
-		left, right, _ := strings.Cut(tag, "-")
-		epoch, _ := strconv.ParseUint(left, 10, 64)
-		lsn, _ := strconv.ParseUint(right, 10, 64)
-		// a version has one spelling only, and none is 0
-		spelt := strconv.FormatUint(epoch, 10) + "-" + strconv.FormatUint(lsn, 10)
-		at := shard.Position{Epoch: epoch, LSN: lsn}
-		if spelt == tag && lsn > 0 && (weak || !isWeak) && !slices.Contains(c.Versions, at) {
-			c.Versions = append(c.Versions, at)
+
+		epoch, tail, _ := strings.Cut(strings.TrimSuffix(bare[1:end], gzipMark), "-") // the same version in another form
+		lsn, _, _ := strings.Cut(tail, "-")
+		tag := entityTag{suffix: tail[len(lsn):]}
+		tag.at.Epoch, _ = strconv.ParseUint(epoch, 10, 64)
+		tag.at.LSN, _ = strconv.ParseUint(lsn, 10, 64)
+
+		// A version has only one spelling, and no LSN is 0.
+		canonical := strconv.FormatUint(tag.at.Epoch, 10) == epoch && strconv.FormatUint(tag.at.LSN, 10) == lsn
+		valid := canonical && tag.at.LSN > 0 && (tag.suffix == "" || len(tag.suffix) == suffixBytes)
+		if valid && (weak || !isWeak) && !slices.Contains(c.tags, tag) {
+			c.tags = append(c.tags, tag)
 		}
 		tags, rest = tags+1, after
 	}
 	if tags == 0 {
-		return shard.Condition{}, fmt.Errorf(`%w: expected * or a list of tags like "1-42", found none`, errTag)
+		return tagList{}, fmt.Errorf(`%w: expected * or a list of tags like "1-42", found none`, errTag)
 	}
 	return c, nil
 }

@@ -65,13 +65,14 @@ type linkState struct {
 // request is a frame to send, and where its answer goes; reply has a place for the one answer, so the loop never waits.
 // Several tries may share a message: nobody changes it. Its deadline is in ns on this machine's boot-time clock.
 type request struct {
-	message  *wire.Message
-	reply    chan reply
-	try      try
-	to       replyTo
-	progress chan<- struct{} // of a list, one place: gets an element when a part of its answer has come
-	pages    []wire.Record   // that part
-	written  int64           // when its frame was, in ns on the boot-time clock
+	message    *wire.Message
+	conditions *preconditions // of a write, which the link adds to the message; may be nil
+	reply      chan reply
+	try        try
+	to         replyTo
+	progress   chan<- struct{} // of a list, one place: gets an element when a part of its answer has come
+	pages      []wire.Record   // that part
+	written    int64           // when its frame was, in ns on the boot-time clock
 }
 
 // try is when a try was made, and until when a node may still begin what it asks; both in ns on the boot-time clock.
@@ -82,8 +83,9 @@ type replyTo struct{ inquiry, side int }
 
 // reply is the answer to a request, or why there is none.
 type reply struct {
-	message *wire.Message
-	err     error
-	try     try     // of the request
-	to      replyTo // likewise
+	message   *wire.Message
+	tagSuffix string // of the cluster that the message is from
+	err       error
+	try       try     // of the request
+	to        replyTo // likewise
 }

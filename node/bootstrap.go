@@ -54,7 +54,7 @@ func awaitBootstrap(s starting) starting {
 			log.Info("the cluster was bootstrapped without this store: it joins")
 			return s
 		case bootstrap.Members != nil:
-			s.saved = views.InitialEntries(l, bootstrap.Members)
+			s.saved = views.FoundingEntries(l, bootstrap)
 			parts := []store.Part{store.SavedPart(store.RaftFamilyID(s.wiring.DB), s.saved, nil)}
 			log.Info("the cluster is bootstrapped", "nodes", l.Nodes, "shards", l.Shards)
 			stored := store.Store(store.Storing{DB: s.wiring.DB, Log: s.log, Parts: parts})

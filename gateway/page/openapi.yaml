@@ -548,7 +548,7 @@ components:
         shards_without_leader: {type: integer, minimum: 0}
       additionalProperties: false
   headers:
-    ETag: {description: The user's version. No two versions ever have the same., schema: {type: string}}
+    ETag: {description: The user's version. It is opaque; no other version and no newer cluster has the same., schema: {type: string}}
     PreferenceApplied: {description: The preference that was followed., schema: {type: string}}
   parameters:
     IfMatch:

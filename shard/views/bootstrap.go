@@ -14,23 +14,45 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// InitialEntries returns the saved state that a cluster begins with: a snapshot with the initial view of every shard
-// and members, by node, as voters. It is the same on every node, so each makes it by itself.
+// InitialEntries returns the saved state that a cluster without a tag suffix begins with; see FoundingEntries.
 func InitialEntries(l shard.Layout, members []uint64) []SavedEntry {
+	return snapshotEntries(initialState(l, members), 1)
+}
+
+// FoundingEntries returns the saved state that a cluster begins with: a snapshot with the initial view of every shard
+// and the members, by node, as voters. It is the same on every node, so each makes it by itself.
+func FoundingEntries(l shard.Layout, b Bootstrap) []SavedEntry {
+	state := initialState(l, b.Members)
+	if b.Tagged {
+		state.Incarnation = shard.TaggedIncarnation(b.Members, state.Views)
+	}
+
+	return snapshotEntries(state, 1)
+}
+
+func initialState(l shard.Layout, members []uint64) State {
 	state := State{Index: 1, Version: InitialVersion, Members: slices.Clone(members),
 		Starts: make([]Start, len(members)), Speaks: make([]uint64, len(members)), Views: make([]shard.View, l.Shards)}
 	for s := range state.Views {
 		state.Views[s] = shard.InitialView(l, s)
 	}
 	state.Incarnation = shard.Incarnation(members, state.Views)
-	voters := slices.Clone(members)
-	slices.Sort(voters)
-	first := &raftpb.SnapshotMetadata{Index: proto.Uint64(1), Term: proto.Uint64(1),
+
+	return state
+}
+
+// snapshotEntries returns a saved state that consists of one committed snapshot, with the state's members as voters.
+func snapshotEntries(state State, term uint64) []SavedEntry {
+	voters := slices.Sorted(slices.Values(state.Members))
+	meta := &raftpb.SnapshotMetadata{Index: proto.Uint64(state.Index), Term: proto.Uint64(term),
 		ConfState: &raftpb.ConfState{Voters: voters, AutoLeave: proto.Bool(false)}}
+
+	// These messages have no field that can fail to marshal.
 	snapshot, _ := proto.MarshalOptions{Deterministic: true}.Marshal(&raftpb.Snapshot{
-		Data: packNumbers(stateNumbers(state)), Metadata: first})
-	hard, _ := proto.MarshalOptions{Deterministic: true}.Marshal(&raftpb.HardState{Term: proto.Uint64(1),
-		Vote: proto.Uint64(0), Commit: proto.Uint64(1)})
+		Data: packNumbers(stateNumbers(state)), Metadata: meta})
+	hard, _ := proto.MarshalOptions{Deterministic: true}.Marshal(&raftpb.HardState{Term: proto.Uint64(term),
+		Vote: proto.Uint64(0), Commit: proto.Uint64(state.Index)})
+
 	return []SavedEntry{{Key: keySnapshot, Value: snapshot}, {Key: keyHard, Value: hard}}
 }
 
@@ -38,6 +60,7 @@ func InitialEntries(l shard.Layout, members []uint64) []SavedEntry {
 // cluster that was bootstrapped without it, or wait if it is neither; Reason says what for.
 type Bootstrap struct {
 	Members []uint64
+	Tagged  bool // the cluster has a shard.TaggedIncarnation
 	Join    bool
 	Reason  string
 }
@@ -54,16 +77,18 @@ func Founders(b State) []uint64 {
 
 // DecideBootstrap decides for the store self without the view service's state, given the greetings by node (rule R14).
 // All stores must have answered, none of them bootstrapped; then node 0 alone decides who is there, so that two nodes
-// never take different stores for the founders, and the others follow it.
+// never take different stores for the founders, and the others follow it, also in the kind of incarnation. Node 0
+// chooses a tagged one unless another node's binary is too old to follow that.
 func DecideBootstrap(l shard.Layout, self uint64, heard []shard.Greeting) Bootstrap {
 	members, missing := make([]uint64, l.Nodes), []int{}
+	tagged := true
 	for node, g := range heard {
 		fits := len(g.Founders) == l.Nodes
 		for i, id := range g.Founders {
 			fits = fits && shard.NodeOf(id) == i
 		}
 		if fits && slices.Contains(g.Founders, self) {
-			return Bootstrap{Members: slices.Clone(g.Founders)}
+			return Bootstrap{Members: slices.Clone(g.Founders), Tagged: shard.IsTagged(g.Incarnation)}
 		}
 		if fits {
 			return Bootstrap{Join: true}
@@ -73,6 +98,8 @@ func DecideBootstrap(l shard.Layout, self uint64, heard []shard.Greeting) Bootst
 			members[node] = self
 		} else if shard.NodeOf(g.Member) != node {
 			missing = append(missing, node)
+		} else if g.Most < shard.TaggedSince {
+			tagged = false
 		}
 	}
 	again := slices.ContainsFunc(members, func(id uint64) bool { return shard.GenerationOf(id) > 0 })
@@ -85,7 +112,7 @@ func DecideBootstrap(l shard.Layout, self uint64, heard []shard.Greeting) Bootst
 	case members[0] != self:
 		return Bootstrap{Reason: "all nodes are there; node 0 decides"}
 	}
-	return Bootstrap{Members: members}
+	return Bootstrap{Members: members, Tagged: tagged}
 }
 
 // Load rebuilds the view service of a store from its saved state, whose saved entries are in any order, for a process

@@ -48,6 +48,35 @@ func TestBootstrapIsDecided(t *testing.T) {
 	}
 }
 
+// TestFoundersAgreeOnTheKindOfIncarnation covers old and new binaries that found a cluster together.
+func TestFoundersAgreeOnTheKindOfIncarnation(t *testing.T) {
+	l := shard.Layout{Nodes: 3, Shards: 6}
+	a, b, c := shard.MemberID(0, [16]byte{1}), shard.MemberID(1, [16]byte{2}), shard.MemberID(2, [16]byte{3})
+
+	for _, most := range []uint64{shard.TaggedSince - 1, shard.TaggedSince} {
+		first := DecideBootstrap(l, a, []shard.Greeting{{}, {Member: b, Most: shard.TaggedSince}, {Member: c, Most: most}})
+		entries := FoundingEntries(l, first)
+		service, err := Load(Process{Member: a, Most: InitialVersion}, l, DefaultTiming, entries, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		allNew := most >= shard.TaggedSince
+		if got := shard.TagSuffix(service.State.Incarnation); (got != "") != allNew {
+			t.Errorf("with a node of version %d the tag suffix is %q", most, got)
+		}
+		if !allNew && !sameEntries(entries, InitialEntries(l, first.Members)) {
+			t.Error("the first state differs from the one that the old binary makes")
+		}
+
+		founder := shard.Greeting{Member: a, Founders: first.Members, Incarnation: service.State.Incarnation}
+		follower := DecideBootstrap(l, b, []shard.Greeting{founder, {}, {}})
+		if !sameEntries(entries, FoundingEntries(l, follower)) {
+			t.Errorf("with a node of version %d a follower makes another first state than node 0", most)
+		}
+	}
+}
+
 func TestBootstrapIsRemembered(t *testing.T) {
 	one, two, three := shard.MemberID(1, [16]byte{1}), shard.MemberID(1, [16]byte{2}), shard.MemberID(1, [16]byte{3})
 	zero, other := shard.MemberID(0, [16]byte{1}), shard.MemberID(2, [16]byte{1})
