@@ -130,7 +130,7 @@ func storeShard(a accepting) accepting {
 func unmarkShard(a accepting) accepting {
 	delete(a.marks, a.shard)
 	if a.err = store.SaveMarks(a.db, a.told.Data, a.marks); a.err == nil {
-		a.err = os.Remove(keptPath(a.told.Data, a.shard))
+		a.err = errors.Join(os.Remove(keptPath(a.told.Data, a.shard)), store.SyncFolder(a.told.Data))
 	}
 	return a
 }

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"tandem/node/store"
@@ -121,6 +122,11 @@ func readFolder(s starting) starting {
 
 // refuseVoid refuses a store that is marked so. Error: ErrUnreadable.
 func refuseVoid(s starting) starting {
+	if slices.Contains(s.names, store.UnfinishedAside) {
+		s.err = fmt.Errorf("%w: setting the store aside was interrupted", store.ErrUnreadable)
+		return s
+	}
+
 	why, err := os.ReadFile(filepath.Join(s.wiring.Config.Data, store.VoidName))
 	switch {
 	case err == nil:

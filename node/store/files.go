@@ -5,7 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io/fs"
 	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
 )
 
 // sealed is what a file beside the store holds: a value as JSON, and its checksum.
@@ -56,4 +60,25 @@ func SyncFolder(folder string) error {
 		return err
 	}
 	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// syncParents makes the path to a new directory durable: a sync of the directory covers the names in it, not its own.
+// Parents that cannot be opened or synced by their nature are skipped, because this process cannot have created them.
+// Error: of the file system.
+func syncParents(dir string) error {
+	path, err := filepath.Abs(dir)
+	if err != nil {
+		return err
+	}
+
+	for path != filepath.Dir(path) {
+		path = filepath.Dir(path)
+		err = SyncFolder(path)
+		foreign := errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) ||
+			errors.Is(err, unix.EROFS) || errors.Is(err, unix.EINVAL)
+		if err != nil && !foreign {
+			return err
+		}
+	}
+	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 )
 
 // ErrUnreadable is the class of a data folder of which nothing can be read.
@@ -72,38 +71,4 @@ func MarkVoid(folder string, why error) error {
 		return fmt.Errorf("cannot note that the store may not be used any more: %w", err)
 	}
 	return nil
-}
-
-// mostAside is how many stores that could not be used are kept. With so many of them it is the disk that should be
-// looked at.
-const mostAside = 3
-
-// SetAside moves all that is in a data folder into a folder within it, so that a new store can begin there, and returns
-// that folder's name. Nothing is deleted: it may be the only copy of something. Errors: ErrUnreadable when too many are
-// there already, or of the file system.
-func SetAside(folder string, now time.Time) (string, error) {
-	names, err := NamesIn(folder)
-	if err != nil {
-		return "", err
-	}
-	isAside := func(name string) bool { return strings.HasPrefix(name, asidePrefix) }
-	rest := slices.DeleteFunc(slices.Clone(names), isAside)
-	if len(names)-len(rest) >= mostAside {
-		return "", fmt.Errorf("%w, and %d stores were set aside in it before (%s…): look at the disk, keep what you "+
-			"need of them elsewhere, and remove them",
-			ErrUnreadable, mostAside, asidePrefix)
-	}
-	aside := filepath.Join(folder, asidePrefix+now.UTC().Format("20060102T150405.000Z"))
-	if err = os.Mkdir(aside, 0o755); err != nil {
-		return "", err
-	}
-	for _, name := range rest {
-		if name == "lost+found" { // the file system's own
-			continue
-		}
-		if err = os.Rename(filepath.Join(folder, name), filepath.Join(aside, name)); err != nil {
-			return "", err
-		}
-	}
-	return aside, SyncFolder(folder)
 }

@@ -19,10 +19,10 @@ const (
 	segmentFormat = "%010d" + segmentSuffix // makes its name of its number
 	// a segment that nobody needs any more, to be written over; pruning leaves or removes it
 	spareName    = "spare.wal"
-	fillingName  = "filling.wal" // a spare segment that is being made
+	fillingName  = "filling.wal" // a spare that is not ready: being filled, or just pruned
 	makingName   = "new.wal"     // the segment that is being begun: nobody but who writes the log touches it
 	SegmentBytes = 4 << 20       // of a segment, but for one with a batch that is larger
-	spareFlags   = unix.O_CREAT | unix.O_TRUNC | unix.O_WRONLY
+	spareFlags   = unix.O_CREAT | unix.O_EXCL | unix.O_WRONLY
 	// a write goes past the page cache, and is on the disk when it returns (open(2))
 	directFlags = unix.O_RDWR | unix.O_DIRECT | unix.O_DSYNC
 	cachedFlags = unix.O_RDWR // and is synced after it
@@ -137,11 +137,23 @@ func BeginLog(db DB, r wal.Recovery, start uint64, held []int) (Log, error) {
 		l.segment = max(l.segment, r.Segments[n-1].Number)
 	}
 	l.note.Flushed, l.note.Begun, l.note.Void = r.Last, l.segment, l.segment
-	err := os.MkdirAll(filepath.Join(db.folder, logFolder), 0o755)
-	if err == nil {
-		err = errors.Join(SyncFolder(db.folder), PutLocal(db, logNoteKey, noteBytes(l.note)))
+
+	dir := filepath.Join(db.folder, logFolder)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return l, err
 	}
-	return l, err
+
+	// The previous process may have been killed between a rename and its sync. This one relies on the names it found.
+	if err := errors.Join(SyncFolder(dir), SyncFolder(db.folder)); err != nil {
+		return l, err
+	}
+	if r.Note.LogID == 0 {
+		if err := syncParents(db.folder); err != nil {
+			return l, err
+		}
+	}
+
+	return l, PutLocal(db, logNoteKey, noteBytes(l.note))
 }
 
 // LogState is what others may know of the log.

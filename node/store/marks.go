@@ -98,8 +98,8 @@ func SaveMarks(db DB, folder string, marks map[int]shard.Mark) error {
 	path := filepath.Join(folder, MarksName)
 	if len(marks) == 0 && dropLocal(db, MarksKey) == nil {
 		err := os.Remove(path)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
+		if errors.Is(err, fs.ErrNotExist) { // an earlier attempt may have removed it and failed to sync
+			err = nil
 		}
 		return errors.Join(err, SyncFolder(folder))
 	}

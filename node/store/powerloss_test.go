@@ -98,6 +98,9 @@ type looked struct {
 
 // TestMain makes the writer of this binary, or who looks into a folder, if that is asked for.
 func TestMain(m *testing.M) {
+	if name := os.Getenv(scriptName); name != "" {
+		runScript(name)
+	}
 	if folder := os.Getenv(lookerFolder); folder != "" {
 		users, r, err := lookInto(folder)
 		l := looked{Users: users, Last: r.Last, Torn: slices.ContainsFunc(r.Pieces,

@@ -83,8 +83,13 @@ func readySpare(b beginning) beginning {
 	return b
 }
 
-// FillFile makes a file of zeros, synced. Error: of the file system.
+// FillFile creates a file of zeros, synced. A file that has the name is unlinked, never truncated: it may be a pruned
+// segment that a power loss can still bring back under its old name. Error: of the file system.
 func FillFile(path string, size int64) error {
+	if err := makeFree(path); err != nil {
+		return err
+	}
+
 	f, err := openFile(path, spareFlags)
 	if err != nil {
 		return err
@@ -190,18 +195,38 @@ func noteSegment(b beginning) beginning {
 	return b
 }
 
-// PruneSegment removes a segment, or leaves it to be written over; one that is gone already is no error. Error: of the
-// file system.
-func PruneSegment(path string, spare bool) (err error) {
+// PruneSegment removes a segment, or keeps its file as the spare. A segment that is already gone is not an error.
+//
+// The segment's name is durably gone before its file becomes the spare, which the writer may overwrite at any moment.
+// Otherwise a power loss could bring the name back with another segment's header. Syncing each removal also means that
+// a power loss never leaves a gap between the remaining segments. Error: of the file system.
+func PruneSegment(path string, spare bool) error {
+	dir, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+
+	staged := filepath.Join(dir.Name(), fillingName)
 	if spare {
-		err = os.Rename(path, filepath.Join(filepath.Dir(path), spareName))
+		err = os.Rename(path, staged)
 	} else {
 		err = os.Remove(path)
 	}
-	if errors.Is(err, fs.ErrNotExist) {
+	gone := errors.Is(err, fs.ErrNotExist)
+	if err != nil && !gone {
+		return err
+	}
+
+	// Also if it was already gone: an earlier attempt may have failed at this step.
+	if err = dir.Sync(); err != nil {
+		return err
+	}
+
+	if gone || !spare {
 		return nil
 	}
-	return err
+	return os.Rename(staged, filepath.Join(dir.Name(), spareName))
 }
 
 // DropSpare removes the segment that waits to be written over, if there is one, and one that was being made when a

@@ -77,10 +77,18 @@ func ReadSyncNote(folder string) (SyncNote, error) {
 // WriteSyncNote writes a note, synced, into one of its two slots, 0 or 1, of which whoever writes takes turns. Error:
 // of the file system.
 func WriteSyncNote(folder string, p SyncNote, turn int64) error {
-	file, err := os.OpenFile(filepath.Join(folder, syncNoteName), os.O_CREATE|os.O_WRONLY|unix.O_DSYNC, 0o644)
+	path := filepath.Join(folder, syncNoteName)
+	_, missing := os.Lstat(path)
+
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|unix.O_DSYNC, 0o644)
 	if err != nil {
 		return err
 	}
 	_, err = file.WriteAt(appendSyncNote(nil, p), turn*syncNoteSlot)
-	return errors.Join(err, file.Close())
+	err = errors.Join(err, file.Close())
+
+	if err != nil || missing == nil {
+		return err
+	}
+	return SyncFolder(folder)
 }

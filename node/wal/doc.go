@@ -7,8 +7,8 @@
 // written whole and in order, directly to the disk. Block 0 is its header. Each append begins a block and fills as many
 // as it needs; one append is one batch, and the next one begins only when it is on the disk. Behind the last batch
 // stands a footer, which is written when the next segment was begun, and before anything comes into that. A segment is
-// used again: it is renamed and overwritten from its beginning, and never cut. So what lies behind the end of the log
-// is zero, or what an older segment has left there.
+// used again: it is renamed, the rename is synced, and it is overwritten from its beginning, and never cut. So what
+// lies behind the end of the log is zero, or what an older segment has left there.
 //
 // Every block carries the log's id, the number of its segment, the sequence of its batch, its place among the
 // batch's blocks, the size of the batch, and a CRC32C of all of it. An old block is therefore never taken for a new

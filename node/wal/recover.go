@@ -64,8 +64,24 @@ func identify(r reading) reading {
 }
 
 func scan(r reading) reading {
-	r.segment.Content = Scan(r.bytes, Classify(r.bytes, r.logID, r.segment.Number, r.segment.Header.Blocks))
+	s := &r.segment
+	s.Content = Scan(r.bytes, Classify(r.bytes, r.logID, s.Number, s.Header.Blocks))
+
+	h, whole := ReadHeader(r.bytes)
+	if whole && h.LogID == r.logID && onlyHeaderRecycled(*s, h) {
+		s.Header = h
+		s.Odd = ""
+	}
 	return r
+}
+
+// onlyHeaderRecycled tells whether a file with a later segment's header is still the pruned segment that its name says.
+// Earlier versions wrote that header before the file's rename was synced, so a power loss could restore the old name.
+// Nothing is lost then: every batch up to the footer is intact, and the header says that the tables have them all. The
+// first batch of the later segment would have overwritten the first of these.
+func onlyHeaderRecycled(s Segment, h Header) bool {
+	broken := slices.ContainsFunc(s.Pieces, func(p Piece) bool { return p.Kind != Whole })
+	return h.Segment > s.Number && s.Closed && !broken && s.Last <= h.Flushed
 }
 
 // Found is a segment that a recovery has found.

@@ -1,0 +1,270 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/node/wal"
+	"tandem/shard"
+	"tandem/shard/views"
+)
+
+// scripts are what losePower can run, by name. Each prints a line when it has promised something.
+var scripts = map[string]func(root string) error{"wal": walScript, "aside": asideScript, "files": filesScript}
+
+// runScript runs a script in the child process of losePower, and exits.
+func runScript(name string) {
+	if err := scripts[name](os.Getenv(scriptRoot)); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	fmt.Println("done")
+	os.Exit(0)
+}
+
+const (
+	scriptData    = "volume/data" // the data directory of walScript; neither level exists before
+	scriptBatches = 6
+)
+
+// walScript writes one batch to each segment of a new store and prints its sequence. It gets its segments in every way
+// that a node does: filled on demand, filled ahead, and recycled.
+func walScript(root string) error {
+	dir := filepath.Join(root, scriptData)
+	db, err := openForTest(Options{Data: dir, Shards: 1, CacheMB: 1})
+	if err != nil {
+		return err
+	}
+	if db, err = AddFamilies(db, nil); err != nil {
+		return err
+	}
+	l, err := BeginLog(db, wal.Recovery{}, 1, nil)
+	if err != nil {
+		return err
+	}
+
+	for n := uint64(1); n <= scriptBatches; n++ {
+		if l, err = NextSegment(l, 1); err != nil {
+			return err
+		}
+		part := SavedPart(RaftFamilyID(db), []views.SavedEntry{{Key: "h", Value: []byte{byte(n)}}}, nil)
+		stored := Store(Storing{DB: db, Log: l, Parts: []Part{part}})
+		if stored.Err != nil {
+			return stored.Err
+		}
+		l = stored.Log
+		fmt.Println(n)
+
+		switch n {
+		case 1:
+			path, _ := LacksSpare(dir)
+			err = KeepSpare(dir, FillFile(path, SegmentBytes))
+		case 3:
+			err = Flush(db, true)
+			l = NoteFlushed(l, n)
+		case 4:
+			err = errors.Join(PruneSegment(SegmentPath(dir, 1), false), PruneSegment(SegmentPath(dir, 2), true))
+		case 5:
+			err = errors.Join(PruneSegment(SegmentPath(dir, 3), true), DropSpare(dir))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkSegments checks that the segments in a data directory are consecutive and each has its own header. Recovery
+// tolerates a recycled header, but a node that is rolled back to an earlier version does not.
+func checkSegments(dir string) error {
+	numbers, _, err := segmentsIn(dir)
+	for i, number := range numbers {
+		segment, bad := readWhole(SegmentPath(dir, number))
+		if h, _ := wal.ReadHeader(segment); h.Segment != number || number != numbers[0]+uint64(i) {
+			return fmt.Errorf("of the segments %v, %d has the header of %d", numbers, number, h.Segment)
+		}
+		err = errors.Join(err, bad)
+	}
+	return err
+}
+
+// Whichever unsynced renames, creations and removals a power loss undoes, the WAL is intact and has every acknowledged
+// batch.
+func TestPowerLossKeepsTheWALWithoutUnsyncedNames(t *testing.T) {
+	t.Parallel()
+	root := t.TempDir()
+	ours := func(name string) bool { return name == "volume" || name == "data" || strings.HasSuffix(name, "wal") }
+
+	// RocksDB's files are taken as they are. They change rarely, so one copy serves many states.
+	var db DB
+	var opened []string
+	losePower(t, "wal", root, ours, func(dir, printed string) error {
+		if printed == "" {
+			return nil
+		}
+		acknowledged, err := strconv.ParseUint(strings.Replace(printed, "done", fmt.Sprint(scriptBatches), 1), 10, 64)
+		if err != nil {
+			return err
+		}
+
+		live := filepath.Join(root, scriptData)
+		if tables, _ := filepath.Glob(filepath.Join(live, "*.sst")); !slices.Equal(tables, opened) {
+			copied := t.TempDir()
+			if err = linkFiles(live, copied); err != nil {
+				return err
+			}
+			if db, err = Open(Options{Data: copied, Shards: 1, CacheMB: 1}, false, false, false); err != nil {
+				return err
+			}
+			opened = tables
+		}
+
+		dir = filepath.Join(dir, scriptData)
+		r, _, err := RecoverLog(db, dir, 0, nil)
+		if err != nil {
+			return err
+		}
+		verdict := shard.JudgeLog(LogPieces(r.Pieces), nil, shard.LogKnown{Broken: r.Damage != ""})
+		if verdict.End != shard.CleanEnd || r.Last < acknowledged {
+			return fmt.Errorf("the WAL ends at batch %d: %+v %s", r.Last, verdict, r.Damage)
+		}
+		return checkSegments(dir)
+	})
+}
+
+// asideFiles are the files of the store that asideScript sets aside.
+var asideFiles = []string{"000004.sst", "CURRENT", VoidName, logFolder}
+
+func asideScript(root string) error {
+	_, err := SetAside(root, time.Unix(0, 0))
+	return err
+}
+
+// A power loss while a store is set aside never leaves part of it to be opened, and the next start ends up with all of
+// it in one directory.
+func TestPowerLossNeverSplitsAStoreThatIsSetAside(t *testing.T) {
+	t.Parallel()
+	root := t.TempDir()
+	for _, name := range asideFiles {
+		if err := os.WriteFile(filepath.Join(root, name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	losePower(t, "aside", root, func(string) bool { return true }, func(dir, printed string) error {
+		names, err := NamesIn(dir)
+		if err != nil {
+			return err
+		}
+		if slices.Equal(names, asideFiles) && printed != "done" {
+			return nil
+		}
+		if slices.Contains(names, UnfinishedAside) && printed != "done" {
+			if _, err = SetAside(dir, time.Unix(1, 0)); err != nil {
+				return err
+			}
+		}
+
+		if names, err = NamesIn(dir); err != nil || len(names) != 1 || names[0] == UnfinishedAside {
+			return errors.Join(err, fmt.Errorf("the data directory has %v", names))
+		}
+		if moved, err := NamesIn(filepath.Join(dir, names[0])); !slices.Equal(moved, asideFiles) {
+			return errors.Join(err, fmt.Errorf("%v were set aside", moved))
+		}
+		return nil
+	})
+}
+
+// The files of a store that was put beside an unfinished move do not replace those that were moved.
+func TestSetAsideNeverMixesTwoStores(t *testing.T) {
+	dir := t.TempDir()
+	moved := filepath.Join(dir, UnfinishedAside, "000004.sst")
+	err := errors.Join(os.Mkdir(filepath.Dir(moved), 0o700), os.WriteFile(moved, []byte("first"), 0o600),
+		os.WriteFile(filepath.Join(dir, "000004.sst"), []byte("second"), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err = SetAside(dir, time.Unix(0, 0)); err == nil || !strings.Contains(err.Error(), UnfinishedAside) {
+		t.Errorf("error %v, expected one that names %s", err, UnfinishedAside)
+	}
+	if text, err := os.ReadFile(moved); string(text) != "first" {
+		t.Errorf("the moved file has %q: %v", text, err)
+	}
+}
+
+// filesScript writes each of the small files beside the store, and prints its name.
+func filesScript(root string) error {
+	if err := WriteSyncNote(root, SyncNote{Sequence: 1}, 0); err != nil {
+		return err
+	}
+	fmt.Println(syncNoteName)
+
+	if err := WriteMarks(root, map[int]shard.Mark{0: {Reason: "corrupt"}}); err != nil {
+		return err
+	}
+	fmt.Println(MarksName)
+
+	if err := MarkVoid(root, ErrOldCopy); err != nil {
+		return err
+	}
+	fmt.Println(VoidName)
+	return nil
+}
+
+// A file beside the store survives a power loss once the call that writes it has returned.
+func TestPowerLossKeepsTheFilesBesideTheStore(t *testing.T) {
+	t.Parallel()
+	losePower(t, "files", t.TempDir(), func(string) bool { return true }, func(dir, printed string) error {
+		if printed == "" || printed == "done" {
+			return nil
+		}
+		_, err := os.Stat(filepath.Join(dir, printed))
+		return err
+	})
+}
+
+// Earlier versions overwrote a pruned segment's header before its rename was synced. The state that a power loss left
+// then is opened, but only while the file provably holds nothing that the tables lack.
+func TestARecycledHeaderUnderTheOldNameIsNoCorruption(t *testing.T) {
+	_, l := loggedFolder(t, 4, 2, func(string, int) {})
+	header := func(flushed uint64) []byte {
+		return wal.AppendHeader(nil, wal.Header{LogID: l.note.LogID, Segment: 5, Flushed: flushed,
+			Blocks: SegmentBytes / wal.BlockSize})
+	}
+
+	for _, c := range []struct {
+		name    string
+		segment uint64
+		written []byte
+		corrupt bool
+	}{
+		{"a pruned segment", 1, header(2), false},
+		{"a segment that the tables lack", 3, header(2), true},
+		{"the open segment", 4, header(2), true},
+		{"tables older than the header", 1, header(3), true},
+		{"a batch of the later segment", 1, wal.AppendBatch(header(2), l.note.LogID, 5, 5, []byte("batch")), true},
+	} {
+		dir := copyOf(t, l.folder)
+		file, err := os.OpenFile(SegmentPath(dir, c.segment), os.O_WRONLY, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = file.Write(c.written)
+		if err = errors.Join(err, file.Close()); err != nil {
+			t.Fatal(err)
+		}
+
+		r, err := recoverIn(t, dir)
+		if err != nil || (r.Damage != "") != c.corrupt || r.Last != 4 {
+			t.Errorf("%s: ends at batch %d, corruption %q, error %v", c.name, r.Last, r.Damage, err)
+		}
+	}
+}
