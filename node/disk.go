@@ -32,40 +32,51 @@ const spaceEvery = int64(5 * time.Millisecond)
 // runDisk is the loop that owns all writes of shards and of the view service: what is waiting goes out in one write of
 // the log, which is synced, for many requests (group commit); the tables get it later. While the disk is full the group
 // waits, since its entries are promised to the peer. l is the log as the start has left it.
+//
+// Everything outside awaitDiskWork is watched by runDiskHealth.
 func runDisk(node *node, handles *handles, storage *storage, l store.Log) {
-	group, stored := []store.Part(nil), store.Storing{}
-	db, state, looked := storage.DB, flush{}, int64(0) // looked: when, whether there is space
-	boot, ticks := store.ThisBoot(), time.NewTicker(lookEvery)
+	var (
+		work    diskWork
+		stored  store.Storing
+		state   flush
+		done    diskReport // of the previous turn
+		checked int64      // when free space was last checked
+	)
+	db := storage.DB
+	boot := store.ThisBoot()
+	ticks := time.NewTicker(lookEvery)
+
 	for {
-		parts, err := []store.Part(nil), error(nil)
-		select {
-		case parts = <-storage.Disk:
-		case sequence := <-storage.Flushed:
-			l, state, err = noteFlushed(storage, l, state, sequence, proc.Clock())
-		case <-ticks.C:
-			state = keepUp(storage, db, l, state, proc.Clock())
-		case err = <-storage.TablesFailed:
-		case written := <-storage.Written:
-			tellLoops(handles, written)
+		work = awaitDiskWork(storage, ticks.C, done, work.Group[:0])
+		done = diskReport{}
+
+		err := work.TablesFailed
+		switch {
+		case work.Flushed:
+			l, state, err = noteFlushed(storage, l, state, work.FlushedTo, work.Began)
+		case work.Tick:
+			state = keepUp(storage, db, l, state, work.Began)
+		case work.Written != nil:
+			tellLoops(handles, work.Written)
 		}
 		if err != nil {
 			go reopen(node, handles, storage, failedWrite{db, store.LastSynced(l, boot), err})
 			return
 		}
-		if parts == nil {
+
+		group := work.Group
+		if len(group) == 0 {
 			continue
 		}
-		proc.LetOthersGo(storage.Disk) // links send first, too: the write may hold up the only processor
-		group = gather(parts, storage.Disk, group[:0])
-		began := proc.Clock()
-		storage.Health <- diskReport{Since: began}
-		if began-looked > spaceEvery {
-			looked = began
+		if work.Began-checked > spaceEvery {
+			checked = work.Began
 			awaitSpace(node, handles, storage)
 		}
+
 		before, synced := store.StateOf(l), store.LastSynced(l, boot)
 		stored = store.Store(store.Storing{DB: db, Log: l, Parts: group, Batch: stored.Batch, Later: true})
-		l, err = stored.Log, passOnToTables(storage, db, stored, group)
+		l = stored.Log
+		err = passOnToTables(storage, db, stored, group)
 		for i := range group {
 			if group[i].Renewed && err == nil {
 				db, err = renew(node, storage, db, group[i].Shard)
@@ -76,19 +87,54 @@ func runDisk(node *node, handles *handles, storage *storage, l store.Log) {
 			go reopen(node, handles, storage, failedWrite{db, synced, err})
 			return
 		}
-		storage.Health <- diskReport{Took: proc.Clock() - began, Entries: entriesOf(group),
-			Bytes: store.LogBytes(stored.Batch)}
+		now := proc.Clock()
+		done = diskReport{Took: now - work.Began, Entries: entriesOf(group), Bytes: store.LogBytes(stored.Batch)}
+
 		positions := positionsOf(group, &db)
 		tellLoops(handles, append(takeWritten(storage), positions...))
 		storage.Index <- indexNote{store.StateOf(l).Sequence, positions}
 		tellDone(group)
 		tellSynced(storage, store.LastSynced(l, boot))
-		now := proc.Clock()
 		tellClosed(storage, before, store.StateOf(l), now)
-		state.Bytes, state.Wrote = state.Bytes+store.LogBytes(stored.Batch), now
+
+		state.Bytes += done.Bytes
+		state.Wrote = now
 		state = keepUp(storage, db, l, state, now)
 		clear(group)
 	}
+}
+
+// diskWork is the one event that a turn of the disk's loop handles.
+type diskWork struct {
+	Began        int64        // ns on the node's clock
+	Group        []store.Part // to be written
+	Flushed      bool         // the tables have all batches up to FlushedTo in files
+	FlushedTo    uint64
+	Written      []storedPosition // how far the tables have each shard
+	TablesFailed error
+	Tick         bool
+}
+
+// awaitDiskWork reports the end of the previous turn, waits for work, and reports the start of the next turn. It is the
+// only time that the disk's loop is not watched, so it must not touch a file. A group is gathered into buffer.
+func awaitDiskWork(storage *storage, ticks <-chan time.Time, done diskReport, buffer []store.Part) diskWork {
+	storage.Health <- done
+
+	work := diskWork{Group: buffer}
+	select {
+	case parts := <-storage.Disk:
+		proc.LetOthersGo(storage.Disk) // links send first, too: the write may hold up the only processor
+		work.Group = gather(parts, storage.Disk, buffer)
+	case work.FlushedTo = <-storage.Flushed:
+		work.Flushed = true
+	case work.Written = <-storage.Written:
+	case work.TablesFailed = <-storage.TablesFailed:
+	case <-ticks:
+		work.Tick = true
+	}
+
+	work.Began = beginTurn(storage, walLoop, len(work.Group) > 0)
+	return work
 }
 
 // entriesOf returns how many writes of users are in a group.

@@ -8,15 +8,36 @@ import (
 	"tandem/wire/proc"
 )
 
-// diskReport is what the disk's loop says: since when a write has been under way (0: none is), and then what it was, or
-// why it refuses writes.
+// diskLoop is a loop that requests wait for while it touches files. The loops for pruning, sync notes and marks are not
+// among them: a request waits for those only by way of the WAL's loop.
+type diskLoop int
+
+const (
+	walLoop    diskLoop = iota // writes wait for it, in storage.Disk
+	tablesLoop                 // scans wait for it, in storage.Hurry
+	diskLoops
+)
+
+// diskReport says that a loop begins a turn, that it waits for work (the zero Turn), or why the disk refuses writes.
 type diskReport struct {
-	Since   int64 // ns on the node's clock
-	Took    int64 // ns, of the write that is done; 0 while none is
+	Loop    diskLoop
+	Turn    shard.DiskTurn
+	Took    int64 // ns, of the write that the previous turn has done; 0 if it did none
 	Entries int   // writes of users in it
 	Bytes   int64 // of the WAL
-	Told    bool  // Full counts
+	Told    bool  // Full counts, and nothing else
 	Full    string
+}
+
+// beginTurn has a loop watched from now until its next report, whatever it does, and returns the time. awaited tells
+// whether a request already waits for this turn.
+func beginTurn(storage *storage, loop diskLoop, awaited bool) int64 {
+	turn := shard.DiskTurn{Began: proc.Clock()}
+	if awaited {
+		turn.Blocking = turn.Began
+	}
+	storage.Health <- diskReport{Loop: loop, Turn: turn}
+	return turn.Began
 }
 
 // diskFigures are what is known of the disk's writes since the start.
@@ -36,13 +57,14 @@ func count(f *diskFigures, r diskReport) {
 	}
 }
 
-// runDiskHealth is the loop that looks how long writes take. A node whose disk is slow or full asks for no lease,
-// promises none and takes no part in Raft, and says so in its pings. Once its write is done it takes part in Raft
-// again, and with each neighbour as its lease session decides (rule R12).
+// runDiskHealth is the loop that watches how long requests wait for the disk loops. A node whose disk is slow or full
+// asks for no lease, promises none and takes no part in Raft, and says so in its pings. Once its write is done it takes
+// part in Raft again, and with each neighbour as its lease session decides (rule R12).
 func runDiskHealth(node *node, storage *storage, peers *peers) {
 	look := time.NewTimer(time.Hour)
 	health := shard.DiskHealth{SlowAfter: int64(node.Config.SlowDisk), LookedAt: proc.Clock()}
-	since, full, told := int64(0), "", shard.DiskHealthy
+	turns := [diskLoops]shard.DiskTurn{}
+	full, told := "", shard.DiskHealthy
 	looks, figures := false, diskFigures{} // looks: the timer runs
 	for {
 		select {
@@ -55,7 +77,7 @@ func runDiskHealth(node *node, storage *storage, peers *peers) {
 			if b.Told {
 				full = b.Full
 			} else {
-				since = b.Since
+				turns[b.Loop] = b.Turn
 			}
 			if !looks { // an idle disk is not looked at
 				looks = true
@@ -67,9 +89,14 @@ func runDiskHealth(node *node, storage *storage, peers *peers) {
 		case <-look.C:
 			looks = false
 		}
-		health = shard.JudgeDisk(health, since, proc.Clock())
+
+		now := proc.Clock()
+		turns[walLoop] = shard.WatchTurn(turns[walLoop], len(storage.Disk) > 0, now)
+		turns[tablesLoop] = shard.WatchTurn(turns[tablesLoop], len(storage.Hurry) > 0, now)
+		health = shard.JudgeDisk(health, shard.BlockingSince(turns[:]), now)
+
 		state, reason := health.State, full
-		if idle := since == 0 && state == shard.DiskHealthy; !looks && !idle {
+		if idle := turns == [diskLoops]shard.DiskTurn{} && state == shard.DiskHealthy; !looks && !idle {
 			looks = true
 			look.Reset(shard.DiskLookEvery)
 		}

@@ -50,13 +50,18 @@ const flushNext = -1
 // runTables is the loop that writes to RocksDB, later than the log and one shard at a time, so that a list waits for
 // little but its own. Until then the replicas have the writes in memory (replica.Overlay). Their loops hear of it by
 // the disk's, in order with what is stored. A failure it tells once, and writes no more.
+//
+// Everything but its select is watched by runDiskHealth.
 func runTables(storage *storage) {
 	b, late, looks := backlog{shards: map[int]shardBacklog{}}, time.NewTimer(time.Hour), time.NewTimer(time.Hour)
 	// flushing: up to which batch memory is being moved into files
 	db, flushing, rings := store.DB{}, uint64(0), false
 	for {
 		work, err := tablesWork{}, error(nil)
-		select {
+		poll := false
+
+		storage.Health <- diskReport{Loop: tablesLoop}
+		select { // not watched: no case may touch RocksDB or a file
 		case work = <-storage.Tables:
 			if db, b = work.DB, addParts(b, work); !rings {
 				rings, _ = true, late.Reset(writeTablesAfter)
@@ -66,12 +71,16 @@ func runTables(storage *storage) {
 		case <-late.C:
 			b.due, rings = allDue(b), false
 		case <-looks.C:
-			if store.Flushed(db) {
-				storage.Flushed <- flushing
-			} else {
-				looks.Reset(askFlushedEvery)
-			}
+			poll = true
 		}
+		beginTurn(storage, tablesLoop, len(b.hurried) > 0)
+
+		if poll && store.Flushed(db) {
+			storage.Flushed <- flushing
+		} else if poll {
+			looks.Reset(askFlushedEvery)
+		}
+
 		atOnce := work.Done != nil || b.bytes >= writeAllAt
 		if atOnce {
 			b.due = allDue(b)
@@ -80,6 +89,7 @@ func runTables(storage *storage) {
 			b.due, flushing = append(allDue(b), flushNext), work.Sequence
 		}
 		for err == nil && (atOnce && len(b.due) > 0 || isIdle(storage) && len(b.due)+len(b.hurried) > 0) {
+			beginTurn(storage, tablesLoop, len(b.hurried) > 0) // a long backlog is not one slow write
 			s, own := 0, shardBacklog{}
 			if b, s, own = takeNext(b, len(storage.Tables) == 0); s == flushNext {
 				looks.Reset(askFlushedEvery)

@@ -12,7 +12,7 @@ import (
 // queuedTables returns a storage whose tables' queue has ten batches, each with a write of the shards 0 and 2.
 func queuedTables(t *testing.T) *storage {
 	s := &storage{Tables: make(chan tablesWork, tablesQueue), Hurry: make(chan int, 1),
-		Written: make(chan []storedPosition, 1), Flushed: make(chan uint64, 1)}
+		Written: make(chan []storedPosition, 1), Flushed: make(chan uint64, 1), Health: unwatched()}
 	var err error
 	if s.DB, err = store.AddFamilies(serviceWiring(t, t.TempDir(), testLayout, 0).DB, []int{0, 2}); err != nil {
 		t.Fatal(err)

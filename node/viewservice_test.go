@@ -29,7 +29,7 @@ func serviceWiring(t *testing.T, dir string, l shard.Layout, self int) *wiring {
 		t.Fatal(err)
 	}
 	wiring.DB = db
-	wiring.Health, wiring.Index = make(chan diskReport, 1<<16), make(chan indexNote, 1<<16) // whose loops do not run
+	wiring.Health, wiring.Index = unwatched(), make(chan indexNote, 1<<16) // whose loops do not run
 	return wiring
 }
 

@@ -65,7 +65,7 @@ type storage struct {
 	Marks map[int]shard.Mark // of damage, by shard, as they were at the start
 	// it was opened past files that cannot be read, and is to be opened anew when these are gone
 	Lenient bool
-	Damage  chan damageNote
+	Damage  chan damageNote // has room for every shard, so that a replica never waits for the file of marks
 	Disk    chan []store.Part
 	Fetches chan []fetch          // users that are to be read from files
 	Tables  chan tablesWork       // what the log has and the tables are to get
@@ -130,7 +130,7 @@ func newWiring(node node) *wiring {
 	w := &wiring{
 		node,
 		handles{ByShard: make([]*replicaHandle, l.Shards)},
-		storage{Damage: make(chan damageNote, 64), Disk: make(chan []store.Part, 2*replica.MaxPending*l.Shards),
+		storage{Damage: make(chan damageNote, l.Shards+1), Disk: make(chan []store.Part, 2*replica.MaxPending*l.Shards),
 			Fetches: make(chan []fetch, 64), Tables: make(chan tablesWork, tablesQueue), Hurry: make(chan int, 1<<10),
 			Flushed: make(chan uint64, 1), Written: make(chan []storedPosition, 1), TablesFailed: make(chan error, 1),
 			Synced: make(chan store.SyncNote, 1), Closed: make(chan segmentNote, 1<<10),

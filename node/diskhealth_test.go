@@ -1,0 +1,84 @@
+package main
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+// unwatched returns a channel for disk reports that are discarded.
+func unwatched() chan diskReport {
+	reports := make(chan diskReport)
+	go func() {
+		for range reports {
+		}
+	}()
+	return reports
+}
+
+// watchedWiring returns a wiring whose disk is watched, and the disk states that a lease session would be told.
+func watchedWiring(t *testing.T) (*wiring, <-chan shard.DiskState) {
+	t.Helper()
+	w := serviceWiring(t, t.TempDir(), testLayout, 0)
+	w.Config.SlowDisk = 10 * time.Millisecond
+	w.Health = make(chan diskReport, 64)
+	w.Views = &viewsHandle{Unhealthy: make(chan string, 1)}
+	w.Leases[1] = &leaseHandle{Disk: make(chan shard.DiskState, 1)}
+
+	go runDiskHealth(&w.node, &w.storage, &w.peers)
+	return w, w.Leases[1].Disk
+}
+
+// expectSlowOnlyAfter checks, while a loop hangs in background work, that the disk counts as healthy until a request
+// arrives, and as slow from then on.
+func expectSlowOnlyAfter(t *testing.T, states <-chan shard.DiskState, request func()) {
+	t.Helper()
+	select {
+	case state := <-states:
+		t.Fatalf("background work that delays no request put the disk in state %d", state)
+	case <-time.After(200 * time.Millisecond):
+	}
+
+	request()
+	select {
+	case state := <-states:
+		if state != shard.DiskSlow {
+			t.Fatalf("the disk is in state %d, expected it to be slow", state)
+		}
+	case <-time.After(30 * time.Second):
+		t.Fatal("a request waits for a loop that hangs, and the disk counts as healthy")
+	}
+}
+
+// The WAL's loop is watched outside of writes too: here it hangs in the turn that begins a segment on an idle node.
+func TestAHangWhileAnIdleSegmentBeginsIsNoticed(t *testing.T) {
+	w, states := watchedWiring(t)
+	part := store.SavedPart(store.RaftFamilyID(w.DB), nil, nil)
+	l := storeForTest(t, w, logFor(t, w), part)
+
+	w.Closed = make(chan segmentNote) // nobody receives, so the turn never ends
+	w.Flushed <- 1
+	go runDisk(&w.node, &w.handles, &w.storage, l)
+	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
+		if _, err := os.Stat(store.SegmentPath(w.Config.Data, 2)); err == nil {
+			break
+		} else if time.Now().After(deadline) {
+			t.Fatal(err)
+		}
+	}
+
+	expectSlowOnlyAfter(t, states, func() { w.Disk <- []store.Part{part} })
+}
+
+// Scans wait for the tables' loop, so a hang there is noticed even if too few writes arrive to fill its queue.
+func TestAHangOfTheTablesIsNoticed(t *testing.T) {
+	w, states := watchedWiring(t)
+	w.Tables = make(chan tablesWork)
+	go runTables(&w.storage)
+	w.Tables <- tablesWork{DB: w.DB, Done: make(chan error)} // nobody receives, so the turn never ends
+
+	expectSlowOnlyAfter(t, states, func() { hurryTables(&w.storage, 0) })
+}
