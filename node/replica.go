@@ -220,7 +220,8 @@ func ringEvents(events []*replica.Event, replicas []owned) []*replica.Event {
 func inspect(replicas []owned) []inspection {
 	list := make([]inspection, len(replicas))
 	for i := range replicas {
-		list[i] = inspection{replicas[i].state, replicas[i].users, replicas[i].served, replicas[i].turns, proc.Clock()}
+		list[i] = inspection{replicas[i].state, replicas[i].users, replicas[i].served, replicas[i].turns, proc.Clock(),
+			replicas[i].db}
 		s := &list[i].State
 		s.Leading.Pending, s.Waiting, s.Log.Window = nil, nil, replica.Window{}
 		s.Leading.Newest, s.Backing.Filled, s.Cache.Rows = nil, nil, nil

@@ -202,7 +202,8 @@ type inspection struct {
 	Users  uint64
 	Served served
 	Turns  turns
-	Now    int64 // ns on the node's clock
+	Now    int64    // ns on the node's clock
+	DB     store.DB // with the column family that holds this shard now
 }
 
 // served counts what a replica has answered since the start; of count and list, once a shard and request.

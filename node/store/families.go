@@ -2,6 +2,8 @@ package store
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 
@@ -57,13 +59,23 @@ func AddFamilies(db DB, held []int) (DB, error) {
 }
 
 // RenewFamily drops the column family of shard s with all its files, unread, and makes an empty one in its place.
-// Nothing may be written meanwhile. The old handle stays open for whoever reads by it, who closes it; until then the
-// files stay. Error: ErrStore.
+// Nothing may be written meanwhile. The old handle stays open for whoever reads by it, who closes it; the files are
+// open, and stay readable through it. Error: ErrStore.
 func RenewFamily(db DB, s int) (DB, error) {
 	name := db.families[s].Name()
+	files := db.rocks.GetLiveFilesMetaData()
 	if err := db.rocks.DropColumnFamily(db.families[s]); err != nil {
 		return db, fmt.Errorf("%w: dropping %s: %w", ErrStore, name, err)
 	}
+
+	// RocksDB would keep the files, with users that are deleted later, until the last value of DB with the old handle
+	// is gone, which may be never. One that cannot be removed now is removed by the next start.
+	for _, f := range files {
+		if f.ColumnFamilyName == name {
+			_ = os.Remove(filepath.Join(db.folder, f.Name))
+		}
+	}
+
 	family, err := db.rocks.CreateColumnFamily(db.options, name)
 	if err != nil {
 		return db, fmt.Errorf("%w: making %s: %w", ErrStore, name, err)

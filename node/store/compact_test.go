@@ -1,0 +1,248 @@
+package store
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/linxGnu/grocksdb"
+
+	"tandem/shard"
+	"tandem/shard/replica"
+)
+
+// garbageUsers is how many users layeredShard has: 40 in each bucket.
+const garbageUsers = 40 * 256
+
+// garbageKey returns the key of the nth user in list order.
+func garbageKey(n int) []byte {
+	return binary.BigEndian.AppendUint32([]byte{shard.UserPrefix, byte(n / 40), 2}, uint32(n))
+}
+
+// noise returns bytes that no compression shortens, so that a table file has them as they are.
+func noise(seed, size int) []byte {
+	b := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8), byte(seed >> 16)}).Read(b)
+	return b
+}
+
+func mustDo(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// layeredShard returns a store whose shard 0 is laid out like a large one, with many files in level 3, and which
+// compacts only when told to.
+func layeredShard(t *testing.T) (DB, Options) {
+	t.Helper()
+	c := Options{Data: t.TempDir(), Shards: 1, CacheMB: 8}
+	db, err := Open(c, false, false, true)
+	mustDo(t, err)
+	db, err = AddFamilies(db, []int{0})
+	mustDo(t, err)
+	mustDo(t, db.rocks.SetOptionsCF(db.families[0], []string{"target_file_size_base"}, []string{"65536"}))
+
+	for n := range garbageUsers {
+		mustDo(t, db.rocks.PutCF(db.write, db.families[0], garbageKey(n), noise(n, 100)))
+	}
+
+	options := grocksdb.NewCompactRangeOptions()
+	defer options.Destroy()
+	options.SetBottommostLevelCompaction(grocksdb.KForce)
+	options.SetChangeLevel(true)
+	options.SetTargetLevel(3)
+	db.rocks.CompactRangeCFOpt(db.families[0], grocksdb.Range{}, options)
+
+	if tables := TablesOf(db, 0); len(tables.Names) < 10 || tables.Deepest != 3 || !tables.Clean {
+		t.Fatalf("the shard is not layered: %+v", tables)
+	}
+
+	return db, c
+}
+
+func deleteUsers(t *testing.T, db DB, from, to, step int) {
+	t.Helper()
+	for n := from; n < to; n += step {
+		mustDo(t, db.rocks.DeleteCF(db.write, db.families[0], garbageKey(n)))
+	}
+}
+
+// inTables tells whether any table file in the directory, live or not, contains the marker.
+func inTables(t *testing.T, db DB, marker []byte) bool {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(db.folder, "*"+tableSuffix))
+	mustDo(t, err)
+
+	return slices.ContainsFunc(paths, func(path string) bool {
+		content, _ := os.ReadFile(path) // it may have been deleted since
+		return bytes.Contains(content, marker)
+	})
+}
+
+func countUsers(t *testing.T, db DB) (users int) {
+	t.Helper()
+	scan := OpenScan(db, 0)
+	defer CloseScan(scan)
+	mustDo(t, WalkScan(scan, []byte{shard.UserPrefix}, 0, func(_, _ []byte) bool {
+		users++
+		return true
+	}))
+	return users
+}
+
+func TestGarbageIsCountedAcrossARestartAndCompactedAway(t *testing.T) {
+	db, c := layeredShard(t)
+	deleteUsers(t, db, 0, 6000, 1)
+	mustDo(t, FlushShard(db, 0))
+	deleteUsers(t, db, 6000, 10000, 1)
+
+	if g, err := GarbageOf(db, 0, 240); err != nil || g.Deletes != 10000 || g.Bytes < 100*garbageUsers || g.Refilled {
+		t.Fatalf("in files and memory: %+v, %v", g, err)
+	}
+
+	mustDo(t, FlushShard(db, 0))
+	c.Data = t.TempDir()
+	mustDo(t, linkFiles(db.folder, c.Data))
+	db, err := Open(c, false, false, false)
+	mustDo(t, err)
+
+	before := TablesOf(db, 0)
+	if g, err := GarbageOf(db, 0, 240); err != nil || g.Deletes != 10000 || before.Clean || !inTables(t, db, noise(5, 100)) {
+		t.Fatalf("after a restart: %+v, %+v, %v", g, before, err)
+	}
+
+	Compact(db, 0, shard.AllBuckets())
+
+	after := TablesOf(db, 0)
+	if !Rewritten(before, after) || !after.Clean || after.Bytes > 2*240*100 || inTables(t, db, noise(5, 100)) {
+		t.Errorf("after the compaction: %+v", after)
+	}
+	if g, err := GarbageOf(db, 0, 240); err != nil || g.Deletes != 0 || countUsers(t, db) != 240 {
+		t.Errorf("after the compaction: %+v, %v", g, err)
+	}
+}
+
+func TestOnlyTheFilesOfHollowBucketsAreRewritten(t *testing.T) {
+	db, _ := layeredShard(t)
+
+	deleteUsers(t, db, 0, garbageUsers, 50)
+	sample, err := SampleShard(db, 0)
+	if err != nil || len(sample.Hollow) > 0 || sample.Users != 256*shard.SampleRun || sample.Bytes != 107*sample.Users {
+		t.Fatalf("with scattered deletes: %+v, %v", sample, err)
+	}
+
+	Compact(db, 0, shard.AllBuckets())
+	deleteUsers(t, db, 100*40, 120*40, 1)
+
+	sample, err = SampleShard(db, 0)
+	garbage, bad := GarbageOf(db, 0, uint64(countUsers(t, db)))
+	mustDo(t, err, bad)
+	buckets, due := shard.ReclaimSampled(garbage, sample, 24)
+	if !due || buckets != (shard.BucketRange{First: 100, Last: 119}) {
+		t.Fatalf("buckets %v, due %v, of %+v", buckets, due, sample)
+	}
+
+	before := TablesOf(db, 0)
+	Compact(db, 0, buckets)
+	after := TablesOf(db, 0)
+
+	kept := slices.DeleteFunc(before.Names, func(name string) bool { return !slices.Contains(after.Names, name) })
+	if sample, err = SampleShard(db, 0); err != nil || len(sample.Hollow) > 0 || len(kept) < len(after.Names)/2 {
+		t.Errorf("%d of %d files were kept; %+v, %v", len(kept), len(after.Names), sample, err)
+	}
+}
+
+func TestFilesThatAScanHoldsAreStrayUntilItIsClosed(t *testing.T) {
+	db, _ := layeredShard(t)
+	scan := OpenScan(db, 0)
+	deleteUsers(t, db, 5, 6, 1)
+	Compact(db, 0, shard.AllBuckets())
+
+	if stray, err := StrayTables(db); err != nil || len(stray) == 0 || !inTables(t, db, noise(5, 100)) {
+		t.Errorf("with an open scan: %v, %v", stray, err)
+	}
+
+	CloseScan(scan)
+
+	if stray, err := StrayTables(db); err != nil || len(stray) > 0 || inTables(t, db, noise(5, 100)) {
+		t.Errorf("without: %v, %v", stray, err)
+	}
+}
+
+// RocksDB's scans can lose the error of a level's second file. Its compactions must not.
+func TestACompactionThatMeetsCorruptionDropsNoFile(t *testing.T) {
+	db, _ := layeredShard(t)
+	deleteUsers(t, db, 0, garbageUsers, 7)
+	mustDo(t, FlushShard(db, 0))
+
+	before := TablesOf(db, 0)
+	victim := before.Names[len(before.Names)/2]
+	file, err := os.OpenFile(filepath.Join(db.folder, victim), os.O_WRONLY, 0)
+	mustDo(t, err)
+	_, err = file.WriteAt([]byte("corrupt"), 100)
+	mustDo(t, err, file.Close())
+
+	Compact(db, 0, shard.AllBuckets())
+
+	if after := TablesOf(db, 0); Rewritten(before, after) || !slices.Contains(after.Names, victim) {
+		t.Errorf("before %+v, after %+v", before, after)
+	}
+}
+
+func TestWipedDataAndAStoredWindowAreCompactedAway(t *testing.T) {
+	db, _ := layeredShard(t)
+	family, name := FamilyID(db, 0), noise(-1, 2000)
+	entries := []shard.Entry{{ID: "a", Name: string(name), LSN: 3}}
+	whole := &replica.Effect{LSN: 9, Entries: entries}
+	parts := []Part{WipePart(0, family), WindowPart(0, family, entries, 76), WholePart(0, family, whole, Buckets{}, 77)}
+	mustDo(t, WriteBatch(db, JoinParts(nil, parts)), FlushShard(db, 0))
+
+	stamp, err := RefillStamp(db, 0)
+	garbage, bad := GarbageOf(db, 0, 0)
+	mustDo(t, err, bad)
+	if stamp != 77 || !garbage.Refilled || !inTables(t, db, name[100:200]) || !inTables(t, db, noise(5, 100)) {
+		t.Fatalf("stamp %d, %+v", stamp, garbage)
+	}
+
+	for _, c := range []struct {
+		stamp int64
+		want  bool
+	}{{50, false}, {77, true}, {77, false}} { // the first is of an earlier snapshot
+		if erased, err := EraseWindow(db, 0, c.stamp); erased != c.want || err != nil {
+			t.Fatalf("%+v: erased %v, %v", c, erased, err)
+		}
+	}
+
+	Compact(db, 0, shard.AllBuckets())
+
+	garbage, err = GarbageOf(db, 0, 0)
+	if err != nil || garbage.Refilled || inTables(t, db, name[100:200]) || inTables(t, db, noise(5, 100)) {
+		t.Errorf("after the compaction: %+v, %v", garbage, err)
+	}
+
+	value, err := GetUser(db, 0, []byte(MetaWindow))
+	left, stamp, bad := ReadWindow(value)
+	if err != nil || bad != nil || len(left) > 0 || stamp != 77 {
+		t.Errorf("what a start reads of the window: %v, %d, %v, %v", left, stamp, err, bad)
+	}
+}
+
+func TestADroppedCopyLeavesNoFiles(t *testing.T) {
+	db, _ := layeredShard(t)
+	renewed, err := RenewFamily(db, 0)
+	mustDo(t, err)
+
+	if stray, err := StrayTables(renewed); err != nil || len(stray) > 0 {
+		t.Errorf("left: %v, %v", stray, err)
+	}
+	if users := countUsers(t, db); users != garbageUsers {
+		t.Errorf("a reader of the old copy finds %d users", users)
+	}
+}

@@ -1,0 +1,78 @@
+package store
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"runtime"
+
+	"github.com/linxGnu/grocksdb"
+)
+
+// A snapshot stores the sender's request-id window in the shard's meta, for a restart within the next seconds. Its
+// entries have names and emails, and no later delete touches them, so they are removed once they have expired.
+
+// RefillStamp returns when the last snapshot of shard s was complete, in ns on the node's clock; 0 if there was none,
+// or one is coming in. Error: ErrStore.
+func RefillStamp(db DB, s int) (int64, error) {
+	value, err := db.rocks.GetCF(db.read, db.families[s], []byte(MetaWindow))
+	runtime.KeepAlive(db.families[s]) // TakeFamily
+	if err != nil {
+		return 0, fmt.Errorf("%w: reading the request-id window of shard %d: %w", ErrStore, s, err)
+	}
+	defer value.Free()
+
+	if len(value.Data()) < 8 {
+		return 0, nil
+	}
+
+	return int64(binary.BigEndian.Uint64(value.Data())), nil
+}
+
+// EraseWindow removes the entries of the request-id window stored in shard s, and keeps its stamp, which the caller
+// has found expired. It reports whether there were any. The WAL does not record this: after a crash it is done again.
+// Error: ErrStore.
+func EraseWindow(db DB, s int, stamp int64) (erased bool, err error) {
+	options := grocksdb.NewDefaultReadOptions()
+	defer options.Destroy()
+	options.SetFillCache(false)
+	options.SetIterateUpperBound([]byte{MetaPrefix, MetaWindow[1] + 1})
+
+	family := db.families[s]
+	defer runtime.KeepAlive(family)
+
+	it := db.rocks.NewIteratorCF(options, family)
+	defer it.Close()
+
+	batch := grocksdb.NewWriteBatch()
+	defer batch.Destroy()
+
+	const msgpackNil = 0xc0
+	stamped := binary.BigEndian.AppendUint64(nil, uint64(stamp))
+	empty := append(stamped, msgpackNil)
+
+	for it.Seek([]byte(MetaWindow)); it.Valid(); it.Next() {
+		switch key := it.Key().Data(); {
+		case len(key) > len(MetaWindow):
+			batch.DeleteCF(family, key)
+		case it.Value().Size() > len(empty):
+			batch.PutCF(family, key, empty)
+		}
+	}
+
+	// A new snapshot may have replaced the shard meanwhile, and its window must stay.
+	current, err := db.rocks.GetCF(db.read, family, []byte(MetaWindow))
+	if err == nil {
+		defer current.Free()
+		err = it.Err()
+	}
+	if err == nil && batch.Count() > 0 && bytes.HasPrefix(current.Data(), stamped) {
+		erased = true
+		err = db.rocks.Write(db.write, batch)
+	}
+	if err != nil {
+		return false, fmt.Errorf("%w: erasing the request-id window of shard %d: %w", ErrStore, s, err)
+	}
+
+	return erased, nil
+}

@@ -1,0 +1,118 @@
+package shard
+
+// RocksDB compacts a level when it has grown, and deletes hardly make it grow: a delete adds a small tombstone and
+// leaves the user's value in an older file. Both take space, and every scan steps over both. The functions here decide
+// when a node compacts a shard itself. Each rule requires garbage in proportion to what the compaction rewrites.
+
+const (
+	// ReclaimEvery is the time in ns between two checks of a shard whose deletes continue, and between two samples.
+	ReclaimEvery = 20 * 1000 * 1000 * 1000
+
+	// SampleRun is how many live users a sample reads at the start of each bucket.
+	SampleRun = 4
+
+	// HollowGap is how many dead entries between two live users make a bucket hollow. A deleted user leaves two.
+	HollowGap = 64
+
+	// toleratedDeletes is how many tombstones all shards together may keep whatever their size. One page can cross
+	// all of them, at about 0.3 µs each.
+	toleratedDeletes = 12000
+
+	// toleratedBytes is how much garbage one shard may keep whatever its size. It takes fewestDeletes of the largest
+	// users.
+	toleratedBytes = 256 << 10
+	fewestDeletes  = toleratedBytes / MaxText
+)
+
+// Garbage is what a node knows about a replica's dead data without reading it.
+type Garbage struct {
+	Users    uint64 // that are live
+	Deletes  uint64 // tombstones, in memory and in files
+	Bytes    uint64 // of all keys and values in files, live or dead, uncompressed
+	Refilled bool   // a snapshot replaced the data, and the old data may still be in files
+}
+
+// BucketRange is the buckets from First to Last, both included.
+type BucketRange struct{ First, Last byte }
+
+// AllBuckets returns the range of a whole shard.
+func AllBuckets() BucketRange { return BucketRange{0, 255} }
+
+// Sample is what reading the first live users of each bucket has shown.
+type Sample struct {
+	Users, Bytes uint64 // that were read, and their keys and values
+	Hollow       []byte // the buckets in which a gap of HollowGap was met, in order
+}
+
+// Reclaiming is what a node remembers about one replica between two checks. Times are in ns.
+type Reclaiming struct {
+	Deletes   uint64 // at the last check
+	Sampled   uint64 // the tombstones at the last sample
+	SampledAt int64
+	BusySince int64 // since when every check has found new tombstones; 0 if the last one found none
+}
+
+// ReclaimAction is what to do about a replica's garbage.
+type ReclaimAction uint8
+
+// The actions.
+const (
+	KeepGarbage  ReclaimAction = iota
+	SampleShard                // the counts do not decide: take a Sample and call ReclaimSampled
+	CompactShard               // as a whole
+)
+
+// NextReclaim decides what to do about the garbage of one replica in a cluster of so many shards. While deletes
+// continue it waits, for ReclaimEvery at most: a later compaction has less to rewrite.
+func NextReclaim(r Reclaiming, g Garbage, shards int, now int64) (Reclaiming, ReclaimAction) {
+	r.BusySince = Since(r.BusySince, g.Deletes > r.Deletes, now)
+	r.Deletes = g.Deletes
+	r.Sampled = min(r.Sampled, g.Deletes)
+
+	if r.BusySince > 0 && now-r.BusySince < ReclaimEvery {
+		return r, KeepGarbage
+	}
+
+	if g.Refilled || g.Deletes >= deletesFloor(shards) && 4*g.Deletes >= g.Users {
+		return Reclaiming{SampledAt: r.SampledAt}, CompactShard
+	}
+
+	if g.Deletes < r.Sampled+fewestDeletes || r.SampledAt > 0 && now-r.SampledAt < ReclaimEvery {
+		return r, KeepGarbage
+	}
+
+	r.Sampled = g.Deletes
+	r.SampledAt = now
+
+	return r, SampleShard
+}
+
+// ReclaimSampled decides which buckets to compact when only a small share of a shard's users is deleted. That still
+// matters if they were much larger than the others, or neighbours in the list order.
+func ReclaimSampled(g Garbage, s Sample, shards int) (buckets BucketRange, due bool) {
+	live := g.Users * s.Bytes / max(1, s.Users)
+
+	// A sample can miss a few large live users, so the deletes must be able to account for the garbage.
+	dead := min(g.Bytes-min(g.Bytes, live), g.Deletes*MaxText)
+	if dead >= toleratedBytes && 2*dead >= live {
+		return AllBuckets(), true
+	}
+
+	hollow := uint64(len(s.Hollow))
+	if hollow > 0 && g.Deletes >= deletesFloor(shards) && 4*g.Deletes >= g.Users*hollow/256 {
+		return BucketRange{s.Hollow[0], s.Hollow[hollow-1]}, true
+	}
+
+	return BucketRange{}, false
+}
+
+// deletesFloor returns one shard's share of toleratedDeletes.
+func deletesFloor(shards int) uint64 { return uint64(toleratedDeletes / shards) }
+
+// CompactionRoom returns how many free bytes the compaction of a replica with files of that size needs. The new files
+// exist beside the old ones for a while, but deleted users are not in them: a full disk can be freed by deleting.
+func CompactionRoom(g Garbage, fileBytes uint64) uint64 {
+	liveShare := float64(g.Users+1) / float64(g.Users+g.Deletes+1)
+
+	return uint64(float64(fileBytes) * min(1, 2*liveShare))
+}
