@@ -298,6 +298,7 @@ func lineList(wiring *wiring, args []string) any {
 		}
 		store.CloseScan(scanned.Scan)
 		if err != nil {
+			tellUnread(&wiring.node, &wiring.handles, part.Shard, err, isCorrupt(scanned, err))
 			return fault{Error: err.Error()}
 		}
 		for _, r := range records {
@@ -374,25 +375,36 @@ func lineDigest(wiring *wiring, args []string) any {
 	if err != nil || s < 0 || s >= len(wiring.ByShard) || wiring.ByShard[s] == nil {
 		return fault{"bad shard", "DIGEST shard: a shard held here (SHARDS lists them)"}
 	}
-	hash, users := xxhash.New(), uint64(0)
+
 	began, scanned := time.Now(), scanOf(&wiring.handles, s)
 	defer store.CloseScan(scanned.Scan)
-	meta := readMeta(scanned.Scan)
-	see := func(key, value []byte) bool {
-		_, _ = hash.Write(key) // a hash never fails
-		_, _ = hash.Write(value)
-		users++
-		return true
+
+	hash, found := xxhash.New(), store.Buckets{}
+	meta, err := store.NewCursor(scanned.Scan)
+	if err == nil {
+		err = store.WalkScan(scanned.Scan, []byte{shard.UserPrefix}, 0, func(key, value []byte) bool {
+			_, _ = hash.Write(key) // a hash never fails
+			_, _ = hash.Write(value)
+			found[key[1]]++
+			return true
+		})
 	}
-	if err = meta.err; err == nil {
-		err = store.WalkScan(scanned.Scan, []byte{shard.UserPrefix}, 0, see)
+	if err == nil && meta.Last == 0 && store.Total(found) > 0 && !scanned.Leads && !scanned.View.InSync {
+		return fault{fmt.Sprintf("shard %d is being refilled here", s), "the same line again, later"}
+	}
+	if err == nil {
+		err = shard.CheckScan((*[256]uint64)(&meta.Counts), (*[256]uint64)(&found), 0, len(found))
 	}
 	if err != nil {
-		tellUnread(&wiring.node, &wiring.handles, s, err, store.IsDamage(err))
+		tellUnread(&wiring.node, &wiring.handles, s, err, isCorrupt(scanned, err))
 		return fault{Error: err.Error()}
 	}
+	if scanned.Damage != "" {
+		return fault{Error: fmt.Sprintf("this node's data of shard %d is damaged: %s", s, scanned.Damage)}
+	}
+
 	held := holdings(&wiring.node, &wiring.handles)
 	h := held[slices.IndexFunc(held, func(h heldReplica) bool { return h.Shard == s })]
-	return map[string]any{"shard": s, "role": h.Role, "users": users, "epoch": h.Epoch, "lsn": meta.last,
+	return map[string]any{"shard": s, "role": h.Role, "users": store.Total(found), "epoch": h.Epoch, "lsn": meta.Last,
 		"digest": strconv.FormatUint(hash.Sum64(), 16), "seconds": time.Since(began).Seconds()}
 }

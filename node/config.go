@@ -25,6 +25,7 @@ type config struct {
 	Cluster        string           `help:"Name of the cluster; kept in the data folder and checked on every connection." default:"tandem"`
 	Shards         int              `help:"Number of shards; fixed when the cluster is first started." default:"24"`
 	CacheMB        uint64           `name:"cache-mb" help:"Block cache of RocksDB, MiB. Row caches take up to a quarter more." default:"128"`
+	TableKB        uint64           `name:"table-kb" hidden:"" help:"Size of RocksDB's table files in KiB, so that tests get many files and levels from little data."`
 	WalKeepMB      uint64           `name:"wal-keep-mb" help:"How much of its WAL a node keeps at most for a peer that is away, MiB; what was written in the last seconds is kept in any case." default:"1024"`
 	RepairMB       uint64           `name:"repair-mb" help:"How much a repair sends to one node, MiB a second at most; requests go first." default:"16"`
 	Lease          time.Duration    `help:"For how long a node may serve after it asked its neighbour; less than --grace by more than clocks drift apart in it." default:"100ms"`
@@ -109,7 +110,7 @@ func loopCount(c *config) int {
 
 // storeOptions returns what the database is told of the settings.
 func storeOptions(c config) store.Options {
-	return store.Options{Data: c.Data, Shards: c.Shards, CacheMB: c.CacheMB}
+	return store.Options{Data: c.Data, Shards: c.Shards, CacheMB: c.CacheMB, TableKB: c.TableKB}
 }
 
 // cacheRows returns the size of the row cache of each of so many shards: together they take a quarter of what the block

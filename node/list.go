@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -49,7 +50,8 @@ func listPage(node *node, handles *handles, clients *clients, conn *conn, m *wir
 		case late != nil:
 			last = late
 		case err != nil:
-			last = unreadPage(node, handles, m, err)
+			tellUnread(node, handles, int(m.Shard), err, isCorrupt(scanned, err))
+			last = &wire.Message{Kind: wire.Error, ID: m.ID, Code: wire.Disk, Text: err.Error()}
 		case left == nil:
 			last = confirmation(m.ID, confirmed)
 		default:
@@ -155,10 +157,14 @@ func confirmation(id uint64, confirmed <-chan shard.Reply) *wire.Message {
 	}
 }
 
-// unreadPage is the error for a list whose shard cannot be read.
-func unreadPage(node *node, handles *handles, m *wire.Message, err error) *wire.Message {
-	tellUnread(node, handles, int(m.Shard), err, store.IsDamage(err))
-	return &wire.Message{Kind: wire.Error, ID: m.ID, Code: wire.Disk, Text: err.Error()}
+// isCorrupt tells whether an error of a scan means that the replica is corrupt. A backup that is out of sync may be
+// receiving a snapshot, whose users arrive before their counts.
+func isCorrupt(scanned shardScan, err error) bool {
+	if errors.Is(err, shard.ErrScan) {
+		return scanned.Leads || scanned.View.InSync
+	}
+
+	return store.IsDamage(err)
 }
 
 // tellUnread says that a shard cannot be read. Its replica hears of damage.
@@ -167,66 +173,4 @@ func tellUnread(node *node, handles *handles, s int, err error, damage bool) {
 	if damage {
 		handles.ByShard[s].In <- []*replica.Event{{Kind: replica.DataDamaged, Shard: s, Reason: err.Error()}}
 	}
-}
-
-// rest is what is still to be read of a list: from a key on but the first skip users, most of them.
-type rest struct {
-	start []byte
-	skip  uint64
-	most  uint64 // 0 when nothing is left
-}
-
-// startOf returns where a list begins, behind the id m.After or at m.Offset, in the order (bucket, id), and the number
-// of the shard's users. Whole buckets before the offset are skipped by their counts; those that are in doubt the scan
-// itself has.
-func startOf(l shard.Layout, scanned shardScan, m *wire.Message) (users uint64, at rest, err error) {
-	counts := scanned.Counts
-	for _, bucket := range scanned.Doubtful {
-		value, err := store.GetFrom(scanned.Scan, append([]byte(store.MetaBucket), bucket))
-		n, _, ok := store.ReadBucket(value)
-		if err == nil && value != nil && !ok {
-			err = fmt.Errorf("%w: bucket %d of shard %d has %d bytes", store.ErrStore, bucket, m.Shard, len(value))
-		}
-		if err != nil {
-			return 0, at, err
-		}
-		counts[bucket] = n
-	}
-	bucket, skip, users := shard.SkipBuckets((*[256]uint64)(&counts), m.Offset)
-	switch {
-	case len(m.After) > 0:
-		_, bucket := shard.ShardOf(l, string(m.After))
-		start := append(shard.AppendKey(nil, bucket, string(m.After)), 0)
-		return users, rest{start, 0, m.Limit}, nil
-	case bucket == len(counts): // behind the last user
-		return users, rest{}, nil
-	}
-	return users, rest{[]byte{shard.UserPrefix, byte(bucket)}, skip, m.Limit}, nil
-}
-
-// readRows reads the next users of a list from its scan, up to about so many bytes, and returns what is left of it.
-func readRows(scan store.Scan, at rest, bytes int) (records []wire.Record, left rest, err error) {
-	if at.most == 0 {
-		return nil, at, nil
-	}
-	var damaged error
-	size := 0
-	see := func(key, value []byte) bool {
-		id, _ := shard.KeyID(key)
-		r, bad := store.DecodeValue(value)
-		if damaged = bad; bad != nil {
-			return false
-		}
-		if size += len(value) + len(id) + entrySize; size > bytes && len(records) > 0 {
-			left = rest{start: append([]byte(nil), key...), most: at.most - uint64(len(records))}
-			return false
-		}
-		r.ID = id
-		records = append(records, wire.Record(r))
-		return uint64(len(records)) < at.most
-	}
-	if err = store.WalkScan(scan, at.start, at.skip, see); err == nil {
-		err = damaged
-	}
-	return records, left, err
 }

@@ -315,8 +315,9 @@ func giveScan(storage *storage, r *owned, ask scanAsk, events []*replica.Event) 
 	if r.state.Damage.Reason != "" { // nothing of it is given out, and a file of it may not be one to read (BadFiles)
 		open = store.OpenPastWipes
 	}
-	ask.opened <- shardScan{open(r.db, ask.shard), r.counts, replica.BucketsAhead(&r.state, (*[256]uint64)(&r.last)),
-		r.state.View.Leader == r.state.Self, r.state.Damage.Reason}
+	ask.opened <- shardScan{Scan: open(r.db, ask.shard), Counts: r.counts,
+		Doubtful: replica.BucketsAhead(&r.state, (*[256]uint64)(&r.last)),
+		Leads:    r.state.Known && r.state.View.Leader == r.state.Self, View: r.state.View, Damage: r.state.Damage.Reason}
 	if ask.confirmed == nil {
 		return events
 	}

@@ -28,7 +28,6 @@ type DB struct {
 	options  *grocksdb.Options
 	read     *grocksdb.ReadOptions
 	cached   *grocksdb.ReadOptions // for what is in memory only
-	scan     *grocksdb.ReadOptions
 	look     *grocksdb.ReadOptions // for iterators that may meet a file that cannot be opened
 	write    *grocksdb.WriteOptions
 }
@@ -54,6 +53,12 @@ func databaseOptions(c Options) *grocksdb.Options {
 	table.SetBlockSize(16 << 10)
 	table.SetFormatVersion(5)
 	o := grocksdb.NewDefaultOptions()
+	if size := c.TableKB << 10; size > 0 {
+		table.SetBlockSize(int(min(size/4, 16<<10)))
+		o.SetTargetFileSizeBase(size)
+		o.SetMaxBytesForLevelBase(4 * size)
+		o.SetLevel0FileNumCompactionTrigger(2)
+	}
 	o.SetBlockBasedTableFactory(table)
 	o.SetCreateIfMissing(true)
 	o.SetCompression(grocksdb.LZ4Compression)
@@ -94,6 +99,7 @@ type Options struct {
 	Data    string
 	Shards  int
 	CacheMB uint64 // of the block cache
+	TableKB uint64 // size of table files, for tests that need many files and levels; 0 for RocksDB's 64 MiB
 }
 
 // Open opens the database in folder c.Data, or, with create, makes one where there is none. It has what was flushed
@@ -125,12 +131,10 @@ func dbOf(c Options, o *grocksdb.Options, db *grocksdb.DB, names []string,
 		ids:     make([]uint32, c.Shards),
 		options: o,
 		read:    grocksdb.NewDefaultReadOptions(), cached: grocksdb.NewDefaultReadOptions(),
-		scan: grocksdb.NewDefaultReadOptions(),
 		look: grocksdb.NewDefaultReadOptions(), write: grocksdb.NewDefaultWriteOptions()}
 	st.write.DisableWAL(true)                     // the WAL is the node's own
 	st.write.SetIgnoreMissingColumnFamilies(true) // it may speak of copies of shards that were dropped since
 	st.cached.SetReadTier(grocksdb.BlockCacheTier)
-	st.scan.SetReadaheadSize(256 << 10)
 	st.look.SetIgnoreRangeDeletions(true)
 	for at, name := range names {
 		s := 0
@@ -349,8 +353,13 @@ func GetUser(db DB, s int, key []byte) ([]byte, error) {
 	return bytes.Clone(value.Data()), nil
 }
 
-// IsDamage tells whether an error means that data on the disk fails its checksum, or that a file of it is missing.
+// IsDamage tells whether an error means that data on the disk fails its checksum or disagrees with its counts, or that
+// a file of it is missing.
 func IsDamage(err error) bool {
+	if errors.Is(err, shard.ErrScan) {
+		return true
+	}
+
 	return err != nil && (strings.Contains(err.Error(), "Corruption: ") ||
 		strings.Contains(err.Error(), "No such file or directory"))
 }

@@ -7,47 +7,124 @@ import (
 	"github.com/linxGnu/grocksdb"
 )
 
-// Scan is an open reading of a shard as it was when it was opened, whatever becomes of the shard since. It must be
-// closed. One goroutine reads it at a time.
-type Scan struct{ it *grocksdb.Iterator }
+// Scan reads a shard as it was when the scan was opened. One goroutine uses it at a time, and must close it.
+//
+// It has two iterators, because neither is enough with RocksDB before 8.7. An iterator that applies range deletions
+// drops a whole level without an error if it cannot read the first block of the level's next file
+// (facebook/rocksdb#11782). Keys are then missing, and older values and deleted keys from lower levels appear, which no
+// count would reveal. An iterator that ignores range deletions does not take that path, but returns keys that a wipe
+// has deleted. So keys and values come from the second, and the first only says whether a key was wiped.
+type Scan struct {
+	all     *grocksdb.Iterator // ignores range deletions
+	live    *grocksdb.Iterator // applies them; nil for a scan past wipes
+	options [2]*grocksdb.ReadOptions
+}
+
+const scanReadahead = 256 << 10
 
 // OpenScan opens a scan of shard s, which takes some microseconds.
-func OpenScan(db DB, s int) Scan { return Scan{db.rocks.NewIteratorCF(db.scan, db.families[s])} }
+func OpenScan(db DB, s int) Scan {
+	// The snapshot gives both iterators the same sequence number. Once open, they pin the files that they need.
+	snapshot := db.rocks.NewSnapshot()
+	defer db.rocks.ReleaseSnapshot(snapshot)
 
-// OpenPastWipes opens a scan of shard s, of which a file cannot be opened, as BadFiles says. What was deleted as a
-// whole shows, if a file that can be read still has it.
-func OpenPastWipes(db DB, s int) Scan { return Scan{db.rocks.NewIteratorCF(db.look, db.families[s])} }
+	all := grocksdb.NewDefaultReadOptions()
+	all.SetSnapshot(snapshot)
+	all.SetIgnoreRangeDeletions(true)
+	all.SetReadaheadSize(scanReadahead)
 
-// CloseScan closes a scan, which is used no more.
-func CloseScan(scan Scan) { scan.it.Close() }
+	live := grocksdb.NewDefaultReadOptions() // no readahead: it finds in the block cache what the other has just read
+	live.SetSnapshot(snapshot)
 
-// WalkScan calls see with each key and value of a scan from start on but the first skip of them, both valid during the
-// call only, until see returns false. Error: ErrStore.
-func WalkScan(scan Scan, start []byte, skip uint64, see func(key, value []byte) bool) error {
-	for scan.it.Seek(start); skip > 0 && scan.it.Valid(); skip-- {
-		scan.it.Next()
+	return Scan{
+		all:     db.rocks.NewIteratorCF(all, db.families[s]),
+		live:    db.rocks.NewIteratorCF(live, db.families[s]),
+		options: [2]*grocksdb.ReadOptions{all, live},
 	}
-	for ; scan.it.Valid(); scan.it.Next() {
-		key, value := scan.it.Key(), scan.it.Value()
-		more := see(key.Data(), value.Data())
-		if !more {
+}
+
+// OpenPastWipes opens a scan of shard s, of which a file cannot be opened, as BadFiles says. Wiped keys appear if a
+// readable file still has them.
+func OpenPastWipes(db DB, s int) Scan {
+	return Scan{all: db.rocks.NewIteratorCF(db.look, db.families[s])}
+}
+
+// CloseScan closes a scan.
+func CloseScan(scan Scan) {
+	scan.all.Close()
+	if scan.live == nil {
+		return
+	}
+
+	scan.live.Close()
+	for _, o := range scan.options {
+		o.Destroy()
+	}
+}
+
+// WalkScan calls see with each key and value from start on, until see returns false. The first skip keys are passed
+// over. Key and value are valid during the call only. It does not verify the users against their counts: ReadUsers
+// does. Error: ErrStore.
+func WalkScan(scan Scan, start []byte, skip uint64, see func(key, value []byte) bool) error {
+	all, live := scan.all, scan.live
+	tracks := false // live is on the key that was visited last
+
+	for all.Seek(start); all.Valid(); {
+		key := all.Key().Data()
+
+		if tracks {
+			live.Next()
+			tracks = live.Valid() && bytes.Equal(live.Key().Data(), key)
+		}
+
+		if live != nil && !tracks {
+			live.Seek(key) // brings a dropped level back, or reports why it cannot be read
+			if !live.Valid() {
+				break
+			}
+
+			next := live.Key().Data()
+			tracks = bytes.Equal(next, key)
+			if !tracks { // wiped, and so is everything before next
+				all.Seek(next)
+				continue
+			}
+		}
+
+		if skip > 0 {
+			skip--
+		} else if !see(key, all.Value().Data()) {
 			return nil
 		}
+		all.Next()
 	}
-	if err := scan.it.Err(); err != nil {
+
+	err := all.Err()
+	if err == nil && live != nil {
+		err = live.Err()
+	}
+	if err != nil {
 		return fmt.Errorf("%w: walking a shard: %w", ErrStore, err)
 	}
+
 	return nil
 }
 
 // GetFrom returns a copy of the value of a key that a scan has; nil where there is none. Error: ErrStore.
 func GetFrom(scan Scan, key []byte) ([]byte, error) {
-	scan.it.Seek(key)
-	if err := scan.it.Err(); err != nil {
-		return nil, fmt.Errorf("%w: reading a scan: %w", ErrStore, err)
+	for _, it := range [...]*grocksdb.Iterator{scan.all, scan.live} {
+		if it == nil {
+			continue
+		}
+
+		it.Seek(key)
+		if err := it.Err(); err != nil {
+			return nil, fmt.Errorf("%w: reading a scan: %w", ErrStore, err)
+		}
+		if !it.Valid() || !bytes.Equal(it.Key().Data(), key) {
+			return nil, nil
+		}
 	}
-	if !scan.it.Valid() || !bytes.Equal(scan.it.Key().Data(), key) {
-		return nil, nil
-	}
-	return bytes.Clone(scan.it.Value().Data()), nil
+
+	return bytes.Clone(scan.all.Value().Data()), nil
 }

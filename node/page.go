@@ -1,0 +1,112 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/wire"
+)
+
+// rest is what remains to be read of a list. A list reads whole buckets, also where it returns only some of their
+// users, so that each bucket can be checked against its count (rule R27).
+type rest struct {
+	start []byte // key at which reading continues
+	after []byte // users up to this key are not returned; nil for none
+	skip  uint64 // nor are so many users after that
+	most  uint64 // users still to return; 0 when the list is complete
+
+	first         int // bucket in which reading began
+	counts, found *[256]uint64
+}
+
+// startOf returns where a list begins, after the id m.After or at m.Offset, in the order (bucket, id), and the number
+// of the shard's users. Buckets before the offset are skipped by their counts. Counts that may be ahead of the scan are
+// read from the scan itself.
+func startOf(l shard.Layout, scanned shardScan, m *wire.Message) (users uint64, at rest, err error) {
+	counts := [256]uint64(scanned.Counts)
+	for _, bucket := range scanned.Doubtful {
+		value, err := store.GetFrom(scanned.Scan, append([]byte(store.MetaBucket), bucket))
+		if err != nil {
+			return 0, at, err
+		}
+
+		n, _, ok := store.ReadBucket(value)
+		if value != nil && !ok {
+			return 0, at, fmt.Errorf("%w: the count of bucket %d does not decode", shard.ErrScan, bucket)
+		}
+		counts[bucket] = n
+	}
+
+	at = rest{most: m.Limit, counts: &counts, found: &[256]uint64{}}
+	at.first, at.skip, users = shard.SkipBuckets(&counts, m.Offset)
+	if len(m.After) > 0 {
+		_, bucket := shard.ShardOf(l, string(m.After))
+		at.first = int(bucket)
+		at.after = shard.AppendKey(nil, bucket, string(m.After))
+		at.skip = 0
+	}
+	if at.first == len(counts) { // beyond the last user
+		return users, rest{}, nil
+	}
+	at.start = []byte{shard.UserPrefix, byte(at.first)}
+
+	return users, at, nil
+}
+
+// readRows reads the next users of a list, up to about maxBytes, and returns what remains. The call that completes the
+// list also verifies it.
+func readRows(scan store.Scan, at rest, maxBytes int) ([]wire.Record, rest, error) {
+	if at.most == 0 {
+		return nil, at, nil
+	}
+
+	var records []wire.Record
+	var bad error
+	size, full := 0, false
+	end := len(at.counts) // the first bucket that is not read
+
+	err := store.WalkScan(scan, at.start, 0, func(key, value []byte) bool {
+		if len(key) < 2 || key[0] != shard.UserPrefix || int(key[1]) >= end {
+			return false
+		}
+
+		switch {
+		case at.most == 0 || bytes.Compare(key, at.after) <= 0:
+		case at.skip > 0:
+			at.skip--
+		default:
+			size += len(key) + len(value) + entrySize
+			if size > maxBytes && len(records) > 0 {
+				at.start = bytes.Clone(key)
+				full = true
+				return false
+			}
+
+			var user shard.Record
+			user, bad = store.DecodeValue(value)
+			user.ID, _ = shard.KeyID(key)
+			records = append(records, wire.Record(user))
+
+			at.most--
+			if at.most == 0 {
+				end = int(key[1]) + 1
+			}
+		}
+		at.found[key[1]]++
+
+		return bad == nil
+	})
+	if err == nil {
+		err = bad
+	}
+	if err != nil {
+		return nil, rest{}, err
+	}
+	if full {
+		return records, at, nil
+	}
+
+	return records, rest{}, shard.CheckScan(at.counts, at.found, at.first, end)
+}
