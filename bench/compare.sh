@@ -7,8 +7,13 @@
 # It needs wrk, etcd, curl and PostgreSQL. With INSTALL=1 it installs what is missing of them, with apt-get, after it has said
 # what. BESIDE="etcd postgres" says beside what Tandem is measured.
 #
+# To measure this build beside another build of Tandem, which needs only wrk and curl, name the directory of its binaries:
+#
+#   OTHER=bin/release-ad09b6c/bin CONNECTIONS=64 ROUNDS=6 bench/compare.sh
+#
 # Settings, in the environment: DURATION (10s) of each run, CONNECTIONS ("64 1 256": one run with each number), THREADS (2), USERS
-# (20000) that are there before, FILL (20s: time to make them), ROUNDS (1), PORT (7500: the first of the ports that are used).
+# (20000) that are there before, FILL (20s: time to make them), ROUNDS (1; every second one takes the stores in reverse
+# order), PORT (7500: the first of the ports that are used).
 #
 # Beside the rates stands the processor time that a request takes, by process: it varies less than they do.
 set -eu
@@ -20,8 +25,14 @@ users=${USERS:-20000}
 fill=${FILL:-20s}
 rounds=${ROUNDS:-1}
 port=${PORT:-7500}
+other_bin=${OTHER:-}
 beside=${BESIDE:-etcd postgres}
+[ -z "$other_bin" ] || beside="other ${BESIDE:-}"
 here=$(dirname "$0")
+
+# lua/load.lua has fresh ids for ten runs; an eleventh would create users that exist.
+runs=$((rounds * $(echo "$connections" | wc -w)))
+[ "$runs" -le 10 ] || { echo "compare: ROUNDS times the number of CONNECTIONS is $runs; expected at most 10" >&2; exit 1; }
 
 [ -x bin/bench ] || { echo "compare: bin/bench is missing; make build makes it" >&2; exit 1; }
 missing=
@@ -52,6 +63,7 @@ etcds=
 rest=
 finish() {
     bin/bench stop --dir "$dir/tandem" 2>/dev/null || true
+    [ -z "$other_bin" ] || bin/bench stop --dir "$dir/other" 2>/dev/null || true
     # shellcheck disable=SC2086 # several processes
     [ -z "$etcds$rest" ] || kill $etcds $rest 2>/dev/null || true
     for data in "$dir"/postgres/*/postmaster.pid; do
@@ -66,6 +78,15 @@ trap 'exit 1' INT TERM
 mkdir "$dir/tandem" "$dir/etcd" "$dir/postgres"
 bin/bench cluster --detach --dir "$dir/tandem" --port "$port" --http "127.0.0.1:$((port + 9))" >"$dir/cluster.txt" || { cat "$dir/cluster.txt"; exit 1; }
 tandem=http://127.0.0.1:$((port + 9))
+
+# This build's bench starts the other build, too, so that both clusters get the same flags and environment.
+other=http://127.0.0.1:$((port + 49))
+if [ -n "$other_bin" ]; then
+    bin/bench cluster --detach --bin "$other_bin" --dir "$dir/other" --port "$((port + 40))" --http "${other#http://}" \
+        >"$dir/cluster.txt" || { cat "$dir/cluster.txt"; exit 1; }
+    echo "tandem: $(bin/node --version)" >&2
+    echo "other:  $("$other_bin/node" --version)" >&2
+fi
 
 # start_etcd starts three nodes and finds their leader, to which the requests go: that is one hop less than by a follower.
 start_etcd() {
@@ -133,8 +154,6 @@ spent() {
     done
     echo "$sum"
 }
-gateway=$(cat "$dir/tandem/gateway.pid")
-nodes=$(cat "$dir"/tandem/db-*.pid)
 ticks=$(getconf CLK_TCK)
 # databases: the processes of PostgreSQL, of which each connection has one.
 databases() {
@@ -147,7 +166,7 @@ databases() {
 # makes the whole script fail at its end.
 failed=0
 load() {
-    case "$1" in tandem) url=$tandem ;; etcd) url=$etcd ;; *) url=$postgres ;; esac
+    case "$1" in tandem) url=$tandem ;; other) url=$other ;; etcd) url=$etcd ;; *) url=$postgres ;; esac
     [ "$5" -ge "$threads" ] && run_threads=$threads || run_threads=1
     wrk -t "$run_threads" -c "$5" -d "$4" --timeout 5s -s "$here/lua/load.lua" "$url" -- "$1" "$2" "$3" "$users" "$run_threads" >"$dir/wrk.txt" 2>&1 || { cat "$dir/wrk.txt" >&2; exit 1; }
     result=$(sed -n 's/^RESULT //p' "$dir/wrk.txt")
@@ -170,12 +189,13 @@ printf '%-8s %-8s %11s %10s %8s %8s %8s %7s   %s\n' store what connections reque
     'processor µs a request' | tee "$dir/table.txt"
 run=0
 round=0
+targets="tandem $beside"
 while [ "$round" -lt "$rounds" ]; do
     for count in $connections; do
         for act in create update read; do
-            for target in tandem $beside; do
+            for target in $targets; do
                 case "$target" in
-                tandem) front=gateway back=nodes fronts=$gateway backs=$nodes ;;
+                tandem | other) front=gateway back=nodes fronts=$(cat "$dir/$target/gateway.pid") backs=$(cat "$dir/$target"/db-*.pid) ;;
                 etcd) front='' back=etcd fronts='' backs=$etcds ;;
                 *) front=pgrest back=postgres fronts=$rest backs=$(databases) ;;
                 esac
@@ -195,12 +215,23 @@ while [ "$round" -lt "$rounds" ]; do
         run=$((run + 1))
     done
     round=$((round + 1))
+    # A store's compactions slow down the one that is measured after it.
+    # shellcheck disable=SC2086 # a list of names
+    targets=$(printf '%s\n' $targets | tac)
 done
-awk 'NR > 1 { if (!($3 in seen)) { seen[$3]; order[++m] = $3 } rate[$1, $2, $3] += $4; middle[$1, $2, $3] += $5 }
+awk 'NR > 1 { if (!($3 in seen)) { seen[$3]; order[++m] = $3 } rate[$1, $2, $3] += $4; middle[$1, $2, $3] += $5
+        each[$1, $2, $3, ++rounds[$1, $2, $3]] = $4 }
     END { print ""; n = split("create update read", acts, " "); k = split(beside, others, " ")
         for (o = 1; o <= k; o++) for (j = 1; j <= m; j++) for (i = 1; i <= n; i++) {
             at = acts[i] SUBSEP order[j]; other = others[o]
-            if (rate[other, at] > 0) printf "%s connections: Tandem does %.2f times the %ss of %s, p50 %.2f of its\n", \
-                order[j], rate["tandem", at] / rate[other, at], acts[i], other, middle["tandem", at] / middle[other, at]
+            if (rate[other, at] == 0) continue
+            low = high = ""
+            for (r = 1; r <= rounds[other, at]; r++) if (each[other, at, r] > 0) {
+                ratio = each["tandem", at, r] / each[other, at, r]
+                if (low == "" || ratio < low) low = ratio
+                if (high == "" || ratio > high) high = ratio
+            }
+            printf "%s connections: Tandem does %.3f times the %ss of %s (%.2f to %.2f by round), p50 %.2f of its\n", order[j], \
+                rate["tandem", at] / rate[other, at], acts[i], other, low, high, middle["tandem", at] / middle[other, at]
         } }' beside="$beside" "$dir/table.txt"
 [ "$failed" = 0 ]

@@ -1,4 +1,4 @@
--- The requests of compare.sh, for wrk. Arguments: target (tandem or etcd), what to do (fill, create, update, read), a number
+-- The requests of compare.sh, for wrk. Arguments: target (etcd, or any other name for the REST calls), what to do (fill, create, update, read), a number
 -- that sets apart the fresh ids of this run, how many users are there from the fill, and the number of threads.
 --
 -- Both targets get the same JSON as value. An etcd key and value travel in base64; an id starts at a multiple of three bytes and
