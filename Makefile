@@ -35,10 +35,12 @@ EACH :=
 BASE :=
 TLS :=
 RESULTS := results
+# The oldest release that a cluster can be upgraded from while it runs.
+RELEASE := ad09b6c
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build run bench chaos test console-test race lint fuzz sim planted images sbom compose-test clean
+.PHONY: help deps test-deps build run bench chaos build-release upgrade test console-test race lint fuzz sim planted images sbom compose-test clean
 
 help: ## lists the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' Makefile
@@ -85,6 +87,17 @@ bench: build ## a minute of CRUD load with a kill and a restart in it, judged; R
 
 chaos: build ## nodes are killed, paused and cut off under load, 200 times each; CHAOS=short does each twice, and a few kinds of failing disks; KINDS=disk: their disks fail; TLS=1: with TLS between the processes; EACH=how many
 	@$(if $(TLS),bin/node certs init --if-missing --dir $(RESULTS)/certs && TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench chaos --each $(or $(EACH),$(if $(filter short,$(CHAOS)),2,200)) $(if $(KINDS),--kinds $(KINDS)) --out $(RESULTS)/chaos $(ARGS)
+
+# The sources stay beside the binaries: the list of released interfaces is made from both.
+build-release: ## builds a released commit from the history, in bin/release-COMMIT; RELEASE=commit
+	@commit=$$(git rev-parse --verify --quiet --short '$(RELEASE)^{commit}') || { \
+	  echo "$(RELEASE) is not in this repository's history; a shallow clone needs: git fetch --unshallow"; exit 1; }; \
+	dir=bin/release-$(RELEASE); rm -rf "$$dir"; mkdir -p "$$dir"; \
+	git archive "$$commit" | tar -x -C "$$dir"; \
+	$(MAKE) -C "$$dir" build COMMIT="$$commit"
+
+upgrade: build build-release ## a rolling upgrade from a release to this build, under load and with kills; RELEASE=commit, ARGS=further flags
+	@bin/bench upgrade --from bin/release-$(RELEASE)/bin --out $(RESULTS)/upgrade $(ARGS)
 
 test: deps ## runs all tests; TESTFLAGS=flags of go test
 	@go test -timeout 20m $(TESTFLAGS) $$(go list ./... | grep -v '/bench/lint$$')

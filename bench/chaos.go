@@ -50,12 +50,18 @@ func (asked chaosCommand) Run(e ending) error {
 		return total.failed
 	}
 	v := chaosVerdict(total, c.Strict, len(list))
+	return publishChaos(total, chaosText(total)+disksText(total), v, filepath.Join(c.Out, "chaos.json"))
+}
+
+// publishChaos writes a report to a file and prints its summary. It returns the verdict as an error unless that is a
+// pass.
+func publishChaos(total chaosReport, summary string, v verdict, path string) error {
 	text, err := json.MarshalIndent(total, "", "  ")
 	if err == nil {
-		err = os.WriteFile(filepath.Join(c.Out, "chaos.json"), append(text, '\n'), 0o644)
+		err = os.WriteFile(path, append(text, '\n'), 0o644)
 	}
 	// when the file is there: whoever is to read it may be gone
-	fmt.Print(chaosText(total), disksText(total), v.Word, "\n")
+	fmt.Print(summary, v.Word, "\n")
 	if v.Code == exitWrong || err == nil && v.Code != exitPass {
 		return v
 	}
@@ -122,6 +128,10 @@ func clusterFolder(out string, number int) string {
 
 // roundOf returns how many of some trials make a round. A trial that hits the only copy is one by itself.
 func roundOf(list []trial, most int) []trial {
+	if last := slices.IndexFunc(list, func(t trial) bool { return t.EndRound }); last >= 0 {
+		return list[:last+1]
+	}
+
 	n := slices.IndexFunc(list, func(t trial) bool { return isLone(t.Kind) })
 	switch {
 	case n == 0:
@@ -229,6 +239,7 @@ func sumRound(r chaosRound) chaosRound {
 	for id, u := range r.ran.Back.Users {
 		r.total.users[id] = u
 	}
+	r.total.uncreated += r.ran.Missing
 	r.total = addRound(r.total, r.one, r.ran.Stalls)
 	return r
 }

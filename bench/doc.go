@@ -4,6 +4,7 @@
 //	bench run       loads a cluster and judges it: budget, faults, wrong answers
 //	bench compare   loads two services in turn, and shows how they stand to each other
 //	bench chaos     the same for a cluster of its own, whose nodes and disks are made to fail again and again
+//	bench upgrade   the same for a cluster of its own that is upgraded from a release, one process at a time
 //	bench verify    compares the digests of both replicas of every shard
 //	bench space     bytes on disk over bytes of the users' JSON
 //	bench micro     nodes touched by each operation in clusters of several sizes
@@ -27,6 +28,7 @@
 //	run.go       bench run: settings, cluster, job, report
 //	compare.go   bench compare: rounds, ratios
 //	chaos.go     bench chaos: rounds of faults, and the final checks
+//	upgrade.go   bench upgrade; its steps are in upgradeplan.go (pure) and upgradewipe.go
 //	verify.go    bench verify
 //	space.go     bench space
 //	micro.go     bench micro
@@ -85,7 +87,7 @@
 //	publish.go   the files of a report, and comparison with an earlier one
 //	ci.go        the verdict for CI: JUnit's XML, annotations
 //	live.go      progress
-//	compare.sh   wrk against Tandem and against etcd in one run; its requests are in lua/
+//	compare.sh   wrk against Tandem and against etcd, PostgreSQL or another build in one run; its requests are in lua/
 //
 // The tests in this folder start real processes. The house rules are tests of their own, in bench/lint.
 package main

@@ -37,6 +37,7 @@ type chaosReport struct {
 	Disks     map[string]diskFaultCost `json:"disks,omitempty"`
 	Trials    []diskTrial              `json:"diskTrials,omitempty"`
 	users     map[string]user          // what was read back, for the end
+	uncreated int                      // users of the rounds' load phases that could not be created
 	failed    error                    // why there is no further cluster
 }
 

@@ -18,6 +18,7 @@ type settings struct {
 	Run     runCommand       `cmd:"" help:"Load a cluster on a schedule and judge it: budget, faults, wrong answers."`
 	Compare compareCommand   `cmd:"" help:"Load two services in turn and show how their latencies stand to each other."`
 	Chaos   chaosCommand     `cmd:"" help:"Load a cluster of its own while its nodes are killed, paused and cut off, and judge what it answered."`
+	Upgrade upgradeCommand   `cmd:"" help:"Upgrade a cluster of its own under load, one process at a time, and check its responses."`
 	Verify  verifyCommand    `cmd:"" help:"Compare the digests of both replicas of every shard."`
 	Space   spaceCommand     `cmd:"" help:"Bytes on disk over bytes of the users' JSON."`
 	Micro   microCommand     `cmd:"" help:"Nodes touched by each operation in clusters of several sizes."`

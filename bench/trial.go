@@ -28,6 +28,11 @@ type trial struct {
 	Lasts time.Duration
 	Order []int  // in which nodes are started again
 	Draw  uint64 // what else is left to chance in a trial of a disk
+
+	// Of a trial of an upgrade:
+	Stop     string // the kind of step that ends the process
+	Bin      string // the directory of the binary that it is started with
+	EndRound bool   // everything is checked after it
 }
 
 // shortest and longest lengths of a fault of each kind. The table never changes.
@@ -73,6 +78,9 @@ func stepsOf(t trial, names []string) (begin, end []cluster.Step) {
 	one := func(kind, other string, oneWay bool) []cluster.Step {
 		return []cluster.Step{{Kind: kind, Node: t.Node, Other: other, OneWay: oneWay}}
 	}
+	if t.Bin != "" {
+		return one(t.Stop, "", false), []cluster.Step{{Kind: cluster.FaultStart, Node: t.Node, Bin: t.Bin}}
+	}
 	heal := []cluster.Step{{Kind: cluster.FaultHeal}}
 	switch t.Kind {
 	case trialKill, trialTerm:
@@ -108,9 +116,12 @@ func trials(list []trial, at cluster.Site) script {
 	return func(begin, _ time.Time, events chan<- event, quit <-chan struct{}, ended chan<- error) {
 		for _, t := range list {
 			done, r := make(chan error, 1), trialRun{t, at, begin, events, quit}
-			if isDisk(t.Kind) {
+			switch {
+			case isDisk(t.Kind):
 				go tryDiskFault(r, done)
-			} else {
+			case t.Kind == trialWipe:
+				go tryWipe(r, done)
+			default:
 				go tryFault(r, done)
 			}
 			if err := <-done; err != nil {

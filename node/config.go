@@ -103,7 +103,7 @@ func check(c config) ([]member, int, error) {
 	return members, self, nil
 }
 
-// loopCount returns how many loops share the node's replicas. Unlike NumCPU, GOMAXPROCS follows a cgroup's CPU quota.
+// loopCount returns how many loops share the node's replicas. GOMAXPROCS follows a cgroup's CPU quota.
 func loopCount(c *config) int {
 	return cmp.Or(c.Loops, max(1, runtime.GOMAXPROCS(0)/2))
 }

@@ -16,6 +16,7 @@
 //	operate.go  steps done to processes and connections: signals, starts, cuts
 //	proxy.go    the connections between processes, which can be cut
 //	disk.go     steps done to a node's disk and data
+//	wipe.go     a node loses its data directory, at a moment when that loses no user
 //	shim.go     the rules by which a disk fails, and the library that obeys them (shim/shim.c)
 //	place.go    which file, which byte, how much is lost (pure)
 //	sync.go     when all replicas are in sync

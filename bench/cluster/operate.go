@@ -44,6 +44,12 @@ func operate(p Plan, processes []Process, links []link, orders <-chan Order, bac
 		case FaultLook:
 			o.Done <- strangeEnd(processes, ended)
 		case FaultStart, FaultLaunch, FaultRevive:
+			if o.Step.Bin != "" {
+				other := p
+				other.Bin = o.Step.Bin
+				argvs[at] = Commands(other)[at]
+			}
+
 			child, err := bringUp(p.Dir, processes[at], argvs[at], o.Step)
 			processes[at], ended[at] = child, err != nil && ended[at]
 			switch {

@@ -42,6 +42,7 @@ type Step struct {
 	Node    string
 	Other   string // of a cut: the other side; peers for all other nodes, all for everything else
 	OneWay  bool
+	Bin     string // of a start: the directory of the binary to run from now on; empty keeps the one before
 	File    string // of a flip: the kind of file
 	Section string // of a flip: the section of a table file
 	Chance  uint64 // which file and which bit, or how much is lost
