@@ -24,22 +24,28 @@ const scanReadahead = 256 << 10
 
 // OpenScan opens a scan of shard s, which takes some microseconds.
 func OpenScan(db DB, s int) Scan {
-	// The snapshot gives both iterators the same sequence number. Once open, they pin the files that they need.
-	snapshot := db.rocks.NewSnapshot()
-	defer db.rocks.ReleaseSnapshot(snapshot)
-
 	all := grocksdb.NewDefaultReadOptions()
-	all.SetSnapshot(snapshot)
 	all.SetIgnoreRangeDeletions(true)
 	all.SetReadaheadSize(scanReadahead)
 
 	live := grocksdb.NewDefaultReadOptions() // no readahead: it finds in the block cache what the other has just read
-	live.SetSnapshot(snapshot)
 
-	return Scan{
-		all:     db.rocks.NewIteratorCF(all, db.families[s]),
-		live:    db.rocks.NewIteratorCF(live, db.families[s]),
-		options: [2]*grocksdb.ReadOptions{all, live},
+	// Both iterators must see the same writes, so they are opened again if a batch came in between, which is rare. A
+	// RocksDB snapshot would have to live as long as the scan, because an iterator reads it at each file with a range
+	// deletion, and would keep compactions from dropping deleted users meanwhile.
+	for {
+		sequence := db.rocks.GetLatestSequenceNumber()
+		scan := Scan{
+			all:     db.rocks.NewIteratorCF(all, db.families[s]),
+			live:    db.rocks.NewIteratorCF(live, db.families[s]),
+			options: [2]*grocksdb.ReadOptions{all, live},
+		}
+		if db.rocks.GetLatestSequenceNumber() == sequence {
+			return scan
+		}
+
+		scan.all.Close()
+		scan.live.Close()
 	}
 }
 
