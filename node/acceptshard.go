@@ -136,7 +136,7 @@ func unmarkShard(a accepting) accepting {
 }
 
 // salvageFiles opens, if one of the chosen shards has a file that cannot be opened, a copy of the store that lacks such
-// files: RocksDB makes a new manifest of all that it can read. One file that spans a whole shard would else hide all
+// files (store.Salvage). One file that spans a whole shard would else hide all
 // others, and what was deleted as a whole would show. The copy is of links to the files, and goes when the command
 // ends.
 func salvageFiles(a accepting) accepting {

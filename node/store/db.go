@@ -334,6 +334,9 @@ func CachedUser(db DB, s int, key []byte) (value []byte, known bool) {
 	if !found.Exists() {
 		return nil, true
 	}
+	if found.Size() == 0 { // no user is empty: RocksDB says this of a table file that is not open (rocksbugs.go)
+		return nil, false
+	}
 	return bytes.Clone(found.Data()), true
 }
 

@@ -1,0 +1,68 @@
+package store
+
+// This file lists the bugs of RocksDB 7.8.3 that were fixed in later releases, up to 11.8, and that can give a wrong
+// result without an error. Each has a guard, or a reason why it cannot occur here. Read it before using a new feature
+// of RocksDB. Numbers are pull requests of facebook/rocksdb; rocksbugs_test.go tests the claims with corrupt files.
+//
+// # Guarded
+//
+// A level is dropped from an iterator (#11782, fixed in 8.7). An iterator that applies range deletions steps from one
+// file of a level to the next without checking the status. If the next file's first block is unreadable, the scan
+// continues without that level. A related bug lets a range deletion reset an error that was already recorded (#11786).
+// Both are in code that only runs when range deletions are applied, so:
+//
+//   - A Scan takes keys and values from an iterator that ignores them. That covers ReadLeft too.
+//   - ReadSaved, CheckLocal and BadFiles use only such an iterator (DB.look).
+//   - The sample that decides on a compaction can be short, which costs at most a needless or a late compaction.
+//
+// A read from memory returns an empty value (#12443, 9.1). With kBlockCacheTier, a table file that is not open counts
+// as having the key, with an empty value. That happens after a lenient open, which skips files that it cannot read.
+// No user is empty, so CachedUser reports the key as unknown, and GetUser then finds the value or the error.
+//
+// A range deletion corrupts a memtable (#12558, 9.2). Insert hints are shared between the skip list of keys and that
+// of range deletions, by the key's prefix. WipePart is the only range deletion, and starts with a byte that no key
+// starts with (hintBytes).
+//
+// A repair misorders files (related to #10922, 7.10). RepairDB puts every file on level 0, which 7.8.3 orders by
+// sequence numbers. Those of compacted files overlap, so the repair fails its consistency check, or reads prefer an
+// older file. Salvage repairs only scratch stores of one file, and removes unreadable files from the manifest itself.
+//
+// # Cannot occur
+//
+// A compaction loses keys after a read error (also #11782). That needs the compaction iterator of later releases, which
+// merges range deletions as a scan does. In 7.8.3 a compaction keeps them apart (VersionSet::MakeInputIterator), so
+// every step checks the status; it fails and keeps its inputs, also with paranoid checks off. This matters for an
+// upgrade of the library: go to 8.7 or later, not to a release in between. A flush reads no table file.
+//
+// A point read returns "not found" after an error. Version::Get stops at the first file that fails, a filter that
+// cannot be read counts as a match, and a file whose range deletions cannot be read does not open. The false "not
+// found" that was fixed in 8.7 needs RocksDB's row cache, which is off.
+//
+// Failed flushes reorder updates or delete each other's files (fixed in 7.8.2; #11865, 8.7). Both need two flushes at
+// once, and two background jobs allow one. Raising SetMaxBackgroundJobs to 8 would allow two.
+//
+// An atomic flush omits a column family while RocksDB's WAL is off (#11148, 8.1). Flushes are not atomic here. Each
+// column family records the last batch that it has, and Replay continues each from its own. The bugs of RocksDB's WAL
+// do not apply, because nothing is written to it.
+//
+// SetOptions is undone by a flush or compaction that was running (#13294, 9.11). Only the copy of the options that
+// serves reads and write stalls is reverted. The one option that is changed here, disable_auto_compactions, is read
+// from the column family's own copy when a compaction is picked. The races between SetOptions and creating or dropping
+// a column family (8.8, 9.0) can leave a stale OPTIONS file, which Open never reads.
+//
+// A manual compaction overlaps ingested files or leaves its output uncompactable (7.10; #13009, 9.7), or a compaction
+// drops a key under a snapshot at sequence 0 (#13155, 9.10). These need change_level, file ingestion or snapshots,
+// none of which is used.
+//
+// A memtable's filter uses the wrong prefix (9.7), or a backward seek misses keys (9.5). There is no prefix extractor,
+// filters are of whole keys, and iterators only move forward. The bugs of readahead need async_io or
+// auto_readahead_size; scans use a fixed size.
+//
+// The remaining fixes of wrong results concern features that are not used: MultiGet, MultiScan, merge operators,
+// transactions, timestamps, blob files, wide columns, secondary caches, backups and checkpoints, and compaction styles
+// and priorities other than the default.
+//
+// # Not silent
+//
+// Writes can stay stalled because no compaction is scheduled (#11764, 8.7). The node sees that as a slow disk, and its
+// neighbours take over.
