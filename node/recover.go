@@ -117,6 +117,9 @@ func readFolder(s starting) starting {
 	if store.NameManifest(folder, s.names) {
 		s.wiring.Log.Warn("CURRENT was damaged or missing; it names the only manifest again")
 	}
+
+	// Before anything that could set the store aside.
+	_, s.err = store.CheckFormat(folder)
 	return s
 }
 

@@ -220,14 +220,14 @@ func chainText(chain []*place) string {
 }
 
 // isStartUp tells whether a chain that begins at a function is start-up code or a command-line tool: main, a step of a
-// node's start, a subcommand (its first parameter is the arguments), or anything in bench.
+// node's start or of accept-loss, a subcommand (its first parameter is the arguments), or anything in bench.
 func isStartUp(o types.Object, at *place) bool {
 	first := ""
 	if params := o.(*types.Func).Signature().Params(); params.Len() > 0 {
 		first = params.At(0).Type().String()
 	}
 	return o.Name() == "main" || first == "[]string" || first == modulePath+"/node.starting" ||
-		strings.HasPrefix(at.pkg, "bench")
+		first == modulePath+"/node.accepting" || strings.HasPrefix(at.pkg, "bench")
 }
 
 // checkChains limits how long a chain of our own functions may be, from main, the start of a goroutine, or a function

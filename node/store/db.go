@@ -104,8 +104,12 @@ type Options struct {
 
 // Open opens the database in folder c.Data, or, with create, makes one where there is none. It has what was flushed
 // before: Replay adds what the WAL has beyond that. A lenient one passes over files that cannot be read; without
-// compactions its files stay as they are. Error: ErrStore.
+// compactions its files stay as they are. Errors: ErrStore; ErrFolder for another format, which is left unchanged.
 func Open(c Options, lenient, compactions, create bool) (DB, error) {
+	if _, err := CheckFormat(c.Data); err != nil {
+		return DB{}, err
+	}
+
 	base := databaseOptions(c)
 	base.SetCreateIfMissing(create)
 	o := openOptions(base, lenient, compactions)

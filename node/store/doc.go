@@ -1,5 +1,5 @@
 // Package store is a node's data folder: the WAL, the RocksDB database behind it, and the files that lie
-// beside those. It is the only package that knows RocksDB, and the one that writes and reads the files of the log,
+// beside those. It is the only serving code that knows RocksDB, and the one that writes and reads the files of the log,
 // whose format package wal knows. It knows the values of package shard, and neither the wire, nor connections, nor
 // loops: its functions do one thing when they are called, and the node's loops decide when that is.
 //

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -12,7 +13,7 @@ import (
 	"tandem/shard/views"
 )
 
-// Identity is what a data folder says about itself; it is written when the folder is first used and never changes.
+// Identity is what a data directory records about itself when it is first used.
 type Identity struct {
 	Format  int    `json:"format"`
 	Cluster string `json:"cluster"`
@@ -53,13 +54,13 @@ func Claim(db DB, want Identity) (Identity, error) {
 		return have, fmt.Errorf("%w: its identity does not decode: %w", ErrFolder, err)
 	}
 	want.Store, want.Generation, want.Before = have.Store, have.Generation, have.Before
+	migrated := have
+	migrated.Ring = want.Ring
 	switch {
-	case have.Format < want.Format:
-		return have, fmt.Errorf("%w: it is of format %d, which this program no longer reads (it reads format %d): "+
-			"open it with the older program that wrote it", ErrFolder, have.Format, want.Format)
-	case have.Format > want.Format:
-		return have, fmt.Errorf("%w: it is of format %d, and this program is too old to read that (it reads format "+
-			"%d): open it with the newer program that wrote it", ErrFolder, have.Format, want.Format)
+	case have.Format != want.Format:
+		return have, formatError(db.folder, have.Format)
+	case have != want && migrated == want && have.Ring == PartialRing(strings.Split(want.Ring, ","), want.Node):
+		return want, KeepIdentity(db, want)
 	case have != want:
 		return have, fmt.Errorf("%w: it was made as node %s of the nodes %s in this order, in cluster %s with %d "+
 			"shards (format %d), and cannot be started as node %s of %s in cluster %s with %d shards (format %d)",
@@ -67,6 +68,20 @@ func Claim(db DB, want Identity) (Identity, error) {
 			want.Shards, want.Format)
 	}
 	return have, nil
+}
+
+// PartialRing returns the Ring of a migrated directory, such as "?,db-1,?": format 2 did not record the names of the
+// other nodes. The first start whose ring has this size, and this node at this position, fills them in.
+func PartialRing(names []string, node string) string {
+	partial := make([]string, len(names))
+	for i, name := range names {
+		partial[i] = "?" // no node can have this name
+		if name == node {
+			partial[i] = node
+		}
+	}
+
+	return strings.Join(partial, ",")
 }
 
 // ReadIdentity reads what the folder says about itself. Errors: ErrStore, or of what is there.

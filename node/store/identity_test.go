@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,6 +19,9 @@ import (
 func TestTheCountOfStartsOutlivesTheLog(t *testing.T) {
 	dir, lost := t.TempDir(), t.TempDir()
 	db, err := openForTest(Options{Data: dir, Shards: 1, CacheMB: 1})
+	if err == nil {
+		_, err = Claim(db, Identity{Format: Format})
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,9 +100,9 @@ func TestADamagedStoreLocalKeyIsFound(t *testing.T) {
 func TestAFileOfStoreLocalKeysWithoutItsEndIsFound(t *testing.T) {
 	c := Options{Data: t.TempDir(), Shards: 1, CacheMB: 1}
 	db, err := openForTest(c)
-	for _, key := range []string{"x", "y"} {
+	for _, key := range []string{identityKey, "y"} {
 		if err == nil {
-			err = PutLocal(db, key, []byte("a value"))
+			err = PutLocal(db, key, fmt.Appendf(nil, `{"format":%d}`, Format))
 			db.rocks.CompactRange(grocksdb.Range{Start: []byte(key), Limit: []byte(key)})
 		}
 	}

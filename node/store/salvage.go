@@ -135,6 +135,10 @@ func appendDeletion(manifest []byte, family uint32, level int, number uint64) []
 // LinkedCopy makes, in a data folder, a folder with a copy of its database, of links to the files: what is opened and
 // written there changes nothing of the database itself. Error: of the file system.
 func LinkedCopy(folder string) (copied string, err error) {
+	if _, err = CheckFormat(folder); err != nil {
+		return "", err
+	}
+
 	copied, err = os.MkdirTemp(folder, "look-")
 	if err != nil {
 		return "", err
