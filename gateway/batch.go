@@ -360,7 +360,7 @@ func getUsers(wiring *wiring, c *call) response {
 	}
 	b := batch{wiring: wiring, began: c.began, lines: make([]batchLine, len(ids))}
 	for i, id := range ids {
-		if err := shard.CheckID(id); err != nil {
+		if err := shard.CheckID(id); err != nil && !shard.IsLegacyID(id) {
 			bad = append(bad, fieldError{"id", err.Error()})
 			continue
 		}

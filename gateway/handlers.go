@@ -131,6 +131,9 @@ func outcomeResponse(id string, p preconditions, o outcome, success int, body []
 	switch m.Result {
 	case wire.Missing:
 		a = problem(http.StatusNotFound, "no user has the id "+id, nil)
+		if err := shard.CheckID(id); err != nil { // only a migrated user could have had it
+			a = problem(http.StatusUnprocessableEntity, "no user can have this id", []fieldError{{"id", err.Error()}})
+		}
 	case wire.Exists:
 		a = problem(http.StatusConflict, "a user has the id "+id+" already", nil)
 	case wire.Mismatch:
@@ -251,7 +254,7 @@ func patchedID(id, named string, have uint8, bad []fieldError) (string, []fieldE
 }
 
 func deleteUser(wiring *wiring, c *call) response {
-	if err := shard.CheckID(c.id); err != nil {
+	if err := shard.CheckID(c.id); err != nil && !shard.IsLegacyID(c.id) {
 		return problem(http.StatusUnprocessableEntity, "no user can have this id", []fieldError{{"id", err.Error()}})
 	}
 	p, refused := readConditions(c.http.Header, maxTags)

@@ -87,7 +87,8 @@ func parseQuery(values url.Values) (query, []fieldError) {
 	if err == nil && len(b) > 0 {
 		q.After = string(b[1:])
 	}
-	if shard.CheckID(q.After) != nil || cursor(q.After) != text { // the decoder passes over line breaks and odd bits
+	// The decoder ignores line breaks and trailing bits.
+	if shard.CheckID(q.After) != nil && !shard.IsLegacyID(q.After) || cursor(q.After) != text {
 		bad = append(bad, fieldError{"after", "expected a cursor from a Link header, or nothing to start a walk"})
 	}
 	return q, bad

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tandem/shard"
+	"tandem/wire"
 )
 
 const (
@@ -111,7 +112,8 @@ func TestBodiesThatAreRefused(t *testing.T) {
 	}
 	for _, n := range r.nodes {
 		for _, m := range n.saw() {
-			if m.Record.ID != "13AE742" {
+			mayBeMigrated := m.Op == wire.Delete && shard.IsLegacyID(m.Record.ID)
+			if m.Record.ID != "13AE742" && !mayBeMigrated {
 				t.Errorf("a node was asked %+v", m)
 			}
 		}

@@ -96,7 +96,8 @@ func decodeUser(in *jsonReader, body []byte, required uint8) (wire.Record, uint8
 			user, detail = setField(user, bit, value)
 		}
 		if bit == hasID && detail == "" {
-			if err = shard.CheckID(user.ID); err != nil {
+			mayExist := required&hasID != 0 && shard.IsLegacyID(user.ID) // only updates and deletes require an id
+			if err = shard.CheckID(user.ID); err != nil && !mayExist {
 				detail = err.Error()
 			}
 		}

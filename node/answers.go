@@ -238,7 +238,7 @@ func lineShards(wiring *wiring, _ []string) any { return holdings(&wiring.node, 
 
 func lineGet(wiring *wiring, args []string) any {
 	id := args[0]
-	if err := shard.CheckID(id); err != nil {
+	if err := shard.CheckID(id); err != nil && !shard.IsLegacyID(id) {
 		return fault{Error: err.Error()}
 	}
 	s, bucket := shard.ShardOf(wiring.Layout, id)

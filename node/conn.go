@@ -315,6 +315,9 @@ func refuse(node *node, handles *handles, peers *peers, peer int, m *wire.Messag
 	if m.Kind == wire.Get || m.Kind == wire.Write {
 		badID, badText = shard.CheckID(m.Record.ID), shard.CheckText(m.Record.Name, m.Record.Email)
 	}
+	if badID != nil && shard.IsLegacyID(m.Record.ID) && (m.Kind == wire.Get || m.Op != wire.Create) {
+		badID = nil
+	}
 	switch {
 	case !node.Started && m.Kind != wire.Ping:
 		code, text = wire.Unavailable,

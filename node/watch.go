@@ -217,7 +217,7 @@ func lineWatch(wiring *wiring, args []string) any {
 	case len(args) == 0, len(args) == 1 && args[0] == "writes":
 		return o
 	case len(args) == 2 && args[0] == "id":
-		if err := shard.CheckID(args[1]); err != nil {
+		if err := shard.CheckID(args[1]); err != nil && !shard.IsLegacyID(args[1]) {
 			return fault{err.Error(), watchUsage}
 		}
 		o.id = args[1]

@@ -58,6 +58,10 @@ func CheckID(id string) error {
 	return nil
 }
 
+// IsLegacyID reports whether id is one that data format 2 allowed and CheckID rejects. A migrated cluster may have such
+// a user: it can be read, updated and deleted, but not created.
+func IsLegacyID(id string) bool { return id == "changes" || id == "." || id == ".." }
+
 // The tag bytes that tell the two spellings of an id in a key apart.
 const (
 	tagUUID = 0x01

@@ -467,10 +467,12 @@ components:
     browser: {type: http, scheme: basic, description: "The token as the password, with any name."}
   schemas:
     ID:
-      description: "Case-sensitive. `count` and `changes` are paths of their own."
+      description: "Case-sensitive. `count` is a path of its own. Only users migrated from data format 2 have the ids
+        `changes`, `.` and `..`: they cannot be created, and are read with `?id=`."
       type: string
       pattern: ^[A-Za-z0-9._~-]{1,128}$
-      not: {enum: [., .., count, changes]}
+      not: {enum: [count]}
+    NewID: {$ref: "#/components/schemas/ID", not: {enum: [., .., changes]}}
     Text:
       description: "Unicode; `name` and `email` have at most 16,384 bytes of UTF-8 together."
       type: string
@@ -485,7 +487,10 @@ components:
         group: {$ref: "#/components/schemas/Group"}
       additionalProperties: false
     User: {$ref: "#/components/schemas/Fields", required: [id, name, email, group]}
-    NewUser: {$ref: "#/components/schemas/Fields", required: [name, email, group]}
+    NewUser:
+      $ref: "#/components/schemas/Fields"
+      required: [name, email, group]
+      properties: {id: {$ref: "#/components/schemas/NewID"}}
     Update: {$ref: "#/components/schemas/Fields", required: [id]}
     Patch: {$ref: "#/components/schemas/Fields", minProperties: 0}
     Line:

@@ -62,7 +62,9 @@ func decide(c *shard.Change, current shard.Record, unmet shard.Unmet) (shard.Res
 	if c.Op == shard.Update && c.Fields&shard.HasGroup != 0 {
 		next.Group = c.Group
 	}
-	if len(next.Name)+len(next.Email) > shard.MaxText { // an update brings a part of it only, so nobody else can tell
+	// An update brings only some fields, so only the leader can check the size. A migrated user may be over the limit
+	// already, and then must not grow.
+	if len(next.Name)+len(next.Email) > max(shard.MaxText, len(current.Name)+len(current.Email)) {
 		return shard.Oversized, current
 	}
 	return shard.Created + c.Op - shard.Create, next
