@@ -1,0 +1,111 @@
+package migrate
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/linxGnu/grocksdb"
+
+	"tandem/node/store"
+)
+
+// archiveName is the subdirectory in which format 2 kept flushed WAL files for repairs.
+const archiveName = "archive"
+
+// Apply carries out a plan of Prepare. After an error or an interruption, the directory is intact in one of the two
+// formats. Errors: store.ErrFull, store.ErrFolder, or those of RocksDB and the file system.
+func Apply(plan Plan) error {
+	// This goes first: it frees up to a GiB, and nothing would remove it after the commit.
+	if err := removeArchive(plan.dir); err != nil {
+		return err
+	}
+
+	if err := store.CheckSpace(plan.dir, store.Reserve); err != nil {
+		return err
+	}
+
+	db, err := openDatabase(plan.dir, false)
+	if err != nil {
+		return err
+	}
+	defer closeDatabase(db)
+
+	// Prepare could not take the lock, since a read-only database has none.
+	if db.rocks.GetLatestSequenceNumber() != plan.sequence {
+		return fmt.Errorf("%w: %s was written to while it was being verified", store.ErrFolder, plan.dir)
+	}
+
+	// No node may see format 5 without the marks.
+	if err := writeMarks(plan.dir, plan.Shards); err != nil {
+		return err
+	}
+
+	if err := commit(db, plan.changes); err != nil {
+		return fmt.Errorf("writing the migration: %w", err)
+	}
+
+	// The commit is durable in RocksDB's WAL, which a node would replay. But nothing else of format 5 depends on that
+	// file, so nothing checks it.
+	flush := grocksdb.NewDefaultFlushOptions()
+	defer flush.Destroy()
+	for name, family := range db.families {
+		if err := db.rocks.FlushCF(family, flush); err != nil {
+			return fmt.Errorf("flushing %s: %w", name, err)
+		}
+	}
+
+	return nil
+}
+
+// commit writes all changes as one synced batch.
+func commit(db database, changes []change) error {
+	batch := grocksdb.NewWriteBatch()
+	defer batch.Destroy()
+	for _, c := range changes {
+		if c.value == nil {
+			batch.DeleteCF(db.families[c.family], []byte(c.key))
+		} else {
+			batch.PutCF(db.families[c.family], []byte(c.key), c.value)
+		}
+	}
+
+	options := grocksdb.NewDefaultWriteOptions()
+	defer options.Destroy()
+	options.SetSync(true)
+
+	return db.rocks.Write(options, batch)
+}
+
+// removeArchive removes the archived WAL files, which may contain deleted users. The tables have all their writes, and
+// the older program sends a snapshot where its archive does not reach back, so format 2 stays usable.
+func removeArchive(dir string) error {
+	archive := filepath.Join(dir, archiveName)
+	files, err := os.ReadDir(archive)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	// Sorted by name is oldest first, so an interruption leaves no gap.
+	left := len(files)
+	for _, file := range files {
+		if !strings.HasSuffix(file.Name(), ".log") {
+			continue
+		}
+		if err := os.Remove(filepath.Join(archive, file.Name())); err != nil {
+			return err
+		}
+		left--
+	}
+	if left > 0 {
+		return nil
+	}
+
+	return os.Remove(archive)
+}

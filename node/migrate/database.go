@@ -1,0 +1,128 @@
+package migrate
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/linxGnu/grocksdb"
+)
+
+// Names of column families.
+const (
+	defaultFamily = "default"
+	raftFamily    = "raft"
+	shardFamily   = "shard-%02d"
+)
+
+// maxOpenFiles bounds the memory for indexes and filters, whatever the size of the directory.
+const maxOpenFiles = 32
+
+// database is an open RocksDB database.
+type database struct {
+	rocks    *grocksdb.DB
+	families map[string]*grocksdb.ColumnFamilyHandle
+	read     *grocksdb.ReadOptions
+}
+
+// openDatabase opens the database in a directory. Read-only, it replays RocksDB's WAL into memory and changes no file.
+func openDatabase(dir string, readOnly bool) (database, error) {
+	table := grocksdb.NewDefaultBlockBasedTableOptions()
+	table.SetFilterPolicy(grocksdb.NewBloomFilterFull(10))
+	table.SetBlockSize(16 << 10)
+	table.SetFormatVersion(5)
+
+	options := grocksdb.NewDefaultOptions()
+	options.SetBlockBasedTableFactory(table)
+	options.SetCompression(grocksdb.LZ4Compression)
+	options.SetMaxOpenFiles(maxOpenFiles)
+	options.SetManifestPreallocationSize(64 << 10)
+	options.SetWriteBufferSize(4 << 20) // RocksDB preallocates this much for its WAL
+
+	// Compaction would rewrite users, which a migration has no need to risk.
+	options.SetDisableAutoCompactions(true)
+
+	// The default stops silently at a corrupt record and drops the acknowledged writes behind it. This mode accepts
+	// only an incomplete last record, which is what a killed process leaves.
+	options.SetWALRecoveryMode(grocksdb.TolerateCorruptedTailRecordsRecovery)
+
+	// A log line that a full disk cuts off trips an assertion in RocksDB.
+	options.SetInfoLogLevel(grocksdb.FatalInfoLogLevel)
+	options.SetKeepLogFileNum(4)
+
+	names, err := grocksdb.ListColumnFamilies(options, dir)
+	if err != nil {
+		return database{}, fmt.Errorf("opening %s: %w", dir, err)
+	}
+
+	perFamily := make([]*grocksdb.Options, len(names))
+	for i := range perFamily {
+		perFamily[i] = options
+	}
+
+	var rocks *grocksdb.DB
+	var handles []*grocksdb.ColumnFamilyHandle
+	if readOnly {
+		rocks, handles, err = grocksdb.OpenDbForReadOnlyColumnFamilies(options, dir, names, perFamily, false)
+	} else {
+		rocks, handles, err = grocksdb.OpenDbColumnFamilies(options, dir, names, perFamily)
+	}
+	if err != nil {
+		return database{}, fmt.Errorf("opening %s: %w", dir, err)
+	}
+
+	db := database{rocks, map[string]*grocksdb.ColumnFamilyHandle{}, grocksdb.NewDefaultReadOptions()}
+	for i, name := range names {
+		db.families[name] = handles[i]
+	}
+
+	return db, nil
+}
+
+func closeDatabase(db database) {
+	for _, handle := range db.families {
+		handle.Destroy()
+	}
+	db.rocks.Close()
+	db.read.Destroy()
+}
+
+// get returns the value of a key; nil if there is none. Unlike an iterator, it never loses a read error.
+func get(db database, family, key string) ([]byte, error) {
+	value, err := db.rocks.GetCF(db.read, db.families[family], []byte(key))
+	if err != nil {
+		return nil, fmt.Errorf("reading key %q of %s: %w", key, family, err)
+	}
+	defer value.Free()
+
+	if !value.Exists() {
+		return nil, nil
+	}
+
+	return bytes.Clone(value.Data()), nil
+}
+
+// scan calls visit with every key and value of a column family, both valid during the call only.
+//
+// An iterator of RocksDB 7.8 that applies range deletions skips the rest of a level, without an error, when the first
+// block of a file is unreadable. With raw set it ignores range deletions: it then reports every error, but also
+// returns keys that such a deletion covers.
+func scan(db database, family string, raw bool, visit func(key, value []byte) error) error {
+	options := grocksdb.NewDefaultReadOptions()
+	defer options.Destroy()
+	options.SetFillCache(false)
+	options.SetIgnoreRangeDeletions(raw)
+
+	it := db.rocks.NewIteratorCF(options, db.families[family])
+	defer it.Close()
+
+	for it.SeekToFirst(); it.Valid(); it.Next() {
+		if err := visit(it.Key().Data(), it.Value().Data()); err != nil {
+			return err
+		}
+	}
+	if err := it.Err(); err != nil {
+		return fmt.Errorf("reading %s: %w", family, err)
+	}
+
+	return nil
+}

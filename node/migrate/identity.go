@@ -1,0 +1,84 @@
+package migrate
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/wire/proc"
+)
+
+// Keys of the default column family.
+const (
+	identityKey     = "facts"
+	startCounterKey = "life" // format 5 counts starts under another key
+)
+
+// targetFormat is the format that this package writes.
+const targetFormat = 5
+
+// oldIdentity is what a directory of format 2 records about itself.
+type oldIdentity struct {
+	Format  int    `json:"format"`
+	Cluster string `json:"cluster"`
+	Node    string `json:"node"`
+	Nodes   int    `json:"nodes"`
+	Shards  int    `json:"shards"`
+	Store   string `json:"store"`
+}
+
+// readIdentity reads the identity of a database of format 2.
+func readIdentity(db database) (oldIdentity, error) {
+	old := oldIdentity{}
+	value, err := get(db, defaultFamily, identityKey)
+	if err != nil {
+		return old, err
+	}
+
+	if err := json.Unmarshal(value, &old); err != nil || old.Format != store.MigratableFormat {
+		return old, fmt.Errorf("%w: expected an identity of format %d, found %q", ErrCorrupt, store.MigratableFormat,
+			value)
+	}
+
+	return old, shard.CheckLayout(shard.Layout{Nodes: old.Nodes, Shards: old.Shards})
+}
+
+// findPosition returns the node's position in the ring and the shards that it holds. Format 2 does not record the
+// position, but no two nodes hold the same set of shards.
+func findPosition(db database, layout shard.Layout) (position int, held []int, err error) {
+	for position := range layout.Nodes {
+		held, matches := []int{}, true
+		for s := range layout.Shards {
+			first, second := shard.Pair(layout, s)
+			holds := first == position || second == position
+			if holds {
+				held = append(held, s)
+			}
+			matches = matches && holds == (db.families[fmt.Sprintf(shardFamily, s)] != nil)
+		}
+
+		if matches && db.families[raftFamily] != nil {
+			return position, held, nil
+		}
+	}
+
+	return 0, nil, fmt.Errorf("%w: its column families are not those of any of the %d nodes, as after an interrupted "+
+		"start: start and stop the older program on it once, then migrate it", store.ErrFolder, layout.Nodes)
+}
+
+// convertIdentity returns the identity of format 5. Format 2 accepted names that a node can no longer be started with.
+func convertIdentity(old oldIdentity, position int, o Options) (store.Identity, error) {
+	node := cmp.Or(o.Node, old.Node)
+	cluster := cmp.Or(o.Cluster, old.Cluster)
+	if err := cmp.Or(proc.CheckName("--name", node), proc.CheckName("--cluster", cluster)); err != nil {
+		return store.Identity{}, fmt.Errorf("%w: pass a new name with that flag, and start the cluster with it", err)
+	}
+
+	names := make([]string, old.Nodes)
+	names[position] = node
+
+	return store.Identity{Format: targetFormat, Cluster: cluster, Node: node, Ring: store.PartialRing(names, node),
+		Shards: old.Shards, Store: old.Store}, nil
+}

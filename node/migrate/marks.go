@@ -1,0 +1,65 @@
+package migrate
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+// readMarks returns why shards are known to be corrupt, by shard. The file is of format 2, or of format 5 if an
+// interrupted migration has replaced it already.
+func readMarks(dir string) (map[int]string, error) {
+	path := filepath.Join(dir, store.MarksName)
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	marks := map[int]struct {
+		Why    string `json:"why"`    // format 2
+		Reason string `json:"reason"` // format 5
+	}{}
+	if store.Unseal(text, &marks) != nil {
+		if err := json.Unmarshal(text, &marks); err != nil {
+			return nil, fmt.Errorf("%w: %s does not decode (%w): remove it, and the shards that it named are verified "+
+				"like the others", ErrCorrupt, path, err)
+		}
+	}
+
+	reasons := map[int]string{}
+	for s, mark := range marks {
+		reasons[s] = cmp.Or(mark.Reason, mark.Why, "marked as corrupt before the migration")
+	}
+
+	return reasons, nil
+}
+
+// writeMarks records the corrupt shards in format 5. Without any, it leaves no file.
+func writeMarks(dir string, shards []Shard) error {
+	marks := map[int]shard.Mark{}
+	for _, s := range shards {
+		if s.Corruption != "" {
+			marks[s.Number] = shard.Mark{Reason: s.Corruption}
+		}
+	}
+	if len(marks) > 0 {
+		return store.WriteMarks(dir, marks)
+	}
+
+	err := os.Remove(filepath.Join(dir, store.MarksName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+
+	return errors.Join(err, store.SyncFolder(dir))
+}

@@ -1,0 +1,168 @@
+package migrate
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+// ErrCorrupt is the class of data that fails verification.
+var ErrCorrupt = errors.New("corrupt data")
+
+// Options describe a migration.
+type Options struct {
+	Dir           string
+	MarkCorrupt   bool   // mark shards that fail verification instead of refusing the directory
+	Node, Cluster string // replace the stored names, unless empty
+}
+
+// Plan is a verified migration that has not been written yet.
+type Plan struct {
+	Done     bool // the directory is already of the current format; the other fields are empty
+	Identity store.Identity
+	Shards   []Shard
+
+	dir      string
+	sequence uint64 // of RocksDB's last write when the plan was made
+	changes  []change
+}
+
+// change sets a key of a column family, or deletes it if the value is nil.
+type change struct {
+	family, key string
+	value       []byte
+}
+
+// Prepare verifies a data directory and plans its migration. It changes no file.
+// Errors: ErrCorrupt, store.ErrFolder, or those of RocksDB and the file system.
+func Prepare(o Options) (Plan, error) {
+	if err := checkDirectory(o.Dir); err != nil {
+		return Plan{}, err
+	}
+
+	format, err := store.CheckFormat(o.Dir)
+	if format == store.Format {
+		return Plan{Done: true}, nil
+	}
+	if err != nil && format != store.MigratableFormat {
+		return Plan{}, err
+	}
+
+	db, err := openDatabase(o.Dir, true)
+	if err != nil {
+		return Plan{}, withRemedy(err)
+	}
+	defer closeDatabase(db)
+
+	old, err := readIdentity(db)
+	if err != nil {
+		return Plan{}, withRemedy(err)
+	}
+
+	layout := shard.Layout{Nodes: old.Nodes, Shards: old.Shards}
+	plan := Plan{dir: o.Dir, sequence: db.rocks.GetLatestSequenceNumber()}
+	position, held, err := findPosition(db, layout)
+	if err != nil {
+		return Plan{}, err
+	}
+
+	plan.Identity, err = convertIdentity(old, position, o)
+	if err != nil {
+		return Plan{}, err
+	}
+
+	saved, err := readRaft(db)
+	if err != nil {
+		return Plan{}, withRemedy(err)
+	}
+
+	marked, err := readMarks(o.Dir)
+	if err != nil {
+		return Plan{}, err
+	}
+
+	var failures []string
+	for _, number := range held {
+		s, err := Shard{Number: number, Corruption: marked[number]}, error(nil)
+		if s.Corruption == "" {
+			s, err = verifyShard(db, number)
+		}
+
+		switch {
+		case errors.Is(err, errMismatch) || store.IsDamage(err):
+			s = Shard{Number: number, Corruption: err.Error()}
+			failures = append(failures, fmt.Sprintf("shard %d: %v", number, err))
+		case err != nil: // a failed read says nothing about the data
+			return Plan{}, err
+		}
+
+		plan.Shards = append(plan.Shards, s)
+		plan.changes = append(plan.changes, convertMeta(s)...)
+	}
+	if len(failures) > 0 && !o.MarkCorrupt {
+		return Plan{}, fmt.Errorf("%w in %s, nothing was changed: %s; with --mark-corrupt the other shards are "+
+			"migrated, and the node rebuilds these from their other replica", ErrCorrupt, o.Dir,
+			strings.Join(failures, "; "))
+	}
+
+	if saved[snapshotKey] == nil {
+		if slices.ContainsFunc(plan.Shards, func(s Shard) bool { return s.last > 0 }) {
+			return Plan{}, withRemedy(fmt.Errorf("%w: there are users, but no Raft snapshot", ErrCorrupt))
+		}
+
+		// The store never became a member. If the others list it as a founder, it would create the first views by
+		// itself, and today's are not those of format 2. Under a new id it joins, and is sent theirs.
+		plan.Identity.Store = uuid.NewString()
+	}
+
+	member, err := store.MemberID(position, plan.Identity)
+	if err != nil {
+		return Plan{}, err
+	}
+
+	raft, err := convertRaft(saved, layout, member)
+	if err != nil {
+		return Plan{}, withRemedy(fmt.Errorf("%w: Raft's state: %w", ErrCorrupt, err))
+	}
+
+	identity, err := json.Marshal(plan.Identity)
+	if err != nil {
+		return Plan{}, err
+	}
+
+	plan.changes = append(plan.changes, raft...)
+	plan.changes = append(plan.changes, change{defaultFamily, identityKey, identity},
+		change{defaultFamily, startCounterKey, nil})
+
+	return plan, nil
+}
+
+// checkDirectory refuses a directory that has no database, or that a running node uses.
+func checkDirectory(dir string) error {
+	names, err := store.NamesIn(dir)
+	if err != nil {
+		return err
+	}
+	if !store.HoldsStore(names) {
+		return fmt.Errorf("%w: there is no store in %s, expected the data directory of a node", store.ErrFolder, dir)
+	}
+
+	return store.InUse(dir)
+}
+
+// withRemedy adds what to do about corruption that affects the whole directory. It returns other errors unchanged.
+func withRemedy(err error) error {
+	if !store.IsDamage(err) && !errors.Is(err, ErrCorrupt) {
+		return err
+	}
+
+	return fmt.Errorf("%w; nothing was changed. Restore this directory from a copy, or move it away, migrate the "+
+		"other nodes and start this one with an empty directory: it is then rebuilt from its neighbours", err)
+}

@@ -1,0 +1,160 @@
+package migrate
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/vmihailenco/msgpack/v5"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"tandem/shard"
+	"tandem/shard/views"
+)
+
+// Keys of Raft's saved state, the same in both formats.
+const (
+	snapshotKey = "s"
+	entryKey    = "e" // and the index, 8 bytes
+)
+
+const (
+	oldStateFormat = 1 // of the state in a snapshot of format 2
+	newStateFormat = 2
+	clusterVersion = 3 // in force after a migration; the cluster raises it by itself
+	proposalFields = 6 // numbers in a proposal of a view
+)
+
+// readRaft returns Raft's saved state by key. It has some hundred entries at most: snapshots truncate the log.
+func readRaft(db database) (map[string][]byte, error) {
+	saved := map[string][]byte{}
+
+	// A raw scan cannot end early in silence, and this column family never had a range deletion.
+	err := scan(db, raftFamily, true, func(key, value []byte) error {
+		saved[string(key)] = bytes.Clone(value)
+		return nil
+	})
+
+	return saved, err
+}
+
+// convertRaft returns the changes that translate Raft's saved state, after checking that a node can start from the
+// result. Indexes, terms, votes and changes of membership stay as they are. Without a snapshot, the state is deleted.
+func convertRaft(saved map[string][]byte, layout shard.Layout, member uint64) ([]change, error) {
+	var changes []change
+	var converted []views.SavedEntry
+	for _, key := range slices.Sorted(maps.Keys(saved)) {
+		if saved[snapshotKey] == nil {
+			changes = append(changes, change{raftFamily, key, nil})
+			continue
+		}
+
+		value, err := saved[key], error(nil)
+		switch {
+		case key == snapshotKey:
+			value, err = convertSnapshot(value, layout)
+		case strings.HasPrefix(key, entryKey):
+			value, err = convertEntry(value)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("key %q: %w", key, err)
+		}
+
+		changes = append(changes, change{raftFamily, key, value})
+		converted = append(converted, views.SavedEntry{Key: key, Value: value})
+	}
+
+	process := views.Process{Member: member, Least: clusterVersion, Most: clusterVersion, Rules: views.EntryRules}
+	_, err := views.Load(process, layout, views.DefaultTiming, converted, 0)
+
+	return changes, err
+}
+
+// convertEntry translates an entry of Raft's log. Format 2 had bare lists of proposals, and barriers of two numbers
+// that change nothing: those become empty entries.
+func convertEntry(value []byte) ([]byte, error) {
+	entry := &raftpb.Entry{}
+	if err := proto.Unmarshal(value, entry); err != nil {
+		return nil, err
+	}
+	if entry.GetType() != raftpb.EntryNormal {
+		return value, nil
+	}
+
+	// Format 2 applied whatever is no list of proposals as an empty one.
+	var numbers []uint64
+	err := msgpack.Unmarshal(entry.GetData(), &numbers)
+	entry.Data = nil
+	if err == nil && len(numbers) > 0 && len(numbers)%proposalFields == 0 {
+		entry.Data = views.EncodeEntry(views.EntryViews, numbers...)
+	}
+
+	return proto.MarshalOptions{Deterministic: true}.Marshal(entry)
+}
+
+// convertSnapshot translates Raft's snapshot. Its state is an array of numbers:
+//
+//	old: format, index,                       three lengths, members,                   replaced members, views
+//	new: format, index, version, incarnation, three lengths, members, starts, versions, replaced members, views
+func convertSnapshot(value []byte, layout shard.Layout) ([]byte, error) {
+	snapshot := &raftpb.Snapshot{}
+	if err := proto.Unmarshal(value, snapshot); err != nil {
+		return nil, err
+	}
+
+	var old []uint64
+	if err := msgpack.Unmarshal(snapshot.GetData(), &old); err != nil {
+		return nil, err
+	}
+
+	const head = 5
+	replacedCount := len(old) - head - layout.Nodes - 4*layout.Shards
+	lengths := []uint64{uint64(layout.Nodes), uint64(layout.Shards), uint64(replacedCount)}
+	if replacedCount < 0 || old[0] != oldStateFormat || !slices.Equal(old[2:head], lengths) {
+		return nil, fmt.Errorf("expected a state of format %d with %d nodes and %d shards", oldStateFormat,
+			layout.Nodes, layout.Shards)
+	}
+
+	members := old[head : head+layout.Nodes]
+	rest := old[head+layout.Nodes:]
+	replaced := rest[:replacedCount]
+	for _, id := range slices.Concat(members, replaced) {
+		if node := shard.NodeOf(id); node < 0 || node >= layout.Nodes {
+			return nil, fmt.Errorf("member %x belongs to none of the %d nodes", id, layout.Nodes)
+		}
+	}
+
+	// The founders and their first views are the same in every node's snapshot, however old it is. The incarnation
+	// must be of this kind, which leaves ETags as "epoch-lsn".
+	founders := views.Founders(views.State{Members: members, Replaced: replaced})
+	incarnation := shard.Incarnation(founders, firstViews(layout))
+
+	// No start is known yet: each node announces its next one, with the version that it speaks.
+	unknownStarts := make([]uint64, 3*layout.Nodes)
+	numbers := []uint64{newStateFormat, old[1], clusterVersion, binary.BigEndian.Uint64(incarnation[:8]),
+		binary.BigEndian.Uint64(incarnation[8:])}
+
+	data, err := msgpack.Marshal(slices.Concat(numbers, lengths, members, unknownStarts, rest))
+	if err != nil {
+		return nil, err
+	}
+	snapshot.Data = data
+
+	return proto.MarshalOptions{Deterministic: true}.Marshal(snapshot)
+}
+
+// firstViews returns the views that a cluster of format 2 began with: the nodes of a pair led alternate shards.
+func firstViews(layout shard.Layout) []shard.View {
+	first := make([]shard.View, layout.Shards)
+	for s := range first {
+		turn := s / layout.Nodes % 2
+		first[s] = shard.View{Epoch: 1, Leader: (s + turn) % layout.Nodes, Backup: (s + 1 - turn) % layout.Nodes,
+			InSync: true}
+	}
+
+	return first
+}

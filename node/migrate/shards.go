@@ -1,0 +1,148 @@
+package migrate
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strings"
+
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+// Keys of a shard's metadata in format 2.
+const (
+	bucketKey = "mc" // and the bucket: its number of users and the LSN of its last write, varints
+	epochKey  = "mh" // and the epoch, 8 bytes: the LSN of its first write, 8 bytes
+	windowKey = "mw" // the request ids that a snapshot brought
+
+	// Format 2 still read these two, in directories that began in format 1. A bucketKey overrides an oldBucketKey.
+	oldBucketKey   = "mb" // and the bucket: its number of users, 8 bytes
+	oldPositionKey = "mp" // epoch and LSN of the last write, 8 bytes each
+)
+
+// errMismatch is the class of data that passes its checksums but is not what a node writes.
+var errMismatch = errors.New("inconsistent data")
+
+// Shard is the result of verifying the node's replica of a shard.
+type Shard struct {
+	Number     int
+	Users      uint64
+	Corruption string // why the replica must not be served; empty if it is intact
+
+	last    uint64 // LSN of its last write; 0 if it has none, or if the snapshot that filled it is incomplete
+	counts  store.Buckets
+	oldKeys []string // its keys of format 1
+}
+
+// verifyShard reads a whole shard, and checks its users against the stored count of each bucket.
+func verifyShard(db database, number int) (Shard, error) {
+	family := fmt.Sprintf(shardFamily, number)
+	s := Shard{Number: number}
+
+	// Only a raw scan is certain to report an unreadable block.
+	if err := scan(db, family, true, func(_, _ []byte) error { return nil }); err != nil {
+		return s, err
+	}
+
+	// The counts must not come from the iterator that they check.
+	keys := []string{oldPositionKey}
+	for _, prefix := range []string{oldBucketKey, bucketKey} {
+		for bucket := range len(s.counts) {
+			keys = append(keys, prefix+string([]byte{byte(bucket)}))
+		}
+	}
+	for _, key := range keys {
+		value, err := get(db, family, key)
+		if err != nil {
+			return s, err
+		}
+		if value == nil {
+			continue
+		}
+		if err := addMeta(&s, key, value); err != nil {
+			return s, err
+		}
+	}
+
+	// A node drops what an incomplete snapshot left when it starts.
+	if s.last == 0 {
+		return s, nil
+	}
+
+	found, epochs := store.Buckets{}, 0
+	err := scan(db, family, false, func(key, value []byte) error {
+		if _, isUser := shard.KeyID(key); isUser {
+			found[key[1]]++
+			if _, err := store.DecodeValue(value); err != nil {
+				return fmt.Errorf("%w: key %q: %w", errMismatch, key, err)
+			}
+			return nil
+		}
+
+		switch name := string(key[:min(len(key), 2)]); {
+		case name == epochKey && len(key) == 10 && len(value) == 8:
+			epochs++
+		case (name == bucketKey || name == oldBucketKey) && len(key) == 3:
+		case (name == windowKey || name == oldPositionKey) && len(key) == 2:
+		default:
+			return fmt.Errorf("%w: unknown key %q", errMismatch, key)
+		}
+		return nil
+	})
+	if err != nil {
+		return s, err
+	}
+
+	for bucket, stored := range s.counts {
+		if found[bucket] != stored {
+			return s, fmt.Errorf("%w: bucket %d has %d users, but its stored count is %d", errMismatch, bucket,
+				found[bucket], stored)
+		}
+		s.Users += stored
+	}
+	if epochs == 0 {
+		return s, fmt.Errorf("%w: there are writes up to LSN %d, but no history of epochs", errMismatch, s.last)
+	}
+
+	return s, nil
+}
+
+// addMeta adds what a key states about counts and the last write to s.
+func addMeta(s *Shard, key string, value []byte) error {
+	users, lsn, ok := store.ReadBucket(value)
+	switch {
+	case strings.HasPrefix(key, bucketKey) && ok:
+		s.counts[key[2]] = users
+		s.last = max(s.last, lsn)
+	case strings.HasPrefix(key, oldBucketKey) && len(value) == 8:
+		s.counts[key[2]] = binary.BigEndian.Uint64(value)
+		s.oldKeys = append(s.oldKeys, key)
+	case key == oldPositionKey && len(value) == 16:
+		s.last = max(s.last, binary.BigEndian.Uint64(value[8:]))
+		s.oldKeys = append(s.oldKeys, key)
+	default:
+		return fmt.Errorf("%w: key %q has a malformed value of %d bytes", errMismatch, key, len(value))
+	}
+
+	return nil
+}
+
+// convertMeta returns the changes that leave a shard with the metadata of format 5 only.
+func convertMeta(s Shard) []change {
+	family := fmt.Sprintf(shardFamily, s.Number)
+	changes := []change{{family, windowKey, nil}}
+	if len(s.oldKeys) == 0 {
+		return changes
+	}
+
+	for _, key := range s.oldKeys {
+		changes = append(changes, change{family, key, nil})
+	}
+	for bucket, users := range s.counts {
+		value := binary.AppendUvarint(binary.AppendUvarint(nil, users), s.last)
+		changes = append(changes, change{family, bucketKey + string([]byte{byte(bucket)}), value})
+	}
+
+	return changes
+}
