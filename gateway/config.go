@@ -126,7 +126,7 @@ func check(c config) ([]member, shard.Layout, error) {
 
 // gatewayHelp says what the program is.
 const gatewayHelp = "The gateway of a Tandem cluster: serves users over REST and keeps no data. " +
-	"Gateway status, gateway import and gateway export are commands that ask one; each has its own --help."
+	"Gateway status, import, export and purge are commands that ask one; each has its own --help."
 
 // flags is how settings are read from arguments and the environment. What is asked for goes to out, what is wrong
 // to log.

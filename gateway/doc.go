@@ -142,6 +142,7 @@
 //	outage.go    which nodes the log says there is no connection to
 //	health.go    /livez, /readyz, /healthz and the probe of containers
 //	metrics.go   /metrics
+//	purge.go     /purge/{id}; purgecommand.go has the command "gateway purge"
 //	status.go    the command "gateway status", and /status
 //	overview.go  the loop that asks the nodes how they are while somebody wants to know
 //	asknode.go   what it asks them, as netcat would

@@ -53,7 +53,7 @@ const maxHeap = 192 << 20
 
 // commands are what a gateway does besides serving, by its first argument: each returns an exit code.
 var commands = map[string]func(args []string, in io.Reader, out, log io.Writer) int{"import": runImport,
-	"export": runExport, "status": runStatus}
+	"export": runExport, "status": runStatus, "purge": runPurge}
 
 func main() {
 	if len(os.Args) > 1 && commands[os.Args[1]] != nil {

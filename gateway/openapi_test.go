@@ -92,7 +92,7 @@ func TestTheExamplesRun(t *testing.T) {
 			if path == eventsPath { // its body has no end; TestConsolesAreTold reads it
 				r.must(200, "HEAD", asked, "")
 			} else if len(operation.RequestBody.Content) == 0 {
-				r.must(map[string]int{"get": 200, "delete": 204}[method], strings.ToUpper(method), asked, "")
+				r.must(map[string]int{"get": 200, "put": 200, "delete": 204}[method], strings.ToUpper(method), asked, "")
 			}
 			for kind, body := range operation.RequestBody.Content {
 				text := string(body.Example)

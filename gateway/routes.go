@@ -94,6 +94,7 @@ var served = [...]route{
 	{http.MethodGet, metricsPath, "metrics", nil, []string{"name[]"}},
 	{http.MethodGet, "/status", "status", showStatus, nil},
 	{http.MethodGet, eventsPath, "status", nil, nil},
+	{http.MethodPut, purgePath, "purge", servePurge, nil},
 	{http.MethodGet, "/", "console", showFile(consoleFiles, "console/index.html"), nil},
 	{http.MethodGet, "/console.css", "console", showFile(consoleFiles, "console/console.css"), nil},
 	{http.MethodGet, "/console.js", "console", showFile(consoleFiles, "console/console.js"), nil},

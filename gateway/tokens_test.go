@@ -64,6 +64,7 @@ var leastRoles = map[string]string{
 	"HEAD /api/user/{id}": "read", "GET /console.css": "read", "GET /icon.svg": "read",
 	"POST /api/user": "write", "PUT /api/user": "write", "POST /api/user/batch": "write", "PATCH /api/user/{id}": "write",
 	"DELETE /api/user/{id}": "write",
+	"PUT /purge/{id}":       "admin",
 	"GET /anything":         "admin", "POST /": "admin", "DELETE /status": "admin", "POST /metrics": "admin",
 }
 
@@ -105,7 +106,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 			least, there := leastRoles[route]
 			_, has401 := operation.Responses["401"]
 			_, has403 := operation.Responses["403"]
-			if !there || has401 != (least != "") || has403 != (least == "write") {
+			if !there || has401 != (least != "") || has403 != (least == "write" || least == "admin") {
 				t.Errorf("%s needs %q, and is described with 401 %t, with 403 %t", route, least, has401, has403)
 			}
 		}

@@ -135,6 +135,9 @@ func TestWhoMaySpeak(t *testing.T) {
 		{"a gateway", gateway, "STATUS", `"started":true`},
 		{"a gateway", gateway, "COUNT", "role gateway does not allow COUNT"},
 		{"a gateway", gateway, "WAL 0 1 1", "role gateway does not allow WAL"},
+		{"a gateway", gateway, "PURGE not/an/id", "bad id of a purge"}, // it is let through
+		{"a person", debug, "PURGE p1", "only a certificate of the role gateway"},
+		{"a node", second, "purge p1", "only a certificate of the role gateway"},
 		{"a gateway of another cluster", issued(t, ca, "else/gateway/gw", now, aYear), "STATUS", "is of the cluster"},
 		{"expired", issued(t, ca, "test/debug/ada", now.Add(-time.Hour), time.Minute), "STATUS", "it has expired at"},
 		{"not yet valid", issued(t, ca, "test/debug/ada", now.Add(time.Hour), aYear), "STATUS", "it is not valid before"},

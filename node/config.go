@@ -27,6 +27,7 @@ type config struct {
 	CacheMB        uint64           `name:"cache-mb" help:"Block cache of RocksDB, MiB. Row caches take up to a quarter more." default:"128"`
 	TableKB        uint64           `name:"table-kb" hidden:"" help:"Size of RocksDB's table files in KiB, so that tests get many files and levels from little data."`
 	WalKeepMB      uint64           `name:"wal-keep-mb" help:"How much of its WAL a node keeps at most for a peer that is away, MiB; what was written in the last seconds is kept in any case." default:"1024"`
+	PurgeWithin    time.Duration    `name:"purge-within" help:"How long a deleted user's name and email may stay in this node's files; 0 for no limit." default:"24h"`
 	RepairMB       uint64           `name:"repair-mb" help:"How much a repair sends to one node, MiB a second at most; requests go first." default:"16"`
 	Lease          time.Duration    `help:"For how long a node may serve after it asked its neighbour; less than --grace by more than clocks drift apart in it." default:"100ms"`
 	Grace          time.Duration    `help:"For how long a node keeps to what it promised its neighbour; at most 10s." default:"120ms"`
@@ -76,6 +77,7 @@ func check(c config) ([]member, int, error) {
 		proc.Within("--cache-mb", c.CacheMB, 1, maxMB),
 		proc.Within("--wal-keep-mb", c.WalKeepMB, 0, maxMB),
 		proc.Within("--repair-mb", c.RepairMB, 1, maxMB),
+		checkPurgeWithin(c.PurgeWithin),
 		proc.Within("--loops", c.Loops, 0, shard.MaxShards),
 		proc.Within("--max-connections", c.MaxConnections, 1, proc.MaxConnections),
 		proc.Within("--lease", c.Lease, 10*time.Millisecond, maxGrace/11*10),
@@ -106,6 +108,18 @@ func check(c config) ([]member, int, error) {
 // loopCount returns how many loops share the node's replicas. GOMAXPROCS follows a cgroup's CPU quota.
 func loopCount(c *config) int {
 	return cmp.Or(c.Loops, max(1, runtime.GOMAXPROCS(0)/2))
+}
+
+// minPurgeWithin is the shortest limit that a node can keep: a purge has an eighth of it, and takes over 20 s.
+const minPurgeWithin = 5 * time.Minute
+
+// checkPurgeWithin returns an error of class errConfig for a limit that cannot be kept.
+func checkPurgeWithin(limit time.Duration) error {
+	if limit != 0 && limit < minPurgeWithin {
+		return fmt.Errorf("%w: --purge-within: expected 0 or at least %v, found %v", errConfig, minPurgeWithin, limit)
+	}
+
+	return nil
 }
 
 // storeOptions returns what the database is told of the settings.

@@ -24,6 +24,7 @@ type flush struct {
 	Bytes int64 // of the log that no flush was begun for
 	Busy  bool  // one is under way
 	Wrote int64 // when the last batch was written
+	Seal  seal
 }
 
 // spaceEvery is how often it is looked whether the disk has room.
@@ -56,6 +57,9 @@ func runDisk(node *node, handles *handles, storage *storage, l store.Log) {
 			l, state, err = noteFlushed(storage, l, state, work.FlushedTo, work.Began)
 		case work.Tick:
 			state = keepUp(storage, db, l, state, work.Began)
+			l, state.Seal, err = finishSeal(storage, l, state.Seal, work.Began)
+		case work.Seal != nil:
+			l, state, err = beginSeal(storage, l, state, work.Seal, work.Began)
 		case work.Written != nil:
 			tellLoops(handles, work.Written)
 		}
@@ -113,6 +117,7 @@ type diskWork struct {
 	Written      []storedPosition // how far the tables have each shard
 	TablesFailed error
 	Tick         bool
+	Seal         chan<- uint64 // a purge waits for the log to be sealed
 }
 
 // awaitDiskWork reports the end of the previous turn, waits for work, and reports the start of the next turn. It is the
@@ -129,6 +134,7 @@ func awaitDiskWork(storage *storage, ticks <-chan time.Time, done diskReport, bu
 		work.Flushed = true
 	case work.Written = <-storage.Written:
 	case work.TablesFailed = <-storage.TablesFailed:
+	case work.Seal = <-storage.Purges.Seal:
 	case <-ticks:
 		work.Tick = true
 	}
@@ -207,6 +213,7 @@ func keepUp(storage *storage, db store.DB, l store.Log, state flush, now int64) 
 // is begun, whose header says so: all before it can be pruned then. Error: of the file system.
 func noteFlushed(storage *storage, l store.Log, state flush, sequence uint64, now int64) (store.Log, flush, error) {
 	l, state.Busy = store.NoteFlushed(l, sequence), false
+	state.Seal.flushed = sequence >= state.Seal.sequence
 	before, err := store.StateOf(l), error(nil)
 	if now-state.Wrote >= shard.FlushIdle && !before.Unused && state.Bytes == 0 {
 		l, err = store.NextSegment(l, 1)

@@ -15,6 +15,8 @@
 //	sync notes             notes in the data folder how far the WAL is synced
 //	damage                 owns the marks of damaged copies, and the file of them
 //	pruning                removes segments of the WAL that nobody can need
+//	reclaim                compacts replicas whose deleted users cost too much space or scan time
+//	purges                 starts a purge of deleted users from all files, on schedule or on request
 //	progress               writes to the log how repairs go on
 //	views                  tells the gateways the views
 //	names (one a node)     knows the addresses behind another node's name, and where it was reached last
@@ -74,6 +76,7 @@
 //	disk -- Synced ---> sync notes; -- Closed --> pruning
 //	disk -- Tables ---> tables -- Written, Flushed --> disk
 //	disk, replicas -- Damage --> damage
+//	lines of text -- Requests --> purges; a purge -- Retire --> pruning; -- Seal --> disk
 //	view service -- States -> views -- Out --> connections of gateways; pruning
 //	relay -- Out -----> connection; -- In --> replicas (what this node leads itself by now)
 //	replicas -- Fetches -> reads of files -- In --> replicas; -- Reads --> leases
@@ -97,16 +100,18 @@
 //
 // # Who reads
 //
-// Once the node has started, only the loop that owns a replica uses the column family of its shard. It looks users up
-// for gets and writes, in memory only: what is in no cache is read by a goroutine of its own (fetch.go), which gives
-// the request back to the loop (rule R26). The loop also opens a scan (OpenScan, some microseconds) for whoever wants
-// to read more: lists, snapshots for a backup, and the lines GET, LIST and DIGEST. It opens one when RocksDB has what
-// was stored when it was asked (replica.LacksForScan). Who asked reads the scan and closes it. So a scan is of one
-// moment in the loop's own order of events, and a column family can be replaced by its loop alone. With a scan the
-// loop hands over its counts of the buckets. Those run ahead of the scan, as writes are counted when they are handed to
-// the disk; the buckets that have writes which RocksDB is not known to have (replica.BucketsAhead) are therefore
-// counted by the scan: a read of some microseconds each, where all 256 would take 1 to 3 ms, many times what 100 users
-// take.
+// Once the node has started, only the loop that owns a replica serves from the column family of its shard. It looks
+// users up for gets and writes, in memory only: what is in no cache is read by a goroutine of its own (fetch.go), which
+// gives the request back to the loop (rule R26). The loop also opens a scan (OpenScan, some microseconds) for whoever
+// wants to read more: lists, snapshots for a backup, and the lines GET, LIST and DIGEST. It opens one when RocksDB has
+// what was stored when it was asked (replica.LacksForScan). Who asked reads the scan and closes it. So a scan is of one
+// moment in the loop's own order of events, and a column family can be replaced by its loop alone. With a scan the loop
+// hands over its counts of the buckets. Those run ahead of the scan, as writes are counted when they are handed to the
+// disk; the buckets that have writes which RocksDB is not known to have (replica.BucketsAhead) are therefore counted by
+// the scan: a read of some microseconds each, where all 256 would take 1 to 3 ms, many times what 100 users take.
+//
+// Compactions and purges (reclaim.go, purge.go) get the column family with a replica's inspection. They serve nothing
+// from it, and write only the erasure of an expired request-id window.
 //
 // # What clients can make a node hold
 //
@@ -169,6 +174,10 @@
 //	fetch.go     the loop that has users read from files
 //	index.go     the loop that knows where in the WAL entries stand
 //	progress.go  the loop that says how repairs go on
+//	reclaim.go   the loop that compacts replicas after deletes
+//	purges.go    the loop that starts purges, and the line PURGE
+//	purge.go     one purge
+//	seal.go      the disk loop's part of it
 //	pruning.go   the loop that removes old segments of the WAL
 //	link.go      the connection to another node
 //	relay.go     requests for shards that the peer leads, passed on to it

@@ -25,7 +25,7 @@ type command struct {
 	run         func(wiring *wiring, args []string) any
 }
 
-// commands are all lines that a node answers; they only read. The table never changes.
+// commands are all lines that a node answers; all but PURGE only read. The table never changes.
 var commands = map[string]command{
 	"PING":  {"PING", "PONG once this node serves", 0, false, true, linePing},
 	"READY": {"READY", "whether this node is ready, and what it lacks for it", 0, false, true, lineReady},
@@ -40,6 +40,8 @@ var commands = map[string]command{
 	"WAL":    {"WAL shard lsn n", "n entries of a shard's WAL from an LSN on", 3, true, false, lineLog},
 	"CONNS":  {"CONNS", "the open connections", 0, true, false, lineConns},
 	"DIGEST": {"DIGEST shard", "count, position and hash of all records of a shard", 1, true, false, lineDigest},
+	"PURGE": {"PURGE id", "removes deleted users from this node's files; the same id again shows how far that is",
+		1, false, false, linePurge},
 	"WATCH": {watchUsage, "what happens from now on, a line each: views, repairs, health, and writes if asked for",
 		anyArgs, false, false, lineWatch},
 }
@@ -93,8 +95,8 @@ func serveLines(c accepted) accepted {
 	}
 }
 
-// obey runs one line; who watches may ask for health only. held tells that its answer has one of the slots for long
-// ones, to be given back when it is written.
+// obey runs one line; a gateway (watches) may only ask for health, and purge. held tells that its answer has one of the
+// slots for long ones, to be given back when it is written.
 func obey(wiring *wiring, text string, watches bool) (answer any, held bool) {
 	words := strings.Fields(text)
 	name, args := strings.ToUpper(words[0]), words[1:]
@@ -109,9 +111,11 @@ func obey(wiring *wiring, text string, watches bool) (answer any, held bool) {
 	switch {
 	case !known:
 		return fault{fmt.Sprintf("unknown command %q", words[0]),
-			"one of PING, READY, STATUS, VIEW, SHARDS, GET, COUNT, LIST, WAL, REPAIR, CONNS, DIGEST, WATCH, HELP"}, false
-	case watches && !c.health:
-		return fault{"a certificate of the role gateway does not allow " + name, "PING, READY, STATUS, SHARDS or REPAIR, " +
+			"one of PING, READY, STATUS, VIEW, SHARDS, GET, COUNT, LIST, WAL, REPAIR, CONNS, DIGEST, WATCH, PURGE, HELP"}, false
+	case name == "PURGE" && wiring.Certs.On() && !watches:
+		return fault{"only a certificate of the role gateway allows PURGE", "the command gateway purge"}, false
+	case watches && !c.health && name != "PURGE":
+		return fault{"a certificate of the role gateway does not allow " + name, "PING, READY, STATUS, SHARDS, REPAIR or PURGE, " +
 			"or a certificate of the role debug"}, false
 	case c.args != anyArgs && len(args) != c.args:
 		return fault{fmt.Sprintf("%s takes %s, found %d", name, countArguments(c.args), len(args)), c.usage}, false

@@ -21,37 +21,65 @@ type segmentNote struct {
 	Bytes   int64
 	Closed  int64  // when the next one was begun, in ns on the node's clock
 	Flushed uint64 // the tables have all batches up to it
+	Sealed  bool   // a purge closed it
+	Retired bool   // a purge removes it: its file is not reused, and it is not kept for an absent backup
 }
 
 // runPruning is the loop that removes segments of the WAL that nobody can need (shard.PruneLog), the oldest
 // first. One of them is left to be written over while segments are begun often. segments are those that were there at
 // the start.
+//
+// A reused file keeps old batches until they are overwritten. So a purge first retires all segments and the spare, and
+// then each segment that is closed, up to the one that it seals. All later ones have only ever held later batches.
 func runPruning(node *node, storage *storage, segments []segmentNote, states <-chan views.State) {
 	held, inSync := heldBy(node.Layout, node.Self), false
 	flushed, begun, ticks := uint64(0), int64(0), time.NewTicker(pruneEvery)
+	retiring := false
+
 	for {
+		var purge chan<- error // waits until the spare is replaced
+		var dropErr error
+
 		select {
+		case purge = <-storage.Purges.Retire:
+			retiring = true
+			for i := range segments {
+				segments[i].Retired = true
+			}
+
+			dropErr = store.DropSpare(node.Config.Data)
+			begun = proc.Clock()
+
 		case state := <-states:
 			inSync = true
 			for _, s := range held {
 				inSync = inSync && state.Views[s].InSync
 			}
+			continue
+
 		case note := <-storage.Closed:
 			flushed, begun = note.Flushed, note.Closed
+			note.Retired = retiring
+			retiring = retiring && !note.Sealed
 			if note.Bytes > 0 { // else this process had begun none before: those that were there are known
 				segments = append(segments, note)
 			}
 			segments = prune(node, segments, flushed, inSync, true)
-			path, lacks := store.LacksSpare(node.Config.Data)
-			if !lacks {
-				continue
-			}
-			err := store.KeepSpare(node.Config.Data, store.FillFile(path, store.SegmentBytes))
-			if err != nil { // who writes the log then makes it, or says why not
-				node.Log.Warn("no segment of the WAL can be made beforehand", "error", err)
-			}
+
 		case <-ticks.C:
 			segments = prune(node, segments, flushed, inSync, proc.Clock()-begun < int64(spareFor))
+			continue
+		}
+
+		if path, lacks := store.LacksSpare(node.Config.Data); lacks {
+			err := store.KeepSpare(node.Config.Data, store.FillFile(path, store.SegmentBytes))
+			if err != nil { // the disk loop then creates it, or reports why it cannot
+				node.Log.Warn("no segment of the WAL can be made beforehand", "error", err)
+			}
+		}
+
+		if purge != nil {
+			purge <- dropErr
 		}
 	}
 }
@@ -59,16 +87,24 @@ func runPruning(node *node, storage *storage, segments []segmentNote, states <-c
 // prune removes segments, and returns those that are left.
 func prune(node *node, segments []segmentNote, flushed uint64, inSync, spare bool) []segmentNote {
 	list := make([]shard.LogSegment, len(segments))
+	retired := 0 // they are the oldest ones
 	for i, s := range segments {
 		list[i] = shard.LogSegment{Last: s.Last, Bytes: s.Bytes, Closed: s.Closed}
+		if s.Retired {
+			retired++
+		}
 	}
+
 	var err error
 	if !spare {
 		err = store.DropSpare(node.Config.Data)
 	}
 	n := shard.PruneLog(list, flushed, proc.Clock(), inSync, int64(node.Config.WalKeepMB)<<20)
+	n = max(n, shard.PruneLog(list[:retired], flushed, proc.Clock(), inSync, 0))
+
 	for ; n > 0 && err == nil; n-- { // what cannot be removed is tried again
-		if err = store.PruneSegment(store.SegmentPath(node.Config.Data, segments[0].Number), spare && n == 1); err == nil {
+		reuse := spare && n == 1 && !segments[0].Retired
+		if err = store.PruneSegment(store.SegmentPath(node.Config.Data, segments[0].Number), reuse); err == nil {
 			segments = segments[1:]
 		}
 	}

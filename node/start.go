@@ -315,6 +315,7 @@ func runLoops(start starting) starting {
 	go runViews(node, clients, wiring.Views.States[wiring.Layout.Nodes])
 	go runProgress(node, handles)
 	go runReclaim(node, handles)
+	go runPurges(node, handles, storage)
 	go runPruning(node, storage, start.segments, wiring.Views.States[wiring.Layout.Nodes+1])
 	for i, handle := range wiring.Loops {
 		go runReplicas(node, handles, storage, peers, loopShare{handle, shares[i]})

@@ -80,6 +80,7 @@ type storage struct {
 	Figures      chan chan<- diskFigures // asks how the disk's writes went
 	Index        chan indexNote
 	Lookups      chan indexAsk
+	Purges       purgeHandle
 }
 
 // peers is where the loops are reached that have to do with other nodes, all by the node's number.
@@ -135,7 +136,7 @@ func newWiring(node node) *wiring {
 			Flushed: make(chan uint64, 1), Written: make(chan []storedPosition, 1), TablesFailed: make(chan error, 1),
 			Synced: make(chan store.SyncNote, 1), Closed: make(chan segmentNote, 1<<10),
 			Health: make(chan diskReport, 64), Figures: make(chan chan<- diskFigures), Index: make(chan indexNote, 1<<10),
-			Lookups: make(chan indexAsk)},
+			Lookups: make(chan indexAsk), Purges: newPurgeHandle()},
 		peers{Links: make([]*linkHandle, l.Nodes), Leases: make([]*leaseHandle, l.Nodes), Refused: make(chan refusal, 64),
 			Refusals: make(chan chan<- refusals)},
 		clients{Watch: make(chan watcher, 64), ConnEvents: make(chan connEvent, 64),

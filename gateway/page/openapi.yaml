@@ -361,6 +361,40 @@ paths:
         "401": {$ref: "#/components/responses/Unknown"}
         "412": {$ref: "#/components/responses/Unmet"}
         "429": {$ref: "#/components/responses/TooMany"}
+  /purge/{id}:
+    parameters:
+      - {name: id, in: path, required: true, description: Any name that no earlier purge has had., schema: {type: string, pattern: "^[A-Za-z0-9_-]{1,64}$"}, example: 13AE742}
+    put:
+      tags: [operators]
+      operationId: purge
+      summary: Remove deleted users from the files of all nodes
+      description: |
+        Each node starts a purge when it first sees the id. Repeat the request until no node is `running`, which takes
+        at least 20 s; `gateway purge` does that. A node that is `purged` has nothing in its files that was deleted or
+        overwritten before the first request. Needs the role `admin`.
+      responses:
+        "200":
+          description: How far each node is.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [nodes]
+                properties:
+                  nodes:
+                    type: array
+                    items:
+                      type: object
+                      required: [name, state]
+                      properties:
+                        name: {type: string}
+                        state: {enum: [running, purged, failed, unreachable]}
+                        detail: {type: string, description: "The current step, or what went wrong."}
+                        notCovered: {type: array, items: {type: string}, description: Paths on the node that may hold deleted users and that no purge touches.}
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/TooMany"}
   /:
     get:
       tags: [console]

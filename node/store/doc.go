@@ -12,6 +12,9 @@
 //	db.go        opening the database; reads and writes of one key; damage of its files
 //	families.go  its column families
 //	scan.go      scans of a shard
+//	compact.go   measuring and compacting a shard's dead entries
+//	window.go    erasing the request-id window that a snapshot stored
+//	purge.go     the record of the last purge, and the files that a purge checks
 //	log.go       the WAL: writing it
 //	segment.go   beginning and removing its segments
 //	recover.go   reading it at a start, and what the tables note of it
@@ -39,7 +42,7 @@
 // epoch → LSN of its first write (big-endian), "mw" → the request ids that a snapshot brought, "ma" → the sequence of
 // the last batch that the shard's data has. In the column family raft: the view service's log, hard state and snapshot,
 // and "applied", which is what "ma" is. In the default column family, the store-local keys: "facts"
-// (Identity), "start" (the last starts), "log" (wal.Note), "grace" and "marks".
+// (Identity), "start" (the last starts), "log" (wal.Note), "grace", "marks" and "purge" (PurgeRecord).
 //
 // # Batches
 //

@@ -1,0 +1,51 @@
+package shard
+
+import (
+	"errors"
+	"strings"
+)
+
+// The states of a purge on one node.
+const (
+	PurgeRunning = "running"
+	PurgeDone    = "purged"
+	PurgeFailed  = "failed"
+)
+
+// PurgeSchedule is what decides whether a node starts a purge by itself. Times are in ns.
+type PurgeSchedule struct {
+	Within      int64 // how long deleted data may stay in files; 0 if there is no limit
+	SinceLast   int64 // since the last complete purge started; negative if the clock was set back
+	Failed      bool  // the last attempt did not complete
+	SinceFailed int64
+	InSync      bool // all shards held here have both replicas in sync
+}
+
+// PurgeDue tells whether a purge must start now so that no deleted data outlives the limit. A purge drops the log that
+// is kept for an absent backup, which then needs a whole snapshot, so it waits a while for the backup. The last eighth
+// of the limit is left for the purge itself, and for a few retries.
+func PurgeDue(s PurgeSchedule) bool {
+	switch {
+	case s.Within == 0, s.Failed && s.SinceFailed < s.Within/32:
+		return false
+	case s.SinceLast < 0:
+		return true
+	case s.InSync:
+		return s.SinceLast >= s.Within/4*3
+	}
+
+	return s.SinceLast >= s.Within/8*7
+}
+
+// CheckPurgeID returns an error unless id can name a purge: 1 to 64 letters, digits, hyphens and underscores.
+func CheckPurgeID(id string) error {
+	isOther := func(c rune) bool {
+		return !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '-' || c == '_')
+	}
+
+	if id == "" || len(id) > 64 || strings.ContainsFunc(id, isOther) {
+		return errors.New("bad id of a purge: expected 1 to 64 letters, digits, - and _")
+	}
+
+	return nil
+}
