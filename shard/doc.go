@@ -10,6 +10,7 @@
 //	condition.go preconditions of reads and writes
 //	record.go   users, log entries, changes, results and refusals
 //	notice.go   what a replica tells the lease session about it
+//	deprecated.go the first release's names of what has been renamed
 //	times.go    times that several parts use
 //	memberid.go the Raft id of a node's store
 //	diskhealth.go how a node judges its disk: JudgeDisk

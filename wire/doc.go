@@ -8,6 +8,7 @@
 //	codec.go    which fields each kind has, in which order, and how numbers and texts are read
 //	fields.go   how the composed fields are written and read
 //	greeting.go what the greeting has, in which version
+//	deprecated.go the first release's names of what has been renamed
 //	encode.go   a message → a frame
 //	decode.go   a frame's body → a message
 //	check.go    the look at a body before anything is decoded
