@@ -24,6 +24,7 @@ const (
 	trialFull         = "disk-full"
 	trialOldCopy      = "disk-old-copy"
 	trialTorn         = "disk-torn"
+	trialIdleHang     = "disk-idle-hang"
 )
 
 // The kinds in which the disk of a node fails that has led alone, while the other copy is away and older. A loss must
@@ -47,7 +48,7 @@ const (
 
 // diskKinds are all of these, in the order in which a group of them is tried. The list never changes.
 var diskKinds = []string{trialFlipLog, trialFlipTable, trialFlipManifest, trialFlipCurrent, trialFlipOptions,
-	trialReadError, trialWriteError, trialSyncError, trialShort, trialFull, trialOldCopy, trialTorn,
+	trialReadError, trialWriteError, trialSyncError, trialShort, trialFull, trialOldCopy, trialTorn, trialIdleHang,
 	trialLoneLog, trialLoneTable, trialLoneManifest, trialLoneCurrent, trialLoneCopy, trialLoneTorn,
 	trialSlowRead, trialSlowSync, trialHangRead, trialHangSync}
 
@@ -55,6 +56,7 @@ var diskKinds = []string{trialFlipLog, trialFlipTable, trialFlipManifest, trialF
 var (
 	diskLength = [2]time.Duration{300 * time.Millisecond, 2 * time.Second}
 	loneLength = [2]time.Duration{time.Second, 2 * time.Second}
+	idleLength = [2]time.Duration{2 * time.Second, 3 * time.Second} // the gateway must reconnect and write meanwhile
 )
 
 // flips are what the kinds that flip a bit flip it in. The table never changes.
@@ -101,7 +103,7 @@ type stage struct {
 var diskStages = map[string]func(t trial, names []string) []stage{
 	trialFlipLog: flipStages, trialFlipTable: flipStages, trialFlipManifest: flipStages, trialFlipCurrent: flipStages,
 	trialFlipOptions: flipStages,
-	trialOldCopy:     copyStages, trialTorn: tornStages,
+	trialOldCopy:     copyStages, trialTorn: tornStages, trialIdleHang: idleHangStages,
 	trialLoneLog: loneStages, trialLoneTable: loneStages, trialLoneManifest: loneStages, trialLoneCurrent: loneStages,
 	trialLoneCopy: loneStages, trialLoneTorn: loneStages,
 	trialReadError: ruleStages, trialWriteError: ruleStages, trialSyncError: ruleStages, trialShort: ruleStages,
@@ -170,14 +172,14 @@ func everyNode(t trial, wait time.Duration, kind string, names []string) stage {
 	return all
 }
 
-// withdrawal ends the rules of all disks and starts all nodes, at whatever stage the trial of a disk was.
+// withdrawal ends the rules of all disks and all cuts, and starts all nodes, at whatever stage the trial of a disk was.
 func withdrawal(names []string) []stage {
 	cure, revive := stage{}, stage{}
 	for _, name := range names {
 		cure.Steps = append(cure.Steps, cluster.Step{Kind: cluster.FaultCure, Node: name})
 		revive.Steps = append(revive.Steps, cluster.Step{Kind: cluster.FaultRevive, Node: name})
 	}
-	return []stage{cure, revive}
+	return []stage{cure, single(0, cluster.FaultHeal, ""), revive}
 }
 
 // copyStages copies a stopped node's folder, lets it take part for a while, and puts the copy in its place; half of
@@ -226,6 +228,20 @@ func tornStages(t trial, names []string) []stage {
 	}
 	stages := powerLoss(t, t.Quiet, t.Lasts, nodes)
 	return whole(stages[0], stages[1:]...)
+}
+
+// idleHangStages hangs a leader's disk while it begins a WAL segment, which it does after some seconds without a write.
+// The gateway is cut off until the hang is met. Then writes return, and the node must report its disk as slow.
+func idleHangStages(t trial, _ []string) []stage {
+	cut := cluster.Step{Kind: cluster.FaultCut, Node: "gateway", Other: "all"}
+	hang := cluster.Step{Kind: cluster.FaultIll, Node: t.Node,
+		Rule: cluster.Rule{Ops: cluster.OpsSync, Files: cluster.FilesLog, Action: cluster.ActHang}}
+
+	return whole(stage{Wait: t.Quiet, Steps: []cluster.Step{cut}},
+		stage{Wait: time.Second, Steps: []cluster.Step{hang}}, // the last writes are done by then
+		single(0, cluster.FaultAwaitHit, t.Node),
+		single(0, cluster.FaultHeal, ""),
+		single(t.Lasts, cluster.FaultCure, t.Node))
 }
 
 // ruleOf returns how the disk fails in a kind of trial.

@@ -93,7 +93,7 @@ func TestDiskKinds(t *testing.T) {
 	for _, c := range []struct {
 		words string
 		want  int
-	}{{"disk", 12}, {"disk-flip", 5}, {"disk-eio", 3}, {"disk-lone", 6}, {"slow", 2}, {"kill,disk-torn", 2},
+	}{{"disk", 13}, {"disk-flip", 5}, {"disk-eio", 3}, {"disk-lone", 6}, {"slow", 2}, {"kill,disk-torn", 2},
 		{"kill,hang,disk-full", 4}} {
 		got, err := kindsOf(strings.Split(c.words, ","))
 		if err != nil || len(got) != c.want {

@@ -47,6 +47,7 @@ var lengths = map[string][2]time.Duration{
 	trialShort: diskLength, trialFull: diskLength, trialOldCopy: diskLength, trialTorn: diskLength,
 	trialLoneLog: loneLength, trialLoneTable: loneLength, trialLoneManifest: loneLength, trialLoneCurrent: loneLength,
 	trialLoneCopy: loneLength, trialLoneTorn: loneLength,
+	trialIdleHang: idleLength,
 	trialSlowRead: diskLength, trialSlowSync: diskLength, trialHangRead: diskLength, trialHangSync: diskLength,
 }
 

@@ -261,6 +261,19 @@ func scrub(p Plan, node string, out chan<- Note) {
 // tryAgain is the time between two tries.
 const tryAgain = 100 * time.Millisecond
 
+// hitWithin is how long awaitHit waits: several times as long as an idle node takes to touch its WAL.
+const hitWithin = 20 * time.Second
+
+// awaitHit waits until a call has met the rule in a control file.
+func awaitHit(control string) error {
+	for deadline := time.Now().Add(hitWithin); time.Now().Before(deadline); time.Sleep(tryAgain) {
+		if state, err := ReadShim(control); err != nil || state.Hits > 0 {
+			return err
+		}
+	}
+	return fmt.Errorf("%w: no call met the disk's rule within %v", ErrFault, hitWithin)
+}
+
 // startTries is how often a process that exits while it starts is started, as a supervisor would do.
 const startTries = 3
 
@@ -309,6 +322,8 @@ func DoDiskStep(at Site, s Step, out chan<- Note) {
 			err = SetRule(control, Rule{})
 		}
 		out <- Note{Text: fmt.Sprintf("%d calls met it", state.Hits), Hits: state.Hits, Err: err}
+	case FaultAwaitHit:
+		out <- Note{Err: awaitHit(control)}
 	case FaultScrub:
 		go scrub(at.Plan, s.Node, out)
 	case FaultStart, FaultRevive:

@@ -26,13 +26,14 @@ const (
 
 // The kinds of step that concern a node's data; they are in no timeline.
 const (
-	FaultFlip    = "flip"     // flips a bit of a file
-	FaultCopy    = "copy"     // copies the data folder
-	FaultPutBack = "put-back" // puts the copy in the place of the data folder
-	FaultLose    = "lose"     // cuts off what was not synced, and ends the rule of the disk
-	FaultIll     = "ill"      // lets the disk fail by a rule
-	FaultCure    = "cure"     // ends that rule
-	FaultScrub   = "scrub"    // has all users of the node read
+	FaultFlip     = "flip"      // flips a bit of a file
+	FaultCopy     = "copy"      // copies the data folder
+	FaultPutBack  = "put-back"  // puts the copy in the place of the data folder
+	FaultLose     = "lose"      // cuts off what was not synced, and ends the rule of the disk
+	FaultIll      = "ill"       // lets the disk fail by a rule
+	FaultCure     = "cure"      // ends that rule
+	FaultAwaitHit = "await-hit" // waits until a call has met that rule
+	FaultScrub    = "scrub"     // has all users of the node read
 )
 
 // Step is one fault, or the end of one, on the timeline.
