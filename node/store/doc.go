@@ -30,7 +30,9 @@
 //	syncnote.go  the note how far the WAL was synced
 //	marks.go     the file that names damaged copies of shards
 //	files.go     files that are written as a whole
-//	folder.go    what a data folder holds; setting a store aside
+//	folder.go    what a data folder holds
+//	aside.go     setting a store aside
+//	rocksbugs.go known bugs of RocksDB, and the guards against them
 //	leftover.go  what can be read of a damaged shard
 //	salvage.go   a copy of the store without the files that cannot be opened
 //	space.go     how much room the disk has, and which errors are the disk's
