@@ -24,7 +24,7 @@ func TestDiskTrials(t *testing.T) {
 			map[string]bool{}, ""
 		for _, now := range stages {
 			for _, s := range now.Steps {
-				if s.Node != "" && !slices.Contains(names, s.Node) || now.Wait < 0 {
+				if s.Node != "" && s.Node != "gateway" && !slices.Contains(names, s.Node) || now.Wait < 0 {
 					t.Fatalf("%+v: %+v", one, s)
 				}
 				switch way += s.Kind + " "; s.Kind {

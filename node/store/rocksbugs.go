@@ -15,7 +15,7 @@ package store
 //   - ReadSaved, CheckLocal and BadFiles use only such an iterator (DB.look).
 //   - The sample that decides on a compaction can be short, which costs at most a needless or a late compaction.
 //
-// A read from memory returns an empty value (#12443, 9.1). With kBlockCacheTier, a table file that is not open counts
+// A read from memory returns an empty value (#12443, 9.1). With BlockCacheTier, a table file that is not open counts
 // as having the key, with an empty value. That happens after a lenient open, which skips files that it cannot read.
 // No user is empty, so CachedUser reports the key as unknown, and GetUser then finds the value or the error.
 //
@@ -23,14 +23,14 @@ package store
 // of range deletions, by the key's prefix. WipePart is the only range deletion, and starts with a byte that no key
 // starts with (hintBytes).
 //
-// A repair misorders files (related to #10922, 7.10). RepairDB puts every file on level 0, which 7.8.3 orders by
+// A repair misorders files (related to #10922, 7.10). RepairDb puts every file on level 0, which 7.8.3 orders by
 // sequence numbers. Those of compacted files overlap, so the repair fails its consistency check, or reads prefer an
 // older file. Salvage repairs only scratch stores of one file, and removes unreadable files from the manifest itself.
 //
 // # Cannot occur
 //
 // A compaction loses keys after a read error (also #11782). That needs the compaction iterator of later releases, which
-// merges range deletions as a scan does. In 7.8.3 a compaction keeps them apart (VersionSet::MakeInputIterator), so
+// merges range deletions as a scan does. In 7.8.3 a compaction keeps them apart (db/version_set.cc), so
 // every step checks the status; it fails and keeps its inputs, also with paranoid checks off. This matters for an
 // upgrade of the library: go to 8.7 or later, not to a release in between. A flush reads no table file.
 //
@@ -58,7 +58,7 @@ package store
 // filters are of whole keys, and iterators only move forward. The bugs of readahead need async_io or
 // auto_readahead_size; scans use a fixed size.
 //
-// The remaining fixes of wrong results concern features that are not used: MultiGet, MultiScan, merge operators,
+// The remaining fixes of wrong results concern features that are not used: batched reads and scans, merge operators,
 // transactions, timestamps, blob files, wide columns, secondary caches, backups and checkpoints, and compaction styles
 // and priorities other than the default.
 //
