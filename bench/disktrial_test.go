@@ -84,8 +84,8 @@ func TestDiskTrials(t *testing.T) {
 		t.Error("the same seed makes other trials")
 	}
 	if first := slices.IndexFunc(list, func(one trial) bool { return isLone(one.Kind) }); len(roundOf(list,
-		1000)) != first || len(roundOf(list[first:], 1000)) != 1 || len(roundOf(list, 20)) != 20 {
-		t.Errorf("rounds of %d and %d trials", len(roundOf(list, 1000)), len(roundOf(list[first:], 1000)))
+		len(list))) != first || len(roundOf(list[first:], len(list))) != 1 || len(roundOf(list, 20)) != 20 {
+		t.Errorf("rounds of %d and %d trials", len(roundOf(list, len(list))), len(roundOf(list[first:], len(list))))
 	}
 }
 
