@@ -22,11 +22,12 @@ const nodeHelp = "A database node of a Tandem cluster: holds shards of users and
 	"With accept-loss as its first argument it is the command by which an operator accepts that what only this node " +
 	"had is damaged; " +
 	"node accept-loss --help explains it. Node certs makes the certificates of a cluster. " +
-	"Node migrate converts a data directory of an earlier format."
+	"Node migrate converts a data directory of an earlier format. " +
+	"Node recover makes a cluster of data directories that were restored from copies."
 
 // subcommands are what the program does instead of serving, by its first argument; each takes the others.
 var subcommands = map[string]func([]string){"accept-loss": runAccept, "certs": runCerts,
-	"migrate": runMigrate}
+	"migrate": runMigrate, "recover": runRecover}
 
 func main() {
 	if len(os.Args) > 1 && subcommands[os.Args[1]] != nil {

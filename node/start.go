@@ -43,8 +43,8 @@ type starting struct {
 
 // openingStages bring a node from its settings to a store that is its own, in which what is damaged is known. The
 // wiring is not ready then: nothing but greetings is answered.
-var openingStages = [...]func(starting) starting{openCerts, readFolder, refuseVoid, openFolder, claimFolder, judgeLog,
-	markMissing, countStart, replayLog, beginLog, settleDamage, loadRaft, runEarlyLoops}
+var openingStages = [...]func(starting) starting{openCerts, refuseUnfinishedRecovery, readFolder, refuseVoid,
+	openFolder, claimFolder, judgeLog, markMissing, countStart, replayLog, beginLog, settleDamage, loadRaft, runEarlyLoops}
 
 // servingStages bring a node from there to where it answers everything: the cluster is bootstrapped, all that the loops
 // start from is loaded, and they run.
@@ -106,6 +106,9 @@ func beginNewStore(s starting) starting {
 	}
 	s.wiring.Log.Error("the store cannot be used; it is set aside, and a new one begins", "reason", s.err, "aside",
 		s.aside)
+	if strings.Contains(s.err.Error(), store.ErrOldCopy.Error()) { // the reason has come through a file
+		s.wiring.Log.Warn("if all data directories were restored from copies, stop all nodes and run node recover")
+	}
 	if len(s.stop) > 0 {
 		s.err = errStopped
 		return s

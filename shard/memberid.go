@@ -24,6 +24,9 @@ func MemberOf(member uint64, generation uint8) uint64 {
 	return member + uint64(generation)<<memberGeneration
 }
 
+// PlaceholderMember returns the member id that stands for a node without a store in the recovery of an epoch.
+func PlaceholderMember(node int, epoch uint64) uint64 { return epoch<<memberStore | uint64(node+1) }
+
 // Displaces is the generation of a new store that an operator lets take the place of a lost one, even of what that led
 // alone: the other copies are the users' data then.
 const Displaces = 255

@@ -145,6 +145,9 @@ func dbOf(c Options, o *grocksdb.Options, db *grocksdb.DB, names []string,
 		if n, _ := fmt.Sscanf(name, familyFormat, &s); n == 1 && s < c.Shards {
 			st.families[s], st.ids[s] = handles[at], handles[at].ID()
 		}
+		if name == "default" { // it is used without a handle, and an open one would fail an assertion in Close
+			handles[at].Destroy()
+		}
 		if name == raftFamily {
 			st.raft, st.raftID = handles[at], handles[at].ID()
 		}

@@ -91,6 +91,7 @@ func RenewRaft(db DB) (DB, error) {
 		return db, fmt.Errorf("%w: dropping %s: %w", ErrStore, raftFamily, err)
 	}
 	db.raft.Destroy()
+	db.raft = nil
 	family, err := db.rocks.CreateColumnFamily(db.options, raftFamily)
 	if err != nil {
 		return db, fmt.Errorf("%w: making %s: %w", ErrStore, raftFamily, err)

@@ -132,6 +132,9 @@ func appendDeletion(manifest []byte, family uint32, level int, number uint64) []
 	return append(manifest, record...)
 }
 
+// linkedCopyPrefix begins the name of the directory that LinkedCopy makes.
+const linkedCopyPrefix = "look-"
+
 // LinkedCopy makes, in a data folder, a folder with a copy of its database, of links to the files: what is opened and
 // written there changes nothing of the database itself. Error: of the file system.
 func LinkedCopy(folder string) (copied string, err error) {
@@ -139,7 +142,7 @@ func LinkedCopy(folder string) (copied string, err error) {
 		return "", err
 	}
 
-	copied, err = os.MkdirTemp(folder, "look-")
+	copied, err = os.MkdirTemp(folder, linkedCopyPrefix)
 	if err != nil {
 		return "", err
 	}

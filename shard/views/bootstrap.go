@@ -16,7 +16,7 @@ import (
 
 // InitialEntries returns the saved state that a cluster without a tag suffix begins with; see FoundingEntries.
 func InitialEntries(l shard.Layout, members []uint64) []SavedEntry {
-	return snapshotEntries(initialState(l, members), 1)
+	return snapshotEntries(initialState(l, members), members, 1)
 }
 
 // FoundingEntries returns the saved state that a cluster begins with: a snapshot with the initial view of every shard
@@ -27,7 +27,7 @@ func FoundingEntries(l shard.Layout, b Bootstrap) []SavedEntry {
 		state.Incarnation = shard.TaggedIncarnation(b.Members, state.Views)
 	}
 
-	return snapshotEntries(state, 1)
+	return snapshotEntries(state, b.Members, 1)
 }
 
 func initialState(l shard.Layout, members []uint64) State {
@@ -41,11 +41,10 @@ func initialState(l shard.Layout, members []uint64) State {
 	return state
 }
 
-// snapshotEntries returns a saved state that consists of one committed snapshot, with the state's members as voters.
-func snapshotEntries(state State, term uint64) []SavedEntry {
-	voters := slices.Sorted(slices.Values(state.Members))
+// snapshotEntries returns a saved state that consists of one committed snapshot.
+func snapshotEntries(state State, voters []uint64, term uint64) []SavedEntry {
 	meta := &raftpb.SnapshotMetadata{Index: proto.Uint64(state.Index), Term: proto.Uint64(term),
-		ConfState: &raftpb.ConfState{Voters: voters, AutoLeave: proto.Bool(false)}}
+		ConfState: &raftpb.ConfState{Voters: slices.Sorted(slices.Values(voters)), AutoLeave: proto.Bool(false)}}
 
 	// These messages have no field that can fail to marshal.
 	snapshot, _ := proto.MarshalOptions{Deterministic: true}.Marshal(&raftpb.Snapshot{
@@ -105,7 +104,7 @@ func DecideBootstrap(l shard.Layout, self uint64, heard []shard.Greeting) Bootst
 	again := slices.ContainsFunc(members, func(id uint64) bool { return shard.GenerationOf(id) > 0 })
 	switch {
 	case again: // a second bootstrap would give the cluster's users away
-		return Bootstrap{Reason: "a store that has lost its copy of Raft's state waits for nodes that know the cluster; an operator must decide if there are none"}
+		return Bootstrap{Reason: "a store that has lost its copy of Raft's state waits for nodes that know the cluster; if there are none, stop all nodes and run node recover"}
 	case len(missing) > 0:
 		return Bootstrap{Reason: fmt.Sprintf("a cluster is bootstrapped when all %d nodes are there; these have not answered: %v",
 			l.Nodes, missing)}

@@ -109,7 +109,7 @@ func hears(c Service, now int64) bool {
 			there++
 		}
 	}
-	return 2*there > len(c.State.Members)
+	return 2*there > len(c.Conf.Voters) // after a recovery, nodes without a store have no vote
 }
 
 // turnOf returns after how long a silence a node stands for leader. Two that stand within a vote's time of each other

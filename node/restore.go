@@ -1,0 +1,91 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"tandem/node/restore"
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+// recoverFlags are the arguments of "node recover".
+type recoverFlags struct {
+	Dirs      []string `arg:"" name:"dir" help:"The data directory of each node, in any order. Leave out a node that has no copy."`
+	DryRun    bool     `name:"dry-run" help:"Print which replica wins for each shard, and change nothing."`
+	AllowLoss bool     `name:"allow-loss" help:"Continue even if a shard has no complete copy. A corrupt one then waits for accept-loss, and a missing one begins empty."`
+}
+
+const recoverHelp = "Makes a consistent cluster of data directories that were restored from copies, also from copies " +
+	"taken at different times. For each shard the verified replica with the later position wins. Stop all nodes, " +
+	"look with --dry-run, run it, and start all nodes. It can be interrupted and repeated."
+
+// runRecover runs "node recover" with these arguments.
+func runRecover(args []string) {
+	flags := recoverFlags{}
+	parser := kong.Must(&flags, kong.Name("node recover"), kong.Description(recoverHelp))
+	_, err := parser.Parse(args)
+	parser.FatalIfErrorf(err)
+
+	if err := recoverCluster(flags, os.Stdout); err != nil {
+		fmt.Fprintln(os.Stderr, "node:", err)
+		os.Exit(1)
+	}
+}
+
+// recoverCluster does the command, and writes its report to out.
+func recoverCluster(flags recoverFlags, out io.Writer) error {
+	if err := restore.CheckDirectories(flags.Dirs); err != nil {
+		return err
+	}
+
+	var stores []restore.Found
+	for _, dir := range flags.Dirs {
+		if !flags.DryRun {
+			if err := restore.Resume(dir); err != nil {
+				return err
+			}
+		}
+
+		found, err := restore.Inspect(dir)
+		if err != nil {
+			return err
+		}
+		stores = append(stores, found...)
+	}
+
+	now := time.Now()
+	plan, err := restore.MakePlan(stores, now.UnixMilli())
+	if err != nil {
+		return err
+	}
+	if err := restore.Report(out, plan); err != nil {
+		return err
+	}
+
+	if shards := restore.Incomplete(plan); len(shards) > 0 && !flags.AllowLoss {
+		return fmt.Errorf("%w: the shards %v have no complete copy in these directories; add the directories that are "+
+			"missing, or give the shards up with --allow-loss", shard.ErrRestore, shards)
+	}
+	if flags.DryRun {
+		fmt.Fprintln(out, "dry run: nothing was changed")
+		return nil
+	}
+
+	if err := restore.Apply(plan, now); err != nil {
+		return fmt.Errorf("the recovery has not finished, run it again: %w", err)
+	}
+	fmt.Fprintf(out, "recovered in epoch %d: start all nodes\n", plan.Epoch)
+
+	return nil
+}
+
+// refuseUnfinishedRecovery keeps a node from starting in a directory that "node recover" has not finished with.
+func refuseUnfinishedRecovery(s starting) starting {
+	s.err = store.CheckRecovered(s.wiring.Config.Data)
+	return s
+}

@@ -1,0 +1,139 @@
+package restore
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"time"
+
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/views"
+)
+
+// Resume finishes the moves that a node or a recovery was interrupted in, so that each store of a directory is in one
+// piece again.
+func Resume(dir string) error {
+	if _, err := os.Stat(filepath.Join(dir, store.UnfinishedAside)); err == nil {
+		if _, err := store.SetAside(dir, time.Now()); err != nil {
+			return err
+		}
+	}
+
+	swap, err := store.PendingSwap(dir)
+	if err != nil {
+		return err
+	}
+
+	return store.FinishSwap(dir, swap)
+}
+
+// Apply carries out a plan. All directories are closed to nodes before the first is changed, and opened again after
+// the last, so old and new states never run together. After an interruption the users are as they were, and the
+// whole recovery can be repeated.
+func Apply(p Plan, now time.Time) error {
+	recovery := views.Recovery{Known: p.Known, Winners: p.Winners, Epoch: p.Epoch}
+	var stores []Found
+	for _, f := range p.Stores {
+		recovery.Members = append(recovery.Members, f.Member)
+		if f.Dir != "" {
+			stores = append(stores, f)
+		}
+	}
+	entries := views.RecoveredEntries(p.Layout, recovery)
+
+	for _, f := range stores {
+		if err := store.BeginRecovery(f.Dir, store.Swap{}); err != nil {
+			return err
+		}
+		if err := store.InUse(f.Dir); err != nil { // a node may have started during the inspection
+			return err
+		}
+	}
+
+	for _, f := range stores {
+		swap := store.SwapFor(f.Dir, f.Name, now)
+		if err := store.BeginRecovery(f.Dir, swap); err != nil {
+			return err
+		}
+		if err := store.FinishSwap(f.Dir, swap); err != nil {
+			return err
+		}
+		if err := rewrite(f, entries); err != nil {
+			return fmt.Errorf("%s: %w", f.Dir, err)
+		}
+	}
+
+	for _, f := range stores {
+		if err := store.EndRecovery(f.Dir); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// rewrite gives the current store of a directory a new Raft state, and marks the copies that failed verification so
+// that they are refilled. To the WAL this is one more start of the store.
+func rewrite(f Found, entries []views.SavedEntry) error {
+	db, err := openDatabase(f.Dir)
+	if err != nil {
+		return err
+	}
+	defer func() { store.Close(db) }()
+
+	o, err := identify(db)
+	if err != nil {
+		return err
+	}
+	if o, err = replay(o, f.Dir); err != nil {
+		return err
+	}
+	if db, err = store.AddFamilies(db, o.held); err != nil {
+		return err
+	}
+
+	// The marks must be on disk before BeginLog voids the WAL, whose corruption may be their only evidence.
+	for s, r := range f.Replicas {
+		if _, marked := o.marks[s]; r.Defect != "" && !marked {
+			o.marks[s] = shard.Mark{Store: o.member, Copy: store.FamilyID(db, s), Reason: r.Defect}
+		}
+	}
+	if err := store.SaveMarks(db, f.Dir, o.marks); err != nil {
+		return err
+	}
+
+	start, _, err := store.CountStart(db, rand.Uint64())
+	if err != nil {
+		return err
+	}
+	log, err := store.BeginLog(db, o.log, start.Number, o.held)
+	if err != nil {
+		return err
+	}
+
+	// One batch replaces a readable state, so an interruption leaves the old one or the new one.
+	old, err := store.ReadSaved(db)
+	if _, marked := o.marks[shard.RaftShard]; marked || store.IsDamage(err) {
+		old = nil
+		db, err = store.RenewRaft(db)
+	}
+	if err != nil {
+		return err
+	}
+	for i := range old {
+		old[i].Delete = true
+	}
+
+	part := store.SavedPart(store.RaftFamilyID(db), append(old, entries...), nil)
+	if stored := store.Store(store.Storing{DB: db, Log: log, Parts: []store.Part{part}}); stored.Err != nil {
+		return stored.Err
+	}
+	if err := store.Flush(db, true); err != nil {
+		return err
+	}
+
+	delete(o.marks, shard.RaftShard)
+	return store.SaveMarks(db, f.Dir, o.marks)
+}

@@ -1,0 +1,212 @@
+package restore
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/views"
+	"tandem/wire"
+)
+
+// A scan reads so much at a time.
+const (
+	scanUsers = 4096
+	scanBytes = 4 << 20
+)
+
+// Found is a store in a data directory: the current one, or one that was set aside. Its Name is its path.
+type Found struct {
+	shard.ColdStore
+	Dir      string // the data directory
+	Unusable string // why nothing of it can be used; "" if it was read
+
+	Identity store.Identity
+	Layout   shard.Layout
+	Member   uint64
+	State    views.State // the last that it knows; without members if it has none
+	Term     uint64
+}
+
+// CheckDirectories refuses paths that are not distinct directories, or that a node is running in.
+func CheckDirectories(dirs []string) error {
+	var seen []os.FileInfo
+	for _, dir := range dirs {
+		info, err := os.Stat(dir)
+		if err != nil {
+			return err
+		}
+		if !info.IsDir() {
+			return fmt.Errorf("%w: %s is not a directory", shard.ErrRestore, dir)
+		}
+
+		if i := slices.IndexFunc(seen, func(other os.FileInfo) bool { return os.SameFile(info, other) }); i >= 0 {
+			return fmt.Errorf("%w: %s and %s are the same directory", shard.ErrRestore, dirs[i], dir)
+		}
+		seen = append(seen, info)
+
+		if err := store.InUse(dir); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// Inspect reads and verifies all stores of a data directory, the current one first. It changes none of them.
+func Inspect(dir string) ([]Found, error) {
+	swap, err := store.PendingSwap(dir)
+	if err != nil {
+		return nil, err
+	}
+	aside, err := store.AsideStores(dir)
+	if err != nil {
+		return nil, err
+	}
+	if swap != (store.Swap{}) || slices.Contains(aside, filepath.Join(dir, store.UnfinishedAside)) {
+		return nil, fmt.Errorf("%w: the move of a store in %s was interrupted; only a run without --dry-run can "+
+			"finish it", shard.ErrRestore, dir)
+	}
+
+	var all []Found
+	for _, path := range append([]string{dir}, aside...) {
+		names, err := store.NamesIn(path)
+		if err != nil {
+			return nil, err
+		}
+		if !store.HoldsStore(names) {
+			continue
+		}
+
+		found, err := inspectStore(path)
+		unusable := store.IsDamage(err) || errors.Is(err, errNoIdentity) || path != dir && errors.Is(err, store.ErrFolder)
+		if unusable && !store.IsDiskError(err) {
+			found = Found{Unusable: err.Error()}
+		} else if err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+
+		found.Name = path
+		found.Dir = dir
+		all = append(all, found)
+	}
+
+	if len(all) == 0 {
+		return nil, fmt.Errorf("%w: there is no store in %s; leave out the directory of a node that has no copy",
+			shard.ErrRestore, dir)
+	}
+
+	return all, nil
+}
+
+// inspectStore reads one store through a linked copy, which takes the writes of the WAL's replay.
+func inspectStore(path string) (Found, error) {
+	linked, err := store.LinkedCopy(path)
+	if linked != "" {
+		defer os.RemoveAll(linked)
+	}
+	if err != nil {
+		return Found{}, err
+	}
+
+	db, err := openDatabase(linked)
+	if err != nil {
+		return Found{}, err
+	}
+	defer store.Close(db)
+
+	o, err := identify(db)
+	if err != nil {
+		return Found{}, err
+	}
+	if o, err = replay(o, path); err != nil {
+		return Found{}, err
+	}
+
+	found := Found{Identity: o.identity, Layout: o.layout, Member: o.member}
+	if found.State, found.Term, err = readState(o); err != nil {
+		return Found{}, err
+	}
+
+	isMember := slices.Contains(found.State.Members, o.member)
+	rejoins := o.identity.Generation > 0 && o.identity.Generation != shard.Displaces
+	found.ColdStore = shard.ColdStore{Node: o.node, Joined: isMember || rejoins, Replicas: map[int]shard.ColdReplica{}}
+
+	for _, s := range o.held {
+		inSync := isMember && (found.State.Views[s].Leader == o.node || found.State.Views[s].InSync)
+		r, err := verifyReplica(o, s, inSync)
+		if store.IsDiskError(err) { // says nothing about the data
+			return Found{}, err
+		}
+		if err != nil {
+			r.Defect = err.Error()
+		}
+
+		r.Defect = cmp.Or(o.marks[s].Reason, r.Defect)
+		found.Replicas[s] = r
+	}
+
+	return found, nil
+}
+
+// readState returns the last cluster state of a store and its Raft term, or zero values if it has none or a corrupt
+// one.
+func readState(o opened) (views.State, uint64, error) {
+	if !store.HoldsRaft(o.db) {
+		return views.State{}, 0, nil
+	}
+
+	saved, err := store.ReadSaved(o.db)
+	if store.IsDiskError(err) {
+		return views.State{}, 0, err
+	}
+	if err != nil || len(saved) == 0 {
+		return views.State{}, 0, nil
+	}
+
+	process := views.Process{Member: o.member, Least: wire.Least, Most: wire.Most, Rules: views.EntryRules}
+	service, err := views.Load(process, o.layout, views.DefaultTiming, saved, 0)
+	if errors.Is(err, views.ErrVersion) {
+		return views.State{}, 0, err
+	}
+	if err != nil {
+		return views.State{}, 0, nil
+	}
+
+	return views.LastState(service)
+}
+
+// verifyReplica reads all users of a shard and checks them against the bucket counts. With an error it returns what the
+// shard's metadata says, if that could be read.
+func verifyReplica(o opened, s int, inSync bool) (shard.ColdReplica, error) {
+	if !store.HoldsShard(o.db, s) || o.bad[s] != "" {
+		return shard.ColdReplica{}, nil
+	}
+
+	scan := store.OpenScan(o.db, s)
+	defer store.CloseScan(scan)
+
+	cursor, err := store.NewCursor(scan)
+	if err != nil {
+		return shard.ColdReplica{}, err
+	}
+
+	r := shard.ColdReplica{At: shard.Position{LSN: cursor.Last}, Users: store.Total(cursor.Counts), InSync: inSync}
+	if n := len(cursor.History); n > 0 {
+		r.At.Epoch = cursor.History[n-1].Epoch
+	}
+	if cursor.Last == 0 && !inSync { // any users are those of an unfinished snapshot, which a start drops
+		return r, nil
+	}
+
+	for err == nil && !cursor.Done {
+		_, cursor, err = store.ReadUsers(scan, cursor, scanUsers, scanBytes)
+	}
+
+	return r, err
+}

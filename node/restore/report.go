@@ -1,0 +1,135 @@
+package restore
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+
+	"tandem/shard"
+)
+
+// Report prints a plan: the store of each node, and the winner of each shard. Error: of the writer.
+func Report(out io.Writer, p Plan) error {
+	names := nodeNames(p)
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+
+	fmt.Fprintln(table, "node\tstore")
+	for node, f := range p.Stores {
+		switch {
+		case f.Dir == "":
+			fmt.Fprintf(table, "%s\tnone: start it with an empty directory\n", names[node])
+		case f.Name != f.Dir:
+			fmt.Fprintf(table, "%s\t%s, which is moved back to %s\n", names[node], f.Name, f.Dir)
+		default:
+			fmt.Fprintf(table, "%s\t%s\n", names[node], f.Name)
+		}
+	}
+
+	var notes []string
+	var users uint64
+	fmt.Fprintln(table, "\nshard\twinner\tposition\tusers\tother\tposition\tusers")
+	for s, winner := range p.Winners {
+		leader, other := shard.Pair(p.Layout, s)
+		if winner.Node == other {
+			leader, other = other, leader
+		}
+
+		name := names[leader]
+		if winner.Source == shard.FromNothing {
+			name = "none"
+		}
+		if winner.Source == shard.FromComplete {
+			users += p.Stores[leader].Replicas[s].Users
+		}
+
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", s, name, describe(p.Stores[leader], s), names[other],
+			describe(p.Stores[other], s))
+		notes = append(notes, shardNotes(p, s, leader, other)...)
+	}
+
+	for _, f := range p.Unused {
+		switch {
+		case f.Unusable != "":
+			notes = append(notes, fmt.Sprintf("%s is kept but not used: %s", f.Name, f.Unusable))
+		case f.Name == f.Dir:
+			notes = append(notes, fmt.Sprintf("the current store in %s has nothing newer, and is set aside", f.Dir))
+		default:
+			notes = append(notes, f.Name+" has nothing newer, and stays where it is")
+		}
+	}
+	if len(p.Known) == 0 {
+		notes = append(notes, "no store has a readable Raft state: the cluster gets a new incarnation, and new ETags")
+	}
+
+	fmt.Fprintln(table)
+	for _, note := range notes {
+		fmt.Fprintln(table, note)
+	}
+	fmt.Fprintf(table, "%d users in %d complete shards of %d\n", users, len(p.Winners)-len(Incomplete(p)), len(p.Winners))
+
+	return table.Flush()
+}
+
+// nodeNames returns the names by node. A store names all nodes, unless it was migrated and has not started since.
+func nodeNames(p Plan) []string {
+	var names []string
+	for _, f := range p.Stores {
+		if f.Dir != "" && names == nil {
+			names = strings.Split(f.Identity.Ring, ",")
+		}
+		if f.Dir != "" {
+			names[f.Node] = f.Identity.Node
+		}
+	}
+
+	return names
+}
+
+// describe returns the two table cells of a store's copy of a shard.
+func describe(f Found, s int) string {
+	r, held := f.Replicas[s]
+	switch {
+	case !held:
+		return "missing\t-"
+	case r.Defect != "":
+		return "corrupt\t-"
+	case r.At.LSN == 0:
+		return "empty\t0"
+	}
+
+	return fmt.Sprintf("%d-%d\t%d", r.At.Epoch, r.At.LSN, r.Users)
+}
+
+// shardNotes returns what an operator should know about a shard before agreeing to the plan.
+func shardNotes(p Plan, s, leader, other int) []string {
+	var notes []string
+	for _, node := range [...]int{leader, other} {
+		if f := p.Stores[node]; f.Replicas[s].Defect != "" {
+			notes = append(notes, fmt.Sprintf("shard %d is corrupt in %s: %s", s, f.Name, f.Replicas[s].Defect))
+		}
+	}
+
+	won := p.Stores[leader].Replicas[s]
+	lost, held := p.Stores[other].Replicas[s]
+	note := ""
+	switch source := p.Winners[s].Source; {
+	case p.Winners[s].Node < 0: // its leader is a placeholder, which a new store replaces only with consent (rule R13)
+		note = "has no copy; with --allow-loss it begins empty after `node accept-loss` on its first node's new store"
+	case source == shard.FromNothing:
+		note = "has no copy; with --allow-loss it begins empty"
+	case source == shard.FromCorrupt:
+		note = fmt.Sprintf("has no complete copy; with --allow-loss it is not served until you run `node accept-loss "+
+			"--data %s`", p.Stores[leader].Dir)
+	case shard.ComparePositions(lost.At, won.At) > 0:
+		note = fmt.Sprintf("loses the writes up to %d-%d, which only the corrupt copy has", lost.At.Epoch, lost.At.LSN)
+	case !won.InSync && (!held || lost.Defect != "" || lost.At.LSN == 0) && won.At.LSN > 0:
+		note = "has only a copy that was not in sync, so it may lack writes from before that copy was taken"
+	case held && lost.Defect == "" && lost.At == won.At && lost.Users != won.Users:
+		note = "has copies with different users at the same position; check the replicas after the start"
+	default:
+		return notes
+	}
+
+	return append(notes, fmt.Sprintf("shard %d %s", s, note))
+}

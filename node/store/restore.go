@@ -1,0 +1,178 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// recoveryName is the file that a data directory has while "node recover" changes it.
+const recoveryName = "recovering.json"
+
+// Swap says which moves of a recovery are still to be done in a data directory. The zero value is none.
+type Swap struct {
+	Out string `json:"out,omitempty"` // the set-aside directory into which the current store is moved first
+	In  string `json:"in,omitempty"`  // the set-aside directory whose store then takes its place
+}
+
+// SwapFor returns the moves that make the store at path the current one of a data directory.
+func SwapFor(dir, path string, now time.Time) Swap {
+	if path == dir {
+		return Swap{}
+	}
+
+	return Swap{Out: asidePrefix + now.UTC().Format("20060102T150405.000Z"), In: filepath.Base(path)}
+}
+
+// AsideStores returns the paths of the stores that were set aside in a data directory, the newest first. Error: of the
+// file system.
+func AsideStores(dir string) ([]string, error) {
+	files, err := os.ReadDir(dir)
+
+	var paths []string
+	for _, file := range slices.Backward(files) {
+		if file.IsDir() && strings.HasPrefix(file.Name(), asidePrefix) {
+			paths = append(paths, filepath.Join(dir, file.Name()))
+		}
+	}
+
+	return paths, err
+}
+
+// CheckRecovered refuses a data directory in which a recovery has not finished: some directories of the cluster may
+// have the new state and others the old one. Errors: ErrFolder, or of the file system.
+func CheckRecovered(dir string) error {
+	if _, err := os.Stat(filepath.Join(dir, recoveryName)); err != nil {
+		if IsDiskError(err) {
+			return err
+		}
+		return nil
+	}
+
+	return fmt.Errorf("%w: a recovery of %s has not finished: stop all nodes and run `node recover` again, with the "+
+		"same directories", ErrFolder, dir)
+}
+
+// PendingSwap returns the moves that an interrupted recovery has left to do. Errors: ErrFolder, or of the file system.
+func PendingSwap(dir string) (Swap, error) {
+	path := filepath.Join(dir, recoveryName)
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Swap{}, nil
+	}
+	if err != nil {
+		return Swap{}, err
+	}
+
+	var swap Swap
+	if err := Unseal(text, &swap); err != nil {
+		return Swap{}, fmt.Errorf("%w: %s is corrupt (%w): restore the directory from its copy again", ErrFolder, path, err)
+	}
+
+	return swap, nil
+}
+
+// BeginRecovery durably records that a data directory is being recovered, and which moves are to be done. No node
+// starts in it before EndRecovery. Error: of the file system.
+func BeginRecovery(dir string, swap Swap) error {
+	text, err := Seal(swap)
+	if err != nil {
+		return err
+	}
+	if err := WriteWhole(filepath.Join(dir, recoveryName), text); err != nil {
+		return err
+	}
+
+	return SyncFolder(dir)
+}
+
+// FinishSwap does the recorded moves. It can be interrupted and repeated at any point, because each half is recorded
+// as done before the next begins. Error: of the file system.
+func FinishSwap(dir string, swap Swap) error {
+	if swap.Out != "" {
+		if err := moveStore(dir, filepath.Join(dir, swap.Out)); err != nil {
+			return err
+		}
+		_ = os.Remove(filepath.Join(dir, swap.Out)) // succeeds only if there was no store to move
+		if err := BeginRecovery(dir, Swap{In: swap.In}); err != nil {
+			return err
+		}
+	}
+
+	if swap.In == "" {
+		return nil
+	}
+
+	if err := moveStore(filepath.Join(dir, swap.In), dir); err != nil {
+		return err
+	}
+	if err := BeginRecovery(dir, Swap{}); err != nil {
+		return err
+	}
+
+	return os.Remove(filepath.Join(dir, swap.In))
+}
+
+// moveStore durably moves everything in a directory to another, except set-aside stores and the record of a recovery.
+func moveStore(from, to string) error {
+	names, err := NamesIn(from)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(to, 0o755); err != nil {
+		return err
+	}
+
+	for _, name := range names {
+		if strings.HasPrefix(name, asidePrefix) || strings.HasPrefix(name, recoveryName) || name == "lost+found" {
+			continue
+		}
+		if err := os.Rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
+			return err
+		}
+	}
+
+	return errors.Join(SyncFolder(to), SyncFolder(from))
+}
+
+// EndRecovery lets nodes start in a data directory again, also if its store was found to be an old copy. It removes
+// what an interrupted inspection has left (LinkedCopy). Error: of the file system.
+func EndRecovery(dir string) error {
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+
+	for _, file := range files {
+		if file.Name() == VoidName || strings.HasPrefix(file.Name(), linkedCopyPrefix) {
+			if err := os.RemoveAll(filepath.Join(dir, file.Name())); err != nil {
+				return err
+			}
+		}
+	}
+	if err := SyncFolder(dir); err != nil {
+		return err
+	}
+
+	if err := os.Remove(filepath.Join(dir, recoveryName)); err != nil {
+		return err
+	}
+
+	return SyncFolder(dir)
+}
+
+// Close closes a database that nobody uses any more, and releases its lock. A serving node never does: it exits.
+func Close(db DB) {
+	for _, family := range append(slices.Clone(db.families), db.raft) {
+		if family != nil {
+			family.Destroy()
+		}
+	}
+
+	db.rocks.Close()
+}

@@ -1,0 +1,63 @@
+package store
+
+import (
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/fstest"
+)
+
+// TestASwapIsFinishedFromAnyPoint begins with each state in which an interruption can leave a directory.
+func TestASwapIsFinishedFromAnyPoint(t *testing.T) {
+	const in, out = asidePrefix + "in", asidePrefix + "out"
+	both := Swap{Out: out, In: in}
+
+	for name, c := range map[string]struct {
+		swap  Swap
+		files map[string]string
+	}{
+		"not begun":  {both, map[string]string{"a": "new", "b": "new", in + "/a": "old", in + "/b": "old"}},
+		"half out":   {both, map[string]string{out + "/a": "new", "b": "new", in + "/a": "old", in + "/b": "old"}},
+		"all out":    {both, map[string]string{out + "/a": "new", out + "/b": "new", in + "/a": "old", in + "/b": "old"}},
+		"half in":    {Swap{In: in}, map[string]string{out + "/a": "new", out + "/b": "new", "a": "old", in + "/b": "old"}},
+		"void is in": {Swap{}, map[string]string{out + "/a": "new", out + "/b": "new", "a": "old", "b": "old", VoidName: ""}},
+	} {
+		dir, files := t.TempDir(), fstest.MapFS{}
+		for path, text := range c.files {
+			files[path] = &fstest.MapFile{Data: []byte(text)}
+		}
+		if err := errors.Join(os.CopyFS(dir, files), BeginRecovery(dir, c.swap)); err != nil {
+			t.Fatal(err)
+		}
+
+		for range 2 {
+			swap, err := PendingSwap(dir)
+			if err = errors.Join(err, FinishSwap(dir, swap)); err != nil {
+				t.Fatalf("%s: %v", name, err)
+			}
+		}
+		if err := CheckRecovered(dir); !errors.Is(err, ErrFolder) {
+			t.Errorf("%s: a node may start before the recovery has ended: %v", name, err)
+		}
+		if err := errors.Join(EndRecovery(dir), CheckRecovered(dir)); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+
+		got := map[string]string{}
+		err := fs.WalkDir(os.DirFS(dir), ".", func(path string, entry fs.DirEntry, err error) error {
+			if err != nil || entry.IsDir() {
+				return err
+			}
+			text, err := os.ReadFile(filepath.Join(dir, path))
+			got[path] = string(text)
+			return err
+		})
+		want := map[string]string{"a": "old", "b": "old", out + "/a": "new", out + "/b": "new"}
+		if err != nil || !maps.Equal(got, want) {
+			t.Errorf("%s: the directory has %v, %v", name, got, err)
+		}
+	}
+}

@@ -1,0 +1,176 @@
+package shard
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// ErrRestore is the class of a set of stores from which no cluster can be made as they are.
+var ErrRestore = errors.New("cannot recover")
+
+// ColdStore is a stopped node's store, as "node recover" found it.
+type ColdStore struct {
+	Name     string // for messages
+	Node     int
+	Joined   bool                // it was a member of the cluster, not just a new store that waited to join
+	Replicas map[int]ColdReplica // by shard; all that its node holds
+}
+
+// ColdReplica is a store's copy of one shard.
+type ColdReplica struct {
+	At     Position // of its last write; zero if it is empty, or was still being filled
+	Users  uint64
+	InSync bool   // by the store's own last view it led the shard, or was its in-sync backup
+	Defect string // why it cannot be shown to be complete; "" if it was verified
+}
+
+// ShardSource says what a recovered shard is made from.
+type ShardSource uint8
+
+// The sources of a recovered shard.
+const (
+	FromComplete ShardSource = iota + 1 // a verified copy
+	FromCorrupt                         // a corrupt copy, which is not served before "node accept-loss"
+	FromNothing                         // the shard begins empty
+)
+
+// Winner is the node that leads a recovered shard; the other replica is brought to its state.
+type Winner struct {
+	Node   int // -1 if neither node of the shard has a store
+	Source ShardSource
+}
+
+// ComparePositions orders two positions in a shard's history. A later epoch wins over a higher LSN: its leader had
+// every acknowledged write of the epochs before, so what an earlier one has beyond that was never acknowledged.
+func ComparePositions(a, b Position) int {
+	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.LSN, b.LSN))
+}
+
+// ChooseStores returns, by node, the index of the store that the node continues with; -1 for a node without one. A node
+// has several if a start has set one aside. Of equally good stores the first wins. Error: ErrRestore if no single
+// store of a node has all the newest copies that only this node has.
+func ChooseStores(l Layout, stores []ColdStore) ([]int, error) {
+	holders := make([][]int, l.Shards)
+	for s := range holders {
+		holders[s] = newestHolders(stores, s)
+	}
+
+	// The score counts the newest copies of a store: first those that no other node has, then all.
+	scores := make([][2]int, len(stores))
+	for _, newest := range holders {
+		for _, i := range newest {
+			elsewhere := slices.ContainsFunc(newest, func(j int) bool { return stores[j].Node != stores[i].Node })
+			if !elsewhere {
+				scores[i][0]++
+			}
+			scores[i][1]++
+		}
+	}
+
+	chosen := slices.Repeat([]int{-1}, l.Nodes)
+	for i, store := range stores {
+		if best := chosen[store.Node]; best < 0 || slices.Compare(scores[i][:], scores[best][:]) > 0 {
+			chosen[store.Node] = i
+		}
+	}
+
+	for s, newest := range holders {
+		if len(newest) > 0 && !slices.ContainsFunc(newest, func(i int) bool { return slices.Contains(chosen, i) }) {
+			passed := stores[newest[0]]
+			return nil, fmt.Errorf("%w: %s has the newest copy of shard %d, and %s, of the same node, has the newest of "+
+				"others; move the set-aside store that you do not want out of the data directory", ErrRestore,
+				passed.Name, s, stores[chosen[passed.Node]].Name)
+		}
+	}
+
+	return chosen, nil
+}
+
+// newestHolders returns the indexes of the stores that have the newest complete copy of a shard. An empty store that
+// never joined has no copy.
+func newestHolders(stores []ColdStore, s int) []int {
+	var holders []int
+	var newest Position
+
+	for i, store := range stores {
+		r, held := store.Replicas[s]
+		if !held || r.Defect != "" || r.At.LSN == 0 && !store.Joined {
+			continue
+		}
+
+		switch order := ComparePositions(r.At, newest); {
+		case order > 0:
+			holders, newest = []int{i}, r.At
+		case order == 0:
+			holders = append(holders, i)
+		}
+	}
+
+	return holders
+}
+
+// PickWinner decides which replica of shard s a recovered cluster continues with. stores is by node, with a zero value
+// for a node that has none. The winner is the complete copy with the later position. At the same position it is the one
+// with more users, since a short snapshot may have filled the other, and then the preferred leader.
+//
+// An empty copy is ambiguous: the shard may have no writes, or the copy may not have been filled yet. It counts as
+// complete if it was in sync, or if the other member's copy is empty too.
+func PickWinner(l Layout, s int, stores []ColdStore) Winner {
+	first, second := Pair(l, s)
+
+	bothEmpty := true
+	for _, node := range [...]int{first, second} {
+		r, held := stores[node].Replicas[s]
+		bothEmpty = bothEmpty && held && stores[node].Joined && r.Defect == "" && r.At.LSN == 0
+	}
+
+	best := Winner{Node: -1, Source: FromNothing}
+	var bestCopy ColdReplica
+	for _, node := range [...]int{first, second} {
+		r, held := stores[node].Replicas[s]
+		if !held {
+			continue
+		}
+
+		source := FromNothing
+		if r.Defect != "" {
+			source = FromCorrupt
+		} else if r.At.LSN > 0 || r.InSync || bothEmpty {
+			source = FromComplete
+		}
+
+		order := cmp.Or(cmp.Compare(best.Source, source), ComparePositions(r.At, bestCopy.At),
+			cmp.Compare(r.Users, bestCopy.Users))
+		if best.Node < 0 || order > 0 {
+			best, bestCopy = Winner{node, source}, r
+		}
+	}
+
+	return best
+}
+
+// earliestRecovery is 2025-01-01 in ms since 1970. A clock that shows less was never set.
+const earliestRecovery = 1_735_689_600_000
+
+// RecoveryEpoch returns the epoch in which a recovered cluster continues, given the highest that its stores know and
+// the wall time in ms since 1970.
+//
+// It must be above every epoch that was ever used, or an entity tag would be issued again for other content. The
+// copies cannot tell which those are: the cluster ran on after they were taken, and may have been recovered from them
+// before. But a view change takes a synced Raft commit, so epochs grow more slowly than one per ms, and the wall time
+// is above them all. Error: ErrRestore.
+func RecoveryEpoch(highest uint64, now int64) (uint64, error) {
+	if now < earliestRecovery {
+		return 0, fmt.Errorf("%w: the system clock shows a time before 2025, and the new epochs are taken from it: "+
+			"set the clock", ErrRestore)
+	}
+
+	// An earlier recovery had a clock that was ahead. The sum still grows from one recovery of these copies to the next.
+	if uint64(now) <= highest {
+		return highest + uint64(now), nil
+	}
+
+	return uint64(now), nil
+}

@@ -1,0 +1,91 @@
+package views
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"tandem/shard"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// LastState returns the cluster state after the last entry of a loaded service's log, committed or not, and its Raft
+// term. The service is spent. Error: ErrVersion.
+func LastState(c Service) (State, uint64, error) {
+	last, _ := c.Log.LastIndex()
+	if last <= c.since {
+		return c.State, c.hard.GetTerm(), nil
+	}
+
+	entries, err := c.Log.Entries(c.since+1, last+1, mostNumber)
+	if err != nil {
+		return State{}, 0, fmt.Errorf("%w: %w", ErrSaved, err)
+	}
+
+	for _, entry := range entries {
+		next, bad := c.State, error(nil)
+		if entry.GetType() == raftpb.EntryNormal && len(entry.GetData()) > 0 {
+			next, bad = nextState(c.Mine.Rules, c.State, entry.GetData())
+		}
+		if c, _, err = applyEntry(c, entry, next, bad, nil); err != nil {
+			return State{}, 0, err
+		}
+	}
+
+	return c.State, c.hard.GetTerm(), nil
+}
+
+// Recovery is what the cluster state after "node recover" is made from.
+type Recovery struct {
+	Known   []State        // the last states of the stores, all of one cluster; none if all have lost theirs
+	Members []uint64       // by node: the member id of the store that it continues with; 0 if it has none
+	Winners []shard.Winner // by shard
+	Epoch   uint64         // shard.RecoveryEpoch
+}
+
+// RecoveredEntries returns the saved state that every store of a recovered cluster gets.
+//
+// Each shard is led by its winner alone, so the other replica is compared and repaired before it counts. No start is
+// known, so no store is taken for an old copy (rule R23). Raft's index and term jump with the epochs: a store that was
+// left out of the recovery can never win an election with the history that is given up.
+//
+// A node without a store gets a placeholder member, which does not vote and which a new store replaces like a lost one
+// (rule R13). Its former store counts as replaced. It is refused if it turns up, rather than overwritten.
+func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
+	state := State{Index: r.Epoch, Version: InitialVersion, Members: slices.Clone(r.Members),
+		Starts: make([]Start, l.Nodes), Speaks: make([]uint64, l.Nodes), Views: make([]shard.View, l.Shards)}
+
+	var voters []uint64
+	for node, member := range r.Members {
+		if member == 0 {
+			state.Members[node] = shard.PlaceholderMember(node, r.Epoch)
+		} else {
+			voters = append(voters, member)
+		}
+	}
+
+	for s, winner := range r.Winners {
+		leader, backup := shard.Pair(l, s)
+		if winner.Node == backup {
+			leader, backup = backup, leader
+		}
+		state.Views[s] = shard.View{Epoch: r.Epoch, Leader: leader, Backup: backup}
+	}
+
+	state.Incarnation = shard.TaggedIncarnation(state.Members, state.Views) // only if no store remembers one
+	for _, known := range slices.SortedFunc(slices.Values(r.Known), byIndex) {
+		state.Incarnation = known.Incarnation
+		state.Version = max(state.Version, known.Version)
+
+		for _, member := range slices.Concat(known.Replaced, known.Members) {
+			if !slices.Contains(state.Members, member) && !slices.Contains(state.Replaced, member) {
+				state.Replaced = append(state.Replaced, member)
+			}
+		}
+	}
+
+	return snapshotEntries(state, voters, r.Epoch)
+}
+
+func byIndex(a, b State) int { return cmp.Compare(a.Index, b.Index) }

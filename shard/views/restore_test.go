@@ -1,0 +1,47 @@
+package views
+
+import (
+	"slices"
+	"testing"
+
+	"tandem/shard"
+)
+
+func TestRecoveredState(t *testing.T) {
+	l := shard.Layout{Nodes: 3, Shards: 3}
+	a, b, c := shard.MemberID(0, [16]byte{1}), shard.MemberID(1, [16]byte{2}), shard.MemberID(2, [16]byte{3})
+	successor := shard.MemberID(1, [16]byte{4})
+
+	// Node 1 continues with a store that was replaced later, and node 2 has none.
+	early := initialState(l, []uint64{a, b, c})
+	late := early
+	late.Index, late.Version = 50, InitialVersion+1
+	late.Members, late.Replaced = []uint64{a, successor, c}, []uint64{b}
+
+	const epoch = 1_800_000_000_000
+	entries := RecoveredEntries(l, Recovery{Known: []State{late, early}, Members: []uint64{a, b, 0},
+		Winners: []shard.Winner{{Node: 1}, {Node: 1}, {Node: 0}}, Epoch: epoch})
+	service, err := Load(Process{Member: a, Most: late.Version}, l, DefaultTiming, entries, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	state, term, err := LastState(service)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	wantViews := []shard.View{{Epoch: epoch, Leader: 1, Backup: 0}, {Epoch: epoch, Leader: 1, Backup: 2},
+		{Epoch: epoch, Leader: 0, Backup: 2}}
+	if !slices.Equal(state.Views, wantViews) || state.Index != epoch || term != epoch {
+		t.Errorf("views %v at index %d, term %d", state.Views, state.Index, term)
+	}
+	if state.Incarnation != early.Incarnation || state.Version != late.Version {
+		t.Errorf("incarnation %x, version %d", state.Incarnation, state.Version)
+	}
+	if !slices.Equal(service.Conf.Voters, []uint64{a, b}) || !slices.Equal(state.Replaced, []uint64{c, successor}) {
+		t.Errorf("voters %x, replaced %x", service.Conf.Voters, state.Replaced)
+	}
+	if placeholder := state.Members[2]; placeholder == c || shard.NodeOf(placeholder) != 2 {
+		t.Errorf("the node without a store has the member %x", placeholder)
+	}
+}
