@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"tandem/shard"
 )
 
 // finding is something that is wrong, and what an operator can do about it.
@@ -21,28 +19,6 @@ const (
 	degraded = "degraded" // all is served, and something wants an operator
 	down     = "down"     // some users are not served
 )
-
-// checkActions say what to do about a check of a node that does not hold. The table never changes.
-var checkActions = map[string]string{
-	"data":   "wait while it opens its data; if that does not end, its log says what it waits for",
-	"views":  "see that more than half of the nodes run and reach each other",
-	"disk":   "see what else uses the disk, and how full it is; replace it if it is failing",
-	"shards": "wait for its repair; if that does not begin, see that its neighbours run",
-	"copies": "bring the node with the other copy back",
-	"peers":  "give both the same --nodes, --shards and --cluster, and versions that fit",
-}
-
-// actionFor says what to do about a check of a node that does not hold: what its reason calls for, or what most of its
-// kind do.
-func actionFor(c checkResult) string {
-	switch {
-	case strings.Contains(c.Reason, shard.StoreReplaced):
-		return "stop the node whose store that is, move its data folder away, and start it with an empty one"
-	case strings.Contains(c.Reason, shard.AskOperator):
-		return "bring the node with the other copy back, or accept the loss: node accept-loss --dry-run"
-	}
-	return checkActions[c.Name]
-}
 
 // almostFull is the share of a disk that is to be free.
 const almostFull = 0.1
@@ -60,13 +36,9 @@ func judgeCluster(s survey) survey {
 		}
 	}
 	if len(unserved) > 0 {
-		action := "do what is said below of the nodes"
-		if slices.ContainsFunc(o.Nodes, func(n nodeOverview) bool { return n.State != "live" }) {
-			action = "start the nodes that are dead"
-		}
 		o.Health = down
 		o.Wrong = append(o.Wrong, finding{down, "nobody serves the shards " + strings.Join(unserved, " "),
-			action + "; a takeover takes less than a second, so this does not pass by itself"})
+			unservedAction(o)})
 	}
 	builds, follow := []string{}, []finding{} // follow: what comes of a node that is away
 	for _, n := range o.Nodes {
@@ -74,17 +46,20 @@ func judgeCluster(s survey) survey {
 			builds = append(builds, n.Build)
 		}
 		if n.State != "live" {
-			action := "start it again; its shards have one copy until then"
+			action := "start it again, with an empty directory if its data is lost; its shards have one copy until then"
 			switch {
+			case n.State == "suspect" && len(n.Lacks) > 0:
+				action = "see its failing checks below"
 			case n.State == "suspect":
 				action = "wait a moment; if it stays so, its log says more"
 			case len(unserved) > 0: // some have none
-				action = "start it again"
+				action = "start it again, with an empty directory if its data is lost"
 			}
 			o.Wrong = append(o.Wrong, finding{degraded, n.Name + " is " + n.State + ": " + n.Reason, action})
 		}
 		for _, check := range n.Lacks {
-			o.Wrong = append(o.Wrong, finding{degraded, n.Name + ": " + check.Name + ": " + check.Reason, actionFor(check)})
+			o.Wrong = append(o.Wrong, finding{degraded, n.Name + ": " + check.Name + ": " + check.Reason,
+				actionFor(o, n.Name, check)})
 		}
 		if n.Disk.Size > 0 && float64(n.Disk.Free) < almostFull*float64(n.Disk.Size) {
 			o.Wrong = append(o.Wrong, finding{degraded, fmt.Sprintf("the disk of %s has %d MiB left", n.Name, n.Disk.Free>>20),

@@ -15,7 +15,7 @@ func TestWhatIsWrongIsNamed(t *testing.T) {
 	lacking := live("db-1")
 	lacking.Lacks = []checkResult{{Name: "copies", Reason: "the only whole copy is damaged; " + shard.AskOperator}}
 	wiped, replaced := live("db-1"), live("db-1")
-	wiped.Lacks = []checkResult{{Name: "views", Reason: "its store is no member yet; " + shard.AskOperator}}
+	wiped.Lacks = []checkResult{{Name: "views", Reason: shard.NoMember + "; " + shard.AskOperator}}
 	replaced.Lacks = []checkResult{{Name: "peers", Reason: "node db-2: store: " + shard.StoreReplaced + " of store 1"}}
 	dead, newer, full := nodeOverview{Name: "db-1", State: "dead", Reason: "refused"}, live("db-1"), live("db-1")
 	newer.Build, full.Disk = "v2", diskStatus{Free: 1 << 20, Size: 1 << 30}
@@ -32,13 +32,13 @@ func TestWhatIsWrongIsNamed(t *testing.T) {
 		{dead, alone, degraded, []string{"db-1 is dead: refused", "start it again", "one copy, on db-0: 3",
 			"db-1  dead   0      0      -  "}},
 		{dead, unserved, down, []string{"nobody serves the shards 3", "start the nodes that are dead"}},
-		{wiped, unserved, down, []string{"nobody serves the shards 3", "what is said below", "accept-loss --dry-run"}},
+		{wiped, unserved, down, []string{"nobody serves the shards 3", "what is said below", "wait: it joins"}},
 		{replaced, served, degraded, []string{"move its data folder away"}},
 		{lacking, served, degraded, []string{"only whole copy", "accept-loss"}},
 		{newer, served, degraded, []string{"v1; v2", "upgrade"}},
 		{full, served, degraded, []string{"1 MiB left"}},
 	} {
-		s := judgeCluster(survey{o: overview{Nodes: []nodeOverview{live("db-0"), c.node},
+		s := judgeCluster(survey{o: overview{Nodes: []nodeOverview{live("db-0"), c.node, live("db-2")},
 			Shards: []shardOverview{c.shard}}})
 		text := strings.Builder{}
 		tellStatus(&text, s.o)

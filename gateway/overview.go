@@ -199,6 +199,9 @@ func describeShards(s survey) survey {
 				o.LSN, o.Users, o.Lag = h.LSN, h.Users, h.Lag
 				o.Served, o.Reason = o.Served && !h.Stands, h.Error
 			}
+			if h.Shard == i && h.Role == "unknown" { // it has not learnt the views since it started
+				o.Served, o.Reason = false, h.Error
+			}
 		}
 		s.o.Shards = append(s.o.Shards, o)
 	}

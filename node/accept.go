@@ -32,7 +32,12 @@ const acceptHelp = "Accepts the loss of what was damaged and has no other copy. 
 	"becomes its data, and the other node is sent that. " +
 	"And it is for a new store that may not join because the one before it led shards alone: their other copies, " +
 	"which lack the last writes, become their data. " +
-	"Stop the node first; look with --dry-run before."
+	"Stop the node first; look with --dry-run before. For directories that were restored from copies use node recover."
+
+// recoverHint is printed where the loss may not be what keeps a cluster from serving.
+const recoverHint = "If the data directories were restored from copies, or half of them or more are lost, this " +
+	"command does not help: run `node recover --dry-run` on the directories of all nodes. It also uses stores that " +
+	"were set aside."
 
 // acceptedJump is how far the log's end is moved on when a loss is accepted, so that no other replica's log fits what
 // is left: it is sent the whole shard.
@@ -289,12 +294,14 @@ func acceptStore(a accepting) accepting {
 			fmt.Fprintln(a.out, "nothing to accept: no start of this node has marked a shard as damaged, and the "+
 				"store is a member of the cluster. Damage that no start has met is not looked for: start the node "+
 				"once, and look at its STATUS")
+			fmt.Fprintln(a.out, recoverHint)
 		}
 		return a
 	case a.told.DryRun:
 		fmt.Fprintf(a.out, "dry run: store %s of %s is no member of the cluster yet. It would be let take the place "+
 			"of the store before it even where that led shards alone: their other copies, which lack the last "+
 			"writes, would be their data then\n", a.identity.Store, a.identity.Node)
+		fmt.Fprintln(a.out, recoverHint)
 		return a
 	}
 	if a.identity.Generation != shard.Displaces {
@@ -303,6 +310,7 @@ func acceptStore(a accepting) accepting {
 	if a.err = store.KeepIdentity(a.db, a.identity); a.err == nil {
 		fmt.Fprintf(a.out, "store %s of %s takes the place of the one before it when it starts, whatever that led "+
 			"alone\n", a.identity.Store, a.identity.Node)
+		fmt.Fprintln(a.out, recoverHint)
 	}
 	return a
 }

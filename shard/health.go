@@ -33,6 +33,12 @@ type NodeStatus struct {
 // AskOperator says what is left to do where no node can heal something.
 const AskOperator = "an operator must decide (node accept-loss)"
 
+// Parts of the reasons of checks, by which a gateway chooses its advice. Released nodes use these words.
+const (
+	NoMember = "its store is no member of the cluster yet"
+	OnlyCopy = "the only whole copy"
+)
+
 // DamagedCopy is a copy of a shard that is damaged here.
 type DamagedCopy struct {
 	Shard         int
@@ -59,7 +65,7 @@ func damagedCopies(copies []DamagedCopy) string {
 	}
 	reasons := []string{}
 	if len(only) > 0 {
-		reasons = append(reasons, fmt.Sprintf("the only whole copy of the shards %v is here and damaged; %s", only,
+		reasons = append(reasons, fmt.Sprintf("%s of the shards %v is here and damaged; %s", OnlyCopy, only,
 			AskOperator))
 	}
 	for _, peer := range sortedReasons(down) {
@@ -83,8 +89,8 @@ func NodeChecks(p NodeStatus) []Check {
 	case p.Replaced != "":
 		views = p.Replaced
 	case p.Joins:
-		views = "its store is no member of the cluster yet; where the store before it led shards alone " +
-			AskOperator
+		views = NoMember + "; where the store before it led shards alone " + AskOperator +
+			"; directories that were restored from copies need node recover"
 	case !p.Learnt && !p.Leader:
 		views = "it has not learnt who leads the shards since it started, and knows no Raft leader"
 	case !p.Learnt:
