@@ -382,3 +382,23 @@ func TestMigrationSurvivesAFailingDisk(t *testing.T) {
 
 	startPlan(t, plan).hasSavedUsers(t, users)
 }
+
+func TestACorruptShardIsRebuiltAfterMigration(t *testing.T) {
+	t.Parallel()
+	plan, users := unpackSaved(t, 2)
+	dir := filepath.Join(plan.Dir, "db-0")
+
+	// A table of shard 0, whose other replica is in sync.
+	flip(t, filepath.Join(dir, "000020.sst"), func(int) int { return 20 })
+	if out, err := migrateNode(plan, 0); err == nil || !strings.Contains(out, "shard 0: ") {
+		t.Fatalf("migrating a corrupt directory: %v: %s", err, out)
+	}
+
+	out, err := exec.Command(filepath.Join(plan.Bin, "node"), "migrate", "--data", dir, "--mark-corrupt").CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "shard 0 is corrupt") {
+		t.Fatalf("with --mark-corrupt: %v: %s", err, out)
+	}
+	migrateAll(t, plan)
+
+	startPlan(t, plan).hasSavedUsers(t, users)
+}
