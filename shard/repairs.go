@@ -35,6 +35,7 @@ type Repair struct {
 	Stream uint64
 	Whole  bool // the whole shard is sent, in pieces
 	AtOnce bool // its leader holds back new writes until this is sent: it takes no turn (rule R7)
+	Urgent bool // it does not gain on its shard's new writes
 }
 
 // Repairs are those from a node to one neighbour.
@@ -67,17 +68,30 @@ func EndRepair(all Repairs, s int) Repairs {
 	return all
 }
 
-// NextRepair returns the repair of which a piece is to be sent now, and all with that under way; due is false if none
-// is: a piece is still under way, or the node rests from the last one. Who lacks only writes goes before who lacks the
-// whole shard, as it is in sync the sooner.
+// NextRepair returns the repair of which a piece is to be sent now, and all with that in flight; due is false if none
+// is: a piece is still in flight, or the node rests from the last one. A backup that lacks only writes goes before one
+// that needs a snapshot, as it is in sync sooner. Urgent repairs do not rest, and do not take turns: the lowest shard
+// gets all pieces until it is in sync.
 func NextRepair(all Repairs, rested bool) (rest Repairs, next Repair, due bool) {
 	at := slices.IndexFunc(all.Waiting, func(r Repair) bool { return r.AtOnce })
-	if at < 0 && (!rested || all.Under.Stream > 0 || len(all.Waiting) == 0) {
+	if at < 0 && (all.Under.Stream > 0 || len(all.Waiting) == 0) {
+		return all, Repair{}, false
+	}
+
+	if at < 0 {
+		for i, r := range all.Waiting {
+			if r.Urgent && (at < 0 || r.Shard < all.Waiting[at].Shard) {
+				at = i
+			}
+		}
+	}
+	if at < 0 && !rested {
 		return all, Repair{}, false
 	}
 	if at < 0 {
 		at = max(0, slices.IndexFunc(all.Waiting, func(r Repair) bool { return !r.Whole }))
 	}
+
 	next = all.Waiting[at]
 	all.Waiting = slices.Delete(slices.Clone(all.Waiting), at, at+1)
 	if !next.AtOnce {

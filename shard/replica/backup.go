@@ -75,8 +75,9 @@ func takeEntries(r State, e *Event, out []Effect) (State, []shard.Entry, []Effec
 
 // fill takes a snapshot of the whole shard from the leader: what was here is dropped, the records are stored as they
 // come, and the position is written only with the last of them, so that a snapshot that was broken off is known for
-// what it is. At its end it returns the entries of the snapshot's request-id window.
-func fill(r State, e *Event, out []Effect) (State, []shard.Entry, []Effect) {
+// what it is. It is written only if the users match the leader's count and checksum (rule R27). piece is the digest of
+// the event's records. At its end it returns the entries of the snapshot's request-id window.
+func fill(r State, e *Event, piece shard.Digest, out []Effect) (State, []shard.Entry, []Effect) {
 	if e.Caller != r.Backing.Upstream || e.Epoch < r.Backing.UpstreamEpoch || !r.Known || r.View.Leader == r.Self ||
 		r.View.InSync ||
 		e.Kind != SnapshotBegun && !r.Backing.Filling {
@@ -86,11 +87,27 @@ func fill(r State, e *Event, out []Effect) (State, []shard.Entry, []Effect) {
 	case SnapshotBegun:
 		r.Log = Log{DiskError: r.Log.DiskError, Wiping: r.Log.Wiping}
 		r.Backing.LeaderApplied = 0
+		r.Backing.Received, r.Backing.Sent = shard.Digest{}, shard.Digest{}
 		r.Backing.Filling, r.Backing.Filled, r.Log.Wiping = true, nil, r.Log.Wiping+1
 		return r, nil, append(out, Effect{Kind: Wipe})
 	case SnapshotCame:
+		r.Backing.Received = shard.AddDigests(r.Backing.Received, piece)
 		return r, nil, append(out, Effect{Kind: PersistRecords, Records: e.Records})
+	case SnapshotSummed:
+		r.Backing.Sent = e.Digest
+		return r, nil, out
 	}
+
+	// The leader begins a new stream, before which the partial copy is wiped.
+	if got, want := r.Backing.Received, r.Backing.Sent; e.Summed && got != want {
+		r.Backing.Upstream = nil
+		reason := fmt.Sprintf("the snapshot has %d users with checksum %x, expected %d with checksum %x", got.Users,
+			got.Checksum, want.Users, want.Checksum)
+
+		return r, nil, append(out, Effect{Kind: SendStreamError, Caller: e.Caller, Epoch: r.View.Epoch,
+			Reply: shard.Reply{Refusal: shard.Unavailable, Reason: reason}})
+	}
+
 	r.Backing.Filled = append(r.Backing.Filled, e.Entries...)
 	switch {
 	case e.LSN == 0 && len(e.Entries) > 0: // more of the window follows

@@ -42,6 +42,12 @@ const (
 	ReadFailed // a file of the shard could not be read, for Caller if there is one; Reason says why
 	ReadDue    // it is time to read once more what could not be read
 	ReadsWell  // what could not be read can be
+
+	AgesCame       // backup: the Ages of the leader's request ids
+	SnapshotSummed // backup: the Digest of the snapshot's users, as the leader has read them
+	ScrubDue       // leader: begin a round of Phase ScrubCount or ScrubStart; Users is as for CountAsked
+	ScrubCame      // the peer's scrub message, with its dispute as Reason; at a backup with Caller and Users
+	ShardScanned   // the outcome of ScanShard: Phase ScrubResult with Digest, or ScrubFailed
 )
 
 // Event is something that happened, with the time of it in ns on the node's clock. Step only reads it, but keeps what
@@ -66,6 +72,8 @@ type Event struct {
 	Relayed   bool // of WriteAsked and GetAsked: the other replica passed it on
 	Restarted bool
 	Broken    bool // of PeerStreamError: the stream must begin anew
+	Summed    bool // of SnapshotEnded: the leader's version sends SnapshotSummed, so it must have come
+	Phase     Phase
 	Users     uint64
 	// of StreamUp: of the protocol, as the shell has agreed it with the peer; the core does not look at it
 	Version   uint64
@@ -82,6 +90,8 @@ type Event struct {
 	Records   []shard.Record
 	History   []shard.Position
 	Reason    string
+	Digest    shard.Digest
+	Ages      []uint64
 }
 
 // EffectKind is what the shell is to do.
@@ -109,7 +119,7 @@ const (
 	// to the backup, on Stream: the log from LSN on up to at most Applied, of History, read from the WAL; report FeedDone
 	// or FeedFailed
 	Feed
-	// to the backup, on Stream: the whole shard as it is now, in pieces, each after FeedNext; report FeedDone
+	// to the backup, on Stream: the whole shard as of its turn, in pieces, each after FeedNext; report FeedDone
 	FeedSnapshot
 	FeedNext        // the piece under way is stored, and the next one of the whole shard may take its turn
 	FeedOver        // nothing of this shard's repair is under way any more: others may take their turn
@@ -122,12 +132,18 @@ const (
 	// Seen, or ReadFailed; of ReadDue it is ReadsWell or ReadFailed
 	ReadUser
 	TryReading // report ReadDue, about the user of Asked, after ReadAgainAfter
+
+	SendScrub // to the peer, by Caller or else on Stream: Phase and Digest at LSN, and the dispute as Reply.Reason
+	// open a scan at once, and digest its users with Entries applied (Overlaid); report ShardScanned with Epoch and LSN
+	ScanShard
 )
 
 // Effect is one thing to do. Effects are carried out in order.
 type Effect struct {
 	Kind      EffectKind
 	AtOnce    bool // of Feed: the leader holds back its new writes until this is done
+	Urgent    bool // of Feed: the repair does not gain on new writes, and goes first
+	Phase     Phase
 	Caller    shard.Caller
 	Notice    shard.Notice
 	Stream    uint64
@@ -140,4 +156,5 @@ type Effect struct {
 	History   []shard.Position
 	Reply     shard.Reply
 	Asked     *Event
+	Digest    shard.Digest
 }

@@ -195,6 +195,7 @@ func submit(r *State, now int64, out []Effect) (Log, []Effect) {
 		until = min(stored, r.Leading.Next)
 	case r.Repair.AckRequired:
 		until = min(max(stored, r.Repair.Barrier), r.Leading.Next)
+	case r.Repair.CatchUp.Holds:
 	case now >= r.FreeFrom && r.Log.Applied >= r.Leading.Takeover:
 		until = r.Leading.Next
 	}

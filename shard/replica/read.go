@@ -6,17 +6,31 @@ import (
 	"tandem/shard"
 )
 
-// answerRead answers a get from what was read before the call: RocksDB of a leader holds only committed writes (rule
-// R1). A request that is turned away throws away what was read.
-func answerRead(e *Event, away *Effect, out []Effect) []Effect {
-	reply := shard.Reply{Result: shard.Found, Record: e.Current, Touched: 1}
-	switch {
-	case away != nil:
-		return append(out, *away)
-	case !e.Exists:
-		reply.Result = shard.Missing
+// answerRead answers a get from what was read before the call: a leader's RocksDB holds only committed writes. It may
+// hold one that this replica has not heard to be stored yet. The response then waits for that, or the next get could
+// return an older version from memory (rule R1).
+func answerRead(r *State, e *Event, away *Effect, out []Effect) ([]Waiting, []Effect) {
+	if away != nil {
+		return r.Waiting, append(out, *away)
 	}
-	return append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
+
+	reply := shard.Reply{Result: shard.Found, Record: e.Current, Touched: 1}
+	shown := e.Current.LSN
+	if !e.Exists {
+		reply.Result = shard.Missing
+		shown = 0
+		for _, p := range r.Leading.Pending {
+			if n := p.Entry; n.Result == shard.Deleted && n.LSN <= r.Log.Submitted && n.ID == e.Change.ID {
+				shown = n.LSN
+			}
+		}
+	}
+
+	if shown > r.Log.Applied {
+		return append(r.Waiting, Waiting{shown, e.Now + WaitFor, e.Caller, reply}), out
+	}
+
+	return r.Waiting, append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
 }
 
 // holdCount keeps a count or a page that is not turned away until the log is applied up to what it may rest on.

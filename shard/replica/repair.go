@@ -27,6 +27,8 @@ func compareLogs(r State, e *Event, out []Effect) (State, []Effect) {
 		out = append(out, Effect{Kind: Notify, Notice: shard.BackupTimedOut, Epoch: r.View.Epoch})
 	case fits:
 		r.Repair.Compared, r.Repair.Fed, r.Stream.PeerStored = true, e.LSN, e.LSN
+	case r.Scrub.Dispute != "":
+		r.Repair.Compared, r.Repair.Blocked = true, true
 	default:
 		r.Repair.Compared, r.Repair.Busy, r.Repair.Snapshot = true, true, true
 		r.Repair.Owed, r.Repair.Fed, r.Stream.PeerStored = true, 0, 0
@@ -53,6 +55,10 @@ func epochOf(r *State, lsn uint64) (epoch uint64) {
 // noteFeed notes that the shell has fed up to LSN, or that the log does not reach back and a snapshot must do.
 func noteFeed(r State, e *Event, out []Effect) (State, []Effect) {
 	if e.Stream != r.Stream.Number || e.Epoch != r.View.Epoch || !r.Repair.Busy || r.Damage.Reason != "" {
+		return r, out
+	}
+	if e.Kind == FeedFailed && r.Scrub.Dispute != "" && r.Repair.First > 1 { // the backup is not empty
+		r.Repair.Busy, r.Repair.Blocked = false, true
 		return r, out
 	}
 	if e.Kind == FeedFailed {
@@ -85,7 +91,7 @@ func giveBack(r *State, out []Effect) (feeding bool, _ []Effect) {
 func advanceRepair(r State, now int64, out []Effect) (State, []Effect) {
 	m := &r.Repair
 	if !r.Known || r.View.Leader != r.Self || r.View.InSync || !m.Compared || m.Busy || r.Restarted || now < r.FreeFrom ||
-		r.Damage.Reason != "" {
+		r.Damage.Reason != "" || m.Blocked {
 		return r, out
 	}
 	if m.Owed || r.Stream.PeerStored < m.Fed { // however long: the connection brings everything in order, or breaks
@@ -93,12 +99,15 @@ func advanceRepair(r State, now int64, out []Effect) (State, []Effect) {
 	}
 	lag := r.Log.Applied - min(m.Fed, r.Log.Applied)
 	near := min(r.Leading.NearEnd, m.Piece) // what is fed at once must take no longer than a piece that had its turn
+	if lag <= near {
+		m.CatchUp = CatchUp{}
+	}
 	switch {
 	case m.AckRequired:
 	case lag > near:
 		m.Busy = true
 		return r, append(out, Effect{Kind: Feed, Stream: r.Stream.Number, Epoch: r.View.Epoch, LSN: m.Fed + 1,
-			Applied: r.Log.Applied, History: r.Log.History})
+			Applied: r.Log.Applied, History: r.Log.History, Urgent: m.CatchUp.Urgent})
 	case now < r.Leading.BackoffUntil || now >= r.LeaseUntil: // not yet, or the backup is not well
 		return r, out
 	default:

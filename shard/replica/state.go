@@ -34,13 +34,15 @@ type Repair struct {
 	Snapshot    bool   // the whole shard is being fed, as the log does not reach back
 	First       uint64 // LSN from which the feeding began
 	Since       int64  // ns since when it goes on
+	Blocked     bool   // the backup needs a snapshot, which would overwrite a disputed replica (rule R28)
+	CatchUp     CatchUp
 }
 
 // State is the state of one shard's replica on one node. It is a value that Step takes and returns; the slices and the
 // map in it belong to the newest value alone.
 type State struct {
 	Shard, Self     int
-	Peer            string // name of the other replica's node, for reasons
+	Name, Peer      string // names of this node and the other replica's, for reasons
 	View            shard.View
 	Known           bool  // the view was learnt since this process began (rule R8)
 	Restarted       bool  // as leader: the process is younger than the view, and may not serve in it (rules R8, R9)
@@ -58,6 +60,7 @@ type State struct {
 	Leading       Leading
 	Repair        Repair
 	Backing       Backing
+	Scrub         Scrub
 	Waiting       []Waiting
 }
 
@@ -78,6 +81,7 @@ type Log struct {
 	Wiping    int              // wipes that the disk has not reported yet
 	History   []shard.Position // of each epoch that has writes: the epoch and its first LSN
 	Window    Window
+	Ages      Ages
 	Overlay   Overlay
 }
 
@@ -131,16 +135,17 @@ type Question struct{ Epoch, Stream uint64 }
 
 // Backing is what a replica keeps as backup.
 type Backing struct {
-	LeaderApplied uint64
-	Compared      bool         // since this process began the leader has found that the logs fit (rule R24)
-	Newest        Question     // the newest that a leader has asked
-	Upstream      shard.Caller // the stream from the leader
-	UpstreamEpoch uint64       // in which it began; what was sent in an older epoch no longer counts
-	Asked         shard.Caller // a stream that waits for this log's end; nil if none does
-	Later         shard.Caller // a stream of a later epoch than is known here; nil if there is none
-	LaterEpoch    uint64
-	Filling       bool          // the whole shard is coming in
-	Filled        []shard.Entry // of it: what has come of the request-id window
+	LeaderApplied  uint64
+	Compared       bool         // since this process began the leader has found that the logs fit (rule R24)
+	Newest         Question     // the newest that a leader has asked
+	Upstream       shard.Caller // the stream from the leader
+	UpstreamEpoch  uint64       // in which it began; what was sent in an older epoch no longer counts
+	Asked          shard.Caller // a stream that waits for this log's end; nil if none does
+	Later          shard.Caller // a stream of a later epoch than is known here; nil if there is none
+	LaterEpoch     uint64
+	Filling        bool          // the whole shard is coming in
+	Filled         []shard.Entry // of it: what has come of the request-id window
+	Received, Sent shard.Digest  // of its users: as they have come, and as the leader has read them
 }
 
 // The limits of a replica.
@@ -171,14 +176,16 @@ type Config struct {
 	History   []shard.Position // of that log
 	Window    []shard.Entry    // of the request-id window, oldest first
 	CacheSize int              // rows of its row cache
+	Name      string           // of this node
+	Scrub     Scrub            // its Dispute and Compared, as the process before left them
 }
 
-// New returns a replica as it is at a start. It knows no view yet.
-func New(c Config, now int64) State {
-	r := State{Shard: c.Shard, Self: c.Self, Peer: c.Peer, Cache: Cache{Size: c.CacheSize},
+// New returns a replica as it is at a start. It knows no view yet. Its request ids age from its first step on.
+func New(c Config, _ int64) State {
+	r := State{Shard: c.Shard, Self: c.Self, Name: c.Name, Peer: c.Peer, Scrub: c.Scrub, Cache: Cache{Size: c.CacheSize},
 		Log: Log{Applied: c.LSN, Submitted: c.LSN, History: c.History, Overlay: Overlay{Written: c.LSN}},
 		Leading: Leading{Next: c.LSN, BackoffLeast: BackoffFor, StoredFor: StoredFor, NearEnd: NearEnd,
 			MaxInFlight: MaxInFlight}}
-	r.Log.Window = remember(r.Log.Window, c.Window, 2, now)
+	r.Log.Window = remember(r.Log.Window, c.Window, 2)
 	return r
 }

@@ -16,14 +16,14 @@ import (
 func Step(r State, e *Event, out []Effect) (State, []Effect) {
 	reason, logged := NotServing(&r, e.Now), []shard.Entry(nil)
 	r.NotServingSince = shard.Since(r.NotServingSince, reason != "", e.Now) // time alone may have changed it
-	r.Log.Window, r.Cache = forget(r.Log.Window, e.Now), cacheUser(&r, e, reason == "")
+	r.Log.Window, r.Cache = forget(r.Log.Window, e.Now, expiredLSN(&r.Log.Ages)), cacheUser(&r, e, reason == "")
 	switch kindOf(&r, e, reason) {
 	case WriteAsked:
 		current, at := newest(&r, e)
 		result, record := decide(&e.Change, current, shard.Weigh(e.Change.Match, e.Change.Unless, current))
 		r, logged, out = sequence(r, e, turnAway(&r, e, aged(&r, e, reason)), decision{result, record, at}, out)
 	case GetAsked:
-		out = answerRead(e, turnAway(&r, e, aged(&r, e, reason)), out)
+		r.Waiting, out = answerRead(&r, e, turnAway(&r, e, aged(&r, e, reason)), out)
 	case CountAsked, PageAsked:
 		r, out = holdCount(r, e, turnAway(&r, e, aged(&r, e, reason)), out)
 	case DiskStored, DiskWiped:
@@ -43,22 +43,32 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		r, out = notePeer(r, e, out)
 	case FeedDone, FeedFailed:
 		r, out = noteFeed(r, e, out)
+		r.Repair.CatchUp = judgeCatchUp(&r)
 	case PositionAsked:
 		r, out = noteAsk(r, e, out)
 	case EntriesCame, LeaderTold:
 		r, logged, out = takeEntries(r, e, out)
-	case SnapshotBegun, SnapshotCame, SnapshotEnded:
-		r, logged, out = fill(r, e, out)
+	case SnapshotBegun, SnapshotCame, SnapshotSummed, SnapshotEnded:
+		r, logged, out = fill(r, e, shard.DigestOf(e.Records), out)
+	case AgesCame:
+		r.Log.Ages = noteAges(&r, e)
+	case ScrubDue:
+		r.Scrub, out = beginScrub(&r, e, out)
+	case ScrubCame, ShardScanned:
+		r.Scrub, out = joinScrub(&r, e, out)
+		r.Scrub, out = judgeScrub(&r, e, out)
 	case Ticked:
 		r, out = tell(r, out)
 	case ReadFailed, ReadDue, ReadsWell:
 		r, out = noteReading(r, e, out)
 	}
-	r.Log.Window, r.Cache = remember(r.Log.Window, logged, touched(&r), e.Now), writeThrough(r.Cache, &r.Log)
+	r.Log.Window, r.Cache = remember(r.Log.Window, logged, touched(&r)), writeThrough(r.Cache, &r.Log)
+	r.Log.Window = startAging(&r, e.Now)
 	r.Log.Overlay = dropWritten(showStored(r.Log.Overlay, r.Log.Applied), e.Written, r.Log.Wiping)
 	if r.View.Leader == r.Self && !e.More {
 		if !r.View.InSync {
 			r, out = feedLast(advanceRepair(r, e.Now, out))
+			r.Repair.CatchUp = throttle(&r, e.Now)
 		}
 		r.Stream, out = send(&r, out)
 		r.Log, out = submit(&r, e.Now, out)
@@ -172,8 +182,9 @@ func settle(r State, out []Effect) (State, []Effect) {
 		r.Damage.Epoch = r.View.Epoch
 		out = append(out, Effect{Kind: Notify, Notice: shard.CopyDamaged, Epoch: r.Damage.Epoch})
 	}
-	// nothing rests on this replica: it begins with nothing
-	if r.Damage.Reason != "" && r.Known && !leads && !r.View.InSync && r.View.Epoch > r.Damage.Epoch {
+	// Nothing rests on this replica, so it begins with nothing. A disputed one may be the only one with some users.
+	if r.Damage.Reason != "" && r.Scrub.Dispute == "" &&
+		r.Known && !leads && !r.View.InSync && r.View.Epoch > r.Damage.Epoch {
 		r.Damage = Damage{At: r.Damage.At}
 		r.Log = Log{DiskError: r.Log.DiskError, Wiping: r.Log.Wiping + 1}
 		r.Backing.Upstream, r.Backing.Filling = nil, false

@@ -263,7 +263,7 @@ func TestRequestIDsThatAreUsedAgain(t *testing.T) {
 	r, stream := replicaAt(1, inSync, 1000), "the leader's"
 	r, _ = drive(r, Event{Kind: PositionAsked, Caller: stream, Stream: 1, Epoch: 1})
 	entry := func(lsn uint64, at int64) Event {
-		return Event{Kind: EntriesCame, Caller: stream, Epoch: 1, Now: at, Entries: []shard.Entry{
+		return Event{Kind: EntriesCame, Caller: stream, Epoch: 1, Now: at, Applied: lsn, Entries: []shard.Entry{
 			{Request: shard.RequestID{1}, Result: shard.Updated, ID: "a", Epoch: 1, LSN: lsn}}}
 	}
 	r, _ = drive(r, entry(8, 10), entry(9, shard.RememberFor+10))

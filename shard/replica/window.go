@@ -7,13 +7,14 @@ import (
 	"tandem/shard"
 )
 
-// Window is the request-id window: the writes of the last shard.RememberFor, so that one that is asked for again is
-// answered as it was then (rule R18). It is most of a busy node's heap, so a write in it has no pointer for the
-// garbage collector to follow.
+// Window is the request-id window: the writes that are pending or were committed within shard.RememberFor, so that a
+// repeated request gets the same response (rule R18). It is most of a busy node's heap, so a write in it has no pointer
+// for the garbage collector to follow.
 type Window struct {
 	Places map[shard.RequestID]uint64 // of the last write under each request id: its place among all that ever came in
 	Chunks []Chunk                    // in the order of the log; none is empty
 	Bytes  int                        // of memory that the chunks take
+	Aging  uint64                     // the writes up to this LSN have their expiry
 }
 
 // Chunk is some writes of a window, one after another.
@@ -68,8 +69,8 @@ func entryOf(d *Done, text []byte) shard.Entry {
 		Group: d.Group, Epoch: d.Epoch, LSN: d.LSN, Wall: d.Wall}
 }
 
-// remember adds writes to a window at now, whose answers needed so many nodes.
-func remember(w Window, entries []shard.Entry, touched int, now int64) Window {
+// remember adds writes to a window, whose responses needed so many nodes. They do not age before startAging.
+func remember(w Window, entries []shard.Entry, touched int) Window {
 	if w.Places == nil && len(entries) > 0 {
 		w.Places = map[shard.RequestID]uint64{}
 	}
@@ -88,7 +89,7 @@ func remember(w Window, entries []shard.Entry, touched int, now int64) Window {
 		name := id + uint32(len(n.ID))
 		c.Text = append(append(append(c.Text, n.ID...), n.Name...), n.Email...)
 		c.Writes = append(c.Writes, Done{Request: n.Request, Group: n.Group, Wall: n.Wall, Epoch: n.Epoch, LSN: n.LSN,
-			Until: now + shard.RememberFor,
+			Until: uncommitted,
 			IDAt:  id, NameAt: name, EmailAt: name + uint32(len(n.Name)), End: uint32(len(c.Text)),
 			Result: n.Result, Touched: uint8(touched)})
 		w.Places[n.Request] = place
@@ -96,9 +97,10 @@ func remember(w Window, entries []shard.Entry, touched int, now int64) Window {
 	return w
 }
 
-// forget drops the request ids that have outlived every deadline, unless a later write has them.
-func forget(w Window, now int64) Window {
-	for len(w.Chunks) > 0 && w.Chunks[0].Writes[0].Until < now {
+// forget drops the request ids that have expired here, and those up to LSN expired, which have at the leader. An id
+// stays if a later write has it.
+func forget(w Window, now int64, expired uint64) Window {
+	for len(w.Chunks) > 0 && (w.Chunks[0].Writes[0].Until < now || w.Chunks[0].Writes[0].LSN <= expired) {
 		c := &w.Chunks[0]
 		if request := c.Writes[0].Request; w.Places[request] == c.First {
 			delete(w.Places, request)

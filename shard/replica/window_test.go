@@ -20,12 +20,13 @@ func TestTheWindowIsAListOfWrites(t *testing.T) {
 			lsn++
 			list = append(list, shard.Entry{Request: shard.RequestID{byte(round), byte(round >> 8), byte(i)}, LSN: lsn, Wall: now,
 				ID: fmt.Sprint(lsn), Name: strings.Repeat("n", rng.IntN(1<<rng.IntN(12))), Email: "e", Group: int64(i)})
-			w = remember(w, list[len(list)-1:], 2, now)
+			w = startAging(&State{Known: true, Log: Log{Applied: lsn, Window: remember(w, list[len(list)-1:], 2)}}, now)
 		}
 		if now += rng.Int64N(shard.RememberFor / 5); rng.IntN(8) == 0 {
 			lsn -= min(lsn, rng.Uint64N(100))
 		}
-		w = forgetBehind(forget(w, now), lsn)
+		w = forgetBehind(forget(w, now, 0), lsn)
+		w.Aging = lsn // a replica loses no committed write, as this list does
 		list = slices.DeleteFunc(list, func(n shard.Entry) bool { return n.LSN > lsn || n.Wall+shard.RememberFor < now })
 		bytes := 0
 		for _, c := range w.Chunks {

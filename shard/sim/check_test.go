@@ -83,6 +83,9 @@ func (w *simWorld) orphaned(s int) bool {
 
 // verify replays the log of each shard and checks every answer against it.
 func (w *simWorld) verify() {
+	if w.dispute != "" {
+		w.fail("a scrub found equal replicas to differ: %s", w.dispute)
+	}
 	for s := range w.plan.layout.Shards {
 		if w.orphaned(s) {
 			continue

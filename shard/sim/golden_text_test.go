@@ -92,7 +92,7 @@ func splitWords(name string) string {
 // times on a node's clock.
 var (
 	hiddenFields = strings.Fields("Kind Now Shard Caller Stream Store Lease At Wall Began Current Exists Version " +
-		"Data To History Records Deadline Text")
+		"Data To History Records Deadline Text Ages")
 	timeFields = strings.Fields("Until FreeFrom")
 )
 

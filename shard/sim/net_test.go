@@ -169,13 +169,17 @@ func (w *simWorld) mend() {
 	}
 }
 
-func (w *simWorld) toBackup(n *simNode, peer int, number uint64, e replica.Event) {
+func (w *simWorld) toBackup(n *simNode, peer int, number uint64, events ...replica.Event) {
 	s := n.links[peer]
 	if s == nil || s.number != number || s.broken {
 		return
 	}
-	e.Caller = s
-	w.carry(s, 0, func() { w.step(s.to, &e) })
+	w.carry(s, 0, func() {
+		for _, e := range events {
+			e.Caller = s
+			w.step(s.to, &e)
+		}
+	})
 }
 
 func (w *simWorld) toLeader(s *simStream, e replica.Event) {

@@ -193,7 +193,7 @@ var plantedBugs = []planted{
 	{rule: "R18", name: "request ids are forgotten", seed: 2, edits: []edit{
 		{"../replica/leader.go", "	case done != nil:\n", "	case done != nil && e.Now < 0:\n"}}},
 	{rule: "R18", name: "request ids are dropped by count", seed: 2, edits: []edit{
-		{"../replica/window.go", "w.Chunks[0].Writes[0].Until < now {", "(w.Chunks[0].Writes[0].Until < now || len(w.Places) > 2) {"}}},
+		{"../replica/window.go", "w.Chunks[0].Writes[0].Until < now ||", "w.Chunks[0].Writes[0].Until < now || len(w.Places) > 2 ||"}}},
 	{rule: "R18", name: "request ids are forgotten at a restart", seed: 438, edits: []edit{
 		{"node_test.go", "d.window()}, w.clock(n))\n", "nil}, w.clock(n))\n"}}},
 	{rule: "R18", name: "request ids are not sent with a snapshot", unreached: "not met in some thousand seeds since a gateway has two tries at a node: a write must be tried again, within its deadline, at a backup that a snapshot has filled and that has become the leader; TestEndFramesFit and TestSnapshotsAreStored hold that the window is sent and stored", edits: []edit{
@@ -289,4 +289,24 @@ var plantedBugs = []planted{
 		{"../replica/step.go", "!r.View.InSync && r.View.Epoch > r.Damage.Epoch {", "!r.View.InSync && r.View.Epoch >= r.Damage.Epoch {"}}},
 	{rule: "damage", name: "a damaged replica goes on promising", seed: 51, single: true, edits: []edit{
 		{"../lease/steps.go", "			s.Damaged, s.DamagedIn = e.Notice == shard.CopyDamaged, e.Epoch\n", ""}}},
+	{rule: "R1", name: "a get that is ahead of what the replica knows to be stored is answered at once", unreached: "RocksDB must get a write, and two gets pass, before the loop hears that it is stored; TestAGetThatIsAheadOfTheLogWaits holds it", edits: []edit{
+		{"../replica/read.go", "if shown > r.Log.Applied {", "if shown > r.Log.Submitted {"}}},
+	{rule: "R17", name: "a repair that does not gain on new writes is never hurried", unreached: "simulated clients write too little; TestARepairOvertakesAnyWriter holds it", edits: []edit{
+		{"../replica/catchup.go", "		c.Lost++\n", ""}}},
+	{rule: "R18", name: "the request id of a pending write ages", seed: 60, edits: []edit{
+		{"../replica/ages.go", "	if committed <= w.Aging {", "	if committed = max(r.Leading.Next, r.Log.Submitted); committed <= w.Aging {"}}},
+	{rule: "R18", name: "a repair reports request ids as expired that are not", slow: true, edits: []edit{
+		{"../replica/ages.go", "min(c.Writes[i].LSN-1, applied)", "applied"}}},
+	{rule: "R27", name: "a snapshot counts whatever its count and checksum", seed: 52, edits: []edit{
+		{"../replica/backup.go", "e.Summed && got != want {", "e.Summed && got != got {"}}},
+	{rule: "R27", name: "only the count of a snapshot is checked", seed: 52, edits: []edit{
+		{"../replica/backup.go", "e.Summed && got != want {", "e.Summed && got.Users != want.Users {"}}},
+	{rule: "R28", name: "a scrub leaves out the writes that the backup has and the leader has not stored", seed: 16, edits: []edit{
+		{"../replica/scrub.go", "		recent = append(recent, *p.Entry)\n", ""}}},
+	{rule: "R28", name: "a scrub compares only counts", seed: 46, edits: []edit{
+		{"../replica/scrub.go", "if *round.Mine != *round.Theirs {", "if round.Mine.Users != round.Theirs.Users {"}}},
+	{rule: "R28", name: "a snapshot overwrites a disputed replica", seed: 46, edits: []edit{
+		{"../replica/repair.go", "&& r.Repair.First > 1 {", "&& r.Repair.First == 0 {"}}},
+	{rule: "R28", name: "a disputed replica that is corrupt is dropped", seed: 46, edits: []edit{
+		{"../replica/step.go", " && r.Scrub.Dispute == \"\" &&", " &&"}}},
 }

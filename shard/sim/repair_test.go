@@ -17,6 +17,8 @@ type simRepair struct {
 	history []shard.Position
 	window  []shard.Entry
 	records []shard.Record
+	digest  shard.Digest // of the records
+	ages    []uint64
 }
 
 // openSnapshot makes a repair of the whole shard as the disk has it now, with the request ids up to there.
@@ -32,6 +34,7 @@ func (w *simWorld) openSnapshot(n *simNode, s int, fx *replica.Effect) simRepair
 	for _, id := range ids {
 		r.records = append(r.records, d.records[id])
 	}
+	r.digest = shard.DigestOf(r.records)
 	return r
 }
 
@@ -39,7 +42,7 @@ func (w *simWorld) openSnapshot(n *simNode, s int, fx *replica.Effect) simRepair
 func (w *simWorld) addRepair(n *simNode, peer int, r simRepair) {
 	n.repairing[r.shard] = r
 	n.repairs[peer] = shard.AddRepair(n.repairs[peer], shard.Repair{Shard: r.shard, Stream: r.effect.Stream,
-		Whole: r.effect.Kind == replica.FeedSnapshot, AtOnce: r.effect.AtOnce})
+		Whole: r.effect.Kind == replica.FeedSnapshot, AtOnce: r.effect.AtOnce, Urgent: r.effect.Urgent})
 	w.feedOn(n, peer)
 }
 
@@ -53,7 +56,7 @@ func (w *simWorld) feedOn(n *simNode, peer int) {
 		r := n.repairing[next.Shard]
 		w.on(n, w.delay(ms), func() {
 			if r.effect.Kind == replica.Feed {
-				w.feed(n, r.shard, peer, &r.effect)
+				w.feed(n, r.shard, peer, &r.effect, r.ages)
 				return
 			}
 			w.feedPiece(n, peer, r)
@@ -62,7 +65,7 @@ func (w *simWorld) feedOn(n *simNode, peer int) {
 }
 
 // feed sends what the backup lacks from the WAL, up to 20 entries at a time.
-func (w *simWorld) feed(n *simNode, s, peer int, fx *replica.Effect) {
+func (w *simWorld) feed(n *simNode, s, peer int, fx *replica.Effect, ages []uint64) {
 	if n.disk.shards[s].rotten {
 		w.feelRot(n, s)
 		return
@@ -74,7 +77,8 @@ func (w *simWorld) feed(n *simNode, s, peer int, fx *replica.Effect) {
 		w.step(n, &replica.Event{Kind: replica.FeedFailed, Shard: s, Stream: fx.Stream, Epoch: fx.Epoch})
 		return
 	}
-	w.toBackup(n, peer, fx.Stream, replica.Event{Kind: replica.EntriesCame, Shard: s, Epoch: fx.Epoch, Entries: entries})
+	w.toBackup(n, peer, fx.Stream, replica.Event{Kind: replica.AgesCame, Shard: s, Epoch: fx.Epoch, Ages: ages},
+		replica.Event{Kind: replica.EntriesCame, Shard: s, Epoch: fx.Epoch, Entries: entries})
 	w.step(n, &replica.Event{Kind: replica.FeedDone, Shard: s, Stream: fx.Stream, Epoch: fx.Epoch,
 		LSN: entries[len(entries)-1].LSN})
 }
@@ -87,7 +91,11 @@ func (w *simWorld) feedPiece(n *simNode, peer int, r simRepair) {
 		return
 	}
 	send := func(e replica.Event) { e.Shard, e.Epoch = s, fx.Epoch; w.toBackup(n, peer, fx.Stream, e) }
-	if !r.begun {
+	if leader := n.replicas[s]; !r.begun && (leader.View.Epoch != fx.Epoch || leader.Damage.Reason != "") {
+		return
+	}
+	if !r.begun { // the scan is opened when its turn has come
+		r = w.openSnapshot(n, s, fx)
 		w.note("node %d: shard %d sends a snapshot as of LSN %d", n.number, s, r.last)
 		send(replica.Event{Kind: replica.SnapshotBegun, LSN: r.last})
 		r.begun = true
@@ -98,20 +106,26 @@ func (w *simWorld) feedPiece(n *simNode, peer int, r simRepair) {
 		if n.repairing[s].effect.Stream == fx.Stream && n.repairing[s].effect.Epoch == fx.Epoch {
 			n.repairing[s] = r
 		}
-		send(replica.Event{Kind: replica.SnapshotCame, Records: piece})
+		send(replica.Event{Kind: replica.SnapshotCame, Records: w.alter(piece)})
 		return
 	}
 	if r.last == 0 {
 		r.window = nil
+	}
+	end := func(e replica.Event) {
+		ages := replica.AgesOf(n.replicas[s].Log.Window.Chunks, r.last, w.clock(n))
+		e.Kind, e.Shard, e.Epoch, e.Summed = replica.SnapshotEnded, s, fx.Epoch, true
+		w.toBackup(n, peer, fx.Stream, replica.Event{Kind: replica.AgesCame, Shard: s, Epoch: fx.Epoch, Ages: ages},
+			replica.Event{Kind: replica.SnapshotSummed, Shard: s, Epoch: fx.Epoch, Digest: r.digest}, e)
 	}
 	if some := len(r.window) / 2; some > 0 {
 		piece := r.window[:some]
 		if r.window = r.window[some:]; n.repairing[s].effect.Stream == fx.Stream && n.repairing[s].effect.Epoch == fx.Epoch {
 			n.repairing[s] = r
 		}
-		send(replica.Event{Kind: replica.SnapshotEnded, Entries: piece})
+		end(replica.Event{Entries: piece})
 		return
 	}
-	send(replica.Event{Kind: replica.SnapshotEnded, LSN: r.last, History: r.history, Entries: r.window})
+	end(replica.Event{LSN: r.last, History: r.history, Entries: r.window})
 	w.step(n, &replica.Event{Kind: replica.FeedDone, Shard: s, Stream: fx.Stream, Epoch: fx.Epoch, LSN: r.last})
 }

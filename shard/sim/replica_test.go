@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 
 	"tandem/shard"
@@ -58,6 +59,9 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 	if e.More { // who comes in meanwhile goes along
 		w.on(n, ms/5, func() { w.step(n, &replica.Event{Kind: replica.Ticked, Shard: e.Shard}) })
 	}
+	if e.Kind == replica.ScrubDue || e.Kind == replica.ScrubCame {
+		e.Users = uint64(n.users[e.Shard])
+	}
 	var out []replica.Effect
 	*r, out = replica.Step(*r, e, nil)
 	if w.observer != nil {
@@ -66,6 +70,7 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 	if w.trace != nil && (w.only < 0 || w.only == e.Shard) {
 		w.note("node %d shard %d %s", n.number, e.Shard, tellStep(r, e, out))
 	}
+	w.dispute = cmp.Or(w.dispute, r.Scrub.Dispute)
 	w.checkBounds(n, r)
 	for k := range out {
 		w.act(n, e.Shard, &out[k])
@@ -113,11 +118,13 @@ func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 	case replica.Feed:
 		w.seen["repair: fed from the WAL"]++
 		w.moment(feeding, n.number, peer)
-		w.addRepair(n, peer, simRepair{shard: s, effect: *fx})
+		r := n.replicas[s]
+		w.addRepair(n, peer, simRepair{shard: s, effect: *fx,
+			ages: replica.AgesOf(r.Log.Window.Chunks, r.Log.Applied, w.clock(n))})
 	case replica.FeedSnapshot:
 		w.seen["repair: snapshot"]++
 		w.moment(snapshots, n.number, peer)
-		w.addRepair(n, peer, w.openSnapshot(n, s, fx))
+		w.addRepair(n, peer, simRepair{shard: s, effect: *fx})
 	case replica.FeedNext:
 		w.addRepair(n, peer, n.repairing[s])
 	case replica.FeedOver:
@@ -128,6 +135,10 @@ func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 		if s := n.links[peer]; s != nil && s.number == fx.Stream {
 			w.sever(s)
 		}
+	case replica.SendScrub:
+		w.sendScrub(n, s, fx)
+	case replica.ScanShard:
+		w.scanShard(n, s, fx)
 	case replica.SetAlarm:
 		w.on(n, replica.TellEvery, func() { w.step(n, &replica.Event{Kind: replica.Ticked, Shard: s}) })
 	case replica.Notify:

@@ -10,9 +10,10 @@ import (
 // The names of events and effects, by kind, for traces.
 var (
 	eventNames = strings.Fields("- WriteAsked GetAsked CountAsked PageAsked DiskStored TablesWritten DiskWiped DiskRefuses DataDamaged ViewLearnt LeaseCame DrainAsked DrainOff NodeStopping StreamUp StreamDown " +
-		"PeerPosition PeerStored PeerStreamError PeerStoredPiece FeedDone FeedFailed PositionAsked EntriesCame LeaderTold SnapshotBegun SnapshotCame SnapshotEnded Ticked ReadFailed ReadDue ReadsWell")
+		"PeerPosition PeerStored PeerStreamError PeerStoredPiece FeedDone FeedFailed PositionAsked EntriesCame LeaderTold SnapshotBegun SnapshotCame SnapshotEnded Ticked ReadFailed ReadDue ReadsWell " +
+		"AgesCame SnapshotSummed ScrubDue ScrubCame ShardScanned")
 	effectNames = strings.Fields("- Answer Persist Wipe Drop PersistRecords PersistWindow PersistHistory SendAsk SendAppend SendApplied SendStored SendStoredPiece SendPosition SendStreamError Feed FeedSnapshot FeedNext FeedOver BreakStream " +
-		"SetAlarm Notify Relay TakeBackRelayed ReadUser TryReading")
+		"SetAlarm Notify Relay TakeBackRelayed ReadUser TryReading SendScrub ScanShard")
 	noticeNames = strings.Fields("- BackupTimedOut BackupLacks AckRequired CaughtUp Drained LogsCompared CopyDamaged CopyRestored ReadsFail ReadsWork")
 )
 

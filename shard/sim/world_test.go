@@ -73,6 +73,10 @@ type plan struct {
 	raise    int64   // ns after which the next version is put in force, once all nodes speak it; 0: all have the same binary
 	single   bool    // one fault only, and every request must be answered
 	length   int64   // ns of load
+	scrubs   bool    // leaders have the replicas compared all the time
+	altered  int     // of 100 pieces of snapshots so many are lost or changed
+	diverges bool    // the replicas of a shard come to differ, and only that is judged
+	outage   int64   // ns for which all nodes but one are paused
 }
 
 type simWorld struct {
@@ -102,6 +106,7 @@ type simWorld struct {
 	hush    int64                     // none before
 	raised  bool                      // the next version is in force
 	failure string
+	dispute string    // the first one that a replica had
 	unknown bool      // a log may have lost its end, and nobody knows it; until all is well the other copies must stay
 	beyond  bool      // more was lost than is promised to be survived: an operator must decide, and the end is not judged
 	trace   io.Writer // nil for none
@@ -233,7 +238,7 @@ func planOf(seed uint64, rng, times *rand.Rand) plan {
 	if p.unequal && times.IntN(2) == 0 { // other faults would end most of what a promise means
 		p.faults, p.aims = nil, nil
 	}
-	return p
+	return planStorage(seed, p)
 }
 
 // newSim makes a cluster that is about to be bootstrapped.
@@ -283,6 +288,17 @@ func (w *simWorld) run() *simWorld {
 	w.until(400 * ms) // until it serves
 	for c := range w.plan.clients {
 		w.client(c, 0)
+	}
+	if w.plan.scrubs {
+		w.scrub()
+	}
+	if w.plan.diverges {
+		w.diverge()
+		w.beyond = true
+		return w
+	}
+	if w.plan.outage > 0 {
+		w.longOutage()
 	}
 	end := w.now + w.plan.length
 	switch {

@@ -1,0 +1,105 @@
+package replica
+
+import (
+	"math"
+
+	"tandem/shard"
+)
+
+const (
+	second = 1000 * 1000 * 1000 // ns
+
+	// uncommitted is the expiry of a write that is not known to be committed: its request id does not age yet.
+	uncommitted = math.MaxInt64
+)
+
+// Ages is what a leader has reported about the request ids of its committed writes: those up to LSNs[k] expire within
+// k seconds of At. A backup that is being repaired would otherwise take old writes for new ones (rule R18).
+type Ages struct {
+	At   int64 // ns on this node's clock
+	LSNs []uint64
+}
+
+// AgesOf returns the LSNs of an Ages for a window at now. The log is applied up to applied.
+func AgesOf(chunks []Chunk, applied uint64, now int64) []uint64 {
+	lsns := make([]uint64, 0, shard.RememberFor/second+1)
+
+	for _, c := range chunks {
+		if c.Writes[len(c.Writes)-1].Until <= now+int64(len(lsns))*second {
+			continue
+		}
+		for i := range c.Writes {
+			for len(lsns) < cap(lsns) && c.Writes[i].Until > now+int64(len(lsns))*second {
+				lsns = append(lsns, min(c.Writes[i].LSN-1, applied))
+			}
+		}
+	}
+
+	for len(lsns) < cap(lsns) {
+		lsns = append(lsns, applied)
+	}
+
+	return lsns
+}
+
+// ExpiresAt returns when the request id of a committed write may be forgotten, in ns on the node's clock.
+func ExpiresAt(ages *Ages, lsn uint64, now int64) int64 {
+	for k, last := range ages.LSNs {
+		if lsn <= last {
+			return ages.At + int64(k)*second
+		}
+	}
+
+	return now + shard.RememberFor
+}
+
+// expiredLSN returns the last write whose request id the leader has already forgotten.
+func expiredLSN(ages *Ages) uint64 {
+	if len(ages.LSNs) == 0 {
+		return 0
+	}
+
+	return ages.LSNs[0]
+}
+
+// noteAges takes the leader's report, if it comes by the current stream.
+func noteAges(r *State, e *Event) Ages {
+	if e.Caller != r.Backing.Upstream || e.Epoch < r.Backing.UpstreamEpoch || r.View.Leader == r.Self {
+		return r.Log.Ages
+	}
+
+	return Ages{e.Now, e.Ages}
+}
+
+// startAging sets the expiry of the writes that are now known to be committed. A client may repeat a pending write for
+// as long as an outage lasts, so its request id must not age before (rule R18).
+func startAging(r *State, now int64) Window {
+	w := r.Log.Window
+
+	committed := r.Log.Applied
+	if !r.Known || r.View.Leader != r.Self {
+		committed = max(r.Backing.LeaderApplied, r.Log.Submitted-min(r.Log.Submitted, MaxPending))
+		if n := len(r.Log.Ages.LSNs); n > 0 {
+			committed = max(committed, r.Log.Ages.LSNs[n-1])
+		}
+		committed = min(committed, r.Log.Submitted)
+	}
+	if committed <= w.Aging {
+		return w
+	}
+	w.Aging = committed
+
+	for c := len(w.Chunks) - 1; c >= 0; c-- {
+		writes := w.Chunks[c].Writes
+		for i := len(writes) - 1; i >= 0; i-- {
+			switch done := &writes[i]; {
+			case done.Until != uncommitted:
+				return w
+			case done.LSN <= committed:
+				done.Until = ExpiresAt(&r.Log.Ages, done.LSN, now)
+			}
+		}
+	}
+
+	return w
+}

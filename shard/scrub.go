@@ -1,0 +1,35 @@
+package shard
+
+// scrubRetry is the time in ms after which a scrub that came to no verdict is tried again.
+const scrubRetry = 60 * 1000
+
+// ScrubCandidate is a shard that a node leads, with both replicas in sync. Times are in ms since 1970, 0 for never.
+type ScrubCandidate struct {
+	Shard    int
+	Compared int64 // the last verdict
+	Tried    int64 // the last attempt of this process
+	Disputed bool  // the replicas were found to differ
+	NewView  bool  // the view has changed since the last attempt, so a replica may have been refilled
+}
+
+// NextScrub returns the shard whose users are to be compared next, if each is to be compared every so many ms; 0 is
+// never. A disputed shard in a new view goes first, even then: only a scrub ends a dispute (rule R28).
+func NextScrub(candidates []ScrubCandidate, now, every int64) (s int, due bool) {
+	oldest := int64(0)
+
+	for _, c := range candidates {
+		retry := now-c.Tried >= scrubRetry || now < c.Tried
+		if c.Disputed && (c.NewView || c.Compared < c.Tried && retry) {
+			return c.Shard, true
+		}
+
+		// A time in the future means that the clock was set back.
+		last := max(c.Compared, c.Tried)
+		old := now-c.Compared >= every || now < c.Compared
+		if every > 0 && old && (retry || now-c.Tried >= every) && (!due || last < oldest) {
+			s, due, oldest = c.Shard, true, last
+		}
+	}
+
+	return s, due
+}

@@ -1,0 +1,80 @@
+package shard
+
+import (
+	"math"
+	"testing"
+)
+
+func TestWhichShardIsScrubbedNext(t *testing.T) {
+	const now, day, none = 1000 * 86400e3, 86400e3, -1
+
+	for name, c := range map[string]struct {
+		candidates []ScrubCandidate
+		every      int64
+		want       int
+	}{
+		"never compared":  {[]ScrubCandidate{{Shard: 1, Compared: now - 1}, {Shard: 2}}, day, 2},
+		"the oldest":      {[]ScrubCandidate{{Shard: 1, Compared: now - day}, {Shard: 2, Compared: now - 2*day}}, day, 2},
+		"all are recent":  {[]ScrubCandidate{{Shard: 1, Compared: now - day + 1}}, day, none},
+		"switched off":    {[]ScrubCandidate{{Shard: 1}}, 0, none},
+		"has just failed": {[]ScrubCandidate{{Shard: 1, Tried: now - 1}}, day, none},
+		"a failing shard starves no other": {
+			[]ScrubCandidate{{Shard: 1, Tried: now - scrubRetry}, {Shard: 2, Compared: now - day}}, day, 2},
+		"the clock was set back": {[]ScrubCandidate{{Shard: 1, Compared: now + 9*day}}, day, 1},
+		"refilled after a dispute": {
+			[]ScrubCandidate{{Shard: 1}, {Shard: 2, Compared: now, Disputed: true, NewView: true}}, 0, 2},
+		"a standing dispute": {[]ScrubCandidate{{Shard: 1, Compared: now, Tried: now - day, Disputed: true}}, day, none},
+	} {
+		got, due := NextScrub(c.candidates, now, c.every)
+		if !due {
+			got = none
+		}
+		if got != c.want {
+			t.Errorf("%s: shard %d, expected %d", name, got, c.want)
+		}
+	}
+}
+
+func TestRepairsHoldTheWAL(t *testing.T) {
+	segments := []LogSegment{{Last: 10, Closed: 100}, {Last: 20, Closed: 200}, {Last: 30, Closed: 300}}
+
+	for name, c := range map[string]struct {
+		hold LogHold
+		free uint64
+		want int
+	}{
+		"a catch-up":           {LogHold{After: 15, Since: math.MaxInt64, Until: 1001}, 50, 1},
+		"a snapshot":           {LogHold{After: math.MaxUint64, Since: 250, Until: 1001}, 50, 2},
+		"a repair that stalls": {LogHold{Until: 1000}, 50, 3},
+		"a disk nearly full":   {LogHold{Until: 1001}, 9, 3},
+	} {
+		if got := Unheld(segments, []LogHold{{}, GrantHold(c.hold, c.free, 100)}, 1000); got != c.want {
+			t.Errorf("%s: %d segments may go, expected %d", name, got, c.want)
+		}
+	}
+}
+
+func TestAnUrgentRepairKeepsItsTurn(t *testing.T) {
+	all := Repairs{}
+	for _, r := range []Repair{{Shard: 0, Stream: 1}, {Shard: 6, Stream: 1, Urgent: true}, {Shard: 3, Stream: 1, Urgent: true}} {
+		all = AddRepair(all, r)
+	}
+
+	for range 3 {
+		rest, next, due := NextRepair(all, false)
+		if _, _, another := NextRepair(rest, true); !due || next.Shard != 3 || another {
+			t.Fatalf("next is %+v (%v); a second piece at the same time: %v", next, due, another)
+		}
+		all = AddRepair(rest, next)
+	}
+}
+
+// The checksum is part of protocol 4.
+func TestTheDigestIsStable(t *testing.T) {
+	a, b := Record{"a", "Ada", "ada@example.org", -7, 1, 42}, Record{ID: "b", Epoch: 2, LSN: 43}
+	want := Digest{2, 0x353f515ad3694f10}
+
+	if got := DigestOf([]Record{a, b}); got != want || AddDigests(DigestOf([]Record{b}), DigestOf([]Record{a})) != want {
+		t.Errorf("%#x, expected %#x in any order", got, want)
+	}
+}

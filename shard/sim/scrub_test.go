@@ -1,0 +1,152 @@
+package sim
+
+import (
+	"maps"
+	"slices"
+
+	"tandem/shard"
+	"tandem/shard/replica"
+)
+
+// planStorage lets some seeds scrub, alter snapshots, begin with replicas that differ, or have a very long outage.
+func planStorage(seed uint64, p plan) plan {
+	switch seed % 64 {
+	case 16, 34:
+		p.scrubs = true
+	case 52:
+		p.scrubs, p.shortLog, p.altered = true, true, 30
+		p.faults, p.aims, p.unequal = []fault{crash, pause, wipe}, nil, false
+		p.every, p.length, p.reads = 700*ms, 3000*ms, 0.2
+	case 46:
+		p.scrubs, p.shortLog, p.diverges = true, true, true
+		p.faults, p.aims, p.unequal, p.raise = nil, nil, false, 0
+		p.reads, p.stuck = 0.2, ms
+	case 60:
+		p.outage = shard.RememberFor + 1000*ms
+		p.faults, p.aims, p.unequal = nil, nil, false
+		p.reads, p.budget = 0.1, 2*p.outage
+	}
+
+	return p
+}
+
+// scrub lets every leader begin a round now and then.
+func (w *simWorld) scrub() {
+	for _, n := range w.nodes {
+		for s, r := range n.replicas {
+			if r == nil || !n.up || !replica.CanScrub(r) || replica.Scrubbing(r) {
+				continue
+			}
+
+			phase := replica.ScrubStart
+			if r.Scrub.Counted != r.View.Epoch {
+				phase = replica.ScrubCount
+			}
+			w.on(n, w.delay(ms), func() { w.step(n, &replica.Event{Kind: replica.ScrubDue, Shard: s, Phase: phase}) })
+		}
+	}
+
+	if !w.calm {
+		w.after(w.delay(40*ms), w.scrub)
+	}
+}
+
+func (w *simWorld) sendScrub(n *simNode, s int, fx *replica.Effect) {
+	e := replica.Event{Kind: replica.ScrubCame, Shard: s, Phase: fx.Phase, Epoch: fx.Epoch, LSN: fx.LSN, Digest: fx.Digest,
+		Reason: fx.Reply.Reason}
+	if stream, ok := fx.Caller.(*simStream); ok {
+		w.toLeader(stream, e)
+		return
+	}
+
+	w.toBackup(n, w.peerOf(n, s), fx.Stream, e)
+}
+
+// scanShard digests what RocksDB has now, with the recent writes, and reports that a while later.
+func (w *simWorld) scanShard(n *simNode, s int, fx *replica.Effect) {
+	replaced, recent := replica.Overlaid(fx.Entries)
+	users := slices.DeleteFunc(slices.Collect(maps.Values(n.tables[s].records)),
+		func(u shard.Record) bool { return replaced[u.ID] })
+
+	e := &replica.Event{Kind: replica.ShardScanned, Shard: s, Phase: replica.ScrubResult, Epoch: fx.Epoch, LSN: fx.LSN,
+		Digest: shard.DigestOf(append(users, recent...))}
+	if n.disk.shards[s].rotten {
+		e.Phase = replica.ScrubFailed
+	}
+	w.seen["scrub: a replica is scanned"]++
+
+	w.on(n, w.delay(20*ms), func() {
+		w.feelRot(n, s)
+		w.step(n, e)
+	})
+}
+
+// alter sometimes loses or changes a piece of a snapshot after the leader has read it.
+func (w *simWorld) alter(piece []shard.Record) []shard.Record {
+	if w.plan.altered == 0 || w.calm || !w.chance(w.plan.altered) {
+		return piece
+	}
+
+	w.seen["repair: a piece of a snapshot is altered"]++
+	if w.chance(50) {
+		return nil
+	}
+	changed := piece[0]
+	changed.Group++
+
+	return []shard.Record{changed}
+}
+
+// plantUser gives one replica of shard 0 a user that is in no log, as if the other one had been refilled without it.
+func (w *simWorld) plantUser(n *simNode, id string) {
+	n.disk.shards[0].records[id] = shard.Record{ID: id}
+	n.tables[0].records[id] = shard.Record{ID: id}
+	n.users[0]++
+}
+
+// diverge makes the replicas of shard 0 differ, and checks that this is found, and that the user that only one of them
+// has survives what would otherwise overwrite that replica (rule R28).
+func (w *simWorld) diverge() {
+	w.until(w.now + 100*ms)
+	at := w.rng.IntN(2)
+	fuller, other := w.nodes[at], w.nodes[1-at]
+	w.plantUser(fuller, "only")
+	if w.chance(50) { // their counts agree
+		w.plantUser(other, "another")
+	}
+
+	disputed := func() bool { return fuller.replicas[0].Scrub.Dispute != "" && other.replicas[0].Scrub.Dispute != "" }
+	for end := w.now + 5000*ms; w.now < end && w.failure == "" && !disputed(); {
+		w.until(w.now + 10*ms)
+	}
+	if !disputed() {
+		w.fail("the replicas of shard 0 differ, and that is not found")
+	}
+	w.seen["scrub: replicas differ"]++
+
+	if w.chance(50) {
+		w.pause(fuller, 700*ms)
+	} else {
+		fuller.disk.shards[0].rotten = true
+		w.feelRot(fuller, 0)
+	}
+	w.until(w.now + 2500*ms)
+
+	if _, kept := fuller.disk.shards[0].records["only"]; !kept {
+		w.fail("a disputed replica of shard 0 was overwritten")
+	}
+}
+
+// longOutage pauses all nodes but one for longer than request ids are kept, while clients repeat their writes.
+func (w *simWorld) longOutage() {
+	w.until(w.now + 100*ms + w.delay(50*ms))
+	w.seen["fault: an outage that outlasts request ids"]++
+
+	stays := w.rng.IntN(len(w.nodes))
+	for _, n := range w.nodes {
+		if n.number != stays {
+			w.pause(n, w.plan.outage)
+		}
+	}
+	w.until(w.now + w.plan.outage)
+}
