@@ -42,12 +42,14 @@ type heldReplica struct {
 	Lag    uint64 `json:"lag,omitempty"`    // of a leader: writes that its backup has not stored
 	Stands bool   `json:"stands,omitempty"` // it may not answer for its shard
 	// why it answers nothing or cannot be read, or why the pair takes no writes
-	Error   string `json:"error,omitempty"`
-	Trouble string `json:"trouble,omitempty"` // Error, under the name that the first release gave it
-	served  served
-	turns   turns
-	state   replica.State
-	now     int64
+	Error    string    `json:"error,omitempty"`
+	Trouble  string    `json:"trouble,omitempty"` // Error, under the name that the first release gave it
+	Scrubbed time.Time `json:"scrubbed,omitzero"` // when the two replicas were last compared
+	Differs  string    `json:"differs,omitempty"` // how they differ
+	served   served
+	turns    turns
+	state    replica.State
+	now      int64
 }
 
 // unknownRole is what a replica is until the views are learnt.
@@ -79,6 +81,10 @@ func holdings(node *node, handles *handles) []heldReplica {
 			h.Error = r.Leading.BackupError
 		}
 		h.Trouble = h.Error
+		if r.Scrub.Compared > 0 {
+			h.Scrubbed = time.UnixMilli(r.Scrub.Compared).UTC()
+		}
+		h.Differs = r.Scrub.Dispute
 		list = append(list, h)
 	}
 	slices.SortFunc(list, func(a, b heldReplica) int { return a.Shard - b.Shard })
@@ -199,7 +205,7 @@ func repairs(node *node, held []heldReplica) []repairLine {
 	list := []repairLine{}
 	for _, h := range held {
 		r := &h.state
-		if r.View.Leader != node.Self || r.View.InSync || !r.Repair.Compared {
+		if r.View.Leader != node.Self || r.View.InSync || !r.Repair.Compared || r.Repair.Blocked {
 			continue
 		}
 		done, took := float64(r.Stream.PeerStored+1)-float64(r.Repair.First), float64(h.now-r.Repair.Since)/1e9

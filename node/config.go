@@ -28,7 +28,9 @@ type config struct {
 	TableKB        uint64           `name:"table-kb" hidden:"" help:"Size of RocksDB's table files in KiB, so that tests get many files and levels from little data."`
 	WalKeepMB      uint64           `name:"wal-keep-mb" help:"How much of its WAL a node keeps at most for a peer that is away, MiB; what was written in the last seconds is kept in any case." default:"1024"`
 	PurgeWithin    time.Duration    `name:"purge-within" help:"How long a deleted user's name and email may stay in this node's files; 0 for no limit." default:"24h"`
-	RepairMB       uint64           `name:"repair-mb" help:"How much a repair sends to one node, MiB a second at most; requests go first." default:"16"`
+	RepairMB       uint64           `name:"repair-mb" help:"How much a repair sends to one node, MiB a second; requests go first. A repair that does not gain on new writes exceeds it." default:"16"`
+	ScrubEvery     time.Duration    `name:"scrub-every" help:"How often the two replicas of each shard are read and compared; with 0 only their user counts are compared." default:"24h"`
+	ScrubMB        uint64           `name:"scrub-mb" help:"Max rate at which the scrubber reads a shard, MiB a second." default:"8"`
 	Lease          time.Duration    `help:"For how long a node may serve after it asked its neighbour; less than --grace by more than clocks drift apart in it." default:"100ms"`
 	Grace          time.Duration    `help:"For how long a node keeps to what it promised its neighbour; at most 10s." default:"120ms"`
 	Silent         time.Duration    `help:"Without an answer of its backup for so long, or with a write that it has not stored for so long, a leader goes on alone." default:"80ms"`
@@ -78,6 +80,8 @@ func check(c config) ([]member, int, error) {
 		proc.Within("--wal-keep-mb", c.WalKeepMB, 0, maxMB),
 		proc.Within("--repair-mb", c.RepairMB, 1, maxMB),
 		checkPurgeWithin(c.PurgeWithin),
+		proc.Within("--scrub-every", c.ScrubEvery, 0, 365*24*time.Hour),
+		proc.Within("--scrub-mb", c.ScrubMB, 1, maxMB),
 		proc.Within("--loops", c.Loops, 0, shard.MaxShards),
 		proc.Within("--max-connections", c.MaxConnections, 1, proc.MaxConnections),
 		proc.Within("--lease", c.Lease, 10*time.Millisecond, maxGrace/11*10),

@@ -290,6 +290,14 @@ func dispatch(node *node, handles *handles, clients *clients, from caller, m *wi
 		e.Kind, e.Records = replica.SnapshotCame, takeRecords(m)
 	case wire.SnapEnd:
 		e.Kind, e.Entries, e.History = replica.SnapshotEnded, takeAppend(m), takeHistory(m)
+		e.Summed = conn.Codec.Version() >= wire.Verifies
+	case wire.SnapSum:
+		e.Kind, e.Digest = replica.SnapshotSummed, shard.Digest{Users: m.Users, Checksum: m.Checksum}
+	case wire.Ages:
+		e.Kind, e.Ages = replica.AgesCame, m.Expiry
+	case wire.Scrub:
+		e.Kind, e.Phase, e.Reason = replica.ScrubCame, replica.Phase(m.Phase), m.Text
+		e.Digest = shard.Digest{Users: m.Users, Checksum: m.Checksum}
 	}
 	return e
 }
@@ -300,7 +308,7 @@ func dispatch(node *node, handles *handles, clients *clients, from caller, m *wi
 func refuse(node *node, handles *handles, peers *peers, peer int, m *wire.Message) *wire.Message {
 	code, text := wire.BadRequest, ""
 	ofStream := m.Kind >= wire.Ask && m.Kind <= wire.SnapEnd && m.Kind != wire.Position && m.Kind != wire.Stored &&
-		m.Kind != wire.StreamError
+		m.Kind != wire.StreamError || m.Kind == wire.Ages || m.Kind == wire.SnapSum || m.Kind == wire.Scrub
 	ofLease, ofRaft := m.Kind == wire.LeasePing, m.Kind == wire.Raft
 	hasShard := ofStream || m.Kind == wire.Get || m.Kind == wire.Write || m.Kind == wire.List
 	var one [1]uint64

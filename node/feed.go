@@ -1,6 +1,7 @@
 package main
 
 import (
+	"math"
 	"time"
 
 	"tandem/node/store"
@@ -19,11 +20,11 @@ const (
 
 // feed is what a replica asks for: that its backup be fed what it lacks, or that this is over.
 type feed struct {
-	shard  int
-	fx     replica.Effect
-	scan   *store.Scan     // of FeedSnapshot: the shard, opened by the replica's loop
-	window []replica.Chunk // of FeedSnapshot: the request-id window
-	most   int             // bytes that its next piece may have, beside one user more (shard.NextPiece)
+	shard   int
+	fx      replica.Effect
+	version uint64   // of the protocol on its stream
+	ages    []uint64 // of the request ids, as replica.AgesOf returns them
+	most    int      // bytes that its next piece may have, beside one user more (shard.NextPiece)
 }
 
 // feeding is the repairs of the backups at a node, and the piece that was sent last.
@@ -36,6 +37,7 @@ type feeding struct {
 	size    int         // bytes of it
 	stream  uint64      // that it was sent by
 	piece   int         // how many bytes the next one may have
+	held    int64       // when the hold on the WAL was renewed
 }
 
 // runFeeds is the loop that feeds the backups at a node: one piece at a time, of the log or of a whole shard, and the
@@ -56,12 +58,22 @@ func runFeeds(node *node, handles *handles, storage *storage, peers *peers, peer
 			f.most = k.piece
 			if next.Whole {
 				at := k.sent[next.Shard]
-				if at.next == nil {
-					at = readMeta(*f.scan)
+				if at.scan == nil {
+					if at = openSnapshot(handles, f); at.scan == nil {
+						continue // the replica is about to say that this repair is over
+					}
+					at.cursor, at.err = store.NewCursor(*at.scan)
 				}
-				k.sent[next.Shard], size = feedSnapshot(node, handles, link, f, readPiece(*f.scan, at, f.most))
+				if at.err == nil && !at.cursor.Done {
+					at.records, at.cursor, at.err = store.ReadUsers(*at.scan, at.cursor, snapRecords, f.most)
+				}
+				k.sent[next.Shard], size = feedSnapshot(node, handles, link, f, at)
 			} else {
 				size = feedLog(node, handles, link, k.asks, f)
+			}
+			if began-k.held > int64(time.Second) {
+				k.held = began
+				holdLog(storage, k, peer, began)
 			}
 			if !next.AtOnce {
 				k.began, k.size = began, size
@@ -88,6 +100,27 @@ func runFeeds(node *node, handles *handles, storage *storage, peers *peers, peer
 	}
 }
 
+// holdLog tells the pruning loop which part of the WAL these repairs need.
+func holdLog(storage *storage, k feeding, peer int, now int64) {
+	hold := shard.LogHold{After: math.MaxUint64, Since: math.MaxInt64, Until: now + shard.HoldFor}
+
+	for s, f := range k.feeds {
+		switch {
+		case k.sent[s].scan != nil: // RocksDB was a little behind the WAL when the scan was opened
+			hold.Since = min(hold.Since, k.sent[s].opened-shard.KeepLogFor)
+		case f.fx.Kind == replica.Feed:
+			reply := make(chan uint64, 1)
+			storage.Lookups <- indexAsk{s, f.fx.LSN, reply}
+			hold.After = min(hold.After, <-reply)
+		}
+	}
+
+	select {
+	case storage.Holds <- peerHold{peer, hold}:
+	default: // it is renewed in a second
+	}
+}
+
 // sizePiece sets how large the next piece may be, by how long the last one has held up what follows it.
 func sizePiece(k feeding, link *linkHandle, stream uint64) feeding {
 	if k.stream != stream {
@@ -103,8 +136,10 @@ func sizePiece(k feeding, link *linkHandle, stream uint64) feeding {
 
 // takeFeed notes what a replica asks for, or says of its repair.
 func takeFeed(node *node, storage *storage, k feeding, f feed) feeding {
-	if f.fx.Kind != replica.FeedNext && k.feeds[f.shard].scan != nil { // what was sent of the whole shard is over
-		store.CloseScan(*k.feeds[f.shard].scan)
+	if f.fx.Kind != replica.FeedNext { // what was requested before is over
+		if scan := k.sent[f.shard].scan; scan != nil {
+			store.CloseScan(*scan)
+		}
 		k.feeds[f.shard], k.sent[f.shard] = feed{}, snapshot{}
 	}
 	switch f.fx.Kind {
@@ -122,11 +157,11 @@ func takeFeed(node *node, storage *storage, k feeding, f feed) feeding {
 		k.feeds[f.shard] = f
 	}
 	whole := f.fx.Kind != replica.Feed
-	if whole && k.feeds[f.shard].scan == nil { // all of it was sent
+	if whole && k.feeds[f.shard].fx.Kind != replica.FeedSnapshot { // all of it was sent
 		return k
 	}
 	k.repairs = shard.AddRepair(k.repairs, shard.Repair{Shard: f.shard, Stream: f.fx.Stream, Whole: whole,
-		AtOnce: f.fx.AtOnce})
+		AtOnce: f.fx.AtOnce, Urgent: f.fx.Urgent})
 	return k
 }
 
@@ -145,6 +180,9 @@ func feedLog(node *node, handles *handles, link *linkHandle, asks chan<- logAsk,
 			f.shard, "reason", answer.err)
 	} else {
 		frames := []*wire.Message{}
+		if f.version >= wire.Verifies {
+			frames = append(frames, agesFrame(f))
+		}
 		for rest := answer.entries; len(rest) > 0; {
 			m := &wire.Message{}
 			rest = nextAppend(m, f.shard, f.fx.Epoch, 0, rest)
@@ -155,6 +193,11 @@ func feedLog(node *node, handles *handles, link *linkHandle, asks chan<- logAsk,
 	}
 	handles.ByShard[f.shard].In <- []*replica.Event{report}
 	return size
+}
+
+// agesFrame tells a backup when the request ids of the entries that follow expire.
+func agesFrame(f feed) *wire.Message {
+	return &wire.Message{Kind: wire.Ages, Shard: uint64(f.shard), Epoch: f.fx.Epoch, Expiry: f.ages}
 }
 
 // post sends frames of a repair, and behind them a ping that tells for how long they hold up what follows. It returns

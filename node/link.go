@@ -310,7 +310,8 @@ func tellQueued(link *linkHandle, queued int64) {
 func readLink(k linkRound, failed chan<- error) {
 	c, link := k.conn, k.peers.Links[k.other]
 	kinds := map[wire.Kind]replica.EventKind{wire.Stored: replica.PeerStored, wire.Position: replica.PeerPosition,
-		wire.StreamError: replica.PeerStreamError, wire.StoredPiece: replica.PeerStoredPiece}
+		wire.StreamError: replica.PeerStreamError, wire.StoredPiece: replica.PeerStoredPiece,
+		wire.Scrub: replica.ScrubCame}
 	codec, scratch := c.Codec.WithBuffers(), []byte(nil)
 	m, armed, err := &wire.Message{}, time.Time{}, error(nil) // each frame takes the place of the one before
 	var events []*replica.Event                               // handed over when all that has arrived is read
@@ -353,8 +354,12 @@ func readLink(k linkRound, failed chan<- error) {
 			failed <- fmt.Errorf("%w: a frame of kind %d for shard %d: %s", errPeer, m.Kind, m.Shard, m.Text)
 			return
 		}
+		if m.Kind == wire.StreamError && m.Code == wire.Unavailable {
+			k.node.Log.Warn("the backup rejects what it was sent; reconnecting", "shard", m.Shard, "reason", m.Text)
+		}
 		events = append(events, &replica.Event{Kind: kind, Shard: int(m.Shard), Stream: k.stream, Epoch: m.Epoch,
 			LSN: m.LSN, LastEpoch: m.LastEpoch,
+			Phase: replica.Phase(m.Phase), Digest: shard.Digest{Users: m.Users, Checksum: m.Checksum},
 			Reason: m.Text, Broken: m.Kind == wire.StreamError && m.Code == wire.Unavailable})
 	}
 }

@@ -22,12 +22,13 @@ const nodeHelp = "A database node of a Tandem cluster: holds shards of users and
 	"With accept-loss as its first argument it is the command by which an operator accepts that what only this node " +
 	"had is damaged; " +
 	"node accept-loss --help explains it. Node certs makes the certificates of a cluster. " +
+	"Node discard drops a replica that differs from the other one. " +
 	"Node migrate converts a data directory of an earlier format. " +
 	"Node recover makes a cluster of data directories that were restored from copies."
 
 // subcommands are what the program does instead of serving, by its first argument; each takes the others.
 var subcommands = map[string]func([]string){"accept-loss": runAccept, "certs": runCerts,
-	"migrate": runMigrate, "recover": runRecover}
+	"migrate": runMigrate, "recover": runRecover, "discard": runDiscard}
 
 func main() {
 	if len(os.Args) > 1 && subcommands[os.Args[1]] != nil {

@@ -57,6 +57,10 @@ var nodeMetrics = [...]metric{
 		[]string{"shard", "backup"}, byRepair(func(r repairLine) float64 { return float64(r.ToGo) })},
 	{"tandem_repair_seconds_left", "Time until a repair is done, at its present rate.", gauge,
 		[]string{"shard", "backup"}, byRepair(func(r repairLine) float64 { return r.Left })},
+	{"tandem_scrub_timestamp_seconds", "When the shard's two replicas were last compared; 0 if never.", gauge,
+		[]string{"shard"}, byShard(func(h *heldReplica) float64 { return float64(h.state.Scrub.Compared) / 1000 })},
+	{"tandem_scrub_differs", "1 while the shard's two replicas are known to differ.", gauge, []string{"shard"},
+		byShard(func(h *heldReplica) float64 { return oneIf(h.Differs != "") })},
 	{"tandem_leases_lost_total", "Leases of shards that ran out before they were renewed.", counter, nil,
 		func(s *scrape) []sample {
 			n := uint64(0)

@@ -9,6 +9,7 @@ import (
 	"tandem/shard/lease"
 	"tandem/shard/replica"
 	"tandem/wire"
+	"tandem/wire/proc"
 )
 
 // framesAtOnce is the size in bytes beyond which frames go into another buffer: a large one would be copied each time
@@ -62,6 +63,12 @@ func fill(box outbox, r *owned, fx *replica.Effect, e *replica.Event) outbox {
 		m.Kind, m.Stream = wire.Ask, fx.Stream
 	case replica.SendApplied:
 		m.Kind = wire.Applied
+	case replica.SendScrub:
+		if !toLeader && r.codec.Version() < wire.Verifies { // the peer was downgraded a moment ago
+			return box
+		}
+		m.Kind, m.Phase, m.Text = wire.Scrub, uint8(fx.Phase), fx.Reply.Reason
+		m.Users, m.Checksum = fx.Digest.Users, fx.Digest.Checksum
 	}
 	if toLeader || toGateway {
 		at := 0
@@ -90,7 +97,7 @@ func fill(box outbox, r *owned, fx *replica.Effect, e *replica.Event) outbox {
 }
 
 // prompt carries out an effect that sends no frame by itself, or says that it is none.
-func prompt(handles *handles, peers *peers, box outbox, r *owned, fx *replica.Effect) (outbox, bool) {
+func prompt(node *node, handles *handles, peers *peers, box outbox, r *owned, fx *replica.Effect) (outbox, bool) {
 	s := r.state.Shard
 	switch fx.Kind {
 	case replica.SetAlarm:
@@ -108,19 +115,17 @@ func prompt(handles *handles, peers *peers, box outbox, r *owned, fx *replica.Ef
 	case replica.TryReading:
 		go tryReading(handles, fx.Asked)
 	case replica.Feed, replica.FeedSnapshot, replica.FeedNext, replica.FeedOver:
-		f := feed{shard: s, fx: *fx}
-		if fx.Kind == replica.FeedSnapshot {
-			scan := store.OpenScan(r.db, s)
-			f.scan, f.window = &scan, replica.CopyChunks(&r.state.Log.Window)
+		f := feed{shard: s, fx: *fx, version: r.codec.Version()}
+		if fx.Kind == replica.Feed {
+			f.ages = replica.AgesOf(r.state.Log.Window.Chunks, r.state.Log.Applied, proc.Clock())
 		}
 		select {
 		case peers.Links[r.peer].Feeds <- f:
 		default: // the link takes nothing; a later stream gives back what this one has under way
-			if f.scan != nil {
-				store.CloseScan(*f.scan)
-			}
 			breakLink(peers.Links[r.peer], r.state.Stream.Number)
 		}
+	case replica.ScanShard:
+		go scrubShard(node, handles, s, store.OpenScan(r.db, s), *fx)
 	case replica.Relay:
 		select {
 		case peers.Links[r.peer].Relays <- relay{fx.Stream, fx.Asked}:

@@ -35,6 +35,7 @@ func runPruning(node *node, storage *storage, segments []segmentNote, states <-c
 	held, inSync := heldBy(node.Layout, node.Self), false
 	flushed, begun, ticks := uint64(0), int64(0), time.NewTicker(pruneEvery)
 	retiring := false
+	holds := make([]shard.LogHold, node.Layout.Nodes)
 
 	for {
 		var purge chan<- error // waits until the spare is replaced
@@ -57,6 +58,11 @@ func runPruning(node *node, storage *storage, segments []segmentNote, states <-c
 			}
 			continue
 
+		case h := <-storage.Holds:
+			free, size := store.DiskRoom(storage.DB)
+			holds[h.peer] = shard.GrantHold(h.hold, free, size)
+			continue
+
 		case note := <-storage.Closed:
 			flushed, begun = note.Flushed, note.Closed
 			note.Retired = retiring
@@ -64,10 +70,10 @@ func runPruning(node *node, storage *storage, segments []segmentNote, states <-c
 			if note.Bytes > 0 { // else this process had begun none before: those that were there are known
 				segments = append(segments, note)
 			}
-			segments = prune(node, segments, flushed, inSync, true)
+			segments = prune(node, segments, flushed, inSync, true, holds...)
 
 		case <-ticks.C:
-			segments = prune(node, segments, flushed, inSync, proc.Clock()-begun < int64(spareFor))
+			segments = prune(node, segments, flushed, inSync, proc.Clock()-begun < int64(spareFor), holds...)
 			continue
 		}
 
@@ -84,8 +90,9 @@ func runPruning(node *node, storage *storage, segments []segmentNote, states <-c
 	}
 }
 
-// prune removes segments, and returns those that are left.
-func prune(node *node, segments []segmentNote, flushed uint64, inSync, spare bool) []segmentNote {
+// prune removes segments, and returns those that are left. Repairs may hold segments, but not against a purge.
+func prune(node *node, segments []segmentNote, flushed uint64, inSync, spare bool,
+	holds ...shard.LogHold) []segmentNote {
 	list := make([]shard.LogSegment, len(segments))
 	retired := 0 // they are the oldest ones
 	for i, s := range segments {
@@ -100,6 +107,7 @@ func prune(node *node, segments []segmentNote, flushed uint64, inSync, spare boo
 		err = store.DropSpare(node.Config.Data)
 	}
 	n := shard.PruneLog(list, flushed, proc.Clock(), inSync, int64(node.Config.WalKeepMB)<<20)
+	n = min(n, shard.Unheld(list, holds, proc.Clock()))
 	n = max(n, shard.PruneLog(list[:retired], flushed, proc.Clock(), inSync, 0))
 
 	for ; n > 0 && err == nil; n-- { // what cannot be removed is tried again

@@ -118,7 +118,7 @@ func runReplicas(node *node, handles *handles, storage *storage, peers *peers, s
 					if serialize, stores := serializers[fx.Kind]; stores {
 						tellWrites(&node.Events, r.state.Shard, fx)
 						box.parts = serialize(box.parts, node.Layout, r, fx, event.Now)
-					} else if more, done := prompt(handles, peers, box, r, fx); done {
+					} else if more, done := prompt(node, handles, peers, box, r, fx); done {
 						box = more
 					} else {
 						box = fill(box, r, fx, event)
@@ -221,7 +221,7 @@ func inspect(replicas []owned) []inspection {
 	list := make([]inspection, len(replicas))
 	for i := range replicas {
 		list[i] = inspection{replicas[i].state, replicas[i].users, replicas[i].served, replicas[i].turns, proc.Clock(),
-			replicas[i].db}
+			replicas[i].db, replicas[i].codec.Version()}
 		s := &list[i].State
 		s.Leading.Pending, s.Waiting, s.Log.Window = nil, nil, replica.Window{}
 		s.Leading.Newest, s.Backing.Filled, s.Cache.Rows = nil, nil, nil
@@ -303,7 +303,7 @@ func lookUp(node *node, r *owned, e *replica.Event, before int64) (now int64) {
 // giveScan opens a scan of a shard, and asks the core whether what it shows may be given out, if that is asked. It
 // waits until RocksDB has what is stored.
 func giveScan(storage *storage, r *owned, ask scanAsk, events []*replica.Event) []*replica.Event {
-	if ask.from == 0 {
+	if ask.from == 0 && !ask.snapshot {
 		ask.from = replica.ScanFrom(&r.state)
 	}
 	if replica.LacksForScan(&r.state, ask.from) {
@@ -315,9 +315,13 @@ func giveScan(storage *storage, r *owned, ask scanAsk, events []*replica.Event) 
 	if r.state.Damage.Reason != "" { // nothing of it is given out, and a file of it may not be one to read (BadFiles)
 		open = store.OpenPastWipes
 	}
-	ask.opened <- shardScan{Scan: open(r.db, ask.shard), Counts: r.counts,
+	scanned := shardScan{Scan: open(r.db, ask.shard), Counts: r.counts,
 		Doubtful: replica.BucketsAhead(&r.state, (*[256]uint64)(&r.last)),
 		Leads:    r.state.Known && r.state.View.Leader == r.state.Self, View: r.state.View, Damage: r.state.Damage.Reason}
+	if ask.snapshot {
+		scanned.Window = replica.CopyChunks(&r.state.Log.Window)
+	}
+	ask.opened <- scanned
 	if ask.confirmed == nil {
 		return events
 	}

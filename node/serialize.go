@@ -26,7 +26,7 @@ func storeEntries(parts []store.Part, l shard.Layout, r *owned, fx *replica.Effe
 		for n < len(rest) && rest[n].Epoch == rest[0].Epoch {
 			n++
 		}
-		part := store.EntriesPart(stored, rest[:n], rest[0].Epoch != r.epoch, now)
+		part := store.EntriesPart(stored, rest[:n], rest[0].Epoch != r.epoch, stampOf(r, rest[n-1].LSN, now))
 		for i := range rest[:n] {
 			_, bucket := shard.ShardOf(l, rest[i].ID)
 			r.last[bucket] = rest[i].LSN
@@ -40,6 +40,12 @@ func storeEntries(parts []store.Part, l shard.Layout, r *owned, fx *replica.Effe
 		r.epoch, rest, parts = rest[0].Epoch, rest[n:], append(parts, part)
 	}
 	return parts
+}
+
+// stampOf returns the time from which a start counts the age of the request ids up to an LSN. Those of a repair are
+// older than their arrival (rule R18).
+func stampOf(r *owned, lsn uint64, now int64) int64 {
+	return replica.ExpiresAt(&r.state.Log.Ages, lsn, now) - shard.RememberFor
 }
 
 // storeNothing drops all that is stored of the shard.
@@ -70,7 +76,8 @@ func storeRecords(parts []store.Part, l shard.Layout, r *owned, fx *replica.Effe
 
 // storeWindow makes a part of some of a snapshot's request-id window.
 func storeWindow(parts []store.Part, _ shard.Layout, r *owned, fx *replica.Effect, now int64) []store.Part {
-	return append(parts, store.WindowPart(r.state.Shard, store.FamilyID(r.db, r.state.Shard), fx.Entries, now))
+	stamp := stampOf(r, fx.Entries[len(fx.Entries)-1].LSN, now)
+	return append(parts, store.WindowPart(r.state.Shard, store.FamilyID(r.db, r.state.Shard), fx.Entries, stamp))
 }
 
 // storeWhole makes the part that says that a snapshot is whole.

@@ -1,119 +1,112 @@
 package main
 
 import (
-	"encoding/binary"
 	"time"
 
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire"
+	"tandem/wire/proc"
 )
 
 const (
 	snapRecords = 1000 // users in a frame
-	snapHistory = 4000 // newest epochs that are told
+	snapHistory = 4000 // newest epochs that are sent
 	snapWindow  = 256  // entries of the request-id window in a frame
 )
 
-// snapshot is a shard as a scan has it, how far it was sent, and the piece that is sent next.
+// snapshot is a shard that is being sent to its backup.
 type snapshot struct {
-	last    uint64
-	history []shard.Position
-	next    []byte          // key behind the piece; nil before the first
-	ends    []*wire.Message // what is left to be sent behind the users; nil before that
-	begins  bool            // the piece is the first
-	records []wire.Record   // the users of the piece
+	scan   *store.Scan // nil until its turn comes
+	opened int64       // ns on the node's clock
+	window []replica.Chunk
+	cursor store.Cursor
+	digest shard.Digest // of the users that were sent
+
+	begun   bool            // the backup knows that a snapshot follows
+	records []shard.Record  // the next piece
 	err     error           // why it cannot be read
+	ends    []*wire.Message // frames that remain after the users; nil before that
 }
 
-// readMeta reads where the log of a scan's shard ends, and its history.
-func readMeta(scan store.Scan) snapshot {
-	at := snapshot{begins: true, next: []byte{shard.UserPrefix}}
-	at.err = store.WalkScan(scan, []byte{store.MetaPrefix}, 0, func(key, value []byte) bool {
-		switch name := string(key[:min(len(key), 2)]); {
-		case name == store.MetaBucket:
-			_, lsn, _ := store.ReadBucket(value)
-			at.last = max(at.last, lsn)
-		case name == store.MetaEpoch && len(key) == 10 && len(value) == 8:
-			at.history = append(at.history, shard.Position{Epoch: binary.BigEndian.Uint64(key[2:]),
-				LSN: binary.BigEndian.Uint64(value)})
-		}
-		return key[0] == store.MetaPrefix
-	})
-	return at
-}
+// openSnapshot has the replica's loop open a scan, now that the snapshot's turn has come. A scan that was opened when
+// the snapshot was requested could be older than the WAL by now (rule R17). An obsolete request gets no scan.
+func openSnapshot(handles *handles, f feed) snapshot {
+	opened := make(chan shardScan, 1)
+	handles.ByShard[f.shard].Opens <- scanAsk{shard: f.shard, opened: opened, snapshot: true}
+	scanned := <-opened
 
-// readPiece reads the next users of a scan: most bytes, and at most one user more.
-func readPiece(scan store.Scan, at snapshot, most int) snapshot {
-	damage, size := error(nil), 0
-	if at.err != nil {
-		return at
+	if scanned.View.Epoch != f.fx.Epoch || scanned.Damage != "" {
+		store.CloseScan(scanned.Scan)
+		return snapshot{}
 	}
-	at.err = store.WalkScan(scan, at.next, 0, func(key, value []byte) bool {
-		id, isUser := shard.KeyID(key)
-		if !isUser {
-			return false
-		}
-		r, bad := store.DecodeValue(value)
-		if damage = bad; bad != nil {
-			return false
-		}
-		r.ID = id
-		at.records, at.next = append(at.records, wire.Record(r)), append(append([]byte{}, key...), 0)
-		size += len(key) + len(value)
-		return size < most && len(at.records) < snapRecords
-	})
-	if at.err == nil {
-		at.err = damage
-	}
-	return at
+
+	return snapshot{scan: &scanned.Scan, opened: proc.Clock(), window: scanned.Window}
 }
 
-// feedSnapshot sends a backup the piece of the whole shard that was read. The first one begins with its LSN. Behind the
-// last one, once that is stored, come the request ids up to there and the history, and its LSN is reported. The scan
-// was opened by the replica's loop, so that it is no older than what the core knows to be applied.
+// feedSnapshot sends the piece that was read, and returns its size in bytes. Once the users are verified and stored,
+// their digest, the request ids and the history follow, and the replica is told the snapshot's LSN.
 func feedSnapshot(node *node, handles *handles, link *linkHandle, f feed, at snapshot) (rest snapshot, size int) {
-	s, frames := f.shard, []*wire.Message{}
-	report := &replica.Event{Kind: replica.FeedDone, Shard: s, Stream: f.fx.Stream, Epoch: f.fx.Epoch}
-	if at.begins {
-		frames = append(frames, &wire.Message{Kind: wire.SnapBegin, Shard: uint64(s), Epoch: f.fx.Epoch, LSN: at.last})
-	}
-	switch {
-	case store.IsDamage(at.err):
+	s, last := f.shard, at.cursor.Last
+	report := &replica.Event{Kind: replica.FeedDone, Shard: s, Stream: f.fx.Stream, Epoch: f.fx.Epoch, LSN: last}
+
+	if store.IsDamage(at.err) {
 		node.Log.Error("the shard cannot be read for its backup", "shard", s, "error", at.err)
 		handles.ByShard[s].In <- []*replica.Event{{Kind: replica.DataDamaged, Shard: s, Reason: at.err.Error()}}
-	case at.err != nil: // the disk may do the next time; other shards wait as long
+		return at, 0
+	}
+	if at.err != nil { // the disk may work the next time; other shards wait as long
 		node.Log.Error("the shard cannot be read for its backup; trying again", "shard", s, "error", at.err)
 		report.Kind = replica.FeedFailed
 		time.AfterFunc(retryDisk, func() { handles.ByShard[s].In <- []*replica.Event{report} })
-	case len(at.records) > 0:
-		data := &wire.Message{Kind: wire.SnapData, Shard: uint64(s), Epoch: f.fx.Epoch, Records: at.records}
-		size = post(link, f.fx.Stream, append(frames, data))
-	case at.ends == nil:
-		at.ends = endFrames(f, replica.EntriesOf(f.window), at.last, at.history)
-		fallthrough
-	default:
-		size = post(link, f.fx.Stream, append(frames, at.ends[0]))
-		if at.ends = at.ends[1:]; len(at.ends) > 0 {
-			break
+		return at, 0
+	}
+
+	frames := []*wire.Message{}
+	if !at.begun {
+		at.begun = true
+		frames = append(frames, &wire.Message{Kind: wire.SnapBegin, Shard: uint64(s), Epoch: f.fx.Epoch, LSN: last})
+	}
+
+	if len(at.records) > 0 {
+		data := &wire.Message{Kind: wire.SnapData, Shard: uint64(s), Epoch: f.fx.Epoch}
+		for _, r := range at.records {
+			data.Records = append(data.Records, wire.Record(r))
 		}
-		node.Log.Info("the backup was sent the whole shard", "shard", s, "lsn", at.last)
-		report.LSN = at.last
+		at.digest = shard.AddDigests(at.digest, shard.DigestOf(at.records))
+		at.records = nil
+
+		return at, post(link, f.fx.Stream, append(frames, data))
+	}
+
+	if at.ends == nil {
+		f.ages = replica.AgesOf(at.window, last, proc.Clock())
+		at.ends = endFrames(f, replica.EntriesOf(at.window), last, at.cursor.History)
+		if f.version >= wire.Verifies {
+			frames = append(frames, agesFrame(f), &wire.Message{Kind: wire.SnapSum, Shard: uint64(s), Epoch: f.fx.Epoch,
+				Users: store.Total(at.cursor.Counts), Checksum: at.digest.Checksum})
+		}
+	}
+
+	size = post(link, f.fx.Stream, append(frames, at.ends[0]))
+	at.ends = at.ends[1:]
+	if len(at.ends) == 0 {
+		node.Log.Info("the backup was sent the whole shard", "shard", s, "lsn", last, "users", at.digest.Users)
 		handles.ByShard[s].In <- []*replica.Event{report}
 	}
-	at.begins, at.records = false, nil
+
 	return at, size
 }
 
-// endFrames makes the last frames of a snapshot: those with LSN 0 bring parts of the request-id window, the last one
-// says that it is whole.
+// endFrames makes the last frames of a snapshot. Those with LSN 0 carry the request ids that have not expired, and the
+// last one completes the snapshot.
 func endFrames(f feed, window []shard.Entry, last uint64, history []shard.Position) []*wire.Message {
 	frames := []*wire.Message{}
 	var m *wire.Message
 	size := 0
 	for _, n := range window {
-		if n.LSN > last {
+		if n.LSN > last || len(f.ages) > 0 && n.LSN <= f.ages[0] {
 			continue
 		}
 		if m == nil || size > f.most || len(m.Entries) == snapWindow {
@@ -123,9 +116,11 @@ func endFrames(f feed, window []shard.Entry, last uint64, history []shard.Positi
 		m.Entries = append(m.Entries, wire.Entry(n))
 		size += sizeOf(&n)
 	}
+
 	end := &wire.Message{Kind: wire.SnapEnd, Shard: uint64(f.shard), Epoch: f.fx.Epoch, LSN: last}
 	for _, h := range history[max(0, len(history)-snapHistory):] {
 		end.History = append(end.History, wire.LogPosition(h))
 	}
+
 	return append(frames, end)
 }

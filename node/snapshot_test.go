@@ -37,7 +37,6 @@ func TestEndFramesFit(t *testing.T) {
 	if got != 2500 {
 		t.Errorf("%d entries of 2500", got)
 	}
-	f.window = nil
 	if frames = endFrames(f, window, 0, nil); len(frames) != 1 || frames[0].LSN != 0 || len(frames[0].Entries) != 0 {
 		t.Errorf("of an empty shard: %+v", frames)
 	}

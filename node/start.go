@@ -284,13 +284,19 @@ func runLoops(start starting) starting {
 	}
 	shared, ends := make([][]int, wiring.Layout.Nodes), make([]shard.Position, wiring.Layout.Shards)
 	shares := make([][]owned, loops)
+	verdicts, err := store.ReadVerdicts(wiring.Config.Data)
+	if err != nil {
+		wiring.Log.Warn("the scrubber's verdicts are lost; all shards are compared again", "error", err)
+	}
 	for i, s := range start.held {
 		peer := peerOf(wiring.Layout, s, wiring.Self)
 		wiring.ByShard[s] = wiring.Loops[i%loops]
 		shared[peer] = append(shared[peer], s)
 		at := &start.loaded[s]
 		state := replica.New(replica.Config{Shard: s, Self: wiring.Self, Peer: wiring.Members[peer].Name, LSN: at.Last,
-			History: at.History, Window: at.Log, CacheSize: cacheRows(&wiring.Config, len(start.held))}, proc.Clock())
+			History: at.History, Window: at.Log, CacheSize: cacheRows(&wiring.Config, len(start.held)),
+			Name: wiring.Config.Name, Scrub: replica.Scrub{Dispute: verdicts[s].Dispute, Compared: verdicts[s].Compared}},
+			proc.Clock())
 		state.Leading.StoredFor = int64(wiring.Config.Silent)
 		r := owned{state: state, db: wiring.DB, peer: peer, codec: wire.NewCodec().WithBuffers(), counts: at.Counts,
 			users: store.Total(at.Counts), epoch: newestEpoch(at.History), stages: &stages{}, values: &store.Encoder{}}
@@ -317,6 +323,7 @@ func runLoops(start starting) starting {
 	go runIndex(storage, start.logged.points)
 	go runViews(node, clients, wiring.Views.States[wiring.Layout.Nodes])
 	go runProgress(node, handles)
+	go runScrubs(node, handles, verdicts)
 	go runReclaim(node, handles)
 	go runPurges(node, handles, storage)
 	go runPruning(node, storage, start.segments, wiring.Views.States[wiring.Layout.Nodes+1])

@@ -37,7 +37,7 @@ func configsOf(t testing.TB) ([]config, []net.Listener) {
 		t.Cleanup(func() { os.RemoveAll(dir) })
 		configs[i] = config{Name: fmt.Sprintf("db-%d", i), Listen: l.Addr().String(), Data: filepath.Join(dir, "data"),
 			Nodes: strings.Join(names, ","), Cluster: "test", Shards: 24, CacheMB: 8, UnreadMB: 64, UnreadEachMB: 8,
-			WalKeepMB: 64, RepairMB: 16, Lease: 2 * time.Second, Grace: 2200 * time.Millisecond,
+			WalKeepMB: 64, RepairMB: 16, ScrubMB: 8, Lease: 2 * time.Second, Grace: 2200 * time.Millisecond,
 			Silent: 5 * time.Second, SlowDisk: 5 * time.Second,
 			LeaveFor: time.Second, MaxConnections: 256}
 	}

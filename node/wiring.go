@@ -81,6 +81,13 @@ type storage struct {
 	Index        chan indexNote
 	Lookups      chan indexAsk
 	Purges       purgeHandle
+	Holds        chan peerHold // what repairs need of the WAL
+}
+
+// peerHold is the part of the WAL that the repairs of a node's replicas need.
+type peerHold struct {
+	peer int
+	hold shard.LogHold
 }
 
 // peers is where the loops are reached that have to do with other nodes, all by the node's number.
@@ -136,7 +143,7 @@ func newWiring(node node) *wiring {
 			Flushed: make(chan uint64, 1), Written: make(chan []storedPosition, 1), TablesFailed: make(chan error, 1),
 			Synced: make(chan store.SyncNote, 1), Closed: make(chan segmentNote, 1<<10),
 			Health: make(chan diskReport, 64), Figures: make(chan chan<- diskFigures), Index: make(chan indexNote, 1<<10),
-			Lookups: make(chan indexAsk), Purges: newPurgeHandle()},
+			Lookups: make(chan indexAsk), Purges: newPurgeHandle(), Holds: make(chan peerHold, l.Nodes)},
 		peers{Links: make([]*linkHandle, l.Nodes), Leases: make([]*leaseHandle, l.Nodes), Refused: make(chan refusal, 64),
 			Refusals: make(chan chan<- refusals)},
 		clients{Watch: make(chan watcher, 64), ConnEvents: make(chan connEvent, 64),
@@ -176,6 +183,7 @@ type scanAsk struct {
 	opened    chan<- shardScan
 	confirmed chan shard.Reply
 	from      uint64 // LSN that RocksDB must have before
+	snapshot  bool   // it comes with the request-id window, and does not wait for RocksDB: the WAL has the rest
 }
 
 // shardScan is a shard as it was when its scan was opened.
@@ -185,7 +193,8 @@ type shardScan struct {
 	Doubtful []byte        // buckets of which the scan itself must be asked
 	Leads    bool          // this node led the shard
 	View     shard.View
-	Damage   string // why the copy cannot be trusted; none if it can
+	Window   []replica.Chunk // of a snapshot
+	Damage   string          // why the copy cannot be trusted; none if it can
 }
 
 // storedPosition is how far a replica's log is stored, or that its data was dropped.
@@ -200,12 +209,13 @@ type storedPosition struct {
 
 // inspection is what a loop says about one of its replicas.
 type inspection struct {
-	State  replica.State // without its slices and its map
-	Users  uint64
-	Served served
-	Turns  turns
-	Now    int64    // ns on the node's clock
-	DB     store.DB // with the column family that holds this shard now
+	State   replica.State // without its slices and its map
+	Users   uint64
+	Served  served
+	Turns   turns
+	Now     int64    // ns on the node's clock
+	DB      store.DB // with the column family that holds this shard now
+	Version uint64   // of the protocol on the stream to the peer
 }
 
 // served counts what a replica has answered since the start; of count and list, once a shard and request.

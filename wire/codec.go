@@ -87,16 +87,29 @@ var layouts = [][]field{
 	Views:     {views},
 
 	StoredPiece: {shard, epoch},
+
+	Ages:    {shard, epoch, expiry},
+	SnapSum: {shard, epoch, users, checksum},
+	Scrub:   {shard, epoch, lsn, phase, users, checksum, text},
+}
+
+// kindsOf returns how many kinds a version has.
+func kindsOf(version uint64) Kind {
+	if version < Verifies {
+		return Ages
+	}
+	return kindEnd
 }
 
 // carriesData tells the kinds that bear a CRC32C as their last element.
 var carriesData = [kindEnd]bool{Write: true, Outcome: true, Page: true, Append: true, SnapData: true, SnapEnd: true,
-	Raft: true, Views: true}
+	Raft: true, Views: true, Ages: true, SnapSum: true, Scrub: true}
 
 // limits on lists, so that a small frame cannot make a large value.
 const (
 	maxMatch       = 16
 	maxTimes       = 4
+	maxExpiry      = 64
 	maxSet         = 4096
 	maxRecords     = 1000
 	maxEntries     = 4096
@@ -118,6 +131,7 @@ var (
 	offset    = number("offset", func(m *Message) *uint64 { return &m.Offset })
 	limit     = number("limit", func(m *Message) *uint64 { return &m.Limit })
 	users     = number("users", func(m *Message) *uint64 { return &m.Users })
+	checksum  = number("checksum", func(m *Message) *uint64 { return &m.Checksum })
 	clock     = instant("clock", func(m *Message) *int64 { return &m.Clock })
 	deadline  = instant("deadline", func(m *Message) *int64 { return &m.Deadline })
 	lease     = span("lease", func(m *Message) *int64 { return &m.Lease })
@@ -127,6 +141,7 @@ var (
 	op        = small("op", opWords, func(m *Message) *uint8 { return &m.Op })
 	fields    = small("fields", nil, func(m *Message) *uint8 { return &m.Fields })
 	state     = small("state", nil, func(m *Message) *uint8 { return &m.State })
+	phase     = small("phase", phaseWords, func(m *Message) *uint8 { return &m.Phase })
 	result    = small("result", resultWords, func(m *Message) *uint8 { return &m.Result })
 	text      = words("text", func(m *Message) *string { return &m.Text })
 	userID    = words("id", func(m *Message) *string { return &m.Record.ID })
@@ -147,6 +162,7 @@ var (
 		pairOf[ShardCount]{splitCount, joinCount})
 	set         = numbers("shards", maxSet, func(m *Message) *[]uint64 { return &m.Set })
 	times       = numbers("times", maxTimes, func(m *Message) *[]uint64 { return &m.Times })
+	expiry      = numbers("expiry", maxExpiry, func(m *Message) *[]uint64 { return &m.Expiry })
 	founders    = numbers("founders", maxFounders, func(m *Message) *[]uint64 { return &m.Founders })
 	views       = plain(list("views", viewElements), putViews, getViews)
 	records     = plain(list("records", []Shape{tuple("record", recordElements)}), putRecords, getRecords)

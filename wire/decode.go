@@ -56,7 +56,7 @@ func (c Codec) Decode(m *Message, body []byte) error {
 		return fmt.Errorf("%w: byte 0: expected an array of kind, request id and fields, found %d elements", ErrFrame, n)
 	}
 	at := len(body) - in.Len()
-	kind, err := unsigned(dec, uint64(kindEnd-1))
+	kind, err := unsigned(dec, uint64(kindsOf(c.version)-1))
 	if err != nil {
 		return fmt.Errorf("%w: byte %d: kind: %w", ErrFrame, at, err)
 	}

@@ -60,8 +60,8 @@
 // has it; else the connection is refused by name. So processes of neighbouring versions work together, whoever dials.
 // What a version may change:
 //
-//   - the fields behind kind and request id: each has a first version, and may have a last one. In this version there
-//     is one layout
+//   - the fields behind kind and request id: each has a first version, and may have a last one
+//   - the kinds: version 4 adds ages, snapsum and scrub, and has all other frames as version 3 does
 //   - the end of a greeting: it is written before the other side is known, with all that the sender's latest version
 //     has. Who knows only an earlier one passes over what is behind its own elements. So a greeting only ever grows at
 //     its end
@@ -72,8 +72,8 @@
 //
 // The request id is chosen by the side that dialled and is unique among its requests under way on that connection.
 // Answers come in any order; each request has exactly one, either the kind named below or an error, but for list. The
-// frames of a stream (from ask to snapend) carry request id 0, belong to the shard that they name, and keep their
-// order. What is sent without being asked for (leases, Raft's messages, views) carries request id 0 too.
+// frames of a stream (from ask to snapend, and from storedpiece on) carry request id 0, belong to the shard that they
+// name, and keep their order. What is sent unrequested (leases, Raft's messages, views) carries request id 0 too.
 //
 // A list is answered by one page, or by several that carry its request id: each but the last says that more follow.
 // Together they have at most limit records, in order, and all of them, with users, are of one moment of the shard. What
@@ -113,6 +113,9 @@
 //	23    raft         crc  node → node        data
 //	24    views        crc  node → gw          views
 //	25    storedpiece  -    backup → leader    shard epoch
+//	26    ages         crc  leader → backup    shard epoch expiry
+//	27    snapsum      crc  leader → backup    shard epoch users checksum
+//	28    scrub        crc  replica → replica  shard epoch lsn phase users checksum text
 //
 // What each is for:
 //
@@ -142,6 +145,10 @@
 //	leasepong    the ping's own at, the leases granted, and whether the sender's own pings are unanswered
 //	raft         a message of Raft
 //	views        after welcome, and whenever a view has changed
+//	ages         before the entries of a repair: when their request ids expire
+//	snapsum      after a snapshot's last records: their count and checksum
+//	scrub        compares the replicas at lsn. Phase 1: the sender's user count, and as text how the replicas are known
+//	             to differ. 2: the same, and both scan. 3: the result of the scan. 4: the sender cannot take part
 //
 // # The fields
 //
@@ -150,7 +157,11 @@
 //	stream                  an unsigned integer: the number of the connection at who dialled it; later ones have greater
 //	users                   an unsigned integer: the users of the whole shard
 //	lastepoch               an unsigned integer: the epoch of the last write in the log, 0 if it is empty
-//	code op fields state result
+//	checksum                an unsigned integer: the sum, modulo 2^64, of each user's xxhash64 (seed 0) over epoch, lsn
+//	                        and group (8 bytes each), then id, name and email (each after its length in 4 bytes); all
+//	                        numbers big-endian
+//	expiry                  [lsn lsn …], at most 64: the request ids up to the element at index k expire in k seconds
+//	code op fields state result phase
 //	                        unsigned integers below 256; see Code, Op, HasName …, IsUnhealthy …, Result
 //	clock deadline          nanoseconds on a boot-time clock: the sender's, the receiver's
 //	start                   number of the process that pings: it grows with every start of its store

@@ -12,8 +12,11 @@ import (
 // The protocol versions that this build speaks, which hello and welcome carry. What came before was never released.
 const (
 	Least = 3
-	Most  = 3
+	Most  = 4
 )
+
+// Verifies is the first version with the kinds Ages, SnapSum and Scrub.
+const Verifies = 4
 
 const (
 	// Uint32Byte is the first byte of every frame: msgpack's format byte of a uint 32.

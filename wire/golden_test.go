@@ -3,6 +3,7 @@ package wire
 import (
 	"bytes"
 	"encoding/hex"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -96,32 +97,48 @@ func TestExamplesInDocAreFrames(t *testing.T) {
 	}
 }
 
-// TestGoldenBytes compares each kind's frame with the bytes in testdata/golden, a folder for each version: what one
-// build writes, others read.
+// TestGoldenBytes compares each kind's frame with the bytes in testdata/golden: what one build writes, others read.
+// The directory of a later version has only the frames that it adds or changes.
 func TestGoldenBytes(t *testing.T) {
-	all := names(t)
+	all, used := names(t), map[string]bool{}
 	for i, m := range samples() {
-		path := filepath.Join("testdata", "golden", fmt.Sprintf("v%d", Most), fmt.Sprintf("%02d-%s.hex", i, all[i]))
-		frame := NewCodec().AppendFrame(nil, m)
-		if *update {
-			if err := os.WriteFile(path, []byte(hex.Dump(frame)), 0o644); err != nil {
-				t.Fatal(err)
+		before := ""
+		for version := uint64(Least); version <= Most; version++ {
+			codec := NewCodec().As(version)
+			if m.Kind == Hello || m.Kind == Welcome {
+				m.Greeting.Most = version
+			}
+			frame, got := codec.AppendFrame(nil, m), &Message{}
+			err := codec.Decode(got, frame[HeadSize:])
+			if m.Kind >= kindsOf(version) {
+				if !errors.Is(err, ErrFrame) {
+					t.Errorf("version %d accepts %s: %v", version, all[i], err)
+				}
+				continue
+			}
+			if err != nil || !reflect.DeepEqual(got, m) {
+				t.Errorf("%s in version %d: read as %+v, %v", all[i], version, got, err)
+			}
+			if hex.Dump(frame) == before {
+				continue
+			}
+
+			before = hex.Dump(frame)
+			path := filepath.Join("testdata", "golden", fmt.Sprintf("v%d", version), fmt.Sprintf("%02d-%s.hex", i, all[i]))
+			used[path] = true
+			if *update {
+				if err := os.WriteFile(path, []byte(before), 0o644); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if want, err := os.ReadFile(path); err != nil || before != string(want) {
+				t.Errorf("%s: written as\n%swant\n%s%v", path, before, want, err)
 			}
 		}
-		want, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := hex.Dump(frame); got != string(want) {
-			t.Errorf("%s: written as\n%swant\n%s", path, got, want)
-		}
-		got, err := decoded(frame[HeadSize:])
-		if err != nil || !reflect.DeepEqual(got, m) {
-			t.Errorf("%s: read as %+v, %v", path, got, err)
-		}
 	}
+
 	files, err := filepath.Glob(filepath.Join("testdata", "golden", "*", "*"))
-	if err != nil || len(files) != int(kindEnd) {
-		t.Errorf("%d golden files for %d kinds, %v", len(files), kindEnd, err)
+	if err != nil || len(files) != len(used) {
+		t.Errorf("%d golden files, of which %d are used: %v", len(files), len(used), err)
 	}
 }

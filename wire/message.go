@@ -31,6 +31,9 @@ const (
 	Raft                    // a message between the nodes' Raft members
 	Views                   // the views of all shards, to a gateway
 	StoredPiece             // backup to leader: the records of the snapshot that came last are stored, synced
+	Ages                    // leader to backup, in a repair: when the request ids of its writes expire
+	SnapSum                 // leader to backup: count and checksum of the snapshot's users
+	Scrub                   // between the replicas of a shard: a phase of their comparison
 	kindEnd
 )
 
@@ -189,6 +192,7 @@ type Message struct {
 	Fields    uint8
 	Result    Result
 	State     uint8
+	Phase     uint8
 	More      bool
 	ID        uint64 // request id on this connection
 	Shard     uint64
@@ -228,5 +232,7 @@ type Message struct {
 	Data        []byte      // a Raft message
 	LastEntries []LastEntry // of a leader that has restarted
 	// where the time of an answer went at its node, in µs, by TimeOfQueue and so on; nil if it was quick
-	Times []uint64
+	Times    []uint64
+	Checksum uint64   // of a set of users
+	Expiry   []uint64 // by seconds from now: the last LSN whose request id has expired by then
 }

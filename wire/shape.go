@@ -34,8 +34,8 @@ type Layout struct {
 
 // Layouts returns the frame table by kind, as the codec's version has it.
 func (c Codec) Layouts() []Layout {
-	table := make([]Layout, len(c.layouts))
-	for kind, fields := range c.layouts {
+	table := make([]Layout, kindsOf(c.version))
+	for kind, fields := range c.layouts[:len(table)] {
 		row := Layout{Name: kindWords[kind], Checksum: carriesData[kind]}
 		for i := range fields {
 			if f := &fields[i]; f.since <= c.version && (f.until == 0 || f.until >= c.version) {
@@ -50,10 +50,12 @@ func (c Codec) Layouts() []Layout {
 // The words for kinds and for the values of fields. Tests hold them to the constants in message.go.
 var (
 	kindWords = strings.Fields(`error hello welcome ping pong get write outcome count counts list page ask position
-		append stored applied streamerror snapbegin snapdata snapend leaseping leasepong raft views storedpiece`)
+		append stored applied streamerror snapbegin snapdata snapend leaseping leasepong raft views storedpiece
+		ages snapsum scrub`)
 	codeWords = append([]string{""}, strings.Fields(`badframe wrongversion wrongcluster wrongincarnation wrongring
 		wrongshards wronglease wrongname wrongstore badrequest notleader nothere unavailable overdue busy disk stuck
 		answerlost wrongcertificate`)...)
+	phaseWords  = []string{"", "count", "start", "result", "failed"}
 	opWords     = []string{"", "create", "update", "delete"}
 	resultWords = []string{"", "found", "created", "updated", "deleted", "missing", "exists", "mismatch", "oversized",
 		"reused"}

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// speaker is who speaks the versions from least to most, where version 4 is to come: a greeting has a field more (the
+// speaker is who speaks the versions from least to most, with an invented version 4: a greeting has a field more (the
 // receiver's clock stands for it), get has a limit behind its id, an error has its number of nodes touched before the
 // text, and a ping has no state any more.
 func speaker(least, most uint64) Codec {
@@ -121,7 +121,8 @@ func TestAFrameOfAnotherVersionIsRefused(t *testing.T) {
 func TestFourMayStandForThree(t *testing.T) {
 	later := speaker(3, 4)
 	later.version = 3
-	for _, m := range samples() {
+	for _, m := range samples()[:kindsOf(3)] {
+		m.Greeting.Most = min(m.Greeting.Most, 3)
 		if got, want := later.AppendFrame(nil, m), NewCodec().AppendFrame(nil, m); !slices.Equal(got, want) {
 			t.Errorf("kind %d: % x, want % x", m.Kind, got, want)
 		}
@@ -139,8 +140,8 @@ func TestAnotherVersionIsKnownByItsRange(t *testing.T) {
 	for body, want := range map[string]Greeting{
 		"\x93\x01\x01\x92\x01\x02":                                                               {Least: 1, Most: 2},
 		"\x93\x01\x01\x97\x01\x02\xa6tandem\xa4node\xa4db-0\x03\x18":                             {Least: 1, Most: 2},
-		"\x93\x01\x01\x99\x04\x63\xc0\xa1a\xc4\x01a\xc3\x92\x01\x91\x01\xca\x00\x00\x00\x00\xff": {Least: 4, Most: 99},
-		"\x95\x02\x01\x92\x04\xcf\xff\xff\xff\xff\xff\xff\xff\xff\xc0\xc0": {Least: 4,
+		"\x93\x01\x01\x99\x05\x63\xc0\xa1a\xc4\x01a\xc3\x92\x01\x91\x01\xca\x00\x00\x00\x00\xff": {Least: 5, Most: 99},
+		"\x95\x02\x01\x92\x05\xcf\xff\xff\xff\xff\xff\xff\xff\xff\xc0\xc0": {Least: 5,
 			Most: math.MaxUint64},
 	} {
 		m, err := decoded([]byte(body))

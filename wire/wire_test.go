@@ -66,6 +66,9 @@ func samples() []*Message {
 		{Kind: Raft, Data: []byte{8, 1, 16, 2, 0xff}},
 		{Kind: Views, Views: []View{{1, 0, 1, true}, {7, 2, 1, false}}},
 		{Kind: StoredPiece, Shard: 23, Epoch: 7},
+		{Kind: Ages, Shard: 1, Epoch: 2, Expiry: []uint64{7, 7, 1 << 33}},
+		{Kind: SnapSum, Shard: 1, Epoch: 2, Users: 1000, Checksum: 1<<63 + 5},
+		{Kind: Scrub, Shard: 1, Epoch: 2, LSN: 3, Phase: 1, Users: 1000, Checksum: 9, Text: "they differ"},
 	}
 }
 

@@ -75,7 +75,7 @@ func tieOf(m *wire.Message, from, to string) (t tie, asks, answers bool) {
 
 // Filter says which frames are shown. An answer is shown where its question is.
 type Filter struct {
-	Kind    []string `help:"Kinds of frames to show, by name, with their answers (default: all but what comes all the time: pings, leases, Raft's messages, applied)." placeholder:"KIND"`
+	Kind    []string `help:"Kinds of frames to show, by name, with their answers (default: all but what comes all the time: pings, leases, Raft's messages, applied, scrub)." placeholder:"KIND"`
 	Shard   int64    `help:"Show frames about this shard only (default: any)." default:"-1"`
 	ID      string   `name:"id" help:"Show frames about the user of this id only."`
 	Sample  int      `help:"Show one in so many exchanges." default:"1"`
@@ -101,7 +101,8 @@ func checkFilter(f Filter) error {
 
 // isChatter are the kinds that come all the time.
 func isChatter(k wire.Kind) bool {
-	return k == wire.Ping || k == wire.Pong || k == wire.LeasePing || k == wire.LeasePong || k == wire.Raft ||
+	return k == wire.Scrub || k == wire.Ping || k == wire.Pong ||
+		k == wire.LeasePing || k == wire.LeasePong || k == wire.Raft ||
 		k == wire.Applied
 }
 

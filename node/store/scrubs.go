@@ -1,0 +1,46 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// ScrubsName is the file in the data directory that keeps the scrubber's verdicts across restarts.
+const ScrubsName = "scrub.json"
+
+// Verdict is the outcome of the last comparison of a shard's replicas.
+type Verdict struct {
+	Compared int64  `json:"compared"`          // ms since 1970
+	Dispute  string `json:"dispute,omitempty"` // how the replicas differ
+}
+
+// ReadVerdicts returns the verdicts by shard. The map is empty, and never nil, if there is no file or it is unreadable.
+func ReadVerdicts(dir string) (map[int]Verdict, error) {
+	verdicts := map[int]Verdict{}
+
+	text, err := os.ReadFile(filepath.Join(dir, ScrubsName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return verdicts, nil
+	}
+	if err == nil {
+		err = Unseal(text, &verdicts)
+	}
+	if err != nil {
+		return map[int]Verdict{}, fmt.Errorf("reading %s: %w", ScrubsName, err)
+	}
+
+	return verdicts, nil
+}
+
+// WriteVerdicts replaces the file durably.
+func WriteVerdicts(dir string, verdicts map[int]Verdict) error {
+	text, err := Seal(verdicts)
+	if err != nil {
+		return err
+	}
+
+	return errors.Join(WriteWhole(filepath.Join(dir, ScrubsName), text), SyncFolder(dir))
+}
