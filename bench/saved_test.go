@@ -223,6 +223,8 @@ func TestSavedFormat2IsRefusedUnchanged(t *testing.T) {
 		cluster.Commands(plan)[0],
 		{node, "accept-loss", "--data", dir},
 		{node, "accept-loss", "--data", dir, "--dry-run"},
+		{node, "recover", dir, filepath.Join(plan.Dir, "db-1"), filepath.Join(plan.Dir, "db-2")},
+		{node, "recover", dir, filepath.Join(plan.Dir, "db-1"), filepath.Join(plan.Dir, "db-2"), "--dry-run"},
 	} {
 		out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), "node migrate --data "+dir) {
@@ -399,6 +401,21 @@ func TestACorruptShardIsRebuiltAfterMigration(t *testing.T) {
 		t.Fatalf("with --mark-corrupt: %v: %s", err, out)
 	}
 	migrateAll(t, plan)
+
+	startPlan(t, plan).hasSavedUsers(t, users)
+}
+
+// Copies of format 2 are migrated first. The recovery then sees directories that no node has started on yet.
+func TestMigratedCopiesCanBeRecovered(t *testing.T) {
+	t.Parallel()
+	plan, users := unpackSaved(t, 2)
+	migrateAll(t, plan)
+
+	command := exec.Command(filepath.Join(plan.Bin, "node"), append([]string{"recover"}, plan.Names...)...)
+	command.Dir = plan.Dir
+	if out, err := command.CombinedOutput(); err != nil {
+		t.Fatalf("node recover: %v: %s", err, out)
+	}
 
 	startPlan(t, plan).hasSavedUsers(t, users)
 }
