@@ -29,7 +29,10 @@ func runReclaim(node *node, handles *handles) {
 	replicas := make([]reclaiming, node.Layout.Shards)
 	started := proc.Clock()
 
-	for range time.Tick(reclaimCheck) {
+	for {
+		// Not a ticker: after a long compaction it would bring two checks so close that deletes seem to have paused.
+		time.Sleep(reclaimCheck)
+
 		for _, held := range inspectAll(handles) {
 			s := held.State.Shard
 			r := &replicas[s]

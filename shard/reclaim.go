@@ -8,7 +8,11 @@ const (
 	// ReclaimEvery is the time in ns between two checks of a shard whose deletes continue, and between two samples.
 	ReclaimEvery = 20 * 1000 * 1000 * 1000
 
-	// SampleRun is how many live users a sample reads at the start of each bucket.
+	// SampleUsers is how many live users a sample measures at least. It reads whole buckets for that: a hash fills them,
+	// whereas the first users of a bucket have similar ids, and may be unlike the rest.
+	SampleUsers = 1000
+
+	// SampleRun is how many live users a sample steps over at the start of each other bucket, to find gaps.
 	SampleRun = 4
 
 	// HollowGap is how many dead entries between two live users make a bucket hollow. A deleted user leaves two.
@@ -38,9 +42,9 @@ type BucketRange struct{ First, Last byte }
 // AllBuckets returns the range of a whole shard.
 func AllBuckets() BucketRange { return BucketRange{0, 255} }
 
-// Sample is what reading the first live users of each bucket has shown.
+// Sample is what reading some live users of each bucket has shown.
 type Sample struct {
-	Users, Bytes uint64 // that were read, and their keys and values
+	Users, Bytes uint64 // that were measured, and their keys and values
 	Hollow       []byte // the buckets in which a gap of HollowGap was met, in order
 }
 
@@ -94,7 +98,7 @@ func ReclaimSampled(g Garbage, s Sample, shards int) (buckets BucketRange, due b
 
 	// A sample can miss a few large live users, so the deletes must be able to account for the garbage.
 	dead := min(g.Bytes-min(g.Bytes, live), g.Deletes*MaxText)
-	if dead >= toleratedBytes && 2*dead >= live {
+	if dead >= toleratedBytes && 3*dead >= g.Bytes {
 		return AllBuckets(), true
 	}
 

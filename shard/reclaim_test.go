@@ -105,6 +105,7 @@ func TestReclaimSampled(t *testing.T) {
 		"no users left":             {Garbage{Deletes: 100, Bytes: 1e6}, Sample{}, AllBuckets(), true},
 		"little in all":             {Garbage{Users: 10, Deletes: 100, Bytes: 1e5}, small, BucketRange{}, false},
 		"large live users missed":   {Garbage{Users: 1e6, Deletes: 100, Bytes: 1e9}, small, BucketRange{}, false},
+		"nearly all of them missed": {Garbage{Users: 1e5, Deletes: 610, Bytes: 120e6}, small, BucketRange{}, false},
 		"neighbours":                {Garbage{Users: 1e6, Deletes: 12e3, Bytes: 102e6}, hollow, BucketRange{7, 9}, true},
 		"short gaps in a huge pile": {Garbage{Users: 1e7, Deletes: 1000, Bytes: 1e9}, hollow, BucketRange{}, false},
 	} {

@@ -49,8 +49,8 @@ func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
 	return g, nil
 }
 
-// SampleShard reads the first live users of each bucket of shard s. It never steps over more than shard.HollowGap dead
-// entries at a time. Error: ErrStore.
+// SampleShard reads the first buckets of shard s, and the start of all others. It never steps over more than
+// shard.HollowGap dead entries at a time. Error: ErrStore.
 func SampleShard(db DB, s int) (shard.Sample, error) {
 	options := grocksdb.NewDefaultReadOptions()
 	defer options.Destroy()
@@ -64,11 +64,14 @@ func SampleShard(db DB, s int) (shard.Sample, error) {
 	sample := shard.Sample{}
 	for bucket := range len(Buckets{}) {
 		prefix := []byte{shard.UserPrefix, byte(bucket)}
+		measure := sample.Users < shard.SampleUsers
 
 		it.Seek(prefix)
-		for n := 0; n < shard.SampleRun && it.Valid() && bytes.HasPrefix(it.Key().Data(), prefix); n++ {
-			sample.Users++
-			sample.Bytes += uint64(it.Key().Size() + it.Value().Size())
+		for n := 0; (measure || n < shard.SampleRun) && it.Valid() && bytes.HasPrefix(it.Key().Data(), prefix); n++ {
+			if measure {
+				sample.Users++
+				sample.Bytes += uint64(it.Key().Size() + it.Value().Size())
+			}
 			it.Next()
 		}
 

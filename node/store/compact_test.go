@@ -134,7 +134,7 @@ func TestOnlyTheFilesOfHollowBucketsAreRewritten(t *testing.T) {
 
 	deleteUsers(t, db, 0, garbageUsers, 50)
 	sample, err := SampleShard(db, 0)
-	if err != nil || len(sample.Hollow) > 0 || sample.Users != 256*shard.SampleRun || sample.Bytes != 107*sample.Users {
+	if err != nil || len(sample.Hollow) > 0 || sample.Users < shard.SampleUsers || sample.Bytes != 107*sample.Users {
 		t.Fatalf("with scattered deletes: %+v, %v", sample, err)
 	}
 
@@ -156,6 +156,23 @@ func TestOnlyTheFilesOfHollowBucketsAreRewritten(t *testing.T) {
 	kept := slices.DeleteFunc(before.Names, func(name string) bool { return !slices.Contains(after.Names, name) })
 	if sample, err = SampleShard(db, 0); err != nil || len(sample.Hollow) > 0 || len(kept) < len(after.Names)/2 {
 		t.Errorf("%d of %d files were kept; %+v, %v", len(kept), len(after.Names), sample, err)
+	}
+}
+
+// Small users whose ids sort first must not make a shard of large ones look like garbage.
+func TestASampleIsNotMisledByTheFirstIDs(t *testing.T) {
+	db, _ := layeredShard(t)
+	for n := range 256 * 8 {
+		mustDo(t, db.rocks.PutCF(db.write, db.families[0], []byte{shard.UserPrefix, byte(n / 8), 1, byte(n)}, []byte("x")))
+	}
+	deleteUsers(t, db, 0, garbageUsers, 100)
+
+	sample, err := SampleShard(db, 0)
+	garbage, bad := GarbageOf(db, 0, uint64(countUsers(t, db)))
+	mustDo(t, err, bad)
+
+	if _, due := shard.ReclaimSampled(garbage, sample, 24); due {
+		t.Errorf("a compaction is due for %+v, %+v", garbage, sample)
 	}
 }
 
@@ -245,4 +262,8 @@ func TestADroppedCopyLeavesNoFiles(t *testing.T) {
 	if users := countUsers(t, db); users != garbageUsers {
 		t.Errorf("a reader of the old copy finds %d users", users)
 	}
+
+	// A compaction that was decided before the drop does no harm.
+	Compact(db, 0, shard.AllBuckets())
+	mustDo(t, renewed.rocks.PutCF(renewed.write, renewed.families[0], garbageKey(1), nil), FlushShard(renewed, 0))
 }

@@ -67,6 +67,7 @@ func databaseOptions(c Options) *grocksdb.Options {
 	o.SetMaxWriteBufferNumber(memtables)
 	o.SetDbWriteBufferSize(64 << 20)
 	o.SetManifestPreallocationSize(64 << 10)  // the default reserves 4 MiB
+	o.SetMaxManifestFileSize(16 << 20)        // it grows with every flush, by default to 1 GiB
 	o.SetAllowConcurrentMemtableWrites(false) // there is one writer
 	o.SetMaxBackgroundJobs(2)
 	// Most users that a create looks for are not there; the filter says so without a search of the memtable.
