@@ -34,6 +34,8 @@ type heldReplica struct {
 	LSN, Users, Lag uint64
 	Error           string
 	Stands          bool // it may not answer for its shard
+	Scrubbed        time.Time
+	Differs         string
 }
 
 // nodeRepair is what is read of a line of REPAIR.

@@ -40,6 +40,13 @@ func judgeCluster(s survey) survey {
 		o.Wrong = append(o.Wrong, finding{down, "nobody serves the shards " + strings.Join(unserved, " "),
 			unservedAction(o)})
 	}
+	for _, one := range o.Shards {
+		if one.Differs != "" {
+			o.Wrong = append(o.Wrong, finding{degraded,
+				fmt.Sprintf("the replicas of shard %d differ: %s", one.Shard, one.Differs),
+				fmt.Sprintf("decide which replica is wrong (usually the one with fewer users), stop its node, run node discard --data DIR --shards %d, and start it", one.Shard)})
+		}
+	}
 	builds, follow := []string{}, []finding{} // follow: what comes of a node that is away
 	for _, n := range o.Nodes {
 		if n.Build != "" && !slices.Contains(builds, n.Build) {

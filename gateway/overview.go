@@ -65,6 +65,9 @@ type shardOverview struct {
 	Reason string `json:"reason,omitempty"` // why it is not, or why its backup does not store
 	// it is not served, for so short a time that its leadership may just be moving
 	Moving bool `json:"moving,omitempty"`
+
+	Scrubbed time.Time `json:"scrubbed,omitzero"` // when its two replicas were last compared
+	Differs  string    `json:"differs,omitempty"` // how they differ
 }
 
 // changesOverview is a change of the views of some shards at once.
@@ -201,6 +204,14 @@ func describeShards(s survey) survey {
 			}
 			if h.Shard == i && h.Role == "unknown" { // it has not learnt the views since it started
 				o.Served, o.Reason = false, h.Error
+			}
+		}
+		for _, h := range slices.Concat(s.reports[v.Leader].Shards, s.reports[v.Backup].Shards) {
+			if h.Shard == i && h.Scrubbed.After(o.Scrubbed) {
+				o.Scrubbed = h.Scrubbed
+			}
+			if h.Shard == i && o.Differs == "" {
+				o.Differs = h.Differs
 			}
 		}
 		s.o.Shards = append(s.o.Shards, o)

@@ -133,6 +133,7 @@ func tellStatus(out io.Writer, o overview) {
 			float64(n.Disk.Free)/(1<<30), repair, n.Build)
 	}
 	_ = table.Flush() // an output that takes nothing has nobody to tell
+	fmt.Fprintf(out, "\nSCRUB  %s\n", scrubSummary(o.Shards))
 	if len(o.Changes) > 0 {
 		fmt.Fprint(out, "\nCHANGES OF VIEWS\n")
 	}
@@ -156,6 +157,32 @@ func tellStatus(out io.Writer, o overview) {
 	if len(o.Open) > 0 {
 		fmt.Fprintf(out, "\nOPEN TO STRANGERS\n- %s\n", strings.Join(o.Open, "\n- "))
 	}
+}
+
+// scrubSummary says how many shards had their replicas compared, and how long ago.
+func scrubSummary(shards []shardOverview) string {
+	equal, differ := 0, 0
+	oldest := time.Time{}
+
+	for _, s := range shards {
+		switch {
+		case s.Differs != "":
+			differ++
+		case !s.Scrubbed.IsZero():
+			equal++
+			if oldest.IsZero() || s.Scrubbed.Before(oldest) {
+				oldest = s.Scrubbed
+			}
+		}
+	}
+
+	text := fmt.Sprintf("replicas equal in %d shards, different in %d, not compared yet in %d", equal, differ,
+		len(shards)-equal-differ)
+	if equal > 0 {
+		text += "; oldest comparison " + oldest.Local().Format(time.DateTime)
+	}
+
+	return text
 }
 
 // showStatus answers GET /status: the newest overview.

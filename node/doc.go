@@ -17,6 +17,7 @@
 //	pruning                removes segments of the WAL that nobody can need
 //	reclaim                compacts replicas whose deleted users cost too much space or scan time
 //	purges                 starts a purge of deleted users from all files, on schedule or on request
+//	scrubs                 has the replicas of the shards led here compared, and saves the verdicts
 //	progress               writes to the log how repairs go on
 //	views                  tells the gateways the views
 //	names (one a node)     knows the addresses behind another node's name, and where it was reached last
@@ -192,7 +193,10 @@
 //	conn.go      a connection that speaks frames
 //	send.go      what is sent by it, and what its client leaves unread
 //	read.go      counts
-//	list.go      pages
+//	list.go      lists, page by page
+//	page.go      reading a page, and verifying it
+//	scrub.go     the scrubber
+//	discard.go   the command node discard
 //	lines.go     a connection that speaks lines of text
 //	answers.go   what each line answers
 //	watch.go     WATCH: lines as things happen

@@ -80,6 +80,9 @@ func shimOwn(o opening) opening {
 	if o.set.Disks {
 		o.own.Plan.Wraps, o.own.Err = Shims(o.own.Plan)
 	}
+	for i, wrap := range o.own.Plan.Wraps {
+		o.own.Plan.Wraps[i] = append(wrap, "TANDEM_TABLE_KB=2") // so that small shards have several files and levels
+	}
 	return o
 }
 

@@ -77,6 +77,19 @@ groups:
         annotations:
           summary: "RocksDB of {{ $labels.instance }} has errors, or takes no writes"
           action: "Its log names the file. Look at the disk."
+      - alert: TandemReplicasDiffer
+        expr: max by (shard) (tandem_scrub_differs) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "the two replicas of shard {{ $labels.shard }} differ"
+          action: "gateway status shows the difference. Discard the wrong replica with node discard."
+      - alert: TandemScrubOverdue
+        expr: time() - max by (shard) (tandem_scrub_timestamp_seconds) > 2 * 86400
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "the replicas of shard {{ $labels.shard }} have not been compared for days"
+          action: "Check that both are in sync, and the nodes' logs for read errors; raise --scrub-mb for large shards."
       - alert: TandemAnswersUnread
         expr: tandem_answers_bytes > 0.8 * tandem_answers_most_bytes
         for: 1m

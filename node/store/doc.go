@@ -12,6 +12,8 @@
 //	db.go        opening the database; reads and writes of one key; damage of its files
 //	families.go  its column families
 //	scan.go      scans of a shard
+//	users.go     verified reads of all its users
+//	scrubs.go    the file of the scrubber's verdicts
 //	compact.go   measuring and compacting a shard's dead entries
 //	window.go    erasing the request-id window that a snapshot stored
 //	purge.go     the record of the last purge, and the files that a purge checks

@@ -107,7 +107,19 @@ func leveledStore(t *testing.T) leveled {
 	write(l.ids[100:200])
 	write(l.ids[200:300])
 	write(l.ids[50:150]) // with four files, level 0 is due
-	err = SetCompactions(db, true)
+	compactLevel0(t, db)
+	write(l.ids[:10])
+
+	if len(tablesAt(db, familyName(0), 1)) < 3 || len(tablesAt(db, familyName(0), 3)) < 3 {
+		t.Fatalf("the shard has too few files: %+v", db.rocks.GetLiveFilesMetaData())
+	}
+	return l
+}
+
+// compactLevel0 waits until RocksDB has compacted level 0 of shard 0, which must be due.
+func compactLevel0(t *testing.T, db DB) {
+	t.Helper()
+	err := SetCompactions(db, true)
 	for deadline := time.Now().Add(time.Minute); len(tablesAt(db, familyName(0), 0)) > 0; time.Sleep(time.Millisecond) {
 		if err != nil || time.Now().After(deadline) {
 			t.Fatal("level 0 is not compacted: ", err)
@@ -116,12 +128,6 @@ func leveledStore(t *testing.T) leveled {
 	if err = SetCompactions(db, false); err != nil {
 		t.Fatal(err)
 	}
-	write(l.ids[:10])
-
-	if len(tablesAt(db, familyName(0), 1)) < 3 || len(tablesAt(db, familyName(0), 3)) < 3 {
-		t.Fatalf("the shard has too few files: %+v", db.rocks.GetLiveFilesMetaData())
-	}
-	return l
 }
 
 // Places of a table file to corrupt.
