@@ -34,6 +34,9 @@ func sources(t *testing.T, fset *token.FileSet) ([]sourceFile, map[string]bool) 
 	t.Helper()
 	files, names := []sourceFile{}, map[string]bool{}
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if path == filepath.Join(root, "bin") { // make build-release puts the sources of releases there
+			return fs.SkipDir
+		}
 		if err != nil || !strings.HasSuffix(path, ".go") {
 			return err
 		}
