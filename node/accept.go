@@ -39,8 +39,8 @@ const recoverHint = "If the data directories were restored from copies, or half 
 	"command does not help: run `node recover --dry-run` on the directories of all nodes. It also uses stores that " +
 	"were set aside."
 
-// acceptedJump is how far the log's end is moved on when a loss is accepted, so that no other replica's log fits what
-// is left: it is sent the whole shard.
+// acceptedJump is the least by which the log's end is moved on when a loss is accepted, so that no other replica's log
+// fits what is left: it is sent the whole shard.
 const acceptedJump = 1 << 20
 
 // accepting is what the stages of the command know so far.

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -114,7 +115,10 @@ func storeShard(a accepting) accepting {
 		a.err = store.WriteBatch(a.db, store.JoinParts(nil, []store.Part{part}))
 		rest = rest[n:]
 	}
-	last := a.left.Last + acceptedJump
+
+	// The distance differs by node: if both accept the loss of one shard, what is left of it must not look the same.
+	node := slices.Index(strings.Split(a.identity.Ring, ","), a.identity.Node)
+	last := a.left.Last + acceptedJump*uint64(max(node, 0)+1)
 	end := replica.Effect{LSN: last, History: []shard.Position{{Epoch: max(a.left.Epoch, 1), LSN: last}}}
 	if a.err == nil {
 		a.err = store.WriteBatch(a.db, store.JoinParts(nil, []store.Part{store.WholePart(a.shard, family, &end,

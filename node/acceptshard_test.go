@@ -94,3 +94,27 @@ func TestAFolderInUse(t *testing.T) {
 		t.Error(a.err)
 	}
 }
+
+// If both replicas of a shard end at the same position, they count as equal and are never compared again. What is left
+// of two corrupt copies differs, although they had the same last write.
+func TestBothNodesAcceptALossAtDifferentPositions(t *testing.T) {
+	ends := map[uint64]bool{}
+	for _, name := range []string{"db-2", "db-0"} {
+		db, err := store.AddFamilies(serviceWiring(t, t.TempDir(), testLayout, 0).DB, []int{2})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		identity := store.Identity{Node: name, Ring: "db-0,db-1,db-2", Shards: testLayout.Shards}
+		a := storeShard(accepting{db: db, identity: identity, shard: 2, left: store.Leftover{Epoch: 3, Last: 9}})
+		stored, _, err := store.ReadLeft(db, 2)
+		if err = errors.Join(a.err, err); err != nil {
+			t.Fatal(err)
+		}
+
+		if ends[stored.Last] {
+			t.Errorf("both replicas end at LSN %d", stored.Last)
+		}
+		ends[stored.Last] = true
+	}
+}
