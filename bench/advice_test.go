@@ -145,6 +145,31 @@ func TestAdviceWhenBothCopiesAreCorrupt(t *testing.T) {
 	c.advises("WELL")
 }
 
+func TestAdviceWhenTheOtherCopyIsLost(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+	users := createMany(t, c, 0, 40)
+	c.settle()
+	c.killNodes()
+	c.launchNodes() // which moves the WAL into table files
+	c.settle()
+	c.killNodes()
+
+	damageFiles(t, c.dataDirs()[0], func(int64) int64 { return 20 })
+	c.wipe(1)
+	c.relaunch(0)
+	c.relaunch(2)
+	c.advises("the shards [0 3] are damaged here", "If that copy is lost", "--shards N,...")
+
+	c.stop(0)
+	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[0], "--shards", "0,3"}, 0, "the loss is accepted")
+	c.relaunch(0)
+	c.relaunch(1)
+	c.settle()
+	c.advises("WELL")
+	c.readAll(t, c.usersOf(users, 1, 2))
+}
+
 func TestAdviceForNodesThatDoNotFit(t *testing.T) {
 	t.Parallel()
 	c, other := startSmall(t, 3), startSmall(t, 3)

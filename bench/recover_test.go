@@ -305,6 +305,63 @@ func TestRecoverVerifiesCopies(t *testing.T) {
 	c.allThere(t, users)
 }
 
+// TestRecoverPastACorruptWAL: the newest copy has lost its WAL, so the recovery must go back to the older ones.
+func TestRecoverPastACorruptWAL(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+	users := createMany(t, c, 0, 40)
+	c.settle()
+	c.killNodes()
+	older := []string{c.copyFolder(0), c.copyFolder(1)}
+
+	c.launchNodes()
+	createMany(t, c, 100, 40)
+	c.settle()
+	c.stop(2)
+	c.start(2) // which moves the WAL into table files
+	c.settle()
+
+	c.restore(older)
+	if err := os.RemoveAll(filepath.Join(c.dataDirs()[2], "wal")); err != nil {
+		t.Fatal(err)
+	}
+	nodeCommand(t, recoverArgs(c.dataDirs()), 1, "the WAL is corrupt", "[1 2 4 5] are only in corrupt copies")
+	nodeCommand(t, recoverArgs(c.dataDirs(), "--allow-loss"), 0, "40 users in 6 complete shards")
+
+	c.launchNodes()
+	c.settle()
+	c.allThere(t, users)
+}
+
+// TestANewClusterRepeatsNoTag: the gateway keeps running while its cluster is founded again, with the same first write.
+func TestANewClusterRepeatsNoTag(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+	path := "/api/user/" + createMany(t, c, 0, 1)[0].ID
+	old := c.eventually(200, "GET", path, "").header.Get("ETag")
+
+	c.killNodes()
+	for i := range 3 {
+		c.wipe(i)
+	}
+	c.launchNodes()
+	c.settle()
+	createMany(t, c, 0, 1)
+
+	tag := c.eventually(200, "GET", path, "", "If-None-Match", old).header.Get("ETag")
+	c.eventually(412, "DELETE", path, "", "If-Match", old)
+
+	// The suffix outlives the founders' stores.
+	c.settle()
+	c.kill(0)
+	c.wipe(0)
+	c.relaunch(0)
+	c.settle()
+	c.stop(3)
+	c.start(3)
+	c.eventually(304, "GET", path, "", "If-None-Match", tag)
+}
+
 func TestRecoverRefusesWrongDirectories(t *testing.T) {
 	t.Parallel()
 	c, other := startSmall(t, 3), startSmall(t, 3)

@@ -71,8 +71,8 @@ func actionFor(o *overview, name string, c checkResult) string {
 	case strings.Contains(c.Reason, shard.OnlyCopy):
 		return "the other replica lacks writes, so it cannot help. To continue with what can be read, " + accept
 	case strings.Contains(c.Reason, shard.AskOperator):
-		return "bring the node with the other copy back. If that copy is lost or corrupt too, choose one of the two " +
-			"nodes: stop it, run `node accept-loss --data DIR --shards N,... --dry-run` with the shards named here, " +
+		return "bring the node with the other copy back. If that copy is lost, or is corrupt too and has less left, " +
+			"stop " + name + ", run `node accept-loss --data DIR --shards N,... --dry-run` with the shards named here, " +
 			"run it again without --dry-run, and start it"
 	}
 

@@ -17,7 +17,7 @@ import (
 type recoverFlags struct {
 	Dirs      []string `arg:"" name:"dir" help:"The data directory of each node, in any order. Leave out a node that has no copy."`
 	DryRun    bool     `name:"dry-run" help:"Print which replica wins for each shard, and change nothing."`
-	AllowLoss bool     `name:"allow-loss" help:"Continue even if a shard has no complete copy. A corrupt one then waits for accept-loss, and a missing one begins empty."`
+	AllowLoss bool     `name:"allow-loss" help:"Continue even if a shard has no complete copy, or its newest writes are only in a corrupt one."`
 }
 
 const recoverHelp = "Makes a consistent cluster of data directories that were restored from copies, also from copies " +
@@ -71,6 +71,11 @@ func recoverCluster(flags recoverFlags, out io.Writer) error {
 		return fmt.Errorf("%w: the shards %v have no complete copy in these directories; add the directories that are "+
 			"missing, or give the shards up with --allow-loss", shard.ErrRestore, shards)
 	}
+	if shards := restore.Regressed(plan); len(shards) > 0 && !flags.AllowLoss {
+		return fmt.Errorf("%w: the newest writes of the shards %v are only in corrupt copies; use other copies, or give "+
+			"those writes up with --allow-loss", shard.ErrRestore, shards)
+	}
+
 	if flags.DryRun {
 		fmt.Fprintln(out, "dry run: nothing was changed")
 		return nil

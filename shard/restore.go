@@ -57,8 +57,15 @@ func ChooseStores(l Layout, stores []ColdStore) ([]int, error) {
 		holders[s] = newestHolders(stores, s)
 	}
 
-	// The score counts the newest copies of a store: first those that no other node has, then all.
-	scores := make([][2]int, len(stores))
+	// Stores are ranked by the newest copies that no other node has, then by all newest copies, then by their writes.
+	scores := make([][3]uint64, len(stores))
+	for i, store := range stores {
+		for _, r := range store.Replicas {
+			if r.Defect == "" {
+				scores[i][2] += r.At.LSN
+			}
+		}
+	}
 	for _, newest := range holders {
 		for _, i := range newest {
 			elsewhere := slices.ContainsFunc(newest, func(j int) bool { return stores[j].Node != stores[i].Node })

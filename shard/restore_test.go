@@ -67,8 +67,15 @@ func TestChooseStores(t *testing.T) {
 		}
 	}
 
-	_, err := ChooseStores(Layout{3, 3}, []ColdStore{store("current", 6, 0), store("aside", 4, 4), peer})
-	if !errors.Is(err, ErrRestore) || !strings.Contains(err.Error(), "aside has the newest copy of shard 2") {
+	// A store with older copies is still better than an empty one.
+	third := ColdStore{Node: 2, Joined: true, Replicas: map[int]ColdReplica{2: coldAt(1, 5)}}
+	got, err := ChooseStores(Layout{3, 3}, []ColdStore{store("current", 0, 0), store("aside", 4, 4), peer, third})
+	if err != nil || !slices.Equal(got, []int{1, 2, 3}) {
+		t.Errorf("both other nodes have newer copies: %v, %v", got, err)
+	}
+
+	_, err = ChooseStores(Layout{3, 3}, []ColdStore{store("current", 6, 0), store("aside", 4, 4), peer})
+	if !errors.Is(err, ErrRestore) || !strings.Contains(err.Error(), "current has the newest copy of shard 0, and aside") {
 		t.Errorf("two stores that are both needed: %v", err)
 	}
 }

@@ -200,3 +200,22 @@ func Incomplete(p Plan) []int {
 
 	return shards
 }
+
+// Regressed returns the shards whose complete winner lacks writes that the other, corrupt copy is known to have. The
+// recovered cluster drops that copy.
+func Regressed(p Plan) []int {
+	var shards []int
+	for s, winner := range p.Winners {
+		if winner.Source != shard.FromComplete {
+			continue
+		}
+
+		first, second := shard.Pair(p.Layout, s)
+		other := first + second - winner.Node
+		if shard.ComparePositions(p.Stores[other].Replicas[s].At, p.Stores[winner.Node].Replicas[s].At) > 0 {
+			shards = append(shards, s)
+		}
+	}
+
+	return shards
+}
