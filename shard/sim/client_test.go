@@ -331,6 +331,7 @@ func (w *simWorld) reply(n *simNode, t *simTry, reply shard.Reply) {
 		w.free(t)
 		switch {
 		case op.answered != 0:
+		case w.plan.outage > 0 && w.now > t.sent+w.plan.outage/2: // the client has repeated the request since
 		case op.kind == opWrite && reply.Result >= shard.Missing && (t.done || t.sent < op.overdue):
 			// another try of it may have been done since, or may yet be (rule R20)
 			if !t.done {

@@ -127,7 +127,8 @@ func (w *simWorld) boot(number int) {
 			n.disk.ahead.shards[s].wipe() // what a later start finds rests on it
 		}
 		n.tables[s] = tablesOf(d)
-		r := replica.New(replica.Config{Shard: s, Self: number, Peer: fmt.Sprint("db-", peer), LSN: d.last,
+		r := replica.New(replica.Config{Shard: s, Self: number, Name: fmt.Sprint("db-", number),
+			Peer: fmt.Sprint("db-", peer), LSN: d.last,
 			History: append([]shard.Position(nil), d.history...), CacheSize: s % 3, Window: d.window()}, w.clock(n))
 		if !w.plan.single {
 			r.Leading.BackoffLeast, r.Leading.NearEnd = w.delay(40*ms), w.plan.near

@@ -293,19 +293,19 @@ var plantedBugs = []planted{
 		{"../replica/read.go", "if shown > r.Log.Applied {", "if shown > r.Log.Submitted {"}}},
 	{rule: "R17", name: "a repair that does not gain on new writes is never hurried", unreached: "simulated clients write too little; TestARepairOvertakesAnyWriter holds it", edits: []edit{
 		{"../replica/catchup.go", "		c.Lost++\n", ""}}},
-	{rule: "R18", name: "the request id of a pending write ages", seed: 60, edits: []edit{
+	{rule: "R18", name: "the request id of a pending write ages", seed: 124, edits: []edit{
 		{"../replica/ages.go", "	if committed <= w.Aging {", "	if committed = max(r.Leading.Next, r.Log.Submitted); committed <= w.Aging {"}}},
-	{rule: "R18", name: "a repair reports request ids as expired that are not", slow: true, edits: []edit{
+	{rule: "R18", name: "a repair reports request ids as expired that are not", seed: 166, edits: []edit{
 		{"../replica/ages.go", "min(c.Writes[i].LSN-1, applied)", "applied"}}},
 	{rule: "R27", name: "a snapshot counts whatever its count and checksum", seed: 52, edits: []edit{
 		{"../replica/backup.go", "e.Summed && got != want {", "e.Summed && got != got {"}}},
-	{rule: "R27", name: "only the count of a snapshot is checked", seed: 52, edits: []edit{
+	{rule: "R27", name: "only the count of a snapshot is checked", seed: 116, edits: []edit{
 		{"../replica/backup.go", "e.Summed && got != want {", "e.Summed && got.Users != want.Users {"}}},
-	{rule: "R28", name: "a scrub leaves out the writes that the backup has and the leader has not stored", seed: 16, edits: []edit{
+	{rule: "R28", name: "a scrub leaves out the writes that the backup has and the leader has not stored", seed: 52, edits: []edit{
 		{"../replica/scrub.go", "		recent = append(recent, *p.Entry)\n", ""}}},
-	{rule: "R28", name: "a scrub compares only counts", seed: 46, edits: []edit{
+	{rule: "R28", name: "a scrub compares only counts", seed: 110, edits: []edit{
 		{"../replica/scrub.go", "if *round.Mine != *round.Theirs {", "if round.Mine.Users != round.Theirs.Users {"}}},
-	{rule: "R28", name: "a snapshot overwrites a disputed replica", seed: 46, edits: []edit{
+	{rule: "R28", name: "a snapshot overwrites a disputed replica", seed: 238, edits: []edit{
 		{"../replica/repair.go", "&& r.Repair.First > 1 {", "&& r.Repair.First == 0 {"}}},
 	{rule: "R28", name: "a disputed replica that is corrupt is dropped", seed: 46, edits: []edit{
 		{"../replica/step.go", " && r.Scrub.Dispute == \"\" &&", " &&"}}},

@@ -24,7 +24,7 @@ func planStorage(seed uint64, p plan) plan {
 	case 60:
 		p.outage = shard.RememberFor + 1000*ms
 		p.faults, p.aims, p.unequal = nil, nil, false
-		p.reads, p.budget = 0.1, 2*p.outage
+		p.reads, p.budget, p.mute = 0.1, p.outage+2000*ms, 0
 	}
 
 	return p
