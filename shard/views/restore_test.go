@@ -45,3 +45,28 @@ func TestRecoveredState(t *testing.T) {
 		t.Errorf("the node without a store has the member %x", placeholder)
 	}
 }
+
+// A leader that hears no majority proposes no views. Nodes that have no vote after a recovery must not count for that.
+func TestRecoveredVotersAreTheirOwnMajority(t *testing.T) {
+	l := shard.Layout{Nodes: 3, Shards: 3}
+	self := shard.MemberID(0, [16]byte{1})
+	entries := RecoveredEntries(l, Recovery{Members: []uint64{self, 0, 0}, Winners: make([]shard.Winner, 3), Epoch: 100})
+
+	c, err := Load(Process{Member: self, Start: Start{1, 1}, Most: InitialVersion, Rules: EntryRules}, l, DefaultTiming,
+		entries, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	now := int64(0)
+	for ; now < 1e9; now += raftTick {
+		c, _ = Step(c, &Event{Kind: Ticked, Now: now}, nil)
+		if c.under > 0 {
+			c, _ = Step(c, &Event{Kind: Saved, Now: now}, nil)
+		}
+	}
+
+	if c.Lead != self || !hears(c, now) {
+		t.Errorf("the leader is %x, and it hears a majority: %v", c.Lead, hears(c, now))
+	}
+}
