@@ -70,6 +70,7 @@ func databaseOptions(c Options) *grocksdb.Options {
 	o.SetMaxManifestFileSize(16 << 20)        // it grows with every flush, by default to 1 GiB
 	o.SetAllowConcurrentMemtableWrites(false) // there is one writer
 	o.SetMaxBackgroundJobs(2)
+	o.SetBytesPerSync(1 << 20) // else the sync of a large new file holds up those of the WAL
 	// Most users that a create looks for are not there; the filter says so without a search of the memtable.
 	o.SetMemTablePrefixBloomSizeRatio(memtableFilter)
 	o.SetMemtableWholeKeyFiltering(true)
