@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -15,20 +16,13 @@ var ErrUnreadable = errors.New("nothing in the data folder can be read")
 // asidePrefix begins the name of the folder, within the data folder, to which what cannot be used any more is moved.
 const asidePrefix = "set-aside-"
 
-// storeFiles are the beginnings and ends of the names of a database's own files. Where one of them is there, no new
-// database is made.
-var storeFiles = [...]string{"CURRENT", "MANIFEST-", "IDENTITY", "OPTIONS-", ".sst", ".log", logFolder}
+// storeFile matches the names of a database's own files. Where one of them is there, no new database is made. RocksDB's
+// logs are numbered, unlike a program's log in the parent of a data directory.
+var storeFile = regexp.MustCompile(`^(CURRENT|MANIFEST-|IDENTITY|OPTIONS-)|\.sst$|^(\d+\.log|` + logFolder + `)$`)
 
 // HoldsStore tells from the names in a folder whether there is, or was, a database in it.
 func HoldsStore(names []string) bool {
-	for _, name := range names {
-		for _, mark := range storeFiles {
-			if strings.HasPrefix(name, mark) || strings.HasSuffix(name, mark) {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(names, storeFile.MatchString)
 }
 
 // NamesIn returns the names in a folder. Error: of the file system.

@@ -93,7 +93,7 @@ func TestAFolderThatHoldsSomethingIsNotNew(t *testing.T) {
 			t.Errorf("a folder with %s was opened as if it were whole", name)
 		}
 	}
-	if HoldsStore([]string{MarksName, syncNoteName, asidePrefix + "x", "lost+found"}) {
+	if HoldsStore([]string{MarksName, syncNoteName, asidePrefix + "x", "lost+found", "db-0.log", "wallet"}) {
 		t.Error("a folder without a database is taken for one")
 	}
 }
