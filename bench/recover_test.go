@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/node/store"
 	"tandem/shard"
 )
 
@@ -173,7 +174,13 @@ func TestRecoverAfterAFailedStart(t *testing.T) {
 		t.Fatal("the dry run has changed the directories")
 	}
 
+	if err := store.WriteVerdicts(c.dataDirs()[2], map[int]store.Verdict{1: {Compared: 1}}); err != nil {
+		t.Fatal(err)
+	}
 	nodeCommand(t, recoverArgs(c.dataDirs(2, 0, 1)), 0, "start all nodes")
+	if verdicts, err := store.ReadVerdicts(c.dataDirs()[2]); err != nil || len(verdicts) > 0 {
+		t.Errorf("comparisons from before the restore are kept: %v, %v", verdicts, err)
+	}
 	c.launchNodes()
 	c.settle()
 	c.allThere(t, users)

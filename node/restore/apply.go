@@ -1,7 +1,9 @@
 package restore
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -135,5 +137,14 @@ func rewrite(f Found, entries []views.SavedEntry) error {
 	}
 
 	delete(o.marks, shard.RaftShard)
-	return store.SaveMarks(db, f.Dir, o.marks)
+	return errors.Join(store.SaveMarks(db, f.Dir, o.marks), forgetComparisons(f.Dir))
+}
+
+// forgetComparisons drops the scrubber's findings that replicas are equal, since the copies may be of different moments.
+// Disputes stay: the later copy can be the wrong one.
+func forgetComparisons(dir string) error {
+	verdicts, _ := store.ReadVerdicts(dir) // a node, too, starts without those of an unreadable file
+	maps.DeleteFunc(verdicts, func(_ int, v store.Verdict) bool { return v.Dispute == "" })
+
+	return store.WriteVerdicts(dir, verdicts)
 }
