@@ -109,7 +109,7 @@ func TestSettingsPage(t *testing.T) {
 	}
 	general := helpOf(t, "bench")
 	programs := []string{"gateway", "gateway import", "gateway export", "gateway status", "node", "node accept-loss",
-		"node migrate", "node recover",
+		"node discard", "node migrate", "node recover",
 		"node certs init", "node certs issue", "node certs renew", "node certs show", "gateway purge"}
 	for _, m := range helpCommand.FindAllStringSubmatch(general, -1) {
 		programs = append(programs, "bench "+m[1])

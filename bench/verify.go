@@ -149,7 +149,8 @@ func compareHeld(k comparison) comparison {
 				other := cluster.AskDigest(addr, shard)
 				if first.Error+other.Error != "" || first.Role == other.Role || first.LSN != other.LSN ||
 					first.Digest != other.Digest || first.Users != other.Users {
-					differ = append(differ, fmt.Sprintf("shard %d: %s %+v, %s %+v", shard, by[shard][0], first, addr, other))
+					differ = append(differ, fmt.Sprintf("shard %d: %s %s; %s %s", shard, by[shard][0], describeDigest(first),
+						addr, describeDigest(other)))
 				}
 			}
 			if len(by[shard]) != 2 {
@@ -163,4 +164,13 @@ func compareHeld(k comparison) comparison {
 		}
 	}
 	return k
+}
+
+// describeDigest says what a replica has, or why that is unknown.
+func describeDigest(d cluster.Digest) string {
+	if d.Error != "" {
+		return "fails: " + d.Error
+	}
+
+	return fmt.Sprintf("(%s) has %d users at LSN %d with the digest %s", d.Role, d.Users, d.LSN, d.Digest)
 }

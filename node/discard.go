@@ -12,8 +12,8 @@ import (
 )
 
 const discardHelp = "Discards this node's replica of shards that the scrubber has found to differ from the other " +
-	"replica. Stop the node first, and check with gateway status that the other node leads these shards. At the next " +
-	"start they are dropped here and refilled from there. Users that only this replica has are lost."
+	"replica. Run it on one of the two nodes only, after stopping that node. At the next start the replica is dropped " +
+	"and refilled, as soon as the other node leads the shard. Users that only this replica has are lost."
 
 // discardFlags are the flags of "node discard".
 type discardFlags struct {
@@ -48,6 +48,9 @@ func discard(flags discardFlags, out io.Writer) error {
 	if err = store.InUse(flags.Data); err != nil {
 		return err
 	}
+	if _, err = store.CheckFormat(flags.Data); err != nil {
+		return err
+	}
 
 	verdicts, err := store.ReadVerdicts(flags.Data)
 	if err != nil {
@@ -61,7 +64,8 @@ func discard(flags discardFlags, out io.Writer) error {
 	const reason = "discarded by an operator"
 	for _, s := range flags.Shards {
 		if verdicts[s].Dispute == "" && marks[s].Reason != reason {
-			return fmt.Errorf("this node does not know the replicas of shard %d to differ; nothing was discarded", s)
+			return fmt.Errorf("this node has no replica of shard %d that differs from the other one; gateway status "+
+				"names the shards and nodes that do. Nothing was discarded", s)
 		}
 	}
 
@@ -83,7 +87,7 @@ func discard(flags discardFlags, out io.Writer) error {
 	if err = store.WriteVerdicts(flags.Data, verdicts); err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "discarded; start the node, and it is refilled from the other replica")
+	fmt.Fprintln(out, "discarded; start the node, and it is refilled. Do not discard the other replica, too")
 
 	return nil
 }

@@ -35,7 +35,7 @@ const Format = 5
 const identityKey = "facts"
 
 // ErrFolder is the class of a data folder that belongs to another node, cluster or layout. It is refused, never wiped.
-var ErrFolder = errors.New("wrong data folder")
+var ErrFolder = errors.New("cannot use the data directory")
 
 // Claim checks that the folder belongs to this node, or makes it this node's if it is new. Errors: ErrFolder,
 // ErrStore.
