@@ -389,7 +389,7 @@ func lineDigest(wiring *wiring, args []string) any {
 	hash, found := xxhash.New(), store.Buckets{}
 	meta, err := store.NewCursor(scanned.Scan)
 	if err == nil {
-		err = store.WalkScan(scanned.Scan, []byte{shard.UserPrefix}, 0, func(key, value []byte) bool {
+		err = store.WalkScan(scanned.Scan, []byte{shard.UserPrefix}, func(key, value []byte) bool {
 			_, _ = hash.Write(key) // a hash never fails
 			_, _ = hash.Write(value)
 			found[key[1]]++

@@ -60,7 +60,7 @@ func loadReplicas(start starting) starting {
 			err = errors.New(m.Reason)
 		} else {
 			scan := store.OpenScan(db, s)
-			err = store.WalkScan(scan, []byte{0}, 0, see)
+			err = store.WalkScan(scan, []byte{0}, see)
 			store.CloseScan(scan)
 		}
 		if marked || store.IsDamage(err) { // whether it may be dropped the views will say: it may be the only copy

@@ -67,7 +67,7 @@ func readRows(scan store.Scan, at rest, maxBytes int) ([]wire.Record, rest, erro
 	size, full := 0, false
 	end := len(at.counts) // the first bucket that is not read
 
-	err := store.WalkScan(scan, at.start, 0, func(key, value []byte) bool {
+	err := store.WalkScan(scan, at.start, func(key, value []byte) bool {
 		if len(key) < 2 || key[0] != shard.UserPrefix || int(key[1]) >= end {
 			return false
 		}

@@ -88,7 +88,7 @@ func TestSnapshotsAreStored(t *testing.T) {
 	for _, s := range held[:2] {
 		users := 0
 		see := func(_, _ []byte) bool { users++; return true }
-		err = store.WalkScan(store.OpenScan(wiring.DB, s), []byte{shard.UserPrefix}, 0, see)
+		err = store.WalkScan(store.OpenScan(wiring.DB, s), []byte{shard.UserPrefix}, see)
 		if err != nil || users != map[bool]int{true: 2}[s == held[0]] {
 			t.Errorf("shard %d holds %d users, %v", s, users, err)
 		}

@@ -25,7 +25,7 @@ func ReadLeft(db DB, s int) (left Leftover, begun bool, failed error) {
 	bad := [256]bool{}
 	for bucket := range 256 {
 		begin := []byte{shard.UserPrefix, byte(bucket)}
-		err := WalkScan(scan, begin, 0, func(key, value []byte) bool {
+		err := WalkScan(scan, begin, func(key, value []byte) bool {
 			id, isUser := shard.KeyID(key)
 			if !isUser || key[1] != byte(bucket) {
 				return false
@@ -45,7 +45,7 @@ func ReadLeft(db DB, s int) (left Leftover, begun bool, failed error) {
 			scan = OpenScan(db, s)
 		}
 	}
-	failed = WalkScan(scan, []byte{MetaPrefix}, 0, func(key, value []byte) bool {
+	failed = WalkScan(scan, []byte{MetaPrefix}, func(key, value []byte) bool {
 		switch name := string(key[:min(len(key), 2)]); {
 		case name == MetaBucket && len(key) == 3:
 			users, lsn, _ := ReadBucket(value)

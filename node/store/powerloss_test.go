@@ -171,7 +171,7 @@ func lookInto(folder string) (users map[string]uint64, r wal.Recovery, err error
 			continue
 		}
 		scan := OpenScan(db, s)
-		err = errors.Join(err, WalkScan(scan, []byte{shard.UserPrefix}, 0, func(key, value []byte) bool {
+		err = errors.Join(err, WalkScan(scan, []byte{shard.UserPrefix}, func(key, value []byte) bool {
 			id, isUser := shard.KeyID(key)
 			record, bad := DecodeValue(value)
 			first, _, _ := strings.Cut(record.Name, " ")

@@ -203,7 +203,7 @@ func TestReplayGivesWhatTheJudgeSays(t *testing.T) {
 		for _, s := range held {
 			users := 0
 			scan := OpenScan(db, s)
-			err = WalkScan(scan, []byte{shard.UserPrefix}, 0, func(_, _ []byte) bool { users++; return true })
+			err = WalkScan(scan, []byte{shard.UserPrefix}, func(_, _ []byte) bool { users++; return true })
 			CloseScan(scan)
 			if err != nil || !slices.Contains(v.Missing, s) && v.End == shard.DamagedEnd && users != wants[s] {
 				t.Errorf("byte %d: shard %d has %d users of %d, and the verdict is %+v (%v)", at, s, users, wants[s], v,

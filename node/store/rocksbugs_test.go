@@ -250,7 +250,7 @@ func TestAScanCrossesFilesWithAWipe(t *testing.T) {
 	defer CloseScan(scan)
 
 	found := map[string]uint64{}
-	err := WalkScan(scan, []byte{shard.UserPrefix}, 0, func(key, value []byte) bool {
+	err := WalkScan(scan, []byte{shard.UserPrefix}, func(key, value []byte) bool {
 		id, _ := shard.KeyID(key)
 		r, _ := DecodeValue(value) // one that fails has no LSN
 		found[id] = r.LSN

@@ -68,10 +68,9 @@ func CloseScan(scan Scan) {
 	}
 }
 
-// WalkScan calls see with each key and value from start on, until see returns false. The first skip keys are passed
-// over. Key and value are valid during the call only. It does not verify the users against their counts: ReadUsers
-// does. Error: ErrStore.
-func WalkScan(scan Scan, start []byte, skip uint64, see func(key, value []byte) bool) error {
+// WalkScan calls see with each key and value from start on, until see returns false. Key and value are valid during the
+// call only. It does not verify the users against their counts: ReadUsers does. Error: ErrStore.
+func WalkScan(scan Scan, start []byte, see func(key, value []byte) bool) error {
 	all, live := scan.all, scan.live
 	tracks := false // live is on the key that was visited last
 
@@ -97,9 +96,7 @@ func WalkScan(scan Scan, start []byte, skip uint64, see func(key, value []byte) 
 			}
 		}
 
-		if skip > 0 {
-			skip--
-		} else if !see(key, all.Value().Data()) {
+		if !see(key, all.Value().Data()) {
 			return nil
 		}
 		all.Next()

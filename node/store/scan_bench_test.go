@@ -51,7 +51,7 @@ func BenchmarkOpenScan(b *testing.B) {
 			defer CloseScan(scan)
 			for b.Loop() {
 				n := 0
-				_ = WalkScan(scan, []byte(MetaBucket), 0, func(key, value []byte) bool {
+				_ = WalkScan(scan, []byte(MetaBucket), func(key, value []byte) bool {
 					n++
 					_, _, ok := ReadBucket(value)
 					return ok && string(key[:2]) == MetaBucket
@@ -65,7 +65,7 @@ func BenchmarkOpenScan(b *testing.B) {
 			scan := OpenScan(db, 0)
 			defer CloseScan(scan)
 			for b.Loop() {
-				_ = WalkScan(scan, []byte(MetaBucket+"\x70"), 0, func(key, value []byte) bool { return false })
+				_ = WalkScan(scan, []byte(MetaBucket+"\x70"), func(key, value []byte) bool { return false })
 			}
 		})
 		b.Run(fmt.Sprint("rows100/", users), func(b *testing.B) {
@@ -73,7 +73,7 @@ func BenchmarkOpenScan(b *testing.B) {
 			defer CloseScan(scan)
 			for b.Loop() {
 				n := 0
-				_ = WalkScan(scan, []byte("u\x70"), 0, func(_, value []byte) bool {
+				_ = WalkScan(scan, []byte("u\x70"), func(_, value []byte) bool {
 					n++
 					_, _ = DecodeValue(value)
 					return n < 100

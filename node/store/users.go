@@ -24,7 +24,7 @@ func NewCursor(scan Scan) (Cursor, error) {
 	c := Cursor{next: []byte{shard.UserPrefix}}
 
 	var bad error
-	err := WalkScan(scan, []byte(MetaBucket), 0, func(key, value []byte) bool {
+	err := WalkScan(scan, []byte(MetaBucket), func(key, value []byte) bool {
 		switch name := string(key[:min(len(key), 2)]); {
 		case name == MetaBucket && len(key) == 3:
 			users, lsn, ok := ReadBucket(value)
@@ -58,7 +58,7 @@ func ReadUsers(scan Scan, c Cursor, maxUsers, maxBytes int) ([]shard.Record, Cur
 	size := 0
 	reached := len(c.Counts) // the bucket of the first unread user
 
-	err := WalkScan(scan, c.next, 0, func(key, value []byte) bool {
+	err := WalkScan(scan, c.next, func(key, value []byte) bool {
 		id, isUser := shard.KeyID(key)
 		if !isUser {
 			return false
