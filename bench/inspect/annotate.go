@@ -128,7 +128,8 @@ func fits(f *Filter, m *wire.Message, name string) bool {
 
 // hasShard tells the kinds that are about one shard.
 func hasShard(k wire.Kind) bool {
-	return k == wire.Get || k == wire.Write || k == wire.List || k == wire.Page || k >= wire.Ask && k <= wire.SnapEnd
+	return k == wire.Get || k == wire.Write || k == wire.List || k == wire.Page || k >= wire.Ask && k <= wire.SnapEnd ||
+		k >= wire.StoredPiece
 }
 
 func newLedger() ledger { return ledger{names: map[string]string{}, open: map[tie]begun{}} }

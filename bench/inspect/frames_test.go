@@ -17,7 +17,7 @@ import (
 // goldenFrames are the frames of package wire's golden bytes, one of each kind, by the name of the kind.
 func goldenFrames(t testing.TB) map[string][]byte {
 	t.Helper()
-	files, _ := filepath.Glob("../../wire/testdata/golden/v3/*.hex")
+	files, _ := filepath.Glob("../../wire/testdata/golden/v*/*.hex") // sorted, so a later version wins
 	frames := map[string][]byte{}
 	for _, file := range files {
 		dump, err := os.ReadFile(file)

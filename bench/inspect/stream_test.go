@@ -145,6 +145,14 @@ func TestFilters(t *testing.T) {
 	}
 }
 
+func TestTheShardFilterKnowsEveryFrameOfAStream(t *testing.T) {
+	for _, kind := range []wire.Kind{wire.Ask, wire.SnapEnd, wire.StoredPiece, wire.Ages, wire.SnapSum, wire.Scrub} {
+		if !hasShard(kind) {
+			t.Errorf("--shard hides frames of kind %d", kind)
+		}
+	}
+}
+
 // packet returns a TCP or UDP packet on Ethernet.
 func packet(t *testing.T, host string, udp bool, from, to uint16) []byte {
 	t.Helper()
