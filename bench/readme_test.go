@@ -52,8 +52,8 @@ func TestREADMEExamples(t *testing.T) {
 }
 
 // varying matches what "gateway status" says that is of one run: times, ports, space, builds, the number of users,
-// and how many shards changed at once.
-var varying = regexp.MustCompile(`\d{4}-\S+ \S+|:\d+\)|\d+ users|[\d.]+ GiB.*|(handed|took|db-1:) \d+ shards?`)
+// how many shards changed at once, and how far the scrubber is.
+var varying = regexp.MustCompile(`\d+ shards, different.*|\d{4}-\S+ \S+|:\d+\)|\d+ users|[\d.]+ GiB.*|(handed|took|db-1:) \d+ shards?`)
 
 // statusLines returns the lines of a status without what varies, nor the widths of columns.
 func statusLines(status string) (lines []string) {

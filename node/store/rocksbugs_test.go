@@ -287,7 +287,7 @@ func TestOtherIteratorsReportAnUnreadableFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	db := dbOf(c, o, rocks, names, families)
+	db := dbOf(c, o, rocks, names[1:], families[1:]) // it would destroy the default family's handle
 
 	rng := rand.New(rand.NewPCG(3, 4))
 	for at, family := range families {
