@@ -28,8 +28,9 @@
 // set three deadlines, and build and sort maps of headers. A head like the one before is not parsed again
 // (headcache.go). What is not plain (a request beyond 4 KiB, chunks, HEAD,
 // HTTP/1.0, whatever is malformed, late or odd) the front does not judge: it passes the connection on to net/http, with
-// the bytes that it has read, and net/http serves all that follows on it. A test and a fuzz target send the same bytes
-// to both and compare what is answered, and all tests of the gateway also run without the front (-bylibrary).
+// the bytes that it has read, and net/http serves all that follows on it. Tests and a fuzz target send the same bytes
+// to both and compare what is executed and answered, and all tests of the gateway also run without the front
+// (-bylibrary).
 //
 // # Clients that read slowly
 //

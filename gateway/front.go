@@ -90,10 +90,16 @@ func (c plainClient) WriteHeader(int) {}
 func (c plainClient) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
 	if err != nil {
-		c.Conn.Close()
+		markLast(c.header)
 	}
 	return n, err
 }
+
+// markLast makes a response the last one of its connection, both for the front and for net/http.
+func markLast(h http.Header) { h["Connection"] = []string{"close"} }
+
+// isLast reports whether markLast was called for a response.
+func isLast(h http.Header) bool { return h["Connection"] != nil }
 
 // newFront sets going what serves the plain requests of a listener's clients, and returns what is left of it for
 // net/http. No more are taken when stopping is closed; over is closed when all have been answered.
@@ -184,6 +190,7 @@ func serveClient(f front, conn net.Conn) {
 		}
 	}
 	within, first, armed := readFor, 1, time.Time{} // for the first request to begin, with so many bytes
+	afterPost := false
 	for {
 		if now := time.Now(); now.Sub(armed) > rearmIn {
 			_, armed = conn.SetReadDeadline(now.Add(within+rearmIn)), now
@@ -196,6 +203,9 @@ func serveClient(f front, conn net.Conn) {
 		if _, err := in.Peek(first); err != nil {
 			return
 		}
+		if afterPost {
+			skipEmptyLines(in)
+		}
 		request, rest := readPlain(conn, in, heads)
 		if request == nil {
 			_ = conn.SetDeadline(time.Time{})
@@ -204,14 +214,37 @@ func serveClient(f front, conn net.Conn) {
 		}
 		beyond := in.Buffered() - int(request.ContentLength)
 		request.RemoteAddr = from
+		afterPost = request.Method == http.MethodPost
 		f.handler.ServeHTTP(who, request)
 		_, _ = in.Discard(in.Buffered() - beyond) // what of the body has not been read
+		if isLast(who.Header()) { // pipelined requests must not be executed (RFC 9112, section 9.6)
+			discardPipelined(conn, in)
+			return
+		}
 		clear(who.Header())
 		yieldIfQuick(space)
 		if within == readFor {
 			within, first, armed = idleFor, 4, time.Time{} // as net/http has it
 		}
 	}
+}
+
+// skipEmptyLines drops the line ends that some clients send after the body of a POST (RFC 9112, section 2.2). Like
+// net/http, it looks at four bytes.
+func skipEmptyLines(in *bufio.Reader) {
+	next, _ := in.Peek(4)
+	_, _ = in.Discard(len(next) - len(bytes.TrimLeft(next, "\r\n")))
+}
+
+// discardPipelined briefly reads what a pipelining client is still sending. Closing a socket with unread data resets
+// the connection, which can cost the client its last response.
+func discardPipelined(conn net.Conn, in *bufio.Reader) {
+	if in.Buffered() == 0 {
+		return
+	}
+
+	_ = conn.SetReadDeadline(time.Now().Add(restFor))
+	_, _ = io.Copy(io.Discard, in)
 }
 
 // yieldIfQuick lets others go first after a quick call: the client's next request is there by then, which saves a read

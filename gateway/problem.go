@@ -116,7 +116,7 @@ func write(w http.ResponseWriter, id string, a *response) {
 		client.dates.unix = 0 // writeBody sets deadlines of its own
 	}
 	if _, err := client.Conn.Write(b); err != nil || a.hangUp {
-		client.Close()
+		markLast(client.header)
 	}
 }
 
