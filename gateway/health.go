@@ -64,9 +64,9 @@ func askLinks(wiring *wiring) []nodeHealth {
 	return nodes
 }
 
-// health answers GET /readyz and /healthz: 200 while the gateway is ready: it knows its cluster, and the leader
-// of every shard can be reached, as far as the views are known here. With verbose each check is listed, else those that
-// do not hold. A node that is refused, or that lacks something, is always named.
+// health answers GET /readyz and /healthz. /readyz is for load balancers: 200 while the gateway can serve any users.
+// /healthz also needs the leader of every shard to be reachable, as far as the views are known here. With verbose each
+// check is listed, else those that fail. A node that is refused, or that lacks something, is always named.
 func health(wiring *wiring, c *call) response {
 	known, names := shard.GatewayStatus{}, []string{}
 	r := readiness{Nodes: map[string]nodeHealth{}}
@@ -87,7 +87,10 @@ func health(wiring *wiring, c *call) response {
 	}
 	r.Leaderless = shard.Leaderless(set.Views, known.Up)
 	checks := shard.GatewayChecks(known, names, r.Leaderless)
-	r.Ready = shard.Ready(checks)
+	r.Ready = shard.GatewayUseful(known, checks)
+	if c.http.URL.Path == "/healthz" {
+		r.Ready = shard.Ready(checks)
+	}
 	for _, check := range checks {
 		if _, verbose := c.query["verbose"]; verbose || check.Reason != "" {
 			r.Checks = append(r.Checks, checkResult{check.Name, check.Reason == "", check.Reason})

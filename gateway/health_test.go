@@ -141,3 +141,26 @@ func TestEachCheckSaysWhetherItHolds(t *testing.T) {
 		}
 	}
 }
+
+// TestReadyWhileSomeShardsAreServed: all gateways see the same failed nodes, so they must not all leave the balancer.
+func TestReadyWhileSomeShardsAreServed(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+
+	for _, node := range []int{1, 2} {
+		r.nodes[node].stop()
+		r.await(node, false)
+	}
+	got := r.must(200, "GET", "/readyz", "").body
+	if !strings.Contains(got, `"ready":true`) || !strings.Contains(got, `"shards_without_leader":16`) {
+		t.Error(got)
+	}
+	if got := r.ask("GET", "/healthz", ""); got.status != 503 || !strings.Contains(got.body, `"ready":false`) {
+		t.Error(got)
+	}
+
+	r.nodes[0].stop()
+	r.await(0, false)
+	if got := r.ask("GET", "/readyz", ""); got.status != 503 {
+		t.Error("without any node: ", got)
+	}
+}

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"strings"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
@@ -121,7 +119,7 @@ func (m metrics) showNode(name string, n nodeHealth, underReplicated int) {
 	m.Under.WithLabelValues(name).Set(float64(underReplicated))
 	for _, check := range shard.NodeCheckNames {
 		value := 0.0
-		if strings.HasPrefix(n.Lacks, check+": ") || strings.Contains(n.Lacks, "; "+check+": ") {
+		if shard.FailsCheck(n.Lacks, check) {
 			value = 1
 		}
 		m.Lacks.WithLabelValues(name, check).Set(value)

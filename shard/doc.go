@@ -18,6 +18,7 @@
 //	greeting.go who may work together: Fits, Incarnation
 //	cluster.go  which cluster a gateway serves: ChooseCluster
 //	health.go   whether a process is ready: NodeChecks, GatewayChecks
+//	useful.go   whether a load balancer should use a gateway: GatewayUseful
 //	replica/    what a replica of a shard does next: replica.Step
 //	lease/      what two neighbours promise each other, and who proposes which view when: lease.Step
 //	views/      the view service: agreement on the views, around etcd's Raft core: views.Step

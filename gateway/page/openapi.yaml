@@ -295,7 +295,7 @@ paths:
     get:
       tags: [operators]
       operationId: ready
-      summary: Does this gateway reach the leader of every shard?
+      summary: Should a load balancer send requests to this gateway?
       parameters:
         - {$ref: "#/components/parameters/Verbose"}
       security: []
@@ -309,7 +309,7 @@ paths:
     get:
       tags: [operators]
       operationId: healthy
-      summary: The same as /readyz
+      summary: Is this gateway ready, and does it reach the leader of every shard?
       parameters:
         - {$ref: "#/components/parameters/Verbose"}
       security: []

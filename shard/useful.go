@@ -1,0 +1,33 @@
+package shard
+
+import (
+	"slices"
+	"strings"
+)
+
+// GatewayUseful reports whether a load balancer should send requests to a gateway with these checks. Unlike Ready, it
+// tolerates unreachable leaders as long as a connected node serves some shard. Failed nodes look the same from every
+// gateway, so the strict check would turn the loss of a few shards into the loss of all.
+func GatewayUseful(p GatewayStatus, checks []Check) bool {
+	if Ready(checks) {
+		return true
+	}
+
+	others := slices.DeleteFunc(slices.Clone(checks), func(c Check) bool { return c.Name == "shards" })
+	if !Ready(others) {
+		return false
+	}
+
+	for node, up := range p.Up {
+		if up && !FailsCheck(p.Lacks[node], "data") && !FailsCheck(p.Lacks[node], "shards") {
+			return true
+		}
+	}
+
+	return false
+}
+
+// FailsCheck reports whether a check is among the failing ones that a node reports as "name: reason; name: reason".
+func FailsCheck(lacks, check string) bool {
+	return strings.HasPrefix(lacks, check+": ") || strings.Contains(lacks, "; "+check+": ")
+}
