@@ -217,7 +217,7 @@ func serveClient(f front, conn net.Conn) {
 		afterPost = request.Method == http.MethodPost
 		f.handler.ServeHTTP(who, request)
 		_, _ = in.Discard(in.Buffered() - beyond) // what of the body has not been read
-		if isLast(who.Header()) { // pipelined requests must not be executed (RFC 9112, section 9.6)
+		if isLast(who.Header()) {                 // pipelined requests must not be executed (RFC 9112, section 9.6)
 			discardPipelined(conn, in)
 			return
 		}

@@ -86,7 +86,7 @@ func health(wiring *wiring, c *call) response {
 		}
 	}
 	r.Leaderless = shard.Leaderless(set.Views, known.Up)
-	checks := shard.GatewayChecks(known, names, r.Leaderless)
+	checks := append(shard.GatewayChecks(known, names, r.Leaderless), ownChecks(wiring)...)
 	r.Ready = shard.GatewayUseful(known, checks)
 	if c.http.URL.Path == "/healthz" {
 		r.Ready = shard.Ready(checks)
@@ -107,6 +107,29 @@ func health(wiring *wiring, c *call) response {
 		return problem(http.StatusInternalServerError, err.Error(), nil)
 	}
 	return response{status: status, body: body.Bytes()}
+}
+
+// ownChecks returns the checks that concern this process rather than the cluster.
+func ownChecks(wiring *wiring) (checks []shard.Check) {
+	if wiring.Config.JWTKeys != "" {
+		keys := shard.Check{Name: "keys"}
+		if !signaled(wiring.HasKeys) { // the URL is left out: anyone may read this response
+			keys.Reason = "no keys for JWTs could be read from --jwt-jwks yet; the log has the error"
+		}
+		checks = append(checks, keys)
+	}
+
+	return checks
+}
+
+// signaled reports whether a channel that is only ever closed has been.
+func signaled(signal <-chan struct{}) bool {
+	select {
+	case <-signal:
+		return true
+	default:
+		return false
+	}
 }
 
 // askHealth asks the gateway with these settings for its health.

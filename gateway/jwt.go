@@ -106,8 +106,9 @@ func isURL(source string) bool {
 }
 
 // watchKeys is the loop that reads the keys of JWTs anew, again and again, and soon when a JWT is by one that is not
-// known. Those that cannot be read change nothing.
-func watchKeys(source string, failed error, k jwtKeys, log *slog.Logger) {
+// known. Those that cannot be read change nothing. It closes hasKeys at the first success, and retries sooner until
+// then, because the gateway is not ready without keys.
+func watchKeys(source string, failed error, k jwtKeys, hasKeys chan struct{}, log *slog.Logger) {
 	for told := ""; ; {
 		least, most := keysAgain, keysEvery
 		if failed == nil {
@@ -116,7 +117,7 @@ func watchKeys(source string, failed error, k jwtKeys, log *slog.Logger) {
 			told = failed.Error()
 			log.Error("the keys of JWTs cannot be read; those read before still count", "from", source, "error", failed)
 		}
-		if !isURL(source) {
+		if !isURL(source) || !signaled(hasKeys) {
 			least, most = tokensEvery, tokensEvery
 		}
 		time.Sleep(least)
@@ -128,6 +129,9 @@ func watchKeys(source string, failed error, k jwtKeys, log *slog.Logger) {
 		if failed = err; err == nil {
 			<-k.cell
 			k.cell <- next
+			if !signaled(hasKeys) {
+				close(hasKeys)
+			}
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -65,7 +66,7 @@ func TestJWTs(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := &wiring{Config: config{JWTKeys: file, JWTAudience: "tandem", JWTIssuer: "https://login.example",
-		JWTRoles: "roles"}, Metrics: newMetrics(), Log: slog.New(slog.NewTextHandler(&log, nil))}
+		JWTRoles: "roles"}, HasKeys: make(chan struct{}), Metrics: newMetrics(), Log: slog.New(slog.NewTextHandler(&log, nil))}
 	handler := guarded(t, w, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(299) }))
 	hour, es := time.Hour, jwt.SigningMethodES256
 	for i, c := range []struct {
@@ -114,7 +115,7 @@ func TestKeysOfAURL(t *testing.T) {
 	defer server.Close()
 	for path, holds := range map[string]bool{"/keys": true, "/away": false} {
 		w := &wiring{Config: config{JWTKeys: server.URL + path, JWTAudience: "tandem", JWTIssuer: "https://login.example",
-			JWTRoles: "roles"}, Log: slog.New(slog.DiscardHandler)}
+			JWTRoles: "roles"}, HasKeys: make(chan struct{}), Log: slog.New(slog.DiscardHandler)}
 		find, err := openTokens(w)
 		if err != nil {
 			t.Fatal(err)
@@ -237,4 +238,40 @@ func FuzzAuthorization(f *testing.F) {
 			t.Errorf("%q: %+v", header, got)
 		}
 	})
+}
+
+// TestNotReadyWithoutKeys: such a gateway would answer every JWT with 401.
+func TestNotReadyWithoutKeys(t *testing.T) {
+	_, set := signer(t, "k1")
+	available := atomic.Bool{}
+	login := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !available.Load() {
+			http.NotFound(w, r)
+			return
+		}
+		fmt.Fprint(w, set)
+	}))
+	defer login.Close()
+
+	r := newRig(t, ample, ample/2)
+	w := *r.wiring
+	w.Config.JWTKeys = login.URL
+	if _, err := openTokens(&w); err != nil {
+		t.Fatal(err)
+	}
+	r.url, r.handler = "", routes(&w)
+
+	for _, path := range []string{"/readyz", "/healthz"} {
+		if got := r.ask("GET", path, ""); got.status != 503 || !strings.Contains(got.body, `{"name":"keys","ok":false`) {
+			t.Error(path, got)
+		}
+	}
+
+	available.Store(true)
+	select {
+	case <-w.HasKeys:
+	case <-time.After(patience):
+		t.Fatal("the keys were not read again")
+	}
+	r.must(200, "GET", "/readyz", "")
 }

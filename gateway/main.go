@@ -143,8 +143,8 @@ func open(config config, members []member, layout shard.Layout, source certs.Sou
 		Views: make(chan viewSet, 1), ViewReports: make(chan viewReport, len(members)),
 		ClusterReports: make(chan clusterReport, len(members)),
 		Outages:        make(chan outage, len(members)), Links: make([][]*linkHandle, len(members)),
-		Watches: make(chan watch),
-		Lists:   make(chan struct{}, config.Lists), Bodies: make(chan struct{}, maxBodies), Metrics: newMetrics(),
+		Watches: make(chan watch), HasKeys: make(chan struct{}),
+		Lists: make(chan struct{}, config.Lists), Bodies: make(chan struct{}, maxBodies), Metrics: newMetrics(),
 		Clients: newClients(config), Batches: make(chan struct{}, maxBatches), BatchAsks: semaphore.NewWeighted(batchAsks),
 		Large: semaphore.NewWeighted(largeAtOnce), Waves: make(chan *wave, keptWaves),
 		Failures: rate.NewLimiter(1, failureLines), Slow: rate.NewLimiter(1, failureLines), Certs: source, Log: log}

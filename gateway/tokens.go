@@ -185,7 +185,10 @@ func openTokens(wiring *wiring) (lookup, error) {
 		}
 		keys := jwtKeys{make(chan keyfunc.Keyfunc, 1), make(chan struct{}, 1)}
 		keys.cell <- known
-		go watchKeys(c.JWTKeys, err, keys, wiring.Log)
+		if err == nil {
+			close(wiring.HasKeys)
+		}
+		go watchKeys(c.JWTKeys, err, keys, wiring.HasKeys, wiring.Log)
 		byJWT = findJWT(c, keys, wiring.Log)
 	}
 	return func(sent string) (token, error) {

@@ -39,6 +39,7 @@ type wiring struct {
 	Failures       *rate.Limiter // of the log's lines about single requests
 	Certs          certs.Source  // with which nodes are dialled
 	Slow           *rate.Limiter // of those about slow ones
+	HasKeys        chan struct{} // closed when the keys of JWTs have been read for the first time
 	Audit          *auditing     // nil without an audit log
 	Traces         *tracing      // nil while no collector is named
 	Log            *slog.Logger
