@@ -46,6 +46,7 @@ func (c *testCluster) startInto(i int, output *os.File) {
 	p := c.processes[i]
 	p.Cmd, p.Gone = exec.Command(argv[0], argv[1:]...), make(chan struct{})
 	p.Cmd.Stdout, p.Cmd.Stderr = output, output
+	p.Cmd.Env = append(os.Environ(), "TANDEM_DRAIN=0s")
 	if err := p.Cmd.Start(); err != nil {
 		c.t.Fatal(err)
 	}

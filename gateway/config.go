@@ -37,6 +37,7 @@ type config struct {
 	ClientRate        int              `name:"client-rate" help:"Requests a second that one client address is answered; 0 for no limit." default:"0"`
 	ClientBurst       int              `name:"client-burst" help:"Requests that may come at once within --client-rate; 0 for those of a second." default:"0"`
 	SlowRequest       time.Duration    `name:"slow-request" help:"A request that takes longer is written to the log, with where its time went." default:"200ms"`
+	Drain             time.Duration    `help:"How long to keep serving after SIGTERM while /readyz fails, so that load balancers can move away." default:"5s"`
 	Health            bool             `help:"Ask the gateway at --listen whether it is ready (/readyz), and exit with 0 or 1." env:"-"`
 	Version           kong.VersionFlag `help:"Say which program this is, and exit." env:"-"`
 
@@ -99,6 +100,7 @@ func check(c config) ([]member, shard.Layout, error) {
 		proc.Within("--deadline", c.Deadline, minTime, maxDeadline),
 		proc.Within("--try, the --deadline at most", c.Try, minTime, c.Deadline),
 		proc.Within("--slow-request", c.SlowRequest, 0, time.Hour),
+		proc.Within("--drain", c.Drain, 0, time.Hour),
 		proc.Within("--silence", c.Silence, minTime, maxDeadline))
 	if err != nil {
 		return nil, layout, err

@@ -67,6 +67,8 @@ func showEvents(wiring *wiring) http.HandlerFunc {
 				}
 			case <-r.Context().Done():
 				return
+			case <-wiring.Draining: // a stream would hold up the stop; the browser connects again
+				return
 			}
 		}
 	}

@@ -54,6 +54,7 @@ func TestConsolesAreTold(t *testing.T) {
 	isDescribed(t, answer.Request, "", result{answer.StatusCode, answer.Header, line})
 	late, cancel := context.WithTimeout(t.Context(), ample)
 	defer cancel()
+	close(r.wiring.Draining)
 	if err = server.Shutdown(late); err != nil {
 		t.Error("the console holds the gateway up: ", err)
 	}

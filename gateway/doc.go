@@ -102,6 +102,8 @@
 // # Files
 //
 //	main.go      settings → wiring → server → stop
+//	stop.go      a planned stop: fail readiness, drain, finish the requests in flight
+//	backlog.go   closing the listener without resetting a connection
 //	config.go    settings and their checks
 //	wiring.go    how loops and handlers are wired
 //	routes.go    the table of what is served

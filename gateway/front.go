@@ -20,6 +20,7 @@ const (
 	headSpace = 1 << 10               // bytes that most answers fit in
 	restFor   = 20 * time.Millisecond // for the rest of a request of which a part is there, before net/http waits for it
 	rearmIn   = time.Second           // how late the end of an idle connection is seen
+	firstFor  = time.Second / 2       // at a stop, for the first request of a connection to begin
 )
 
 // front is what the connections of clients have in common until they are passed on to net/http.
@@ -27,15 +28,25 @@ type front struct {
 	handler  http.Handler
 	clients  chan client
 	passedOn chan accepted // to net/http
-	stopping chan struct{} // closed when no more requests are taken
+	stopping chan struct{} // closed when idle connections are to end
 	log      *slog.Logger
 }
 
-// client is a connection that has come, or is gone.
+// client is a connection that has entered a state.
 type client struct {
-	conn net.Conn
-	gone bool
+	conn  net.Conn
+	state clientState
 }
+
+// clientState decides what a stop does to a connection of the front.
+type clientState int
+
+const (
+	clientNew     clientState = iota // its first request is expected
+	clientUsed                       // it may stay idle for long
+	clientPassing                    // net/http is taking it over, with its deadlines
+	clientGone
+)
 
 // accepted is what Accept of a listener returns.
 type accepted struct {
@@ -47,14 +58,14 @@ type accepted struct {
 type frontListener struct {
 	net.Listener
 	passedOn <-chan accepted
-	stopping <-chan struct{}
+	over     <-chan struct{} // closed when the front will pass on no more
 }
 
 func (l frontListener) Accept() (net.Conn, error) {
 	select {
 	case a := <-l.passedOn:
 		return a.conn, a.err
-	case <-l.stopping:
+	case <-l.over:
 		return nil, net.ErrClosed
 	}
 }
@@ -102,14 +113,15 @@ func markLast(h http.Header) { h["Connection"] = []string{"close"} }
 func isLast(h http.Header) bool { return h["Connection"] != nil }
 
 // newFront sets going what serves the plain requests of a listener's clients, and returns what is left of it for
-// net/http. No more are taken when stopping is closed; over is closed when all have been answered.
+// net/http. Idle connections end when stopping is closed. over is closed when the listener is closed and all
+// connections have ended or were passed on.
 func newFront(handler http.Handler, listener net.Listener, log *slog.Logger, stopping chan struct{}) (
 	rest net.Listener, over <-chan struct{}) {
 	f := front{handler, make(chan client), make(chan accepted), stopping, log}
 	closed, ended := make(chan struct{}), make(chan struct{})
 	go runClients(f, closed, ended)
 	go acceptClients(f, listener, closed)
-	return frontListener{listener, f.passedOn, stopping}, ended
+	return frontListener{listener, f.passedOn, ended}, ended
 }
 
 // acceptClients is a loop that accepts connections, and starts a goroutine for each, until the listener is closed; then
@@ -119,16 +131,16 @@ func acceptClients(f front, listener net.Listener, closed chan<- struct{}) {
 	for {
 		conn, err := listener.Accept()
 		if err == nil {
-			f.clients <- client{conn, false}
+			f.clients <- client{conn, clientNew}
 			go serveClient(f, conn)
 			continue
+		}
+		if errors.Is(err, net.ErrClosed) {
+			return
 		}
 		select {
 		case f.passedOn <- accepted{nil, err}: // taken again when it is worth another try
 		case <-f.stopping:
-		}
-		if errors.Is(err, net.ErrClosed) {
-			return
 		}
 	}
 }
@@ -136,18 +148,17 @@ func acceptClients(f front, listener net.Listener, closed chan<- struct{}) {
 // runClients is the loop that owns which connections wait for plain requests. When it is to stop it wakes those that
 // are idle, and closes over when the listener is closed and all have ended.
 func runClients(f front, closed <-chan struct{}, over chan<- struct{}) {
-	open, stopping, past := map[net.Conn]bool{}, f.stopping, time.Unix(1, 0)
+	open, stopping := map[net.Conn]clientState{}, f.stopping
 	for closed != nil || len(open) > 0 {
 		select {
 		case c := <-f.clients:
-			if open[c.conn] = true; c.gone {
+			open[c.conn] = c.state
+			if c.state == clientGone {
 				delete(open, c.conn)
-			} else if stopping == nil {
-				_ = c.conn.SetReadDeadline(past)
 			}
 		case <-stopping:
-			for conn := range open {
-				_ = conn.SetReadDeadline(past)
+			for conn, state := range open {
+				limitWait(conn, state)
 			}
 			stopping = nil
 		case <-closed:
@@ -157,24 +168,33 @@ func runClients(f front, closed <-chan struct{}, over chan<- struct{}) {
 	close(over)
 }
 
+// limitWait shortens a connection's wait for its next request at a stop. A request that is on its way is still served.
+func limitWait(conn net.Conn, state clientState) {
+	switch state {
+	case clientNew:
+		_ = conn.SetReadDeadline(time.Now().Add(firstFor))
+	case clientUsed:
+		_ = conn.SetReadDeadline(time.Now().Add(restFor))
+	}
+}
+
 // serveClient is a goroutine that serves the plain requests of a connection, until there is one that is not: that one
 // and all behind it net/http serves.
 func serveClient(f front, conn net.Conn) {
 	in, heads, space := bufio.NewReaderSize(conn, readAhead), &headCache{}, &workspace{}
 	who := http.ResponseWriter(plainClient{conn, http.Header{}, make([]byte, 0, headSpace), &dateCache{}, space})
 	passedOn, from := false, conn.RemoteAddr().String()
-	passOn := func(conn net.Conn) {
-		select {
-		case f.passedOn <- accepted{conn, nil}:
-			passedOn = true
-		case <-f.stopping:
-		}
+	passOn := func(resumed net.Conn) {
+		f.clients <- client{conn, clientPassing}
+		_ = conn.SetDeadline(time.Time{})
+		f.passedOn <- accepted{resumed, nil}
+		passedOn = true
 	}
 	defer func() {
 		if cause := recover(); cause != nil {
 			f.log.Error("a connection's server panicked", "cause", cause, "stack", string(debug.Stack()))
 		}
-		f.clients <- client{conn, true}
+		f.clients <- client{conn, clientGone}
 		if !passedOn {
 			conn.Close()
 		}
@@ -190,15 +210,13 @@ func serveClient(f front, conn net.Conn) {
 		}
 	}
 	within, first, armed := readFor, 1, time.Time{} // for the first request to begin, with so many bytes
-	afterPost := false
+	state, afterPost := clientNew, false
 	for {
 		if now := time.Now(); now.Sub(armed) > rearmIn {
 			_, armed = conn.SetReadDeadline(now.Add(within+rearmIn)), now
 		}
-		select {
-		case <-f.stopping:
-			return
-		default:
+		if signaled(f.stopping) {
+			limitWait(conn, state)
 		}
 		if _, err := in.Peek(first); err != nil {
 			return
@@ -208,7 +226,6 @@ func serveClient(f front, conn net.Conn) {
 		}
 		request, rest := readPlain(conn, in, heads)
 		if request == nil {
-			_ = conn.SetDeadline(time.Time{})
 			passOn(resumedConn{conn, io.MultiReader(bytes.NewReader(rest), conn)})
 			return
 		}
@@ -223,7 +240,9 @@ func serveClient(f front, conn net.Conn) {
 		}
 		clear(who.Header())
 		yieldIfQuick(space)
-		if within == readFor {
+		if state == clientNew {
+			state = clientUsed
+			f.clients <- client{conn, state}
 			within, first, armed = idleFor, 4, time.Time{} // as net/http has it
 		}
 	}

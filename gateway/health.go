@@ -119,6 +119,10 @@ func ownChecks(wiring *wiring) (checks []shard.Check) {
 		checks = append(checks, keys)
 	}
 
+	if signaled(wiring.Draining) {
+		checks = append(checks, shard.Check{Name: "running", Reason: "this gateway is stopping"})
+	}
+
 	return checks
 }
 

@@ -2,12 +2,10 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"os/signal"
@@ -31,7 +29,6 @@ const (
 	readFor  = 10 * time.Second // for a request to arrive whole
 	writeFor = 15 * time.Second // for an answer to be taken
 	idleFor  = 2 * time.Minute  // between two requests of a connection
-	stopFor  = 5 * time.Second  // for requests under way when the gateway is stopped
 )
 
 // maxBodies bounds the large bodies that are read at once, and so the memory they take: up to 256 KiB each.
@@ -94,44 +91,24 @@ func main() {
 		proc.StopIf(output, err)
 		limited = tls.NewListener(limited, secured)
 	}
-	stopping := make(chan struct{})
 	shared <- allowOrigins(config.CorsOrigins, handler)
-	server := newServer(current(shared), log)
-	rest, over := newFront(handler, limited, log, stopping)
+	s := startServing(wiring, limited, handler, current(shared))
 	go runReload(reloading{wiring, output, told.Model, routed, shared, handler}, reloads)
 	log.Info("serving REST", "listen", listener.Addr().String(), "nodes", config.Nodes)
-	failed := make(chan error, 1)
-	go func() {
-		failed <- server.Serve(problemsOf(rest, wiring.Metrics))
-	}()
 	select {
 	case why := <-stop:
 		log.Info("stopping", "signal", why.String())
-		close(stopping)
-		finish(server, over, wiring)
+		drain(wiring, why, stop)
+		emptyBacklog(listener)
+		if !finish(s) {
+			log.Warn("closing connections with unfinished requests", "waited", stopFor)
+		}
+		flushLogs(wiring)
 		log.Info("stopped")
-	case err = <-failed:
+	case err = <-s.served:
 		proc.StopIf(output, err)
 	}
 	proc.Exit(output, 0)
-}
-
-// finish waits until all requests under way are answered, at most for stopFor. over is closed when those of the front
-// are. Spans that were not sent yet are, and the audit log is written.
-func finish(server *http.Server, over <-chan struct{}, wiring *wiring) {
-	late, cancel := context.WithTimeout(context.Background(), stopFor)
-	defer cancel()
-	_ = server.Shutdown(late)
-	select {
-	case <-over:
-	case <-late.Done():
-	}
-	if wiring.Audit != nil {
-		flushAudit(late, wiring.Audit)
-	}
-	if traces := wiring.Traces; traces != nil {
-		_ = traces.flush(late) // a collector that is gone has nobody to tell
-	}
 }
 
 // open wires the gateway and sets the connections' loops going.
@@ -143,7 +120,7 @@ func open(config config, members []member, layout shard.Layout, source certs.Sou
 		Views: make(chan viewSet, 1), ViewReports: make(chan viewReport, len(members)),
 		ClusterReports: make(chan clusterReport, len(members)),
 		Outages:        make(chan outage, len(members)), Links: make([][]*linkHandle, len(members)),
-		Watches: make(chan watch), HasKeys: make(chan struct{}),
+		Watches: make(chan watch), HasKeys: make(chan struct{}), Draining: make(chan struct{}),
 		Lists: make(chan struct{}, config.Lists), Bodies: make(chan struct{}, maxBodies), Metrics: newMetrics(),
 		Clients: newClients(config), Batches: make(chan struct{}, maxBatches), BatchAsks: semaphore.NewWeighted(batchAsks),
 		Large: semaphore.NewWeighted(largeAtOnce), Waves: make(chan *wave, keptWaves),
@@ -182,14 +159,11 @@ func open(config config, members []member, layout shard.Layout, source certs.Sou
 
 // newServer makes the server, with a limit on everything that a client can make it wait for.
 func newServer(handler http.Handler, log *slog.Logger) *http.Server {
-	alive, end := context.WithCancel(context.Background())
-	server := &http.Server{Handler: lingering(handler), BaseContext: func(net.Listener) context.Context { return alive },
+	return &http.Server{Handler: lingering(handler),
 		ReadHeaderTimeout: readFor, ReadTimeout: readFor, WriteTimeout: writeFor,
 		IdleTimeout:    idleFor,
 		MaxHeaderBytes: maxHeaders, DisableGeneralOptionsHandler: true,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug)}
-	server.RegisterOnShutdown(end) // or consoles would hold it up
-	return server
 }
 
 // lingering has a handler's answer reach clients that close the connection behind it, although their bodies were not

@@ -67,7 +67,7 @@ func write(w http.ResponseWriter, id string, a *response) {
 	if kind == "" && len(a.body) > 0 {
 		kind = "application/json"
 	}
-	if a.hangUp {
+	if a.hangUp || isLast(w.Header()) {
 		connection = "close"
 	}
 	if a.status == http.StatusServiceUnavailable || a.status == http.StatusTooManyRequests {

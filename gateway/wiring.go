@@ -40,6 +40,7 @@ type wiring struct {
 	Certs          certs.Source  // with which nodes are dialled
 	Slow           *rate.Limiter // of those about slow ones
 	HasKeys        chan struct{} // closed when the keys of JWTs have been read for the first time
+	Draining       chan struct{} // closed when a planned stop begins
 	Audit          *auditing     // nil without an audit log
 	Traces         *tracing      // nil while no collector is named
 	Log            *slog.Logger

@@ -37,6 +37,10 @@ type Process struct {
 // would spend their time on waking each other; GOMAXPROCS in the environment overrides it.
 const sharers = 4
 
+// noDrain makes a gateway stop without delay, since it has no load balancer. It is not a flag, which the gateways of
+// earlier releases would reject.
+const noDrain = "TANDEM_DRAIN=0s"
+
 // Launch starts a child in its own session, so that Ctrl-C at the terminal reaches only bench. Its output is appended
 // to dir/NAME.log, its pid is in dir/NAME.pid.
 func Launch(dir, name string, argv []string) (Process, error) {
@@ -50,7 +54,7 @@ func Launch(dir, name string, argv []string) (Process, error) {
 	p.Cmd.Stdout, p.Cmd.Stderr = log, log
 	// the last of a name counts
 	threads := "GOMAXPROCS=" + strconv.Itoa(max(1, runtime.GOMAXPROCS(0)/sharers))
-	p.Cmd.Env = slices.Concat([]string{threads}, os.Environ(), []string{runMark})
+	p.Cmd.Env = slices.Concat([]string{threads, noDrain}, os.Environ(), []string{runMark})
 	p.Cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err = p.Cmd.Start(); err != nil {
 		return p, fmt.Errorf("%w %s: %w", ErrProcess, name, err)
