@@ -63,6 +63,8 @@ type shardOverview struct {
 	Lag    uint64 `json:"lag"` // writes that the backup has not stored
 	Served bool   `json:"served"`
 	Reason string `json:"reason,omitempty"` // why it is not, or why its backup does not store
+	// its leader did not report it, so Users is 0 whatever the shard holds
+	UsersUnknown bool `json:"usersUnknown,omitempty"`
 	// it is not served, for so short a time that its leadership may just be moving
 	Moving bool `json:"moving,omitempty"`
 
@@ -196,10 +198,12 @@ func describeNodes(s survey) survey {
 func describeShards(s survey) survey {
 	for i, v := range s.set.Views {
 		o := shardOverview{Shard: i, Leader: s.wiring.Members[v.Leader].Name, Backup: s.wiring.Members[v.Backup].Name,
-			InSync: v.InSync, Epoch: v.Epoch, Served: s.links[v.Leader].Up, Reason: s.links[v.Leader].Reason}
+			InSync: v.InSync, Epoch: v.Epoch, Served: s.links[v.Leader].Up, Reason: s.links[v.Leader].Reason,
+			UsersUnknown: true}
 		for _, h := range s.reports[v.Leader].Shards {
 			if h.Shard == i && h.Role == "leader" {
 				o.LSN, o.Users, o.Lag = h.LSN, h.Users, h.Lag
+				o.UsersUnknown = false
 				o.Served, o.Reason = o.Served && !h.Stands, h.Error
 			}
 			if h.Shard == i && h.Role == "unknown" { // it has not learnt the views since it started

@@ -107,18 +107,17 @@ var changeWords = map[string]string{
 
 // tellStatus writes an overview for people.
 func tellStatus(out io.Writer, o overview) {
-	table, users := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0), uint64(0)
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	alone, unserved := 0, 0
 	for _, s := range o.Shards {
-		users += s.Users
 		if !s.Served {
 			unserved++
 		} else if !s.InSync {
 			alone++
 		}
 	}
-	fmt.Fprintf(out, "%s  %d users in %d shards: %d with two copies, %d with one, %d not served\n\n",
-		strings.ToUpper(o.Health), users, len(o.Shards), len(o.Shards)-alone-unserved, alone, unserved)
+	fmt.Fprintf(out, "%s  %s: %d with two copies, %d with one, %d not served\n\n",
+		strings.ToUpper(o.Health), usersSummary(o.Shards), len(o.Shards)-alone-unserved, alone, unserved)
 	fmt.Fprintln(table, "NODE\tSTATE\tLEADS\tBACKS\tDISK\tFREE\tREPAIR\tVERSION")
 	for _, n := range o.Nodes {
 		if n.Disk.State == "" { // it does not answer: nothing is known of it
@@ -157,6 +156,24 @@ func tellStatus(out io.Writer, o overview) {
 	if len(o.Open) > 0 {
 		fmt.Fprintf(out, "\nOPEN TO STRANGERS\n- %s\n", strings.Join(o.Open, "\n- "))
 	}
+}
+
+// usersSummary gives the number of users, and says so if it leaves out shards that are unavailable or did not report.
+func usersSummary(shards []shardOverview) string {
+	users, uncounted := uint64(0), 0
+	for _, s := range shards {
+		if s.UsersUnknown || !s.Served {
+			uncounted++
+		} else {
+			users += s.Users
+		}
+	}
+
+	if uncounted > 0 {
+		return fmt.Sprintf("at least %d users in %d shards (%d not counted)", users, len(shards), uncounted)
+	}
+
+	return fmt.Sprintf("%d users in %d shards", users, len(shards))
 }
 
 // scrubSummary says how many shards had their replicas compared, and how long ago.

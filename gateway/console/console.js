@@ -61,10 +61,12 @@ const showHealth = o => {
 
 const showFigures = o => {
   const rate = o.operations.reduce((sum, r) => sum + r.perSecond, 0);
-  const users = o.shards.reduce((sum, s) => sum + s.users, 0);
+  const counted = o.shards.filter(s => s.served && !s.usersUnknown);
+  const users = counted.reduce((sum, s) => sum + s.users, 0);
+  const usersLabel = counted.length < o.shards.length ? `users in ${counted.length} of ${o.shards.length} shards` : 'users';
   const slowest = Math.max(0, ...o.operations.map(r => r.p99));
   const copied = o.shards.filter(s => s.inSync && !stands(s)).length;
-  const figures = [[short.format(users), 'users'], [short.format(rate), 'requests a second'],
+  const figures = [[short.format(users), usersLabel], [short.format(rate), 'requests a second'],
     [millis(slowest), 'latency, 99th percentile'], [`${copied} of ${o.shards.length}`, 'shards with two copies']];
   fill('figures', figures, () => figures.map(([n, what]) => make('div', {}, make('b', {}, n), make('span', {}, what))));
 };
@@ -149,7 +151,7 @@ const showChanges = o => fill('changes', o.changes, () => o.changes.length === 0
     make('time', {datetime: c.at}, clock(c.at)))));
 
 const showShards = o => fill('shards', o.shards, () => o.shards.map(s => make('tr', {},
-  ...[s.shard, s.leader, s.backup, stands(s) ? 'not served' : s.inSync ? 'two' : 'one', s.epoch, s.lsn, s.lag, s.users, s.reason ?? '']
+  ...[s.shard, s.leader, s.backup, stands(s) ? 'not served' : s.inSync ? 'two' : 'one', s.epoch, s.lsn, s.lag, s.usersUnknown ? 'unknown' : s.users, s.reason ?? '']
     .map((v, i) => make('td', {class: [0, 4, 5, 6, 7].includes(i) ? 'number' : 'text'}, typeof v === 'number' ? whole.format(v) : v)))));
 
 const events = new EventSource('status/events');
