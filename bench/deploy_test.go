@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -123,5 +124,35 @@ func TestManifest(t *testing.T) {
 	}
 	if nodes.Spec.VolumeClaimTemplates[0].Name != nodes.Spec.Template.Spec.Containers[0].VolumeMounts[0].Name {
 		t.Error("the volume claimed is not the one that is mounted")
+	}
+	checkPlannedStops(t, nodes.Spec.Template.Spec, gateways.Spec.Template.Spec)
+}
+
+// checkPlannedStops checks that Kubernetes waits for repairs, and kills no process that is still stopping.
+func checkPlannedStops(t *testing.T, node, gateway corev1.PodSpec) {
+	t.Helper()
+
+	grace := func(pod corev1.PodSpec) time.Duration {
+		return time.Duration(*pod.TerminationGracePeriodSeconds) * time.Second
+	}
+
+	if probe := node.Containers[0].ReadinessProbe.Exec.Command; !slices.Equal(probe, []string{"node", "--caught-up"}) {
+		t.Errorf("the readiness probe %v does not wait for repairs", probe)
+	}
+
+	leaveFor := time.Duration(0)
+	for _, variable := range node.Containers[0].Env {
+		if variable.Name == "TANDEM_LEAVE_FOR" {
+			leaveFor, _ = time.ParseDuration(variable.Value)
+		}
+	}
+	if leaveFor == 0 || leaveFor >= grace(node) {
+		t.Errorf("a node may take %v to leave, and is killed after %v", leaveFor, grace(node))
+	}
+
+	const drain, finish = 5 * time.Second, 16 * time.Second // see docs/operations.md
+	preStop := time.Duration(gateway.Containers[0].Lifecycle.PreStop.Sleep.Seconds) * time.Second
+	if preStop == 0 || preStop+drain+finish >= grace(gateway) {
+		t.Errorf("a gateway's preStop takes %v, and it is killed after %v", preStop, grace(gateway))
 	}
 }

@@ -44,6 +44,7 @@ type config struct {
 	MetricsListen  string           `name:"metrics-listen" help:"Address where Prometheus reads this node's metrics, at /metrics; none without it." placeholder:"host:port"`
 	Version        kong.VersionFlag `help:"Say which program this is, and exit." env:"-"`
 	Health         bool             `help:"Ask the node at --listen whether it is ready (READY), and exit with 0 or 1." env:"-"`
+	CaughtUp       bool             `name:"caught-up" help:"Like --health, but also exit with 1 while a replica on that node is being repaired or cannot serve." env:"-"`
 
 	// Pace has no effect: group commit needs no delay. Command lines written for earlier releases still set it.
 	Pace time.Duration `hidden:"" help:"Ignored."`

@@ -141,32 +141,42 @@ func tellReady(answer readiness, err error, out io.Writer) int {
 // askReady asks for READY where a node with these settings listens.
 func askReady(c config) (readiness, error) {
 	answer := readiness{}
+
+	text, err := askOwnPort(c, "READY")
+	if err == nil {
+		err = json.Unmarshal([]byte(text), &answer)
+	}
+	if err == nil && answer.Checks == nil {
+		err = fmt.Errorf("expected the answer to READY from %s, found %q", c.Listen, strings.TrimSpace(text))
+	}
+
+	return answer, err
+}
+
+// askOwnPort sends a line to where a node with these settings listens, and returns the response.
+func askOwnPort(c config, line string) (string, error) {
 	address, err := proc.Reach(c.Listen)
 	if err != nil {
-		return answer, err
+		return "", err
 	}
 	raw, err := net.DialTimeout("tcp", address, time.Second)
 	if err != nil {
-		return answer, err
+		return "", err
 	}
+
 	source, err := certs.Start(c.Settings, nodeIdentity(c), slog.New(slog.DiscardHandler))
 	if err == nil && source.On() {
 		raw = certs.Call(source, raw)
 	}
 	defer raw.Close()
+	if err != nil {
+		return "", err
+	}
+
 	_ = raw.SetDeadline(time.Now().Add(time.Second))
-	if err == nil {
-		_, err = fmt.Fprintln(raw, "READY")
+	if _, err = fmt.Fprintln(raw, line); err != nil {
+		return "", err
 	}
-	text := ""
-	if err == nil {
-		text, err = bufio.NewReader(raw).ReadString('\n')
-	}
-	if err == nil {
-		err = json.Unmarshal([]byte(text), &answer)
-	}
-	if err == nil && answer.Checks == nil {
-		err = fmt.Errorf("expected the answer to READY from %s, found %q", address, strings.TrimSpace(text))
-	}
-	return answer, err
+
+	return bufio.NewReader(raw).ReadString('\n')
 }

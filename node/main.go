@@ -38,9 +38,13 @@ func main() {
 	output, reloads := proc.Start("node"), proc.Reloads() // first of all: until then SIGHUP ends the process
 	config := config{}
 	told := kong.Parse(&config, flags(proc.Piped{To: os.Stdout}, output, func(code int) { proc.Exit(output, code) })...)
-	if config.Health {
+	if config.Health || config.CaughtUp {
 		answer, err := askReady(config)
-		os.Exit(tellReady(answer, err, os.Stderr))
+		code := tellReady(answer, err, os.Stderr)
+		if code == 0 && config.CaughtUp {
+			code = checkCaughtUp(config, answer.Node, os.Stderr)
+		}
+		os.Exit(code)
 	}
 	proc.SetLog(output, config.LogSettings)
 	stop, served := make(chan os.Signal, 1), make(chan starting, 1)

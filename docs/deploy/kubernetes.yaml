@@ -34,7 +34,6 @@ spec:
   serviceName: db
   replicas: 3
   podManagementPolicy: Parallel # a new cluster begins when all nodes are there
-  minReadySeconds: 30 # in an update: time for a node to be fed what it missed, before the next one stops
   selector:
     matchLabels:
       app: tandem-db
@@ -44,7 +43,7 @@ spec:
         app: tandem-db
     spec:
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 30 # a node hands its leaderships over first
+      terminationGracePeriodSeconds: 3600 # more than TANDEM_LEAVE_FOR; a stop usually takes under a second
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -77,14 +76,16 @@ spec:
               value: 0.0.0.0:7500
             - name: TANDEM_DATA
               value: /var/lib/tandem/data
+            - name: TANDEM_LEAVE_FOR # after SIGTERM, a node first finishes repairing its neighbours
+              value: 59m
           ports:
             - name: frames
               containerPort: 7400
             - name: metrics
               containerPort: 7500
-          readinessProbe:
+          readinessProbe: # rollouts and the disruption budget wait for it, so it fails until the node is repaired
             exec:
-              command: [node, --health]
+              command: [node, --caught-up]
             periodSeconds: 5
             timeoutSeconds: 3
           livenessProbe: # that it runs; a node that is not ready must not be killed for it
@@ -156,6 +157,7 @@ spec:
         app: tandem-gateway
     spec:
       enableServiceLinks: false
+      terminationGracePeriodSeconds: 30 # preStop, --drain (5 s), and up to 16 s to finish requests
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -174,6 +176,10 @@ spec:
           ports:
             - name: http
               containerPort: 8080
+          lifecycle:
+            preStop: # proxies learn only after a while that the pod has left the Service
+              sleep:
+                seconds: 5
           readinessProbe:
             httpGet:
               path: /readyz
