@@ -114,14 +114,14 @@ func scrapeAll(t *testing.T, c *http.Client, addresses []string) (series, metric
 }
 
 // startObserved starts a cluster whose nodes show their metrics, and returns where its processes do.
-func startObserved(t *testing.T) (c *testCluster, nodes []string) {
+func startObserved(t *testing.T, size int) (c *testCluster, nodes []string) {
 	t.Helper()
-	plan := planTest(t, 3)
-	for i, base := 0, freePorts(t, 3); i < 3; i++ {
+	plan := planTest(t, size)
+	for i, base := 0, freePorts(t, size); i < size; i++ {
 		nodes = append(nodes, "127.0.0.1:"+strconv.Itoa(base+i))
 	}
 	plan.Metrics = nodes
-	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, 4)
+	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, size+1)
 	return startPlan(t, plan), nodes
 }
 
@@ -129,7 +129,7 @@ func startObserved(t *testing.T) (c *testCluster, nodes []string) {
 // prometheus is installed it scrapes the cluster, and answers every query of them.
 func TestObservability(t *testing.T) {
 	t.Parallel()
-	c, nodes := startObserved(t)
+	c, nodes := startObserved(t, 3)
 	for i := range 20 {
 		c.must(201, "POST", "/api/user/", fmt.Sprintf(`{"id":"o%d","name":"n","email":"e","group":1}`, i))
 	}

@@ -201,6 +201,7 @@
 //	answers.go   what each line answers
 //	watch.go     WATCH: lines as things happen
 //	health.go    whether the node is ready: READY, and the health check
+//	unreachable.go  metrics for shards whose two nodes are both unreachable
 //	caughtup.go  the stricter check that paces rollouts
 //	metrics.go   what Prometheus reads: the loops are asked when it does
 //	metriclist.go  the table of it

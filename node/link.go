@@ -108,6 +108,7 @@ func beginStream(k linkRound) linkRound {
 	case link.Opened <- struct{}{}: // who greeted before was sent away, and is back at once (rule R19)
 	default:
 	}
+	setConnected(link, true)
 	link.RelayEvents <- relayEvent{Kind: streamBegins, Stream: k.stream, Offset: k.conn.Offset}
 	notify(k.handles, k.shards,
 		replica.Event{Kind: replica.StreamUp, Stream: k.stream, Version: k.conn.Codec.Version()})
@@ -159,6 +160,7 @@ func endStream(k linkRound) linkRound {
 		return k
 	}
 	dropConn(k)
+	setConnected(k.peers.Links[k.other], false)
 	k.peers.Links[k.other].RelayEvents <- relayEvent{Kind: streamOver}
 	notify(k.handles, k.shards, replica.Event{Kind: replica.StreamDown, Stream: k.stream})
 	return k

@@ -38,9 +38,9 @@ var nodeMetrics = [...]metric{
 				{float64(n.Append), []string{"append"}}}
 		}},
 	{"tandem_shard_leader", "1 where the node leads the shard, 0 where it backs it.", gauge, []string{"shard"},
-		byShard(func(h *heldReplica) float64 { return oneIf(h.Role == "leader") })},
+		withUnreachableShards(byShard(func(h *heldReplica) float64 { return oneIf(h.Role == "leader") }))},
 	{"tandem_shard_serving", "1 where the replica may answer for its shard.", gauge, []string{"shard"},
-		byShard(func(h *heldReplica) float64 { return oneIf(h.state.NotServingSince == 0) })},
+		withUnreachableShards(byShard(func(h *heldReplica) float64 { return oneIf(h.state.NotServingSince == 0) }))},
 	{"tandem_shard_in_sync", "1 where the view has the shard's backup in sync.", gauge, []string{"shard"},
 		byShard(func(h *heldReplica) float64 { return oneIf(h.InSync) })},
 	{"tandem_shard_lsn", "Writes in the shard's log that are stored here.", gauge, []string{"shard"},

@@ -365,7 +365,7 @@ func newLink() *linkHandle {
 	return &linkHandle{Out: make(chan []outbound, linkQueue), Urgent: make(chan *wire.Message, urgentQueue),
 		Break: make(chan uint64, 1), Opened: make(chan struct{}, 1), Queued: make(chan int64, 1),
 		Feeds: make(chan feed, feedQueue), Relays: make(chan relay, relayMost),
-		RelayEvents: make(chan relayEvent, relayMost)}
+		RelayEvents: make(chan relayEvent, relayMost), Connected: make(chan struct{}, 1)}
 }
 
 // newLeaseHandle makes what the loop of the promises between this node and a peer shares with others.

@@ -240,6 +240,7 @@ type linkHandle struct {
 	Urgent      chan *wire.Message // pings: what does not fit is dropped
 	Break       chan uint64        // one slot: number of a stream that must end
 	Opened      chan struct{}      // one slot: a connection for data has begun
+	Connected   chan struct{}      // one slot, full while the connection for data is up
 	Feeds       chan feed          // backups that are to be fed, and what becomes of that
 	Queued      chan int64         // one slot: the most ns that a ping was held up by data before it, lately
 	Relays      chan relay         // requests for shards that the peer leads

@@ -1,4 +1,5 @@
 # Alerts for a Tandem cluster. Each says what is wrong and what to do about it; "gateway status" says it, too.
+# A process that is down exports no series, and every gateway exports its own copy of the series about nodes.
 groups:
   - name: tandem
     rules:
@@ -9,15 +10,39 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           action: "Start it again. One node may be away without harm; its shards have one copy meanwhile."
+      - alert: TandemNoGateway
+        expr: absent(up{job="tandem-gateway"} == 1)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "no gateway answers"
+          action: "Start one. Without a gateway no request is served, and the alerts about requests are silent."
+      - alert: TandemNodeUnreachable
+        expr: tandem_links_up == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the gateway {{ $labels.instance }} cannot reach {{ $labels.node }}"
+          action: "Start the node if it is down; otherwise check the network between the two."
+      - alert: TandemNoNode
+        expr: max(tandem_links_up) == 0
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: "no gateway reaches any node"
+          action: "Start the nodes if they are down; otherwise check the network, and /readyz of a gateway."
+      # The second part covers shards that no node reports any more.
       - alert: TandemShardNotServed
-        expr: max by (shard) (tandem_shard_leader * tandem_shard_serving) == 0
+        expr: >
+          (max by (shard) (tandem_shard_leader * tandem_shard_serving)
+          or 0 * max by (shard) (last_over_time(tandem_shard_leader[1h]))) == 0
         for: 10s
         labels: {severity: critical}
         annotations:
           summary: "nobody serves shard {{ $labels.shard }}"
           action: "Run gateway status. If two nodes are down start one of them; if a copy is damaged see node accept-loss."
       - alert: TandemUnderReplicated
-        expr: sum by (node) (tandem_shards_under_replicated) > 0
+        expr: max by (node) (tandem_shards_under_replicated) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -31,7 +56,9 @@ groups:
           summary: "{{ $labels.node }} lacks something: {{ $labels.check }}"
           action: "gateway status names the reason."
       - alert: TandemRequestsFail
-        expr: sum(rate(tandem_requests_total{status=~"5.."}[2m])) > 0.001 * sum(rate(tandem_requests_total[2m]))
+        expr: >
+          sum(rate(tandem_requests_total{operation!~"health|live",status=~"5.."}[2m]))
+          > 0.001 * sum(rate(tandem_requests_total{operation!~"health|live"}[2m]))
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -39,8 +66,9 @@ groups:
           action: "Look at tandem_retries_total by reason, and at gateway status."
       - alert: TandemRequestsLate
         expr: >
-          sum(rate(tandem_request_seconds_count[2m])) - sum(rate(tandem_request_seconds_bucket{le="0.25"}[2m]))
-          > 0.001 * sum(rate(tandem_request_seconds_count[2m]))
+          sum(rate(tandem_request_seconds_count{operation=~"create|get|update|delete|list|count"}[2m]))
+          - sum(rate(tandem_request_seconds_bucket{operation=~"create|get|update|delete|list|count",le="0.25"}[2m]))
+          > 0.001 * sum(rate(tandem_request_seconds_count{operation=~"create|get|update|delete|list|count"}[2m]))
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -60,13 +88,16 @@ groups:
           summary: "less than a tenth of the disk of {{ $labels.instance }} is free"
           action: "Give it room: writes stop when it is full, and go on when it has room again."
       - alert: TandemRepairStands
-        expr: min_over_time(tandem_repair_writes_to_go[10m]) > 0 and delta(tandem_repair_writes_to_go[10m]) >= 0
+        expr: tandem_repair_writes_to_go > 0 and delta(tandem_repair_writes_to_go[5m]) >= 0
+        for: 10m
         labels: {severity: warning}
         annotations:
           summary: "the repair of shard {{ $labels.shard }} on {{ $labels.backup }} gains nothing"
           action: "Raise --repair-mb, or look at the disk of {{ $labels.backup }}."
       - alert: TandemLeadersUnsteady
-        expr: sum(increase(tandem_view_changes_total{job="tandem-gateway",reason=~"takeover|went_alone"}[15m])) > 200
+        expr: >
+          max(sum by (instance) (increase(tandem_view_changes_total{job="tandem-gateway",reason=~"takeover|went_alone"}[15m])))
+          > 200
         labels: {severity: warning}
         annotations:
           summary: "leaders change again and again"
