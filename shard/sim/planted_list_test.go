@@ -207,7 +207,7 @@ var plantedBugs = []planted{
 	{rule: "R21", name: "what was passed on is left with a leader that hangs", seed: 37, single: true, slow: true, edits: []edit{
 		{"../replica/learn.go", "		out = append(out, Effect{Kind: TakeBackRelayed})\n", ""},
 		{"client_test.go", "r.asked.Kind == replica.WriteAsked {\n", "r.asked.Kind == replica.WriteAsked && w.now < 0 {\n"}}},
-	{rule: "R21", name: "a write that is passed on has no deadline", seed: 1050, edits: []edit{
+	{rule: "R21", name: "a write that is passed on has no deadline", seed: 1084, edits: []edit{
 		{"client_test.go", "w.clock(s.to) - w.clock(n) - w.delay(2*ms)", "w.clock(s.to) - w.clock(n) + 1000*ms"}}},
 	{rule: "R21", name: "the other replica answers a get itself", seed: 14, slow: true, edits: []edit{
 		{"../replica/step.go", "&& (e.Kind == WriteAsked || e.Kind == GetAsked)\n", "&& e.Kind == WriteAsked\n"}}},
