@@ -110,8 +110,9 @@ func beginStream(k linkRound) linkRound {
 	}
 	setConnected(link, true)
 	link.RelayEvents <- relayEvent{Kind: streamBegins, Stream: k.stream, Offset: k.conn.Offset}
+	version := k.conn.Codec.Version()
 	notify(k.handles, k.shards,
-		replica.Event{Kind: replica.StreamUp, Stream: k.stream, Version: k.conn.Codec.Version()})
+		replica.Event{Kind: replica.StreamUp, Stream: k.stream, Version: version, OldPeer: version < wire.Verifies})
 	return k
 }
 

@@ -1,5 +1,8 @@
 package shard
 
+// Discarded is the reason of a Mark by which an operator gives up a replica.
+const Discarded = "discarded by an operator"
+
 // scrubRetry is the time in ms after which a scrub that came to no verdict is tried again.
 const scrubRetry = 60 * 1000
 

@@ -77,6 +77,7 @@ type Event struct {
 	Users     uint64
 	// of StreamUp: of the protocol, as the shell has agreed it with the peer; the core does not look at it
 	Version   uint64
+	OldPeer   bool // StreamUp: that version has no scrubs
 	Stream    uint64
 	Epoch     uint64
 	LSN       uint64

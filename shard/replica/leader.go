@@ -221,6 +221,8 @@ func noteStream(r State, e *Event) State {
 	r.Repair = Repair{AckRequired: r.Repair.AckRequired, Barrier: max(r.Repair.Barrier, r.Log.Submitted)}
 	if e.Kind == StreamDown {
 		r.Stream.Number = 0
+	} else {
+		r.Scrub.OldPeer = e.OldPeer
 	}
 	return r
 }

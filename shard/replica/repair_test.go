@@ -197,8 +197,8 @@ func TestLeaverLetsItsBackupInAtOnce(t *testing.T) {
 // A damaged replica serves nothing. It begins with nothing once it is out of sync, but not in the epoch in which the
 // damage was found: in that one it may have said that it has all.
 func TestDamagedReplicaBeginsAnew(t *testing.T) {
-	r, effects := drive(replicaAt(1, inSync, 1000), Event{Kind: DataDamaged, Reason: "block 5"},
-		Event{Kind: CountAsked, Caller: "x"})
+	r, effects := drive(replicaAt(1, inSync, 1000), Event{Kind: StreamUp, Stream: 1},
+		Event{Kind: DataDamaged, Reason: "block 5"}, Event{Kind: CountAsked, Caller: "x"})
 	if notices(effects, shard.CopyDamaged) == 0 || count(effects, Answer) != 1 ||
 		effects[len(effects)-1].Reply.Refusal != shard.Unavailable {
 		t.Fatalf("in sync: %+v", effects)
@@ -209,8 +209,8 @@ func TestDamagedReplicaBeginsAnew(t *testing.T) {
 		t.Errorf("out of sync in a later epoch: %+v", effects)
 	}
 	r = replicaAt(1, alone, 0)
-	r, effects = drive(r, Event{Kind: PositionAsked, Epoch: 2, Caller: "stream"}, Event{Kind: DataDamaged,
-		Reason: "block 5"})
+	r, effects = drive(r, Event{Kind: StreamUp, Stream: 1}, Event{Kind: PositionAsked, Epoch: 2, Caller: "stream"},
+		Event{Kind: DataDamaged, Reason: "block 5"})
 	if count(effects, SendPosition) != 1 || notices(effects, shard.CopyDamaged) == 0 || count(effects, Drop) != 0 {
 		t.Fatalf("out of sync: %+v", effects)
 	}

@@ -27,6 +27,7 @@ type Scrub struct {
 	Dispute  string
 	Compared int64  // ms since 1970 of the last verdict on the users, for people; 0 if there was none
 	Counted  uint64 // the last epoch in which the counts were compared
+	OldPeer  bool   // on the last stream, the peer ran a release without scrubs
 	Round    *Round // nil if none has begun
 }
 

@@ -59,6 +59,31 @@ func TestADisputeSparesOnlyABackupWithData(t *testing.T) {
 	}
 }
 
+func TestACorruptReplicaIsKeptWhileItsPeerIsUnproven(t *testing.T) {
+	current, old := Event{Kind: StreamUp, Stream: 1}, Event{Kind: StreamUp, Stream: 1, OldPeer: true}
+
+	for name, c := range map[string]struct {
+		stream            Event
+		reason            string
+		compared          int64
+		dropped, disputed bool
+	}{
+		"a current peer":          {current, "block 5", 0, true, false},
+		"an unknown peer":         {Event{Kind: StreamDown}, "block 5", 0, false, false},
+		"an old peer":             {old, "block 5", 0, false, true},
+		"compared, then old":      {old, "block 5", 1, true, false},
+		"old, and then discarded": {old, shard.Discarded, 0, true, false},
+	} {
+		r := replicaAt(1, inSync, 1000)
+		r.Scrub.Compared = c.compared
+
+		r, out := drive(r, c.stream, Event{Kind: DataDamaged, Reason: c.reason}, Event{Kind: ViewLearnt, View: alone})
+		if (count(out, Drop) > 0) != c.dropped || (r.Scrub.Dispute != "") != c.disputed {
+			t.Errorf("%s: %d drops, dispute %q", name, count(out, Drop), r.Scrub.Dispute)
+		}
+	}
+}
+
 func TestOnlyEqualScansEndADispute(t *testing.T) {
 	r, _ := drive(replicaAt(0, inSync, 1000), Event{Kind: StreamUp, Stream: 1},
 		Event{Kind: PeerPosition, Stream: 1, Epoch: 1, LSN: 7, LastEpoch: 1})

@@ -182,9 +182,16 @@ func settle(r State, out []Effect) (State, []Effect) {
 		r.Damage.Epoch = r.View.Epoch
 		out = append(out, Effect{Kind: Notify, Notice: shard.CopyDamaged, Epoch: r.Damage.Epoch})
 	}
-	// Nothing rests on this replica, so it begins with nothing. A disputed one may be the only one with some users.
-	if r.Damage.Reason != "" && r.Scrub.Dispute == "" &&
-		r.Known && !leads && !r.View.InSync && r.View.Epoch > r.Damage.Epoch {
+
+	// Nothing rests on this replica, so it begins with nothing. A disputed one may be the only one with some users, and
+	// so may one whose peer has an earlier release, which could have been refilled short (rule R28).
+	unused := r.Damage.Reason != "" && r.Known && !leads && !r.View.InSync && r.View.Epoch > r.Damage.Epoch
+	unproven := r.Scrub.Compared == 0 && r.Damage.Reason != shard.Discarded
+	if unused && unproven && r.Scrub.OldPeer && r.Scrub.Dispute == "" {
+		r.Scrub.Dispute = r.Name + "'s is corrupt, and " + r.Peer + "'s cannot be shown to be complete, since it ran " +
+			"an earlier release"
+	}
+	if unused && r.Scrub.Dispute == "" && (!unproven || r.Stream.Number != 0) { // the stream tells the peer's release
 		r.Damage = Damage{At: r.Damage.At}
 		r.Log = Log{DiskError: r.Log.DiskError, Wiping: r.Log.Wiping + 1}
 		r.Backing.Upstream, r.Backing.Filling = nil, false

@@ -286,7 +286,7 @@ var plantedBugs = []planted{
 	{rule: "damage", name: "a mark speaks of any copy", unreached: "a whole copy is taken for damaged and filled again, which costs a fill and no write; TestMarksSpeakOfOneCopy holds it", edits: []edit{
 		{"../recovery.go", "(m.Copy == at || m.Accepting)", "(m.Copy <= at || m.Accepting)"}}},
 	{rule: "damage", name: "a damaged backup begins anew in the same epoch", seed: 160, edits: []edit{
-		{"../replica/step.go", "!r.View.InSync && r.View.Epoch > r.Damage.Epoch {", "!r.View.InSync && r.View.Epoch >= r.Damage.Epoch {"}}},
+		{"../replica/step.go", "!r.View.InSync && r.View.Epoch > r.Damage.Epoch\n", "!r.View.InSync && r.View.Epoch >= r.Damage.Epoch\n"}}},
 	{rule: "damage", name: "a damaged replica goes on promising", seed: 51, single: true, edits: []edit{
 		{"../lease/steps.go", "			s.Damaged, s.DamagedIn = e.Notice == shard.CopyDamaged, e.Epoch\n", ""}}},
 	{rule: "R1", name: "a get that is ahead of what the replica knows to be stored is answered at once", unreached: "RocksDB must get a write, and two gets pass, before the loop hears that it is stored; TestAGetThatIsAheadOfTheLogWaits holds it", edits: []edit{
@@ -308,5 +308,7 @@ var plantedBugs = []planted{
 	{rule: "R28", name: "a snapshot overwrites a disputed replica", seed: 238, edits: []edit{
 		{"../replica/repair.go", "&& r.Repair.First > 1 {", "&& r.Repair.First == 0 {"}}},
 	{rule: "R28", name: "a disputed replica that is corrupt is dropped", seed: 46, edits: []edit{
-		{"../replica/step.go", " && r.Scrub.Dispute == \"\" &&", " &&"}}},
+		{"../replica/step.go", "if unused && r.Scrub.Dispute == \"\" &&", "if unused &&"}}},
+	{rule: "R28", name: "a corrupt replica is dropped for one of an earlier release", seed: 62, edits: []edit{
+		{"../replica/step.go", "unproven && r.Scrub.OldPeer &&", "unproven && false &&"}}},
 }

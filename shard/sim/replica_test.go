@@ -43,6 +43,7 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 	if r == nil {
 		return
 	}
+	e.OldPeer = w.plan.oldPeers
 	if w.now < n.held[1] || len(n.queued) > 0 {
 		w.hold(n, e)
 		return

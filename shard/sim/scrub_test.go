@@ -27,6 +27,12 @@ func planStorage(seed uint64, p plan) plan {
 		p.reads, p.budget, p.mute = 0.1, p.outage+2000*ms, 0
 	}
 
+	if seed%256 == 62 {
+		p.diverges, p.oldPeers = true, true
+		p.faults, p.aims, p.unequal, p.raise = nil, nil, false, 0
+		p.reads, p.stuck = 0.2, ms
+	}
+
 	return p
 }
 
@@ -115,7 +121,9 @@ func (w *simWorld) diverge() {
 		w.plantUser(other, "another")
 	}
 
-	disputed := func() bool { return fuller.replicas[0].Scrub.Dispute != "" && other.replicas[0].Scrub.Dispute != "" }
+	disputed := func() bool {
+		return w.plan.oldPeers || fuller.replicas[0].Scrub.Dispute != "" && other.replicas[0].Scrub.Dispute != ""
+	}
 	for end := w.now + 5000*ms; w.now < end && w.failure == "" && !disputed(); {
 		w.until(w.now + 10*ms)
 	}
@@ -124,7 +132,7 @@ func (w *simWorld) diverge() {
 	}
 	w.seen["scrub: replicas differ"]++
 
-	if w.chance(50) {
+	if w.chance(50) && !w.plan.oldPeers {
 		w.pause(fuller, 700*ms)
 	} else {
 		fuller.disk.shards[0].rotten = true

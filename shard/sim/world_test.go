@@ -76,6 +76,7 @@ type plan struct {
 	scrubs   bool    // leaders have the replicas compared all the time
 	altered  int     // of 100 pieces of snapshots so many are lost or changed
 	diverges bool    // the replicas of a shard come to differ, and only that is judged
+	oldPeers bool    // each node takes its peers for a release without scrubs
 	outage   int64   // ns for which all nodes but one are paused
 }
 
