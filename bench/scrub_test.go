@@ -165,3 +165,39 @@ func TestAShortReplicaIsFoundAndDiscarded(t *testing.T) {
 	c.settle()
 	c.allThere(t, users)
 }
+
+// The only serving replica is discarded only by force, and the documented steps then bring the other one's users back.
+func TestAReplicaOutOfSyncIsKept(t *testing.T) {
+	t.Parallel()
+	c := startScrubbing(t)
+	users := createMany(t, c, 0, 300)
+	short := c.dataDirs()[0]
+
+	c.stop(0)
+	c.start(0) // which moves the WAL into table files
+	c.settle()
+	c.stop(0)
+	shorten(t, short, 10)
+	c.start(0)
+	c.advises("DEGRADED", "the replicas of shard 0 differ")
+	c.settle()
+
+	c.stop(1)
+	createMany(t, c, 300, 20)
+	c.advises("db-0 leads it alone", "Keep a replica that is out of sync")
+	awaitText(t, "the verdict of db-0", func() (string, error) {
+		verdicts, err := store.ReadVerdicts(short)
+		return fmt.Sprint(verdicts[0].Alone), err
+	}, "true")
+	c.kill(0)
+	c.kill(2)
+
+	discard := []string{"discard", "--data", short, "--shards"}
+	nodeCommand(t, append(discard, "0"), 1, "leads shard 0 alone")
+	nodeCommand(t, append(discard, "1", "--force"), 1, "no replica of shard 1")
+	nodeCommand(t, append(discard, "0", "--force"), 0, "discarded")
+	nodeCommand(t, recoverArgs(c.dataDirs(), "--allow-loss"), 0, "start all nodes")
+	c.launchNodes()
+	c.advises("WELL")
+	c.readAll(t, users)
+}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -117,4 +118,17 @@ func unservedAction(o *overview) string {
 	}
 
 	return "do what is said below of the nodes" + lasts
+}
+
+// disputeAction says what to do about a shard whose replicas differ. Only a replica that the shard can do without may
+// be discarded while the cluster runs.
+func disputeAction(s shardOverview) string {
+	discard := fmt.Sprintf("run node discard --data DIR --shards %d on that node only, and start it", s.Shard)
+	if s.InSync {
+		return "decide which replica is wrong (usually the one with fewer users), stop its node, " + discard
+	}
+
+	return fmt.Sprintf("%s leads it alone. If that replica is the right one, stop %s, %s. If it is the wrong one "+
+		`(usually the one with fewer users) and %s does not catch up, follow "Keep a replica that is out of sync" in `+
+		"docs/operations.md", s.Leader, s.Backup, discard, s.Backup)
 }

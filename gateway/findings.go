@@ -44,7 +44,7 @@ func judgeCluster(s survey) survey {
 		if one.Differs != "" {
 			o.Wrong = append(o.Wrong, finding{degraded,
 				fmt.Sprintf("the replicas of shard %d differ: %s", one.Shard, one.Differs),
-				fmt.Sprintf("decide which replica is wrong (usually the one with fewer users), stop its node, run node discard --data DIR --shards %d on that node only, and start it", one.Shard)})
+				disputeAction(one)})
 		}
 	}
 	builds, follow := []string{}, []finding{} // follow: what comes of a node that is away

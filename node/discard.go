@@ -19,6 +19,7 @@ const discardHelp = "Discards this node's replica of shards that the scrubber ha
 type discardFlags struct {
 	Data   string `help:"The node's data directory; the node must be stopped." default:"data"`
 	Shards []int  `help:"Shards whose replica is discarded." required:"" placeholder:"N"`
+	Force  bool   `help:"Discard a replica even if it leads alone, or is not known here to differ."`
 	DryRun bool   `name:"dry-run" help:"Print what would be discarded, and change nothing."`
 }
 
@@ -61,11 +62,9 @@ func discard(flags discardFlags, out io.Writer) error {
 		return err
 	}
 
-	const reason = "discarded by an operator"
 	for _, s := range flags.Shards {
-		if verdicts[s].Dispute == "" && marks[s].Reason != reason {
-			return fmt.Errorf("this node has no replica of shard %d that differs from the other one; gateway status "+
-				"names the shards and nodes that do. Nothing was discarded", s)
+		if err = checkDiscard(flags, s, verdicts[s], marks[s]); err != nil {
+			return fmt.Errorf("%w; nothing was discarded", err)
 		}
 	}
 
@@ -73,7 +72,7 @@ func discard(flags discardFlags, out io.Writer) error {
 		if dispute := verdicts[s].Dispute; dispute != "" {
 			fmt.Fprintf(out, "shard %d: %s\n", s, dispute)
 		}
-		marks = store.AddMark(marks, s, shard.Mark{Reason: reason})
+		marks = store.AddMark(marks, s, shard.Mark{Reason: shard.Discarded})
 		delete(verdicts, s)
 	}
 	if flags.DryRun {
@@ -87,7 +86,28 @@ func discard(flags discardFlags, out io.Writer) error {
 	if err = store.WriteVerdicts(flags.Data, verdicts); err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "discarded; start the node, and it is refilled. Do not discard the other replica, too")
+	fmt.Fprintln(out, "discarded; it is refilled once this node runs and the other one leads. Do not discard that one, too")
+
+	return nil
+}
+
+// checkDiscard returns why the replica of shard s must not be discarded; nil if it may.
+func checkDiscard(flags discardFlags, s int, verdict store.Verdict, mark shard.Mark) error {
+	held, err := store.HasReplica(flags.Data, s)
+
+	switch {
+	case err != nil:
+		return err
+	case !held:
+		return fmt.Errorf("this node has no replica of shard %d", s)
+	case flags.Force || mark.Reason == shard.Discarded:
+		return nil
+	case verdict.Dispute == "":
+		return fmt.Errorf("this node does not know the replicas of shard %d to differ (--force overrides this)", s)
+	case verdict.Alone:
+		return fmt.Errorf("this node leads shard %d alone, so nothing would serve it. To keep the other replica, see "+
+			`"Keep a replica that is out of sync" in docs/operations.md`, s)
+	}
 
 	return nil
 }

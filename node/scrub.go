@@ -40,7 +40,8 @@ func runScrubs(node *node, handles *handles, saved map[int]store.Verdict) {
 		for _, i := range inspectAll(handles) {
 			r := &i.State
 			if r.Scrub.Compared > 0 || r.Scrub.Dispute != "" {
-				verdicts[r.Shard] = store.Verdict{Compared: r.Scrub.Compared, Dispute: r.Scrub.Dispute}
+				verdicts[r.Shard] = store.Verdict{Compared: r.Scrub.Compared, Dispute: r.Scrub.Dispute,
+					Alone: r.Scrub.Dispute != "" && r.View.Leader == r.Self && !r.View.InSync}
 			}
 
 			switch {

@@ -97,3 +97,13 @@ func peekIdentity(dir string) (identity []byte, foreign bool, err error) {
 
 	return nil, it.Valid() || len(families) > 1, it.Err()
 }
+
+// HasReplica tells whether a data directory has a column family for shard s, without opening the database.
+func HasReplica(dir string, s int) (bool, error) {
+	options := grocksdb.NewDefaultOptions()
+	defer options.Destroy()
+
+	families, err := grocksdb.ListColumnFamilies(options, dir)
+
+	return slices.Contains(families, familyName(s)), err
+}

@@ -15,6 +15,7 @@ const ScrubsName = "scrub.json"
 type Verdict struct {
 	Compared int64  `json:"compared"`          // ms since 1970
 	Dispute  string `json:"dispute,omitempty"` // how the replicas differ
+	Alone    bool   `json:"alone,omitempty"`   // they differ, and this one leads without the other
 }
 
 // ReadVerdicts returns the verdicts by shard. The map is empty, and never nil, if there is no file or it is unreadable.
