@@ -48,7 +48,7 @@ var misfitActions = []struct {
 	{shard.OtherStore, replacedAdvice},
 }
 
-const replacedAdvice = "stop the node whose store that is, move its data folder away, and start it with an empty one"
+const replacedAdvice = "stop the node whose store that is, move its data directory away, and start it with an empty one"
 
 // actionFor says what to do about a failing check of the node with this name.
 func actionFor(o *overview, name string, c checkResult) string {

@@ -33,7 +33,7 @@ func TestWhatIsWrongIsNamed(t *testing.T) {
 			"db-1  dead   0      0      -  "}},
 		{dead, unserved, down, []string{"nobody serves the shards 3", "start the nodes that are dead"}},
 		{wiped, unserved, down, []string{"nobody serves the shards 3", "what is said below", "wait: it joins"}},
-		{replaced, served, degraded, []string{"move its data folder away"}},
+		{replaced, served, degraded, []string{"move its data directory away"}},
 		{lacking, served, degraded, []string{"only whole copy", "accept-loss"}},
 		{newer, served, degraded, []string{"v1; v2", "upgrade"}},
 		{full, served, degraded, []string{"1 MiB left"}},

@@ -27,8 +27,8 @@ const (
 // The kinds of step that concern a node's data; they are in no timeline.
 const (
 	FaultFlip     = "flip"      // flips a bit of a file
-	FaultCopy     = "copy"      // copies the data folder
-	FaultPutBack  = "put-back"  // puts the copy in the place of the data folder
+	FaultCopy     = "copy"      // copies the data directory
+	FaultPutBack  = "put-back"  // replaces the data directory with the copy
 	FaultLose     = "lose"      // cuts off what was not synced, and ends the rule of the disk
 	FaultIll      = "ill"       // lets the disk fail by a rule
 	FaultCure     = "cure"      // ends that rule
