@@ -126,6 +126,16 @@ func run(t *testing.T, args ...string) {
 	}
 }
 
+// keepMounted keeps a file system in use until the test ends, as another test's mount namespace may.
+func keepMounted(t *testing.T, dir string) {
+	t.Helper()
+	f, err := os.Open(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { f.Close() })
+}
+
 // awaitStop waits until a process that was sent SIGSTOP stands still, every thread of it.
 func awaitStop(t *testing.T, pid int) {
 	t.Helper()
@@ -195,8 +205,7 @@ func TestPowerLoss(t *testing.T) {
 		t.Skip("to mount a file system takes root")
 	}
 	dir := t.TempDir()
-	image, copied, live, dead := filepath.Join(dir, "image"), filepath.Join(dir, "copied"), filepath.Join(dir, "live"),
-		filepath.Join(dir, "dead")
+	image, live, dead := filepath.Join(dir, "image"), filepath.Join(dir, "live"), filepath.Join(dir, "dead")
 	if err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, imageBytes), os.Mkdir(live, 0o700),
 		os.Mkdir(dead, 0o700)); err != nil {
 		t.Fatal(err)
@@ -245,6 +254,9 @@ func TestPowerLoss(t *testing.T) {
 		awaitStop(t, cmd.Process.Pid)
 		last := <-acknowledged // what was read of what it said: it may have said more
 		acknowledged <- last
+		// Each copy is a new file. A mount outlives umount in any mount namespace created meanwhile, and mounting the
+		// same file again would then show that old file system.
+		copied := filepath.Join(dir, fmt.Sprint("copy-", n))
 		run(t, "cp", "--sparse=always", image, copied)
 		_ = cmd.Process.Signal(syscall.SIGCONT)
 		run(t, "mount", "-o", "loop", copied, dead)
@@ -253,7 +265,11 @@ func TestPowerLoss(t *testing.T) {
 		text, err := look.Output()
 		found := looked{}
 		err = errors.Join(err, json.Unmarshal(text, &found))
-		run(t, "umount", dead)
+		if n == 0 {
+			keepMounted(t, dead)
+		}
+		run(t, "umount", "--lazy", dead)
+		run(t, "rm", copied)
 		if err != nil || found.Error != "" {
 			t.Fatalf("image %d, %d batches acknowledged: %v %s", n, last, err, found.Error)
 		}
