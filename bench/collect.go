@@ -39,6 +39,8 @@ type event struct {
 
 // outcome is all that a run has seen.
 type outcome struct {
+	Replication *replication // during the mix; nil if the target does not report it
+
 	Died    error // a process of bench's own cluster that nobody has ended
 	Tally   tally
 	Samples []sample // empty if no histories are kept

@@ -61,6 +61,7 @@
 //	readback.go  every user read again in the end, their count and their list
 //	watch.go     when the generator itself stalled
 //	probe.go     when the disk of the nodes stalled
+//	onereplica.go time on one replica and view changes, from the gateway's /status
 //	collect.go   the loop that counts
 //	tally.go     what is counted
 //	knee.go      the highest rate that keeps the budget

@@ -39,6 +39,8 @@ type chaosReport struct {
 	users     map[string]user          // what was read back, for the end
 	uncreated int                      // users of the rounds' load phases that could not be created
 	failed    error                    // why there is no further cluster
+
+	Replication *replication `json:"replication,omitempty"` // of all rounds, faults included
 }
 
 // faultCost is what the faults of one kind cost, a number for each fault.
@@ -139,6 +141,7 @@ func addRound(r chaosReport, one report, stalls []stall) chaosReport {
 	if one.Verdict.Code == exitWrong {
 		r.Wrong = append(r.Wrong, one.Verdict.Reasons...)
 	}
+	r.Replication = addReplication(r.Replication, one.Replication)
 	r = addDisks(r, one.Faults)
 	for i, f := range one.Faults {
 		if f.Heal {
@@ -197,6 +200,9 @@ func chaosText(r chaosReport) string {
 	h := r.Histories
 	fmt.Fprintf(&b, "\nrequests    %d; %d beyond %v (%d of them failed, longest %v), %d more explained by the harness's own stalls, the longest %v, and %d by those of the probed disk\n", r.Requests, r.Beyond, r.Budget, r.Failed, short(r.Max), r.Explained, short(r.Stall), r.Struck)
 	fmt.Fprintf(&b, "histories   %d users, %d operations, %d writes without an answer: %d not linearizable, %d not decided; %d counts within bounds\n", h.Users, h.Operations, h.Open, h.Illegal, h.Unknown, r.Counts)
+	if r.Replication != nil {
+		fmt.Fprintf(&b, "replicas    %v\n", r.Replication)
+	}
 	there := "every acknowledged write is there"
 	if len(r.Wrong) > 0 || r.Stopped {
 		there = "not held against all that was acknowledged"

@@ -55,7 +55,8 @@ type jobRun struct {
 	base           uint64             // users that were there before
 	missing        int                // users of the load that could not be created
 	back           returned
-	silent         bool // the target did not answer before the load
+	replication    *replication // during the mix; nil if the target does not report it
+	silent         bool         // the target did not answer before the load
 	err            error
 }
 
@@ -84,6 +85,7 @@ func runJob(j job, out chan<- outcome) {
 	o := <-r.counted
 	o.From, o.Seconds, o.Base = r.from.Sub(r.begin), r.seconds, r.base
 	o.Missing, o.Back, o.Err = r.missing, r.back, errors.Join(o.Err, r.err)
+	o.Replication = r.replication
 	o.Fewer, o.Slept = j.Fewer, time.Duration(sleptFor()-r.slept).Round(time.Second)
 	out <- o
 }
@@ -136,6 +138,14 @@ func loadUsers(r jobRun) jobRun {
 
 // runMix runs the mix and the script beside it, if that is one of the phases and there is time for it.
 func runMix(r jobRun) jobRun {
+	// A client of its own, so that it takes no connection from the load.
+	observer := newClient(r.job.Target, 1, true, statusTimeout, r.begin)
+	defer observer.Close()
+	status := clusterStatus{}
+	if r.job.Mixed && !isClosed(r.job.Early) {
+		status = readStatus(observer)
+	}
+
 	j, now := r.job, r.job.Beat.Now()
 	r.from = now.Add(j.Width - now.Sub(r.begin)%j.Width) // so that the pieces of the timeline begin with it
 	j.Beat.Sleep(r.from.Sub(now))
@@ -147,9 +157,15 @@ func runMix(r jobRun) jobRun {
 	stop, done, scripted := make(chan struct{}), make(chan uint64, 1), make(chan error, 1)
 	go drive(generator{r.client, j.Beat, r.in.Samples}, running, stop, done)
 	go runScript(r, stop, scripted)
+	over, measured := make(chan struct{}), make(chan *replication, 1)
+	go watchReplication(observer, status, over, measured)
+
 	r.made = <-done
 	r.err = <-scripted
 	r.seconds[phaseRun] = time.Since(r.from).Seconds()
+
+	close(over)
+	r.replication = <-measured
 	return r
 }
 

@@ -39,6 +39,8 @@ type report struct {
 	Assertions []asserted             `json:"assertions,omitempty"`
 	From       time.Duration          `json:"from"` // when the run phase began, since the begin of all
 	Whole      *hdrhistogram.Snapshot `json:"-"`    // of the run phase, from the intended start
+
+	Replication *replication `json:"replication,omitempty"` // nil if the target does not report it
 }
 
 // spread is a distribution of latencies.
@@ -216,6 +218,7 @@ func makeReport(a assessment) assessment {
 	if o.Seconds[phaseRun] > 0 {
 		r.Rate = float64(k.Requests) / o.Seconds[phaseRun]
 	}
+	r.Replication = o.Replication
 	r.ReadBack = inTheEnd(o.Back)
 	a.report = r
 	return a

@@ -51,7 +51,17 @@ func TestStatus(t *testing.T) {
 	becomes(2, "DOWN  at least ", "not counted", "nobody serves the shards")
 	c.start(1)
 	c.start(2)
-	becomes(0, "WELL", "24 with two copies")
+	becomes(0, "WELL", "24 with two copies", "ONE REPLICA", "counted by db-0")
+
+	var counted struct {
+		OneReplica struct{ Seconds, ObservedSeconds float64 }
+	}
+	_, text = askStatusOf(t, c.plan.HTTP, "-o", "json")
+	err := json.Unmarshal([]byte(text), &counted)
+	if one := counted.OneReplica; err != nil || one.Seconds <= 0 || one.Seconds >= one.ObservedSeconds {
+		t.Errorf("time on one replica after two kills: %+v, %v", one, err)
+	}
+
 	if code, text := askStatusOf(t, "127.0.0.1:1"); code != 3 || !strings.Contains(text, "cannot be asked") {
 		t.Errorf("without a gateway: exit code %d: %s", code, text)
 	}

@@ -49,6 +49,9 @@ func textOf(r report) string {
 		fmt.Fprintf(&b, "disk        it stood still %d times, at most for %v; %d late ones are explained by it\n",
 			g.Syncs, short(g.Sync), g.Struck)
 	}
+	if r.Replication != nil {
+		fmt.Fprintf(&b, "replicas    %v\n", r.Replication)
+	}
 	if h.Users > 0 {
 		fmt.Fprintf(&b, "histories   %d users, %d operations, %d writes without an answer: %d not linearizable, %d not decided; %d counts within bounds\n", h.Users, h.Operations, h.Open, h.Illegal, h.Unknown, r.Counts)
 	}

@@ -25,6 +25,7 @@ type nodeStatus struct {
 	Checks       []checkResult
 	Disk         diskStatus
 	TLS          struct{ Open string } // what strangers could do to it
+	OneReplica   *oneReplicaStatus     // nil in older releases
 }
 
 // heldReplica is what is read of a line of SHARDS.

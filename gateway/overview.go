@@ -21,6 +21,8 @@ type overview struct {
 	Shards     []shardOverview   `json:"shards"`
 	Changes    []changesOverview `json:"changes"` // of views, the newest first
 	Operations []operationRate   `json:"operations"`
+
+	OneReplica *oneReplicaOverview `json:"oneReplica,omitempty"` // nil if no node reports it
 }
 
 // nodeOverview is a node: what it says of itself, and how it is seen from here.
@@ -34,6 +36,8 @@ type nodeOverview struct {
 	Lacks  []checkResult `json:"lacks"` // the checks that do not hold
 	Disk   diskStatus    `json:"disk"`
 	Repair repairStatus  `json:"repair"`
+
+	OneReplica *oneReplicaStatus `json:"oneReplica,omitempty"` // nil if the node does not report it
 }
 
 // diskStatus is what a node says of its disk, in bytes.
@@ -170,7 +174,8 @@ func describeNodes(s survey) survey {
 	for i, m := range s.wiring.Members {
 		report, link := s.reports[i], s.links[i]
 		n := nodeOverview{Name: m.Name, State: "live", Build: report.Status.Build, Leads: report.Status.Leads,
-			Backs: report.Status.Backs, Disk: report.Status.Disk, Lacks: []checkResult{}}
+			Backs: report.Status.Backs, Disk: report.Status.Disk, Lacks: []checkResult{},
+			OneReplica: report.Status.OneReplica}
 		for _, check := range report.Status.Checks {
 			if !check.OK {
 				n.Lacks = append(n.Lacks, check)
@@ -191,6 +196,7 @@ func describeNodes(s survey) survey {
 		}
 		s.o.Nodes = append(s.o.Nodes, n)
 	}
+	s.o.OneReplica = clusterOneReplica(s.o.Nodes)
 	return s
 }
 

@@ -133,6 +133,7 @@ func tellStatus(out io.Writer, o overview) {
 	}
 	_ = table.Flush() // an output that takes nothing has nobody to tell
 	fmt.Fprintf(out, "\nSCRUB  %s\n", scrubSummary(o.Shards))
+	fmt.Fprintf(out, "\nONE REPLICA  %s\n", oneReplicaSummary(o.OneReplica))
 	if len(o.Changes) > 0 {
 		fmt.Fprint(out, "\nCHANGES OF VIEWS\n")
 	}

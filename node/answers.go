@@ -162,6 +162,7 @@ func lineStatus(wiring *wiring, _ []string) any {
 		status["raft"] = map[string]any{"leader": nodeName(&wiring.node, shard.NodeOf(c.Lead)), "term": c.Term,
 			"index": c.State.Index, "silent": c.Unhealthy}
 		status["repairs"], status["disk"] = len(repairs(&wiring.node, held)), diskLineOf(&wiring.storage)
+		status["oneReplica"] = askOneReplica(&wiring.Events)
 		status["purge"] = purgeStatusOf(&wiring.storage)
 	}
 	return status

@@ -27,6 +27,8 @@ type scrape struct {
 	store   store.Figures
 	conns   connStats
 	repairs []repairLine
+
+	oneReplica oneReplicaStatus
 }
 
 // sample is a value with its labels, those of the metric's table in their order.
@@ -94,6 +96,7 @@ func askReplicas(s scrape) scrape {
 	if s.wiring.Started {
 		s.held, s.views = holdings(&s.wiring.node, &s.wiring.handles), viewsStatus(&s.wiring.peers)
 		s.repairs = repairs(&s.wiring.node, s.held)
+		s.oneReplica = askOneReplica(&s.wiring.Events)
 	}
 	return s
 }

@@ -31,12 +31,15 @@ type events struct {
 	Joins  chan onlooker
 	Seats  chan struct{} // has an element for each connection that watches
 	Writes chan struct{} // and for each of them that wants to see writes: without one nothing is made of these
+
+	OneReplica chan chan<- oneReplicaStatus // queries runViews
 }
 
 // newEvents makes the channels.
 func newEvents() events {
 	e := events{Told: make(chan []happening, 1<<10), Missed: make(chan int, 1), Joins: make(chan onlooker),
-		Seats: make(chan struct{}, watchersMost), Writes: make(chan struct{}, watchersMost)}
+		Seats: make(chan struct{}, watchersMost), Writes: make(chan struct{}, watchersMost),
+		OneReplica: make(chan chan<- oneReplicaStatus)}
 	e.Missed <- 0
 	return e
 }

@@ -1,0 +1,53 @@
+package shard
+
+import "slices"
+
+// OneReplica counts the time that shards had no backup in sync, from the views that one process has learnt. It starts
+// with the first views after the start of the process, so time during which the process was down is not counted.
+// Times are in nanoseconds.
+type OneReplica struct {
+	// Observed is the time since the first views.
+	Observed int64
+	// Any is the part of Observed in which at least one shard of the cluster had no backup in sync. Every node
+	// measures the same quantity, so it must not be added up over nodes.
+	Any int64
+	// Led is the time without a backup in sync, added up over the shards that this node led. A shard has one leader,
+	// so the sum over nodes counts nothing twice. It is in seconds: nanoseconds of 1,024 shards overflow in 104 days.
+	Led float64
+
+	known bool  // views were learnt
+	at    int64 // the time up to which the counters are complete
+	any   bool  // a shard has no backup in sync now
+	led   int   // shards that this node leads without one now
+}
+
+// OneReplicaAt returns the counters at a later time, given that the views have not changed.
+func OneReplicaAt(c OneReplica, now int64) OneReplica {
+	if !c.known || now <= c.at {
+		return c
+	}
+
+	elapsed := now - c.at
+	c.at = now
+	c.Observed += elapsed
+	c.Led += float64(c.led) * float64(elapsed) / 1e9
+	if c.any {
+		c.Any += elapsed
+	}
+
+	return c
+}
+
+// OneReplicaAfter returns the counters of the node self after it has learnt views.
+func OneReplicaAfter(c OneReplica, views []View, self int, now int64) OneReplica {
+	if !c.known {
+		c.at = now
+	}
+	c = OneReplicaAt(c, now)
+
+	c.known = c.known || len(views) > 0
+	c.any = slices.ContainsFunc(views, func(v View) bool { return !v.InSync })
+	c.led = UnderReplicated(views, self)
+
+	return c
+}
