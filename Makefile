@@ -85,8 +85,9 @@ run: build ## builds, then runs three nodes and a gateway here; DATA=folder, ARG
 bench: build ## a minute of CRUD load with a kill and a restart in it, judged; RATE=operations a second, ARGS=further flags
 	@bin/bench run --cluster --rate $(RATE) --duration 60s --fault 'kill db-1 at 15s; start db-1 at 35s' --out $(RESULTS)/bench $(ARGS)
 
-chaos: build ## nodes are killed, paused and cut off under load, 200 times each; CHAOS=short does each twice, and a few kinds of failing disks; KINDS=disk: their disks fail; TLS=1: with TLS between the processes; EACH=how many
+chaos: build ## nodes are killed, paused and cut off under load, 200 times each, then 10 times under a noisy disk; CHAOS=short does each twice, and a few kinds of failing disks; KINDS=disk: their disks fail; TLS=1: with TLS between the processes; EACH=how many
 	@$(if $(TLS),bin/node certs init --if-missing --dir $(RESULTS)/certs && TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench chaos --each $(or $(EACH),$(if $(filter short,$(CHAOS)),2,200)) $(if $(KINDS),--kinds $(KINDS)) --out $(RESULTS)/chaos $(ARGS)
+	@$(if $(KINDS),,$(if $(TLS),TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench chaos --each $(or $(EACH),10) --kinds noisy --out $(RESULTS)/chaos-noisy $(ARGS))
 
 # The sources stay beside the binaries: the list of released interfaces is made from both.
 build-release: ## builds a released commit from the history, in bin/release-COMMIT; RELEASE=commit

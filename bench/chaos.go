@@ -19,12 +19,13 @@ type chaosCommand struct {
 	loadFlags
 	Rate   float64       `help:"Operations a second." default:"300"`
 	Each   int           `help:"How many faults of each kind." default:"200"`
-	Kinds  []string      `help:"Kinds of fault: kill, term, pause, cut (from peers, both ways), oneway, gateway (cut from it), all (kill -9 of all nodes); disk-…, slow-… and hang-… (docs/bench.md names them), or disk for all of those that hit one copy, disk-lone for those that hit the only one." default:"kill,term,pause,cut,oneway,gateway,all"`
+	Kinds  []string      `help:"Kinds of fault: kill, term, pause, cut (from peers, both ways), oneway, gateway (cut from it), all (kill -9 of all nodes); noisy and noisy-stall (all disks are slow, then a kill); disk-…, slow-…, hang-… and lag-sync (docs/bench.md names them), or disk for all of those that hit one copy, disk-lone for those that hit the only one." default:"kill,term,pause,cut,oneway,gateway,all"`
 	Round  int           `help:"Faults after which everything is read back and the histories are judged." default:"20"`
 	Nodes  int           `help:"Nodes of the cluster." default:"3"`
 	Bin    string        `help:"Folder of the binaries node and gateway (default: that of bench)." type:"path"`
 	InSync time.Duration `name:"in-sync" help:"How long the cluster may take after a fault until all shards are in sync." default:"60s"`
-	Strict bool          `help:"Requests beyond the budget fail the run too."`
+	Strict bool          `help:"Requests beyond the budget fail the run too, except in noisy trials; there, more than 5 % of the time on one replica does."`
+	Brief  bool          `help:"Each fault lasts 1.5 times the budget and the next one follows sooner; not for disk-… and noisy kinds."`
 	GoOn   bool          `name:"go-on" help:"After something wrong go on with a cluster anew, to see how often each kind of fault fails."`
 }
 
@@ -45,12 +46,15 @@ func (asked chaosCommand) Run(e ending) error {
 	}
 	c.Connections = connections
 	list := planTrials(c.Seed, kinds, c.Each, cluster.NodeNames(nodes))
+	if c.Brief {
+		list = briefTrials(list, c.Budget)
+	}
 	total := makeTrials(c, workloadOf(c.loadFlags, "crud"), list, e)
 	if total.Clusters == 0 {
 		return total.failed
 	}
 	v := chaosVerdict(total, c.Strict, len(list))
-	return publishChaos(total, chaosText(total)+disksText(total), v, filepath.Join(c.Out, "chaos.json"))
+	return publishChaos(total, chaosText(total)+disksText(total)+noisyText(total), v, filepath.Join(c.Out, "chaos.json"))
 }
 
 // publishChaos writes a report to a file and prints its summary. It returns the verdict as an error unless that is a
@@ -73,7 +77,7 @@ func publishChaos(total chaosReport, summary string, v verdict, path string) err
 // rest is made with another one, if it goes on.
 func makeTrials(c chaosCommand, w workload, list []trial, e ending) chaosReport {
 	l, spent := cluster.Own{End: func() {}}, true
-	disks := slices.ContainsFunc(list, func(t trial) bool { return isDisk(t.Kind) })
+	disks := slices.ContainsFunc(list, func(t trial) bool { return isDisk(t.Kind) || t.Kind == trialNoisyStall })
 	total := chaosReport{Began: time.Now(), Seed: c.Seed, Budget: c.Budget,
 		Kinds: map[string]faultCost{}, Disks: map[string]diskFaultCost{}, users: map[string]user{}}
 	for total.UsersSeed = w.Users; total.Faults < len(list); w.Users++ {
@@ -154,8 +158,10 @@ func chaosVerdict(r chaosReport, strict bool, wanted int) verdict {
 		return verdict{Code: exitUsage, Word: "it was ended early; nothing was wrong until then"}
 	case strict && len(r.Lagged) > 0:
 		return verdict{Code: exitLagged, Word: words[exitLagged] + ": " + r.Lagged[0], Reasons: r.Lagged}
-	case strict && r.Beyond > 0:
+	case strict && r.Beyond > lateUnderNoise(r):
 		return verdict{Code: exitBudget, Word: words[exitBudget]}
+	case strict && r.UnderNoise != nil && r.UnderNoise.Percent() > maxOneReplicaPercent:
+		return verdict{Code: exitAssert, Word: "FAIL: too long on one replica under noise"}
 	}
 	return verdict{Word: "PASS: nothing acknowledged was lost, and every history is linearizable"}
 }
@@ -186,7 +192,8 @@ func planRound(r chaosRound) chaosRound {
 	if onTerminal(os.Stderr) && !r.c.Quiet {
 		j.Show = showPlain(os.Stderr)
 	}
-	j.Script = trials(r.part, cluster.Site{Plan: r.own.Plan, Do: cluster.PerformBy(r.own.Orders), Limit: r.c.InSync})
+	site := cluster.Site{Plan: r.own.Plan, Do: cluster.PerformBy(r.own.Orders), Limit: r.c.InSync}
+	j.Script = trials(r.part, site, r.w)
 	if r.lone = isLone(r.part[0].Kind); r.lone {
 		j.Settle = min(j.Settle, loneSettle)
 	}

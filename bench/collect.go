@@ -35,6 +35,8 @@ type event struct {
 	Err  string        `json:"error,omitempty"`
 	Heal bool          `json:"heal,omitempty"` // it takes back what another one did
 	Disk *found        `json:"disk,omitempty"` // what a trial of a disk has shown, with its last event
+
+	Noisy *noisyTrial `json:"noisy,omitempty"` // likewise of a noisy trial
 }
 
 // outcome is all that a run has seen.

@@ -44,13 +44,14 @@ const (
 	trialSlowSync = "slow-sync"
 	trialHangRead = "hang-read"
 	trialHangSync = "hang-sync"
+	trialLagSync  = "lag-sync" // always so slow that the node must be taken over, unlike slow-sync
 )
 
 // diskKinds are all of these, in the order in which a group of them is tried. The list never changes.
 var diskKinds = []string{trialFlipLog, trialFlipTable, trialFlipManifest, trialFlipCurrent, trialFlipOptions,
 	trialReadError, trialWriteError, trialSyncError, trialShort, trialFull, trialOldCopy, trialTorn, trialIdleHang,
 	trialLoneLog, trialLoneTable, trialLoneManifest, trialLoneCurrent, trialLoneCopy, trialLoneTorn,
-	trialSlowRead, trialSlowSync, trialHangRead, trialHangSync}
+	trialSlowRead, trialSlowSync, trialHangRead, trialHangSync, trialLagSync}
 
 // The times of a disk's fault, and of one of a lone leader's.
 var (
@@ -83,7 +84,7 @@ func kindsOf(words []string) ([]string, error) {
 			return !strings.HasPrefix(kind, word+"-") || isLone(kind) && !strings.HasPrefix(word, "disk-lone")
 		})
 		if len(group) == 0 {
-			return nil, fmt.Errorf("%w: --kinds: expected kill, term, pause, cut, oneway, gateway, all, or %s, "+
+			return nil, fmt.Errorf("%w: --kinds: expected kill, term, pause, cut, oneway, gateway, all, noisy, noisy-stall, or %s, "+
 				"or a group of these such as disk, disk-flip or disk-lone, found %q",
 				errSettings, strings.Join(diskKinds, ", "), word)
 		}
@@ -109,6 +110,7 @@ var diskStages = map[string]func(t trial, names []string) []stage{
 	trialReadError: ruleStages, trialWriteError: ruleStages, trialSyncError: ruleStages, trialShort: ruleStages,
 	trialFull:     ruleStages,
 	trialSlowRead: ruleStages, trialSlowSync: ruleStages, trialHangRead: ruleStages, trialHangSync: ruleStages,
+	trialLagSync: ruleStages,
 }
 
 // way returns one of n ways in which a trial can go, by its random draw; each purpose uses bits of its own.
@@ -268,6 +270,9 @@ func ruleOf(t trial) cluster.Rule {
 	case trialFull:
 		return cluster.Rule{Ops: cluster.OpsWrite | cluster.OpsAllocate, Files: cluster.FilesAll,
 			Action: cluster.ActFail, Error: syscall.ENOSPC}
+	case trialLagSync:
+		late := time.Duration(100+way(t, 3, 201)) * time.Millisecond
+		return cluster.Rule{Ops: cluster.OpsSync, Files: cluster.FilesAll, Action: cluster.ActSlow, Slow: late}
 	case trialSlowRead, trialSlowSync:
 		ops := map[string]uint64{trialSlowRead: cluster.OpsRead, trialSlowSync: cluster.OpsSync}[t.Kind]
 		late := []time.Duration{5, 20, 80, 300}[way(t, 3, 4)] * time.Millisecond

@@ -42,6 +42,7 @@
 //	zipf.go      popular users are asked for more often (pure)
 //	trial.go     faults at random moments: seed → trials, and their script
 //	disktrial.go the kinds of fault of a disk: trial → stages (pure)
+//	noisy.go     trials in which all disks are slow and a node is killed
 //	fault.go     a timeline of faults: text → steps (pure)
 //	timeline.go  steps at fixed times, and steps that are commands of the shell
 //

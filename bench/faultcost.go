@@ -41,6 +41,8 @@ type chaosReport struct {
 	failed    error                    // why there is no further cluster
 
 	Replication *replication `json:"replication,omitempty"` // of all rounds, faults included
+	UnderNoise  *replication `json:"underNoise,omitempty"`  // of the noisy trials, before their kills
+	Noisy       []noisyTrial `json:"noisyTrials,omitempty"`
 }
 
 // faultCost is what the faults of one kind cost, a number for each fault.
@@ -143,6 +145,7 @@ func addRound(r chaosReport, one report, stalls []stall) chaosReport {
 	}
 	r.Replication = addReplication(r.Replication, one.Replication)
 	r = addDisks(r, one.Faults)
+	r = addNoisy(r, one.Faults)
 	for i, f := range one.Faults {
 		if f.Heal {
 			continue

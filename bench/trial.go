@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"tandem/bench/cluster"
@@ -49,6 +50,8 @@ var lengths = map[string][2]time.Duration{
 	trialLoneCopy: loneLength, trialLoneTorn: loneLength,
 	trialIdleHang: idleLength,
 	trialSlowRead: diskLength, trialSlowSync: diskLength, trialHangRead: diskLength, trialHangSync: diskLength,
+	trialLagSync: diskLength,
+	trialNoisy:   {10 * time.Second, 12 * time.Second}, trialNoisyStall: {2 * time.Second, 3 * time.Second},
 }
 
 // planTrials returns so many trials of each kind, as kindsOf gives them, in random order: a pure function of the seed.
@@ -61,7 +64,7 @@ func planTrials(seed uint64, kinds []string, each int, names []string) []trial {
 				Quiet: 200*time.Millisecond + time.Duration(chance.Int64N(int64(800*time.Millisecond))),
 				Lasts: length[0] + time.Duration(chance.Int64N(int64(length[1]-length[0]))),
 				Order: chance.Perm(len(names))}
-			if isDisk(kind) {
+			if isDisk(kind) || isNoisy(kind) {
 				t.Draw = chance.Uint64()
 			}
 			all = append(all, t)
@@ -72,6 +75,22 @@ func planTrials(seed uint64, kinds []string, each int, names []string) []trial {
 		return map[bool]int{true: 1}[isLone(a.Kind)] - map[bool]int{true: 1}[isLone(b.Kind)]
 	})
 	return all
+}
+
+// briefTrials makes trials as short as a test of the takeover allows: each fault lasts 1.5 budgets, so a request that
+// waits for its end is late. Kinds that need their time keep it.
+func briefTrials(list []trial, budget time.Duration) []trial {
+	list = slices.Clone(list)
+	for i, t := range list {
+		if isNoisy(t.Kind) || strings.HasPrefix(t.Kind, "disk-") {
+			continue
+		}
+
+		list[i].Quiet = t.Quiet / 4
+		list[i].Lasts = budget * 3 / 2
+	}
+
+	return list
 }
 
 // stepsOf returns what a trial does at its begin and at its end. The steps of one end are done at once.
@@ -109,17 +128,21 @@ type trialRun struct {
 	begin  time.Time
 	events chan<- event
 	quit   <-chan struct{}
+
+	workload workload // that runs meanwhile
 }
 
 // trials makes a script of trials, one after the other: each waits until the cluster is in sync again after the one
 // before.
-func trials(list []trial, at cluster.Site) script {
+func trials(list []trial, at cluster.Site, w workload) script {
 	return func(begin, _ time.Time, events chan<- event, quit <-chan struct{}, ended chan<- error) {
 		for _, t := range list {
-			done, r := make(chan error, 1), trialRun{t, at, begin, events, quit}
+			done, r := make(chan error, 1), trialRun{t, at, begin, events, quit, w}
 			switch {
 			case isDisk(t.Kind):
 				go tryDiskFault(r, done)
+			case isNoisy(t.Kind):
+				go tryNoisy(r, done)
 			case t.Kind == trialWipe:
 				go tryWipe(r, done)
 			default:

@@ -1,0 +1,89 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+// A noisy neighbour writes and syncs a file of noiseMiB, pauses, and starts again.
+const (
+	noiseMiB   = 200
+	noisePause = time.Second
+)
+
+// The length of a stall of all disks, and the time between two.
+const (
+	minStall   = 100 * time.Millisecond
+	maxStall   = 300 * time.Millisecond
+	stallPause = 200 * time.Millisecond
+)
+
+// WriteNoise keeps the disk under a cluster's directory busy until stop is closed, and removes its file.
+func WriteNoise(p Plan, stop <-chan struct{}) error {
+	path := filepath.Join(p.Dir, "noise")
+	defer os.Remove(path)
+
+	for {
+		if err := writeSynced(path); err != nil {
+			return fmt.Errorf("%w: write noise: %w", ErrOwn, err)
+		}
+
+		select {
+		case <-stop:
+			return nil
+		case <-time.After(noisePause):
+		}
+	}
+}
+
+// writeSynced replaces a file by noiseMiB of zeros and syncs it.
+func writeSynced(path string) error {
+	file, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+
+	block := make([]byte, 1<<20)
+	for range noiseMiB {
+		if _, err = file.Write(block); err != nil {
+			return err
+		}
+	}
+
+	return file.Sync()
+}
+
+// StallDisks repeatedly hangs the syncs of all nodes at the same time, until stop is closed. The nodes must run under
+// the shim. The lengths of the stalls are a function of the seed.
+func StallDisks(p Plan, seed uint64, stop <-chan struct{}) error {
+	random := rand.New(rand.NewPCG(seed, 0))
+
+	for {
+		err := setRules(p, Rule{Ops: OpsSync, Files: FilesAll, Action: ActHang})
+		time.Sleep(minStall + time.Duration(random.Int64N(int64(maxStall-minStall))))
+		if err = errors.Join(err, setRules(p, Rule{})); err != nil {
+			return err
+		}
+
+		select {
+		case <-stop:
+			return nil
+		case <-time.After(stallPause):
+		}
+	}
+}
+
+// setRules gives all nodes the same rule.
+func setRules(p Plan, r Rule) error {
+	var err error
+	for _, name := range p.Names {
+		err = errors.Join(err, SetRule(ControlFile(p, name), r))
+	}
+
+	return err
+}
