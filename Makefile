@@ -40,7 +40,7 @@ RELEASE := ad09b6c
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build run bench chaos build-release upgrade test console-test race lint fuzz sim planted images sbom compose-test clean
+.PHONY: help deps test-deps build run bench overload chaos build-release upgrade test console-test race lint fuzz sim planted images sbom compose-test clean
 
 help: ## lists the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' Makefile
@@ -84,6 +84,9 @@ run: build ## builds, then runs three nodes and a gateway here; DATA=folder, ARG
 # bench's exit codes, which make prints as "Error n": 2 the budget was missed, 3 wrong answers, 4 this machine was too busy to judge.
 bench: build ## a minute of CRUD load with a kill and a restart in it, judged; RATE=operations a second, ARGS=further flags
 	@bin/bench run --cluster --rate $(RATE) --duration 60s --fault 'kill db-1 at 15s; start db-1 at 35s' --out $(RESULTS)/bench $(ARGS)
+
+overload: build ## goodput with 256 to 8,000 connections, and an open loop at twice the peak, judged; ARGS=further flags
+	@bin/bench overload --out $(RESULTS)/overload $(ARGS)
 
 chaos: build ## nodes are killed, paused and cut off under load, 200 times each, then 10 times under a noisy disk; CHAOS=short does each twice, and a few kinds of failing disks; KINDS=disk: their disks fail; TLS=1: with TLS between the processes; EACH=how many
 	@$(if $(TLS),bin/node certs init --if-missing --dir $(RESULTS)/certs && TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench chaos --each $(or $(EACH),$(if $(filter short,$(CHAOS)),2,200)) $(if $(KINDS),--kinds $(KINDS)) --out $(RESULTS)/chaos $(ARGS)

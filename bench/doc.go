@@ -4,6 +4,7 @@
 //	bench run       loads a cluster and judges it: budget, faults, wrong answers
 //	bench compare   loads two services in turn, and shows how they stand to each other
 //	bench chaos     the same for a cluster of its own, whose nodes and disks are made to fail again and again
+//	bench overload  goodput against the number of connections, and an open loop at twice the peak
 //	bench upgrade   the same for a cluster of its own that is upgraded from a release, one process at a time
 //	bench verify    compares the digests of both replicas of every shard
 //	bench space     bytes on disk over bytes of the users' JSON
@@ -28,6 +29,7 @@
 //	run.go       bench run: settings, cluster, job, report
 //	compare.go   bench compare: rounds, ratios
 //	chaos.go     bench chaos: rounds of faults, and the final checks
+//	overload.go  bench overload, with overloadjudge.go (pure) and overloadreport.go; its generator is bench/httpload
 //	upgrade.go   bench upgrade; its steps are in upgradeplan.go (pure) and upgradewipe.go
 //	verify.go    bench verify
 //	space.go     bench space

@@ -15,20 +15,21 @@ import (
 // settings are the command line. Each flag can also be given in the environment, as TANDEM_BENCH_, the command and its
 // name.
 type settings struct {
-	Run     runCommand       `cmd:"" help:"Load a cluster on a schedule and judge it: budget, faults, wrong answers."`
-	Compare compareCommand   `cmd:"" help:"Load two services in turn and show how their latencies stand to each other."`
-	Chaos   chaosCommand     `cmd:"" help:"Load a cluster of its own while its nodes are killed, paused and cut off, and judge what it answered."`
-	Upgrade upgradeCommand   `cmd:"" help:"Upgrade a cluster of its own under load, one process at a time, and check its responses."`
-	Verify  verifyCommand    `cmd:"" help:"Compare the digests of both replicas of every shard."`
-	Space   spaceCommand     `cmd:"" help:"Bytes on disk over bytes of the users' JSON."`
-	Micro   microCommand     `cmd:"" help:"Nodes touched by each operation in clusters of several sizes."`
-	Cluster clusterCommand   `cmd:"" help:"Start a cluster on this machine; Ctrl-C stops it."`
-	Stop    stopCommand      `cmd:"" help:"Stop a cluster that was started with --detach."`
-	Fill    fillCommand      `cmd:"" help:"Create users through REST."`
-	Pages   pagesCommand     `cmd:"" help:"Measure LIST at offset 0 and near the end."`
-	Wire    inspect.Commands `cmd:"" help:"Look at what the processes say to each other, and talk to nodes."`
-	Version kong.VersionFlag `help:"Say which program this is, and exit." env:"-"`
-	Guard   guardCommand     `cmd:"" hidden:"" help:"Ends a cluster when the bench that runs it is gone."`
+	Run      runCommand       `cmd:"" help:"Load a cluster on a schedule and judge it: budget, faults, wrong answers."`
+	Compare  compareCommand   `cmd:"" help:"Load two services in turn and show how their latencies stand to each other."`
+	Chaos    chaosCommand     `cmd:"" help:"Load a cluster of its own while its nodes are killed, paused and cut off, and judge what it answered."`
+	Overload overloadCommand  `cmd:"" help:"Measure goodput against the number of connections, and latency and recovery at twice the peak."`
+	Upgrade  upgradeCommand   `cmd:"" help:"Upgrade a cluster of its own under load, one process at a time, and check its responses."`
+	Verify   verifyCommand    `cmd:"" help:"Compare the digests of both replicas of every shard."`
+	Space    spaceCommand     `cmd:"" help:"Bytes on disk over bytes of the users' JSON."`
+	Micro    microCommand     `cmd:"" help:"Nodes touched by each operation in clusters of several sizes."`
+	Cluster  clusterCommand   `cmd:"" help:"Start a cluster on this machine; Ctrl-C stops it."`
+	Stop     stopCommand      `cmd:"" help:"Stop a cluster that was started with --detach."`
+	Fill     fillCommand      `cmd:"" help:"Create users through REST."`
+	Pages    pagesCommand     `cmd:"" help:"Measure LIST at offset 0 and near the end."`
+	Wire     inspect.Commands `cmd:"" help:"Look at what the processes say to each other, and talk to nodes."`
+	Version  kong.VersionFlag `help:"Say which program this is, and exit." env:"-"`
+	Guard    guardCommand     `cmd:"" hidden:"" help:"Ends a cluster when the bench that runs it is gone."`
 }
 
 func main() {

@@ -18,6 +18,7 @@ type OwnSettings struct {
 	Nodes, Shards int
 	Bin, Dir      string
 	Disks         bool // they can fail, too
+	Direct        bool // no proxies between the processes: connections cannot be cut, and cost bench no CPU
 	Early         <-chan struct{}
 	Running       chan string
 }
@@ -43,7 +44,8 @@ type opening struct {
 // openStages open an own cluster, one after the other, until one fails. The list never changes.
 var openStages = []func(opening) opening{emptyFolder, planOwn, shimOwn, proxyOwn, guardOwn, startOwn}
 
-// OpenOwn starts a cluster in an empty folder, every connection through a link. If it could not, Err says why.
+// OpenOwn starts a cluster in an empty folder, every connection through a link unless it is Direct. If it could not,
+// Err says why.
 func OpenOwn(set OwnSettings) Own {
 	o := opening{set: set, free: func() {}}
 	o.own = Own{Orders: make(chan Order), Short: make(chan error, 16), End: func() {}}
@@ -88,6 +90,10 @@ func shimOwn(o opening) opening {
 
 // proxyOwn puts a link into every connection.
 func proxyOwn(o opening) opening {
+	if o.set.Direct {
+		return o
+	}
+
 	o.own.Plan, o.links, o.own.Err = throughProxies(o.own.Plan, o.own.Short)
 	return o
 }

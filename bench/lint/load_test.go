@@ -30,7 +30,7 @@ const root = "../.."
 // ourPackages are our packages in the order in which they may depend on each other, as go's commands name them.
 var ourPackages = []string{"./wire", "./wire/proc", "./shard", "./shard/replica", "./shard/lease", "./shard/views",
 	"./wire/certs", "./wire/peer", "./node/wal", "./node/store", "./node/migrate",
-	"./node", "./gateway", "./bench/cluster",
+	"./node", "./gateway", "./bench/cluster", "./bench/httpload",
 	"./bench/inspect", "./bench/pgrest", "./bench", "./bench/lint"}
 
 // housePackage is one of our packages, parsed and typed.

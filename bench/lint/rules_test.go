@@ -23,23 +23,24 @@ const (
 // bannedImports are the packages that a package of ours must not import, by path or by the path's beginning before a
 // slash.
 var bannedImports = map[string][]string{
-	"wire":          {"sync", rocksDB},
-	"wire/proc":     {"sync", rocksDB},
-	"wire/certs":    {"sync", rocksDB, raftCore},
-	"wire/peer":     {"sync", rocksDB, raftCore},
-	"shard":         {"sync", rocksDB, "time", "net", "os", "math/rand", raftCore},
-	"shard/replica": {"sync", rocksDB, "time", "net", "os", "math/rand", raftCore},
-	"shard/lease":   {"sync", rocksDB, "time", "net", "os", "math/rand", raftCore},
-	"shard/views":   {"sync", rocksDB, "time", "net", "os", "math/rand"},
-	"node/store":    {"sync", "net"},
-	"node/migrate":  {"sync", "net"},
-	"node/wal":      {"sync", rocksDB, "time", "net", "os", "math/rand", raftCore},
-	"node/restore":  {"sync", rocksDB, "net", raftCore},
-	"node":          {"sync", rocksDB},
-	"gateway":       {"sync", rocksDB, raftCore},
-	"bench/cluster": {"sync", rocksDB},
-	"bench/inspect": {"sync", rocksDB, raftCore},
-	"bench":         {"sync", rocksDB},
+	"wire":           {"sync", rocksDB},
+	"wire/proc":      {"sync", rocksDB},
+	"wire/certs":     {"sync", rocksDB, raftCore},
+	"wire/peer":      {"sync", rocksDB, raftCore},
+	"shard":          {"sync", rocksDB, "time", "net", "os", "math/rand", raftCore},
+	"shard/replica":  {"sync", rocksDB, "time", "net", "os", "math/rand", raftCore},
+	"shard/lease":    {"sync", rocksDB, "time", "net", "os", "math/rand", raftCore},
+	"shard/views":    {"sync", rocksDB, "time", "net", "os", "math/rand"},
+	"node/store":     {"sync", "net"},
+	"node/migrate":   {"sync", "net"},
+	"node/wal":       {"sync", rocksDB, "time", "net", "os", "math/rand", raftCore},
+	"node/restore":   {"sync", rocksDB, "net", raftCore},
+	"node":           {"sync", rocksDB},
+	"gateway":        {"sync", rocksDB, raftCore},
+	"bench/cluster":  {"sync", rocksDB},
+	"bench/httpload": {"sync", rocksDB},
+	"bench/inspect":  {"sync", rocksDB, raftCore},
+	"bench":          {"sync", rocksDB},
 }
 
 // The libraries that one package knows only.
@@ -63,7 +64,7 @@ var allowedImports = map[string][]string{
 	"gateway":       {"wire", "wire/proc", "wire/certs", "wire/peer", "shard"},
 	"bench/cluster": {"shard", "node/wal"},
 	"bench/inspect": {"wire", "wire/proc", "wire/certs", "wire/peer", "shard", "bench/cluster"},
-	"bench":         {"wire", "wire/proc", "shard", "bench/cluster", "bench/inspect"},
+	"bench":         {"wire", "wire/proc", "shard", "bench/cluster", "bench/inspect", "bench/httpload"},
 }
 
 // checkImports holds who may import what.

@@ -1,0 +1,264 @@
+package httpload
+
+import (
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// connState is what a connection is waiting for.
+type connState uint8
+
+const (
+	closed  connState = iota // its turn to be dialled
+	refused                  // the next sweep, so that a server that is down is not dialled in a tight loop
+	dialing
+	idle
+	writing // room for the rest of its request
+	reading
+	ended // the end of the turn, when it is closed
+)
+
+// conn is one connection. It has at most one request in flight.
+type conn struct {
+	fd        int
+	state     connState
+	due, sent time.Duration
+	written   int    // bytes of the request
+	received  []byte // of an incomplete response
+	failure   string // why its request failed
+}
+
+// dialSome starts to establish some of the missing connections. An error means that this machine lacks something.
+func dialSome(l *loop) error {
+	if len(l.undialed) == 0 {
+		return nil
+	}
+
+	ip, port := l.load.Addr.Addr().Unmap(), int(l.load.Addr.Port())
+	family, addr := unix.AF_INET6, unix.Sockaddr(&unix.SockaddrInet6{Addr: ip.As16(), Port: port})
+	if ip.Is4() {
+		family, addr = unix.AF_INET, &unix.SockaddrInet4{Addr: ip.As4(), Port: port}
+	}
+
+	keep := max(0, len(l.undialed)-batchSize)
+	batch := l.undialed[keep:]
+	l.undialed = l.undialed[:keep]
+
+	for _, i := range batch {
+		fd, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+		if err != nil {
+			return fmt.Errorf("open socket: %w", err)
+		}
+		l.conns[i] = conn{fd: fd, state: dialing}
+
+		// Close with a reset: tens of thousands of sockets in TIME_WAIT would use up the ports of the next run.
+		err = unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
+		if err == nil {
+			err = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
+		}
+		if err == nil {
+			err = unix.Connect(fd, addr)
+		}
+		if err == nil || err == unix.EINPROGRESS {
+			err = unix.EpollCtl(l.epoll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLOUT, Fd: int32(i)})
+		}
+		if err != nil {
+			return fmt.Errorf("connect to %v: %w", l.load.Addr, err)
+		}
+	}
+
+	return nil
+}
+
+// finishDial handles the outcome of a dial.
+func finishDial(l *loop, i int) {
+	c := &l.conns[i]
+
+	code, err := unix.GetsockoptInt(c.fd, unix.SOL_SOCKET, unix.SO_ERROR)
+	if err == nil && code != 0 {
+		err = unix.Errno(code)
+	}
+	if err == nil {
+		err = unix.EpollCtl(l.epoll, unix.EPOLL_CTL_MOD, c.fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(i)})
+	}
+	if err != nil {
+		_ = unix.EpollCtl(l.epoll, unix.EPOLL_CTL_DEL, c.fd, nil) // see closeEnded
+		_ = unix.Close(c.fd)
+		c.state = refused
+		noteFailure(l, err.Error())
+		return
+	}
+
+	c.state = idle
+	l.idle = append(l.idle, i)
+}
+
+// takeIdle returns the connection that became idle last, or -1.
+func takeIdle(l *loop) int {
+	for len(l.idle) > 0 {
+		i := l.idle[len(l.idle)-1]
+		l.idle = l.idle[:len(l.idle)-1]
+		if l.conns[i].state == idle {
+			return i
+		}
+	}
+
+	return -1
+}
+
+// write starts a request on an idle connection, or continues one that did not fit into the socket.
+func write(l *loop, i int) {
+	c := &l.conns[i]
+	wasWriting := c.state == writing
+	if !wasWriting {
+		c.sent, c.written = time.Since(l.begin), 0
+		l.inFlight++
+	}
+
+	n, err := unix.Write(c.fd, l.load.Request[c.written:])
+	if err == unix.EAGAIN {
+		n, err = 0, nil
+	}
+	c.written += n
+
+	events := uint32(unix.EPOLLIN)
+	if c.state = reading; c.written < len(l.load.Request) {
+		c.state, events = writing, unix.EPOLLOUT
+	}
+	if err == nil && wasWriting != (c.state == writing) {
+		err = unix.EpollCtl(l.epoll, unix.EPOLL_CTL_MOD, c.fd, &unix.EpollEvent{Events: events, Fd: int32(i)})
+	}
+	if err != nil {
+		end(l, i, err.Error())
+	}
+}
+
+// read reads from a connection, and counts the response if it is complete.
+func read(l *loop, i int) {
+	c := &l.conns[i]
+
+	n, err := unix.Read(c.fd, l.buffer)
+	switch {
+	case err == unix.EAGAIN:
+		return
+	case c.state == idle: // a server may close an idle connection
+		end(l, i, "")
+		return
+	case err != nil:
+		end(l, i, err.Error())
+		return
+	case n == 0:
+		end(l, i, "the server closed the connection")
+		return
+	}
+
+	data := l.buffer[:n]
+	if c.received != nil {
+		data = append(c.received, data...)
+	}
+	r, err := parseResponse(data)
+	if err != nil {
+		end(l, i, err.Error())
+		return
+	}
+	if r.status == 0 {
+		c.received = append([]byte(nil), data...)
+		return
+	}
+
+	now := time.Since(l.begin)
+	one := classify(l, c, r.status, now)
+	if count(l, c.due, one) && one.Good > 0 {
+		_ = l.result.Latency.RecordValue((now - c.due).Microseconds()) // timeouts keep it in range
+	}
+	if one.Failed > 0 {
+		noteFailure(l, "status "+strconv.Itoa(r.status))
+	}
+	l.result.Acknowledged += one.Good
+	l.inFlight--
+
+	if r.closes {
+		end(l, i, "")
+		return
+	}
+
+	c.state, c.received = idle, nil
+	l.idle = append(l.idle, i)
+}
+
+// classify returns what a response counts as.
+func classify(l *loop, c *conn, status int, now time.Duration) Counts {
+	switch {
+	case status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable:
+		return Counts{Rejected: 1}
+	case status >= http.StatusMultipleChoices:
+		return Counts{Failed: 1}
+	case l.drained-c.sent > l.load.Budget:
+		return Counts{Good: 1, Late: 1}
+	case now-c.due > l.load.Budget:
+		return Counts{Good: 1, Delayed: 1}
+	}
+
+	return Counts{Good: 1}
+}
+
+// count adds a request to the result, and reports whether it belongs to Load.Duration.
+func count(l *loop, due time.Duration, one Counts) bool {
+	slot := &l.result.Slots[min(int(due/SlotWidth), len(l.result.Slots)-1)]
+	*slot = add(*slot, one)
+
+	if due >= l.load.Duration || l.load.Rate == 0 && l.finished {
+		return false
+	}
+	l.result.Counts = add(l.result.Counts, one)
+
+	return true
+}
+
+// end marks a connection for replacement. A failure means that its request in flight has failed.
+func end(l *loop, i int, failure string) {
+	l.conns[i].state, l.conns[i].failure = ended, failure
+	l.ended = append(l.ended, i)
+}
+
+func noteFailure(l *loop, reason string) {
+	if l.result.Failure == "" {
+		l.result.Failure = reason
+	}
+}
+
+// closeEnded closes the connections that have ended, and queues them to be dialled again.
+func closeEnded(l *loop) {
+	for _, i := range l.ended {
+		c := l.conns[i]
+		if c.failure != "" {
+			count(l, c.due, Counts{Failed: 1})
+			noteFailure(l, c.failure)
+			l.inFlight--
+		}
+
+		// Closing alone leaves it in the epoll set while a child process that is being started holds a copy.
+		_ = unix.EpollCtl(l.epoll, unix.EPOLL_CTL_DEL, c.fd, nil)
+		_ = unix.Close(c.fd)
+
+		l.conns[i] = conn{}
+		l.undialed = append(l.undialed, i)
+	}
+
+	l.ended = l.ended[:0]
+}
+
+// closeAll releases the descriptors of a run.
+func closeAll(l *loop) {
+	for _, c := range l.conns {
+		if c.state != closed && c.state != refused {
+			_ = unix.Close(c.fd)
+		}
+	}
+
+	_ = unix.Close(l.epoll)
+}

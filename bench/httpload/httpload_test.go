@@ -1,0 +1,128 @@
+package httpload
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+func TestResponsesAreParsedInAnyPieces(t *testing.T) {
+	for text, want := range map[string]response{
+		"HTTP/1.1 201 Created\r\nContent-Length: 2\r\n\r\n{}":                       {201, false},
+		"HTTP/1.1 503 Busy\r\nconnection: Close\r\ncontent-length:0\r\n\r\n":        {503, true},
+		"HTTP/1.1 204 No Content\r\n\r\n":                                           {204, false},
+		"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n": {200, false},
+	} {
+		for n := range len(text) {
+			if r, err := parseResponse([]byte(text[:n])); r.status != 0 || err != nil {
+				t.Errorf("%q is incomplete, but gives %+v, %v", text[:n], r, err)
+			}
+		}
+		if r, err := parseResponse([]byte(text)); r != want || err != nil {
+			t.Errorf("%q: %+v, %v; want %+v", text, r, err, want)
+		}
+	}
+
+	for _, text := range []string{"\r\n\r\n", "SSH-2.0\r\n\r\n", "HTTP/1.1 \r\n\r\n",
+		"HTTP/1.1 200 OK\r\nContent-Length: -1\r\n\r\n", "HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\nab"} {
+		if r, err := parseResponse([]byte(text)); !errors.Is(err, errResponse) {
+			t.Errorf("%q: %+v, %v", text, r, err)
+		}
+	}
+}
+
+// loadOn returns a short load on a server, whose requests have a body of a size.
+func loadOn(t *testing.T, size int, handler http.HandlerFunc) Load {
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+
+	request := fmt.Sprintf("POST / HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s", size, strings.Repeat("n", size))
+	return Load{Addr: netip.MustParseAddrPort(server.Listener.Addr().String()), Request: []byte(request), Connections: 8,
+		Duration: 300 * time.Millisecond, Budget: time.Minute, Timeout: time.Minute}
+}
+
+func allSlots(r Result) (sum Counts) {
+	for _, slot := range r.Slots {
+		sum = add(sum, slot)
+	}
+
+	return sum
+}
+
+func TestCountsAgreeWithTheServer(t *testing.T) {
+	for name, c := range map[string]struct {
+		rate float64
+		size int
+	}{"closed loop": {0, 10}, "open loop": {1000, 10}, "requests larger than a socket's buffer": {0, 8 << 20}} {
+		var requests, good, rejected, failed atomic.Uint64
+		load := loadOn(t, c.size, func(w http.ResponseWriter, r *http.Request) {
+			if n, _ := io.Copy(io.Discard, r.Body); n != int64(c.size) {
+				t.Errorf("%s: a body of %d bytes", name, n)
+			}
+
+			switch requests.Add(1) % 5 {
+			case 0:
+				rejected.Add(1)
+				w.Header().Set("Connection", "close")
+				w.WriteHeader(http.StatusServiceUnavailable)
+			case 1:
+				failed.Add(1)
+				panic(http.ErrAbortHandler)
+			case 2:
+				good.Add(1)
+				_, _ = w.Write(make([]byte, 100_000)) // chunked, and more than one read
+			default:
+				good.Add(1)
+			}
+		})
+		if load.Rate = c.rate; c.rate > 0 {
+			load.TailRate, load.Tail = 100, 100*time.Millisecond
+		}
+
+		r, err := Run(load)
+		got := allSlots(r)
+		if err != nil || got.Sent() == 0 || got.Good != good.Load() || got.Rejected != rejected.Load() ||
+			got.Failed != failed.Load() || r.Acknowledged != got.Good {
+			t.Errorf("%s: %+v, %v; the server counted %d, %d and %d", name, got, err, good.Load(), rejected.Load(), failed.Load())
+		}
+
+		if c.rate > 0 && (got.Sent()+got.Blocked+got.Skipped != 310 || r.Sent()+r.Blocked+r.Skipped != 300) {
+			t.Errorf("%s: %+v, with the tail %+v; 300 and 310 were due", name, r.Counts, got)
+		}
+	}
+}
+
+func TestAnOpenLoopDoesNotWaitForASilentServer(t *testing.T) {
+	load := loadOn(t, 0, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	load.Rate, load.Timeout = 1000, 400*time.Millisecond
+
+	r, err := Run(load)
+	if err != nil || r.Good != 0 || r.Failed > 8 || r.Failed+r.Blocked+r.Skipped != 300 {
+		t.Errorf("%+v, %v; want at most 8 timeouts, and the rest of 300 not sent", r.Counts, err)
+	}
+}
+
+func TestLatenessIsBlamedOnTheServerOnlyIfCertain(t *testing.T) {
+	const ms = time.Millisecond
+
+	for name, c := range map[string]struct {
+		sent, drained time.Duration
+		want          Counts
+	}{
+		"the server was slow":     {0, 990 * ms, Counts{Good: 1, Late: 1}},
+		"it was sent late":        {900 * ms, 990 * ms, Counts{Good: 1, Delayed: 1}},
+		"the response was unread": {0, 100 * ms, Counts{Good: 1, Delayed: 1}},
+	} {
+		l := &loop{load: Load{Budget: 250 * ms}, drained: c.drained}
+		if got := classify(l, &conn{sent: c.sent}, http.StatusCreated, time.Second); got != c.want {
+			t.Errorf("%s: %+v, want %+v", name, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,85 @@
+package httpload
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+)
+
+// SlotWidth is the resolution of Result.Slots.
+const SlotWidth = 50 * time.Millisecond
+
+// Load describes a run.
+type Load struct {
+	Addr        netip.AddrPort
+	Request     []byte
+	Connections int
+	Duration    time.Duration
+	Budget      time.Duration // a successful response that takes longer is late
+	Timeout     time.Duration // a request that takes longer fails, and its connection is replaced
+	Stop        <-chan struct{}
+
+	// Rate is the requests per second of an open loop. With 0 the loop is closed: each connection sends its next
+	// request as soon as it has a response, even after a rejection.
+	Rate float64
+
+	// An open loop continues at TailRate for Tail, on the same connections. The tail appears only in Result.Slots.
+	TailRate float64
+	Tail     time.Duration
+}
+
+// Counts is what became of some requests.
+type Counts struct {
+	Good     uint64 `json:"good"`     // 2xx
+	Rejected uint64 `json:"rejected"` // 429 or 503
+	Failed   uint64 `json:"failed"`   // another status, a timeout or a broken connection
+
+	// Good responses beyond the budget, from the intended send time. Delayed ones may have been in time but for the
+	// generator's own lag; late ones were not.
+	Late    uint64 `json:"late"`
+	Delayed uint64 `json:"delayed"`
+
+	// Requests of an open loop that were not sent: no connection was free, or the generator was too far behind.
+	Blocked uint64 `json:"blocked"`
+	Skipped uint64 `json:"skipped"`
+}
+
+// Sent is the number of requests that were sent.
+func (c Counts) Sent() uint64 { return c.Good + c.Rejected + c.Failed }
+
+// Result is the outcome of a run.
+type Result struct {
+	// Counts covers Load.Duration: the responses that came during it in a closed loop, and the requests that were due
+	// during it in an open one.
+	Counts
+	Latency *hdrhistogram.Histogram // of those good responses, in microseconds from the intended send time
+	Slots   []Counts                // all requests, by intended send time
+
+	Acknowledged uint64 // all good responses
+	Connected    int    // connections that were established when the load began
+	Failure      string // the first failure; empty if there was none
+
+	Busy float64 // the share of Load.Duration in which the generator was not waiting for responses
+	CPU  float64 // the share of one CPU that it used meanwhile
+}
+
+// dueAt returns the intended send time of request n of an open loop, and false if the load is over by then.
+func dueAt(l *Load, n uint64) (time.Duration, bool) {
+	main := l.Rate * l.Duration.Seconds()
+	if float64(n) < main {
+		return time.Duration(float64(n) / l.Rate * 1e9), true
+	}
+	if l.TailRate == 0 {
+		return 0, false
+	}
+
+	tail := time.Duration((float64(n) - main) / l.TailRate * 1e9)
+	return l.Duration + tail, tail < l.Tail
+}
+
+// add returns the sum of two counts.
+func add(a, b Counts) Counts {
+	return Counts{a.Good + b.Good, a.Rejected + b.Rejected, a.Failed + b.Failed, a.Late + b.Late,
+		a.Delayed + b.Delayed, a.Blocked + b.Blocked, a.Skipped + b.Skipped}
+}

@@ -1,0 +1,241 @@
+package httpload
+
+import (
+	"errors"
+	"fmt"
+	"runtime"
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+	"golang.org/x/sys/unix"
+)
+
+const (
+	batchSize     = 256                   // events, sends or dials in one turn, so that none of them starves the others
+	connectWithin = 3 * time.Second       // then the load begins with the connections that it has
+	sweepEvery    = 50 * time.Millisecond // timeouts are checked, and failed dials repeated
+	maxLag        = 50 * time.Millisecond // a request that is further behind its schedule is skipped
+)
+
+// ErrUnreachable means that no connection could be established.
+var ErrUnreachable = errors.New("cannot connect")
+
+// loop is the state of a run. Times are relative to begin, which is reset when the load starts.
+type loop struct {
+	load  Load
+	epoll int
+	begin time.Time
+
+	conns    []conn
+	idle     []int // connections without a request, as a stack; it may have stale entries
+	undialed []int
+	ended    []int // to be closed at the end of this turn
+	inFlight int
+
+	next     uint64 // request of an open loop's schedule
+	finished bool   // nothing more is sent
+	swept    time.Duration
+	waited   time.Duration // in epoll_wait
+
+	// epoll had reported everything that was ready at this time, so what it reports later arrived later
+	drained time.Duration
+
+	events []unix.EpollEvent
+	buffer []byte
+	result Result
+}
+
+// Run connects, sends the load, and waits for the outstanding responses. If Stop is closed it returns what it has.
+func Run(load Load) (Result, error) {
+	runtime.LockOSThread() // so that the thread's CPU time is the generator's
+	defer runtime.UnlockOSThread()
+
+	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	if err != nil {
+		return Result{}, fmt.Errorf("create epoll instance: %w", err)
+	}
+	l := newLoop(load, epoll)
+	defer closeAll(l)
+
+	loading, measuring := false, false
+	var cpu time.Duration
+
+	for !isStopped(l) && !(l.finished && l.inFlight == 0) {
+		if err = dialSome(l); err != nil {
+			return l.result, err
+		}
+
+		ready, asked, err := poll(l, loading)
+		if err != nil {
+			return l.result, err
+		}
+		for _, event := range ready {
+			switch i := int(event.Fd); l.conns[i].state {
+			case dialing:
+				finishDial(l, i)
+			case writing:
+				write(l, i)
+			default:
+				read(l, i)
+			}
+		}
+		if len(ready) < batchSize {
+			l.drained = asked
+		}
+
+		now := time.Since(l.begin)
+		if now-l.swept >= sweepEvery {
+			sweep(l, now)
+		}
+
+		switch {
+		case !loading && (len(l.idle) >= load.Connections || now > connectWithin):
+			if len(l.idle) == 0 {
+				return l.result, fmt.Errorf("%w to %v: %s", ErrUnreachable, load.Addr, l.result.Failure)
+			}
+			startLoad(l)
+			loading, measuring = true, true
+			cpu = threadCPU()
+		case measuring && now >= load.Duration:
+			l.result.Busy = 1 - l.waited.Seconds()/now.Seconds()
+			l.result.CPU = (threadCPU() - cpu).Seconds() / now.Seconds()
+			measuring = false
+		}
+
+		switch {
+		case loading && load.Rate == 0:
+			sendOnIdle(l)
+		case loading:
+			sendDue(l)
+		}
+		l.finished = l.finished && !measuring
+
+		closeEnded(l)
+	}
+
+	return l.result, nil
+}
+
+// newLoop makes the state of a run that has no connections yet.
+func newLoop(load Load, epoll int) *loop {
+	l := &loop{
+		load:   load,
+		epoll:  epoll,
+		begin:  time.Now(),
+		conns:  make([]conn, load.Connections),
+		events: make([]unix.EpollEvent, batchSize),
+		buffer: make([]byte, 64<<10),
+	}
+	for i := range l.conns {
+		l.undialed = append(l.undialed, i)
+	}
+
+	l.result.Latency = hdrhistogram.New(1, time.Hour.Microseconds(), 3)
+	l.result.Slots = make([]Counts, (load.Duration+load.Tail+SlotWidth-1)/SlotWidth)
+
+	return l
+}
+
+// startLoad restarts the clock.
+func startLoad(l *loop) {
+	l.begin = time.Now()
+	l.swept, l.waited, l.drained = 0, 0, 0
+	l.result.Connected = min(len(l.idle), l.load.Connections)
+}
+
+func isStopped(l *loop) bool {
+	select {
+	case <-l.load.Stop:
+		return true
+	default:
+		return false
+	}
+}
+
+// threadCPU returns the CPU time that the calling thread has used.
+func threadCPU() time.Duration {
+	var t unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t) // fails only for an unknown clock
+
+	return time.Duration(t.Nano())
+}
+
+// poll returns a batch of ready connections, and when it asked for them. It waits for up to a millisecond if nothing
+// else is to be done.
+func poll(l *loop, loading bool) ([]unix.EpollEvent, time.Duration, error) {
+	due, more := dueAt(&l.load, l.next)
+	asked := time.Since(l.begin)
+	behind := loading && more && due <= asked
+
+	// Only the second call can block, so its time is idle time.
+	n, err := unix.EpollWait(l.epoll, l.events, 0)
+	if n == 0 && !behind && len(l.undialed) == 0 {
+		n, err = unix.EpollWait(l.epoll, l.events, 1)
+		l.waited += time.Since(l.begin) - asked
+	}
+
+	switch {
+	case errors.Is(err, unix.EINTR):
+		return nil, l.drained, nil
+	case err != nil:
+		return nil, 0, fmt.Errorf("wait for connections: %w", err)
+	}
+
+	return l.events[:n], asked, nil
+}
+
+// sendOnIdle is the closed loop: every idle connection sends a request.
+func sendOnIdle(l *loop) {
+	now := time.Since(l.begin)
+	if l.finished = now >= l.load.Duration; l.finished {
+		return
+	}
+
+	for i := takeIdle(l); i >= 0; i = takeIdle(l) {
+		l.conns[i].due = now
+		write(l, i)
+	}
+}
+
+// sendDue is the open loop: it sends the requests whose time has come. One that cannot be sent on time is counted and
+// dropped, since a queue in the generator would be measured as the server's latency.
+func sendDue(l *loop) {
+	now := time.Since(l.begin)
+
+	for sent := 0; sent < batchSize; l.next++ {
+		due, more := dueAt(&l.load, l.next)
+		if l.finished = !more; l.finished || due > now {
+			return
+		}
+
+		if now-due > maxLag {
+			count(l, due, Counts{Skipped: 1})
+			continue
+		}
+
+		i := takeIdle(l)
+		if i < 0 {
+			count(l, due, Counts{Blocked: 1})
+			continue
+		}
+
+		l.conns[i].due = due
+		write(l, i)
+		sent++
+	}
+}
+
+// sweep fails the requests that have timed out, and queues the connections whose dial failed for another attempt.
+func sweep(l *loop, now time.Duration) {
+	l.swept = now
+
+	for i := range l.conns {
+		switch c := &l.conns[i]; {
+		case c.state == refused:
+			c.state = closed
+			l.undialed = append(l.undialed, i)
+		case (c.state == writing || c.state == reading) && now-c.sent > l.load.Timeout:
+			end(l, i, "timeout")
+		}
+	}
+}

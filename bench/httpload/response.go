@@ -1,0 +1,76 @@
+package httpload
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+)
+
+// maxResponse bounds what is buffered of one response.
+const maxResponse = 1 << 20
+
+var errResponse = errors.New("invalid response")
+
+// response is what matters of a response. Its status is 0 while it is incomplete.
+type response struct {
+	status int
+	closes bool // the server closes the connection after it
+}
+
+// parseResponse parses the bytes received for one request.
+func parseResponse(b []byte) (response, error) {
+	if len(b) > maxResponse {
+		return response{}, fmt.Errorf("%w: more than %d bytes", errResponse, maxResponse)
+	}
+
+	head, body, complete := bytes.Cut(b, []byte("\r\n\r\n"))
+	if !complete {
+		return response{}, nil
+	}
+
+	line, headers, _ := bytes.Cut(head, []byte("\r\n"))
+	code, isHTTP := bytes.CutPrefix(line, []byte("HTTP/1.1 "))
+	status, err := strconv.Atoi(string(code[:min(3, len(code))]))
+	if !isHTTP || err != nil || status < http.StatusOK {
+		return response{}, fmt.Errorf("%w: status line %.40q", errResponse, line)
+	}
+
+	r, length := response{status: status}, -1
+	for len(headers) > 0 {
+		line, headers, _ = bytes.Cut(headers, []byte("\r\n"))
+		name, value, _ := bytes.Cut(line, []byte(":"))
+		value = bytes.TrimSpace(value)
+
+		switch {
+		case bytes.EqualFold(name, []byte("Content-Length")):
+			if length, err = strconv.Atoi(string(value)); err != nil || length < 0 {
+				return response{}, fmt.Errorf("%w: header %.40q", errResponse, line)
+			}
+		case bytes.EqualFold(name, []byte("Connection")):
+			r.closes = bytes.EqualFold(value, []byte("close"))
+		}
+	}
+
+	switch {
+	case length < 0:
+		// Chunked bodies, which a proxy may send, are left to the slower general parser.
+		full, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(b)), nil)
+		if err != nil {
+			return response{}, fmt.Errorf("%w: %w", errResponse, err)
+		}
+		if _, err = io.Copy(io.Discard, full.Body); err != nil {
+			return response{}, nil // a corrupt body ends in a timeout
+		}
+		r.closes = full.Close
+	case len(body) < length:
+		return response{}, nil
+	case len(body) > length:
+		return response{}, fmt.Errorf("%w: %d bytes after its end", errResponse, len(body)-length)
+	}
+
+	return r, nil
+}
