@@ -157,7 +157,7 @@ func lineStatus(wiring *wiring, _ []string) any {
 		"pages": len(wiring.Pages), "pagesMost": cap(wiring.Pages)}
 	if wiring.Started {
 		c := viewsStatus(&wiring.peers)
-		checks := shard.NodeChecks(statusOf(&wiring.node, &wiring.peers, held, c))
+		checks := shard.NodeChecks(statusOf(&wiring.node, &wiring.storage, &wiring.peers, held, c))
 		status["ready"], status["checks"] = shard.Ready(checks), checkResults(checks)
 		status["raft"] = map[string]any{"leader": nodeName(&wiring.node, shard.NodeOf(c.Lead)), "term": c.Term,
 			"index": c.State.Index, "silent": c.Unhealthy}

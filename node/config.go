@@ -33,8 +33,8 @@ type config struct {
 	ScrubMB        uint64           `name:"scrub-mb" help:"Max rate at which the scrubber reads a shard, MiB a second." default:"8"`
 	Lease          time.Duration    `help:"For how long a node may serve after it asked its neighbour; less than --grace by more than clocks drift apart in it." default:"100ms"`
 	Grace          time.Duration    `help:"For how long a node keeps to what it promised its neighbour; at most 10s." default:"120ms"`
-	Silent         time.Duration    `help:"Without an answer of its backup for so long, or with a write that it has not stored for so long, a leader goes on alone." default:"80ms"`
-	SlowDisk       time.Duration    `name:"slow-disk" help:"A node whose disk takes longer for a write asks and promises nothing, so that its neighbours take over, unless they are slow, too; likewise for a read it leaves its shards to them." default:"70ms"`
+	Silent         time.Duration    `help:"How long a leader waits for its backup to respond. A backup that takes this long to store a write is dropped soon after, if the leader's disk is faster." default:"80ms"`
+	SlowDisk       time.Duration    `name:"slow-disk" help:"A node whose disk takes longer for a write, while a neighbour's is faster, suspends its leases so that its neighbours take over; after so slow a read it hands its shards to them." default:"70ms"`
 	LeaveFor       time.Duration    `name:"leave-for" help:"How long a node that is stopped may take to hand its leaderships over." default:"20s"`
 	Loops          int              `help:"Loops that share this node's replicas; 0 is one for two processors." default:"0"`
 	MaxConnections int              `name:"max-connections" help:"Connections that are open at once; more wait to be accepted." default:"16384"`

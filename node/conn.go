@@ -220,7 +220,8 @@ func passOn(node *node, peers *peers, conn *conn, m *wire.Message) {
 	case m.Kind == wire.LeasePing:
 		ping := lease.Event{Kind: lease.PingReceived, Store: conn.Store, Start: m.Start, At: m.At, Lease: m.Lease,
 			Unhealthy: m.State&wire.IsUnhealthy != 0, Leaving: m.State&wire.IsLeaving != 0, Claims: takeClaims(m.Claims),
-			LastEntries: takeLastEntries(m.LastEntries)}
+			LastEntries: takeLastEntries(m.LastEntries), Compares: m.State&wire.IsComparing != 0,
+			Stalled: m.State&wire.IsStalled != 0, Faster: m.State&wire.IsFaster != 0}
 		select {
 		case peers.Leases[conn.Peer].In <- leaseNote{ping, conn}:
 		default:

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+	"os"
 	"time"
 
 	"tandem/shard/lease"
@@ -55,7 +57,7 @@ func endControl(k linkRound) linkRound {
 	dropConn(k)
 	k.peers.Views.Greets <- greeted{Node: k.other}
 	if handle := k.peers.Leases[k.other]; handle != nil {
-		handle.In <- leaseNote{Event: lease.Event{Kind: lease.LinkBroken}}
+		handle.In <- leaseNote{Event: lease.Event{Kind: lease.LinkBroken, TimedOut: errors.Is(k.err, os.ErrDeadlineExceeded)}}
 	}
 	return k
 }
@@ -114,7 +116,7 @@ func readControl(k linkRound, failed chan<- error) {
 	codec, scratch := c.Codec.WithBuffers(), []byte(nil)
 	m, armed, err := &wire.Message{}, time.Time{}, error(nil)
 	for {
-		if armed, err = awaitFrame(c.Raw, c.In, armed, k.node.Config.Silent); err == nil {
+		if armed, err = awaitFrame(&k, armed); err == nil {
 			scratch, err = wire.ReadFrame(c.In, scratch)
 		}
 		if err == nil {

@@ -16,7 +16,8 @@ import (
 // heard.
 func TestLeasePingsPassData(t *testing.T) {
 	link := &linkHandle{Out: make(chan []outbound, 1), Urgent: make(chan *wire.Message, 1), Break: make(chan uint64, 1)}
-	session := &leaseHandle{In: make(chan leaseNote, 1)}
+	session := &leaseHandle{In: make(chan leaseNote, 1), Heard: make(chan hearing, 1)}
+	session.Heard <- hearing{}
 	silent := time.Minute
 	k := linkRound{node: &node{Config: config{Silent: silent}}, handles: &handles{}, stream: 1, began: time.Now(),
 		peers: &peers{Links: []*linkHandle{link}, Leases: []*leaseHandle{session},

@@ -126,10 +126,15 @@ func awaitDiskWork(storage *storage, ticks <-chan time.Time, done diskReport, bu
 	storage.Health <- done
 
 	work := diskWork{Group: buffer}
+	awaited := false
 	select {
 	case parts := <-storage.Disk:
 		proc.LetOthersGo(storage.Disk) // links send first, too: the write may hold up the only processor
 		work.Group = gather(parts, storage.Disk, buffer)
+		awaited = true
+	case probed := <-storage.Probes:
+		work.Group = gather([]store.Part{store.ProbePart(probed)}, storage.Disk, buffer)
+		awaited = len(work.Group) > 1 // else two slow disks would keep each other probing
 	case work.FlushedTo = <-storage.Flushed:
 		work.Flushed = true
 	case work.Written = <-storage.Written:
@@ -139,7 +144,11 @@ func awaitDiskWork(storage *storage, ticks <-chan time.Time, done diskReport, bu
 		work.Tick = true
 	}
 
-	work.Began = beginTurn(storage, walLoop, len(work.Group) > 0)
+	for awaited && len(storage.Probes) > 0 {
+		work.Group = append(work.Group, store.ProbePart(<-storage.Probes))
+	}
+
+	work.Began = beginTurn(storage, walLoop, awaited)
 	return work
 }
 

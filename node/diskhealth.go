@@ -46,6 +46,7 @@ type diskFigures struct {
 	Bytes            int64
 	State            shard.DiskState
 	Full             string
+	Blocked          time.Duration // for how long requests have waited for the write in flight
 }
 
 // count adds what a report says of a write that is done.
@@ -57,19 +58,21 @@ func count(f *diskFigures, r diskReport) {
 	}
 }
 
-// runDiskHealth is the loop that watches how long requests wait for the disk loops. A node whose disk is slow or full
-// asks for no lease, promises none and takes no part in Raft, and says so in its pings. Once its write is done it takes
-// part in Raft again, and with each neighbour as its lease session decides (rule R12).
+// runDiskHealth is the loop that watches how long requests wait for the disk loops. A node whose disk is full, or
+// slower than a neighbour's, asks for no lease, promises none and takes no part in Raft, and says so in its pings
+// (rules R12, R29).
 func runDiskHealth(node *node, storage *storage, peers *peers) {
 	look := time.NewTimer(time.Hour)
 	health := shard.DiskHealth{SlowAfter: int64(node.Config.SlowDisk), LookedAt: proc.Clock()}
+	outrunAt := int64(0)
 	turns := [diskLoops]shard.DiskTurn{}
 	full, told := "", shard.DiskHealthy
 	looks, figures := false, diskFigures{} // looks: the timer runs
 	for {
 		select {
 		case ask := <-storage.Figures:
-			figures.State, figures.Full = told, full
+			figures.State, figures.Full = reportedState(health, told), full
+			figures.Blocked = time.Duration(health.Waited)
 			ask <- figures
 			continue
 		case b := <-storage.Health:
@@ -83,9 +86,11 @@ func runDiskHealth(node *node, storage *storage, peers *peers) {
 				looks = true
 				look.Reset(shard.DiskLookEvery)
 			}
-			if told != shard.DiskSlow { // else the write that it waits for may be done
+			if told != shard.DiskSlow && told != shard.DiskStalled { // else the write that it waits for may be done
 				continue
 			}
+		case <-storage.Outrun:
+			outrunAt = proc.Clock()
 		case <-look.C:
 			looks = false
 		}
@@ -93,7 +98,7 @@ func runDiskHealth(node *node, storage *storage, peers *peers) {
 		now := proc.Clock()
 		turns[walLoop] = shard.WatchTurn(turns[walLoop], len(storage.Disk) > 0, now)
 		turns[tablesLoop] = shard.WatchTurn(turns[tablesLoop], len(storage.Hurry) > 0, now)
-		health = shard.JudgeDisk(health, shard.BlockingSince(turns[:]), now)
+		health = shard.JudgeWrites(health, shard.BlockingSince(turns[:]), outrunAt, now)
 
 		state, reason := health.State, full
 		if idle := turns == [diskLoops]shard.DiskTurn{} && state == shard.DiskHealthy; !looks && !idle {
@@ -104,22 +109,44 @@ func runDiskHealth(node *node, storage *storage, peers *peers) {
 		case full != "":
 			state = shard.DiskSlow
 		case state == shard.DiskSlow:
-			reason = fmt.Sprintf("a write takes the disk more than %v", node.Config.SlowDisk)
+			reason = fmt.Sprintf("a write takes more than %v, and a neighbour's disk is faster", node.Config.SlowDisk)
 		}
 		if state == told {
 			continue
 		}
-		switch state {
-		case shard.DiskSlow:
-			node.Log.Warn("the disk is slow or full: this node promises and asks nothing", "reason", reason)
-		case shard.DiskDistrusted:
-			node.Log.Info("the disk has done its write: until it has been quick for a while this node takes part only where " +
-				"no neighbour can take over")
-		case shard.DiskHealthy:
-			node.Log.Info("the disk is healthy again: this node takes part again")
-		}
+		logDisk(node, told, state, reason)
 		tellDisk(peers, state, reason, told == shard.DiskSlow)
 		told = state
+	}
+}
+
+// reportedState returns the state for STATUS and the metrics. To an operator a write beyond --slow-disk is slow,
+// whether or not a neighbour's disk is faster.
+func reportedState(health shard.DiskHealth, state shard.DiskState) shard.DiskState {
+	if state == shard.DiskSlow || health.Waited > health.SlowAfter {
+		return shard.DiskSlow
+	}
+	return shard.DiskHealthy
+}
+
+// hungDisk says why a node is not ready whose disk hangs although it has not suspended itself; "" if it does not hang.
+func hungDisk(storage *storage) string {
+	figures := make(chan diskFigures, 1)
+	storage.Figures <- figures
+
+	if (<-figures).Blocked > shard.StuckFor {
+		return fmt.Sprintf("a write has taken more than %v, and no neighbour's disk is faster", time.Duration(shard.StuckFor))
+	}
+	return ""
+}
+
+// logDisk logs a change of the disk's state. Short stalls are too common on a busy disk to log.
+func logDisk(node *node, from, to shard.DiskState, reason string) {
+	switch {
+	case to == shard.DiskSlow:
+		node.Log.Warn("disk slow or full; suspending leases", "reason", reason)
+	case from == shard.DiskSlow:
+		node.Log.Info("resuming leases")
 	}
 }
 

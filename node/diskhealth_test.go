@@ -33,7 +33,7 @@ func watchedWiring(t *testing.T) (*wiring, <-chan shard.DiskState) {
 }
 
 // expectSlowOnlyAfter checks, while a loop hangs in background work, that the disk counts as healthy until a request
-// arrives, and as slow from then on.
+// arrives, and as stalled from then on.
 func expectSlowOnlyAfter(t *testing.T, states <-chan shard.DiskState, request func()) {
 	t.Helper()
 	select {
@@ -45,11 +45,36 @@ func expectSlowOnlyAfter(t *testing.T, states <-chan shard.DiskState, request fu
 	request()
 	select {
 	case state := <-states:
-		if state != shard.DiskSlow {
-			t.Fatalf("the disk is in state %d, expected it to be slow", state)
+		if state != shard.DiskStalled {
+			t.Fatalf("the disk is in state %d, expected it to be stalled", state)
 		}
 	case <-time.After(30 * time.Second):
 		t.Fatal("a request waits for a loop that hangs, and the disk counts as healthy")
+	}
+}
+
+// A disk that hangs makes its node unready also where no neighbour is faster, but suspends the node only if one is.
+func TestAHungDiskSuspendsOnlyBesideAFasterOne(t *testing.T) {
+	w, states := watchedWiring(t)
+	beginTurn(&w.storage, walLoop, true)
+	for deadline := time.Now().Add(30 * time.Second); hungDisk(&w.storage) == ""; time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("the hang is not reported")
+		}
+	}
+	if state, shown := <-states, diskLineOf(&w.storage).State; state != shard.DiskStalled || shown != "slow" {
+		t.Fatalf("without a faster neighbour the disk is in state %d, shown as %s", state, shown)
+	}
+
+	for {
+		select {
+		case w.Outrun <- struct{}{}:
+		case state := <-states:
+			if state != shard.DiskSlow {
+				t.Fatalf("beside a faster neighbour the disk is in state %d", state)
+			}
+			return
+		}
 	}
 }
 

@@ -10,7 +10,7 @@
 //	disk                   owns the WAL: what is waiting becomes one synced append to it (group commit)
 //	tables                 owns all writes to RocksDB, which gets what the log has a while later, merged
 //	reads of files         has users read that are in no cache, a few at once, and says when the disk does not give them
-//	disk health            looks how long writes take, and says whether the disk is slow, distrusted or healthy
+//	disk health            looks how long writes take, and says whether the disk is slow, stalled or healthy
 //	index                  knows where in the WAL each shard's entries stand
 //	sync notes             notes in the data folder how far the WAL is synced
 //	damage                 owns the marks of damaged copies, and the file of them

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -44,12 +45,12 @@ func checkResults(checks []shard.Check) []checkResult {
 
 // statusOf gathers what decides whether the node is ready: how its replicas are, how its view service is, and who
 // is refused.
-func statusOf(node *node, peers *peers, held []heldReplica, c viewsReport) shard.NodeStatus {
+func statusOf(node *node, storage *storage, peers *peers, held []heldReplica, c viewsReport) shard.NodeStatus {
 	reply := make(chan refusals, 1)
 	peers.Refusals <- reply
 	refused := <-reply
-	p := shard.NodeStatus{Leader: c.Lead != 0, Joins: !slices.Contains(c.State.Members, node.Member), Silent: c.Unhealthy,
-		Refused: refused.Reasons, Replaced: refused.Replaced}
+	p := shard.NodeStatus{Leader: c.Lead != 0, Joins: !slices.Contains(c.State.Members, node.Member),
+		Silent: cmp.Or(c.Unhealthy, hungDisk(storage)), Refused: refused.Reasons, Replaced: refused.Replaced}
 	for _, h := range held {
 		p.Learnt = p.Learnt || h.state.Known
 		p.NotServing = append(p.NotServing, replica.NotServing(&h.state, h.now))
@@ -67,12 +68,12 @@ const healthEvery = 500 * time.Millisecond
 
 // runHealth is the loop that looks whether the node is ready, says so in the log when that changes, and keeps the
 // newest word in a cell for whoever answers pings.
-func runHealth(node *node, handles *handles, peers *peers) {
+func runHealth(node *node, handles *handles, storage *storage, peers *peers) {
 	said, known := "", ""
 	ticks := time.NewTicker(healthEvery)
 	for range ticks.C {
 		held, c := holdings(node, handles), viewsStatus(peers)
-		checks := shard.NodeChecks(statusOf(node, peers, held, c))
+		checks := shard.NodeChecks(statusOf(node, storage, peers, held, c))
 		reasons := []string{}
 		for _, check := range checks {
 			if check.Reason != "" {
@@ -114,7 +115,7 @@ func lineReady(wiring *wiring, _ []string) any {
 	p := shard.NodeStatus{Waiting: "it waits for its own data, or for the other nodes of a new cluster"}
 	if wiring.Started {
 		held, c := holdings(&wiring.node, &wiring.handles), viewsStatus(&wiring.peers)
-		p = statusOf(&wiring.node, &wiring.peers, held, c)
+		p = statusOf(&wiring.node, &wiring.storage, &wiring.peers, held, c)
 	}
 	checks := shard.NodeChecks(p)
 	return readiness{wiring.Config.Name, shard.Ready(checks), checkResults(checks)}

@@ -24,9 +24,16 @@ type leaseHandle struct {
 	Reads   chan shard.DiskState // of reads of files; likewise
 	Orders  chan lease.EventKind // LeaveAsked, GoodbyeAsked
 	Asks    chan chan<- bool     // whether the peer is leaving, too
-	Heard   chan int64           // the cell of lease.AnsweredAt, for the sessions with other neighbours
+	Heard   chan hearing         // a cell, for the sessions with other neighbours and for the connections
 	States  <-chan views.State   // from the view service
 	Elected <-chan struct{}      // from the view service
+	Probed  chan struct{}        // one slot, from the disk
+}
+
+// hearing is how well a neighbour has been answering pings.
+type hearing struct {
+	AnsweredAt int64 // lease.AnsweredAt
+	Slack      time.Duration
 }
 
 // leaseNote is an event for a lease session; Conn is the connection by which a ping came.
@@ -38,9 +45,9 @@ type leaseNote struct {
 // runLease is the loop that owns the lease session with a neighbour: what the two promise each other, and what this
 // node proposes. The replicas learn views and leases from it alone, so that what it has promised is known before they
 // act (rules R3, R5).
-func runLease(node *node, handles *handles, peers *peers, peer int, p lease.Session) {
+func runLease(node *node, handles *handles, storage *storage, peers *peers, peer int, p lease.Session) {
 	handle := peers.Leases[peer]
-	handle.Heard <- p.LastHeard
+	handle.Heard <- hearing{AnsweredAt: p.LastHeard}
 	tick := time.NewTimer(0)
 	var out []lease.Effect
 	held := int64(0)         // ns since when a loop of replicas has not taken what it was told
@@ -66,6 +73,8 @@ func runLease(node *node, handles *handles, peers *peers, peer int, p lease.Sess
 			list[0] = lease.Event{Kind: lease.ViewsLearnt, Views: state.Views, Store: state.Members[peer]}
 		case <-handle.Elected:
 			list[0].Kind = lease.RaftElected
+		case <-handle.Probed:
+			list[0].Kind = lease.Probed
 		}
 		for i := range list {
 			list[i].Now = proc.Clock()
@@ -73,8 +82,8 @@ func runLease(node *node, handles *handles, peers *peers, peer int, p lease.Sess
 			list[i].Held, list[i].Elsewhere = held, heardElsewhere(peers, handle)
 			p, out = lease.Step(p, &list[i], out[:0])
 			<-handle.Heard
-			handle.Heard <- lease.AnsweredAt(&p)
-			fulfil(node, handles, peers, neighbour{peer, conn}, out)
+			handle.Heard <- hearing{lease.AnsweredAt(&p), time.Duration(p.Slack)}
+			fulfil(node, handles, storage, peers, neighbour{peer, conn}, out)
 			clear(out)
 			if after := lease.TickAfter(&p, list[i].Now); list[i].Now+after < due {
 				due = list[i].Now + after
@@ -90,10 +99,22 @@ func heardElsewhere(peers *peers, handle *leaseHandle) (newest int64) {
 		if other != nil && other != handle {
 			heard := <-other.Heard
 			other.Heard <- heard
-			newest = max(newest, heard)
+			newest = max(newest, heard.AnsweredAt)
 		}
 	}
 	return newest
+}
+
+// slackOf returns by how much a node's timeouts are extended; handle is nil for a node that is no neighbour.
+func slackOf(handle *leaseHandle) time.Duration {
+	if handle == nil {
+		return 0
+	}
+
+	heard := <-handle.Heard
+	handle.Heard <- heard
+
+	return heard.Slack
 }
 
 // isHeld tells whether a loop of replicas has not taken all that it was told.
@@ -107,7 +128,7 @@ type neighbour struct {
 
 // fulfil does what a lease session wants. It waits only for loops of replicas, which never wait for it; pings and
 // proposals that do not fit are dropped, and come again.
-func fulfil(node *node, handles *handles, peers *peers, with neighbour, effects []lease.Effect) {
+func fulfil(node *node, handles *handles, storage *storage, peers *peers, with neighbour, effects []lease.Effect) {
 	peer := with.peer
 	var events []*replica.Event
 	for i := range effects {
@@ -131,6 +152,19 @@ func fulfil(node *node, handles *handles, peers *peers, with neighbour, effects 
 			case peers.Views.Asks <- fx.Proposals:
 			default:
 			}
+			continue
+		case lease.Probe:
+			storage.Probes <- peers.Leases[peer].Probed
+			continue
+		case lease.Outrun:
+			select {
+			case storage.Outrun <- struct{}{}:
+			default:
+			}
+			continue
+		case lease.DropsPeer:
+			node.Log.Info("proposing to continue without a peer", "peer", node.Members[peer].Name, "shard", fx.Shard,
+				"cause", string(fx.Cause))
 			continue
 		case lease.TooLong:
 			node.Log.Warn("a node takes promises for longer than this one keeps them (--lease there, --grace here), "+
@@ -174,6 +208,15 @@ func wireState(fx *lease.Effect) (state uint8) {
 	}
 	if fx.Unanswered {
 		state |= wire.IsUnanswered
+	}
+	if fx.Kind == lease.SendPing {
+		state |= wire.IsComparing
+	}
+	if fx.Stalled {
+		state |= wire.IsStalled
+	}
+	if fx.Faster {
+		state |= wire.IsFaster
 	}
 	return state
 }

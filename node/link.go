@@ -1,12 +1,10 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"runtime"
 	"time"
@@ -231,7 +229,7 @@ func carryStream(k linkRound) linkRound {
 		}
 		if now := time.Now(); now.Sub(armed) > pingEvery {
 			armed = now
-			_ = c.Raw.SetWriteDeadline(now.Add(silence(k.node.Config)))
+			_ = c.Raw.SetWriteDeadline(now.Add(silence(k.node.Config) + slackOf(k.peers.Leases[k.other])))
 		}
 		if _, k.err = c.Raw.Write(frames); k.err != nil {
 			return k
@@ -272,8 +270,10 @@ func breakLink(link *linkHandle, stream uint64) {
 
 // awaitFrame returns when a frame begins to come in, with when the deadline for it was set. The deadline may pass while
 // this process, or the whole machine, stands still: then what came meanwhile is waiting, and who was paused along needs
-// a moment. So there is a second, short one.
-func awaitFrame(raw net.Conn, in *bufio.Reader, armed time.Time, silent time.Duration) (time.Time, error) {
+// a moment. So there is a second, short one, which grows with the load (rule R30).
+func awaitFrame(k *linkRound, armed time.Time) (time.Time, error) {
+	raw, in, silent := k.conn.Raw, k.conn.In, k.node.Config.Silent
+
 	now := time.Now()
 	if now.Sub(armed) > pingEvery {
 		armed = now
@@ -287,7 +287,7 @@ func awaitFrame(raw net.Conn, in *bufio.Reader, armed time.Time, silent time.Dur
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return armed, err
 	}
-	_ = raw.SetReadDeadline(time.Now().Add(silent / 4))
+	_ = raw.SetReadDeadline(time.Now().Add(silent/4 + slackOf(k.peers.Leases[k.other])))
 	if _, err = in.Peek(1); err == nil {
 		armed = time.Now()
 		_ = raw.SetReadDeadline(armed.Add(silent))
@@ -323,7 +323,7 @@ func readLink(k linkRound, failed chan<- error) {
 		if len(events) > 0 && (len(events) == eventsAtOnce || !waits(c.In)) {
 			events = hand(k.handles, events)
 		}
-		if armed, err = awaitFrame(c.Raw, c.In, armed, k.node.Config.Silent); err == nil {
+		if armed, err = awaitFrame(&k, armed); err == nil {
 			scratch, err = wire.ReadFrame(c.In, scratch)
 		}
 		if err == nil {

@@ -43,7 +43,8 @@ func TestPauseIsNoSilence(t *testing.T) {
 		left := late
 		raw := lateConn{late: &left, data: frame}
 		in := bufio.NewReader(raw)
-		_, err := awaitFrame(raw, in, time.Time{}, time.Second)
+		_, err := awaitFrame(&linkRound{node: &node{Config: config{Silent: time.Second}},
+			peers: &peers{Leases: []*leaseHandle{nil}}, conn: peer.Conn{Raw: raw, In: in}}, time.Time{})
 		if alive != (err == nil) || err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("%d deadlines passed: %v", late, err)
 		}

@@ -105,7 +105,7 @@ func askReplicas(s scrape) scrape {
 func judgeNode(s scrape) scrape {
 	p := shard.NodeStatus{Waiting: "it does not serve yet"}
 	if s.wiring.Started {
-		p = statusOf(&s.wiring.node, &s.wiring.peers, s.held, s.views)
+		p = statusOf(&s.wiring.node, &s.wiring.storage, &s.wiring.peers, s.held, s.views)
 	}
 	s.checks = shard.NodeChecks(p)
 	return s

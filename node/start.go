@@ -318,7 +318,7 @@ func runLoops(start starting) starting {
 	peers, clients := &wiring.peers, &wiring.clients
 	startDisk(node, handles, storage, start.log)
 	go runFetches(node, handles, storage, peers)
-	go runHealth(node, handles, peers)
+	go runHealth(node, handles, storage, peers)
 	go runDiskHealth(node, storage, peers)
 	go runIndex(storage, start.logged.points)
 	go runViews(node, clients, wiring.Views.States[wiring.Layout.Nodes])
@@ -334,7 +334,7 @@ func runLoops(start starting) starting {
 		if wiring.Leases[peer] != nil {
 			session := lease.Config{Nodes: wiring.Layout.Nodes, Self: wiring.Self, Peer: peer, Shards: shared[peer],
 				LastEntries: ends, Number: wiring.Start.Number, Timing: timingOf(wiring.Config)}
-			go runLease(node, handles, peers, peer, lease.New(session, proc.Clock()))
+			go runLease(node, handles, storage, peers, peer, lease.New(session, proc.Clock()))
 		}
 		if peer != wiring.Self {
 			go runFeeds(node, handles, storage, peers, peer)
@@ -370,8 +370,9 @@ func newLink() *linkHandle {
 
 // newLeaseHandle makes what the loop of the promises between this node and a peer shares with others.
 func newLeaseHandle(service *viewsHandle, peer int) *leaseHandle {
-	return &leaseHandle{In: make(chan leaseNote, leaseQueue), Wants: make(chan []lease.Event, leaseQueue),
-		Heard: make(chan int64, 1), Disk: make(chan shard.DiskState, 1), Reads: make(chan shard.DiskState, 1),
+	return &leaseHandle{Probed: make(chan struct{}, 1),
+		In: make(chan leaseNote, leaseQueue), Wants: make(chan []lease.Event, leaseQueue),
+		Heard: make(chan hearing, 1), Disk: make(chan shard.DiskState, 1), Reads: make(chan shard.DiskState, 1),
 		Orders: make(chan lease.EventKind, 4), Asks: make(chan chan<- bool),
 		States: service.States[peer], Elected: service.Elected[peer]}
 }

@@ -77,6 +77,8 @@ type storage struct {
 	Synced       chan store.SyncNote // one slot, the newest wins: the last batch that was synced
 	Closed       chan segmentNote    // the segments of the WAL that are no longer written to
 	Health       chan diskReport
+	Probes       chan chan<- struct{}    // whom to tell when an empty batch is synced; a slot for each neighbour
+	Outrun       chan struct{}           // one slot: a neighbour's disk is faster than this one
 	Figures      chan chan<- diskFigures // asks how the disk's writes went
 	Index        chan indexNote
 	Lookups      chan indexAsk
@@ -142,6 +144,7 @@ func newWiring(node node) *wiring {
 			Fetches: make(chan []fetch, 64), Tables: make(chan tablesWork, tablesQueue), Hurry: make(chan int, 1<<10),
 			Flushed: make(chan uint64, 1), Written: make(chan []storedPosition, 1), TablesFailed: make(chan error, 1),
 			Synced: make(chan store.SyncNote, 1), Closed: make(chan segmentNote, 1<<10),
+			Probes: make(chan chan<- struct{}, l.Nodes), Outrun: make(chan struct{}, 1),
 			Health: make(chan diskReport, 64), Figures: make(chan chan<- diskFigures), Index: make(chan indexNote, 1<<10),
 			Lookups: make(chan indexAsk), Purges: newPurgeHandle(), Holds: make(chan peerHold, l.Nodes)},
 		peers{Links: make([]*linkHandle, l.Nodes), Leases: make([]*leaseHandle, l.Nodes), Refused: make(chan refusal, 64),

@@ -1,6 +1,6 @@
 package shard
 
-// The names that the first release exported for things that have been renamed since.
+// Names that a release exported for things that have been renamed or replaced since.
 
 // Deprecated: use DiskError.
 const DiskTrouble = DiskError
@@ -16,4 +16,11 @@ func Place(l Layout, id string) (shard int, bucket byte) {
 // Deprecated: use InitialView.
 func BirthView(l Layout, s int) View {
 	return InitialView(l, s)
+}
+
+// Abstains reports whether a node of the second release suspends its leases with a neighbour because of its disk.
+//
+// Deprecated: a node now suspends them exactly while JudgeWrites finds its disk slow.
+func Abstains(disk DiskState, there, shared bool) bool {
+	return disk == DiskSlow || disk == DiskDistrusted && there && !shared
 }

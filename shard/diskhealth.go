@@ -8,17 +8,11 @@ const (
 	DiskHealthy    DiskState = iota
 	DiskDistrusted           // it was slow, and has not been quick for long enough since
 	DiskSlow                 // the write under way takes too long, or the disk is full
+	DiskStalled              // a write takes long, but no neighbour's disk is known to be faster (rule R29)
 )
 
-// Abstains tells whether a node asks a neighbour for nothing and promises it nothing because of its disk: while that is
-// slow, and then until it is trusted again, but that only where the neighbour can take over. So it must be there, and
-// the slowness may not be shared: the neighbour's disk was well while this one was slow, and since.
-func Abstains(disk DiskState, there, shared bool) bool {
-	return disk == DiskSlow || disk == DiskDistrusted && there && !shared
-}
-
-// DiskHealth is how a node judges its disk, by how long its writes take (rule R12). All times are in ns on the node's
-// clock.
+// DiskHealth is how a node judges its disk, by how long its writes or reads take (rules R12, R26). All times are
+// in ns on the node's clock.
 type DiskHealth struct {
 	SlowAfter  int64 // a write that takes longer makes the disk slow
 	LookedAt   int64
@@ -39,8 +33,8 @@ const (
 	forgetSlowAfter = 5 * 1000 * 1000 * 1000 // without a slow write, after which that begins again with the least
 )
 
-// JudgeDisk looks at the disk: write is when the write under way began, 0 if none is.
-func JudgeDisk(p DiskHealth, write, now int64) DiskHealth {
+// timeWrite counts for how long the operation that began at write has been seen to take.
+func timeWrite(p DiskHealth, write, now int64) DiskHealth {
 	seen := min(now-p.LookedAt, diskLookGap)
 	if write != p.Write {
 		p.Write, p.Waited, seen = write, 0, min(seen, now-write)
@@ -49,6 +43,14 @@ func JudgeDisk(p DiskHealth, write, now int64) DiskHealth {
 	if write > 0 {
 		p.Waited += seen
 	}
+	return p
+}
+
+// JudgeDisk judges a disk by a timeout alone, as a node does for reads: write is when the operation in flight began, 0
+// if none is.
+func JudgeDisk(p DiskHealth, write, now int64) DiskHealth {
+	p = timeWrite(p, write, now)
+
 	slow := write > 0 && p.Waited > p.SlowAfter
 	if slow {
 		switch {

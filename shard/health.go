@@ -21,7 +21,7 @@ type NodeStatus struct {
 	Waiting    string            // why its loops do not run yet; "" when they do
 	Learnt     bool              // it has learnt the views since it started, as a member
 	Leader     bool              // there is a Raft leader, as far as it knows
-	Silent     string            // why it promises nothing and stays out of Raft; "" while it does not
+	Silent     string            // why it has suspended its leases, or that its disk hangs; "" if neither
 	NotServing []string          // by replica: why it may not answer for its shard; "" if it may
 	Joins      bool              // its store is no member of the cluster yet
 	Damaged    []DamagedCopy     // copies here that cannot be trusted, of shards whose views are known

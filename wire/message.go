@@ -87,6 +87,11 @@ const (
 	IsUnhealthy  = 1 << iota // its disk is
 	IsLeaving                // it is about to stop, and hands its leaderships over
 	IsUnanswered             // its own lease pings to the other node get no answer
+
+	// Pings compare disks with these bits. Earlier releases never set them, and ignore them.
+	IsComparing // it probes its disk while the other node's stalls
+	IsStalled   // its disk is not keeping up
+	IsFaster    // its probes are fast while the other node is late
 )
 
 // Result says what became of a get or a write.

@@ -177,6 +177,11 @@ func SavedPart(family uint32, saved []views.SavedEntry, done chan<- struct{}) Pa
 	return p
 }
 
+// ProbePart changes nothing, and takes the way of any other write. done is told when it is stored.
+func ProbePart(done chan<- struct{}) Part {
+	return Part{Raft: true, Done: done}
+}
+
 // Written is what a start of the store has written to the log so far.
 type Written struct {
 	start  uint64

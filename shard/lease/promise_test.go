@@ -126,7 +126,7 @@ func TestWhoIsAnsweredByNobody(t *testing.T) {
 				alone = now/ms - 1000
 			}
 		}
-		if want := [2]int64{80, 85}; !unheard && (asked != want[0] || alone != want[1]) {
+		if want := [2]int64{140, 140}; !unheard && (asked != want[0] || alone != want[1]) {
 			t.Errorf("another neighbour answers: asks until %d ms, goes on alone at %d, expected %v", asked, alone, want)
 		}
 		if want := [2]int64{40, 285}; unheard && (asked != want[0] || alone != want[1]) {

@@ -22,7 +22,6 @@ type Session struct {
 	Held            int64 // ns since when a loop of replicas has not taken what it was told; 0 if it has
 	Unhealthy       bool  // the peer could take over from this node, whose disk it cannot rely on (rule R12)
 	TurnedAt        int64 // ns when that last began or was over
-	Shared          bool  // the peer's disk was unhealthy, too, while this node's was
 	PeerThere       bool  // its pings come
 	Leaving         bool  // this node hands its leaderships over
 	PeerUnhealthy   bool  // as the peer's last ping says
@@ -35,6 +34,13 @@ type Session struct {
 	Stopped         bool  // this node has said good-bye and promises nothing any more
 	Timing          Timing
 	Shares          []Share
+
+	PeerStalled   bool  // its last ping says that its disk is not keeping up (rule R29)
+	PeerStalledAt int64 // ns of the last ping that said so
+	ExcusedAt     int64 // ns when the peer's silence was last put down to a suspension that is shared or over
+	LateAt        int64 // the newest LateAt of the shares
+	Comparison    Comparison
+	Slack         int64 // ns by which timeouts are extended while pings are slow (rule R30)
 }
 
 // Share is a shard that both neighbours hold.
@@ -66,6 +72,8 @@ type Share struct {
 	Steady      int64      // ns since when the view has been in sync and leases have come
 	Unreadable  int64      // ns since when this node cannot read some file of the shard; 0 if none is known
 	Asked       int64      // ns of the peer's last ping that asked for a promise of it
+	// as leader: ns of the first and the last of a series of notices that the backup is late (rule R29)
+	LateSince, LateAt int64
 }
 
 // Claim is a shard and the epoch in which a lease of it is asked for or promised.
@@ -129,6 +137,7 @@ const (
 	ReadsChanged // Disk says how the disk is by reads of files alone
 	LeaveAsked   // hand the leaderships over
 	GoodbyeAsked // nothing is served here any more: free the peer from what it promised
+	Probed       // the write that Probe asked for is synced
 )
 
 // Event is something that happened to a lease session.
@@ -152,6 +161,12 @@ type Event struct {
 	Disk        shard.DiskState
 	Held        int64 // ns since when a loop of replicas here has not taken what it was told; 0 if it has
 	Elsewhere   int64 // the newest AnsweredAt of the sessions with other neighbours; 0 if there is none
+	TimedOut    bool  // of LinkBroken: it was given up for its silence, and not closed by the peer
+
+	// Of PingReceived (rule R29).
+	Stalled  bool // the peer's disk is not keeping up
+	Compares bool // the peer probes its disk while this node's stalls; earlier releases do not
+	Faster   bool // its probes are fast meanwhile
 }
 
 // EffectKind is what the shell is to do for a lease session.
@@ -169,6 +184,9 @@ const (
 	TooLong
 	// for the log: the leader's log of Shard ends at LastEntry, this node's before that: it does not take over
 	LogBehind
+	Probe     // sync a write to the WAL, then report Probed
+	Outrun    // to whoever judges the disk: the peer's is faster now (shard.JudgeWrites)
+	DropsPeer // for the log: this node proposes to lead Shard without the peer, because of Cause
 )
 
 // Effect is one thing to do for a lease session.
@@ -189,6 +207,9 @@ type Effect struct {
 	LastEntries []LastEntry
 	LastEntry   LastEntry // the leader's
 	Proposals   []shard.Proposal
+	Stalled     bool // of SendPing, as in Event
+	Faster      bool
+	Cause       Cause
 }
 
 // Config is what a lease session begins with.
@@ -231,6 +252,7 @@ func pingBeat(p *Session, now int64) int64 {
 // pings as long as nothing can come due before the one after that.
 func TickAfter(p *Session, now int64) int64 {
 	beat, restless := pingBeat(p, now), p.Leaving || p.Disk != shard.DiskHealthy || p.Unreadable > 0
+	restless = restless || p.Comparison.Since > 0
 	for i := range p.Shares {
 		s := &p.Shares[i]
 		leads := s.View.Leader == p.Self
@@ -252,9 +274,20 @@ func AnsweredAt(p *Session) int64 { return max(p.LastHeard, p.PeerUnhealthyAt) }
 // Step takes a lease session and an event and returns the lease session after it, with the effects appended to out. A
 // lease session that went in is spent.
 func Step(p Session, e *Event, out []Effect) (Session, []Effect) {
-	was := p.Unhealthy
+	was, peerWas := p.Unhealthy, p.PeerUnhealthy
+	stalled, faster := p.Disk != shard.DiskHealthy, p.Comparison.Faster
+	p.Slack = nextSlack(&p, e)
 	p = weighDisk(noteEvent(p, e), e.Now)
-	unheard := e.Elsewhere > 0 && e.Now-max(AnsweredAt(&p), e.Elsewhere) > p.Timing.Silent/2
+	if e.Kind == NoticeGiven && (e.Notice == shard.BackupLate || e.Notice == shard.BackupCutOff) {
+		p = noteLate(p, e)
+	}
+
+	p.Comparison, out = compare(&p, e, out)
+	if stalled != (p.Disk != shard.DiskHealthy) || faster != p.Comparison.Faster {
+		p.LastPing = 0 // the budget has no time to wait for the next ping
+	}
+
+	unheard := e.Elsewhere > 0 && e.Now-max(AnsweredAt(&p), e.Elsewhere) > p.Timing.Silent/2+p.Slack
 	if p.Unheard && !unheard { // what the peer promises is on its way
 		p = hearAnew(p, e.Now)
 	}
@@ -263,13 +296,18 @@ func Step(p Session, e *Event, out []Effect) (Session, []Effect) {
 	if was != p.Unhealthy {
 		p.LastPing, p.TurnedAt = 0, e.Now
 	}
-	if was && !p.Unhealthy && p.PeerThere { // it has not listened for a while
+	// Neither is blamed for the silence that a suspension has caused, once that is over.
+	if p.PeerThere && (was && !p.Unhealthy || peerWas && !p.PeerUnhealthy || sharesStall(&p)) {
 		p = hearAnew(p, e.Now)
+		p.ExcusedAt = e.Now
 	}
 	switch e.Kind {
 	case PingReceived:
 		p, out = answerPing(p, e, out)
 		p, out = noteLastEntries(p, e, out)
+		if isOutrun(&p, e) {
+			out = append(out, Effect{Kind: Outrun})
+		}
 	case PongReceived:
 		p, out = takePong(p, e, out)
 	case ViewsLearnt:

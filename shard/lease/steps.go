@@ -12,16 +12,22 @@ func noteEvent(p Session, e *Event) Session {
 		}
 		if e.Start > p.PeerStart || e.At >= p.PeerAt {
 			p.PeerUnhealthy, p.PeerLeaves, p.PeerAt = e.Unhealthy, e.Leaving, e.At
+			p.PeerStalled = e.Stalled
+		}
+		if e.Stalled {
+			p.PeerStalledAt = e.Now
 		}
 		if p.Pinged = e.Now; e.Unhealthy {
 			p.PeerUnhealthyAt = e.Now
 		}
 	case LinkBroken: // a broken connection is taken for silence: a leader proposes itself alone at once
-		p.LastHeard = min(p.LastHeard, e.Now-p.Timing.Silent-1)
-		p.Pinged = min(p.Pinged, e.Now-p.Timing.Silent-1)
+		if p.Slack == 0 {
+			p.LastHeard = min(p.LastHeard, e.Now-p.Timing.Silent-1)
+			p.Pinged = min(p.Pinged, e.Now-p.Timing.Silent-1)
+		}
 		p.PeerLeaves = false // whoever is there when it stands again may be another process, and says it if it leaves
 	case DiskChanged:
-		p.Disk, p.Shared = e.Disk, p.Shared && e.Disk == shard.DiskDistrusted
+		p.Disk = e.Disk
 	case ReadsChanged:
 		p.Unreadable = shard.Since(p.Unreadable, e.Disk != shard.DiskHealthy, e.Now)
 	case Ticked:
@@ -40,10 +46,9 @@ func noteEvent(p Session, e *Event) Session {
 // weighDisk decides whether this node takes part with the peer (rule R12). One whose loop of replicas hangs does not:
 // it serves nothing (rule R26). After a pause the peer's pings may be waiting here.
 func weighDisk(p Session, now int64) Session {
-	p.PeerThere = now-max(p.Pinged, p.ResumedAt-p.Timing.Silent/2) <= p.Timing.Silent
-	p.Shared = p.Shared || p.Disk != shard.DiskHealthy && p.PeerThere && p.PeerUnhealthy
-	hangs := p.Held > 0 && now-p.Held > shard.HeldFor
-	p.Unhealthy = hangs || shard.Abstains(p.Disk, p.PeerThere && !p.PeerLeaves, p.Shared)
+	p.PeerThere = now-max(p.Pinged, p.ResumedAt-p.Timing.Silent/2) <= p.Timing.Silent+p.Slack
+	hangs := p.Held > 0 && now-p.Held > shard.HeldFor+p.Slack
+	p.Unhealthy = hangs || p.Disk == shard.DiskSlow
 	return p
 }
 
@@ -59,7 +64,7 @@ func answerPing(p Session, e *Event, out []Effect) (Session, []Effect) {
 	if p.Unhealthy && !p.PeerUnhealthy {
 		return p, out
 	}
-	unanswered := e.Now-AnsweredAt(&p) > p.Timing.Silent/2 && !p.Unheard
+	unanswered := e.Now-AnsweredAt(&p) > p.Timing.Silent/2+p.Slack && !p.Unheard
 	covered := e.Lease > 0 && shard.Covers(p.Timing.Grace, e.Lease)
 	switch {
 	case covered:
@@ -87,7 +92,8 @@ func answerPing(p Session, e *Event, out []Effect) (Session, []Effect) {
 			if agreed {
 				s.Asked = e.Now
 			}
-			if covered && !unanswered && agreed && !s.LeaderRestarted && !s.Damaged && (!leads || s.View.InSync) {
+			if covered && !unanswered && agreed && !s.LeaderRestarted && !s.Damaged && (!leads || s.View.InSync) &&
+				!isLate(s, e.Now) {
 				s.Answered = e.Now
 				granted = append(granted, v)
 			}
@@ -153,7 +159,7 @@ func takePong(p Session, e *Event, out []Effect) (Session, []Effect) {
 func takeViews(p Session, e *Event, out []Effect) (Session, []Effect) {
 	if e.Store != p.Store { // nothing that the old store's process said is true of the new one's
 		p.Store, p.PeerStart, p.PeerAt = e.Store, 0, 0
-		p.PeerUnhealthy, p.PeerLeaves = false, false
+		p.PeerUnhealthy, p.PeerLeaves, p.PeerStalled = false, false, false
 		p.Pinged, p.Uncovered = 0, 0
 	}
 	layout := shard.Layout{Nodes: p.Nodes, Shards: len(e.Views)}
@@ -170,6 +176,7 @@ func takeViews(p Session, e *Event, out []Effect) (Session, []Effect) {
 		s.View, s.Known, s.Since = v, true, e.Now
 		s.LeaderRestarted, s.AckRequired = false, false
 		s.Proposed, s.Drain, s.Steady = shard.View{}, 0, 0
+		s.LateSince = 0
 		s.LeaderLastKnown, s.Behind, s.Lacked = false, false, shard.Position{}
 		out = append(out, Effect{Kind: TellView, Shard: s.Shard, View: v, FreeFrom: s.Answered + p.Timing.Grace,
 			Restarted: s.Restarted})
@@ -205,6 +212,7 @@ func noteWant(p Session, e *Event, out []Effect) (Session, []Effect) {
 			(s.Proposed.Epoch == 0 || s.Proposed.InSync):
 			next.InSync = false
 			s.Proposed, s.AskedAt = next, 0
+			out = append(out, Effect{Kind: DropsPeer, Shard: s.Shard, Cause: CannotStore})
 		case e.Notice == shard.CaughtUp && s.AckRequired && s.Proposed.Epoch == 0 &&
 			(!p.Unhealthy || e.Now-p.TurnedAt > 2*p.Timing.FreshFor): // it would take over by silence
 			out = append(out, Effect{Kind: Propose, Proposals: []shard.Proposal{{Shard: s.Shard, Epoch: s.View.Epoch,
@@ -217,8 +225,8 @@ func noteWant(p Session, e *Event, out []Effect) (Session, []Effect) {
 	return p, out
 }
 
-// abstains tells whether this node keeps from proposing another view of a shard because of its disk: while that is slow
-// nothing could come of it, and until it is trusted again the peer may take over, if it is in sync (rule R12).
+// abstains tells whether this node keeps from proposing another view of a shard because of its health: with a slow
+// disk nothing could come of it, and while its loop hangs the peer may take over, if it is in sync (rule R12).
 func abstains(p *Session, s *Share) bool {
 	return p.Disk == shard.DiskSlow || p.Unhealthy && s.View.InSync
 }
@@ -228,7 +236,7 @@ func abstains(p *Session, s *Share) bool {
 // time, the backup cannot.
 func yields(p *Session, s *Share, now int64) bool {
 	told := p.PeerUnanswered > 0 && now-p.PeerUnanswered <= p.Timing.Silent
-	without := now - max(s.Heard, s.Since)
+	without := now - max(s.Heard, s.Since) - p.Slack
 	return told && without <= p.Timing.Grace+p.Timing.Silent || p.Unheard && without <= p.Timing.Grace+2*p.Timing.Silent
 }
 
@@ -251,6 +259,7 @@ func watch(p Session, now int64, out []Effect) (Session, []Effect) {
 	if p.Stopped {
 		return p, out
 	}
+	timeout := p.Timing.Silent + p.Slack
 	for i := range p.Shares {
 		s := &p.Shares[i]
 		if abstains(&p, s) {
@@ -258,20 +267,28 @@ func watch(p Session, now int64, out []Effect) (Session, []Effect) {
 		}
 		leads := s.Known && s.View.Leader == p.Self
 		wanted := s.View.InSync || s.AckRequired
-		silent := now-max(s.Heard, s.Since) > p.Timing.Silent || min(now-p.LastHeard, now-s.Since) > p.Timing.Silent
-		due := false
+		silence := now - max(min(s.Heard, p.LastHeard), s.Since)
+		silent := silence > timeout
+		due, cause := false, NoLease
 		switch {
 		case s.Known && s.Damaged && !leads && !s.View.InSync && s.DamagedIn == s.View.Epoch && s.Proposed.Epoch == 0:
 			// what it said of its log is void
 			s.Proposed, s.AskedAt = shard.View{Epoch: s.View.Epoch + 1, Leader: p.Peer, Backup: p.Self, InSync: false}, 0
 		case !s.Known || s.Damaged || s.Proposed.Epoch > 0 && !s.Proposed.InSync:
 		case leads && s.Restarted:
-			due = !s.View.InSync || now-s.Since > p.Timing.FreshFor
+			due, cause = !s.View.InSync || now-s.Since > p.Timing.FreshFor, Restart
 		case leads:
-			due = wanted && silent && !yields(&p, s, now)
+			// It cannot serve alone before its promise has run out, so a backup that is still there gets that time.
+			early := p.PeerThere && now < s.Answered+p.Timing.Grace-p.Timing.AskEvery &&
+				silence < timeout+p.Timing.Grace/2
+			due = wanted && (silent && !early || isOverdue(&p, s, now)) && !yields(&p, s, now)
+			if !silent {
+				cause = LateAck
+			}
 		case s.View.InSync && !p.Leaving:
 			// in a view that was just learnt the leader may have had no reason yet to ask for a promise
-			due = s.LeaderRestarted || now > max(max(s.Answered, s.Since)+p.Timing.Grace, p.ResumedAt+p.Timing.Silent/4)
+			expired := max(s.Answered, s.Since) + max(p.Timing.Grace, timeout)
+			due = s.LeaderRestarted || now > max(expired, p.ResumedAt+p.Timing.Silent/4, p.ExcusedAt+p.Timing.Silent/2)
 			// to be asked where its log ends
 			there := now-p.Pinged <= p.Timing.Grace && now-s.Since <= p.Timing.FreshFor
 			if s.Unverified {
@@ -280,6 +297,7 @@ func watch(p Session, now int64, out []Effect) (Session, []Effect) {
 		}
 		if due {
 			s.Proposed, s.AskedAt = shard.View{Epoch: s.View.Epoch + 1, Leader: p.Self, Backup: p.Peer, InSync: false}, 0
+			out = append(out, Effect{Kind: DropsPeer, Shard: s.Shard, Cause: causeOf(&p, cause)})
 		}
 		// a backup that cannot read the shard asks for no lease of it, and is not to lead it; both may have noticed just now
 		unreadable := max(p.Unreadable, s.Unreadable)
@@ -330,7 +348,8 @@ func ping(p Session, now int64, out []Effect) (Session, []Effect) {
 		}
 	}
 	return p, append(out, Effect{Kind: SendPing, Start: p.Start, At: now, Lease: p.Timing.Lease, Unhealthy: p.Unhealthy,
-		Leaving: p.Leaving, Claims: claims, LastEntries: last})
+		Leaving: p.Leaving, Claims: claims, LastEntries: last, Stalled: p.Disk != shard.DiskHealthy,
+		Faster: p.Comparison.Faster})
 }
 
 // propose repeats every open proposal until its outcome is learnt (rule R6), all shards in one. A backup that has heard

@@ -14,11 +14,8 @@ func learn(r State, e *Event, out []Effect) (State, []Effect) {
 	switch {
 	case v.InSync:
 		r.Leading.SyncedAt = e.Now
-	case r.Known && leads && e.Now-r.Leading.SyncedAt > CalmFor:
-		r.Leading.Backoff, r.Leading.BackoffUntil = r.Leading.BackoffLeast, e.Now+r.Leading.BackoffLeast
-	case r.Known && leads:
-		r.Leading.Backoff = min(max(2*r.Leading.Backoff, r.Leading.BackoffLeast), BackoffTimes*r.Leading.BackoffLeast)
-		r.Leading.BackoffUntil = e.Now + r.Leading.Backoff
+	case r.Known && leads && (r.View.InSync || r.Repair.AckRequired):
+		r.Leading = backOff(r.Leading, r.View.InSync, e.Now)
 	}
 	// The stream goes on when the leader's proposal is accepted that a backup that it feeds be in sync.
 	live := r.Known && led == leads && !r.View.InSync && v.InSync
@@ -57,6 +54,22 @@ func learn(r State, e *Event, out []Effect) (State, []Effect) {
 		r.Backing.Later, r.Backing.LaterEpoch = nil, 0
 	}
 	return r, out
+}
+
+// backOff counts a drop of the backup. It is readmitted at once, unless it is dropped again and again: each drop stops
+// the shard for a moment (rule R17).
+func backOff(l Leading, inSync bool, now int64) Leading {
+	if inSync && now-l.SyncedAt > CalmFor {
+		l.Drops, l.Backoff = 0, 0
+	}
+
+	l.Drops++
+	if l.Drops > freeDrops {
+		l.Backoff = min(max(2*l.Backoff, l.BackoffLeast), BackoffTimes*l.BackoffLeast)
+	}
+	l.BackoffUntil = now + l.Backoff
+
+	return l
 }
 
 // noteTerms takes a lease, or what the lease session or the node says about the leadership.

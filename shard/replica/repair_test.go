@@ -143,12 +143,11 @@ func TestPiecesAreAcknowledged(t *testing.T) {
 	}
 }
 
-// A backup that comes and goes is let in later each time; after a calm time in sync the waiting begins with the least
-// again.
+// A backup is readmitted at once, and later each time if it is dropped again and again. A calm time in sync resets that.
 func TestFlappingBackupWaitsLonger(t *testing.T) {
 	r, now, epoch := replicaAt(0, inSync, 1), int64(1), uint64(1)
 	var holds []int64
-	for range 6 {
+	for range 7 {
 		epoch++
 		r, _ = drive(r, Event{Kind: ViewLearnt, View: shard.View{Epoch: epoch, Leader: 0, Backup: 1}, Now: now})
 		holds = append(holds, (r.Leading.BackoffUntil-now)/BackoffFor)
@@ -157,30 +156,33 @@ func TestFlappingBackupWaitsLonger(t *testing.T) {
 			Now: now + 1})
 		now += 2
 	}
-	for i, want := range []int64{1, 2, 4, 8, 8, 8} {
+	for i, want := range []int64{0, 0, 1, 2, 4, 8, 8} {
 		if holds[i] != want {
 			t.Errorf("it waits %v times HoldFor", holds)
 			break
 		}
 	}
-	now += CalmFor
-	r, _ = drive(r, Event{Kind: ViewLearnt, View: shard.View{Epoch: epoch + 1, Leader: 0, Backup: 1}, Now: now},
-		Event{Kind: LeaseCame, Epoch: epoch + 1, Until: now + 2*BackoffFor},
-		Event{Kind: StreamUp, Stream: 1, Now: now})
-	r, effects := drive(r, Event{Kind: PeerPosition, Stream: 1, Epoch: epoch + 1, LSN: 7, LastEpoch: 1, Now: now},
-		Event{Kind: Ticked, Now: now + BackoffFor - 1})
-	if notices(effects, shard.AckRequired) != 0 || r.Leading.Backoff != BackoffFor {
-		t.Errorf("held for %d: %+v", r.Leading.Backoff, effects)
-	}
-	if _, effects = drive(r, Event{Kind: Ticked, Now: now + BackoffFor}); notices(effects, shard.AckRequired) != 1 {
-		t.Errorf("after the waiting: %+v", effects)
+
+	for _, calm := range []int64{0, CalmFor} {
+		at := now + calm
+		dropped, effects := drive(r, Event{Kind: ViewLearnt, View: shard.View{Epoch: epoch + 1, Leader: 0, Backup: 1}, Now: at},
+			Event{Kind: LeaseCame, Epoch: epoch + 1, Until: at + 2*CalmFor, Now: at}, Event{Kind: StreamUp, Stream: 1, Now: at},
+			Event{Kind: PeerPosition, Stream: 1, Epoch: epoch + 1, LSN: 7, LastEpoch: 1, Now: at})
+		if atOnce := notices(effects, shard.AckRequired) == 1; atOnce != (calm > 0) {
+			t.Errorf("after %d ns in sync, readmitted at once: %v", calm, atOnce)
+		}
+		if dropped, _ = drive(dropped, Event{Kind: Ticked, Now: at + BackoffTimes*BackoffFor}); !dropped.Repair.AckRequired {
+			t.Error("it is not readmitted after the backoff")
+		}
 	}
 }
 
 // A leader that is asked to hand over while it is alone lets its backup in at once, whatever the backoff.
 func TestLeaverLetsItsBackupInAtOnce(t *testing.T) {
 	for _, leaves := range []bool{false, true} {
-		r, _ := drive(replicaAt(0, inSync, 1), Event{Kind: ViewLearnt, View: shard.View{Epoch: 2, Leader: 0, Backup: 1},
+		r := replicaAt(0, inSync, 1)
+		r.Leading.Drops = freeDrops
+		r, _ = drive(r, Event{Kind: ViewLearnt, View: shard.View{Epoch: 2, Leader: 0, Backup: 1},
 			Now: 1}, Event{Kind: LeaseCame, Epoch: 2, Until: BackoffFor, Now: 1}, Event{Kind: StreamUp, Stream: 1, Now: 1},
 			Event{Kind: PeerPosition, Stream: 1, Epoch: 2, LSN: 7, LastEpoch: 1, Now: 1})
 		events := []Event{{Kind: Ticked, Now: 2}}

@@ -115,7 +115,7 @@ type Leading struct {
 	Draining    bool          // it hands its leadership over and takes no new request
 	BackupError string        // why the backup does not store; "" if it does
 	Feeding     bool          // a part of a repair is under way and not stored: it has its place among other shards
-	StoredFor   int64         // ns that the backup may owe a "stored", before the leader goes on alone
+	StoredFor   int64         // ns that the backup may owe a "stored", before it is late
 	NearEnd     uint64        // writes that the backup may lack when the leader sets the barrier
 	MaxInFlight int           // bytes of names and emails that the backup has not stored, with which no more are sent
 	LateFrom    int64         // ns since when it has owed one, pauses of this process left out; 0 if it owes none
@@ -127,6 +127,7 @@ type Leading struct {
 	BackoffLeast int64
 	Backoff      int64
 	BackoffUntil int64
+	Drops        int // of the backup, since it was last in sync for CalmFor
 }
 
 // Question is a leader's question where this log ends: a stream begins with it. The streams of an epoch are of one
@@ -160,6 +161,7 @@ const (
 	StoredFor      = 80 * 1000 * 1000  // ns, the StoredFor of a replica that is told no other
 	BackoffFor     = 400 * 1000 * 1000 // ns, the least Backoff; the greatest is BackoffTimes as long
 	BackoffTimes   = 8
+	freeDrops      = 2                  // of a backup, before it is backed off
 	CalmFor        = 5000 * 1000 * 1000 // ns in sync, after which the waiting begins anew with the least
 	NearEnd        = 64                 // writes, the NearEnd of a replica that is told no other
 	WaitFor        = 1000 * 1000 * 1000 // ns that an answer is held back at most: its caller has given up by then

@@ -230,7 +230,12 @@ func finish(r *State, now int64, out []Effect) (Leading, Stream, []Effect) {
 		leading.LateFrom = now
 	case gap > shard.PauseGap: // this process was paused: the backup's word may have been waiting here
 		leading.LateFrom = min(now, r.Leading.LateFrom+gap)
-	case now-r.Leading.LateFrom > r.Leading.StoredFor:
+	case now-r.Leading.LateFrom <= r.Leading.StoredFor:
+	case r.Stream.Number == 0:
+		out = append(out, Effect{Kind: Notify, Notice: shard.BackupCutOff, Epoch: r.View.Epoch})
+	case r.Leading.BackupError == "":
+		out = append(out, Effect{Kind: Notify, Notice: shard.BackupLate, Epoch: r.View.Epoch})
+	default:
 		out = append(out, Effect{Kind: Notify, Notice: shard.BackupTimedOut, Epoch: r.View.Epoch})
 	}
 	if comparing && (r.Stream.AskedAt == 0 || now-r.Stream.AskedAt >= AskEvery) {

@@ -221,11 +221,11 @@ func TestPausedLeaderDoesNotBlameItsBackup(t *testing.T) {
 		Event{Kind: WriteAsked, Change: shard.Change{Op: shard.Create, ID: "a"}, Deadline: 1})
 	now := int64(tick)
 	r, effects := drive(r, Event{Kind: Ticked, Now: now}, Event{Kind: Ticked, Now: now + 10*StoredFor})
-	if now += 10 * StoredFor; count(effects, SetAlarm) == 0 || notices(effects, shard.BackupTimedOut) != 0 {
+	if now += 10 * StoredFor; count(effects, SetAlarm) == 0 || notices(effects, shard.BackupLate) != 0 {
 		t.Fatalf("just after a pause: %+v", effects)
 	}
 	ticks := 0
-	for notices(effects, shard.BackupTimedOut) == 0 && ticks < 100 {
+	for notices(effects, shard.BackupLate) == 0 && ticks < 100 {
 		now += tick
 		r, effects = drive(r, Event{Kind: Ticked, Now: now})
 		ticks++

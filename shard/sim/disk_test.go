@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 
 	"tandem/shard"
 	"tandem/shard/lease"
@@ -26,7 +27,9 @@ type simDisk struct {
 	told      shard.DiskState // as the node's loops were told
 	began     int64           // when the sync under way began
 	health    shard.DiskHealth
+	outrunAt  int64   // when a neighbour last said that its disk is faster
 	slow      int64   // ns that a sync takes at most
+	extra     int64   // and every sync takes besides
 	lanes     []int64 // by peer: when the last word of its lease session arrives at a replica
 	wants     []int64 // by peer: when the last word of a replica arrives at its lease session
 	reads     simReads
@@ -49,6 +52,7 @@ type simPart struct {
 	shard   int // -1: of the view service
 	effect  replica.Effect
 	entries []views.SavedEntry
+	probed  func() // of a probe, which counts as an empty part of the view service
 }
 
 func newSimDisk(l shard.Layout, slow int64) simDisk {
@@ -166,7 +170,7 @@ func (w *simWorld) write(n *simNode, p simPart) {
 func (w *simWorld) flush(n *simNode) {
 	process, group, began := n.process, len(n.disk.queue), w.now
 	n.disk.began = began
-	takes := ms/2 + w.delay(n.disk.slow)
+	takes := ms/2 + w.delay(n.disk.slow) + n.disk.extra
 	var try func()
 	try = func() {
 		if !n.up || n.process != process {
@@ -186,21 +190,20 @@ func (w *simWorld) flush(n *simNode) {
 		if n.disk.writing = len(n.disk.queue) > 0; n.disk.writing {
 			w.flush(n)
 		}
-		if n.disk.told == shard.DiskSlow {
+		if n.disk.told == shard.DiskSlow || n.disk.told == shard.DiskStalled {
 			w.on(n, 1, func() { w.judgeDisk(n) })
 		}
 	}
 	w.after(min(takes, 5*ms), try)
 }
 
-// judgeDisk looks how long writes take: a node whose disk is slow falls silent, until the disk has been quick for a
-// while (rule R12).
+// judgeDisk looks how long writes take: a node whose disk is slow falls silent (rules R12, R29).
 func (w *simWorld) judgeDisk(n *simNode) {
 	write := int64(0)
-	if n.disk.writing {
+	if n.disk.writing && slices.ContainsFunc(n.disk.queue, func(p simPart) bool { return p.probed == nil }) {
 		write = n.disk.began
 	}
-	n.disk.health = shard.JudgeDisk(n.disk.health, write, w.now)
+	n.disk.health = shard.JudgeWrites(n.disk.health, write, n.disk.outrunAt, w.now)
 	state := n.disk.health.State
 	if n.disk.full {
 		state = shard.DiskSlow
@@ -213,7 +216,7 @@ func (w *simWorld) judgeDisk(n *simNode) {
 		w.stepService(n, &views.Event{Kind: views.DiskChanged, Unhealthy: slow})
 	}
 	n.disk.told = state
-	w.note("node %d: the disk is %d (0 healthy, 1 distrusted, 2 slow)", n.number, state)
+	w.note("node %d: the disk is %d (0 healthy, 2 slow, 3 stalled)", n.number, state)
 	for peer := range n.sessions {
 		w.stepSession(n, peer, &lease.Event{Kind: lease.DiskChanged, Disk: state})
 	}
@@ -224,6 +227,8 @@ func (w *simWorld) stored(n *simNode, group []simPart) {
 	for i := range group {
 		p := &group[i]
 		switch {
+		case p.probed != nil:
+			p.probed()
 		case p.shard < 0:
 			w.stepService(n, &views.Event{Kind: views.Saved})
 		case p.effect.Kind == replica.Wipe || p.effect.Kind == replica.Drop:

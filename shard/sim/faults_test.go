@@ -31,6 +31,10 @@ const (
 	standstill     fault = "all nodes stand still for a moment"
 	sharedStall    fault = "all disks stall for a moment"
 	awayStalls     fault = "all disks stall once a second while one node is away"
+	noisyDisks     fault = "a neighbour keeps the shared disk busy, then a node is killed"
+	slowDisk       fault = "every write of one disk is slow"
+	slowData       fault = "a connection for data is slow, and pings are not"
+	saturated      fault = "all CPUs are saturated"
 	hungReads      fault = "reads of files hang"
 	failedReads    fault = "reads of files fail"
 	slowReads      fault = "reads of files are slow on all nodes"
@@ -130,7 +134,7 @@ func (w *simWorld) strikeOnce() {
 
 // stallWhileAway takes a node away, and lets the disks of all stall once a second until some time after it has come
 // back. No stall begins while the others still take over from the node: both at once hold requests for too long. Half
-// of the times all disks have stalled before, so that they would be distrusted for long, and another one's disk has
+// of the times all disks have stalled before, and another one's disk has
 // just stalled by itself; no request is judged that began before.
 func (w *simWorld) stallWhileAway(n, other *simNode) {
 	goes, down := w.kill, 2000*ms+w.delay(1500*ms)
@@ -307,6 +311,14 @@ func (w *simWorld) strike(f fault, number, other int, when string) {
 			n.disk.hungUntil = w.now + lasts
 		}
 		w.after(lasts, func() { n.disk.slow = w.plan.slow[number] })
+	case noisyDisks:
+		w.makeNoise(n)
+	case saturated:
+		w.saturate(n)
+	case slowDisk:
+		w.slowDown(n)
+	case slowData:
+		w.delayData(n)
 	case fullDisk:
 		w.fill(n, lasts)
 	case heldLoop:

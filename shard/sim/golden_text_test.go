@@ -91,7 +91,7 @@ func splitWords(name string) string {
 // Fields that a trace leaves out, as they are the same all the time or say nothing to a reader, and those that are
 // times on a node's clock.
 var (
-	hiddenFields = strings.Fields("Kind Now Shard Caller Stream Store Lease At Wall Began Current Exists Version " +
+	hiddenFields = strings.Fields("Compares Kind Now Shard Caller Stream Store Lease At Wall Began Current Exists Version " +
 		"Data To History Records Deadline Text Ages")
 	timeFields = strings.Fields("Until FreeFrom")
 )

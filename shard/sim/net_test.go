@@ -105,7 +105,7 @@ func (w *simWorld) sever(s *simStream) {
 		*at = nil
 		if s.control {
 			w.stepService(n, &views.Event{Kind: views.PeerParted, To: peer})
-			w.stepSession(n, peer, &lease.Event{Kind: lease.LinkBroken})
+			w.stepSession(n, peer, &lease.Event{Kind: lease.LinkBroken, TimedOut: s.to.up && s.to.process == s.processes[1]})
 		} else {
 			w.lose(s)
 			w.streamEvent(n, peer, replica.StreamDown, s.number)

@@ -310,11 +310,19 @@ func (w *simWorld) stepSessionOn(n *simNode, peer int, from *simStream, e *lease
 		case lease.SendPing:
 			ping := lease.Event{Kind: lease.PingReceived, Store: n.member, Start: fx.Start, At: fx.At, Lease: fx.Lease,
 				Unhealthy: fx.Unhealthy, Leaving: fx.Leaving, Claims: fx.Claims, LastEntries: fx.LastEntries}
+			if !w.plan.oldPeers {
+				ping.Compares, ping.Stalled, ping.Faster = true, fx.Stalled, fx.Faster
+			}
 			w.ping(n, peer, ping)
 		case lease.SendPong:
 			pong := lease.Event{Kind: lease.PongReceived, Store: n.member, At: fx.At, Claims: fx.Claims,
 				Unanswered: fx.Unanswered}
 			w.pong(n, from, pong)
+		case lease.Probe:
+			w.seen["busy disks: a probe"]++
+			w.write(n, simPart{shard: -1, probed: func() { w.stepSession(n, peer, &lease.Event{Kind: lease.Probed}) }})
+		case lease.Outrun:
+			n.disk.outrunAt = w.now
 		case lease.LogBehind:
 			w.seen["old copy: a backup lacks what its leader has"]++
 			w.note("node %d: shard %d lacks writes up to %v", n.number, fx.Shard, fx.LastEntry.At)

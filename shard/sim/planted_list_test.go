@@ -133,20 +133,7 @@ var plantedBugs = []planted{
 	{rule: "R12", name: "a Raft leader that steps down in a stall waits for its turn to stand again", seed: 6012335, single: true, edits: []edit{
 		{"../views/ready.go", "c.heard -= c.turn", "c.heard -= 0"}}},
 	{rule: "R12", name: "a node with a slow disk goes on promising", seed: 27, single: true, edits: []edit{
-		{"../diskhealth.go", "return disk == DiskSlow ||", "return"}}},
-	{rule: "R12", name: "a disk is distrusted though its neighbour's was slow, too", seed: 853, single: true, slow: true, edits: []edit{
-		{"../diskhealth.go", "there && !shared", "there"}}},
-	{rule: "R12", name: "a disk is distrusted though no neighbour is there", seed: 2981, single: true, slow: true, edits: []edit{
-		{"../diskhealth.go", "there && !shared", "!shared"}}},
-	{rule: "R12", name: "a leader alone abstains, though nobody could take over", unreached: "a backup whose disk was well while its leader's stalled must be about to be let in just then; TestWhoseDiskIsDistrusted holds it", edits: []edit{
-		{"../lease/steps.go", "p.PeerUnhealthy || !s.View.InSync\n", "p.PeerUnhealthy\n"},
-		{"../lease/steps.go", "!e.Unhealthy || !s.View.InSync)", "!e.Unhealthy)"}}},
-	{rule: "R12", name: "a leader blames its backup for a stall of both disks", seed: 2453, single: true, slow: true, edits: []edit{
-		{"../lease/steps.go", "(p.Unhealthy || !p.PeerThere || e.Now-p.TurnedAt > p.Timing.Silent/2)", "e.Now >= p.TurnedAt"}}},
-	{rule: "R12", name: "a leader whose disk is distrusted lets its backup in at once", seed: 22275, single: true, slow: true, edits: []edit{
-		{"../lease/steps.go", "(!p.Unhealthy || e.Now-p.TurnedAt > 2*p.Timing.FreshFor):", "e.Now >= p.TurnedAt:"}}},
-	{rule: "R12", name: "a disk is trusted as soon as its write is done", unreached: "a disk must be slow again and again, each time for less than a takeover takes, which no run is judged by; TestWhoseDiskIsDistrusted holds it", edits: []edit{
-		{"../diskhealth.go", "disk == DiskDistrusted && there && !shared", "disk > DiskSlow && there && !shared"}}},
+		{"../lease/steps.go", "p.Unhealthy = hangs || p.Disk == shard.DiskSlow", "p.Unhealthy = hangs"}}},
 	{rule: "R12", name: "a request for votes that a stall has held is dropped, and who it deposes waits for another turn", unreached: "one run in a thousand of those in which all disks stall shows it; TestServiceAfterAStallOfACandidate holds it", edits: []edit{
 		{"../views/ready.go", "return m.GetType() == raftpb.MsgVote || ", "return "},
 		{"../views/ready.go", "if deposed && status.GetVote() == 0 {", "if deposed && status.GetTerm() == 0 {"}}},
@@ -258,6 +245,25 @@ var plantedBugs = []planted{
 		{"reads_test.go", "if one.until >= w.now {", "if one.until > 0 {"}}},
 	{rule: "pause", name: "a leader that was paused blames its backup", unreached: "hardly met since a node that nobody answers waits as well; TestPausedLeaderDoesNotBlameItsBackup holds it", edits: []edit{
 		{"../replica/step.go", "	case gap > shard.PauseGap:", "	case gap < 0:"}}},
+	{rule: "R29", name: "a disk is slow by its timeout alone", seed: 7, single: true, edits: []edit{
+		{"../lease/compare.go", "(e.Faster || !e.Compares)", "(e.Faster || e.Now > 0)"},
+		{"../lease/compare.go", "p.PeerStalled && !p.Comparison.Faster", "p.PeerStalled && p.Stopped"}}},
+	{rule: "R29", name: "a node whose own disk stalls replaces a suspended peer", seed: 7, single: true, edits: []edit{
+		{"../lease/compare.go", "p.PeerStalled && !p.Comparison.Faster", "p.PeerStalled && p.Stopped"}}},
+	{rule: "R29", name: "a peer is blamed for the silence of a suspension that is over", seed: 7, single: true, edits: []edit{
+		{"../lease/session.go", "was && !p.Unhealthy || peerWas && !p.PeerUnhealthy || sharesStall(&p)", "was && peerWas && p.Stopped || sharesStall(&p)"}}},
+	{rule: "R29", name: "a node waits for a peer of an earlier release to compare", seed: 23, single: true, edits: []edit{
+		{"../lease/compare.go", "(e.Faster || !e.Compares)", "e.Faster"}}},
+	{rule: "R29", name: "a slow disk is trusted before the next write is done", seed: 87, single: true, edits: []edit{
+		{"../writehealth.go", "case slow, unproven:", "case slow, unproven && write < 0:"}}},
+	{rule: "R29", name: "a late backup is dropped before the budget requires it", seed: 55, single: true, edits: []edit{
+		{"../lease/compare.go", "now-s.LateSince > p.Timing.Grace*2/3+p.Slack", "now-s.LateSince > p.Slack"}}},
+	{rule: "R29", name: "a late backup is still promised leases", seed: 55, single: true, edits: []edit{
+		{"../lease/steps.go", "!isLate(s, e.Now) {", "!isLate(s, 2*e.Now) {"}}},
+	{rule: "R29", name: "a backup that was dropped once is backed off", seed: 55, single: true, edits: []edit{
+		{"../replica/learn.go", "l.Drops > freeDrops", "l.Drops > 0"}}},
+	{rule: "R30", name: "timeouts ignore slow pings", seed: 31, single: true, edits: []edit{
+		{"../lease/slack.go", "return max(p.Slack, wanted)", "return min(0, max(0, wanted))"}}},
 	{rule: "stop", name: "good-bye is said while requests are still served", unreached: "not met in some thousand seeds: the leaver's last lease ends within 20 ms of its peer going on alone; the order is the shell's", edits: []edit{
 		{"deeds_test.go", "			w.step(n, &replica.Event{Kind: replica.NodeStopping, Shard: s})\n", "			_ = s\n"}}},
 	{rule: "stop", name: "a leader that hands over serves on", seed: 5956, slow: true, edits: []edit{

@@ -25,6 +25,7 @@ func planStorage(seed uint64, p plan) plan {
 		p.outage = shard.RememberFor + 1000*ms
 		p.faults, p.aims, p.unequal = nil, nil, false
 		p.reads, p.budget, p.mute = 0.1, p.outage+2000*ms, 0
+		p.twice = 0 // doubled tries can put off a refusal for all of so long a budget
 	}
 
 	if seed%256 == 62 {
@@ -114,6 +115,10 @@ func (w *simWorld) plantUser(n *simNode, id string) {
 // has survives what would otherwise overwrite that replica (rule R28).
 func (w *simWorld) diverge() {
 	w.until(w.now + 100*ms)
+	for w.failure == "" && min(w.nodes[0].disk.shards[0].last, w.nodes[1].disk.shards[0].last) == 0 {
+		w.until(w.now + 10*ms) // a replica without a log counts as empty, and is refilled
+	}
+
 	at := w.rng.IntN(2)
 	fuller, other := w.nodes[at], w.nodes[1-at]
 	w.plantUser(fuller, "only")

@@ -14,7 +14,7 @@ var (
 		"AgesCame SnapshotSummed ScrubDue ScrubCame ShardScanned")
 	effectNames = strings.Fields("- Answer Persist Wipe Drop PersistRecords PersistWindow PersistHistory SendAsk SendAppend SendApplied SendStored SendStoredPiece SendPosition SendStreamError Feed FeedSnapshot FeedNext FeedOver BreakStream " +
 		"SetAlarm Notify Relay TakeBackRelayed ReadUser TryReading SendScrub ScanShard")
-	noticeNames = strings.Fields("- BackupTimedOut BackupLacks AckRequired CaughtUp Drained LogsCompared CopyDamaged CopyRestored ReadsFail ReadsWork")
+	noticeNames = strings.Fields("- BackupTimedOut BackupLacks AckRequired CaughtUp Drained LogsCompared CopyDamaged CopyRestored ReadsFail ReadsWork BackupLate BackupCutOff")
 )
 
 // tellStep is a line of the trace: what came, where the replica stands, and what is to be done.

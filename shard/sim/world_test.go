@@ -239,7 +239,7 @@ func planOf(seed uint64, rng, times *rand.Rand) plan {
 	if p.unequal && times.IntN(2) == 0 { // other faults would end most of what a promise means
 		p.faults, p.aims = nil, nil
 	}
-	return planStorage(seed, p)
+	return planBusy(seed, planStorage(seed, p))
 }
 
 // newSim makes a cluster that is about to be bootstrapped.

@@ -1,0 +1,27 @@
+package lease
+
+// Cause is why a node proposes to lead a shard without its peer, as the log reports it.
+type Cause string
+
+// The causes.
+const (
+	NoPings     Cause = "its pings have stopped"
+	NoLease     Cause = "it pings, but leases are not renewed"
+	Suspended   Cause = "it has suspended itself: its disk is slow or full, or its replica loop hangs"
+	LateAck     Cause = "it is late to store a write, while this node's disk is fast"
+	CannotStore Cause = "it cannot store: it reports a disk error or lacks writes"
+	Restart     Cause = "this node has restarted"
+)
+
+// causeOf narrows NoLease down by what is known of the peer.
+func causeOf(p *Session, cause Cause) Cause {
+	switch {
+	case cause != NoLease:
+		return cause
+	case !p.PeerThere:
+		return NoPings
+	case p.PeerUnhealthy:
+		return Suspended
+	}
+	return NoLease
+}

@@ -1,0 +1,104 @@
+package lease
+
+import "tandem/shard"
+
+// Comparison finds out whether this node's disk is faster than that of a peer that is late (rule R29). While the peer
+// is late, this node writes one probe after another. Times are in ns on this node's clock; 0 means none.
+type Comparison struct {
+	Since     int64 // when the peer became late
+	ProbeAt   int64 // start of the probe in flight
+	ProbedAt  int64 // end of the last probe
+	FastSince int64 // end of the first of an unbroken series of fast probes that began after Since
+	Faster    bool  // the series has lasted for the margin: the peer is the only slow one
+}
+
+// The times of a comparison, in ns.
+const (
+	fastProbe = 20 * 1000 * 1000 // a probe that takes no longer is always fast
+	// Writes that a shared stall has held finish in any order, so a peer gets this long after the first fast probe.
+	margin      = 30 * 1000 * 1000
+	minProbeGap = 5 * 1000 * 1000
+	maxProbeGap = 1000 * 1000 * 1000
+	// A replica repeats BackupLate every 10 ms. After this long without one, the backup has caught up.
+	lateNoticeFor = 30 * 1000 * 1000
+)
+
+// compare advances the comparison of disks, and starts a probe when one is due.
+func compare(p *Session, e *Event, out []Effect) (Comparison, []Effect) {
+	c := p.Comparison
+
+	late := p.PeerThere && (p.PeerStalled || p.LateAt > 0 && e.Now-p.LateAt <= lateNoticeFor)
+	c.Since = shard.Since(c.Since, late, e.Now)
+	age := e.Now - c.Since
+
+	// A probe is measured against the peer's delay, so that a hung disk is also found beside one that is merely slow.
+	fast := late && (c.ProbeAt == 0 || e.Now-c.ProbeAt <= max(fastProbe, age/3))
+	if !fast {
+		c.FastSince = 0
+	}
+
+	if e.Kind == Probed {
+		if fast && c.FastSince == 0 && c.ProbeAt >= c.Since {
+			c.FastSince = e.Now
+		}
+		c.ProbeAt, c.ProbedAt = 0, e.Now
+	}
+	c.Faster = c.FastSince > 0 && e.Now-c.FastSince >= margin
+
+	// Probes become rare while a peer's disk stays broken.
+	gap := int64(minProbeGap)
+	if c.FastSince > 0 {
+		gap = min(gap+(e.Now-c.FastSince)/4, maxProbeGap)
+	}
+	if late && c.ProbeAt == 0 && !p.Stopped && e.Now-c.ProbedAt >= gap {
+		c.ProbeAt = e.Now
+		out = append(out, Effect{Kind: Probe})
+	}
+
+	return c, out
+}
+
+// isOutrun reports whether a ping is evidence that only this node's disk is slow. A peer of an earlier release cannot
+// compare, so with it the timeout alone decides.
+func isOutrun(p *Session, e *Event) bool {
+	return p.Disk != shard.DiskHealthy && e.Store == p.Store && (e.Faster || !e.Compares)
+}
+
+// sharesStall reports whether the peer has suspended itself for a stall that holds this node's disk, too. Replacing it
+// would gain nothing.
+func sharesStall(p *Session) bool {
+	return p.PeerThere && p.PeerUnhealthy && p.PeerStalled && !p.Comparison.Faster
+}
+
+// isLate reports whether a shard's backup owes an ack for too long, and has not put that down to its disk. A backup
+// whose disk stalls suspends itself once it is shown to be the only slow one.
+func isLate(s *Share, now int64) bool {
+	return s.LateSince > 0 && now-s.LateAt <= lateNoticeFor
+}
+
+// noteLate takes a replica's notice that its backup owes an ack for too long.
+func noteLate(p Session, e *Event) Session {
+	stalled := p.PeerThere && p.PeerStalledAt > 0 && e.Now-p.PeerStalledAt <= p.Timing.Silent/2
+	excused := stalled && e.Notice == shard.BackupLate
+
+	for i := range p.Shares {
+		s := &p.Shares[i]
+		if s.Shard != e.Shard || s.View.Epoch != e.Epoch || excused {
+			continue
+		}
+
+		if !isLate(s, e.Now) {
+			s.LateSince = e.Now
+		}
+		s.LateAt, p.LateAt = e.Now, e.Now
+	}
+
+	return p
+}
+
+// isOverdue reports whether a leader continues without a late backup. Its promises have been running out since the
+// backup became late, and it could not serve alone any earlier, so it waits as long as that allows.
+func isOverdue(p *Session, s *Share, now int64) bool {
+	return s.LateSince > 0 && now-s.LateAt <= lateNoticeFor && now-s.LateSince > p.Timing.Grace*2/3+p.Slack &&
+		p.Comparison.Faster
+}

@@ -1,0 +1,187 @@
+package lease
+
+import (
+	"testing"
+
+	"tandem/shard"
+)
+
+// scene is what the peer and the disk of node 0 do from 1000 ms on. Functions get the ms since then.
+type scene struct {
+	view      shard.View
+	probe     func(began int64) int64 // ms that a probe takes
+	stalled   func(at int64) bool     // the peer's pings say so
+	suspended func(at int64) bool     // and that it is unhealthy; it neither asks nor answers
+	silent    func(at int64) bool     // it sends nothing
+	notice    shard.Notice            // that the replica repeats
+	trip      int64                   // ms until a ping is answered
+}
+
+// outcome is what node 0 did, in ms since the scene began; 0 for never.
+type outcome struct {
+	faster, lastPromise, proposed int64
+	probes                        int
+	cause                         Cause
+}
+
+func always(int64) bool { return true }
+
+func after(from int64) func(int64) bool { return func(at int64) bool { return at >= from } }
+
+func takes(n int64) func(int64) int64 { return func(int64) int64 { return n } }
+
+// play runs a scene for some ms, or until node 0 proposes a view.
+func play(s scene, length int64) (o outcome) {
+	p, later := sessionAt(0, s.view, 1000*ms), map[int64][]Event{}
+	claims := []Claim{{0, s.view.Epoch}}
+
+	for at := int64(1); at <= length && o.proposed == 0; at++ {
+		is := func(f func(int64) bool) bool { return f != nil && f(at) }
+		now, events := (1000+at)*ms, later[at]
+		if at%20 == 1 && !is(s.silent) {
+			ping := Event{Kind: PingReceived, Store: 7, Start: 1, At: now, Lease: 100 * ms, Compares: true,
+				Stalled: is(s.stalled), Unhealthy: is(s.suspended)}
+			if !ping.Unhealthy {
+				ping.Claims = claims
+			}
+			events = append(events, ping)
+		}
+		if at%10 == 0 && s.notice != 0 {
+			events = append(events, Event{Kind: NoticeGiven, Notice: s.notice, Epoch: s.view.Epoch})
+		}
+		if at%5 == 0 {
+			events = append(events, Event{Kind: Ticked})
+		}
+
+		for i := range events {
+			events[i].Now = now
+		}
+		var out []Effect
+		p, out = stepAll(p, events...)
+
+		for _, fx := range out {
+			switch {
+			case fx.Kind == Probe:
+				o.probes++
+				later[at+s.probe(at)] = append(later[at+s.probe(at)], Event{Kind: Probed})
+			case fx.Kind == SendPing && !is(s.suspended) && !is(s.silent):
+				pong := Event{Kind: PongReceived, Store: 7, At: fx.At, Claims: fx.Claims}
+				later[at+1+s.trip] = append(later[at+1+s.trip], pong)
+			case fx.Kind == SendPong && len(fx.Claims) > 0:
+				o.lastPromise = at
+			case fx.Kind == DropsPeer:
+				o.proposed, o.cause = at, fx.Cause
+			}
+			if fx.Faster && o.faster == 0 {
+				o.faster = at
+			}
+		}
+	}
+
+	return o
+}
+
+func TestDisksAreCompared(t *testing.T) {
+	for name, c := range map[string]struct {
+		probe    func(int64) int64
+		from, to int64 // when the peer is told that this disk is faster
+	}{
+		"this disk is fast":            {takes(1), 30, 40},
+		"both hang":                    {takes(5000), 0, 0},
+		"this one is slow, that hangs": {takes(40), 150, 250},
+		"a stall of both has ended":    {func(began int64) int64 { return max(1, 300-began) }, 330, 420},
+	} {
+		o := play(scene{view: inSync, probe: c.probe, stalled: always}, 1000)
+		if o.faster < c.from || o.faster > c.to || o.proposed > 0 {
+			t.Errorf("%s: %+v", name, o)
+		}
+	}
+
+	if o := play(scene{view: inSync}, 1000); o.probes > 0 {
+		t.Errorf("%d probes beside a healthy peer", o.probes)
+	}
+	if o := play(scene{view: alone, probe: takes(1), stalled: always}, 60_000); o.probes > 100 {
+		t.Errorf("%d probes in a minute beside a broken disk", o.probes)
+	}
+}
+
+func TestASuspendedPeerIsReplacedOnlyByAFasterNode(t *testing.T) {
+	for _, view := range []shard.View{inSync, {Epoch: 1, Leader: 1, Backup: 0, InSync: true}} {
+		s := scene{view: view, probe: takes(1), stalled: always, suspended: after(50)}
+		if o := play(s, 1000); o.proposed < 130 || o.proposed > 170 || o.cause != Suspended {
+			t.Errorf("%+v, with a fast disk: %+v", view, o)
+		}
+
+		s.suspended = func(at int64) bool { return at >= 50 && at < 130 }
+		if o := play(s, 1000); o.proposed > 0 {
+			t.Errorf("%+v, after the peer has resumed: %+v", view, o)
+		}
+
+		s.suspended = after(50)
+		s.probe = func(began int64) int64 { return 1 + began/60*5000 }
+		if o := play(s, 1000); o.faster == 0 || o.proposed > 0 {
+			t.Errorf("%+v, when the stall has reached this disk: %+v", view, o)
+		}
+	}
+}
+
+func TestALateBackupGetsTheTimeOfItsPromise(t *testing.T) {
+	late := scene{view: inSync, probe: takes(1), notice: shard.BackupLate}
+	grace := DefaultTiming().Grace / ms
+	if o := play(late, 1000); o.cause != LateAck || o.proposed < 90 || o.proposed > o.lastPromise+grace || o.lastPromise > 10 {
+		t.Errorf("beside a fast disk: %+v", o)
+	}
+
+	late.stalled = always
+	if o := play(late, 1000); o.proposed > 0 {
+		t.Errorf("a backup that compares its own disk: %+v", o)
+	}
+
+	late.notice = shard.BackupCutOff
+	if o := play(late, 1000); o.cause != LateAck {
+		t.Errorf("a busy disk excuses a missing connection: %+v", o)
+	}
+
+	late.stalled, late.probe = nil, takes(5000)
+	if o := play(late, 1000); o.proposed > 0 {
+		t.Errorf("beside a slow disk: %+v", o)
+	}
+}
+
+func TestAPeerOfAnEarlierReleaseCountsAsFaster(t *testing.T) {
+	for _, compares := range []bool{false, true} {
+		_, out := stepAll(sessionAt(0, inSync, 1000*ms), Event{Kind: DiskChanged, Disk: shard.DiskStalled, Now: 1000 * ms},
+			Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Compares: compares, Now: 1001 * ms})
+		if n, _ := countEffects(out, Outrun); n > 0 == compares {
+			t.Errorf("compares %v: %+v", compares, out)
+		}
+	}
+}
+
+func TestTimeoutsGrowWithRoundTrips(t *testing.T) {
+	for _, view := range []shard.View{inSync, {Epoch: 1, Leader: 1, Backup: 0, InSync: true}} {
+		pause := func(at int64) bool { return at >= 500 && at < 650 }
+		if o := play(scene{view: view, silent: pause}, 1000); o.cause != NoPings {
+			t.Errorf("%+v, a pause on an idle machine: %+v", view, o)
+		}
+		if o := play(scene{view: view, silent: pause, trip: 30}, 1000); o.proposed > 0 {
+			t.Errorf("%+v, a pause on a saturated machine: %+v", view, o)
+		}
+		if o := play(scene{view: view, silent: after(500), trip: 70}, 500+100+maxSlack/ms); o.proposed == 0 {
+			t.Errorf("%+v, a node that is gone from a saturated machine: %+v", view, o)
+		}
+	}
+}
+
+func TestAClosedConnectionEndsTheSlack(t *testing.T) {
+	for _, timedOut := range []bool{false, true} {
+		p := sessionAt(0, inSync, 1000*ms)
+		p.Slack, p.LastHeard, p.Shares[0].Since = 100*ms, 1000*ms, 500*ms
+		p.Shares[0].Heard = 1000 * ms
+
+		_, out := stepAll(p, Event{Kind: LinkBroken, TimedOut: timedOut, Now: 1001 * ms}, Event{Kind: Ticked, Now: 1005 * ms})
+		if n, _ := countEffects(out, Propose); n > 0 == timedOut {
+			t.Errorf("timed out %v: %+v", timedOut, out)
+		}
+	}
+}

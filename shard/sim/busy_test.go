@@ -1,0 +1,94 @@
+package sim
+
+import "tandem/shard"
+
+// planBusy reserves some seeds of a single fault for busy disks and CPUs (rules R29, R30).
+func planBusy(seed uint64, p plan) plan {
+	switch seed % 64 {
+	case 7, 39:
+		p.faults, p.length = []fault{noisyDisks}, 4500*ms
+	case 23:
+		p.faults, p.length = []fault{slowDisk}, 3000*ms
+		p.oldPeers = seed%256 == 23
+	case 31:
+		p.faults, p.length = []fault{saturated}, 3000*ms
+	case 55:
+		p.faults = []fault{slowData}
+	}
+	return p
+}
+
+// makeNoise stalls all disks again and again, each a little earlier or longer than the others. No view may change. Then
+// a node is killed, and its shards must be served without it.
+func (w *simWorld) makeNoise(victim *simNode) {
+	views := len(w.epochs)
+	at := int64(1)
+
+	for at < 2000*ms {
+		lasts := 100*ms + w.delay(300*ms)
+		for _, n := range w.nodes {
+			until := w.now + at + lasts + w.delay(90*ms)
+			w.after(at+w.delay(90*ms), func() {
+				n.disk.hungUntil = until
+				w.stalled = max(w.stalled, until+tryFor)
+			})
+		}
+		at += lasts + 90*ms + w.delay(300*ms)
+	}
+
+	w.after(at, func() {
+		if len(w.epochs) > views {
+			w.fail("%d views changed while all disks were slow together", len(w.epochs)-views)
+		}
+		w.stalled = max(w.stalled, w.now+w.plan.budget-tryFor) // for requests that the last stall has held
+		w.kill(victim, 1000*ms)
+	})
+}
+
+// slowDown delays every sync of one disk, from too little to be noticed to more than the budget.
+func (w *simWorld) slowDown(n *simNode) {
+	n.disk.extra = 10*ms + w.delay(290*ms)
+	w.after(2000*ms, func() { n.disk.extra = 0 })
+}
+
+// delayData holds what a leader sends to its backup, while their pings pass. A delay that fits the budget must not cost
+// the replica, and after a longer one it must be back at once.
+func (w *simWorld) delayData(n *simNode) {
+	_, backup := shard.Pair(w.plan.layout, n.number)
+	views, lasts := len(w.epochs), 60*ms+w.delay(340*ms)
+
+	s := n.links[backup]
+	s.due[0] = max(s.due[0], w.now+lasts)
+
+	w.after(lasts+150*ms, func() {
+		if lasts < 140*ms && len(w.epochs) > views {
+			w.fail("a backup that was %d ms late was dropped", lasts/ms)
+		}
+		if !w.quiet() {
+			w.fail("a backup that was late once is not back in sync")
+		}
+	})
+}
+
+// saturate delays all frames between nodes, as saturated CPUs do, and then pauses a node for longer than an idle
+// cluster would wait. No view may change.
+func (w *simWorld) saturate(n *simNode) {
+	views := len(w.epochs)
+	delayAll := func(by int64) {
+		for from := range w.nodes {
+			for to := range w.nodes {
+				w.slow[from][to] = by
+			}
+		}
+	}
+
+	delayAll(20 * ms)
+	w.after(1000*ms, func() { w.pause(n, 90*ms+w.delay(30*ms)) })
+	w.after(1500*ms, func() {
+		delayAll(0)
+		if len(w.epochs) > views {
+			w.fail("%d views changed on a saturated machine", len(w.epochs)-views)
+		}
+	})
+	w.stalled = w.now + 1500*ms + w.plan.budget
+}

@@ -1,0 +1,36 @@
+package shard
+
+// The limits of judging writes, in ns.
+const (
+	comparisonTakes = 50 * 1000 * 1000  // so a stall is reported this long before SlowAfter
+	outrunFor       = 50 * 1000 * 1000  // for which a neighbour's report is valid; each ping repeats it
+	nextWriteWithin = 2 * DiskLookEvery // a write that starts so soon after a slow one has queued behind it
+)
+
+// JudgeWrites is JudgeDisk for writes: a disk is slow only while a neighbour's is faster (rule R29). write is when the
+// write in flight began, 0 if none is. outrunAt is when a neighbour last reported that its disk is faster, 0 if none
+// has.
+func JudgeWrites(p DiskHealth, write, outrunAt, now int64) DiskHealth {
+	p = timeWrite(p, write, now)
+
+	outrun := outrunAt > 0 && now-outrunAt < outrunFor
+	slow := outrun && write > 0 && p.Waited > p.SlowAfter
+	if slow {
+		p.SlowAt = now
+	}
+
+	// Requests that queued behind a slow write cannot wait for another, so the disk is slow until their write is done.
+	next := p.SlowAt + nextWriteWithin
+	unproven := outrun && p.State == DiskSlow && (now < next || write > 0 && write < next)
+
+	switch {
+	case slow, unproven:
+		p.State = DiskSlow
+	case write > 0 && p.Waited > max(p.SlowAfter-comparisonTakes, p.SlowAfter/4):
+		p.State = DiskStalled
+	default:
+		p.State = DiskHealthy
+	}
+
+	return p
+}
