@@ -2,20 +2,18 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
-	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/google/uuid"
 
 	"tandem/shard"
+	"tandem/shard/admit"
 	"tandem/wire"
-	"tandem/wire/proc"
 )
 
 // The limits of a batch, and of all that are under way.
@@ -24,10 +22,9 @@ const (
 	maxBatch   = 4 << 20 // bytes of its body
 	maxBatches = 16      // that are read or served at once
 	maxIDs     = 100     // users that a list names
-	// turns of lines that nodes are asked about, of all batches: more would hold other requests up for longer. A long line
-	// takes one more for each askBytes of it, as what holds others up then are its bytes
-	batchAsks = 512
-	waveAsks  = 32 // of one wave
+	// The cost of one wave of lines. A long line costs one more for each askBytes of it, because its bytes are what delays
+	// other requests.
+	waveAsks  = 32
 	askBytes  = 512
 	keptWaves = 64 // whose memory waits to be used again
 )
@@ -81,6 +78,7 @@ type batchLine struct {
 // batch is a request on its way through its stages.
 type batch struct {
 	wiring  *wiring
+	request *http.Request
 	lines   []batchLine
 	began   int64 // ns on the boot-time clock, when it had been read
 	answer  response
@@ -105,12 +103,13 @@ func serveBatch(wiring *wiring, c *call) response {
 		refused = refuseKey(c.http.Header)
 	}
 	if refused == nil {
-		refused = enter(wiring, c, 0) // its lines take turns
+		c.began = arrival(c)
+		refused = enter(wiring, &c.pass, ticketFor(wiring, c, admit.Batch, noShard, 0), c.http)
 	}
 	if refused != nil {
 		return *refused
 	}
-	b := batch{wiring: wiring, began: proc.Clock(), lines: []batchLine{{text: body}}}
+	b := batch{wiring: wiring, request: c.http, began: c.began, lines: []batchLine{{text: body}}}
 	most := len(body) + lineAnswer*min(maxLines, 1+bytes.Count(body, []byte("\n")))
 	unread, refused := reserve(wiring, most, b.began+int64(wiring.Config.Deadline))
 	if refused != nil {
@@ -229,11 +228,9 @@ func askLines(b batch) batch {
 	}
 	deadline := int64(b.wiring.Config.Deadline)
 	began := b.began - min(int64(len(b.lines))*lineTakes, deadline/4)
-	inTime, cancel := context.WithTimeout(context.Background(), time.Duration(began+deadline-proc.Clock()))
-	defer cancel()
 	over := make(chan struct{}, len(byShard))
 	for _, lines := range byShard {
-		go askInWaves(inTime, b.wiring, lines, began, over)
+		go askInWaves(b.wiring, b.request, lines, began, over)
 	}
 	for range byShard {
 		<-over
@@ -243,9 +240,9 @@ func askLines(b batch) batch {
 
 // cutWave returns how many of the first lines are asked for at once, and how many turns they take. Turns are given in
 // the order in which they are waited for, so larger waves would keep other batches from theirs.
-func cutWave(lines []*batchLine) (n int, turns int64) {
+func cutWave(lines []*batchLine) (n, turns int) {
 	for ; n < len(lines); n++ {
-		more := min(1+int64(len(lines[n].text))/askBytes, waveAsks)
+		more := min(1+len(lines[n].text)/askBytes, waveAsks)
 		if turns+more > waveAsks {
 			break
 		}
@@ -255,11 +252,18 @@ func cutWave(lines []*batchLine) (n int, turns int64) {
 }
 
 // askInWaves is a goroutine that asks for lines, and in a later wave for each one that follows about the same user.
-// When inTime is done no wave waits for its turns any more.
-func askInWaves(inTime context.Context, wiring *wiring, lines []*batchLine, began int64, over chan<- struct{}) {
+func askInWaves(wiring *wiring, r *http.Request, lines []*batchLine, began int64, over chan<- struct{}) {
 	for len(lines) > 0 {
 		n, turns := cutWave(lines)
-		late := wiring.BatchAsks.Acquire(inTime, turns)
+		ticket := admit.Ticket{Class: admit.Lines, Cost: turns, Deadline: began + int64(wiring.Config.Deadline),
+			Node: currentViews(wiring.Views).Views[lines[0].shard].Leader}
+
+		var p pass
+		if refused := enter(wiring, &p, ticket, r); refused != nil {
+			rejectLines(lines, *refused)
+			break
+		}
+
 		var w *wave
 		select {
 		case w = <-wiring.Waves:
@@ -271,9 +275,7 @@ func askInWaves(inTime context.Context, wiring *wiring, lines []*batchLine, bega
 			w.inquiries[i].conditions = at.p
 		}
 		asked := askLeaders(wiring, w, began) // which asks nobody after the deadline
-		if late == nil {
-			wiring.BatchAsks.Release(turns)
-		}
+		leave(wiring, &p)
 		for i, at := range lines[:n] {
 			body := []byte(nil)
 			if at.kind.op == 0 {
@@ -291,6 +293,15 @@ func askInWaves(inTime context.Context, wiring *wiring, lines []*batchLine, bega
 		lines = lines[n:]
 	}
 	over <- struct{}{}
+}
+
+// rejectLines gives a response to lines, and to those that follow them about the same users.
+func rejectLines(lines []*batchLine, a response) {
+	for _, first := range lines {
+		for at := first; at != nil; at = at.later {
+			at.answered = a
+		}
+	}
 }
 
 // messageOf returns what a node is asked for a line.
@@ -358,7 +369,7 @@ func getUsers(wiring *wiring, c *call) response {
 	if len(ids) > maxIDs {
 		bad = append(bad, fieldError{"id", fmt.Sprintf("expected at most %d users, found %d", maxIDs, len(ids))})
 	}
-	b := batch{wiring: wiring, began: c.began, lines: make([]batchLine, len(ids))}
+	b := batch{wiring: wiring, request: c.http, began: c.began, lines: make([]batchLine, len(ids))}
 	for i, id := range ids {
 		if err := shard.CheckID(id); err != nil && !shard.IsLegacyID(id) {
 			bad = append(bad, fieldError{"id", err.Error()})
@@ -368,6 +379,9 @@ func getUsers(wiring *wiring, c *call) response {
 		b.lines[i] = batchLine{asks: true, kind: changeKind{success: http.StatusOK}, user: wire.Record{ID: id}, shard: s}
 	}
 	if refused := refuseParameters(bad); refused != nil {
+		return *refused
+	}
+	if refused := enter(wiring, &c.pass, ticketFor(wiring, c, admit.List, noShard, 0), c.http); refused != nil {
 		return *refused
 	}
 	body := []byte{'['}

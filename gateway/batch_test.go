@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"tandem/shard"
+	"tandem/shard/admit"
 	"tandem/wire"
 )
 
@@ -106,7 +107,7 @@ func TestABatch(t *testing.T) {
 	if made.header.Get("ETag") != got[6].Etag || r.must(200, "GET", "/api/user/count", "").body != "{\"count\":2}\n" {
 		t.Errorf("%v, expected %+v", made.header, got[6])
 	}
-	if r.must(404, "GET", "/api/user/batch", ""); len(r.wiring.Batches) != 0 || !r.wiring.BatchAsks.TryAcquire(batchAsks) {
+	if r.must(404, "GET", "/api/user/batch", ""); len(r.wiring.Batches) != 0 || peekGate(r.wiring.Gate).InFlight != 0 {
 		t.Error("a place is not given back")
 	}
 	r.must(201, "POST", "/api/user/", user("batch", "")) // it is an id like any other
@@ -206,7 +207,7 @@ func TestUsersByTheirIDs(t *testing.T) {
 func TestLinesAboutOneUserHoldNobodyUp(t *testing.T) {
 	r, lines, others := newRig(t, 3*time.Second, 20*time.Millisecond), []string{}, atomic.Bool{}
 	r.must(201, "POST", "/api/user/", ada)
-	for range batchAsks + 1 {
+	for range 513 {
 		lines = append(lines, `{"op":"update","user":{"id":"13AE742","group":8}}`)
 	}
 	lines = append(lines, `{"op":"create","user":`+strings.Replace(ada, "13AE742", "other", 1)+`}`)
@@ -241,17 +242,17 @@ func TestLinesAboutOneUserHoldNobodyUp(t *testing.T) {
 // Lines for which there is no turn before the deadline are answered then, and nobody is asked about them.
 func TestLinesThatGetNoTurn(t *testing.T) {
 	r := newRig(t, 100*time.Millisecond, ample)
-	if !r.wiring.BatchAsks.TryAcquire(batchAsks) {
-		t.Fatal("some turns are taken")
-	}
+	r.occupy(admit.Lines)
 	line := `{"op":"create","user":{"id":"a","name":"a","email":"a","group":1}}`
 	for _, a := range r.batch(line, strings.Replace(line, `"a"`, `"b"`, 1)) {
-		if a.Status != 503 || !strings.Contains(a.Problem.Detail, "no node was asked") {
+		if a.Status != 503 || !strings.Contains(a.Problem.Detail, "nothing was done") {
 			t.Errorf("%+v", a)
 		}
 	}
-	if r.wiring.BatchAsks.TryAcquire(1) {
-		t.Error("a turn was given back that was not taken")
+	for _, n := range r.nodes {
+		if saw := n.saw(); len(saw) > 0 {
+			t.Errorf("%s was asked %+v", n.name, saw)
+		}
 	}
 }
 
@@ -272,7 +273,7 @@ func TestLongLinesTakeMoreTurns(t *testing.T) {
 			asked[m.Record.ID] = true
 		}
 	}
-	if want := batchAsks / 8; len(asked) > want || len(asked) <= want-waveAsks/8 {
+	if want := len(r.nodes) * admit.LinesPerNode / 8; len(asked) > want || len(asked) <= want-len(r.nodes)*waveAsks/8 {
 		t.Errorf("%d lines were under way at once, expected %d", len(asked), want)
 	}
 }

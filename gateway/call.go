@@ -117,10 +117,16 @@ func askLeaders(wiring *wiring, w *wave, began int64) []inquiry {
 					what = noteFailure(q, what, why, got.to.side)
 				}
 			} else if isUnanswered(q, now, until) {
-				what = noteFailure(q, silence, isSilent(wiring.Members[q.retry.node].Name), sideAsked(q))
+				what = noteSilence(q, wiring.Members[q.retry.node].Name, now, until)
+			}
+			if what == silence && now < until && !mayRetry(wiring) { // a dead node's connection breaks: that retry is free
+				what, q.retry.due = none, now+int64(wiring.Config.Try)
 			}
 			if !isOver(q) {
 				q.retry = nextTry(q.retry, set.Views[q.message.Shard], what, now)
+			}
+			if what == busy && !mayRetry(wiring) {
+				q.retry.due += int64(busyBackoff)
 			}
 			if !isOver(q) && (now >= until || q.retry.persistent >= len(q.nodes)) {
 				q.outcome = failed(countUncertain(q), unanswered(now >= until, q.account.reason))
@@ -186,7 +192,7 @@ func sideAsked(q *inquiry) int {
 // noteFailure notes why a try at one side has brought no outcome; none, a refusal that will not pass, ends the inquiry.
 // It returns what became of the try under way: none if the failure is of an earlier one.
 func noteFailure(q *inquiry, what failure, why error, side int) failure {
-	q.uncertain = q.uncertain || what != silence && !notExecuted[what] // a silent one is still pending
+	q.uncertain = q.uncertain || !notExecuted[what]
 	if what == none {
 		q.outcome = failed(countUncertain(q), fmt.Errorf("%w: %w", errNode, why))
 	} else if tellsMore(q.told, what) {
@@ -196,6 +202,22 @@ func noteFailure(q *inquiry, what failure, why error, side int) failure {
 		return none
 	}
 	return what
+}
+
+// noteSilence notes that the time of the try under way is over, and returns what became of it. If the gateway noticed
+// that late, the reply may be there unread, so the try gets a little more time.
+func noteSilence(q *inquiry, node string, now, until int64) failure {
+	if now-min(q.retry.due, until) < int64(stalledAfter) {
+		q.account.reason, q.told = isSilent(node), silence
+		return silence
+	}
+
+	if q.told == none {
+		q.account.reason = isUnheard(node)
+	}
+	q.retry.due = now + int64(againAfter)
+
+	return none
 }
 
 // tellsMore tells whether why a try has failed is of more use to a client than why an earlier one has: who does not

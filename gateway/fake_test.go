@@ -88,9 +88,15 @@ func newSilenceRig(t testing.TB, deadline, try, silence time.Duration) *rig {
 		Silence: silence, MaxConnections: 100, Lists: 32, UnreadMB: 64, SlowKB: 1024,
 		SlowRequest: time.Hour}
 	r.wiring = open(config, members, layout, certs.Source{}, slog.New(slog.DiscardHandler))
+	intake, err := startIntake()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.wiring.Intake = intake
+	t.Cleanup(func() { intake.signal.Close() })
 	handler, stopping := routes(r.wiring), make(chan struct{})
 	server := httptest.NewUnstartedServer(lingering(handler))
-	server.Listener = r.front(handler, server.Listener, stopping)
+	server.Listener = r.front(handler, peerListener{server.Listener}, stopping)
 	server.Start()
 	r.url = server.URL
 	t.Cleanup(func() {

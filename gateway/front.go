@@ -20,6 +20,7 @@ const (
 	headSpace = 1 << 10               // bytes that most answers fit in
 	restFor   = 20 * time.Millisecond // for the rest of a request of which a part is there, before net/http waits for it
 	rearmIn   = time.Second           // how late the end of an idle connection is seen
+	acceptRun = 64                    // connections that are accepted in a row
 	firstFor  = time.Second / 2       // at a stop, for the first request of a connection to begin
 )
 
@@ -128,7 +129,11 @@ func newFront(handler http.Handler, listener net.Listener, log *slog.Logger, sto
 // it closes closed.
 func acceptClients(f front, listener net.Listener, closed chan<- struct{}) {
 	defer close(closed)
-	for {
+	for n := 1; ; n++ {
+		if n%acceptRun == 0 { // thousands of new goroutines would otherwise queue up in front of the links
+			runtime.Gosched()
+		}
+
 		conn, err := listener.Accept()
 		if err == nil {
 			f.clients <- client{conn, clientNew}
@@ -181,7 +186,8 @@ func limitWait(conn net.Conn, state clientState) {
 // serveClient is a goroutine that serves the plain requests of a connection, until there is one that is not: that one
 // and all behind it net/http serves.
 func serveClient(f front, conn net.Conn) {
-	in, heads, space := bufio.NewReaderSize(conn, readAhead), &headCache{}, &workspace{}
+	local, _ := conn.LocalAddr().(peerAddr)
+	in, heads, space := bufio.NewReaderSize(conn, readAhead), &headCache{}, &workspace{peer: local.state}
 	who := http.ResponseWriter(plainClient{conn, http.Header{}, make([]byte, 0, headSpace), &dateCache{}, space})
 	passedOn, from := false, conn.RemoteAddr().String()
 	passOn := func(resumed net.Conn) {

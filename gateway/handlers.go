@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"tandem/shard"
+	"tandem/shard/admit"
 	"tandem/wire"
 	"tandem/wire/proc"
 )
@@ -172,12 +173,10 @@ func reference(r *http.Request, id string) string {
 
 func createUser(wiring *wiring, c *call) response {
 	body, refused := readBody(bodyLimits{"application/json", maxBody, wiring.Bodies}, c.http)
-	if refused == nil {
-		refused = enter(wiring, c, len(body))
-	}
 	if refused != nil {
 		return *refused
 	}
+	c.began = arrival(c) // a slow upload is the client's own time
 	user, _, bad, err := decodeUser(&c.json, body, wire.HasName|wire.HasEmail|wire.HasGroup)
 	if refused = refuseUser(c.http.Method, bad, err); refused != nil {
 		return *refused
@@ -192,6 +191,9 @@ func createUser(wiring *wiring, c *call) response {
 	}
 	user.ID, c.about = id, id
 	s, _ := shard.ShardOf(wiring.Layout, user.ID)
+	if refused := enter(wiring, &c.pass, ticketFor(wiring, c, admit.Write, s, len(body)), c.http); refused != nil {
+		return *refused
+	}
 	m := &wire.Message{Kind: wire.Write, Shard: uint64(s), Request: request, Op: wire.Create, Record: user}
 	answered := askLeaders(wiring, waveOfOne(c, m, p), c.began)[0].outcome
 	a := outcomeResponse(user.ID, p, answered, http.StatusCreated, c.body[:0])
@@ -208,12 +210,10 @@ func updateUser(wiring *wiring, c *call) response {
 		limits.media, required = mergePatch, 0
 	}
 	body, refused := readBody(limits, c.http)
-	if refused == nil {
-		refused = enter(wiring, c, len(body))
-	}
 	if refused != nil {
 		return *refused
 	}
+	c.began = arrival(c) // a slow upload is the client's own time
 	user, have, bad, err := decodeUser(&c.json, body, required)
 	if c.id != "" {
 		user.ID, bad = patchedID(c.id, user.ID, have, bad)
@@ -231,6 +231,9 @@ func updateUser(wiring *wiring, c *call) response {
 		return *refused
 	}
 	s, _ := shard.ShardOf(wiring.Layout, user.ID)
+	if refused := enter(wiring, &c.pass, ticketFor(wiring, c, admit.Write, s, len(body)), c.http); refused != nil {
+		return *refused
+	}
 	m := &wire.Message{Kind: wire.Write, Shard: uint64(s), Request: request, Op: wire.Update, Fields: have &^ hasID,
 		Record: user}
 	answered := askLeaders(wiring, waveOfOne(c, m, p), c.began)[0].outcome
@@ -266,6 +269,9 @@ func deleteUser(wiring *wiring, c *call) response {
 		return *refused
 	}
 	s, _ := shard.ShardOf(wiring.Layout, c.id)
+	if refused := enter(wiring, &c.pass, ticketFor(wiring, c, admit.Write, s, 0), c.http); refused != nil {
+		return *refused
+	}
 	m := &wire.Message{Kind: wire.Write, Shard: uint64(s), Request: request, Op: wire.Delete,
 		Record: wire.Record{ID: c.id}}
 	answered := askLeaders(wiring, waveOfOne(c, m, p), c.began)[0].outcome
@@ -277,6 +283,9 @@ func getUser(wiring *wiring, c *call) response {
 		return problem(http.StatusUnprocessableEntity, "no user can have this id", []fieldError{{"id", err.Error()}})
 	}
 	s, _ := shard.ShardOf(wiring.Layout, c.id)
+	if refused := enter(wiring, &c.pass, ticketFor(wiring, c, admit.Read, s, 0), c.http); refused != nil {
+		return *refused
+	}
 	m := &wire.Message{Kind: wire.Get, Shard: uint64(s), Request: c.request, Record: wire.Record{ID: c.id}}
 	answered := askLeaders(wiring, waveOfOne(c, m, preconditions{}), c.began)[0].outcome
 	return outcomeResponse(c.id, preconditions{}, answered, http.StatusOK, c.body[:0])
@@ -295,6 +304,10 @@ func respondUnavailable(err error) response {
 }
 
 func countUsers(wiring *wiring, c *call) response {
+	if refused := enter(wiring, &c.pass, ticketFor(wiring, c, admit.List, noShard, 0), c.http); refused != nil {
+		return *refused
+	}
+	spend(c, atGateway)
 	until := c.began + int64(wiring.Config.Deadline)
 	counts, err := countAll(wiring, noneExcluded(wiring.Layout), int(c.request[0]), until)
 	spend(c, onCounts)
@@ -310,6 +323,9 @@ func countUsers(wiring *wiring, c *call) response {
 func listUsers(wiring *wiring, c *call) response {
 	q, bad := parseQuery(c.query)
 	if refused := refuseParameters(append(c.bad, bad...)); refused != nil {
+		return *refused
+	}
+	if refused := enter(wiring, &c.pass, ticketFor(wiring, c, admit.List, noShard, 0), c.http); refused != nil {
 		return *refused
 	}
 	until := c.began + int64(wiring.Config.Deadline)

@@ -42,7 +42,7 @@ const (
 	importLines    = 500     // of a batch
 	importBytes    = 2 << 20 // of users, from which on a batch is full
 	importBatches  = 4       // under way at once
-	importTries    = 50      // of a line that is answered 503
+	importTries    = 50      // of a batch, in a row, that finish none of its lines
 	importPause    = 200 * time.Millisecond
 	importTold     = 2 * time.Second // between two lines of progress
 	exitRejected   = 1
@@ -173,7 +173,7 @@ func sendBatches(stop context.Context, client *http.Client, told importFlags, ba
 			answered <- nil
 			return
 		}
-		for try := 0; ; try++ {
+		for try, fruitless, before := 0, 0, len(batch.lines); ; try++ {
 			left, pause := []*importLine{}, false
 			for i := range batch.lines {
 				if at := &batch.lines[i]; at.status == 0 {
@@ -183,14 +183,18 @@ func sendBatches(stop context.Context, client *http.Client, told importFlags, ba
 			if len(left) == 0 {
 				break
 			}
+			if len(left) < before { // beside an overload a batch may need many tries, each of which does some lines
+				fruitless, before = 0, len(left)
+			}
 			if pause {
 				time.Sleep(importPause)
 			}
 			err := postLines(client, told.Gateway, left)
-			if try == importTries || errors.Is(err, errPermanent) {
+			if fruitless == importTries || errors.Is(err, errPermanent) {
 				batch.err = cmp.Or(err, errLate)
 				break
 			}
+			fruitless++
 			doubtful := []*importLine{}
 			for _, at := range left {
 				judgeLine(at, told.OnConflict)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"net/http"
@@ -21,69 +20,6 @@ const (
 	site6Bits  = 64      // of an IPv6 address tell who it is: the rest a client chooses as it likes (RFC 4291)
 	retryAfter = "1"     // s: a request is allowed at least every second, and no 503 lasts longer for sure
 )
-
-// activePerProcessor is how many requests are under way at most for each processor, by default: a node that is lost, or
-// disks that stand still for a moment, hold as many, and what comes in beyond them could not be answered in time.
-const activePerProcessor = 1000
-
-const (
-	largeUser   = 1 << 10   // bytes of a body, beyond which its user is large
-	largeAtOnce = 256 << 10 // of large users that nodes are asked to write at once; they store so much in some ms
-)
-
-// limitActive has a handler of users serve only so many requests at once, all such handlers together, and refuse others
-// at once. Without that all would wait for longer than the deadline when more comes in than can be served, and none
-// would be answered. A handler that reads a body calls enter itself when it has that: clients may send it slowly.
-func limitActive(h handler, readsBody bool) handler {
-	return func(wiring *wiring, c *call) response {
-		defer func() {
-			if c.large > 0 {
-				wiring.Large.Release(c.large)
-			}
-			if c.entered {
-				<-wiring.Active
-			}
-		}()
-		if !readsBody {
-			if refused := enter(wiring, c, 0); refused != nil {
-				return *refused
-			}
-		}
-		return h(wiring, c)
-	}
-}
-
-// enter counts a request, and the bytes of its user, among those that are under way until it is answered, or returns
-// why it is refused. From here on its deadline counts: a slow upload is the client's own time. A large user waits for
-// its turn, for as long as its client does. Else a burst of them would keep the nodes' loops and disks busy for so long
-// that their neighbours take them for dead.
-func enter(wiring *wiring, c *call, size int) *response {
-	if c.began == 0 { // of a call without a body it is known already
-		c.began = proc.Clock()
-	}
-	select {
-	case wiring.Active <- struct{}{}:
-		c.entered = true
-		if size <= largeUser {
-			return nil
-		}
-		inTime, cancel := context.WithTimeout(c.http.Context(), wiring.Config.Deadline)
-		defer cancel()
-		turn := int64(min(size, largeAtOnce))
-		if wiring.Large.Acquire(inTime, turn) == nil {
-			c.large = turn
-			return nil
-		}
-		wiring.Metrics.Limited.WithLabelValues("large").Inc()
-		a := problem(http.StatusServiceUnavailable, "others write large users; nothing was done", nil)
-		return &a
-	default:
-		wiring.Metrics.Limited.WithLabelValues("active").Inc()
-		a := problem(http.StatusServiceUnavailable,
-			fmt.Sprintf("%d other requests are under way (--max-requests); nothing was done", cap(wiring.Active)), nil)
-		return &a
-	}
-}
 
 // clients is what is known of the clients' addresses.
 type clients struct {

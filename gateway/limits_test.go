@@ -2,7 +2,6 @@ package main
 
 import (
 	"bufio"
-	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -179,92 +178,5 @@ func TestWithoutLimitsNothingStandsBetween(t *testing.T) {
 	w, handler, listener := &wiring{Clients: newClients(config{})}, http.NewServeMux(), &net.TCPListener{}
 	if limitRequests(w, handler) != http.Handler(handler) || limitConnections(w, listener) != net.Listener(listener) {
 		t.Error("something does")
-	}
-}
-
-// What comes in beyond what is served at once is refused at once, and served again as soon as there is room. Health is
-// always answered.
-func TestRequestsBeyondThoseUnderWay(t *testing.T) {
-	r := newRig(t, ample, ample)
-	for range cap(r.wiring.Active) {
-		r.wiring.Active <- struct{}{}
-	}
-	got := r.must(503, "GET", "/api/user/count", "")
-	if !strings.Contains(got.body, "--max-requests") || got.header.Get("Retry-After") == "" {
-		t.Errorf("%+v", got)
-	}
-	r.must(503, "POST", "/api/user/", `{"name":"a","email":"a","group":1}`)
-	r.must(200, "GET", "/livez", "")
-	<-r.wiring.Active
-	r.must(200, "GET", "/api/user/count", "")
-	if len(r.wiring.Active) != cap(r.wiring.Active)-1 {
-		t.Error("a request that was answered still counts as under way")
-	}
-}
-
-// A request whose body is still on its way takes no place among those that are under way.
-func TestSlowUploadsTakeNoPlace(t *testing.T) {
-	r := newRig(t, ample, ample)
-	for range cap(r.wiring.Active) - 1 {
-		r.wiring.Active <- struct{}{}
-	}
-	body, client := io.Pipe()
-	answered := make(chan int)
-	go func() {
-		request, recorder := httptest.NewRequest("POST", "/api/user", body), httptest.NewRecorder()
-		request.Header.Set("Content-Type", "application/json")
-		routes(r.wiring).ServeHTTP(recorder, request)
-		answered <- recorder.Code
-	}()
-	if _, err := io.WriteString(client, `{"name":"a",`); err != nil { // it is read once the handler is there
-		t.Fatal(err)
-	}
-	r.must(200, "GET", "/api/user/count", "")
-	_, _ = io.WriteString(client, `"email":"a","group":1}`)
-	client.Close()
-	if status := <-answered; status != 201 {
-		t.Errorf("status %d", status)
-	}
-}
-
-// A large user waits for its turn, and is refused when that does not come in time; small ones pass it.
-func TestLargeUsersTakeTurns(t *testing.T) {
-	r := newRig(t, 300*time.Millisecond, ample)
-	large := `{"id":"large","name":"` + strings.Repeat("a", 15<<10) + `","email":"a","group":1}`
-	r.wiring.Large.TryAcquire(largeAtOnce)
-	if got := r.must(503, "POST", "/api/user/", large); !strings.Contains(got.body, "nothing was done") {
-		t.Errorf("%+v", got)
-	}
-	if text := r.must(200, "GET", "/metrics", "").body; !strings.Contains(text, `tandem_limited_total{limit="large"} 1`) {
-		t.Error("it is not counted")
-	}
-	r.must(201, "POST", "/api/user/", `{"id":"small","name":"a","email":"a","group":1}`)
-	r.wiring.Large.Release(largeAtOnce)
-	r.must(201, "POST", "/api/user/", large)
-	if !r.wiring.Large.TryAcquire(largeAtOnce) {
-		t.Error("a turn is not given back")
-	}
-}
-
-// A large user whose client is gone waits for no turn, and leaves its place to others.
-func TestNoTurnForClientsThatAreGone(t *testing.T) {
-	r := newRig(t, time.Hour, ample)
-	r.wiring.Large.TryAcquire(largeAtOnce)
-	gone, leave := context.WithCancel(t.Context())
-	leave()
-	answered := make(chan int, 1)
-	go func() {
-		body := strings.NewReader(`{"name":"` + strings.Repeat("a", 15<<10) + `","email":"a","group":1}`)
-		recorder := httptest.NewRecorder()
-		routes(r.wiring).ServeHTTP(recorder, httptest.NewRequestWithContext(gone, "POST", "/api/user", body))
-		answered <- recorder.Code
-	}()
-	select {
-	case status := <-answered:
-		if status != 503 || len(r.wiring.Active) > 0 {
-			t.Errorf("status %d, %d are under way", status, len(r.wiring.Active))
-		}
-	case <-time.After(ample):
-		t.Error("it waits on")
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"tandem/shard"
+	"tandem/shard/admit"
 	"tandem/wire"
 	"tandem/wire/peer"
 	"tandem/wire/proc"
@@ -59,7 +60,7 @@ type session struct {
 type linkRound struct {
 	wiring  *wiring
 	node    int
-	active  chan struct{} // as in the wiring
+	gate    chan admit.Gate // as in the wiring
 	link    *linkHandle
 	up      prometheus.Gauge
 	misfits *prometheus.GaugeVec
@@ -81,7 +82,7 @@ var linkStages = [...]func(linkRound) linkRound{openSession, serveLink, endSessi
 func runLink(wiring *wiring, node int, link *linkHandle) {
 	member := wiring.Members[node]
 	k := linkRound{wiring: wiring, node: node, link: link, pause: minRedialPause, since: time.Now(),
-		active:  wiring.Active,
+		gate:    wiring.Gate,
 		up:      wiring.Metrics.LinksUp.WithLabelValues(member.Name),
 		misfits: wiring.Metrics.Refused.MustCurryWith(prometheus.Labels{"node": member.Name}),
 		reason:  notReached(member, "cannot be reached", errors.New("it is being dialled"), errLink, errNotSent)}
@@ -222,12 +223,13 @@ func serveLink(k linkRound) linkRound {
 	go readLink(link, s, answers, quit)
 	tick := time.NewTicker(link.Tick)
 	defer tick.Stop()
+	var hurryDue <-chan time.Time // nil while few replies are expected
 	for err == nil {
 		out.frames = out.frames[:0]
 		select {
 		case r := <-unlessHeld(link.In, out):
 			proc.LetOthersGo(link.In)
-			out = appendRequests(link, s, r, holdBehind(out, len(k.active)))
+			out = appendRequests(link, s, r, holdBehind(out, peekGate(k.gate).InFlight))
 		case <-out.holdOver.C:
 			out.awaited = 0
 		case batch, open := <-answers:
@@ -242,7 +244,16 @@ func serveLink(k linkRound) linkRound {
 			if asked == 0 {
 				out.frames, pinged, asked = s.codec.AppendFrame(out.frames, &wire.Message{Kind: wire.Ping}), 0, 1
 			}
-		case <-tick.C:
+		case <-hurryDue:
+			hurry(s.raw)
+			hurryDue = nil
+		case due := <-tick.C:
+			if len(out.pending) > 0 || asked > 0 {
+				hurry(s.raw)
+			}
+			if time.Since(due) > link.Tick/2 { // this process was late, and may not have read what the node sent
+				break
+			}
 			quiet, pinged = quiet+1, pinged+1
 			switch {
 			case asked >= silentTicks:
@@ -252,6 +263,9 @@ func serveLink(k linkRound) linkRound {
 			case pinged >= pingTicks || len(out.pending) > 0 && quiet >= quietTicks:
 				out.frames, pinged, asked = s.codec.AppendFrame(out.frames, &wire.Message{Kind: wire.Ping}), 0, 1
 			}
+		}
+		if hurryDue == nil && len(out.pending) >= hurryFrom {
+			hurryDue = time.After(hurryEvery)
 		}
 		// what is about to be sent goes to no other cluster either
 		if s.set = refreshViews(s.views, s.set); err == nil && s.set.Cluster != s.incarnation {
@@ -315,11 +329,12 @@ func mergePages(r *request, m *wire.Message) (answer *wire.Message, whole bool) 
 // ends up later than it is (rule R18). Views go to the loop that merges them, which waits for nobody.
 func readLink(link *linkHandle, s session, out chan<- []*wire.Message, quit <-chan struct{}) {
 	defer close(out)
+	in := bufio.NewReaderSize(hurriedReader{s.raw, s.in}, s.in.Size())
 	codec, scratch := s.codec.WithBuffers(), []byte(nil)
 	for {
 		batch := make([]*wire.Message, 0, 16)
-		for len(batch) == 0 || s.in.Buffered() >= wire.HeadSize && len(batch) < 64 {
-			body, err := wire.ReadFrame(s.in, scratch)
+		for len(batch) == 0 || in.Buffered() >= wire.HeadSize && len(batch) < 64 {
+			body, err := wire.ReadFrame(in, scratch)
 			if err != nil {
 				return
 			}

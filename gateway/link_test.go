@@ -43,7 +43,7 @@ func connectLink(t *testing.T, link *linkHandle, offset int64) (theirs net.Conn,
 	t.Cleanup(func() { theirs.Close() })
 	over, told := make(chan error, 1), make(chan error, 1)
 	s := session{raw: ours, codec: wire.NewCodec(), in: bufio.NewReader(ours), offset: offset}
-	go func() { over <- serveLink(linkRound{link: link, session: s}).session.err }()
+	go func() { over <- serveLink(linkRound{gate: newGate(config{}, 1), link: link, session: s}).session.err }()
 	go func() {
 		err := <-over
 		ours.Close()
@@ -111,7 +111,7 @@ func TestAPingAsksForTheClockAgainAndAgain(t *testing.T) {
 		link, ended := newLink(), make(chan error, 1)
 		ours, theirs := net.Pipe()
 		s := session{raw: ours, in: bufio.NewReader(ours), codec: wire.NewCodec()}
-		go func() { ended <- serveLink(linkRound{link: link, session: s}).session.err }()
+		go func() { ended <- serveLink(linkRound{gate: newGate(config{}, 1), link: link, session: s}).session.err }()
 		in := bufio.NewReader(theirs)
 		for range 2 {
 			body, err := wire.ReadFrame(in, nil)

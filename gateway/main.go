@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"crypto/tls"
 	"fmt"
 	"io"
@@ -9,14 +8,12 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"runtime"
 	"syscall"
 	"time"
 
 	"github.com/alecthomas/kong"
 	"github.com/google/uuid"
 	"golang.org/x/net/netutil"
-	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
 	"tandem/shard"
@@ -66,7 +63,9 @@ func main() {
 	proc.SetLog(output, config.LogSettings)
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGTERM, syscall.SIGINT)
-	proc.TuneRuntime(garbage, int64(config.UnreadMB)<<20+maxHeap, 0)
+	heap := int64(config.UnreadMB)<<20 + maxHeap
+	proc.TuneRuntime(garbage, heap, 0)
+	go fitMemory(heap)
 	uuid.EnableRandPool()
 	log := slog.Default()
 	members, layout, err := check(config)
@@ -77,6 +76,8 @@ func main() {
 	proc.StopIf(output, err)
 	wiring, err := withAudit(withTraces(open(config, members, layout, source, log)))
 	proc.StopIf(output, err)
+	wiring.Intake, err = startIntake()
+	proc.StopIf(output, err)
 	countDropped(wiring.Metrics, output)
 	countCertificate(wiring.Metrics, source)
 	routed, shared := make(chan http.Handler, 1), make(chan http.Handler, 1)
@@ -85,7 +86,7 @@ func main() {
 	proc.StopIf(output, err)
 	handler := limitRequests(wiring, authorize(wiring, find, current(routed)))
 	warnOpen(openTo(config), log)
-	limited := limitConnections(wiring, netutil.LimitListener(listener, config.MaxConnections))
+	limited := limitConnections(wiring, netutil.LimitListener(peerListener{listener}, config.MaxConnections))
 	if config.HTTPSCert != "" {
 		secured, err := certs.Server(config.HTTPSCert, config.HTTPSKey, log)
 		proc.StopIf(output, err)
@@ -115,16 +116,16 @@ func main() {
 func open(config config, members []member, layout shard.Layout, source certs.Source, log *slog.Logger) *wiring {
 	mine := peer.FirstGreeting(shard.RoleGateway, config.Cluster, config.Listen, members, layout.Shards)
 	mine.Ring, mine.Build = shard.RingHash(mine.Names), proc.Build()
-	active := cmp.Or(config.MaxRequests, activePerProcessor*runtime.GOMAXPROCS(0))
-	wiring := &wiring{Config: config, Layout: layout, Members: members, Mine: mine, Active: make(chan struct{}, active),
+	wiring := &wiring{Config: config, Layout: layout, Members: members, Mine: mine, Gate: newGate(config, len(members)),
 		Views: make(chan viewSet, 1), ViewReports: make(chan viewReport, len(members)),
 		ClusterReports: make(chan clusterReport, len(members)),
 		Outages:        make(chan outage, len(members)), Links: make([][]*linkHandle, len(members)),
 		Watches: make(chan watch), HasKeys: make(chan struct{}), Draining: make(chan struct{}),
-		Lists: make(chan struct{}, config.Lists), Bodies: make(chan struct{}, maxBodies), Metrics: newMetrics(),
-		Clients: newClients(config), Batches: make(chan struct{}, maxBatches), BatchAsks: semaphore.NewWeighted(batchAsks),
-		Large: semaphore.NewWeighted(largeAtOnce), Waves: make(chan *wave, keptWaves),
+		Lists: make(chan struct{}, config.Lists), Bodies: make(chan struct{}, maxBodies), Metrics: withAdmissionMetrics(newMetrics()),
+		Clients: newClients(config), Batches: make(chan struct{}, maxBatches),
+		Waves:    make(chan *wave, keptWaves),
 		Failures: rate.NewLimiter(1, failureLines), Slow: rate.NewLimiter(1, failureLines), Certs: source, Log: log}
+	showGate(wiring.Metrics, wiring.Gate)
 	reservations, long, small := make(chan reservation, 64), maxLong(config), config.UnreadMB<<20-maxLong(config)
 	wiring.Reservations = reservations
 	wiring.Metrics.UnreadMost.WithLabelValues("small").Set(float64(small))

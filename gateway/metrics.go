@@ -5,6 +5,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"tandem/shard"
+	"tandem/shard/admit"
 	"tandem/wire/certs"
 	"tandem/wire/proc"
 )
@@ -37,6 +38,10 @@ type metrics struct {
 
 	Unauthorized *prometheus.CounterVec // requests without a token that allows them, by status
 	Limited      *prometheus.CounterVec // requests and connections that were refused, by the limit
+
+	QueueTimes      [admit.Classes]prometheus.Observer // seconds
+	Rejected        *prometheus.CounterVec             // by class and reason
+	RetriesDeferred prometheus.Counter
 }
 
 // newMetrics registers all metrics.
@@ -99,6 +104,44 @@ func newMetrics() metrics {
 		m.Retries.WithLabelValues(string(reason)) // shown as 0 until there is one
 	}
 	return m
+}
+
+// withAdmissionMetrics registers the metrics of what the gate has decided.
+func withAdmissionMetrics(m metrics) metrics {
+	queueTimes := prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "tandem_admission_wait_seconds",
+		Help:    "Time in the queue of work that had to wait, by class.",
+		Buckets: []float64{.001, .005, .02, .05, .1, .15, .2}}, []string{"class"})
+	m.Rejected = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "tandem_admission_rejected_total",
+		Help: "Work that was rejected before it started, by class and reason."}, []string{"class", "reason"})
+	m.RetriesDeferred = prometheus.NewCounter(prometheus.CounterOpts{Name: "tandem_retries_deferred_total",
+		Help: "Times that a retry at a slow or busy node was put off because the retry budget was empty."})
+	m.Registry.MustRegister(queueTimes, m.Rejected, m.RetriesDeferred)
+
+	for class, name := range classNames {
+		m.QueueTimes[class] = queueTimes.WithLabelValues(name)
+		for _, reason := range rejectionNames {
+			m.Rejected.WithLabelValues(name, reason)
+		}
+	}
+
+	return m
+}
+
+// showGate registers the gauges of what is at the gate now.
+func showGate(m metrics, cell chan admit.Gate) {
+	inFlight := prometheus.GaugeOpts{Name: "tandem_admission_in_flight", Help: "Requests for users that are being served."}
+	held := prometheus.GaugeOpts{Name: "tandem_admission_held", Help: "Immediate retries whose rejection is being delayed."}
+	m.Registry.MustRegister(
+		prometheus.NewGaugeFunc(inFlight, func() float64 { return float64(peekGate(cell).InFlight) }),
+		prometheus.NewGaugeFunc(held, func() float64 { return float64(peekGate(cell).Held) }))
+
+	for class, name := range classNames {
+		queued := prometheus.GaugeOpts{Name: "tandem_admission_queued", Help: "Work that waits to start, by class.",
+			ConstLabels: prometheus.Labels{"class": name}}
+		m.Registry.MustRegister(prometheus.NewGaugeFunc(queued, func() float64 {
+			return float64(peekGate(cell).Queued[class])
+		}))
+	}
 }
 
 // countDropped shows how many lines of the log were dropped.

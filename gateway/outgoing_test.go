@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tandem/shard"
+	"tandem/shard/admit"
 	"tandem/wire"
 	"tandem/wire/proc"
 )
@@ -21,11 +22,9 @@ func TestRequestsAreHeldWhileTheGatewayIsBusy(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ours, theirs := net.Pipe()
 			defer theirs.Close()
-			link, active, in := newLink(), make(chan struct{}, holdFrom), bufio.NewReader(theirs)
-			for range c.active {
-				active <- struct{}{}
-			}
-			go serveLink(linkRound{link: link, active: active,
+			link, gate, in := newLink(), make(chan admit.Gate, 1), bufio.NewReader(theirs)
+			gate <- admit.Gate{InFlight: c.active}
+			go serveLink(linkRound{link: link, gate: gate,
 				session: session{raw: ours, codec: wire.NewCodec(), in: bufio.NewReader(ours)}})
 			r, began := request{message: &wire.Message{Kind: wire.Get}, reply: make(chan reply, 2)}, time.Now()
 			link.In <- r
@@ -44,6 +43,7 @@ func TestALateAnswerReachesNoLaterRequest(t *testing.T) {
 	link, c := newLink(), &call{workspace: &workspace{}}
 	w := &wiring{Config: config{Deadline: ample, Try: time.Millisecond, SlowRequest: ample, Links: 1},
 		Views: make(chan viewSet, 1), Links: [][]*linkHandle{{link}, {link}}, Members: make([]member, 2), Metrics: newMetrics()}
+	w.Gate = newGate(w.Config, 2)
 	w.Views <- viewSet{Views: []shard.View{{Leader: 0, Backup: 1}}}
 	go func() {
 		give := func(r request, id string) {

@@ -51,3 +51,8 @@ func queueFull(node string) error {
 func isSilent(node string) error {
 	return classified{errors.New(node + " is silent"), []error{errLink}}
 }
+
+// isUnheard is isSilent of a gateway that has stalled.
+func isUnheard(node string) error {
+	return classified{errors.New("this gateway stalled, and cannot tell whether " + node + " is silent"), []error{errLink}}
+}

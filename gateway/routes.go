@@ -29,10 +29,10 @@ type call struct {
 	about   string         // the id of the user that a body names
 	lines   []batchLine    // of a batch, when they are answered
 	request wire.RequestID // of the write
-	entered bool           // it counts among those that are under way
-	large   int64          // bytes that it takes of those that large users have
-	began   int64          // from when on its deadline counts, in ns on the boot-time clock
-	shares  []share        // of a count or a list: where its time has gone so far
+	waited  intakeWait
+	pass    pass    // what admission has decided
+	began   int64   // from when on its deadline counts, in ns on the boot-time clock
+	shares  []share // of a count or a list: where its time has gone so far
 	*workspace
 }
 
@@ -41,8 +41,9 @@ type workspace struct {
 	call  call
 	wave  *wave // of the last one that asked for one user; nil before
 	json  jsonReader
-	body  [256]byte // most users fit in as JSON
-	quick bool      // the last call was answered by a node, within quickCall
+	body  [256]byte  // most users fit in as JSON
+	peer  *peerState // nil if the connection has none
+	quick bool       // the last call was answered by a node, within quickCall
 }
 
 // quickCall is what calls take at most while a gateway keeps up.
@@ -52,7 +53,7 @@ const quickCall = 10 * time.Millisecond
 func newCall(w http.ResponseWriter, r *http.Request, id string, request wire.RequestID) *call {
 	client, plain := w.(plainClient)
 	if !plain {
-		client.workspace = &workspace{}
+		client.workspace = &workspace{peer: peerOf(r)}
 	}
 	client.workspace.call = call{http: r, id: id, request: request, workspace: client.workspace}
 	return &client.workspace.call
@@ -137,7 +138,7 @@ func routes(wiring *wiring) http.Handler {
 		}
 		h := r.handler
 		if strings.HasPrefix(r.path, usersPath) {
-			h = limitActive(h, r.method == http.MethodPost || r.method == http.MethodPut || r.method == http.MethodPatch)
+			h = admitted(h)
 		}
 		handle := wrap(wiring, r.operation, h, r.parameters...)
 		switch {
@@ -235,6 +236,9 @@ func wrap(wiring *wiring, operation string, h handler, parameters ...string) htt
 			if whole := writeBody(w, a.body, wiring.Config.SlowKB); !whole {
 				wiring.Metrics.SlowClients.Inc()
 			}
+		}
+		if c.peer != nil {
+			c.peer.answered = proc.Clock()
 		}
 		took := time.Since(came)
 		c.quick, c.lines = a.touched > 0 && took < quickCall, nil // an idle connection keeps no lines

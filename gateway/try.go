@@ -47,6 +47,8 @@ const (
 	maxPause         = 15 * time.Millisecond // until it is so long
 	unavailablePause = 10 * time.Millisecond // the pause after a node said that it cannot serve the shard now
 	againAfter       = 15 * time.Millisecond // how long a node is waited for that has left an earlier try unanswered
+	stalledAfter     = 25 * time.Millisecond // a timer that fires so late shows that the gateway itself has stalled
+	busyBackoff      = 30 * time.Millisecond // added to the pause after a busy node while the retry budget is empty
 )
 
 // retryState is how far the tries of a request have got. The leader is asked first, and without an answer both replicas

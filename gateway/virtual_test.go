@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
 	"tandem/shard"
@@ -28,11 +27,9 @@ func newVirtualRig(t *testing.T, deadline, try, silence time.Duration) *rig {
 	r := &rig{t: t, store: newFakeStore(layout)}
 	w := &wiring{Config: config{Deadline: deadline, Try: try, Links: 2}, Layout: layout, Views: make(chan viewSet, 1),
 		ViewReports: make(chan viewReport), Outages: make(chan outage), Bodies: make(chan struct{}, maxBodies),
-		Links: make([][]*linkHandle, layout.Nodes), Metrics: newMetrics(), Log: slog.New(slog.DiscardHandler),
+		Links: make([][]*linkHandle, layout.Nodes), Metrics: withAdmissionMetrics(newMetrics()), Log: slog.New(slog.DiscardHandler),
 		Failures: rate.NewLimiter(1, failureLines), Slow: rate.NewLimiter(1, failureLines),
-		Batches: make(chan struct{}, maxBatches), BatchAsks: semaphore.NewWeighted(batchAsks),
-		Large:  semaphore.NewWeighted(largeAtOnce),
-		Active: make(chan struct{}, activePerProcessor)}
+		Batches: make(chan struct{}, maxBatches), Gate: newGate(config{Deadline: deadline}, layout.Nodes)}
 	w.Views <- viewSet{Views: slices.Clone(r.store.views), Cluster: [16]byte{1}, Changed: make(chan struct{})}
 	r.wiring, r.handler = w, routes(w)
 	quit, ended, over := make(chan struct{}), make(chan struct{}), make(chan struct{})
@@ -47,7 +44,7 @@ func newVirtualRig(t *testing.T, deadline, try, silence time.Duration) *rig {
 	}
 	for i, links := range w.Links {
 		for _, link := range links {
-			k := linkRound{wiring: w, node: i, link: link, pause: minRedialPause, since: time.Now(),
+			k := linkRound{wiring: w, gate: w.Gate, node: i, link: link, pause: minRedialPause, since: time.Now(),
 				up: w.Metrics.LinksUp.WithLabelValues(link.Name), reason: errNotSent}
 			go func() {
 				for !isClosed(quit) {

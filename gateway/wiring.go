@@ -4,10 +4,10 @@ import (
 	"log/slog"
 	"time"
 
-	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
 	"tandem/shard"
+	"tandem/shard/admit"
 	"tandem/wire"
 	"tandem/wire/certs"
 	"tandem/wire/proc"
@@ -26,14 +26,13 @@ type wiring struct {
 	Links          [][]*linkHandle    // by node: its connections
 	Lists          chan struct{}      // has an element for each list under way
 	Reservations   chan<- reservation
-	Watches        chan watch          // who wants overviews of the cluster
-	Bodies         chan struct{}       // has an element for each large body that is being read
-	Clients        chan clients        // a cell: what is known of the clients' addresses; nil without limits for them
-	Batches        chan struct{}       // has an element for each batch that is being read or served
-	Active         chan struct{}       // has an element for each request for users that is under way
-	Large          *semaphore.Weighted // the bytes of large users that nodes are being asked to write
-	BatchAsks      *semaphore.Weighted // the turns of their lines that nodes are being asked about
-	Waves          chan *wave          // of batches, whose memory may be used again
+	Watches        chan watch      // who wants overviews of the cluster
+	Bodies         chan struct{}   // has an element for each large body that is being read
+	Clients        chan clients    // a cell: what is known of the clients' addresses; nil without limits for them
+	Batches        chan struct{}   // has an element for each batch that is being read or served
+	Gate           chan admit.Gate // a cell: what is in flight and what waits
+	Intake         *intake         // nil lets new requests pass freely
+	Waves          chan *wave      // of batches, whose memory may be used again
 	Metrics        metrics
 	Names          []proc.Names  // by node: where it is dialled
 	Failures       *rate.Limiter // of the log's lines about single requests

@@ -1,0 +1,310 @@
+package admit
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+const (
+	ms       = int64(1e6)
+	deadline = 240 * ms
+)
+
+func newGate(inFlight int) Gate {
+	return New(Limits{Nodes: 3, InFlight: inFlight, Held: 100, Bytes: 1 << 20, Deadline: deadline})
+}
+
+// job is a ticket in the model.
+type job struct {
+	Ticket
+	number           int
+	started, startBy int64
+}
+
+// model is a gate and what it should contain.
+type model struct {
+	t                *testing.T
+	gate             Gate
+	now              int64
+	count            int
+	running, waiting []*job
+	started          [Classes]int
+	rejected, held   int
+}
+
+func sameLane(a, b *job) bool { return a.Class == b.Class && a.Node == b.Node }
+
+func (m *model) start(j *job) {
+	if left := j.Deadline - m.now; left < 0 || j.Class != Lines && left < deadline/4 {
+		m.t.Fatalf("%+v starts with %d ms left", j, left/ms)
+	}
+	for _, w := range m.waiting {
+		if sameLane(w, j) && w.number < j.number {
+			m.t.Fatalf("%+v overtakes %+v", j, w)
+		}
+	}
+
+	j.started = m.now
+	m.running = append(m.running, j)
+	m.started[j.Class]++
+}
+
+func (m *model) arrive(t Ticket) {
+	m.count++
+	j := &job{Ticket: t, number: m.count}
+
+	var verdict Verdict
+	switch m.gate, verdict, j.startBy = Arrive(m.gate, t, m.now); verdict {
+	case Start:
+		m.start(j)
+	case Wait:
+		m.gate = Enqueue(m.gate, t, j, j.startBy)
+		m.waiting = append(m.waiting, j)
+	case Hold:
+		if !t.Impatient {
+			m.t.Fatalf("%+v is held", j)
+		}
+		m.held++
+	default:
+		m.rejected++
+	}
+}
+
+// finish finishes the running jobs that done selects.
+func (m *model) finish(done func(*job) bool) {
+	for _, j := range slices.Clone(m.running) {
+		if !done(j) {
+			continue
+		}
+		m.running = slices.DeleteFunc(m.running, func(other *job) bool { return other == j })
+		m.gate = Finish(m.gate, j.Ticket, m.now-j.started)
+
+		for {
+			gate, w, verdict := Next(m.gate, m.now)
+			if m.gate = gate; verdict == Wait {
+				break
+			}
+
+			at := slices.Index(m.waiting, w.Who.(*job))
+			m.waiting = slices.Delete(m.waiting, at, at+1)
+			if verdict == Start {
+				m.start(w.Who.(*job))
+			} else {
+				m.rejected++
+			}
+		}
+	}
+}
+
+func (m *model) withdraw(j *job) {
+	var found bool
+	if m.gate, found = Withdraw(m.gate, j.Ticket, j); found != slices.Contains(m.waiting, j) {
+		m.t.Fatalf("%+v withdrawn: %v", j, found)
+	}
+	m.waiting = slices.DeleteFunc(m.waiting, func(other *job) bool { return other == j })
+}
+
+func (m *model) check() {
+	inFlight, bytes, queued := 0, 0, [Classes]int{}
+	for _, j := range m.running {
+		if j.Class != Lines {
+			inFlight++
+		}
+	}
+	for _, j := range m.waiting {
+		queued[j.Class]++
+		if j.Class == Large {
+			bytes += j.Cost
+		}
+	}
+
+	g := m.gate
+	if g.InFlight != inFlight || g.Queued != queued || g.Held != m.held || g.queuedBytes != bytes {
+		m.t.Fatalf("%+v, expected %d in flight, %v queued, %d held, %d bytes", g, inFlight, queued, m.held, bytes)
+	}
+	if inFlight > g.Limits.InFlight || bytes > g.Limits.Bytes || m.held > g.Limits.Held {
+		m.t.Fatalf("beyond a limit: %d in flight, %d bytes, %d held", inFlight, bytes, m.held)
+	}
+}
+
+func ticket(class Class, node int, arrived int64) Ticket {
+	t := Ticket{Class: class, Node: node, Cost: 1, Deadline: arrived + deadline}
+	switch class {
+	case Large:
+		t.Cost = 15 << 10
+	case Lines:
+		t.Cost = 32
+	case List, Batch:
+		t.Node = 0
+	}
+
+	return t
+}
+
+// In any order of events the limits hold, lanes keep their order, nothing starts too late, and nothing is lost.
+func TestRandomEvents(t *testing.T) {
+	for seed := range uint64(100) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		m := &model{t: t, gate: newGate(1 + random.IntN(60))}
+
+		for range 1000 {
+			m.now += random.Int64N(2 * ms)
+			switch event := random.IntN(20); {
+			case event < 15:
+				next := ticket(Class(random.IntN(Classes)), random.IntN(3), m.now-random.Int64N(deadline))
+				next.Impatient = random.IntN(8) == 0
+				m.arrive(next)
+			case event < 18:
+				m.finish(func(*job) bool { return random.IntN(8) == 0 })
+			case event == 18 && m.held > 0:
+				m.gate, _ = Release(m.gate, m.now, m.now, true)
+				m.held--
+			case len(m.waiting) > 0:
+				all := slices.Concat(m.waiting, m.running)
+				m.withdraw(all[random.IntN(len(all))])
+			}
+			m.check()
+		}
+
+		for len(m.running) > 0 {
+			m.finish(func(*job) bool { return true })
+		}
+		if m.check(); len(m.waiting) > 0 {
+			t.Fatalf("seed %d: %d wait at an idle gate", seed, len(m.waiting))
+		}
+	}
+}
+
+// run offers work each ms for a time. Nodes finish it after 20 ms, but a stuck one after the deadline.
+func (m *model) run(millis, stuck int, offer func()) {
+	for range millis {
+		m.now += ms
+		m.finish(func(j *job) bool {
+			return m.now-j.started >= deadline || j.Node != stuck && m.now-j.started >= 20*ms
+		})
+		offer()
+	}
+}
+
+func (m *model) offerWrites(each int) {
+	for i := range 3 * each {
+		m.arrive(ticket(Write, i%3, m.now))
+	}
+}
+
+// 100 slots let each of three lanes run 20 writes, so each finishes one a ms.
+func TestOverloadKeepsGoodputAndEnds(t *testing.T) {
+	m := &model{t: t, gate: newGate(100)}
+	m.run(2000, -1, func() { m.offerWrites(2) })
+	if m.started[Write] < 5900 || len(m.waiting) > 3*200 {
+		t.Errorf("%d started, %d wait", m.started[Write], len(m.waiting))
+	}
+
+	m.run(250, -1, func() {})
+	before := m.rejected
+	m.run(500, -1, func() { m.offerWrites(1) })
+	if m.rejected != before {
+		t.Errorf("%d rejected after the overload", m.rejected-before)
+	}
+}
+
+func TestABurstThatFitsTheDeadlineIsQueued(t *testing.T) {
+	m := &model{t: t, gate: newGate(100)}
+	m.run(500, -1, func() { m.offerWrites(1) })
+
+	m.offerWrites(150)
+	m.run(250, -1, func() {})
+	if m.rejected > 0 || m.started[Write] != 3*650 {
+		t.Errorf("%d rejected, %d started", m.rejected, m.started[Write])
+	}
+
+	m.offerWrites(400)
+	if m.rejected < 3*150 {
+		t.Errorf("only %d of a burst that cannot fit were rejected on arrival", m.rejected)
+	}
+}
+
+func TestAStuckNodeDelaysNoOtherNode(t *testing.T) {
+	m := &model{t: t, gate: newGate(200)}
+	m.run(600, 0, func() {
+		for class := range List {
+			m.arrive(ticket(class, 0, m.now))
+		}
+		if m.now%(4*ms) == 0 {
+			m.arrive(ticket(Write, 1, m.now))
+		}
+		if slices.ContainsFunc(m.waiting, func(j *job) bool { return j.Node == 1 }) {
+			t.Fatalf("a write for a healthy node waits at %d ms", m.now/ms)
+		}
+	})
+}
+
+func TestBulkWorkYieldsWithoutStarving(t *testing.T) {
+	for class := Large; class < Classes; class++ {
+		alone := &model{t: t, gate: newGate(100)}
+		alone.run(1000, -1, func() { alone.arrive(ticket(class, 0, alone.now)) })
+
+		m := &model{t: t, gate: newGate(100)}
+		m.run(1000, -1, func() {
+			m.offerWrites(2)
+			m.arrive(ticket(class, 0, m.now))
+		})
+
+		if got := m.started[class]; got < 40 || got > alone.started[class]/3 || m.started[Write] < 2700 {
+			t.Errorf("class %d: %d started beside %d writes, %d alone", class, got, m.started[Write], alone.started[class])
+		}
+	}
+}
+
+func TestRetriesAreATenthOfFinishedWork(t *testing.T) {
+	m, retries := &model{t: t, gate: newGate(100)}, 0
+	m.run(1000, -1, func() {
+		m.offerWrites(1)
+		for allowed := true; allowed; {
+			if m.gate, allowed = SpendRetry(m.gate); allowed {
+				retries++
+			}
+		}
+	})
+
+	if finished := m.started[Write] - len(m.running); retries != 100+finished/10 {
+		t.Errorf("%d retries for %d requests", retries, finished)
+	}
+}
+
+func TestHoldsGrowWithTheCrowdAndEndWithTheOverload(t *testing.T) {
+	const second = 1000 * ms
+	for name, c := range map[string]struct {
+		held         int
+		since, quiet int64
+		released     bool
+	}{
+		"few":              {10, second / 2, 0, true},
+		"many":             {8000, second, 0, false},
+		"many, long ago":   {100_000, maxHold, 0, true},
+		"overload is over": {8000, second / 2, calmAfter, true},
+	} {
+		now := 100 * second
+		g, released := Release(Gate{Held: c.held, lastRejected: now - c.quiet}, now-c.since, now, false)
+		if released != c.released || released != (g.Held == c.held-1) {
+			t.Errorf("%s: released %v, %d held", name, released, g.Held)
+		}
+	}
+
+	if longest := HoldStep(255) + calmAfter; longest >= second {
+		t.Errorf("a hold may outlast the overload by %d ms", longest/ms)
+	}
+}
+
+func TestAnImmediateRetryIsServedIfThereIsRoom(t *testing.T) {
+	retry := ticket(Read, 0, 0)
+	retry.Impatient = true
+
+	if _, verdict, _ := Arrive(newGate(10), retry, ms); verdict != Start {
+		t.Errorf("verdict %d at an idle gate", verdict)
+	}
+	if _, verdict, _ := Arrive(newGate(10), retry, 150*ms); verdict != Hold {
+		t.Errorf("verdict %d after a long wait", verdict)
+	}
+}
