@@ -28,7 +28,7 @@ type config struct {
 	Try               time.Duration    `help:"After which a try without an answer is repeated at the shard's other replica." default:"50ms"`
 	Silence           time.Duration    `help:"After which a connection to a node that says nothing, though an answer is due, is closed and dialled again." default:"80ms"`
 	MaxConnections    int              `name:"max-connections" help:"Connections of clients that are open at once; more wait to be accepted." default:"16384"`
-	MaxRequests       int              `name:"max-requests" help:"Requests for users that are served at once; others get 503 at once. 0: 1000 for each processor that the gateway may use." default:"0"`
+	MaxRequests       int              `name:"max-requests" help:"Requests for users that are served at once, at most; others wait while their deadline allows. 0: 1000 for each CPU that the gateway may use." default:"0"`
 	Lists             int              `help:"Lists that are read from the nodes at once, and so the memory they take: up to 1,000 users each." default:"32"`
 	UnreadMB          int              `name:"unread-mb" help:"How much of lists is kept for clients that read them slowly, MiB; a quarter of it for lists of at most 256 KiB." default:"64"`
 	SlowKB            int              `name:"slow-kb" help:"A client that takes less of a list than so many KiB a second, after the first second, is cut off." default:"1024"`

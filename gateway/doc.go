@@ -43,9 +43,16 @@
 //
 // # More than can be served
 //
-// At most --max-requests requests for users are served at once (limits.go); others get 503 at once, which costs little.
-// If all were taken when more comes in than can be served, each would wait for longer than the deadline, and none would
-// be answered in time.
+// A request for users passes two queues. At the intake (intake.go) it waits until replies from nodes, dials, health
+// checks and admitted requests have had the CPU. At the gate (admission.go) it waits for a slot in its lane; package
+// shard/admit decides whether it starts or is rejected. Its deadline runs from when its last byte reached the machine
+// (arrival.go), so both waits and the time in the socket count.
+//
+// Links read their replies out of turn (hurry.go). A tick or a try's timer that fires late shows that the gateway itself
+// has stalled, and does not count against the node.
+//
+// A retry at a node that is slow or busy needs the retry budget. Retries after a broken connection, a refusal to serve
+// or a new view are free, so failover does not depend on it.
 //
 // # Which cluster
 //
@@ -125,6 +132,11 @@
 //	jwt.go       tokens that a login service signs
 //	access.go    how the gateway's own commands reach one: with a token
 //	audit.go     the audit log: writes and refused calls
+//	intake.go    new requests yield to everything else
+//	admission.go the gate: waiting, rejecting, holding, the retry budget
+//	arrival.go   when a request reached the machine
+//	hurry.go     replies are read before new requests
+//	memory.go    the memory limit follows the number of connections
 //	limits.go    how much one client's address may ask
 //	front.go     connections, as long as their requests are plain
 //	headcache.go headers that a connection repeats, parsed once

@@ -121,7 +121,8 @@ func open(config config, members []member, layout shard.Layout, source certs.Sou
 		ClusterReports: make(chan clusterReport, len(members)),
 		Outages:        make(chan outage, len(members)), Links: make([][]*linkHandle, len(members)),
 		Watches: make(chan watch), HasKeys: make(chan struct{}), Draining: make(chan struct{}),
-		Lists: make(chan struct{}, config.Lists), Bodies: make(chan struct{}, maxBodies), Metrics: withAdmissionMetrics(newMetrics()),
+		Lists: make(chan struct{}, config.Lists), Bodies: make(chan struct{}, maxBodies),
+		Metrics: withAdmissionMetrics(newMetrics()),
 		Clients: newClients(config), Batches: make(chan struct{}, maxBatches),
 		Waves:    make(chan *wave, keptWaves),
 		Failures: rate.NewLimiter(1, failureLines), Slow: rate.NewLimiter(1, failureLines), Certs: source, Log: log}

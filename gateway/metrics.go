@@ -86,7 +86,7 @@ func newMetrics() metrics {
 		Unauthorized: counters("tandem_unauthorized_total",
 			"Requests without a token that allows them, by status: 401 without one that holds, 403 of another role.", "status"),
 		Limited: counters("tandem_limited_total",
-			"By --client-rate (requests), --client-connections (connections), --max-requests (active), or large users.", "limit"),
+			"By --client-rate (requests), --client-connections (connections), overload (active), or large users.", "limit"),
 		Panics: prometheus.NewCounter(prometheus.CounterOpts{Name: "tandem_panics_total",
 			Help: "Handlers that panicked: bugs of the gateway."}),
 	}

@@ -670,4 +670,5 @@ components:
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
       description: |
         It could not be answered in time. The detail says why, and whether a write may have been done all the same.
+        Under overload, a retry that ignores `Retry-After` may wait for some seconds for its own 503.
       headers: {Retry-After: {description: Seconds., schema: {type: integer}}}

@@ -14,14 +14,14 @@
 //
 // # Deadlines
 //
-// A request must start while twice its lane's usual latency is left of its deadline. It is rejected on arrival if the
-// queue ahead of it is predicted to take longer, and later if the prediction was wrong.
+// A request must start while twice its lane's usual latency is left of its deadline: at least a quarter, at most half.
+// It is rejected on arrival if the queue ahead of it is predicted to take longer, and later if the prediction was wrong.
 //
 // # Retry storms
 //
-// A rejection costs about a third of a write, so clients that retry immediately could use all of the CPU. A request
-// that follows a rejection on its connection immediately, and meets a long queue, is held: it gets its own rejection
-// most of a second later. The request after that is treated like any other.
+// A rejection costs the gateway nearly as much as a write, because system calls dominate both. Clients that retry
+// immediately could use all of its CPU. So a request that follows a rejection on its connection immediately, and meets
+// a queue, is held: its own rejection is delayed, the longer the more are held, until the overload ends.
 //
 // The gateway's own optional retries draw on a budget that finished work refills.
 package admit
