@@ -284,3 +284,29 @@ func TestTheRetryBudgetSparesFailover(t *testing.T) {
 		t.Errorf("status %d", got)
 	}
 }
+
+func TestAStalledGatewayAccusesNoNode(t *testing.T) {
+	const due, until = int64(time.Second), int64(time.Hour)
+	for lateBy, want := range map[time.Duration]failure{time.Millisecond: silence, stalledAfter: none} {
+		q := &inquiry{tries: tries{retry: retryState{waiting: true, due: due}}}
+		got := noteSilence(q, "db-0", due+int64(lateBy), until)
+		if got != want || strings.Contains(q.account.reason.Error(), "gateway stalled") != (want == none) {
+			t.Errorf("late by %v: %q, %v", lateBy, got, q.account.reason)
+		}
+	}
+}
+
+func TestHurryingAReaderLosesNothing(t *testing.T) {
+	ours, theirs := net.Pipe()
+	go func() {
+		for i := range len(smallUser) {
+			hurry(ours)
+			_, _ = theirs.Write([]byte{smallUser[i]})
+		}
+		theirs.Close()
+	}()
+
+	if got, err := io.ReadAll(hurriedReader{ours, ours}); err != nil || string(got) != smallUser {
+		t.Errorf("%q, %v", got, err)
+	}
+}

@@ -308,3 +308,13 @@ func TestAnImmediateRetryIsServedIfThereIsRoom(t *testing.T) {
 		t.Errorf("verdict %d after a long wait", verdict)
 	}
 }
+
+func TestAStandingOverloadShortensTheQueue(t *testing.T) {
+	for held, want := range map[int]Verdict{0: Start, 50: Start, crowd: Late} {
+		g := newGate(10)
+		g.Held = held
+		if _, verdict, _ := Arrive(g, ticket(Write, 0, 0), 100*ms); verdict != want {
+			t.Errorf("%d held: verdict %d, expected %d", held, verdict, want)
+		}
+	}
+}

@@ -113,7 +113,9 @@ func Arrive(g Gate, t Ticket, now int64) (_ Gate, _ Verdict, startBy int64) {
 		return g, Hold, startBy
 	}
 
-	if slack < 0 {
+	isSingle := t.Class == Read || t.Class == Write
+	standing := isSingle && g.Held > 0 && delay > queueDelay(g.Limits.Deadline, g.Held)
+	if slack < 0 || standing && wait == 0 {
 		g.lastRejected = now
 		return g, Late, startBy
 	}
@@ -126,7 +128,7 @@ func Arrive(g Gate, t Ticket, now int64) (_ Gate, _ Verdict, startBy int64) {
 	switch {
 	case t.Class == Lines: // bounded by the batches in flight
 		return g, Wait, startBy
-	case wait > slack, t.Class == Large && g.queuedBytes+t.Cost > g.Limits.Bytes:
+	case wait > slack, standing, t.Class == Large && g.queuedBytes+t.Cost > g.Limits.Bytes:
 		g.lastRejected = now
 		return g, Full, startBy
 	}

@@ -8,13 +8,13 @@ const (
 	impatientWithin = 100e6
 
 	// A held request is looked at again after between these many ns.
-	minHoldStep = 400e6
-	maxHoldStep = 700e6
+	minHoldStep = 650e6
+	maxHoldStep = 850e6
 
 	crowd       = 6000  // held requests that stand for a whole deadline of work
-	holdPerHeld = 500e3 // ns; so held requests are answered at about 2,000 a second, however many they are
-	maxHold     = 5e9
-	calmAfter   = 200e6 // ns without a rejection after which an overload is over
+	holdPerHeld = 500e3 // ns; a hold lasts so long for each request that is held
+	maxHold     = 1.3e9 // two steps. A client that times out reconnects, which costs more than a rejection
+	calmAfter   = 120e6 // ns without a rejection after which an overload is over
 )
 
 // SpendRetry reports whether the budget allows an optional retry, and charges for it.
@@ -37,6 +37,13 @@ func IsImpatient(rejected, arrived int64) bool {
 // they cannot all be served anyway, and a short queue serves the others sooner and at less cost.
 func retryDelay(deadline int64, held int) int64 {
 	return max(deadline/2-int64(held)*deadline/crowd, deadline/16)
+}
+
+// queueDelay returns the delay up to which any request is served. As in CoDel, it shrinks under a standing overload,
+// where a long queue only adds latency. It also costs throughput, as the memory of
+// connections that wait for long leaves the CPU's caches.
+func queueDelay(deadline int64, held int) int64 {
+	return max(deadline-int64(held)*2*deadline/crowd, deadline/5)
 }
 
 // IsPardoned reports whether the request after a held one counts as new. One in 16 does, by a random byte, so that no
