@@ -163,7 +163,7 @@ func leave(wiring *wiring, p *pass) {
 	gate := admit.Finish(<-wiring.Gate, p.ticket, now-p.started)
 	p.started = 0
 
-	for {
+	for gate.Queued != [admit.Classes]int{} {
 		next, waiter, verdict := admit.Next(gate, now)
 		if gate = next; verdict == admit.Wait {
 			break
@@ -179,7 +179,7 @@ func admitted(h handler) handler {
 	return func(wiring *wiring, c *call) response {
 		c.waited = awaitIntake(wiring.Intake)
 		if c.began != 0 { // otherwise it begins when the body has been read
-			c.began = arrival(c)
+			c.began = arrival(c, c.began+c.waited.took)
 		}
 
 		defer leave(wiring, &c.pass)

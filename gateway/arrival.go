@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"tandem/wire/proc"
 )
 
 // peerState is what admission knows of a client's connection. Times are ns on the boot-time clock.
@@ -59,8 +57,7 @@ func peerOf(r *http.Request) *peerState {
 
 // arrival returns when a call's deadline begins: when the last of its bytes reached this machine. On a busy gateway it
 // may since have waited in the listener's backlog, the socket's buffer and the runtime's queues.
-func arrival(c *call) int64 {
-	now := proc.Clock()
+func arrival(c *call, now int64) int64 {
 	atIntake := now - c.waited.took
 	if c.peer == nil {
 		return atIntake

@@ -14,6 +14,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire"
+	"tandem/wire/proc"
 )
 
 // The limits of a batch, and of all that are under way.
@@ -103,7 +104,7 @@ func serveBatch(wiring *wiring, c *call) response {
 		refused = refuseKey(c.http.Header)
 	}
 	if refused == nil {
-		c.began = arrival(c)
+		c.began = arrival(c, proc.Clock())
 		refused = enter(wiring, &c.pass, ticketFor(wiring, c, admit.Batch, noShard, 0), c.http)
 	}
 	if refused != nil {

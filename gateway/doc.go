@@ -48,8 +48,8 @@
 // shard/admit decides whether it starts or is rejected. Its deadline runs from when its last byte reached the machine
 // (arrival.go), so both waits and the time in the socket count.
 //
-// Links read their replies out of turn (hurry.go). A tick or a try's timer that fires late shows that the gateway itself
-// has stalled, and does not count against the node.
+// Links read their replies out of turn (hurry.go). A tick or a try's timer that fires late shows that the gateway
+// itself has stalled, and does not count against the node.
 //
 // A retry at a node that is slow or busy needs the retry budget. Retries after a broken connection, a refusal to serve
 // or a new view are free, so failover does not depend on it.

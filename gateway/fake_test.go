@@ -88,7 +88,7 @@ func newSilenceRig(t testing.TB, deadline, try, silence time.Duration) *rig {
 		Silence: silence, MaxConnections: 100, Lists: 32, UnreadMB: 64, SlowKB: 1024,
 		SlowRequest: time.Hour}
 	r.wiring = open(config, members, layout, certs.Source{}, slog.New(slog.DiscardHandler))
-	intake, err := startIntake()
+	intake, err := startIntake(0)
 	if err != nil {
 		t.Fatal(err)
 	}

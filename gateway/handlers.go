@@ -176,7 +176,7 @@ func createUser(wiring *wiring, c *call) response {
 	if refused != nil {
 		return *refused
 	}
-	c.began = arrival(c) // a slow upload is the client's own time
+	c.began = arrival(c, proc.Clock()) // a slow upload is the client's own time
 	user, _, bad, err := decodeUser(&c.json, body, wire.HasName|wire.HasEmail|wire.HasGroup)
 	if refused = refuseUser(c.http.Method, bad, err); refused != nil {
 		return *refused
@@ -213,7 +213,7 @@ func updateUser(wiring *wiring, c *call) response {
 	if refused != nil {
 		return *refused
 	}
-	c.began = arrival(c) // a slow upload is the client's own time
+	c.began = arrival(c, proc.Clock()) // a slow upload is the client's own time
 	user, have, bad, err := decodeUser(&c.json, body, required)
 	if c.id != "" {
 		user.ID, bad = patchedID(c.id, user.ID, have, bad)

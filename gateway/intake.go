@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"time"
 
 	"tandem/wire/proc"
@@ -12,6 +13,10 @@ import (
 
 const (
 	intakeRound = 64 // new requests that may proceed before everything else that is ready has had its turn
+
+	// intakeFrom is the number of goroutines, about one a connection, from which on the intake is worth its cost. Fewer
+	// cannot delay a link for long.
+	intakeFrom = 512
 
 	// noticeable is a delay that must count against a request's deadline. Shorter ones fit between the default deadline
 	// and the 250 ms that clients are promised.
@@ -27,6 +32,7 @@ const (
 type intake struct {
 	tokens chan intakeToken
 	signal *os.File
+	from   int // goroutines from which on tokens are needed
 }
 
 type intakeToken struct {
@@ -35,13 +41,13 @@ type intakeToken struct {
 }
 
 // startIntake starts the loop that issues tokens.
-func startIntake() (*intake, error) {
+func startIntake(from int) (*intake, error) {
 	signals, signal, err := os.Pipe()
 	if err != nil {
 		return nil, fmt.Errorf("create a pipe for admission: %w", err)
 	}
 
-	in := &intake{tokens: make(chan intakeToken, 2*intakeRound), signal: signal}
+	in := &intake{tokens: make(chan intakeToken, 2*intakeRound), signal: signal, from: from}
 	go issueTokens(in.tokens, signals)
 
 	return in, nil
@@ -71,9 +77,9 @@ type intakeWait struct {
 	whole bool  // the runtime kept up meanwhile, so the request has waited nowhere else
 }
 
-// awaitIntake waits for a token. Without an intake it does not wait.
+// awaitIntake waits for a token. Without an intake, or with few connections, it does not wait.
 func awaitIntake(in *intake) (wait intakeWait) {
-	if in == nil {
+	if in == nil || runtime.NumGoroutine() < in.from {
 		return wait
 	}
 

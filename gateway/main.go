@@ -76,7 +76,7 @@ func main() {
 	proc.StopIf(output, err)
 	wiring, err := withAudit(withTraces(open(config, members, layout, source, log)))
 	proc.StopIf(output, err)
-	wiring.Intake, err = startIntake()
+	wiring.Intake, err = startIntake(intakeFrom)
 	proc.StopIf(output, err)
 	countDropped(wiring.Metrics, output)
 	countCertificate(wiring.Metrics, source)

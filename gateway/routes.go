@@ -195,8 +195,9 @@ func wrap(wiring *wiring, operation string, h handler, parameters ...string) htt
 	return func(w http.ResponseWriter, r *http.Request, params httprouter.Params) {
 		came, request := time.Now(), uuid.New()
 		c := newCall(w, r, params.ByName("id"), request)
+		entered := proc.Clock()
 		if !readsBody {
-			c.began = proc.Clock()
+			c.began = entered
 		}
 		p, refused := preconditions{}, (*response)(nil)
 		reads := (r.Method == http.MethodGet || r.Method == http.MethodHead) && !anything
@@ -237,10 +238,10 @@ func wrap(wiring *wiring, operation string, h handler, parameters ...string) htt
 				wiring.Metrics.SlowClients.Inc()
 			}
 		}
-		if c.peer != nil {
-			c.peer.answered = proc.Clock()
-		}
 		took := time.Since(came)
+		if c.peer != nil {
+			c.peer.answered = entered + int64(took)
+		}
 		c.quick, c.lines = a.touched > 0 && took < quickCall, nil // an idle connection keeps no lines
 		durations.Observe(took.Seconds())
 		touched.Observe(float64(a.touched))

@@ -39,7 +39,7 @@ func retryDelay(deadline int64, held int) int64 {
 	return max(deadline/2-int64(held)*deadline/crowd, deadline/16)
 }
 
-// queueDelay returns the delay up to which any request is served. As in CoDel, it shrinks under a standing overload,
+// queueDelay returns the delay up to which any request is served. It shrinks under a standing overload,
 // where a long queue only adds latency. It also costs throughput, as the memory of
 // connections that wait for long leaves the CPU's caches.
 func queueDelay(deadline int64, held int) int64 {
