@@ -8,18 +8,18 @@ var plantedBugs = []planted{
 		{"../replica/step.go", "r.Leading.Pending[n].Entry.LSN <= r.Log.Applied {", "r.Leading.Pending[n].Entry.LSN <= r.Log.Submitted {"}}},
 	{rule: "I1", name: "the backup says stored before it is synced", seed: 44, edits: []edit{
 		{"../replica/backup.go", "out = append(out, Effect{Kind: Persist, Entries: fresh})", "out = append(out, Effect{Kind: Persist, Entries: fresh}, Effect{Kind: SendStored, Caller: e.Caller, Epoch: r.View.Epoch, LSN: r.Log.Submitted})"}}},
-	{rule: "I1", name: "handed to the disk before the backup has stored it", seed: 4, edits: []edit{
+	{rule: "I1", name: "handed to the disk before the backup has stored it", seed: 6, edits: []edit{
 		{"../replica/leader.go", "until = min(stored, r.Leading.Next)", "until = r.Leading.Next"}}},
 	{rule: "I3", name: "outcomes are decided without the pending writes", seed: 4, edits: []edit{
 		{"../replica/leader.go", "r.Leading.Pending[i].Entry; n.ID == e.Change.ID {", "r.Leading.Pending[i].Entry; n.LSN == 0 {"}}},
-	{rule: "I3", name: "preconditions are decided without the pending writes", seed: 10, edits: []edit{
+	{rule: "I3", name: "preconditions are decided without the pending writes", seed: 4, edits: []edit{
 		{"../replica/step.go", "shard.Weigh(e.Change.Match, e.Change.Unless, current)", "shard.Weigh(e.Change.Match, e.Change.Unless, e.Current)"}}},
 	{rule: "I3", name: "what is stored is forgotten before RocksDB has it", seed: 0, edits: []edit{
 		{"../replica/step.go", "r.Log.Applied), e.Written, r.Log.Wiping)", "r.Log.Applied), r.Log.Applied, r.Log.Wiping)"}}},
 	{rule: "I3", name: "the overlay shows what is not stored yet", seed: 10, slow: true, edits: []edit{
 		{"../replica/step.go", "dropWritten(showStored(r.Log.Overlay, r.Log.Applied)", "dropWritten(showStored(r.Log.Overlay, r.Log.Submitted)"},
 		{"../replica/leader.go", "until, noteSubmitted(log.Overlay, entries)", "until, showStored(noteSubmitted(log.Overlay, entries), until)"}}},
-	{rule: "R1", name: "a user is cached that was read before other events", seed: 32, edits: []edit{
+	{rule: "R1", name: "a user is cached that was read before other events", seed: 60, edits: []edit{
 		{"../replica/cache.go", "|| e.Began > 0 ", ""}}},
 	{rule: "R1", name: "the row cache outlives the leadership, and a snapshot", unreached: "a former leader must be sent a whole shard and lead again before its rows are replaced; TestTheRowCacheHasWhatIsStored holds it", edits: []edit{
 		{"../replica/learn.go", "r.Cache.Rows = nil", "_ = r.Cache"}}},
@@ -42,21 +42,21 @@ var plantedBugs = []planted{
 		{"../replica/read.go", "if lsn > r.Log.Overlay.Written || r.Log.Wiping > 0 {", "if lsn == shard.Unsettled {"}}},
 	{rule: "R1", name: "a list is read on from a later scan", seed: 1562, slow: true, edits: []edit{
 		{"list_test.go", "	rows, op := c.view, c.try.op\n", "	rows, op := inOrder(n.tables[c.try.op.shard].records), c.try.op\n"}}},
-	{rule: "R2", name: "a count at a backup does not wait for its leader", seed: 88, edits: []edit{
+	{rule: "R2", name: "a count at a backup does not wait for its leader", seed: 126, edits: []edit{
 		{"../replica/step.go", "	horizon := r.Backing.LeaderApplied\n", "	horizon := r.Log.Applied\n"}}},
-	{rule: "R2", name: "a count at a backup needs no lease", seed: 94, edits: []edit{
+	{rule: "R2", name: "a count at a backup needs no lease", seed: 102, edits: []edit{
 		{"../replica/step.go", "		if now < r.LeaseUntil {\n			return", "		if now < r.LeaseUntil || !leads {\n			return"}}},
 	{rule: "R2", name: "what a former leader had applied still counts", unreached: "what one leader has applied every later one has, so the smaller number is only the more careful one", edits: []edit{
 		{"../replica/learn.go", "r.Backing.LeaderApplied, r.Backing.Upstream, r.Backing.Asked = 0, nil, nil", "r.Backing.Upstream, r.Backing.Asked = nil, nil"}}},
-	{rule: "R3", name: "who does not answer is promised leases", seed: 183, single: true, edits: []edit{
+	{rule: "R3", name: "who does not answer is promised leases", seed: 207, single: true, edits: []edit{
 		{"../lease/steps.go", "covered && !unanswered && agreed", "covered && agreed"}}},
 	{rule: "R3", name: "who is said not to answer goes on alone", seed: 1677, single: true, edits: []edit{
 		{"../lease/steps.go", "return told &&", "return told && now < 0 &&"}}},
-	{rule: "R3", name: "who is answered by nobody goes on alone", seed: 1781, single: true, edits: []edit{
+	{rule: "R3", name: "who is answered by nobody goes on alone", seed: 40532396646336245, single: true, edits: []edit{
 		{"../lease/session.go", "	p.Unheard = unheard", "	p.Unheard = unheard && e.Now < 0"}}},
-	{rule: "R3", name: "a lease runs from the answer", seed: 996, edits: []edit{
+	{rule: "R3", name: "a lease runs from the answer", seed: 941252322120434660, edits: []edit{
 		{"../lease/steps.go", "Until: e.At + p.Timing.Lease", "Until: e.Now + p.Timing.Lease"}}},
-	{rule: "R3", name: "a promise is forgotten with its view", seed: 754, edits: []edit{
+	{rule: "R3", name: "a promise is forgotten with its view", seed: 382805968326492914, edits: []edit{
 		{"../lease/steps.go", "s.Proposed, s.Drain, s.Steady = shard.View{}, 0, 0\n", "s.Proposed, s.Drain, s.Steady = shard.View{}, 0, 0\n		s.Answered = e.Now - p.Timing.Grace\n"}}},
 	{rule: "R3", name: "a promise is forgotten with its process", unreached: "not met in some thousand seeds: the backup must restart, learn its view and win within 100 ms, just when its leader is cut off; TestStartIsTakenForAPromise holds it", edits: []edit{
 		{"../lease/session.go", "Share{Shard: s, Answered: now}", "Share{Shard: s, Answered: now - timing.Grace}"}}},
@@ -81,14 +81,14 @@ var plantedBugs = []planted{
 		{"../lease/steps.go", "Epoch: v.Epoch, Until: e.At", "Epoch: s.View.Epoch, Until: e.At"}}},
 	{rule: "R3", name: "a lease is kept over a change of views", unreached: "promises are free of epochs and outlast every lease, so that a lease of an older view is still backed by one", edits: []edit{
 		{"../replica/learn.go", "r.FreeFrom, r.LeaseUntil = e.FreeFrom, 0", "r.FreeFrom = e.FreeFrom"}}},
-	{rule: "R4", name: "a leader in sync needs no lease", seed: 126, edits: []edit{
+	{rule: "R4", name: "a leader in sync needs no lease", seed: 194, edits: []edit{
 		{"../replica/step.go", "		if now < r.LeaseUntil {\n			return", "		if now < r.LeaseUntil || leads {\n			return"}}},
-	{rule: "R5", name: "alone, it serves at once", seed: 754, edits: []edit{
+	{rule: "R5", name: "alone, it serves at once", seed: 382805968326492914, edits: []edit{
 		{"../lease/steps.go", "FreeFrom: s.Answered + p.Timing.Grace", "FreeFrom: 0"}}},
-	{rule: "R5", name: "the backup takes over without waiting for its promise", seed: 40, edits: []edit{
-		{"../lease/steps.go", "now > max(max(s.Answered, s.Since)+p.Timing.Grace,", "now > max(s.Answered+p.Timing.Grace/2,"},
+	{rule: "R5", name: "the backup takes over without waiting for its promise", seed: 67553994410557480, edits: []edit{
+		{"../lease/steps.go", "max(s.Answered, s.Since) + max(p.Timing.Grace, timeout)", "s.Answered + p.Timing.Grace/2"},
 		{"../lease/steps.go", "FreeFrom: s.Answered + p.Timing.Grace", "FreeFrom: s.Answered"}}},
-	{rule: "R6", name: "a proposal wins whatever the epoch is", seed: 170, edits: []edit{
+	{rule: "R6", name: "a proposal wins whatever the epoch is", seed: 206, edits: []edit{
 		{"../views/state.go", "old.Epoch == p.Epoch && p.View.Epoch == p.Epoch+1 &&", "old.Epoch >= p.Epoch &&"},
 		{"../views/state.go", "views[p.Shard] = p.View", "views[p.Shard] = shard.View{old.Epoch + 1, p.View.Leader, p.View.Backup, p.View.InSync}"}}},
 	{rule: "R6", name: "a replica out of sync becomes leader", seed: 4, edits: []edit{
@@ -97,19 +97,19 @@ var plantedBugs = []planted{
 	{rule: "R6", name: "an open proposal is not repeated", seed: 11, single: true, edits: []edit{
 		{"../lease/steps.go", "(s.AskedAt == 0 || now-s.AskedAt >= p.Timing.AskEvery)", "s.AskedAt == 0"},
 		{"../lease/steps.go", "		p.Shares[i].AskedAt = 0\n", "		_ = i\n"}}},
-	{rule: "R6", name: "who hears nobody proposes all the same", seed: 16125, single: true, edits: []edit{
+	{rule: "R6", name: "who hears nobody proposes all the same", seed: 67553994410573565, single: true, edits: []edit{
 		{"../views/entry.go", " && m.GetFrom() == c.Self && !c.hears {", " && m.GetFrom() == 0 {"}}},
 	{rule: "R6", name: "a leader of Raft that hears nobody is taken for one that is there", unreached: "its connections break soon after, which counts as silence, too; TestServiceLeaderThatHearsNobody holds it", edits: []edit{
 		{"../views/ready.go", "leads && !c.hears && c.Lead == c.Self", "leads && c.ticked < 0"}}},
 	{rule: "R6", name: "a leader of Raft that cannot be told anything is taken for one that is there", seed: 12337, single: true, edits: []edit{
 		{"../views/ready.go", "counts = counts && (!member || c.greeted[node])", "_ = 0"}}},
-	{rule: "R7", name: "a leader that has set the re-admission barrier needs no lease", seed: 2454, edits: []edit{
+	{rule: "R7", name: "a leader that has set the re-admission barrier needs no lease", seed: 94575592174782870, edits: []edit{
 		{"../replica/step.go", "	case r.View.InSync || r.Repair.AckRequired: // rule R4", "	case r.View.InSync:"}}},
-	{rule: "R7", name: "a leader that has set the re-admission barrier does not wait for stored", seed: 36, edits: []edit{
+	{rule: "R7", name: "a leader that has set the re-admission barrier does not wait for stored", seed: 13510798882111524, edits: []edit{
 		{"../replica/leader.go", "until = min(max(stored, r.Repair.Barrier), r.Leading.Next)", "until = r.Leading.Next"}}},
 	{rule: "R7", name: "in sync is asked before the backup has caught up", unreached: "not met in some thousand seeds: the leader must die, with what it had sent, in the few ms between the notice and the last stored; TestCaughtUpWaitsForTheBarrier holds it", edits: []edit{
 		{"../replica/repair.go", "m.AckRequired && r.Stream.PeerStored >= m.Barrier &&", "m.AckRequired &&"}}},
-	{rule: "R7", name: "a broken stream undoes the re-admission barrier", seed: 10, edits: []edit{
+	{rule: "R7", name: "a broken stream undoes the re-admission barrier", seed: 544935554911830026, edits: []edit{
 		{"../replica/leader.go", "r.Repair = Repair{AckRequired: r.Repair.AckRequired, Barrier: max(r.Repair.Barrier, r.Log.Submitted)}", "r.Repair = Repair{}"}}},
 	{rule: "R8", name: "a restarted leader goes on", seed: 92, edits: []edit{
 		{"../lease/steps.go", "s.Restarted = v.Leader == p.Self && (former || s.Restarted && v.InSync)", "s.Restarted = former && false"}}},
@@ -120,13 +120,13 @@ var plantedBugs = []planted{
 	{rule: "R9", name: "a restarted leader asks for leases, and its backup promises on", seed: 99, single: true, edits: []edit{
 		{"../lease/steps.go", "s.LeaderRestarted = s.View.InSync", "s.LeaderRestarted = false"},
 		{"../lease/steps.go", "s.Proposed.Epoch == 0 && !s.Restarted &&", "s.Proposed.Epoch == 0 &&"}}},
-	{rule: "R9", name: "a restarted leader waits for its backup for ever", seed: 138, edits: []edit{
-		{"../lease/steps.go", "due = !s.View.InSync || now-s.Since > p.Timing.FreshFor", "due = !s.View.InSync"}}},
+	{rule: "R9", name: "a restarted leader waits for its backup for ever", seed: 112589990684262538, edits: []edit{
+		{"../lease/steps.go", "!s.View.InSync || now-s.Since > p.Timing.FreshFor, Restart", "!s.View.InSync, Restart"}}},
 	{rule: "R10", name: "a new leader serves before its disk has all", unreached: "a disk that takes as long as a grace is unhealthy by then (R12), and a leadership is handed over only when all is stored", edits: []edit{
 		{"../replica/learn.go", "r.Leading.Takeover, r.Leading.Next = r.Log.Submitted, r.Log.Submitted", "r.Leading.Takeover, r.Leading.Next = 0, r.Log.Submitted"}}},
 	{rule: "R10", name: "a new leader forgets the request ids of what it was sent", seed: 4, edits: []edit{
 		{"../replica/backup.go", "return r, fresh, out", "return r, nil, out"}}},
-	{rule: "R11", name: "a write takes the epoch in which it is stored", seed: 36, edits: []edit{
+	{rule: "R11", name: "a write takes the epoch in which it is stored", seed: 8, edits: []edit{
 		{"../replica/leader.go", "		n := &entries[i]\n		if h", "		n := &entries[i]\n		n.Epoch = r.View.Epoch\n		if h"}}},
 	{rule: "R11", name: "a leader's history misses an epoch", seed: 18, slow: true, edits: []edit{
 		{"../replica/leader.go", "			log.History = append(log.History, shard.Position{Epoch: n.Epoch, LSN: n.LSN})\n", ""}}},
@@ -181,7 +181,7 @@ var plantedBugs = []planted{
 		{"../replica/leader.go", "	case done != nil:\n", "	case done != nil && e.Now < 0:\n"}}},
 	{rule: "R18", name: "request ids are dropped by count", seed: 2, edits: []edit{
 		{"../replica/window.go", "w.Chunks[0].Writes[0].Until < now ||", "w.Chunks[0].Writes[0].Until < now || len(w.Places) > 2 ||"}}},
-	{rule: "R18", name: "request ids are forgotten at a restart", seed: 438, edits: []edit{
+	{rule: "R18", name: "request ids are forgotten at a restart", seed: 4, edits: []edit{
 		{"node_test.go", "d.window()}, w.clock(n))\n", "nil}, w.clock(n))\n"}}},
 	{rule: "R18", name: "request ids are not sent with a snapshot", unreached: "not met in some thousand seeds since a gateway has two tries at a node: a write must be tried again, within its deadline, at a backup that a snapshot has filled and that has become the leader; TestEndFramesFit and TestSnapshotsAreStored hold that the window is sent and stored", edits: []edit{
 		{"node_test.go", "d.window()}, w.clock(n))\n", "nil}, w.clock(n))\n"}}},
@@ -194,7 +194,7 @@ var plantedBugs = []planted{
 	{rule: "R21", name: "what was passed on is left with a leader that hangs", seed: 37, single: true, slow: true, edits: []edit{
 		{"../replica/learn.go", "		out = append(out, Effect{Kind: TakeBackRelayed})\n", ""},
 		{"client_test.go", "r.asked.Kind == replica.WriteAsked {\n", "r.asked.Kind == replica.WriteAsked && w.now < 0 {\n"}}},
-	{rule: "R21", name: "a write that is passed on has no deadline", seed: 1084, edits: []edit{
+	{rule: "R21", name: "a write that is passed on has no deadline", seed: 4503599627371580, edits: []edit{
 		{"client_test.go", "w.clock(s.to) - w.clock(n) - w.delay(2*ms)", "w.clock(s.to) - w.clock(n) + 1000*ms"}}},
 	{rule: "R21", name: "the other replica answers a get itself", seed: 14, slow: true, edits: []edit{
 		{"../replica/step.go", "&& (e.Kind == WriteAsked || e.Kind == GetAsked)\n", "&& e.Kind == WriteAsked\n"}}},
@@ -222,7 +222,7 @@ var plantedBugs = []planted{
 	{rule: "R24", name: "a backup that comes back takes over before its leader has told", unreached: "met by one run in many thousands; TestBackupsThatRestartAskTheLeader holds it", edits: []edit{
 		{"../lease/steps.go", "due = due && !s.Behind && (s.LeaderLastKnown || !there)", "due = due && !s.Behind && (s.LeaderLastKnown || !there || s.Unverified)"}}},
 	{rule: "R24", name: "a leader's silence is counted from before the views were learnt", seed: 304, slow: true, edits: []edit{
-		{"../lease/steps.go", "max(max(s.Answered, s.Since)+p.Timing.Grace,", "max(s.Answered+p.Timing.Grace,"}}},
+		{"../lease/steps.go", "max(s.Answered, s.Since) + max(p.Timing.Grace, timeout)", "s.Answered + max(p.Timing.Grace, timeout)"}}},
 	{rule: "R24", name: "a backup that comes back counts before it was compared", seed: 1870, slow: true, edits: []edit{
 		{"../replica/step.go", "	case !leads && !r.Backing.Compared && now < r.LeaseUntil:", "	case !leads && !r.Backing.Compared && now < 0:"}}},
 	{rule: "R24", name: "a backup that comes back with less than it has said to be stored fits", unreached: "not met in some thousand seeds: the leader must die within the ms in which what it has applied is sent again; TestBackupThatComesBackWithLess holds it", edits: []edit{
@@ -230,7 +230,7 @@ var plantedBugs = []planted{
 			"least := max(r.Log.Applied, r.Leading.Takeover)"}}},
 	{rule: "R24", name: "a leadership is handed to a backup that was not compared", unreached: "not met in some thousand seeds: an old copy of a backup must come back just when its leader hands over, between the connection and the comparison; TestHandingOver holds it", edits: []edit{
 		{"../replica/step.go", "r.Log.Applied == r.Leading.Next && r.Stream.Agreed &&\n		r.Stream.PeerStored >= r.Leading.Next {", "r.Log.Applied == r.Leading.Next {"}}},
-	{rule: "R26", name: "a write that waited for a file is decided without what was written since", seed: 1678, edits: []edit{
+	{rule: "R26", name: "a write that waited for a file is decided without what was written since", seed: 45035996273706638, edits: []edit{
 		{"../replica/leader.go", "last == nil && e.Began > 0 {", "last == nil && e.Began < 0 {"}}},
 	{rule: "R26", name: "what was read from a file before the replica had all acknowledged writes decides a write", unreached: "not met in some thousand seeds: a leadership must be lost and come back while one read is under way; TestWriteThatWaitedForAFileThroughAView holds it", edits: []edit{
 		{"../replica/step.go", "aged(&r, e, reason)), decision{", "reason), decision{"}}},
@@ -248,19 +248,19 @@ var plantedBugs = []planted{
 	{rule: "R29", name: "a disk is slow by its timeout alone", seed: 7, single: true, edits: []edit{
 		{"../lease/compare.go", "(e.Faster || !e.Compares)", "(e.Faster || e.Now > 0)"},
 		{"../lease/compare.go", "p.PeerStalled && !p.Comparison.Faster", "p.PeerStalled && p.Stopped"}}},
-	{rule: "R29", name: "a node whose own disk stalls replaces a suspended peer", seed: 7, single: true, edits: []edit{
+	{rule: "R29", name: "a node whose own disk stalls replaces a suspended peer", seed: 327, single: true, edits: []edit{
 		{"../lease/compare.go", "p.PeerStalled && !p.Comparison.Faster", "p.PeerStalled && p.Stopped"}}},
 	{rule: "R29", name: "a peer is blamed for the silence of a suspension that is over", seed: 7, single: true, edits: []edit{
 		{"../lease/session.go", "was && !p.Unhealthy || peerWas && !p.PeerUnhealthy || sharesStall(&p)", "was && peerWas && p.Stopped || sharesStall(&p)"}}},
-	{rule: "R29", name: "a node waits for a peer of an earlier release to compare", seed: 23, single: true, edits: []edit{
+	{rule: "R29", name: "a node waits for a peer of an earlier release to compare", seed: 279, single: true, edits: []edit{
 		{"../lease/compare.go", "(e.Faster || !e.Compares)", "e.Faster"}}},
-	{rule: "R29", name: "a slow disk is trusted before the next write is done", seed: 87, single: true, edits: []edit{
+	{rule: "R29", name: "a slow disk is trusted before the next write is done", seed: 151, single: true, edits: []edit{
 		{"../writehealth.go", "case slow, unproven:", "case slow, unproven && write < 0:"}}},
 	{rule: "R29", name: "a late backup is dropped before the budget requires it", seed: 55, single: true, edits: []edit{
 		{"../lease/compare.go", "now-s.LateSince > p.Timing.Grace*2/3+p.Slack", "now-s.LateSince > p.Slack"}}},
-	{rule: "R29", name: "a late backup is still promised leases", seed: 55, single: true, edits: []edit{
+	{rule: "R29", name: "a late backup is still promised leases", seed: 119, single: true, edits: []edit{
 		{"../lease/steps.go", "!isLate(s, e.Now) {", "!isLate(s, 2*e.Now) {"}}},
-	{rule: "R29", name: "a backup that was dropped once is backed off", seed: 55, single: true, edits: []edit{
+	{rule: "R29", name: "a backup that was dropped once is backed off", seed: 119, single: true, edits: []edit{
 		{"../replica/learn.go", "l.Drops > freeDrops", "l.Drops > 0"}}},
 	{rule: "R30", name: "timeouts ignore slow pings", seed: 31, single: true, edits: []edit{
 		{"../lease/slack.go", "return max(p.Slack, wanted)", "return min(0, max(0, wanted))"}}},
@@ -270,7 +270,7 @@ var plantedBugs = []planted{
 		{"../replica/step.go", "	case leads && r.Leading.Draining:\n", "	case leads && r.Leading.Draining && now < 0:\n"}}},
 	{rule: "stop", name: "a leader that leaves lets its backup wait as long as ever", unreached: "met by one run in many thousands; TestLeaverLetsItsBackupInAtOnce holds it", edits: []edit{
 		{"../replica/learn.go", "		r.Leading.BackoffUntil = 0\n", ""}}},
-	{rule: "preferred", name: "a leader that was once not the preferred one is never taken for it again", seed: 84, edits: []edit{
+	{rule: "preferred", name: "a leader that was once not the preferred one is never taken for it again", seed: 18014398509482068, edits: []edit{
 		{"../lease/steps.go", "preferred == p.Peer, e.Now)", "preferred == p.Peer || s.PeerPreferred > 0, e.Now)"}}},
 	{rule: "stop", name: "a leadership is handed over with writes pending", seed: 100330, slow: true, edits: []edit{
 		{"../replica/step.go", "if r.Leading.Draining && len(r.Leading.Pending) == 0 && r.Log.Applied == r.Leading.Next && r.Stream.Agreed &&\n		r.Stream.PeerStored >= r.Leading.Next {", "if r.Leading.Draining {"},
@@ -281,9 +281,9 @@ var plantedBugs = []planted{
 		{"../replica/step.go", "	case r.Damage.Reason != \"\":\n		return", "	case r.Damage.Reason != \"\" && now < 0:\n		return"}}},
 	{rule: "damage", name: "a block of the segment that a file was before counts", seed: 2, edits: []edit{
 		{"../../node/wal/scan.go", "h.logID == logID && h.segment == number", "h.logID == logID"}}},
-	{rule: "damage", name: "a batch counts whose first block alone was written", seed: 2, edits: []edit{
+	{rule: "damage", name: "a batch counts whose first block alone was written", seed: 4, edits: []edit{
 		{"../../node/wal/scan.go", "b.states[at+i] != written || h.sequence != first.sequence || h.size != first.size || int(h.place) != i", "b.states[at+i] == spoilt || h.logID == 0"}}},
-	{rule: "damage", name: "batches that are missing in the log are not noticed", seed: 76, edits: []edit{
+	{rule: "damage", name: "batches that are missing in the log are not noticed", seed: 2, edits: []edit{
 		{"../recovery.go", "if lost[s] || unsure[s] || behind || short {", "if s == RaftShard && (lost[s] || unsure[s] || behind || short) {"}}},
 	{rule: "damage", name: "the log's end is believed, whatever was noted", seed: 76, slow: true, edits: []edit{
 		{"../recovery.go", "if lost[s] || unsure[s] || behind || short {", "if lost[s] || unsure[s] || behind {"}}},
@@ -291,7 +291,7 @@ var plantedBugs = []planted{
 		{"../replica/step.go", "if r.Backing.Asked != nil && r.Damage.Reason == \"\" && r.Log.Applied", "if r.Backing.Asked != nil && r.Log.Applied"}}},
 	{rule: "damage", name: "a mark speaks of any copy", unreached: "a whole copy is taken for damaged and filled again, which costs a fill and no write; TestMarksSpeakOfOneCopy holds it", edits: []edit{
 		{"../recovery.go", "(m.Copy == at || m.Accepting)", "(m.Copy <= at || m.Accepting)"}}},
-	{rule: "damage", name: "a damaged backup begins anew in the same epoch", seed: 160, edits: []edit{
+	{rule: "damage", name: "a damaged backup begins anew in the same epoch", seed: 206, edits: []edit{
 		{"../replica/step.go", "!r.View.InSync && r.View.Epoch > r.Damage.Epoch\n", "!r.View.InSync && r.View.Epoch >= r.Damage.Epoch\n"}}},
 	{rule: "damage", name: "a damaged replica goes on promising", seed: 51, single: true, edits: []edit{
 		{"../lease/steps.go", "			s.Damaged, s.DamagedIn = e.Notice == shard.CopyDamaged, e.Epoch\n", ""}}},
@@ -301,17 +301,17 @@ var plantedBugs = []planted{
 		{"../replica/catchup.go", "		c.Lost++\n", ""}}},
 	{rule: "R18", name: "the request id of a pending write ages", seed: 124, edits: []edit{
 		{"../replica/ages.go", "	if committed <= w.Aging {", "	if committed = max(r.Leading.Next, r.Log.Submitted); committed <= w.Aging {"}}},
-	{rule: "R18", name: "a repair reports request ids as expired that are not", seed: 166, edits: []edit{
+	{rule: "R18", name: "a repair reports request ids as expired that are not", seed: 346777171307528358, edits: []edit{
 		{"../replica/ages.go", "min(c.Writes[i].LSN-1, applied)", "applied"}}},
 	{rule: "R27", name: "a snapshot counts whatever its count and checksum", seed: 52, edits: []edit{
 		{"../replica/backup.go", "e.Summed && got != want {", "e.Summed && got != got {"}}},
-	{rule: "R27", name: "only the count of a snapshot is checked", seed: 116, edits: []edit{
+	{rule: "R27", name: "only the count of a snapshot is checked", seed: 9007199254741108, edits: []edit{
 		{"../replica/backup.go", "e.Summed && got != want {", "e.Summed && got.Users != want.Users {"}}},
 	{rule: "R28", name: "a scrub leaves out the writes that the backup has and the leader has not stored", seed: 52, edits: []edit{
 		{"../replica/scrub.go", "		recent = append(recent, *p.Entry)\n", ""}}},
-	{rule: "R28", name: "a scrub compares only counts", seed: 110, edits: []edit{
+	{rule: "R28", name: "a scrub compares only counts", seed: 174, edits: []edit{
 		{"../replica/scrub.go", "if *round.Mine != *round.Theirs {", "if round.Mine.Users != round.Theirs.Users {"}}},
-	{rule: "R28", name: "a snapshot overwrites a disputed replica", seed: 238, edits: []edit{
+	{rule: "R28", name: "a snapshot overwrites a disputed replica", seed: 4503599627370734, edits: []edit{
 		{"../replica/repair.go", "&& r.Repair.First > 1 {", "&& r.Repair.First == 0 {"}}},
 	{rule: "R28", name: "a disputed replica that is corrupt is dropped", seed: 46, edits: []edit{
 		{"../replica/step.go", "if unused && r.Scrub.Dispute == \"\" &&", "if unused &&"}}},

@@ -40,8 +40,9 @@ var plantedFailure = regexp.MustCompile(`(?m)seed (\d+) at ([\d.]+) ms: (.*)$`)
 // TestPlanted plants one bug after another in a copy of the sources, and has the simulator run until it fails. A bug
 // that is not caught, that does not compile, or that only makes the process panic, fails the test.
 func TestPlanted(t *testing.T) {
+	only := regexp.MustCompile(*plantedOnly)
 	for _, bug := range plantedBugs {
-		if *plantedShort && bug.slow || bug.unreached != "" || !strings.Contains(bug.rule+" "+bug.name, *plantedOnly) {
+		if *plantedShort && bug.slow || bug.unreached != "" || !only.MatchString(bug.rule+" "+bug.name) {
 			continue
 		}
 		t.Run(bug.rule+" "+bug.name, func(t *testing.T) {
@@ -114,6 +115,12 @@ func hunt(t *testing.T, bug planted) string {
 	}
 	if bug.seed > 0 {
 		if out := run("-sim.seeds=1", fmt.Sprint("-sim.from=", bug.seed)); strings.Contains(out, "FAIL") {
+			return out
+		}
+
+		// A change of the protocol moves what a seed meets, but its plan still suits the bug.
+		if out := run("-sim.variants", "-sim.seeds=2000", fmt.Sprint("-sim.from=", bug.seed%variantStride),
+			fmt.Sprint("-sim.seconds=", plantedFor.Seconds())); strings.Contains(out, "FAIL") {
 			return out
 		}
 	}

@@ -24,6 +24,7 @@ var (
 	simFailures = flag.Int("sim.failures", 5, "TestSimMany ends after so many failures")
 	simSingle   = flag.Bool("sim.single", false, "only seeds of a single fault")
 	simMany     = flag.Bool("sim.many", false, "only seeds of many faults")
+	simVariants = flag.Bool("sim.variants", false, "the variants of the first seed, which have its plan")
 	simFault    = flag.String("sim.fault", "", "only seeds of this single fault")
 	simSeconds  = flag.Float64("sim.seconds", 0, "TestSimMany starts no run after so many seconds; 0 for no limit")
 )
@@ -138,6 +139,8 @@ func TestSim(t *testing.T) {
 func TestSimMany(t *testing.T) {
 	from, stride := *simFrom, uint64(1)
 	switch {
+	case *simVariants:
+		stride = variantStride
 	case *simSingle:
 		from, stride = from|1, 2
 	case *simMany:

@@ -242,10 +242,19 @@ func planOf(seed uint64, rng, times *rand.Rand) plan {
 	return planBusy(seed, planStorage(seed, p))
 }
 
+// variantStride separates the variants of a seed: runs with the same plan, in which all else is drawn anew.
+const variantStride = 1 << 52
+
 // newSim makes a cluster that is about to be bootstrapped.
 func newSim(seed uint64, trace io.Writer, only int) *simWorld {
-	rng, times := rand.New(rand.NewPCG(seed, 17)), rand.New(rand.NewPCG(seed, 23))
-	w := &simWorld{seed: seed, rng: rng, times: times, files: rand.New(rand.NewPCG(seed, 37)), plan: planOf(seed, rng, times), trace: trace, only: only,
+	base := seed % variantStride
+	rng, times := rand.New(rand.NewPCG(base, 17)), rand.New(rand.NewPCG(base, 23))
+	plan := planOf(base, rng, times)
+	if seed != base {
+		rng = rand.New(rand.NewPCG(seed, 17))
+	}
+
+	w := &simWorld{seed: seed, rng: rng, times: times, files: rand.New(rand.NewPCG(seed, 37)), plan: plan, trace: trace, only: only,
 		epochs: map[[2]uint64]shard.View{}, states: map[uint64]string{}, written: map[[3]uint64]shard.Entry{},
 		seen: map[string]int{}, shown: map[string]shard.Position{}}
 	w.open()
