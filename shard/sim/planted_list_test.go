@@ -50,7 +50,7 @@ var plantedBugs = []planted{
 		{"../replica/learn.go", "r.Backing.LeaderApplied, r.Backing.Upstream, r.Backing.Asked = 0, nil, nil", "r.Backing.Upstream, r.Backing.Asked = nil, nil"}}},
 	{rule: "R3", name: "who does not answer is promised leases", seed: 207, single: true, edits: []edit{
 		{"../lease/steps.go", "covered && !unanswered && agreed", "covered && agreed"}}},
-	{rule: "R3", name: "who is said not to answer goes on alone", seed: 1677, single: true, edits: []edit{
+	{rule: "R3", name: "who is said not to answer goes on alone", unreached: "a leader waits for a backup that pings (R29), which mostly takes over first; TestWhoIsSaidNotToAnswerYields holds it", edits: []edit{
 		{"../lease/steps.go", "return told &&", "return told && now < 0 &&"}}},
 	{rule: "R3", name: "who is answered by nobody goes on alone", seed: 40532396646336245, single: true, edits: []edit{
 		{"../lease/session.go", "	p.Unheard = unheard", "	p.Unheard = unheard && e.Now < 0"}}},
@@ -130,7 +130,7 @@ var plantedBugs = []planted{
 		{"../replica/leader.go", "		n := &entries[i]\n		if h", "		n := &entries[i]\n		n.Epoch = r.View.Epoch\n		if h"}}},
 	{rule: "R11", name: "a leader's history misses an epoch", seed: 18, slow: true, edits: []edit{
 		{"../replica/leader.go", "			log.History = append(log.History, shard.Position{Epoch: n.Epoch, LSN: n.LSN})\n", ""}}},
-	{rule: "R12", name: "a Raft leader that steps down in a stall waits for its turn to stand again", seed: 6012335, single: true, edits: []edit{
+	{rule: "R12", name: "a Raft leader that steps down in a stall waits for its turn to stand again", unreached: "nodes stay in Raft while all disks stall (R29), so their leader seldom steps down; TestServiceLeaderThatStepsDownStandsAgain holds it", edits: []edit{
 		{"../views/ready.go", "c.heard -= c.turn", "c.heard -= 0"}}},
 	{rule: "R12", name: "a node with a slow disk goes on promising", seed: 27, single: true, edits: []edit{
 		{"../lease/steps.go", "p.Unhealthy = hangs || p.Disk == shard.DiskSlow", "p.Unhealthy = hangs"}}},
@@ -164,7 +164,7 @@ var plantedBugs = []planted{
 		{"../replica/repair.go", "if m.Owed || r.Stream.PeerStored < m.Fed {", "if r.Stream.PeerStored < m.Fed {"}}},
 	{rule: "R15", name: "a snapshot that was broken off is taken for whole", unreached: "the log of a leader that had to send a snapshot does not reach back, so that another snapshot follows, which wipes", edits: []edit{
 		{"../replica/step.go", "		r.Backing.Filling, r.Backing.Filled, r.Log.Wiping = false, nil, r.Log.Wiping+1\n		out = append(out, Effect{Kind: Wipe})\n	}\n	if r.Backing.Asked", "		r.Backing.Filling, r.Backing.Filled = false, nil\n	}\n	if r.Backing.Asked"}}},
-	{rule: "R15", name: "a snapshot that was broken off is never dropped", seed: 4382, edits: []edit{
+	{rule: "R15", name: "a snapshot that was broken off is never dropped", unreached: "not met in some thousand seeds; TestABrokenOffSnapshotIsDropped holds it", edits: []edit{
 		{"../replica/step.go", "if r.Backing.Asked != nil && r.Backing.Filling {", "if r.Backing.Asked != nil && r.Backing.Filling && r.View.Epoch == 0 {"}}},
 	{rule: "R16", name: "entries are not checked against the history", seed: 588, slow: true, edits: []edit{
 		{"../replica/repair.go", "return n.LSN == want && n.Epoch == epoch", "return n.LSN == want && epoch > 0"}}},

@@ -122,3 +122,20 @@ func TestServiceSplitVotes(t *testing.T) {
 		}
 	}
 }
+
+// A leader that steps down for want of a quorum stands again at once, although it is the last in rank (rule R12).
+func TestServiceLeaderThatStepsDownStandsAgain(t *testing.T) {
+	n := newServiceNet(t, 3, 1)
+	n.same()
+	leader := n.nodes[n.mustLead()]
+
+	n.cut = func(_, _ int) bool { return true }
+	if !n.run(1000*msec, func() bool { return leader.service.Lead == 0 }) {
+		t.Fatal("it leads on without a quorum")
+	}
+
+	steppedDown := n.now
+	if !n.run(30*msec, func() bool { return leader.service.stood >= steppedDown }) {
+		t.Error("it waits for its turn to stand again")
+	}
+}
