@@ -27,7 +27,9 @@ const (
 func compare(p *Session, e *Event, out []Effect) (Comparison, []Effect) {
 	c := p.Comparison
 
-	late := p.PeerThere && (p.PeerStalled || p.LateAt > 0 && e.Now-p.LateAt <= lateNoticeFor)
+	// A backup whose own pings do not arrive may still answer ours, and so keep its place.
+	responds := p.PeerThere || e.Now-p.LastHeard <= p.Timing.Silent/2+p.Slack
+	late := p.PeerThere && p.PeerStalled || responds && p.LateAt > 0 && e.Now-p.LateAt <= lateNoticeFor
 	c.Since = shard.Since(c.Since, late, e.Now)
 	age := e.Now - c.Since
 

@@ -13,6 +13,7 @@ type scene struct {
 	stalled   func(at int64) bool     // the peer's pings say so
 	suspended func(at int64) bool     // and that it is unhealthy; it neither asks nor answers
 	silent    func(at int64) bool     // it sends nothing
+	pingless  bool                    // it answers pings, but its own do not arrive
 	notice    shard.Notice            // that the replica repeats
 	trip      int64                   // ms until a ping is answered
 }
@@ -38,7 +39,7 @@ func play(s scene, length int64) (o outcome) {
 	for at := int64(1); at <= length && o.proposed == 0; at++ {
 		is := func(f func(int64) bool) bool { return f != nil && f(at) }
 		now, events := (1000+at)*ms, later[at]
-		if at%20 == 1 && !is(s.silent) {
+		if at%20 == 1 && !is(s.silent) && !s.pingless {
 			ping := Event{Kind: PingReceived, Store: 7, Start: 1, At: now, Lease: 100 * ms, Compares: true,
 				Stalled: is(s.stalled), Unhealthy: is(s.suspended)}
 			if !ping.Unhealthy {
@@ -130,6 +131,10 @@ func TestALateBackupGetsTheTimeOfItsPromise(t *testing.T) {
 	grace := DefaultTiming().Grace / ms
 	if o := play(late, 1000); o.cause != LateAck || o.proposed < 90 || o.proposed > o.lastPromise+grace || o.lastPromise > 10 {
 		t.Errorf("beside a fast disk: %+v", o)
+	}
+
+	if o := play(scene{view: inSync, probe: takes(1), notice: shard.BackupLate, pingless: true}, 1000); o.cause != LateAck {
+		t.Errorf("a backup that cannot dial: %+v", o)
 	}
 
 	late.stalled = always
