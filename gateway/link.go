@@ -209,6 +209,9 @@ func rejectUntil[T any](link *linkHandle, reason error, over <-chan T, nudge <-c
 	}
 }
 
+// maxSkippedTicks is how many late ticks in a row do not count towards a node's silence.
+const maxSkippedTicks = 3
+
 // serveLink is a connection's loop: it owns the requests that wait for an answer, writes all that is waiting in one
 // system call, and says why the connection ended, when every request has been failed.
 func serveLink(k linkRound) linkRound {
@@ -223,6 +226,7 @@ func serveLink(k linkRound) linkRound {
 	go readLink(link, s, answers, quit)
 	tick := time.NewTicker(link.Tick)
 	defer tick.Stop()
+	skipped := 0
 	var hurryDue <-chan time.Time // nil while few replies are expected
 	for err == nil {
 		out.frames = out.frames[:0]
@@ -251,9 +255,12 @@ func serveLink(k linkRound) linkRound {
 			if len(out.pending) > 0 || asked > 0 {
 				hurry(s.raw)
 			}
-			if time.Since(due) > link.Tick/2 { // this process was late, and may not have read what the node sent
+			// A late process may not have read what the node sent. One that is always late must still find a dead node.
+			if time.Since(due) > link.Tick/2 && skipped < maxSkippedTicks {
+				skipped++
 				break
 			}
+			skipped = 0
 			quiet, pinged = quiet+1, pinged+1
 			switch {
 			case asked >= silentTicks:

@@ -149,6 +149,19 @@ func TestRequestsOfABrokenConnectionFail(t *testing.T) {
 	<-ended
 }
 
+// A process whose every tick is late still gives up a silent connection.
+func TestLateTicksDoNotHideSilence(t *testing.T) {
+	link := newLink()
+	link.Tick = time.Nanosecond
+	_, ended := connectLink(t, link, 0)
+
+	select {
+	case <-ended:
+	case <-time.After(10 * time.Second):
+		t.Fatal("the connection is still open")
+	}
+}
+
 // TestASilentConnectionIsGivenUp, with all that waits for it, when a ping has brought nothing.
 func TestASilentConnectionIsGivenUp(t *testing.T) {
 	link := newLink()
