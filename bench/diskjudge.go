@@ -39,7 +39,7 @@ var telling = []struct {
 	Words *regexp.Regexp
 }{
 	{"disk-flip-", damageWords}, {"disk-lone-copy", oldWords}, {"disk-lone-", damageWords}, {"disk-old-copy", oldWords},
-	{trialIdleHang, regexp.MustCompile(`disk is slow`)},
+	{trialIdleHang, regexp.MustCompile(`disk (is )?slow`)},
 	{"disk-full", regexp.MustCompile(`(?i)no space`)},
 	{"disk-", regexp.MustCompile(`(?i)input/output|i/o error|io error|no space`)},
 }
