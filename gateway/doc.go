@@ -51,8 +51,8 @@
 // Links read their replies out of turn (hurry.go). A tick or a try's timer that fires late shows that the gateway
 // itself has stalled, and does not count against the node.
 //
-// A retry at a node that is slow or busy needs the retry budget. Retries after a broken connection, a refusal to serve
-// or a new view are free, so failover does not depend on it.
+// Without retry budget, a retry at a slow or busy node is put off. Retries after a broken connection, a refusal to
+// serve or a new view are free, so failover does not depend on it.
 //
 // # Which cluster
 //

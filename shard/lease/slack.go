@@ -4,7 +4,7 @@ package lease
 const (
 	idleRoundTrip = 5 * 1000 * 1000  // a ping that takes no longer earns none
 	slackFactor   = 6                // of the time that a ping takes beyond that
-	slackStep     = 30 * 1000 * 1000 // that one ping adds at most, so that a short pause is not taken for load
+	slackStep     = 30 * 1000 * 1000 // that one ping adds at most
 	maxSlack      = 240 * 1000 * 1000
 	slackDecay    = 50 // ns in which it shrinks by one
 )
