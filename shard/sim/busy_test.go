@@ -25,7 +25,7 @@ func (w *simWorld) makeNoise(victim *simNode) {
 	at := int64(1)
 
 	for at < 2000*ms {
-		lasts := 100*ms + w.delay(300*ms)
+		lasts := 190*ms + w.delay(210*ms) // so all stall together for 100 ms at least
 		for _, n := range w.nodes {
 			until := w.now + at + lasts + w.delay(90*ms)
 			w.after(at+w.delay(90*ms), func() {

@@ -21,24 +21,25 @@ const (
 
 // simOp is a request of a client, through all its tries.
 type simOp struct {
-	refused  bool // a refusal came that was not accepted
-	client   int
-	kind     opKind
-	shard    int
-	change   shard.Change
-	invoked  int64
-	answered int64 // 0 while open
-	reply    shard.Reply
-	offset   uint64 // of a list
-	limit    uint64
-	page     []shard.Record // of a list
-	users    uint64         // of the shard, as a list says
-	floor    uint64         // highest LSN that an answer had shown before this began
-	ceil     uint64         // highest LSN on any disk when it was answered
-	tries    int
-	owed     [8]int // by node: tries that it has not answered, two at most
-	overdue  int64  // when the last try that was given up can no longer be sequenced
-	former   *simOp // whose request id this one has; nil for an id of its own
+	abandoned bool // it is not tried again
+	refused   bool // a refusal came that was not accepted
+	client    int
+	kind      opKind
+	shard     int
+	change    shard.Change
+	invoked   int64
+	answered  int64 // 0 while open
+	reply     shard.Reply
+	offset    uint64 // of a list
+	limit     uint64
+	page      []shard.Record // of a list
+	users     uint64         // of the shard, as a list says
+	floor     uint64         // highest LSN that an answer had shown before this began
+	ceil      uint64         // highest LSN on any disk when it was answered
+	tries     int
+	owed      [8]int // by node: tries that it has not answered, two at most
+	overdue   int64  // when the last try that was given up can no longer be sequenced
+	former    *simOp // whose request id this one has; nil for an id of its own
 }
 
 // simTry is one try of a request at one node.
@@ -120,7 +121,7 @@ func (w *simWorld) client(number, count int) {
 
 // try sends a request to a node, and again to another when it is refused or silent.
 func (w *simWorld) try(op *simOp, gate *simGate, node int) {
-	if op.answered != 0 || w.now > op.invoked+w.plan.budget {
+	if op.answered != 0 || op.abandoned || w.now > op.invoked+w.plan.budget {
 		return
 	}
 	op.tries++

@@ -161,5 +161,22 @@ func (w *simWorld) longOutage() {
 			w.pause(n, w.plan.outage)
 		}
 	}
+	w.after(2000*ms, w.abandonCommitted)
 	w.until(w.now + w.plan.outage)
+}
+
+// abandonCommitted stops the retries of writes that are committed, but whose response was lost. Their request ids
+// expire during the outage, as promised, so a retry after it would be a new write.
+func (w *simWorld) abandonCommitted() {
+	for _, op := range w.ops {
+		for _, n := range w.nodes {
+			r := n.replicas[op.shard]
+			if op.kind != opWrite || r == nil || r.View.Leader != n.number {
+				continue
+			}
+			for _, e := range n.disk.shards[op.shard].wal {
+				op.abandoned = op.abandoned || e.Request == op.change.Request
+			}
+		}
+	}
 }
