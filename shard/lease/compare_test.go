@@ -25,6 +25,9 @@ type outcome struct {
 	cause                         Cause
 }
 
+// maxSlack is larger than the default, so that its effect stands out.
+const maxSlack = 240 * ms
+
 func always(int64) bool { return true }
 
 func after(from int64) func(int64) bool { return func(at int64) bool { return at >= from } }
@@ -34,6 +37,7 @@ func takes(n int64) func(int64) int64 { return func(int64) int64 { return n } }
 // play runs a scene for some ms, or until node 0 proposes a view.
 func play(s scene, length int64) (o outcome) {
 	p, later := sessionAt(0, s.view, 1000*ms), map[int64][]Event{}
+	p.Timing.MaxSlack = maxSlack
 	claims := []Claim{{0, s.view.Epoch}}
 
 	for at := int64(1); at <= length && o.proposed == 0; at++ {

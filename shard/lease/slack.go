@@ -5,8 +5,7 @@ const (
 	idleRoundTrip = 5 * 1000 * 1000  // a ping that takes no longer earns none
 	slackFactor   = 6                // of the time that a ping takes beyond that
 	slackStep     = 30 * 1000 * 1000 // that one ping adds at most
-	maxSlack      = 240 * 1000 * 1000
-	slackDecay    = 50 // ns in which it shrinks by one
+	slackDecay    = 50               // ns in which it shrinks by one
 )
 
 // nextSlack returns by how many ns the peer's timeouts are extended (rule R30). On a saturated machine pings are slow
@@ -27,6 +26,6 @@ func nextSlack(p *Session, e *Event) int64 {
 		return p.Slack
 	}
 
-	wanted := min(slackFactor*(trip-idleRoundTrip), p.Slack+slackStep, maxSlack)
+	wanted := min(slackFactor*(trip-idleRoundTrip), p.Slack+slackStep, p.Timing.MaxSlack)
 	return max(p.Slack, wanted)
 }
