@@ -85,7 +85,7 @@ func ticketFor(wiring *wiring, c *call, class admit.Class, shard, bytes int) adm
 }
 
 // enter waits until work may start, and returns nil then. Otherwise it returns the response that rejects the work. r is
-// the request that it belongs to. Whoever enters must leave.
+// the request that it belongs to. Each enter needs a leave.
 func enter(wiring *wiring, p *pass, t admit.Ticket, r *http.Request) *response {
 	now := proc.Clock()
 	gate, verdict, startBy := admit.Arrive(<-wiring.Gate, t, now)

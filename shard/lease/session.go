@@ -186,7 +186,7 @@ const (
 	// for the log: the leader's log of Shard ends at LastEntry, this node's before that: it does not take over
 	LogBehind
 	Probe     // sync a write to the WAL, then report Probed
-	Outrun    // to whoever judges the disk: the peer's is faster now (shard.JudgeWrites)
+	Outrun    // for shard.JudgeWrites: the disk of the peer is faster now
 	DropsPeer // for the log: this node proposes to lead Shard without the peer, because of Cause
 )
 

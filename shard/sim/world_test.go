@@ -242,7 +242,7 @@ func planOf(seed uint64, rng, times *rand.Rand) plan {
 	return planBusy(seed, planStorage(seed, p))
 }
 
-// variantStride separates the variants of a seed: runs with the same plan, in which all else is drawn anew.
+// variantStride separates the variants of a seed: runs with the same plan, and other random draws.
 const variantStride = 1 << 52
 
 // newSim makes a cluster that is about to be bootstrapped.
