@@ -1,8 +1,8 @@
 # TLS between the containers of docker-compose.yaml, and HTTPS for clients:
 #   docker-compose -f docker-compose.yaml -f docker-compose.tls.yaml up --build
 #
-# The service certs makes an authority and all certificates when there are none yet. Each process sees only its own.
-# To make them anew, without a restart:
+# The certs service creates a CA and all certificates on first use. Each process sees only its own.
+# To renew them without a restart:
 #   docker-compose -f docker-compose.yaml -f docker-compose.tls.yaml run --rm certs certs renew --dir /certs
 
 x-secured: &secured
@@ -16,12 +16,12 @@ services:
     build:
       context: .
       dockerfile: Dockerfile.db
-      args: # those of the nodes, whose image this is
+      args: # must match the nodes, which share this image
         COMMIT: ${COMMIT:-}
         GOLANG_IMAGE: ${GOLANG_IMAGE:-golang:1.26-bookworm}
         DEBIAN_IMAGE: ${DEBIAN_IMAGE:-debian:bookworm-slim}
     restart: "no"
-    # It gives the files to the user of the other containers, and writes them again when they are renewed.
+    # Root, to chown the files to the other containers' user and overwrite them on renewal.
     user: "0:0"
     read_only: true
     cap_drop:

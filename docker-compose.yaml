@@ -1,14 +1,15 @@
 # Three database nodes and a gateway: docker-compose up --build, then curl localhost:8080/api/user/count
 #
-# Settings, from the environment or a file .env:
-#   TANDEM_HTTP_PORT  8080    the gateway's port on this machine, the only one published
-#   TANDEM_CLUSTER    tandem  the cluster's name; a node refuses the data of another
-#   TANDEM_SHARDS     24      fixed when the cluster is first started
-#   COMMIT                    what --version says of images that are built here
-#   GOLANG_IMAGE, DEBIAN_IMAGE  what they are built on; SECURITY.md says how to pin them
-#   TANDEM_PROMETHEUS_PORT, TANDEM_GRAFANA_PORT  9090, 3000  of the profile observability
-#   TANDEM_PREFIX             goes before the containers' names; a second cluster on the same engine needs
-#                             another COMPOSE_PROJECT_NAME and TANDEM_HTTP_PORT, too
+# Settings, from the environment or a .env file:
+#   TANDEM_HTTP_PORT            8080    host port of the gateway
+#   TANDEM_CLUSTER              tandem  cluster name; a node rejects another cluster's data
+#   TANDEM_SHARDS               24      fixed at the first start
+#   TANDEM_PROMETHEUS_PORT      9090    host port in the observability profile
+#   TANDEM_GRAFANA_PORT         3000    host port in the observability profile
+#   TANDEM_PREFIX                       prefix of the container names; a second cluster on the same engine also needs
+#                                       its own COMPOSE_PROJECT_NAME and TANDEM_HTTP_PORT
+#   COMMIT                              commit that --version reports
+#   GOLANG_IMAGE, DEBIAN_IMAGE          base images; SECURITY.md explains how to pin them
 
 x-container: &container
   restart: unless-stopped
@@ -83,7 +84,7 @@ services:
       retries: 5
       start_period: 30s
 
-  # docker-compose --profile load run load; its arguments are those of bench.
+  # docker-compose --profile load run load [bench arguments]
   load:
     <<: *container
     profiles:
@@ -102,9 +103,8 @@ services:
     volumes:
       - results:/results
 
-  # docker-compose --profile observability up: Prometheus at port 9090 and Grafana at port 3000 of this machine, with the
-  # dashboard and the alerts of docs/observability. Their images come from a registry, so this works only where one is
-  # reachable.
+  # docker-compose --profile observability up: Prometheus and Grafana, with the dashboard and alerts in
+  # docs/observability. Their images are pulled from a registry.
   prometheus:
     <<: *container
     profiles:

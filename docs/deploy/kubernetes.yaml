@@ -1,14 +1,14 @@
-# Three nodes with a volume each, and two gateways. docs/deploy/README.md says what to change.
+# Three nodes with a volume each, and two gateways. docs/deploy/README.md explains what to change.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: tandem
-data: # the same for nodes and gateways, and fixed when the cluster is first started
+data: # shared by nodes and gateways; fixed at the first start
   TANDEM_CLUSTER: tandem
   TANDEM_SHARDS: "24"
   TANDEM_NODES: db-0=db-0.db:7400,db-1=db-1.db:7400,db-2=db-2.db:7400
 ---
-# Gives each node its name. Nodes must find each other before they are ready.
+# Gives each node a DNS name. Nodes must find each other before they are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -33,7 +33,7 @@ metadata:
 spec:
   serviceName: db
   replicas: 3
-  podManagementPolicy: Parallel # a new cluster begins when all nodes are there
+  podManagementPolicy: Parallel # bootstrap needs all nodes
   selector:
     matchLabels:
       app: tandem-db
@@ -88,7 +88,7 @@ spec:
               command: [node, --caught-up]
             periodSeconds: 5
             timeoutSeconds: 3
-          livenessProbe: # that it runs; a node that is not ready must not be killed for it
+          livenessProbe: # only the port: a node must not be killed for being unready
             tcpSocket:
               port: frames
             periodSeconds: 10
@@ -119,7 +119,7 @@ spec:
           requests:
             storage: 20Gi
 ---
-# Every shard is on two nodes: whoever drains machines may take one node at a time.
+# Every shard is on two nodes: evict only one node at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -177,7 +177,7 @@ spec:
             - name: http
               containerPort: 8080
           lifecycle:
-            preStop: # proxies learn only after a while that the pod has left the Service
+            preStop: # gives proxies time to see the pod leave the Service
               sleep:
                 seconds: 5
           readinessProbe:
@@ -212,7 +212,7 @@ spec:
     matchLabels:
       app: tandem-gateway
 ---
-# Without TLS whoever reaches a node reads and writes all users: only nodes and gateways may, and who reads metrics.
+# Without TLS, anyone who reaches port 7400 can read and write all users. Only the metrics port is open to others.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,4 +1,4 @@
-# Alerts for a Tandem cluster. Each says what is wrong and what to do about it; "gateway status" says it, too.
+# Alerts for a Tandem cluster. Each has a summary and a recommended action.
 # A process that is down exports no series, and every gateway exports its own copy of the series about nodes.
 groups:
   - name: tandem
@@ -8,15 +8,15 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          action: "Start it again. One node may be away without harm; its shards have one copy meanwhile."
+          summary: "{{ $labels.instance }} is down"
+          action: "Restart it. While one node is down, its shards have a single replica."
       - alert: TandemNoGateway
         expr: absent(up{job="tandem-gateway"} == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "no gateway answers"
-          action: "Start one. Without a gateway no request is served, and the alerts about requests are silent."
+          summary: "all gateways are down"
+          action: "Start one. Until then no request is served, and request alerts cannot fire."
       - alert: TandemNodeUnreachable
         expr: tandem_links_up == 0
         for: 1m
@@ -39,22 +39,22 @@ groups:
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: "nobody serves shard {{ $labels.shard }}"
-          action: "Run gateway status. If two nodes are down start one of them; if a copy is damaged see node accept-loss."
+          summary: "shard {{ $labels.shard }} is unavailable"
+          action: "Run gateway status. If two nodes are down, start one. If a replica is corrupt, see node accept-loss."
       - alert: TandemUnderReplicated
         expr: max by (node) (tandem_shards_under_replicated) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} shards that {{ $labels.node }} leads have one copy"
-          action: "Start the node that is away, and do not stop {{ $labels.node }}."
+          summary: "{{ $value }} shards led by {{ $labels.node }} have a single replica"
+          action: "Start the missing node, and do not stop {{ $labels.node }}."
       - alert: TandemNodeLacks
         expr: max by (node, check) (tandem_node_lacks) == 1
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.node }} lacks something: {{ $labels.check }}"
-          action: "gateway status names the reason."
+          summary: "{{ $labels.node }} fails the health check {{ $labels.check }}"
+          action: "Run gateway status for the reason."
       - alert: TandemRequestsFail
         expr: >
           sum(rate(tandem_requests_total{operation!~"health|live",status=~"5.."}[2m]))
@@ -62,8 +62,8 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "more than one request in a thousand fails"
-          action: "Look at tandem_retries_total by reason, and at gateway status."
+          summary: "more than 0.1% of requests fail"
+          action: "Check gateway status, and tandem_retries_total by reason."
       - alert: TandemRequestsLate
         expr: >
           sum(rate(tandem_request_seconds_count{operation=~"create|get|update|delete|list|count"}[2m]))
@@ -72,42 +72,42 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "more than one request in a thousand takes longer than 250 ms"
-          action: "Look at tandem_commit_seconds for the disks, and at the processors of gateways and nodes."
+          summary: "more than 0.1% of requests take longer than 250 ms"
+          action: "Check disk latency (tandem_commit_seconds) and the CPU use of gateways and nodes."
       - alert: TandemDiskSlow
         expr: avg_over_time(tandem_disk_state{state="slow"}[5m]) > 0.1
         labels: {severity: warning}
         annotations:
-          summary: "the disk of {{ $labels.instance }} is slow or full for more than a tenth of the time"
-          action: "Look who else uses the disk; replace it if it is failing."
+          summary: "the disk of {{ $labels.instance }} is slow or full more than 10% of the time"
+          action: "Check for other users of the disk; replace it if it is failing."
       - alert: TandemDiskAlmostFull
         expr: tandem_disk_free_bytes < 0.1 * tandem_disk_size_bytes
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "less than a tenth of the disk of {{ $labels.instance }} is free"
-          action: "Give it room: writes stop when it is full, and go on when it has room again."
+          summary: "the disk of {{ $labels.instance }} has less than 10% free"
+          action: "Free some space. Writes stop while the disk is full."
       - alert: TandemRepairStands
         expr: tandem_repair_writes_to_go > 0 and delta(tandem_repair_writes_to_go[5m]) >= 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "the repair of shard {{ $labels.shard }} on {{ $labels.backup }} gains nothing"
-          action: "Raise --repair-mb, or look at the disk of {{ $labels.backup }}."
+          summary: "the repair of shard {{ $labels.shard }} on {{ $labels.backup }} makes no progress"
+          action: "Raise --repair-mb, or check the disk of {{ $labels.backup }}."
       - alert: TandemLeadersUnsteady
         expr: >
           max(sum by (instance) (increase(tandem_view_changes_total{job="tandem-gateway",reason=~"takeover|went_alone"}[15m])))
           > 200
         labels: {severity: warning}
         annotations:
-          summary: "leaders change again and again"
-          action: "Look for pauses of a node or of the network; tandem_leases_lost_total names the node."
+          summary: "shard leaders change frequently"
+          action: "Look for process pauses or network delays; tandem_leases_lost_total identifies the node."
       - alert: TandemStorageErrors
         expr: increase(tandem_rocksdb_errors_total[5m]) > 0 or tandem_rocksdb_stopped == 1
         labels: {severity: critical}
         annotations:
-          summary: "RocksDB of {{ $labels.instance }} has errors, or takes no writes"
-          action: "Its log names the file. Look at the disk."
+          summary: "RocksDB on {{ $labels.instance }} reports errors or has stopped writes"
+          action: "Check the disk. The node's log names the file."
       - alert: TandemReplicasDiffer
         expr: max by (shard) (tandem_scrub_differs) == 1
         labels: {severity: critical}
@@ -126,18 +126,18 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "clients of {{ $labels.instance }} do not read their answers"
-          action: "Find the slow client with the line CONNS, or raise --unread-mb."
+          summary: "the response buffers of {{ $labels.instance }} are over 80% full"
+          action: "Find the slow client with the CONNS command, or raise the node's response buffer limit."
       - alert: TandemRefused
         expr: max by (node, reason) (tandem_links_refused) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.node }} and a gateway do not fit: {{ $labels.reason }}"
-          action: "Their settings or versions differ; /readyz?verbose of the gateway says in what."
+          summary: "handshake between {{ $labels.node }} and a gateway rejected: {{ $labels.reason }}"
+          action: "Their settings or versions differ. The gateway's /readyz?verbose has the details."
       - alert: TandemBug
         expr: increase(tandem_panics_total[5m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "a handler of {{ $labels.instance }} has panicked"
-          action: "The gateway's log has the stack. Please report it."
+          summary: "a handler on {{ $labels.instance }} panicked"
+          action: "Please report it, with the stack trace from the gateway's log."

@@ -1,5 +1,5 @@
-# Prometheus for the cluster of docker-compose.yaml (docker-compose --profile observability up).
-# For a cluster of your own put the nodes' --metrics-listen addresses and the gateways' REST addresses here.
+# Prometheus for the cluster in docker-compose.yaml (docker-compose --profile observability up).
+# For another cluster, list the nodes' --metrics-listen addresses and the gateways' REST addresses.
 global:
   scrape_interval: 5s
   evaluation_interval: 5s
