@@ -10,13 +10,18 @@ import (
 	"time"
 )
 
-func readREADME(t *testing.T) string {
+// readManual returns the given pages, whose paths are relative to the repository, as one text.
+func readManual(t *testing.T, pages ...string) string {
 	t.Helper()
-	text, err := os.ReadFile("../README.md")
-	if err != nil {
-		t.Fatal(err)
+	all := ""
+	for _, page := range pages {
+		text, err := os.ReadFile(filepath.Join("..", page))
+		if err != nil {
+			t.Fatal(err)
+		}
+		all += string(text)
 	}
-	return string(text)
+	return all
 }
 
 // TestREADMEExamples runs those that ask a running cluster by REST, in order and as they stand but for the addresses.
@@ -29,7 +34,8 @@ func TestREADMEExamples(t *testing.T) {
 	if err := os.Symlink(binaries, filepath.Join(dir, "bin")); err != nil {
 		t.Fatal(err)
 	}
-	examples := regexp.MustCompile(`(?m)^(curl|bin/gateway (ex|im)port) .*`).FindAllString(readREADME(t), -1)
+	pages := readManual(t, "docs/rest.md", "docs/operations.md", "README.md")
+	examples := regexp.MustCompile(`(?m)^(curl|bin/gateway (ex|im)port) .*`).FindAllString(pages, -1)
 	if len(examples) < 10 {
 		t.Fatalf("only these examples were found: %q", examples)
 	}
@@ -63,12 +69,12 @@ func statusLines(status string) (lines []string) {
 	return lines
 }
 
-// TestREADMEStatus: a cluster whose db-1 is down says each line that README shows.
+// TestREADMEStatus: a cluster whose db-1 is down says each line that docs/operations.md shows.
 func TestREADMEStatus(t *testing.T) {
 	t.Parallel()
-	shown := regexp.MustCompile("(?s)```text\n(DEGRADED.*?)```").FindStringSubmatch(readREADME(t))
+	shown := regexp.MustCompile("(?s)```text\n(DEGRADED.*?)```").FindStringSubmatch(readManual(t, "docs/operations.md"))
 	if shown == nil {
-		t.Fatal("README shows no status")
+		t.Fatal("docs/operations.md shows no status")
 	}
 	c, said := startPatient(t, 3), ""
 	c.must(200, "GET", "/status", "")
@@ -78,5 +84,5 @@ func TestREADMEStatus(t *testing.T) {
 			return
 		}
 	}
-	t.Errorf("README shows\n%s\nthe cluster says\n%s", shown[1], said)
+	t.Errorf("docs/operations.md shows\n%s\nthe cluster says\n%s", shown[1], said)
 }

@@ -141,67 +141,54 @@ func TestPlantedSeeds(t *testing.T) {
 	}
 }
 
-// plantedOnPage returns the bugs that a page lists under its rules' headings, as lines "rule | name | why it is not
-// shown", the latter "" if it is; and the headings of rules, each as often as the page has it. A list of bugs begins
-// after the line plantedMark and ends with the first line that neither begins a bug nor goes on with one.
-func plantedOnPage(page string) (bugs []string, headings map[string]int) {
-	const plantedMark = "*Planted bugs:*"
-	rule, listed, headings := "", false, map[string]int{}
-	for line := range strings.Lines(page) {
-		line = strings.TrimRight(line, "\n")
-		head, begins := strings.CutPrefix(line, "### ")
-		name, item := strings.CutPrefix(line, "- ")
-		more, goesOn := strings.CutPrefix(line, "  ")
-		switch {
-		case begins:
-			rule, _, _ = strings.Cut(head, ":")
-			listed = false
-			headings[rule]++
-		case line == plantedMark:
-			listed = true
-		case listed && item:
-			bugs = append(bugs, rule+" | "+name)
-		case listed && goesOn && len(bugs) > 0:
-			bugs[len(bugs)-1] += " " + more
-		case line != "":
-			listed = false
-		}
-	}
-	for i, bug := range bugs {
-		name, why, _ := strings.Cut(bug, ". *Not shown:* ")
-		bugs[i] = name + " | " + why
-	}
-	return bugs, headings
+// rulesWithoutBugs gives the reason for each rule that has no planted bug.
+var rulesWithoutBugs = map[string]string{
+	"I2":    "the simulated disk checks the order of every write, and unit tests cover gaps",
+	"I6":    "the simulator checks the bounds after every step",
+	"R14":   "unit tests in shard/views cover the bootstrap decision",
+	"R19":   "TCP is not simulated; the tests of node and gateway cover their connections",
+	"stuck": "the rule only makes a failure faster; unit tests in shard/replica and gateway cover it",
 }
 
-// The page on the protocol lists every bug under the heading of its rule, once, and no other; with each that the
-// simulator cannot show it says why.
+var ruleHeading = regexp.MustCompile(`(?m)^### (\w+): `)
+
+// Each rule has exactly one heading in docs/protocol.md, and either a planted bug or a reason for having none.
 func TestPlantedPage(t *testing.T) {
 	page, err := os.ReadFile("../../docs/protocol.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	listed, headings := plantedOnPage(string(page))
-	expected, found := map[string]int{}, map[string]int{} // by bug: how often
+
+	headings := map[string]int{}
+	for _, m := range ruleHeading.FindAllStringSubmatch(string(page), -1) {
+		headings[m[1]]++
+	}
+
+	hasBug := map[string]bool{}
+	seen := map[string]bool{}
 	for _, bug := range plantedBugs {
-		expected[fmt.Sprintf("%s | %s | %s", bug.rule, bug.name, bug.unreached)]++
-		headings[bug.rule] += 0
-	}
-	for _, bug := range listed {
-		found[bug]++
-		expected[bug] += 0
-	}
-	for bug, n := range expected {
-		if n != 1 || found[bug] != 1 {
-			t.Errorf("docs/protocol.md lists a bug %d times, and the simulator has it %d times: %s", found[bug], n, bug)
+		name := bug.rule + " " + bug.name
+		if seen[name] {
+			t.Errorf("duplicate planted bug: %s", name)
 		}
+		if headings[bug.rule] == 0 {
+			t.Errorf("docs/protocol.md has no heading for the rule of the planted bug %s", name)
+		}
+		seen[name] = true
+		hasBug[bug.rule] = true
 	}
+
 	for rule, n := range headings {
 		if n != 1 {
-			t.Errorf("docs/protocol.md has %d headings %s, expected one", n, rule)
+			t.Errorf("docs/protocol.md has %d headings for %s, want 1", n, rule)
+		}
+		if !hasBug[rule] && rulesWithoutBugs[rule] == "" {
+			t.Errorf("%s has neither a planted bug nor an entry in rulesWithoutBugs", rule)
 		}
 	}
-	if len(listed) == 0 || len(listed) != len(plantedBugs) {
-		t.Errorf("docs/protocol.md lists %d bugs, expected %d", len(listed), len(plantedBugs))
+	for rule := range rulesWithoutBugs {
+		if hasBug[rule] || headings[rule] == 0 {
+			t.Errorf("rulesWithoutBugs has an obsolete entry for %s", rule)
+		}
 	}
 }
