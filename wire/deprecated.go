@@ -1,6 +1,6 @@
 package wire
 
-// The names that the first release exported for things that have been renamed since.
+// Names from the first release that have since been replaced.
 
 // Deprecated: use Most, or the Version of a connection's Codec.
 const Version = Most
@@ -23,16 +23,16 @@ type Place = LogPosition
 // Deprecated: use Claim.
 type Vow = Claim
 
-// AppendFrame appends a frame of the newest protocol version.
+// AppendFrame appends a frame of the highest protocol version.
 //
-// Deprecated: use the Codec that a connection has agreed on.
+// Deprecated: use the Codec negotiated for the connection.
 func AppendFrame(b []byte, m *Message) []byte {
 	return NewCodec().AppendFrame(b, m)
 }
 
-// Decode reads a frame of the newest protocol version.
+// Decode reads a frame of the highest protocol version.
 //
-// Deprecated: use the Codec that a connection has agreed on.
+// Deprecated: use the Codec negotiated for the connection.
 func Decode(m *Message, body []byte) error {
 	return NewCodec().Decode(m, body)
 }

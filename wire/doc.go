@@ -1,49 +1,40 @@
-// Package wire is what Tandem's processes say to each other: frames of msgpack over TCP. It turns a Message into bytes
-// and bytes into a Message, and holds no connection, no state and no goroutine. Other languages need only this page to
-// speak it.
+// Package wire implements the protocol between Tandem's processes: msgpack frames over TCP. It converts a Message to
+// bytes and back, and has no connections, state or goroutines of its own. This comment specifies the protocol in enough
+// detail to implement it in another language.
 //
-// # Files
+// To add a frame kind, add its constant in message.go, its name in shape.go, its row in layout.go and in the frame table
+// below, and a sample in wire_test.go. Changing the frames of a released version requires a new version.
 //
-//	message.go  a frame as Go has it, its kinds, codes and bits
-//	codec.go    which fields each kind has, in which order, and how numbers and texts are read
-//	fields.go   how the composed fields are written and read
-//	greeting.go what the greeting has, in which version
-//	deprecated.go the first release's names of what has been renamed
-//	encode.go   a message → a frame
-//	decode.go   a frame's body → a message
-//	check.go    the look at a body before anything is decoded
-//	frame.go    frames on a connection: format byte, length, versions
+// # Frame format
 //
-// # A frame, byte by byte
-//
-// A connection is one stream of msgpack values, two for each frame: a uint32 that is the length of the body, always in
-// its five-byte form, and the body, an array whose first elements are the kind and the request id. So any msgpack tool
-// reads a capture, and a frame always starts with the byte 0xce. This asks for the user 13AE742, in shard 3 of 24:
+// A connection carries a stream of msgpack values, two per frame: the body length as a uint32, always in its five-byte
+// form, and the body, an array that starts with the kind and the request id. Any msgpack tool can therefore read a
+// capture, and every frame starts with the byte 0xce. This frame requests user 13AE742, which is in shard 3 of 24:
 //
 //	ce 00 00 00 0c 94 05 02 03 a7 31 33 41 45 37 34 32
 //
-//	ce               msgpack's format byte of a uint 32, which follows
-//	00 00 00 0c      the body has 12 bytes, big-endian; at most 1 MiB (1048576) is allowed
+//	ce               msgpack's format byte for a uint32
+//	00 00 00 0c      body length, big-endian: 12 bytes; the limit is 1 MiB (1048576)
 //	94               the body: an array of 4 elements
 //	05               kind 5, get
-//	02               request id 2; the answer will carry it
+//	02               request id 2, which the response will repeat
 //	03               shard 3
 //	a7 31 33 … 32    id, a string of 7 bytes: 13AE742
 //
-// and this is the answer, an outcome, which bears data and therefore a checksum as its last element:
+// The response is an outcome frame. It carries user data, so its last element is a checksum:
 //
 //	ce 00 00 00 21 97 07 02 01 01 96 a7 31 33 41 45 37 34 32 a3 41 64 61 a5 61 64 61 40 78 07 01 2a 90
 //	  ce e7 72 de d2
 //
-//	97 07 02         an array of 7 elements, kind 7, to request 2
+//	97 07 02         an array of 7 elements, kind 7, request id 2
 //	01 01            result 1 (found), 1 node touched
 //	96 a7 31 … 2a    record: id, name, email, group, epoch, lsn
-//	90               times: none, as it was quick
-//	ce e7 72 de d2   CRC32C of the body's bytes before it
+//	90               times: empty, because the request was fast
+//	ce e7 72 de d2   CRC32C of the preceding bytes of the body
 //
-// The first frame of a connection, from whoever dialled, is hello; the other side answers welcome, or an error with the
-// reason and closes. Any frame can be typed by hand. Hello and then a ping, to a node of a cluster of the nodes db-0,
-// db-1 and db-2 in that order and 24 shards; f3 2a … 57 is the hash of "db-0,db-1,db-2":
+// A connection starts with a handshake. The dialer sends hello; the node responds with welcome, or sends an error and
+// closes the connection. Frames are simple enough to type. This is a hello and a ping for a cluster with 24 shards and
+// the nodes db-0, db-1 and db-2, in that order (f3 2a … 57 is the hash of "db-0,db-1,db-2"):
 //
 //	ce 00 00 00 2f 93 01 01 9e 03 03 a6 74 61 6e 64 65 6d a7 67 61 74 65 77 61 79 a7 62 79 2d 68 61 6e 64 a0 c4 00
 //	  cf f3 2a 34 5b 60 dc 6f 57 18 00 00 00 00 00
@@ -55,41 +46,41 @@
 //
 // # Versions
 //
-// Each side says in its greeting which versions of the protocol it speaks, from least to most. If the two ranges meet,
-// all frames behind the greeting are of the latest version that both speak, and each is read strictly as that version
-// has it; else the connection is refused by name. So processes of neighbouring versions work together, whoever dials.
-// What a version may change:
+// Hello and welcome each carry a greeting, which starts with the range of protocol versions that the sender supports.
+// If the ranges overlap, everything after the greeting uses the highest common version and is decoded strictly as that
+// version. Otherwise the connection is rejected with a version error. Adjacent releases thus interoperate, whichever
+// side dials. A new version may:
 //
-//   - the fields behind kind and request id: each has a first version, and may have a last one
-//   - the kinds: version 4 adds ages, snapsum and scrub, and has all other frames as version 3 does
-//   - the end of a greeting: it is written before the other side is known, with all that the sender's latest version
-//     has. Who knows only an earlier one passes over what is behind its own elements. So a greeting only ever grows at
-//     its end
-//   - never: the format byte and the length, kind and request id, the greeting's first two elements, and the kinds
-//     error and hello, which are understood before a version is agreed on
+//   - add or remove fields after the kind and request id. Each field has a first version and may have a last one.
+//   - add kinds. Version 4 adds ages, snapsum and scrub, and is otherwise identical to version 3.
+//   - append elements to the greeting. A sender writes the greeting of its highest version, because it does not know
+//     the peer's versions yet. An older receiver skips the elements that it does not know.
 //
-// # Requests, answers and streams
+// Some things never change, because they are read before a version is agreed on: the format byte and the length, the
+// kind and request id, the first two elements of the greeting, and the kinds error and hello.
 //
-// The request id is chosen by the side that dialled and is unique among its requests under way on that connection.
-// Answers come in any order; each request has exactly one, either the kind named below or an error, but for list. The
-// frames of a stream (from ask to snapend, and from storedpiece on) carry request id 0, belong to the shard that they
-// name, and keep their order. What is sent unrequested (leases, Raft's messages, views) carries request id 0 too.
+// # Requests, responses and streams
 //
-// A list is answered by one page, or by several that carry its request id: each but the last says that more follow.
-// Together they have at most limit records, in order, and all of them, with users, are of one moment of the shard. What
-// is between two pages of a list are frames of other requests. Nothing of a list is sent before the replica knows that
-// it may be given out, so that each page counts when it comes; an error after some pages says that the rest is not to
-// be had, and the list is asked for anew.
+// The dialer chooses request ids, which must be unique among its in-flight requests on the connection. Responses arrive
+// in any order. Every request except list gets exactly one: the kind named below, or an error. Replication frames (ask
+// to snapend, and storedpiece onwards) have request id 0, belong to the stream of the shard that they name, and are
+// ordered. Unsolicited frames (leases, Raft messages, views) also have request id 0.
 //
-// # The frame table
+// The response to a list is one or more pages with its request id; all but the last have more set. Together they hold
+// at most limit records, in order. The records and the users field all reflect the shard at a single point in time.
+// Frames for other requests may arrive between two pages. A replica sends no page until it knows that it may serve the
+// whole list, so each page is valid on arrival. An error after some pages means that the rest is unavailable and the
+// list must be requested again.
 //
-// Fields stand in this order behind kind and request id. "crc" names the kinds whose last element is a checksum.
-// (gw is a gateway or any other client.)
+// # Frame table
+//
+// Fields follow the kind and request id in this order. "crc" marks the kinds that end in a checksum, and "gw" is a
+// gateway or any other client.
 //
 //	kind  name         crc  direction          fields
 //	0     error        -    any                code text
-//	1     hello        -    dialler → node     greeting
-//	2     welcome      -    node → dialler     greeting clock founders known
+//	1     hello        -    dialer → node      greeting
+//	2     welcome      -    node → dialer      greeting clock founders known
 //	3     ping         -    any                -
 //	4     pong         -    any                clock text
 //	5     get          -    gw → replica       shard id
@@ -117,133 +108,135 @@
 //	27    snapsum      crc  leader → backup    shard epoch users checksum
 //	28    scrub        crc  replica → replica  shard epoch lsn phase users checksum text
 //
-// What each is for:
+// The purpose of each kind:
 //
-//	error        a request failed; code 1: the connection is closed too
-//	hello        first frame of a connection
-//	welcome      answers hello
-//	ping         asks for a pong
-//	pong         answers ping with the sender's clock, and with what it lacks; empty if nothing
-//	get          reads one user; a backup passes it on to its leader
-//	write        creates, updates or deletes one user; passed on likewise
-//	outcome      answers get and write
-//	count        asks for the user counts of shards
-//	counts       answers count
-//	list         asks for a page of one shard
-//	page         answers list, with further pages while more is true
-//	ask          a stream begins: where does your log end?
-//	position     the end of its log, all of it stored
-//	append       entries in LSN order, the first at lsn
-//	stored       stored and synced up to lsn
-//	applied      applied up to lsn
-//	streamerror  the stream cannot go on; code and text say why
-//	snapbegin    the whole shard as of lsn follows
-//	storedpiece  the records of the snapshot that came last are stored and synced; no more follow before
-//	snapdata     records of the snapshot
-//	snapend      the snapshot is whole; with lsn 0 and entries: more of the window follows
-//	leaseping    asks for leases, and says how the node is
-//	leasepong    the ping's own at, the leases granted, and whether the sender's own pings are unanswered
-//	raft         a message of Raft
-//	views        after welcome, and whenever a view has changed
-//	ages         before the entries of a repair: when their request ids expire
-//	snapsum      after a snapshot's last records: their count and checksum
-//	scrub        compares the replicas at lsn. Phase 1: the sender's user count, and as text how the replicas are known
-//	             to differ. 2: the same, and both scan. 3: the result of the scan. 4: the sender cannot take part
+//	error        a request failed; with code 1 the connection is also closed
+//	hello        opens the handshake
+//	welcome      response to hello
+//	ping         requests a pong
+//	pong         response to ping: the sender's clock, and its failing health checks as text (empty if none)
+//	get          reads one user; a backup forwards it to the leader
+//	write        creates, updates or deletes one user; forwarded like get
+//	outcome      response to get and write
+//	count        requests the user counts of shards
+//	counts       response to count
+//	list         requests a range of one shard's users
+//	page         response to list; further pages follow while more is true
+//	ask          starts a replication stream by asking where the backup's log ends
+//	position     response to ask: the end of the backup's log, all of which is stored
+//	append       log entries in LSN order, starting at lsn
+//	stored       the backup has stored and synced its log up to lsn
+//	applied      the leader has applied its log up to lsn
+//	streamerror  the stream cannot continue; code and text give the reason
+//	snapbegin    starts a snapshot of the shard as of lsn
+//	snapdata     a chunk of the snapshot's records
+//	storedpiece  the latest chunk is stored and synced; the leader waits for this before it sends more
+//	snapend      the snapshot is complete; with lsn 0 and entries, more of the request-id window follows
+//	leaseping    requests leases and reports the sender's health
+//	leasepong    echoes the ping's at, grants leases, and reports whether the sender's own pings are unanswered
+//	raft         a Raft message
+//	views        the views of all shards; sent after welcome and whenever one changes
+//	ages         precedes the entries of a repair, and gives the expiry times of their request ids
+//	snapsum      follows a snapshot's last records, and gives their count and checksum
+//	scrub        compares the replicas at lsn. Phase 1 carries the sender's user count and, as text, any known
+//	             difference. Phase 2 carries the same and makes both replicas scan. Phase 3 carries the result of the
+//	             scan. Phase 4 means that the sender cannot take part
 //
-// # The fields
+// # Fields
 //
 //	shard epoch lsn applied touched offset limit
 //	                        unsigned integers
-//	stream                  an unsigned integer: the number of the connection at who dialled it; later ones have greater
-//	users                   an unsigned integer: the users of the whole shard
-//	lastepoch               an unsigned integer: the epoch of the last write in the log, 0 if it is empty
-//	checksum                an unsigned integer: the sum, modulo 2^64, of each user's xxhash64 (seed 0) over epoch, lsn
-//	                        and group (8 bytes each), then id, name and email (each after its length in 4 bytes); all
-//	                        numbers big-endian
-//	expiry                  [lsn lsn …], at most 64: the request ids up to the element at index k expire in k seconds
+//	stream                  unsigned integer: the dialer's number for this connection; later connections have higher ones
+//	users                   unsigned integer: the number of users in the whole shard
+//	lastepoch               unsigned integer: the epoch of the last write in the log, 0 if the log is empty
+//	checksum                unsigned integer: the sum, modulo 2^64, of each user's xxhash64 (seed 0) over epoch, lsn
+//	                        and group (8 bytes each), then id, name and email (each preceded by a 4-byte length); all
+//	                        numbers are big-endian
+//	expiry                  [lsn lsn …], at most 64: the request ids up to the LSN at index k expire in k seconds
 //	code op fields state result phase
-//	                        unsigned integers below 256; see Code, Op, HasName …, IsUnhealthy …, Result
-//	clock deadline          nanoseconds on a boot-time clock: the sender's, the receiver's
-//	start                   number of the process that pings: it grows with every start of its store
-//	lease                   nanoseconds for which the node that pings takes what it is promised
-//	at                      nanoseconds on the boot-time clock of who pings: when it pinged
+//	                        unsigned integers below 256; see Code, Op, HasName, IsUnhealthy and Result
+//	clock                   nanoseconds on the sender's boot-time clock
+//	deadline                nanoseconds on the receiver's boot-time clock
+//	start                   the start number of the pinging process, which increases each time its store is started
+//	lease                   nanoseconds for which the pinging node relies on a granted lease
+//	at                      when the ping was sent, in nanoseconds on the pinging node's boot-time clock
 //	id text                 strings
-//	request                 16 bytes that name a write through all its tries
-//	after                   bytes: the place before the page; nil or empty when offset counts
-//	more                    a boolean: another page of the same list follows
-//	data                    bytes; nil or empty for none
+//	request                 16 bytes that identify a write across all its attempts
+//	after                   bytes: the list starts after this position; nil or empty to use offset instead
+//	more                    boolean: another page of the same list follows
+//	data                    bytes; nil is the same as empty
 //	greeting                [least most cluster role name build incarnation ring shards lease grace store start
 //	                        nonce], see below
-//	known                   [start nonce]: which start of the dialler's store the node's cluster knows; zeros for none
-//	founders                [store store …], at most 64: what the cluster was bootstrapped with; empty before that
+//	known                   [start nonce]: the latest start of the dialer's store known to the cluster; zeros if none
+//	founders                [store store …], at most 64: the stores that bootstrapped the cluster; empty until then
 //	record                  [id name email group epoch lsn]; group is a signed 64-bit integer
-//	match unless            [] for none, [1] for a user of any version, or
-//	                        [2 epoch lsn epoch lsn …], at most 16 pairs, for a user of one of these versions: the write
-//	                        is done only if the user is among those that match names, not among those that unless names
+//	match unless            preconditions. [] is none, [1] matches a user of any version, and
+//	                        [2 epoch lsn epoch lsn …], at most 16 pairs, matches a user with one of these versions.
+//	                        The write is applied only if the user satisfies match and does not satisfy unless
 //	shards                  [shard shard …], at most 4096
-//	times                   [] or [queue read backup disk]: where the time of the answer went at the node, in µs:
-//	                        waiting for its turn, reading a file, until the backup had stored it, storing it; said only
-//	                        of an answer that took 10 ms there
+//	times                   [queue read backup disk]: microseconds that the request spent at the node waiting in the
+//	                        queue, reading a file, waiting for the backup, and writing to disk. [] unless the request
+//	                        took at least 10 ms there
 //	counts                  [shard users shard users …], at most 4096 pairs
-//	history                 [epoch lsn epoch lsn …], at most 4096 pairs: from which LSN on the log is of which epoch
+//	history                 [epoch lsn epoch lsn …], at most 4096 pairs: the first LSN of each epoch in the log
 //	claims                  [shard epoch shard epoch …], at most 4096 pairs
-//	lastentries             [shard epoch lastepoch lsn …], at most 1024 fours: of each shard in whose view of that epoch
-//	                        the sender led before it restarted, where its log ends: at lsn, in the epoch lastepoch
-//	views                   [epoch leader backup insync …] by shard, at most 1024 fours; insync is a boolean
+//	lastentries             [shard epoch lastepoch lsn …], at most 1024 groups: for each shard that the sender led in
+//	                        epoch before it restarted, its last log entry, which has lsn and was written in lastepoch
+//	views                   [epoch leader backup insync …] by shard, at most 1024 groups; insync is a boolean
 //	records                 [record record …], at most 1000
-//	entries                 [request result record wall …], at most 4096 fours; wall is the ms since 1970 when the
-//	                        leader sequenced the write
+//	entries                 [request result record wall …], at most 4096 groups; wall is the Unix time in milliseconds
+//	                        at which the leader sequenced the write
 //
-// Integers may stand in any of msgpack's integer formats; Tandem writes the shortest. Nothing else is converted: nil, a
-// float, a number below zero or text where a field wants something else is refused by name, and so is a frame with too
-// many or too few elements: a change of this table after a release is a new version.
+// Integers may use any msgpack integer format; Tandem writes the shortest. Nothing else is converted. A nil, float,
+// negative number or string in a field of another type is rejected with an error that names the field. A frame with
+// too many or too few elements is rejected too.
 //
-// # The greeting
+// # Greeting
 //
-//	least most         unsigned integers: the versions of the protocol that the sender speaks
-//	cluster name build strings: the cluster's name, the sender's, and what program it is, for people
+//	least most         unsigned integers: the lowest and highest protocol version that the sender supports
+//	cluster name build strings: the cluster's name, the sender's name, and a human-readable description of its build
 //	role               "gateway" (any client) or "node"
-//	incarnation        16 bytes that a cluster gets when it is bootstrapped, a UUID; none while the sender knows none
-//	ring               unsigned integer: xxhash64 (seed 0) of the nodes' names in ring order, joined by ","
-//	shards             unsigned integer: how many
-//	lease grace        nanoseconds: how long the sender takes what it is promised, and keeps what it has promised;
-//	                   0 from a gateway
-//	store              unsigned integer: member id of the sender's store; 0 from a gateway
-//	start nonce        unsigned integers: the number of the start of its store, and a random one of this process;
-//	                   0 from a gateway
+//	incarnation        the 16-byte UUID that a cluster gets at bootstrap; empty until the sender knows it
+//	ring               unsigned integer: xxhash64 (seed 0) of the node names in ring order, joined by ","
+//	shards             unsigned integer: the number of shards
+//	lease grace        nanoseconds: how long the sender relies on a lease it receives, and how long it honors a lease
+//	                   it grants; 0 from a gateway
+//	store              unsigned integer: the member id of the sender's store; 0 from a gateway
+//	start nonce        unsigned integers: the start number of the store, and a random number that identifies the
+//	                   process; 0 from a gateway
 //
-// Two greetings that do not fit are refused by an error with a code of its own for each reason (versions, cluster,
-// incarnation, ring, shards, lease times, name) and a text that names what both sides have.
+// If two greetings are incompatible, the handshake fails with an error frame. Each reason has its own code (versions,
+// cluster, incarnation, ring, shards, lease times, name), and the text gives the values of both sides.
 //
-// # The checksum
+// # Checksum
 //
-// TCP's own checksum is weak, and a flipped bit in a user's record would be stored on two nodes and look genuine for
-// ever. So the kinds that bear such data end in a CRC32C (Castagnoli) over all bytes of the body before it, written as
-// a msgpack uint32 in its five-byte form. A wrong one is ErrChecksum, and the connection is dropped: what else was
-// damaged is unknown.
+// TCP's checksum is weak, and a flipped bit in a record would be stored on two nodes and never detected. The kinds that
+// carry such data therefore end in a CRC32C (Castagnoli) of all preceding bytes of the body, written as a msgpack
+// uint32 in its five-byte form. A mismatch is ErrChecksum. The receiver then drops the connection, because it cannot
+// know what else is corrupt.
 //
 // # Hostile input
 //
-// The msgpack library allocates what a length field claims and recurses as deep as arrays nest: eleven bytes can ask
-// for 32 GiB, and a deep nest overflows the stack, which no Go program survives. So ReadFrame refuses a length over
-// MaxFrame and grows its buffer only with the bytes that have arrived, and Decode first runs Check: one loop, without
-// recursion or allocation, that wants exactly one array, at most MaxDepth (8) deep, every length within the bytes left,
-// nothing trailing, no maps and no extensions. Errors say at which byte of the body (from 0) and what was expected. The
-// receiver answers with an error frame that repeats that text, and closes.
+// The msgpack library allocates whatever a length field claims, and recurses as deeply as arrays nest. Eleven bytes can
+// request 32 GiB, and deep nesting overflows the stack, which is fatal in Go. ReadFrame therefore rejects a length above
+// MaxFrame and grows its buffer only as bytes arrive. Decode first calls Check, which neither recurses nor allocates.
+// Check requires exactly one array, nested at most MaxDepth (8) deep, with every length within the remaining bytes, and
+// no trailing bytes, maps or extension types. Errors give the offset in the body (from 0) and what was expected. The
+// receiver sends that text in an error frame and closes the connection.
 //
 // # TLS
 //
-// A node that has certificates wants TLS 1.3 on every connection; what is inside of it is the same. Each side shows its
-// certificate, whose URI tandem://CLUSTER/ROLE/NAME says who it is: the role of the greeting, and of a node its name.
-// The handshake itself refuses nobody. Who is refused for its certificate reads an error with a code of its own in
-// answer to its hello, and who has dialled sends such an error in the place of the hello. Who speaks without TLS gets
-// it without TLS.
+// A node that has certificates requires TLS 1.3 on every connection; the frames inside are the same. Each side presents
+// a certificate with the URI tandem://CLUSTER/ROLE/NAME. The role must match the greeting, and so must the name of a
+// node. The TLS handshake itself accepts any certificate. A node that rejects the dialer's certificate responds to hello
+// with an error frame that has a dedicated code; a dialer that rejects the node's sends such a frame instead of hello.
+// A dialer that does not use TLS gets the error in plaintext.
 //
-// # Text on the same port
+// # Text commands on the same port
 //
-// A first byte that is an ASCII letter is no frame: the node then reads lines and answers in JSON, so that
+// If the first byte of a connection is an ASCII letter, the node reads lines of text and responds in JSON, so that
 //
 //	printf 'GET 13AE742\n' | nc -N 127.0.0.1 7400
 //
-// works from any shell. HELP lists the commands; all of them only read. That side lives in package node.
+// works from any shell. HELP lists the commands. The node implements them; they are not part of this package.
 package wire

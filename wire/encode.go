@@ -10,59 +10,68 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// castagnoli is the CRC32C table; it never changes.
+// castagnoli is the CRC32C table.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checksumSize is the length of the element that holds the checksum: 0xce and four bytes.
+// checksumSize is the size of the checksum element: 0xce and four bytes.
 const checksumSize = 5
 
-// frameSpace is how many bytes are made sure of for a frame.
-const frameSpace = 256
+// frameReserve is the capacity reserved for a frame, not counting names, emails and entries.
+const frameReserve = 256
 
-// AppendFrame appends m to b as one frame, head included, and returns the longer slice. It panics when the body would
-// be longer than MaxFrame: the sender cuts lists at PageBytes, so a longer one is a broken invariant.
+// AppendFrame appends m to b as one frame, including the header, and returns the extended slice. It panics if the body
+// exceeds MaxFrame: senders split lists at PageBytes, so a longer body is a bug.
 func (c Codec) AppendFrame(b []byte, m *Message) []byte {
-	start := len(b)
-	room := frameSpace + len(m.Record.Name) + len(m.Record.Email)
+	// Reserve enough that most frames are encoded without growing the buffer again.
+	frameStart := len(b)
+	reserve := frameReserve + len(m.Record.Name) + len(m.Record.Email)
 	for i := range m.Entries {
-		room += frameSpace/2 + len(m.Entries[i].Name) + len(m.Entries[i].Email)
+		reserve += frameReserve/2 + len(m.Entries[i].Name) + len(m.Entries[i].Email)
 	}
-	if cap(b)-start < room { // most frames fit, and are copied by no growing buffer
-		b = slices.Grow(b, room)
+	if cap(b)-frameStart < reserve {
+		b = slices.Grow(b, reserve)
 	}
-	own := orNew(c.buffers)
-	if own.encoder == nil {
-		own.encoder = msgpack.NewEncoder(&own.out)
+
+	// Point the encoder at b, after a header whose length is filled in last.
+	scratch := buffersOrNew(c.buffers)
+	if scratch.encoder == nil {
+		scratch.encoder = msgpack.NewEncoder(&scratch.out)
 	}
-	enc := own.encoder
-	own.out = *bytes.NewBuffer(append(b, Uint32Byte, 0, 0, 0, 0))
-	layout, elements := c.layouts[m.Kind], 2
-	if carriesData[m.Kind] {
-		elements++
-	}
+	enc := scratch.encoder
+	scratch.out = *bytes.NewBuffer(append(b, Uint32Byte, 0, 0, 0, 0))
+
+	layout := c.layouts[m.Kind]
+	elements := 2 // kind and request id
 	for i := range layout {
-		if f := &layout[i]; f.since <= c.version && (f.until == 0 || f.until >= c.version) {
+		if inVersion(&layout[i], c.version) {
 			elements++
 		}
 	}
-	_ = enc.EncodeArrayLen(elements) // a bytes.Buffer never fails
+	if hasChecksum[m.Kind] {
+		elements++
+	}
+
+	// Writes to a bytes.Buffer cannot fail.
+	_ = enc.EncodeArrayLen(elements)
 	_ = enc.EncodeUint(uint64(m.Kind))
 	_ = enc.EncodeUint(m.ID)
 	for i := range layout {
-		if f := &layout[i]; f.since <= c.version && (f.until == 0 || f.until >= c.version) {
-			_ = f.put(enc, m)
+		if f := &layout[i]; inVersion(f, c.version) {
+			_ = f.encode(enc, m)
 		}
 	}
-	b, own.out = own.out.Bytes(), bytes.Buffer{}
-	body := b[start+HeadSize:]
-	if carriesData[m.Kind] {
-		b = append(b, Uint32Byte)
-		b = binary.BigEndian.AppendUint32(b, crc32.Checksum(body, castagnoli))
+	b = scratch.out.Bytes()
+	scratch.out = bytes.Buffer{}
+
+	if hasChecksum[m.Kind] {
+		crc := crc32.Checksum(b[frameStart+HeadSize:], castagnoli)
+		b = binary.BigEndian.AppendUint32(append(b, Uint32Byte), crc)
 	}
-	size := len(b) - start - HeadSize
+
+	size := len(b) - frameStart - HeadSize
 	if size > MaxFrame {
-		panic(fmt.Sprintf("wire: a frame of kind %d has %d bytes, more than %d", m.Kind, size, MaxFrame))
+		panic(fmt.Sprintf("wire: frame of kind %d has %d bytes, limit is %d", m.Kind, size, MaxFrame))
 	}
-	binary.BigEndian.PutUint32(b[start+1:], uint32(size))
+	binary.BigEndian.PutUint32(b[frameStart+1:], uint32(size))
 	return b
 }

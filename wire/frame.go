@@ -9,65 +9,70 @@ import (
 	"slices"
 )
 
-// The protocol versions that this build speaks, which hello and welcome carry. What came before was never released.
+// The lowest and highest protocol version that this build supports.
 const (
 	Least = 3
 	Most  = 4
 )
 
-// Verifies is the first version with the kinds Ages, SnapSum and Scrub.
+// Verifies is the first protocol version with the kinds Ages, SnapSum and Scrub.
 const Verifies = 4
 
 const (
-	// Uint32Byte is the first byte of every frame: msgpack's format byte of a uint 32.
+	// Uint32Byte is the first byte of every frame: msgpack's format byte for a uint32.
 	Uint32Byte = 0xce
-	// HeadSize is the number of bytes before a body: Uint32Byte and a big-endian uint32 length.
+	// HeadSize is the size of a frame header: Uint32Byte and the body length as a big-endian uint32.
 	HeadSize = 5
-	// MaxFrame is the largest body in bytes.
+	// MaxFrame is the maximum size of a body in bytes.
 	MaxFrame = 1 << 20
-	// PageBytes is the size at which a sender cuts a list of records or entries into a further frame: the frame limit
-	// less room for the largest record.
+	// PageBytes is the size at which a sender continues a list of records or entries in another frame. It leaves room
+	// below MaxFrame for the largest record.
 	PageBytes = MaxFrame / 2
 )
 
-// ErrFrame is the class of every malformed frame: its text says at which byte and what was expected.
+// ErrFrame is wrapped by every error for a malformed frame. The error gives the byte offset and what was expected.
 var ErrFrame = errors.New("bad frame")
 
-// ErrChecksum is the class of a frame whose CRC32C does not fit its bytes.
+// ErrChecksum is wrapped by the error for a frame whose CRC32C does not match its bytes.
 var ErrChecksum = errors.New("bad checksum")
 
-// ReadFrame reads one frame from r and returns its body, which is valid until scratch is used again. The buffer grows
-// with the bytes that have arrived, never with the length that a frame merely claims. Errors: io.EOF between frames,
-// io.ErrUnexpectedEOF within one, ErrFrame for a bad head, and what r returns.
+// ReadFrame reads one frame from r and returns its body, which is valid until scratch is reused. The buffer grows as
+// bytes arrive, so a header that claims a large body costs no memory.
+//
+// It returns io.EOF between frames, io.ErrUnexpectedEOF within a frame, ErrFrame for a bad header, or r's error.
 func ReadFrame(r *bufio.Reader, scratch []byte) ([]byte, error) {
 	return ReadFrameUpTo(r, scratch, MaxFrame)
 }
 
-// ReadFrameUpTo is ReadFrame with a limit in bytes of its own, for a sender that has no large frames to send.
-func ReadFrameUpTo(r *bufio.Reader, scratch []byte, most int) ([]byte, error) {
-	head, err := r.Peek(HeadSize)
-	if err == io.EOF && len(head) > 0 {
+// ReadFrameUpTo is ReadFrame with a custom size limit, for peers that have no reason to send large frames.
+func ReadFrameUpTo(r *bufio.Reader, scratch []byte, maxSize int) ([]byte, error) {
+	header, err := r.Peek(HeadSize)
+	if err == io.EOF && len(header) > 0 {
 		return nil, io.ErrUnexpectedEOF
 	}
 	if err != nil {
 		return nil, err
 	}
-	if head[0] != Uint32Byte {
-		return nil, fmt.Errorf("%w: byte 0: expected 0xce and a 4-byte length, found 0x%02x", ErrFrame, head[0])
+
+	if header[0] != Uint32Byte {
+		return nil, fmt.Errorf("%w: byte 0: expected 0xce and a 4-byte length, found 0x%02x", ErrFrame, header[0])
 	}
-	size := int(binary.BigEndian.Uint32(head[1:]))
-	if size > most {
-		return nil, fmt.Errorf("%w: byte 1: expected a length of at most %d, found %d", ErrFrame, most, size)
+	size := int(binary.BigEndian.Uint32(header[1:]))
+	if size > maxSize {
+		return nil, fmt.Errorf("%w: byte 1: expected a length of at most %d, found %d", ErrFrame, maxSize, size)
 	}
-	if _, err = r.Discard(HeadSize); err != nil {
+	if _, err := r.Discard(HeadSize); err != nil {
 		return nil, err
 	}
+
 	body := scratch[:0]
 	for len(body) < size {
 		step := min(size-len(body), max(len(body), 4096))
 		body = slices.Grow(body, step)[:len(body)+step]
-		if _, err = io.ReadFull(r, body[len(body)-step:]); err == io.EOF {
-			err = io.ErrUnexpectedEOF
+
+		_, err := io.ReadFull(r, body[len(body)-step:])
+		if err == io.EOF {
+			return nil, io.ErrUnexpectedEOF
 		}
 		if err != nil {
 			return nil, err

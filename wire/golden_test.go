@@ -48,8 +48,8 @@ func TestFrameTableInDocAgreesWithLayouts(t *testing.T) {
 		for _, f := range layouts[i] {
 			want = append(want, f.name)
 		}
-		if r[1] != fmt.Sprint(i) || (r[3] == "crc") != carriesData[i] {
-			t.Errorf("row %d says kind %s, checksum %q; the code has a checksum: %v", i, r[1], r[3], carriesData[i])
+		if r[1] != fmt.Sprint(i) || (r[3] == "crc") != hasChecksum[i] {
+			t.Errorf("row %d says kind %s, checksum %q; the code has a checksum: %v", i, r[1], r[3], hasChecksum[i])
 		}
 		if got := strings.Fields(strings.TrimSuffix(r[5], "-")); !slices.Equal(got, want) {
 			t.Errorf("row %d (%s) has the fields %q, the code has %q", i, r[2], got, want)
@@ -61,13 +61,13 @@ func TestFrameTableInDocAgreesWithLayouts(t *testing.T) {
 func TestLimitsInDoc(t *testing.T) {
 	for _, want := range []string{
 		fmt.Sprintf("MiB (%d)", MaxFrame), fmt.Sprintf("MaxDepth (%d)", MaxDepth),
-		fmt.Sprintf("at most %d pairs, for a user", maxMatch), fmt.Sprintf("[shard shard …], at most %d\n", maxSet),
+		fmt.Sprintf("at most %d pairs, matches a user", maxMatch), fmt.Sprintf("[shard shard …], at most %d\n", maxSet),
 		fmt.Sprintf("[shard users shard users …], at most %d pairs\n", maxSet),
 		fmt.Sprintf("[shard epoch shard epoch …], at most %d pairs\n", maxClaims),
-		fmt.Sprintf("at most %d pairs: from which LSN", maxHistory), fmt.Sprintf("at most %d fours; insync", maxViews),
-		fmt.Sprintf("at most %d fours: of each shard", maxLastEntries),
-		fmt.Sprintf("at most %d: what the cluster was", maxFounders),
-		fmt.Sprintf("at most %d\n", maxRecords), fmt.Sprintf("at most %d fours; wall", maxEntries),
+		fmt.Sprintf("at most %d pairs: the first LSN", maxHistory), fmt.Sprintf("at most %d groups; insync", maxViews),
+		fmt.Sprintf("at most %d groups: for each shard", maxLastEntries),
+		fmt.Sprintf("at most %d: the stores that", maxFounders),
+		fmt.Sprintf("at most %d\n", maxRecords), fmt.Sprintf("at most %d groups; wall", maxEntries),
 	} {
 		if !strings.Contains(source(t), want) {
 			t.Errorf("doc.go does not say %q", want)
@@ -110,7 +110,7 @@ func TestGoldenBytes(t *testing.T) {
 			}
 			frame, got := codec.AppendFrame(nil, m), &Message{}
 			err := codec.Decode(got, frame[HeadSize:])
-			if m.Kind >= kindsOf(version) {
+			if m.Kind >= kindCount(version) {
 				if !errors.Is(err, ErrFrame) {
 					t.Errorf("version %d accepts %s: %v", version, all[i], err)
 				}

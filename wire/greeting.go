@@ -6,85 +6,113 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// greetingMost is how many elements a greeting has at most, in any version.
-const greetingMost = 32
+const (
+	// maxGreetingElements limits the length of a greeting in any version, including future ones.
+	maxGreetingElements = 32
+	// rangeElements is the number of leading greeting elements that give the sender's version range.
+	rangeElements = 2
+)
 
-// greetingFields are the elements of a greeting, in order. The first two stay what they are for ever, so that any
-// version can be refused by name, and a later version has further ones behind the others only.
-var greetingFields = []field{
-	number("least", func(m *Message) *uint64 { return &m.Greeting.Least }),
-	number("most", func(m *Message) *uint64 { return &m.Greeting.Most }),
-	words("cluster", func(m *Message) *string { return &m.Greeting.Cluster }),
-	words("role", func(m *Message) *string { return &m.Greeting.Role }),
-	words("name", func(m *Message) *string { return &m.Greeting.Name }),
-	words("build", func(m *Message) *string { return &m.Greeting.Build }),
-	plain(Shape{Name: "incarnation", Type: Bytes}, putIncarnation, getIncarnation),
-	number("ring", func(m *Message) *uint64 { return &m.Greeting.Ring }),
-	number("shards", func(m *Message) *uint64 { return &m.Greeting.Shards }),
-	span("lease", func(m *Message) *int64 { return &m.Greeting.Lease }),
-	span("grace", func(m *Message) *int64 { return &m.Greeting.Grace }),
-	number("store", func(m *Message) *uint64 { return &m.Greeting.Store }),
-	number("start", func(m *Message) *uint64 { return &m.Greeting.Start.Number }),
-	number("nonce", func(m *Message) *uint64 { return &m.Greeting.Start.Nonce }),
+// greetingElements lists the elements of a greeting in order. The first two never change, so that any unsupported
+// version can be recognized and rejected. New versions may only append.
+var greetingElements = []field{
+	uintField("least", func(m *Message) *uint64 { return &m.Greeting.Least }),
+	uintField("most", func(m *Message) *uint64 { return &m.Greeting.Most }),
+	stringField("cluster", func(m *Message) *string { return &m.Greeting.Cluster }),
+	stringField("role", func(m *Message) *string { return &m.Greeting.Role }),
+	stringField("name", func(m *Message) *string { return &m.Greeting.Name }),
+	stringField("build", func(m *Message) *string { return &m.Greeting.Build }),
+	newField(Shape{Name: "incarnation", Type: Bytes}, encodeIncarnation, decodeIncarnation),
+	uintField("ring", func(m *Message) *uint64 { return &m.Greeting.Ring }),
+	uintField("shards", func(m *Message) *uint64 { return &m.Greeting.Shards }),
+	durationField("lease", func(m *Message) *int64 { return &m.Greeting.Lease }),
+	durationField("grace", func(m *Message) *int64 { return &m.Greeting.Grace }),
+	uintField("store", func(m *Message) *uint64 { return &m.Greeting.Store }),
+	uintField("start", func(m *Message) *uint64 { return &m.Greeting.Start.Number }),
+	uintField("nonce", func(m *Message) *uint64 { return &m.Greeting.Start.Nonce }),
 }
 
-// rangeFields is how many fields say which versions the sender speaks.
-const rangeFields = 2
+// greetingField returns the greeting field for a side that supports minVersion to maxVersion. elements must include the
+// elements of all those versions.
+func greetingField(elements []field, minVersion, maxVersion uint64) field {
+	shapes := make([]Shape, len(elements))
+	for i := range elements {
+		shapes[i] = elements[i].shape
+	}
 
-// greets is the greeting of who speaks the versions from least to most, with the fields of all of them. Who greets
-// writes the fields of the latest version that it speaks itself, for it does not know the other side yet; who reads
-// takes those that it knows, and passes over what a version that it does not know has behind them. What follows a range
-// that does not meet its own it passes over, too, so that who speaks it is refused for that and not for a malformed
+	return newField(tuple("greeting", shapes),
+		func(e *msgpack.Encoder, m *Message) error { return writeGreeting(e, m, elements) },
+		func(d *decoder, m *Message) error { return readGreeting(d, m, elements, minVersion, maxVersion) })
+}
+
+// greetingLen returns how many of the elements a version has. Every version has the range, even an unsupported one.
+func greetingLen(elements []field, version uint64) int {
+	n := rangeElements
+	for n < len(elements) && elements[n].since <= version {
+		n++
+	}
+	return n
+}
+
+// writeGreeting writes the elements of the sender's highest version, since the peer's versions are not known yet.
+func writeGreeting(e *msgpack.Encoder, m *Message, elements []field) error {
+	n := greetingLen(elements, m.Greeting.Most)
+	if err := e.EncodeArrayLen(n); err != nil {
+		return err
+	}
+
+	for i := range n {
+		if err := elements[i].encode(e, m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readGreeting reads the elements that this side knows and skips those of newer versions. If the version ranges do not
+// overlap, it skips everything after the range, so that the peer is rejected for its version and not for a malformed
 // frame.
-func greets(fields []field, least, most uint64) field {
-	put := func(e *msgpack.Encoder, m *Message) error {
-		n := min(rangeFields, len(fields)) // the range is of every version, of those that nobody speaks any more, too
-		for n < len(fields) && fields[n].since <= m.Greeting.Most {
-			n++
-		}
-		err := e.EncodeArrayLen(n)
-		for i := 0; i < n && err == nil; i++ {
-			err = fields[i].put(e, m)
-		}
+func readGreeting(d *decoder, m *Message, elements []field, minVersion, maxVersion uint64) error {
+	n, err := readArrayLen(d, rangeElements, maxGreetingElements)
+	if err != nil {
 		return err
 	}
-	get := func(d *decoder, m *Message) error {
-		n, err := length(d, rangeFields, greetingMost)
-		g := &m.Greeting
-		for i := 0; i < rangeFields && err == nil; i++ {
-			if err = fields[i].get(d, m); err != nil {
-				return fmt.Errorf("%s: %w", fields[i].name, err)
-			}
+
+	for i := range rangeElements {
+		if err := elements[i].decode(d, m); err != nil {
+			return fmt.Errorf("%s: %w", elements[i].name, err)
 		}
-		if err == nil && g.Least > g.Most {
-			err = fmt.Errorf("most: expected at least %d, found %d", g.Least, g.Most)
-		}
-		want, meets := rangeFields, g.Most >= least && g.Least <= most
-		for meets && want < len(fields) && fields[want].since <= g.Most {
-			want++
-		}
-		if err == nil && meets && (n < want || n > want && g.Most <= most) {
-			err = fmt.Errorf("expected %d elements, found %d", want, n)
-		}
-		for i := rangeFields; i < want && err == nil; i++ {
-			if err = fields[i].get(d, m); err != nil {
-				return fmt.Errorf("%s: %w", fields[i].name, err)
-			}
-		}
-		for ; want < n && err == nil; want++ {
-			err = d.Skip()
-		}
-		return err
 	}
-	shapes := make([]Shape, len(fields))
-	for i := range fields {
-		shapes[i] = fields[i].shape
+	g := &m.Greeting
+	if g.Least > g.Most {
+		return fmt.Errorf("most: expected at least %d, found %d", g.Least, g.Most)
 	}
-	return plain(tuple("greeting", shapes), put, get)
+
+	want := rangeElements
+	if g.Most >= minVersion && g.Least <= maxVersion {
+		want = greetingLen(elements, g.Most)
+		peerIsNewer := g.Most > maxVersion
+		if n < want || n > want && !peerIsNewer {
+			return fmt.Errorf("expected %d elements, found %d", want, n)
+		}
+	}
+
+	for i := rangeElements; i < want; i++ {
+		if err := elements[i].decode(d, m); err != nil {
+			return fmt.Errorf("%s: %w", elements[i].name, err)
+		}
+	}
+
+	for range n - want {
+		if err := d.Skip(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// putIncarnation writes none as no bytes.
-func putIncarnation(e *msgpack.Encoder, m *Message) error {
+// encodeIncarnation writes an unknown (zero) incarnation as an empty byte string.
+func encodeIncarnation(e *msgpack.Encoder, m *Message) error {
 	b := m.Greeting.Incarnation[:]
 	if m.Greeting.Incarnation == [16]byte{} {
 		b = b[:0]
@@ -92,11 +120,15 @@ func putIncarnation(e *msgpack.Encoder, m *Message) error {
 	return e.EncodeBytes(b)
 }
 
-func getIncarnation(d *decoder, m *Message) error {
-	b, err := blob(d)
-	if err == nil && len(b) != 0 && len(b) != len(m.Greeting.Incarnation) {
-		err = fmt.Errorf("expected no byte or %d, found %d", len(m.Greeting.Incarnation), len(b))
+func decodeIncarnation(d *decoder, m *Message) error {
+	b, err := readBytes(d)
+	if err != nil {
+		return err
 	}
+	if len(b) != 0 && len(b) != len(m.Greeting.Incarnation) {
+		return fmt.Errorf("expected 0 or %d bytes, found %d", len(m.Greeting.Incarnation), len(b))
+	}
+
 	copy(m.Greeting.Incarnation[:], b)
-	return err
+	return nil
 }

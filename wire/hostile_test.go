@@ -116,7 +116,7 @@ func TestHostileBodies(t *testing.T) {
 		"greeting role nil": {strings.Replace(greetingBytes("\x9e", ""), "\xa0\xa0\xa0\xa0", "\xa0\xc0\xa0\xa0", 1),
 			"byte 3: field greeting: role: expected a string, found 0xc0"},
 		"greeting incarnation": {strings.Replace(greetingBytes("\x9e", ""), "\xc4\x00", "\xc4\x011", 1),
-			"byte 3: field greeting: incarnation: expected no byte or 16, found 1"},
+			"byte 3: field greeting: incarnation: expected 0 or 16 bytes, found 1"},
 		"greeting lease": {strings.Replace(greetingBytes("\x9e", ""), "\x18\x00", "\x18\xff", 1),
 			"byte 3: field greeting: lease: expected an unsigned integer, found 0xff"},
 		"two greetings": {"\x94\x01\x01" + greetingBytes("\x9e", "")[3:] + "\x00",
@@ -144,7 +144,7 @@ func TestHostileBodies(t *testing.T) {
 		"raft bytes of 4 GiB": {"\x94\x17\x00\xc6\xff\xff\xff\xff\xce\x00\x00\x00\x00",
 			"byte 3: expected a length of at most the 5 bytes left, found 4294967295"},
 		"views of three": {"\x94\x18\x00\x93\x01\x00\x01\xce\x00\x00\x00\x00",
-			"byte 3: field views: expected fours of epoch, leader, backup and insync, found 3 elements"},
+			"byte 3: field views: expected groups of epoch, leader, backup and insync, found 3 elements"},
 		"insync a number": {"\x94\x18\x00\x94\x01\x00\x01\x01\xce\x00\x00\x00\x00",
 			"byte 3: field views: insync: expected a boolean, found 0x01"},
 		"leader below zero": {"\x94\x18\x00\x94\x01\xff\x01\xc3\xce\x00\x00\x00\x00",
@@ -168,12 +168,12 @@ func TestHostileBodies(t *testing.T) {
 		"match of kind 257": {written + "\x91\xcd\x01\x01\x90\xce\x00\x00\x00\x00",
 			"field match: kind: expected at most 255, found 257"},
 		"match of old": {written + "\x92\x01\x02\x90\xce\x00\x00\x00\x00",
-			"field match: expected nothing behind kind 1 and pairs of epoch and lsn behind kind 2, found kind 1 and " +
+			"field match: expected nothing after kind 1 and pairs of epoch and lsn after kind 2, found kind 1 and " +
 				"1 elements"},
 		"match any and more": {written + "\x93\x01\x01\x02\x90\xce\x00\x00\x00\x00",
-			"field match: expected nothing behind kind 1"},
+			"field match: expected nothing after kind 1"},
 		"unless odd": {written + "\x90\x92\x02\x01\xce\x00\x00\x00\x00",
-			"field unless: expected nothing behind kind 1 and pairs of epoch and lsn behind kind 2, found kind 2 and " +
+			"field unless: expected nothing after kind 1 and pairs of epoch and lsn after kind 2, found kind 2 and " +
 				"1 elements"},
 		"unless below zero": {written + "\x90\x93\x02\x01\xff\xce\x00\x00\x00\x00",
 			"field unless: expected an unsigned integer, found 0xff"},
@@ -184,7 +184,7 @@ func TestHostileBodies(t *testing.T) {
 		"too many shards": {"\x93\x08\x01\xdc\x10\x01" + strings.Repeat("\x00", 4097),
 			"byte 3: field shards: expected 0 to 4096 elements, found 4097"},
 		"last entries of three": {"\x98\x15\x00\x05\x05\x00\x00\x90\x93\x01\x02\x03",
-			"byte 8: field lastentries: expected fours of shard, epoch, lastepoch and lsn, found 3 elements"},
+			"byte 8: field lastentries: expected groups of shard, epoch, lastepoch and lsn, found 3 elements"},
 	} {
 		_, err := decoded([]byte(c.body))
 		if !errors.Is(err, ErrFrame) || !strings.Contains(err.Error(), c.want) {
@@ -212,7 +212,7 @@ func TestIntegersInAnyFormat(t *testing.T) {
 
 func TestWrongChecksum(t *testing.T) {
 	for _, m := range samples() {
-		if !carriesData[m.Kind] {
+		if !hasChecksum[m.Kind] {
 			continue
 		}
 		body := NewCodec().AppendFrame(nil, m)[HeadSize:]

@@ -1,195 +1,193 @@
 package wire
 
-// Kind is the first element of every body.
+// Kind is the type of a frame, and the first element of its body.
 type Kind uint8
 
-// The kinds of frame. Requests and answers share the request id; streams (append, stored, position …) carry 0.
+// The frame kinds. A response repeats the id of its request; replication frames have request id 0.
 const (
-	Error       Kind = iota // any request failed, or the connection is about to be closed
-	Hello                   // first frame of a connection, from whoever dialled
-	Welcome                 // the node's answer to hello
-	Ping                    // asks for a pong
-	Pong                    // carries the node's clock, and what it lacks
+	Error       Kind = iota // a request failed, or the connection is about to be closed
+	Hello                   // opens the handshake; sent by the dialer
+	Welcome                 // response to Hello
+	Ping                    // requests a Pong
+	Pong                    // the node's clock and its failing health checks
 	Get                     // reads one user
 	Write                   // creates, updates or deletes one user
-	Outcome                 // answers get and write
-	Count                   // asks for the user counts of shards
-	Counts                  // answers count
-	List                    // asks for a page of one shard
-	Page                    // answers list; one of several if more follow
-	Ask                     // leader to backup: a new stream begins; where does your log end?
-	Position                // backup to leader: the end of its log, all of it stored
-	Append                  // entries of one shard, in LSN order
-	Stored                  // backup to leader: stored up to this LSN, synced
-	Applied                 // leader to backup: applied up to this LSN
-	StreamError             // backup to leader: this stream cannot go on; the code and the text say why
-	SnapBegin               // leader to backup: the whole shard as of this LSN follows
-	SnapData                // leader to backup: records of the snapshot
-	SnapEnd                 // leader to backup: the snapshot is complete; its history and its request-id window
-	LeasePing               // asks for leases
-	LeasePong               // the leases granted
-	Raft                    // a message between the nodes' Raft members
-	Views                   // the views of all shards, to a gateway
-	StoredPiece             // backup to leader: the records of the snapshot that came last are stored, synced
-	Ages                    // leader to backup, in a repair: when the request ids of its writes expire
-	SnapSum                 // leader to backup: count and checksum of the snapshot's users
-	Scrub                   // between the replicas of a shard: a phase of their comparison
+	Outcome                 // response to Get and Write
+	Count                   // requests the user counts of shards
+	Counts                  // response to Count
+	List                    // requests a range of one shard's users
+	Page                    // response to List; further pages follow if More is set
+	Ask                     // leader to backup: starts a stream by asking where the backup's log ends
+	Position                // backup to leader: the end of its log, all of which is stored
+	Append                  // leader to backup: log entries of one shard, in LSN order
+	Stored                  // backup to leader: the log is stored and synced up to LSN
+	Applied                 // leader to backup: the log is applied up to LSN
+	StreamError             // backup to leader: the stream cannot continue; Code and Text give the reason
+	SnapBegin               // leader to backup: starts a snapshot of the shard as of LSN
+	SnapData                // leader to backup: a chunk of the snapshot's records
+	SnapEnd                 // leader to backup: ends the snapshot with its epoch history and request-id window
+	LeasePing               // requests leases
+	LeasePong               // grants leases
+	Raft                    // a Raft message between nodes
+	Views                   // node to gateway: the views of all shards
+	StoredPiece             // backup to leader: the latest snapshot chunk is stored and synced
+	Ages                    // leader to backup, during a repair: the expiry times of the entries' request ids
+	SnapSum                 // leader to backup: the count and checksum of the snapshot's users
+	Scrub                   // between the replicas of a shard: one phase of comparing their data
 	kindEnd
 )
 
-// Code is the class of an error frame.
+// Code classifies an error frame.
 type Code uint8
 
-// The codes of an error frame. A gateway may try again after all from NotLeader to AnswerLost.
+// The error codes. A gateway may retry after any code from NotLeader to AnswerLost.
 const (
 	BadFrame         Code = iota + 1 // the frame is malformed; the connection is closed
-	WrongVersion                     // hello with another range of protocol versions
-	WrongCluster                     // hello from a cluster of another name
-	WrongIncarnation                 // hello from another cluster of the same name: another incarnation
-	WrongRing                        // hello with other nodes, or the same in another order
-	WrongShards                      // hello with another number of shards
-	WrongLease                       // hello with lease times that do not go together with this node's
-	WrongName                        // hello from a node that has no place in the ring, or this node's own
-	WrongStore                       // hello from a node whose store another one has taken the place of
-	BadRequest                       // a field's value is not allowed
+	WrongVersion                     // handshake: no common protocol version
+	WrongCluster                     // handshake: different cluster name
+	WrongIncarnation                 // handshake: same cluster name, but a separately bootstrapped cluster
+	WrongRing                        // handshake: different nodes, or the same nodes in a different order
+	WrongShards                      // handshake: different number of shards
+	WrongLease                       // handshake: incompatible lease times
+	WrongName                        // handshake: the node's name is not in the ring, or is the receiver's own
+	WrongStore                       // handshake: the node's store has been replaced by another
+	BadRequest                       // a field has an invalid value
 	NotLeader                        // this node does not lead the shard
-	NotHere                          // this node holds no replica of the shard
-	Unavailable                      // the shard cannot be served now; the text says why
-	Overdue                          // the deadline had passed before the request was sequenced
+	NotHere                          // this node has no replica of the shard
+	Unavailable                      // the shard cannot be served now; Text gives the reason
+	Overdue                          // the deadline passed before the request was sequenced
 	Busy                             // too many requests are waiting
-	Disk                             // this node's disk refuses writes
-	Stuck                            // as Unavailable, and that for so long that another try at this node is of no use
-	// the request was passed on to the leader, whose answer was lost: a write may yet be done
-	AnswerLost
-	// the certificate of who has sent or received the hello does not hold, or does not allow it; there is none
-	WrongCertificate
+	Disk                             // this node cannot write to its disk
+	Stuck                            // Unavailable for so long that retrying at this node is pointless
+	AnswerLost                       // the leader's response to a forwarded request was lost; a write may still apply
+	WrongCertificate                 // handshake: a certificate is missing, invalid, or for another role or name
 )
 
-// Op says what a write does.
+// Op is the operation of a write.
 type Op = uint8
 
-// The operations of a write.
+// The write operations.
 const (
 	Create Op = iota + 1
 	Update
 	Delete
 )
 
-// Bits of Message.Fields: the fields of a user that an update changes.
+// Bits of Message.Fields: the user fields that an update changes.
 const (
 	HasName = 1 << iota
 	HasEmail
 	HasGroup
 )
 
-// Bits of Message.State: how the node is that asks for leases, or answers.
+// Bits of Message.State: the health of the node that sends a lease ping or pong.
 const (
-	IsUnhealthy  = 1 << iota // its disk is
-	IsLeaving                // it is about to stop, and hands its leaderships over
-	IsUnanswered             // its own lease pings to the other node get no answer
+	IsUnhealthy  = 1 << iota // its disk is unhealthy
+	IsLeaving                // it is shutting down and handing over the shards that it leads
+	IsUnanswered             // the receiver does not respond to its lease pings
 
-	// Pings compare disks with these bits. Earlier releases never set them, and ignore them.
-	IsComparing // it probes its disk while the other node's stalls
+	// The remaining bits let two nodes compare their disks. Earlier releases neither set nor read them.
+	IsComparing // it is probing its own disk because the receiver's has stalled
 	IsStalled   // its disk is not keeping up
-	IsFaster    // its probes are fast while the other node is late
+	IsFaster    // its probes are fast while the receiver is late
 )
 
-// Result says what became of a get or a write.
+// Result is the outcome of a get or a write.
 type Result = uint8
 
-// The results of a get or a write; Created, Updated and Deleted are also the kinds of entry in a log.
+// The results. Created, Updated and Deleted are also the types of log entries.
 const (
 	Found Result = iota + 1
 	Created
 	Updated
 	Deleted
 	Missing   // no user has this id
-	Exists    // a user has this id already
-	Mismatch  // a precondition of the write is not met
-	Oversized // the user would hold more text than a user may
-	Reused    // the request id is that of another write, which was done
+	Exists    // a user with this id already exists
+	Mismatch  // a precondition failed
+	Oversized // the user would exceed the size limit
+	Reused    // a different write has already used this request id
 )
 
-// The places of Message.Times.
+// Indexes into Message.Times.
 const (
-	TimeOfQueue  = iota // waiting for its turn, and for earlier writes that it rests on
+	TimeOfQueue  = iota // waiting in the queue, and for earlier writes that the request depends on
 	TimeOfRead          // reading the user from a file
-	TimeOfBackup        // until the backup had stored the write
-	TimeOfDisk          // storing it here
+	TimeOfBackup        // waiting for the backup to store the write
+	TimeOfDisk          // storing the write locally
 )
 
-// The kinds of precondition; 0 is none.
+// Values of Condition.Kind. Zero means no precondition.
 const (
-	AnyVersion = iota + 1 // a user of any version: whether there is one
-	OneOf                 // a user of one of the versions
+	AnyVersion = iota + 1 // matches any existing user
+	OneOf                 // matches a user with one of the listed versions
 )
 
-// RequestID names a write through all its tries.
+// RequestID identifies a write across all its attempts.
 type RequestID = [16]byte
 
 // LogPosition is a position in a shard's log.
 type LogPosition struct{ Epoch, LSN uint64 }
 
-// Condition is a precondition of a write: which users, by their version, it names.
+// Condition is a precondition on the version of the user that a write targets.
 type Condition struct {
 	Kind     uint8
 	Versions []LogPosition
 }
 
-// Record is a user with its version: the position of the write that made it.
+// Record is a user and its version, which is the log position of its latest write.
 type Record struct {
 	ID, Name, Email string
 	Group           int64
 	Epoch, LSN      uint64
 }
 
-// Entry is one write in a shard's log: Result is Created, Updated or Deleted, the other fields are the record after it.
+// Entry is one write in a shard's log. Result is Created, Updated or Deleted; ID to LSN are the record after the write.
 type Entry struct {
 	Request         RequestID
 	Result          Result
 	ID, Name, Email string
 	Group           int64
 	Epoch, LSN      uint64
-	Wall            int64 // ms since 1970, when the leader sequenced it
+	Wall            int64 // when the leader sequenced the write, in Unix milliseconds
 }
 
 // ShardCount is the number of users in one shard.
 type ShardCount struct{ Shard, Users uint64 }
 
-// Claim names a lease, asked for or granted: a shard in an epoch.
+// Claim identifies a requested or granted lease.
 type Claim struct{ Shard, Epoch uint64 }
 
-// LastEntry is where the log of a shard ends at a leader that has restarted: at LSN, in the epoch LastEpoch. It may not
-// serve in the view of the epoch Epoch.
+// LastEntry reports the end of a shard's log on a leader that has restarted. The last entry has LSN and was written in
+// LastEpoch. Epoch is the view that the node led before the restart, and in which it may no longer serve.
 type LastEntry struct{ Shard, Epoch, LastEpoch, LSN uint64 }
 
-// View says who leads and who backs a shard, by number in the ring, and whether the backup is in sync.
+// View gives a shard's leader and backup, as indexes into the ring, and whether the backup is in sync.
 type View struct {
 	Epoch, Leader, Backup uint64
 	InSync                bool
 }
 
-// Greeting is what hello and welcome say about the sender. Of a greeting whose range of versions does not meet ours
-// only that range is known.
+// Greeting describes the sender of a hello or a welcome. If its version range does not overlap ours, only Least and
+// Most are decoded.
 type Greeting struct {
-	Least, Most uint64 // the range of protocol versions that it speaks
+	Least, Most uint64 // lowest and highest supported protocol version
 	Cluster     string
 	Role        string // "gateway" or "node"
 	Name        string
-	Build       string     // which program it is, for people
-	Incarnation [16]byte   // of its cluster; zero while it knows none
-	Ring        uint64     // xxhash64 of the nodes' names in ring order, joined by ","
-	Shards      uint64     // how many
-	Lease       int64      // ns; 0 from a gateway, as are those below
+	Build       string     // human-readable description of the binary
+	Incarnation [16]byte   // the cluster's UUID; zero until the sender knows it
+	Ring        uint64     // xxhash64 of the node names in ring order, joined by ","
+	Shards      uint64     // number of shards
+	Lease       int64      // ns; a gateway leaves this and the following fields zero
 	Grace       int64      // ns
-	Store       uint64     // member id of its store
-	Start       StoreStart // of its store: the process that speaks
+	Store       uint64     // member id of the sender's store
+	Start       StoreStart // identifies the sending process
 }
 
-// StoreStart names a process: the number of the start of its store, which grows, and a random number of its own.
+// StoreStart identifies a process by a number that increases each time its store is started, and a random nonce.
 type StoreStart struct{ Number, Nonce uint64 }
 
-// Message is any frame, decoded. Kind says which of the other fields are in use (see the frame table in doc.go).
+// Message is a decoded frame of any kind. The frame table in the package comment lists the fields that each kind uses.
 type Message struct {
 	Kind      Kind
 	Code      Code
@@ -202,42 +200,42 @@ type Message struct {
 	ID        uint64 // request id on this connection
 	Shard     uint64
 	Epoch     uint64
-	Stream    uint64 // of ask: the number of the connection at who dialled it
+	Stream    uint64 // in Ask: the dialer's number for this connection
 	LSN       uint64
 	Applied   uint64 // the leader's applied LSN
-	LastEpoch uint64 // epoch of the last write in the backup's log; 0 if it is empty
-	Touched   uint64 // how many nodes the answer needed
+	LastEpoch uint64 // epoch of the last write in the backup's log; 0 if the log is empty
+	Touched   uint64 // number of nodes involved in the response
 	Clock     int64  // ns on the sender's boot-time clock
 	Deadline  int64  // ns on the receiver's boot-time clock
-	Start     int64  // number of the sender's process: grows with every start of its store
-	Lease     int64  // ns for which the sender of a ping takes what it is promised
-	// when the ping was sent, in ns on the boot-time clock of who sent it; of an answer at a gateway, which notes it:
-	// when the request was
-	At       int64
-	Users    uint64 // of the shard, at the moment of which the page is
-	Offset   uint64
-	Limit    uint64
-	Request  RequestID
-	Text     string
-	After    []byte // id of the record before the page; nil when Offset counts
-	Greeting Greeting
-	Record   Record
-	Match    Condition // the user must be among those that it names
-	Unless   Condition // the user must not be among those that it names
-	Set      []uint64
-	Counts   []ShardCount
-	Records  []Record
-	Entries  []Entry
-	// member ids of the stores that the cluster was bootstrapped with, by node; empty before that
-	Founders    []uint64
-	Known       StoreStart    // of the asker's store, as the answering node's cluster knows it; zero if it knows none
-	History     []LogPosition // from which LSN on the log is of which epoch
+	Start     int64  // the sender's start number; see StoreStart
+	Lease     int64  // ns for which the pinging node relies on a granted lease
+
+	// At is when the lease ping was sent, in ns on the pinging node's boot-time clock. The gateway also sets it locally
+	// on a response, to the time at which it sent the request.
+	At int64
+
+	Users       uint64 // number of users in the shard, at the same point in time as the page
+	Offset      uint64
+	Limit       uint64
+	Request     RequestID
+	Text        string
+	After       []byte // the list starts after this id; nil to use Offset instead
+	Greeting    Greeting
+	Record      Record
+	Match       Condition // the user must satisfy this
+	Unless      Condition // the user must not satisfy this
+	Set         []uint64  // in Count: the shards
+	Counts      []ShardCount
+	Records     []Record
+	Entries     []Entry
+	Founders    []uint64      // by node, the member ids of the stores that bootstrapped the cluster; empty until then
+	Known       StoreStart    // the latest start of the dialer's store known to the cluster; zero if none
+	History     []LogPosition // the first LSN of each epoch in the log
 	Claims      []Claim
-	Views       []View      // by shard
+	Views       []View      // indexed by shard
 	Data        []byte      // a Raft message
-	LastEntries []LastEntry // of a leader that has restarted
-	// where the time of an answer went at its node, in µs, by TimeOfQueue and so on; nil if it was quick
-	Times    []uint64
-	Checksum uint64   // of a set of users
-	Expiry   []uint64 // by seconds from now: the last LSN whose request id has expired by then
+	LastEntries []LastEntry // sent by a leader that has restarted
+	Times       []uint64    // µs spent at the node, indexed by TimeOfQueue etc.; nil for a fast request
+	Checksum    uint64      // checksum of a set of users
+	Expiry      []uint64    // element k is the last LSN whose request id expires within k seconds
 }

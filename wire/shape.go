@@ -2,10 +2,10 @@ package wire
 
 import "strings"
 
-// Type is what msgpack writes for an element of a frame.
+// Type is the msgpack type of a frame element.
 type Type uint8
 
-// The types. Numbers, texts, bytes and booleans have no elements.
+// The element types. Only Tuple and Repeated have elements of their own.
 const (
 	Unsigned Type = iota + 1
 	Signed
@@ -13,33 +13,33 @@ const (
 	Bytes
 	Boolean
 	Tuple    // an array of the elements, in order
-	Repeated // an array in which the elements come again and again, flat: [shard epoch shard epoch …]
+	Repeated // a flat array that repeats the elements: [shard epoch shard epoch …]
 )
 
-// Shape says how an element of a frame lies there, for tools that show frames or make them. It is of the same table
-// that Tandem itself reads and writes by.
+// Shape describes a frame element for tools that display or build frames. Shapes come from the same table that the
+// codec uses.
 type Shape struct {
 	Name     string
 	Type     Type
-	Words    []string // of a number, by value: what it stands for; "" for a value that has no name
-	Elements []Shape  // of a tuple, and what is repeated
+	Words    []string // for an enumeration, the name of each value; "" if a value has none
+	Elements []Shape  // for Tuple and Repeated
 }
 
 // Layout is a row of the frame table.
 type Layout struct {
-	Name     string  // of the kind
+	Name     string  // name of the kind
 	Checksum bool    // whether the last element is a CRC32C
-	Fields   []Shape // behind kind and request id, in order
+	Fields   []Shape // the fields after the kind and request id, in order
 }
 
-// Layouts returns the frame table by kind, as the codec's version has it.
+// Layouts returns the frame table of the codec's version, indexed by kind.
 func (c Codec) Layouts() []Layout {
-	table := make([]Layout, kindsOf(c.version))
-	for kind, fields := range c.layouts[:len(table)] {
-		row := Layout{Name: kindWords[kind], Checksum: carriesData[kind]}
-		for i := range fields {
-			if f := &fields[i]; f.since <= c.version && (f.until == 0 || f.until >= c.version) {
-				row.Fields = append(row.Fields, f.shape)
+	table := make([]Layout, kindCount(c.version))
+	for kind, layout := range c.layouts[:len(table)] {
+		row := Layout{Name: kindNames[kind], Checksum: hasChecksum[kind]}
+		for i := range layout {
+			if inVersion(&layout[i], c.version) {
+				row.Fields = append(row.Fields, layout[i].shape)
 			}
 		}
 		table[kind] = row
@@ -47,34 +47,44 @@ func (c Codec) Layouts() []Layout {
 	return table
 }
 
-// The words for kinds and for the values of fields. Tests hold them to the constants in message.go.
+// The names of kinds and enumeration values. A test compares them with the constants in message.go.
 var (
-	kindWords = strings.Fields(`error hello welcome ping pong get write outcome count counts list page ask position
+	kindNames = strings.Fields(`error hello welcome ping pong get write outcome count counts list page ask position
 		append stored applied streamerror snapbegin snapdata snapend leaseping leasepong raft views storedpiece
 		ages snapsum scrub`)
-	codeWords = append([]string{""}, strings.Fields(`badframe wrongversion wrongcluster wrongincarnation wrongring
+	codeNames = append([]string{""}, strings.Fields(`badframe wrongversion wrongcluster wrongincarnation wrongring
 		wrongshards wronglease wrongname wrongstore badrequest notleader nothere unavailable overdue busy disk stuck
 		answerlost wrongcertificate`)...)
-	phaseWords  = []string{"", "count", "start", "result", "failed"}
-	opWords     = []string{"", "create", "update", "delete"}
-	resultWords = []string{"", "found", "created", "updated", "deleted", "missing", "exists", "mismatch", "oversized",
+	phaseNames  = []string{"", "count", "start", "result", "failed"}
+	opNames     = []string{"", "create", "update", "delete"}
+	resultNames = []string{"", "found", "created", "updated", "deleted", "missing", "exists", "mismatch", "oversized",
 		"reused"}
 )
 
-// The elements of composed fields, in order.
+// The elements of composite fields, in order.
 var (
-	recordElements = []Shape{{Name: "id", Type: String}, {Name: "name", Type: String}, {Name: "email", Type: String},
-		{Name: "group", Type: Signed}, {Name: "epoch", Type: Unsigned}, {Name: "lsn", Type: Unsigned}}
-	entryElements = []Shape{{Name: "request", Type: Bytes}, {Name: "result", Type: Unsigned, Words: resultWords},
-		tuple("record", recordElements), {Name: "wall", Type: Signed}}
-	viewElements      = append(unsignedElements("epoch leader backup"), Shape{Name: "insync", Type: Boolean})
-	startElements     = unsignedElements("start nonce")
-	lastEntryElements = unsignedElements("shard epoch lastepoch lsn")
+	recordElements = []Shape{
+		{Name: "id", Type: String},
+		{Name: "name", Type: String},
+		{Name: "email", Type: String},
+		{Name: "group", Type: Signed},
+		{Name: "epoch", Type: Unsigned},
+		{Name: "lsn", Type: Unsigned},
+	}
+	entryElements = []Shape{
+		{Name: "request", Type: Bytes},
+		{Name: "result", Type: Unsigned, Words: resultNames},
+		tuple("record", recordElements),
+		{Name: "wall", Type: Signed},
+	}
+	viewElements      = append(uintElements("epoch", "leader", "backup"), Shape{Name: "insync", Type: Boolean})
+	startElements     = uintElements("start", "nonce")
+	lastEntryElements = uintElements("shard", "epoch", "lastepoch", "lsn")
 )
 
-// unsignedElements are the unsigned integers that a text names; "and" between them is no name.
-func unsignedElements(names string) (elements []Shape) {
-	for _, name := range strings.Fields(strings.Replace(names, " and ", " ", 1)) {
+// uintElements returns an unsigned integer shape for each name.
+func uintElements(names ...string) (elements []Shape) {
+	for _, name := range names {
 		elements = append(elements, Shape{Name: name, Type: Unsigned})
 	}
 	return elements
@@ -84,6 +94,6 @@ func tuple(name string, elements []Shape) Shape {
 	return Shape{Name: name, Type: Tuple, Elements: elements}
 }
 
-func list(name string, elements []Shape) Shape {
+func repeated(name string, elements []Shape) Shape {
 	return Shape{Name: name, Type: Repeated, Elements: elements}
 }

@@ -44,10 +44,10 @@ func TestWordsAreTheConstants(t *testing.T) {
 		name        string
 		words, want []string
 	}{
-		{"kind", kindWords, kinds[:len(kinds)-1]}, // without kindEnd
-		{"code", codeWords[1:], constants(t, "Code")},
-		{"op", opWords[1:], constants(t, "Op")},
-		{"result", resultWords[1:], constants(t, "Result")},
+		{"kind", kindNames, kinds[:len(kinds)-1]}, // without kindEnd
+		{"code", codeNames[1:], constants(t, "Code")},
+		{"op", opNames[1:], constants(t, "Op")},
+		{"result", resultNames[1:], constants(t, "Result")},
 	} {
 		if len(c.want) == 0 || !slices.Equal(c.words, c.want) {
 			t.Errorf("the words of %s are %q, the constants %q", c.name, c.words, c.want)

@@ -13,23 +13,23 @@ import (
 // receiver's clock stands for it), get has a limit behind its id, an error has its number of nodes touched before the
 // text, and a ping has no state any more.
 func speaker(least, most uint64) Codec {
-	table, fields := slices.Clone(layouts), greetingFields
+	table, fields := slices.Clone(layouts), greetingElements
 	if most > 3 {
 		later, older, between := limit, state, touched
 		later.since, older.until, between.since = 4, 3, 4
 		table[Get] = []field{shard, userID, later}
 		table[Pong] = []field{between, clock, text}
-		table[LeasePing] = []field{start, at, lease, older, claims, lastentries}
-		known := number("epoch", func(m *Message) *uint64 { return &m.Epoch })
+		table[LeasePing] = []field{start, at, lease, older, claims, lastEntries}
+		known := uintField("epoch", func(m *Message) *uint64 { return &m.Epoch })
 		known.since = 4
 		fields = append(slices.Clone(fields), known)
-		late := number("lsn", func(m *Message) *uint64 { return &m.LSN })
+		late := uintField("lsn", func(m *Message) *uint64 { return &m.LSN })
 		late.since = 4
 		table[Welcome] = []field{{}, clock, founders, known, late}
 		table[Welcome][3] = layouts[Welcome][3]
 	}
-	table[Hello] = []field{greets(fields, least, most)}
-	table[Welcome] = append([]field{greets(fields, least, most)}, table[Welcome][1:]...)
+	table[Hello] = []field{greetingField(fields, least, most)}
+	table[Welcome] = append([]field{greetingField(fields, least, most)}, table[Welcome][1:]...)
 	return Codec{least, most, most, table, nil}
 }
 
@@ -53,7 +53,7 @@ func TestTwoVersionsOnAConnection(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			say := func(from Codec, kind Kind) *Message {
 				g := samples()[Hello].Greeting
-				g.Least, g.Most = from.least, from.most
+				g.Least, g.Most = from.minVersion, from.maxVersion
 				return &Message{Kind: kind, ID: 1, Greeting: g, Epoch: 7, LSN: 9, Clock: 5, Founders: []uint64{8}}
 			}
 			heard := &Message{}
@@ -63,7 +63,7 @@ func TestTwoVersionsOnAConnection(t *testing.T) {
 			}
 			there, meets := c.answerer.Agree(heard.Greeting)
 			if meets != (c.version > 0) || meets && there.Version() != c.version ||
-				heard.Greeting.Most != c.dialler.most {
+				heard.Greeting.Most != c.dialler.maxVersion {
 				t.Fatalf("the answerer agrees on %d, %v", there.Version(), meets)
 			}
 			if !meets {
@@ -121,7 +121,7 @@ func TestAFrameOfAnotherVersionIsRefused(t *testing.T) {
 func TestFourMayStandForThree(t *testing.T) {
 	later := speaker(3, 4)
 	later.version = 3
-	for _, m := range samples()[:kindsOf(3)] {
+	for _, m := range samples()[:kindCount(3)] {
 		m.Greeting.Most = min(m.Greeting.Most, 3)
 		if got, want := later.AppendFrame(nil, m), NewCodec().AppendFrame(nil, m); !slices.Equal(got, want) {
 			t.Errorf("kind %d: % x, want % x", m.Kind, got, want)

@@ -107,7 +107,7 @@ func TestEveryCutAndEveryFlippedByteIsNoticed(t *testing.T) {
 				t.Errorf("kind %d cut at %d: %v", m.Kind, cut, err)
 			}
 		}
-		for at := 0; carriesData[m.Kind] && at < len(body); at++ {
+		for at := 0; hasChecksum[m.Kind] && at < len(body); at++ {
 			broken := bytes.Clone(body)
 			broken[at] ^= 0x10
 			if got, err := decoded(broken); err == nil {

@@ -1,0 +1,119 @@
+package wire
+
+// layouts is the frame table: for each kind, the fields that follow the kind and request id.
+var layouts = [][]field{
+	Error:       {code, text},
+	Hello:       {greeting},
+	Welcome:     {greeting, clock, founders, known},
+	Ping:        {},
+	Pong:        {clock, text},
+	Get:         {shard, userID},
+	Write:       {shard, deadline, request, op, fields, record, match, unless},
+	Outcome:     {result, touched, record, times},
+	Count:       {shards},
+	Counts:      {counts},
+	List:        {shard, offset, after, limit},
+	Page:        {shard, users, more, records},
+	Ask:         {shard, epoch, stream},
+	Position:    {shard, epoch, lsn, lastEpoch},
+	Append:      {shard, epoch, lsn, applied, entries},
+	Stored:      {shard, epoch, lsn},
+	Applied:     {shard, epoch, lsn},
+	StreamError: {shard, epoch, code, text},
+
+	SnapBegin: {shard, epoch, lsn},
+	SnapData:  {shard, epoch, records},
+	SnapEnd:   {shard, epoch, lsn, history, entries},
+	LeasePing: {start, at, lease, state, claims, lastEntries},
+	LeasePong: {at, state, claims},
+	Raft:      {data},
+	Views:     {views},
+
+	StoredPiece: {shard, epoch},
+
+	Ages:    {shard, epoch, expiry},
+	SnapSum: {shard, epoch, users, checksum},
+	Scrub:   {shard, epoch, lsn, phase, users, checksum, text},
+}
+
+// hasChecksum marks the kinds whose last element is a CRC32C.
+var hasChecksum = [kindEnd]bool{Write: true, Outcome: true, Page: true, Append: true, SnapData: true, SnapEnd: true,
+	Raft: true, Views: true, Ages: true, SnapSum: true, Scrub: true}
+
+// kindCount returns the number of kinds in a protocol version.
+func kindCount(version uint64) Kind {
+	if version < Verifies {
+		return Ages
+	}
+	return kindEnd
+}
+
+// Limits on list lengths, so that a small frame cannot decode to a large value.
+const (
+	maxMatch       = 16
+	maxTimes       = 4
+	maxExpiry      = 64
+	maxSet         = 4096
+	maxRecords     = 1000
+	maxEntries     = 4096
+	maxFounders    = 64
+	maxHistory     = 4096
+	maxClaims      = 4096
+	maxViews       = 1024
+	maxLastEntries = 1024
+)
+
+// Scalar fields.
+var (
+	shard     = uintField("shard", func(m *Message) *uint64 { return &m.Shard })
+	epoch     = uintField("epoch", func(m *Message) *uint64 { return &m.Epoch })
+	stream    = uintField("stream", func(m *Message) *uint64 { return &m.Stream })
+	lsn       = uintField("lsn", func(m *Message) *uint64 { return &m.LSN })
+	applied   = uintField("applied", func(m *Message) *uint64 { return &m.Applied })
+	lastEpoch = uintField("lastepoch", func(m *Message) *uint64 { return &m.LastEpoch })
+	touched   = uintField("touched", func(m *Message) *uint64 { return &m.Touched })
+	offset    = uintField("offset", func(m *Message) *uint64 { return &m.Offset })
+	limit     = uintField("limit", func(m *Message) *uint64 { return &m.Limit })
+	users     = uintField("users", func(m *Message) *uint64 { return &m.Users })
+	checksum  = uintField("checksum", func(m *Message) *uint64 { return &m.Checksum })
+	clock     = intField("clock", func(m *Message) *int64 { return &m.Clock })
+	deadline  = intField("deadline", func(m *Message) *int64 { return &m.Deadline })
+	lease     = durationField("lease", func(m *Message) *int64 { return &m.Lease })
+	start     = intField("start", func(m *Message) *int64 { return &m.Start })
+	at        = intField("at", func(m *Message) *int64 { return &m.At })
+	code      = uint8Field("code", codeNames, func(m *Message) *uint8 { return (*uint8)(&m.Code) })
+	op        = uint8Field("op", opNames, func(m *Message) *uint8 { return &m.Op })
+	fields    = uint8Field("fields", nil, func(m *Message) *uint8 { return &m.Fields })
+	state     = uint8Field("state", nil, func(m *Message) *uint8 { return &m.State })
+	phase     = uint8Field("phase", phaseNames, func(m *Message) *uint8 { return &m.Phase })
+	result    = uint8Field("result", resultNames, func(m *Message) *uint8 { return &m.Result })
+	text      = stringField("text", func(m *Message) *string { return &m.Text })
+	userID    = stringField("id", func(m *Message) *string { return &m.Record.ID })
+	request   = newField(Shape{Name: "request", Type: Bytes}, encodeRequest, decodeRequest)
+	after     = bytesField("after", func(m *Message) *[]byte { return &m.After })
+	data      = bytesField("data", func(m *Message) *[]byte { return &m.Data })
+	more      = newField(Shape{Name: "more", Type: Boolean}, encodeMore, decodeMore)
+)
+
+// Composite fields.
+var (
+	greeting    = greetingField(greetingElements, Least, Most)
+	known       = newField(tuple("known", startElements), encodeKnown, decodeKnown)
+	record      = newField(tuple("record", recordElements), encodeRecord, decodeRecord)
+	records     = newField(repeated("records", []Shape{tuple("record", recordElements)}), encodeRecords, decodeRecords)
+	entries     = newField(repeated("entries", entryElements), encodeEntries, decodeEntries)
+	views       = newField(repeated("views", viewElements), encodeViews, decodeViews)
+	lastEntries = newField(repeated("lastentries", lastEntryElements), encodeLastEntries, decodeLastEntries)
+
+	match  = conditionField("match", func(m *Message) *Condition { return &m.Match })
+	unless = conditionField("unless", func(m *Message) *Condition { return &m.Unless })
+
+	shards   = uintListField("shards", maxSet, func(m *Message) *[]uint64 { return &m.Set })
+	times    = uintListField("times", maxTimes, func(m *Message) *[]uint64 { return &m.Times })
+	expiry   = uintListField("expiry", maxExpiry, func(m *Message) *[]uint64 { return &m.Expiry })
+	founders = uintListField("founders", maxFounders, func(m *Message) *[]uint64 { return &m.Founders })
+
+	history = pairListField("history", maxHistory, positionPair, func(m *Message) *[]LogPosition { return &m.History })
+	claims  = pairListField("claims", maxClaims, claimPair, func(m *Message) *[]Claim { return &m.Claims })
+	counts  = pairListField("counts", maxSet, countPair, func(m *Message) *[]ShardCount { return &m.Counts })
+)
