@@ -119,12 +119,13 @@ func TestWhichCertificatesHold(t *testing.T) {
 		{"the same number of another authority", mine, now, revocations(t, old, serial), ""},
 		{"one for hosts", hostOnly, now, nil, "no identity"},
 	} {
-		l := loading{text: contents{ca: bundle, revoked: c.revoked}}
-		if l = readRevoked(readAuthorities(l)); l.err != nil {
-			t.Fatalf("%s: %v", c.what, l.err)
+		trust, err := parseTrust(Settings{}, contents{ca: bundle, revoked: c.revoked})
+		if err != nil {
+			t.Fatalf("%s: %v", c.what, err)
 		}
+
 		chain, _ := parseCertificates(c.shown.Cert)
-		who, err := Judge(l.next.trust, chain, c.at)
+		who, err := Judge(trust, chain, c.at)
 		if c.want == "" && (err != nil || who != nodeID) || c.want != "" && (!errors.Is(err, ErrCertificate) ||
 			!strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, %v", c.what, who, err)
@@ -144,12 +145,12 @@ func TestFilesThatCannotBeUsed(t *testing.T) {
 		file, text string
 		want       string
 	}{
-		{CAName, "", "expected certificates of authorities"},
+		{CAName, "", "expected CA certificates"},
 		{CertName, "no PEM", CertName},
 		{KeyName, string(other.Key), KeyName},
 		{CAName, string(other.Cert), "unknown authority"},
 		{RevokedName, "xyz", "hexadecimal"},
-		{RevokedName, string(revocations(t, other, big.NewInt(1))), "signed by none"},
+		{RevokedName, string(revocations(t, other, big.NewInt(1))), "not signed by a trusted CA"},
 	} {
 		dir := folder(t, ca.Cert, good)
 		put(t, dir, c.file, []byte(c.text))
@@ -260,21 +261,32 @@ func TestHalfWrittenFilesDoNotCount(t *testing.T) {
 	now := time.Now()
 	ca, next := authority(t, now), authority(t, now)
 	dir := folder(t, ca.Cert, issue(t, ca, nodeID, now, year))
-	look := func(l loading) loading {
-		return readFiles(nameFiles(loading{set: Settings{Certs: dir}, was: l.was, seen: l.text}))
+	paths, err := resolvePaths(Settings{Certs: dir})
+	if err != nil {
+		t.Fatal(err)
 	}
-	first := look(loading{})
-	l := loading{was: first.text, text: first.text}
-	for i, want := range []error{errSame, errChanging, errChanging, nil, nil} {
+	loaded, err := readFiles(paths)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	previous := loaded
+	for i, want := range []error{errUnchanged, errChanging, errChanging, nil, nil} {
 		switch i {
 		case 1:
 			put(t, dir, CAName, next.Cert)
 		case 2:
 			put(t, dir, CAName, append(append([]byte(nil), next.Cert...), ca.Cert...))
 		}
-		if l = look(l); l.err != want {
-			t.Errorf("look %d: %v, expected %v", i, l.err, want)
+
+		files, err := readFiles(paths)
+		if err != nil {
+			t.Fatal(err)
 		}
+		if err := checkSettled(files, loaded, previous); err != want {
+			t.Errorf("poll %d: %v, expected %v", i, err, want)
+		}
+		previous = files
 	}
 }
 

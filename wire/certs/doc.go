@@ -1,14 +1,6 @@
-// Package certs is what processes know of certificates: which ones they show, which they trust, and who is at the other
-// end of a connection. It is for TLS 1.3 between nodes and gateways, whose certificates name a process of the cluster
-// (shard.Identity), and for the certificate of REST, which names hosts.
+// Package certs loads, reloads, verifies and issues TLS certificates. It covers mutual TLS 1.3 between nodes and
+// gateways, whose certificates name a process (shard.Identity), and the gateway's HTTPS certificate, which names hosts.
 //
-//	files.go   the files, and what they have
-//	judge.go   whether a certificate holds, and whose it is, pure
-//	issue.go   an authority, and certificates by it
-//	source.go  the loop that reads the files anew, and closes connections that no longer hold
-//	conn.go    a connection with TLS: who is at its other end
-//	server.go  the certificate of a server of HTTP
-//
-// A handshake between processes always ends well, whatever the certificates are: each side judges the other's after it,
-// and before it reads or sends anything else. So who is refused can be told why, which an alert of TLS cannot do.
+// Between processes, the TLS handshake accepts any certificate. Each side verifies the other's afterwards, in Meet,
+// before it reads or sends any data. A rejected peer can thus be told why, which a TLS alert cannot do.
 package certs

@@ -17,208 +17,181 @@ import (
 	"tandem/shard"
 )
 
-// ErrFiles is the class of files that are not what they should be.
+// ErrFiles means that a certificate, key or revocation file is missing or malformed.
 var ErrFiles = errors.New("bad certificate files")
 
-// The names of the files in a folder, as secrets of Kubernetes have them. They are PEM. The first may have several
-// authorities; the last may be missing, and has a list of an authority (CRL), or serial numbers in hexadecimal digits,
-// one a line.
+// The file names within a --certs directory. The first three are those of a Kubernetes TLS secret.
 const (
-	CAName      = "ca.crt"
-	CertName    = "tls.crt"
-	KeyName     = "tls.key"
-	RevokedName = "revoked"
+	CAName      = "ca.crt"  // one or more CA certificates in PEM
+	CertName    = "tls.crt" // PEM
+	KeyName     = "tls.key" // PEM
+	RevokedName = "revoked" // optional: a CRL in PEM, or one hexadecimal serial number per line
 )
 
-// contents are the bytes of the files.
+// contents holds the bytes of the four files.
 type contents struct{ ca, cert, key, revoked []byte }
 
-// loading is what the stages of reading credentials know so far.
-type loading struct {
-	set         Settings // names each file from the first stage on
-	who         shard.Identity
-	text        contents
-	was, seen   contents // those of the credentials that count, and of the last look
-	authorities []*x509.Certificate
-	next        Credentials
-	pair        tls.Certificate
-	err         error
+func equalContents(a, b contents) bool {
+	return bytes.Equal(a.ca, b.ca) && bytes.Equal(a.cert, b.cert) && bytes.Equal(a.key, b.key) &&
+		bytes.Equal(a.revoked, b.revoked)
 }
 
-// loadStages make credentials of settings. Files that are as they were end them early. The list never changes.
-var loadStages = [...]func(loading) loading{nameFiles, readFiles, readPair, readAuthorities, readRevoked, judgeOwn,
-	configure}
-
-// nameFiles fills in the files of a folder.
-func nameFiles(l loading) loading {
-	s := &l.set
+// resolvePaths fills in each file path that is not set explicitly from the --certs directory.
+func resolvePaths(s Settings) (Settings, error) {
 	if s.Certs != "" {
 		s.TLSCA = cmp.Or(s.TLSCA, filepath.Join(s.Certs, CAName))
 		s.TLSCert = cmp.Or(s.TLSCert, filepath.Join(s.Certs, CertName))
 		s.TLSKey = cmp.Or(s.TLSKey, filepath.Join(s.Certs, KeyName))
 		s.TLSRevoked = cmp.Or(s.TLSRevoked, filepath.Join(s.Certs, RevokedName))
 	}
+
 	if s.TLSCA == "" || s.TLSCert == "" || s.TLSKey == "" {
-		l.err = fmt.Errorf("%w: expected --certs, or all of --tls-ca, --tls-cert and --tls-key; found %q, %q and %q",
+		return s, fmt.Errorf("%w: expected --certs, or all of --tls-ca, --tls-cert and --tls-key; found %q, %q and %q",
 			ErrFiles, s.TLSCA, s.TLSCert, s.TLSKey)
 	}
-	return l
+	return s, nil
 }
 
-// readFiles reads all files, and looks whether they have changed.
-func readFiles(l loading) loading {
-	for _, part := range []struct {
-		path string
-		into *[]byte
-	}{{l.set.TLSCA, &l.text.ca}, {l.set.TLSCert, &l.text.cert}, {l.set.TLSKey, &l.text.key},
-		{l.set.TLSRevoked, &l.text.revoked}} {
-		text, err := []byte(nil), error(nil)
-		if part.path != "" {
-			text, err = os.ReadFile(part.path)
-		}
-		if err != nil && (part.path != l.set.TLSRevoked || !errors.Is(err, os.ErrNotExist)) {
-			l.err = fmt.Errorf("%w: %w", ErrFiles, err)
-			return l
-		}
-		*part.into = text
+// readFiles reads the files at the paths filled in by resolvePaths. The revocation file is optional.
+func readFiles(paths Settings) (contents, error) {
+	ca, caErr := os.ReadFile(paths.TLSCA)
+	cert, certErr := os.ReadFile(paths.TLSCert)
+	key, keyErr := os.ReadFile(paths.TLSKey)
+	if err := cmp.Or(caErr, certErr, keyErr); err != nil {
+		return contents{}, fmt.Errorf("%w: %w", ErrFiles, err)
 	}
-	if l.was.cert != nil && isSame(l.text, l.was) {
-		l.err = errSame
-	} else if l.was.cert != nil && !isSame(l.text, l.seen) {
-		l.err = errChanging
+
+	files := contents{ca: ca, cert: cert, key: key}
+	if paths.TLSRevoked == "" {
+		return files, nil
 	}
-	return l
-}
 
-func isSame(a, b contents) bool {
-	return bytes.Equal(a.ca, b.ca) && bytes.Equal(a.cert, b.cert) && bytes.Equal(a.key, b.key) &&
-		bytes.Equal(a.revoked, b.revoked)
-}
-
-// errSame is the end of a reading that found nothing new, errChanging of one that found files that may be half written.
-var (
-	errSame     = errors.New("the files are as they were")
-	errChanging = errors.New("the files are being written")
-)
-
-// readPair reads the process's own certificate and key.
-func readPair(l loading) loading {
-	var err error
-	if l.pair, err = tls.X509KeyPair(l.text.cert, l.text.key); err != nil {
-		l.err = fmt.Errorf("%w: %s and %s: %w", ErrFiles, l.set.TLSCert, l.set.TLSKey, err)
-		return l
+	revoked, err := os.ReadFile(paths.TLSRevoked)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return contents{}, fmt.Errorf("%w: %w", ErrFiles, err)
 	}
-	l.next.Leaf = l.pair.Leaf
-	return l
+	files.revoked = revoked
+	return files, nil
 }
 
-// readAuthorities reads whom the process trusts.
-func readAuthorities(l loading) loading {
-	var err error
-	l.authorities, err = parseCertificates(l.text.ca)
-	if err == nil && len(l.authorities) == 0 {
-		err = errors.New("there is none")
+// parseTrust parses the CA and revocation files. It uses paths only in errors.
+func parseTrust(paths Settings, files contents) (Trust, error) {
+	cas, err := parseCertificates(files.ca)
+	if err == nil && len(cas) == 0 {
+		err = errors.New("found none")
 	}
 	if err != nil {
-		l.err = fmt.Errorf("%w: %s: expected certificates of authorities in PEM: %w", ErrFiles, l.set.TLSCA, err)
-		return l
+		return Trust{}, fmt.Errorf("%w: %s: expected CA certificates in PEM: %w", ErrFiles, paths.TLSCA, err)
 	}
-	l.next.trust = Trust{x509.NewCertPool(), map[string]bool{}}
-	for _, ca := range l.authorities {
-		l.next.trust.Roots.AddCert(ca)
-	}
-	return l
-}
 
-// readRevoked reads what does not hold any more.
-func readRevoked(l loading) loading {
-	if block, _ := pem.Decode(l.text.revoked); block != nil {
-		if err := addRevocations(l.next.trust, block.Bytes, l.authorities); err != nil {
-			l.err = fmt.Errorf("%w: %s: %w", ErrFiles, l.set.TLSRevoked, err)
-		}
-		return l
+	trust := Trust{Roots: x509.NewCertPool()}
+	for _, ca := range cas {
+		trust.Roots.AddCert(ca)
 	}
-	for line := range strings.Lines(string(l.text.revoked)) {
-		text, _, _ := strings.Cut(line, "#")
-		text = strings.ReplaceAll(strings.TrimSpace(text), ":", "")
-		serial, ok := new(big.Int).SetString(text, 16)
-		if !ok && text != "" {
-			l.err = fmt.Errorf("%w: %s: expected a serial number in hexadecimal digits a line, found %.80q", ErrFiles,
-				l.set.TLSRevoked, text)
-			return l
-		}
-		if ok {
-			l.next.trust.Revoked[serial.Text(16)] = true
-		}
-	}
-	return l
-}
 
-// judgeOwn looks whether the process's own certificate holds, and is for this process.
-func judgeOwn(l loading) loading {
-	chain := []*x509.Certificate{}
-	for _, der := range l.pair.Certificate {
-		c, err := x509.ParseCertificate(der)
-		if err != nil {
-			l.err = fmt.Errorf("%w: %s: %w", ErrFiles, l.set.TLSCert, err)
-			return l
-		}
-		chain = append(chain, c)
+	if block, _ := pem.Decode(files.revoked); block != nil {
+		trust.Revoked, err = parseCRL(block.Bytes, cas)
+	} else {
+		trust.Revoked, err = parseSerials(string(files.revoked))
 	}
-	who, err := Judge(l.next.trust, chain, time.Now())
 	if err != nil {
-		l.err = fmt.Errorf("%s: %w", l.set.TLSCert, err)
-		return l
+		return Trust{}, fmt.Errorf("%w: %s: %w", ErrFiles, paths.TLSRevoked, err)
 	}
-	reason := shard.Unentitled(who, l.who.Cluster, l.who.Role, cmp.Or(l.who.Name, who.Name))
-	if l.next.Who = who; reason != "" {
-		l.err = fmt.Errorf("%w: %s: %s", ErrCertificate, l.set.TLSCert, reason)
-	}
-	return l
+	return trust, nil
 }
 
-// configure makes the settings of TLS. Each reading has its own keys of tickets and its own sessions: none is resumed
-// by a certificate that was replaced.
-func configure(l loading) loading {
-	pair := []tls.Certificate{l.pair}
-	l.next.server = &tls.Config{Certificates: pair, MinVersion: tls.VersionTLS13, ClientAuth: tls.RequestClientCert,
-		DynamicRecordSizingDisabled: true}
-	l.next.client = &tls.Config{Certificates: pair, MinVersion: tls.VersionTLS13, DynamicRecordSizingDisabled: true,
-		ClientSessionCache: tls.NewLRUClientSessionCache(0),
-		InsecureSkipVerify: true} // Meet judges, by the name of the process, which is no host's
-	return l
+// parseCredentials parses this process's certificate and key, and checks that the certificate is trusted and has the
+// wanted identity. An empty want.Name matches any name. It uses paths only in errors.
+func parseCredentials(paths Settings, files contents, trust Trust, want shard.Identity) (Credentials, error) {
+	pair, err := tls.X509KeyPair(files.cert, files.key)
+	if err != nil {
+		return Credentials{}, fmt.Errorf("%w: %s and %s: %w", ErrFiles, paths.TLSCert, paths.TLSKey, err)
+	}
+	chain, err := parseCertificates(files.cert)
+	if err != nil {
+		return Credentials{}, fmt.Errorf("%w: %s: %w", ErrFiles, paths.TLSCert, err)
+	}
+
+	identity, err := Judge(trust, chain, time.Now())
+	if err != nil {
+		return Credentials{}, fmt.Errorf("%s: %w", paths.TLSCert, err)
+	}
+	if reason := shard.Unentitled(identity, want.Cluster, want.Role, cmp.Or(want.Name, identity.Name)); reason != "" {
+		return Credentials{}, fmt.Errorf("%w: %s: %s", ErrCertificate, paths.TLSCert, reason)
+	}
+
+	// Each reload gets new ticket keys and a new session cache, so no session outlives a replaced certificate.
+	server := &tls.Config{
+		Certificates:                []tls.Certificate{pair},
+		MinVersion:                  tls.VersionTLS13,
+		DynamicRecordSizingDisabled: true,
+		ClientAuth:                  tls.RequestClientCert,
+	}
+	client := &tls.Config{
+		Certificates:                []tls.Certificate{pair},
+		MinVersion:                  tls.VersionTLS13,
+		DynamicRecordSizingDisabled: true,
+		ClientSessionCache:          tls.NewLRUClientSessionCache(0),
+		InsecureSkipVerify:          true, // Meet verifies the certificate, which names a process and not a host
+	}
+	return Credentials{Who: identity, Leaf: pair.Leaf, trust: trust, server: server, client: client}, nil
 }
 
-// parseCertificates reads all certificates of a text in PEM.
+// parseCertificates parses all certificates in a PEM file and skips its other blocks.
 func parseCertificates(text []byte) ([]*x509.Certificate, error) {
-	found := []*x509.Certificate{}
+	var all []*x509.Certificate
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {
 			continue
 		}
+
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
 			return nil, err
 		}
-		found = append(found, c)
+		all = append(all, c)
 	}
-	return found, nil
+	return all, nil
 }
 
-// addRevocations adds the serial numbers of an authority's list. One that is out of date still counts: what it revokes
-// stays revoked.
-func addRevocations(t Trust, der []byte, authorities []*x509.Certificate) error {
-	list, err := x509.ParseRevocationList(der)
+// parseCRL returns the revocations in a CRL, which one of the CAs must have signed. It accepts an outdated CRL, because
+// a revoked certificate stays revoked.
+func parseCRL(der []byte, cas []*x509.Certificate) (map[string]bool, error) {
+	crl, err := x509.ParseRevocationList(der)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	for _, ca := range authorities {
-		if err = list.CheckSignatureFrom(ca); err == nil {
-			for _, entry := range list.RevokedCertificateEntries {
-				t.Revoked[revokedBy(ca, entry.SerialNumber)] = true
-			}
-			return nil
+
+	for _, ca := range cas {
+		err = crl.CheckSignatureFrom(ca)
+		if err != nil {
+			continue
 		}
+
+		revoked := map[string]bool{}
+		for _, entry := range crl.RevokedCertificateEntries {
+			revoked[revocationKey(ca, entry.SerialNumber)] = true
+		}
+		return revoked, nil
 	}
-	return fmt.Errorf("the list is signed by none of the authorities that are trusted: %w", err)
+	return nil, fmt.Errorf("CRL is not signed by a trusted CA: %w", err)
+}
+
+// parseSerials parses one hexadecimal serial number per line. It ignores colons, blank lines and # comments.
+func parseSerials(text string) (map[string]bool, error) {
+	revoked := map[string]bool{}
+	for line := range strings.Lines(text) {
+		digits, _, _ := strings.Cut(line, "#")
+		digits = strings.ReplaceAll(strings.TrimSpace(digits), ":", "")
+		if digits == "" {
+			continue
+		}
+
+		serial, ok := new(big.Int).SetString(digits, 16)
+		if !ok {
+			return nil, fmt.Errorf("expected one hexadecimal serial number per line, found %.80q", digits)
+		}
+		revoked[serial.Text(16)] = true
+	}
+	return revoked, nil
 }

@@ -14,7 +14,11 @@ import (
 func FuzzJudge(f *testing.F) {
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	ca, other := authority(f, now), authority(f, now)
-	trust := readAuthorities(loading{text: contents{ca: ca.Cert}}).next.trust
+	trust, err := parseTrust(Settings{}, contents{ca: ca.Cert})
+	if err != nil {
+		f.Fatal(err)
+	}
+
 	for _, p := range []Pair{issue(f, other, nodeID, now, year), issue(f, other, gatewayID, now, -year), other} {
 		block, _ := pem.Decode(p.Cert)
 		f.Add(block.Bytes, []byte(nil))

@@ -17,129 +17,139 @@ import (
 	"tandem/shard"
 )
 
-// early is how long before its making a certificate holds, for machines whose clocks are behind.
-const early = 5 * time.Minute
+// backdate is how long before its creation a certificate becomes valid, to allow for clocks that are behind.
+const backdate = 5 * time.Minute
 
-// Pair is a certificate and its private key, in PEM.
+// Pair is a certificate and its private key, both in PEM.
 type Pair struct{ Cert, Key []byte }
 
-// issuing is what the stages of making a certificate know so far.
-type issuing struct {
-	authority Pair
-	want      Wanted
-	now       time.Time
-	cert      *x509.Certificate
-	parent    *x509.Certificate // nil for one that signs itself
-	by        *ecdsa.PrivateKey // of the parent
-	made      Pair
-	err       error
-}
-
-// issueStages make a certificate. The list never changes.
-var issueStages = [...]func(issuing) issuing{readAuthority, describe, sign}
-
-// NewAuthority makes an authority for a cluster, which holds for the given time.
-func NewAuthority(cluster string, now time.Time, life time.Duration) (Pair, error) {
-	name := "Tandem CA of " + cluster + ", " + now.UTC().Format(time.DateOnly)
-	made := sign(issuing{cert: &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-early),
-		NotAfter: now.Add(life), IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
-		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign}})
-	return made.made, made.err
-}
-
-// Wanted is what a certificate is for: a process of a cluster or, with Hosts alone, a server of REST. Hosts are names
-// and addresses.
+// Wanted describes a certificate to issue. Set Who for a process of the cluster, or only Hosts for an HTTPS server.
 type Wanted struct {
 	Who   shard.Identity
-	Hosts []string
+	Hosts []string // DNS names and IP addresses
 	Life  time.Duration
 }
 
-// Issue makes a certificate by an authority, the first of those in its file. It never holds for longer than that does.
-// Error: ErrFiles.
-func Issue(authority Pair, want Wanted, now time.Time) (Pair, error) {
-	i := issuing{authority: authority, want: want, now: now}
-	for _, stage := range issueStages {
-		if i = stage(i); i.err != nil {
-			return Pair{}, i.err
-		}
+// NewAuthority creates a self-signed CA for a cluster.
+func NewAuthority(cluster string, now time.Time, lifetime time.Duration) (Pair, error) {
+	template := &x509.Certificate{
+		Subject:               pkix.Name{CommonName: "Tandem CA of " + cluster + ", " + now.UTC().Format(time.DateOnly)},
+		NotBefore:             now.Add(-backdate),
+		NotAfter:              now.Add(lifetime),
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+		MaxPathLenZero:        true,
+		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
-	return i.made, nil
+	return sign(template, nil, nil)
 }
 
-func readAuthority(i issuing) issuing {
-	parents, err := parseCertificates(i.authority.Cert)
-	if err == nil && len(parents) == 0 {
-		err = errors.New("expected a certificate in PEM")
+// Issue creates a key and a certificate signed by the first CA in ca.Cert. The certificate expires no later than that
+// CA. If the CA is unusable, the error wraps ErrFiles.
+func Issue(ca Pair, want Wanted, now time.Time) (Pair, error) {
+	cas, certErr := parseCertificates(ca.Cert)
+	if certErr == nil && len(cas) == 0 {
+		certErr = errors.New("expected a certificate in PEM")
 	}
-	key, bad := parseKey(i.authority.Key)
-	if err = errors.Join(err, bad); err != nil {
-		i.err = fmt.Errorf("%w: those of the authority: %w", ErrFiles, err)
-		return i
+	caKey, keyErr := parseKey(ca.Key)
+	if err := errors.Join(certErr, keyErr); err != nil {
+		return Pair{}, fmt.Errorf("%w: load CA: %w", ErrFiles, err)
 	}
-	if i.parent, i.by = parents[0], key; i.now.After(parents[0].NotAfter) {
-		i.err = fmt.Errorf("%w: the authority has expired at %v", ErrFiles, parents[0].NotAfter.UTC())
+
+	caCert := cas[0]
+	if now.After(caCert.NotAfter) {
+		return Pair{}, fmt.Errorf("%w: CA expired at %v", ErrFiles, caCert.NotAfter.UTC())
 	}
-	return i
+
+	template, err := leafTemplate(want, now)
+	if err != nil {
+		return Pair{}, err
+	}
+	if template.NotAfter.After(caCert.NotAfter) {
+		template.NotAfter = caCert.NotAfter
+	}
+
+	return sign(template, caCert, caKey)
 }
 
-// describe says what the certificate is for.
-func describe(i issuing) issuing {
-	c := &x509.Certificate{NotBefore: i.now.Add(-early), NotAfter: i.now.Add(i.want.Life),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
-	if i.parent.NotAfter.Before(c.NotAfter) {
-		c.NotAfter = i.parent.NotAfter
+// leafTemplate returns the unsigned certificate that want describes.
+func leafTemplate(want Wanted, now time.Time) (*x509.Certificate, error) {
+	c := &x509.Certificate{
+		NotBefore:   now.Add(-backdate),
+		NotAfter:    now.Add(want.Life),
+		KeyUsage:    x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
-	for _, host := range i.want.Hosts {
+
+	if len(want.Hosts) > 0 {
+		c.Subject.CommonName = want.Hosts[0]
+	}
+	for _, host := range want.Hosts {
 		if ip := net.ParseIP(host); ip != nil {
 			c.IPAddresses = append(c.IPAddresses, ip)
 		} else {
 			c.DNSNames = append(c.DNSNames, host)
 		}
-		c.Subject.CommonName = i.want.Hosts[0]
 	}
-	if i.want.Who != (shard.Identity{}) {
-		uri, err := url.Parse(i.want.Who.String())
-		c.URIs, c.Subject.CommonName, i.err = []*url.URL{uri}, i.want.Who.Name, err
+
+	if want.Who != (shard.Identity{}) {
+		uri, err := url.Parse(want.Who.String())
+		if err != nil {
+			return nil, err
+		}
+
+		c.URIs = []*url.URL{uri}
+		c.Subject.CommonName = want.Who.Name
 		c.ExtKeyUsage = append(c.ExtKeyUsage, x509.ExtKeyUsageClientAuth)
 	}
-	i.cert = c
-	return i
+	return c, nil
 }
 
-// sign makes a key and a certificate for it, signed by its parent, or by itself.
-func sign(i issuing) issuing {
+// sign generates a key and a serial number for template, and signs it with the CA. If caCert is nil, the certificate is
+// self-signed.
+func sign(template, caCert *x509.Certificate, caKey *ecdsa.PrivateKey) (Pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err == nil {
-		i.cert.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
+	if err != nil {
+		return Pair{}, err
 	}
-	if i.err = err; err != nil {
-		return i
+	template.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
+	if err != nil {
+		return Pair{}, err
 	}
-	if i.parent == nil {
-		i.parent, i.by = i.cert, key
+
+	if caCert == nil {
+		caCert = template
+		caKey = key
 	}
-	der, err := x509.CreateCertificate(rand.Reader, i.cert, i.parent, &key.PublicKey, i.by)
-	secret, bad := x509.MarshalPKCS8PrivateKey(key)
-	i.err = errors.Join(err, bad)
-	i.made = Pair{pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret})}
-	return i
+	certDER, err := x509.CreateCertificate(rand.Reader, template, caCert, &key.PublicKey, caKey)
+	if err != nil {
+		return Pair{}, err
+	}
+	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return Pair{}, err
+	}
+
+	return Pair{
+		Cert: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER}),
+		Key:  pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}),
+	}, nil
 }
 
-// parseKey reads a private key as sign writes it.
+// parseKey parses a private key in the format that sign writes: ECDSA in PKCS #8 and PEM.
 func parseKey(text []byte) (*ecdsa.PrivateKey, error) {
 	block, _ := pem.Decode(text)
 	if block == nil {
 		return nil, errors.New("expected a private key in PEM")
 	}
-	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
+
+	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
 		return nil, err
 	}
-	known, ok := key.(*ecdsa.PrivateKey)
+	key, ok := parsed.(*ecdsa.PrivateKey)
 	if !ok {
-		return nil, fmt.Errorf("expected a key of ECDSA, found %T", key)
+		return nil, fmt.Errorf("expected an ECDSA key, found %T", parsed)
 	}
-	return known, nil
+	return key, nil
 }

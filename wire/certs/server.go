@@ -7,72 +7,79 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
+	"sync/atomic"
 	"time"
 )
 
-// Server returns the settings of TLS for a server of HTTP with a certificate for its clients, and starts the loop that
-// reads the two files anew when they change. Connections that stand go on with the old one. Error: ErrFiles.
-func Server(cert, key string, log *slog.Logger) (*tls.Config, error) {
-	first := readServer(serverFiles{cert: cert, key: key})
-	if first.err != nil {
-		return nil, first.err
+// Server returns the TLS configuration for an HTTPS server, and starts a goroutine that reloads the certificate and key
+// when the files change. Existing connections keep the old certificate. Errors wrap ErrFiles.
+func Server(certFile, keyFile string, log *slog.Logger) (*tls.Config, error) {
+	pair, text, err := loadKeyPair(certFile, keyFile)
+	if err != nil {
+		return nil, err
 	}
-	cell := make(chan *tls.Certificate, 1)
-	cell <- &first.pair
-	go watchServer(first, cell, log)
-	newest := func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-		c := <-cell
-		cell <- c
-		return c, nil
-	}
-	return &tls.Config{GetCertificate: newest, MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}}, nil
+
+	current := &atomic.Pointer[tls.Certificate]{}
+	current.Store(pair)
+	go watchKeyPair(current, certFile, keyFile, text, log)
+
+	return &tls.Config{
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return current.Load(), nil },
+		MinVersion:     tls.VersionTLS12,
+		NextProtos:     []string{"h2", "http/1.1"},
+	}, nil
 }
 
-// serverFiles are the two files of a server, and what they have.
-type serverFiles struct {
-	cert, key string
-	text      []byte // of both
-	pair      tls.Certificate
-	err       error
+// loadKeyPair loads a certificate and its key. Even on error it returns the bytes of both files, so that the caller can
+// detect changes.
+func loadKeyPair(certFile, keyFile string) (*tls.Certificate, []byte, error) {
+	cert, certErr := os.ReadFile(certFile)
+	key, keyErr := os.ReadFile(keyFile)
+	text := slices.Concat(cert, key)
+	if err := errors.Join(certErr, keyErr); err != nil {
+		return nil, text, fmt.Errorf("%w: %s and %s: %w", ErrFiles, certFile, keyFile, err)
+	}
+
+	pair, err := tls.X509KeyPair(cert, key)
+	if err != nil {
+		return nil, text, fmt.Errorf("%w: %s and %s: %w", ErrFiles, certFile, keyFile, err)
+	}
+	return &pair, text, nil
 }
 
-func readServer(f serverFiles) serverFiles {
-	cert, err := os.ReadFile(f.cert)
-	key, bad := os.ReadFile(f.key)
-	f.text = bytes.Join([][]byte{cert, key}, nil)
-	if f.err = errors.Join(err, bad); f.err == nil {
-		f.pair, f.err = tls.X509KeyPair(cert, key)
-	}
-	if f.err != nil {
-		f.err = fmt.Errorf("%w: %s and %s: %w", ErrFiles, f.cert, f.key, f.err)
-	}
-	return f
-}
+// watchKeyPair reloads the HTTPS certificate when the files differ from those loaded, and warns before it expires. It
+// reloads only after two consecutive polls read the same bytes, because a half-written file may lack the intermediate
+// certificates.
+func watchKeyPair(current *atomic.Pointer[tls.Certificate], certFile, keyFile string, loaded []byte, log *slog.Logger) {
+	previous := loaded // what the previous poll read
+	lastError := ""    // so that a persistent error is logged only once
+	var warned time.Time
 
-// watchServer is the loop that reads the files of a server anew, and says for how long its certificate holds. They
-// count when two looks in a row find the same: half of them may have no certificates above the server's.
-func watchServer(now serverFiles, cell chan *tls.Certificate, log *slog.Logger) {
-	said, refused, seen := time.Time{}, "", now.text
-	for range time.Tick(readEvery) {
-		next := readServer(serverFiles{cert: now.cert, key: now.key})
-		isWhole := bytes.Equal(next.text, seen)
-		seen = next.text
+	for range time.Tick(pollInterval) {
+		pair, text, err := loadKeyPair(certFile, keyFile)
+		settled := bytes.Equal(text, previous)
+		previous = text
+
 		switch {
-		case next.err != nil && next.err.Error() != refused:
-			refused = next.err.Error()
-			log.Error("the server's certificate cannot be used; the one read before still counts", "error", next.err)
-		case next.err == nil && isWhole && !bytes.Equal(next.text, now.text):
-			<-cell
-			cell <- &next.pair
-			now, said = next, time.Time{}
-			log.Info("the server's certificate was read anew", "file", now.cert)
+		case err == nil:
+			lastError = ""
+		case err.Error() != lastError:
+			lastError = err.Error()
+			log.Error("cannot reload HTTPS certificate; keeping the previous one", "error", err)
 		}
-		if next.err == nil {
-			refused = ""
+
+		if err == nil && settled && !bytes.Equal(text, loaded) {
+			current.Store(pair)
+			loaded = text
+			warned = time.Time{}
+			log.Info("reloaded HTTPS certificate", "file", certFile)
 		}
-		if left := time.Until(now.pair.Leaf.NotAfter); left < soon && time.Since(said) > sayEvery {
-			said = time.Now()
-			log.Warn("the server's certificate expires soon", "file", now.cert, "days left", int(left/(24*time.Hour)))
+
+		left := time.Until(current.Load().Leaf.NotAfter)
+		if left < expiryWarning && time.Since(warned) > expiryLogInterval {
+			warned = time.Now()
+			log.Warn("HTTPS certificate expires soon", "file", certFile, "days left", int(left/(24*time.Hour)))
 		}
 	}
 }

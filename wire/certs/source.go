@@ -6,127 +6,174 @@ import (
 	"crypto/x509"
 	"errors"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"tandem/shard"
 )
 
 const (
-	readEvery = time.Second         // between two looks at the files
-	sayEvery  = 12 * time.Hour      // between two lines about this process's certificate
-	soon      = 30 * 24 * time.Hour // before its end it counts as expiring soon
+	pollInterval      = time.Second         // how often the files are checked for changes
+	expiryLogInterval = 12 * time.Hour      // how often the certificate's expiry date is logged
+	expiryWarning     = 30 * 24 * time.Hour // how long before that date the message becomes a warning
 )
 
-// Credentials are what a process shows, and whom it trusts, as the files had it when they were read last.
+// Credentials are a process's own certificate and the CAs that it trusts. They are immutable.
 type Credentials struct {
 	Who    shard.Identity
-	Leaf   *x509.Certificate // its own
+	Leaf   *x509.Certificate // this process's certificate
 	trust  Trust
 	server *tls.Config
 	client *tls.Config
 }
 
-// Source is where the newest credentials are had. The zero value has none: then there is no TLS.
+// Source provides the most recently loaded credentials. The zero value means that TLS is off.
 type Source struct {
-	cell chan Credentials // always has one element
-	held chan held
+	current *atomic.Pointer[Credentials]
+	events  chan connEvent
 }
 
-// On tells whether there are credentials.
-func (s Source) On() bool { return s.cell != nil }
+// On reports whether TLS is enabled.
+func (s Source) On() bool { return s.current != nil }
 
-// Now returns the newest credentials.
-func (s Source) Now() Credentials {
-	c := <-s.cell
-	s.cell <- c
-	return c
-}
+// Now returns the current credentials. TLS must be enabled.
+func (s Source) Now() Credentials { return *s.current.Load() }
 
-// Start reads the credentials that settings name for a process, and starts the loop that reads them anew when the files
-// change; who with an empty name may have any. Without settings there are none. Errors: ErrFiles, ErrCertificate.
-func Start(set Settings, who shard.Identity, log *slog.Logger) (Source, error) {
-	if set == (Settings{Insecure: set.Insecure}) {
+// Start loads the credentials named in settings, and starts a goroutine that reloads them when the files change. The
+// certificate must have the identity want; an empty want.Name matches any name. If settings name no files, Start
+// returns the zero Source. Errors wrap ErrFiles or ErrCertificate.
+func Start(settings Settings, want shard.Identity, log *slog.Logger) (Source, error) {
+	if settings == (Settings{Insecure: settings.Insecure}) {
 		return Source{}, nil
 	}
-	l := loading{set: set, who: who}
-	for _, stage := range loadStages {
-		if l = stage(l); l.err != nil {
-			return Source{}, l.err
-		}
+
+	paths, err := resolvePaths(settings)
+	if err != nil {
+		return Source{}, err
 	}
-	s := Source{make(chan Credentials, 1), make(chan held, 64)}
-	s.cell <- l.next
-	go watch(s, l, log)
+	files, err := readFiles(paths)
+	if err != nil {
+		return Source{}, err
+	}
+	trust, err := parseTrust(paths, files)
+	if err != nil {
+		return Source{}, err
+	}
+	credentials, err := parseCredentials(paths, files, trust, want)
+	if err != nil {
+		return Source{}, err
+	}
+
+	s := Source{current: &atomic.Pointer[Credentials]{}, events: make(chan connEvent, 64)}
+	s.current.Store(&credentials)
+	go watch(s, paths, want, files, log)
 	return s, nil
 }
 
-// watch is the loop that reads the files anew, knows the connections that stand by certificates, and closes those that
-// no longer hold. Files count when two looks in a row find the same, as one may find what is still being written, such
-// as some of the authorities. Those that cannot be used, or do not fit each other, change nothing.
-func watch(s Source, was loading, log *slog.Logger) {
-	now, open, refused := was.next, map[Conn][]*x509.Certificate{}, ""
-	ticks, said, seen := time.NewTicker(readEvery), time.Time{}, was.text
+// watch reloads the credentials when the files differ from those loaded. If the new files are unusable, the current
+// credentials stay in effect. It also tracks the open connections, and closes those whose peer certificate is no longer
+// valid.
+func watch(s Source, paths Settings, want shard.Identity, loaded contents, log *slog.Logger) {
+	conns := map[Conn][]*x509.Certificate{}
+	previous := loaded // what the previous poll read
+	lastError := ""    // so that a persistent error is logged only once
+	var expiryLogged time.Time
+	ticker := time.NewTicker(pollInterval)
+
 	for {
-		if time.Since(said) > sayEvery {
-			said = time.Now()
-			sayExpiry(now, log)
+		if time.Since(expiryLogged) > expiryLogInterval {
+			expiryLogged = time.Now()
+			logExpiry(s.Now(), log)
 		}
+
 		select {
-		case h := <-s.held:
-			if open[h.conn] = h.chain; h.chain == nil {
-				delete(open, h.conn)
+		case event := <-s.events:
+			if event.chain == nil {
+				delete(conns, event.conn)
+			} else {
+				conns[event.conn] = event.chain
 			}
 			continue
-		case <-ticks.C:
+		case <-ticker.C:
 		}
-		l := loading{set: was.set, who: was.who, was: was.text, seen: seen}
-		for _, stage := range loadStages {
-			if l.err == nil {
-				l = stage(l)
-			}
+
+		files, err := readFiles(paths)
+		if err == nil {
+			err = checkSettled(files, loaded, previous)
 		}
-		seen = l.text
+		previous = files
+
+		var next Credentials
+		if err == nil {
+			next.trust, err = parseTrust(paths, files)
+		}
+		if err == nil {
+			next, err = parseCredentials(paths, files, next.trust, want)
+		}
+
 		switch {
-		case l.err == nil:
-			<-s.cell
-			s.cell <- l.next
-			now, was, said = l.next, l, time.Time{}
-			refused = ""
-			log.Info("certificates were read anew", "file", was.set.TLSCert)
-		case errors.Is(l.err, errSame):
-			refused = ""
-		case errors.Is(l.err, errChanging):
-		case l.err.Error() != refused:
-			refused = l.err.Error()
-			log.Error("the certificate files cannot be used; those read before still count", "error", l.err)
+		case err == nil:
+			s.current.Store(&next)
+			loaded = files
+			expiryLogged = time.Time{}
+			lastError = ""
+			log.Info("reloaded TLS certificates", "file", paths.TLSCert)
+		case errors.Is(err, errUnchanged):
+			lastError = ""
+		case errors.Is(err, errChanging):
+		case err.Error() != lastError:
+			lastError = err.Error()
+			log.Error("cannot reload TLS certificates; keeping the previous ones", "error", err)
 		}
-		closeRefused(now.trust, open, l.err == nil, log)
+
+		closeInvalid(s.Now().trust, conns, err == nil, log)
 	}
 }
 
-// sayExpiry says in the log for how long the process's own certificate holds.
-func sayExpiry(now Credentials, log *slog.Logger) {
-	level, left := slog.LevelInfo, time.Until(now.Leaf.NotAfter)
-	if left < soon {
+// The reasons for which a poll skips reloading.
+var (
+	errUnchanged = errors.New("files are unchanged")
+	errChanging  = errors.New("files are still being written")
+)
+
+// checkSettled returns nil if files should be loaded: they differ from those loaded, and the previous poll read the same
+// bytes. A single poll may catch a half-written file, such as a CA bundle that lacks some of its certificates.
+func checkSettled(files, loaded, previous contents) error {
+	switch {
+	case equalContents(files, loaded):
+		return errUnchanged
+	case !equalContents(files, previous):
+		return errChanging
+	}
+	return nil
+}
+
+// logExpiry logs when this process's certificate expires.
+func logExpiry(c Credentials, log *slog.Logger) {
+	left := time.Until(c.Leaf.NotAfter)
+	level := slog.LevelInfo
+	if left < expiryWarning {
 		level = slog.LevelWarn
 	}
-	log.Log(context.Background(), level, "this process's certificate", "of", now.Who.String(), "serial",
-		now.Leaf.SerialNumber.Text(16), "days left", int(left/(24*time.Hour)), "expires", now.Leaf.NotAfter.UTC())
+
+	log.Log(context.Background(), level, "TLS certificate expiry", "of", c.Who.String(),
+		"serial", c.Leaf.SerialNumber.Text(16), "days left", int(left/(24*time.Hour)), "expires", c.Leaf.NotAfter.UTC())
 }
 
-// closeRefused closes the connections whose certificates do not hold any more. They are looked at when the files have
-// changed, and when one expires.
-func closeRefused(t Trust, open map[Conn][]*x509.Certificate, changed bool, log *slog.Logger) {
-	for conn, chain := range open {
+// closeInvalid closes the connections whose peer certificate is no longer valid. After a reload it verifies all of them,
+// otherwise only those that have expired.
+func closeInvalid(t Trust, conns map[Conn][]*x509.Certificate, reloaded bool, log *slog.Logger) {
+	for conn, chain := range conns {
 		now := time.Now()
-		if !changed && now.Before(chain[0].NotAfter) {
+		if !reloaded && now.Before(chain[0].NotAfter) {
 			continue
 		}
+
 		if _, err := Judge(t, chain, now); err != nil {
-			log.Warn("a connection is closed whose certificate does not hold any more", "remote",
-				conn.RemoteAddr().String(), "error", err)
-			delete(open, conn)
-			conn.NetConn().Close() // its owner hears of it, and closes the rest
+			log.Warn("closing connection: peer certificate is no longer valid",
+				"remote", conn.RemoteAddr().String(), "error", err)
+			delete(conns, conn)
+			conn.NetConn().Close() // the connection's owner gets an I/O error and cleans up
 		}
 	}
 }

@@ -13,155 +13,139 @@ import (
 	"tandem/wire/proc"
 )
 
-// readBuffer is how many bytes of a connection are read ahead.
-const readBuffer = 64 << 10
+const readBufferSize = 64 << 10
 
-// Conn is a connection to a node that has welcomed this process, or with Err why there is none: then nothing is open,
-// and nothing else is to be used.
+// Conn is the result of dialing a node. If Err is set, nothing is open and the other fields are zero.
 type Conn struct {
-	Raw    net.Conn        // without deadlines
-	In     *bufio.Reader   // reads Raw; what follows the welcome may be in it already
-	Codec  wire.Codec      // of the version that was agreed on
-	Mine   shard.Greeting  // what this process said
-	Theirs shard.Greeting  // what the node said, with the Founders of its cluster
-	Known  wire.StoreStart // the newest start of this process's store that the node knows; zero for none
-	Offset int64           // at least so many ns is the node's boot-time clock ahead of this machine's
+	Raw    net.Conn        // has no deadlines set
+	In     *bufio.Reader   // reads Raw; may already hold frames that follow the welcome
+	Codec  wire.Codec      // for the negotiated version
+	Mine   shard.Greeting  // this process's greeting
+	Theirs shard.Greeting  // the node's greeting, including its cluster's Founders
+	Known  wire.StoreStart // the latest start of this process's store known to the node; zero if none
+	Offset int64           // lower bound, in ns, on how far the node's boot-time clock is ahead of this machine's
 	Err    error
 }
 
-// dial is what the stages of a dial know so far.
-type dial struct {
-	names    proc.Names
-	patience time.Duration
-	mine     func() shard.Greeting
-	expected string
-	certs    certs.Source // without TLS there is nothing in it
-	address  string       // which names gave
-	conn     Conn         // its Err ends the dial
-	codec    wire.Codec   // of the greeting
-	answer   wire.Message // to the hello
-}
-
-// dialStages are a dial. The list never changes.
-var dialStages = [...]func(dial) dial{connect, meetNode, sayHello, awaitAnswer, checkWelcome}
-
-// Dial dials a node, greets it, waits for its welcome and returns the connection, or why there is none.
+// Dial connects to the node called nodeName and performs the handshake, over mutual TLS if source is enabled.
 //
-// It dials the address that names gives, and tells names what came of it. patience holds for the look-up, again for the
-// connection, and again for the welcome. mine is asked for this process's greeting when the connection stands, so that
-// it says what is known by then. expected is the name that the settings give to the node.
-// With credentials in source both sides show their certificates first, by TLS.
+// It gets the address from names and reports the result back to it. timeout applies separately to each step: the DNS
+// lookup, the TCP connection, the TLS handshake, and hello and welcome. greeting is called only once the connection is
+// established, so that its result is current.
 //
-// Errors: proc.ErrName while no address is known; MisfitError if the two do not fit, or the node refuses this process
-// or answers no welcome; wire.ErrFrame, wire.ErrChecksum; those of net and io.
-func Dial(names proc.Names, patience time.Duration, mine func() shard.Greeting, expected string,
+// Conn.Err is proc.ErrName if no address is known yet, and a MisfitError if either side rejects the other or the
+// response is not a welcome. It may also be wire.ErrFrame, wire.ErrChecksum or an I/O error.
+func Dial(names proc.Names, timeout time.Duration, greeting func() shard.Greeting, nodeName string,
 	source certs.Source) Conn {
-	d := advance(dial{names: names, patience: patience, mine: mine, expected: expected, certs: source}, dialStages[:])
-	names.Tell(d.address, d.conn.Err)
-	return d.conn
-}
-
-// Reach is Dial for who speaks lines of text: nobody greets, and names are told nothing, as only a welcome shows that
-// the right node has answered. Of the connection there are only Raw and In.
-func Reach(names proc.Names, patience time.Duration, expected string, source certs.Source) Conn {
-	return advance(dial{names: names, patience: patience, expected: expected, certs: source}, dialStages[:2]).conn
-}
-
-// advance takes a dial through stages. One that fails leaves nothing open.
-func advance(d dial, stages []func(dial) dial) dial {
-	for _, stage := range stages {
-		if d.conn.Err == nil {
-			d = stage(d)
-		}
-	}
-	if d.conn.Err == nil {
-		_ = d.conn.Raw.SetDeadline(time.Time{})
-		return d
-	}
-	if d.conn.Raw != nil {
-		d.conn.Raw.Close()
-	}
-	d.conn = Conn{Err: d.conn.Err}
-	return d
-}
-
-// connect makes a connection to the next address of the node.
-func connect(d dial) dial {
-	if d.address, d.conn.Err = d.names.Next(d.patience); d.conn.Err != nil {
-		return d
-	}
-	raw, err := net.DialTimeout("tcp", d.address, d.patience)
+	address, err := names.Next(timeout)
 	if err != nil {
-		d.conn.Err = err
-		return d
+		return Conn{Err: err}
 	}
-	if d.certs.On() {
-		raw = certs.Call(d.certs, raw)
+
+	raw, err := connect(address, timeout, nodeName, source)
+	if err != nil {
+		names.Tell(address, err)
+		return Conn{Err: err}
 	}
-	d.conn.Raw, d.conn.In = raw, bufio.NewReaderSize(raw, readBuffer)
-	return d
+
+	conn, err := handshake(raw, timeout, greeting(), nodeName)
+	names.Tell(address, err)
+	if err != nil {
+		raw.Close()
+		return Conn{Err: err}
+	}
+	return conn
 }
 
-// meetNode does TLS's handshake, where there are credentials, and looks whether the node is the one that was dialled.
-// One that is refused is told why.
-func meetNode(d dial) dial {
-	conn, secured := d.conn.Raw.(certs.Conn)
-	if !secured {
-		return d
+// Reach connects to a node for text commands. It is like Dial, but sends no hello and sets only Raw and In. It reports
+// nothing to names, because only a welcome proves that the right node is at an address.
+func Reach(names proc.Names, timeout time.Duration, nodeName string, source certs.Source) Conn {
+	address, err := names.Next(timeout)
+	if err != nil {
+		return Conn{Err: err}
 	}
-	_ = conn.SetDeadline(time.Now().Add(d.patience))
-	who, err := certs.Meet(conn)
-	mine := d.certs.Now().Who
-	text := shard.Unentitled(who, mine.Cluster, shard.RoleNode, d.expected)
+
+	raw, err := connect(address, timeout, nodeName, source)
+	if err != nil {
+		return Conn{Err: err}
+	}
+	return Conn{Raw: raw, In: bufio.NewReaderSize(raw, readBufferSize)}
+}
+
+// connect opens a TCP connection and, if source is enabled, secures it with TLS.
+func connect(address string, timeout time.Duration, nodeName string, source certs.Source) (net.Conn, error) {
+	raw, err := net.DialTimeout("tcp", address, timeout)
+	if err != nil || !source.On() {
+		return raw, err
+	}
+
+	conn := certs.Call(source, raw)
+	_ = conn.SetDeadline(time.Now().Add(timeout))
+	if err := authenticate(conn, source.Now().Who, nodeName); err != nil {
+		conn.Close()
+		return nil, err
+	}
+
+	_ = conn.SetDeadline(time.Time{})
+	return conn, nil
+}
+
+// authenticate performs the TLS handshake and checks that the peer's certificate belongs to the node called nodeName in
+// this process's cluster. If it rejects the certificate, it sends the peer the reason.
+func authenticate(conn certs.Conn, self shard.Identity, nodeName string) error {
+	identity, err := certs.Meet(conn)
+
+	var reason string
 	switch {
 	case errors.Is(err, certs.ErrPlain):
-		text = fmt.Sprintf("%s does not speak TLS, and this process does (--certs)", d.expected)
+		text := fmt.Sprintf("%s does not use TLS, but this process does (--certs)", nodeName)
+		return MisfitError{In: shard.OtherCertificate, Text: text}
 	case errors.Is(err, certs.ErrCertificate):
-		text = err.Error()
+		reason = err.Error()
 	case err != nil:
-		d.conn.Err = err
-		return d
-	case text == "":
-		return d
+		return err
+	default:
+		reason = shard.Unentitled(identity, self.Cluster, shard.RoleNode, nodeName)
 	}
-	d.conn.Err = MisfitError{shard.OtherCertificate, text, false}
-	if !errors.Is(err, certs.ErrPlain) {
-		_, _ = conn.Write(wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Error, Code: wire.WrongCertificate,
-			Text: mine.String() + " refuses " + text}))
+	if reason == "" {
+		return nil
 	}
-	return d
+
+	rejection := &wire.Message{Kind: wire.Error, Code: wire.WrongCertificate, Text: self.String() + " refuses " + reason}
+	_, _ = conn.Write(wire.NewCodec().AppendFrame(nil, rejection))
+	return MisfitError{In: shard.OtherCertificate, Text: reason}
 }
 
-// sayHello sends this process's greeting, and sets the time for it and the answer.
-func sayHello(d dial) dial {
-	d.conn.Mine, d.codec = d.mine(), wire.NewCodec()
-	hello := d.codec.AppendFrame(nil, &wire.Message{Kind: wire.Hello, ID: 1, Greeting: Say(d.conn.Mine)})
-	_ = d.conn.Raw.SetDeadline(time.Now().Add(d.patience))
-	_, d.conn.Err = d.conn.Raw.Write(hello)
-	return d
-}
+// handshake sends hello, reads the welcome and checks that the two greetings are compatible. It treats any other
+// response as a rejection.
+func handshake(raw net.Conn, timeout time.Duration, mine shard.Greeting, nodeName string) (Conn, error) {
+	codec := wire.NewCodec()
+	hello := codec.AppendFrame(nil, &wire.Message{Kind: wire.Hello, ID: 1, Greeting: Say(mine)})
+	_ = raw.SetDeadline(time.Now().Add(timeout))
+	if _, err := raw.Write(hello); err != nil {
+		return Conn{}, err
+	}
 
-// awaitAnswer reads the frame that answers the hello.
-func awaitAnswer(d dial) dial {
-	body, err := wire.ReadFrame(d.conn.In, nil)
-	if err == nil {
-		err = d.codec.Decode(&d.answer, body)
+	in := bufio.NewReaderSize(raw, readBufferSize)
+	body, err := wire.ReadFrame(in, nil)
+	if err != nil {
+		return Conn{}, err
 	}
-	d.conn.Err = err
-	return d
-}
+	var response wire.Message
+	if err := codec.Decode(&response, body); err != nil {
+		return Conn{}, err
+	}
+	if response.Kind != wire.Welcome {
+		return Conn{}, MisfitError{In: mismatches[response.Code], Text: response.Text, Refused: true}
+	}
 
-// checkWelcome takes what a welcome says, and looks whether the two fit. What is no welcome is a refusal.
-func checkWelcome(d dial) dial {
-	m := &d.answer
-	if m.Kind != wire.Welcome {
-		d.conn.Err = MisfitError{misfits[m.Code], m.Text, true}
-		return d
+	offset := response.Clock - proc.Clock()
+	theirs := Hear(&response)
+	if mismatch, text := shard.Fits(mine, theirs, nodeName); mismatch != "" {
+		return Conn{}, MisfitError{In: mismatch, Text: text}
 	}
-	d.conn.Theirs, d.conn.Known, d.conn.Offset = Hear(m), m.Known, m.Clock-proc.Clock()
-	d.conn.Codec, _ = d.codec.Agree(m.Greeting)
-	if misfit, text := shard.Fits(d.conn.Mine, d.conn.Theirs, d.expected); misfit != "" {
-		d.conn.Err = MisfitError{misfit, text, false}
-	}
-	return d
+
+	codec, _ = codec.Agree(response.Greeting) // Fits has checked the versions
+	_ = raw.SetDeadline(time.Time{})
+	return Conn{Raw: raw, In: in, Codec: codec, Mine: mine, Theirs: theirs, Known: response.Known, Offset: offset}, nil
 }

@@ -44,12 +44,12 @@ func TestEachMisfitHasACode(t *testing.T) {
 		shard.OtherShards: wire.WrongShards, shard.OtherLease: wire.WrongLease, shard.OtherName: wire.WrongName,
 		shard.OtherStore: wire.WrongStore, shard.OtherCertificate: wire.WrongCertificate}
 	for misfit, code := range all {
-		if got := CodeOf(misfit); got != code || misfits[got] != misfit {
-			t.Errorf("%s: code %d, which stands for %q", misfit, got, misfits[got])
+		if got := CodeOf(misfit); got != code || mismatches[got] != misfit {
+			t.Errorf("%s: code %d, which stands for %q", misfit, got, mismatches[got])
 		}
 	}
-	if len(misfits) != len(all) {
-		t.Errorf("%d codes for %d misfits", len(misfits), len(all))
+	if len(mismatches) != len(all) {
+		t.Errorf("%d codes for %d misfits", len(mismatches), len(all))
 	}
 	if CodeOf("") != wire.BadRequest {
 		t.Errorf("no misfit: %d", CodeOf(""))

@@ -5,37 +5,44 @@ import (
 	"runtime/debug"
 )
 
-// version is the version that this source is on the way to.
+// version is the next release.
 const version = "v0.1.0-dev"
 
-// What only whoever builds a program knows; the linker sets it (-X tandem/wire/proc.commit=…), "" if it is not told.
+// The linker sets these, as in -X tandem/wire/proc.commit=…. They are empty otherwise.
 var (
-	commit  string // of the source
-	rocksDB string // the version of RocksDB that a node is linked with
+	commit  string
+	rocksDB string // the RocksDB version that the node is linked with
 )
 
-// BuildLabels says which program this is, as the labels of a metric.
+// BuildLabels describes this binary as metric labels.
 func BuildLabels(program string) map[string]string {
-	return map[string]string{"program": program, "version": version, "commit": commit, "go": runtime.Version(),
-		"rocksdb": rocksDB}
+	return map[string]string{
+		"program": program,
+		"version": version,
+		"commit":  commit,
+		"go":      runtime.Version(),
+		"rocksdb": rocksDB,
+	}
 }
 
-// Build says which program this is, for people: Tandem's version, the commit if the build knows it, the version of Go,
-// and that of RocksDB if the build told it.
+// Build describes this binary for people: the versions of Tandem and Go and, if known, the commit and RocksDB version.
 func Build() string {
-	text, at, modified := version, commit, ""
-	if info, known := debug.ReadBuildInfo(); known {
+	revision := commit
+	modified := ""
+	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, s := range info.Settings {
 			switch {
-			case s.Key == "vcs.revision" && at == "":
-				at = s.Value[:min(len(s.Value), 12)]
+			case s.Key == "vcs.revision" && revision == "":
+				revision = s.Value[:min(len(s.Value), 12)]
 			case s.Key == "vcs.modified" && s.Value == "true":
 				modified = " modified"
 			}
 		}
 	}
-	if at != "" {
-		text += " " + at + modified
+
+	text := version
+	if revision != "" {
+		text += " " + revision + modified
 	}
 	text += " " + runtime.Version()
 	if rocksDB != "" {

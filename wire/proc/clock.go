@@ -2,8 +2,8 @@ package proc
 
 import "time"
 
-// UntilBeat returns how long after now on the clock that is next a multiple of every. Loops that beat by it ring
-// together, so that an idle process wakes once for all of them.
-func UntilBeat(now int64, every time.Duration) time.Duration {
-	return every - time.Duration(now)%every
+// UntilBeat returns the time from now until the clock next reaches a multiple of interval. Loops that schedule their
+// ticks this way fire together, so an idle process wakes up once for all of them.
+func UntilBeat(now int64, interval time.Duration) time.Duration {
+	return interval - time.Duration(now)%interval
 }

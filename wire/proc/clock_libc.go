@@ -12,12 +12,13 @@ package proc
 // #cgo nocallback boot_time
 import "C"
 
-// Clock returns ns on the boot-time clock, which goes on while the machine sleeps and is never set. It is asked several
-// times a request; the C library reads it without a system call, which takes a seventh of the time.
+// Clock returns nanoseconds on the boot-time clock, which is monotonic and keeps running while the machine is suspended.
+// It is called several times per request, so it uses the C library, which avoids a system call and is seven times as
+// fast.
 func Clock() int64 {
 	now := int64(C.boot_time())
 	if now < 0 {
-		panic("proc: no boot-time clock")
+		panic("proc: read CLOCK_BOOTTIME: clock_gettime failed")
 	}
 	return now
 }

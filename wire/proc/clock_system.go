@@ -4,11 +4,11 @@ package proc
 
 import "golang.org/x/sys/unix"
 
-// Clock returns ns on the boot-time clock, which goes on while the machine sleeps and is never set.
+// Clock returns nanoseconds on the boot-time clock, which is monotonic and keeps running while the machine is suspended.
 func Clock() int64 {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
-		panic("proc: no boot-time clock: " + err.Error())
+		panic("proc: read CLOCK_BOOTTIME: " + err.Error())
 	}
 	return t.Nano()
 }

@@ -19,140 +19,161 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// FileSettings are the flags for settings that are in a file. A program that has them needs ReadFile among its options.
+// FileSettings are the flags for a configuration file. A program that embeds them must pass ReadFile to kong.
 type FileSettings struct {
-	Config      kong.ConfigFlag `help:"File of settings in YAML: what follows the dashes of a flag, a colon and the value. Flags and the environment go before it. SIGHUP has it read anew." placeholder:"FILE"`
-	PrintConfig printFlag       `name:"print-config" help:"Print the settings as such a file, and exit." env:"-"`
+	Config      kong.ConfigFlag `help:"YAML configuration file, with flag names as keys. Flags and environment variables override it. Reloaded on SIGHUP." placeholder:"FILE"`
+	PrintConfig printFlag       `name:"print-config" help:"Print the effective settings as a configuration file and exit." env:"-"`
 }
 
-// ReadFile is how --config is read. What it names that is no setting is refused by name.
-func ReadFile() kong.Option { return kong.Configuration(readFile) }
+// ReadFile returns the kong option that loads the --config file. Unknown keys are errors.
+func ReadFile() kong.Option { return kong.Configuration(loadConfigFile) }
 
-// isSetting tells whether a flag is one that a file may have: not an order, nor the file itself.
+// isSetting reports whether a flag may appear in a configuration file. Actions such as --help, which have no environment
+// variable, may not, and neither may --config itself.
 func isSetting(flag *kong.Flag) bool { return len(flag.Envs) > 0 && flag.Name != "config" }
 
-// fileValues are the settings that a file has, by their flags.
-type fileValues struct {
-	name   string
-	values map[string]any
+// configFile is a parsed configuration file. It implements kong.Resolver.
+type configFile struct {
+	path   string
+	values map[string]any // by flag name
 }
 
-// laterDocument matches YAML in which a document begins behind another one, which would be passed over.
-var laterDocument = regexp.MustCompile(`(?m)^[^#%\s].*\n(.*\n)*---(\s|$)`)
+// secondDocument matches YAML with more than one document. The parser would silently ignore all but the first.
+var secondDocument = regexp.MustCompile(`(?m)^[^#%\s].*\n(.*\n)*---(\s|$)`)
 
-// readFile reads a file of settings.
-func readFile(r io.Reader) (kong.Resolver, error) {
-	f := fileValues{name: "the file of --config"}
-	if named, ok := r.(*os.File); ok {
-		f.name = named.Name()
-		if info, err := named.Stat(); err != nil || !info.Mode().IsRegular() {
-			return nil, fmt.Errorf("--config: expected a file, as it is read again and again; %s is none", f.name)
+func loadConfigFile(r io.Reader) (kong.Resolver, error) {
+	path := "--config file"
+	if file, ok := r.(*os.File); ok {
+		path = file.Name()
+		if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() {
+			return nil, fmt.Errorf("--config: %s is not a regular file, so it could not be reloaded", path)
 		}
 	}
-	text, err := io.ReadAll(r)
-	if err == nil && laterDocument.Match(text) {
-		err = errors.New("a line with --- begins another document")
-	}
-	if err == nil {
-		text, err = yaml.YAMLToJSONStrict(text)
-	}
-	if err == nil {
-		dec := json.NewDecoder(bytes.NewReader(text))
-		dec.UseNumber() // a number is read as a flag has it, or refused
-		err = dec.Decode(&f.values)
-	}
+
+	values, err := parseYAML(r)
 	if err != nil {
-		return nil, fmt.Errorf("%s: expected settings, as in \"listen: 127.0.0.1:7400\", one a line: %w", f.name, err)
+		return nil, fmt.Errorf("%s: expected settings, one per line, such as \"listen: 127.0.0.1:7400\": %w", path, err)
 	}
-	return f, nil
+	return configFile{path, values}, nil
 }
 
-// Validate refuses what is no setting, one without a value, and a number where text is expected: of 1.10 YAML leaves
-// 1.1, and of 010 it makes 8.
-func (f fileValues) Validate(app *kong.Application) error {
+// parseYAML parses a single YAML mapping. It returns numbers as json.Number, so that the flag's own parser checks them.
+func parseYAML(r io.Reader) (map[string]any, error) {
+	text, err := io.ReadAll(r)
+	if err != nil {
+		return nil, err
+	}
+	if secondDocument.Match(text) {
+		return nil, errors.New("a --- line starts another document, but only one is allowed")
+	}
+
+	text, err = yaml.YAMLToJSONStrict(text)
+	if err != nil {
+		return nil, err
+	}
+
+	var values map[string]any
+	dec := json.NewDecoder(bytes.NewReader(text))
+	dec.UseNumber()
+	err = dec.Decode(&values)
+	return values, err
+}
+
+// Validate rejects unknown keys, keys without a value, and numbers given for string settings. YAML would silently turn
+// 1.10 into 1.1 and 010 into 8.
+func (f configFile) Validate(app *kong.Application) error {
 	for name, value := range f.values {
-		at := slices.IndexFunc(app.Flags, func(flag *kong.Flag) bool { return flag.Name == name && isSetting(flag) })
-		if at < 0 {
-			return fmt.Errorf("%s: %q is no setting that a file may have; --print-config names them", f.name, name)
+		i := slices.IndexFunc(app.Flags, func(flag *kong.Flag) bool { return flag.Name == name && isSetting(flag) })
+		if i < 0 {
+			return fmt.Errorf("%s: unknown setting %q; --print-config lists the valid ones", f.path, name)
 		}
+
 		_, isNumber := value.(json.Number)
 		switch {
 		case value == nil:
-			return fmt.Errorf("%s: %q has no value", f.name, name)
-		case isNumber && app.Flags[at].Target.Kind() == reflect.String:
-			return fmt.Errorf("%s: %q: expected text, which has quotes if it looks like a number", f.name, name)
+			return fmt.Errorf("%s: %q has no value", f.path, name)
+		case isNumber && app.Flags[i].Target.Kind() == reflect.String:
+			return fmt.Errorf("%s: %q: expected a string, found a number; put it in quotes", f.path, name)
 		}
 	}
 	return nil
 }
 
-// Resolve returns the value that the file has for a flag, nil if it has none or the environment goes before it.
-func (f fileValues) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
+// Resolve returns the file's value for a flag, or nil if the file has none or an environment variable overrides it.
+func (f configFile) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
 	for _, name := range flag.Envs {
-		if _, set := os.LookupEnv(name); set {
+		if _, ok := os.LookupEnv(name); ok {
 			return nil, nil
 		}
 	}
+
 	switch value := f.values[flag.Name].(type) {
 	case json.Number:
 		return value.String(), nil
 	case []any:
-		if len(value) == 0 { // as without it
+		if len(value) == 0 { // an empty list is the same as no value
 			return nil, nil
 		}
 	}
 	return f.values[flag.Name], nil
 }
 
-// printFlag is a flag that prints the settings and ends the program.
+// printFlag implements --print-config.
 type printFlag bool
 
-// AfterApply does it, when all settings are read.
+// AfterApply prints the settings and exits. Kong calls it once all values are resolved.
 func (p printFlag) AfterApply(k *kong.Kong) error {
 	if !p {
 		return nil
 	}
+
 	for _, flag := range k.Model.Flags {
 		if !isSetting(flag) || flag.Hidden {
 			continue
 		}
+
 		value := flag.Target.Interface()
-		if span, ok := value.(time.Duration); ok {
-			value = span.String()
+		if duration, ok := value.(time.Duration); ok {
+			value = duration.String()
 		}
-		text := strings.Builder{}
-		enc := json.NewEncoder(&text) // JSON is YAML, too
+
+		var text strings.Builder
+		enc := json.NewEncoder(&text) // JSON values are valid YAML
 		enc.SetEscapeHTML(false)
 		if err := enc.Encode(value); err != nil {
 			return err
 		}
 		fmt.Fprintf(k.Stdout, "%s: %s", flag.Name, strings.Replace(text.String(), "null\n", "[]\n", 1))
 	}
+
 	k.Exit(0)
 	return nil
 }
 
-// Reloads returns where it is heard that the settings are to be read anew. Before it is called SIGHUP ends the process.
+// Reloads returns a channel that receives SIGHUP, the request to reload the settings. Until Reloads is called, SIGHUP
+// terminates the process.
 func Reloads() <-chan os.Signal {
-	asked := make(chan os.Signal, 1)
-	signal.Notify(asked, syscall.SIGHUP)
-	return asked
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGHUP)
+	return signals
 }
 
-// Renew tells which settings differ between those that a program runs with and those that it has read anew, by their
-// flags: those that it can take while it runs, which live names, and those that it cannot. The latter it puts back in
-// next to what they are, so that next is what the program runs with from then on.
-func Renew(now, next *kong.Application, live []string) (taken, waiting []string) {
+// Renew compares reloaded settings with the current ones and returns the names of the flags that changed. Those listed
+// in reloadable are applied. The others need a restart, so Renew resets them in next to their current values. Afterwards
+// next holds the settings in effect.
+func Renew(current, next *kong.Application, reloadable []string) (applied, needRestart []string) {
 	for i, flag := range next.Flags {
-		was := now.Flags[i]
-		switch {
-		case reflect.DeepEqual(was.Target.Interface(), flag.Target.Interface()):
-		case slices.Contains(live, flag.Name):
-			taken = append(taken, flag.Name)
-		default:
-			waiting = append(waiting, flag.Name)
-			flag.Target.Set(was.Target)
+		old := current.Flags[i]
+		if reflect.DeepEqual(old.Target.Interface(), flag.Target.Interface()) {
+			continue
+		}
+
+		if slices.Contains(reloadable, flag.Name) {
+			applied = append(applied, flag.Name)
+		} else {
+			needRestart = append(needRestart, flag.Name)
+			flag.Target.Set(old.Target)
 		}
 	}
-	return taken, waiting
+	return applied, needRestart
 }

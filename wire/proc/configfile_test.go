@@ -68,16 +68,16 @@ func TestSettingsOfAFile(t *testing.T) {
 // TestWrongFilesAreRefusedByName, with the file and with what is wrong in it.
 func TestWrongFilesAreRefusedByName(t *testing.T) {
 	for text, want := range map[string]string{
-		"nmae: a": `"nmae" is no setting`, "ask: true": `"ask" is no setting`, "config: x": `"config" is no setting`,
+		"nmae: a": `unknown setting "nmae"`, "ask: true": `unknown setting "ask"`, "config: x": `unknown setting "config"`,
 		"- a": "expected settings", "name: a\nname: b": "already set", "size: 1.5": "--size", "wait: 3": "--wait", "size: [1]": "--size",
-		"size: 1\n---\nsize: 2": "another document", "name:": `"name" has no value`, "name: 1.10": `"name": expected text`,
+		"size: 1\n---\nsize: 2": "another document", "name:": `"name" has no value`, "name: 1.10": `"name": expected a string`,
 	} {
 		path := write(t, text)
 		if _, _, _, err := read(t, "--config", path); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: expected %s, found %v", text, want, err)
 		}
 	}
-	if _, _, _, err := read(t, "--config", "/dev/null"); err == nil || !strings.Contains(err.Error(), "/dev/null is none") {
+	if _, _, _, err := read(t, "--config", "/dev/null"); err == nil || !strings.Contains(err.Error(), "/dev/null is not a regular file") {
 		t.Errorf("what is no file: %v", err)
 	}
 	if _, _, _, err := read(t, "--config", "/nowhere/x.yaml"); err == nil || !strings.Contains(err.Error(), "/nowhere/x.yaml") {

@@ -6,8 +6,8 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-// MemoryLimit returns the memory limit in bytes of this process's cgroup (v1 or v2) and its parents. Without a limit
-// that can be read it returns math.MaxInt64. Go's runtime follows a cgroup's CPU quota, but not its memory limit.
+// MemoryLimit returns the memory limit in bytes of this process's cgroup (v1 or v2) and its parents. If no limit can
+// be read, it returns math.MaxInt64. Go's runtime follows a cgroup's CPU quota, but not its memory limit.
 func MemoryLimit() int64 {
 	limit, err := memlimit.FromCgroup()
 	if err != nil {
@@ -17,9 +17,9 @@ func MemoryLimit() int64 {
 	return int64(min(limit, math.MaxInt64))
 }
 
-// fitHeap lowers the wanted heap limit so that the heap and offHeap bytes beside it stay within a memory limit.
+// fitHeap lowers the wanted heap limit so that the heap plus offHeap bytes stay within a memory limit.
 func fitHeap(wanted, offHeap, limit int64) int64 {
-	// The last tenth is for what neither counts: the binary, C stacks and socket buffers.
+	// Reserve a tenth for other memory: the binary, C stacks and socket buffers.
 	room := limit - limit/10 - offHeap
 
 	// offHeap is an upper bound that a small database never reaches, and a heap limit near zero would only keep the

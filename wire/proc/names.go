@@ -9,128 +9,146 @@ import (
 	"time"
 )
 
-// ErrName is the class of a name that stands for no address, as far as is known.
+// ErrName means that no address is known for a host name.
 var ErrName = errors.New("no address")
 
-// Lookup returns the addresses that a name stands for.
+// Lookup resolves a host name to its addresses.
 type Lookup func(ctx context.Context, name string) ([]netip.Addr, error)
 
-// Names is where the addresses of one peer are asked for. A look-up has a time of its own, in the background; a dial
-// never waits for it once an address is known.
+// Names resolves the host name of one peer and chooses which of its addresses to dial. Lookups run in the background
+// with their own timeout, so a dial never waits for DNS once an address is known.
 type Names struct {
 	host, port string
 	lookup     Lookup
-	asks       chan chan<- choice
-	dials      chan dialled
+	requests   chan chan<- choice // nil if there is no name to resolve; host is then the whole address
+	dials      chan dialResult
 }
 
-// choice is the address to dial, or why there is none.
+// choice is the address to dial, or the reason why none is known.
 type choice struct {
-	at  netip.Addr
-	err error
+	addr netip.Addr
+	err  error
 }
 
-// dialled is what came of a dial.
-type dialled struct {
-	at  netip.Addr
-	err error
+type dialResult struct {
+	addr netip.Addr
+	err  error
 }
 
-// found is the outcome of a look-up.
-type found struct {
-	number int
-	addrs  []netip.Addr
-	err    error
+type lookupResult struct {
+	seq   int // lookups are numbered in the order in which they start
+	addrs []netip.Addr
+	err   error
 }
 
-// NewNames makes the channels for a peer at an address, host:port. RunNames answers them. What is no name is dialled as
-// it is.
+// NewNames returns the resolver for a peer's host:port. The caller must start RunNames for it. An address without a host
+// name is dialed unchanged.
 func NewNames(address string, lookup Lookup) Names {
 	host, port, err := net.SplitHostPort(address)
-	_, literal := netip.ParseAddr(host)
-	if err != nil || host == "" || literal == nil {
+	if err != nil || host == "" {
 		return Names{host: address}
 	}
-	return Names{host, port, lookup, make(chan chan<- choice), make(chan dialled)}
+	if _, err := netip.ParseAddr(host); err == nil {
+		return Names{host: address}
+	}
+
+	return Names{host: host, port: port, lookup: lookup, requests: make(chan chan<- choice), dials: make(chan dialResult)}
 }
 
-// AskNameServer is the look-up of processes. Each has a resolver of its own: those that share one wait for the same
-// question, which nobody can give up while a name server does not answer, although it would answer the next one. It is
-// Go's own, since that of the C library cannot be given up.
+// AskNameServer is the Lookup used in production.
+//
+// Each call has its own resolver. A shared one merges concurrent queries, so a new query would wait behind one that the
+// name server dropped, even though the server would now respond. It uses Go's resolver because the C library's cannot
+// be canceled.
 func AskNameServer(ctx context.Context, name string) ([]netip.Addr, error) {
 	resolver := net.Resolver{PreferGo: true, Dial: net.DefaultResolver.Dial}
 	return resolver.LookupNetIP(ctx, "ip", name)
 }
 
-// Next returns the address to dial next. While none is known it waits for one, at most for a time. Error: ErrName.
-func (n Names) Next(patience time.Duration) (string, error) {
-	if n.asks == nil {
+// Next returns the address to dial next. If none is known yet, it waits up to timeout. Errors wrap ErrName.
+func (n Names) Next(timeout time.Duration) (string, error) {
+	if n.requests == nil {
 		return n.host, nil
 	}
+
 	reply := make(chan choice, 1)
-	n.asks <- reply
+	n.requests <- reply
+
 	select {
 	case c := <-reply:
 		if c.err != nil {
 			return "", fmt.Errorf("%w: %w", ErrName, c.err)
 		}
-		return net.JoinHostPort(c.at.String(), n.port), nil
-	case <-time.After(patience):
+		return net.JoinHostPort(c.addr.String(), n.port), nil
+	case <-time.After(timeout):
 		return "", fmt.Errorf("%w: %s is being looked up", ErrName, n.host)
 	}
 }
 
-// Tell says what came of a dial to an address that Next has returned: nil only if the right peer answered there.
-func (n Names) Tell(address string, err error) {
+// Tell reports the result of dialing an address returned by Next. Pass nil only if the expected peer responded there.
+func (n Names) Tell(address string, dialErr error) {
+	if n.dials == nil {
+		return
+	}
+
 	host, _, _ := net.SplitHostPort(address)
-	at, bad := netip.ParseAddr(host)
-	if n.dials != nil && bad == nil {
-		n.dials <- dialled{at, err}
+	if addr, err := netip.ParseAddr(host); err == nil {
+		n.dials <- dialResult{addr, dialErr}
 	}
 }
 
-// RunNames is the loop that knows the addresses of a peer. It waits for no name server.
+// RunNames runs the loop that serves Next and Tell. The loop never blocks on DNS. If there is no name to resolve,
+// RunNames returns immediately.
 func RunNames(n Names) {
-	if n.asks == nil {
+	if n.requests == nil {
 		return
 	}
-	r, waiting, results := route{}, []chan<- choice(nil), make(chan found, lookupsMost)
-	ticks := time.NewTicker(refresh / 4)
-	defer ticks.Stop()
+
+	var r route
+	var waiting []chan<- choice
+	results := make(chan lookupResult, maxLookups)
+	ticker := time.NewTicker(refreshInterval / 4)
+	defer ticker.Stop()
+
 	for {
-		if now := time.Now(); due(r, now) {
-			r = begin(r, now)
-			go look(n, r.Begun, results)
+		now := time.Now()
+		if isLookupDue(r, now) {
+			r = startLookup(r, now)
+			go runLookup(n, r.Started, results)
 		}
-		if at, known := pick(r); known || r.Err != nil {
+
+		// Callers wait only until an address is known or a lookup has failed.
+		if addr, ok := nextAddr(r); ok || r.Err != nil {
+			c := choice{addr: addr}
+			if !ok {
+				c.err = r.Err
+			}
 			for _, reply := range waiting {
-				if known {
-					reply <- choice{at: at}
-				} else {
-					reply <- choice{err: r.Err}
-				}
+				reply <- c
 			}
 			waiting = nil
 		}
+
 		select {
-		case reply := <-n.asks:
+		case reply := <-n.requests:
 			waiting = append(waiting, reply)
-		case d := <-n.dials:
-			r = noteDial(r, d.at, d.err)
-		case f := <-results:
-			r = noteLookup(r, f.number, f.addrs, f.err)
-		case <-ticks.C:
+		case dial := <-n.dials:
+			r = recordDial(r, dial.addr, dial.err)
+		case result := <-results:
+			r = recordLookup(r, result.seq, result.addrs, result.err)
+		case <-ticker.C:
 		}
 	}
 }
 
-// look looks a name up once.
-func look(n Names, number int, out chan<- found) {
-	ctx, cancel := context.WithTimeout(context.Background(), lookupFor)
+// runLookup resolves the name once and sends the result.
+func runLookup(n Names, seq int, results chan<- lookupResult) {
+	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
+
 	addrs, err := n.lookup(ctx, n.host)
 	if err == nil && len(addrs) == 0 {
 		err = fmt.Errorf("%w: %s", ErrName, n.host)
 	}
-	out <- found{number, addrs, err}
+	results <- lookupResult{seq, addrs, err}
 }

@@ -7,58 +7,69 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
 
-// Output is where the lines of a log go. Who writes to it never waits for who reads the log: a line that cannot be kept
-// or written is dropped, counted, and reported when writing works again. Its zero value drops all without counting.
+// Output is a log writer that never blocks on the log's reader. A line that cannot be queued or written is dropped and
+// counted, and the count is logged once writes succeed again. The zero value discards everything without counting.
 type Output struct {
-	program string
-	lines   chan []byte
-	reports chan bool // whether what is dropped is reported as JSON
-	dropped chan chan<- uint64
-	idle    chan chan<- struct{}
-	form    chan string    // a cell: text or json
-	level   *slog.LevelVar // below which lines are left out
+	program     string
+	lines       chan []byte
+	jsonReports chan bool               // sets whether dropped lines are reported in JSON
+	dropCounts  chan chan<- uint64      // requests for the number of dropped lines
+	flushes     chan chan<- struct{}    // each channel is closed when the queue is empty
+	format      *atomic.Pointer[string] // "text" or "json"
+	level       *slog.LevelVar          // minimum level to log
 }
 
-// Start returns the way out for what a program has to say, which goes to standard error. What libraries write to Go's
-// own logs goes there, too.
+// Start returns the program's Output, which writes to standard error. It also becomes the destination of the default
+// slog and log loggers, which libraries use.
 func Start(program string) Output {
-	holdSignals()
+	ignoreWriteSignals()
+
 	o := OpenOutput(program, os.Stderr)
 	slog.SetDefault(slog.New(newHandler(o)))
 	return o
 }
 
-// SetReports has the lines that report what was dropped written as text, or as JSON.
-func SetReports(o Output, format string) { o.reports <- format == "json" }
+// SetReports sets the format, "text" or "json", of the warning about dropped lines.
+func SetReports(o Output, format string) { o.jsonReports <- format == "json" }
 
-// OpenOutput sets an output going that writes to a file, one line a call.
-func OpenOutput(program string, to io.Writer) Output {
-	o := Output{program, make(chan []byte), make(chan bool), make(chan chan<- uint64), make(chan chan<- struct{}),
-		make(chan string, 1), &slog.LevelVar{}}
-	o.form <- "text"
-	next, results := make(chan []byte), make(chan error)
-	go writeLines(to, next, results)
-	go keepLines(o, next, results)
+// OpenOutput starts an Output that passes each line to w in a separate Write call.
+func OpenOutput(program string, w io.Writer) Output {
+	o := Output{
+		program:     program,
+		lines:       make(chan []byte),
+		jsonReports: make(chan bool),
+		dropCounts:  make(chan chan<- uint64),
+		flushes:     make(chan chan<- struct{}),
+		format:      &atomic.Pointer[string]{},
+		level:       &slog.LevelVar{},
+	}
+	format := "text"
+	o.format.Store(&format)
+
+	writes := make(chan []byte)
+	results := make(chan error)
+	go writeLines(w, writes, results)
+	go runQueue(o, writes, results)
 	return o
 }
 
-// holdSignals keeps signals that come of writing from ending or stopping this process: SIGPIPE, when the reader of its
-// standard error is gone (Go lets the process die of it otherwise, see os/signal), and SIGTTOU, when it runs in the
-// background of a terminal that does not want that. The former is received and not ignored, since children inherit what
-// is ignored.
-func holdSignals() {
+// ignoreWriteSignals keeps a write to standard error from killing or stopping the process. SIGPIPE is raised when the
+// reader has gone (see os/signal), and SIGTTOU when a background process writes to a terminal that forbids it. SIGPIPE
+// is caught instead of ignored, because child processes inherit ignored signals.
+func ignoreWriteSignals() {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	signal.Ignore(syscall.SIGTTOU)
 }
 
-// Piped is a writer whose reader may go away when it has seen enough, as head(1) does: that is no error.
+// Piped is a writer whose reader may exit early, as head(1) does.
 type Piped struct{ To io.Writer }
 
-// Write writes to the reader that is there, or to nobody.
+// Write writes to p.To and treats a broken pipe as success.
 func (p Piped) Write(text []byte) (int, error) {
 	n, err := p.To.Write(text)
 	if errors.Is(err, syscall.EPIPE) {
@@ -67,71 +78,82 @@ func (p Piped) Write(text []byte) (int, error) {
 	return n, err
 }
 
-// Write gives away a copy of one line. It never fails.
+// Write queues a copy of one line. It never fails.
 func (o Output) Write(text []byte) (int, error) {
 	if o.lines != nil {
-		o.lines <- slices.Clone(text) // its loop waits for nobody
+		o.lines <- slices.Clone(text) // runQueue is always ready to receive
 	}
 	return len(text), nil
 }
 
-// Dropped returns how many lines were dropped since the start.
+// Dropped returns the total number of dropped lines.
 func (o Output) Dropped() uint64 {
-	if o.dropped == nil {
+	if o.dropCounts == nil {
 		return 0
 	}
+
 	reply := make(chan uint64, 1)
-	o.dropped <- reply
+	o.dropCounts <- reply
 	return <-reply
 }
 
-// Flush waits until all lines are written, at most for a limit.
-func (o Output) Flush(limit time.Duration) {
-	if o.idle == nil {
+// Flush waits until all queued lines are written or the timeout expires.
+func (o Output) Flush(timeout time.Duration) {
+	if o.flushes == nil {
 		return
 	}
-	reply := make(chan struct{})
-	o.idle <- reply
+
+	done := make(chan struct{})
+	o.flushes <- done
+
 	select {
-	case <-reply:
-	case <-time.After(limit):
+	case <-done:
+	case <-time.After(timeout):
 	}
 }
 
-// keepLines is the loop that owns the queue. It waits for no file: that does writeLines.
-func keepLines(o Output, next chan<- []byte, results <-chan error) {
-	q, waiting := queue{}, []chan<- struct{}(nil)
+// runQueue is the loop that owns the queue. It leaves all I/O to writeLines, so it never blocks.
+func runQueue(o Output, writes chan<- []byte, results <-chan error) {
+	var q queue
+	var flushes []chan<- struct{}
+
 	for {
 		if len(q.Lines) == 0 {
-			for _, reply := range waiting {
-				close(reply)
+			for _, done := range flushes {
+				close(done)
 			}
-			waiting = nil
+			flushes = nil
 		}
-		out, first := chan<- []byte(nil), []byte(nil)
-		if len(q.Lines) > 0 && !q.Busy {
-			out, first = next, q.Lines[0].Text
+
+		// A nil channel disables the send below.
+		var writer chan<- []byte
+		var next []byte
+		if len(q.Lines) > 0 && !q.Writing {
+			writer = writes
+			next = q.Lines[0].Text
 		}
+
 		select {
 		case text := <-o.lines:
-			q = admit(q, text)
-		case out <- first:
-			q.Busy = true
+			q = enqueue(q, text)
+		case writer <- next:
+			q.Writing = true
 		case err := <-results:
-			q = written(q, err)
-		case q.JSON = <-o.reports:
-		case reply := <-o.dropped:
+			q = dequeue(q, err)
+		case isJSON := <-o.jsonReports:
+			q.JSON = isJSON
+		case reply := <-o.dropCounts:
 			reply <- q.Dropped
-		case reply := <-o.idle:
-			waiting = append(waiting, reply)
+		case done := <-o.flushes:
+			flushes = append(flushes, done)
 		}
 	}
 }
 
-// writeLines writes one line after the other, and may be stuck in that for ever.
-func writeLines(to io.Writer, next <-chan []byte, results chan<- error) {
-	for text := range next {
-		_, err := to.Write(text)
+// writeLines writes each line and sends back the result. A write may block forever.
+func writeLines(w io.Writer, writes <-chan []byte, results chan<- error) {
+	for text := range writes {
+		_, err := w.Write(text)
 		results <- err
 	}
 }

@@ -15,7 +15,7 @@ import (
 // TestAReaderThatStandsStillHoldsNobodyUp: far more is written than can wait. When the reader goes on it gets what was
 // kept, in order, and a line that says how many are missing.
 func TestAReaderThatStandsStillHoldsNobodyUp(t *testing.T) {
-	const lines = 3 * queueLines
+	const lines = 3 * maxQueueLines
 	reader, writer := io.Pipe()
 	o := OpenOutput("test", writer)
 	for i := range lines {

@@ -7,48 +7,48 @@ import (
 )
 
 const (
-	lookupFor   = 5 * time.Second        // after which a look-up is given up
-	lookupAgain = 500 * time.Millisecond // between two look-ups of a name whose peer is not reached
-	lookupsMost = 10                     // look-ups of a name under way at once
-	refresh     = time.Minute            // between two look-ups while all is well
+	lookupTimeout   = 5 * time.Second
+	retryInterval   = 500 * time.Millisecond // between lookups while the peer is unreachable
+	refreshInterval = time.Minute            // between lookups while the peer is reachable
+	maxLookups      = 10                     // concurrent lookups of one name
 )
 
-// route is what is known of the addresses behind a name.
+// route is the state of one peer's name resolution. The functions in this file are pure; RunNames does the I/O.
 type route struct {
-	Found  []netip.Addr // by the newest look-up that found any, in its order
-	Last   netip.Addr   // where the peer was reached last; zero if never
-	Tried  []netip.Addr // that have failed since it was reached, the latest failure last
-	Asked  time.Time    // when the last look-up began
-	Begun  int          // look-ups begun; the number of the last one
-	Open   int          // look-ups under way
-	Newest int          // number of the newest look-up that found any
-	Err    error        // why the last look-up that has ended found none; nil if it did
+	Resolved   []netip.Addr // from the newest successful lookup, in its order
+	LastGood   netip.Addr   // where the peer was last reached; zero if never
+	Failed     []netip.Addr // addresses that have failed since then, oldest failure first
+	LastLookup time.Time    // when the latest lookup started
+	Started    int          // number of lookups started, which is also the sequence number of the latest
+	InFlight   int          // number of lookups still running
+	Newest     int          // sequence number of the newest successful lookup
+	Err        error        // error of the lookup that finished last; nil if it succeeded
 }
 
-// candidates returns the addresses that may be dialled, the best one first: where the peer was reached last, unless its
-// name has come to stand for others; then it is the last resort.
+// candidates returns the addresses that may be dialed, best first. The last good address comes first, unless the name
+// no longer resolves to it; then it is the last resort.
 func candidates(r route) []netip.Addr {
-	others := slices.DeleteFunc(slices.Clone(r.Found), func(a netip.Addr) bool { return a == r.Last })
+	others := slices.DeleteFunc(slices.Clone(r.Resolved), func(a netip.Addr) bool { return a == r.LastGood })
 	switch {
-	case !r.Last.IsValid():
+	case !r.LastGood.IsValid():
 		return others
-	case len(others) == len(r.Found):
-		return append(others, r.Last)
+	case len(others) == len(r.Resolved):
+		return append(others, r.LastGood)
 	}
-	return append([]netip.Addr{r.Last}, others...)
+	return append([]netip.Addr{r.LastGood}, others...)
 }
 
-// pick returns the address to dial next: the first that has not failed since the peer was reached, or else the one
-// whose failure is the oldest. So one that a look-up brings anew is dialled at once, and all are dialled in turn. There
-// is none while none is known.
-func pick(r route) (netip.Addr, bool) {
+// nextAddr returns the first candidate that has not failed or, if all have, the one that failed longest ago. A newly
+// resolved address is thus dialed immediately, and all are dialed in turn. It returns false if no address is known.
+func nextAddr(r route) (netip.Addr, bool) {
 	known := candidates(r)
 	for _, a := range known {
-		if !slices.Contains(r.Tried, a) {
+		if !slices.Contains(r.Failed, a) {
 			return a, true
 		}
 	}
-	for _, a := range r.Tried {
+
+	for _, a := range r.Failed {
 		if slices.Contains(known, a) {
 			return a, true
 		}
@@ -56,46 +56,56 @@ func pick(r route) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// noteDial notes what came of a dial: with an error the peer was not reached at an address.
-func noteDial(r route, at netip.Addr, err error) route {
+// recordDial records the result of dialing addr.
+func recordDial(r route, addr netip.Addr, err error) route {
 	if err == nil {
-		r.Last, r.Tried = at, nil
+		r.LastGood = addr
+		r.Failed = nil
 		return r
 	}
-	r.Tried = append(slices.DeleteFunc(slices.Clone(r.Tried), func(a netip.Addr) bool { return a == at }), at)
+
+	others := slices.DeleteFunc(slices.Clone(r.Failed), func(a netip.Addr) bool { return a == addr })
+	r.Failed = append(others, addr)
 	return r
 }
 
-// due says whether a look-up is to begin: now and then, and soon again while the peer is not reached. One that stays
-// without an answer does not keep the next from being asked, since a name server that was away answers that one only.
-func due(r route, now time.Time) bool {
-	patience := refresh
-	if len(r.Found) == 0 || len(r.Tried) > 0 {
-		patience = lookupAgain
+// isLookupDue reports whether to start a lookup. Pending lookups do not delay the next one, because a name server that
+// was down never responds to the queries that it missed.
+func isLookupDue(r route, now time.Time) bool {
+	interval := refreshInterval
+	if len(r.Resolved) == 0 || len(r.Failed) > 0 {
+		interval = retryInterval
 	}
-	return r.Open < lookupsMost && (r.Begun == 0 || now.Sub(r.Asked) >= patience)
+	return r.InFlight < maxLookups && (r.Started == 0 || now.Sub(r.LastLookup) >= interval)
 }
 
-// begin notes that a look-up begins.
-func begin(r route, now time.Time) route {
-	r.Asked, r.Begun, r.Open = now, r.Begun+1, r.Open+1
+// startLookup records the start of a lookup.
+func startLookup(r route, now time.Time) route {
+	r.LastLookup = now
+	r.Started++
+	r.InFlight++
 	return r
 }
 
-// noteLookup notes the outcome of a look-up. One that found nothing changes no address: what was known is all that is
-// known. Nor does one that began before another that has found some.
-func noteLookup(r route, number int, found []netip.Addr, err error) route {
-	r.Open, r.Err = r.Open-1, err
-	if err != nil || len(found) == 0 || number < r.Newest {
+// recordLookup records the result of lookup number seq. The known addresses stay as they are if the lookup found none,
+// or if one that started later has already succeeded.
+func recordLookup(r route, seq int, addrs []netip.Addr, err error) route {
+	r.InFlight--
+	r.Err = err
+	if err != nil || len(addrs) == 0 || seq < r.Newest {
 		return r
 	}
-	r.Found, r.Newest = nil, number
-	for _, a := range found {
-		if a = a.Unmap(); !slices.Contains(r.Found, a) {
-			r.Found = append(r.Found, a)
+
+	r.Newest = seq
+	r.Resolved = nil
+	for _, a := range addrs {
+		a = a.Unmap()
+		if !slices.Contains(r.Resolved, a) {
+			r.Resolved = append(r.Resolved, a)
 		}
 	}
+
 	known := candidates(r)
-	r.Tried = slices.DeleteFunc(slices.Clone(r.Tried), func(a netip.Addr) bool { return !slices.Contains(known, a) })
+	r.Failed = slices.DeleteFunc(slices.Clone(r.Failed), func(a netip.Addr) bool { return !slices.Contains(known, a) })
 	return r
 }

@@ -19,20 +19,20 @@ func addrs(texts ...string) []netip.Addr {
 
 // lookedUp is a route after a look-up.
 func lookedUp(r route, err error, texts ...string) route {
-	r = begin(r, r.Asked.Add(lookupAgain))
-	return noteLookup(r, r.Begun, addrs(texts...), err)
+	r = startLookup(r, r.LastLookup.Add(retryInterval))
+	return recordLookup(r, r.Started, addrs(texts...), err)
 }
 
 // failures returns which addresses are dialled in turn while none is reached, and what is known then.
 func failures(r route, n int) ([]string, route) {
 	list := []string{}
 	for range n {
-		at, known := pick(r)
+		at, known := nextAddr(r)
 		if !known {
 			return append(list, "none"), r
 		}
 		list = append(list, at.String())
-		r = noteDial(r, at, errors.New("refused"))
+		r = recordDial(r, at, errors.New("refused"))
 	}
 	return list, r
 }
@@ -40,8 +40,8 @@ func failures(r route, n int) ([]string, route) {
 func TestWhichAddressIsDialled(t *testing.T) {
 	away := errors.New("no such host")
 	one, two := lookedUp(route{}, nil, "::1", "127.0.0.1"), lookedUp(route{}, nil, "10.0.0.1")
-	reached := noteDial(one, addrs("127.0.0.1")[0], nil)
-	home := noteDial(two, addrs("10.0.0.1")[0], nil)
+	reached := recordDial(one, addrs("127.0.0.1")[0], nil)
+	home := recordDial(two, addrs("10.0.0.1")[0], nil)
 	_, down := failures(home, 5)
 	moved := lookedUp(home, nil, "10.0.0.2")
 	cases := []struct {
@@ -64,7 +64,7 @@ func TestWhichAddressIsDialled(t *testing.T) {
 			[]string{"10.0.0.2", "10.0.0.1", "10.0.0.2"}},
 		{"a later one at once, too", lookedUp(lookedUp(down, nil, "10.0.0.2"), nil, "10.0.0.3"),
 			[]string{"10.0.0.3", "10.0.0.1", "10.0.0.3"}},
-		{"where it is reached anew counts, not where it was", noteDial(moved, addrs("10.0.0.2")[0], nil),
+		{"where it is reached anew counts, not where it was", recordDial(moved, addrs("10.0.0.2")[0], nil),
 			[]string{"10.0.0.2", "10.0.0.2"}},
 	}
 	for _, c := range cases {
@@ -76,20 +76,20 @@ func TestWhichAddressIsDialled(t *testing.T) {
 
 // TestTheNewestLookUpCounts: one that began earlier and comes later changes nothing.
 func TestTheNewestLookUpCounts(t *testing.T) {
-	r := begin(begin(route{}, time.Time{}), time.Time{})
-	r = noteLookup(r, 2, addrs("10.0.0.2"), nil)
-	r = noteLookup(r, 1, addrs("10.0.0.1"), nil)
-	if at, _ := pick(r); at.String() != "10.0.0.2" || r.Open != 0 {
-		t.Errorf("%v is dialled, %d are under way", at, r.Open)
+	r := startLookup(startLookup(route{}, time.Time{}), time.Time{})
+	r = recordLookup(r, 2, addrs("10.0.0.2"), nil)
+	r = recordLookup(r, 1, addrs("10.0.0.1"), nil)
+	if at, _ := nextAddr(r); at.String() != "10.0.0.2" || r.InFlight != 0 {
+		t.Errorf("%v is dialled, %d are under way", at, r.InFlight)
 	}
 }
 
 func TestWhenANameIsLookedUp(t *testing.T) {
 	now := time.Now()
-	asked := begin(route{}, now)
-	well := noteDial(noteLookup(asked, 1, addrs("10.0.0.1"), nil), addrs("10.0.0.1")[0], nil)
-	lost := noteDial(well, addrs("10.0.0.1")[0], errors.New("refused"))
-	full := route{Open: lookupsMost, Begun: lookupsMost}
+	asked := startLookup(route{}, now)
+	well := recordDial(recordLookup(asked, 1, addrs("10.0.0.1"), nil), addrs("10.0.0.1")[0], nil)
+	lost := recordDial(well, addrs("10.0.0.1")[0], errors.New("refused"))
+	full := route{InFlight: maxLookups, Started: maxLookups}
 	cases := []struct {
 		name  string
 		r     route
@@ -98,15 +98,15 @@ func TestWhenANameIsLookedUp(t *testing.T) {
 	}{
 		{"at the start", route{}, 0, true},
 		{"not twice at once", asked, 0, false},
-		{"again while there is no answer", asked, lookupAgain, true},
-		{"not while all is well", well, lookupAgain, false},
-		{"now and then when all is well", well, refresh, true},
-		{"again when the peer is not reached", lost, lookupAgain, true},
-		{"not for every dial", lost, lookupAgain - 1, false},
+		{"again while there is no answer", asked, retryInterval, true},
+		{"not while all is well", well, retryInterval, false},
+		{"now and then when all is well", well, refreshInterval, true},
+		{"again when the peer is not reached", lost, retryInterval, true},
+		{"not for every dial", lost, retryInterval - 1, false},
 		{"not without a bound", full, time.Hour, false},
 	}
 	for _, c := range cases {
-		if got := due(c.r, now.Add(c.after)); got != c.want {
+		if got := isLookupDue(c.r, now.Add(c.after)); got != c.want {
 			t.Errorf("%s: %v", c.name, got)
 		}
 	}

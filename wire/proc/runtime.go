@@ -6,28 +6,41 @@ import (
 	"runtime/debug"
 )
 
-// TuneRuntime makes the runtime's timers coarse, and sets when garbage is collected: when there is garbage percent as
-// much of it as lives on the heap, and with a heap of more than heapMost bytes as it comes. That limit is lowered to
-// fit the cgroup's memory limit, of which the process uses offHeap bytes outside Go's heap. GOGC and GOMEMLIMIT in the
-// environment override all of it.
-func TuneRuntime(garbage int, heapMost, offHeap int64) {
+// TuneRuntime calls CoarseTimers, and sets the garbage collector's target percentage and soft heap limit. It lowers
+// maxHeap if needed so that the heap, plus the offHeap bytes that the process uses outside it, fits the cgroup's memory
+// limit. The environment variables GOGC and GOMEMLIMIT take precedence.
+func TuneRuntime(gcPercent int, maxHeap, offHeap int64) {
 	CoarseTimers()
+
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(garbage)
+		debug.SetGCPercent(gcPercent)
 	}
-	if os.Getenv("GOMEMLIMIT") == "" { // with much that is unread the heap is not small any more, nor the garbage
-		debug.SetMemoryLimit(fitHeap(heapMost, offHeap, MemoryLimit()))
+
+	// A high percentage suits a small heap. The limit bounds the garbage when buffered responses make the heap large.
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(fitHeap(maxHeap, offHeap, MemoryLimit()))
 	}
 }
 
-// fullBatch is the length of a queue at which nobody goes first any more. Under overload that would take tens of ms.
-const fullBatch = 16
+const (
+	minYields = 2
+	maxYields = 5
 
-// LetOthersGo lets every goroutine that can run go first, a few times while they add to a queue. What they bring then
-// shares the system call that its reader is about to make.
+	// fullBatch is the queue length at which LetOthersGo stops yielding. Under overload, yielding takes tens of ms.
+	fullBatch = 16
+)
+
+// LetOthersGo yields to other goroutines a few times, for as long as they keep adding to queue. The queue's consumer
+// calls it before a system call, so that the call covers a larger batch.
 func LetOthersGo[T any](queue chan T) {
-	for n, turns := -1, 0; (turns < 2 || n < len(queue)) && turns < 5 && len(queue) < fullBatch; turns++ {
-		n = len(queue)
+	previous := 0
+	for yields := range maxYields {
+		n := len(queue)
+		if n >= fullBatch || yields >= minYields && n <= previous {
+			return
+		}
+
+		previous = n
 		runtime.Gosched()
 	}
 }

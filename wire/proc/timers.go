@@ -9,33 +9,43 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// timerSlack is how many ns late a timer of this process may ring: little beside the beats of 10 ms and more that it
-// counts in. With half of that the nodes take 1.1 times the processor time for a create.
+// timerSlack is how late, in ns, the kernel may fire this process's timers. It is small compared with Tandem's tick
+// intervals of 10 ms and more. With half this slack, nodes use 10% more CPU per create.
 const timerSlack = 2e6
 
-// slackMark in the environment says that the slack has been set.
-const slackMark = "TANDEM_TIMER_SLACK_SET"
+// slackEnv is set in the environment of a process that already has the slack.
+const slackEnv = "TANDEM_TIMER_SLACK_SET"
 
-// CoarseTimers starts this program anew in place with timers that may ring a little late. Go's runtime has a thread
-// that looks every 20 µs whether a system call holds a processor up, as long as it has found one lately; with system
-// calls at any moment it never stops, and its wake-ups, some 4,000/s, then cost more than what they find. That thread
-// takes the slack from the one that starts it, before main, so only what was set before the start holds for it
-// (prctl(2), PR_SET_TIMERSLACK). Where that cannot be set all goes on as it is.
+// CoarseTimers raises the timer slack (PR_SET_TIMERSLACK in prctl(2)) and re-executes the program in place. If that
+// fails, the program continues unchanged.
+//
+// The Go runtime's monitor thread polls every 20 µs for goroutines blocked in system calls, and backs off only when it
+// finds none. A busy server always has some, so the thread wakes about 4,000 times a second, which costs more than it
+// saves. The thread inherits its slack when it is created, before main runs, so the slack must be set before exec.
 func CoarseTimers() {
-	if _, set := os.LookupEnv(slackMark); set {
+	if _, ok := os.LookupEnv(slackEnv); ok {
 		return
 	}
-	runtime.LockOSThread() // the slack is a thread's
+
+	// Timer slack is per thread, so the same thread must set it and call exec.
+	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	files := unix.Rlimit{}
-	err := errors.Join(unix.Getrlimit(unix.RLIMIT_NOFILE, &files),
-		unix.Prctl(unix.PR_SET_TIMERSLACK, timerSlack, 0, 0, 0), os.Setenv(slackMark, "1"))
+
+	var fileLimit unix.Rlimit
+	err := errors.Join(
+		unix.Getrlimit(unix.RLIMIT_NOFILE, &fileLimit),
+		unix.Prctl(unix.PR_SET_TIMERSLACK, timerSlack, 0, 0, 0),
+		os.Setenv(slackEnv, "1"))
 	if err != nil {
 		return
 	}
+
+	// /proc/self/exe works even if the binary has been deleted.
 	path, _ := os.Executable()
-	for _, program := range [...]string{path, "/proc/self/exe"} { // the latter is there when the file is not any more
+	for _, program := range [...]string{path, "/proc/self/exe"} {
 		_ = syscall.Exec(program, os.Args, os.Environ())
 	}
-	_ = unix.Setrlimit(unix.RLIMIT_NOFILE, &files) // which Exec lowers to what it was before Go raised it
+
+	// Exec failed, but it has reset the open file limit that Go raised at start-up.
+	_ = unix.Setrlimit(unix.RLIMIT_NOFILE, &fileLimit)
 }

@@ -29,7 +29,7 @@ func TestAnAddressThatIsTaken(t *testing.T) {
 	address := first.Addr().String()
 	second, err := Listen(address)
 	if second != nil || !errors.Is(err, syscall.EADDRINUSE) ||
-		!strings.HasPrefix(err.Error(), "cannot listen on "+address+" (is another process there?): ") {
+		!strings.HasPrefix(err.Error(), "cannot listen on "+address+" (is another process using the port?): ") {
 		t.Error(second, err)
 	}
 }

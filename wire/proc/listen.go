@@ -6,33 +6,34 @@ import (
 	"net/netip"
 )
 
-// Reach returns the address by which a process on this machine reaches one that listens at an address: the same, or
-// loopback where it listens on all addresses. Error: when it is no host and port.
+// Reach returns the address at which a local client can reach a server that listens on the given host:port. It replaces
+// a wildcard host with loopback.
 func Reach(listen string) (string, error) {
 	host, port, err := net.SplitHostPort(listen)
 	if err != nil {
 		return "", fmt.Errorf("expected host:port: %w", err)
 	}
-	ip, bad := netip.ParseAddr(host)
+
+	ip, _ := netip.ParseAddr(host) // zero for a host name
 	switch {
-	case bad == nil && ip.IsUnspecified() && ip.Is4():
+	case ip.IsUnspecified() && ip.Is4():
 		host = "127.0.0.1"
-	case host == "", bad == nil && ip.IsUnspecified(): // of either family
+	case ip.IsUnspecified(), host == "": // IPv4 or IPv6
 		host = "localhost"
 	}
 	return net.JoinHostPort(host, port), nil
 }
 
-// Listen listens at an address, host:port. Its error says what to look for.
+// Listen opens a TCP listener on host:port. Its error suggests the usual cause.
 func Listen(address string) (net.Listener, error) {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
-		return nil, fmt.Errorf("cannot listen on %s (is another process there?): %w", address, err)
+		return nil, fmt.Errorf("cannot listen on %s (is another process using the port?): %w", address, err)
 	}
 	return listener, nil
 }
 
-// OnLoopback tells whether only this machine reaches who listens at an address.
+// OnLoopback reports whether a listen address is reachable only from this machine.
 func OnLoopback(listen string) bool {
 	host, _, _ := net.SplitHostPort(listen)
 	ip, err := netip.ParseAddr(host)

@@ -1,0 +1,95 @@
+package certs
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"math/big"
+	"time"
+
+	"tandem/shard"
+)
+
+// ErrCertificate means that a certificate is missing, invalid, or not valid for its use. Errors that wrap it identify
+// the certificate and give the reason.
+var ErrCertificate = errors.New("certificate rejected")
+
+// Trust determines which certificates are valid. A key of Revoked is a hexadecimal serial number, which applies to
+// every CA, or a CA's public key followed by a serial number.
+type Trust struct {
+	Roots   *x509.CertPool
+	Revoked map[string]bool
+}
+
+// revocationKey returns the key in Trust.Revoked for a serial number of one CA.
+func revocationKey(issuer *x509.Certificate, serial *big.Int) string {
+	return string(issuer.RawSubjectPublicKeyInfo) + serial.Text(16)
+}
+
+// Judge verifies a certificate chain, leaf first, at the given time and returns the leaf's identity. Errors wrap
+// ErrCertificate.
+//
+// It ignores the extended key usage, because the role in the identity determines what a certificate may be used for.
+func Judge(t Trust, chain []*x509.Certificate, now time.Time) (shard.Identity, error) {
+	if len(chain) == 0 {
+		return shard.Identity{}, fmt.Errorf("%w: no certificate was shown, but this cluster requires one", ErrCertificate)
+	}
+	leaf := chain[0]
+
+	if now.Before(leaf.NotBefore) {
+		err := fmt.Errorf("it is not valid before %v; the time is %v", leaf.NotBefore.UTC(), now.UTC())
+		return shard.Identity{}, invalidError{leaf, err}
+	}
+	if now.After(leaf.NotAfter) {
+		return shard.Identity{}, invalidError{leaf, fmt.Errorf("it has expired at %v", leaf.NotAfter.UTC())}
+	}
+
+	intermediates := x509.NewCertPool()
+	for _, c := range chain[1:] {
+		intermediates.AddCert(c)
+	}
+	paths, err := leaf.Verify(x509.VerifyOptions{
+		Roots:         t.Roots,
+		Intermediates: intermediates,
+		CurrentTime:   now,
+		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+	})
+	if err != nil {
+		return shard.Identity{}, invalidError{leaf, err}
+	}
+
+	// Each path leads from the leaf to a trusted CA, which may be the leaf itself.
+	for _, path := range paths {
+		issuer := path[min(1, len(path)-1)]
+		if t.Revoked[leaf.SerialNumber.Text(16)] || t.Revoked[revocationKey(issuer, leaf.SerialNumber)] {
+			return shard.Identity{}, invalidError{leaf, errors.New("it is revoked")}
+		}
+	}
+
+	var uris []string
+	for _, uri := range leaf.URIs {
+		uris = append(uris, uri.String())
+	}
+	identity, err := shard.ReadIdentity(uris)
+	if err != nil {
+		return shard.Identity{}, invalidError{leaf, err}
+	}
+	return identity, nil
+}
+
+// invalidError is an ErrCertificate for a specific certificate.
+type invalidError struct {
+	cert  *x509.Certificate
+	cause error
+}
+
+func (e invalidError) Error() string {
+	name := e.cert.Subject.String()
+	if len(e.cert.URIs) > 0 {
+		name = e.cert.URIs[0].String()
+	}
+	return fmt.Sprintf("%v: %s (serial %s, issued by %q): %v",
+		ErrCertificate, name, e.cert.SerialNumber.Text(16), e.cert.Issuer.CommonName, e.cause)
+}
+
+func (e invalidError) Unwrap() []error { return []error{ErrCertificate, e.cause} }
