@@ -9,266 +9,425 @@ import (
 	"strings"
 )
 
-// maxChain is how many of our own functions may call one another in a row, the first one included. A leaf, which calls
-// none of ours, is not counted where it is called by its name and the compiler inlines it: it adds no frame to the
-// stack.
-const maxChain = 3
+// This file builds the static call graph. A function value is followed through variables, arguments and slices that a
+// loop runs in order, and counts as called wherever that happens synchronously. A function value that is looked up by
+// key, stored in a struct, returned or registered with a library is a handler: it becomes a root of the graph.
+//
+// A function literal that is called synchronously adds no level of its own. Its calls belong to whoever runs it.
 
-// place is a node of the call graph: a function of ours, or something nameless that starts a chain (a literal behind
-// go, the initialiser of a package-level variable).
-type place struct {
-	name    string
-	pkg     string // empty for a nameless place
-	pos     token.Position
-	calls   []types.Object // functions of ours
-	methods []string       // methods called through an interface of ours
-	waits   []types.Object // functions of ours that are called in disguise: as goroutines that are waited for at once
-	inlined bool           // by the compiler, wherever it is called by its name
+// asyncLibraries lists the library packages and functions that keep a function argument and call it later. All others
+// are assumed to call it before they return.
+var asyncLibraries = []string{"time.AfterFunc", "context.AfterFunc", "runtime.", "net/http.", "golang.org/x/sync/",
+	"github.com/alecthomas/kong", "github.com/julienschmidt/httprouter", "github.com/prometheus/",
+	"github.com/vbauerster/mpb", "go.opentelemetry.io/"}
+
+// function is a node of the call graph: a declared function, a literal that is a root, the initializer of a package
+// variable, or a go statement.
+type function struct {
+	name string // empty for a go statement, which adds no level
+	pkg  string
+	pos  token.Pos
+
+	object  *types.Func // nil unless declared
+	body    ast.Node    // nil once it has been analyzed
+	inlined bool
+	root    bool
+	startUp bool // an initializer of a package variable
+
+	calls     []call
+	callbacks map[*types.Var][]*function // the parameters that it calls, each with the functions in between
 }
 
-// graph is the static call graph over our own functions.
-type graph struct {
-	places  map[types.Object]*place
-	roots   map[types.Object]bool // functions that start a chain
-	starts  []*place              // nameless starts
-	byName  map[string][]types.Object
-	callers map[types.Object]int
+// call is an edge of the call graph.
+type call struct {
+	pos    token.Pos
+	via    []*function // functions that received the callee as an argument and stand between it and the caller
+	callee *function
+	inline bool // the compiler can inline this call: it is neither a goroutine nor a call through an interface
 }
 
-// callee returns the function of ours that an expression in call position names, or nil; through says that it is a
-// method of an interface.
-func callee(info *types.Info, e ast.Expr) (f *types.Func, through bool) {
+// site describes where a call happens.
+type site struct {
+	caller    *function
+	via       []*function
+	goroutine bool // the call is a go statement
+	library   bool // a library makes the call
+}
+
+type callGraph struct {
+	fset      *token.FileSet
+	info      *types.Info
+	functions []*function // in source order
+	declared  map[*types.Func]*function
+
+	assigned    map[*types.Var][]ast.Expr // everything assigned to each variable that can hold functions
+	counters    map[*types.Var]bool       // loop counters
+	called      map[ast.Node]bool         // the function names and literals whose call was found
+	active      map[*ast.FuncLit]bool     // the literals being walked, to stop at recursive closures
+	stageTables map[*ast.CompositeLit]bool
+}
+
+// buildCallGraph returns the call graph of packages that share one loader.
+func buildCallGraph(packages []sourcePackage) *callGraph {
+	g := &callGraph{
+		fset:        packages[0].fset,
+		info:        packages[0].info,
+		declared:    map[*types.Func]*function{},
+		assigned:    map[*types.Var][]ast.Expr{},
+		counters:    map[*types.Var]bool{},
+		called:      map[ast.Node]bool{},
+		active:      map[*ast.FuncLit]bool{},
+		stageTables: map[*ast.CompositeLit]bool{},
+	}
+
+	for _, p := range packages {
+		g.declare(p)
+		for n := range p.nodes() {
+			g.recordAssignments(n)
+		}
+	}
+	for _, f := range g.functions {
+		g.analyze(f)
+	}
+
+	for _, p := range packages {
+		g.addLiteralRoots(p)
+	}
+	for _, p := range packages {
+		g.markHandlers(p)
+	}
+	return g
+}
+
+// declare adds a node for each function and variable declaration of a package.
+func (g *callGraph) declare(p sourcePackage) {
+	for _, file := range p.files {
+		for _, decl := range file.Decls {
+			f := &function{pkg: p.name, pos: decl.Pos(), body: decl, callbacks: map[*types.Var][]*function{}}
+			g.functions = append(g.functions, f)
+
+			d, ok := decl.(*ast.FuncDecl)
+			if !ok {
+				f.name = p.name + "'s initializer"
+				f.root = true
+				f.startUp = true
+				continue
+			}
+
+			pos := g.fset.Position(d.Pos())
+			f.name = p.name + "." + d.Name.Name
+			f.object = g.info.Defs[d.Name].(*types.Func)
+			f.inlined = p.inlined[fmt.Sprintf("%s:%d", pos.Filename, pos.Line)]
+			g.declared[f.object] = f
+		}
+	}
+}
+
+// recordAssignments records the loop counters that a node declares and the values that it assigns to variables.
+func (g *callGraph) recordAssignments(n ast.Node) {
+	assign := func(target, value ast.Expr) {
+		if v := g.variable(target); v != nil && holdsFunctions(v.Type()) {
+			g.assigned[v] = append(g.assigned[v], value)
+		}
+	}
+
+	switch x := n.(type) {
+	case *ast.AssignStmt:
+		if len(x.Lhs) == len(x.Rhs) {
+			for i := range x.Lhs {
+				assign(x.Lhs[i], x.Rhs[i])
+			}
+		}
+	case *ast.ValueSpec:
+		if len(x.Names) == len(x.Values) {
+			for i := range x.Names {
+				assign(x.Names[i], x.Values[i])
+			}
+		}
+	case *ast.ForStmt:
+		if post, ok := x.Post.(*ast.IncDecStmt); ok {
+			g.counters[g.variable(post.X)] = true
+		}
+	case *ast.RangeStmt:
+		switch g.info.TypeOf(x.X).Underlying().(type) {
+		case *types.Slice, *types.Array, *types.Basic:
+			g.counters[g.variable(x.Key)] = true
+			assign(x.Value, x.X)
+		}
+	}
+	delete(g.counters, nil)
+}
+
+// variable returns the variable that an expression names, or nil. Fields are not variables here.
+func (g *callGraph) variable(e ast.Expr) *types.Var {
+	if selector, ok := e.(*ast.SelectorExpr); ok {
+		e = selector.Sel
+	}
+	if id, ok := e.(*ast.Ident); ok {
+		if v, ok := g.info.ObjectOf(id).(*types.Var); ok && !v.IsField() {
+			return v
+		}
+	}
+	return nil
+}
+
+// holdsFunctions reports whether a type is a function, or a slice or array of functions.
+func holdsFunctions(t types.Type) bool {
+	switch x := t.Underlying().(type) {
+	case *types.Slice:
+		t = x.Elem()
+	case *types.Array:
+		t = x.Elem()
+	}
+	return isFunction(t)
+}
+
+func isFunction(t types.Type) bool {
+	if t == nil {
+		return false
+	}
+	_, ok := t.Underlying().(*types.Signature)
+	return ok
+}
+
+// origins returns where the functions in an expression come from: identifiers of functions and variables, function
+// literals, and the slice literals that list them.
+func (g *callGraph) origins(e ast.Expr, seen map[*types.Var]bool) []ast.Expr {
+	var found, sources []ast.Expr
 	switch x := ast.Unparen(e).(type) {
+	case *ast.FuncLit:
+		found = append(found, x)
 	case *ast.Ident:
-		f, _ = info.Uses[x].(*types.Func)
+		found = append(found, x)
+		if v := g.variable(x); v != nil && !seen[v] {
+			seen[v] = true
+			sources = g.assigned[v]
+		}
 	case *ast.SelectorExpr:
-		f, _ = info.Uses[x.Sel].(*types.Func)
-	case *ast.IndexExpr: // an instance of a generic function
-		return callee(info, x.X)
+		sources = append(sources, x.Sel)
+	case *ast.SliceExpr:
+		sources = append(sources, x.X)
 	case *ast.IndexListExpr:
-		return callee(info, x.X)
+		sources = append(sources, x.X)
+	case *ast.IndexExpr:
+		// Follow an instance of a generic function, or a table that a loop runs in order. Any other index selects a handler.
+		if isFunction(g.info.TypeOf(x.X)) || g.counters[g.variable(x.Index)] {
+			sources = append(sources, x.X)
+		}
+	case *ast.CompositeLit:
+		if len(x.Elts) > 0 && holdsFunctions(g.info.TypeOf(x)) && !isKeyed(x) {
+			found = append(found, x)
+			sources = x.Elts
+		}
+	case *ast.CallExpr:
+		if fun := g.info.Types[x.Fun]; fun.IsType() || fun.IsBuiltin() { // a conversion or append
+			sources = x.Args
+		}
 	}
-	if f == nil || f.Pkg() == nil || !strings.HasPrefix(f.Pkg().Path(), modulePath+"/") {
-		return nil, false
+
+	for _, source := range sources {
+		found = append(found, g.origins(source, seen)...)
 	}
-	f = f.Origin()
-	recv := f.Signature().Recv()
-	return f, recv != nil && types.IsInterface(recv.Type())
+	return found
 }
 
-// walk adds what a piece of syntax calls to a place.
-func walk(g *graph, p housePackage, n ast.Node, at *place) {
-	inCall := map[ast.Expr]bool{} // function names in call position
-	waited := awaited(p.info, n)
-	ast.Inspect(n, func(n ast.Node) bool {
+func isKeyed(literal *ast.CompositeLit) bool {
+	_, keyed := literal.Elts[0].(*ast.KeyValueExpr)
+	return keyed
+}
+
+// analyze finds the calls of a function, unless that has been done or is in progress.
+func (g *callGraph) analyze(f *function) {
+	if body := f.body; body != nil {
+		f.body = nil
+		g.walk(site{caller: f}, body)
+	}
+}
+
+// walk records the calls that a piece of syntax makes.
+func (g *callGraph) walk(at site, body ast.Node) {
+	awaited := awaitedGoroutines(g.info, body)
+	goroutines := map[*ast.CallExpr]site{}
+
+	ast.Inspect(body, func(n ast.Node) bool {
 		switch x := n.(type) {
-		case *ast.GoStmt:
-			inCall[ast.Unparen(x.Call.Fun)] = true
-			f, _ := callee(p.info, x.Call.Fun)
-			if literal, ok := x.Call.Fun.(*ast.FuncLit); ok && waited[x] {
-				walk(g, p, literal.Body, at)
-			} else if ok {
-				start := &place{name: at.name + "'s goroutine", pos: p.fset.Position(x.Pos())}
-				g.starts = append(g.starts, start)
-				walk(g, p, literal.Body, start)
-			} else if f != nil && waited[x] {
-				at.waits = append(at.waits, f)
-			} else if f != nil {
-				g.roots[f] = true
-			} else {
-				walk(g, p, x.Call.Fun, at)
-			}
-			for _, arg := range x.Call.Args {
-				walk(g, p, arg, at)
-			}
-			return false
-		case *ast.ReturnStmt:
-			startLiterals(g, p, at, inCall, x.Results)
-		case *ast.CompositeLit:
-			startLiterals(g, p, at, inCall, x.Elts)
 		case *ast.FuncLit:
-			return !inCall[x]
+			return false // walked where it is called
+		case *ast.GoStmt:
+			start := site{caller: at.caller, via: at.via, goroutine: true}
+			if !awaited[x] {
+				start = site{caller: g.addGoroutine(at.caller, x), goroutine: true}
+			}
+			goroutines[x.Call] = start
 		case *ast.CallExpr:
-			if p.info.Types[x.Fun].IsType() {
-				startLiterals(g, p, at, inCall, x.Args)
-			}
-			f, through := callee(p.info, x.Fun)
-			if f == nil {
-				return true
-			}
-			inCall[ast.Unparen(x.Fun)] = true
-			if through {
-				at.methods = append(at.methods, f.Name())
+			if start, ok := goroutines[x]; ok {
+				g.recordCall(start, x)
 			} else {
-				at.calls = append(at.calls, f)
-			}
-		case *ast.IndexExpr:
-			inCall[x.X] = inCall[x]
-		case *ast.SelectorExpr:
-			if f, _ := callee(p.info, x); f != nil && !inCall[x] {
-				g.roots[f] = true
-			}
-			walk(g, p, x.X, at)
-			return false
-		case *ast.Ident:
-			if f, ok := p.info.Uses[x].(*types.Func); ok && !inCall[x] && f.Pkg() != nil &&
-				strings.HasPrefix(f.Pkg().Path(), modulePath+"/") {
-				g.roots[f.Origin()] = true
+				g.recordCall(at, x)
 			}
 		}
 		return true
 	})
 }
 
-// startLiterals begins a chain at each function literal among some expressions: what is returned, kept in a value or
-// made a handler by a conversion runs when the function around it is long over. seen notes them, so that they are not
-// walked again.
-func startLiterals(g *graph, p housePackage, at *place, seen map[ast.Expr]bool, among []ast.Expr) {
-	for _, e := range among {
-		if pair, ok := e.(*ast.KeyValueExpr); ok {
-			e = pair.Value
+// addGoroutine adds the root for a go statement.
+func (g *callGraph) addGoroutine(parent *function, s *ast.GoStmt) *function {
+	f := &function{pkg: parent.pkg, pos: s.Pos(), root: true}
+	if _, literal := s.Call.Fun.(*ast.FuncLit); literal {
+		f.name = parent.name + "'s goroutine"
+	}
+	g.functions = append(g.functions, f)
+	return f
+}
+
+// recordCall records a call, and the calls of those of its arguments that run before it returns.
+func (g *callGraph) recordCall(at site, c *ast.CallExpr) {
+	if fun := g.info.Types[c.Fun]; fun.IsType() || fun.IsBuiltin() {
+		return
+	}
+	g.invoke(at, c.Fun, c.Pos())
+
+	object := g.staticCallee(c.Fun)
+	callee := g.declared[object]
+	for i, arg := range c.Args {
+		argType := g.info.TypeOf(arg)
+		if argType == nil || !holdsFunctions(argType) {
+			continue
 		}
-		if literal, ok := ast.Unparen(e).(*ast.FuncLit); ok {
-			seen[literal] = true
-			start := &place{name: at.name + "'s literal", pos: p.fset.Position(literal.Pos())}
-			g.starts = append(g.starts, start)
-			walk(g, p, literal.Body, start)
+
+		_, literal := arg.(*ast.FuncLit)
+		switch {
+		case callee != nil:
+			g.analyze(callee)
+			params := object.Signature().Params()
+			if between, ok := callee.callbacks[params.At(min(i, params.Len()-1))]; ok {
+				g.invoke(site{caller: at.caller, via: slices.Concat(at.via, []*function{callee}, between)}, arg, arg.Pos())
+			}
+		case object != nil && !isOurs(object):
+			if isFunction(argType) && !isAsync(object) {
+				g.invoke(site{caller: at.caller, via: at.via, library: true}, arg, arg.Pos())
+			}
+		case literal: // the callee is unknown
+			g.invoke(site{caller: at.caller, via: at.via}, arg, arg.Pos())
 		}
 	}
 }
 
-// callGraph returns the call graph over all packages. Goroutines that are waited for at once are calls in it.
-func callGraph(packages []housePackage) *graph {
-	g := &graph{map[types.Object]*place{}, map[types.Object]bool{}, nil, map[string][]types.Object{},
-		map[types.Object]int{}}
-	for _, p := range packages {
-		for _, file := range p.files {
-			for _, decl := range file.Decls {
-				f, ok := decl.(*ast.FuncDecl)
-				if !ok {
-					start := &place{name: "a variable's initialiser", pos: p.fset.Position(decl.Pos())}
-					g.starts = append(g.starts, start)
-					walk(g, p, decl, start)
-					continue
-				}
-				at := &place{name: p.name + "." + f.Name.Name, pkg: p.name, pos: p.fset.Position(f.Pos())}
-				at.inlined = p.inlined[fmt.Sprintf("%s:%d", at.pos.Filename, at.pos.Line)]
-				o := p.info.Defs[f.Name]
-				g.places[o] = at
-				if f.Recv != nil {
-					g.byName[f.Name.Name] = append(g.byName[f.Name.Name], o)
-				}
-				if f.Body != nil {
-					walk(g, p, f.Body, at)
-				}
+// staticCallee returns the function that an expression names directly, or nil.
+func (g *callGraph) staticCallee(e ast.Expr) *types.Func {
+	switch x := ast.Unparen(e).(type) {
+	case *ast.Ident:
+		if f, ok := g.info.Uses[x].(*types.Func); ok {
+			return f.Origin()
+		}
+	case *ast.SelectorExpr:
+		return g.staticCallee(x.Sel)
+	case *ast.IndexExpr:
+		return g.staticCallee(x.X)
+	case *ast.IndexListExpr:
+		return g.staticCallee(x.X)
+	}
+	return nil
+}
+
+func isOurs(f *types.Func) bool {
+	return f.Pkg() != nil && isUnder(f.Pkg().Path(), modulePath)
+}
+
+func isAsync(f *types.Func) bool {
+	return f.Pkg() != nil && slices.ContainsFunc(asyncLibraries, func(prefix string) bool {
+		return strings.HasPrefix(f.Pkg().Path()+"."+f.Name(), prefix)
+	})
+}
+
+// invoke records a call of every function that an expression may evaluate to.
+func (g *callGraph) invoke(at site, e ast.Expr, pos token.Pos) {
+	for _, origin := range g.origins(e, map[*types.Var]bool{}) {
+		g.called[origin] = true
+
+		switch x := origin.(type) {
+		case *ast.CompositeLit:
+			if !at.library {
+				g.stageTables[x] = true
+			}
+		case *ast.FuncLit:
+			if !g.active[x] {
+				g.active[x] = true
+				g.walk(site{caller: at.caller, via: at.via}, x.Body)
+				delete(g.active, x)
+			}
+		case *ast.Ident:
+			if v := g.variable(x); v != nil {
+				at.recordCallback(v)
+			} else if f := g.staticCallee(x); f != nil && isOurs(f) {
+				g.addEdges(at, f, pos)
 			}
 		}
 	}
-	leaves := map[types.Object]bool{}
-	for o, at := range g.places {
-		leaves[o] = at.inlined && len(at.calls)+len(at.methods)+len(at.waits) == 0
-	}
-	for _, at := range g.places {
-		at.calls = slices.DeleteFunc(at.calls, func(o types.Object) bool { return leaves[o] })
-		for _, name := range at.methods {
-			at.calls = append(at.calls, g.byName[name]...)
-		}
-		at.calls = append(at.calls, at.waits...)
-		for _, o := range at.calls {
-			g.callers[o]++
-		}
-	}
-	return g
 }
 
-// depths is the result of walking call chains.
-type depths struct {
-	perPackage bool                // a call into another package starts a new count
-	longest    map[*place][]*place // the longest chain that reaches each function
-	loops      map[*place]string   // functions that call themselves, with the cycle
-}
-
-// follow walks a chain and records the longest chain that reaches each function.
-func follow(g *graph, at *place, chain []*place, d depths) {
-	if i := slices.Index(chain, at); i >= 0 {
-		d.loops[at] = chainText(append(slices.Clone(chain[i:]), at))
+// recordCallback records that a variable is called, if it is a parameter of the caller.
+func (at site) recordCallback(v *types.Var) {
+	f := at.caller
+	if f.object == nil || !slices.Contains(slices.Collect(f.object.Signature().Params().Variables()), v) {
 		return
 	}
-	if d.perPackage && len(chain) > 0 && chain[len(chain)-1].pkg != at.pkg {
-		chain = nil
+	if known, ok := f.callbacks[v]; !ok || len(at.via) > len(known) {
+		f.callbacks[v] = at.via
 	}
+}
 
-	chain = append(slices.Clone(chain), at)
-	if len(chain) <= len(d.longest[at]) {
+// addEdges adds an edge to a function or, for a method of an interface, to each of its implementations.
+func (g *callGraph) addEdges(at site, f *types.Func, pos token.Pos) {
+	if callee := g.declared[f]; callee != nil {
+		at.caller.calls = append(at.caller.calls, call{pos, at.via, callee, !at.goroutine})
 		return
 	}
-	d.longest[at] = chain
 
-	for _, o := range at.calls {
-		if next := g.places[o]; next != nil {
-			follow(g, next, chain, d)
+	for _, callee := range g.functions {
+		if callee.object != nil && implements(callee.object, f) {
+			at.caller.calls = append(at.caller.calls, call{pos, at.via, callee, false})
 		}
 	}
 }
 
-func chainText(chain []*place) string {
-	names := []string{}
-	for _, p := range chain {
-		names = append(names, p.name)
+// implements reports whether a call of the interface method abstract may run method.
+func implements(method, abstract *types.Func) bool {
+	receiver := method.Signature().Recv()
+	if receiver == nil || abstract.Signature().Recv() == nil || method.Name() != abstract.Name() {
+		return false
 	}
-	return strings.Join(names, " → ")
+
+	iface, ok := abstract.Signature().Recv().Type().Underlying().(*types.Interface)
+	return ok && (method.Signature().RecvTypeParams().Len() > 0 || types.Implements(receiver.Type(), iface))
 }
 
-// isStartUp tells whether a chain that begins at a function is start-up code or a command-line tool: main, a step of a
-// node's start or of accept-loss, a subcommand (its first parameter is the arguments), or anything in bench.
-func isStartUp(o types.Object, at *place) bool {
-	first := ""
-	if params := o.(*types.Func).Signature().Params(); params.Len() > 0 {
-		first = params.At(0).Type().String()
+// addLiteralRoots makes a root of each function literal for which no call was found.
+func (g *callGraph) addLiteralRoots(p sourcePackage) {
+	owner := p.name
+	for n := range p.nodes() {
+		switch x := n.(type) {
+		case *ast.File:
+			owner = p.name
+		case *ast.FuncDecl:
+			owner = p.name + "." + x.Name.Name
+		case *ast.FuncLit:
+			if !g.called[x] {
+				f := &function{name: owner + "'s literal", pkg: p.name, pos: x.Pos(), body: x.Body, root: true}
+				g.functions = append(g.functions, f)
+				g.analyze(f)
+			}
+		}
 	}
-	return o.Name() == "main" || first == "[]string" || first == modulePath+"/node.starting" ||
-		first == modulePath+"/node.accepting" || strings.HasPrefix(at.pkg, "bench")
 }
 
-// checkChains limits how long a chain of our own functions may be, from main, the start of a goroutine, or a function
-// that is used as a value. What nothing calls starts a chain too. Serving code is counted across packages, start-up code
-// and tools within each package.
-func checkChains(packages []housePackage) []breach {
-	g := callGraph(packages)
-	loops := map[*place]string{}
-	serving := depths{false, map[*place][]*place{}, loops}
-	startUp := depths{true, map[*place][]*place{}, loops}
-
-	for o, at := range g.places {
-		switch {
-		case !g.roots[o] && g.callers[o] > 0 && o.Name() != "main":
-		case isStartUp(o, at):
-			follow(g, at, nil, startUp)
-		default:
-			follow(g, at, nil, serving)
+// markHandlers makes a root of each function that is used as a value for which no call was found.
+func (g *callGraph) markHandlers(p sourcePackage) {
+	for n := range p.nodes() {
+		if id, ok := n.(*ast.Ident); ok && !g.called[id] {
+			if f := g.declared[g.staticCallee(id)]; f != nil {
+				f.root = true
+			}
 		}
 	}
-	for _, start := range g.starts {
-		follow(g, start, nil, serving)
-	}
-	for _, at := range g.places { // a loop that nothing outside of it calls
-		if serving.longest[at] == nil && startUp.longest[at] == nil {
-			follow(g, at, nil, serving)
-		}
-	}
-
-	found := []breach{}
-	for at, way := range loops {
-		found = append(found, breach{at.pos, "recursion", way})
-	}
-	for _, at := range g.places {
-		chain := serving.longest[at]
-		if len(startUp.longest[at]) > len(chain) {
-			chain = startUp.longest[at]
-		}
-		if len(chain) > maxChain {
-			found = append(found, breach{at.pos, "chain", chainText(chain)})
-		}
-	}
-	return found
 }

@@ -1,12 +1,9 @@
-// Package lint holds the sources of all packages to the project's house rules. The rules are tests, and "make lint"
-// runs them: "make test" leaves this package out.
+// Package lint checks the source files of every package against the house rules in ARCHITECTURE.md. Test code is
+// exempt. The checks are written as tests; "make lint" runs them and "make test" skips them.
 //
-//	house_test.go  the test of the sources, and the tests of the rules
-//	load_test.go   parsing and typing of our packages
-//	rules_test.go  imports, line length, state, nested calls
-//	calls_test.go  the call graph: how deep our functions call each other
-//	waits_test.go  goroutines that are calls in disguise
-//	images_test.go the Dockerfiles, which share what they build
+// To list the findings under some paths only:
 //
-// ARCHITECTURE.md ("House rules") says what the rules are. They bind sources, not tests.
+//	go test ./bench/lint -run TestHouseRules -lint.only=gateway/rest,node
+//
+// Every package needs a row in one of the imports_*_test.go files, which lists what it may import.
 package lint

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestImagesShareTheirBuild: one layer cache serves both Dockerfiles only while they build by the same lines.
+// The two Dockerfiles share a layer cache only while their build stages are identical.
 func TestImagesShareTheirBuild(t *testing.T) {
 	builds := [2][]string{}
 	for i, name := range []string{"Dockerfile.gateway", "Dockerfile.db"} {

@@ -2,9 +2,9 @@ package lint
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"go/ast"
-	"go/build"
 	"go/importer"
 	"go/parser"
 	"go/token"
@@ -18,152 +18,164 @@ import (
 	"testing"
 )
 
-// The rules are checked on typed syntax: identifiers are resolved by go/types, so that shadowing, methods and function
-// values are told apart exactly.
+const (
+	modulePath = "tandem"
+	root       = "../.." // of the repository, relative to this directory
+)
 
-// modulePath is the path that our own packages are imported by.
-const modulePath = "tandem"
-
-// root is the root of the repository, seen from this package's folder.
-const root = "../.."
-
-// ourPackages are our packages in the order in which they may depend on each other, as go's commands name them.
-var ourPackages = []string{"./wire", "./wire/proc", "./shard", "./shard/replica", "./shard/lease", "./shard/views",
-	"./wire/certs", "./wire/peer", "./node/wal", "./node/store", "./node/migrate",
-	"./node", "./gateway", "./bench/cluster", "./bench/httpload",
-	"./bench/inspect", "./bench/pgrest", "./bench", "./bench/lint"}
-
-// housePackage is one of our packages, parsed and typed.
-type housePackage struct {
-	name  string
+// sourcePackage is a parsed and type-checked package of this module, without its test files.
+type sourcePackage struct {
+	name  string // import path without the module prefix
 	fset  *token.FileSet
 	files []*ast.File
-	info  *types.Info
+	info  *types.Info // shared by all packages of one loader
 	types *types.Package
-	// inlined has the places, as file:line, of the functions that the compiler inlines
-	inlined map[string]bool
+
+	inlined map[string]bool // file:line of every function that the compiler can inline
 }
 
-// breach is a violation of a rule.
-type breach struct {
-	pos  token.Position
-	rule string
-	what string
+// listedPackage is the part of the output of "go list" that the linter uses.
+type listedPackage struct {
+	ImportPath string
+	Export     string
+	GoFiles    []string
+	CgoFiles   []string
 }
 
-func (b breach) String() string {
-	return fmt.Sprintf("%s:%d: %s: %s", b.pos.Filename, b.pos.Line, b.rule, b.what)
+// loader type-checks this module's packages from source, so that a function is the same object in every package. It
+// imports all other packages from their export data.
+type loader struct {
+	fset      *token.FileSet
+	info      *types.Info
+	checked   map[string]*types.Package
+	libraries types.Importer
 }
 
-// houseImporter gives our own packages as they were typed from source, so that their functions are the same objects
-// everywhere, and all others from their export data.
-type houseImporter struct {
-	ours   map[string]*types.Package
-	others types.Importer
-}
-
-func (h houseImporter) Import(path string) (*types.Package, error) {
-	if p := h.ours[path]; p != nil {
+func (l loader) Import(path string) (*types.Package, error) {
+	if p := l.checked[path]; p != nil {
 		return p, nil
 	}
-	return h.others.Import(path)
+	return l.libraries.Import(path)
 }
 
-// newHouse returns an importer of everything that our packages depend on, and of a few that the tests of the checker
-// use.
-func newHouse(t *testing.T, fset *token.FileSet) houseImporter {
+// listPackages compiles the packages that match the patterns. It returns them with their dependencies, dependencies
+// first, and the positions of this module's functions that the compiler can inline.
+func listPackages(t *testing.T, patterns ...string) ([]listedPackage, map[string]bool) {
 	t.Helper()
-	args := []string{"list", "-e", "-export", "-deps", "-f", "{{.ImportPath}}={{.Export}}"}
-	args = slices.Concat(args, ourPackages, []string{"sync", "sync/atomic", "time", "math/rand", "os", "errors", "fmt",
-		"bytes"})
-	list := exec.Command("go", args...)
+
+	args := []string{"list", "-export", "-deps", "-gcflags=" + modulePath + "/...=-m",
+		"-json=ImportPath,Export,GoFiles,CgoFiles"}
+	var diagnostics bytes.Buffer
+	list := exec.Command("go", append(args, patterns...)...)
 	list.Dir = root
-	var complaints bytes.Buffer
-	list.Stderr = &complaints
+	list.Stderr = &diagnostics
 	out, err := list.Output()
 	if err != nil {
-		t.Fatalf("go list: %v\n%s", err, complaints.String())
+		t.Fatalf("go list: %v; run go vet ./... to find the cause\n%.2000s", err, diagnostics.String())
 	}
+
+	var packages []listedPackage
+	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
+		var p listedPackage
+		if err := decoder.Decode(&p); err != nil {
+			t.Fatalf("decode the output of go list: %v", err)
+		}
+		packages = append(packages, p)
+	}
+
+	inlined := map[string]bool{}
+	for line := range strings.Lines(diagnostics.String()) {
+		if f := strings.SplitN(line, ":", 4); len(f) == 4 && strings.HasPrefix(f[3], " can inline ") {
+			inlined[f[0]+":"+f[1]] = true
+		}
+	}
+	return packages, inlined
+}
+
+// newLoader returns a loader that can import the listed packages.
+func newLoader(listed []listedPackage) loader {
 	exports := map[string]string{}
-	for line := range strings.Lines(string(out)) {
-		path, file, _ := strings.Cut(strings.TrimSpace(line), "=")
-		exports[path] = file
+	for _, p := range listed {
+		exports[p.ImportPath] = p.Export
 	}
 	open := func(path string) (io.ReadCloser, error) {
 		if exports[path] == "" {
-			return nil, fmt.Errorf("no export data of %s", path)
+			return nil, fmt.Errorf("no export data for %s", path)
 		}
 		return os.Open(exports[path])
 	}
-	return houseImporter{map[string]*types.Package{}, importer.ForCompiler(fset, "gc", open)}
-}
 
-// typed types the files of a package and makes it known to the importer. Complaints of the type checker end the test: a
-// package that does not compile cannot be judged.
-func typed(t *testing.T, h houseImporter, fset *token.FileSet, name string, files []*ast.File) housePackage {
-	t.Helper()
-	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Defs: map[*ast.Ident]types.Object{},
+	fset := token.NewFileSet()
+	info := &types.Info{
+		Types:      map[ast.Expr]types.TypeAndValue{},
+		Defs:       map[*ast.Ident]types.Object{},
 		Uses:       map[*ast.Ident]types.Object{},
-		Selections: map[*ast.SelectorExpr]*types.Selection{}}
-	complaints := []string{}
-	config := types.Config{Importer: h, FakeImportC: true, Error: func(err error) {
-		complaints = append(complaints,
-			err.Error())
-	}}
-	pkg, _ := config.Check(modulePath+"/"+name, fset, files, info)
-	if len(complaints) > 0 {
-		t.Fatalf("package %s does not type-check:\n%s", name, strings.Join(complaints, "\n"))
+		Selections: map[*ast.SelectorExpr]*types.Selection{},
 	}
-	h.ours[modulePath+"/"+name] = pkg
-	return housePackage{name, fset, files, info, pkg, nil}
+	return loader{fset, info, map[string]*types.Package{}, importer.ForCompiler(fset, "gc", open)}
 }
 
-// inlinedPlaces has the places, as file:line, of those of our functions that the compiler inlines.
-func inlinedPlaces(t *testing.T) map[string]bool {
+func (l loader) parse(t *testing.T, filename, source string) *ast.File {
 	t.Helper()
-	build := exec.Command("go", append([]string{"build", "-gcflags=" + modulePath + "/...=-m"}, ourPackages...)...)
-	build.Dir = root
-	out, err := build.CombinedOutput()
-	if err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	places := map[string]bool{}
-	for line := range strings.Lines(string(out)) {
-		if f := strings.SplitN(line, ":", 4); len(f) == 4 && strings.HasPrefix(f[3], " can inline ") {
-			places[f[0]+":"+f[1]] = true
-		}
-	}
-	if len(places) == 0 {
-		t.Fatalf("the compiler names nothing that it inlines:\n%s", out)
-	}
-	return places
-}
 
-// loadPackage parses and types the non-test files of one of our packages.
-func loadPackage(t *testing.T, h houseImporter, fset *token.FileSet, name string) housePackage {
-	t.Helper()
-	paths, err := filepath.Glob(filepath.Join(root, filepath.FromSlash(name), "*.go"))
+	file, err := parser.ParseFile(l.fset, filename, source, parser.ParseComments)
 	if err != nil {
 		t.Fatal(err)
 	}
-	paths = slices.DeleteFunc(paths, func(path string) bool {
-		fits, err := build.Default.MatchFile(filepath.Dir(path), filepath.Base(path))
-		return err != nil || !fits || strings.HasSuffix(path, "_test.go")
-	})
-	files := []*ast.File{}
-	for _, path := range paths {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		file, err := parser.ParseFile(fset, filepath.Join(name, filepath.Base(path)), text, parser.ParseComments)
-		if err != nil {
-			t.Fatal(err)
-		}
-		files = append(files, file)
+	return file
+}
+
+// typeCheck checks the files of a package and makes it importable. A type error ends the test.
+func (l loader) typeCheck(t *testing.T, name string, files ...*ast.File) sourcePackage {
+	t.Helper()
+
+	var failures []string
+	config := types.Config{Importer: l, FakeImportC: true}
+	config.Error = func(err error) { failures = append(failures, err.Error()) }
+	pkg, _ := config.Check(modulePath+"/"+name, l.fset, files, l.info)
+	if len(failures) > 0 {
+		t.Fatalf("type-check package %s:\n%s", name, strings.Join(failures, "\n"))
 	}
-	if len(files) == 0 {
-		t.Fatalf("package %s has no files", name)
+
+	l.checked[pkg.Path()] = pkg
+	return sourcePackage{name: name, fset: l.fset, files: files, info: l.info, types: pkg}
+}
+
+// loadModule returns every package of the module that has source files.
+func loadModule(t *testing.T) []sourcePackage {
+	t.Helper()
+
+	listed, inlined := listPackages(t, "./...")
+	if len(inlined) == 0 {
+		t.Fatal("the compiler reported no inlinable functions")
 	}
-	return typed(t, h, fset, name, files)
+
+	l := newLoader(listed)
+	var packages []sourcePackage
+	for _, entry := range listed {
+		name, ours := strings.CutPrefix(entry.ImportPath, modulePath+"/")
+		filenames := slices.Concat(entry.GoFiles, entry.CgoFiles)
+		if !ours || len(filenames) == 0 {
+			continue
+		}
+
+		var files []*ast.File
+		for _, filename := range filenames {
+			source, err := os.ReadFile(filepath.Join(root, name, filename))
+			if err != nil {
+				t.Fatal(err)
+			}
+			files = append(files, l.parse(t, name+"/"+filename, string(source)))
+		}
+
+		p := l.typeCheck(t, name, files...)
+		p.inlined = inlined
+		packages = append(packages, p)
+	}
+	return packages
+}
+
+// isTestSupport reports whether a package holds helpers for tests, which makes it test code.
+func isTestSupport(p sourcePackage) bool {
+	return slices.ContainsFunc(p.types.Imports(), func(other *types.Package) bool { return other.Path() == "testing" })
 }

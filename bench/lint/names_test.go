@@ -12,23 +12,23 @@ import (
 	"testing"
 )
 
-// The words that look like names of ours and are none.
+// foreignWords look like identifiers but are not.
 var foreignWords = map[string]bool{"LogData": true, "PacificA": true, "HdrHistogram": true, "OpenAPI": true, "RocksDB": true,
 	"KiB": true, "MiB": true, "GiB": true, "TiB": true, "SipHash": true, "GitHub": true, "W3C": true, "McKenney": true}
 
-// A word in mixed case is a name: of a comment any, of a page what stands between backquotes.
+// A mixed-case word counts as an identifier anywhere in a comment, and between backquotes in Markdown.
 var (
 	mixedCase = regexp.MustCompile(`\b(?:[a-z]+[A-Z]\w*|[A-Z][a-z0-9]+[A-Z]\w*)\b`)
 	quoted    = regexp.MustCompile("`([^`\n]+)`")
 )
 
-// sourceFile is a file of Go, parsed with its comments.
+// sourceFile is a Go file, parsed with its comments.
 type sourceFile struct {
 	path string
 	file *ast.File
 }
 
-// sources parses all files of Go in the repository, tests among them, and returns them with every name that occurs in
+// sources parses all Go files in the repository, including tests, and returns them with every name that occurs in
 // their code or strings.
 func sources(t *testing.T, fset *token.FileSet) ([]sourceFile, map[string]bool) {
 	t.Helper()
@@ -64,7 +64,7 @@ func sources(t *testing.T, fset *token.FileSet) ([]sourceFile, map[string]bool) 
 	return files, names
 }
 
-// Comments and pages name what there is: who renames something renames it there, too.
+// Comments and docs must not mention identifiers that were renamed or removed.
 func TestNamesInCommentsAndPagesExist(t *testing.T) {
 	fset := token.NewFileSet()
 	files, names := sources(t, fset)
@@ -72,7 +72,7 @@ func TestNamesInCommentsAndPagesExist(t *testing.T) {
 		for _, group := range f.file.Comments {
 			for _, word := range mixedCase.FindAllString(group.Text(), -1) {
 				if !names[word] && !foreignWords[word] {
-					t.Errorf("%s: a comment names %s, which is not there", fset.Position(group.Pos()), word)
+					t.Errorf("%s: comment mentions %s, which is not in the sources", fset.Position(group.Pos()), word)
 				}
 			}
 		}
@@ -90,14 +90,14 @@ func TestNamesInCommentsAndPagesExist(t *testing.T) {
 		for _, code := range quoted.FindAllStringSubmatch(string(text), -1) {
 			for _, word := range mixedCase.FindAllString(code[1], -1) {
 				if !names[word] && !foreignWords[word] {
-					t.Errorf("%s names %s, which is not in the sources", page, word)
+					t.Errorf("%s mentions %s, which is not in the sources", page, word)
 				}
 			}
 		}
 	}
 }
 
-// A function's or a type's comment begins with its name.
+// The doc comment of a function or type begins with its name.
 func TestDocCommentsBeginWithTheName(t *testing.T) {
 	fset := token.NewFileSet()
 	files, names := sources(t, fset)

@@ -1,324 +1,303 @@
 package lint
 
 import (
-	"fmt"
 	"go/ast"
-	"go/token"
-	"go/types"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode/utf8"
+	"testing"
 )
 
-// The limits of size and of nesting.
-const (
-	maxNestedCalls = 3
-	maxTargets     = 3
-	maxLine        = 120
-	// a text of so many bytes may make its line longer: it is not cut where nobody would look for its other half
-	longText = 40
-)
+// snippetLoader returns a loader for the snippets below.
+func snippetLoader(t *testing.T) loader {
+	t.Helper()
 
-// bannedImports are the packages that a package of ours must not import, by path or by the path's beginning before a
-// slash.
-var bannedImports = map[string][]string{
-	"wire":           {"sync", rocksDB},
-	"wire/proc":      {"sync", rocksDB},
-	"wire/certs":     {"sync", rocksDB, raftCore},
-	"wire/peer":      {"sync", rocksDB, raftCore},
-	"shard":          {"sync", rocksDB, "time", "net", "os", "math/rand", raftCore},
-	"shard/replica":  {"sync", rocksDB, "time", "net", "os", "math/rand", raftCore},
-	"shard/lease":    {"sync", rocksDB, "time", "net", "os", "math/rand", raftCore},
-	"shard/views":    {"sync", rocksDB, "time", "net", "os", "math/rand"},
-	"shard/admit":    {"sync", rocksDB, "time", "net", "os", "math/rand", raftCore},
-	"node/store":     {"sync", "net"},
-	"node/migrate":   {"sync", "net"},
-	"node/wal":       {"sync", rocksDB, "time", "net", "os", "math/rand", raftCore},
-	"node/restore":   {"sync", rocksDB, "net", raftCore},
-	"node":           {"sync", rocksDB},
-	"gateway":        {"sync", rocksDB, raftCore},
-	"bench/cluster":  {"sync", rocksDB},
-	"bench/httpload": {"sync", rocksDB},
-	"bench/inspect":  {"sync", rocksDB, raftCore},
-	"bench":          {"sync", rocksDB},
+	listed, _ := listPackages(t, "bytes", "math/rand", "os", "sync", "sync/atomic", "time", rocksDB)
+	return newLoader(listed)
 }
 
-// The libraries that one package knows only.
-const (
-	rocksDB  = "github.com/linxGnu/grocksdb"
-	raftCore = "go.etcd.io/raft"
-)
+func TestEachRuleReportsItsViolations(t *testing.T) {
+	const (
+		header     = "header: move this statement out of the if or switch header"
+		stageTable = "stage table: these functions only run in order; call them directly"
+	)
+	cases := []struct{ name, pkg, source, want string }{
+		{"clean", "node", `func a() int { x := 1; x++; return x }; func main() { println(a()) }`, ""},
+		{"pointer receiver", "node", `type t int; func (x *t) a() {}`, "receiver: a has a pointer receiver"},
+		{"receiver assigned", "node", `type t struct{ n int }; func (x t) a() { x.n = 1 }`,
+			"receiver: a method modifies its receiver x"},
+		{"receiver's map assigned", "node", `type t map[int]int; func (x t) a() { x[1]++ }`,
+			"receiver: a method modifies its receiver x"},
+		{"reader method", "node", `type t struct{ n int }; func (x t) a() int { return x.n }`, ""},
+		{"variable assigned", "node", `var v int; func a() { v = 1 }`, "package variable: v: assigned"},
+		{"variable counted", "node", `var v int; func a() { v++ }`, "package variable: v: assigned"},
+		{"element assigned", "node", `var v = map[string]int{}; func a() { v["x"] = 1 }`, "package variable: v: assigned"},
+		{"field assigned", "node", `var v struct{ n int }; func a() { (v).n = 1 }`, "package variable: v: assigned"},
+		{"variable ranged", "node", `var v int; func a() { for v = range 3 { } }`, "package variable: v: assigned"},
+		{"address taken", "node", `var v int; func a() *int { return &v }`, "package variable: v: address taken"},
+		{"address taken by a method", "node", `import "bytes"; var v bytes.Buffer; func a() { v.Reset() }`,
+			"package variable: v: address taken by Reset"},
+		{"map cleared", "node", `var v = map[int]int{}; func a() { delete(v, 1) }`, "package variable: v: passed to delete"},
+		{"variable of another package", "node", `import "os"; func a() { os.Args = nil }`, "package variable: Args: assigned"},
+		{"shadowed variable", "node", `var v int; func a() int { v := 2; v++; return v }; var _ = v`, ""},
+		{"table that is read", "node", `var v = []int{1, 2}; func a() int { return v[1] }`, ""},
+		{"init", "node", `func init() {}`, "init: func init is not allowed"},
+		{"sync", "gateway", `import "sync"; func a(m *sync.Mutex) { m.Lock() }`, "import: gateway must not import sync"},
+		{"atomic", "node", `import "sync/atomic"; func a(m *atomic.Int64) { m.Add(1) }`,
+			"atomic: atomic.Int64 is used; only atomic.Pointer is allowed"},
+		{"clock in the core", "shard", `import "time"; const a = time.Second`, "import: shard must not import time"},
+		{"randomness in the core", "shard", `import "math/rand"; func a() int { return rand.Int() }`,
+			"import: shard must not import math/rand"},
+		{"goroutine in the core", "shard", `func a() { go a() }`, "goroutine: shard is pure and must not start goroutines"},
+		{"goroutine in the shell", "node", `func a() { go a() }`, ""},
+		{"exported by a program", "node", `type T int`, "export: T is exported by a program"},
+		{"clock in the shell", "node", `import "time"; const a = time.Second`, ""},
+		{"sync in wire/proc", "wire/proc", `import "sync"; func a(m *sync.Mutex) { m.Lock() }`,
+			"import: wire/proc must not import sync"},
+		{"wire/proc imports nothing of ours", "wire/proc", `import _ "tandem/other"`,
+			"import: wire/proc must not import tandem/other"},
+		{"wire/peer imports no program", "wire/peer", `import _ "tandem/other"`,
+			"import: wire/peer must not import tandem/other"},
+		{"wire imports nothing of ours", "wire", `import _ "tandem/other"`, "import: wire must not import tandem/other"},
+		{"bench/cluster imports only its row", "bench/cluster", `import _ "tandem/other"`,
+			"import: bench/cluster must not import tandem/other"},
+		{"node imports only its row", "node", `import _ "tandem/other"`,
+			"import: node must not import tandem/other"},
+		{"RocksDB outside of node/store", "node", `import _ "github.com/linxGnu/grocksdb"`,
+			"import: node must not import github.com/linxGnu/grocksdb"},
+		{"four values", "node", `func a() { x, y, z, u := 1, 2, 3, 4; println(x, y, z, u) }`,
+			"parallel assignment: 4 values, max 2"},
+		{"three values", "node", `func a() { x, y, z := 1, 2, 3; println(x, y, z) }`, "parallel assignment: 3 values, max 2"},
+		{"four deep", "node", `func main() { a() }; func a() { b() }; func b() { c() }; func c() {}`,
+			"depth: node.main → node.a → node.b → node.c"},
+		{"three deep", "node", `func main() { a() }; func a() { b() }; func b() {}`, ""},
+		{"deep in a literal", "node",
+			`func main() { f := func() { a() }; f() }; func a() { b() }; func b() { c() }; func c() {}`,
+			"depth: node.main → node.a → node.b → node.c"},
+		{"a returned literal starts a new count", "node",
+			`func main() { a() }; func a() { b()() }; func b() func() { return func() { c() } }; func c() { d() }; func d() {}`, ""},
+		{"a returned literal goes too deep", "node",
+			`func main() { a() }; func a() func() { return func() { b() } }; func b() { c() }; func c() { d() }; func d() {}`, "depth: node.a's literal → node.b → node.c → node.d"},
+		{"a handler literal", "node",
+			`type h func(); func main() { a() }; func a() { b() }; func b() h { return h(func() { c() }) }; func c() {}`, ""},
+		{"a literal in a table", "node",
+			`func main() { a() }; func a() { b() }; func b() { x := []func(){func() { c() }}; x[0]() }; func c() {}`,
+			""},
+		{"a literal as a callback", "node",
+			`func main() { a() }; func a() { b(func() { c() }) }; func b(f func()) { f() }; func c() { d() }; func d() {}`,
+			"depth: node.main → node.a → node.b → node.c → node.d"},
+		{"deferred", "node", `func main() { defer a() }; func a() { b() }; func b() { c() }; func c() {}`,
+			"depth: node.main → node.a → node.b → node.c"},
+		{"by a method", "node",
+			`type t int; func (t) m() { b() }; func main() { a(1) }; func a(x t) { x.m() }; func b() {}`,
+			"depth: node.main → node.a → node.m → node.b"},
+		{"by an interface", "node",
+			`type t int; func (t) m() { b() }; type i interface{ m() }; func main() { a(t(1)) }; func a(x i) { x.m() }; func b() {}`, "depth: node.main → node.a → node.m → node.b"},
+		{"generic", "node", `func main() { a() }; func a() { b[int](1) }; func b[T any](T) { c() }; func c() {}`,
+			"depth: node.main → node.a → node.b → node.c"},
+		{"a goroutine starts a new count", "node",
+			`func main() { a() }; func a() { b() }; func b() { go c() }; func c() { d() }; func d() {}`, ""},
+		{"a goroutine goes too deep", "node",
+			`func main() { go func() { a() }() }; func a() { b() }; func b() { c() }; func c() {}`,
+			"depth: node.main's goroutine → node.a → node.b → node.c"},
+		{"arguments of a goroutine", "node",
+			`func main() { a() }; func a() { b() }; func b() { go c(d()) }; func c(int) {}; func d() int { return 1 }`,
+			"depth: node.main → node.a → node.b → node.d"},
+		{"a function variable is a call", "node",
+			`func main() { a() }; func a() { b() }; func b() { f := c; f() }; func c() { d() }; func d() {}`, "depth: node.main → node.a → node.b → node.c → node.d"},
+		{"a value goes too deep", "node",
+			`var table = []func(){a}; func a() { b() }; func b() { c() }; func c() { d() }; func d() {}; func main() { table[0]() }`, "depth: node.a → node.b → node.c → node.d"},
+		{"shadowed function", "node",
+			`func main() { a() }; func a() { b() }; func b() { c := func() {}; c() }; func c() { b() }`, ""},
+		{"a goroutine that is awaited immediately is a call", "node", `func main() { a() }; func a() { c := make(chan int); go b(c); <-c }; func b(c chan int) { d(); c <- 1 }; func d() {}`,
+			"depth: node.main → node.a → node.b → node.d"},
+		{"its result is used", "node", `func main() { println(a()) }; func a() int { c := make(chan int); go b(c); return 1 + <-c }; func b(c chan int) { d(); c <- 1 }; func d() {}`,
+			"depth: node.main → node.a → node.b → node.d"},
+		{"inert statements between", "node", `func main() { a() }; func a() { c := make(chan int); go b(c); x := 1; x++; if y := <-c; y > x { } }; func b(c chan int) { d(); c <- 1 }; func d() {}`,
+			"depth: node.main → node.a → node.b → node.d"},
+		{"in a branch", "node", `func main() { a() }; func a() { c := make(chan int, 1); if cap(c) > 1 { go b(c) } else { c <- 0 }; <-c }; func b(c chan int) { d(); c <- 1 }; func d() {}`,
+			"depth: node.main → node.a → node.b → node.d"},
+		{"a literal that is awaited immediately", "node", `func main() { a() }; func a() { c := make(chan int); go func() { b(); close(c) }(); for range c { } }; func b() { d() }; func d() {}`,
+			"depth: node.main → node.a → node.b → node.d"},
+		{"a leaf that is waited for is counted", "node",
+			"func main() { a() }; func a() { b() }; func b() { c := make(chan int, 1); go e(c); <-c }\nfunc e(c chan int) { c <- 1 }",
+			"depth: node.main → node.a → node.b → node.e"},
+		{"two at the same time", "node",
+			`func main() { a() }; func a() { c, e := make(chan int), make(chan int); go b(c); go b(e); <-c; <-e }; func b(c chan int) { d(); c <- 1 }; func d() {}`, ""},
+		{"two at the same time, to one channel", "node",
+			`func main() { a() }; func a() { c := make(chan int); go b(c); go b(c); <-c; <-c }; func b(c chan int) { d(); c <- 1 }; func d() {}`, ""},
+		{"something else meanwhile", "node",
+			`func main() { a() }; func a() { c := make(chan int); go b(c); d(); <-c }; func b(c chan int) { d(); c <- 1 }; func d() {}`, ""},
+		{"a select with another case", "node",
+			`func main() { a() }; func a() { c := make(chan int); go b(c); select { case <-c: case <-make(chan int): } }; func b(c chan int) { d(); c <- 1 }; func d() {}`, ""},
+		{"another channel", "node",
+			`func main() { a() }; func a() { c, e := make(chan int), make(chan int, 1); e <- 1; go b(c); <-e }; func b(c chan int) { d(); c <- 1 }; func d() {}`, ""},
+		{"recursion", "node", `func main() { a() }; func a() { b() }; func b() { a() }`,
+			"recursion: node.a → node.b → node.a"},
+		{"an inlined leaf", "node", "func main() { a() }; func a() { b() }; func b() { c() }\nfunc c() {}", ""},
+		{"inlined, but no leaf", "node", "func main() { a() }; func a() { b() }; func d() {}\nfunc b() { d() }",
+			"depth: node.main → node.a → node.b → node.d"},
+		{"an inlined leaf, called by an interface", "node",
+			"type i interface{ m() }; type t int; func main() { a() }; func a() { b(t(1)) }; func b(x i) { x.m() }\nfunc (t) m() {}", "depth: node.main → node.a → node.b → node.m"},
+		{"four nested", "node", `func a(x int) int { return x }; var v = 0; func b() int { return a(a(a(a(v)))) }`,
+			"nesting: 4 nested calls, max 3"},
+		{"three nested, conversions", "node",
+			`func a(x int) int { return x }; func b(s []int) int { return a(int(a(len(append(s, a(1)))))) }`, ""},
+		{"nested by chaining", "node",
+			`type t int; func (x t) m() t { return x }; func b(x t) t { return x.m().m().m().m() }`,
+			"nesting: 4 nested calls, max 3"},
 
-// allowedImports are the packages of ours that a package of ours may import.
-var allowedImports = map[string][]string{
-	"shard/replica": {"shard"},
-	"shard/lease":   {"shard"},
-	"shard/views":   {"shard"},
-	"node/store":    {"shard", "shard/replica", "shard/views", "node/wal"},
-	"node/restore":  {"shard", "shard/views", "node/store", "node/wal", "wire"},
-	"node/migrate":  {"shard", "shard/views", "node/store", "wire/proc"},
-	"wire/certs":    {"shard"},
-	"wire/peer":     {"wire", "wire/proc", "wire/certs", "shard"},
-	"node": {"wire", "wire/proc", "wire/certs", "wire/peer", "shard", "shard/replica", "shard/lease", "shard/views", "node/store",
-		"node/wal", "node/migrate", "node/restore"},
-	"gateway":       {"wire", "wire/proc", "wire/certs", "wire/peer", "shard", "shard/admit"},
-	"bench/cluster": {"shard", "node/wal"},
-	"bench/inspect": {"wire", "wire/proc", "wire/certs", "wire/peer", "shard", "bench/cluster"},
-	"bench":         {"wire", "wire/proc", "shard", "bench/cluster", "bench/inspect", "bench/httpload"},
-}
+		{"package without a row", "node/new", ``, "import: node/new has no row in bench/lint/imports_*_test.go"},
+		{"atomic.Pointer", "node", `import "sync/atomic"; func a(p *atomic.Pointer[int]) { p.Store(p.Load()) }`, ""},
+		{"atomic.Pointer in the core", "shard", `import "sync/atomic"; type t = atomic.Pointer[int]`,
+			"import: shard must not import sync/atomic"},
+		{"atomic.Pointer as package state", "node", `import "sync/atomic"; var p atomic.Pointer[int]; func a() { p.Store(nil) }`,
+			"package variable: p: address taken by Store"},
+		{"RocksDB in node/store", "node/store", `import _ "github.com/linxGnu/grocksdb"`, ""},
 
-// checkImports holds who may import what.
-func checkImports(p housePackage) []breach {
-	found := []breach{}
-	for _, file := range p.files {
-		for _, spec := range file.Imports {
-			path, _ := strconv.Unquote(spec.Path.Value) // the parser has seen that it is a string
-			for _, banned := range bannedImports[p.name] {
-				if path == banned || strings.HasPrefix(path, banned+"/") {
-					found = append(found, breach{p.fset.Position(spec.Pos()), "import", p.name + " must not import " + path})
-				}
-			}
-			other, ours := strings.CutPrefix(path, modulePath+"/")
-			if ours && !slices.Contains(allowedImports[p.name], other) {
-				found = append(found, breach{p.fset.Position(spec.Pos()), "import of ours",
-					p.name + " must not import " + path})
-			}
-		}
+		{"pair", "node", `func a() { x, y := 1, 2; println(x, y) }`, ""},
+		{"rotation", "node", `func a(x, y, z int) { x, y, z = y, z, x }`, ""},
+		{"three results", "node", `func a() (x, y, z int) { return }; func b() { x, y, z := a(); println(x, y, z) }`, ""},
+		{"three loop variables", "node", `func a() { for x, y, z := 1, 2, 3; x < y+z; x++ { } }`, ""},
+		{"three declared values", "node", `var x, y, z = 1, 2, 3`, "parallel assignment: 3 values, max 2"},
+		{"declaration in a header", "node", `func a(m map[int]int) { if v, ok := m[1]; ok { println(v) } }`, ""},
+		{"error assigned in a header", "node", `import "os"; func a() (err error) { if _, err = os.Getwd(); err != nil { }; return }`, ""},
+		{"value assigned in a header", "node", `import "os"; func a() (s string, err error) { if s, err = os.Getwd(); err != nil { }; return }`, header},
+		{"field assigned in a header", "node", `func a(x struct{ b bool }) { if x.b = true; x.b { } }`, header},
+		{"call in a header", "node", `func a(b bool) { if println(); b { } }`, header},
+		{"increment in a switch header", "node", `func a(n int) { switch n++; n { } }`, header},
+
+		{"stage table", "node", `var t = [...]func(){a}; func main() { for _, f := range t { f() } }; func a() {}`, stageTable},
+		{"stage table with a counter", "node", `var t = []func(){a}; func main() { for i := 0; i < len(t); i++ { t[i]() } }; func a() {}`, stageTable},
+		{"stage table hides no depth", "node",
+			`var t = [...]func(){a}; func main() { run(t[:]) }; func run(s []func()) { for _, f := range s { f() } }; func a() { b() }; func b() {}`,
+			"depth: node.main → node.run → node.a → node.b\n" + stageTable},
+		{"handler from a table", "node",
+			`var t = [...]func(){1: c}; func main() { a() }; func a() { b(nil) }; func b(kinds []int) { for _, k := range kinds { t[k]() } }; func c() { d() }; func d() {}`, ""},
+		{"handler from a map", "node",
+			`var t = map[string]func(){"": c}; func main() { a() }; func a() { b() }; func b() { t[""]() }; func c() { d() }; func d() {}`, ""},
+		{"registered handler", "node",
+			`func main() { a() }; func a() { wrap(b) }; func wrap(h func()) func() { return func() { h() } }; func b() { c() }; func c() { d() }; func d() {}`, ""},
+		{"callback", "node", `func main() { run(a) }; func run(f func()) { f() }; func a() { b() }; func b() {}`,
+			"depth: node.main → node.run → node.a → node.b"},
+		{"callback passed on", "node", `func main() { a(c) }; func a(f func()) { b(f) }; func b(f func()) { f() }; func c() {}`,
+			"depth: node.main → node.a → node.b → node.c"},
+		{"callbacks of different callers", "node",
+			`func main() { run(b); a() }; func a() { run(func() {}) }; func run(f func()) { f() }; func b() {}`, ""},
+		{"callback of a goroutine", "node", `func main() { go run(a) }; func run(f func()) { f() }; func a() { b() }; func b() { c() }; func c() {}`,
+			"depth: node.run → node.a → node.b → node.c"},
+		{"callback of a library", "node",
+			`import "bytes"; func main() { a() }; func a() { bytes.IndexFunc(nil, b) }; func b(rune) bool { c(); return true }; func c() {}`,
+			"depth: node.main → node.a → node.b → node.c"},
+		{"timer", "node", `import "time"; func main() { a() }; func a() { time.AfterFunc(1, b) }; func b() { c() }; func c() {}`, ""},
+		{"Step starts a new count", "shard", `func a() { b() }; func b() { Step() }; func Step() { c() }; func c() { d() }; func d() {}`, ""},
+		{"Step goes too deep", "shard", `func a() { Step() }; func Step() { b() }; func b() { c() }; func c() { d() }; func d() {}`,
+			"depth: shard.Step → shard.b → shard.c → shard.d"},
 	}
-	return found
-}
 
-// checkGoroutines holds that what may know no clock starts no goroutine either: it only decides.
-func checkGoroutines(p housePackage) []breach {
-	found := []breach{}
-	if !slices.Contains(bannedImports[p.name], "time") {
-		return nil
-	}
-	for _, file := range p.files {
-		ast.Inspect(file, func(n ast.Node) bool {
-			if _, starts := n.(*ast.GoStmt); starts {
-				found = append(found, breach{p.fset.Position(n.Pos()), "goroutine", p.name + " must start none"})
+	l := snippetLoader(t)
+	l.typeCheck(t, "other", l.parse(t, "other.go", "package other"))
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			clause := "package main\n"
+			if c.pkg == "shard" {
+				clause = "package shard\n"
 			}
-			return true
+			p := l.typeCheck(t, c.pkg, l.parse(t, "snippet.go", clause+c.source))
+			p.inlined = map[string]bool{"snippet.go:3": true} // the second line of a snippet
+
+			var got []string
+			for _, f := range checkCode([]sourcePackage{p}) {
+				got = append(got, f.rule+": "+f.message)
+			}
+			if strings.Join(got, "\n") != c.want {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
 		})
 	}
-	return found
 }
 
-// checkExports holds that a program exports nothing, as nobody can import it.
-func checkExports(p housePackage) []breach {
-	found := []breach{}
-	for _, name := range p.types.Scope().Names() {
-		if p.types.Name() == "main" && ast.IsExported(name) {
-			found = append(found, breach{p.fset.Position(p.types.Scope().Lookup(name).Pos()), "export",
-				name + " is exported by a program"})
-		}
-	}
-	return found
-}
+func TestStartUpCodeIsCountedPerPackage(t *testing.T) {
+	l := snippetLoader(t)
+	lower := l.typeCheck(t, "other", l.parse(t, "other.go", "package other; func A() { b() }; func b() { c() }; func c() {}"))
 
-// checkLines holds the lengths of lines, trailing comments included.
-func checkLines(p housePackage) []breach {
-	found := []breach{}
-	for _, file := range p.files {
-		texts, wide, f := map[int]bool{}, map[int]int{}, p.fset.File(file.Pos())
-		ast.Inspect(file, func(n ast.Node) bool {
-			if text, ok := n.(*ast.BasicLit); ok && text.Kind == token.STRING && len(text.Value) >= longText {
-				for line := f.Line(text.Pos()); line <= f.Line(text.End()); line++ {
-					texts[line] = true
-				}
-			}
-			return true
-		})
-		for _, group := range file.Comments {
-			for _, c := range group.List { // characters of several bytes count as one
-				wide[f.Line(c.Pos())] = len(c.Text) - utf8.RuneCountInString(c.Text)
-			}
-		}
-		for line, start := range f.Lines() {
-			end := f.Size()
-			if line+1 < f.LineCount() {
-				end = f.Lines()[line+1]
-			}
-			if n := end - start - 1 - wide[line+1]; n > maxLine && !texts[line+1] {
-				found = append(found, breach{p.fset.Position(f.LineStart(line + 1)), "line size",
-					fmt.Sprintf("%d columns, at most %d are allowed", n, maxLine)})
-			}
-		}
-	}
-	return found
-}
-
-// checkTargets holds how many variables one assignment of as many values may set: beyond that nobody sees which gets
-// which.
-func checkTargets(p housePackage) []breach {
-	found := []breach{}
-	for _, file := range p.files {
-		ast.Inspect(file, func(n ast.Node) bool {
-			if a, ok := n.(*ast.AssignStmt); ok && len(a.Lhs) == len(a.Rhs) && len(a.Lhs) > maxTargets {
-				found = append(found, breach{p.fset.Position(a.Pos()), "targets",
-					fmt.Sprintf("%d variables are assigned at once, at most %d are allowed", len(a.Lhs), maxTargets)})
-			}
-			return true
-		})
-	}
-	return found
-}
-
-// rootOf returns the variable that an expression is a part of, and nil if it is a part of none.
-func rootOf(info *types.Info, e ast.Expr) types.Object {
-	for {
-		switch x := e.(type) {
-		case *ast.Ident:
-			if o := info.Uses[x]; o != nil {
-				return o
-			}
-			return info.Defs[x]
-		case *ast.SelectorExpr:
-			if id, ok := x.X.(*ast.Ident); ok {
-				if _, isPackage := info.Uses[id].(*types.PkgName); isPackage {
-					return info.Uses[x.Sel]
-				}
-			}
-			e = x.X
-		case *ast.ParenExpr:
-			e = x.X
-		case *ast.IndexExpr:
-			e = x.X
-		case *ast.SliceExpr:
-			e = x.X
-		case *ast.StarExpr:
-			e = x.X
-		default:
-			return nil
+	for _, c := range []struct {
+		pkg, source string
+		want        int
+	}{
+		{"node", `func main() { a() }; func a() { other.A() }`, 0},
+		{"node", `var _ = command; func command(args []string) { other.A() }`, 0},
+		{"node", `type command struct{}; func (command) Run() { a() }; func a() { other.A() }`, 0},
+		{"node", `func main() { go serve() }; func serve() { other.A() }`, 1},
+		{"node", `func main() { a(); go a() }; func a() { other.A() }`, 1},
+		{"node", `var _ = handle; func handle(n int, args []string) { other.A() }`, 1},
+		{"node/migrate", `func main() { go work() }; func work() { other.A() }`, 0},
+		{"bench/cluster", `func main() { go func() { other.A() }() }`, 0},
+	} {
+		p := l.typeCheck(t, c.pkg, l.parse(t, "snippet.go", `package main; import "tandem/other"; `+c.source))
+		if got := checkDepth([]sourcePackage{lower, p}); len(got) != c.want {
+			t.Errorf("%s: got %v, want %d findings", c.source, got, c.want)
 		}
 	}
 }
 
-// change is an expression that something is done to which may change it.
-type change struct {
-	what string
-	expr ast.Expr
-}
+func TestServingCodeIsCountedAcrossPackages(t *testing.T) {
+	l := newLoader(nil)
+	lower := l.typeCheck(t, "shard", l.parse(t, "shard/a.go", `package shard; func Deep() { inner() }; func inner() {}`))
+	upper := l.typeCheck(t, "node", l.parse(t, "node/a.go",
+		`package main; import "tandem/shard"; func serve() { a() }; func a() { shard.Deep() }`))
 
-// changes returns what a syntax node by itself may change.
-func changes(info *types.Info, n ast.Node) []change {
-	switch x := n.(type) {
-	case *ast.AssignStmt:
-		all := []change{}
-		for _, e := range x.Lhs {
-			all = append(all, change{"assigned", e})
-		}
-		return all
-	case *ast.IncDecStmt:
-		return []change{{"assigned", x.X}}
-	case *ast.RangeStmt:
-		return []change{{"assigned", x.Key}, {"assigned", x.Value}}
-	case *ast.UnaryExpr:
-		if x.Op == token.AND {
-			return []change{{"its address is taken", x.X}}
-		}
-	case *ast.CallExpr:
-		id, ok := x.Fun.(*ast.Ident)
-		if _, builtin := info.Uses[id].(*types.Builtin); ok && builtin &&
-			slices.Contains([]string{"delete", "clear", "copy"}, id.Name) {
-			return []change{{"given to " + id.Name, x.Args[0]}}
-		}
-	case *ast.SelectorExpr: // a method with a pointer receiver takes the address of a variable silently
-		s := info.Selections[x]
-		if s == nil || s.Kind() != types.MethodVal {
-			return nil
-		}
-		f, _ := s.Obj().(*types.Func)
-		_, toPointer := f.Signature().Recv().Type().(*types.Pointer)
-		if _, fromPointer := s.Recv().Underlying().(*types.Pointer); toPointer && !fromPointer {
-			return []change{{"its address is taken by " + x.Sel.Name, x.X}}
+	got := checkCode([]sourcePackage{lower, upper})
+	if len(got) != 1 || got[0].String() != "shard/a.go:1: depth: node.serve → node.a → shard.Deep → shard.inner" {
+		t.Fatalf("got %v", got)
+	}
+
+	for prefixes, want := range map[string]bool{"": true, "shard": true, "./node": true, "node/.": true,
+		"wire,node": true, "node/store": false, "gateway": false} {
+		if got[0].matches(prefixes) != want {
+			t.Errorf("matches(%q) is not %v", prefixes, want)
 		}
 	}
-	return nil
 }
 
-// checkState holds that state lives in local variables: no methods that change their receiver, no init, no
-// package-level variable that changes.
-func checkState(p housePackage) []breach {
-	found := []breach{}
-	for _, file := range p.files {
-		var receiver types.Object
-		ast.Inspect(file, func(n ast.Node) bool {
-			if f, ok := n.(*ast.FuncDecl); ok {
-				receiver = nil
-				if f.Recv == nil && f.Name.Name == "init" {
-					found = append(found, breach{p.fset.Position(f.Pos()), "init", "no func init is allowed"})
-				}
-				if f.Recv != nil && len(f.Recv.List[0].Names) > 0 {
-					receiver = p.info.Defs[f.Recv.List[0].Names[0]]
-				}
-				if f.Recv != nil {
-					if _, pointer := f.Recv.List[0].Type.(*ast.StarExpr); pointer {
-						found = append(found, breach{p.fset.Position(f.Pos()), "receiver", f.Name.Name + " has a pointer receiver"})
-					}
-				}
-			}
-			for _, c := range changes(p.info, n) {
-				if c.expr == nil {
-					continue
-				}
-				o, _ := rootOf(p.info, c.expr).(*types.Var)
-				if o == nil {
-					continue
-				}
-				if o == receiver && c.what == "assigned" {
-					found = append(found, breach{p.fset.Position(n.Pos()), "receiver", "a method changes its receiver " + o.Name()})
-				}
-				if o.Pkg() != nil && o.Parent() == o.Pkg().Scope() {
-					found = append(found, breach{p.fset.Position(n.Pos()), "package variable", o.Name() + ": " + c.what})
-				}
-			}
-			return true
-		})
+func TestUnusedRowsAreFound(t *testing.T) {
+	got := checkUnusedRows([]sourcePackage{{name: "wire"}})
+	reported := func(name string) bool {
+		return slices.ContainsFunc(got, func(f finding) bool { return strings.HasPrefix(f.message, name+" ") })
 	}
-	return found
+	if reported("wire") || !reported("shard") {
+		t.Errorf("got %v, want every row except wire", got)
+	}
 }
 
-// nestedCalls returns how many calls an expression nests. Conversions and builtins do not count; a function literal
-// starts anew.
-func nestedCalls(info *types.Info, n ast.Node) int {
-	deepest := 0
-	ast.Inspect(n, func(inner ast.Node) bool {
-		if _, literal := inner.(*ast.FuncLit); literal {
-			return false
-		}
-		if inner == nil || inner == n {
-			return true
-		}
-		deepest = max(deepest, nestedCalls(info, inner))
-		return false
-	})
-	if call, ok := n.(*ast.CallExpr); ok {
-		if kind := info.Types[call.Fun]; !kind.IsType() && !kind.IsBuiltin() {
-			deepest++
+func TestStatementsOnOneLineAreFound(t *testing.T) {
+	for source, want := range map[string]int{
+		"func a() { println(); println() }":      1,
+		"func a() { println()\nprintln() }":      0,
+		"func a() { for i := 0; i < 1; i++ {} }": 0,
+	} {
+		l := newLoader(nil)
+		p := l.typeCheck(t, "node", l.parse(t, "snippet.go", "package main\n"+source))
+		if got := checkStatementsPerLine(p); len(got) != want {
+			t.Errorf("%q: got %v, want %d findings", source, got, want)
 		}
 	}
-	return deepest
 }
 
-// checkNesting holds how many calls one expression may nest.
-func checkNesting(p housePackage) []breach {
-	found := []breach{}
-	for _, file := range p.files {
-		ast.Inspect(file, func(n ast.Node) bool {
-			call, ok := n.(*ast.CallExpr)
-			if !ok {
-				return true
-			}
-			depth := nestedCalls(p.info, call)
-			if depth > maxNestedCalls {
-				found = append(found, breach{p.fset.Position(call.Pos()), "nesting",
-					fmt.Sprintf("%d calls are nested, at most %d are allowed", depth, maxNestedCalls)})
-			}
-			return depth <= maxNestedCalls // one report an expression
-		})
+func TestLongLinesAreFound(t *testing.T) {
+	for source, want := range map[string]int{
+		"var v int // " + strings.Repeat("x", 108) + "\n":                               1,
+		"var v int // " + strings.Repeat("x", 107) + "\n":                               0,
+		"var v int // " + strings.Repeat("→", 107):                                      0,
+		"// " + strings.Repeat("x", 118) + "\nvar v int\n":                              1,
+		`var v = "` + strings.Repeat("x", 38) + `" // ` + strings.Repeat("x", 80):       0,
+		`var v = "` + strings.Repeat("x", 37) + `" // ` + strings.Repeat("x", 80):       1,
+		"var v = `\n" + strings.Repeat("x", 121) + "\n`\n":                              0,
+		"func a() {\n\tprintln()\n} // " + strings.Repeat("x", 120) + "\n\nvar v int\n": 1,
+	} {
+		l := newLoader(nil)
+		file := l.parse(t, "snippet.go", "package main\n"+source)
+		if got := checkLineLength(sourcePackage{fset: l.fset, files: []*ast.File{file}}); len(got) != want {
+			t.Errorf("%.40q: got %v, want %d findings", source, got, want)
+		}
 	}
-	return found
 }

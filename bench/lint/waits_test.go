@@ -6,24 +6,23 @@ import (
 	"go/types"
 )
 
-// awaited returns the goroutines of a body that are started only to be waited for at once, which is a call in disguise:
-// the goroutine is given a channel, and what the starter does next is to receive from that channel. Statements between
-// that call nothing and touch no channel change nothing. A select that waits for something else, too, is no such wait,
-// nor is a receive after other goroutines were started: those run at the same time.
-func awaited(info *types.Info, body ast.Node) map[*ast.GoStmt]bool {
+// awaitedGoroutines returns the go statements that are really calls: the goroutine gets a channel, and the next thing
+// that its parent does is receive from that channel. Inert statements in between are ignored. The goroutine is
+// concurrent, and not returned, if the parent selects on something else too or has just started other goroutines.
+func awaitedGoroutines(info *types.Info, body ast.Node) map[*ast.GoStmt]bool {
 	found := map[*ast.GoStmt]bool{}
 	ast.Inspect(body, func(n ast.Node) bool {
-		others := 0 // goroutines that the statements before have started, and that run at the same time
+		others := 0 // goroutines started by the previous statement
 		for i, s := range statements(n) {
 			starts, rest := lastStarts(s), statements(n)[i+1:]
-			if isQuiet(s) {
+			if isInert(s) {
 				continue
 			}
 			alone := others == 0
 			if others = len(starts); !alone {
 				continue
 			}
-			for len(rest) > 0 && isQuiet(rest[0]) {
+			for len(rest) > 0 && isInert(rest[0]) {
 				rest = rest[1:]
 			}
 			if len(rest) == 0 {
@@ -41,7 +40,7 @@ func awaited(info *types.Info, body ast.Node) map[*ast.GoStmt]bool {
 	return found
 }
 
-// statements returns the statements that a node lists.
+// statements returns the statements of a block or clause.
 func statements(n ast.Node) []ast.Stmt {
 	switch x := n.(type) {
 	case *ast.BlockStmt:
@@ -54,27 +53,27 @@ func statements(n ast.Node) []ast.Stmt {
 	return nil
 }
 
-// isQuiet says that a statement calls nothing and neither sends nor receives.
-func isQuiet(s ast.Stmt) bool {
+// isInert reports whether a statement calls nothing and neither sends nor receives.
+func isInert(s ast.Stmt) bool {
 	switch s.(type) {
 	case *ast.AssignStmt, *ast.DeclStmt, *ast.IncDecStmt, *ast.EmptyStmt:
 	default:
 		return false
 	}
-	quiet := true
+	inert := true
 	ast.Inspect(s, func(n ast.Node) bool {
 		switch x := n.(type) {
 		case *ast.CallExpr:
-			quiet = false
+			inert = false
 		case *ast.UnaryExpr:
-			quiet = quiet && x.Op != token.ARROW
+			inert = inert && x.Op != token.ARROW
 		}
-		return quiet
+		return inert
 	})
-	return quiet
+	return inert
 }
 
-// lastStarts returns the goroutines with whose start a statement ends, in whichever of its branches.
+// lastStarts returns the go statements that end a statement or any of its branches.
 func lastStarts(s ast.Stmt) []*ast.GoStmt {
 	switch x := s.(type) {
 	case *ast.GoStmt:
@@ -97,7 +96,7 @@ func lastStarts(s ast.Stmt) []*ast.GoStmt {
 	return nil
 }
 
-// lastOfEach is lastStarts of all clauses of a switch.
+// lastOfEach applies lastStarts to all clauses of a switch.
 func lastOfEach(body *ast.BlockStmt) []*ast.GoStmt {
 	starts := []*ast.GoStmt{}
 	for _, clause := range body.List {
@@ -106,11 +105,10 @@ func lastOfEach(body *ast.BlockStmt) []*ast.GoStmt {
 	return starts
 }
 
-// received returns the channels that a statement receives from before anything else may happen: not in what it does
-// only sometimes or later, and not where a select has other choices.
+// received returns the channels that a statement receives from first and unconditionally.
 func received(info *types.Info, s ast.Stmt) map[types.Object]bool {
 	from := map[types.Object]bool{}
-	note := func(n ast.Node) {
+	record := func(n ast.Node) {
 		if n == nil {
 			return
 		}
@@ -124,30 +122,30 @@ func received(info *types.Info, s ast.Stmt) map[types.Object]bool {
 	}
 	switch x := s.(type) {
 	case *ast.IfStmt:
-		note(x.Init)
-		note(x.Cond)
+		record(x.Init)
+		record(x.Cond)
 	case *ast.SwitchStmt:
-		note(x.Init)
-		note(x.Tag)
+		record(x.Init)
+		record(x.Tag)
 	case *ast.SelectStmt:
 		if len(x.Body.List) == 1 {
-			note(x.Body.List[0].(*ast.CommClause).Comm)
+			record(x.Body.List[0].(*ast.CommClause).Comm)
 		}
 	case *ast.ForStmt:
-		note(x.Init)
+		record(x.Init)
 	case *ast.RangeStmt:
-		note(x.X)
+		record(x.X)
 		if _, ok := info.TypeOf(x.X).Underlying().(*types.Chan); ok {
 			from[rootOf(info, x.X)] = true
 		}
 	case *ast.AssignStmt, *ast.ExprStmt, *ast.ReturnStmt, *ast.DeclStmt, *ast.SendStmt:
-		note(x)
+		record(x)
 	}
 	delete(from, nil)
 	return from
 }
 
-// mentioned returns the channels that the call of a goroutine is given, or that its literal uses.
+// mentioned returns the channels that a goroutine gets as arguments or captures.
 func mentioned(info *types.Info, call *ast.CallExpr) map[types.Object]bool {
 	channels := map[types.Object]bool{}
 	ast.Inspect(call, func(n ast.Node) bool {

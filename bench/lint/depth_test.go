@@ -1,0 +1,180 @@
+package lint
+
+import (
+	"go/token"
+	"slices"
+	"strings"
+)
+
+// maxDepth is how many of our functions a call chain may contain, the first included. A leaf that the compiler inlines
+// adds no stack frame and is not counted.
+const maxDepth = 3
+
+// kongMethods are the methods that kong calls on a command or its flags.
+var kongMethods = []string{"Run", "Validate", "BeforeReset", "BeforeResolve", "BeforeApply", "AfterApply", "AfterRun"}
+
+// isStartUp reports whether the chains from a root are start-up code or part of a command-line tool. All other roots
+// are goroutines, handlers and Step functions, whose chains are serving code.
+func isStartUp(f *function) bool {
+	if f.startUp || isTool(f.pkg) {
+		return true
+	}
+	if f.object == nil {
+		return false
+	}
+
+	signature := f.object.Signature()
+	if signature.Recv() != nil {
+		return slices.Contains(kongMethods, f.object.Name())
+	}
+	takesArguments := signature.Params().Len() > 0 && signature.Params().At(0).Type().String() == "[]string"
+	return f.object.Name() == "main" || takesArguments
+}
+
+// isStep reports whether a function is the entry point of a state machine, which always starts a new count.
+func isStep(f *function) bool {
+	return f.object != nil && f.object.Name() == "Step" && allRows()[f.pkg].pure
+}
+
+// counts reports whether a call adds to the depth of its caller's chain.
+func (c call) counts() bool {
+	leaf := len(c.callee.calls) == 0 && len(c.callee.callbacks) == 0
+	return !(c.inline && c.callee.inlined && leaf) && !isStep(c.callee)
+}
+
+// extend returns a chain with some more functions. In start-up code, a call into another package starts a new chain.
+func extend(chain []*function, startUp bool, more ...*function) []*function {
+	chain = slices.Clone(chain)
+	for _, f := range more {
+		if startUp && len(chain) > 0 && len(chain) <= maxDepth && chain[len(chain)-1].pkg != f.pkg {
+			chain = nil
+		}
+		chain = append(chain, f)
+	}
+	return chain
+}
+
+// depthSearch visits each function once for every depth, and for every package whose chains reach it. A long chain from
+// one package therefore does not hide a shorter one from another.
+type depthSearch struct {
+	graph    *callGraph
+	visited  map[visit]bool
+	reported map[visit]bool
+	found    []finding
+}
+
+type visit struct {
+	caller, callee *function
+	origin         string // the package in which the chain starts
+	depth          int
+	startUp        bool
+}
+
+// follow reports the calls at which the chains through f become too deep. The chain so far ends with f.
+func (s *depthSearch) follow(f *function, chain []*function, startUp bool) {
+	key := visit{callee: f, depth: len(chain), startUp: startUp}
+	if len(chain) > 0 {
+		key.origin = chain[0].pkg
+	}
+	if s.visited[key] {
+		return
+	}
+	s.visited[key] = true
+
+	for _, c := range f.calls {
+		if !c.counts() || slices.Contains(chain, c.callee) { // recursion is reported separately
+			continue
+		}
+
+		next := extend(chain, startUp, slices.Concat(c.via, []*function{c.callee})...)
+		if len(next) <= maxDepth {
+			s.follow(c.callee, next, startUp)
+			continue
+		}
+
+		if edge := (visit{caller: f, callee: c.callee, origin: next[0].pkg}); !s.reported[edge] {
+			s.reported[edge] = true
+			s.found = append(s.found, s.graph.chainFinding(c.pos, "depth", longestChain(next, startUp)))
+		}
+	}
+}
+
+// longestChain continues a chain as far as possible, so that a finding shows how many levels have to go.
+func longestChain(chain []*function, startUp bool) []*function {
+	last := chain[len(chain)-1]
+	longest := chain
+	seen := map[*function]bool{}
+	for _, c := range last.calls {
+		if !c.counts() || seen[c.callee] || slices.Contains(chain, c.callee) || startUp && c.callee.pkg != last.pkg {
+			continue
+		}
+		seen[c.callee] = true
+
+		if next := longestChain(slices.Concat(chain, c.via, []*function{c.callee}), startUp); len(next) > len(longest) {
+			longest = next
+		}
+	}
+	return longest
+}
+
+func (g *callGraph) chainFinding(pos token.Pos, rule string, chain []*function) finding {
+	var names, files []string
+	for _, f := range chain {
+		names = append(names, f.name)
+		files = append(files, g.fset.Position(f.pos).Filename)
+	}
+	return finding{g.fset.Position(pos), rule, strings.Join(names, " → "), files}
+}
+
+// findRecursion reports the cycles that can be reached from the last function of a path.
+func (g *callGraph) findRecursion(path []*function, done map[*function]bool) []finding {
+	f := path[len(path)-1]
+	if done[f] {
+		return nil
+	}
+	done[f] = true
+
+	var found []finding
+	for _, c := range f.calls {
+		next := append(slices.Clone(path), c.callee)
+		if i := slices.Index(path, c.callee); i >= 0 {
+			found = append(found, g.chainFinding(c.pos, "recursion", next[i:]))
+		} else {
+			found = append(found, g.findRecursion(next, done)...)
+		}
+	}
+	return found
+}
+
+// checkDepth reports call chains that are too deep, recursion, and stage tables. Serving code is counted across
+// packages; start-up code and tools are counted within each package.
+func checkDepth(packages []sourcePackage) []finding {
+	g := buildCallGraph(packages)
+	hasCaller := map[*function]bool{}
+	for _, f := range g.functions {
+		for _, c := range f.calls {
+			hasCaller[c.callee] = true
+		}
+	}
+
+	search := &depthSearch{graph: g, visited: map[visit]bool{}, reported: map[visit]bool{}}
+	for _, f := range g.functions {
+		if f.name == "" {
+			search.follow(f, nil, isStartUp(f))
+		} else if f.root || !hasCaller[f] || isStep(f) {
+			search.follow(f, []*function{f}, isStartUp(f))
+		}
+	}
+	found := search.found
+
+	done := map[*function]bool{}
+	for _, f := range g.functions {
+		found = append(found, g.findRecursion([]*function{f}, done)...)
+	}
+
+	for table := range g.stageTables {
+		found = append(found, finding{pos: g.fset.Position(table.Pos()), rule: "stage table",
+			message: "these functions only run in order; call them directly"})
+	}
+	return found
+}

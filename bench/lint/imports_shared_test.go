@@ -1,0 +1,16 @@
+package lint
+
+// sharedRows describes the packages that all programs build on.
+var sharedRows = map[string]row{
+	"wire":       {},
+	"wire/proc":  {},
+	"wire/certs": {imports: []string{"shard"}},
+	"wire/peer":  {imports: []string{"wire", "wire/proc", "wire/certs", "shard"}},
+
+	"shard":         {pure: true},
+	"shard/admit":   {pure: true},
+	"shard/lease":   {pure: true, imports: []string{"shard"}},
+	"shard/replica": {pure: true, imports: []string{"shard"}},
+	"shard/views":   {pure: true, imports: []string{"shard"}, libraries: []string{raft}},
+	"shard/sim":     {},
+}

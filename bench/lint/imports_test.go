@@ -1,0 +1,132 @@
+package lint
+
+import (
+	"go/ast"
+	"go/token"
+	"go/types"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// row describes one package: its kind and what it may import.
+type row struct {
+	pure bool // no clock, I/O, randomness, goroutines or atomics
+	tool bool // never serves requests, so even its goroutines count as start-up code; implied under bench
+
+	imports   []string // permitted packages of this module; "wire/..." means wire and everything below it
+	libraries []string // permitted entries of restrictedLibraries
+	banned    []string // further libraries that it must not import
+}
+
+const (
+	rocksDB = "github.com/linxGnu/grocksdb"
+	raft    = "go.etcd.io/raft"
+)
+
+var (
+	// restrictedLibraries are banned from every package whose row does not permit them.
+	restrictedLibraries = []string{rocksDB, raft}
+
+	// impureLibraries are banned from pure packages.
+	impureLibraries = []string{"time", "net", "os", "math/rand", "sync/atomic"}
+)
+
+// with returns a list of imports extended by some more.
+func with(common []string, more ...string) []string {
+	return slices.Concat(common, more)
+}
+
+// allRows returns the rows of all packages by name.
+func allRows() map[string]row {
+	all := map[string]row{}
+	for _, rows := range []map[string]row{sharedRows, gatewayRows, nodeRows, benchRows} {
+		maps.Copy(all, rows)
+	}
+	return all
+}
+
+// isTool reports whether all code in a package is start-up code or part of a command-line tool.
+func isTool(name string) bool {
+	return isUnder(name, "bench") || allRows()[name].tool
+}
+
+// isUnder reports whether path is parent or lies below it.
+func isUnder(path, parent string) bool {
+	return path == parent || strings.HasPrefix(path, parent+"/")
+}
+
+// permits reports whether the row's package may import a path.
+func (r row) permits(path string) bool {
+	if name, ours := strings.CutPrefix(path, modulePath+"/"); ours {
+		return slices.ContainsFunc(r.imports, func(pattern string) bool {
+			parent, isTree := strings.CutSuffix(pattern, "/...")
+			return name == pattern || isTree && isUnder(name, parent)
+		})
+	}
+
+	covers := func(library string) bool { return isUnder(path, library) }
+	switch {
+	case path == "sync", slices.ContainsFunc(r.banned, covers):
+		return false
+	case slices.ContainsFunc(restrictedLibraries, covers):
+		return slices.ContainsFunc(r.libraries, covers)
+	}
+	return !r.pure || !slices.ContainsFunc(impureLibraries, covers)
+}
+
+// checkImports reports a package without a row, and every import that its row does not permit.
+func checkImports(p sourcePackage) []finding {
+	r, ok := allRows()[p.name]
+	if !ok {
+		return []finding{p.finding(p.files[0].Package, "import", "%s has no row in bench/lint/imports_*_test.go", p.name)}
+	}
+
+	var found []finding
+	for _, file := range p.files {
+		for _, spec := range file.Imports {
+			path, _ := strconv.Unquote(spec.Path.Value) // the parser has validated it
+			if !r.permits(path) {
+				found = append(found, p.finding(spec.Pos(), "import", "%s must not import %s", p.name, path))
+			}
+		}
+	}
+	return found
+}
+
+// checkUnusedRows reports rows whose package does not exist.
+func checkUnusedRows(packages []sourcePackage) []finding {
+	rows := allRows()
+	for _, p := range packages {
+		delete(rows, p.name)
+	}
+
+	var found []finding
+	for _, name := range slices.Sorted(maps.Keys(rows)) {
+		pos := token.Position{Filename: "bench/lint/imports_test.go", Line: 1}
+		found = append(found, finding{pos: pos, rule: "import", message: name + " has a row but does not exist"})
+	}
+	return found
+}
+
+// checkAtomics reports every use of sync/atomic other than atomic.Pointer.
+func checkAtomics(p sourcePackage) []finding {
+	var found []finding
+	for n := range p.nodes() {
+		id, ok := n.(*ast.Ident)
+		if !ok {
+			continue
+		}
+
+		o := p.info.Uses[id]
+		if o != nil && isPackageLevel(o) && o.Pkg().Path() == "sync/atomic" && o.Name() != "Pointer" {
+			found = append(found, p.finding(id.Pos(), "atomic", "atomic.%s is used; only atomic.Pointer is allowed", o.Name()))
+		}
+	}
+	return found
+}
+
+func isPackageLevel(o types.Object) bool {
+	return o.Pkg() != nil && o.Parent() == o.Pkg().Scope()
+}
