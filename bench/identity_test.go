@@ -143,7 +143,7 @@ func TestAnotherOrderOfNodesIsRefused(t *testing.T) {
 	c.plan.Lists[0] = other
 	c.relaunch(0)
 	<-c.processes[0].Gone
-	c.awaitLog(t, "db-0", "it was made as node db-0 of the nodes db-0,db-1,db-2 in this order")
+	c.awaitLog(t, "db-0", "it was created for node db-0 in the ring db-0,db-1,db-2 (")
 	if said := cluster.DescribeEnd(c.processes[0]); !strings.Contains(said, "db-1,db-0,db-2") {
 		t.Errorf("it does not name the order that it was given: %s", said)
 	}

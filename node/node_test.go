@@ -322,7 +322,7 @@ func TestDamagedUserIsServedByTheNeighbour(t *testing.T) {
 	}
 	get := &wire.Message{Kind: wire.Get, ID: 5, Shard: uint64(s), Record: wire.Record{ID: "13AE742"}}
 	a := c.ask(get)
-	if a.Code != wire.Disk || !strings.Contains(a.Text, "damaged value") {
+	if a.Code != wire.Disk || !strings.Contains(a.Text, "corrupt value") {
 		t.Errorf("a damaged user: %+v", a)
 	}
 	for end := time.Now().Add(20 * time.Second); a.Code == wire.Disk && time.Now().Before(end); a = c.askServed(get) {

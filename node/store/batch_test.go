@@ -49,7 +49,7 @@ func FuzzReadBatch(f *testing.F) {
 	f.Add([]byte("\x00\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x05\x01\x02ua\x00"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		parts, err := ReadBatch(bytes.Clone(b), nil)
-		if err == nil && len(b) < batchHead && len(parts) > 0 {
+		if err == nil && len(b) < batchPrefixSize && len(parts) > 0 {
 			t.Error("entries without bytes")
 		}
 	})

@@ -22,86 +22,141 @@ import (
 	"tandem/node/wal"
 )
 
-// file is an open file of the WAL. It is opened, read and written through the C library, as RocksDB does it: what
-// stands between a process and its disk, as the shim of bench, then sees all that the node does with its data.
+// file is an open WAL file.
+//
+// Like RocksDB, the WAL does its I/O through the C library instead of Go's direct system calls, so that a preloaded
+// library, such as bench's fault-injection shim, sees all of the node's data I/O. The functions in this file do not
+// call each other, because their callers are already at the limit on call depth.
 type file struct {
-	handle C.int
-	path   string
+	fd   C.int
+	path string
 }
 
-// openFile opens a file with flags of open(2). Error: *fs.PathError.
+// openFile opens a file with the flags of open(2).
 func openFile(path string, flags int) (file, error) {
 	name := C.CString(path)
 	defer C.free(unsafe.Pointer(name))
-	handle, err := C.open_file(name, C.int(flags))
-	if handle < 0 {
+
+	fd, err := C.open_file(name, C.int(flags))
+	if fd < 0 {
 		return file{}, &fs.PathError{Op: "open", Path: path, Err: err}
 	}
-	return file{handle, path}, nil
+
+	return file{fd: fd, path: path}, nil
 }
 
-// readFrom fills b from a place of a file on, and returns how much there was. Error: of the file system.
-func readFrom(f file, b []byte, at int64) (n int, err error) {
-	for n < len(b) {
-		some, err := C.pread(f.handle, unsafe.Pointer(&b[n]), C.size_t(len(b)-n), C.off_t(at+int64(n)))
-		if some < 0 && errors.Is(err, unix.EINTR) {
-			continue
+func closeFile(f file) { C.close(f.fd) }
+
+// readAt fills b from an offset, and returns the number of bytes read. Reaching the end of the file is not an error.
+func readAt(f file, b []byte, offset int64) (int, error) {
+	total := 0
+	for total < len(b) {
+		n, err := C.pread(f.fd, unsafe.Pointer(&b[total]), C.size_t(len(b)-total), C.off_t(offset+int64(total)))
+		switch {
+		case n > 0:
+			total += int(n)
+		case n == 0:
+			return total, nil
+		case !errors.Is(err, unix.EINTR):
+			return total, fmt.Errorf("%w: reading the WAL file %s: %w", ErrStore, f.path, err)
 		}
-		if some < 0 {
-			return n, fmt.Errorf("%w: reading the WAL, %s: %w", ErrStore, f.path, err)
-		}
-		if some == 0 {
-			return n, nil
-		}
-		n += int(some)
 	}
-	return n, nil
+
+	return total, nil
 }
 
-// writeTo writes all of b at a place of a file. Error: of the file system; what was written then is not known.
-func writeTo(f file, b []byte, at int64) error {
+// writeAt writes all of b at an offset. After an error, any part of b may have been written.
+func writeAt(f file, b []byte, offset int64) error {
 	for len(b) > 0 {
-		some, err := C.pwrite(f.handle, unsafe.Pointer(&b[0]), C.size_t(len(b)), C.off_t(at))
-		if some < 0 && errors.Is(err, unix.EINTR) {
-			continue
+		n, err := C.pwrite(f.fd, unsafe.Pointer(&b[0]), C.size_t(len(b)), C.off_t(offset))
+		switch {
+		case n > 0:
+			b = b[n:]
+			offset += int64(n)
+		case n == 0 || !errors.Is(err, unix.EINTR):
+			return fmt.Errorf("%w: writing the WAL file %s: %w", ErrStore, f.path, cmp.Or(err, io.ErrShortWrite))
 		}
-		if some <= 0 {
-			return fmt.Errorf("%w: writing the WAL, %s: %w", ErrStore, f.path, cmp.Or(err, io.ErrShortWrite))
-		}
-		b, at = b[some:], at+int64(some)
 	}
+
 	return nil
 }
 
-// syncFile brings what was written to the disk. Error: of the file system.
+// syncFile makes the data written to f durable.
 func syncFile(f file) error {
-	if failed, err := C.fdatasync(f.handle); failed != 0 {
-		return fmt.Errorf("%w: syncing the WAL, %s: %w", ErrStore, f.path, err)
+	if status, err := C.fdatasync(f.fd); status != 0 {
+		return fmt.Errorf("%w: syncing the WAL file %s: %w", ErrStore, f.path, err)
 	}
+
 	return nil
 }
 
-func closeFile(f file) { C.close(f.handle) }
+// readFile returns the contents of a file.
+func readFile(path string) ([]byte, error) {
+	name := C.CString(path)
+	defer C.free(unsafe.Pointer(name))
 
-// alignedBytes returns n bytes of memory that begin where direct I/O wants them to.
-func alignedBytes(n int) []byte {
-	b := make([]byte, n+wal.BlockSize)
-	skip := int(-uintptr(unsafe.Pointer(&b[0])) & (wal.BlockSize - 1))
-	return b[skip : skip : skip+n]
-}
-
-// readWhole reads a file. Error: of the file system.
-func readWhole(path string) ([]byte, error) {
-	f, err := openFile(path, os.O_RDONLY)
-	if err != nil {
-		return nil, err
+	fd, err := C.open_file(name, C.O_RDONLY)
+	if fd < 0 {
+		return nil, &fs.PathError{Op: "open", Path: path, Err: err}
 	}
-	defer closeFile(f)
+	defer C.close(fd)
+
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, err
 	}
+
 	b := make([]byte, info.Size())
-	n, err := readFrom(f, b, 0)
-	return b[:n], err
+	for total := 0; total < len(b); {
+		n, err := C.pread(fd, unsafe.Pointer(&b[total]), C.size_t(len(b)-total), C.off_t(total))
+		switch {
+		case n > 0:
+			total += int(n)
+		case n == 0:
+			return b[:total], nil
+		case !errors.Is(err, unix.EINTR):
+			return nil, fmt.Errorf("%w: reading the WAL file %s: %w", ErrStore, path, err)
+		}
+	}
+
+	return b, nil
+}
+
+// createZeroFile creates a file of the given size, fills it with zeros and syncs it. It fails if the path exists.
+func createZeroFile(path string, size int64) error {
+	name := C.CString(path)
+	defer C.free(unsafe.Pointer(name))
+
+	fd, err := C.open_file(name, C.O_CREAT|C.O_EXCL|C.O_WRONLY)
+	if fd < 0 {
+		return &fs.PathError{Op: "open", Path: path, Err: err}
+	}
+	defer C.close(fd)
+
+	var writeErr error
+	zeros := make([]byte, min(size, 1<<20))
+	for offset := int64(0); offset < size && writeErr == nil; {
+		chunk := min(int64(len(zeros)), size-offset)
+		n, err := C.pwrite(fd, unsafe.Pointer(&zeros[0]), C.size_t(chunk), C.off_t(offset))
+		switch {
+		case n > 0:
+			offset += int64(n)
+		case n == 0 || !errors.Is(err, unix.EINTR):
+			writeErr = fmt.Errorf("%w: writing the WAL file %s: %w", ErrStore, path, cmp.Or(err, io.ErrShortWrite))
+		}
+	}
+
+	if status, err := C.fdatasync(fd); status != 0 {
+		return errors.Join(writeErr, fmt.Errorf("%w: syncing the WAL file %s: %w", ErrStore, path, err))
+	}
+
+	return writeErr
+}
+
+// alignedBuffer returns an empty slice with capacity n, aligned as direct I/O requires.
+func alignedBuffer(n int) []byte {
+	b := make([]byte, n+wal.BlockSize)
+	skip := int(-uintptr(unsafe.Pointer(&b[0])) & (wal.BlockSize - 1))
+
+	return b[skip : skip : skip+n]
 }

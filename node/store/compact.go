@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -15,20 +16,19 @@ import (
 	"tandem/shard"
 )
 
-// tableSuffix ends the name of a table file.
+// tableSuffix is the extension of RocksDB's table files.
 const tableSuffix = ".sst"
 
-// GarbageOf returns what RocksDB's counters show of the dead data in shard s, which has so many users. It reads no
-// file. Error: ErrStore.
+// GarbageOf estimates the dead data in shard s from RocksDB's counters and the shard's user count. It reads no file.
 func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
 	family := db.families[s]
 	g := shard.Garbage{Users: users}
 
-	// Memory comes first: a flush in between then counts tombstones twice instead of not at all.
+	// Read the memtables' counters first, so that a concurrent flush counts tombstones twice instead of not at all.
 	active, _ := db.rocks.GetIntPropertyCF("rocksdb.num-deletes-active-mem-table", family)
 	immutable, _ := db.rocks.GetIntPropertyCF("rocksdb.num-deletes-imm-mem-tables", family)
 	text := db.rocks.GetPropertyCF("rocksdb.aggregated-table-properties", family)
-	runtime.KeepAlive(family) // TakeFamily
+	runtime.KeepAlive(family) // see TakeFamily
 
 	var sums [4]uint64
 	for i, name := range [...]string{"# deletions", "# range deletions", "raw key size", "raw value size"} {
@@ -37,7 +37,7 @@ func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
 
 		sum, err := strconv.ParseUint(number, 10, 64)
 		if err != nil {
-			return g, fmt.Errorf("%w: the table properties of shard %d lack %q", ErrStore, s, name)
+			return g, fmt.Errorf("%w: reading the table properties of shard %d: %q is missing", ErrStore, s, name)
 		}
 		sums[i] = sum
 	}
@@ -49,8 +49,8 @@ func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
 	return g, nil
 }
 
-// SampleShard reads the first buckets of shard s, and the start of all others. It never steps over more than
-// shard.HollowGap dead entries at a time. Error: ErrStore.
+// SampleShard measures the users in the first buckets of shard s, and probes the start of every other bucket for long
+// runs of dead entries. It never skips more than shard.HollowGap dead entries at a time.
 func SampleShard(db DB, s int) (shard.Sample, error) {
 	options := grocksdb.NewDefaultReadOptions()
 	defer options.Destroy()
@@ -75,9 +75,10 @@ func SampleShard(db DB, s int) (shard.Sample, error) {
 			it.Next()
 		}
 
-		switch err := it.Err(); {
+		err := it.Err()
+		switch {
 		case err == nil:
-		case strings.HasPrefix(err.Error(), "Result incomplete"):
+		case strings.HasPrefix(err.Error(), "Result incomplete"): // hit the limit on skipped entries
 			sample.Hollow = append(sample.Hollow, byte(bucket))
 		default:
 			return sample, fmt.Errorf("%w: sampling shard %d: %w", ErrStore, s, err)
@@ -92,10 +93,10 @@ type Tables struct {
 	Names   []string
 	Bytes   uint64
 	Deepest int  // the deepest level that has a file
-	Clean   bool // they hold no tombstone and no overwritten value
+	Clean   bool // the files contain no tombstones and no overwritten values
 }
 
-// TablesOf describes the table files of shard s as they are now.
+// TablesOf describes the current table files of shard s.
 func TablesOf(db DB, s int) Tables {
 	tables := Tables{Clean: true}
 	name := familyName(s)
@@ -105,7 +106,7 @@ func TablesOf(db DB, s int) Tables {
 			continue
 		}
 
-		// The files of one level below level 0 have each key once, because nobody takes RocksDB snapshots.
+		// Except on level 0, a level has each key at most once, because RocksDB snapshots are not used.
 		sameLevel := len(tables.Names) == 0 || f.Level == tables.Deepest
 		tables.Clean = tables.Clean && sameLevel && f.Level > 0 && f.Deletions == 0
 		tables.Names = append(tables.Names, f.Name)
@@ -116,16 +117,33 @@ func TablesOf(db DB, s int) Tables {
 	return tables
 }
 
-// Compact flushes shard s and rewrites the files that overlap some of its buckets, without their dead entries. Reads,
-// writes and other compactions continue meanwhile. RocksDB's C interface drops the outcome: Rewritten tells it, and a
-// compaction that meets corruption or a disk error fails the next write, as an automatic one does.
+// SetCompactions enables or disables automatic compactions in all column families.
+func SetCompactions(db DB, on bool) error {
+	names := []string{"disable_auto_compactions"}
+	values := []string{strconv.FormatBool(!on)}
+
+	errs := []error{db.rocks.SetOptions(names, values)} // the default column family
+	for _, family := range append(slices.Clone(db.families), db.raft) {
+		if family != nil {
+			errs = append(errs, db.rocks.SetOptionsCF(family, names, values))
+		}
+	}
+
+	return errors.Join(errs...)
+}
+
+// Compact flushes shard s and rewrites the files that overlap the given buckets, dropping their dead entries. Reads,
+// writes and other compactions continue meanwhile.
+//
+// RocksDB's C interface returns no status, so use Rewritten to check the result. As with an automatic compaction,
+// corruption or a disk error makes the next write fail.
 func Compact(db DB, s int, buckets shard.BucketRange) {
 	options := grocksdb.NewCompactRangeOptions()
 	defer options.Destroy()
 	options.SetExclusiveManualCompaction(false)
-	options.SetBottommostLevelCompaction(grocksdb.KForceOptimized) // else a file moves down with its tombstones
+	options.SetBottommostLevelCompaction(grocksdb.KForceOptimized) // otherwise files move down with their tombstones
 
-	keys := grocksdb.Range{} // all, with the meta
+	keys := grocksdb.Range{} // all keys, including metadata
 	if buckets != shard.AllBuckets() {
 		keys.Start = []byte{shard.UserPrefix, buckets.First}
 		keys.Limit = []byte{shard.UserPrefix, buckets.Last, 0xff}
@@ -135,18 +153,18 @@ func Compact(db DB, s int, buckets shard.BucketRange) {
 	runtime.KeepAlive(db.families[s])
 }
 
-// Rewritten tells whether the compaction of a whole shard has dropped all dead entries that its files had before. If
-// the shard has gained a level, an automatic compaction may have moved old values out of its reach.
+// Rewritten reports whether compacting a whole shard dropped all dead entries that its files had before. That is not
+// certain if the shard gained a level, because an automatic compaction may have moved old values out of reach.
 func Rewritten(before, after Tables) bool {
 	survives := func(name string) bool { return slices.Contains(before.Names, name) }
 
 	return !slices.ContainsFunc(after.Names, survives) && after.Deepest <= max(1, before.Deepest)
 }
 
-// StrayTables returns the table files in the data directory that are not part of the database: replaced ones that a
-// scan still holds, and those that are being written. Error: of the file system.
+// StrayTables returns the table files in the data directory that are not part of the database: obsolete files that a
+// scan still uses, and files that are being written.
 func StrayTables(db DB) ([]string, error) {
-	entries, err := os.ReadDir(db.folder)
+	entries, err := os.ReadDir(db.dir)
 	if err != nil {
 		return nil, err
 	}
@@ -166,17 +184,17 @@ func StrayTables(db DB) ([]string, error) {
 	return stray, nil
 }
 
-// CheckCompactionRoom returns an error of class ErrFull unless the disk can take so many bytes of new files. Only a
-// small compaction may use the reserve: writes wait while it is used.
+// CheckCompactionRoom returns ErrFull unless the disk has room for need bytes of new files. Only a small compaction may
+// use part of the Reserve, because writes wait while it is in use.
 func CheckCompactionRoom(db DB, need uint64) error {
 	var disk unix.Statfs_t
-	if err := unix.Statfs(db.folder, &disk); err != nil {
-		return fmt.Errorf("%w: %s: %w", ErrFull, db.folder, err)
+	if err := unix.Statfs(db.dir, &disk); err != nil {
+		return fmt.Errorf("%w: %s: %w", ErrFull, db.dir, err)
 	}
 
-	need += min(need, Reserve.most)
+	need += min(need, Reserve.maxBytes)
 	if free := disk.Bavail * uint64(disk.Frsize); free < need {
-		return fmt.Errorf("%w: a compaction needs %d KiB, and %d KiB are free", ErrFull, need>>10, free>>10)
+		return fmt.Errorf("%w: a compaction needs %d KiB, but only %d KiB are free", ErrFull, need>>10, free>>10)
 	}
 
 	return nil

@@ -77,7 +77,7 @@ func deleteUsers(t *testing.T, db DB, from, to, step int) {
 // inTables tells whether any table file in the directory, live or not, contains the marker.
 func inTables(t *testing.T, db DB, marker []byte) bool {
 	t.Helper()
-	paths, err := filepath.Glob(filepath.Join(db.folder, "*"+tableSuffix))
+	paths, err := filepath.Glob(filepath.Join(db.dir, "*"+tableSuffix))
 	mustDo(t, err)
 
 	return slices.ContainsFunc(paths, func(path string) bool {
@@ -109,7 +109,7 @@ func TestGarbageIsCountedAcrossARestartAndCompactedAway(t *testing.T) {
 
 	mustDo(t, FlushShard(db, 0))
 	c.Data = t.TempDir()
-	mustDo(t, linkFiles(db.folder, c.Data))
+	mustDo(t, linkFiles(db.dir, c.Data))
 	db, err := Open(c, false, false, false)
 	mustDo(t, err)
 
@@ -201,7 +201,7 @@ func TestACompactionThatMeetsCorruptionDropsNoFile(t *testing.T) {
 
 	before := TablesOf(db, 0)
 	victim := before.Names[len(before.Names)/2]
-	file, err := os.OpenFile(filepath.Join(db.folder, victim), os.O_WRONLY, 0)
+	file, err := os.OpenFile(filepath.Join(db.dir, victim), os.O_WRONLY, 0)
 	mustDo(t, err)
 	_, err = file.WriteAt([]byte("corrupt"), 100)
 	mustDo(t, err, file.Close())

@@ -10,101 +10,136 @@ import (
 	"github.com/linxGnu/grocksdb"
 )
 
-// raftFamily is the column family of the view service's saved state.
-const raftFamily = "raft"
+// Names of column families.
+const (
+	raftFamily        = "raft" // the view service's saved state
+	shardFamilyFormat = "shard-%02d"
+)
 
-// familyFormat makes of a shard's number the name of its column family.
-const familyFormat = "shard-%02d"
+func familyName(s int) string { return fmt.Sprintf(shardFamilyFormat, s) }
 
-func familyName(s int) string { return fmt.Sprintf(familyFormat, s) }
+// parseFamilyName is the inverse of familyName.
+func parseFamilyName(name string) (s int, isShard bool) {
+	n, _ := fmt.Sscanf(name, shardFamilyFormat, &s)
+	return s, n == 1
+}
 
-// FamilyID returns the id of the column family of shard s, which tells a copy of the shard from those before it; 0
-// where there is none.
+// familyAt returns the column family of shard i, or Raft's if i is the number of shards. It is nil if there is none.
+func familyAt(db DB, i int) *grocksdb.ColumnFamilyHandle {
+	if i == len(db.families) {
+		return db.raft
+	}
+
+	return db.families[i]
+}
+
+// FamilyID returns the column family id of shard s, or 0 if there is none. Ids are never reused, so the id
+// distinguishes a replica from earlier replicas of the same shard.
 func FamilyID(db DB, s int) uint32 { return db.ids[s] }
 
-// FamilyIDs returns these ids by shard. The list is not to be changed.
+// FamilyIDs returns the column family ids by shard. The caller must not modify the slice.
 func FamilyIDs(db DB) []uint32 { return db.ids }
 
-// RaftFamilyID returns the id of the column family of Raft's saved state.
+// RaftFamilyID returns the column family id of Raft's saved state.
 func RaftFamilyID(db DB) uint32 { return db.raftID }
 
-// HoldsShard tells whether there is a column family of shard s.
+// HoldsShard reports whether shard s has a column family.
 func HoldsShard(db DB, s int) bool { return s < len(db.families) && db.families[s] != nil }
 
-// HoldsRaft tells whether there is the column family of Raft's saved state.
+// HoldsRaft reports whether Raft's saved state has a column family.
 func HoldsRaft(db DB) bool { return db.raft != nil }
 
-// AddFamilies returns the store with a column family for the view service and for each shard in held, making those that
-// are missing. Error: ErrStore.
-func AddFamilies(db DB, held []int) (DB, error) {
-	db.families, db.ids = slices.Clone(db.families), slices.Clone(db.ids)
+// AddFamilies creates the column families of Raft and of the given shards, unless they exist, and returns the new DB.
+func AddFamilies(db DB, shards []int) (DB, error) {
+	db.families = slices.Clone(db.families)
+	db.ids = slices.Clone(db.ids)
+
 	if db.raft == nil {
 		family, err := db.rocks.CreateColumnFamily(db.options, raftFamily)
 		if err != nil {
-			return db, fmt.Errorf("%w: making %s: %w", ErrStore, raftFamily, err)
+			return db, fmt.Errorf("%w: creating column family %s: %w", ErrStore, raftFamily, err)
 		}
-		db.raft, db.raftID = family, family.ID()
+		db.raft = family
+		db.raftID = family.ID()
 	}
-	for _, s := range held {
+
+	for _, s := range shards {
 		if db.families[s] != nil {
 			continue
 		}
+
 		family, err := db.rocks.CreateColumnFamily(db.options, familyName(s))
 		if err != nil {
-			return db, fmt.Errorf("%w: making %s: %w", ErrStore, familyName(s), err)
+			return db, fmt.Errorf("%w: creating column family %s: %w", ErrStore, familyName(s), err)
 		}
-		db.families[s], db.ids[s] = family, family.ID()
+		db.families[s] = family
+		db.ids[s] = family.ID()
 	}
+
 	return db, nil
 }
 
-// RenewFamily drops the column family of shard s with all its files, unread, and makes an empty one in its place.
-// Nothing may be written meanwhile. The old handle stays open for whoever reads by it, who closes it; the files are
-// open, and stay readable through it. Error: ErrStore.
+// RenewFamily replaces the column family of shard s with an empty one, and deletes its files without reading them. It
+// must not run concurrently with writes.
+//
+// The old handle stays usable for readers, because its files remain open. TakeFamily releases it.
 func RenewFamily(db DB, s int) (DB, error) {
 	name := db.families[s].Name()
 	files := db.rocks.GetLiveFilesMetaData()
 	if err := db.rocks.DropColumnFamily(db.families[s]); err != nil {
-		return db, fmt.Errorf("%w: dropping %s: %w", ErrStore, name, err)
+		return db, fmt.Errorf("%w: dropping column family %s: %w", ErrStore, name, err)
 	}
 
-	// RocksDB would keep the files, with users that are deleted later, until the last value of DB with the old handle
-	// is gone, which may be never. One that cannot be removed now is removed by the next start.
+	// RocksDB would keep the files until the last DB with the old handle is gone, which may be never, and they would
+	// retain users that are deleted later. A file that cannot be removed now is removed at the next start.
 	for _, f := range files {
 		if f.ColumnFamilyName == name {
-			_ = os.Remove(filepath.Join(db.folder, f.Name))
+			_ = os.Remove(filepath.Join(db.dir, f.Name))
 		}
 	}
 
 	family, err := db.rocks.CreateColumnFamily(db.options, name)
 	if err != nil {
-		return db, fmt.Errorf("%w: making %s: %w", ErrStore, name, err)
+		return db, fmt.Errorf("%w: creating column family %s: %w", ErrStore, name, err)
 	}
-	db.families, db.ids = slices.Clone(db.families), slices.Clone(db.ids)
-	db.families[s], db.ids[s] = family, family.ID()
+
+	db.families = slices.Clone(db.families)
+	db.ids = slices.Clone(db.ids)
+	db.families[s] = family
+	db.ids[s] = family.ID()
+
 	return db, nil
 }
 
-// RenewRaft is RenewFamily for Raft's saved state; nobody else may have it open. Error: ErrStore.
+// RenewRaft replaces Raft's column family with an empty one. The old handle is destroyed, so it must not be in use.
 func RenewRaft(db DB) (DB, error) {
 	if err := db.rocks.DropColumnFamily(db.raft); err != nil {
-		return db, fmt.Errorf("%w: dropping %s: %w", ErrStore, raftFamily, err)
+		return db, fmt.Errorf("%w: dropping column family %s: %w", ErrStore, raftFamily, err)
 	}
 	db.raft.Destroy()
 	db.raft = nil
+
 	family, err := db.rocks.CreateColumnFamily(db.options, raftFamily)
 	if err != nil {
-		return db, fmt.Errorf("%w: making %s: %w", ErrStore, raftFamily, err)
+		return db, fmt.Errorf("%w: creating column family %s: %w", ErrStore, raftFamily, err)
 	}
-	db.raft, db.raftID = family, family.ID()
+	db.raft = family
+	db.raftID = family.ID()
+
 	return db, nil
 }
 
-// TakeFamily returns db with the column family of shard s that another value of the store has. The former one's handle
-// is closed, and with that its files go, when nobody reads by it any more: the garbage collector knows.
+// TakeFamily returns db with shard s switched to the column family in renewed, a result of RenewFamily.
+//
+// A finalizer destroys the old handle, which frees its disk space, once nothing refers to it. Readers on other
+// goroutines must therefore keep their handle alive during each call into RocksDB.
 func TakeFamily(db, renewed DB, s int) DB {
 	runtime.SetFinalizer(db.families[s], (*grocksdb.ColumnFamilyHandle).Destroy)
-	db.families, db.ids = slices.Clone(db.families), slices.Clone(db.ids)
-	db.families[s], db.ids[s] = renewed.families[s], renewed.ids[s]
+
+	db.families = slices.Clone(db.families)
+	db.ids = slices.Clone(db.ids)
+	db.families[s] = renewed.families[s]
+	db.ids[s] = renewed.ids[s]
+
 	return db
 }

@@ -12,59 +12,66 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sealed is what a file beside the store holds: a value as JSON, and its checksum.
-type sealed struct {
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// envelope is the format of the JSON files in a data directory.
+type envelope struct {
 	Data json.RawMessage `json:"data"`
 	CRC  uint32          `json:"crc"` // CRC-32C of Data
 }
 
-// Seal returns the text of a file beside the store: a value as JSON, and its checksum. Error: of a value that is no
-// JSON.
+// Seal encodes a value as JSON with a checksum.
 func Seal(value any) ([]byte, error) {
-	inner, err := json.Marshal(value)
+	data, err := json.Marshal(value)
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(sealed{inner, crc32.Checksum(inner, castagnoli)})
+
+	return json.Marshal(envelope{Data: data, CRC: crc32.Checksum(data, castagnoli)})
 }
 
-// Unseal reads a text of Seal into what value points to. Error: what is wrong with the text.
+// Unseal verifies the checksum of a result of Seal, and decodes it into value, which must be a pointer.
 func Unseal(text []byte, value any) error {
-	file := sealed{}
-	if err := json.Unmarshal(text, &file); err != nil {
+	var e envelope
+	if err := json.Unmarshal(text, &e); err != nil {
 		return err
 	}
-	if crc := crc32.Checksum(file.Data, castagnoli); crc != file.CRC {
-		return fmt.Errorf("expected CRC32C %d, found %d", crc, file.CRC)
+	if crc := crc32.Checksum(e.Data, castagnoli); crc != e.CRC {
+		return fmt.Errorf("checksum mismatch: computed CRC32C %d, stored %d", crc, e.CRC)
 	}
-	return json.Unmarshal(file.Data, value)
+
+	return json.Unmarshal(e.Data, value)
 }
 
-// WriteWhole puts a file in its place as a whole, synced; the names in its folder are not. Error: of the file system.
+// WriteWhole atomically replaces a file, and syncs its contents. The caller must sync the directory.
 func WriteWhole(path string, text []byte) error {
-	file, err := os.OpenFile(path+".new", os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o644)
+	temp := path + ".new"
+	f, err := os.OpenFile(temp, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o644)
 	if err != nil {
 		return err
 	}
-	_, err = file.Write(text)
-	if err = errors.Join(err, file.Sync(), file.Close()); err == nil {
-		err = os.Rename(path+".new", path)
+
+	_, err = f.Write(text)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
 	}
-	return err
+
+	return os.Rename(temp, path)
 }
 
-// SyncFolder makes the names in a folder durable. Error: of the file system.
-func SyncFolder(folder string) error {
-	dir, err := os.Open(folder)
+// SyncFolder makes the entries of a directory durable.
+func SyncFolder(dir string) error {
+	f, err := os.Open(dir)
 	if err != nil {
 		return err
 	}
-	return errors.Join(dir.Sync(), dir.Close())
+
+	return errors.Join(f.Sync(), f.Close())
 }
 
-// syncParents makes the path to a new directory durable: a sync of the directory covers the names in it, not its own.
-// Parents that cannot be opened or synced by their nature are skipped, because this process cannot have created them.
-// Error: of the file system.
+// syncParents makes the path to a new directory durable: syncing a directory covers its entries, but not its own name.
+// Parents that are inaccessible, read-only or cannot be synced are skipped, because this process cannot have created
+// anything in them.
 func syncParents(dir string) error {
 	path, err := filepath.Abs(dir)
 	if err != nil {
@@ -73,12 +80,14 @@ func syncParents(dir string) error {
 
 	for path != filepath.Dir(path) {
 		path = filepath.Dir(path)
-		err = SyncFolder(path)
-		foreign := errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) ||
+
+		err := SyncFolder(path)
+		skip := errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) ||
 			errors.Is(err, unix.EROFS) || errors.Is(err, unix.EINVAL)
-		if err != nil && !foreign {
+		if err != nil && !skip {
 			return err
 		}
 	}
+
 	return nil
 }

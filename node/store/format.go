@@ -9,15 +9,19 @@ import (
 	"github.com/linxGnu/grocksdb"
 )
 
+// Format is the version of the data directory's layout: the keys and values in RocksDB, and the WAL. A directory of
+// another format is rejected unchanged, so that the release that wrote it can still open it.
+const Format = 5
+
 // MigratableFormat is the earlier released format, which "node migrate" converts to Format.
 const MigratableFormat = 2
 
-// CheckFormat returns the format of a data directory, with an error unless it is Format. It changes no file, and must
+// CheckFormat returns the format of a data directory, with ErrFolder unless it is Format. It changes no file, and must
 // precede every write to the directory: opening a RocksDB database for writing already replaces its manifest and its
 // log.
 //
-// The format is 0, without an error, if the directory has no database yet or is too corrupt to tell: the caller handles
-// both. Errors: ErrFolder, ErrStore.
+// The format is 0, without an error, if the directory has no database yet or is too corrupt to tell. The caller
+// handles both.
 func CheckFormat(dir string) (format int, err error) {
 	identity, foreign, err := peekIdentity(dir)
 	switch {
@@ -36,36 +40,36 @@ func CheckFormat(dir string) (format int, err error) {
 		Format int `json:"format"`
 	}
 	if err := json.Unmarshal(identity, &stated); err != nil {
-		return 0, fmt.Errorf("%w: %s is of an unknown format, its identity does not decode: %w", ErrFolder, dir,
-			err)
+		return 0, fmt.Errorf("%w: %s has an unknown format: decoding its identity: %w", ErrFolder, dir, err)
 	}
 
 	return stated.Format, formatError(dir, stated.Format)
 }
 
-// formatError returns the refusal of a data directory of a format, with what to do about it; nil for Format.
+// formatError explains why a data directory of the given format is rejected and what to do. It is nil for Format.
 func formatError(dir string, format int) error {
 	switch {
 	case format == Format:
 		return nil
 	case format == MigratableFormat:
-		return fmt.Errorf("%w: %s is of format %d, and this program reads format %d: stop the cluster and run "+
-			"`node migrate --data %s`, and likewise on every other node", ErrFolder, dir, format, Format, dir)
+		return fmt.Errorf("%w: %s has format %d, but this program reads format %d: stop the cluster and run "+
+			"`node migrate --data %s`, then do the same on every other node", ErrFolder, dir, format, Format, dir)
 	case format < Format:
-		return fmt.Errorf("%w: %s is of format %d, which this program no longer reads (it reads format %d): "+
+		return fmt.Errorf("%w: %s has format %d, which this program no longer reads (it reads format %d): "+
 			"open it with the older program that wrote it", ErrFolder, dir, format, Format)
 	}
 
-	return fmt.Errorf("%w: %s is of format %d, and this program is too old to read that (it reads format %d): "+
+	return fmt.Errorf("%w: %s has format %d, which this program is too old to read (it reads format %d): "+
 		"open it with the newer program that wrote it", ErrFolder, dir, format, Format)
 }
 
-// peekIdentity reads the identity of the database in a directory, read-only; nil if it has none. foreign reports a
-// database that has data, but neither an identity, which a node writes first, nor any column family of a node.
+// peekIdentity opens the database in dir read-only and returns its identity, or nil if it has none. foreign reports
+// another program's database: it has data, but neither an identity, which a node writes first, nor any of a node's
+// column families.
 func peekIdentity(dir string) (identity []byte, foreign bool, err error) {
 	options := grocksdb.NewDefaultOptions()
 	defer options.Destroy()
-	options.SetParanoidChecks(false) // a missing file of a shard must not hide the format
+	options.SetParanoidChecks(false) // a missing table file must not hide the format
 	options.SetSkipStatsUpdateOnDBOpen(true)
 
 	families, err := grocksdb.ListColumnFamilies(options, dir)
@@ -98,7 +102,7 @@ func peekIdentity(dir string) (identity []byte, foreign bool, err error) {
 	return nil, it.Valid() || len(families) > 1, it.Err()
 }
 
-// HasReplica tells whether a data directory has a column family for shard s, without opening the database.
+// HasReplica reports whether a data directory has a column family for shard s, without opening the database.
 func HasReplica(dir string, s int) (bool, error) {
 	options := grocksdb.NewDefaultOptions()
 	defer options.Destroy()

@@ -93,7 +93,7 @@ func TestGoldenBytes(t *testing.T) {
 	}
 	golden(t, "raft-part", SavedPart(7, []views.SavedEntry{{Key: "e\x00\x01", Value: []byte("entry")},
 		{Key: "e\x00\x02", Delete: true}}, nil).Bytes)
-	golden(t, "log-note", noteBytes(wal.Note{LogID: 1 << 56, Flushed: 2, Void: 3, Begun: 4}))
+	golden(t, "log-note", encodeLogNote(wal.Note{LogID: 1 << 56, Flushed: 2, Void: 3, Begun: 4}))
 	identity := Identity{Format: Format, Cluster: "tandem", Node: "db-0", Ring: "db-0,db-1,db-2", Shards: 24,
 		Store: "2f0c5b5e-7a4c-4a52-9d0a-0123456789ab"}
 	text, err := json.Marshal(identity)
@@ -111,7 +111,7 @@ func TestGoldenBytes(t *testing.T) {
 func TestHeadersOfOtherVersionsAreRefused(t *testing.T) {
 	part := EntriesPart(Copy{testLayout, 5, 9, &Buckets{}, nil}, someEntries(), false, 1234)
 	_, n := binary.Uvarint(part.Bytes[1:])
-	for _, version := range []byte{0, headVersion - 1, headVersion + 1, 255} {
+	for _, version := range []byte{0, partHeaderVersion - 1, partHeaderVersion + 1, 255} {
 		part.Bytes[1+n] = version
 		if _, err := ReadBatch(JoinParts(nil, []Part{part}), nil); !errors.Is(err, ErrBatch) ||
 			!strings.Contains(err.Error(), "expected version 3") {

@@ -13,32 +13,32 @@ import (
 	"tandem/shard/views"
 )
 
-// Identity is what a data directory records about itself when it is first used.
+// Local keys.
+const (
+	identityKey = "facts" // Identity, as JSON
+	startKey    = "start" // the number of the last start, then the nonces of recent starts, newest first; 8 bytes each
+)
+
+// ErrMember reports a store id that is not a UUID.
+var ErrMember = errors.New("invalid store id")
+
+// Identity records which node and cluster a data directory belongs to. It is written at the first start.
 type Identity struct {
 	Format  int    `json:"format"`
 	Cluster string `json:"cluster"`
 	Node    string `json:"node"`
 	Ring    string `json:"ring"` // the nodes' names in order, joined by ","
 	Shards  int    `json:"shards"`
-	Store   string `json:"store"` // store id, made with the folder
-	// Generation counts how often the store has joined Raft anew, because its copy of Raft's state could not be trusted
-	// any more.
+	Store   string `json:"store"` // the store id, a random UUID
+	// Generation counts how often the store has rejoined Raft because its Raft state could no longer be trusted.
 	Generation uint8 `json:"generation"`
-	// Before is the generation before an operator let the store take the place of a lost one: it goes on from that.
+	// Before is the generation at the time an operator allowed this store to replace a lost one. Counting resumes from
+	// it.
 	Before uint8 `json:"before,omitempty"`
 }
 
-// Format is the version of keys and values in RocksDB, and of the WAL. A folder of another format is refused as
-// it is: nothing is converted when it is opened, so that the program that it belongs to can open it again.
-const Format = 5
-
-const identityKey = "facts"
-
-// ErrFolder is the class of a data folder that belongs to another node, cluster or layout. It is refused, never wiped.
-var ErrFolder = errors.New("cannot use the data directory")
-
-// Claim checks that the folder belongs to this node, or makes it this node's if it is new. Errors: ErrFolder,
-// ErrStore.
+// Claim checks that the data directory belongs to the node described by want, and returns the stored identity. A new
+// directory gets that identity, with a new store id. It returns ErrFolder if the identities differ.
 func Claim(db DB, want Identity) (Identity, error) {
 	value, err := GetLocal(db, identityKey)
 	if err != nil {
@@ -46,28 +46,36 @@ func Claim(db DB, want Identity) (Identity, error) {
 	}
 	if value == nil {
 		want.Store = uuid.NewString()
-		value, err = json.Marshal(want)
-		return want, errors.Join(err, PutLocal(db, identityKey, value))
-	}
-	have := Identity{}
-	if err = json.Unmarshal(value, &have); err != nil {
-		return have, fmt.Errorf("%w: its identity does not decode: %w", ErrFolder, err)
-	}
-	want.Store, want.Generation, want.Before = have.Store, have.Generation, have.Before
-	migrated := have
-	migrated.Ring = want.Ring
-	switch {
-	case have.Format != want.Format:
-		return have, formatError(db.folder, have.Format)
-	case have != want && migrated == want && have.Ring == PartialRing(strings.Split(want.Ring, ","), want.Node):
 		return want, KeepIdentity(db, want)
-	case have != want:
-		return have, fmt.Errorf("%w: it was made as node %s of the nodes %s in this order, in cluster %s with %d "+
-			"shards (format %d), and cannot be started as node %s of %s in cluster %s with %d shards (format %d)",
-			ErrFolder, have.Node, have.Ring, have.Cluster, have.Shards, have.Format, want.Node, want.Ring, want.Cluster,
-			want.Shards, want.Format)
 	}
-	return have, nil
+
+	var have Identity
+	if err := json.Unmarshal(value, &have); err != nil {
+		return have, fmt.Errorf("%w: decoding its identity: %w", ErrFolder, err)
+	}
+	if have.Format != want.Format {
+		return have, formatError(db.dir, have.Format)
+	}
+
+	// These fields do not come from the configuration.
+	want.Store = have.Store
+	want.Generation = have.Generation
+	want.Before = have.Before
+	if have == want {
+		return have, nil
+	}
+
+	// The first start after a migration fills in the names of the other nodes.
+	migrated := want
+	migrated.Ring = PartialRing(strings.Split(want.Ring, ","), want.Node)
+	if have == migrated {
+		return want, KeepIdentity(db, want)
+	}
+
+	return have, fmt.Errorf("%w: it was created for node %s in the ring %s (cluster %s, %d shards, format %d), "+
+		"but is being started as node %s in the ring %s (cluster %s, %d shards, format %d)", ErrFolder,
+		have.Node, have.Ring, have.Cluster, have.Shards, have.Format,
+		want.Node, want.Ring, want.Cluster, want.Shards, want.Format)
 }
 
 // PartialRing returns the Ring of a migrated directory, such as "?,db-1,?": format 2 did not record the names of the
@@ -84,64 +92,70 @@ func PartialRing(names []string, node string) string {
 	return strings.Join(partial, ",")
 }
 
-// ReadIdentity reads what the folder says about itself. Errors: ErrStore, or of what is there.
-func ReadIdentity(db DB) (identity Identity, err error) {
+// ReadIdentity returns the stored identity. If it is missing or malformed, the error does not wrap ErrStore.
+func ReadIdentity(db DB) (Identity, error) {
 	value, err := GetLocal(db, identityKey)
-	if err == nil {
-		err = json.Unmarshal(value, &identity)
+	if err != nil {
+		return Identity{}, err
 	}
+
+	var identity Identity
+	err = json.Unmarshal(value, &identity)
+
 	return identity, err
 }
 
-// KeepIdentity writes what the folder says about itself. Error: ErrStore.
+// KeepIdentity durably stores an identity.
 func KeepIdentity(db DB, identity Identity) error {
 	value, err := json.Marshal(identity)
-	return errors.Join(err, PutLocal(db, identityKey, value))
+	if err != nil {
+		return err
+	}
+
+	return PutLocal(db, identityKey, value)
 }
 
-// startKey is the key of the last starts: the number of the last one, and the nonces of it and of those before, the
-// newest first, 8 bytes each.
-const startKey = "start"
-
-// CountStart returns this start of the store, with a number one more than that of the last and the process's own nonce,
-// and the nonces of those before that are remembered, the newest first. It is stored before anything is said: so it
-// tells the process from others that ran, or run, on copies of the folder (rule R23).
+// CountStart durably records a new start of the store, with the next start number and this process's nonce. It returns
+// that start and the nonces of recent earlier starts, newest first.
+//
+// It must be called before the node sends anything. The nonces distinguish this process from any that ran, or still
+// run, on a copy of the directory (rule R23).
 func CountStart(db DB, nonce uint64) (start views.Start, former []uint64, err error) {
 	value, err := GetLocal(db, startKey)
 	if err != nil {
 		return start, nil, err
 	}
-	numbers := []uint64{0}
-	if len(value) > 0 {
-		numbers = numbers[:0]
-	}
-	for rest := value; len(rest) >= 8; rest = rest[8:] {
-		numbers = append(numbers, binary.BigEndian.Uint64(rest))
-	}
 	if len(value)%8 != 0 {
-		return start, nil, fmt.Errorf("%w: what it says of its last starts has %d bytes, expected a multiple of 8",
+		return start, nil, fmt.Errorf("%w: its record of recent starts has %d bytes, expected a multiple of 8",
 			ErrFolder, len(value))
 	}
-	start, former = views.Start{Number: numbers[0] + 1, Nonce: nonce}, numbers[1:]
-	former = former[:min(len(former), views.FormerStarts)]
-	value = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, start.Number), nonce)
-	for _, before := range former {
-		value = binary.BigEndian.AppendUint64(value, before)
+
+	var last uint64
+	if len(value) > 0 {
+		last = binary.BigEndian.Uint64(value)
 	}
+	start = views.Start{Number: last + 1, Nonce: nonce}
+
+	former = []uint64{}
+	for offset := 8; offset < len(value) && len(former) < views.FormerStarts; offset += 8 {
+		former = append(former, binary.BigEndian.Uint64(value[offset:]))
+	}
+
+	value = binary.BigEndian.AppendUint64(nil, start.Number)
+	value = binary.BigEndian.AppendUint64(value, nonce)
+	for _, earlier := range former {
+		value = binary.BigEndian.AppendUint64(value, earlier)
+	}
+
 	return start, former, PutLocal(db, startKey, value)
 }
 
-// GraceKey is the key of how many ns the last process kept its promises for, 8 bytes.
-const GraceKey = "grace"
-
-// ErrMember is the class of a store id that is no UUID.
-var ErrMember = errors.New("bad store id")
-
-// MemberID returns the member id of a node's store. Error: ErrMember.
+// MemberID returns the Raft member id of a store whose node has position self in the ring.
 func MemberID(self int, identity Identity) (uint64, error) {
-	store, err := uuid.Parse(identity.Store)
+	storeID, err := uuid.Parse(identity.Store)
 	if err != nil {
 		return 0, errors.Join(ErrMember, err)
 	}
-	return shard.MemberOf(shard.MemberID(self, store), identity.Generation), nil
+
+	return shard.MemberOf(shard.MemberID(self, storeID), identity.Generation), nil
 }

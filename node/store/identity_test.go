@@ -163,7 +163,7 @@ func TestFolderOfAnotherNodeIsRefused(t *testing.T) {
 		{Format, "test", "db-0", "db-1,db-0,db-2", 24, "", 0, 0},
 		{Format, "test", "db-0", "db-0,db-1,db-2", 48, "", 0, 0}} {
 		if _, err := Claim(db, other); err == nil || !strings.Contains(err.Error(),
-			"was made as node db-0 of the nodes db-0,db-1,db-2 in this order") {
+			"was created for node db-0 in the ring db-0,db-1,db-2 (") {
 			t.Errorf("%+v: %v", other, err)
 		}
 	}

@@ -6,62 +6,81 @@ import (
 	"tandem/shard"
 )
 
-// Leftover is what can be read of a damaged shard.
+// Leftover is the data that can still be read from a corrupt shard. It is saved as JSON under these field names.
 type Leftover struct {
 	Users       []shard.Record
-	Epoch, Last uint64 // of the last write that is known; Last is its LSN
-	Unread      int    // buckets of which something cannot be read, or is missing by their counts
-	// users that are too many by the counts of their buckets: some that were deleted may be among all
-	Beyond uint64
+	Epoch, Last uint64 // epoch and LSN of the last known write
+	Unread      int    // number of buckets that had a read error, or fewer users than their count
+	Beyond      uint64 // number of users in excess of their buckets' counts, a sign that deleted users reappeared
 
-	Kept bool `json:"-"` // this is what the file had that an earlier run wrote
+	Kept bool `json:"-"` // loaded from the file of an earlier run
 }
 
-// ReadLeft reads what can be read of a shard. begun tells whether its copy has a history. Error: if its meta cannot be
-// read, which the users tell then as far as they can.
-func ReadLeft(db DB, s int) (left Leftover, begun bool, failed error) {
-	scan, found, counted := OpenScan(db, s), Buckets{}, Buckets{}
+// ReadLeft reads as much of corrupt shard s as possible. hasHistory reports whether any epoch is recorded for it.
+//
+// An error means that the metadata is unreadable. left is still valid then, but its position may come from the users
+// alone, and they are not checked against the counts.
+func ReadLeft(db DB, s int) (left Leftover, hasHistory bool, err error) {
+	scan := OpenScan(db, s)
 	defer func() { CloseScan(scan) }()
-	bad := [256]bool{}
-	for bucket := range 256 {
-		begin := []byte{shard.UserPrefix, byte(bucket)}
-		err := WalkScan(scan, begin, func(key, value []byte) bool {
+
+	var found Buckets
+	var failed [len(found)]bool
+	for bucket := range len(found) {
+		err := WalkScan(scan, []byte{shard.UserPrefix, byte(bucket)}, func(key, value []byte) bool {
 			id, isUser := shard.KeyID(key)
 			if !isUser || key[1] != byte(bucket) {
 				return false
 			}
-			r, odd := DecodeValue(value)
-			if r.ID = id; odd == nil {
-				left.Users, found[bucket] = append(left.Users, r), found[bucket]+1
+
+			user, err := DecodeValue(value)
+			if err != nil {
+				return true
 			}
-			if odd == nil && (r.Epoch > left.Epoch || r.Epoch == left.Epoch && r.LSN > left.Last) {
-				left.Epoch, left.Last = r.Epoch, r.LSN
+			user.ID = id
+			left.Users = append(left.Users, user)
+			found[bucket]++
+
+			if user.Epoch > left.Epoch || user.Epoch == left.Epoch && user.LSN > left.Last {
+				left.Epoch = user.Epoch
+				left.Last = user.LSN
 			}
+
 			return true
 		})
-		if err != nil { // an iterator that has failed once says so for ever
-			bad[bucket] = true
+
+		// An iterator's error is permanent, so the next bucket needs a new scan.
+		if err != nil {
+			failed[bucket] = true
 			CloseScan(scan)
 			scan = OpenScan(db, s)
 		}
 	}
-	failed = WalkScan(scan, []byte{MetaPrefix}, func(key, value []byte) bool {
+
+	var counts Buckets
+	err = WalkScan(scan, []byte{MetaPrefix}, func(key, value []byte) bool {
 		switch name := string(key[:min(len(key), 2)]); {
 		case name == MetaBucket && len(key) == 3:
 			users, lsn, _ := ReadBucket(value)
-			counted[key[2]], left.Last = users, max(left.Last, lsn)
+			counts[key[2]] = users
+			left.Last = max(left.Last, lsn)
 		case name == MetaEpoch && len(key) == 10:
-			begun, left.Epoch = true, max(left.Epoch, binary.BigEndian.Uint64(key[2:]))
+			hasHistory = true
+			left.Epoch = max(left.Epoch, binary.BigEndian.Uint64(key[2:]))
 		}
+
 		return key[0] == MetaPrefix
 	})
-	for bucket := range 256 {
-		if bad[bucket] || failed == nil && found[bucket] < counted[bucket] {
+
+	haveCounts := err == nil
+	for bucket := range len(found) {
+		if failed[bucket] || haveCounts && found[bucket] < counts[bucket] {
 			left.Unread++
 		}
-		if failed == nil {
-			left.Beyond += max(found[bucket], counted[bucket]) - counted[bucket]
+		if haveCounts && found[bucket] > counts[bucket] {
+			left.Beyond += found[bucket] - counts[bucket]
 		}
 	}
-	return left, begun, failed
+
+	return left, hasHistory, err
 }

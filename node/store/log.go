@@ -3,179 +3,200 @@ package store
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 
-	"golang.org/x/sys/unix"
-
 	"tandem/node/wal"
+	"tandem/shard"
 )
 
-const (
-	logFolder     = "wal"                   // of the data folder: the segments of the WAL
-	segmentSuffix = ".wal"                  // of a segment's name
-	segmentFormat = "%010d" + segmentSuffix // makes its name of its number
-	// a segment that nobody needs any more, to be written over; pruning leaves or removes it
-	spareName    = "spare.wal"
-	fillingName  = "filling.wal" // a spare that is not ready: being filled, or just pruned
-	makingName   = "new.wal"     // the segment that is being begun: nobody but who writes the log touches it
-	SegmentBytes = 4 << 20       // of a segment, but for one with a batch that is larger
-	spareFlags   = unix.O_CREAT | unix.O_EXCL | unix.O_WRONLY
-	// a write goes past the page cache, and is on the disk when it returns (open(2))
-	directFlags = unix.O_RDWR | unix.O_DIRECT | unix.O_DSYNC
-	cachedFlags = unix.O_RDWR // and is synced after it
-)
-
-// ownNames are the files among the segments that a process which was killed may leave, and the next one uses.
-var ownNames = [...]string{spareName, fillingName, makingName}
-
-// Log is the WAL as the one who writes it knows it. Store takes and returns it.
+// Log is the state of the WAL's single writer. Functions that write take a Log and return the updated one.
 type Log struct {
-	folder   string
-	tables   DB       // which note what belongs to them
-	note     wal.Note // as they have it
-	flushed  uint64   // they have all batches up to it, for good, and may not say so yet
-	file     file
-	open     bool   // file is the segment that is written; else the next append begins one
-	direct   bool   // the file takes direct writes that are synced by themselves; else each is followed by a sync
-	segment  uint64 // number of the last segment
-	blocks   int    // that the segment has
-	next     int    // block of it that is written next
+	db      DB
+	note    wal.Note // as last stored in db
+	flushed uint64   // db has durably flushed all batches up to this sequence number; may be ahead of note.Flushed
+
+	// The current segment.
+	file          file
+	open          bool   // file is valid; otherwise the next batch needs a new segment
+	direct        bool   // file was opened with directFlags; otherwise each write must be followed by a sync
+	segment       uint64 // its number
+	blocks        int    // its size
+	next          int    // the block to write next
+	headerFlushed uint64 // the Flushed field of its header
+
 	sequence uint64 // of the last batch
-	header   uint64 // up to which batch the header of the segment says that the tables have all
-	buffer   []byte // aligned
-	written  Written
+	buffer   []byte // aligned for direct I/O
+
+	// What this start of the store has written, for the heads of batches.
+	start   uint64   // number of the start
+	batches uint64   // number of batches
+	held    []int    // the node's shards
+	totals  []uint64 // number of parts, by shard up to shard.RaftShard
 }
 
-// SegmentPath is where the segment with a number lies in a data folder.
-func SegmentPath(folder string, number uint64) string {
-	return filepath.Join(folder, logFolder, fmt.Sprintf(segmentFormat, number))
-}
-
-// Storing is a group of parts on its way into the log and the tables.
-type Storing struct {
-	Later bool // the tables get it later, by somebody else
-	DB    DB
-	Log   Log
-	Parts []Part
-	Batch []byte // made of them; its memory is used again
-	Err   error
-}
-
-// storeStages bring a group of parts into the log and the tables.
-var storeStages = [...]func(Storing) Storing{makeBatch, makeRoom, appendBatch, applyBatch}
-
-// Store makes a batch of parts and writes it to the log, behind the last one, and then to the tables, unless they get
-// it later. When it returns
-// the batch is on the disk. After an error nothing more may be written: what the log took of the batch is not known.
-// Errors: ErrStore, or of the file system.
-func Store(s Storing) Storing {
-	for _, stage := range storeStages {
-		if s.Err == nil {
-			s = stage(s)
-		}
-	}
-	return s
-}
-
-// makeBatch makes a batch of the parts, with the next sequence.
-func makeBatch(s Storing) Storing {
-	s.Log.sequence++
-	written, head := headPart(s.Log.written, s.Parts)
-	group := append(append(make([]Part, 0, len(s.Parts)+2), head), s.Parts...)
-	s.Batch = JoinParts(s.Batch, append(group, AppliedPart(s.DB, s.Parts, s.Log.sequence)))
-	binary.LittleEndian.PutUint64(s.Batch, s.Log.sequence)
-	s.Log.written = written
-	return s
-}
-
-// makeRoom begins a segment if the batch does not fit into the one that is written.
-func makeRoom(s Storing) Storing {
-	need := wal.BlocksOf(len(s.Batch))
-	if !s.Log.open || s.Log.next+need+1 > s.Log.blocks { // the last block is the footer's
-		s.Log, s.Err = NextSegment(s.Log, need+2)
-	}
-	return s
-}
-
-// appendBatch writes the batch to the log.
-func appendBatch(s Storing) Storing {
-	l, need := s.Log, wal.BlocksOf(len(s.Batch))
-	if size := need * wal.BlockSize; cap(l.buffer) < size {
-		l.buffer = alignedBytes(2 * size)
-	}
-	l.buffer = wal.AppendBatch(l.buffer[:0], l.note.LogID, l.segment, l.sequence, s.Batch)
-	s.Err = writeTo(l.file, l.buffer, int64(l.next)*wal.BlockSize)
-	if s.Err == nil && !l.direct {
-		s.Err = syncFile(l.file)
-	}
-	l.next += need
-	s.Log = l
-	return s
-}
-
-// applyBatch writes the batch to the tables.
-func applyBatch(s Storing) Storing {
-	if !s.Later {
-		s.Err = WriteBatch(s.DB, s.Batch)
-	}
-	return s
-}
-
-// BeginLog returns the log of a data folder as this start of the store, which holds some shards, writes it: behind what
-// was recovered, of which the tables have everything by now. They note that, so that whatever is left of it is void, be
-// it torn or damaged. The first append begins a segment. Errors: ErrStore, or of the file system.
+// BeginLog prepares the WAL for writing, for the given start of a store that holds the given shards. The recovery must
+// have been replayed. BeginLog records in the database that all existing segments are obsolete, so that later
+// recoveries ignore whatever is torn or corrupt in them. The first batch goes into a new segment.
 func BeginLog(db DB, r wal.Recovery, start uint64, held []int) (Log, error) {
-	l := Log{folder: db.folder, tables: db, note: r.Note, sequence: r.Last, flushed: r.Last,
-		segment: max(r.Note.Begun, r.Note.Void), written: firstWritten(start, held)}
-	if l.note.LogID == 0 {
-		l.note.LogID = rand.Uint64() | 1
-	}
+	lastSegment := max(r.Note.Begun, r.Note.Void)
 	if n := len(r.Segments); n > 0 {
-		l.segment = max(l.segment, r.Segments[n-1].Number)
+		lastSegment = max(lastSegment, r.Segments[n-1].Number)
 	}
-	l.note.Flushed, l.note.Begun, l.note.Void = r.Last, l.segment, l.segment
 
-	dir := filepath.Join(db.folder, logFolder)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	note := wal.Note{LogID: r.Note.LogID, Flushed: r.Last, Void: lastSegment, Begun: lastSegment}
+	isNew := note.LogID == 0
+	if isNew {
+		note.LogID = rand.Uint64() | 1
+	}
+
+	l := Log{
+		db:       db,
+		note:     note,
+		flushed:  r.Last,
+		segment:  lastSegment,
+		sequence: r.Last,
+		start:    start,
+		held:     held,
+		totals:   make([]uint64, shard.RaftShard+1),
+	}
+
+	logDir := filepath.Join(db.dir, logDirName)
+	if err := os.MkdirAll(logDir, 0o755); err != nil {
 		return l, err
 	}
 
 	// The previous process may have been killed between a rename and its sync. This one relies on the names it found.
-	if err := errors.Join(SyncFolder(dir), SyncFolder(db.folder)); err != nil {
+	if err := errors.Join(SyncFolder(logDir), SyncFolder(db.dir)); err != nil {
 		return l, err
 	}
-	if r.Note.LogID == 0 {
-		if err := syncParents(db.folder); err != nil {
+	if isNew {
+		if err := syncParents(db.dir); err != nil {
 			return l, err
 		}
 	}
 
-	return l, PutLocal(db, logNoteKey, noteBytes(l.note))
+	return l, PutLocal(db, logNoteKey, encodeLogNote(note))
 }
 
-// LogState is what others may know of the log.
-type LogState struct {
-	Sequence uint64 // of the last batch
-	Segment  uint64 // number of the segment that is written; 0 before the first append
-	Flushed  uint64 // the header of that segment says that the tables have all batches up to it
-	Bytes    int64  // of the segment
-	Unused   bool   // no batch is in it yet
+// Storing is the argument and the result of Store.
+type Storing struct {
+	Later bool // write only to the WAL; the caller applies the parts to RocksDB later
+	DB    DB
+	Log   Log
+	Parts []Part
+	Batch []byte // the resulting batch; its memory is reused by the next call
+	Err   error
 }
 
-// StateOf returns what others may know of the log.
-func StateOf(l Log) LogState {
-	return LogState{l.sequence, l.segment, l.header, int64(l.blocks) * wal.BlockSize, l.next <= 1}
+// Store durably appends parts to the WAL as one batch, then applies the batch to RocksDB unless s.Later is set. After
+// an error the log must not be written again.
+//
+// It is a shorthand for start-up code and tools. Serving code calls the steps itself, to stay within the limit on call
+// depth.
+func Store(s Storing) Storing {
+	if s.Err != nil {
+		return s
+	}
+
+	s.Log, s.Batch = EncodeBatch(s.DB, s.Log, s.Parts, s.Batch)
+
+	if blocks, needed := NeedsSegment(s.Log, s.Batch); needed {
+		s.Log, s.Err = NextSegment(s.Log, blocks)
+		if s.Err != nil {
+			return s
+		}
+	}
+
+	s.Log, s.Err = Append(s.Log, s.Batch)
+	if s.Err != nil || s.Later {
+		return s
+	}
+
+	s.Err = WriteBatch(s.DB, s.Batch)
+
+	return s
 }
 
-// LogBytes returns how many bytes of the log a batch takes.
-func LogBytes(batch []byte) int64 { return int64(wal.BlocksOf(len(batch))) * wal.BlockSize }
+// EncodeBatch builds the log's next batch from parts, reusing the memory of buffer. The batch must be passed to Append
+// before another one is encoded.
+func EncodeBatch(db DB, l Log, parts []Part, buffer []byte) (Log, []byte) {
+	l.sequence++
+	l.batches++
 
-// NoteFlushed returns the log that knows that the tables have all batches up to a sequence, for good. They note it
-// before the next segment says so.
+	shards := make([]int, len(parts))
+	for i := range parts {
+		shards[i] = parts[i].Shard
+		if parts[i].Raft {
+			shards[i] = shard.RaftShard
+		}
+	}
+	head := shard.CountParts(l.start, l.batches, shards, l.held, l.totals)
+
+	all := make([]Part, 0, len(parts)+2)
+	all = append(all, Part{Bytes: appendBatchHead(nil, head)})
+	all = append(all, parts...)
+	all = append(all, AppliedPart(db, parts, l.sequence))
+
+	batch := JoinParts(buffer, all)
+	binary.LittleEndian.PutUint64(batch, l.sequence)
+
+	return l, batch
+}
+
+// NeedsSegment reports whether NextSegment must be called before batch can be appended, and with how many blocks.
+func NeedsSegment(l Log, batch []byte) (blocks int, needed bool) {
+	const header, footer = 1, 1
+	n := wal.BlocksOf(len(batch))
+
+	return header + n + footer, !l.open || l.next+n+footer > l.blocks
+}
+
+// Append durably writes a batch from EncodeBatch to the current segment, which must have room for it (see
+// NeedsSegment). After an error the log must not be written again, because any part of the batch may be on disk.
+func Append(l Log, batch []byte) (Log, error) {
+	blocks := wal.BlocksOf(len(batch))
+	if size := blocks * wal.BlockSize; cap(l.buffer) < size {
+		l.buffer = alignedBuffer(2 * size)
+	}
+	l.buffer = wal.AppendBatch(l.buffer[:0], l.note.LogID, l.segment, l.sequence, batch)
+
+	err := writeAt(l.file, l.buffer, int64(l.next)*wal.BlockSize)
+	if err == nil && !l.direct {
+		err = syncFile(l.file)
+	}
+	l.next += blocks
+
+	return l, err
+}
+
+// NoteFlushed tells the log that RocksDB has durably flushed all batches up to a sequence number. NextSegment records
+// that in the database, and then in the new segment's header.
 func NoteFlushed(l Log, sequence uint64) Log {
 	l.flushed = sequence
 	return l
 }
+
+// LogState describes the last batch and the current segment of a Log.
+type LogState struct {
+	Sequence uint64 // of the last batch
+	Segment  uint64 // number of the current segment; 0 if the store never had one
+	Flushed  uint64 // RocksDB has flushed all batches up to this one, according to the segment's header
+	Bytes    int64  // size of the segment
+	Unused   bool   // the segment has no batch yet
+}
+
+// StateOf returns the state of a log.
+func StateOf(l Log) LogState {
+	return LogState{
+		Sequence: l.sequence,
+		Segment:  l.segment,
+		Flushed:  l.headerFlushed,
+		Bytes:    int64(l.blocks) * wal.BlockSize,
+		Unused:   l.next <= 1,
+	}
+}
+
+// LogBytes returns the space that a batch takes in the WAL.
+func LogBytes(batch []byte) int64 { return int64(wal.BlocksOf(len(batch))) * wal.BlockSize }

@@ -77,15 +77,15 @@ func TestTablesAndLogBelongTogether(t *testing.T) {
 		if err != nil || r.Damage != "" || r.Last != uint64(i+1) {
 			t.Fatalf("after %d batches: %+v, %v", i+1, r, err)
 		}
-		gone := copyOf(t, folder, filepath.Join(logFolder, filepath.Base(SegmentPath("", uint64(i+1)))))
+		gone := copyOf(t, folder, filepath.Join(logDirName, filepath.Base(SegmentPath("", uint64(i+1)))))
 		if r, err = recoverIn(t, gone); err != nil || !strings.Contains(r.Damage, "is missing") {
 			t.Errorf("the newest segment of %d is gone: %+v, %v", i+1, r, err)
 		}
 	}
 	for _, c := range []struct{ tables, log int }{{1, 4}, {2, 5}, {4, 1}, {5, 2}} {
-		mixed := copyOf(t, folders[c.tables-1], logFolder)
-		if err := os.CopyFS(filepath.Join(mixed, logFolder), os.DirFS(filepath.Join(folders[c.log-1],
-			logFolder))); err != nil {
+		mixed := copyOf(t, folders[c.tables-1], logDirName)
+		if err := os.CopyFS(filepath.Join(mixed, logDirName), os.DirFS(filepath.Join(folders[c.log-1],
+			logDirName))); err != nil {
 			t.Fatal(err)
 		}
 		if r, err := recoverIn(t, mixed); err != nil || r.Damage == "" {
@@ -98,7 +98,7 @@ func TestTablesAndLogBelongTogether(t *testing.T) {
 // the log has all that was ever written since: what it has of the newer copy they have no place for.
 func TestTablesOfBeforeACopyWasReplacedAreFound(t *testing.T) {
 	before := ""
-	db, l := loggedFolder(t, 1, 0, func(folder string, _ int) { before = copyOf(t, folder, logFolder) })
+	db, l := loggedFolder(t, 1, 0, func(folder string, _ int) { before = copyOf(t, folder, logDirName) })
 	db, err := RenewFamily(db, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -107,8 +107,8 @@ func TestTablesOfBeforeACopyWasReplacedAreFound(t *testing.T) {
 	if s := Store(Storing{DB: db, Log: l, Parts: []Part{part}}); s.Err != nil {
 		t.Fatal(s.Err)
 	}
-	now := copyOf(t, db.folder)
-	if err = os.CopyFS(filepath.Join(before, logFolder), os.DirFS(filepath.Join(now, logFolder))); err != nil {
+	now := copyOf(t, db.dir)
+	if err = os.CopyFS(filepath.Join(before, logDirName), os.DirFS(filepath.Join(now, logDirName))); err != nil {
 		t.Fatal(err)
 	}
 	for folder, harmed := range map[string]bool{before: true, now: false} {
@@ -124,21 +124,21 @@ func TestASegmentThatCannotBeOpenedIsNamed(t *testing.T) {
 	folder := ""
 	loggedFolder(t, 4, 0, func(at string, _ int) { folder = at })
 	second := filepath.Base(SegmentPath("", 2))
-	path := func(folder, name string) string { return filepath.Join(folder, logFolder, name) }
+	path := func(folder, name string) string { return filepath.Join(folder, logDirName, name) }
 	for _, newest := range []bool{false, true} {
 		name := second
 		if newest {
 			name = filepath.Base(SegmentPath("", 4))
 		}
-		linked := copyOf(t, folder, filepath.Join(logFolder, name))
+		linked := copyOf(t, folder, filepath.Join(logDirName, name))
 		if err := os.Symlink("nowhere", path(linked, name)); err != nil {
 			t.Fatal(err)
 		}
-		if r, err := recoverIn(t, linked); err != nil || !strings.Contains(r.Damage, "leads nowhere") {
+		if r, err := recoverIn(t, linked); err != nil || !strings.Contains(r.Damage, "broken symbolic link") {
 			t.Errorf("%s is a link to nothing: %+v, %v", name, r, err)
 		}
 	}
-	blocked := copyOf(t, folder, filepath.Join(logFolder, second))
+	blocked := copyOf(t, folder, filepath.Join(logDirName, second))
 	if err := os.Mkdir(path(blocked, second), 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -14,288 +14,245 @@ import (
 // windowBytes is how much of a segment is read at a time.
 const windowBytes = 64 * wal.BlockSize
 
-// ErrLogDamaged is the class of a place of the WAL that cannot be read and has batches behind it.
+// ErrLogDamaged reports an unreadable part of the WAL that is followed by later batches, so it is not a torn append.
 var ErrLogDamaged = errors.New("the WAL is damaged")
 
-// LogReader is an open reading of the WAL. It must be closed.
+// LogReader is a position in the WAL, which may be written and pruned concurrently. It must be closed with CloseLog.
 type LogReader struct {
-	folder string
+	dir    string
+	logID  uint64
+	number uint64 // of the segment being read or, unless open, the one to open next
 	file   file
 	open   bool
-	logID  uint64
-	number uint64 // of the segment that is read, or is to be opened next
-	next   int    // the block with which the next batch begins
-	window []byte // what was read of the segment from there on
-	buffer []byte // that windows are read into
-	last   uint64 // sequence of the last batch that was read
+	next   int    // the block at which the next batch starts
+	window []byte // data already read from that block on
+	buffer []byte // backs window
+	last   uint64 // sequence number of the last batch read
 }
 
-// opening is a reading of the log that is being opened.
-type opening struct {
-	db      DB
-	reader  LogReader
-	from    uint64   // sequence that is looked for
-	numbers []uint64 // of the segments
-	at      int      // of them, the one to look into
-	found   bool
-	err     error
-}
-
-// openStages find the segment that holds a sequence; then seekStages are done, segment by segment, until the batch is
-// found.
-var (
-	openStages = [...]func(opening) opening{listForReading, nameLog, chooseSegment}
-	seekStages = [...]func(opening) opening{openSegment, bisectSegment, scanSegment}
-)
-
-// OpenLog opens the WAL at the batch with a sequence, or at the oldest one after it that is left and can be read.
-// Error: ErrStore, or of the file system.
+// OpenLog opens the WAL at the first batch with a sequence number of at least from that is intact and not yet pruned.
+// If there is none, the reader is at the end of the log.
 func OpenLog(db DB, from uint64) (LogReader, error) {
-	o := opening{db: db, reader: LogReader{folder: db.folder, number: 1}, from: from}
-	for _, stage := range openStages {
-		if o.err == nil {
-			o = stage(o)
+	r := LogReader{dir: db.dir, number: 1}
+	fail := func(err error) (LogReader, error) {
+		if r.open {
+			closeFile(r.file)
 		}
+		return LogReader{}, fmt.Errorf("%w: opening the WAL at batch %d: %w", ErrStore, from, err)
 	}
-	for o.err == nil && !o.found && o.at < len(o.numbers) {
-		for _, stage := range seekStages {
-			if o.err == nil && !o.found {
-				o = stage(o)
-			}
-		}
-	}
-	if o.err == nil {
-		return o.reader, nil
-	}
-	if o.reader.open {
-		closeFile(o.reader.file)
-	}
-	return LogReader{}, fmt.Errorf("%w: opening the WAL at %d: %w", ErrStore, from, o.err)
-}
 
-func listForReading(o opening) opening {
-	o.numbers, _, o.err = segmentsIn(o.reader.folder)
-	return o
-}
+	numbers, _, err := listSegments(db.dir)
+	if err != nil {
+		return fail(err)
+	}
 
-// nameLog asks the tables which log belongs to them: that is known then of a segment whose header cannot be read, too.
-func nameLog(o opening) opening {
-	note, err := readLogNote(o.db)
-	o.reader.logID, o.err = note.LogID, err
-	return o
-}
+	// The log's id comes from the database, so a segment with a corrupt header can still be read.
+	value, err := GetLocal(db, logNoteKey)
+	if err != nil {
+		return fail(err)
+	}
+	note, err := decodeLogNote(value)
+	if err != nil {
+		return fail(err)
+	}
+	r.logID = note.LogID
 
-// chooseSegment finds the last segment that begins with a batch before the one that is looked for.
-func chooseSegment(o opening) opening {
+	// Find the last segment whose first batch is not after from. If a segment's first batch is unknown, look before it.
 	block := make([]byte, wal.BlockSize)
-	for low, high := 0, len(o.numbers); low < high; {
-		middle := (low + high) / 2
-		first := uint64(0)
-		f, err := openFile(SegmentPath(o.reader.folder, o.numbers[middle]), os.O_RDONLY)
-		if err == nil {
-			n, bad := 0, error(nil)
-			n, bad = readFrom(f, block, wal.BlockSize)
-			closeFile(f)
-			first, err = wal.SequenceOf(block[:n], o.reader.logID, o.numbers[middle]), bad
+	tooNew := sort.Search(len(numbers), func(i int) bool {
+		f, openErr := openFile(SegmentPath(db.dir, numbers[i]), os.O_RDONLY)
+		if openErr != nil {
+			if !errors.Is(openErr, fs.ErrNotExist) {
+				err = cmp.Or(err, openErr)
+			}
+			return true
 		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			o.err = err
-			return o
-		}
-		if first == 0 || first > o.from {
-			high = middle
-		} else {
-			low, o.at = middle+1, middle
-		}
-	}
-	return o
-}
+		defer closeFile(f)
 
-// openSegment opens the segment that is to be looked into.
-func openSegment(o opening) opening {
-	r := o.reader
-	if r.open {
-		closeFile(r.file)
-	}
-	r.open, r.number = false, o.numbers[o.at]
-	r.file, o.err = openFile(SegmentPath(r.folder, r.number), os.O_RDONLY)
-	r.open = o.err == nil
-	if errors.Is(o.err, fs.ErrNotExist) { // it was pruned just now
-		o.err = nil
-	}
-	r.next, r.window = 1, nil
-	o.reader = r
-	return o
-}
+		n, readErr := readAt(f, block, wal.BlockSize)
+		err = cmp.Or(err, readErr)
+		first := wal.SequenceOf(block[:n], r.logID, numbers[i])
 
-// bisectSegment finds the first batch from the sequence on in the open segment. It reads about ten blocks. It finds
-// none where that batch is not whole, or where damage leads the search astray.
-func bisectSegment(o opening) opening {
-	r, block := o.reader, make([]byte, wal.BlockSize)
-	if !r.open {
-		return o
-	}
-	r.next = 1 + sort.Search(SegmentBytes/wal.BlockSize, func(i int) bool {
-		n, err := readFrom(r.file, block, int64(1+i)*wal.BlockSize)
-		o.err = cmp.Or(o.err, err)
-		sequence := wal.SequenceOf(block[:n], r.logID, r.number)
-		return sequence == 0 || sequence >= o.from
+		return first == 0 || first > from
 	})
-	n, err := readFrom(r.file, block, int64(r.next)*wal.BlockSize)
-	window := make([]byte, wal.First(block[:n], r.logID, r.number).Want*wal.BlockSize)
-	n, bad := readFrom(r.file, window, int64(r.next)*wal.BlockSize)
-	r.window, o.err = window[:n], cmp.Or(o.err, err, bad)
-	if first := wal.First(r.window, r.logID, r.number); first.Blocks > 0 && first.Sequence >= o.from {
-		o.reader, o.found = r, true
+	if err != nil {
+		return fail(err)
 	}
-	return o
-}
 
-// scanSegment finds the first whole batch from the sequence on in the open segment, of which it reads all. In the last
-// segment a batch that is not there yet is looked for behind all that are.
-func scanSegment(o opening) opening {
-	r := o.reader
-	o.at++
-	if !r.open {
-		return o
-	}
-	segment, err := readWhole(SegmentPath(r.folder, r.number))
-	if o.err = err; err != nil {
-		if errors.Is(err, fs.ErrNotExist) {
-			o.err = nil
+	for _, number := range numbers[max(tooNew-1, 0):] {
+		if r.open {
+			closeFile(r.file)
 		}
-		return o
-	}
-	for _, p := range wal.Scan(segment, wal.Classify(segment, r.logID, r.number, 0)).Pieces {
-		if p.Kind != wal.Whole {
+		r.number = number
+		r.next = 1
+
+		path := SegmentPath(db.dir, number)
+		r.file, err = openFile(path, os.O_RDONLY)
+		r.open = err == nil
+		if errors.Is(err, fs.ErrNotExist) { // just pruned
 			continue
 		}
-		if p.Sequence >= o.from {
-			r.next, o.found = p.Block, true
-			break
+		if err != nil {
+			return fail(err)
 		}
-		r.next, r.last = p.Block+wal.BlocksOf(len(p.Batch)), p.Sequence
+
+		// Try a binary search, which reads about ten blocks.
+		start := 1 + sort.Search(SegmentBytes/wal.BlockSize, func(i int) bool {
+			n, readErr := readAt(r.file, block, int64(1+i)*wal.BlockSize)
+			err = cmp.Or(err, readErr)
+			sequence := wal.SequenceOf(block[:n], r.logID, number)
+
+			return sequence == 0 || sequence >= from
+		})
+		n, blockErr := readAt(r.file, block, int64(start)*wal.BlockSize)
+		window := make([]byte, wal.First(block[:n], r.logID, number).Want*wal.BlockSize)
+		n, windowErr := readAt(r.file, window, int64(start)*wal.BlockSize)
+		if err := cmp.Or(err, blockErr, windowErr); err != nil {
+			return fail(err)
+		}
+		if first := wal.First(window[:n], r.logID, number); first.Blocks > 0 && first.Sequence >= from {
+			r.next = start
+			r.window = window[:n]
+			return r, nil
+		}
+
+		// The batch is not intact or not in this segment, or corruption misled the search. Read the whole segment. If
+		// no batch qualifies, this leaves the reader after the last intact one, where the next will be appended.
+		data, err := readFile(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return fail(err)
+		}
+
+		for at := 1; at*wal.BlockSize < len(data); {
+			batch := wal.First(data[at*wal.BlockSize:], r.logID, number)
+			if batch.Closed {
+				break
+			}
+			if batch.Blocks == 0 {
+				at++
+				continue
+			}
+			if batch.Sequence >= from {
+				r.next = at
+				return r, nil
+			}
+
+			at += batch.Blocks
+			r.next = at
+			r.last = batch.Sequence
+		}
 	}
-	o.reader = r
-	return o
+
+	return r, nil
 }
 
-// CloseLog closes an open reading; of none there is nothing to close.
+// CloseLog closes a reader. It accepts the zero value.
 func CloseLog(r LogReader) {
 	if r.open {
 		closeFile(r.file)
 	}
 }
 
-// reading is a batch that is being read.
-type reading struct {
-	reader LogReader
-	more   bool // there is another segment behind the open one
-	batch  []byte
-	done   bool
-	err    error
-}
-
-// readStages read a batch, or find that there is none: they are done until one of them says so.
-var readStages = [...]func(reading) reading{openNext, takeFirst, readWindow, takeFirst, lookBehind}
-
-// NextBatch reads the next batch of the WAL, and returns nil at its end, which may move. Errors: ErrStore,
-// ErrLogDamaged, or of the file system.
+// NextBatch returns the next batch of the WAL, or nil at its current end. A later call may then return more. It returns
+// ErrLogDamaged if the next batch was stored but is unreadable.
 func NextBatch(r LogReader) (LogReader, []byte, error) {
-	s := reading{reader: r}
-	for !s.done && s.err == nil {
-		for _, stage := range readStages {
-			if !s.done && s.err == nil {
-				s = stage(s)
+	for {
+		if !r.open {
+			f, err := openFile(SegmentPath(r.dir, r.number), os.O_RDONLY)
+			if errors.Is(err, fs.ErrNotExist) {
+				return r, nil, nil
+			}
+			if err != nil {
+				return r, nil, err
+			}
+
+			r.file = f
+			r.open = true
+			r.next = 1
+			r.window = nil
+		}
+
+		// Read more unless the window starts with an intact batch. Check for the next segment before reading: if it
+		// exists, nothing more is appended to this one.
+		first := wal.First(r.window, r.logID, r.number)
+		complete := false
+		if first.Blocks == 0 {
+			_, err := os.Stat(SegmentPath(r.dir, r.number+1))
+			complete = err == nil
+
+			if r.buffer == nil {
+				r.buffer = make([]byte, windowBytes)
+			}
+			offset := int64(r.next) * wal.BlockSize
+			n, err := readAt(r.file, r.buffer, offset)
+			r.window = r.buffer[:n]
+			first = wal.First(r.window, r.logID, r.number)
+
+			size := first.Want * wal.BlockSize
+			if err == nil && first.Blocks == 0 && size > n { // the batch is larger than the buffer
+				large := make([]byte, size)
+				n, err = readAt(r.file, large, offset)
+				r.window = large[:n]
+				first = wal.First(r.window, r.logID, r.number)
+			}
+			if err != nil {
+				return r, nil, err
 			}
 		}
-	}
-	return s.reader, s.batch, s.err
-}
 
-// openNext opens the next segment if none is open. Where there is none the log ends.
-func openNext(s reading) reading {
-	if s.reader.open {
-		return s
-	}
-	o := openSegment(opening{reader: s.reader, numbers: []uint64{s.reader.number}})
-	s.reader, s.err, s.done = o.reader, o.err, !o.reader.open
-	return s
-}
+		if first.Blocks > 0 {
+			r.window = r.window[first.Blocks*wal.BlockSize:]
+			r.next += first.Blocks
+			r.last = first.Sequence
+			return r, first.Batch, nil
+		}
 
-// takeFirst takes the batch that the window begins with, if one is whole there.
-func takeFirst(s reading) reading {
-	r := s.reader
-	next := wal.First(r.window, r.logID, r.number)
-	if next.Blocks > 0 {
-		r.window, r.next, r.last = r.window[next.Blocks*wal.BlockSize:], r.next+next.Blocks, next.Sequence
-		s.reader, s.batch, s.done = r, next.Batch, true
-	}
-	return s
-}
+		// There is no batch here. Without a footer, this is either the end of the segment's data or corruption, which
+		// shows as later batches beyond this point.
+		if !first.Closed {
+			path := SegmentPath(r.dir, r.number)
+			rest := r.window // enough for the segment being written
+			if complete {
+				data, err := readFile(path)
+				if errors.Is(err, fs.ErrNotExist) {
+					return r, nil, fmt.Errorf("%w: WAL segment %d was pruned while being read", ErrStore, r.number)
+				}
+				if err != nil {
+					return r, nil, err
+				}
+				rest = data[min(r.next*wal.BlockSize, len(data)):]
+			}
 
-// readWindow reads the open segment from the next batch on, as much as that needs. Whether there is another segment is
-// looked for before: nothing comes into this one after that one was begun.
-func readWindow(s reading) reading {
-	r := s.reader
-	_, missing := os.Stat(SegmentPath(r.folder, r.number+1))
-	s.more = missing == nil
-	if r.buffer == nil {
-		r.buffer = make([]byte, windowBytes)
-	}
-	b := r.buffer
-	n, err := readFrom(r.file, b, int64(r.next)*wal.BlockSize)
-	if next := wal.First(b[:n], r.logID, r.number); err == nil && next.Blocks == 0 && next.Want*wal.BlockSize > n {
-		b = make([]byte, next.Want*wal.BlockSize)
-		n, err = readFrom(r.file, b, int64(r.next)*wal.BlockSize)
-	}
-	r.window, s.err = b[:n], err
-	s.reader = r
-	return s
-}
+			if wal.First(rest, r.logID, r.number).Blocks > 0 { // appended since the window was read
+				r.window = nil
+				continue
+			}
 
-// lookBehind tells the end of the log, or of a segment, from a place that cannot be read: that has batches behind it.
-// The append that a process before has not ended, of which the next segment says that it is void, is an end. Error:
-// ErrLogDamaged, or ErrStore if the segment is no longer what it was.
-func lookBehind(s reading) reading {
-	r := s.reader
-	path, rest := SegmentPath(r.folder, r.number), r.window // of the segment that is written the window does
-	if wal.First(rest, r.logID, r.number).Closed {
+			// Part of the next batch is expected while it is being appended. In a complete segment, it is acceptable
+			// only as the torn append of an earlier process, which the next segment's header then shows to be obsolete.
+			newest := wal.LastSequence(rest, r.logID, r.number)
+			corrupt := newest > r.last+1
+			if complete && newest == r.last+1 {
+				data, err := readFile(SegmentPath(r.dir, r.number+1))
+				header, ok := wal.ReadHeader(data)
+				corrupt = err != nil || !ok || header.Flushed < newest
+			}
+			if corrupt {
+				return r, nil, fmt.Errorf("%w: after batch %d, in %s", ErrLogDamaged, r.last, path)
+			}
+
+			if !complete {
+				r.window = nil
+				return r, nil, nil
+			}
+		}
+
 		closeFile(r.file)
-		r.open, r.number, r.window = false, r.number+1, nil
-		s.reader = r
-		return s
-	}
-	if s.more {
-		segment, err := readWhole(path)
-		if errors.Is(err, fs.ErrNotExist) {
-			s.err = fmt.Errorf("%w: a segment of the WAL was pruned while it was read", ErrStore)
-			return s
-		}
-		if s.err = err; err != nil {
-			return s
-		}
-		rest = segment[min(r.next*wal.BlockSize, len(segment)):]
-	}
-	behind := wal.Scan(rest, wal.Classify(rest, r.logID, r.number, 0)).Last
-	first := wal.First(rest, r.logID, r.number)
-	void := false
-	if s.more && behind == r.last+1 {
-		next, bad := readWhole(SegmentPath(r.folder, r.number+1))
-		h, ok := wal.ReadHeader(next)
-		void = bad == nil && ok && h.Flushed >= behind
-	}
-	switch {
-	case first.Blocks > 0: // it has come just now
+		r.open = false
+		r.number++
 		r.window = nil
-	case s.more && behind > r.last && !void, behind > r.last+1:
-		s.err = fmt.Errorf("%w: behind batch %d, in %s", ErrLogDamaged, r.last, path)
-	case s.more:
-		closeFile(r.file)
-		r.open, r.number, r.window = false, r.number+1, nil
-	default:
-		r.window, s.done = nil, true
 	}
-	s.reader = r
-	return s
 }

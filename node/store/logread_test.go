@@ -139,7 +139,7 @@ func TestABatchIsFoundWithoutReadingItsSegment(t *testing.T) {
 func TestABatchIsFoundBesideDamage(t *testing.T) {
 	const batches = 7
 	db := logOfBatches(t, batches)
-	path := SegmentPath(db.folder, 1)
+	path := SegmentPath(db.dir, 1)
 	segment, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -169,9 +169,9 @@ func TestABatchIsFoundBesideDamage(t *testing.T) {
 
 func TestALogThatCannotBeReadIsNotLeftOpen(t *testing.T) {
 	db := logOfBatches(t, 1)
-	unreadable := SegmentPath(db.folder, 4) // a folder, which the search comes to after two empty segments
-	if err := errors.Join(os.WriteFile(SegmentPath(db.folder, 2), nil, 0o644),
-		os.WriteFile(SegmentPath(db.folder, 3), nil, 0o644), os.Mkdir(unreadable, 0o755)); err != nil {
+	unreadable := SegmentPath(db.dir, 4) // a folder, which the search comes to after two empty segments
+	if err := errors.Join(os.WriteFile(SegmentPath(db.dir, 2), nil, 0o644),
+		os.WriteFile(SegmentPath(db.dir, 3), nil, 0o644), os.Mkdir(unreadable, 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := OpenLog(db, 2); !errors.Is(err, syscall.EISDIR) {

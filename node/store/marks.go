@@ -9,106 +9,134 @@ import (
 	"tandem/shard"
 )
 
-// MarksName is the file of the data folder that notes which copies of shards are damaged. It lies beside RocksDB,
-// which takes no write any more once a compaction has met damage; while the file is there nothing is compacted.
+// MarksName is the file of corruption marks, which records the replicas that are known to be corrupt. The marks are
+// kept outside RocksDB, because it rejects all writes once a compaction has hit corruption. Compactions stay disabled
+// while the file exists.
 const MarksName = "damaged.json"
 
-// ReadMarks returns the marks by shard; shard.RaftShard stands for Raft's saved state. If the file of them cannot be
-// read, any shard may be a damaged one, so all are marked. Error: of the file system.
-func ReadMarks(folder string) (map[int]shard.Mark, error) {
+// MarksKey is the local key that is set while the file MarksName should exist, so that its loss can be detected.
+const MarksKey = "marks"
+
+// ReadMarks returns the corruption marks by shard, with Raft's saved state as shard.RaftShard. If the file itself is
+// corrupt, any shard might have been listed in it, so all are marked. Only a disk error is returned as an error.
+func ReadMarks(dir string) (map[int]shard.Mark, error) {
 	marks := map[int]shard.Mark{}
-	text, err := os.ReadFile(filepath.Join(folder, MarksName))
+
+	text, err := os.ReadFile(filepath.Join(dir, MarksName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return marks, nil
 	}
-	if err != nil && IsDiskError(err) {
+	if IsDiskError(err) {
 		return marks, err
 	}
-	whole := false
 	if err == nil {
-		whole = Unseal(text, &marks) == nil && marks != nil
+		err = Unseal(text, &marks)
 	}
+
+	valid := err == nil && marks != nil
 	for s := range marks {
-		whole = whole && s >= 0 && s <= shard.RaftShard
+		valid = valid && s >= 0 && s <= shard.RaftShard
 	}
-	if !whole {
-		marks = MarkAll("cannot be read")
+	if !valid {
+		return MarkAll("cannot be read"), nil
 	}
+
 	return marks, nil
 }
 
-// MarkAll marks whatever may be damaged, if the file of marks has come to harm.
-func MarkAll(harm string) map[int]shard.Mark {
+// MarkAll returns marks for all shards and Raft's saved state, for use when the file of marks is lost. problem says
+// what happened to the file, such as "cannot be read".
+func MarkAll(problem string) map[int]shard.Mark {
+	reason := "the list of corrupt shards, " + MarksName + ", " + problem + ", so any shard may be corrupt"
+
 	marks := map[int]shard.Mark{}
 	for s := range shard.RaftShard + 1 {
-		marks[s] = shard.Mark{Reason: MarksName + " " + harm + ", which names the damaged shards: this may be one"}
+		marks[s] = shard.Mark{Reason: reason}
 	}
+
 	return marks
 }
 
-// AddMark marks a shard, unless its copy is being replaced: that mark says where what was left of the shard lies.
+// AddMark sets the mark of shard s and returns marks. It keeps a mark of an unfinished accept-loss, which indicates
+// that the shard's remaining data was saved to a file.
 func AddMark(marks map[int]shard.Mark, s int, m shard.Mark) map[int]shard.Mark {
 	if !marks[s].Accepting {
 		marks[s] = m
 	}
+
 	return marks
 }
 
-// WriteMarks puts the file in its place as a whole, synced, and the folder with it. Error: of the file system.
-func WriteMarks(folder string, marks map[int]shard.Mark) error {
+// SettleMarks reconciles marks with the open store, given its member id and its column family ids by shard. It drops
+// marks of other stores and of replicas that no longer exist, and adds one for each shard in badFiles, a result of
+// BadFiles.
+func SettleMarks(marks map[int]shard.Mark, badFiles map[int]string, member uint64, ids []uint32) map[int]shard.Mark {
+	settled := map[int]shard.Mark{}
+	for s, m := range marks {
+		var id uint32
+		if s < len(ids) {
+			id = ids[s]
+		}
+
+		if m.Store == 0 && m.Copy == 0 { // made before the store was open
+			m.Store = member
+			m.Copy = id
+		}
+		if m.Accepting {
+			m.Copy = id
+		}
+
+		if shard.MarkHolds(m, member, id) && (id > 0 || s == shard.RaftShard) {
+			settled[s] = m
+		}
+	}
+
+	for s, reason := range badFiles {
+		settled = AddMark(settled, s, shard.Mark{Store: member, Copy: ids[s], Reason: reason})
+	}
+
+	return settled
+}
+
+// WriteMarks atomically and durably replaces the file of marks. Unlike SaveMarks, it needs no open database.
+func WriteMarks(dir string, marks map[int]shard.Mark) error {
 	text, err := Seal(marks)
 	if err != nil {
 		return err
 	}
-	return errors.Join(WriteWhole(filepath.Join(folder, MarksName), text), SyncFolder(folder))
+
+	return errors.Join(WriteWhole(filepath.Join(dir, MarksName), text), SyncFolder(dir))
 }
 
-// SettleMarks returns the marks that speak of what is there, each with its store and copy, and adds those of shards of
-// which a file cannot be read. Marks that were made before the store was open name neither.
-func SettleMarks(marks map[int]shard.Mark, bad map[int]string, member uint64, copies []uint32) map[int]shard.Mark {
-	settled := map[int]shard.Mark{}
-	for s, m := range marks {
-		copied := uint32(0)
-		if s < len(copies) {
-			copied = copies[s]
-		}
-		if m.Store == 0 && m.Copy == 0 {
-			m.Store, m.Copy = member, copied
-		}
-		if m.Accepting {
-			m.Copy = copied
-		}
-		if shard.MarkHolds(m, member, copied) && (copied > 0 || s == shard.RaftShard) {
-			settled[s] = m
-		}
-	}
-	for s, reason := range bad {
-		settled = AddMark(settled, s, shard.Mark{Store: member, Copy: copies[s], Reason: reason})
-	}
-	return settled
-}
+// SaveMarks durably replaces the file of marks, or removes it if there are none, and updates MarksKey to match. The key
+// is set after the file is written and deleted before the file is removed, so a key without a file proves that the file
+// was lost.
+func SaveMarks(db DB, dir string, marks map[int]shard.Mark) error {
+	path := filepath.Join(dir, MarksName)
 
-// MarksKey is the key that says that there is a file of marks.
-const MarksKey = "marks"
+	// If the database rejects the deletion of the key, an empty file is written below instead.
+	if len(marks) == 0 {
+		if err := deleteLocal(db, MarksKey); err == nil {
+			err := os.Remove(path)
+			if errors.Is(err, fs.ErrNotExist) { // an earlier attempt may have removed it and failed to sync
+				err = nil
+			}
 
-// SaveMarks writes the marks to their file, and to the store that there is one: it is written after the file, and
-// deleted before it, so that a store that says so and has no file has lost it. A store that takes no write keeps a file
-// without marks. Error: of the file system.
-func SaveMarks(db DB, folder string, marks map[int]shard.Mark) error {
-	path := filepath.Join(folder, MarksName)
-	if len(marks) == 0 && dropLocal(db, MarksKey) == nil {
-		err := os.Remove(path)
-		if errors.Is(err, fs.ErrNotExist) { // an earlier attempt may have removed it and failed to sync
-			err = nil
+			return errors.Join(err, SyncFolder(dir))
 		}
-		return errors.Join(err, SyncFolder(folder))
 	}
+
 	text, err := Seal(marks)
-	if err == nil {
-		err = errors.Join(WriteWhole(path, text), SyncFolder(folder))
+	if err != nil {
+		return err
 	}
-	if err == nil && len(marks) > 0 {
-		_ = PutLocal(db, MarksKey, []byte{1}) // of a store that has failed the next start writes it
+	if err := errors.Join(WriteWhole(path, text), SyncFolder(dir)); err != nil {
+		return err
 	}
-	return err
+
+	if len(marks) > 0 {
+		_ = PutLocal(db, MarksKey, []byte{1}) // if the database rejects writes, the next start sets the key
+	}
+
+	return nil
 }

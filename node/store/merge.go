@@ -8,75 +8,96 @@ import (
 	"slices"
 )
 
-// keyed is a record of a batch with what it is found by.
-type keyed struct {
-	order    uint64 // the column family and the first four bytes of the key, which mostly decide
-	record   []byte // whole
-	from, to uint16 // where in it the key is
-	place    int32  // among all records: the last one of a key counts
+// mergeRecord is a record of a batch, prepared for sorting.
+type mergeRecord struct {
+	prefix           uint64 // column family and first four bytes of the key; decides most comparisons
+	data             []byte // the complete record
+	keyStart, keyEnd uint16 // offsets into data
+	index            int32  // original position; the last record of a key wins
 }
 
-// keyOf returns the key of a record.
-func keyOf(r *keyed) []byte { return r.record[r.from:r.to] }
+func recordKey(r *mergeRecord) []byte { return r.data[r.keyStart:r.keyEnd] }
 
-// compareKeyed orders records by column family, key and place.
-func compareKeyed(x, y keyed) int {
-	if x.order != y.order {
-		return cmp.Compare(x.order, y.order)
+// compareRecords orders records by column family, key and original position.
+func compareRecords(x, y mergeRecord) int {
+	if x.prefix != y.prefix {
+		return cmp.Compare(x.prefix, y.prefix)
 	}
-	if order := bytes.Compare(keyOf(&x), keyOf(&y)); order != 0 {
+	if order := bytes.Compare(recordKey(&x), recordKey(&y)); order != 0 {
 		return order
 	}
-	return int(x.place) - int(y.place)
+
+	return int(x.index) - int(y.index)
 }
 
-// MergeParts makes a batch that leaves the tables as these parts do one after another: of each key it has the last
-// record only, and the keys are in order, so that a memtable takes them fast. None of the parts may delete a range of
-// keys. Error: ErrBatch.
+// MergeParts returns one batch with the same effect as applying parts in order. It keeps only the last record of each
+// key, and sorts the keys, which makes memtable inserts fast. It returns ErrBatch if a part is malformed or contains a
+// range deletion.
 func MergeParts(parts []Part) ([]byte, error) {
-	size, all := batchHead, uint32(0)
+	size := batchPrefixSize
+	var total uint32
 	for i := range parts {
-		size, all = size+len(parts[i].Bytes), all+parts[i].Records
+		size += len(parts[i].Bytes)
+		total += parts[i].Records
 	}
-	records := make([]keyed, 0, all)
+
+	records := make([]mergeRecord, 0, total)
 	for i := range parts {
 		for rest := parts[i].Bytes; len(rest) > 0; {
-			record, tag, family := rest, rest[0], uint64(0)
+			start := rest
+			tag := rest[0]
 			rest = rest[1:]
+
+			var family uint64
 			switch tag {
 			case tagFamilyPut, tagFamilyDelete:
-				n := 0
+				var n int
 				family, n = binary.Uvarint(rest)
 				rest = rest[max(n, 0):]
 			case tagLogData:
 			default:
-				return nil, fmt.Errorf("%w: tag 0x%02x where entries were expected", ErrBatch, tag)
+				return nil, fmt.Errorf("%w: cannot merge a record with tag 0x%02x", ErrBatch, tag)
 			}
-			key, more, err := cutBytes(rest)
-			to := len(record) - len(more)
-			if rest = more; err == nil && tag == tagFamilyPut {
-				_, rest, err = cutBytes(rest)
+
+			key, afterKey, err := cutBytes(rest)
+			rest = afterKey
+			if err == nil && tag == tagFamilyPut {
+				_, rest, err = cutBytes(rest) // the value
 			}
 			if err != nil {
 				return nil, err
 			}
-			if tag != tagLogData {
-				first := [4]byte{}
-				copy(first[:], key)
-				order := family<<32 | uint64(binary.BigEndian.Uint32(first[:]))
-				records = append(records, keyed{order, record[:len(record)-len(rest)], uint16(to - len(key)), uint16(to),
-					int32(len(records))})
+			if tag == tagLogData {
+				continue
 			}
+
+			var keyPrefix [4]byte
+			copy(keyPrefix[:], key)
+			keyEnd := len(start) - len(afterKey)
+			records = append(records, mergeRecord{
+				prefix:   family<<32 | uint64(binary.BigEndian.Uint32(keyPrefix[:])),
+				data:     start[:len(start)-len(rest)],
+				keyStart: uint16(keyEnd - len(key)),
+				keyEnd:   uint16(keyEnd),
+				index:    int32(len(records)),
+			})
 		}
 	}
-	slices.SortFunc(records, compareKeyed)
-	merged, count := make([]byte, batchHead, size), uint32(0)
+
+	slices.SortFunc(records, compareRecords)
+
+	merged := make([]byte, batchPrefixSize, size)
+	var count uint32
 	for i := range records {
 		r := &records[i]
-		if i+1 == len(records) || r.order != records[i+1].order || !bytes.Equal(keyOf(r), keyOf(&records[i+1])) {
-			merged, count = append(merged, r.record...), count+1
+		overwritten := i+1 < len(records) && r.prefix == records[i+1].prefix &&
+			bytes.Equal(recordKey(r), recordKey(&records[i+1]))
+		if !overwritten {
+			merged = append(merged, r.data...)
+			count++
 		}
 	}
 	binary.LittleEndian.PutUint32(merged[8:], count)
+
 	return merged, nil
 }

@@ -16,7 +16,7 @@ import (
 func takeBatch(t *testing.T, into map[string]string, batch []byte) bool {
 	t.Helper()
 	count, last, ordered := uint32(0), "", true
-	for rest := batch[batchHead:]; len(rest) > 0; {
+	for rest := batch[batchPrefixSize:]; len(rest) > 0; {
 		tag := rest[0]
 		rest = rest[1:]
 		family := uint64(0)

@@ -84,9 +84,9 @@ func walScript(root string) error {
 // checkSegments checks that the segments in a data directory are consecutive and each has its own header. Recovery
 // tolerates a recycled header, but a node that is rolled back to an earlier version does not.
 func checkSegments(dir string) error {
-	numbers, _, err := segmentsIn(dir)
+	numbers, _, err := listSegments(dir)
 	for i, number := range numbers {
-		segment, bad := readWhole(SegmentPath(dir, number))
+		segment, bad := readFile(SegmentPath(dir, number))
 		if h, _ := wal.ReadHeader(segment); h.Segment != number || number != numbers[0]+uint64(i) {
 			return fmt.Errorf("of the segments %v, %d has the header of %d", numbers, number, h.Segment)
 		}
@@ -140,7 +140,7 @@ func TestPowerLossKeepsTheWALWithoutUnsyncedNames(t *testing.T) {
 }
 
 // asideFiles are the files of the store that asideScript sets aside.
-var asideFiles = []string{"000004.sst", "CURRENT", VoidName, logFolder}
+var asideFiles = []string{"000004.sst", "CURRENT", VoidName, logDirName}
 
 func asideScript(root string) error {
 	_, err := SetAside(root, time.Unix(0, 0))
@@ -252,7 +252,7 @@ func TestARecycledHeaderUnderTheOldNameIsNoCorruption(t *testing.T) {
 		{"tables older than the header", 1, header(3), true},
 		{"a batch of the later segment", 1, wal.AppendBatch(header(2), l.note.LogID, 5, 5, []byte("batch")), true},
 	} {
-		dir := copyOf(t, l.folder)
+		dir := copyOf(t, l.db.dir)
 		file, err := os.OpenFile(SegmentPath(dir, c.segment), os.O_WRONLY, 0)
 		if err != nil {
 			t.Fatal(err)

@@ -8,18 +8,18 @@ import (
 	"time"
 )
 
-// PurgeKey is the store-local key of a PurgeRecord. Releases that do not know it ignore it.
+// PurgeKey is the local key of the PurgeRecord. Earlier releases ignore it.
 const PurgeKey = "purge"
 
-// PurgeRecord is what a store remembers about purges across restarts.
+// PurgeRecord is the state of purging that survives restarts.
 type PurgeRecord struct {
-	// Since is when the last complete purge started: nothing deleted earlier is in a file. Before the first purge it is
-	// when the store was first seen without a record.
+	// Since is when the last complete purge started: no file contains data deleted before then. Before the first purge,
+	// it is when the store was first seen without a record.
 	Since  time.Time
 	Purged bool // there has been a complete purge
 }
 
-// PurgeBytes returns the value of PurgeKey: ms since 1970 in 8 bytes, big-endian, and 1 if there has been a purge.
+// PurgeBytes encodes the value of PurgeKey: Since in Unix ms (8 bytes, big-endian), then Purged (1 byte).
 func PurgeBytes(r PurgeRecord) []byte {
 	value := binary.BigEndian.AppendUint64(nil, uint64(r.Since.UnixMilli()))
 	if r.Purged {
@@ -29,24 +29,26 @@ func PurgeBytes(r PurgeRecord) []byte {
 	return append(value, 0)
 }
 
-// ReadPurge is the inverse of PurgeBytes. Error: ErrStore.
+// ReadPurge decodes the value of PurgeKey.
 func ReadPurge(value []byte) (PurgeRecord, error) {
 	if len(value) != 9 {
-		return PurgeRecord{}, fmt.Errorf("%w: the record of the last purge has %d bytes, expected 9", ErrStore, len(value))
+		return PurgeRecord{}, fmt.Errorf("%w: the purge record has %d bytes, expected 9", ErrStore, len(value))
 	}
 
-	return PurgeRecord{time.UnixMilli(int64(binary.BigEndian.Uint64(value))), value[8] == 1}, nil
+	since := time.UnixMilli(int64(binary.BigEndian.Uint64(value)))
+
+	return PurgeRecord{Since: since, Purged: value[8] == 1}, nil
 }
 
-// SegmentsUpTo returns how many segments of the WAL up to a number are in a data directory. Error: of the file system.
-func SegmentsUpTo(folder string, last uint64) (int, error) {
-	entries, err := os.ReadDir(filepath.Join(folder, logFolder))
+// SegmentsUpTo counts the WAL segments in a data directory whose number is at most last.
+func SegmentsUpTo(dir string, last uint64) (int, error) {
+	entries, err := os.ReadDir(filepath.Join(dir, logDirName))
 
 	count := 0
 	for _, entry := range entries {
 		var number uint64
-		_, bad := fmt.Sscanf(entry.Name(), segmentFormat, &number)
-		if bad == nil && number <= last && entry.Name() == fmt.Sprintf(segmentFormat, number) {
+		_, err := fmt.Sscanf(entry.Name(), segmentFormat, &number)
+		if err == nil && number <= last && entry.Name() == fmt.Sprintf(segmentFormat, number) {
 			count++
 		}
 	}
@@ -54,18 +56,18 @@ func SegmentsUpTo(folder string, last uint64) (int, error) {
 	return count, err
 }
 
-// OwnFolders returns the directories of a data directory that a purge removes files from.
-func OwnFolders(folder string) []string { return []string{folder, filepath.Join(folder, logFolder)} }
+// OwnFolders returns the directories from which a purge removes files.
+func OwnFolders(dir string) []string { return []string{dir, filepath.Join(dir, logDirName)} }
 
-// OtherFolders returns the directories in a data directory that are not part of the store, such as stores that were
-// set aside. They may hold users, and no purge touches them. Error: of the file system.
-func OtherFolders(folder string) ([]string, error) {
-	entries, err := os.ReadDir(folder)
+// OtherFolders returns the subdirectories of a data directory that are not part of the store, such as stores that were
+// set aside. They may contain users, and purges do not touch them.
+func OtherFolders(dir string) ([]string, error) {
+	entries, err := os.ReadDir(dir)
 
 	var others []string
 	for _, entry := range entries {
-		if entry.IsDir() && entry.Name() != logFolder && entry.Name() != "lost+found" {
-			others = append(others, filepath.Join(folder, entry.Name()))
+		if entry.IsDir() && entry.Name() != logDirName && entry.Name() != "lost+found" {
+			others = append(others, filepath.Join(dir, entry.Name()))
 		}
 	}
 

@@ -15,165 +15,156 @@ import (
 	"tandem/shard"
 )
 
-// logNoteKey is the key of what the tables say of the log that belongs to them: wal.Note, 8 bytes each.
+// logNoteKey is the local key of the wal.Note, which ties the database to its WAL. Each field takes 8 bytes.
 const logNoteKey = "log"
 
-// readLogNote returns what the tables say of the log; nothing if none was begun. Error: ErrStore.
-func readLogNote(db DB) (wal.Note, error) {
-	value, err := GetLocal(db, logNoteKey)
-	if err != nil || value == nil {
-		return wal.Note{}, err
+// decodeLogNote decodes the value of logNoteKey, which is nil if the database never had a WAL.
+func decodeLogNote(value []byte) (wal.Note, error) {
+	if value == nil {
+		return wal.Note{}, nil
 	}
 	if len(value) != 32 {
-		return wal.Note{}, fmt.Errorf("%w: what it says of its WAL has %d bytes, expected 32", ErrFolder,
-			len(value))
+		return wal.Note{}, fmt.Errorf("%w: its WAL state has %d bytes, expected 32", ErrFolder, len(value))
 	}
-	return wal.Note{LogID: binary.BigEndian.Uint64(value), Flushed: binary.BigEndian.Uint64(value[8:]),
-		Void: binary.BigEndian.Uint64(value[16:]), Begun: binary.BigEndian.Uint64(value[24:])}, nil
+
+	return wal.Note{
+		LogID:   binary.BigEndian.Uint64(value),
+		Flushed: binary.BigEndian.Uint64(value[8:]),
+		Void:    binary.BigEndian.Uint64(value[16:]),
+		Begun:   binary.BigEndian.Uint64(value[24:]),
+	}, nil
 }
 
-// noteBytes is the value of logNoteKey.
-func noteBytes(note wal.Note) []byte {
-	value := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, note.LogID), note.Flushed)
-	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(value, note.Void), note.Begun)
+// encodeLogNote returns the value of logNoteKey.
+func encodeLogNote(note wal.Note) []byte {
+	value := binary.BigEndian.AppendUint64(nil, note.LogID)
+	value = binary.BigEndian.AppendUint64(value, note.Flushed)
+	value = binary.BigEndian.AppendUint64(value, note.Void)
+
+	return binary.BigEndian.AppendUint64(value, note.Begun)
 }
 
-// segmentsIn returns the numbers of the segments in a data folder, in order, and the names beside them that are no part
-// of the log. Error: of the file system.
-func segmentsIn(folder string) (numbers []uint64, odd []string, err error) {
-	files, err := os.ReadDir(filepath.Join(folder, logFolder))
+// listSegments returns the numbers of a data directory's WAL segments in ascending order, and the names of any
+// unexpected entries in the WAL's directory.
+func listSegments(dir string) (numbers []uint64, unexpected []string, err error) {
+	entries, err := os.ReadDir(filepath.Join(dir, logDirName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, err
 	}
-	for _, f := range files {
-		n, bad := strconv.ParseUint(strings.TrimSuffix(f.Name(), segmentSuffix), 10, 64)
+
+	for _, entry := range entries {
+		name := entry.Name()
+		number, err := strconv.ParseUint(strings.TrimSuffix(name, segmentSuffix), 10, 64)
+
 		switch {
-		case bad == nil && fmt.Sprintf(segmentFormat, n) == f.Name():
-			numbers = append(numbers, n)
-		case !slices.Contains(ownNames[:], f.Name()) || !f.Type().IsRegular():
-			odd = append(odd, f.Name())
+		case err == nil && fmt.Sprintf(segmentFormat, number) == name:
+			numbers = append(numbers, number)
+		case !slices.Contains(scratchNames[:], name) || !entry.Type().IsRegular():
+			unexpected = append(unexpected, name)
 		}
 	}
 	slices.Sort(numbers)
-	return numbers, odd, nil
+
+	return numbers, unexpected, nil
 }
 
-// OddFiles returns the paths of what lies among the segments of the WAL and is no part of it. Error: of the file
-// system.
-func OddFiles(folder string) ([]string, error) {
-	_, odd, err := segmentsIn(folder)
-	for i, name := range odd {
-		odd[i] = filepath.Join(folder, logFolder, name)
+// OddFiles returns the paths of the entries in the WAL's directory that are not part of the WAL.
+func OddFiles(dir string) ([]string, error) {
+	_, names, err := listSegments(dir)
+
+	var paths []string
+	for _, name := range names {
+		paths = append(paths, filepath.Join(dir, logDirName, name))
 	}
-	return odd, err
+
+	return paths, err
 }
 
-// recovering is the reading of a log.
-type recovering struct {
-	db       DB
-	folder   string
-	numbers  []uint64 // of its segments that are still to be read
-	segment  wal.Segment
-	recovery wal.Recovery
-	err      error
-}
+// RecoverLog reads the WAL in a data directory and checks that it matches db. It writes nothing.
+//
+// If fold is not nil, it is called for every intact batch in order, including those that RocksDB already has. Each call
+// gets the result of the previous one, starting with acc, and the last result is returned.
+func RecoverLog[T any](db DB, dir string, acc T, fold func(T, []byte) T) (wal.Recovery, T, error) {
+	value, err := GetLocal(db, logNoteKey)
+	if err != nil {
+		return wal.Recovery{}, acc, err
+	}
+	note, err := decodeLogNote(value)
+	if err != nil {
+		return wal.Recovery{}, acc, err
+	}
+	recovery := wal.Begin(note)
 
-// What reads the WAL of a data folder: the stages that begin it, those of each segment, and the last one.
-var (
-	recoverStages = [...]func(recovering) recovering{askTables, listSegments}
-	segmentSteps  = [...]func(recovering) recovering{readSegment, addSegment}
-	endRecovery   = [...]func(recovering) recovering{endLog}
-)
+	numbers, _, err := listSegments(dir)
+	if err != nil {
+		return recovery, acc, err
+	}
 
-// runRecovery does one stage after another, and none after one that has failed.
-func runRecovery(r recovering, stages []func(recovering) recovering) recovering {
-	for _, stage := range stages {
-		if r.err == nil {
-			r = stage(r)
+	for _, number := range numbers {
+		data, err := readFile(SegmentPath(dir, number))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return recovery, acc, err
 		}
-	}
-	return r
-}
 
-// RecoverLog reads the WAL of a data folder, which is to belong to the tables of db. Each batch of it, also those
-// that the tables have, is given to keep, if there is one, with what was kept of those before it. Errors: ErrStore, or
-// of the file system.
-func RecoverLog[T any](db DB, folder string, kept T, keep func(T, []byte) T) (wal.Recovery, T, error) {
-	r := runRecovery(recovering{db: db, folder: folder}, recoverStages[:])
-	for r.err == nil && len(r.numbers) > 0 {
-		r = runRecovery(r, segmentSteps[:])
-		for i := range r.segment.Pieces {
-			if keep != nil && r.segment.Pieces[i].Kind == wal.Whole {
-				kept = keep(kept, r.segment.Pieces[i].Batch)
+		segment := wal.Read(note.LogID, number, data)
+		if err != nil {
+			segment.Odd = "is a broken symbolic link"
+		}
+		recovery = wal.Add(recovery, segment)
+
+		for _, piece := range segment.Pieces {
+			if fold != nil && piece.Kind == wal.Whole {
+				acc = fold(acc, piece.Batch)
 			}
 		}
 	}
-	r = runRecovery(r, endRecovery[:])
-	return r.recovery, kept, r.err
-}
 
-func askTables(r recovering) recovering {
-	note, err := readLogNote(r.db)
-	r.recovery, r.err = wal.Begin(note), err
-	return r
-}
+	// Compare the log with the database: neither may have something that the other must have had first.
+	applied, err := Applied(db)
 
-func listSegments(r recovering) recovering {
-	r.numbers, _, r.err = segmentsIn(r.folder)
-	return r
-}
-
-// readSegment reads the next segment. A link to nothing is a segment that is missing.
-func readSegment(r recovering) recovering {
-	segment, err := readWhole(SegmentPath(r.folder, r.numbers[0]))
-	r.segment = wal.Read(r.recovery.Note.LogID, r.numbers[0], segment)
-	if errors.Is(err, fs.ErrNotExist) {
-		r.segment.Odd, err = "leads nowhere", nil
+	var tables wal.Tables
+	var newestFamily uint32
+	for family, sequence := range applied {
+		tables.Last = max(tables.Last, sequence)
+		newestFamily = max(newestFamily, family)
 	}
-	r.numbers, r.err = r.numbers[1:], err
-	return r
-}
 
-func addSegment(r recovering) recovering {
-	r.recovery = wal.Add(r.recovery, r.segment)
-	return r
-}
-
-// endLog compares the log with the data that is there.
-func endLog(r recovering) recovering {
-	reach, err := Applied(r.db)
-	tables, newest := wal.Tables{}, uint32(0)
-	for family, sequence := range reach {
-		tables.Last, newest = max(tables.Last, sequence), max(newest, family)
-	}
-	for i := range r.recovery.Pieces {
-		_, bad := unapplied(r.recovery.Pieces[i].Batch, func(family uint32) bool { // ids only ever grow
-			tables.Lacked = tables.Lacked || family > newest
-			return false
-		})
-		if r.recovery.Pieces[i].Kind == wal.Whole {
-			err = errors.Join(err, bad)
-		}
-	}
-	r.recovery, r.err = wal.End(r.recovery, tables), err
-	return r
-}
-
-// LogPieces tells the core what a recovery has found: of each batch its head, of everything else what kind of place it
-// is. A batch without a head that can be read is a bad place.
-func LogPieces(found []wal.Piece) []shard.LogPiece {
-	kinds := map[wal.PieceKind]shard.LogPieceKind{wal.Whole: shard.WholeBatch, wal.Begun: shard.BegunBatch,
-		wal.Bad: shard.BadPlace, wal.Cut: shard.CutPlace}
-	pieces := make([]shard.LogPiece, len(found))
-	for i := range found {
-		pieces[i].Kind = kinds[found[i].Kind]
-		if found[i].Kind != wal.Whole {
+	for _, piece := range recovery.Pieces {
+		if piece.Kind != wal.Whole {
 			continue
 		}
-		head, has, err := readBatchHead(found[i].Batch)
-		if pieces[i].Head = head; err != nil || !has {
+
+		// Column family ids only grow, so a higher one is newer than the database.
+		_, batchErr := filterBatch(piece.Batch, func(family uint32) bool {
+			tables.Lacked = tables.Lacked || family > newestFamily
+			return false
+		})
+		err = errors.Join(err, batchErr)
+	}
+
+	return wal.End(recovery, tables), acc, err
+}
+
+// LogPieces converts the pieces of a recovery for shard.JudgeLog, which needs only their kinds and the heads of intact
+// batches. A batch without a valid head counts as corrupt.
+func LogPieces(found []wal.Piece) []shard.LogPiece {
+	pieces := make([]shard.LogPiece, len(found))
+	for i, piece := range found {
+		switch piece.Kind {
+		case wal.Begun:
+			pieces[i].Kind = shard.BegunBatch
+		case wal.Bad:
 			pieces[i].Kind = shard.BadPlace
+		case wal.Cut:
+			pieces[i].Kind = shard.CutPlace
+		case wal.Whole:
+			head, hasHead, err := readBatchHead(piece.Batch)
+			pieces[i] = shard.LogPiece{Kind: shard.WholeBatch, Head: head}
+			if err != nil || !hasHead {
+				pieces[i].Kind = shard.BadPlace
+			}
 		}
 	}
+
 	return pieces
 }

@@ -59,13 +59,13 @@ func loggedBatches(t *testing.T, batches int) (path string, file []byte, parts m
 		}
 		ends = append(ends, l.next)
 	}
-	numbers, _, err := segmentsIn(c.Data)
+	numbers, _, err := listSegments(c.Data)
 	if err == nil && len(numbers) != 1 {
 		err = fmt.Errorf("expected one segment, found %v", numbers)
 	}
 	path = SegmentPath(c.Data, 1)
 	if err == nil {
-		file, err = readWhole(path)
+		file, err = readFile(path)
 	}
 	if err != nil {
 		t.Fatal(err)

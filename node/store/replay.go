@@ -8,84 +8,69 @@ import (
 	"tandem/shard"
 )
 
-// Applied returns up to which batch of the WAL the data of each column family goes, by its id: of the shards, and
-// of Raft. One whose data is damaged has nothing. Error: ErrStore.
+// Applied returns the sequence number of the last WAL batch applied to each column family, of the shards and of Raft,
+// by column family id. It is 0 if the stored number is missing or corrupt.
 func Applied(db DB) (map[uint32]uint64, error) {
-	reach := map[uint32]uint64{}
+	applied := map[uint32]uint64{}
 	for i := range len(db.families) + 1 {
-		family, id, key := db.raft, db.raftID, raftApplied
-		if i < len(db.families) {
-			family, id, key = db.families[i], db.ids[i], MetaApplied
-		}
+		family := familyAt(db, i)
 		if family == nil {
 			continue
 		}
-		reach[id] = 0
-		value, err := db.rocks.GetCF(db.read, family, []byte(key))
-		if err != nil && !IsDamage(err) {
-			return nil, fmt.Errorf("%w: reading how far the WAL is applied: %w", ErrStore, err)
+
+		id := db.raftID
+		key := raftAppliedKey
+		if i < len(db.families) {
+			id = db.ids[i]
+			key = MetaApplied
 		}
-		if err != nil {
+		applied[id] = 0
+
+		value, err := db.rocks.GetCF(db.read, family, []byte(key))
+		if IsDamage(err) {
 			continue
 		}
+		if err != nil {
+			return nil, fmt.Errorf("%w: reading the last applied WAL batch: %w", ErrStore, err)
+		}
+
 		if len(value.Data()) == 8 {
-			reach[id] = binary.BigEndian.Uint64(value.Data())
+			applied[id] = binary.BigEndian.Uint64(value.Data())
 		}
 		value.Free()
 	}
-	return reach, nil
+
+	return applied, nil
 }
 
-// replaying is a log on its way into the tables.
-type replaying struct {
-	db    DB
-	log   wal.Recovery
-	reach map[uint32]uint64
-	err   error
-}
-
-// replayStages bring the tables up to the log.
-var replayStages = [...]func(replaying) replaying{askReach, writeMissing, flushReplayed}
-
-// Replay writes to the tables what a recovery of the WAL has and they lack, and has all of it in files when it
-// returns: a log that another process begins behind it makes everything before void. Errors: ErrStore, ErrBatch.
+// Replay applies the recovered batches that RocksDB is missing, each column family from its own position. It flushes
+// before it returns, because BeginLog then makes the recovered segments obsolete.
 func Replay(db DB, r wal.Recovery) error {
-	s := replaying{db: db, log: r}
-	for _, stage := range replayStages {
-		if s.err == nil {
-			s = stage(s)
-		}
+	applied, err := Applied(db)
+	if err != nil {
+		return err
 	}
-	return s.err
-}
 
-func askReach(s replaying) replaying {
-	s.reach, s.err = Applied(s.db)
-	return s
-}
-
-func writeMissing(s replaying) replaying {
-	for i := range s.log.Pieces {
-		p := &s.log.Pieces[i]
-		if p.Kind != wal.Whole {
+	for _, piece := range r.Pieces {
+		if piece.Kind != wal.Whole {
 			continue
 		}
-		lacks := func(family uint32) bool {
-			upTo, held := s.reach[family]
-			return held && shard.Replays(upTo, p.Sequence)
+
+		missing, err := filterBatch(piece.Batch, func(family uint32) bool {
+			last, exists := applied[family]
+			return exists && shard.Replays(last, piece.Sequence)
+		})
+		if err != nil {
+			return err
 		}
-		batch, err := unapplied(p.Batch, lacks)
-		if err == nil && batch != nil {
-			err = WriteBatch(s.db, batch)
+		if missing == nil {
+			continue
 		}
-		if s.err = err; err != nil {
-			break
+
+		if err := WriteBatch(db, missing); err != nil {
+			return err
 		}
 	}
-	return s
-}
 
-func flushReplayed(s replaying) replaying {
-	s.err = Flush(s.db, true)
-	return s
+	return Flush(db, true)
 }

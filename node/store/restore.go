@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// recoveryName is the file that a data directory has while "node recover" changes it.
+// recoveryName is the file that marks a data directory while "node recover" is changing it.
 const recoveryName = "recovering.json"
 
-// Swap says which moves of a recovery are still to be done in a data directory. The zero value is none.
+// Swap lists the moves that a recovery still has to make in a data directory. The zero value means none.
 type Swap struct {
 	Out string `json:"out,omitempty"` // the set-aside directory into which the current store is moved first
 	In  string `json:"in,omitempty"`  // the set-aside directory whose store then takes its place
@@ -26,11 +26,10 @@ func SwapFor(dir, path string, now time.Time) Swap {
 		return Swap{}
 	}
 
-	return Swap{Out: asidePrefix + now.UTC().Format("20060102T150405.000Z"), In: filepath.Base(path)}
+	return Swap{Out: asidePrefix + now.UTC().Format(asideTimeFormat), In: filepath.Base(path)}
 }
 
-// AsideStores returns the paths of the stores that were set aside in a data directory, the newest first. Error: of the
-// file system.
+// AsideStores returns the paths of the stores that were set aside in a data directory, newest first.
 func AsideStores(dir string) ([]string, error) {
 	files, err := os.ReadDir(dir)
 
@@ -44,8 +43,8 @@ func AsideStores(dir string) ([]string, error) {
 	return paths, err
 }
 
-// CheckRecovered refuses a data directory in which a recovery has not finished: some directories of the cluster may
-// have the new state and others the old one. Errors: ErrFolder, or of the file system.
+// CheckRecovered returns ErrFolder if a recovery of the data directory has not finished. Some of the cluster's
+// directories may then have the new state and others the old one.
 func CheckRecovered(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, recoveryName)); err != nil {
 		if IsDiskError(err) {
@@ -58,7 +57,7 @@ func CheckRecovered(dir string) error {
 		"same directories", ErrFolder, dir)
 }
 
-// PendingSwap returns the moves that an interrupted recovery has left to do. Errors: ErrFolder, or of the file system.
+// PendingSwap returns the moves that an interrupted recovery still has to make.
 func PendingSwap(dir string) (Swap, error) {
 	path := filepath.Join(dir, recoveryName)
 	text, err := os.ReadFile(path)
@@ -71,14 +70,14 @@ func PendingSwap(dir string) (Swap, error) {
 
 	var swap Swap
 	if err := Unseal(text, &swap); err != nil {
-		return Swap{}, fmt.Errorf("%w: %s is corrupt (%w): restore the directory from its copy again", ErrFolder, path, err)
+		return Swap{}, fmt.Errorf("%w: %s is corrupt (%w): restore the directory from its copy", ErrFolder, path, err)
 	}
 
 	return swap, nil
 }
 
-// BeginRecovery durably records that a data directory is being recovered, and which moves are to be done. No node
-// starts in it before EndRecovery. Error: of the file system.
+// BeginRecovery durably records that a data directory is being recovered, and which moves remain. No node starts in
+// it until EndRecovery.
 func BeginRecovery(dir string, swap Swap) error {
 	text, err := Seal(swap)
 	if err != nil {
@@ -91,8 +90,8 @@ func BeginRecovery(dir string, swap Swap) error {
 	return SyncFolder(dir)
 }
 
-// FinishSwap does the recorded moves. It can be interrupted and repeated at any point, because each half is recorded
-// as done before the next begins. Error: of the file system.
+// FinishSwap makes the recorded moves. It can be interrupted and repeated at any point, because each half is recorded
+// as done before the next begins.
 func FinishSwap(dir string, swap Swap) error {
 	if swap.Out != "" {
 		if err := moveStore(dir, filepath.Join(dir, swap.Out)); err != nil {
@@ -140,8 +139,8 @@ func moveStore(from, to string) error {
 	return errors.Join(SyncFolder(to), SyncFolder(from))
 }
 
-// EndRecovery lets nodes start in a data directory again, also if its store was found to be an old copy. It removes
-// what an interrupted inspection has left (LinkedCopy). Error: of the file system.
+// EndRecovery lets nodes start in a data directory again, even if its store was marked as an old copy. It also
+// removes any LinkedCopy left by an interrupted inspection.
 func EndRecovery(dir string) error {
 	files, err := os.ReadDir(dir)
 	if err != nil {
@@ -164,15 +163,4 @@ func EndRecovery(dir string) error {
 	}
 
 	return SyncFolder(dir)
-}
-
-// Close closes a database that nobody uses any more, and releases its lock. A serving node never does: it exits.
-func Close(db DB) {
-	for _, family := range append(slices.Clone(db.families), db.raft) {
-		if family != nil {
-			family.Destroy()
-		}
-	}
-
-	db.rocks.Close()
 }

@@ -12,8 +12,8 @@ package store
 // Both are in code that only runs when range deletions are applied, so:
 //
 //   - A Scan takes keys and values from an iterator that ignores them. That covers ReadLeft too.
-//   - ReadSaved, CheckLocal and BadFiles use only such an iterator (DB.look).
-//   - The sample that decides on a compaction can be short, which costs at most a needless or a late compaction.
+//   - ReadSaved, CheckLocal and BadFiles use only such an iterator (DB.rawRead).
+//   - The sample that decides on a compaction can be incomplete, which costs at most an extra or late compaction.
 //
 // A read from memory returns an empty value (#12443, 9.1). With BlockCacheTier, a table file that is not open counts
 // as having the key, with an empty value. That happens after a lenient open, which skips files that it cannot read.
@@ -21,7 +21,7 @@ package store
 //
 // A range deletion corrupts a memtable (#12558, 9.2). Insert hints are shared between the skip list of keys and that
 // of range deletions, by the key's prefix. WipePart is the only range deletion, and starts with a byte that no key
-// starts with (hintBytes).
+// starts with (hintPrefixSize).
 //
 // A repair misorders files (related to #10922, 7.10). RepairDb puts every file on level 0, which 7.8.3 orders by
 // sequence numbers. Those of compacted files overlap, so the repair fails its consistency check, or reads prefer an

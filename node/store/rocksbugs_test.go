@@ -153,7 +153,7 @@ func flipIn(t *testing.T, path string, at int) {
 func corruptCopy(t *testing.T, db DB, name string, at int) DB {
 	t.Helper()
 	dir := t.TempDir()
-	if err := linkFiles(db.folder, dir); err != nil {
+	if err := linkFiles(db.dir, dir); err != nil {
 		t.Fatal(err)
 	}
 
@@ -234,7 +234,7 @@ func TestACompactionNeverDropsKeysAfterAReadError(t *testing.T) {
 			t.Fatalf("level %d: a compaction has replaced a file that it could not read", level)
 		}
 
-		flipIn(t, filepath.Join(db.folder, name), firstBlock)
+		flipIn(t, filepath.Join(db.dir, name), firstBlock)
 		db.rocks.CompactRangeCF(db.families[0], grocksdb.Range{})
 		if failed := checkGets(t, db, l); failed > 0 || len(tablesAt(db, familyName(0), 1)) > 0 {
 			t.Errorf("level %d: %d reads fail, or the second compaction has failed", level, failed)
@@ -287,7 +287,7 @@ func TestOtherIteratorsReportAnUnreadableFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	db := dbOf(c, o, rocks, names[1:], families[1:]) // it would destroy the default family's handle
+	db := newDB(c, o, rocks, names[1:], families[1:]) // it would destroy the default family's handle
 
 	rng := rand.New(rand.NewPCG(3, 4))
 	for at, family := range families {
@@ -328,7 +328,7 @@ func TestSalvageKeepsTheOrderOfLevels(t *testing.T) {
 		corrupt := corruptCopy(t, l.db, lost.Name, metaIndex)
 
 		dir := t.TempDir()
-		if err := Salvage(corrupt.folder, dir); err != nil {
+		if err := Salvage(corrupt.dir, dir); err != nil {
 			t.Fatalf("level %d: %v", level, err)
 		}
 		db, err := Open(Options{Data: dir, Shards: 1, CacheMB: 1}, false, false, false)
@@ -352,7 +352,7 @@ func TestSalvageKeepsTheOrderOfLevels(t *testing.T) {
 			}
 		}
 
-		tables, _, err := listTables(corrupt.folder, corrupt.options)
+		tables, _, err := listTables(corrupt.dir, corrupt.options)
 		if err != nil || len(tables) != len(db.rocks.GetLiveFilesMetaData())+1 {
 			t.Errorf("level %d: the store has %d files, expected one more than its copy: %v", level, len(tables), err)
 		}

@@ -16,12 +16,11 @@ import (
 	"github.com/linxGnu/grocksdb"
 )
 
-// Salvage makes, in the directory to, a copy of the store in from without the table files that cannot be read. The copy
+// Salvage copies the store in directory from to directory to, leaving out the unreadable table files. The copy
 // consists of hard links, and its manifest keeps every other file on its level.
 //
 // RocksDB's own repair cannot do this. It puts all files on level 0, which is ordered by sequence numbers, and those of
-// compacted files overlap: the repair then fails, or older values hide newer ones. Errors: ErrStore, or of the file
-// system.
+// compacted files overlap: the repair then fails, or older values hide newer ones.
 func Salvage(from, to string) error {
 	if err := linkFiles(from, to); err != nil {
 		return err
@@ -55,12 +54,12 @@ func Salvage(from, to string) error {
 
 		number, err := strconv.ParseUint(strings.TrimSuffix(filepath.Base(table.Name), tableSuffix), 10, 64)
 		if err != nil {
-			return fmt.Errorf("%w: the name of a table file: %w", ErrStore, err)
+			return fmt.Errorf("%w: parsing the name of a table file: %w", ErrStore, err)
 		}
 		manifest = appendDeletion(manifest, families[table.ColumnFamilyName], table.Level, number)
 	}
 
-	return WriteWhole(path, manifest) // a new file: the link to the store's own manifest must not be written through
+	return WriteWhole(path, manifest) // replaces the hard link, leaving the original manifest unchanged
 }
 
 // listTables returns the table files of a store and the ids of its column families by name, without changing it.
@@ -69,8 +68,8 @@ func listTables(dir string, options *grocksdb.Options) ([]grocksdb.LiveFileMetad
 	if err != nil {
 		return nil, nil, err
 	}
-	each := slices.Repeat([]*grocksdb.Options{options}, len(names))
-	db, handles, err := grocksdb.OpenDbForReadOnlyColumnFamilies(options, dir, names, each, false)
+	perFamily := slices.Repeat([]*grocksdb.Options{options}, len(names))
+	db, handles, err := grocksdb.OpenDbForReadOnlyColumnFamilies(options, dir, names, perFamily, false)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -81,10 +80,11 @@ func listTables(dir string, options *grocksdb.Options) ([]grocksdb.LiveFileMetad
 		ids[names[i]] = handle.ID()
 		handle.Destroy()
 	}
+
 	return db.GetLiveFilesMetaData(), ids, nil
 }
 
-// isReadable tells whether RocksDB can read a table file of a directory. Its C interface has no reader for a single
+// isReadable reports whether RocksDB can read a table file of a directory. Its C interface has no reader for a single
 // file, so this repairs a scratch store that has only this one: a repair moves what it cannot read out of the way.
 func isReadable(dir, name string, options *grocksdb.Options) (bool, error) {
 	scratch, err := os.MkdirTemp(dir, "check-")
@@ -105,11 +105,12 @@ func isReadable(dir, name string, options *grocksdb.Options) (bool, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
+
 	return err == nil, err
 }
 
 // The format of a manifest, from db/log_format.h, db/version_edit.h and util/crc32c.h of RocksDB. It is a log of edits
-// in blocks, and a reader skips the rest of a block from a header of zeros on.
+// in blocks, and a record header of zeros makes a reader skip to the next block.
 const (
 	manifestBlock    = 32 << 10
 	manifestRecord   = 1 // the type of a record that is not fragmented
@@ -118,7 +119,7 @@ const (
 	editColumnFamily = 200
 )
 
-// appendDeletion appends to a manifest, in a new block, the edit that removes a table file from its level.
+// appendDeletion appends an edit that removes a table file from its level. The edit starts a new block.
 func appendDeletion(manifest []byte, family uint32, level int, number uint64) []byte {
 	record := []byte{manifestRecord}
 	for _, field := range [...]uint64{editDeletedFile, uint64(level), number, editColumnFamily, uint64(family)} {
@@ -132,35 +133,39 @@ func appendDeletion(manifest []byte, family uint32, level int, number uint64) []
 	return append(manifest, record...)
 }
 
-// linkedCopyPrefix begins the name of the directory that LinkedCopy makes.
+// linkedCopyPrefix starts the name of each directory that LinkedCopy creates.
 const linkedCopyPrefix = "look-"
 
-// LinkedCopy makes, in a data folder, a folder with a copy of its database, of links to the files: what is opened and
-// written there changes nothing of the database itself. Error: of the file system.
-func LinkedCopy(folder string) (copied string, err error) {
-	if _, err = CheckFormat(folder); err != nil {
+// LinkedCopy creates a copy of a data directory's database in a new subdirectory, from hard links, and returns its
+// path. Opening and writing to the copy does not change the original. The path may be set even if there is an error.
+func LinkedCopy(dir string) (string, error) {
+	if _, err := CheckFormat(dir); err != nil {
 		return "", err
 	}
 
-	copied, err = os.MkdirTemp(folder, linkedCopyPrefix)
+	linked, err := os.MkdirTemp(dir, linkedCopyPrefix)
 	if err != nil {
 		return "", err
 	}
-	return copied, linkFiles(folder, copied)
+
+	return linked, linkFiles(dir, linked)
 }
 
-// linkFiles makes links in a folder to the files of the store in another. Error: of the file system.
+// linkFiles hard-links the regular files of one directory into another, except RocksDB's lock.
 func linkFiles(from, to string) error {
-	list, err := os.ReadDir(from)
+	entries, err := os.ReadDir(from)
+
 	errs := []error{err}
-	for _, one := range list {
-		if !one.Type().IsRegular() || one.Name() == "LOCK" {
+	for _, entry := range entries {
+		if !entry.Type().IsRegular() || entry.Name() == "LOCK" {
 			continue
 		}
-		if err := os.Link(filepath.Join(from, one.Name()), filepath.Join(to, one.Name())); !errors.Is(err,
-			fs.ErrNotExist) {
-			errs = append(errs, err) // RocksDB may remove a log that it has moved into files
+
+		err := os.Link(filepath.Join(from, entry.Name()), filepath.Join(to, entry.Name()))
+		if !errors.Is(err, fs.ErrNotExist) { // RocksDB may have removed a log file after a flush
+			errs = append(errs, err)
 		}
 	}
+
 	return errors.Join(errs...)
 }

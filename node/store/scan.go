@@ -16,13 +16,13 @@ import (
 // has deleted. So keys and values come from the second, and the first only says whether a key was wiped.
 type Scan struct {
 	all     *grocksdb.Iterator // ignores range deletions
-	live    *grocksdb.Iterator // applies them; nil for a scan past wipes
+	live    *grocksdb.Iterator // applies them; nil in a scan from OpenPastWipes
 	options [2]*grocksdb.ReadOptions
 }
 
 const scanReadahead = 256 << 10
 
-// OpenScan opens a scan of shard s, which takes some microseconds.
+// OpenScan opens a scan of shard s, which takes a few microseconds.
 func OpenScan(db DB, s int) Scan {
 	all := grocksdb.NewDefaultReadOptions()
 	all.SetIgnoreRangeDeletions(true)
@@ -30,7 +30,7 @@ func OpenScan(db DB, s int) Scan {
 
 	live := grocksdb.NewDefaultReadOptions() // no readahead: it finds in the block cache what the other has just read
 
-	// Both iterators must see the same writes, so they are opened again if a batch came in between, which is rare. A
+	// Both iterators must see the same writes, so they are reopened if a batch was written in between, which is rare. A
 	// RocksDB snapshot would have to live as long as the scan, because an iterator reads it at each file with a range
 	// deletion, and would keep compactions from dropping deleted users meanwhile.
 	for {
@@ -49,10 +49,10 @@ func OpenScan(db DB, s int) Scan {
 	}
 }
 
-// OpenPastWipes opens a scan of shard s, of which a file cannot be opened, as BadFiles says. Wiped keys appear if a
-// readable file still has them.
+// OpenPastWipes opens a scan that ignores range deletions, for a shard that BadFiles has reported. Wiped keys appear if
+// a readable file still has them.
 func OpenPastWipes(db DB, s int) Scan {
-	return Scan{all: db.rocks.NewIteratorCF(db.look, db.families[s])}
+	return Scan{all: db.rocks.NewIteratorCF(db.rawRead, db.families[s])}
 }
 
 // CloseScan closes a scan.
@@ -68,35 +68,36 @@ func CloseScan(scan Scan) {
 	}
 }
 
-// WalkScan calls see with each key and value from start on, until see returns false. Key and value are valid during the
-// call only. It does not verify the users against their counts: ReadUsers does. Error: ErrStore.
-func WalkScan(scan Scan, start []byte, see func(key, value []byte) bool) error {
-	all, live := scan.all, scan.live
-	tracks := false // live is on the key that was visited last
+// WalkScan calls visit with each key and value from start on, until it returns false. Both are valid only during the
+// call. Unlike ReadUsers, it does not verify the users against their counts.
+func WalkScan(scan Scan, start []byte, visit func(key, value []byte) bool) error {
+	all := scan.all
+	live := scan.live
+	aligned := false // live is on the key that was visited last
 
 	for all.Seek(start); all.Valid(); {
 		key := all.Key().Data()
 
-		if tracks {
+		if aligned {
 			live.Next()
-			tracks = live.Valid() && bytes.Equal(live.Key().Data(), key)
+			aligned = live.Valid() && bytes.Equal(live.Key().Data(), key)
 		}
 
-		if live != nil && !tracks {
+		if live != nil && !aligned {
 			live.Seek(key) // brings a dropped level back, or reports why it cannot be read
 			if !live.Valid() {
 				break
 			}
 
 			next := live.Key().Data()
-			tracks = bytes.Equal(next, key)
-			if !tracks { // wiped, and so is everything before next
+			aligned = bytes.Equal(next, key)
+			if !aligned { // wiped, and so is everything before next
 				all.Seek(next)
 				continue
 			}
 		}
 
-		if !see(key, all.Value().Data()) {
+		if !visit(key, all.Value().Data()) {
 			return nil
 		}
 		all.Next()
@@ -107,13 +108,13 @@ func WalkScan(scan Scan, start []byte, see func(key, value []byte) bool) error {
 		err = live.Err()
 	}
 	if err != nil {
-		return fmt.Errorf("%w: walking a shard: %w", ErrStore, err)
+		return fmt.Errorf("%w: scanning a shard: %w", ErrStore, err)
 	}
 
 	return nil
 }
 
-// GetFrom returns a copy of the value of a key that a scan has; nil where there is none. Error: ErrStore.
+// GetFrom returns a copy of a key's value as of the scan, or nil if there is none.
 func GetFrom(scan Scan, key []byte) ([]byte, error) {
 	for _, it := range [...]*grocksdb.Iterator{scan.all, scan.live} {
 		if it == nil {
@@ -122,7 +123,7 @@ func GetFrom(scan Scan, key []byte) ([]byte, error) {
 
 		it.Seek(key)
 		if err := it.Err(); err != nil {
-			return nil, fmt.Errorf("%w: reading a scan: %w", ErrStore, err)
+			return nil, fmt.Errorf("%w: reading a key from a scan: %w", ErrStore, err)
 		}
 		if !it.Valid() || !bytes.Equal(it.Key().Data(), key) {
 			return nil, nil

@@ -13,193 +13,209 @@ import (
 	"tandem/node/wal"
 )
 
-// beginning is a segment that is being begun.
-type beginning struct {
-	last   Log // in which the segment before it is open, or none
-	log    Log
-	folder string
-	blocks int // that it is to have
-	err    error
+// SegmentBytes is the size of a WAL segment, unless it was created for a larger batch.
+const SegmentBytes = 4 << 20
+
+// The WAL's directory within the data directory, and the files in it.
+const (
+	logDirName    = "wal"
+	segmentSuffix = ".wal"
+	segmentFormat = "%010d" + segmentSuffix
+
+	spareName      = "spare.wal"   // ready for use as a segment; the pruner may create or remove it at any time
+	stagedName     = "filling.wal" // a future spare that is being zeroed or was just pruned
+	newSegmentName = "new.wal"     // the segment being prepared; only the log's writer touches it
+)
+
+// scratchNames are the files that a killed process may leave among the segments. The next process reuses them.
+var scratchNames = [...]string{spareName, stagedName, newSegmentName}
+
+// Flags for opening a segment for writing.
+const (
+	directFlags   = unix.O_RDWR | unix.O_DIRECT | unix.O_DSYNC // bypasses the page cache; writes are durable
+	bufferedFlags = unix.O_RDWR                                // the fallback: each write is followed by a sync
+)
+
+// SegmentPath returns the path of a WAL segment in a data directory.
+func SegmentPath(dir string, number uint64) string {
+	return filepath.Join(dir, logDirName, fmt.Sprintf(segmentFormat, number))
 }
 
-// segmentStages begin a segment: over a spare one, where there is one of its size. It has its header before it has its
-// name, and before the first batch comes into it, it is noted that it was begun: so one that is gone is missed.
-var segmentStages = [...]func(beginning) beginning{readySpare, noteTables, writeHeader, nameSegment, openNamed,
-	noteSegment}
+// NextSegment closes the current segment and starts the next, with at least the given number of blocks. After an error
+// the log must not be written again.
+//
+// Recovery depends on the order of the steps. The new segment has its header before it has its name, and its existence
+// is recorded elsewhere before it receives a batch, so that its loss is noticed.
+func NextSegment(previous Log, blocks int) (Log, error) {
+	if previous.open {
+		defer closeFile(previous.file)
+	}
 
-// NextSegment closes the segment that is written and begins the next one, with at least so many blocks. Error: as that
-// of Store.
-func NextSegment(l Log, blocks int) (Log, error) {
-	b := beginning{last: l, log: l, folder: filepath.Join(l.folder, logFolder),
-		blocks: max(blocks, SegmentBytes/wal.BlockSize)}
-	b.log.open, b.log.segment = false, l.segment+1
-	b.log.blocks, b.log.next = b.blocks, 1
-	for _, stage := range segmentStages {
-		if b.err == nil {
-			b = stage(b)
+	l := previous
+	l.open = false
+	l.segment++
+	l.blocks = max(blocks, SegmentBytes/wal.BlockSize)
+	l.next = 1
+
+	fail := func(err error) (Log, error) {
+		return l, fmt.Errorf("%w: starting WAL segment %d: %w", ErrStore, l.segment, err)
+	}
+
+	// Get a file that is already written out and synced, so that appends change neither its size nor its extents.
+	logDir := filepath.Join(l.db.dir, logDirName)
+	temp := filepath.Join(logDir, newSegmentName)
+	size := int64(l.blocks) * wal.BlockSize
+	if err := clearPath(temp); err != nil { // a killed process may have left one
+		return fail(err)
+	}
+	if !takeSpare(logDir, temp, size) {
+		if err := clearPath(temp); err != nil {
+			return fail(err)
+		}
+		if err := createZeroFile(temp, size); err != nil {
+			return fail(err)
 		}
 	}
-	if l.open {
-		closeFile(l.file)
-	}
-	if b.err != nil {
-		b.err = fmt.Errorf("%w: beginning a segment of the WAL: %w", ErrStore, b.err)
-	}
-	return b.log, b.err
-}
 
-// makeFree removes a file, or a link. A folder is nothing that the log has made: it is kept under another name, which
-// the next start tells of. Error: of the file system.
-func makeFree(path string) error {
-	info, err := os.Lstat(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err == nil && info.IsDir():
-		now := time.Now().UTC()
-		return os.Rename(path, path+".kept-"+now.Format("20060102T150405.000000000Z"))
-	}
-	return errors.Join(err, os.Remove(path))
-}
-
-// readySpare takes the spare segment, if there is one of the size that is needed, under a name of its own: from then on
-// pruning may leave another one or remove it. Else it makes a segment, filled with zeros and synced: what is written
-// over it later changes no file's size and takes no new place on the disk.
-func readySpare(b beginning) beginning {
-	path, size := filepath.Join(b.folder, makingName), int64(b.blocks)*wal.BlockSize
-	if b.err = makeFree(path); b.err != nil { // of a process that has ended in the midst
-		return b
-	}
-	if os.Rename(filepath.Join(b.folder, spareName), path) == nil {
-		info, err := os.Lstat(path)
-		if err == nil && info.Mode().IsRegular() && info.Size() == size {
-			return b
-		}
-		if b.err = makeFree(path); b.err != nil {
-			return b
+	// The database must record a flush before a header does. Otherwise recovery would take it for an older copy.
+	if l.flushed != l.note.Flushed {
+		l.note.Flushed = l.flushed
+		l.note.Begun = previous.segment
+		if err := PutLocal(l.db, logNoteKey, encodeLogNote(l.note)); err != nil {
+			return fail(err)
 		}
 	}
-	b.err = FillFile(path, size)
-	return b
-}
 
-// FillFile creates a file of zeros, synced. A file that has the name is unlinked, never truncated: it may be a pruned
-// segment that a power loss can still bring back under its old name. Error: of the file system.
-func FillFile(path string, size int64) error {
-	if err := makeFree(path); err != nil {
-		return err
-	}
-
-	f, err := openFile(path, spareFlags)
-	if err != nil {
-		return err
-	}
-	zero := make([]byte, min(size, 1<<20))
-	for at := int64(0); at < size && err == nil; at += int64(len(zero)) {
-		err = writeTo(f, zero[:min(int64(len(zero)), size-at)], at)
-	}
-	err = errors.Join(err, syncFile(f))
-	closeFile(f)
-	return err
-}
-
-// LacksSpare tells whether no segment waits to be written, and where one is made (FillFile, SegmentBytes) before
-// KeepSpare: who writes the log then need not wait for one.
-func LacksSpare(folder string) (path string, lacks bool) {
-	_, err := os.Lstat(filepath.Join(folder, logFolder, spareName))
-	return filepath.Join(folder, logFolder, fillingName), err != nil
-}
-
-// KeepSpare lets the segment that was made wait to be written, or removes it if that has failed: it may take the last
-// room that there is. Error: why.
-func KeepSpare(folder string, failed error) error {
-	path := filepath.Join(folder, logFolder, fillingName)
-	if failed != nil {
-		return errors.Join(failed, os.RemoveAll(path))
-	}
-	return os.Rename(path, filepath.Join(folder, logFolder, spareName))
-}
-
-// noteTables has the tables note up to which batch they have all, if that has changed, before a header says so.
-func noteTables(b beginning) beginning {
-	if l := &b.log; l.flushed != l.note.Flushed {
-		l.note.Flushed, l.note.Begun = l.flushed, b.last.segment
-		b.err = PutLocal(l.tables, logNoteKey, noteBytes(l.note))
-	}
-	return b
-}
-
-// writeHeader writes the header of the segment that is ready: by direct writes, where the file system takes them.
-func writeHeader(b beginning) beginning {
-	l := b.log
 	if cap(l.buffer) < wal.BlockSize {
-		l.buffer = alignedBytes(256 << 10)
+		l.buffer = alignedBuffer(256 << 10)
 	}
-	l.header = l.note.Flushed
-	l.buffer = wal.AppendHeader(l.buffer[:0], wal.Header{LogID: l.note.LogID, Segment: l.segment, Flushed: l.header,
-		Blocks: b.blocks})
-	for _, flags := range [...]int{directFlags, cachedFlags} {
-		f, err := openFile(filepath.Join(b.folder, makingName), flags)
+	l.headerFlushed = l.note.Flushed
+	header := wal.Header{LogID: l.note.LogID, Segment: l.segment, Flushed: l.headerFlushed, Blocks: l.blocks}
+	l.buffer = wal.AppendHeader(l.buffer[:0], header)
+
+	// Write the header. A file system without direct I/O fails the open or the write with EINVAL.
+	var flags int
+	var err error
+	for _, flags = range [...]int{directFlags, bufferedFlags} {
+		var f file
+		f, err = openFile(temp, flags)
 		if err == nil {
-			err = writeTo(f, l.buffer, 0)
-			if l.direct = flags == directFlags; !l.direct {
+			err = writeAt(f, l.buffer, 0)
+			if flags == bufferedFlags {
 				err = errors.Join(err, syncFile(f))
 			}
 			closeFile(f)
 		}
-		if b.err = err; !errors.Is(err, unix.EINVAL) {
+
+		if !errors.Is(err, unix.EINVAL) {
 			break
 		}
 	}
-	b.log = l
-	return b
-}
+	if err != nil {
+		return fail(err)
+	}
+	l.direct = flags == directFlags
 
-// nameSegment gives the segment the next number. Whatever has that name already is not the log's, and stays.
-func nameSegment(b beginning) beginning {
-	path := SegmentPath(b.log.folder, b.log.segment)
+	// Give the file its name. Anything that already has that name is not ours, and must not be replaced.
+	path := SegmentPath(l.db.dir, l.segment)
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-		b.err = fmt.Errorf("%s is there, which nobody but this node may make: %w", path, errors.Join(err, fs.ErrExist))
-		return b
+		return fail(fmt.Errorf("%s was not created by this node: %w", path, errors.Join(err, fs.ErrExist)))
 	}
-	b.err = errors.Join(os.Rename(filepath.Join(b.folder, makingName), path), SyncFolder(b.folder))
-	return b
+	if err := errors.Join(os.Rename(temp, path), SyncFolder(logDir)); err != nil {
+		return fail(err)
+	}
+
+	l.file, err = openFile(path, flags)
+	if err != nil {
+		return fail(err)
+	}
+	l.open = true
+
+	// Record that the segment exists: in the previous segment's footer or, for the first of a start, in the database.
+	if previous.open {
+		l.buffer = wal.AppendFooter(l.buffer[:0], l.note.LogID, previous.segment)
+		err = writeAt(previous.file, l.buffer, int64(previous.next)*wal.BlockSize)
+		if err == nil && !previous.direct {
+			err = syncFile(previous.file)
+		}
+	} else {
+		l.note.Begun = l.segment
+		err = PutLocal(l.db, logNoteKey, encodeLogNote(l.note))
+	}
+	if err != nil {
+		return fail(err)
+	}
+
+	return l, nil
 }
 
-// openNamed opens the segment by its name.
-func openNamed(b beginning) beginning {
-	flags := cachedFlags
-	if b.log.direct {
-		flags = directFlags
+// takeSpare moves the spare, if any, to path, out of the pruner's reach. It reports whether path is then a regular file
+// of the given size.
+func takeSpare(logDir, path string, size int64) bool {
+	if err := os.Rename(filepath.Join(logDir, spareName), path); err != nil {
+		return false
 	}
-	b.log.file, b.err = openFile(SegmentPath(b.log.folder, b.log.segment), flags)
-	b.log.open = b.err == nil
-	return b
+
+	info, err := os.Lstat(path)
+
+	return err == nil && info.Mode().IsRegular() && info.Size() == size
 }
 
-// noteSegment notes that the segment was begun: in the footer of the one before it, or, of the first one of a start, in
-// the tables.
-func noteSegment(b beginning) beginning {
-	l := b.log
-	if !b.last.open {
-		b.log.note.Begun = l.segment
-		b.err = PutLocal(l.tables, logNoteKey, noteBytes(b.log.note))
-		return b
+// clearPath removes the file or link at path, if any. The WAL creates no directories there, so a directory is renamed
+// instead, and the next start reports it.
+func clearPath(path string) error {
+	info, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
-	l.buffer = wal.AppendFooter(l.buffer[:0], l.note.LogID, b.last.segment)
-	b.err = writeTo(b.last.file, l.buffer, int64(b.last.next)*wal.BlockSize)
-	if b.err == nil && !b.last.direct {
-		b.err = syncFile(b.last.file)
+	if err == nil && info.IsDir() {
+		return os.Rename(path, path+".kept-"+time.Now().UTC().Format("20060102T150405.000000000Z"))
 	}
-	b.log = l
-	return b
+
+	return errors.Join(err, os.Remove(path))
+}
+
+// FillFile creates a file of zeros and syncs it. An existing file is unlinked, never truncated: it may be a pruned
+// segment that a power loss can still bring back under its old name.
+func FillFile(path string, size int64) error {
+	if err := clearPath(path); err != nil {
+		return err
+	}
+
+	return createZeroFile(path, size)
+}
+
+// LacksSpare reports whether the WAL has no spare file, which saves the writer from zeroing its next segment itself. To
+// create one, call FillFile with the returned path and SegmentBytes, then KeepSpare.
+func LacksSpare(dir string) (path string, lacks bool) {
+	_, err := os.Lstat(filepath.Join(dir, logDirName, spareName))
+
+	return filepath.Join(dir, logDirName, stagedName), err != nil
+}
+
+// KeepSpare makes the newly filled file the spare. If filling it failed with fillErr, it removes the file, which may be
+// using the last free space, and returns that error.
+func KeepSpare(dir string, fillErr error) error {
+	staged := filepath.Join(dir, logDirName, stagedName)
+	if fillErr != nil {
+		return errors.Join(fillErr, os.RemoveAll(staged))
+	}
+
+	return os.Rename(staged, filepath.Join(dir, logDirName, spareName))
+}
+
+// DropSpare removes the spare file, and any unfinished one that a killed process left.
+func DropSpare(dir string) error {
+	logDir := filepath.Join(dir, logDirName)
+
+	return errors.Join(os.RemoveAll(filepath.Join(logDir, spareName)), os.RemoveAll(filepath.Join(logDir, stagedName)))
 }
 
 // PruneSegment removes a segment, or keeps its file as the spare. A segment that is already gone is not an error.
 //
 // The segment's name is durably gone before its file becomes the spare, which the writer may overwrite at any moment.
 // Otherwise a power loss could bring the name back with another segment's header. Syncing each removal also means that
-// a power loss never leaves a gap between the remaining segments. Error: of the file system.
+// a power loss never leaves a gap between the remaining segments.
 func PruneSegment(path string, spare bool) error {
 	dir, err := os.Open(filepath.Dir(path))
 	if err != nil {
@@ -207,7 +223,7 @@ func PruneSegment(path string, spare bool) error {
 	}
 	defer dir.Close()
 
-	staged := filepath.Join(dir.Name(), fillingName)
+	staged := filepath.Join(dir.Name(), stagedName)
 	if spare {
 		err = os.Rename(path, staged)
 	} else {
@@ -218,20 +234,14 @@ func PruneSegment(path string, spare bool) error {
 		return err
 	}
 
-	// Also if it was already gone: an earlier attempt may have failed at this step.
-	if err = dir.Sync(); err != nil {
+	// Sync even if it was already gone: an earlier attempt may have failed at this step.
+	if err := dir.Sync(); err != nil {
 		return err
 	}
 
 	if gone || !spare {
 		return nil
 	}
-	return os.Rename(staged, filepath.Join(dir.Name(), spareName))
-}
 
-// DropSpare removes the segment that waits to be written over, if there is one, and one that was being made when a
-// process ended. Error: of the file system.
-func DropSpare(folder string) error {
-	return errors.Join(os.RemoveAll(filepath.Join(folder, logFolder, spareName)),
-		os.RemoveAll(filepath.Join(folder, logFolder, fillingName)))
+	return os.Rename(staged, filepath.Join(dir.Name(), spareName))
 }

@@ -22,7 +22,7 @@ func TestPruningLeavesASegmentThatIsBegunAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	other, over, pruned := filepath.Join(folder, logFolder, "other"), make(chan struct{}), make(chan error)
+	other, over, pruned := filepath.Join(folder, logDirName, "other"), make(chan struct{}), make(chan error)
 	go func() {
 		var errs error
 		for n := 0; ; n++ {
@@ -63,8 +63,8 @@ func TestWhatIsNoSpareSegmentIsNotUsed(t *testing.T) {
 		t.Fatal(err)
 	}
 	l, err := BeginLog(db, wal.Recovery{}, 1, nil)
-	for _, name := range []string{spareName, makingName} {
-		path := filepath.Join(folder, logFolder, name)
+	for _, name := range []string{spareName, newSegmentName} {
+		path := filepath.Join(folder, logDirName, name)
 		for _, lay := range []func() error{
 			func() error { return os.MkdirAll(filepath.Join(path, "x"), 0o700) },
 			func() error { return os.Symlink(SegmentPath(folder, l.segment), path) },

@@ -11,35 +11,40 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrFull is the class of a disk that has no room for another write.
-var ErrFull = errors.New("the disk refuses writes")
+// ErrFull reports a disk that has no room for another write.
+var ErrFull = errors.New("cannot write to the disk")
 
-// diskErrors are what the system says of a disk that does not do what it is asked, which says nothing about the data:
-// it may do it the next time. A file system that has met errors may let itself be read only. The table never changes.
+// diskErrors mean that the disk failed an operation. They say nothing about the data, and a retry may succeed. EROFS is
+// included because a file system may remount itself read-only after errors.
 var diskErrors = [...]error{unix.EIO, unix.ENOSPC, unix.EDQUOT, unix.EROFS}
 
-// IsDiskError tells whether an error says that the disk did not do what it was asked (diskErrors). RocksDB hands on
-// their texts only (strerror(3)), which begin with a capital letter.
+// IsDiskError reports whether err is an I/O error or means a full or read-only disk, as opposed to corrupt data.
 func IsDiskError(err error) bool {
-	return errors.Is(err, ErrFull) || err != nil && slices.ContainsFunc(diskErrors[:], func(trouble error) bool {
-		return errors.Is(err, trouble) || strings.Contains(strings.ToLower(err.Error()), trouble.Error())
+	if err == nil {
+		return false
+	}
+
+	// RocksDB passes on only the text of strerror(3), which is capitalized, unlike Go's.
+	return errors.Is(err, ErrFull) || slices.ContainsFunc(diskErrors[:], func(diskErr error) bool {
+		return errors.Is(err, diskErr) || strings.Contains(strings.ToLower(err.Error()), diskErr.Error())
 	})
 }
 
-// space is how many bytes of a file system are to be free: most, but never more than its share-th part.
-type space struct {
-	most, share uint64
-	what        string // what for
+// freeSpace is a requirement for free disk space: maxBytes, or 1/divisor of the file system if that is less.
+type freeSpace struct {
+	maxBytes, divisor uint64
+	purpose           string // completes the error message
 }
 
-// What is wanted. The table never changes.
+// Requirements for CheckSpace.
 var (
-	// RocksDB must not meet a full disk, because a WAL that failed once may not be written again, and its files
-	// need room to be compacted.
-	Reserve = space{32 << 20, 8, "are kept in reserve"}
-	// For a store to be opened a log, a manifest and a file of options are written. An assertion of RocksDB ends the
-	// process where the disk does not take them. It is less than the reserve.
-	Opening = space{4 << 20, 16, "are wanted for a start"}
+	// Reserve must be free before a write. The disk must never fill up, because the WAL cannot be appended to after a
+	// failed write, and compactions need room.
+	Reserve = freeSpace{32 << 20, 8, "must stay free as a reserve"}
+
+	// Opening must be free before Open, and is less than Reserve. RocksDB writes a log, a manifest and an options file
+	// when it opens, and aborts the process with a failed assertion if it cannot.
+	Opening = freeSpace{4 << 20, 16, "are needed to start"}
 )
 
 // fileSystemBytes returns the free and the total bytes of a file system. Blocks are counted in units of Frsize
@@ -48,44 +53,42 @@ func fileSystemBytes(fs *unix.Statfs_t) (free, size uint64) {
 	return fs.Bavail * uint64(fs.Frsize), fs.Blocks * uint64(fs.Frsize)
 }
 
-// CheckSpace returns an error of class ErrFull unless the file system of a folder has that much free.
-func CheckSpace(dir string, w space) error {
+// DiskRoom returns the free and the total bytes of the data directory's file system, or zeros if they are unavailable.
+func DiskRoom(db DB) (free, size uint64) {
+	var fs unix.Statfs_t
+	if err := unix.Statfs(db.dir, &fs); err != nil {
+		return 0, 0
+	}
+
+	return fileSystemBytes(&fs)
+}
+
+// CheckSpace returns ErrFull unless the file system of dir has the required free space.
+func CheckSpace(dir string, required freeSpace) error {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrFull, dir, err)
 	}
 
 	free, size := fileSystemBytes(&fs)
-	least := min(w.most, size/w.share)
-	if free < least {
-		return fmt.Errorf("%w: no space left: %d KiB are free in %s and %d %s", ErrFull, free>>10, dir, least>>10, w.what)
+	need := min(required.maxBytes, size/required.divisor)
+	if free < need {
+		return fmt.Errorf("%w: no space left: %d KiB are free in %s, but %d KiB %s", ErrFull, free>>10, dir, need>>10,
+			required.purpose)
 	}
+
 	return nil
 }
 
-// InUse returns an error of class ErrFolder if another process has the database in a folder open: RocksDB holds a
-// record lock on the file LOCK (fcntl(2)). Who has the database open must not ask: closing the file gives up a
-// process's own lock.
-func InUse(folder string) error {
-	file, err := os.OpenFile(filepath.Join(folder, "LOCK"), os.O_RDWR, 0)
-	if err != nil {
-		return nil // a folder without the file is in nobody's use
-	}
-	defer file.Close()
-	lock := unix.Flock_t{Type: unix.F_WRLCK}
-	if err = unix.FcntlFlock(file.Fd(), unix.F_GETLK, &lock); err == nil && lock.Type != unix.F_UNLCK {
-		return fmt.Errorf("%w: %s is in use by process %d: stop that node first", ErrFolder, folder, lock.Pid)
-	}
-	return nil
-}
-
-// TryDisk writes, syncs and removes a small file in a folder. Error: of the file system.
+// TryDisk tests whether dir is writable, by writing, syncing and removing a small file.
 func TryDisk(dir string) error {
 	path := filepath.Join(dir, "probe")
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = file.Write(make([]byte, 64<<10))
-	return errors.Join(err, file.Sync(), file.Close(), os.Remove(path))
+
+	_, err = f.Write(make([]byte, 64<<10))
+
+	return errors.Join(err, f.Sync(), f.Close(), os.Remove(path))
 }

@@ -13,82 +13,98 @@ import (
 	"tandem/shard"
 )
 
+// The sync note's file has two slots that are written alternately, so one stays intact if a write is torn.
 const (
-	syncNoteName  = "synced-to" // the file of the data folder that notes how far the log was synced
-	syncNoteSlot  = 512         // bytes of a note; two take turns, so that one is whole whatever happens
-	syncNoteBytes = 36          // start, number, sequence and boot, 8 bytes each, and their CRC32C
+	syncNoteName     = "synced-to"
+	syncNoteSlotSize = 512
+	syncNoteSize     = 4*8 + 4 // start, batch number, sequence number and boot id, then their CRC32C
 )
 
-// SyncNote notes that the log was synced up to a batch. Once a segment says that the tables have that batch, the note
-// says nothing any more.
+// SyncNote records the last batch known to be synced to the WAL, so that recovery can tell a lost batch from a torn
+// append. It is obsolete once a segment header shows that RocksDB has flushed that batch.
 type SyncNote struct {
 	Head     shard.BatchHead // without counts
 	Sequence uint64
-	Boot     uint64 // of the machine; 0: what was being written behind the batch may be garbled, as a write has failed
+	Boot     uint64 // from ThisBoot; 0 after a failed write, which may have left garbage after the batch
 }
 
-// LastSynced is the note of the last batch of a log that was not begun, or of which the last append has not failed.
+// LastSynced returns the sync note for the last batch of l. It is valid only if the last append to l, if any,
+// succeeded.
 func LastSynced(l Log, boot uint64) SyncNote {
-	return SyncNote{shard.BatchHead{Start: l.written.start, Number: l.written.number}, l.sequence, boot}
+	head := shard.BatchHead{Start: l.start, Number: l.batches}
+
+	return SyncNote{Head: head, Sequence: l.sequence, Boot: boot}
 }
 
-// ThisBoot numbers the time since the machine was started; 0 where that cannot be told.
+// ThisBoot returns a number that changes whenever the machine reboots, or 0 if it is unavailable.
 func ThisBoot() uint64 {
 	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
 		return 0
 	}
+
 	return xxhash.Sum64(id)
 }
 
-// appendSyncNote appends a note to b, as long as its slot.
-func appendSyncNote(b []byte, p SyncNote) []byte {
-	note := make([]byte, 0, syncNoteSlot)
-	note = binary.BigEndian.AppendUint64(note, p.Head.Start)
-	note = binary.BigEndian.AppendUint64(note, p.Head.Number)
-	note = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(note, p.Sequence), p.Boot)
-	note = binary.BigEndian.AppendUint32(note, crc32.Checksum(note, castagnoli))
-	return append(append(b, note...), make([]byte, syncNoteSlot-len(note))...)
+// appendSyncNote appends a note, padded to the size of a slot.
+func appendSyncNote(b []byte, note SyncNote) []byte {
+	slot := make([]byte, syncNoteSlotSize)
+	binary.BigEndian.PutUint64(slot, note.Head.Start)
+	binary.BigEndian.PutUint64(slot[8:], note.Head.Number)
+	binary.BigEndian.PutUint64(slot[16:], note.Sequence)
+	binary.BigEndian.PutUint64(slot[24:], note.Boot)
+	binary.BigEndian.PutUint32(slot[32:], crc32.Checksum(slot[:32], castagnoli))
+
+	return append(b, slot...)
 }
 
-// newestSyncNote returns the newest of the notes in a file, and none if no note in it is whole.
-func newestSyncNote(file []byte) SyncNote {
-	newest := SyncNote{}
-	for ; len(file) >= syncNoteBytes; file = file[min(syncNoteSlot, len(file)):] {
-		sum := binary.BigEndian.Uint32(file[32:])
-		if crc32.Checksum(file[:32], castagnoli) != sum {
+// newestSyncNote returns the newest intact note in the contents of a file, or the zero value if there is none.
+func newestSyncNote(data []byte) SyncNote {
+	var newest SyncNote
+	for ; len(data) >= syncNoteSize; data = data[min(syncNoteSlotSize, len(data)):] {
+		if crc32.Checksum(data[:32], castagnoli) != binary.BigEndian.Uint32(data[32:]) {
 			continue
 		}
-		start, number := binary.BigEndian.Uint64(file), binary.BigEndian.Uint64(file[8:])
-		if start > newest.Head.Start || start == newest.Head.Start && number >= newest.Head.Number {
-			newest = SyncNote{shard.BatchHead{Start: start, Number: number}, binary.BigEndian.Uint64(file[16:]),
-				binary.BigEndian.Uint64(file[24:])}
+
+		head := shard.BatchHead{Start: binary.BigEndian.Uint64(data), Number: binary.BigEndian.Uint64(data[8:])}
+		if head.Start > newest.Head.Start || head.Start == newest.Head.Start && head.Number >= newest.Head.Number {
+			newest = SyncNote{
+				Head:     head,
+				Sequence: binary.BigEndian.Uint64(data[16:]),
+				Boot:     binary.BigEndian.Uint64(data[24:]),
+			}
 		}
 	}
+
 	return newest
 }
 
-// ReadSyncNote returns what the folder notes of how far its log was synced. Error: of the file system.
-func ReadSyncNote(folder string) (SyncNote, error) {
-	noted, err := os.ReadFile(filepath.Join(folder, syncNoteName))
-	return newestSyncNote(noted), err
+// ReadSyncNote returns the newest intact sync note of a data directory.
+func ReadSyncNote(dir string) (SyncNote, error) {
+	data, err := os.ReadFile(filepath.Join(dir, syncNoteName))
+
+	return newestSyncNote(data), err
 }
 
-// WriteSyncNote writes a note, synced, into one of its two slots, 0 or 1, of which whoever writes takes turns. Error:
-// of the file system.
-func WriteSyncNote(folder string, p SyncNote, turn int64) error {
-	path := filepath.Join(folder, syncNoteName)
-	_, missing := os.Lstat(path)
+// WriteSyncNote durably writes a note to slot 0 or 1. The caller must alternate between them.
+func WriteSyncNote(dir string, note SyncNote, slot int64) error {
+	path := filepath.Join(dir, syncNoteName)
+	_, err := os.Lstat(path)
+	existed := err == nil
 
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|unix.O_DSYNC, 0o644)
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|unix.O_DSYNC, 0o644)
 	if err != nil {
 		return err
 	}
-	_, err = file.WriteAt(appendSyncNote(nil, p), turn*syncNoteSlot)
-	err = errors.Join(err, file.Close())
 
-	if err != nil || missing == nil {
+	_, err = f.WriteAt(appendSyncNote(nil, note), slot*syncNoteSlotSize)
+	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	return SyncFolder(folder)
+
+	if existed {
+		return nil
+	}
+
+	return SyncFolder(dir)
 }

@@ -16,7 +16,7 @@ func TestTheNoteOfTheLogSurvivesATornWrite(t *testing.T) {
 	if got := newestSyncNote(file); fmt.Sprint(got) != fmt.Sprint(newer) {
 		t.Errorf("%+v", got)
 	}
-	for at := range syncNoteBytes {
+	for at := range syncNoteSize {
 		torn := slices.Clone(file)
 		torn[at] ^= 1
 		if got := newestSyncNote(torn); fmt.Sprint(got) != fmt.Sprint(older) {

@@ -12,24 +12,24 @@ import (
 type Cursor struct {
 	Last    uint64           // LSN of the shard's last write; 0 if it is empty, or a snapshot is incomplete
 	History []shard.Position // first LSN of each epoch that has writes
-	Counts  Buckets          // users by bucket, as the write path has stored them
-	Done    bool             // all users were read, and every bucket has matched its count
+	Counts  Buckets          // the stored user count of each bucket
+	Done    bool             // all users were read, and every bucket matched its count
 
-	next  []byte // key at which the read continues
-	found Buckets
+	next  []byte  // key at which the read continues
+	found Buckets // users read so far
 }
 
-// NewCursor reads a shard's metadata, and returns a cursor before its first user. Errors: ErrStore, shard.ErrScan.
+// NewCursor reads a shard's metadata, and returns a cursor before its first user.
 func NewCursor(scan Scan) (Cursor, error) {
 	c := Cursor{next: []byte{shard.UserPrefix}}
 
-	var bad error
+	var decodeErr error
 	err := WalkScan(scan, []byte(MetaBucket), func(key, value []byte) bool {
 		switch name := string(key[:min(len(key), 2)]); {
 		case name == MetaBucket && len(key) == 3:
 			users, lsn, ok := ReadBucket(value)
 			if !ok {
-				bad = fmt.Errorf("%w: the count of bucket %d does not decode", shard.ErrScan, key[2])
+				decodeErr = fmt.Errorf("%w: the count of bucket %d is malformed", shard.ErrScan, key[2])
 			}
 			c.Counts[key[2]] = users
 			c.Last = max(c.Last, lsn)
@@ -40,21 +40,21 @@ func NewCursor(scan Scan) (Cursor, error) {
 			return false
 		}
 
-		return bad == nil
+		return decodeErr == nil
 	})
 	if err != nil {
 		return c, err
 	}
 
-	return c, bad
+	return c, decodeErr
 }
 
-// ReadUsers reads the next users: at most maxUsers, and no more once they take maxBytes. Each bucket is checked against
-// its count when the read leaves it, so the users are known to be complete only when the cursor is Done. Errors:
-// ErrStore, ErrValue, shard.ErrScan.
+// ReadUsers reads the next users: at most maxUsers, stopping early once they reach maxBytes. Each bucket is checked
+// against its count when the read leaves it, so the users are known to be complete only when the cursor is Done. A
+// mismatch returns shard.ErrScan.
 func ReadUsers(scan Scan, c Cursor, maxUsers, maxBytes int) ([]shard.Record, Cursor, error) {
 	var users []shard.Record
-	var bad error
+	var decodeErr error
 	size := 0
 	reached := len(c.Counts) // the bucket of the first unread user
 
@@ -70,16 +70,16 @@ func ReadUsers(scan Scan, c Cursor, maxUsers, maxBytes int) ([]shard.Record, Cur
 		}
 
 		var user shard.Record
-		user, bad = DecodeValue(value)
+		user, decodeErr = DecodeValue(value)
 		user.ID = id
 		users = append(users, user)
 		size += len(key) + len(value)
 		c.found[key[1]]++
 
-		return bad == nil
+		return decodeErr == nil
 	})
 	if err == nil {
-		err = bad
+		err = decodeErr
 	}
 	if err == nil {
 		err = shard.CheckScan((*[256]uint64)(&c.Counts), (*[256]uint64)(&c.found), 0, reached)

@@ -10,55 +10,68 @@ import (
 	"tandem/shard"
 )
 
-// ErrValue is the class of a stored value that does not decode.
-var ErrValue = errors.New("damaged value")
+// ErrValue reports a stored user that cannot be decoded.
+var ErrValue = errors.New("corrupt value")
 
-// Encoder is the working memory in which one goroutine encodes values.
+// A user is stored as a msgpack array of epoch, LSN, name, email and group. The id is in the key.
+const valueFields = 5
+
+// Encoder is a reusable buffer for encoding users. It is not safe for concurrent use.
 type Encoder struct {
 	out     bytes.Buffer
-	encoder *msgpack.Encoder // writes to out; nil before the first value
+	encoder *msgpack.Encoder // writes to out; nil until first used
 }
 
-// encodeValue returns a user as RocksDB holds it: a msgpack array of epoch, LSN, name, email and group. The bytes are
-// valid until the encoder is used again; with nil they are new.
-func encodeValue(e *Encoder, r *shard.Entry) []byte {
+// encodeValue returns the stored form of a user. The result is valid until e is used again. If e is nil, it is newly
+// allocated.
+func encodeValue(e *Encoder, user *shard.Entry) []byte {
 	if e == nil {
 		e = &Encoder{}
 	}
 	if e.encoder == nil {
 		e.encoder = msgpack.NewEncoder(&e.out)
 	}
-	enc := e.encoder
+
 	e.out.Reset()
-	err := errors.Join(enc.EncodeArrayLen(5), enc.EncodeUint(r.Epoch), enc.EncodeUint(r.LSN),
-		enc.EncodeString(r.Name), enc.EncodeString(r.Email), enc.EncodeInt(r.Group))
+	err := errors.Join(
+		e.encoder.EncodeArrayLen(valueFields),
+		e.encoder.EncodeUint(user.Epoch),
+		e.encoder.EncodeUint(user.LSN),
+		e.encoder.EncodeString(user.Name),
+		e.encoder.EncodeString(user.Email),
+		e.encoder.EncodeInt(user.Group),
+	)
 	if err != nil {
-		panic("node: a buffer refused bytes: " + err.Error())
+		panic("store: encoding a user: " + err.Error())
 	}
+
 	return e.out.Bytes()
 }
 
-// DecodeValue reads what encodeValue wrote; the id is not part of it. Error: ErrValue.
+// DecodeValue decodes a stored user, leaving its ID empty. It returns ErrValue if the value is malformed.
 func DecodeValue(value []byte) (shard.Record, error) {
-	r := shard.Record{}
 	dec := msgpack.GetDecoder()
 	defer msgpack.PutDecoder(dec)
 	dec.Reset(bytes.NewReader(value))
+
 	n, err := dec.DecodeArrayLen()
-	if err == nil && n != 5 {
-		err = fmt.Errorf("expected 5 elements, found %d", n)
-	}
-	errs := [5]error{}
-	if err == nil {
-		r.Epoch, errs[0] = dec.DecodeUint64()
-		r.LSN, errs[1] = dec.DecodeUint64()
-		r.Name, errs[2] = dec.DecodeString()
-		r.Email, errs[3] = dec.DecodeString()
-		r.Group, errs[4] = dec.DecodeInt64()
-		err = errors.Join(errs[:]...)
-	}
 	if err != nil {
-		return r, fmt.Errorf("%w: %w", ErrValue, err)
+		return shard.Record{}, fmt.Errorf("%w: %w", ErrValue, err)
 	}
-	return r, nil
+	if n != valueFields {
+		return shard.Record{}, fmt.Errorf("%w: expected %d elements, found %d", ErrValue, valueFields, n)
+	}
+
+	var user shard.Record
+	var errs [valueFields]error
+	user.Epoch, errs[0] = dec.DecodeUint64()
+	user.LSN, errs[1] = dec.DecodeUint64()
+	user.Name, errs[2] = dec.DecodeString()
+	user.Email, errs[3] = dec.DecodeString()
+	user.Group, errs[4] = dec.DecodeInt64()
+	if err := errors.Join(errs[:]...); err != nil {
+		return user, fmt.Errorf("%w: %w", ErrValue, err)
+	}
+
+	return user, nil
 }

@@ -12,11 +12,11 @@ import (
 // A snapshot stores the sender's request-id window in the shard's meta, for a restart within the next seconds. Its
 // entries have names and emails, and no later delete touches them, so they are removed once they have expired.
 
-// RefillStamp returns when the last snapshot of shard s was complete, in ns on the node's clock; 0 if there was none,
-// or one is coming in. Error: ErrStore.
+// RefillStamp returns when shard s last finished receiving a snapshot, in ns on the node's clock. It is 0 if there was
+// none, or if one is in progress.
 func RefillStamp(db DB, s int) (int64, error) {
 	value, err := db.rocks.GetCF(db.read, db.families[s], []byte(MetaWindow))
-	runtime.KeepAlive(db.families[s]) // TakeFamily
+	runtime.KeepAlive(db.families[s]) // see TakeFamily
 	if err != nil {
 		return 0, fmt.Errorf("%w: reading the request-id window of shard %d: %w", ErrStore, s, err)
 	}
@@ -29,9 +29,9 @@ func RefillStamp(db DB, s int) (int64, error) {
 	return int64(binary.BigEndian.Uint64(value.Data())), nil
 }
 
-// EraseWindow removes the entries of the request-id window stored in shard s, and keeps its stamp, which the caller
-// has found expired. It reports whether there were any. The WAL does not record this: after a crash it is done again.
-// Error: ErrStore.
+// EraseWindow removes the entries of the request-id window stored in shard s, provided that it still has the given
+// timestamp, which the caller has found to be expired. The timestamp is kept. It reports whether it removed anything.
+// The change bypasses the WAL, so it is repeated after a crash.
 func EraseWindow(db DB, s int, stamp int64) (erased bool, err error) {
 	options := grocksdb.NewDefaultReadOptions()
 	defer options.Destroy()

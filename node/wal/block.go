@@ -5,96 +5,136 @@ import (
 	"hash/crc32"
 )
 
-// BlockSize is the size of a block in bytes: what disks write whole, and what direct I/O asks for.
+// BlockSize is the size of a block in bytes. Disks write it atomically, and direct I/O accepts it as an alignment.
 const BlockSize = 4096
 
-// A block begins with a head: CRC32C of all that follows it, 4 bytes; the mark, 4; the log's id, the number of
-// the segment and the sequence of the batch, 8 each; the place of the block in the batch, 4; the size of the batch in
-// bytes, 4. Numbers are little-endian.
+// A block is a blockHeader, then the payload, padded with zeros.
 const (
-	blockHead = 40
-	blockRoom = BlockSize - blockHead
-	blockMark = 0x314c5754 // "TWL1": a format of blocks that differs has another one
+	blockHeaderSize = 40
+	maxPayload      = BlockSize - blockHeaderSize
+	blockMagic      = 0x314c5754 // "TWL1"; a new block format must change it
 )
 
-// A segment's header is a block of a batch with sequence 0, which holds Flushed and the number of the segment's blocks,
-// 8 bytes each. Its footer is such a block behind its last batch, and holds nothing: the next segment was begun.
-const headerBytes = 16
+// A segment's header and footer are blocks with sequence number 0. The header's payload is Header.Flushed and
+// Header.Blocks, 8 bytes each. The footer has no payload.
+const segmentHeaderSize = 16
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// head is what a block says of itself.
-type head struct {
-	sum, mark                uint32
-	logID, segment, sequence uint64
-	place, size              uint32
+// zeros is a block of padding.
+var zeros [BlockSize]byte
+
+// blockHeader is the start of every block. Its fields are stored in this order, little-endian.
+type blockHeader struct {
+	crc      uint32 // CRC32C of the rest of the block
+	magic    uint32
+	logID    uint64
+	segment  uint64
+	sequence uint64 // of the batch
+	index    uint32 // of this block within the batch
+	size     uint32 // of the batch, in bytes
 }
 
-// headOf reads the head of a block, whatever its bytes say. The block is whole if mark and sum are right.
-func headOf(b []byte) (h head) {
-	h.sum, h.mark = binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])
-	h.logID, h.segment = binary.LittleEndian.Uint64(b[8:]), binary.LittleEndian.Uint64(b[16:])
-	h.sequence, h.place = binary.LittleEndian.Uint64(b[24:]), binary.LittleEndian.Uint32(b[32:])
-	h.size = binary.LittleEndian.Uint32(b[36:])
-	return h
+// decodeBlockHeader decodes the start of a block without validating it.
+func decodeBlockHeader(b []byte) blockHeader {
+	return blockHeader{
+		crc:      binary.LittleEndian.Uint32(b),
+		magic:    binary.LittleEndian.Uint32(b[4:]),
+		logID:    binary.LittleEndian.Uint64(b[8:]),
+		segment:  binary.LittleEndian.Uint64(b[16:]),
+		sequence: binary.LittleEndian.Uint64(b[24:]),
+		index:    binary.LittleEndian.Uint32(b[32:]),
+		size:     binary.LittleEndian.Uint32(b[36:]),
+	}
 }
 
-// Header is what a segment says of itself.
+// appendBlockHeader appends a block header. The caller fills in the CRC once the block is complete.
+func appendBlockHeader(b []byte, h blockHeader) []byte {
+	b = binary.LittleEndian.AppendUint32(b, 0)
+	b = binary.LittleEndian.AppendUint32(b, blockMagic)
+	b = binary.LittleEndian.AppendUint64(b, h.logID)
+	b = binary.LittleEndian.AppendUint64(b, h.segment)
+	b = binary.LittleEndian.AppendUint64(b, h.sequence)
+	b = binary.LittleEndian.AppendUint32(b, h.index)
+
+	return binary.LittleEndian.AppendUint32(b, h.size)
+}
+
+// belongsTo reports whether a block claims to be part of a segment. It does not check the CRC.
+func belongsTo(h blockHeader, logID, segment uint64) bool {
+	return h.magic == blockMagic && h.logID == logID && h.segment == segment
+}
+
+// Header is the content of a segment's first block.
 type Header struct {
-	LogID   uint64 // of the log, a random number
+	LogID   uint64 // a random number that identifies the log
 	Segment uint64
-	Flushed uint64 // the state behind the log held all batches up to this sequence when the segment was begun
-	Blocks  int    // of the segment, this one included
+	Flushed uint64 // the database had flushed all batches up to this one when the segment was created
+	Blocks  int    // size of the segment, including the header
 }
 
-// BlocksOf returns how many blocks a batch of so many bytes takes.
-func BlocksOf(size int) int { return max(1, (size+blockRoom-1)/blockRoom) }
+// BlocksOf returns the number of blocks needed for a batch of size bytes.
+func BlocksOf(size int) int { return max(1, (size+maxPayload-1)/maxPayload) }
 
 // AppendBatch appends the blocks of a batch to b.
 func AppendBatch(b []byte, logID, segment, sequence uint64, batch []byte) []byte {
-	size := uint32(len(batch))
-	for place := uint32(0); ; place++ {
-		n, start := min(len(batch), blockRoom), len(b)
-		b = binary.LittleEndian.AppendUint32(append(b, 0, 0, 0, 0), blockMark)
-		b = binary.LittleEndian.AppendUint64(b, logID)
-		b = binary.LittleEndian.AppendUint64(b, segment)
-		b = binary.LittleEndian.AppendUint64(b, sequence)
-		b = binary.LittleEndian.AppendUint32(b, place)
-		b = binary.LittleEndian.AppendUint32(b, size)
-		b = append(append(b, batch[:n]...), zeros[:blockRoom-n]...)
+	h := blockHeader{logID: logID, segment: segment, sequence: sequence, size: uint32(len(batch))}
+
+	for range BlocksOf(len(batch)) {
+		start := len(b)
+		n := min(len(batch), maxPayload)
+		b = appendBlockHeader(b, h)
+		b = append(b, batch[:n]...)
+		b = append(b, zeros[:maxPayload-n]...)
 		binary.LittleEndian.PutUint32(b[start:], crc32.Checksum(b[start+4:], castagnoli))
-		if batch = batch[n:]; len(batch) == 0 {
-			return b
-		}
+
+		batch = batch[n:]
+		h.index++
 	}
+
+	return b
 }
 
-// zeros fill a block up. They never change.
-var zeros [BlockSize]byte
-
-// AppendHeader appends the header of a segment to b.
+// AppendHeader appends the header block of a segment to b.
 func AppendHeader(b []byte, h Header) []byte {
-	body := binary.LittleEndian.AppendUint64(make([]byte, 0, headerBytes), h.Flushed)
-	body = binary.LittleEndian.AppendUint64(body, uint64(h.Blocks))
-	return AppendBatch(b, h.LogID, h.Segment, 0, body)
+	start := len(b)
+	b = appendBlockHeader(b, blockHeader{logID: h.LogID, segment: h.Segment, size: segmentHeaderSize})
+	b = binary.LittleEndian.AppendUint64(b, h.Flushed)
+	b = binary.LittleEndian.AppendUint64(b, uint64(h.Blocks))
+	b = append(b, zeros[:maxPayload-segmentHeaderSize]...)
+	binary.LittleEndian.PutUint32(b[start:], crc32.Checksum(b[start+4:], castagnoli))
+
+	return b
 }
 
-// AppendFooter appends the footer of a segment to b.
+// AppendFooter appends the footer block of a segment to b.
 func AppendFooter(b []byte, logID, segment uint64) []byte {
-	return AppendBatch(b, logID, segment, 0, nil)
+	start := len(b)
+	b = appendBlockHeader(b, blockHeader{logID: logID, segment: segment})
+	b = append(b, zeros[:maxPayload]...)
+	binary.LittleEndian.PutUint32(b[start:], crc32.Checksum(b[start+4:], castagnoli))
+
+	return b
 }
 
-// ReadHeader reads the header that a segment's bytes begin with; ok is false where there is none.
+// ReadHeader decodes the header at the start of a segment. ok is false if there is no intact header.
 func ReadHeader(segment []byte) (h Header, ok bool) {
 	if len(segment) < BlockSize {
-		return h, false
+		return Header{}, false
 	}
-	at := headOf(segment)
-	if at.mark != blockMark || crc32.Checksum(segment[4:BlockSize], castagnoli) != at.sum || at.sequence != 0 ||
-		at.size != headerBytes {
-		return h, false
+
+	block := decodeBlockHeader(segment)
+	intact := block.magic == blockMagic && block.crc == crc32.Checksum(segment[4:BlockSize], castagnoli)
+	if !intact || block.sequence != 0 || block.size != segmentHeaderSize {
+		return Header{}, false
 	}
-	body := segment[blockHead:]
-	return Header{at.logID, at.segment, binary.LittleEndian.Uint64(body),
-		int(binary.LittleEndian.Uint32(body[8:]))}, true
+
+	payload := segment[blockHeaderSize:]
+
+	return Header{
+		LogID:   block.logID,
+		Segment: block.segment,
+		Flushed: binary.LittleEndian.Uint64(payload),
+		Blocks:  int(binary.LittleEndian.Uint32(payload[8:])),
+	}, true
 }

@@ -1,34 +1,38 @@
-// Package wal is the format of a node's write-ahead log (WAL), and what a recovery makes of its bytes. It touches no
-// file: package store writes and reads the segments.
+// Package wal defines the format of a node's write-ahead log (WAL), and interprets its bytes during recovery. It does
+// no I/O: package store reads and writes the files.
 //
 // # Segments and blocks
 //
-// The log is a row of segments, files with ascending numbers. A segment has blocks of BlockSize bytes, which are
-// written whole and in order, directly to the disk. Block 0 is its header. Each append begins a block and fills as many
-// as it needs; one append is one batch, and the next one begins only when it is on the disk. Behind the last batch
-// stands a footer, which is written when the next segment was begun, and before anything comes into that. A segment is
-// used again: it is renamed, the rename is synced, and it is overwritten from its beginning, and never cut. So what
-// lies behind the end of the log is zero, or what an older segment has left there.
+// The log is a series of numbered files called segments. A segment consists of blocks of BlockSize bytes, which are
+// written whole and in order. Block 0 is the header. Each append writes one batch, starting at a block boundary, and is
+// durable before the next append starts. A footer follows the last batch. It is written after the next segment is
+// created, and before that segment receives a batch.
 //
-// Every block carries the log's id, the number of its segment, the sequence of its batch, its place among the
-// batch's blocks, the size of the batch, and a CRC32C of all of it. An old block is therefore never taken for a new
-// one, and the end of the log is known: it lies where the blocks of this segment end.
+// Segment files are recycled: a file is renamed, the rename is synced, and the file is overwritten from the start. It
+// is never truncated. The space after the end of the log therefore contains zeros or blocks of an older segment.
 //
-// # The log and its tables
+// Every block carries the log's id, its segment's number, its batch's sequence number and size, its index within the
+// batch, and a CRC32C. So an old block is never mistaken for a new one, and the log ends where the blocks of the
+// current segment end.
 //
-// The tables, which are what the log brings about, hold a Note: the log's id, up to which batch and segment they have
-// all of it, and a segment that was begun. So a log is read without any header, a segment that is missing is missed,
-// be it the newest one, and a log or a segment that is not theirs, or of another moment than they are, is told from
-// theirs (Recovery.Damage). The order is: a segment's header is written before it has its name; the tables note what
-// they have before a header says so; and a segment is named by a footer, or for the first one of a start by the tables,
-// before the first batch comes into it.
+// # The log and the database
 //
-// # Torn or damaged
+// The database stores a Note: the log's id, the last batch it has flushed, the last obsolete segment, and a segment
+// that is known to exist. With it, recovery can read a segment whose header is corrupt, notice that even the newest
+// segment is missing, and detect a log that belongs to another database or to another point in time (Recovery.Damage).
+// This relies on the order of writes:
 //
-// An append that a power loss has cut off leaves some of its blocks as they were before. That is a torn tail, and
-// nobody was told that it is stored. A block that bears the number of its segment and fails its CRC was written here:
-// it is damage if a batch lies behind it, and so is whatever cannot be read before something that can. One case is
-// ambiguous: the block that the last append wrote, or its neighbours, fail their CRC, and the machine went down. The
-// disk may have torn a block, or have damaged one that was stored. Scan reports the place as Bad; shard.JudgeLog
-// decides by what else is known.
+//   - A segment's header is written before the file gets its name.
+//   - The database records a flush before any header does.
+//   - A segment's existence is recorded before it receives a batch: in the previous segment's footer or, for the first
+//     segment after a start, in the Note.
+//
+// # Torn or corrupt
+//
+// An append interrupted by a power loss leaves some of its blocks unchanged. That is a torn tail, and it was never
+// acknowledged. Anything unreadable that is followed by something readable is corruption.
+//
+// One case is ambiguous: after the machine went down, a block in or next to the last append fails its CRC. The disk may
+// have torn that block, or corrupted an acknowledged one. Scan reports it as Bad, and shard.JudgeLog decides from other
+// evidence.
 package wal

@@ -5,209 +5,204 @@ import (
 	"slices"
 )
 
-// Note is what the tables say of the log that belongs to them. It is in one of their files before a segment's header
-// says the same, and before anything is written to the first segment of a start.
+// Note is the database's record of its log. It is durable before a segment header repeats its Flushed, and before the
+// first segment after a start receives a batch.
 type Note struct {
-	LogID   uint64 // 0: they know of no log
-	Flushed uint64 // they have all batches up to this sequence, for good
-	Void    uint64 // and all that segments up to this number hold, be it torn or damaged: a start begins behind it
-	Begun   uint64 // a segment with this number was begun; those after it are named by footers
+	LogID   uint64 // 0 if the database never had a log
+	Flushed uint64 // the database has durably flushed all batches up to this one
+	Void    uint64 // segments up to this one are from earlier starts and obsolete, even if they are torn or corrupt
+	Begun   uint64 // this segment was created; later ones are recorded by footers
 }
 
-// Segment is a segment as a recovery finds it.
+// Segment is a segment file as recovery finds it.
 type Segment struct {
 	Number uint64
 	Bytes  int64
-	Header Header // zero if none can be read
-	Odd    string // why the file is not this segment; "" if nothing says so
+	Header Header // zero if it is unreadable
+	Odd    string // what is wrong with the file as a whole, such as "is empty"; "" if nothing
 	Content
 }
 
-// reading is a segment that is being read.
-type reading struct {
-	logID   uint64
-	bytes   []byte
-	segment Segment
-}
+// Read decodes the file of a segment. The header serves only to recognize a wrong or truncated file; the batches are
+// readable without it.
+func Read(logID, number uint64, data []byte) Segment {
+	s := Segment{Number: number, Bytes: int64(len(data))}
 
-// readSteps find out what a file is: whether it is the segment that its name says, and what that holds.
-var readSteps = [...]func(reading) reading{identify, scan}
-
-// Read returns what the bytes of the file of a segment are. Its header is needed to tell the file from another one, and
-// how long it was; what it holds is read without.
-func Read(logID, number uint64, segment []byte) Segment {
-	r := reading{logID, segment, Segment{Number: number, Bytes: int64(len(segment))}}
-	for _, step := range readSteps {
-		r = step(r)
-	}
-	return r.segment
-}
-
-func identify(r reading) reading {
-	s, size := &r.segment, len(r.bytes)
-	h, whole := ReadHeader(r.bytes)
+	h, hasHeader := ReadHeader(data)
 	switch {
-	case size < BlockSize:
+	case len(data) < BlockSize:
 		s.Odd = "is empty"
-	case whole && h.LogID != r.logID:
-		s.Odd = "belongs to another log"
-	case whole && h.Segment != s.Number:
-		s.Odd = fmt.Sprintf("was written as segment %d", h.Segment)
-	case whole && h.Blocks*BlockSize > size: // nobody ever cuts it
-		s.Header, s.Odd = h, "has lost its end"
-	case whole:
+	case hasHeader && h.LogID != logID:
+		s.Odd = "belongs to another WAL"
+	case hasHeader && h.Segment != number:
+		s.Odd = fmt.Sprintf("has the header of segment %d", h.Segment)
+	case hasHeader && h.Blocks*BlockSize > len(data):
 		s.Header = h
-	case Classify(r.bytes[:BlockSize], r.logID, s.Number, 1).states[0] == unwritten:
-		s.Odd = "was not begun"
+		s.Odd = "is truncated"
+	case hasHeader:
+		s.Header = h
+	case Classify(data[:BlockSize], logID, number, 1).states[0] == unwritten:
+		s.Odd = "has no header"
 	}
-	return r
-}
 
-func scan(r reading) reading {
-	s := &r.segment
-	s.Content = Scan(r.bytes, Classify(r.bytes, r.logID, s.Number, s.Header.Blocks))
+	s.Content = Scan(data, Classify(data, logID, number, s.Header.Blocks))
 
-	h, whole := ReadHeader(r.bytes)
-	if whole && h.LogID == r.logID && onlyHeaderRecycled(*s, h) {
+	if hasHeader && h.LogID == logID && onlyHeaderRecycled(s, h) {
 		s.Header = h
 		s.Odd = ""
 	}
-	return r
+
+	return s
 }
 
-// onlyHeaderRecycled tells whether a file with a later segment's header is still the pruned segment that its name says.
-// Earlier versions wrote that header before the file's rename was synced, so a power loss could restore the old name.
-// Nothing is lost then: every batch up to the footer is intact, and the header says that the tables have them all. The
-// first batch of the later segment would have overwritten the first of these.
+// onlyHeaderRecycled reports whether a file with a later segment's header is otherwise still the pruned segment that it
+// is named after. Earlier versions wrote that header before the file's rename was synced, so a power loss could restore
+// the old name. Nothing is lost then: every batch up to the footer is intact, and the header shows that the database
+// has flushed them all. The first batch of the later segment would have overwritten the first of these.
 func onlyHeaderRecycled(s Segment, h Header) bool {
-	broken := slices.ContainsFunc(s.Pieces, func(p Piece) bool { return p.Kind != Whole })
-	return h.Segment > s.Number && s.Closed && !broken && s.Last <= h.Flushed
+	hasDefect := slices.ContainsFunc(s.Pieces, func(p Piece) bool { return p.Kind != Whole })
+
+	return h.Segment > s.Number && s.Closed && !hasDefect && s.Last <= h.Flushed
 }
 
-// Found is a segment that a recovery has found.
+// Found summarizes a segment that recovery has read.
 type Found struct {
 	Number uint64
-	Last   uint64 // the tables have, or lack, nothing of it behind this sequence
+	Last   uint64 // the segment has no batch after this one
 	Bytes  int64
 }
 
-// Recovery is what the segments tell of a log. Begin makes one, Add takes a segment after another, in order, and End
-// ends it.
+// Recovery is the result of reading a log. Call Begin, then Add for each segment in order, then End.
 type Recovery struct {
 	Note     Note
-	Last     uint64  // the greatest sequence that is known
+	Last     uint64  // the highest known sequence number
 	Segments []Found // in order
-	Pieces   []Piece // what lies behind Flushed; batches up to it are left out, and what is bad among them
-	// why log and tables do not belong together, or the end of the log is gone: whatever the log covers may lack
-	// something; "" if nothing says so
+	Pieces   []Piece // the batches after Note.Flushed, and the defects that may hide any of them
+	// Damage explains why the log does not match the database, or has lost its end. Any shard may then be missing
+	// writes. It is "" if there is no sign of that.
 	Damage string
 
-	next   uint64 // sequence of the next batch that is not flushed
-	whole  int    // how many of the pieces lie before the last batch, that one included
-	closed bool   // the last segment has a footer
+	next      uint64 // the next expected sequence number that is not flushed
+	confirmed int    // length of Pieces up to and including the last intact batch
+	closed    bool   // the last segment has a footer
 }
 
-// Begin begins the recovery of the log that belongs to tables with a note.
+// Begin starts the recovery of a log, given its database's note.
 func Begin(note Note) Recovery {
 	return Recovery{Note: note, Last: note.Flushed, next: note.Flushed + 1}
 }
 
-// harm returns the recovery of a log with damage. What was found first counts.
-func harm(r Recovery, format string, args ...any) Recovery {
+// Add adds the next segment. An obsolete segment is listed, but not checked.
+func Add(r Recovery, s Segment) Recovery {
+	r.Last = max(r.Last, s.Last)
+
+	if s.Number > r.Note.Void {
+		r = checkFile(r, s)
+		r = addPieces(r, s)
+		r = checkEnd(r, s)
+		r.closed = s.Closed
+	}
+
+	r.Segments = append(r.Segments, Found{Number: s.Number, Last: r.Last, Bytes: s.Bytes})
+
+	return r
+}
+
+// withDamage sets r.Damage, unless an earlier finding has set it.
+func withDamage(r Recovery, format string, args ...any) Recovery {
 	if r.Damage == "" {
 		r.Damage = fmt.Sprintf(format, args...)
 	}
+
 	return r
 }
 
-// liveSteps take a segment that may hold what the tables lack.
-var liveSteps = [...]func(Recovery, Segment) Recovery{checkFile, takePieces, checkEnd}
-
-// Add takes a segment. Nothing is asked of one that is void.
-func Add(r Recovery, s Segment) Recovery {
-	r.Last = max(r.Last, s.Last)
-	for _, step := range liveSteps {
-		if s.Number > r.Note.Void {
-			r = step(r, s)
-		}
-	}
-	r.Segments = append(r.Segments, Found{s.Number, r.Last, s.Bytes})
-	return r
-}
-
-// checkFile looks whether the file is a segment of the log that belongs to the tables.
+// checkFile checks that a file is a segment of the database's log.
 func checkFile(r Recovery, s Segment) Recovery {
 	switch {
 	case r.Note.LogID == 0:
-		return harm(r, "the tables know of no log, and there is segment %d", s.Number)
+		return withDamage(r, "segment %d exists, but the database has no record of a WAL", s.Number)
 	case s.Odd != "":
-		return harm(r, "the file of segment %d %s", s.Number, s.Odd)
+		return withDamage(r, "the file of segment %d %s", s.Number, s.Odd)
 	case s.Header.Flushed > r.Note.Flushed:
-		return harm(r, "the tables are older than the log: they have the batches up to %d, and had those up to %d when "+
-			"segment %d was begun", r.Note.Flushed, s.Header.Flushed, s.Number)
+		return withDamage(r, "the database is older than the WAL: it has flushed up to batch %d, "+
+			"but had reached batch %d when segment %d was created", r.Note.Flushed, s.Header.Flushed, s.Number)
 	}
+
 	return r
 }
 
-// takePieces takes what a segment holds. One process has written all that is not void, so its batches follow one
-// another by their sequences. What is bad between two that do is void, as nothing is missing there; what is bad or
-// missing else leaves a bad place.
-func takePieces(r Recovery, s Segment) Recovery {
+// addPieces adds the pieces of a segment. One process wrote all segments that are not obsolete, so their sequence
+// numbers are consecutive. A defect is therefore dropped if no unflushed batch is missing at its position, and a
+// missing batch or segment adds a Bad piece.
+func addPieces(r Recovery, s Segment) Recovery {
 	if n := len(r.Segments); n > 0 && r.Segments[n-1].Number+1 != s.Number {
 		r.Pieces = append(r.Pieces, Piece{Kind: Bad})
 	}
+
 	for _, p := range s.Pieces {
 		if p.Kind != Whole {
 			r.Pieces = append(r.Pieces, p)
 			continue
 		}
-		if p.Sequence <= r.next {
-			r.Pieces = r.Pieces[:r.whole]
-		} else if len(r.Pieces) == r.whole {
+
+		switch {
+		case p.Sequence <= r.next: // nothing is missing, so the defects since the last batch are harmless
+			r.Pieces = r.Pieces[:r.confirmed]
+		case len(r.Pieces) == r.confirmed: // a gap that no defect accounts for
 			r.Pieces = append(r.Pieces, Piece{Kind: Bad})
 		}
+
 		if p.Sequence >= r.next {
-			r.Pieces, r.next = append(r.Pieces, p), p.Sequence+1
+			r.Pieces = append(r.Pieces, p)
+			r.next = p.Sequence + 1
 		}
-		r.whole = len(r.Pieces)
+		r.confirmed = len(r.Pieces)
 	}
+
 	return r
 }
 
-// checkEnd tells an end that was stored, and cannot be read, from one that may be torn.
+// checkEnd reports damage if a segment ends in a defect that cannot be a torn append.
 func checkEnd(r Recovery, s Segment) Recovery {
-	stored := s.Closed // before a footer is written, all before it is stored
-	if !stored && s.Header.LogID == 0 {
-		stored = !slices.ContainsFunc(s.Pieces, func(p Piece) bool { return p.Kind == Whole }) // no append spoils a header
+	if len(r.Pieces) == r.confirmed {
+		return r
 	}
-	if r.closed = s.Closed; stored && len(r.Pieces) > r.whole {
-		r = harm(r, "the end of segment %d cannot be read", s.Number)
+
+	// Everything before a footer was durable. And a torn append cannot destroy the header.
+	hasBatch := slices.ContainsFunc(s.Pieces, func(p Piece) bool { return p.Kind == Whole })
+	if s.Closed || s.Header.LogID == 0 && !hasBatch {
+		return withDamage(r, "the end of segment %d is unreadable", s.Number)
 	}
+
 	return r
 }
 
-// Tables is what a look into the tables tells of the log.
+// Tables is what the database's contents reveal about the log.
 type Tables struct {
-	Last   uint64 // they have something of this batch, which the log had before them
-	Lacked bool   // the log has a part of something that they never had, as a newer copy of a shard
+	Last   uint64 // the newest batch of which the database has any data; the log must have had it first
+	Lacked bool   // the log refers to something that the database never had, such as a newer replica of a shard
 }
 
-// End returns the recovery of a log of which all segments were added.
+// End completes a recovery after the last segment, and checks it against the database.
 func End(r Recovery, tables Tables) Recovery {
-	last := uint64(0)
+	var lastSegment uint64
 	if n := len(r.Segments); n > 0 {
-		last = r.Segments[n-1].Number
+		lastSegment = r.Segments[n-1].Number
 	}
+
 	switch {
 	case r.closed:
-		r = harm(r, "segment %d is missing", last+1)
-	case r.Note.Begun > max(r.Note.Void, last):
-		r = harm(r, "segment %d is missing", r.Note.Begun)
+		r = withDamage(r, "segment %d is missing", lastSegment+1)
+	case r.Note.Begun > max(r.Note.Void, lastSegment):
+		r = withDamage(r, "segment %d is missing", r.Note.Begun)
 	case tables.Last > r.Last:
-		r = harm(r, "it ends at batch %d, and the tables have batch %d", r.Last, tables.Last)
+		r = withDamage(r, "the WAL ends at batch %d, but the database has batch %d", r.Last, tables.Last)
 	case tables.Lacked:
-		r = harm(r, "the tables are older than the log: it speaks of copies of shards that they never had")
+		r = withDamage(r, "the database is older than the WAL, which refers to replicas that the database never had")
 	}
-	r.Last = max(r.Last, tables.Last) // what is written from now on lies behind all data
+
+	r.Last = max(r.Last, tables.Last) // new batches must be numbered after all existing data
+
 	return r
 }

@@ -27,7 +27,7 @@ func testLogOf(chance *rand.Rand, batches int, flushed func(sequence uint64) uin
 	var last []byte
 	next := testBlocks
 	for sequence := uint64(1); sequence <= uint64(batches); sequence++ {
-		batch := bytes.Repeat([]byte{byte(sequence)}, 1+chance.IntN(3*blockRoom))
+		batch := bytes.Repeat([]byte{byte(sequence)}, 1+chance.IntN(3*maxPayload))
 		if need := BlocksOf(len(batch)); next+need+1 > testBlocks {
 			file := make([]byte, testBlocks*BlockSize)
 			if len(log) >= 3 {
@@ -279,8 +279,8 @@ func TestGoldenBlocks(t *testing.T) {
 	b = AppendFooter(b, 0x0102030405060708, 9)
 	for i, want := range []string{header, batch, footer} {
 		block := b[i*BlockSize : (i+1)*BlockSize]
-		if got := fmt.Sprintf("%x", block[:blockHead+16]); got != want || !bytes.Equal(block[blockHead+16:],
-			zeros[:blockRoom-16]) {
+		if got := fmt.Sprintf("%x", block[:blockHeaderSize+16]); got != want || !bytes.Equal(block[blockHeaderSize+16:],
+			zeros[:maxPayload-16]) {
 			t.Errorf("block %d begins with %s, expected %s", i, got, want)
 		}
 	}

@@ -13,9 +13,9 @@ const ScrubsName = "scrub.json"
 
 // Verdict is the outcome of the last comparison of a shard's replicas.
 type Verdict struct {
-	Compared int64  `json:"compared"`          // ms since 1970
+	Compared int64  `json:"compared"`          // when, in Unix ms
 	Dispute  string `json:"dispute,omitempty"` // how the replicas differ
-	Alone    bool   `json:"alone,omitempty"`   // they differ, and this one leads without the other
+	Alone    bool   `json:"alone,omitempty"`   // they differ, and this replica leads without a backup
 }
 
 // ReadVerdicts returns the verdicts by shard. The map is empty, and never nil, if there is no file or it is unreadable.
@@ -36,7 +36,7 @@ func ReadVerdicts(dir string) (map[int]Verdict, error) {
 	return verdicts, nil
 }
 
-// WriteVerdicts replaces the file durably.
+// WriteVerdicts durably replaces the file of verdicts.
 func WriteVerdicts(dir string, verdicts map[int]Verdict) error {
 	text, err := Seal(verdicts)
 	if err != nil {

@@ -49,16 +49,16 @@ func TestCurrentIsWrittenAnewForTheOnlyManifest(t *testing.T) {
 // many, a person must look.
 func TestStoresAreSetAside(t *testing.T) {
 	dir := t.TempDir()
-	for round := range mostAside + 1 {
+	for round := range maxAsideStores + 1 {
 		for _, name := range []string{"CURRENT", "000001.log", MarksName} {
 			if err := os.WriteFile(filepath.Join(dir, name), []byte(fmt.Sprint(round)), 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}
 		aside, err := SetAside(dir, time.Date(2026, 1, 2, 3, 4, 5+round, 0, time.UTC))
-		if round == mostAside {
+		if round == maxAsideStores {
 			if !errors.Is(err, ErrUnreadable) || !strings.Contains(err.Error(), "set aside") {
-				t.Errorf("the store after %d: %v", mostAside, err)
+				t.Errorf("the store after %d: %v", maxAsideStores, err)
 			}
 			continue
 		}

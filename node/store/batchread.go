@@ -1,0 +1,209 @@
+package store
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"tandem/shard"
+)
+
+// ErrBatch reports a WAL record that is malformed or was written by another version.
+var ErrBatch = errors.New("unknown WAL record")
+
+// Logged is a shard's part of a batch, decoded from the WAL.
+type Logged struct {
+	Shard    int
+	Sequence uint64 // of the batch
+	Stamp    int64  // when it was stored, in ns on the boot-time clock
+	Entries  []shard.Entry
+	Err      error // why the WAL could not be read further
+}
+
+// SequenceBehind returns the sequence number of the batch that follows b.
+func SequenceBehind(b []byte) uint64 { return binary.LittleEndian.Uint64(b) + 1 }
+
+// ReadBatch decodes the entries in a WAL batch. wanted selects shards by number; nil selects all. It returns ErrBatch
+// or ErrValue if the batch is malformed.
+//
+// Each user record completes the next entry of the last part header before it. All other records are skipped by their
+// key, wherever they are: neither metadata nor Raft's state has keys that look like a user's.
+func ReadBatch(b []byte, wanted []bool) ([]Logged, error) {
+	if len(b) < batchPrefixSize {
+		return nil, fmt.Errorf("%w: batch of only %d bytes", ErrBatch, len(b))
+	}
+
+	sequence := binary.LittleEndian.Uint64(b)
+	var parts []Logged
+	var pending []shard.Entry // entries of the current part that still need their user record
+
+	for b = b[batchPrefixSize:]; len(b) > 0; {
+		tag := b[0]
+		b = b[1:]
+		if hasFamily(tag) {
+			_, n := binary.Uvarint(b)
+			b = b[max(n, 0):]
+		}
+
+		key, rest, err := cutBytes(b)
+		if err != nil {
+			return nil, err
+		}
+		b = rest
+
+		var value []byte
+		switch tag {
+		case tagLogData:
+			s, err := checkPartHeader(key)
+			if err != nil {
+				return nil, err
+			}
+
+			pending = nil
+			if s >= 0 && (wanted == nil || s < len(wanted) && wanted[s]) {
+				part := decodePartHeader(key, sequence)
+				parts = append(parts, part)
+				pending = part.Entries
+			}
+		case tagPut, tagFamilyPut, tagFamilyRange:
+			value, b, err = cutBytes(b)
+			if err != nil {
+				return nil, err
+			}
+		case tagFamilyDelete, tagDelete:
+		default:
+			return nil, fmt.Errorf("%w: tag 0x%02x", ErrBatch, tag)
+		}
+
+		if len(pending) == 0 || tag != tagFamilyPut && tag != tagFamilyDelete {
+			continue
+		}
+		id, isUser := shard.KeyID(key)
+		if !isUser {
+			continue
+		}
+
+		entry := &pending[0]
+		pending = pending[1:]
+		entry.ID = id
+		if tag == tagFamilyDelete {
+			continue
+		}
+
+		user, err := DecodeValue(value)
+		if err != nil {
+			return nil, err
+		}
+		entry.Name = user.Name
+		entry.Email = user.Email
+		entry.Group = user.Group
+		entry.Epoch = user.Epoch
+	}
+
+	return parts, nil
+}
+
+// filterBatch returns a batch with only the records of the column families that keep selects, or nil if there are none.
+// It returns ErrBatch if the batch is malformed.
+func filterBatch(b []byte, keep func(family uint32) bool) ([]byte, error) {
+	if len(b) < batchPrefixSize {
+		return nil, fmt.Errorf("%w: batch of only %d bytes", ErrBatch, len(b))
+	}
+
+	kept := make([]byte, batchPrefixSize, len(b))
+	var count uint32
+
+	for rest := b[batchPrefixSize:]; len(rest) > 0; {
+		start := rest
+		tag := rest[0]
+		rest = rest[1:]
+
+		var family uint64
+		if hasFamily(tag) {
+			var n int
+			family, n = binary.Uvarint(rest)
+			rest = rest[max(n, 0):]
+		}
+
+		var err error
+		_, rest, err = cutBytes(rest) // the key
+		if err == nil && (tag == tagFamilyPut || tag == tagFamilyRange) {
+			_, rest, err = cutBytes(rest) // the value, or the end of the range
+		}
+		if err != nil {
+			return nil, err
+		}
+
+		if tag != tagLogData && keep(uint32(family)) {
+			kept = append(kept, start[:len(start)-len(rest)]...)
+			count++
+		}
+	}
+
+	if count == 0 {
+		return nil, nil
+	}
+	binary.LittleEndian.PutUint32(kept[8:], count)
+
+	return kept, nil
+}
+
+// hasFamily reports whether a record's tag is followed by a column family id.
+func hasFamily(tag byte) bool {
+	return tag == tagFamilyPut || tag == tagFamilyDelete || tag == tagFamilyRange
+}
+
+// cutBytes splits a length-prefixed value off the front of b.
+func cutBytes(b []byte) (value, rest []byte, err error) {
+	size, n := binary.Uvarint(b)
+	if n <= 0 || size > uint64(len(b)-n) {
+		return nil, nil, fmt.Errorf("%w: invalid length with %d bytes remaining", ErrBatch, len(b))
+	}
+
+	return b[n : n+int(size)], b[n+int(size):], nil
+}
+
+// checkPartHeader validates the version and size of a LogData record. It returns the part's shard, or -1 if the record
+// is the head of the whole batch.
+func checkPartHeader(header []byte) (int, error) {
+	switch {
+	case len(header) > 0 && header[0] == batchHeadMagic:
+		return -1, nil
+	case len(header) > 0 && header[0] != partHeaderVersion:
+		return 0, fmt.Errorf("%w: header has version %d, expected version %d", ErrBatch, header[0], partHeaderVersion)
+	case len(header) < partHeaderSize:
+		return 0, fmt.Errorf("%w: header of only %d bytes", ErrBatch, len(header))
+	}
+
+	count := int(binary.BigEndian.Uint32(header[29:]))
+	if len(header) != partHeaderSize+partEntrySize*count {
+		return 0, fmt.Errorf("%w: header of %d bytes claims %d entries", ErrBatch, len(header), count)
+	}
+
+	return int(binary.BigEndian.Uint32(header[1:])), nil
+}
+
+// decodePartHeader decodes a header that passed checkPartHeader. The entries still lack their users' fields.
+func decodePartHeader(header []byte, sequence uint64) Logged {
+	epoch := binary.BigEndian.Uint64(header[5:])
+	firstLSN := binary.BigEndian.Uint64(header[13:])
+	part := Logged{
+		Shard:    int(binary.BigEndian.Uint32(header[1:])),
+		Sequence: sequence,
+		Stamp:    int64(binary.BigEndian.Uint64(header[21:])),
+		Entries:  make([]shard.Entry, binary.BigEndian.Uint32(header[29:])),
+	}
+
+	for i := range part.Entries {
+		b := header[partHeaderSize+partEntrySize*i:]
+		part.Entries[i] = shard.Entry{
+			Request: shard.RequestID(b[:16]),
+			Result:  b[16],
+			Wall:    int64(binary.BigEndian.Uint64(b[17:])),
+			Epoch:   epoch,
+			LSN:     firstLSN + uint64(i),
+		}
+	}
+
+	return part
+}

@@ -1,0 +1,79 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"tandem/shard"
+)
+
+// IsDamage reports whether an error means corruption: a checksum mismatch, a missing file, or users that disagree with
+// their bucket counts.
+func IsDamage(err error) bool {
+	if err == nil {
+		return false
+	}
+	if errors.Is(err, shard.ErrScan) {
+		return true
+	}
+
+	// RocksDB's C interface returns errors as text only.
+	text := err.Error()
+
+	return strings.Contains(text, "Corruption: ") || strings.Contains(text, "No such file or directory")
+}
+
+// BadFiles returns the shards that have an unreadable table file, each with the reason. It reads only the index and the
+// first block of each file. A disk error says nothing about the data, and is returned as an error instead.
+//
+// It ignores range deletions. When a file cannot be opened, a RocksDB 7.8 iterator that applies them either drops the
+// error and continues, or frees an invalid pointer when it is closed. So the shards returned here must only be read
+// with range deletions ignored, as OpenPastWipes does.
+func BadFiles(db DB) (map[int]string, error) {
+	reasons := map[int]string{}
+	var diskErr error
+
+	files := db.rocks.GetLiveFilesMetaData()
+	for s, family := range db.families {
+		if family == nil {
+			continue
+		}
+
+		it := db.rocks.NewIteratorCF(db.rawRead, family)
+		for _, f := range files {
+			if f.ColumnFamilyName == familyName(s) {
+				it.Seek(f.SmallestKey) // opens this file, even if newer files have the key
+			}
+
+			err := it.Err()
+			if IsDiskError(err) {
+				diskErr = fmt.Errorf("%w: checking the files of shard %d: %w", ErrStore, s, err)
+			} else if err != nil {
+				reasons[s] = err.Error()
+				break
+			}
+		}
+		it.Close()
+	}
+
+	return reasons, diskErr
+}
+
+// Suspects returns a corruption mark for each shard that has a table file named in cause, the error of a failed write,
+// compaction or start. It returns none unless cause means corruption.
+func Suspects(db DB, member uint64, cause error) map[int]shard.Mark {
+	marks := map[int]shard.Mark{}
+	if !IsDamage(cause) || db.rocks == nil {
+		return marks
+	}
+
+	for _, f := range db.rocks.GetLiveFilesMetaData() {
+		s, isShard := parseFamilyName(f.ColumnFamilyName)
+		if isShard && s < len(db.ids) && strings.Contains(cause.Error(), f.Name) {
+			marks[s] = shard.Mark{Store: member, Copy: db.ids[s], Reason: cause.Error()}
+		}
+	}
+
+	return marks
+}

@@ -1,0 +1,71 @@
+package store
+
+import (
+	"fmt"
+
+	"github.com/linxGnu/grocksdb"
+)
+
+// Local keys describe the store itself and are not replicated. They are in the default column family and bypass the
+// WAL, so every change is flushed immediately.
+
+// GraceKey is the local key of how long the previous process kept its lease promises: ns, 8 bytes.
+const GraceKey = "grace"
+
+// GetLocal returns the value of a local key, or nil if it is not set.
+func GetLocal(db DB, key string) ([]byte, error) {
+	value, err := db.rocks.GetBytes(db.read, []byte(key))
+	if err != nil {
+		return nil, fmt.Errorf("%w: reading local key %q: %w", ErrStore, key, err)
+	}
+
+	return value, nil
+}
+
+// PutLocal durably sets a local key.
+func PutLocal(db DB, key string, value []byte) error {
+	err := db.rocks.Put(db.write, []byte(key), value)
+	if err == nil {
+		err = db.rocks.Flush(grocksdb.NewDefaultFlushOptions())
+	}
+	if err != nil {
+		return fmt.Errorf("%w: writing local key %q: %w", ErrStore, key, err)
+	}
+
+	return nil
+}
+
+// deleteLocal durably deletes a local key. If the key is not set, it writes nothing.
+func deleteLocal(db DB, key string) error {
+	value, err := db.rocks.GetBytes(db.read, []byte(key))
+	if err == nil && value == nil {
+		return nil
+	}
+
+	if err == nil {
+		err = db.rocks.Delete(db.write, []byte(key))
+	}
+	if err == nil {
+		err = db.rocks.Flush(grocksdb.NewDefaultFlushOptions())
+	}
+	if err != nil {
+		return fmt.Errorf("%w: deleting local key %q: %w", ErrStore, key, err)
+	}
+
+	return nil
+}
+
+// CheckLocal reads all files of the local keys, including overwritten values. Corruption in those would otherwise be
+// found only by a compaction, which would stop all writes, and do so again after every restart.
+func CheckLocal(db DB) error {
+	it := db.rocks.NewIterator(db.rawRead) // local keys have no range deletions
+	defer it.Close()
+
+	for it.SeekToFirst(); it.Valid(); it.Next() {
+	}
+	if err := it.Err(); err != nil {
+		return fmt.Errorf("%w: verifying the local keys: %w", ErrStore, err)
+	}
+
+	return nil
+}

@@ -1,0 +1,161 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/linxGnu/grocksdb"
+)
+
+// Options configure a database.
+type Options struct {
+	Data    string // the data directory
+	Shards  int    // number of shards in the cluster
+	CacheMB uint64 // size of the block cache, in MiB
+	TableKB uint64 // size of table files in KiB, for tests that need many files and levels; 0 for RocksDB's 64 MiB
+}
+
+const (
+	// Memtables are flushed regularly so that the WAL can be pruned, and seldom reach this size before.
+	memtableMB = 4
+	// maxMemtables is how many memtables of one shard may wait for a flush.
+	maxMemtables = 16
+	// memtableFilterRatio is the fraction of a memtable used for its Bloom filter.
+	memtableFilterRatio = 0.02
+	// hintPrefixSize is the length of the key prefix that has its own memtable insert hint. One byte separates users
+	// from metadata. A range deletion must not start with the prefix of any key (see WipePart).
+	hintPrefixSize = 1
+)
+
+// Open opens the database in c.Data, or creates it if create is set. The database contains only what was flushed:
+// Replay adds the rest from the WAL.
+//
+// With lenient set, unreadable table files do not fail the open. compactions must be false while a file is known to be
+// corrupt, because RocksDB rejects all writes once a compaction has hit corruption.
+//
+// A directory of another format is left unchanged, and Open returns ErrFolder.
+func Open(c Options, lenient, compactions, create bool) (DB, error) {
+	if _, err := CheckFormat(c.Data); err != nil {
+		return DB{}, err
+	}
+
+	base := databaseOptions(c)
+	base.SetCreateIfMissing(create)
+	base.SetParanoidChecks(!lenient)
+	base.SetDisableAutoCompactions(!compactions)
+
+	// The keys of a batch are sorted, so a memtable insert can search from the previous key with the same prefix. The
+	// binding has no setter for this option.
+	hints := fmt.Sprintf("memtable_insert_with_hint_prefix_extractor=capped:%d", hintPrefixSize)
+	options, err := grocksdb.GetOptionsFromString(base, hints)
+	if err != nil {
+		panic("store: enabling RocksDB's insert hints: " + err.Error())
+	}
+
+	names := []string{"default"}
+	if !create {
+		names, err = grocksdb.ListColumnFamilies(options, c.Data)
+		if err != nil {
+			return DB{}, fmt.Errorf("%w: opening %s: %w", ErrStore, c.Data, err)
+		}
+	}
+
+	perFamily := slices.Repeat([]*grocksdb.Options{options}, len(names))
+	rocks, handles, err := grocksdb.OpenDbColumnFamilies(options, c.Data, names, perFamily)
+	if err != nil {
+		return DB{}, fmt.Errorf("%w: opening %s: %w", ErrStore, c.Data, err)
+	}
+
+	return newDB(c, options, rocks, names, handles), nil
+}
+
+// Close closes a database that is no longer in use, and releases its lock. A serving node never calls it: it exits.
+func Close(db DB) {
+	for _, family := range append(slices.Clone(db.families), db.raft) {
+		if family != nil {
+			family.Destroy()
+		}
+	}
+
+	db.rocks.Close()
+}
+
+// databaseOptions returns the options shared by the database and all its column families.
+func databaseOptions(c Options) *grocksdb.Options {
+	table := grocksdb.NewDefaultBlockBasedTableOptions()
+	table.SetBlockCache(grocksdb.NewLRUCache(c.CacheMB << 20))
+	table.SetFilterPolicy(grocksdb.NewBloomFilterFull(10))
+	table.SetBlockSize(16 << 10)
+	table.SetFormatVersion(5)
+
+	o := grocksdb.NewDefaultOptions()
+	if size := c.TableKB << 10; size > 0 {
+		table.SetBlockSize(int(min(size/4, 16<<10)))
+		o.SetTargetFileSizeBase(size)
+		o.SetMaxBytesForLevelBase(4 * size)
+		o.SetLevel0FileNumCompactionTrigger(2)
+	}
+
+	o.SetBlockBasedTableFactory(table)
+	o.SetCreateIfMissing(true)
+	o.SetCompression(grocksdb.LZ4Compression)
+	o.SetBottommostCompression(grocksdb.ZSTDCompression)
+
+	o.SetWriteBufferSize(memtableMB << 20)
+	o.SetMaxWriteBufferNumber(maxMemtables)
+	o.SetDbWriteBufferSize(64 << 20)
+	o.SetManifestPreallocationSize(64 << 10)  // the default reserves 4 MiB
+	o.SetMaxManifestFileSize(16 << 20)        // it grows with every flush, by default to 1 GiB
+	o.SetAllowConcurrentMemtableWrites(false) // there is only one writer
+	o.SetMaxBackgroundJobs(2)
+	o.SetBytesPerSync(1 << 20) // otherwise syncing a large new file delays the WAL's syncs
+
+	// A create first looks up a user that usually does not exist. The filter avoids searching the memtable for it.
+	o.SetMemTablePrefixBloomSizeRatio(memtableFilterRatio)
+	o.SetMemtableWholeKeyFiltering(true)
+
+	// RocksDB logs to the data directory, and fails an assertion if a full disk truncates a line.
+	o.SetInfoLogLevel(grocksdb.FatalInfoLogLevel)
+	o.SetKeepLogFileNum(4)
+	o.SetMaxLogFileSize(16 << 20)
+
+	return o
+}
+
+// newDB wraps an open database. handles[i] belongs to the column family names[i].
+func newDB(c Options, o *grocksdb.Options, rocks *grocksdb.DB, names []string,
+	handles []*grocksdb.ColumnFamilyHandle) DB {
+	db := DB{
+		dir:        c.Data,
+		rocks:      rocks,
+		families:   make([]*grocksdb.ColumnFamilyHandle, c.Shards),
+		ids:        make([]uint32, c.Shards),
+		options:    o,
+		read:       grocksdb.NewDefaultReadOptions(),
+		cachedRead: grocksdb.NewDefaultReadOptions(),
+		rawRead:    grocksdb.NewDefaultReadOptions(),
+		write:      grocksdb.NewDefaultWriteOptions(),
+	}
+	db.write.DisableWAL(true)                     // the node has its own WAL
+	db.write.SetIgnoreMissingColumnFamilies(true) // a batch may refer to a replica that was dropped since
+	db.cachedRead.SetReadTier(grocksdb.BlockCacheTier)
+	db.rawRead.SetIgnoreRangeDeletions(true)
+
+	for i, name := range names {
+		handle := handles[i]
+		s, isShard := parseFamilyName(name)
+
+		switch {
+		case isShard && s < c.Shards:
+			db.families[s] = handle
+			db.ids[s] = handle.ID()
+		case name == raftFamily:
+			db.raft = handle
+			db.raftID = handle.ID()
+		case name == "default":
+			handle.Destroy() // not needed to access it, and an open handle would fail an assertion in Close
+		}
+	}
+
+	return db
+}

@@ -1,0 +1,106 @@
+package store
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"tandem/shard"
+	"tandem/shard/replica"
+)
+
+// A received snapshot is stored as a WipePart, any number of RecordsPart and WindowPart, and finally a WholePart.
+
+// WipePart serializes the deletion of all data of shard s.
+//
+// The range starts with a byte that no key starts with, because RocksDB 7.8 shares its insert hints (hintPrefixSize)
+// between keys and range deletions, although they are in different skip lists.
+func WipePart(s int, family uint32) Part {
+	b := binary.AppendUvarint([]byte{tagFamilyRange}, uint64(family))
+	b = appendBytes(b, []byte{0})
+	b = appendBytes(b, []byte{0xff})
+
+	return Part{Shard: s, Records: 1, Bytes: b, Wiped: true, AtOnce: true}
+}
+
+// RecordsPart serializes users from a snapshot, and adds them to c.Counts. The part has no header, because they are not
+// log entries.
+func RecordsPart(c Copy, records []shard.Record) Part {
+	put := binary.AppendUvarint([]byte{tagFamilyPut}, uint64(c.Family))
+
+	var b, key []byte
+	for i := range records {
+		r := &records[i]
+		_, bucket := shard.ShardOf(c.Layout, r.ID)
+		c.Counts[bucket]++
+
+		key = shard.AppendKey(key[:0], bucket, r.ID)
+		user := shard.Entry{Name: r.Name, Email: r.Email, Group: r.Group, Epoch: r.Epoch, LSN: r.LSN}
+		b = append(b, put...)
+		b = appendBytes(b, key)
+		b = appendBytes(b, encodeValue(c.Values, &user))
+	}
+
+	return Part{Shard: c.Shard, Records: uint32(len(records)), Bytes: b, AtOnce: true}
+}
+
+// WholePart serializes the metadata that completes a snapshot: the bucket counts, the epoch history and the last chunk
+// of the request-id window. The counts carry the shard's position, so a shard without them is known to be incomplete.
+func WholePart(s int, family uint32, fx *replica.Effect, counts Buckets, now int64) Part {
+	p := Part{Shard: s, Last: fx.LSN, AtOnce: true}
+	put := binary.AppendUvarint([]byte{tagFamilyPut}, uint64(family))
+	add := func(key, value []byte) {
+		p.Bytes = append(p.Bytes, put...)
+		p.Bytes = appendBytes(p.Bytes, key)
+		p.Bytes = appendBytes(p.Bytes, value)
+		p.Records++
+	}
+
+	for bucket, users := range counts {
+		add(append([]byte(MetaBucket), byte(bucket)), appendBucket(nil, users, fx.LSN))
+	}
+	for _, h := range fx.History {
+		add(binary.BigEndian.AppendUint64([]byte(MetaEpoch), h.Epoch), binary.BigEndian.AppendUint64(nil, h.LSN))
+	}
+	add([]byte(MetaWindow), encodeWindow(fx.Entries, now))
+
+	return p
+}
+
+// WindowPart serializes a chunk of a snapshot's request-id window, received at time now. entries must not be empty.
+func WindowPart(s int, family uint32, entries []shard.Entry, now int64) Part {
+	key := binary.BigEndian.AppendUint64([]byte(MetaWindow), entries[0].LSN)
+
+	b := binary.AppendUvarint([]byte{tagFamilyPut}, uint64(family))
+	b = appendBytes(b, key)
+	b = appendBytes(b, encodeWindow(entries, now))
+
+	return Part{Shard: s, Records: 1, Bytes: b}
+}
+
+// encodeWindow returns the value of a MetaWindow key: an 8-byte timestamp, then the entries in msgpack.
+func encodeWindow(entries []shard.Entry, now int64) []byte {
+	window := bytes.NewBuffer(binary.BigEndian.AppendUint64(nil, uint64(now)))
+
+	enc := msgpack.NewEncoder(window)
+	enc.UseArrayEncodedStructs(true)
+	if err := enc.Encode(entries); err != nil {
+		panic("store: encoding the request-id window: " + err.Error())
+	}
+
+	return window.Bytes()
+}
+
+// ReadWindow decodes the value of a MetaWindow key.
+func ReadWindow(value []byte) (entries []shard.Entry, stamp int64, err error) {
+	if len(value) < 8 {
+		return nil, 0, fmt.Errorf("%w: decoding the request-id window: only %d bytes", ErrStore, len(value))
+	}
+	if err := msgpack.Unmarshal(value[8:], &entries); err != nil {
+		return nil, 0, fmt.Errorf("%w: decoding the request-id window: %w", ErrStore, err)
+	}
+
+	return entries, int64(binary.BigEndian.Uint64(value)), nil
+}

@@ -1,0 +1,69 @@
+package store
+
+import (
+	"os"
+	"path/filepath"
+
+	"github.com/linxGnu/grocksdb"
+)
+
+// Level sums up the table files on one level of RocksDB.
+type Level struct {
+	Files int
+	Bytes int64
+}
+
+// Figures are statistics of RocksDB, the WAL and the disk. Sizes are in bytes.
+type Figures struct {
+	Memtables, TableReaders, Cache uint64 // memory in use
+	Compactions, Flushes           uint64 // currently running
+	Errors                         uint64 // background errors since the database was opened
+	Stopped                        bool   // writes are stalled until a compaction finishes
+	Levels                         []Level
+
+	DiskFree, DiskSize uint64 // of the data directory's file system
+
+	LogBytes, LogSegments int64
+	LogSpare              int64 // size of the WAL files that are waiting to be reused
+}
+
+// FiguresOf collects the current statistics. Those that are unavailable are 0.
+func FiguresOf(db DB) Figures {
+	var f Figures
+
+	if memory, err := grocksdb.GetApproximateMemoryUsageByType([]*grocksdb.DB{db.rocks}, nil); err == nil {
+		f.Memtables = memory.MemTableTotal
+		f.TableReaders = memory.MemTableReadersTotal
+	}
+	f.Cache, _ = db.rocks.GetIntProperty("rocksdb.block-cache-usage")
+	f.Compactions, _ = db.rocks.GetIntProperty("rocksdb.num-running-compactions")
+	f.Flushes, _ = db.rocks.GetIntProperty("rocksdb.num-running-flushes")
+	f.Errors, _ = db.rocks.GetIntProperty("rocksdb.background-errors")
+	stopped, _ := db.rocks.GetIntProperty("rocksdb.is-write-stopped")
+	f.Stopped = stopped > 0
+
+	for _, table := range db.rocks.GetLiveFilesMetaData() {
+		for len(f.Levels) <= table.Level {
+			f.Levels = append(f.Levels, Level{})
+		}
+		f.Levels[table.Level].Files++
+		f.Levels[table.Level].Bytes += table.Size
+	}
+
+	f.DiskFree, f.DiskSize = DiskRoom(db)
+
+	entries, _ := os.ReadDir(filepath.Join(db.dir, logDirName))
+	for _, entry := range entries {
+		info, err := entry.Info()
+		switch {
+		case err != nil: // pruned since the directory was read
+		case entry.Name() == spareName || entry.Name() == newSegmentName:
+			f.LogSpare += info.Size()
+		default:
+			f.LogSegments++
+			f.LogBytes += info.Size()
+		}
+	}
+
+	return f
+}
