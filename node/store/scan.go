@@ -68,39 +68,59 @@ func CloseScan(scan Scan) {
 	}
 }
 
-// WalkScan calls visit with each key and value from start on, until it returns false. Both are valid only during the
-// call. Unlike ReadUsers, it does not verify the users against their counts.
-func WalkScan(scan Scan, start []byte, visit func(key, value []byte) bool) error {
-	all := scan.all
-	live := scan.live
-	aligned := false // live is on the key that was visited last
+// Walk iterates over the keys of a Scan, in order. A scan supports one walk at a time. Unlike ReadUsers, a walk does
+// not verify the users against their counts.
+type Walk struct {
+	Key, Value []byte // valid until the scan is used again
+	Err        error  // why Advance returned false; nil at the end of the shard
 
-	for all.Seek(start); all.Valid(); {
+	scan    Scan
+	start   []byte
+	started bool
+	aligned bool // scan.live is on Key
+}
+
+// NewWalk returns a walk whose first key will be start, or the next one after it.
+func NewWalk(scan Scan, start []byte) Walk { return Walk{scan: scan, start: start} }
+
+// Advance moves a walk to its next key, and reports whether there is one. Once it has returned false, it must not be
+// called again.
+func Advance(w *Walk) bool {
+	all := w.scan.all
+	live := w.scan.live
+
+	if w.started {
+		all.Next()
+	} else {
+		all.Seek(w.start)
+		w.started = true
+	}
+
+	for all.Valid() {
 		key := all.Key().Data()
 
-		if aligned {
+		if w.aligned {
 			live.Next()
-			aligned = live.Valid() && bytes.Equal(live.Key().Data(), key)
+			w.aligned = live.Valid() && bytes.Equal(live.Key().Data(), key)
 		}
 
-		if live != nil && !aligned {
+		if live != nil && !w.aligned {
 			live.Seek(key) // brings a dropped level back, or reports why it cannot be read
 			if !live.Valid() {
 				break
 			}
 
 			next := live.Key().Data()
-			aligned = bytes.Equal(next, key)
-			if !aligned { // wiped, and so is everything before next
+			w.aligned = bytes.Equal(next, key)
+			if !w.aligned { // wiped, and so is everything before next
 				all.Seek(next)
 				continue
 			}
 		}
 
-		if !visit(key, all.Value().Data()) {
-			return nil
-		}
-		all.Next()
+		w.Key = key
+		w.Value = all.Value().Data()
+		return true
 	}
 
 	err := all.Err()
@@ -108,10 +128,23 @@ func WalkScan(scan Scan, start []byte, visit func(key, value []byte) bool) error
 		err = live.Err()
 	}
 	if err != nil {
-		return fmt.Errorf("%w: scanning a shard: %w", ErrStore, err)
+		w.Err = fmt.Errorf("%w: scanning a shard: %w", ErrStore, err)
 	}
 
-	return nil
+	return false
+}
+
+// WalkScan calls visit with each key and value from start on, until it returns false. Both are valid only during the
+// call.
+func WalkScan(scan Scan, start []byte, visit func(key, value []byte) bool) error {
+	w := NewWalk(scan, start)
+	for Advance(&w) {
+		if !visit(w.Key, w.Value) {
+			break
+		}
+	}
+
+	return w.Err
 }
 
 // GetFrom returns a copy of a key's value as of the scan, or nil if there is none.

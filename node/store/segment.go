@@ -169,7 +169,8 @@ func clearPath(path string) error {
 		return nil
 	}
 	if err == nil && info.IsDir() {
-		return os.Rename(path, path+".kept-"+time.Now().UTC().Format("20060102T150405.000000000Z"))
+		now := time.Now().UTC()
+		return os.Rename(path, path+".kept-"+now.Format("20060102T150405.000000000Z"))
 	}
 
 	return errors.Join(err, os.Remove(path))

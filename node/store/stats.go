@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/linxGnu/grocksdb"
+	"golang.org/x/sys/unix"
 )
 
 // Level sums up the table files on one level of RocksDB.
@@ -50,7 +51,10 @@ func FiguresOf(db DB) Figures {
 		f.Levels[table.Level].Bytes += table.Size
 	}
 
-	f.DiskFree, f.DiskSize = DiskRoom(db)
+	var fs unix.Statfs_t
+	if err := unix.Statfs(db.dir, &fs); err == nil {
+		f.DiskFree, f.DiskSize = fileSystemBytes(&fs)
+	}
 
 	entries, _ := os.ReadDir(filepath.Join(db.dir, logDirName))
 	for _, entry := range entries {

@@ -23,30 +23,26 @@ type Cursor struct {
 func NewCursor(scan Scan) (Cursor, error) {
 	c := Cursor{next: []byte{shard.UserPrefix}}
 
-	var decodeErr error
-	err := WalkScan(scan, []byte(MetaBucket), func(key, value []byte) bool {
-		switch name := string(key[:min(len(key), 2)]); {
-		case name == MetaBucket && len(key) == 3:
-			users, lsn, ok := ReadBucket(value)
-			if !ok {
-				decodeErr = fmt.Errorf("%w: the count of bucket %d is malformed", shard.ErrScan, key[2])
-			}
-			c.Counts[key[2]] = users
+	w := NewWalk(scan, []byte(MetaBucket))
+	for Advance(&w) {
+		switch name := string(w.Key[:min(len(w.Key), 2)]); {
+		case name == MetaBucket && len(w.Key) == 3:
+			bucket := w.Key[2]
+			users, lsn, ok := ReadBucket(w.Value)
+			c.Counts[bucket] = users
 			c.Last = max(c.Last, lsn)
-		case name == MetaEpoch && len(key) == 10 && len(value) == 8:
-			first := shard.Position{Epoch: binary.BigEndian.Uint64(key[2:]), LSN: binary.BigEndian.Uint64(value)}
+			if !ok {
+				return c, fmt.Errorf("%w: the count of bucket %d is malformed", shard.ErrScan, bucket)
+			}
+		case name == MetaEpoch && len(w.Key) == 10 && len(w.Value) == 8:
+			first := shard.Position{Epoch: binary.BigEndian.Uint64(w.Key[2:]), LSN: binary.BigEndian.Uint64(w.Value)}
 			c.History = append(c.History, first)
 		default:
-			return false
+			return c, nil
 		}
-
-		return decodeErr == nil
-	})
-	if err != nil {
-		return c, err
 	}
 
-	return c, decodeErr
+	return c, w.Err
 }
 
 // ReadUsers reads the next users: at most maxUsers, stopping early once they reach maxBytes. Each bucket is checked
@@ -54,40 +50,40 @@ func NewCursor(scan Scan) (Cursor, error) {
 // mismatch returns shard.ErrScan.
 func ReadUsers(scan Scan, c Cursor, maxUsers, maxBytes int) ([]shard.Record, Cursor, error) {
 	var users []shard.Record
-	var decodeErr error
 	size := 0
 	reached := len(c.Counts) // the bucket of the first unread user
 
-	err := WalkScan(scan, c.next, func(key, value []byte) bool {
-		id, isUser := shard.KeyID(key)
+	w := NewWalk(scan, c.next)
+	for Advance(&w) {
+		id, isUser := shard.KeyID(w.Key)
 		if !isUser {
-			return false
+			break
 		}
+
+		bucket := w.Key[1]
 		if len(users) > 0 && (len(users) >= maxUsers || size >= maxBytes) {
-			c.next = bytes.Clone(key)
-			reached = int(key[1])
-			return false
+			c.next = bytes.Clone(w.Key)
+			reached = int(bucket)
+			break
 		}
 
-		var user shard.Record
-		user, decodeErr = DecodeValue(value)
+		user, err := DecodeValue(w.Value)
+		if err != nil {
+			return nil, c, err
+		}
 		user.ID = id
-		users = append(users, user)
-		size += len(key) + len(value)
-		c.found[key[1]]++
 
-		return decodeErr == nil
-	})
-	if err == nil {
-		err = decodeErr
+		users = append(users, user)
+		size += len(w.Key) + len(w.Value)
+		c.found[bucket]++
 	}
-	if err == nil {
-		err = shard.CheckScan((*[256]uint64)(&c.Counts), (*[256]uint64)(&c.found), 0, reached)
+	if w.Err != nil {
+		return nil, c, w.Err
 	}
-	if err != nil {
+
+	if err := shard.CheckScan((*[256]uint64)(&c.Counts), (*[256]uint64)(&c.found), 0, reached); err != nil {
 		return nil, c, err
 	}
-
 	c.Done = reached == len(c.Counts)
 
 	return users, c, nil
