@@ -379,12 +379,12 @@ func TestRecoverRefusesWrongDirectories(t *testing.T) {
 	before := checksums(t, append(c.dataDirs(), foreign))
 
 	for want, given := range map[string][]string{
-		fmt.Sprintf("%s: it is of another cluster than %s", foreign, dirs[0]): {dirs[0], dirs[1], foreign},
-		fmt.Sprintf("%s and %s are both of node db-1", dirs[1], twin):         {dirs[0], dirs[1], dirs[2], twin},
-		fmt.Sprintf("%s and %s/. are the same directory", dirs[0], dirs[0]):   {dirs[0], dirs[0] + "/."},
-		"there is no store in " + empty:                                       {dirs[0], dirs[1], empty},
-		empty + "/nothing: no such file":                                      {dirs[0], empty + "/nothing"},
-		"the shards [1 4] have no complete copy":                              {dirs[0]},
+		fmt.Sprintf("%s: it belongs to a different cluster than %s", foreign, dirs[0]): {dirs[0], dirs[1], foreign},
+		fmt.Sprintf("%s and %s both belong to node db-1", dirs[1], twin):               {dirs[0], dirs[1], dirs[2], twin},
+		fmt.Sprintf("%s and %s/. are the same directory", dirs[0], dirs[0]):            {dirs[0], dirs[0] + "/."},
+		"there is no store in " + empty:                                                {dirs[0], dirs[1], empty},
+		empty + "/nothing: no such file":                                               {dirs[0], empty + "/nothing"},
+		"the shards [1 4] have no complete copy":                                       {dirs[0]},
 	} {
 		if out := nodeCommand(t, recoverArgs(given), 1); !strings.Contains(out, want) {
 			t.Errorf("%v: want %q in:\n%s", given, want, out)

@@ -16,8 +16,8 @@ import (
 // archiveName is the subdirectory in which format 2 kept flushed WAL files for repairs.
 const archiveName = "archive"
 
-// Apply carries out a plan of Prepare. After an error or an interruption, the directory is intact in one of the two
-// formats. Errors: store.ErrFull, store.ErrFolder, or those of RocksDB and the file system.
+// Apply carries out a plan from Prepare. After an error or an interruption, the directory is intact in one of the two
+// formats.
 func Apply(plan Plan) error {
 	// This goes first: it frees up to a GiB, and nothing would remove it after the commit.
 	if err := removeArchive(plan.dir); err != nil {
@@ -39,7 +39,7 @@ func Apply(plan Plan) error {
 		return fmt.Errorf("%w: %s was written to while it was being verified", store.ErrFolder, plan.dir)
 	}
 
-	// No node may see format 5 without the marks.
+	// The corruption marks must be on disk before a node can see format 5.
 	if err := writeMarks(plan.dir, plan.Shards); err != nil {
 		return err
 	}
@@ -48,8 +48,8 @@ func Apply(plan Plan) error {
 		return fmt.Errorf("writing the migration: %w", err)
 	}
 
-	// The commit is durable in RocksDB's WAL, which a node would replay. But nothing else of format 5 depends on that
-	// file, so nothing checks it.
+	// The commit is durable in RocksDB's WAL, which a node would replay. But format 5 does not otherwise use that
+	// file and never verifies it, so flush now.
 	flush := grocksdb.NewDefaultFlushOptions()
 	defer flush.Destroy()
 	for name, family := range db.families {
@@ -80,8 +80,8 @@ func commit(db database, changes []change) error {
 	return db.rocks.Write(options, batch)
 }
 
-// removeArchive removes the archived WAL files, which may contain deleted users. The tables have all their writes, and
-// the older program sends a snapshot where its archive does not reach back, so format 2 stays usable.
+// removeArchive removes the archived WAL files, which may contain deleted users. All their writes are in table
+// files, and the older program falls back to a snapshot when its archive is too short, so format 2 stays usable.
 func removeArchive(dir string) error {
 	archive := filepath.Join(dir, archiveName)
 	files, err := os.ReadDir(archive)
@@ -93,7 +93,7 @@ func removeArchive(dir string) error {
 	}
 
 	// Sorted by name is oldest first, so an interruption leaves no gap.
-	left := len(files)
+	remaining := len(files)
 	for _, file := range files {
 		if !strings.HasSuffix(file.Name(), ".log") {
 			continue
@@ -101,9 +101,9 @@ func removeArchive(dir string) error {
 		if err := os.Remove(filepath.Join(archive, file.Name())); err != nil {
 			return err
 		}
-		left--
+		remaining--
 	}
-	if left > 0 {
+	if remaining > 0 {
 		return nil
 	}
 

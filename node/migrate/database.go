@@ -3,6 +3,7 @@ package migrate
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/linxGnu/grocksdb"
 )
@@ -41,11 +42,11 @@ func openDatabase(dir string, readOnly bool) (database, error) {
 	// Compaction would rewrite users, which a migration has no need to risk.
 	options.SetDisableAutoCompactions(true)
 
-	// The default stops silently at a corrupt record and drops the acknowledged writes behind it. This mode accepts
+	// The default stops silently at a corrupt record and drops the acknowledged writes after it. This mode accepts
 	// only an incomplete last record, which is what a killed process leaves.
 	options.SetWALRecoveryMode(grocksdb.TolerateCorruptedTailRecordsRecovery)
 
-	// A log line that a full disk cuts off trips an assertion in RocksDB.
+	// RocksDB fails an assertion if a full disk truncates a line of its log.
 	options.SetInfoLogLevel(grocksdb.FatalInfoLogLevel)
 	options.SetKeepLogFileNum(4)
 
@@ -54,10 +55,7 @@ func openDatabase(dir string, readOnly bool) (database, error) {
 		return database{}, fmt.Errorf("opening %s: %w", dir, err)
 	}
 
-	perFamily := make([]*grocksdb.Options, len(names))
-	for i := range perFamily {
-		perFamily[i] = options
-	}
+	perFamily := slices.Repeat([]*grocksdb.Options{options}, len(names))
 
 	var rocks *grocksdb.DB
 	var handles []*grocksdb.ColumnFamilyHandle
@@ -70,7 +68,11 @@ func openDatabase(dir string, readOnly bool) (database, error) {
 		return database{}, fmt.Errorf("opening %s: %w", dir, err)
 	}
 
-	db := database{rocks, map[string]*grocksdb.ColumnFamilyHandle{}, grocksdb.NewDefaultReadOptions()}
+	db := database{
+		rocks:    rocks,
+		families: map[string]*grocksdb.ColumnFamilyHandle{},
+		read:     grocksdb.NewDefaultReadOptions(),
+	}
 	for i, name := range names {
 		db.families[name] = handles[i]
 	}
@@ -86,7 +88,7 @@ func closeDatabase(db database) {
 	db.read.Destroy()
 }
 
-// get returns the value of a key; nil if there is none. Unlike an iterator, it never loses a read error.
+// get returns the value of a key, or nil if there is none. Unlike an iterator, it never loses a read error.
 func get(db database, family, key string) ([]byte, error) {
 	value, err := db.rocks.GetCF(db.read, db.families[family], []byte(key))
 	if err != nil {

@@ -4,7 +4,7 @@
 // copied and every ETag stays as it is. These parts differ:
 //
 //	part          format 2                           format 5
-//	WAL           RocksDB's, and archive/            the node's own, begun by its first start
+//	WAL           RocksDB's, and archive/            the node's own, created at its first start
 //	identity      the number of nodes                the names of the nodes (see store.PartialRing)
 //	Raft          state format 1, bare proposals     state format 2, entries with a kind
 //	request ids   "mw", without a timestamp          dropped: no retry outlasts a migration

@@ -19,7 +19,7 @@ const (
 // targetFormat is the format that this package writes.
 const targetFormat = 5
 
-// oldIdentity is what a directory of format 2 records about itself.
+// oldIdentity is the identity of a data directory in format 2.
 type oldIdentity struct {
 	Format  int    `json:"format"`
 	Cluster string `json:"cluster"`
@@ -31,7 +31,7 @@ type oldIdentity struct {
 
 // readIdentity reads the identity of a database of format 2.
 func readIdentity(db database) (oldIdentity, error) {
-	old := oldIdentity{}
+	var old oldIdentity
 	value, err := get(db, defaultFamily, identityKey)
 	if err != nil {
 		return old, err
@@ -49,7 +49,8 @@ func readIdentity(db database) (oldIdentity, error) {
 // position, but no two nodes hold the same set of shards.
 func findPosition(db database, layout shard.Layout) (position int, held []int, err error) {
 	for position := range layout.Nodes {
-		held, matches := []int{}, true
+		held := []int{}
+		matches := true
 		for s := range layout.Shards {
 			first, second := shard.Pair(layout, s)
 			holds := first == position || second == position
@@ -64,8 +65,8 @@ func findPosition(db database, layout shard.Layout) (position int, held []int, e
 		}
 	}
 
-	return 0, nil, fmt.Errorf("%w: its column families are not those of any of the %d nodes, as after an interrupted "+
-		"start: start and stop the older program on it once, then migrate it", store.ErrFolder, layout.Nodes)
+	return 0, nil, fmt.Errorf("%w: its column families match none of the %d nodes, probably because a start was "+
+		"interrupted: start and stop the older program on it once, then migrate it", store.ErrFolder, layout.Nodes)
 }
 
 // convertIdentity returns the identity of format 5. Format 2 accepted names that a node can no longer be started with.
@@ -79,6 +80,12 @@ func convertIdentity(old oldIdentity, position int, o Options) (store.Identity, 
 	names := make([]string, old.Nodes)
 	names[position] = node
 
-	return store.Identity{Format: targetFormat, Cluster: cluster, Node: node, Ring: store.PartialRing(names, node),
-		Shards: old.Shards, Store: old.Store}, nil
+	return store.Identity{
+		Format:  targetFormat,
+		Cluster: cluster,
+		Node:    node,
+		Ring:    store.PartialRing(names, node),
+		Shards:  old.Shards,
+		Store:   old.Store,
+	}, nil
 }

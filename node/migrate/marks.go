@@ -13,8 +13,8 @@ import (
 	"tandem/shard"
 )
 
-// readMarks returns why shards are known to be corrupt, by shard. The file is of format 2, or of format 5 if an
-// interrupted migration has replaced it already.
+// readMarks returns the shards that are marked as corrupt, each with the reason. The file has format 2, or format 5
+// if an interrupted migration already replaced it.
 func readMarks(dir string) (map[int]string, error) {
 	path := filepath.Join(dir, store.MarksName)
 	text, err := os.ReadFile(path)
@@ -31,8 +31,8 @@ func readMarks(dir string) (map[int]string, error) {
 	}{}
 	if store.Unseal(text, &marks) != nil {
 		if err := json.Unmarshal(text, &marks); err != nil {
-			return nil, fmt.Errorf("%w: %s does not decode (%w): remove it, and the shards that it named are verified "+
-				"like the others", ErrCorrupt, path, err)
+			return nil, fmt.Errorf("%w: decoding %s: %w; remove the file, and the shards that it listed will be "+
+				"verified like the others", ErrCorrupt, path, err)
 		}
 	}
 
@@ -44,7 +44,7 @@ func readMarks(dir string) (map[int]string, error) {
 	return reasons, nil
 }
 
-// writeMarks records the corrupt shards in format 5. Without any, it leaves no file.
+// writeMarks records the corrupt shards in format 5. If there are none, it removes the file.
 func writeMarks(dir string, shards []Shard) error {
 	marks := map[int]shard.Mark{}
 	for _, s := range shards {

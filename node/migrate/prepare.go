@@ -13,19 +13,19 @@ import (
 	"tandem/shard"
 )
 
-// ErrCorrupt is the class of data that fails verification.
+// ErrCorrupt reports data that fails verification.
 var ErrCorrupt = errors.New("corrupt data")
 
 // Options describe a migration.
 type Options struct {
 	Dir           string
-	MarkCorrupt   bool   // mark shards that fail verification instead of refusing the directory
+	MarkCorrupt   bool   // mark shards that fail verification instead of rejecting the directory
 	Node, Cluster string // replace the stored names, unless empty
 }
 
 // Plan is a verified migration that has not been written yet.
 type Plan struct {
-	Done     bool // the directory is already of the current format; the other fields are empty
+	Done     bool // the directory already has the current format; the other fields are empty
 	Identity store.Identity
 	Shards   []Shard
 
@@ -40,8 +40,8 @@ type change struct {
 	value       []byte
 }
 
-// Prepare verifies a data directory and plans its migration. It changes no file.
-// Errors: ErrCorrupt, store.ErrFolder, or those of RocksDB and the file system.
+// Prepare verifies a data directory and plans its migration. It changes no file. It returns ErrCorrupt if
+// verification fails.
 func Prepare(o Options) (Plan, error) {
 	if err := checkDirectory(o.Dir); err != nil {
 		return Plan{}, err
@@ -90,7 +90,8 @@ func Prepare(o Options) (Plan, error) {
 
 	var failures []string
 	for _, number := range held {
-		s, err := Shard{Number: number, Corruption: marked[number]}, error(nil)
+		s := Shard{Number: number, Corruption: marked[number]}
+		var err error
 		if s.Corruption == "" {
 			s, err = verifyShard(db, number)
 		}
@@ -118,7 +119,8 @@ func Prepare(o Options) (Plan, error) {
 		}
 
 		// The store never became a member. If the others list it as a founder, it would create the first views by
-		// itself, and today's are not those of format 2. Under a new id it joins, and is sent theirs.
+		// itself, and the current first views differ from those of format 2. With a new id it joins instead, and
+		// receives theirs.
 		plan.Identity.Store = uuid.NewString()
 	}
 
@@ -144,7 +146,7 @@ func Prepare(o Options) (Plan, error) {
 	return plan, nil
 }
 
-// checkDirectory refuses a directory that has no database, or that a running node uses.
+// checkDirectory rejects a directory that has no database, or that a running node uses.
 func checkDirectory(dir string) error {
 	names, err := store.NamesIn(dir)
 	if err != nil {
@@ -157,7 +159,8 @@ func checkDirectory(dir string) error {
 	return store.InUse(dir)
 }
 
-// withRemedy adds what to do about corruption that affects the whole directory. It returns other errors unchanged.
+// withRemedy adds advice to an error about corruption that affects the whole directory. It returns other errors
+// unchanged.
 func withRemedy(err error) error {
 	if !store.IsDamage(err) && !errors.Is(err, ErrCorrupt) {
 		return err

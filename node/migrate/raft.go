@@ -19,7 +19,7 @@ import (
 // Keys of Raft's saved state, the same in both formats.
 const (
 	snapshotKey = "s"
-	entryKey    = "e" // and the index, 8 bytes
+	entryKey    = "e" // followed by the index, 8 bytes
 )
 
 const (
@@ -29,11 +29,11 @@ const (
 	proposalFields = 6 // numbers in a proposal of a view
 )
 
-// readRaft returns Raft's saved state by key. It has some hundred entries at most: snapshots truncate the log.
+// readRaft returns Raft's saved state by key. It has a few hundred entries at most: snapshots truncate the log.
 func readRaft(db database) (map[string][]byte, error) {
 	saved := map[string][]byte{}
 
-	// A raw scan cannot end early in silence, and this column family never had a range deletion.
+	// A raw scan reports every read error, and this column family never had a range deletion.
 	err := scan(db, raftFamily, true, func(key, value []byte) error {
 		saved[string(key)] = bytes.Clone(value)
 		return nil
@@ -53,7 +53,8 @@ func convertRaft(saved map[string][]byte, layout shard.Layout, member uint64) ([
 			continue
 		}
 
-		value, err := saved[key], error(nil)
+		value := saved[key]
+		var err error
 		switch {
 		case key == snapshotKey:
 			value, err = convertSnapshot(value, layout)
@@ -85,7 +86,7 @@ func convertEntry(value []byte) ([]byte, error) {
 		return value, nil
 	}
 
-	// Format 2 applied whatever is no list of proposals as an empty one.
+	// Format 2 treated anything that is not a list of proposals as an empty list.
 	var numbers []uint64
 	err := msgpack.Unmarshal(entry.GetData(), &numbers)
 	entry.Data = nil
@@ -128,12 +129,12 @@ func convertSnapshot(value []byte, layout shard.Layout) ([]byte, error) {
 		}
 	}
 
-	// The founders and their first views are the same in every node's snapshot, however old it is. The incarnation
-	// must be of this kind, which leaves ETags as "epoch-lsn".
+	// The founders and their first views are the same in every node's snapshot, however old it is. Only an
+	// incarnation derived from them keeps ETags in the form "epoch-lsn".
 	founders := views.Founders(views.State{Members: members, Replaced: replaced})
 	incarnation := shard.Incarnation(founders, firstViews(layout))
 
-	// No start is known yet: each node announces its next one, with the version that it speaks.
+	// No start is known yet: each node announces its next one, with its protocol version.
 	unknownStarts := make([]uint64, 3*layout.Nodes)
 	numbers := []uint64{newStateFormat, old[1], clusterVersion, binary.BigEndian.Uint64(incarnation[:8]),
 		binary.BigEndian.Uint64(incarnation[8:])}
@@ -152,8 +153,12 @@ func firstViews(layout shard.Layout) []shard.View {
 	first := make([]shard.View, layout.Shards)
 	for s := range first {
 		turn := s / layout.Nodes % 2
-		first[s] = shard.View{Epoch: 1, Leader: (s + turn) % layout.Nodes, Backup: (s + 1 - turn) % layout.Nodes,
-			InSync: true}
+		first[s] = shard.View{
+			Epoch:  1,
+			Leader: (s + turn) % layout.Nodes,
+			Backup: (s + 1 - turn) % layout.Nodes,
+			InSync: true,
+		}
 	}
 
 	return first

@@ -12,16 +12,16 @@ import (
 
 // Keys of a shard's metadata in format 2.
 const (
-	bucketKey = "mc" // and the bucket: its number of users and the LSN of its last write, varints
-	epochKey  = "mh" // and the epoch, 8 bytes: the LSN of its first write, 8 bytes
-	windowKey = "mw" // the request ids that a snapshot brought
+	bucketKey = "mc" // + bucket → its number of users and the LSN of its last write, varints
+	epochKey  = "mh" // + epoch, 8 bytes → the LSN of its first write, 8 bytes
+	windowKey = "mw" // the request ids received with a snapshot
 
 	// Format 2 still read these two, in directories that began in format 1. A bucketKey overrides an oldBucketKey.
-	oldBucketKey   = "mb" // and the bucket: its number of users, 8 bytes
+	oldBucketKey   = "mb" // + bucket → its number of users, 8 bytes
 	oldPositionKey = "mp" // epoch and LSN of the last write, 8 bytes each
 )
 
-// errMismatch is the class of data that passes its checksums but is not what a node writes.
+// errMismatch reports data that passes its checksums but is not what a node writes.
 var errMismatch = errors.New("inconsistent data")
 
 // Shard is the result of verifying the node's replica of a shard.
@@ -65,12 +65,13 @@ func verifyShard(db database, number int) (Shard, error) {
 		}
 	}
 
-	// A node drops what an incomplete snapshot left when it starts.
+	// Any users are from an incomplete snapshot, and the node drops them when it starts.
 	if s.last == 0 {
 		return s, nil
 	}
 
-	found, epochs := store.Buckets{}, 0
+	var found store.Buckets
+	epochs := 0
 	err := scan(db, family, false, func(key, value []byte) error {
 		if _, isUser := shard.KeyID(key); isUser {
 			found[key[1]]++
@@ -108,7 +109,7 @@ func verifyShard(db database, number int) (Shard, error) {
 	return s, nil
 }
 
-// addMeta adds what a key states about counts and the last write to s.
+// addMeta updates the counts and the last LSN of s from a metadata key.
 func addMeta(s *Shard, key string, value []byte) error {
 	users, lsn, ok := store.ReadBucket(value)
 	switch {

@@ -14,8 +14,8 @@ import (
 	"tandem/shard/views"
 )
 
-// Resume finishes the moves that a node or a recovery was interrupted in, so that each store of a directory is in one
-// piece again.
+// Resume finishes any move of a store that a node or an earlier recovery left incomplete, so that each store's files
+// are in one directory again.
 func Resume(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, store.UnfinishedAside)); err == nil {
 		if _, err := store.SetAside(dir, time.Now()); err != nil {
@@ -31,9 +31,8 @@ func Resume(dir string) error {
 	return store.FinishSwap(dir, swap)
 }
 
-// Apply carries out a plan. All directories are closed to nodes before the first is changed, and opened again after
-// the last, so old and new states never run together. After an interruption the users are as they were, and the
-// whole recovery can be repeated.
+// Apply carries out a plan. Nodes are locked out of all directories until the last one is changed, so old and new
+// states never run together. An interruption changes no user, and the whole recovery can then be repeated.
 func Apply(p Plan, now time.Time) error {
 	recovery := views.Recovery{Known: p.Known, Winners: p.Winners, Epoch: p.Epoch}
 	var stores []Found
@@ -76,8 +75,8 @@ func Apply(p Plan, now time.Time) error {
 	return nil
 }
 
-// rewrite gives the current store of a directory a new Raft state, and marks the copies that failed verification so
-// that they are refilled. To the WAL this is one more start of the store.
+// rewrite gives the current store of a directory a new Raft state, and marks the replicas that failed verification so
+// that they are rebuilt. In the WAL, this counts as one more start of the store.
 func rewrite(f Found, entries []views.SavedEntry) error {
 	db, err := openDatabase(f.Dir)
 	if err != nil {
@@ -89,14 +88,16 @@ func rewrite(f Found, entries []views.SavedEntry) error {
 	if err != nil {
 		return err
 	}
-	if o, err = replay(o, f.Dir); err != nil {
+	o, err = replay(o, f.Dir)
+	if err != nil {
 		return err
 	}
-	if db, err = store.AddFamilies(db, o.held); err != nil {
+	db, err = store.AddFamilies(db, o.held)
+	if err != nil {
 		return err
 	}
 
-	// The marks must be on disk before BeginLog voids the WAL, whose corruption may be their only evidence.
+	// The marks must be on disk before BeginLog makes the old WAL obsolete: it may be the only evidence for them.
 	for s, r := range f.Replicas {
 		if _, marked := o.marks[s]; r.Defect != "" && !marked {
 			o.marks[s] = shard.Mark{Store: o.member, Copy: store.FamilyID(db, s), Reason: r.Defect}
@@ -110,7 +111,7 @@ func rewrite(f Found, entries []views.SavedEntry) error {
 	if err != nil {
 		return err
 	}
-	log, err := store.BeginLog(db, o.log, start.Number, o.held)
+	log, err := store.BeginLog(db, o.recovery, start.Number, o.held)
 	if err != nil {
 		return err
 	}
@@ -129,7 +130,8 @@ func rewrite(f Found, entries []views.SavedEntry) error {
 	}
 
 	part := store.SavedPart(store.RaftFamilyID(db), append(old, entries...), nil)
-	if stored := store.Store(store.Storing{DB: db, Log: log, Parts: []store.Part{part}}); stored.Err != nil {
+	stored := store.Store(store.Storing{DB: db, Log: log, Parts: []store.Part{part}})
+	if stored.Err != nil {
 		return stored.Err
 	}
 	if err := store.Flush(db, true); err != nil {
@@ -137,13 +139,14 @@ func rewrite(f Found, entries []views.SavedEntry) error {
 	}
 
 	delete(o.marks, shard.RaftShard)
+
 	return errors.Join(store.SaveMarks(db, f.Dir, o.marks), forgetComparisons(f.Dir))
 }
 
-// forgetComparisons drops the scrubber's findings that replicas are equal, since the copies may be of different moments.
-// Disputes stay: the later copy can be the wrong one.
+// forgetComparisons drops the scrubber's verdicts that replicas are equal, since the copies may be from different
+// times. Recorded mismatches are kept, because the later copy can be the wrong one.
 func forgetComparisons(dir string) error {
-	verdicts, _ := store.ReadVerdicts(dir) // a node, too, starts without those of an unreadable file
+	verdicts, _ := store.ReadVerdicts(dir) // like a node, ignore an unreadable file
 	maps.DeleteFunc(verdicts, func(_ int, v store.Verdict) bool { return v.Dispute == "" })
 
 	return store.WriteVerdicts(dir, verdicts)

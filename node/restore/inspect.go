@@ -14,7 +14,7 @@ import (
 	"tandem/wire"
 )
 
-// A scan reads so much at a time.
+// Limits for one read of a scan.
 const (
 	scanUsers = 4096
 	scanBytes = 4 << 20
@@ -24,16 +24,16 @@ const (
 type Found struct {
 	shard.ColdStore
 	Dir      string // the data directory
-	Unusable string // why nothing of it can be used; "" if it was read
+	Unusable string // why the store cannot be used; "" if it can
 
 	Identity store.Identity
 	Layout   shard.Layout
 	Member   uint64
-	State    views.State // the last that it knows; without members if it has none
+	State    views.State // the last cluster state that it knows; has no members if there is none
 	Term     uint64
 }
 
-// CheckDirectories refuses paths that are not distinct directories, or that a node is running in.
+// CheckDirectories rejects paths that are not distinct directories, or that a running node uses.
 func CheckDirectories(dirs []string) error {
 	var seen []os.FileInfo
 	for _, dir := range dirs {
@@ -45,7 +45,8 @@ func CheckDirectories(dirs []string) error {
 			return fmt.Errorf("%w: %s is not a directory", shard.ErrRestore, dir)
 		}
 
-		if i := slices.IndexFunc(seen, func(other os.FileInfo) bool { return os.SameFile(info, other) }); i >= 0 {
+		isSame := func(other os.FileInfo) bool { return os.SameFile(info, other) }
+		if i := slices.IndexFunc(seen, isSame); i >= 0 {
 			return fmt.Errorf("%w: %s and %s are the same directory", shard.ErrRestore, dirs[i], dir)
 		}
 		seen = append(seen, info)
@@ -84,7 +85,8 @@ func Inspect(dir string) ([]Found, error) {
 		}
 
 		found, err := inspectStore(path)
-		unusable := store.IsDamage(err) || errors.Is(err, errNoIdentity) || path != dir && errors.Is(err, store.ErrFolder)
+		unusable := store.IsDamage(err) || errors.Is(err, errNoIdentity) ||
+			path != dir && errors.Is(err, store.ErrFolder)
 		if unusable && !store.IsDiskError(err) {
 			found = Found{Unusable: err.Error()}
 		} else if err != nil {
@@ -104,7 +106,7 @@ func Inspect(dir string) ([]Found, error) {
 	return all, nil
 }
 
-// inspectStore reads one store through a linked copy, which takes the writes of the WAL's replay.
+// inspectStore reads one store through a linked copy, so that replaying the WAL does not change the original.
 func inspectStore(path string) (Found, error) {
 	linked, err := store.LinkedCopy(path)
 	if linked != "" {
@@ -124,12 +126,14 @@ func inspectStore(path string) (Found, error) {
 	if err != nil {
 		return Found{}, err
 	}
-	if o, err = replay(o, path); err != nil {
+	o, err = replay(o, path)
+	if err != nil {
 		return Found{}, err
 	}
 
 	found := Found{Identity: o.identity, Layout: o.layout, Member: o.member}
-	if found.State, found.Term, err = readState(o); err != nil {
+	found.State, found.Term, err = readState(o)
+	if err != nil {
 		return Found{}, err
 	}
 
@@ -156,7 +160,7 @@ func inspectStore(path string) (Found, error) {
 
 // readState returns the last cluster state of a store and its Raft term, or zero values if it has none or a corrupt
 // one.
-func readState(o opened) (views.State, uint64, error) {
+func readState(o openStore) (views.State, uint64, error) {
 	if !store.HoldsRaft(o.db) {
 		return views.State{}, 0, nil
 	}
@@ -181,10 +185,10 @@ func readState(o opened) (views.State, uint64, error) {
 	return views.LastState(service)
 }
 
-// verifyReplica reads all users of a shard and checks them against the bucket counts. With an error it returns what the
-// shard's metadata says, if that could be read.
-func verifyReplica(o opened, s int, inSync bool) (shard.ColdReplica, error) {
-	if !store.HoldsShard(o.db, s) || o.bad[s] != "" {
+// verifyReplica reads all users of a shard and checks them against the bucket counts. On error it still returns the
+// shard's metadata, if that was readable.
+func verifyReplica(o openStore, s int, inSync bool) (shard.ColdReplica, error) {
+	if !store.HoldsShard(o.db, s) || o.badFiles[s] != "" {
 		return shard.ColdReplica{}, nil
 	}
 

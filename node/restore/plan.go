@@ -11,18 +11,18 @@ import (
 	"tandem/shard/views"
 )
 
-// Plan is what a recovery does.
+// Plan describes a recovery that has not been applied yet.
 type Plan struct {
 	Layout  shard.Layout
-	Stores  []Found        // by node: the store that it continues with; without a Dir if it has none
+	Stores  []Found        // by node: the chosen store; Dir is empty if the node has none
 	Unused  []Found        // the other stores, which are kept
 	Winners []shard.Winner // by shard
-	Known   []views.State  // of all stores of the cluster that have one
+	Known   []views.State  // the last cluster state of each store that has one
 	Epoch   uint64
 }
 
-// MakePlan decides how to recover a cluster from the stores of its directories, at now in ms since 1970. Error:
-// shard.ErrRestore, which names the directories that do not belong together.
+// MakePlan decides how to recover a cluster from the stores of its directories, at time now in Unix ms. It returns
+// shard.ErrRestore if the directories do not belong together.
 func MakePlan(all []Found, now int64) (Plan, error) {
 	reference, err := referenceStore(all)
 	if err != nil {
@@ -36,7 +36,7 @@ func MakePlan(all []Found, now int64) (Plan, error) {
 		}
 	}
 
-	usable, unusable, err := sortOut(all, reference, p.Known)
+	usable, unusable, err := partitionStores(all, reference, p.Known)
 	if err != nil {
 		return Plan{}, err
 	}
@@ -66,11 +66,12 @@ func MakePlan(all []Found, now int64) (Plan, error) {
 	}
 
 	p.Epoch, err = shard.RecoveryEpoch(highestNumber(usable), now)
+
 	return p, err
 }
 
-// referenceStore returns the store that says which cluster is recovered: a current one that knows its cluster, else a
-// set-aside one that does, else one that has lost its Raft state.
+// referenceStore returns the store that determines which cluster is recovered. In order of preference, that is a
+// current store with a Raft state, a set-aside store with one, or a store that has lost its Raft state.
 func referenceStore(all []Found) (Found, error) {
 	for _, wanted := range []func(Found) bool{
 		func(f Found) bool { return len(f.State.Members) > 0 && f.Name == f.Dir },
@@ -101,40 +102,41 @@ func hasHistory(f Found) bool {
 	return f.Joined
 }
 
-// sortOut separates the stores that can be used for the reference's cluster from the others. A set-aside store may be
-// of anything that once ran in its directory; a current store that does not fit is the operator's mistake.
-func sortOut(all []Found, reference Found, known []views.State) (usable, unusable []Found, err error) {
+// partitionStores separates the stores that can be used for the reference's cluster from the others. A set-aside store
+// may come from anything that once ran in its directory, so it is only skipped. A current store that does not match is
+// an error.
+func partitionStores(all []Found, reference Found, known []views.State) (usable, unusable []Found, err error) {
 	for _, f := range all {
 		if f.Unusable != "" {
 			unusable = append(unusable, f)
 			continue
 		}
 
-		// A store that has lost its Raft state can only be recognized by the others.
+		// A store that has lost its Raft state can only be recognized from the states of the others.
 		foreign := len(f.State.Members) == 0 && len(known) > 0 && hasHistory(f) && !isKnown(f.Member, known)
 
-		misfit := mismatch(f, reference)
-		if misfit == "" && foreign {
-			misfit = fmt.Sprintf("it has no Raft state, and the cluster of %s does not know it", reference.Name)
+		reason := mismatch(f, reference)
+		if reason == "" && foreign {
+			reason = fmt.Sprintf("it has no Raft state, and the cluster of %s does not know it", reference.Name)
 		}
 		for _, other := range usable {
 			if other.Dir == f.Dir && other.Node != f.Node {
-				misfit = cmp.Or(misfit, fmt.Sprintf("it is of node %s, and its directory of node %s", f.Identity.Node,
-					other.Identity.Node))
+				reason = cmp.Or(reason, fmt.Sprintf("it belongs to node %s, but its directory belongs to node %s",
+					f.Identity.Node, other.Identity.Node))
 			}
-			if other.Dir != f.Dir && other.Node == f.Node && misfit == "" {
-				return nil, nil, fmt.Errorf("%w: %s and %s are both of node %s; give one directory for each node",
+			if other.Dir != f.Dir && other.Node == f.Node && reason == "" {
+				return nil, nil, fmt.Errorf("%w: %s and %s both belong to node %s; pass one directory for each node",
 					shard.ErrRestore, other.Name, f.Name, f.Identity.Node)
 			}
 		}
 
 		switch {
-		case misfit == "":
+		case reason == "":
 			usable = append(usable, f)
 		case f.Name == f.Dir:
-			return nil, nil, fmt.Errorf("%w: %s: %s", shard.ErrRestore, f.Name, misfit)
+			return nil, nil, fmt.Errorf("%w: %s: %s", shard.ErrRestore, f.Name, reason)
 		default:
-			f.Unusable = misfit
+			f.Unusable = reason
 			unusable = append(unusable, f)
 		}
 	}
@@ -142,25 +144,24 @@ func sortOut(all []Found, reference Found, known []views.State) (usable, unusabl
 	return usable, unusable, nil
 }
 
-// mismatch says why a store is not of the reference's cluster; "" if nothing shows that.
+// mismatch explains why a store does not belong to the reference's cluster. It returns "" if there is no sign of that.
 func mismatch(f, reference Found) string {
-	mine, theirs := f.Identity, reference.Identity
 	bothKnow := len(f.State.Members) > 0 && len(reference.State.Members) > 0
 
 	switch {
-	case mine.Cluster != theirs.Cluster || f.Layout != reference.Layout:
-		return fmt.Sprintf("it is of another cluster than %s: %q with %d nodes and %d shards, not %q with %d and %d",
-			reference.Name, mine.Cluster, f.Layout.Nodes, mine.Shards, theirs.Cluster, reference.Layout.Nodes,
-			theirs.Shards)
+	case f.Identity.Cluster != reference.Identity.Cluster || f.Layout != reference.Layout:
+		return fmt.Sprintf("it belongs to a different cluster than %s: %q with %d nodes and %d shards, "+
+			"not %q with %d and %d", reference.Name, f.Identity.Cluster, f.Layout.Nodes, f.Layout.Shards,
+			reference.Identity.Cluster, reference.Layout.Nodes, reference.Layout.Shards)
 	case bothKnow && f.State.Incarnation != reference.State.Incarnation:
-		return fmt.Sprintf("it is of another cluster than %s: incarnation %s, not %s", reference.Name,
+		return fmt.Sprintf("it belongs to a different cluster than %s: incarnation %s, not %s", reference.Name,
 			uuid.UUID(f.State.Incarnation), uuid.UUID(reference.State.Incarnation))
 	}
 
 	return ""
 }
 
-// isKnown reports whether any state has, or had, a member's store.
+// isKnown reports whether any state lists a member's store, as a current or a replaced member.
 func isKnown(member uint64, known []views.State) bool {
 	for _, state := range known {
 		for _, other := range slices.Concat(state.Members, state.Replaced) {
@@ -201,8 +202,8 @@ func Incomplete(p Plan) []int {
 	return shards
 }
 
-// Regressed returns the shards whose complete winner lacks writes that the other, corrupt copy is known to have. The
-// recovered cluster drops that copy.
+// Regressed returns the shards whose complete winner is missing writes that the other, corrupt copy is known to have.
+// The recovered cluster drops that copy.
 func Regressed(p Plan) []int {
 	var shards []int
 	for s, winner := range p.Winners {

@@ -9,7 +9,7 @@ import (
 	"tandem/shard"
 )
 
-// Report prints a plan: the store of each node, and the winner of each shard. Error: of the writer.
+// Report prints a plan: the store of each node, and the winner of each shard.
 func Report(out io.Writer, p Plan) error {
 	names := nodeNames(p)
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -66,7 +66,8 @@ func Report(out io.Writer, p Plan) error {
 	for _, note := range notes {
 		fmt.Fprintln(table, note)
 	}
-	fmt.Fprintf(table, "%d users in %d complete shards of %d\n", users, len(p.Winners)-len(Incomplete(p)), len(p.Winners))
+	complete := len(p.Winners) - len(Incomplete(p))
+	fmt.Fprintf(table, "%d users in %d complete shards of %d\n", users, complete, len(p.Winners))
 
 	return table.Flush()
 }
@@ -75,12 +76,13 @@ func Report(out io.Writer, p Plan) error {
 func nodeNames(p Plan) []string {
 	var names []string
 	for _, f := range p.Stores {
-		if f.Dir != "" && names == nil {
+		if f.Dir == "" {
+			continue
+		}
+		if names == nil {
 			names = strings.Split(f.Identity.Ring, ",")
 		}
-		if f.Dir != "" {
-			names[f.Node] = f.Identity.Node
-		}
+		names[f.Node] = f.Identity.Node
 	}
 
 	return names
@@ -112,19 +114,21 @@ func shardNotes(p Plan, s, leader, other int) []string {
 
 	won := p.Stores[leader].Replicas[s]
 	lost, held := p.Stores[other].Replicas[s]
-	note := ""
-	switch source := p.Winners[s].Source; {
+	source := p.Winners[s].Source
+
+	var note string
+	switch {
 	case p.Winners[s].Node < 0: // its leader is a placeholder, which a new store replaces only with consent (rule R13)
-		note = "has no copy; with --allow-loss it begins empty after `node accept-loss` on its first node's new store"
+		note = "has no copy; with --allow-loss it starts empty after `node accept-loss` on its first node's new store"
 	case source == shard.FromNothing:
-		note = "has no copy; with --allow-loss it begins empty"
+		note = "has no copy; with --allow-loss it starts empty"
 	case source == shard.FromCorrupt:
 		note = fmt.Sprintf("has no complete copy; with --allow-loss it is not served until you run `node accept-loss "+
 			"--data %s`", p.Stores[leader].Dir)
 	case shard.ComparePositions(lost.At, won.At) > 0:
 		note = fmt.Sprintf("loses the writes up to %d-%d, which only the corrupt copy has", lost.At.Epoch, lost.At.LSN)
 	case !won.InSync && (!held || lost.Defect != "" || lost.At.LSN == 0) && won.At.LSN > 0:
-		note = "has only a copy that was not in sync, so it may lack writes from before that copy was taken"
+		note = "has only a copy that was not in sync, so it may be missing writes from before that copy was taken"
 	case held && lost.Defect == "" && lost.At == won.At && lost.Users != won.Users:
 		note = "has copies with different users at the same position; check the replicas after the start"
 	default:
