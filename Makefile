@@ -17,7 +17,7 @@ SYFT := github.com/anchore/syft/cmd/syft@v1.57.2
 PACKAGES := g++ librocksdb-dev
 SOURCES := bench gateway node shard wire
 # shard and what is below it starts no goroutine, which the house rules hold.
-RACE := ./wire/... ./node/... ./gateway
+RACE := ./wire/... ./node/... ./gateway/...
 FUZZTIME := 10s
 DATA := data
 ARGS :=

@@ -11,6 +11,10 @@ import (
 	"github.com/alecthomas/kong"
 	"github.com/google/uuid"
 
+	"tandem/gateway/auth"
+	"tandem/gateway/cli"
+	"tandem/gateway/rest"
+	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/wire/certs"
 	"tandem/wire/proc"
@@ -68,17 +72,11 @@ const (
 	maxDeadline = time.Duration(shard.RememberFor / 10 * 9) // a request id must be known for longer than it is in use
 )
 
-// maxLong returns how many bytes of lists that are not small may wait for clients: three quarters of all.
-func maxLong(c config) int { return c.UnreadMB << 20 / 4 * 3 }
-
 // errConfig is the class of settings that cannot be.
 var errConfig = proc.ErrSettings
 
-// member is a node of the ring.
-type member = proc.Member
-
 // check returns the ring and the layout that the settings name. Error: errConfig.
-func check(c config) ([]member, shard.Layout, error) {
+func check(c config) ([]proc.Member, shard.Layout, error) {
 	members, err := proc.ParseNodes(c.Nodes)
 	if err != nil {
 		return nil, shard.Layout{}, err
@@ -128,11 +126,31 @@ func check(c config) ([]member, shard.Layout, error) {
 
 // gatewayHelp says what the program is.
 const gatewayHelp = "The gateway of a Tandem cluster: serves users over REST and keeps no data. " +
-	"Gateway status, import, export and purge are commands that ask one; each has its own --help."
+	"Without a command it runs the server; the commands are clients of a running gateway."
 
 // flags is how settings are read from arguments and the environment. What is asked for goes to out, what is wrong
 // to log.
 func flags(out, log io.Writer, exit func(int)) []kong.Option {
 	return []kong.Option{kong.Name("gateway"), kong.DefaultEnvars("TANDEM"), kong.Writers(out, log), kong.Exit(exit),
-		proc.ReadFile(), kong.Vars{"version": "gateway " + proc.Build()}, kong.Description(gatewayHelp)}
+		proc.ReadFile(), kong.Vars{"version": "gateway " + proc.Build()}, kong.Description(gatewayHelp),
+		kong.Help(cli.PrintHelp)}
+}
+
+// routerConfigOf returns the router's share of the settings.
+func routerConfigOf(c config, traced bool) router.Config {
+	return router.Config{Cluster: c.Cluster, Incarnation: c.Incarnation, Listen: c.Listen, Links: c.Links,
+		Silence: c.Silence, Deadline: c.Deadline, Try: c.Try, SlowRequest: c.SlowRequest, Traced: traced}
+}
+
+// restConfigOf returns the REST service's share of the settings.
+func restConfigOf(c config) rest.Config {
+	return rest.Config{Deadline: c.Deadline, SlowRequest: c.SlowRequest, SlowKB: c.SlowKB, Lists: c.Lists,
+		UnreadMB: c.UnreadMB, ClientConnections: c.ClientConnections, ClientRate: c.ClientRate,
+		ClientBurst: c.ClientBurst, OpenMetrics: c.OpenMetrics, OpenConsole: c.OpenConsole}
+}
+
+// authConfigOf returns the settings that name the sources of tokens.
+func authConfigOf(c config) auth.Config {
+	return auth.Config{Tokens: c.Tokens, JWTKeys: c.JWTKeys, JWTAudience: c.JWTAudience, JWTIssuer: c.JWTIssuer,
+		JWTRoles: c.JWTRoles}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/gateway/rest"
 	"tandem/wire/proc"
 )
 
@@ -25,7 +26,7 @@ func current(cell chan http.Handler) http.Handler {
 // reloading is what a loop needs that takes settings while a gateway serves: two cells, of which each request is
 // served by what is in them, and the handler that the second one wraps.
 type reloading struct {
-	wiring  *wiring
+	service *rest.Service
 	output  proc.Output
 	told    *kong.Application // the settings that count
 	routes  chan http.Handler
@@ -37,26 +38,36 @@ type reloading struct {
 // wrong is refused, and changes nothing. Requests that are under way keep the settings that they began with.
 func runReload(r reloading, asked <-chan os.Signal) {
 	for range asked {
-		next := *r.wiring
-		next.Config = config{}
-		parser, err := kong.New(&next.Config, flags(io.Discard, io.Discard, func(int) {})...)
+		next := config{}
+		parser, err := kong.New(&next, flags(io.Discard, io.Discard, func(int) {})...)
 		if err == nil {
 			_, err = parser.Parse(os.Args[1:])
 		}
 		if err == nil {
-			_, _, err = check(next.Config)
+			_, _, err = check(next)
 		}
 		if err != nil {
-			r.wiring.Log.Error("the settings cannot be used; those before still count", "error", err)
+			r.service.Log.Error("the settings cannot be used; those before still count", "error", err)
 			continue
 		}
 		taken, waiting := proc.Renew(r.told, parser.Model, reloadable)
-		r.told, r.wiring = parser.Model, &next
-		proc.SetLog(r.output, next.Config.LogSettings)
+		r.told = parser.Model
+		proc.SetLog(r.output, next.LogSettings)
 		<-r.routes
-		r.routes <- routes(&next)
+		r.routes <- rest.Routes(reconfigured(*r.service, next))
 		<-r.origins
-		r.origins <- allowOrigins(next.Config.CorsOrigins, r.inner)
-		next.Log.Info("the settings were read anew", "taken", taken, "after a restart", waiting)
+		r.origins <- rest.AllowOrigins(next.CorsOrigins, r.inner)
+		r.service.Log.Info("the settings were read anew", "taken", taken, "after a restart", waiting)
 	}
+}
+
+// reconfigured returns a copy of a service with other settings. It shares all connections and limits with the original.
+func reconfigured(service rest.Service, c config) *rest.Service {
+	nodes := *service.Router
+	nodes.Config = routerConfigOf(c, service.Traces != nil)
+
+	service.Router = &nodes
+	service.Config = restConfigOf(c)
+
+	return &service
 }

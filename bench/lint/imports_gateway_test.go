@@ -1,18 +1,25 @@
 package lint
 
-// gatewayBase is what every package of the gateway may import.
+// gatewayBase is what the server's packages may import.
 var gatewayBase = []string{"wire/...", "shard", "shard/admit"}
 
 var gatewayRows = map[string]row{
-	"gateway":         {imports: with(gatewayBase, "gateway/...")},
-	"gateway/api":     {imports: gatewayBase},
-	"gateway/metrics": {imports: gatewayBase},
-	"gateway/auth":    {imports: with(gatewayBase, "gateway/api", "gateway/metrics")},
-	"gateway/front":   {imports: with(gatewayBase, "gateway/api", "gateway/metrics")},
-	"gateway/router":  {imports: with(gatewayBase, "gateway/api", "gateway/metrics")},
-	"gateway/status":  {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/router")},
-	"gateway/rest": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/auth", "gateway/front",
-		"gateway/router", "gateway/status")},
-	"gateway/cli":   {tool: true, imports: with(gatewayBase, "gateway/api", "gateway/status")},
-	"gateway/judge": {tool: true},
+	"gateway":           {imports: with(gatewayBase, "gateway/...")},
+	"gateway/api":       {imports: []string{"wire", "shard"}},
+	"gateway/metrics":   {imports: gatewayBase},
+	"gateway/audit":     {imports: gatewayBase},
+	"gateway/auth":      {imports: gatewayBase},
+	"gateway/admission": {imports: with(gatewayBase, "gateway/metrics")},
+	"gateway/front":     {imports: with(gatewayBase, "gateway/api", "gateway/metrics")},
+	"gateway/router":    {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/admission")},
+	"gateway/tracing":   {imports: with(gatewayBase, "gateway/router")},
+	"gateway/status":    {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/router")},
+	"gateway/rest": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/audit", "gateway/auth",
+		"gateway/admission", "gateway/front", "gateway/router", "gateway/tracing", "gateway/status")},
+
+	"gateway/client":  {tool: true, imports: []string{"gateway/api"}},
+	"gateway/cli":     {tool: true, imports: with(gatewayBase, "gateway/api", "gateway/client")},
+	"gateway/judge":   {tool: true},
+	"gateway/fake":    {imports: gatewayBase},
+	"gateway/apitest": {imports: []string{"gateway/judge"}},
 }

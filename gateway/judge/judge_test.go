@@ -12,7 +12,7 @@ import (
 )
 
 func TestWhatIsNotDescribedIsFound(t *testing.T) {
-	by, err := By("../page/openapi.yaml")
+	by, err := By("../rest/page/openapi.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func TestWhatIsNotDescribedIsFound(t *testing.T) {
 
 // What the description says of all resources at once is checked, too.
 func TestWhatIsNoOperationIsChecked(t *testing.T) {
-	by, err := By("../page/openapi.yaml")
+	by, err := By("../rest/page/openapi.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +72,7 @@ func TestWhatIsNoOperationIsChecked(t *testing.T) {
 }
 
 func TestABrokenDescriptionIsRefused(t *testing.T) {
-	text, err := os.ReadFile("../page/openapi.yaml")
+	text, err := os.ReadFile("../rest/page/openapi.yaml")
 	broken := filepath.Join(t.TempDir(), "openapi.yaml")
 	if err == nil {
 		err = os.WriteFile(broken, []byte(strings.Replace(string(text), "\ninfo:", "\ninformation:", 1)), 0o644)

@@ -1,0 +1,86 @@
+package admission
+
+import (
+	"net"
+	"net/http"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Peer is what admission knows of a client's connection. Times are ns on the boot-time clock.
+type Peer struct {
+	socket      syscall.RawConn
+	RespondedAt int64 // when its last response was written
+	RejectedAt  int64 // likewise, if that was a rejection; else 0
+}
+
+// peerAddr is the local address of a client's connection. It carries the connection's state, because an address is all
+// that passes through the wrappers for limits and TLS, and into net/http's requests.
+type peerAddr struct {
+	net.Addr
+	state *Peer
+}
+
+type peerConn struct {
+	*net.TCPConn
+	local peerAddr
+}
+
+func (c peerConn) LocalAddr() net.Addr { return c.local }
+
+// Listener gives each TCP connection a Peer.
+type Listener struct{ net.Listener }
+
+func (l Listener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	tcp, isTCP := conn.(*net.TCPConn)
+	if !isTCP {
+		return conn, err
+	}
+
+	socket, _ := tcp.SyscallConn() // fails for a nil connection only
+	return peerConn{tcp, peerAddr{tcp.LocalAddr(), &Peer{socket: socket}}}, nil
+}
+
+// PeerOfRequest returns the state of the connection of a request that net/http serves. It is nil for HTTP/2, whose concurrent
+// requests cannot share it.
+func PeerOfRequest(r *http.Request) *Peer {
+	if r.ProtoMajor != 1 {
+		return nil
+	}
+
+	local, _ := r.Context().Value(http.LocalAddrContextKey).(peerAddr)
+	return local.state
+}
+
+// PeerOfConn returns the state of a connection, or nil if it has none.
+func PeerOfConn(conn net.Conn) *Peer {
+	local, _ := conn.LocalAddr().(peerAddr)
+	return local.state
+}
+
+// ArrivalTime returns when a request's deadline begins: when the last of its bytes reached this machine. On a busy gateway it
+// may since have waited in the listener's backlog, the socket's buffer and the runtime's queues.
+func ArrivalTime(peer *Peer, wait IntakeWait, now int64) int64 {
+	atIntake := now - wait.Duration
+	if peer == nil {
+		return atIntake
+	}
+
+	// Asking the kernel costs a tenth of a request, so it is left out where the answer is known.
+	if answered := peer.RespondedAt; answered != 0 && (wait.whole || atIntake-answered < int64(noticeable)) {
+		return atIntake
+	}
+
+	waited := time.Duration(0)
+	_ = peer.socket.Control(func(fd uintptr) { // a closed socket has no client to be late for
+		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			waited = time.Duration(info.Last_data_recv) * time.Millisecond
+		}
+	})
+
+	// A pipelined request's time begins when the one before it is answered.
+	return max(now-int64(waited), peer.RespondedAt)
+}

@@ -1,0 +1,79 @@
+package audit
+
+import (
+	"log/slog"
+	"os"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+	"golang.org/x/time/rate"
+)
+
+// countOf reads a counter.
+func countOf(t *testing.T, c prometheus.Counter) float64 {
+	m := dto.Metric{}
+	if err := c.Write(&m); err != nil {
+		t.Fatal(err)
+	}
+	return m.GetCounter().GetValue()
+}
+
+// TestTheAuditLogHoldsNobodyUp: what does not fit is dropped and counted, and so is what cannot be written.
+func TestTheAuditLogHoldsNobodyUp(t *testing.T) {
+	a := newAuditing()
+	a.lines = make(chan Entry, 2)
+	for range 5 {
+		Record(a, Entry{})
+	}
+	if got := countOf(t, a.dropped); got != 3 {
+		t.Errorf("%v of 5 lines are dropped, where there is room for 2", got)
+	}
+	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	go runAudit(a, full, nil, slog.New(slog.DiscardHandler))
+	Flush(t.Context(), a)
+	Flush(t.Context(), a) // what failed is counted behind the first one
+	if got := countOf(t, a.dropped); got != 5 {
+		t.Errorf("%v of 5 lines are dropped, where the disk is full", got)
+	}
+}
+
+// TestLinesBehindOneThatWasCut can be read: the disk was full within it.
+func TestLinesBehindOneThatWasCut(t *testing.T) {
+	for _, c := range []struct {
+		held    string
+		written int
+		next    string
+		lost    int
+	}{{"", 0, "", 0}, {"a\nb\n", 4, "", 0}, {"a\nb\n", 2, "", 1}, {"a\nb\n", 0, "", 2}, {"a\nbc\n", 3, "\n", 1},
+		{"a\nbc\n", 4, "\n", 1}, {"\na\n", 0, "\n", 1}, {"\na\n", 1, "", 1}, {"\na\n", 3, "", 0}, {"\n", 0, "\n", 0}} {
+		if next, lost := cutLines([]byte(c.held), c.written); string(next) != c.next || lost != c.lost {
+			t.Errorf("%d of %q: %q and %d lost, expected %q and %d", c.written, c.held, next, lost, c.next, c.lost)
+		}
+	}
+}
+
+// TestStrangersDoNotFillTheAuditLog, nor push writes out of it.
+func TestStrangersDoNotFillTheAuditLog(t *testing.T) {
+	a := newAuditing()
+	for range 10 * refusedBurst {
+		RecordRejected(a, Entry{})
+	}
+	if n := len(a.lines); n < refusedBurst || n > 3*refusedBurst {
+		t.Errorf("%d lines about %d refused calls", n, 10*refusedBurst)
+	}
+	a.refused.SetLimit(rate.Inf)
+	for range 2 * auditedMost {
+		RecordRejected(a, Entry{})
+	}
+	if n := len(a.lines); n != refusedMost || countOf(t, a.dropped) != 0 {
+		t.Errorf("%d lines about refused calls wait", n)
+	}
+	Record(a, Entry{ID: "a"})
+	if len(a.lines) != refusedMost+1 {
+		t.Error("there is no room for a write")
+	}
+}

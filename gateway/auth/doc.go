@@ -1,0 +1,2 @@
+// Package auth verifies bearer tokens and JWTs, reloads their sources, and slows down repeated failures.
+package auth

@@ -1,0 +1,192 @@
+package auth
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/MicahParks/keyfunc/v3"
+	"github.com/golang-jwt/jwt/v5"
+)
+
+// signer makes a key and the JWK Set that has it.
+func signer(t testing.TB, id string) (*ecdsa.PrivateKey, string) {
+	t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	point, err := key.PublicKey.Bytes() // 4, x, y
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := base64.RawURLEncoding.EncodeToString
+	return key, fmt.Sprintf(`{"keys":[{"kty":"EC","crv":"P-256","kid":%q,"x":%q,"y":%q}]}`, id, text(point[1:33]),
+		text(point[33:]))
+}
+
+// issue signs a JWT with claims that hold, but for those that are given; nil takes one away.
+func issue(t testing.TB, key any, id string, method jwt.SigningMethod, other jwt.MapClaims) string {
+	t.Helper()
+	claims := jwt.MapClaims{"aud": "tandem", "iss": "https://login.example", "sub": "ada", "roles": []string{"write"},
+		"exp": time.Now().Add(time.Hour).Unix()}
+	for name, value := range other {
+		if claims[name] = value; value == nil {
+			delete(claims, name)
+		}
+	}
+	made := jwt.NewWithClaims(method, claims)
+	made.Header["kid"] = id
+	text, err := made.SignedString(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+// TestKeysOfAURL that is away when the gateway starts, and of one that is there.
+func TestKeysOfAURL(t *testing.T) {
+	key, set := signer(t, "k1")
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/keys" {
+			http.NotFound(w, r)
+			return
+		}
+		fmt.Fprint(w, set)
+	}))
+	defer server.Close()
+	for path, holds := range map[string]bool{"/keys": true, "/away": false} {
+		c := Config{JWTKeys: server.URL + path, JWTAudience: "tandem", JWTIssuer: "https://login.example",
+			JWTRoles: "roles"}
+		find, err := Open(c, make(chan struct{}), slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := find(issue(t, key, "k1", jwt.SigningMethodES256, nil))
+		if (err == nil) != holds || holds && got.Name != "ada" {
+			t.Errorf("%s: %+v, %v", path, got, err)
+		}
+	}
+	if _, err := Open(Config{JWTKeys: "none"}, nil, nil); !errors.Is(err, errTokens) {
+		t.Errorf("a file that is not there: %v", err)
+	}
+}
+
+// TestSetsOfKeys: a key of a kind that is not known does not take the others along, and an answer without keys is none.
+func TestSetsOfKeys(t *testing.T) {
+	key, set := signer(t, "k1")
+	one := strings.TrimSuffix(strings.TrimPrefix(set, `{"keys":[`), `]}`)
+	for text, holds := range map[string]bool{
+		set: true, `{"keys":[{"kty":"AKP","kid":"a"},` + one + `]}`: true,
+		`{"keys":[{"kty":"EC","crv":"X"},7,` + one + `]}`: true, `{"keys":[]}`: false, `{}`: false, `null`: false,
+		`{"error":"try later"}`: false, `<html>`: false, set[:len(set)-9]: false,
+		`{"keys":[{"kty":"oct","k":"AAAA","kid":"k1"}]}`:      false,
+		strings.Replace(set, `"kty"`, `"use":"enc","kty"`, 1): false,
+	} {
+		keys, err := parseKeys([]byte(text), nil)
+		if (err == nil) != holds {
+			t.Errorf("%s: %v", text, err)
+			continue
+		}
+		if err == nil {
+			_, err = jwt.Parse(issue(t, key, "k1", jwt.SigningMethodES256, nil), keys.Keyfunc)
+		}
+		if holds && err != nil {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+// TestKeysComeSafely: https does not lead on to http.
+func TestKeysComeSafely(t *testing.T) {
+	for path, ok := range map[string]bool{"https://a https://b": true, "http://a https://b": true,
+		"http://a http://b": true, "https://a http://b": false, "https://a https://b http://c": false} {
+		asked := []*http.Request{}
+		for at := range strings.FieldsSeq(path) {
+			asked = append(asked, httptest.NewRequest("GET", at, nil))
+		}
+		last := len(asked) - 1
+		if err := staySecure(asked[last], asked[:last]); (err == nil) != ok {
+			t.Errorf("%s: %v", path, err)
+		}
+	}
+}
+
+// TestANewKeyIsAskedFor when a JWT is by it, before the time for the next look has come.
+func TestANewKeyIsAskedFor(t *testing.T) {
+	key, set := signer(t, "k1")
+	keys, err := parseKeys([]byte(set), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	k := jwtKeys{make(chan keyfunc.Keyfunc, 1), make(chan struct{}, 1)}
+	k.cell <- keys
+	find := findJWT(Config{JWTAudience: "tandem", JWTIssuer: "https://login.example"}, k, slog.New(slog.DiscardHandler))
+	for _, id := range []string{"k1", "k2", "k2"} {
+		_, err = find(issue(t, key, id, jwt.SigningMethodES256, nil))
+		if isKnown := id == "k1"; (err == nil) != isKnown || len(k.unknown) == 1 == isKnown {
+			t.Errorf("%s: %v, asked %d", id, err, len(k.unknown))
+		}
+	}
+}
+
+func TestRolesOfClaims(t *testing.T) {
+	claims := map[string]any{"scope": "openid read write", "https://x.y/roles": []any{"admin", 7}, "odd": 7.0,
+		"realm_access": map[string]any{"roles": []any{"other", "read"}}}
+	for name, want := range map[string]int{"scope": 1, "https://x.y/roles": 2, "realm_access.roles": 0, "odd": -1,
+		"none":    -1,
+		"scope.x": -1, "realm_access": -1} {
+		if got := roleOf(claims, name); got != want {
+			t.Errorf("%s: role %d, expected %d", name, got, want)
+		}
+	}
+}
+
+// FuzzAuthorization: whatever the header says, only who shows a token or a JWT that was given away is let in, as who it
+// was given to.
+func FuzzAuthorization(f *testing.F) {
+	key, set := signer(f, "k1")
+	keys, err := parseKeys([]byte(set), nil)
+	if err != nil {
+		f.Fatal(err)
+	}
+	k := jwtKeys{make(chan keyfunc.Keyfunc, 1), make(chan struct{}, 1)}
+	k.cell <- keys
+	byJWT := findJWT(Config{JWTAudience: "tandem", JWTIssuer: "https://login.example", JWTRoles: "roles"}, k,
+		slog.New(slog.DiscardHandler))
+	all, err := parseTokens(hashed("secret") + " read reader\n")
+	if err != nil {
+		f.Fatal(err)
+	}
+	good := issue(f, key, "k1", jwt.SigningMethodES256, nil)
+	unsigned := issue(f, jwt.UnsafeAllowNoneSignatureType, "k1", jwt.SigningMethodNone, nil)
+	for _, text := range []string{"Bearer secret", "Basic " + base64.StdEncoding.EncodeToString([]byte("x:secret")),
+		"Bearer ", "Basic Og==", "Bearer " + good, "bearer\t" + good + ".", "Bearer " + unsigned, "Bearer e30.e30.",
+		"Bearer " + issue(f, []byte(set), "k1", jwt.SigningMethodHS256, nil), "Bearer " + good[:len(good)-9],
+		"Digest secret"} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, header string) {
+		sent, isThere, isBasic := ParseHeader(header)
+		if !isThere && isBasic {
+			t.Errorf("%q: %q", header, sent)
+		}
+		got, err := findToken(all, sent, time.Now())
+		if (err == nil) != (sent == "secret") || err == nil && got.Name != "reader" {
+			t.Errorf("%q: %+v, %v", header, got, err)
+		}
+		got, err = byJWT(sent)
+		if err == nil && (got.Name != "ada" || got.role != 1 || !strings.HasPrefix(sent, good[:len(good)-1])) {
+			t.Errorf("%q: %+v", header, got)
+		}
+	})
+}

@@ -1,0 +1,61 @@
+package auth
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// hashed is a token as its file has it.
+func hashed(token string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(token))) }
+
+func TestAFileOfTokens(t *testing.T) {
+	all, err := parseTokens("# tokens\n" + hashed("r") + " read reader\n" + hashed("w") + " write shop 2030-01-01 # until\n\n" +
+		hashed("a") + "\tadmin ada\n")
+	if err != nil || len(all) != 3 {
+		t.Fatal(all, err)
+	}
+	for text, want := range map[string]string{"Bearer r": "r", "bearer  r": "r", "Bearer": "", "Basic eDpy": "r",
+		"basic OmE6Yg==": "a:b", "Basic x": "", "Basic eA==": ""} {
+		if got, isThere, isBasic := ParseHeader(text); got != want || !isThere || isBasic != (text[1] == 'a') {
+			t.Errorf("%s: %q %t %t", text, got, isThere, isBasic)
+		}
+	}
+	if _, isThere, _ := ParseHeader("Digest r"); isThere {
+		t.Error("a token of an unknown scheme")
+	}
+	for _, text := range []string{hashed("") + " read a", hashed("a") + " read a\n" + hashed("a") + " read a",
+		"x read a", hashed("a") + " none a", hashed("a") + " read", hashed("a") +
+			" read a tomorrow", hashed("a")[:62] + " read a"} {
+		if _, err := parseTokens("\n" + text); !errors.Is(err, errTokens) ||
+			!strings.Contains(err.Error(), fmt.Sprint("line ", 2+strings.Count(text, "\n"))) {
+			t.Errorf("%.70q: %v", text, err)
+		}
+	}
+}
+
+// TestAHalfWrittenFileOfTokensDoesNotCount: a token without its date would hold, and others would not.
+func TestAHalfWrittenFileOfTokensDoesNotCount(t *testing.T) {
+	was := hashed("r") + " read reader\n"
+	known := tokensText{was, was}
+	for i, look := range []struct {
+		text string
+		want int // tokens that are taken, -1 for none, -2 for an error
+	}{
+		{was, -1}, {"", -1}, {was + hashed("x") + " read old", -1}, {was + hashed("x") + " read old 2020-01-01", -1},
+		{was + hashed("x") + " read old 2020-01-01", 2}, {was + hashed("x") + " read old 2020-01-01", -1}, {"broken", -1},
+		{"broken", -2}, {"broken", -2}, {was, -1}, {was, 1}, {"", -1}, {was, -1}, {"", -1}, {"", 0},
+	} {
+		got, all, err := -1, tokens(nil), error(nil)
+		if known, all, err = takeTokens(known, look.text); err != nil {
+			got = -2
+		} else if all != nil {
+			got = len(all)
+		}
+		if got != look.want {
+			t.Errorf("look %d finds %q: %d, expected %d", i, look.text, got, look.want)
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package cli
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"tandem/gateway/rest"
+)
+
+func TestAnExportReplacesAFileOnlyWhenItIsWhole(t *testing.T) {
+	r, file, log := newRig(t, ample, ample/2), filepath.Join(t.TempDir(), "users.csv"), bytes.Buffer{}
+	r.store.Fill(1500)
+	if err := os.WriteFile(file, []byte("yesterday"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	gateway := rest.Routes(r.service)
+	onePage := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		if q.URL.Query().Get("after") != "" {
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		gateway.ServeHTTP(w, q)
+	}))
+	defer onePage.Close()
+	code := runCommandOf("export", []string{file, "--gateway", onePage.URL}, nil, nil, &log)
+	after := regexp.MustCompile(`--after '(.+)'`).FindStringSubmatch(log.String())
+	if text, _ := os.ReadFile(file); code != ExitIncomplete || after == nil || string(text) != "yesterday" {
+		t.Fatalf("%d %s, the file has %.50q", code, &log, text)
+	}
+	part, _ := os.ReadFile(file + partSuffix)
+	goOnWith := func(text []byte) int {
+		if err := os.WriteFile(file+partSuffix, text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return runCommandOf("export", []string{file, "--gateway", r.URL, "--after", after[1]}, nil, nil, &log)
+	}
+	if goOnWith(part[:100]) != ExitIncomplete || goOnWith(bytes.ToUpper(part)) != ExitIncomplete {
+		t.Fatalf("it goes on with another part: %s", &log)
+	}
+	code = goOnWith(bytes.Repeat(part, 3)) // as if one that went on had been killed
+	if text, _ := os.ReadFile(file); code != 0 || bytes.Count(text, []byte("\n")) != 1+1500 {
+		t.Errorf("%d %s, the file has %d lines", code, &log, bytes.Count(text, []byte("\n")))
+	}
+	if info, err := os.Stat(file); err != nil || info.Mode() != 0o600 {
+		t.Errorf("the file was its owner's alone: %v, %v", info, err)
+	}
+}
+
+func TestCommandsAskAgainOnlyWhereThatMayHelp(t *testing.T) {
+	for status, want := range map[int]int{400: ExitIncomplete, 404: ExitIncomplete, 408: 0, 429: 0, 502: 0} {
+		first := make(chan struct{}, 1)
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			select {
+			case first <- struct{}{}:
+				w.WriteHeader(status)
+			default:
+				_, _ = w.Write([]byte("[]"))
+			}
+		}))
+		log := bytes.Buffer{}
+		if code := runCommandOf("export", []string{"--gateway", server.URL}, nil, &log, &log); code != want {
+			t.Errorf("after a %d: exit code %d, expected %d: %s", status, code, want, &log)
+		}
+		server.Close()
+	}
+}
+
+func TestAnExportToADescriptorAddsToItsFile(t *testing.T) {
+	r, log := newRig(t, ample, ample/2), bytes.Buffer{}
+	r.Must(201, "POST", "/api/user/", ada)
+	file, err := os.Create(filepath.Join(t.TempDir(), "users"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	fmt.Fprintln(file, "before")
+	runCommandOf("export", []string{fmt.Sprint("/dev/fd/", file.Fd()), "--gateway", r.URL}, nil, nil, &log)
+	if text, _ := os.ReadFile(file.Name()); string(text) != "before\n"+ada+"\n" {
+		t.Errorf("%s, the file has %q", &log, text)
+	}
+}

@@ -1,0 +1,154 @@
+package cli
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/google/uuid"
+
+	"tandem/gateway/api"
+	"tandem/gateway/client"
+	"tandem/shard"
+)
+
+const purgeHelp = "Removes deleted users, and earlier values of changed ones, from the files of all nodes. It waits for " +
+	"that, at least 20 s, and reports on each node. Exit code: 0 all nodes are purged, 1 some node is not, 2 all are " +
+	"but one has files that purges do not cover, 3 the gateway cannot be asked."
+
+// purgeFlags are the flags of "gateway purge".
+type purgeFlags struct {
+	client.Flags
+	Wait   time.Duration `help:"How long to wait for the nodes. They continue after that, but count as not purged." default:"1h"`
+	Output string        `help:"table for people, json for programs." default:"table" enum:"table,json" short:"o"`
+}
+
+// The exit codes of "gateway purge", beside 0 and ExitUnreachable.
+const (
+	exitNotPurged  = 1
+	exitNotCovered = 2
+)
+
+const (
+	purgePollEvery  = time.Second
+	purgeRequestFor = 10 * time.Second
+	purgeRetries    = 10 // requests in a row that may fail once the purge has started
+)
+
+// Help returns the details that kong prints for the command.
+func (purgeFlags) Help() string { return purgeHelp }
+
+// runPurge runs "gateway purge" and returns the exit code.
+func runPurge(flags purgeFlags, out, log io.Writer) int {
+	gateway, err := client.New(flags.Flags, purgeRequestFor)
+	if err != nil {
+		fmt.Fprintln(log, "gateway:", err)
+		return ExitUnreachable
+	}
+
+	result, err := awaitPurge(gateway, flags, log)
+	if err != nil {
+		fmt.Fprintf(log, "gateway: cannot purge through %s: %v\n", flags.Gateway, err)
+		return ExitUnreachable
+	}
+
+	if flags.Output == "json" {
+		_ = json.NewEncoder(out).Encode(result) // the exit code still tells the outcome
+	} else {
+		printPurge(out, result)
+	}
+
+	return purgeExitCode(result)
+}
+
+// awaitPurge starts a purge and polls it until no node is working on it, or the time is up.
+func awaitPurge(gateway client.Client, flags purgeFlags, log io.Writer) (api.ClusterPurge, error) {
+	id := uuid.NewString()
+	deadline := time.Now().Add(flags.Wait)
+	known, failures := api.ClusterPurge{}, 0
+
+	for ; ; time.Sleep(purgePollEvery) {
+		latest, err := client.Purge(gateway, id)
+		if err != nil {
+			failures++
+			if known.Nodes == nil || errors.Is(err, client.ErrPermanent) || failures > purgeRetries {
+				return known, err
+			}
+			continue
+		}
+
+		failures = 0
+		known = mergePurge(known, latest, log)
+
+		isRunning := func(n api.NodePurge) bool { return n.State == shard.PurgeRunning }
+		if !slices.ContainsFunc(known.Nodes, isRunning) || !time.Now().Before(deadline) {
+			return known, nil
+		}
+	}
+}
+
+// mergePurge returns the latest reports, and logs the steps that are new. A node that was purged stays so, even if it
+// has stopped or forgotten the id since.
+func mergePurge(known, latest api.ClusterPurge, log io.Writer) api.ClusterPurge {
+	for i, now := range latest.Nodes {
+		before := api.NodePurge{}
+		if at := slices.IndexFunc(known.Nodes, func(n api.NodePurge) bool { return n.Name == now.Name }); at >= 0 {
+			before = known.Nodes[at]
+		}
+
+		switch {
+		case before.State == shard.PurgeDone:
+			latest.Nodes[i] = before
+		case now.State == shard.PurgeRunning && now.Detail != before.Detail:
+			fmt.Fprintf(log, "%s: %s\n", now.Name, now.Detail)
+		}
+	}
+
+	return latest
+}
+
+// printPurge writes the outcome for people.
+func printPurge(out io.Writer, result api.ClusterPurge) {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "NODE\tSTATE\tDETAIL")
+
+	purged := 0
+	for _, n := range result.Nodes {
+		if n.State == shard.PurgeDone {
+			purged++
+		}
+
+		details := []string{}
+		if n.Detail != "" {
+			details = append(details, n.Detail)
+		}
+		if len(n.NotCovered) > 0 {
+			details = append(details, "not covered, remove by hand: "+strings.Join(n.NotCovered, ", "))
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\n", n.Name, n.State, strings.Join(details, "; "))
+	}
+	_ = table.Flush() // the exit code still tells the outcome
+
+	fmt.Fprintf(out, "\n%d of %d nodes purged\n", purged, len(result.Nodes))
+}
+
+// purgeExitCode returns the exit code for an outcome.
+func purgeExitCode(result api.ClusterPurge) int {
+	code := 0
+
+	for _, n := range result.Nodes {
+		if n.State != shard.PurgeDone {
+			return exitNotPurged
+		}
+		if len(n.NotCovered) > 0 {
+			code = exitNotCovered
+		}
+	}
+
+	return code
+}

@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"io"
+	"log/slog"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"tandem/gateway/admission"
+	"tandem/gateway/apitest"
+	"tandem/gateway/fake"
+	"tandem/gateway/front"
+	"tandem/gateway/metrics"
+	"tandem/gateway/rest"
+	"tandem/gateway/router"
+	"tandem/wire/certs"
+)
+
+// rig is a gateway before fake nodes.
+type rig struct {
+	apitest.Client
+	service *rest.Service
+	store   *fake.Store
+}
+
+// newRig starts three fake nodes and a gateway that is connected to all of them.
+func newRig(t *testing.T, deadline, try time.Duration) *rig {
+	t.Helper()
+	store, fakes, members := fake.StartCluster(t)
+
+	log, m := slog.New(slog.DiscardHandler), metrics.New()
+	gate := admission.NewGate(admission.Config{Nodes: len(members), MaxConnections: 100, Deadline: deadline}, m)
+	nodes := router.Start(router.Config{Listen: "test", Cluster: "tandem", Links: 2, Deadline: deadline, Try: try,
+		Silence: ample, SlowRequest: time.Hour}, members, store.Layout, certs.Source{}, gate, m, log)
+	service := rest.Start(rest.Service{
+		Config: rest.Config{Deadline: deadline, SlowRequest: time.Hour, Lists: 32, UnreadMB: 64, SlowKB: 1024},
+		Router: nodes, Gate: gate, Metrics: m, Log: log})
+
+	handler, stopping := rest.Routes(service), make(chan struct{})
+	server := httptest.NewUnstartedServer(front.Linger(handler))
+	server.Listener = frontUnlessByLibrary(t, handler, server.Listener, stopping)
+	server.Start()
+	t.Cleanup(func() {
+		close(stopping)
+		server.Close()
+		for _, n := range fakes {
+			n.Stop()
+		}
+		parkLinks(nodes)
+	})
+
+	for i := range fakes {
+		awaitLinks(t, nodes, i, true)
+	}
+
+	return &rig{apitest.Client{T: t, URL: server.URL}, service, store}
+}
+
+// runCommandOf runs the subcommand with a name.
+func runCommandOf(name string, args []string, in io.Reader, out, log io.Writer) int {
+	return Run(append([]string{name}, args...), in, out, log)
+}

@@ -1,0 +1,119 @@
+package front
+
+import (
+	"context"
+	"crypto/tls"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"syscall"
+	"time"
+
+	"tandem/gateway/metrics"
+)
+
+// ShutdownTimeout limits the wait for requests in flight after the drain period. It lets an upload that began last use all of
+// its time to arrive.
+const ShutdownTimeout = readFor + 2*time.Second
+
+// Server is what a planned stop has to end.
+type Server struct {
+	listener  net.Listener
+	server    *http.Server
+	Stopping  chan struct{}   // closing it makes the front end its idle connections
+	Served    chan error      // the result of server.Serve, which returns after the front's last connection
+	openAsked chan chan<- int // asks for the number of HTTP/1 connections that server has open
+}
+
+// Serve serves a listener: plain requests by the front with the handler plain, all others by net/http.
+func Serve(listener net.Listener, plain, other http.Handler, draining <-chan struct{}, m metrics.Metrics,
+	log *slog.Logger) Server {
+	s := Server{listener: listener, server: NewHTTPServer(closeWhenDraining(draining, other), log),
+		Stopping: make(chan struct{}), Served: make(chan error, 1), openAsked: make(chan chan<- int)}
+
+	changes := make(chan int)
+	go countOpen(changes, s.openAsked)
+	s.server.ConnState = func(conn net.Conn, state http.ConnState) {
+		if _, isHTTP2 := conn.(*tls.Conn); isHTTP2 {
+			return
+		}
+
+		switch state {
+		case http.StateNew:
+			changes <- 1
+		case http.StateClosed, http.StateHijacked:
+			changes <- -1
+		}
+	}
+
+	rest, _ := New(closeWhenDraining(draining, plain), listener, log, s.Stopping)
+	go func() { s.Served <- s.server.Serve(WithProblemResponses(rest, m)) }()
+
+	return s
+}
+
+// countOpen is the loop that adds up changes to the number of open connections.
+func countOpen(changes <-chan int, asked <-chan chan<- int) {
+	for open := 0; ; {
+		select {
+		case change := <-changes:
+			open += change
+		case reply := <-asked:
+			reply <- open
+		}
+	}
+}
+
+// closeWhenDraining ends each connection after its next response once the gateway drains. That is the only safe way to
+// end a connection: closing an idle one can cross a request, which its sender cannot know to have been ignored.
+func closeWhenDraining(draining <-chan struct{}, handler http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if signaled(draining) {
+			MarkLast(w.Header())
+		}
+
+		handler.ServeHTTP(w, r)
+	})
+}
+
+// Shutdown stops accepting connections and waits until every request that has begun is answered. It reports whether that
+// happened within ShutdownTimeout.
+func Shutdown(s Server) bool {
+	late, cancel := context.WithTimeout(context.Background(), ShutdownTimeout)
+	defer cancel()
+
+	_ = s.listener.Close()
+	close(s.Stopping)
+
+	select {
+	case <-s.Served:
+	case <-late.Done():
+		return false
+	}
+
+	// Shutdown drops a request whose head net/http has not read yet, so it is left to end only HTTP/2 connections.
+	for open := make(chan int, 1); late.Err() == nil; time.Sleep(5 * time.Millisecond) {
+		s.server.SetKeepAlivesEnabled(false) // also closes the connections that have become idle
+		s.openAsked <- open
+		if <-open == 0 {
+			return s.server.Shutdown(late) == nil
+		}
+	}
+
+	return false
+}
+
+// Drain fails readiness and keeps serving for --drain, so that load balancers can move away. Ctrl-C skips the wait, and
+// a second signal ends it.
+func Drain(draining chan<- struct{}, period time.Duration, first os.Signal, signals <-chan os.Signal) {
+	close(draining)
+	if first != syscall.SIGTERM {
+		return
+	}
+
+	select {
+	case <-time.After(period):
+	case <-signals:
+	}
+}

@@ -1,0 +1,289 @@
+package rest
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/gateway/admission"
+	"tandem/gateway/fake"
+	"tandem/gateway/router"
+	"tandem/shard"
+	"tandem/shard/admit"
+	"tandem/wire"
+	"tandem/wire/proc"
+)
+
+const smallUser = `{"name":"a","email":"a","group":1}`
+
+var largeBody = `{"name":"` + strings.Repeat("a", 15<<10) + `","email":"a","group":1}`
+
+// occupy starts work of a class until its lanes at some nodes, or else at all, take no more. free finishes that work.
+func (r *rig) occupy(class admit.Class, nodes ...int) (free func()) {
+	if nodes == nil {
+		nodes = []int{0, 1, 2}
+	}
+
+	cost := 1
+	if class == admit.Large {
+		cost = admission.LargeUserBytes
+	}
+
+	var passes []admission.Pass
+	gate := <-r.service.Gate.State
+	for _, node := range nodes {
+		for verdict := admit.Start; verdict == admit.Start; {
+			now := proc.Clock()
+			t := admit.Ticket{Class: class, Node: node, Cost: cost, Deadline: now + gate.Limits.Deadline}
+			if gate, verdict, _ = admit.Arrive(gate, t, now); verdict == admit.Start {
+				passes = append(passes, admission.Pass{Ticket: t, Started: now})
+			}
+		}
+	}
+	r.service.Gate.State <- gate
+
+	return func() {
+		for i := range passes {
+			admission.Leave(r.service.Gate, &passes[i])
+		}
+	}
+}
+
+// limitTo sets --max-requests.
+func (r *rig) limitTo(requests int) {
+	gate := <-r.service.Gate.State
+	gate.Limits.InFlight = requests
+	r.service.Gate.State <- gate
+}
+
+func (r *rig) awaitGate(what string, holds func(admit.Gate) bool) {
+	r.T.Helper()
+	for began := time.Now(); !holds(admission.Snapshot(r.service.Gate)); time.Sleep(time.Millisecond) {
+		if time.Since(began) > fake.Patience {
+			r.T.Fatalf("waited in vain until %s", what)
+		}
+	}
+}
+
+// post creates a user in the background, and sends the status.
+func (r *rig) post(ctx context.Context, body io.Reader) <-chan int {
+	status := make(chan int, 1)
+	go func() {
+		recorder := httptest.NewRecorder()
+		Routes(r.service).ServeHTTP(recorder, httptest.NewRequestWithContext(ctx, "POST", "/api/user", body))
+		status <- recorder.Code
+	}()
+
+	return status
+}
+
+func (r *rig) mustShow(metrics ...string) {
+	r.T.Helper()
+	text := r.Must(200, "GET", "/metrics", "").Body
+	for _, line := range metrics {
+		if !strings.Contains(text, line+"\n") {
+			r.T.Errorf("the metrics lack %s", line)
+		}
+	}
+}
+
+// idAt returns the id of a user that a node leads.
+func (r *rig) idAt(node int) string {
+	for i := 0; ; i++ {
+		id := fmt.Sprint("u", i)
+		if s, _ := shard.ShardOf(r.service.Router.Layout, id); router.CurrentViews(r.service.Router.Views).Views[s].Leader == node {
+			return id
+		}
+	}
+}
+
+func TestARequestBeyondTheLimitWaitsForItsTurn(t *testing.T) {
+	r := newRig(t, ample, ample)
+	r.limitTo(1)
+	free := r.occupy(admit.Read)
+
+	status := r.post(t.Context(), strings.NewReader(smallUser))
+	r.awaitGate("the write waits", func(g admit.Gate) bool { return g.Queued[admit.Write] == 1 })
+	r.Must(200, "GET", "/readyz", "")
+	r.mustShow(`tandem_admission_queued{class="write"} 1`, "tandem_admission_in_flight 1")
+
+	free()
+	if got := <-status; got != 201 {
+		t.Errorf("status %d", got)
+	}
+	r.mustShow(`tandem_admission_wait_seconds_count{class="write"} 1`, "tandem_admission_in_flight 0")
+}
+
+func TestARequestWhoseTurnDoesNotComeIsNotStarted(t *testing.T) {
+	r := newRig(t, 40*time.Millisecond, ample)
+	r.limitTo(1)
+	r.occupy(admit.Read)
+
+	requests := [][3]string{{"GET", "/count"}, {"GET", ""}, {"GET", "?id=a"}, {"GET", "/a"}, {"DELETE", "/a"},
+		{"POST", "", smallUser}, {"PUT", "", ada}}
+	for _, q := range requests {
+		got := r.Must(503, q[0], "/api/user"+q[1], q[2])
+		if !strings.Contains(got.Body, "nothing was done") || got.Header.Get("Retry-After") == "" {
+			t.Errorf("%v: %+v", q, got)
+		}
+	}
+
+	r.mustShow(fmt.Sprint(`tandem_limited_total{limit="active"} `, len(requests)))
+	for _, n := range r.nodes {
+		if saw := n.Requests(); len(saw) > 0 {
+			t.Errorf("%s was asked %+v", n.Name, saw)
+		}
+	}
+}
+
+func TestStuckNodesLeaveRoomForTheOthers(t *testing.T) {
+	r := newRig(t, ample, ample)
+	for _, class := range []admit.Class{admit.Read, admit.Write, admit.Large, admit.Lines} {
+		r.occupy(class, 0, 1)
+	}
+
+	user := fmt.Sprintf(`{"id":%q,%s`, r.idAt(2), largeBody[1:])
+	r.Must(201, "POST", "/api/user", user)
+	r.Must(200, "GET", "/api/user/"+r.idAt(2), "")
+	r.Must(204, "DELETE", "/api/user/"+r.idAt(2), "")
+	if got := r.batch(`{"op":"create","user":` + user + `}`); got[0].Status != 201 {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestSlowUploadsTakeNoSlot(t *testing.T) {
+	r := newRig(t, ample, ample)
+	r.limitTo(1)
+
+	body, client := io.Pipe()
+	status := r.post(t.Context(), body)
+	if _, err := io.WriteString(client, smallUser[:10]); err != nil { // it is read once the handler is there
+		t.Fatal(err)
+	}
+	r.Must(200, "GET", "/api/user/count", "")
+
+	_, _ = io.WriteString(client, smallUser[10:])
+	client.Close()
+	if got := <-status; got != 201 {
+		t.Errorf("status %d", got)
+	}
+}
+
+func TestSmallUsersPassLargeOnes(t *testing.T) {
+	r := newRig(t, ample, ample)
+	free := r.occupy(admit.Large)
+
+	status := r.post(t.Context(), strings.NewReader(largeBody))
+	r.awaitGate("the large user waits", func(g admit.Gate) bool { return g.Queued[admit.Large] == 1 })
+	r.Must(201, "POST", "/api/user", smallUser)
+
+	free()
+	if got := <-status; got != 201 {
+		t.Errorf("status %d", got)
+	}
+}
+
+func TestAClientThatIsGoneLeavesTheQueue(t *testing.T) {
+	r := newRig(t, time.Hour, ample)
+	r.occupy(admit.Large)
+
+	client, disconnect := context.WithCancel(t.Context())
+	status := r.post(client, strings.NewReader(largeBody))
+	r.awaitGate("the large user waits", func(g admit.Gate) bool { return g.Queued[admit.Large] == 1 })
+
+	disconnect()
+	if got := <-status; got != 503 {
+		t.Errorf("status %d", got)
+	}
+	r.mustShow(`tandem_limited_total{limit="large"} 1`, `tandem_admission_queued{class="large"} 0`,
+		`tandem_admission_rejected_total{class="large",reason="expired"} 1`)
+}
+
+// A retry right after a rejection is held until the overload is over, or the gateway stops.
+func TestAnImmediateRetryIsHeld(t *testing.T) {
+	for _, stops := range []bool{false, true} {
+		const deadline = time.Second
+		r := newRig(t, deadline, ample)
+		if stops {
+			close(r.service.Draining)
+		}
+
+		overdue := admitted(func(w *Service, c *call) response {
+			c.began = proc.Clock() - int64(deadline)
+			c.peer.RejectedAt = min(c.peer.RejectedAt, c.began) // as if it had come just after that
+			return getUser(w, c)
+		})
+		request := httptest.NewRequest("GET", "/api/user/a", nil)
+		peer := &admission.Peer{}
+
+		for _, want := range []admit.Verdict{admit.Late, admit.Hold} {
+			c := &call{http: request, id: "a", workspace: &workspace{peer: peer}}
+			began := time.Now()
+			if a := overdue(r.service, c); a.status != 503 || c.pass.Verdict != want {
+				t.Errorf("status %d, verdict %d, expected %d", a.status, c.pass.Verdict, want)
+			}
+			if want == admit.Hold && !stops && time.Since(began) < time.Duration(admit.HoldStep(0)) {
+				t.Error("it was not held")
+			}
+		}
+		r.mustShow("tandem_admission_held 0", `tandem_admission_rejected_total{class="read",reason="held"} 1`)
+	}
+}
+
+// A request that has used up its deadline before the gateway accepted its connection is not started.
+func TestTimeInTheSocketCounts(t *testing.T) {
+	const deadline = 50 * time.Millisecond
+	r := newRig(t, deadline, ample)
+	server := httptest.NewUnstartedServer(Routes(r.service))
+
+	conn, err := net.Dial("tcp", server.Listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	_, _ = io.WriteString(conn, "DELETE /api/user/a HTTP/1.1\r\nHost: x\r\n\r\n")
+	time.Sleep(2 * deadline)
+
+	stopping := make(chan struct{})
+	server.Listener = frontUnlessByLibrary(t, server.Config.Handler, admission.Listener{Listener: server.Listener}, stopping)
+	server.Start()
+	defer server.Close()
+	defer close(stopping)
+
+	got, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil || got.StatusCode != 503 {
+		t.Fatal(got, err)
+	}
+	r.mustShow(`tandem_admission_rejected_total{class="write",reason="late"} 1`)
+}
+
+// Without budget a slow write is not sent again, but one whose connection breaks is.
+func TestTheRetryBudgetSparesFailover(t *testing.T) {
+	r := newSilenceRig(t, ample, time.Millisecond, ample)
+	for admission.AllowRetry(r.service.Gate) {
+	}
+
+	arrived := make(chan struct{}, 4)
+	r.nodes[0].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+		arrived <- struct{}{}
+		return fake.Silent, nil
+	})
+	status := r.post(t.Context(), strings.NewReader(fmt.Sprintf(`{"id":%q,%s`, r.idAt(0), smallUser[1:])))
+
+	<-arrived
+	time.Sleep(50 * time.Millisecond)
+	r.mustShow(`tandem_retries_total{reason="silence"} 0`)
+
+	r.store.SetViews(fake.Without(0)) // of which the gateway is not told
+	r.nodes[0].Stop()
+	if got := <-status; got != 201 {
+		t.Errorf("status %d", got)
+	}
+}

@@ -1,0 +1,316 @@
+package rest
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"tandem/gateway/auth"
+	"tandem/gateway/cli"
+	"tandem/gateway/fake"
+	"tandem/gateway/metrics"
+)
+
+// TestJWTs: each thing that can be wrong has its own reason in the log, and 401 for the caller.
+func TestJWTs(t *testing.T) {
+	key, set := signer(t, "k1")
+	stranger, _ := signer(t, "k1")
+	file, log := filepath.Join(t.TempDir(), "jwks"), bytes.Buffer{}
+	if err := os.WriteFile(file, []byte(set), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	sources := auth.Config{JWTKeys: file, JWTAudience: "tandem", JWTIssuer: "https://login.example", JWTRoles: "roles"}
+	w := &Service{HasKeys: make(chan struct{}), Metrics: metrics.New(), Log: slog.New(slog.NewTextHandler(&log, nil))}
+	handler := guarded(t, w, sources, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(299) }))
+	hour, es := time.Hour, jwt.SigningMethodES256
+	for i, c := range []struct {
+		sent   string
+		want   int
+		reason string
+	}{
+		{issue(t, key, "k1", es, nil), 299, ""},
+		{issue(t, key, "k1", es, jwt.MapClaims{"roles": "read"}), 403, ""},
+		{issue(t, key, "k1", es, jwt.MapClaims{"roles": nil}), 403, ""},
+		{issue(t, key, "k1", es, jwt.MapClaims{"exp": time.Now().Add(-hour).Unix()}), 401, "expired"},
+		{issue(t, key, "k1", es, jwt.MapClaims{"exp": nil}), 401, "a claim is missing"},
+		{issue(t, key, "k1", es, jwt.MapClaims{"nbf": time.Now().Add(hour).Unix()}), 401, "not valid yet"},
+		{issue(t, key, "k1", es, jwt.MapClaims{"aud": "shop"}), 401, "wrong audience"},
+		{issue(t, key, "k1", es, jwt.MapClaims{"iss": "https://elsewhere"}), 401, "wrong issuer"},
+		{issue(t, key, "k2", es, nil), 401, "unknown key"},
+		{issue(t, stranger, "k1", es, nil), 401, "wrong signature"},
+		{issue(t, []byte(set), "k1", jwt.SigningMethodHS256, nil), 401, "wrong signature"},
+		{issue(t, jwt.UnsafeAllowNoneSignatureType, "k1", jwt.SigningMethodNone, nil), 401, "wrong signature"},
+		{"a.b.c", 401, "malformed"},
+	} {
+		log.Reset()
+		request, answer := httptest.NewRequest("POST", "/api/user", nil), httptest.NewRecorder()
+		request.RemoteAddr = fmt.Sprintf("10.0.0.%d:1", i) // or they would be slowed down
+		request.Header.Set("Authorization", "Bearer "+c.sent)
+		handler.ServeHTTP(answer, request)
+		isNamed := c.reason == "" && log.Len() == 0 || c.reason != "" && strings.Contains(log.String(), "reason=") &&
+			strings.Contains(log.String(), c.reason) && strings.Contains(answer.Body.String(), c.reason)
+		if answer.Code != c.want || !isNamed || strings.Contains(log.String(), c.sent) {
+			t.Errorf("%d: %d %s, expected %d for %q; the log has %s", i, answer.Code, answer.Body, c.want, c.reason,
+				&log)
+		}
+	}
+}
+
+// TestNotReadyWithoutKeys: such a gateway would answer every JWT with 401.
+func TestNotReadyWithoutKeys(t *testing.T) {
+	_, set := signer(t, "k1")
+	available := atomic.Bool{}
+	login := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !available.Load() {
+			http.NotFound(w, r)
+			return
+		}
+		fmt.Fprint(w, set)
+	}))
+	defer login.Close()
+
+	r := newRig(t, ample, ample/2)
+	w := *r.service
+	w.HasKeys = make(chan struct{})
+	if _, err := auth.Open(auth.Config{JWTKeys: login.URL}, w.HasKeys, w.Log); err != nil {
+		t.Fatal(err)
+	}
+	r.URL, r.Handler = "", Routes(&w)
+
+	for _, path := range []string{"/readyz", "/healthz"} {
+		if got := r.Do("GET", path, ""); got.Status != 503 || !strings.Contains(got.Body, `{"name":"keys","ok":false`) {
+			t.Error(path, got)
+		}
+	}
+
+	available.Store(true)
+	select {
+	case <-w.HasKeys:
+	case <-time.After(fake.Patience):
+		t.Fatal("the keys were not read again")
+	}
+	r.Must(200, "GET", "/readyz", "")
+}
+
+// guarded is a handler for who has a token, as c names them.
+func guarded(t *testing.T, w *Service, c auth.Config, handler http.Handler) http.Handler {
+	t.Helper()
+	find, err := auth.Open(c, w.HasKeys, w.Log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return Authorize(w, find, handler)
+}
+
+// leastRoles are what the routes of the description need, and the console, as SECURITY.md has it: "" for no token.
+var leastRoles = map[string]string{
+	"GET /livez": "", "GET /readyz": "", "GET /healthz": "", "GET /docs": "", "GET /docs/{file}": "",
+	"GET /openapi.yaml": "", "GET /openapi.json": "", "OPTIONS /api/user": "",
+	"GET /metrics": "read", "GET /status": "read", "GET /api/user": "read", "GET /api/user/count": "read",
+	"GET /api/user/{id}": "read", "GET /": "read", "GET /console.js": "read", "GET /status/events": "read",
+	"HEAD /api/user/{id}": "read", "GET /console.css": "read", "GET /icon.svg": "read",
+	"POST /api/user": "write", "PUT /api/user": "write", "POST /api/user/batch": "write", "PATCH /api/user/{id}": "write",
+	"DELETE /api/user/{id}": "write",
+	"PUT /purge/{id}":       "admin",
+	"GET /anything":         "admin", "POST /": "admin", "DELETE /status": "admin", "POST /metrics": "admin",
+}
+
+// opened are the settings that show some of them to everybody.
+var opened = map[string]Config{"GET /metrics": {OpenMetrics: true}, "GET /status": {OpenConsole: true},
+	"GET /status/events": {OpenConsole: true}, "GET /": {OpenConsole: true}, "GET /console.js": {OpenConsole: true},
+	"GET /console.css": {OpenConsole: true}, "GET /icon.svg": {OpenConsole: true}}
+
+// TestWhatSettingsOpen to everybody is what SECURITY.md says, and nothing else.
+func TestWhatSettingsOpen(t *testing.T) {
+	for route, least := range leastRoles {
+		method, path, _ := strings.Cut(route, " ")
+		for _, c := range []Config{{OpenMetrics: true}, {OpenConsole: true}} {
+			want := slices.Index(auth.Roles, least)
+			if setting, there := opened[route]; there && setting.OpenMetrics == c.OpenMetrics {
+				want = -1
+			}
+			if got := neededRole(c, method, path); got != want {
+				t.Errorf("%s with metrics open %t, console open %t: role %d, expected %d", route, c.OpenMetrics,
+					c.OpenConsole, got, want)
+			}
+		}
+	}
+}
+
+// TestWhoMayCallWhat is the table of SECURITY.md: each route with each token.
+func TestWhoMayCallWhat(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "tokens")
+	text := hashed("r") + " read reader\n" + hashed("w") + " write shop 9999-12-31\n" + hashed("a") + " admin ada\n" +
+		hashed("old") + " admin bob 2020-01-01\n"
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	w := &Service{Metrics: metrics.New(), Log: slog.New(slog.DiscardHandler)}
+	handler := guarded(t, w, auth.Config{Tokens: file}, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(299) }))
+	for path, methods := range readDescription(t).Paths {
+		for method, operation := range methods {
+			route := strings.ToUpper(method) + " " + path
+			least, there := leastRoles[route]
+			_, has401 := operation.Responses["401"]
+			_, has403 := operation.Responses["403"]
+			if !there || has401 != (least != "") || has403 != (least == "write" || least == "admin") {
+				t.Errorf("%s needs %q, and is described with 401 %t, with 403 %t", route, least, has401, has403)
+			}
+		}
+	}
+	asked := 0
+	for route, least := range leastRoles {
+		method, path, _ := strings.Cut(route, " ")
+		for token, has := range map[string]int{"": -1, "wrong": -1, "old": -1, "r": 0, "w": 1, "a": 2} {
+			for _, scheme := range []string{"Bearer", "Basic"} {
+				request, answer := httptest.NewRequest(method, path, nil), httptest.NewRecorder()
+				asked++ // each from another address, or they would be slowed down
+				request.RemoteAddr = fmt.Sprintf("10.0.%d.%d:1", asked>>8, asked&255)
+				if request.SetBasicAuth("anyone", token); scheme == "Bearer" {
+					request.Header.Set("Authorization", "Bearer "+token)
+				}
+				if token == "" {
+					request.Header.Del("Authorization")
+				}
+				want, needs := 299, slices.Index(auth.Roles, least)
+				if needs >= 0 && has < 0 {
+					want = 401
+				} else if has < needs {
+					want = 403
+				}
+				handler.ServeHTTP(answer, request)
+				challenges := fmt.Sprint(answer.Header()["Www-Authenticate"])
+				if answer.Code != want || strings.Contains(challenges, "Basic realm=") != (want == 401) ||
+					strings.Contains(challenges, "Bearer realm=") != (want != 299) {
+					t.Errorf("%s with %s %q: %d %s, expected %d", route, scheme, token, answer.Code, challenges, want)
+				}
+			}
+		}
+	}
+}
+
+// TestOtherPagesDoNotWrite with the token that a browser knows; those of the gateway do, and programs.
+func TestOtherPagesDoNotWrite(t *testing.T) {
+	r, trust, _ := securedRig(t)
+	transport := &http.Transport{TLSClientConfig: trust}
+	defer transport.CloseIdleConnections()
+	for i, c := range []struct {
+		method, scheme, header, value string
+		want                          int
+	}{
+		{"POST", "Basic", "Sec-Fetch-Site", "cross-site", 403}, {"POST", "Basic", "Sec-Fetch-Site", "same-site", 403},
+		{"POST", "Basic", "Sec-Fetch-Site", "same-origin", 201}, {"POST", "Basic", "Origin", "https://elsewhere", 403},
+		{"POST", "Basic", "Origin", "null", 403}, {"POST", "Basic", "Origin", "https://" + r.listen, 201},
+		{"POST", "Basic", "X-None", "", 201}, {"POST", "Bearer", "Sec-Fetch-Site", "cross-site", 201},
+		{"GET", "Basic", "Sec-Fetch-Site", "cross-site", 200},
+	} {
+		body := fmt.Sprintf(`{"id":"u%d","name":"n","email":"e","group":1}`, i)
+		request, err := http.NewRequest(c.method, "https://"+r.listen+"/api/user", strings.NewReader(body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if request.SetBasicAuth("", "w"); c.scheme == "Bearer" {
+			request.Header.Set("Authorization", "Bearer w")
+		}
+		request.Header.Set(c.header, c.value)
+		answer, err := transport.RoundTrip(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer.Body.Close()
+		if answer.StatusCode != c.want {
+			t.Errorf("%+v: %d", c, answer.StatusCode)
+		}
+	}
+}
+
+// TestCommandsShowAToken, and end at once without one that allows what they do.
+func TestCommandsShowAToken(t *testing.T) {
+	r, _, dir := securedRig(t)
+	users, token := filepath.Join(dir, "users.ndjson"), filepath.Join(dir, "token")
+	if err := errors.Join(os.WriteFile(users, []byte(ada), 0o600), os.WriteFile(token, []byte("w\n"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	access := []string{"--gateway", "https://" + r.listen, "--ca", filepath.Join(dir, "ca")}
+	plain := "http://" + r.listen
+	t.Setenv("TANDEM_TOKEN", "")
+	for _, c := range []struct {
+		name  string
+		args  []string
+		token string // in the environment
+		want  int
+		says  string
+	}{
+		{"import", []string{users}, "", cli.ExitIncomplete, "401"},
+		{"import", []string{users}, "r", cli.ExitIncomplete, "403"},
+		{"import", []string{users, "--token-file", token}, "", 0, ""},
+		{"export", nil, "", cli.ExitIncomplete, "401"},
+		{"export", []string{"--token", "r"}, "", 0, "13AE742"},
+		{"status", []string{"-o", "json"}, "", cli.ExitUnreachable, "401"},
+		{"status", []string{"-o", "json", "--token-file", filepath.Join(dir, "none")}, "r", cli.ExitUnreachable, "no such file"},
+		{"status", []string{"-o", "json", "--gateway", plain}, "r", cli.ExitUnreachable, "HTTPS"},
+		{"export", []string{"--gateway", plain}, "r", cli.ExitIncomplete, "HTTPS"},
+		{"import", []string{users, "--gateway", plain}, "w", cli.ExitIncomplete, "HTTPS"},
+	} {
+		t.Setenv("TANDEM_TOKEN", c.token)
+		out := bytes.Buffer{}
+		got := runCommandOf(c.name, append(slices.Clone(access), c.args...), nil, &out, &out) // the last --gateway counts
+		if got != c.want || !strings.Contains(out.String(), c.says) {
+			t.Errorf("%v with %q: %d, expected %d and %q: %s", c.args, c.token, got, c.want, c.says, out.String())
+		}
+	}
+	t.Setenv("TANDEM_TOKEN", "r")
+	out := bytes.Buffer{}
+	if got := runCommandOf("status", append(access, "-o", "json"), nil, &out, &out); got == cli.ExitUnreachable {
+		t.Errorf("status: %s", out.String())
+	}
+}
+
+// TestFailedAttemptsAreSlowedDown, of each address by itself.
+func TestFailedAttemptsAreSlowedDown(t *testing.T) {
+	failures := make(chan auth.Failure)
+	defer close(failures)
+	go auth.ThrottleFailures(failures)
+	fail := func(host string) time.Duration {
+		wait := make(chan time.Duration, 1)
+		failures <- auth.Failure{Site: siteOf(addressOf(host + ":1")), Wait: wait}
+		return <-wait
+	}
+	if a, b, c := fail("192.0.2.1"), fail("192.0.2.1"), fail("192.0.2.2"); a != auth.MinDelay || b != 2*auth.MinDelay || c != auth.MinDelay {
+		t.Errorf("%v, %v, and %v of another", a, b, c)
+	}
+	for range 20 {
+		fail("[2001:db8::1]")
+	}
+	if got := fail("[2001:db8::2]"); got != auth.MaxDelay {
+		t.Errorf("after many: %v", got)
+	}
+}
+
+func TestAStreamEndsWithItsToken(t *testing.T) {
+	holds := make(chan error, 2)
+	holds <- nil
+	holds <- errors.New("revoked")
+	find := func(string) (auth.Token, error) { return auth.Token{}, <-holds }
+	request := httptest.NewRequest("GET", eventsPath, nil)
+	request.Header.Set("Authorization", "Bearer r")
+	Authorize(&Service{}, find, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		select {
+		case <-r.Context().Done():
+		case <-time.After(fake.Patience):
+			t.Error("the stream goes on")
+		}
+	})).ServeHTTP(httptest.NewRecorder(), request)
+}

@@ -1,0 +1,326 @@
+package rest
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"tandem/gateway/admission"
+	"tandem/gateway/api"
+	"tandem/gateway/apitest"
+	"tandem/gateway/fake"
+	"tandem/shard"
+	"tandem/shard/admit"
+	"tandem/wire"
+)
+
+// answered is a line of the answer to a batch.
+type answered struct {
+	Status  int
+	ID      string
+	Etag    string
+	Problem struct {
+		Status int
+		Detail string
+		Errors []struct{ Field string }
+	}
+}
+
+// batch sends lines and returns what became of each.
+func (r *rig) batch(lines ...string) []answered {
+	r.T.Helper()
+	got := r.Must(200, "POST", "/api/user/batch", strings.Join(lines, "\n"))
+	if got.Header.Get("Content-Type") != api.NDJSON {
+		r.T.Errorf("%v", got.Header)
+	}
+	all, in := []answered{}, json.NewDecoder(strings.NewReader(got.Body))
+	for in.More() {
+		a := answered{}
+		if err := in.Decode(&a); err != nil {
+			r.T.Fatal(err)
+		}
+		if (a.Problem.Detail != "") != (a.Status >= 400) || a.Status >= 400 && a.Problem.Status != a.Status {
+			r.T.Errorf("%+v", a)
+		}
+		all = append(all, a)
+	}
+	return all
+}
+
+// TestABatch: each line is answered as a request of its own would be, in order, and those about one user are done in
+// order.
+func TestABatch(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	r.Must(201, "POST", "/api/user/", ada)
+	user := func(id, more string) string {
+		return `{"id":"` + id + `","name":"n","email":"e","group":1` + more + `}`
+	}
+	lines := []struct {
+		text   string
+		status int
+		fields string
+	}{
+		{`{"op":"create","user":` + user("b1", "") + `}`, 201, ""},
+		{`{"op":"update","user":{"id":"b1","group":2}}`, 200, ""},
+		{`{"op":"delete","user":{"id":"b1"},"if_match":"*"}`, 204, ""},
+		{`{"op":"update","user":{"id":"b1","group":2}}`, 404, ""},
+		{`{"op":"create","user":` + user("b1", "") + `,"if_none_match":"*"}`, 201, ""},
+		{"\t" + `{"op":"create","user":` + user("b1", "") + "}\r", 409, ""},
+		{`{"op":"create","user":{"name":"n","email":"e","group":1}}`, 201, ""},
+		{`{"op":"update","user":{"id":"13AE742","group":9},"if_match":"\"9-9\""}`, 412, ""},
+		{`{"op":"update","user":{"id":"13AE742","group":9},"if_match":"\"1-1\""}`, 200, ""},
+		{`{"op":"update","user":{"id":"13AE742","group":9},"if_match":"1-1"}`, 400, ""},
+		{`{"op":"create","user":` + user("b2", `,"shoe":44`) + `}`, 422, "shoe"},
+		{`{"op":"create","user":{"id":"count","group":"x"}}`, 422, "id group name email"},
+		{`{"op":"delete","user":` + user("b1", "") + `}`, 422, "user"},
+		{`{"op":"upsert","user":{}}`, 422, "op"},
+		{`{"op":"create"}`, 400, ""},
+		{`{"op":"create","users":{}}`, 400, ""},
+		{`{"op":`, 400, ""},
+		{`[]`, 400, ""},
+		{`{"op":"delete","user":{"id":"b1"}}`, 204, ""},
+	}
+	texts := []string{}
+	for _, l := range lines {
+		texts = append(texts, l.text, " ") // what has no text is no line
+	}
+	got := r.batch(texts...)
+	if len(got) != len(lines) {
+		t.Fatalf("%d answers to %d lines", len(got), len(lines))
+	}
+	for i, l := range lines {
+		fields := []string{}
+		for _, e := range got[i].Problem.Errors {
+			fields = append(fields, e.Field)
+		}
+		if got[i].Status != l.status || strings.Join(fields, " ") != l.fields {
+			t.Errorf("%s: %+v, expected %d and the fields %q", l.text, got[i], l.status, l.fields)
+		}
+		if done := l.status < 300; done && got[i].ID == "" || (l.status == 200 || l.status == 201) != (got[i].Etag != "") && l.status < 400 {
+			t.Errorf("%s: %+v", l.text, got[i])
+		}
+	}
+	made := r.Must(200, "GET", "/api/user/"+got[6].ID, "")
+	if made.Header.Get("ETag") != got[6].Etag || r.Must(200, "GET", "/api/user/count", "").Body != "{\"count\":2}\n" {
+		t.Errorf("%v, expected %+v", made.Header, got[6])
+	}
+	if r.Must(404, "GET", "/api/user/batch", ""); len(r.service.batches) != 0 || admission.Snapshot(r.service.Gate).InFlight != 0 {
+		t.Error("a place is not given back")
+	}
+	r.Must(201, "POST", "/api/user/", user("batch", "")) // it is an id like any other
+}
+
+// TestTheLimitsOfABatch: beyond them nothing is done.
+func TestTheLimitsOfABatch(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	lines := []string{}
+	for i := range maxLines {
+		lines = append(lines, fmt.Sprintf(`{"op":"create","user":{"id":"u%d","name":"n","email":"e","group":1}}`, i))
+	}
+	r.Must(413, "POST", "/api/user/batch", strings.Join(append(lines, "{}"), "\n"))
+	long := fmt.Sprintf("POST /api/user/batch HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n", api.MaxBatchBytes+1)
+	if got := talk(t, r.serveAsMain(ample), long); len(got) != 1 || got[0].Status != 413 {
+		t.Errorf("%+v", got)
+	}
+	if got := r.Must(200, "POST", "/api/user/batch", `{"id":"a"}`).Body; strings.Contains(got, "main.") ||
+		!strings.Contains(got, `unknown object member name`) {
+		t.Errorf("a user instead of a write: %s", got)
+	}
+	r.Must(400, "POST", "/api/user/batch", "\n\n")
+	r.Must(415, "POST", "/api/user/batch", lines[0], "Content-Type", "application/json")
+	r.Must(400, "POST", "/api/user/batch?x=1", lines[0])
+	for range maxBatches {
+		r.service.batches <- struct{}{}
+	}
+	r.Must(503, "POST", "/api/user/batch", lines[0])
+	for range maxBatches {
+		<-r.service.batches
+	}
+	if got := r.Must(200, "GET", "/api/user/count", "").Body; got != "{\"count\":0}\n" {
+		t.Errorf("%s", got)
+	}
+	for _, a := range r.batch(lines...) {
+		if a.Status != 201 {
+			t.Fatalf("%+v", a)
+		}
+	}
+}
+
+// TestLinesAreTriedAgain each by itself, with a request id of its own.
+func TestLinesAreTriedAgain(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	lock, seen := sync.Mutex{}, map[wire.RequestID]int{}
+	for _, n := range r.nodes {
+		n.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+			lock.Lock()
+			defer lock.Unlock()
+			if seen[m.Request]++; seen[m.Request] > 1 {
+				return fake.Respond, nil
+			}
+			return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Busy, Text: "busy"}
+		})
+	}
+	lines := []string{}
+	for i := range 50 {
+		lines = append(lines, `{"op":"create","user":{"id":"u`+strconv.Itoa(i)+`","name":"n","email":"e","group":1}}`)
+	}
+	for i, a := range r.batch(lines...) {
+		if a.Status != 201 || a.ID != "u"+strconv.Itoa(i) {
+			t.Errorf("%+v", a)
+		}
+	}
+	if len(seen) != 50 {
+		t.Errorf("%d request ids", len(seen))
+	}
+}
+
+// TestUsersByTheirIDs: those that are there, in the order of the query.
+func TestUsersByTheirIDs(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	r.store.Fill(200)
+	query := "/api/user?id=u7&id=nobody&id=u3&id=u7"
+	got := r.Must(200, "GET", query, "")
+	users := []struct{ ID string }{}
+	if err := json.Unmarshal([]byte(got.Body), &users); err != nil || fmt.Sprint(users) != "[{u7} {u3} {u7}]" {
+		t.Errorf("%v %s", err, got.Body)
+	}
+	if got := r.Must(200, "GET", "/api/user/?id=nobody", ""); got.Body != "[]\n" {
+		t.Errorf("%s", got.Body)
+	}
+	many := strings.Repeat("&id=u1", api.MaxIDs)
+	if got := r.Must(200, "GET", "/api/user?"+many[1:], ""); strings.Count(got.Body, `"u1"`) != api.MaxIDs {
+		t.Errorf("%s", got.Body)
+	}
+	for query, want := range map[string][]string{many[1:] + "&id=u2": {"id"}, "id=a%20b&id=count": {"id", "id"}, "id=": {"id"},
+		"id=a&limit=1&offset=0": {"offset", "limit"}, "id=a&x=1": {"x"}} {
+		if fields := apitest.CheckProblem(t, r.Must(http.StatusBadRequest, "GET", "/api/user?"+query, "")); !slices.Equal(fields, want) {
+			t.Errorf("%s names %q", query, fields)
+		}
+	}
+}
+
+// TestLinesAboutOneUserHoldNobodyUp: the others are asked for although that user's are not answered; and a line whose
+// turn comes after the deadline is not asked for.
+func TestLinesAboutOneUserHoldNobodyUp(t *testing.T) {
+	r, lines, others := newRig(t, 3*time.Second, 20*time.Millisecond), []string{}, atomic.Bool{}
+	r.Must(201, "POST", "/api/user/", ada)
+	for range 513 {
+		lines = append(lines, `{"op":"update","user":{"id":"13AE742","group":8}}`)
+	}
+	lines = append(lines, `{"op":"create","user":`+strings.Replace(ada, "13AE742", "other", 1)+`}`)
+	for _, lost := range []bool{false, true} {
+		for _, n := range r.nodes {
+			n.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+				if m.Record.ID == "other" {
+					others.Store(true)
+				}
+				if m.Record.ID != "other" && (lost || !others.Load()) {
+					return fake.Silent, nil
+				}
+				return fake.Respond, nil
+			})
+		}
+		got := r.batch(lines...)
+		if first, last := got[0].Status, got[len(got)-1].Status; lost != (first == 503) || lost != (last == 409) {
+			t.Errorf("lost: %v, the first line %d, the last one %d", lost, first, last)
+		}
+	}
+	asked := map[wire.RequestID]bool{}
+	for _, n := range r.nodes {
+		for _, m := range n.Requests() {
+			asked[m.Request] = true
+		}
+	}
+	if len(asked) != 2 {
+		t.Errorf("%d lines were asked for, expected one about each user", len(asked))
+	}
+}
+
+// Lines for which there is no turn before the deadline are answered then, and nobody is asked about them.
+func TestLinesThatGetNoTurn(t *testing.T) {
+	r := newRig(t, 100*time.Millisecond, ample)
+	r.occupy(admit.Lines)
+	line := `{"op":"create","user":{"id":"a","name":"a","email":"a","group":1}}`
+	for _, a := range r.batch(line, strings.Replace(line, `"a"`, `"b"`, 1)) {
+		if a.Status != 503 || !strings.Contains(a.Problem.Detail, "nothing was done") {
+			t.Errorf("%+v", a)
+		}
+	}
+	for _, n := range r.nodes {
+		if saw := n.Requests(); len(saw) > 0 {
+			t.Errorf("%s was asked %+v", n.Name, saw)
+		}
+	}
+}
+
+// Long lines take several turns each, so that fewer of them are under way.
+func TestLongLinesTakeMoreTurns(t *testing.T) {
+	r, lines := newRig(t, 200*time.Millisecond, ample), []string{}
+	for i := range 200 {
+		lines = append(lines, fmt.Sprintf(`{"op":"create","user":{"id":"u%d","name":"%s","email":"a","group":1}}`, i,
+			strings.Repeat("a", 7*askBytes)))
+	}
+	for _, n := range r.nodes {
+		n.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
+	}
+	r.batch(lines...)
+	asked := map[string]bool{}
+	for _, n := range r.nodes {
+		for _, m := range n.Requests() {
+			asked[m.Record.ID] = true
+		}
+	}
+	if want := len(r.nodes) * admit.LinesPerNode / 8; len(asked) > want || len(asked) <= want-len(r.nodes)*waveAsks/8 {
+		t.Errorf("%d lines were under way at once, expected %d", len(asked), want)
+	}
+}
+
+// A wave takes only a part of all turns, however long its lines are: else short lines of others would wait for
+// all of them.
+func TestABatchLeavesTurnsToOthers(t *testing.T) {
+	for name, c := range map[string]struct{ lines, bytes, want int }{
+		"none": {0, 0, 0}, "few": {3, 100, 3}, "many": {1000, 100, waveAsks}, "long": {240, 7 * askBytes, waveAsks / 8},
+		"longest": {4, api.MaxBatchBytes / 4, 1},
+	} {
+		lines := make([]*batchLine, c.lines)
+		for i := range lines {
+			lines[i] = &batchLine{text: make([]byte, c.bytes)}
+		}
+		if got, _ := cutWave(lines); got != c.want {
+			t.Errorf("%s: %d at once, expected %d", name, got, c.want)
+		}
+	}
+}
+
+// A shard that is busy until all other lines have been asked for keeps none of them waiting.
+func TestABusyShardHoldsNoOtherLinesUp(t *testing.T) {
+	r, lines, others := newRig(t, ample, ample/2), []string{}, atomic.Int64{}
+	for i := range maxLines {
+		lines = append(lines, fmt.Sprintf(`{"op":"create","user":{"id":"u%d","name":"a","email":"a","group":1}}`, i))
+		if s, _ := shard.ShardOf(r.service.Router.Layout, fmt.Sprint("u", i)); s%12 != 0 {
+			others.Add(1)
+		}
+	}
+	for _, n := range r.nodes {
+		n.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+			if m.Shard%12 != 0 {
+				others.Add(-1)
+			} else if others.Load() > 0 {
+				return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Busy}
+			}
+			return fake.Respond, nil
+		})
+	}
+	for i, a := range r.batch(lines...) {
+		if a.Status != http.StatusCreated {
+			t.Fatalf("line %d: %+v", i, a)
+		}
+	}
+}

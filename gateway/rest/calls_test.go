@@ -1,0 +1,265 @@
+package rest
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/gateway/fake"
+	"tandem/gateway/router"
+	"tandem/shard"
+	"tandem/wire"
+	"tandem/wire/proc"
+)
+
+// writesSeen returns the writes that the nodes were sent.
+func writesSeen(r *rig) []*wire.Message {
+	all := []*wire.Message{}
+	for _, n := range r.nodes {
+		for _, m := range n.Requests() {
+			if m.Kind == wire.Write {
+				all = append(all, m)
+			}
+		}
+	}
+	return all
+}
+
+// once applies a verdict to the first write only.
+func once(v fake.Verdict, applied func(m *wire.Message)) fake.Hook {
+	var done atomic.Bool // both connections ask
+	return func(m *wire.Message) (fake.Verdict, *wire.Message) {
+		if m.Kind != wire.Write || done.Swap(true) {
+			return fake.Respond, nil
+		}
+		applied(m)
+		return v, &wire.Message{Kind: wire.Error, Code: wire.NotLeader, Text: "db-9 leads the shard"}
+	}
+}
+
+// TestAWriteIsRepeatedUnderItsRequestID: whatever becomes of the first try, done or not, the second is the same
+// request.
+func TestAWriteIsRepeatedUnderItsRequestID(t *testing.T) {
+	for name, c := range map[string]struct {
+		what fake.Verdict
+		done bool // the first try is carried out, and its answer lost
+	}{"broken": {fake.HangUp, false}, "broken when done": {fake.HangUp, true}, "silent": {fake.Silent, false},
+		"silent when done": {fake.Silent, true}, "not leader": {fake.Reject, false}} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, ample, 200*time.Millisecond)
+			id := r.idLedBy(1, "w")
+			r.nodes[1].SetHook(once(c.what, func(m *wire.Message) {
+				if c.done {
+					r.store.Respond("db-1", m)
+				}
+			}))
+			got := r.Must(201, "POST", "/api/user/", `{"id":"`+id+`","name":"n","email":"e","group":1}`)
+			writes := writesSeen(r)
+			if len(writes) < 2 || got.Header.Get("ETag") != `"1-1"` {
+				t.Fatalf("%d writes, ETag %s", len(writes), got.Header.Get("ETag"))
+			}
+			for _, m := range writes {
+				if m.Request != writes[0].Request || m.Request == (wire.RequestID{}) {
+					t.Errorf("request ids %x and %x", writes[0].Request, m.Request)
+				}
+			}
+		})
+	}
+}
+
+// TestDeadlinesAreInTheNodesClock: translated on each connection, and never later than when the gateway gives the try
+// up.
+func TestDeadlinesAreInTheNodesClock(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	before := proc.Clock()
+	r.Must(201, "POST", "/api/user/", ada)
+	after := proc.Clock()
+	deadline := writesSeen(r)[0].Deadline - fake.ClockOffset
+	if deadline > after+int64(ample/2) || deadline < before+int64(ample/2)-int64(time.Second) {
+		t.Errorf("the deadline is %v behind the request's begin", time.Duration(deadline-before))
+	}
+}
+
+func TestARefusalThatLastsIsTheReason(t *testing.T) {
+	r := newRig(t, time.Second, 400*time.Millisecond)
+	id := r.idLedBy(2, "w")
+	for code, text := range map[wire.Code]string{wire.Unavailable: "the backup db-0 cannot be reached",
+		wire.Disk: "no space left on device", wire.Busy: "too many"} {
+		r.nodes[2].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+			return fake.Reject, &wire.Message{Kind: wire.Error, Code: code, Text: text}
+		})
+		got := r.Must(503, "PUT", "/api/user/", `{"id":"`+id+`"}`)
+		if !strings.Contains(got.Body, text) || !strings.Contains(got.Body, "db-2") {
+			t.Errorf("code %d: %s names no reason or no node", code, got.Body)
+		}
+		if tries := len(writesSeen(r)); tries < 2 || tries > 200 {
+			t.Errorf("code %d: %d tries within the deadline", code, tries)
+		}
+	}
+	r.nodes[2].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+		return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.BadRequest, Text: "expected something else"}
+	})
+	if got := r.Must(500, "GET", "/api/user/"+id, ""); !strings.Contains(got.Body, "expected something else") {
+		t.Errorf("%s", got.Body)
+	}
+}
+
+func TestWhatA503SaysOfAWrite(t *testing.T) {
+	r := newRig(t, 500*time.Millisecond, 200*time.Millisecond)
+	id := r.idLedBy(0, "w")
+	r.nodes[0].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
+	got := r.Must(503, "DELETE", "/api/user/"+id, "")
+	if !strings.Contains(got.Body, "may have been done") || !strings.Contains(got.Body, "db-0") ||
+		!strings.Contains(got.Body, router.ErrDeadline.Error()) {
+		t.Errorf("a write that was sent: %s", got.Body)
+	}
+	if got := r.Must(503, "GET", "/api/user/"+id, ""); strings.Contains(got.Body, "may have been done") {
+		t.Errorf("a read: %s", got.Body)
+	}
+	s, _ := shard.ShardOf(r.service.Router.Layout, id)
+	other := shard.InitialView(r.service.Router.Layout, s).Backup
+	for _, i := range []int{0, other} {
+		r.nodes[i].Stop()
+		r.await(i, false)
+	}
+	got = r.Must(503, "DELETE", "/api/user/"+id, "")
+	named := strings.Contains(got.Body, "db-0 ("+r.service.Router.Members[0].Address+")") ||
+		strings.Contains(got.Body, r.service.Router.Members[other].Address)
+	if !named || !strings.Contains(got.Body, "cannot be reached") || strings.Contains(got.Body, "may have been done") {
+		t.Errorf("a write that was never sent: %s", got.Body)
+	}
+}
+
+// TestALateAnswerCounts: a node whose every answer takes longer than a try still answers within the deadline.
+func TestALateAnswerCounts(t *testing.T) {
+	r := newRig(t, ample, 20*time.Millisecond)
+	r.store.Fill(50)
+	slow := func(*wire.Message) (fake.Verdict, *wire.Message) {
+		time.Sleep(60 * time.Millisecond)
+		return fake.Respond, nil
+	}
+	for _, n := range r.nodes {
+		n.SetHook(slow)
+	}
+	r.Must(200, "GET", "/api/user/u7", "")
+	r.Must(200, "PUT", "/api/user/", `{"id":"u7","group":1}`)
+}
+
+// TestADeadNodeBlocksNobody: neither one that is gone nor one that accepts and says nothing.
+func TestADeadNodeBlocksNobody(t *testing.T) {
+	r := newRig(t, time.Second, 50*time.Millisecond)
+	dead, well := r.idLedBy(0, "d"), r.idLedBy(1, "w")
+	r.nodes[0].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
+	ended := make(chan int, 64)
+	for range cap(ended) {
+		go func() { ended <- r.Do("GET", "/api/user/"+dead, "").Status }()
+	}
+	r.Must(201, "POST", "/api/user/", `{"id":"`+well+`","name":"n","email":"e","group":1}`)
+	for range 20 {
+		r.Must(200, "GET", "/api/user/"+well, "")
+	}
+	for range cap(ended) {
+		if status := <-ended; status != 503 {
+			t.Errorf("the silent node's user is answered %d", status)
+		}
+	}
+	address := r.nodes[0].Listener.Addr().String()
+	r.nodes[0].Stop()
+	r.await(0, false)
+	r.Must(200, "GET", "/api/user/"+well, "")
+	r.Must(503, "GET", "/api/user/"+dead, "")
+	r.nodes[0].SetHook(nil)
+	r.nodes[0].Listen(t, address) // it comes back, and nobody has to say so
+	r.await(0, true)
+	r.Must(404, "GET", "/api/user/"+dead, "")
+}
+
+func TestHealth(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	if got := r.Must(200, "GET", "/healthz", ""); !strings.Contains(got.Body, "db-2") ||
+		!strings.Contains(got.Body, `"shards_without_leader":0`) {
+		t.Errorf("%s", got.Body)
+	}
+	r.nodes[2].Stop()
+	r.await(2, false)
+	if got := r.Do("GET", "/healthz", ""); got.Status != 503 || !strings.Contains(got.Body, `"shards_without_leader":8`) {
+		t.Errorf("a leader is gone: %d %s", got.Status, got.Body)
+	}
+	r.store.SetViews(fake.Without(2))
+	r.nodes[0].SendViews(r.store.Current())
+	r.awaitViews()
+	r.Must(200, "GET", "/healthz", "")
+	for i, n := range r.nodes {
+		n.Stop()
+		r.await(i, false)
+	}
+	got := r.Do("GET", "/healthz", "")
+	if got.Status != 503 || !strings.Contains(got.Body, "db-2") || got.Header.Get("X-Request-Id") == "" {
+		t.Errorf("%d %s %v", got.Status, got.Body, got.Header)
+	}
+}
+
+// TestAnotherClusterIsNamed: a node that refuses the greeting is named with its reason.
+func TestAnotherClusterIsNamed(t *testing.T) {
+	r := newRig(t, 150*time.Millisecond, 50*time.Millisecond)
+	members := slices.Clone(r.service.Router.Members)
+	members[1].Address, members[2].Address = members[2].Address, members[1].Address // a wrong --nodes
+	service := r.another(r.service.Router.Config, members).service
+	for end := time.Now().Add(fake.Patience); ; time.Sleep(2 * time.Millisecond) {
+		state := make(chan api.NodeHealth, 1)
+		service.Router.Links[1][0].State <- state
+		if s := <-state; strings.Contains(s.Reason, "found the node db-2") {
+			return
+		} else if s.Up || time.Now().After(end) {
+			t.Fatalf("%+v", s)
+		}
+	}
+}
+
+func TestMetrics(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	r.Must(404, "GET", "/api/user/nobody", "")
+	body := r.Must(200, "GET", "/metrics", "").Body
+	for _, want := range []string{`tandem_requests_total{operation="get",status="404"} 1`,
+		`tandem_nodes_touched_count{operation="get"} 1`, `tandem_retries_total{reason="silence"} 0`,
+		`tandem_tries_bucket{le="1"} 1`, `tandem_view_changes_total{reason="takeover"} 0`, `tandem_build_info{`,
+		`tandem_request_seconds_count{operation="get"`} {
+		if !strings.Contains(body, want) {
+			t.Errorf("no %s", want)
+		}
+	}
+	for _, name := range []string{"db-0", "db-1", "db-2"} {
+		if !strings.Contains(body, `tandem_links_up{node="`+name+`"} 2`) {
+			t.Errorf("no state of the connections to %s", name)
+		}
+	}
+}
+
+func TestA503SaysWhetherAWriteMayBeDone(t *testing.T) {
+	for uncertainTries, want := range map[int]string{
+		0: "db-1 is silent",
+		1: "db-1 is silent; the write may have been done or may still be",
+		3: "db-1 is silent; that was one of 3 tries, and the write may have been done or may still be by any of them",
+	} {
+		o := router.Outcome{UncertainAttempts: uncertainTries, Err: errors.New("db-1 is silent")}
+		got := outcomeResponse("x", api.Preconditions{}, o, http.StatusOK, nil)
+		if !strings.Contains(string(got.body), `"detail":"`+want+`"`) || got.status != http.StatusServiceUnavailable {
+			t.Errorf("expected %s, found %d %s", want, got.status, got.body)
+		}
+	}
+}
+
+// TestASilentNodeIsDialledAgain: its connections are given up, and it is reached again when it hears.
+func TestASilentNodeIsDialledAgain(t *testing.T) {
+	r := newSilenceRig(t, ample, 50*time.Millisecond, 80*time.Millisecond)
+	r.nodes[1].SetDeaf(true)
+	r.await(1, false)
+	r.nodes[1].SetDeaf(false)
+	r.await(1, true)
+	r.Must(404, "GET", "/api/user/"+r.idLedBy(1, "x"), "")
+}

@@ -1,0 +1,159 @@
+package rest
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"tandem/gateway/api"
+	"tandem/gateway/fake"
+	"tandem/gateway/router"
+	"tandem/shard"
+)
+
+// refusedAs polls until all connections to a node are refused for that.
+func (r *rig) refusedAs(node int, want shard.Misfit) api.NodeHealth {
+	r.T.Helper()
+	for end := time.Now().Add(fake.Patience); ; time.Sleep(2 * time.Millisecond) {
+		fit, s := true, api.NodeHealth{}
+		for _, link := range r.service.Router.Links[node] {
+			state := make(chan api.NodeHealth, 1)
+			link.State <- state
+			s = <-state
+			fit = fit && !s.Up && s.Mismatch == want
+		}
+		if fit {
+			return s
+		}
+		if time.Now().After(end) {
+			r.T.Fatalf("the connections to node %d are not refused for %q: %+v", node, want, s)
+		}
+	}
+}
+
+// TestANodeOfAnotherClusterGetsNoRequest, though its settings are all the same and its views the newest; it is named in
+// health and metrics, and served again when it is one of the cluster.
+func TestANodeOfAnotherClusterGetsNoRequest(t *testing.T) {
+	r := newRig(t, 240*time.Millisecond, 50*time.Millisecond)
+	foreign := fake.WireViews(router.CurrentViews(r.service.Router.Views).Views)
+	for s := range foreign {
+		foreign[s].Epoch = 99
+	}
+	r.nodes[1].SendViews(nil)
+	before := router.CurrentViews(r.service.Router.Views).Views
+	r.nodes[1].Mutex.Lock()
+	r.nodes[1].Views = foreign // after each welcome
+	r.nodes[1].Mutex.Unlock()
+	r.nodes[1].SetIncarnation([16]byte{9})
+	state := r.refusedAs(1, shard.OtherIncarnation)
+	if !strings.Contains(state.Reason, "incarnation") {
+		t.Errorf("%+v", state)
+	}
+	r.nodes[1].SetHook(nil)
+	for s := range 24 {
+		id := r.idLedBy(s%3, "x")
+		got := r.Do("GET", "/api/user/"+id, "")
+		if got.Status != http.StatusNotFound && got.Status != http.StatusServiceUnavailable {
+			t.Errorf("%s: %+v", id, got)
+		}
+	}
+	if seen := r.nodes[1].Requests(); len(seen) > 0 {
+		t.Errorf("a node of another cluster got %+v", seen[0])
+	}
+	if !slices.Equal(router.CurrentViews(r.service.Router.Views).Views, before) {
+		t.Error("the views of another cluster were believed")
+	}
+	for path, want := range map[string]string{
+		"/metrics": `tandem_links_refused{node="db-1",reason="incarnation"} 2`, "/healthz": `"refused":"incarnation"`,
+	} {
+		if got := string(r.Do("GET", path, "").Body); !strings.Contains(got, want) {
+			t.Errorf("%s does not have %s: %s", path, want, got)
+		}
+	}
+	r.nodes[1].SendViews(nil)
+	r.nodes[1].SetIncarnation([16]byte{1})
+	r.await(1, true)
+	got := r.Do("GET", "/metrics", "").Body
+	if !strings.Contains(got, `tandem_links_refused{node="db-1",reason="incarnation"} 0`) {
+		t.Error("it still counts as refused")
+	}
+}
+
+// TestAClusterMadeAnewIsFollowed: when more than half of the nodes belong to another cluster, it is the one that is
+// served, and nothing that was known of the former one's views counts.
+func TestAClusterMadeAnewIsFollowed(t *testing.T) {
+	r := newRig(t, ample, 50*time.Millisecond)
+	r.store.SetViews(fake.Swapped)
+	for _, n := range r.nodes {
+		n.SendViews(r.store.Current())
+	}
+	r.awaitViews()
+	r.nodes[0].SendViews(nil)
+	r.nodes[0].SetIncarnation([16]byte{2})
+	r.refusedAs(0, shard.OtherIncarnation)
+	if router.CurrentViews(r.service.Router.Views).Cluster != [16]byte{1} {
+		t.Fatal("one node of three was followed")
+	}
+	r.nodes[1].SendViews(nil)
+	r.nodes[1].SetIncarnation([16]byte{2})
+	r.await(0, true)
+	r.await(1, true)
+	set := router.CurrentViews(r.service.Router.Views)
+	if set.Cluster != [16]byte{2} || set.Views[0].Epoch != 1 {
+		t.Errorf("the cluster is %v, with the views %v", set.Cluster[0], set.Views)
+	}
+	r.refusedAs(2, shard.OtherIncarnation)
+}
+
+// TestNoClusterIsGuessed: two nodes of different clusters answer, the third does not; --incarnation decides.
+func TestNoClusterIsGuessed(t *testing.T) {
+	r := newRig(t, 100*time.Millisecond, 50*time.Millisecond)
+	r.nodes[0].Stop()
+	r.nodes[1].SetIncarnation([16]byte{2})
+	config := r.service.Router.Config
+	torn := r.another(config, r.service.Router.Members)
+	torn.refusedAs(1, shard.OtherIncarnation) // not before both have been heard, for then one of them would be the cluster
+	state := torn.refusedAs(2, shard.OtherIncarnation)
+	if !strings.Contains(state.Reason, uuid.UUID([16]byte{2}).String()) || !strings.Contains(state.Reason, "db-2") {
+		t.Errorf("%+v", state)
+	}
+	if router.CurrentViews(torn.service.Router.Views).Cluster != [16]byte{} {
+		t.Error("a cluster was guessed")
+	}
+	config.Incarnation = uuid.UUID([16]byte{2}).String()
+	pinned := r.another(config, r.service.Router.Members)
+	pinned.await(1, true)
+	pinned.refusedAs(2, shard.OtherIncarnation)
+}
+
+// TestAClusterThatIsBootstrappedGetsNoRequest: nodes that belong to no cluster yet are kept, and served as soon as
+// they do.
+func TestAClusterThatIsBootstrappedGetsNoRequest(t *testing.T) {
+	r := newRig(t, ample, 50*time.Millisecond)
+	for _, n := range r.nodes {
+		n.SetIncarnation([16]byte{})
+	}
+	unborn := r.another(r.service.Router.Config, r.service.Router.Members)
+	service := unborn.service
+	for node := range r.nodes {
+		unborn.await(node, false)
+	}
+	state := make(chan api.NodeHealth, 1)
+	service.Router.Links[0][0].State <- state
+	if s := <-state; s.Up || s.Mismatch != "" {
+		t.Errorf("%+v", s)
+	}
+	for _, n := range r.nodes {
+		n.SetIncarnation([16]byte{4})
+	}
+	for node := range r.nodes {
+		unborn.await(node, true)
+	}
+	if router.CurrentViews(service.Router.Views).Cluster != [16]byte{4} {
+		t.Error("another cluster was chosen")
+	}
+}

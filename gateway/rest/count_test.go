@@ -1,0 +1,157 @@
+package rest
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"tandem/gateway/fake"
+	"tandem/shard"
+	"tandem/wire"
+)
+
+// TestCountsAvoidWhatIsNotInSync: after a failover that was told of, the node that has died is not asked at all, by
+// whichever node a walk begins.
+func TestCountsAvoidWhatIsNotInSync(t *testing.T) {
+	for dead := range 3 {
+		r := newRig(t, ample, ample/4)
+		r.store.Fill(100)
+		r.store.SetViews(fake.Without(dead))
+		r.nodes[(dead+1)%3].SendViews(r.store.Current())
+		r.awaitViews()
+		for range 6 {
+			if got := r.Must(200, "GET", "/api/user/count", ""); got.Body != "{\"count\":100}\n" ||
+				got.Header.Get("Tandem-Nodes-Touched") != "2" {
+				t.Errorf("%s %v", got.Body, got.Header)
+			}
+			if ids, _, _ := r.page("/api/user?limit=1000"); !slices.Equal(ids, r.everyone()) {
+				t.Errorf("%d users", len(ids))
+			}
+		}
+		if n := len(r.nodes[dead].Requests()); n != 0 {
+			t.Errorf("node %d was asked %d times", dead, n)
+		}
+	}
+}
+
+// TestCountsOfAFailoverThatNobodyToldOf: the node that has died is silent or gone, its neighbours lead alone, and the
+// gateway has the views of before.
+func TestCountsOfAFailoverThatNobodyToldOf(t *testing.T) {
+	for _, how := range []string{"deaf", "silent", "gone"} {
+		for dead := range 3 {
+			t.Run(fmt.Sprintf("db-%d %s", dead, how), func(t *testing.T) {
+				r := newSilenceRig(t, 3*time.Second, 20*time.Millisecond, 80*time.Millisecond)
+				r.store.Fill(100)
+				r.store.SetViews(fake.Without(dead))
+				switch how {
+				case "deaf":
+					r.nodes[dead].SetDeaf(true)
+				case "silent":
+					r.nodes[dead].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
+				case "gone":
+					r.nodes[dead].Stop()
+				}
+				got := r.Must(200, "GET", "/api/user/count", "")
+				if touched, _ := strconv.Atoi(got.Header.Get("Tandem-Nodes-Touched")); got.Body != "{\"count\":100}\n" || touched != 2 {
+					t.Errorf("%s, %d nodes touched", got.Body, touched)
+				}
+				if ids, _, _ := r.page("/api/user?limit=1000"); !slices.Equal(ids, r.everyone()) {
+					t.Errorf("%d users", len(ids))
+				}
+			})
+		}
+	}
+}
+
+// TestACountWaitsForTheFailover: neighbours refuse until they have taken over, and are asked again with the views that
+// are told then.
+func TestACountWaitsForTheFailover(t *testing.T) {
+	r := newSilenceRig(t, ample, 20*time.Millisecond, 80*time.Millisecond)
+	r.store.Fill(100)
+	r.nodes[1].SetDeaf(true)
+	refusals := make(chan struct{}, 1000)
+	for _, n := range []*fake.Node{r.nodes[0], r.nodes[2]} {
+		n.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+			refusals <- struct{}{}
+			return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Unavailable, Text: "a failover is under way"}
+		})
+	}
+	go func() {
+		for range 6 {
+			<-refusals
+		}
+		r.store.SetViews(fake.Without(1))
+		for _, n := range []*fake.Node{r.nodes[0], r.nodes[2]} {
+			n.SetHook(nil)
+			n.SendViews(r.store.Current())
+		}
+	}()
+	if got := r.Must(200, "GET", "/api/user/count", ""); got.Body != "{\"count\":100}\n" ||
+		got.Header.Get("Tandem-Nodes-Touched") != "2" {
+		t.Errorf("%s %v", got.Body, got.Header)
+	}
+}
+
+// TestLeadersAnswerForBackupsThatAreNotInSync, even if a further node has to be asked: each node lags in some shard.
+func TestLeadersAnswerForBackupsThatAreNotInSync(t *testing.T) {
+	r := newRig(t, ample, ample/4)
+	r.store.Fill(100)
+	r.store.SetViews(func(_ int, v shard.View) shard.View {
+		v.InSync = false
+		return v
+	})
+	r.nodes[0].SendViews(r.store.Current())
+	r.awaitViews()
+	if got := r.Must(200, "GET", "/api/user/count", ""); got.Body != "{\"count\":100}\n" ||
+		got.Header.Get("Tandem-Nodes-Touched") != "3" {
+		t.Errorf("%s %v", got.Body, got.Header)
+	}
+}
+
+// ledByBoth returns the view of shard s if both nodes of a pair lead alternate shards of it, as they may after a loss.
+func ledByBoth(l shard.Layout, s int, v shard.View) shard.View {
+	if s/l.Nodes%2 == 1 {
+		v.Leader, v.Backup = v.Backup, v.Leader
+	}
+	return v
+}
+
+// TestCountsOfANodeThatItsPeersCannotReach: the others lead alone what they share with it, and as its backups refuse
+// what it leads; it leads on. Each shard has a replica that answers, no two nodes answer for all, and which shards a
+// node refuses it does not say.
+func TestCountsOfANodeThatItsPeersCannotReach(t *testing.T) {
+	for lone := range 3 {
+		r := newRig(t, ample, ample/4)
+		r.store.Fill(100)
+		r.store.SetViews(func(s int, v shard.View) shard.View {
+			v = ledByBoth(r.service.Router.Layout, s, v)
+			v.InSync = v.Backup != lone
+			return v
+		})
+		r.nodes[lone].SendViews(r.store.Current())
+		r.awaitViews()
+		noLease := func(m *wire.Message) (fake.Verdict, *wire.Message) {
+			asked := m.Set
+			if m.Kind == wire.List {
+				asked = []uint64{m.Shard}
+			}
+			if slices.ContainsFunc(asked, func(s uint64) bool { return r.store.Current()[s].Leader == uint64(lone) }) {
+				return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Unavailable, Text: "no lease"}
+			}
+			return fake.Respond, nil
+		}
+		r.nodes[(lone+1)%3].SetHook(noLease)
+		r.nodes[(lone+2)%3].SetHook(noLease)
+		for range 6 {
+			if got := r.Must(200, "GET", "/api/user/count", ""); got.Body != "{\"count\":100}\n" ||
+				got.Header.Get("Tandem-Nodes-Touched") != "3" {
+				t.Errorf("%s %v", got.Body, got.Header)
+			}
+			if ids, _, _ := r.page("/api/user?limit=1000"); !slices.Equal(ids, r.everyone()) {
+				t.Errorf("%d users", len(ids))
+			}
+		}
+	}
+}

@@ -1,0 +1,104 @@
+package rest
+
+import (
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/gateway/apitest"
+	"tandem/gateway/front"
+)
+
+func TestOptionsOfTheServer(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	handler := Routes(r.service)
+	if !front.NewHTTPServer(handler, slog.New(slog.DiscardHandler)).DisableGeneralOptionsHandler {
+		t.Error("the library answers OPTIONS *")
+	}
+	request, w := httptest.NewRequest("OPTIONS", "/", nil), httptest.NewRecorder()
+	request.URL.Path = "*"
+	handler.ServeHTTP(w, request)
+	h := w.Result().Header
+	if w.Code != 204 || h.Get("Allow") == "" || h.Get("X-Request-Id") == "" || h.Get("Tandem-Nodes-Touched") != "0" {
+		t.Errorf("%d %v", w.Code, h)
+	}
+}
+
+// body is a request's body whose reading does something.
+type body func()
+
+func (b body) Read([]byte) (int, error) { b(); return 0, io.EOF }
+
+func TestPanicsAreCounted(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	handler, w := Routes(r.service), httptest.NewRecorder()
+	handler.ServeHTTP(w, httptest.NewRequest("POST", "/api/user", body(func() { panic("xyzzy") })))
+	apitest.CheckProblem(t, apitest.Result{Status: w.Code, Header: w.Result().Header, Body: w.Body.String()})
+	if w.Code != 500 || strings.Contains(w.Body.String(), "xyzzy") {
+		t.Errorf("%d %s", w.Code, w.Body)
+	}
+	func() {
+		defer func() {
+			if cause := recover(); cause != http.ErrAbortHandler {
+				t.Errorf("%v came through, expected the abort", cause)
+			}
+		}()
+		handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("POST", "/api/user",
+			body(func() { panic(http.ErrAbortHandler) })))
+	}()
+	if got := r.Must(200, "GET", "/metrics", "").Body; !strings.Contains(got, "tandem_panics_total 1\n") {
+		t.Error("the panics are not counted, or the abort is one")
+	}
+}
+
+// TestASlowUploadKeepsItsTime: the deadline is the nodes' time, not the client's own.
+func TestASlowUploadKeepsItsTime(t *testing.T) {
+	r := newRig(t, time.Second, 400*time.Millisecond)
+	in, out := io.Pipe()
+	go func() {
+		_, _ = io.WriteString(out, ada[:10])
+		time.Sleep(1100 * time.Millisecond)
+		_, _ = io.WriteString(out, ada[10:])
+		out.Close()
+	}()
+	response, err := http.Post(r.URL+"/api/user/", "application/json", in)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode != 201 {
+		t.Errorf("status %d", response.StatusCode)
+	}
+}
+
+func TestQueriesThatAreRefused(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	for query, fields := range map[string][]string{"limit=%zz": {}, "a;b": {}, "limit=0&offset=x": {"offset", "limit"},
+		"after=%00": {"after"}} {
+		if got := apitest.CheckProblem(t, r.Must(400, "GET", "/api/user?"+query, "")); !slices.Equal(got, fields) {
+			t.Errorf("%s names %q", query, got)
+		}
+	}
+}
+
+func TestBodiesByStatus(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	for text, status := range map[string]int{`[1,`: 400, `"x" y`: 400, `"x" "y"`: 400, `[] {}`: 400, `{"a":1} x`: 400,
+		`nul`: 400, `[1]`: 422, `"x"`: 422, " 7\n": 422, `null`: 422, `{}`: 422} {
+		for _, method := range []string{"POST", "PUT"} {
+			got := r.Must(status, method, "/api/user", text)
+			if status == 400 && !strings.Contains(got.Body, "byte") {
+				t.Errorf("%s names no byte: %s", text, got.Body)
+			}
+		}
+	}
+	deep := `{"x":` + strings.Repeat("[", 8000) + strings.Repeat("]", 8000) + `,"name":"n","email":"e","group":1}`
+	if got := apitest.CheckProblem(t, r.Must(422, "POST", "/api/user", deep)); !slices.Equal(got, []string{"x"}) {
+		t.Errorf("a deep nest names %q", got)
+	}
+}

@@ -1,0 +1,137 @@
+package rest
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"tandem/gateway/api"
+	"tandem/gateway/fake"
+	"tandem/shard"
+)
+
+// readyz asks for all checks.
+func (r *rig) readyz() (all api.Readiness, text string) {
+	r.T.Helper()
+	text = r.Do("GET", "/readyz?verbose", "").Body
+	if err := json.Unmarshal([]byte(text), &all); err != nil {
+		r.T.Fatal(err)
+	}
+	return all, text
+}
+
+// TestARefusalSaysOnceWhy, whoever refuses: by no class of error and no address, and by the node's name once.
+func TestARefusalSaysOnceWhy(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	r.nodes[1].SetIncarnation([16]byte{9})
+	r.refusedAs(1, shard.OtherIncarnation)
+	foreign := "it belongs to another cluster of that name, with the incarnation " +
+		uuid.UUID([16]byte{9}).String() + " instead of " + uuid.UUID([16]byte{1}).String()
+	reasons := map[string]bool{"it refuses this gateway: another incarnation": true, foreign: true} // in turn
+	all, text := r.readyz()
+	peers := ""
+	for _, c := range all.Checks {
+		if c.Name == "peers" {
+			peers = c.Reason
+		}
+	}
+	if n := all.Nodes["db-1"]; !reasons[n.Reason] || n.Mismatch != shard.OtherIncarnation || peers != "db-1: "+n.Reason {
+		t.Error(text)
+	}
+}
+
+// TestWhatANodeLacksIsShownWhileItIsConnected: of a node that is down nothing is known, so its series go.
+func TestWhatANodeLacksIsShownWhileItIsConnected(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	address := r.nodes[1].Listener.Addr().String()
+	lack := func(text string) {
+		r.nodes[1].Mutex.Lock()
+		r.nodes[1].FailingChecks = text
+		r.nodes[1].Mutex.Unlock()
+	}
+	const disk, views = `tandem_node_lacks{check="disk",node="db-1"} `, `tandem_node_lacks{check="views",node="db-1"} `
+	shows := func(present bool, want ...string) {
+		t.Helper()
+		for end := time.Now().Add(fake.Patience); ; time.Sleep(2 * time.Millisecond) {
+			for _, link := range r.service.Router.Links[1] { // a pong brings what the node says now
+				select {
+				case link.Nudge <- struct{}{}:
+				default:
+				}
+			}
+			text, fit := r.Do("GET", "/metrics", "").Body, true
+			for _, line := range want {
+				fit = fit && strings.Contains(text, line) == present
+			}
+			if fit {
+				return
+			}
+			if time.Now().After(end) {
+				t.Fatalf("expected %q to be there: %v; found\n%s", want, present, text)
+			}
+		}
+	}
+	lack("disk: no space left")
+	shows(true, disk+"1", views+"0", `tandem_node_lacks{check="disk",node="db-0"} 0`)
+	if all, text := r.readyz(); all.Nodes["db-1"].FailingChecks != "disk: no space left" {
+		t.Error(text)
+	}
+	r.nodes[1].Stop()
+	r.await(1, false)
+	text := r.Must(200, "GET", "/metrics", "").Body
+	if strings.Contains(text, disk) || strings.Contains(text, views) ||
+		!strings.Contains(text, `tandem_node_lacks{check="disk",node="db-0"} 0`) {
+		t.Errorf("the series of a node that is down, and only they, are to go:\n%s", text)
+	}
+	lack("")
+	r.nodes[1].Listen(t, address)
+	r.await(1, true)
+	shows(true, disk+"0", views+"0")
+}
+
+// TestEachCheckSaysWhetherItHolds, all with verbose, else those that do not.
+func TestEachCheckSaysWhetherItHolds(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	const good = `{"name":"cluster","ok":true},{"name":"shards","ok":true},` +
+		`{"name":"peers","ok":true},{"name":"nodes","ok":true}`
+	if got := r.Must(200, "GET", "/readyz?verbose", "").Body; !strings.Contains(got, `"checks":[`+good+`]`) {
+		t.Error(got)
+	}
+	if got := r.Must(200, "GET", "/readyz", "").Body; strings.Contains(got, "checks") {
+		t.Error(got)
+	}
+	r.nodes[1].Stop()
+	r.await(1, false)
+	for _, path := range []string{"/readyz", "/readyz?verbose"} {
+		got := r.Do("GET", path, "").Body
+		if !strings.Contains(got, `{"name":"shards","ok":false,"reason":"the leader of `) {
+			t.Error(path, got)
+		}
+	}
+}
+
+// TestReadyWhileSomeShardsAreServed: all gateways see the same failed nodes, so they must not all leave the balancer.
+func TestReadyWhileSomeShardsAreServed(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+
+	for _, node := range []int{1, 2} {
+		r.nodes[node].Stop()
+		r.await(node, false)
+	}
+	got := r.Must(200, "GET", "/readyz", "").Body
+	if !strings.Contains(got, `"ready":true`) || !strings.Contains(got, `"shards_without_leader":16`) {
+		t.Error(got)
+	}
+	if got := r.Do("GET", "/healthz", ""); got.Status != 503 || !strings.Contains(got.Body, `"ready":false`) {
+		t.Error(got)
+	}
+
+	r.nodes[0].Stop()
+	r.await(0, false)
+	if got := r.Do("GET", "/readyz", ""); got.Status != 503 {
+		t.Error("without any node: ", got)
+	}
+}

@@ -1,0 +1,83 @@
+package rest
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"tandem/gateway/cli"
+	"tandem/gateway/front"
+	"tandem/gateway/metrics"
+	"tandem/wire"
+)
+
+// runCommandOf runs the subcommand with a name.
+func runCommandOf(name string, args []string, in io.Reader, out, log io.Writer) int {
+	return cli.Run(append([]string{name}, args...), in, out, log)
+}
+
+func serveHandler(t testing.TB, handler http.Handler, plain bool) string {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	address, log := listener.Addr().String(), slog.New(slog.DiscardHandler)
+	server, stopping := front.NewHTTPServer(handler, log), make(chan struct{})
+	if plain {
+		listener, _ = front.New(handler, listener, log, stopping)
+	}
+	go server.Serve(front.WithProblemResponses(listener, metrics.New()))
+	t.Cleanup(func() { close(stopping); server.Close() })
+	return address
+}
+
+// signer makes a key and the JWK Set that has it.
+func signer(t testing.TB, id string) (*ecdsa.PrivateKey, string) {
+	t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	point, err := key.PublicKey.Bytes() // 4, x, y
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := base64.RawURLEncoding.EncodeToString
+	return key, fmt.Sprintf(`{"keys":[{"kty":"EC","crv":"P-256","kid":%q,"x":%q,"y":%q}]}`, id, text(point[1:33]),
+		text(point[33:]))
+}
+
+// issue signs a JWT with claims that hold, but for those that are given; nil takes one away.
+func issue(t testing.TB, key any, id string, method jwt.SigningMethod, other jwt.MapClaims) string {
+	t.Helper()
+	claims := jwt.MapClaims{"aud": "tandem", "iss": "https://login.example", "sub": "ada", "roles": []string{"write"},
+		"exp": time.Now().Add(time.Hour).Unix()}
+	for name, value := range other {
+		if claims[name] = value; value == nil {
+			delete(claims, name)
+		}
+	}
+	made := jwt.NewWithClaims(method, claims)
+	made.Header["kid"] = id
+	text, err := made.SignedString(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+const needed = wire.HasName | wire.HasEmail | wire.HasGroup
+
+// hashed is a token as its file has it.
+func hashed(token string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(token))) }

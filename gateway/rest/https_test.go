@@ -1,0 +1,182 @@
+package rest
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/gateway/auth"
+	"tandem/gateway/cli"
+	"tandem/gateway/fake"
+	"tandem/gateway/front"
+	"tandem/wire/certs"
+)
+
+// securedGateway is a rig with the address and the files of its HTTPS server.
+type securedGateway struct {
+	*rig
+	listen, tokenFile, certFile, keyFile string
+}
+
+// securedRig is a gateway with HTTPS and tokens, served as main does it, with what clients trust, and the folder of its
+// files.
+func securedRig(t *testing.T) (r *securedGateway, client *tls.Config, dir string) {
+	t.Helper()
+	r, dir = &securedGateway{rig: newRig(t, ample, ample/2)}, t.TempDir()
+	r.tokenFile = filepath.Join(dir, "tokens")
+	r.certFile, r.keyFile = filepath.Join(dir, "crt"), filepath.Join(dir, "key")
+	ca, err := certs.NewAuthority("test", time.Now(), time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	client = &tls.Config{RootCAs: x509.NewCertPool()}
+	client.RootCAs.AppendCertsFromPEM(ca.Cert)
+	r.certify(ca)
+	if err = os.WriteFile(filepath.Join(dir, "ca"), ca.Cert, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	tokens := hashed("r") + " read reader\n" + hashed("w") + " write shop\n"
+	if err = os.WriteFile(r.tokenFile, []byte(tokens), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	handler := guarded(t, r.service, auth.Config{Tokens: r.tokenFile}, Routes(r.service))
+	plain, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.listen = plain.Addr().String()
+	secured, err := certs.Server(r.certFile, r.keyFile, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	listener := tls.NewListener(plain, secured)
+	stopping, server := make(chan struct{}), front.NewHTTPServer(handler, slog.New(slog.DiscardHandler))
+	rest, over := front.New(handler, listener, slog.New(slog.DiscardHandler), stopping)
+	go func() { _ = server.Serve(front.WithProblemResponses(rest, r.service.Metrics)) }()
+	t.Cleanup(func() { close(stopping); server.Close(); <-over })
+	return r, client, dir
+}
+
+// certify writes a new certificate for the gateway.
+func (r *securedGateway) certify(ca certs.Pair) {
+	r.T.Helper()
+	pair, err := certs.Issue(ca, certs.Wanted{Hosts: []string{"127.0.0.1"}, Life: time.Hour}, time.Now())
+	if err == nil {
+		err = errors.Join(os.WriteFile(r.keyFile, pair.Key, 0o600),
+			os.WriteFile(r.certFile, pair.Cert, 0o600))
+	}
+	if err != nil {
+		r.T.Fatal(err)
+	}
+}
+
+// TestTokensAndHTTPS: plain requests, which the front answers, and those of HTTP/2 are held to the same.
+func TestTokensAndHTTPS(t *testing.T) {
+	r, trust, _ := securedRig(t)
+	url := "https://" + r.listen
+	for _, version := range []int{1, 2} {
+		transport := &http.Transport{TLSClientConfig: trust.Clone(), ForceAttemptHTTP2: version == 2}
+		defer transport.CloseIdleConnections()
+		call := func(method, path, token, body string) (*http.Response, string) {
+			request, err := http.NewRequest(method, url+path, strings.NewReader(body))
+			if err != nil {
+				t.Fatal(err)
+			}
+			request.Header.Set("Content-Type", "application/json")
+			if token != "" {
+				request.Header.Set("Authorization", "Bearer "+token)
+			}
+			answer, err := transport.RoundTrip(request)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer answer.Body.Close()
+			text, err := io.ReadAll(answer.Body)
+			if err != nil || answer.ProtoMajor != version {
+				t.Fatalf("%s: HTTP/%d, %v", text, answer.ProtoMajor, err)
+			}
+			return answer, string(text)
+		}
+		user := fmt.Sprintf(`{"id":"u%d","name":"n","email":"e","group":1}`, version)
+		for _, c := range []struct {
+			method, path, token, body string
+			want                      int
+		}{
+			{"POST", "/api/user/", "w", user, 201},
+			{"GET", fmt.Sprint("/api/user/u", version), "r", "", 200},
+			{"POST", "/api/user/", "r", user, 403},
+			{"DELETE", fmt.Sprint("/api/user/u", version), "r", "", 403},
+			{"GET", fmt.Sprint("/api/user/u", version), "", "", 401},
+			{"GET", fmt.Sprint("/api/user/u", version), "other", "", 401},
+			{"POST", "/api/user/", "", user, 401},
+			{"GET", "/readyz", "", "", 200},
+			{"GET", "/metrics", "", "", 401},
+		} {
+			answer, text := call(c.method, c.path, c.token, c.body)
+			if answer.StatusCode != c.want {
+				t.Errorf("HTTP/%d %s %s with %q: %d %s", version, c.method, c.path, c.token, answer.StatusCode, text)
+			}
+			if isRefused := c.want == 401 || c.want == 403; isRefused != (answer.Header.Get("WWW-Authenticate") != "") {
+				t.Errorf("%s %s: headers %v", c.method, c.path, answer.Header)
+			}
+		}
+	}
+	if health, err := cli.Probe(r.listen, true); err != nil || !health.Ready {
+		t.Errorf("the health check: %+v, %v", health, err)
+	}
+	answer, err := http.Get("http://" + r.listen + "/readyz")
+	if err != nil || answer.StatusCode != 400 {
+		t.Errorf("without TLS: %v, %v", answer, err)
+	} else {
+		answer.Body.Close()
+	}
+}
+
+// TestCertificateAndTokensAreReadAnew, with a connection that stands.
+func TestCertificateAndTokensAreReadAnew(t *testing.T) {
+	r, trust, _ := securedRig(t)
+	next, err := certs.NewAuthority("next", time.Now(), time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	old, renewed := &http.Transport{TLSClientConfig: trust}, &http.Transport{DisableKeepAlives: true,
+		TLSClientConfig: &tls.Config{RootCAs: x509.NewCertPool()}}
+	renewed.TLSClientConfig.RootCAs.AppendCertsFromPEM(next.Cert)
+	defer old.CloseIdleConnections()
+	get := func(by *http.Transport, token string) int {
+		request, _ := http.NewRequest("GET", "https://"+r.listen+"/api/user/nobody", nil)
+		request.Header.Set("Authorization", "Bearer "+token)
+		answer, err := by.RoundTrip(request)
+		if err != nil {
+			return 0
+		}
+		_, _ = io.Copy(io.Discard, answer.Body)
+		answer.Body.Close()
+		return answer.StatusCode
+	}
+	if got := get(old, "r"); got != 404 {
+		t.Fatal(got)
+	}
+	r.certify(next)
+	if err = os.WriteFile(r.tokenFile, []byte(hashed("new")+" read reader\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for end := time.Now().Add(fake.Patience); get(renewed, "new") != 404; time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("the files are not read anew")
+		}
+	}
+	if was, now := get(old, "r"), get(old, "new"); was != 401 || now != 404 {
+		t.Errorf("by the connection that stands: %d with the old token, %d with the new one", was, now)
+	}
+}

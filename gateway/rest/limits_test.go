@@ -1,0 +1,187 @@
+package rest
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/gateway/apitest"
+	"tandem/gateway/fake"
+	"tandem/gateway/front"
+	"tandem/gateway/metrics"
+)
+
+func TestPace(t *testing.T) {
+	const every = 100
+	due := int64(0)
+	for i, c := range []struct{ at, wait int64 }{
+		{1000, 0}, {1000, 0}, {1000, 0}, {1000, 100}, {1000, 100}, // three at once, no more
+		{1099, 1}, {1100, 0}, {1100, 100}, // one more each 100
+		{5000, 0}, {5000, 0}, {5000, 0}, {5000, 100}, // a pause saves three up, not more
+	} {
+		next, wait := pace(due, c.at, every, 3)
+		if due = next; wait != c.wait {
+			t.Errorf("%d, at %d: wait %d, expected %d", i, c.at, wait, c.wait)
+		}
+	}
+}
+
+func TestSites(t *testing.T) {
+	for at, want := range map[string]string{"192.0.2.1:5": "192.0.2.1", "[::ffff:192.0.2.1]:5": "192.0.2.1",
+		"[2001:db8:1:2:3::4]:5": "2001:db8:1:2::", "[fe80::1%lo]:5": "fe80::", "[::1]:5": "::", "pipe": "invalid IP"} {
+		if got := siteOf(addressOf(at)).String(); got != want {
+			t.Errorf("%s is known as %s, expected %s", at, got, want)
+		}
+	}
+}
+
+// limited serves a rig's routes as main does, with limits for its clients, by the front or by net/http alone.
+func (r *rig) limited(byFront bool, connections, rate, burst int) string {
+	r.T.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		r.T.Fatal(err)
+	}
+	w := *r.service
+	w.Config.ClientConnections, w.Config.ClientRate, w.Config.ClientBurst = connections, rate, burst
+	w.clients = newClients(w.Config)
+	handler, rest, stopping := LimitRequests(&w, Routes(&w)), LimitConnections(&w, listener), make(chan struct{})
+	server := front.NewHTTPServer(handler, slog.New(slog.DiscardHandler))
+	if byFront {
+		over := (<-chan struct{})(nil)
+		rest, over = front.New(handler, rest, slog.New(slog.DiscardHandler), stopping)
+		r.T.Cleanup(func() { <-over })
+	}
+	go func() { _ = server.Serve(front.WithProblemResponses(rest, w.Metrics)) }()
+	r.T.Cleanup(func() { close(stopping); server.Close() })
+	return listener.Addr().String()
+}
+
+// askBy asks by a connection that stands; 0 is the status where that was closed.
+func askBy(t *testing.T, conn net.Conn, path string) apitest.Result {
+	t.Helper()
+	_ = conn.SetDeadline(time.Now().Add(fake.Patience))
+	fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: x\r\n\r\n", path)
+	answer, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		return apitest.Result{}
+	}
+	text, err := io.ReadAll(answer.Body)
+	if err != nil {
+		t.Error(err)
+	}
+	if answer.Close {
+		answer.Header.Set("Connection", "close")
+	}
+	got := apitest.Result{Status: answer.StatusCode, Header: answer.Header, Body: string(text)}
+	asked, _ := http.NewRequest("GET", "http://x"+path, nil)
+	apitest.CheckDescribed(t, asked, "", got)
+	return got
+}
+
+// TestAnAddressIsAnsweredSoOften, whoever serves it; health always.
+func TestAnAddressIsAnsweredSoOften(t *testing.T) {
+	for _, byFront := range []bool{true, false} {
+		r := newRig(t, ample, ample/2)
+		address, answered := r.limited(byFront, 0, 1, 3), 0
+		conn, err := net.Dial("tcp", address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		got := askBy(t, conn, "/api/user/count")
+		for ; got.Status == 200 && answered < 1000; answered++ {
+			got = askBy(t, conn, "/api/user/count")
+		}
+		if apitest.CheckProblem(t, got); got.Status != 429 || got.Header.Get("Retry-After") != "1" || answered < 3 {
+			t.Errorf("by the front %t, after %d: %+v", byFront, answered, got)
+		}
+		for range 10 {
+			if got = askBy(t, conn, "/readyz"); got.Status != 200 {
+				t.Errorf("by the front %t, health: %+v", byFront, got)
+			}
+		}
+		if text := r.Must(200, "GET", "/metrics", "").Body; !strings.Contains(text, `tandem_limited_total{limit="requests"} `) {
+			t.Error("the metrics do not count it")
+		}
+	}
+}
+
+// TestAnAddressHasSoManyConnections: those beyond are told so, and may ask for health; many more are closed at once.
+func TestAnAddressHasSoManyConnections(t *testing.T) {
+	for _, byFront := range []bool{true, false} {
+		r := newRig(t, ample, ample/2)
+		address, open := r.limited(byFront, 2, 0, 0), []net.Conn{}
+		dial := func() net.Conn {
+			conn, err := net.Dial("tcp", address)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { conn.Close() })
+			return conn
+		}
+		for i := range 2 + spareMost {
+			open = append(open, dial())
+			if got := askBy(t, open[i], "/livez"); got.Status != 200 {
+				t.Fatalf("by the front %t, connection %d: %+v", byFront, i, got)
+			}
+		}
+		if got := askBy(t, dial(), "/livez"); got.Status != 0 {
+			t.Errorf("by the front %t, one too many: %+v", byFront, got)
+		}
+		if got := askBy(t, open[1], "/api/user/count"); got.Status != 200 {
+			t.Errorf("by the front %t, within the limit: %+v", byFront, got)
+		}
+		got := askBy(t, open[2], "/api/user/count")
+		if apitest.CheckProblem(t, got); got.Status != 429 || got.Header.Get("Connection") != "close" || got.Header.Get("Retry-After") != "1" {
+			t.Errorf("by the front %t, beyond the limit: %+v", byFront, got)
+		}
+		for _, conn := range open {
+			conn.Close()
+		}
+		for end := time.Now().Add(fake.Patience); askBy(t, dial(), "/api/user/count").Status != 200; {
+			if time.Now().After(end) {
+				t.Fatalf("by the front %t: the connections that are closed still count", byFront)
+			}
+		}
+	}
+}
+
+// TestManyAddressesTakeLittleMemory: some are forgotten; and all of an IPv6 site are one.
+func TestManyAddressesTakeLittleMemory(t *testing.T) {
+	w := &Service{Config: Config{ClientRate: 1}, Metrics: metrics.New()}
+	w.clients = newClients(w.Config)
+	handler := LimitRequests(w, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(204) }))
+	ask := func(from string) int {
+		request, answer := httptest.NewRequest("GET", "/api/user", nil), httptest.NewRecorder()
+		request.RemoteAddr = from
+		handler.ServeHTTP(answer, request)
+		return answer.Code
+	}
+	if first, second := ask("[2001:db8::1]:1"), ask("[2001:db8::2]:1"); first != 204 || second != 429 {
+		t.Errorf("%d and %d of one site", first, second)
+	}
+	for i := range pacedMost + 100 {
+		if got := ask(fmt.Sprintf("10.%d.%d.%d:1", i>>16, i>>8&255, i&255)); got != 204 {
+			t.Fatalf("address %d: %d", i, got)
+		}
+	}
+	if known := <-w.clients; known.paced.Len() != pacedMost {
+		t.Errorf("%d addresses are known", known.paced.Len())
+	}
+}
+
+// TestWithoutLimitsNothingStandsBetween a request and its handler, nor a client and the listener.
+func TestWithoutLimitsNothingStandsBetween(t *testing.T) {
+	w, handler, listener := &Service{clients: newClients(Config{})}, http.NewServeMux(), &net.TCPListener{}
+	if LimitRequests(w, handler) != http.Handler(handler) || LimitConnections(w, listener) != net.Listener(listener) {
+		t.Error("something does")
+	}
+}

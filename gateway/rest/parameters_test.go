@@ -1,0 +1,56 @@
+package rest
+
+import (
+	"strings"
+	"testing"
+
+	"tandem/gateway/api"
+)
+
+func TestParameters(t *testing.T) {
+	for text, want := range map[string]string{
+		"": "", "offset=0": "", "limit=1": "", "limit=1000": "", "after=": "", "after=" + api.EncodeCursor("13AE742"): "",
+		"offset=9223372036854775807": "", "other=1": "other",
+		"offset=": "offset", "offset=-1": "offset", "offset=+1": "offset", "offset=x": "offset", "offset=1.5": "offset",
+		"offset=18446744073709551616": "offset",
+		"limit=":                      "limit", "limit=0": "limit", "limit=1001": "limit", "limit=x": "limit", "limit=0&offset=x": "offset limit",
+		"offset=1&offset=1": "offset", "limit=1&limit=2": "limit", "b=&a=1&limit=0": "a b limit",
+		"after=nonsense": "after", "after=%25": "after", "after=" + api.EncodeCursor("a/b"): "after",
+		"after=" + api.EncodeCursor(""): "after", "after=" + api.EncodeCursor("count"): "after",
+		"after=" + api.EncodeCursor("a") + "=": "after", "offset=1&after=": "after", "after=&after=": "after",
+	} {
+		values, odd, refused := checkQuery(text, []string{"offset", "limit", "after"})
+		q, bad := api.ParseListQuery(values)
+		if refused != nil {
+			t.Fatalf("%q: %s", text, refused.body)
+		}
+		got := []string{}
+		for _, f := range append(odd, bad...) {
+			got = append(got, f.Field)
+		}
+		if strings.Join(got, " ") != want || want == "" && (q.Limit < 1 || q.Limit > 1000) {
+			t.Errorf("%q: %+v names %q, expected %q", text, q, got, want)
+		}
+	}
+}
+
+// TestEveryWrongParameterIsNamed: unknown ones, repeated ones, and those of a list that are no numbers, in one answer.
+func TestEveryWrongParameterIsNamed(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	for path, says := range map[string][]string{
+		"/api/user?offset=-1&limit=abc&foo=1":    {`"field":"foo"`, `"field":"offset"`, `"field":"limit"`},
+		"/api/user?limit=0&offset=1&offset=2":    {`"field":"offset","detail":"repeated`, `"field":"limit"`},
+		"/api/user?foo=1":                        {"expected one of [offset limit after id]"},
+		"/api/user/count?foo=1":                  {`"field":"foo"`, "takes none"},
+		"/livez?verbose":                         {`"field":"verbose"`, "takes none"},
+		"/readyz?verbose&foo":                    {`"field":"foo"`, "expected one of [verbose]"},
+		"/metrics?foo=1&name%5B%5D=tandem_build": {`"field":"foo"`, "expected one of [name[]]"},
+	} {
+		got := r.Must(400, "GET", path, "").Body
+		for _, text := range says {
+			if !strings.Contains(got, text) {
+				t.Errorf("%s: %s, expected %q", path, got, text)
+			}
+		}
+	}
+}

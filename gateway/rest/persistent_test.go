@@ -1,0 +1,73 @@
+package rest
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/gateway/fake"
+	"tandem/gateway/router"
+	"tandem/wire"
+)
+
+// TestHopelessRequestsAreGivenUpAtOnce: two nodes are down for long. Neither replica can serve: one says so, or there
+// is no connection to it. Each is asked once, although the deadline is far, and the answer has the reason. For counts
+// of several shards a node is asked again for fewer at once.
+func TestHopelessRequestsAreGivenUpAtOnce(t *testing.T) {
+	stuckHere := func(*wire.Message) (fake.Verdict, *wire.Message) {
+		return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Stuck, Text: "no lease from db-9"}
+	}
+	for name, away := range map[string]bool{"both stuck": false, "one stuck, one away": true} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, ample, ample)
+			id := r.idLedBy(1, "h")
+			leader, backup := r.replicas(id)
+			leader.SetHook(stuckHere)
+			backup.SetHook(stuckHere)
+			if away {
+				backup.Stop()
+				r.awaitUnreachable(2)
+			}
+			for _, ask := range [][]string{{"GET", "/api/user/" + id, ""}, {"PUT", "/api/user/", put(id)},
+				{"DELETE", "/api/user/" + id, ""}, {"GET", "/api/user/count", ""},
+				{"GET", "/api/user?offset=0&limit=5", ""}} {
+				asked := len(leader.Requests())
+				got := r.Must(503, ask[0], ask[1], ask[2])
+				if !strings.Contains(got.Body, "no lease from db-9") && !strings.Contains(got.Body, "db-2") {
+					t.Errorf("%v: no reason: %s", ask, got.Body)
+				}
+				if strings.Contains(got.Body, router.ErrDeadline.Error()) || !strings.Contains(got.Body, router.ErrUnavailable.Error()) {
+					t.Errorf("%v: the deadline is far: %s", ask, got.Body)
+				}
+				most := 2
+				if ask[0] == "GET" && !strings.Contains(ask[1], id) {
+					most = 8
+				}
+				if n := len(leader.Requests()) - asked; n > most {
+					t.Errorf("%v: the leader was asked %d times", ask, n)
+				}
+			}
+		})
+	}
+}
+
+// awaitUnreachable polls until the connections to a node have been down for so long that requests give it up.
+func (r *rig) awaitUnreachable(node int) {
+	r.T.Helper()
+	for end := time.Now().Add(fake.Patience); ; time.Sleep(10 * time.Millisecond) {
+		reasons := []string{}
+		for _, link := range r.service.Router.Links[node] {
+			state := make(chan api.NodeHealth, 1)
+			link.State <- state
+			reasons = append(reasons, (<-state).Reason)
+		}
+		if !slices.ContainsFunc(reasons, func(s string) bool { return !strings.Contains(s, router.UnreachableText) }) {
+			return
+		}
+		if time.Now().After(end) {
+			r.T.Fatalf("node %d is not given up: %q", node, reasons)
+		}
+	}
+}

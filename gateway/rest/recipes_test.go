@@ -1,0 +1,101 @@
+package rest
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// hinder puts a proxy before the gateway that loses the first answer to each request. Before the first change of a user
+// somebody else is faster; of changes it loses the second answer.
+func (r *rig) hinder(t *testing.T) string {
+	lock, seen := sync.Mutex{}, map[string]int{}
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		what := q.Method + q.URL.RequestURI()
+		lock.Lock()
+		seen[what]++
+		overtaken, lost := false, seen[what] == 1
+		if q.Method == http.MethodPatch {
+			overtaken, lost = lost, seen[what] == 2
+		}
+		lock.Unlock()
+		if overtaken {
+			r.Must(200, "PATCH", q.URL.Path, `{"group":8}`)
+		}
+		again, err := http.NewRequest(q.Method, r.URL+q.URL.RequestURI(), q.Body)
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		again.Header = q.Header
+		answer, err := http.DefaultTransport.RoundTrip(again)
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		defer answer.Body.Close()
+		if lost {
+			w.Header().Set("Retry-After", "0")
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		for name, values := range answer.Header {
+			w.Header()[name] = values
+		}
+		w.WriteHeader(answer.StatusCode)
+		_, _ = io.Copy(w, answer.Body)
+	}))
+	t.Cleanup(proxy.Close)
+	return proxy.URL
+}
+
+// TestTheRecipesRun as they stand, those whose language is on this machine.
+func TestTheRecipesRun(t *testing.T) {
+	text, err := os.ReadFile("../../docs/recipes.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	runs := map[string][]string{"sh": {"bash", "recipe.sh"}, "python": {"python3", "recipe.py"}, "js": {"node", "recipe.mjs"},
+		"go": {"go", "run", "recipe.go"}}
+	recipes := regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$").FindAllStringSubmatch(string(text), -1)
+	if len(recipes) != len(runs) {
+		t.Fatalf("%d recipes", len(recipes))
+	}
+	for _, recipe := range recipes {
+		t.Run(recipe[1], func(t *testing.T) {
+			command := runs[recipe[1]]
+			if _, err := exec.LookPath(command[0]); err != nil {
+				t.Skip(err)
+			}
+			r, dir := newRig(t, ample, ample/2), t.TempDir()
+			r.store.Fill(250)
+			if err := os.WriteFile(filepath.Join(dir, command[len(command)-1]), []byte(recipe[2]), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			run := exec.Command(command[0], command[1:]...)
+			run.Dir, run.Env = dir, append(os.Environ(), "TANDEM_GATEWAY="+r.hinder(t))
+			out, err := run.CombinedOutput()
+			if err != nil || !strings.Contains(string(out), "Ada King") {
+				t.Fatalf("%v\n%s", err, out)
+			}
+			if recipe[1] != "sh" && !strings.Contains(string(out), "251 users") {
+				t.Errorf("%s", out)
+			}
+			if got := r.Must(200, "GET", "/api/user/count", "").Body; got != "{\"count\":251}\n" {
+				t.Errorf("%s", got)
+			}
+			for _, u := range r.store.Users {
+				if u.Name != "n" && (u.Name != "Ada King" || u.Group != 8) {
+					t.Errorf("%+v", u)
+				}
+			}
+		})
+	}
+}

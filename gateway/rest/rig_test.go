@@ -1,0 +1,161 @@
+package rest
+
+import (
+	"flag"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"tandem/gateway/admission"
+	"tandem/gateway/api"
+	"tandem/gateway/apitest"
+	"tandem/gateway/fake"
+	"tandem/gateway/front"
+	"tandem/gateway/metrics"
+	"tandem/gateway/router"
+	"tandem/gateway/status"
+	"tandem/shard"
+	"tandem/wire/certs"
+	"tandem/wire/proc"
+)
+
+// rig is a gateway before fake nodes.
+type rig struct {
+	apitest.Client
+	service *Service
+	store   *fake.Store
+	nodes   []*fake.Node
+}
+
+// newRig starts three fake nodes and a gateway that is connected to all of them. A slow machine makes no connection
+// seem silent.
+func newRig(t testing.TB, deadline, try time.Duration) *rig {
+	t.Helper()
+	return newSilenceRig(t, deadline, try, ample)
+}
+
+// newSilenceRig is newRig with a gateway that gives silent connections up.
+func newSilenceRig(t testing.TB, deadline, try, silence time.Duration) *rig {
+	t.Helper()
+	r := &rig{Client: apitest.Client{T: t}}
+	var members []proc.Member
+	r.store, r.nodes, members = fake.StartCluster(t)
+
+	log, m := slog.New(slog.DiscardHandler), metrics.New()
+	gate := admission.NewGate(admission.Config{Nodes: len(members), MaxConnections: 100, Deadline: deadline}, m)
+	nodes := router.Start(router.Config{Listen: "test", Cluster: "tandem", Links: 2, Deadline: deadline, Try: try,
+		Silence: silence, SlowRequest: time.Hour}, members, r.store.Layout, certs.Source{}, gate, m, log)
+
+	intake, err := admission.StartIntake(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { admission.StopIntake(intake) })
+
+	r.service = Start(Service{
+		Config: Config{Deadline: deadline, SlowRequest: time.Hour, Lists: 32, UnreadMB: 64, SlowKB: 1024},
+		Router: nodes, Monitor: status.Start(nodes, certs.Source{}, "", m, log), Gate: gate, Intake: intake,
+		Draining: make(chan struct{}), Metrics: m, Log: log})
+	handler, stopping := Routes(r.service), make(chan struct{})
+	server := httptest.NewUnstartedServer(front.Linger(handler))
+	server.Listener = frontUnlessByLibrary(t, handler, admission.Listener{Listener: server.Listener}, stopping)
+	server.Start()
+	r.URL = server.URL
+	t.Cleanup(func() {
+		close(stopping)
+		server.Close()
+		for _, n := range r.nodes {
+			n.Stop()
+		}
+		parkLinks(r.service.Router)
+	})
+	for i := range r.nodes {
+		r.await(i, true)
+	}
+	return r
+}
+
+// parkLinks blocks the links of a gateway for good, by a question whose answer nobody takes. They end only with the
+// process: those of all earlier tests would go on dialling, and take most of the processor from later ones.
+func parkLinks(w *router.Router) {
+	for _, links := range w.Links {
+		for _, link := range links {
+			go func() { link.State <- make(chan api.NodeHealth) }()
+		}
+	}
+}
+
+// byLibrary has all requests served by net/http, so that the same tests show that it answers as the front does.
+var byLibrary = flag.Bool("bylibrary", false, "serve plain requests by net/http, too")
+
+// frontUnlessByLibrary returns what is left of a listener for net/http.
+func frontUnlessByLibrary(t testing.TB, handler http.Handler, l net.Listener, stopping chan struct{}) net.Listener {
+	if *byLibrary {
+		return l
+	}
+	rest, over := front.New(handler, l, slog.New(slog.DiscardHandler), stopping)
+	t.Cleanup(func() { <-over })
+	return rest
+}
+
+// await polls until all connections to a node are up, or all are down.
+func (r *rig) await(node int, up bool) {
+	r.T.Helper()
+	awaitLinks(r.T, r.service.Router, node, up)
+}
+
+// another returns a second gateway before the same nodes. It serves no HTTP.
+func (r *rig) another(c router.Config, members []proc.Member) *rig {
+	other, w, m := *r, *r.service, metrics.New()
+	gate := admission.NewGate(admission.Config{Nodes: len(members), Deadline: c.Deadline}, m)
+	w.Router = router.Start(c, members, r.store.Layout, certs.Source{}, gate, m, w.Log)
+	other.service = &w
+
+	return &other
+}
+
+// awaitLinks polls until all connections to a node are up, or all are down.
+func awaitLinks(t testing.TB, nodes *router.Router, node int, up bool) {
+	t.Helper()
+	for end := time.Now().Add(fake.Patience); ; time.Sleep(2 * time.Millisecond) {
+		fit := true
+		for _, link := range nodes.Links[node] {
+			state := make(chan api.NodeHealth, 1)
+			link.State <- state
+			s := <-state
+			fit = fit && s.Up == up
+		}
+		if fit {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("the connections to node %d do not become up=%v", node, up)
+		}
+	}
+}
+
+// idLedBy returns an id whose shard a node leads.
+func (r *rig) idLedBy(node int, prefix string) string {
+	for i := 0; ; i++ {
+		id := prefix + strconv.Itoa(i)
+		if s, _ := shard.ShardOf(r.service.Router.Layout, id); shard.InitialView(r.service.Router.Layout, s).Leader == node {
+			return id
+		}
+	}
+}
+
+// awaitViews polls until the gateway has the views that the nodes act by.
+func (r *rig) awaitViews() {
+	r.T.Helper()
+	for end := time.Now().Add(fake.Patience); !slices.Equal(fake.WireViews(router.CurrentViews(r.service.Router.Views).Views),
+		r.store.Current()); time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			r.T.Fatalf("the gateway has the views %v", router.CurrentViews(r.service.Router.Views).Views)
+		}
+	}
+}

@@ -1,0 +1,102 @@
+package rest
+
+import (
+	"bytes"
+	"encoding/json"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"tandem/gateway/fake"
+	"tandem/wire"
+)
+
+// logOf asks a rig whose gateway takes requests from slow on for slow ones, and returns the lines of its log.
+func logOf(t *testing.T, r *rig, slow time.Duration, requests ...*http.Request) (lines []map[string]any) {
+	t.Helper()
+	log, w := bytes.Buffer{}, *r.service
+	w.Config.SlowRequest, w.Log = slow, slog.New(slog.NewJSONHandler(&log, nil))
+	nodes := *w.Router
+	nodes.Config.SlowRequest = slow
+	w.Router = &nodes
+	handler := Routes(&w)
+	for _, request := range requests {
+		request.Header.Set("X-Request-Id", "mine")
+		request.Header.Set("Traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01")
+		handler.ServeHTTP(httptest.NewRecorder(), request)
+	}
+	for dec := json.NewDecoder(&log); dec.More(); {
+		line := map[string]any{}
+		if err := dec.Decode(&line); err != nil {
+			t.Fatal(err)
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+// TestASlowRequestIsLoggedOnce, with what its client calls it, what the nodes call it, and where its time went: what a
+// try was lost to, and what the node says that the other one took there.
+func TestASlowRequestIsLoggedOnce(t *testing.T) {
+	r := newRig(t, ample, ample)
+	id := r.idLedBy(1, "s")
+	for _, n := range r.nodes {
+		n.SetHook(once(fake.Reject, func(*wire.Message) {}))
+	}
+	r.nodes[0].SetHook(nil)
+	get := func() *http.Request { return httptest.NewRequest("GET", "/api/user/"+id, nil) }
+	create := httptest.NewRequest("POST", "/api/user/", strings.NewReader(`{"id":"`+id+`","name":"n","email":"e","group":1}`))
+	create.Header.Set("Content-Type", "application/json")
+	if lines := logOf(t, r, time.Hour, get()); len(lines) > 0 {
+		t.Errorf("a quick request is logged: %v", lines)
+	}
+	lines := logOf(t, r, 0, create)
+	if len(lines) != 1 {
+		t.Fatalf("expected one line, found %v", lines)
+	}
+	line := lines[0]
+	spent, _ := line["spent"].(map[string]any)
+	sum := 0.0
+	for _, took := range spent {
+		sum += took.(float64)
+	}
+	write, _ := line["write"].(string)
+	if line["msg"] != "a request was slow" || line["request"] != "mine" || line["status"] != 201.0 || line["node"] != "db-1" ||
+		line["trace"] != "0af7651916cd43dd8448eb211c80319c" || !strings.Contains(line["earlier"].(string), "leads the shard") ||
+		uuid.Validate(write) != nil || spent["new_view"].(float64) <= 0 || sum != line["took"] {
+		t.Errorf("found %v", line)
+	}
+	r.nodes[1].SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+		return fake.Reject, &wire.Message{Kind: wire.Outcome, Result: wire.Found, Touched: 1, Times: []uint64{1, 2, 3, 4}}
+	})
+	spent, _ = logOf(t, r, 0, get())[0]["spent"].(map[string]any)
+	if spent["queue"] != 1000.0 || spent["read"] != 2000.0 || spent["backup"] != 3000.0 || spent["disk"] != 4000.0 {
+		t.Errorf("found %v", spent)
+	}
+	if lines = logOf(t, r, 0, httptest.NewRequest("GET", "/api/user", nil)); len(lines) != 1 || lines[0]["took"] == nil {
+		t.Fatalf("of a list found %v", lines)
+	}
+	if spent, _ = lines[0]["spent"].(map[string]any); spent[onCounts] == nil || spent[onPages] == nil {
+		t.Errorf("of a list found %v", spent)
+	}
+}
+
+// TestAFailedRequestIsLoggedOnce, whatever counts as slow.
+func TestAFailedRequestIsLoggedOnce(t *testing.T) {
+	r := newRig(t, 60*time.Millisecond, 50*time.Millisecond)
+	for _, n := range r.nodes {
+		n.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
+	}
+	for _, slow := range []time.Duration{0, time.Hour} {
+		lines := logOf(t, r, slow, httptest.NewRequest("GET", "/api/user/x", nil))
+		if len(lines) != 1 || lines[0]["msg"] != "a request failed" || lines[0]["reason"] == nil ||
+			lines[0]["spent"].(map[string]any)["silence"] != lines[0]["took"] {
+			t.Errorf("found %v", lines)
+		}
+	}
+}

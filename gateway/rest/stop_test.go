@@ -1,0 +1,199 @@
+// Go listens with Multipath TCP by default, whose sockets do not take the filter of front.EmptyBacklog.
+//go:debug multipathtcp=0
+
+package rest
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"tandem/gateway/fake"
+	"tandem/gateway/front"
+	"tandem/wire"
+)
+
+// TestTheFrontStops: an idle connection is closed, and a request under way is answered first.
+func TestTheFrontStops(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	began, goOn := make(chan struct{}, 4), make(chan struct{})
+	for _, n := range r.nodes {
+		n.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+			if m.Kind == wire.Get {
+				began <- struct{}{}
+				<-goOn
+			}
+			return fake.Respond, nil
+		})
+	}
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	stopping := make(chan struct{})
+	_, over := front.New(Routes(r.service), listener, slog.New(slog.DiscardHandler), stopping)
+	open := [2]net.Conn{}
+	for i := range open {
+		if open[i], err = net.Dial("tcp", listener.Addr().String()); err != nil {
+			t.Fatal(err)
+		}
+		defer open[i].Close()
+		_ = open[i].SetDeadline(time.Now().Add(fake.Patience))
+	}
+	_, _ = io.WriteString(open[0], "GET /api/user/a HTTP/1.1\r\nHost: x\r\n\r\n")
+	<-began
+	listener.Close()
+	close(stopping)
+	if all, err := io.ReadAll(open[1]); err != nil || len(all) > 0 {
+		t.Errorf("the idle one: %q, %v", all, err)
+	}
+	close(goOn)
+	if all, err := io.ReadAll(open[0]); err != nil || !strings.HasPrefix(string(all), "HTTP/1.1 404 ") {
+		t.Errorf("the one under way: %q, %v", all, err)
+	}
+	select {
+	case <-over:
+	case <-time.After(fake.Patience):
+		t.Error("the front does not end")
+	}
+}
+
+// stoppable is a gateway that is served and stopped as main does it.
+type stoppable struct {
+	*rig
+	socket  net.Listener
+	serving front.Server
+	signals chan os.Signal
+	stopped chan struct{}
+}
+
+func newStoppable(t *testing.T, period time.Duration) stoppable {
+	r := newRig(t, ample, ample/2)
+	socket := listenOnLoopback(t)
+
+	w := r.service
+	g := stoppable{r, socket, front.Serve(socket, Routes(w), Routes(w), w.Draining, w.Metrics, w.Log),
+		make(chan os.Signal), make(chan struct{})}
+	go func() {
+		front.Drain(w.Draining, period, <-g.signals, g.signals)
+		front.EmptyBacklog(socket)
+		if front.Shutdown(g.serving) {
+			close(g.stopped)
+		}
+	}()
+
+	return g
+}
+
+func listenOnLoopback(t *testing.T) net.Listener {
+	socket, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { socket.Close() })
+
+	return socket
+}
+
+// dialAndSend opens a connection and sends the beginning of a conversation.
+func dialAndSend(t *testing.T, socket net.Listener, text string) net.Conn {
+	t.Helper()
+
+	conn, err := net.Dial("tcp", socket.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+
+	_ = conn.SetDeadline(time.Now().Add(fake.Patience))
+	if _, err = io.WriteString(conn, text); err != nil {
+		t.Fatal(err)
+	}
+
+	return conn
+}
+
+func awaitSignal(t *testing.T, signal <-chan struct{}, what string) {
+	t.Helper()
+
+	select {
+	case <-signal:
+	case <-time.After(fake.Patience):
+		t.Fatal("timeout waiting for " + what)
+	}
+}
+
+const getNobody = "GET /api/user/nobody HTTP/1.1\r\nHost: x\r\n\r\n"
+
+func TestDrainFailsReadinessAndKeepsServing(t *testing.T) {
+	g := newStoppable(t, time.Hour)
+	g.signals <- syscall.SIGTERM
+	awaitSignal(t, g.service.Draining, "the drain")
+
+	for request, want := range map[string]int{
+		"GET /readyz HTTP/1.1\r\nHost: x\r\n\r\n":  503,
+		"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n": 503,
+		"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n":   200,
+		getNobody + getNobody:                      404,
+	} {
+		all := talk(t, g.socket.Addr().String(), request)
+		if len(all) != 1 || all[0].Status != want || all[0].Header.Get("Connection") != "close" {
+			t.Errorf("%q: %+v, want one %d that closes the connection", request, all, want)
+		}
+	}
+
+	// The body of a list is written separately from its head.
+	all := talk(t, g.socket.Addr().String(), "GET /api/user HTTP/1.1\r\nHost: x\r\n\r\n")
+	if len(all) != 1 || strings.TrimSpace(all[0].Body) != "[]" {
+		t.Errorf("list: %+v", all)
+	}
+
+	g.signals <- syscall.SIGTERM
+	awaitSignal(t, g.stopped, "the stop after a second signal")
+}
+
+func TestCtrlCSkipsTheDrainAndEndsIdleConnections(t *testing.T) {
+	g := newStoppable(t, time.Hour)
+
+	for _, path := range []string{"/api/user/nobody", "/livez", "/status/events"} {
+		conn := dialAndSend(t, g.socket, "GET "+path+" HTTP/1.1\r\nHost: x\r\n\r\n")
+		if _, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil {
+			t.Fatal(path, err)
+		}
+	}
+	dialAndSend(t, g.socket, "")
+
+	g.signals <- syscall.SIGINT
+	awaitSignal(t, g.stopped, "the stop")
+}
+
+// TestStopFinishesRequestsThatHaveBegun cuts a create in its request line, its headers and its body.
+func TestStopFinishesRequestsThatHaveBegun(t *testing.T) {
+	g := newStoppable(t, 0)
+
+	rests := map[net.Conn]string{}
+	for _, cut := range []int{3, 20, 40, 100} {
+		body := fmt.Sprintf(`{"id":"u%d","name":"%s","email":"e","group":1}`, cut, strings.Repeat("n", 100))
+		request := fmt.Sprintf("POST /api/user HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+		rests[dialAndSend(t, g.socket, request[:cut])] = request[cut:]
+	}
+
+	g.signals <- syscall.SIGTERM
+	awaitSignal(t, g.serving.Stopping, "the port to close")
+	time.Sleep(5 * front.PartialTimeout) // the front gives up waiting for the rest
+
+	for conn, rest := range rests {
+		if all := converse(t, conn, rest); len(all) != 1 || all[0].Status != 201 {
+			t.Errorf("%.30q: %+v", rest, all)
+		}
+	}
+	awaitSignal(t, g.stopped, "the stop")
+}

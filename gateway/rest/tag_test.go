@@ -1,0 +1,77 @@
+package rest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/gateway/fake"
+	"tandem/gateway/router"
+	"tandem/shard"
+)
+
+// moveTo puts all nodes into the cluster with this incarnation, and waits until the gateway serves it.
+func (r *rig) moveTo(incarnation [16]byte) {
+	r.T.Helper()
+	for _, n := range r.nodes {
+		n.SetIncarnation(incarnation)
+	}
+
+	for end := time.Now().Add(fake.Patience); router.CurrentViews(r.service.Router.Views).Cluster != incarnation; time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			r.T.Fatal("the gateway does not follow the nodes to the new cluster")
+		}
+	}
+
+	for node := range r.nodes {
+		r.await(node, true)
+	}
+}
+
+// TestTagsOfAnotherClusterMatchNothing: the fake nodes keep their users, so each cluster has the same epoch and LSN.
+func TestTagsOfAnotherClusterMatchNothing(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	first := r.Must(201, "POST", "/api/user", `{"id":"a","name":"n","email":"e","group":1}`).Header.Get("ETag")
+	if strings.Count(first, "-") != 1 {
+		t.Fatalf("the tag %s of a cluster of the old kind has a suffix", first)
+	}
+
+	stale, tag := []string{first}, ""
+	for founder := range uint64(2) {
+		incarnation := shard.TaggedIncarnation([]uint64{founder}, nil)
+		r.moveTo(incarnation)
+
+		tag = r.Must(200, "GET", "/api/user/a", "").Header.Get("ETag")
+		if want := fmt.Sprintf(`%s-%x"`, strings.TrimSuffix(first, `"`), incarnation[:4]); tag != want {
+			t.Fatalf("the tag is %s, want %s", tag, want)
+		}
+
+		for _, old := range stale {
+			r.Must(200, "GET", "/api/user/a", "", "If-None-Match", old)
+			r.Must(412, "GET", "/api/user/a", "", "If-Match", old)
+			r.Must(412, "DELETE", "/api/user/a", "", "If-Match", old)
+
+			refused := r.Must(412, "PUT", "/api/user", `{"id":"a","group":2}`, "If-Match", old)
+			if refused.Header.Get("ETag") != tag || !strings.Contains(refused.Body, "If-Match does not name") {
+				t.Errorf("If-Match %s: %+v", old, refused)
+			}
+
+			line := r.batch(fmt.Sprintf(`{"op":"delete","user":{"id":"a"},"if_match":%q}`, old))[0]
+			if line.Status != 412 || line.Etag != tag {
+				t.Errorf("if_match %s in a batch: %+v", old, line)
+			}
+		}
+
+		r.Must(304, "GET", "/api/user/a", "", "If-None-Match", strings.TrimSuffix(tag, `"`)+api.GzipSuffix+`"`)
+		r.Must(412, "DELETE", "/api/user/a", "", "If-None-Match", tag)
+		stale = append(stale, tag)
+	}
+
+	next := r.Must(200, "PUT", "/api/user", `{"id":"a","group":2}`, "If-Match", tag, "If-None-Match", first)
+	line := r.batch(fmt.Sprintf(`{"op":"delete","user":{"id":"a"},"if_match":%q}`, next.Header.Get("ETag")))[0]
+	if line.Status != 204 {
+		t.Errorf("the current tag in a batch: %+v", line)
+	}
+}

@@ -1,0 +1,92 @@
+package rest
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	collector "go.opentelemetry.io/proto/otlp/collector/trace/v1"
+	"google.golang.org/protobuf/proto"
+
+	"tandem/gateway/fake"
+	"tandem/gateway/tracing"
+	"tandem/wire"
+)
+
+// seen is a span as a collector got it.
+type seen struct {
+	service, trace, id, parent string
+	from, till                 uint64
+}
+
+// TestTracesReachACollector: a request continues its client's trace, with a span for each hop, whose parents are those
+// before it, and within whose time they lie.
+func TestTracesReachACollector(t *testing.T) {
+	got := make(chan map[string]seen, 100)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(r.Body)
+		sent := &collector.ExportTraceServiceRequest{}
+		if err != nil || r.URL.Path != "/v1/traces" || proto.Unmarshal(body, sent) != nil {
+			t.Errorf("%s: %d bytes, %v", r.URL.Path, len(body), err)
+		}
+		spans := map[string]seen{}
+		for _, from := range sent.ResourceSpans {
+			about := map[string]string{}
+			for _, a := range from.Resource.Attributes {
+				about[a.Key] = a.Value.GetStringValue()
+			}
+			service := about["service.name"]
+			if service == "tandem-node" {
+				service = about["service.instance.id"]
+			}
+			for _, scope := range from.ScopeSpans {
+				for _, s := range scope.Spans {
+					spans[s.Name] = seen{service, string(s.TraceId), string(s.SpanId), string(s.ParentSpanId),
+						s.StartTimeUnixNano, s.EndTimeUnixNano}
+				}
+			}
+		}
+		got <- spans
+	}))
+	defer server.Close()
+	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", server.URL)
+	r := newRig(t, ample, ample)
+	traces, err := tracing.Open(r.service.Router.Members, r.service.Router.Layout, "")
+	if err != nil || traces == nil {
+		t.Fatal(traces, err)
+	}
+	w := *r.service
+	nodes := *w.Router
+	nodes.Config.Traced = true
+	w.Router = &nodes
+	w.Traces = traces
+	id := r.idLedBy(1, "t")
+	r.nodes[1].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+		return fake.Reject, &wire.Message{Kind: wire.Outcome, Result: wire.Found, Touched: 1, Times: []uint64{0, 0, 3, 4}}
+	})
+	request := httptest.NewRequest("GET", "/api/user/"+id, nil)
+	request.Header.Set("Traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01")
+	Routes(&w).ServeHTTP(httptest.NewRecorder(), request)
+	close(traces.Queue)
+	tracing.Run(traces)
+	if err = traces.Flush(context.Background()); err != nil {
+		t.Fatal(err)
+	}
+	spans := <-got
+	above := seen{id: "\xb7\xad\x6b\x71\x69\x20\x33\x31", till: 1 << 63}
+	for _, want := range []struct{ name, service string }{{"GET get", "tandem-gateway"}, {"ask db-1", "tandem-gateway"},
+		{"answer", "db-1"}, {"disk", "db-1"}} {
+		s := spans[want.name]
+		if s.service != want.service || s.parent != above.id || s.from < above.from || s.till > above.till ||
+			!strings.HasPrefix(s.trace, "\x0a\xf7\x65") {
+			t.Errorf("%s: found %+v below %+v", want.name, s, above)
+		}
+		above = s
+	}
+	if backup := spans["backup"]; backup.service != "db-0" && backup.service != "db-2" || backup.parent != spans["answer"].id {
+		t.Errorf("found %+v", backup)
+	}
+}

@@ -1,0 +1,228 @@
+package rest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/gateway/fake"
+	"tandem/gateway/router"
+	"tandem/shard"
+	"tandem/wire"
+)
+
+// replicas returns the leader and the backup of an id's shard, as the cluster was bootstrapped.
+func (r *rig) replicas(id string) (leader, backup *fake.Node) {
+	s, _ := shard.ShardOf(r.service.Router.Layout, id)
+	v := shard.InitialView(r.service.Router.Layout, s)
+	return r.nodes[v.Leader], r.nodes[v.Backup]
+}
+
+// requestsOf returns the request ids of the writes that a node was sent.
+func requestsOf(n *fake.Node) (all []wire.RequestID) {
+	for _, m := range n.Requests() {
+		if m.Kind == wire.Write {
+			all = append(all, m.Request)
+		}
+	}
+	return all
+}
+
+func put(id string) string { return `{"id":"` + id + `","name":"n","email":"e","group":1}` }
+
+// viewChanges returns how many changes of views the gateway has counted, whatever changed.
+func (r *rig) viewChanges() (n float64) {
+	r.T.Helper()
+	for _, change := range shard.ChangeNames {
+		n += r.metric(`tandem_view_changes_total{reason="` + change + `"} `)
+	}
+	return n
+}
+
+// TestViewsThatAreToldRoute: the next request goes to the new leader first, whoever told of it.
+func TestViewsThatAreToldRoute(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	id := r.idLedBy(1, "v")
+	leader, backup := r.replicas(id)
+	for teller := range r.nodes {
+		r.store.SetViews(fake.Swapped)
+		leader, backup = backup, leader
+		r.nodes[teller].SendViews(r.store.Current())
+		r.awaitViews()
+		r.Must([]int{201, 409, 409}[teller], "POST", "/api/user/", put(id))
+		r.Must(200, "GET", "/api/user/"+id, "")
+		if led, backed := len(leader.Requests()), len(backup.Requests()); led != 2 || backed != 0 {
+			t.Errorf("told by node %d: the leader was asked %d times, the backup %d times", teller, led, backed)
+		}
+		leader.SetHook(nil)
+	}
+	// what is heard first changes nothing
+	if n := r.viewChanges(); n != 48 || r.metric(`tandem_tries_bucket{le="1"} `) != 6 {
+		t.Errorf("%v changes of views are counted, expected 48, or a request needed two tries", n)
+	}
+}
+
+// TestViewsAreToldAfterWelcome: a gateway that begins learns what has changed before.
+func TestViewsAreToldAfterWelcome(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	r.store.SetViews(fake.Without(2))
+	r.nodes[0].SendViews(r.store.Current())
+	r = r.another(r.service.Router.Config, r.service.Router.Members)
+	r.URL, r.Handler = "", Routes(r.service)
+	r.awaitViews()
+	for node := range r.nodes { // of one that is not connected the metrics have nothing
+		r.await(node, true)
+	}
+	body := r.Must(200, "GET", "/metrics", "").Body
+	// of 24 shards each node held 16; those of node 2 are led by one of the others alone
+	for node, want := range []int{8, 8, 0} {
+		line := fmt.Sprintf("tandem_shards_under_replicated{node=\"db-%d\"} %d\n", node, want)
+		if !strings.Contains(body, line) {
+			t.Errorf("the metrics do not have %s", line)
+		}
+	}
+}
+
+// TestNotLeaderLeadsToTheOtherReplica, with the same request, though nobody has told of new views.
+func TestNotLeaderLeadsToTheOtherReplica(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	id := r.idLedBy(0, "v")
+	leader, backup := r.replicas(id)
+	r.store.SetViews(fake.Swapped)
+	got := r.Must(201, "POST", "/api/user/", put(id))
+	old, now := requestsOf(leader), requestsOf(backup)
+	if len(old) != 1 || !slices.Equal(old, now) || got.Header.Get("Tandem-Nodes-Touched") != "2" {
+		t.Errorf("the old leader was sent %x, the new one %x; %v", old, now, got.Header)
+	}
+	if body := r.Must(200, "GET", "/metrics", "").Body; !strings.Contains(body,
+		`tandem_retries_total{reason="not_leader"} 1`) {
+		t.Error("the retry is not counted")
+	}
+}
+
+// TestBothReplicasDown: the answer comes at the deadline, when both have been asked, and names a reason.
+func TestBothReplicasDown(t *testing.T) {
+	for _, how := range []string{"deaf", "silent", "gone", "not leader"} {
+		t.Run(how, func(t *testing.T) {
+			silence := ample
+			if how == "deaf" {
+				silence = 80 * time.Millisecond
+			}
+			r := newSilenceRig(t, 500*time.Millisecond, 50*time.Millisecond, silence)
+			id := r.idLedBy(1, "v")
+			leader, backup := r.replicas(id)
+			for _, n := range []*fake.Node{leader, backup} {
+				switch how {
+				case "deaf":
+					n.SetDeaf(true)
+				case "silent":
+					n.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
+				case "gone":
+					n.Stop()
+				case "not leader":
+					n.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+						return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.NotLeader, Text: "who knows"}
+					})
+				}
+			}
+			began := time.Now()
+			got := r.Must(503, "DELETE", "/api/user/"+id, "")
+			if took := time.Since(began); took > fake.Patience {
+				t.Errorf("it took %v", took)
+			}
+			if !strings.Contains(got.Body, leader.Name) && !strings.Contains(got.Body, backup.Name) {
+				t.Errorf("no node is named: %s", got.Body)
+			}
+			connected := how == "silent" || how == "not leader"
+			if connected && (len(leader.Requests()) == 0 || len(backup.Requests()) == 0) {
+				t.Errorf("the leader was asked %d times, the backup %d times", len(leader.Requests()), len(backup.Requests()))
+			}
+			if most := 90; len(leader.Requests()) > most || len(backup.Requests()) > most {
+				t.Errorf("a busy loop: the leader was asked %d times, the backup %d times", len(leader.Requests()), len(backup.Requests()))
+			}
+		})
+	}
+}
+
+// TestASilentNodeIsSentLittle: whatever a request waits for, it has two tries at most under way at a node.
+func TestASilentNodeIsSentLittle(t *testing.T) {
+	r := newRig(t, time.Second, 20*time.Millisecond)
+	id := r.idLedBy(1, "v")
+	leader, _ := r.replicas(id)
+	// it answers pings, so the connections stay
+	leader.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
+	r.Must(503, "GET", "/api/user/"+id, "")
+	if n := len(leader.Requests()); n != router.MaxAttemptsPerNode {
+		t.Errorf("it was asked %d times", n)
+	}
+}
+
+// TestAnEarlierTrysOutcomeCounts while the other replica is waited for.
+func TestAnEarlierTrysOutcomeCounts(t *testing.T) {
+	r := newRig(t, ample, 20*time.Millisecond)
+	id := r.idLedBy(0, "v")
+	leader, backup := r.replicas(id)
+	asked := make(chan struct{}, 100)
+	leader.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+		<-asked // the backup has been: the first try has been given up
+		return fake.Respond, nil
+	})
+	backup.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+		asked <- struct{}{}
+		return fake.Silent, nil
+	})
+	r.Must(201, "POST", "/api/user/", put(id))
+}
+
+// TestOlderAndWrongViewsAreLeftOut: nodes learn at different times, and may be of another cluster.
+func TestOlderAndWrongViewsAreLeftOut(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	initial := r.store.Current()
+	r.store.SetViews(fake.Swapped)
+	r.nodes[0].SendViews(r.store.Current())
+	r.awaitViews()
+	foreign, few := r.store.Current(), r.store.Current()[1:]
+	for s := range foreign {
+		foreign[s].Epoch += 5
+	}
+	foreign[23].Leader = 1 << 40
+	for _, views := range [][]wire.View{initial, foreign, few, nil} {
+		r.nodes[1].SendViews(views)
+	}
+	r.store.SetViews(fake.Without(0)) // when this is known, what was told before on the same connection has been seen
+	r.nodes[1].SendViews(r.store.Current())
+	r.awaitViews()
+	// 16 of them are node 0's
+	if n := r.viewChanges(); n != 16 {
+		t.Errorf("%v changes of views were taken, expected 16", n)
+	}
+}
+
+// TestAFloodOfViewsBlocksNobody: frames that all change something, from all nodes at once, while requests are answered.
+func TestAFloodOfViewsBlocksNobody(t *testing.T) {
+	r := newRig(t, ample, ample/4)
+	r.store.Fill(20)
+	ended := make(chan []wire.View, len(r.nodes))
+	for i, n := range r.nodes {
+		go func() {
+			views := r.store.Current()
+			for k := range 3000 {
+				for s := range views {
+					views[s].Epoch = uint64(3*k + i + 2)
+				}
+				n.SendViews(views)
+			}
+			ended <- views
+		}()
+	}
+	for k, open := 0, len(r.nodes); open > 0; k++ {
+		r.Must(200, "GET", fmt.Sprintf("/api/user/u%d", k%20), "")
+		r.Must(200, "GET", "/api/user/count", "")
+		for len(ended) > 0 {
+			<-ended
+			open--
+		}
+	}
+}

@@ -1,0 +1,72 @@
+package router
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/gateway/fake"
+	"tandem/shard"
+	"tandem/wire/proc"
+)
+
+// TestANodeIsFoundByItsName: a name server that takes longer than a dial is waited for; without one a node that stands
+// where it stood is found again; one that has moved is found where its name has come to point.
+func TestANodeIsFoundByItsName(t *testing.T) {
+	answers := make(chan []netip.Addr) // nil: the name server has none
+	lookup := func(ctx context.Context, _ string) ([]netip.Addr, error) {
+		select {
+		case found := <-answers:
+			if found == nil {
+				return nil, errors.New("the name server is away")
+			}
+			return found, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	node := &fake.Node{Name: "db-0", Incarnation: [16]byte{1},
+		Store: &fake.Store{Layout: shard.Layout{Nodes: 3, Shards: 24}}}
+	node.Listen(t, "127.0.0.1:0")
+	_, port, _ := net.SplitHostPort(node.Listener.Addr().String())
+	router, link := loneRouter("db-0.test:"+port, slog.DiscardHandler)
+	router.Names = []proc.Names{proc.NewNames("db-0.test:"+port, lookup)}
+	go proc.RunNames(router.Names[0])
+	go runLink(router, 0, link)
+	end := time.Now().Add(fake.Patience)
+	for again := 0; again < 3; { // several dials while it is looked up
+		if time.Now().After(end) {
+			t.Fatal("it is not said that the name is being looked up")
+		}
+		state := make(chan api.NodeHealth, 1)
+		link.State <- state
+		if s := <-state; strings.Contains(s.Reason, "is being looked up") {
+			again++
+			link.Nudge <- struct{}{} // the next dial comes at once
+			time.Sleep(dialTimeout)
+		}
+	}
+	answers <- []netip.Addr{netip.MustParseAddr("127.0.0.1")}
+	awaitLinks(t, router, 0, true)
+
+	address := node.Listener.Addr().String()
+	node.Stop()
+	awaitLinks(t, router, 0, false)
+	answers <- nil
+	node.Listen(t, address)
+	awaitLinks(t, router, 0, true)
+
+	node.Stop()
+	awaitLinks(t, router, 0, false)
+	moved := &fake.Node{Name: "db-0", Incarnation: [16]byte{1}, Store: node.Store}
+	moved.Listen(t, net.JoinHostPort("127.0.0.2", port))
+	defer moved.Stop()
+	answers <- []netip.Addr{netip.MustParseAddr("127.0.0.2")}
+	awaitLinks(t, router, 0, true)
+}

@@ -1,0 +1,94 @@
+package router
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+	"testing"
+	"time"
+
+	"tandem/gateway/admission"
+	"tandem/gateway/fake"
+	"tandem/gateway/metrics"
+	"tandem/shard"
+	"tandem/wire"
+	"tandem/wire/certs"
+)
+
+// TestViewsOfAnotherClusterAreLeftOut, whenever they come in: what was read of a connection before another cluster was
+// chosen may lie here.
+func TestViewsOfAnotherClusterAreLeftOut(t *testing.T) {
+	store, fakes, members := fake.StartCluster(t)
+	m := metrics.New()
+	router := Start(Config{Listen: "test", Cluster: "tandem", Links: 2, Silence: ample}, members, store.Layout,
+		certs.Source{}, admission.NewGate(admission.Config{Nodes: len(members)}, m), m, slog.New(slog.DiscardHandler))
+	t.Cleanup(func() {
+		for _, n := range fakes {
+			n.Stop()
+		}
+		parkLinks(router)
+	})
+	for i := range fakes {
+		awaitLinks(t, router, i, true)
+	}
+
+	foreign := fake.WireViews(CurrentViews(router.Views).Views)
+	own := slices.Clone(foreign)
+	for s := range foreign {
+		foreign[s].Epoch = 99
+	}
+	own[0].Epoch = 2
+	router.viewReports <- viewReport{"db-1", [16]byte{9}, foreign}
+	router.viewReports <- viewReport{"db-1", [16]byte{}, foreign}
+	router.viewReports <- viewReport{"db-0", [16]byte{1}, own}
+	for end := time.Now().Add(fake.Patience); CurrentViews(router.Views).Views[0].Epoch < 2; time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("the views of the own cluster are not believed")
+		}
+	}
+	if views := CurrentViews(router.Views).Views; views[0].Epoch != 2 || views[1].Epoch != 1 {
+		t.Errorf("%+v", views)
+	}
+}
+
+func TestMergeViews(t *testing.T) {
+	l := shard.Layout{Nodes: 3, Shards: 6}
+	old := []shard.View{}
+	for s := range l.Shards {
+		old = append(old, shard.InitialView(l, s))
+	}
+	before := slices.Clone(old)
+	same := func(what string, views []shard.View, changed []int, err error) {
+		t.Helper()
+		if &views[0] != &old[0] || len(changed) != 0 || !slices.Equal(old, before) {
+			t.Errorf("%s: %v %v %v", what, views, changed, err)
+		}
+	}
+	views, changed, err := mergeViews(l, old, fake.WireViews(old))
+	same("nothing new", views, changed, err)
+	news := fake.WireViews(old)
+	news[2].Epoch, news[2].InSync = 4, false
+	news[4].Epoch, news[4].Leader, news[4].Backup = 2, news[4].Backup, news[4].Leader
+	news[5].InSync = false // of the same epoch
+	views, changed, err = mergeViews(l, old, news)
+	if err != nil || !slices.Equal(changed, []int{2, 4}) || views[2] != (shard.View{Epoch: 4, Leader: old[2].Leader,
+		Backup: old[2].Backup}) ||
+		views[4] != (shard.View{Epoch: 2, Leader: old[4].Backup, Backup: old[4].Leader, InSync: true}) ||
+		views[5] != old[5] || !slices.Equal(old, before) {
+		t.Errorf("%v %v %v", views, changed, err)
+	}
+	for what, spoil := range map[string]func(all []wire.View) []wire.View{
+		"too few":      func(all []wire.View) []wire.View { return all[1:] },
+		"too many":     func(all []wire.View) []wire.View { return append(all, all[0]) },
+		"no node":      func(all []wire.View) []wire.View { all[5].Leader = 3; return all },
+		"another pair": func(all []wire.View) []wire.View { all[5].Leader, all[5].Backup = 0, 1; return all },
+		"both":         func(all []wire.View) []wire.View { all[5].Backup = all[5].Leader; return all },
+		"beyond int":   func(all []wire.View) []wire.View { all[5].Leader += 1 << 63; return all },
+	} {
+		views, changed, err := mergeViews(l, old, spoil(slices.Clone(news)))
+		same(what, views, changed, err)
+		if !errors.Is(err, errViews) {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package status
+
+import (
+	"strings"
+	"testing"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+)
+
+// TestAdviceFitsTheReason takes the reasons from the code that nodes make them with.
+func TestAdviceFitsTheReason(t *testing.T) {
+	refused := func(in shard.Misfit) shard.NodeStatus {
+		return shard.NodeStatus{Learnt: true, Refused: map[string]string{"node db-2": string(in) + ": details"}}
+	}
+	corrupt := func(c shard.DamagedCopy) shard.NodeStatus {
+		return shard.NodeStatus{Learnt: true, Damaged: []shard.DamagedCopy{c}}
+	}
+
+	for want, c := range map[string]struct {
+		status shard.NodeStatus
+		leader string // of the only shard, which has one copy
+		nodes  int    // that have this status, of three
+	}{
+		"wait: it joins":                  {shard.NodeStatus{Joins: true}, "db-2", 1},
+		"only its former store had all":   {shard.NodeStatus{Joins: true}, "db-0", 1},
+		"half of the nodes or more":       {shard.NodeStatus{Joins: true}, "db-2", 2},
+		"so it cannot help":               {corrupt(shard.DamagedCopy{Leads: true}), "db-0", 1},
+		"--shards N,...":                  {corrupt(shard.DamagedCopy{InSync: true}), "db-2", 1},
+		"upgrade the older side":          {refused(shard.OtherVersion), "db-2", 1},
+		"also needs an empty directory":   {refused(shard.OtherRing), "db-2", 1},
+		"another cluster's data":          {refused(shard.OtherIncarnation), "db-2", 1},
+		"--lease or --grace":              {refused(shard.OtherLease), "db-2", 1},
+		"check --name":                    {refused(shard.OtherName), "db-2", 1},
+		"a valid certificate":             {refused(shard.OtherCertificate), "db-2", 1},
+		"more than half of the nodes run": {shard.NodeStatus{}, "db-2", 3},
+	} {
+		o := api.Overview{Nodes: []api.NodeOverview{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}},
+			Shards: []api.ShardOverview{{Leader: c.leader}}}
+		for i := range c.nodes {
+			for _, check := range shard.NodeChecks(c.status) {
+				if check.Reason != "" {
+					o.Nodes[i].FailingChecks = append(o.Nodes[i].FailingChecks, api.CheckResult{Name: check.Name, Reason: check.Reason})
+				}
+			}
+		}
+
+		if got := actionFor(&o, "db-0", o.Nodes[0].FailingChecks[0]); !strings.Contains(got, want) {
+			t.Errorf("%+v: the advice is %q, want %q", c, got, want)
+		}
+	}
+}
