@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"testing"
 
-	"tandem/shard/replica"
 	"tandem/wire"
 )
 
@@ -54,22 +53,4 @@ func BenchmarkGetsAt64Clients(b *testing.B) {
 		m := write(fmt.Sprint("user-", n), wire.Create, 1)
 		return &wire.Message{Kind: wire.Get, ID: 1, Shard: m.Shard, Record: m.Record}
 	}, wire.Missing)
-}
-
-// Of the writes of a turn those go on with what follows them that are not the last event of their replica.
-func TestJoinWrites(t *testing.T) {
-	replicas, at := make([]owned, 2), []int{1, 0}
-	event := func(kind replica.EventKind, s int) *replica.Event {
-		return &replica.Event{Kind: kind, Shard: s, More: true}
-	}
-	events := []*replica.Event{event(replica.WriteAsked, 0), event(replica.WriteAsked, 1), event(replica.GetAsked, 0),
-		event(replica.WriteAsked, 0), event(replica.PeerStored, 0), event(replica.WriteAsked, 0)}
-	for range 2 { // the second turn begins anew
-		joinWrites(replicas, at, events)
-		for i, want := range []bool{true, false, false, true, false, false} {
-			if events[i].More != want {
-				t.Errorf("event %d: %t", i, events[i].More)
-			}
-		}
-	}
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"io"
 	"log/slog"
 	"os"
@@ -10,80 +9,72 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/node/bus"
+	"tandem/node/config"
+	"tandem/node/healthcheck"
+	"tandem/node/leadership"
+	"tandem/node/metrics"
+	"tandem/node/startup"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
-	"tandem/shard/views"
 	"tandem/wire/proc"
 )
 
-// nodeHelp says what the program is.
-const nodeHelp = "A database node of a Tandem cluster: holds shards of users and speaks the wire protocol. " +
-	"With accept-loss as its first argument it is the command by which an operator accepts that what only this node " +
-	"had is damaged; " +
-	"node accept-loss --help explains it. Node certs makes the certificates of a cluster. " +
-	"Node discard drops a replica that differs from the other one. " +
-	"Node migrate converts a data directory of an earlier format. " +
-	"Node recover makes a cluster of data directories that were restored from copies."
-
-// subcommands are what the program does instead of serving, by its first argument; each takes the others.
-var subcommands = map[string]func([]string){"accept-loss": runAccept, "certs": runCerts,
-	"migrate": runMigrate, "recover": runRecover, "discard": runDiscard}
+// nodeHelp is the description in --help.
+const nodeHelp = "A database node of a Tandem cluster: stores shards of users and serves the wire protocol. " +
+	"It serves unless its first argument is one of the commands below."
 
 func main() {
-	if len(os.Args) > 1 && subcommands[os.Args[1]] != nil {
-		subcommands[os.Args[1]](os.Args[2:])
+	if namesCommand(os.Args[1:]) {
+		runCommand(os.Args[1:])
 		return
 	}
+
 	output, reloads := proc.Start("node"), proc.Reloads() // first of all: until then SIGHUP ends the process
-	config := config{}
-	told := kong.Parse(&config, flags(proc.Piped{To: os.Stdout}, output, func(code int) { proc.Exit(output, code) })...)
-	if config.Health || config.CaughtUp {
-		answer, err := askReady(config)
-		code := tellReady(answer, err, os.Stderr)
-		if code == 0 && config.CaughtUp {
-			code = checkCaughtUp(config, answer.Node, os.Stderr)
-		}
-		os.Exit(code)
+	settings := config.Config{}
+	told := kong.Parse(&settings, flags(proc.Piped{To: os.Stdout}, output, func(code int) { proc.Exit(output, code) })...)
+	if settings.Health || settings.CaughtUp {
+		os.Exit(healthcheck.Run(settings, os.Stderr))
 	}
-	proc.SetLog(output, config.LogSettings)
-	stop, served := make(chan os.Signal, 1), make(chan starting, 1)
+	proc.SetLog(output, settings.LogSettings)
+	stop, served := make(chan os.Signal, 1), make(chan startup.State, 1)
 	signal.Notify(stop, syscall.SIGTERM, syscall.SIGINT)
-	log := slog.Default().With("node", config.Name)
-	members, self, err := check(config)
+	log := slog.Default().With("node", settings.Name)
+	members, self, err := config.Check(settings)
 	proc.StopIf(output, err)
-	layout := shard.Layout{Nodes: len(members), Shards: config.Shards}
-	proc.TuneRuntime(garbage, heapLimit(&config, len(heldBy(layout, self))), offHeap(&config))
-	listener, err := proc.Listen(config.Listen)
+	layout := shard.Layout{Nodes: len(members), Shards: settings.Shards}
+	proc.TuneRuntime(garbage, heapLimit(&settings, len(bus.ShardsOf(layout, self))), offHeap(&settings))
+	listener, err := proc.Listen(settings.Listen)
 	proc.StopIf(output, err)
-	node := node{Config: config, Layout: layout, Members: members, Self: self, Output: output, Log: log}
-	s := starting{wiring: newWiring(node), held: heldBy(layout, self), stop: stop}
-	proc.StopIf(output, serveMetrics(config.MetricsListen, s.wiring.Current, output, log))
-	s = runFailureStages(runStages(s, openingStages[:]), unusableStages[:])
-	s = runFailureStages(s, failureStages[:])
-	proc.StopAs(output, s.err, exitCode(s.err))
+	node := bus.Node{Config: settings, Layout: layout, Members: members, Self: self, Output: output, Log: log}
+	early := bus.NewWiring(node)
+	proc.StopIf(output, metrics.Serve(settings.MetricsListen, early.Current, output, log))
+	s := startup.RetryAfterFailure(startup.ReplaceUnusableStore(startup.Open(early, stop)))
+	proc.StopAs(output, s.Err, startup.ExitCode(s.Err))
+	runEarlyLoops(s.Wiring)
 	go serve(s, listener, served)
-	go runReload(&s.wiring.node, told.Model, reloads)
+	go runReload(&s.Wiring.Node, told.Model, reloads)
 	select {
 	case why := <-stop: // nothing was promised yet
 		log.Info("stopping before this node serves", "signal", why.String())
 	case s := <-served:
-		s = runFailureStages(s, failureStages[:])
-		proc.StopAs(output, s.err, exitCode(s.err))
-		wiring, again := s.wiring, ""
-		log.Info("serving", "listen", listener.Addr(), "data", config.Data, "store", wiring.Identity.Store, "member",
+		s = startup.RetryAfterFailure(s)
+		proc.StopAs(output, s.Err, startup.ExitCode(s.Err))
+		wiring, again := s.Wiring, ""
+		log.Info("serving", "listen", listener.Addr(), "data", settings.Data, "store", wiring.Identity.Store, "member",
 			wiring.Member)
 		select {
 		case why := <-stop:
 			log.Info("stopping", "signal", why.String())
-		case again = <-wiring.Again:
+		case again = <-wiring.Restart:
 			log.Warn("starting anew", "reason", again)
-		case end := <-wiring.Ends:
-			proc.StopAs(output, end.Halt, exitVersion)
-			proc.StopIf(output, store.MarkVoid(config.Data, end.Old))
+		case end := <-wiring.Fatal:
+			proc.StopAs(output, end.Incompatible, startup.ExitIncompatible)
+			proc.StopIf(output, store.MarkVoid(settings.Data, end.StaleCopy))
 			proc.StopIf(output, proc.StartAnew(output))
 		}
-		leave(&wiring.node, &wiring.handles, &wiring.peers)
+		leadership.HandOver(&wiring.Node, &wiring.Replicas, &wiring.Peers)
 		if again != "" && len(stop) == 0 { // it may have been told to stop since
 			proc.StopIf(output, proc.StartAnew(output)) // which closes what was open
 		}
@@ -104,8 +95,8 @@ const heapBase = 256 << 20
 
 // heapLimit returns the heap in bytes from which on a node with so many shards collects garbage as it comes. It is
 // above all that may live there: else the collector would never rest. GOMEMLIMIT in the environment overrides it.
-func heapLimit(c *config, shards int) int64 {
-	return heapBase + int64(c.UnreadMB)<<20 + int64(shards)*int64(replica.MaxWindow+cacheRows(c, shards)*replica.RowBytes)
+func heapLimit(c *config.Config, shards int) int64 {
+	return heapBase + int64(c.BufferedMB)<<20 + int64(shards)*int64(replica.MaxWindow+config.RowCacheSize(c, shards)*replica.RowBytes)
 }
 
 // rocksOverhead is the bytes that RocksDB takes beside its block cache: 64 MiB of memtables, and 32 MiB allowed for
@@ -113,28 +104,14 @@ func heapLimit(c *config, shards int) int64 {
 const rocksOverhead = 96 << 20
 
 // offHeap returns the bytes that a node uses outside Go's heap. They count against a container's memory limit, too.
-func offHeap(c *config) int64 {
+func offHeap(c *config.Config) int64 {
 	return int64(c.CacheMB)<<20 + rocksOverhead
-}
-
-// exitVersion is the exit code of a node whose binary does not fit the cluster's version: to start it again is of no
-// use before it is another binary.
-const exitVersion = 3
-
-// exitCode returns the exit code for what keeps a node from starting.
-func exitCode(err error) int {
-	switch {
-	case errors.Is(err, errStopped):
-		return 0
-	case errors.Is(err, views.ErrVersion):
-		return exitVersion
-	}
-	return 1
 }
 
 // flags is how settings are read from arguments, the environment and a file. What is asked for goes to out, what is
 // wrong to log.
 func flags(out, log io.Writer, exit func(int)) []kong.Option {
 	return []kong.Option{kong.Name("node"), kong.DefaultEnvars("TANDEM"), kong.Writers(out, log), kong.Exit(exit),
-		proc.ReadFile(), kong.Vars{"version": "node " + proc.Build()}, kong.Description(nodeHelp)}
+		proc.ReadFile(), kong.Vars{"version": "node " + proc.Build()}, kong.Description(nodeHelp),
+		kong.Help(printHelp)}
 }

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"tandem/node/bus"
+	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/wire"
@@ -29,14 +31,14 @@ func newClient(t testing.TB, raw net.Conn) client {
 	return client{t, raw, bufio.NewReader(raw), wire.NewCodec().WithBuffers()}
 }
 
-func connect(t testing.TB, wiring *wiring) client {
+func connect(t testing.TB, wiring *bus.Wiring) client {
 	raw, err := net.Dial("tcp", wiring.Config.Listen)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { raw.Close() })
 	c := newClient(t, raw)
-	g := greeting(&wiring.node)
+	g := bus.Handshake(&wiring.Node)
 	g.Role, g.Name = "gateway", "test"
 	if m := c.ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(g)}); m.Kind != wire.Welcome ||
 		m.Greeting.Name != wiring.Config.Name || m.Clock == 0 {
@@ -85,15 +87,15 @@ func (c client) hear() *wire.Message {
 }
 
 func write(id string, op wire.Op, n byte) *wire.Message {
-	s, _ := shard.ShardOf(testLayout, id)
+	s, _ := shard.ShardOf(nodetest.Layout, id)
 	return &wire.Message{Kind: wire.Write, ID: uint64(n), Shard: uint64(s), Deadline: proc.Clock() + int64(10*time.Second),
 		Request: wire.RequestID{n, 1},
 		Op:      op, Fields: wire.HasName, Record: wire.Record{ID: id, Name: fmt.Sprint("name ", n), Email: "e", Group: 4}}
 }
 
 func leaderOf(id string) int {
-	s, _ := shard.ShardOf(testLayout, id)
-	return shard.InitialView(testLayout, s).Leader
+	s, _ := shard.ShardOf(nodetest.Layout, id)
+	return shard.InitialView(nodetest.Layout, s).Leader
 }
 
 func TestWritesReadsCountsAndPages(t *testing.T) {
@@ -128,12 +130,12 @@ func TestWritesReadsCountsAndPages(t *testing.T) {
 	if a := lead.ask(overdue); a.Code != wire.Overdue {
 		t.Errorf("an overdue write: %+v", a)
 	}
-	s, _ := shard.ShardOf(testLayout, "user-7")
+	s, _ := shard.ShardOf(nodetest.Layout, "user-7")
 	if a := lead.ask(&wire.Message{Kind: wire.Get, ID: 9, Shard: uint64(s),
 		Record: wire.Record{ID: "user-7"}}); a.Result != wire.Found || a.Record != first.Record {
 		t.Errorf("get: %+v", a)
 	}
-	backup := clients[shard.InitialView(testLayout, s).Backup] // passes requests on (rule R21)
+	backup := clients[shard.InitialView(nodetest.Layout, s).Backup] // passes requests on (rule R21)
 	if a := backup.ask(&wire.Message{Kind: wire.Get, ID: 9, Shard: uint64(s),
 		Record: wire.Record{ID: "user-7"}}); a.ID != 9 || a.Result != wire.Found || a.Record != first.Record ||
 		a.Touched != 2 {
@@ -150,8 +152,8 @@ func TestWritesReadsCountsAndPages(t *testing.T) {
 	}
 	seen := map[string]bool{}
 	sum := uint64(0)
-	for s := range testLayout.Shards {
-		v := shard.InitialView(testLayout, s)
+	for s := range nodetest.Layout.Shards {
+		v := shard.InitialView(nodetest.Layout, s)
 		lead, back := clients[v.Leader], clients[v.Backup]
 		counts := lead.ask(&wire.Message{Kind: wire.Count, ID: 1, Set: []uint64{uint64(s)}}).Counts
 		if other := back.ask(&wire.Message{Kind: wire.Count, ID: 1,
@@ -187,7 +189,7 @@ func TestWritesReadsCountsAndPages(t *testing.T) {
 }
 
 // line asks a node a line of text and returns the answer's line.
-func line(t *testing.T, wiring *wiring, text string) string {
+func line(t *testing.T, wiring *bus.Wiring, text string) string {
 	raw, err := net.Dial("tcp", wiring.Config.Listen)
 	if err != nil {
 		t.Fatal(err)
@@ -203,7 +205,7 @@ func line(t *testing.T, wiring *wiring, text string) string {
 	return answer
 }
 
-func digest(t *testing.T, wiring *wiring, s int) string {
+func digest(t *testing.T, wiring *bus.Wiring, s int) string {
 	fields := map[string]any{}
 	if err := json.Unmarshal([]byte(line(t, wiring, fmt.Sprint("DIGEST ", s))), &fields); err != nil {
 		t.Fatal(err)
@@ -216,7 +218,7 @@ func TestLinesOfText(t *testing.T) {
 	id := "13AE742"
 	connect(t, wirings[leaderOf(id)]).ask(write(id, wire.Create, 1))
 	lead := wirings[leaderOf(id)]
-	s, _ := shard.ShardOf(testLayout, id)
+	s, _ := shard.ShardOf(nodetest.Layout, id)
 	for text, want := range map[string]string{
 		"PING":                                   "PONG",
 		"ping":                                   "PONG",
@@ -250,7 +252,7 @@ func TestLinesOfText(t *testing.T) {
 func TestBrokenFramesGetAnErrorAndNothingElseSuffers(t *testing.T) {
 	wirings := startCluster(t)
 	good := connect(t, wirings[0])
-	right := greeting(&wirings[0].node)
+	right := bus.Handshake(&wirings[0].Node)
 	right.Role, right.Name = shard.RoleGateway, "test"
 	hello := slices.Clip(wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Hello, ID: 1,
 		Greeting: peer.Say(right)}))
@@ -308,10 +310,10 @@ func TestBrokenFramesGetAnErrorAndNothingElseSuffers(t *testing.T) {
 func TestDamagedUserIsServedByTheNeighbour(t *testing.T) {
 	wirings := startCluster(t)
 	lead := wirings[leaderOf("13AE742")]
-	s, bucket := shard.ShardOf(testLayout, "13AE742")
+	s, bucket := shard.ShardOf(nodetest.Layout, "13AE742")
 	c := connect(t, lead)
 	c.ask(write("13AE742", wire.Create, 1))
-	store.CloseScan(scanOf(&lead.handles, s).Scan) // no replica has the user in memory any more
+	store.CloseScan(bus.OpenScan(&lead.Replicas, s).Scan) // no replica has the user in memory any more
 	key, value := shard.AppendKey(nil, bucket, "13AE742"), "no msgpack"
 	// of RocksDB's batch format: a put to a column family
 	put := []byte{5, byte(store.FamilyID(lead.DB, s)), byte(len(key))}

@@ -13,14 +13,19 @@ import (
 	"testing"
 	"time"
 
+	"tandem/node/bus"
+	"tandem/node/config"
+	"tandem/node/nodetest"
+	"tandem/node/startup"
+	"tandem/node/status"
 	"tandem/shard"
 	"tandem/wire"
 )
 
 // configsOf makes the settings of three nodes with free ports, and the listeners there. Its times are long: on a busy
 // machine the three, which share a process, would take each other for dead, and no test here is about that.
-func configsOf(t testing.TB) ([]config, []net.Listener) {
-	configs, listeners, names := make([]config, 3), make([]net.Listener, 3), make([]string, 3)
+func configsOf(t testing.TB) ([]config.Config, []net.Listener) {
+	configs, listeners, names := make([]config.Config, 3), make([]net.Listener, 3), make([]string, 3)
 	for i := range listeners {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -35,23 +40,23 @@ func configsOf(t testing.TB) ([]config, []net.Listener) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { os.RemoveAll(dir) })
-		configs[i] = config{Name: fmt.Sprintf("db-%d", i), Listen: l.Addr().String(), Data: filepath.Join(dir, "data"),
-			Nodes: strings.Join(names, ","), Cluster: "test", Shards: 24, CacheMB: 8, UnreadMB: 64, UnreadEachMB: 8,
+		configs[i] = config.Config{Name: fmt.Sprintf("db-%d", i), Listen: l.Addr().String(), Data: filepath.Join(dir, "data"),
+			Nodes: strings.Join(names, ","), Cluster: "test", Shards: 24, CacheMB: 8, BufferedMB: 64, BufferedPerConnMB: 8,
 			WalKeepMB: 64, RepairMB: 16, ScrubMB: 8, Lease: 2 * time.Second, Grace: 2200 * time.Millisecond,
-			Silent: 5 * time.Second, SlowDisk: 5 * time.Second,
-			LeaveFor: time.Second, MaxConnections: 256}
+			PeerTimeout: 5 * time.Second, SlowDisk: 5 * time.Second,
+			HandoverTimeout: time.Second, MaxConnections: 256}
 	}
 	return configs, listeners
 }
 
 // startCluster runs three nodes in this process, on free ports.
-func startCluster(t testing.TB) []*wiring {
+func startCluster(t testing.TB) []*bus.Wiring {
 	configs, listeners := configsOf(t)
 	return startConfigured(t, configs, listeners)
 }
 
-func startConfigured(t testing.TB, configs []config, listeners []net.Listener) []*wiring {
-	wirings, started := make([]*wiring, 3), make(chan *wiring)
+func startConfigured(t testing.TB, configs []config.Config, listeners []net.Listener) []*bus.Wiring {
+	wirings, started := make([]*bus.Wiring, 3), make(chan *bus.Wiring)
 	for i, l := range listeners {
 		go func() { started <- startNode(t, configs[i], l) }()
 	}
@@ -66,8 +71,8 @@ func startConfigured(t testing.TB, configs []config, listeners []net.Listener) [
 		for ready := false; !ready; time.Sleep(time.Millisecond) {
 			ready = true
 			// bootstrap: the leaders pass a view in which they are alone, and go back to where placement wants them
-			for _, h := range holdings(&wiring.node, &wiring.handles) {
-				ready = ready && h.Error == "" && h.InSync && (h.Role == "leader") == (shard.InitialView(testLayout,
+			for _, h := range status.Replicas(&wiring.Node, &wiring.Replicas) {
+				ready = ready && h.Error == "" && h.InSync && (h.Role == "leader") == (shard.InitialView(nodetest.Layout,
 					h.Shard).Leader == wiring.Self)
 			}
 		}
@@ -76,37 +81,37 @@ func startConfigured(t testing.TB, configs []config, listeners []net.Listener) [
 }
 
 // startNode runs a node in this process as main does; nil if it cannot.
-func startNode(t testing.TB, c config, l net.Listener) *wiring {
-	members, self, err := check(c)
+func startNode(t testing.TB, c config.Config, l net.Listener) *bus.Wiring {
+	members, self, err := config.Check(c)
 	if err != nil {
 		t.Error(err)
 		return nil
 	}
 	layout := shard.Layout{Nodes: len(members), Shards: c.Shards}
-	s := starting{wiring: newWiring(node{Config: c, Layout: layout, Members: members, Self: self,
-		Log: slog.New(slog.DiscardHandler)}),
-		held: heldBy(layout, self)}
-	if s = runStages(s, openingStages[:]); s.err == nil {
-		served := make(chan starting, 1)
+	s := startup.Open(bus.NewWiring(bus.Node{Config: c, Layout: layout, Members: members, Self: self,
+		Log: slog.New(slog.DiscardHandler)}), nil)
+	if s.Err == nil {
+		runEarlyLoops(s.Wiring)
+		served := make(chan startup.State, 1)
 		serve(s, l, served)
 		s = <-served
 	}
-	if s.err != nil {
-		t.Error(s.err)
+	if s.Err != nil {
+		t.Error(s.Err)
 		return nil
 	}
-	return s.wiring
+	return s.Wiring
 }
 
 func TestWhoGreetsTooEarlyComesAgainWhenTheNodeOpens(t *testing.T) {
 	configs, listeners := configsOf(t)
-	started := make(chan *wiring)
+	started := make(chan *bus.Wiring)
 	go func() { started <- startNode(t, configs[0], listeners[0]) }()
-	members, self, err := check(configs[0])
+	members, self, err := config.Check(configs[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	early := connect(t, newWiring(node{Config: configs[0], Layout: testLayout, Members: members, Self: self}))
+	early := connect(t, bus.NewWiring(bus.Node{Config: configs[0], Layout: nodetest.Layout, Members: members, Self: self}))
 	if m := early.ask(&wire.Message{Kind: wire.Get, ID: 2, Record: wire.Record{ID: "13AE742"}}); m.Kind != wire.Error ||
 		m.Code != wire.Unavailable {
 		t.Fatalf("expected that a node that waits for the others serves nothing, found %+v", m)
@@ -131,7 +136,7 @@ func TestWhoGreetsTooEarlyComesAgainWhenTheNodeOpens(t *testing.T) {
 // afterwards, and crashes nothing.
 func TestLinesOfWhoCameTooEarly(t *testing.T) {
 	configs, listeners := configsOf(t)
-	started := make(chan *wiring)
+	started := make(chan *bus.Wiring)
 	go func() { started <- startNode(t, configs[0], listeners[0]) }()
 	early, err := net.Dial("tcp", configs[0].Listen)
 	if err != nil {
@@ -163,17 +168,5 @@ func TestLinesOfWhoCameTooEarly(t *testing.T) {
 	for i, want := range []string{"no write with LSN 1 yet", `"users":0`, "no user has the id", `"leader":0`, "[]", `"epoch":`,
 		`"watching"`} {
 		ask(lines[i], want)
-	}
-}
-
-// A data folder that is a link to nothing is named with what it links to.
-func TestADataFolderThatIsALinkToNothing(t *testing.T) {
-	link := filepath.Join(t.TempDir(), "data")
-	if err := os.Symlink("/nowhere", link); err != nil {
-		t.Fatal(err)
-	}
-	s := readFolder(starting{wiring: &wiring{node: node{Config: config{Data: link}}}})
-	if s.err == nil || !strings.Contains(s.err.Error(), link+" is a symbolic link to /nowhere") {
-		t.Error(s.err)
 	}
 }

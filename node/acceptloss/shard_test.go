@@ -1,0 +1,121 @@
+package acceptloss
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	"tandem/node/nodetest"
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+// What an earlier run has kept of a shard is used where that run has begun to replace the copy, whether the marks still
+// say so or were lost, and is never deleted unread.
+func TestWhatAnEarlierRunHasKept(t *testing.T) {
+	saved := store.Leftover{Users: []shard.Record{{ID: "a", Name: "Ada", Email: "a@x", Epoch: 3, LSN: 9}}, Epoch: 3,
+		Last: 9}
+	text, err := store.Seal(saved)
+	if err != nil {
+		t.Fatal(err)
+	}
+	entries := []shard.Entry{nodetest.Entry(2, 1, 1), nodetest.Entry(2, 2, 1)}
+	for _, c := range []struct {
+		name      string
+		text      string // of the file, "" for none
+		accepting bool   // the mark says that the copy is being replaced
+		begun     bool   // the copy has a history
+		users     int    // that are left, -1 for an error
+		aside     bool   // the file is kept beside the new one
+	}{
+		{"a first run", "", false, true, 2, false},
+		{"a file of an earlier damage", string(text), false, true, 2, true},
+		{"broken off, and the mark says so", string(text), true, true, 1, false},
+		{"broken off, and the marks are lost", string(text), false, false, 1, false},
+		{"the mark speaks of a file that is gone", "", true, true, -1, false},
+		{"the marks are lost, and the file is no file", "x", false, false, -1, false},
+		{"a bit of the file is another one", strings.Replace(string(text), `Ada`, `Adb`, 1), true, true, -1, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
+			db, err := store.AddFamilies(wiring.DB, []int{2})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if c.begun {
+				part := store.EntriesPart(nodetest.EmptyCopy(db, 2), entries, true, 1)
+				if err = store.WriteBatch(db, store.JoinParts(nil, []store.Part{part})); err != nil {
+					t.Fatal(err)
+				}
+			}
+			path := keptPath(wiring.Config.Data, 2)
+			if c.text != "" && os.WriteFile(path, []byte(c.text), 0o600) != nil {
+				t.Fatal("cannot write")
+			}
+			a := accepting{told: Command{Data: wiring.Config.Data}, out: &bytes.Buffer{}, db: db, shard: 2,
+				marks: map[int]shard.Mark{2: {Store: 1 << 16, Copy: 1, Reason: "r", Accepting: c.accepting}}}
+			a = readShard(a)
+			if (a.err != nil) != (c.users < 0) || a.err == nil && len(a.left.Users) != c.users {
+				t.Fatalf("%d users, %v", len(a.left.Users), a.err)
+			}
+			if a.err != nil {
+				if now, err := os.ReadFile(path); c.text != "" && (err != nil || string(now) != c.text) {
+					t.Error("the file was touched")
+				}
+				return
+			}
+			if a = keepShard(a); a.err != nil || !a.marks[2].Accepting {
+				t.Fatalf("%+v, %v", a.marks, a.err)
+			}
+			names, _ := store.NamesIn(wiring.Config.Data)
+			aside := 0
+			for _, name := range names {
+				if strings.HasPrefix(name, "left-of-02.json.") {
+					aside++
+				}
+			}
+			if kept, found, err := readKept(path); err != nil || !found || len(kept.Users) != c.users ||
+				(aside == 1) != c.aside {
+				t.Errorf("kept %d, %v, %v; %d beside it", len(kept.Users), found, err, aside)
+			}
+		})
+	}
+}
+
+// A folder whose store another process has open is refused by name.
+func TestAFolderInUse(t *testing.T) {
+	dir := t.TempDir()
+	if err := store.InUse(dir); err != nil {
+		t.Error(err)
+	}
+	a := openToAccept(accepting{told: Command{Data: dir, DryRun: true}, out: &bytes.Buffer{}})
+	if !errors.Is(a.err, store.ErrFolder) || !strings.Contains(a.err.Error(), "data folder of a node") {
+		t.Error(a.err)
+	}
+}
+
+// If both replicas of a shard end at the same position, they count as equal and are never compared again. What is left
+// of two corrupt copies differs, although they had the same last write.
+func TestBothNodesAcceptALossAtDifferentPositions(t *testing.T) {
+	ends := map[uint64]bool{}
+	for _, name := range []string{"db-2", "db-0"} {
+		db, err := store.AddFamilies(nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0).DB, []int{2})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		identity := store.Identity{Node: name, Ring: "db-0,db-1,db-2", Shards: nodetest.Layout.Shards}
+		a := storeShard(accepting{db: db, identity: identity, shard: 2, left: store.Leftover{Epoch: 3, Last: 9}})
+		stored, _, err := store.ReadLeft(db, 2)
+		if err = errors.Join(a.err, err); err != nil {
+			t.Fatal(err)
+		}
+
+		if ends[stored.Last] {
+			t.Errorf("both replicas end at LSN %d", stored.Last)
+		}
+		ends[stored.Last] = true
+	}
+}

@@ -1,0 +1,44 @@
+package admin
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"tandem/node/bus"
+	"tandem/node/nodetest"
+	"tandem/node/replicas"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/replica"
+)
+
+// A copy that is damaged denies no user: that may be among what cannot be read.
+func TestADamagedCopyDeniesNoUser(t *testing.T) {
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
+	db, err := store.AddFamilies(wiring.DB, []int{5})
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := ""
+	wiring.ByShard = make([]*bus.ReplicaLoop, nodetest.Layout.Shards)
+	for s, n := -1, 0; s != 5; n++ {
+		id = fmt.Sprint("u", n)
+		s, _ = shard.ShardOf(nodetest.Layout, id)
+	}
+	for _, reason := range []string{"", "a bit is another one"} {
+		state := replica.State{Shard: 5}
+		state.Damage.Reason = reason
+		wiring.ByShard[5] = bus.NewReplicaLoop()
+		share := replicas.Share{Loop: wiring.ByShard[5], Replicas: []replicas.Replica{replicas.New(state, db, 1, store.Buckets{}, 0)}}
+		go replicas.Run(&wiring.Node, &wiring.Replicas, &wiring.Storage, &wiring.Peers, share)
+
+		want := "no user has the id"
+		if reason != "" {
+			want = "data of shard 5 is damaged: " + reason
+		}
+		if got := fmt.Sprint(lineGet(wiring, []string{id})); !strings.Contains(got, want) {
+			t.Errorf("damage %q: it says %s", reason, got)
+		}
+	}
+}

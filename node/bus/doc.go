@@ -1,0 +1,80 @@
+// Package bus declares the channels between a node's loops, the messages on them, and the functions that send those.
+// It runs no loop. The packages that run loops communicate through it, and a loop takes only the parts of [Wiring] that
+// it uses.
+//
+// # Channels
+//
+// Each row gives a sender, the field that holds the channel, and the receiver. Client requests and writes:
+//
+//	connection       ReplicaLoop.Requests, In       replicas
+//	replicas         Storage.Disk                   WAL loop
+//	WAL loop         ReplicaLoop.Stored, DiskError  replicas
+//	replicas         Conn.Out                       connection
+//	replicas         Storage.Fetches                file reads
+//	file reads       ReplicaLoop.In                 replicas
+//
+// The data connection to another node:
+//
+//	replicas         Link.CatchUps                  catch-up
+//	replicas         Link.Relays                    relay
+//	all three        Link.Out                       link
+//	link             ReplicaLoop.In                 replicas
+//	link             Link.RelayEvents               relay
+//	relay            Conn.Out                       connection
+//	relay            ReplicaLoop.In                 replicas, if this node has become the leader
+//
+// Leases and Raft have a control connection of their own, so that they never queue behind data:
+//
+//	lease loop       Link.Urgent                    control connection
+//	view service     ViewService.Out                control connection
+//	control          ViewService.Connections        view service
+//	control          LeaseLoop.In                   lease loop (pongs)
+//	connection       LeaseLoop.In                   lease loop (pings)
+//	connection       ViewService.In, Joins          view service
+//	lease loop       ViewService.Proposals          view service
+//	view service     ViewService.States, Elected    lease loops; States also to the view broadcast and pruning
+//	view service     Storage.Disk                   WAL loop
+//	lease loop       ReplicaLoop.Leases             replicas
+//	replicas         LeaseLoop.Notices              lease loop
+//
+// Views travel one way: from the view service to the lease loops to the replicas. A lease loop therefore knows what it
+// has promised before a replica acts on a view.
+//
+// Storage:
+//
+//	WAL loop         Storage.RocksDB                RocksDB loop
+//	RocksDB loop     Storage.Written, Flushed       WAL loop
+//	both             Storage.DiskHealth             disk health
+//	disk health      LeaseLoop.Disk                 lease loops
+//	disk health      ViewService.Unhealthy          view service
+//	file reads       LeaseLoop.Reads                lease loops
+//	WAL loop         Storage.IndexUpdates           WAL index
+//	WAL readers      Storage.IndexLookups           WAL index
+//	WAL loop         Storage.Synced                 sync notes
+//	WAL loop         Storage.ClosedSegments         pruning
+//	WAL, replicas    Storage.Corruption             corruption marks
+//	admin            Purges.Requests                purge schedule
+//	purge            Purges.Retire                  pruning
+//	purge            Purges.Seal                    WAL loop
+//
+// Anything else that needs a replica's state or data uses ReplicaLoop.Inspect or ReplicaLoop.Scans.
+//
+// # Batching
+//
+// A reader passes on all requests that have arrived. A loop handles all that are waiting, and then sends one list to
+// each receiver. A writer makes one system call. Each of them first yields with runtime.Gosched, which makes batches
+// large under load and costs nothing when idle. Pings, pongs and Raft messages are never delayed.
+//
+// # Deadlock freedom
+//
+// There is no cycle of blocking sends:
+//
+//   - A replica loop blocks only on the WAL loop's queue, which has room for every write that can be pending, and on
+//     the loop for file reads, which never blocks.
+//   - A lease loop blocks only on replica loops.
+//   - The WAL loop and the view service publish results on one-slot channels, where the newest value wins.
+//   - Messages that are retried anyway (proposals, pings, Raft messages) are dropped when their queue is full.
+//   - Nothing blocks on a client. A connection whose queue is full is closed.
+//
+// Back-pressure is applied at the edge, in package server.
+package bus

@@ -1,0 +1,111 @@
+package certtool
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"tandem/shard"
+	"tandem/wire/certs"
+)
+
+// madeCerts are the certificates of a cluster.
+func madeCerts(t *testing.T) (initCerts, string) {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "certs")
+	c := initCerts{certsFolder: certsFolder{Dir: dir, Days: 100}, Cluster: "test", Nodes: []string{"db-0", "db-1"},
+		Gateways: []string{"gw"}, Hosts: []string{"localhost", "10.1.1.1"}, AuthorityDays: 1000}
+	if err := c.Run(); err != nil {
+		t.Fatal(err)
+	}
+	return c, dir
+}
+
+// TestCertificatesOfACluster are made in one go, are never written over, and their keys are for their owner alone.
+func TestCertificatesOfACluster(t *testing.T) {
+	c, dir := madeCerts(t)
+	keys, _ := filepath.Glob(filepath.Join(dir, "*", certs.KeyName))
+	if len(keys) != 5 {
+		t.Errorf("%v", keys)
+	}
+	for _, key := range keys {
+		if info, err := os.Stat(key); err != nil || info.Mode().Perm() != 0o600 {
+			t.Errorf("%s: %v, %v", key, info.Mode(), err)
+		}
+	}
+	if err := c.Run(); !errors.Is(err, errCerts) || !strings.Contains(err.Error(), "written over") {
+		t.Errorf("a second time: %v", err)
+	}
+	if c.IfMissing = true; c.Run() != nil {
+		t.Error("a second time, if missing")
+	}
+	more := issueCerts{certsFolder{Dir: dir, Days: 1000000}, "test", shard.RoleDebug, "ada"}
+	if err := more.Run(); err != nil {
+		t.Error(err)
+	}
+	if err := more.Run(); !errors.Is(err, errCerts) {
+		t.Errorf("one more, twice: %v", err)
+	}
+	for _, name := range []string{authorityName, restName, "a/b", ""} {
+		if more.Name = name; more.Run() == nil {
+			t.Errorf("%q is a name", name)
+		}
+	}
+	found, err := listCerts(dir)
+	if err != nil || len(found) != 6 {
+		t.Fatalf("%v, %v", found, err)
+	}
+	for _, f := range found {
+		if f.leaf.NotAfter.After(found[1].leaf.NotAfter) && f.folder != found[1].folder {
+			t.Errorf("%s outlives the authority", f.folder)
+		}
+	}
+}
+
+// TestRenewingInSteps: while the files of one process are those of a step and another's are those of the next, each
+// trusts the other; and what was trusted before the last step no longer is after it.
+func TestRenewingInSteps(t *testing.T) {
+	_, dir := madeCerts(t)
+	read := func(name, file string) []byte {
+		text, err := os.ReadFile(filepath.Join(dir, name, file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return text
+	}
+	type files struct{ ca, cert, key []byte }
+	now := func() files {
+		return files{read("db-0", certs.CAName), read("db-0", certs.CertName), read("db-0", certs.KeyName)}
+	}
+	fits := func(trusts, shown files) error { // a process whose authorities are those of another step
+		at := t.TempDir()
+		for name, text := range map[string][]byte{certs.CAName: trusts.ca, certs.CertName: shown.cert,
+			certs.KeyName: shown.key} {
+			if err := os.WriteFile(filepath.Join(at, name), text, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		_, err := certs.Start(certs.Settings{Certs: at}, shard.Identity{Cluster: "test", Role: shard.RoleNode,
+			Name: "db-0"}, slog.New(slog.DiscardHandler))
+		return err
+	}
+	first := now()
+	before := first
+	for _, step := range []renewCerts{{Dir: dir, Days: 50}, {Dir: dir, Days: 50, Authority: true}, {Dir: dir, Days: 50},
+		{Dir: dir, Days: 50, DropOld: true}} {
+		if err := step.Run(); err != nil {
+			t.Fatal(err)
+		}
+		after := now()
+		if err := errors.Join(fits(before, after), fits(after, before), fits(after, after)); err != nil {
+			t.Errorf("%+v: %v", step, err)
+		}
+		before = after
+	}
+	if fits(before, first) == nil {
+		t.Error("a certificate of the old authority still holds")
+	}
+}

@@ -1,0 +1,61 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/alecthomas/kong"
+
+	"tandem/node/acceptloss"
+	"tandem/node/certtool"
+	"tandem/node/offline"
+)
+
+// subcommands are what the program can do instead of serving. They have a parser of their own: kong would pass the
+// server's flags, such as --data and its environment variable, on to every command.
+type subcommands struct {
+	AcceptLoss acceptloss.Command `cmd:"" help:"Accept the loss of corrupt data that has no other copy."`
+	Certs      certtool.Command   `cmd:"" help:"Create, renew and list the certificates of a cluster."`
+	Discard    offline.Discard    `cmd:"" help:"Discard a replica that differs from the other one."`
+	Migrate    offline.Migrate    `cmd:"" help:"Convert a data directory of an earlier format."`
+	Recover    offline.Recover    `cmd:"" help:"Make a cluster of data directories restored from copies."`
+}
+
+// commandParser returns the parser of the commands.
+func commandParser() *kong.Kong {
+	return kong.Must(&subcommands{}, kong.Name("node"))
+}
+
+// namesCommand reports whether the arguments begin with a command. The server takes only flags.
+func namesCommand(args []string) bool {
+	return len(args) > 0 && !strings.HasPrefix(args[0], "-")
+}
+
+// runCommand runs the command that the arguments name, and exits if it fails.
+func runCommand(args []string) {
+	parser := commandParser()
+	command, err := parser.Parse(args)
+	parser.FatalIfErrorf(err)
+
+	if err := command.Run(); err != nil {
+		fmt.Fprintln(os.Stderr, "node:", err)
+		os.Exit(1)
+	}
+}
+
+// printHelp prints the server's flags, followed by the commands.
+func printHelp(options kong.HelpOptions, ctx *kong.Context) error {
+	if err := kong.DefaultHelpPrinter(options, ctx); err != nil {
+		return err
+	}
+
+	table := tabwriter.NewWriter(ctx.Stdout, 0, 0, 4, ' ', 0)
+	fmt.Fprintln(table, "\nCommands:")
+	for _, command := range commandParser().Model.Children {
+		fmt.Fprintf(table, "  %s\t%s\n", command.Name, command.Help)
+	}
+	fmt.Fprintln(table, "\nRun \"node <command> --help\" for more information on a command.")
+	return table.Flush()
+}

@@ -1,0 +1,71 @@
+package config
+
+import (
+	"errors"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/wire/proc"
+)
+
+// Settings that cannot be are refused by their names; those just within the limits are not.
+func TestSettingsAreChecked(t *testing.T) {
+	valid := Config{Name: "db-0", Data: "data", Nodes: "db-0=h:1,db-1=h:2,db-2=h:3", Cluster: "test", Shards: 24,
+		CacheMB: 8, BufferedMB: 64, BufferedPerConnMB: 8, WalKeepMB: 64, RepairMB: 16, ScrubMB: 8, Lease: 2 * time.Second,
+		Grace: 2200 * time.Millisecond, PeerTimeout: 5 * time.Second, SlowDisk: 5 * time.Second, HandoverTimeout: time.Second,
+		MaxConnections: 256}
+	for _, c := range []struct {
+		name   string
+		change func(*Config)
+	}{
+		{"", func(*Config) {}},
+		{"", func(c *Config) { c.Grace = maxGrace }},
+		{"--grace", func(c *Config) { c.Grace = maxGrace + 1 }},
+		{"--grace", func(c *Config) { c.Grace = c.Lease }},
+		{"--unread-mb", func(c *Config) { c.BufferedMB = maxMB + 1 }},
+		{"--max-connections", func(c *Config) { c.MaxConnections = 0 }},
+		{"", func(c *Config) { c.HandoverTimeout, c.WalKeepMB = 0, 0 }},
+		{"--leave-for", func(c *Config) { c.HandoverTimeout = -1 }},
+		{"", func(c *Config) { c.PurgeWithin = minPurgeWithin }},
+		{"--purge-within", func(c *Config) { c.PurgeWithin = time.Minute }},
+		{"--purge-within", func(c *Config) { c.PurgeWithin = -time.Hour }},
+		{"--silent", func(c *Config) { c.PeerTimeout = time.Hour }},
+		{"--slow-disk", func(c *Config) { c.SlowDisk = time.Hour }},
+		{"--loops", func(c *Config) { c.Loops = -5 }},
+		{"--loops", func(c *Config) { c.Loops = 100_000 }},
+		{"--cache-mb", func(c *Config) { c.CacheMB = 0 }},
+		{"--cache-mb", func(c *Config) { c.CacheMB = 1<<64 - 1 }},
+		{"--wal-keep-mb", func(c *Config) { c.WalKeepMB = 1<<64 - 1 }},
+		{"--repair-mb", func(c *Config) { c.RepairMB = 1<<64 - 1 }},
+		{"--cluster", func(c *Config) { c.Cluster = "" }},
+		{"--cluster", func(c *Config) { c.Cluster = "a\nb" }},
+		{"--nodes", func(c *Config) { c.Nodes = "db-0=h:0,db-1=h:2,db-2=h:3" }},
+		{"--nodes", func(c *Config) { c.Nodes = "db-0=h:99999,db-1=h:2,db-2=h:3" }},
+		{"--nodes", func(c *Config) { c.Nodes = "db 0=h:1,db-1=h:2,db-2=h:3" }},
+		{"--name", func(c *Config) { c.Name = "db-9" }},
+		{"--data", func(c *Config) { c.Data = "" }},
+		{"--nodes", func(c *Config) { c.Nodes = "db-0" }},
+	} {
+		changed := valid
+		c.change(&changed)
+		_, _, err := Check(changed)
+		names := errors.Is(err, proc.ErrSettings) && strings.Contains(err.Error(), c.name)
+		if c.name == "" && err != nil || c.name != "" && !names {
+			t.Errorf("%q with a grace of %v: %v", c.name, time.Duration(changed.Grace), err)
+		}
+	}
+}
+
+// The runtime derives GOMAXPROCS from the CPU quota, so the default must follow it and not the machine's CPU count.
+func TestLoopsFollowTheUsableCPUs(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+
+	for _, c := range []struct{ cpus, flag, loops int }{{1, 0, 1}, {2, 0, 1}, {6, 0, 3}, {6, 5, 5}} {
+		runtime.GOMAXPROCS(c.cpus)
+		if got := LoopCount(&Config{Loops: c.flag}); got != c.loops {
+			t.Errorf("%d CPUs and --loops %d: %d loops, expected %d", c.cpus, c.flag, got, c.loops)
+		}
+	}
+}

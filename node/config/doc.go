@@ -1,0 +1,2 @@
+// Package config declares and validates a node's settings.
+package config

@@ -1,0 +1,6 @@
+// Package disk runs the loops that write to the data directory.
+//
+// [RunWAL] turns all waiting writes into one synced append (group commit). [RunRocksDB] merges them and writes them to
+// RocksDB later. [RunHealth] times both, and decides whether the disk is healthy, stalled or slow. Smaller loops record
+// how far the WAL is synced, save the marks of corrupt replicas, and prune WAL segments that are no longer needed.
+package disk

@@ -1,0 +1,102 @@
+package disk
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/nodetest"
+	"tandem/node/status"
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+// watchedWiring returns a wiring whose disk is watched, and the disk states that a lease session would be told.
+func watchedWiring(t *testing.T) (*bus.Wiring, <-chan shard.DiskState) {
+	t.Helper()
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
+	w.Config.SlowDisk = 10 * time.Millisecond
+	w.DiskHealth = make(chan bus.DiskReport, 64)
+	w.Views = &bus.ViewService{Unhealthy: make(chan string, 1)}
+	w.Leases[1] = &bus.LeaseLoop{Disk: make(chan shard.DiskState, 1)}
+
+	go RunHealth(&w.Node, &w.Storage, &w.Peers)
+	return w, w.Leases[1].Disk
+}
+
+// expectSlowOnlyAfter checks, while a loop hangs in background work, that the disk counts as healthy until a request
+// arrives, and as stalled from then on.
+func expectSlowOnlyAfter(t *testing.T, states <-chan shard.DiskState, request func()) {
+	t.Helper()
+	select {
+	case state := <-states:
+		t.Fatalf("background work that delays no request put the disk in state %d", state)
+	case <-time.After(200 * time.Millisecond):
+	}
+
+	request()
+	select {
+	case state := <-states:
+		if state != shard.DiskStalled {
+			t.Fatalf("the disk is in state %d, expected it to be stalled", state)
+		}
+	case <-time.After(30 * time.Second):
+		t.Fatal("a request waits for a loop that hangs, and the disk counts as healthy")
+	}
+}
+
+// A disk that hangs makes its node unready also where no neighbour is faster, but suspends the node only if one is.
+func TestAHungDiskSuspendsOnlyBesideAFasterOne(t *testing.T) {
+	w, states := watchedWiring(t)
+	beginTurn(&w.Storage, bus.WALLoop, true)
+	for deadline := time.Now().Add(30 * time.Second); status.DiskHang(&w.Storage) == ""; time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("the hang is not reported")
+		}
+	}
+	if state, shown := <-states, status.QueryDisk(&w.Storage).State; state != shard.DiskStalled || shown != "slow" {
+		t.Fatalf("without a faster neighbour the disk is in state %d, shown as %s", state, shown)
+	}
+
+	for {
+		select {
+		case w.PeerFaster <- struct{}{}:
+		case state := <-states:
+			if state != shard.DiskSlow {
+				t.Fatalf("beside a faster neighbour the disk is in state %d", state)
+			}
+			return
+		}
+	}
+}
+
+// The WAL's loop is watched outside of writes too: here it hangs in the turn that begins a segment on an idle node.
+func TestAHangWhileAnIdleSegmentBeginsIsNoticed(t *testing.T) {
+	w, states := watchedWiring(t)
+	part := store.SavedPart(store.RaftFamilyID(w.DB), nil, nil)
+	l := nodetest.Store(t, w, nodetest.BeginWAL(t, w), part)
+
+	w.ClosedSegments = make(chan bus.Segment) // nobody receives, so the turn never ends
+	w.Flushed <- 1
+	go RunWAL(&w.Node, &w.Replicas, &w.Storage, l)
+	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
+		if _, err := os.Stat(store.SegmentPath(w.Config.Data, 2)); err == nil {
+			break
+		} else if time.Now().After(deadline) {
+			t.Fatal(err)
+		}
+	}
+
+	expectSlowOnlyAfter(t, states, func() { w.Disk <- []store.Part{part} })
+}
+
+// Scans wait for the tables' loop, so a hang there is noticed even if too few writes arrive to fill its queue.
+func TestAHangOfTheTablesIsNoticed(t *testing.T) {
+	w, states := watchedWiring(t)
+	w.RocksDB = make(chan bus.RocksDBWork)
+	go RunRocksDB(&w.Storage)
+	w.RocksDB <- bus.RocksDBWork{DB: w.DB, Done: make(chan error)} // nobody receives, so the turn never ends
+
+	expectSlowOnlyAfter(t, states, func() { bus.PrioritizeShard(&w.Storage, 0) })
+}

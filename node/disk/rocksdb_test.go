@@ -1,0 +1,55 @@
+package disk
+
+import (
+	"fmt"
+	"testing"
+
+	"tandem/node/bus"
+	"tandem/node/nodetest"
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+// queuedTables returns a storage whose tables' queue has ten batches, each with a write of the shards 0 and 2.
+func queuedTables(t *testing.T) *bus.Storage {
+	s := &bus.Storage{RocksDB: make(chan bus.RocksDBWork, bus.RocksDBQueueSize), Priority: make(chan int, 1),
+		Written: make(chan []bus.StoredPosition, 1), Flushed: make(chan uint64, 1), DiskHealth: nodetest.DiscardDiskReports()}
+	var err error
+	if s.DB, err = store.AddFamilies(nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0).DB, []int{0, 2}); err != nil {
+		t.Fatal(err)
+	}
+	for lsn := uint64(1); lsn <= 10; lsn++ {
+		work := bus.RocksDBWork{DB: s.DB, Sequence: lsn}
+		for _, at := range []int{0, 2} {
+			entries := []shard.Entry{{Result: shard.Created, ID: fmt.Sprint(lsn), Epoch: 1, LSN: lsn}}
+			work.Parts = append(work.Parts, store.EntriesPart(nodetest.EmptyCopy(s.DB, at), entries, true, 1))
+		}
+		s.RocksDB <- work
+	}
+	return s
+}
+
+// A shard that is hurried is written first, with all that the log had of it, also what the loop had not taken yet.
+func TestAHurryIsForQueuedBatchesToo(t *testing.T) {
+	s := queuedTables(t)
+	bus.PrioritizeShard(s, 2)
+	go RunRocksDB(s)
+	if written := <-s.Written; written[0].Shard != 2 || written[0].LSN != 10 {
+		t.Errorf("the first write has %+v", written)
+	}
+	if err := bus.AwaitRocksDB(s, bus.RocksDBWork{DB: s.DB}); err != nil {
+		t.Error(err)
+	}
+}
+
+// The log is pruned up to what is said to be flushed. So every shard is written before, and says how far that goes.
+func TestAFlushHasAllThatWaited(t *testing.T) {
+	s := queuedTables(t)
+	s.RocksDB <- bus.RocksDBWork{DB: s.DB, Sequence: 10, Flush: true}
+	go RunRocksDB(s)
+	flushed := <-s.Flushed
+	applied, err := store.Applied(s.DB)
+	if err != nil || flushed != 10 || applied[store.FamilyID(s.DB, 0)] != 10 || applied[store.FamilyID(s.DB, 2)] != 10 {
+		t.Errorf("flushed up to %d, and the tables go to %v: %v", flushed, applied, err)
+	}
+}

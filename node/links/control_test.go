@@ -1,0 +1,62 @@
+package links
+
+import (
+	"bufio"
+	"net"
+	"slices"
+	"testing"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/config"
+	"tandem/shard/lease"
+	"tandem/wire"
+	"tandem/wire/peer"
+)
+
+// A peer that takes no data, as when it comes faster than the network carries it, is still pinged, and its promises are
+// heard.
+func TestLeasePingsPassData(t *testing.T) {
+	link := &bus.Link{Out: make(chan []bus.Outbound, 1), Urgent: make(chan *wire.Message, 1), Break: make(chan uint64, 1)}
+	session := &bus.LeaseLoop{In: make(chan bus.LeaseEvent, 1), Contact: make(chan bus.PeerContact, 1)}
+	session.Contact <- bus.PeerContact{}
+	silent := time.Minute
+	k := linkRound{node: &bus.Node{Config: config.Config{PeerTimeout: silent}}, handles: &bus.Replicas{}, stream: 1, began: time.Now(),
+		peers: &bus.Peers{Links: []*bus.Link{link}, Leases: []*bus.LeaseLoop{session},
+			Views: &bus.ViewService{Out: []chan []byte{make(chan []byte, 1)}}}}
+	var far [2]net.Conn
+	for i, carry := range [...]func(linkRound) linkRound{carryStream, carryControl} {
+		near, other := net.Pipe() // without a buffer: what is not read is not taken
+		far[i], k.conn = other, peer.Conn{Raw: near, In: bufio.NewReader(near), Codec: wire.NewCodec()}
+		ended := make(chan struct{})
+		go func() { carry(k); close(ended) }()
+		defer func() { near.Close(); other.Close(); <-ended }()
+		if i == 0 { // it is being written before there is a ping
+			link.Out <- []bus.Outbound{{Stream: 1, Frames: make([]byte, 1<<20)}}
+			if _, err := other.Read(make([]byte, 1)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	link.Urgent <- &wire.Message{Kind: wire.LeasePing, At: 7, Claims: []wire.Claim{{Shard: 3, Epoch: 2}}}
+	_ = far[1].SetDeadline(time.Now().Add(silent))
+	in, m := bufio.NewReader(far[1]), &wire.Message{}
+	for m.Kind != wire.LeasePing { // its own pings may come first
+		body, err := wire.ReadFrame(in, nil)
+		if err == nil {
+			err = wire.NewCodec().Decode(m, body)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := far[1].Write(wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.LeasePong, At: m.At,
+		Claims: m.Claims})); err != nil {
+		t.Fatal(err)
+	}
+	promise := (<-session.In).Event
+	if promise.Kind != lease.PongReceived || promise.At != 7 || !slices.Equal(promise.Claims, []lease.Claim{{Shard: 3,
+		Epoch: 2}}) {
+		t.Errorf("%+v", promise)
+	}
+}

@@ -1,0 +1,18 @@
+package metrics
+
+import (
+	"strings"
+	"testing"
+
+	"tandem/wire/proc"
+)
+
+// An address for the metrics that cannot be is refused by name.
+func TestMetricsListenIsRefusedByName(t *testing.T) {
+	for _, address := range []string{"7500", "nowhere.invalid:1", "127.0.0.1:99999"} {
+		err := Serve(address, nil, proc.Output{}, nil)
+		if err == nil || !strings.Contains(err.Error(), "--metrics-listen") {
+			t.Errorf("%s: found %v", address, err)
+		}
+	}
+}

@@ -1,0 +1,148 @@
+package nodetest
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"tandem/node/bus"
+	"tandem/node/config"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/wire/proc"
+)
+
+var Layout = shard.Layout{Nodes: 3, Shards: 24}
+
+func Entries() []shard.Entry {
+	return []shard.Entry{
+		{Request: shard.RequestID{1}, Result: shard.Created, ID: "13AE742", Name: "Ada", Email: "ada@example.org",
+			Group: -5, Epoch: 3, LSN: 7, Wall: 1790000000123},
+		{Request: shard.RequestID{2}, Result: shard.Updated, ID: "13AE742", Name: "Ada L.", Email: "", Group: 1 << 60,
+			Epoch: 3, LSN: 8},
+		{Request: shard.RequestID{3}, Result: shard.Created, ID: "0b3c1a52-8a4e-4c5e-9d6f-0123456789ab", Name: "é",
+			Email: "x", Epoch: 3, LSN: 9},
+		{Request: shard.RequestID{4}, Result: shard.Deleted, ID: "13AE742", Epoch: 3, LSN: 10, Wall: -1},
+	}
+}
+
+func Entry(s int, lsn, epoch uint64) shard.Entry {
+	return shard.Entry{Request: [16]byte{byte(s), byte(lsn)}, Result: shard.Created, ID: fmt.Sprintf("%d-%d", s, lsn),
+		Name: strings.Repeat("n", 1000), Email: "e", Epoch: epoch, LSN: lsn}
+}
+
+// IDs returns so many ids of a shard.
+func IDs(s, n int) []string {
+	ids := []string{}
+	for i := 0; len(ids) < n; i++ {
+		id := fmt.Sprint("user-", i)
+		if at, _ := shard.ShardOf(Layout, id); at == s {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// SortByKey sorts ids as a list has them.
+func SortByKey(ids []string) []string {
+	key := func(id string) string {
+		_, bucket := shard.ShardOf(Layout, id)
+		return string(shard.AppendKey(nil, bucket, id))
+	}
+	return slices.SortedFunc(slices.Values(ids), func(a, b string) int { return strings.Compare(key(a), key(b)) })
+}
+
+// EmptyCopy is a node's copy of a shard that has no users yet.
+func EmptyCopy(db store.DB, s int) store.Copy {
+	return store.Copy{Layout: Layout, Shard: s, Family: store.FamilyID(db, s), Counts: &store.Buckets{}}
+}
+
+// OpenStore opens the store in a folder as it is, or makes one.
+func OpenStore(c store.Options) (store.DB, error) {
+	if err := os.MkdirAll(c.Data, 0o755); err != nil {
+		return store.DB{}, err
+	}
+	names, err := store.NamesIn(c.Data)
+	if err != nil {
+		return store.DB{}, err
+	}
+	return store.Open(c, false, true, !store.HoldsStore(names))
+}
+
+// Wiring opens a store in dir with the loops that the view service needs.
+func Wiring(t *testing.T, dir string, l shard.Layout, self int) *bus.Wiring {
+	t.Helper()
+	c := config.Config{Data: dir, Shards: l.Shards, CacheMB: 1}
+	wiring := bus.NewWiring(bus.Node{Config: c, Layout: l, Members: make([]proc.Member, l.Nodes), Self: self,
+		Log: slog.New(slog.DiscardHandler)})
+	db, err := OpenStore(config.StoreOptions(c))
+	if err == nil {
+		db, err = store.AddFamilies(db, nil)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	wiring.DB = db
+	wiring.DiskHealth, wiring.IndexUpdates = DiscardDiskReports(), make(chan bus.IndexUpdate, 1<<16) // whose loops do not run
+	return wiring
+}
+
+// DiscardDiskReports returns a channel for disk reports that are discarded.
+func DiscardDiskReports() chan bus.DiskReport {
+	reports := make(chan bus.DiskReport)
+	go func() {
+		for range reports {
+		}
+	}()
+	return reports
+}
+
+// BeginWAL begins the WAL behind what is there.
+func BeginWAL(t *testing.T, wiring *bus.Wiring) store.Log {
+	t.Helper()
+	found, _, err := store.RecoverLog(wiring.DB, wiring.Config.Data, 0, nil)
+	l, bad := store.BeginLog(wiring.DB, found, 1, nil)
+	if err = errors.Join(err, bad); err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+// Store writes parts as the loop of the disk does.
+func Store(t *testing.T, wiring *bus.Wiring, l store.Log, parts ...store.Part) store.Log {
+	t.Helper()
+	stored := store.Store(store.Storing{DB: wiring.DB, Log: l, Parts: parts})
+	if stored.Err != nil {
+		t.Fatal(stored.Err)
+	}
+	return stored.Log
+}
+
+// AwaitRocksDB returns when RocksDB has all that the log has.
+func AwaitRocksDB(t *testing.T, storage *bus.Storage) {
+	t.Helper()
+	if err := bus.AwaitRocksDB(storage, bus.RocksDBWork{DB: storage.DB}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// FilesContaining returns the files below a directory that contain the marker uncompressed.
+func FilesContaining(dir, marker string) (paths []string) {
+	_ = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || entry.Name() == "LOCK" { // closing that file would release RocksDB's lock
+			return nil
+		}
+		if content, _ := os.ReadFile(path); bytes.Contains(content, []byte(marker)) {
+			paths = append(paths, path)
+		}
+		return nil
+	})
+	return paths
+}

@@ -1,0 +1,106 @@
+package offline
+
+import (
+	"fmt"
+	"io"
+	"os"
+
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+const discardHelp = "Discards this node's replica of shards that the scrubber has found to differ from the other " +
+	"replica. Run it on one of the two nodes only, after stopping that node. At the next start the replica is dropped " +
+	"and refilled, as soon as the other node leads the shard. Users that only this replica has are lost."
+
+// Discard are the flags of "node discard".
+type Discard struct {
+	Data   string `help:"The node's data directory; the node must be stopped." default:"data"`
+	Shards []int  `help:"Shards whose replica is discarded." required:"" placeholder:"N"`
+	Force  bool   `help:"Discard a replica even if it leads alone, or is not known here to differ."`
+	DryRun bool   `name:"dry-run" help:"Print what would be discarded, and change nothing."`
+}
+
+// Help returns the text that --help shows below the summary.
+func (Discard) Help() string { return discardHelp }
+
+// Run runs the command.
+func (c Discard) Run() error {
+	return discard(c, os.Stdout)
+}
+
+// discard marks disputed replicas as corrupt and ends their dispute. It deletes nothing: the node drops a corrupt
+// replica only while the other one leads.
+func discard(flags Discard, out io.Writer) error {
+	names, err := store.NamesIn(flags.Data)
+	if err != nil {
+		return err
+	}
+	if !store.HoldsStore(names) {
+		return fmt.Errorf("%s is not a node's data directory", flags.Data)
+	}
+	if err = store.InUse(flags.Data); err != nil {
+		return err
+	}
+	if _, err = store.CheckFormat(flags.Data); err != nil {
+		return err
+	}
+
+	verdicts, err := store.ReadVerdicts(flags.Data)
+	if err != nil {
+		return err
+	}
+	marks, err := store.ReadMarks(flags.Data)
+	if err != nil {
+		return err
+	}
+
+	for _, s := range flags.Shards {
+		if err = checkDiscard(flags, s, verdicts[s], marks[s]); err != nil {
+			return fmt.Errorf("%w; nothing was discarded", err)
+		}
+	}
+
+	for _, s := range flags.Shards {
+		if dispute := verdicts[s].Dispute; dispute != "" {
+			fmt.Fprintf(out, "shard %d: %s\n", s, dispute)
+		}
+		marks = store.AddMark(marks, s, shard.Mark{Reason: shard.Discarded})
+		delete(verdicts, s)
+	}
+	if flags.DryRun {
+		fmt.Fprintln(out, "dry run: nothing was discarded")
+		return nil
+	}
+
+	if err = store.WriteMarks(flags.Data, marks); err != nil {
+		return err
+	}
+	if err = store.WriteVerdicts(flags.Data, verdicts); err != nil {
+		return err
+	}
+	fmt.Fprintln(out, "discarded; it is refilled once this node runs and the other one leads. Do not discard that one, too")
+
+	return nil
+}
+
+// checkDiscard returns why the replica of shard s must not be discarded; nil if it may.
+func checkDiscard(flags Discard, s int, verdict store.Verdict, mark shard.Mark) error {
+	held, err := store.HasReplica(flags.Data, s)
+
+	switch {
+	case err != nil:
+		return err
+	case !held:
+		return fmt.Errorf("this node has no replica of shard %d", s)
+	case flags.Force || mark.Reason == shard.Discarded:
+		return nil
+	case verdict.Dispute == "":
+		return fmt.Errorf("this node does not know the replicas of shard %d to differ (--force overrides this)", s)
+	case verdict.Alone:
+		return fmt.Errorf("this node leads shard %d alone, so nothing would serve it. To keep the other replica, see "+
+			`"Keep a replica that is out of sync" in docs/operations.md`, s)
+	}
+
+	return nil
+}

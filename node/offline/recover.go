@@ -1,0 +1,82 @@
+package offline
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"tandem/node/restore"
+	"tandem/shard"
+)
+
+// Recover are the arguments of "node recover".
+type Recover struct {
+	Dirs      []string `arg:"" name:"dir" help:"The data directory of each node, in any order. Leave out a node that has no copy."`
+	DryRun    bool     `name:"dry-run" help:"Print which replica wins for each shard, and change nothing."`
+	AllowLoss bool     `name:"allow-loss" help:"Continue even if a shard has no complete copy, or its newest writes are only in a corrupt one."`
+}
+
+const recoverHelp = "Makes a consistent cluster of data directories that were restored from copies, also from copies " +
+	"taken at different times. For each shard the verified replica with the later position wins. Stop all nodes, " +
+	"look with --dry-run, run it, and start all nodes. It can be interrupted and repeated."
+
+// Help returns the text that --help shows below the summary.
+func (Recover) Help() string { return recoverHelp }
+
+// Run runs the command.
+func (c Recover) Run() error {
+	return recoverCluster(c, os.Stdout)
+}
+
+// recoverCluster does the command, and writes its report to out.
+func recoverCluster(flags Recover, out io.Writer) error {
+	if err := restore.CheckDirectories(flags.Dirs); err != nil {
+		return err
+	}
+
+	var stores []restore.Found
+	for _, dir := range flags.Dirs {
+		if !flags.DryRun {
+			if err := restore.Resume(dir); err != nil {
+				return err
+			}
+		}
+
+		found, err := restore.Inspect(dir)
+		if err != nil {
+			return err
+		}
+		stores = append(stores, found...)
+	}
+
+	now := time.Now()
+	plan, err := restore.MakePlan(stores, now.UnixMilli())
+	if err != nil {
+		return err
+	}
+	if err := restore.Report(out, plan); err != nil {
+		return err
+	}
+
+	if shards := restore.Incomplete(plan); len(shards) > 0 && !flags.AllowLoss {
+		return fmt.Errorf("%w: the shards %v have no complete copy in these directories; add the directories that are "+
+			"missing, or give the shards up with --allow-loss", shard.ErrRestore, shards)
+	}
+	if shards := restore.Regressed(plan); len(shards) > 0 && !flags.AllowLoss {
+		return fmt.Errorf("%w: the newest writes of the shards %v are only in corrupt copies; use other copies, or give "+
+			"those writes up with --allow-loss", shard.ErrRestore, shards)
+	}
+
+	if flags.DryRun {
+		fmt.Fprintln(out, "dry run: nothing was changed")
+		return nil
+	}
+
+	if err := restore.Apply(plan, now); err != nil {
+		return fmt.Errorf("the recovery has not finished, run it again: %w", err)
+	}
+	fmt.Fprintf(out, "recovered in epoch %d: start all nodes\n", plan.Epoch)
+
+	return nil
+}

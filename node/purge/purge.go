@@ -1,0 +1,206 @@
+package purge
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/wire/proc"
+)
+
+const (
+	purgePoll       = 100 * time.Millisecond
+	purgeCompacts   = 3                              // attempts to compact one shard
+	purgeCurrentFor = 30 * time.Second               // for replicas to be in sync
+	purgePruneFor   = shard.KeepLogFor + time.Minute // for the old segments of the WAL to be removed
+	purgeScansFor   = 15 * time.Minute               // for scans to release replaced files
+)
+
+// purgeProgress is what a running purge reports: its next step, or its end.
+type purgeProgress struct {
+	step   string
+	ended  bool
+	err    error
+	others []string // paths that it does not cover
+}
+
+// purge is a goroutine that removes from this node's files all that was deleted or overwritten before it began. What
+// keeps one replica from being purged does not stop the rest.
+func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began time.Time, progress chan<- purgeProgress) {
+	// A replica that is behind still has users that the cluster has deleted.
+	progress <- purgeProgress{step: "waiting for its replicas to be in sync"}
+	behind := awaitCurrent(handles)
+	stamps := refillStamps(handles)
+
+	progress <- purgeProgress{step: "starting a new segment of the WAL"}
+	lastSegment, err := bus.SealWAL(storage)
+
+	errs := []error{err}
+	held := slices.Sorted(maps.Keys(stamps))
+	for i, s := range held {
+		progress <- purgeProgress{step: fmt.Sprintf("compacting shard %d of %d", i+1, len(held))}
+		if err := purgeShard(handles, s); err != nil {
+			errs = append(errs, fmt.Errorf("shard %d: %w", s, err))
+		}
+	}
+
+	progress <- purgeProgress{step: "waiting for the request ids in the WAL to expire"}
+	errs = append(errs, awaitPruned(node.Config.Data, lastSegment))
+
+	progress <- purgeProgress{step: "waiting for scans to release replaced files"}
+	errs = append(errs, awaitReleased(storage.DB))
+
+	// A snapshot brings the writes of the last seconds, in the request-id window, and with them deleted users.
+	if behind == nil {
+		behind = awaitCurrent(handles)
+	}
+	if behind == nil && !maps.Equal(stamps, refillStamps(handles)) {
+		behind = errors.New("a replica was refilled from its peer during the purge")
+	}
+
+	for _, folder := range store.OwnFolders(node.Config.Data) { // else a power loss could bring removed files back
+		errs = append(errs, store.SyncFolder(folder))
+	}
+
+	folders, badFolders := store.OtherFolders(node.Config.Data)
+	files, badFiles := store.OddFiles(node.Config.Data)
+
+	if err = errors.Join(behind, errors.Join(errs...), badFolders, badFiles); err == nil {
+		err = store.PutLocal(storage.DB, store.PurgeKey, store.PurgeBytes(store.PurgeRecord{Since: began, Purged: true}))
+	}
+
+	progress <- purgeProgress{ended: true, err: err, others: append(folders, files...)}
+}
+
+// awaitCurrent waits until each replica has been seen serving: it then has all writes that were acknowledged before.
+// Corrupt ones are left to purgeShard.
+func awaitCurrent(handles *bus.Replicas) error {
+	current := map[int]bool{}
+
+	for deadline := time.Now().Add(purgeCurrentFor); ; time.Sleep(purgePoll) {
+		var behind []int
+		reason := ""
+
+		for _, held := range bus.InspectReplicas(handles) {
+			s, why := held.State.Shard, replica.NotServing(&held.State, held.Now)
+			current[s] = current[s] || why == "" || held.State.Damage.Reason != ""
+			if !current[s] {
+				behind = append(behind, s)
+				reason = why
+			}
+		}
+
+		if len(behind) == 0 {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("shards %v may have missed deletes: %s", behind, reason)
+		}
+	}
+}
+
+// refillStamps returns, for each shard held here, when its last snapshot arrived; 0 if that is not known.
+func refillStamps(handles *bus.Replicas) map[int]int64 {
+	stamps := map[int]int64{}
+
+	for _, held := range bus.InspectReplicas(handles) {
+		stamp := int64(0)
+		if held.State.Damage.Reason == "" {
+			stamp, _ = store.RefillStamp(held.DB, held.State.Shard) // purgeShard reports the error
+		}
+		stamps[held.State.Shard] = stamp
+	}
+
+	return stamps
+}
+
+// purgeShard compacts a replica unless its files have no dead entries, and then rests. Errors: store.ErrStore,
+// store.ErrFull, or that it is corrupt.
+func purgeShard(handles *bus.Replicas, s int) error {
+	all := bus.InspectReplicas(handles)
+	held := all[slices.IndexFunc(all, func(i bus.ReplicaInfo) bool { return i.State.Shard == s })]
+	db := held.DB
+
+	if reason := held.State.Damage.Reason; reason != "" {
+		return fmt.Errorf("it is corrupt, and cannot be compacted: %s", reason)
+	}
+
+	stamp, err := store.RefillStamp(db, s)
+	if err == nil && stamp != 0 {
+		for bus.InRequestWindow(stamp, proc.Clock()) {
+			time.Sleep(purgePoll)
+		}
+		_, err = store.EraseWindow(db, s, stamp)
+	}
+	if err != nil {
+		return err
+	}
+
+	for range purgeCompacts {
+		if err := store.FlushShard(db, s); err != nil {
+			return err
+		}
+
+		before := store.TablesOf(db, s)
+		if before.Clean {
+			return nil
+		}
+
+		garbage, err := store.GarbageOf(db, s, held.Users)
+		if err == nil {
+			err = store.CheckCompactionRoom(db, shard.CompactionRoom(garbage, before.Bytes))
+		}
+		if err != nil {
+			return err
+		}
+
+		began := time.Now()
+		store.Compact(db, s, shard.AllBuckets())
+		after := store.TablesOf(db, s)
+		time.Sleep(time.Since(began) / 2)
+
+		if store.Rewritten(before, after) {
+			return nil
+		}
+	}
+
+	return fmt.Errorf("%w: %d compactions did not rewrite all its files", store.ErrStore, purgeCompacts)
+}
+
+// awaitPruned waits until the segments of the WAL up to a number are gone.
+func awaitPruned(folder string, last uint64) error {
+	for deadline := time.Now().Add(purgePruneFor); ; time.Sleep(purgePoll) {
+		left, err := store.SegmentsUpTo(folder, last)
+		if err != nil || left == 0 {
+			return err
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("%d old segments of the WAL were not removed; the node's log says why", left)
+		}
+	}
+}
+
+// awaitReleased waits until the table files that compactions have replaced so far are gone. A scan keeps those that it
+// was opened on.
+func awaitReleased(db store.DB) error {
+	waiting, err := store.StrayTables(db)
+
+	for deadline := time.Now().Add(purgeScansFor); err == nil && len(waiting) > 0; {
+		if time.Now().After(deadline) {
+			return fmt.Errorf("%d replaced table files are still in use, such as %s", len(waiting), waiting[0])
+		}
+		time.Sleep(purgePoll)
+
+		var stray []string
+		stray, err = store.StrayTables(db)
+		waiting = slices.DeleteFunc(waiting, func(name string) bool { return !slices.Contains(stray, name) })
+	}
+
+	return err
+}

@@ -1,0 +1,133 @@
+package purge
+
+import (
+	"fmt"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/wire/proc"
+)
+
+const (
+	reclaimCheck = time.Second      // between two checks of all replicas
+	reclaimRetry = 30 * time.Second // after a replica's garbage could not be measured or compacted
+)
+
+// reclaiming is what RunReclaim remembers about one replica.
+type reclaiming struct {
+	decision shard.Reclaiming
+	stamp    int64 // of the last snapshot whose leftovers were dealt with
+	refilled bool  // those leftovers still need a compaction
+	retryAt  int64 // ns on the node's clock
+}
+
+// RunReclaim is the loop that compacts replicas whose deleted users cost too much space or scan time
+// (shard.NextReclaim). The tombstones are counted in RocksDB, so a restart forgets nothing that matters. It compacts
+// one replica at a time and then rests, so that requests and RocksDB's own compactions get their turn.
+func RunReclaim(node *bus.Node, handles *bus.Replicas) {
+	replicas := make([]reclaiming, node.Layout.Shards)
+	started := proc.Clock()
+
+	for {
+		// Not a ticker: after a long compaction it would bring two checks so close that deletes seem to have paused.
+		time.Sleep(reclaimCheck)
+
+		for _, held := range bus.InspectReplicas(handles) {
+			s := held.State.Shard
+			r := &replicas[s]
+
+			// Compacting a corrupt file would end all writing, and a replica that is being filled is about to change.
+			if held.State.Damage.Reason != "" || held.State.Backing.Filling || proc.Clock() < r.retryAt {
+				continue
+			}
+
+			settled, err := settleRefill(r, held, started)
+			if err == nil && settled {
+				var took time.Duration
+				took, err = reclaim(node, r, held)
+				time.Sleep(took / 2)
+			}
+
+			if err != nil {
+				node.Log.Warn("cannot reclaim the space of deleted users; will retry", "shard", s, "error", err)
+				r.retryAt = proc.Clock() + int64(reclaimRetry)
+			}
+		}
+	}
+}
+
+// settleRefill erases the request-id window of a replica's last snapshot once that has expired. It returns false
+// before: one compaction then drops both the window and the data that the snapshot replaced. Error: store.ErrStore.
+func settleRefill(r *reclaiming, held bus.ReplicaInfo, started int64) (settled bool, err error) {
+	stamp, err := store.RefillStamp(held.DB, held.State.Shard)
+	if err != nil || stamp == 0 || stamp == r.stamp {
+		return true, err
+	}
+
+	now := proc.Clock()
+	if bus.InRequestWindow(stamp, now) {
+		return false, nil
+	}
+
+	erased, err := store.EraseWindow(held.DB, held.State.Shard, stamp)
+	if err != nil {
+		return false, err
+	}
+
+	// The wipe of a snapshot in this process may still be in a memtable, where no counter shows it.
+	r.refilled = r.refilled || erased || started < stamp && stamp <= now
+	r.stamp = stamp
+
+	return true, nil
+}
+
+// reclaim compacts a replica if its garbage calls for it, and returns how long that took. Errors: store.ErrStore,
+// store.ErrFull.
+func reclaim(node *bus.Node, r *reclaiming, held bus.ReplicaInfo) (time.Duration, error) {
+	db, s := held.DB, held.State.Shard
+
+	garbage, err := store.GarbageOf(db, s, held.Users)
+	if err != nil {
+		return 0, err
+	}
+	garbage.Refilled = garbage.Refilled || r.refilled
+
+	var action shard.ReclaimAction
+	r.decision, action = shard.NextReclaim(r.decision, garbage, node.Layout.Shards, proc.Clock())
+
+	buckets, due := shard.AllBuckets(), action == shard.CompactShard
+	if action == shard.SampleShard {
+		sample, err := store.SampleShard(db, s)
+		if err != nil {
+			return 0, err
+		}
+		buckets, due = shard.ReclaimSampled(garbage, sample, node.Layout.Shards)
+	}
+	if !due {
+		return 0, nil
+	}
+
+	r.decision.Sampled = 0 // so that a failed attempt is decided again
+
+	before := store.TablesOf(db, s)
+	if err := store.CheckCompactionRoom(db, shard.CompactionRoom(garbage, before.Bytes)); err != nil {
+		return 0, err
+	}
+
+	began := time.Now()
+	store.Compact(db, s, buckets)
+	took := time.Since(began)
+
+	after := store.TablesOf(db, s)
+	if buckets == shard.AllBuckets() && !store.Rewritten(before, after) {
+		return took, fmt.Errorf("%w: the compaction did not rewrite all files", store.ErrStore)
+	}
+
+	r.refilled = false
+	node.Log.Debug("compacted a shard", "shard", s, "tombstones", garbage.Deletes, "bytesBefore", before.Bytes,
+		"bytesAfter", after.Bytes, "took", took)
+
+	return took, nil
+}

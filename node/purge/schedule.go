@@ -1,0 +1,154 @@
+package purge
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+const (
+	purgeCheck     = time.Second // between two checks of the schedule
+	purgeRecordAge = time.Minute // of a process, at which it gives a store without a record its first one
+	purgeIDsKept   = 256
+)
+
+// requestedPurge is a purge that was requested by an id.
+type requestedPurge struct {
+	id     string
+	round  int // which purge of this process serves it
+	report bus.PurgeReport
+}
+
+// Run is the loop that starts purges, one at a time: on request, and when shard.PurgeDue says so. All requests
+// that arrive during a purge share the next one.
+func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
+	handle, progress := storage.Purges, make(chan purgeProgress)
+	started, ticks := time.Now(), time.NewTicker(purgeCheck)
+	record, recorded := LoadRecord(node, storage.DB)
+
+	var requested []requestedPurge
+	var status bus.PurgeStatus
+	var began, failed time.Time
+	round, running := 0, false
+
+	for {
+		if record.Purged {
+			status.PurgedUpTo = record.Since.UTC()
+		}
+		<-handle.Status
+		handle.Status <- status
+
+		due := false
+		select {
+		case request := <-handle.Requests:
+			var report bus.PurgeReport
+			requested, report = admitPurge(requested, request.ID, round, status.Step)
+			request.Reply <- report
+
+		case p := <-progress:
+			status.Step = p.step
+			if !p.ended {
+				break
+			}
+
+			report := reportPurge(node, p, time.Since(began))
+			for i := range requested {
+				if requested[i].round == round {
+					requested[i].report = report
+				}
+			}
+
+			running = false
+			status.Error = report.Detail
+			failed = time.Now()
+			if p.err == nil {
+				record = store.PurgeRecord{Since: began.Round(0), Purged: true}
+				recorded = true
+			}
+
+		case <-ticks.C:
+			// Without a record, a node that restarts often would never be due.
+			if !recorded && node.Config.PurgeWithin > 0 && time.Since(started) >= purgeRecordAge {
+				recorded = store.PutLocal(storage.DB, store.PurgeKey, store.PurgeBytes(record)) == nil
+			}
+
+			due = !running && shard.PurgeDue(shard.PurgeSchedule{Within: int64(node.Config.PurgeWithin),
+				SinceLast: int64(time.Since(record.Since)), Failed: status.Error != "",
+				SinceFailed: int64(time.Since(failed)), InSync: allInSync(handles)})
+		}
+
+		wanted := len(requested) > 0 && requested[len(requested)-1].round > round
+		if !running && (due || wanted) {
+			round++
+			running = true
+			began = time.Now()
+			node.Log.Info("purging deleted users", "requested", wanted)
+			go purge(node, handles, storage, began, progress)
+		}
+	}
+}
+
+// LoadRecord returns the store's record, or a first one that it does not have yet. One that cannot be read makes a
+// purge due. The times are wall times: they must count across reboots.
+func LoadRecord(node *bus.Node, db store.DB) (record store.PurgeRecord, recorded bool) {
+	value, err := store.GetLocal(db, store.PurgeKey)
+	if err == nil && value == nil {
+		return store.PurgeRecord{Since: time.Now().Round(0)}, false
+	}
+
+	if err == nil {
+		record, err = store.ReadPurge(value)
+	}
+	if err != nil {
+		node.Log.Warn("cannot read when the last purge was; assuming that one is due", "error", err)
+	}
+
+	return record, true
+}
+
+// admitPurge returns the report for an id. A new id is given the purge after the current round.
+func admitPurge(requested []requestedPurge, id string, round int, step string) ([]requestedPurge, bus.PurgeReport) {
+	at := slices.IndexFunc(requested, func(r requestedPurge) bool { return r.id == id })
+	if at < 0 {
+		requested = append(requested[max(0, len(requested)+1-purgeIDsKept):], requestedPurge{id: id, round: round + 1})
+		at = len(requested) - 1
+	}
+
+	switch r := requested[at]; {
+	case r.report.State != "":
+		return requested, r.report
+	case step == "":
+		step = "starting"
+	case r.round > round:
+		step = "queued behind an earlier purge"
+	}
+
+	return requested, bus.PurgeReport{State: shard.PurgeRunning, Detail: step}
+}
+
+// reportPurge logs the end of a purge and returns its report.
+func reportPurge(node *bus.Node, end purgeProgress, took time.Duration) bus.PurgeReport {
+	if len(end.others) > 0 {
+		node.Log.Warn("purges do not cover these paths, which may hold deleted users", "paths", end.others)
+	}
+
+	if end.err != nil {
+		detail := strings.ReplaceAll(end.err.Error(), "\n", "; ")
+		node.Log.Error("purge incomplete; deleted users may remain in files", "error", detail)
+
+		return bus.PurgeReport{State: shard.PurgeFailed, Detail: detail, NotCovered: end.others}
+	}
+
+	node.Log.Info("purged deleted users", "took", took.Round(time.Millisecond))
+
+	return bus.PurgeReport{State: shard.PurgeDone, NotCovered: end.others}
+}
+
+// allInSync tells whether every shard held here has both replicas in sync.
+func allInSync(handles *bus.Replicas) bool {
+	return !slices.ContainsFunc(bus.InspectReplicas(handles), func(held bus.ReplicaInfo) bool { return !held.State.View.InSync })
+}

@@ -1,0 +1,28 @@
+package purge
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"tandem/shard"
+)
+
+func TestARequestIsServedByAPurgeThatStartsAfterIt(t *testing.T) {
+	requested, first := admitPurge(nil, "a", 3, "compacting")
+	if requested[0].round != 4 || first.State != shard.PurgeRunning || !strings.Contains(first.Detail, "queued") {
+		t.Errorf("during an earlier purge: %+v, %+v", requested, first)
+	}
+
+	requested, again := admitPurge(requested, "a", 4, "compacting")
+	if len(requested) != 1 || again.Detail != "compacting" {
+		t.Errorf("the same id during its purge: %+v, %+v", requested, again)
+	}
+
+	for i := range 2 * purgeIDsKept {
+		requested, _ = admitPurge(requested, fmt.Sprint(i), 4, "")
+	}
+	if len(requested) != purgeIDsKept {
+		t.Errorf("%d ids are kept", len(requested))
+	}
+}

@@ -1,0 +1,133 @@
+package replicas
+
+import (
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/catchup"
+	"tandem/node/listing"
+	"tandem/node/nodetest"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/wire"
+)
+
+// A snapshot that waits for its turn has no scan yet, and the one that is being sent holds the WAL.
+func TestASnapshotIsOpenedWhenItsTurnComes(t *testing.T) {
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
+	db, err := store.AddFamilies(wiring.DB, []int{0, 3})
+	if err != nil {
+		t.Fatal(err)
+	}
+	loop, link := bus.NewReplicaLoop(), bus.NewLink()
+	wiring.ByShard = []*bus.ReplicaLoop{0: loop, 3: loop}
+	wiring.Links = []*bus.Link{1: link}
+	wiring.Config.RepairMB, wiring.WALHolds = 16, make(chan bus.WALHold, 1)
+
+	replicas := map[int]*Replica{}
+	for _, s := range []int{0, 3} {
+		replicas[s] = &Replica{state: replica.State{Shard: s, View: shard.View{Epoch: 1}}, db: db}
+		link.CatchUps <- bus.CatchUp{Shard: s, Effect: replica.Effect{Kind: replica.FeedSnapshot, Stream: 1, Epoch: 1}}
+	}
+	go catchup.Run(&wiring.Node, &wiring.Replicas, &wiring.Storage, &wiring.Peers, 1)
+
+	begins := func(s int) uint64 {
+		t.Helper()
+		for late := time.After(time.Minute); ; {
+			select {
+			case ask := <-loop.Scans:
+				giveScan(nil, replicas[ask.Shard], ask, nil)
+			case out := <-link.Out:
+				if m := out[0].Message; m.Kind == wire.SnapBegin && m.Shard == uint64(s) {
+					return m.LSN
+				}
+			case <-late:
+				t.Fatalf("the snapshot of shard %d does not begin", s)
+			}
+		}
+	}
+
+	begins(0)
+	if held := (<-wiring.WALHolds).Hold; held.Since == math.MaxInt64 {
+		t.Errorf("the snapshot holds no WAL: %+v", held)
+	}
+
+	entries := []shard.Entry{{Result: shard.Created, ID: nodetest.IDs(3, 1)[0], Epoch: 1, LSN: 1}}
+	parts := storeEntries(nil, nodetest.Layout, replicas[3], &replica.Effect{Entries: entries}, 1)
+	if err = store.WriteBatch(db, store.JoinParts(nil, parts)); err != nil {
+		t.Fatal(err)
+	}
+	link.CatchUps <- bus.CatchUp{Shard: 0, Effect: replica.Effect{Kind: replica.FeedOver}}
+
+	if lsn := begins(3); lsn != 1 {
+		t.Errorf("the second snapshot is as of LSN %d, before its turn", lsn)
+	}
+}
+
+// What is handed to the disk and not stored yet, and what is stored while a page is read, is in no part of the page:
+// not in where it begins, not in its users, not in their number.
+func TestAPageIsOfOneMoment(t *testing.T) {
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
+	var err error
+	if wiring.DB, err = store.AddFamilies(wiring.DB, []int{2}); err != nil {
+		t.Fatal(err)
+	}
+	r := &Replica{state: replica.State{Shard: 2, View: shard.View{Leader: 0}}, db: wiring.DB}
+	all := nodetest.SortByKey(nodetest.IDs(2, 40))
+	was, lsn := all[:30], uint64(0)
+	write := func(result shard.Result, ids ...string) []store.Part {
+		entries := []shard.Entry{}
+		for _, id := range ids {
+			lsn++
+			entries = append(entries, shard.Entry{Result: result, ID: id, Name: "n", Epoch: 1, LSN: lsn})
+		}
+		return storeEntries(nil, wiring.Layout, r, &replica.Effect{Entries: entries}, 1)
+	}
+	keep := func(parts []store.Part) {
+		if err := store.WriteBatch(wiring.DB, store.JoinParts(nil, parts)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	keep(write(shard.Created, was...))
+	r.state.Log.Applied, r.state.Log.Overlay.Written = lsn, lsn
+	handed := write(shard.Deleted, was[:4]...) // they stand before every page below
+	handed = append(handed, write(shard.Created, all[30:35]...)...)
+	for _, stored := range []bool{false, true} {
+		opened := make(chan bus.ShardScan, 1)
+		ask := bus.ScanRequest{Shard: 2, Opened: opened, Confirmed: make(chan shard.Reply, 1)}
+		if events := giveScan(nil, r, ask, nil); len(events) != 1 || events[0].Kind != replica.PageAsked {
+			t.Fatalf("the replica is asked %v", events)
+		}
+		scanned := <-opened
+		if !stored {
+			keep(handed) // after the scan was opened
+		}
+		want := was
+		if stored { // and not reported yet: the scan has it all the same
+			want = all[4:35]
+		}
+		for offset := 0; offset <= len(want)+1; offset += 7 {
+			users, at, err := listing.Start(nodetest.Layout, scanned, &wire.Message{Shard: 2, Offset: uint64(offset), Limit: 10})
+			got, pages := []string{}, 0
+			for more := true; more && err == nil; pages++ {
+				var records []wire.Record
+				records, at, err = listing.Read(scanned.Scan, at, 300) // some users
+				for _, u := range records {
+					got = append(got, u.ID)
+				}
+				more = at.Remaining > 0
+			}
+			from := min(offset, len(want))
+			if err != nil || users != uint64(len(want)) || !slices.Equal(got, want[from:min(from+10, len(want))]) ||
+				offset == 0 && pages < 2 {
+				t.Errorf("stored %v, offset %d: %d users, %v in %d pages, expected %d, %v (%v)", stored, offset, users,
+					got, pages, len(want), want[from:min(from+10, len(want))], err)
+			}
+		}
+		store.CloseScan(scanned.Scan)
+	}
+}

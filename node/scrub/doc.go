@@ -1,0 +1,2 @@
+// Package scrub periodically compares the two replicas of each shard that the node leads, and saves the verdicts.
+package scrub

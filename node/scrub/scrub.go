@@ -1,0 +1,147 @@
+package scrub
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/wire"
+)
+
+const (
+	scrubTick  = 500 * time.Millisecond
+	scrubUsers = 256      // that a scan reads between two pauses
+	scrubBytes = 64 << 10 // likewise
+	scrubRest  = 9        // a scan pauses so many times as long as it has read, so it slows down on a busy node
+)
+
+// scrubAttempt is the last scan that this process began for a shard.
+type scrubAttempt struct {
+	at    int64 // ms since 1970
+	epoch uint64
+}
+
+// Run is the loop that has the replicas of the shards led here compared (rule R28): their counts once in each
+// view, and their users as shard.NextScrub says, one shard at a time. It also logs and saves the verdicts.
+func Run(node *bus.Node, handles *bus.Replicas, saved map[int]store.Verdict) {
+	attempts := map[int]scrubAttempt{}
+	logged := saved
+
+	for now := range time.Tick(scrubTick) {
+		verdicts := map[int]store.Verdict{}
+		var candidates []shard.ScrubCandidate
+		var events []*replica.Event
+		epochs := map[int]uint64{}
+		scanning := false
+
+		for _, i := range bus.InspectReplicas(handles) {
+			r := &i.State
+			if r.Scrub.Compared > 0 || r.Scrub.Dispute != "" {
+				verdicts[r.Shard] = store.Verdict{Compared: r.Scrub.Compared, Dispute: r.Scrub.Dispute,
+					Alone: r.Scrub.Dispute != "" && r.View.Leader == r.Self && !r.View.InSync}
+			}
+
+			switch {
+			case !replica.CanScrub(r) || i.Version < wire.Verifies:
+			case replica.Scrubbing(r):
+				scanning = scanning || r.Scrub.Round.Full
+			case r.Scrub.Counted != r.View.Epoch:
+				events = append(events, &replica.Event{Kind: replica.ScrubDue, Shard: r.Shard, Phase: replica.ScrubCount})
+			default:
+				last := attempts[r.Shard]
+				epochs[r.Shard] = r.View.Epoch
+				candidates = append(candidates, shard.ScrubCandidate{Shard: r.Shard, Compared: r.Scrub.Compared,
+					Tried: last.at, Disputed: r.Scrub.Dispute != "", NewView: last.epoch != r.View.Epoch})
+			}
+		}
+
+		s, due := shard.NextScrub(candidates, now.UnixMilli(), node.Config.ScrubEvery.Milliseconds())
+		if due && !scanning {
+			attempts[s] = scrubAttempt{now.UnixMilli(), epochs[s]}
+			events = append(events, &replica.Event{Kind: replica.ScrubDue, Shard: s, Phase: replica.ScrubStart})
+		}
+		bus.SendEvents(handles, events)
+
+		logVerdicts(node, logged, verdicts)
+		logged = verdicts
+		if maps.Equal(saved, verdicts) {
+			continue
+		}
+		if err := store.WriteVerdicts(node.Config.Data, verdicts); err != nil {
+			node.Log.Warn("cannot save the scrubber's verdicts; retrying", "error", err)
+			continue
+		}
+		saved = verdicts
+	}
+}
+
+// logVerdicts logs disputes that have begun or ended.
+func logVerdicts(node *bus.Node, before, after map[int]store.Verdict) {
+	for s, v := range after {
+		switch {
+		case v.Dispute != "" && before[s].Dispute == "":
+			node.Log.Error("the replicas of a shard differ; neither is overwritten until one is discarded (node discard)",
+				"shard", s, "difference", v.Dispute)
+		case v.Dispute == "" && before[s].Dispute != "":
+			node.Log.Info("the replicas of a shard are equal again", "shard", s)
+		}
+	}
+}
+
+// DigestShard digests a scan at the pace that the settings allow, and reports to the replica.
+func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, fx replica.Effect) {
+	defer store.CloseScan(scan)
+
+	replaced, recent := replica.Overlaid(fx.Entries)
+	digest := shard.DigestOf(recent)
+	checked := time.Now()
+
+	cursor, err := store.NewCursor(scan)
+	for err == nil && !cursor.Done {
+		began := time.Now()
+
+		var users []shard.Record
+		users, cursor, err = store.ReadUsers(scan, cursor, scrubUsers, scrubBytes)
+		size := 0
+		for i := range users {
+			size += len(users[i].ID) + len(users[i].Name) + len(users[i].Email)
+		}
+		users = slices.DeleteFunc(users, func(u shard.Record) bool { return replaced[u.ID] })
+		digest = shard.AddDigests(digest, shard.DigestOf(users))
+
+		took := time.Since(began)
+		paced := time.Duration(size) * time.Second / time.Duration(node.Config.ScrubMB<<20)
+		time.Sleep(max(min(scrubRest*took, time.Second), paced-took))
+
+		// An open scan keeps obsolete files on the disk, so it ends with its round.
+		if time.Since(checked) > time.Second {
+			checked = time.Now()
+			if !inRound(bus.InspectReplicas(handles), s, &fx) {
+				return
+			}
+		}
+	}
+
+	report := &replica.Event{Kind: replica.ShardScanned, Shard: s, Epoch: fx.Epoch, LSN: fx.LSN,
+		Phase: replica.ScrubResult, Digest: digest}
+	if err != nil {
+		report.Phase = replica.ScrubFailed
+		bus.ReportReadError(node, handles, s, err, store.IsDamage(err))
+	}
+	handles.ByShard[s].In <- []*replica.Event{report}
+}
+
+// inRound tells whether the round for which a scan was opened is still in progress.
+func inRound(all []bus.ReplicaInfo, s int, fx *replica.Effect) bool {
+	for i := range all {
+		if r := &all[i].State; r.Shard == s {
+			return replica.Scrubbing(r) && r.Scrub.Round.Epoch == fx.Epoch && r.Scrub.Round.LSN == fx.LSN
+		}
+	}
+
+	return false
+}

@@ -1,0 +1,67 @@
+package server
+
+import (
+	"net"
+	"runtime"
+	"strings"
+	"testing"
+
+	"tandem/node/bus"
+	"tandem/node/config"
+	"tandem/wire"
+)
+
+// A connection that leaves more unread than its share is closed, whatever it asks for, and gives back what it took.
+func TestUnreadAnswersAreBounded(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	client, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	raw, err := listener.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	wiring := &bus.Wiring{Node: bus.Node{Config: config.Config{BufferedPerConnMB: 1}},
+		Clients: bus.Clients{Buffered: make(chan struct{}, 1000), ConnEvents: make(chan bus.ConnEvent, 1)}}
+	conn := newConn(&wiring.Node, raw, wire.NewCodec(), &wire.Greeting{})
+	go sendAnswers(&wiring.Node, &wiring.Clients, conn, make(chan struct{}))
+	frames, sent, open := make([]byte, 100<<10), 0, true
+	for ; open && sent < 1<<30; sent += len(frames) {
+		bus.Deliver(conn, bus.Responses{Frames: frames, Count: 1})
+		for open && len(conn.Out) > 0 {
+			select {
+			case <-conn.Done:
+				open = false
+			default:
+				runtime.Gosched()
+			}
+		}
+	}
+	if d := <-wiring.ConnEvents; !strings.Contains(d.SlowReason, "--unread-each-mb") || len(wiring.Buffered) != 0 {
+		t.Errorf("closed after %d bytes as %q, %d units are still taken", sent, d.SlowReason, len(wiring.Buffered))
+	}
+}
+
+// What all connections leave unread is bounded, too, but each has a little of its own.
+func TestAllThatIsUnreadIsBounded(t *testing.T) {
+	wiring := &bus.Wiring{Node: bus.Node{Config: config.Config{BufferedPerConnMB: 8}}, Clients: bus.Clients{Buffered: make(chan struct{}, 3)}}
+	first, err := takeUnread(&wiring.Node, &wiring.Clients, 0, unreadOwn+2*bus.BufferUnit)
+	second, none := takeUnread(&wiring.Node, &wiring.Clients, 0, unreadOwn)
+	if first != 2 || err != nil || second != 0 || none != nil {
+		t.Fatal(first, err, second, none)
+	}
+	second, err = takeUnread(&wiring.Node, &wiring.Clients, second, unreadOwn+bus.BufferUnit+1)
+	if second != 1 || err == nil || !strings.Contains(err.Error(), "--unread-mb") {
+		t.Errorf("%d units, %v", second, err)
+	}
+	if first, err = takeUnread(&wiring.Node, &wiring.Clients, first, 0); first != 0 || err != nil ||
+		len(wiring.Buffered) != second {
+		t.Errorf("%d units, %v", first, err)
+	}
+}

@@ -1,0 +1,41 @@
+package main
+
+import (
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/wire"
+	"tandem/wire/peer"
+)
+
+// FuzzStranger: whatever somebody sends who has not greeted, text or frames, a node answers or hangs up, and goes on.
+func FuzzStranger(f *testing.F) {
+	configs, listeners := configsOf(f)
+	wirings := startConfigured(f, configs, listeners)
+	at := configs[0].Listen
+	hello := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(bus.Handshake(&wirings[1].Node))})
+	for _, text := range []string{"STATUS\n", "GET x\n", "list 0 1\nWAL 0 1 1\n", "GET / HTTP/1.1\r\n\r\n", "\xce\xff\xff\xff\xff",
+		"PING", "\x16\x03\x01\x40\x00", strings.Repeat("A", 2000), string(hello), string(hello[:len(hello)-1]) + "x",
+		string(hello) + "\xce\x00\x00\x00\x02\x91\x03"} {
+		f.Add([]byte(text))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		raw, err := net.Dial("tcp", at)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer raw.Close()
+		_ = raw.SetDeadline(time.Now().Add(20 * time.Second))
+		_, _ = raw.Write(text) // it may have hung up
+		_ = raw.(*net.TCPConn).CloseWrite()
+		if _, err = io.Copy(io.Discard, raw); err != nil {
+			if late, is := err.(net.Error); is && late.Timeout() {
+				t.Errorf("%.80q is neither answered nor closed", text)
+			}
+		}
+	})
+}

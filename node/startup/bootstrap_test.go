@@ -1,0 +1,154 @@
+package startup
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"tandem/node/bus"
+	"tandem/node/disk"
+	"tandem/node/leadership"
+	"tandem/node/nodetest"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/views"
+	"tandem/wire/proc"
+)
+
+// TestViewServicesAgree runs three view services on real disks: they are bootstrapped, elect, decide, go on without a
+// leader whose disk is unhealthy, and what they stored is enough to start from.
+func TestViewServicesAgree(t *testing.T) {
+	l := shard.Layout{Nodes: 3, Shards: 6}
+	wirings, handles, members := make([]*bus.Wiring, 3), make([]*bus.ViewService, 3), make([]uint64, 3)
+	for i := range wirings {
+		wirings[i] = nodetest.Wiring(t, t.TempDir(), l, i)
+		var err error
+		if members[i], err = store.MemberID(i, store.Identity{Store: uuid.NewString()}); err != nil ||
+			shard.NodeOf(members[i]) != i {
+			t.Fatal(members[i], err)
+		}
+		wirings[i].Member = members[i]
+	}
+	founded := make(chan []views.SavedEntry, 3)
+	heard := make([]chan heardGreeting, 3)
+	for i, wiring := range wirings {
+		heard[i] = make(chan heardGreeting, 16)
+		go func() {
+			s := awaitBootstrap(State{Wiring: wiring, Log: nodetest.BeginWAL(t, wiring), heard: heard[i],
+				over: make(chan struct{})})
+			if s.Err != nil {
+				t.Error(s.Err)
+			}
+			founded <- s.saved
+		}()
+	}
+	for i := range wirings {
+		heard[0] <- heardGreeting{i, shard.Greeting{Member: members[i]}}
+	}
+	saved := <-founded
+	for i := 1; i < 3; i++ {
+		heard[i] <- heardGreeting{0, shard.Greeting{Member: members[0], Founders: members}}
+		if again := <-founded; !reflect.DeepEqual(again, saved) {
+			t.Fatal("two bootstraps differ")
+		}
+	}
+	start := func(i int, member uint64) {
+		saved, err := store.ReadSaved(wirings[i].DB)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, err := views.Load(views.Process{Member: member, Start: views.Start{Number: 1, Nonce: member},
+			Least: views.InitialVersion, Most: views.InitialVersion, Rules: views.EntryRules}, l, views.DefaultTiming,
+			saved, proc.Clock())
+		if err != nil {
+			t.Fatal(err)
+		}
+		handles[i] = bus.NewViewService(c, 1)
+		go disk.RunRocksDB(&wirings[i].Storage)
+		go disk.RunWAL(&wirings[i].Node, &wirings[i].Replicas, &wirings[i].Storage, nodetest.BeginWAL(t, wirings[i]))
+		go leadership.RunViewService(&wirings[i].Node, &wirings[i].Storage, handles[i])
+	}
+	for i := range wirings {
+		start(i, members[i])
+	}
+	link := func(from, to *bus.ViewService, node int) {
+		for data := range from.Out[node] {
+			to.In <- data
+		}
+	}
+	for i, from := range handles {
+		for j, to := range handles {
+			if i != j {
+				from.Connections <- bus.PeerConnection{Node: j, Up: true}
+				go link(from, to, j)
+			}
+		}
+	}
+	for i, d := range handles {
+		v := shard.InitialView(l, i)
+		v.Epoch, v.InSync = 2, false
+		until := time.After(5 * time.Second)
+		for done := false; !done; {
+			select {
+			case d.Proposals <- []shard.Proposal{{Shard: i, Epoch: 1, View: v}}:
+			case b := <-d.States[0]:
+				done = b.Views[i] == v
+			case <-until:
+				t.Fatalf("node %d: no agreement", i)
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+	ask := func(d *bus.ViewService) bus.ViewsReport {
+		reply := make(chan bus.ViewsReport, 1)
+		d.Inspect <- reply
+		return <-reply
+	}
+	for i, d := range handles {
+		if s := ask(d); s.Member != members[i] || s.Lead == 0 || s.Term < 2 || s.Unhealthy != "" ||
+			!slices.Equal(s.State.Members, members) {
+			t.Errorf("node %d says %+v", i, s)
+		}
+	}
+	await := func(what string, is func() bool) {
+		t.Helper()
+		for until := time.Now().Add(5 * time.Second); !is(); time.Sleep(5 * time.Millisecond) {
+			if time.Now().After(until) {
+				t.Fatal(what)
+			}
+		}
+	}
+	lead := shard.NodeOf(ask(handles[0]).Lead)
+	other := handles[(lead+1)%3]
+	handles[lead].Unhealthy <- "no space"
+	await("an unhealthy leader leads on", func() bool {
+		s := ask(other)
+		return s.Lead != 0 && s.Lead != members[lead]
+	})
+	if s := ask(handles[lead]); s.Unhealthy != "no space" {
+		t.Errorf("the unhealthy node says %+v", s)
+	}
+	handles[lead].Unhealthy <- ""
+	await("a node that is healthy again does not follow",
+		func() bool { s := ask(handles[lead]); return s.Lead == ask(other).Lead && s.Unhealthy == "" })
+	for i, d := range handles {
+		nodetest.AwaitRocksDB(t, &wirings[i].Storage)
+		stored, err := store.ReadSaved(wirings[i].DB)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, err := views.Load(views.Process{Member: members[i], Start: views.Start{Number: 2},
+			Least: views.InitialVersion, Most: views.InitialVersion, Rules: views.EntryRules}, l, views.DefaultTiming,
+			stored, proc.Clock())
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, _ = views.Step(c, &views.Event{Kind: views.Ticked, Now: proc.Clock()}, nil)
+		if state := ask(d).State; c.State.Index < 2 || c.State.Index > state.Index {
+			t.Errorf("node %d would start with state %d of %d", i, c.State.Index, state.Index)
+		}
+	}
+}

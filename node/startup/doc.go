@@ -1,0 +1,5 @@
+// Package startup takes a node from its settings to the state that its loops start from.
+//
+// [Open] opens the data directory, replays the WAL and finds out what is corrupt. [Load] bootstraps or joins the cluster
+// if the store is new, and loads the views and the replicas.
+package startup

@@ -1,0 +1,108 @@
+package startup
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"tandem/node/acceptloss"
+	"tandem/node/config"
+	"tandem/node/nodetest"
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+// A file of marks that is gone although the store notes that there is one marks all that is there. Once nothing is
+// marked the store notes none.
+func TestMarksThatAreGone(t *testing.T) {
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
+	var err error
+	if wiring.DB, err = store.AddFamilies(wiring.DB, []int{2, 5}); err != nil {
+		t.Fatal(err)
+	}
+	wiring.Member = 1 << 16
+	path := filepath.Join(wiring.Config.Data, store.MarksName)
+	settle := func(names []string, marks map[int]shard.Mark) map[int]shard.Mark {
+		s := settleDamage(State{Wiring: wiring, names: names, marks: marks})
+		if s.Err != nil {
+			t.Fatal(s.Err)
+		}
+		return wiring.Marks
+	}
+	if marks := settle(nil, nil); len(marks) != 0 {
+		t.Errorf("a store that never had marks: %v", marks)
+	}
+	if marks := settle(nil, map[int]shard.Mark{2: {Reason: "a test"}}); len(marks) != 1 {
+		t.Errorf("one is marked, and yet: %v", marks)
+	}
+	if err = os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	// the two shards and Raft's state
+	if marks := settle(nil, nil); len(marks) != 3 || !strings.Contains(marks[5].Reason, "is gone") {
+		t.Errorf("the file is gone, and yet: %v", marks)
+	}
+	if marks, err := store.ReadMarks(wiring.Config.Data); err != nil || len(marks) != 3 {
+		t.Errorf("the file is not there again: %v, %v", marks, err)
+	}
+	settle([]string{store.MarksName}, nil)
+	if _, err = os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("nothing is marked, and there is a file: %v", err)
+	}
+	if marks := settle(nil, nil); len(marks) != 0 {
+		t.Errorf("the store still notes a file: %v", marks)
+	}
+}
+
+// The command judges the log as a start does, also its end. Damage that no start has met is refused, with the reason;
+// once one has, it is not met again, though that start wrote nothing, as one that finds none of its peers.
+func TestADamagedLogIsNotAcceptedUnread(t *testing.T) {
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
+	_, err := store.Claim(wiring.DB, store.Identity{Format: store.Format, Node: "db-0", Ring: "db-0,db-1,db-2",
+		Shards: nodetest.Layout.Shards})
+	l := nodetest.BeginWAL(t, wiring)
+	for range 2 {
+		l = nodetest.Store(t, wiring, l, store.SavedPart(store.RaftFamilyID(wiring.DB), nil, nil))
+		var bad error
+		l, bad = store.NextSegment(l, 1)
+		err = errors.Join(err, bad)
+	}
+	folder := t.TempDir()
+	err = errors.Join(err, os.CopyFS(folder, os.DirFS(wiring.Config.Data)), os.Remove(store.SegmentPath(folder, 3)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	out := &bytes.Buffer{}
+	for _, dry := range []bool{true, false} {
+		if err = acceptloss.Accept(acceptloss.Command{Data: folder, DryRun: dry}, out); err == nil ||
+			!strings.Contains(err.Error(), "segment 3 is missing") {
+			t.Fatalf("a segment is missing: %v, %s", err, out)
+		}
+		from := folder // the database of the one before is still open
+		if folder = t.TempDir(); os.CopyFS(folder, os.DirFS(from)) != nil {
+			t.Fatal("the folder cannot be copied")
+		}
+	}
+	started := *wiring
+	started.Config.Data = folder
+	if started.DB, err = nodetest.OpenStore(config.StoreOptions(started.Config)); err != nil {
+		t.Fatal(err)
+	}
+	started.Log = slog.New(slog.DiscardHandler)
+	s := judgeLog(State{Wiring: &started, Shards: []int{2}, marks: map[int]shard.Mark{}})
+	if s = beginLog(replayLog(markMissing(s))); s.Err != nil || len(s.marks) == 0 {
+		t.Fatalf("a start: %v, %v", s.marks, s.Err)
+	}
+	from := folder
+	if folder = t.TempDir(); os.CopyFS(folder, os.DirFS(from)) != nil {
+		t.Fatal("the folder cannot be copied")
+	}
+	if err = acceptloss.Accept(acceptloss.Command{Data: folder, DryRun: true}, out); err != nil {
+		t.Errorf("after a start: %v", err)
+	}
+}

@@ -1,0 +1,217 @@
+package main
+
+import (
+	"bufio"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/healthcheck"
+	"tandem/shard"
+	"tandem/wire"
+	"tandem/wire/certs"
+	"tandem/wire/peer"
+	"tandem/wire/proc"
+)
+
+const aYear = 365 * 24 * time.Hour
+
+// issued is a certificate for a process of the cluster "test", or another one.
+func issued(t *testing.T, ca certs.Pair, who string, from time.Time, life time.Duration) certs.Pair {
+	t.Helper()
+	id, err := shard.ReadIdentity([]string{"tandem://" + who})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := certs.Issue(ca, certs.Wanted{Who: id, Life: life}, from)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+func authorityFor(t *testing.T) certs.Pair {
+	t.Helper()
+	ca, err := certs.NewAuthority("test", time.Now().Add(-time.Hour), 10*aYear)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ca
+}
+
+func writeCerts(t *testing.T, ca, p certs.Pair) string {
+	t.Helper()
+	dir := t.TempDir()
+	for name, text := range map[string][]byte{certs.CAName: ca.Cert, certs.CertName: p.Cert, certs.KeyName: p.Key} {
+		if err := os.WriteFile(filepath.Join(dir, name), text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+// callWith connects to a node with a certificate, or with none.
+func callWith(t *testing.T, address string, shown certs.Pair) net.Conn {
+	t.Helper()
+	c := &tls.Config{InsecureSkipVerify: true}
+	if shown.Cert != nil {
+		pair, err := tls.X509KeyPair(shown.Cert, shown.Key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Certificates = []tls.Certificate{pair}
+	}
+	conn, err := tls.Dial("tcp", address, c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
+	t.Cleanup(func() { conn.Close() })
+	return conn
+}
+
+// greetAs greets by a connection, in a role and by a name, and returns the answer.
+func greetAs(t *testing.T, conn net.Conn, wiring *bus.Wiring, role, name string) *wire.Message {
+	t.Helper()
+	g := bus.Handshake(&wiring.Node)
+	g.Role, g.Name = role, name
+	if role == shard.RoleGateway {
+		g.Lease, g.Grace, g.Member = 0, 0, 0
+	}
+	return newClient(t, conn).ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(g)})
+}
+
+// TestWhoMaySpeak is the table of SECURITY.md, each cell by a connection to a node of a cluster with TLS; and that
+// cluster works.
+func TestWhoMaySpeak(t *testing.T) {
+	ca, other, now := authorityFor(t), authorityFor(t), time.Now()
+	configs, listeners := configsOf(t)
+	for i := range configs {
+		configs[i].Certs = writeCerts(t, ca, issued(t, ca, fmt.Sprint("test/node/db-", i), now, aYear))
+	}
+	wirings := startConfigured(t, configs, listeners)
+	at := configs[0].Listen
+	gateway, debug := issued(t, ca, "test/gateway/gw", now, aYear), issued(t, ca, "test/debug/ada", now, aYear)
+	second := issued(t, ca, "test/node/db-1", now, aYear)
+	for _, c := range []struct {
+		what       string
+		shown      certs.Pair
+		role, name string // of the greeting
+		want       string // in the refusal; "" for a welcome
+	}{
+		{"a gateway", gateway, shard.RoleGateway, "gw", ""},
+		{"no certificate", certs.Pair{}, shard.RoleGateway, "gw", "no certificate was shown"},
+		{"another authority", issued(t, other, "test/gateway/gw", now, aYear), shard.RoleGateway, "gw",
+			"unknown authority"},
+		{"expired", issued(t, ca, "test/gateway/gw", now.Add(-time.Hour), time.Minute), shard.RoleGateway, "gw",
+			"it has expired at"},
+		{"not yet valid", issued(t, ca, "test/gateway/gw", now.Add(time.Hour), aYear), shard.RoleGateway, "gw",
+			"it is not valid before"},
+		{"another cluster", issued(t, ca, "else/gateway/gw", now, aYear), shard.RoleGateway, "gw", `the cluster "else"`},
+		{"a gateway as a node", gateway, shard.RoleNode, "db-1", "for the role gateway"},
+		{"a person as a gateway", debug, shard.RoleGateway, "gw", "for the role debug"},
+		{"a node as another one", second, shard.RoleNode, "db-2", "the node db-1's, and not db-2's"},
+		{"a node as a gateway", second, shard.RoleGateway, "db-1", "for the role node"},
+	} {
+		m := greetAs(t, callWith(t, at, c.shown), wirings[0], c.role, c.name)
+		if c.want == "" && m.Kind != wire.Welcome || c.want != "" && (m.Code != wire.WrongCertificate ||
+			!strings.Contains(m.Text, c.want)) {
+			t.Errorf("%s: %+v, expected %q", c.what, m, c.want)
+		}
+	}
+	for _, c := range []struct {
+		what  string
+		shown certs.Pair
+		line  string
+		want  string
+	}{
+		{"a person", debug, "STATUS", `"certificate":"tandem://test/node/db-0"`},
+		{"a person", debug, "COUNT", `"leader":`},
+		{"a node", second, "STATUS", `"started":true`},
+		{"a gateway", gateway, "STATUS", `"started":true`},
+		{"a gateway", gateway, "COUNT", "role gateway does not allow COUNT"},
+		{"a gateway", gateway, "WAL 0 1 1", "role gateway does not allow WAL"},
+		{"a gateway", gateway, "PURGE not/an/id", "bad id of a purge"}, // it is let through
+		{"a person", debug, "PURGE p1", "only a certificate of the role gateway"},
+		{"a node", second, "purge p1", "only a certificate of the role gateway"},
+		{"a gateway of another cluster", issued(t, ca, "else/gateway/gw", now, aYear), "STATUS", "is of the cluster"},
+		{"expired", issued(t, ca, "test/debug/ada", now.Add(-time.Hour), time.Minute), "STATUS", "it has expired at"},
+		{"not yet valid", issued(t, ca, "test/debug/ada", now.Add(time.Hour), aYear), "STATUS", "it is not valid before"},
+		{"another authority", issued(t, other, "test/debug/ada", now, aYear), "STATUS", "unknown authority"},
+		{"nobody", certs.Pair{}, "STATUS", "no certificate was shown"},
+	} {
+		conn := callWith(t, at, c.shown)
+		fmt.Fprintln(conn, c.line)
+		if text, err := bufio.NewReader(conn).ReadString('\n'); err != nil || !strings.Contains(text, c.want) {
+			t.Errorf("a line by %s: %q, %v", c.what, text, err)
+		}
+	}
+	if text := line(t, wirings[0], "STATUS"); !strings.Contains(text, "TLS only") {
+		t.Errorf("a line without TLS: %s", text)
+	}
+	if r, err := healthcheck.QueryReadiness(configs[0]); err != nil || !r.Ready {
+		t.Errorf("the health check: %+v, %v", r, err)
+	}
+	testRevocation(t, wirings[0], gateway)
+}
+
+// testRevocation: who is connected is cut off when its certificate is revoked, and can do no more than its role before.
+func testRevocation(t *testing.T, node *bus.Wiring, gateway certs.Pair) {
+	conn := callWith(t, node.Config.Listen, gateway)
+	if m := greetAs(t, conn, node, shard.RoleGateway, "gw"); m.Kind != wire.Welcome {
+		t.Fatalf("%+v", m)
+	}
+	c := newClient(t, conn)
+	if m := c.ask(&wire.Message{Kind: wire.Append, Shard: 2}); m.Kind != wire.Error {
+		t.Errorf("an append by a gateway: %+v", m)
+	}
+	pair, err := tls.X509KeyPair(gateway.Cert, gateway.Key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	serial := pair.Leaf.SerialNumber.Text(16)
+	if err = os.WriteFile(filepath.Join(node.Config.Certs, certs.RevokedName), []byte(serial), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for err == nil {
+		_, err = wire.ReadFrame(c.in, nil)
+	}
+	if late, is := err.(net.Error); is && late.Timeout() {
+		t.Error("a connection stands by a revoked certificate")
+	}
+	if m := greetAs(t, callWith(t, node.Config.Listen, gateway), node, shard.RoleGateway, "gw"); !strings.Contains(m.Text,
+		"it is revoked") {
+		t.Errorf("a revoked certificate: %+v", m)
+	}
+}
+
+// TestADialToWhoIsNotMeant ends with which certificate was wrong, on both sides.
+func TestADialToWhoIsNotMeant(t *testing.T) {
+	ca, now := authorityFor(t), time.Now()
+	configs, listeners := configsOf(t)
+	for i := range configs {
+		configs[i].Certs = writeCerts(t, ca, issued(t, ca, fmt.Sprint("test/node/db-", i), now, aYear))
+	}
+	wirings := startConfigured(t, configs, listeners)
+	mine := func() shard.Greeting { return bus.Handshake(&wirings[1].Node) }
+	c := peer.Dial(proc.NewNames(configs[0].Listen, nil), 20*time.Second, mine, "db-2", wirings[1].Certs)
+	if c.Err == nil || !strings.Contains(c.Err.Error(), "the node db-0's, and not db-2's") {
+		t.Errorf("%v", c.Err)
+	}
+	text := ""
+	for range 2000 {
+		refused := make(chan bus.Rejections, 1)
+		wirings[0].Rejections <- refused
+		if text = fmt.Sprint(<-refused); strings.Contains(text, "db-1 refuses the certificate of") {
+			return
+		}
+		time.Sleep(time.Millisecond)
+	}
+	t.Errorf("who was refused does not know: %s", text)
+}
