@@ -1,10 +1,10 @@
-# Tandem: what a person does with the source. "make help" lists it.
+# Builds, runs and tests Tandem. "make help" lists the targets.
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 MAKEFLAGS += --no-print-directory
 
-# A caller's own Go settings must not change what is built here.
+# The caller's Go environment must not affect the build.
 export GOFLAGS := -buildvcs=false
 export GOWORK := off
 export CGO_ENABLED := 1
@@ -16,8 +16,10 @@ COMMIT := $(shell git describe --always --dirty 2>/dev/null)
 SYFT := github.com/anchore/syft/cmd/syft@v1.57.2
 PACKAGES := g++ librocksdb-dev
 SOURCES := bench gateway node shard wire
-# shard and what is below it starts no goroutine, which the house rules hold.
+# shard and its subpackages start no goroutines (bench/lint enforces this), so they cannot race.
 RACE := ./wire/... ./node/... ./gateway/...
+# The end-to-end tests that "make test" includes.
+SMOKE := TestUsersThroughREST|TestARunOnAClusterOfItsOwn|TestSettingsPage|TestARightServerPasses|TestWrongAnswersAreFound
 FUZZTIME := 10s
 DATA := data
 ARGS :=
@@ -35,22 +37,22 @@ EACH :=
 BASE :=
 TLS :=
 RESULTS := results
-# The oldest release that a cluster can be upgraded from while it runs.
+# The oldest release that supports a rolling upgrade to this build.
 RELEASE := ad09b6c
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build run bench overload chaos build-release upgrade test console-test race lint fuzz sim planted images sbom compose-test clean
+.PHONY: help deps test-deps build run bench overload chaos build-release upgrade test e2e nethttp-test console-test race lint fuzz sim planted images sbom compose-test clean
 
-help: ## lists the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' Makefile
+help: ## list the targets
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' Makefile
 
-# Looks before it installs, so that a machine that has everything needs neither root nor a network.
-deps: ## installs what the build needs: g++ and librocksdb-dev, where they are missing
-	@command -v go >/dev/null || { echo "Go is not installed, or not in PATH; go.mod names the version that Tandem needs"; exit 1; }
+# Checks before installing, so a machine that has everything needs neither root nor a network.
+deps: ## install the build dependencies that are missing: g++ and librocksdb-dev
+	@command -v go >/dev/null || { echo "Go is not installed, or not in PATH; see go.mod for the required version"; exit 1; }
 	@installed() { [ "$$(dpkg-query -W -f '$${db:Status-Status}' "$$1" 2>/dev/null)" = installed ]; }; \
 	if ! command -v dpkg-query >/dev/null; then \
-	  echo "not a Debian system: Tandem needs a C++ compiler and RocksDB $(ROCKSDB) with its headers, installed by hand"; exit 0; fi; \
+	  echo "not a Debian system: install a C++ compiler and RocksDB $(ROCKSDB) with its headers manually"; exit 0; fi; \
 	missing=; for p in $(PACKAGES); do installed $$p || missing="$$missing $$p"; done; \
 	[ -e /etc/ssl/certs/ca-certificates.crt ] || missing="$$missing ca-certificates"; \
 	if [ -n "$$missing" ]; then \
@@ -61,67 +63,81 @@ deps: ## installs what the build needs: g++ and librocksdb-dev, where they are m
 	  wanted=$${missing/librocksdb-dev/librocksdb-dev=$(ROCKSDB).*}; \
 	  if ! $(SUDO) apt-get install -y -qq --no-install-recommends $$wanted >/dev/null; then \
 	    found=$$(apt-cache policy librocksdb-dev | awk '/Candidate/{print $$2}'); \
-	    echo "could not install:$$missing. Tandem builds against librocksdb-dev $(ROCKSDB).3, as Debian 12 has it; this system offers $${found:-none}"; exit 1; fi; \
+	    echo "could not install:$$missing. Tandem builds against librocksdb-dev $(ROCKSDB).3 (Debian 12); this system offers $${found:-none}"; exit 1; fi; \
 	fi; \
 	found=$$(dpkg-query -W -f '$${Version}' librocksdb-dev); \
 	case $$found in $(ROCKSDB).*) ;; *) \
-	  echo "librocksdb-dev $$found found; Tandem builds against $(ROCKSDB).3 (Debian 12): the Go binding does not fit other versions"; exit 1;; esac
+	  echo "librocksdb-dev $$found found; Tandem builds against $(ROCKSDB).3 (Debian 12): the Go binding does not support other versions"; exit 1;; esac
 
-test-deps: deps ## installs what a few tests need, which are skipped without it: tshark, Prometheus, Chromium
+test-deps: deps ## install tshark, Prometheus and Chromium; a few tests are skipped without them
 	@missing=; for p in tshark prometheus chromium; do command -v $$p >/dev/null || missing="$$missing $$p"; done; \
 	[ -z "$$missing" ] || { echo "installing:$$missing"; $(SUDO) apt-get update -qq; \
 	  $(SUDO) env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $$missing fonts-liberation >/dev/null; }
 
-build: deps ## builds bin/node, bin/gateway and bin/bench
+build: deps ## build bin/node, bin/gateway and bin/bench
 	@echo "building bin/node, bin/gateway, bin/bench (the first time takes about a minute)"
 	@mkdir -p bin
 	@go build -ldflags "-X $(PROC).commit=$(COMMIT)" -o bin/ ./gateway ./bench
 	@go build -ldflags "-X $(PROC).commit=$(COMMIT) -X $(PROC).rocksDB=$$(dpkg-query -W -f '$${Version}' librocksdb-dev 2>/dev/null)" -o bin/ ./node
 
-run: build ## builds, then runs three nodes and a gateway here; DATA=folder, ARGS=further flags
+run: build ## build, then run three nodes and a gateway locally; DATA=directory, ARGS=extra flags
 	@exec bin/bench cluster --dir $(DATA) $(ARGS)
 
-# bench's exit codes, which make prints as "Error n": 2 the budget was missed, 3 wrong answers, 4 this machine was too busy to judge.
-bench: build ## a minute of CRUD load with a kill and a restart in it, judged; RATE=operations a second, ARGS=further flags
+# make prints bench's exit code as "Error n": 2 latency budget missed, 3 wrong responses, 4 machine too busy for a verdict.
+bench: build ## run a minute of CRUD load with a node kill and restart, and check it; RATE=operations per second, ARGS=extra flags
 	@bin/bench run --cluster --rate $(RATE) --duration 60s --fault 'kill db-1 at 15s; start db-1 at 35s' --out $(RESULTS)/bench $(ARGS)
 
-overload: build ## goodput with 256 to 8,000 connections, and an open loop at twice the peak, judged; ARGS=further flags
+overload: build ## measure and check goodput at 256 to 8,000 connections, and an open loop at twice the peak; ARGS=extra flags
 	@bin/bench overload --out $(RESULTS)/overload $(ARGS)
 
-chaos: build ## nodes are killed, paused and cut off under load, 200 times each, then 10 times under a noisy disk; CHAOS=short does each twice, and a few kinds of failing disks; KINDS=disk: their disks fail; TLS=1: with TLS between the processes; EACH=how many
+chaos: build ## kill, pause and partition nodes under load 200 times each, then 10 times with a noisy disk; CHAOS=short for twice each plus some disk faults, KINDS=disk for disk faults, TLS=1 for TLS between processes, EACH=count
 	@$(if $(TLS),bin/node certs init --if-missing --dir $(RESULTS)/certs && TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench chaos --each $(or $(EACH),$(if $(filter short,$(CHAOS)),2,200)) $(if $(KINDS),--kinds $(KINDS)) --out $(RESULTS)/chaos $(ARGS)
 	@$(if $(KINDS),,$(if $(TLS),TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench chaos --each $(or $(EACH),10) --kinds noisy --out $(RESULTS)/chaos-noisy $(ARGS))
 
-# The sources stay beside the binaries: the list of released interfaces is made from both.
-build-release: ## builds a released commit from the history, in bin/release-COMMIT; RELEASE=commit
+# Keeps the sources next to the binaries, because the list of released interfaces is generated from both.
+build-release: ## build a released commit into bin/release-COMMIT; RELEASE=commit
 	@commit=$$(git rev-parse --verify --quiet --short '$(RELEASE)^{commit}') || { \
 	  echo "$(RELEASE) is not in this repository's history; a shallow clone needs: git fetch --unshallow"; exit 1; }; \
 	dir=bin/release-$(RELEASE); rm -rf "$$dir"; mkdir -p "$$dir"; \
 	git archive "$$commit" | tar -x -C "$$dir"; \
 	$(MAKE) -C "$$dir" build COMMIT="$$commit"
 
-upgrade: build build-release ## a rolling upgrade from a release to this build, under load and with kills; RELEASE=commit, ARGS=further flags
+upgrade: build build-release ## test a rolling upgrade from a release to this build, under load and with kills; RELEASE=commit, ARGS=extra flags
 	@bin/bench upgrade --from bin/release-$(RELEASE)/bin --out $(RESULTS)/upgrade $(ARGS)
 
-test: deps ## runs all tests; TESTFLAGS=flags of go test
-	@go test -timeout 20m $(TESTFLAGS) $$(go list ./... | grep -v '/bench/lint$$')
+test: deps ## run the unit tests and an end-to-end smoke test; TESTFLAGS=go test flags
+	@go test -timeout 20m $(TESTFLAGS) $$(go list ./... | grep -Ev '/bench/(lint|e2e)$$')
+	@go test -count=1 -run '^($(SMOKE))$$' $(TESTFLAGS) ./bench/e2e
 
-console-test: test-deps ## tries the gateway's console and a report in headless Chromium; SHOTS=folder for screenshots
-	@go test -count=1 -tags console ./bench -run 'TestConsole$$|InBrowser$$' $(if $(SHOTS),-console.shots $(abspath $(SHOTS)))
+# -count=1 because go test's cache does not see the sources of the binaries that these tests build.
+e2e: deps ## run all end-to-end tests, which start real processes and take minutes; TESTFLAGS=go test flags
+	@go test -count=1 -timeout 20m $(TESTFLAGS) ./bench/e2e
 
-race: deps ## runs the tests of RACE (packages) under the race detector
+# A test binary rejects flags that it does not know, so this selects the packages that define -bylibrary or whose tests
+# import one that does.
+nethttp-test: deps ## run the gateway's tests with net/http serving every request, instead of the gateway's own HTTP front
+	@defining=$$(grep -rl --include='*.go' '"bylibrary"' gateway | xargs dirname | sed 's|.*| tandem/& |'); \
+	packages=$$(go list -f '{{if or .TestGoFiles .XTestGoFiles}} {{.ImportPath}} {{join .TestImports " "}} {{join .XTestImports " "}} {{end}}' ./gateway/... | \
+	  grep -F "$$defining" | awk '{print $$1}'); \
+	go test -count=1 $$packages -bylibrary
+
+console-test: test-deps ## test the gateway's console and an HTML report in headless Chromium; SHOTS=directory for screenshots
+	@go test -count=1 -tags console ./bench/e2e -run 'TestConsole$$|InBrowser$$' $(if $(SHOTS),-console.shots $(abspath $(SHOTS)))
+
+race: deps ## run the tests under the race detector; RACE=packages
 	@go test -race -timeout 20m $(RACE)
 
-lint: deps ## formatting, go vet, staticcheck, the house rules (bench/lint)
+lint: deps ## run gofmt, go vet, staticcheck and the project's own rules (bench/lint)
 	@odd=$$(gofmt -l $(SOURCES)); if [ -n "$$odd" ]; then echo "not formatted (gofmt -w): $$odd"; exit 1; fi
 	@go vet ./...
 	@go tool staticcheck ./...
 	@go test -count=1 ./bench/lint
-	@echo "lint: nothing found"
+	@echo "lint: no findings"
 
-# A package's fuzz targets share one binary, which is run in the package's folder, as "go test" does. A run that ends
-# without a failing input was cut by the toolchain's own deadline on a busy machine: it is tried once more.
-fuzz: deps ## runs each fuzz target for FUZZTIME
+# A package's fuzz targets share one binary, which runs in the package's directory, as under "go test".
+# When -fuzztime expires, Go's fuzzer can report its own deadline as a failure: its coordinator compares the error with
+# that of a child context, which may not be canceled yet. A run that ends so, without a failing input, is retried once.
+fuzz: deps ## run each fuzz target; FUZZTIME=duration per target
 	@dirs=$$(grep -rl --include='*_test.go' '^func Fuzz' $(SOURCES) | xargs -r dirname | sort -u) || true; \
 	[ -n "$$dirs" ] || { echo "no fuzz targets found"; exit 1; }; \
 	tmp=$$(mktemp -d); trap 'rm -rf "$$tmp"' EXIT; binary=$$tmp/fuzz log=$$tmp/log; \
@@ -138,23 +154,23 @@ fuzz: deps ## runs each fuzz target for FUZZTIME
 	  done; \
 	done
 
-# A seed that fails is printed with the command that replays it step by step.
-sim: ## runs the simulator: SEEDS=how many, FROM=the first, SINGLE=1 for one fault a run, SECONDS=limit
+# A failing seed is printed with the command that replays it step by step.
+sim: ## run the simulator; SEEDS=count, FROM=first seed, SINGLE=1 for one fault per run, SECONDS=time limit
 	@go test ./shard/sim -count=1 -timeout 12h -v -run 'TestSimMany$$' -sim.seeds=$(SEEDS) -sim.from=$(FROM) $(if $(SINGLE),-sim.single) $(if $(SECONDS),-sim.seconds=$(SECONDS)) | grep -v '^=== '
 
-planted: ## plants bugs in copies of the protocol, each of which the simulator must find; PLANTED=short for the quick ones
+planted: ## plant bugs in copies of the protocol and check that the simulator finds each; PLANTED=short for the quick ones
 	@go test ./shard/sim -count=1 -timeout 1h -v -tags planted -parallel 2 -run 'TestPlanted' $(if $(filter short,$(PLANTED)),-planted.short) | grep -E 'caught|FAIL|^ok|fails without'
 
-# A --build-arg without a value is the environment's, and the Dockerfile's own default where there is none.
+# A --build-arg without a value comes from the environment, or else from the Dockerfile's default.
 images: export COMMIT := $(COMMIT)
-images: ## builds the container images tandem-gateway, tandem-db and tandem-load; BASE=command that makes the base images where no registry is reached
+images: ## build the container images tandem-gateway, tandem-db and tandem-load; BASE=command that creates the base images when no registry is reachable
 	@$(if $(BASE),docker image inspect golang:1.26-bookworm debian:bookworm-slim >/dev/null 2>&1 || $(SUDO) $(BASE))
 	docker build -q --build-arg COMMIT --build-arg GOLANG_IMAGE -f Dockerfile.gateway -t tandem-gateway .
 	docker build -q --build-arg COMMIT --build-arg GOLANG_IMAGE -f Dockerfile.gateway --target load -t tandem-load .
 	docker build -q --build-arg COMMIT --build-arg GOLANG_IMAGE --build-arg DEBIAN_IMAGE -f Dockerfile.db -t tandem-db .
 
-# Syft has more dependencies than Tandem, so it is no tool of go.mod. It is compiled once, which takes minutes.
-sbom: images ## writes what is in each image to results, as CycloneDX: Go modules and Debian packages
+# Syft has more dependencies than Tandem, so it is not a tool in go.mod. Its first build takes minutes.
+sbom: images ## write a CycloneDX SBOM (Go modules and Debian packages) of each image to results
 	@mkdir -p $(RESULTS)
 	@for image in tandem-gateway tandem-load tandem-db; do \
 	  docker save -o $(RESULTS)/$$image.tar $$image; \
@@ -163,10 +179,10 @@ sbom: images ## writes what is in each image to results, as CycloneDX: Go module
 	  rm $(RESULTS)/$$image.tar; echo "$(RESULTS)/$$image.cdx.json"; \
 	done
 
-compose-test: build images ## runs the cluster in containers and checks it from outside
+compose-test: build images ## run the cluster in containers and test it from outside
 	@COMMIT=$(COMMIT) COMPOSE="$(COMPOSE)" .ci/compose
 
-# "bench space --users" leaves its cluster in the folder for temporary files, with a mark that says whose it is.
-clean: ## removes bin, the data of "make run", and what bench has left: results, and the cluster of "bench space"
+# "bench space --users" leaves its cluster in $TMPDIR. The marker file shows that bench created the directory.
+clean: ## remove bin, results, and the data of "make run" and "bench space"
 	@rm -rf bin $(DATA) $(RESULTS)
 	@space=$${TMPDIR:-/tmp}/tandem-space; [ ! -e "$$space/.made-by-bench" ] || rm -rf "$$space"

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -9,6 +10,13 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
+	"tandem/bench/limits"
+	"tandem/bench/load"
+	"tandem/bench/report"
+	"tandem/bench/shutdown"
+	"tandem/bench/target"
+	"tandem/bench/verdict"
+	"tandem/bench/workload"
 )
 
 // mostRounds is how many rounds a comparison may have.
@@ -26,9 +34,9 @@ type secondFlags struct {
 
 // compareCommand loads two services in turn and shows how they stand to each other.
 type compareCommand struct {
-	loadFlags
-	accessFlags
-	dialectFlags
+	load.Flags
+	target.AccessFlags
+	target.DialectFlags
 	secondFlags
 	First    string        `arg:"" name:"url1" help:"URL of a service, for which --header, --token, --ca, --fields and --without are."`
 	Second   string        `arg:"" name:"url2" help:"URL of another one."`
@@ -40,16 +48,16 @@ type compareCommand struct {
 
 // turn is one service's part of a round: its report, and when its mix began, since the begin of the comparison.
 type turn struct {
-	report report
+	report report.Report
 	at     time.Duration
 }
 
 // contender is a service that is compared: its turns, and what they counted together.
 type contender struct {
 	Name   string
-	at     service
+	at     target.Service
 	turns  []turn
-	groups map[groupKey]group
+	groups map[load.GroupKey]load.Group
 }
 
 // comparing is what the stages of a comparison know so far.
@@ -59,7 +67,7 @@ type comparing struct {
 	early <-chan struct{}
 	began time.Time
 	both  []contender
-	whole [2]report // of both, all rounds together
+	whole [2]report.Report // of both, all rounds together
 	rows  []ratioRow
 	err   error // ends it
 }
@@ -68,19 +76,19 @@ type comparing struct {
 var comparisonStages = []func(comparing) comparing{playRounds, printRatios, writeComparison, judgeComparison}
 
 // Run lets both have their turns, prints the ratios and writes the page.
-func (asked compareCommand) Run(e ending) error {
+func (asked compareCommand) Run(e shutdown.Notice) error {
 	c := asked
-	first, wrong := serviceAt("URL1", c.First, c.accessFlags, c.dialectFlags)
-	second, bad := serviceAt("URL2", c.Second, accessFlags{c.SecondHeader, c.SecondToken, c.SecondCA},
-		dialectFlags{c.SecondFields, c.SecondWithout})
-	files, unknown := openFiles()
-	connections, fewer, tooMany := connectionsFor(c.Connections, ownFiles, files)
+	first, wrong := target.NewService("URL1", c.First, c.AccessFlags, c.DialectFlags)
+	second, bad := target.NewService("URL2", c.Second, target.AccessFlags{Header: c.SecondHeader, Token: c.SecondToken, CA: c.SecondCA},
+		target.DialectFlags{Fields: c.SecondFields, Without: c.SecondWithout})
+	files, unknown := limits.MaxOpenFiles()
+	connections, fewer, tooMany := limits.Connections(c.Connections, limits.BaseFiles, files)
 	c.Connections = connections
-	err := firstOf(wrong, bad, checkLoad(c.loadFlags), unknown, tooMany,
-		checkWithin("--rate", c.Rate, 1, kneeMost), checkWithin("--rounds", float64(c.Rounds), 1, mostRounds),
-		checkTime("--duration", c.Duration, time.Second, longestRun))
+	err := cmp.Or(wrong, bad, load.CheckFlags(c.Flags), unknown, tooMany,
+		limits.CheckRange("--rate", c.Rate, 1, limits.MaxRate), limits.CheckRange("--rounds", float64(c.Rounds), 1, mostRounds),
+		limits.CheckDuration("--duration", c.Duration, time.Second, limits.MaxRunTime))
 	if err == nil {
-		err = tryFolder("--out", c.Out)
+		err = limits.CheckWritableDir("--out", c.Out)
 	}
 	if err != nil {
 		return err
@@ -104,24 +112,24 @@ func playRounds(r comparing) comparing {
 	for n := range r.c.Rounds * len(r.both) {
 		round := n / len(r.both)
 		who := (round + n) % len(r.both)
-		load := r.c.loadFlags
+		load := r.c.Flags
 		load.Seed += uint64(round)
 		run := targetRun{early: r.early, plan: runPlan{Target: r.both[who].at, Rate: r.c.Rate, Fewer: r.fewer},
-			c: runCommand{loadFlags: load, Mix: r.c.Mix, Duration: r.c.Duration, Check: true,
-				Phases: phaseLoad + "," + phaseRun}}
+			c: runCommand{Flags: load, Mix: r.c.Mix, Duration: r.c.Duration, Check: true,
+				Phases: workload.PhaseLoad + "," + workload.PhaseRun}}
 		for _, stage := range turnStages {
 			if run.err == nil {
 				run = stage(run)
 			}
 		}
-		if r.err = run.err; r.err == nil && isClosed(r.early) {
+		if r.err = run.err; r.err == nil && shutdown.Requested(r.early) {
 			r.err = cluster.ErrInterrupted
 		}
 		if r.err != nil {
 			return r
 		}
 		r.both[who] = addTurn(r.both[who], run, r.began)
-		fmt.Printf("round %d  %s: %s\n", round+1, r.both[who].Name, run.report.Verdict.Word)
+		fmt.Printf("round %d  %s: %s\n", round+1, r.both[who].Name, run.report.Verdict.Summary)
 	}
 	return r
 }
@@ -153,32 +161,32 @@ type ratioRow struct{ Name, First, Second, Ratio, Least, Most string }
 // measure is a latency that a report has.
 type measure struct {
 	Name string
-	Of   func(r report) time.Duration
+	Of   func(r report.Report) time.Duration
 }
 
 // measuresOf lists what is compared: percentiles of all operations, and of each kind.
-func measuresOf(whole report) []measure {
+func measuresOf(whole report.Report) []measure {
 	list := []measure{}
 	for k, p := range whole.Curve {
 		if slices.Contains([]float64{50, 90, 99, 99.9, 100}, p.At) {
 			name := strings.Replace(fmt.Sprintf("p%g", p.At), "p100", "max", 1)
-			list = append(list, measure{"all " + name, func(r report) time.Duration { return r.Curve[k].Intended }})
+			list = append(list, measure{"all " + name, func(r report.Report) time.Duration { return r.Curve[k].Intended }})
 		}
 	}
 	for _, o := range whole.Operations {
-		if o.Phase != phaseRun {
+		if o.Phase != workload.PhaseRun {
 			continue
 		}
-		of := func(r report) spread {
+		of := func(r report.Report) report.Latency {
 			for _, other := range r.Operations {
 				if other.Phase == o.Phase && other.Kind == o.Kind {
 					return other.Intended
 				}
 			}
-			return spread{}
+			return report.Latency{}
 		}
-		list = append(list, measure{o.Kind + " p50", func(r report) time.Duration { return of(r).P50 }},
-			measure{o.Kind + " p99", func(r report) time.Duration { return of(r).P99 }})
+		list = append(list, measure{o.Kind + " p50", func(r report.Report) time.Duration { return of(r).P50 }},
+			measure{o.Kind + " p99", func(r report.Report) time.Duration { return of(r).P99 }})
 	}
 	return list
 }
@@ -186,7 +194,7 @@ func measuresOf(whole report) []measure {
 // printRatios makes the table of ratios and prints it.
 func printRatios(r comparing) comparing {
 	for i, one := range r.both {
-		r.whole[i] = report{Operations: operationsOf(one.groups), Curve: curveOf(one.groups)}
+		r.whole[i] = report.Report{Operations: report.OperationsOf(one.groups), Curve: report.CurveOf(one.groups)}
 	}
 	table := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintf(table, "\nlatency (ms)\t1\t2\t2 : 1\tin the rounds\t\n")
@@ -197,7 +205,7 @@ func printRatios(r comparing) comparing {
 				ratios = append(ratios, float64(m.Of(r.both[1].turns[i].report))/float64(was))
 			}
 		}
-		row := ratioRow{Name: m.Name, First: ms(a), Second: ms(b), Ratio: ratio(float64(b), float64(a))}
+		row := ratioRow{Name: m.Name, First: report.Millis(a), Second: report.Millis(b), Ratio: report.Ratio(float64(b), float64(a))}
 		if len(ratios) > 0 {
 			row.Least, row.Most = fmt.Sprintf("%.2f", slices.Min(ratios)), fmt.Sprintf("%.2f", slices.Max(ratios))
 		}
@@ -209,7 +217,7 @@ func printRatios(r comparing) comparing {
 	for i, one := range r.both {
 		beyond, requests, rate := 0, uint64(0), 0.0
 		for _, t := range one.turns {
-			beyond, requests = beyond+t.report.Budget.Beyond, requests+t.report.Budget.Requests
+			beyond, requests = beyond+t.report.Budget.OverBudget, requests+t.report.Budget.Requests
 			rate += t.report.Rate / float64(len(one.turns))
 		}
 		fmt.Printf("%d  %s: %.0f requests/s, %d of %d beyond the budget or failed\n", i+1, one.Name, rate, beyond, requests)
@@ -220,12 +228,12 @@ func printRatios(r comparing) comparing {
 // judgeComparison ends a comparison: one with wrong answers, or whose generator lagged, says little of speed. A budget
 // that was missed is for the reader.
 func judgeComparison(r comparing) comparing {
-	for _, code := range []int{exitWrong, exitUsage, exitLagged} {
+	for _, code := range []int{verdict.ExitWrong, verdict.ExitUsage, verdict.ExitLagged} {
 		for _, one := range r.both {
 			for i, t := range one.turns {
 				if v := t.report.Verdict; v.Code == code {
-					v.Word = fmt.Sprintf("round %d, %s: %s", i+1, one.Name, v.Word)
-					cluster.Tell("%s\n  %s\n", v.Word, strings.Join(v.Reasons, "\n  "))
+					v.Summary = fmt.Sprintf("round %d, %s: %s", i+1, one.Name, v.Summary)
+					cluster.Tell("%s\n  %s\n", v.Summary, strings.Join(v.Reasons, "\n  "))
 					r.err = v
 					return r
 				}

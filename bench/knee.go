@@ -6,62 +6,54 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
+	"tandem/bench/limits"
+	"tandem/bench/load"
+	"tandem/bench/report"
+	"tandem/bench/verdict"
+	"tandem/bench/workload"
 )
-
-// knee is a short run at one rate.
-type knee struct {
-	Rate  float64       `json:"rate"`
-	Got   float64       `json:"got"`
-	P99   time.Duration `json:"p99"`
-	Max   time.Duration `json:"max"`
-	Stall time.Duration `json:"stall"`
-	Why   string        `json:"why,omitempty"` // it is beyond the knee
-	Own   bool          `json:"own,omitempty"` // or beyond what the generator can do
-	Wrong string        `json:"wrong,omitempty"`
-}
 
 // search is a search for the knee, and what broke it off.
 type search struct {
-	Tries []knee
+	Tries []report.KneeAttempt
 	Err   error
 }
 
 // The search for the knee.
 const (
 	kneeFirst  = 500.0
-	kneeMost   = 1e6
 	kneeNarrow = 1.1 // the search ends when what fails is less than so many times what holds
 )
 
 // searchKnee looks for the highest rate at which a target keeps the budget: it doubles the rate until a short run
 // fails, and halves the way between what holds and what fails until they are near.
 func searchKnee(r targetRun) targetRun {
-	j, tries := r.job, []knee{}
+	j, tries := r.job, []report.KneeAttempt{}
 	good, bad := 0.0, 0.0
 	j.Check = false
 	var failed error
-	for rate := kneeFirst; rate <= kneeMost && (bad == 0 || bad > kneeNarrow*good); {
-		ran := make(chan outcome, 1)
+	for rate := kneeFirst; rate <= limits.MaxRate && (bad == 0 || bad > kneeNarrow*good); {
+		ran := make(chan load.Outcome, 1)
 		j.Rate = rate
-		go runJob(j, ran)
+		go load.Run(j, ran)
 		o := <-ran
 		j.Workload.Users++ // the next try has users of its own, so that every try has the same work
-		k, p := judgeBudget(o)
-		t := tryAt(o, k, p, rate, r.c.MostStall)
+		k, p := verdict.CheckBudget(o)
+		t := tryAt(o, k, p, rate, r.c.MaxStall)
 		if failed = o.Err; failed != nil {
-			t.Why = failed.Error()
+			t.Failure = failed.Error()
 		}
 		tries = append(tries, t)
-		cluster.Tell("%8.0f/s  p99 %v  max %v  own stall %v  %s\n", rate, short(t.P99), short(t.Max), short(t.Stall),
-			t.Why)
-		if t.Why == "" {
+		cluster.Tell("%8.0f/s  p99 %v  max %v  own stall %v  %s\n", rate, load.RoundDuration(t.P99), load.RoundDuration(t.Max), load.RoundDuration(t.Stall),
+			t.Failure)
+		if t.Failure == "" {
 			good = rate
 		} else {
 			bad = rate
 		}
 		switch {
 		case failed != nil || t.Wrong != "":
-			rate = kneeMost + 1
+			rate = limits.MaxRate + 1
 		case bad == 0:
 			rate *= 2
 		default:
@@ -77,54 +69,54 @@ func searchKnee(r targetRun) targetRun {
 
 // judgeKnee returns the highest rate that held, and the verdict of a search: wrong answers count first, then a search
 // that was broken off, then a generator that could not do more.
-func judgeKnee(s search) (best knee, v verdict) {
-	lowest := knee{} // that did not hold
+func judgeKnee(s search) (best report.KneeAttempt, v verdict.Verdict) {
+	lowest := report.KneeAttempt{} // that did not hold
 	for _, k := range s.Tries {
 		switch {
 		case k.Wrong != "":
-			return best, verdict{exitWrong, words[exitWrong], []string{k.Wrong}}
-		case k.Why == "" && k.Rate > best.Rate:
+			return best, verdict.Verdict{Code: verdict.ExitWrong, Summary: verdict.Summaries[verdict.ExitWrong], Reasons: []string{k.Wrong}}
+		case k.Failure == "" && k.Rate > best.Rate:
 			best = k
-		case k.Why != "" && (lowest.Rate == 0 || k.Rate < lowest.Rate):
+		case k.Failure != "" && (lowest.Rate == 0 || k.Rate < lowest.Rate):
 			lowest = k
 		}
 	}
-	v.Word = fmt.Sprintf("knee: %.0f requests/s (%.0f/s done; p99 %v, longest %v)", best.Rate, best.Got,
+	v.Summary = fmt.Sprintf("knee: %.0f requests/s (%.0f/s done; p99 %v, longest %v)", best.Rate, best.Achieved,
 		best.P99.Round(10*time.Microsecond), best.Max.Round(10*time.Microsecond))
 	switch {
 	case errors.Is(s.Err, cluster.ErrOwn):
-		return best, verdict{exitLagged, "NOT JUDGED: " + s.Err.Error(), nil}
+		return best, verdict.Verdict{Code: verdict.ExitLagged, Summary: "NOT JUDGED: " + s.Err.Error(), Reasons: nil}
 	case s.Err != nil:
-		return best, verdict{exitUsage, "NOT JUDGED: " + s.Err.Error(), nil}
-	case lowest.Own:
-		return best, verdict{exitLagged,
-			fmt.Sprintf("NOT JUDGED: %s held, but at %.0f/s the generator lagged: the knee may be higher", v.Word,
-				lowest.Rate), nil}
+		return best, verdict.Verdict{Code: verdict.ExitUsage, Summary: "NOT JUDGED: " + s.Err.Error(), Reasons: nil}
+	case lowest.GeneratorLimited:
+		return best, verdict.Verdict{Code: verdict.ExitLagged,
+			Summary: fmt.Sprintf("NOT JUDGED: %s held, but at %.0f/s the generator lagged: the knee may be higher", v.Summary,
+				lowest.Rate), Reasons: nil}
 	case best.Rate == 0:
-		return best, verdict{exitBudget, "no rate keeps the budget", nil}
+		return best, verdict.Verdict{Code: verdict.ExitBudget, Summary: "no rate keeps the budget", Reasons: nil}
 	}
 	return best, v
 }
 
 // tryAt reads a short run.
-func tryAt(o outcome, k keeping, p pace, rate float64, mostStall time.Duration) knee {
-	intended, _ := wholeOf(o.Tally.Groups)
-	t := knee{Rate: rate, P99: microseconds(intended.ValueAtPercentile(99)), Max: k.Max, Stall: p.Longest}
-	if o.Seconds[phaseRun] > 0 {
-		t.Got = float64(k.Requests) / o.Seconds[phaseRun]
+func tryAt(o load.Outcome, k verdict.BudgetStats, p verdict.GeneratorStats, rate float64, mostStall time.Duration) report.KneeAttempt {
+	intended, _ := report.RunHistograms(o.Tally.Groups)
+	t := report.KneeAttempt{Rate: rate, P99: load.Microseconds(intended.ValueAtPercentile(99)), Max: k.Max, Stall: p.LongestStall}
+	if o.Seconds[workload.PhaseRun] > 0 {
+		t.Achieved = float64(k.Requests) / o.Seconds[workload.PhaseRun]
 	}
 	if len(o.Tally.Wrong) > 0 {
 		t.Wrong = o.Tally.Wrong[0].Wrong
 	}
 	switch {
-	case len(p.Short) > 0:
-		t.Why, t.Own = p.Short[0], true
-	case p.Longest > mostStall || p.MaxLag > mostStall: // whatever else was missed may be its doing
-		t.Why, t.Own = "the generator lagged", true
-	case k.Beyond > 0:
-		t.Why = fmt.Sprintf("%d requests beyond the budget", k.Beyond)
-	case t.Got < 0.95*rate:
-		t.Why = fmt.Sprintf("only %.0f/s were done", t.Got)
+	case len(p.Shortages) > 0:
+		t.Failure, t.GeneratorLimited = p.Shortages[0], true
+	case p.LongestStall > mostStall || p.MaxLag > mostStall: // whatever else was missed may be its doing
+		t.Failure, t.GeneratorLimited = "the generator lagged", true
+	case k.OverBudget > 0:
+		t.Failure = fmt.Sprintf("%d requests beyond the budget", k.OverBudget)
+	case t.Achieved < 0.95*rate:
+		t.Failure = fmt.Sprintf("only %.0f/s were done", t.Achieved)
 	}
 	return t
 }

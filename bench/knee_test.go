@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"tandem/bench/cluster"
+	"tandem/bench/report"
+	"tandem/bench/verdict"
 )
 
 func TestKneesAreJudged(t *testing.T) {
@@ -15,13 +17,13 @@ func TestKneesAreJudged(t *testing.T) {
 		code int
 		best float64
 	}{
-		{"a knee", search{Tries: []knee{{Rate: 500}, {Rate: 1000}, {Rate: 2000, Why: "late"},
-			{Rate: 1500, Why: "late"}}}, exitPass, 1000},
-		{"the generator's own", search{Tries: []knee{{Rate: 500}, {Rate: 1000, Why: "late"},
-			{Rate: 750, Why: "lagged", Own: true}}}, exitLagged, 500},
-		{"none", search{Tries: []knee{{Rate: 500, Why: "late"}}}, exitBudget, 0},
-		{"broken off", search{Tries: []knee{{Rate: 500}, {Rate: 1000, Why: "gone"}}, Err: lost}, exitUsage, 500},
-		{"wrong answers", search{Tries: []knee{{Rate: 500, Wrong: "status 400"}}, Err: lost}, exitWrong, 0},
+		{"a knee", search{Tries: []report.KneeAttempt{{Rate: 500}, {Rate: 1000}, {Rate: 2000, Failure: "late"},
+			{Rate: 1500, Failure: "late"}}}, verdict.ExitPass, 1000},
+		{"the generator's own", search{Tries: []report.KneeAttempt{{Rate: 500}, {Rate: 1000, Failure: "late"},
+			{Rate: 750, Failure: "lagged", GeneratorLimited: true}}}, verdict.ExitLagged, 500},
+		{"none", search{Tries: []report.KneeAttempt{{Rate: 500, Failure: "late"}}}, verdict.ExitBudget, 0},
+		{"broken off", search{Tries: []report.KneeAttempt{{Rate: 500}, {Rate: 1000, Failure: "gone"}}, Err: lost}, verdict.ExitUsage, 500},
+		{"wrong answers", search{Tries: []report.KneeAttempt{{Rate: 500, Wrong: "status 400"}}, Err: lost}, verdict.ExitWrong, 0},
 	} {
 		if best, v := judgeKnee(c.s); v.Code != c.code || best.Rate != c.best {
 			t.Errorf("%s: %+v, %+v", c.name, best, v)

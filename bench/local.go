@@ -1,11 +1,16 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"tandem/bench/cluster"
+	"tandem/bench/limits"
+	"tandem/bench/load"
+	"tandem/bench/shutdown"
+	"tandem/bench/target"
 )
 
 // clusterCommand starts a local cluster.
@@ -23,8 +28,8 @@ type clusterCommand struct {
 }
 
 // Run starts the cluster and, unless it is detached, stops it at Ctrl-C.
-func (c clusterCommand) Run(e ending) error {
-	err := firstOf(checkAddress("--http", c.HTTP), checkTime("--restart", c.Restart, 0, longestWait))
+func (c clusterCommand) Run(e shutdown.Notice) error {
+	err := cmp.Or(limits.CheckAddress("--http", c.HTTP), limits.CheckDuration("--restart", c.Restart, 0, limits.MaxWait))
 	if err != nil {
 		return err
 	}
@@ -35,7 +40,7 @@ func (c clusterCommand) Run(e ending) error {
 			cluster.ErrPlan, c.HTTP, c.Port)
 	}
 	if err == nil {
-		err = tryFolder("--dir", plan.Dir)
+		err = limits.CheckWritableDir("--dir", plan.Dir)
 	}
 	if err != nil {
 		return err
@@ -71,7 +76,7 @@ type stopCommand struct {
 
 // Run stops the cluster.
 func (c stopCommand) Run() error {
-	if err := checkTime("--grace", c.Grace, 0, longestWait); err != nil {
+	if err := limits.CheckDuration("--grace", c.Grace, 0, limits.MaxWait); err != nil {
 		return err
 	}
 	return cluster.Stop(c.Dir, c.Grace)
@@ -79,7 +84,7 @@ func (c stopCommand) Run() error {
 
 // fillCommand creates users.
 type fillCommand struct {
-	accessFlags
+	target.AccessFlags
 	Target      string `help:"URL of the gateway." default:"${gateway}"`
 	Users       uint64 `help:"How many users to create." default:"1000000"`
 	Connections int    `help:"How many requests are under way at once." default:"64"`
@@ -89,20 +94,20 @@ type fillCommand struct {
 }
 
 // Run creates the users.
-func (c fillCommand) Run(e ending) error {
-	target, wrong := serviceAt("--target", c.Target, c.accessFlags, dialectFlags{})
-	files, unknown := openFiles()
-	connections, _, tooMany := connectionsFor(max(c.Connections, -1), ownFiles, files)
-	err := firstOf(wrong, checkWithin("--users", float64(c.Users), 1, mostUsers),
-		checkWithin("--connections", float64(c.Connections), 1, mostUsers),
-		checkWithin("--batch", float64(c.Batch), 1, mostBatch), unknown, tooMany)
+func (c fillCommand) Run(e shutdown.Notice) error {
+	service, wrong := target.NewService("--target", c.Target, c.AccessFlags, target.DialectFlags{})
+	files, unknown := limits.MaxOpenFiles()
+	connections, _, tooMany := limits.Connections(max(c.Connections, -1), limits.BaseFiles, files)
+	err := cmp.Or(wrong, limits.CheckRange("--users", float64(c.Users), 1, limits.MaxUsers),
+		limits.CheckRange("--connections", float64(c.Connections), 1, limits.MaxUsers),
+		limits.CheckRange("--batch", float64(c.Batch), 1, load.MaxBatchSize), unknown, tooMany)
 	if err != nil {
 		return err
 	}
-	way := newClient(target, connections, true, fillTimeout, time.Now())
+	way := target.NewClient(service, connections, true, load.FillTimeout, time.Now())
 	defer way.Close()
 	way.Early = e.Early
-	return fillUsers(way, c.Seed, span{c.First, c.Users}, connections, c.Batch)
+	return load.Fill(way, c.Seed, load.UserRange{First: c.First, Count: c.Users}, connections, c.Batch)
 }
 
 // guardCommand ends the processes of a cluster when the bench that runs it is gone; it is started by bench itself.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -10,6 +11,11 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
+	"tandem/bench/limits"
+	"tandem/bench/load"
+	"tandem/bench/shutdown"
+	"tandem/bench/target"
+	"tandem/bench/workload"
 )
 
 // microCommand measures how many nodes each operation needs.
@@ -23,10 +29,10 @@ type microCommand struct {
 const microRate = 100
 
 // Run prints a table for each size of cluster, from the header in which an answer says how many nodes it needed.
-func (c microCommand) Run(e ending) error {
-	err := checkWithin("--operations", float64(c.Operations), 1, mostSamples)
+func (c microCommand) Run(e shutdown.Notice) error {
+	err := limits.CheckRange("--operations", float64(c.Operations), 1, mostSamples)
 	for _, nodes := range c.Nodes {
-		err = firstOf(err, checkCluster("--nodes", nodes, cells.Shards))
+		err = cmp.Or(err, limits.CheckClusterSize("--nodes", nodes, load.DefaultLayout.Shards))
 	}
 	if err != nil {
 		return err
@@ -65,9 +71,9 @@ type microRun struct {
 	c      microCommand
 	nodes  int
 	folder string
-	e      ending
+	e      shutdown.Notice
 	own    cluster.Own
-	ran    outcome
+	ran    load.Outcome
 }
 
 // microStages measure in a cluster of a size, one after the other, until one fails. The list never changes.
@@ -75,7 +81,7 @@ var microStages = []func(microRun) microRun{openMicro, syncMicro, loadMicro}
 
 // openMicro starts the cluster.
 func openMicro(m microRun) microRun {
-	m.own = cluster.OpenOwn(cluster.OwnSettings{Nodes: m.nodes, Shards: cells.Shards, Bin: m.c.Bin, Dir: m.folder,
+	m.own = cluster.OpenOwn(cluster.OwnSettings{Nodes: m.nodes, Shards: load.DefaultLayout.Shards, Bin: m.c.Bin, Dir: m.folder,
 		Early: m.e.Early, Running: m.e.Clusters})
 	m.ran.Err = m.own.Err
 	return m
@@ -95,14 +101,14 @@ func syncMicro(m microRun) microRun {
 
 // loadMicro runs some operations.
 func loadMicro(m microRun) microRun {
-	w := workload{Seed: 1, Users: 1, Records: 100, Mix: recipes["crud"], Keys: "uniform"}
+	w := workload.Workload{Seed: 1, Users: 1, Records: 100, Mix: workload.Mixes["crud"], Keys: "uniform"}
 	length := time.Duration(m.c.Operations) * time.Second / microRate
-	j := job{Target: service{URL: "http://" + m.own.Plan.HTTP}, Workload: w, Rate: microRate,
+	j := load.Job{Target: target.Service{URL: "http://" + m.own.Plan.HTTP}, Workload: w, Rate: microRate,
 		Duration: length, Timeout: time.Second,
-		Budget: time.Second, Width: time.Second, Settle: pageTimeout, Connections: loaders, KeepAlive: true,
-		Load: true, Mixed: true, Beat: realBeat, Show: showPlain(io.Discard), Early: m.e.Early}
-	ran := make(chan outcome, 1)
-	go runJob(j, ran)
+		Budget: time.Second, Width: time.Second, Settle: target.PageTimeout, Connections: load.Workers, KeepAlive: true,
+		Load: true, Mixed: true, Clock: load.RealClock, Show: load.PlainProgress(io.Discard), Early: m.e.Early}
+	ran := make(chan load.Outcome, 1)
+	go load.Run(j, ran)
 	m.ran = <-ran
 	return m
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +14,10 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"tandem/bench/cluster"
+	"tandem/bench/limits"
+	"tandem/bench/load"
+	"tandem/bench/shutdown"
+	"tandem/bench/target"
 )
 
 // errPages is the class of a LIST that could not be measured.
@@ -36,7 +41,7 @@ const pageNames = "offset 0|offset %d|by cursor near the end"
 
 // pagesCommand measures LIST.
 type pagesCommand struct {
-	accessFlags
+	target.AccessFlags
 	Target  string `help:"URL of the gateway." default:"${gateway}"`
 	Samples int    `help:"Pages of each kind." default:"200"`
 	Limit   int    `help:"Users a page." default:"100"`
@@ -44,20 +49,20 @@ type pagesCommand struct {
 
 // Run takes the latency of LIST at offset 0 and near the end, in turn so that both meet the same machine, and of a walk
 // by cursor over the last pages, and prints them.
-func (c pagesCommand) Run(e ending) error {
+func (c pagesCommand) Run(e shutdown.Notice) error {
 	samples, limit := c.Samples, c.Limit
-	target, wrong := serviceAt("--target", c.Target, c.accessFlags, dialectFlags{})
-	err := firstOf(wrong, checkWithin("--samples", float64(samples), 1, mostSamples),
-		checkWithin("--limit", float64(limit), 1, bigPage))
+	service, wrong := target.NewService("--target", c.Target, c.AccessFlags, target.DialectFlags{})
+	err := cmp.Or(wrong, limits.CheckRange("--samples", float64(samples), 1, mostSamples),
+		limits.CheckRange("--limit", float64(limit), 1, bigPage))
 	if err != nil {
 		return err
 	}
-	way := newClient(target, 1, true, fillTimeout, time.Now())
+	way := target.NewClient(service, 1, true, load.FillTimeout, time.Now())
 	defer way.Close()
-	client := &http.Client{Timeout: fillTimeout, Transport: way.http.Transport}
-	size, users := uint64(limit), target.URL+"/api/user"
+	client := &http.Client{Timeout: load.FillTimeout, Transport: way.HTTP.Transport}
+	size, users := uint64(limit), service.URL+"/api/user"
 	get := func(url string) (page, error) {
-		if isClosed(e.Early) {
+		if shutdown.Requested(e.Early) {
 			return page{}, cluster.ErrInterrupted
 		}
 		return getPage(client, url)
@@ -161,23 +166,6 @@ func getPage(client *http.Client, url string) (page, error) {
 	if got.total, err = strconv.ParseUint(answer.Header.Get("X-Total-Count"), 10, 64); err != nil {
 		return page{}, fmt.Errorf("%w: X-Total-Count: %w", errPages, err)
 	}
-	got.next = nextPage(answer)
+	got.next = target.NextPage(answer)
 	return got, nil
-}
-
-// nextPage returns the URL of the next page that the Link header of an answer names, "" if there is none. A reference
-// is relative to what was asked (RFC 8288, section 3.2; RFC 3986, section 5).
-func nextPage(answer *http.Response) string {
-	for _, link := range answer.Header.Values("Link") {
-		for part := range strings.SplitSeq(link, ",") {
-			reference, relation, _ := strings.Cut(strings.TrimSpace(part), ">;")
-			if !strings.Contains(relation, `rel="next"`) {
-				continue
-			}
-			if next, err := answer.Request.URL.Parse(strings.TrimPrefix(reference, "<")); err == nil {
-				return next.String()
-			}
-		}
-	}
-	return ""
 }

@@ -7,6 +7,10 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"tandem/bench/load"
+	"tandem/bench/target"
+	"tandem/bench/workload"
 )
 
 // What a gateway says in a 503 is in the message of whoever gave up on it.
@@ -17,17 +21,17 @@ func TestAProblemIsPassedOn(t *testing.T) {
 		_, _ = io.WriteString(w, `{"status":503,"detail":"`+why+`"}`+"\n")
 	}))
 	defer server.Close()
-	c := newClient(service{URL: server.URL}, 1, true, time.Second, time.Now())
+	c := target.NewClient(target.Service{URL: server.URL}, 1, true, time.Second, time.Now())
 	defer c.Close()
-	_, pageErr := getPage(c.http, server.URL)
-	_, _, listErr := fetchPage(c, server.URL)
-	for what, err := range map[string]error{"a page": pageErr, "a list": listErr, "a count": settledCount(c, time.Now()).Err} {
+	_, pageErr := getPage(c.HTTP, server.URL)
+	_, _, listErr := target.FetchPage(c, server.URL)
+	for what, err := range map[string]error{"a page": pageErr, "a list": listErr, "a count": load.AwaitCount(c, time.Now()).Err} {
 		if err == nil || !strings.Contains(err.Error(), "503") || !strings.Contains(err.Error(), why) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
 	// failures are counted by their status alone
-	if s := ask(c, operation{Kind: opCount}, "", 0); s.Err != "status 503 Service Unavailable" {
+	if s := target.Send(c, workload.Operation{Kind: workload.OpCount}, "", 0); s.Err != "status 503 Service Unavailable" {
 		t.Errorf("%q", s.Err)
 	}
 }

@@ -6,6 +6,12 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
+	"tandem/bench/fault"
+	"tandem/bench/limits"
+	"tandem/bench/load"
+	"tandem/bench/target"
+	"tandem/bench/verdict"
+	"tandem/bench/workload"
 )
 
 func TestSettingsThatCannotBe(t *testing.T) {
@@ -32,12 +38,12 @@ func TestSettingsThatCannotBe(t *testing.T) {
 }
 
 func TestEveryStepNeedsACommand(t *testing.T) {
-	steps, err := parseFaults("kill db-1 at 1s; start db-1 at 2s", 1, nil, time.Minute)
+	steps, err := fault.ParseTimeline("kill db-1 at 1s; start db-1 at 2s", 1, nil, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := runCommand{FaultCommand: map[string]string{"kill": "x"}}
-	if err = checkCommands(c, steps); !errors.Is(err, errSettings) {
+	if err = checkCommands(c, steps); !errors.Is(err, limits.ErrSettings) {
 		t.Errorf("a start without a command: %v", err)
 	}
 	c.FaultCommand["start"] = "x"
@@ -48,30 +54,39 @@ func TestEveryStepNeedsACommand(t *testing.T) {
 
 // What spoils a run comes before its verdict, but for wrong answers, which stay.
 func TestWhatSpoilsARun(t *testing.T) {
-	load := func(outcome string, n, failed uint64) tally {
-		return tally{Groups: map[groupKey]group{{phaseLoad, opCreate}: {Requests: 100, Failed: failed,
+	loaded := func(outcome string, n, failed uint64) load.Tally {
+		return load.Tally{Groups: map[load.GroupKey]load.Group{{Phase: workload.PhaseLoad, Kind: workload.OpCreate}: {Requests: 100, Failed: failed,
 			Outcomes: map[string]uint64{outcome: n}}}}
 	}
 	for name, c := range map[string]struct {
 		c    runCommand
-		o    outcome
+		o    load.Outcome
 		was  int
 		want int
 	}{
-		"nothing":          {runCommand{}, outcome{Tally: load("status 201", 100, 0)}, exitPass, exitPass},
-		"a failed fault":   {runCommand{}, outcome{Err: cluster.ErrFault}, exitPass, exitUsage},
-		"Ctrl-C":           {runCommand{}, outcome{Err: cluster.ErrInterrupted}, exitBudget, exitUsage},
-		"wrong and failed": {runCommand{}, outcome{Err: cluster.ErrFault}, exitWrong, exitWrong},
-		"a death":          {runCommand{}, outcome{Died: cluster.ErrProcess}, exitPass, exitWrong},
-		"known users": {runCommand{loadFlags: loadFlags{UsersSeed: 7}}, outcome{Tally: load("status 409", 3, 0)},
-			exitWrong, exitUsage},
-		"unknown users": {runCommand{}, outcome{Tally: load("status 409", 3, 0)}, exitWrong, exitWrong},
-		"second tries": {runCommand{loadFlags: loadFlags{UsersSeed: 7}}, outcome{Tally: load("status 409", 3, 3)},
-			exitPass, exitPass},
-		"no whole load": {runCommand{}, outcome{Missing: 1, Tally: load("status 503", 50, 50)}, exitPass, exitUsage},
+		"nothing":          {runCommand{}, load.Outcome{Tally: loaded("status 201", 100, 0)}, verdict.ExitPass, verdict.ExitPass},
+		"a failed fault":   {runCommand{}, load.Outcome{Err: cluster.ErrFault}, verdict.ExitPass, verdict.ExitUsage},
+		"Ctrl-C":           {runCommand{}, load.Outcome{Err: cluster.ErrInterrupted}, verdict.ExitBudget, verdict.ExitUsage},
+		"wrong and failed": {runCommand{}, load.Outcome{Err: cluster.ErrFault}, verdict.ExitWrong, verdict.ExitWrong},
+		"a death":          {runCommand{}, load.Outcome{Died: cluster.ErrProcess}, verdict.ExitPass, verdict.ExitWrong},
+		"known users": {runCommand{Flags: load.Flags{UsersSeed: 7}}, load.Outcome{Tally: loaded("status 409", 3, 0)},
+			verdict.ExitWrong, verdict.ExitUsage},
+		"unknown users": {runCommand{}, load.Outcome{Tally: loaded("status 409", 3, 0)}, verdict.ExitWrong, verdict.ExitWrong},
+		"second tries": {runCommand{Flags: load.Flags{UsersSeed: 7}}, load.Outcome{Tally: loaded("status 409", 3, 3)},
+			verdict.ExitPass, verdict.ExitPass},
+		"no whole load": {runCommand{}, load.Outcome{Missing: 1, Tally: loaded("status 503", 50, 50)}, verdict.ExitPass, verdict.ExitUsage},
 	} {
-		if v := amend(verdict{Code: c.was}, c.c, c.o); v.Code != c.want {
+		if v := amend(verdict.Verdict{Code: c.was}, c.c, c.o); v.Code != c.want {
 			t.Errorf("%s: %+v, expected code %d", name, v, c.want)
 		}
+	}
+}
+
+func TestALoadThatRanOutOfFilesIsNotJudged(t *testing.T) {
+	failed := target.Sample{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Done: time.Second, Failed: true,
+		Blame: cluster.OfGenerator, Err: "socket: too many open files"}
+	o := load.Outcome{Missing: 1, Tally: load.AddSample(load.NewTally(time.Second, time.Second), failed)}
+	if v := amend(verdict.Verdict{Code: verdict.ExitLagged}, runCommand{}, o); v.Code != verdict.ExitLagged {
+		t.Errorf("a load that lacked files: %+v", v)
 	}
 }

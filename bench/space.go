@@ -12,11 +12,15 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
+	"tandem/bench/limits"
+	"tandem/bench/load"
+	"tandem/bench/shutdown"
+	"tandem/bench/target"
 )
 
 // spaceCommand measures how much of the disk the users take.
 type spaceCommand struct {
-	accessFlags
+	target.AccessFlags
 	Users  uint64 `help:"Users to create in a cluster of its own; 0 measures the one at --target." default:"0"`
 	Nodes  int    `help:"Nodes of the own cluster; 0: 3." default:"0"`
 	Bin    string `help:"Folder of the binaries node and gateway (default: that of bench)." type:"path"`
@@ -25,41 +29,41 @@ type spaceCommand struct {
 }
 
 // Run prints bytes on disk, bytes of JSON, and their ratio.
-func (c spaceCommand) Run(e ending) error {
-	dir, nodes := c.Dir, cmp.Or(c.Nodes, cells.Nodes)
+func (c spaceCommand) Run(e shutdown.Notice) error {
+	dir, nodes := c.Dir, cmp.Or(c.Nodes, load.DefaultLayout.Nodes)
 	if dir == "" {
 		dir = map[bool]string{false: "data", true: filepath.Join(os.TempDir(), "tandem-space")}[c.Users > 0]
 	}
-	at := cmp.Or(c.Target, cluster.GatewayOf(dir), defaultTarget()) // another cluster's users say nothing of this disk use
-	target, wrong := serviceAt("--target", at, c.accessFlags, dialectFlags{})
-	err := firstOf(wrong, checkWithin("--users", float64(c.Users), 0, mostUsers),
-		checkCluster("--nodes", nodes, cells.Shards))
+	at := cmp.Or(c.Target, cluster.GatewayOf(dir), target.DefaultURL()) // another cluster's users say nothing of this disk use
+	service, wrong := target.NewService("--target", at, c.AccessFlags, target.DialectFlags{})
+	err := cmp.Or(wrong, limits.CheckRange("--users", float64(c.Users), 0, limits.MaxUsers),
+		limits.CheckClusterSize("--nodes", nodes, load.DefaultLayout.Shards))
 	if own := c.Users > 0; err == nil && (own && c.Target != "" || !own && (c.Nodes != 0 || c.Bin != "")) {
 		err = fmt.Errorf("%w: --users measures a cluster of its own, with --nodes and --bin; "+
-			"without it the one at --target is measured: give the flags of one of the two", errSettings)
+			"without it the one at --target is measured: give the flags of one of the two", limits.ErrSettings)
 	}
 	if err != nil {
 		return err
 	}
 	if c.Users > 0 {
-		l := cluster.OpenOwn(cluster.OwnSettings{Nodes: nodes, Shards: cells.Shards, Bin: c.Bin, Dir: dir,
+		l := cluster.OpenOwn(cluster.OwnSettings{Nodes: nodes, Shards: load.DefaultLayout.Shards, Bin: c.Bin, Dir: dir,
 			Early: e.Early, Running: e.Clusters})
 		defer l.End()
 		if l.Err != nil {
 			return l.Err
 		}
-		target = service{URL: "http://" + l.Plan.HTTP}
-		way := newClient(target, loaders, true, fillTimeout, time.Now())
+		service = target.Service{URL: "http://" + l.Plan.HTTP}
+		way := target.NewClient(service, load.Workers, true, load.FillTimeout, time.Now())
 		defer way.Close()
 		way.Early = e.Early
-		if err := fillUsers(way, 1, span{0, c.Users}, loaders, fillBatch); err != nil {
+		if err := load.Fill(way, 1, load.UserRange{First: 0, Count: c.Users}, load.Workers, load.DefaultBatchSize); err != nil {
 			return err
 		}
 	} else if _, files, err := diskUse(dir); err != nil || files == 0 {
 		return fmt.Errorf("%w: there is no data of nodes in --dir %s: %w",
-			errSettings, dir, cmp.Or(err, os.ErrNotExist))
+			limits.ErrSettings, dir, cmp.Or(err, os.ErrNotExist))
 	}
-	reader := newClient(target, 1, true, pageTimeout, time.Now())
+	reader := target.NewClient(service, 1, true, target.PageTimeout, time.Now())
 	defer reader.Close()
 	reader.Early = e.Early
 	b := weighUsers(reader)
@@ -71,7 +75,7 @@ func (c spaceCommand) Run(e ending) error {
 		return err
 	}
 	if b.Bytes == 0 || files == 0 {
-		return fmt.Errorf("%w: there are no users at %s, or no data in %s", errSettings, target.URL, dir)
+		return fmt.Errorf("%w: there are no users at %s, or no data in %s", limits.ErrSettings, service.URL, dir)
 	}
 	_, err = fmt.Printf("users         %d\nJSON as sent  %d bytes, %.1f a user\n"+
 		"on disk       %d bytes, %.1f a user, WAL and both replicas included\nratio         %.2f\n",
@@ -87,12 +91,12 @@ type bulk struct {
 }
 
 // weighUsers walks over all users and adds up their JSON as a create sends it.
-func weighUsers(c client) bulk {
+func weighUsers(c target.Client) bulk {
 	b := bulk{}
-	for url := c.target + "/api/user?after=&limit=1000"; url != "" && b.Err == nil; {
-		page, answer, err := fetchPage(c, url)
+	for url := c.URL + "/api/user?after=&limit=1000"; url != "" && b.Err == nil; {
+		page, answer, err := target.FetchPage(c, url)
 		if b.Err = err; err == nil {
-			url = nextPage(answer)
+			url = target.NextPage(answer)
 		}
 		for _, u := range page {
 			text, _ := json.Marshal(u) // a user is always fit for JSON

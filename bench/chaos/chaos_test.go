@@ -1,0 +1,29 @@
+package chaos
+
+import (
+	"slices"
+	"testing"
+
+	"tandem/bench/cluster"
+	"tandem/bench/fault"
+	"tandem/bench/verdict"
+)
+
+func TestSoleCopyTrialsHaveRoundsOfTheirOwn(t *testing.T) {
+	kinds, err := fault.ExpandKinds([]string{"disk", "disk-lone", "slow", "hang", "lag"})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	list := fault.PlanTrials(7, kinds, 60, cluster.NodeNames(3))
+	if first := slices.IndexFunc(list, func(one fault.Trial) bool { return fault.IsSoleCopy(one.Kind) }); len(roundOf(list,
+		len(list))) != first || len(roundOf(list[first:], len(list))) != 1 || len(roundOf(list, 20)) != 20 {
+		t.Errorf("rounds of %d and %d trials", len(roundOf(list, len(list))), len(roundOf(list[first:], len(list))))
+	}
+}
+
+func TestAnInterruptedRunDoesNotPass(t *testing.T) {
+	if v := chaosVerdict(chaosReport{Faults: 1, Stopped: true}, false, 1); v.Code != verdict.ExitUsage {
+		t.Errorf("ended behind its last fault: %+v", v)
+	}
+}

@@ -1,0 +1,63 @@
+package chaos
+
+import (
+	"fmt"
+	"strings"
+
+	"tandem/bench/fault"
+	"tandem/bench/load"
+	"tandem/bench/report"
+)
+
+// maxOneReplicaPercent is the largest share of the time under noise that may be spent on one replica.
+const maxOneReplicaPercent = 5.0
+
+// addNoisy adds the noisy trials of a round to a report.
+func addNoisy(r chaosReport, faults []report.Fault) chaosReport {
+	for _, f := range faults {
+		t := f.Noisy
+		if t == nil {
+			continue
+		}
+
+		r.Noisy = append(r.Noisy, *t)
+		r.UnderNoise = load.AddReplication(r.UnderNoise, t.Replication)
+		if t.Unreadable > 0 {
+			r.Wrong = append(r.Wrong, fmt.Sprintf("%s: %d of %d users were unreadable for %v after %s was killed", t.Kind,
+				t.Unreadable, t.Probed, fault.NoisyReadTimeout, t.Killed))
+		}
+	}
+
+	return r
+}
+
+// lateUnderNoise counts the late or failed requests of noisy trials. When all disks are slow, they are allowed.
+func lateUnderNoise(r chaosReport) int {
+	return r.Kinds[fault.KindNoisy].Beyond + r.Kinds[fault.KindNoisyStall].Beyond
+}
+
+// noisyText describes the noisy trials for a terminal.
+func noisyText(r chaosReport) string {
+	if len(r.Noisy) == 0 {
+		return ""
+	}
+
+	var b strings.Builder
+	b.WriteString("\n")
+	for _, t := range r.Noisy {
+		measured := "/status could not be read"
+		if t.Replication != nil {
+			measured = t.Replication.String()
+		}
+		fmt.Fprintf(&b, "%-11s %s; %d of %d users unreadable without %s\n", t.Kind, measured, t.Unreadable, t.Probed,
+			t.Killed)
+	}
+
+	if total := r.UnderNoise; total != nil {
+		fmt.Fprintf(&b, "under noise %v; the target is at most %g %%\n", total, maxOneReplicaPercent)
+	}
+	fmt.Fprintf(&b, "            %d requests were late or failed, which is allowed while all disks are slow\n",
+		lateUnderNoise(r))
+
+	return b.String()
+}

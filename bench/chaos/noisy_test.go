@@ -1,0 +1,41 @@
+package chaos
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/bench/fault"
+	"tandem/bench/load"
+	"tandem/bench/report"
+	"tandem/bench/verdict"
+)
+
+func TestNoisyTrialsAreJudged(t *testing.T) {
+	for name, c := range map[string]struct {
+		oneReplica            time.Duration
+		unreadable, otherLate int
+		want, wantStrict      int
+	}{
+		"late responses are allowed": {400 * time.Millisecond, 0, 0, verdict.ExitPass, verdict.ExitPass},
+		"but not in other trials":    {0, 0, 1, verdict.ExitPass, verdict.ExitBudget},
+		"too long on one replica":    {600 * time.Millisecond, 0, 0, verdict.ExitPass, verdict.ExitAssert},
+		"a user is unreadable after": {0, 1, 0, verdict.ExitWrong, verdict.ExitWrong},
+	} {
+		result := load.NoisyResult{Kind: fault.KindNoisy, Killed: "db-1", Probed: 200, Unreadable: c.unreadable,
+			Replication: &load.Replication{Observed: 10 * time.Second, OneReplica: c.oneReplica, Counted: true}}
+		round := report.Report{Budget: verdict.BudgetStats{OverBudget: 30 + c.otherLate}, Faults: []report.Fault{
+			{Event: load.Event{Kind: fault.KindNoisy}, OverBudget: 30},
+			{Event: load.Event{Kind: fault.KindNoisy, Heal: true, Noisy: &result}},
+			{Event: load.Event{Kind: "kill"}, OverBudget: c.otherLate},
+		}}
+		r := addRound(chaosReport{Kinds: map[string]faultCost{}}, round, nil)
+
+		if v, strict := chaosVerdict(r, false, 2), chaosVerdict(r, true, 2); v.Code != c.want || strict.Code != c.wantStrict {
+			t.Errorf("%s: %+v, and with --strict %+v; want codes %d and %d", name, v, strict, c.want, c.wantStrict)
+		}
+		if text := noisyText(r); !strings.Contains(text, "30 requests were late") {
+			t.Errorf("%s: %s", name, text)
+		}
+	}
+}

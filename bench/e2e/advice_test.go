@@ -1,0 +1,199 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"tandem/bench/workload"
+	"tandem/shard"
+)
+
+// These tests cause a fault, wait for the advice of "gateway status", follow it, and check that the cluster is well.
+
+// usersOf returns the users whose shards have one of these nodes as the first of their pair.
+func (c *testCluster) usersOf(users []workload.User, firsts ...int) []workload.User {
+	l := shard.Layout{Nodes: c.plan.Nodes, Shards: c.plan.Shards}
+
+	return slices.DeleteFunc(slices.Clone(users), func(u workload.User) bool {
+		s, _ := shard.ShardOf(l, u.ID)
+		first, _ := shard.Pair(l, s)
+		return !slices.Contains(firsts, first)
+	})
+}
+
+// isWellWith waits until the cluster is well, and checks that it has exactly these users.
+func (c *testCluster) isWellWith(users []workload.User) {
+	c.t.Helper()
+	c.settle()
+	c.advises("WELL")
+	c.allThere(c.t, users)
+}
+
+func TestAdviceForALostLoneLeader(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+	users := createMany(t, c, 0, 40)
+	c.settle()
+
+	c.kill(1)
+	c.advises("db-1 is dead", "start it again", "do not stop db-0")
+	lone := c.usersOf(users, 0)[0]
+	lost := c.retag(lone)
+
+	c.kill(0)
+	c.wipe(0)
+	c.advises("start the nodes that are dead", "with an empty directory if its data is lost")
+	c.relaunch(0)
+	c.relaunch(1)
+	c.advises("only its former store had all writes", "stop db-0, run `node accept-loss")
+
+	c.stop(0)
+	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[0]}, 0, "takes the place")
+	c.relaunch(0)
+	c.isWellWith(users)
+
+	if again := c.retag(lone); again == lost {
+		t.Errorf("the tag %s of a lost write was issued again", lost)
+	}
+}
+
+// TestAdviceForTwoLostDirectories: the one store that is left has no majority, so accept-loss cannot help. The first
+// round recovers it alone, the second together with the new stores.
+func TestAdviceForTwoLostDirectories(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+	users := c.usersOf(createMany(t, c, 0, 40), 1, 2)
+	c.settle()
+
+	for _, nodes := range [][]int{{2}, {0, 1, 2}} {
+		c.killNodes()
+		c.wipe(0)
+		c.wipe(1)
+		c.launchNodes()
+		c.advises("nobody serves the shards 0 1 2 3 4 5", "node recover --dry-run")
+
+		c.killNodes()
+		nodeCommand(t, recoverArgs(c.dataDirs(nodes...)), 1, "the shards [0 3] have no complete copy")
+		nodeCommand(t, recoverArgs(c.dataDirs(nodes...), "--allow-loss"), 0, "shard 0 has no copy")
+		c.launchNodes()
+		if len(nodes) == 1 { // neither node of two shards had a store
+			c.advises("stop db-0, run `node accept-loss")
+			c.stop(0)
+			nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[0]}, 0, "takes the place")
+			c.relaunch(0)
+		}
+		c.isWellWith(users)
+	}
+}
+
+// markCorrupt makes a node that does not run lose trust in all its shards and in its Raft state.
+func (c *testCluster) markCorrupt(i int) {
+	c.t.Helper()
+	if err := os.WriteFile(filepath.Join(c.dataDirs()[i], "damaged.json"), []byte("garbage"), 0o644); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func TestAdviceWhenEveryRaftStateIsCorrupt(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+	users := createMany(t, c, 0, 40)
+	c.settle()
+
+	c.killNodes()
+	for i := range 3 {
+		c.markCorrupt(i)
+	}
+	c.launchNodes()
+	c.advises("its log says more")
+	c.awaitLog(t, "db-0", "stop all nodes and run node recover")
+
+	c.killNodes()
+	nodeCommand(t, recoverArgs(c.dataDirs(), "--allow-loss"), 0, "a new incarnation", "node accept-loss --data")
+	c.launchNodes()
+	c.advises("the only whole copy", "To continue with what can be read")
+
+	c.killNodes()
+	for _, dir := range c.dataDirs() {
+		nodeCommand(t, []string{"accept-loss", "--data", dir}, 0, "the loss is accepted")
+	}
+	c.launchNodes()
+	c.isWellWith(users)
+}
+
+func TestAdviceWhenBothCopiesAreCorrupt(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+	createMany(t, c, 0, 40)
+	c.settle()
+	c.killNodes()
+	c.launchNodes() // which moves the WAL into table files
+	c.settle()
+	c.killNodes()
+
+	for _, dir := range c.dataDirs(0, 1) {
+		damageFiles(t, dir, func(int64) int64 { return 20 })
+	}
+	c.launchNodes()
+	c.advises("does not serve them either", "--shards N,...")
+
+	c.stop(1)
+	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[1], "--shards", "0,3"}, 0, "the loss is accepted")
+	c.relaunch(1)
+	c.settle()
+	c.advises("WELL")
+}
+
+func TestAdviceWhenTheOtherCopyIsLost(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+	users := createMany(t, c, 0, 40)
+	c.settle()
+	c.killNodes()
+	c.launchNodes() // which moves the WAL into table files
+	c.settle()
+	c.killNodes()
+
+	damageFiles(t, c.dataDirs()[0], func(int64) int64 { return 20 })
+	c.wipe(1)
+	c.relaunch(0)
+	c.relaunch(2)
+	c.advises("the shards [0 3] are damaged here", "If that copy is lost", "--shards N,...")
+
+	c.stop(0)
+	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[0], "--shards", "0,3"}, 0, "the loss is accepted")
+	c.relaunch(0)
+	c.relaunch(1)
+	c.settle()
+	c.advises("WELL")
+	c.readAll(t, c.usersOf(users, 1, 2))
+}
+
+func TestAdviceForNodesThatDoNotFit(t *testing.T) {
+	t.Parallel()
+	c, other := startSmall(t, 3), startSmall(t, 3)
+	users := createMany(t, c, 0, 20)
+	c.settle()
+	other.killNodes()
+
+	c.stop(0)
+	c.relaunchWith(0, "--lease", "1s", "--grace", "1200ms")
+	c.advises("restart the node whose --lease or --grace differs")
+
+	c.stop(0)
+	c.putFolderBack(0, other.dataDirs()[0])
+	c.relaunch(0)
+	c.advises("restart the node that has another cluster's data")
+
+	c.stop(0)
+	c.wipe(0)
+	c.relaunchWith(0, "--cluster", "typo")
+	c.advises("the same --nodes, --shards and --cluster", "also needs an empty directory")
+
+	c.stop(0)
+	c.wipe(0)
+	c.relaunch(0)
+	c.isWellWith(users)
+}

@@ -1,0 +1,264 @@
+package e2e
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"sigs.k8s.io/yaml"
+)
+
+// seriesValues maps a series with its labels to its samples, one a minute, in promtool's notation.
+type seriesValues map[string]string
+
+// alertCase is something that happens to a healthy cluster, and how many alerts of one name then fire.
+type alertCase struct {
+	alert, story string
+	minute       int          // at which the alerts are counted
+	changed      seriesValues // by a regular expression, which must match series that the cluster exports
+	added        seriesValues // series that exist only during the outage
+	firing       int
+}
+
+// vanishes is a series whose process is down from the third minute on.
+const vanishes = "1 1 stale"
+
+// alertCases run against five nodes with 24 shards, and two gateways.
+var alertCases = []alertCase{
+	{"TandemDown", "a node is down", 5, seriesValues{`^up.*"db-0"`: "1 1 0x9"}, nil, 1},
+	{"TandemDown", "a node restarts", 3, seriesValues{`^up.*"db-0"`: "1 1 0 1x9"}, nil, 0},
+	{"TandemNoGateway", "all gateways are down", 5, seriesValues{`^up.*"gateway-`: "1 1 0x9"}, nil, 1},
+	{"TandemNoGateway", "all gateways leave service discovery", 5, seriesValues{`^up.*"gateway-`: vanishes}, nil, 1},
+	{"TandemNoGateway", "one gateway is down", 5, seriesValues{`^up.*"gateway-0"`: "1 1 0x9"}, nil, 0},
+	{"TandemNodeUnreachable", "one gateway is cut off from a node", 5,
+		seriesValues{`^tandem_links_up.*"gateway-0".*"db-1"`: "2 2 0x9"}, nil, 1},
+	{"TandemNoNode", "all nodes are down", 5, seriesValues{`^tandem_links_up`: "2 2 0x9"}, nil, 1},
+	{"TandemNoNode", "one gateway is cut off", 5, seriesValues{`^tandem_links_up.*"gateway-0"`: "2 2 0x9"}, nil, 0},
+
+	{"TandemShardNotServed", "both nodes of five shards vanish", 5,
+		seriesValues{`^tandem_shard_.*"db-[01]"`: vanishes, `^tandem_shard_.*"db-[234]"`: "1x9"}, nil, 5},
+	{"TandemShardNotServed", "all nodes vanish", 5, seriesValues{`^tandem_shard_`: vanishes}, nil, 24},
+	{"TandemShardNotServed", "a node vanishes and its backups take over", 5,
+		seriesValues{`^tandem_shard_.*"db-0"`: vanishes, `^tandem_shard_.*"db-[1234]"`: "1x9"}, nil, 0},
+	{"TandemShardNotServed", "a leader cannot serve one shard", 5, seriesValues{
+		`^tandem_shard_serving.*shard="3"`: "1 1 0x9", `^tandem_shard_serving.*shard="([^3]|\d\d)"`: "1x9",
+		`^tandem_shard_leader`: "1x9"}, nil, 1},
+
+	{"TandemUnderReplicated", "a backup stays away", 9,
+		seriesValues{`^tandem_shards_under_replicated.*"db-2"`: "0 5x9"}, nil, 1},
+	{"TandemUnderReplicated", "a backup returns soon", 4,
+		seriesValues{`^tandem_shards_under_replicated.*"db-2"`: "0 5 5 5 5 0x9"}, nil, 0},
+	{"TandemNodeLacks", "a disk is full", 5, seriesValues{`^tandem_node_lacks.*"disk".*"db-2"`: "0 1x9"}, nil, 1},
+
+	{"TandemRequestsFail", "one read in a hundred fails", 6, seriesValues{
+		`^tandem_requests_total.*"get".*"200"`: "0+990x9", `^tandem_requests_total.*"get".*"503"`: "0+10x9"}, nil, 1},
+	{"TandemRequestsFail", "only health checks fail", 6, seriesValues{
+		`^tandem_requests_total.*"get".*"200"`: "0+990x9", `^tandem_requests_total.*"health".*"503"`: "0+60x9"}, nil, 0},
+	{"TandemRequestsLate", "one read in a hundred is late", 6, seriesValues{
+		`^tandem_request_seconds_count.*"get"`: "0+1000x9", `^tandem_request_seconds_bucket.*"get"`: "0+990x9"}, nil, 1},
+	{"TandemRequestsLate", "only gateway status is slow", 6, seriesValues{
+		`^tandem_request_seconds_.*"get"`: "0+1000x9", `^tandem_request_seconds_count.*"status"`: "0+60x9"}, nil, 0},
+
+	{"TandemDiskSlow", "a disk is slow", 6, seriesValues{`^tandem_disk_state.*"db-2".*"slow"`: "0x3 1x9"}, nil, 1},
+	{"TandemDiskAlmostFull", "a disk fills up", 9, seriesValues{`^tandem_disk_size_bytes`: "100x9",
+		`^tandem_disk_free_bytes.*"db-2"`: "50 5x9", `^tandem_disk_free_bytes.*"db-[0134]"`: "50x9"}, nil, 1},
+
+	{"TandemRepairStands", "a repair falls behind", 15, nil, seriesValues{repairSeries: "_ 1000+10x20"}, 1},
+	{"TandemRepairStands", "a repair has just begun", 3, nil, seriesValues{repairSeries: "_ 1000+10x20"}, 0},
+	{"TandemRepairStands", "a repair advances", 15, nil, seriesValues{repairSeries: "_ 1000-10x20"}, 0},
+	{"TandemRepairStands", "a repair has ended", 12, nil, seriesValues{repairSeries: "_ 1000x8 stale"}, 0},
+
+	{"TandemLeadersUnsteady", "300 takeovers", 15,
+		seriesValues{`^tandem_view_changes_total.*"gateway-.*"takeover"`: "0+20x20"}, nil, 1},
+	{"TandemLeadersUnsteady", "two gateways see the same 150 takeovers", 15,
+		seriesValues{`^tandem_view_changes_total.*"gateway-.*"takeover"`: "0+10x20"}, nil, 0},
+
+	{"TandemStorageErrors", "a compaction fails", 3,
+		seriesValues{`^tandem_rocksdb_errors_total.*"db-2"`: "0 0 1x9"}, nil, 1},
+	{"TandemStorageErrors", "RocksDB stops writes", 3, seriesValues{`^tandem_rocksdb_stopped.*"db-2"`: "0 0 1x9"}, nil, 1},
+	{"TandemReplicasDiffer", "a scrub finds a difference", 3,
+		seriesValues{`^tandem_scrub_differs.*shard="3"`: "0 0 1x9"}, nil, 1},
+	{"TandemScrubOverdue", "one shard is not compared for three days", 24*60 + 5, seriesValues{
+		`^tandem_scrub_timestamp_seconds.*shard="3"`: "-172800x1500", // two days before promtool's clock starts at 0
+		`^tandem_scrub_timestamp_seconds.*shard="4"`: "0+60x1500"}, nil, 1},
+	{"TandemAnswersUnread", "a client does not read", 4, seriesValues{
+		`^tandem_answers_bytes.*"db-2"`: "0 90x9", `^tandem_answers_most_bytes.*"db-2"`: "100x9"}, nil, 1},
+	{"TandemRefused", "a node has another ring", 4, nil, seriesValues{
+		`tandem_links_refused{job="tandem-gateway",instance="gateway-0",node="db-1",reason="ring"}`: "_ 2x9"}, 1},
+	{"TandemBug", "a handler panics", 3, seriesValues{`^tandem_panics_total.*"gateway-0"`: "0 0 1x9"}, nil, 1},
+}
+
+const repairSeries = `tandem_repair_writes_to_go{job="tandem-node",instance="db-0",backup="db-1",shard="0"}`
+
+var scrapedSample = regexp.MustCompile(`(?m)^(tandem_\w+)(?:\{(.*)\})? (\S+)$`)
+
+// scrapeSeries returns what Prometheus would store of a target that does not change for 20 minutes.
+func scrapeSeries(c *testCluster, job, instance, address string) seriesValues {
+	target := fmt.Sprintf("job=%q,instance=%q", job, instance)
+	all := seriesValues{"up{" + target + "}": "1x20"}
+
+	for _, m := range scrapedSample.FindAllStringSubmatch(fetchText(c.client, "http://"+address+"/metrics"), -1) {
+		value, err := strconv.ParseFloat(m[3], 64)
+		if err != nil {
+			c.t.Fatal(m[0], err)
+		}
+		all[m[1]+"{"+target+","+m[2]+"}"] = strconv.FormatFloat(value, 'f', -1, 64) + "x20"
+	}
+
+	return all
+}
+
+// scrapeCluster scrapes the nodes from a number on, and the gateway twice, as if there were two.
+func scrapeCluster(c *testCluster, firstNode int) seriesValues {
+	all := scrapeSeries(c, "tandem-gateway", "gateway-0", c.plan.HTTP)
+	maps.Copy(all, scrapeSeries(c, "tandem-gateway", "gateway-1", c.plan.HTTP))
+	for i := firstNode; i < c.plan.Nodes; i++ {
+		maps.Copy(all, scrapeSeries(c, "tandem-node", c.plan.Names[i], c.plan.Metrics[i]))
+	}
+
+	return all
+}
+
+// promtoolCase turns a case into a test of promtool, with those series of a cluster that the alert's expression names.
+func promtoolCase(t *testing.T, c alertCase, expression string, cluster seriesValues) map[string]any {
+	all := seriesValues{} // a case that outlasts the scraped samples has only the series that it changes
+	for series, values := range cluster {
+		if name, _, _ := strings.Cut(series, "{"); strings.Contains(expression, name) && c.minute <= 20 {
+			all[series] = values
+		}
+	}
+
+	for pattern, values := range c.changed {
+		matches, found := regexp.MustCompile(pattern), false
+		for series := range cluster {
+			if matches.MatchString(series) {
+				all[series], found = values, true
+			}
+		}
+		if !found {
+			t.Errorf("%s: the cluster exports nothing like %s", c.story, pattern)
+		}
+	}
+	maps.Copy(all, c.added)
+
+	input := []map[string]string{}
+	for series, values := range all {
+		input = append(input, map[string]string{"series": series, "values": values})
+	}
+
+	return map[string]any{"name": c.story, "interval": "1m", "input_series": input,
+		"promql_expr_test": []map[string]any{{
+			"expr":        fmt.Sprintf(`count(ALERTS{alertname=%q,alertstate="firing"}) or vector(0) # %s`, c.alert, c.story),
+			"eval_time":   fmt.Sprintf("%dm", c.minute),
+			"exp_samples": []map[string]any{{"labels": "{}", "value": c.firing}},
+		}}}
+}
+
+// readAlerts returns the path of the alert rules, and their expressions by name.
+func readAlerts(t *testing.T) (string, map[string]string) {
+	path, err := filepath.Abs(filepath.Join(observability, "alerts.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var file struct {
+		Groups []struct {
+			Rules []struct{ Alert, Expr string }
+		}
+	}
+	if err = yaml.Unmarshal(text, &file); err != nil {
+		t.Fatal(err)
+	}
+
+	expressions := map[string]string{}
+	for _, group := range file.Groups {
+		for _, rule := range group.Rules {
+			expressions[rule.Alert] = rule.Expr
+		}
+	}
+
+	return path, expressions
+}
+
+// TestAlerts has Prometheus evaluate every alert against its outage, starting from the series of a real cluster.
+func TestAlerts(t *testing.T) {
+	t.Parallel()
+
+	rules, expressions := readAlerts(t)
+	for alert := range expressions {
+		if !slices.ContainsFunc(alertCases, func(c alertCase) bool { return c.alert == alert && c.firing > 0 }) {
+			t.Errorf("no case makes %s fire", alert)
+		}
+	}
+
+	promtool, err := exec.LookPath("promtool")
+	if err != nil {
+		t.Skip("promtool (Debian's package prometheus) is not installed")
+	}
+
+	const unhealthy = `^tandem_(node_lacks|shards_under_replicated|disk_state.*"slow").* [^0]|^tandem_links_up.* 0`
+
+	c, _ := startObserved(t, 5)
+	healthy := awaitSeries(c, 0, unhealthy, 0)
+	tests := []map[string]any{}
+	for _, one := range alertCases {
+		tests = append(tests, promtoolCase(t, one, expressions[one.alert], healthy))
+	}
+
+	// Prometheus has no history here: only the three other nodes can name the five shards of these two.
+	c.kill(0)
+	c.kill(1)
+	outage := awaitSeries(c, 2, `^tandem_shard_serving.*shard="(0|5|10|15|20)".* 0`, 3*5)
+	lost := alertCase{alert: "TandemShardNotServed", story: "two neighbours were killed", minute: 2, firing: 5}
+	maps.DeleteFunc(outage, func(series, _ string) bool { // the others may still be changing their leader
+		return !regexp.MustCompile(`shard="(0|5|10|15|20)"`).MatchString(series)
+	})
+	tests = append(tests, promtoolCase(t, lost, expressions[lost.alert], outage))
+
+	text, err := yaml.Marshal(map[string]any{"rule_files": []string{rules}, "evaluation_interval": "1m", "tests": tests})
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(t.TempDir(), "tests.yaml")
+	if err = os.WriteFile(file, text, 0o644); err != nil {
+		t.Fatal(err)
+	}
+
+	if out, err := exec.Command(promtool, "test", "rules", file).CombinedOutput(); err != nil {
+		t.Errorf("promtool: %v\n%s", err, out)
+	}
+}
+
+// awaitSeries scrapes a cluster until a pattern matches a number of its series, each followed by a space and its value.
+func awaitSeries(c *testCluster, firstNode int, pattern string, want int) seriesValues {
+	c.t.Helper()
+
+	matches := regexp.MustCompile(pattern)
+	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+		all, found := scrapeCluster(c, firstNode), []string{}
+		for series, values := range all {
+			if matches.MatchString(series + " " + values) {
+				found = append(found, series)
+			}
+		}
+
+		if len(found) == want {
+			return all
+		}
+		if time.Now().After(end) {
+			c.t.Fatalf("%s matches %v, want %d series", pattern, found, want)
+		}
+	}
+}

@@ -1,0 +1,120 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/bench/workload"
+	"tandem/gateway/judge"
+)
+
+// reply is an answer of the gateway, read whole.
+type reply struct {
+	status int
+	header http.Header
+	body   string
+	url    *url.URL // that was asked
+}
+
+// user reads the body as a user.
+func (r reply) user(t *testing.T) workload.User {
+	t.Helper()
+	var u workload.User
+	if err := json.Unmarshal([]byte(r.body), &u); err != nil {
+		t.Fatalf("%v in %q", err, r.body)
+	}
+	return u
+}
+
+// touched is how many nodes the answer says that it needed.
+func (r reply) touched() int {
+	n, err := strconv.Atoi(r.header.Get("Tandem-Nodes-Touched"))
+	if err != nil {
+		return -1
+	}
+	return n
+}
+
+// ask sends one request to the gateway; headers are pairs of name and value.
+func (c *testCluster) ask(method, path, body string, headers ...string) (reply, error) {
+	request, err := http.NewRequest(method, "http://"+c.plan.HTTP+path, strings.NewReader(body))
+	if err != nil {
+		return reply{}, err
+	}
+	if body != "" {
+		request.Header.Set("Content-Type", "application/json")
+	}
+	for i := 0; i < len(headers); i += 2 {
+		request.Header.Set(headers[i], headers[i+1])
+	}
+	answer, err := c.client.Do(request)
+	if err != nil {
+		return reply{}, err
+	}
+	defer answer.Body.Close()
+	text, err := io.ReadAll(answer.Body)
+	if err == nil {
+		err = judge.Check(c.judge, judge.Exchange{Request: request, Sent: body, Status: answer.StatusCode,
+			Header: answer.Header, Body: string(text)})
+	}
+	return reply{answer.StatusCode, answer.Header, string(text), answer.Request.URL}, err
+}
+
+// must is ask where another status than the wanted one ends the test.
+func (c *testCluster) must(want int, method, path, body string, headers ...string) reply {
+	c.t.Helper()
+	got, err := c.ask(method, path, body, headers...)
+	if err != nil {
+		c.t.Fatalf("%s %s: %v", method, path, err)
+	}
+	if got.status != want {
+		c.t.Fatalf("%s %s %s: status %d, expected %d: %s", method, path, body[:min(len(body), 200)], got.status, want,
+			got.body)
+	}
+	return got
+}
+
+// eventually is must with patience: 503 is asked again. A create that was answered so may have been done all the same,
+// so that the next try gets 409.
+func (c *testCluster) eventually(want int, method, path, body string, headers ...string) reply {
+	c.t.Helper()
+	got, err := c.insist(want, method, path, body, headers...)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return got
+}
+
+// insist is eventually for a goroutine, which must not end the test.
+func (c *testCluster) insist(want int, method, path, body string, headers ...string) (reply, error) {
+	again := false
+	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+		got, err := c.ask(method, path, body, headers...)
+		if err == nil && (got.status == want || again && want == http.StatusCreated && got.status == http.StatusConflict) {
+			return got, nil
+		}
+		again = true
+		if err != nil || got.status != http.StatusServiceUnavailable || time.Now().After(end) {
+			return got, fmt.Errorf("%s %s: %v, status %d, expected %d: %s", method, path, err, got.status, want,
+				got.body)
+		}
+	}
+}
+
+// count asks for the number of users.
+func (c *testCluster) count() uint64 {
+	c.t.Helper()
+	var got struct{ Count uint64 }
+	answer := c.eventually(http.StatusOK, "GET", "/api/user/count", "")
+	if err := json.Unmarshal([]byte(answer.body), &got); err != nil {
+		c.t.Fatalf("%v in %q", err, answer.body)
+	}
+	return got.Count
+}

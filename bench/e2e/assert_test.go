@@ -1,0 +1,54 @@
+package e2e
+
+import (
+	"encoding/xml"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"tandem/bench/report"
+	"tandem/bench/verdict"
+)
+
+// What is wrong, and what is missed, is what a CI system shows.
+func TestVerdictsForCI(t *testing.T) {
+	spoil := func(_ *fakeStore, n int, r *http.Request) string {
+		if n > 150 && n%10 == 0 && r.Method == http.MethodGet {
+			return "503"
+		}
+		return ""
+	}
+	file := filepath.Join(t.TempDir(), "below", "bench.xml")
+	run := func(more ...string) (int, string, report.JUnitSuites) {
+		target := (&fakeStore{spoil: spoil}).serve(t)
+		code, text := runBench(t, append([]string{"run", "--target", target, "--out", t.TempDir(), "--records", "100",
+			"--rate", "300", "--duration", "1s", "--timeout", "20s", "--most-stall", "1h", "--github", "--junit", file}, more...)...)
+		var suites report.JUnitSuites
+		xmlText, err := os.ReadFile(file)
+		if err == nil {
+			err = xml.Unmarshal(xmlText, &suites)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return code, text, suites
+	}
+	code, text, got := run("--budget", "0s", "--assert", "errors<50%", "--assert", "get.max<1us")
+	if code != verdict.ExitAssert || got.Suite.Tests != 4 || got.Suite.Failures != 1 || got.Suite.Errors != 0 ||
+		!strings.Contains(text, "::error title=bench::FAIL: an assertion does not hold%0Aget.max<1us") {
+		t.Errorf("code %d, %+v: %s", code, got, text)
+	}
+	if code, text, got = run("--budget", "0s", "--assert", "errors<50%"); code != verdict.ExitPass || got.Suite.Failures != 0 ||
+		!strings.Contains(text, "::notice title=bench::PASS") {
+		t.Errorf("code %d, %+v: %s", code, got, text)
+	}
+	if code, text, got = run("--budget", "20s"); code != verdict.ExitBudget || got.Suite.Failures != 1 || got.Suite.Tests != 3 {
+		t.Errorf("code %d, %+v: %s", code, got, text)
+	}
+	if code, text, got = run("--target", "http://127.0.0.1:1", "--settle", "0s"); code != verdict.ExitUsage ||
+		got.Suite.Errors != 1 || !strings.Contains(text, "::error title=bench::the target does not answer") {
+		t.Errorf("code %d, %+v: %s", code, got, text)
+	}
+}

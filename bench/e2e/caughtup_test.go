@@ -1,0 +1,49 @@
+package e2e
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// awaitProbe waits until "node FLAG" against node i ends with an exit code and prints some words.
+func (c *testCluster) awaitProbe(i int, flag string, code int, words string) {
+	c.t.Helper()
+
+	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+		probe := exec.Command(filepath.Join(c.plan.Bin, "node"), "--listen", c.plan.Addrs[i], flag)
+		out, _ := probe.CombinedOutput()
+		if probe.ProcessState.ExitCode() == code && strings.Contains(string(out), words) {
+			return
+		}
+		if time.Now().After(end) {
+			c.t.Fatalf("node %s: %v: %s; want exit code %d and %q", flag, probe.ProcessState, out, code, words)
+		}
+	}
+}
+
+// TestCaughtUpWaitsForEveryReplica: db-1 returns while db-2, which alone can repair half of its shards, is down.
+func TestCaughtUpWaitsForEveryReplica(t *testing.T) {
+	t.Parallel()
+
+	c := startTest(t, 3)
+	c.awaitProbe(1, "--caught-up", 0, "")
+
+	c.stop(1)
+	awaitText(t, "status", func() (string, error) {
+		_, text := askStatusOf(t, c.plan.HTTP)
+		return text, nil
+	}, "16 with one, 0 not served")
+	c.awaitProbe(1, "--caught-up", 1, "cannot be asked")
+	c.awaitProbe(0, "--caught-up", 0, "") // leading without a backup is the other node's problem
+
+	c.kill(2)
+	c.start(1)
+	c.awaitProbe(1, "--health", 0, "")
+	c.awaitProbe(1, "--caught-up", 1, "not in sync")
+
+	c.start(2)
+	c.awaitProbe(1, "--caught-up", 0, "")
+}

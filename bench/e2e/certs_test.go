@@ -1,0 +1,150 @@
+package e2e
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/bench/cluster"
+)
+
+// restClient is who reads and writes users at a gateway until it is told to stop, and what failed then.
+type restClient struct {
+	url   string
+	name  string // that its users begin with
+	http  *http.Client
+	wrong chan []string
+}
+
+// useUntil is a loop that creates users and gets them.
+func useUntil(stop <-chan struct{}, c restClient) {
+	wrong := []string{}
+	defer func() { c.wrong <- wrong }()
+	for i := 0; ; i++ {
+		select {
+		case <-stop:
+			return
+		case <-time.After(5 * time.Millisecond):
+		}
+		body := fmt.Sprintf(`{"id":"%s%d","name":"n","email":"e","group":1}`, c.name, i)
+		made, err := c.http.Post(c.url+"/api/user/", "application/json", strings.NewReader(body))
+		if err == nil {
+			_, _ = io.Copy(io.Discard, made.Body)
+			made.Body.Close()
+			var got *http.Response
+			if got, err = c.http.Get(fmt.Sprint(c.url, "/api/user/", c.name, i)); err == nil {
+				_, _ = io.Copy(io.Discard, got.Body)
+				got.Body.Close()
+			}
+			if err == nil && (made.StatusCode != 201 || got.StatusCode != 200) {
+				err = fmt.Errorf("%s, %s", made.Status, got.Status)
+			}
+		}
+		if err != nil {
+			wrong = append(wrong, fmt.Sprintf("user %s%d: %v", c.name, i, err))
+		}
+	}
+}
+
+// TestCertificatesAreReplacedUnderLoad: those of nodes, of gateways and of REST, and the authority, while users are
+// written and read by connections that stand and by new ones. No request fails.
+func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
+	if err := buildAll(); err != nil {
+		t.Fatal(err)
+	}
+	dir := filepath.Join(t.TempDir(), "certs")
+	run := func(words ...string) {
+		t.Helper()
+		words = append([]string{"certs"}, append(words, "--dir", dir)...)
+		if out, err := exec.Command(filepath.Join(binaries, "node"), words...).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %v: %s", words, err, out)
+		}
+	}
+	run("init")
+	t.Setenv(cluster.CertsVariable, dir)
+	c := startPatient(t, 3)
+	secured, rest := fmt.Sprint("127.0.0.1:", freePorts(t, 1)), filepath.Join(dir, "rest")
+	args := cluster.Commands(c.plan)[c.plan.Nodes] // the last of a flag counts
+	args = append(args, "--listen", secured, "--https-cert", filepath.Join(rest, "tls.crt"), "--https-key",
+		filepath.Join(rest, "tls.key"))
+	gateway := exec.Command(args[0], args[1:]...)
+	if err := gateway.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = gateway.Process.Kill(); _ = gateway.Wait() }()
+	awaitPort(t, secured)
+	trust := func() *tls.Config { // as the file has it now
+		text, err := os.ReadFile(filepath.Join(rest, "ca.crt"))
+		if err != nil {
+			t.Error(err)
+		}
+		roots := x509.NewCertPool()
+		roots.AppendCertsFromPEM(text)
+		return &tls.Config{RootCAs: roots}
+	}
+	fresh := func(_ context.Context, network, address string) (net.Conn, error) {
+		return tls.Dial(network, address, trust())
+	}
+	clients := []restClient{{url: "http://" + c.plan.HTTP, name: "a", http: c.client},
+		{url: "https://" + secured, name: "b", http: &http.Client{Transport: &http.Transport{TLSClientConfig: trust()}}},
+		{url: "https://" + secured, name: "c", http: &http.Client{Transport: &http.Transport{DisableKeepAlives: true,
+			DialTLSContext: fresh}}}}
+	serials := func() string {
+		line, err := cluster.AskLine(c.plan.Addrs[0], "STATUS")
+		_, after, found := strings.Cut(line, `"serial":"`)
+		conn, bad := tls.Dial("tcp", secured, trust())
+		if err != nil || bad != nil || !found {
+			t.Fatalf("%s, %v, %v", line, err, bad)
+		}
+		defer conn.Close()
+		return strings.SplitN(after, `"`, 2)[0] + " " + conn.ConnectionState().PeerCertificates[0].SerialNumber.Text(16)
+	}
+	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+		if answer, err := clients[1].http.Get(clients[1].url + "/readyz"); err == nil {
+			answer.Body.Close()
+			if answer.StatusCode == 200 {
+				break
+			}
+		}
+		if time.Now().After(end) {
+			t.Fatal("the gateway with HTTPS is not ready")
+		}
+	}
+	if code, text := askStatusOf(t, c.plan.HTTP); code != 0 || strings.Contains(text, "suspect") {
+		t.Errorf("with TLS the gateway says with code %d: %s", code, text)
+	}
+	stop, known := make(chan struct{}), map[string]bool{}
+	for i := range clients {
+		clients[i].wrong = make(chan []string, 1)
+		go useUntil(stop, clients[i])
+	}
+	for _, serial := range strings.Fields(serials()) {
+		known[serial] = true
+	}
+	for _, step := range [][]string{{"renew"}, {"renew", "--authority"}, {"renew"}, {"renew", "--drop-old"}} {
+		run(step...)
+		time.Sleep(5 * time.Second) // they count within two
+		for _, serial := range strings.Fields(serials()) {
+			if isNew := len(step) == 1; known[serial] == isNew {
+				t.Errorf("after %v: the certificate %s, where those before were %v", step, serial, known)
+			}
+			known[serial] = true
+		}
+	}
+	close(stop)
+	for _, c := range clients {
+		if wrong := <-c.wrong; len(wrong) > 0 {
+			t.Errorf("%d requests failed, first %s", len(wrong), wrong[0])
+		}
+	}
+}

@@ -1,0 +1,39 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/bench/verdict"
+)
+
+// Of two services the slower one shows as such, in the table and on the page.
+func TestTwoServicesSideBySide(t *testing.T) {
+	const late = 30 * time.Millisecond
+	quick, slow, dir := &fakeStore{}, &fakeStore{wait: func(int) { time.Sleep(late) }}, t.TempDir()
+	code, text := runBench(t, "compare", quick.serve(t), slow.serve(t), "--rate", "100", "--duration", "1s", "--rounds", "2",
+		"--records", "100", "--out", dir, "--most-stall", "1h", "--timeout", "20s", "--budget", "20s")
+	row := regexp.MustCompile(`all p50 +([0-9.]+) +([0-9.]+) +([0-9.]+) +[0-9.]+ to [0-9.]+`).FindStringSubmatch(text)
+	if code != verdict.ExitPass || row == nil || strings.Count(text, "PASS") != 4 {
+		t.Fatalf("code %d: %s", code, text)
+	}
+	second, err := strconv.ParseFloat(row[2], 64)
+	ratio, bad := strconv.ParseFloat(row[3], 64)
+	if err != nil || bad != nil || second < 30 || ratio < 1 {
+		t.Errorf("a service that is %v late shows as %v", late, row)
+	}
+	page, err := os.ReadFile(filepath.Join(dir, "compare.html"))
+	if text := string(page); err != nil || strings.Count(text, "<svg") != 3 || strings.Count(text, "<polyline") != 10 ||
+		strings.Contains(text, "src=") || strings.Contains(text, "href=") || !strings.Contains(text, "all p99.9") ||
+		!strings.Contains(text, "polyline.a{") {
+		t.Errorf("the page: %v, %d bytes", err, len(page))
+	}
+	if len(quick.users) < 150 || len(slow.users) < 150 {
+		t.Errorf("%d and %d users", len(quick.users), len(slow.users))
+	}
+}

@@ -1,0 +1,260 @@
+//go:build console
+
+package e2e
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/log"
+	"github.com/chromedp/cdproto/runtime"
+	"github.com/chromedp/chromedp"
+)
+
+// consoleShots is where the screenshots go.
+var consoleShots = flag.String("console.shots", "", "folder for the screenshots; without it they are thrown away")
+
+// accessible is a check in the page: each thing that can be focused has a name for who cannot see it, and each text
+// that is shown has the contrast to what is behind it that WCAG 2.2 wants (1.4.3: 4.5, and 3 for large text).
+const accessible = `(() => {
+  const faults = [], channels = c => c.match(/[\d.]+/g).map(Number);
+  const light = c => { const [r, g, b] = c.map(v => { v /= 255; return v <= 0.04045 ? v / 12.92 : ((v + 0.055) / 1.055) ** 2.4; });
+    return 0.2126 * r + 0.7152 * g + 0.0722 * b; };
+  const behind = e => { for (; e; e = e.parentElement) { const c = channels(getComputedStyle(e).backgroundColor);
+    if (c.length < 4 || c[3] === 1) return c; } return [255, 255, 255]; };
+  for (const e of document.querySelectorAll('button, a, input, progress, [tabindex], [role]'))
+    if (e.checkVisibility() && !e.computedName && e.computedRole !== 'status' && e.computedRole !== 'alert')
+      faults.push('no name: ' + e.outerHTML.slice(0, 100));
+  for (const e of document.querySelectorAll('body *')) {
+    const own = [...e.childNodes].some(n => n.nodeType === 3 && n.data.trim()), style = getComputedStyle(e);
+    if (!own || !e.checkVisibility() || e.disabled || e.closest('title')) continue;
+    const [a, b] = [light(channels(e.closest('svg') ? style.fill : style.color)), light(behind(e))].sort((x, y) => y - x);
+    const size = parseFloat(style.fontSize), large = size >= 24 || size >= 18.66 && style.fontWeight >= 700;
+    const contrast = (a + 0.05) / (b + 0.05);
+    if (contrast < (large ? 3 : 4.5)) faults.push(contrast.toFixed(2) + ': ' + e.outerHTML.slice(0, 100));
+  }
+  return faults;
+})()`
+
+// browser is a page in headless Chromium, and what its console has said that is an error.
+type browser struct {
+	t      *testing.T
+	ctx    context.Context
+	errors chan string
+}
+
+// openBrowser opens a page at an address; it ends with the test.
+func openBrowser(t *testing.T, address string) browser {
+	t.Helper()
+	program, err := exec.LookPath("chromium")
+	if err != nil {
+		t.Fatal("Debian's package chromium is needed: ", err)
+	}
+	flags := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]), chromedp.ExecPath(program), chromedp.NoSandbox,
+		chromedp.WindowSize(1280, 1400), chromedp.Flag("enable-blink-features", "ComputedAccessibilityInfo"),
+		chromedp.WSURLReadTimeout(patience))
+	process, end := chromedp.NewExecAllocator(t.Context(), flags...)
+	t.Cleanup(end)
+	ctx, stop := chromedp.NewContext(process, chromedp.WithErrorf(func(string, ...any) {})) // of events that it does not know
+	t.Cleanup(stop)
+	b := browser{t, ctx, make(chan string, 1000)}
+	chromedp.ListenTarget(ctx, func(event any) {
+		switch e := event.(type) {
+		case *runtime.EventExceptionThrown:
+			b.errors <- e.ExceptionDetails.Error()
+		case *runtime.EventConsoleAPICalled:
+			if e.Type == runtime.APITypeError {
+				b.errors <- fmt.Sprint(e.Args)
+			}
+		case *log.EventEntryAdded:
+			if e.Entry.Level == log.LevelError {
+				b.errors <- e.Entry.Text + " " + e.Entry.URL
+			}
+		}
+	})
+	if err = chromedp.Run(ctx); err != nil { // starts the browser, which lives as long as this context
+		t.Fatal(err)
+	}
+	b.run(chromedp.Navigate(address))
+	return b
+}
+
+// run does something in the page.
+func (b browser) run(actions ...chromedp.Action) {
+	b.t.Helper()
+	late, cancel := context.WithTimeout(b.ctx, patience)
+	defer cancel()
+	if err := chromedp.Run(late, actions...); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// becomes waits until an expression is true in the page.
+func (b browser) becomes(expression string) {
+	b.t.Helper()
+	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+		so, text := false, ""
+		b.run(chromedp.Evaluate(expression, &so))
+		if so {
+			return
+		}
+		if time.Now().After(end) {
+			b.run(chromedp.Evaluate("document.body.innerText", &text))
+			b.t.Fatalf("it does not become so: %s; the page says\n%s", expression, text)
+		}
+	}
+}
+
+// shoot keeps a screenshot, and looks whether the page is accessible.
+func (b browser) shoot(name string) {
+	b.t.Helper()
+	faults := []string{}
+	b.run(chromedp.Evaluate(accessible, &faults))
+	for _, fault := range faults {
+		b.t.Errorf("%s: %s", name, fault)
+	}
+	b.keep(name, func(image *[]byte) chromedp.Action { return chromedp.FullScreenshot(image, 100) })
+}
+
+// keep writes a screenshot into the folder for them, if there is one.
+func (b browser) keep(name string, shot func(*[]byte) chromedp.Action) {
+	b.t.Helper()
+	if *consoleShots == "" {
+		return
+	}
+	image := []byte(nil)
+	b.run(shot(&image))
+	if err := os.WriteFile(filepath.Join(*consoleShots, name+".png"), image, 0o644); err != nil {
+		b.t.Error(err)
+	}
+}
+
+// TestReportInBrowser looks at the report of a run with a kill and a restart in it.
+func TestReportInBrowser(t *testing.T) {
+	if err := buildAll(); err != nil {
+		t.Fatal(err)
+	}
+	out := t.TempDir()
+	run := exec.CommandContext(t.Context(), filepath.Join(binaries, "bench"), "run", "--cluster", "--rate", "300", "--duration",
+		"12s", "--fault", "kill db-1 at 4s; start db-1 at 8s", "--out", out)
+	if text, err := run.CombinedOutput(); err != nil { // the verdict is no matter here
+		t.Logf("%v: %s", err, text)
+	}
+	b := openBrowser(t, "file://"+filepath.Join(out, "report.html"))
+	b.becomes("document.querySelectorAll('svg').length === 3")
+	b.run(chromedp.EmulateViewport(1100, 1500))
+	b.keep("report", chromedp.CaptureScreenshot)
+	for len(b.errors) > 0 {
+		t.Errorf("the browser's console has an error: %s", <-b.errors)
+	}
+}
+
+// lostTime measures, until it is told to end, for how long this process did not run although it wanted to.
+func lostTime(end <-chan struct{}, lost chan<- time.Duration) {
+	const step = 5 * time.Millisecond
+	for sum := time.Duration(0); ; {
+		began := time.Now()
+		select {
+		case <-end:
+			lost <- sum
+			return
+		case <-time.After(step):
+			sum += time.Since(began) - step
+		}
+	}
+}
+
+// TestConsole goes through the console as an operator does: a node is killed, which the page shows within a second, and
+// started again, and its repair is shown until it is done; users are created, found, changed and deleted.
+func TestConsole(t *testing.T) {
+	plan := planTest(t, 3)
+	plan.Wraps = slices.Repeat([][]string{{"env", "TANDEM_REPAIR_MB=1"}}, 4) // slow enough to be seen
+	c := startPlan(t, plan)
+	b := openBrowser(t, "http://"+plan.HTTP+"/")
+	const text = "document.getElementById('%s').innerText.includes('%s')"
+	says := func(id, words string) { t.Helper(); b.becomes(fmt.Sprintf(text, id, words)) }
+	says("health", "All is well")
+	b.becomes("document.querySelectorAll('#ring .shard').length === 24")
+
+	b.run(chromedp.Click("#new"), chromedp.SendKeys("#user [name=id]", "13AE742"),
+		chromedp.SendKeys("#user [name=name]", "Ada <b>Lovelace</b>"), chromedp.SendKeys("#user [name=email]", "ada@example.org\r"))
+	says("said", "13AE742 is saved")
+	says("list", "<b>Lovelace</b>")
+	b.run(chromedp.Click("[aria-label='Change 13AE742']"), chromedp.WaitVisible("#edit"),
+		chromedp.SetValue("#user [name=group]", "9007199254740993"), chromedp.Click("#user [type=submit]"))
+	b.becomes("!document.getElementById('edit').open")
+	if body := c.must(200, "GET", "/api/user/13AE742", "").body; !strings.Contains(body, `"group":9007199254740993`) {
+		t.Errorf("the group was changed to something else: %s", body)
+	}
+	for i := range 24 { // before any load: while users are deleted, a page may have fewer than it asks for
+		c.must(201, "POST", "/api/user/", fmt.Sprintf(`{"id":"page-%d","name":"n","email":"e","group":1}`, i))
+	}
+	b.run(chromedp.Click("#all"))
+	says("page", "1 to 10 of 25")
+	b.run(chromedp.Click("#after"))
+	says("page", "11 to 20 of 25")
+	load := startLoad(c, 1, 6)
+	load.more(t, 60)
+	b.run(chromedp.SendKeys("#id", "13AE742\r"))
+	b.becomes("document.querySelectorAll('#list tr').length === 1")
+	b.run(chromedp.Click("[aria-label='Delete 13AE742']"), chromedp.Click("#remove .danger"))
+	says("said", "13AE742 is deleted")
+	c.must(404, "GET", "/api/user/13AE742", "")
+	b.becomes("document.querySelectorAll('#operations tr:not(.idle)').length >= 3")
+
+	c.settle() // a shard that db-1 leads alone, as its other node was slow, would stand still without it
+	end, lost, killed := make(chan struct{}), make(chan time.Duration, 1), time.Now()
+	go lostTime(end, lost)
+	c.kill(1)
+	b.becomes("document.querySelectorAll('#ring .dead, .state.dead').length === 2")
+	took := time.Since(killed)
+	close(end)
+	if excused := <-lost; took > time.Second+excused {
+		t.Errorf("a dead node is shown after %v; this machine was away for %v of that", took, excused)
+	}
+	t.Logf("a dead node is shown after %v", took)
+	says("changes", "took")
+	long := "Grace Hopper" + strings.Repeat(" ", 4000)
+	for i := range 2500 {
+		until := time.Now().Add(patience)
+		for status := 0; status != 201 && status != 409; { // on a busy machine some are refused, and may be done all the same
+			got, err := c.ask("POST", "/api/user/", fmt.Sprintf(`{"id":"long-%d","name":"%s","email":"g@example.org","group":1}`, i, long))
+			if status = got.status; err != nil || time.Now().After(until) {
+				t.Fatalf("user long-%d cannot be created: %v, %d %s", i, err, got.status, got.body)
+			}
+		}
+	}
+	b.run(chromedp.Click("#theme"))
+	b.shoot("console-dark")
+
+	b.run(chromedp.Evaluate(`window.bars = []; setInterval(() => { const bar = document.querySelector('progress.repairing');
+	  if (bar) bars.push(bar.value); }, 20); 0`, nil))
+	c.start(1)
+	says("health", "All is well")
+	b.becomes("document.querySelector('progress.repairing') === null")
+	bars := []float64{}
+	b.run(chromedp.Evaluate("bars", &bars))
+	if bars = slices.Compact(bars); len(bars) < 3 || slices.Max(bars) < 0.5 {
+		t.Errorf("the bar of the repair went through %v", bars)
+	}
+	load.finish(t)
+	b.run(chromedp.Click("#theme"), chromedp.Click("#all"))
+	says("page", "1 to 10 of")
+	b.shoot("console-light")
+	b.run(chromedp.EmulateViewport(390, 844))
+	b.becomes("document.documentElement.scrollWidth <= 390")
+	b.shoot("console-phone")
+	b.run(chromedp.EmulateViewport(1280, 1100), chromedp.Navigate("http://"+plan.HTTP+"/docs"), chromedp.WaitVisible(".opblock"))
+	b.keep("docs", chromedp.CaptureScreenshot)
+	for len(b.errors) > 0 {
+		t.Errorf("the browser's console has an error: %s", <-b.errors)
+	}
+}

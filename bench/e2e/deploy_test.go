@@ -1,0 +1,158 @@
+package e2e
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	"sigs.k8s.io/yaml"
+)
+
+// deployFolder has the units and the manifest.
+var deployFolder = filepath.Join("..", "..", "docs", "deploy")
+
+// TestUnits has systemd look at the units, with the programs where they say.
+func TestUnits(t *testing.T) {
+	verify, err := exec.LookPath("systemd-analyze")
+	if err != nil {
+		t.Skip("systemd-analyze is not installed")
+	}
+	if err := buildAll(); err != nil {
+		t.Fatal(err)
+	}
+	units, err := filepath.Glob(filepath.Join(deployFolder, "*.service"))
+	if err != nil || len(units) != 2 {
+		t.Fatalf("found the units %v, %v", units, err)
+	}
+	for _, unit := range units {
+		text, err := os.ReadFile(unit)
+		if err != nil {
+			t.Fatal(err)
+		}
+		at := filepath.Join(t.TempDir(), filepath.Base(unit))
+		if err = os.WriteFile(at, bytes.ReplaceAll(text, []byte("/usr/local/lib/tandem"), []byte(binaries)), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		if out, err := exec.Command(verify, "verify", "--man=no", at).CombinedOutput(); err != nil || len(out) > 0 {
+			t.Errorf("%s: %v\n%s", unit, err, out)
+		}
+	}
+}
+
+// TestManifest reads the manifest strictly into the types of Kubernetes' API, and looks whether what it tells the
+// programs are settings of theirs, and whether what it names is there.
+func TestManifest(t *testing.T) {
+	if err := buildAll(); err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(filepath.Join(deployFolder, "kubernetes.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var nodes appsv1.StatefulSet
+	var gateways appsv1.Deployment
+	var settings corev1.ConfigMap
+	var budgets []policyv1.PodDisruptionBudget
+	var services []corev1.Service
+	for _, part := range bytes.Split(text, []byte("\n---\n")) {
+		var head struct{ Kind string }
+		if err := yaml.Unmarshal(part, &head); err != nil {
+			t.Fatal(err)
+		}
+		var err error
+		switch head.Kind {
+		case "StatefulSet":
+			err = yaml.UnmarshalStrict(part, &nodes)
+		case "Deployment":
+			err = yaml.UnmarshalStrict(part, &gateways)
+		case "ConfigMap":
+			err = yaml.UnmarshalStrict(part, &settings)
+		case "Service":
+			services = append(services, corev1.Service{})
+			err = yaml.UnmarshalStrict(part, &services[len(services)-1])
+		case "PodDisruptionBudget":
+			budgets = append(budgets, policyv1.PodDisruptionBudget{})
+			err = yaml.UnmarshalStrict(part, &budgets[len(budgets)-1])
+		case "NetworkPolicy":
+			err = yaml.UnmarshalStrict(part, &networkingv1.NetworkPolicy{})
+		default:
+			t.Errorf("what is a %q?", head.Kind)
+		}
+		if err != nil {
+			t.Errorf("%s: %v", head.Kind, err)
+		}
+	}
+	for program, pod := range map[string]corev1.PodTemplateSpec{"node": nodes.Spec.Template, "gateway": gateways.Spec.Template} {
+		known := []string{}
+		for _, row := range helpSettings(helpOf(t, program)) {
+			known = append(known, row.env)
+		}
+		told := []string{}
+		for _, one := range pod.Spec.Containers[0].Env {
+			told = append(told, one.Name)
+		}
+		for name := range settings.Data {
+			told = append(told, name)
+		}
+		for _, name := range told {
+			if !slices.Contains(known, name) {
+				t.Errorf("%s has no setting %s", program, name)
+			}
+		}
+		fits := func(b policyv1.PodDisruptionBudget) bool {
+			return b.Spec.Selector.MatchLabels["app"] == pod.Labels["app"] && b.Spec.MaxUnavailable.IntValue() == 1
+		}
+		serves := func(s corev1.Service) bool { return s.Spec.Selector["app"] == pod.Labels["app"] }
+		if !slices.ContainsFunc(budgets, fits) || !slices.ContainsFunc(services, serves) {
+			t.Errorf("%s has no budget of 1, or no service", program)
+		}
+	}
+	for i := range int(*nodes.Spec.Replicas) { // a pod is called by its set and its number
+		name := nodes.Name + "-" + string(rune('0'+i))
+		if !strings.Contains(settings.Data["TANDEM_NODES"], name+"="+name+"."+nodes.Spec.ServiceName+":7400") {
+			t.Errorf("%s is not among the nodes: %s", name, settings.Data["TANDEM_NODES"])
+		}
+	}
+	if nodes.Spec.VolumeClaimTemplates[0].Name != nodes.Spec.Template.Spec.Containers[0].VolumeMounts[0].Name {
+		t.Error("the volume claimed is not the one that is mounted")
+	}
+	checkPlannedStops(t, nodes.Spec.Template.Spec, gateways.Spec.Template.Spec)
+}
+
+// checkPlannedStops checks that Kubernetes waits for repairs, and kills no process that is still stopping.
+func checkPlannedStops(t *testing.T, node, gateway corev1.PodSpec) {
+	t.Helper()
+
+	grace := func(pod corev1.PodSpec) time.Duration {
+		return time.Duration(*pod.TerminationGracePeriodSeconds) * time.Second
+	}
+
+	if probe := node.Containers[0].ReadinessProbe.Exec.Command; !slices.Equal(probe, []string{"node", "--caught-up"}) {
+		t.Errorf("the readiness probe %v does not wait for repairs", probe)
+	}
+
+	leaveFor := time.Duration(0)
+	for _, variable := range node.Containers[0].Env {
+		if variable.Name == "TANDEM_LEAVE_FOR" {
+			leaveFor, _ = time.ParseDuration(variable.Value)
+		}
+	}
+	if leaveFor == 0 || leaveFor >= grace(node) {
+		t.Errorf("a node may take %v to leave, and is killed after %v", leaveFor, grace(node))
+	}
+
+	const drain, finish = 5 * time.Second, 16 * time.Second // see docs/operations.md
+	preStop := time.Duration(gateway.Containers[0].Lifecycle.PreStop.Sleep.Seconds) * time.Second
+	if preStop == 0 || preStop+drain+finish >= grace(gateway) {
+		t.Errorf("a gateway's preStop takes %v, and it is killed after %v", preStop, grace(gateway))
+	}
+}

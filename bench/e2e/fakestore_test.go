@@ -1,0 +1,336 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"tandem/bench/load"
+	"tandem/bench/report"
+	"tandem/bench/target"
+	"tandem/bench/verdict"
+	"tandem/bench/workload"
+)
+
+// fakeStore is a REST server that keeps users in memory, right but for what spoil does.
+type fakeStore struct {
+	lock    sync.Mutex
+	users   map[string]workload.User
+	before  map[string]workload.User // as they were before their last update
+	version map[string]int
+	held    map[string]func() // by user: a write that was answered and is done after the next one
+	order   []string
+	writes  int
+	asked   int
+	spoil   func(f *fakeStore, n int, r *http.Request) string // what to do wrong with the request, "" for nothing
+	wait    func(n int)                                       // before the request is looked at
+}
+
+func (f *fakeStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	f.lock.Lock()
+	f.asked++
+	n := f.asked
+	f.lock.Unlock()
+	if f.wait != nil {
+		f.wait(n)
+	}
+	f.lock.Lock()
+	defer f.lock.Unlock()
+	wrong := ""
+	if f.spoil != nil {
+		wrong = f.spoil(f, n, r)
+	}
+	if wrong == "503" {
+		w.WriteHeader(503)
+		return
+	}
+	status, body := f.answer(r, wrong)
+	if wrong == "503 done" {
+		status, body = 503, nil
+	}
+	if u, ok := body.(workload.User); ok {
+		w.Header().Set("ETag", fmt.Sprintf(`"%d"`, f.version[u.ID]))
+	}
+	w.Header().Set("X-Total-Count", strconv.Itoa(len(f.users)))
+	w.WriteHeader(status)
+	if body != nil {
+		_ = json.NewEncoder(w).Encode(body)
+	}
+}
+
+func (f *fakeStore) answer(r *http.Request, wrong string) (int, any) {
+	id := strings.TrimPrefix(r.URL.Path, "/api/user/")
+	var sent workload.User
+	_ = json.NewDecoder(r.Body).Decode(&sent)
+	switch {
+	case id == "count":
+		return 200, map[string]int{"count": len(f.users) + map[string]int{"count": 3}[wrong]}
+	case r.Method == "GET" && r.URL.Path == "/api/user":
+		offset, _ := strconv.Atoi(r.FormValue("offset"))
+		limit, _ := strconv.Atoi(r.FormValue("limit"))
+		page, ids := []workload.User{}, f.order
+		if r.URL.Query().Has("after") {
+			offset, limit = 0, len(ids)
+		}
+		if wrong == "no page" && !r.URL.Query().Has("after") {
+			limit = 0
+		}
+		for _, id := range ids[min(offset, len(ids)):min(offset+limit, len(ids))] {
+			page = append(page, f.users[id])
+		}
+		return 200, page
+	case r.Method == "GET":
+		u, there := f.users[id]
+		if !there {
+			return 404, nil
+		}
+		if old, known := f.before[id]; known && wrong == "stale" {
+			return 200, old
+		}
+		return 200, u
+	case id == "batch": // not offered
+		return 405, nil
+	case r.Method == "POST":
+		if _, there := f.users[sent.ID]; there {
+			return 409, nil
+		}
+		if wrong != "lost" {
+			f.users[sent.ID], f.order = sent, append(f.order, sent.ID)
+		}
+		f.version[sent.ID]++
+		return 201, sent
+	case r.Method == "PUT":
+		u, there := f.users[sent.ID]
+		match := r.Header.Get("If-Match")
+		if !there && match == "" {
+			return 404, nil
+		}
+		if match != "" && (!there || match != fmt.Sprintf(`"%d"`, f.version[sent.ID])) {
+			return 412, nil
+		}
+		if wrong != "same tag" {
+			f.version[sent.ID]++
+		}
+		late := f.held[sent.ID]
+		delete(f.held, sent.ID)
+		switch f.before[sent.ID] = u; wrong {
+		case "lost":
+		case "late":
+			f.held[sent.ID] = func() { f.users[sent.ID] = workload.Merge(f.users[sent.ID], sent) }
+		default:
+			f.users[sent.ID] = workload.Merge(u, sent)
+		}
+		if late != nil {
+			late()
+		}
+		return 200, workload.Merge(u, sent)
+	}
+	if _, there := f.users[id]; !there {
+		return 404, nil
+	}
+	if delete(f.before, id); wrong != "lost" {
+		delete(f.users, id)
+		f.order = slices.DeleteFunc(slices.Clone(f.order), func(other string) bool { return other == id })
+	}
+	return 204, nil
+}
+
+// serve lets a store begin empty, and returns its URL.
+func (f *fakeStore) serve(t *testing.T) string {
+	t.Helper()
+	f.users, f.before, f.version = map[string]workload.User{}, map[string]workload.User{}, map[string]int{}
+	f.held = map[string]func(){}
+	server := httptest.NewServer(f)
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+// against runs a short load against a store and returns its report.
+func against(t *testing.T, f *fakeStore, change func(*load.Job)) report.Report {
+	t.Helper()
+	baseURL := f.serve(t)
+	f.users["stranger"], f.order = workload.User{ID: "stranger", Name: "n", Email: "e", Group: 1}, []string{"stranger"} // of an earlier run
+	flags := load.Flags{Records: 100, Seed: 3, Connections: 512, KeepAlive: true, Timeout: 3 * time.Second,
+		Budget:   250 * time.Millisecond,
+		MaxStall: time.Hour, Settle: 2 * time.Second, CheckTimeout: 10 * time.Second, Out: t.TempDir(), Quiet: true}
+	j := load.NewJob(flags, load.NewWorkload(flags, "crud"), target.Service{URL: baseURL}, 400, time.Second)
+	j.Show, j.Clock = load.ChooseProgress(true, nil), load.Clock{}
+	if change != nil {
+		change(&j)
+	}
+	if j.Clock.Sleep == nil {
+		j.Clock = load.RealClock
+	} else {
+		flags.MaxStall = 100 * time.Millisecond
+	}
+	ran := make(chan load.Outcome, 1)
+	go load.Run(j, ran)
+	o := <-ran
+	if o.Err != nil {
+		t.Fatal(o.Err)
+	}
+	r := report.Assess(o, j, flags, time.Now())
+	if r.Histories.Page != "" {
+		if page, err := os.ReadFile(r.Histories.Page); err != nil || !strings.Contains(string(page), "<html") {
+			t.Errorf("the drawing of the violation: %v", err)
+		}
+	}
+	checkReports(t, r, flags.Out)
+	return r
+}
+
+// checkReports publishes a report and looks at its files.
+func checkReports(t *testing.T, r report.Report, dir string) {
+	t.Helper()
+	var v verdict.Verdict
+	if err := report.Publish(r, dir, report.Text(r), nil); r.Verdict.Code != verdict.ExitPass {
+		v, _ = err.(verdict.Verdict)
+	}
+	if v.Code != r.Verdict.Code {
+		t.Errorf("publishing gives the code %d, expected %d", v.Code, r.Verdict.Code)
+	}
+	page, err := os.ReadFile(filepath.Join(dir, "report.html"))
+	if text := string(page); err != nil || strings.Count(text, "<svg") != 3 || strings.Contains(text, "src=") ||
+		strings.Contains(text, "href=") || !strings.Contains(text, r.Verdict.Summary) {
+		t.Errorf("the page: %v, %d bytes", err, len(page))
+	}
+	if _, err = report.CompareWith(r, filepath.Join(dir, "report.json")); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestARightServerPasses(t *testing.T) {
+	for _, name := range []string{"crud", "a", "d", "e", "f"} {
+		t.Run(name, func(t *testing.T) {
+			r := against(t, &fakeStore{}, func(j *load.Job) {
+				j.Duration, j.Budget = 300*time.Millisecond, time.Hour // what is judged here is not time
+				j.Workload = load.NewWorkload(load.Flags{Records: 50, Seed: 1}, name)
+			})
+			if r.Verdict.Code != verdict.ExitPass || r.Histories.Users < 50 || r.Histories.Unknown > 0 || r.Budget.Requests < 100 {
+				t.Errorf("%+v, %+v", r.Verdict, r.Histories)
+			}
+			if name == "crud" && r.Counts == 0 {
+				t.Error("no count was checked")
+			}
+		})
+	}
+}
+
+func TestAStallShowsAsLongAsItIs(t *testing.T) {
+	begin := make(chan time.Time, 1)
+	f := &fakeStore{}
+	f.wait = func(n int) {
+		if n == 300 { // well into the run phase
+			begin <- time.Now()
+		}
+		select {
+		case at := <-begin:
+			begin <- at
+			time.Sleep(time.Until(at.Add(time.Second)))
+		default:
+		}
+	}
+	r := against(t, f, func(j *load.Job) { j.Connections, j.Duration = 8, 1500*time.Millisecond })
+	if r.Verdict.Code != verdict.ExitBudget {
+		t.Errorf("a stall of 1 s comes to %+v", r.Verdict)
+	}
+	// What was to start in the first three quarters of the stall took more than a quarter of a second, though only the
+	// few that were under way took so long from their send.
+	if r.Budget.Max < 900*time.Millisecond || r.Budget.OverBudget < 200 || r.Generator.Queued < 200 {
+		t.Errorf("a stall of 1 s shows as %+v, %+v", r.Budget, r.Generator)
+	}
+	slow := 0
+	for _, o := range r.Operations {
+		if o.Phase == workload.PhaseRun && o.Service.P50 < 100*time.Millisecond {
+			slow++
+		}
+	}
+	if slow == 0 {
+		t.Error("the latency from the send should be short for most")
+	}
+}
+
+func TestWrongAnswersAreFound(t *testing.T) {
+	every := func(k int, what string, methods ...string) func(*fakeStore, int, *http.Request) string {
+		return func(f *fakeStore, n int, r *http.Request) string {
+			if n > 150 && slices.Contains(methods, r.Method) {
+				if f.writes++; f.writes%k == 0 {
+					return what
+				}
+			}
+			return ""
+		}
+	}
+	cases := []struct {
+		name  string
+		spoil func(*fakeStore, int, *http.Request) string
+	}{
+		{"a lost create", every(3, "lost", "POST")},
+		{"a lost update", every(3, "lost", "PUT")},
+		{"a lost delete", every(3, "lost", "DELETE")},
+		{"a read of what was before a write", every(5, "stale", "GET")},
+		{"writes in another order", every(3, "late", "PUT")},
+		{"a tag that stays as it was", every(3, "same tag", "PUT")},
+		{"a wrong count", every(1, "count", "GET")},
+		{"pages that are empty", every(1, "no page", "GET")},
+	}
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			r := against(t, &fakeStore{spoil: c.spoil}, func(j *load.Job) { j.Duration = 600 * time.Millisecond })
+			if r.Verdict.Code != verdict.ExitWrong || len(r.Verdict.Reasons) == 0 {
+				t.Errorf("%+v, %+v", r.Verdict, r.Histories)
+			}
+			if c.name != "a wrong count" && c.name != "pages that are empty" &&
+				(r.Histories.Illegal == 0 || r.Histories.Page == "") {
+				t.Errorf("%+v", r.Histories)
+			}
+		})
+	}
+}
+
+// TestNoAnswerIsNoWrongAnswer holds that a write that was answered 503 may have been done or not; it counts against the
+// budget only.
+func TestNoAnswerIsNoWrongAnswer(t *testing.T) {
+	spoil := func(f *fakeStore, n int, r *http.Request) string {
+		if f.writes++; r.Method == "GET" || n < 150 || f.writes%4 > 0 {
+			return ""
+		}
+		return []string{"503", "503 done"}[f.writes/4%2]
+	}
+	r := against(t, &fakeStore{spoil: spoil}, nil)
+	if r.Verdict.Code != verdict.ExitBudget || r.Budget.Failed < 10 || r.Histories.Open < 10 {
+		t.Errorf("%+v, %+v, %+v", r.Verdict, r.Budget, r.Histories)
+	}
+}
+
+// TestAGeneratorThatLagsSaysSo gives the generator a time that stands still once: the pause is its own, not the
+// server's.
+func TestAGeneratorThatLagsSaysSo(t *testing.T) {
+	slept := make(chan int, 1)
+	slept <- 0
+	lagging := load.Clock{Now: time.Now, Sleep: func(d time.Duration) {
+		n := 1 + <-slept
+		slept <- n
+		if n == 200 || n == 201 || n == 202 { // the schedule and the watch
+			d = 500 * time.Millisecond
+		}
+		time.Sleep(d)
+	}}
+	r := against(t, &fakeStore{}, func(j *load.Job) { j.Clock = lagging })
+	if r.Verdict.Code != verdict.ExitLagged || r.Generator.LongestStall < 400*time.Millisecond ||
+		r.Generator.MaxLag < 300*time.Millisecond {
+		t.Errorf("%+v, %+v", r.Verdict, r.Generator)
+	}
+	if r.Generator.Explained == 0 {
+		t.Error("late requests are not explained by the generator's own pause")
+	}
+}

@@ -1,0 +1,77 @@
+package e2e
+
+import (
+	"bufio"
+	"fmt"
+	"net"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"tandem/shard"
+	"tandem/wire"
+)
+
+// flood keeps as many gets as a connection may have under way at the first node, by so many connections, until stop is
+// closed, and counts what is answered.
+func (c *testCluster) flood(conns int, stop chan struct{}, answered *atomic.Int64) {
+	layout, burst := shard.Layout{Nodes: c.plan.Nodes, Shards: c.plan.Shards}, []byte(nil)
+	for i := uint64(0); len(burst) < 32<<10; i++ {
+		id := fmt.Sprint("u", i)
+		s, _ := shard.ShardOf(layout, id)
+		if shard.InitialView(layout, s).Leader == 0 {
+			burst = wire.NewCodec().AppendFrame(burst, &wire.Message{Kind: wire.Get, ID: i + 2, Shard: uint64(s),
+				Record: wire.Record{ID: id}})
+		}
+	}
+	for range conns {
+		conn, err := net.Dial("tcp", c.plan.Addrs[0])
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		go func() {
+			<-stop
+			conn.Close()
+		}()
+		go func() {
+			for _, err := conn.Write(c.hello()); err == nil; {
+				_, err = conn.Write(burst)
+			}
+		}()
+		go func() {
+			in, scratch := bufio.NewReaderSize(conn, 1<<16), []byte(nil)
+			for {
+				body, err := wire.ReadFrame(in, scratch)
+				if err != nil {
+					return
+				}
+				scratch = body
+				answered.Add(1)
+			}
+		}()
+	}
+}
+
+// A node that is asked for far more than it can answer keeps what it promises, and others have their turn: no view
+// changes, and a client beside the flood is served.
+func TestAFloodOfGetsChangesNoView(t *testing.T) {
+	plan := planTest(t, 3)
+	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, plan.Nodes)
+	c := startPlan(t, plan)
+	_, _, before := c.ledBy("")
+	stop, answered := make(chan struct{}), &atomic.Int64{}
+	defer close(stop)
+	c.flood(64, stop, answered)
+	good, asked := 0, 0
+	for end := time.Now().Add(patience); good < 100 && time.Now().Before(end); asked++ {
+		if got, err := c.ask("GET", fmt.Sprint("/api/user/u", asked), ""); err == nil && got.status == 404 {
+			good++
+		}
+	}
+	_, _, after := c.ledBy("")
+	if good < 100 || after != before || answered.Load() < 1000 {
+		t.Errorf("beside a flood with %d answers %d of %d gets are answered, and %d views change", answered.Load(), good,
+			asked, after-before)
+	}
+}

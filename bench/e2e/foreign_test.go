@@ -1,0 +1,143 @@
+package e2e
+
+import (
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"tandem/bench/verdict"
+	"tandem/bench/workload"
+)
+
+// foreignUser is a user as another team has named its fields. Login is one that Tandem does not know.
+type foreignUser struct {
+	UserID   string `json:"userId,omitempty"`
+	FullName string `json:"fullName,omitempty"`
+	Mail     string `json:"mail,omitempty"`
+	GroupID  int64  `json:"groupId,omitempty"`
+	Name     string `json:"name,omitempty"`
+}
+
+// foreignNames is the file that says so.
+const foreignNames = `{"id":"userId","name":"fullName","email":"mail","group":"groupId","count":"","users":"items"}`
+
+// foreign is a service of another team in front of a store: at a path of its own, for those who have a token and a
+// header, with other names, without ETag, totals and cursors. A create of a user who exists replaces it.
+func foreign(f *fakeStore) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		path, ours := strings.CutPrefix(r.URL.Path, "/team/v2")
+		if r.Header.Get("Authorization") != "Bearer s3cret" || r.Header.Get("X-Tenant") != "a:b" || !ours {
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		f.lock.Lock()
+		defer f.lock.Unlock()
+		f.asked++
+		wrong := ""
+		if f.spoil != nil {
+			wrong = f.spoil(f, f.asked, r)
+		}
+		r.Header.Del("If-Match")
+		var sent foreignUser
+		if r.Method == http.MethodPost || r.Method == http.MethodPut {
+			if err := json.NewDecoder(r.Body).Decode(&sent); err != nil || sent.Name != "" || sent.UserID == "" {
+				w.WriteHeader(http.StatusBadRequest)
+				return
+			}
+		}
+		if _, there := f.users[sent.UserID]; there && r.Method == http.MethodPost {
+			f.users[sent.UserID] = workload.User{ID: sent.UserID, Name: sent.FullName, Email: sent.Mail, Group: sent.GroupID}
+			return // 200 without a body
+		}
+		body := fmt.Sprintf(`{"id":%q,"name":%q,"email":%q,"group":%d}`, sent.UserID, sent.FullName, sent.Mail, sent.GroupID)
+		plain := httptest.NewRequest(r.Method, path+"?"+r.URL.RawQuery, strings.NewReader(body))
+		status, answer := f.answer(plain, wrong)
+		toTheirs := func(u workload.User) foreignUser { return foreignUser{u.ID, u.Name, u.Email, u.Group, "login"} }
+		switch got := answer.(type) {
+		case workload.User:
+			if answer = toTheirs(got); r.Method != http.MethodGet {
+				status, answer = http.StatusOK, map[string]bool{"ok": true}
+			}
+		case []workload.User:
+			page := []foreignUser{}
+			for _, u := range got {
+				page = append(page, toTheirs(u))
+			}
+			answer = map[string]any{"items": page}
+		case map[string]int:
+			answer = got["count"]
+		}
+		if status == http.StatusNoContent {
+			status = http.StatusOK
+		}
+		w.WriteHeader(status)
+		if answer != nil {
+			_ = json.NewEncoder(w).Encode(answer)
+		}
+	})
+}
+
+// serveForeign starts such a service with TLS, and returns the arguments that bench needs for it.
+func serveForeign(t *testing.T, f *fakeStore) []string {
+	t.Helper()
+	f.serve(t)
+	server, dir := httptest.NewTLSServer(foreign(f)), t.TempDir()
+	t.Cleanup(server.Close)
+	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	for name, text := range map[string][]byte{"ca.pem": authority, "fields.json": []byte(foreignNames)} {
+		if err := os.WriteFile(filepath.Join(dir, name), text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return []string{"run", "--target", server.URL + "/team/v2", "--ca", filepath.Join(dir, "ca.pem"),
+		"--fields", filepath.Join(dir, "fields.json"), "-H", "X-Tenant: a:b", "--out", dir, "--records", "100",
+		"--rate", "300", "--duration", "1s", "--budget", "20s", "--timeout", "20s", "--most-stall", "1h"}
+}
+
+// TestAForeignService: what another team has built is judged by what it has, and only by that.
+func TestAForeignService(t *testing.T) {
+	t.Setenv("TANDEM_BENCH_TOKEN", "s3cret")
+	lost := func(f *fakeStore, n int, r *http.Request) string {
+		if r.Method == http.MethodPut {
+			if f.writes++; f.writes%5 == 0 {
+				return "lost"
+			}
+		}
+		return ""
+	}
+	without := []string{"--without", "etag,total,after,conflict,codes,body"}
+	for _, c := range []struct {
+		name  string
+		spoil func(*fakeStore, int, *http.Request) string
+		more  []string
+		code  int
+		want  []string
+	}{
+		{"as it is", nil, without, verdict.ExitPass, []string{"PASS", "each is listed once", "not judged  totals of lists",
+			"not judged  ETag"}},
+		{"with conditions", nil, slices.Concat(without, []string{"--mix", "f"}), verdict.ExitPass, []string{"PASS"}},
+		{"updates that are lost", lost, without, verdict.ExitWrong, []string{"not linearizable"}},
+		{"judged by all", nil, nil, verdict.ExitWrong, []string{"--without etag", "--without total",
+			"--without codes"}},
+		{"another token", nil, []string{"--token", "other"}, verdict.ExitUsage, []string{"401"}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			code, text := runBench(t, append(serveForeign(t, &fakeStore{spoil: c.spoil}), c.more...)...)
+			if code != c.code || strings.Contains(text, "s3cret") {
+				t.Errorf("code %d, expected %d: %s", code, c.code, text)
+			}
+			for _, want := range c.want {
+				if !strings.Contains(text, want) {
+					t.Errorf("%q is not in %s", want, text)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,72 @@
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"tandem/shard"
+)
+
+// keyedWrite is a write with an Idempotency-Key, and the answer that it got first.
+type keyedWrite struct {
+	method, path, body, key string
+	first                   reply
+}
+
+// TestAKeyOutlastsItsLeaderAndItsGateway: writes of every method are sent again when both processes that answered them
+// were killed. The backup, asked by a gateway that knows nothing of them, gives the first answers and does nothing.
+func TestAKeyOutlastsItsLeaderAndItsGateway(t *testing.T) {
+	t.Parallel()
+	c := startTest(t, 3).judged()
+	layout, began := shard.Layout{Nodes: c.plan.Nodes, Shards: c.plan.Shards}, time.Now()
+	writes := []keyedWrite{}
+	write := func(status int, method, path, body string) reply {
+		key := fmt.Sprint("key-", len(writes))
+		first := c.eventually(status, method, path, body, "Idempotency-Key", key, "Content-Type", typeFor(method))
+		writes = append(writes, keyedWrite{method, path, body, key, first})
+		return first
+	}
+	id := write(201, "POST", "/api/user/", `{"name":"n","email":"e","group":1}`).user(t).ID
+	write(200, "PUT", "/api/user/", `{"id":"`+id+`","group":2}`)
+	write(200, "PATCH", "/api/user/"+id, `{"name":"m"}`)
+	write(204, "DELETE", "/api/user/"+id, "")
+
+	held, _ := shard.ShardOf(layout, id)
+	c.settle()
+	c.kill(shard.InitialView(layout, held).Leader)
+	c.kill(c.plan.Nodes)
+	c.client.CloseIdleConnections()
+	c.start(c.plan.Nodes)
+
+	again := func(w keyedWrite, status int) reply {
+		got, err := c.insist(status, w.method, w.path, w.body, "Idempotency-Key", w.key, "Content-Type", typeFor(w.method))
+		if time.Since(began) >= shard.RememberFor && got.status != 0 && got.status < http.StatusInternalServerError {
+			t.Skip("this machine took longer than keys are kept")
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return got
+	}
+	for _, w := range writes {
+		if got := again(w, w.first.status); got.body != w.first.body || got.header.Get("ETag") != w.first.header.Get("ETag") {
+			t.Errorf("%s again: %+v, at first %+v", w.method, got, w.first)
+		}
+	}
+	other := writes[1]
+	other.body = `{"id":"` + id + `","group":3}`
+	again(other, http.StatusUnprocessableEntity)
+	if users := c.count(); users != 0 {
+		t.Errorf("%d users are there, and the only one was deleted", users)
+	}
+}
+
+// typeFor returns the Content-Type of the bodies of a method.
+func typeFor(method string) string {
+	if method == http.MethodPatch {
+		return "application/merge-patch+json"
+	}
+	return "application/json"
+}

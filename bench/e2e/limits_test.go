@@ -1,0 +1,53 @@
+package e2e
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/bench/verdict"
+)
+
+// slowly answers every request after a time.
+func slowly(t *testing.T, after time.Duration) string {
+	t.Helper()
+	f := &fakeStore{wait: func(int) { time.Sleep(after) }}
+	return f.serve(t)
+}
+
+func TestTheOwnLimitOfFilesIsNotTheTargets(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	run := []string{"sh", "-c", `ulimit -n 32; exec "$@"`, "sh", filepath.Join(binaries, "bench"), "run",
+		"--target", slowly(t, 100*time.Millisecond), "--out", dir}
+	short := []string{"--rate", "300", "--duration", "2s", "--records", "20", "--quiet"}
+	s := startBench(t, dir, slices.Concat(run, short)...)
+	if code, text := s.end(t); code != verdict.ExitLagged || !strings.Contains(text, "ulimit -n") {
+		t.Errorf("code %d: %s", code, text)
+	}
+	s = startBench(t, dir, slices.Concat(run, []string{"--connections", "100"})...)
+	if code, text := s.end(t); code != verdict.ExitUsage || !strings.Contains(text, "at most 16 connections") {
+		t.Errorf("code %d: %s", code, text)
+	}
+}
+
+// A proxy of the environment is not between bench and its target: 0.0.0.0 is this machine, though not one that proxies
+// are not used for anyway.
+func TestNoProxyIsBetween(t *testing.T) {
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusBadGateway)
+	}))
+	defer proxy.Close()
+	target := strings.Replace(slowly(t, 0), "127.0.0.1", "0.0.0.0", 1)
+	t.Setenv("HTTP_PROXY", proxy.URL)
+	for _, args := range [][]string{{"fill", "--users", "100"}, {"pages", "--samples", "3"}} {
+		code, out := runBench(t, append(args, "--target", target)...)
+		if code != verdict.ExitPass && !strings.Contains(out, "the walk by cursor ends") {
+			t.Errorf("%v: code %d: %s", args, code, out)
+		}
+	}
+}

@@ -1,0 +1,46 @@
+package e2e
+
+import (
+	"io"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"tandem/bench/load"
+	"tandem/bench/target"
+	"tandem/bench/workload"
+)
+
+// A run loads a gateway's users in batches, and finds them with the versions that the lines were answered with.
+func TestTheLoadPhaseUsesBatches(t *testing.T) {
+	t.Parallel()
+	c := startPatient(t, 3)
+
+	const records = 2*load.DefaultBatchSize + 1
+	flags := load.Flags{Connections: 4, KeepAlive: true, Timeout: patience, Budget: patience, Settle: patience}
+	j := load.NewJob(flags, workload.Workload{Records: records}, target.Service{URL: "http://" + c.plan.HTTP}, 0, 0)
+	j.Mixed = false
+	j.Show = load.PlainProgress(io.Discard)
+
+	done := make(chan load.Outcome, 1)
+	load.Run(j, done)
+	o := <-done
+	if o.Err != nil || o.Missing > 0 || c.count() != records {
+		t.Errorf("%d users are missing, %d are there: %v", o.Missing, c.count(), o.Err)
+	}
+
+	sent := map[time.Duration]int{}
+	for _, s := range o.Samples {
+		if s.Phase != workload.PhaseLoad {
+			continue
+		}
+		sent[s.Sent]++
+		if s.Wrong != "" || s.Status == 201 && s.Tag != c.eventually(200, "GET", "/api/user/"+s.Op.User.ID, "").header.Get("ETag") {
+			t.Errorf("%+v", s)
+		}
+	}
+	if most := slices.Max(slices.Collect(maps.Values(sent))); most < load.DefaultBatchSize {
+		t.Errorf("at most %d users were sent at once", most)
+	}
+}

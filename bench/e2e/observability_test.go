@@ -1,0 +1,214 @@
+package e2e
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// observability is the folder of the dashboard, the alerts and the list of metrics.
+var observability = filepath.Join("..", "..", "docs", "observability")
+
+// The names of metrics in an expression, and in what is scraped with their kinds. The patterns never change.
+var (
+	metricWord   = regexp.MustCompile(`\b(?:tandem|process|go)_[a-z_]+\b`)
+	scrapedKind  = regexp.MustCompile(`(?m)^# TYPE (\S+) (\S+)$`)
+	alertLine    = regexp.MustCompile(`(?s)\n        expr: (?:>\n)?(.*?)\n        (?:for|labels):`)
+	metricInPage = regexp.MustCompile("(?m)^\\| `(tandem_[a-z_]+)`")
+)
+
+// dashboardQueries returns the expressions of the dashboard's panels by their titles, as Grafana would ask them.
+func dashboardQueries(t *testing.T) map[string][]string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(observability, "grafana", "tandem.json"))
+	var board struct {
+		Panels []struct {
+			Title   string
+			Targets []struct{ Expr string }
+		}
+	}
+	if err = errors.Join(err, json.Unmarshal(text, &board)); err != nil {
+		t.Fatal(err)
+	}
+	all := map[string][]string{}
+	for _, p := range board.Panels {
+		for _, target := range p.Targets {
+			all[p.Title] = append(all[p.Title], strings.ReplaceAll(target.Expr, "$__rate_interval", "30s"))
+		}
+	}
+	if len(all) < 20 {
+		t.Fatalf("the dashboard has %d panels with queries", len(all))
+	}
+	return all
+}
+
+// alertQueries returns the expressions of the alert rules.
+func alertQueries(t *testing.T) []string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(observability, "alerts.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := []string{}
+	for _, m := range alertLine.FindAllStringSubmatch(string(text), -1) {
+		all = append(all, m[1])
+	}
+	if n := strings.Count(string(text), "- alert:"); n != len(all) {
+		t.Fatalf("%d alerts, %d expressions were understood", n, len(all))
+	}
+	return all
+}
+
+// fetchText returns what is at a URL, "" if nothing answers with 200.
+func fetchText(c *http.Client, at string) string {
+	answer, err := c.Get(at)
+	if err != nil {
+		return ""
+	}
+	defer answer.Body.Close()
+	text, err := io.ReadAll(answer.Body)
+	if err != nil || answer.StatusCode != http.StatusOK {
+		return ""
+	}
+	return string(text)
+}
+
+// scrapeAll returns the names in what is scraped from some addresses, those of a histogram's series among them, and
+// the names of the metrics alone.
+func scrapeAll(t *testing.T, c *http.Client, addresses []string) (series, metrics map[string]bool) {
+	t.Helper()
+	series, metrics = map[string]bool{}, map[string]bool{}
+	for _, address := range addresses {
+		text := fetchText(c, "http://"+address+"/metrics")
+		if text == "" {
+			t.Fatalf("%s shows no metrics", address)
+		}
+		for _, m := range scrapedKind.FindAllStringSubmatch(text, -1) {
+			series[m[1]], metrics[m[1]] = true, true
+			for _, suffix := range []string{"_bucket", "_sum", "_count"} {
+				series[m[1]+suffix] = series[m[1]+suffix] || m[2] == "histogram"
+			}
+		}
+		if tool, err := exec.LookPath("promtool"); err == nil {
+			check := exec.Command(tool, "check", "metrics")
+			check.Stdin = strings.NewReader(text)
+			if out, err := check.CombinedOutput(); err != nil {
+				t.Errorf("%s: promtool: %v: %s", address, err, out)
+			}
+		}
+	}
+	return series, metrics
+}
+
+// startObserved starts a cluster whose nodes show their metrics, and returns where its processes do.
+func startObserved(t *testing.T, size int) (c *testCluster, nodes []string) {
+	t.Helper()
+	plan := planTest(t, size)
+	for i, base := 0, freePorts(t, size); i < size; i++ {
+		nodes = append(nodes, "127.0.0.1:"+strconv.Itoa(base+i))
+	}
+	plan.Metrics = nodes
+	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, size+1)
+	return startPlan(t, plan), nodes
+}
+
+// TestObservability holds the dashboard, the alerts and the page of metrics to what a cluster shows. Where Debian's
+// prometheus is installed it scrapes the cluster, and answers every query of them.
+func TestObservability(t *testing.T) {
+	t.Parallel()
+	c, nodes := startObserved(t, 3)
+	for i := range 20 {
+		c.must(201, "POST", "/api/user/", fmt.Sprintf(`{"id":"o%d","name":"n","email":"e","group":1}`, i))
+	}
+	series, metrics := scrapeAll(t, c.client, append([]string{c.plan.HTTP}, nodes...))
+	queries := alertQueries(t)
+	for _, list := range dashboardQueries(t) {
+		queries = append(queries, list...)
+	}
+	// what is there only while it is needed
+	metrics["tandem_repair_writes_to_go"], metrics["tandem_repair_seconds_left"] = true, true
+	metrics["tandem_links_refused"] = true
+	for _, query := range queries {
+		for _, word := range metricWord.FindAllString(query, -1) {
+			if !series[word] && !metrics[word] {
+				t.Errorf("%s: nobody shows %s", query, word)
+			}
+		}
+	}
+	page, err := os.ReadFile(filepath.Join(observability, "README.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	listed := map[string]bool{}
+	for _, m := range metricInPage.FindAllStringSubmatch(string(page), -1) {
+		listed[m[1]] = true
+	}
+	maps.DeleteFunc(metrics, func(name string, _ bool) bool { return !strings.HasPrefix(name, "tandem_") })
+	if got, want := slices.Sorted(maps.Keys(listed)), slices.Sorted(maps.Keys(metrics)); !slices.Equal(got, want) {
+		t.Errorf("the page lists\n%v\nand there are\n%v", got, want)
+	}
+	t.Run("prometheus", func(t *testing.T) { askPrometheus(t, c, nodes) })
+}
+
+// askPrometheus has Prometheus scrape a cluster, and asks it every query of the dashboard and the alerts.
+func askPrometheus(t *testing.T, c *testCluster, nodes []string) {
+	program, err := exec.LookPath("prometheus")
+	if err != nil {
+		t.Skip("Debian's package prometheus is not installed: the names were held to what is shown, the queries not run")
+	}
+	dir, listen := t.TempDir(), "127.0.0.1:"+strconv.Itoa(freePorts(t, 1))
+	rules, err := filepath.Abs(filepath.Join(observability, "alerts.yaml"))
+	text, bad := os.ReadFile(filepath.Join(observability, "prometheus.yaml"))
+	if err = errors.Join(err, bad); err != nil {
+		t.Fatal(err)
+	}
+	settings := strings.NewReplacer("alerts.yaml", rules, ": 5s", ": 500ms", "gateway:8080", c.plan.HTTP, "db-0:7500",
+		nodes[0], "db-1:7500", nodes[1], "db-2:7500", nodes[2]).Replace(string(text))
+	file := filepath.Join(dir, "prometheus.yaml")
+	log, err := os.Create(filepath.Join(dir, "log"))
+	if err = errors.Join(err, os.WriteFile(file, []byte(settings), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	server := exec.Command(program, "--config.file="+file, "--storage.tsdb.path="+dir, "--web.listen-address="+listen)
+	server.Stdout, server.Stderr = log, log
+	if err = server.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = server.Process.Kill(); _ = server.Wait() })
+	ask := func(query string) string {
+		return fetchText(c.client, "http://"+listen+"/api/v1/query?query="+url.QueryEscape(query))
+	}
+	const twice = `count(rate(process_cpu_seconds_total[30s])) == 4` // each process was scraped
+	for end := time.Now().Add(patience); !strings.Contains(ask(twice), `"value"`); time.Sleep(200 * time.Millisecond) {
+		if time.Now().After(end) {
+			said, _ := os.ReadFile(log.Name())
+			t.Fatalf("Prometheus scrapes nothing: %s\n%s", ask("up"), said)
+		}
+		c.must(200, "PUT", "/api/user/", `{"id":"o1","group":2}`)
+	}
+	for title, queries := range dashboardQueries(t) {
+		for _, query := range queries {
+			if answer := ask(query); !strings.Contains(answer, `"value"`) {
+				t.Errorf("%s: %s answers %q", title, query, answer)
+			}
+		}
+	}
+	for _, query := range alertQueries(t) {
+		if answer := ask(query); !strings.Contains(answer, `"status":"success"`) {
+			t.Errorf("%s answers %q", query, answer)
+		}
+	}
+}

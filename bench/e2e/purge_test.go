@@ -1,0 +1,267 @@
+package e2e
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+
+	"tandem/bench/workload"
+)
+
+// newMarker returns a random text that occurs nowhere else.
+func newMarker() string { return rand.Text() + rand.Text() }
+
+// unzstd returns the contents of all Zstandard frames in a file. RocksDB stores each block of its last level as one.
+// The other levels have LZ4, which keeps the first occurrence of a random text as it is.
+func unzstd(t *testing.T, content []byte) []byte {
+	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer decoder.Close()
+
+	magic, plain := []byte{0x28, 0xb5, 0x2f, 0xfd}, bytes.Buffer{}
+	for at := bytes.Index(content, magic); at >= 0; at = bytes.Index(content, magic) {
+		if decoder.Reset(bytes.NewReader(content[at:])) == nil {
+			_, _ = io.Copy(&plain, decoder) // it ends with an error at the bytes behind the frame
+		}
+		content = content[at+1:]
+	}
+
+	return plain.Bytes()
+}
+
+// whereIs returns the kinds of file below a directory that have any third of a marker: their extensions, with "+zstd"
+// where it had to be decompressed.
+func whereIs(t *testing.T, dir, marker string) (kinds []string) {
+	t.Helper()
+	has := func(content []byte) bool {
+		return slices.ContainsFunc([]string{marker[:17], marker[17:34], marker[34:]}, func(piece string) bool {
+			return bytes.Contains(content, []byte(piece))
+		})
+	}
+
+	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
+		content, _ := os.ReadFile(path) // a directory, or a file that was removed since
+		if has(content) {
+			kinds = append(kinds, filepath.Ext(path))
+		} else if has(unzstd(t, content)) {
+			kinds = append(kinds, filepath.Ext(path)+"+zstd")
+		}
+		return nil
+	})
+
+	slices.Sort(kinds)
+	return slices.Compact(kinds)
+}
+
+// purge runs "gateway purge", and returns its exit code and the state of each node.
+func (c *testCluster) purge() (int, string) {
+	c.t.Helper()
+	command := exec.Command(filepath.Join(binaries, "gateway"), "purge", "--gateway", "http://"+c.plan.HTTP, "-o", "json")
+	out, _ := command.Output() // its exit code is what counts
+
+	var result struct {
+		Nodes []struct {
+			State      string
+			NotCovered []string
+		}
+	}
+	if err := json.Unmarshal(out, &result); err != nil {
+		c.t.Fatalf("%v in %q", err, out)
+	}
+	c.t.Logf("gateway purge: %s", out)
+
+	return command.ProcessState.ExitCode(), fmt.Sprint(result.Nodes)
+}
+
+// markedUsers is how many users of each kind the tests write: enough for every node to have some.
+const markedUsers = 30
+
+func (c *testCluster) writeMarked(want int, method, prefix, name, email string) {
+	c.t.Helper()
+	for i := range markedUsers {
+		c.eventually(want, method, "/api/user", userJSON(workload.User{ID: fmt.Sprint(prefix, i), Name: name, Email: email, Group: 1}))
+	}
+}
+
+func (c *testCluster) deleteMarked(prefix string) {
+	c.t.Helper()
+	for i := range markedUsers {
+		// 404 follows a 503 of a delete that was done.
+		if got, err := c.insist(204, "DELETE", fmt.Sprint("/api/user/", prefix, i), ""); err != nil && got.status != 404 {
+			c.t.Fatal(err)
+		}
+	}
+}
+
+// lose kills a node and waits until the others serve without it: a patient gateway would be slow to retry.
+func (c *testCluster) lose(i int) {
+	c.t.Helper()
+	c.kill(i)
+
+	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+		_, text := askStatusOf(c.t, c.plan.HTTP)
+		if strings.Contains(text, "16 with one, 0 not served") {
+			return
+		}
+		if time.Now().After(deadline) {
+			c.t.Fatal(text)
+		}
+	}
+}
+
+// restartWithOldLog restarts all nodes, which moves their users into table files, and lets them prune their WALs at
+// once, so that a replica that is lost afterwards needs a snapshot.
+func (c *testCluster) restartWithOldLog() {
+	c.t.Helper()
+	for i := range c.plan.Nodes {
+		c.kill(i)
+	}
+
+	segments, _ := filepath.Glob(filepath.Join(c.plan.Dir, "db-*", "wal", "0*.wal"))
+	for _, path := range segments {
+		if err := os.Chtimes(path, time.Time{}, time.Now().Add(-time.Hour)); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+
+	for i := range c.plan.Nodes {
+		c.relaunch(i)
+	}
+	for i := range c.plan.Nodes {
+		c.await(i)
+	}
+	c.settle()
+
+	exists := func(path string) bool {
+		_, err := os.Stat(path)
+		return err == nil
+	}
+	for deadline := time.Now().Add(patience); slices.ContainsFunc(segments, exists); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			c.t.Fatal("the old segments are not pruned")
+		}
+	}
+}
+
+// Deleted and overwritten values are in table files, in live and reused segments of the WAL, and in the request-id
+// window of a snapshot. A purge removes them all, while other writes continue.
+func TestPurgeRemovesDeletedUsersFromEveryFile(t *testing.T) {
+	t.Parallel()
+	c := startPatient(t, 3)
+	name, email, earlier, inWindow, kept := newMarker(), newMarker(), newMarker(), newMarker(), newMarker()
+
+	c.writeMarked(201, "POST", "gone", name, email)
+	c.writeMarked(201, "POST", "changed", earlier, "e")
+	c.restartWithOldLog()
+
+	c.lose(2)
+	if err := os.RemoveAll(filepath.Join(c.plan.Dir, "db-2")); err != nil {
+		t.Fatal(err)
+	}
+	c.writeMarked(201, "POST", "recent", inWindow, "e")
+	c.start(2)
+	c.settle()
+
+	c.deleteMarked("gone")
+	c.deleteMarked("recent")
+	c.writeMarked(200, "PUT", "changed", kept, strings.Repeat("compressible ", 50))
+
+	for _, marker := range []string{name, email, earlier, inWindow} {
+		if found := whereIs(t, c.plan.Dir, marker); len(found) == 0 {
+			t.Fatal("before the purge a marker is in no file")
+		}
+	}
+
+	stop, stopped := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(stopped)
+		for i := 0; ; i++ {
+			select {
+			case <-stop:
+				return
+			case <-time.After(20 * time.Millisecond):
+				_, _ = c.ask("POST", "/api/user", userJSON(workload.User{ID: fmt.Sprint("load", i), Name: "n", Email: "e", Group: 1})) // only load
+			}
+		}
+	}()
+	code, states := c.purge()
+	close(stop)
+	<-stopped
+
+	if code != 0 {
+		t.Fatalf("exit code %d: %s", code, states)
+	}
+	for what, marker := range map[string]string{"name": name, "email": email, "earlier name": earlier, "window": inWindow} {
+		if found := whereIs(t, c.plan.Dir, marker); len(found) > 0 {
+			t.Errorf("after the purge the %s is in %v", what, found)
+		}
+	}
+	if found := whereIs(t, c.plan.Dir, kept); !slices.Contains(found, ".sst+zstd") {
+		t.Errorf("the search does not see into compressed tables: a live user is only in %v", found)
+	}
+
+	// The log that the purge left is whole: a restart finds no corruption and every user.
+	c.kill(0)
+	c.start(0)
+	c.settle()
+	for i := range markedUsers {
+		c.eventually(404, "GET", fmt.Sprint("/api/user/gone", i), "")
+		if got := c.eventually(200, "GET", fmt.Sprint("/api/user/changed", i), ""); !strings.Contains(got.body, kept) {
+			t.Errorf("a changed user: %s", got.body)
+		}
+	}
+	if log, _ := os.ReadFile(filepath.Join(c.plan.Dir, "db-0.log")); bytes.Contains(log, []byte("damaged")) {
+		t.Errorf("the log of db-0:\n%s", log)
+	}
+}
+
+// A node that is down is reported, and the others drop the log that they keep for it.
+func TestPurgeReportsWhatItCannotReach(t *testing.T) {
+	t.Parallel()
+	c := startPatient(t, 3)
+	name := newMarker()
+
+	c.writeMarked(201, "POST", "gone", name, "e")
+	c.lose(2)
+	c.deleteMarked("gone")
+
+	aside := filepath.Join(c.plan.Dir, "db-1", "aside-copy")
+	if err := os.Mkdir(aside, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for _, node := range c.plan.Names {
+		if found := whereIs(t, filepath.Join(c.plan.Dir, node), name); !slices.Contains(found, ".wal") {
+			t.Fatalf("before the purge %s has the name in %v", node, found)
+		}
+	}
+
+	if code, states := c.purge(); code != 1 || states != "[{purged []} {purged ["+aside+"]} {unreachable []}]" {
+		t.Errorf("exit code %d: %s", code, states)
+	}
+	for _, node := range c.plan.Names[:2] {
+		if found := whereIs(t, filepath.Join(c.plan.Dir, node), name); len(found) > 0 {
+			t.Errorf("after the purge %s has the name in %v", node, found)
+		}
+	}
+
+	// The deletes reach it all the same, by snapshots.
+	c.start(2)
+	c.settle()
+	if got := c.eventually(200, "GET", "/api/user?limit=100", ""); strings.Contains(got.body, "gone") {
+		t.Errorf("deleted users are back: %s", got.body)
+	}
+}

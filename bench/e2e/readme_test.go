@@ -1,0 +1,88 @@
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+// readManual returns the given pages, whose paths are relative to the repository, as one text.
+func readManual(t *testing.T, pages ...string) string {
+	t.Helper()
+	all := ""
+	for _, page := range pages {
+		text, err := os.ReadFile(filepath.Join("..", "..", page))
+		if err != nil {
+			t.Fatal(err)
+		}
+		all += string(text)
+	}
+	return all
+}
+
+// TestREADMEExamples runs those that ask a running cluster by REST, in order and as they stand but for the addresses.
+func TestREADMEExamples(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("curl"); err != nil {
+		t.Skip(err)
+	}
+	c, dir := startPatient(t, 3), t.TempDir()
+	if err := os.Symlink(binaries, filepath.Join(dir, "bin")); err != nil {
+		t.Fatal(err)
+	}
+	pages := readManual(t, "docs/rest.md", "docs/operations.md", "README.md")
+	examples := regexp.MustCompile(`(?m)^(curl|bin/gateway (ex|im)port) .*`).FindAllString(pages, -1)
+	if len(examples) < 10 {
+		t.Fatalf("only these examples were found: %q", examples)
+	}
+	here := strings.NewReplacer("127.0.0.1:8080", c.plan.HTTP, "curl ", "curl --fail --noproxy '*' ",
+		"port users", "port --gateway http://"+c.plan.HTTP+" users")
+	all := ""
+	for _, example := range examples {
+		run := exec.CommandContext(t.Context(), "sh", "-c", here.Replace(example))
+		run.Dir = dir
+		said, err := run.CombinedOutput()
+		if all += string(said); err != nil {
+			t.Errorf("%s: %v\n%s", example, err, said)
+		}
+	}
+	wanted := []string{"201 Created", `[{"id":"13AE742","name":"Ada Lovelace","email":"ada@lovelace.example","group":7}]`,
+		`{"count":1}`, `{"status":201,`, "204 No Content", `"ready":true`, "0 created, 0 changed, 1 skipped, 0 rejected"}
+	if !containsAll(all, wanted) {
+		t.Errorf("expected each of %q, found\n%s", wanted, all)
+	}
+}
+
+// varying matches what "gateway status" says that is of one run: times, ports, space, builds, the number of users,
+// how many shards changed at once, and how far the scrubber is.
+var varying = regexp.MustCompile(`\d+ shards, different.*|\d{4}-\S+ \S+|:\d+\)|\d+ users|[\d.]+ GiB.*|(handed|took|db-1:) \d+ shards?`)
+
+// statusLines returns the lines of a status without what varies, nor the widths of columns.
+func statusLines(status string) (lines []string) {
+	for line := range strings.Lines(varying.ReplaceAllString(status, "")) {
+		lines = append(lines, strings.Join(strings.Fields(strings.TrimSuffix(line, "…\n")), " "))
+	}
+	return lines
+}
+
+// TestREADMEStatus: a cluster whose db-1 is down says each line that docs/operations.md shows.
+func TestREADMEStatus(t *testing.T) {
+	t.Parallel()
+	shown := regexp.MustCompile("(?s)```text\n(DEGRADED.*?)```").FindStringSubmatch(readManual(t, "docs/operations.md"))
+	if shown == nil {
+		t.Fatal("docs/operations.md shows no status")
+	}
+	c, said := startPatient(t, 3), ""
+	c.must(200, "GET", "/status", "")
+	c.kill(1)
+	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+		if _, said = askStatusOf(t, c.plan.HTTP); containsAll(strings.Join(statusLines(said), "\n"), statusLines(shown[1])) {
+			return
+		}
+	}
+	t.Errorf("docs/operations.md shows\n%s\nthe cluster says\n%s", shown[1], said)
+}

@@ -1,0 +1,108 @@
+package e2e
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/workload"
+)
+
+// largeUsers returns users of whose data a node's cache holds only a part.
+func largeUsers(n int) []workload.User {
+	chance, users := rand.New(rand.NewPCG(1, 2)), make([]workload.User, n)
+	for i := range users {
+		name := make([]byte, 12_000)
+		for k := range name {
+			name[k] = 'a' + byte(chance.IntN(26))
+		}
+		users[i] = workload.User{ID: fmt.Sprint("u", i), Name: string(name), Email: "e", Group: int64(i)}
+	}
+	return users
+}
+
+// spoilReads lets reads of the nodes' tables fail by a rule.
+func (c *testCluster) spoilReads(nodes []string, r cluster.Rule) {
+	c.t.Helper()
+	r.Ops, r.Files = cluster.OpsRead, cluster.FilesTable
+	for _, name := range nodes {
+		if err := cluster.SetRule(cluster.ControlFile(c.plan, name), r); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+}
+
+// ledBy returns how many shards a node leads, how many backups are in sync, and the sum of all epochs, which grows with
+// each change of a view.
+func (c *testCluster) ledBy(name string) (leads, inSync int, epochs uint64) {
+	views, _ := cluster.AskSync(c.plan.Addrs[1])
+	for _, v := range views {
+		epochs += v.Epoch
+		if v.Leader == name {
+			leads++
+		}
+		if v.InSync {
+			inSync++
+		}
+	}
+	return leads, inSync, epochs
+}
+
+// Slow reads of files on all nodes change no view. When they hang or fail on one node, the other replicas lead its
+// shards, and all stay in sync; once its disk is well it leads again.
+func TestDisksThatDoNotGiveBackWhatTheyHave(t *testing.T) {
+	t.Parallel()
+	plan := planTest(t, 3)
+	wraps, err := cluster.Shims(plan)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const noScrubs = "TANDEM_SCRUB_EVERY=0" // a scrub can leave a whole shard in the cache, which then needs no disk
+	for i := range wraps {                  // views must change because of the disk, not because the machine is busy
+		wraps[i] = slices.Concat(wraps[i], patientSettings, []string{noScrubs})
+	}
+	plan.Wraps = wraps
+	c, users := startPlan(t, plan), largeUsers(600)
+	c.createAll(t, users)
+	for i := range plan.Names {
+		c.kill(i)
+	}
+	for i := range plan.Names { // which makes files of what was in the WAL
+		c.relaunch(i)
+	}
+	for i := range plan.Names {
+		c.await(i)
+	}
+	c.settle()
+	_, _, before := c.ledBy("")
+	c.spoilReads(plan.Names, cluster.Rule{Action: cluster.ActSlow, Slow: 5 * time.Millisecond})
+	c.readAll(t, users)
+	if _, _, after := c.ledBy(""); after != before {
+		t.Errorf("slow disks have changed %d views", after-before)
+	}
+	c.spoilReads(plan.Names, cluster.Rule{})
+	for name, rule := range map[string]cluster.Rule{
+		"hang": {Action: cluster.ActHang}, "fail": {Action: cluster.ActFail, Error: syscall.EIO}} {
+		_, _, before = c.ledBy("")
+		c.spoilReads(plan.Names[:1], rule)
+		leads, inSync, after := 1, 0, uint64(0)
+		for end := time.Now().Add(patience); leads > 0 && time.Now().Before(end); {
+			c.readAll(t, users)
+			leads, inSync, after = c.ledBy(plan.Names[0])
+		}
+		if leads > 0 || inSync != plan.Shards || after > before+uint64(plan.Shards) {
+			t.Errorf("reads that %s: %s leads %d shards, %d are in sync, %d views have changed", name, plan.Names[0],
+				leads, inSync, after-before)
+		}
+		if state, err := cluster.ReadShim(cluster.ControlFile(plan, plan.Names[0])); err != nil || state.Hits == 0 {
+			t.Errorf("reads that %s: none did: %v", name, err)
+		}
+		c.spoilReads(plan.Names[:1], cluster.Rule{})
+		c.settle()
+	}
+	c.allThere(t, users)
+}

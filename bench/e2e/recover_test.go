@@ -1,0 +1,398 @@
+package e2e
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/bench/workload"
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+// startSmall starts a cluster with two shards for each pair of nodes.
+func startSmall(t *testing.T, nodes int) *testCluster {
+	t.Helper()
+	plan := planTest(t, nodes)
+	plan.Shards = 2 * nodes
+
+	return startPlan(t, plan)
+}
+
+// dataDirs returns the data directories of some nodes, or of all if none is named.
+func (c *testCluster) dataDirs(nodes ...int) []string {
+	var dirs []string
+	for i := range c.plan.Nodes {
+		dirs = append(dirs, filepath.Join(c.plan.Dir, c.plan.Names[i]))
+	}
+	if len(nodes) == 0 {
+		return dirs
+	}
+
+	var some []string
+	for _, i := range nodes {
+		some = append(some, dirs[i])
+	}
+
+	return some
+}
+
+// nodeCommand runs the node program, and checks its exit code and that it prints some words.
+func nodeCommand(t *testing.T, args []string, code int, words ...string) string {
+	t.Helper()
+	command := exec.Command(filepath.Join(binaries, "node"), args...)
+	out, _ := command.CombinedOutput()
+	if got := command.ProcessState.ExitCode(); got != code || !containsAll(string(out), words) {
+		t.Fatalf("node %v: exit code %d, want %d and %q in:\n%s", args, got, code, words, out)
+	}
+
+	return string(out)
+}
+
+func recoverArgs(dirs []string, flags ...string) []string {
+	return append(append([]string{"recover"}, flags...), dirs...)
+}
+
+// advises waits until "gateway status" prints some words.
+func (c *testCluster) advises(words ...string) {
+	c.t.Helper()
+	awaitText(c.t, "gateway status", func() (string, error) {
+		_, text := askStatusOf(c.t, c.plan.HTTP)
+		return text, nil
+	}, words...)
+}
+
+// killNodes kills all nodes at once, so that none takes over from another.
+func (c *testCluster) killNodes() {
+	c.t.Helper()
+	for _, node := range c.processes[:c.plan.Nodes] {
+		if err := node.Cmd.Process.Kill(); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+
+	for _, node := range c.processes[:c.plan.Nodes] {
+		<-node.Gone
+	}
+}
+
+func (c *testCluster) launchNodes() {
+	c.t.Helper()
+	for i := range c.plan.Nodes {
+		c.relaunch(i)
+	}
+}
+
+// wipe removes the data directory of a node that does not run.
+func (c *testCluster) wipe(i int) {
+	c.t.Helper()
+	if err := os.RemoveAll(c.dataDirs()[i]); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// coldCopy stops a node, copies its directory, and starts it again.
+func (c *testCluster) coldCopy(i int) string {
+	c.t.Helper()
+	c.stop(i)
+	copied := c.copyFolder(i)
+	c.start(i)
+	c.settle()
+
+	return copied
+}
+
+// restore kills all nodes, and puts the copies in the place of their directories.
+func (c *testCluster) restore(copies []string) {
+	c.t.Helper()
+	c.killNodes()
+	for i, copied := range copies {
+		c.putFolderBack(i, copied)
+	}
+}
+
+// retag writes a user again with the same content, and returns its new tag.
+func (c *testCluster) retag(u workload.User) string {
+	c.t.Helper()
+	return c.eventually(200, "PUT", "/api/user", userJSON(u)).header.Get("ETag")
+}
+
+// checksums returns the checksum of every file below some directories, and a zero one for every directory.
+func checksums(t *testing.T, dirs []string) map[string][32]byte {
+	t.Helper()
+	sums := map[string][32]byte{}
+	for _, dir := range dirs {
+		err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+			if err != nil || entry.IsDir() {
+				sums[path] = [32]byte{}
+				return err
+			}
+
+			content, err := os.ReadFile(path)
+			sums[path] = sha256.Sum256(content)
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	return sums
+}
+
+// TestRecoverAfterAFailedStart restores copies that were taken in turn, starts them, and follows the advice. The
+// gateway keeps running throughout.
+func TestRecoverAfterAFailedStart(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+	users := createMany(t, c, 0, 4) // so some shards are empty
+	path := "/api/user/" + users[0].ID
+	kept := c.eventually(200, "GET", path, "").header.Get("ETag")
+
+	copies := []string{c.coldCopy(0), c.coldCopy(1), c.coldCopy(2)}
+	lost := c.retag(users[0])
+
+	c.restore(copies)
+	c.launchNodes()
+	c.advises("DOWN", "half of the nodes or more", "node recover --dry-run")
+	c.awaitLog(t, "db-0", "stop all nodes and run node recover")
+	nodeCommand(t, recoverArgs(c.dataDirs()), 1, c.dataDirs()[0]+" is in use")
+
+	c.killNodes()
+	nodeCommand(t, []string{"accept-loss", "--dry-run", "--data", c.dataDirs()[0]}, 0, "node recover")
+
+	before := checksums(t, c.dataDirs())
+	nodeCommand(t, recoverArgs(c.dataDirs(), "--dry-run"), 0, "winner", "is moved back", "4 users in 6 complete shards")
+	if !maps.Equal(before, checksums(t, c.dataDirs())) {
+		t.Fatal("the dry run has changed the directories")
+	}
+
+	if err := store.WriteVerdicts(c.dataDirs()[2], map[int]store.Verdict{1: {Compared: 1}}); err != nil {
+		t.Fatal(err)
+	}
+	nodeCommand(t, recoverArgs(c.dataDirs(2, 0, 1)), 0, "start all nodes")
+	if verdicts, err := store.ReadVerdicts(c.dataDirs()[2]); err != nil || len(verdicts) > 0 {
+		t.Errorf("comparisons from before the restore are kept: %v, %v", verdicts, err)
+	}
+	c.launchNodes()
+	c.settle()
+	c.allThere(t, users)
+	c.advises("WELL")
+
+	c.eventually(304, "GET", path, "", "If-None-Match", kept)
+	if again := c.retag(users[0]); again == lost {
+		t.Errorf("the tag %s of a lost write was issued again", lost)
+	}
+}
+
+// TestRecoverFiveNodes has writes between the copies, so each pair has one replica behind. The same copies are then
+// recovered a second time, without those of two nodes.
+func TestRecoverFiveNodes(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 5)
+
+	var copies []string
+	var batches [][]workload.User
+	for i := range 5 {
+		batches = append(batches, createMany(t, c, 100*i, 80))
+		c.settle()
+		copies = append(copies, c.coldCopy(i))
+	}
+
+	tags := map[string]bool{}
+	for _, nodes := range [][]int{{0, 1, 2, 3, 4}, {0, 2, 4}} {
+		c.restore(copies)
+		if len(nodes) < 5 {
+			c.wipe(1)
+			c.wipe(3)
+		}
+		nodeCommand(t, recoverArgs(c.dataDirs(nodes...)), 0, "10 complete shards of 10")
+		c.launchNodes()
+		c.settle()
+		c.allThere(t, c.inCopies(batches, nodes))
+
+		tag := c.retag(batches[0][0])
+		if tags[tag] {
+			t.Errorf("both recoveries issue the tag %s", tag)
+		}
+		tags[tag] = true
+	}
+}
+
+// inCopies returns the users that the copies of some nodes have, if node i was copied after batch i was created.
+func (c *testCluster) inCopies(batches [][]workload.User, nodes []int) []workload.User {
+	l := shard.Layout{Nodes: c.plan.Nodes, Shards: c.plan.Shards}
+
+	var users []workload.User
+	for i, batch := range batches {
+		for _, u := range batch {
+			s, _ := shard.ShardOf(l, u.ID)
+			first, second := shard.Pair(l, s)
+			if slices.ContainsFunc(nodes, func(node int) bool { return node >= i && (node == first || node == second) }) {
+				users = append(users, u)
+			}
+		}
+	}
+
+	return users
+}
+
+// TestRecoverKilledNodes: the last writes are only in the WAL of two nodes, the third is behind, and the recovery is
+// itself killed at several points.
+func TestRecoverKilledNodes(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+	users := createMany(t, c, 0, 60)
+	c.settle()
+	c.kill(0)
+	users = append(users, createMany(t, c, 100, 60)...)
+	c.kill(1)
+	c.kill(2)
+
+	dirs := c.dataDirs()
+	record := filepath.Join(dirs[2], "recovering.json")
+	for _, delay := range []time.Duration{0, 5 * time.Millisecond, 20 * time.Millisecond, 60 * time.Millisecond} {
+		started := time.Now()
+		command := exec.Command(filepath.Join(binaries, "node"), recoverArgs(dirs)...)
+		if err := command.Start(); err != nil {
+			t.Fatal(err)
+		}
+		over := make(chan error, 1)
+		go func() { over <- command.Wait() }()
+
+		for len(over) == 0 {
+			if info, err := os.Stat(record); err == nil && info.ModTime().After(started) {
+				break
+			}
+			time.Sleep(time.Millisecond)
+		}
+		time.Sleep(delay)
+		_ = command.Process.Kill()
+		<-over
+
+		if _, err := os.Stat(record); err == nil {
+			c.relaunch(2)
+			<-c.processes[2].Gone
+			c.awaitLog(t, "db-2", "has not finished")
+		}
+	}
+
+	nodeCommand(t, recoverArgs(dirs), 0, "120 users in 6 complete shards")
+	c.launchNodes()
+	c.settle()
+	c.allThere(t, users)
+}
+
+// TestRecoverVerifiesCopies: a copy with a flipped bit does not win and is refilled, and a shard without a complete copy
+// is given up only on request.
+func TestRecoverVerifiesCopies(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+	users := createMany(t, c, 0, 120)
+	c.settle()
+	c.killNodes()
+	c.launchNodes() // which moves the WAL into table files
+	c.settle()
+	c.killNodes()
+
+	damageFiles(t, c.dataDirs()[0], func(int64) int64 { return 20 })
+	nodeCommand(t, recoverArgs(c.dataDirs(0, 1)), 1, "the shards [2 5] have no complete copy", "--allow-loss")
+	nodeCommand(t, recoverArgs(c.dataDirs()), 0, "shard 0 is corrupt in "+c.dataDirs()[0], "120 users in 6 complete")
+
+	c.launchNodes()
+	c.awaitLog(t, "db-0", dropped)
+	c.settle()
+	c.allThere(t, users)
+}
+
+// TestRecoverPastACorruptWAL: the newest copy has lost its WAL, so the recovery must go back to the older ones.
+func TestRecoverPastACorruptWAL(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+	users := createMany(t, c, 0, 40)
+	c.settle()
+	c.killNodes()
+	older := []string{c.copyFolder(0), c.copyFolder(1)}
+
+	c.launchNodes()
+	createMany(t, c, 100, 40)
+	c.settle()
+	c.stop(2)
+	c.start(2) // which moves the WAL into table files
+	c.settle()
+
+	c.restore(older)
+	if err := os.RemoveAll(filepath.Join(c.dataDirs()[2], "wal")); err != nil {
+		t.Fatal(err)
+	}
+	nodeCommand(t, recoverArgs(c.dataDirs()), 1, "the WAL is corrupt", "[1 2 4 5] are only in corrupt copies")
+	nodeCommand(t, recoverArgs(c.dataDirs(), "--allow-loss"), 0, "40 users in 6 complete shards")
+
+	c.launchNodes()
+	c.settle()
+	c.allThere(t, users)
+}
+
+// TestANewClusterRepeatsNoTag: the gateway keeps running while its cluster is founded again, with the same first write.
+func TestANewClusterRepeatsNoTag(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+	path := "/api/user/" + createMany(t, c, 0, 1)[0].ID
+	old := c.eventually(200, "GET", path, "").header.Get("ETag")
+
+	c.killNodes()
+	for i := range 3 {
+		c.wipe(i)
+	}
+	c.launchNodes()
+	c.settle()
+	createMany(t, c, 0, 1)
+
+	tag := c.eventually(200, "GET", path, "", "If-None-Match", old).header.Get("ETag")
+	c.eventually(412, "DELETE", path, "", "If-Match", old)
+
+	// The suffix outlives the founders' stores.
+	c.settle()
+	c.kill(0)
+	c.wipe(0)
+	c.relaunch(0)
+	c.settle()
+	c.stop(3)
+	c.start(3)
+	c.eventually(304, "GET", path, "", "If-None-Match", tag)
+}
+
+func TestRecoverRefusesWrongDirectories(t *testing.T) {
+	t.Parallel()
+	c, other := startSmall(t, 3), startSmall(t, 3)
+	c.killNodes()
+	other.killNodes()
+
+	dirs, foreign, twin, empty := c.dataDirs(), other.dataDirs()[2], c.copyFolder(1), t.TempDir()
+	before := checksums(t, append(c.dataDirs(), foreign))
+
+	for want, given := range map[string][]string{
+		fmt.Sprintf("%s: it belongs to a different cluster than %s", foreign, dirs[0]): {dirs[0], dirs[1], foreign},
+		fmt.Sprintf("%s and %s both belong to node db-1", dirs[1], twin):               {dirs[0], dirs[1], dirs[2], twin},
+		fmt.Sprintf("%s and %s/. are the same directory", dirs[0], dirs[0]):            {dirs[0], dirs[0] + "/."},
+		"there is no store in " + empty:                                                {dirs[0], dirs[1], empty},
+		empty + "/nothing: no such file":                                               {dirs[0], empty + "/nothing"},
+		"the shards [1 4] have no complete copy":                                       {dirs[0]},
+	} {
+		if out := nodeCommand(t, recoverArgs(given), 1); !strings.Contains(out, want) {
+			t.Errorf("%v: want %q in:\n%s", given, want, out)
+		}
+	}
+
+	if !maps.Equal(before, checksums(t, append(c.dataDirs(), foreign))) {
+		t.Error("a refusal has changed the directories")
+	}
+}

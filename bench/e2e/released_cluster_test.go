@@ -1,0 +1,309 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/load"
+	"tandem/bench/workload"
+	"tandem/shard"
+)
+
+// surveyed is a running cluster of any release.
+type surveyed struct {
+	gateway, nodeMetrics string // URLs
+	node                 string // address
+}
+
+// startSurveyed starts a cluster with a build's own bench, which knows when that build's nodes serve.
+func startSurveyed(t *testing.T, bin string) surveyed {
+	dir := t.TempDir()
+	port := freePorts(t, 7)
+	address := func(i int) string { return "127.0.0.1:" + strconv.Itoa(port+i) }
+	t.Cleanup(func() {
+		if err := cluster.Stop(dir, cluster.StopGrace); err != nil {
+			t.Error(err)
+		}
+	})
+
+	// By a variable, which a release without metrics of nodes ignores.
+	start := commandOf(bin, "bench cluster", "--detach", "--dir", dir, "--port", strconv.Itoa(port), "--http", address(3))
+	start.Env = slices.Concat(os.Environ(), patientSettings, []string{"TANDEM_BENCH_METRICS_PORT=" + strconv.Itoa(port+4)})
+	if out, err := start.CombinedOutput(); err != nil {
+		t.Fatalf("bench cluster: %v\n%s", err, out)
+	}
+
+	c := surveyed{gateway: "http://" + address(3), nodeMetrics: "http://" + address(4) + "/metrics", node: address(0)}
+
+	// The first release's bench returns before the shards have leases.
+	deadline := time.Now().Add(patience)
+	for sendSurveyed("GET", c.gateway+"/api/user/count", "", "").status != http.StatusOK {
+		if time.Now().After(deadline) {
+			t.Fatalf("the cluster does not serve within %v", patience)
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+
+	return c
+}
+
+// surveyCluster returns what a running cluster offers over REST, in its metrics and on a node's text port.
+func surveyCluster(t *testing.T, c surveyed) offers {
+	found := offers{}
+	addExchanges(found, c)
+	addDescription(t, found, c)
+	addTextPort(found, c)
+	addMetrics(found, "gateway", c.gateway+"/metrics")
+	addMetrics(found, "node", c.nodeMetrics)
+
+	return found
+}
+
+// surveyedResponse is a response; its status is 0 if there was none.
+type surveyedResponse struct {
+	status int
+	header http.Header
+	body   []byte
+}
+
+// sendSurveyed sends one request. header is "Name: value", or empty.
+func sendSurveyed(method, url, header, body string) surveyedResponse {
+	request, err := http.NewRequest(method, url, strings.NewReader(body))
+	if err != nil {
+		return surveyedResponse{}
+	}
+	if body != "" {
+		request.Header.Set("Content-Type", "application/json")
+	}
+	if name, value, ok := strings.Cut(header, ": "); ok {
+		request.Header.Set(name, value)
+	}
+
+	client := http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
+	response, err := client.Do(request)
+	if err != nil {
+		return surveyedResponse{}
+	}
+	defer response.Body.Close()
+
+	text, _ := io.ReadAll(response.Body) // a body that is cut off offers no fields
+	return surveyedResponse{response.StatusCode, response.Header, text}
+}
+
+// surveyedUser returns a user with an id, as JSON.
+func surveyedUser(id string) string {
+	return userJSON(workload.User{ID: id, Name: "Ada", Email: "ada@example.org", Group: 1})
+}
+
+// exchanges are the requests of a survey, in order, and the status by which a build shows that it offers each. They
+// leave no user behind. Add to them when a release has a new route; the lists depend on those that are here.
+var exchanges = []struct {
+	method, path, header, body string
+	status                     int
+}{
+	{"POST", "/api/user", "", surveyedUser("a"), 201},
+	{"POST", "/api/user/", "", surveyedUser("b"), 201},
+	{"POST", "/api/user/", "", surveyedUser("b"), 409},
+	{"POST", "/api/user/", "", `{"id":"c"}`, 422},
+	{"POST", "/api/user/", "", `{`, 400},
+	{"POST", "/api/user/", "Content-Type: text/plain", surveyedUser("b"), 415},
+	{"PUT", "/api/user", "", `{"id":"a","group":2}`, 200},
+	{"PUT", "/api/user/", "", `{"id":"a","group":3}`, 200},
+	{"PUT", "/api/user/", "", `{"id":"c","group":3}`, 404},
+	{"PUT", "/api/user/", `If-Match: "1.999"`, `{"id":"a","group":4}`, 412},
+	{"PATCH", "/api/user/a", "Content-Type: application/merge-patch+json", `{"group":5}`, 200},
+	{"GET", "/api/user/a", "", "", 200},
+	{"GET", "/api/user/a/", "", "", 200},
+	{"GET", "/api/user/a", "If-None-Match: *", "", 304},
+	{"GET", "/api/user/c", "", "", 404},
+	{"HEAD", "/api/user/a", "", "", 200},
+	{"GET", "/api/user", "", "", 200},
+	{"GET", "/api/user/?offset=1&limit=1", "", "", 200},
+	{"GET", "/api/user?limit=1", "", "", 200},
+	{"GET", "/api/user?after=&limit=1", "", "", 200},
+	{"GET", "/api/user?id=a&id=c", "", "", 200},
+	{"GET", "/api/user?limit=x", "", "", 400},
+	{"HEAD", "/api/user", "", "", 200},
+	{"GET", "/api/user/count", "", "", 200},
+	{"GET", "/api/user/count/", "", "", 200},
+	{"DELETE", "/api/user/count", "", "", 405},
+	{"OPTIONS", "/api/user", "", "", 204},
+	{"OPTIONS", "/api/user/a", "", "", 204},
+	{"POST", "/api/user/batch", "Content-Type: application/x-ndjson", `{"op":"create","user":` + surveyedUser("a") + "}\n", 200},
+	{"DELETE", "/api/user/a", "", "", 204},
+	{"DELETE", "/api/user/b/", "", "", 204},
+	{"DELETE", "/api/user/a", "", "", 404},
+	{"GET", "/healthz", "", "", 200},
+	{"HEAD", "/healthz", "", "", 200},
+	{"GET", "/livez", "", "", 200},
+	{"GET", "/readyz?verbose", "", "", 200},
+	{"GET", "/status", "", "", 200},
+	{"GET", "/metrics", "", "", 200},
+	{"HEAD", "/metrics", "", "", 200},
+}
+
+// transportHeaders depend on how a response is sent, and are no promise.
+var transportHeaders = []string{"Connection", "Content-Length", "Date"}
+
+// addExchanges adds the requests that get their status, and the headers and fields of their responses.
+func addExchanges(found offers, c surveyed) {
+	for _, e := range exchanges {
+		response := sendSurveyed(e.method, c.gateway+e.path, e.header, e.body)
+		if response.status != e.status {
+			continue
+		}
+
+		prefix := fmt.Sprint("rest ", e.method, " ", e.path, " ", e.status)
+		found.add(prefix)
+		for name := range response.header {
+			if !slices.Contains(transportHeaders, name) {
+				found.add(prefix, "header", name)
+			}
+		}
+
+		var value any
+		if json.Unmarshal(response.body, &value) == nil {
+			addFields(found, prefix+" field ", value)
+		}
+	}
+}
+
+// addFields adds the path and the JSON type of everything in a value.
+func addFields(found offers, path string, value any) {
+	switch v := value.(type) {
+	case map[string]any:
+		for key, inner := range v {
+			addFields(found, path+"."+key, inner)
+		}
+		found.add(path+":", "object")
+	case []any:
+		for _, inner := range v {
+			addFields(found, path+"[]", inner)
+		}
+		found.add(path+":", "array")
+	case string:
+		found.add(path+":", "string")
+	case float64:
+		found.add(path+":", "number")
+	case bool:
+		found.add(path+":", "boolean")
+	}
+}
+
+// addDescription adds the routes of the gateway's OpenAPI description, with their parameters and statuses. Other tests
+// check the gateway against its description. The first release had none.
+func addDescription(t *testing.T, found offers, c surveyed) {
+	response := sendSurveyed("GET", c.gateway+"/openapi.json", "", "")
+	if response.status != http.StatusOK {
+		return
+	}
+
+	type parameter struct {
+		Name string
+		Ref  string `json:"$ref"`
+	}
+	var description struct {
+		Paths      map[string]map[string]json.RawMessage
+		Components struct{ Parameters map[string]parameter }
+	}
+	if err := json.Unmarshal(response.body, &description); err != nil {
+		t.Fatal(err)
+	}
+
+	for path, item := range description.Paths {
+		for method, text := range item {
+			var operation struct {
+				Parameters []parameter
+				Responses  map[string]any
+			}
+			if json.Unmarshal(text, &operation) != nil {
+				continue // a path's summary or parameters
+			}
+
+			route := "route " + strings.ToUpper(method) + " " + path
+			found.add(route)
+			for status := range operation.Responses {
+				found.add(route, "status", status)
+			}
+			for _, p := range operation.Parameters {
+				if name, isRef := strings.CutPrefix(p.Ref, "#/components/parameters/"); isRef {
+					p = description.Components.Parameters[name]
+				}
+				found.add(route, "parameter", p.Name)
+			}
+		}
+	}
+}
+
+// addTextPort adds the commands that a node's HELP lists, and the fields of their responses.
+func addTextPort(found offers, c surveyed) {
+	ask := func(line string) (value any) {
+		text, _ := cluster.AskLine(c.node, line) // without a response nothing is offered
+		_ = json.Unmarshal([]byte(text), &value)
+		return value
+	}
+
+	help, _ := ask("HELP").(map[string]any)
+	for usage := range help {
+		found.add("text", strings.Fields(usage)[0])
+	}
+
+	// GET, LIST and WAL need a user in a shard that the node leads: db-0 leads shard 0.
+	id := ""
+	for n := 0; id == ""; n++ {
+		if s, _ := shard.ShardOf(load.DefaultLayout, strconv.Itoa(n)); s == 0 {
+			id = strconv.Itoa(n)
+		}
+	}
+	sendSurveyed("POST", c.gateway+"/api/user/", "", surveyedUser(id))
+	defer sendSurveyed("DELETE", c.gateway+"/api/user/"+id, "", "")
+
+	for _, line := range []string{"PING", "READY", "STATUS", "VIEW", "SHARDS", "GET " + id, "COUNT", "LIST 0 1", "REPAIR",
+		"WAL 0 1 1", "CONNS", "DIGEST 0"} {
+		value := ask(line)
+		if fields, _ := value.(map[string]any); fields["error"] == nil {
+			addFields(found, "text "+strings.Fields(line)[0]+" field ", value)
+		}
+	}
+	addFields(found, "text (unknown) field ", ask("UNKNOWN"))
+}
+
+var (
+	metricType  = regexp.MustCompile(`(?m)^# TYPE (tandem_\w+) (\w+)$`)
+	metricLine  = regexp.MustCompile(`(?m)^(tandem_\w+)\{(.*)\} \S+$`)
+	metricLabel = regexp.MustCompile(`(\w+)="((?:[^"\\]|\\.)*)"`)
+)
+
+// enumeratedLabels are the labels whose values alerts and dashboards select by. Those of others vary by cluster.
+var enumeratedLabels = []string{"operation", "reason", "check", "size", "limit", "state", "stage", "role"}
+
+// addMetrics adds a program's metrics with their types and labels.
+func addMetrics(found offers, program, url string) {
+	text := string(sendSurveyed("GET", url, "", "").body)
+
+	for _, m := range metricType.FindAllStringSubmatch(text, -1) {
+		found.add("metric", program, m[1], m[2])
+	}
+	for _, m := range metricLine.FindAllStringSubmatch(text, -1) {
+		if strings.HasSuffix(m[1], "_bucket") || strings.HasSuffix(m[1], "_sum") {
+			continue // a histogram's labels are those of its count
+		}
+
+		for _, label := range metricLabel.FindAllStringSubmatch(m[2], -1) {
+			found.add("metric", program, m[1], "label", label[1])
+			if slices.Contains(enumeratedLabels, label[1]) {
+				found.add("metric", program, m[1], "label", label[1]+"="+label[2])
+			}
+		}
+	}
+}

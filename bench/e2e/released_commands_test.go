@@ -1,0 +1,92 @@
+package e2e
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var (
+	commandHeading = regexp.MustCompile("(?m)^## .*`.*$")
+	listedCommand  = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*(?: [a-z][a-z-]*)?)(?: [-<\[].*)?\n    [A-Z]`)
+	shortFlag      = regexp.MustCompile(`(?m)^ +(-[a-zA-Z]), --`)
+	negatedFlag    = regexp.MustCompile(`(?m)^ +--\[no-\]([a-z-]+)`)
+)
+
+// surveyCommands returns the commands of a build, their flags, and the environment variable of each flag.
+func surveyCommands(t *testing.T, source, bin string) offers {
+	// --help does not list the subcommands of node and gateway, but their page does. The first release had none.
+	page, err := os.ReadFile(filepath.Join(source, "docs", "settings.md"))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		t.Fatal(err)
+	}
+
+	commands := []string{"node", "gateway", "bench"}
+	for _, heading := range commandHeading.FindAllString(string(page), -1) {
+		for _, m := range inBackticks.FindAllStringSubmatch(heading, -1) {
+			commands = append(commands, m[1])
+		}
+	}
+	help, _ := commandOf(bin, "bench", "--help").Output() // a failure is reported below
+	for _, m := range listedCommand.FindAllStringSubmatch(string(help), -1) {
+		commands = append(commands, "bench "+m[1])
+	}
+
+	found := offers{}
+	for _, command := range slices.Compact(slices.Sorted(slices.Values(commands))) {
+		out, err := commandOf(bin, command, "--help").Output()
+		help := string(out)
+		if err != nil || !strings.HasPrefix(help, "Usage: "+command) {
+			t.Fatalf("%s --help: %v\n%s", command, err, help)
+		}
+
+		found.add("command", command)
+		for name, row := range helpSettings(help) {
+			found.add("flag", command, name)
+			if row.env != "" {
+				found.add("flag", command, name, "$"+row.env)
+			}
+		}
+		for _, m := range shortFlag.FindAllStringSubmatch(help, -1) {
+			found.add("flag", command, m[1])
+		}
+		for _, m := range negatedFlag.FindAllStringSubmatch(help, -1) {
+			found.add("flag", command, "--no-"+m[1])
+		}
+	}
+
+	return found
+}
+
+// commandOf prepares a command, such as "gateway status", of the binaries in a directory.
+func commandOf(bin, command string, args ...string) *exec.Cmd {
+	words := strings.Fields(command)
+	return exec.Command(filepath.Join(bin, words[0]), append(words[1:], args...)...)
+}
+
+var flagLine = regexp.MustCompile(`^flag ([a-z][a-z -]*?) (--[a-z-]+)(?: \$([A-Z_]+))?$`)
+
+// isHiddenFlag tells whether a line names a flag, or a flag's variable, that is accepted although --help omits it.
+func isHiddenFlag(bin, line string) bool {
+	m := flagLine.FindStringSubmatch(line)
+	if m == nil {
+		return false
+	}
+	command, name, variable := m[1], m[2], m[3]
+
+	if variable == "" {
+		out, err := commandOf(bin, command, name+"=1", "--help").CombinedOutput()
+		return err == nil || strings.Contains(string(out), name+": ") // the latter: 1 is no value for it
+	}
+
+	// A variable that is read shows in the configuration, or in the error about its value.
+	probe := commandOf(bin, command, "--print-config")
+	probe.Env = append(os.Environ(), variable+"=probe")
+	out, _ := probe.CombinedOutput()
+	return strings.Contains(string(out), `"probe"`)
+}

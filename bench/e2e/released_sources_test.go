@@ -1,0 +1,136 @@
+package e2e
+
+import (
+	"go/ast"
+	"go/importer"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// publicName matches the name of a metric or of an environment variable.
+var publicName = regexp.MustCompile(`^(?:tandem_[a-z_]+[a-z]|TANDEM_[A-Z_]+[A-Z])$`)
+
+// surveySources returns what only the sources show: the exported names of wire and shard, and the JSON fields, metrics
+// and variables that a healthy cluster may not show.
+func surveySources(t *testing.T, source string) offers {
+	found := offers{}
+
+	for _, program := range []string{"node", "gateway", "bench", "wire"} {
+		err := filepath.WalkDir(filepath.Join(source, program), func(path string, _ fs.DirEntry, err error) error {
+			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+				return err
+			}
+
+			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+			if err == nil {
+				addLiterals(found, program, file)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	for _, name := range []string{"wire", "shard"} {
+		addExports(found, importPackage(t, source, "tandem/"+name))
+	}
+
+	return found
+}
+
+// addLiterals adds the JSON tags of a file, and the metrics and variables that it names.
+func addLiterals(found offers, program string, file *ast.File) {
+	ast.Inspect(file, func(n ast.Node) bool {
+		literal, ok := n.(*ast.BasicLit)
+		if !ok || literal.Kind != token.STRING {
+			return true
+		}
+
+		text, _ := strconv.Unquote(literal.Value) // the parser has checked it
+		if publicName.MatchString(text) {
+			found.add("name", text)
+		}
+		if field, _, _ := strings.Cut(reflect.StructTag(text).Get("json"), ","); field != "" && field != "-" {
+			found.add("tag", program, field)
+		}
+		return true
+	})
+}
+
+// importPackage compiles a package of the module in a directory, and returns its types.
+func importPackage(t *testing.T, source, path string) *types.Package {
+	open := func(path string) (io.ReadCloser, error) {
+		list := exec.Command("go", "list", "-export", "-f", "{{.Export}}", path)
+		list.Dir = source
+		out, err := list.Output()
+		if err != nil {
+			return nil, err
+		}
+		return os.Open(strings.TrimSpace(string(out)))
+	}
+
+	p, err := importer.ForCompiler(token.NewFileSet(), "gc", open).Import(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	return p
+}
+
+// addExports adds a package's exported names with their types, and the fields and methods of its types.
+func addExports(found offers, p *types.Package) {
+	for _, name := range p.Scope().Names() {
+		object := p.Scope().Lookup(name)
+		if !object.Exported() {
+			continue
+		}
+
+		full := p.Name() + "." + name
+		if _, isType := object.(*types.TypeName); !isType {
+			found.add("go", full, typeText(object.Type(), p))
+			continue
+		}
+
+		found.add("go", full, "type")
+		if fields, ok := object.Type().Underlying().(*types.Struct); ok {
+			for field := range fields.Fields() {
+				if field.Exported() {
+					found.add("go", full+"."+field.Name(), typeText(field.Type(), p))
+				}
+			}
+		}
+		for method := range types.NewMethodSet(types.NewPointer(object.Type())).Methods() {
+			if method.Obj().Exported() {
+				found.add("go", full+"."+method.Obj().Name(), typeText(method.Type(), p))
+			}
+		}
+	}
+}
+
+// typeText writes a type without the names of parameters and results, which callers do not depend on.
+func typeText(t types.Type, p *types.Package) string {
+	if f, ok := t.(*types.Signature); ok {
+		unnamed := func(list *types.Tuple) *types.Tuple {
+			vars := []*types.Var{}
+			for v := range list.Variables() {
+				vars = append(vars, types.NewParam(token.NoPos, p, "", v.Type()))
+			}
+			return types.NewTuple(vars...)
+		}
+		t = types.NewSignatureType(nil, nil, nil, unnamed(f.Params()), unnamed(f.Results()), f.Variadic())
+	}
+
+	return types.TypeString(t, types.RelativeTo(p))
+}

@@ -1,0 +1,148 @@
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// TestSettingsAreReadAnew by both programs at SIGHUP: what can be taken counts at once, what cannot is named, and a file
+// that is wrong changes nothing.
+func TestSettingsAreReadAnew(t *testing.T) {
+	if err := buildAll(); err != nil {
+		t.Fatal(err)
+	}
+	port := freePorts(t, 2)
+	nodes := fmt.Sprintf("db-0=127.0.0.1:%d,db-1=127.0.0.1:1,db-2=127.0.0.1:2", port)
+	for program, args := range map[string][]string{
+		"node":    {"--name", "db-0", "--data", t.TempDir(), "--listen", fmt.Sprintf("127.0.0.1:%d", port)},
+		"gateway": {"--listen", fmt.Sprintf("127.0.0.1:%d", port+1)},
+	} {
+		t.Run(program, func(t *testing.T) {
+			dir := t.TempDir()
+			file, log := filepath.Join(dir, "settings.yaml"), filepath.Join(dir, "log")
+			set := func(text string) {
+				if err := os.WriteFile(file, []byte("nodes: "+nodes+"\n"+text), 0o644); err != nil {
+					t.Fatal(err)
+				}
+			}
+			set("slow-request: 1s\n")
+			out, err := os.Create(log)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer out.Close()
+			command := exec.Command(filepath.Join(binaries, program), append(args, "--config", file)...)
+			command.Stderr = out
+			if err = command.Start(); err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = command.Process.Kill(); _ = command.Wait() }()
+			reads := func() (string, error) {
+				text, err := os.ReadFile(log)
+				return string(text), err
+			}
+			if program == "gateway" {
+				awaitText(t, "the gateway", reads, "serving REST")
+			}
+			awaitPort(t, fmt.Sprintf("127.0.0.1:%d", map[string]int{"node": port, "gateway": port + 1}[program]))
+			for _, step := range []struct{ text, said string }{
+				{"slow-request: 2s\nmax-connections: 7\n", `taken=[slow-request] "after a restart"=[max-connections]`},
+				{"slow-request: 2\n", "the settings cannot be used; those before still count"},
+				{"slow-request: -2s\n", "--slow-request: expected 0s to 1h0m0s, found -2s"},
+				{"slow-reqest: 2s\n", `slow-reqest`},
+				{"slow-request: 2s\nlog-format: json\n", `"taken":["log-format"]`},
+			} {
+				set(step.text)
+				if err = command.Process.Signal(syscall.SIGHUP); err != nil {
+					t.Fatal(err)
+				}
+				awaitText(t, program+" after "+strings.TrimSpace(step.text), reads, step.said)
+			}
+		})
+	}
+}
+
+// TestSIGHUPEndsNoStart: it may come while a program still reads its settings; here it waits for them, at a pipe, which it
+// then refuses.
+func TestSIGHUPEndsNoStart(t *testing.T) {
+	if err := buildAll(); err != nil {
+		t.Fatal(err)
+	}
+	for _, program := range []string{"node", "gateway"} {
+		pipe, says := filepath.Join(t.TempDir(), "settings.yaml"), strings.Builder{}
+		if err := syscall.Mkfifo(pipe, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		command := exec.Command(filepath.Join(binaries, program), "--config", pipe)
+		command.Stderr = &says
+		if err := command.Start(); err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = command.Process.Kill() }()
+		awaitText(t, program, func() (string, error) { // what its threads wait for in the kernel
+			tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/wchan", command.Process.Pid))
+			waits := ""
+			for _, task := range tasks {
+				text, _ := os.ReadFile(task) // a thread may end
+				waits += string(text) + " "
+			}
+			return waits, err
+		}, "wait_for_partner")
+		if err := command.Process.Signal(syscall.SIGHUP); err != nil {
+			t.Fatal(err)
+		}
+		writer, err := os.OpenFile(pipe, os.O_RDWR, 0) // which waits for no reader
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer writer.Close()
+		if err = command.Wait(); command.ProcessState.ExitCode() != 1 || !strings.Contains(says.String(), pipe+" is none") {
+			t.Errorf("%s: %v %s", program, err, says.String())
+		}
+	}
+}
+
+// TestAGatewayTakesOriginsWhileItServes, for requests by connections that stand, too.
+func TestAGatewayTakesOriginsWhileItServes(t *testing.T) {
+	if err := buildAll(); err != nil {
+		t.Fatal(err)
+	}
+	address, file := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)), filepath.Join(t.TempDir(), "settings.yaml")
+	const nodes = "nodes: db-0=127.0.0.1:1,db-1=127.0.0.1:2,db-2=127.0.0.1:3\n"
+	if err := os.WriteFile(file, []byte(nodes), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	command := exec.Command(filepath.Join(binaries, "gateway"), "--listen", address, "--config", file)
+	if err := command.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = command.Process.Kill(); _ = command.Wait() }()
+	awaitPort(t, address)
+	allowed := func() (string, error) {
+		request, err := http.NewRequest("GET", "http://"+address+"/livez", nil)
+		if err != nil {
+			return "", err
+		}
+		request.Header.Set("Origin", "https://example.org")
+		answer, err := http.DefaultClient.Do(request)
+		if err != nil {
+			return "", err
+		}
+		answer.Body.Close()
+		return "allowed: " + answer.Header.Get("Access-Control-Allow-Origin") + ".", nil
+	}
+	awaitText(t, "the gateway", allowed, "allowed: .")
+	if err := os.WriteFile(file, []byte(nodes+"cors-origins: [https://example.org]\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if err := command.Process.Signal(syscall.SIGHUP); err != nil {
+		t.Fatal(err)
+	}
+	awaitText(t, "the gateway", allowed, "allowed: https://example.org.")
+}

@@ -1,0 +1,422 @@
+package e2e
+
+import (
+	"archive/tar"
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+
+	"tandem/bench/cluster"
+	"tandem/bench/workload"
+)
+
+// These tests open the data directories that released commits wrote; see testdata/saved/README.md.
+
+// savedUser is a user as the release that stored it returned it.
+type savedUser struct {
+	User workload.User
+	ETag string
+}
+
+// unpackSaved unpacks the saved cluster of a data format, and returns a plan that starts it, and its users by id.
+func unpackSaved(t *testing.T, format int) (cluster.Plan, map[string]savedUser) {
+	t.Helper()
+	plan := planTest(t, 3)
+	plan.Shards = 6
+	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, plan.Nodes+1)
+
+	packed, err := os.ReadFile(fmt.Sprintf("../testdata/saved/format-%d.tar.zst", format))
+	if err != nil {
+		t.Fatal(err)
+	}
+	unpacked, err := zstd.NewReader(bytes.NewReader(packed))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unpacked.Close()
+
+	for archive := tar.NewReader(unpacked); ; {
+		header, err := archive.Next()
+		if err == io.EOF {
+			break
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if header.Typeflag != tar.TypeReg {
+			continue
+		}
+
+		path := filepath.Join(plan.Dir, header.Name)
+		content, err := io.ReadAll(archive)
+		err = errors.Join(err, os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, content, 0o644))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	var list []savedUser
+	text, err := os.ReadFile(filepath.Join(plan.Dir, "users.json"))
+	if err = errors.Join(err, json.Unmarshal(text, &list)); err != nil || len(list) < 50 {
+		t.Fatalf("users.json has %d users: %v", len(list), err)
+	}
+
+	users := map[string]savedUser{}
+	for _, u := range list {
+		users[u.User.ID] = u
+	}
+
+	return plan, users
+}
+
+// migrateNode runs "node migrate" on the directory of node i, behind the words of wrap.
+func migrateNode(plan cluster.Plan, i int, wrap ...string) (string, error) {
+	argv := append(slices.Clone(wrap), filepath.Join(plan.Bin, "node"), "migrate", "--data",
+		filepath.Join(plan.Dir, plan.Names[i]))
+	out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput()
+
+	return string(out), err
+}
+
+// migrateAll migrates every node of a plan.
+func migrateAll(t *testing.T, plan cluster.Plan) {
+	t.Helper()
+	for i := range plan.Nodes {
+		if out, err := migrateNode(plan, i); err != nil {
+			t.Fatalf("migrating %s: %v: %s", plan.Names[i], err, out)
+		}
+	}
+}
+
+// hasSavedUsers checks that the cluster has exactly these users with these ETags, and that its replicas are equal.
+func (c *testCluster) hasSavedUsers(t *testing.T, want map[string]savedUser) {
+	t.Helper()
+	for id, saved := range want {
+		var found []workload.User
+		got := c.eventually(200, "GET", "/api/user?id="+url.QueryEscape(id), "")
+		if err := json.Unmarshal([]byte(got.body), &found); err != nil || !slices.Equal(found, []workload.User{saved.User}) {
+			t.Errorf("user %q is %.200s, expected %.200v", id, got.body, saved.User)
+		}
+
+		// A failed precondition returns the current ETag, also for ids that have no URL.
+		line := fmt.Sprintf(`{"op":"delete","user":{"id":%q},"if_none_match":"*"}`, id)
+		if status, etag := c.batchLine(t, line); status != 412 || etag != saved.ETag {
+			t.Errorf("user %q has the ETag %s (status %d), expected %s", id, etag, status, saved.ETag)
+		}
+	}
+
+	// With pages of one, every id becomes a cursor.
+	ids := slices.Sorted(maps.Keys(want))
+	for _, listed := range [][]string{c.walkByCursor(1), c.walkByOffset(20)} {
+		if slices.Sort(listed); !slices.Equal(listed, ids) {
+			t.Errorf("listed %v, expected %v", listed, ids)
+		}
+	}
+	if n := c.count(); n != uint64(len(want)) {
+		t.Errorf("counted %d users, expected %d", n, len(want))
+	}
+
+	for s := range c.plan.Shards {
+		first, err := digestOf(c, s%c.plan.Nodes, s)
+		second, secondErr := digestOf(c, (s+1)%c.plan.Nodes, s)
+		if err = errors.Join(err, secondErr); err != nil || first != second {
+			t.Errorf("the replicas of shard %d have the digests %s and %s: %v", s, first, second, err)
+		}
+	}
+}
+
+// batchLine sends a batch of one line, and returns its status and ETag.
+func (c *testCluster) batchLine(t *testing.T, line string) (status int, etag string) {
+	t.Helper()
+	var result struct {
+		Status int
+		ETag   string
+	}
+	got := c.must(200, "POST", "/api/user/batch", line, "Content-Type", "application/x-ndjson")
+	if err := json.Unmarshal([]byte(got.body), &result); err != nil {
+		t.Fatalf("%v in %q", err, got.body)
+	}
+
+	return result.Status, result.ETag
+}
+
+// acceptsSavedETag checks that a saved ETag is still a valid precondition, once.
+func (c *testCluster) acceptsSavedETag(t *testing.T, saved savedUser) {
+	t.Helper()
+	if got := c.must(200, "GET", "/api/user/"+saved.User.ID, ""); got.header.Get("ETag") != saved.ETag {
+		t.Errorf("GET returns the ETag %s, expected %s", got.header.Get("ETag"), saved.ETag)
+	}
+
+	update := fmt.Sprintf(`{"id":%q,"group":1}`, saved.User.ID)
+	c.must(200, "PUT", "/api/user/", update, "If-Match", saved.ETag)
+	c.must(412, "PUT", "/api/user/", update, "If-Match", saved.ETag)
+}
+
+// directoryContents returns the hash and modification time of every file below a directory, by path.
+func directoryContents(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	contents := map[string]string{}
+	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+
+		info, err := entry.Info()
+		if err != nil {
+			return err
+		}
+
+		content := []byte(nil)
+		if !entry.IsDir() {
+			content, err = os.ReadFile(path)
+		}
+		contents[path] = fmt.Sprintf("%x %v", sha256.Sum256(content), info.ModTime())
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	return contents
+}
+
+func TestSavedFormat5Opens(t *testing.T) {
+	t.Parallel()
+	plan, users := unpackSaved(t, 5)
+
+	dir := filepath.Join(plan.Dir, "db-0")
+	before := directoryContents(t, dir)
+	if out, err := migrateNode(plan, 0); err != nil || !strings.Contains(out, "nothing to do") {
+		t.Errorf("migrating the current format: %v: %s", err, out)
+	}
+	if !maps.Equal(before, directoryContents(t, dir)) {
+		t.Error("node migrate changed a directory of the current format")
+	}
+
+	c := startPlan(t, plan)
+	c.hasSavedUsers(t, users)
+	c.acceptsSavedETag(t, users["u1"])
+}
+
+func TestSavedFormat2IsRefusedUnchanged(t *testing.T) {
+	t.Parallel()
+	plan, _ := unpackSaved(t, 2)
+	node, dir := filepath.Join(plan.Bin, "node"), filepath.Join(plan.Dir, "db-0")
+	before := directoryContents(t, dir)
+
+	for _, argv := range [][]string{
+		cluster.Commands(plan)[0],
+		{node, "accept-loss", "--data", dir},
+		{node, "accept-loss", "--data", dir, "--dry-run"},
+		{node, "recover", dir, filepath.Join(plan.Dir, "db-1"), filepath.Join(plan.Dir, "db-2")},
+		{node, "recover", dir, filepath.Join(plan.Dir, "db-1"), filepath.Join(plan.Dir, "db-2"), "--dry-run"},
+	} {
+		out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "node migrate --data "+dir) {
+			t.Errorf("%v: %v: %s", argv, err, out)
+		}
+		if !maps.Equal(before, directoryContents(t, dir)) {
+			t.Fatalf("%v changed the directory", argv)
+		}
+	}
+
+	out, err := exec.Command(node, "migrate", "--data", dir, "--dry-run").CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "can be migrated") || !maps.Equal(before, directoryContents(t, dir)) {
+		t.Errorf("a dry run failed or changed the directory: %v: %s", err, out)
+	}
+}
+
+func TestSavedFormat2Migrates(t *testing.T) {
+	t.Parallel()
+	plan, users := unpackSaved(t, 2)
+	migrateAll(t, plan)
+	migrateAll(t, plan)
+
+	c := startPlan(t, plan).judged()
+	c.hasSavedUsers(t, users)
+
+	if out, err := migrateNode(plan, 0); err == nil || !strings.Contains(out, "is in use") {
+		t.Errorf("migrating the directory of a running node: %v: %s", err, out)
+	}
+
+	out, err := exec.Command(filepath.Join(plan.Bin, "gateway"), "export", "--gateway", "http://"+plan.HTTP).Output()
+	if lines := bytes.Count(out, []byte("\n")); err != nil || lines != len(users) {
+		t.Errorf("exported %d of %d users: %v", lines, len(users), err)
+	}
+	for line := range bytes.Lines(out) {
+		var exported workload.User
+		if err := json.Unmarshal(line, &exported); err != nil || exported != users[exported.ID].User {
+			t.Errorf("exported %.200s: %v", line, err)
+		}
+	}
+
+	// Updates put the users that are rejected today into the WAL; then each replica is rebuilt from the other.
+	legacy := []string{"changes", ".", "..", "largest", "not-utf8"}
+	for _, id := range legacy {
+		got := c.must(200, "PUT", "/api/user/", fmt.Sprintf(`{"id":%q,"group":77}`, id), "If-Match", users[id].ETag,
+			"Accept-Encoding", "identity")
+		updated := users[id].User
+		updated.Group = 77
+		users[id] = savedUser{updated, got.header.Get("ETag")}
+	}
+	for i := range 2 {
+		c.stop(i)
+		if err := os.RemoveAll(filepath.Join(plan.Dir, plan.Names[i])); err != nil {
+			t.Fatal(err)
+		}
+		c.start(i)
+		c.settle()
+	}
+	c.hasSavedUsers(t, users)
+	c.acceptsSavedETag(t, users["u1"])
+
+	// An oversized user may shrink, but not grow again.
+	c.must(200, "PUT", "/api/user/", `{"id":"largest","name":"n"}`)
+	c.must(422, "PUT", "/api/user/", `{"id":"largest","name":"nn"}`)
+
+	c.must(204, "DELETE", "/api/user/changes", "")
+	c.must(204, "DELETE", "/api/user/%2E", "")
+	c.must(204, "DELETE", "/api/user/largest", "")
+	c.must(204, "DELETE", "/api/user/not-utf8", "")
+	if status, _ := c.batchLine(t, `{"op":"delete","user":{"id":".."}}`); status != 204 {
+		t.Errorf(`deleting ".." in a batch: status %d`, status)
+	}
+	if got := c.must(200, "GET", "/api/user?id="+strings.Join(legacy, "&id="), ""); got.body != "[]\n" {
+		t.Errorf("deleted users are still there: %.200s", got.body)
+	}
+	c.must(422, "DELETE", "/api/user/changes", "")
+	c.must(422, "POST", "/api/user/", `{"id":"changes","name":"n","email":"e","group":1}`)
+}
+
+// The stale node and one other are a majority. The shards that the third node led alone must wait for it.
+func TestAStaleMigratedReplicaNeverServes(t *testing.T) {
+	t.Parallel()
+	plan, users := unpackSaved(t, 2)
+	migrateAll(t, plan)
+
+	var processes []cluster.Process
+	t.Cleanup(func() { cluster.StopProcesses(processes, cluster.StopGrace) })
+	launch := func(i int, name string) {
+		p, err := cluster.Launch(plan.Dir, name, cluster.Commands(plan)[i])
+		if err != nil {
+			t.Fatal(err)
+		}
+		processes = append(processes, p)
+	}
+	launch(2, "db-2")
+	launch(1, "db-1")
+
+	// Shard 1 is in sync again only if the two have agreed on views, and db-2 acts on them. Before that, db-2 shows the
+	// views from before it was killed.
+	const savedEpoch = 10 // of shard 1, at db-1
+	var views []cluster.View
+	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+		views, _ = cluster.AskSync(plan.Addrs[2])
+		if len(views) == plan.Shards && views[1].InSync && views[1].Epoch > savedEpoch {
+			break
+		}
+		if time.Now().After(end) {
+			t.Fatalf("db-2's replica of shard 1 was not rebuilt: %+v", views)
+		}
+	}
+	for _, s := range []int{2, 5} {
+		if views[s].Leader != "db-0" || views[s].InSync {
+			t.Errorf("only db-0 has all writes of shard %d, but its view is %+v", s, views[s])
+		}
+	}
+
+	for _, p := range processes {
+		_ = p.Cmd.Process.Kill()
+		<-p.Gone
+	}
+	startPlan(t, plan).hasSavedUsers(t, users)
+}
+
+// Each run fails at a later file operation, until one succeeds.
+func TestMigrationSurvivesAFailingDisk(t *testing.T) {
+	t.Parallel()
+	plan, users := unpackSaved(t, 2)
+	shims, err := cluster.Shims(plan)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for i, rule := range []cluster.Rule{
+		{Ops: cluster.OpsWrite | cluster.OpsAllocate, Action: cluster.ActFail, Error: syscall.ENOSPC},
+		{Ops: cluster.OpsWrite, Action: cluster.ActShort, Error: syscall.ENOSPC},
+		{Ops: cluster.OpsSync, Action: cluster.ActFail, Error: syscall.EIO},
+	} {
+		rule.Files = cluster.FilesAll
+		failures := 0
+		for rule.Every = 1; ; rule.Every++ {
+			if err := cluster.SetRule(cluster.ControlFile(plan, plan.Names[i]), rule); err != nil {
+				t.Fatal(err)
+			}
+
+			out, err := migrateNode(plan, i, shims[i]...)
+			if err == nil {
+				break
+			}
+			if failures++; failures == 300 || strings.Contains(out, "orrupt") {
+				t.Fatalf("run %d under %+v: %v: %s", failures, rule, err, out)
+			}
+		}
+		if failures == 0 {
+			t.Errorf("%+v failed no run", rule)
+		}
+		t.Logf("%d runs failed under %+v", failures, rule)
+	}
+
+	startPlan(t, plan).hasSavedUsers(t, users)
+}
+
+func TestACorruptShardIsRebuiltAfterMigration(t *testing.T) {
+	t.Parallel()
+	plan, users := unpackSaved(t, 2)
+	dir := filepath.Join(plan.Dir, "db-0")
+
+	// A table of shard 0, whose other replica is in sync.
+	flip(t, filepath.Join(dir, "000020.sst"), func(int) int { return 20 })
+	if out, err := migrateNode(plan, 0); err == nil || !strings.Contains(out, "shard 0: ") {
+		t.Fatalf("migrating a corrupt directory: %v: %s", err, out)
+	}
+
+	out, err := exec.Command(filepath.Join(plan.Bin, "node"), "migrate", "--data", dir, "--mark-corrupt").CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "shard 0 is corrupt") {
+		t.Fatalf("with --mark-corrupt: %v: %s", err, out)
+	}
+	migrateAll(t, plan)
+
+	startPlan(t, plan).hasSavedUsers(t, users)
+}
+
+// Copies of format 2 are migrated first. The recovery then sees directories that no node has started on yet.
+func TestMigratedCopiesCanBeRecovered(t *testing.T) {
+	t.Parallel()
+	plan, users := unpackSaved(t, 2)
+	migrateAll(t, plan)
+
+	command := exec.Command(filepath.Join(plan.Bin, "node"), append([]string{"recover"}, plan.Names...)...)
+	command.Dir = plan.Dir
+	if out, err := command.CombinedOutput(); err != nil {
+		t.Fatalf("node recover: %v: %s", err, out)
+	}
+
+	startPlan(t, plan).hasSavedUsers(t, users)
+}

@@ -1,0 +1,204 @@
+package e2e
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/workload"
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+var scrubLayout = shard.Layout{Nodes: 3, Shards: 3}
+
+// startScrubbing starts a cluster of three shards that scrubs all the time, with small table files.
+func startScrubbing(t *testing.T) *testCluster {
+	t.Helper()
+	plan := planTest(t, scrubLayout.Nodes)
+	plan.Shards = scrubLayout.Shards
+	env := slices.Concat([]string{"env", "TANDEM_SCRUB_EVERY=1ms", "TANDEM_TABLE_KB=4"}, patientSettings)
+	plan.Wraps = slices.Repeat([][]string{env}, plan.Nodes+1)
+
+	return startPlan(t, plan)
+}
+
+// scrubbedSince tells whether every shard was compared after a time. It fails the test if replicas differ.
+func (c *testCluster) scrubbedSince(since time.Time) bool {
+	c.t.Helper()
+	var status struct {
+		Shards []struct {
+			Scrubbed time.Time
+			Differs  string
+		}
+	}
+	_, text := askStatusOf(c.t, c.plan.HTTP, "-o", "json")
+	if err := json.Unmarshal([]byte(text), &status); err != nil {
+		c.t.Fatal(err, text)
+	}
+
+	all := len(status.Shards) == c.plan.Shards
+	for _, s := range status.Shards {
+		if s.Differs != "" {
+			c.t.Fatal("equal replicas are found to differ: ", s.Differs)
+		}
+		all = all && s.Scrubbed.After(since)
+	}
+
+	return all
+}
+
+// Replicas are compared while users are created, updated and deleted, and found equal.
+func TestScrubsUnderWrites(t *testing.T) {
+	t.Parallel()
+	c := startScrubbing(t)
+
+	for round, rounds, began := 0, 0, time.Now(); rounds < 3; round++ {
+		if time.Since(began) > patience {
+			t.Fatal("not all shards are scrubbed")
+		}
+		forEach(t, 200, func(i int) error {
+			id := fmt.Sprint("u", round, "-", i)
+			_, err := c.insist(201, "POST", "/api/user/", userJSON(workload.User{ID: id, Name: "n", Email: "e", Group: 1}))
+			if err == nil {
+				_, err = c.insist(200, "PUT", "/api/user/", userJSON(workload.User{ID: id, Name: "other", Email: "e", Group: 2}))
+			}
+			if err == nil && i%2 == 0 {
+				_, err = c.insist(204, "DELETE", "/api/user/"+id, "")
+			}
+			return err
+		})
+		if c.scrubbedSince(began) {
+			rounds, began = rounds+1, time.Now()
+		}
+	}
+}
+
+// shorten removes users of shard 0 from a stopped node and corrects its counts, as a refill by ad09b6c could.
+func shorten(t *testing.T, dir string, n int) {
+	t.Helper()
+	out, err := exec.Command("cp", "-a", dir, dir+".open").CombinedOutput() // this process keeps RocksDB's lock on it
+	if err != nil {
+		t.Fatal(err, string(out))
+	}
+	db, err := store.Open(store.Options{Data: dir + ".open", Shards: scrubLayout.Shards, CacheMB: 1}, false, false, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	scan := store.OpenScan(db, 0)
+	defer store.CloseScan(scan)
+	cursor, err := store.NewCursor(scan)
+	users, _, bad := store.ReadUsers(scan, cursor, n, 1<<20)
+	if err = errors.Join(err, bad); err != nil || len(users) != n {
+		t.Fatalf("%d users: %v", len(users), err)
+	}
+
+	deletes := []shard.Entry{}
+	for _, u := range users {
+		deletes = append(deletes, shard.Entry{Result: shard.Deleted, ID: u.ID, LSN: cursor.Last})
+	}
+	replica := store.Copy{Layout: scrubLayout, Family: store.FamilyID(db, 0), Counts: &cursor.Counts}
+	batch := store.JoinParts(nil, []store.Part{store.EntriesPart(replica, deletes, false, 0)})
+	if err = errors.Join(store.WriteBatch(db, batch), store.FlushShard(db, 0)); err != nil {
+		t.Fatal(err)
+	}
+
+	if out, err = exec.Command("sh", "-c", `rm -r "$0" && cp -a "$0.open" "$0"`, dir).CombinedOutput(); err != nil {
+		t.Fatal(err, string(out))
+	}
+}
+
+// A short replica is reported, also after a restart. The command that status names brings all users back.
+func TestAShortReplicaIsFoundAndDiscarded(t *testing.T) {
+	t.Parallel()
+	c := startScrubbing(t)
+	users := createMany(t, c, 0, 300)
+	dir := filepath.Join(c.plan.Dir, "db-0")
+	discard := func(flags ...string) (string, error) {
+		args := append([]string{"discard", "--data", dir}, flags...)
+		out, err := exec.Command(filepath.Join(binaries, "node"), args...).CombinedOutput()
+		return string(out), err
+	}
+
+	c.stop(0)
+	c.start(0) // which moves the WAL into table files
+	c.settle()
+	c.stop(0)
+	shorten(t, dir, 10)
+	c.start(0)
+	c.advises("DEGRADED", "the replicas of shard 0 differ", "db-0 has", "node discard")
+
+	for _, name := range []string{"db-0", "db-1"} {
+		awaitText(t, "the verdicts of "+name, func() (string, error) {
+			verdicts, err := store.ReadVerdicts(filepath.Join(c.plan.Dir, name))
+			return verdicts[0].Dispute, err
+		}, "users")
+	}
+	if out, err := discard("--shards", "0"); err == nil {
+		t.Fatalf("a running node's replica is discarded: %s", out)
+	}
+
+	c.settle()
+	c.stop(1)
+	c.start(1)
+	if line, _ := cluster.AskLine(c.plan.Addrs[1], "SHARDS"); !strings.Contains(line, `"differs"`) {
+		t.Errorf("the dispute does not survive a restart: %s", line)
+	}
+	c.settle()
+
+	c.stop(0)
+	if out, err := discard("--shards", "0,2"); err == nil || !strings.Contains(out, "shard 2") {
+		t.Fatalf("an undisputed replica is discarded: %s", out)
+	}
+	if out, err := discard("--shards", "0"); err != nil {
+		t.Fatal(err, out)
+	}
+	c.relaunch(0)
+	c.advises("WELL")
+	c.settle()
+	c.allThere(t, users)
+}
+
+// The only serving replica is discarded only by force, and the documented steps then bring the other one's users back.
+func TestAReplicaOutOfSyncIsKept(t *testing.T) {
+	t.Parallel()
+	c := startScrubbing(t)
+	users := createMany(t, c, 0, 300)
+	short := c.dataDirs()[0]
+
+	c.stop(0)
+	c.start(0) // which moves the WAL into table files
+	c.settle()
+	c.stop(0)
+	shorten(t, short, 10)
+	c.start(0)
+	c.advises("DEGRADED", "the replicas of shard 0 differ")
+	c.settle()
+
+	c.stop(1)
+	createMany(t, c, 300, 20)
+	c.advises("db-0 leads it alone", "Keep a replica that is out of sync")
+	awaitText(t, "the verdict of db-0", func() (string, error) {
+		verdicts, err := store.ReadVerdicts(short)
+		return fmt.Sprint(verdicts[0].Alone), err
+	}, "true")
+	c.kill(0)
+	c.kill(2)
+
+	discard := []string{"discard", "--data", short, "--shards"}
+	nodeCommand(t, append(discard, "0"), 1, "leads shard 0 alone")
+	nodeCommand(t, append(discard, "1", "--force"), 1, "no replica of shard 1")
+	nodeCommand(t, append(discard, "0", "--force"), 0, "discarded")
+	nodeCommand(t, recoverArgs(c.dataDirs(), "--allow-loss"), 0, "start all nodes")
+	c.launchNodes()
+	c.advises("WELL")
+	c.readAll(t, users)
+}

@@ -1,0 +1,78 @@
+package e2e
+
+import (
+	"bytes"
+	"encoding/json"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// askStatusOf runs "gateway status" and returns its exit code and what it prints.
+func askStatusOf(t *testing.T, address string, flags ...string) (int, string) {
+	t.Helper()
+	out := bytes.Buffer{}
+	ask := exec.Command(filepath.Join(binaries, "gateway"), append([]string{"status", "--gateway", "http://" + address},
+		flags...)...)
+	ask.Stdout, ask.Stderr = &out, &out
+	_ = ask.Run() // its exit code is what counts
+	return ask.ProcessState.ExitCode(), out.String()
+}
+
+// TestStatus: the command says how the cluster is, by its exit code, too, while nodes are killed and come back.
+func TestStatus(t *testing.T) {
+	t.Parallel()
+	c := startTest(t, 3)
+	c.must(201, "POST", "/api/user/", ada)
+	// becomes waits until the command ends with a code and says some words.
+	becomes := func(code int, words ...string) {
+		t.Helper()
+		found, text := -1, ""
+		for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+			if found, text = askStatusOf(t, c.plan.HTTP); found == code && containsAll(text, words) {
+				return
+			}
+		}
+		t.Fatalf("exit code %d, expected %d and %q in %s", found, code, words, text)
+	}
+	becomes(0, "WELL", "1 users in 24 shards: 24 with two copies", "db-2", "live")
+	_, text := askStatusOf(t, c.plan.HTTP, "-o", "json")
+	var o struct {
+		Nodes []struct{ Name, State, Build string }
+	}
+	if err := json.Unmarshal([]byte(text), &o); err != nil || len(o.Nodes) != 3 || o.Nodes[0].Build == "" {
+		t.Errorf("%v: %s", err, text)
+	}
+	c.kill(1)
+	becomes(1, "DEGRADED", "db-1 is dead", "start it again", "goes on without db-1", "over from db-1")
+	c.kill(2)
+	becomes(2, "DOWN  at least ", "not counted", "nobody serves the shards")
+	c.start(1)
+	c.start(2)
+	becomes(0, "WELL", "24 with two copies", "ONE REPLICA", "counted by db-0")
+
+	var counted struct {
+		OneReplica struct{ Seconds, ObservedSeconds float64 }
+	}
+	_, text = askStatusOf(t, c.plan.HTTP, "-o", "json")
+	err := json.Unmarshal([]byte(text), &counted)
+	if one := counted.OneReplica; err != nil || one.Seconds <= 0 || one.Seconds >= one.ObservedSeconds {
+		t.Errorf("time on one replica after two kills: %+v, %v", one, err)
+	}
+
+	if code, text := askStatusOf(t, "127.0.0.1:1"); code != 3 || !strings.Contains(text, "cannot be asked") {
+		t.Errorf("without a gateway: exit code %d: %s", code, text)
+	}
+}
+
+// containsAll tells whether a text has all words.
+func containsAll(text string, words []string) bool {
+	for _, w := range words {
+		if !strings.Contains(text, w) {
+			return false
+		}
+	}
+	return true
+}

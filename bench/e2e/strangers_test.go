@@ -1,0 +1,254 @@
+package e2e
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/wire"
+)
+
+const (
+	strangers     = 2000 // connections at once of clients that a process does not know
+	strangerMost  = 128  // KiB that each may take, with what its handshake leaves behind
+	halfRequest   = "GET /api/user HTTP/1.1\r\nHost: x\r\nX: "
+	halfHandshake = "\x16\x03\x01\x02\x00\x01"
+)
+
+// halfGreeting begins a frame of 4 KiB, the longest that a greeting may be.
+var halfGreeting = string([]byte{wire.Uint32Byte, 0, 0, 0x10, 0}) + strings.Repeat("x", 4000)
+
+// visited is a process whose neighbours are away, and what a stranger tells it: within TLS, if there is a handshake.
+type visited struct {
+	program   string
+	certified bool
+	says      string
+	handshake bool
+}
+
+// startAlone starts a node or a gateway, and returns where it listens: for requests first, and a node for its metrics.
+func startAlone(t *testing.T, v visited) (addresses []string, p cluster.Process) {
+	t.Helper()
+	if err := buildAll(); err != nil {
+		t.Fatal(err)
+	}
+	dir, port := t.TempDir(), freePorts(t, 4)
+	address := fmt.Sprint("127.0.0.1:", port)
+	addresses = []string{address}
+	args := []string{"--listen", address, "--nodes",
+		fmt.Sprintf("db-0=%s,db-1=127.0.0.1:%d,db-2=127.0.0.1:%d", address, port+1, port+2)}
+	folder, rest := "gateway", filepath.Join(dir, "rest")
+	if v.program == "node" {
+		addresses = append(addresses, fmt.Sprint("127.0.0.1:", port+3))
+		folder, args = "db-0", append(args, "--name", "db-0", "--data", filepath.Join(dir, "data"), "--metrics-listen",
+			addresses[1])
+	}
+	if v.certified {
+		init := exec.Command(filepath.Join(binaries, "node"), "certs", "init", "--dir", dir)
+		if out, err := init.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		args = append(args, "--certs", filepath.Join(dir, folder))
+	}
+	if v.certified && v.program == "gateway" {
+		args = append(args, "--https-cert", filepath.Join(rest, "tls.crt"), "--https-key", filepath.Join(rest, "tls.key"))
+	}
+	p = cluster.Process{Name: v.program, Cmd: exec.Command(filepath.Join(binaries, v.program), args...)}
+	if err := p.Cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = p.Cmd.Process.Kill(); _ = p.Cmd.Wait() })
+	for _, at := range addresses {
+		awaitPort(t, at)
+	}
+	return addresses, p
+}
+
+// visit opens a connection as a stranger, who shows no certificate.
+func visit(address string, v visited) (net.Conn, error) {
+	conn, err := net.Dial("tcp", address)
+	if err == nil && v.handshake {
+		secured := tls.Client(conn, &tls.Config{InsecureSkipVerify: true})
+		conn, err = secured, secured.Handshake()
+	}
+	if err == nil {
+		_, err = conn.Write([]byte(v.says))
+	}
+	return conn, err
+}
+
+// TestMemoryOfStrangers: what a connection takes of whom nothing is known yet. SECURITY.md has the figures.
+func TestMemoryOfStrangers(t *testing.T) {
+	for _, v := range []visited{{"gateway", false, "", false}, {"gateway", false, halfRequest, false},
+		{"gateway", true, "", false}, {"gateway", true, halfHandshake, false}, {"gateway", true, halfRequest, true},
+		{"node", false, "", false}, {"node", false, halfGreeting, false},
+		{"node", true, "", false}, {"node", true, halfHandshake, false}, {"node", true, "", true}} {
+		t.Run(fmt.Sprintf("%s, TLS %t, says %.6q", v.program, v.certified, v.says), func(t *testing.T) {
+			addresses, p := startAlone(t, v)
+			time.Sleep(time.Second) // until it has begun all that it does alone
+			before, open, lock, all := resident(t, p), []net.Conn{}, sync.Mutex{}, sync.WaitGroup{}
+			for range 20 {
+				all.Go(func() {
+					for range strangers / 20 {
+						conn, err := visit(addresses[0], v)
+						if err != nil {
+							t.Error(err)
+							return
+						}
+						lock.Lock()
+						open = append(open, conn)
+						lock.Unlock()
+					}
+				})
+			}
+			all.Wait()
+			time.Sleep(200 * time.Millisecond)
+			each := float64(resident(t, p)-before) / strangers
+			for _, conn := range open {
+				conn.Close()
+			}
+			if t.Logf("%.1f KiB each", each); each > strangerMost {
+				t.Errorf("a connection takes %.0f KiB, at most %d are expected", each, strangerMost)
+			}
+		})
+	}
+}
+
+// TestGarbageAtEveryPort: noise, TLS where there is none, and none where there is TLS. The process goes on, and is as
+// small as before.
+func TestGarbageAtEveryPort(t *testing.T) {
+	hello := halfHandshake + strings.Repeat("\x00", 0x1fb) // whole by its length
+	for _, v := range []visited{{program: "gateway"}, {program: "gateway", certified: true}, {program: "node"},
+		{program: "node", certified: true}} {
+		t.Run(fmt.Sprintf("%s, TLS %t", v.program, v.certified), func(t *testing.T) {
+			addresses, p := startAlone(t, v)
+			chance, before := rand.New(rand.NewPCG(3, 4)), 0
+			for i := range 2000 {
+				if i == 200 { // it has met all of them
+					before = resident(t, p)
+				}
+				junk := make([]byte, 1+chance.IntN(3000))
+				for k := range junk {
+					junk[k] = byte(chance.Uint32())
+				}
+				said := []string{string(junk), hello, halfHandshake + string(junk), halfRequest + "\r\n\r\n", "STATUS\n",
+					halfGreeting + string(junk), "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + string(junk)}[i%7]
+				for _, at := range addresses {
+					throw(t, at, []byte(said), true)
+				}
+				if v.certified && i%10 == 0 { // and within TLS
+					if conn, err := visit(addresses[0], visited{says: said, handshake: true}); err == nil {
+						conn.Close()
+					}
+				}
+			}
+			if after := resident(t, p); after-before > 32<<10 {
+				t.Errorf("it grew from %d KiB to %d", before, after)
+			}
+			for _, at := range addresses {
+				awaitPort(t, at) // it goes on
+			}
+		})
+	}
+}
+
+// trickleVariable is the variable of the environment that has this program be nothing but slow clients of an address,
+// until its input ends: in a process of their own they hold up none of those who measure.
+const trickleVariable = "TANDEM_TEST_TRICKLE"
+
+// slowClients is how many there are. Some are always cut off and about to come again: 5,000 are connected.
+const slowClients = 6400
+
+// trickleAll is that program. A third of the clients each send a header, a body, and read no answer.
+func trickleAll(address string) {
+	body := "POST /api/user HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 9999\r\n\r\n"
+	go func() {
+		for i := range slowClients {
+			go trickle(address, []string{halfRequest, body, "GET /api/user?limit=20 HTTP/1.1\r\nHost: x\r\n\r\n"}[i%3])
+			time.Sleep(trickleIn / slowClients)
+		}
+	}()
+	_, _ = io.Copy(io.Discard, os.Stdin)
+}
+
+// trickleIn is how long the slow clients take to come, or all would be cut off, and come again, at once.
+const trickleIn = 10 * time.Second
+
+// trickle is a client that says something at once, and from then on a byte a second; when its connection is closed it
+// dials again. It reads nothing.
+func trickle(address, first string) {
+	for {
+		conn, err := net.Dial("tcp", address)
+		if err == nil {
+			_, err = conn.Write([]byte(first))
+		}
+		for ; err == nil; time.Sleep(time.Second) {
+			_, err = conn.Write([]byte("x"))
+		}
+		if conn != nil {
+			conn.Close()
+		}
+	}
+}
+
+// latencies asks for a user again and again, on a schedule, by so many connections, and returns how long each answer
+// took from when it was due, the shortest first.
+func latencies(c *testCluster, clients int, every, during time.Duration) []time.Duration {
+	took, lock, all, began := []time.Duration{}, sync.Mutex{}, sync.WaitGroup{}, time.Now()
+	for i := range clients {
+		all.Go(func() {
+			mine := []time.Duration{}
+			for due := began.Add(every * time.Duration(i) / time.Duration(clients)); due.Before(began.Add(during)); due = due.Add(every) {
+				time.Sleep(time.Until(due))
+				got, err := c.ask("GET", "/api/user/13AE742", "")
+				if mine = append(mine, time.Since(due)); err != nil || got.status != http.StatusOK {
+					c.t.Errorf("%v, status %d", err, got.status)
+				}
+			}
+			lock.Lock()
+			took = append(took, mine...)
+			lock.Unlock()
+		})
+	}
+	all.Wait()
+	slices.Sort(took)
+	return took
+}
+
+// TestSlowClientsBesideALoad: 5,000 clients that send a byte a second, of a header or of a body, or read no answer. All
+// others are answered. How fast, without and with them, the log says.
+func TestSlowClientsBesideALoad(t *testing.T) {
+	c := startPatient(t, 3)
+	c.must(201, "POST", "/api/user/", ada)
+	alone := latencies(c, 20, 40*time.Millisecond, 5*time.Second)
+	others := exec.Command("nice", "-n", "19", os.Args[0])
+	others.Env = append(os.Environ(), trickleVariable+"="+c.plan.HTTP)
+	input, err := others.StdinPipe()
+	if err == nil {
+		err = others.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { input.Close(); _ = others.Wait() }()
+	for end, open := time.Now().Add(patience), []os.DirEntry(nil); len(open) < 5000; time.Sleep(time.Second) {
+		if open, err = os.ReadDir(fmt.Sprintf("/proc/%d/fd", others.Process.Pid)); err != nil || time.Now().After(end) {
+			t.Fatalf("%d slow clients are connected: %v", len(open), err)
+		}
+	}
+	beside := latencies(c, 20, 40*time.Millisecond, 5*time.Second)
+	t.Logf("median %v alone, %v beside; p99 %v alone, %v beside", alone[len(alone)/2], beside[len(beside)/2],
+		alone[len(alone)*99/100], beside[len(beside)*99/100])
+}

@@ -1,0 +1,172 @@
+package e2e
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"tandem/bench/workload"
+	"tandem/wire"
+)
+
+// hexLine is a frame of a transcript in docs/wire.md: > goes to the node, < comes from it.
+var hexLine = regexp.MustCompile(`(?m)^    ([<>]) ([0-9a-f]+)$`)
+
+// changing are the parts of an answer that are others in each cluster, or each run.
+var changing = regexp.MustCompile(
+	`"(clock|build|touched|incarnation|store|start|nonce|founders|known|lease|grace|epoch|lsn|crc)":("[^"]*"|\{[^}]*\}|\[[^\]]*\]|[0-9]+)`)
+
+// TestTranscripts has a node answer the bytes that docs/wire.md shows, and holds what the page says of its answers.
+func TestTranscripts(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "wire.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := startPatient(t, 3)
+	conn, err := net.Dial("tcp", c.plan.Addrs[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(patience))
+	seen, in := map[string]int{}, bufio.NewReader(conn)
+	for _, m := range hexLine.FindAllStringSubmatch(string(page), -1) {
+		frame, err := hex.DecodeString(m[2])
+		if err != nil {
+			t.Fatal(err)
+		}
+		if seen[m[1]]++; m[1] == ">" {
+			if _, err = conn.Write(frame); err != nil {
+				t.Fatal(err)
+			}
+			continue
+		}
+		body := []byte(nil)
+		for pushed := true; pushed; { // what comes without being asked for has the request id 0
+			if body, err = wire.ReadFrame(in, nil); err != nil {
+				t.Fatal(err)
+			}
+			pushed = len(body) > 2 && body[2] == 0
+		}
+		got := fmt.Sprintf("ce%08x%x", len(body), body)
+		t.Logf("answer %d is %s", seen["<"], got)
+		said := changing.ReplaceAllString(runWire(t, got+"\n", "dec"), `"$1":…`)
+		if want := changing.ReplaceAllString(runWire(t, m[2]+"\n", "dec"), `"$1":…`); said != want ||
+			strings.Contains(said, "malformed") {
+			t.Errorf("it is\n%sexpected\n%s", said, want)
+		}
+	}
+	if seen[">"] < 4 || seen["<"] != seen[">"] {
+		t.Errorf("the page has %v frames", seen)
+	}
+}
+
+// TestDissectorReadsARealRun captures what the processes of a cluster say from its start on, and has tshark read it with
+// the dissector: as many frames of each kind as the tap sees in the same capture, and none malformed.
+func TestDissectorReadsARealRun(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"tshark", "dumpcap"} {
+		if _, err := exec.LookPath(name); err != nil || os.Getuid() != 0 {
+			t.Skip("it takes root and tshark: apt-get install tshark")
+		}
+	}
+	plan, dir := planTest(t, 3), t.TempDir()
+	capture, script := filepath.Join(dir, "run.pcapng"), filepath.Join(dir, "tandem.lua")
+	if err := os.WriteFile(script, []byte(runWire(t, "", "lua")), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	ports, filter, as := []string{}, []string{}, []string{}
+	for _, addr := range plan.Addrs {
+		_, port, _ := net.SplitHostPort(addr)
+		ports, filter = append(ports, port), append(filter, "tcp port "+port)
+		as = append(as, "-d", "tcp.port=="+port+",tandem")
+	}
+	dump := exec.Command("dumpcap", "-q", "-i", "lo", "-B", "64", "-f", strings.Join(filter, " or "), "-w", capture)
+	if err := dump.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = dump.Process.Kill() })
+	for end := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+		if _, err := os.Stat(capture); err == nil {
+			break
+		}
+		if time.Now().After(end) {
+			t.Fatal("dumpcap does not begin")
+		}
+	}
+	c := startPlan(t, plan)
+	c.eventually(201, "POST", "/api/user/", userJSON(workload.User{ID: "first", Name: "n", Email: "e", Group: 1}))
+	c.eventually(200, "GET", "/api/user?limit=10", "")
+	c.eventually(200, "GET", "/api/user/count", "")
+	for i := range 20 {
+		u := userJSON(workload.User{ID: fmt.Sprint("w", i), Name: "Ada", Email: "ada@example.org", Group: -7})
+		c.eventually(201, "POST", "/api/user/", u)
+		c.eventually(200, "GET", fmt.Sprint("/api/user/w", i), "")
+	}
+	// what dumpcap has not written when it is ended is lost, and on a busy machine it is late
+	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+		if so, _ := os.ReadFile(capture); bytes.Contains(so, []byte("w19")) {
+			break
+		}
+		if time.Now().After(end) {
+			t.Fatal("dumpcap does not write what it sees")
+		}
+	}
+	_ = dump.Process.Signal(syscall.SIGINT)
+	if err := dump.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	tapped := map[string]int{}
+	for line := range strings.Lines(runWire(t, "", "tap", "--capture", capture, "--chatter", "--format", "json",
+		"--ports", ports[0]+"-"+ports[len(ports)-1])) {
+		var frame struct{ Kind, Malformed string }
+		if json.Unmarshal([]byte(line), &frame) == nil && frame.Kind != "" {
+			tapped[frame.Kind]++
+		}
+	}
+	read := func(args ...string) string {
+		var complaints bytes.Buffer
+		shark := exec.Command("tshark", append(append([]string{"-r", capture, "-X", "lua_script:" + script}, as...), args...)...)
+		shark.Stderr = &complaints
+		out, err := shark.Output()
+		if err != nil || strings.Contains(complaints.String(), "Lua") {
+			t.Fatalf("tshark: %v\n%s", err, complaints.String())
+		}
+		return string(out)
+	}
+	dissected, table := map[string]int{}, wire.NewCodec().Layouts()
+	for _, kind := range strings.FieldsFunc(read("-T", "fields", "-e", "tandem.kind"), func(r rune) bool { return r < '0' }) {
+		n := 0
+		if _, err := fmt.Sscan(kind, &n); err != nil || n >= len(table) {
+			t.Fatalf("kind %q", kind)
+		}
+		dissected[table[n].Name]++
+	}
+	for _, kind := range []string{"hello", "welcome", "write", "append", "stored", "outcome", "get", "page", "counts", "raft"} {
+		if dissected[kind] == 0 {
+			t.Errorf("no %s was seen", kind)
+		}
+	}
+	if fmt.Sprint(dissected) != fmt.Sprint(tapped) {
+		t.Errorf("tshark reads %v, the tap %v", dissected, tapped)
+	}
+	if odd := read("-Y", "_ws.malformed || _ws.lua.error || tandem.expert.malformed"); odd != "" {
+		t.Errorf("tshark says\n%.3000s", odd)
+	}
+	late := read("-Y", "tandem.kind == 7 && tandem.time", "-T", "fields", "-e", "tandem.time")
+	if strings.Count(late, "\n") < 10 {
+		t.Errorf("outcomes have no time since their request: %q", late)
+	}
+}

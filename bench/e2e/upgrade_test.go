@@ -1,0 +1,48 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"tandem/bench/cluster"
+	"tandem/bench/verdict"
+)
+
+// standIns returns a directory with a node and a gateway that are the same shell script.
+func standIns(t *testing.T, script string) string {
+	dir := t.TempDir()
+	for _, name := range []string{"node", "gateway"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+script+"\n"), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	return dir
+}
+
+func TestUpgradeFailsIfTheNewBinaryRejectsTheData(t *testing.T) {
+	t.Parallel()
+	broken := standIns(t, `[ "$1" = --version ] || { echo unknown data format; exit 1; }`)
+	out := t.TempDir()
+
+	code, text := runBench(t, "upgrade", "--from", binaries, "--bin", broken, "--out", out, "--records", "50",
+		"--rate", "50", "--settle", "3s", "--quiet")
+	if code != verdict.ExitWrong || !strings.Contains(text, "unknown data format") {
+		t.Errorf("code %d: %s", code, text)
+	}
+	if left := cluster.Running(filepath.Join(out, "cluster")); len(left) > 0 {
+		t.Errorf("left behind: %v", left)
+	}
+}
+
+func TestUpgradeFromTheFirstReleaseNamesTheMigration(t *testing.T) {
+	t.Parallel()
+	first := standIns(t, `echo "error: unknown flag $1" >&2; exit 80`)
+
+	code, text := runBench(t, "upgrade", "--from", first, "--out", t.TempDir())
+	if code != verdict.ExitUsage || !strings.Contains(text, "node migrate") {
+		t.Errorf("code %d: %s", code, text)
+	}
+}

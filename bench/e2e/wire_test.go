@@ -1,0 +1,156 @@
+package e2e
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"tandem/bench/verdict"
+)
+
+// runWire runs a command of bench wire with a standard input, and returns what it prints to standard output.
+func runWire(t *testing.T, input string, args ...string) string {
+	t.Helper()
+	if err := buildAll(); err != nil {
+		t.Fatal(err)
+	}
+	command := exec.Command(filepath.Join(binaries, "bench"), append([]string{"wire"}, args...)...)
+	var complaints bytes.Buffer
+	command.Stdin, command.Stderr = strings.NewReader(input), &complaints
+	out, err := command.Output()
+	if err != nil {
+		t.Fatalf("bench wire %s: %v\n%s", strings.Join(args, " "), err, complaints.String())
+	}
+	return string(out)
+}
+
+// beginWire starts a command of bench wire that goes on; what it has printed is returned when it is ended.
+func beginWire(t *testing.T, args ...string) (end func() string) {
+	t.Helper()
+	if err := buildAll(); err != nil {
+		t.Fatal(err)
+	}
+	command := exec.Command(filepath.Join(binaries, "bench"), append([]string{"wire"}, args...)...)
+	path := filepath.Join(t.TempDir(), "printed")
+	out, err := os.Create(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer out.Close()
+	command.Stdout, command.Stderr = out, out
+	if err = command.Start(); err != nil {
+		t.Fatal(err)
+	}
+	ended := false
+	end = func() string {
+		if !ended {
+			ended = true
+			_ = command.Process.Signal(syscall.SIGINT)
+			_ = command.Wait()
+		}
+		text, _ := os.ReadFile(path)
+		return string(text)
+	}
+	t.Cleanup(func() { end() })
+	return end
+}
+
+func TestFramesAndLinesOfJSON(t *testing.T) {
+	t.Parallel()
+	const line = `{"kind":"get","requestid":2,"shard":3,"id":"13AE742"}` + "\n"
+	frame := runWire(t, line, "enc")
+	if frame != "ce0000000c94050203a731334145373432\n" {
+		t.Errorf("the frame is %q", frame)
+	}
+	for _, form := range []string{frame, strings.ReplaceAll(frame, "0", " 0"), runWire(t, line, "enc", "--raw")} {
+		if got := runWire(t, form+form, "dec"); got != line+line {
+			t.Errorf("%q is shown as %q", form, got)
+		}
+	}
+	for args, want := range map[string]string{"replay /gone": "/gone", "proxy 7400": "host:port=host:port",
+		"tap --kind gett": `"gett"`, "tap --sample 0": "--sample", "tap --ports 9-8": "--ports", "nc 127.0.0.1:1": "refused",
+		"tap --capture /gone": "/gone"} {
+		code, text := runBench(t, append([]string{"wire"}, strings.Fields(args)...)...)
+		if code != verdict.ExitUsage || !strings.Contains(text, want) {
+			t.Errorf("%s: code %d, %s", args, code, text)
+		}
+	}
+}
+
+// awaitPort waits until somebody listens.
+func awaitPort(t *testing.T, addr string) {
+	t.Helper()
+	for end := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+		conn, err := net.Dial("tcp", addr)
+		if err == nil {
+			conn.Close()
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatal(err)
+		}
+	}
+}
+
+// A session, the proxy that it goes through, the tap beside it and the replay of what was seen fit each other.
+func TestWireTools(t *testing.T) {
+	t.Parallel()
+	c := startPatient(t, 3)
+	way := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1))
+	proxy := beginWire(t, "proxy", way+"="+c.plan.Addrs[0], "--format", "json")
+	awaitPort(t, way)
+	_, port, _ := net.SplitHostPort(c.plan.Addrs[0])
+	tap := func() string { return "" }
+	if os.Getuid() == 0 {
+		tap = beginWire(t, "tap", "--ports", port, "--id", "13AE742")
+		time.Sleep(300 * time.Millisecond) // it says nothing until a frame comes by
+	}
+	script := `# a create, sent to whoever it is
+help get
+write op=create id=13AE742 name=Ada email=ada@example.org group=7
+write op=update id=13AE742 name=Countess
+get 13AE742
+{"kind":"get","id":"u7"}
+gett x
+PING
+`
+	answers := strings.Split(strings.TrimSpace(runWire(t, script, "nc", way)), "\n")
+	for i, want := range []string{"shard id", `"result":"created"`, `"result":"updated"`, `"name":"Countess","email":"ada@`,
+		`"result":"missing"`, "expected one of error hello", "PONG"} {
+		if i >= len(answers) || !strings.Contains(answers[i], want) {
+			t.Errorf("answer %d should have %s in\n%s", i, want, strings.Join(answers, "\n"))
+		}
+	}
+	seen, kinds := proxy(), map[string]int{}
+	for line := range strings.Lines(seen) {
+		var frame struct{ Kind, Took, Sender, Malformed string }
+		if json.Unmarshal([]byte(line), &frame) == nil {
+			kinds[frame.Kind]++
+			if frame.Malformed != "" || frame.Kind == "outcome" && (frame.Took == "" || frame.Sender != "db-0") {
+				t.Errorf("the proxy shows %s", line)
+			}
+		}
+	}
+	if kinds["write"] != 2 || kinds["get"] != 2 || kinds["outcome"] != 4 || kinds["hello"] != 1 {
+		t.Errorf("the proxy has seen %v", kinds)
+	}
+	if text := tap(); os.Getuid() == 0 && (strings.Count(text, `"kind":"outcome","requestid":2,"result":"created"`) != 1 ||
+		!strings.Contains(text, "gateway bench-wire → db-0") || strings.Contains(text, "u7")) {
+		t.Errorf("the tap has seen\n%s", text)
+	}
+	capture := seen[:strings.LastIndex(seen, "}\n")+2] // behind it bench says that it was ended
+	nodes := fmt.Sprintf("db-0=%s,db-1=%s,db-2=%s", c.plan.Addrs[0], c.plan.Addrs[1], c.plan.Addrs[2])
+	again := runWire(t, capture, "replay", "-", "--nodes", nodes, "--speed", "10")
+	if !strings.Contains(again, "db-0 answered outcome exists, and outcome created in the capture") ||
+		!strings.Contains(again, "4 requests: 3 answered as in the capture, 1 otherwise") {
+		t.Errorf("the replay says\n%s", again)
+	}
+}

@@ -1,0 +1,236 @@
+package fault
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"tandem/bench/cluster"
+	"tandem/bench/limits"
+	"tandem/bench/load"
+)
+
+// Every trial of a disk hurts the data of one node only, or takes the power from nodes, and leaves every node running
+// and every disk well.
+func TestDiskTrials(t *testing.T) {
+	names := []string{"db-0", "db-1", "db-2"}
+	list := PlanTrials(7, diskKinds, 60, names)
+	if len(list) != 60*len(diskKinds) {
+		t.Fatalf("%d trials", len(list))
+	}
+	ways := map[string]map[string]bool{}
+	for _, one := range list {
+		stages, down, ill, hurt, way := diskStages[one.Kind](one, names), map[string]bool{}, map[string]bool{},
+			map[string]bool{}, ""
+		for _, now := range stages {
+			for _, s := range now.Steps {
+				if s.Node != "" && s.Node != "gateway" && !slices.Contains(names, s.Node) || now.Wait < 0 {
+					t.Fatalf("%+v: %+v", one, s)
+				}
+				switch way += s.Kind + " "; s.Kind {
+				case cluster.FaultKill, cluster.FaultTerm:
+					if down[s.Node] = true; hurt[s.Node] && flips[one.Kind] != "" && !now.Whole {
+						t.Errorf("%s: a damaged node is stopped that may lead alone: %+v", one.Kind, stages)
+					}
+				case cluster.FaultStart, cluster.FaultLaunch, cluster.FaultRevive:
+					down[s.Node] = false
+				case cluster.FaultFlip, cluster.FaultPutBack:
+					hurt[s.Node] = true
+				case cluster.FaultIll:
+					ill[s.Node] = true
+					if s.Rule != lateSyncs {
+						hurt[s.Node] = true
+					}
+				case cluster.FaultCure:
+					delete(ill, s.Node)
+				case cluster.FaultLose:
+					delete(ill, s.Node)
+					if !down[s.Node] {
+						t.Errorf("%s: power is lost of a node that runs: %+v", one.Kind, stages)
+					}
+				}
+				if s.Kind == cluster.FaultPutBack && !down[s.Node] {
+					t.Errorf("%s: a folder is replaced under a node that runs: %+v", one.Kind, stages)
+				}
+				if s.Kind == cluster.FaultScrub && down[s.Node] {
+					t.Errorf("%s: a node that is down is to read: %+v", one.Kind, stages)
+				}
+			}
+		}
+		if slices.Contains([]bool{down["db-0"], down["db-1"], down["db-2"]}, true) || len(ill) > 0 || len(hurt) > 1 ||
+			len(hurt) == 1 && !hurt[one.Node] {
+			t.Errorf("%s: down %v, ill %v, hurt %v: %+v", one.Kind, down, ill, hurt, stages)
+		}
+		if !stages[0].Whole || stages[0].Wait == 0 || len(hurt) == 0 && one.Kind != trialTorn &&
+			one.Kind != trialLoneTorn {
+			t.Errorf("%s hurts nothing: %+v", one.Kind, stages)
+		}
+		if ways[one.Kind] == nil {
+			ways[one.Kind] = map[string]bool{}
+		}
+		ways[one.Kind][way] = true
+	}
+	for kind, least := range map[string]int{trialFlipLog: 4, trialFlipTable: 4, trialFlipCurrent: 4, trialOldCopy: 3,
+		trialTorn: 2, trialSyncError: 3, trialWriteError: 2, trialLoneLog: 2} {
+		if len(ways[kind]) < least {
+			t.Errorf("%s goes in %d ways only: %v", kind, len(ways[kind]), ways[kind])
+		}
+	}
+	again := PlanTrials(7, diskKinds, 60, names)
+	if !slices.EqualFunc(list, again, func(a, b Trial) bool {
+		return a.Kind == b.Kind && a.Node == b.Node && a.Quiet == b.Quiet && a.Lasts == b.Lasts && a.Draw == b.Draw &&
+			slices.Equal(a.Order, b.Order)
+	}) {
+		t.Error("the same seed makes other trials")
+	}
+}
+
+func TestDiskKinds(t *testing.T) {
+	for _, c := range []struct {
+		words string
+		want  int
+	}{{"disk", 13}, {"disk-flip", 5}, {"disk-eio", 3}, {"disk-lone", 6}, {"slow", 2}, {"kill,disk-torn", 2},
+		{"kill,hang,disk-full", 4}} {
+		got, err := ExpandKinds(strings.Split(c.words, ","))
+		if err != nil || len(got) != c.want {
+			t.Errorf("%s: %v, %v", c.words, got, err)
+		}
+		for _, kind := range got {
+			if _, known := lengths[kind]; !known || IsDisk(kind) != (diskStages[kind] != nil) {
+				t.Errorf("%s is not a kind of fault", kind)
+			}
+		}
+	}
+	for _, bad := range []string{"", "dis", "disk-", "flood", "disk-flip-"} {
+		if got, err := ExpandKinds([]string{bad}); !errors.Is(err, limits.ErrSettings) {
+			t.Errorf("%q: %v, %v", bad, got, err)
+		}
+	}
+}
+
+func TestJudgeDisk(t *testing.T) {
+	for _, c := range []struct {
+		kind string
+		f    load.DiskResult
+		want int
+	}{
+		{trialFlipLog, load.DiskResult{}, 0},
+		{trialFlipLog, load.DiskResult{MustReport: true}, 1},
+		{trialFlipLog, load.DiskResult{MustReport: true, Reported: "level=ERROR"}, 0},
+		{trialFlipLog, load.DiskResult{MustReport: true, Reported: "level=ERROR", ResyncError: "not in sync"}, 1},
+		{trialFlipLog, load.DiskResult{MustReport: true, ResyncError: "not in sync"}, 2},
+		{trialLoneLog, load.DiskResult{MustReport: true, Reported: "level=ERROR", ResyncError: "not in sync"}, 0},
+		{trialLoneLog, load.DiskResult{ResyncError: "not in sync"}, 1},
+		{trialLoneTorn, load.DiskResult{Reported: "level=ERROR", ResyncError: "not in sync"}, 1},
+		{trialLoneCopy, load.DiskResult{MustReport: true}, 1},
+		{trialReadError, load.DiskResult{MustReport: true, Reported: "level=ERROR", Exits: 1}, 1},
+		{trialReadError, load.DiskResult{MustReport: true, Reported: "level=ERROR", Exits: 1, Abort: "rocksdb::"}, 1},
+		{trialWriteError, load.DiskResult{MustReport: true, Reported: "level=ERROR", Exits: 1}, 1},
+		{trialWriteError, load.DiskResult{MustReport: true, Exits: 1, Abort: "rocksdb::"}, 0},
+		{trialFull, load.DiskResult{MustReport: true, Reported: "level=ERROR", FalseReport: "level=ERROR"}, 1},
+	} {
+		if got := judgeDisk(c.kind, c.f); len(got) != c.want {
+			t.Errorf("%s %+v: %v", c.kind, c.f, got)
+		}
+	}
+}
+
+func TestAbortIn(t *testing.T) {
+	abort := "node: ./file/writable_file_writer.h:312: rocksdb::IOStatus rocksdb::WritableFileWriter::" +
+		"AssertFalseAndGetStatusForPrevError(): Assertion `sync_without_flush_called_' failed."
+	if got := abortIn([]byte("level=INFO\n" + abort + "\nSIGABRT: abort\n")); got != abort {
+		t.Errorf("found %q", got)
+	}
+	if got := abortIn([]byte("level=ERROR msg=\"rocksdb::\"\npanic: Assertion `x' failed\n")); got != "" {
+		t.Errorf("found %q", got)
+	}
+}
+
+func TestNamedIn(t *testing.T) {
+	log := `level=INFO msg=view shard=1
+level=WARN msg="CURRENT was damaged or missing; it names the only manifest again"
+level=ERROR msg="a write failed" error="IO error: No space left on device"
+level=ERROR msg="the store cannot be used; it is set aside" reason="the store is an old copy of itself: …"
+`
+	for kind, want := range map[string]string{trialFlipTable: "CURRENT", trialLoneLog: "CURRENT", trialFull: "No space",
+		trialSyncError: "IO error", trialOldCopy: "old copy", trialLoneCopy: "old copy", trialKill: ""} {
+		if got := namedIn([]byte(log), kind); want == "" && got != "" || !strings.Contains(got, want) {
+			t.Errorf("%s: %q", kind, got)
+		}
+	}
+	for _, line := range []string{"the WAL is damaged: writes", "the data of a shard is damaged",
+		"the data of shards is damaged; they are filled again", "Raft's saved state is damaged; the store",
+		"the store cannot be opened as it is", "the store cannot be used; it is set aside, and a new one begins",
+		`a shard cannot be read" error="store: Corruption: block`} {
+		if namedIn([]byte(line+"\n"), trialFlipLog) == "" {
+			t.Errorf("not told by %q", line)
+		}
+	}
+	for _, line := range []string{`a user cannot be read" error="IO error"`, "a node cannot be reached",
+		"the disk refuses writes"} {
+		if got := namedIn([]byte(line+"\n"), trialFlipLog); got != "" {
+			t.Errorf("told by %q", got)
+		}
+	}
+}
+
+func TestFalseIn(t *testing.T) {
+	log := "level=ERROR msg=\"the store cannot be opened as it is\"\n" +
+		"level=ERROR msg=\"the WAL is damaged: writes\"\n"
+	for kind, want := range map[string]string{
+		trialFull: "the WAL", trialTorn: "the WAL", trialReadError: "the WAL",
+		trialLoneTorn: "the WAL", trialFlipLog: "", trialLoneTable: "", trialOldCopy: "", trialLoneCopy: ""} {
+		if got := falseIn([]byte(log), kind); want == "" && got != "" || !strings.Contains(got, want) {
+			t.Errorf("%s: %q", kind, got)
+		}
+	}
+}
+
+func TestNoteDown(t *testing.T) {
+	f := load.DiskResult{}
+	for _, n := range []cluster.Note{{Text: "EIO of all"}, {Text: "3 calls met it", Hits: 3},
+		{Text: cluster.EndedMark + "meanwhile: killed"}, {}} {
+		f = noteDown(f, trialWriteError, n)
+	}
+	if !f.MustReport || f.Hits != 3 || f.Exits != 1 || len(f.Notes) != 3 {
+		t.Errorf("%+v", f)
+	}
+	for _, kind := range []string{trialSlowSync, trialTorn, trialLoneTorn} {
+		if f = noteDown(load.DiskResult{}, kind, cluster.Note{Hits: 3}); f.MustReport {
+			t.Errorf("%s: a disk that was slow is nothing that a node must tell of", kind)
+		}
+	}
+}
+
+// What would hit the only copy of a shard is not done, and is no trial, but for the kinds that are about that.
+func TestTheOnlyCopyIsSpared(t *testing.T) {
+	for _, kind := range diskKinds {
+		for draw := range uint64(256) {
+			one := Trial{Kind: kind, Node: "db-1", Draw: draw * 0x0101010101010101, Order: []int{0, 1, 2}}
+			for _, now := range diskStages[kind](one, []string{"db-0", "db-1", "db-2"}) {
+				for _, s := range now.Steps {
+					if hurts := s.Kind == cluster.FaultFlip || s.Kind == cluster.FaultPutBack; hurts && s.Spare == IsSoleCopy(kind) {
+						t.Fatalf("%s, draw %d: %+v", kind, draw, s)
+					}
+				}
+			}
+		}
+	}
+	f := noteDown(load.DiskResult{MustReport: true}, trialOldCopy, cluster.Note{Text: "why", Spared: "why"})
+	if f.Skipped != "why" || f.MustReport || len(judgeDisk(trialOldCopy, f)) > 0 {
+		t.Errorf("%+v", f)
+	}
+}
+
+func TestLastLine(t *testing.T) {
+	for text, want := range map[string]string{
+		"process db-1 (exit status 1; the end of x/db-1.log:\n  level=INFO msg=a\n" +
+			"  node: store: Corruption\n) ended before it served": "node: store: Corruption",
+		"it does not serve": "it does not serve",
+		"process db-1: died by itself: db-1 (exit status 2; the end of x:\n  panic\n)": "panic"} {
+		if got := cluster.LastLine(errors.New(text)); got != want {
+			t.Errorf("%q: %q", text, got)
+		}
+	}
+}

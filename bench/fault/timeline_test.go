@@ -1,0 +1,65 @@
+package fault
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/load"
+)
+
+// Steps of one node wait for each other; when the load ends, what was done is taken back, and nothing else.
+func TestTimelineTakesBack(t *testing.T) {
+	all, err := ParseTimeline("term db-1 at 0s for 1ms; pause db-0 at 0s for 1h; kill db-2 at 1h for 1h", 1, nil,
+		3*time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	begun, release := make(chan string, 8), make(chan struct{})
+	do := func(s cluster.Step) error {
+		begun <- s.Text()
+		if s.Kind == cluster.FaultTerm {
+			<-release
+		}
+		return nil
+	}
+	events, quit, ended := make(chan load.Event, 8), make(chan struct{}), make(chan error, 1)
+	go TimelineScript(all, do)(time.Now(), time.Now(), events, quit, ended)
+	got := []string{<-begun, <-begun}
+	slices.Sort(got)
+	close(quit)
+	if resumed := <-begun; resumed != "resume db-0" {
+		t.Errorf("%s came while db-1 was still being ended", resumed)
+	}
+	close(release)
+	if err := <-ended; err != nil {
+		t.Error(err)
+	}
+	if last := <-begun; last != "start db-1" || got[0] != "pause db-0" || got[1] != "term db-1" || len(begun) != 0 {
+		t.Errorf("%v, %s, and %d more", got, last, len(begun))
+	}
+}
+
+func TestFaultsByCommands(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "done")
+	steps, err := ParseTimeline("kill db-1 at 1ms; start db-1 at 2ms; pause db-0 at 3ms", 1, []string{"db-0", "db-1"},
+		time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	do := ShellCommands(map[string]string{"kill": "echo kill {node} >>" + file, "start": "echo start {node} >>" + file})
+	events, ended, begin := make(chan load.Event, 9), make(chan error, 1), time.Now()
+	go TimelineScript(steps, do)(begin, begin, events, make(chan struct{}), ended)
+	if err = <-ended; err == nil || !strings.Contains(err.Error(), "--fault-command pause") {
+		t.Errorf("a fault without a command: %v", err)
+	}
+	text, err := os.ReadFile(file)
+	if err != nil || !strings.Contains(string(text), "kill db-1\n") ||
+		!strings.Contains(string(text), "start db-1\n") || len(events) != 3 {
+		t.Errorf("%v: %q, %d events", err, text, len(events))
+	}
+}

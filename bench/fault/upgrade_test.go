@@ -1,0 +1,50 @@
+package fault
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+
+	"tandem/bench/cluster"
+)
+
+// Whatever the cluster's size, every mix of versions has a kill, nothing but an upgrade or a
+// rollback changes a binary, and everything is upgraded in the end.
+func TestUpgradePlanKillsInEveryMixedState(t *testing.T) {
+	for _, size := range []int{3, 4, 9} {
+		nodes := cluster.NodeNames(size)
+		runs := map[string]string{GatewayName: "old"}
+		for _, node := range nodes {
+			runs[node] = "old"
+		}
+
+		killed := map[string]bool{} // by state
+		wiped := map[string]bool{}  // by version
+		for _, step := range PlanUpgrade(UpgradeRounds(nodes, true), "old", "new", 1, 0) {
+			kind := strings.TrimSuffix(step.Kind, " "+GatewayName)
+			if changes := step.Bin != runs[step.Node]; changes != (kind == trialUpgrade || kind == trialRollback) {
+				t.Errorf("%d nodes: %s of %s starts the %s binary after the %s one", size, kind, step.Node, step.Bin, runs[step.Node])
+			}
+
+			runs[step.Node] = step.Bin
+			state := fmt.Sprint(runs)
+			killed[state] = killed[state] || kind == trialKill
+			if kind == trialWipe {
+				wiped[step.Bin] = runs[nodes[0]] != runs[nodes[size-1]]
+			}
+		}
+
+		for state, was := range killed {
+			if !was {
+				t.Errorf("%d nodes: no kill in the state %s", size, state)
+			}
+		}
+		if !maps.Equal(wiped, map[string]bool{"old": true, "new": true}) {
+			t.Errorf("%d nodes: rebuilt across versions: %v", size, wiped)
+		}
+		if state := fmt.Sprint(runs); strings.Contains(state, "old") {
+			t.Errorf("%d nodes: the upgrade ends with %s", size, state)
+		}
+	}
+}

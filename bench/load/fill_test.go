@@ -1,0 +1,101 @@
+package load
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"tandem/bench/target"
+	"tandem/bench/workload"
+)
+
+// fill creates users as bench fill does.
+func fill(baseURL string, seed, first, users uint64, connections int) error {
+	way := target.NewClient(target.Service{URL: baseURL}, connections, true, FillTimeout, time.Now())
+	defer way.Close()
+	return Fill(way, seed, UserRange{first, users}, connections, 1)
+}
+
+// TestFillInBatches: lines that are answered 503 are asked again, those alone.
+func TestFillInBatches(t *testing.T) {
+	seen, requests := map[workload.User]int{}, 0
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		lines := json.NewDecoder(r.Body)
+		for requests++; lines.More(); {
+			line := struct {
+				Op   string
+				User workload.User
+			}{}
+			if err := lines.Decode(&line); err != nil || line.Op != "create" || r.URL.Path != "/api/user/batch" {
+				w.WriteHeader(400)
+				return
+			}
+			status := 201
+			if seen[line.User]++; line.User == workload.MakeUser(3, 25) && seen[line.User] < 3 {
+				status = 503
+			} else if seen[line.User] > 1 {
+				status = 409 // the try before has been done after all
+			}
+			fmt.Fprintf(w, "{\"status\":%d}\n", status)
+		}
+	}))
+	defer server.Close()
+	way := target.NewClient(target.Service{URL: server.URL}, 1, true, FillTimeout, time.Now())
+	defer way.Close()
+	if err := Fill(way, 3, UserRange{20, 25}, 1, 10); err != nil || len(seen) != 25 || requests != 5 {
+		t.Errorf("%v, %d users, %d requests", err, len(seen), requests)
+	}
+	if err := Fill(way, 3, UserRange{40, 6}, 1, 10); !errors.Is(err, errFill) ||
+		!strings.Contains(err.Error(), "5 times status 409") ||
+		!strings.Contains(err.Error(), "--first 46 or another --seed") {
+		t.Errorf("users that were there before: %v", err)
+	}
+}
+
+func TestFillReportsWhatFailed(t *testing.T) {
+	made := make(chan workload.User, 100)
+	var busy atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var u workload.User
+		body, _ := io.ReadAll(r.Body)
+		if json.Unmarshal(body, &u) != nil || r.URL.Path != "/api/user/" || r.Method != "POST" {
+			w.WriteHeader(400)
+			return
+		}
+		if u == workload.MakeUser(3, 25) && !busy.Swap(true) {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		if u == workload.MakeUser(3, 25) {
+			w.WriteHeader(http.StatusConflict)
+			return
+		}
+		made <- u
+		w.WriteHeader(http.StatusCreated)
+		if u == workload.MakeUser(3, 12) {
+			panic(http.ErrAbortHandler)
+		}
+	}))
+	defer server.Close()
+	if err := fill(server.URL+"/", 3, 20, 30, 4); err != nil || len(made) != 29 {
+		t.Errorf("%v, %d users", err, len(made))
+	}
+	if err := fill(server.URL, 3, 25, 1, 4); !errors.Is(err, errFill) ||
+		!strings.Contains(err.Error(), "1 times status 409") {
+		t.Errorf("a user that was there before: %v", err)
+	}
+	if err := fill(server.URL, 3, 10, 5, 4); !errors.Is(err, errFill) || !strings.Contains(err.Error(), "1 times") {
+		t.Errorf("an answer that broke off: %v", err)
+	}
+	server.Close()
+	if err := fill(server.URL, 3, 0, 5, 2); !errors.Is(err, errFill) || !strings.Contains(err.Error(), "5 times") {
+		t.Errorf("nobody listens: %v", err)
+	}
+}

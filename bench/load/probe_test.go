@@ -1,0 +1,34 @@
+package load
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+)
+
+// TestProbe: each write that takes longer than the limit is reported, in order, and nothing is left behind.
+func TestProbe(t *testing.T) {
+	dir, begin := t.TempDir(), time.Now()
+	syncs, quit, ended := make(chan Stall), make(chan struct{}), make(chan error, 1)
+	go probeDisk(probe{dir, 0, begin}, syncs, quit, ended)
+	last := Stall{}
+	for range 3 {
+		s := <-syncs
+		if s.From < last.To || s.To <= s.From {
+			t.Errorf("%+v after %+v", s, last)
+		}
+		last = s
+	}
+	close(quit)
+	if err := <-ended; err != nil {
+		t.Error(err)
+	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("%v, left: %v", err, left)
+	}
+	go probeDisk(probe{filepath.Join(dir, "none"), 0, begin}, syncs, quit, ended)
+	if err := <-ended; err == nil {
+		t.Error("no error where there is no folder")
+	}
+}

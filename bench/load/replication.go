@@ -1,0 +1,186 @@
+package load
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"time"
+
+	"tandem/bench/target"
+)
+
+// How often a gateway's /status is read during a run, and how long that may take. The nodes count the time themselves;
+// reading it repeatedly only saves what a restart would lose.
+const (
+	statusEvery   = time.Second
+	StatusTimeout = 3 * time.Second
+)
+
+// Replication is how long some shard had no backup in sync during a part of a run, and how often views changed.
+type Replication struct {
+	Observed    time.Duration `json:"observed"`
+	OneReplica  time.Duration `json:"oneReplica"`
+	Counted     bool          `json:"oneReplicaCounted"` // false if no node has the counter
+	ViewChanges uint64        `json:"viewChanges"`
+}
+
+// Percent is the share of the time on one replica.
+func (r Replication) Percent() float64 {
+	return 100 * r.OneReplica.Seconds() / max(r.Observed.Seconds(), 1e-9)
+}
+
+// String describes it in a report.
+func (r Replication) String() string {
+	if !r.Counted {
+		return fmt.Sprintf("%d view changes; the nodes do not report the time on one replica", r.ViewChanges)
+	}
+
+	return fmt.Sprintf("one replica for %.2f s of %.1f s (%.1f %%); %d view changes", r.OneReplica.Seconds(),
+		r.Observed.Seconds(), r.Percent(), r.ViewChanges)
+}
+
+// AddReplication adds up two parts of a run. Nil is a part that was not measured.
+func AddReplication(a, b *Replication) *Replication {
+	if a == nil {
+		return b
+	}
+	if b == nil {
+		return a
+	}
+
+	return &Replication{a.Observed + b.Observed, a.OneReplica + b.OneReplica, a.Counted || b.Counted,
+		a.ViewChanges + b.ViewChanges}
+}
+
+// ClusterStatus is what bench needs of a gateway's /status. It has no shards if it could not be read.
+type ClusterStatus struct {
+	At    time.Time
+	Nodes []struct {
+		Name       string
+		OneReplica *nodeCounter
+	}
+	Shards []struct{ Epoch uint64 }
+}
+
+// nodeCounter is a node's count of the seconds on one replica. Since changes when the node restarts.
+type nodeCounter struct {
+	Since   time.Time
+	Seconds float64
+}
+
+// ReadStatus reads /status. Other services, and gateways that want another token, give the zero value.
+func ReadStatus(c target.Client) ClusterStatus {
+	ctx, cancel := context.WithTimeout(context.Background(), StatusTimeout)
+	defer cancel()
+
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.URL+"/status", nil)
+	if err != nil {
+		return ClusterStatus{}
+	}
+	response, err := c.HTTP.Do(request)
+	if err != nil {
+		return ClusterStatus{}
+	}
+	defer response.Body.Close()
+
+	var status ClusterStatus
+	body, err := io.ReadAll(io.LimitReader(response.Body, target.MaxResponseSize))
+	if err != nil || response.StatusCode != http.StatusOK || json.Unmarshal(body, &status) != nil {
+		return ClusterStatus{}
+	}
+
+	return status
+}
+
+// ReplicationMeter merges successive readings of /status. It is a value: AddStatus returns a new one.
+type ReplicationMeter struct {
+	readings    int
+	first, last time.Time
+	firstEpochs uint64
+	epochs      uint64
+	seconds     float64
+	nodes       map[string]nodeReading
+}
+
+// nodeReading is the last reading of a node's counter, with the meter's seconds at that time.
+type nodeReading struct {
+	nodeCounter
+	total float64
+}
+
+// AddStatus adds a reading. Every node counts the same time but misses what happens while it is down or cut off. So
+// each node's increase gives a lower bound of the total, and the greatest bound is taken.
+func AddStatus(m ReplicationMeter, s ClusterStatus) ReplicationMeter {
+	if len(s.Shards) == 0 {
+		return m
+	}
+
+	epochs := uint64(0)
+	for _, shard := range s.Shards {
+		epochs += shard.Epoch
+	}
+	if m.readings == 0 {
+		m.first, m.firstEpochs = s.At, epochs
+	}
+	m.readings++
+	m.last = s.At
+	m.epochs = max(m.epochs, epochs) // a restarted gateway may not know the views yet
+
+	for _, n := range s.Nodes {
+		before, seen := m.nodes[n.Name]
+		if !seen || n.OneReplica == nil {
+			continue
+		}
+
+		increase := n.OneReplica.Seconds
+		if n.OneReplica.Since.Equal(before.Since) {
+			increase -= before.Seconds
+		}
+		m.seconds = max(m.seconds, before.total+increase)
+	}
+
+	nodes := map[string]nodeReading{}
+	maps.Copy(nodes, m.nodes)
+	for _, n := range s.Nodes {
+		if n.OneReplica != nil {
+			nodes[n.Name] = nodeReading{*n.OneReplica, m.seconds}
+		}
+	}
+	m.nodes = nodes
+
+	return m
+}
+
+// ReplicationOf returns what a meter has measured, or nil if it has fewer than two readings.
+func ReplicationOf(m ReplicationMeter) *Replication {
+	if m.readings < 2 {
+		return nil
+	}
+
+	observed := m.last.Sub(m.first)
+	return &Replication{
+		Observed:    observed,
+		OneReplica:  min(observed, time.Duration(m.seconds*float64(time.Second))), // nodes are read at different times
+		Counted:     len(m.nodes) > 0,
+		ViewChanges: m.epochs - m.firstEpochs,
+	}
+}
+
+// watchReplication measures from a first reading until quit is closed. Without a first reading it sends nil.
+func watchReplication(c target.Client, first ClusterStatus, quit <-chan struct{}, result chan<- *Replication) {
+	m := AddStatus(ReplicationMeter{}, first)
+
+	for over := m.readings == 0; !over; {
+		select {
+		case <-time.After(statusEvery):
+		case <-quit:
+			over = true
+		}
+		m = AddStatus(m, ReadStatus(c))
+	}
+
+	result <- ReplicationOf(m)
+}

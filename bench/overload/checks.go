@@ -1,0 +1,327 @@
+package overload
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/httpload"
+	"tandem/bench/load"
+	"tandem/bench/report"
+	"tandem/bench/verdict"
+)
+
+// The kinds of load in an overload run.
+const (
+	stepCold   = "cold" // a closed loop on a cluster that has just started
+	stepWarmUp = "warm-up"
+	stepClosed = "closed"
+	stepOpen   = "open"
+)
+
+const (
+	maxRecovery    = time.Second // from the end of the overload to full service
+	fullServiceFor = time.Second // without a rejected, failed or late request
+	minOffered     = 0.9         // share of the open loop's rate that must be sent for a pass
+	saturated      = 0.9         // share of its time that a generator is busy when it is the bottleneck
+	negligible     = 0.01        // share of the requests
+)
+
+// Report is the result of an overload run, as in overload.json. Durations are in nanoseconds.
+type Report struct {
+	Began     time.Time         `json:"began"`
+	Target    string            `json:"target,omitempty"` // empty for bench's own cluster
+	Duration  time.Duration     `json:"duration"`         // of each step
+	Budget    time.Duration     `json:"budget"`
+	Steps     []overloadStep    `json:"steps"`
+	Memory    map[string]uint64 `json:"peakMemory,omitempty"` // resident bytes by process
+	MaxMemory uint64            `json:"maxMemory"`
+	Wrong     []string          `json:"wrong,omitempty"`
+	Notes     []string          `json:"notes,omitempty"` // what limits the meaning of the figures
+	Checks    []overloadCheck   `json:"checks"`
+	Verdict   verdict.Verdict   `json:"verdict"`
+}
+
+// overloadStep is one load and its results.
+type overloadStep struct {
+	Name        string  `json:"name"`
+	Kind        string  `json:"kind"`
+	Connections int     `json:"connections"`
+	Rate        float64 `json:"rate,omitempty"`     // of the open loop
+	TailRate    float64 `json:"tailRate,omitempty"` // of the normal load after it
+
+	httpload.Counts
+	Connected       int               `json:"connected"`
+	Goodput         float64           `json:"goodput"`         // successful requests per second
+	Offered         float64           `json:"offered"`         // requests sent per second
+	RejectedPercent float64           `json:"rejectedPercent"` // of those sent
+	Latency         report.Latency    `json:"latency"`         // of successful requests
+	Failure         string            `json:"firstFailure,omitempty"`
+	Replication     *load.Replication `json:"replication,omitempty"`
+	GeneratorCPU    float64           `json:"generatorCPU"`  // share of one CPU
+	Busy            float64           `json:"generatorBusy"` // share of the time
+	Bottleneck      string            `json:"generatorBottleneck,omitempty"`
+
+	Recovery *time.Duration    `json:"recovery,omitempty"` // of the open loop; nil if full service did not return
+	Timeline []httpload.Counts `json:"timeline,omitempty"` // of the open loop, in slots of 50 ms
+}
+
+// overloadCheck is a target and how the run did.
+type overloadCheck struct {
+	Target string `json:"target"`
+	Found  string `json:"found"`
+	Code   int    `json:"code"` // the exit code that it calls for
+}
+
+// Outcome is the check's result in a word.
+func (c overloadCheck) Outcome() string {
+	switch c.Code {
+	case verdict.ExitPass:
+		return "ok"
+	case verdict.ExitLagged:
+		return "not judged"
+	}
+
+	return "FAILED"
+}
+
+// measuredStep adds the counts and rates of its load to a step.
+func measuredStep(s overloadStep, load httpload.Load, r httpload.Result) overloadStep {
+	s.Counts = r.Counts
+	s.Connected = r.Connected
+	s.Goodput = float64(r.Good) / load.Duration.Seconds()
+	s.Offered = float64(r.Sent()) / load.Duration.Seconds()
+	s.RejectedPercent = 100 * float64(r.Rejected) / float64(max(1, r.Sent()))
+	s.Failure = r.Failure
+	s.GeneratorCPU, s.Busy = r.CPU, r.Busy
+
+	return s
+}
+
+// bottleneckOf explains how the generator limited a step, or returns "" if it did not.
+func bottleneckOf(s overloadStep) string {
+	if s.Kind != stepOpen {
+		// A server that rejects requests was offered more than it takes, however busy the generator was.
+		if s.Busy > saturated && s.RejectedPercent < 100*negligible {
+			return fmt.Sprintf("the generator was busy %.0f %% of the time", 100*s.Busy)
+		}
+		return ""
+	}
+
+	if s.Offered < minOffered*s.Rate {
+		return fmt.Sprintf("the generator sent only %.0f of %.0f requests/s: %d found no free connection, and %d were "+
+			"skipped because it was behind", s.Offered, s.Rate, s.Blocked, s.Skipped)
+	}
+	if float64(s.Delayed) > negligible*float64(s.Good) {
+		return fmt.Sprintf("the generator's own lag may have made %d of %d admitted requests late", s.Delayed, s.Good)
+	}
+
+	return ""
+}
+
+// recoveryOf returns when the first period of full service begins in the slots after an overload, or nil.
+func recoveryOf(tail []httpload.Counts) *time.Duration {
+	start, good := 0, uint64(0)
+
+	for i, slot := range tail {
+		good += slot.Good
+		if slot.Rejected+slot.Failed+slot.Late+slot.Blocked > 0 {
+			start, good = i+1, 0
+		}
+
+		if good > 0 && time.Duration(i+1-start)*httpload.SlotWidth >= fullServiceFor {
+			recovery := time.Duration(start) * httpload.SlotWidth
+			return &recovery
+		}
+	}
+
+	return nil
+}
+
+// stepsOfKind returns the steps of one kind, in order.
+func stepsOfKind(r Report, kind string) []overloadStep {
+	return slices.DeleteFunc(slices.Clone(r.Steps), func(s overloadStep) bool { return s.Kind != kind })
+}
+
+// kneeOf returns the highest goodput of the curve.
+func kneeOf(r Report) float64 {
+	knee := 0.0
+	for _, s := range r.Steps {
+		if s.Kind == stepClosed {
+			knee = max(knee, s.Goodput)
+		}
+	}
+
+	return knee
+}
+
+// minGoodputShare is the target for a number of connections, as a share of the baseline. There is none beyond 8,000.
+func minGoodputShare(connections int) float64 {
+	switch {
+	case connections <= 4000:
+		return 0.8
+	case connections <= 8000:
+		return 0.6
+	}
+
+	return 0
+}
+
+// judgeOverload compares a run with the targets.
+func judgeOverload(r Report) []overloadCheck {
+	var checks []overloadCheck
+
+	if curve := stepsOfKind(r, stepClosed); len(curve) > 0 {
+		for _, s := range slices.Concat(curve[1:], stepsOfKind(r, stepCold)) {
+			if minGoodputShare(s.Connections) > 0 {
+				checks = append(checks, checkGoodput(s, curve[0]))
+			}
+		}
+	}
+	for _, s := range stepsOfKind(r, stepOpen) {
+		checks = append(checks, checkAdmitted(s, r.Budget), checkRecovery(s))
+	}
+
+	checks = append(checks, checkViewChanges(r.Steps)...)
+	if len(r.Memory) > 0 {
+		checks = append(checks, checkPeakMemory(r.Memory, r.MaxMemory))
+	}
+
+	return checks
+}
+
+// checkGoodput compares a closed loop with the baseline. A generator at its limit understates a goodput, so it casts
+// doubt on a miss if it limited the step, and on a pass if it limited the baseline.
+func checkGoodput(s, baseline overloadStep) overloadCheck {
+	want, share := minGoodputShare(s.Connections), s.Goodput/max(1, baseline.Goodput)
+	c := overloadCheck{
+		Target: fmt.Sprintf("goodput with %s: at least %.1f of the baseline", s.Name, want),
+		Found:  fmt.Sprintf("%.2f", share),
+	}
+
+	switch {
+	case baseline.Good == 0:
+		c.Code, c.Found = verdict.ExitAssert, "no request of the baseline succeeded"
+	case share < want && s.Bottleneck != "":
+		c.Code, c.Found = verdict.ExitLagged, c.Found+", but "+s.Bottleneck
+	case share < want:
+		c.Code = verdict.ExitAssert
+	case baseline.Bottleneck != "":
+		c.Code, c.Found = verdict.ExitLagged, c.Found+", but in the baseline "+baseline.Bottleneck
+	}
+
+	return c
+}
+
+// checkAdmitted checks the open loop's latency. A miss counts even if less than the intended load was sent.
+func checkAdmitted(s overloadStep, budget time.Duration) overloadCheck {
+	c := overloadCheck{
+		Target: fmt.Sprintf("open loop: admitted requests within %v", budget),
+		Found: fmt.Sprintf("%d of %d late, %d failed; max %v; %.0f %% rejected", s.Late, s.Good, s.Failed,
+			s.Latency.Max.Round(time.Millisecond), s.RejectedPercent),
+	}
+	if s.Delayed > 0 {
+		c.Found += fmt.Sprintf("; %d more within the generator's own lag", s.Delayed)
+	}
+
+	switch {
+	case s.Late+s.Failed > 0 || s.Good == 0 && s.Rejected > 0:
+		c.Code = verdict.ExitBudget
+	case s.Bottleneck != "":
+		c.Code, c.Found = verdict.ExitLagged, c.Found+"; but "+s.Bottleneck
+	}
+
+	return c
+}
+
+// checkRecovery checks the time from the end of the open loop to full service.
+func checkRecovery(s overloadStep) overloadCheck {
+	c := overloadCheck{Target: fmt.Sprintf("full service within %v after the overload", maxRecovery), Code: verdict.ExitAssert}
+	if s.Recovery == nil {
+		c.Found = fmt.Sprintf("not within %v, at %.0f requests/s", recoveryTail-fullServiceFor, s.TailRate)
+		return c
+	}
+
+	c.Found = fmt.Sprintf("after %v, at %.0f requests/s", *s.Recovery, s.TailRate)
+	if *s.Recovery <= maxRecovery {
+		c.Code = verdict.ExitPass
+	}
+
+	return c
+}
+
+// checkViewChanges returns no check for a target that never reported its views.
+func checkViewChanges(steps []overloadStep) []overloadCheck {
+	changes, unknown := uint64(0), 0
+	for _, s := range steps {
+		if s.Replication == nil {
+			unknown++
+			continue
+		}
+		changes += s.Replication.ViewChanges
+	}
+
+	c := overloadCheck{Target: "no view changes", Found: fmt.Sprint(changes)}
+	switch {
+	case unknown == len(steps):
+		return nil
+	case changes > 0:
+		c.Code = verdict.ExitAssert
+	case unknown > 0:
+		c.Code, c.Found = verdict.ExitLagged, fmt.Sprintf("/status could not be read for %d loads", unknown)
+	}
+
+	return []overloadCheck{c}
+}
+
+// checkPeakMemory checks the peak memory of each process.
+func checkPeakMemory(peaks map[string]uint64, limit uint64) overloadCheck {
+	c := overloadCheck{Target: fmt.Sprintf("peak memory of each process: at most %d MiB", limit>>20)}
+
+	for i, name := range slices.Sorted(maps.Keys(peaks)) {
+		if i > 0 {
+			c.Found += ", "
+		}
+		c.Found += fmt.Sprintf("%s %d", name, peaks[name]>>20)
+		if peaks[name] > limit {
+			c.Code = verdict.ExitAssert
+		}
+	}
+
+	return c
+}
+
+// overloadVerdict concludes a run; err is what ended it early. Each check has already allowed for the generator, so a
+// missed target counts before one that could not be judged.
+func overloadVerdict(r Report, err error) verdict.Verdict {
+	switch {
+	case len(r.Wrong) > 0:
+		return verdict.Verdict{Code: verdict.ExitWrong, Summary: "FAIL: something is wrong", Reasons: r.Wrong}
+	case errors.Is(err, cluster.ErrOwn):
+		return verdict.Verdict{Code: verdict.ExitLagged, Summary: "NOT JUDGED: " + err.Error(), Reasons: nil}
+	case err != nil:
+		return verdict.Verdict{Code: verdict.ExitUsage, Summary: "NOT JUDGED: " + err.Error(), Reasons: nil}
+	}
+
+	for _, v := range []verdict.Verdict{
+		{Code: verdict.ExitBudget, Summary: verdict.Summaries[verdict.ExitBudget]},
+		{Code: verdict.ExitAssert, Summary: "FAIL: a target was missed"},
+		{Code: verdict.ExitLagged, Summary: "NOT JUDGED: some targets could not be checked"},
+	} {
+		if !slices.ContainsFunc(r.Checks, func(c overloadCheck) bool { return c.Code == v.Code }) {
+			continue
+		}
+
+		for _, c := range r.Checks {
+			if c.Code != verdict.ExitPass {
+				v.Reasons = append(v.Reasons, c.Target+": "+c.Found)
+			}
+		}
+		return v
+	}
+
+	return verdict.Verdict{Summary: verdict.Summaries[verdict.ExitPass]}
+}

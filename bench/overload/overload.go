@@ -1,0 +1,313 @@
+package overload
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"html/template"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/bench/chart"
+	"tandem/bench/cluster"
+	"tandem/bench/httpload"
+	"tandem/bench/limits"
+	"tandem/bench/load"
+	"tandem/bench/report"
+	"tandem/bench/shutdown"
+	"tandem/bench/target"
+)
+
+// Command measures how a cluster behaves with more load than it can serve.
+type Command struct {
+	Target          string        `help:"http:// URL of a gateway (default: a cluster of its own). The users that are created stay."`
+	Header          []string      `short:"H" help:"A header of every request; can be given several times." sep:"none" placeholder:"'NAME: VALUE'"`
+	Token           string        `help:"Bearer token of every request." placeholder:"TOKEN"`
+	Connections     []int         `help:"Connections of each closed loop, ascending; the first is the baseline." default:"256,1000,2000,4000,8000"`
+	Duration        time.Duration `help:"Length of each load." default:"5s"`
+	Rate            float64       `help:"Requests per second of the open loop (default: twice the highest goodput)."`
+	OpenConnections int           `help:"Connections of the open loop (default: 16000, or what the limit of open files allows)."`
+	Size            int           `help:"Length of a user's name in bytes." default:"10"`
+	Budget          time.Duration `help:"Max latency of an admitted request in the open loop." default:"250ms"`
+	Timeout         time.Duration `help:"A request without a response for this long has failed." default:"2s"`
+	MaxMemoryMB     uint64        `name:"max-memory-mb" help:"Max peak memory of each process of its own cluster, in MiB." default:"1024"`
+	Cold            bool          `help:"Also load a cluster that has just started, for each count from 4000 connections on; not with --target." default:"true" negatable:""`
+	Nodes           int           `help:"Nodes of its own cluster (default: 3)."`
+	Bin             string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
+	Out             string        `help:"Directory for the results." default:"results" type:"path"`
+}
+
+const (
+	coldFrom        = 4000  // connections
+	openConnections = 16000 // just below a gateway's default --max-connections
+	maxWarmUp       = time.Second
+	recoveryTail    = 3 * time.Second // of normal load after the overload
+	settleWithin    = 30 * time.Second
+	maxOverloadTime = time.Hour
+)
+
+// overloadTarget is a gateway under test.
+type overloadTarget struct {
+	client target.Client
+	load   httpload.Load // without connections and rates
+	own    cluster.Own   // its plan is empty with --target
+}
+
+// Run measures, prints and writes the report, and returns the verdict.
+func (asked Command) Run(e shutdown.Notice) error {
+	c := asked
+	files, err := limits.MaxOpenFiles()
+	if err != nil {
+		return err
+	}
+	if c.OpenConnections == 0 {
+		c.OpenConnections = min(openConnections, int(min(files, 1<<30))-overloadFiles)
+	}
+	if err = cmp.Or(checkOverload(c), checkOverloadFiles(c, files)); err != nil {
+		return err
+	}
+	at, err := target.NewService("--target", cmp.Or(c.Target, target.LocalURL), target.AccessFlags{Header: c.Header, Token: c.Token},
+		target.DialectFlags{})
+	if err != nil {
+		return err
+	}
+	if err = limits.CheckWritableDir("--out", c.Out); err != nil {
+		return err
+	}
+
+	r := Report{Began: time.Now(), Target: c.Target, Duration: c.Duration, Budget: c.Budget,
+		MaxMemory: c.MaxMemoryMB << 20}
+
+	for _, steps := range planOverload(c) {
+		t := overloadTarget{own: cluster.Own{End: func() {}}}
+		if c.Target == "" {
+			t.own = cluster.OpenOwn(cluster.OwnSettings{Nodes: cmp.Or(c.Nodes, load.DefaultLayout.Nodes), Shards: load.DefaultLayout.Shards,
+				Bin: c.Bin, Dir: filepath.Join(c.Out, "cluster"), Direct: true, Early: e.Early, Running: e.Clusters})
+			at.URL = "http://" + t.own.Plan.HTTP
+		}
+		t.client = target.NewClient(at, 1, true, load.StatusTimeout, r.Began)
+		t.client.Early = e.Early
+
+		if err = t.own.Err; err == nil {
+			t.load, err = createLoad(c, at, e.Early)
+		}
+		if err == nil {
+			var acknowledged uint64
+			r, acknowledged, err = runOverloadSteps(t, steps, r)
+			if c.Target == "" {
+				r = inspectOwnCluster(t, acknowledged, r)
+			}
+		}
+
+		t.client.Close()
+		if t.own.End(); err != nil {
+			break
+		}
+	}
+	if err != nil && len(r.Steps) == 0 && len(r.Wrong) == 0 {
+		return err
+	}
+
+	r.Notes = overloadNotes(r)
+	r.Checks = judgeOverload(r)
+	r.Verdict = overloadVerdict(r, err)
+
+	var charts []template.HTML
+	for _, one := range overloadCharts(r) {
+		charts = append(charts, chart.Draw(one))
+	}
+
+	return publishOverload(r, charts, overloadText(r), c.Out)
+}
+
+// overloadFiles is what bench and a gateway may have open besides the connections of the load.
+const overloadFiles = 128
+
+// checkOverload reports invalid settings.
+func checkOverload(c Command) error {
+	switch {
+	case len(c.Connections) == 0 || c.Connections[0] < 1 || !slices.IsSorted(c.Connections):
+		return fmt.Errorf("%w: --connections: expected ascending numbers of at least 1, found %v", limits.ErrSettings, c.Connections)
+	case c.Target != "" && (c.Nodes != 0 || c.Bin != ""):
+		return fmt.Errorf("%w: --nodes and --bin are for bench's own cluster, not for --target", limits.ErrSettings)
+	case strings.HasPrefix(strings.ToLower(c.Target), "https:"):
+		return fmt.Errorf("%w: --target: expected http://host:port; overload does not support TLS", limits.ErrSettings)
+	case c.Rate != 0 && !(c.Rate >= 1 && c.Rate <= limits.MaxRate):
+		return fmt.Errorf("%w: --rate: expected a number from 1 to %.0f, found %v", limits.ErrSettings, limits.MaxRate, c.Rate)
+	}
+
+	return cmp.Or(
+		limits.CheckDuration("--duration", c.Duration, httpload.SlotWidth, maxOverloadTime),
+		limits.CheckDuration("--timeout", c.Timeout, time.Millisecond, time.Minute),
+		limits.CheckDuration("--budget", c.Budget, time.Nanosecond, c.Timeout),
+		limits.CheckRange("--size", float64(c.Size), 1, limits.MaxNameSize),
+		limits.CheckRange("--max-memory-mb", float64(c.MaxMemoryMB), 1, 1<<30),
+		limits.CheckClusterSize("--nodes", cmp.Or(c.Nodes, load.DefaultLayout.Nodes), load.DefaultLayout.Shards))
+}
+
+// checkOverloadFiles reports connections that the limit of open files does not allow. Go has already raised the soft
+// limit to the hard one.
+func checkOverloadFiles(c Command, limit uint64) error {
+	for _, n := range c.Connections {
+		if _, _, err := limits.Connections(n, overloadFiles, limit); err != nil {
+			return err
+		}
+	}
+
+	return limits.CheckRange("--open-connections (see ulimit -n)", float64(c.OpenConnections), 1, float64(limit)-overloadFiles)
+}
+
+// planOverload returns the loads of each cluster. Every cold load has a new one. The last cluster, or the target, gets
+// a warm-up, the goodput curve and the open loop.
+func planOverload(c Command) [][]overloadStep {
+	var plans [][]overloadStep
+	warm := []overloadStep{{Kind: stepWarmUp, Connections: c.Connections[0]}}
+
+	for i, n := range c.Connections {
+		name := fmt.Sprintf("%d connections", n)
+		warm = append(warm, overloadStep{Name: name, Kind: stepClosed, Connections: n})
+		if c.Cold && c.Target == "" && i > 0 && n >= coldFrom {
+			plans = append(plans, []overloadStep{{Name: name + ", cold", Kind: stepCold, Connections: n}})
+		}
+	}
+	warm = append(warm, overloadStep{Kind: stepOpen, Connections: c.OpenConnections, Rate: c.Rate})
+
+	return append(plans, warm)
+}
+
+// createLoad returns a load that creates users. The gateway chooses their ids, so that all requests are the same.
+func createLoad(c Command, at target.Service, stop <-chan struct{}) (httpload.Load, error) {
+	load := httpload.Load{Duration: c.Duration, Budget: c.Budget, Timeout: c.Timeout, Stop: stop}
+
+	ctx, cancel := context.WithTimeout(context.Background(), target.LookupTimeout)
+	defer cancel()
+	host, port := target.HostPort(at.URL)
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(host, port)) // finds an address that works
+	if err != nil {
+		return load, fmt.Errorf("%w: %w", target.ErrUnreachable, err)
+	}
+	defer conn.Close()
+	if load.Addr, err = netip.ParseAddrPort(conn.RemoteAddr().String()); err != nil {
+		return load, err
+	}
+
+	body, err := json.Marshal(map[string]any{"name": strings.Repeat("n", c.Size), "email": "a@example.org", "group": 1})
+	if err != nil {
+		return load, err
+	}
+	request, err := http.NewRequest(http.MethodPost, at.URL+"/api/user/", io.NopCloser(bytes.NewReader(body)))
+	if err != nil {
+		return load, err
+	}
+	request.ContentLength = int64(len(body))
+	request.Header = http.Header{"Content-Type": {"application/json"}, "User-Agent": {""}}
+	maps.Copy(request.Header, at.Header)
+	request.Host = cmp.Or(at.Header.Get("Host"), request.Host)
+
+	var text bytes.Buffer
+	err = request.Write(&text)
+	load.Request = text.Bytes()
+
+	return load, err
+}
+
+// runOverloadSteps runs some loads and adds them to a report. It also returns how many creates were acknowledged.
+func runOverloadSteps(t overloadTarget, steps []overloadStep, r Report) (Report, uint64, error) {
+	if ready := load.AwaitCount(t.client, time.Now().Add(settleWithin)); ready.Err != nil {
+		return r, 0, ready.Err
+	}
+
+	acknowledged := uint64(0)
+	for _, step := range steps {
+		spec := t.load
+		switch knee := kneeOf(r); step.Kind {
+		case stepWarmUp:
+			spec.Duration = min(spec.Duration, maxWarmUp)
+		case stepOpen:
+			step.Rate = cmp.Or(step.Rate, max(1, 2*knee))
+			step.TailRate = max(1, min(knee, step.Rate)/2)
+			step.Name = fmt.Sprintf("open loop, %.0f/s", step.Rate)
+			spec.Tail = recoveryTail
+		}
+		spec.Connections, spec.Rate, spec.TailRate = step.Connections, step.Rate, step.TailRate
+
+		// A load must not inherit the repairs of the one before. If they never end, its time on one replica shows that.
+		if len(t.own.Plan.Addrs) > 0 && step.Kind != stepCold {
+			_ = cluster.AwaitSync(t.own.Plan.Addrs, settleWithin)
+		}
+		meter := load.AddStatus(load.ReplicationMeter{}, load.ReadStatus(t.client))
+
+		result, err := httpload.Run(spec)
+		acknowledged += result.Acknowledged
+		if err = loadError(step, spec, result, err); err != nil {
+			return r, acknowledged, err
+		}
+		if step.Kind == stepWarmUp {
+			continue
+		}
+
+		step = measuredStep(step, spec, result)
+		step.Latency = report.LatencyOf(result.Latency)
+		step.Bottleneck = bottleneckOf(step)
+		step.Replication = load.ReplicationOf(load.AddStatus(meter, load.ReadStatus(t.client)))
+		if step.Kind == stepOpen {
+			step.Timeline = result.Slots
+			step.Recovery = recoveryOf(result.Slots[spec.Duration/httpload.SlotWidth:])
+		}
+
+		r.Steps = append(r.Steps, step)
+		cluster.Tell("%s: goodput %.0f/s\n", step.Name, step.Goodput)
+	}
+
+	return r, acknowledged, nil
+}
+
+// loadError returns why a run cannot continue after a load, or nil.
+func loadError(step overloadStep, load httpload.Load, result httpload.Result, err error) error {
+	switch {
+	case shutdown.Requested(load.Stop):
+		return cluster.ErrInterrupted
+	case errors.Is(err, httpload.ErrUnreachable):
+		return fmt.Errorf("%w: %w", target.ErrUnreachable, err)
+	case err != nil:
+		return fmt.Errorf("%w: %w", cluster.ErrOwn, err)
+	case step.Kind == stepWarmUp && result.Acknowledged == 0 && result.Failure != "":
+		return fmt.Errorf("no user could be created: %s", result.Failure)
+	}
+
+	return nil
+}
+
+// inspectOwnCluster records the peak memory of the processes, and checks that none has died and no user is missing.
+func inspectOwnCluster(t overloadTarget, acknowledged uint64, r Report) Report {
+	peaks := cluster.PeakMemory(t.own.Plan.Dir)
+	for name, before := range r.Memory {
+		peaks[name] = max(peaks[name], before)
+	}
+	r.Memory = peaks
+
+	if err := cluster.PerformBy(t.own.Orders)(cluster.Step{Kind: cluster.FaultLook}); err != nil {
+		r.Wrong = append(r.Wrong, err.Error())
+		return r
+	}
+
+	switch after := load.AwaitCount(t.client, time.Now().Add(settleWithin)); {
+	case errors.Is(after.Err, cluster.ErrInterrupted):
+	case after.Err != nil:
+		r.Wrong = append(r.Wrong, "count the users after the overload: "+after.Err.Error())
+	case after.Count < acknowledged:
+		r.Wrong = append(r.Wrong, fmt.Sprintf("%d creates were acknowledged, but COUNT is %d", acknowledged, after.Count))
+	}
+
+	return r
+}

@@ -1,0 +1,194 @@
+package overload
+
+import (
+	"bytes"
+	_ "embed"
+	"encoding/json"
+	"fmt"
+	"html/template"
+	"math"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"tandem/bench/chart"
+	"tandem/bench/httpload"
+	"tandem/bench/report"
+	"tandem/bench/verdict"
+)
+
+//go:embed overload.html.tmpl
+var overloadTemplate string
+
+// publishOverload writes the reports, prints the text, and returns the verdict unless it is a pass.
+func publishOverload(r Report, charts []template.HTML, summary, dir string) error {
+	pagePath := filepath.Join(dir, "overload.html")
+
+	text, err := json.MarshalIndent(r, "", "  ")
+	if err == nil {
+		err = os.WriteFile(filepath.Join(dir, "overload.json"), append(text, '\n'), 0o644)
+	}
+	if err == nil {
+		text, err = overloadPage(r, charts)
+	}
+	if err == nil {
+		err = os.WriteFile(pagePath, text, 0o644)
+	}
+
+	fmt.Print(summary)
+	if err == nil {
+		fmt.Printf("reports: %s, overload.json\n", pagePath)
+	}
+
+	if r.Verdict.Code == verdict.ExitWrong || err == nil && r.Verdict.Code != verdict.ExitPass {
+		return r.Verdict
+	}
+	return err
+}
+
+// overloadText is the report for a terminal.
+func overloadText(r Report) string {
+	var b strings.Builder
+
+	table := tabwriter.NewWriter(&b, 0, 8, 2, ' ', tabwriter.AlignRight)
+	fmt.Fprint(table, "\nload\tgoodput/s\tsent/s\trejected\tfailed\tp50 ms\tp99\tmax\tview changes\tgenerator CPU\tbusy\t\n")
+	for _, s := range r.Steps {
+		changes := "-"
+		if s.Replication != nil {
+			changes = strconv.FormatUint(s.Replication.ViewChanges, 10)
+		}
+		fmt.Fprintf(table, "%s\t%.0f\t%.0f\t%.1f %%\t%d\t%s\t%s\t%s\t%s\t%.0f %%\t%.0f %%\t\n", s.Name, s.Goodput, s.Offered,
+			s.RejectedPercent, s.Failed, report.Millis(s.Latency.P50), report.Millis(s.Latency.P99), report.Millis(s.Latency.Max), changes,
+			100*s.GeneratorCPU, 100*s.Busy)
+	}
+	_ = table.Flush() // a strings.Builder never fails
+
+	b.WriteString("\n")
+	for _, note := range r.Notes {
+		fmt.Fprintf(&b, "%-11s %s\n", "note", note)
+	}
+	for _, c := range r.Checks {
+		fmt.Fprintf(&b, "%-11s %s; found %s\n", c.Outcome(), c.Target, c.Found)
+	}
+	for _, wrong := range r.Wrong {
+		fmt.Fprintf(&b, "%-11s %s\n", "wrong", wrong)
+	}
+	fmt.Fprintf(&b, "\n%s\n", r.Verdict.Summary)
+
+	return b.String()
+}
+
+// overloadNotes lists what limits the meaning of the figures.
+func overloadNotes(r Report) []string {
+	var notes []string
+	views := false
+
+	for _, s := range r.Steps {
+		views = views || s.Replication != nil
+		if s.Bottleneck != "" {
+			notes = append(notes, s.Name+": "+s.Bottleneck)
+		}
+		if s.Connected < s.Connections {
+			notes = append(notes, fmt.Sprintf("%s: only %d of %d were connected at the start", s.Name, s.Connected,
+				s.Connections))
+		}
+		if s.Failure != "" {
+			notes = append(notes, s.Name+": first failure: "+s.Failure)
+		}
+	}
+
+	if !views {
+		notes = append(notes, "view changes were not measured: /status could not be read")
+	}
+	if r.Target != "" {
+		notes = append(notes, "cold starts and peak memory are measured only on bench's own cluster")
+	}
+
+	return notes
+}
+
+// overloadCharts are the goodput curve, the latencies along it, and the open loop over time.
+func overloadCharts(r Report) []chart.Chart {
+	var charts []chart.Chart
+	if curve := stepsOfKind(r, stepClosed); len(curve) > 1 && curve[0].Connections < curve[len(curve)-1].Connections {
+		charts = curveCharts(curve)
+	}
+	for _, s := range stepsOfKind(r, stepOpen) {
+		open := openLoopChart(s, r.Duration.Seconds())
+		open.Ticks = chart.TimeTicks(open.To)
+		charts = append(charts, open)
+	}
+
+	return charts
+}
+
+// curveCharts draw goodput and latency against the logarithm of the number of connections.
+func curveCharts(curve []overloadStep) []chart.Chart {
+	var x, goodput, rejected, target, p50, p99 []float64
+	var ticks []chart.Tick
+
+	for _, s := range curve {
+		at := math.Log2(float64(s.Connections))
+		x = append(x, at)
+		ticks = append(ticks, chart.Tick{At: at, Text: strconv.Itoa(s.Connections)})
+
+		goodput = append(goodput, s.Goodput)
+		rejected = append(rejected, s.Offered*s.RejectedPercent/100)
+		if share := minGoodputShare(s.Connections); share > 0 {
+			target = append(target, share*curve[0].Goodput)
+		}
+
+		p50 = append(p50, float64(s.Latency.P50)/1e6)
+		p99 = append(p99, float64(s.Latency.P99)/1e6)
+	}
+
+	from, to := x[0], x[len(x)-1]+0.05 // room for the last label
+	return []chart.Chart{
+		{Title: "Requests per second, by connections", From: from, To: to, Ticks: ticks, Series: []chart.Series{
+			{Name: "goodput", Class: "c", X: x, Y: goodput}, {Name: "target", Class: "b", X: x[:len(target)], Y: target}, {Name: "rejected", Class: "a", X: x, Y: rejected}}},
+		{Title: "Latency of successful requests, by connections (log)", Unit: " ms", Log: true, From: from, To: to,
+			Ticks: ticks, Series: []chart.Series{{Name: "median", Class: "c", X: x, Y: p50}, {Name: "p99", Class: "b", X: x, Y: p99}}},
+	}
+}
+
+// openLoopChart draws the overload, which ends at a time, and the normal load after it.
+func openLoopChart(s overloadStep, end float64) chart.Chart {
+	width := httpload.SlotWidth.Seconds()
+	var x, inTime, rejected, other []float64
+
+	for i, slot := range s.Timeline {
+		x = append(x, float64(i)*width)
+		inTime = append(inTime, float64(slot.Good-slot.Late-slot.Delayed)/width)
+		rejected = append(rejected, float64(slot.Rejected)/width)
+		other = append(other, float64(slot.Late+slot.Delayed+slot.Failed+slot.Blocked+slot.Skipped)/width)
+	}
+
+	length := float64(len(s.Timeline)) * width
+	return chart.Chart{Title: "Open loop: requests per second, by intended send time", To: length,
+		Marks: []chart.Tick{{At: end, Text: "the overload ends"}},
+		Series: []chart.Series{{Name: "within the budget", Class: "c", X: x, Y: inTime}, {Name: "rejected", Class: "a", X: x, Y: rejected},
+			{Name: "late, failed or not sent", Class: "b", X: x, Y: other}}}
+}
+
+// overloadPage is the report as a self-contained page.
+func overloadPage(r Report, charts []template.HTML) ([]byte, error) {
+	percent := func(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }
+
+	t, err := template.New("overload").Funcs(template.FuncMap{"ms": report.Millis, "percent": percent}).Parse(overloadTemplate)
+	if err == nil {
+		_, err = t.New("style").Parse(report.StyleTemplate)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	var page bytes.Buffer
+	err = t.Execute(&page, struct {
+		Report
+		Charts []template.HTML
+	}{r, charts})
+
+	return page.Bytes(), err
+}

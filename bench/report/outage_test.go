@@ -1,0 +1,60 @@
+package report
+
+import (
+	"testing"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/load"
+	"tandem/bench/target"
+	"tandem/bench/workload"
+)
+
+// An outage that nothing ends lasts until the last request, and what happens after a fault belongs to that one only.
+func TestOutagesBelongToOneFault(t *testing.T) {
+	tl := load.NewTally(250*time.Millisecond, time.Second)
+	for ms := 0; ms < 10_000; ms += 10 {
+		at := time.Duration(ms) * time.Millisecond
+		s := target.Sample{Phase: workload.PhaseRun, Op: workload.Operation{Kind: workload.OpGet}, Cell: ms / 10 % 4, Intended: at, Sent: at,
+			Done: at + time.Millisecond, Status: 200}
+		if s.Failed = ms >= 5000 || ms >= 2000 && ms < 3000; s.Failed {
+			s.Status, s.Err, s.Done = 503, "status 503", at+300*time.Millisecond
+		}
+		tl = load.AddSample(tl, s)
+	}
+	events := []load.Event{{At: time.Second, Kind: cluster.FaultPause}, {At: 2 * time.Second, Kind: cluster.FaultKill},
+		{At: 4 * time.Second, Kind: cluster.FaultStart, Heal: true}, {At: 5 * time.Second, Kind: cluster.FaultKill}}
+	list := faultsOf(load.Outcome{Tally: tl, Events: events})
+	for i, want := range []struct{ gap, beyond int }{{0, 0}, {1000, 100}, {0, 0}, {5300, 500}} {
+		gap, outage := list[i].Gap.Milliseconds(), list[i].Outage.Milliseconds()
+		if gap < int64(want.gap)-50 || gap > int64(want.gap)+50 || outage < int64(want.gap)-50 ||
+			outage > int64(want.gap)+350 || list[i].OverBudget != want.beyond {
+			t.Errorf("fault %d: no answer for %d ms, a part for %d ms, %d beyond; expected about %+v", i, gap, outage,
+				list[i].OverBudget, want)
+		}
+	}
+}
+
+// A cell that failed before a fault and is asked again only long after it says nothing about that fault.
+func TestOutagesBeginWithTheirOwnFault(t *testing.T) {
+	tl, at := load.NewTally(250*time.Millisecond, time.Second),
+		func(s int) time.Duration { return time.Duration(s) * time.Second }
+	for _, s := range []target.Sample{
+		{Phase: workload.PhaseRun, Op: workload.Operation{Kind: workload.OpGet}, Cell: 1, Intended: at(1), Sent: at(1), Done: at(2), Failed: true,
+			Err: "status 503"},
+		{Phase: workload.PhaseRun, Op: workload.Operation{Kind: workload.OpGet}, Cell: 2, Intended: at(5), Sent: at(5), Done: at(6), Failed: true,
+			Err: "status 503"},
+		{Phase: workload.PhaseRun, Op: workload.Operation{Kind: workload.OpGet}, Cell: 2, Intended: at(6), Sent: at(6), Done: at(7), Status: 200},
+		{Phase: workload.PhaseRun, Op: workload.Operation{Kind: workload.OpGet}, Cell: 1, Intended: at(9), Sent: at(9), Done: at(9), Status: 200},
+	} {
+		tl = load.AddSample(tl, s)
+	}
+	list := faultsOf(load.Outcome{Tally: tl, Events: []load.Event{{At: at(1), Kind: cluster.FaultKill},
+		{At: at(4), Kind: cluster.FaultCut},
+		{At: at(8), Kind: cluster.FaultPause}}})
+	for i, want := range []time.Duration{at(3), at(2), 0} {
+		if list[i].Outage != want {
+			t.Errorf("fault %d: a part of the users without a good answer for %v, expected %v", i, list[i].Outage, want)
+		}
+	}
+}

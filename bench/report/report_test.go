@@ -1,0 +1,56 @@
+package report
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"tandem/bench/load"
+	"tandem/bench/target"
+	"tandem/bench/workload"
+)
+
+func TestFaultsOnTheTimelineShowTheirOutage(t *testing.T) {
+	at := func(n int) time.Duration { return time.Duration(n) * time.Millisecond }
+	o := load.Outcome{Tally: load.NewTally(at(250), at(100)), From: at(1000), Events: []load.Event{{At: at(1100), Kind: "kill",
+		Text: "kill db-1"}}}
+	// one answer each 10 ms; those of cell 1 fail from 1.1 s to 1.7 s; nobody answers from 1.2 s to 1.4 s
+	for i := range 200 {
+		s := target.Sample{Phase: workload.PhaseRun, Op: workload.Operation{Kind: workload.OpGet}, Intended: at(1000 + 10*i), Sent: at(1000 + 10*i),
+			Done: at(1001 + 10*i), Status: 200, Cell: i % 2}
+		if s.Failed = s.Cell == 1 && i >= 11 && i < 70; s.Failed {
+			s.Status = 503
+		}
+		if i < 20 || i >= 40 {
+			o.Tally = load.AddSample(o.Tally, s)
+		}
+	}
+	f := faultsOf(o)
+	if len(f) != 1 || f[0].At != at(100) || f[0].Outage != at(601) || f[0].Gap < at(200) || f[0].Gap > at(230) ||
+		f[0].Failed == 0 {
+		t.Errorf("%+v", f)
+	}
+}
+
+func TestTheEndSaysOnlyWhatWasAsked(t *testing.T) {
+	for _, c := range []struct {
+		back load.ReadBack
+		want string
+	}{
+		{load.ReadBack{}, ""},
+		{load.ReadBack{Attempted: true, Present: 7}, "7 users of this run are there"},
+		{load.ReadBack{Attempted: true, Present: 7, Counted: true, Count: 9, Walked: true},
+			"7 users of this run are there, COUNT says 9, each is listed once"},
+		{load.ReadBack{Attempted: true, Present: 7, Unreadable: 2}, "2 users could not be read back; "},
+	} {
+		if got := inTheEnd(c.back); got != c.want {
+			t.Errorf("%+v: %q, expected %q", c.back, got, c.want)
+		}
+	}
+}
+
+func TestNodesTouchedAreTabulated(t *testing.T) {
+	if fmt.Sprint(touchedOf(map[string]map[int]uint64{workload.OpGet: {2: 7}})) != "map[get:[0 0 7]]" {
+		t.Error("the table of nodes is not as it was")
+	}
+}

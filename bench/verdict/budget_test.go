@@ -1,0 +1,106 @@
+package verdict
+
+import (
+	"testing"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/load"
+	"tandem/bench/target"
+	"tandem/bench/workload"
+)
+
+func TestLateRequestsAreSortedByWhoseFaultTheyAre(t *testing.T) {
+	at := func(n int) time.Duration { return time.Duration(n) * time.Millisecond }
+	// the last one when the run was over
+	o := load.Outcome{Tally: load.NewTally(at(250), at(100)), Stalls: []load.Stall{{From: at(500), To: at(800)}, {From: at(100), To: at(200)},
+		{From: at(5000), To: at(9000)}},
+		Seconds: map[string]float64{workload.PhaseRun: 1.5}}
+	for _, s := range []target.Sample{
+		// 100 ms of it are the stall
+		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Intended: at(0), Sent: at(1), Done: at(251)},
+		// sent late
+		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Intended: at(500), Sent: at(800), Done: at(900)},
+		// sent late, and late by itself
+		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Intended: at(500), Sent: at(800), Done: at(1051)},
+		// waited for a connection
+		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Intended: at(900), Sent: at(1300), Done: at(1310), Queued: true},
+		// a timeout in the stall
+		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Intended: at(490), Sent: at(490), Done: at(810), Failed: true,
+			Timeout: true},
+		// refused
+		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Intended: at(490), Sent: at(490), Done: at(500), Failed: true,
+			Status: 503},
+		// good
+		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Intended: at(1400), Sent: at(1400), Done: at(1410), Status: 200},
+		// not judged
+		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseLoad, Intended: at(1400), Sent: at(1400), Done: at(3410), Failed: true,
+			Status: 503},
+	} {
+		o.Tally = load.AddSample(o.Tally, s)
+	}
+	k, p := CheckBudget(o)
+	if k.OverBudget != 3 || k.Failed != 1 || p.Explained != 3 || k.Requests != 7 || p.LongestStall != at(300) || p.Queued != 1 {
+		t.Errorf("%+v, %+v", k, p)
+	}
+	if v := Conclude(k, p, nil, nil, time.Hour); v.Code != ExitLagged {
+		t.Errorf("expected that nothing is judged when 3 of 7 requests are explained, found %+v", v)
+	}
+	k.OverBudget = 4
+	if v := Conclude(k, p, nil, nil, time.Hour); v.Code != ExitBudget {
+		t.Errorf("expected a miss where more requests are late than are explained, found %+v", v)
+	}
+	k.OverBudget, k.Requests = 3, 700
+	for _, c := range []struct {
+		limit           time.Duration
+		wrong, unproven []string
+		code            int
+	}{{time.Hour, nil, nil, ExitBudget}, {at(200), nil, nil, ExitLagged}, {at(200), []string{"x"}, nil, ExitWrong},
+		{time.Hour, nil, []string{"x"}, ExitWrong}} {
+		if v := Conclude(k, p, c.wrong, c.unproven, c.limit); v.Code != c.code {
+			t.Errorf("%+v, expected %d", v, c.code)
+		}
+	}
+	if v := Conclude(BudgetStats{}, GeneratorStats{}, nil, nil, at(100)); v.Code != ExitPass {
+		t.Errorf("%+v", v)
+	}
+}
+
+// What this machine lacked makes a run void, in whatever phase; it neither counts against the budget nor as an answer
+// that could not be judged.
+func TestShortagesMakeARunVoid(t *testing.T) {
+	failed := target.Sample{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Done: time.Second, Failed: true,
+		Blame: cluster.OfGenerator,
+		Err:   "socket: too many open files"}
+	good := target.Sample{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Done: time.Millisecond, Status: 200}
+	held, check := good, failed
+	held.Queued, check.Phase = true, workload.PhaseCheck
+	for name, c := range map[string]struct {
+		samples  []target.Sample
+		o        load.Outcome
+		wrong    []string
+		unproven []string
+		code     int
+		beyond   int
+	}{
+		"nothing":                         {[]target.Sample{good}, load.Outcome{}, nil, nil, ExitPass, 0},
+		"no files":                        {[]target.Sample{good, failed}, load.Outcome{}, nil, nil, ExitLagged, 0},
+		"no files to read back":           {[]target.Sample{good, check}, load.Outcome{}, nil, []string{"x"}, ExitLagged, 0},
+		"wrong answers count first":       {[]target.Sample{good, failed}, load.Outcome{}, []string{"x"}, nil, ExitWrong, 0},
+		"fewer connections, none held":    {[]target.Sample{good}, load.Outcome{ConnectionLimit: "16"}, nil, nil, ExitPass, 0},
+		"fewer connections, and one held": {[]target.Sample{good, held}, load.Outcome{ConnectionLimit: "16"}, nil, nil, ExitLagged, 0},
+		"suspended":                       {[]target.Sample{good}, load.Outcome{Suspended: time.Minute}, nil, nil, ExitLagged, 0},
+		"a proxy without files":           {[]target.Sample{good}, load.Outcome{Shortages: []string{"x"}}, nil, nil, ExitLagged, 0},
+	} {
+		o := c.o
+		o.Tally = load.NewTally(250*time.Millisecond, time.Second)
+		for _, s := range c.samples {
+			o.Tally = load.AddSample(o.Tally, s)
+		}
+		k, p := CheckBudget(o)
+		v := Conclude(k, p, c.wrong, c.unproven, time.Hour)
+		if v.Code != c.code || k.OverBudget != c.beyond || c.code == ExitLagged && len(v.Reasons) == 0 {
+			t.Errorf("%s: %+v, %d beyond", name, v, k.OverBudget)
+		}
+	}
+}

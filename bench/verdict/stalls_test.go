@@ -1,0 +1,40 @@
+package verdict
+
+import (
+	"testing"
+	"time"
+
+	"tandem/bench/load"
+	"tandem/bench/target"
+	"tandem/bench/workload"
+)
+
+// TestWhatTheDiskIsBlamedFor: requests that were under way while it stood still, and soon after.
+func TestWhatTheDiskIsBlamedFor(t *testing.T) {
+	at := func(n int) time.Duration { return time.Duration(n) * time.Millisecond }
+	syncs := []load.Stall{{From: at(1000), To: at(1300)}, {From: at(5000), To: at(5101)}}
+	for name, c := range map[string]struct {
+		from, to int
+		want     bool
+	}{
+		"before": {500, 999, false}, "into it": {900, 1010, true}, "within": {1100, 1200, true},
+		"out of it":  {1290, 1600, true},
+		"soon after": {1540, 1800, true}, "later": {1551, 1900, false}, "around the second": {4900, 5300, true},
+		"in the end": {6000, 6500, false},
+	} {
+		if got := struck(syncs, target.Sample{Intended: at(c.from), Done: at(c.to)}); got != c.want {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+	o := load.Outcome{Tally: load.NewTally(at(250), at(100)), DiskStalls: syncs}
+	for _, s := range []target.Sample{
+		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Intended: at(1100), Sent: at(1100), Done: at(1340), Failed: true,
+			Status: 503},
+		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Intended: at(2000), Sent: at(2000), Done: at(2300)},
+	} {
+		o.Tally = load.AddSample(o.Tally, s)
+	}
+	if k, p := CheckBudget(o); k.OverBudget != 1 || k.Failed != 0 || p.DiskExplained != 1 || p.DiskStalls != 2 || p.LongestDiskStall != at(300) {
+		t.Errorf("%+v, %+v", k, p)
+	}
+}
