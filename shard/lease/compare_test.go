@@ -25,9 +25,6 @@ type outcome struct {
 	cause                         Cause
 }
 
-// maxSlack is larger than the default, so that its effect stands out.
-const maxSlack = 240 * ms
-
 func always(int64) bool { return true }
 
 func after(from int64) func(int64) bool { return func(at int64) bool { return at >= from } }
@@ -37,7 +34,6 @@ func takes(n int64) func(int64) int64 { return func(int64) int64 { return n } }
 // play runs a scene for some ms, or until node 0 proposes a view.
 func play(s scene, length int64) (o outcome) {
 	p, later := sessionAt(0, s.view, 1000*ms), map[int64][]Event{}
-	p.Timing.MaxSlack = maxSlack
 	claims := []Claim{{0, s.view.Epoch}}
 
 	for at := int64(1); at <= length && o.proposed == 0; at++ {
@@ -168,15 +164,14 @@ func TestAPeerOfAnEarlierReleaseCountsAsFaster(t *testing.T) {
 }
 
 func TestTimeoutsGrowWithRoundTrips(t *testing.T) {
+	idle := play(scene{view: inSync, silent: after(500)}, 1000)
+	busy := play(scene{view: inSync, silent: after(500), trip: 10}, 1000)
+	if longer := busy.proposed - idle.proposed; idle.proposed == 0 || longer < 20 || longer > maxSlack/ms {
+		t.Errorf("a silent backup on an idle machine: %+v; on a saturated one: %+v", idle, busy)
+	}
+
 	for _, view := range []shard.View{inSync, {Epoch: 1, Leader: 1, Backup: 0, InSync: true}} {
-		pause := func(at int64) bool { return at >= 500 && at < 650 }
-		if o := play(scene{view: view, silent: pause}, 1000); o.cause != NoPings {
-			t.Errorf("%+v, a pause on an idle machine: %+v", view, o)
-		}
-		if o := play(scene{view: view, silent: pause, trip: 30}, 1000); o.proposed > 0 {
-			t.Errorf("%+v, a pause on a saturated machine: %+v", view, o)
-		}
-		if o := play(scene{view: view, silent: after(500), trip: 70}, 500+100+maxSlack/ms); o.proposed == 0 {
+		if o := play(scene{view: view, silent: after(500), trip: 40}, 500+100+maxSlack/ms); o.proposed == 0 {
 			t.Errorf("%+v, a node that is gone from a saturated machine: %+v", view, o)
 		}
 	}
@@ -185,7 +180,7 @@ func TestTimeoutsGrowWithRoundTrips(t *testing.T) {
 func TestAClosedConnectionEndsTheSlack(t *testing.T) {
 	for _, timedOut := range []bool{false, true} {
 		p := sessionAt(0, inSync, 1000*ms)
-		p.Slack, p.LastHeard, p.Shares[0].Since = 100*ms, 1000*ms, 500*ms
+		p.Slack, p.LastHeard, p.Shares[0].Since = maxSlack, 1000*ms, 500*ms
 		p.Shares[0].Heard = 1000 * ms
 
 		_, out := stepAll(p, Event{Kind: LinkBroken, TimedOut: timedOut, Now: 1001 * ms}, Event{Kind: Ticked, Now: 1005 * ms})

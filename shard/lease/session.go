@@ -100,14 +100,13 @@ type Timing struct {
 	FreshFor  int64 // after which a restarted leader asks to lead alone
 	DrainFor  int64 // for the pending writes of a shard that is handed over
 	SteadyFor int64 // in sync, before a leader hands over to the preferred one
-	MaxSlack  int64 // by which timeouts grow under load; more makes a takeover soon after another fault miss the budget
 }
 
 // DefaultTiming has the times that keep the 250 ms budget.
 func DefaultTiming() Timing {
 	const ms = 1000 * 1000
 	return Timing{PingEvery: 20 * ms, Lease: 100 * ms, Grace: 120 * ms, Silent: 80 * ms, AskEvery: 20 * ms,
-		FreshFor: 1000 * ms, DrainFor: 50 * ms, SteadyFor: 1000 * ms, MaxSlack: 30 * ms}
+		FreshFor: 1000 * ms, DrainFor: 50 * ms, SteadyFor: 1000 * ms}
 }
 
 // WaitOut returns how many ns a process that keeps its promises for grace waits before it says anything, by what its

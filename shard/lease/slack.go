@@ -4,7 +4,7 @@ package lease
 const (
 	idleRoundTrip = 5 * 1000 * 1000  // a ping that takes no longer earns none
 	slackFactor   = 6                // of the time that a ping takes beyond that
-	slackStep     = 30 * 1000 * 1000 // that one ping adds at most
+	maxSlack      = 30 * 1000 * 1000 // more would make a takeover soon after another fault miss the budget
 	slackDecay    = 50               // ns in which it shrinks by one
 )
 
@@ -26,6 +26,6 @@ func nextSlack(p *Session, e *Event) int64 {
 		return p.Slack
 	}
 
-	wanted := min(slackFactor*(trip-idleRoundTrip), p.Slack+slackStep, p.Timing.MaxSlack)
+	wanted := min(slackFactor*(trip-idleRoundTrip), maxSlack)
 	return max(p.Slack, wanted)
 }

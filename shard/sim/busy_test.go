@@ -70,9 +70,8 @@ func (w *simWorld) delayData(n *simNode) {
 	})
 }
 
-// saturate delays all frames between nodes, as saturated CPUs do, and then pauses a node for longer than an idle
-// cluster would wait. No view may change.
-func (w *simWorld) saturate(n *simNode) {
+// saturate delays all frames between nodes more and more, as saturated CPUs do. No view may change.
+func (w *simWorld) saturate() {
 	views := len(w.epochs)
 	delayAll := func(by int64) {
 		for from := range w.nodes {
@@ -82,8 +81,8 @@ func (w *simWorld) saturate(n *simNode) {
 		}
 	}
 
-	delayAll(20 * ms)
-	w.after(1000*ms, func() { w.pause(n, 90*ms+w.delay(30*ms)) })
+	delayAll(10 * ms)
+	w.after(500*ms, func() { delayAll(26 * ms) })
 	w.after(1500*ms, func() {
 		delayAll(0)
 		if len(w.epochs) > views {

@@ -314,7 +314,7 @@ func (w *simWorld) strike(f fault, number, other int, when string) {
 	case noisyDisks:
 		w.makeNoise(n)
 	case saturated:
-		w.saturate(n)
+		w.saturate()
 	case slowDisk:
 		w.slowDown(n)
 	case slowData:

@@ -8,7 +8,6 @@ import (
 // drawTiming returns the lease times of a process: those of the settings, or any that settings may have.
 func (w *simWorld) drawTiming(n *simNode) lease.Timing {
 	t := lease.DefaultTiming()
-	t.MaxSlack = 240 * ms // more than a node allows, so that long extensions are exercised, too
 	if w.plan.unequal && !n.shortens && w.times.IntN(3) > 0 {
 		most := []int64{300, 900}[w.times.IntN(2)]
 		t.Lease = (40 + w.times.Int64N(most)) * ms

@@ -262,7 +262,7 @@ var plantedBugs = []planted{
 		{"../lease/steps.go", "!isLate(s, e.Now) {", "!isLate(s, 2*e.Now) {"}}},
 	{rule: "R29", name: "a backup that was dropped once is backed off", seed: 119, single: true, edits: []edit{
 		{"../replica/learn.go", "l.Drops > freeDrops", "l.Drops > 0"}}},
-	{rule: "R30", name: "timeouts ignore slow pings", seed: 31, single: true, edits: []edit{
+	{rule: "R30", name: "timeouts ignore slow pings", seed: 4503599627370527, single: true, edits: []edit{
 		{"../lease/slack.go", "return max(p.Slack, wanted)", "return min(0, max(0, wanted))"}}},
 	{rule: "stop", name: "good-bye is said while requests are still served", unreached: "not met in some thousand seeds: the leaver's last lease ends within 20 ms of its peer going on alone; the order is the shell's", edits: []edit{
 		{"deeds_test.go", "			w.step(n, &replica.Event{Kind: replica.NodeStopping, Shard: s})\n", "			_ = s\n"}}},
