@@ -26,7 +26,8 @@ func tellCI(r targetRun) error {
 	if r.c.JUnit == "" {
 		return r.err
 	}
-	text, err := report.JUnitXML(r.plan.Target.URL, report.JUnitCases(r.report, !r.plan.Unbound, failed), r.began, time.Since(r.began))
+	text, err := report.JUnitXML(r.plan.Target.URL, report.JUnitCases(r.report, !r.plan.Unbound, failed), r.began,
+		time.Since(r.began))
 	if err == nil {
 		err = os.WriteFile(r.c.JUnit, text, 0o644)
 	}

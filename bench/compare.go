@@ -79,13 +79,15 @@ var comparisonStages = []func(comparing) comparing{playRounds, printRatios, writ
 func (asked compareCommand) Run(e shutdown.Notice) error {
 	c := asked
 	first, wrong := target.NewService("URL1", c.First, c.AccessFlags, c.DialectFlags)
-	second, bad := target.NewService("URL2", c.Second, target.AccessFlags{Header: c.SecondHeader, Token: c.SecondToken, CA: c.SecondCA},
+	second, bad := target.NewService("URL2", c.Second,
+		target.AccessFlags{Header: c.SecondHeader, Token: c.SecondToken, CA: c.SecondCA},
 		target.DialectFlags{Fields: c.SecondFields, Without: c.SecondWithout})
 	files, unknown := limits.MaxOpenFiles()
 	connections, fewer, tooMany := limits.Connections(c.Connections, limits.BaseFiles, files)
 	c.Connections = connections
 	err := cmp.Or(wrong, bad, load.CheckFlags(c.Flags), unknown, tooMany,
-		limits.CheckRange("--rate", c.Rate, 1, limits.MaxRate), limits.CheckRange("--rounds", float64(c.Rounds), 1, mostRounds),
+		limits.CheckRange("--rate", c.Rate, 1, limits.MaxRate),
+		limits.CheckRange("--rounds", float64(c.Rounds), 1, mostRounds),
 		limits.CheckDuration("--duration", c.Duration, time.Second, limits.MaxRunTime))
 	if err == nil {
 		err = limits.CheckWritableDir("--out", c.Out)
@@ -205,7 +207,8 @@ func printRatios(r comparing) comparing {
 				ratios = append(ratios, float64(m.Of(r.both[1].turns[i].report))/float64(was))
 			}
 		}
-		row := ratioRow{Name: m.Name, First: report.Millis(a), Second: report.Millis(b), Ratio: report.Ratio(float64(b), float64(a))}
+		row := ratioRow{Name: m.Name, First: report.Millis(a), Second: report.Millis(b),
+			Ratio: report.Ratio(float64(b), float64(a))}
 		if len(ratios) > 0 {
 			row.Least, row.Most = fmt.Sprintf("%.2f", slices.Min(ratios)), fmt.Sprintf("%.2f", slices.Max(ratios))
 		}

@@ -26,7 +26,8 @@ func comparisonCharts(both []contender, whole [2]report.Report) []chart.Chart {
 	flow := chart.Chart{Title: "Answers a second, over time"}
 	for i, one := range both {
 		class := []string{"a", "c"}[i]
-		curve.Series = append(curve.Series, report.CurveLine(chart.Series{Name: fmt.Sprint(i + 1), Class: class}, whole[i].Curve,
+		curve.Series = append(curve.Series, report.CurveLine(chart.Series{Name: fmt.Sprint(i + 1), Class: class},
+			whole[i].Curve,
 			func(p report.Percentile) float64 { return float64(p.Intended) / 1e6 }))
 		for _, t := range one.turns {
 			p99, good := chart.Series{Class: class}, chart.Series{Class: class}

@@ -74,7 +74,8 @@ func judgeKnee(s search) (best report.KneeAttempt, v verdict.Verdict) {
 	for _, k := range s.Tries {
 		switch {
 		case k.Wrong != "":
-			return best, verdict.Verdict{Code: verdict.ExitWrong, Summary: verdict.Summaries[verdict.ExitWrong], Reasons: []string{k.Wrong}}
+			return best, verdict.Verdict{Code: verdict.ExitWrong, Summary: verdict.Summaries[verdict.ExitWrong],
+				Reasons: []string{k.Wrong}}
 		case k.Failure == "" && k.Rate > best.Rate:
 			best = k
 		case k.Failure != "" && (lowest.Rate == 0 || k.Rate < lowest.Rate):
@@ -99,9 +100,11 @@ func judgeKnee(s search) (best report.KneeAttempt, v verdict.Verdict) {
 }
 
 // tryAt reads a short run.
-func tryAt(o load.Outcome, k verdict.BudgetStats, p verdict.GeneratorStats, rate float64, mostStall time.Duration) report.KneeAttempt {
+func tryAt(o load.Outcome, k verdict.BudgetStats, p verdict.GeneratorStats, rate float64,
+	mostStall time.Duration) report.KneeAttempt {
 	intended, _ := report.RunHistograms(o.Tally.Groups)
-	t := report.KneeAttempt{Rate: rate, P99: load.Microseconds(intended.ValueAtPercentile(99)), Max: k.Max, Stall: p.LongestStall}
+	t := report.KneeAttempt{Rate: rate, P99: load.Microseconds(intended.ValueAtPercentile(99)), Max: k.Max,
+		Stall: p.LongestStall}
 	if o.Seconds[workload.PhaseRun] > 0 {
 		t.Achieved = float64(k.Requests) / o.Seconds[workload.PhaseRun]
 	}

@@ -81,7 +81,8 @@ var microStages = []func(microRun) microRun{openMicro, syncMicro, loadMicro}
 
 // openMicro starts the cluster.
 func openMicro(m microRun) microRun {
-	m.own = cluster.OpenOwn(cluster.OwnSettings{Nodes: m.nodes, Shards: load.DefaultLayout.Shards, Bin: m.c.Bin, Dir: m.folder,
+	m.own = cluster.OpenOwn(cluster.OwnSettings{Nodes: m.nodes, Shards: load.DefaultLayout.Shards, Bin: m.c.Bin,
+		Dir:   m.folder,
 		Early: m.e.Early, Running: m.e.Clusters})
 	m.ran.Err = m.own.Err
 	return m

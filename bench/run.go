@@ -61,7 +61,8 @@ func checkRun(c runCommand) (rate float64, err error) {
 	switch {
 	case err != nil || !search && !(rate > 0 && rate <= limits.MaxRate):
 		return refuse("--rate: expected a number up to %.0f or max, found %q", limits.MaxRate, c.Rate)
-	case !slices.Contains([]string{workload.PhaseLoad, workload.PhaseRun, workload.PhaseLoad + "," + workload.PhaseRun}, c.Phases):
+	case !slices.Contains([]string{workload.PhaseLoad, workload.PhaseRun,
+		workload.PhaseLoad + "," + workload.PhaseRun}, c.Phases):
 		return refuse("--phases: expected load, run or load,run, found %q", c.Phases)
 	case c.Duration <= 0 || c.Duration > limits.MaxRunTime:
 		return refuse("--duration: expected a time of more than 0 and at most %v, found %v", limits.MaxRunTime, c.Duration)
@@ -118,7 +119,8 @@ func (asked runCommand) Run(e shutdown.Notice) error {
 		p.Unbound, c.Budget = true, c.Timeout
 	}
 	p.Rate, wrong[0] = checkRun(c)
-	p.Target, wrong[1] = target.NewService("--target", cmp.Or(c.Target, target.DefaultURL()), c.AccessFlags, c.DialectFlags)
+	p.Target, wrong[1] = target.NewService("--target", cmp.Or(c.Target, target.DefaultURL()), c.AccessFlags,
+		c.DialectFlags)
 	p.Steps, wrong[2] = fault.ParseTimeline(c.Fault, c.Seed, names, c.Duration)
 	files, unknown := limits.MaxOpenFiles()
 	c.Connections, p.Fewer, wrong[3] = limits.Connections(c.Connections, limits.FilesNeeded(own), files)
@@ -130,7 +132,8 @@ func (asked runCommand) Run(e shutdown.Notice) error {
 		wrong[4], wrong[5], unknown, wrong[3], limits.CheckMemory(need, limits.AvailableMemory()))
 	if err == nil {
 		junit := filepath.Dir(cmp.Or(c.JUnit, filepath.Join(c.Out, "none")))
-		err = cmp.Or(limits.CheckWritableDir("--out", c.Out), limits.CheckWritableDir("--probe", cmp.Or(c.Probe, c.Out)), limits.CheckWritableDir("--junit", junit))
+		err = cmp.Or(limits.CheckWritableDir("--out", c.Out),
+			limits.CheckWritableDir("--probe", cmp.Or(c.Probe, c.Out)), limits.CheckWritableDir("--junit", junit))
 	}
 	if err != nil {
 		return err
@@ -223,7 +226,8 @@ func judgeRun(r targetRun) targetRun {
 	if r.c.Cluster {
 		r.ran.Died = r.do(cluster.Step{Kind: cluster.FaultLook})
 	}
-	r.report.Assertions = verdict.CheckAssertions(r.plan.Assertions, verdict.MeasureRun(r.ran.Tally.Groups), r.ran.Seconds[workload.PhaseRun])
+	r.report.Assertions = verdict.CheckAssertions(r.plan.Assertions, verdict.MeasureRun(r.ran.Tally.Groups),
+		r.ran.Seconds[workload.PhaseRun])
 	v := verdict.WithAssertions(r.report.Verdict, r.report.Assertions, !r.plan.Unbound)
 	r.report.Verdict = amend(v, r.c, r.ran)
 	return r

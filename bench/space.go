@@ -34,7 +34,8 @@ func (c spaceCommand) Run(e shutdown.Notice) error {
 	if dir == "" {
 		dir = map[bool]string{false: "data", true: filepath.Join(os.TempDir(), "tandem-space")}[c.Users > 0]
 	}
-	at := cmp.Or(c.Target, cluster.GatewayOf(dir), target.DefaultURL()) // another cluster's users say nothing of this disk use
+	// another cluster's users say nothing of this disk use
+	at := cmp.Or(c.Target, cluster.GatewayOf(dir), target.DefaultURL())
 	service, wrong := target.NewService("--target", at, c.AccessFlags, target.DialectFlags{})
 	err := cmp.Or(wrong, limits.CheckRange("--users", float64(c.Users), 0, limits.MaxUsers),
 		limits.CheckClusterSize("--nodes", nodes, load.DefaultLayout.Shards))
@@ -56,7 +57,8 @@ func (c spaceCommand) Run(e shutdown.Notice) error {
 		way := target.NewClient(service, load.Workers, true, load.FillTimeout, time.Now())
 		defer way.Close()
 		way.Early = e.Early
-		if err := load.Fill(way, 1, load.UserRange{First: 0, Count: c.Users}, load.Workers, load.DefaultBatchSize); err != nil {
+		if err := load.Fill(way, 1, load.UserRange{First: 0, Count: c.Users}, load.Workers,
+			load.DefaultBatchSize); err != nil {
 			return err
 		}
 	} else if _, files, err := diskUse(dir); err != nil || files == 0 {

@@ -87,7 +87,10 @@ func publishChaos(total chaosReport, summary string, v verdict.Verdict, path str
 // rest is made with another one, if it goes on.
 func makeTrials(c Command, w workload.Workload, list []fault.Trial, e shutdown.Notice) chaosReport {
 	l, spent := cluster.Own{End: func() {}}, true
-	disks := slices.ContainsFunc(list, func(t fault.Trial) bool { return fault.IsDisk(t.Kind) || t.Kind == fault.KindNoisyStall })
+	disks := slices.ContainsFunc(list, func(t fault.Trial) bool {
+		return fault.IsDisk(t.Kind) ||
+			t.Kind == fault.KindNoisyStall
+	})
 	total := chaosReport{Began: time.Now(), Seed: c.Seed, Budget: c.Budget,
 		Kinds: map[string]faultCost{}, Disks: map[string]diskFaultCost{}, users: map[string]workload.User{}}
 	for total.UsersSeed = w.Users; total.Faults < len(list); w.Users++ {
@@ -167,7 +170,8 @@ func chaosVerdict(r chaosReport, strict bool, wanted int) verdict.Verdict {
 	case r.Faults < wanted || r.Stopped:
 		return verdict.Verdict{Code: verdict.ExitUsage, Summary: "it was ended early; nothing was wrong until then"}
 	case strict && len(r.Lagged) > 0:
-		return verdict.Verdict{Code: verdict.ExitLagged, Summary: verdict.Summaries[verdict.ExitLagged] + ": " + r.Lagged[0], Reasons: r.Lagged}
+		return verdict.Verdict{Code: verdict.ExitLagged,
+			Summary: verdict.Summaries[verdict.ExitLagged] + ": " + r.Lagged[0], Reasons: r.Lagged}
 	case strict && r.Beyond > lateUnderNoise(r):
 		return verdict.Verdict{Code: verdict.ExitBudget, Summary: verdict.Summaries[verdict.ExitBudget]}
 	case strict && r.UnderNoise != nil && r.UnderNoise.Percent() > maxOneReplicaPercent:

@@ -135,12 +135,14 @@ func disksText(r chaosReport) string {
 
 // addRound adds a round to a report. What happens after the end of a fault belongs to it, until the next one.
 func addRound(r chaosReport, one report.Report, stalls []load.Stall) chaosReport {
-	r.Requests, r.Beyond, r.Failed = r.Requests+one.Budget.Requests, r.Beyond+one.Budget.OverBudget, r.Failed+one.Budget.Failed
+	r.Requests, r.Beyond, r.Failed = r.Requests+one.Budget.Requests, r.Beyond+one.Budget.OverBudget,
+		r.Failed+one.Budget.Failed
 	r.Explained, r.Struck, r.Counts = r.Explained+one.Generator.Explained, r.Struck+one.Generator.DiskExplained,
 		r.Counts+one.Counts
 	r.Max, r.Stall = max(r.Max, one.Budget.Max), max(r.Stall, one.Generator.LongestStall)
 	h, n := r.Histories, one.Histories
-	r.Histories = consistency.Result{Users: h.Users + n.Users, Operations: h.Operations + n.Operations, Open: h.Open + n.Open, Unknown: h.Unknown + n.Unknown,
+	r.Histories = consistency.Result{Users: h.Users + n.Users, Operations: h.Operations + n.Operations,
+		Open: h.Open + n.Open, Unknown: h.Unknown + n.Unknown,
 		Illegal: h.Illegal + n.Illegal, First: n.First, Page: n.Page}
 	r.Short = append(r.Short, one.Generator.Shortages...)
 	if one.Verdict.Code == verdict.ExitLagged {

@@ -43,7 +43,8 @@ func (c UpgradeCommand) Run(e shutdown.Notice) error {
 		return err
 	}
 	chaos.Connections, _, err = limits.Connections(c.Connections, limits.FilesNeeded(nodes), files)
-	err = cmp.Or(checkUpgrade(c), load.CheckFlags(c.Flags), limits.CheckClusterSize("--nodes", c.Nodes, load.DefaultLayout.Shards), err)
+	err = cmp.Or(checkUpgrade(c), load.CheckFlags(c.Flags),
+		limits.CheckClusterSize("--nodes", c.Nodes, load.DefaultLayout.Shards), err)
 	if err != nil {
 		return err
 	}

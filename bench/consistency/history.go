@@ -77,7 +77,8 @@ func tighten(history []porcupine.Operation) (seen, unseen []porcupine.Operation)
 		for _, r := range history {
 			got := r.Output.(output).User
 			name := in.User.Name != "" && got.Name == in.User.Name
-			if r.Return >= o.Call && (name || in.User.Email != "" && in.Kind == workload.OpUpdate && got.Email == in.User.Email) {
+			if r.Return >= o.Call && (name || in.User.Email != "" && in.Kind == workload.OpUpdate &&
+				got.Email == in.User.Email) {
 				o.Return = min(o.Return, r.Return)
 			}
 		}

@@ -43,7 +43,8 @@ func witness(history []porcupine.Operation, versions [][2]uint64, model porcupin
 		if newer != 0 || history[a].Input.(input).Kind == history[b].Input.(input).Kind {
 			return newer
 		}
-		return map[bool]int{true: 1, false: -1}[history[a].Input.(input).Kind == workload.OpGet] // after the write that it reads
+		// after the write that it reads
+		return map[bool]int{true: 1, false: -1}[history[a].Input.(input).Kind == workload.OpGet]
 	})
 	taken, head, state := make([]bool, len(history)), 0, model.Init()
 	for range history {

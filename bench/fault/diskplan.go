@@ -72,8 +72,8 @@ func IsDisk(kind string) bool { return slices.Contains(diskKinds, kind) }
 
 func IsSoleCopy(kind string) bool { return strings.HasPrefix(kind, "disk-lone-") }
 
-// ExpandKinds returns kinds of trial with the groups among them written out: a group is what stands before a hyphen, such
-// as disk or disk-flip. The kinds of a lone leader are in a group of their own only, disk-lone.
+// ExpandKinds returns kinds of trial with the groups among them written out: a group is what stands before a hyphen,
+// such as disk or disk-flip. The kinds of a lone leader are in a group of their own only, disk-lone.
 func ExpandKinds(words []string) ([]string, error) {
 	all := []string{}
 	for _, word := range words {

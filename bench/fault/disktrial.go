@@ -24,7 +24,8 @@ var telling = []struct {
 	Kind  string
 	Words *regexp.Regexp
 }{
-	{"disk-flip-", CorruptionPattern}, {"disk-lone-copy", oldWords}, {"disk-lone-", CorruptionPattern}, {"disk-old-copy", oldWords},
+	{"disk-flip-", CorruptionPattern}, {"disk-lone-copy", oldWords}, {"disk-lone-", CorruptionPattern},
+	{"disk-old-copy", oldWords},
 	{trialIdleHang, regexp.MustCompile(`disk (is )?slow`)},
 	{"disk-full", regexp.MustCompile(`(?i)no space`)},
 	{"disk-", regexp.MustCompile(`(?i)input/output|i/o error|io error|no space`)},
@@ -52,7 +53,8 @@ func namedIn(log []byte, kind string) string {
 	return ""
 }
 
-// lossWords are those of CorruptionPattern with which a node gives up data; an opening that goes on with all of it is none.
+// lossWords are those of CorruptionPattern with which a node gives up data; an opening that goes on with all of it is
+// none.
 var lossWords = regexp.MustCompile(`WAL is damaged|data of (a shard|shards) is damaged|` +
 	`saved state is damaged|store cannot be used`)
 

@@ -27,8 +27,8 @@ func ShellCommands(templates map[string]string) cluster.Perform {
 	}
 }
 
-// TimelineScript makes a script of steps at fixed times; one that takes long delays only those of the same node. What fails
-// is reported, and fails the run. When the load ends, what would have taken a fault back is done at once.
+// TimelineScript makes a script of steps at fixed times; one that takes long delays only those of the same node. What
+// fails is reported, and fails the run. When the load ends, what would have taken a fault back is done at once.
 func TimelineScript(steps []cluster.Step, do cluster.Perform) load.Script {
 	return func(begin, from time.Time, events chan<- load.Event, quit <-chan struct{}, ended chan<- error) {
 		results, busy, over := make(chan load.Event, len(steps)), map[string]bool{}, false

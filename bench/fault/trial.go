@@ -56,7 +56,8 @@ var lengths = map[string][2]time.Duration{
 	KindNoisy:    {10 * time.Second, 12 * time.Second}, KindNoisyStall: {2 * time.Second, 3 * time.Second},
 }
 
-// PlanTrials returns so many trials of each kind, as ExpandKinds gives them, in random order: a pure function of the seed.
+// PlanTrials returns so many trials of each kind, as ExpandKinds gives them, in random order: a pure function of the
+// seed.
 func PlanTrials(seed uint64, kinds []string, each int, names []string) []Trial {
 	chance, all := rand.New(rand.NewPCG(seed, 0x7a11)), []Trial{}
 	for _, kind := range kinds {
@@ -134,8 +135,8 @@ type trialRun struct {
 	workload workload.Workload // that runs meanwhile
 }
 
-// TrialScript makes a script of trials, one after the other: each waits until the cluster is in sync again after the one
-// before.
+// TrialScript makes a script of trials, one after the other: each waits until the cluster is in sync again after the
+// one before.
 func TrialScript(list []Trial, at cluster.Site, w workload.Workload) load.Script {
 	return func(begin, _ time.Time, events chan<- load.Event, quit <-chan struct{}, ended chan<- error) {
 		for _, t := range list {

@@ -27,7 +27,8 @@ func tryWipe(r trialRun, done chan<- error) {
 	}
 
 	err = r.at.Do(cluster.Step{Kind: cluster.FaultStart, Node: node})
-	r.events <- load.Event{Kind: trialWipe, Text: "start " + node, Heal: true, At: started, Took: time.Since(r.begin) - started}
+	r.events <- load.Event{Kind: trialWipe, Text: "start " + node, Heal: true, At: started,
+		Took: time.Since(r.begin) - started}
 	if err != nil {
 		done <- err
 		return

@@ -118,8 +118,8 @@ func AvailableMemory() float64 {
 // trialSize is how many bytes are written to see whether a folder takes anything: more than most reports have.
 const trialSize = 1 << 20
 
-// CheckWritableDir makes a folder if it is not there, and writes a file into it and removes it again, so that a run does not
-// end without its results.
+// CheckWritableDir makes a folder if it is not there, and writes a file into it and removes it again, so that a run
+// does not end without its results.
 func CheckWritableDir(flag, dir string) error {
 	err := os.MkdirAll(dir, 0o755)
 	var file *os.File

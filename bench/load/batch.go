@@ -61,7 +61,8 @@ func loadBatches(g generator, p phase, batches <-chan []uint64, failed chan<- []
 				s.Failed, s.Blame, s.Err = true, cluster.Blame(err), target.FailureReason(err)
 			} else {
 				s.Status = lines[i].Status
-				s = target.ParseResponse(s, target.Response{Header: http.Header{"Etag": {lines[i].ETag}}, Body: nil, Unsupported: c.Unsupported}, target.StatusLine(s.Status))
+				s = target.ParseResponse(s, target.Response{Header: http.Header{"Etag": {lines[i].ETag}}, Body: nil,
+					Unsupported: c.Unsupported}, target.StatusLine(s.Status))
 			}
 			if g.samples <- s; s.Failed {
 				left = append(left, op.Key)

@@ -14,8 +14,8 @@ import (
 	"tandem/shard"
 )
 
-// DefaultLayout are how the users are parted when it is judged how long a part of them was not answered: as a cluster with the
-// settings of the defaults has its shards. Operations about no single user are a cell of their own.
+// DefaultLayout are how the users are parted when it is judged how long a part of them was not answered: as a cluster
+// with the settings of the defaults has its shards. Operations about no single user are a cell of their own.
 var DefaultLayout = shard.Layout{Nodes: 3, Shards: 24}
 
 // cellOf returns the cell of an operation.

@@ -52,7 +52,8 @@ type Flags struct {
 
 // NewWorkload makes the workload of some settings.
 func NewWorkload(f Flags, mixName string) workload.Workload {
-	w := workload.Workload{Seed: f.Seed, Users: f.UsersSeed, Records: max(1, f.Records), Mix: workload.Mixes[mixName], Keys: f.Keys,
+	w := workload.Workload{Seed: f.Seed, Users: f.UsersSeed, Records: max(1, f.Records),
+		Mix: workload.Mixes[mixName], Keys: f.Keys,
 		Size: f.Size}
 	if w.Users == 0 {
 		w.Users = rand.Uint64()>>32 + 1

@@ -124,7 +124,8 @@ func startWatch(r jobRun) jobRun {
 func loadUsers(r jobRun) jobRun {
 	if j := r.job; j.Load {
 		from := j.Clock.Now()
-		loading := phase{Name: workload.PhaseLoad, Closed: min(Workers, j.Connections), Next: workload.LoadOperation, Workload: r.w}
+		loading := phase{Name: workload.PhaseLoad, Closed: min(Workers, j.Connections), Next: workload.LoadOperation,
+			Workload: r.w}
 		loaded := make(chan []uint64, 1)
 		g := generator{r.client, j.Clock, r.in.Samples}
 		keys := numbers(r.w.Records)
@@ -155,8 +156,9 @@ func runMix(r jobRun) jobRun {
 	if !j.Mixed || shutdown.Requested(j.Early) {
 		return r
 	}
-	running := phase{Name: workload.PhaseRun, Count: uint64(j.Rate * j.Duration.Seconds()), Rate: j.Rate, Closed: j.Connections,
-		Start: r.from, Next: workload.RunOperation, Workload: r.w}
+	running := phase{Name: workload.PhaseRun, Count: uint64(j.Rate * j.Duration.Seconds()), Rate: j.Rate,
+		Closed: j.Connections,
+		Start:  r.from, Next: workload.RunOperation, Workload: r.w}
 	stop, done, scripted := make(chan struct{}), make(chan uint64, 1), make(chan error, 1)
 	go drive(generator{r.client, j.Clock, r.in.Samples}, running, stop, done)
 	go runScript(r, stop, scripted)

@@ -39,7 +39,8 @@ func persist(g generator, p phase, keys []uint64, until time.Time, left chan<- [
 				over = true
 			}
 		}
-		if keys = append(again, round[asked:]...); len(keys) == 0 || time.Now().After(until) || shutdown.Requested(g.client.Early) {
+		if keys = append(again, round[asked:]...); len(keys) == 0 || time.Now().After(until) ||
+			shutdown.Requested(g.client.Early) {
 			break
 		}
 		time.Sleep(RetryPause)

@@ -129,9 +129,11 @@ func readUsers(b backRead) backRead {
 	keys := numbers(b.w.Records + b.made)
 	reading := phase{Name: workload.PhaseCheck, Closed: min(Workers, b.j.Connections), Workload: b.w,
 		Next: func(w workload.Workload, key, _ uint64) (workload.Operation, uint64) {
-			return workload.Operation{Kind: workload.OpGet, Key: key, User: workload.User{ID: workload.MakeUser(w.Users, key).ID}}, 0
+			return workload.Operation{Kind: workload.OpGet, Key: key,
+				User: workload.User{ID: workload.MakeUser(w.Users, key).ID}}, 0
 		}}
-	own, left := make(chan target.Sample), make(chan []uint64) // without places, so that what is left comes after every sample
+	// without places, so that what is left comes after every sample
+	own, left := make(chan target.Sample), make(chan []uint64)
 	go persist(generator{b.c, b.j.Clock, own}, reading, keys, b.until, left)
 	for reads := true; reads; {
 		select {

@@ -76,7 +76,8 @@ func (asked Command) Run(e shutdown.Notice) error {
 	if err = cmp.Or(checkOverload(c), checkOverloadFiles(c, files)); err != nil {
 		return err
 	}
-	at, err := target.NewService("--target", cmp.Or(c.Target, target.LocalURL), target.AccessFlags{Header: c.Header, Token: c.Token},
+	at, err := target.NewService("--target", cmp.Or(c.Target, target.LocalURL),
+		target.AccessFlags{Header: c.Header, Token: c.Token},
 		target.DialectFlags{})
 	if err != nil {
 		return err
@@ -91,8 +92,9 @@ func (asked Command) Run(e shutdown.Notice) error {
 	for _, steps := range planOverload(c) {
 		t := overloadTarget{own: cluster.Own{End: func() {}}}
 		if c.Target == "" {
-			t.own = cluster.OpenOwn(cluster.OwnSettings{Nodes: cmp.Or(c.Nodes, load.DefaultLayout.Nodes), Shards: load.DefaultLayout.Shards,
-				Bin: c.Bin, Dir: filepath.Join(c.Out, "cluster"), Direct: true, Early: e.Early, Running: e.Clusters})
+			t.own = cluster.OpenOwn(cluster.OwnSettings{Nodes: cmp.Or(c.Nodes, load.DefaultLayout.Nodes),
+				Shards: load.DefaultLayout.Shards,
+				Bin:    c.Bin, Dir: filepath.Join(c.Out, "cluster"), Direct: true, Early: e.Early, Running: e.Clusters})
 			at.URL = "http://" + t.own.Plan.HTTP
 		}
 		t.client = target.NewClient(at, 1, true, load.StatusTimeout, r.Began)
@@ -164,7 +166,8 @@ func checkOverloadFiles(c Command, limit uint64) error {
 		}
 	}
 
-	return limits.CheckRange("--open-connections (see ulimit -n)", float64(c.OpenConnections), 1, float64(limit)-overloadFiles)
+	return limits.CheckRange("--open-connections (see ulimit -n)", float64(c.OpenConnections), 1,
+		float64(limit)-overloadFiles)
 }
 
 // planOverload returns the loads of each cluster. Every cold load has a new one. The last cluster, or the target, gets

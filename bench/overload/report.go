@@ -60,7 +60,8 @@ func overloadText(r Report) string {
 			changes = strconv.FormatUint(s.Replication.ViewChanges, 10)
 		}
 		fmt.Fprintf(table, "%s\t%.0f\t%.0f\t%.1f %%\t%d\t%s\t%s\t%s\t%s\t%.0f %%\t%.0f %%\t\n", s.Name, s.Goodput, s.Offered,
-			s.RejectedPercent, s.Failed, report.Millis(s.Latency.P50), report.Millis(s.Latency.P99), report.Millis(s.Latency.Max), changes,
+			s.RejectedPercent, s.Failed, report.Millis(s.Latency.P50), report.Millis(s.Latency.P99),
+			report.Millis(s.Latency.Max), changes,
 			100*s.GeneratorCPU, 100*s.Busy)
 	}
 	_ = table.Flush() // a strings.Builder never fails
@@ -147,9 +148,11 @@ func curveCharts(curve []overloadStep) []chart.Chart {
 	from, to := x[0], x[len(x)-1]+0.05 // room for the last label
 	return []chart.Chart{
 		{Title: "Requests per second, by connections", From: from, To: to, Ticks: ticks, Series: []chart.Series{
-			{Name: "goodput", Class: "c", X: x, Y: goodput}, {Name: "target", Class: "b", X: x[:len(target)], Y: target}, {Name: "rejected", Class: "a", X: x, Y: rejected}}},
+			{Name: "goodput", Class: "c", X: x, Y: goodput}, {Name: "target", Class: "b", X: x[:len(target)], Y: target},
+			{Name: "rejected", Class: "a", X: x, Y: rejected}}},
 		{Title: "Latency of successful requests, by connections (log)", Unit: " ms", Log: true, From: from, To: to,
-			Ticks: ticks, Series: []chart.Series{{Name: "median", Class: "c", X: x, Y: p50}, {Name: "p99", Class: "b", X: x, Y: p99}}},
+			Ticks: ticks, Series: []chart.Series{{Name: "median", Class: "c", X: x, Y: p50},
+				{Name: "p99", Class: "b", X: x, Y: p99}}},
 	}
 }
 
@@ -168,7 +171,8 @@ func openLoopChart(s overloadStep, end float64) chart.Chart {
 	length := float64(len(s.Timeline)) * width
 	return chart.Chart{Title: "Open loop: requests per second, by intended send time", To: length,
 		Marks: []chart.Tick{{At: end, Text: "the overload ends"}},
-		Series: []chart.Series{{Name: "within the budget", Class: "c", X: x, Y: inTime}, {Name: "rejected", Class: "a", X: x, Y: rejected},
+		Series: []chart.Series{{Name: "within the budget", Class: "c", X: x, Y: inTime},
+			{Name: "rejected", Class: "a", X: x, Y: rejected},
 			{Name: "late, failed or not sent", Class: "b", X: x, Y: other}}}
 }
 
@@ -176,7 +180,8 @@ func openLoopChart(s overloadStep, end float64) chart.Chart {
 func overloadPage(r Report, charts []template.HTML) ([]byte, error) {
 	percent := func(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }
 
-	t, err := template.New("overload").Funcs(template.FuncMap{"ms": report.Millis, "percent": percent}).Parse(overloadTemplate)
+	t, err := template.New("overload").Funcs(template.FuncMap{"ms": report.Millis,
+		"percent": percent}).Parse(overloadTemplate)
 	if err == nil {
 		_, err = t.New("style").Parse(report.StyleTemplate)
 	}

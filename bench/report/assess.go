@@ -50,7 +50,8 @@ func checkAnswers(a assessment) assessment {
 	}
 	done, initial := make(chan consistency.Result, 1), consistency.State{Known: j.Load}
 	go func() {
-		done <- consistency.CheckHistories(a.ran.Samples, initial, f.CheckTimeout, filepath.Join(f.Out, ViolationFile), j.Early)
+		done <- consistency.CheckHistories(a.ran.Samples, initial, f.CheckTimeout,
+			filepath.Join(f.Out, ViolationFile), j.Early)
 	}()
 	if !j.Shared {
 		a.badCounts, a.counts = consistency.CheckCounts(a.ran.Samples, a.ran.Base)

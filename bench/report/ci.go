@@ -42,8 +42,8 @@ type junitNote struct {
 	Text    string `xml:",chardata"`
 }
 
-// JUnitCases lists what was judged in a run. budget tells whether there was one; err is why there is no report, if there
-// is none.
+// JUnitCases lists what was judged in a run. budget tells whether there was one; err is why there is no report, if
+// there is none.
 func JUnitCases(r Report, budget bool, err error) []JUnitCase {
 	const class = "bench.run"
 	if err != nil {

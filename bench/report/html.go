@@ -32,7 +32,8 @@ const mostNines = 5.2
 // CurveChart is a chart for percentile curves, without any; limit is in ms.
 func CurveChart(title string, limit float64) chart.Chart {
 	return chart.Chart{Title: title, Unit: " ms", Log: true, To: mostNines, Limit: limit,
-		Ticks: []chart.Tick{{At: 0, Text: "0 %"}, {At: 0.30103, Text: "50 %"}, {At: 1, Text: "90 %"}, {At: 2, Text: "99 %"}, {At: 3, Text: "99.9 %"}, {At: 4, Text: "99.99 %"},
+		Ticks: []chart.Tick{{At: 0, Text: "0 %"}, {At: 0.30103, Text: "50 %"}, {At: 1, Text: "90 %"},
+			{At: 2, Text: "99 %"}, {At: 3, Text: "99.9 %"}, {At: 4, Text: "99.99 %"},
 			{At: 5, Text: "99.999 %"}}}
 }
 

@@ -126,7 +126,8 @@ func timelineOf(t load.Tally, from time.Duration) []Interval {
 	for _, at := range slices.Sorted(maps.Keys(t.Slots)) {
 		s := t.Slots[at]
 		v := s.Latency.ValueAtPercentilesSlice([]float64{50, 99})
-		list = append(list, Interval{max(0, time.Duration(at)*t.Width-from), s.OK, s.Failed, s.Beyond, load.Microseconds(v[0]),
+		list = append(list, Interval{max(0, time.Duration(at)*t.Width-from), s.OK, s.Failed, s.Beyond,
+			load.Microseconds(v[0]),
 			load.Microseconds(v[1]), load.Microseconds(s.Latency.Max())})
 	}
 	return list
@@ -134,7 +135,8 @@ func timelineOf(t load.Tally, from time.Duration) []Interval {
 
 // RunHistograms adds up the histograms of the run phase: from the intended start, and from the send.
 func RunHistograms(groups map[load.GroupKey]load.Group) (intended, service *hdrhistogram.Histogram) {
-	intended, service = hdrhistogram.New(load.MinLatency, load.MaxLatency, 3), hdrhistogram.New(load.MinLatency, load.MaxLatency, 3)
+	intended, service = hdrhistogram.New(load.MinLatency, load.MaxLatency, 3),
+		hdrhistogram.New(load.MinLatency, load.MaxLatency, 3)
 	for key, g := range groups {
 		if key.Phase == workload.PhaseRun {
 			intended.Merge(g.Intended)

@@ -40,13 +40,15 @@ func Text(r Report) string {
 		b.WriteString("\nfaults\n")
 		for _, f := range r.Faults {
 			fmt.Fprintf(&b, "  %8v  %-24s longest without a good answer: of all %v, of a part of the users %v; %d late or failed, longest %v %s\n",
-				load.RoundDuration(f.At), f.Text, load.RoundDuration(f.Gap), load.RoundDuration(f.Outage), f.OverBudget, load.RoundDuration(f.Max), f.Err)
+				load.RoundDuration(f.At), f.Text, load.RoundDuration(f.Gap), load.RoundDuration(f.Outage), f.OverBudget,
+				load.RoundDuration(f.Max), f.Err)
 		}
 	}
 	g, h := r.Generator, r.Histories
 	fmt.Fprintf(&b, "\nrate        %.0f requests/s\n", r.Rate)
 	fmt.Fprintf(&b, "generator   longest stall of its own %v (%d stalls, %v in all); sent behind schedule p99 %v, max %v; %d requests waited for a connection; %d late ones are explained by it\n",
-		load.RoundDuration(g.LongestStall), g.Stalls, load.RoundDuration(g.Stalled), load.RoundDuration(g.P99Lag), load.RoundDuration(g.MaxLag), g.Queued, g.Explained)
+		load.RoundDuration(g.LongestStall), g.Stalls, load.RoundDuration(g.Stalled), load.RoundDuration(g.P99Lag),
+		load.RoundDuration(g.MaxLag), g.Queued, g.Explained)
 	if g.DiskStalls > 0 {
 		fmt.Fprintf(&b, "disk        it stood still %d times, at most for %v; %d late ones are explained by it\n",
 			g.DiskStalls, load.RoundDuration(g.LongestDiskStall), g.DiskExplained)

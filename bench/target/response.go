@@ -37,7 +37,8 @@ type Response struct {
 }
 
 // readers read the body of an answer that says that an operation was done. The table never changes.
-var readers = map[string]func(Sample, Response) (Sample, error){workload.OpCreate: readOne, workload.OpGet: readOne, workload.OpUpdate: readOne,
+var readers = map[string]func(Sample, Response) (Sample, error){workload.OpCreate: readOne,
+	workload.OpGet: readOne, workload.OpUpdate: readOne,
 	workload.OpCount: readCount, workload.OpList: readList}
 
 // ParseResponse reads an answer into a sample.

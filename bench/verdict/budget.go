@@ -45,7 +45,8 @@ func explained(s target.Sample, own, budget time.Duration) bool {
 // CheckBudget sorts the late requests of a run into those of the target and those of the generator.
 func CheckBudget(o load.Outcome) (BudgetStats, GeneratorStats) {
 	slices.SortFunc(o.Stalls, func(a, b load.Stall) int { return int(a.From - b.From) })
-	k, p := BudgetStats{Budget: o.Tally.Budget}, GeneratorStats{Stalls: len(o.Stalls), MaxLag: o.Tally.MaxLag, Queued: o.Tally.Queued}
+	k, p := BudgetStats{Budget: o.Tally.Budget}, GeneratorStats{Stalls: len(o.Stalls), MaxLag: o.Tally.MaxLag,
+		Queued: o.Tally.Queued}
 	p.P99Lag = time.Duration(o.Tally.Lag.ValueAtQuantile(99)) * time.Microsecond
 	until := o.From + time.Duration(o.Seconds[workload.PhaseRun]*float64(time.Second))
 	for _, s := range o.Stalls {
