@@ -149,8 +149,8 @@ PING
 	capture := seen[:strings.LastIndex(seen, "}\n")+2] // behind it bench says that it was ended
 	nodes := fmt.Sprintf("db-0=%s,db-1=%s,db-2=%s", c.plan.Addrs[0], c.plan.Addrs[1], c.plan.Addrs[2])
 	again := runWire(t, capture, "replay", "-", "--nodes", nodes, "--speed", "10")
-	if !strings.Contains(again, "db-0 answered outcome exists, and outcome created in the capture") ||
-		!strings.Contains(again, "4 requests: 3 answered as in the capture, 1 otherwise") {
+	if !strings.Contains(again, "db-0: got outcome exists, but the capture has outcome created") ||
+		!strings.Contains(again, "4 requests: 3 matched the capture, 1 differed") {
 		t.Errorf("the replay says\n%s", again)
 	}
 }

@@ -1,18 +1,18 @@
--- A dissector of Tandem's frames for Wireshark and tshark. "bench wire lua" writes it, with the frame table of its
--- version; edit nothing here. wire/doc.go describes the frames. Ports other than 7400 to 7402: "Decode As…", or
--- -d tcp.port==PORT,tandem.
+-- Wireshark and tshark dissector for Tandem's frames, which wire/doc.go specifies. "bench wire lua" generates this script
+-- from a template and the frame table of its own version; do not edit the generated copy. For ports other than 7400 to
+-- 7402, use "Decode As…" or -d tcp.port==PORT,tandem.
 
 local layouts = --TABLE--
 
--- The types of package wire, in its order.
+-- The values of wire.Type, in order.
 local types = { "unsigned", "signed", "string", "bytes", "boolean", "tuple", "repeated" }
 
 local proto = Proto("tandem", "Tandem")
-local made = {} -- fields by their filter name
-local maker = { unsigned = ProtoField.uint64, signed = ProtoField.int64, string = ProtoField.string,
+local fields = {} -- by filter name
+local constructors = { unsigned = ProtoField.uint64, signed = ProtoField.int64, string = ProtoField.string,
   bytes = ProtoField.bytes, boolean = ProtoField.bool }
 
--- declare makes the fields of a shape and of its elements: tandem.shard, tandem.record.name.
+-- declare registers the Wireshark fields for a shape and its elements, such as tandem.shard and tandem.record.name.
 local function declare(row, prefix)
   local path = prefix .. "." .. row.Name
   local shape = { name = row.Name, type = types[row.Type], path = path, elements = {} }
@@ -20,157 +20,172 @@ local function declare(row, prefix)
     shape.words = {}
     for i, word in ipairs(row.Words) do shape.words[i - 1] = word end
   end
-  if made[path] == nil then
+  if fields[path] == nil then
     if shape.words then
-      made[path] = ProtoField.uint32(path, shape.name, base.DEC, shape.words)
+      fields[path] = ProtoField.uint32(path, shape.name, base.DEC, shape.words)
     else
-      made[path] = (maker[shape.type] or ProtoField.none)(path, shape.name)
+      fields[path] = (constructors[shape.type] or ProtoField.none)(path, shape.name)
     end
   end
   for i, element in ipairs(row.Elements or {}) do shape.elements[i] = declare(element, path) end
   return shape
 end
 
--- Which kinds ask for an answer that bears their request id, and which are such answers.
-local asks, answers = --ASKS--, --ANSWERS--
+-- The kinds of request and response that are matched by request id.
+local request_kinds = --REQUESTS--
+local response_kinds = --RESPONSES--
 
 local kinds, names = {}, {}
 for i, row in ipairs(layouts) do
-  local kind = { name = row.Name, checksum = row.Checksum, fields = {}, asks = asks[row.Name], answers = answers[row.Name] }
+  local kind = { name = row.Name, checksum = row.Checksum, fields = {},
+    is_request = request_kinds[row.Name], is_response = response_kinds[row.Name] }
   for at, field in ipairs(row.Fields or {}) do kind.fields[at] = declare(field, "tandem") end
-  kinds[i - 1], names[i - 1] = kind, row.Name
+  kinds[i - 1] = kind
+  names[i - 1] = row.Name
 end
-made.kind = ProtoField.uint8("tandem.kind", "kind", base.DEC, names)
-made.requestid = ProtoField.uint64("tandem.requestid", "request id")
-made.crc = ProtoField.uint32("tandem.crc", "CRC32C", base.HEX)
-made.time = ProtoField.double("tandem.time", "ms since the request")
-made.asked = ProtoField.framenum("tandem.request_in", "answers", base.NONE, frametype.REQUEST)
-made.retry = ProtoField.framenum("tandem.retry_of", "the same write as in", base.NONE, frametype.RETRANS_PREV)
-proto.fields = made
 
-local refused = ProtoExpert.new("tandem.expert.error", "an error", expert.group.RESPONSE_CODE, expert.severity.ERROR)
-local retried = ProtoExpert.new("tandem.expert.retry", "a write that is sent again", expert.group.SEQUENCE,
+fields.kind = ProtoField.uint8("tandem.kind", "kind", base.DEC, names)
+fields.requestid = ProtoField.uint64("tandem.requestid", "request id")
+fields.crc = ProtoField.uint32("tandem.crc", "CRC32C", base.HEX)
+fields.time = ProtoField.double("tandem.time", "ms since the request")
+fields.request_in = ProtoField.framenum("tandem.request_in", "response to", base.NONE, frametype.REQUEST)
+fields.retry = ProtoField.framenum("tandem.retry_of", "retry of the write in", base.NONE, frametype.RETRANS_PREV)
+proto.fields = fields
+
+local error_expert = ProtoExpert.new("tandem.expert.error", "error frame", expert.group.RESPONSE_CODE, expert.severity.ERROR)
+local retry_expert = ProtoExpert.new("tandem.expert.retry", "retried write", expert.group.SEQUENCE,
   expert.severity.NOTE)
-local odd = ProtoExpert.new("tandem.expert.malformed", "malformed", expert.group.MALFORMED, expert.severity.ERROR)
-proto.experts = { refused, retried, odd }
+local malformed_expert = ProtoExpert.new("tandem.expert.malformed", "malformed", expert.group.MALFORMED, expert.severity.ERROR)
+proto.experts = { error_expert, retry_expert, malformed_expert }
 
 local stream = Field.new("tcp.stream")
-local asked, writes = {}, {} -- requests by stream and id, and the first frame of each write; anew for each capture
-function proto.init() asked, writes = {}, {} end
+local requests = {} -- by TCP stream and request id
+local writes = {} -- the first packet number of each write, by its 16-byte request id
 
--- sizes of the values that follow msgpack's format bytes; "n" ones begin with a length of so many bytes
-local fixed = { [0xca] = 4, [0xcb] = 8, [0xcc] = 1, [0xcd] = 2, [0xce] = 4, [0xcf] = 8, [0xd0] = 1, [0xd1] = 2,
+-- Wireshark calls init for each new capture.
+function proto.init()
+  requests = {}
+  writes = {}
+end
+
+-- For each msgpack format byte: the size of a fixed-size value, or the size of the length prefix.
+local fixed_sizes = { [0xca] = 4, [0xcb] = 8, [0xcc] = 1, [0xcd] = 2, [0xce] = 4, [0xcf] = 8, [0xd0] = 1, [0xd1] = 2,
   [0xd2] = 4, [0xd3] = 8 }
-local counted = { [0xc4] = 1, [0xc5] = 2, [0xc6] = 4, [0xd9] = 1, [0xda] = 2, [0xdb] = 4 }
+local length_sizes = { [0xc4] = 1, [0xc5] = 2, [0xc6] = 4, [0xd9] = 1, [0xda] = 2, [0xdb] = 4 }
 
--- head reads a format byte: for an array its length, for anything else where its bytes are. Then where it ends.
-local function head(tvb, at)
+-- read_header reads the msgpack header at an offset. It returns three values: an array's length (or nil), a scalar's
+-- {offset, size} (or nil), and the offset after the array header or the scalar.
+local function read_header(tvb, at)
   local code = tvb(at, 1):uint()
   if code >= 0x90 and code <= 0x9f then return code - 0x90, nil, at + 1 end
   if code == 0xdc then return tvb(at + 1, 2):uint(), nil, at + 3 end
   if code == 0xdd then return tvb(at + 1, 4):uint(), nil, at + 5 end
   if code >= 0xa0 and code <= 0xbf then return nil, { at + 1, code - 0xa0 }, at + 1 + code - 0xa0 end
-  if fixed[code] then return nil, { at + 1, fixed[code] }, at + 1 + fixed[code] end
-  if counted[code] then
-    local size = tvb(at + 1, counted[code]):uint()
-    return nil, { at + 1 + counted[code], size }, at + 1 + counted[code] + size
+  if fixed_sizes[code] then return nil, { at + 1, fixed_sizes[code] }, at + 1 + fixed_sizes[code] end
+  if length_sizes[code] then
+    local size = tvb(at + 1, length_sizes[code]):uint()
+    return nil, { at + 1 + length_sizes[code], size }, at + 1 + length_sizes[code] + size
   end
   return nil, { at, 1 }, at + 1 -- small numbers, nil, false, true
 end
 
--- number returns an integer as Lua's UInt64 or Int64, of whatever size it is.
-local function number(tvb, at)
+-- read_integer returns a msgpack integer of any size as a UInt64 or Int64.
+local function read_integer(tvb, at)
   local code = tvb(at, 1):uint()
   if code <= 0x7f then return UInt64(code) end
   if code >= 0xe0 then return Int64(code - 256) end
-  if code >= 0xd0 and code <= 0xd3 then return tvb(at + 1, fixed[code]):int64() end
-  if code >= 0xcc and code <= 0xcf then return tvb(at + 1, fixed[code]):uint64() end
+  if code >= 0xd0 and code <= 0xd3 then return tvb(at + 1, fixed_sizes[code]):int64() end
+  if code >= 0xcc and code <= 0xcf then return tvb(at + 1, fixed_sizes[code]):uint64() end
   return UInt64(0)
 end
 
--- show adds a value and all that is in it to the tree, and returns where it ends.
-local function show(tvb, at, shape, tree)
-  local length, where, past = head(tvb, at)
+-- add_value adds a value and its elements to the tree, and returns the offset after it.
+local function add_value(tvb, at, shape, tree)
+  local length, span, next_at = read_header(tvb, at)
   if length then
-    local branch = tree:add(made[shape.path], tvb(at, 1))
+    local branch = tree:add(fields[shape.path], tvb(at, 1))
     branch:set_text(shape.name .. ": " .. length .. " elements")
     for i = 0, length - 1 do
-      past = show(tvb, past, shape.elements[i % #shape.elements + 1], branch)
+      next_at = add_value(tvb, next_at, shape.elements[i % #shape.elements + 1], branch)
     end
-    branch:set_len(past - at)
-    return past
+    branch:set_len(next_at - at)
+    return next_at
   end
-  local range = tvb(at, past - at)
+
+  local range = tvb(at, next_at - at)
   if shape.words then
-    tree:add(made[shape.path], range, number(tvb, at):tonumber())
+    tree:add(fields[shape.path], range, read_integer(tvb, at):tonumber())
   elseif shape.type == "unsigned" then
-    tree:add(made[shape.path], range, UInt64(number(tvb, at):lower(), number(tvb, at):higher()))
+    tree:add(fields[shape.path], range, UInt64(read_integer(tvb, at):lower(), read_integer(tvb, at):higher()))
   elseif shape.type == "signed" then
-    local value = number(tvb, at)
+    local value = read_integer(tvb, at)
     if tvb(at, 1):uint() < 0xd0 then value = Int64(value:lower(), value:higher()) end
-    tree:add(made[shape.path], range, value)
+    tree:add(fields[shape.path], range, value)
   elseif shape.type == "boolean" then
-    tree:add(made[shape.path], range, tvb(at, 1):uint() == 0xc3)
-  elseif where[2] > 0 and where[1] > at then
-    tree:add(made[shape.path], tvb(where[1], where[2]))
+    tree:add(fields[shape.path], range, tvb(at, 1):uint() == 0xc3)
+  elseif span[2] > 0 and span[1] > at then
+    tree:add(fields[shape.path], tvb(span[1], span[2]))
   end
-  return past
+  return next_at
 end
 
--- connect ties an answer to its request, and a write to the one that it repeats.
-local function connect(tvb, pinfo, tree, kind, id, past)
+-- link_frames links a response to its request, and a retried write to its first attempt.
+local function link_frames(tvb, pinfo, tree, kind, id, next_at)
   local key = tostring(stream()) .. " " .. tostring(id)
-  if tostring(id) == "0" then -- the pings of nodes bear no id, so that their answers cannot be told apart
+  if tostring(id) == "0" then -- pings between nodes have no id, so their responses cannot be matched
     return
-  elseif kind.asks then
-    asked[key] = asked[key] or { frame = pinfo.number, at = pinfo.abs_ts }
-  elseif kind.answers and asked[key] then
-    tree:add(made.asked, asked[key].frame):set_generated()
-    tree:add(made.time, (pinfo.abs_ts - asked[key].at) * 1000):set_generated()
+  elseif kind.is_request then
+    requests[key] = requests[key] or { frame = pinfo.number, at = pinfo.abs_ts }
+  elseif kind.is_response and requests[key] then
+    tree:add(fields.request_in, requests[key].frame):set_generated()
+    tree:add(fields.time, (pinfo.abs_ts - requests[key].at) * 1000):set_generated()
   end
+
   if kind.name ~= "write" then return end
   for _, shape in ipairs(kind.fields) do
-    local length, where, after = head(tvb, past)
+    local length, span, after = read_header(tvb, next_at)
     if shape.name == "request" then
-      local request = tvb(where[1], where[2]):bytes():tohex()
+      local request = tvb(span[1], span[2]):bytes():tohex()
       writes[request] = writes[request] or pinfo.number
       if writes[request] < pinfo.number then
-        tree:add(made.retry, writes[request]):set_generated()
-        tree:add_proto_expert_info(retried)
+        tree:add(fields.retry, writes[request]):set_generated()
+        tree:add_proto_expert_info(retry_expert)
       end
     end
     if length then return end
-    past = after
+    next_at = after
   end
 end
 
-local function frame(tvb, pinfo, root)
+local function dissect_frame(tvb, pinfo, root)
   pinfo.cols.protocol = "Tandem"
   local tree = root:add(proto, tvb())
-  local length, _, past = head(tvb, 5)
-  local number_of = length and tvb(past, 1):uint()
-  local kind = kinds[number_of]
+  local length, _, next_at = read_header(tvb, 5)
+  local kind_number = length and tvb(next_at, 1):uint()
+  local kind = kinds[kind_number]
   if not kind then
-    tree:add_proto_expert_info(odd, "no frame of a known kind")
+    tree:add_proto_expert_info(malformed_expert, "unknown frame kind")
     return tvb:len()
   end
-  tree:add(made.kind, tvb(past, 1), number_of)
-  local id = number(tvb, past + 1)
-  local _, _, after = head(tvb, past + 1)
-  tree:add(made.requestid, tvb(past + 1, after - past - 1), UInt64(id:lower(), id:higher()))
+
+  tree:add(fields.kind, tvb(next_at, 1), kind_number)
+  local id = read_integer(tvb, next_at + 1)
+  local _, _, after = read_header(tvb, next_at + 1)
+  tree:add(fields.requestid, tvb(next_at + 1, after - next_at - 1), UInt64(id:lower(), id:higher()))
   tree:append_text(" " .. kind.name .. " " .. tostring(id))
   pinfo.cols.info:append(" " .. kind.name)
-  connect(tvb, pinfo, tree, kind, id, after)
-  for _, shape in ipairs(kind.fields) do after = show(tvb, after, shape, tree) end
-  if kind.checksum then tree:add(made.crc, tvb(after + 1, 4)) end
-  if kind.name == "error" or kind.name == "streamerror" then tree:add_proto_expert_info(refused) end
+
+  link_frames(tvb, pinfo, tree, kind, id, after)
+  for _, shape in ipairs(kind.fields) do after = add_value(tvb, after, shape, tree) end
+  if kind.checksum then tree:add(fields.crc, tvb(after + 1, 4)) end
+  if kind.name == "error" or kind.name == "streamerror" then tree:add_proto_expert_info(error_expert) end
   return tvb:len()
 end
 
 function proto.dissector(tvb, pinfo, root)
-  if tvb(0, 1):uint() ~= 0xce then return 0 end -- a line of text
+  if tvb(0, 1):uint() ~= 0xce then return 0 end -- a text command
   pinfo.cols.info:clear()
-  dissect_tcp_pdus(tvb, root, 5, function(head_of, _, at) return 5 + head_of(at + 1, 4):uint() end, frame)
+  dissect_tcp_pdus(tvb, root, 5, function(buffer, _, at) return 5 + buffer(at + 1, 4):uint() end, dissect_frame)
   return tvb:len()
 end
 

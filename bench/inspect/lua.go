@@ -3,35 +3,53 @@ package inspect
 import (
 	_ "embed"
 	"encoding/json"
+	"fmt"
 	"regexp"
 	"strings"
 
 	"tandem/wire"
 )
 
-// dissector is the part that is the same for every frame table.
+// dissectorTemplate is the dissector with placeholders for the frame table.
 //
 //go:embed dissector.lua
-var dissector string
+var dissectorTemplate string
 
-// keys are the names of an object's members in JSON.
-var keys = regexp.MustCompile(`"(\w+)":`)
+// jsonKey matches the key of a member of a JSON object.
+var jsonKey = regexp.MustCompile(`"(\w+)":`)
 
-// Dissector returns a dissector in Lua for Wireshark and tshark, with the frame table of a codec's version.
+type luaCommand struct{}
+
+// Run prints the dissector.
+func (c luaCommand) Run() error {
+	_, err := fmt.Print(Dissector(wire.NewCodec()))
+	return err
+}
+
+// Dissector returns a Lua dissector for Wireshark and tshark, for the codec's protocol version.
 func Dissector(codec wire.Codec) string {
 	table := codec.Layouts()
-	asks, answers := map[string]bool{}, map[string]bool{}
+	requests := map[string]bool{}
+	responses := map[string]bool{}
 	for kind, row := range table {
-		tied, isQuestion, isAnswer := tieOf(&wire.Message{Kind: wire.Kind(kind)}, "", "")
-		if tied.kind == wire.Get { // by their request id
-			asks[row.Name], answers[row.Name] = isQuestion, isAnswer
+		key, isRequest, isResponse := exchangeOf(&wire.Message{Kind: wire.Kind(kind)}, "", "")
+		if key.kind == byRequestID {
+			requests[row.Name] = isRequest
+			responses[row.Name] = isResponse
 		}
 	}
-	text := dissector
-	for mark, value := range map[string]any{"--TABLE--": table, "--ASKS--": asks, "--ANSWERS--": answers} {
-		data, _ := json.Marshal(value) // names, numbers and booleans
-		lua := strings.NewReplacer("[", "{", "]", "}", "null", "nil").Replace(keys.ReplaceAllString(string(data), "$1="))
-		text = strings.Replace(text, mark, lua, 1)
-	}
-	return text
+
+	return strings.NewReplacer(
+		"--TABLE--", luaLiteral(table),
+		"--REQUESTS--", luaLiteral(requests),
+		"--RESPONSES--", luaLiteral(responses),
+	).Replace(dissectorTemplate)
+}
+
+// luaLiteral converts a value to a Lua table by rewriting its JSON. That is safe because the value contains only
+// identifiers, numbers and booleans.
+func luaLiteral(value any) string {
+	data, _ := json.Marshal(value)
+	text := jsonKey.ReplaceAllString(string(data), "$1=")
+	return strings.NewReplacer("[", "{", "]", "}", "null", "nil").Replace(text)
 }

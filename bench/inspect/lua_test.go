@@ -2,9 +2,11 @@ package inspect
 
 import (
 	"bytes"
+	"encoding/hex"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +17,29 @@ import (
 
 	"tandem/wire"
 )
+
+// goldenFrames returns package wire's golden frame for each kind, by name.
+func goldenFrames(t testing.TB) map[string][]byte {
+	t.Helper()
+	files, _ := filepath.Glob("../../wire/testdata/golden/v*/*.hex") // sorted, so a later version wins
+	frames := map[string][]byte{}
+	for _, file := range files {
+		dump, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		digits := regexp.MustCompile(`(?m)^[0-9a-f]{8}|\|.*$|\s`).ReplaceAllString(string(dump), "")
+		frame, err := hex.DecodeString(digits)
+		if err != nil {
+			t.Fatal(file, err)
+		}
+		frames[strings.TrimSuffix(filepath.Base(file)[3:], ".hex")] = frame
+	}
+	if len(frames) != len(wire.NewCodec().Layouts()) {
+		t.Fatalf("%d golden frames for %d kinds", len(frames), len(wire.NewCodec().Layouts()))
+	}
+	return frames
+}
 
 // needTshark skips a test where tshark is not installed; the project's checks install it.
 func needTshark(t *testing.T) {
@@ -67,7 +92,7 @@ func TestDissectorReadsEveryKind(t *testing.T) {
 	}
 	defer file.Close()
 	out := pcapgo.NewWriter(file)
-	if err = out.WriteFileHeader(mostPacket, layers.LinkTypeEthernet); err != nil {
+	if err = out.WriteFileHeader(maxPacketSize, layers.LinkTypeEthernet); err != nil {
 		t.Fatal(err)
 	}
 	frames, want := goldenFrames(t), []string{}
@@ -98,7 +123,7 @@ func TestDissectorReadsEveryKind(t *testing.T) {
 	}
 	text := tshark(t, "-r", path, "-V")
 	for _, part := range []string{"kind: write (6)", "op: update (2)", "name: Ada", "code: notleader (11)", "group: -7",
-		"email: ada@example.org", "insync: False", "an error", "a write that is sent again", "the same write as in"} {
+		"email: ada@example.org", "insync: False", "error frame", "retried write", "retry of the write in"} {
 		if !strings.Contains(text, part) {
 			t.Errorf("%q is not in what tshark shows", part)
 		}

@@ -4,93 +4,129 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"slices"
 	"strings"
 	"time"
 )
 
-// way is a proxy for the connections to one node.
-type way struct {
-	listen net.Listener
-	target string
+const (
+	proxyDialTimeout = time.Second
+	acceptRetryDelay = 50 * time.Millisecond
+)
+
+type proxyCommand struct {
+	Filter
+	Output
+	Link []string `arg:"" help:"LISTEN=NODE, both host:port: the address to listen on and the node to forward to." placeholder:"LISTEN=NODE"`
 }
 
-// dialFor is how long a proxy tries to reach its target.
-const dialFor = time.Second
-
-// openWays listens for each link, LISTEN=TARGET.
-func openWays(links []string) ([]way, error) {
-	ways := []way{}
-	for _, link := range links {
-		listen, target, ok := strings.Cut(link, "=")
-		_, _, badListen := net.SplitHostPort(listen)
-		_, _, badTarget := net.SplitHostPort(target)
-		if err := errors.Join(badListen, badTarget); !ok || err != nil {
-			return ways, fmt.Errorf("%w: a link: expected host:port=host:port, where to listen and the node; found %q",
-				ErrSettings, link)
-		}
-		listener, err := net.Listen("tcp", listen)
-		if err != nil {
-			return ways, fmt.Errorf("%w: a link: %w", ErrSettings, err)
-		}
-		ways = append(ways, way{listener, target})
+// Run forwards connections and prints their frames until it is interrupted.
+func (c proxyCommand) Run(interrupted Early) error {
+	if err := validateFilter(c.Filter); err != nil {
+		return err
 	}
-	return ways, nil
+
+	var links []link
+	for _, arg := range c.Link {
+		l, err := openLink(arg)
+		if err != nil {
+			return err
+		}
+		links = append(links, l)
+	}
+
+	segments := make(chan segment, 4096)
+	for _, l := range links {
+		go acceptConns(l, segments)
+	}
+	return watch(segments, interrupted, c.Filter, c.Format, os.Stdout)
 }
 
-// serveWay accepts connections until the listener is closed.
-func serveWay(w way, pieces chan<- piece) {
+// link is a listener whose connections are forwarded to one node.
+type link struct {
+	listener net.Listener
+	target   string
+}
+
+// openLink parses a LISTEN=NODE argument and opens its listener.
+func openLink(arg string) (link, error) {
+	listen, target, ok := strings.Cut(arg, "=")
+	_, _, listenErr := net.SplitHostPort(listen)
+	_, _, targetErr := net.SplitHostPort(target)
+	if !ok || listenErr != nil || targetErr != nil {
+		return link{}, fmt.Errorf("%w: LISTEN=NODE: expected host:port=host:port, found %q", ErrSettings, arg)
+	}
+
+	listener, err := net.Listen("tcp", listen)
+	if err != nil {
+		return link{}, fmt.Errorf("%w: %s: %w", ErrSettings, arg, err)
+	}
+	return link{listener, target}, nil
+}
+
+// acceptConns accepts and forwards connections until the listener is closed.
+func acceptConns(l link, segments chan<- segment) {
 	for {
-		near, err := w.listen.Accept()
+		client, err := l.listener.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		if err != nil { // out of file handles, say
-			time.Sleep(dialFor / 20)
+		if err != nil { // for example, too many open files
+			time.Sleep(acceptRetryDelay)
 			continue
 		}
-		go carry(near, w.target, pieces)
+
+		go forwardConn(client, l.target, segments)
 	}
 }
 
-// carry connects an accepted connection with the target, until both directions have ended.
-func carry(near net.Conn, target string, pieces chan<- piece) {
-	defer near.Close()
-	far, err := net.DialTimeout("tcp", target, dialFor)
+// forwardConn connects a client to the target and returns when both directions have ended.
+func forwardConn(client net.Conn, target string, segments chan<- segment) {
+	defer client.Close()
+
+	node, err := net.DialTimeout("tcp", target, proxyDialTimeout)
 	if err != nil {
 		return
 	}
-	defer far.Close()
-	caller, over := near.RemoteAddr().String(), make(chan struct{}, 2)
-	go pump(near, far, piece{From: caller, To: target}, pieces, over)
-	go pump(far, near, piece{From: target, To: caller}, pieces, over)
-	<-over
-	<-over
+	defer node.Close()
+
+	clientAddr := client.RemoteAddr().String()
+	done := make(chan struct{}, 2)
+	go forwardBytes(client, node, segment{From: clientAddr, To: target}, segments, done)
+	go forwardBytes(node, client, segment{From: target, To: clientAddr}, segments, done)
+	<-done
+	<-done
 }
 
-// pump carries the bytes of one direction. They are shown before they are passed on, so that no answer is shown before
-// its question; if nobody keeps up with the showing they are not shown, and the gap shows in their places.
-func pump(from, to net.Conn, p piece, pieces chan<- piece, over chan<- struct{}) {
+// forwardBytes copies one direction of a connection. It reports each segment before forwarding it, so that a response is
+// never printed before its request. If printing falls behind, segments go unreported instead of delaying the
+// connection, and the gap in Seq counts as missed bytes.
+func forwardBytes(from, to net.Conn, s segment, segments chan<- segment, done chan<- struct{}) {
 	buffer := make([]byte, 64<<10)
 	for {
-		n, err := from.Read(buffer)
-		p.At = time.Now()
+		n, readErr := from.Read(buffer)
 		if n > 0 {
-			p.Data = append([]byte(nil), buffer[:n]...)
+			s.At = time.Now()
+			s.Data = slices.Clone(buffer[:n])
 			select {
-			case pieces <- p:
+			case segments <- s:
 			default:
 			}
-			p.Seq += uint32(n)
-			if _, bad := to.Write(buffer[:n]); bad != nil {
-				err = errors.Join(err, bad)
+			s.Seq += uint32(n)
+
+			if _, err := to.Write(buffer[:n]); err != nil {
+				break
 			}
 		}
-		if err != nil {
+		if readErr != nil {
 			break
 		}
 	}
-	if half, ok := to.(interface{ CloseWrite() error }); ok {
-		_ = half.CloseWrite() // the other direction may go on, as with nc -N
+
+	// Close only this direction. The other may continue, as it does with nc -N.
+	if conn, ok := to.(interface{ CloseWrite() error }); ok {
+		_ = conn.CloseWrite()
 	}
-	over <- struct{}{}
+	done <- struct{}{}
 }

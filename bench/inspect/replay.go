@@ -5,167 +5,231 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"strings"
+	"os"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
+	"tandem/bench/inspect/frametext"
 	"tandem/wire"
+	"tandem/wire/proc"
 )
 
-// recorded is a request of a capture, and what was answered then, "" if the capture has no answer.
-type recorded struct {
-	at     time.Duration // since the first
-	node   string        // as the capture names it
-	object map[string]any
-	answer string
+type replayCommand struct {
+	Capture string  `arg:"" help:"Output of proxy or tap with --format json; - for standard input."`
+	Nodes   string  `help:"All nodes, as a comma-separated list of name=host:port." default:"${localNodes}"`
+	Speed   float64 `help:"Replay speed, as a multiple of the original." default:"1"`
 }
 
-// wording is what two answers are compared by: the kind, and the result or the code.
-func wording(object map[string]any) string {
-	word := fmt.Sprint(object[keyKind])
+// Run replays the capture and returns once every request has a response or has timed out.
+func (c replayCommand) Run(interrupted Early) error {
+	nodes, err := proc.ParseNodes(c.Nodes)
+	if err != nil {
+		return err
+	}
+	if !(c.Speed > 0 && c.Speed <= 1e6) { // also rejects NaN
+		return fmt.Errorf("%w: --speed: expected more than 0 and at most 1000000, found %g", ErrSettings, c.Speed)
+	}
+
+	in := os.Stdin
+	if c.Capture != "-" {
+		in, err = os.Open(c.Capture)
+		if err != nil {
+			return fmt.Errorf("%w: read capture: %w", ErrSettings, err)
+		}
+		defer in.Close()
+	}
+	requests, err := readCapture(in)
+	if err != nil {
+		return err
+	}
+
+	sessions := map[string]session{}
+	responses := make(chan received, 64)
+	for _, node := range nodes {
+		s, err := openSession(node.Address)
+		if err != nil {
+			return err
+		}
+		go receiveFrames(s, responses)
+
+		// A capture identifies a node by name if it includes the handshake, and by address otherwise.
+		sessions[node.Name] = s
+		sessions[node.Address] = s
+	}
+
+	sent := make(chan sentRequest)
+	go resend(requests, sessions, c.Speed, sent)
+	return compareResponses(len(requests), sent, responses, os.Stdout, interrupted)
+}
+
+// capturedRequest is a client request in a capture.
+type capturedRequest struct {
+	offset  time.Duration // since the first request
+	node    string        // name or address
+	object  map[string]any
+	outcome string // of the captured response; "" if there is none
+}
+
+// outcomeOf returns the part of a response that a replay compares: the kind, and the result or error code.
+func outcomeOf(response map[string]any) string {
+	outcome := fmt.Sprint(response[frametext.KeyKind])
 	for _, key := range []string{"result", "code"} {
-		if of, there := object[key]; there {
-			word += " " + fmt.Sprint(of)
+		if value, ok := response[key]; ok {
+			outcome += " " + fmt.Sprint(value)
 		}
 	}
-	return word
+	return outcome
 }
 
-// readCapture reads the requests of clients in lines of JSON, as watch writes them, in order. Error: ErrLine.
-func readCapture(in io.Reader) ([]recorded, error) {
-	requests, open, first := []recorded{}, map[string]int{}, time.Time{}
+// readCapture returns the client requests in the JSON output of proxy or tap, in order. Parse errors wrap ErrLine.
+func readCapture(in io.Reader) ([]capturedRequest, error) {
+	type requestKey struct{ client, node, id string }
+
+	var requests []capturedRequest
+	var start time.Time
+	pending := map[requestKey]int{} // index in requests
+
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, 4*wire.MaxFrame)
 	for number := 1; lines.Scan(); number++ {
-		dec := json.NewDecoder(strings.NewReader(lines.Text()))
-		dec.UseNumber()
-		object := map[string]any{}
-		err := dec.Decode(&object)
-		at, bad := time.Parse(time.RFC3339Nano, fmt.Sprint(object[keyTime]))
-		if err != nil || bad != nil {
-			return nil, fmt.Errorf("%w: line %d: expected what proxy or tap prints with --format json", ErrLine, number)
+		object, objectErr := frametext.ParseObject(lines.Bytes())
+		at, timeErr := time.Parse(time.RFC3339Nano, fmt.Sprint(object[frametext.KeyTime]))
+		if objectErr != nil || timeErr != nil {
+			return nil, fmt.Errorf("%w: line %d: expected the output of proxy or tap with --format json", ErrLine, number)
 		}
-		from, to := fmt.Sprint(object[keyFrom]), fmt.Sprint(object[keyTo])
-		if question, answers := open[fmt.Sprint(to, from, object[keyID])]; answers && object["more"] != true {
-			requests[question].answer = wording(object)
-			delete(open, fmt.Sprint(to, from, object[keyID]))
+		from := fmt.Sprint(object[frametext.KeyFrom])
+		to := fmt.Sprint(object[frametext.KeyTo])
+		id := fmt.Sprint(object[frametext.KeyID])
+
+		reversed := requestKey{client: to, node: from, id: id}
+		if i, isResponse := pending[reversed]; isResponse && object["more"] != true {
+			requests[i].outcome = outcomeOf(object)
+			delete(pending, reversed)
 		}
-		switch object[keyKind] {
+
+		switch object[frametext.KeyKind] {
 		case "get", "write", "count", "list":
-			if first.IsZero() {
-				first = at
+			if start.IsZero() {
+				start = at
 			}
-			open[fmt.Sprint(from, to, object[keyID])] = len(requests)
-			if name, known := object[keyReceiver].(string); known {
-				to = name
+			node, ok := object[frametext.KeyReceiver].(string)
+			if !ok {
+				node = to
 			}
-			requests = append(requests, recorded{at.Sub(first), to, object, ""})
+
+			pending[requestKey{client: from, node: to, id: id}] = len(requests)
+			requests = append(requests, capturedRequest{offset: at.Sub(start), node: node, object: object})
 		}
 	}
 	return requests, lines.Err()
 }
 
-// under is a request that was sent again.
-type under struct {
+// replayKey identifies a replayed request and its response.
+type replayKey struct {
 	node string
 	id   uint64
-	at   time.Time
-	want string
-	err  error // it was not sent, and the replay cannot go on
 }
 
-// sendAgain sends the requests at the distances that they had, speed times as fast: with a request id and a deadline of
-// their own, and to the shard that their user has there. It says of each when it is sent, and closes sent.
-func sendAgain(requests []recorded, sessions map[string]session, speed float64, sent chan<- under) {
+// sentRequest announces a replayed request. If err is set, the request could not be sent and the replay must stop.
+type sentRequest struct {
+	key  replayKey
+	at   time.Time
+	want string // the outcome in the capture
+	err  error
+}
+
+// resend sends the requests with their original spacing divided by speed. It announces each on sent before it writes it,
+// so that the announcement precedes the response, and closes sent at the end.
+func resend(requests []capturedRequest, sessions map[string]session, speed float64, sent chan<- sentRequest) {
 	defer close(sent)
-	begin := time.Now()
+
+	start := time.Now()
 	for i, r := range requests {
-		time.Sleep(time.Until(begin.Add(time.Duration(float64(r.at) / speed))))
-		s, known := sessions[r.node]
-		if !known {
-			sent <- under{err: fmt.Errorf("%w: --nodes: the capture has requests to %s, which is not among them", ErrSettings,
-				r.node)}
+		time.Sleep(time.Until(start.Add(time.Duration(float64(r.offset) / speed))))
+
+		s, ok := sessions[r.node]
+		if !ok {
+			sent <- sentRequest{err: fmt.Errorf("%w: --nodes: missing %s, to which the capture has requests",
+				ErrSettings, r.node)}
 			return
 		}
-		for _, key := range append([]string{keyID, "request", "deadline"}, noteKeys...) {
-			delete(r.object, key)
-		}
-		if r.object[keyKind] == "get" || r.object[keyKind] == "write" {
+
+		// Have encodeRequest fill in new request ids, a new deadline, and the user's shard in this cluster.
+		delete(r.object, frametext.KeyID)
+		delete(r.object, "request")
+		delete(r.object, "deadline")
+		if kind := r.object[frametext.KeyKind]; kind == "get" || kind == "write" {
 			delete(r.object, "shard")
 		}
-		id := uint64(i) + 2
-		line, err := json.Marshal(complete(typed{session: s, id: id, object: r.object}).object)
-		var frame []byte
-		if err == nil {
-			frame, err = Make(s.Codec, line, true)
-		}
-		sent <- under{s.Node, id, time.Now(), r.answer, err}
-		if err == nil {
-			_, err = s.Raw.Write(frame)
-		}
+
+		id := uint64(i) + 2 // hello used 1
+		frame, err := encodeRequest(s, id, r.object)
+		sent <- sentRequest{key: replayKey{s.Node, id}, at: time.Now(), want: r.outcome, err: err}
 		if err != nil {
-			return // who reads the connection says why, too
+			return
+		}
+
+		if _, err := s.Raw.Write(frame); err != nil {
+			return // receiveFrames reports the broken connection
 		}
 	}
 }
 
-// replay sends the requests again and compares the answers with those of the capture. It writes those that differ, and
-// a summary in the end. Errors: ErrSettings, ErrSession.
-func replay(requests []recorded, sessions map[string]session, speed float64, out io.Writer,
-	early <-chan struct{}) error {
-	sent, arrives, reading := make(chan under), make(chan arrival, 64), map[string]bool{}
-	for _, s := range sessions {
-		if !reading[s.Node] {
-			reading[s.Node] = true
-			go readArrivals(s, arrives)
-		}
-	}
-	go sendAgain(requests, sessions, speed, sent)
-	open, same, others := map[string]under{}, 0, 0
-	codec, took := wire.NewCodec(), hdrhistogram.New(1, longestTook, 3)
-	late := time.NewTimer(answerFor)
-	for sent != nil || len(open) > 0 {
+// compareResponses prints each response whose outcome differs from the capture's, and finally a summary.
+func compareResponses(total int, sent <-chan sentRequest, responses <-chan received, out io.Writer,
+	interrupted Early) error {
+	var same, different int
+	pending := map[replayKey]sentRequest{}
+	latencies := hdrhistogram.New(1, maxLatencyMicros, 3)
+	timeout := time.NewTimer(responseTimeout)
+
+	for sent != nil || len(pending) > 0 {
 		select {
-		case <-early:
+		case <-interrupted:
 			return nil
-		case u, more := <-sent:
-			if !more {
+
+		case request, ok := <-sent:
+			if !ok {
 				sent = nil
 				continue
 			}
-			if u.err != nil {
-				return u.err
+			if request.err != nil {
+				return request.err
 			}
-			open[fmt.Sprint(u.node, " ", u.id)] = u
-			late.Reset(answerFor)
-		case <-late.C:
-			fmt.Fprintf(out, "%d requests have no answer within %v\n", len(open), answerFor)
-			clear(open)
-		case a := <-arrives:
-			if a.Err != nil {
-				return fmt.Errorf("%w: %s has closed the connection: %w", ErrSession, a.Node, a.Err)
+			pending[request.key] = request
+			timeout.Reset(responseTimeout)
+
+		case <-timeout.C:
+			fmt.Fprintf(out, "%d requests got no response within %v\n", len(pending), responseTimeout)
+			clear(pending)
+
+		case r := <-responses:
+			if r.Err != nil {
+				return fmt.Errorf("%w: %s closed the connection: %w", ErrSession, r.Node, r.Err)
 			}
-			key := fmt.Sprint(a.Node, " ", a.Message.ID)
-			question, known := open[key]
-			if !known || a.Message.More {
+			request, ok := pending[replayKey{r.Node, r.Message.ID}]
+			if !ok || r.Message.More {
 				continue
 			}
-			delete(open, key)
-			_ = took.RecordValue(min(max(1, a.At.Sub(question.at).Microseconds()), longestTook))
-			answer := map[string]any{}
-			_ = json.Unmarshal(Show(codec, a.Body), &answer) // it is JSON
-			if word := wording(answer); question.want == "" || word == question.want {
+			delete(pending, request.key)
+			recordLatency(latencies, r.At.Sub(request.at))
+
+			text := frametext.Show(wire.NewCodec(), r.Body)
+			var response map[string]any
+			_ = json.Unmarshal(text, &response) // Show returns valid JSON
+
+			got := outcomeOf(response)
+			if request.want == "" || got == request.want {
 				same++
 			} else {
-				others++
-				fmt.Fprintf(out, "%s answered %s, and %s in the capture: %s\n", a.Node, word, question.want,
-					Show(codec, a.Body))
+				different++
+				fmt.Fprintf(out, "%s: got %s, but the capture has %s: %s\n", r.Node, got, request.want, text)
 			}
 		}
 	}
-	ms := func(percent float64) float64 { return float64(took.ValueAtPercentile(percent)) / 1000 }
-	_, err := fmt.Fprintf(out, "%d requests: %d answered as in the capture, %d otherwise; p50 %.3f ms, p99 %.3f ms\n",
-		len(requests), same, others, ms(50), ms(99))
+
+	_, err := fmt.Fprintf(out, "%d requests: %d matched the capture, %d differed; p50 %.3f ms, p99 %.3f ms\n",
+		total, same, different, millis(latencies.ValueAtPercentile(50)), millis(latencies.ValueAtPercentile(99)))
 	return err
 }

@@ -5,10 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"time"
 
+	"github.com/google/uuid"
+
 	"tandem/bench/cluster"
+	"tandem/bench/inspect/frametext"
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"
@@ -16,89 +20,141 @@ import (
 	"tandem/wire/proc"
 )
 
-// ErrSession is the class of a connection to a node that did not come about, or has ended.
-var ErrSession = errors.New("no session")
+// ErrSession means that a connection to a node could not be established or was lost.
+var ErrSession = errors.New("connection failed")
 
-// answerFor is how long a node may take for an answer.
-const answerFor = 5 * time.Second
+const (
+	responseTimeout  = 5 * time.Second
+	defaultDeadline  = time.Second // for a write that specifies none
+	defaultListLimit = 10
+)
 
-// arrival is a frame of a node, with the time when it was read; with Err the connection has ended.
-type arrival struct {
-	At      time.Time
-	Node    string
-	Body    []byte
-	Message wire.Message // as far as the body could be read
-	Err     error
-}
-
-// session is a connection to a node that has welcomed this process as it does a gateway.
+// session is a connection to a node, on which this process acts as a gateway.
 type session struct {
-	Address string
-	Layout  shard.Layout
-	mine    shard.Greeting
-	Raw     net.Conn
-	In      *bufio.Reader
-	Codec   wire.Codec
-	Node    string
-	Ahead   int64 // so many ns is the node's boot-time clock ahead of this machine's
-	Err     error
+	Address     string
+	Node        string // the node's name
+	Layout      shard.Layout
+	Raw         net.Conn
+	In          *bufio.Reader
+	Codec       wire.Codec
+	ClockOffset int64 // ns by which the node's boot-time clock is ahead of this machine's
 }
 
-// sessionStages open a session. The list never changes.
-var sessionStages = [...]func(session) session{askStatus, dialNode}
+// openSession connects to a node and performs the handshake. Errors wrap ErrSession.
+func openSession(address string) (session, error) {
+	greeting, err := discoverGreeting(address)
+	if err != nil {
+		return session{}, fmt.Errorf("%w: %s: %w", ErrSession, address, err)
+	}
 
-// openSession connects to a node and greets it. Its Err is of class ErrSession.
-func openSession(address string) session {
-	s := session{Address: address}
-	for _, stage := range sessionStages {
-		if s.Err == nil {
-			s = stage(s)
-		}
+	names := proc.NewNames(address, proc.AskNameServer)
+	go proc.RunNames(names)
+	conn := peer.Dial(names, responseTimeout, func() shard.Greeting { return greeting }, "", certs.Source{})
+	if conn.Err != nil {
+		return session{}, fmt.Errorf("%w: %s: %w", ErrSession, address, conn.Err)
 	}
-	if s.Err != nil {
-		s.Err = fmt.Errorf("%w: %s: %w", ErrSession, address, s.Err)
-	}
-	return s
+
+	return session{
+		Address:     address,
+		Node:        conn.Theirs.Name,
+		Layout:      shard.Layout{Nodes: len(greeting.Names), Shards: int(greeting.Shards)},
+		Raw:         conn.Raw,
+		In:          conn.In,
+		Codec:       conn.Codec,
+		ClockOffset: conn.Offset,
+	}, nil
 }
 
-// askStatus asks the node, by a line of text, which cluster it is of, and makes the greeting that fits it.
-func askStatus(s session) session {
+// discoverGreeting learns the cluster's configuration from a node's STATUS and returns a greeting that matches it.
+func discoverGreeting(address string) (shard.Greeting, error) {
+	line, err := cluster.AskLine(address, "STATUS")
+	if err != nil {
+		return shard.Greeting{}, err
+	}
+
 	var status struct {
 		Cluster string
 		Ring    []string
 		Shards  int
 	}
-	line, err := cluster.AskLine(s.Address, "STATUS")
-	if err == nil {
-		err = json.Unmarshal([]byte(line), &status)
+	if err := json.Unmarshal([]byte(line), &status); err != nil {
+		return shard.Greeting{}, err
 	}
-	if err == nil && len(status.Ring) == 0 {
-		err = fmt.Errorf("its status is %q", line)
+	if len(status.Ring) == 0 {
+		return shard.Greeting{}, fmt.Errorf("STATUS lists no nodes: %q", line)
 	}
-	s.Err, s.Layout = err, shard.Layout{Nodes: len(status.Ring), Shards: status.Shards}
-	s.mine = shard.Greeting{Least: wire.Least, Most: wire.Most, Cluster: status.Cluster, Role: shard.RoleGateway,
-		Name: "bench-wire", Build: "bench " + proc.Build(), Ring: shard.RingHash(status.Ring), Names: status.Ring,
-		Shards: uint64(status.Shards)}
-	return s
+
+	return shard.Greeting{
+		Least:   wire.Least,
+		Most:    wire.Most,
+		Cluster: status.Cluster,
+		Role:    shard.RoleGateway,
+		Name:    "bench-wire",
+		Build:   "bench " + proc.Build(),
+		Ring:    shard.RingHash(status.Ring),
+		Names:   status.Ring,
+		Shards:  uint64(status.Shards),
+	}, nil
 }
 
-// dialNode greets the node.
-func dialNode(s session) session {
-	names := proc.NewNames(s.Address, proc.AskNameServer)
-	go proc.RunNames(names)
-	conn := peer.Dial(names, answerFor, func() shard.Greeting { return s.mine }, "", certs.Source{})
-	s.Raw, s.In, s.Codec = conn.Raw, conn.In, conn.Codec
-	s.Node, s.Ahead, s.Err = conn.Theirs.Name, conn.Offset, conn.Err
-	return s
+// encodeRequest encodes a request as a frame, after filling in the omitted fields that are tedious to work out by hand:
+// the request id, the user's shard, the limit of a list and, for a write, its own request id, its deadline and the
+// fields that an update changes.
+func encodeRequest(s session, id uint64, request map[string]any) ([]byte, error) {
+	defaults := map[string]any{frametext.KeyID: id}
+
+	record, _ := request["record"].(map[string]any)
+	userID, ok := record["id"].(string)
+	if !ok {
+		userID, _ = request["id"].(string)
+	}
+	if userID != "" {
+		defaults["shard"], _ = shard.ShardOf(s.Layout, userID)
+	}
+
+	switch request[frametext.KeyKind] {
+	case "list":
+		defaults["limit"] = defaultListLimit
+	case "write":
+		defaults["request"] = uuid.NewString()
+		defaults["deadline"] = proc.Clock() + s.ClockOffset + int64(defaultDeadline)
+
+		changed := 0
+		for name, bit := range map[string]int{"name": wire.HasName, "email": wire.HasEmail, "group": wire.HasGroup} {
+			if _, ok := record[name]; ok {
+				changed |= bit
+			}
+		}
+		if request["op"] == "update" {
+			defaults["fields"] = changed
+		}
+	}
+
+	maps.Copy(defaults, request)
+	line, err := json.Marshal(defaults)
+	if err != nil {
+		return nil, err
+	}
+	return frametext.Make(s.Codec, line, true)
 }
 
-// readArrivals passes on what a node sends, until the connection ends.
-func readArrivals(s session, arrives chan<- arrival) {
+// received is a frame from a node. If Err is set, the connection has ended instead.
+type received struct {
+	At      time.Time
+	Node    string
+	Body    []byte
+	Message wire.Message // partly filled in if the frame is malformed
+	Err     error
+}
+
+// receiveFrames sends each of a session's frames to out, until the connection ends.
+func receiveFrames(s session, out chan<- received) {
 	for {
 		body, err := wire.ReadFrame(s.In, nil)
-		a := arrival{At: time.Now(), Node: s.Node, Body: body, Err: err}
-		_ = s.Codec.Decode(&a.Message, body) // Show says what is wrong
-		arrives <- a
+		r := received{At: time.Now(), Node: s.Node, Body: body, Err: err}
+		_ = s.Codec.Decode(&r.Message, body) // Show reports the error
+
+		out <- r
 		if err != nil {
 			return
 		}

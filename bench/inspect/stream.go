@@ -7,61 +7,71 @@ import (
 	"tandem/wire"
 )
 
-// piece are bytes of one direction of a connection, as they went by. From and To name the direction.
-type piece struct {
+// segment is a run of bytes observed in one direction of a connection.
+type segment struct {
 	At       time.Time
 	From, To string // host:port
-	Seq      uint32 // place of the first byte in the stream, modulo 2^32, as TCP counts
+	Seq      uint32 // offset of the first byte in the stream, modulo 2^32, like a TCP sequence number
 	Data     []byte
 }
 
-// flow is how far the frames of one direction have been read.
+// flow is the state of reassembling frames in one direction of a connection.
 type flow struct {
-	joined bool   // it is known where frames begin
-	next   uint32 // place of the next byte
-	buffer []byte // the beginning of a frame
-	missed uint64 // bytes that did not come by, or did not fit
+	synced bool   // a frame boundary has been found
+	next   uint32 // sequence number of the next expected byte
+	buffer []byte // an incomplete frame
+	missed uint64 // bytes that were not captured or were not part of a frame
 }
 
-// fewest is the size of the smallest frame: a head, an array, a kind and a request id.
-const fewest = wire.HeadSize + 3
+// minFrameSize is the size of a header plus an array of a kind and a request id.
+const minFrameSize = wire.HeadSize + 3
 
-// frameAhead returns the size of the frame that bytes begin with, head included, and false if none does so.
-func frameAhead(b []byte) (size int, ok bool) {
+// frameSize returns the size, including the header, of the frame at the start of b, or false if b does not start with a
+// frame. If the header is incomplete, it returns the size of a header.
+func frameSize(b []byte) (size int, ok bool) {
 	if len(b) < wire.HeadSize {
 		return wire.HeadSize, true
 	}
+
 	size = wire.HeadSize + int(binary.BigEndian.Uint32(b[1:]))
-	return size, b[0] == wire.Uint32Byte && size >= fewest && size <= wire.HeadSize+wire.MaxFrame
+	return size, b[0] == wire.Uint32Byte && size >= minFrameSize && size <= wire.HeadSize+wire.MaxFrame
 }
 
-// follow takes the next piece of a direction and returns the bodies of the frames that are whole with it. Who comes in
-// the middle, or has missed bytes, goes on where a piece begins with a frame. Bytes that come again are left out.
-func follow(f flow, p piece) (flow, [][]byte) {
-	data := p.Data
-	if ahead := int32(p.Seq - f.next); f.joined && ahead < 0 {
-		data = data[min(len(data), int(-ahead)):]
-	} else if f.joined && ahead > 0 {
-		f = flow{missed: f.missed + uint64(ahead) + uint64(len(f.buffer))}
+// reassemble adds a segment to a flow and returns the bodies of the frames that it completes. If the capture began in
+// mid-stream or has a gap, reassembly resumes at the next segment that starts with a frame.
+func reassemble(f flow, s segment) (flow, [][]byte) {
+	data := s.Data
+	gap := int32(s.Seq - f.next)
+	switch {
+	case f.synced && gap < 0: // skip retransmitted bytes
+		data = data[min(len(data), int(-gap)):]
+	case f.synced && gap > 0:
+		f = flow{missed: f.missed + uint64(gap) + uint64(len(f.buffer))}
 	}
 	if len(data) == 0 {
 		return f, nil
 	}
-	if _, begins := frameAhead(data); !f.joined && (!begins || len(data) < fewest) {
-		f.missed += uint64(len(data))
-		return f, nil
+
+	if !f.synced {
+		if _, ok := frameSize(data); !ok || len(data) < minFrameSize {
+			f.missed += uint64(len(data))
+			return f, nil
+		}
+		f.synced = true
 	}
-	f.joined, f.next = true, p.Seq+uint32(len(p.Data))
+	f.next = s.Seq + uint32(len(s.Data))
 	f.buffer = append(f.buffer, data...)
-	bodies := [][]byte{}
+
+	var bodies [][]byte
 	for {
-		size, ok := frameAhead(f.buffer)
+		size, ok := frameSize(f.buffer)
 		if !ok {
 			return flow{missed: f.missed + uint64(len(f.buffer))}, bodies
 		}
-		if size > len(f.buffer) || len(f.buffer) < fewest {
+		if size > len(f.buffer) || len(f.buffer) < minFrameSize {
 			return f, bodies
 		}
+
 		bodies = append(bodies, f.buffer[wire.HeadSize:size:size])
 		f.buffer = f.buffer[size:]
 	}

@@ -39,10 +39,10 @@ func TestFramesAreFoundInPieces(t *testing.T) {
 			}
 			end := min(len(all), at+1+chance.IntN(400))
 			if at == 0 {
-				end = max(end, fewest)
+				end = max(end, minFrameSize)
 			}
 			var more [][]byte
-			f, more = follow(f, piece{Seq: start + uint32(from), Data: all[from:end]})
+			f, more = reassemble(f, segment{Seq: start + uint32(from), Data: all[from:end]})
 			got, at = append(got, more...), end
 		}
 		if len(got) != len(want) || !bytes.Equal(bytes.Join(got, nil), bytes.Join(want, nil)) || f.missed != 0 {
@@ -55,18 +55,18 @@ func TestFramesAreFoundInPieces(t *testing.T) {
 func TestAGapIsMissedAndNoMore(t *testing.T) {
 	all, want := stream(3)
 	second := wire.HeadSize + len(want[0])
-	f, got := follow(flow{}, piece{Seq: 0, Data: all[:second+3]})
+	f, got := reassemble(flow{}, segment{Seq: 0, Data: all[:second+3]})
 	if len(got) != 1 || !bytes.Equal(got[0], want[0]) {
 		t.Errorf("the first frame is %x", got)
 	}
-	if f, got = follow(f, piece{Seq: uint32(second + 8), Data: []byte("rest")}); len(got) != 0 || f.missed != 3+5+4 {
+	if f, got = reassemble(f, segment{Seq: uint32(second + 8), Data: []byte("rest")}); len(got) != 0 || f.missed != 3+5+4 {
 		t.Errorf("%d frames, %d bytes missed", len(got), f.missed)
 	}
 	third := second + wire.HeadSize + len(want[1])
-	if f, got = follow(f, piece{Seq: uint32(third), Data: all[third:]}); len(got) != 1 || !bytes.Equal(got[0], want[2]) {
+	if f, got = reassemble(f, segment{Seq: uint32(third), Data: all[third:]}); len(got) != 1 || !bytes.Equal(got[0], want[2]) {
 		t.Errorf("after a gap there are %x, %d bytes missed", got, f.missed)
 	}
-	if _, got = follow(flow{}, piece{Data: []byte("STATUS\nand so on\n")}); len(got) != 0 {
+	if _, got = reassemble(flow{}, segment{Data: []byte("STATUS\nand so on\n")}); len(got) != 0 {
 		t.Errorf("text is taken for %d frames", len(got))
 	}
 }
@@ -75,8 +75,8 @@ func TestAGapIsMissedAndNoMore(t *testing.T) {
 func seeAll(t *testing.T, f Filter) (lines []string, sum summary) {
 	t.Helper()
 	const gateway, leader, backup, link = "10.0.0.1:5000", "10.0.0.2:7400", "10.0.0.3:7400", "10.0.0.2:6000"
-	codec, known := wire.NewCodec(), newLedger()
-	sum.took = map[hop]*hdrhistogram.Histogram{}
+	codec, known := wire.NewCodec(), newTracker()
+	sum.latencies = map[hop]*hdrhistogram.Histogram{}
 	for i, f1 := range []struct {
 		from, to string
 		m        wire.Message
@@ -91,11 +91,11 @@ func seeAll(t *testing.T, f Filter) (lines []string, sum summary) {
 		{leader, gateway, wire.Message{Kind: wire.Outcome, ID: 2, Result: wire.Created, Record: wire.Record{ID: "ada"}}},
 		{gateway, leader, wire.Message{Kind: wire.Ping, ID: 4}},
 	} {
-		s := sighting{At: time.UnixMilli(int64(i)).UTC(), From: f1.from, To: f1.to, Message: f1.m,
+		s := observation{At: time.UnixMilli(int64(i)).UTC(), From: f1.from, To: f1.to, Message: f1.m,
 			Body: codec.AppendFrame(nil, &f1.m)[wire.HeadSize:], Kind: codec.Layouts()[f1.m.Kind].Name}
 		known, s = annotate(known, &f, s)
-		if sum = add(sum, s); s.Wanted {
-			lines = append(lines, lineOf(s, "text"))
+		if sum = addToSummary(sum, s); s.Selected {
+			lines = append(lines, formatFrame(s, "text"))
 		}
 	}
 	return lines, sum
@@ -114,8 +114,8 @@ func TestAnswersBearTheLatencyOfTheirHop(t *testing.T) {
 		}
 	}
 	var out bytes.Buffer
-	if err := summarize(s, &out, "text"); err != nil || len(lines) != 8 ||
-		!strings.Contains(out.String(), "stored   10.0.0.3:7400  10.0.0.2   1      2.000") {
+	if err := printSummary(s, &out, "text"); err != nil || len(lines) != 8 ||
+		!strings.Contains(out.String(), "stored    10.0.0.3:7400  10.0.0.2   1      2.000") {
 		t.Errorf("%d lines, %v:\n%s", len(lines), err, out.String())
 	}
 }

@@ -12,166 +12,195 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
+	"tandem/bench/inspect/frametext"
 	"tandem/wire"
 )
 
-// Output says how frames are shown.
+// Output holds the output flags of proxy and tap.
 type Output struct {
-	Format string `help:"How frames are shown: text for people; json, a line each, for jq, enc and replay." enum:"text,json" default:"text"`
+	Format string `help:"Output format: text, or json with one object per line for jq, enc and replay." enum:"text,json" default:"text"`
 }
 
-// hop is a way that requests take, from one process to the next.
-type hop struct {
-	kind, from, to string // of the answer
-}
+const (
+	// maxFlows bounds the number of flows, and of hops in the summary. When it is reached, all flows are reset and new
+	// hops are ignored.
+	maxFlows = 1 << 14
 
-// longestTook is the longest latency that the table has apart, in µs.
-const longestTook = int64(60 * time.Second / time.Microsecond)
+	// drainTimeout is how long watch keeps printing already captured frames after an interrupt.
+	drainTimeout = 200 * time.Millisecond
+)
 
-// mostFlows bounds how many directions, and how many hops, are known at once: then all directions begin anew.
-const mostFlows = 1 << 14
+// watch prints the frames in a stream of segments until it ends or is interrupted, and then a latency summary. Decoding,
+// annotating and printing run concurrently as a pipeline.
+func watch(segments <-chan segment, interrupted Early, f Filter, format string, out io.Writer) error {
+	decoded := make(chan observation, 64)
+	annotated := make(chan observation, 64)
+	go decodeFrames(segments, decoded)
+	go annotateFrames(decoded, f, format, annotated)
 
-// findFrames reads the frames in the pieces, until these end.
-func findFrames(pieces <-chan piece, found chan<- sighting) {
-	defer close(found)
-	flows, codec, missed := map[[2]string]flow{}, wire.NewCodec(), uint64(0)
-	for p := range pieces {
-		if len(flows) >= mostFlows {
-			clear(flows)
-		}
-		direction := [2]string{p.From, p.To}
-		before := flows[direction]
-		now, bodies := follow(before, p)
-		flows[direction], missed = now, missed+now.missed-before.missed
-		for _, body := range bodies {
-			s := sighting{At: p.At, From: p.From, To: p.To, Body: body, Missed: missed}
-			s.Wrong = codec.Decode(&s.Message, body)
-			found <- s
-		}
-	}
-	found <- sighting{Missed: missed}
-}
+	sum := summary{latencies: map[hop]*hdrhistogram.Histogram{}}
+	var interruptedAt time.Time
+	var drained <-chan time.Time
 
-// annotateAll notes what belongs together, and passes on all frames, with lines that show those that are wanted.
-func annotateAll(found <-chan sighting, f Filter, format string, noted chan<- sighting) {
-	defer close(noted)
-	known, table := newLedger(), wire.NewCodec().Layouts()
-	for s := range found {
-		if s.Body != nil {
-			s.Kind = "malformed"
-			if s.Wrong == nil {
-				s.Kind = table[s.Message.Kind].Name
-			}
-			known, s = annotate(known, &f, s)
-		}
-		if s.Wanted {
-			s.Line = lineOf(s, format)
-		}
-		noted <- s
-	}
-}
-
-// lingerFor is how long frames that came by before the end are waited for.
-const lingerFor = 200 * time.Millisecond
-
-// watch shows the frames in the pieces that come, until early is closed or the pieces end, and then how long each hop
-// took. What came by before early was closed is still shown.
-func watch(pieces <-chan piece, early <-chan struct{}, f Filter, format string, out io.Writer) error {
-	found, noted := make(chan sighting, 64), make(chan sighting, 64)
-	go findFrames(pieces, found)
-	go annotateAll(found, f, format, noted)
-	sum := summary{took: map[hop]*hdrhistogram.Histogram{}}
-	ended, over := time.Time{}, (<-chan time.Time)(nil)
 	for {
 		select {
-		case s, more := <-noted:
-			if !more || !ended.IsZero() && s.At.After(ended) {
-				return summarize(sum, out, format)
+		case o, ok := <-annotated:
+			if !ok || !interruptedAt.IsZero() && o.At.After(interruptedAt) {
+				return printSummary(sum, out, format)
 			}
-			sum = add(sum, s)
-			if _, err := io.WriteString(out, s.Line); err != nil {
+
+			sum = addToSummary(sum, o)
+			if _, err := io.WriteString(out, o.Line); err != nil {
 				return err
 			}
-		case <-early:
-			ended, over, early = time.Now(), time.After(lingerFor), nil
-		case <-over:
-			return summarize(sum, out, format)
+
+		case <-interrupted:
+			interrupted = nil
+			interruptedAt = time.Now()
+			drained = time.After(drainTimeout)
+
+		case <-drained:
+			return printSummary(sum, out, format)
 		}
 	}
 }
 
-// summary is what a watch has come to.
-type summary struct {
-	frames, shown uint64
-	missed        uint64 // bytes
-	took          map[hop]*hdrhistogram.Histogram
+// decodeFrames reassembles and decodes the frames in a stream of segments.
+func decodeFrames(segments <-chan segment, out chan<- observation) {
+	defer close(out)
+
+	codec := wire.NewCodec()
+	flows := map[[2]string]flow{}
+	var missed uint64
+
+	for s := range segments {
+		if len(flows) >= maxFlows {
+			clear(flows)
+		}
+
+		direction := [2]string{s.From, s.To}
+		before := flows[direction]
+		after, bodies := reassemble(before, s)
+		flows[direction] = after
+		missed += after.missed - before.missed
+
+		for _, body := range bodies {
+			o := observation{At: s.At, From: s.From, To: s.To, Body: body, Missed: missed}
+			o.DecodeErr = codec.Decode(&o.Message, body)
+			out <- o
+		}
+	}
+
+	out <- observation{Missed: missed}
 }
 
-// add counts a frame.
-func add(sum summary, s sighting) summary {
-	sum.missed = s.Missed
-	if s.Body == nil {
+// annotateFrames annotates each frame and formats the selected ones. It forwards all of them, because the summary also
+// covers those that are not printed.
+func annotateFrames(in <-chan observation, f Filter, format string, out chan<- observation) {
+	defer close(out)
+
+	table := wire.NewCodec().Layouts()
+	t := newTracker()
+
+	for o := range in {
+		if o.Body != nil {
+			o.Kind = "malformed"
+			if o.DecodeErr == nil {
+				o.Kind = table[o.Message.Kind].Name
+			}
+			t, o = annotate(t, &f, o)
+		}
+
+		if o.Selected {
+			o.Line = formatFrame(o, format)
+		}
+		out <- o
+	}
+}
+
+// formatFrame returns the output line for a frame.
+func formatFrame(o observation, format string) string {
+	codec := wire.NewCodec()
+	latency := ""
+	if o.Latency > 0 {
+		latency = formatMillis(o.Latency)
+	}
+
+	if format == "text" {
+		return fmt.Sprintf("%s  %s → %s  %s  %s\n", o.At.Format("15:04:05.000000"), cmp.Or(o.Sender, o.From),
+			cmp.Or(o.Receiver, o.To), cmp.Or(latency, "-"), frametext.Show(codec, o.Body))
+	}
+
+	notes := slices.DeleteFunc([]Note{
+		{Key: frametext.KeyTime, Value: o.At.Format(time.RFC3339Nano)},
+		{Key: frametext.KeyFrom, Value: o.From},
+		{Key: frametext.KeyTo, Value: o.To},
+		{Key: frametext.KeySender, Value: o.Sender},
+		{Key: frametext.KeyReceiver, Value: o.Receiver},
+		{Key: frametext.KeyTook, Value: latency},
+	}, func(n Note) bool { return n.Value == "" })
+	return string(frametext.Show(codec, o.Body, notes...)) + "\n"
+}
+
+// hop groups responses by kind, sender and receiver.
+type hop struct{ kind, from, to string }
+
+// summary holds the totals that watch prints at the end.
+type summary struct {
+	frames, printed uint64
+	missed          uint64 // bytes
+	latencies       map[hop]*hdrhistogram.Histogram
+}
+
+func addToSummary(sum summary, o observation) summary {
+	sum.missed = o.Missed
+	if o.Body == nil {
 		return sum
 	}
+
 	sum.frames++
-	if s.Wanted {
-		sum.shown++
+	if o.Selected {
+		sum.printed++
 	}
-	if s.Took <= 0 {
+	if o.Latency <= 0 {
 		return sum
 	}
-	way := hop{s.Kind, cmp.Or(s.Sender, s.From), s.Receiver}
-	if way.to == "" {
-		way.to, _, _ = net.SplitHostPort(s.To) // its port is of this connection only
+
+	key := hop{kind: o.Kind, from: cmp.Or(o.Sender, o.From), to: o.Receiver}
+	if key.to == "" {
+		key.to, _, _ = net.SplitHostPort(o.To) // a client's port differs for each connection
 	}
-	if sum.took[way] == nil && len(sum.took) < mostFlows {
-		sum.took[way] = hdrhistogram.New(1, longestTook, 3)
+	if sum.latencies[key] == nil && len(sum.latencies) < maxFlows {
+		sum.latencies[key] = hdrhistogram.New(1, maxLatencyMicros, 3)
 	}
-	if h := sum.took[way]; h != nil {
-		_ = h.RecordValue(min(max(1, s.Took.Microseconds()), longestTook))
+	if h := sum.latencies[key]; h != nil {
+		recordLatency(h, o.Latency)
 	}
 	return sum
 }
 
-// lineOf shows a frame.
-func lineOf(s sighting, format string) string {
-	took, codec := "", wire.NewCodec()
-	if s.Took > 0 {
-		took = fmt.Sprintf("%.3f ms", float64(s.Took)/float64(time.Millisecond))
-	}
-	if format == "text" {
-		return fmt.Sprintf("%s  %s → %s  %s  %s\n", s.At.Format("15:04:05.000000"), cmp.Or(s.Sender, s.From),
-			cmp.Or(s.Receiver, s.To), cmp.Or(took, "-"), Show(codec, s.Body))
-	}
-	notes := []Note{{keyTime, s.At.Format(time.RFC3339Nano)}, {keyFrom, s.From}, {keyTo, s.To}}
-	for _, n := range []Note{{keySender, s.Sender}, {keyReceiver, s.Receiver}, {keyTook, took}} {
-		if n.Value != "" {
-			notes = append(notes, n)
-		}
-	}
-	return string(Show(codec, s.Body, notes...)) + "\n"
-}
-
-// summarize writes how long the answers took, by hop: a line for each kind of answer and way. Lines of JSON stay
-// alone.
-func summarize(s summary, out io.Writer, format string) error {
+// printSummary prints the totals and a table of latencies by hop. In JSON format it prints nothing, so that the output
+// stays parseable.
+func printSummary(sum summary, out io.Writer, format string) error {
 	if format != "text" {
 		return nil
 	}
-	fmt.Fprintf(out, "\n%d frames, %d of them shown; %d bytes missed or no frames\n", s.frames, s.shown, s.missed)
-	if len(s.took) == 0 {
+
+	fmt.Fprintf(out, "\n%d frames, %d printed; %d bytes missed or not part of a frame\n", sum.frames, sum.printed, sum.missed)
+	if len(sum.latencies) == 0 {
 		return nil
 	}
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "answer\tfrom\tto\tcount\tp50 ms\tp99 ms\tlongest ms")
-	byHop := func(a, b hop) int {
+
+	hops := slices.SortedFunc(maps.Keys(sum.latencies), func(a, b hop) int {
 		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to))
-	}
-	for _, way := range slices.SortedFunc(maps.Keys(s.took), byHop) {
-		h := s.took[way]
-		ms := func(µs int64) float64 { return float64(µs) / 1000 }
-		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%.3f\t%.3f\t%.3f\n", way.kind, way.from, way.to, h.TotalCount(),
-			ms(h.ValueAtPercentile(50)), ms(h.ValueAtPercentile(99)), ms(h.Max()))
+	})
+
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "response\tfrom\tto\tcount\tp50 ms\tp99 ms\tmax ms")
+	for _, key := range hops {
+		h := sum.latencies[key]
+		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%.3f\t%.3f\t%.3f\n", key.kind, key.from, key.to, h.TotalCount(),
+			millis(h.ValueAtPercentile(50)), millis(h.ValueAtPercentile(99)), millis(h.Max()))
 	}
 	return table.Flush()
 }

@@ -1,4 +1,4 @@
-package inspect
+package frametext
 
 import (
 	"bytes"
@@ -14,10 +14,10 @@ import (
 	"tandem/wire"
 )
 
-// goldenFrames are the frames of package wire's golden bytes, one of each kind, by the name of the kind.
+// goldenFrames returns package wire's golden frame for each kind, by name.
 func goldenFrames(t testing.TB) map[string][]byte {
 	t.Helper()
-	files, _ := filepath.Glob("../../wire/testdata/golden/v*/*.hex") // sorted, so a later version wins
+	files, _ := filepath.Glob("../../../wire/testdata/golden/v*/*.hex") // sorted, so a later version wins
 	frames := map[string][]byte{}
 	for _, file := range files {
 		dump, err := os.ReadFile(file)
@@ -67,10 +67,10 @@ func TestFramesAsJSON(t *testing.T) {
 
 func TestLinesThatAreNoFrames(t *testing.T) {
 	for line, want := range map[string]string{
-		`x`:                                    "expected an object",
+		`x`:                                    "expected a JSON object",
 		`{"kind":"gett"}`:                      "leasepong",
-		`{"kind":"get","shrad":3}`:             `no "shrad" here; expected kind requestid shard id`,
-		`{"kind":"get","shard":-3}`:            "shard: expected a whole number from 0 on, found -3",
+		`{"kind":"get","shrad":3}`:             `unknown field "shrad"; expected kind requestid shard id`,
+		`{"kind":"get","shard":-3}`:            "shard: expected a non-negative integer, found -3",
 		`{"kind":"get","shard":"3"}`:           "shard: expected",
 		`{"kind":"get","id":3}`:                "id: expected a string",
 		`{"kind":"write","request":"xy"}`:      "request: expected bytes in hexadecimal",
@@ -96,7 +96,7 @@ func TestLinesThatAreNoFrames(t *testing.T) {
 func TestKeysOfNotesAreNoFields(t *testing.T) {
 	for _, row := range wire.NewCodec().Layouts() {
 		for _, s := range row.Fields {
-			if slices.Contains(append([]string{keyKind, keyID, keyCRC}, noteKeys...), s.Name) {
+			if slices.Contains(append([]string{KeyKind, KeyID, KeyCRC}, noteKeys...), s.Name) {
 				t.Errorf("%s has a field %s", row.Name, s.Name)
 			}
 		}

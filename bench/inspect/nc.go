@@ -1,0 +1,137 @@
+package inspect
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/inspect/frametext"
+	"tandem/wire"
+)
+
+const ncHelp = `get 13AE742                              a frame kind, then its fields as name=value
+write op=create id=1 name=Ada group=7    the shard, request ids and deadline are filled in
+{"kind":"get","shard":3,"id":"13AE742"}  a frame as JSON
+STATUS                                   upper case: a text command, sent on a separate connection
+exit                                     quit; end of input also quits
+help get                                 list the fields of one kind; all kinds follow:
+`
+
+type ncCommand struct {
+	Node   string `arg:"" help:"Address of the node, host:port."`
+	Pushed bool   `help:"Also print unsolicited frames, such as views."`
+}
+
+// Run sends a request for each input line and prints the response before it reads the next line. It returns at the end
+// of input, or when the node closes the connection.
+func (c ncCommand) Run(interrupted Early) error {
+	s, err := openSession(c.Node)
+	if err != nil {
+		return err
+	}
+	defer s.Raw.Close()
+
+	console, err := openConsole(s.Node + "> ")
+	if err != nil {
+		return err
+	}
+	defer console.restore()
+
+	frames := make(chan received, 64)
+	go receiveFrames(s, frames)
+
+	lastID := uint64(1) // used by hello
+	var sentAt time.Time
+	waiting := false
+	timeout := time.NewTimer(responseTimeout)
+	console.next <- true
+
+	for {
+		select {
+		case <-interrupted:
+			return nil
+
+		case line, ok := <-console.lines:
+			if !ok || line == "exit" || line == "quit" {
+				return nil
+			}
+
+			frame, output := interpret(s, line, lastID+1)
+			if _, err := io.WriteString(console.out, output); err != nil {
+				return err
+			}
+			waiting = frame != nil
+			if !waiting {
+				console.next <- true
+				continue
+			}
+
+			lastID++
+			sentAt = time.Now()
+			timeout.Reset(responseTimeout)
+			if _, err := s.Raw.Write(frame); err != nil {
+				return fmt.Errorf("%w: %w", ErrSession, err)
+			}
+
+		case <-timeout.C:
+			if waiting {
+				waiting = false
+				fmt.Fprintf(console.out, "no response within %v\n", responseTimeout)
+				console.next <- true
+			}
+
+		case r := <-frames:
+			if r.Err != nil {
+				return fmt.Errorf("%w: %s closed the connection: %w", ErrSession, s.Node, r.Err)
+			}
+			unsolicited := r.Message.ID == 0 && r.Message.Kind != wire.Error
+			if unsolicited && !c.Pushed {
+				continue
+			}
+
+			took := Note{Key: frametext.KeyTook, Value: formatMillis(r.At.Sub(sentAt))}
+			fmt.Fprintf(console.out, "%s\n", frametext.Show(s.Codec, r.Body, took))
+			if waiting && !r.Message.More {
+				waiting = false
+				console.next <- true
+			}
+		}
+	}
+}
+
+// interpret returns the frame to send for an input line or, if the line needs none or is invalid, the output to print.
+func interpret(s session, line string, id uint64) (frame []byte, output string) {
+	line = strings.TrimSpace(line)
+	words := strings.Fields(line)
+	table := s.Codec.Layouts()
+
+	switch {
+	case line == "" || line[0] == '#':
+		return nil, ""
+	case line == "help":
+		return nil, ncHelp + frametext.ListFields(table, "")
+	case words[0] == "help":
+		return nil, frametext.ListFields(table, strings.Join(words[1:], " "))
+	case words[0] == "WATCH":
+		return nil, fmt.Sprintf("WATCH streams until its connection is closed; run: printf '%s\\n' | nc -N %s\n",
+			line, strings.Replace(s.Address, ":", " ", 1))
+	case line[0] >= 'A' && line[0] <= 'Z':
+		response, err := cluster.AskLine(s.Address, line)
+		if err != nil {
+			return nil, err.Error() + "\n"
+		}
+		return nil, response + "\n"
+	}
+
+	request, err := frametext.ParseRequest(table, line)
+	if err != nil {
+		return nil, err.Error() + "\n"
+	}
+	frame, err = encodeRequest(s, id, request)
+	if err != nil {
+		return nil, err.Error() + "\n"
+	}
+	return frame, ""
+}
