@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// hot has the kinds of frame that most requests need, with a user of ordinary size.
+// hot returns the most frequent kinds of frame, with a user of typical size.
 func hot() map[string]*Message {
 	r := Record{"0198c0de-7a11-7000-8000-0123456789ab", "Ada Lovelace", "ada.lovelace@example.org", 7, 3, 123456}
 	batch := &Message{Kind: Append, Shard: 5, Epoch: 3, LSN: 123441, Applied: 123440}

@@ -31,20 +31,19 @@ func NewCodec() Codec {
 // Agree returns the codec for the highest version that both this side and the sender of g support. It returns false if
 // there is no such version.
 func (c Codec) Agree(g Greeting) (Codec, bool) {
-	c.version = min(c.maxVersion, g.Most)
-	return c, g.Least <= c.maxVersion && g.Most >= c.minVersion
+	version := min(c.maxVersion, g.Most)
+	overlaps := g.Least <= c.maxVersion && g.Most >= c.minVersion
+	return Codec{c.minVersion, c.maxVersion, version, c.layouts, c.buffers}, overlaps
 }
 
 // As returns the codec for a version that has already been negotiated.
 func (c Codec) As(version uint64) Codec {
-	c.version = version
-	return c
+	return Codec{c.minVersion, c.maxVersion, version, c.layouts, c.buffers}
 }
 
 // WithBuffers returns a codec that reuses its scratch memory for all frames. Only one goroutine may use it.
 func (c Codec) WithBuffers() Codec {
-	c.buffers = &buffers{}
-	return c
+	return Codec{c.minVersion, c.maxVersion, c.version, c.layouts, &buffers{}}
 }
 
 // Version returns the protocol version in use.

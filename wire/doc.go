@@ -2,8 +2,8 @@
 // bytes and back, and has no connections, state or goroutines of its own. This comment specifies the protocol in enough
 // detail to implement it in another language.
 //
-// To add a frame kind, add its constant in message.go, its name in shape.go, its row in layout.go and in the frame table
-// below, and a sample in wire_test.go. Changing the frames of a released version requires a new version.
+// To add a frame kind, add its constant in message.go, its name in shape.go, its row in layout.go and in the frame
+// table below, and a sample in wire_test.go. Changing the frames of a released version requires a new version.
 //
 // # Frame format
 //
@@ -218,19 +218,19 @@
 // # Hostile input
 //
 // The msgpack library allocates whatever a length field claims, and recurses as deeply as arrays nest. Eleven bytes can
-// request 32 GiB, and deep nesting overflows the stack, which is fatal in Go. ReadFrame therefore rejects a length above
-// MaxFrame and grows its buffer only as bytes arrive. Decode first calls Check, which neither recurses nor allocates.
-// Check requires exactly one array, nested at most MaxDepth (8) deep, with every length within the remaining bytes, and
-// no trailing bytes, maps or extension types. Errors give the offset in the body (from 0) and what was expected. The
-// receiver sends that text in an error frame and closes the connection.
+// request 32 GiB, and deep nesting overflows the stack, which is fatal in Go. ReadFrame therefore rejects a length
+// above MaxFrame and grows its buffer only as bytes arrive. Decode first calls Check, which neither recurses nor
+// allocates. Check requires exactly one array, nested at most MaxDepth (8) deep, with every length within the remaining
+// bytes, and no trailing bytes, maps or extension types. Errors give the offset in the body (from 0) and what was
+// expected. The receiver sends that text in an error frame and closes the connection.
 //
 // # TLS
 //
 // A node that has certificates requires TLS 1.3 on every connection; the frames inside are the same. Each side presents
 // a certificate with the URI tandem://CLUSTER/ROLE/NAME. The role must match the greeting, and so must the name of a
-// node. The TLS handshake itself accepts any certificate. A node that rejects the dialer's certificate responds to hello
-// with an error frame that has a dedicated code; a dialer that rejects the node's sends such a frame instead of hello.
-// A dialer that does not use TLS gets the error in plaintext.
+// node. The TLS handshake itself accepts any certificate. A node that rejects the dialer's certificate responds to
+// hello with an error frame that has a dedicated code; a dialer that rejects the node's sends such a frame instead of
+// hello. A dialer that does not use TLS gets the error in plaintext.
 //
 // # Text commands on the same port
 //

@@ -12,7 +12,7 @@ import (
 	"testing/iotest"
 )
 
-// bodies are the seeds of the fuzz targets: every kind, and the frames that break a careless decoder.
+// bodies returns the fuzz seeds: every kind, and frames that break a careless decoder.
 func bodies() [][]byte {
 	all := [][]byte{
 		{}, {0xdd, 0xff, 0xff, 0xff, 0xff}, {0x93, 5, 1, 0xc6, 0xff, 0xff, 0xff, 0xff}, {0x92, 3, 1, 0},
@@ -24,7 +24,7 @@ func bodies() [][]byte {
 	return all
 }
 
-// FuzzCheck: the pre-pass never panics, says ErrFrame or nothing, and agrees with a plain recursive walk.
+// FuzzCheck verifies that Check never panics, returns only ErrFrame, and agrees with a simple recursive walk.
 func FuzzCheck(f *testing.F) {
 	for _, body := range bodies() {
 		f.Add(body)
@@ -32,7 +32,7 @@ func FuzzCheck(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		err := Check(body)
 		if err != nil && !errors.Is(err, ErrFrame) {
-			t.Fatalf("%v is of no class", err)
+			t.Fatalf("%v wraps no sentinel error", err)
 		}
 		rest, ok := walk(body, 0)
 		isArray := ok && (body[0]&0xf0 == fixArray || body[0] == array16 || body[0] == array32)
@@ -42,8 +42,7 @@ func FuzzCheck(f *testing.F) {
 	})
 }
 
-// walk is the same check written for reading rather than for speed: it returns what follows the value that b starts
-// with.
+// walk is a reference implementation of Check. It returns the bytes after the first value in b.
 func walk(b []byte, depth int) ([]byte, bool) {
 	if len(b) == 0 {
 		return nil, false
@@ -84,15 +83,15 @@ func walk(b []byte, depth int) ([]byte, bool) {
 	return b, ok
 }
 
-// FuzzDecode: decoding never panics and allocates no more than a fixed multiple of the body; what it accepts is written
-// again to bytes that give an equal message, and those bytes are a fixed point. A checksum is put right first, for a
-// fuzzer hardly finds one.
+// FuzzDecode verifies that decoding never panics and allocates at most a fixed multiple of the body's size. An accepted
+// message must survive a round trip, and encode to the same bytes again. Wrong checksums are repaired first, because a
+// fuzzer would rarely hit a valid one.
 func FuzzDecode(f *testing.F) {
 	for _, body := range bodies() {
 		f.Add(body)
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		body = body[:min(len(body), MaxFrame)] // ReadFrame lets no longer one through
+		body = body[:min(len(body), MaxFrame)] // ReadFrame rejects longer bodies
 		var m *Message
 		var err error
 		spent := allocated(func() { m, err = decoded(body) })
@@ -100,10 +99,10 @@ func FuzzDecode(f *testing.F) {
 			t.Fatalf("%d bytes allocated for a body of %d", spent, len(body))
 		}
 		if err != nil && !errors.Is(err, ErrFrame) && !errors.Is(err, ErrChecksum) {
-			t.Fatalf("%v is of no class", err)
+			t.Fatalf("%v wraps no sentinel error", err)
 		}
 		if errors.Is(err, ErrChecksum) {
-			m, err = decoded(mended(body))
+			m, err = decoded(withValidChecksum(body))
 		}
 		if err != nil {
 			return
@@ -119,14 +118,14 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// mended is body with the right checksum in its last five bytes.
-func mended(body []byte) []byte {
+// withValidChecksum returns body with the correct checksum in its last five bytes.
+func withValidChecksum(body []byte) []byte {
 	data := bytes.Clone(body[:len(body)-checksumSize])
 	return binary.BigEndian.AppendUint32(append(data, Uint32Byte), crc32.Checksum(data, castagnoli))
 }
 
-// FuzzReadFrame: whatever the bytes and however they arrive, each frame read is the next one of the stream, and the
-// buffer stays within what has arrived.
+// FuzzReadFrame verifies that frames are read in order however the bytes arrive, and that the buffer stays proportional
+// to the input.
 func FuzzReadFrame(f *testing.F) {
 	var stream []byte
 	for _, m := range samples() {
@@ -155,7 +154,7 @@ func FuzzReadFrame(f *testing.F) {
 				t.Fatalf("%v with %d bytes left", err, len(rest))
 			}
 			if err != io.EOF && err != io.ErrUnexpectedEOF && !errors.Is(err, ErrFrame) {
-				t.Fatalf("%v is of no class", err)
+				t.Fatalf("%v wraps no sentinel error", err)
 			}
 			if cap(scratch) > 4*len(stream)+8192 {
 				t.Fatalf("a buffer of %d bytes for a stream of %d", cap(scratch), len(stream))

@@ -20,7 +20,7 @@ var update = flag.Bool("update", false, "write the golden bytes instead of compa
 // row matches one line of the frame table in doc.go: kind, name, crc, direction, fields. Columns are two spaces apart.
 var row = regexp.MustCompile(`(?m)^//\t(\d+) {2,}(\w+) {2,}(crc|-) {2,}(\S+(?: \S+)*) {2,}(\S+(?: \S+)*)$`)
 
-// names gives the kinds their names as the frame table has them.
+// names returns the kind names from the frame table in doc.go.
 func names(t *testing.T) []string {
 	rows := row.FindAllStringSubmatch(source(t), -1)
 	if len(rows) != int(kindEnd) {
@@ -57,7 +57,7 @@ func TestFrameTableInDocAgreesWithLayouts(t *testing.T) {
 	}
 }
 
-// TestLimitsInDoc holds the numbers that doc.go names to those in the code.
+// TestLimitsInDoc compares the limits stated in doc.go with the constants.
 func TestLimitsInDoc(t *testing.T) {
 	for _, want := range []string{
 		fmt.Sprintf("MiB (%d)", MaxFrame), fmt.Sprintf("MaxDepth (%d)", MaxDepth),
@@ -97,8 +97,8 @@ func TestExamplesInDocAreFrames(t *testing.T) {
 	}
 }
 
-// TestGoldenBytes compares each kind's frame with the bytes in testdata/golden: what one build writes, others read.
-// The directory of a later version has only the frames that it adds or changes.
+// TestGoldenBytes compares each kind's frame with testdata/golden, so that other builds can read what this one writes.
+// A later version's directory has only the frames that it adds or changes.
 func TestGoldenBytes(t *testing.T) {
 	all, used := names(t), map[string]bool{}
 	for i, m := range samples() {

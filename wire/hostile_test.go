@@ -13,18 +13,18 @@ import (
 	"testing"
 )
 
-// nest is n arrays of one element, one in another, around an empty one.
+// nest returns an empty array inside n nested arrays.
 func nest(n int) string { return strings.Repeat("\x91", n) + "\x90" }
 
-// written is a write up to its preconditions.
+// written is the body of a write frame up to its preconditions.
 var written = "\x9b\x06\x01\x00\x00\xc4\x10" + strings.Repeat("\x01", 16) + "\x02\x00\x96\xa1a\xa0\xa0\x00\x00\x00"
 
-// greetingBytes is the body of a hello whose greeting has the length head, and more behind it.
+// greetingBytes returns a hello body whose greeting has the array header head, followed by more.
 func greetingBytes(head, more string) string {
 	return "\x93\x01\x01" + head + "\x03\x03\xa0\xa0\xa0\xa0\xc4\x00\x00\x18\x00\x00\x00\x00\x00" + more
 }
 
-// TestHostileBodies: each body is refused with an error that names the byte and what was expected.
+// TestHostileBodies checks that each body is rejected with its offset and what was expected.
 func TestHostileBodies(t *testing.T) {
 	for name, c := range map[string]struct{ body, want string }{
 		"nothing":  {"", "byte 0: expected 1 more elements, found the end"},
@@ -193,7 +193,7 @@ func TestHostileBodies(t *testing.T) {
 	}
 }
 
-// TestIntegersInAnyFormat: what a generic msgpack encoder writes for 6 means 6.
+// TestIntegersInAnyFormat checks that every msgpack encoding of 6 decodes as 6.
 func TestIntegersInAnyFormat(t *testing.T) {
 	for _, six := range []string{
 		"\x06", "\xcc\x06", "\xcd\x00\x06", "\xce\x00\x00\x00\x06", "\xcf\x00\x00\x00\x00\x00\x00\x00\x06",
@@ -225,8 +225,8 @@ func TestWrongChecksum(t *testing.T) {
 	}
 }
 
-// TestHostileHeads: what is no frame is refused before its body is waited for.
-func TestHostileHeads(t *testing.T) {
+// TestHostileHeaders checks that a bad header is rejected without waiting for the body.
+func TestHostileHeaders(t *testing.T) {
 	for name, c := range map[string]struct {
 		in, want string
 		class    error
@@ -250,7 +250,7 @@ func TestHostileHeads(t *testing.T) {
 	}
 }
 
-// allocated is the number of bytes that f allocates.
+// allocated returns the number of bytes that f allocates.
 func allocated(f func()) uint64 {
 	var before, behind runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -259,8 +259,8 @@ func allocated(f func()) uint64 {
 	return behind.TotalAlloc - before.TotalAlloc
 }
 
-// TestHostileFramesCostNoMemory: the worst frames allocate their error texts and little else.
-func TestHostileFramesCostNoMemory(t *testing.T) {
+// TestHostileFramesAllocateLittle checks that the worst frames allocate little more than their errors.
+func TestHostileFramesAllocateLittle(t *testing.T) {
 	const frames = 50
 	for name, body := range map[string]string{
 		"array of 4 Gi": "\xdd\xff\xff\xff\xff", "nested arrays of 4 Gi": strings.Repeat("\xdd\xff\xff\xff\xff", 8),
@@ -283,7 +283,7 @@ func TestHostileFramesCostNoMemory(t *testing.T) {
 	}
 }
 
-// TestClaimedLengthAllocatesNothing: a head that claims 1 MiB costs what has arrived, not what was claimed.
+// TestClaimedLengthAllocatesNothing checks that a header claiming 1 MiB costs only the bytes that arrive.
 func TestClaimedLengthAllocatesNothing(t *testing.T) {
 	in := bufio.NewReader(strings.NewReader("\xce\x00\x10\x00\x00" + strings.Repeat("\x00", 5000)))
 	var err error
@@ -293,8 +293,8 @@ func TestClaimedLengthAllocatesNothing(t *testing.T) {
 	}
 }
 
-// TestLargestFrame: exactly MaxFrame goes through, in pieces too, and one byte more is a broken invariant of the
-// sender.
+// TestLargestFrame checks that a body of MaxFrame bytes is accepted, even in small reads, and that encoding one more
+// byte panics.
 func TestLargestFrame(t *testing.T) {
 	text := strings.Repeat("x", MaxFrame-len("\x94\x00\x01\x0a\xdb1234"))
 	frame := NewCodec().AppendFrame(nil, &Message{Kind: Error, ID: 1, Code: Disk, Text: text})
@@ -316,7 +316,7 @@ func TestLargestFrame(t *testing.T) {
 	NewCodec().AppendFrame(nil, &Message{Kind: Error, ID: 1, Code: Disk, Text: text + "x"})
 }
 
-// TestDecodedValuesAreCopies: the buffer of ReadFrame is used again while the message lives on.
+// TestDecodedValuesAreCopies checks that a message survives the reuse of ReadFrame's buffer.
 func TestDecodedValuesAreCopies(t *testing.T) {
 	for i, m := range samples() {
 		body := NewCodec().AppendFrame(nil, m)[HeadSize:]
@@ -333,7 +333,6 @@ func TestDecodedValuesAreCopies(t *testing.T) {
 	}
 }
 
-// TestCheckAllocatesNothing holds for every kind.
 func TestCheckAllocatesNothing(t *testing.T) {
 	for _, m := range samples() {
 		body := NewCodec().AppendFrame(nil, m)[HeadSize:]
@@ -343,8 +342,8 @@ func TestCheckAllocatesNothing(t *testing.T) {
 	}
 }
 
-// TestScratchIsUsedAgain: with a buffer that is large enough, reading a frame allocates nothing.
-func TestScratchIsUsedAgain(t *testing.T) {
+// TestScratchIsReused checks that ReadFrame does not allocate if the buffer is large enough.
+func TestScratchIsReused(t *testing.T) {
 	frame := NewCodec().AppendFrame(nil, samples()[Write])
 	stream := bytes.NewReader(slices.Repeat(frame, 200))
 	in, scratch := bufio.NewReader(stream), make([]byte, 0, 8192)

@@ -14,7 +14,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// constants returns the names of the constants of message.go that are of a type, in order and in lower case.
+// constants returns the lower-case names of the constants of a type in message.go, in order.
 func constants(t *testing.T, kind string) (names []string) {
 	t.Helper()
 	file, err := parser.ParseFile(token.NewFileSet(), "message.go", nil, 0)
@@ -37,8 +37,8 @@ func constants(t *testing.T, kind string) (names []string) {
 	return names
 }
 
-// TestWordsAreTheConstants holds what tools call kinds and values to the constants, so that a new one has its word.
-func TestWordsAreTheConstants(t *testing.T) {
+// TestNamesMatchConstants checks that every kind and enumeration value has a name for the tools.
+func TestNamesMatchConstants(t *testing.T) {
 	kinds := constants(t, "Kind")
 	for _, c := range []struct {
 		name        string
@@ -55,8 +55,8 @@ func TestWordsAreTheConstants(t *testing.T) {
 	}
 }
 
-// misshapen says where a value that was read from a frame is not as its shape has it; "" if it is.
-func misshapen(s Shape, v any) string {
+// shapeMismatch describes where a decoded value differs from its shape, or returns "".
+func shapeMismatch(s Shape, v any) string {
 	elements, isArray := v.([]any)
 	fits := false
 	switch s.Type {
@@ -78,15 +78,15 @@ func misshapen(s Shape, v any) string {
 		return fmt.Sprintf("%s is %T %v", s.Name, v, v)
 	}
 	for i, e := range elements {
-		if why := misshapen(s.Elements[i%len(s.Elements)], e); why != "" {
+		if why := shapeMismatch(s.Elements[i%len(s.Elements)], e); why != "" {
 			return s.Name + ": " + why
 		}
 	}
 	return ""
 }
 
-// TestShapesAreWhatIsWritten reads a frame of each kind without the codec, and finds what the table tells tools.
-func TestShapesAreWhatIsWritten(t *testing.T) {
+// TestShapesMatchEncoding decodes each kind with plain msgpack and compares the result with its shape.
+func TestShapesMatchEncoding(t *testing.T) {
 	table := NewCodec().Layouts()
 	for _, m := range samples() {
 		body := NewCodec().AppendFrame(nil, m)[HeadSize:]
@@ -102,7 +102,7 @@ func TestShapesAreWhatIsWritten(t *testing.T) {
 			t.Fatalf("%s: %d elements, %v; the table has %d", row.Name, len(elements), err, want)
 		}
 		for i, s := range row.Fields {
-			if why := misshapen(s, elements[2+i]); why != "" {
+			if why := shapeMismatch(s, elements[2+i]); why != "" {
 				t.Errorf("%s: %s", row.Name, why)
 			}
 			if s.Name != layouts[m.Kind][i].name {
@@ -112,8 +112,8 @@ func TestShapesAreWhatIsWritten(t *testing.T) {
 	}
 }
 
-// TestElementsInDocAreTheShapes holds the lists of elements in doc.go to the table.
-func TestElementsInDocAreTheShapes(t *testing.T) {
+// TestDocElementsMatchShapes compares the element lists in doc.go with the frame table.
+func TestDocElementsMatchShapes(t *testing.T) {
 	text := regexp.MustCompile(`\s+`).ReplaceAllString(strings.ReplaceAll(source(t), "\n//", ""), " ")
 	for _, row := range NewCodec().Layouts() {
 		for _, s := range row.Fields {

@@ -9,10 +9,9 @@ import (
 	"testing"
 )
 
-// speaker is who speaks the versions from least to most, with an invented version 4: a greeting has a field more (the
-// receiver's clock stands for it), get has a limit behind its id, an error has its number of nodes touched before the
-// text, and a ping has no state any more.
-func speaker(least, most uint64) Codec {
+// testCodec returns a codec for the versions least to most, with a fictional version 4. In that version the greeting
+// ends in an epoch, welcome ends in an lsn, get ends in a limit, pong starts with touched, and leaseping has no state.
+func testCodec(least, most uint64) Codec {
 	table, fields := slices.Clone(layouts), greetingElements
 	if most > 3 {
 		later, older, between := limit, state, touched
@@ -33,22 +32,22 @@ func speaker(least, most uint64) Codec {
 	return Codec{least, most, most, table, nil}
 }
 
-// TestTwoVersionsOnAConnection: both sides write and read frames of the latest version that both speak, whoever dials,
-// and each knows of the other's greeting all that it knows itself.
-func TestTwoVersionsOnAConnection(t *testing.T) {
+// TestVersionNegotiation checks that both sides use the highest common version, whichever dials, and that each reads
+// all the elements of the other's greeting that it knows.
+func TestVersionNegotiation(t *testing.T) {
 	for _, c := range []struct {
 		name               string
-		dialler, answerer  Codec
+		dialer, listener   Codec
 		version            uint64 // the agreed one; 0 if there is none
-		atAnswerer, atDial uint64 // the greeting's new field, where it is read
+		atListener, atDial uint64 // the greeting's new field, where it is read
 	}{
-		{"the same", speaker(3, 3), speaker(3, 3), 3, 0, 0},
-		{"a newer node answers", speaker(3, 3), speaker(3, 4), 3, 0, 0},
-		{"a newer node dials", speaker(3, 4), speaker(3, 3), 3, 0, 0},
-		{"both are newer", speaker(3, 4), speaker(3, 4), 4, 7, 7},
-		{"the old one is given up", speaker(4, 4), speaker(3, 4), 4, 7, 7},
-		{"too new an answerer", speaker(3, 3), speaker(4, 5), 0, 0, 0},
-		{"too new a dialler", speaker(4, 5), speaker(3, 3), 0, 0, 0},
+		{"the same", testCodec(3, 3), testCodec(3, 3), 3, 0, 0},
+		{"a newer node answers", testCodec(3, 3), testCodec(3, 4), 3, 0, 0},
+		{"a newer node dials", testCodec(3, 4), testCodec(3, 3), 3, 0, 0},
+		{"both are newer", testCodec(3, 4), testCodec(3, 4), 4, 7, 7},
+		{"the old one is given up", testCodec(4, 4), testCodec(3, 4), 4, 7, 7},
+		{"too new an listener", testCodec(3, 3), testCodec(4, 5), 0, 0, 0},
+		{"too new a dialer", testCodec(4, 5), testCodec(3, 3), 0, 0, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			say := func(from Codec, kind Kind) *Message {
@@ -57,34 +56,34 @@ func TestTwoVersionsOnAConnection(t *testing.T) {
 				return &Message{Kind: kind, ID: 1, Greeting: g, Epoch: 7, LSN: 9, Clock: 5, Founders: []uint64{8}}
 			}
 			heard := &Message{}
-			if err := c.answerer.Decode(heard, c.dialler.AppendFrame(nil,
-				say(c.dialler, Hello))[HeadSize:]); err != nil {
+			if err := c.listener.Decode(heard, c.dialer.AppendFrame(nil,
+				say(c.dialer, Hello))[HeadSize:]); err != nil {
 				t.Fatal(err)
 			}
-			there, meets := c.answerer.Agree(heard.Greeting)
+			there, meets := c.listener.Agree(heard.Greeting)
 			if meets != (c.version > 0) || meets && there.Version() != c.version ||
-				heard.Greeting.Most != c.dialler.maxVersion {
-				t.Fatalf("the answerer agrees on %d, %v", there.Version(), meets)
+				heard.Greeting.Most != c.dialer.maxVersion {
+				t.Fatalf("the listener agrees on %d, %v", there.Version(), meets)
 			}
 			if !meets {
-				// what can be said whatever the other side speaks
+				// An error frame is understood in every version.
 				refusal := &Message{Kind: Error, ID: 1, Code: WrongVersion, Text: "no"}
-				if err := c.dialler.Decode(heard, c.answerer.AppendFrame(nil, refusal)[HeadSize:]); err != nil ||
+				if err := c.dialer.Decode(heard, c.listener.AppendFrame(nil, refusal)[HeadSize:]); err != nil ||
 					heard.Text != "no" {
 					t.Error(heard, err)
 				}
 				return
 			}
-			if heard.Epoch != c.atAnswerer || heard.Greeting.Shards != 24 {
-				t.Errorf("the answerer heard %+v", heard)
+			if heard.Epoch != c.atListener || heard.Greeting.Shards != 24 {
+				t.Errorf("the listener heard %+v", heard)
 			}
-			if err := c.dialler.Decode(heard, there.AppendFrame(nil, say(c.answerer, Welcome))[HeadSize:]); err != nil {
+			if err := c.dialer.Decode(heard, there.AppendFrame(nil, say(c.listener, Welcome))[HeadSize:]); err != nil {
 				t.Fatal(err)
 			}
-			here, meets := c.dialler.Agree(heard.Greeting)
+			here, meets := c.dialer.Agree(heard.Greeting)
 			if !meets || here.Version() != c.version || heard.Epoch != c.atDial || heard.Clock != 5 ||
 				(heard.LSN == 9) != (c.version == 4) {
-				t.Errorf("the dialler agrees on %d, %v, and heard %+v", here.Version(), meets, heard)
+				t.Errorf("the dialer agrees on %d, %v, and heard %+v", here.Version(), meets, heard)
 			}
 			for _, m := range []*Message{{Kind: Get, ID: 2, Shard: 1, Record: Record{ID: "a"}, Limit: 6},
 				{Kind: Pong, Touched: 3, Clock: 1}, {Kind: LeasePing, Start: 1, At: 2, Lease: 3, State: 1}} {
@@ -102,9 +101,9 @@ func TestTwoVersionsOnAConnection(t *testing.T) {
 	}
 }
 
-// TestAFrameOfAnotherVersionIsRefused: decoding is strict for the version agreed on, both ways.
-func TestAFrameOfAnotherVersionIsRefused(t *testing.T) {
-	older, newer := speaker(3, 4), speaker(3, 4)
+// TestFrameOfOtherVersionIsRejected checks that decoding is strict, for both older and newer frames.
+func TestFrameOfOtherVersionIsRejected(t *testing.T) {
+	older, newer := testCodec(3, 4), testCodec(3, 4)
 	older.version = 3
 	get := &Message{Kind: Get, ID: 2, Shard: 1, Record: Record{ID: "a"}, Limit: 6}
 	if err := older.Decode(&Message{}, newer.AppendFrame(nil, get)[HeadSize:]); !errors.Is(err, ErrFrame) ||
@@ -117,9 +116,9 @@ func TestAFrameOfAnotherVersionIsRefused(t *testing.T) {
 	}
 }
 
-// TestFourMayStandForThree: the table of a version to come writes what this one has as this one does.
-func TestFourMayStandForThree(t *testing.T) {
-	later := speaker(3, 4)
+// TestNewerCodecSpeaksOlderVersion checks that a future frame table encodes version 3 exactly as this one does.
+func TestNewerCodecSpeaksOlderVersion(t *testing.T) {
+	later := testCodec(3, 4)
 	later.version = 3
 	for _, m := range samples()[:kindCount(3)] {
 		m.Greeting.Most = min(m.Greeting.Most, 3)
@@ -134,9 +133,9 @@ func TestFourMayStandForThree(t *testing.T) {
 	}
 }
 
-// TestAnotherVersionIsKnownByItsRange: whatever it has behind it, hello is read, so that it can be refused for its
-// version.
-func TestAnotherVersionIsKnownByItsRange(t *testing.T) {
+// TestUnsupportedVersionRangeIsDecoded checks that a hello decodes whatever follows its range, so that it can be
+// rejected for its version.
+func TestUnsupportedVersionRangeIsDecoded(t *testing.T) {
 	for body, want := range map[string]Greeting{
 		"\x93\x01\x01\x92\x01\x02":                                                               {Least: 1, Most: 2},
 		"\x93\x01\x01\x97\x01\x02\xa6tandem\xa4node\xa4db-0\x03\x18":                             {Least: 1, Most: 2},
@@ -154,8 +153,8 @@ func TestAnotherVersionIsKnownByItsRange(t *testing.T) {
 	}
 }
 
-// TestVersionsCostNoMemory: a codec is a value, and choosing one for a connection allocates nothing.
-func TestVersionsCostNoMemory(t *testing.T) {
+// TestNegotiationDoesNotAllocate also checks that encoding with buffers does not allocate.
+func TestNegotiationDoesNotAllocate(t *testing.T) {
 	m, buffer := samples()[Get], make([]byte, 0, 4096)
 	buffered := NewCodec().WithBuffers()
 	before := testing.AllocsPerRun(100, func() { buffer = buffered.AppendFrame(buffer[:0], m) })

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestPreconditions: each shape of a write's preconditions is read as it was written.
+// TestPreconditions checks that every form of precondition survives a round trip.
 func TestPreconditions(t *testing.T) {
 	most := Condition{Kind: OneOf}
 	for i := range maxMatch {
@@ -26,7 +26,7 @@ func TestPreconditions(t *testing.T) {
 	}
 }
 
-// samples has one message of every kind with every field of its layout set.
+// samples returns one message of each kind, with every field of its layout set.
 func samples() []*Message {
 	r := Record{"13AE742", "Ada", "ada@example.org", -7, 1, 42}
 	g := Greeting{Least: Least, Most: Most, Cluster: "tandem", Role: "node", Name: "db-0", Build: "v1.0.0",
@@ -72,7 +72,7 @@ func samples() []*Message {
 	}
 }
 
-func TestEveryKindSurvivesTheWire(t *testing.T) {
+func TestEveryKindRoundTrips(t *testing.T) {
 	var stream []byte
 	for _, m := range samples() {
 		stream = NewCodec().AppendFrame(stream, m)
@@ -99,7 +99,7 @@ func TestEveryKindSurvivesTheWire(t *testing.T) {
 	}
 }
 
-func TestEveryCutAndEveryFlippedByteIsNoticed(t *testing.T) {
+func TestTruncationAndBitFlipsAreDetected(t *testing.T) {
 	for _, m := range samples() {
 		body := NewCodec().AppendFrame(nil, m)[HeadSize:]
 		for cut := range body {
@@ -117,7 +117,7 @@ func TestEveryCutAndEveryFlippedByteIsNoticed(t *testing.T) {
 	}
 }
 
-// decoded decodes a body into a message of its own.
+// decoded decodes a body into a new message.
 func decoded(body []byte) (*Message, error) {
 	m := &Message{}
 	if err := NewCodec().Decode(m, body); err != nil {

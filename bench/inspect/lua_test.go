@@ -49,7 +49,7 @@ func needTshark(t *testing.T) {
 	}
 }
 
-// tshark runs it with the dissector.
+// tshark runs tshark with the dissector and returns its output.
 func tshark(t *testing.T, args ...string) string {
 	t.Helper()
 	script := filepath.Join(t.TempDir(), "tandem.lua")
@@ -66,7 +66,7 @@ func tshark(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-// TestDissectorKnowsEveryField holds the dissector's filter names to the frame table.
+// TestDissectorKnowsEveryField compares the dissector's filter names with the frame table.
 func TestDissectorKnowsEveryField(t *testing.T) {
 	needTshark(t)
 	known := tshark(t, "-G", "fields")
@@ -82,7 +82,7 @@ func TestDissectorKnowsEveryField(t *testing.T) {
 	}
 }
 
-// TestDissectorReadsEveryKind writes a capture with a frame of each kind, and a write that is sent again.
+// TestDissectorReadsEveryKind dissects a capture with one frame of each kind and a retried write.
 func TestDissectorReadsEveryKind(t *testing.T) {
 	needTshark(t)
 	path, seq := filepath.Join(t.TempDir(), "frames.pcap"), uint32(1)

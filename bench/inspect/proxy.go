@@ -99,8 +99,8 @@ func forwardConn(client net.Conn, target string, segments chan<- segment) {
 	<-done
 }
 
-// forwardBytes copies one direction of a connection. It reports each segment before forwarding it, so that a response is
-// never printed before its request. If printing falls behind, segments go unreported instead of delaying the
+// forwardBytes copies one direction of a connection. It reports each segment before forwarding it, so that a response
+// is never printed before its request. If printing falls behind, segments go unreported instead of delaying the
 // connection, and the gap in Seq counts as missed bytes.
 func forwardBytes(from, to net.Conn, s segment, segments chan<- segment, done chan<- struct{}) {
 	buffer := make([]byte, 64<<10)

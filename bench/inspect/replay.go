@@ -139,8 +139,8 @@ type sentRequest struct {
 	err  error
 }
 
-// resend sends the requests with their original spacing divided by speed. It announces each on sent before it writes it,
-// so that the announcement precedes the response, and closes sent at the end.
+// resend sends the requests with their original spacing divided by speed. It announces each on sent before it writes
+// it, so that the announcement precedes the response, and closes sent at the end.
 func resend(requests []capturedRequest, sessions map[string]session, speed float64, sent chan<- sentRequest) {
 	defer close(sent)
 

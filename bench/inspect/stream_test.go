@@ -16,7 +16,7 @@ import (
 	"tandem/wire"
 )
 
-// stream returns the frames of some messages in a row, and their bodies.
+// stream returns n concatenated frames and their bodies.
 func stream(n int) (all []byte, bodies [][]byte) {
 	for i := range n {
 		frame := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Get, ID: uint64(i), Record: wire.Record{
@@ -26,12 +26,12 @@ func stream(n int) (all []byte, bodies [][]byte) {
 	return all, bodies
 }
 
-// Frames come out whole however the bytes are cut, and when some of them come twice.
-func TestFramesAreFoundInPieces(t *testing.T) {
+// TestReassembly checks that frames survive any segmentation, including retransmitted bytes.
+func TestReassembly(t *testing.T) {
 	all, want := stream(100)
 	for seed := range uint64(200) {
 		chance, f, got := rand.New(rand.NewPCG(seed, 1)), flow{}, [][]byte{}
-		start := uint32(1<<32 - 500) // the count begins anew on the way
+		start := uint32(1<<32 - 500) // the sequence number wraps around
 		for at := 0; at < len(all); {
 			from := at
 			if at > 0 {
@@ -51,8 +51,8 @@ func TestFramesAreFoundInPieces(t *testing.T) {
 	}
 }
 
-// Who has missed a piece goes on with the next that begins a frame, and says how much is lost.
-func TestAGapIsMissedAndNoMore(t *testing.T) {
+// TestReassemblyAfterGap checks that reassembly resumes at the next frame and counts the missed bytes.
+func TestReassemblyAfterGap(t *testing.T) {
 	all, want := stream(3)
 	second := wire.HeadSize + len(want[0])
 	f, got := reassemble(flow{}, segment{Seq: 0, Data: all[:second+3]})
@@ -71,8 +71,8 @@ func TestAGapIsMissedAndNoMore(t *testing.T) {
 	}
 }
 
-// seeAll shows frames that go between a gateway, its leader and the backup, a millisecond after one another.
-func seeAll(t *testing.T, f Filter) (lines []string, sum summary) {
+// observeAll annotates and formats frames between a gateway, a leader and a backup, one millisecond apart.
+func observeAll(t *testing.T, f Filter) (lines []string, sum summary) {
 	t.Helper()
 	const gateway, leader, backup, link = "10.0.0.1:5000", "10.0.0.2:7400", "10.0.0.3:7400", "10.0.0.2:6000"
 	codec, known := wire.NewCodec(), newTracker()
@@ -101,8 +101,8 @@ func seeAll(t *testing.T, f Filter) (lines []string, sum summary) {
 	return lines, sum
 }
 
-func TestAnswersBearTheLatencyOfTheirHop(t *testing.T) {
-	lines, s := seeAll(t, Filter{Shard: -1, Sample: 1})
+func TestResponsesShowHopLatency(t *testing.T) {
+	lines, s := observeAll(t, Filter{Shard: -1, Sample: 1})
 	all := strings.Join(lines, "")
 	for _, want := range []string{
 		"00:00:00.005000  db-0 → gateway g  2.000 ms  {\"kind\":\"outcome\",\"requestid\":3",
@@ -132,7 +132,7 @@ func TestFilters(t *testing.T) {
 		"sample":           {Filter{Kind: []string{"get", "write"}, Shard: -1, Sample: 2}, "write outcome"},
 		"all that is said": {Filter{Shard: -1, Sample: 1, Chatter: true}, "hello welcome write get append outcome stored outcome ping"},
 	} {
-		lines, _ := seeAll(t, c.filter)
+		lines, _ := observeAll(t, c.filter)
 		kinds := []string{}
 		for _, line := range lines {
 			_, rest, _ := strings.Cut(line, `{"kind":"`)
@@ -145,7 +145,7 @@ func TestFilters(t *testing.T) {
 	}
 }
 
-func TestTheShardFilterKnowsEveryFrameOfAStream(t *testing.T) {
+func TestShardFilterCoversReplicationFrames(t *testing.T) {
 	for _, kind := range []wire.Kind{wire.Ask, wire.SnapEnd, wire.StoredPiece, wire.Ages, wire.SnapSum, wire.Scrub} {
 		if !hasShard(kind) {
 			t.Errorf("--shard hides frames of kind %d", kind)

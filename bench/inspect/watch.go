@@ -30,8 +30,8 @@ const (
 	drainTimeout = 200 * time.Millisecond
 )
 
-// watch prints the frames in a stream of segments until it ends or is interrupted, and then a latency summary. Decoding,
-// annotating and printing run concurrently as a pipeline.
+// watch prints the frames in a stream of segments until it ends or is interrupted, and then a latency summary.
+// Decoding, annotating and printing run concurrently as a pipeline.
 func watch(segments <-chan segment, interrupted Early, f Filter, format string, out io.Writer) error {
 	decoded := make(chan observation, 64)
 	annotated := make(chan observation, 64)

@@ -6,9 +6,11 @@ var benchBase = []string{"wire", "wire/proc", "shard", "bench/cluster", "bench/h
 var benchRows = map[string]row{
 	"bench/cluster":  {imports: []string{"shard", "node/wal"}},
 	"bench/httpload": {},
-	"bench/inspect":  {imports: []string{"wire/...", "shard", "bench/cluster"}},
+	"bench/inspect":  {imports: []string{"wire/...", "shard", "bench/cluster", "bench/inspect/frametext"}},
 	"bench/lint":     {},
 	"bench/pgrest":   {},
+
+	"bench/inspect/frametext": {imports: []string{"wire"}},
 
 	"bench":             {imports: with(benchBase, "bench/...")},
 	"bench/e2e":         {},

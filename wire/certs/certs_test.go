@@ -47,8 +47,8 @@ func issue(t testing.TB, ca Pair, who shard.Identity, now time.Time, life time.D
 	return p
 }
 
-// folder has the files of a process.
-func folder(t testing.TB, ca []byte, p Pair) string {
+// certDir creates a --certs directory.
+func certDir(t testing.TB, ca []byte, p Pair) string {
 	t.Helper()
 	dir := t.TempDir()
 	put(t, dir, CAName, ca)
@@ -73,7 +73,7 @@ func leafOf(t testing.TB, p Pair) *x509.Certificate {
 	return found[0]
 }
 
-// revocations is a CRL of an authority with one serial number.
+// revocations returns a CRL that revokes one serial number.
 func revocations(t *testing.T, ca Pair, serial *big.Int) []byte {
 	key, err := parseKey(ca.Key)
 	if err != nil {
@@ -89,8 +89,8 @@ func revocations(t *testing.T, ca Pair, serial *big.Int) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der})
 }
 
-// TestWhichCertificatesHold: each that does not is refused for what it is, and named.
-func TestWhichCertificatesHold(t *testing.T) {
+// TestCertificateValidation checks that each error gives the reason and identifies the certificate.
+func TestCertificateValidation(t *testing.T) {
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	ca, old, other := authority(t, now), authority(t, now), authority(t, now)
 	mine := issue(t, ca, nodeID, now, year)
@@ -105,7 +105,7 @@ func TestWhichCertificatesHold(t *testing.T) {
 		shown   Pair
 		at      time.Time
 		revoked []byte
-		want    string // in the error; "" if it holds
+		want    string // in the error; "" if the certificate is valid
 	}{
 		{"one that holds", mine, now, nil, ""},
 		{"of the older authority", issue(t, old, nodeID, now, year), now, nil, ""},
@@ -136,8 +136,7 @@ func TestWhichCertificatesHold(t *testing.T) {
 	}
 }
 
-// TestFilesThatCannotBeUsed are refused by their names.
-func TestFilesThatCannotBeUsed(t *testing.T) {
+func TestInvalidFiles(t *testing.T) {
 	now := time.Now()
 	ca, other := authority(t, now), authority(t, now)
 	good := issue(t, ca, nodeID, now, year)
@@ -152,14 +151,14 @@ func TestFilesThatCannotBeUsed(t *testing.T) {
 		{RevokedName, "xyz", "hexadecimal"},
 		{RevokedName, string(revocations(t, other, big.NewInt(1))), "not signed by a trusted CA"},
 	} {
-		dir := folder(t, ca.Cert, good)
+		dir := certDir(t, ca.Cert, good)
 		put(t, dir, c.file, []byte(c.text))
 		_, err := Start(Settings{Certs: dir}, nodeID, slog.New(slog.DiscardHandler))
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s as %.10q: %v", c.file, c.text, err)
 		}
 	}
-	dir := folder(t, ca.Cert, good)
+	dir := certDir(t, ca.Cert, good)
 	for _, who := range []shard.Identity{{Cluster: "d", Role: shard.RoleNode, Name: "db-0"},
 		{Cluster: "c", Role: shard.RoleNode, Name: "db-1"}, {Cluster: "c", Role: shard.RoleGateway}} {
 		if _, err := Start(Settings{Certs: dir}, who, slog.New(slog.DiscardHandler)); !errors.Is(err, ErrCertificate) {
@@ -174,8 +173,8 @@ func TestFilesThatCannotBeUsed(t *testing.T) {
 	}
 }
 
-// pairOf connects two processes.
-func pairOf(t *testing.T, server, client Source) (Conn, Conn) {
+// connectPair returns both ends of a TLS connection between a node and a gateway.
+func connectPair(t *testing.T, server, client Source) (Conn, Conn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -209,13 +208,13 @@ func pairOf(t *testing.T, server, client Source) (Conn, Conn) {
 	return a, b
 }
 
-// TestFilesAreReadAnew: what replaces them counts for connections that come, also if for a while it does not fit; and
-// one that stands by what was revoked is closed, on both sides.
-func TestFilesAreReadAnew(t *testing.T) {
+// TestReload checks that new connections use replaced files, that a mismatched key and certificate are ignored in the
+// meantime, and that revoking a certificate closes its connection.
+func TestReload(t *testing.T) {
 	now, log := time.Now(), slog.New(slog.DiscardHandler)
 	ca, next := authority(t, now), authority(t, now)
 	first := issue(t, ca, gatewayID, now, year)
-	nodeDir, gatewayDir := folder(t, ca.Cert, issue(t, ca, nodeID, now, year)), folder(t, ca.Cert, first)
+	nodeDir, gatewayDir := certDir(t, ca.Cert, issue(t, ca, nodeID, now, year)), certDir(t, ca.Cert, first)
 	node, err := Start(Settings{Certs: nodeDir}, nodeID, log)
 	if err != nil {
 		t.Fatal(err)
@@ -224,13 +223,13 @@ func TestFilesAreReadAnew(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, b := pairOf(t, node, gateway)
+	a, b := connectPair(t, node, gateway)
 	go func() { _, _ = a.Write([]byte("x")) }()
-	if _, err := io.ReadFull(b, make([]byte, 1)); err != nil { // and with it the ticket
+	if _, err := io.ReadFull(b, make([]byte, 1)); err != nil { // also receives the session ticket
 		t.Fatal(err)
 	}
 	second := issue(t, next, gatewayID, now, year)
-	put(t, gatewayDir, KeyName, second.Key) // does not fit the certificate yet
+	put(t, gatewayDir, KeyName, second.Key) // does not match the certificate yet
 	bundle := append(append([]byte(nil), next.Cert...), ca.Cert...)
 	put(t, nodeDir, CAName, bundle)
 	put(t, gatewayDir, CAName, bundle)
@@ -242,7 +241,7 @@ func TestFilesAreReadAnew(t *testing.T) {
 	}
 	put(t, gatewayDir, CertName, second.Cert)
 	await(t, gateway, func(c Credentials) bool { return c.Leaf.SerialNumber.Cmp(leafOf(t, second).SerialNumber) == 0 })
-	c, _ := pairOf(t, node, gateway)
+	c, _ := connectPair(t, node, gateway)
 	if c.ConnectionState().PeerCertificates[0].SerialNumber.Cmp(leafOf(t, second).SerialNumber) != 0 {
 		t.Error("the new certificate is not shown")
 	}
@@ -256,11 +255,11 @@ func TestFilesAreReadAnew(t *testing.T) {
 	}
 }
 
-// TestHalfWrittenFilesDoNotCount: some of the authorities, or of what is revoked, would do harm.
-func TestHalfWrittenFilesDoNotCount(t *testing.T) {
+// TestHalfWrittenFilesAreIgnored matters because a partial CA bundle or revocation list would do harm.
+func TestHalfWrittenFilesAreIgnored(t *testing.T) {
 	now := time.Now()
 	ca, next := authority(t, now), authority(t, now)
-	dir := folder(t, ca.Cert, issue(t, ca, nodeID, now, year))
+	dir := certDir(t, ca.Cert, issue(t, ca, nodeID, now, year))
 	paths, err := resolvePaths(Settings{Certs: dir})
 	if err != nil {
 		t.Fatal(err)
@@ -290,7 +289,7 @@ func TestHalfWrittenFilesDoNotCount(t *testing.T) {
 	}
 }
 
-// await waits until the credentials are as they should be; the files are looked at every second.
+// await polls until the credentials satisfy a condition. The files are checked once a second.
 func await(t *testing.T, s Source, is func(Credentials) bool) {
 	t.Helper()
 	for range 3000 {
@@ -299,18 +298,18 @@ func await(t *testing.T, s Source, is func(Credentials) bool) {
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
-	t.Fatal("the files are not read anew")
+	t.Fatal("the files are not reloaded")
 }
 
-// TestSessionsAreResumed: who dials again shows no certificate anew, and is known all the same.
+// TestSessionsAreResumed checks that a peer is still identified when it resumes a session without a certificate.
 func TestSessionsAreResumed(t *testing.T) {
 	now, log := time.Now(), slog.New(slog.DiscardHandler)
 	ca := authority(t, now)
-	node, err := Start(Settings{Certs: folder(t, ca.Cert, issue(t, ca, nodeID, now, year))}, nodeID, log)
+	node, err := Start(Settings{Certs: certDir(t, ca.Cert, issue(t, ca, nodeID, now, year))}, nodeID, log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	gateway, err := Start(Settings{Certs: folder(t, ca.Cert, issue(t, ca, gatewayID, now, year))}, gatewayID, log)
+	gateway, err := Start(Settings{Certs: certDir(t, ca.Cert, issue(t, ca, gatewayID, now, year))}, gatewayID, log)
 	if err != nil {
 		t.Fatal(err)
 	}

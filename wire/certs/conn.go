@@ -54,9 +54,13 @@ func Meet(c Conn) (shard.Identity, error) {
 	}
 
 	chain := c.ConnectionState().PeerCertificates
-	identity, err := Judge(c.source.Now().trust, chain, time.Now())
+	uris, err := verifyChain(c.source.Now().trust, chain, time.Now())
 	if err != nil {
 		return shard.Identity{}, err
+	}
+	identity, err := shard.ReadIdentity(uris)
+	if err != nil {
+		return shard.Identity{}, invalidError{chain[0], err}
 	}
 
 	c.source.events <- connEvent{c, chain}

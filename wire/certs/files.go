@@ -112,9 +112,13 @@ func parseCredentials(paths Settings, files contents, trust Trust, want shard.Id
 		return Credentials{}, fmt.Errorf("%w: %s: %w", ErrFiles, paths.TLSCert, err)
 	}
 
-	identity, err := Judge(trust, chain, time.Now())
+	uris, err := verifyChain(trust, chain, time.Now())
 	if err != nil {
 		return Credentials{}, fmt.Errorf("%s: %w", paths.TLSCert, err)
+	}
+	identity, err := shard.ReadIdentity(uris)
+	if err != nil {
+		return Credentials{}, fmt.Errorf("%s: %w", paths.TLSCert, invalidError{chain[0], err})
 	}
 	if reason := shard.Unentitled(identity, want.Cluster, want.Role, cmp.Or(want.Name, identity.Name)); reason != "" {
 		return Credentials{}, fmt.Errorf("%w: %s: %s", ErrCertificate, paths.TLSCert, reason)

@@ -10,7 +10,7 @@ import (
 	"tandem/shard"
 )
 
-// FuzzJudge: a certificate that a stranger has made is refused, whatever it says, and how it is named harms nobody.
+// FuzzJudge verifies that a certificate from an untrusted CA is always rejected, whatever it contains.
 func FuzzJudge(f *testing.F) {
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	ca, other := authority(f, now), authority(f, now)

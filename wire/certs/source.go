@@ -136,8 +136,8 @@ var (
 	errChanging  = errors.New("files are still being written")
 )
 
-// checkSettled returns nil if files should be loaded: they differ from those loaded, and the previous poll read the same
-// bytes. A single poll may catch a half-written file, such as a CA bundle that lacks some of its certificates.
+// checkSettled returns nil if files should be loaded: they differ from those loaded, and the previous poll read the
+// same bytes. A single poll may catch a half-written file, such as a CA bundle that lacks some of its certificates.
 func checkSettled(files, loaded, previous contents) error {
 	switch {
 	case equalContents(files, loaded):
@@ -160,8 +160,8 @@ func logExpiry(c Credentials, log *slog.Logger) {
 		"serial", c.Leaf.SerialNumber.Text(16), "days left", int(left/(24*time.Hour)), "expires", c.Leaf.NotAfter.UTC())
 }
 
-// closeInvalid closes the connections whose peer certificate is no longer valid. After a reload it verifies all of them,
-// otherwise only those that have expired.
+// closeInvalid closes the connections whose peer certificate is no longer valid. After a reload it verifies all of
+// them, otherwise only those that have expired.
 func closeInvalid(t Trust, conns map[Conn][]*x509.Certificate, reloaded bool, log *slog.Logger) {
 	for conn, chain := range conns {
 		now := time.Now()
@@ -169,7 +169,7 @@ func closeInvalid(t Trust, conns map[Conn][]*x509.Certificate, reloaded bool, lo
 			continue
 		}
 
-		if _, err := Judge(t, chain, now); err != nil {
+		if _, err := verifyChain(t, chain, now); err != nil {
 			log.Warn("closing connection: peer certificate is no longer valid",
 				"remote", conn.RemoteAddr().String(), "error", err)
 			delete(conns, conn)

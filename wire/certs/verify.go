@@ -28,20 +28,35 @@ func revocationKey(issuer *x509.Certificate, serial *big.Int) string {
 
 // Judge verifies a certificate chain, leaf first, at the given time and returns the leaf's identity. Errors wrap
 // ErrCertificate.
+func Judge(t Trust, chain []*x509.Certificate, now time.Time) (shard.Identity, error) {
+	uris, err := verifyChain(t, chain, now)
+	if err != nil {
+		return shard.Identity{}, err
+	}
+
+	identity, err := shard.ReadIdentity(uris)
+	if err != nil {
+		return shard.Identity{}, invalidError{chain[0], err}
+	}
+	return identity, nil
+}
+
+// verifyChain checks that a chain's leaf is within its validity period, issued by a trusted CA and not revoked, and
+// returns its URIs. Errors wrap ErrCertificate.
 //
 // It ignores the extended key usage, because the role in the identity determines what a certificate may be used for.
-func Judge(t Trust, chain []*x509.Certificate, now time.Time) (shard.Identity, error) {
+func verifyChain(t Trust, chain []*x509.Certificate, now time.Time) (uris []string, err error) {
 	if len(chain) == 0 {
-		return shard.Identity{}, fmt.Errorf("%w: no certificate was shown, but this cluster requires one", ErrCertificate)
+		return nil, fmt.Errorf("%w: no certificate was shown, but this cluster requires one", ErrCertificate)
 	}
 	leaf := chain[0]
 
 	if now.Before(leaf.NotBefore) {
 		err := fmt.Errorf("it is not valid before %v; the time is %v", leaf.NotBefore.UTC(), now.UTC())
-		return shard.Identity{}, invalidError{leaf, err}
+		return nil, invalidError{leaf, err}
 	}
 	if now.After(leaf.NotAfter) {
-		return shard.Identity{}, invalidError{leaf, fmt.Errorf("it has expired at %v", leaf.NotAfter.UTC())}
+		return nil, invalidError{leaf, fmt.Errorf("it has expired at %v", leaf.NotAfter.UTC())}
 	}
 
 	intermediates := x509.NewCertPool()
@@ -55,26 +70,21 @@ func Judge(t Trust, chain []*x509.Certificate, now time.Time) (shard.Identity, e
 		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 	})
 	if err != nil {
-		return shard.Identity{}, invalidError{leaf, err}
+		return nil, invalidError{leaf, err}
 	}
 
 	// Each path leads from the leaf to a trusted CA, which may be the leaf itself.
 	for _, path := range paths {
 		issuer := path[min(1, len(path)-1)]
 		if t.Revoked[leaf.SerialNumber.Text(16)] || t.Revoked[revocationKey(issuer, leaf.SerialNumber)] {
-			return shard.Identity{}, invalidError{leaf, errors.New("it is revoked")}
+			return nil, invalidError{leaf, errors.New("it is revoked")}
 		}
 	}
 
-	var uris []string
 	for _, uri := range leaf.URIs {
 		uris = append(uris, uri.String())
 	}
-	identity, err := shard.ReadIdentity(uris)
-	if err != nil {
-		return shard.Identity{}, invalidError{leaf, err}
-	}
-	return identity, nil
+	return uris, nil
 }
 
 // invalidError is an ErrCertificate for a specific certificate.

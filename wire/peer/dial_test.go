@@ -15,15 +15,15 @@ import (
 	"tandem/wire/proc"
 )
 
-// greetingOf is what a node of a ring of three says, but for its store.
+// greetingOf returns the greeting of a node in a ring of three, without its store.
 func greetingOf(name string) shard.Greeting {
 	g := FirstGreeting(shard.RoleNode, "test", name, []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}, 24)
 	g.Build, g.Ring, g.Lease, g.Grace = "b", shard.RingHash(g.Names), 100, 120
 	return g
 }
 
-// dialOne dials a listener that reads one hello, answers with those bytes and closes, and returns the outcome with the
-// hello.
+// dialOne dials a listener that reads one hello, responds with the given bytes and closes. It returns the result and
+// the hello.
 func dialOne(t *testing.T, mine func() shard.Greeting, expected string, answer []byte) (Conn, *wire.Message) {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -52,11 +52,11 @@ func dialOne(t *testing.T, mine func() shard.Greeting, expected string, answer [
 	return c, <-heard
 }
 
-// frame is a message as an answer.
+// frame encodes a message.
 func frame(m *wire.Message) []byte { return wire.NewCodec().AppendFrame(nil, m) }
 
-// TestAWelcome has all that the node said, and leaves what follows it to be read.
-func TestAWelcome(t *testing.T) {
+// TestWelcome checks that Conn has everything in the welcome, and that the next frame can still be read.
+func TestWelcome(t *testing.T) {
 	const ahead = int64(1e15)
 	mine, theirs := greetingOf("db-1"), greetingOf("db-0")
 	mine.Member, mine.Start, mine.Nonce = 1<<16|1, 7, 8
@@ -72,7 +72,7 @@ func TestAWelcome(t *testing.T) {
 	if hello.Kind != wire.Hello || hello.ID != 1 || hello.Greeting != Say(mine) {
 		t.Errorf("hello: %+v", hello)
 	}
-	theirs.Names = nil // are not said
+	theirs.Names = nil // not sent
 	if !reflect.DeepEqual(c.Mine, mine) || !reflect.DeepEqual(c.Theirs, theirs) ||
 		c.Known != (wire.StoreStart{Number: 6, Nonce: 9}) || c.Codec.Version() != wire.Most {
 		t.Errorf("%+v", c)
@@ -86,8 +86,8 @@ func TestAWelcome(t *testing.T) {
 	}
 }
 
-// TestARefusalIsToldApart: in what the two do not fit, in the words of who found it, and which of them that was.
-func TestARefusalIsToldApart(t *testing.T) {
+// TestMismatchErrors checks that the error says what differs, has the original text, and shows which side found it.
+func TestMismatchErrors(t *testing.T) {
 	misfits := []shard.Misfit{shard.OtherVersion, shard.OtherCluster, shard.OtherIncarnation, shard.OtherRing,
 		shard.OtherShards, shard.OtherLease, shard.OtherName, shard.OtherStore}
 	for _, in := range misfits {
@@ -114,8 +114,8 @@ func TestARefusalIsToldApart(t *testing.T) {
 	}
 }
 
-// TestWelcomesThatAreNone: whatever answers at a node's address, the dial ends, and says what is wrong.
-func TestWelcomesThatAreNone(t *testing.T) {
+// TestInvalidWelcome checks that the dial ends with a helpful error whatever the response is.
+func TestInvalidWelcome(t *testing.T) {
 	welcome := frame(&wire.Message{Kind: wire.Welcome, ID: 1, Greeting: Say(greetingOf("db-9"))})
 	for _, answer := range []struct {
 		name, want string
@@ -136,8 +136,8 @@ func TestWelcomesThatAreNone(t *testing.T) {
 	}
 }
 
-// TestWhoIsNotReachedIsNotAsked for a greeting, and is no misfit.
-func TestWhoIsNotReachedIsNotAsked(t *testing.T) {
+// TestUnreachableNode checks that the greeting is not computed, and that the error is not a mismatch.
+func TestUnreachableNode(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

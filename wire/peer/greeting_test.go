@@ -9,8 +9,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// TestAGreetingComesBack: all that is said is heard, of each element by itself.
-func TestAGreetingComesBack(t *testing.T) {
+func TestGreetingRoundTrips(t *testing.T) {
 	said := shard.Greeting{Least: 1, Most: 2, Cluster: "c", Role: shard.RoleNode, Name: "n", Build: "b",
 		Incarnation: [16]byte{3}, Ring: 4, Shards: 5, Lease: 6, Grace: 7, Member: 8, Start: 9, Nonce: 10,
 		Founders: []uint64{11}, Names: []string{"n"}, Replaced: []uint64{12}}
@@ -21,14 +20,13 @@ func TestAGreetingComesBack(t *testing.T) {
 		}
 	}
 	heard := Hear(&wire.Message{Greeting: Say(said), Founders: said.Founders})
-	said.Names, said.Replaced = nil, nil // are not said
+	said.Names, said.Replaced = nil, nil // not sent
 	if !reflect.DeepEqual(heard, said) {
 		t.Errorf("said %+v, heard %+v", said, heard)
 	}
 }
 
-// TestTheFirstGreeting has what the settings name, and nothing that is not known yet.
-func TestTheFirstGreeting(t *testing.T) {
+func TestFirstGreeting(t *testing.T) {
 	got := FirstGreeting(shard.RoleGateway, "c", "n", []proc.Member{{Name: "b", Address: "x:1"}, {Name: "a"}}, 24)
 	want := shard.Greeting{Least: wire.Least, Most: wire.Most, Cluster: "c", Role: shard.RoleGateway, Name: "n",
 		Names: []string{"b", "a"}, Shards: 24}
@@ -37,8 +35,7 @@ func TestTheFirstGreeting(t *testing.T) {
 	}
 }
 
-// TestEachMisfitHasACode of its own, which stands for it.
-func TestEachMisfitHasACode(t *testing.T) {
+func TestEachMismatchHasItsOwnCode(t *testing.T) {
 	all := map[shard.Misfit]wire.Code{shard.OtherVersion: wire.WrongVersion, shard.OtherCluster: wire.WrongCluster,
 		shard.OtherIncarnation: wire.WrongIncarnation, shard.OtherRing: wire.WrongRing,
 		shard.OtherShards: wire.WrongShards, shard.OtherLease: wire.WrongLease, shard.OtherName: wire.WrongName,

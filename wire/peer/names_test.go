@@ -15,7 +15,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// welcomeAll is a node that welcomes whoever greets it, and no more.
+// welcomeAll is a fake node that responds to every hello with a welcome and closes.
 func welcomeAll(listener net.Listener) {
 	greeting := Say(greetingOf("db-0"))
 	for {
@@ -32,10 +32,9 @@ func welcomeAll(listener net.Listener) {
 	}
 }
 
-// TestAPeerIsFoundByItsName: a look-up may last longer than a dial, which then fails and is repeated; later ones that
-// get no answer keep no dial from the address that worked; when the name has come to point elsewhere the peer is
-// dialled there.
-func TestAPeerIsFoundByItsName(t *testing.T) {
+// TestDialByHostName checks that dials fail until a slow lookup finishes, that hanging lookups do not block dials to
+// the last good address, and that dials follow the name to a new address.
+func TestDialByHostName(t *testing.T) {
 	answers := make(chan netip.Addr)
 	lookup := func(ctx context.Context, _ string) ([]netip.Addr, error) {
 		select {
@@ -80,7 +79,7 @@ func TestAPeerIsFoundByItsName(t *testing.T) {
 	answers <- netip.MustParseAddr("127.0.0.1")
 	reached()
 	listener.Close()
-	for range 3 { // from now on look-ups are under way
+	for range 3 { // these failures start new lookups
 		if err = try(); err == nil {
 			t.Fatal("nobody is there, and yet somebody answers")
 		}

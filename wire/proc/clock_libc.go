@@ -12,9 +12,9 @@ package proc
 // #cgo nocallback boot_time
 import "C"
 
-// Clock returns nanoseconds on the boot-time clock, which is monotonic and keeps running while the machine is suspended.
-// It is called several times per request, so it uses the C library, which avoids a system call and is seven times as
-// fast.
+// Clock returns nanoseconds on the boot-time clock, which is monotonic and keeps running while the machine is
+// suspended. It is called several times per request, so it uses the C library, which avoids a system call and is seven
+// times as fast.
 func Clock() int64 {
 	now := int64(C.boot_time())
 	if now < 0 {

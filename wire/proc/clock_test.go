@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TestBeatsRingTogether: whatever the time is, loops that beat at multiples of each other meet.
-func TestBeatsRingTogether(t *testing.T) {
+// TestBeatsCoincide checks that ticks coincide if one interval is a multiple of the other.
+func TestBeatsCoincide(t *testing.T) {
 	for _, now := range []int64{0, 1, 9_999_999, 10_000_000, 123_456_789_012} {
 		fast, slow := UntilBeat(now, 10*time.Millisecond), UntilBeat(now, 40*time.Millisecond)
 		if fast <= 0 || fast > 10*time.Millisecond || slow < fast || (slow-fast)%(10*time.Millisecond) != 0 ||

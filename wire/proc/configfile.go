@@ -28,8 +28,8 @@ type FileSettings struct {
 // ReadFile returns the kong option that loads the --config file. Unknown keys are errors.
 func ReadFile() kong.Option { return kong.Configuration(loadConfigFile) }
 
-// isSetting reports whether a flag may appear in a configuration file. Actions such as --help, which have no environment
-// variable, may not, and neither may --config itself.
+// isSetting reports whether a flag may appear in a configuration file. Actions such as --help, which have no
+// environment variable, may not, and neither may --config itself.
 func isSetting(flag *kong.Flag) bool { return len(flag.Envs) > 0 && flag.Name != "config" }
 
 // configFile is a parsed configuration file. It implements kong.Resolver.
@@ -159,8 +159,8 @@ func Reloads() <-chan os.Signal {
 }
 
 // Renew compares reloaded settings with the current ones and returns the names of the flags that changed. Those listed
-// in reloadable are applied. The others need a restart, so Renew resets them in next to their current values. Afterwards
-// next holds the settings in effect.
+// in reloadable are applied. The others need a restart, so Renew resets them in next to their current values.
+// Afterwards next holds the settings in effect.
 func Renew(current, next *kong.Application, reloadable []string) (applied, needRestart []string) {
 	for i, flag := range next.Flags {
 		old := current.Flags[i]

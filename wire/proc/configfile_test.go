@@ -11,8 +11,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// told are settings of each kind.
-type told struct {
+// testSettings has a setting of each type.
+type testSettings struct {
 	Name   string        `default:"db-0"`
 	Wait   time.Duration `default:"80ms"`
 	Size   int           `default:"5"`
@@ -22,18 +22,18 @@ type told struct {
 	FileSettings
 }
 
-// read reads settings as a program does; out is what it prints.
-func read(t *testing.T, args ...string) (got *told, app *kong.Application, out string,
+// read parses settings as a program does, and returns what it prints in out.
+func read(t *testing.T, args ...string) (got *testSettings, app *kong.Application, out string,
 	err error) {
 	t.Helper()
-	got = &told{}
+	got = &testSettings{}
 	text := strings.Builder{}
 	parser := kong.Must(got, kong.DefaultEnvars("PROCTEST"), ReadFile(), kong.Writers(&text, &text), kong.Exit(func(int) {}))
 	_, err = parser.Parse(args)
 	return got, parser.Model, text.String(), err
 }
 
-// write makes a file of settings.
+// write creates a configuration file.
 func write(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "settings.yaml")
@@ -43,11 +43,12 @@ func write(t *testing.T, text string) string {
 	return path
 }
 
-// TestSettingsOfAFile count, after those of flags and of the environment; and what --print-config prints is such a file.
-func TestSettingsOfAFile(t *testing.T) {
+// TestConfigFilePrecedence checks that flags and environment variables override the file, and that the output of
+// --print-config is a valid file.
+func TestConfigFilePrecedence(t *testing.T) {
 	path := write(t, "# by hand\n---\nname: a\nwait: 2s\nsize: 7\nwarm: true\nplaces: [x, z]\n")
 	t.Setenv("PROCTEST_SIZE", "8")
-	want := told{Name: "b", Wait: 2 * time.Second, Size: 8, Warm: true, Places: []string{"x", "z"}}
+	want := testSettings{Name: "b", Wait: 2 * time.Second, Size: 8, Warm: true, Places: []string{"x", "z"}}
 	for range 2 {
 		got, _, out, err := read(t, "--config", path, "--name", "b", "--print-config")
 		if err != nil || got.Name != want.Name || got.Wait != want.Wait || got.Size != want.Size || !got.Warm ||
@@ -65,8 +66,8 @@ func TestSettingsOfAFile(t *testing.T) {
 	}
 }
 
-// TestWrongFilesAreRefusedByName, with the file and with what is wrong in it.
-func TestWrongFilesAreRefusedByName(t *testing.T) {
+// TestInvalidConfigFiles checks that each error says what is wrong.
+func TestInvalidConfigFiles(t *testing.T) {
 	for text, want := range map[string]string{
 		"nmae: a": `unknown setting "nmae"`, "ask: true": `unknown setting "ask"`, "config: x": `unknown setting "config"`,
 		"- a": "expected settings", "name: a\nname: b": "already set", "size: 1.5": "--size", "wait: 3": "--wait", "size: [1]": "--size",
@@ -85,8 +86,8 @@ func TestWrongFilesAreRefusedByName(t *testing.T) {
 	}
 }
 
-// TestRenewPutsBackWhatNeedsARestart, so that it is still told the next time.
-func TestRenewPutsBackWhatNeedsARestart(t *testing.T) {
+// TestRenewResetsSettingsThatNeedRestart checks that such a change is reported again on the next reload.
+func TestRenewResetsSettingsThatNeedRestart(t *testing.T) {
 	_, now, _, _ := read(t)
 	for range 2 {
 		got, next, _, err := read(t, "--name", "b", "--wait", "1s")

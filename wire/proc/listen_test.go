@@ -19,8 +19,7 @@ func TestReach(t *testing.T) {
 	}
 }
 
-// TestAnAddressThatIsTaken is named in the error.
-func TestAnAddressThatIsTaken(t *testing.T) {
+func TestListenErrorNamesAddress(t *testing.T) {
 	first, err := Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -41,8 +41,8 @@ type lookupResult struct {
 	err   error
 }
 
-// NewNames returns the resolver for a peer's host:port. The caller must start RunNames for it. An address without a host
-// name is dialed unchanged.
+// NewNames returns the resolver for a peer's host:port. The caller must start RunNames for it. An address without a
+// host name is dialed unchanged.
 func NewNames(address string, lookup Lookup) Names {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil || host == "" {

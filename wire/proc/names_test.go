@@ -12,11 +12,10 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// patience is for what must come about.
-const patience = time.Minute
+// testTimeout is how long to wait for something that must happen.
+const testTimeout = time.Minute
 
-// TestWhatIsNoNameIsDialledAsItIs, without a loop and without a look-up.
-func TestWhatIsNoNameIsDialledAsItIs(t *testing.T) {
+func TestLiteralAddressNeedsNoLookup(t *testing.T) {
 	for _, address := range []string{"127.0.0.1:7400", "[::1]:7400", "[fe80::1%lo]:7400", ":7400", "nonsense"} {
 		names := NewNames(address, nil)
 		RunNames(names) // returns
@@ -27,16 +26,15 @@ func TestWhatIsNoNameIsDialledAsItIs(t *testing.T) {
 	}
 }
 
-// answer is what a look-up that a test is in charge of comes to.
+// answer is the result of a lookup that the test controls.
 type answer struct {
 	addrs []netip.Addr
 	err   error
 }
 
-// TestAKnownAddressWaitsForNoLookUp: the first look-up outlasts many dials and counts all the same; while later ones
-// stay without an answer, or fail, the address that worked is dialled; another one that a look-up brings is dialled
-// next.
-func TestAKnownAddressWaitsForNoLookUp(t *testing.T) {
+// TestKnownAddressDoesNotWaitForLookup checks that a lookup which outlasts several dials is still used, that the last
+// good address is dialed while later lookups hang or fail, and that a newly resolved address is dialed next.
+func TestKnownAddressDoesNotWaitForLookup(t *testing.T) {
 	answers := make(chan answer)
 	names := NewNames("db-0.test:7400", func(ctx context.Context, name string) ([]netip.Addr, error) {
 		if name != "db-0.test" {
@@ -62,8 +60,8 @@ func TestAKnownAddressWaitsForNoLookUp(t *testing.T) {
 	answers <- answer{addrs: addrs("10.0.0.1")}
 	next := func(want string) {
 		t.Helper()
-		for end := time.Now().Add(patience); ; {
-			at, err := names.Next(patience)
+		for end := time.Now().Add(testTimeout); ; {
+			at, err := names.Next(testTimeout)
 			if err != nil || time.Now().After(end) {
 				t.Fatalf("%s, %v; expected %s", at, err, want)
 			}
@@ -76,13 +74,13 @@ func TestAKnownAddressWaitsForNoLookUp(t *testing.T) {
 	next("10.0.0.1:7400")
 	names.Tell("10.0.0.1:7400", nil)
 	for range 100 {
-		at, err := names.Next(patience)
+		at, err := names.Next(testTimeout)
 		if names.Tell(at, errors.New("refused")); at != "10.0.0.1:7400" || err != nil {
 			t.Fatalf("%s, %v", at, err)
 		}
 	}
 	failing, over := make(chan struct{}), make(chan struct{})
-	go func() { // dials that fail have it looked up again
+	go func() { // failing dials trigger new lookups
 		defer close(over)
 		for {
 			select {
@@ -101,8 +99,7 @@ func TestAKnownAddressWaitsForNoLookUp(t *testing.T) {
 	<-over
 }
 
-// serveNames answers questions for IPv4 addresses over UDP like a name server, but for the first ones, which stay
-// without an answer.
+// serveNames is a UDP name server for IPv4 addresses. It ignores the first deaf queries.
 func serveNames(server net.PacketConn, deaf int) {
 	question := make([]byte, 512)
 	for {
@@ -123,20 +120,20 @@ func serveNames(server net.PacketConn, deaf int) {
 				Body: &dnsmessage.AResource{A: [4]byte{127, 0, 0, 1}}}}
 		}
 		if text, err := m.Pack(); err == nil {
-			_, _ = server.WriteTo(text, from) // as lost as any datagram may be
+			_, _ = server.WriteTo(text, from) // any datagram may be lost
 		}
 	}
 }
 
-// TestASilentNameServerIsAskedAgain: while a container is away, the name server may leave questions about it
-// unanswered. The next question is not held up by one that waits, and its answer counts.
-func TestASilentNameServerIsAskedAgain(t *testing.T) {
+// TestUnresponsiveNameServerIsRetried checks that a pending query does not delay the next one. A name server may drop
+// queries for a container that is down.
+func TestUnresponsiveNameServerIsRetried(t *testing.T) {
 	server, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer server.Close()
-	go serveNames(server, 4) // a look-up asks twice, for A and for AAAA
+	go serveNames(server, 4) // each lookup sends two queries, A and AAAA
 	before := net.DefaultResolver
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		return net.Dial("udp", server.LocalAddr().String())
@@ -144,7 +141,7 @@ func TestASilentNameServerIsAskedAgain(t *testing.T) {
 	defer func() { net.DefaultResolver = before }()
 	failed := make(chan error, 100)
 	names := NewNames("db-0.test.:7400", func(ctx context.Context, name string) ([]netip.Addr, error) {
-		// None ends but by an answer, or after all of the resolver's own tries.
+		// Without cancellation, a lookup ends only on a response or after the resolver's last attempt.
 		found, err := AskNameServer(context.WithoutCancel(ctx), name)
 		if err != nil {
 			failed <- err
@@ -152,7 +149,7 @@ func TestASilentNameServerIsAskedAgain(t *testing.T) {
 		return found, err
 	})
 	go RunNames(names)
-	for end := time.Now().Add(patience); ; {
+	for end := time.Now().Add(testTimeout); ; {
 		at, err := names.Next(10 * time.Millisecond)
 		if err == nil {
 			if at != "127.0.0.1:7400" || len(failed) > 0 {

@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// TestAReaderThatStandsStillHoldsNobodyUp: far more is written than can wait. When the reader goes on it gets what was
-// kept, in order, and a line that says how many are missing.
-func TestAReaderThatStandsStillHoldsNobodyUp(t *testing.T) {
+// TestStalledReaderDoesNotBlock overfills the queue. When the reader resumes, it must get the queued lines in order,
+// and then the number of dropped ones.
+func TestStalledReaderDoesNotBlock(t *testing.T) {
 	const lines = 3 * maxQueueLines
 	reader, writer := io.Pipe()
 	o := OpenOutput("test", writer)
@@ -25,7 +25,7 @@ func TestAReaderThatStandsStillHoldsNobodyUp(t *testing.T) {
 	if dropped == 0 {
 		t.Error("no line is dropped")
 	}
-	o.Flush(time.Millisecond) // gives up
+	o.Flush(time.Millisecond) // times out
 	in := bufio.NewScanner(reader)
 	for i := range lines - int(dropped) {
 		if want := fmt.Sprintf("line %d", i); !in.Scan() || in.Text() != want {
@@ -40,8 +40,8 @@ func TestAReaderThatStandsStillHoldsNobodyUp(t *testing.T) {
 	}
 }
 
-// TestAReaderThatIsGoneHoldsNobodyUp: every line is counted.
-func TestAReaderThatIsGoneHoldsNobodyUp(t *testing.T) {
+// TestClosedReaderDoesNotBlock also checks that every line is counted as dropped.
+func TestClosedReaderDoesNotBlock(t *testing.T) {
 	reader, writer := io.Pipe()
 	reader.Close()
 	o := OpenOutput("test", writer)
@@ -54,8 +54,7 @@ func TestAReaderThatIsGoneHoldsNobodyUp(t *testing.T) {
 	}
 }
 
-// TestAFlushWaitsForAllLines, not for the one under way only.
-func TestAFlushWaitsForAllLines(t *testing.T) {
+func TestFlushWaitsForAllLines(t *testing.T) {
 	text := &strings.Builder{}
 	o := OpenOutput("test", text)
 	for range 100 {
@@ -67,8 +66,7 @@ func TestAFlushWaitsForAllLines(t *testing.T) {
 	}
 }
 
-// Who reads only the beginning, as head(1) does, causes no error; a full disk does.
-func TestAReaderThatHasSeenEnough(t *testing.T) {
+func TestPipedIgnoresOnlyBrokenPipe(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

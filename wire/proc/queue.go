@@ -47,8 +47,8 @@ func enqueue(q queue, text []byte) queue {
 	return q
 }
 
-// dequeue removes the first line, whose write returned err. When a successful write empties the queue, it adds a warning
-// about any dropped lines.
+// dequeue removes the first line, whose write returned err. When a successful write empties the queue, it adds a
+// warning about any dropped lines.
 func dequeue(q queue, err error) queue {
 	first := q.Lines[0]
 	q.Lines[0] = line{} // release the text, since the backing array lives on

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// texts returns what waits, in order.
+// texts returns the queued lines in order.
 func texts(q queue) string {
 	list := []string{}
 	for _, l := range q.Lines {
@@ -20,8 +20,8 @@ func texts(q queue) string {
 	return strings.Join(list, ", ")
 }
 
-// TestTheQueueIsBoundedInLines: what does not fit is counted, and reported where it is missing.
-func TestTheQueueIsBoundedInLines(t *testing.T) {
+// TestQueueLineLimit checks that excess lines are counted, and reported at the position of the gap.
+func TestQueueLineLimit(t *testing.T) {
 	q := queue{}
 	for range maxQueueLines + 10 {
 		q = enqueue(q, []byte("a"))
@@ -39,8 +39,8 @@ func TestTheQueueIsBoundedInLines(t *testing.T) {
 	}
 }
 
-// TestTheQueueIsBoundedInBytes, which are free again when their line is written.
-func TestTheQueueIsBoundedInBytes(t *testing.T) {
+// TestQueueByteLimit also checks that writing a line frees its bytes.
+func TestQueueByteLimit(t *testing.T) {
 	q := enqueue(queue{}, make([]byte, maxQueueBytes-1))
 	if q = enqueue(q, []byte("ab")); len(q.Lines) != 1 || q.Dropped != 1 {
 		t.Errorf("%d lines wait, %d are dropped", len(q.Lines), q.Dropped)
@@ -57,9 +57,9 @@ func TestTheQueueIsBoundedInBytes(t *testing.T) {
 	}
 }
 
-// TestLinesThatCannotBeWrittenAreCounted once, whatever becomes of the reports about them; without success nothing is
-// written that was not asked for.
-func TestLinesThatCannotBeWrittenAreCounted(t *testing.T) {
+// TestFailedWritesAreCounted checks that each line counts once even if its warning fails too, and that a failed write
+// never queues a warning by itself.
+func TestFailedWritesAreCounted(t *testing.T) {
 	broken, q := errors.New("broken pipe"), queue{}
 	for range 3 {
 		q = enqueue(q, []byte("a"))

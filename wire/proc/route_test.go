@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// addrs reads addresses.
+// addrs parses IP addresses.
 func addrs(texts ...string) []netip.Addr {
 	list := []netip.Addr{}
 	for _, text := range texts {
@@ -17,13 +17,13 @@ func addrs(texts ...string) []netip.Addr {
 	return list
 }
 
-// lookedUp is a route after a look-up.
+// lookedUp returns the route after one more lookup.
 func lookedUp(r route, err error, texts ...string) route {
 	r = startLookup(r, r.LastLookup.Add(retryInterval))
 	return recordLookup(r, r.Started, addrs(texts...), err)
 }
 
-// failures returns which addresses are dialled in turn while none is reached, and what is known then.
+// failures fails n dials, and returns the dialed addresses and the resulting route.
 func failures(r route, n int) ([]string, route) {
 	list := []string{}
 	for range n {
@@ -37,7 +37,7 @@ func failures(r route, n int) ([]string, route) {
 	return list, r
 }
 
-func TestWhichAddressIsDialled(t *testing.T) {
+func TestDialOrder(t *testing.T) {
 	away := errors.New("no such host")
 	one, two := lookedUp(route{}, nil, "::1", "127.0.0.1"), lookedUp(route{}, nil, "10.0.0.1")
 	reached := recordDial(one, addrs("127.0.0.1")[0], nil)
@@ -74,8 +74,8 @@ func TestWhichAddressIsDialled(t *testing.T) {
 	}
 }
 
-// TestTheNewestLookUpCounts: one that began earlier and comes later changes nothing.
-func TestTheNewestLookUpCounts(t *testing.T) {
+// TestNewestLookupWins checks that an older lookup is ignored if it finishes after a newer one.
+func TestNewestLookupWins(t *testing.T) {
 	r := startLookup(startLookup(route{}, time.Time{}), time.Time{})
 	r = recordLookup(r, 2, addrs("10.0.0.2"), nil)
 	r = recordLookup(r, 1, addrs("10.0.0.1"), nil)
@@ -84,7 +84,7 @@ func TestTheNewestLookUpCounts(t *testing.T) {
 	}
 }
 
-func TestWhenANameIsLookedUp(t *testing.T) {
+func TestLookupSchedule(t *testing.T) {
 	now := time.Now()
 	asked := startLookup(route{}, now)
 	well := recordDial(recordLookup(asked, 1, addrs("10.0.0.1"), nil), addrs("10.0.0.1")[0], nil)

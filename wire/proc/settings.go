@@ -22,13 +22,19 @@ const MaxConnections = 1 << 20
 // nameChars are the characters allowed in node and cluster names.
 const nameChars = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_."
 
+// badNameFormat is the error for an invalid name. Its arguments are ErrSettings, the flag, NameMost and the name.
+const badNameFormat = "%w: %s: expected a name of 1 to %d letters, digits, '-', '_' and '.', found %.80q"
+
+func isValidName(name string) bool {
+	return name != "" && len(name) <= NameMost && strings.Trim(name, nameChars) == ""
+}
+
 // CheckName validates a node or cluster name. The error wraps ErrSettings and names the flag.
 func CheckName(flag, name string) error {
-	if name != "" && len(name) <= NameMost && strings.Trim(name, nameChars) == "" {
-		return nil
+	if !isValidName(name) {
+		return fmt.Errorf(badNameFormat, ErrSettings, flag, NameMost, name)
 	}
-	return fmt.Errorf("%w: %s: expected a name of 1 to %d letters, digits, '-', '_' and '.', found %.80q",
-		ErrSettings, flag, NameMost, name)
+	return nil
 }
 
 // Member is a node in the ring.
@@ -39,12 +45,15 @@ func ParseNodes(text string) ([]Member, error) {
 	var members []Member
 	for part := range strings.SplitSeq(text, ",") {
 		name, address, ok := strings.Cut(strings.TrimSpace(part), "=")
-		if !ok || !isHostPort(address) {
+		_, portText, addressErr := net.SplitHostPort(address)
+		port, portErr := strconv.ParseUint(portText, 10, 16)
+		if !ok || addressErr != nil || portErr != nil || port == 0 {
 			return nil, fmt.Errorf("%w: --nodes: expected name=host:port,name=host:port,… with ports from 1 to 65535, "+
 				"found %q", ErrSettings, part)
 		}
-		if err := CheckName("--nodes", name); err != nil {
-			return nil, err
+
+		if !isValidName(name) {
+			return nil, fmt.Errorf(badNameFormat, ErrSettings, "--nodes", NameMost, name)
 		}
 		if slices.ContainsFunc(members, func(m Member) bool { return m.Name == name || m.Address == address }) {
 			return nil, fmt.Errorf("%w: --nodes: %q repeats a name or an address", ErrSettings, part)
@@ -53,17 +62,6 @@ func ParseNodes(text string) ([]Member, error) {
 		members = append(members, Member{name, address})
 	}
 	return members, nil
-}
-
-// isHostPort reports whether address is host:port with a port from 1 to 65535.
-func isHostPort(address string) bool {
-	_, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return false
-	}
-
-	n, err := strconv.ParseUint(port, 10, 16)
-	return err == nil && n > 0
 }
 
 // Within checks that a setting is from low to high, inclusive. The error wraps ErrSettings and names the flag.

@@ -37,8 +37,8 @@ func goldenFrames(t testing.TB) map[string][]byte {
 	return frames
 }
 
-// TestEveryKindGoesToJSONAndBack holds that the tools lose nothing of a frame and name each of its fields.
-func TestEveryKindGoesToJSONAndBack(t *testing.T) {
+// TestEveryKindRoundTripsThroughJSON also checks that every field has a name.
+func TestEveryKindRoundTripsThroughJSON(t *testing.T) {
 	codec := wire.NewCodec()
 	for kind, frame := range goldenFrames(t) {
 		line := Show(codec, frame[wire.HeadSize:])
@@ -65,7 +65,7 @@ func TestFramesAsJSON(t *testing.T) {
 	}
 }
 
-func TestLinesThatAreNoFrames(t *testing.T) {
+func TestInvalidLines(t *testing.T) {
 	for line, want := range map[string]string{
 		`x`:                                    "expected a JSON object",
 		`{"kind":"gett"}`:                      "leasepong",
@@ -92,8 +92,7 @@ func TestLinesThatAreNoFrames(t *testing.T) {
 	}
 }
 
-// TestKeysOfNotesAreNoFields holds that what the tools add to a line is not taken for a field.
-func TestKeysOfNotesAreNoFields(t *testing.T) {
+func TestNoteKeysDoNotCollideWithFields(t *testing.T) {
 	for _, row := range wire.NewCodec().Layouts() {
 		for _, s := range row.Fields {
 			if slices.Contains(append([]string{KeyKind, KeyID, KeyCRC}, noteKeys...), s.Name) {
@@ -106,7 +105,7 @@ func TestKeysOfNotesAreNoFields(t *testing.T) {
 	}
 }
 
-// FuzzFrames shows any bytes, and makes what it has shown again if they were a frame.
+// FuzzFrames verifies that Show accepts any bytes, and that Make accepts its output for a valid frame.
 func FuzzFrames(f *testing.F) {
 	for _, frame := range goldenFrames(f) {
 		f.Add(frame[wire.HeadSize:])
@@ -119,7 +118,7 @@ func FuzzFrames(f *testing.F) {
 			return
 		}
 		if _, known := codec.Agree(m.Greeting); !known && (m.Kind == wire.Hello || m.Kind == wire.Welcome) {
-			return // of such a greeting only the versions are read
+			return // only the version range of such a greeting is decoded
 		}
 		frame, err := Make(codec, line, true)
 		if err != nil && !errors.Is(err, wire.ErrFrame) {
