@@ -102,8 +102,8 @@ func files(t *testing.T, dir string) map[string]string {
 	return all
 }
 
-// refused checks that a migration fails with an error that contains a text, and changes no file.
-func refused(t *testing.T, o Options, text string) {
+// wantRejected checks that a migration fails with an error that contains a text, and changes no file.
+func wantRejected(t *testing.T, o Options, text string) {
 	t.Helper()
 	before := files(t, o.Dir)
 	if err := run(o); err == nil || !strings.Contains(err.Error(), text) {

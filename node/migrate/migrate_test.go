@@ -87,12 +87,12 @@ func TestAWriteAfterVerificationStopsTheMigration(t *testing.T) {
 	}
 }
 
-// RocksDB's default would drop the acknowledged writes behind the corrupt record.
-func TestACorruptWALIsRefused(t *testing.T) {
+// RocksDB's default would drop the acknowledged writes after the corrupt record.
+func TestACorruptWALIsRejected(t *testing.T) {
 	dir := savedNode(t, "db-0")
 	flipBit(t, walFile(t, dir), 1000)
 
-	refused(t, Options{Dir: dir, MarkCorrupt: true}, "start this one with an empty directory")
+	wantRejected(t, Options{Dir: dir, MarkCorrupt: true}, "start this one with an empty directory")
 }
 
 func TestCountsAreVerified(t *testing.T) {
@@ -104,7 +104,7 @@ func TestCountsAreVerified(t *testing.T) {
 		}
 	}
 
-	refused(t, Options{Dir: dir}, "but its stored count is")
+	wantRejected(t, Options{Dir: dir}, "but its stored count is")
 
 	must(t, run(Options{Dir: dir, MarkCorrupt: true}))
 	marks, err := store.ReadMarks(dir)
@@ -124,7 +124,7 @@ func TestAnUnreadableBlockInALaterFileIsFound(t *testing.T) {
 	keys = slices.DeleteFunc(keys, func(key string) bool { return !strings.HasPrefix(key, "shard-03/u") })
 	db.rocks.CompactRangeCF(family, grocksdb.Range{})
 
-	// Two more files on the same level, behind the users that are there.
+	// Two more files on the same level, after the existing users.
 	for _, id := range []string{"x", "y"} {
 		key := shard.AppendKey(nil, 255, id)
 		must(t, commit(db, []change{{"shard-03", string(key), []byte{0x95, 1, 1, 0xa0, 0xa0, 0}}}))
@@ -146,7 +146,7 @@ func TestAnUnreadableBlockInALaterFileIsFound(t *testing.T) {
 	}
 
 	flipBit(t, filepath.Join(dir, live[1].Name), 5)
-	refused(t, Options{Dir: dir}, strings.TrimPrefix(live[1].Name, "/"))
+	wantRejected(t, Options{Dir: dir}, strings.TrimPrefix(live[1].Name, "/"))
 }
 
 func TestKnownCorruptionIsCarriedOver(t *testing.T) {
@@ -229,8 +229,8 @@ func TestNamesThatAreNoLongerValidMustBeReplaced(t *testing.T) {
 	identity := strings.NewReplacer(`"db-0"`, `"db 0"`, `"tandem"`, `"prod/eu"`).Replace(dump(t, dir)["default/facts"])
 	edit(t, dir, change{defaultFamily, identityKey, []byte(identity)})
 
-	refused(t, Options{Dir: dir}, "--name")
-	refused(t, Options{Dir: dir, Node: "db-0"}, "--cluster")
+	wantRejected(t, Options{Dir: dir}, "--name")
+	wantRejected(t, Options{Dir: dir, Node: "db-0"}, "--cluster")
 
 	plan, err := Prepare(Options{Dir: dir, Node: "a", Cluster: "prod"})
 	if got := plan.Identity; err != nil || got.Node != "a" || got.Cluster != "prod" || got.Ring != "a,?,?" {
@@ -238,7 +238,7 @@ func TestNamesThatAreNoLongerValidMustBeReplaced(t *testing.T) {
 	}
 }
 
-func TestOtherFormatsAreRefusedUnchanged(t *testing.T) {
+func TestOtherFormatsAreRejectedUnchanged(t *testing.T) {
 	for identity, text := range map[string]string{
 		`{"format":1}`: "older program",
 		`{"format":4}`: "older program",
@@ -247,7 +247,7 @@ func TestOtherFormatsAreRefusedUnchanged(t *testing.T) {
 	} {
 		dir := savedNode(t, "db-0")
 		edit(t, dir, change{defaultFamily, identityKey, []byte(identity)})
-		refused(t, Options{Dir: dir}, text)
+		wantRejected(t, Options{Dir: dir}, text)
 
 		// Every other command goes through one of these.
 		before := files(t, dir)
@@ -263,10 +263,10 @@ func TestOtherFormatsAreRefusedUnchanged(t *testing.T) {
 		}
 	}
 
-	refused(t, Options{Dir: t.TempDir()}, "there is no store")
+	wantRejected(t, Options{Dir: t.TempDir()}, "there is no store")
 }
 
-func TestAnotherProgramsDatabaseIsRefusedUnchanged(t *testing.T) {
+func TestAnotherProgramsDatabaseIsRejectedUnchanged(t *testing.T) {
 	dir := t.TempDir()
 	options := grocksdb.NewDefaultOptions()
 	options.SetCreateIfMissing(true)
@@ -275,7 +275,7 @@ func TestAnotherProgramsDatabaseIsRefusedUnchanged(t *testing.T) {
 	must(t, db.Put(grocksdb.NewDefaultWriteOptions(), []byte("key"), []byte("value")))
 	db.Close()
 
-	refused(t, Options{Dir: dir}, "unknown format")
+	wantRejected(t, Options{Dir: dir}, "unknown format")
 	if _, err := store.CheckFormat(dir); !errors.Is(err, store.ErrFolder) {
 		t.Errorf("a node would start on it: %v", err)
 	}

@@ -77,11 +77,11 @@ func deletions(t *testing.T, dir, prefix string) []change {
 	return changes
 }
 
-func TestAGapInRaftsLogIsRefused(t *testing.T) {
+func TestAGapInRaftsLogIsRejected(t *testing.T) {
 	dir := savedNode(t, "db-0")
 	edit(t, dir, change{raftFamily, entryKey + "\x00\x00\x00\x00\x00\x00\x00\x05", nil})
 
-	refused(t, Options{Dir: dir, MarkCorrupt: true}, "Raft's state")
+	wantRejected(t, Options{Dir: dir, MarkCorrupt: true}, "Raft's state")
 }
 
 func TestAStoreThatNeverJoinedGetsANewID(t *testing.T) {
@@ -90,7 +90,7 @@ func TestAStoreThatNeverJoinedGetsANewID(t *testing.T) {
 	must(t, err)
 
 	edit(t, dir, deletions(t, dir, "raft/s")...)
-	refused(t, Options{Dir: dir}, "there are users, but no Raft snapshot")
+	wantRejected(t, Options{Dir: dir}, "there are users, but no Raft snapshot")
 
 	edit(t, dir, deletions(t, dir, "shard-")...)
 	plan, err := Prepare(Options{Dir: dir})

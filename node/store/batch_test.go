@@ -28,18 +28,18 @@ func TestBatchIsReadBackAsItWasWritten(t *testing.T) {
 	}
 }
 
-func TestCutBatchIsRefused(t *testing.T) {
+func TestTruncatedBatchIsRejected(t *testing.T) {
 	part := EntriesPart(Copy{testLayout, 5, 9, &Buckets{}, nil}, someEntries(), false, 1)
 	whole := JoinParts(nil, []Part{part})
-	refused := 0
+	rejected := 0
 	for cut := range whole {
 		if _, err := ReadBatch(whole[:cut], nil); errors.Is(err, ErrBatch) || errors.Is(err, ErrValue) {
-			refused++
+			rejected++
 		}
 	}
-	// A cut between two records is no error of the format: RocksDB's own checksum covers the record.
-	if refused < len(whole)*3/4 {
-		t.Errorf("%d of %d cuts were refused", refused, len(whole))
+	// A batch truncated between two records is well-formed. The WAL's checksums detect that.
+	if rejected < len(whole)*3/4 {
+		t.Errorf("%d of %d cuts were rejected", rejected, len(whole))
 	}
 }
 
@@ -83,7 +83,7 @@ func TestBucketsAreReadBack(t *testing.T) {
 		t.Errorf("%d users read back, %v", s, ok)
 	}
 	if _, _, ok := ReadBucket([]byte{1, 2, 3}); ok {
-		t.Error("a value with a rest was taken")
+		t.Error("a value with trailing bytes was accepted")
 	}
 }
 

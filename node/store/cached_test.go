@@ -7,7 +7,7 @@ import (
 	"tandem/shard"
 )
 
-// What lies in a file alone is not read by who may not wait for a disk: not before somebody else has read it.
+// A user that is only in a table file is unknown to CachedUser until GetUser has loaded it into the cache.
 func TestCachedUserReadsNoFile(t *testing.T) {
 	db, err := openForTest(Options{Data: t.TempDir(), Shards: 1, CacheMB: 8})
 	if err == nil {
@@ -30,21 +30,21 @@ func TestCachedUserReadsNoFile(t *testing.T) {
 		return shard.AppendKey(nil, bucket, id)
 	}
 	if value, known := CachedUser(db, 0, keyOf("u7")); value == nil || !known {
-		t.Error("what is in a memtable is not known")
+		t.Error("a user in a memtable is unknown")
 	}
 	if err := FlushShard(db, 0); err != nil {
 		t.Fatal(err)
 	}
 	if value, known := CachedUser(db, 0, keyOf("u7")); value != nil || known {
-		t.Errorf("what is in a file alone is known: %q", value)
+		t.Errorf("a user that is only in a file is known: %q", value)
 	}
 	if value, known := CachedUser(db, 0, keyOf("nobody")); value != nil || !known {
-		t.Error("the filter does not tell that a user is not there")
+		t.Error("the filter does not rule out a missing user")
 	}
 	if value, err := GetUser(db, 0, keyOf("u7")); value == nil || err != nil {
 		t.Fatal(value, err)
 	}
 	if value, known := CachedUser(db, 0, keyOf("u7")); value == nil || !known {
-		t.Error("what was read is not in the cache")
+		t.Error("a user that was read is not cached")
 	}
 }

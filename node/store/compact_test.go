@@ -74,7 +74,7 @@ func deleteUsers(t *testing.T, db DB, from, to, step int) {
 	}
 }
 
-// inTables tells whether any table file in the directory, live or not, contains the marker.
+// inTables reports whether any table file in the directory, live or not, contains the marker.
 func inTables(t *testing.T, db DB, marker []byte) bool {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join(db.dir, "*"+tableSuffix))

@@ -12,9 +12,8 @@ import (
 	"tandem/shard/views"
 )
 
-// RocksDB reserves disk ahead of what it writes. A store with little in it may reserve little: what a few users take is
-// not to be a multiple of their JSON.
-func TestAStoreReservesLittle(t *testing.T) {
+// RocksDB preallocates disk space. A nearly empty store must stay small nevertheless.
+func TestSmallStorePreallocatesLittle(t *testing.T) {
 	c := Options{Data: t.TempDir(), Shards: 3, CacheMB: 8}
 	db, err := openForTest(c)
 	if err != nil {
@@ -43,8 +42,7 @@ func TestAStoreReservesLittle(t *testing.T) {
 	}
 }
 
-// BenchmarkWriteBatch stores group commits of 16 creates, each in a shard of its own, without the WAL: what
-// RocksDB itself costs.
+// BenchmarkWriteBatch measures RocksDB alone, without the WAL, for group commits of 16 creates in 16 shards.
 func BenchmarkWriteBatch(b *testing.B) {
 	c := Options{Data: b.TempDir(), Shards: 16, CacheMB: 8}
 	db, err := openForTest(c)

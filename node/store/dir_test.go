@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-func TestCurrentIsWrittenAnewForTheOnlyManifest(t *testing.T) {
+func TestCurrentIsRepairedIfThereIsOneManifest(t *testing.T) {
 	for _, c := range []struct {
 		current   string
 		manifests []string
@@ -45,8 +45,7 @@ func TestCurrentIsWrittenAnewForTheOnlyManifest(t *testing.T) {
 	}
 }
 
-// A store that cannot be used is moved aside whole, and nothing that was set aside is ever deleted: when there are
-// many, a person must look.
+// An unusable store is moved aside completely and never deleted. Once there are too many, an operator must step in.
 func TestStoresAreSetAside(t *testing.T) {
 	dir := t.TempDir()
 	for round := range maxAsideStores + 1 {
@@ -76,9 +75,8 @@ func TestStoresAreSetAside(t *testing.T) {
 	}
 }
 
-// A folder that holds anything of a database is never taken for an empty one: a new database over an old one would hide
-// all of it.
-func TestAFolderThatHoldsSomethingIsNotNew(t *testing.T) {
+// A directory with any file of a database is never treated as empty: a new database would hide the old one.
+func TestRemainsOfAStoreAreNotOverwritten(t *testing.T) {
 	for _, name := range []string{"CURRENT", "MANIFEST-000004", "000012.sst", "000013.log", "IDENTITY",
 		"OPTIONS-000007"} {
 		c := Options{Data: t.TempDir(), Shards: 3, CacheMB: 1}
@@ -90,10 +88,10 @@ func TestAFolderThatHoldsSomethingIsNotNew(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if _, err := Open(c, false, true, !HoldsStore(names)); err == nil {
-			t.Errorf("a folder with %s was opened as if it were whole", name)
+			t.Errorf("a directory with %s was opened as if it were whole", name)
 		}
 	}
 	if HoldsStore([]string{MarksName, syncNoteName, asidePrefix + "x", "lost+found", "db-0.log", "wallet"}) {
-		t.Error("a folder without a database is taken for one")
+		t.Error("a directory without a database is taken for one")
 	}
 }

@@ -21,7 +21,7 @@ import (
 
 var update = flag.Bool("update", false, "write the golden bytes instead of comparing with them")
 
-// golden compares bytes with those in testdata/golden: what one version writes, others read.
+// golden compares bytes with a file in testdata/golden. They must not change, because other releases read them.
 func golden(t *testing.T, name string, got []byte) {
 	t.Helper()
 	path := filepath.Join("testdata", "golden", name+".hex")
@@ -36,8 +36,7 @@ func golden(t *testing.T, name string, got []byte) {
 	}
 }
 
-// splitRecords returns key and value of each put, delete and range of a part, in order, of which RocksDB keeps what
-// begins with a tag.
+// splitRecords returns the key and value of each record of a part, in order. A LogData record counts as a key.
 func splitRecords(t *testing.T, b []byte) (keys, values [][]byte) {
 	t.Helper()
 	for len(b) > 0 {
@@ -107,8 +106,8 @@ func TestGoldenBytes(t *testing.T) {
 	}
 }
 
-// A header of another version is refused by name, whatever follows.
-func TestHeadersOfOtherVersionsAreRefused(t *testing.T) {
+// A header of another version is rejected with an error that says so, whatever follows it.
+func TestHeadersOfOtherVersionsAreRejected(t *testing.T) {
 	part := EntriesPart(Copy{testLayout, 5, 9, &Buckets{}, nil}, someEntries(), false, 1234)
 	_, n := binary.Uvarint(part.Bytes[1:])
 	for _, version := range []byte{0, partHeaderVersion - 1, partHeaderVersion + 1, 255} {

@@ -27,7 +27,7 @@ func loggedEntry(s int, lsn, epoch uint64) shard.Entry {
 		Name: strings.Repeat("n", 1000), Email: "e", Epoch: epoch, LSN: lsn}
 }
 
-// openForTest opens the store in a folder as it is, or makes one.
+// openForTest opens the store in a directory, creating it if necessary.
 func openForTest(c Options) (DB, error) {
 	if err := os.MkdirAll(c.Data, 0o755); err != nil {
 		return DB{}, err
@@ -39,7 +39,7 @@ func openForTest(c Options) (DB, error) {
 	return Open(c, false, true, !HoldsStore(names))
 }
 
-// heldBy returns the shards of which a node holds a replica.
+// heldBy returns the shards of which a node has a replica.
 func heldBy(l shard.Layout, node int) []int {
 	held := []int{}
 	for s := range l.Shards {

@@ -14,9 +14,8 @@ import (
 	"github.com/linxGnu/grocksdb"
 )
 
-// The number of a start is out of the WAL before anything else is written: a folder that has lost its log still
-// knows it, and the nonces.
-func TestTheCountOfStartsOutlivesTheLog(t *testing.T) {
+// The start number and the nonces are flushed immediately, so they do not depend on any log.
+func TestStartCountSurvivesLossOfTheWAL(t *testing.T) {
 	dir, lost := t.TempDir(), t.TempDir()
 	db, err := openForTest(Options{Data: dir, Shards: 1, CacheMB: 1})
 	if err == nil {
@@ -56,8 +55,8 @@ func TestTheCountOfStartsOutlivesTheLog(t *testing.T) {
 	}
 }
 
-// Damage of a value that was replaced since is found when a store is opened, and not by a compaction of its files.
-func TestADamagedStoreLocalKeyIsFound(t *testing.T) {
+// Corruption in an overwritten value is found at start-up, not later by a compaction.
+func TestCorruptLocalKeyIsDetected(t *testing.T) {
 	c := Options{Data: t.TempDir(), Shards: 1, CacheMB: 1}
 	db, err := openForTest(c)
 	for _, value := range []string{"an older value", "a newer one"} {
@@ -91,13 +90,12 @@ func TestADamagedStoreLocalKeyIsFound(t *testing.T) {
 		t.Errorf("%q, %v", value, err)
 	}
 	if err = CheckLocal(db); !IsDamage(err) {
-		t.Errorf("a damaged value: %v", err)
+		t.Errorf("a corrupt value: %v", err)
 	}
 }
 
-// A file of store-local keys that has lost its end cannot be opened. Where it is behind another one on a lower level, an
-// iterator may pass over it in silence.
-func TestAFileOfStoreLocalKeysWithoutItsEndIsFound(t *testing.T) {
+// A truncated table file cannot be opened. If it is not the first file of its level, an iterator may silently skip it.
+func TestTruncatedFileOfLocalKeysIsDetected(t *testing.T) {
 	c := Options{Data: t.TempDir(), Shards: 1, CacheMB: 1}
 	db, err := openForTest(c)
 	for _, key := range []string{identityKey, "y"} {
@@ -121,11 +119,11 @@ func TestAFileOfStoreLocalKeysWithoutItsEndIsFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err = CheckLocal(db); !IsDamage(err) {
-		t.Errorf("a file without its end: %v", err)
+		t.Errorf("a truncated file: %v", err)
 	}
 }
 
-func TestFolderOfAnotherNodeIsRefused(t *testing.T) {
+func TestDirectoryOfAnotherNodeIsRejected(t *testing.T) {
 	db, err := openForTest(Options{Data: t.TempDir(), Shards: 24, CacheMB: 8})
 	if err != nil {
 		t.Fatal(err)
@@ -138,7 +136,8 @@ func TestFolderOfAnotherNodeIsRefused(t *testing.T) {
 	if again, err := Claim(db, mine); err != nil || again != first {
 		t.Errorf("claimed again: %+v, %v", again, err)
 	}
-	// it stays as it is
+
+	// A directory of another format is rejected unchanged.
 	for format, says := range map[int]string{Format - 1: "no longer reads", Format + 1: "too old to read"} {
 		other := first
 		other.Format = format
@@ -147,10 +146,10 @@ func TestFolderOfAnotherNodeIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err = Claim(db, mine); !errors.Is(err, ErrFolder) || !strings.Contains(err.Error(), says) {
-			t.Errorf("a folder of format %d: %v", format, err)
+			t.Errorf("a directory of format %d: %v", format, err)
 		}
 		if kept, err := GetLocal(db, identityKey); err != nil || !bytes.Equal(kept, value) {
-			t.Errorf("a folder of format %d was changed: %s, %v", format, kept, err)
+			t.Errorf("a directory of format %d was changed: %s, %v", format, kept, err)
 		}
 	}
 	value, err := json.Marshal(first)

@@ -11,12 +11,12 @@ import (
 	"tandem/shard/views"
 )
 
-// loggedFolder makes a store with so many batches of Raft's part, a segment each, of which the tables have some in
-// files. at is told the folder after each batch.
-func loggedFolder(t *testing.T, batches, flushed int, at func(folder string, batch int)) (db DB, l Log) {
+// storeWithSegments creates a store with one Raft batch per segment, and flushes after batch number flushed. It calls
+// at with the data directory after each batch.
+func storeWithSegments(t *testing.T, batches, flushed int, at func(dir string, batch int)) (db DB, l Log) {
 	t.Helper()
-	folder := t.TempDir()
-	db, err := openForTest(Options{Data: folder, Shards: 1, CacheMB: 1})
+	dir := t.TempDir()
+	db, err := openForTest(Options{Data: dir, Shards: 1, CacheMB: 1})
 	if err == nil {
 		db, err = AddFamilies(db, []int{0})
 	}
@@ -33,7 +33,7 @@ func loggedFolder(t *testing.T, batches, flushed int, at func(folder string, bat
 			l, err = NoteFlushed(l, uint64(n)), Flush(db, true)
 		}
 		if err == nil {
-			at(folder, n)
+			at(dir, n)
 		}
 	}
 	if err != nil {
@@ -42,11 +42,11 @@ func loggedFolder(t *testing.T, batches, flushed int, at func(folder string, bat
 	return db, l
 }
 
-// copyOf copies a store's folder, but for the names that are left out.
-func copyOf(t *testing.T, folder string, without ...string) string {
+// copyOf copies a data directory, leaving out the given paths.
+func copyOf(t *testing.T, dir string, without ...string) string {
 	t.Helper()
 	copied := t.TempDir()
-	err := os.CopyFS(copied, os.DirFS(folder))
+	err := os.CopyFS(copied, os.DirFS(dir))
 	for _, name := range without {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(copied, name)))
 	}
@@ -56,35 +56,35 @@ func copyOf(t *testing.T, folder string, without ...string) string {
 	return copied
 }
 
-// recoverIn opens the store in a folder, and reads its log.
-func recoverIn(t *testing.T, folder string) (wal.Recovery, error) {
+// recoverIn opens the store in a directory and recovers its WAL.
+func recoverIn(t *testing.T, dir string) (wal.Recovery, error) {
 	t.Helper()
-	db, err := Open(Options{Data: folder, Shards: 1, CacheMB: 1}, false, false, false)
+	db, err := Open(Options{Data: dir, Shards: 1, CacheMB: 1}, false, false, false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, _, err := RecoverLog(db, folder, 0, nil)
+	r, _, err := RecoverLog(db, dir, 0, nil)
 	return r, err
 }
 
-// Tables and a log of two moments are told from each other, also if the log has all that it ever had; and so is a
-// newest segment that is gone, whatever was flushed.
-func TestTablesAndLogBelongTogether(t *testing.T) {
-	folders := []string{}
-	loggedFolder(t, 5, 3, func(folder string, _ int) { folders = append(folders, copyOf(t, folder)) })
-	for i, folder := range folders {
-		r, err := recoverIn(t, copyOf(t, folder))
+// Recovery detects a database and a WAL from different times, even if nothing was pruned. It also detects the loss of
+// the newest segment, whatever was flushed.
+func TestMismatchOfDatabaseAndWALIsDetected(t *testing.T) {
+	dirs := []string{}
+	storeWithSegments(t, 5, 3, func(dir string, _ int) { dirs = append(dirs, copyOf(t, dir)) })
+	for i, dir := range dirs {
+		r, err := recoverIn(t, copyOf(t, dir))
 		if err != nil || r.Damage != "" || r.Last != uint64(i+1) {
 			t.Fatalf("after %d batches: %+v, %v", i+1, r, err)
 		}
-		gone := copyOf(t, folder, filepath.Join(logDirName, filepath.Base(SegmentPath("", uint64(i+1)))))
+		gone := copyOf(t, dir, filepath.Join(logDirName, filepath.Base(SegmentPath("", uint64(i+1)))))
 		if r, err = recoverIn(t, gone); err != nil || !strings.Contains(r.Damage, "is missing") {
 			t.Errorf("the newest segment of %d is gone: %+v, %v", i+1, r, err)
 		}
 	}
 	for _, c := range []struct{ tables, log int }{{1, 4}, {2, 5}, {4, 1}, {5, 2}} {
-		mixed := copyOf(t, folders[c.tables-1], logDirName)
-		if err := os.CopyFS(filepath.Join(mixed, logDirName), os.DirFS(filepath.Join(folders[c.log-1],
+		mixed := copyOf(t, dirs[c.tables-1], logDirName)
+		if err := os.CopyFS(filepath.Join(mixed, logDirName), os.DirFS(filepath.Join(dirs[c.log-1],
 			logDirName))); err != nil {
 			t.Fatal(err)
 		}
@@ -94,11 +94,11 @@ func TestTablesAndLogBelongTogether(t *testing.T) {
 	}
 }
 
-// Tables that were put back to a moment before a copy of a shard was replaced are told from those of the log, though
-// the log has all that was ever written since: what it has of the newer copy they have no place for.
-func TestTablesOfBeforeACopyWasReplacedAreFound(t *testing.T) {
+// A database rolled back to before a replica was replaced does not match the WAL, even if the WAL has every write
+// since: the new replica's column family does not exist in it.
+func TestDatabaseFromBeforeARenewedReplicaIsDetected(t *testing.T) {
 	before := ""
-	db, l := loggedFolder(t, 1, 0, func(folder string, _ int) { before = copyOf(t, folder, logDirName) })
+	db, l := storeWithSegments(t, 1, 0, func(dir string, _ int) { before = copyOf(t, dir, logDirName) })
 	db, err := RenewFamily(db, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -111,53 +111,53 @@ func TestTablesOfBeforeACopyWasReplacedAreFound(t *testing.T) {
 	if err = os.CopyFS(filepath.Join(before, logDirName), os.DirFS(filepath.Join(now, logDirName))); err != nil {
 		t.Fatal(err)
 	}
-	for folder, harmed := range map[string]bool{before: true, now: false} {
-		if r, err := recoverIn(t, folder); err != nil || (r.Damage != "") != harmed {
-			t.Errorf("the tables are older: %v; %+v, %v", harmed, r, err)
+	for dir, damaged := range map[string]bool{before: true, now: false} {
+		if r, err := recoverIn(t, dir); err != nil || (r.Damage != "") != damaged {
+			t.Errorf("the tables are older: %v; %+v, %v", damaged, r, err)
 		}
 	}
 }
 
-// A segment that cannot be opened is never passed over: one that leads nowhere is missing, anything else ends the
-// start, and the file is named. What has an odd name is named, too.
-func TestASegmentThatCannotBeOpenedIsNamed(t *testing.T) {
-	folder := ""
-	loggedFolder(t, 4, 0, func(at string, _ int) { folder = at })
+// A segment that cannot be opened is never skipped. A broken link counts as corruption, and any other failure is an
+// error that names the file. A file with an unexpected name is reported too.
+func TestSegmentThatCannotBeOpenedIsReported(t *testing.T) {
+	dir := ""
+	storeWithSegments(t, 4, 0, func(at string, _ int) { dir = at })
 	second := filepath.Base(SegmentPath("", 2))
-	path := func(folder, name string) string { return filepath.Join(folder, logDirName, name) }
+	path := func(dir, name string) string { return filepath.Join(dir, logDirName, name) }
 	for _, newest := range []bool{false, true} {
 		name := second
 		if newest {
 			name = filepath.Base(SegmentPath("", 4))
 		}
-		linked := copyOf(t, folder, filepath.Join(logDirName, name))
+		linked := copyOf(t, dir, filepath.Join(logDirName, name))
 		if err := os.Symlink("nowhere", path(linked, name)); err != nil {
 			t.Fatal(err)
 		}
 		if r, err := recoverIn(t, linked); err != nil || !strings.Contains(r.Damage, "broken symbolic link") {
-			t.Errorf("%s is a link to nothing: %+v, %v", name, r, err)
+			t.Errorf("%s is a broken link: %+v, %v", name, r, err)
 		}
 	}
-	blocked := copyOf(t, folder, filepath.Join(logDirName, second))
+	blocked := copyOf(t, dir, filepath.Join(logDirName, second))
 	if err := os.Mkdir(path(blocked, second), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := recoverIn(t, blocked); err == nil || !strings.Contains(err.Error(), path(blocked, second)) {
-		t.Errorf("a folder lies in the place of a segment, and is not named: %v", err)
+		t.Errorf("expected an error that names the directory in place of a segment: %v", err)
 	}
-	renamed := copyOf(t, folder)
+	renamed := copyOf(t, dir)
 	if err := os.Rename(path(renamed, second), path(renamed, "2.wal")); err != nil {
 		t.Fatal(err)
 	}
 	if r, err := recoverIn(t, renamed); err != nil || r.Last != 4 || len(r.Pieces) != 4 || r.Pieces[1].Kind != wal.Bad {
-		t.Errorf("a segment has an odd name: %+v, %v", r, err)
+		t.Errorf("a segment has an unexpected name: %+v, %v", r, err)
 	}
 	if odd, err := OddFiles(renamed); err != nil || len(odd) != 1 || odd[0] != path(renamed, "2.wal") {
-		t.Errorf("it is not named: %v, %v", odd, err)
+		t.Errorf("the renamed segment is not reported: %v, %v", odd, err)
 	}
 }
 
-// Compactions are turned off and on for every column family, also for that of the store-local keys.
+// SetCompactions applies to every column family, including the default one.
 func TestCompactionsAreTurnedOffAndOn(t *testing.T) {
 	c := Options{Data: t.TempDir(), Shards: 3, CacheMB: 1}
 	db, err := openForTest(c)

@@ -12,7 +12,7 @@ import (
 	"tandem/shard/views"
 )
 
-// readAll reads the log of a store to its end, and returns the sequence of the last batch.
+// readAll reads a store's WAL to its end, and returns the sequence number of the last batch.
 func readAll(db DB) (last uint64, err error) {
 	r, err := OpenLog(db, 0)
 	for err == nil {
@@ -26,9 +26,9 @@ func readAll(db DB) (last uint64, err error) {
 	return last, err
 }
 
-// The append that a process before has not ended is an end of what it wrote, and no damage: the log goes on behind it.
-// A batch that was acknowledged and cannot be read is damage.
-func TestTheLogIsReadBehindATornAppend(t *testing.T) {
+// A torn append of an earlier process is not corruption: the WAL continues in the next segment. An acknowledged batch
+// that is unreadable is corruption.
+func TestReadingContinuesAfterATornAppend(t *testing.T) {
 	c, held := Options{Data: t.TempDir(), Shards: testLayout.Shards, CacheMB: 1}, heldBy(testLayout, 0)
 	db, err := openForTest(c)
 	if err == nil {
@@ -51,14 +51,14 @@ func TestTheLogIsReadBehindATornAppend(t *testing.T) {
 		t.Fatal(err)
 	}
 	if last, err := readAll(db); err != nil || last != 3 {
-		t.Fatalf("a whole log: batch %d, %v", last, err)
+		t.Fatalf("an intact log: batch %d, %v", last, err)
 	}
-	text[(end+1)*wal.BlockSize+100] ^= 1 // of the second block of the second batch
+	text[(end+1)*wal.BlockSize+100] ^= 1 // in the second block of the second batch
 	if err = os.WriteFile(path, text, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if last, err := readAll(db); !errors.Is(err, ErrLogDamaged) || last != 1 {
-		t.Errorf("a batch cannot be read, and one lies behind it: batch %d, %v", last, err)
+		t.Errorf("an unreadable batch before an intact one: batch %d, %v", last, err)
 	}
 	clear(text[(end+1)*wal.BlockSize:]) // the second batch was the last, and is torn
 	if err = os.WriteFile(path, text, 0o644); err != nil {
@@ -71,11 +71,11 @@ func TestTheLogIsReadBehindATornAppend(t *testing.T) {
 	}
 	store(next, 100)
 	if last, bad := readAll(db); bad != nil || err != nil || last != found.Last+1 {
-		t.Errorf("behind a torn append: batch %d, expected %d, %v", last, found.Last+1, errors.Join(bad, err))
+		t.Errorf("after a torn append: batch %d, expected %d, %v", last, found.Last+1, errors.Join(bad, err))
 	}
 }
 
-// logOfBatches returns a store whose log has so many batches of one to five blocks.
+// logOfBatches returns a store whose WAL has the given number of batches, of one to five blocks each.
 func logOfBatches(t *testing.T, batches int) DB {
 	t.Helper()
 	db, err := openForTest(Options{Data: t.TempDir(), Shards: 1, CacheMB: 1})
@@ -97,7 +97,7 @@ func logOfBatches(t *testing.T, batches int) DB {
 	return db
 }
 
-// firstFrom returns the sequence of the first batch that is read of a log that is opened at one; 0 if there is none.
+// firstFrom opens the WAL at a sequence number, and returns that of the first batch read, or 0 if there is none.
 func firstFrom(t *testing.T, db DB, from uint64) uint64 {
 	t.Helper()
 	r, err := OpenLog(db, from)
@@ -114,8 +114,7 @@ func firstFrom(t *testing.T, db DB, from uint64) uint64 {
 	return SequenceBehind(batch) - 1
 }
 
-// A repair opens the log for each shard. To read a whole segment each time kept a node from answering just when it had
-// taken over.
+// A repair opens the WAL once per shard. Reading a whole segment each time would stall a node just after it took over.
 func TestABatchIsFoundWithoutReadingItsSegment(t *testing.T) {
 	const batches = 400 // in two segments
 	db := logOfBatches(t, batches)
@@ -135,8 +134,8 @@ func TestABatchIsFoundWithoutReadingItsSegment(t *testing.T) {
 	}
 }
 
-// Whichever block is damaged, its batch alone is passed over.
-func TestABatchIsFoundBesideDamage(t *testing.T) {
+// Whichever block is corrupt, only its batch is skipped.
+func TestOpenLogSkipsOnlyTheCorruptBatch(t *testing.T) {
 	const batches = 7
 	db := logOfBatches(t, batches)
 	path := SegmentPath(db.dir, 1)
@@ -167,9 +166,9 @@ func TestABatchIsFoundBesideDamage(t *testing.T) {
 	}
 }
 
-func TestALogThatCannotBeReadIsNotLeftOpen(t *testing.T) {
+func TestFailedOpenLogLeaksNoFile(t *testing.T) {
 	db := logOfBatches(t, 1)
-	unreadable := SegmentPath(db.dir, 4) // a folder, which the search comes to after two empty segments
+	unreadable := SegmentPath(db.dir, 4) // a directory, which the search reaches after two empty segments
 	if err := errors.Join(os.WriteFile(SegmentPath(db.dir, 2), nil, 0o644),
 		os.WriteFile(SegmentPath(db.dir, 3), nil, 0o644), os.Mkdir(unreadable, 0o755)); err != nil {
 		t.Fatal(err)

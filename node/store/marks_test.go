@@ -10,8 +10,8 @@ import (
 	"tandem/shard"
 )
 
-// A file of marks that cannot be read marks all shards: any of them may be a damaged one, and none is served unseen.
-func TestMarksThatCannotBeRead(t *testing.T) {
+// If the file of marks is corrupt, it may have listed any shard, so all are marked.
+func TestCorruptMarksFileMarksAllShards(t *testing.T) {
 	dir, mark := t.TempDir(), shard.Mark{Store: 9, Copy: 2, Reason: "a test", Accepting: true}
 	if err := WriteMarks(dir, map[int]shard.Mark{3: mark, shard.RaftShard: mark}); err != nil {
 		t.Fatal(err)
@@ -38,9 +38,8 @@ func TestMarksThatCannotBeRead(t *testing.T) {
 	}
 }
 
-// Of the marks those hold that speak of a copy that is there; the one of a copy that is being replaced holds for any
-// (an end in the middle of accept-loss).
-func TestMarksOfWhatIsReplacedAreSettled(t *testing.T) {
+// A mark normally applies to one replica. That of an interrupted accept-loss applies to whichever replica exists.
+func TestSettleMarksKeepsUnfinishedAcceptLoss(t *testing.T) {
 	copies := []uint32{5, 6, 7, 0}
 	marks := map[int]shard.Mark{0: {Store: 1 << 16, Copy: 5, Reason: "r"}, 1: {Store: 1 << 16, Copy: 4, Reason: "r"},
 		2: {Store: 1 << 16, Copy: 4, Reason: "r", Accepting: true}, 3: {Reason: "no such shard here"},
@@ -53,8 +52,8 @@ func TestMarksOfWhatIsReplacedAreSettled(t *testing.T) {
 	}
 }
 
-// Marks that were made before the store was open speak of what is there; one of another store or of a copy that is gone
-// says nothing.
+// Marks made before the store was open apply to its current replicas. Marks of another store or of a dropped replica
+// are discarded.
 func TestMarksAreSettled(t *testing.T) {
 	member := shard.MemberID(0, [16]byte{7})
 	other := shard.MemberID(0, [16]byte{8})

@@ -11,9 +11,9 @@ import (
 	"tandem/shard"
 )
 
-// takeBatch carries a batch of puts and deletes out in a map, by family and key, and tells whether its keys are in
-// order.
-func takeBatch(t *testing.T, into map[string]string, batch []byte) bool {
+// applyToMap applies a batch of puts and deletes to a map keyed by family and key, and reports whether its keys are
+// sorted.
+func applyToMap(t *testing.T, into map[string]string, batch []byte) bool {
 	t.Helper()
 	count, last, ordered := uint32(0), "", true
 	for rest := batch[batchPrefixSize:]; len(rest) > 0; {
@@ -49,7 +49,7 @@ func takeBatch(t *testing.T, into map[string]string, batch []byte) bool {
 	return ordered
 }
 
-// What is merged leaves the tables as the batches do one after another, with each key once.
+// A merged batch has each key once, and the same effect as the original batches applied in order.
 func TestMergedBatches(t *testing.T) {
 	l := shard.Layout{Nodes: 3, Shards: 4}
 	for seed := range uint64(200) {
@@ -68,13 +68,13 @@ func TestMergedBatches(t *testing.T) {
 				parts = append(parts, EntriesPart(Copy{l, s, uint32(2 + s), &counts[s], nil}, entries, lsn[s] == 1, 1))
 			}
 			all = append(all, parts...)
-			takeBatch(t, want, JoinParts(nil, parts))
+			applyToMap(t, want, JoinParts(nil, parts))
 		}
 		merged, err := MergeParts(all)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !takeBatch(t, got, merged) {
+		if !applyToMap(t, got, merged) {
 			t.Errorf("seed %d: the keys are not in order: %q", seed, merged)
 		}
 		if !reflect.DeepEqual(got, want) {
@@ -83,7 +83,7 @@ func TestMergedBatches(t *testing.T) {
 	}
 }
 
-// A range that is deleted has no place among keys in order.
+// A range deletion cannot be sorted among keys.
 func TestRangesAreNotMerged(t *testing.T) {
 	if _, err := MergeParts([]Part{WipePart(1, 2)}); !errors.Is(err, ErrBatch) {
 		t.Errorf("a batch that drops a shard is merged: %v", err)

@@ -106,7 +106,7 @@ func listTree(t *testing.T, h *history, path string, dir uint64, modelled func(s
 	}
 }
 
-// recordChange records the difference between the last tree and the current one, and tells whether there is any.
+// recordChange records the difference between the last tree and the current one, and reports whether there is any.
 func recordChange(h *history, now tree) bool {
 	c := change{tree{}, map[uint64]bool{}}
 	for _, side := range []tree{h.now, now} {

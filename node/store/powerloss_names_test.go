@@ -231,10 +231,10 @@ func TestPowerLossKeepsTheFilesBesideTheStore(t *testing.T) {
 	})
 }
 
-// Earlier versions overwrote a pruned segment's header before its rename was synced. The state that a power loss left
-// then is opened, but only while the file provably holds nothing that the tables lack.
-func TestARecycledHeaderUnderTheOldNameIsNoCorruption(t *testing.T) {
-	_, l := loggedFolder(t, 4, 2, func(string, int) {})
+// Earlier versions overwrote a pruned segment's header before its rename was synced. The state that a power loss then
+// left is accepted, but only if the database provably has every batch in the file.
+func TestRecycledHeaderUnderTheOldNameIsNotCorruption(t *testing.T) {
+	_, l := storeWithSegments(t, 4, 2, func(string, int) {})
 	header := func(flushed uint64) []byte {
 		return wal.AppendHeader(nil, wal.Header{LogID: l.note.LogID, Segment: 5, Flushed: flushed,
 			Blocks: SegmentBytes / wal.BlockSize})

@@ -21,32 +21,32 @@ import (
 	"tandem/shard"
 )
 
-var powerLosses = flag.Int("power.losses", 15, "how many images of a file system TestPowerLoss looks into")
+var powerLosses = flag.Int("power.losses", 15, "how many images of a file system TestPowerLoss checks")
 
 const (
-	writerFolder = "TANDEM_TEST_WRITER" // in the environment: this process is the writer, and writes there
-	lookerFolder = "TANDEM_TEST_LOOKER" // or it looks into this folder, as a start does
+	writerDirVar = "TANDEM_TEST_WRITER" // if set, this process is the writer, in that directory
+	readerDirVar = "TANDEM_TEST_READER" // if set, this process reads that directory as a starting node does
 	writerUsers  = 1500
 	imageBytes   = 192 << 20
 )
 
-// writerEntry is the write with a sequence: it sets one of the users to that.
+// writerEntry returns the write for a sequence number, which it stores in the name of one of the users.
 func writerEntry(sequence uint64, lsn uint64) shard.Entry {
 	return shard.Entry{Request: [16]byte{1}, Result: shard.Updated, ID: fmt.Sprint("u", sequence*7919%writerUsers),
 		Name: fmt.Sprint(sequence, " ", strings.Repeat("n", int(sequence*31%9000))), Email: "e", Epoch: 1, LSN: lsn}
 }
 
-// runWriter writes batch after batch, one user in each, and says each sequence once it is on the disk. Like a node it
-// flushes and prunes. It ends when it is killed.
-func runWriter(folder string) error {
+// runWriter writes batches of one user each until it is killed, and prints each sequence number once it is durable.
+// Like a node, it flushes and prunes.
+func runWriter(dir string) error {
 	held := heldBy(testLayout, 0)
-	db, err := openForTest(Options{Data: folder, Shards: testLayout.Shards, CacheMB: 1})
+	db, err := openForTest(Options{Data: dir, Shards: testLayout.Shards, CacheMB: 1})
 	if err == nil {
 		db, err = AddFamilies(db, held)
 	}
 	r := wal.Recovery{}
 	if err == nil {
-		r, _, err = RecoverLog(db, folder, 0, nil)
+		r, _, err = RecoverLog(db, dir, 0, nil)
 	}
 	if err == nil {
 		err = Replay(db, r)
@@ -81,44 +81,44 @@ func runWriter(folder string) error {
 			s.Log, begun = NoteFlushed(s.Log, begun), 0
 		}
 		if after := StateOf(s.Log); after.Segment != before.Segment && after.Segment > oldest+4 {
-			s.Err = errors.Join(s.Err, PruneSegment(SegmentPath(folder, oldest), oldest%2 == 0))
+			s.Err = errors.Join(s.Err, PruneSegment(SegmentPath(dir, oldest), oldest%2 == 0))
 			oldest++
 		}
 	}
 	return s.Err
 }
 
-// looked is what was found in a folder.
-type looked struct {
+// readResult is what the reader process found in a data directory.
+type readResult struct {
 	Users map[string]uint64 // by id: the sequence that the user was set to
 	Last  uint64
 	Torn  bool
 	Error string
 }
 
-// TestMain makes the writer of this binary, or who looks into a folder, if that is asked for.
+// TestMain runs this binary as a traced script, a reader or a writer if the environment says so.
 func TestMain(m *testing.M) {
 	if name := os.Getenv(scriptName); name != "" {
 		runScript(name)
 	}
-	if folder := os.Getenv(lookerFolder); folder != "" {
-		users, r, err := lookInto(folder)
-		l := looked{Users: users, Last: r.Last, Torn: slices.ContainsFunc(r.Pieces,
+	if dir := os.Getenv(readerDirVar); dir != "" {
+		users, r, err := readStore(dir)
+		l := readResult{Users: users, Last: r.Last, Torn: slices.ContainsFunc(r.Pieces,
 			func(p wal.Piece) bool { return p.Kind != wal.Whole })}
 		if err != nil {
 			l.Error = err.Error()
 		}
 		_ = json.NewEncoder(os.Stdout).Encode(l)
-		os.Exit(0) // with RocksDB open: the process's end closes its files
+		os.Exit(0) // exiting closes the files of RocksDB
 	}
-	if folder := os.Getenv(writerFolder); folder != "" {
-		fmt.Fprintln(os.Stderr, runWriter(folder))
+	if dir := os.Getenv(writerDirVar); dir != "" {
+		fmt.Fprintln(os.Stderr, runWriter(dir))
 		os.Exit(1)
 	}
 	os.Exit(m.Run())
 }
 
-// run runs a command of the system.
+// run runs an external command.
 func run(t *testing.T, args ...string) {
 	t.Helper()
 	if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
@@ -136,13 +136,13 @@ func keepMounted(t *testing.T, dir string) {
 	t.Cleanup(func() { f.Close() })
 }
 
-// awaitStop waits until a process that was sent SIGSTOP stands still, every thread of it.
+// awaitStop waits until every thread of a process has stopped after SIGSTOP.
 func awaitStop(t *testing.T, pid int) {
 	t.Helper()
 	for {
 		tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 		if err != nil || len(tasks) == 0 {
-			t.Fatal("the writer has ended", err)
+			t.Fatal("the writer has exited", err)
 		}
 		still := true
 		for _, path := range tasks {
@@ -157,15 +157,15 @@ func awaitStop(t *testing.T, pid int) {
 	}
 }
 
-// lookInto opens the store in a folder as a start does, and returns the sequence that each user was set to. Damage of
-// the log is an error.
-func lookInto(folder string) (users map[string]uint64, r wal.Recovery, err error) {
+// readStore opens a store as a starting node does, and returns the sequence number stored in each user. Corruption of
+// the WAL is an error.
+func readStore(dir string) (users map[string]uint64, r wal.Recovery, err error) {
 	held := heldBy(testLayout, 0)
-	db, err := openForTest(Options{Data: folder, Shards: testLayout.Shards, CacheMB: 1})
+	db, err := openForTest(Options{Data: dir, Shards: testLayout.Shards, CacheMB: 1})
 	if err != nil {
 		return nil, r, err
 	}
-	if r, _, err = RecoverLog(db, folder, 0, nil); err != nil {
+	if r, _, err = RecoverLog(db, dir, 0, nil); err != nil {
 		return nil, r, err
 	}
 	v := shard.JudgeLog(LogPieces(r.Pieces), held, shard.LogKnown{Broken: r.Damage != ""})
@@ -197,12 +197,12 @@ func lookInto(folder string) (users map[string]uint64, r wal.Recovery, err error
 	return users, r, err
 }
 
-// Whatever moment the power is lost at, what was acknowledged is there. The writer has a file system of its own, in an
-// image behind a loop device. It is stopped at random moments, and the image copied: what the kernel has not written by
-// then is not in the copy, as after a loss of power. It needs root, and loop devices.
+// Acknowledged writes survive a power loss at any moment. The writer has its own file system, in an image on a loop
+// device. It is stopped at random moments and the image is copied, which loses whatever the kernel has not yet written
+// back. The test needs root and loop devices.
 func TestPowerLoss(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("to mount a file system takes root")
+		t.Skip("mounting a file system requires root")
 	}
 	dir := t.TempDir()
 	image, live, dead := filepath.Join(dir, "image"), filepath.Join(dir, "live"), filepath.Join(dir, "dead")
@@ -216,7 +216,7 @@ func TestPowerLoss(t *testing.T) {
 	}
 	t.Cleanup(func() { run(t, "umount", live) })
 	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), writerFolder+"="+filepath.Join(live, "data"))
+	cmd.Env = append(os.Environ(), writerDirVar+"="+filepath.Join(live, "data"))
 	if err := os.Mkdir(filepath.Join(live, "data"), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -231,7 +231,7 @@ func TestPowerLoss(t *testing.T) {
 	t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
 	acknowledged, begun, ended := make(chan uint64, 1), make(chan struct{}), make(chan struct{})
 	acknowledged <- 0
-	go func() { // the newest counts
+	go func() { // keeps the newest sequence number
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			n, _ := strconv.ParseUint(lines.Text(), 10, 64)
 			if last := <-acknowledged; last == 0 {
@@ -241,18 +241,18 @@ func TestPowerLoss(t *testing.T) {
 		}
 		close(ended)
 	}()
-	chance := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 1))
+	rng := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 1))
 	torn, behind := 0, 0
 	select {
-	case <-begun: // before, there is nothing to lose
+	case <-begun: // until the first write, there is nothing to lose
 	case <-ended:
-		t.Fatal("the writer has ended")
+		t.Fatal("the writer has exited")
 	}
 	for n := range *powerLosses {
-		time.Sleep(time.Duration(chance.IntN(60)) * time.Millisecond)
+		time.Sleep(time.Duration(rng.IntN(60)) * time.Millisecond)
 		_ = cmd.Process.Signal(syscall.SIGSTOP)
 		awaitStop(t, cmd.Process.Pid)
-		last := <-acknowledged // what was read of what it said: it may have said more
+		last := <-acknowledged // a lower bound: some of its output may still be unread
 		acknowledged <- last
 		// Each copy is a new file. A mount outlives umount in any mount namespace created meanwhile, and mounting the
 		// same file again would then show that old file system.
@@ -260,10 +260,10 @@ func TestPowerLoss(t *testing.T) {
 		run(t, "cp", "--sparse=always", image, copied)
 		_ = cmd.Process.Signal(syscall.SIGCONT)
 		run(t, "mount", "-o", "loop", copied, dead)
-		look := exec.Command(os.Args[0])
-		look.Env = append(os.Environ(), lookerFolder+"="+filepath.Join(dead, "data"))
-		text, err := look.Output()
-		found := looked{}
+		reader := exec.Command(os.Args[0])
+		reader.Env = append(os.Environ(), readerDirVar+"="+filepath.Join(dead, "data"))
+		text, err := reader.Output()
+		found := readResult{}
 		err = errors.Join(err, json.Unmarshal(text, &found))
 		if n == 0 {
 			keepMounted(t, dead)

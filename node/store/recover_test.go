@@ -15,9 +15,8 @@ import (
 	"tandem/shard/views"
 )
 
-// loggedBatches makes a store whose log holds so many batches with parts of some shards and of Raft, and returns the
-// folder, the path and the bytes of the log's only segment, what each batch, from 1 on, holds, and at which block each
-// of them ends.
+// loggedBatches creates a store whose WAL has batches with parts of random shards and of Raft. It returns the path and
+// contents of the only segment, the shards in each batch by number (from 1), and the block at which each batch ends.
 func loggedBatches(t *testing.T, batches int) (path string, file []byte, parts map[uint64][]int, ends []int) {
 	t.Helper()
 	c, held := Options{Data: t.TempDir(), Shards: testLayout.Shards, CacheMB: 1}, heldBy(testLayout, 0)
@@ -73,18 +72,18 @@ func loggedBatches(t *testing.T, batches int) (path string, file []byte, parts m
 	return path, file, parts, ends
 }
 
-// recovered is what a recovery makes of the bytes of the only segment.
+// recovered recovers a WAL that consists of one segment.
 func recovered(file []byte) wal.Recovery {
 	h, _ := wal.ReadHeader(file)
 	return wal.End(wal.Add(wal.Begin(wal.Note{LogID: h.LogID}), wal.Read(h.LogID, 1, file)), wal.Tables{})
 }
 
-// judged is what the core says of it.
+// judged returns the verdict of shard.JudgeLog on such a WAL.
 func judged(file []byte, known shard.LogKnown) shard.LogVerdict {
 	return shard.JudgeLog(LogPieces(recovered(file).Pieces), heldBy(testLayout, 0), known)
 }
 
-// numbersIn returns the numbers of the batches that are read from a log.
+// numbersIn returns the numbers of the intact batches in such a WAL.
 func numbersIn(file []byte) []uint64 {
 	numbers := []uint64{}
 	for _, p := range LogPieces(recovered(file).Pieces) {
@@ -95,9 +94,9 @@ func numbersIn(file []byte) []uint64 {
 	return numbers
 }
 
-// A log of which the last append was not, or only in part, written, as by a power loss, is whole up to the batch
-// before: nothing in it is damage, unless the batch is known to have been synced.
-func TestATornLogIsNoDamage(t *testing.T) {
+// If a power loss interrupts the last append, the WAL is intact up to the previous batch. That is corruption only if
+// the batch is known to have been synced.
+func TestTornAppendIsNotCorruption(t *testing.T) {
 	_, file, parts, ends := loggedBatches(t, 60)
 	if whole := numbersIn(file); len(whole) != len(parts) {
 		t.Fatalf("%d batches of %d are found", len(whole), len(parts))
@@ -125,10 +124,10 @@ func TestATornLogIsNoDamage(t *testing.T) {
 	}
 }
 
-// Wherever a bit flips, each shard that lost a part with it is named, and Raft's part likewise; what is named without
-// need is at most what no later batch counts. Only the last batch, of which nobody can say whether it was stored, may
-// be lost without a word if the machine went down.
-func TestAFlippedBitInTheLogIsDamage(t *testing.T) {
+// Wherever a bit flips, the verdict lists every shard that lost a part, and Raft likewise. It lists others only if no
+// later batch has their counts. After a reboot, only the last batch may be lost unreported, since it may never have
+// been stored.
+func TestFlippedBitInTheWALIsCorruption(t *testing.T) {
 	_, file, parts, ends := loggedBatches(t, 60)
 	last := uint64(len(parts))
 	used := ends[len(ends)-1] * wal.BlockSize
@@ -167,8 +166,8 @@ func TestAFlippedBitInTheLogIsDamage(t *testing.T) {
 	}
 }
 
-// What the judge says of a damaged log holds for what is replayed of it: a shard that is not named has all its users.
-func TestReplayGivesWhatTheJudgeSays(t *testing.T) {
+// After replaying a corrupt WAL, every shard that the verdict does not list has all its users.
+func TestReplayMatchesTheVerdict(t *testing.T) {
 	path, file, parts, ends := loggedBatches(t, 40)
 	held := heldBy(testLayout, 0)
 	wants := map[int]int{}

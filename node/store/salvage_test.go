@@ -13,18 +13,18 @@ import (
 	"tandem/shard"
 )
 
-// someUsers are users of shard 2 that take room: a part for its column family, with their counts.
+// someUsers returns a part that creates large users in shard 2.
 func someUsers(db DB, first, last uint64, mark bool) Part {
 	entries := []shard.Entry{}
 	for lsn := first; lsn <= last; lsn++ {
 		n := loggedEntry(2, lsn, 1)
-		n.Name = strings.Map(func(rune) rune { return 'a' + rand.Int32N(26) }, n.Name) // or they take hardly any
+		n.Name = strings.Map(func(rune) rune { return 'a' + rand.Int32N(26) }, n.Name) // incompressible
 		entries = append(entries, n)
 	}
 	return EntriesPart(Copy{testLayout, 2, FamilyID(db, 2), &Buckets{}, nil}, entries, mark, 1)
 }
 
-// filesOfShard lists the files of shard 2 on level 0, or on those below.
+// filesOfShard lists the table files of shard 2, either on level 0 or below it.
 func filesOfShard(db DB, below bool) (names []string) {
 	for _, f := range db.rocks.GetLiveFilesMetaData() {
 		if f.ColumnFamilyName == familyName(2) && (f.Level > 0) == below {
@@ -34,9 +34,8 @@ func filesOfShard(db DB, below bool) (names []string) {
 	return names
 }
 
-// A file that cannot be opened, of any level, is named, and the look that has met it does not end the process. What
-// accept-loss reads is what the other files hold: one that spans the whole shard does not hide them, and users that a
-// wipe has deleted do not come back.
+// BadFiles reports a file that cannot be opened, on any level, without crashing. accept-loss then reads the other
+// files: a bad file that spans the whole shard does not hide them, and wiped users do not reappear.
 func TestFilesThatCannotBeOpened(t *testing.T) {
 	for _, below := range []bool{false, true} {
 		t.Run(fmt.Sprint("below level 0: ", below), func(t *testing.T) {
@@ -60,7 +59,7 @@ func TestFilesThatCannotBeOpened(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			write(someUsers(db, 1, 1500, true)) // and these are wiped
+			write(someUsers(db, 1, 1500, true)) // wiped below
 			db.rocks.CompactRangeCF(db.families[2], grocksdb.Range{})
 			write(WipePart(2, FamilyID(db, 2)))
 			write(someUsers(db, 2001, 3500, true))
@@ -71,17 +70,17 @@ func TestFilesThatCannotBeOpened(t *testing.T) {
 			files := filesOfShard(db, below)
 			from := c.Data
 			if c.Data = filepath.Join(t.TempDir(), "copy"); os.CopyFS(c.Data, os.DirFS(from)) != nil {
-				t.Fatal("the folder cannot be copied")
+				t.Fatal("the directory cannot be copied")
 			}
 			path := filepath.Join(c.Data, files[min(1, len(files)-1)])
-			if !below { // the one with the latest few, so that the wipe can be read
+			if !below { // corrupt the newest file, so that the wipe stays readable
 				path = filepath.Join(c.Data, files[0])
 			}
 			text, err := os.ReadFile(path)
 			if err != nil {
 				t.Fatal(err)
 			}
-			text[len(text)-53-20] ^= 4 // of the block before the footer, which says where the index is
+			text[len(text)-53-20] ^= 4 // in the metaindex block, just before the footer
 			if err = os.WriteFile(path, text, 0o600); err != nil {
 				t.Fatal(err)
 			}

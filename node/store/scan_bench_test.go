@@ -7,8 +7,8 @@ import (
 	"tandem/shard"
 )
 
-// benchStore is a store of one shard with so many users, each created and a third of them updated, as the WAL
-// brings them.
+// benchStore returns a store of one shard with the given number of users, all created and a third of them updated by
+// ordinary batches.
 func benchStore(b *testing.B, users int) DB {
 	c := Options{Data: b.TempDir(), Shards: 3, CacheMB: 8}
 	db, err := openForTest(c)

@@ -10,11 +10,11 @@ import (
 	"tandem/node/wal"
 )
 
-// Pruning leaves and removes spare segments at any moment: a segment that is being begun is none of its business, and
-// has the size that its header says.
-func TestPruningLeavesASegmentThatIsBegunAlone(t *testing.T) {
-	folder := t.TempDir()
-	db, err := openForTest(Options{Data: folder, Shards: 1, CacheMB: 1})
+// Pruning creates and removes the spare at any time. That must not affect a new segment, which has the size stated in
+// its header.
+func TestPruningDoesNotDisturbNextSegment(t *testing.T) {
+	dir := t.TempDir()
+	db, err := openForTest(Options{Data: dir, Shards: 1, CacheMB: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -22,7 +22,7 @@ func TestPruningLeavesASegmentThatIsBegunAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	other, over, pruned := filepath.Join(folder, logDirName, "other"), make(chan struct{}), make(chan error)
+	other, over, pruned := filepath.Join(dir, logDirName, "other"), make(chan struct{}), make(chan error)
 	go func() {
 		var errs error
 		for n := 0; ; n++ {
@@ -34,7 +34,7 @@ func TestPruningLeavesASegmentThatIsBegunAlone(t *testing.T) {
 			}
 			errs = errors.Join(errs, os.WriteFile(other, make([]byte, SegmentBytes), 0o600), PruneSegment(other, true))
 			if n%2 == 0 {
-				errs = errors.Join(errs, DropSpare(folder))
+				errs = errors.Join(errs, DropSpare(dir))
 			}
 		}
 	}()
@@ -44,7 +44,7 @@ func TestPruningLeavesASegmentThatIsBegunAlone(t *testing.T) {
 			t.Errorf("segment %d: %v", n+1, err)
 			break
 		}
-		if info, bad := os.Stat(SegmentPath(folder, l.segment)); bad != nil || info.Size() != int64(blocks)*wal.BlockSize {
+		if info, bad := os.Stat(SegmentPath(dir, l.segment)); bad != nil || info.Size() != int64(blocks)*wal.BlockSize {
 			t.Errorf("segment %d of %d blocks: %v, %v", n+1, blocks, info, bad)
 		}
 	}
@@ -54,37 +54,36 @@ func TestPruningLeavesASegmentThatIsBegunAlone(t *testing.T) {
 	}
 }
 
-// Whatever lies where a spare segment would, a segment is begun. A folder there is nobody's to delete: it is kept, and
-// named.
-func TestWhatIsNoSpareSegmentIsNotUsed(t *testing.T) {
-	folder := t.TempDir()
-	db, err := openForTest(Options{Data: folder, Shards: 1, CacheMB: 1})
+// NextSegment succeeds whatever is at the spare's path. A directory there is kept and reported, not deleted.
+func TestInvalidSpareIsNotUsed(t *testing.T) {
+	dir := t.TempDir()
+	db, err := openForTest(Options{Data: dir, Shards: 1, CacheMB: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
 	l, err := BeginLog(db, wal.Recovery{}, 1, nil)
 	for _, name := range []string{spareName, newSegmentName} {
-		path := filepath.Join(folder, logDirName, name)
+		path := filepath.Join(dir, logDirName, name)
 		for _, lay := range []func() error{
 			func() error { return os.MkdirAll(filepath.Join(path, "x"), 0o700) },
-			func() error { return os.Symlink(SegmentPath(folder, l.segment), path) },
+			func() error { return os.Symlink(SegmentPath(dir, l.segment), path) },
 			func() error { return os.WriteFile(path, []byte("short"), 0o600) },
 		} {
 			err = errors.Join(err, lay())
 			if err == nil {
 				l, err = NextSegment(l, 1)
 			}
-			info, bad := os.Lstat(SegmentPath(folder, l.segment))
+			info, bad := os.Lstat(SegmentPath(dir, l.segment))
 			if err = errors.Join(err, bad); err != nil || !info.Mode().IsRegular() || info.Size() != SegmentBytes {
 				t.Fatal(name, info, err)
 			}
 		}
 	}
-	making, _ := LacksSpare(folder) // and a process was killed that made one
+	making, _ := LacksSpare(dir) // as left by a process killed while filling a spare
 	bad := os.WriteFile(making, []byte("short"), 0o600)
-	odd, err := OddFiles(folder)
+	odd, err := OddFiles(dir)
 	if err = errors.Join(err, bad); err != nil || len(odd) != 2 {
-		t.Fatalf("two folders lay there, and these are kept: %v, %v", odd, err)
+		t.Fatalf("expected both directories to be kept, found: %v, %v", odd, err)
 	}
 	for _, path := range odd {
 		if _, err = os.Stat(filepath.Join(path, "x")); err != nil {
@@ -93,10 +92,9 @@ func TestWhatIsNoSpareSegmentIsNotUsed(t *testing.T) {
 	}
 }
 
-// A segment is never put in the place of a file, whoever has made that.
-func TestASegmentIsNotPutInThePlaceOfAFile(t *testing.T) {
-	folder := t.TempDir()
-	db, err := openForTest(Options{Data: folder, Shards: 1, CacheMB: 1})
+func TestNextSegmentNeverReplacesAFile(t *testing.T) {
+	dir := t.TempDir()
+	db, err := openForTest(Options{Data: dir, Shards: 1, CacheMB: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,18 +102,19 @@ func TestASegmentIsNotPutInThePlaceOfAFile(t *testing.T) {
 	if err == nil {
 		l, err = NextSegment(l, 1)
 	}
-	path := SegmentPath(folder, 2)
+	path := SegmentPath(dir, 2)
 	if err = errors.Join(err, os.WriteFile(path, []byte("x"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err = NextSegment(l, 1); err == nil || !strings.Contains(err.Error(), path) {
-		t.Errorf("a segment was begun over a file, or it is not named: %v", err)
+		t.Errorf("expected an error that names the existing file: %v", err)
 	}
 	if text, err := os.ReadFile(path); err != nil || string(text) != "x" {
-		t.Errorf("the file is not what it was: %d bytes, %v", len(text), err)
+		t.Errorf("the file was changed: %d bytes, %v", len(text), err)
 	}
-	// a start begins behind it
-	found, _, err := RecoverLog(db, folder, 0, nil)
+
+	// The next start continues after that file.
+	found, _, err := RecoverLog(db, dir, 0, nil)
 	if err == nil {
 		l, err = BeginLog(db, found, 2, nil)
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestWhatTheDiskDoesNotDoIsTrouble(t *testing.T) {
+func TestIsDiskError(t *testing.T) {
 	for _, c := range []struct {
 		err  error
 		want bool
@@ -22,7 +22,7 @@ func TestWhatTheDiskDoesNotDoIsTrouble(t *testing.T) {
 			true},
 		{errors.New("IO error: While appending to file: db-1/LOG: Disk quota exceeded"), true},
 		{errors.New("IO error: While open a file for appending: db-1/000007.sst: Read-only file system"), true},
-		// of another node here
+		// locked by another node
 		{errors.New("IO error: While lock file: db-1/LOCK: Resource temporarily unavailable"), false},
 		{errors.New("IO error: While open a file for reading: db-1/000007.sst: Permission denied"), false},
 		{errors.New("Corruption: block checksum mismatch: stored = 1, computed = 2 in db-1/000007.sst"), false},

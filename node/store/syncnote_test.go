@@ -8,8 +8,8 @@ import (
 	"tandem/shard"
 )
 
-// Of two notes how far the log was synced the newest that is whole counts, whatever became of the other one.
-func TestTheNoteOfTheLogSurvivesATornWrite(t *testing.T) {
+// The newest intact sync note is used, whatever happened to the other slot.
+func TestSyncNoteSurvivesATornWrite(t *testing.T) {
 	older := SyncNote{shard.BatchHead{Start: 3, Number: 70}, 12, 99}
 	newer := SyncNote{shard.BatchHead{Start: 3, Number: 71}, 13, 99}
 	file := appendSyncNote(appendSyncNote(nil, newer), older)

@@ -19,15 +19,14 @@ type testSegment struct {
 	bytes  []byte
 }
 
-// testLogOf writes batches of mixed sizes, of which number i is filled with the byte i, into segments that are used
-// again: each one is written over what the one before it of three has left. ends is by batch where it ends: the segment
-// and the block behind it.
-func testLogOf(chance *rand.Rand, batches int, flushed func(sequence uint64) uint64) (log []testSegment,
+// testLogOf writes batches of mixed sizes, with batch i consisting of the byte i. It recycles segments: each overwrites
+// the third one before it. ends has, for each batch, its segment's index and the block after it.
+func testLogOf(rng *rand.Rand, batches int, flushed func(sequence uint64) uint64) (log []testSegment,
 	ends [][2]int) {
 	var last []byte
 	next := testBlocks
 	for sequence := uint64(1); sequence <= uint64(batches); sequence++ {
-		batch := bytes.Repeat([]byte{byte(sequence)}, 1+chance.IntN(3*maxPayload))
+		batch := bytes.Repeat([]byte{byte(sequence)}, 1+rng.IntN(3*maxPayload))
 		if need := BlocksOf(len(batch)); next+need+1 > testBlocks {
 			file := make([]byte, testBlocks*BlockSize)
 			if len(log) >= 3 {
@@ -50,10 +49,10 @@ func testLogOf(chance *rand.Rand, batches int, flushed func(sequence uint64) uin
 
 func nothingFlushed(uint64) uint64 { return 0 }
 
-// lagging says of tables that they are 40 batches behind the log.
+// lagging models a database whose flushes are 40 batches behind the log.
 func lagging(sequence uint64) uint64 { return max(sequence, 40) - 40 }
 
-// noteOf is what the tables say of a log of which they have nothing but what its headers say.
+// noteOf returns the note of a database that has flushed exactly what the log's headers state.
 func noteOf(log []testSegment) Note {
 	n := Note{LogID: testLog, Begun: 1}
 	for _, s := range log {
@@ -63,7 +62,7 @@ func noteOf(log []testSegment) Note {
 	return n
 }
 
-// recoverBy is what the store does with the files, given what the tables say.
+// recoverBy recovers a log as package store does, given the database's note.
 func recoverBy(note Note, log []testSegment) Recovery {
 	r := Begin(note)
 	for _, s := range log {
@@ -74,7 +73,7 @@ func recoverBy(note Note, log []testSegment) Recovery {
 
 func recoverLog(log []testSegment) Recovery { return recoverBy(noteOf(log), log) }
 
-// wholeOf returns the sequences of the batches of a recovery, and fails if one has not what was written.
+// wholeOf returns the sequence numbers of the recovered batches, and fails the test if any has the wrong contents.
 func wholeOf(t *testing.T, r Recovery) (sequences []uint64) {
 	t.Helper()
 	for _, p := range r.Pieces {
@@ -98,7 +97,7 @@ func kindsOf(r Recovery) (kinds []PieceKind) {
 	return kinds
 }
 
-// upTo returns the numbers from one to another.
+// upTo returns the numbers in [from, to].
 func upTo(from, to uint64) (all []uint64) {
 	for ; from <= to; from++ {
 		all = append(all, from)
@@ -106,7 +105,7 @@ func upTo(from, to uint64) (all []uint64) {
 	return all
 }
 
-func TestAWholeLogIsRead(t *testing.T) {
+func TestIntactLogIsRead(t *testing.T) {
 	log, _ := testLogOf(rand.New(rand.NewPCG(1, 1)), 200, nothingFlushed)
 	r := recoverLog(log)
 	if got := wholeOf(t, r); !slices.Equal(got, upTo(1, 200)) || len(kindsOf(r)) > 0 || r.Last != 200 {
@@ -117,10 +116,10 @@ func TestAWholeLogIsRead(t *testing.T) {
 	}
 }
 
-// A power loss leaves any of the blocks of the last append unwritten. What was acknowledged before is there, and
-// nothing says that it is damaged; only of an append that is whole there is nothing to say.
+// A power loss may leave any blocks of the last append unwritten. All earlier batches are recovered, and no corruption
+// is reported.
 func TestTheLastAppendIsTorn(t *testing.T) {
-	chance := rand.New(rand.NewPCG(2, 2))
+	rng := rand.New(rand.NewPCG(2, 2))
 	for batches := 1; batches <= 60; batches++ {
 		before, _ := testLogOf(rand.New(rand.NewPCG(2, 3)), batches-1, nothingFlushed)
 		after, ends := testLogOf(rand.New(rand.NewPCG(2, 3)), batches, nothingFlushed)
@@ -141,7 +140,7 @@ func TestTheLastAppendIsTorn(t *testing.T) {
 			}
 			lost := 0
 			for block := begin; block < end[1]; block++ {
-				if chance.IntN(2) == 0 {
+				if rng.IntN(2) == 0 {
 					copy(file[block*BlockSize:(block+1)*BlockSize], old[block*BlockSize:])
 					lost++
 				}
@@ -163,18 +162,18 @@ func TestTheLastAppendIsTorn(t *testing.T) {
 	}
 }
 
-// Whatever bit of a log is flipped: each batch is there, or a bad place says that something is missing. A bit of what
-// an older segment has left may be found or not.
-func TestEveryFlippedBitIsFound(t *testing.T) {
+// Whichever bit is flipped, every batch is recovered or a Bad piece shows that one is missing. A flip in the remains of
+// an older segment may go unnoticed.
+func TestEveryFlippedBitIsDetected(t *testing.T) {
 	log, ends := testLogOf(rand.New(rand.NewPCG(4, 4)), 90, nothingFlushed)
-	chance, tail := rand.New(rand.NewPCG(4, 5)), ends[len(ends)-1]
+	rng, tail := rand.New(rand.NewPCG(4, 5)), ends[len(ends)-1]
 	unread := 0
 	for segment := range log {
 		for block := range testBlocks {
 			for range 2 {
 				bad := slices.Clone(log)
 				file := slices.Clone(log[segment].bytes)
-				file[block*BlockSize+chance.IntN(BlockSize)] ^= 1 << chance.IntN(8)
+				file[block*BlockSize+rng.IntN(BlockSize)] ^= 1 << rng.IntN(8)
 				bad[segment].bytes = file
 				r := recoverLog(bad)
 				got, kinds := wholeOf(t, r), kindsOf(r)
@@ -196,7 +195,7 @@ func TestEveryFlippedBitIsFound(t *testing.T) {
 	}
 }
 
-// lastWritten returns the block behind the last batch of a segment.
+// lastWritten returns the block after the last batch of a segment.
 func lastWritten(ends [][2]int, segment int) (block int) {
 	for _, end := range ends {
 		if end[0] == segment {
@@ -206,8 +205,8 @@ func lastWritten(ends [][2]int, segment int) (block int) {
 	return block
 }
 
-// What is flushed is left out, with what is bad among it, and what is behind it is read.
-func TestFlushedBatchesAreVoid(t *testing.T) {
+// Flushed batches, and defects among them, are left out. Later batches are recovered.
+func TestFlushedBatchesAreSkipped(t *testing.T) {
 	log, ends := testLogOf(rand.New(rand.NewPCG(9, 9)), 200, lagging)
 	r := recoverLog(log)
 	if got := wholeOf(t, r); r.Note.Flushed == 0 || !slices.Equal(got, upTo(r.Note.Flushed+1, 200)) || len(kindsOf(r)) > 0 {
@@ -237,7 +236,7 @@ func TestFlushedBatchesAreVoid(t *testing.T) {
 	}
 }
 
-// A reader of the segment that is written sees batches only once they are whole.
+// A reader of the current segment sees a batch only once it is complete.
 func TestFirstBatchOfAWindow(t *testing.T) {
 	log, ends := testLogOf(rand.New(rand.NewPCG(10, 10)), 8, nothingFlushed)
 	file := log[0].bytes
@@ -264,7 +263,7 @@ func TestFirstBatchOfAWindow(t *testing.T) {
 	}
 }
 
-// The bytes of a block are what they were: a log that was written by an older program of this format is read.
+// The bytes of a block must not change, so that logs written by earlier releases of this format stay readable.
 func TestGoldenBlocks(t *testing.T) {
 	const (
 		header = "84920a65" + "54574c31" + "0807060504030201" + "0900000000000000" + "0000000000000000" + "00000000" +
