@@ -41,7 +41,7 @@ func NewViewService(c views.Service, followers int) *ViewService {
 	return d
 }
 
-// PeerProcess is a process of a store that greets this node; without a start it is only there. One that TakesPart has
+// PeerProcess is a process of a store that greets this node; without a start it is only there. One that Participates has
 // judged which start of its store this node knows.
 type PeerProcess struct {
 	Member       uint64
