@@ -116,7 +116,7 @@ func TestWhoMaySpeak(t *testing.T) {
 		{"another cluster", issued(t, ca, "else/gateway/gw", now, aYear), shard.RoleGateway, "gw", `the cluster "else"`},
 		{"a gateway as a node", gateway, shard.RoleNode, "db-1", "for the role gateway"},
 		{"a person as a gateway", debug, shard.RoleGateway, "gw", "for the role debug"},
-		{"a node as another one", second, shard.RoleNode, "db-2", "the node db-1's, and not db-2's"},
+		{"a node as another one", second, shard.RoleNode, "db-2", "for node db-1, not db-2"},
 		{"a node as a gateway", second, shard.RoleGateway, "db-1", "for the role node"},
 	} {
 		m := greetAs(t, callWith(t, at, c.shown), wirings[0], c.role, c.name)
@@ -137,10 +137,10 @@ func TestWhoMaySpeak(t *testing.T) {
 		{"a gateway", gateway, "STATUS", `"started":true`},
 		{"a gateway", gateway, "COUNT", "role gateway does not allow COUNT"},
 		{"a gateway", gateway, "WAL 0 1 1", "role gateway does not allow WAL"},
-		{"a gateway", gateway, "PURGE not/an/id", "bad id of a purge"}, // it is let through
+		{"a gateway", gateway, "PURGE not/an/id", "invalid purge id"}, // it is let through
 		{"a person", debug, "PURGE p1", "only a certificate of the role gateway"},
 		{"a node", second, "purge p1", "only a certificate of the role gateway"},
-		{"a gateway of another cluster", issued(t, ca, "else/gateway/gw", now, aYear), "STATUS", "is of the cluster"},
+		{"a gateway of another cluster", issued(t, ca, "else/gateway/gw", now, aYear), "STATUS", "is for cluster"},
 		{"expired", issued(t, ca, "test/debug/ada", now.Add(-time.Hour), time.Minute), "STATUS", "it has expired at"},
 		{"not yet valid", issued(t, ca, "test/debug/ada", now.Add(time.Hour), aYear), "STATUS", "it is not valid before"},
 		{"another authority", issued(t, other, "test/debug/ada", now, aYear), "STATUS", "unknown authority"},
@@ -201,7 +201,7 @@ func TestADialToWhoIsNotMeant(t *testing.T) {
 	wirings := startConfigured(t, configs, listeners)
 	mine := func() shard.Greeting { return bus.Handshake(&wirings[1].Node) }
 	c := peer.Dial(proc.NewNames(configs[0].Listen, nil), 20*time.Second, mine, "db-2", wirings[1].Certs)
-	if c.Err == nil || !strings.Contains(c.Err.Error(), "the node db-0's, and not db-2's") {
+	if c.Err == nil || !strings.Contains(c.Err.Error(), "for node db-0, not db-2") {
 		t.Errorf("%v", c.Err)
 	}
 	text := ""

@@ -1,26 +1,33 @@
 package shard
 
-// ViewChange is what a later view of a shard changes, and so why it was proposed.
+// ViewChange classifies the difference between two views of a shard.
 type ViewChange uint8
 
-// The changes of views, the same words for people everywhere (ChangeNames).
+// The kinds of view change.
 const (
-	Takeover   ViewChange = iota // the backup leads: its leader was silent, or has restarted
-	WentAlone                    // the leader goes on without its backup, which was silent, slow or damaged
-	SyncedBack                   // the backup has all writes again, and is in sync
-	HandedOver                   // the leader has handed it over: it is about to stop, or leads for a lost node, too
-	HandedBack                   // the first node of its pair leads it again
-	Renewed                      // only the epoch changed, so that nothing said in the former one counts any more
+	Takeover   ViewChange = iota // the backup became leader, because the leader was unresponsive or restarted
+	WentAlone                    // the leader dropped its backup, which was unresponsive, slow or corrupt
+	SyncedBack                   // the backup caught up and is in sync again
+	HandedOver                   // the leader handed the shard over, to stop or to share the load of a failed node
+	HandedBack                   // the first node of the shard's pair leads it again
+	Renewed                      // only the epoch changed, which invalidates everything from the previous one
 )
 
-// ChangeNames are the names of the changes, by their number. The table never changes.
-var ChangeNames = [...]string{Takeover: "takeover", WentAlone: "went_alone", SyncedBack: "back_in_sync",
-	HandedOver: "handed_over", HandedBack: "handed_back", Renewed: "renewed"}
+// ChangeNames holds the name of each ViewChange in logs, metrics and status output. The table never changes.
+var ChangeNames = [...]string{
+	Takeover:   "takeover",
+	WentAlone:  "went_alone",
+	SyncedBack: "back_in_sync",
+	HandedOver: "handed_over",
+	HandedBack: "handed_back",
+	Renewed:    "renewed",
+}
 
-// ChangeOf tells what became of shard s between two of its views. Where views between them were missed it is what all
-// of them come to.
+// ChangeOf classifies the change between two views of shard s. If views in between were missed, it describes their net
+// effect.
 func ChangeOf(l Layout, s int, before, after View) ViewChange {
 	moved := before.Leader != after.Leader
+
 	switch {
 	case moved && !after.InSync:
 		return Takeover
@@ -33,5 +40,6 @@ func ChangeOf(l Layout, s int, before, after View) ViewChange {
 	case !before.InSync && after.InSync:
 		return SyncedBack
 	}
+
 	return Renewed
 }

@@ -1,37 +1,45 @@
 package shard
 
-// ChooseCluster decides which cluster a gateway serves, by what each node of its settings has said last: its cluster's
-// incarnation, zero if it has said nothing or belongs to none. chosen is the one that it serves, zero for none; waited
-// tells that those who can be reached have had the time to answer.
+// ChooseCluster decides which cluster a gateway serves, and returns its incarnation, or zero for none. reported holds
+// the incarnation that each configured node last reported, or zero. chosen is the current choice. waited means that the
+// reachable nodes have had time to respond.
 //
-// What more than half of all nodes say is the cluster, whatever was chosen before: it may have been made anew. Until
-// then the choice stays; without one it is, once waited, what the most of those say that have said anything, if it is
-// the only such. A single node whose address has come to belong to another cluster therefore never takes a gateway with
-// it while its own cluster has more nodes there.
-func ChooseCluster(said [][16]byte, chosen [16]byte, waited bool) [16]byte {
-	none := [16]byte{}
-	votes, most, second := map[[16]byte]int{}, none, 0
-	for _, id := range said {
+// A majority of all nodes always wins, since the cluster may have been recreated. Without a majority the current choice
+// stands. If there is none yet, the incarnation with strictly the most votes wins after the wait. So a single address
+// that now belongs to another cluster cannot capture a gateway while more nodes of the right one respond.
+func ChooseCluster(reported [][16]byte, chosen [16]byte, waited bool) [16]byte {
+	var none [16]byte
+
+	votes := map[[16]byte]int{}
+	for _, id := range reported {
 		if id != none {
 			votes[id]++
 		}
 	}
-	for _, id := range said { // in the nodes' order, so that equal settings give equal choices
-		switch {
-		case id == none || id == most:
-		case votes[id] > votes[most]:
-			most, second = id, votes[most]
-		default:
-			second = max(second, votes[id])
+
+	best := none
+	runnerUpVotes := 0
+	for _, id := range reported { // in node order, so that the choice is deterministic
+		if id == none || id == best {
+			continue
+		}
+
+		if votes[id] > votes[best] {
+			runnerUpVotes = votes[best]
+			best = id
+		} else {
+			runnerUpVotes = max(runnerUpVotes, votes[id])
 		}
 	}
+
 	switch {
-	case votes[most] > len(said)/2:
-		return most
+	case votes[best] > len(reported)/2:
+		return best
 	case chosen != none:
 		return chosen
-	case waited && votes[most] > second:
-		return most
+	case waited && votes[best] > runnerUpVotes:
+		return best
 	}
+
 	return none
 }

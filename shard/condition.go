@@ -2,40 +2,45 @@ package shard
 
 import "slices"
 
-// ConditionKind says what a precondition is about.
+// ConditionKind says how a precondition matches users. The zero value means that there is no precondition.
 type ConditionKind uint8
 
-// The kinds of precondition; the zero value is none.
+// The kinds of precondition.
 const (
-	AnyVersion ConditionKind = iota + 1 // a user of any version: whether there is one
-	OneOf                               // a user of one of the versions; none need be named
+	AnyVersion ConditionKind = iota + 1 // matches any user that exists
+	OneOf                               // matches a user with one of Versions, which may be empty
 )
 
-// Condition names users by their version: If-Match, or with the contrary sense If-None-Match (RFC 9110, sections 13.1.1
-// and 13.1.2).
+// Condition matches a user by its version. It represents an If-Match or an If-None-Match header (RFC 9110, sections
+// 13.1.1 and 13.1.2).
 type Condition struct {
 	Kind     ConditionKind
 	Versions []Position
 }
 
-// Unmet is the precondition that is not met.
+// Unmet identifies the precondition that failed. The zero value means that none did.
 type Unmet uint8
 
-// The preconditions; the zero value is none of them.
+// The preconditions.
 const (
-	MatchUnmet Unmet = iota + 1
-	UnlessUnmet
+	MatchUnmet  Unmet = iota + 1 // If-Match
+	UnlessUnmet                  // If-None-Match
 )
 
-// Weigh returns the first precondition that a record does not meet, in the order of RFC 9110, section 13.2.2. An empty
-// id stands for no user.
+// Weigh evaluates If-Match and If-None-Match against a record, whose id is empty if the user does not exist. It returns
+// the first that fails, in the order of RFC 9110, section 13.2.2.
 func Weigh(match, unless Condition, current Record) Unmet {
-	at := Position{current.Epoch, current.LSN}
-	for unmet, c := range [...]Condition{MatchUnmet: match, UnlessUnmet: unless} {
-		named := current.ID != "" && (c.Kind == AnyVersion || c.Kind == OneOf && slices.Contains(c.Versions, at))
-		if c.Kind != 0 && named != (Unmet(unmet) == MatchUnmet) {
-			return Unmet(unmet)
-		}
+	version := Position{Epoch: current.Epoch, LSN: current.LSN}
+	matches := func(c Condition) bool {
+		return current.ID != "" && (c.Kind == AnyVersion || c.Kind == OneOf && slices.Contains(c.Versions, version))
 	}
+
+	if match.Kind != 0 && !matches(match) {
+		return MatchUnmet
+	}
+	if unless.Kind != 0 && matches(unless) {
+		return UnlessUnmet
+	}
+
 	return 0
 }

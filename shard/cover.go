@@ -6,44 +6,52 @@ import (
 	"slices"
 )
 
-// ErrUncovered is the class of a cover that cannot be: neither replica of a shard can answer for it.
+// ErrUncovered means that neither replica of some shard can serve a count or a list.
 var ErrUncovered = errors.New("no replica can be reached")
 
-// Cover chooses the node of each shard that COUNT and LIST ask: one that is not down, has not refused the shard, and
-// leads it or backs it in sync. down has one element a node; refused has {node, shard}; turn, any number, spreads the
-// load by starting at another place of the ring; views has the view of each shard. With up to one node that cannot
-// answer for all that it holds, at most floor(N/2)+1 nodes are asked (two that are no neighbours cost one more at
-// most); of a shard whose nodes are both asked it is the leader. Error: ErrUncovered.
+// Cover chooses, for each shard, the node that a count or a list queries. The node must be up, must lead the shard or
+// be its in-sync backup, and must not have rejected it. views is indexed by shard, down by node, and rejected by {node,
+// shard}. turn may be any number; varying it spreads the load. The only error is ErrUncovered.
 //
-// It walks once around the ring and covers each pair that is still open by its far node, which also covers the pair
-// after it: that greedy choice is optimal on a path, and starting behind a node that is left out makes the ring a path.
-// If the nodes that can answer for all of their shards do not cover the ring, all that are up are walked over, and a
-// shard that one cannot answer for is left to its other node.
-func Cover(l Layout, views []View, down []bool, refused map[[2]int]bool, turn int) ([]int, error) {
-	can := func(node, s int) bool {
-		return !down[node] && (views[s].Leader == node || views[s].InSync) && !refused[[2]int{node, s}]
+// It uses few nodes: at most floor(N/2)+1 if no more than one node is unable to serve all its shards, and at most one
+// more if two non-adjacent nodes are. If both nodes of a shard are in use, it chooses the leader.
+func Cover(l Layout, views []View, down []bool, rejected map[[2]int]bool, turn int) ([]int, error) {
+	canServe := func(node, s int) bool {
+		return !down[node] && (views[s].Leader == node || views[s].InSync) && !rejected[[2]int{node, s}]
 	}
-	partly := slices.Clone(down) // and those that cannot answer for all of their shards
+
+	impaired := slices.Clone(down) // nodes that cannot serve all their shards
 	for s, v := range views {
-		partly[v.Leader] = partly[v.Leader] || !can(v.Leader, s)
-		partly[v.Backup] = partly[v.Backup] || !can(v.Backup, s)
+		impaired[v.Leader] = impaired[v.Leader] || !canServe(v.Leader, s)
+		impaired[v.Backup] = impaired[v.Backup] || !canServe(v.Backup, s)
 	}
-	chosen, err := []bool(nil), error(nil)
-	for _, out := range [][]bool{partly, down} {
-		chosen, err = make([]bool, l.Nodes), nil
+
+	// First try to cover the ring without the impaired nodes, then with every node that is up.
+	var chosen []bool
+	var err error
+	for _, excluded := range [][]bool{impaired, down} {
+		chosen = make([]bool, l.Nodes)
+		err = nil
+
+		// Starting at an excluded node turns the ring into a path, on which the greedy choice below is optimal.
 		start := turn % l.Nodes
-		for i, d := range out {
-			if d {
-				start = i
+		for node := range excluded {
+			if excluded[node] {
+				start = node
 			}
 		}
+
+		// Cover each pair of neighbours by its far node if possible, because that also covers the next pair.
 		for step := range l.Nodes {
-			near, far := (start+step)%l.Nodes, (start+step+1)%l.Nodes
+			near := (start + step) % l.Nodes
+			far := (near + 1) % l.Nodes
+
 			switch {
 			case chosen[near] || chosen[far]:
-			case !out[far]:
+				// Already covered.
+			case !excluded[far]:
 				chosen[far] = true
-			case !out[near]:
+			case !excluded[near]:
 				chosen[near] = true
 			default:
 				err = fmt.Errorf("%w: nodes %d and %d are both down", ErrUncovered, near, far)
@@ -56,20 +64,23 @@ func Cover(l Layout, views []View, down []bool, refused map[[2]int]bool, turn in
 	if err != nil {
 		return nil, err
 	}
+
+	// A shard that its chosen node cannot serve falls to its other node.
 	nodes := make([]int, l.Shards)
 	for s, v := range views {
 		node, other := v.Leader, v.Backup
 		if !chosen[node] {
 			node, other = other, node
 		}
-		if !can(node, s) {
+		if !canServe(node, s) {
 			node = other
 		}
-		if !can(node, s) {
-			return nil, fmt.Errorf("%w: shard %d: neither node %d nor node %d can answer for it", ErrUncovered, s, v.Leader,
+		if !canServe(node, s) {
+			return nil, fmt.Errorf("%w: shard %d: neither node %d nor node %d can serve it", ErrUncovered, s, v.Leader,
 				v.Backup)
 		}
 		nodes[s] = node
 	}
+
 	return nodes, nil
 }

@@ -1,6 +1,6 @@
 package shard
 
-// Names that a release exported for things that have been renamed or replaced since.
+// Names from earlier releases that have since been renamed or replaced.
 
 // Deprecated: use DiskError.
 const DiskTrouble = DiskError

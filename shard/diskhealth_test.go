@@ -25,7 +25,7 @@ func feel(p DiskHealth, write, from, to int64) (after DiskHealth, unhealthyAt, w
 // that it is slow again.
 func TestSlowDiskIsTrustedEverLater(t *testing.T) {
 	p, now := DiskHealth{SlowAfter: 80 * ms, LookedAt: 1000 * ms}, int64(1000*ms)
-	trust := int64(trustAfterLeast)
+	trust := int64(minTrustAfter)
 	for range 8 {
 		var unhealthyAt, wellAt int64
 		p, unhealthyAt, _ = feel(p, now, now, now+80*ms)
@@ -37,17 +37,17 @@ func TestSlowDiskIsTrustedEverLater(t *testing.T) {
 			t.Fatalf("not unhealthy after 85 ms: %+v", p)
 		}
 		now += 150 * ms // the write is done
-		p, _, wellAt = feel(p, 0, now+DiskLookEvery, now+2*trustAfterMost)
+		p, _, wellAt = feel(p, 0, now+DiskLookEvery, now+2*maxTrustAfter)
 		if wellAt != now+trust {
 			t.Fatalf("well again after %d ms, expected %d", (wellAt-now)/ms, trust/ms)
 		}
-		now, trust = wellAt, min(2*trust, trustAfterMost)
+		now, trust = wellAt, min(2*trust, maxTrustAfter)
 		p.LookedAt = now
 	}
-	now += forgetSlowAfter + trustAfterMost
+	now += forgetSlowAfter + maxTrustAfter
 	p, _, _ = feel(p, 0, p.LookedAt, now)
 	p, _, _ = feel(p, now, now, now+100*ms)
-	if _, _, wellAt := feel(p, 0, now+105*ms, now+2*trustAfterMost); wellAt != now+100*ms+trustAfterLeast {
+	if _, _, wellAt := feel(p, 0, now+105*ms, now+2*maxTrustAfter); wellAt != now+100*ms+minTrustAfter {
 		t.Errorf("after a long quiet time well again after %d ms", (wellAt-now)/ms-100)
 	}
 }

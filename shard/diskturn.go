@@ -1,22 +1,24 @@
 package shard
 
-// DiskTurn is what a loop that writes files does between two waits for work (rule R12). Times are in ns on the node's
-// clock; the zero value is a loop that waits.
+// DiskTurn is one iteration of a loop that writes files, between two waits for work (rule R12). Times are in ns on the
+// node's clock. The zero value means that the loop is idle.
 type DiskTurn struct {
 	Began    int64
-	Blocking int64 // since when a request has waited for this turn; 0 while none does
+	Blocking int64 // since when a request has been waiting for this iteration; 0 if none is
 }
 
-// WatchTurn returns a turn as of now. queued tells whether a request waits in the loop's queue. Background work counts
-// against the disk only from then on: work that delays nobody is no reason for a takeover, however long it takes.
+// WatchTurn updates a turn. queued means that a request is waiting in the loop's queue. Background work counts against
+// the disk only from then on: work that delays no request is no reason for a takeover, however long it takes.
 func WatchTurn(turn DiskTurn, queued bool, now int64) DiskTurn {
 	if turn.Began > 0 && turn.Blocking == 0 && queued {
 		turn.Blocking = now
 	}
+
 	return turn
 }
 
-// BlockingSince returns since when the first of some turns has blocked a request, for JudgeDisk; 0 if none does.
+// BlockingSince returns the earliest time since which one of the turns has blocked a request, or 0 if none does. The
+// result is the start time to pass to JudgeWrites.
 func BlockingSince(turns []DiskTurn) int64 {
 	since := int64(0)
 	for _, turn := range turns {
@@ -24,5 +26,6 @@ func BlockingSince(turns []DiskTurn) int64 {
 			since = turn.Blocking
 		}
 	}
+
 	return since
 }

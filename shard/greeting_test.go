@@ -57,7 +57,7 @@ func TestWhoFits(t *testing.T) {
 		{"a lease that leaves nothing for drift", times(110, 200), RoleNode, OtherLease, nil},
 		{"a lease that just fits", times(109, 200), RoleNode, "", nil},
 		{"a grace shorter than the lease here", times(50, 100), RoleNode, OtherLease,
-			[]string{"for 100 ms", "100 ms for which a"}},
+			[]string{"--grace of 100 ms", "--lease of 100 ms of a"}},
 		{"a grace that just fits", times(10, 110), RoleNode, "", nil},
 		{"a lease below zero", times(-1, 120), RoleNode, OtherLease, nil},
 		{"a lease beyond all", func(g Greeting) Greeting { g.Lease = 1<<63 - 1; return g }, RoleNode, OtherLease, nil},

@@ -24,7 +24,7 @@ func TestNodeChecks(t *testing.T) {
 	}{
 		{"well", func(*NodeStatus) {}, "", "", true},
 		{"not open", func(p *NodeStatus) { *p = NodeStatus{Waiting: "it waits"} }, "data", "it waits", false},
-		{"no view", func(p *NodeStatus) { p.Learnt = false }, "views", "has not learnt", false},
+		{"no view", func(p *NodeStatus) { p.Learnt = false }, "views", "has not learned", false},
 		{"no view and no Raft leader", func(p *NodeStatus) { p.Learnt, p.Leader = false, false }, "views",
 			"knows no Raft leader", false},
 		{"replaced", func(p *NodeStatus) { p.Learnt, p.Replaced = false, "another store has taken its place" }, "views",
@@ -35,14 +35,14 @@ func TestNodeChecks(t *testing.T) {
 		{"no member yet", func(p *NodeStatus) { p.Learnt, p.Joins = false, true }, "views",
 			"no member of the cluster yet", false},
 		{"the only copy", func(p *NodeStatus) { p.Damaged = copiesOf(DamagedCopy{Leads: true}, 3, 9) }, "copies",
-			"[3 9] is here and damaged", true},
+			"[3 9] is on this node and is corrupt", true},
 		{"filled by the leader", func(p *NodeStatus) { p.Damaged = copiesOf(DamagedCopy{For: 1 << 60}, 3) }, "copies", "",
 			true},
 		{"taken over by the backup", func(p *NodeStatus) {
 			p.Damaged = copiesOf(DamagedCopy{Leads: true, InSync: true, PeerUp: true, For: StuckFor}, 3)
 		}, "copies", "", true},
 		{"the peer is down", func(p *NodeStatus) { p.Damaged = copiesOf(DamagedCopy{Leads: true, InSync: true}, 3) },
-			"copies", "[3] are damaged here, and db-1, which", true},
+			"copies", "[3] are corrupt on this node, and db-1, which", true},
 		{"the leader is down", func(p *NodeStatus) { p.Damaged = copiesOf(DamagedCopy{InSync: true}, 3) }, "copies",
 			"cannot be reached", true},
 		{"damaged on both", func(p *NodeStatus) {

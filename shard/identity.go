@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// RoleDebug is the role of a certificate of people who read lines of text; no greeting has it.
+// RoleDebug is the role in the certificate of a person who uses a node's text commands. It never occurs in a handshake.
 const RoleDebug = "debug"
 
-// identityScheme begins the URI in a certificate that says whose it is.
+// identityScheme begins the URI that identifies the owner of a certificate.
 const identityScheme = "tandem://"
 
-// ErrIdentity is the class of a URI that names no process of a cluster.
+// ErrIdentity means that a certificate has no valid identity URI.
 var ErrIdentity = errors.New("no identity")
 
-// Identity is whom a certificate names, by a URI among its alternative names: tandem://CLUSTER/ROLE/NAME.
+// Identity is the owner of a certificate, given by a URI among its alternative names: tandem://CLUSTER/ROLE/NAME.
 type Identity struct {
 	Cluster string
 	Role    string // RoleNode, RoleGateway or RoleDebug
@@ -25,43 +25,47 @@ type Identity struct {
 
 func (i Identity) String() string { return identityScheme + i.Cluster + "/" + i.Role + "/" + i.Name }
 
-// ReadIdentity finds the identity among the URIs of a certificate, those of others aside. Error: ErrIdentity, where
-// there is none, more than one, or one with another form.
+// ReadIdentity finds the identity among the URIs of a certificate, ignoring other schemes. It returns ErrIdentity
+// unless there is exactly one, and that one is well formed.
 func ReadIdentity(uris []string) (Identity, error) {
 	isOther := func(uri string) bool { return !strings.HasPrefix(uri, identityScheme) }
 	ours := slices.DeleteFunc(slices.Clone(uris), isOther)
 	if len(ours) != 1 {
-		return Identity{}, fmt.Errorf("%w: expected one URI %sCLUSTER/ROLE/NAME in it, found %q", ErrIdentity,
+		return Identity{}, fmt.Errorf("%w: expected one URI %sCLUSTER/ROLE/NAME in the certificate, found %q", ErrIdentity,
 			identityScheme, ours)
 	}
+
 	parts := strings.Split(strings.TrimPrefix(ours[0], identityScheme), "/")
 	if len(parts) != 3 || slices.Contains(parts, "") {
 		return Identity{}, fmt.Errorf("%w: expected %sCLUSTER/ROLE/NAME, found %q", ErrIdentity, identityScheme, ours[0])
 	}
-	i := Identity{parts[0], parts[1], parts[2]}
-	if !slices.Contains([]string{RoleNode, RoleGateway, RoleDebug}, i.Role) {
+
+	id := Identity{Cluster: parts[0], Role: parts[1], Name: parts[2]}
+	if !slices.Contains([]string{RoleNode, RoleGateway, RoleDebug}, id.Role) {
 		return Identity{}, fmt.Errorf("%w: expected the role %s, %s or %s, found %q", ErrIdentity, RoleNode, RoleGateway,
 			RoleDebug, ours[0])
 	}
-	return i, nil
+
+	return id, nil
 }
 
-// Unentitled decides whether who has a certificate may act in a cluster: in the role of a greeting, or with RoleDebug
-// by lines of text. Name is the node as which it greets, or which was dialled; of other roles it does not count. It
-// returns why it may not, or "".
+// Unentitled returns why the owner of a certificate may not act in a cluster, or "" if it may. role is the role in its
+// handshake, or RoleDebug for text commands. name is the node that it claims to be or that was dialled, and matters
+// only for RoleNode.
 //
-// A gateway asks for users. A node does so, too, and replicates, as itself only. Lines of text are for people and for a
-// node's own health check.
-func Unentitled(who Identity, cluster, role, name string) string {
+// A gateway may read and write users. A node may also replicate, but only under its own name. Text commands are for
+// people, and for a node's own health check.
+func Unentitled(owner Identity, cluster, role, name string) string {
 	switch {
-	case who.Cluster != cluster:
-		return fmt.Sprintf("the certificate of %s is of the cluster %q, and this is %q", who, who.Cluster, cluster)
-	case role == RoleDebug && who.Role == RoleNode:
+	case owner.Cluster != cluster:
+		return fmt.Sprintf("certificate %s is for cluster %q, but this is cluster %q", owner, owner.Cluster, cluster)
+	case role == RoleDebug && owner.Role == RoleNode:
 		return ""
-	case who.Role != role:
-		return fmt.Sprintf("the certificate of %s is for the role %s, and does not allow to act as %s", who, who.Role, role)
-	case role == RoleNode && who.Name != name:
-		return fmt.Sprintf("the certificate of %s is the node %s's, and not %s's", who, who.Name, name)
+	case owner.Role != role:
+		return fmt.Sprintf("certificate %s is for the role %s, not %s", owner, owner.Role, role)
+	case role == RoleNode && owner.Name != name:
+		return fmt.Sprintf("certificate %s is for node %s, not %s", owner, owner.Name, name)
 	}
+
 	return ""
 }

@@ -15,7 +15,7 @@ func TestWhoMayDoWhat(t *testing.T) {
 		want       string // in the reason; "" where it may
 	}{
 		{node, RoleNode, "db-1", ""},
-		{node, RoleNode, "db-2", "the node db-1's, and not db-2's"},
+		{node, RoleNode, "db-2", "for node db-1, not db-2"},
 		{node, RoleGateway, "db-1", "for the role node"},
 		{node, RoleDebug, "", ""},
 		{gateway, RoleGateway, "any", ""},

@@ -9,19 +9,19 @@ import (
 	"github.com/google/uuid"
 )
 
-// MaxID is the greatest length of a user id in bytes.
+// MaxID is the max length of a user id in bytes.
 const MaxID = 128
 
-// ErrID is the class of an id that no user can have.
+// ErrID means that a user id is invalid.
 var ErrID = errors.New("bad id")
 
-// MaxText is the most that a user's name and email may have together, in bytes of UTF-8.
+// MaxText is the max size of a user's name and email together, in bytes of UTF-8.
 const MaxText = 16 << 10
 
-// ErrText is the class of a name and an email that no user can have.
+// ErrText means that a name or an email is invalid.
 var ErrText = errors.New("bad text")
 
-// CheckText returns an error of class ErrText unless name and email are UTF-8 of at most MaxText bytes together.
+// CheckText returns an ErrText unless name and email are valid UTF-8 of at most MaxText bytes together.
 func CheckText(name, email string) error {
 	if n := len(name) + len(email); n > MaxText {
 		return fmt.Errorf("%w: expected at most %d bytes of name and email together, found %d", ErrText, MaxText, n)
@@ -29,24 +29,27 @@ func CheckText(name, email string) error {
 	if !utf8.ValidString(name) || !utf8.ValidString(email) {
 		return fmt.Errorf("%w: expected name and email in UTF-8", ErrText)
 	}
+
 	return nil
 }
 
-// CheckID returns an error of class ErrID unless id is 1 to 128 characters of [A-Za-z0-9._~-] that a URL can carry as a
-// path's last segment: not "." and "..", which clients resolve (RFC 3986, section 5.2.4), and not "count" and
-// "changes", which are paths of their own.
+// CheckID returns an ErrID unless id is 1 to 128 characters of [A-Za-z0-9._~-] and can be the last segment of a URL.
+// That excludes "." and "..", which clients normalize away (RFC 3986, section 5.2.4), and "count" and "changes", which
+// are reserved for other routes.
 func CheckID(id string) error {
 	if len(id) == 0 || len(id) > MaxID {
 		return fmt.Errorf("%w: expected 1 to %d characters, found %d", ErrID, MaxID, len(id))
 	}
+
 	switch id {
 	case "count":
-		return fmt.Errorf(`%w: "count" is the path of the user count`, ErrID)
+		return fmt.Errorf(`%w: "count" is reserved for the path of the user count`, ErrID)
 	case "changes":
-		return fmt.Errorf(`%w: "changes" is kept for a path of its own`, ErrID)
+		return fmt.Errorf(`%w: "changes" is reserved for another route`, ErrID)
 	case ".", "..":
-		return fmt.Errorf("%w: no URL can carry %q as a user", ErrID, id)
+		return fmt.Errorf("%w: %q cannot be a segment of a URL path", ErrID, id)
 	}
+
 	for i := range len(id) {
 		c := id[i]
 		letter := (c|0x20) >= 'a' && (c|0x20) <= 'z'
@@ -55,6 +58,7 @@ func CheckID(id string) error {
 			return fmt.Errorf("%w: expected only letters, digits and . _ ~ -, found %q at %d", ErrID, c, i)
 		}
 	}
+
 	return nil
 }
 
@@ -62,7 +66,7 @@ func CheckID(id string) error {
 // a user: it can be read, updated and deleted, but not created.
 func IsLegacyID(id string) bool { return id == "changes" || id == "." || id == ".." }
 
-// The tag bytes that tell the two spellings of an id in a key apart.
+// The tag bytes that distinguish the two encodings of an id in a key.
 const (
 	tagUUID = 0x01
 	tagText = 0x02
@@ -71,15 +75,17 @@ const (
 // UserPrefix is the first byte of every user's key.
 const UserPrefix = 'u'
 
-// AppendKey appends the RocksDB key of a user to b: 'u', its bucket, and its id, a canonical lower-case UUID as 16
-// bytes.
+// AppendKey appends the RocksDB key of a user to b: 'u', its bucket, a tag, and its id. An id that is a canonical
+// lower-case UUID is packed into 16 bytes.
 func AppendKey(b []byte, bucket byte, id string) []byte {
 	b = append(b, UserPrefix, bucket)
+
 	if len(id) == 36 && !strings.ContainsAny(id, "ABCDEF") {
 		if u, err := uuid.Parse(id); err == nil {
 			return append(append(b, tagUUID), u[:]...)
 		}
 	}
+
 	return append(append(b, tagText), id...)
 }
 
@@ -88,9 +94,11 @@ func KeyID(key []byte) (string, bool) {
 	if len(key) < 4 || key[0] != UserPrefix {
 		return "", false
 	}
+
 	id := key[3:]
 	if key[2] == tagUUID && len(id) == 16 {
 		return uuid.UUID(id).String(), true
 	}
+
 	return string(id), key[2] == tagText
 }

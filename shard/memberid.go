@@ -1,53 +1,54 @@
 package shard
 
-// A member id holds the start of the store id, then, a byte each, how often the store has joined Raft anew and the
-// node's number plus one.
+// A member id is a store's id in Raft. From the top, it has 48 bits of the store id, 8 bits for the generation, and 8
+// bits for the node's number plus one. The generation counts how often the store has rejoined Raft after losing its
+// Raft state. A later generation keeps the user data of the earlier ones.
 const (
-	memberNodes      = 1<<8 - 1
-	memberGeneration = 8  // bits before it
-	memberStore      = 16 // bits before the store id
+	nodeMask        = 1<<8 - 1
+	generationShift = 8
+	storeShift      = 16
 )
 
-// MemberID returns the Raft id of a node's store: the first 48 bits of the store id and the node's number. It is never
-// 0.
+// MemberID returns the member id of a node's store in generation 0. It is never 0.
 func MemberID(node int, store [16]byte) uint64 {
 	id := uint64(0)
 	for _, b := range store[:6] {
 		id = id<<8 | uint64(b)
 	}
-	return id<<16 | uint64(node+1)
+
+	return id<<storeShift | uint64(node+1)
 }
 
-// MemberOf returns the member id that a store has in a generation, of the one that it was made with. Members of one
-// store have the same bits from memberStore on: a later one has the data of those before.
+// MemberOf returns a store's member id in a generation, given its member id in generation 0.
 func MemberOf(member uint64, generation uint8) uint64 {
-	return member + uint64(generation)<<memberGeneration
+	return member + uint64(generation)<<generationShift
 }
 
-// PlaceholderMember returns the member id that stands for a node without a store in the recovery of an epoch.
-func PlaceholderMember(node int, epoch uint64) uint64 { return epoch<<memberStore | uint64(node+1) }
+// PlaceholderMember returns the member id that stands for a node without a store in the recovery with this epoch.
+func PlaceholderMember(node int, epoch uint64) uint64 { return epoch<<storeShift | uint64(node+1) }
 
-// Displaces is the generation of a new store that an operator lets take the place of a lost one, even of what that led
-// alone: the other copies are the users' data then.
+// Displaces is the generation of a new store that an operator allows to replace a lost one, even though the lost one
+// led shards without a backup. The other replicas of those shards then become authoritative.
 const Displaces = 255
 
-// NextGeneration returns the generation in which a store joins anew, after one, or for one that was let take a lost
-// one's place after the one before that. ok is false when there is none left.
+// NextGeneration returns the generation in which a store rejoins. before is its generation before the current one,
+// which matters if the current one is Displaces. ok is false if the generations are used up.
 func NextGeneration(generation, before uint8) (next uint8, ok bool) {
-	if generation == Displaces { // what an operator allowed was for once
+	if generation == Displaces { // the operator's permission is valid only once
 		generation = before
 	}
 	if generation >= Displaces-1 {
 		return generation, false
 	}
+
 	return generation + 1, true
 }
 
-// NodeOf returns the number of the node that a member's store belongs to; -1 if the id is none.
-func NodeOf(member uint64) int { return int(member&memberNodes) - 1 }
+// NodeOf returns the number of a member's node, or -1 for the id 0.
+func NodeOf(member uint64) int { return int(member&nodeMask) - 1 }
 
-// GenerationOf returns how often a member's store has joined Raft anew.
-func GenerationOf(member uint64) uint8 { return uint8(member >> memberGeneration) }
+// GenerationOf returns how often a member's store has rejoined Raft.
+func GenerationOf(member uint64) uint8 { return uint8(member >> generationShift) }
 
-// StoreOf returns what all members of one store have in common: the first 48 bits of its id.
-func StoreOf(member uint64) uint64 { return member >> memberStore }
+// StoreOf returns the first 48 bits of a member's store id, which all generations of the store share.
+func StoreOf(member uint64) uint64 { return member >> storeShift }

@@ -2,7 +2,7 @@ package shard
 
 import "slices"
 
-// OneReplica counts the time that shards had no backup in sync, from the views that one process has learnt. It starts
+// OneReplica counts the time that shards had no backup in sync, from the views that one process has learned. It starts
 // with the first views after the start of the process, so time during which the process was down is not counted.
 // Times are in nanoseconds.
 type OneReplica struct {
@@ -15,9 +15,9 @@ type OneReplica struct {
 	// so the sum over nodes counts nothing twice. It is in seconds: nanoseconds of 1,024 shards overflow in 104 days.
 	Led float64
 
-	known bool  // views were learnt
+	known bool  // views were learned
 	at    int64 // the time up to which the counters are complete
-	any   bool  // a shard has no backup in sync now
+	any   bool  // some shard has no backup in sync now
 	led   int   // shards that this node leads without one now
 }
 
@@ -38,7 +38,7 @@ func OneReplicaAt(c OneReplica, now int64) OneReplica {
 	return c
 }
 
-// OneReplicaAfter returns the counters of the node self after it has learnt views.
+// OneReplicaAfter returns the counters of the node self after it has learned views.
 func OneReplicaAfter(c OneReplica, views []View, self int, now int64) OneReplica {
 	if !c.known {
 		c.at = now

@@ -2,36 +2,35 @@ package shard
 
 import "math"
 
-// Unsettled stands for the LSN of a bucket's last write while a snapshot comes in: what the loop counts is not what the
-// disk holds.
+// Unsettled takes the place of the LSN of a bucket's last write while a snapshot is being received. The in-memory count
+// of such a bucket does not match the disk.
 const Unsettled = math.MaxUint64
 
-// SkipBuckets returns the bucket in which the user at offset stands, in the order (bucket, id), and how many users of
-// that bucket stand before; bucket 256 if the offset lies behind the last user. counts has the number of users of each
-// bucket, users is their sum.
+// SkipBuckets locates the user at an offset in a shard, ordered by (bucket, id). counts has the number of users in each
+// bucket. It returns the user's bucket, how many users of that bucket precede it, and the total number of users. The
+// bucket is 256 if the offset is past the end.
 func SkipBuckets(counts *[256]uint64, offset uint64) (bucket int, skip, users uint64) {
-	bucket, skip = len(counts), offset
-	for b, n := range counts {
-		switch {
-		case bucket < len(counts):
-		case skip < n:
-			bucket = b
-		default:
-			skip -= n
-		}
+	for _, n := range counts {
 		users += n
 	}
+
+	skip = offset
+	for bucket < len(counts) && skip >= counts[bucket] {
+		skip -= counts[bucket]
+		bucket++
+	}
+
 	return bucket, skip, users
 }
 
-// Segment is a run of users within one shard: Limit of them from Offset on.
+// Segment is a run of Limit users of one shard, starting at Offset.
 type Segment struct {
 	Shard         int
 	Offset, Limit uint64
 }
 
-// PlanOffset cuts the page of limit users at offset in the global order (shard, bucket, id) into segments, a shard
-// each. counts has the number of users of each shard. Whole shards before the offset are skipped by their counts.
+// PlanOffset splits a page of limit users into one segment per shard. The page starts at offset in the global order
+// (shard, bucket, id). counts has the number of users in each shard, so earlier shards are skipped without a scan.
 func PlanOffset(counts []uint64, offset, limit uint64) []Segment {
 	plan := []Segment{}
 	for s, users := range counts {
@@ -42,22 +41,27 @@ func PlanOffset(counts []uint64, offset, limit uint64) []Segment {
 			offset -= users
 			continue
 		}
+
 		take := min(users-offset, limit)
-		plan = append(plan, Segment{s, offset, take})
-		offset, limit = 0, limit-take
+		plan = append(plan, Segment{Shard: s, Offset: offset, Limit: take})
+		offset = 0
+		limit -= take
 	}
+
 	return plan
 }
 
-// PlanAfter cuts the page of limit users behind a user of shard first into segments: the rest of that shard, of unknown
-// length, then as many shards as are sure to fill the page without it.
+// PlanAfter splits a page of limit users that starts after a cursor in shard first. The number of users left in that
+// shard is unknown, so the plan adds enough later shards to fill the page without them.
 func PlanAfter(counts []uint64, first int, limit uint64) []Segment {
-	plan := []Segment{{first, 0, limit}}
+	plan := []Segment{{Shard: first, Limit: limit}}
 	for s := first + 1; s < len(counts) && limit > 0; s++ {
-		if take := min(counts[s], limit); take > 0 {
-			plan = append(plan, Segment{s, 0, take})
+		take := min(counts[s], limit)
+		if take > 0 {
+			plan = append(plan, Segment{Shard: s, Limit: take})
 			limit -= take
 		}
 	}
+
 	return plan
 }

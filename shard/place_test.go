@@ -223,8 +223,8 @@ func TestKeysGiveTheirIDsBack(t *testing.T) {
 func TestIDsAndLayoutsThatCannotBe(t *testing.T) {
 	for id, want := range map[string]string{
 		"": "1 to 128 characters, found 0", strings.Repeat("a", 129): "found 129", "count": "path of the user count",
-		"changes": "path of its own",
-		".":       "no URL can carry", "..": "no URL can carry",
+		"changes": "reserved for another route",
+		".":       "cannot be a segment of a URL path", "..": "cannot be a segment of a URL path",
 		"a/b": `'/' at 1`, "é": "at 0", "a b": `' ' at 1`,
 	} {
 		if err := CheckID(id); !errors.Is(err, ErrID) || !strings.Contains(err.Error(), want) {

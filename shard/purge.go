@@ -12,18 +12,18 @@ const (
 	PurgeFailed  = "failed"
 )
 
-// PurgeSchedule is what decides whether a node starts a purge by itself. Times are in ns.
+// PurgeSchedule is the input of a node's decision to start a purge automatically. Times are in ns.
 type PurgeSchedule struct {
 	Within      int64 // how long deleted data may stay in files; 0 if there is no limit
 	SinceLast   int64 // since the last complete purge started; negative if the clock was set back
 	Failed      bool  // the last attempt did not complete
-	SinceFailed int64
-	InSync      bool // all shards held here have both replicas in sync
+	SinceFailed int64 // since that attempt
+	InSync      bool  // all shards held here have both replicas in sync
 }
 
-// PurgeDue tells whether a purge must start now so that no deleted data outlives the limit. A purge drops the log that
-// is kept for an absent backup, which then needs a whole snapshot, so it waits a while for the backup. The last eighth
-// of the limit is left for the purge itself, and for a few retries.
+// PurgeDue reports whether a purge must start now so that no deleted data outlives the limit. A purge drops the WAL
+// that is kept for an absent backup, which then needs a snapshot, so it waits a while for the backup to return. The
+// last eighth of the limit is left for the purge itself, and for a few retries.
 func PurgeDue(s PurgeSchedule) bool {
 	switch {
 	case s.Within == 0, s.Failed && s.SinceFailed < s.Within/32:
@@ -44,7 +44,7 @@ func CheckPurgeID(id string) error {
 	}
 
 	if id == "" || len(id) > 64 || strings.ContainsFunc(id, isOther) {
-		return errors.New("bad id of a purge: expected 1 to 64 letters, digits, - and _")
+		return errors.New("invalid purge id: expected 1 to 64 letters, digits, - and _")
 	}
 
 	return nil

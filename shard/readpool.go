@@ -1,36 +1,38 @@
 package shard
 
-// ReadPool is what a node has under way of reads of files, of which so many are done at once (rule R26). Times are in
-// ns on the node's clock.
+// ReadPool is the state of a node's bounded pool of file reads (rule R26). Times are in ns on the node's clock.
 type ReadPool struct {
-	Places  int   // reads that may be under way at the same time
-	Busy    int   // that are
-	Waiting int   // that wait for a place
-	Oldest  int64 // when the first of those under way began; 0 if none is
-	Takes   int64 // how long a read takes, by those that ended last
+	Places  int   // max concurrent reads
+	Busy    int   // reads in flight
+	Waiting int   // reads in the queue
+	Oldest  int64 // when the oldest read in flight began; 0 if there is none
+	Takes   int64 // moving average of the duration of a read
 }
 
-// The limits of reading files, in ns.
 const (
-	// ReadWithin is when the read for a get must have begun: a little later its gateway tries elsewhere.
+	// ReadWithin is the time in ns within which the read for a get must begin. Soon after, the gateway tries elsewhere.
 	ReadWithin = 45 * 1000 * 1000
-	readMemory = 8       // so many reads decide how long one is expected to take
-	mostReads  = 1 << 12 // that wait
+
+	readAverageOver = 8 // the latest read has a weight of 1/readAverageOver in ReadPool.Takes
+	maxQueuedReads  = 1 << 12
 )
 
-// AdmitRead tells whether a read is to wait for a place, if it must have begun at until. Whoever cannot expect that is
-// better off to hear it at once. While reads hang, one is expected to take as long as the oldest has.
+// AdmitRead reports whether to accept a read that must begin by the time until. A read that is unlikely to begin in
+// time is better rejected immediately. While reads hang, each is expected to take as long as the oldest has so far.
 func AdmitRead(p ReadPool, until, now int64) bool {
 	takes := p.Takes
 	if p.Oldest > 0 {
 		takes = max(takes, now-p.Oldest)
 	}
-	ahead := int64(p.Busy + p.Waiting + 1 - p.Places)
-	return ahead <= 0 || p.Waiting < mostReads && takes*ahead/int64(p.Places) <= until-now
+
+	ahead := int64(p.Busy + p.Waiting + 1 - p.Places) // reads that must finish first
+
+	return ahead <= 0 || p.Waiting < maxQueuedReads && takes*ahead/int64(p.Places) <= until-now
 }
 
-// NoteRead notes that a read has taken so many ns.
+// NoteRead records the duration of a completed read, in ns.
 func NoteRead(p ReadPool, took int64) ReadPool {
-	p.Takes += (took - p.Takes) / readMemory
+	p.Takes += (took - p.Takes) / readAverageOver
+
 	return p
 }

@@ -8,8 +8,8 @@ const (
 	// ReclaimEvery is the time in ns between two checks of a shard whose deletes continue, and between two samples.
 	ReclaimEvery = 20 * 1000 * 1000 * 1000
 
-	// SampleUsers is how many live users a sample measures at least. It reads whole buckets for that: a hash fills them,
-	// whereas the first users of a bucket have similar ids, and may be unlike the rest.
+	// SampleUsers is the min number of live users in a sample. It reads whole buckets, which the hash makes
+	// representative. The first users of a bucket have similar ids, and may be unlike the rest.
 	SampleUsers = 1000
 
 	// SampleRun is how many live users a sample steps over at the start of each other bucket, to find gaps.
@@ -18,19 +18,19 @@ const (
 	// HollowGap is how many dead entries between two live users make a bucket hollow. A deleted user leaves two.
 	HollowGap = 64
 
-	// toleratedDeletes is how many tombstones all shards together may keep whatever their size. One page can cross
+	// toleratedDeletes is how many tombstones all shards together may keep, regardless of size. One page can cross
 	// all of them, at about 0.3 µs each.
 	toleratedDeletes = 12000
 
-	// toleratedBytes is how much garbage one shard may keep whatever its size. It takes fewestDeletes of the largest
-	// users.
+	// toleratedBytes is how much garbage one shard may keep, regardless of its size. Exceeding it takes at least
+	// minDeletes deletes.
 	toleratedBytes = 256 << 10
-	fewestDeletes  = toleratedBytes / MaxText
+	minDeletes     = toleratedBytes / MaxText
 )
 
 // Garbage is what a node knows about a replica's dead data without reading it.
 type Garbage struct {
-	Users    uint64 // that are live
+	Users    uint64 // live users
 	Deletes  uint64 // tombstones, in memory and in files
 	Bytes    uint64 // of all keys and values in files, live or dead, uncompressed
 	Refilled bool   // a snapshot replaced the data, and the old data may still be in files
@@ -42,10 +42,10 @@ type BucketRange struct{ First, Last byte }
 // AllBuckets returns the range of a whole shard.
 func AllBuckets() BucketRange { return BucketRange{0, 255} }
 
-// Sample is what reading some live users of each bucket has shown.
+// Sample is the result of reading some live users of each bucket.
 type Sample struct {
-	Users, Bytes uint64 // that were measured, and their keys and values
-	Hollow       []byte // the buckets in which a gap of HollowGap was met, in order
+	Users, Bytes uint64 // the users measured, and the size of their keys and values
+	Hollow       []byte // the buckets in which a gap of HollowGap was found, in order
 }
 
 // Reclaiming is what a node remembers about one replica between two checks. Times are in ns.
@@ -63,11 +63,11 @@ type ReclaimAction uint8
 const (
 	KeepGarbage  ReclaimAction = iota
 	SampleShard                // the counts do not decide: take a Sample and call ReclaimSampled
-	CompactShard               // as a whole
+	CompactShard               // compact the whole shard
 )
 
-// NextReclaim decides what to do about the garbage of one replica in a cluster of so many shards. While deletes
-// continue it waits, for ReclaimEvery at most: a later compaction has less to rewrite.
+// NextReclaim decides what to do about the garbage of one replica. shards is the cluster's number of shards. While
+// deletes continue it waits, for ReclaimEvery at most, because a later compaction has less to rewrite.
 func NextReclaim(r Reclaiming, g Garbage, shards int, now int64) (Reclaiming, ReclaimAction) {
 	r.BusySince = Since(r.BusySince, g.Deletes > r.Deletes, now)
 	r.Deletes = g.Deletes
@@ -81,7 +81,7 @@ func NextReclaim(r Reclaiming, g Garbage, shards int, now int64) (Reclaiming, Re
 		return Reclaiming{SampledAt: r.SampledAt}, CompactShard
 	}
 
-	if g.Deletes < r.Sampled+fewestDeletes || r.SampledAt > 0 && now-r.SampledAt < ReclaimEvery {
+	if g.Deletes < r.Sampled+minDeletes || r.SampledAt > 0 && now-r.SampledAt < ReclaimEvery {
 		return r, KeepGarbage
 	}
 

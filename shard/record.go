@@ -1,76 +1,77 @@
 package shard
 
-// RequestID names a write through all its tries.
+// RequestID identifies a write across all its attempts.
 type RequestID = [16]byte
 
-// Op says what a write does.
+// Op is the operation of a write.
 type Op = uint8
 
-// The operations of a write.
+// The operations.
 const (
 	Create Op = iota + 1
 	Update
 	Delete
 )
 
-// Bits of Change.Fields: the fields of a user that an update changes.
+// The bits of Change.Fields, which select the fields that an update sets.
 const (
 	HasName = 1 << iota
 	HasEmail
 	HasGroup
 )
 
-// Result says what became of a get or a write.
+// Result is the outcome of a get or a write.
 type Result = uint8
 
-// The results of a get or a write; Created, Updated and Deleted are also the kinds of entry in a log.
+// The results. Created, Updated and Deleted are also the kinds of log entry.
 const (
 	Found Result = iota + 1
 	Created
 	Updated
 	Deleted
 	Missing   // no user has this id
-	Exists    // a user has this id already
-	Mismatch  // a precondition of the write is not met
-	Oversized // the user would hold more than MaxText
-	Reused    // the request id is that of another write, which was done
+	Exists    // a user with this id already exists
+	Mismatch  // a precondition of the write failed
+	Oversized // the user would exceed MaxText
+	Reused    // the request id belongs to a different, earlier write
 )
 
-// Refusal is why a request got no result. The zero value is no refusal.
+// Refusal is the reason why a request was rejected without a result. The zero value means that it was not.
 type Refusal uint8
 
-// The refusals. After any of them the same request, with the same request id, may be sent again.
+// The refusals. After any of them, the request may be retried with the same request id.
 const (
 	NotLeader   Refusal = iota + 1 // another node leads the shard
-	Unavailable                    // the shard cannot be served now; the reason says why
-	Overdue                        // the deadline had passed before the request was sequenced
+	Unavailable                    // the shard cannot be served now; Reply.Reason says why
+	Overdue                        // the deadline passed before the request was sequenced
 	Busy                           // too many writes are pending
-	DiskError                      // a disk of the pair refuses writes
-	Stuck                          // as Unavailable, and that for so long that another try at this replica is of no use
+	DiskError                      // a disk of one of the replicas is failing
+	Stuck                          // the shard has been unavailable for so long that a retry at this replica is futile
 )
 
 // Position is a place in a shard's log.
 type Position struct{ Epoch, LSN uint64 }
 
-// Record is a user with its version: the position of the write that made it.
+// Record is a user with its version, which is the position of its last write.
 type Record struct {
 	ID, Name, Email string
 	Group           int64
 	Epoch, LSN      uint64
 }
 
-// Entry is one write in a shard's log: Result is Created, Updated or Deleted, the other fields are the record after it.
+// Entry is one write in a shard's log. Result is Created, Updated or Deleted. The user's fields are those after the
+// write.
 type Entry struct {
 	Request         RequestID
 	Result          Result
 	ID, Name, Email string
 	Group           int64
 	Epoch, LSN      uint64
-	Wall            int64 // ms since 1970 on the leader's wall clock, when it was sequenced; nothing is decided by it
+	Wall            int64 // the leader's wall clock when it was sequenced, in ms since 1970; informational only
 }
 
-// Change is a write as it was asked for. An update changes the fields whose bits are set in Fields. It is done only if
-// the user is among those that Match names, and not among those that Unless names.
+// Change is a write as the client requested it. An update sets only the fields that Fields selects. The write takes
+// effect only if the user matches Match and does not match Unless.
 type Change struct {
 	Request         RequestID
 	Op              Op
@@ -80,15 +81,15 @@ type Change struct {
 	Match, Unless   Condition
 }
 
-// Reply is the answer to a request: a refusal with its reason, or a result. Touched counts the nodes that it needed.
+// Reply is the response to a request: either a Refusal with its Reason, or a Result.
 type Reply struct {
 	Refusal Refusal
 	Reason  string
 	Result  Result
 	Record  Record
-	Touched int
-	Users   uint64 // of a count: the users of the shard
+	Touched int    // how many nodes the request needed
+	Users   uint64 // for a count: the number of users in the shard
 }
 
-// Caller is the shell's own handle for whoever waits for an answer; the core only hands it back.
+// Caller is the node's opaque handle for the receiver of a response. The state machines only compare and return it.
 type Caller any

@@ -2,215 +2,246 @@ package shard
 
 import "slices"
 
-// RaftShard is the number that Raft's saved state has where the parts of shards are counted: one behind the last shard.
+// RaftShard is the pseudo shard under which the WAL counts writes to Raft's state. It is above every real shard.
 const RaftShard = MaxShards
 
-// CountedShards is how many shards a batch counts at most besides those that it has parts of.
+// CountedShards is the max number of shards whose counts a batch carries in addition to those that it writes to.
 const CountedShards = 32
 
-// PartCount says how many parts of a shard a batch of the WAL holds, and how many the log has had of it
-// since the process started, this batch included.
+// PartCount counts one shard's parts in the WAL. A batch consists of parts, each of which writes to one shard.
 type PartCount struct {
-	Shard       int // or RaftShard
-	Held, Total uint64
+	Shard       int    // or RaftShard
+	Held, Total uint64 // parts in this batch; parts since the process started, including this batch
 }
 
-// BatchHead begins each batch of the log: in which start of the store it was written, its number in that start, from 1
-// on, and counts of the shards that it holds parts of and of some others in turn. So every batch tells what those
-// before it held.
+// BatchHead is the header of a WAL batch. It has the counts of the shards that the batch writes to, and of some others
+// in rotation. Later batches thus reveal which shards a lost batch wrote to.
 type BatchHead struct {
-	Start, Number uint64
+	Start, Number uint64 // the store's start number, and the batch's number within that start, from 1
 	Counts        []PartCount
 }
 
-// LogPieceKind is what recovery finds at a place of the log.
+// LogPieceKind classifies what recovery finds at one place in the WAL.
 type LogPieceKind uint8
 
 // The kinds of piece.
 const (
-	WholeBatch LogPieceKind = iota + 1 // a batch with Head, which the store applies
-	// a batch with Head that can be read, but the store passes it over: it lies behind a bad place
-	PassedBatch
-	BegunBatch // a batch begins here, and its end cannot be read
-	BadPlace   // bytes that fail their checksum
-	CutPlace   // the bytes end within a batch
+	WholeBatch  LogPieceKind = iota + 1 // an intact batch, which the store applies
+	PassedBatch                         // an intact batch that the store skips, because it follows a bad place
+	BegunBatch                          // the start of a batch whose end cannot be read
+	BadPlace                            // bytes that fail their checksum
+	CutPlace                            // the data ends in the middle of a batch
 )
 
-// LogPiece is what recovery finds at one place of the log.
+// LogPiece is what recovery finds at one place in the WAL.
 type LogPiece struct {
 	Kind LogPieceKind
-	Head BatchHead
+	Head BatchHead // set for WholeBatch and PassedBatch
 }
 
-// LogKnown is what is known of a log from elsewhere: up to which batch it was synced when that was last noted, Number 0
-// if that is not known; that only the process has ended since then, and not the machine; and that the log is not the
-// one that belongs to the data, or has lost its end.
+// LogKnown is what other files tell about a WAL.
 type LogKnown struct {
-	Synced   BatchHead // without counts
-	SameBoot bool
-	Broken   bool
+	Synced   BatchHead // the last batch recorded as synced, without counts; Number is 0 if unknown
+	SameBoot bool      // only the process has restarted since then, not the machine
+	Broken   bool      // the WAL does not belong to the data, or has lost its end
 }
 
-// LogEnd says how a log ends.
+// LogEnd says how a WAL ends.
 type LogEnd uint8
 
-// The ends of a log.
+// The ways in which a WAL can end.
 const (
-	CleanEnd   LogEnd = iota // behind its last batch there is nothing
-	TornEnd                  // its last batch was being written, and nobody was told that it is stored
+	CleanEnd   LogEnd = iota // nothing follows the last batch
+	TornEnd                  // the last batch was still being written, so it was never acknowledged
 	DamagedEnd               // batches that were stored cannot be read
 )
 
-// LogVerdict is what recovery comes to: how the log ends, and of which shards parts are missing or may be, RaftShard
-// among them, in order.
+// LogVerdict is the result of checking a WAL.
 type LogVerdict struct {
 	End     LogEnd
-	Missing []int
+	Missing []int // the shards that have or may have lost parts, in order; may include RaftShard
 }
 
-// JudgeLog tells a torn tail from damage. pieces are those of the log in order, held the shards of which the store
-// holds replicas.
+// JudgeLog distinguishes a torn tail from corruption. pieces describes the WAL in order, and held lists the shards of
+// which the store has replicas.
 //
-// One batch is written at a time, and the next one only when it is synced. So what fails its checksum was being written
-// when the machine went down if no other batch begins behind it, and else it was stored once. A process that ends alone
-// leaves what it has written, so that its last batch may be cut off, but not garbled. What a start wrote, the next one
-// has moved out of the log before it wrote anything: a batch of a later start makes everything before it void. The
-// counts tell which shards a missing batch held; a shard that no later batch counts may be among them.
+// A batch is written only after the previous one is synced. So bytes that fail their checksum are a torn write only if
+// no other batch begins after them. Even then the machine must have gone down: a process that dies can truncate its
+// last batch, but not garble it. The counts in later batches show which shards a lost batch wrote to. A shard that no
+// later batch counts may be among them.
 func JudgeLog(pieces []LogPiece, held []int, known LogKnown) LogVerdict {
 	all := append(slices.Clone(held), RaftShard)
-	last, whole := BatchHead{}, false // whole: what no batch of the start has counted before has no parts
-	var bad, begun, behind, garbled bool
-	counts, lost, unsure := map[int]uint64{}, map[int]bool{}, map[int]bool{}
+
+	// What is known of the latest start.
+	var last BatchHead          // its last readable batch
+	fromFirst := false          // the WAL has its first batch, so a shard that was never counted has no parts
+	totals := map[int]uint64{}  // by shard: the last total seen
+	lost := map[int]bool{}      // shards that have certainly lost parts
+	uncertain := map[int]bool{} // shards that have not been counted since a gap
+
+	// What was found since the last readable batch.
+	var bad, garbled, begun, begunAfterBad bool
+
 	for i := range pieces {
 		p := &pieces[i]
+
 		switch p.Kind {
 		case BadPlace, CutPlace:
-			bad, garbled = true, garbled || p.Kind == BadPlace
+			bad = true
+			garbled = garbled || p.Kind == BadPlace
 			continue
-		case BegunBatch: // of one that began before the bad place only the end is missing
+		case BegunBatch:
 			begun = true
-			behind = behind || bad
+			begunAfterBad = begunAfterBad || bad
 			continue
 		}
+
+		// Each start moves the previous one's writes out of the WAL before it writes, so earlier batches do not matter.
 		if p.Head.Start != last.Start {
-			clear(counts)
+			clear(totals)
 			clear(lost)
-			clear(unsure)
+			clear(uncertain)
 			last = BatchHead{Start: p.Head.Start, Number: p.Head.Number - 1}
-			whole = last.Number == 0
-			bad, begun = bad && !whole, begun && !whole
-		}
-		gap := bad || begun || p.Head.Number != last.Number+1
-		for _, s := range all {
-			if gap {
-				unsure[s] = true
+
+			fromFirst = last.Number == 0
+			if fromFirst {
+				bad = false
+				begun = false
 			}
 		}
+
+		if bad || begun || p.Head.Number != last.Number+1 {
+			for _, s := range all {
+				uncertain[s] = true
+			}
+		}
+
 		for _, c := range p.Head.Counts {
-			before, counted := counts[c.Shard]
-			counted = counted || whole
-			fits := counted && before+c.Held == c.Total || !counted && !unsure[c.Shard]
-			if !fits || p.Kind == PassedBatch && c.Held > 0 {
+			complete := !uncertain[c.Shard]
+			if before, counted := totals[c.Shard]; counted || fromFirst {
+				complete = before+c.Held == c.Total
+			}
+			if !complete || p.Kind == PassedBatch && c.Held > 0 {
 				lost[c.Shard] = true
 			}
-			counts[c.Shard] = c.Total
-			delete(unsure, c.Shard)
+
+			totals[c.Shard] = c.Total
+			delete(uncertain, c.Shard)
 		}
-		last, bad, begun = p.Head, false, false
-		behind, garbled = false, false
+
+		last = p.Head
+		bad = false
+		garbled = false
+		begun = false
+		begunAfterBad = false
 	}
+
 	synced := known.Synced
-	short := synced.Number > 0 && (last.Start < synced.Start || last.Start == synced.Start && last.Number < synced.Number)
-	short = short || garbled && known.SameBoot || known.Broken
-	v := LogVerdict{}
+	beforeSynced := last.Start < synced.Start || last.Start == synced.Start && last.Number < synced.Number
+	tailLost := synced.Number > 0 && beforeSynced || garbled && known.SameBoot || known.Broken
+
+	var verdict LogVerdict
 	for _, s := range all {
-		if lost[s] || unsure[s] || behind || short {
-			v.Missing = append(v.Missing, s)
+		if lost[s] || uncertain[s] || begunAfterBad || tailLost {
+			verdict.Missing = append(verdict.Missing, s)
 		}
 	}
+
 	switch {
-	case len(v.Missing) > 0:
-		v.End = DamagedEnd
+	case len(verdict.Missing) > 0:
+		verdict.End = DamagedEnd
 	case bad || begun:
-		v.End = TornEnd
+		verdict.End = TornEnd
 	}
-	return v
+
+	return verdict
 }
 
-// CountParts returns the head of the next batch, which holds a part of each shard in parts, and counts besides it some
-// of held in turn. totals, by shard up to RaftShard, is brought up to date.
+// CountParts returns the header of the next batch. parts has the shard of each part in the batch, and held lists the
+// store's shards. It updates totals, which is indexed by shard up to RaftShard.
 func CountParts(start, number uint64, parts, held []int, totals []uint64) BatchHead {
 	h := BatchHead{Start: start, Number: number, Counts: make([]PartCount, 0, len(parts)+CountedShards)}
+
 	for _, s := range parts {
 		totals[s]++
+
 		at := slices.IndexFunc(h.Counts, func(c PartCount) bool { return c.Shard == s })
 		if at < 0 {
-			at, h.Counts = len(h.Counts), append(h.Counts, PartCount{Shard: s})
+			at = len(h.Counts)
+			h.Counts = append(h.Counts, PartCount{Shard: s})
 		}
-		h.Counts[at] = PartCount{s, h.Counts[at].Held + 1, totals[s]}
+		h.Counts[at].Held++
+		h.Counts[at].Total = totals[s]
 	}
-	own := len(h.Counts)
+	written := len(h.Counts)
+
+	// Add other shards in rotation. RaftShard has the slot after the last of held.
 	for i := range min(CountedShards, len(held)+1) {
-		s, at := RaftShard, (int(number%(1<<32))*CountedShards+i)%(len(held)+1)
-		if at < len(held) {
-			s = held[at]
+		slot := (int(number%(1<<32))*CountedShards + i) % (len(held) + 1)
+		s := RaftShard
+		if slot < len(held) {
+			s = held[slot]
 		}
-		if !slices.ContainsFunc(h.Counts[:own], func(c PartCount) bool { return c.Shard == s }) {
-			h.Counts = append(h.Counts, PartCount{s, 0, totals[s]})
+
+		if !slices.ContainsFunc(h.Counts[:written], func(c PartCount) bool { return c.Shard == s }) {
+			h.Counts = append(h.Counts, PartCount{Shard: s, Total: totals[s]})
 		}
 	}
+
 	return h
 }
 
-// Mark notes in a store's folder that its data of a shard is damaged: of which store's which copy of the shard that was
-// found, and why. A copy gets a number when it is made that no other of the store has.
+// Mark records in a data directory that one copy of a shard is corrupt. Each copy that a store creates gets a number
+// that is unique within the store.
 type Mark struct {
 	Store  uint64 `json:"store"` // member id, of any generation
 	Copy   uint32 `json:"copy"`
 	Reason string `json:"reason"`
-	// Accepting tells that an operator has accepted the loss, and that the copy is being replaced by what is left of
-	// it. Such a mark holds for any copy.
+
+	// Accepting means that an operator has accepted the loss, and that the copy is being replaced by its readable
+	// remains. Such a mark applies to any copy.
 	Accepting bool `json:"accepting,omitempty"`
 }
 
-// MarkHolds tells whether a mark speaks of the data that is there: a copy of store self with number at. A mark of
-// another store, as from a folder that was put back, or of a copy that was dropped says nothing.
+// MarkHolds reports whether a mark applies to the copy with the number at in the store self. A mark for a copy that was
+// dropped does not, and nor does one from another store, as in a restored directory.
 func MarkHolds(m Mark, self uint64, at uint32) bool {
 	return StoreOf(m.Store) == StoreOf(self) && (m.Copy == at || m.Accepting) && m.Reason != ""
 }
 
-// NextOpen returns how to open a store after so many tries have met damage: files that cannot be read are found at the
-// opening, or, lenient, when they are asked for, one by one. ok is false if nothing of the store can be read: a new one
-// must take its place. Any other failure, as a folder that another process has open or a disk that does not answer,
-// says nothing of the data.
+// NextOpen says how to open a store after the given number of attempts have failed on corruption. A strict open fails
+// on any unreadable file. A lenient one reports each such file only when it is read. ok is false if nothing can be
+// read, so a new store must replace this one. Other failures, such as a locked directory or an unresponsive disk, say
+// nothing about the data and must not be counted.
 func NextOpen(failed int) (lenient, ok bool) { return failed > 0, failed < 2 }
 
-// What is kept of the WAL, and when the tables are brought up to it.
+// WAL retention, and when RocksDB is flushed.
 const (
-	KeepLogFor = 2 * RememberFor        // ns after a segment's end: the request ids in it are read at a start
-	FlushBytes = 32 << 20               // of the log that only memory has beside it
-	FlushIdle  = 5 * 1000 * 1000 * 1000 // ns without a write
+	KeepLogFor = 2 * RememberFor        // ns for which a closed segment is kept, since a start reads its request ids
+	FlushBytes = 32 << 20               // unflushed bytes of the WAL that trigger a flush
+	FlushIdle  = 5 * 1000 * 1000 * 1000 // ns without a write that trigger a flush
 )
 
-// FlushDue tells whether the tables are to be brought up to the log: so many bytes of it only memory has beside it, and
-// nothing was written for so many ns.
+// FlushDue reports whether RocksDB should be flushed. bytes is how much of the WAL is not in RocksDB's files yet, and
+// idle is the time in ns since the last write.
 func FlushDue(bytes, idle int64) bool { return bytes >= FlushBytes || bytes > 0 && idle >= FlushIdle }
 
-// LogSegment is a part of the WAL that is no longer written to.
+// LogSegment is a closed segment of the WAL.
 type LogSegment struct {
-	Last   uint64 // sequence of its last batch
+	Last   uint64 // sequence number of its last batch
 	Bytes  int64
-	Closed int64 // when it was written last, in ns
+	Closed int64 // time of its last write, in ns
 }
 
-// PruneLog returns how many of the oldest segments nobody can need: the tables have what is in them, for good, the
-// request ids in them are forgotten, and every backup is in sync, or what is kept for one that is not is more than keep
-// bytes (rule R17).
+// PruneLog returns how many of the oldest segments may be deleted (rule R17). A segment must be flushed to RocksDB's
+// files, and its request ids must have expired. While some backup is out of sync, up to keep bytes are also retained
+// for its repair.
 func PruneLog(segments []LogSegment, flushed uint64, now int64, inSync bool, keep int64) (pruned int) {
 	total := int64(0)
 	for _, s := range segments {
 		total += s.Bytes
 	}
+
 	for _, s := range segments {
 		if s.Last > flushed || now-s.Closed < KeepLogFor || !inSync && total <= keep {
 			break
@@ -218,9 +249,10 @@ func PruneLog(segments []LogSegment, flushed uint64, now int64, inSync bool, kee
 		total -= s.Bytes
 		pruned++
 	}
+
 	return pruned
 }
 
-// Replays tells whether a start writes a batch of the WAL to a column family whose files have all up to the sequence
-// applied.
+// Replays reports whether start-up must replay the WAL batch with this sequence number into a column family whose files
+// have everything up to applied.
 func Replays(applied, sequence uint64) bool { return applied < sequence }

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// ErrRestore is the class of a set of stores from which no cluster can be made as they are.
+// ErrRestore means that no cluster can be recovered from the given stores.
 var ErrRestore = errors.New("cannot recover")
 
 // ColdStore is a stopped node's store, as "node recover" found it.
@@ -20,13 +20,13 @@ type ColdStore struct {
 
 // ColdReplica is a store's copy of one shard.
 type ColdReplica struct {
-	At     Position // of its last write; zero if it is empty, or was still being filled
+	At     Position // of its last write; zero if it is empty, or was still being rebuilt
 	Users  uint64
 	InSync bool   // by the store's own last view it led the shard, or was its in-sync backup
 	Defect string // why it cannot be shown to be complete; "" if it was verified
 }
 
-// ShardSource says what a recovered shard is made from.
+// ShardSource says where the data of a recovered shard comes from.
 type ShardSource uint8
 
 // The sources of a recovered shard.
@@ -49,8 +49,8 @@ func ComparePositions(a, b Position) int {
 }
 
 // ChooseStores returns, by node, the index of the store that the node continues with; -1 for a node without one. A node
-// has several if a start has set one aside. Of equally good stores the first wins. Error: ErrRestore if no single
-// store of a node has all the newest copies that only this node has.
+// has several if a start has set one aside. The first wins a tie. It returns ErrRestore if the newest copies that only
+// one node has are spread over several of its stores.
 func ChooseStores(l Layout, stores []ColdStore) ([]int, error) {
 	holders := make([][]int, l.Shards)
 	for s := range holders {
@@ -85,10 +85,10 @@ func ChooseStores(l Layout, stores []ColdStore) ([]int, error) {
 
 	for s, newest := range holders {
 		if len(newest) > 0 && !slices.ContainsFunc(newest, func(i int) bool { return slices.Contains(chosen, i) }) {
-			passed := stores[newest[0]]
-			return nil, fmt.Errorf("%w: %s has the newest copy of shard %d, and %s, of the same node, has the newest of "+
-				"others; move the set-aside store that you do not want out of the data directory", ErrRestore,
-				passed.Name, s, stores[chosen[passed.Node]].Name)
+			skipped := stores[newest[0]]
+			return nil, fmt.Errorf("%w: %s has the newest copy of shard %d, and %s, of the same node, has the newest copies of "+
+				"other shards; move the set-aside store that you do not want out of the data directory", ErrRestore,
+				skipped.Name, s, stores[chosen[skipped.Node]].Name)
 		}
 	}
 
@@ -109,7 +109,8 @@ func newestHolders(stores []ColdStore, s int) []int {
 
 		switch order := ComparePositions(r.At, newest); {
 		case order > 0:
-			holders, newest = []int{i}, r.At
+			holders = []int{i}
+			newest = r.At
 		case order == 0:
 			holders = append(holders, i)
 		}
@@ -120,9 +121,9 @@ func newestHolders(stores []ColdStore, s int) []int {
 
 // PickWinner decides which replica of shard s a recovered cluster continues with. stores is by node, with a zero value
 // for a node that has none. The winner is the complete copy with the later position. At the same position it is the one
-// with more users, since a short snapshot may have filled the other, and then the preferred leader.
+// with more users, since the other may come from an incomplete snapshot, and then the preferred leader.
 //
-// An empty copy is ambiguous: the shard may have no writes, or the copy may not have been filled yet. It counts as
+// An empty copy is ambiguous: the shard may have no writes, or the copy may not have been rebuilt yet. It counts as
 // complete if it was in sync, or if the other member's copy is empty too.
 func PickWinner(l Layout, s int, stores []ColdStore) Winner {
 	first, second := Pair(l, s)
@@ -151,7 +152,8 @@ func PickWinner(l Layout, s int, stores []ColdStore) Winner {
 		order := cmp.Or(cmp.Compare(best.Source, source), ComparePositions(r.At, bestCopy.At),
 			cmp.Compare(r.Users, bestCopy.Users))
 		if best.Node < 0 || order > 0 {
-			best, bestCopy = Winner{node, source}, r
+			best = Winner{Node: node, Source: source}
+			bestCopy = r
 		}
 	}
 
@@ -167,7 +169,7 @@ const earliestRecovery = 1_735_689_600_000
 // It must be above every epoch that was ever used, or an entity tag would be issued again for other content. The
 // copies cannot tell which those are: the cluster ran on after they were taken, and may have been recovered from them
 // before. But a view change takes a synced Raft commit, so epochs grow more slowly than one per ms, and the wall time
-// is above them all. Error: ErrRestore.
+// is above them all. It returns ErrRestore if the clock is not set.
 func RecoveryEpoch(highest uint64, now int64) (uint64, error) {
 	if now < earliestRecovery {
 		return 0, fmt.Errorf("%w: the system clock shows a time before 2025, and the new epochs are taken from it: "+

@@ -1,9 +1,9 @@
 package shard
 
-// Discarded is the reason of a Mark by which an operator gives up a replica.
+// Discarded is the Mark.Reason of a replica that an operator has discarded. It is stored on disk.
 const Discarded = "discarded by an operator"
 
-// scrubRetry is the time in ms after which a scrub that came to no verdict is tried again.
+// scrubRetry is the time in ms after which a scrub that reached no verdict is retried.
 const scrubRetry = 60 * 1000
 
 // ScrubCandidate is a shard that a node leads, with both replicas in sync. Times are in ms since 1970, 0 for never.
@@ -12,11 +12,11 @@ type ScrubCandidate struct {
 	Compared int64 // the last verdict
 	Tried    int64 // the last attempt of this process
 	Disputed bool  // the replicas were found to differ
-	NewView  bool  // the view has changed since the last attempt, so a replica may have been refilled
+	NewView  bool  // the view has changed since the last attempt, so a replica may have been rebuilt
 }
 
-// NextScrub returns the shard whose users are to be compared next, if each is to be compared every so many ms; 0 is
-// never. A disputed shard in a new view goes first, even then: only a scrub ends a dispute (rule R28).
+// NextScrub returns the shard to scrub next. every is the interval between two scrubs of a shard, in ms, and 0 disables
+// periodic scrubs. A disputed shard in a new view always goes first, because only a scrub ends a dispute (rule R28).
 func NextScrub(candidates []ScrubCandidate, now, every int64) (s int, due bool) {
 	oldest := int64(0)
 
@@ -30,7 +30,9 @@ func NextScrub(candidates []ScrubCandidate, now, every int64) (s int, due bool) 
 		last := max(c.Compared, c.Tried)
 		old := now-c.Compared >= every || now < c.Compared
 		if every > 0 && old && (retry || now-c.Tried >= every) && (!due || last < oldest) {
-			s, due, oldest = c.Shard, true, last
+			s = c.Shard
+			due = true
+			oldest = last
 		}
 	}
 

@@ -1,25 +1,28 @@
 package shard
 
-// PauseGap is the time in ns between two looks of a loop that mean that this process was paused.
-const PauseGap = 50 * 1000 * 1000
+// Durations that several packages share, in ns.
+const (
+	// PauseGap is the gap between two iterations of a loop beyond which this process counts as having been paused.
+	PauseGap = 50 * 1000 * 1000
 
-// HeldFor is the time in ns after which a loop of replicas that has not taken what it was told counts as hanging (rule
-// R26).
-const HeldFor = 40 * 1000 * 1000
+	// HeldFor is how long a replica loop may leave a lease event unread before it counts as hung (rule R26).
+	HeldFor = 40 * 1000 * 1000
 
-// RememberFor is the time in ns for which a request id stays in the window: far longer than any deadline.
-const RememberFor = 10 * 1000 * 1000 * 1000
+	// RememberFor is how long a request id stays in the window. It is far longer than any deadline.
+	RememberFor = 10 * 1000 * 1000 * 1000
 
-// StuckFor is the time in ns after which a replica that cannot answer says that trying again is of no use.
-const StuckFor = 1500 * 1000 * 1000
+	// StuckFor is how long a replica must have been unable to serve before it reports that retries are futile.
+	StuckFor = 1500 * 1000 * 1000
+)
 
-// Since returns in ns since when something is so: since before if it was so already, 0 if it is not.
-func Since(before int64, is bool, now int64) int64 {
+// Since tracks when a condition became true. before is its previous result. It returns 0 while the condition is false.
+func Since(before int64, condition bool, now int64) int64 {
 	switch {
-	case !is:
+	case !condition:
 		return 0
 	case before > 0:
 		return before
 	}
+
 	return now
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// ErrScan is the class of a scan that disagrees with the shard's bucket counts. It counts as corruption (rule R27).
+// ErrScan means that a scan disagrees with the shard's bucket counts. It counts as corruption (rule R27).
 var ErrScan = errors.New("corrupt shard")
 
 // CheckScan compares the users that a scan found with the stored counts, in the buckets from first up to but not
-// including end. The write path keeps the counts, so they do not depend on the iterator. Error: ErrScan.
+// including end. The write path keeps the counts, so they do not depend on the iterator. A mismatch is an ErrScan.
 func CheckScan(stored, found *[256]uint64, first, end int) error {
 	for bucket := first; bucket < end; bucket++ {
 		if found[bucket] != stored[bucket] {
@@ -24,7 +24,7 @@ func CheckScan(stored, found *[256]uint64, first, end int) error {
 	return nil
 }
 
-// Digest summarizes a set of users, whatever their order.
+// Digest summarizes a set of users, regardless of their order.
 type Digest struct {
 	Users    uint64
 	Checksum uint64 // sum of the users' hashes

@@ -1,13 +1,13 @@
 package shard
 
-// HoldFor is the time in ns for which a LogHold lasts. A repair that makes no progress does not renew it.
+// HoldFor is how long a LogHold lasts, in ns. A repair that makes no progress does not renew it.
 const HoldFor = 10 * 1000 * 1000 * 1000
 
 // LogHold is the part of the WAL that the repairs of one neighbour still need. Times are in ns on the node's clock.
 type LogHold struct {
 	After uint64 // the batches after this sequence
 	Since int64  // and the segments that were closed from then on
-	Until int64
+	Until int64  // when the hold expires
 }
 
 // GrantHold returns the hold, or none if less than a tenth of the disk is free.
@@ -19,8 +19,8 @@ func GrantHold(hold LogHold, free, size uint64) LogHold {
 	return hold
 }
 
-// Unheld returns how many of the oldest segments no repair needs. A repair that lost its part of the WAL would begin
-// again with a snapshot, so holds exceed the configured limit (rule R17).
+// Unheld returns how many of the oldest segments no repair needs. A repair that lost its part of the WAL would have to
+// restart with a snapshot, so holds override the configured size limit (rule R17).
 func Unheld(segments []LogSegment, holds []LogHold, now int64) int {
 	for i, s := range segments {
 		for _, h := range holds {

@@ -1,9 +1,9 @@
 package shard
 
-// The limits of judging writes, in ns.
+// Intervals of the write latency check, in ns.
 const (
-	comparisonTakes = 50 * 1000 * 1000  // so a stall is reported this long before SlowAfter
-	outrunFor       = 50 * 1000 * 1000  // for which a neighbour's report is valid; each ping repeats it
+	comparisonTakes = 50 * 1000 * 1000  // a stall is reported this long before SlowAfter, to allow a comparison
+	outrunFor       = 50 * 1000 * 1000  // how long a neighbour's report is valid; each ping repeats it
 	nextWriteWithin = 2 * DiskLookEvery // a write that starts so soon after a slow one has queued behind it
 )
 
@@ -11,7 +11,7 @@ const (
 // write in flight began, 0 if none is. outrunAt is when a neighbour last reported that its disk is faster, 0 if none
 // has.
 func JudgeWrites(p DiskHealth, write, outrunAt, now int64) DiskHealth {
-	p = timeWrite(p, write, now)
+	p = timeOperation(p, write, now)
 
 	outrun := outrunAt > 0 && now-outrunAt < outrunFor
 	slow := outrun && write > 0 && p.Waited > p.SlowAfter

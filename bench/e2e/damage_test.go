@@ -329,7 +329,7 @@ func TestALoneLeadersLogIsDamaged(t *testing.T) {
 		}
 	}
 	served, refused := c.sort(t, users, 503)
-	if len(served) == 0 || !strings.Contains(strings.Join(refused, ""), "is damaged") {
+	if len(served) == 0 || !strings.Contains(strings.Join(refused, ""), "is corrupt") {
 		t.Errorf("%d users are served, the others are refused so: %q", len(served), refused)
 	}
 	inUse, err := exec.Command(filepath.Join(c.plan.Bin, "node"), "accept-loss", "--dry-run", "--data",

@@ -115,7 +115,7 @@ func TestAReplacedStoreThatComesBack(t *testing.T) {
 	c.relaunch(0)
 	c.awaitLog(t, "db-0", "another store has taken the place of")
 	awaitText(t, "READY", func() (string, error) { return cluster.AskLine(c.plan.Addrs[0], "READY") },
-		`"ready":false`, "move its folder away")
+		`"ready":false`, "move its data directory away")
 	health := exec.Command(filepath.Join(c.plan.Bin, "node"), "--listen", c.plan.Addrs[0], "--health")
 	if out, err := health.CombinedOutput(); err == nil {
 		t.Errorf("it counts as healthy: %s", out)

@@ -9,18 +9,18 @@ import (
 const (
 	second = 1000 * 1000 * 1000 // ns
 
-	// uncommitted is the expiry of a write that is not known to be committed: its request id does not age yet.
+	// uncommitted is the expiry of a write that is not known to be committed. Its request id does not age yet.
 	uncommitted = math.MaxInt64
 )
 
-// Ages is what a leader has reported about the request ids of its committed writes: those up to LSNs[k] expire within
-// k seconds of At. A backup that is being repaired would otherwise take old writes for new ones (rule R18).
+// Ages is the leader's report on when the request ids of its committed writes expire: those up to LSNs[k] expire within
+// k seconds of At. Without it, a backup under repair would treat old writes as new ones (rule R18).
 type Ages struct {
 	At   int64 // ns on this node's clock
 	LSNs []uint64
 }
 
-// AgesOf returns the LSNs of an Ages for a window at now. The log is applied up to applied.
+// AgesOf computes Ages.LSNs for the chunks of a window at time now. applied is the last applied LSN.
 func AgesOf(chunks []Chunk, applied uint64, now int64) []uint64 {
 	lsns := make([]uint64, 0, shard.RememberFor/second+1)
 
@@ -53,7 +53,7 @@ func ExpiresAt(ages *Ages, lsn uint64, now int64) int64 {
 	return now + shard.RememberFor
 }
 
-// expiredLSN returns the last write whose request id the leader has already forgotten.
+// expiredLSN returns the LSN of the last write whose request id the leader has already forgotten.
 func expiredLSN(ages *Ages) uint64 {
 	if len(ages.LSNs) == 0 {
 		return 0
@@ -62,28 +62,30 @@ func expiredLSN(ages *Ages) uint64 {
 	return ages.LSNs[0]
 }
 
-// noteAges takes the leader's report, if it comes by the current stream.
-func noteAges(r *State, e *Event) Ages {
-	if e.Caller != r.Backing.Upstream || e.Epoch < r.Backing.UpstreamEpoch || r.View.Leader == r.Self {
+// receiveAges accepts the leader's report if it arrived on the current stream.
+func receiveAges(r *State, e *Event) Ages {
+	if !fromLeader(r, e) {
 		return r.Log.Ages
 	}
 
-	return Ages{e.Now, e.Ages}
+	return Ages{At: e.Now, LSNs: e.Ages}
 }
 
-// startAging sets the expiry of the writes that are now known to be committed. A client may repeat a pending write for
-// as long as an outage lasts, so its request id must not age before (rule R18).
+// startAging sets the expiry of the writes that are now known to be committed. A client may retry a pending write for
+// as long as an outage lasts, so its request id must not age before the commit (rule R18).
 func startAging(r *State, now int64) Window {
 	w := r.Log.Window
 
 	committed := r.Log.Applied
 	if !r.Known || r.View.Leader != r.Self {
+		// The leader has at most MaxPending uncommitted writes, so anything older is committed.
 		committed = max(r.Backing.LeaderApplied, r.Log.Submitted-min(r.Log.Submitted, MaxPending))
 		if n := len(r.Log.Ages.LSNs); n > 0 {
 			committed = max(committed, r.Log.Ages.LSNs[n-1])
 		}
 		committed = min(committed, r.Log.Submitted)
 	}
+
 	if committed <= w.Aging {
 		return w
 	}
@@ -92,10 +94,11 @@ func startAging(r *State, now int64) Window {
 	for c := len(w.Chunks) - 1; c >= 0; c-- {
 		writes := w.Chunks[c].Writes
 		for i := len(writes) - 1; i >= 0; i-- {
-			switch done := &writes[i]; {
-			case done.Until != uncommitted:
+			done := &writes[i]
+			if done.Until != uncommitted {
 				return w
-			case done.LSN <= committed:
+			}
+			if done.LSN <= committed {
 				done.Until = ExpiresAt(&r.Log.Ages, done.LSN, now)
 			}
 		}

@@ -6,123 +6,181 @@ import (
 	"tandem/shard"
 )
 
-// noteAsk begins a stream of the leader's; what still comes in by an older one no longer counts (rule R15). A stream of
-// an epoch that is not known here yet waits until it is; one of an older epoch is passed over, as its leader will
-// learn, and so is a question that was asked twice, or that comes late by an older connection: the newer one stands.
-func noteAsk(r State, e *Event, out []Effect) (State, []Effect) {
-	newest := r.Backing.Newest
-	if e.Epoch < newest.Epoch || e.Epoch == newest.Epoch && e.Stream <= newest.Stream {
-		return r, out
+// fromLeader reports whether an event reached a backup on its current stream. Anything that was sent on an older stream
+// or in an older epoch is ignored (rule R15).
+func fromLeader(r *State, e *Event) bool {
+	return e.Caller == r.Backing.Upstream && e.Epoch >= r.Backing.UpstreamEpoch && r.View.Leader != r.Self
+}
+
+// onPositionRequest handles the request with which a leader opens a stream, and stops accepting the previous stream
+// (rule R15). reportPosition sends the response.
+func onPositionRequest(r *State, e *Event) Backing {
+	b := r.Backing
+
+	// Ignore a duplicate, or a request that an older connection delivered late.
+	if e.Epoch < b.Newest.Epoch || e.Epoch == b.Newest.Epoch && e.Stream <= b.Newest.Stream {
+		return b
 	}
-	r.Backing.Newest = Question{e.Epoch, e.Stream}
+	b.Newest = Question{Epoch: e.Epoch, Stream: e.Stream}
+
 	switch {
 	case !r.Known || e.Epoch > r.View.Epoch:
-		r.Backing.Later, r.Backing.LaterEpoch = e.Caller, e.Epoch
-		return r, out
+		// Defer the request until this replica learns that epoch.
+		b.Later = e.Caller
+		b.LaterEpoch = e.Epoch
 	case e.Epoch < r.View.Epoch || r.View.Leader == r.Self:
+		// The sender's view is out of date. It will learn the new one.
+	default:
+		b.Asked = e.Caller
+		b.Upstream = nil
+	}
+
+	return b
+}
+
+// reportPosition responds to a position request once everything submitted to the disk is stored. It first wipes the
+// remains of an interrupted snapshot, because no part of one may be used.
+func reportPosition(r State, out []Effect) (State, []Effect) {
+	if r.Backing.Filling {
+		r.Backing.Filling = false
+		r.Backing.Filled = nil
+		r.Log.Wiping++
+		out = append(out, Effect{Kind: Wipe})
+	}
+
+	if r.Damage.Reason != "" || r.Log.Applied != r.Log.Submitted || r.Log.Wiping != 0 {
 		return r, out
 	}
-	r.Backing.Asked, r.Backing.Upstream = e.Caller, nil
+
+	lastEpoch := uint64(0)
+	if n := len(r.Log.History); n > 0 {
+		lastEpoch = r.Log.History[n-1].Epoch
+	}
+	out = append(out, Effect{Kind: SendPosition, Caller: r.Backing.Asked, Epoch: r.View.Epoch, LSN: r.Log.Applied,
+		LastEpoch: lastEpoch})
+
+	r.Backing.Upstream = r.Backing.Asked
+	r.Backing.UpstreamEpoch = r.View.Epoch
+	r.Backing.Asked = nil
+
 	return r, out
 }
 
-// takeEntries hands what the leader appends to this node's disk, and notes what the leader has applied. Entries that
-// are here already are passed over; a gap is refused. It returns the new ones.
-func takeEntries(r State, e *Event, out []Effect) (State, []shard.Entry, []Effect) {
-	failed := shard.Reply{Refusal: shard.Unavailable}
-	switch {
-	case e.Caller != r.Backing.Upstream || e.Epoch < r.Backing.UpstreamEpoch || !r.Known || r.View.Leader == r.Self ||
-		r.Backing.Filling:
+// receiveEntries submits the leader's entries to the disk and records the leader's applied LSN. It skips entries that
+// the log already has, and rejects a gap (invariant I2). It returns the entries that are new.
+func receiveEntries(r State, e *Event, out []Effect) (State, []shard.Entry, []Effect) {
+	if !fromLeader(&r, e) || !r.Known || r.Backing.Filling {
 		return r, nil, out
-	case !r.Backing.Compared:
+	}
+
+	// The leader sends on a stream only after it has compared the logs (rule R24).
+	if !r.Backing.Compared {
 		r.Backing.Compared = true
 		out = append(out, Effect{Kind: Notify, Notice: shard.LogsCompared, Epoch: r.View.Epoch})
 	}
-	switch {
-	case e.Kind == LeaderTold:
+
+	if e.Kind == LeaderTold {
 		r.Backing.LeaderApplied = max(r.Backing.LeaderApplied, e.LSN)
 		return r, nil, out
-	case r.Log.DiskError != "":
-		failed = shard.Reply{Refusal: shard.DiskError, Reason: r.Log.DiskError}
 	}
-	fresh, n := e.Entries, 0
+	r.Backing.LeaderApplied = max(r.Backing.LeaderApplied, e.Applied)
+
+	fresh := e.Entries
 	for len(fresh) > 0 && fresh[0].LSN <= r.Log.Submitted {
 		fresh = fresh[1:]
 	}
-	for ; n < len(fresh) && fresh[n].LSN == r.Log.Submitted+1; n++ {
+
+	n := 0
+	for n < len(fresh) && fresh[n].LSN == r.Log.Submitted+1 {
 		r.Log.Submitted++
-		if h := len(r.Log.History); h == 0 || r.Log.History[h-1].Epoch < fresh[n].Epoch {
-			r.Log.History = append(r.Log.History, shard.Position{Epoch: fresh[n].Epoch, LSN: fresh[n].LSN})
-		}
+		r.Log.History = extendHistory(r.Log.History, &fresh[n])
+		n++
 	}
-	if n < len(fresh) && failed.Reason == "" {
-		failed.Reason = fmt.Sprintf("an append of LSN %d where %d was due", fresh[n].LSN, r.Log.Submitted+1)
+
+	var failure shard.Reply
+	switch {
+	case r.Log.DiskError != "":
+		failure = shard.Reply{Refusal: shard.DiskError, Reason: r.Log.DiskError}
+	case n < len(fresh):
+		failure.Refusal = shard.Unavailable
+		failure.Reason = fmt.Sprintf("append rejected: expected LSN %d, found %d", r.Log.Submitted+1, fresh[n].LSN)
 	}
 	fresh = fresh[:n:n]
-	r.Backing.LeaderApplied = max(r.Backing.LeaderApplied, e.Applied)
+
 	switch {
 	case len(fresh) > 0:
-		r.Log.Overlay = noteSubmitted(r.Log.Overlay, fresh)
+		r.Log.Overlay = addSubmitted(r.Log.Overlay, fresh)
 		out = append(out, Effect{Kind: Persist, Entries: fresh})
-	case failed.Reason == "" && r.Log.Applied == r.Log.Submitted:
+	case failure.Refusal == 0 && r.Log.Applied == r.Log.Submitted:
+		// Only duplicates arrived, so no DiskStored event will trigger the ack.
 		out = append(out, Effect{Kind: SendStored, Caller: e.Caller, Epoch: r.View.Epoch, LSN: r.Log.Applied})
 	}
-	if failed.Reason != "" {
-		out = append(out, Effect{Kind: SendStreamError, Caller: e.Caller, Epoch: r.View.Epoch, Reply: failed})
+
+	if failure.Refusal != 0 {
+		out = append(out, Effect{Kind: SendStreamError, Caller: e.Caller, Epoch: r.View.Epoch, Reply: failure})
 	}
+
 	return r, fresh, out
 }
 
-// fill takes a snapshot of the whole shard from the leader: what was here is dropped, the records are stored as they
-// come, and the position is written only with the last of them, so that a snapshot that was broken off is known for
-// what it is. It is written only if the users match the leader's count and checksum (rule R27). piece is the digest of
-// the event's records. At its end it returns the entries of the snapshot's request-id window.
-func fill(r State, e *Event, piece shard.Digest, out []Effect) (State, []shard.Entry, []Effect) {
-	if e.Caller != r.Backing.Upstream || e.Epoch < r.Backing.UpstreamEpoch || !r.Known || r.View.Leader == r.Self ||
-		r.View.InSync ||
-		e.Kind != SnapshotBegun && !r.Backing.Filling {
+// receiveSnapshot rebuilds a backup from the leader's snapshot. It wipes the replica and stores the records as they
+// arrive. The log position is written last, so an interrupted snapshot is recognizable, and only if the records match
+// the leader's count and checksum (rule R27). At the end it returns the entries of the snapshot's request-id window.
+func receiveSnapshot(r State, e *Event, out []Effect) (State, []shard.Entry, []Effect) {
+	if !fromLeader(&r, e) || !r.Known || r.View.InSync || e.Kind != SnapshotBegun && !r.Backing.Filling {
 		return r, nil, out
 	}
+
 	switch e.Kind {
 	case SnapshotBegun:
-		r.Log = Log{DiskError: r.Log.DiskError, Wiping: r.Log.Wiping}
+		r.Log = Log{DiskError: r.Log.DiskError, Wiping: r.Log.Wiping + 1}
 		r.Backing.LeaderApplied = 0
-		r.Backing.Received, r.Backing.Sent = shard.Digest{}, shard.Digest{}
-		r.Backing.Filling, r.Backing.Filled, r.Log.Wiping = true, nil, r.Log.Wiping+1
+		r.Backing.Filling = true
+		r.Backing.Filled = nil
+		r.Backing.Received = shard.Digest{}
+		r.Backing.Sent = shard.Digest{}
 		return r, nil, append(out, Effect{Kind: Wipe})
 	case SnapshotCame:
-		r.Backing.Received = shard.AddDigests(r.Backing.Received, piece)
+		r.Backing.Received = shard.AddDigests(r.Backing.Received, shard.DigestOf(e.Records))
 		return r, nil, append(out, Effect{Kind: PersistRecords, Records: e.Records})
 	case SnapshotSummed:
 		r.Backing.Sent = e.Digest
 		return r, nil, out
 	}
 
-	// The leader begins a new stream, before which the partial copy is wiped.
-	if got, want := r.Backing.Received, r.Backing.Sent; e.Summed && got != want {
+	// The event is SnapshotEnded. After a mismatch the leader opens a new stream, which wipes the partial copy.
+	got, want := r.Backing.Received, r.Backing.Sent
+	if e.Summed && got != want {
 		r.Backing.Upstream = nil
-		reason := fmt.Sprintf("the snapshot has %d users with checksum %x, expected %d with checksum %x", got.Users,
-			got.Checksum, want.Users, want.Checksum)
+		reason := fmt.Sprintf("snapshot rejected: received %d users with checksum %x, expected %d with checksum %x",
+			got.Users, got.Checksum, want.Users, want.Checksum)
 
 		return r, nil, append(out, Effect{Kind: SendStreamError, Caller: e.Caller, Epoch: r.View.Epoch,
 			Reply: shard.Reply{Refusal: shard.Unavailable, Reason: reason}})
 	}
 
+	// A large window arrives in several events. Only the last one has an LSN.
 	r.Backing.Filled = append(r.Backing.Filled, e.Entries...)
-	switch {
-	case e.LSN == 0 && len(e.Entries) > 0: // more of the window follows
+	if e.LSN == 0 && len(e.Entries) > 0 {
 		return r, nil, append(out, Effect{Kind: PersistWindow, Entries: e.Entries})
-	case e.LSN == 0: // the shard is empty
-		r.Backing.Filling, r.Backing.Filled = false, nil
+	}
+
+	window := r.Backing.Filled
+	r.Backing.Filling = false
+	r.Backing.Filled = nil
+
+	// An empty shard has no position to store, so the snapshot is complete as soon as the wipe is.
+	if e.LSN == 0 {
 		if r.Log.Wiping == 0 {
 			out = append(out, Effect{Kind: SendStored, Caller: r.Backing.Upstream, Epoch: r.View.Epoch})
 		}
 		return r, nil, out
 	}
-	window := r.Backing.Filled
-	r.Log.Submitted, r.Log.History = e.LSN, e.History
+
+	r.Log.Submitted = e.LSN
+	r.Log.History = e.History
 	out = append(out, Effect{Kind: PersistHistory, LSN: e.LSN, LastEpoch: e.History[len(e.History)-1].Epoch,
 		History: e.History, Entries: e.Entries})
-	r.Backing.Filling, r.Backing.Filled = false, nil
+
 	return r, window, out
 }

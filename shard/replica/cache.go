@@ -6,78 +6,103 @@ import (
 	"tandem/shard"
 )
 
-// Cache is a leader's row cache: users that were asked for lately, as this node has stored them. To find one in
-// RocksDB's memory takes as long as all else that a node does for a get. It is direct-mapped and write-through.
+// Cache is the leader's row cache of recently requested users, as stored on this node. It exists because a lookup in
+// RocksDB's memory costs as much as all the rest of a get. It is direct-mapped and write-through.
 type Cache struct {
-	Size int             // rows; with 0 nothing is cached
-	Rows []*shard.Record // by the hash of the id; nil until one is cached
+	Size int // number of rows; 0 disables the cache
+
+	// Rows is indexed by the hash of the id, and allocated when the first user is cached.
+	//
+	// Invariant: it is nil on a backup (rule R1).
+	Rows []*shard.Record
 }
 
-// RowBytes is the most memory that a row of the cache takes; rowText of it are for id, name and email.
 const (
+	// RowBytes is the max memory that one row of the cache takes.
 	RowBytes = 344
-	rowText  = 255
+
+	// maxRowText is the part of RowBytes that holds the id, name and email.
+	maxRowText = 255
 )
 
-// rowOf returns where a user is cached, if it is, by the hash of its id. The high bits have chosen its shard.
-func rowOf(rows []*shard.Record, hash uint64) **shard.Record {
+// slotOf returns the slot for the hash of an id. It uses the low bits, because the high bits select the shard.
+func slotOf(rows []*shard.Record, hash uint64) **shard.Record {
 	return &rows[uint32(hash)%uint32(len(rows))]
 }
 
-// rowFor returns a copy of a user that keeps no other memory alive; nil if it is too large.
-func rowFor(u shard.Record) *shard.Record {
-	name, email := len(u.ID), len(u.ID)+len(u.Name)
-	if email+len(u.Email) > rowText {
+// newRow returns a copy of a user that keeps no other memory alive, or nil if the user is too large to cache.
+func newRow(u shard.Record) *shard.Record {
+	nameAt := len(u.ID)
+	emailAt := nameAt + len(u.Name)
+	if emailAt+len(u.Email) > maxRowText {
 		return nil
 	}
-	text := u.ID + u.Name + u.Email + " " // a sum of one string with empty ones would be no copy
-	u.ID, u.Name, u.Email = text[:name], text[name:email], text[email:len(text)-1]
+
+	// The space forces a copy: Go does not copy if only one operand is non-empty.
+	text := u.ID + u.Name + u.Email + " "
+	u.ID = text[:nameAt]
+	u.Name = text[nameAt:emailAt]
+	u.Email = text[emailAt : len(text)-1]
+
 	return &u
 }
 
-// Cached returns a user as this node has stored it, nil if it is not in the row cache. It must not be changed.
+// Cached returns a user from the row cache, or nil on a miss. The caller must not modify it.
 func Cached(r *State, id string) *shard.Record {
 	if r.Cache.Rows == nil {
 		return nil
 	}
-	if row := *rowOf(r.Cache.Rows, xxhash.Sum64String(id)); row != nil && row.ID == id {
-		return row
+
+	row := *slotOf(r.Cache.Rows, xxhash.Sum64String(id))
+	if row == nil || row.ID != id {
+		return nil
 	}
-	return nil
+
+	return row
 }
 
-// cacheUser caches the user that a leader which serves has just looked up for a request. What was read before
-// other events may be old by now.
-func cacheUser(r *State, e *Event, serves bool) Cache {
+// cacheUser caches the user that a serving leader has just looked up for a request. It skips a user that was read
+// before other events were handled, because that one may be stale (rule R1).
+func cacheUser(r *State, e *Event, serving bool) Cache {
 	c := r.Cache
-	if !e.Exists || e.Unread || e.Began > 0 || !serves || r.View.Leader != r.Self || c.Size == 0 {
+	if !e.Exists || e.Unread || e.Began > 0 || !serving || r.View.Leader != r.Self || c.Size == 0 {
 		return c
 	}
+
 	if c.Rows == nil {
 		c.Rows = make([]*shard.Record, c.Size)
 	}
-	if row := rowOf(c.Rows, xxhash.Sum64String(e.Current.ID)); *row == nil || (*row).ID != e.Current.ID {
-		*row = rowFor(e.Current)
+
+	slot := slotOf(c.Rows, xxhash.Sum64String(e.Current.ID))
+	if *slot == nil || (*slot).ID != e.Current.ID {
+		*slot = newRow(e.Current)
 	}
+
 	return c
 }
 
-// writeThrough brings cached users up to date with what the disk has just stored, before the overlay shows it.
+// writeThrough updates cached users with the writes that the disk has just stored. It must run before exposeStored,
+// which removes those writes from Overlay.Storing.
 func writeThrough(c Cache, log *Log) Cache {
 	for _, entries := range log.Overlay.Storing {
 		for i := range entries {
-			n := &entries[i]
-			if c.Rows == nil || n.LSN > log.Applied {
+			entry := &entries[i]
+			if c.Rows == nil || entry.LSN > log.Applied {
 				return c
 			}
-			switch row := rowOf(c.Rows, xxhash.Sum64String(n.ID)); {
-			case *row == nil || (*row).ID != n.ID:
-			case n.Result == shard.Deleted:
-				*row = nil
-			default:
-				*row = rowFor(recordOf(n))
+
+			slot := slotOf(c.Rows, xxhash.Sum64String(entry.ID))
+			if *slot == nil || (*slot).ID != entry.ID {
+				continue
+			}
+
+			if entry.Result == shard.Deleted {
+				*slot = nil
+			} else {
+				*slot = newRow(recordOf(entry))
 			}
 		}
 	}
+
 	return c
 }

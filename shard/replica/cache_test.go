@@ -24,7 +24,7 @@ func TestTheRowCacheHasWhatIsStored(t *testing.T) {
 		"read a while ago": {[]Event{{Kind: GetAsked, Exists: true, Current: ada, Began: 1}}, ""},
 		"pending":          {[]Event{write(shard.Update, "Eve")}, "Ada"},
 		"stored":           {[]Event{write(shard.Update, "Eve"), stored}, "Eve"},
-		"large":            {[]Event{write(shard.Update, strings.Repeat("e", rowText)), stored}, ""},
+		"large":            {[]Event{write(shard.Update, strings.Repeat("e", maxRowText)), stored}, ""},
 		"deleted":          {[]Event{write(shard.Delete, ""), stored}, ""},
 		"replaced":         {[]Event{write(shard.Update, "Eve"), {Kind: ViewLearnt, View: shard.View{Epoch: 2, Leader: 1}}}, ""},
 	} {

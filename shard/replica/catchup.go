@@ -1,36 +1,35 @@
 package replica
 
-// CatchUp tracks whether a repair from the WAL gains on the shard's new writes (rule R17). It is judged in rounds of
-// some pieces; a round is lost if the new writes are more than half of those that were sent.
+// CatchUp tracks whether a repair from the WAL gains on the shard's new writes (rule R17). Progress is measured in
+// rounds of roundChunks chunks. A round is lost if the shard took more than half as many new writes as the repair sent.
 type CatchUp struct {
-	Pieces        int    // of this round
-	Fed, Applied  uint64 // LSNs when this round began
-	Lost          int    // rounds in a row
-	Urgent        bool   // the repair goes before others, without pauses
-	Throttled     bool   // and the shard's writes go to the disk only every ThrottleFor
-	Holds         bool   // they are held back now
-	NextAdmission int64  // ns
+	Pieces        int    // chunks sent in this round
+	Fed, Applied  uint64 // Repair.Fed and Log.Applied when this round began
+	Lost          int    // consecutive lost rounds
+	Urgent        bool   // the repair has priority over others and runs without pauses
+	Throttled     bool   // in addition, new writes go to the disk only every ThrottleFor
+	Holds         bool   // new writes are being held back right now
+	NextAdmission int64  // ns; when they are let through next
 }
 
-// The limits of a catch-up.
 const (
-	roundPieces   = 16
+	roundChunks   = 16
 	urgentAfter   = 2 // lost rounds
-	throttleAfter = 5
+	throttleAfter = 5 // lost rounds
 
-	// ThrottleFor is the time in ns between two admissions of a throttled shard's writes. Each admits MaxPending at
-	// most, which a few pieces hold.
+	// ThrottleFor is the time in ns between two admissions of a throttled shard's writes. Each admits at most
+	// MaxPending writes, which fit in a few chunks.
 	ThrottleFor = 20 * 1000 * 1000
 )
 
-// judgeCatchUp counts a piece that was sent, and judges the round if that is over.
-func judgeCatchUp(r *State) CatchUp {
+// trackCatchUp counts a chunk that was sent, and scores the round if it is over.
+func trackCatchUp(r *State) CatchUp {
 	c := r.Repair.CatchUp
-	if r.Repair.Fed < c.Fed { // a snapshot follows
+	if r.Repair.Fed < c.Fed { // the repair has fallen back to a snapshot
 		return CatchUp{}
 	}
 
-	if c.Pieces == roundPieces {
+	if c.Pieces == roundChunks {
 		c.Pieces = 0
 		c.Lost++
 		if 2*(r.Log.Applied-c.Applied) <= r.Repair.Fed-c.Fed {
@@ -41,14 +40,15 @@ func judgeCatchUp(r *State) CatchUp {
 	}
 
 	if c.Pieces == 0 {
-		c.Fed, c.Applied = r.Repair.Fed, r.Log.Applied
+		c.Fed = r.Repair.Fed
+		c.Applied = r.Log.Applied
 	}
 	c.Pieces++
 
 	return c
 }
 
-// throttle decides whether new writes wait now. They do not wait for a backup that could not be admitted anyway.
+// throttle decides whether new writes must wait now. They never wait for a backup that could not be readmitted anyway.
 func throttle(r *State, now int64) CatchUp {
 	c := r.Repair.CatchUp
 

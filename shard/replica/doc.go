@@ -1,4 +1,7 @@
-// Package replica is the replication of one shard: what a replica, leader or backup, does next. Step takes its state
-// and an event, and returns the state after it with the effects that the shell is to carry out. It is pure: no clock,
-// no disk, no network. docs/protocol.md has the rules that it keeps.
+// Package replica is the state machine of one replica of a shard, leader or backup. Step takes a State and an Event and
+// returns the next State with the Effects that the node must carry out. It is pure: no clock, no disk, no network.
+// docs/protocol.md explains the invariants (I1 to I6) and rules (R1 and up) that the comments cite.
+//
+// In exported names, to "feed" is to send repair data to a backup that is out of sync, and to "fill" is to rebuild a
+// replica from a snapshot.
 package replica

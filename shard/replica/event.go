@@ -2,90 +2,111 @@ package replica
 
 import "tandem/shard"
 
-// EventKind is what happened to a replica.
+// EventKind identifies what happened to a replica.
 type EventKind uint8
 
-// The events.
+// The events. Each comment names the fields of Event that are set. "Leader:" and "backup:" name the receiver.
 const (
-	WriteAsked EventKind = iota + 1 // a write; Current and Exists are what Cached or Unwritten has, else RocksDB
-	GetAsked                        // a get; Current and Exists likewise, read before Now
-	CountAsked                      // Users is the count with every write that was handed to the disk
-	PageAsked                       // a view of RocksDB was opened before Now, from which a page is read
-	// the disk has stored up to LSN, or a piece of a snapshot if LSN is 0, synced; RocksDB has up to Written
-	DiskStored
-	TablesWritten // RocksDB has up to Written; reported in order with DiskStored and DiskWiped
-	// the disk has dropped all data of the shard, synced; reported in order with DiskStored
-	DiskWiped
-	DiskRefuses     // the disk refuses writes, Reason says why; "" when it is well again
-	DataDamaged     // this node's data of the shard fails its checksum, Reason says where
-	ViewLearnt      // View, with FreeFrom and Restarted
-	LeaseCame       // of Epoch, up to Until
-	DrainAsked      // leader: hand the leadership of Epoch over
-	DrainOff        // leader: do not
-	NodeStopping    // the node is about to stop: nothing is served any more
-	StreamUp        // a connection to the peer stands
-	StreamDown      // it broke
-	PeerPosition    // leader: the backup's log ends at LSN, in epoch LastEpoch
-	PeerStored      // leader: the backup has stored up to LSN
-	PeerStreamError // leader: the backup cannot store, Reason says why
-	PeerStoredPiece // leader: the backup has stored the piece of the whole shard that was under way
-	FeedDone        // leader: the shell has fed up to LSN
-	FeedFailed      // leader: the log does not reach back to what the backup lacks, or cannot be read
-	PositionAsked   // backup: a stream of the leader's begins, in Epoch, which has the number Stream there
-	EntriesCame     // backup: entries of the leader's log
+	// Client requests. The node looks the user up before it samples Now: in Cached, in Unwritten, then in RocksDB.
+
+	WriteAsked EventKind = iota + 1 // a write: Change, with the lookup's result in Current and Exists
+	GetAsked                        // a get, with the lookup's result in Current and Exists
+	CountAsked                      // a count: Users includes every write that was submitted to the disk
+	PageAsked                       // a list page, which is read from a scan that was opened before Now
+
+	// The disk. DiskStored and TablesWritten are reported in order with DiskWiped, so each refers to one copy of the data.
+
+	DiskStored    // the log is synced up to LSN, or a snapshot chunk is if LSN is 0; RocksDB has up to Written
+	TablesWritten // RocksDB has all writes up to Written
+	DiskWiped     // all data of the shard is deleted, and the deletion is synced
+	DiskRefuses   // writes fail because of Reason; an empty Reason means that they work again
+	DataDamaged   // this replica's data is corrupt; Reason says where
+
+	// The lease session and the node.
+
+	ViewLearnt   // a new View, with FreeFrom and Restarted
+	LeaseCame    // a lease for Epoch that is valid until Until
+	DrainAsked   // leader: hand over the leadership of Epoch
+	DrainOff     // leader: cancel the handover
+	NodeStopping // the node is about to stop, so nothing more is served
+
+	// The stream to the peer, and repairs.
+
+	StreamUp        // the connection to the peer with the number Stream is established
+	StreamDown      // that connection broke
+	PeerPosition    // leader: the backup's log ends at LSN, in LastEpoch
+	PeerStored      // leader: the backup has stored up to LSN (an ack)
+	PeerStreamError // leader: the backup cannot store because of Reason
+	PeerStoredPiece // leader: the backup has stored the snapshot chunk that was in flight
+	FeedDone        // leader: the node has sent repair data up to LSN
+	FeedFailed      // leader: the WAL no longer has the entries that the backup needs, or cannot be read
+	PositionAsked   // backup: the leader opens its stream number Stream in Epoch, and asks where this log ends
+	EntriesCame     // backup: Entries of the leader's log, and its Applied LSN
 	LeaderTold      // backup: the leader has applied up to LSN
-	SnapshotBegun   // backup: the whole shard follows, in Epoch
-	SnapshotCame    // backup: Records of it
-	// backup: it was the shard as of LSN, with History and the request-id window's Entries
-	SnapshotEnded
-	Ticked     // an alarm that was asked for has rung
-	ReadFailed // a file of the shard could not be read, for Caller if there is one; Reason says why
-	ReadDue    // it is time to read once more what could not be read
-	ReadsWell  // what could not be read can be
+	SnapshotBegun   // backup: a snapshot begins, in Epoch
+	SnapshotCame    // backup: a chunk of the snapshot's Records
+	SnapshotEnded   // backup: the snapshot was taken at LSN; with History and the Entries of the request-id window
+
+	Ticked // the timer that SetAlarm requested has fired
+
+	// File reads.
+
+	ReadFailed // a file of the shard could not be read because of Reason; Caller is set if a request needed it
+	ReadDue    // it is time to retry the failed read
+	ReadsWell  // the retry succeeded
+
+	// Verification and request ids.
 
 	AgesCame       // backup: the Ages of the leader's request ids
-	SnapshotSummed // backup: the Digest of the snapshot's users, as the leader has read them
-	ScrubDue       // leader: begin a round of Phase ScrubCount or ScrubStart; Users is as for CountAsked
-	ScrubCame      // the peer's scrub message, with its dispute as Reason; at a backup with Caller and Users
+	SnapshotSummed // backup: the Digest of the snapshot's users as the leader read them
+	ScrubDue       // leader: begin a round with Phase ScrubCount or ScrubStart; Users is as for CountAsked
+	ScrubCame      // a scrub message from the peer, with its dispute in Reason; on a backup, with Caller and Users
 	ShardScanned   // the outcome of ScanShard: Phase ScrubResult with Digest, or ScrubFailed
 )
 
-// Event is something that happened, with the time of it in ns on the node's clock. Step only reads it, but keeps what
-// it points to.
+// Event is the input of Step. Step never modifies it, but keeps references to it and to its slices. Times are in ns on
+// the node's clock.
 type Event struct {
 	Kind     EventKind
-	Shard    int // of the replica it is for; Step leaves that to the shell
+	Shard    int // used by the node to route the event; Step ignores it
 	Now      int64
 	Caller   shard.Caller
 	Change   shard.Change
-	Deadline int64 // ns on the node's clock
-	// of WriteAsked: ms since 1970 on the wall clock; it is kept with the entry, and nothing is decided by it
+	Deadline int64
+
+	// Wall is the wall clock in ms since 1970. It is recorded with writes and scrub results, and decides nothing.
 	Wall int64
-	// of WriteAsked, GetAsked and PageAsked: ns before the reading began; 0 if nothing came between it and this step
+
+	// Began is a time just before the read of a WriteAsked, GetAsked or PageAsked began. It is 0 if no other event was
+	// handled between the read and this step.
 	Began int64
-	Seen  uint64 // of WriteAsked with Began: all writes up to this LSN show in what was read
-	// of WriteAsked and GetAsked: Current and Exists say nothing yet, as the user is in no cache and a file must be read
-	Unread    bool
+
+	// Seen is set on a WriteAsked with Began: the read reflects all writes up to this LSN.
+	Seen uint64
+
+	// Unread is set on a WriteAsked or GetAsked whose user is not in memory. Current and Exists are meaningless until a
+	// file has been read.
+	Unread bool
+
 	Current   shard.Record
 	Exists    bool
-	More      bool // of WriteAsked: another event of this replica follows at once
-	Relayed   bool // of WriteAsked and GetAsked: the other replica passed it on
+	More      bool // WriteAsked: another event for this replica follows immediately
+	Relayed   bool // WriteAsked, GetAsked: the other replica relayed the request
 	Restarted bool
-	Broken    bool // of PeerStreamError: the stream must begin anew
-	Summed    bool // of SnapshotEnded: the leader's version sends SnapshotSummed, so it must have come
+	Broken    bool // PeerStreamError: the stream must be reopened
+	Summed    bool // SnapshotEnded: the leader's version sends SnapshotSummed, so the digest must match
 	Phase     Phase
 	Users     uint64
-	// of StreamUp: of the protocol, as the shell has agreed it with the peer; the core does not look at it
-	Version   uint64
-	OldPeer   bool // StreamUp: that version has no scrubs
+	Version   uint64 // StreamUp: the protocol version negotiated with the peer; Step ignores it
+	OldPeer   bool   // StreamUp: that version has no scrubs
 	Stream    uint64
 	Epoch     uint64
 	LSN       uint64
 	LastEpoch uint64 // epoch of the write at LSN
 	Applied   uint64 // the leader's applied LSN
-	Written   uint64 // the last LSN that RocksDB has, 0 if that is not said
-	Until     int64  // ns
-	FreeFrom  int64  // ns
+	Written   uint64 // last LSN in RocksDB; 0 if the event does not report it
+	Until     int64
+	FreeFrom  int64
 	View      shard.View
 	Entries   []shard.Entry
 	Records   []shard.Record
@@ -95,55 +116,67 @@ type Event struct {
 	Ages      []uint64
 }
 
-// EffectKind is what the shell is to do.
+// EffectKind identifies what the node must do.
 type EffectKind uint8
 
-// The effects.
+// The effects. Each comment names the fields of Effect that are set, and the event that the node reports afterwards.
 const (
-	Answer  EffectKind = iota + 1 // give Reply to Caller
-	Persist                       // store Entries, synced, then report DiskStored
-	// drop all data of the shard, in order with what is stored before and after; report DiskWiped
-	Wipe
-	// as Wipe, but the files of the shard's data go, too, unread: they may be damaged; report DiskWiped
-	Drop
+	Answer EffectKind = iota + 1 // send Reply to Caller
+
+	// The disk. These take effect in order.
+
+	Persist        // store Entries and sync; report DiskStored
+	Wipe           // delete all data of the shard; report DiskWiped
+	Drop           // like Wipe, but also delete the files without reading them, since they may be corrupt
 	PersistRecords // store Records of a snapshot
 	PersistWindow  // store Entries of a snapshot's request-id window
-	// a snapshot is whole: store LSN, epoch, History and the last Entries of its window, synced, then report DiskStored
-	PersistHistory
-	SendAsk         // to the backup, on Stream: where does your log end?
-	SendAppend      // to the backup, on Stream: Entries, and Applied
-	SendApplied     // to the backup, on Stream: applied up to LSN
-	SendStored      // to the leader, by Caller: stored up to LSN
-	SendStoredPiece // to the leader, by Caller: a piece of the whole shard is stored
-	SendPosition    // to the leader, by Caller: the log ends at LSN, in epoch LastEpoch
-	SendStreamError // to the leader, by Caller: Reply.Refusal and Reply.Reason
-	// to the backup, on Stream: the log from LSN on up to at most Applied, of History, read from the WAL; report FeedDone
-	// or FeedFailed
-	Feed
-	// to the backup, on Stream: the whole shard as of its turn, in pieces, each after FeedNext; report FeedDone
-	FeedSnapshot
-	FeedNext        // the piece under way is stored, and the next one of the whole shard may take its turn
-	FeedOver        // nothing of this shard's repair is under way any more: others may take their turn
-	BreakStream     // end Stream and begin another
-	SetAlarm        // report Ticked after TellEvery
-	Notify          // Notice to the lease session, in Epoch
-	Relay           // to the leader, on Stream: what Asked asks for; its answer is the caller's
-	TakeBackRelayed // this replica leads now: what was passed on and not answered comes back to it
-	// read the user that Asked is about from the files, which hold all up to LSN; then report Asked again, with Began and
-	// Seen, or ReadFailed; of ReadDue it is ReadsWell or ReadFailed
-	ReadUser
-	TryReading // report ReadDue, about the user of Asked, after ReadAgainAfter
+	PersistHistory // complete a snapshot: store LSN, LastEpoch, History and the last Entries, and sync; report DiskStored
 
-	SendScrub // to the peer, by Caller or else on Stream: Phase and Digest at LSN, and the dispute as Reply.Reason
-	// open a scan at once, and digest its users with Entries applied (Overlaid); report ShardScanned with Epoch and LSN
+	// Messages to the backup, on Stream.
+
+	SendAsk     // ask where its log ends
+	SendAppend  // send Entries and the Applied LSN
+	SendApplied // the leader has applied up to LSN
+
+	// Messages to the leader, through Caller.
+
+	SendStored      // the backup has stored up to LSN (an ack)
+	SendStoredPiece // the backup has stored a snapshot chunk
+	SendPosition    // the backup's log ends at LSN, in LastEpoch
+	SendStreamError // the backup failed with Reply.Refusal and Reply.Reason
+
+	// Repairs, on Stream. The shards of a node take turns.
+
+	Feed         // send WAL entries that match History, from LSN up to Applied at most; report FeedDone or FeedFailed
+	FeedSnapshot // send a snapshot, taken when its turn comes, one chunk per FeedNext; report FeedDone
+	FeedNext     // the backup has stored the snapshot chunk in flight, so the next one may take its turn
+	FeedOver     // this shard has no repair data in flight, so other shards may take their turn
+	BreakStream  // close Stream and open a new one
+
+	SetAlarm        // report Ticked after TellEvery
+	Notify          // pass Notice, for Epoch, to the lease session
+	Relay           // relay the request Asked to the leader on Stream, and its response back to the caller
+	TakeBackRelayed // this replica now leads: resubmit to it the relayed requests that have no response yet
+
+	// ReadUser reads the user of Asked from RocksDB's files, which have all writes up to LSN. Report Asked again, with
+	// Began and Seen set, or ReadFailed. If Asked is a ReadDue, report ReadsWell or ReadFailed.
+	ReadUser
+	TryReading // after ReadAgainAfter, report ReadDue for the user of Asked
+
+	// SendScrub sends Phase and Digest at LSN to the peer, with the dispute in Reply.Reason. It goes through Caller if
+	// that is set, and otherwise on Stream.
+	SendScrub
+
+	// ScanShard opens a scan immediately and digests its users with Entries applied (see Overlaid). Report ShardScanned
+	// with Epoch and LSN.
 	ScanShard
 )
 
-// Effect is one thing to do. Effects are carried out in order.
+// Effect is an action that Step asks of the node. Effects must be carried out in order.
 type Effect struct {
 	Kind      EffectKind
-	AtOnce    bool // of Feed: the leader holds back its new writes until this is done
-	Urgent    bool // of Feed: the repair does not gain on new writes, and goes first
+	AtOnce    bool // Feed: send immediately, because the leader holds back new writes until it is done
+	Urgent    bool // Feed: the repair is not gaining on new writes, so it has priority
 	Phase     Phase
 	Caller    shard.Caller
 	Notice    shard.Notice

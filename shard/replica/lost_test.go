@@ -16,7 +16,7 @@ func TestBackupThatLosesWhatCameBehindTheBarrier(t *testing.T) {
 		return Event{Kind: WriteAsked, Caller: n, Deadline: 1, Change: shard.Change{Op: shard.Create,
 			ID: strconv.FormatUint(n, 10), Request: shard.RequestID{byte(n)}}}
 	}
-	for lsn := uint64(8); lsn < 8+2*entriesAtOnce; lsn++ {
+	for lsn := uint64(8); lsn < 8+2*spareEntries; lsn++ {
 		r, _ = drive(r, write(lsn), Event{Kind: PeerStored, Stream: 1, Epoch: 2, LSN: lsn},
 			Event{Kind: DiskStored, LSN: lsn})
 	}

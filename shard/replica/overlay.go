@@ -6,62 +6,69 @@ import (
 	"tandem/shard"
 )
 
-// Unwritten returns a user as this node has stored it, if RocksDB may lack that; else known is false, and RocksDB has
-// it. It is asked before RocksDB is read (rule R1).
+// Unwritten looks a user up among the writes that are stored in the WAL but may not be in RocksDB yet. If known is
+// false, RocksDB has the user's current state. Call it before reading RocksDB (rule R1).
 func Unwritten(r *State, id string) (current shard.Record, exists, known bool) {
-	n := r.Log.Overlay.Newest[id]
-	if n == nil {
+	entry := r.Log.Overlay.Newest[id]
+	if entry == nil {
 		return shard.Record{}, false, false
 	}
-	if n.Result == shard.Deleted {
+	if entry.Result == shard.Deleted {
 		return shard.Record{}, false, true
 	}
-	return recordOf(n), true, true
+
+	return recordOf(entry), true, true
 }
 
-// ScanFrom returns the LSN that RocksDB must have before a scan is opened that is asked for now: what was stored by
-// then shows in it.
+// ScanFrom returns the LSN that RocksDB must reach before a scan that is requested now may be opened. The scan then
+// includes every write that was stored at the time of the request.
 func ScanFrom(r *State) uint64 { return r.Log.Applied }
 
-// LacksForScan tells whether a scan must wait that was asked for when ScanFrom was from. It need not when all was
-// dropped since: then it is refused.
+// LacksForScan reports whether a scan must still wait for RocksDB. from is the result of ScanFrom when the scan was
+// requested. If the replica was wiped since then, the scan does not wait, because it will be rejected.
 func LacksForScan(r *State, from uint64) bool {
 	return r.Log.Overlay.Written < from && from <= r.Log.Applied
 }
 
-// noteSubmitted keeps what is handed to the disk until RocksDB has it.
-func noteSubmitted(o Overlay, entries []shard.Entry) Overlay {
+// addSubmitted adds entries that were submitted to the disk. They stay in the overlay until RocksDB has them.
+func addSubmitted(o Overlay, entries []shard.Entry) Overlay {
 	o.Storing = append(o.Storing, entries)
+
 	return o
 }
 
-// showStored lets what the disk has stored up to applied be read.
-func showStored(o Overlay, applied uint64) Overlay {
+// exposeStored makes the entries up to the applied LSN visible to readers.
+func exposeStored(o Overlay, applied uint64) Overlay {
 	for len(o.Storing) > 0 && o.Storing[0][0].LSN <= applied {
+		if o.Newest == nil {
+			o.Newest = map[string]*shard.Entry{}
+		}
+
 		entries := o.Storing[0]
 		n := 0
 		for n < len(entries) && entries[n].LSN <= applied {
-			if o.Newest == nil {
-				o.Newest = map[string]*shard.Entry{}
-			}
 			o.Newest[entries[n].ID] = &entries[n]
 			n++
 		}
+
 		o.Stored = append(o.Stored, entries[:n])
-		if o.Storing[0] = entries[n:]; n == len(entries) {
+		o.Storing[0] = entries[n:]
+		if n == len(entries) {
 			o.Storing = slices.Delete(o.Storing, 0, 1)
 		}
 	}
+
 	return o
 }
 
-// dropWritten forgets what RocksDB has, which is all up to written. While a wipe is under way that is of what was there
-// before.
+// dropWritten removes the entries up to the LSN written, which RocksDB now has. While a wipe is in flight it does
+// nothing, because written then refers to the data from before the wipe.
 func dropWritten(o Overlay, written uint64, wiping int) Overlay {
 	if written <= o.Written || wiping > 0 {
 		return o
 	}
 	o.Written = written
+
 	for len(o.Stored) > 0 && o.Stored[0][0].LSN <= o.Written {
 		entries := o.Stored[0]
 		n := 0
@@ -71,9 +78,13 @@ func dropWritten(o Overlay, written uint64, wiping int) Overlay {
 			}
 			n++
 		}
-		if o.Stored[0] = entries[n:]; n == len(entries) {
-			o.Stored[0], o.Stored = nil, o.Stored[1:]
+
+		o.Stored[0] = entries[n:]
+		if n == len(entries) {
+			o.Stored[0] = nil // lets the garbage collector free the entries
+			o.Stored = o.Stored[1:]
 		}
 	}
+
 	return o
 }

@@ -8,44 +8,46 @@ import (
 	"tandem/shard"
 )
 
-// Phase says what a scrub message is about.
+// Phase is the kind of a scrub message.
 type Phase uint8
 
 // The phases of a scrub (rule R28).
 const (
 	ScrubCount  Phase = iota + 1 // the sender's stored user count
-	ScrubStart                   // leader to backup: the same, and both scan the shard
+	ScrubStart                   // leader to backup: like ScrubCount, and both replicas scan the shard
 	ScrubResult                  // the digest of the sender's scan
 	ScrubFailed                  // the sender cannot take part in this round
 )
 
-// Scrub is the comparison of a shard's two replicas. A round compares them at one LSN. The leader announces it behind
-// the append of that LSN, when neither replica's RocksDB can be further. Each then scans its RocksDB and adds the
-// writes that it has in memory, so no write waits for a scrub.
+// Scrub is the state of the comparison of a shard's two replicas. A round compares them at one LSN. The leader
+// announces it right after the append of that LSN, when neither replica's RocksDB can be past it. Each replica then
+// scans its RocksDB and adds the writes that it has in memory, so no write waits for a scrub.
 type Scrub struct {
-	// Dispute says how the replicas differ; "" if they are not known to. Neither is overwritten meanwhile.
-	Dispute  string
-	Compared int64  // ms since 1970 of the last verdict on the users, for people; 0 if there was none
+	// Dispute describes how the replicas differ, or is "" if no difference is known. While it is set, neither replica
+	// is overwritten.
+	Dispute string
+
+	Compared int64  // when the last scrub reached a verdict, in ms since 1970; 0 if none has
 	Counted  uint64 // the last epoch in which the counts were compared
 	OldPeer  bool   // on the last stream, the peer ran a release without scrubs
 	Round    *Round // nil if none has begun
 }
 
-// Round is one comparison. It never changes: a step replaces it.
+// Round is one comparison. It is immutable: a step replaces it with a modified copy.
 type Round struct {
 	Epoch, LSN   uint64
-	Stream       uint64 // the leader's
+	Stream       uint64 // the leader's stream number
 	Full         bool   // the users are compared, and not only their counts
 	Users        uint64 // this replica's stored count at LSN
 	Mine, Theirs *shard.Digest
 }
 
-// CanScrub tells whether a replica may begin a round.
+// CanScrub reports whether a replica may begin a round.
 func CanScrub(r *State) bool {
 	return r.View.Leader == r.Self && r.View.InSync && r.Stream.Agreed && r.Damage.Reason == ""
 }
 
-// Scrubbing tells whether a round is in progress.
+// Scrubbing reports whether a round is in progress.
 func Scrubbing(r *State) bool {
 	round := r.Scrub.Round
 
@@ -59,9 +61,16 @@ func beginScrub(r *State, e *Event, out []Effect) (Scrub, []Effect) {
 		return s, out
 	}
 
-	round := Round{Epoch: r.View.Epoch, LSN: r.Stream.Sent, Stream: r.Stream.Number, Full: e.Phase == ScrubStart,
-		Users: e.Users}
-	recent := slices.Concat(slices.Concat(r.Log.Overlay.Stored...), slices.Concat(r.Log.Overlay.Storing...))
+	round := Round{
+		Epoch:  r.View.Epoch,
+		LSN:    r.Stream.Sent,
+		Stream: r.Stream.Number,
+		Full:   e.Phase == ScrubStart,
+		Users:  e.Users,
+	}
+
+	// Include the writes that were sent to the backup but are not submitted here yet.
+	recent := overlayEntries(&r.Log.Overlay)
 	for _, p := range r.Leading.Pending {
 		if p.Entry.LSN <= r.Log.Submitted || p.Entry.LSN > round.LSN {
 			continue
@@ -86,7 +95,12 @@ func beginScrub(r *State, e *Event, out []Effect) (Scrub, []Effect) {
 	return s, out
 }
 
-// joinScrub lets a backup take part in the round that its leader announces. Any other event changes nothing.
+// overlayEntries returns a copy of all entries in an overlay, in order.
+func overlayEntries(o *Overlay) []shard.Entry {
+	return slices.Concat(slices.Concat(o.Stored...), slices.Concat(o.Storing...))
+}
+
+// joinScrub makes a backup join the round that its leader announces. It ignores other scrub events.
 func joinScrub(r *State, e *Event, out []Effect) (Scrub, []Effect) {
 	s := r.Scrub
 	if e.Kind != ScrubCame || e.Caller == nil || e.Phase > ScrubStart {
@@ -106,22 +120,23 @@ func joinScrub(r *State, e *Event, out []Effect) (Scrub, []Effect) {
 	out = append(out, reply)
 
 	if s.Round.Full && e.Digest.Users == e.Users {
-		recent := slices.Concat(slices.Concat(r.Log.Overlay.Stored...), slices.Concat(r.Log.Overlay.Storing...))
-		out = append(out, Effect{Kind: ScanShard, Epoch: e.Epoch, LSN: e.LSN, Entries: recent})
+		out = append(out, Effect{Kind: ScanShard, Epoch: e.Epoch, LSN: e.LSN, Entries: overlayEntries(&r.Log.Overlay)})
 	}
 
 	return s, out
 }
 
-// judgeScrub takes the peer's count, or the result of either replica's scan, and ends the round if that decides it.
-func judgeScrub(r *State, e *Event, out []Effect) (Scrub, []Effect) {
+// advanceScrub handles the peer's count or the result of either replica's scan. It ends the round once the outcome is
+// known.
+func advanceScrub(r *State, e *Event, out []Effect) (Scrub, []Effect) {
 	s := r.Scrub
 	if s.Round == nil || e.Epoch != s.Round.Epoch || e.LSN != s.Round.LSN || e.Epoch != r.View.Epoch {
 		return s, out
 	}
+
 	round := *s.Round
-	digest := e.Digest
 	s.Round = &round
+	digest := e.Digest
 
 	if e.Kind == ShardScanned && (r.View.Leader == r.Self || r.Backing.Upstream != nil) {
 		out = append(out, Effect{Kind: SendScrub, Phase: e.Phase, Caller: r.Backing.Upstream, Stream: round.Stream,
@@ -138,10 +153,11 @@ func judgeScrub(r *State, e *Event, out []Effect) (Scrub, []Effect) {
 	case digest.Users != round.Users:
 		s.Dispute = fmt.Sprintf("at LSN %d, %s has %d users and %s has %d", round.LSN, r.Name, round.Users, r.Peer,
 			digest.Users)
-		s.Counted, s.Compared = round.Epoch, e.Wall
+		s.Counted = round.Epoch
+		s.Compared = e.Wall
 		s.Round = nil
 	default:
-		s.Dispute = cmp.Or(s.Dispute, e.Reason) // both must know it, whichever leads next
+		s.Dispute = cmp.Or(s.Dispute, e.Reason) // both replicas must know of a dispute, since either may lead next
 		s.Counted = round.Epoch
 		if !round.Full {
 			s.Round = nil
@@ -161,17 +177,17 @@ func judgeScrub(r *State, e *Event, out []Effect) (Scrub, []Effect) {
 	return s, out
 }
 
-// Overlaid returns what the entries of a ScanShard effect do to its scan: the ids whose scanned users do not count, and
-// the users that take their place.
+// Overlaid tells how to apply the entries of a ScanShard effect to its scan: skip the scanned users whose ids are in
+// replaced, and add users.
 func Overlaid(recent []shard.Entry) (replaced map[string]bool, users []shard.Record) {
 	replaced = make(map[string]bool, len(recent))
 
 	for i := len(recent) - 1; i >= 0; i-- {
-		n := &recent[i]
-		if !replaced[n.ID] && n.Result != shard.Deleted {
-			users = append(users, recordOf(n))
+		entry := &recent[i]
+		if !replaced[entry.ID] && entry.Result != shard.Deleted {
+			users = append(users, recordOf(entry))
 		}
-		replaced[n.ID] = true
+		replaced[entry.ID] = true
 	}
 
 	return replaced, users

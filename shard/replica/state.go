@@ -2,192 +2,268 @@ package replica
 
 import "tandem/shard"
 
-// Pending is a write that the leader has sequenced and not yet applied.
+// State is the state of one shard's replica on one node. Step takes it and returns it by value, but reuses its slices
+// and maps, so only the latest value is valid. Times are in ns on the node's clock.
+//
+// CheckStep asserts the invariants that are stated here and at the types of the fields.
+type State struct {
+	Shard, Self int
+	Name, Peer  string // names of this node and of the other replica's node, for messages
+
+	// View is the latest view that this process has learned.
+	//
+	// Invariant: once Known, it names two different nodes, one of which is Self. It changes only to a later epoch.
+	View shard.View
+
+	Known           bool  // this process has learned a view (rule R8); invariant: it never reverts to false
+	Restarted       bool  // the leader restarted during this view, so it may not serve in it (rules R8, R9)
+	FreeFrom        int64 // when a leader without a backup may begin to serve (rule R5)
+	LeaseUntil      int64 // when the lease expires; invariant: a new epoch begins without one (rule R3)
+	NotServingSince int64 // time of the first event that found the replica not serving; 0 while it serves
+
+	// CompleteSince is when this node's disk began to hold every acknowledged write. An earlier read may be stale.
+	CompleteSince int64
+
+	Stopping  bool // the node is about to stop; invariant: it never reverts to false
+	Damage    Damage
+	ReadError string // why a file of this replica cannot be read; "" if no such file is known
+	Log       Log
+	Cache     Cache
+	Stream    Stream
+	Leading   Leading
+	Repair    Repair
+	Backing   Backing
+	Scrub     Scrub
+	Waiting   []Waiting
+}
+
+// Pending is a write that the leader has sequenced but not yet applied.
 type Pending struct {
-	Entry   *shard.Entry // which never changes
-	Touched int          // how many nodes its answer needs
+	Entry   *shard.Entry // immutable
+	Touched int          // how many nodes must store it
 	Caller  shard.Caller
 }
 
-// Waiting is an answer that is held back until the log is applied up to LSN.
+// Waiting is a response that is held back until the log is applied up to LSN.
 type Waiting struct {
 	LSN    uint64
-	Until  int64 // ns on the node's clock; nobody waits for longer
+	Until  int64 // when it times out
 	Caller shard.Caller
 	Reply  shard.Reply
 }
 
-// Repair is what a leader knows of a backup that is not in sync. It ends at the re-admission barrier: what was
-// sequenced before it is fed, what comes after it is sent, and the backup is let in sync when it has stored all of the
-// former.
-type Repair struct {
-	Compared bool // it is known from where to feed
-	Busy     bool // the shell is feeding
-	// a snapshot was sent, and the backup has not said "stored" since: what it had before may still be on its disk
-	Owed        bool
-	Fed         uint64 // last LSN that was fed
-	Piece       uint64 // writes that were fed last from the log; 0 before
-	AckRequired bool   // the leader treats the backup as in sync: it answers nothing without it (rule R7)
-	Barrier     uint64 // last LSN that was sequenced before that
-	LastDue     bool   // what the backup lacks up to the barrier is to be fed now
-	AskedAt     int64  // ns of the last notice that the backup has caught up
-	Snapshot    bool   // the whole shard is being fed, as the log does not reach back
-	First       uint64 // LSN from which the feeding began
-	Since       int64  // ns since when it goes on
-	Blocked     bool   // the backup needs a snapshot, which would overwrite a disputed replica (rule R28)
-	CatchUp     CatchUp
-}
-
-// State is the state of one shard's replica on one node. It is a value that Step takes and returns; the slices and the
-// map in it belong to the newest value alone.
-type State struct {
-	Shard, Self     int
-	Name, Peer      string // names of this node and the other replica's, for reasons
-	View            shard.View
-	Known           bool  // the view was learnt since this process began (rule R8)
-	Restarted       bool  // as leader: the process is younger than the view, and may not serve in it (rules R8, R9)
-	FreeFrom        int64 // as leader alone: ns from which it may serve (rule R5)
-	LeaseUntil      int64 // ns; a lease of this epoch
-	NotServingSince int64 // ns since when it may not answer for its shard, as far as events have shown; 0 if it may
-	// ns since when this node's disk has held all that was ever acknowledged; what was read before may lack some
-	CompleteSince int64
-	Stopping      bool // the node is about to stop
-	Damage        Damage
-	ReadError     string // why a file of this node's data cannot be read; "" if none is known that cannot be
-	Log           Log
-	Cache         Cache
-	Stream        Stream
-	Leading       Leading
-	Repair        Repair
-	Backing       Backing
-	Scrub         Scrub
-	Waiting       []Waiting
-}
-
-// Damage is why this node's data of the shard cannot be trusted.
+// Damage describes the corruption of a replica's data.
 type Damage struct {
-	Reason string // "" if it can
-	At     int64  // ns since when that is known
-	// the epoch in which it was found, 0 while none is known; a proposal of that epoch that this replica be in sync may
-	// still be accepted
+	Reason string // "" if the data is intact
+	At     int64  // when the corruption was found
+
+	// Epoch is the epoch in which it was found, or 0 while no view is known. A proposal from that epoch to readmit this
+	// replica may still be accepted, so the data is dropped only in a later one.
 	Epoch uint64
 }
 
-// Log is this node's log of the shard, and what it knows of its disk.
+// Log is this node's log of the shard, and the state of its disk.
+//
+// Invariant: neither Applied nor Overlay.Written exceeds Submitted, and none of the three decreases except through a
+// wipe. Written may exceed Applied, because RocksDB can get a write before DiskStored reports it (rule R1).
 type Log struct {
-	Applied   uint64           // last LSN that this node has stored, synced
-	Submitted uint64           // last LSN handed to this node's disk
-	DiskError string           // why this node's disk refuses writes; "" while it is well
-	Wiping    int              // wipes that the disk has not reported yet
-	History   []shard.Position // of each epoch that has writes: the epoch and its first LSN
-	Window    Window
-	Ages      Ages
-	Overlay   Overlay
+	Applied uint64 // last LSN that this node has stored and synced
+
+	// Submitted is the last LSN that was submitted to this node's disk.
+	//
+	// Invariant: a leader whose backup is in sync submits only entries that the backup has acked (I1). So does a leader
+	// that requires acks, for entries after the barrier (rule R7).
+	Submitted uint64
+
+	DiskError string // why this node's disk fails writes; "" while it is healthy
+	Wiping    int    // wipes in flight; invariant: not negative
+
+	// History has the position of the first entry of each epoch that has entries (rule R11).
+	//
+	// Invariant: epochs and LSNs increase strictly, and no LSN exceeds Submitted.
+	History []shard.Position
+
+	Window  Window
+	Ages    Ages
+	Overlay Overlay
 }
 
-// Overlay is what RocksDB, which is written later than the log, lacks of it.
+// Overlay holds the entries that RocksDB does not have yet, because it is written later than the WAL.
+//
+// Invariant: Stored ends at Log.Applied, and Storing ends at Log.Submitted, unless they are empty.
 type Overlay struct {
 	Written uint64                  // last LSN in RocksDB
-	Storing [][]shard.Entry         // what was handed to the disk, which has not stored all of it, in order
-	Stored  [][]shard.Entry         // what the disk has stored, and RocksDB lacks all or some of, in order
-	Newest  map[string]*shard.Entry // of Stored: the last entry of each user, by id
+	Storing [][]shard.Entry         // batches that are submitted but not stored, in order
+	Stored  [][]shard.Entry         // batches that are stored but not in RocksDB, in order
+	Newest  map[string]*shard.Entry // each user's last entry in Stored, by id
 }
 
-// Stream is what a leader has said and heard by the connection to its backup. What it begins with is kept when the
-// connection breaks, as is what the backup has stored.
+// Stream is the leader's side of the connection to its backup. AskedIn, Sent and PeerStored survive a reconnect.
 type Stream struct {
-	Number      uint64 // of the connection; 0 while there is none
-	Agreed      bool   // both logs are known to fit together on it, and new writes follow on it
-	AskedAt     int64  // ns of the last question where the backup's log ends
-	AskedIn     uint64 // the epoch of that question
-	Sent        uint64 // last LSN sent on it
-	PeerStored  uint64 // last LSN that the backup has stored
-	AppliedSent uint64 // last applied LSN that the backup was told
+	Number uint64 // number of the connection; 0 while there is none
+
+	// Agreed means that the two logs are known to match, so new writes are sent on this stream.
+	//
+	// Invariant: it is set only on a leader, and then Sent <= Leading.Next.
+	Agreed bool
+
+	AskedAt     int64  // time of the last position request
+	AskedIn     uint64 // epoch of the last position request
+	Sent        uint64 // last LSN sent
+	PeerStored  uint64 // last LSN that the backup has acked
+	AppliedSent uint64 // last applied LSN that was sent to the backup
 }
 
-// Leading is what a replica keeps as leader.
+// Leading is the state that only a leader uses.
 type Leading struct {
-	// all that was handed to its disk when it became leader must be stored before it serves (rule R10)
-	Takeover    uint64
-	Next        uint64 // last LSN sequenced
-	Pending     []Pending
-	Newest      []shard.Entry // what was sequenced last, one after another: all of Pending, and maybe more before it
-	Draining    bool          // it hands its leadership over and takes no new request
-	BackupError string        // why the backup does not store; "" if it does
-	Feeding     bool          // a part of a repair is under way and not stored: it has its place among other shards
-	StoredFor   int64         // ns that the backup may owe a "stored", before it is late
-	NearEnd     uint64        // writes that the backup may lack when the leader sets the barrier
-	MaxInFlight int           // bytes of names and emails that the backup has not stored, with which no more are sent
-	LateFrom    int64         // ns since when it has owed one, pauses of this process left out; 0 if it owes none
-	LookedAt    int64         // ns of the event before; while something is owed a tick is one
-	Alarm       bool          // a tick is under way
-	SyncedAt    int64         // ns since when the view is in sync
-	// ns that the leader waits, after it had to go on alone, before it lets the backup be in sync again: at least, and
-	// now. It waits for longer each time, so that a backup that comes and goes does not stop the shard each time
-	BackoffLeast int64
-	Backoff      int64
-	BackoffUntil int64
-	Drops        int // of the backup, since it was last in sync for CalmFor
+	// Takeover is Log.Submitted at the time this replica became leader. It serves only once that is stored (rule R10).
+	Takeover uint64
+
+	// Next is the last LSN sequenced.
+	//
+	// Invariant: on a leader it is at least Log.Submitted, and it does not decrease while the replica leads (I5).
+	Next uint64
+
+	// Pending holds the writes that are sequenced but not applied.
+	//
+	// Invariant: it is empty on a backup. On a leader it has exactly the LSNs after both Takeover and Log.Applied, up to
+	// Next, in order (I2, I5), and no more than MaxPending (I6).
+	Pending []Pending
+
+	Newest      []shard.Entry // the latest entries, consecutive: all of Pending, and possibly some before
+	Draining    bool          // the leadership is being handed over, so new requests are rejected
+	BackupError string        // why the backup cannot store; "" if it can
+	Feeding     bool          // repair data is in flight, so this shard has the node's turn for repairs
+	StoredFor   int64         // how long an ack may take before the backup is late
+	NearEnd     uint64        // max writes that the backup may be missing when the barrier is set
+	MaxInFlight int           // unacked bytes of names and emails at which the leader stops sending
+	LateFrom    int64         // when the wait for an ack began, not counting pauses of this process; 0 if none is due
+	LookedAt    int64         // time of the previous event; ticks keep it recent while an ack is due
+	Alarm       bool          // a timer is running
+	SyncedAt    int64         // when the backup last came in sync
+
+	// The leader delays the readmission of a backup that it keeps dropping, for longer each time, so that a flapping
+	// backup does not keep stalling the shard (rule R17).
+
+	BackoffLeast int64 // the first delay
+	Backoff      int64 // the current delay
+	BackoffUntil int64 // when it ends
+	Drops        int   // how often the backup was dropped since it was last in sync for CalmFor
 }
 
-// Question is a leader's question where this log ends: a stream begins with it. The streams of an epoch are of one
-// process, which numbers them, so a greater one is a newer one.
+// Repair is the leader's progress in repairing a backup that is out of sync. A repair ends at the re-admission barrier.
+// Entries up to the barrier are sent as repair data, and later ones as ordinary appends. The backup is readmitted once
+// it has stored everything up to the barrier.
+type Repair struct {
+	Compared bool   // the logs were compared, so it is known where the repair starts
+	Busy     bool   // the node is sending repair data
+	Owed     bool   // a snapshot is not acked yet, so the backup may still have its old data
+	Fed      uint64 // last LSN sent as repair data
+	Piece    uint64 // number of writes in the last chunk from the WAL; 0 before the first
+
+	// AckRequired means that the barrier is set, and the leader acts as if the backup were in sync (rule R7).
+	//
+	// Invariant: it is set only on a leader whose backup is out of sync, and only a new view clears it.
+	AckRequired bool
+
+	Barrier  uint64 // last LSN that was sequenced before AckRequired was set
+	LastDue  bool   // the entries up to the barrier must be sent now
+	AskedAt  int64  // time of the last CaughtUp notice
+	Snapshot bool   // a snapshot is being sent
+	First    uint64 // LSN at which the repair started
+	Since    int64  // when it started
+	Blocked  bool   // the backup needs a snapshot, which would overwrite a disputed replica (rule R28)
+	CatchUp  CatchUp
+}
+
+// Question identifies a position request, with which a leader opens a stream. All streams of an epoch come from one
+// process, which numbers them in order.
 type Question struct{ Epoch, Stream uint64 }
 
-// Backing is what a replica keeps as backup.
+// Backing is the state that only a backup uses.
 type Backing struct {
-	LeaderApplied  uint64
-	Compared       bool         // since this process began the leader has found that the logs fit (rule R24)
-	Newest         Question     // the newest that a leader has asked
-	Upstream       shard.Caller // the stream from the leader
-	UpstreamEpoch  uint64       // in which it began; what was sent in an older epoch no longer counts
-	Asked          shard.Caller // a stream that waits for this log's end; nil if none does
-	Later          shard.Caller // a stream of a later epoch than is known here; nil if there is none
-	LaterEpoch     uint64
-	Filling        bool          // the whole shard is coming in
-	Filled         []shard.Entry // of it: what has come of the request-id window
-	Received, Sent shard.Digest  // of its users: as they have come, and as the leader has read them
+	LeaderApplied uint64       // the leader's applied LSN, as last reported
+	Compared      bool         // the leader has found that the logs match since this process started (rule R24)
+	Newest        Question     // the latest position request
+	Upstream      shard.Caller // the current stream from the leader; nil if there is none
+	UpstreamEpoch uint64       // epoch in which it was opened; messages of older epochs are ignored
+	Asked         shard.Caller // a stream that waits for the position of this log; nil if none does
+	Later         shard.Caller // a stream that waits until this replica learns LaterEpoch; nil if none does
+	LaterEpoch    uint64
+
+	// Filling means that a snapshot is being received.
+	//
+	// Invariant: meanwhile the log is empty, so that a partial snapshot has no position (rule R15).
+	Filling bool
+
+	Filled         []shard.Entry // the part of the snapshot's request-id window that has arrived
+	Received, Sent shard.Digest  // digests of the snapshot's users as received here, and as the leader read them
 }
 
-// The limits of a replica.
+// Limits on sizes.
 const (
-	MaxPending     = 256               // writes of a shard that are sequenced and not applied
-	entriesAtOnce  = 32                // for which a leader makes room at once
-	MaxInFlight    = 12 << 10          // bytes, the MaxInFlight of a replica that is told no other
-	maxPendingText = 512 << 10         // bytes of pending users, with which large ones are refused
-	TellEvery      = 10 * 1000 * 1000  // ns between two notes of the applied LSN
-	AskEvery       = 40 * 1000 * 1000  // ns between two questions where the backup's log ends
-	CaughtUpEvery  = 20 * 1000 * 1000  // ns between two notices that a backup has caught up
-	StoredFor      = 80 * 1000 * 1000  // ns, the StoredFor of a replica that is told no other
-	BackoffFor     = 400 * 1000 * 1000 // ns, the least Backoff; the greatest is BackoffTimes as long
-	BackoffTimes   = 8
-	freeDrops      = 2                  // of a backup, before it is backed off
-	CalmFor        = 5000 * 1000 * 1000 // ns in sync, after which the waiting begins anew with the least
-	NearEnd        = 64                 // writes, the NearEnd of a replica that is told no other
-	WaitFor        = 1000 * 1000 * 1000 // ns that an answer is held back at most: its caller has given up by then
-	// ns after which a user that could not be read is read once more, to see whether the disk gives it back
-	ReadAgainAfter = 1000 * 1000 * 1000
+	MaxPending  = 256      // max writes of a shard that are sequenced but not applied
+	MaxInFlight = 12 << 10 // default of Leading.MaxInFlight, in bytes
+	NearEnd     = 64       // default of Leading.NearEnd, in writes
+
+	maxPendingText = 512 << 10 // bytes of pending names and emails at which large users are rejected
+	spareEntries   = 32        // extra capacity when Leading.Newest is reallocated
 )
 
-// Config is what a replica begins with.
+// Intervals and timeouts, in ns.
+const (
+	TellEvery      = 10 * 1000 * 1000   // between two ticks, and so between two reports of the applied LSN
+	AskEvery       = 40 * 1000 * 1000   // between two position requests
+	CaughtUpEvery  = 20 * 1000 * 1000   // between two CaughtUp notices
+	StoredFor      = 80 * 1000 * 1000   // default of Leading.StoredFor
+	WaitFor        = 1000 * 1000 * 1000 // max time that a response is held back; its caller has given up by then
+	ReadAgainAfter = 1000 * 1000 * 1000 // between two retries of a failed file read
+)
+
+// The backoff of a backup that is dropped repeatedly.
+const (
+	BackoffFor   = 400 * 1000 * 1000  // default of Leading.BackoffLeast, in ns
+	BackoffTimes = 8                  // the max backoff as a multiple of the first
+	CalmFor      = 5000 * 1000 * 1000 // ns in sync after which the backoff is reset
+
+	freeDrops = 2 // drops before the backoff begins
+)
+
+// Config is what a replica starts with.
 type Config struct {
 	Shard     int
-	Self      int              // this node
-	Peer      string           // the name of the node that holds the other replica
-	LSN       uint64           // of the last entry of its log
-	History   []shard.Position // of that log
-	Window    []shard.Entry    // of the request-id window, oldest first
-	CacheSize int              // rows of its row cache
-	Name      string           // of this node
-	Scrub     Scrub            // its Dispute and Compared, as the process before left them
+	Self      int              // number of this node
+	Peer      string           // name of the node that holds the other replica
+	LSN       uint64           // LSN of the last entry in the log
+	History   []shard.Position // history of the log
+	Window    []shard.Entry    // entries of the request-id window, oldest first
+	CacheSize int              // rows in the row cache
+	Name      string           // name of this node
+	Scrub     Scrub            // Dispute and Compared, as the previous process left them
 }
 
-// New returns a replica as it is at a start. It knows no view yet. Its request ids age from its first step on.
+// New returns the state of a replica at start-up. It knows no view yet. Its request ids begin to age at its first step.
 func New(c Config, _ int64) State {
-	r := State{Shard: c.Shard, Self: c.Self, Name: c.Name, Peer: c.Peer, Scrub: c.Scrub, Cache: Cache{Size: c.CacheSize},
-		Log: Log{Applied: c.LSN, Submitted: c.LSN, History: c.History, Overlay: Overlay{Written: c.LSN}},
-		Leading: Leading{Next: c.LSN, BackoffLeast: BackoffFor, StoredFor: StoredFor, NearEnd: NearEnd,
-			MaxInFlight: MaxInFlight}}
-	r.Log.Window = remember(r.Log.Window, c.Window, 2)
-	return r
+	return State{
+		Shard: c.Shard,
+		Self:  c.Self,
+		Name:  c.Name,
+		Peer:  c.Peer,
+		Scrub: c.Scrub,
+		Cache: Cache{Size: c.CacheSize},
+		Log: Log{
+			Applied:   c.LSN,
+			Submitted: c.LSN,
+			History:   c.History,
+			Window:    remember(Window{}, c.Window, 2),
+			Overlay:   Overlay{Written: c.LSN},
+		},
+		Leading: Leading{
+			Next:         c.LSN,
+			BackoffLeast: BackoffFor,
+			StoredFor:    StoredFor,
+			NearEnd:      NearEnd,
+			MaxInFlight:  MaxInFlight,
+		},
+	}
 }

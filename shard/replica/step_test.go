@@ -268,7 +268,7 @@ func TestRequestIDsThatAreUsedAgain(t *testing.T) {
 	}
 	r, _ = drive(r, entry(8, 10), entry(9, shard.RememberFor+10))
 	r, _ = drive(r, Event{Kind: LeaderTold, Caller: stream, Epoch: 1, Now: shard.RememberFor + 20})
-	if done, _ := doneUnder(&r.Log.Window, shard.RequestID{1}); done == nil || done.LSN != 9 {
+	if done, _ := findRequest(&r.Log.Window, shard.RequestID{1}); done == nil || done.LSN != 9 {
 		t.Errorf("the window has %+v", done)
 	}
 	r, _ = drive(r, Event{Kind: LeaderTold, Caller: stream, Epoch: 1, Now: 2*shard.RememberFor + 20})

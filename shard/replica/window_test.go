@@ -25,7 +25,7 @@ func TestTheWindowIsAListOfWrites(t *testing.T) {
 		if now += rng.Int64N(shard.RememberFor / 5); rng.IntN(8) == 0 {
 			lsn -= min(lsn, rng.Uint64N(100))
 		}
-		w = forgetBehind(forget(w, now, 0), lsn)
+		w = forgetAfter(forgetExpired(w, now, 0), lsn)
 		w.Aging = lsn // a replica loses no committed write, as this list does
 		list = slices.DeleteFunc(list, func(n shard.Entry) bool { return n.LSN > lsn || n.Wall+shard.RememberFor < now })
 		bytes := 0
@@ -36,7 +36,7 @@ func TestTheWindowIsAListOfWrites(t *testing.T) {
 			t.Fatalf("round %d: %d request ids in %d bytes, expected %d in %d", round, len(w.Places), w.Bytes, len(list), bytes)
 		}
 		for _, n := range list {
-			if got := entryOf(doneUnder(&w, n.Request)); got != n {
+			if got := entryOf(findRequest(&w, n.Request)); got != n {
 				t.Fatalf("found %+v, expected %+v", got, n)
 			}
 		}

@@ -19,14 +19,14 @@ func TestBootstrapIsDecided(t *testing.T) {
 		want  Bootstrap
 	}{
 		{"nobody answers", a, []shard.Greeting{silent, silent, silent},
-			Bootstrap{Reason: "a cluster is bootstrapped when all 3 nodes are there; these have not answered: [1 2]"}},
+			Bootstrap{Reason: "a new cluster needs all 3 nodes; waiting for nodes [1 2]"}},
 		{"one is missing", a, []shard.Greeting{{Member: a}, {Member: b}, silent},
-			Bootstrap{Reason: "a cluster is bootstrapped when all 3 nodes are there; these have not answered: [2]"}},
+			Bootstrap{Reason: "a new cluster needs all 3 nodes; waiting for nodes [2]"}},
 		{"another node answers", a, []shard.Greeting{silent, {Member: c}, {Member: c}},
-			Bootstrap{Reason: "a cluster is bootstrapped when all 3 nodes are there; these have not answered: [1]"}},
+			Bootstrap{Reason: "a new cluster needs all 3 nodes; waiting for nodes [1]"}},
 		{"all are there", a, []shard.Greeting{silent, {Member: b}, {Member: c}}, Bootstrap{Members: founders}},
 		{"all are there, another decides", b, []shard.Greeting{{Member: a}, silent, {Member: c}},
-			Bootstrap{Reason: "all nodes are there; node 0 decides"}},
+			Bootstrap{Reason: "all nodes have responded; waiting for node 0 to bootstrap the cluster"}},
 		{"bootstrapped while it was away", c, []shard.Greeting{{Member: a, Founders: founders}, silent, silent},
 			Bootstrap{Members: founders}},
 		{"node 0 forgot its bootstrap before it was stored", a, []shard.Greeting{silent, {Member: b, Founders: founders},

@@ -1,5 +1,5 @@
-// Package views is the view service: the nodes' agreement, by Raft, on the views of all shards, on the members and on
-// the version in force. Step takes a node's state of it and an event, and returns the state after it with what is to be
-// stored and sent. Around etcd's Raft core it is pure; docs/protocol.md has the rules that it keeps (R8, R13, R14, R22,
-// R23).
+// Package views is the view service: the nodes use Raft to agree on the view of every shard, on the members, and on the
+// cluster's protocol version. Step takes a node's Service and an Event, and returns the next Service with the Effects
+// that the node must carry out. It wraps etcd's Raft core and has no clock, disk or network. docs/protocol.md explains
+// the rules that the comments cite.
 package views

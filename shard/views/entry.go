@@ -11,217 +11,192 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 )
 
-// InitialVersion is the version of the cluster that is in force when it is bootstrapped. Versions are those of the wire
-// protocol.
+// InitialVersion is the version that a new cluster runs. Cluster versions are versions of the wire protocol.
 const InitialVersion = 3
 
-// ErrVersion is the class of a cluster that this binary may not be in, since it does not speak its version or
-// cannot read what its log says.
-var ErrVersion = errors.New("this binary does not fit the cluster's version")
+// ErrVersion means that this binary may not be in the cluster: it does not support the cluster's version, or cannot
+// read its log.
+var ErrVersion = errors.New("binary incompatible with the cluster's version")
 
-// entryFormat is the version of how an entry of Raft's log is packed: a msgpack array of format, kind and the numbers
-// of that kind. An empty entry, and a change of membership, are Raft's own.
+// entryFormat is the version of the encoding of a Raft log entry: a msgpack array of the format, the kind, and the
+// numbers of that kind. Empty entries and membership changes are encoded by Raft.
 const entryFormat = 1
 
-// The kinds of entry in Raft's log, with their numbers.
+// The kinds of Raft log entry. To add one, give it a number here and a row in EntryRules.
 const (
-	EntryViews uint64 = iota + 1 // proposals, six numbers each
-	// member, number of the start, nonce of the process, newest version that its binary speaks, nonces of the starts
-	// before
+	// EntryViews proposes views. It has proposalFields numbers for each shard.Proposal.
+	EntryViews uint64 = iota + 1
+
+	// EntryStart records the start of a process: member id, start number, nonce, max supported version, and the nonces
+	// of the store's earlier starts.
 	EntryStart
-	EntryVersion // the version that is to be in force
+
+	// EntryVersion raises the cluster's version. Its only number is the new version.
+	EntryVersion
 )
 
-// EntryRule is what a kind of entry needs and does: it may be proposed from the version Since on, and Apply returns the
-// state after it. What does not fit the state is void: the same state is returned. Numbers that are none of the kind
-// are ErrState. The state that went in is not changed.
+// EntryRule defines a kind of entry.
 type EntryRule struct {
+	// Since is the first cluster version in which the entry may be proposed.
 	Since uint64
-	Apply func(b State, numbers []uint64) (State, error)
+
+	// Apply returns the state after the entry, without modifying the state passed in. An entry that does not apply to
+	// the state has no effect. Malformed numbers yield ErrState.
+	Apply func(state State, numbers []uint64) (State, error)
 }
 
-// EntryRules are the kinds of entry that this binary knows. The table never changes.
+// EntryRules maps the kinds of entry that this binary knows to their rules. The table never changes.
 var EntryRules = map[uint64]EntryRule{
-	EntryViews: {InitialVersion, applyViews}, EntryStart: {InitialVersion, applyStart},
-	EntryVersion: {InitialVersion, applyVersion},
+	EntryViews:   {Since: InitialVersion, Apply: applyViews},
+	EntryStart:   {Since: InitialVersion, Apply: applyStart},
+	EntryVersion: {Since: InitialVersion, Apply: applyVersion},
 }
 
-// Start names a process of a store: the number of the store's start, which grows with each, and a random number of the
-// process's own. The zero value is none. A store remembers the nonces of its last starts. Where a start is known that
-// it does not remember, the store is an old copy of itself: starts of a copy do not become later ones by being many.
-// One that is older than all that are remembered may have been the store's own; it counts as an old copy's all the
-// same.
-type Start struct{ Number, Nonce uint64 }
-
-// FormerStarts is how many starts before the present one a store remembers.
-const FormerStarts = 512
-
-// ownStarts returns the starts that a store remembers, this one first: former has the nonces of those before it, the
-// newest first.
-func ownStarts(start Start, former []uint64) []Start {
-	own := append(make([]Start, 0, len(former)+1), start)
-	for i, nonce := range former {
-		own = append(own, Start{start.Number - uint64(i) - 1, nonce})
-	}
-	return own
-}
-
-// isOldCopy tells whether a store that remembers its own starts is an old copy of the one whose start is known: it does
-// not remember that one (rule R23).
-func isOldCopy(own []Start, known Start) bool {
-	return known.Number > 0 && !slices.Contains(own, known)
-}
-
-func applyViews(b State, numbers []uint64) (State, error) {
+func applyViews(state State, numbers []uint64) (State, error) {
 	proposals, err := proposalsOf(numbers)
-	if err == nil {
-		b.Views = Decide(b.Views, proposals)
+	if err != nil {
+		return state, err
 	}
-	return b, err
+
+	state.Views = Decide(state.Views, proposals)
+
+	return state, nil
 }
 
-// applyStart notes the start of a member's store, unless one is known that is not among those that the store remembers:
-// then the process that says so runs on an old copy of it.
-func applyStart(b State, numbers []uint64) (State, error) {
+// applyStart records the start of a member's process, unless that process runs on a stale copy of the store.
+func applyStart(state State, numbers []uint64) (State, error) {
 	if len(numbers) < 4 || len(numbers) > 4+FormerStarts {
-		return b, fmt.Errorf("%w: a start of %d numbers, expected member, start, nonce, version and up to %d nonces",
+		return state, fmt.Errorf("%w: start entry has %d numbers, expected member, start, nonce, version and up to %d nonces",
 			ErrState, len(numbers), FormerStarts)
 	}
-	node, start := shard.NodeOf(numbers[0]), Start{numbers[1], numbers[2]}
-	own := ownStarts(start, numbers[4:])
-	if node < 0 || node >= len(b.Members) || b.Members[node] != numbers[0] || isOldCopy(own, b.Starts[node]) {
-		return b, nil
+
+	member := numbers[0]
+	start := Start{Number: numbers[1], Nonce: numbers[2]}
+	maxVersion := numbers[3]
+	remembered := rememberedStarts(start, numbers[4:])
+
+	node := shard.NodeOf(member)
+	if !isMember(state.Members, node, member) || isStaleCopy(remembered, state.Starts[node]) {
+		return state, nil
 	}
-	b.Starts, b.Speaks = slices.Clone(b.Starts), slices.Clone(b.Speaks)
-	b.Starts[node], b.Speaks[node] = start, numbers[3]
-	return b, nil
+
+	state.Starts = slices.Clone(state.Starts)
+	state.Starts[node] = start
+	state.Speaks = slices.Clone(state.Speaks)
+	state.Speaks[node] = maxVersion
+
+	return state, nil
 }
 
-// applyVersion raises the version in force by one, if all members speak it.
-func applyVersion(b State, numbers []uint64) (State, error) {
+// applyVersion raises the cluster's version by one, if all members support the new one.
+func applyVersion(state State, numbers []uint64) (State, error) {
 	if len(numbers) != 1 {
-		return b, fmt.Errorf("%w: a version of %d numbers, expected one", ErrState, len(numbers))
+		return state, fmt.Errorf("%w: version entry has %d numbers, expected 1", ErrState, len(numbers))
 	}
-	if v := numbers[0]; v == b.Version+1 && len(b.Speaks) > 0 && slices.Min(b.Speaks) >= v {
-		b.Version = v
+
+	version := numbers[0]
+	if version == state.Version+1 && len(state.Speaks) > 0 && slices.Min(state.Speaks) >= version {
+		state.Version = version
 	}
-	return b, nil
+
+	return state, nil
 }
 
-// entryNumbers is an entry of Raft's log as numbers.
+// raiseVersion makes the Raft leader propose the next version once all members have supported it for so long that a
+// downgrade is unlikely (rule R22).
+func raiseVersion(c Service, now int64) Service {
+	next := c.State.Version + 1
+	isLeader := c.Raft.BasicStatus().RaftState == raft.StateLeader
+
+	switch {
+	case c.Unhealthy || !isLeader || len(c.State.Speaks) == 0 || slices.Min(c.State.Speaks) < next:
+		c.upgradableSince = 0
+	case c.upgradableSince == 0:
+		c.upgradableSince = max(now, 1)
+	case now-c.upgradableSince >= c.Timing.RaiseAfter:
+		c.upgradableSince = now - c.Timing.RaiseAfter + confChangeEvery // schedules a retry
+		_ = c.Raft.Propose(packNumbers(entryNumbers(EntryVersion, next)))
+	}
+
+	return c
+}
+
+// entryNumbers prefixes the numbers of an entry with its format and kind.
 func entryNumbers(kind uint64, numbers ...uint64) []uint64 {
 	return append([]uint64{entryFormat, kind}, numbers...)
 }
 
-// EncodeEntry is an entry of Raft's log as bytes, as a binary proposes it that knows a kind.
+// EncodeEntry encodes a Raft log entry of the given kind.
 func EncodeEntry(kind uint64, numbers ...uint64) []byte {
 	return packNumbers(entryNumbers(kind, numbers...))
 }
 
-// nextState returns the state after an entry of Raft's log that is not empty. Error: ErrVersion for an entry of a kind
-// or a format that is not known here, or that does not parse: other binaries may read it, so it must not be passed
-// over.
-func nextState(rules map[uint64]EntryRule, b State, data []byte) (State, error) {
-	numbers, rest := []uint64{}, bytes.NewReader(data)
-	err := msgpack.NewDecoder(rest).Decode(&numbers)
-	if err == nil && (rest.Len() > 0 || len(numbers) < 2 || numbers[0] != entryFormat) {
-		err = fmt.Errorf("it begins with %v and has %d bytes behind its numbers, expected format %d, a kind and nothing behind", numbers[:min(len(numbers), 2)], rest.Len(), entryFormat)
+// applyEntry applies a committed Raft log entry to the cluster state. If this binary cannot read the entry it returns
+// ErrVersion, and neither that entry nor any later one may be applied (rule R22).
+func applyEntry(c Service, entry *raftpb.Entry, out []Effect) (Service, []Effect, error) {
+	if c.Over {
+		return c, out, nil
 	}
-	next := b
-	if err == nil {
-		rule, known := rules[numbers[1]]
-		if err = fmt.Errorf("it is of kind %d", numbers[1]); known {
-			next, err = rule.Apply(b, numbers[2:])
+
+	if hasPayload(entry) {
+		next, err := nextState(c.Mine.Rules, c.State, entry.GetData())
+		if err != nil {
+			return c, out, err
 		}
+		c.State = next
 	}
+	c.State.Index = entry.GetIndex()
+
+	change := validConfChange(c, entry)
+	if change == nil {
+		return c, out, nil
+	}
+
+	if steps := change.GetChanges(); len(steps) == 2 {
+		var note string
+		c.State, note = replaceMember(c.State, steps[0].GetNodeId())
+		out = append(out, Effect{Kind: Note, Text: note})
+	}
+
+	c.Conf = c.Raft.ApplyConfChange(change)
+	c.confChanged = true
+	c.queue = append(c.queue, queuedWrite{}) // forces a Save, since the next write may be a long way off
+
+	return c, out, nil
+}
+
+// hasPayload reports whether a Raft log entry is one of ours, rather than Raft's empty entry or a membership change.
+func hasPayload(entry *raftpb.Entry) bool {
+	return entry.GetType() == raftpb.EntryNormal && len(entry.GetData()) > 0
+}
+
+// nextState returns the state after an encoded entry. It returns ErrVersion if the entry is malformed, or has an
+// unknown format or kind. Other binaries may be able to read such an entry, so it must not be skipped.
+func nextState(rules map[uint64]EntryRule, state State, data []byte) (State, error) {
+	var numbers []uint64
+	rest := bytes.NewReader(data)
+	if err := msgpack.NewDecoder(rest).Decode(&numbers); err != nil {
+		return state, fmt.Errorf(unreadableEntry+"%w", ErrVersion, err)
+	}
+	if rest.Len() > 0 || len(numbers) < 2 || numbers[0] != entryFormat {
+		return state, fmt.Errorf(unreadableEntry+"expected format %d, a kind and no trailing bytes, found %v and %d trailing bytes",
+			ErrVersion, entryFormat, numbers[:min(len(numbers), 2)], rest.Len())
+	}
+
+	rule, ok := rules[numbers[1]]
+	if !ok {
+		return state, fmt.Errorf(unreadableEntry+"unknown kind %d", ErrVersion, numbers[1])
+	}
+
+	next, err := rule.Apply(state, numbers[2:])
 	if err != nil {
-		return b, fmt.Errorf("%w: this binary is older than the cluster, or the log is damaged: it cannot read an entry: %w", ErrVersion, err)
+		return state, fmt.Errorf(unreadableEntry+"%w", ErrVersion, err)
 	}
+
 	return next, nil
 }
 
-// asking is a proposal of this node's: the entry that an event has, or else views.
-func asking(self uint64, e *Event, views []byte) *raftpb.Message {
-	if len(e.Entry) > 0 {
-		views = e.Entry
-	}
-	return &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: proto.Uint64(self), Entries: []*raftpb.Entry{{Data: views}}}
-}
-
-// readable returns a message, or nil if it proposes an entry that some member may not read while the version is in
-// force that is: such an entry would stop that node, and one that nobody can read all of them. A snapshot with a state
-// that cannot be read (bad) is nothing either, nor is what this node proposes while it hears nobody (rule R6).
-func readable(c Service, m *raftpb.Message, bad error) *raftpb.Message {
-	kind := m.GetType()
-	if kind == raftpb.MsgSnap && bad != nil || kind == raftpb.MsgProp && m.GetFrom() == c.Self && !c.hears {
-		return nil
-	}
-	for _, entry := range m.GetEntries() {
-		if kind != raftpb.MsgProp || entry.GetType() != raftpb.EntryNormal {
-			continue
-		}
-		numbers, rest := []uint64{}, bytes.NewReader(entry.GetData())
-		err := msgpack.NewDecoder(rest).Decode(&numbers)
-		if err != nil || rest.Len() > 0 || len(numbers) < 2 || numbers[0] != entryFormat {
-			return nil
-		}
-		if rule, known := c.Mine.Rules[numbers[1]]; !known || rule.Since > c.State.Version {
-			return nil
-		}
-	}
-	return m
-}
-
-// raise tells when it is due that Raft's leader proposes the next version: once all members have spoken it for so long
-// that nobody is thought to want an older binary back.
-func raise(c Service, now int64) (_ Service, due bool) {
-	next := c.State.Version + 1
-	leads := c.Raft.BasicStatus().RaftState == raft.StateLeader
-	switch {
-	case c.Unhealthy || !leads || len(c.State.Speaks) == 0 || slices.Min(c.State.Speaks) < next:
-		c.spoken = 0
-	case c.spoken == 0:
-		c.spoken = max(now, 1)
-	case now-c.spoken >= c.Timing.RaiseAfter:
-		c.spoken = now - c.Timing.RaiseAfter + changeEvery
-		return c, true
-	}
-	return c, false
-}
-
-// greet notes the start of a member's process that takes part, and what a node that is greeted knows of this store's:
-// nothing is sent to it before (rule R23).
-func greet(c Service, e *Event) Service {
-	node := shard.NodeOf(e.Member)
-	switch {
-	case e.Kind == JoinAsked: // it may be an old copy: what is known must not give way to it before it has judged that
-	case e.Kind == StartHeard:
-		if node >= 0 && node < len(c.State.Members) && c.State.Members[node] == e.Member &&
-			(e.Start.Number > c.Heard[node].Start.Number || e.Member != c.Heard[node].Member) {
-			c.Heard[node] = Heard{e.Member, e.Start}
-		}
-	case e.To < 0 || e.To >= len(c.greeted):
-	case e.Kind == PeerGreeted && isOldCopy(c.own, e.Start):
-		c.older = fmt.Sprintf("node %d knows start %d of it (process %x)", e.To, e.Start.Number, e.Start.Nonce)
-	default:
-		c.greeted[e.To] = e.Kind == PeerGreeted
-	}
-	return c
-}
-
-// KnownStart returns the newest start of a member's store that a view service knows: from the state, or because it has
-// taken part since this process began; zero for a store that is no member.
-func KnownStart(c Service, member uint64) Start {
-	node := shard.NodeOf(member)
-	if node < 0 || node >= len(c.State.Members) || c.State.Members[node] != member {
-		return Start{}
-	}
-	known, heard := c.State.Starts[node], c.Heard[node]
-	if heard.Member != member || known.Number >= heard.Start.Number { // else of a store that was replaced
-		return known
-	}
-	return heard.Start
-}
+// unreadableEntry begins the format of every error of nextState.
+const unreadableEntry = "%w: cannot read a Raft log entry (this binary is older than the cluster, or the log is corrupt): "

@@ -232,7 +232,7 @@ func TestVersionsAreRaised(t *testing.T) {
 	n.most[2]--
 	n.start(2)
 	if !n.run(1000*msec, func() bool { return n.nodes[2].service.Over }) ||
-		!strings.Contains(n.nodes[2].notes[0], "older than the cluster: version 4 is in force, and it speaks 3 to 3") {
+		!strings.Contains(n.nodes[2].notes[0], "older than the cluster: the cluster runs version 4, the binary supports 3 to 3") {
 		t.Errorf("says %q", n.nodes[2].notes)
 	}
 }

@@ -283,7 +283,7 @@ func TestAStoreThatJoinsAnewTakesNobodysPlace(t *testing.T) {
 	}
 	notes := strings.Join(slices.Concat(n.nodes[0].notes, n.nodes[1].notes), "\n")
 	if n.nodes[0].state.Members[2] != at.member || strings.Contains(notes, "the place of") ||
-		!strings.Contains(notes, "is to join anew, with its data") || !strings.Contains(notes, "has joined anew, with its data") {
+		!strings.Contains(notes, "will rejoin with its data") || !strings.Contains(notes, "has rejoined with its data") {
 		t.Errorf("members %x: %s", n.nodes[0].state.Members, notes)
 	}
 }

@@ -151,7 +151,7 @@ func TestServiceLostItsLog(t *testing.T) {
 	n.nodes[i].disk = copied
 	n.start(i)
 	if !n.run(1000*msec, func() bool { return n.nodes[i].service.Over }) ||
-		!strings.Contains(n.nodes[i].notes[0], "to have stored Raft's log up to") {
+		!strings.Contains(n.nodes[i].notes[0], "this store had the Raft log up to") {
 		t.Errorf("says %q", n.nodes[i].notes)
 	}
 }
@@ -183,7 +183,7 @@ func TestServiceLostItsLogBeforeTheLeaderJoined(t *testing.T) {
 	n.nodes[i].disk = copied
 	n.start(i)
 	if !n.run(1000*msec, func() bool { return n.nodes[i].service.Over }) ||
-		!strings.Contains(n.nodes[i].notes[len(n.nodes[i].notes)-1], "to have stored Raft's log up to") {
+		!strings.Contains(n.nodes[i].notes[len(n.nodes[i].notes)-1], "this store had the Raft log up to") {
 		t.Errorf("says %q", n.nodes[i].notes)
 	}
 }
@@ -200,7 +200,7 @@ func TestServiceLostAllOfItsState(t *testing.T) {
 	n.start(i)
 	n.hello(i)
 	if !n.run(2000*msec, func() bool { return n.nodes[i].service.Over }) || len(n.nodes[i].notes) == 0 ||
-		!strings.Contains(n.nodes[i].notes[len(n.nodes[i].notes)-1], "to have stored Raft's log up to") {
+		!strings.Contains(n.nodes[i].notes[len(n.nodes[i].notes)-1], "this store had the Raft log up to") {
 		t.Errorf("over %v, says %q", n.nodes[i].service.Over, n.nodes[i].notes)
 	}
 }

@@ -6,37 +6,32 @@ import (
 	"slices"
 
 	"tandem/shard"
-
-	"go.etcd.io/raft/v3/raftpb"
 )
 
 // LastState returns the cluster state after the last entry of a loaded service's log, committed or not, and its Raft
-// term. The service is spent. Error: ErrVersion.
+// term. The service must not be used afterwards. It returns ErrVersion if an entry cannot be read.
 func LastState(c Service) (State, uint64, error) {
 	last, _ := c.Log.LastIndex()
-	if last <= c.since {
-		return c.State, c.hard.GetTerm(), nil
+	if last <= c.snapshotIndex {
+		return c.State, c.hardState.GetTerm(), nil
 	}
 
-	entries, err := c.Log.Entries(c.since+1, last+1, mostNumber)
+	entries, err := c.Log.Entries(c.snapshotIndex+1, last+1, maxNumber)
 	if err != nil {
 		return State{}, 0, fmt.Errorf("%w: %w", ErrSaved, err)
 	}
 
 	for _, entry := range entries {
-		next, bad := c.State, error(nil)
-		if entry.GetType() == raftpb.EntryNormal && len(entry.GetData()) > 0 {
-			next, bad = nextState(c.Mine.Rules, c.State, entry.GetData())
-		}
-		if c, _, err = applyEntry(c, entry, next, bad, nil); err != nil {
+		c, _, err = applyEntry(c, entry, nil)
+		if err != nil {
 			return State{}, 0, err
 		}
 	}
 
-	return c.State, c.hard.GetTerm(), nil
+	return c.State, c.hardState.GetTerm(), nil
 }
 
-// Recovery is what the cluster state after "node recover" is made from.
+// Recovery is the input from which "node recover" builds the new cluster state.
 type Recovery struct {
 	Known   []State        // the last states of the stores, all of one cluster; none if all have lost theirs
 	Members []uint64       // by node: the member id of the store that it continues with; 0 if it has none
@@ -46,15 +41,21 @@ type Recovery struct {
 
 // RecoveredEntries returns the saved state that every store of a recovered cluster gets.
 //
-// Each shard is led by its winner alone, so the other replica is compared and repaired before it counts. No start is
-// known, so no store is taken for an old copy (rule R23). Raft's index and term jump with the epochs: a store that was
-// left out of the recovery can never win an election with the history that is given up.
+// Each shard's winner leads it without a backup, so the other replica is compared and repaired before it is used. No
+// start is recorded, so no store is mistaken for a stale copy (rule R23). Raft's index and term jump with the epochs,
+// so a store that was left out of the recovery can never win an election with the abandoned history.
 //
 // A node without a store gets a placeholder member, which does not vote and which a new store replaces like a lost one
-// (rule R13). Its former store counts as replaced. It is refused if it turns up, rather than overwritten.
+// (rule R13). Its former store counts as replaced. If it turns up, it is rejected rather than overwritten.
 func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
-	state := State{Index: r.Epoch, Version: InitialVersion, Members: slices.Clone(r.Members),
-		Starts: make([]Start, l.Nodes), Speaks: make([]uint64, l.Nodes), Views: make([]shard.View, l.Shards)}
+	state := State{
+		Index:   r.Epoch,
+		Version: InitialVersion,
+		Members: slices.Clone(r.Members),
+		Starts:  make([]Start, l.Nodes),
+		Speaks:  make([]uint64, l.Nodes),
+		Views:   make([]shard.View, l.Shards),
+	}
 
 	var voters []uint64
 	for node, member := range r.Members {
@@ -73,7 +74,7 @@ func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
 		state.Views[s] = shard.View{Epoch: r.Epoch, Leader: leader, Backup: backup}
 	}
 
-	state.Incarnation = shard.TaggedIncarnation(state.Members, state.Views) // only if no store remembers one
+	state.Incarnation = shard.TaggedIncarnation(state.Members, state.Views) // kept only if no store has one
 	for _, known := range slices.SortedFunc(slices.Values(r.Known), byIndex) {
 		state.Incarnation = known.Incarnation
 		state.Version = max(state.Version, known.Version)

@@ -61,12 +61,12 @@ func TestRecoveredVotersAreTheirOwnMajority(t *testing.T) {
 	now := int64(0)
 	for ; now < 1e9; now += raftTick {
 		c, _ = Step(c, &Event{Kind: Ticked, Now: now}, nil)
-		if c.under > 0 {
+		if c.saving > 0 {
 			c, _ = Step(c, &Event{Kind: Saved, Now: now}, nil)
 		}
 	}
 
-	if c.Lead != self || !hears(c, now) {
-		t.Errorf("the leader is %x, and it hears a majority: %v", c.Lead, hears(c, now))
+	if c.Lead != self || !hasContact(c, now) {
+		t.Errorf("the leader is %x, and it hears a majority: %v", c.Lead, hasContact(c, now))
 	}
 }

@@ -1,81 +1,59 @@
 package views
 
 import (
-	"errors"
-	"fmt"
-
 	"tandem/shard"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Timing holds the times of the agreement in ns. Raft's own election timeouts are random and too long for the budget of
-// a request, so raft is not ticked unless it leads, and silence is counted here.
+// Timing holds the timeouts of the view service, in ns. Raft's own election timeouts are random, and too long for the
+// latency budget of a request. So only the Raft leader is ticked, and this package runs the election timers itself.
 type Timing struct {
-	Forget   int64 // silence of the leader after which this node may vote for another
-	Campaign int64 // silence after which the first node in rank stands for leader
-	Rank     int64 // and how much later each further node in rank
-	Absent   int64 // silence of a member after which another store may take its place
-	Gap      int64 // two ticks further apart mean that this process was paused: silence is counted anew
-	// for how long all members must have spoken the next version before it is put in force; until then any may go back
-	// to its old binary
+	Forget   int64 // time without contact with the leader after which this node may vote for another
+	Campaign int64 // time without contact after which the first node in rank campaigns
+	Rank     int64 // extra delay for each further rank
+	Absent   int64 // time without contact with a member after which another store may replace it
+	Gap      int64 // a longer gap between two ticks means that this process was paused, so the timers restart
+
+	// RaiseAfter is how long all members must have supported the next version before the cluster switches to it. Until
+	// then any node may be downgraded.
 	RaiseAfter int64
 }
 
-// DefaultTiming suits a network of a few ms.
+// DefaultTiming suits a network with a latency of a few ms.
 var DefaultTiming = Timing{Forget: 50e6, Campaign: 60e6, Rank: 25e6, Absent: 500e6, Gap: 50e6, RaiseAfter: 600e9}
 
-// ErrSaved is the class of saved state that a view service cannot start from.
-var ErrSaved = errors.New("damaged service state")
-
-// SavedEntry is one change of the saved state: Key gets Value, or is deleted. Keys: "s" the snapshot, "h" the hard
-// state, "e" and 8 bytes big-endian the log entry of that index.
-type SavedEntry struct {
-	Key    string
-	Value  []byte
-	Delete bool
-}
-
-// The keys of saved state.
 const (
-	keySnapshot = "s"
-	keyHard     = "h"
-	keyEntry    = "e"
+	raftTick       = 10e6 // ns per Raft tick
+	heartbeatTicks = 2    // ticks between two heartbeats
+	electionTicks  = 15   // ticks after which a leader checks its quorum, and steps down without one
+
+	confChangeEvery = 100e6 // min ns between two membership or version changes that one leader proposes
+	startEvery      = 30e6  // ns between two proposals of this process's start
+	retrySnapshot   = 200e6 // ns after which a snapshot that was sent counts as lost
+
+	compactEvery = 512 // entries between two snapshots
+	keepEntries  = 64  // entries kept before a snapshot, so that a node that is slightly behind needs no snapshot
+
+	maxMessageBytes     = 256 << 10 // of the entries in one message
+	maxUncommittedBytes = 1 << 20   // of the entries that are proposed but not committed
+	maxInflightMessages = 64        // unacked append messages to one node
 )
 
-const (
-	raftTick      = 10e6      // ns of a tick of raft's, which only a leader gets
-	heartbeat     = 2         // ticks between two heartbeats of a leader
-	electionTicks = 15        // ticks of a leader until it counts who is there, and steps down without a quorum
-	compactEvery  = 512       // entries between two snapshots
-	keepEntries   = 64        // entries kept below a snapshot, so that a node a little behind needs none
-	changeEvery   = 100e6     // ns between two changes of membership that one leader proposes
-	startEvery    = 30e6      // ns between two proposals of this process's start
-	retrySnapshot = 200e6     // ns after which a snapshot that was sent is taken as lost
-	messageBytes  = 256 << 10 // of entries in one message
-	openBytes     = 1 << 20   // of entries that are proposed and not committed
-	mostInflight  = 64        // messages with entries to one node that are not answered
-)
-
-// waiting is what raft wants stored, and the messages that must not be sent before it is.
-type waiting struct {
-	write *raftpb.Message // entries, hard state, snapshot, and the answers that promise them
-	then  []*raftpb.Message
-}
-
-// Process is a process of a node's store, as it says of itself, and what its binary can do: it speaks the versions
-// Least to Most of the cluster, and knows the kinds of entry in Rules.
+// Process identifies one run of a node on its store, and describes what its binary supports.
 type Process struct {
 	Member      uint64
 	Start       Start
-	Former      []uint64 // nonces of the starts before it that the store remembers, the newest first
-	Least, Most uint64
-	Rules       map[uint64]EntryRule
+	Former      []uint64             // nonces of the earlier starts that the store remembers, newest first
+	Least, Most uint64               // min and max supported version
+	Rules       map[uint64]EntryRule // the supported kinds of entry
 }
 
-// Service is what one node knows of the agreement on the cluster state. It is a value that views.Step takes and
-// returns, with handles into raft inside it: a state that went in is spent.
+// Service is one node's part in the agreement on the cluster state. Step takes it and returns it by value, but it holds
+// pointers into Raft, so only the latest value is valid. Times are in ns on the node's clock.
+//
+// CheckStep asserts the invariants that are stated here and at State.
 type Service struct {
 	Self      uint64 // member id of this node's store
 	Mine      Process
@@ -83,108 +61,126 @@ type Service struct {
 	Layout    shard.Layout
 	Timing    Timing
 	Raft      *raft.RawNode
-	Log       *raft.MemoryStorage // what is stored
+	Log       *raft.MemoryStorage // mirrors what is on disk
 	State     State
-	Conf      *raftpb.ConfState // who votes and who learns, as of State
-	Unhealthy bool              // the disk is: this node stays out of Raft (rule R12)
+	Conf      *raftpb.ConfState // voters and learners as of State
+	Unhealthy bool              // the disk is unhealthy, so this node takes no part in Raft (rule R12)
 	Lead      uint64            // member id of the Raft leader; 0 while none is known
-	Term      uint64            // its term
-	// it is not known yet that State has all that was decided before this process began (rule R8)
+	Term      uint64            // the current Raft term; invariant: it never decreases
+
+	// CatchingUp means that State may still be missing decisions from before this process started (rule R8).
+	//
+	// Invariant: it is cleared only once State has this process's start, and is never set again.
 	CatchingUp bool
-	Over       bool    // this binary or this store may not be in the cluster: nothing is done any more (rules R22, R23)
-	Heard      []Heard // by node: the newest start of a store there that has shown to be no old copy; see StartHeard
 
-	seen    []int64 // by node: when its member was last heard; as leader, not before it began to lead
-	last    int     // node of the newest leader that was known; -1 before
-	told    uint64  // index of the newest state that was given out
-	heard   int64   // when the leader was last heard
-	ticked  int64   // when the last tick was
-	try     int64   // no standing for leader before
-	stood   int64   // when it stood for leader last
-	turn    int64   // silence of the leader after which this node stands
-	hears   bool    // it has lately heard who it must hear to learn what is decided
-	patient bool    // it stands, and waits longer for the votes
-	change  int64   // no change of membership before
-	// by node: on the connection that stands it has said what it knows of this store's starts; nothing is sent to it
-	// before
+	// Over means that the service has stopped, because this binary or store may not be in the cluster (rules R22, R23).
+	//
+	// Invariant: once it is set, it stays set and State does not change.
+	Over bool
+
+	// Heard holds, by node, the latest start of a process that was seen taking part; see StartHeard.
+	Heard []Heard
+
+	// Elections.
+	lastContact     []int64 // by node: its member's last message; on a leader, no earlier than its election
+	lastLeader      int     // node of the latest known leader; -1 before the first
+	leaderHeardAt   int64   // time of the last contact with the leader
+	tickedAt        int64   // time of the last tick
+	nextCampaign    int64   // this node does not campaign before then
+	campaignedAt    int64   // time of its last campaign after a timeout
+	electionTimeout int64   // how long after leaderHeardAt it campaigns
+	awaitingVotes   bool    // as a candidate, it has already extended its wait for votes
+	inContact       bool    // the result of hasContact at the start of this step
+
+	// Work of the Raft leader.
+	nextConfChange    int64  // it proposes no membership change before then
+	nextSnapshotRetry int64  // it does not check for lost snapshots before then
+	upgradableSince   int64  // since when all members have supported the next version; 0 if they do not
+	rejectedJoiner    uint64 // the last store whose rejection it logged
+
+	// Starts and stale copies (rules R8, R23).
+	starts            []Start // this process's start, then the earlier ones that the store remembers
+	startEntry        []byte  // the log entry that announces this process's start
+	nextStartProposal int64   // startEntry is not proposed before then
+	staleReason       string  // the evidence that this store is a stale copy of itself; "" if there is none
+
+	// greeted tells, by node, whether that node has reported on the current connection which start of this store it
+	// knows. Nothing is sent to it until then.
 	greeted []bool
-	changed bool    // a change of membership was done; that it is committed is to be stored
-	older   string  // how this store shows to be an old copy of itself; "" if it does not
-	own     []Start // this process's start, and those before it that the store remembers
-	start   []byte  // the entry that says so of this process
-	asked   int64   // it is not proposed before
-	spoken  int64   // as leader: since when all members have spoken the next version; 0 if they do not
-	nudge   int64   // no look at lost snapshots before
-	refused uint64  // store whose refusal was noted
 
-	queue []waiting // to be stored, in order
-	under int       // how many of them are with the disk
-	hard  *raftpb.HardState
-	low   uint64 // lowest and highest index of an entry on the disk
-	high  uint64
-	since uint64 // index of the newest snapshot on the disk
+	// published is the index of the last State that StateChanged reported.
+	//
+	// Invariant: it never decreases, does not exceed State.Index, and is 0 while CatchingUp (rule R8).
+	published uint64
+
+	// Storage.
+	queue         []queuedWrite // what must be stored, in order
+	saving        int           // how many of those the Save in flight covers; invariant: at most len(queue)
+	confChanged   bool          // a membership change was applied, and its commit index must be stored
+	hardState     *raftpb.HardState
+	firstIndex    uint64 // first log entry on disk
+	lastIndex     uint64 // last log entry on disk
+	snapshotIndex uint64 // latest snapshot on disk; invariant: it never decreases, and is at most lastIndex
 }
 
-// Heard is the start of a process that takes part, and the member id of its store.
+// Heard is the start of a process that takes part in the cluster, and the member id of its store.
 type Heard struct {
 	Member uint64
 	Start  Start
 }
 
-// EventKind is what happened to a view service.
+// EventKind identifies what happened to a view service.
 type EventKind uint8
 
-// The events of a view service.
+// The events. Each comment names the fields of Event that are set.
 const (
-	Ticked          EventKind = iota + 1 // as often as TickAfter says
-	MessageReceived                      // Data came from another node's view service
-	// Proposals, or Entry, are wanted; whoever asks repeats it until the state shows the outcome
-	ProposalAsked
-	Saved       // what the last Save carried is on the disk, synced
-	DiskChanged // the disk is unhealthy, or well again
-	// the store Member says hello with its Start; told to every member, the leader acts
-	JoinAsked
-	// a connection to node To stands, whose view service knows Start to be the newest of this store
-	PeerGreeted
-	PeerParted // the connection to node To broke
-	// the process Start of the store Member takes part. It does so only once it has judged the start that it was told on
-	// its connection, so it is no old copy of that (rule R23)
+	Ticked          EventKind = iota + 1 // the time that TickAfter returned has passed
+	MessageReceived                      // Data arrived from another node's view service
+	ProposalAsked                        // propose Proposals or Entry; the caller repeats until State shows the outcome
+	Saved                                // the entries of the last Save are synced to disk
+	DiskChanged                          // the disk has become Unhealthy, or healthy again
+	JoinAsked                            // the store Member connected, with Start; only the Raft leader acts on it
+	PeerGreeted                          // node To is connected, and the latest start of this store that it knows is Start
+	PeerParted                           // the connection to node To broke
+
+	// StartHeard reports that the process Start of the store Member takes part in the cluster. A process does so only
+	// after it has checked the start that this node reported to it, so it is not a stale copy (rule R23).
 	StartHeard
 )
 
-// Event is something that happened, with the time of it in ns on the node's clock.
+// Event is the input of Step.
 type Event struct {
 	Kind      EventKind
-	Now       int64
+	Now       int64 // ns on the node's clock
 	Data      []byte
 	Proposals []shard.Proposal
-	Entry     []byte // of ProposalAsked: an entry that is no list of proposals
+	Entry     []byte // ProposalAsked: an encoded entry to propose instead of Proposals
 	Unhealthy bool
 	Member    uint64
 	To        int
 	Start     Start
 }
 
-// EffectKind is what the shell is to do for a view service.
+// EffectKind identifies what the node must do for its view service.
 type EffectKind uint8
 
-// The effects of a view service.
+// The effects. Each comment names the fields of Effect that are set.
 const (
-	// store Entries in order, in one synced batch, then report Saved; never two at a time
-	Save         EffectKind = iota + 1
-	SendMessage             // Data to the view service of node To; it may be lost
-	StateChanged            // State is the newest; given only while this node's store is a member
-	Elected                 // there is a Raft leader, Member: repeat open proposals at once
-	Note                    // Text is for the log
-	// this binary may not be in the cluster, Text says why: the process ends at once, and is of no use until its binary
-	// is another one
+	Save         EffectKind = iota + 1 // store Entries in one synced batch, then report Saved; one is in flight at most
+	SendMessage                        // send Data to the view service of node To; it may be lost
+	StateChanged                       // State is the latest state; reported only while this store is a member
+	Elected                            // Member is the new Raft leader: repeat open proposals immediately
+	Note                               // log Text
+
+	// Halt ends the process immediately, because this binary is incompatible with the cluster. Text says why.
 	Halt
-	// this store is an old copy of itself, Text says how that shows: nothing in it may be used, a new and empty one
-	// takes its place
+
+	// Outdated reports that this store is a stale copy of itself, with the evidence in Text. Nothing in it may be used,
+	// and a new, empty store must replace it.
 	Outdated
 )
 
-// Effect is one thing to do.
+// Effect is an action that Step asks of the node.
 type Effect struct {
 	Kind    EffectKind
 	Entries []SavedEntry
@@ -193,131 +189,4 @@ type Effect struct {
 	State   State
 	Member  uint64
 	Text    string
-}
-
-// Step brings a view service forward by an event; the effects are appended to out. Equal states and events give equal
-// effects.
-//
-// Raft hands out what it wants stored, sent and applied. Answers that promise something, and requests for votes, leave
-// only after what they rest on is stored; heartbeats and appends do not wait for this node's own disk, whose other
-// state is told by DiskChanged.
-func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
-	snapshot, due, why := (*raftpb.Snapshot)(nil), false, error(nil) // why: this binary may not be in the cluster
-	if c.Over {
-		return c, out
-	}
-	switch c.turn, c.hears = turnOf(c), hears(c, e.Now); e.Kind {
-	case Ticked:
-		c, out = promote(keepTime(c, e.Now), e.Now, out)
-		if c, due = raise(c, e.Now); due {
-			_ = c.Raft.Propose(packNumbers(entryNumbers(EntryVersion, c.State.Version+1)))
-		}
-	case MessageReceived:
-		m := openMessage(c, e.Data)
-		if m.GetType() == raftpb.MsgSnap {
-			_, why = readState(m.GetSnapshot().GetData(), c.Layout)
-		}
-		c = stepRaft(c, readable(c, m, why), e.Now)
-	case ProposalAsked:
-		views := proposalNumbers(e.Proposals)
-		m := asking(c.Self, e, packNumbers(entryNumbers(EntryViews, views...)))
-		c = stepRaft(c, readable(c, m, nil), e.Now)
-	case JoinAsked, StartHeard, PeerGreeted, PeerParted:
-		c, out = takeJoin(greet(c, e), e, out)
-	case DiskChanged:
-		c = listenAgain(c, e)
-	case Saved:
-		c, snapshot, out = noteSaved(c, out)
-	}
-	if snapshot != nil {
-		c.State, _ = readState(snapshot.GetData(), c.Layout) // was looked at when it came
-	}
-	c, out = judge(c, why, out)
-	for !c.Unhealthy && !c.Over {
-		for c.Raft.HasReady() && !c.Over {
-			var apply *raftpb.Message
-			c, apply, out = takeReady(c, out)
-			for _, entry := range apply.GetEntries() {
-				next, bad := nextState(c.Mine.Rules, c.State, entry.GetData())
-				c, out, bad = applyEntry(c, entry, next, bad, out)
-				c, out = judge(c, bad, out)
-				if entry.GetType() != raftpb.EntryNormal && !c.Over { // a snapshot for the new member must name it
-					_, _ = c.Log.CreateSnapshot(c.State.Index, c.Conf, packNumbers(stateNumbers(c.State)))
-				}
-			}
-			for _, m := range apply.GetResponses() {
-				_ = c.Raft.Step(m)
-			}
-		}
-		if c.under > 0 || len(c.queue) == 0 {
-			break
-		}
-		var entries []SavedEntry
-		if c, entries = gather(c, packNumbers(stateNumbers(c.State))); len(entries) > 0 {
-			out = append(out, Effect{Kind: Save, Entries: entries})
-			break
-		}
-		c, _, out = noteSaved(c, out)
-	}
-	return announce(c, out)
-}
-
-// announce gives out the newest state, once that has all that was decided before this process began, and says when
-// there is a leader. For the former this process's own start is put into the log: what stands before it is older than
-// the process (rule R8).
-func announce(c Service, out []Effect) (Service, []Effect) {
-	member := c.Node < len(c.State.Members) && c.State.Members[c.Node] == c.Self
-	switch {
-	case c.Over:
-		return c, out
-	case !c.CatchingUp || c.Unhealthy || !member || c.ticked < c.asked:
-	default:
-		c.asked = c.ticked + startEvery
-		_ = c.Raft.Propose(c.start) // refused while there is no leader
-	}
-	if member && !c.CatchingUp && c.State.Index > c.told && !c.Unhealthy {
-		c.told = c.State.Index
-		out = append(out, Effect{Kind: StateChanged, State: c.State})
-	}
-	now := c.Raft.BasicStatus()
-	if now.Lead != 0 && (now.Lead != c.Lead || now.GetTerm() != c.Term) {
-		c.last = shard.NodeOf(now.Lead)
-		out = append(out, Effect{Kind: Elected, Member: now.Lead})
-	}
-	c.Lead, c.Term = now.Lead, now.GetTerm()
-	return c, out
-}
-
-// judge ends this view service when this binary cannot read what was decided (why) or does not speak the version
-// in force (rule R22), or when its store shows to be an old copy of itself (rule R23): other processes may have
-// promised in its name what is not in it. The process's own start in the state shows that the state has all that was
-// decided before it (rule R8).
-func judge(c Service, why error, out []Effect) (Service, []Effect) {
-	mine, known := c.Mine, Start{}
-	if c.Node < len(c.State.Members) && c.State.Members[c.Node] == c.Self {
-		known = c.State.Starts[c.Node]
-	}
-	old, v := c.older, c.State.Version
-	if old == "" && isOldCopy(c.own, known) {
-		old = fmt.Sprintf("the view service knows start %d of it (process %x)", known.Number, known.Nonce)
-	}
-	halt, older := Effect{Kind: Halt}, errors.Is(why, ErrVersion)
-	switch {
-	case older:
-		halt.Text = why.Error()
-	case v > mine.Most:
-		halt.Text = fmt.Sprintf("this binary is older than the cluster: version %d is in force, and it speaks %d to %d",
-			v, mine.Least, mine.Most)
-	case v > 0 && v < mine.Least:
-		halt.Text = fmt.Sprintf("this binary is too new for the cluster: version %d is in force, and it speaks %d to %d", v,
-			mine.Least, mine.Most)
-	case old != "":
-		halt = Effect{Kind: Outdated, Text: fmt.Sprintf("%s, and this is start %d (process %x)", old,
-			mine.Start.Number, mine.Start.Nonce)}
-	}
-	c.CatchingUp = c.CatchingUp && known != mine.Start
-	if halt.Text != "" && !c.Over {
-		c.Over, out = true, append(out, halt)
-	}
-	return c, out
 }

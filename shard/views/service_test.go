@@ -207,10 +207,10 @@ func TestServiceTailIsOverwritten(t *testing.T) {
 	n.run(400*msec, nil)
 	n.propose(n.mustLead(), 1, flip)
 	n.run(100*msec, nil)
-	long := n.nodes[lead].service.high
+	long := n.nodes[lead].service.lastIndex
 	n.cut = nil
 	n.same()
-	if now := n.nodes[lead].service.high; now >= long {
+	if now := n.nodes[lead].service.lastIndex; now >= long {
 		t.Fatalf("nothing was overwritten: the log went up to %d and does to %d", long, now)
 	}
 	n.kill(lead)
@@ -287,11 +287,11 @@ func TestServiceRefusesDamage(t *testing.T) {
 // leads for as long again.
 func TestTurnsLieApart(t *testing.T) {
 	for _, nodes := range []int{3, 5, 9} {
-		c := Service{Layout: shard.Layout{Nodes: nodes, Shards: nodes}, Timing: DefaultTiming, last: 1}
+		c := Service{Layout: shard.Layout{Nodes: nodes, Shards: nodes}, Timing: DefaultTiming, lastLeader: 1}
 		before := int64(0)
 		for rank := range nodes - 1 {
-			c.Node = (c.last + 1 + rank) % nodes
-			turn := turnOf(c)
+			c.Node = (c.lastLeader + 1 + rank) % nodes
+			turn := electionTimeoutOf(c)
 			if rank > 0 && rank < 4 && turn < before+c.Timing.Rank || turn > 200e6 {
 				t.Errorf("%d nodes: rank %d stands after %d ms, the one before after %d ms", nodes, rank, turn/1e6, before/1e6)
 			}

@@ -115,7 +115,7 @@ func TestServiceSplitVotes(t *testing.T) {
 		n.kill(lead)
 		n.run(5*msec, nil) // what it has sent arrives
 		for _, node := range n.nodes {
-			node.service.heard, node.service.try = n.now-100*msec, 0
+			node.service.leaderHeardAt, node.service.nextCampaign = n.now-100*msec, 0
 		}
 		if !n.run(40*msec, n.replaced(lead)) {
 			t.Fatalf("seed %d: no other leader after 40 ms", seed)
@@ -135,7 +135,7 @@ func TestServiceLeaderThatStepsDownStandsAgain(t *testing.T) {
 	}
 
 	steppedDown := n.now
-	if !n.run(30*msec, func() bool { return leader.service.stood >= steppedDown }) {
+	if !n.run(30*msec, func() bool { return leader.service.campaignedAt >= steppedDown }) {
 		t.Error("it waits for its turn to stand again")
 	}
 }

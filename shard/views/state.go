@@ -12,35 +12,54 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// State is what the nodes agree on: the view of each shard and the store that each node has. It is the state of the
-// Raft log after the entry Index; equal indexes mean equal states on all nodes. A State that was given away never
-// changes.
+// State is the cluster state that the nodes agree on. It is the result of applying the Raft log up to Index, so equal
+// indexes mean equal states on all nodes. It is immutable: applying an entry copies the slices that change. A store
+// that has not joined yet has the zero State.
+//
+// Invariant: Views has one element for each shard. Members, Starts and Speaks have one for each node.
 type State struct {
-	Index       uint64
-	Version     uint64       // in force: what nodes write, to each other and to their disks
-	Incarnation [16]byte     // of the cluster
-	Views       []shard.View // by shard
-	Members     []uint64     // by node: the member id of its store
-	Starts      []Start      // by node: the newest start of its store; zero before its first
-	Speaks      []uint64     // by node: the newest version that the binary of that start speaks
-	Replaced    []uint64     // member ids that another took the place of, oldest first; they never come back
+	Index       uint64   // invariant: it never decreases, and nothing else changes unless it increases
+	Version     uint64   // the version that nodes use on the wire and on disk; invariant: it never decreases
+	Incarnation [16]byte // identifies the cluster; invariant: it never changes
+
+	// Views holds the view of each shard.
+	//
+	// Invariant: its leader and backup are the two nodes of shard.Pair. A view changes only to a later epoch. From one
+	// epoch to the next, a backup that is out of sync becomes leader only if the leader's store is replaced (rules R6,
+	// R13).
+	Views []shard.View
+
+	// Members holds the member id of each node's store.
+	//
+	// Invariant: each id belongs to its node and is not in Replaced. An id that leaves Members enters Replaced.
+	Members []uint64
+
+	// Starts holds the latest start of each node's store, or zero before its first.
+	//
+	// Invariant: a member's start number never decreases (rule R23).
+	Starts []Start
+
+	Speaks   []uint64 // by node: the max version that the binary of that start supports
+	Replaced []uint64 // former members, oldest first, which may never return; invariant: it is append-only
 }
 
-// ErrState is the class of bytes that are no state and no list of proposals.
-var ErrState = errors.New("unknown service record")
+// ErrState means that bytes are not a valid encoding of a State or of a log entry's numbers.
+var ErrState = errors.New("invalid cluster state record")
 
-// stateFormat is the version of a packed state.
+// stateFormat is the version of the encoding of a State.
 const stateFormat = 2
 
-// Decide returns the views after some proposals, each of which succeeds or fails by itself: the epoch must be the one
-// it was made for, the two nodes stay the same, and a replica that is not in sync never becomes leader. The views that
-// went in are not changed.
+// Decide returns the views after some proposals, without modifying the views passed in. Each proposal succeeds or fails
+// by itself (rule R6). It must be for the current epoch and keep the same two nodes, and it must not make an
+// out-of-sync backup the leader.
 func Decide(views []shard.View, proposals []shard.Proposal) []shard.View {
 	views = slices.Clone(views)
+
 	for _, p := range proposals {
 		if p.Shard < 0 || p.Shard >= len(views) {
 			continue
 		}
+
 		old := views[p.Shard]
 		same := p.View.Leader == old.Leader && p.View.Backup == old.Backup
 		swapped := p.View.Leader == old.Backup && p.View.Backup == old.Leader && old.InSync
@@ -48,108 +67,153 @@ func Decide(views []shard.View, proposals []shard.Proposal) []shard.View {
 			views[p.Shard] = p.View
 		}
 	}
+
 	return views
 }
 
-// packNumbers makes a msgpack array of numbers.
+// packNumbers encodes numbers as a msgpack array.
 func packNumbers(numbers []uint64) []byte {
 	var b bytes.Buffer // writing to it cannot fail
 	e := msgpack.NewEncoder(&b)
+
 	_ = e.EncodeArrayLen(len(numbers))
 	for _, n := range numbers {
 		_ = e.EncodeUint(n)
 	}
+
 	return b.Bytes()
 }
 
-// proposalFields is how many numbers a proposal is: shard, epoch, and the view's epoch, leader, backup, in sync.
+// appendView appends the four numbers of a view: epoch, leader, backup, and 1 if the backup is in sync.
+func appendView(numbers []uint64, v shard.View) []uint64 {
+	inSync := uint64(0)
+	if v.InSync {
+		inSync = 1
+	}
+
+	return append(numbers, v.Epoch, uint64(v.Leader), uint64(v.Backup), inSync)
+}
+
+// viewOf is the inverse of appendView.
+func viewOf(n []uint64) shard.View {
+	return shard.View{Epoch: n[0], Leader: int(n[1]), Backup: int(n[2]), InSync: n[3] == 1}
+}
+
+// proposalFields is how many numbers encode a proposal: the shard, the expected epoch, and the new view.
 const proposalFields = 6
 
-// proposalNumbers is a list of proposals as numbers.
+// proposalNumbers converts proposals to numbers.
 func proposalNumbers(proposals []shard.Proposal) []uint64 {
 	numbers := make([]uint64, 0, proposalFields*len(proposals))
 	for _, p := range proposals {
-		inSync := uint64(0)
-		if p.View.InSync {
-			inSync = 1
-		}
-		numbers = append(numbers, uint64(p.Shard), p.Epoch, p.View.Epoch, uint64(p.View.Leader), uint64(p.View.Backup),
-			inSync)
+		numbers = append(numbers, uint64(p.Shard), p.Epoch)
+		numbers = appendView(numbers, p.View)
 	}
+
 	return numbers
 }
 
-// proposalsOf is the inverse of proposalNumbers. Error: ErrState.
+// proposalsOf is the inverse of proposalNumbers. It returns ErrState for malformed input.
 func proposalsOf(numbers []uint64) ([]shard.Proposal, error) {
 	if len(numbers)%proposalFields != 0 {
-		return nil, fmt.Errorf("%w: %d numbers, expected %d for each proposal", ErrState, len(numbers), proposalFields)
+		return nil, fmt.Errorf("%w: views entry has %d numbers, expected %d for each proposal", ErrState, len(numbers),
+			proposalFields)
 	}
+
 	proposals := make([]shard.Proposal, len(numbers)/proposalFields)
 	for i := range proposals {
 		n := numbers[proposalFields*i:]
-		proposals[i] = shard.Proposal{Shard: int(n[0]), Epoch: n[1], View: shard.View{Epoch: n[2], Leader: int(n[3]),
-			Backup: int(n[4]), InSync: n[5] == 1}}
+		proposals[i] = shard.Proposal{Shard: int(n[0]), Epoch: n[1], View: viewOf(n[2:])}
 	}
+
 	return proposals, nil
 }
 
-// stateNumbers is a state as numbers: format, index, version, the halves of the incarnation, how many members, views
-// and gone; then members, the starts' numbers and nonces in turn, what is spoken, gone, and the views.
-func stateNumbers(b State) []uint64 {
-	numbers := []uint64{stateFormat, b.Index, b.Version, binary.BigEndian.Uint64(b.Incarnation[:8]),
-		binary.BigEndian.Uint64(b.Incarnation[8:]),
-		uint64(len(b.Members)), uint64(len(b.Views)), uint64(len(b.Replaced))}
-	numbers = append(numbers, b.Members...)
-	for _, s := range b.Starts {
+// stateHeader is how many numbers of an encoded State precede its lists.
+const stateHeader = 8
+
+// stateNumbers converts a state to numbers: a header, then the lists.
+func stateNumbers(state State) []uint64 {
+	numbers := []uint64{
+		stateFormat,
+		state.Index,
+		state.Version,
+		binary.BigEndian.Uint64(state.Incarnation[:8]),
+		binary.BigEndian.Uint64(state.Incarnation[8:]),
+		uint64(len(state.Members)),
+		uint64(len(state.Views)),
+		uint64(len(state.Replaced)),
+	}
+
+	numbers = append(numbers, state.Members...)
+	for _, s := range state.Starts {
 		numbers = append(numbers, s.Number, s.Nonce)
 	}
-	numbers = append(append(numbers, b.Speaks...), b.Replaced...)
-	for _, v := range b.Views {
-		inSync := uint64(0)
-		if v.InSync {
-			inSync = 1
-		}
-		numbers = append(numbers, v.Epoch, uint64(v.Leader), uint64(v.Backup), inSync)
+	numbers = append(numbers, state.Speaks...)
+	numbers = append(numbers, state.Replaced...)
+	for _, v := range state.Views {
+		numbers = appendView(numbers, v)
 	}
+
 	return numbers
 }
 
-// readState reads a state that was packed as its numbers, for a cluster of layout l. Errors: ErrState; ErrVersion
-// besides it for a state of a later format.
+// readState decodes the state of a cluster with the layout l. Every error is an ErrState. For a newer format it is also
+// an ErrVersion.
 func readState(data []byte, l shard.Layout) (State, error) {
-	const head = 8
-	numbers, behind := []uint64{}, bytes.NewReader(data)
-	if err := msgpack.NewDecoder(behind).Decode(&numbers); err != nil || behind.Len() > 0 {
-		return State{}, fmt.Errorf("%w: expected an array of numbers within %d bytes, found %d bytes behind it: %w",
-			ErrState, len(data), behind.Len(), err)
+	var numbers []uint64
+	reader := bytes.NewReader(data)
+	if err := msgpack.NewDecoder(reader).Decode(&numbers); err != nil {
+		return State{}, fmt.Errorf("%w: decode %d bytes as an array of numbers: %w", ErrState, len(data), err)
 	}
+	if reader.Len() > 0 {
+		return State{}, fmt.Errorf("%w: %d trailing bytes after the state", ErrState, reader.Len())
+	}
+
 	if len(numbers) > 0 && numbers[0] > stateFormat {
-		return State{}, fmt.Errorf("%w: %w: this binary is older than the cluster: a state of format %d, and it reads format %d", ErrVersion, ErrState, numbers[0], stateFormat)
+		return State{}, fmt.Errorf("%w: %w: this binary is older than the cluster: the state has format %d, the binary reads format %d",
+			ErrVersion, ErrState, numbers[0], stateFormat)
 	}
-	if len(numbers) < head || numbers[0] != stateFormat {
+	if len(numbers) < stateHeader || numbers[0] != stateFormat {
 		return State{}, fmt.Errorf("%w: expected a state of format %d", ErrState, stateFormat)
 	}
-	members, views, gone := numbers[5], numbers[6], numbers[7]
-	if members != uint64(l.Nodes) || views != uint64(l.Shards) {
-		return State{}, fmt.Errorf("%w: a state of %d nodes and %d shards, expected %d and %d", ErrState, members, views,
+
+	nodes := numbers[5]
+	shards := numbers[6]
+	replaced := numbers[7]
+	if nodes != uint64(l.Nodes) || shards != uint64(l.Shards) {
+		return State{}, fmt.Errorf("%w: the state has %d nodes and %d shards, expected %d and %d", ErrState, nodes, shards,
 			l.Nodes, l.Shards)
 	}
-	if gone > uint64(len(numbers)) || uint64(len(numbers)) != head+4*members+gone+4*views {
-		return State{}, fmt.Errorf("%w: a state of %d numbers with %d stores gone", ErrState, len(numbers), gone)
+	if replaced > uint64(len(numbers)) || uint64(len(numbers)) != stateHeader+4*nodes+replaced+4*shards {
+		return State{}, fmt.Errorf("%w: %d numbers is the wrong length for a state with %d replaced stores", ErrState,
+			len(numbers), replaced)
 	}
-	b := State{Index: numbers[1], Version: numbers[2], Views: make([]shard.View, views), Starts: make([]Start, members)}
-	binary.BigEndian.PutUint64(b.Incarnation[:8], numbers[3])
-	binary.BigEndian.PutUint64(b.Incarnation[8:], numbers[4])
-	rest := numbers[head:]
-	b.Members, rest = rest[:members:members], rest[members:]
-	for i := range b.Starts {
-		b.Starts[i] = Start{rest[2*i], rest[2*i+1]}
+
+	state := State{Index: numbers[1], Version: numbers[2]}
+	binary.BigEndian.PutUint64(state.Incarnation[:8], numbers[3])
+	binary.BigEndian.PutUint64(state.Incarnation[8:], numbers[4])
+	rest := numbers[stateHeader:]
+
+	state.Members = rest[:nodes:nodes]
+	rest = rest[nodes:]
+
+	state.Starts = make([]Start, nodes)
+	for i := range state.Starts {
+		state.Starts[i] = Start{Number: rest[2*i], Nonce: rest[2*i+1]}
 	}
-	rest = rest[2*members:]
-	b.Speaks, b.Replaced, rest = rest[:members:members], rest[members:members+gone:members+gone], rest[members+gone:]
-	for i := range b.Views {
-		n := rest[4*i:]
-		b.Views[i] = shard.View{Epoch: n[0], Leader: int(n[1]), Backup: int(n[2]), InSync: n[3] == 1}
+	rest = rest[2*nodes:]
+
+	state.Speaks = rest[:nodes:nodes]
+	rest = rest[nodes:]
+
+	state.Replaced = rest[:replaced:replaced]
+	rest = rest[replaced:]
+
+	state.Views = make([]shard.View, shards)
+	for i := range state.Views {
+		state.Views[i] = viewOf(rest[4*i:])
 	}
-	return b, nil
+
+	return state, nil
 }

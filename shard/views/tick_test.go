@@ -23,7 +23,7 @@ func TestTicksGoByTheBeat(t *testing.T) {
 		"the start is not decided": {lead: 7, heard: 1000 * msec, catching: true, now: 1003 * msec, expect: 7 * msec},
 		"the disk is slow":         {lead: 7, heard: 1000 * msec, unhealthy: true, now: 1003 * msec, expect: 7 * msec},
 	} {
-		s := Service{Lead: c.lead, heard: c.heard, CatchingUp: c.catching, Unhealthy: c.unhealthy}
+		s := Service{Lead: c.lead, leaderHeardAt: c.heard, CatchingUp: c.catching, Unhealthy: c.unhealthy}
 		if got := TickAfter(&s, c.now); got != c.expect {
 			t.Errorf("%s: the next tick after %d ns", name, got)
 		}

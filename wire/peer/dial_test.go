@@ -109,7 +109,7 @@ func TestMismatchErrors(t *testing.T) {
 	theirs.Shards = 12
 	c, _ := dialOne(t, func() shard.Greeting { return greetingOf("db-1") }, "db-0",
 		frame(&wire.Message{Kind: wire.Welcome, ID: 1, Greeting: Say(theirs)}))
-	if want := (MisfitError{shard.OtherShards, "db-1 has 24 shards, not 12 as db-0", false}); c.Err != want {
+	if want := (MisfitError{shard.OtherShards, "db-1 has 24 shards, but db-0 has 12", false}); c.Err != want {
 		t.Errorf("a welcome that does not fit: %+v", c.Err)
 	}
 }

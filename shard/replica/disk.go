@@ -1,0 +1,100 @@
+package replica
+
+import "tandem/shard"
+
+// onDiskStored handles the completion of a write or a wipe. A backup sends the ack on the stream on which its log was
+// compared (rule R15).
+func onDiskStored(r State, e *Event, out []Effect) (State, []Effect) {
+	if e.Kind == DiskWiped {
+		r.Log.Wiping--
+	} else if r.Log.Wiping > 0 { // the event refers to data from before the wipe
+		return r, out
+	}
+
+	if r.Log.Applied < r.Leading.Takeover {
+		r.CompleteSince = e.Now
+	}
+	r.Log.Applied = min(max(r.Log.Applied, e.LSN), r.Log.Submitted)
+
+	if r.View.Leader == r.Self || r.Backing.Upstream == nil || r.Log.Wiping != 0 {
+		return r, out
+	}
+
+	ack := SendStored
+	if r.Backing.Filling {
+		if e.Kind == DiskWiped { // the wipe that begins a snapshot is not one of its chunks
+			return r, out
+		}
+		ack = SendStoredPiece
+	}
+
+	return r, append(out, Effect{Kind: ack, Caller: r.Backing.Upstream, Epoch: r.View.Epoch, LSN: r.Log.Applied})
+}
+
+// onDiskError records that the disk fails writes, or works again. A backup informs its leader, which would otherwise
+// sequence writes that cannot be stored.
+func onDiskError(r State, e *Event, out []Effect) (State, []Effect) {
+	r.Log.DiskError = e.Reason
+	if r.View.Leader == r.Self || r.Backing.Upstream == nil || r.Backing.Filling {
+		return r, out
+	}
+
+	if e.Reason == "" {
+		return r, append(out, Effect{Kind: SendStored, Caller: r.Backing.Upstream, Epoch: r.View.Epoch, LSN: r.Log.Applied})
+	}
+
+	return r, append(out, Effect{Kind: SendStreamError, Caller: r.Backing.Upstream, Epoch: r.View.Epoch,
+		Reply: shard.Reply{Refusal: shard.DiskError, Reason: e.Reason}})
+}
+
+// onCorruption marks the replica as corrupt. It serves nothing and accepts no entries until it is dropped and rebuilt.
+func onCorruption(r State, e *Event, out []Effect) (State, []Effect) {
+	if r.Damage.Reason == "" {
+		r.Damage.At = e.Now
+		out = append(out, Effect{Kind: Notify, Notice: shard.CopyDamaged, Epoch: r.View.Epoch})
+	}
+
+	r.Damage.Reason = e.Reason
+	r.Backing.Upstream = nil
+
+	return r, out
+}
+
+// dropCorruptCopy deletes a corrupt replica's data once nothing depends on it, so that the leader can rebuild it. That
+// is when the replica is an out-of-sync backup in a later epoch than Damage.Epoch.
+func dropCorruptCopy(r State, out []Effect) (State, []Effect) {
+	if !r.Known {
+		return r, out
+	}
+
+	if r.Damage.Epoch == 0 {
+		r.Damage.Epoch = r.View.Epoch
+		out = append(out, Effect{Kind: Notify, Notice: shard.CopyDamaged, Epoch: r.Damage.Epoch})
+	}
+	if r.View.Leader == r.Self || r.View.InSync || r.View.Epoch <= r.Damage.Epoch {
+		return r, out
+	}
+
+	// A disputed replica may hold the only copy of some users, so it is kept. The same goes for one that was never
+	// compared with a peer of an earlier release, whose own rebuild may have lost users (rule R28).
+	unverified := r.Scrub.Compared == 0 && r.Damage.Reason != shard.Discarded
+	if unverified && r.Scrub.OldPeer && r.Scrub.Dispute == "" {
+		r.Scrub.Dispute = "the replica on " + r.Name + " is corrupt, and the one on " + r.Peer +
+			" cannot be verified because it ran an earlier release"
+	}
+	if r.Scrub.Dispute != "" {
+		return r, out
+	}
+
+	// The peer's release is not known until there is a stream.
+	if unverified && r.Stream.Number == 0 {
+		return r, out
+	}
+
+	r.Damage = Damage{At: r.Damage.At}
+	r.Log = Log{DiskError: r.Log.DiskError, Wiping: r.Log.Wiping + 1}
+	r.Backing.Upstream = nil
+	r.Backing.Filling = false
+
+	return r, append(out, Effect{Kind: Drop}, Effect{Kind: Notify, Notice: shard.CopyRestored, Epoch: r.View.Epoch})
+}

@@ -1,0 +1,113 @@
+package replica
+
+import (
+	"slices"
+
+	"tandem/shard"
+)
+
+// NotServing returns why a replica may not serve requests at time now, or "" if it may. Read the data first, then
+// sample the clock, then call it (rule R1).
+func NotServing(r *State, now int64) string {
+	isLeader := r.View.Leader == r.Self
+
+	switch {
+	case !r.Known:
+		return "this node has not learned the shard's view since it started"
+	case r.Stopping:
+		return "this node is stopping"
+	case r.Damage.Reason != "":
+		return "this node's replica of the shard is corrupt: " + r.Damage.Reason
+	case !isLeader && !r.View.InSync:
+		return "this replica is not in sync"
+	case r.Restarted:
+		return "this node restarted while it was the leader; waiting for the backup " + r.Peer + " to take over"
+	case isLeader && r.Leading.Draining:
+		return "the leadership is being handed to " + r.Peer
+	case isLeader && r.Log.Applied < r.Leading.Takeover: // rule R10
+		return "the new leader is still storing the writes that it received as backup"
+	case !isLeader && !r.Backing.Compared && now < r.LeaseUntil: // it may have lost writes that it acked (rule R24)
+		return "this node restarted, and the leader " + r.Peer + " has not compared the logs yet"
+	case r.View.InSync || r.Repair.AckRequired: // rule R4
+		if now < r.LeaseUntil {
+			return ""
+		}
+		return "no lease from " + r.Peer
+	case now < r.FreeFrom: // rule R5
+		return "this node has just begun to lead alone, and " + r.Peer + " may still hold a lease"
+	}
+
+	return ""
+}
+
+// rejectOrRelay returns the effect that disposes of a request that this replica may not serve, or nil if it may serve
+// it. reason is the result of NotServing. A backup relays gets and writes to the leader, at most once, so that a client
+// that cannot reach the leader is still served (rule R21).
+func rejectOrRelay(r *State, e *Event, reason string) *Effect {
+	// A read that began before the replica took its role may have missed acknowledged writes (rule R1).
+	if reason == "" && e.Began > 0 && e.Began < r.CompleteSince {
+		reason = "the read began before this replica took its role in the current view"
+	}
+
+	stuck := r.NotServingSince > 0 && e.Now-r.NotServingSince > shard.StuckFor
+	forLeader := r.Known && r.View.Leader != r.Self && (e.Kind == WriteAsked || e.Kind == GetAsked)
+
+	var refusal shard.Refusal
+	switch {
+	case forLeader && e.Kind == WriteAsked && !e.Relayed && e.Now > e.Deadline:
+		// Rejecting it here gives a definite outcome, which a relayed write may not get.
+		refusal = shard.Overdue
+		reason = "deadline passed before the write was relayed"
+	case forLeader && r.Stream.Number != 0 && !e.Relayed:
+		return &Effect{Kind: Relay, Stream: r.Stream.Number, Asked: e}
+	case forLeader && r.Stream.Number == 0 && stuck:
+		refusal = shard.Stuck
+		reason = "the leader " + r.Peer + " cannot be reached, and this replica cannot take over: " + reason
+	case forLeader:
+		refusal = shard.NotLeader
+		reason = r.Peer + " leads the shard"
+	case reason == "":
+		return nil
+	case stuck:
+		refusal = shard.Stuck
+	default:
+		refusal = shard.Unavailable
+	}
+
+	return &Effect{Kind: Answer, Caller: e.Caller, Reply: shard.Reply{Refusal: refusal, Reason: reason}}
+}
+
+// releaseResponses responds to the pending writes that are applied, in LSN order. If the replica is serving, it also
+// sends the responses that waited for them. It returns what remains of both lists.
+func releaseResponses(r *State, now int64, serving bool, out []Effect) ([]Pending, []Waiting, []Effect) {
+	n := 0
+	for n < len(r.Leading.Pending) && r.Leading.Pending[n].Entry.LSN <= r.Log.Applied {
+		p := &r.Leading.Pending[n]
+		out = append(out, Effect{Kind: Answer, Caller: p.Caller,
+			Reply: shard.Reply{Result: p.Entry.Result, Touched: p.Touched, Record: recordOf(p.Entry)}})
+		n++
+	}
+
+	// A backup's own log may be ahead of what is committed, so it uses the leader's applied LSN (rule R2).
+	committed := r.Backing.LeaderApplied
+	if r.View.Leader == r.Self {
+		committed = r.Log.Applied
+	}
+
+	waiting := r.Waiting[:0]
+	for _, w := range r.Waiting {
+		switch {
+		case w.LSN <= committed && serving:
+			out = append(out, Effect{Kind: Answer, Caller: w.Caller, Reply: w.Reply})
+		case w.Until > now:
+			waiting = append(waiting, w)
+		default:
+			// The caller has given up, but its connection counts on one response for each request.
+			timeout := shard.Reply{Refusal: shard.Unavailable, Reason: "timed out waiting to confirm the result"}
+			out = append(out, Effect{Kind: Answer, Caller: w.Caller, Reply: timeout})
+		}
+	}
+	clear(r.Waiting[len(waiting):])
+
+	return slices.Delete(r.Leading.Pending, 0, n), waiting, out
+}

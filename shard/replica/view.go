@@ -1,0 +1,116 @@
+package replica
+
+import "tandem/shard"
+
+// applyView moves the replica to a later view. A leader that stays leader keeps its pending writes (invariant I5). A
+// deposed leader drops the writes that it has not submitted to its disk, and their callers retry at the new leader. A
+// new leader continues after the last entry that it submitted as backup (rule R10).
+func applyView(r State, e *Event, out []Effect) (State, []Effect) {
+	v := e.View
+	if r.Known && v.Epoch <= r.View.Epoch {
+		return r, out
+	}
+
+	wasLeader := r.Known && r.View.Leader == r.Self
+	isLeader := v.Leader == r.Self
+
+	switch {
+	case v.InSync:
+		r.Leading.SyncedAt = e.Now
+	case r.Known && isLeader && (r.View.InSync || r.Repair.AckRequired):
+		r.Leading = backOff(r.Leading, r.View.InSync, e.Now)
+	}
+
+	// The stream survives only the view change that readmits the backup. After any other, the logs are compared again.
+	readmitted := r.Known && wasLeader == isLeader && !r.View.InSync && v.InSync
+	if !readmitted {
+		r.Stream = Stream{Number: r.Stream.Number, AskedIn: r.Stream.AskedIn, Sent: r.Stream.Sent}
+		r.Backing.LeaderApplied = 0
+		r.Backing.Upstream = nil
+		r.Backing.Asked = nil
+	}
+
+	r.View = v
+	r.Known = true
+	r.Restarted = e.Restarted
+	r.FreeFrom = e.FreeFrom
+	r.LeaseUntil = 0 // a lease is valid for one epoch (rule R3)
+	r.CompleteSince = e.Now
+	r.Repair = Repair{}
+	r.Leading.Draining = false
+	r.Leading.BackupError = ""
+	r.Leading.LateFrom = 0
+	r.Backing.Compared = r.Backing.Compared || isLeader && !e.Restarted
+
+	rejection := shard.Reply{Refusal: shard.Unavailable, Reason: "the view has changed"}
+	if !isLeader {
+		rejection = shard.Reply{Refusal: shard.NotLeader, Reason: r.Peer + " leads the shard"}
+	}
+	for _, w := range r.Waiting {
+		out = append(out, Effect{Kind: Answer, Caller: w.Caller, Reply: rejection})
+	}
+	clear(r.Waiting)
+	r.Waiting = r.Waiting[:0]
+
+	switch {
+	case isLeader && !wasLeader:
+		r.Leading.Takeover = r.Log.Submitted
+		r.Leading.Next = r.Log.Submitted
+		out = append(out, Effect{Kind: TakeBackRelayed})
+	case wasLeader && !isLeader:
+		for i := range r.Leading.Pending {
+			out = append(out, Effect{Kind: Answer, Caller: r.Leading.Pending[i].Caller, Reply: rejection})
+		}
+		r.Leading.Pending = nil
+		r.Leading.Newest = nil
+		r.Leading.Next = r.Log.Submitted
+		r.Cache.Rows = nil
+	}
+
+	// Resume a position request that was deferred until this epoch.
+	if r.Backing.LaterEpoch == v.Epoch && !isLeader {
+		r.Backing.Asked = r.Backing.Later
+	}
+	if r.Backing.LaterEpoch <= v.Epoch {
+		r.Backing.Later = nil
+		r.Backing.LaterEpoch = 0
+	}
+
+	return r, out
+}
+
+// backOff records that the backup was dropped from the view. It may be readmitted immediately unless it is dropped
+// repeatedly, because each drop stalls the shard for a moment (rule R17).
+func backOff(l Leading, wasInSync bool, now int64) Leading {
+	if wasInSync && now-l.SyncedAt > CalmFor {
+		l.Drops = 0
+		l.Backoff = 0
+	}
+
+	l.Drops++
+	if l.Drops > freeDrops {
+		l.Backoff = min(max(2*l.Backoff, l.BackoffLeast), BackoffTimes*l.BackoffLeast)
+	}
+	l.BackoffUntil = now + l.Backoff
+
+	return l
+}
+
+// onLeaseEvent handles a lease, or the start or cancellation of a handover. Each is valid for one epoch.
+func onLeaseEvent(r State, e *Event) State {
+	if e.Epoch != r.View.Epoch || !r.Known {
+		return r
+	}
+
+	switch {
+	case e.Kind == LeaseCame:
+		r.LeaseUntil = max(r.LeaseUntil, e.Until)
+	case e.Kind == DrainAsked && !r.View.InSync:
+		// A handover needs a backup in sync, so readmit it without delay.
+		r.Leading.BackoffUntil = 0
+	default:
+		r.Leading.Draining = e.Kind == DrainAsked
+	}
+
+	return r
+}

@@ -1,0 +1,197 @@
+package replica
+
+import "tandem/shard"
+
+// onWrite sequences a write, rejects it, or relays it to the leader. reason is the result of NotServing. It returns the
+// new log entry, if there is one.
+func onWrite(r State, e *Event, reason string, out []Effect) (State, []shard.Entry, []Effect) {
+	if diverted := rejectOrRelay(&r, e, reason); diverted != nil {
+		return r, nil, append(out, *diverted)
+	}
+
+	// A retry gets the original response, once the original write is applied (rule R18).
+	if done, text := findRequest(&r.Log.Window, e.Change.Request); done != nil {
+		reply := replyToRetry(&e.Change, entryOf(done, text), int(done.Touched))
+		r.Waiting = append(r.Waiting, Waiting{LSN: done.LSN, Until: e.Now + WaitFor, Caller: e.Caller, Reply: reply})
+		return r, nil, out
+	}
+
+	if e.Now > e.Deadline {
+		reply := shard.Reply{Refusal: shard.Overdue, Reason: "deadline passed before the write was sequenced", Touched: 1}
+		return r, nil, append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
+	}
+
+	current, basedOn := latestRecord(&r, e)
+	unmet := shard.Weigh(e.Change.Match, e.Change.Unless, current)
+	result, record := decide(&e.Change, current, unmet)
+
+	// A negative result waits for the write that it is based on, which may yet be lost (invariant I4).
+	if result >= shard.Missing {
+		reply := shard.Reply{Result: result, Record: record, Touched: 1}
+		r.Waiting = append(r.Waiting, Waiting{LSN: basedOn, Until: e.Now + WaitFor, Caller: e.Caller, Reply: reply})
+		return r, nil, out
+	}
+
+	if refusal, why := checkCapacity(&r, isLarge(&record)); refusal != 0 {
+		reply := shard.Reply{Refusal: refusal, Reason: why, Touched: 1}
+		return r, nil, append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
+	}
+
+	// Pending writes and effects point into Newest, so a full slice is replaced and never reused.
+	if len(r.Leading.Newest) == cap(r.Leading.Newest) {
+		r.Leading.Newest = make([]shard.Entry, 0, 2*len(r.Leading.Pending)+spareEntries)
+		for i := range r.Leading.Pending {
+			r.Leading.Newest = append(r.Leading.Newest, *r.Leading.Pending[i].Entry)
+		}
+	}
+
+	r.Leading.Next++
+	r.Leading.Newest = append(r.Leading.Newest, shard.Entry{
+		Request: e.Change.Request,
+		Result:  result,
+		ID:      record.ID,
+		Name:    record.Name,
+		Email:   record.Email,
+		Group:   record.Group,
+		Epoch:   r.View.Epoch,
+		LSN:     r.Leading.Next,
+		Wall:    e.Wall,
+	})
+
+	added := r.Leading.Newest[len(r.Leading.Newest)-1:]
+	r.Leading.Pending = append(r.Leading.Pending, Pending{Entry: &added[0], Touched: nodesNeeded(&r), Caller: e.Caller})
+
+	return r, added, out
+}
+
+// replyToRetry returns the response to a change whose request id belongs to the earlier write original. The result is
+// Reused unless the change asks for what that write did (rule R18).
+func replyToRetry(c *shard.Change, original shard.Entry, touched int) shard.Reply {
+	same := original.Result == resultOf(c.Op) && original.ID == c.ID &&
+		(!setsField(c, shard.HasName) || original.Name == c.Name) &&
+		(!setsField(c, shard.HasEmail) || original.Email == c.Email) &&
+		(!setsField(c, shard.HasGroup) || original.Group == c.Group)
+	if !same {
+		return shard.Reply{Result: shard.Reused, Touched: 1}
+	}
+
+	return shard.Reply{Result: original.Result, Touched: touched, Record: recordOf(&original)}
+}
+
+// resultOf returns the result of an operation that succeeds.
+func resultOf(op shard.Op) shard.Result { return shard.Created + op - shard.Create }
+
+// setsField reports whether a change sets a field of the user.
+func setsField(c *shard.Change, field uint8) bool {
+	return c.Op == shard.Create || c.Op == shard.Update && c.Fields&field != 0
+}
+
+// latestRecord returns the latest sequenced state of the user that a write targets (invariant I3). Its id is empty if
+// the user does not exist. lsn identifies the write that the state comes from, and is 0 if the event's lookup is used.
+func latestRecord(r *State, e *Event) (current shard.Record, lsn uint64) {
+	var last *shard.Entry
+	for i := len(r.Leading.Pending) - 1; i >= 0; i-- {
+		if entry := r.Leading.Pending[i].Entry; entry.ID == e.Change.ID {
+			last = entry
+			break
+		}
+	}
+
+	// A file read misses the writes that were made while it ran. The request-id window has them (rule R26).
+	if last == nil && e.Began > 0 {
+		for done, text := range newestFirst(r.Log.Window.Chunks) {
+			if done.LSN <= e.Seen {
+				break
+			}
+			if string(text[done.IDAt:done.NameAt]) == e.Change.ID {
+				last = new(entryOf(done, text))
+				break
+			}
+		}
+	}
+
+	switch {
+	case last != nil && last.Result == shard.Deleted:
+		return shard.Record{}, last.LSN
+	case last != nil:
+		return recordOf(last), last.LSN
+	case !e.Exists:
+		return shard.Record{}, 0
+	}
+
+	return e.Current, 0
+}
+
+// decide applies a change to the current record, whose id is empty if the user does not exist. It returns the result
+// and the new record, without its position. If the change fails, it returns the record that made it fail. An unmet
+// precondition takes precedence over other failures (RFC 9110, section 13.2.1).
+func decide(c *shard.Change, current shard.Record, unmet shard.Unmet) (shard.Result, shard.Record) {
+	exists := current.ID != ""
+
+	switch {
+	case unmet != 0:
+		return shard.Mismatch, current
+	case c.Op == shard.Create && exists:
+		return shard.Exists, current
+	case c.Op != shard.Create && !exists:
+		return shard.Missing, shard.Record{ID: c.ID}
+	case c.Op == shard.Delete:
+		return shard.Deleted, shard.Record{ID: c.ID}
+	}
+
+	next := current
+	if c.Op == shard.Create {
+		next = shard.Record{ID: c.ID}
+	}
+	if setsField(c, shard.HasName) {
+		next.Name = c.Name
+	}
+	if setsField(c, shard.HasEmail) {
+		next.Email = c.Email
+	}
+	if setsField(c, shard.HasGroup) {
+		next.Group = c.Group
+	}
+
+	// An update carries only some fields, so only the leader can check the size. A migrated user may be over the limit
+	// already, and then must not grow.
+	if len(next.Name)+len(next.Email) > max(shard.MaxText, len(current.Name)+len(current.Email)) {
+		return shard.Oversized, current
+	}
+
+	return resultOf(c.Op), next
+}
+
+// checkCapacity returns why the leader cannot take another write now, or 0 if it can (invariant I6).
+func checkCapacity(r *State, large bool) (shard.Refusal, string) {
+	switch {
+	case r.Log.DiskError != "":
+		return shard.DiskError, r.Log.DiskError
+	case r.Leading.BackupError != "":
+		return shard.DiskError, r.Leading.BackupError
+	case len(r.Leading.Pending) >= MaxPending, large && pendingText(r) >= maxPendingText:
+		return shard.Busy, "too many pending writes in the shard"
+	case isFull(&r.Log.Window, large):
+		return shard.Busy, "the shard's request-id window is full with the writes of the last 10 s"
+	}
+
+	return 0, ""
+}
+
+// pendingText returns the total bytes of the names and emails in the pending writes.
+func pendingText(r *State) (bytes int) {
+	for _, p := range r.Leading.Pending {
+		bytes += len(p.Entry.Name) + len(p.Entry.Email)
+	}
+
+	return bytes
+}
+
+// nodesNeeded returns how many nodes must store a write that enters the log now.
+func nodesNeeded(r *State) int {
+	if r.View.Leader == r.Self && !r.View.InSync && !r.Repair.AckRequired {
+		return 1
+	}
+
+	return 2
+}

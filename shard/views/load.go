@@ -1,0 +1,209 @@
+package views
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"log"
+	"slices"
+
+	"tandem/shard"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// Load builds a process's view service from its store's saved entries, which may be in any order. Without entries the
+// store is new: it accepts what it is sent, but neither votes nor campaigns until it is a member.
+//
+// It returns ErrSaved or ErrState for corrupt data, and ErrVersion if this binary cannot read a committed entry or does
+// not support the cluster's version.
+func Load(mine Process, l shard.Layout, t Timing, saved []SavedEntry, now int64) (Service, error) {
+	start := append([]uint64{mine.Member, mine.Start.Number, mine.Start.Nonce, mine.Most}, mine.Former...)
+	c := Service{
+		Self:          mine.Member,
+		Mine:          mine,
+		Node:          shard.NodeOf(mine.Member),
+		Layout:        l,
+		Timing:        t,
+		Log:           raft.NewMemoryStorage(),
+		Conf:          &raftpb.ConfState{},
+		CatchingUp:    true,
+		Heard:         make([]Heard, l.Nodes),
+		lastContact:   make([]int64, l.Nodes),
+		lastLeader:    -1,
+		leaderHeardAt: now,
+		tickedAt:      now,
+		starts:        rememberedStarts(mine.Start, mine.Former),
+		startEntry:    EncodeEntry(EntryStart, start...),
+		greeted:       make([]bool, l.Nodes),
+	}
+
+	snapshot, hardState, entries, err := decodeSaved(saved)
+	if err != nil {
+		return c, fmt.Errorf("%w: %w", ErrSaved, err)
+	}
+
+	c.hardState = hardState
+	c.snapshotIndex = snapshot.GetMetadata().GetIndex()
+	c.firstIndex = c.snapshotIndex + 1
+	c.lastIndex = c.snapshotIndex
+	if len(entries) > 0 {
+		c.firstIndex = entries[0].GetIndex()
+		c.lastIndex = max(c.snapshotIndex, entries[len(entries)-1].GetIndex())
+	}
+
+	if err := checkContiguous(entries, c.snapshotIndex); err != nil {
+		return c, fmt.Errorf("%w: %w", ErrSaved, err)
+	}
+
+	commit := hardState.GetCommit()
+	snapshotMissing := c.snapshotIndex == 0 && (len(entries) > 0 || commit > 0)
+	if snapshotMissing || commit < c.snapshotIndex || commit > c.lastIndex ||
+		hardState.GetTerm() < snapshot.GetMetadata().GetTerm() {
+		return c, fmt.Errorf("%w: snapshot at %d, log up to %d and commit index %d are inconsistent", ErrSaved,
+			c.snapshotIndex, c.lastIndex, commit)
+	}
+
+	if c.snapshotIndex > 0 {
+		c.State, err = readState(snapshot.GetData(), l)
+		if err != nil {
+			return c, fmt.Errorf("%w: read snapshot: %w", ErrSaved, err)
+		}
+		if err := c.Log.ApplySnapshot(snapshot); err != nil {
+			return c, fmt.Errorf("%w: apply snapshot: %w", ErrSaved, err)
+		}
+		c.Conf = snapshot.GetMetadata().GetConfState()
+	}
+
+	// An incompatible binary must fail here, before it sends any message (rule R22).
+	for _, entry := range entries {
+		if entry.GetIndex() > commit || !hasPayload(entry) {
+			continue
+		}
+		if _, err := nextState(mine.Rules, c.State, entry.GetData()); err != nil {
+			return c, err
+		}
+	}
+	if _, effects := checkIdentity(c, nil, nil); len(effects) > 0 && effects[0].Kind == Halt {
+		return c, fmt.Errorf("%w: %s", ErrVersion, effects[0].Text)
+	}
+
+	_ = c.Log.Append(entries)
+	_ = c.Log.SetHardState(hardState)
+
+	c.Raft, err = raft.NewRawNode(&raft.Config{
+		ID:                        mine.Member,
+		ElectionTick:              electionTicks,
+		HeartbeatTick:             heartbeatTicks,
+		Storage:                   c.Log,
+		Applied:                   c.snapshotIndex,
+		AsyncStorageWrites:        true,
+		MaxSizePerMsg:             maxMessageBytes,
+		MaxUncommittedEntriesSize: maxUncommittedBytes,
+		MaxInflightMsgs:           maxInflightMessages,
+		CheckQuorum:               true,
+		PreVote:                   true,
+		Logger:                    &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
+	})
+
+	return c, err
+}
+
+// checkContiguous checks that a log has no gap, neither after its snapshot nor within, and that terms never decrease.
+func checkContiguous(entries []*raftpb.Entry, snapshotIndex uint64) error {
+	for i, entry := range entries {
+		follows := entry.GetIndex() <= snapshotIndex+1
+		if i > 0 {
+			follows = entry.GetIndex() == entries[i-1].GetIndex()+1 && entry.GetTerm() >= entries[i-1].GetTerm()
+		}
+
+		if !follows {
+			return fmt.Errorf("log entry %d of term %d does not follow its predecessor", entry.GetIndex(), entry.GetTerm())
+		}
+	}
+
+	return nil
+}
+
+// LedAlone reports, by shard, whether a node led it without a backup according to its saved state. That must be true
+// both after the last committed entry and after the last entry of the log, which may have been committed since. It
+// returns ErrSaved, ErrState or ErrVersion.
+func LedAlone(saved []SavedEntry, l shard.Layout, node int, rules map[uint64]EntryRule) ([]bool, error) {
+	alone := make([]bool, l.Shards)
+
+	snapshot, hardState, entries, err := decodeSaved(saved)
+	if err != nil {
+		return alone, fmt.Errorf("%w: %w", ErrSaved, err)
+	}
+
+	var latest State
+	if len(snapshot.GetData()) > 0 {
+		latest, err = readState(snapshot.GetData(), l)
+		if err != nil {
+			return alone, err
+		}
+	}
+
+	committed := latest
+	for _, entry := range entries {
+		if !hasPayload(entry) || entry.GetIndex() <= snapshot.GetMetadata().GetIndex() {
+			continue
+		}
+
+		latest, err = nextState(rules, latest, entry.GetData())
+		if err != nil {
+			return alone, err
+		}
+		if entry.GetIndex() <= hardState.GetCommit() {
+			committed = latest
+		}
+	}
+
+	leadsAlone := func(views []shard.View, s int) bool {
+		return s < len(views) && views[s].Leader == node && !views[s].InSync
+	}
+	for s := range alone {
+		alone[s] = leadsAlone(committed.Views, s) && leadsAlone(latest.Views, s)
+	}
+
+	return alone, nil
+}
+
+// decodeSaved decodes saved entries into the snapshot, the hard state, and the log in order.
+func decodeSaved(saved []SavedEntry) (*raftpb.Snapshot, *raftpb.HardState, []*raftpb.Entry, error) {
+	snapshot := &raftpb.Snapshot{}
+	hardState := &raftpb.HardState{}
+	var entries []*raftpb.Entry
+
+	for _, s := range saved {
+		var err error
+
+		switch {
+		case s.Key == keySnapshot:
+			err = proto.Unmarshal(s.Value, snapshot)
+		case s.Key == keyHard:
+			err = proto.Unmarshal(s.Value, hardState)
+		case len(s.Key) == len(keyEntry)+8 && s.Key[:len(keyEntry)] == keyEntry:
+			index := binary.BigEndian.Uint64([]byte(s.Key[len(keyEntry):]))
+			entry := &raftpb.Entry{}
+			err = proto.Unmarshal(s.Value, entry)
+			if err == nil && entry.GetIndex() != index {
+				err = fmt.Errorf("log entry %d is stored under index %d", entry.GetIndex(), index)
+			}
+			entries = append(entries, entry)
+		default:
+			err = fmt.Errorf("unknown key %q", s.Key)
+		}
+
+		if err != nil {
+			return nil, nil, nil, err
+		}
+	}
+
+	slices.SortFunc(entries, func(a, b *raftpb.Entry) int { return cmp.Compare(a.GetIndex(), b.GetIndex()) })
+
+	return snapshot, hardState, entries, nil
+}

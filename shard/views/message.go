@@ -1,0 +1,255 @@
+package views
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"tandem/shard"
+
+	"github.com/vmihailenco/msgpack/v5"
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// maxNumber bounds the terms and indexes in incoming messages, so that Raft can increment them without overflow.
+const maxNumber = 1 << 62
+
+// Values of a Raft message's Context.
+const (
+	// noQuorumContext marks the messages of a leader that has lost contact with the majority. Followers respond, so
+	// that the leader can regain contact. But they do not reset their election timers, so a new leader is elected in
+	// time (rule R6).
+	noQuorumContext = "HearsNobody"
+
+	// campaignTransfer makes Raft consider a vote request even though it has recently heard from its leader.
+	campaignTransfer = "CampaignTransfer"
+)
+
+// decodeMessage decodes and validates a message from another view service. It returns nil if the message is malformed,
+// is for another store, comes from a replaced store, or is not one that Raft sends to peers. Raft trusts its input, and
+// panics if that is impossible.
+func decodeMessage(c Service, data []byte) *raftpb.Message {
+	m := &raftpb.Message{}
+	if proto.Unmarshal(data, m) != nil {
+		return nil
+	}
+
+	from := m.GetFrom()
+	node := shard.NodeOf(from)
+	if m.GetTo() != c.Self || node < 0 || node >= c.Layout.Nodes || node == c.Node ||
+		slices.Contains(c.State.Replaced, from) {
+		return nil
+	}
+
+	switch {
+	case m.GetTerm() >= maxNumber, m.GetIndex() >= maxNumber, m.GetRejectHint() >= maxNumber:
+		return nil
+	case len(m.GetResponses()) > 0, len(m.GetContext()) > 0 && string(m.GetContext()) != noQuorumContext:
+		return nil
+	case (m.GetTerm() == 0) != (m.GetType() == raftpb.MsgProp): // proposals, and only proposals, have no term
+		return nil
+	}
+
+	// A leader or candidate need not be known here, because it may have joined while this node was away.
+	known := slices.Contains(c.Conf.Voters, from) || slices.Contains(c.Conf.VotersOutgoing, from) ||
+		slices.Contains(c.Conf.Learners, from)
+
+	valid := false
+	switch m.GetType() {
+	case raftpb.MsgApp, raftpb.MsgHeartbeat:
+		valid = true
+	case raftpb.MsgSnap:
+		valid = validSnapshot(m.GetSnapshot().GetMetadata(), m.GetTerm())
+	case raftpb.MsgVote, raftpb.MsgPreVote:
+		valid = len(c.Conf.Voters) > 0 // a new store has no log to compare the candidate's with
+	case raftpb.MsgProp:
+		valid = known && len(m.GetEntries()) > 0
+	case raftpb.MsgAppResp, raftpb.MsgVoteResp, raftpb.MsgPreVoteResp, raftpb.MsgHeartbeatResp:
+		valid = known
+	}
+	if !valid || !validEntries(m) {
+		return nil
+	}
+
+	return m
+}
+
+// validSnapshot reports whether the metadata of a snapshot that was sent in a term is plausible.
+func validSnapshot(meta *raftpb.SnapshotMetadata, term uint64) bool {
+	if meta.GetIndex() == 0 || meta.GetIndex() >= maxNumber || meta.GetTerm() == 0 || meta.GetTerm() > term {
+		return false
+	}
+
+	conf := meta.GetConfState()
+	if len(conf.GetVoters()) == 0 || len(conf.GetLearnersNext()) > 0 {
+		return false
+	}
+
+	for _, id := range conf.GetVotersOutgoing() {
+		if id == 0 || slices.Contains(conf.GetLearners(), id) {
+			return false
+		}
+	}
+
+	// Voters and learners must be nonzero and distinct.
+	ids := slices.Concat(conf.GetVoters(), conf.GetLearners())
+	slices.Sort(ids)
+
+	return ids[0] != 0 && len(slices.Compact(ids)) == len(ids)
+}
+
+// validEntries reports whether a message's entries are either normal entries in a proposal, or the consecutive entries
+// of an append with terms that never decrease.
+func validEntries(m *raftpb.Message) bool {
+	term := m.GetLogTerm()
+	for i, entry := range m.GetEntries() {
+		if m.GetType() == raftpb.MsgProp && entry.GetType() == raftpb.EntryNormal {
+			continue
+		}
+
+		if m.GetType() != raftpb.MsgApp || entry.GetIndex() != m.GetIndex()+1+uint64(i) {
+			return false
+		}
+		if entry.GetTerm() < term || entry.GetTerm() > m.GetTerm() {
+			return false
+		}
+		term = entry.GetTerm()
+	}
+
+	return true
+}
+
+// proposalMessage returns the Raft message for a ProposalAsked event.
+func proposalMessage(self uint64, e *Event) *raftpb.Message {
+	data := e.Entry
+	if len(data) == 0 {
+		numbers := proposalNumbers(e.Proposals)
+		data = packNumbers(entryNumbers(EntryViews, numbers...))
+	}
+
+	return &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: proto.Uint64(self), Entries: []*raftpb.Entry{{Data: data}}}
+}
+
+// allowsMessage reports whether a message may be passed to Raft. It rejects two kinds of proposal. One is this node's
+// own while it is out of contact (rule R6). The other has an entry that the cluster's version does not allow, which
+// would stop every member that cannot read it (rule R22).
+func allowsMessage(c Service, m *raftpb.Message) bool {
+	if m.GetType() != raftpb.MsgProp {
+		return true
+	}
+	if m.GetFrom() == c.Self && !c.inContact {
+		return false
+	}
+
+	for _, entry := range m.GetEntries() {
+		if entry.GetType() != raftpb.EntryNormal {
+			continue
+		}
+
+		var numbers []uint64
+		rest := bytes.NewReader(entry.GetData())
+		err := msgpack.NewDecoder(rest).Decode(&numbers)
+		if err != nil || rest.Len() > 0 || len(numbers) < 2 || numbers[0] != entryFormat {
+			return false
+		}
+
+		if rule, ok := c.Mine.Rules[numbers[1]]; !ok || rule.Since > c.State.Version {
+			return false
+		}
+	}
+
+	return true
+}
+
+// stepRaft passes a validated message to Raft, and updates the election timers.
+func stepRaft(c Service, m *raftpb.Message, now int64) Service {
+	if c.Unhealthy {
+		return c
+	}
+
+	node := shard.NodeOf(m.GetFrom())
+	member := isMember(c.State.Members, node, m.GetFrom())
+
+	// A heartbeat's commit index never exceeds what this very store has acked. If it does, the store has lost entries
+	// (rule R23). That holds even if the store does not know the leader as a member: then it has lost even more.
+	if stored, _ := c.Log.LastIndex(); m.GetType() == raftpb.MsgHeartbeat && m.GetCommit() > stored {
+		c.staleReason = fmt.Sprintf("node %d knows that this store had the Raft log up to %d, but its log ends at %d",
+			node, m.GetCommit(), stored)
+		m.Commit = proto.Uint64(stored)
+	}
+
+	before := c.Raft.BasicStatus()
+	if member && overridesLeader(m, before.Lead) {
+		m.Context = []byte(campaignTransfer)
+	}
+
+	// A leader is of no use if it has lost its quorum, or if this node cannot send to it (rule R6).
+	usable := !member || c.greeted[node]
+	if string(m.GetContext()) == noQuorumContext {
+		usable = false
+		m.Context = nil
+	}
+
+	// The heartbeat of such a leader would end this node's campaign before the votes arrive.
+	campaigning := now-c.campaignedAt < raftTick && before.RaftState != raft.StateFollower
+	if !usable && campaigning && m.GetType() == raftpb.MsgHeartbeat {
+		return c
+	}
+
+	_ = c.Raft.Step(m) // an error means that Raft dropped the message
+
+	if !usable && now-c.leaderHeardAt >= c.Timing.Forget {
+		_ = c.Raft.ForgetLeader()
+	}
+	if member {
+		c.lastContact[node] = now
+	}
+
+	// A leader that was deposed by a candidate that may not win campaigns immediately. Otherwise the cluster would have
+	// no leader until the next timeout (rule R12).
+	status := c.Raft.BasicStatus()
+	deposed := before.RaftState == raft.StateLeader && status.RaftState != raft.StateLeader
+	if deposed && status.GetVote() == 0 {
+		c.awaitingVotes = false
+		c.nextCampaign = now + c.electionTimeout
+		_ = c.Raft.Campaign()
+	}
+
+	switch m.GetType() {
+	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
+		if status.Lead == m.GetFrom() && usable {
+			c.leaderHeardAt = now
+		}
+
+	case raftpb.MsgPreVoteResp:
+		// After winning the pre-vote, allow time for the real votes.
+		if before.RaftState != raft.StateCandidate && status.RaftState == raft.StateCandidate {
+			c.nextCampaign = now + c.electionTimeout
+		}
+
+	case raftpb.MsgVoteResp:
+		// The vote may be split between two candidates. Stop waiting for votes, and campaign again in order of rank.
+		if m.GetReject() && status.RaftState == raft.StateCandidate && m.GetTerm() == status.GetTerm() {
+			c.awaitingVotes = true
+			c.nextCampaign = now + c.electionTimeout - c.Timing.Campaign
+		}
+
+	case raftpb.MsgVote:
+		// Give the candidate that got this node's vote time to win. The voters' timeouts differ by rank.
+		if status.GetVote() == m.GetFrom() && status.GetTerm() == m.GetTerm() {
+			c.nextCampaign = max(c.nextCampaign, now+c.electionTimeout)
+		}
+	}
+
+	return c
+}
+
+// overridesLeader reports whether a member's vote request is considered even though this node is in contact with a
+// leader (rule R12). A real vote request has passed the pre-vote, so a majority had lost the leader: a stall of all
+// disks may have delayed the request until the leader was back. And a pre-vote from the leader itself shows that it no
+// longer leads.
+func overridesLeader(m *raftpb.Message, lead uint64) bool {
+	return m.GetType() == raftpb.MsgVote || m.GetType() == raftpb.MsgPreVote && m.GetFrom() == lead
+}

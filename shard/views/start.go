@@ -1,0 +1,84 @@
+package views
+
+import (
+	"fmt"
+	"slices"
+
+	"tandem/shard"
+)
+
+// Start identifies one process that ran on a store: Number counts the store's starts, and Nonce is random. The zero
+// value means none.
+//
+// A store remembers the nonces of its recent starts. If the cluster knows a start that the store does not remember, the
+// store is a stale copy of itself, however often the copy has been started since (rule R23). That includes a start that
+// is too old to be remembered, even though it may have been the store's own.
+type Start struct{ Number, Nonce uint64 }
+
+// FormerStarts is how many starts before the current one a store remembers.
+const FormerStarts = 512
+
+// rememberedStarts returns a store's current start, followed by its earlier ones. former has their nonces, newest
+// first.
+func rememberedStarts(current Start, former []uint64) []Start {
+	starts := append(make([]Start, 0, len(former)+1), current)
+	for i, nonce := range former {
+		starts = append(starts, Start{Number: current.Number - uint64(i) - 1, Nonce: nonce})
+	}
+
+	return starts
+}
+
+// isStaleCopy reports whether a store fails to remember a start of it that is known elsewhere (rule R23).
+func isStaleCopy(remembered []Start, known Start) bool {
+	return known.Number > 0 && !slices.Contains(remembered, known)
+}
+
+// onStartHeard records the start of a member's process that takes part in the cluster. The start in a JoinAsked event
+// is never recorded: that process may be a stale copy, and must first be checked against the start that is known.
+func onStartHeard(c Service, e *Event) Service {
+	node := shard.NodeOf(e.Member)
+	if !isMember(c.State.Members, node, e.Member) {
+		return c
+	}
+
+	if e.Start.Number > c.Heard[node].Start.Number || e.Member != c.Heard[node].Member {
+		c.Heard[node] = Heard{Member: e.Member, Start: e.Start}
+	}
+
+	return c
+}
+
+// onConnection handles a connection to another node that opens or breaks. Raft sends nothing to a node until that node
+// has reported which start of this store it knows, and the store remembers that start (rule R23).
+func onConnection(c Service, e *Event) Service {
+	if e.To < 0 || e.To >= len(c.greeted) {
+		return c
+	}
+
+	if e.Kind == PeerGreeted && isStaleCopy(c.starts, e.Start) {
+		c.staleReason = fmt.Sprintf("node %d knows start %d of this store (process %x)", e.To, e.Start.Number, e.Start.Nonce)
+		return c
+	}
+
+	c.greeted[e.To] = e.Kind == PeerGreeted
+
+	return c
+}
+
+// KnownStart returns the latest start of a member's store that a view service knows, from the cluster state or from a
+// StartHeard event. It returns zero for a store that is not a member.
+func KnownStart(c Service, member uint64) Start {
+	node := shard.NodeOf(member)
+	if !isMember(c.State.Members, node, member) {
+		return Start{}
+	}
+
+	// Heard may still refer to a store that has been replaced since.
+	known, heard := c.State.Starts[node], c.Heard[node]
+	if heard.Member != member || known.Number >= heard.Start.Number {
+		return known
+	}
+
+	return heard.Start
+}

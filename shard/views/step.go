@@ -1,0 +1,180 @@
+package views
+
+import (
+	"errors"
+	"fmt"
+
+	"tandem/shard"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// Step applies an event to a view service, appends the resulting effects to out, and returns the next state. It is
+// deterministic.
+//
+// Votes, vote requests and acks are sent only after the data that they depend on is stored. Heartbeats and appends do
+// not wait for this node's disk; DiskChanged takes a node with an unhealthy disk out of Raft instead.
+func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
+	if c.Over {
+		return c, out
+	}
+
+	c.electionTimeout = electionTimeoutOf(c)
+	c.inContact = hasContact(c, e.Now)
+
+	var snapshotErr error
+	switch e.Kind {
+	case Ticked:
+		c = tick(c, e.Now)
+		c, out = promoteLearner(c, e.Now, out)
+		c = raiseVersion(c, e.Now)
+
+	case MessageReceived:
+		m := decodeMessage(c, e.Data)
+		if m.GetType() == raftpb.MsgSnap {
+			_, snapshotErr = readState(m.GetSnapshot().GetData(), c.Layout)
+		}
+		if m != nil && snapshotErr == nil && allowsMessage(c, m) {
+			c = stepRaft(c, m, e.Now)
+		}
+
+	case ProposalAsked:
+		if m := proposalMessage(c.Self, e); allowsMessage(c, m) {
+			c = stepRaft(c, m, e.Now)
+		}
+
+	case JoinAsked:
+		c, out = onJoin(c, e, out)
+
+	case StartHeard:
+		c = onStartHeard(c, e)
+
+	case PeerGreeted, PeerParted:
+		c = onConnection(c, e)
+
+	case DiskChanged:
+		c = onDiskChanged(c, e)
+
+	case Saved:
+		var snapshot *raftpb.Snapshot
+		c, snapshot, out = onSaved(c, out)
+		if snapshot != nil {
+			c.State, _ = readState(snapshot.GetData(), c.Layout) // validated when it was received
+		}
+	}
+	c, out = checkIdentity(c, snapshotErr, out)
+
+	// Run Raft until it has no more work, or must wait for the disk.
+	for !c.Unhealthy && !c.Over {
+		for c.Raft.HasReady() && !c.Over {
+			var committed *raftpb.Message
+			c, committed, out = drainReady(c, out)
+
+			for _, entry := range committed.GetEntries() {
+				var err error
+				c, out, err = applyEntry(c, entry, out)
+				c, out = checkIdentity(c, err, out)
+
+				// A new member may need a snapshot, and accepts only one that lists it.
+				if entry.GetType() != raftpb.EntryNormal && !c.Over {
+					_, _ = c.Log.CreateSnapshot(c.State.Index, c.Conf, packNumbers(stateNumbers(c.State)))
+				}
+			}
+
+			for _, m := range committed.GetResponses() {
+				_ = c.Raft.Step(m)
+			}
+		}
+
+		if c.saving > 0 || len(c.queue) == 0 {
+			break
+		}
+
+		var batch []SavedEntry
+		c, batch = buildBatch(c)
+		if len(batch) > 0 {
+			out = append(out, Effect{Kind: Save, Entries: batch})
+			break
+		}
+
+		// Nothing needs the disk, so the queued messages can be sent now.
+		c, _, out = onSaved(c, out)
+	}
+
+	return publish(c, out)
+}
+
+// publish reports a new state and a new Raft leader. It reports no state until that is known to include every decision
+// from before this process started. To find out, it proposes the process's own start: once that entry is applied, so
+// are all earlier ones (rule R8).
+func publish(c Service, out []Effect) (Service, []Effect) {
+	if c.Over {
+		return c, out
+	}
+
+	active := isMember(c.State.Members, c.Node, c.Self) && !c.Unhealthy
+	if active && c.CatchingUp && c.tickedAt >= c.nextStartProposal {
+		c.nextStartProposal = c.tickedAt + startEvery
+		_ = c.Raft.Propose(c.startEntry) // fails while there is no leader
+	}
+
+	if active && !c.CatchingUp && c.State.Index > c.published {
+		c.published = c.State.Index
+		out = append(out, Effect{Kind: StateChanged, State: c.State})
+	}
+
+	status := c.Raft.BasicStatus()
+	if status.Lead != 0 && (status.Lead != c.Lead || status.GetTerm() != c.Term) {
+		c.lastLeader = shard.NodeOf(status.Lead)
+		out = append(out, Effect{Kind: Elected, Member: status.Lead})
+	}
+	c.Lead = status.Lead
+	c.Term = status.GetTerm()
+
+	return c, out
+}
+
+// checkIdentity compares this process with the cluster state. It ends CatchingUp once the state has this process's
+// start (rule R8). It stops the service in two cases:
+//
+//   - The binary does not support the cluster's version, or readErr shows that it cannot read a decision (rule R22).
+//   - The store is a stale copy of itself, so it may be missing votes and promises made in its name (rule R23).
+func checkIdentity(c Service, readErr error, out []Effect) (Service, []Effect) {
+	var known Start
+	if isMember(c.State.Members, c.Node, c.Self) {
+		known = c.State.Starts[c.Node]
+	}
+	if known == c.Mine.Start {
+		c.CatchingUp = false
+	}
+
+	if c.Over {
+		return c, out
+	}
+
+	stale := c.staleReason
+	if stale == "" && isStaleCopy(c.starts, known) {
+		stale = fmt.Sprintf("the cluster state records start %d of this store (process %x)", known.Number, known.Nonce)
+	}
+
+	stop := Effect{Kind: Halt}
+	switch version := c.State.Version; {
+	case errors.Is(readErr, ErrVersion):
+		stop.Text = readErr.Error()
+	case version > c.Mine.Most:
+		stop.Text = fmt.Sprintf("this binary is older than the cluster: the cluster runs version %d, the binary supports %d to %d",
+			version, c.Mine.Least, c.Mine.Most)
+	case version > 0 && version < c.Mine.Least:
+		stop.Text = fmt.Sprintf("this binary is too new for the cluster: the cluster runs version %d, the binary supports %d to %d",
+			version, c.Mine.Least, c.Mine.Most)
+	case stale != "":
+		stop.Kind = Outdated
+		stop.Text = fmt.Sprintf("%s, and this is start %d (process %x)", stale, c.Mine.Start.Number, c.Mine.Start.Nonce)
+	default:
+		return c, out
+	}
+
+	c.Over = true
+
+	return c, append(out, stop)
+}

@@ -1,0 +1,206 @@
+package views
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"tandem/shard"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// ErrSaved means that a view service cannot start from its saved state.
+var ErrSaved = errors.New("corrupt Raft state")
+
+// SavedEntry is one change to the saved state: it sets Key to Value, or deletes it.
+type SavedEntry struct {
+	Key    string
+	Value  []byte
+	Delete bool
+}
+
+// The keys of the saved state.
+const (
+	keySnapshot = "s"
+	keyHard     = "h" // Raft's hard state
+	keyEntry    = "e" // followed by the index of the log entry, as 8 bytes big-endian
+)
+
+func entryKey(index uint64) string {
+	return keyEntry + string(binary.BigEndian.AppendUint64(nil, index))
+}
+
+// marshal encodes a Raft structure for the disk. These structures have no field that can fail to encode.
+func marshal(m proto.Message) []byte {
+	data, _ := proto.MarshalOptions{Deterministic: true}.Marshal(m)
+
+	return data
+}
+
+// queuedWrite is data that Raft wants stored, with the messages that must wait for it.
+type queuedWrite struct {
+	write *raftpb.Message // entries, hard state, snapshot, and the responses that ack them; may be nil
+	then  []*raftpb.Message
+}
+
+// drainReady takes Raft's pending output. It queues what must be stored, and sends or holds back the messages. It
+// returns a message with the committed entries to apply, or nil.
+func drainReady(c Service, out []Effect) (Service, *raftpb.Message, []Effect) {
+	var committed *raftpb.Message
+	var held []*raftpb.Message
+
+	for _, m := range c.Raft.Ready().Messages {
+		node := shard.NodeOf(m.GetTo())
+		kind := m.GetType()
+		fromLeader := kind == raftpb.MsgHeartbeat || kind == raftpb.MsgApp
+
+		switch {
+		case m.GetTo() == raft.LocalAppendThread:
+			c.queue = append(c.queue, queuedWrite{write: m})
+
+		case m.GetTo() == raft.LocalApplyThread:
+			committed = m
+
+		case m.GetTo() != c.Self && !isGreeted(c.greeted, node):
+			// Dropped: the receiver has not yet reported which start of this store it knows (rule R23).
+
+		case fromLeader || kind == raftpb.MsgHeartbeatResp || kind == raftpb.MsgProp:
+			// These promise nothing about this node's disk, so they need not wait for it.
+			if fromLeader && !c.inContact && c.Lead == c.Self {
+				m.Context = []byte(noQuorumContext)
+			}
+			data, _ := proto.Marshal(m) // Raft's own messages always encode
+			out = append(out, Effect{Kind: SendMessage, To: node, Data: data})
+
+		default:
+			held = append(held, m)
+		}
+	}
+
+	if len(held) > 0 {
+		// With nothing new to store, the messages still wait for the Save in flight.
+		if len(c.queue) == c.saving {
+			c.queue = append(c.queue, queuedWrite{})
+		}
+		last := &c.queue[len(c.queue)-1]
+		last.then = append(last.then, held...)
+	}
+
+	return c, committed, out
+}
+
+func isGreeted(greeted []bool, node int) bool {
+	return node >= 0 && node < len(greeted) && greeted[node]
+}
+
+// buildBatch turns the whole queue into one batch of changes to the saved state, and compacts the log when that is due.
+// The batch is empty if nothing must be stored. A new commit index alone need not be, because the leader repeats it.
+func buildBatch(c Service) (Service, []SavedEntry) {
+	var batch []SavedEntry
+	installed := false // the batch installs a snapshot from the leader
+	mustSave := false
+	c.hardState = proto.Clone(c.hardState).(*raftpb.HardState)
+
+	for _, w := range c.queue {
+		// A snapshot replaces the whole log.
+		if snapshot := w.write.GetSnapshot(); snapshot != nil {
+			for i := c.firstIndex; i <= c.lastIndex; i++ {
+				batch = append(batch, SavedEntry{Key: entryKey(i), Delete: true})
+			}
+			batch = append(batch, SavedEntry{Key: keySnapshot, Value: marshal(snapshot)})
+
+			c.snapshotIndex = snapshot.GetMetadata().GetIndex()
+			c.firstIndex = c.snapshotIndex + 1
+			c.lastIndex = c.snapshotIndex
+			installed = true
+		}
+
+		end := uint64(0)
+		for _, entry := range w.write.GetEntries() {
+			end = entry.GetIndex()
+			batch = append(batch, SavedEntry{Key: entryKey(end), Value: marshal(entry)})
+		}
+
+		// New entries that overwrite a part of the log also invalidate everything after them.
+		if end > 0 {
+			for i := end + 1; i <= c.lastIndex; i++ {
+				batch = append(batch, SavedEntry{Key: entryKey(i), Delete: true})
+			}
+			c.lastIndex = end
+		}
+
+		if w.write.GetTerm() > 0 && w.write.Commit != nil {
+			if w.write.GetTerm() != c.hardState.GetTerm() || w.write.GetVote() != c.hardState.GetVote() {
+				mustSave = true
+			}
+			c.hardState.Term = w.write.Term
+			c.hardState.Vote = w.write.Vote
+			c.hardState.Commit = w.write.Commit
+		}
+	}
+	c.saving = len(c.queue)
+
+	// The commit index of a membership change must be stored. Otherwise a restart of all nodes could resume in the
+	// middle of the change, and need the vote of a store that is gone.
+	if c.confChanged {
+		c.confChanged = false
+		c.hardState.Commit = proto.Uint64(max(c.hardState.GetCommit(), min(c.State.Index, c.lastIndex)))
+		mustSave = true
+	}
+
+	if !mustSave && len(batch) == 0 {
+		return c, nil
+	}
+
+	if !installed && c.State.Index >= c.snapshotIndex+compactEvery {
+		// This fails if the last entry was a membership change, in which case the snapshot exists already.
+		_, _ = c.Log.CreateSnapshot(c.State.Index, c.Conf, packNumbers(stateNumbers(c.State)))
+		snapshot, _ := c.Log.Snapshot()
+		batch = append(batch, SavedEntry{Key: keySnapshot, Value: marshal(snapshot)})
+		c.snapshotIndex = snapshot.GetMetadata().GetIndex()
+		c.hardState.Commit = proto.Uint64(max(c.hardState.GetCommit(), c.snapshotIndex))
+
+		for c.firstIndex+keepEntries <= c.snapshotIndex {
+			batch = append(batch, SavedEntry{Key: entryKey(c.firstIndex), Delete: true})
+			c.firstIndex++
+		}
+		_ = c.Log.Compact(c.firstIndex - 1)
+	}
+
+	return c, append(batch, SavedEntry{Key: keyHard, Value: marshal(c.hardState)})
+}
+
+// onSaved tells Raft that the batch in flight is stored, and sends the messages that waited for it. If the batch
+// installed a snapshot, it returns that.
+func onSaved(c Service, out []Effect) (Service, *raftpb.Snapshot, []Effect) {
+	var installed *raftpb.Snapshot
+
+	for _, w := range c.queue[:c.saving] {
+		if snapshot := w.write.GetSnapshot(); snapshot != nil {
+			if err := c.Log.ApplySnapshot(snapshot); err == nil {
+				installed = snapshot
+				c.Conf = snapshot.GetMetadata().GetConfState()
+			}
+		}
+		_ = c.Log.Append(w.write.GetEntries())
+
+		for _, m := range append(w.then, w.write.GetResponses()...) {
+			node := shard.NodeOf(m.GetTo())
+
+			switch {
+			case m.GetTo() == c.Self:
+				_ = c.Raft.Step(m)
+			case !c.Unhealthy && isGreeted(c.greeted, node):
+				data, _ := proto.Marshal(m) // Raft's own messages always encode
+				out = append(out, Effect{Kind: SendMessage, To: node, Data: data})
+			}
+		}
+	}
+
+	c.queue = append([]queuedWrite(nil), c.queue[c.saving:]...)
+	c.saving = 0
+
+	return c, installed, out
+}
