@@ -209,8 +209,12 @@ func (w *simWorld) ticks(n *simNode) {
 
 func (w *simWorld) stepService(n *simNode, e *views.Event) {
 	e.Now = w.clock(n)
+	before := n.service
 	var out []views.Effect
 	n.service, out = views.Step(n.service, e, nil)
+	if err := views.CheckStep(&before, &n.service); err != nil {
+		w.fail("node %d view service: invariant violated: %v", n.number, err)
+	}
 	if w.observer != nil {
 		w.observer(n, "views", e, out)
 	}

@@ -63,8 +63,12 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 	if e.Kind == replica.ScrubDue || e.Kind == replica.ScrubCame {
 		e.Users = uint64(n.users[e.Shard])
 	}
+	before := *r
 	var out []replica.Effect
 	*r, out = replica.Step(*r, e, nil)
+	if err := replica.CheckStep(&before, r); err != nil {
+		w.fail("node %d shard %d: invariant violated: %v", n.number, e.Shard, err)
+	}
 	if w.observer != nil {
 		w.observer(n, fmt.Sprint("replica ", e.Shard), e, out)
 	}

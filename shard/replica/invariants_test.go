@@ -1,0 +1,102 @@
+package replica
+
+import (
+	"strings"
+	"testing"
+
+	"tandem/shard"
+)
+
+// busyLeader returns an in-sync leader that has applied LSN 8, submitted LSN 9 and sequenced LSN 10.
+func busyLeader() State {
+	r := replicaAt(0, inSync, 1000)
+	r, _ = drive(r, Event{Kind: StreamUp, Stream: 1}, Event{Kind: PeerPosition, Stream: 1, Epoch: 1, LSN: 7, LastEpoch: 1})
+
+	for i, id := range []string{"ada", "bob", "cat"} {
+		change := shard.Change{Request: shard.RequestID{byte(i)}, Op: shard.Create, ID: id}
+		r, _ = drive(r, Event{Kind: WriteAsked, Change: change})
+	}
+	r, _ = drive(r, Event{Kind: PeerStored, Stream: 1, Epoch: 1, LSN: 9}, Event{Kind: DiskStored, LSN: 8})
+
+	return r
+}
+
+func idleBackup() State { return replicaAt(1, inSync, 1000) }
+
+// Each case tampers with a step that changed nothing. It must violate the invariant that want names, or none.
+func TestCheckStep(t *testing.T) {
+	setBarrier := func(before, after *State) {
+		before.View.InSync = false
+		after.View.InSync = false
+		after.Repair = Repair{AckRequired: true, Barrier: 8}
+	}
+
+	for _, c := range []struct {
+		want   string
+		start  func() State
+		tamper func(before, after *State)
+	}{
+		{"", busyLeader, func(_, _ *State) {}},
+		{"", idleBackup, func(_, _ *State) {}},
+		{"", busyLeader, func(b, _ *State) { b.Log.Submitted = 8 }},
+		{"", idleBackup, func(_, a *State) { a.Log = Log{Wiping: 1} }},
+
+		{"no longer known", idleBackup, func(_, a *State) { a.Known = false }},
+		{"no longer stopping", idleBackup, func(b, _ *State) { b.Stopping = true }},
+		{"does not pair", idleBackup, func(_, a *State) { a.View.Backup = 2 }},
+		{"does not pair", idleBackup, func(_, a *State) { a.View.Leader = 1 }},
+		{"without a later epoch", idleBackup, func(_, a *State) { a.View.InSync = false }},
+		{"without a later epoch", idleBackup, func(b, _ *State) { b.View.Epoch = 2 }},
+		{"lease was carried", idleBackup, func(_, a *State) { a.View.Epoch = 2 }},
+		{"barrier was lifted", busyLeader, func(b, _ *State) { b.Repair.AckRequired = true }},
+
+		{"out of order", idleBackup, func(_, a *State) { a.Log.Overlay.Written = 8 }},
+		{"out of order", idleBackup, func(_, a *State) { a.Log.Applied = 8 }},
+		{"without a wipe", idleBackup, func(_, a *State) { a.Log.Overlay.Written = 6 }},
+		{"without a wipe", idleBackup, func(b, _ *State) { b.Log.Applied = 8 }},
+		{"without a wipe", idleBackup, func(b, _ *State) { b.Log.Submitted = 8 }},
+		{"without a wipe", idleBackup, func(_, a *State) { a.Log = Log{} }},
+		{"wipes in flight", idleBackup, func(_, a *State) { a.Log.Wiping = -1 }},
+		{"while a snapshot", idleBackup, func(_, a *State) { a.Backing.Filling = true }},
+
+		{"not strictly increasing", idleBackup, func(_, a *State) {
+			a.Log.History = append(a.Log.History, shard.Position{Epoch: 1, LSN: 5})
+		}},
+		{"not strictly increasing", idleBackup, func(_, a *State) {
+			a.Log.History = append(a.Log.History, shard.Position{Epoch: 2, LSN: 1})
+		}},
+		{"past the submitted LSN", idleBackup, func(_, a *State) { a.Log.History[0].LSN = 8 }},
+		{"overlay's stored entries", busyLeader, func(_, a *State) { a.Log.Applied = 9 }},
+		{"overlay's unstored entries", busyLeader, func(_, a *State) { a.Log.Submitted = 10 }},
+
+		{"is submitted, but only", busyLeader, func(_, a *State) { a.Leading.Next = 8 }},
+		{"sequenced LSN went back", busyLeader, func(b, _ *State) { b.Leading.Next = 11 }},
+		{"was sent, but only", busyLeader, func(_, a *State) { a.Stream.Sent = 11 }},
+		{"although the backup is in sync", busyLeader, func(_, a *State) { a.Repair.AckRequired = true }},
+		{"I6", busyLeader, func(_, a *State) { a.Leading.Pending = make([]Pending, MaxPending+1) }},
+		{"I2", busyLeader, func(_, a *State) { a.Leading.Pending = a.Leading.Pending[1:] }},
+		{"pending writes end at", busyLeader, func(_, a *State) { a.Leading.Pending = a.Leading.Pending[:1] }},
+		{"I1", busyLeader, func(b, a *State) {
+			b.Log.Submitted = 8
+			a.Stream.PeerStored = 8
+		}},
+		{"past the barrier", busyLeader, func(b, a *State) {
+			setBarrier(b, a)
+			b.Log.Submitted = 8
+			a.Stream.Agreed = false
+		}},
+
+		{"backup has 1 pending", idleBackup, func(_, a *State) { a.Leading.Pending = make([]Pending, 1) }},
+		{"backup has an agreed stream", idleBackup, func(_, a *State) { a.Stream.Agreed = true }},
+		{"backup has set the barrier", idleBackup, setBarrier},
+		{"backup has a row cache", idleBackup, func(_, a *State) { a.Cache.Rows = make([]*shard.Record, 1) }},
+	} {
+		before, after := c.start(), c.start()
+		c.tamper(&before, &after)
+
+		err := CheckStep(&before, &after)
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("got %v, want %q", err, c.want)
+		}
+	}
+}

@@ -1,0 +1,95 @@
+package views
+
+import (
+	"strings"
+	"testing"
+
+	"tandem/shard"
+)
+
+// runningService returns the service of node 0 at index 10. Node 1 leads shard 1 without a backup, and node 2 has had
+// its store replaced once.
+func runningService() Service {
+	l := shard.Layout{Nodes: 3, Shards: 3}
+	members := []uint64{memberID(0, 1), memberID(1, 1), memberID(2, 2)}
+
+	state := initialState(l, members)
+	state.Index = 10
+	state.Starts[0] = Start{Number: 2, Nonce: 7}
+	state.Starts[1] = Start{Number: 5, Nonce: 8}
+	state.Views[1] = shard.View{Epoch: 2, Leader: 1, Backup: 2}
+	state.Replaced = []uint64{memberID(2, 1)}
+
+	return Service{Self: members[0], Mine: Process{Member: members[0], Start: state.Starts[0]}, Layout: l, State: state,
+		Term: 3, published: 10, snapshotIndex: 4, lastIndex: 12}
+}
+
+func memberID(node int, store byte) uint64 { return shard.MemberID(node, [16]byte{store}) }
+
+// Each case tampers with a step that only advanced the index. It must violate the invariant that want names, or none.
+func TestCheckStep(t *testing.T) {
+	for _, c := range []struct {
+		want   string
+		tamper func(before, after *Service)
+	}{
+		{"", func(_, _ *Service) {}},
+		{"", func(b, _ *Service) { b.State = State{} }},
+		{"", func(_, a *Service) { a.State, _ = replaceMember(a.State, memberID(1, 2)) }},
+		{"", func(_, a *Service) { a.State.Views[1] = shard.View{Epoch: 4, Leader: 2, Backup: 1} }},
+
+		{"has 2 views", func(_, a *Service) { a.State.Views = a.State.Views[:2] }},
+		{"2 members", func(_, a *Service) { a.State.Members = a.State.Members[:2] }},
+		{"2 starts", func(_, a *Service) { a.State.Starts = a.State.Starts[:2] }},
+		{"2 versions", func(_, a *Service) { a.State.Speaks = a.State.Speaks[:2] }},
+		{"does not pair", func(_, a *Service) { a.State.Views[0].Backup = 2 }},
+		{"belongs to node 2", func(_, a *Service) { a.State.Members[1] = memberID(2, 3) }},
+		{"is a member", func(_, a *Service) { a.State.Members[2] = memberID(2, 1) }},
+
+		{"index went back", func(_, a *Service) { a.State.Index = 9 }},
+		{"changed at index 11", func(b, a *Service) {
+			b.State.Index = 11
+			a.State.Speaks[0]++
+		}},
+		{"version went back", func(_, a *Service) { a.State.Version-- }},
+		{"incarnation changed", func(_, a *Service) { a.State.Incarnation[0]++ }},
+		{"replaced stores changed", func(_, a *Service) { a.State.Replaced = nil }},
+		{"replaced stores changed", func(_, a *Service) { a.State.Replaced[0] = memberID(2, 9) }},
+		{"left without being recorded", func(_, a *Service) { a.State.Members[1] = memberID(1, 2) }},
+		{"went back from 5 to 4", func(_, a *Service) { a.State.Starts[1].Number = 4 }},
+		{"without a later epoch", func(_, a *Service) { a.State.Views[1].InSync = true }},
+		{"without a later epoch", func(_, a *Service) { a.State.Views[1].Epoch = 1 }},
+		{"out-of-sync backup became leader", func(_, a *Service) {
+			a.State.Views[1] = shard.View{Epoch: 3, Leader: 2, Backup: 1}
+		}},
+
+		{"term went back", func(_, a *Service) { a.Term-- }},
+		{"after it had stopped", func(b, _ *Service) {
+			b.State.Index = 11
+			b.Over = true
+		}},
+		{"after it had stopped", func(b, a *Service) {
+			b.Over = true
+			a.Over = true
+		}},
+		{"catching up again", func(_, a *Service) { a.CatchingUp = true }},
+		{"does not have start 3", func(_, a *Service) { a.Mine.Start.Number = 3 }},
+		{"published while catching up", func(b, a *Service) {
+			b.CatchingUp = true
+			a.CatchingUp = true
+		}},
+		{"state 9 was published", func(_, a *Service) { a.published = 9 }},
+		{"state 12 was published", func(_, a *Service) { a.published = 12 }},
+		{"are being saved", func(_, a *Service) { a.saving = 1 }},
+		{"from index 4 to 3", func(_, a *Service) { a.snapshotIndex = 3 }},
+		{"from index 4 to 13", func(_, a *Service) { a.snapshotIndex = 13 }},
+	} {
+		before, after := runningService(), runningService()
+		after.State.Index++
+		c.tamper(&before, &after)
+
+		err := CheckStep(&before, &after)
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("got %v, want %q", err, c.want)
+		}
+	}
+}
