@@ -7,39 +7,39 @@ import (
 	"syscall"
 )
 
-// ErrOwn is the class of errors by which this machine itself cannot make a run. They say nothing about the target.
-var ErrOwn = errors.New("this machine's own shortage")
+// ErrOwn marks errors caused by a lack of resources on this machine. They say nothing about the system under test.
+var ErrOwn = errors.New("local resources exhausted")
 
-// Party is who is to blame for a request without an answer.
+// Party identifies what caused a request to get no response.
 type Party int
 
+// The possible causes of a failed request.
 const (
-	// also of whatever stands for it: its host that does not answer, its port at which nobody listens
-	OfTarget    Party = iota
-	OfGenerator       // this process and its machine
-	OfNetwork         // what lies between: names, routes
+	OfTarget    Party = iota // the system under test, including an unreachable host or a closed port
+	OfGenerator              // this process or its machine
+	OfNetwork                // name resolution or routing
 )
 
-// ownErrors are errors of the system by which a request fails before it leaves this machine: no more open files in the
-// process or in the system, no more ports for outgoing connections, no memory for sockets, or a rule of this machine
-// forbids it (connect(2), socket(2)). The table never changes.
-var ownErrors = []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.EADDRNOTAVAIL, syscall.EADDRINUSE,
+// localErrors make a request fail before it leaves this machine: it is out of file descriptors, ports or socket memory,
+// or a local policy forbids the connection. See connect(2) and socket(2).
+var localErrors = []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.EADDRNOTAVAIL, syscall.EADDRINUSE,
 	syscall.ENOBUFS, syscall.ENOMEM, syscall.EAGAIN, syscall.EACCES, syscall.EPERM, syscall.EAFNOSUPPORT,
 	syscall.EPROTONOSUPPORT}
 
-// wayErrors are errors of the system that say that there is no route from this machine. EHOSTUNREACH is not among them:
-// it is what a connection meets when the target's host is down, or its container. The table never changes.
-var wayErrors = []syscall.Errno{syscall.ENETUNREACH, syscall.ENETDOWN}
+// routingErrors mean that this machine has no route to the target. EHOSTUNREACH is left out, because it also occurs
+// when the target's host or container is down.
+var routingErrors = []syscall.Errno{syscall.ENETUNREACH, syscall.ENETDOWN}
 
-// Blame returns who is to blame for an error of a request. Timeouts, resets, refusals and broken answers count against
-// the target.
+// Blame returns the party that caused a request's error. Timeouts, resets, refused connections and malformed responses
+// count against the target.
 func Blame(err error) Party {
 	is := func(code syscall.Errno) bool { return errors.Is(err, code) }
-	var name *net.DNSError
+	var dnsErr *net.DNSError
+
 	switch {
-	case slices.ContainsFunc(ownErrors, is):
+	case slices.ContainsFunc(localErrors, is):
 		return OfGenerator
-	case slices.ContainsFunc(wayErrors, is), errors.As(err, &name):
+	case slices.ContainsFunc(routingErrors, is), errors.As(err, &dnsErr):
 		return OfNetwork
 	}
 	return OfTarget

@@ -15,46 +15,49 @@ import (
 	"time"
 )
 
-// freed is what a guard reads when it has nothing to do any more.
-const freed = "freed"
+// releaseMessage, sent to a guard's standard input, tells it to exit without killing anything.
+const releaseMessage = "freed"
 
-// runMark is in the environment of all processes that this bench starts, and tells them from those that the next bench
-// starts in the same folder. It never changes.
-var runMark = markVariable + "=" + rand.Text()
+// runMark is an environment entry of every process that this bench starts. It distinguishes them from the processes
+// that a later bench starts in the same directory.
+var runMark = "TANDEM_BENCH_STARTED_BY=" + rand.Text()
 
-// markVariable is the variable that has the mark.
-const markVariable = "TANDEM_BENCH_STARTED_BY"
-
-// Guard is what the guard process does. It waits for the end of its input, which comes when the bench that has started
-// it ends, for whatever reason. Then it kills every process that has that bench's mark and whose log is in the folder,
-// unless it was freed. The kernel's way (prctl(2), PR_SET_PDEATHSIG) would not do: it goes by the thread that has
-// started a child, and is lost when a child starts itself anew in another thread than its first, as nodes may.
+// Guard is the body of the guard process. It reads its standard input until the bench that started it exits, for
+// whatever reason. Unless it was released, it then kills every process that has that bench's mark and logs to dir.
+//
+// PR_SET_PDEATHSIG (see prctl(2)) cannot replace it. That signal is tied to the thread that started the child, and is
+// lost when the child calls exec from a thread other than its first, as nodes may.
 func Guard(dir, mark string) {
-	signal.Ignore(syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM) // its input tells when to end
-	if word, err := io.ReadAll(os.Stdin); err == nil && string(word) == freed {
+	signal.Ignore(syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM) // only the end of its input stops it
+
+	input, err := io.ReadAll(os.Stdin)
+	if err == nil && string(input) == releaseMessage {
 		return
 	}
-	for quiet := 0; quiet < 3; quiet++ { // one that was just being started shows a little later
+
+	// Scan until nothing turns up any more: a process that was just being started appears a little later.
+	for emptyScans := 0; emptyScans < 3; emptyScans++ {
 		for _, pid := range LoggingInto(dir) {
 			if hasMark(pid, mark) {
-				_ = syscall.Kill(pid, syscall.SIGKILL) // it may be gone already
-				quiet = 0
+				_ = syscall.Kill(pid, syscall.SIGKILL) // it may have exited already
+				emptyScans = 0
 			}
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
 }
 
-// hasMark tells whether a process was started with a mark in its environment. It keeps it when it starts itself anew.
+// hasMark reports whether a process was started with a mark in its environment. The mark survives exec.
 func hasMark(pid int, mark string) bool {
-	variables, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid)) // a process that is gone has none
-	return slices.Contains(strings.Split(string(variables), "\x00"), mark)
+	environ, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid)) // it may have exited
+	return slices.Contains(strings.Split(string(environ), "\x00"), mark)
 }
 
-// LoggingInto returns the processes whose output goes to a log in a folder. Unlike pid files that finds those, too,
-// whose starter was killed before it could write one.
+// LoggingInto returns the pids of the processes whose standard output is a log in a directory. Unlike Running, it also
+// finds processes whose parent was killed before it wrote their pid file.
 func LoggingInto(dir string) []int {
 	outputs, _ := filepath.Glob("/proc/[0-9]*/fd/1") // the pattern is well-formed
+
 	found := []int{}
 	for _, output := range outputs {
 		file, err := os.Readlink(output)
@@ -62,6 +65,7 @@ func LoggingInto(dir string) []int {
 		if err != nil || filepath.Dir(file) != dir || filepath.Ext(file) != ".log" {
 			continue
 		}
+
 		if pid, err := strconv.Atoi(strings.Split(output, "/")[2]); err == nil {
 			found = append(found, pid)
 		}
@@ -69,22 +73,26 @@ func LoggingInto(dir string) []int {
 	return found
 }
 
-// StartGuard starts a guard for the cluster in a folder, given as its processes' logs show it: absolute and without
-// symbolic links. What it returns frees the guard.
-func StartGuard(dir string) (free func(), err error) {
-	// so is its name in lists of processes, too: who kills all that is called bench spares it
+// StartGuard starts a guard for the cluster in dir, which must be absolute and free of symbolic links. The function
+// that it returns releases the guard.
+func StartGuard(dir string) (release func(), err error) {
+	// Neither the path nor the first argument contains "bench", so the guard survives a kill of all processes with that
+	// name.
 	guard := exec.Command("/proc/self/exe", "guard", dir, runMark)
-	guard.Args[0], guard.SysProcAttr = "tandem-guard", &syscall.SysProcAttr{Setsid: true}
-	in, err := guard.StdinPipe()
+	guard.Args[0] = "tandem-guard"
+	guard.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+
+	stdin, err := guard.StdinPipe()
 	if err == nil {
 		err = guard.Start()
 	}
 	if err != nil {
-		return func() {}, fmt.Errorf("%w: its guard: %w", ErrProcess, err)
+		return func() {}, fmt.Errorf("%w: start guard: %w", ErrProcess, err)
 	}
+
 	return func() {
-		_, _ = io.WriteString(in, freed) // it may have been killed
-		_ = in.Close()
+		_, _ = io.WriteString(stdin, releaseMessage) // it may have been killed
+		_ = stdin.Close()
 		_ = guard.Wait()
 	}, nil
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// TestMain makes a guard of this binary, or a bench that has one and a process of its own, if that is asked for.
+// TestMain lets the test binary act as a guard, or as a bench with a guard and one child.
 func TestMain(m *testing.M) {
 	switch {
 	case len(os.Args) == 4 && os.Args[1] == "guard":
@@ -32,10 +32,10 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// sleeper is the command line of a process that lasts longer than a test. It never changes.
+// sleeper is the command line of a process that outlasts any test.
 var sleeper = []string{"sleep", "600"}
 
-// hasGuard tells whether a folder's guard is there.
+// hasGuard reports whether a guard is running for a directory.
 func hasGuard(dir string) bool {
 	files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	return slices.ContainsFunc(files, func(file string) bool {
@@ -44,37 +44,41 @@ func hasGuard(dir string) bool {
 	})
 }
 
-// The guard of a bench that was killed ends what that one has started, and nothing of the next one in the same folder.
+// When a bench is killed, its guard kills its children, but not those of the next bench in the same directory.
 func TestAGuardSparesTheNextBench(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	former := exec.Command("/proc/self/exe", "bench", dir)
-	in, bad := former.StdinPipe()
+	in, inErr := former.StdinPipe()
 	out, err := former.StdoutPipe()
-	if err != nil || bad != nil || former.Start() != nil {
-		t.Fatal("no bench was started", err, bad)
+	if err != nil || inErr != nil || former.Start() != nil {
+		t.Fatal("start bench:", err, inErr)
 	}
 	defer in.Close()
 	if line, err := bufio.NewReader(out).ReadString('\n'); err != nil || !hasGuard(dir) {
-		t.Fatalf("it has no process, or no guard: %q, %v", line, err)
+		t.Fatalf("bench has no child or no guard: %q, %v", line, err)
 	}
+
 	next, err := Launch(dir, "db-1", sleeper) // this process is the next bench
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = next.Cmd.Process.Kill(); <-next.Gone }()
+
 	if err = former.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	_ = former.Wait() // it was killed
-	for end := time.Now().Add(longest); hasGuard(dir); time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); hasGuard(dir); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal("its guard does not end")
+			t.Fatal("the guard did not exit")
 		}
 	}
+
 	if left := LoggingInto(dir); !slices.Equal(left, []int{next.Cmd.Process.Pid}) {
-		t.Errorf("%v are left, not only %d of the next bench", left, next.Cmd.Process.Pid)
+		t.Errorf("still running: %v, want only %d of the next bench", left, next.Cmd.Process.Pid)
 	}
 }

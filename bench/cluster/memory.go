@@ -11,7 +11,7 @@ func PeakMemory(dir string) map[string]uint64 {
 	peaks := map[string]uint64{}
 
 	for _, child := range Running(dir) {
-		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", child.PID)) // it may be gone
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", child.PID)) // it may have exited
 		_, value, _ := strings.Cut(string(status), "VmHWM:")
 
 		var kib uint64

@@ -15,7 +15,7 @@ const (
 	noisePause = time.Second
 )
 
-// The length of a stall of all disks, and the time between two.
+// The length of a stall of all disks, and the pause between stalls.
 const (
 	minStall   = 100 * time.Millisecond
 	maxStall   = 300 * time.Millisecond
@@ -40,7 +40,7 @@ func WriteNoise(p Plan, stop <-chan struct{}) error {
 	}
 }
 
-// writeSynced replaces a file by noiseMiB of zeros and syncs it.
+// writeSynced overwrites a file with noiseMiB of zeros and syncs it.
 func writeSynced(path string) error {
 	file, err := os.Create(path)
 	if err != nil {

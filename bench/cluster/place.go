@@ -10,7 +10,9 @@ import (
 	"strings"
 )
 
-// The kinds of file that a node has: segments of its log, and RocksDB's.
+// This file chooses where a fault strikes: which file, which bit, and how much is lost. It does no I/O.
+
+// The kinds of file in a data directory: WAL segments, and the files of RocksDB.
 const (
 	FileLog      = "log"
 	FileTable    = "table"
@@ -19,16 +21,19 @@ const (
 	FileOptions  = "options"
 )
 
-// The sections of a table file.
+// The sections of a table (SST) file.
 const (
 	sectionData   = "data"
 	sectionFilter = "filter"
 	sectionIndex  = "index"
-	sectionFooter = "footer" // the handles of index and list of blocks
-	sectionMagic  = "magic"  // format and magic number
+	sectionFooter = "footer" // the handles of the metaindex and the index
+	sectionMagic  = "magic"  // the format version and the magic number
 )
 
-// FileKind returns the kind of a file by its name, "" for others.
+// TableSections lists the sections of a table file in which a bit can be flipped.
+var TableSections = []string{sectionData, sectionIndex, sectionFilter, sectionFooter, sectionMagic}
+
+// FileKind returns the kind of a file, or "" if its name matches none.
 func FileKind(name string) string {
 	base := path.Base(name)
 	switch {
@@ -46,118 +51,122 @@ func FileKind(name string) string {
 	return ""
 }
 
-// StoredFile is a file of a data folder: its name within it and its size.
+// StoredFile is a file in a data directory.
 type StoredFile struct {
-	Name string
+	Name string // relative to the directory
 	Size int64
 }
 
-// pickFile returns the file of a kind that a random number chooses. Of segments of the log it is the newest three times
-// in four, which is the one that is written, else any. Of MANIFESTs and OPTIONS it is the
-// newest, since the others are not in use.
-func pickFile(files []StoredFile, kind string, chance uint64) (StoredFile, bool) {
-	fit := slices.DeleteFunc(slices.Clone(files), func(f StoredFile) bool {
-		return FileKind(f.Name) != kind ||
-			f.Size == 0
+// pickFile chooses a non-empty file of a kind. Tables are chosen uniformly. Three times in four a WAL segment is the
+// newest, which is being written. Of the other kinds only the newest file is in use, so that one is chosen.
+func pickFile(files []StoredFile, kind string, random uint64) (StoredFile, bool) {
+	candidates := slices.DeleteFunc(slices.Clone(files), func(f StoredFile) bool {
+		return FileKind(f.Name) != kind || f.Size == 0
 	})
-	if len(fit) == 0 {
+	if len(candidates) == 0 {
 		return StoredFile{}, false
 	}
-	slices.SortFunc(fit, func(a, b StoredFile) int { // names have numbers with leading zeros
+
+	// The numbers in the names have leading zeros, so this sorts by age.
+	slices.SortFunc(candidates, func(a, b StoredFile) int {
 		return cmp.Or(cmp.Compare(path.Base(a.Name), path.Base(b.Name)), cmp.Compare(a.Name, b.Name))
 	})
-	if kind == FileTable || kind == FileLog && chance%4 == 0 {
-		return fit[chance/4%uint64(len(fit))], true
+
+	if kind == FileTable || kind == FileLog && random%4 == 0 {
+		return candidates[random/4%uint64(len(candidates))], true
 	}
-	return fit[len(fit)-1], true
+	return candidates[len(candidates)-1], true
 }
 
-// span is a part of a file.
-type span struct{ From, To int64 }
+// span is a half-open range of bytes in a file.
+type span struct{ from, to int64 }
 
-// The end of a table file of format 5 (rocksdb/table/format.h): a checksum type, two handles of blocks (their offsets
-// and sizes as varints) and padding, 41 bytes in all, then the format and a magic number.
+// The layout of a table file in format version 5 (rocksdb/table/format.h). Its footer starts with 41 bytes: a checksum
+// type, two block handles and padding. The format version and a magic number follow.
 const (
 	footerBytes  = 53
-	magicBytes   = 12 // of format and magic number
+	magicBytes   = 12 // the format version and the magic number
 	tableMagic   = 0x88e241b785f4cff7
-	blockTrailer = 5 // type and checksum, behind each block
+	blockTrailer = 5 // the compression type and checksum after each block
 	filterPrefix = "fullfilter."
 )
 
-// handleAt reads the handle of a block that ends before a place, and returns what follows it.
-func handleAt(b []byte, before int64) (span, []byte, bool) {
-	from, n := binary.Uvarint(b)
+// readHandle decodes a block handle, which is an offset and a size as varints, and returns the bytes after it. The
+// block must not extend beyond limit.
+func readHandle(b []byte, limit int64) (block span, rest []byte, ok bool) {
+	offset, n := binary.Uvarint(b)
 	size, m := binary.Uvarint(b[max(n, 0):])
-	if n <= 0 || m <= 0 || from > uint64(before) || size > uint64(before)-from {
+	if n <= 0 || m <= 0 || offset > uint64(limit) || size > uint64(limit)-offset {
 		return span{}, nil, false
 	}
-	return span{int64(from), int64(from + size)}, b[n+m:], true
+	return span{int64(offset), int64(offset + size)}, b[n+m:], true
 }
 
-// filterIn returns the handle of the filter's block in the block that lists such blocks: entries of the lengths of
-// what the key shares with the one before and does not share and of the value, then these. nil: there is none.
-func filterIn(list []byte) []byte {
-	for len(list) > 0 {
-		shared, a := binary.Uvarint(list)
-		own, b := binary.Uvarint(list[max(a, 0):])
-		value, c := binary.Uvarint(list[max(a, 0)+max(b, 0):])
-		head := a + b + c
-		if a <= 0 || b <= 0 || c <= 0 || shared > 0 || own > uint64(len(list)) || value > uint64(len(list)) ||
-			own+value > uint64(len(list)-head) {
+// findFilterHandle returns the metaindex from the filter's handle on, or nil if there is no filter. Each entry has
+// three varints: the length of the key prefix shared with the previous entry, of the rest of the key, and of the value.
+// The rest of the key and the value follow.
+func findFilterHandle(metaindex []byte) []byte {
+	for len(metaindex) > 0 {
+		shared, a := binary.Uvarint(metaindex)
+		keyLen, b := binary.Uvarint(metaindex[max(a, 0):])
+		valueLen, c := binary.Uvarint(metaindex[max(a, 0)+max(b, 0):])
+		if a <= 0 || b <= 0 || c <= 0 || shared > 0 {
 			return nil
 		}
-		key, rest := list[head:head+int(own)], list[head+int(own):]
-		if bytes.HasPrefix(key, []byte(filterPrefix)) {
-			return rest
+
+		entry := metaindex[a+b+c:]
+		if keyLen > uint64(len(entry)) || valueLen > uint64(len(entry))-keyLen {
+			return nil
 		}
-		list = rest[value:]
+
+		if bytes.HasPrefix(entry[:keyLen], []byte(filterPrefix)) {
+			return entry[keyLen:]
+		}
+		metaindex = entry[keyLen+valueLen:]
 	}
 	return nil
 }
 
-// tableSection returns where a section of a table file is.
+// tableSection locates a section of a table file. For a missing filter it returns the data section.
 func tableSection(file []byte, section string) (span, error) {
 	size := int64(len(file))
 	if size < footerBytes || binary.LittleEndian.Uint64(file[size-8:]) != tableMagic {
-		return span{}, fmt.Errorf("%w: not a table file: %d bytes", ErrFault, size)
+		return span{}, fmt.Errorf("%w: not a table file (%d bytes)", ErrFault, size)
 	}
-	footer := span{size - footerBytes, size}
-	listed, rest, ok := handleAt(file[footer.From+1:], footer.From-blockTrailer)
-	index, padding, well := handleAt(rest, footer.From-blockTrailer)
-	if !ok || !well {
-		return span{}, fmt.Errorf("%w: a table file's footer cannot be read", ErrFault)
+
+	footerStart := size - footerBytes
+	limit := footerStart - blockTrailer
+	metaindex, rest, hasMetaindex := readHandle(file[footerStart+1:], limit)
+	index, padding, hasIndex := readHandle(rest, limit)
+	if !hasMetaindex || !hasIndex {
+		return span{}, fmt.Errorf("%w: table file has an invalid footer", ErrFault)
 	}
-	filter, _, found := handleAt(filterIn(file[listed.From:listed.To]), footer.From-blockTrailer)
-	if !found {
-		filter = span{min(listed.From, index.From), min(listed.From, index.From)}
-	}
+	filter, _, hasFilter := readHandle(findFilterHandle(file[metaindex.from:metaindex.to]), limit)
+
 	switch {
 	case section == sectionFooter:
-		return span{footer.From, size - int64(len(padding))}, nil
+		return span{footerStart, size - int64(len(padding))}, nil
 	case section == sectionMagic:
 		return span{size - magicBytes, size}, nil
 	case section == sectionIndex:
-		return span{index.From, index.To + blockTrailer}, nil
-	case section == sectionFilter && found:
-		return span{filter.From, filter.To + blockTrailer}, nil
+		return span{index.from, index.to + blockTrailer}, nil
+	case section == sectionFilter && hasFilter:
+		return span{filter.from, filter.to + blockTrailer}, nil
+	case hasFilter:
+		return span{0, min(filter.from, index.from)}, nil
 	}
-	return span{0, min(filter.From, index.From)}, nil
+	return span{0, min(metaindex.from, index.from)}, nil
 }
 
-// pickBit returns a byte within a span and a bit of it, by a random number.
-func pickBit(s span, chance uint64) (at int64, bit uint) {
-	return s.From + int64((chance>>3)%uint64(max(1, s.To-s.From))), uint(chance & 7)
+// pickBit chooses a byte in a span, and a bit in that byte.
+func pickBit(s span, random uint64) (offset int64, bit uint) {
+	return s.from + int64((random>>3)%uint64(max(1, s.to-s.from))), uint(random & 7)
 }
 
-// cutTo returns how long a file is after a power loss: between what was synced and what was written, by a random
-// number.
-func cutTo(size int64, s Synced, chance uint64) int64 {
+// sizeAfterPowerLoss chooses a size between what was synced and what was written.
+func sizeAfterPowerLoss(size int64, s Synced, random uint64) int64 {
 	if !s.Known || s.Bytes >= size {
 		return size
 	}
-	return s.Bytes + int64(chance%uint64(size-s.Bytes+1))
+	return s.Bytes + int64(random%uint64(size-s.Bytes+1))
 }
-
-// TableSections are the sections of a table file in which a bit is flipped. The list never changes.
-var TableSections = []string{sectionData, sectionIndex, sectionFilter, sectionFooter, sectionMagic}

@@ -28,27 +28,28 @@ func TestPickFile(t *testing.T) {
 		{"MANIFEST-000011", 20}, {"LOCK", 0}}
 	seen := map[string]int{}
 	for _, kind := range []string{FileLog, FileTable, FileManifest, FileCurrent} {
-		for chance := range uint64(64) {
-			f, there := pickFile(files, kind, chance)
-			if !there || FileKind(f.Name) != kind || f.Size == 0 {
-				t.Fatalf("for %s by %d: %+v", kind, chance, f)
+		for random := range uint64(64) {
+			f, found := pickFile(files, kind, random)
+			if !found || FileKind(f.Name) != kind || f.Size == 0 {
+				t.Fatalf("for %s by %d: %+v", kind, random, f)
 			}
-			if again, _ := pickFile(files, kind, chance); again != f {
+			if again, _ := pickFile(files, kind, random); again != f {
 				t.Fatalf("the same number chooses %v and %v", f, again)
 			}
 			seen[f.Name]++
 		}
 	}
+
 	if seen["wal/0000000012.wal"] < 48 || seen["wal/0000000007.wal"] == 0 || seen["000003.sst"] == 0 ||
 		seen["000009.sst"] == 0 || seen["MANIFEST-000005"] > 0 {
 		t.Errorf("chosen: %v", seen)
 	}
-	if f, there := pickFile(files, FileOptions, 1); there {
-		t.Errorf("%+v, though there is none", f)
+	if f, found := pickFile(files, FileOptions, 1); found {
+		t.Errorf("got %+v, want no file", f)
 	}
 }
 
-// A table file as RocksDB 7.8 has written it: its sections are where they belong, and do not overlap.
+// The sections of a table file written by RocksDB 7.8 are in the right order and do not overlap.
 func TestTableSections(t *testing.T) {
 	file, err := os.ReadFile(filepath.Join("testdata", "table.sst"))
 	if err != nil {
@@ -57,60 +58,63 @@ func TestTableSections(t *testing.T) {
 	sections := map[string]span{}
 	for _, section := range TableSections {
 		s, err := tableSection(file, section)
-		if sections[section] = s; err != nil || s.From >= s.To || s.To > int64(len(file)) {
+		sections[section] = s
+		if err != nil || s.from >= s.to || s.to > int64(len(file)) {
 			t.Fatalf("%s: %+v, %v", section, s, err)
 		}
 	}
+
 	size := int64(len(file))
 	data, filter, index := sections[sectionData], sections[sectionFilter], sections[sectionIndex]
 	footer, magic := sections[sectionFooter], sections[sectionMagic]
-	if data.From != 0 || data.To > filter.From || filter.To > index.From || index.To > footer.From ||
-		footer.From != size-53 || footer.To > magic.From || magic.To != size {
+	if data.from != 0 || data.to > filter.from || filter.to > index.from || index.to > footer.from ||
+		footer.from != size-53 || footer.to > magic.from || magic.to != size {
 		t.Errorf("%d bytes: %+v", size, sections)
 	}
-	if end := file[data.To-blockTrailer:]; filter.From != data.To && !bytes.Contains(end, []byte("rocksdb")) {
-		t.Errorf("between data and filter there is something: %+v", sections)
+	if end := file[data.to-blockTrailer:]; filter.from != data.to && !bytes.Contains(end, []byte("rocksdb")) {
+		t.Errorf("unexpected gap between data and filter: %+v", sections)
 	}
+
 	for _, bad := range [][]byte{nil, file[:20], file[:size-1], append(bytes.Clone(file[:size-1]), 0),
-		append(append(bytes.Clone(file[:footer.From+1]), bytes.Repeat([]byte{0xff}, 40)...), file[magic.From:]...)} {
+		append(append(bytes.Clone(file[:footer.from+1]), bytes.Repeat([]byte{0xff}, 40)...), file[magic.from:]...)} {
 		if s, err := tableSection(bad, sectionIndex); !errors.Is(err, ErrFault) {
-			t.Errorf("%d bytes that are no table: %+v, %v", len(bad), s, err)
+			t.Errorf("invalid table of %d bytes: got %+v, %v", len(bad), s, err)
 		}
 	}
 }
 
-// Where a section of a damaged table is, is refused or lies within the file, whatever the file says.
-func TestSectionsOfDamagedTables(t *testing.T) {
-	whole, err := os.ReadFile(filepath.Join("testdata", "table.sst"))
+// However a table is corrupted, locating a section either fails or stays within the file.
+func TestSectionsOfCorruptTables(t *testing.T) {
+	intact, err := os.ReadFile(filepath.Join("testdata", "table.sst"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	end, refused := len(whole)-footerBytes, 0
+	end, rejected := len(intact)-footerBytes, 0
 	for seed := range uint64(30_000) {
-		file, chance := bytes.Clone(whole), rand.New(rand.NewPCG(seed, 1))
-		for range 1 + chance.IntN(8) { // most of them where the handles are
-			from := []int{0, end - 200, end, end}[chance.IntN(4)]
-			file[from+chance.IntN(len(file)-from)] = byte(chance.Uint32())
+		file, random := bytes.Clone(intact), rand.New(rand.NewPCG(seed, 1))
+		for range 1 + random.IntN(8) { // mostly near the block handles
+			from := []int{0, end - 200, end, end}[random.IntN(4)]
+			file[from+random.IntN(len(file)-from)] = byte(random.Uint32())
 		}
 		for _, section := range TableSections {
 			s, err := tableSection(file, section)
-			if err == nil && (s.From < 0 || s.To > int64(len(file)) || s.From > s.To) {
+			if err == nil && (s.from < 0 || s.to > int64(len(file)) || s.from > s.to) {
 				t.Fatalf("seed %d: %s is %+v of %d bytes", seed, section, s, len(file))
 			}
 			if err != nil {
-				refused++
+				rejected++
 			}
 		}
 	}
-	if refused == 0 {
-		t.Error("no table was damaged so that its sections could not be told")
+	if rejected == 0 {
+		t.Error("no corrupt table was rejected")
 	}
 }
 
 func TestPickBit(t *testing.T) {
 	seen := map[[2]int64]bool{}
-	for chance := range uint64(400) {
-		at, bit := pickBit(span{10, 15}, chance)
+	for random := range uint64(400) {
+		at, bit := pickBit(span{10, 15}, random)
 		if at < 10 || at >= 15 || bit > 7 {
 			t.Fatalf("bit %d of byte %d", bit, at)
 		}
@@ -121,9 +125,9 @@ func TestPickBit(t *testing.T) {
 	}
 }
 
-// At the end of a log damage is like a torn write; where another batch follows it is not, and where none lies nothing
-// is damaged.
-func TestWhatMustBeMet(t *testing.T) {
+// Corruption in the last batch of the WAL looks like a torn write, and corruption in unused blocks is harmless.
+// Anywhere else in the WAL it must be detected.
+func TestWhichFlipsMustBeDetected(t *testing.T) {
 	for _, c := range []struct {
 		s    Step
 		want bool
@@ -134,11 +138,12 @@ func TestWhatMustBeMet(t *testing.T) {
 		{Step{File: FileManifest}, true},
 		{Step{File: FileCurrent}, true},
 	} {
-		if got := mustBeMet(c.s); got != c.want {
+		if got := mustBeDetected(c.s); got != c.want {
 			t.Errorf("%+v", c)
 		}
 	}
-	folder := t.TempDir()
+
+	dir := t.TempDir()
 	segment := wal.AppendHeader(nil, wal.Header{LogID: 5, Segment: 1, Flushed: 6, Blocks: 8})
 	for sequence := uint64(7); sequence < 10; sequence++ {
 		segment = wal.AppendBatch(segment, 5, 1, sequence, bytes.Repeat([]byte{1}, 5000))
@@ -147,11 +152,12 @@ func TestWhatMustBeMet(t *testing.T) {
 	content := wal.Scan(segment, wal.Classify(segment, 5, 1, 0))
 	for block, want := range []uint64{0, 7, 7, 8, 8, 9, 9, 0} {
 		if got, must := batchAt(content, block); got != want || must != (got == 7 || got == 8) {
-			t.Errorf("block %d is of batch %d, must be met: %v", block, got, must)
+			t.Errorf("block %d is in batch %d, must be detected: %v", block, got, must)
 		}
 	}
-	path := filepath.Join(folder, "wal", "0000000001.wal")
-	if err := errors.Join(os.Mkdir(filepath.Join(folder, "wal"), 0o755), os.WriteFile(path, segment, 0o644)); err != nil {
+
+	path := filepath.Join(dir, "wal", "0000000001.wal")
+	if err := errors.Join(os.Mkdir(filepath.Join(dir, "wal"), 0o755), os.WriteFile(path, segment, 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	inode, err := InodeOf(path)
@@ -159,10 +165,11 @@ func TestWhatMustBeMet(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := Flipped{Path: path, Inode: inode, At: 9, Is: segment[9], Sequence: 7}
-	if got := FlippedFile(folder, f); got != path {
-		t.Errorf("a bit of batch 7, up to 6 is in tables: %q", got)
+	if got := FlippedFile(dir, f); got != path {
+		t.Errorf("flip in batch 7 with batches up to 6 flushed: got %q", got)
 	}
-	if f.Sequence = 6; FlippedFile(folder, f) != "" {
-		t.Error("a bit of a batch that is in tables is to be met")
+	f.Sequence = 6
+	if FlippedFile(dir, f) != "" {
+		t.Error("a flip in a flushed batch is still reported")
 	}
 }

@@ -14,127 +14,157 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"tandem/bench/cluster/textport"
 )
 
-// ErrProcess is the class of a child process that cannot be started, does not begin to serve, or died.
+// ErrProcess marks errors about a child process that failed to start, never became ready, or died.
 var ErrProcess = errors.New("process")
 
-// errEnded is the class of a node that has ended without being asked to, before it served.
-var errEnded = errors.New("ended before it served")
+// errEarlyExit marks a node that exited unexpectedly before it was ready.
+var errEarlyExit = errors.New("ended before it served")
 
-// StartLimit is how long a process may take until it serves.
+// StartLimit is how long a process may take to become ready.
 const StartLimit = 60 * time.Second
 
-// Process is a child that was launched; when Gone is closed it has ended, and Cmd.ProcessState says how.
-type Process struct {
-	Name string
-	log  string
-	Cmd  *exec.Cmd
-	Gone chan struct{}
-}
+// pollInterval is the pause between two queries while waiting for a process.
+const pollInterval = 50 * time.Millisecond
 
-// sharers is how many processes share the processors at least: three nodes and a gateway. With more threads each they
-// would spend their time on waking each other; GOMAXPROCS in the environment overrides it.
-const sharers = 4
+// minProcesses is the smallest number of processes that share the CPUs: three nodes and a gateway. Each gets that share
+// as its GOMAXPROCS, because with more threads they would spend their time waking each other.
+const minProcesses = 4
 
 // noDrain makes a gateway stop without delay, since it has no load balancer. It is not a flag, which the gateways of
 // earlier releases would reject.
 const noDrain = "TANDEM_DRAIN=0s"
 
-// Launch starts a child in its own session, so that Ctrl-C at the terminal reaches only bench. Its output is appended
-// to dir/NAME.log, its pid is in dir/NAME.pid.
+// logTailLines is how many lines from the log of a failed process go into an error.
+const logTailLines = 12
+
+// Process is a child process.
+type Process struct {
+	Name string
+	log  string // path
+	Cmd  *exec.Cmd
+	Gone chan struct{} // closed when the process has exited and Cmd.ProcessState is set
+}
+
+// Launch starts a child in its own session, so that Ctrl-C in the terminal reaches only bench. It appends the child's
+// output to dir/NAME.log and writes its pid to dir/NAME.pid.
 func Launch(dir, name string, argv []string) (Process, error) {
-	p := Process{Name: name, log: filepath.Join(dir, name+".log"), Cmd: exec.Command(argv[0], argv[1:]...),
-		Gone: make(chan struct{})}
+	p := Process{
+		Name: name,
+		log:  filepath.Join(dir, name+".log"),
+		Cmd:  exec.Command(argv[0], argv[1:]...),
+		Gone: make(chan struct{}),
+	}
+
 	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
-		return p, fmt.Errorf("%w %s: its log: %w", ErrProcess, name, err)
+		return p, fmt.Errorf("%w %s: open log: %w", ErrProcess, name, err)
 	}
 	defer log.Close()
-	p.Cmd.Stdout, p.Cmd.Stderr = log, log
-	// the last of a name counts
-	threads := "GOMAXPROCS=" + strconv.Itoa(max(1, runtime.GOMAXPROCS(0)/sharers))
+	p.Cmd.Stdout = log
+	p.Cmd.Stderr = log
+
+	// The last entry for a name wins, so bench's own environment overrides the defaults.
+	threads := "GOMAXPROCS=" + strconv.Itoa(max(1, runtime.GOMAXPROCS(0)/minProcesses))
 	p.Cmd.Env = slices.Concat([]string{threads, noDrain}, os.Environ(), []string{runMark})
 	p.Cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if err = p.Cmd.Start(); err != nil {
+
+	if err := p.Cmd.Start(); err != nil {
 		return p, fmt.Errorf("%w %s: %w", ErrProcess, name, err)
 	}
 	go func() {
 		_ = p.Cmd.Wait() // ProcessState has the outcome
 		close(p.Gone)
 	}()
+
 	pid := strconv.Itoa(p.Cmd.Process.Pid)
-	if err = os.WriteFile(filepath.Join(dir, name+".pid"), []byte(pid+"\n"), 0o644); err != nil {
-		_ = p.Cmd.Process.Kill() // it would be out of reach of bench stop
-		return p, fmt.Errorf("%w %s: its pid file: %w", ErrProcess, name, err)
+	if err := os.WriteFile(filepath.Join(dir, name+".pid"), []byte(pid+"\n"), 0o644); err != nil {
+		_ = p.Cmd.Process.Kill() // bench stop could not find it
+		return p, fmt.Errorf("%w %s: write pid file: %w", ErrProcess, name, err)
 	}
 	return p, nil
 }
 
-// AwaitNode waits until a node says in its STATUS that it serves, and sends nil, or why it does not.
+func hasExited(p Process) bool {
+	select {
+	case <-p.Gone:
+		return true
+	default:
+		return false
+	}
+}
+
+// AwaitNode waits until a node's STATUS reports that it has started. It sends nil or the failure to ready.
 func AwaitNode(p Process, addr string, ready chan<- error) {
-	last := "no answer yet"
-	for end := time.Now().Add(StartLimit); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		select {
-		case <-p.Gone:
-			ready <- fmt.Errorf("%w %s %w", ErrProcess, DescribeEnd(p), errEnded)
+	last := "no response yet"
+	for deadline := time.Now().Add(StartLimit); time.Now().Before(deadline); time.Sleep(pollInterval) {
+		if hasExited(p) {
+			ready <- fmt.Errorf("%w %s %w", ErrProcess, DescribeEnd(p), errEarlyExit)
 			return
-		default:
 		}
-		answer, err := AskLine(addr, "STATUS")
+
+		response, err := textport.Query(addr, "STATUS")
 		if err != nil {
 			last = err.Error()
 			continue
 		}
+
 		var status struct{ Started bool }
-		if json.Unmarshal([]byte(answer), &status) == nil && status.Started {
+		if json.Unmarshal([]byte(response), &status) == nil && status.Started {
 			ready <- nil
 			return
 		}
-		last = answer
+		last = response
 	}
-	ready <- fmt.Errorf("%w %s does not serve after %v: %s", ErrProcess, p.Name, StartLimit, last)
+	ready <- fmt.Errorf("%w %s is not ready after %v: %s", ErrProcess, p.Name, StartLimit, last)
 }
 
-// AwaitGateway waits until a gateway's health check succeeds, and sends nil, or why it does not.
+// AwaitGateway waits until a gateway's health check succeeds. It sends nil or the failure to ready.
 func AwaitGateway(p Process, addr string, ready chan<- error) {
-	last, noProxy := "no answer yet", &http.Transport{DisableKeepAlives: true} // nor one of the environment
-	direct := &http.Client{Transport: noProxy, Timeout: time.Second}
-	for end := time.Now().Add(StartLimit); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		select {
-		case <-p.Gone:
-			ready <- fmt.Errorf("%w %s ended before it served", ErrProcess, DescribeEnd(p))
+	// Unlike the default transport, this one ignores proxies set in the environment.
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Second}
+
+	last := "no response yet"
+	for deadline := time.Now().Add(StartLimit); time.Now().Before(deadline); time.Sleep(pollInterval) {
+		if hasExited(p) {
+			ready <- fmt.Errorf("%w %s %v", ErrProcess, DescribeEnd(p), errEarlyExit) // not wrapped: only nodes are retried
 			return
-		default:
 		}
-		answer, err := direct.Get("http://" + addr + "/healthz")
+
+		response, err := client.Get("http://" + addr + "/healthz")
 		if err != nil {
 			last = err.Error()
 			continue
 		}
-		_ = answer.Body.Close()
-		if answer.StatusCode == http.StatusOK {
+		_ = response.Body.Close()
+
+		if response.StatusCode == http.StatusOK {
 			ready <- nil
 			return
 		}
-		last = answer.Status
+		last = response.Status
 	}
-	ready <- fmt.Errorf("%w %s does not serve after %v: %s", ErrProcess, p.Name, StartLimit, last)
+	ready <- fmt.Errorf("%w %s is not ready after %v: %s", ErrProcess, p.Name, StartLimit, last)
 }
 
-// DescribeEnd says how a process that is gone ended, with the last lines of its log.
+// DescribeEnd describes how a process exited. If it failed, the description includes the last lines of its log.
 func DescribeEnd(p Process) string {
-	status, is := p.Cmd.ProcessState.Sys().(syscall.WaitStatus)
-	killed := is && status.Signaled() && (status.Signal() == syscall.SIGKILL || status.Signal() == syscall.SIGTERM)
-	if killed || p.Cmd.ProcessState.Success() { // somebody else has ended it: its log has no reason
-		return fmt.Sprintf("%s (%v)", p.Name, p.Cmd.ProcessState)
+	state := p.Cmd.ProcessState
+	status, ok := state.Sys().(syscall.WaitStatus)
+	killed := ok && status.Signaled() && (status.Signal() == syscall.SIGKILL || status.Signal() == syscall.SIGTERM)
+	if killed || state.Success() { // it was stopped from outside, so its log gives no reason
+		return fmt.Sprintf("%s (%v)", p.Name, state)
 	}
-	text, err := os.ReadFile(p.log)
+
+	log, err := os.ReadFile(p.log)
 	if err != nil {
-		return fmt.Sprintf("%s (%v; its log: %v)", p.Name, p.Cmd.ProcessState, err)
+		return fmt.Sprintf("%s (%v; read log: %v)", p.Name, state, err)
 	}
-	lines := bytes.Split(bytes.TrimSpace(text), []byte("\n"))
-	tail := lines[max(0, len(lines)-12):]
-	return fmt.Sprintf("%s (%v; the end of %s:\n  %s\n)", p.Name, p.Cmd.ProcessState, p.log,
-		bytes.Join(tail, []byte("\n  ")))
+
+	lines := bytes.Split(bytes.TrimSpace(log), []byte("\n"))
+	tail := bytes.Join(lines[max(0, len(lines)-logTailLines):], []byte("\n  "))
+	return fmt.Sprintf("%s (%v; last lines of %s:\n  %s\n)", p.Name, state, p.log, tail)
 }

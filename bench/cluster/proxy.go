@@ -9,189 +9,203 @@ import (
 	"time"
 )
 
-// link is a proxy in this process for the connections that one process of the cluster opens to another.
+// link is an in-process TCP proxy for the connections that one process of the cluster opens to another.
 type link struct {
-	From, To string
-	Listen   net.Listener
-	Target   string
-	Control  chan setting
-	Short    chan<- error // what this machine lacks for its connections; what nobody has taken yet is enough
+	from, to  string // process names
+	listener  net.Listener
+	target    string
+	control   chan gateChange // closing it stops the link
+	shortages chan<- error    // receives errors that match ErrOwn; they are dropped while it is full
 }
 
-// gates are the directions that a link lets through. Bytes before a closed gate are held, as in a network that loses
-// packets, and pass when it opens.
+// gates determines what a link lets through. Bytes at a closed gate are delayed until it opens, which is how TCP
+// behaves on a network that drops packets.
 type gates struct {
-	There, Back bool // from the one who opened the connection, and to it
-	Refuse      bool // connections are closed, and new ones too
+	forward  bool // from the process that opened the connection
+	backward bool // to that process
+	refuse   bool // reset existing and new connections
 }
 
-// setting tells a link to set its gates; Done is closed when they are set.
-type setting struct {
-	Gates gates
-	Done  chan struct{}
+var openGates = gates{forward: true, backward: true}
+
+// gateChange asks a link to set its gates and then close done.
+type gateChange struct {
+	gates gates
+	done  chan struct{}
 }
 
-// setLink sets a link's gates: what is sent after it meets them.
-func setLink(l link, g gates) {
+// setGates changes a link's gates. They apply to everything sent after it returns.
+func setGates(l link, g gates) {
 	done := make(chan struct{})
-	l.Control <- setting{g, done}
+	l.control <- gateChange{g, done}
 	<-done
 }
 
-// openGates lets everything through.
-var openGates = gates{There: true, Back: true}
-
-// throughProxies returns a plan in which every connection between two processes goes through a link of its own, and the
-// links.
-func throughProxies(p Plan, short chan<- error) (Plan, []link, error) {
-	links := []link{}
-	names := append(slices.Clone(p.Names), "gateway")
-	for _, from := range names {
-		entries := []string{}
-		for k, to := range p.Names {
-			addr := p.Addrs[k]
-			if from != to {
-				listen, err := net.Listen("tcp", "127.0.0.1:0")
-				if err != nil {
-					return p, links, fmt.Errorf("%w: a proxy: %w", ErrPlan, err)
-				}
-				addr = listen.Addr().String()
-				links = append(links, link{from, to, listen, p.Addrs[k], make(chan setting), short})
+// addProxies creates a link from each process to each other node, and returns a plan that uses them.
+func addProxies(p Plan, shortages chan<- error) (Plan, []link, error) {
+	var links []link
+	for _, from := range processNames(p) {
+		var members []string
+		for i, to := range p.Names {
+			if from == to {
+				members = append(members, to+"="+p.Addrs[i])
+				continue
 			}
-			entries = append(entries, to+"="+addr)
+
+			listener, err := net.Listen("tcp", "127.0.0.1:0")
+			if err != nil {
+				return p, links, fmt.Errorf("%w: start proxy: %w", ErrPlan, err)
+			}
+			links = append(links, link{from, to, listener, p.Addrs[i], make(chan gateChange), shortages})
+			members = append(members, to+"="+listener.Addr().String())
 		}
-		p.Lists = append(p.Lists, strings.Join(entries, ","))
+		p.Lists = append(p.Lists, strings.Join(members, ","))
 	}
 	return p, links, nil
 }
 
-// pair is one connection through a link: the one that was accepted, and the one that was opened for it.
-type pair struct {
-	near, far   net.Conn
-	there, back chan bool // whether its gates are open; the newest counts
+// tunnel is one connection through a link.
+type tunnel struct {
+	client            net.Conn
+	forward, backward chan bool // the latest state of each gate, if the tunnel has not seen it yet
 }
 
-// runLink is a link's loop: it owns the gates and the connections, until its control is closed.
+// runLink owns the gates and tunnels of a link until its control channel is closed.
 func runLink(l link) {
-	accepted, ended := make(chan net.Conn), make(chan pair)
-	go acceptLink(l.Listen, accepted, l.Short)
-	now, pairs := openGates, []pair{}
+	accepted := make(chan net.Conn)
+	finished := make(chan tunnel)
+	go acceptClients(l.listener, accepted, l.shortages)
+
+	current := openGates
+	var tunnels []tunnel
 	for {
 		select {
-		case near, more := <-accepted:
-			if !more {
+		case client, ok := <-accepted:
+			if !ok {
 				accepted = nil
 				continue
 			}
-			if now.Refuse {
-				sever(near)
+			if current.refuse {
+				reset(client)
 				continue
 			}
-			c := pair{near: near, there: make(chan bool, 1), back: make(chan bool, 1)}
-			c.there <- now.There
-			c.back <- now.Back
-			pairs = append(pairs, c)
-			go runPair(c, l.Target, ended, l.Short)
-		case next, more := <-l.Control:
-			if now = next.Gates; !more {
-				l.Listen.Close()
-				now = gates{Refuse: true}
-			}
-			for _, c := range pairs {
-				if now.Refuse {
-					sever(c.near)
-				}
-				swap(c.there, now.There || now.Refuse)
-				swap(c.back, now.Back || now.Refuse)
-			}
-			if !more {
+
+			t := tunnel{client: client, forward: make(chan bool, 1), backward: make(chan bool, 1)}
+			t.forward <- current.forward
+			t.backward <- current.backward
+			tunnels = append(tunnels, t)
+			go runTunnel(t, l.target, finished, l.shortages)
+
+		case change, ok := <-l.control:
+			if !ok {
+				l.listener.Close()
+				applyGates(tunnels, gates{refuse: true})
 				return
 			}
-			close(next.Done)
-		case c := <-ended:
-			pairs = slices.DeleteFunc(pairs, func(other pair) bool { return other.near == c.near })
+
+			current = change.gates
+			applyGates(tunnels, current)
+			close(change.done)
+
+		case t := <-finished:
+			tunnels = slices.DeleteFunc(tunnels, func(other tunnel) bool { return other.client == t.client })
 		}
 	}
 }
 
-// swap replaces the value in a channel that was not taken yet. Only one goroutine puts values there.
-func swap(newest chan bool, value bool) {
-	select {
-	case <-newest:
-	default:
+// applyGates passes new gates on to tunnels. The gates of a refused tunnel are opened, so that its goroutines see the
+// reset and exit.
+func applyGates(tunnels []tunnel, g gates) {
+	for _, t := range tunnels {
+		if g.refuse {
+			reset(t.client)
+		}
+		replace(t.forward, g.forward || g.refuse)
+		replace(t.backward, g.backward || g.refuse)
 	}
-	newest <- value
 }
 
-// sever closes a connection at once, with a reset.
-func sever(conn net.Conn) {
+// replace sends a value to a one-slot channel, dropping any unread value. The caller must be the only sender.
+func replace(slot chan bool, value bool) {
+	select {
+	case <-slot:
+	default:
+	}
+	slot <- value
+}
+
+// reset closes a connection with a TCP reset.
+func reset(conn net.Conn) {
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // it closes without a reset then
+		_ = tcp.SetLinger(0) // if this fails, it is closed normally
 	}
 	_ = conn.Close()
 }
 
-// lacked reports an error of a proxy if this machine itself is to blame for it.
-func lacked(err error, short chan<- error) {
+// reportShortage passes on a proxy's error if this machine caused it.
+func reportShortage(err error, shortages chan<- error) {
 	if Blame(err) != OfGenerator {
 		return
 	}
+
 	select {
-	case short <- fmt.Errorf("%w: a proxy of the cluster: %w", ErrOwn, err):
+	case shortages <- fmt.Errorf("%w: cluster proxy: %w", ErrOwn, err):
 	default:
 	}
 }
 
-// acceptLink accepts connections until the listener is closed. One that this machine cannot take does not end the
-// others.
-func acceptLink(listen net.Listener, accepted chan<- net.Conn, short chan<- error) {
+// acceptClients accepts connections until the listener is closed. It survives other errors.
+func acceptClients(listener net.Listener, accepted chan<- net.Conn, shortages chan<- error) {
 	defer close(accepted)
+
 	for {
-		conn, err := listen.Accept()
+		conn, err := listener.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
 		if err != nil {
-			lacked(err, short)
-			time.Sleep(tryAgain)
+			reportShortage(err, shortages)
+			time.Sleep(retryPause)
 			continue
 		}
+
 		select {
 		case accepted <- conn:
-		case <-time.After(time.Second): // nobody is there any more
+		case <-time.After(time.Second): // the link has stopped
 			conn.Close()
 			return
 		}
 	}
 }
 
-// runPair carries bytes both ways until either side is closed, and says when it is over.
-func runPair(c pair, target string, ended chan<- pair, short chan<- error) {
-	far, err := net.DialTimeout("tcp", target, time.Second)
-	if err == nil {
-		c.far = far
-		over := make(chan struct{}, 2)
-		go pump(c.near, c.far, c.there, over)
-		go pump(c.far, c.near, c.back, over)
-		<-over
-		<-over
+// runTunnel connects to the target and copies bytes in both directions until either side closes.
+func runTunnel(t tunnel, target string, finished chan<- tunnel, shortages chan<- error) {
+	server, err := net.DialTimeout("tcp", target, time.Second)
+	if err != nil {
+		reportShortage(err, shortages)
+		reset(t.client)
 	} else {
-		lacked(err, short)
-		sever(c.near)
+		done := make(chan struct{}, 2)
+		go pump(t.client, server, t.forward, done)
+		go pump(server, t.client, t.backward, done)
+		<-done
+		<-done
 	}
+
 	select {
-	case ended <- c:
-	case <-time.After(time.Second): // the link has ended
+	case finished <- t:
+	case <-time.After(time.Second): // the link has stopped
 	}
 }
 
-// pump carries bytes one way as long as its gate is open. What it has read before a closed gate it holds.
-func pump(from, to net.Conn, gate <-chan bool, over chan<- struct{}) {
-	open, buffer := <-gate, make([]byte, 64<<10)
-	var err error
-	for err == nil {
-		var n int
-		n, err = from.Read(buffer)
+// pump copies bytes in one direction. While the gate is closed it holds back what it has read.
+func pump(from, to net.Conn, gate <-chan bool, done chan<- struct{}) {
+	open := <-gate
+	buffer := make([]byte, 64<<10)
+
+	for {
+		n, err := from.Read(buffer)
+
 		select {
 		case open = <-gate:
 		default:
@@ -199,32 +213,42 @@ func pump(from, to net.Conn, gate <-chan bool, over chan<- struct{}) {
 		for !open {
 			open = <-gate
 		}
+
 		if n > 0 {
-			if _, bad := to.Write(buffer[:n]); bad != nil {
-				err = bad
+			if _, err := to.Write(buffer[:n]); err != nil {
+				break
 			}
 		}
+		if err != nil {
+			break
+		}
 	}
-	sever(from) // whatever the other direction holds is lost with the connection
-	sever(to)
-	over <- struct{}{}
+
+	// Whatever the other direction is holding back is lost with the connection.
+	reset(from)
+	reset(to)
+	done <- struct{}{}
 }
 
-// isCut says whether one of the cuts holds the bytes from one process to another.
+// isCut reports whether any of the cuts blocks the bytes from one process to another.
 func isCut(cuts []Step, from, to string) bool {
 	for _, c := range cuts {
-		others := func(name string) bool {
-			return c.Other == name || c.Other == "all" || c.Other == "peers" && name != "gateway"
+		isOther := func(name string) bool {
+			return c.Other == name || c.Other == "all" || c.Other == "peers" && name != gatewayName
 		}
-		if c.Node == from && others(to) || !c.OneWay && c.Node == to && others(from) {
+		if c.Node == from && isOther(to) || !c.OneWay && c.Node == to && isOther(from) {
 			return true
 		}
 	}
 	return false
 }
 
-// gatesOf returns the gates of a link under some cuts.
+// gatesOf returns the gates that a link has while the cuts are in effect.
 func gatesOf(l link, cuts []Step) gates {
-	refused := slices.DeleteFunc(slices.Clone(cuts), func(s Step) bool { return s.Kind != FaultRefuse })
-	return gates{There: !isCut(cuts, l.From, l.To), Back: !isCut(cuts, l.To, l.From), Refuse: isCut(refused, l.From, l.To)}
+	refusals := slices.DeleteFunc(slices.Clone(cuts), func(s Step) bool { return s.Kind != FaultRefuse })
+	return gates{
+		forward:  !isCut(cuts, l.from, l.to),
+		backward: !isCut(cuts, l.to, l.from),
+		refuse:   isCut(refusals, l.from, l.to),
+	}
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// echoLink starts a server that answers what it gets in capitals, and a link to it.
+// echoLink starts a server that echoes its input in upper case, and a link to it.
 func echoLink(t *testing.T) link {
 	t.Helper()
 	server, err := net.Listen("tcp", "127.0.0.1:0")
@@ -35,26 +35,27 @@ func echoLink(t *testing.T) link {
 			}()
 		}
 	}()
+
 	listen, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := link{From: "a", To: "b", Listen: listen, Target: server.Addr().String(), Control: make(chan setting)}
+	l := link{from: "a", to: "b", listener: listen, target: server.Addr().String(), control: make(chan gateChange)}
 	go runLink(l)
 	t.Cleanup(func() {
-		close(l.Control)
+		close(l.control)
 		server.Close()
 	})
 	return l
 }
 
-// say sends a word and returns what comes back within a time, "" if nothing does.
-func say(t *testing.T, conn net.Conn, word string, within time.Duration) string {
+// exchange sends a word and returns the response, "" after a timeout, or "broken" after any other error.
+func exchange(t *testing.T, conn net.Conn, word string, timeout time.Duration) string {
 	t.Helper()
 	if _, err := io.WriteString(conn, word); err != nil {
 		return "broken"
 	}
-	_ = conn.SetReadDeadline(time.Now().Add(within))
+	_ = conn.SetReadDeadline(time.Now().Add(timeout))
 	buffer := make([]byte, 100)
 	n, err := conn.Read(buffer)
 	if err != nil && !os.IsTimeout(err) {
@@ -63,47 +64,50 @@ func say(t *testing.T, conn net.Conn, word string, within time.Duration) string 
 	return string(buffer[:n])
 }
 
-func TestLanes(t *testing.T) {
+func TestLinkObeysItsGates(t *testing.T) {
 	l := echoLink(t)
-	conn, err := net.Dial("tcp", l.Listen.Addr().String())
+	conn, err := net.Dial("tcp", l.listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if got := say(t, conn, "one", longest); got != "ONE" {
-		t.Fatalf("through an open link came %q", got)
+	if got := exchange(t, conn, "one", testTimeout); got != "ONE" {
+		t.Fatalf("open link: got %q", got)
 	}
-	for _, closed := range []gates{{There: true}, {Back: true}, {}} {
-		setLink(l, closed)
-		if got := say(t, conn, "two", 50*time.Millisecond); got != "" {
-			t.Errorf("through %+v came %q", closed, got)
+
+	for _, closed := range []gates{{forward: true}, {backward: true}, {}} {
+		setGates(l, closed)
+		if got := exchange(t, conn, "two", 50*time.Millisecond); got != "" {
+			t.Errorf("gates %+v: got %q, want nothing", closed, got)
 		}
-		setLink(l, openGates)
-		if got := say(t, conn, "", longest); got != "TWO" {
-			t.Errorf("after %+v the link gives back %q", closed, got)
+		setGates(l, openGates)
+		if got := exchange(t, conn, "", testTimeout); got != "TWO" {
+			t.Errorf("after reopening %+v: got %q", closed, got)
 		}
 	}
-	setLink(l, gates{Refuse: true})
-	if got := say(t, conn, "three", longest); got != "broken" {
-		t.Errorf("a refused connection gives %q", got)
+
+	setGates(l, gates{refuse: true})
+	if got := exchange(t, conn, "three", testTimeout); got != "broken" {
+		t.Errorf("refused connection: got %q", got)
 	}
-	again, err := net.Dial("tcp", l.Listen.Addr().String())
+	again, err := net.Dial("tcp", l.listener.Addr().String())
 	if err == nil {
-		if got := say(t, again, "four", longest); got != "broken" {
+		if got := exchange(t, again, "four", testTimeout); got != "broken" {
 			t.Errorf("a new connection is not refused: %q", got)
 		}
 		again.Close()
 	}
-	setLink(l, openGates)
-	if conn, err = net.Dial("tcp", l.Listen.Addr().String()); err != nil || say(t, conn, "five", longest) != "FIVE" {
-		t.Errorf("a link that was refused does not come back: %v", err)
+
+	setGates(l, openGates)
+	if conn, err = net.Dial("tcp", l.listener.Addr().String()); err != nil || exchange(t, conn, "five", testTimeout) != "FIVE" {
+		t.Errorf("the link does not work after reopening: %v", err)
 	}
 	conn.Close()
 }
 
 func TestCuts(t *testing.T) {
-	both, oneWay := Step{Kind: FaultCut, Node: "db-0", Other: "peers"},
-		Step{Kind: FaultCut, Node: "db-1", Other: "db-2", OneWay: true}
+	both := Step{Kind: FaultCut, Node: "db-0", Other: "peers"}
+	oneWay := Step{Kind: FaultCut, Node: "db-1", Other: "db-2", OneWay: true}
 	for _, c := range []struct {
 		cuts     []Step
 		from, to string
@@ -115,7 +119,7 @@ func TestCuts(t *testing.T) {
 			t.Errorf("%v: %s to %s: %v", c.cuts, c.from, c.to, got)
 		}
 	}
-	if g := gatesOf(link{From: "db-2", To: "db-1"}, []Step{oneWay}); g != (gates{There: true}) {
+	if g := gatesOf(link{from: "db-2", to: "db-1"}, []Step{oneWay}); g != (gates{forward: true}) {
 		t.Errorf("%+v", g)
 	}
 }

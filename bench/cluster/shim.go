@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	_ "embed"
 	"encoding/binary"
 	"errors"
@@ -13,25 +14,24 @@ import (
 	"time"
 )
 
-// shimSource is a library that stands between RocksDB and the C library and lets its calls fail.
+// shimSource is the source of the shim, a preloaded library that injects faults into a node's calls to the C library.
 //
 //go:embed shim/shim.c
 var shimSource []byte
 
-// errShim is the class of disk faults that cannot be made here.
-var errShim = errors.New("faults of the disk cannot be made")
+var errShim = errors.New("cannot inject disk faults")
 
-// The operations that a rule concerns, as bits.
+// The operations that a rule can match, as bits.
 const (
 	OpsRead = 1 << iota
 	OpsWrite
 	OpsSync
 	opsOpen
-	OpsAllocate // room set aside for a file, and new files
+	OpsAllocate // preallocating space and creating files
 	opsRename
 )
 
-// The files that a rule concerns, as bits.
+// The kinds of file that a rule can match, as bits.
 const (
 	FilesLog = 1 << iota
 	FilesTable
@@ -42,182 +42,191 @@ const (
 	FilesAll = 1<<iota - 1
 )
 
-// What a rule does with a call.
+// What a rule does to a matching call.
 const (
 	ActFail  = 1 + iota
-	ActShort // reads and writes do half; the next write to that file fails
+	ActShort // a read or write transfers half its bytes; after a short write, the next write to that file fails
 	ActSlow
-	ActHang // until the rule ends
+	ActHang // until the rule is cleared
 )
 
-// Rule is how a node's disk fails. The rule without operations lets nothing fail.
+// Rule describes a disk fault. A rule without operations injects nothing.
 type Rule struct {
 	Ops, Files uint64
 	Action     uint64
 	Error      syscall.Errno
 	Slow       time.Duration
-	Every      uint64 // each so-many-th call that it concerns; 0 and 1: all
-	Most       uint64 // so many calls in all; 0: no limit
-	Rate       uint64 // bytes a second that writes get through which are synced when they return; 0: any
+	Every      uint64 // affect only every nth matching call; 0 and 1 mean all
+	Most       uint64 // affect at most this many calls; 0 means no limit
+	Rate       uint64 // limit O_DSYNC writes to this many bytes per second; 0 means no limit
 }
 
-// The layout of the control file, which a shim reads its rule from and counts in (shim/shim.c): words of 64 bits.
+// The layout of the control file in 64-bit words, matching struct control in shim/shim.c. The shim reads its rule from
+// this file and keeps its counters there.
 const (
 	wordBytes     = 8
 	wordOps       = 0
+	wordFiles     = 1
 	wordHits      = 8
-	wordLoads     = 9 // how many processes have loaded the shim
+	wordLoads     = 9
 	wordRate      = 10
 	wordTable     = 16
 	tableEntries  = 8192
-	entryWords    = 3 // inode, how much of it is synced, whether a sync of it was failed
+	entryWords    = 3 // the inode, its synced size, and whether a rule has failed one of its syncs
 	controlLength = wordBytes * (wordTable + tableEntries*entryWords)
 )
 
-// buildShim compiles the shim into a folder with the C compiler of this machine (CC, or cc) and returns the library's
-// path.
+// buildShim compiles the shim into a directory with $CC or cc, and returns the path of the library.
 func buildShim(dir string) (string, error) {
-	compiler := os.Getenv("CC")
-	if compiler == "" {
-		compiler = "cc"
-	}
-	source, library := filepath.Join(dir, "shim.c"), filepath.Join(dir, "shim.so")
+	source := filepath.Join(dir, "shim.c")
 	if err := os.WriteFile(source, shimSource, 0o644); err != nil {
 		return "", fmt.Errorf("%w: %w", errShim, err)
 	}
+
+	compiler := cmp.Or(os.Getenv("CC"), "cc")
+	library := filepath.Join(dir, "shim.so")
 	out, err := exec.Command(compiler, "-shared", "-fPIC", "-O2", "-o", library, source, "-ldl").CombinedOutput()
 	if err != nil {
-		return "", fmt.Errorf("%w: they need a C compiler (cc, or what CC names): %s: %w: %s", errShim, compiler, err,
-			out)
+		return "", fmt.Errorf("%w: they need a C compiler (cc or $CC): %s: %w: %s", errShim, compiler, err, out)
 	}
 	return library, nil
 }
 
-// makeControl makes a control file whose rule lets nothing fail.
-func makeControl(path string) error {
-	err := os.WriteFile(path, nil, 0o644)
-	if err == nil {
-		err = os.Truncate(path, controlLength)
+// resetControl creates or clears a control file, leaving it without a rule.
+func resetControl(path string) error {
+	if err := os.WriteFile(path, nil, 0o644); err != nil {
+		return err
 	}
-	return err
+	return os.Truncate(path, controlLength)
 }
 
-// Shims builds the shim and returns the beginning of each node's command line: it lets the disk under the node's
-// folder fail, and gives the node a small cache, so that reads reach the disk.
+// Shims builds the shim and returns the command-line prefix that loads it into each node. The prefix also shrinks the
+// node's cache, so that reads reach the disk.
 func Shims(p Plan) ([][]string, error) {
 	library, err := buildShim(p.Dir)
+
 	wraps := [][]string{}
 	for _, name := range p.Names {
 		control := ControlFile(p, name)
-		err = errors.Join(err, makeControl(control))
+		err = errors.Join(err, resetControl(control))
 		wraps = append(wraps, []string{"env", "LD_PRELOAD=" + library, "SHIM_CONTROL=" + control,
-			"SHIM_FOLDER=" + filepath.Join(p.Dir, name), "TANDEM_CACHE_MB=1"})
+			"SHIM_FOLDER=" + dataDir(p, name), "TANDEM_CACHE_MB=1"})
 	}
 	return wraps, err
 }
 
-// ruleWords returns a rule as the shim reads it, without its operations, which are written when the rest is there; the
-// counters begin anew.
-func ruleWords(r Rule) []byte {
-	b := []byte{}
-	for _, word := range []uint64{r.Files, r.Action, uint64(r.Error), uint64(r.Slow.Microseconds()), r.Every, r.Most,
-		0, 0} {
-		b = binary.NativeEndian.AppendUint64(b, word)
-	}
-	return b
-}
-
-// SetRule lets a disk fail by a rule from now on; the rule without operations ends that.
+// SetRule replaces the rule in a control file and resets its counters. A rule without operations ends the fault and
+// leaves the counters as they are.
 func SetRule(control string, r Rule) error {
 	file, err := os.OpenFile(control, os.O_WRONLY, 0)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errShim, err)
 	}
 	defer file.Close()
-	_, err = file.WriteAt(make([]byte, wordBytes), wordOps)
-	if err == nil && r.Ops != 0 {
-		_, err = file.WriteAt(ruleWords(r), wordBytes)
+
+	put := func(index int64, words ...uint64) error {
+		var b []byte
+		for _, word := range words {
+			b = binary.NativeEndian.AppendUint64(b, word)
+		}
+		_, err := file.WriteAt(b, index*wordBytes)
+		return err
 	}
-	if err == nil {
-		_, err = file.WriteAt(binary.NativeEndian.AppendUint64(nil, r.Rate), wordRate*wordBytes)
+
+	// The operations are cleared first and set last, so that the shim never applies a half-written rule.
+	if err := put(wordOps, 0); err != nil {
+		return err
 	}
-	if err == nil {
-		_, err = file.WriteAt(binary.NativeEndian.AppendUint64(nil, r.Ops), wordOps)
+	if r.Ops != 0 {
+		const calls, hits = 0, 0
+		err := put(wordFiles, r.Files, r.Action, uint64(r.Error), uint64(r.Slow.Microseconds()), r.Every, r.Most, calls, hits)
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	if err := put(wordRate, r.Rate); err != nil {
+		return err
+	}
+	return put(wordOps, r.Ops)
 }
 
-// Synced is how much of a file a power loss leaves, at least.
+// Synced is the part of a file that survives a power loss.
 type Synced struct {
-	Known bool // the shim has seen the file made
+	Known bool // the shim tracks the file
 	Bytes int64
 }
 
-// ShimState is what a shim has counted, and its table.
+// ShimState is what a shim has recorded.
 type ShimState struct {
-	Hits, Loads uint64
-	Synced      map[uint64]Synced // by inode
+	Hits   uint64            // calls that the current rule has affected
+	Loads  uint64            // processes that have loaded the shim
+	Synced map[uint64]Synced // by inode
 }
 
-// ReadShim reads what a shim has counted.
+// ReadShim reads a shim's state from its control file.
 func ReadShim(control string) (ShimState, error) {
 	b, err := os.ReadFile(control)
 	if err == nil && len(b) != controlLength {
-		err = fmt.Errorf("%d bytes, not %d", len(b), controlLength)
+		err = fmt.Errorf("%d bytes, expected %d", len(b), controlLength)
 	}
 	if err != nil {
-		return ShimState{}, fmt.Errorf("%w: %s: %w", errShim, control, err)
+		return ShimState{}, fmt.Errorf("%w: read %s: %w", errShim, control, err)
 	}
-	word := func(at int) uint64 { return binary.NativeEndian.Uint64(b[at*wordBytes:]) }
-	s := ShimState{word(wordHits), word(wordLoads), map[uint64]Synced{}}
-	for at := wordTable; at < wordTable+tableEntries*entryWords; at += entryWords {
-		if inode := word(at); inode != 0 {
-			s.Synced[inode] = Synced{true, int64(word(at + 1))}
+
+	word := func(i int) uint64 { return binary.NativeEndian.Uint64(b[i*wordBytes:]) }
+	s := ShimState{Hits: word(wordHits), Loads: word(wordLoads), Synced: map[uint64]Synced{}}
+	for i := wordTable; i < wordTable+tableEntries*entryWords; i += entryWords {
+		if inode := word(i); inode != 0 {
+			s.Synced[inode] = Synced{Known: true, Bytes: int64(word(i + 1))}
 		}
 	}
 	return s, nil
 }
 
-// CheckShims returns an error if a node runs without its shim.
+// CheckShims returns an error if a node has not loaded its shim.
 func CheckShims(p Plan) error {
 	for _, name := range p.Names {
 		s, err := ReadShim(ControlFile(p, name))
-		if err == nil && s.Loads == 0 {
-			err = fmt.Errorf("%w: %s runs without the library that was to be loaded before the C library", errShim,
-				name)
-		}
 		if err != nil {
 			return err
+		}
+		if s.Loads == 0 {
+			return fmt.Errorf("%w: %s did not load the library in LD_PRELOAD", errShim, name)
 		}
 	}
 	return nil
 }
 
-// RuleText says how a disk fails.
+// RuleText describes a rule for a report.
 func RuleText(r Rule) string {
-	names := func(bits uint64, words []string) string {
-		list := []string{}
-		for i, word := range words {
-			if bits>>i&1 > 0 {
-				list = append(list, word)
-			}
-		}
-		return strings.Join(list, ",")
-	}
-	text := fmt.Sprintf("%s of %s: ", names(r.Ops, []string{"read", "write", "sync", "open", "allocate", "rename"}),
-		names(r.Files, []string{"log", "table", "manifest", "current", "options", "other"}))
+	ops := bitNames(r.Ops, "read", "write", "sync", "open", "allocate", "rename")
+	files := bitNames(r.Files, "log", "table", "manifest", "current", "options", "other")
+	text := fmt.Sprintf("%s of %s: ", ops, files)
+
 	switch r.Action {
 	case ActSlow:
-		text += fmt.Sprintf("%v late", r.Slow)
+		text += fmt.Sprintf("delayed by %v", r.Slow)
 	case ActHang:
 		text += "hanging"
 	case ActShort:
-		text += fmt.Sprintf("half is done, then %v", r.Error)
+		text += fmt.Sprintf("short, then %v", r.Error)
 	default:
 		text += r.Error.Error()
 	}
+
 	if r.Every > 1 {
 		text += fmt.Sprintf(", one in %d", r.Every)
 	}
 	return text
+}
+
+// bitNames joins the names of the bits that are set. The first name is that of the lowest bit.
+func bitNames(bits uint64, names ...string) string {
+	var set []string
+	for i, name := range names {
+		if bits>>i&1 > 0 {
+			set = append(set, name)
+		}
+	}
+	return strings.Join(set, ",")
 }

@@ -13,38 +13,37 @@ import (
 	"time"
 )
 
-// trier is a program under the shim that does one call a line.
-type trier struct {
-	folder, control string
-	in              io.Writer
-	out             chan string
+// driver is a running shim/try.c with the shim loaded.
+type driver struct {
+	dir, control string
+	in           io.Writer
+	out          chan string
 }
 
-// ask lets the program do a call and returns what came of it.
-func (p trier) ask(t *testing.T, format string, a ...any) string {
+// call makes the program execute a call and returns the result.
+func (p driver) call(t *testing.T, format string, a ...any) string {
 	t.Helper()
 	p.send(format, a...)
 	select {
 	case line := <-p.out:
 		return line
-	case <-time.After(longest):
-		t.Fatalf("%s is not answered", fmt.Sprintf(format, a...))
+	case <-time.After(testTimeout):
+		t.Fatalf("no response to %s", fmt.Sprintf(format, a...))
 		return ""
 	}
 }
 
-func (p trier) send(format string, a ...any) { fmt.Fprintf(p.in, format+"\n", a...) }
+func (p driver) send(format string, a ...any) { fmt.Fprintf(p.in, format+"\n", a...) }
 
-// rule sets a rule.
-func (p trier) rule(t *testing.T, r Rule) {
+func (p driver) rule(t *testing.T, r Rule) {
 	t.Helper()
 	if err := SetRule(p.control, r); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// state reads what the shim has counted.
-func (p trier) state(t *testing.T) ShimState {
+// state reads the shim's counters.
+func (p driver) state(t *testing.T) ShimState {
 	t.Helper()
 	s, err := ReadShim(p.control)
 	if err != nil {
@@ -53,32 +52,34 @@ func (p trier) state(t *testing.T) ShimState {
 	return s
 }
 
-func startTrier(t *testing.T) trier {
+func startDriver(t *testing.T) driver {
 	t.Helper()
 	dir := t.TempDir()
 	library, err := buildShim(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := trier{folder: filepath.Join(dir, "data"), control: filepath.Join(dir, "data.disk"), out: make(chan string)}
-	if err = os.Mkdir(p.folder, 0o755); err != nil {
+	p := driver{dir: filepath.Join(dir, "data"), control: filepath.Join(dir, "data.disk"), out: make(chan string)}
+	if err = os.Mkdir(p.dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err = makeControl(p.control); err != nil {
+	if err = resetControl(p.control); err != nil {
 		t.Fatal(err)
 	}
+
 	program := filepath.Join(dir, "try")
 	out, err := exec.Command("cc", "-O1", "-o", program, filepath.Join("shim", "try.c")).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+
 	cmd := exec.Command(program)
-	cmd.Env = append(os.Environ(), "LD_PRELOAD="+library, "SHIM_CONTROL="+p.control, "SHIM_FOLDER="+p.folder)
+	cmd.Env = append(os.Environ(), "LD_PRELOAD="+library, "SHIM_CONTROL="+p.control, "SHIM_FOLDER="+p.dir)
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	said, err := cmd.StdoutPipe()
+	stdout, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +88,7 @@ func startTrier(t *testing.T) trier {
 	}
 	p.in = in
 	go func() {
-		for lines := bufio.NewScanner(said); lines.Scan(); {
+		for lines := bufio.NewScanner(stdout); lines.Scan(); {
 			p.out <- lines.Text()
 		}
 	}()
@@ -100,26 +101,26 @@ func startTrier(t *testing.T) trier {
 	return p
 }
 
-// Each operation fails as its rule says, in the files that it names, and nowhere else.
+// A rule fails the operations and files that it matches, and nothing else.
 func TestShimFails(t *testing.T) {
-	p := startTrier(t)
+	p := startDriver(t)
 	names := []string{"000004.wal", "000007.sst", "MANIFEST-000005", "CURRENT", "OPTIONS-000006", "LOCK"}
 	kinds := []uint64{FilesLog, FilesTable, FilesManifest, FilesCurrent, filesOptions, filesOther}
 	for i, name := range names {
-		if got := p.ask(t, "open %s", filepath.Join(p.folder, name)); got != fmt.Sprintf("%d -", i) {
+		if got := p.call(t, "open %s", filepath.Join(p.dir, name)); got != fmt.Sprintf("%d -", i) {
 			t.Fatal(got)
 		}
-		p.ask(t, "write %d 4096", i)
+		p.call(t, "write %d 4096", i)
 	}
 	outside := len(names)
-	p.ask(t, "open %s", p.folder+"-other.wal")
+	p.call(t, "open %s", p.dir+"-other.wal")
 	if s := p.state(t); s.Loads != 1 || s.Hits != 0 {
 		t.Fatalf("%d loads, %d hits before any rule", s.Loads, s.Hits)
 	}
 	for _, c := range []struct {
-		ops  uint64
-		call string
-		well string
+		ops     uint64
+		call    string
+		healthy string
 	}{
 		{OpsRead, "pread %d 10", "10 -"}, {OpsWrite, "write %d 10", "10 -"}, {OpsWrite, "pwrite %d 10", "10 -"},
 		{OpsSync, "fsync %d 0", "0 -"}, {OpsSync, "fdatasync %d 0", "0 -"}, {OpsSync, "range %d 10", "0 -"},
@@ -128,14 +129,14 @@ func TestShimFails(t *testing.T) {
 		for i := range names {
 			p.rule(t, Rule{Ops: c.ops, Files: kinds[i], Action: ActFail, Error: syscall.EIO})
 			for k := range outside + 1 {
-				want := c.well
+				want := c.healthy
 				if k == i {
 					want = "-1 EIO"
 				}
 				if k == outside && c.ops == OpsRead { // it is empty
 					want = "0 -"
 				}
-				if got := p.ask(t, c.call, k); got != want && !(k == outside && strings.HasSuffix(got, " -")) {
+				if got := p.call(t, c.call, k); got != want && !(k == outside && strings.HasSuffix(got, " -")) {
 					t.Errorf("a rule for %s: "+c.call+" is %s, expected %s", names[i], k, got, want)
 				}
 			}
@@ -143,118 +144,127 @@ func TestShimFails(t *testing.T) {
 				t.Errorf(c.call+": %d hits", i, s.Hits)
 			}
 			p.rule(t, Rule{})
-			if got := p.ask(t, c.call, i); got != c.well {
+			if got := p.call(t, c.call, i); got != c.healthy {
 				t.Errorf("without a rule "+c.call+" is %s", i, got)
 			}
 		}
 	}
+
 	p.rule(t, Rule{Ops: opsRename, Files: FilesCurrent, Action: ActFail, Error: syscall.ENOSPC})
-	lock, current := filepath.Join(p.folder, "LOCK"), filepath.Join(p.folder, "CURRENT")
-	if got := p.ask(t, "rename %s %s", lock, current); got != "-1 ENOSPC" {
+	lock, current := filepath.Join(p.dir, "LOCK"), filepath.Join(p.dir, "CURRENT")
+	if got := p.call(t, "rename %s %s", lock, current); got != "-1 ENOSPC" {
 		t.Error(got)
 	}
+
 	p.rule(t, Rule{Ops: OpsAllocate, Files: FilesAll, Action: ActFail, Error: syscall.ENOSPC})
-	if got := p.ask(t, "open %s", filepath.Join(p.folder, "000009.sst")); got != "-1 ENOSPC" {
+	if got := p.call(t, "open %s", filepath.Join(p.dir, "000009.sst")); got != "-1 ENOSPC" {
 		t.Error(got)
 	}
+
 	p.rule(t, Rule{Ops: OpsRead, Files: FilesAll, Action: ActFail, Error: syscall.EIO})
-	p.ask(t, "open %s", current)
-	if got := p.ask(t, "fread %d 16", outside+1); got != "0 EIO" {
-		t.Errorf("a read of a stream: %s", got)
+	p.call(t, "open %s", current)
+	if got := p.call(t, "fread %d 16", outside+1); got != "0 EIO" {
+		t.Errorf("stream read: %s", got)
 	}
 	p.rule(t, Rule{})
-	if got := p.ask(t, "fread %d 16", outside+1); got != "16 -" {
-		t.Errorf("a read of a stream, well again: %s", got)
+	if got := p.call(t, "fread %d 16", outside+1); got != "16 -" {
+		t.Errorf("stream read after clearing the rule: %s", got)
 	}
 }
 
-// Some of the calls, so many in all, halves, waits.
-func TestShimSometimes(t *testing.T) {
-	p := startTrier(t)
-	p.ask(t, "open %s", filepath.Join(p.folder, "000004.wal"))
+// Rules can affect every nth call or a limited number of calls, and can shorten, delay or hang them.
+func TestShimLimitsAndActions(t *testing.T) {
+	p := startDriver(t)
+	p.call(t, "open %s", filepath.Join(p.dir, "000004.wal"))
+
 	p.rule(t, Rule{Ops: OpsWrite, Files: FilesLog, Action: ActFail, Error: syscall.EIO, Every: 3, Most: 2})
 	got := []string{}
 	for range 12 {
-		got = append(got, p.ask(t, "write 0 8"))
+		got = append(got, p.call(t, "write 0 8"))
 	}
 	if want := "8 -,8 -,-1 EIO,8 -,8 -,-1 EIO,8 -,8 -,8 -,8 -,8 -,8 -"; strings.Join(got, ",") != want {
 		t.Errorf("one in three, two at most: %v", got)
 	}
+
 	p.rule(t, Rule{Ops: OpsWrite, Files: FilesLog, Action: ActShort, Error: syscall.ENOSPC, Most: 1})
-	got = []string{p.ask(t, "write 0 100"), p.ask(t, "write 0 50"), p.ask(t, "write 0 50")}
+	got = []string{p.call(t, "write 0 100"), p.call(t, "write 0 50"), p.call(t, "write 0 50")}
 	if strings.Join(got, ",") != "50 -,-1 ENOSPC,50 -" {
 		t.Errorf("a write that is cut short: %v", got)
 	}
+
 	p.rule(t, Rule{Ops: OpsSync, Files: FilesLog, Action: ActSlow, Slow: time.Millisecond})
-	if got := p.ask(t, "fdatasync 0 0"); got != "0 -" || p.state(t).Hits != 1 {
+	if got := p.call(t, "fdatasync 0 0"); got != "0 -" || p.state(t).Hits != 1 {
 		t.Errorf("a slow sync: %s, %d hits", got, p.state(t).Hits)
 	}
+
 	p.rule(t, Rule{Ops: OpsSync, Files: FilesLog, Action: ActHang})
 	p.send("fdatasync 0 0")
-	for end := time.Now().Add(longest); p.state(t).Hits == 0; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); p.state(t).Hits == 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal("the sync does not come to the shim")
+			t.Fatal("the sync did not reach the shim")
 		}
 	}
 	select {
 	case got := <-p.out:
-		t.Errorf("a sync that was to hang is answered %s", got)
+		t.Errorf("a sync that should hang returned %s", got)
 	default:
 	}
 	p.rule(t, Rule{})
 	if got := <-p.out; got != "0 -" {
-		t.Errorf("a sync that has hung: %s", got)
+		t.Errorf("sync after hanging: %s", got)
 	}
 }
 
-// A write that is synced when it returns is a sync, too, and is cut short at a block.
-func TestShimOfSyncedWrites(t *testing.T) {
-	p := startTrier(t)
-	path := filepath.Join(p.folder, "000004.wal")
-	p.ask(t, "opendsync %s", path)
+// An O_DSYNC write also counts as a sync, and a short one ends at a block boundary.
+func TestShimWithSyncedWrites(t *testing.T) {
+	p := startDriver(t)
+	path := filepath.Join(p.dir, "000004.wal")
+	p.call(t, "opendsync %s", path)
 	short := Rule{Ops: OpsWrite, Files: FilesLog, Action: ActShort, Error: syscall.EIO, Most: 1}
 	p.rule(t, short)
-	if got := []string{p.ask(t, "pwrite 0 16384"), p.ask(t, "pwrite 0 8192"), p.ask(t, "pwrite 0 8192")}; strings.Join(got,
+	if got := []string{p.call(t, "pwrite 0 16384"), p.call(t, "pwrite 0 8192"), p.call(t, "pwrite 0 8192")}; strings.Join(got,
 		",") != "8192 -,-1 EIO,8192 -" {
 		t.Errorf("four blocks, cut short: %v", got)
 	}
 	p.rule(t, short)
-	if got := []string{p.ask(t, "pwrite 0 4096"), p.ask(t, "pwrite 0 4096")}; strings.Join(got, ",") != "-1 EIO,4096 -" {
+	if got := []string{p.call(t, "pwrite 0 4096"), p.call(t, "pwrite 0 4096")}; strings.Join(got, ",") != "-1 EIO,4096 -" {
 		t.Errorf("one block, cut short: %v", got)
 	}
+
 	p.rule(t, Rule{Ops: OpsSync, Files: FilesLog, Action: ActFail, Error: syscall.EIO, Most: 1})
-	if got := []string{p.ask(t, "pwrite 0 4096"), p.ask(t, "pwrite 0 4096")}; strings.Join(got, ",") != "-1 EIO,4096 -" {
-		t.Errorf("its sync fails: %v", got)
+	if got := []string{p.call(t, "pwrite 0 4096"), p.call(t, "pwrite 0 4096")}; strings.Join(got, ",") != "-1 EIO,4096 -" {
+		t.Errorf("write with a failing sync: %v", got)
 	}
 }
 
-// A power loss takes what was not synced, and nothing else; what was written before a failed sync never counts as
-// synced.
-func TestShimKnowsWhatIsSynced(t *testing.T) {
-	p := startTrier(t)
+// A power loss discards only unsynced data. Data written before a failed sync never counts as synced.
+func TestShimTracksSyncedBytes(t *testing.T) {
+	p := startDriver(t)
 	for i, name := range []string{"000004.wal", "MANIFEST-000005"} {
-		p.ask(t, "open %s", filepath.Join(p.folder, name))
-		p.ask(t, "write %d 1000", i)
-		p.ask(t, "fdatasync %d 0", i)
-		p.ask(t, "write %d 500", i)
+		p.call(t, "open %s", filepath.Join(p.dir, name))
+		p.call(t, "write %d 1000", i)
+		p.call(t, "fdatasync %d 0", i)
+		p.call(t, "write %d 500", i)
 	}
+
 	p.rule(t, Rule{Ops: OpsSync, Files: FilesManifest, Action: ActFail, Error: syscall.EIO})
-	if got := []string{p.ask(t, "fsync 0 0"), p.ask(t, "fsync 1 0")}; strings.Join(got, ",") != "0 -,-1 EIO" {
+	if got := []string{p.call(t, "fsync 0 0"), p.call(t, "fsync 1 0")}; strings.Join(got, ",") != "0 -,-1 EIO" {
 		t.Error(got)
 	}
 	p.rule(t, Rule{})
-	p.ask(t, "fsync 1 0")
-	p.ask(t, "range 0 0")
-	p.ask(t, "write 0 300")
+	p.call(t, "fsync 1 0")
+	p.call(t, "range 0 0")
+	p.call(t, "write 0 300")
+
 	lengths := map[int64]bool{}
-	for chance := range uint64(40) {
+	for random := range uint64(40) {
 		left := map[string]int64{}
-		for _, f := range FilesIn(p.folder) {
-			inode, err := InodeOf(filepath.Join(p.folder, f.Name))
+		for _, f := range FilesIn(p.dir) {
+			inode, err := InodeOf(filepath.Join(p.dir, f.Name))
 			if err != nil {
 				t.Fatal(err)
 			}
-			left[f.Name] = cutTo(f.Size, p.state(t).Synced[inode], chance*37)
+			left[f.Name] = sizeAfterPowerLoss(f.Size, p.state(t).Synced[inode], random*37)
 		}
 		if left["000004.wal"] < 1500 || left["000004.wal"] > 1800 || left["MANIFEST-000005"] < 1000 ||
 			left["MANIFEST-000005"] > 1500 {
@@ -265,21 +275,20 @@ func TestShimKnowsWhatIsSynced(t *testing.T) {
 	if len(lengths) < 20 {
 		t.Errorf("40 power losses leave %d lengths", len(lengths))
 	}
-	done := make(chan Note, 1)
-	go loseUnsynced(p.folder, p.control, 7, done)
-	if n := <-done; n.Err != nil || !strings.Contains(n.Text, "MANIFEST-000005 from 1500 to 1") {
+
+	if n := loseUnsynced(p.dir, p.control, 7); n.Err != nil || !strings.Contains(n.Text, "MANIFEST-000005 from 1500 to 1") {
 		t.Errorf("%+v", n)
 	}
-	go loseUnsynced(p.folder, p.control, 8, done)
-	if n := <-done; n.Err != nil || !strings.Contains(n.Text, "cut: []") {
-		t.Errorf("what has survived a loss of power is lost by the next one: %+v", n)
+	if n := loseUnsynced(p.dir, p.control, 8); n.Err != nil || !strings.Contains(n.Text, "truncated: []") {
+		t.Errorf("a second power loss discarded data that survived the first: %+v", n)
 	}
-	if err := os.Remove(filepath.Join(p.folder, "000004.wal")); err != nil {
+
+	if err := os.Remove(filepath.Join(p.dir, "000004.wal")); err != nil {
 		t.Fatal(err)
 	}
-	p.ask(t, "close 0 0") // its inode may be that of the next new file
-	p.ask(t, "open %s", filepath.Join(p.folder, "000008.wal"))
-	inode, err := InodeOf(filepath.Join(p.folder, "000008.wal"))
+	p.call(t, "close 0 0") // the next new file may reuse its inode
+	p.call(t, "open %s", filepath.Join(p.dir, "000008.wal"))
+	inode, err := InodeOf(filepath.Join(p.dir, "000008.wal"))
 	if s := p.state(t).Synced[inode]; err != nil || s.Bytes != 0 || !s.Known {
 		t.Errorf("a new file: %+v, %v", s, err)
 	}

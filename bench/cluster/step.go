@@ -6,57 +6,64 @@ import (
 	"time"
 )
 
-// ErrFault is the class of a fault that cannot be parsed or cannot be done.
+// ErrFault marks errors about a fault that cannot be parsed or injected.
 var ErrFault = errors.New("fault")
 
-// The kinds of step.
+// The kinds of step that a timeline can contain.
 const (
 	FaultKill   = "kill"   // SIGKILL
 	FaultTerm   = "term"   // SIGTERM
-	FaultStart  = "start"  // starts a process that has ended
+	FaultStart  = "start"  // starts a stopped process and waits until it is ready
 	FaultPause  = "pause"  // SIGSTOP
 	FaultResume = "resume" // SIGCONT
-	FaultCut    = "cut"    // bytes between two processes are held back; "from": both ways, "to": one way
-	FaultRefuse = "refuse" // connections between two processes are closed and refused
-	FaultHeal   = "heal"   // takes all cuts back
-	FaultLook   = "look"   // no fault, and in no timeline: fails if a process has ended that nobody ended
-	FaultLaunch = "launch" // in no timeline: starts a process and does not wait for it
-	FaultRevive = "revive" // in no timeline: starts a process if it has ended, and waits until it serves
+	FaultCut    = "cut"    // holds back the bytes between two processes: both ways with "from", one way with "to"
+	FaultRefuse = "refuse" // resets existing and new connections between two processes
+	FaultHeal   = "heal"   // undoes all cuts and refusals
 )
 
-// The kinds of step that concern a node's data; they are in no timeline.
+// The kinds of step that bench uses internally for processes.
 const (
-	FaultFlip     = "flip"      // flips a bit of a file
-	FaultCopy     = "copy"      // copies the data directory
-	FaultPutBack  = "put-back"  // replaces the data directory with the copy
-	FaultLose     = "lose"      // cuts off what was not synced, and ends the rule of the disk
-	FaultIll      = "ill"       // lets the disk fail by a rule
-	FaultCure     = "cure"      // ends that rule
-	FaultAwaitHit = "await-hit" // waits until a call has met that rule
-	FaultScrub    = "scrub"     // has all users of the node read
+	FaultLook   = "look"   // injects nothing; fails if a process has exited unexpectedly
+	FaultLaunch = "launch" // starts a stopped process without waiting for it
+	FaultRevive = "revive" // starts a process if it is stopped, and waits until it is ready
 )
 
-// Step is one fault, or the end of one, on the timeline.
+// The kinds of step that disk trials use.
+const (
+	FaultFlip     = "flip"      // flips a bit in a file
+	FaultCopy     = "copy"      // copies the data directory
+	FaultPutBack  = "put-back"  // replaces the data directory with that copy
+	FaultLose     = "lose"      // discards unsynced data and clears the disk rule
+	FaultIll      = "ill"       // sets a disk rule
+	FaultCure     = "cure"      // clears the disk rule
+	FaultAwaitHit = "await-hit" // waits until the disk rule has affected a call
+	FaultScrub    = "scrub"     // makes the node read all its users
+)
+
+// Step injects or heals one fault.
 type Step struct {
-	At      time.Duration
-	Kind    string
-	Node    string
-	Other   string // of a cut: the other side; peers for all other nodes, all for everything else
-	OneWay  bool
-	Bin     string // of a start: the directory of the binary to run from now on; empty keeps the one before
-	File    string // of a flip: the kind of file
-	Section string // of a flip: the section of a table file
-	Chance  uint64 // which file and which bit, or how much is lost
-	Rule    Rule   // how a disk fails
-	Spare   bool   // of a flip or an old copy: not if the node leads a shard alone, whose only copy that would hit
+	At   time.Duration // on the timeline
+	Kind string
+	Node string
+
+	Other  string // for a cut: the other side, which may be "peers" (all other nodes) or "all" (the gateway too)
+	OneWay bool
+	Bin    string // for a start: the directory of the binary to run from now on; empty keeps the current one
+
+	File    string // for a flip: the kind of file
+	Section string // for a flip: the section of a table file
+	Chance  uint64 // a random number that chooses the file and bit, or how much is lost
+	Rule    Rule   // for FaultIll
+	Spare   bool   // skip the step if the node leads a shard without a backup, as it would destroy the only copy
 }
 
-// Text is a step in the words of a timeline.
+// Text formats a step in the syntax of a timeline.
 func (s Step) Text() string {
 	words := []string{s.Kind}
 	if s.Node != "" {
 		words = append(words, s.Node)
 	}
+
 	if s.Other != "" && s.OneWay {
 		words = append(words, "to", s.Other)
 	} else if s.Other != "" {

@@ -1,16 +1,17 @@
 package cluster
 
 import (
-	"encoding/json"
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
+
+	"tandem/bench/cluster/textport"
 )
 
-// errNotInSync is the class of a cluster that does not come back in sync in time.
-var errNotInSync = errors.New("the cluster does not come back in sync")
+var errNotInSync = errors.New("the cluster did not get back in sync")
 
-// View is a shard as a node's line VIEW has it.
+// View is one shard's entry in a node's response to VIEW.
 type View struct {
 	Shard  int
 	Epoch  uint64
@@ -19,93 +20,76 @@ type View struct {
 	InSync bool
 }
 
-// AskSync asks a node for its view of all shards and for errors of its replicas; why says what is not yet as it
-// should be.
-func AskSync(addr string) (views []View, why string) {
-	line, err := AskLine(addr, "VIEW")
-	if err == nil {
-		err = json.Unmarshal([]byte(line), &views)
-	}
+// replicaStatus is one replica's entry in a node's response to SHARDS.
+type replicaStatus struct {
+	Shard int
+	LSN   uint64
+	Error string
+}
+
+// AskSync returns a node's views of all shards. The problem is empty if every backup is in sync and none of the node's
+// replicas reports an error.
+func AskSync(addr string) (views []View, problem string) {
+	views, err := textport.QueryJSON[[]View](addr, "VIEW")
 	if err != nil {
-		return nil, fmt.Sprintf("VIEW of %s: %v", addr, err)
+		return nil, fmt.Sprintf("query VIEW on %s: %v", addr, err)
 	}
 	for _, v := range views {
 		if !v.InSync {
-			return views, fmt.Sprintf("%s says that the backup %s of shard %d is not in sync", addr, v.Backup, v.Shard)
+			return views, fmt.Sprintf("%s reports that backup %s of shard %d is not in sync", addr, v.Backup, v.Shard)
 		}
 	}
-	var held []struct {
-		Shard int
-		Error string
-	}
-	if line, err = AskLine(addr, "SHARDS"); err == nil {
-		err = json.Unmarshal([]byte(line), &held)
-	}
+
+	replicas, err := textport.QueryJSON[[]replicaStatus](addr, "SHARDS")
 	if err != nil {
-		return views, fmt.Sprintf("SHARDS of %s: %v", addr, err)
+		return views, fmt.Sprintf("query SHARDS on %s: %v", addr, err)
 	}
-	for _, h := range held {
-		if h.Error != "" {
-			return views, fmt.Sprintf("%s says of shard %d: %s", addr, h.Shard, h.Error)
+	for _, r := range replicas {
+		if r.Error != "" {
+			return views, fmt.Sprintf("%s reports an error for shard %d: %s", addr, r.Shard, r.Error)
 		}
 	}
 	return views, ""
 }
 
-// syncRound is a look at all nodes.
-type syncRound struct {
-	addrs []string
-	views [][]View // of the nodes at which all is as it should be
-	why   string   // what is not
-}
-
-// syncStages are a look at all nodes. The list never changes.
-var syncStages = []func(syncRound) syncRound{askNodes, compareViews}
-
-// AwaitSync waits until all nodes agree on the view of every shard and every backup is in sync, and returns nil, or
-// what was not so in time.
+// AwaitSync waits until all nodes agree on the view of every shard and every backup is in sync. After the time limit it
+// returns the remaining problem.
 func AwaitSync(addrs []string, limit time.Duration) error {
-	for end := time.Now().Add(limit); ; time.Sleep(20 * time.Millisecond) {
-		k := syncRound{addrs: addrs}
-		for _, stage := range syncStages {
-			k = stage(k)
+	for deadline := time.Now().Add(limit); ; time.Sleep(20 * time.Millisecond) {
+		var all [][]View
+		var problem string
+		for _, addr := range addrs {
+			var views []View
+			views, problem = AskSync(addr)
+			if problem != "" {
+				break
+			}
+			all = append(all, views)
 		}
-		switch {
-		case k.why == "":
+		problem = cmp.Or(findDisagreement(addrs, all), problem)
+
+		if problem == "" {
 			return nil
-		case time.Now().After(end):
-			return fmt.Errorf("%w within %v: %s", errNotInSync, limit, k.why)
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("%w within %v: %s", errNotInSync, limit, problem)
 		}
 	}
 }
 
-// askNodes asks the nodes, up to the first at which something is not as it should be.
-func askNodes(k syncRound) syncRound {
-	for _, addr := range k.addrs {
-		var views []View
-		if views, k.why = AskSync(addr); k.why != "" {
-			return k
-		}
-		k.views = append(k.views, views)
-	}
-	return k
-}
-
-// compareViews looks for a node that has other views than the first one. It stands before the node at which something
-// else is not as it should be, and is named instead.
-func compareViews(k syncRound) syncRound {
-	for i, views := range k.views {
-		first := k.views[0]
+// findDisagreement describes the first difference between the views of the first node and those of another, or returns
+// "".
+func findDisagreement(addrs []string, all [][]View) string {
+	for i, views := range all {
+		first := all[0]
 		for s := range min(len(views), len(first)) {
 			if views[s] != first[s] {
-				k.why = fmt.Sprintf("%s sees %+v, %s sees %+v", k.addrs[0], first[s], k.addrs[i], views[s])
-				return k
+				return fmt.Sprintf("%s sees %+v, %s sees %+v", addrs[0], first[s], addrs[i], views[s])
 			}
 		}
 		if len(views) != len(first) {
-			k.why = fmt.Sprintf("%s sees %d shards, %s %d", k.addrs[0], len(first), k.addrs[i], len(views))
-			return k
+			return fmt.Sprintf("%s sees %d shards, %s sees %d", addrs[0], len(first), addrs[i], len(views))
 		}
 	}
-	return k
+	return ""
 }

@@ -7,20 +7,21 @@ import (
 	"time"
 )
 
-// ErrInterrupted is the class of what was ended early, by a signal or because nobody reads the output any more.
+// ErrInterrupted marks work that was aborted by a signal, or because nothing reads the output any more.
 var ErrInterrupted = errors.New("ended early")
 
-// TellFor is how long a line may take until it is written.
+// TellFor is how long Tell waits for its write.
 const TellFor = time.Second
 
-// Tell prints a line to standard error. It waits for its reader for TellFor at most: a stopped terminal or a full pipe
-// does not block bench.
+// Tell prints to standard error. It gives up waiting after TellFor, so that a stopped terminal or a full pipe cannot
+// block bench.
 func Tell(format string, a ...any) {
 	written := make(chan struct{})
 	go func() {
 		fmt.Fprintf(os.Stderr, format, a...)
 		close(written)
 	}()
+
 	select {
 	case <-written:
 	case <-time.After(TellFor):

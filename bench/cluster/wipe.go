@@ -4,16 +4,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
+
+	"tandem/bench/cluster/textport"
 )
 
-// takeoverLimit is how long the other nodes get to take over from a stopped one before it counts as leading alone.
+// takeoverLimit is how long the other nodes get to take over from a stopped one.
 const takeoverLimit = 5 * time.Second
-
-// pollEvery is the pause between two queries while waiting for the nodes.
-const pollEvery = 50 * time.Millisecond
 
 // AwaitPruned waits until no node's WAL reaches back to the first write of a shard. From then on an empty replica is
 // rebuilt from a snapshot, not from the log. It returns early, without an error, when quit is closed.
@@ -27,7 +25,7 @@ func AwaitPruned(at Site, quit <-chan struct{}) error {
 			}
 
 			select {
-			case <-time.After(pollEvery):
+			case <-time.After(pollInterval):
 			case <-quit:
 				return nil
 			}
@@ -37,25 +35,21 @@ func AwaitPruned(at Site, quit <-chan struct{}) error {
 	return nil
 }
 
-// checkPruned returns nil if a node's WAL has lost the first write of at least one of its shards.
+// checkPruned returns nil if a node's WAL no longer contains the first write of at least one of its shards.
 func checkPruned(addr string) error {
-	var held []struct{ Shard, LSN int }
-	line, err := AskLine(addr, "SHARDS")
-	if err == nil {
-		err = json.Unmarshal([]byte(line), &held)
-	}
+	replicas, err := textport.QueryJSON[[]replicaStatus](addr, "SHARDS")
 	if err != nil {
-		return fmt.Errorf("SHARDS: %w", err)
+		return fmt.Errorf("query SHARDS: %w", err)
 	}
 
-	for _, h := range held {
-		if h.LSN == 0 {
+	for _, r := range replicas {
+		if r.LSN == 0 {
 			continue
 		}
 
-		line, err = AskLine(addr, fmt.Sprintf("WAL %d 1 1", h.Shard))
+		line, err := textport.Query(addr, fmt.Sprintf("WAL %d 1 1", r.Shard))
 		if err != nil {
-			return fmt.Errorf("WAL: %w", err)
+			return fmt.Errorf("query WAL: %w", err)
 		}
 
 		var entries []struct{}
@@ -64,11 +58,11 @@ func checkPruned(addr string) error {
 		}
 	}
 
-	return fmt.Errorf("it still has the first write of all its %d shards", len(held))
+	return fmt.Errorf("it still contains the first write of each of its %d shards", len(replicas))
 }
 
-// Wipe stops a node and deletes its data directory. On a busy machine the node may have come to lead a shard without a
-// backup just before; its data is then the only copy, so it is started again, and stopped once all are in sync.
+// Wipe stops a node and deletes its data directory. On a busy machine the node may have just started leading a shard
+// without a backup. Its data is then the only copy, so Wipe restarts it and retries once the cluster is in sync.
 func Wipe(at Site, node string) error {
 	for deadline := time.Now().Add(at.Limit); time.Now().Before(deadline); {
 		if err := at.Do(Step{Kind: FaultTerm, Node: node}); err != nil {
@@ -76,7 +70,7 @@ func Wipe(at Site, node string) error {
 		}
 
 		if awaitTakeover(at.Plan, node) {
-			return os.RemoveAll(filepath.Join(at.Plan.Dir, node))
+			return os.RemoveAll(dataDir(at.Plan, node))
 		}
 
 		if err := at.Do(Step{Kind: FaultStart, Node: node}); err != nil {
@@ -90,24 +84,23 @@ func Wipe(at Site, node string) error {
 	return fmt.Errorf("%w: the other nodes did not take over from %s within %v", ErrFault, node, at.Limit)
 }
 
-// awaitTakeover tells whether all other nodes come to see that a stopped node leads no shard and is in sync for none.
-// From such views it cannot become a leader without being repaired first.
+// awaitTakeover waits until all other nodes see that a stopped node is neither the leader nor the in-sync backup of
+// any shard, and reports whether that happened in time. The node then cannot lead again until it has been repaired.
 func awaitTakeover(p Plan, node string) bool {
 	deadline := time.Now().Add(takeoverLimit)
 	needed := func(v View) bool { return v.Leader == node || v.Backup == node && v.InSync }
 
 	for i, addr := range p.Addrs {
 		for p.Names[i] != node {
-			var views []View
-			line, err := AskLine(addr, "VIEW")
-			if err == nil && json.Unmarshal([]byte(line), &views) == nil && !slices.ContainsFunc(views, needed) {
+			views, err := textport.QueryJSON[[]View](addr, "VIEW")
+			if err == nil && !slices.ContainsFunc(views, needed) {
 				break
 			}
 
 			if time.Now().After(deadline) {
 				return false
 			}
-			time.Sleep(pollEvery)
+			time.Sleep(pollInterval)
 		}
 	}
 

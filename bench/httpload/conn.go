@@ -13,13 +13,13 @@ import (
 type connState uint8
 
 const (
-	closed  connState = iota // its turn to be dialled
-	refused                  // the next sweep, so that a server that is down is not dialled in a tight loop
+	closed  connState = iota // its turn to be dialed
+	refused                  // the next sweep, so that a server that is down is not dialed in a tight loop
 	dialing
 	idle
 	writing // room for the rest of its request
 	reading
-	ended // the end of the turn, when it is closed
+	ended // the end of this iteration, when it is closed
 )
 
 // conn is one connection. It has at most one request in flight.
@@ -27,18 +27,19 @@ type conn struct {
 	fd        int
 	state     connState
 	due, sent time.Duration
-	written   int    // bytes of the request
-	received  []byte // of an incomplete response
+	written   int    // bytes of the request written so far
+	received  []byte // the start of an incomplete response
 	failure   string // why its request failed
 }
 
-// dialSome starts to establish some of the missing connections. An error means that this machine lacks something.
+// dialSome starts to establish some of the missing connections. An error means that this machine is out of resources.
 func dialSome(l *loop) error {
 	if len(l.undialed) == 0 {
 		return nil
 	}
 
-	ip, port := l.load.Addr.Addr().Unmap(), int(l.load.Addr.Port())
+	ip := l.load.Addr.Addr().Unmap()
+	port := int(l.load.Addr.Port())
 	family, addr := unix.AF_INET6, unix.Sockaddr(&unix.SockaddrInet6{Addr: ip.As16(), Port: port})
 	if ip.Is4() {
 		family, addr = unix.AF_INET, &unix.SockaddrInet4{Addr: ip.As4(), Port: port}
@@ -89,7 +90,7 @@ func finishDial(l *loop, i int) {
 		_ = unix.EpollCtl(l.epoll, unix.EPOLL_CTL_DEL, c.fd, nil) // see closeEnded
 		_ = unix.Close(c.fd)
 		c.state = refused
-		noteFailure(l, err.Error())
+		recordFailure(l, err.Error())
 		return
 	}
 
@@ -115,7 +116,8 @@ func write(l *loop, i int) {
 	c := &l.conns[i]
 	wasWriting := c.state == writing
 	if !wasWriting {
-		c.sent, c.written = time.Since(l.begin), 0
+		c.sent = time.Since(l.begin)
+		c.written = 0
 		l.inFlight++
 	}
 
@@ -125,9 +127,11 @@ func write(l *loop, i int) {
 	}
 	c.written += n
 
+	c.state = reading
 	events := uint32(unix.EPOLLIN)
-	if c.state = reading; c.written < len(l.load.Request) {
-		c.state, events = writing, unix.EPOLLOUT
+	if c.written < len(l.load.Request) {
+		c.state = writing
+		events = unix.EPOLLOUT
 	}
 	if err == nil && wasWriting != (c.state == writing) {
 		err = unix.EpollCtl(l.epoll, unix.EPOLL_CTL_MOD, c.fd, &unix.EpollEvent{Events: events, Fd: int32(i)})
@@ -171,14 +175,14 @@ func read(l *loop, i int) {
 	}
 
 	now := time.Since(l.begin)
-	one := classify(l, c, r.status, now)
-	if count(l, c.due, one) && one.Good > 0 {
+	outcome := classify(l, c, r.status, now)
+	if count(l, c.due, outcome) && outcome.Good > 0 {
 		_ = l.result.Latency.RecordValue((now - c.due).Microseconds()) // timeouts keep it in range
 	}
-	if one.Failed > 0 {
-		noteFailure(l, "status "+strconv.Itoa(r.status))
+	if outcome.Failed > 0 {
+		recordFailure(l, "status "+strconv.Itoa(r.status))
 	}
-	l.result.Acknowledged += one.Good
+	l.result.Acknowledged += outcome.Good
 	l.inFlight--
 
 	if r.closes {
@@ -186,11 +190,12 @@ func read(l *loop, i int) {
 		return
 	}
 
-	c.state, c.received = idle, nil
+	c.state = idle
+	c.received = nil
 	l.idle = append(l.idle, i)
 }
 
-// classify returns what a response counts as.
+// classify returns the counts for a single response.
 func classify(l *loop, c *conn, status int, now time.Duration) Counts {
 	switch {
 	case status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable:
@@ -207,41 +212,43 @@ func classify(l *loop, c *conn, status int, now time.Duration) Counts {
 }
 
 // count adds a request to the result, and reports whether it belongs to Load.Duration.
-func count(l *loop, due time.Duration, one Counts) bool {
+func count(l *loop, due time.Duration, outcome Counts) bool {
 	slot := &l.result.Slots[min(int(due/SlotWidth), len(l.result.Slots)-1)]
-	*slot = add(*slot, one)
+	*slot = add(*slot, outcome)
 
 	if due >= l.load.Duration || l.load.Rate == 0 && l.finished {
 		return false
 	}
-	l.result.Counts = add(l.result.Counts, one)
+	l.result.Counts = add(l.result.Counts, outcome)
 
 	return true
 }
 
-// end marks a connection for replacement. A failure means that its request in flight has failed.
+// end marks a connection for replacement. If failure is not empty, its request in flight counts as failed.
 func end(l *loop, i int, failure string) {
-	l.conns[i].state, l.conns[i].failure = ended, failure
+	l.conns[i].state = ended
+	l.conns[i].failure = failure
 	l.ended = append(l.ended, i)
 }
 
-func noteFailure(l *loop, reason string) {
+// recordFailure keeps the reason for the first failure of a run.
+func recordFailure(l *loop, reason string) {
 	if l.result.Failure == "" {
 		l.result.Failure = reason
 	}
 }
 
-// closeEnded closes the connections that have ended, and queues them to be dialled again.
+// closeEnded closes the connections that have ended, and queues them to be dialed again.
 func closeEnded(l *loop) {
 	for _, i := range l.ended {
 		c := l.conns[i]
 		if c.failure != "" {
 			count(l, c.due, Counts{Failed: 1})
-			noteFailure(l, c.failure)
+			recordFailure(l, c.failure)
 			l.inFlight--
 		}
 
-		// Closing alone leaves it in the epoll set while a child process that is being started holds a copy.
+		// Close does not remove it from the epoll set while a child process that has not yet called exec holds a copy.
 		_ = unix.EpollCtl(l.epoll, unix.EPOLL_CTL_DEL, c.fd, nil)
 		_ = unix.Close(c.fd)
 

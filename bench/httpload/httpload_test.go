@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-func TestResponsesAreParsedInAnyPieces(t *testing.T) {
+func TestResponsesAreParsedFromPartialReads(t *testing.T) {
 	for text, want := range map[string]response{
 		"HTTP/1.1 201 Created\r\nContent-Length: 2\r\n\r\n{}":                       {201, false},
 		"HTTP/1.1 503 Busy\r\nconnection: Close\r\ncontent-length:0\r\n\r\n":        {503, true},
@@ -38,7 +38,7 @@ func TestResponsesAreParsedInAnyPieces(t *testing.T) {
 	}
 }
 
-// loadOn returns a short load on a server, whose requests have a body of a size.
+// loadOn returns a short load on a server, with request bodies of the given size.
 func loadOn(t *testing.T, size int, handler http.HandlerFunc) Load {
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
@@ -82,7 +82,8 @@ func TestCountsAgreeWithTheServer(t *testing.T) {
 				good.Add(1)
 			}
 		})
-		if load.Rate = c.rate; c.rate > 0 {
+		load.Rate = c.rate
+		if c.rate > 0 {
 			load.TailRate, load.Tail = 100, 100*time.Millisecond
 		}
 
@@ -99,7 +100,7 @@ func TestCountsAgreeWithTheServer(t *testing.T) {
 	}
 }
 
-func TestAnOpenLoopDoesNotWaitForASilentServer(t *testing.T) {
+func TestAnOpenLoopDoesNotWaitForAnUnresponsiveServer(t *testing.T) {
 	load := loadOn(t, 0, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	load.Rate, load.Timeout = 1000, 400*time.Millisecond
 

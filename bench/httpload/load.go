@@ -29,14 +29,14 @@ type Load struct {
 	Tail     time.Duration
 }
 
-// Counts is what became of some requests.
+// Counts tallies the outcomes of requests.
 type Counts struct {
 	Good     uint64 `json:"good"`     // 2xx
 	Rejected uint64 `json:"rejected"` // 429 or 503
 	Failed   uint64 `json:"failed"`   // another status, a timeout or a broken connection
 
-	// Good responses beyond the budget, from the intended send time. Delayed ones may have been in time but for the
-	// generator's own lag; late ones were not.
+	// Good responses that exceeded the budget, measured from the intended send time. Late ones were certainly the
+	// server's fault; delayed ones may be due to the generator's own lag.
 	Late    uint64 `json:"late"`
 	Delayed uint64 `json:"delayed"`
 
@@ -50,7 +50,7 @@ func (c Counts) Sent() uint64 { return c.Good + c.Rejected + c.Failed }
 
 // Result is the outcome of a run.
 type Result struct {
-	// Counts covers Load.Duration: the responses that came during it in a closed loop, and the requests that were due
+	// Counts covers Load.Duration: the responses that arrived during it in a closed loop, and the requests that were due
 	// during it in an open one.
 	Counts
 	Latency *hdrhistogram.Histogram // of those good responses, in microseconds from the intended send time
@@ -61,20 +61,20 @@ type Result struct {
 	Failure      string // the first failure; empty if there was none
 
 	Busy float64 // the share of Load.Duration in which the generator was not waiting for responses
-	CPU  float64 // the share of one CPU that it used meanwhile
+	CPU  float64 // the share of one CPU that it used during Load.Duration
 }
 
 // dueAt returns the intended send time of request n of an open loop, and false if the load is over by then.
 func dueAt(l *Load, n uint64) (time.Duration, bool) {
-	main := l.Rate * l.Duration.Seconds()
-	if float64(n) < main {
+	beforeTail := l.Rate * l.Duration.Seconds()
+	if float64(n) < beforeTail {
 		return time.Duration(float64(n) / l.Rate * 1e9), true
 	}
 	if l.TailRate == 0 {
 		return 0, false
 	}
 
-	tail := time.Duration((float64(n) - main) / l.TailRate * 1e9)
+	tail := time.Duration((float64(n) - beforeTail) / l.TailRate * 1e9)
 	return l.Duration + tail, tail < l.Tail
 }
 

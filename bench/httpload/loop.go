@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	batchSize     = 256                   // events, sends or dials in one turn, so that none of them starves the others
-	connectWithin = 3 * time.Second       // then the load begins with the connections that it has
-	sweepEvery    = 50 * time.Millisecond // timeouts are checked, and failed dials repeated
-	maxLag        = 50 * time.Millisecond // a request that is further behind its schedule is skipped
+	batchSize      = 256                   // events, sends or dials per iteration, so that none of them starves the others
+	connectTimeout = 3 * time.Second       // after this, the load starts with the connections established so far
+	sweepInterval  = 50 * time.Millisecond // how often timeouts are checked and failed dials retried
+	maxLag         = 50 * time.Millisecond // a request that is further behind its schedule is skipped
 )
 
 // ErrUnreachable means that no connection could be established.
@@ -29,15 +29,15 @@ type loop struct {
 	conns    []conn
 	idle     []int // connections without a request, as a stack; it may have stale entries
 	undialed []int
-	ended    []int // to be closed at the end of this turn
+	ended    []int // to be closed at the end of this iteration
 	inFlight int
 
-	next     uint64 // request of an open loop's schedule
-	finished bool   // nothing more is sent
-	swept    time.Duration
-	waited   time.Duration // in epoll_wait
+	next     uint64        // the next request in an open loop's schedule
+	finished bool          // nothing more is sent
+	swept    time.Duration // when sweep last ran
+	waited   time.Duration // total time blocked in epoll_wait
 
-	// epoll had reported everything that was ready at this time, so what it reports later arrived later
+	// drained is the last time at which epoll had no more events. Anything that it reports later arrived after that.
 	drained time.Duration
 
 	events []unix.EpollEvent
@@ -45,7 +45,7 @@ type loop struct {
 	result Result
 }
 
-// Run connects, sends the load, and waits for the outstanding responses. If Stop is closed it returns what it has.
+// Run connects, sends the load, and waits for the outstanding responses. Closing Stop returns a partial result.
 func Run(load Load) (Result, error) {
 	runtime.LockOSThread() // so that the thread's CPU time is the generator's
 	defer runtime.UnlockOSThread()
@@ -65,7 +65,7 @@ func Run(load Load) (Result, error) {
 			return l.result, err
 		}
 
-		ready, asked, err := poll(l, loading)
+		ready, polledAt, err := poll(l, loading)
 		if err != nil {
 			return l.result, err
 		}
@@ -80,16 +80,16 @@ func Run(load Load) (Result, error) {
 			}
 		}
 		if len(ready) < batchSize {
-			l.drained = asked
+			l.drained = polledAt
 		}
 
 		now := time.Since(l.begin)
-		if now-l.swept >= sweepEvery {
+		if now-l.swept >= sweepInterval {
 			sweep(l, now)
 		}
 
 		switch {
-		case !loading && (len(l.idle) >= load.Connections || now > connectWithin):
+		case !loading && (len(l.idle) >= load.Connections || now > connectTimeout):
 			if len(l.idle) == 0 {
 				return l.result, fmt.Errorf("%w to %v: %s", ErrUnreachable, load.Addr, l.result.Failure)
 			}
@@ -116,7 +116,7 @@ func Run(load Load) (Result, error) {
 	return l.result, nil
 }
 
-// newLoop makes the state of a run that has no connections yet.
+// newLoop returns the state of a run that has no connections yet.
 func newLoop(load Load, epoll int) *loop {
 	l := &loop{
 		load:   load,
@@ -139,7 +139,9 @@ func newLoop(load Load, epoll int) *loop {
 // startLoad restarts the clock.
 func startLoad(l *loop) {
 	l.begin = time.Now()
-	l.swept, l.waited, l.drained = 0, 0, 0
+	l.swept = 0
+	l.waited = 0
+	l.drained = 0
 	l.result.Connected = min(len(l.idle), l.load.Connections)
 }
 
@@ -160,18 +162,18 @@ func threadCPU() time.Duration {
 	return time.Duration(t.Nano())
 }
 
-// poll returns a batch of ready connections, and when it asked for them. It waits for up to a millisecond if nothing
-// else is to be done.
+// poll returns a batch of ready connections, and the time at which it polled. It blocks for up to a millisecond if
+// there is nothing else to do.
 func poll(l *loop, loading bool) ([]unix.EpollEvent, time.Duration, error) {
 	due, more := dueAt(&l.load, l.next)
-	asked := time.Since(l.begin)
-	behind := loading && more && due <= asked
+	polledAt := time.Since(l.begin)
+	behind := loading && more && due <= polledAt
 
 	// Only the second call can block, so its time is idle time.
 	n, err := unix.EpollWait(l.epoll, l.events, 0)
 	if n == 0 && !behind && len(l.undialed) == 0 {
 		n, err = unix.EpollWait(l.epoll, l.events, 1)
-		l.waited += time.Since(l.begin) - asked
+		l.waited += time.Since(l.begin) - polledAt
 	}
 
 	switch {
@@ -181,13 +183,14 @@ func poll(l *loop, loading bool) ([]unix.EpollEvent, time.Duration, error) {
 		return nil, 0, fmt.Errorf("wait for connections: %w", err)
 	}
 
-	return l.events[:n], asked, nil
+	return l.events[:n], polledAt, nil
 }
 
 // sendOnIdle is the closed loop: every idle connection sends a request.
 func sendOnIdle(l *loop) {
 	now := time.Since(l.begin)
-	if l.finished = now >= l.load.Duration; l.finished {
+	l.finished = now >= l.load.Duration
+	if l.finished {
 		return
 	}
 
@@ -204,7 +207,8 @@ func sendDue(l *loop) {
 
 	for sent := 0; sent < batchSize; l.next++ {
 		due, more := dueAt(&l.load, l.next)
-		if l.finished = !more; l.finished || due > now {
+		l.finished = !more
+		if l.finished || due > now {
 			return
 		}
 

@@ -10,12 +10,12 @@ import (
 	"strconv"
 )
 
-// maxResponse bounds what is buffered of one response.
+// maxResponse limits the bytes buffered for one response.
 const maxResponse = 1 << 20
 
 var errResponse = errors.New("invalid response")
 
-// response is what matters of a response. Its status is 0 while it is incomplete.
+// response holds the parts of an HTTP response that the generator uses. Its status is 0 while it is incomplete.
 type response struct {
 	status int
 	closes bool // the server closes the connection after it
@@ -39,7 +39,8 @@ func parseResponse(b []byte) (response, error) {
 		return response{}, fmt.Errorf("%w: status line %.40q", errResponse, line)
 	}
 
-	r, length := response{status: status}, -1
+	r := response{status: status}
+	length := -1
 	for len(headers) > 0 {
 		line, headers, _ = bytes.Cut(headers, []byte("\r\n"))
 		name, value, _ := bytes.Cut(line, []byte(":"))
@@ -47,7 +48,8 @@ func parseResponse(b []byte) (response, error) {
 
 		switch {
 		case bytes.EqualFold(name, []byte("Content-Length")):
-			if length, err = strconv.Atoi(string(value)); err != nil || length < 0 {
+			length, err = strconv.Atoi(string(value))
+			if err != nil || length < 0 {
 				return response{}, fmt.Errorf("%w: header %.40q", errResponse, line)
 			}
 		case bytes.EqualFold(name, []byte("Connection")):

@@ -4,12 +4,13 @@ package lint
 var benchBase = []string{"wire", "wire/proc", "shard", "bench/cluster", "bench/httpload"}
 
 var benchRows = map[string]row{
-	"bench/cluster":  {imports: []string{"shard", "node/wal"}},
+	"bench/cluster":  {imports: []string{"shard", "node/wal", "bench/cluster/textport"}},
 	"bench/httpload": {},
 	"bench/inspect":  {imports: []string{"wire/...", "shard", "bench/cluster", "bench/inspect/frametext"}},
 	"bench/lint":     {},
 	"bench/pgrest":   {},
 
+	"bench/cluster/textport":  {},
 	"bench/inspect/frametext": {imports: []string{"wire"}},
 
 	"bench":             {imports: with(benchBase, "bench/...")},

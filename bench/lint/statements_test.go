@@ -65,8 +65,8 @@ func checkStatementsPerLine(p sourcePackage) []finding {
 	return found
 }
 
-// checkParallelAssignments reports assignments of more than two separate values. Whether a pair belongs together is left
-// to the author. Swaps and the clauses of a for statement cannot be split, and are allowed.
+// checkParallelAssignments reports assignments of more than two separate values. Whether a pair belongs together is
+// left to the author. Swaps and the clauses of a for statement cannot be split, and are allowed.
 func checkParallelAssignments(p sourcePackage) []finding {
 	var found []finding
 	loopClauses := map[ast.Stmt]bool{}
@@ -138,8 +138,8 @@ func hasSideEffect(info *types.Info, header ast.Stmt) bool {
 	})
 }
 
-// nestedCalls returns how deeply an expression nests calls. Conversions, builtins and the bodies of function literals do
-// not count.
+// nestedCalls returns how deeply an expression nests calls. Conversions, builtins and the bodies of function literals
+// do not count.
 func nestedCalls(info *types.Info, n ast.Node) int {
 	deepest := 0
 	ast.Inspect(n, func(inner ast.Node) bool {

@@ -1,5 +1,5 @@
-/* Does one call a line of input and prints what it returned and errno: the test of shim.c drives it. Files are numbered
- * in the order of their opening. */
+/* Test driver for shim.c. Makes one call per line of input, and prints its result and errno. Files are numbered in the
+ * order in which they were opened. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>

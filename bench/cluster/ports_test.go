@@ -10,14 +10,16 @@ func TestACheckedPortIsFreeWhileChildrenAreForked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	forked := make(chan error, 1)
 	go func() {
-		err := error(nil)
+		var err error
 		for i := 0; i < 200 && err == nil; i++ {
 			err = exec.Command("true").Run()
 		}
 		forked <- err
 	}()
+
 	for len(forked) == 0 && err == nil {
 		err = CheckFree(addrs[0])
 	}

@@ -1,0 +1,151 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// This file finds and stops clusters that another bench process started, using their pid files.
+
+var errStop = errors.New("cannot stop the cluster")
+
+const (
+	supervisorSlack = time.Second            // what a supervising bench may need on top of the grace period
+	minKillInterval = 200 * time.Millisecond // between two signals to a process that is still running
+	exitPoll        = 20 * time.Millisecond
+)
+
+// Child is a process of a cluster, found through its pid file.
+type Child struct {
+	Name string
+	PID  int
+}
+
+// Running returns the running processes that have a pid file in a directory. Pids are reused, so a process counts only
+// if its standard output is the log with the same name. That also excludes zombies, which have no open files.
+func Running(dir string) []Child {
+	files, _ := filepath.Glob(filepath.Join(dir, "*.pid")) // the pattern is well-formed
+
+	found := []Child{}
+	for _, file := range files {
+		content, err := os.ReadFile(file)
+		if err != nil {
+			continue
+		}
+		digits := strings.TrimSpace(string(content))
+		pid, err := strconv.Atoi(digits)
+		if err != nil {
+			continue
+		}
+
+		base := strings.TrimSuffix(file, ".pid")
+		output, err := os.Readlink("/proc/" + digits + "/fd/1")
+		if err == nil && strings.TrimSuffix(output, " (deleted)") == base+".log" {
+			found = append(found, Child{filepath.Base(base), pid})
+		}
+	}
+	return found
+}
+
+// GatewayOf returns the URL of the running gateway that logs to a directory, or "" if there is none.
+func GatewayOf(dir string) string {
+	dir, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		return ""
+	}
+
+	for _, child := range Running(dir) {
+		cmdline, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child.PID)) // it may have exited
+		args := strings.Split(string(cmdline), "\x00")
+		if i := slices.Index(args, "--listen"); child.Name == gatewayName && i >= 0 && i+1 < len(args) {
+			return "http://" + args[i+1]
+		}
+	}
+	return ""
+}
+
+// supervisorOf returns the pid of another bench that is the parent of one of the processes, or 0.
+func supervisorOf(processes []Child) int {
+	for _, child := range processes {
+		// The name in parentheses is followed by the state and the parent's pid; see proc(5).
+		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", child.PID)) // it may have exited
+		_, rest, _ := strings.Cut(string(stat), ") ")
+		fields := strings.Fields(rest)
+		if len(fields) < 2 {
+			continue
+		}
+
+		name, _ := os.ReadFile("/proc/" + fields[1] + "/comm")
+		parent, _ := strconv.Atoi(fields[1])
+		if strings.TrimSpace(string(name)) == "bench" && parent != os.Getpid() {
+			return parent
+		}
+	}
+	return 0
+}
+
+// Stop stops the cluster whose pid files are in a directory: the gateway first, then all nodes concurrently.
+func Stop(dir string, grace time.Duration) error {
+	dir, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		return fmt.Errorf("%w: no cluster was started in this directory: %w", errStop, err)
+	}
+
+	// A bench that runs the cluster in the foreground would restart the processes, so let it stop them.
+	supervisor := supervisorOf(Running(dir))
+	if supervisor > 0 && syscall.Kill(supervisor, syscall.SIGINT) == nil {
+		deadline := time.Now().Add(grace + supervisorSlack)
+		for len(Running(dir)) > 0 && time.Now().Before(deadline) {
+			time.Sleep(exitPoll)
+		}
+	}
+
+	stopChildren(dir, grace, func(c Child) bool { return c.Name != gatewayName })
+	stopChildren(dir, grace, func(c Child) bool { return c.Name == gatewayName })
+
+	files, _ := filepath.Glob(filepath.Join(dir, "*.pid")) // the pattern is well-formed
+	for _, file := range files {
+		if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("%w: remove pid file: %w", errStop, err)
+		}
+	}
+	return nil
+}
+
+// stopChildren terminates the processes in a directory, except those to skip, and waits until they have exited. It
+// kills those that outlast the grace period.
+func stopChildren(dir string, grace time.Duration, skip func(Child) bool) {
+	var nextSignal time.Time
+	for attempts := 0; ; {
+		group := slices.DeleteFunc(Running(dir), skip)
+		if len(group) == 0 {
+			return
+		}
+		if time.Now().Before(nextSignal) {
+			time.Sleep(exitPoll)
+			continue
+		}
+
+		signal := syscall.SIGKILL
+		if attempts == 0 {
+			signal = syscall.SIGTERM
+		}
+		for _, child := range group {
+			if attempts == 1 {
+				Tell("bench: %s did not stop within %v; killing it\n", child.Name, grace)
+			}
+			_ = syscall.Kill(child.PID, signal) // it may have exited already
+		}
+
+		attempts++
+		nextSignal = time.Now().Add(max(grace, minKillInterval))
+	}
+}
