@@ -18,8 +18,9 @@ var foreignWords = map[string]bool{"LogData": true, "PacificA": true, "HdrHistog
 
 // A mixed-case word counts as an identifier anywhere in a comment, and between backquotes in Markdown.
 var (
-	mixedCase = regexp.MustCompile(`\b(?:[a-z]+[A-Z]\w*|[A-Z][a-z0-9]+[A-Z]\w*)\b`)
-	quoted    = regexp.MustCompile("`([^`\n]+)`")
+	mixedCase  = regexp.MustCompile(`\b(?:[a-z]+[A-Z]\w*|[A-Z][a-z0-9]+[A-Z]\w*)\b`)
+	quoted     = regexp.MustCompile("`([^`\n]+)`")
+	shortFlags = regexp.MustCompile(` -[A-Za-z]+`) // of a shell command; they can look like an identifier
 )
 
 // sourceFile is a Go file, parsed with its comments.
@@ -88,7 +89,7 @@ func TestNamesInCommentsAndPagesExist(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, code := range quoted.FindAllStringSubmatch(string(text), -1) {
-			for _, word := range mixedCase.FindAllString(code[1], -1) {
+			for _, word := range mixedCase.FindAllString(shortFlags.ReplaceAllString(code[1], ""), -1) {
 				if !names[word] && !foreignWords[word] {
 					t.Errorf("%s mentions %s, which is not in the sources", page, word)
 				}
