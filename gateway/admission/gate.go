@@ -2,7 +2,6 @@ package admission
 
 import (
 	"cmp"
-	"context"
 	"net/http"
 	"runtime"
 	"time"
@@ -72,7 +71,7 @@ type Pass struct {
 }
 
 // Enter waits until work may start, and reports whether it may. p records the verdict. r is the request that the work
-// belongs to. Each enter needs a leave.
+// belongs to. Each Enter needs a Leave.
 func Enter(g *Gate, p *Pass, t admit.Ticket, r *http.Request) bool {
 	now := proc.Clock()
 	gate, verdict, startBy := admit.Arrive(<-g.State, t, now)
@@ -150,35 +149,14 @@ func Leave(g *Gate, p *Pass) {
 
 	for gate.Queued != [admit.Classes]int{} {
 		next, waiter, verdict := admit.Next(gate, now)
-		if gate = next; verdict == admit.Wait {
+		gate = next
+		if verdict == admit.Wait {
 			break
 		}
 		waiter.Who.(chan admit.Verdict) <- verdict
 	}
 
 	g.State <- gate
-}
-
-// Hold makes a client that ignored Retry-After wait. A gateway that is stopping holds nobody.
-func Hold(client context.Context, g *Gate, began int64, jitter byte, draining <-chan struct{}) {
-	step := time.NewTicker(time.Duration(admit.HoldStep(jitter)))
-	defer step.Stop()
-
-	for {
-		forced := true
-		select {
-		case <-step.C:
-			forced = false
-		case <-draining:
-		case <-client.Done():
-		}
-
-		gate, released := admit.Release(<-g.State, began, proc.Clock(), forced)
-		g.State <- gate
-		if released {
-			return
-		}
-	}
 }
 
 // AllowRetry reports whether the budget allows a retry that failover does not need, and charges for it.

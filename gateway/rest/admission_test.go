@@ -229,7 +229,7 @@ func TestAnImmediateRetryIsHeld(t *testing.T) {
 			if a := overdue(r.service, c); a.status != 503 || c.pass.Verdict != want {
 				t.Errorf("status %d, verdict %d, expected %d", a.status, c.pass.Verdict, want)
 			}
-			if want == admit.Hold && !stops && time.Since(began) < time.Duration(admit.HoldStep(0)) {
+			if want == admit.Hold && !stops && time.Since(began) < admit.ReleaseEvery {
 				t.Error("it was not held")
 			}
 		}

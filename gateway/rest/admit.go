@@ -36,13 +36,15 @@ func admitted(h handler) handler {
 		defer admission.Leave(service.Gate, &c.pass)
 		a := h(service, c)
 
+		impatient := c.pass.Verdict > admit.Wait // should the client retry immediately
 		if c.pass.Verdict == admit.Hold {
-			admission.Hold(c.http.Context(), service.Gate, c.began, c.request[0], service.Draining)
+			hasRoom := admission.Hold(service.Gate, service.Draining)
+			impatient = !hasRoom && !admit.IsPardoned(c.request[1])
 		}
 
 		if c.peer != nil {
 			c.peer.RejectedAt = 0
-			if c.pass.Verdict > admit.Wait && !(c.pass.Verdict == admit.Hold && admit.IsPardoned(c.request[1])) {
+			if impatient {
 				c.peer.RejectedAt = proc.Clock()
 			}
 		}

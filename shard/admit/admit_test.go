@@ -65,6 +65,7 @@ func (m *model) arrive(t Ticket) {
 		if !t.Impatient {
 			m.t.Fatalf("%+v is held", j)
 		}
+		m.gate, _ = EnqueueHeld(m.gate, j, m.now)
 		m.held++
 	default:
 		m.rejected++
@@ -158,8 +159,9 @@ func TestRandomEvents(t *testing.T) {
 			case event < 18:
 				m.finish(func(*job) bool { return random.IntN(8) == 0 })
 			case event == 18 && m.held > 0:
-				m.gate, _ = Release(m.gate, m.now, m.now, true)
-				m.held--
+				var r Released
+				m.gate, r = Release(m.gate, m.now, false)
+				m.held -= len(r.Who)
 			case len(m.waiting) > 0:
 				all := slices.Concat(m.waiting, m.running)
 				m.withdraw(all[random.IntN(len(all))])
@@ -273,27 +275,81 @@ func TestRetriesAreATenthOfFinishedWork(t *testing.T) {
 	}
 }
 
-func TestHoldsGrowWithTheCrowdAndEndWithTheOverload(t *testing.T) {
-	const second = 1000 * ms
-	for name, c := range map[string]struct {
-		held         int
-		since, quiet int64
-		released     bool
-	}{
-		"few":              {10, second / 2, 0, true},
-		"many":             {8000, second, 0, false},
-		"many, long ago":   {100_000, maxHold, 0, true},
-		"overload is over": {8000, second / 2, calmAfter, true},
-	} {
-		now := 100 * second
-		g, released := Release(Gate{Held: c.held, lastRejected: now - c.quiet}, now-c.since, now, false)
-		if released != c.released || released != (g.Held == c.held-1) {
-			t.Errorf("%s: released %v, %d held", name, released, g.Held)
+// releaseAll holds n requests and offers a load before each call of Release. It returns when the first and the last
+// were released, and how many of them with room.
+func releaseAll(t *testing.T, n int, load loadSample) (first, last int64, withRoom int) {
+	g := newGate(2000)
+	g.Held = n
+	for i := range n {
+		g, _ = EnqueueHeld(g, i, 0)
+	}
+	g.holds.rate = load.arrivals * 100
+
+	for next := 0; g.Held > 0; {
+		last += ReleaseEvery
+		g.holds.sample = load
+
+		var r Released
+		g, r = Release(g, last, false)
+		for _, who := range r.Who {
+			if who != next {
+				t.Fatalf("%v is released before %d", who, next)
+			}
+			next++
+		}
+
+		if first == 0 && len(r.Who) > 0 {
+			first = last
+		}
+		if r.HasRoom {
+			withRoom += len(r.Who)
+		}
+		if r.Last != (g.Held == 0) {
+			t.Fatalf("last: %v with %d held", r.Last, g.Held)
 		}
 	}
 
-	if longest := HoldStep(255) + calmAfter; longest >= second {
-		t.Errorf("a hold may outlast the overload by %d ms", longest/ms)
+	return first, last, withRoom
+}
+
+func TestHoldsGrowWithTheCrowdAndEndWithTheOverload(t *testing.T) {
+	saturated := loadSample{arrivals: 200, inFlight: 200 * 600}
+	for name, c := range map[string]struct {
+		held        int
+		load        loadSample
+		first, last int64 // ms
+		withRoom    int
+	}{
+		"few":                {5, saturated, 1000, 1000, 0},
+		"many":               {1000, saturated, 1000, 2990, 0},
+		"very many":          {14_000, saturated, 1000, 6000, 0},
+		"a queue":            {5, loadSample{arrivals: 10, delay: 10 * 50 * ms}, 1000, 1000, 0},
+		"slow nodes":         {5, loadSample{arrivals: 10, inFlight: 10 * 600}, 10, 10, 5},
+		"the overload ended": {14_000, loadSample{arrivals: 100, inFlight: 100 * 50}, 10, 590, 14_000},
+	} {
+		first, last, withRoom := releaseAll(t, c.held, c.load)
+		if first != c.first*ms || last != c.last*ms || withRoom != c.withRoom {
+			t.Errorf("%s: released from %d to %d ms, %d with room", name, first/ms, last/ms, withRoom)
+		}
+	}
+}
+
+func TestACrowdGetsInOnlyByRelease(t *testing.T) {
+	g := New(Limits{Nodes: 3, InFlight: 10, Held: 2 * crowd, Deadline: deadline})
+	g.Held = crowd
+	retry := ticket(Read, 0, 0)
+	retry.Impatient = true
+
+	if _, verdict, _ := Arrive(g, retry, 0); verdict != Hold {
+		t.Errorf("verdict %d for an immediate retry", verdict)
+	}
+	if _, verdict, _ := Arrive(g, ticket(Read, 0, 0), 0); verdict != Start {
+		t.Errorf("verdict %d for a new request", verdict)
+	}
+
+	g.holds.roomShare = minRoomShare
+	if _, verdict, _ := Arrive(g, retry, 0); verdict != Start {
+		t.Errorf("verdict %d for an immediate retry after the overload", verdict)
 	}
 }
 
@@ -310,11 +366,12 @@ func TestAnImmediateRetryIsServedIfThereIsRoom(t *testing.T) {
 }
 
 func TestAStandingOverloadShortensTheQueue(t *testing.T) {
-	for held, want := range map[int]Verdict{0: Start, 50: Start, crowd: Late} {
+	const now = 1000 * ms
+	for rejectedAt, want := range map[int64]Verdict{0: Start, now - deadline: Start, now - ms: Late} {
 		g := newGate(10)
-		g.Held = held
-		if _, verdict, _ := Arrive(g, ticket(Write, 0, 0), 100*ms); verdict != want {
-			t.Errorf("%d held: verdict %d, expected %d", held, verdict, want)
+		g.lastRejected = rejectedAt
+		if _, verdict, _ := Arrive(g, ticket(Write, 0, now-150*ms), now); verdict != want {
+			t.Errorf("last rejection at %d ms: verdict %d, expected %d", rejectedAt/ms, verdict, want)
 		}
 	}
 }

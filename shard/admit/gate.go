@@ -76,6 +76,7 @@ type Gate struct {
 	turn         int    // the lane that Next looks at first
 	queuedBytes  int
 	retryCredit  int
+	holds        holds
 	lastRejected int64 // when Arrive last rejected a ticket
 }
 
@@ -94,7 +95,7 @@ const (
 	Late                   // it was too old when the gateway read it
 	Full                   // the queue ahead of it is too long
 	Expired                // its turn did not come in time
-	Hold                   // reject it when Release allows that
+	Hold                   // call EnqueueHeld, and reject it when Release returns it
 )
 
 // Arrive decides about a new ticket. startBy is the last moment at which it may start.
@@ -107,14 +108,20 @@ func Arrive(g Gate, t Ticket, now int64) (_ Gate, _ Verdict, startBy int64) {
 	wait := l.latency * int64(l.queuedCost) / int64(max(l.cost, t.Cost))
 
 	delay := now - (t.Deadline - g.Limits.Deadline) + wait // from its arrival to its predicted start
-	if t.Impatient && delay > retryDelay(g.Limits.Deadline, g.Held) && g.Held < g.Limits.Held {
+	g.holds.sample.arrivals++
+	g.holds.sample.inFlight += g.InFlight
+	g.holds.sample.delay += delay
+
+	if t.Impatient && mustHold(&g, delay) {
 		g.Held++
 		g.lastRejected = now
 		return g, Hold, startBy
 	}
 
+	// Under a standing overload a long queue only adds latency, so it is kept shorter than for a burst.
 	isSingle := t.Class == Read || t.Class == Write
-	standing := isSingle && g.Held > 0 && delay > queueDelay(g.Limits.Deadline, g.Held)
+	overloaded := g.lastRejected != 0 && now-g.lastRejected < g.Limits.Deadline
+	standing := isSingle && overloaded && delay > g.Limits.Deadline/3
 	if slack < 0 || standing && wait == 0 {
 		g.lastRejected = now
 		return g, Late, startBy
@@ -180,7 +187,7 @@ func Finish(g Gate, t Ticket, took int64) Gate {
 }
 
 // Next takes a waiter out of its queue, with the verdict Start or Expired. It returns Wait if all have to wait on. Call
-// it until then after Finish and Withdraw. Lanes take turns.
+// it until then after Finish. Lanes take turns.
 func Next(g Gate, now int64) (Gate, Waiter, Verdict) {
 	if g.Queued == [Classes]int{} {
 		return g, Waiter{}, Wait
