@@ -113,12 +113,9 @@ test: deps ## run the unit tests and an end-to-end smoke test; TESTFLAGS=go test
 e2e: deps ## run all end-to-end tests, which start real processes and take minutes; TESTFLAGS=go test flags
 	@go test -count=1 -timeout 20m $(TESTFLAGS) ./bench/e2e
 
-# A test binary rejects flags that it does not know, so this selects the packages that define -bylibrary or whose tests
-# import one that does.
+# A test binary rejects unknown flags, so this selects the packages whose tests define -bylibrary.
 nethttp-test: deps ## run the gateway's tests with net/http serving every request, instead of the gateway's own HTTP front
-	@defining=$$(grep -rl --include='*.go' '"bylibrary"' gateway | xargs dirname | sed 's|.*| tandem/& |'); \
-	packages=$$(go list -f '{{if or .TestGoFiles .XTestGoFiles}} {{.ImportPath}} {{join .TestImports " "}} {{join .XTestImports " "}} {{end}}' ./gateway/... | \
-	  grep -F "$$defining" | awk '{print $$1}'); \
+	@packages=$$(grep -rl --include='*_test.go' '"bylibrary"' ./gateway | xargs dirname | sort -u); \
 	go test -count=1 $$packages -bylibrary
 
 console-test: test-deps ## test the gateway's console and an HTML report in headless Chromium; SHOTS=directory for screenshots
