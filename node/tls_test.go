@@ -106,11 +106,11 @@ func TestWhoMaySpeak(t *testing.T) {
 		want       string // in the refusal; "" for a welcome
 	}{
 		{"a gateway", gateway, shard.RoleGateway, "gw", ""},
-		{"no certificate", certs.Pair{}, shard.RoleGateway, "gw", "no certificate was shown"},
+		{"no certificate", certs.Pair{}, shard.RoleGateway, "gw", "no certificate was presented"},
 		{"another authority", issued(t, other, "test/gateway/gw", now, aYear), shard.RoleGateway, "gw",
 			"unknown authority"},
 		{"expired", issued(t, ca, "test/gateway/gw", now.Add(-time.Hour), time.Minute), shard.RoleGateway, "gw",
-			"it has expired at"},
+			"it expired at"},
 		{"not yet valid", issued(t, ca, "test/gateway/gw", now.Add(time.Hour), aYear), shard.RoleGateway, "gw",
 			"it is not valid before"},
 		{"another cluster", issued(t, ca, "else/gateway/gw", now, aYear), shard.RoleGateway, "gw", `the cluster "else"`},
@@ -141,10 +141,10 @@ func TestWhoMaySpeak(t *testing.T) {
 		{"a person", debug, "PURGE p1", "only a certificate of the role gateway"},
 		{"a node", second, "purge p1", "only a certificate of the role gateway"},
 		{"a gateway of another cluster", issued(t, ca, "else/gateway/gw", now, aYear), "STATUS", "is for cluster"},
-		{"expired", issued(t, ca, "test/debug/ada", now.Add(-time.Hour), time.Minute), "STATUS", "it has expired at"},
+		{"expired", issued(t, ca, "test/debug/ada", now.Add(-time.Hour), time.Minute), "STATUS", "it expired at"},
 		{"not yet valid", issued(t, ca, "test/debug/ada", now.Add(time.Hour), aYear), "STATUS", "it is not valid before"},
 		{"another authority", issued(t, other, "test/debug/ada", now, aYear), "STATUS", "unknown authority"},
-		{"nobody", certs.Pair{}, "STATUS", "no certificate was shown"},
+		{"nobody", certs.Pair{}, "STATUS", "no certificate was presented"},
 	} {
 		conn := callWith(t, at, c.shown)
 		fmt.Fprintln(conn, c.line)
@@ -208,7 +208,7 @@ func TestADialToWhoIsNotMeant(t *testing.T) {
 	for range 2000 {
 		refused := make(chan bus.Rejections, 1)
 		wirings[0].Rejections <- refused
-		if text = fmt.Sprint(<-refused); strings.Contains(text, "db-1 refuses the certificate of") {
+		if text = fmt.Sprint(<-refused); strings.Contains(text, "db-1 rejected this node: the certificate of") {
 			return
 		}
 		time.Sleep(time.Millisecond)

@@ -109,9 +109,9 @@ func TestCertificateValidation(t *testing.T) {
 	}{
 		{"one that holds", mine, now, nil, ""},
 		{"of the older authority", issue(t, old, nodeID, now, year), now, nil, ""},
-		{"none", Pair{}, now, nil, "no certificate was shown"},
+		{"none", Pair{}, now, nil, "no certificate was presented"},
 		{"of another authority", issue(t, other, nodeID, now, year), now, nil, "unknown authority"},
-		{"expired", mine, now.Add(2 * year), nil, "it has expired at 2031-01-01"},
+		{"expired", mine, now.Add(2 * year), nil, "it expired at 2031-01-01"},
 		{"not yet valid", mine, now.Add(-day), nil, "it is not valid before 2029-12-31"},
 		{"revoked by its number", mine, now, []byte("# why\n" + serial.Text(16) + " # db-0\n"), "it is revoked"},
 		{"revoked by a list", mine, now, revocations(t, ca, serial), "it is revoked"},

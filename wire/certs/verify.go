@@ -47,7 +47,7 @@ func Judge(t Trust, chain []*x509.Certificate, now time.Time) (shard.Identity, e
 // It ignores the extended key usage, because the role in the identity determines what a certificate may be used for.
 func verifyChain(t Trust, chain []*x509.Certificate, now time.Time) (uris []string, err error) {
 	if len(chain) == 0 {
-		return nil, fmt.Errorf("%w: no certificate was shown, but this cluster requires one", ErrCertificate)
+		return nil, fmt.Errorf("%w: no certificate was presented, but this cluster requires one", ErrCertificate)
 	}
 	leaf := chain[0]
 
@@ -56,7 +56,7 @@ func verifyChain(t Trust, chain []*x509.Certificate, now time.Time) (uris []stri
 		return nil, invalidError{leaf, err}
 	}
 	if now.After(leaf.NotAfter) {
-		return nil, invalidError{leaf, fmt.Errorf("it has expired at %v", leaf.NotAfter.UTC())}
+		return nil, invalidError{leaf, fmt.Errorf("it expired at %v", leaf.NotAfter.UTC())}
 	}
 
 	intermediates := x509.NewCertPool()

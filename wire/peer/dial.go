@@ -111,7 +111,8 @@ func authenticate(conn certs.Conn, self shard.Identity, nodeName string) error {
 		return nil
 	}
 
-	rejection := &wire.Message{Kind: wire.Error, Code: wire.WrongCertificate, Text: self.String() + " refuses " + reason}
+	text := self.String() + " rejected this node: " + reason
+	rejection := &wire.Message{Kind: wire.Error, Code: wire.WrongCertificate, Text: text}
 	_, _ = conn.Write(wire.NewCodec().AppendFrame(nil, rejection))
 	return MisfitError{In: shard.OtherCertificate, Text: reason}
 }
