@@ -113,7 +113,7 @@ func TestWhoMaySpeak(t *testing.T) {
 			"it expired at"},
 		{"not yet valid", issued(t, ca, "test/gateway/gw", now.Add(time.Hour), aYear), shard.RoleGateway, "gw",
 			"it is not valid before"},
-		{"another cluster", issued(t, ca, "else/gateway/gw", now, aYear), shard.RoleGateway, "gw", `the cluster "else"`},
+		{"another cluster", issued(t, ca, "else/gateway/gw", now, aYear), shard.RoleGateway, "gw", `for cluster "else"`},
 		{"a gateway as a node", gateway, shard.RoleNode, "db-1", "for the role gateway"},
 		{"a person as a gateway", debug, shard.RoleGateway, "gw", "for the role debug"},
 		{"a node as another one", second, shard.RoleNode, "db-2", "for node db-1, not db-2"},
@@ -208,7 +208,7 @@ func TestADialToWhoIsNotMeant(t *testing.T) {
 	for range 2000 {
 		refused := make(chan bus.Rejections, 1)
 		wirings[0].Rejections <- refused
-		if text = fmt.Sprint(<-refused); strings.Contains(text, "db-1 rejected this node: the certificate of") {
+		if text = fmt.Sprint(<-refused); strings.Contains(text, "db-1 rejected this node: certificate tandem:") {
 			return
 		}
 		time.Sleep(time.Millisecond)
