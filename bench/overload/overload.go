@@ -34,12 +34,12 @@ type Command struct {
 	Header          []string      `short:"H" help:"A header of every request; can be given several times." sep:"none" placeholder:"'NAME: VALUE'"`
 	Token           string        `help:"Bearer token of every request." placeholder:"TOKEN"`
 	Connections     []int         `help:"Connections of each closed loop, ascending; the first is the baseline." default:"256,1000,2000,4000,8000"`
-	Duration        time.Duration `help:"Length of each load." default:"5s"`
+	Duration        time.Duration `help:"Length of each load." default:"10s"`
 	Rate            float64       `help:"Requests per second of the open loop (default: twice the highest goodput)."`
 	OpenConnections int           `help:"Connections of the open loop (default: 16000, or what the limit of open files allows)."`
 	Size            int           `help:"Length of a user's name in bytes." default:"10"`
 	Budget          time.Duration `help:"Max latency of an admitted request in the open loop." default:"250ms"`
-	Timeout         time.Duration `help:"A request without a response for this long has failed." default:"2s"`
+	Timeout         time.Duration `help:"A request without a response for this long has failed." default:"8s"`
 	MaxMemoryMB     uint64        `name:"max-memory-mb" help:"Max peak memory of each process of its own cluster, in MiB." default:"1024"`
 	Cold            bool          `help:"Also load a cluster that has just started, for each count from 4000 connections on; not with --target." default:"true" negatable:""`
 	Nodes           int           `help:"Nodes of its own cluster (default: 3)."`
