@@ -16,7 +16,7 @@ var kongMethods = []string{"Run", "Validate", "BeforeReset", "BeforeResolve", "B
 // isStartUp reports whether the chains from a root are start-up code or part of a command-line tool. All other roots
 // are goroutines, handlers and Step functions, whose chains are serving code.
 func isStartUp(f *function) bool {
-	if f.startUp || isTool(f.pkg) {
+	if f.startUp || isTool(f.pkg) || isDial(f) {
 		return true
 	}
 	if f.object == nil {
@@ -36,10 +36,16 @@ func isStep(f *function) bool {
 	return f.object != nil && f.object.Name() == "Step" && allRows()[f.pkg].pure
 }
 
+// isDial reports whether a function sets up a connection to a node. That is the start-up of a link, which no handler
+// waits for, so it starts a new count.
+func isDial(f *function) bool {
+	return f.object != nil && f.pkg == "wire/peer" && slices.Contains([]string{"Dial", "Reach"}, f.object.Name())
+}
+
 // counts reports whether a call adds to the depth of its caller's chain.
 func (c call) counts() bool {
 	leaf := len(c.callee.calls) == 0 && len(c.callee.callbacks) == 0
-	return !(c.inline && c.callee.inlined && leaf) && !isStep(c.callee)
+	return !(c.inline && c.callee.inlined && leaf) && !isStep(c.callee) && !isDial(c.callee)
 }
 
 // extend returns a chain with some more functions. In start-up code, a call into another package starts a new chain.
@@ -161,7 +167,7 @@ func checkDepth(packages []sourcePackage) []finding {
 	for _, f := range g.functions {
 		if f.name == "" {
 			search.follow(f, nil, isStartUp(f))
-		} else if f.root || !hasCaller[f] || isStep(f) {
+		} else if f.root || !hasCaller[f] || isStep(f) || isDial(f) {
 			search.follow(f, []*function{f}, isStartUp(f))
 		}
 	}

@@ -240,6 +240,20 @@ func TestStartUpCodeIsCountedPerPackage(t *testing.T) {
 	}
 }
 
+func TestDialingStartsANewCount(t *testing.T) {
+	for name, want := range map[string]int{"Dial": 0, "Send": 1} {
+		l := newLoader(nil)
+		lower := l.typeCheck(t, "wire/peer", l.parse(t, "wire/peer/a.go",
+			"package peer; func "+name+"() { b() }; func b() { c() }; func c() {}"))
+		upper := l.typeCheck(t, "node", l.parse(t, "node/a.go",
+			`package main; import "tandem/wire/peer"; func link() { peer.`+name+`() }`))
+
+		if got := checkDepth([]sourcePackage{lower, upper}); len(got) != want {
+			t.Errorf("%s: got %v, want %d findings", name, got, want)
+		}
+	}
+}
+
 func TestServingCodeIsCountedAcrossPackages(t *testing.T) {
 	l := newLoader(nil)
 	lower := l.typeCheck(t, "shard", l.parse(t, "shard/a.go", `package shard; func Deep() { inner() }; func inner() {}`))
