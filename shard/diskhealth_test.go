@@ -4,8 +4,8 @@ import "testing"
 
 const ms = int64(1000 * 1000)
 
-// feel looks at a disk every DiskLookEvery from from to to, while a write that began at write is under way (0: none),
-// and returns when it became unhealthy and well: -1 if it did not.
+// feel checks a disk every DiskLookEvery between from and to, while a write that began at write is in flight (0 for
+// none). It returns when the disk became unhealthy and healthy, or -1 if it did not.
 func feel(p DiskHealth, write, from, to int64) (after DiskHealth, unhealthyAt, wellAt int64) {
 	unhealthyAt, wellAt = -1, -1
 	for now := from; now <= to; now += DiskLookEvery {
@@ -21,8 +21,8 @@ func feel(p DiskHealth, write, from, to int64) (after DiskHealth, unhealthyAt, w
 	return p, unhealthyAt, wellAt
 }
 
-// A write that takes too long makes the disk unhealthy; then it has to be quick for a while, and for longer each time
-// that it is slow again.
+// A write that takes too long makes the disk unhealthy. It must then be fast for a while, and for longer after each
+// relapse.
 func TestSlowDiskIsTrustedEverLater(t *testing.T) {
 	p, now := DiskHealth{SlowAfter: 80 * ms, LookedAt: 1000 * ms}, int64(1000*ms)
 	trust := int64(minTrustAfter)
@@ -52,8 +52,7 @@ func TestSlowDiskIsTrustedEverLater(t *testing.T) {
 	}
 }
 
-// Short writes, one right after the other, are no slow one, and neither is a pause of the process while a write is
-// under way.
+// Neither back-to-back short writes nor a pause of the process during a write count as a slow write.
 func TestWhatIsNoSlowDisk(t *testing.T) {
 	p := DiskHealth{SlowAfter: 80 * ms, LookedAt: 1000 * ms}
 	now := int64(1000 * ms)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// atGreeting is what node name of the cluster a, b, c says of itself.
+// atGreeting returns the handshake of a process of the cluster with the nodes a, b and c.
 func atGreeting(role, name string) Greeting {
 	g := Greeting{Least: 3, Most: 4, Cluster: "tandem", Role: role, Name: name, Build: "v1", Incarnation: [16]byte{7},
 		Names: []string{"a", "b", "c"}, Shards: 24}
@@ -17,7 +17,7 @@ func atGreeting(role, name string) Greeting {
 	return g
 }
 
-// TestWhoFits: each difference is refused for what it is, whoever of the two looks, and the text names what both have.
+// Each mismatch is reported as the same kind on both sides, and its text gives both sides' values.
 func TestWhoFits(t *testing.T) {
 	ring := func(names ...string) func(g Greeting) Greeting {
 		return func(g Greeting) Greeting { g.Names, g.Ring = names, RingHash(names); return g }
@@ -84,7 +84,7 @@ func TestWhoFits(t *testing.T) {
 	}
 }
 
-// TestWhoAnswersAtAnAddress must be the node that the settings name, no other of the cluster and no gateway.
+// The process at a dialled address must be the configured node, not another node or a gateway.
 func TestWhoAnswersAtAnAddress(t *testing.T) {
 	for _, mine := range []Greeting{atGreeting(RoleNode, "a"), atGreeting(RoleGateway, "127.0.0.1:8080")} {
 		if in, text := Fits(mine, atGreeting(RoleNode, "b"), "b"); in != "" {
@@ -100,8 +100,7 @@ func TestWhoAnswersAtAnAddress(t *testing.T) {
 	}
 }
 
-// TestIncarnation is a UUID of version 5 that differs with the founders, their order and the first views, and is the same
-// on every node.
+// An incarnation is a deterministic version 5 UUID of the founders, their order and the initial views.
 func TestIncarnation(t *testing.T) {
 	one := Incarnation([]uint64{1<<16 | 1, 1<<16 | 2, 1<<16 | 3}, nil)
 	if got := hex.EncodeToString(one[:]); got != "e81b49f627925bf8887c13302040e055" {
@@ -125,7 +124,7 @@ func TestIncarnation(t *testing.T) {
 	}
 }
 
-// TestRingHashKnowsTheOrder.
+// The ring hash depends on the order of the names.
 func TestRingHashKnowsTheOrder(t *testing.T) {
 	if RingHash([]string{"db-0", "db-1", "db-2"}) != 0xf32a345b60dc6f57 { // as the example in package wire has it
 		t.Errorf("%x", RingHash([]string{"db-0", "db-1", "db-2"}))

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// copiesOf gives shards a damaged copy, whose other one is at db-1.
+// copiesOf returns a corrupt replica for each shard, with db-1 as the peer.
 func copiesOf(c DamagedCopy, shards ...int) (all []DamagedCopy) {
 	c.Peer = "db-1"
 	for _, c.Shard = range shards {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// FuzzReadIdentity: the name in a certificate, which anybody may show, is one that says the same again, or is refused.
+// Anyone can present a certificate, so its identity must either round-trip or be rejected.
 func FuzzReadIdentity(f *testing.F) {
 	for _, uri := range []string{"tandem://c/node/db-0", "tandem://c/gateway/", "tandem://c/king/x", "tandem:///node/x",
 		"https://c/node/db-0", "tandem://c/node/db-0/x", "tandem://c/node/%2F", "", "tandem://"} {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestWhoMayDoWhat is the table of SECURITY.md: which certificate allows to act as what.
+// TestWhoMayDoWhat checks the table in SECURITY.md of the roles that each certificate allows.
 func TestWhoMayDoWhat(t *testing.T) {
 	node, gateway, debug := Identity{"c", RoleNode, "db-1"}, Identity{"c", RoleGateway, "gw"}, Identity{"c", RoleDebug, "ada"}
 	for _, c := range []struct {

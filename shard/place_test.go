@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// initialViews returns the views that a cluster begins with, by shard.
+// initialViews returns the views of a new cluster, by shard.
 func initialViews(l Layout) []View {
 	views := make([]View, l.Shards)
 	for s := range views {
@@ -38,8 +38,8 @@ func TestEachNodeLeadsAndBacksItsShare(t *testing.T) {
 	}
 }
 
-// TestLossIsSharedByTwoNodes: the node behind a lost one leads for it, and leaves half of its own shards to the next one,
-// until the lost one is in sync again.
+// The successor of a failed node leads its shards, and leaves half of its own to the next node until the failed one is
+// in sync again.
 func TestLossIsSharedByTwoNodes(t *testing.T) {
 	for nodes := MinNodes; nodes <= 12; nodes++ {
 		l := Layout{nodes, 24 * nodes}
@@ -109,9 +109,8 @@ func TestCoverIsSmallAndComplete(t *testing.T) {
 	}
 }
 
-// TestCoversOfWhatIsRefused: wherever each shard has a replica that can answer there is a cover, and it asks nobody for
-// what it is not in sync for, or has refused. A node that refuses one shard is not asked for any where one can do
-// without it.
+// A cover exists whenever every shard has a replica that can serve. It never uses a replica that is out of sync or has
+// rejected the shard. A node that rejects one shard is avoided altogether if possible.
 func TestCoversOfWhatIsRefused(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	uncovered := 0

@@ -2,7 +2,7 @@ package shard
 
 import "testing"
 
-// A read waits for a place if it can expect one in time. While reads hang hardly any does.
+// A read is queued only if it is likely to begin in time. While reads hang, hardly any is.
 func TestWhichReadsWait(t *testing.T) {
 	pool := ReadPool{Places: 32}
 	for range 100 {

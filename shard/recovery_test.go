@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// logged makes the heads of batches of one start that hold parts of these shards, one a batch.
+// logged returns the headers of one start's batches, each with one part of the given shard.
 func logged(held []int, shards ...int) []LogPiece {
 	pieces, totals := []LogPiece{}, make([]uint64, RaftShard+1)
 	for i, s := range shards {
@@ -61,7 +61,7 @@ func TestJudgeLog(t *testing.T) {
 	}
 }
 
-// A later start has moved all of the log into files before it wrote, so what was before it no longer counts.
+// A start flushes the whole WAL before it writes, so the batches of earlier starts do not matter.
 func TestALaterStartMakesWhatWasBeforeVoid(t *testing.T) {
 	held := []int{0, 3}
 	first := logged(held, 0, 3, 0)
@@ -72,8 +72,8 @@ func TestALaterStartMakesWhatWasBeforeVoid(t *testing.T) {
 	}
 }
 
-// With more shards than a batch counts, those that no batch behind a bad place counts are held for damaged, and no
-// others.
+// If there are more shards than a batch counts, exactly those that no batch after a bad place counts are treated as
+// corrupt.
 func TestManyShardsAreCountedInTurn(t *testing.T) {
 	held, totals, pieces := []int{}, make([]uint64, RaftShard+1), []LogPiece{}
 	for s := range 5 * CountedShards {

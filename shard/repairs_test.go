@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Of the repairs for a neighbour one piece is under way at a time, and its place is given back by whatever ends it.
+// One chunk is in flight to a neighbour at a time, and its turn is released however the repair ends.
 func TestRepairsTakeTurns(t *testing.T) {
 	log := func(s int, stream uint64) Repair { return Repair{Shard: s, Stream: stream} }
 	whole := func(s int, stream uint64) Repair { return Repair{Shard: s, Stream: stream, Whole: true} }
@@ -40,8 +40,8 @@ func TestRepairsTakeTurns(t *testing.T) {
 	}
 }
 
-// What follows a piece on a link that is slow, or that others use as well, does not wait for long; a quick one takes as
-// much at once as may be under way.
+// Chunks shrink on a slow or shared link, so that other traffic does not wait long. On a fast link they grow to the
+// whole window.
 func TestPiecesSuitTheLink(t *testing.T) {
 	for _, link := range []struct{ rate, least, most int }{ // bytes/s, and how large its pieces become
 		{1 << 30, RepairWindow, RepairWindow},

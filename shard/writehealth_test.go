@@ -2,8 +2,8 @@ package shard
 
 import "testing"
 
-// watchWrites looks at a disk every DiskLookEvery, and returns its states as one letter for each 10 ms: healthy,
-// stalled or slow (S). writes has the start and end of each write; a neighbour is faster from outrunFrom to outrunTo.
+// watchWrites checks a disk every DiskLookEvery, and returns its states as one letter for each 10 ms: healthy, stalled
+// or slow (S). writes has the start and end of each write. A neighbour is faster from outrunFrom to outrunTo.
 func watchWrites(writes [][2]int64, outrunFrom, outrunTo int64) string {
 	const start = 1000 * ms
 	health, outrunAt, states := DiskHealth{SlowAfter: 70 * ms, LookedAt: start}, int64(0), ""

@@ -43,7 +43,7 @@ func TestABackupKeepsTheRequestIDOfAnUncommittedWrite(t *testing.T) {
 	}
 }
 
-// A leader has written for 30 s. The backup that it repairs keeps what the leader keeps, at most a second longer.
+// A leader has written for 30 s. The backup that it repairs keeps the same request ids, for at most a second longer.
 func TestRepairedWritesKeepTheirAge(t *testing.T) {
 	const step, writes = second / 10, 300
 	alone := shard.View{Epoch: 1, Backup: 1}
@@ -73,7 +73,7 @@ func TestRepairedWritesKeepTheirAge(t *testing.T) {
 	}
 }
 
-// The tables may get a write before the replica's loop hears that it is stored.
+// RocksDB may get a write before the replica learns that it is stored.
 func TestAGetThatIsAheadOfTheLogWaits(t *testing.T) {
 	for _, op := range []shard.Op{shard.Update, shard.Delete} {
 		write := keyedWrite(1)

@@ -8,8 +8,8 @@ import (
 	"tandem/shard"
 )
 
-// BenchmarkWrite takes a write through the decisions of both replicas: sequenced and sent, stored at the backup, stored
-// at the leader and answered.
+// BenchmarkWrite takes a write through both replicas: sequence and send, store on the backup, store on the leader,
+// respond.
 func BenchmarkWrite(b *testing.B) {
 	leader, backup := replicaAt(0, inSync, 1<<62), replicaAt(1, inSync, 1<<62)
 	leader, _ = drive(leader, Event{Kind: StreamUp, Stream: 1}, Event{Kind: PeerPosition, Stream: 1, Epoch: 1, LSN: 7,
@@ -44,7 +44,7 @@ func BenchmarkWrite(b *testing.B) {
 	b.ReportMetric(float64(unsafe.Sizeof(out[0])), "bytes/effect")
 }
 
-// BenchmarkRead takes a get through the leader's decision.
+// BenchmarkRead takes a get through the leader.
 func BenchmarkRead(b *testing.B) {
 	leader := replicaAt(0, inSync, 1<<62)
 	var out []Effect

@@ -7,8 +7,8 @@ import (
 	"tandem/shard"
 )
 
-// A cached user changes when its write is stored, not before. It goes when it is deleted or becomes large, and with the
-// leadership.
+// A cached user changes when its write is stored, not before. It is evicted when it is deleted or grows too large, and
+// when the leadership is lost.
 func TestTheRowCacheHasWhatIsStored(t *testing.T) {
 	ada := shard.Record{ID: "a", Name: "Ada", Epoch: 1, LSN: 1}
 	write := func(op shard.Op, name string) Event {

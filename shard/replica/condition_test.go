@@ -8,13 +8,13 @@ import (
 	"tandem/shard"
 )
 
-// TestPreconditionsOfWrites is RFC 9110, sections 13.1.1, 13.1.2 and 13.2.2, for each kind of write on a user of
-// version 1-2 and on none.
+// TestPreconditionsOfWrites checks RFC 9110, sections 13.1.1, 13.1.2 and 13.2.2, for each kind of write, on a user with
+// version 1-2 and on a missing user.
 func TestPreconditionsOfWrites(t *testing.T) {
 	none, any, foreign := shard.Condition{}, shard.Condition{Kind: shard.AnyVersion}, shard.Condition{Kind: shard.OneOf}
 	own, other := shard.Condition{Kind: shard.OneOf, Versions: []shard.Position{{Epoch: 9, LSN: 9}, {Epoch: 1, LSN: 2}}},
 		shard.Condition{Kind: shard.OneOf, Versions: []shard.Position{{Epoch: 2, LSN: 2}, {Epoch: 1, LSN: 1}}}
-	// even the version that a record without one has names no user that is not there
+	// Even the zero version does not match a missing user.
 	nowhere := shard.Condition{Kind: shard.OneOf, Versions: []shard.Position{{}}}
 	here := shard.Record{ID: "a", Name: "n", Email: "e", Group: 4, Epoch: 1, LSN: 2}
 	for _, k := range []struct {
@@ -55,7 +55,7 @@ func TestPreconditionsOfWrites(t *testing.T) {
 	}
 }
 
-// TestWhichPreconditionIsUnmet: If-Match is weighed first.
+// If-Match is evaluated first.
 func TestWhichPreconditionIsUnmet(t *testing.T) {
 	here, one, other := shard.Record{ID: "a", Epoch: 1, LSN: 2}, shard.Condition{Kind: shard.OneOf,
 		Versions: []shard.Position{{Epoch: 1, LSN: 2}}},
@@ -71,7 +71,7 @@ func TestWhichPreconditionIsUnmet(t *testing.T) {
 	}
 }
 
-// TestNoWriteMakesAUserTooLarge: the limit is on the record, whatever part of it a write brings.
+// The size limit applies to the resulting record, whichever fields a write sets.
 func TestNoWriteMakesAUserTooLarge(t *testing.T) {
 	half := strings.Repeat("x", shard.MaxText/2)
 	here := shard.Record{ID: "a", Name: half, Email: half, Epoch: 1, LSN: 2}
@@ -83,7 +83,7 @@ func TestNoWriteMakesAUserTooLarge(t *testing.T) {
 		{shard.Change{Op: shard.Update, Fields: shard.HasEmail, Email: half + "x"}, shard.Oversized},
 		{shard.Change{Op: shard.Update, Fields: shard.HasName, Name: half}, shard.Updated},
 		{shard.Change{Op: shard.Update, Fields: shard.HasGroup, Name: half + half}, shard.Updated},
-		// the name is not a field of it
+		// The update does not set the name.
 		{shard.Change{Op: shard.Update, Fields: shard.HasName | shard.HasEmail, Name: half + half, Email: ""}, shard.Updated},
 		{shard.Change{Op: shard.Delete}, shard.Deleted},
 	} {
@@ -114,13 +114,13 @@ func TestTextsThatCannotBe(t *testing.T) {
 	}
 }
 
-// outcome is what a write comes to on a record.
+// outcome returns the result of a write on a record.
 func outcome(c *shard.Change, current shard.Record) (shard.Result, shard.Record) {
 	return decide(c, current, shard.Weigh(c.Match, c.Unless, current))
 }
 
-// TestARequestIDIsOneWrites: the same write is answered as it was, at any time; another one under its id is refused,
-// once the first one is applied (rules I4 and R18).
+// A retry always gets the original response. A different write with the same request id is rejected once the original
+// is applied (invariant I4, rule R18).
 func TestARequestIDIsOneWrites(t *testing.T) {
 	r := replicaAt(0, shard.View{Epoch: 1, Leader: 0, Backup: 1}, 1000)
 	id := shard.RequestID{1}

@@ -7,8 +7,8 @@ import (
 	"tandem/shard"
 )
 
-// A backup that comes back with less than it had stored behind the barrier is fed all of that before new writes follow,
-// and before it counts as caught up.
+// A backup that returns without entries that it had acked after the barrier receives them again, before new writes
+// follow and before it counts as caught up.
 func TestBackupThatLosesWhatCameBehindTheBarrier(t *testing.T) {
 	r, effects := leaderAlone(1000), []Effect(nil)
 	r, _ = drive(r, position(7, 1))
@@ -44,7 +44,7 @@ func TestBackupThatLosesWhatCameBehindTheBarrier(t *testing.T) {
 	}
 }
 
-// A replica that takes over in sync has nothing to send of what it had before: the other one must have that.
+// A replica that takes over in sync cannot resend its earlier entries, so the other replica must already have them.
 func TestTakingOverInSync(t *testing.T) {
 	r := replicaAt(1, inSync, 1000)
 	r, _ = drive(r, Event{Kind: PositionAsked, Caller: "stream", Stream: 1, Epoch: 1},

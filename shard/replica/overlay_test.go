@@ -6,8 +6,7 @@ import (
 	"tandem/shard"
 )
 
-// RocksDB is written later than the log. Until it has a user, who reads is given the stored state, and never what is not
-// stored yet.
+// RocksDB is written later than the WAL. Until it has a write, readers get the stored state, and never an unstored one.
 func TestStoredWritesAreReadBeforeRocksDBHasThem(t *testing.T) {
 	entry := func(lsn uint64, id string, result shard.Result) shard.Entry {
 		return shard.Entry{LSN: lsn, ID: id, Result: result, Epoch: 1}
@@ -39,7 +38,7 @@ func TestStoredWritesAreReadBeforeRocksDBHasThem(t *testing.T) {
 	}
 }
 
-// A scan waits for what was stored when it was asked for, and for nothing that was dropped since.
+// A scan waits for the writes that were stored when it was requested, unless they have been wiped since.
 func TestScansWaitForRocksDB(t *testing.T) {
 	r := State{Log: Log{Applied: 7, Overlay: Overlay{Written: 5}}}
 	from := ScanFrom(&r)

@@ -6,7 +6,7 @@ import (
 	"tandem/shard"
 )
 
-// readOf returns the effect that has a user read from a file.
+// readOf returns the effect that reads a user from a file.
 func readOf(t *testing.T, effects []Effect) Effect {
 	t.Helper()
 	for _, fx := range effects {
@@ -18,15 +18,15 @@ func readOf(t *testing.T, effects []Effect) Effect {
 	return Effect{}
 }
 
-// back returns a request whose user was read from a file, as the shell gives it back.
+// back returns a request as the node reports it again after reading its user from a file.
 func back(fx Effect, exists bool, now int64) Event {
 	e := *fx.Asked
 	e.Began, e.Seen, e.Unread, e.Exists, e.Now = e.Now, fx.LSN, false, exists, now
 	return e
 }
 
-// A write that waits for a file is decided by what was written since the reading began, stored or not, and holds up no
-// other; one that memory can decide does not wait.
+// A write that waits for a file read takes into account all writes since the read began, stored or not, and blocks no
+// other write. A write that can be decided from memory does not wait.
 func TestWriteThatWaitsForAFile(t *testing.T) {
 	r := replicaAt(0, shard.View{Epoch: 1, Leader: 0, Backup: 1}, 1000)
 	create := func(n byte, id string, unread bool) Event {
@@ -52,8 +52,7 @@ func TestWriteThatWaitsForAFile(t *testing.T) {
 	}
 }
 
-// What was read from a file before the replica took its role in the view decides nothing: it may lack writes that the
-// replica was given since.
+// A file read from before the replica took its role in the view decides nothing, because it may have missed writes.
 func TestWriteThatWaitedForAFileThroughAView(t *testing.T) {
 	alone := shard.View{Epoch: 1, Leader: 0, Backup: 1}
 	r, effects := drive(replicaAt(0, alone, 1000), Event{Kind: WriteAsked, Now: 10, Deadline: 1000, Unread: true,
@@ -66,7 +65,7 @@ func TestWriteThatWaitedForAFileThroughAView(t *testing.T) {
 	}
 }
 
-// A read that fails is told to the lease session once, and tried again until it works.
+// A failed read is reported to the lease session once, and retried until it succeeds.
 func TestReadsThatFail(t *testing.T) {
 	r := replicaAt(0, inSync, 1<<40)
 	failed := Event{Kind: ReadFailed, Caller: "a", Reason: "EIO", Change: shard.Change{ID: "a"}, Now: 10}

@@ -9,8 +9,8 @@ import (
 
 var alone = shard.View{Epoch: 2, Leader: 0, Backup: 1}
 
-// leaderAlone returns the leader of shard 0, alone in epoch 2, with a stream to its backup on which it has asked where
-// the backup's log ends.
+// leaderAlone returns the leader of shard 0 in epoch 2, with an out-of-sync backup to which it has sent a position
+// request.
 func leaderAlone(lease int64) State {
 	r := replicaAt(0, alone, lease)
 	r, _ = drive(r, Event{Kind: StreamUp, Stream: 1})
@@ -21,14 +21,14 @@ func position(lsn, ends uint64) Event {
 	return Event{Kind: PeerPosition, Stream: 1, Epoch: 2, LSN: lsn, LastEpoch: ends}
 }
 
-// fed is a piece of the log for a backup whose own ends at from.
+// fed returns a chunk of the WAL for a backup whose log ends at from.
 func fed(from, to uint64) []Event {
 	return []Event{position(from, 1), {Kind: FeedDone, Stream: 1, Epoch: 2, LSN: to},
 		{Kind: PeerStored, Stream: 1, Epoch: 2, LSN: to}}
 }
 
-// A log that fits is fed from where it ends, be it only a little behind: what it lacks may be large, and has to take its
-// turn. One that is ahead, or of another epoch, is given the whole shard.
+// A log that is a prefix is repaired from its end. Even a short gap waits for its turn, because the entries may be
+// large. A log that is ahead, or of another epoch, gets a snapshot.
 func TestWhereFeedingBegins(t *testing.T) {
 	for name, c := range map[string]struct {
 		at           Event
@@ -48,8 +48,8 @@ func TestWhereFeedingBegins(t *testing.T) {
 	}
 }
 
-// A backup that says it has a snapshot may still have what it had before: only its "stored" ends that, be the shard
-// empty or not.
+// A backup may still have its old data after a snapshot was sent. Only its ack completes the snapshot, even for an
+// empty shard.
 func TestSnapshotIsOwedUntilStored(t *testing.T) {
 	r := New(Config{Shard: 0, Self: 0, Peer: "db-1"}, 0)
 	r, _ = drive(r, Event{Kind: ViewLearnt, View: alone}, Event{Kind: LeaseCame, Epoch: 2, Until: 1000},
@@ -65,7 +65,7 @@ func TestSnapshotIsOwedUntilStored(t *testing.T) {
 	}
 }
 
-// When the WAL does not reach back, the whole shard is sent, and what the backup had does not count any more.
+// If the WAL is too short, a snapshot is sent, and the backup's earlier acks no longer count.
 func TestFeedThatFailsBecomesASnapshot(t *testing.T) {
 	r := leaderAlone(0)
 	r.Log.Applied, r.Log.Submitted, r.Leading.Next = 200, 200, 200
@@ -82,8 +82,7 @@ func TestFeedThatFailsBecomesASnapshot(t *testing.T) {
 	}
 }
 
-// A backup that reports a gap gets a stream that begins anew. One that is slow to store does not: the stream is that of
-// other shards, too.
+// A backup that reports a gap gets a new stream. A slow backup does not, because other shards share the stream.
 func TestStreamsThatBeginAnew(t *testing.T) {
 	r := leaderAlone(0)
 	if _, effects := drive(r, Event{Kind: PeerStreamError, Stream: 1, Epoch: 2, Broken: true}); count(effects,
@@ -98,7 +97,7 @@ func TestStreamsThatBeginAnew(t *testing.T) {
 	}
 }
 
-// Whatever ends a repair, or breaks it off, gives back the place that it had among those of other shards.
+// A repair releases its turn however it ends.
 func TestRepairsGiveTheirPlaceBack(t *testing.T) {
 	fed := func() State {
 		r := leaderAlone(0)
@@ -130,7 +129,7 @@ func TestRepairsGiveTheirPlaceBack(t *testing.T) {
 	}
 }
 
-// A backup says of each piece of a snapshot that it is stored, but not of what was there before.
+// A backup acks each chunk of a snapshot, but not the writes from before the snapshot.
 func TestPiecesAreAcknowledged(t *testing.T) {
 	r, _ := drive(replicaAt(1, alone, 0), Event{Kind: PositionAsked, Epoch: 2, Caller: "stream"})
 	r, effects := drive(r, Event{Kind: SnapshotBegun, Epoch: 2, Caller: "stream"}, Event{Kind: DiskStored, LSN: 7},
@@ -143,7 +142,7 @@ func TestPiecesAreAcknowledged(t *testing.T) {
 	}
 }
 
-// A backup is readmitted at once, and later each time if it is dropped again and again. A calm time in sync resets that.
+// A backup is readmitted immediately, but later each time if it is dropped repeatedly. A long time in sync resets that.
 func TestFlappingBackupWaitsLonger(t *testing.T) {
 	r, now, epoch := replicaAt(0, inSync, 1), int64(1), uint64(1)
 	var holds []int64
@@ -177,7 +176,7 @@ func TestFlappingBackupWaitsLonger(t *testing.T) {
 	}
 }
 
-// A leader that is asked to hand over while it is alone lets its backup in at once, whatever the backoff.
+// A leader that must hand over readmits its out-of-sync backup immediately, regardless of the backoff.
 func TestLeaverLetsItsBackupInAtOnce(t *testing.T) {
 	for _, leaves := range []bool{false, true} {
 		r := replicaAt(0, inSync, 1)
@@ -196,8 +195,8 @@ func TestLeaverLetsItsBackupInAtOnce(t *testing.T) {
 	}
 }
 
-// A damaged replica serves nothing. It begins with nothing once it is out of sync, but not in the epoch in which the
-// damage was found: in that one it may have said that it has all.
+// A corrupt replica serves nothing. It drops its data once it is out of sync, but not in the epoch in which the
+// corruption was found: in that epoch it may have acked everything.
 func TestDamagedReplicaBeginsAnew(t *testing.T) {
 	r, effects := drive(replicaAt(1, inSync, 1000), Event{Kind: StreamUp, Stream: 1},
 		Event{Kind: DataDamaged, Reason: "block 5"}, Event{Kind: CountAsked, Caller: "x"})
@@ -227,7 +226,7 @@ func TestDamagedReplicaBeginsAnew(t *testing.T) {
 	}
 }
 
-// A backup in sync that comes back with less than it has said to be stored is found out, applied here or not.
+// An in-sync backup that returns with less than it has acked is detected, whether or not the leader has applied that.
 func TestBackupThatComesBackWithLess(t *testing.T) {
 	r := replicaAt(0, inSync, 1000)
 	write := Event{Kind: WriteAsked, Caller: "x", Change: shard.Change{Op: shard.Create, ID: "a",
@@ -253,7 +252,7 @@ func TestBackupThatComesBackWithLess(t *testing.T) {
 	}
 }
 
-// What was read while a replica was not in sync is not given out after it has come to be.
+// A read from while a replica was out of sync is not served after the replica is back in sync.
 func TestPageThatIsOlderThanThePart(t *testing.T) {
 	r := replicaAt(1, alone, 0)
 	r, _ = drive(r, Event{Kind: PositionAsked, Epoch: 2, Caller: "stream"},
@@ -269,7 +268,8 @@ func TestPageThatIsOlderThanThePart(t *testing.T) {
 	}
 }
 
-// A leader that hands over takes nothing new, says so once nothing is pending, and goes on when it is called off.
+// During a handover the leader rejects new requests, and reports when nothing is pending. It resumes if the handover is
+// cancelled.
 func TestHandingOver(t *testing.T) {
 	get := Event{Kind: GetAsked, Caller: "x", Exists: true, Now: 1}
 	r := replicaAt(0, inSync, 1000)
@@ -293,8 +293,7 @@ func TestHandingOver(t *testing.T) {
 	}
 }
 
-// What is said on another stream than the present one, or of an older epoch than its question, does not count (rule
-// R15).
+// Responses on an older stream, or from an epoch before the position request, are ignored (rule R15).
 func TestStoredOfAnotherStream(t *testing.T) {
 	r := leaderAlone(0)
 	r.Log.Applied, r.Log.Submitted, r.Leading.Next = 200, 200, 200
@@ -311,7 +310,7 @@ func TestStoredOfAnotherStream(t *testing.T) {
 	}
 }
 
-// Between a wipe and the disk's word that it is done a replica says nothing about what it has stored.
+// A replica sends no ack while a wipe is in flight.
 func TestNothingIsStoredBeforeTheWipe(t *testing.T) {
 	r := replicaAt(1, alone, 0)
 	r, _ = drive(r, Event{Kind: PositionAsked, Epoch: 2, Caller: "stream"})
@@ -327,8 +326,7 @@ func TestNothingIsStoredBeforeTheWipe(t *testing.T) {
 	}
 }
 
-// A leader says that its backup has caught up only when that has stored all that was sequenced before the barrier (rule
-// R7).
+// A leader reports CaughtUp only once the backup has stored everything up to the barrier (rule R7).
 func TestCaughtUpWaitsForTheBarrier(t *testing.T) {
 	r := leaderAlone(1000)
 	r.Log.Applied, r.Log.Submitted, r.Leading.Next = 9, 9, 9
@@ -345,8 +343,8 @@ func TestCaughtUpWaitsForTheBarrier(t *testing.T) {
 	}
 }
 
-// What a backup lacks when the barrier is set comes from the request-id window, at once: to look for it in the log may
-// take longer than the shard may stand still. What has left the window is looked for there.
+// The entries up to the barrier come from the request-id window, because a search of the WAL might stall the shard for
+// too long. Only those that have left the window are read from the WAL.
 func TestLastWritesAreFedFromTheWindow(t *testing.T) {
 	r := leaderAlone(2 * CaughtUpEvery)
 	for _, id := range []string{"a", "b"} {
@@ -376,7 +374,7 @@ func TestLastWritesAreFedFromTheWindow(t *testing.T) {
 	}
 }
 
-// A damaged backup does not say where its log ends, so that no leader feeds it.
+// A corrupt backup does not report its position, so no leader sends it entries.
 func TestDamagedBackupIsNotFed(t *testing.T) {
 	r := replicaAt(1, alone, 0)
 	r, _ = drive(r, Event{Kind: DataDamaged, Reason: "block 5"})

@@ -9,7 +9,7 @@ import (
 	"tandem/shard"
 )
 
-// drive gives events to a replica and returns it with all effects.
+// drive applies events to a replica, and returns its state and all effects.
 func drive(r State, events ...Event) (State, []Effect) {
 	var all []Effect
 	for i := range events {
@@ -47,8 +47,8 @@ func replicaAt(self int, view shard.View, until int64) State {
 	return r
 }
 
-// A backup that restarts knows nothing of what its leader has applied, and its counts and lists wait for it: every
-// stream must tell it anew, without a write.
+// A restarted backup does not know the leader's applied LSN, and its counts and lists wait for it. So every new stream
+// must report it, even without a write.
 func TestEveryStreamTellsTheBackupWhatIsApplied(t *testing.T) {
 	r := replicaAt(0, inSync, 1000)
 	for stream := uint64(1); stream <= 2; stream++ {
@@ -62,14 +62,14 @@ func TestEveryStreamTellsTheBackupWhatIsApplied(t *testing.T) {
 	}
 }
 
-// A backup answers a count once its leader has applied what was counted (rule R2) and while it has a lease, and refuses
-// it when nobody waits any more.
+// A backup responds to a count once its leader has applied the counted writes (rule R2), if it has a lease. It rejects
+// the count after a timeout.
 func TestCountOfABackupWaitsForItsLeader(t *testing.T) {
 	stream := new(int)
 	r := replicaAt(1, inSync, 100+WaitFor)
 	r, effects := drive(r, Event{Kind: PositionAsked, Epoch: 1, Caller: stream},
 		Event{Kind: CountAsked, Caller: "at once", Now: 1})
-	// its log may have lost what it once had (rule R24)
+	// Its log may have lost entries (rule R24).
 	if count(effects, Answer) != 1 || effects[len(effects)-1].Reply.Refusal != shard.Unavailable {
 		t.Fatalf("answered before the leader has compared the logs: %+v", effects)
 	}
@@ -95,15 +95,14 @@ func TestCountOfABackupWaitsForItsLeader(t *testing.T) {
 		t.Fatalf("%+v, waiting %+v", effects, r.Waiting)
 	}
 	for _, fx := range effects {
-		// whoever asked is told, or its place would be taken for ever
+		// The caller must get a response, or its slot would never be freed.
 		if fx.Kind == Answer && (fx.Caller != "late" || fx.Reply.Refusal != shard.Unavailable) {
 			t.Errorf("%+v", fx)
 		}
 	}
 }
 
-// Entries that repeat what is here are answered "stored"; a gap is refused and breaks the stream; what comes by an
-// older stream is dropped.
+// Duplicate entries are acked. A gap is rejected and breaks the stream. Entries from an older stream are dropped.
 func TestBackupRefusesGaps(t *testing.T) {
 	stream := new(int)
 	r := replicaAt(1, inSync, 1000)
@@ -129,8 +128,8 @@ func TestBackupRefusesGaps(t *testing.T) {
 	}
 }
 
-// Who cannot reach the leader is served by way of the backup (rule R21): it passes gets and writes on, but for those
-// that came from the leader's node, and without a connection it refuses them.
+// The backup relays gets and writes for clients that cannot reach the leader (rule R21). It rejects them if they were
+// relayed already, or if it has no connection.
 func TestBackupPassesRequestsOn(t *testing.T) {
 	for name, c := range map[string]struct {
 		stream  uint64
@@ -161,7 +160,7 @@ func TestBackupPassesRequestsOn(t *testing.T) {
 	}
 }
 
-// An overdue write is not passed on: once it is, the client may be told that nobody knows whether it was done.
+// An overdue write is not relayed, because the client might then get an unknown outcome.
 func TestBackupRefusesWhatIsOverdue(t *testing.T) {
 	r := replicaAt(1, inSync, 1000)
 	r, _ = drive(r, Event{Kind: StreamUp, Stream: 5})
@@ -173,9 +172,9 @@ func TestBackupRefusesWhatIsOverdue(t *testing.T) {
 	}
 }
 
-// A replica that has been barred for a while says that trying again is of no use: a leader without a lease, a backup
-// that neither reaches its leader nor may take over. One that could answer a moment ago, or hears of it only now, does
-// not.
+// A replica that has been unable to serve for a while reports that retries are futile: a leader without a lease, or a
+// backup that can neither reach its leader nor take over. One that could serve a moment ago, or has only just noticed,
+// does not.
 func TestStuckReplicasSaySo(t *testing.T) {
 	for self := range 2 {
 		r := replicaAt(self, inSync, 1000)
@@ -200,7 +199,7 @@ func TestStuckReplicasSaySo(t *testing.T) {
 	}
 }
 
-// What bars a leader alone ends by time. Nothing of that counts when another reason bars it later.
+// A new leader's wait for its promises ends by itself. It does not count towards being stuck for a later reason.
 func TestWhatBarredBeforeIsNoReasonToBeStuck(t *testing.T) {
 	r := replicaAt(0, inSync, 0)
 	r, _ = drive(r, Event{Kind: ViewLearnt, View: alone, FreeFrom: 1000, Now: 900})
@@ -212,8 +211,8 @@ func TestWhatBarredBeforeIsNoReasonToBeStuck(t *testing.T) {
 	}
 }
 
-// After a pause of its process a leader does not blame its backup: what that has stored may have been waiting to be
-// heard. If nothing comes, it complains as late as ever.
+// A leader does not count a pause of its own process against its backup, whose ack may have arrived meanwhile. If no
+// ack comes, it reports that after the usual time.
 func TestPausedLeaderDoesNotBlameItsBackup(t *testing.T) {
 	const tick = TellEvery
 	r := replicaAt(0, inSync, 1<<40)
@@ -235,8 +234,8 @@ func TestPausedLeaderDoesNotBlameItsBackup(t *testing.T) {
 	}
 }
 
-// Writes that come together go to the backup in one append, and to the disk in one part. Each is decided by those before
-// it, and answered by itself.
+// Writes that arrive together go to the backup in one append, and to the disk in one part. Each is decided against
+// those before it, and gets its own response.
 func TestWritesThatComeTogether(t *testing.T) {
 	r := replicaAt(0, inSync, 1000)
 	r, _ = drive(r, Event{Kind: StreamUp, Stream: 1}, Event{Kind: PeerPosition, Stream: 1, Epoch: 1, LSN: 7, LastEpoch: 1})
@@ -257,8 +256,8 @@ func TestWritesThatComeTogether(t *testing.T) {
 	}
 }
 
-// A request id that is used again when its first write is about to be forgotten counts for its full time: a backup hears
-// of the second write a moment before the first one's time is over here.
+// A request id that is reused just before it expires is kept for the full time again. A backup may receive the second
+// write a moment before the first one expires there.
 func TestRequestIDsThatAreUsedAgain(t *testing.T) {
 	r, stream := replicaAt(1, inSync, 1000), "the leader's"
 	r, _ = drive(r, Event{Kind: PositionAsked, Caller: stream, Stream: 1, Epoch: 1})
@@ -277,7 +276,7 @@ func TestRequestIDsThatAreUsedAgain(t *testing.T) {
 	}
 }
 
-// Large users go to the backup as fast as it stores them, and none is refused for that.
+// Large users are sent as fast as the backup stores them, and none is rejected for that.
 func TestBytesInFlightAreBounded(t *testing.T) {
 	r, _ := drive(replicaAt(0, inSync, 1000), Event{Kind: StreamUp, Stream: 1},
 		Event{Kind: PeerPosition, Stream: 1, Epoch: 1, LSN: 7, LastEpoch: 1})
@@ -292,7 +291,7 @@ func TestBytesInFlightAreBounded(t *testing.T) {
 	}
 }
 
-// A small user waits behind few large ones: more of those are refused.
+// A small user waits behind only a few large ones, because further large ones are rejected.
 func TestPendingBytesAreBounded(t *testing.T) {
 	r, most := replicaAt(0, inSync, 1000), maxPendingText/shard.MaxText
 	for i, name := range append(slices.Repeat([]string{strings.Repeat("n", shard.MaxText)}, 2*most), "small") {

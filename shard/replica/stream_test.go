@@ -6,7 +6,7 @@ import (
 	"tandem/shard"
 )
 
-// A stream of an epoch that is not known here yet waits until it is; one of an older epoch is passed over.
+// A stream of an epoch that is not known yet waits for that epoch. One of an older epoch is ignored.
 func TestStreamOfALaterEpochWaits(t *testing.T) {
 	stream := new(int)
 	r, effects := drive(replicaAt(1, inSync, 1000), Event{Kind: PositionAsked, Epoch: 2, Caller: stream})
@@ -22,8 +22,8 @@ func TestStreamOfALaterEpochWaits(t *testing.T) {
 	}
 }
 
-// A snapshot that was broken off is dropped before the next stream is told where the log ends, also where that stream came
-// before the view that it belongs to: else all that it brings would be passed over, for ever.
+// An interrupted snapshot is wiped before the position is reported on the next stream, even if that stream arrived
+// before its view. Otherwise all its entries would be ignored forever.
 func TestABrokenOffSnapshotIsDropped(t *testing.T) {
 	next := shard.View{Epoch: 3, Leader: 0, Backup: 1}
 	for name, begins := range map[string][]Event{

@@ -11,7 +11,7 @@ import (
 	"tandem/shard"
 )
 
-// The window gives back what a list of its writes would, across chunks, however writes come, expire and are lost.
+// The window behaves like a plain list of its writes, across chunks, as writes are added, expire and are abandoned.
 func TestTheWindowIsAListOfWrites(t *testing.T) {
 	rng, w, list := rand.New(rand.NewPCG(1, 2)), Window{}, []shard.Entry(nil)
 	now, lsn := int64(0), uint64(0)
@@ -43,7 +43,7 @@ func TestTheWindowIsAListOfWrites(t *testing.T) {
 	}
 }
 
-// A leader whose window is full refuses new writes until some are forgotten, and still answers those that it has done.
+// A leader with a full window rejects new writes until some expire, but still responds to retries.
 func TestAFullWindowRefusesWrites(t *testing.T) {
 	r, name := replicaAt(0, shard.View{Epoch: 1, Backup: 1}, 0), strings.Repeat("n", shard.MaxText)
 	write := func(i int, now int64) shard.Reply {

@@ -19,8 +19,8 @@ import (
 
 var update = flag.Bool("update", false, "write the golden bytes instead of comparing with them")
 
-// TestGoldenBytes holds how each kind of entry, the state and the bootstrap are packed: what one version writes, others
-// read.
+// TestGoldenBytes pins the encoding of each kind of entry, of the state and of the bootstrap, which other versions must
+// be able to read.
 func TestGoldenBytes(t *testing.T) {
 	members := []uint64{shard.MemberID(0, [16]byte{1, 2, 3}), shard.MemberID(1, [16]byte{4, 5, 6}), shard.MemberID(2,
 		[16]byte{7, 8, 9})}
@@ -120,7 +120,7 @@ func TestEntriesAreFollowed(t *testing.T) {
 	}
 }
 
-// commit has the leader put an entry into the log as it is, as a binary would that knows it.
+// commit makes the leader append an entry without validation, as a binary that knows its kind would.
 func (n *serviceNet) commit(data []byte) {
 	n.t.Helper()
 	lead := n.nodes[n.mustLead()]
@@ -129,8 +129,8 @@ func (n *serviceNet) commit(data []byte) {
 	}
 }
 
-// A node that meets an entry that it cannot read stops, and does nothing of it nor of what follows. Started again it is
-// no better, and says so before it says anything else.
+// A node stops at an entry that it cannot read, and applies neither that one nor later ones. After a restart it fails
+// again, before it sends anything.
 func TestUnknownEntriesStopANode(t *testing.T) {
 	for name, data := range map[string][]byte{"kind": packNumbers([]uint64{entryFormat, 99}),
 		"format": packNumbers([]uint64{entryFormat + 1, EntryViews}), "garbage": []byte("garbage")} {
@@ -171,7 +171,7 @@ func TestUnknownEntriesStopANode(t *testing.T) {
 	}
 }
 
-// Proposals that not every member reads are not passed to the log, neither by who makes them nor by the leader.
+// A proposal that some member could not read is dropped, both by the proposer and by the leader.
 func TestUnreadableProposalsAreRefused(t *testing.T) {
 	n := newServiceNet(t, 3, 22)
 	n.same()
@@ -202,7 +202,8 @@ func TestUnreadableProposalsAreRefused(t *testing.T) {
 	}
 }
 
-// The next version is put in force once all members have spoken it for long, and a binary that does not speak it stops.
+// The cluster switches to the next version once all members have supported it for long enough. A binary that does not
+// support it then stops.
 func TestVersionsAreRaised(t *testing.T) {
 	n := newServiceNet(t, 3, 25)
 	n.most, n.raise = []uint64{InitialVersion, InitialVersion + 1, InitialVersion + 1}, 1000*msec

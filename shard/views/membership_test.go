@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// joined says whether node i's store is a member as all living nodes know it, and their quorum is whole again.
+// joined reports whether all live nodes know node i's store as a member, and the membership change is complete.
 func (n *serviceNet) joined(i int) func() bool {
 	return func() bool {
 		for _, at := range n.nodes {
@@ -25,7 +25,7 @@ func (n *serviceNet) joined(i int) func() bool {
 	}
 }
 
-// hello has the store of node i say hello to all, as its node does.
+// hello makes the store of node i ask every node to let it join, as a real node does.
 func (n *serviceNet) hello(i int) {
 	for to, at := range n.nodes {
 		if to != i && at.alive {
@@ -78,7 +78,7 @@ func TestServiceWipedNodeJoins(t *testing.T) {
 				t.Errorf("seed %d: shard %d has %v after %v", seed, s, v, was)
 			}
 		}
-		// the new store counts: with it one node of the others can be lost
+		// The new store votes, so one of the other nodes may fail.
 		n.kill((i + 1) % n.l.Nodes)
 		s := i // its view is alone now
 		epoch := n.nodes[i].state.Views[s].Epoch + 1
@@ -88,7 +88,7 @@ func TestServiceWipedNodeJoins(t *testing.T) {
 		}
 		n.start((i + 1) % n.l.Nodes)
 		n.same()
-		// the old folder put back is heard by nobody
+		// If the old data directory is restored, every node ignores it.
 		n.kill(i)
 		newest := n.nodes[i].disk
 		n.nodes[i].member, n.nodes[i].disk = old, disk
@@ -108,8 +108,8 @@ func TestServiceWipedNodeJoins(t *testing.T) {
 	}
 }
 
-// A change of membership that is over is over after a start of all nodes, too, whatever else is stored since or not: in
-// the midst of it the lost store's vote counts.
+// A completed membership change stays completed after a restart of all nodes, even if nothing was stored since. In the
+// middle of the change, the lost store's vote would count.
 func TestServiceKeepsThatAChangeIsOver(t *testing.T) {
 	n := newServiceNet(t, 3, 31)
 	n.mustLead()
@@ -155,7 +155,7 @@ func TestServiceRefusesToLoseTheOnlyCopy(t *testing.T) {
 	}
 }
 
-// TestServiceHearsOnlyItsOwn sends messages that are well-formed and not for this store, or not from a member.
+// TestServiceHearsOnlyItsOwn sends well-formed messages that are for another store, or come from a non-member.
 func TestServiceHearsOnlyItsOwn(t *testing.T) {
 	n := newServiceNet(t, 3, 13)
 	n.mustLead()
@@ -214,7 +214,7 @@ func TestServiceKeepsAStoreThatIsThere(t *testing.T) {
 	}
 }
 
-// TestServiceHostileMail makes up messages and changes some at random places; nothing of it may stop a node.
+// TestServiceHostileMail sends invented and randomly mutated messages. None of them may stop a node.
 func TestServiceHostileMail(t *testing.T) {
 	n := newServiceNet(t, 3, 9)
 	n.mustLead()
@@ -246,7 +246,7 @@ func TestServiceHostileMail(t *testing.T) {
 		if chance.IntN(4) == 0 {
 			m.Context = []byte("x")
 		}
-		// a member is believed that says what it heard to be stored here (TestServiceLostItsLog)
+		// A member's claim about how much this store has stored is trusted (TestServiceLostItsLog).
 		if m.GetType() == raftpb.MsgHeartbeat {
 			m.Commit = nil
 		}
@@ -266,7 +266,7 @@ func TestServiceHostileMail(t *testing.T) {
 	n.same()
 }
 
-// A store that joins anew, in its next generation, takes nobody's place, and the log does not say so.
+// A store that rejoins in its next generation replaces no other store, and the log must not say that it does.
 func TestAStoreThatJoinsAnewTakesNobodysPlace(t *testing.T) {
 	n := newServiceNet(t, 3, 5)
 	n.same()

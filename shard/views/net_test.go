@@ -16,11 +16,12 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// The tests run view services in virtual time over a network and disks that delay and lose, all by one seed.
+// The tests run view services in virtual time, over a network and disks that delay and lose data. One seed determines a
+// run.
 
 const msec = 1_000_000
 
-// happening is something that reaches a node at a time; process tells the processes of a node apart.
+// happening is an event that reaches a node at some time. process distinguishes the processes of a node.
 type happening struct {
 	at, seq       int64
 	node, process int
@@ -74,7 +75,7 @@ type serviceNet struct {
 	raise   int64    // RaiseAfter; 0: as it is by default
 }
 
-// process is a new process of node i's store.
+// process returns a new process on node i's store.
 func (n *serviceNet) process(i int) Process {
 	most := InitialVersion
 	if n.most != nil {
@@ -141,7 +142,7 @@ func (n *serviceNet) start(i int) {
 
 func (n *serviceNet) kill(i int) { n.nodes[i].alive = false; n.nodes[i].process++ }
 
-// wipe gives node i an empty folder.
+// wipe gives node i an empty data directory.
 func (n *serviceNet) wipe(i int) {
 	n.kill(i)
 	n.stores++
@@ -236,7 +237,7 @@ func (n *serviceNet) carry(i int, e Effect) {
 	}
 }
 
-// promised holds that what a message of node i rests on is on its disk, and that it is well.
+// promised checks that node i's disk is healthy, and has everything that a message depends on.
 func (n *serviceNet) promised(i int, data []byte) {
 	at, m, hard, snapshot := n.nodes[i], &raftpb.Message{}, &raftpb.HardState{}, &raftpb.Snapshot{}
 	for _, err := range []error{proto.Unmarshal(data, m), proto.Unmarshal(at.disk[keyHard], hard),
@@ -270,7 +271,7 @@ func (n *serviceNet) promised(i int, data []byte) {
 	}
 }
 
-// run lets virtual time pass until done says so, at most for so long; it returns whether that was so.
+// run advances virtual time until done returns true or the time limit is reached. It reports whether done did.
 func (n *serviceNet) run(most int64, done func() bool) bool {
 	end := n.now + most
 	for n.queue.Len() > 0 && n.queue[0].at <= end {
@@ -285,7 +286,7 @@ func (n *serviceNet) run(most int64, done func() bool) bool {
 	return done != nil && done()
 }
 
-// leader returns the node that leads as most living nodes know it; -1 if none does.
+// leader returns the leader that most live nodes know, or -1 if there is none.
 func (n *serviceNet) leader() int {
 	best, term := -1, uint64(0)
 	for i, at := range n.nodes {
@@ -304,7 +305,7 @@ func (n *serviceNet) mustLead() int {
 	return n.leader()
 }
 
-// propose has node i ask for a change of shard s, made from its newest state, until it is decided.
+// propose makes node i propose a change to its latest view of shard s, until the outcome is known.
 func (n *serviceNet) propose(i, s int, change func(shard.View) shard.View) {
 	at := n.nodes[i]
 	if !n.run(1000*msec, func() bool { return at.state.Index > 0 }) {
@@ -319,13 +320,13 @@ func (n *serviceNet) propose(i, s int, change func(shard.View) shard.View) {
 
 func flip(v shard.View) shard.View { v.InSync = !v.InSync; return v }
 
-// replaced says whether the node after a former leader knows another one.
+// replaced reports whether the successor of a former leader knows a new leader.
 func (n *serviceNet) replaced(lead int) func() bool {
 	next := n.nodes[(lead+1)%len(n.nodes)]
 	return func() bool { return next.service.Lead != 0 && next.service.Lead != n.nodes[lead].member }
 }
 
-// agreed says whether all living nodes have at least this epoch of a shard.
+// agreed reports whether all live nodes have at least this epoch of a shard.
 func (n *serviceNet) agreed(s int, epoch uint64) func() bool {
 	return func() bool {
 		for _, at := range n.nodes {
@@ -337,7 +338,7 @@ func (n *serviceNet) agreed(s int, epoch uint64) func() bool {
 	}
 }
 
-// same holds that all living nodes come to the same state.
+// same checks that all live nodes reach the same state.
 func (n *serviceNet) same() {
 	n.t.Helper()
 	equal := func() bool {

@@ -9,8 +9,8 @@ import (
 	"tandem/shard"
 )
 
-// A store that comes back as it was before is told so by whoever knows a later start of it, before it has said
-// anything; and by its own start, which is void.
+// A stale copy of a store is detected before it sends anything, by any node that knows a later start. It is also
+// detected when its own start entry has no effect.
 func TestOldCopiesAreFoundOut(t *testing.T) {
 	for _, told := range []bool{true, false} {
 		n := newServiceNet(t, 3, 23)
@@ -51,9 +51,9 @@ func TestOldCopiesAreFoundOut(t *testing.T) {
 	}
 }
 
-// An old copy may have been started so often that its start is the highest, and it greets by more than one connection, or
-// again when an answer is lost: each time it is told the start that is known without it. A process that takes part has
-// judged that, and counts.
+// A stale copy may have been started so often that its start number is the highest. It may also repeat its handshake,
+// on another connection or after a lost response. Each time it is told the start that was known before. Only a process
+// that has checked that start and takes part is recorded.
 func TestAGreetingAloneDoesNotCount(t *testing.T) {
 	n := newServiceNet(t, 3, 23)
 	n.same()
@@ -71,8 +71,8 @@ func TestAGreetingAloneDoesNotCount(t *testing.T) {
 	}
 }
 
-// What was heard of a store counts for that alone: one that has taken its place, which this node may learn by a snapshot,
-// begins its starts anew.
+// A recorded start applies to one store only. A replacement, which this node may learn of from a snapshot, counts its
+// starts from the beginning.
 func TestAReplacedStoreIsForgotten(t *testing.T) {
 	n := newServiceNet(t, 3, 23)
 	n.same()
@@ -86,7 +86,7 @@ func TestAReplacedStoreIsForgotten(t *testing.T) {
 	}
 }
 
-// Nothing is sent to a node that has not said what it knows of this store.
+// Nothing is sent to a node until it has reported which start of this store it knows.
 func TestNothingIsSaidBeforeTheGreeting(t *testing.T) {
 	members := []uint64{shard.MemberID(0, [16]byte{1}), shard.MemberID(1, [16]byte{2}), shard.MemberID(2, [16]byte{3})}
 	c, err := Load(Process{members[0], Start{1, 1}, nil, InitialVersion, InitialVersion, EntryRules},
@@ -131,8 +131,7 @@ func TestNothingIsSaidBeforeTheGreeting(t *testing.T) {
 	}
 }
 
-// A copy that was made while its process ran shows by Raft's log, which is shorter than what the leader knows to be
-// stored there.
+// A copy of a running store is detected by its Raft log, which is shorter than what the leader knows it to have stored.
 func TestServiceLostItsLog(t *testing.T) {
 	n := newServiceNet(t, 3, 24)
 	n.same()
@@ -156,7 +155,7 @@ func TestServiceLostItsLog(t *testing.T) {
 	}
 }
 
-// The same where the leader is a store that joined after the copy was made: the copy does not know it as a member.
+// The same holds if the leader joined after the copy was made, so that the copy does not know it as a member.
 func TestServiceLostItsLogBeforeTheLeaderJoined(t *testing.T) {
 	n := newServiceNet(t, 3, 28)
 	n.same()
@@ -188,8 +187,8 @@ func TestServiceLostItsLogBeforeTheLeaderJoined(t *testing.T) {
 	}
 }
 
-// A member that joined later and has lost all of Raft's state, as by a log that is gone before anything was flushed, is
-// told so by the leader: it would wait for ever to be let in under the id that is a member already.
+// A member that joined later can lose all its Raft state, for example if its WAL is lost before the first flush. The
+// leader must reveal that, or the store would wait forever to join under an id that is already a member.
 func TestServiceLostAllOfItsState(t *testing.T) {
 	n := newServiceNet(t, 3, 27)
 	n.same()

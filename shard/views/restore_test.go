@@ -46,7 +46,8 @@ func TestRecoveredState(t *testing.T) {
 	}
 }
 
-// A leader that hears no majority proposes no views. Nodes that have no vote after a recovery must not count for that.
+// A leader without contact to a majority proposes no views. Nodes that have no vote after a recovery must not count
+// towards that majority.
 func TestRecoveredVotersAreTheirOwnMajority(t *testing.T) {
 	l := shard.Layout{Nodes: 3, Shards: 3}
 	self := shard.MemberID(0, [16]byte{1})

@@ -21,8 +21,8 @@ func TestServiceBootstrapsAlikeEverywhere(t *testing.T) {
 	}
 }
 
-// TestServiceLeaderKilled kills the Raft leader again and again and takes the time until a change that a surviving node
-// asks for is known to all survivors.
+// TestServiceLeaderKilled repeatedly kills the Raft leader, and measures how long it takes until all survivors know a
+// change that one of them proposes.
 func TestServiceLeaderKilled(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
@@ -76,7 +76,8 @@ func TestServiceIsCalm(t *testing.T) {
 	}
 }
 
-// TestServiceThroughFaults loses messages, kills, pauses and cuts at random; the net itself holds that states agree.
+// TestServiceThroughFaults loses messages, and kills, pauses and partitions nodes at random. The test network checks
+// that the states agree.
 func TestServiceThroughFaults(t *testing.T) {
 	for seed := range uint64(12) {
 		nodes := 3 + 2*int(seed%2)
@@ -195,7 +196,7 @@ func TestServiceUnhealthyDiskLooksDead(t *testing.T) {
 	}
 }
 
-// TestServiceTailIsOverwritten has a leader that is cut off store entries that the others never see.
+// TestServiceTailIsOverwritten makes a partitioned leader store entries that the others never see.
 func TestServiceTailIsOverwritten(t *testing.T) {
 	n := newServiceNet(t, 3, 12)
 	lead := n.mustLead()
@@ -283,8 +284,8 @@ func TestServiceRefusesDamage(t *testing.T) {
 	}
 }
 
-// Two nodes that stand within a vote's time of each other may split the votes of those that are left, and then nobody
-// leads for as long again.
+// Two nodes that campaign within one round of voting may split the remaining votes, which doubles the time without a
+// leader.
 func TestTurnsLieApart(t *testing.T) {
 	for _, nodes := range []int{3, 5, 9} {
 		c := Service{Layout: shard.Layout{Nodes: nodes, Shards: nodes}, Timing: DefaultTiming, lastLeader: 1}

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A stall of all disks silences the leader, whose disk was writing, and catches who stands for leader in its place while
-// that is being stored. Whichever of them is heard first when the stall ends, nobody waits for another turn (rule R12).
+// A stall of all disks blocks the leader, and also the candidate that is storing its own vote. Whichever is heard first
+// after the stall, the cluster does not wait for another election timeout (rule R12).
 func TestServiceAfterAStallOfACandidate(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
 		longest := int64(0)
@@ -41,7 +41,7 @@ func TestServiceAfterAStallOfACandidate(t *testing.T) {
 	}
 }
 
-// A node that asks whether it may stand does not lead, whatever was heard of it (rule R12).
+// A pre-vote from the leader shows that it no longer leads, however recent its last heartbeat (rule R12).
 func TestServiceHearsALeaderThatWasDeposed(t *testing.T) {
 	n := newServiceNet(t, 3, 1)
 	n.same()
@@ -61,7 +61,7 @@ func TestServiceHearsALeaderThatWasDeposed(t *testing.T) {
 	}
 }
 
-// What a leader asks for that hears nobody is not decided by the others behind its back, though they hear it (rule R6).
+// The proposals of a leader that can send but not receive are not committed without its knowledge (rule R6).
 func TestServiceLeaderThatHearsNobody(t *testing.T) {
 	for seed := range uint64(50) {
 		n := newServiceNet(t, 3, seed)
@@ -86,8 +86,8 @@ func TestServiceLeaderThatHearsNobody(t *testing.T) {
 	}
 }
 
-// A leader to which no connection stands is heard, and hears nobody: the others elect another one at once, and do not
-// wait until it says so itself.
+// If no node can send to the leader, the others elect a new one immediately, although its heartbeats still arrive. They
+// do not wait for it to notice.
 func TestServiceLeaderThatCannotBeTold(t *testing.T) {
 	for seed := range uint64(50) {
 		n := newServiceNet(t, 3, seed)
@@ -105,8 +105,8 @@ func TestServiceLeaderThatCannotBeTold(t *testing.T) {
 	}
 }
 
-// Two that stand at once split the votes: the first in rank stands again at once, and does not wait for votes that
-// cannot come.
+// After a split vote, the first node in rank campaigns again immediately, instead of waiting for votes that cannot
+// come.
 func TestServiceSplitVotes(t *testing.T) {
 	for seed := range uint64(50) {
 		n := newServiceNet(t, 3, seed)
@@ -123,7 +123,7 @@ func TestServiceSplitVotes(t *testing.T) {
 	}
 }
 
-// A leader that steps down for want of a quorum stands again at once, although it is the last in rank (rule R12).
+// A leader that steps down for lack of a quorum campaigns immediately, although it is last in rank (rule R12).
 func TestServiceLeaderThatStepsDownStandsAgain(t *testing.T) {
 	n := newServiceNet(t, 3, 1)
 	n.same()

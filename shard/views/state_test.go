@@ -97,8 +97,8 @@ func TestServiceRecordsRoundTrip(t *testing.T) {
 	}
 }
 
-// A store joins anew 254 times at most: the generation behind those is the operator's, and is left for the one that
-// comes after the one before it.
+// A store can rejoin at most 254 times. Generation 255 is reserved for the operator, and after it the count resumes
+// where it was.
 func TestNextGeneration(t *testing.T) {
 	for _, c := range []struct {
 		generation, before, next uint8

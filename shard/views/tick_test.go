@@ -7,8 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// TestTicksGoByTheBeat: a service that hears its leader, or leads, is ticked at the beat of the heartbeats, and twice as
-// often when it does not.
+// A service that leads or hears from its leader is ticked once per heartbeat, and otherwise twice as often.
 func TestTicksGoByTheBeat(t *testing.T) {
 	for name, c := range map[string]struct {
 		lead        uint64
@@ -30,8 +29,8 @@ func TestTicksGoByTheBeat(t *testing.T) {
 	}
 }
 
-// TestHeartbeatsGoByTheClock: a leader sends as many heartbeats however often it is ticked, as its own time until it
-// steps down is counted with them.
+// A leader sends heartbeats at the same rate however often it is ticked, because the same ticks measure when it must
+// step down.
 func TestHeartbeatsGoByTheClock(t *testing.T) {
 	for _, beat := range []int64{5 * msec, 10 * msec, 20 * msec} {
 		n := newServiceNet(t, 3, 31)
@@ -56,7 +55,7 @@ func TestHeartbeatsGoByTheClock(t *testing.T) {
 	}
 }
 
-// TestALeaderThatWasAwaySaysSoAtOnce: its first heartbeat after its disk was slow counts, as it could hear nobody.
+// A leader's first heartbeat after its disk was slow is valid, although it could receive nothing meanwhile.
 func TestALeaderThatWasAwaySaysSoAtOnce(t *testing.T) {
 	n := newServiceNet(t, 3, 33)
 	leader := n.nodes[n.mustLead()]
