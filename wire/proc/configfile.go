@@ -35,7 +35,7 @@ func isSetting(flag *kong.Flag) bool { return len(flag.Envs) > 0 && flag.Name !=
 // configFile is a parsed configuration file. It implements kong.Resolver.
 type configFile struct {
 	path   string
-	values map[string]any // by flag name
+	values map[string]any // by flag name or alias
 }
 
 // secondDocument matches YAML with more than one document. The parser would silently ignore all but the first.
@@ -79,11 +79,13 @@ func parseYAML(r io.Reader) (map[string]any, error) {
 	return values, err
 }
 
-// Validate rejects unknown keys, keys without a value, and numbers given for string settings. YAML would silently turn
-// 1.10 into 1.1 and 010 into 8.
+// Validate rejects unknown keys, keys without a value, a setting given under two names, and numbers given for string
+// settings. YAML would silently turn 1.10 into 1.1 and 010 into 8.
 func (f configFile) Validate(app *kong.Application) error {
 	for name, value := range f.values {
-		i := slices.IndexFunc(app.Flags, func(flag *kong.Flag) bool { return flag.Name == name && isSetting(flag) })
+		i := slices.IndexFunc(app.Flags, func(flag *kong.Flag) bool {
+			return isSetting(flag) && (flag.Name == name || slices.Contains(flag.Aliases, name))
+		})
 		if i < 0 {
 			return fmt.Errorf("%s: unknown setting %q; --print-config lists the valid ones", f.path, name)
 		}
@@ -92,6 +94,8 @@ func (f configFile) Validate(app *kong.Application) error {
 		switch {
 		case value == nil:
 			return fmt.Errorf("%s: %q has no value", f.path, name)
+		case name != app.Flags[i].Name && f.values[app.Flags[i].Name] != nil:
+			return fmt.Errorf("%s: %q is the former name of %q; set only one", f.path, name, app.Flags[i].Name)
 		case isNumber && app.Flags[i].Target.Kind() == reflect.String:
 			return fmt.Errorf("%s: %q: expected a string, found a number; put it in quotes", f.path, name)
 		}
@@ -107,7 +111,14 @@ func (f configFile) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any
 		}
 	}
 
-	switch value := f.values[flag.Name].(type) {
+	found := f.values[flag.Name]
+	for _, alias := range flag.Aliases {
+		if found == nil {
+			found = f.values[alias]
+		}
+	}
+
+	switch value := found.(type) {
 	case json.Number:
 		return value.String(), nil
 	case []any:
@@ -115,7 +126,7 @@ func (f configFile) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any
 			return nil, nil
 		}
 	}
-	return f.values[flag.Name], nil
+	return found, nil
 }
 
 // printFlag implements --print-config.

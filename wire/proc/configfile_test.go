@@ -14,7 +14,7 @@ import (
 // testSettings has a setting of each type.
 type testSettings struct {
 	Name   string        `default:"db-0"`
-	Wait   time.Duration `default:"80ms"`
+	Wait   time.Duration `default:"80ms" aliases:"linger"`
 	Size   int           `default:"5"`
 	Warm   bool
 	Places []string
@@ -28,7 +28,7 @@ func read(t *testing.T, args ...string) (got *testSettings, app *kong.Applicatio
 	t.Helper()
 	got = &testSettings{}
 	text := strings.Builder{}
-	parser := kong.Must(got, kong.DefaultEnvars("PROCTEST"), ReadFile(), kong.Writers(&text, &text), kong.Exit(func(int) {}))
+	parser := kong.Must(got, Envars("PROCTEST"), ReadFile(), kong.Writers(&text, &text), kong.Exit(func(int) {}))
 	_, err = parser.Parse(args)
 	return got, parser.Model, text.String(), err
 }
@@ -72,6 +72,7 @@ func TestInvalidConfigFiles(t *testing.T) {
 		"nmae: a": `unknown setting "nmae"`, "ask: true": `unknown setting "ask"`, "config: x": `unknown setting "config"`,
 		"- a": "expected settings", "name: a\nname: b": "already set", "size: 1.5": "--size", "wait: 3": "--wait", "size: [1]": "--size",
 		"size: 1\n---\nsize: 2": "another document", "name:": `"name" has no value`, "name: 1.10": `"name": expected a string`,
+		"wait: 1s\nlinger: 2s": `"linger" is the former name of "wait"`,
 	} {
 		path := write(t, text)
 		if _, _, _, err := read(t, "--config", path); err == nil || !strings.Contains(err.Error(), want) {
