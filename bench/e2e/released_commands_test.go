@@ -84,6 +84,13 @@ func isHiddenFlag(bin, line string) bool {
 		return err == nil || strings.Contains(string(out), name+": ") // the latter: 1 is no value for it
 	}
 
+	// The variable of an alias shows in --help while it is set.
+	help := commandOf(bin, command, "--help")
+	help.Env = append(os.Environ(), variable+"=probe")
+	if out, _ := help.Output(); regexp.MustCompile(`\$` + variable + `\b`).Match(out) {
+		return true
+	}
+
 	// A variable that is read shows in the configuration, or in the error about its value.
 	probe := commandOf(bin, command, "--print-config")
 	probe.Env = append(os.Environ(), variable+"=probe")
