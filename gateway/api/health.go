@@ -2,22 +2,22 @@ package api
 
 import "tandem/shard"
 
-// NodeHealth is how one node looks from here.
+// NodeHealth is a node's health as one gateway sees it.
 type NodeHealth struct {
 	Up            bool         `json:"up"`
 	Reason        string       `json:"reason,omitempty"`
-	Mismatch      shard.Misfit `json:"refused,omitempty"` // in what the two sides do not fit, if that is the reason
-	FailingChecks string       `json:"lacks,omitempty"`   // what the node says that it lacks
+	Mismatch      shard.Misfit `json:"refused,omitempty"` // the setting on which the handshake failed, if any
+	FailingChecks string       `json:"lacks,omitempty"`   // as reported by the node
 }
 
-// CheckResult is a check and whether it holds, or else why not.
+// CheckResult is the result of one health check. Reason explains a failure.
 type CheckResult struct {
 	Name   string `json:"name"`
 	OK     bool   `json:"ok"`
 	Reason string `json:"reason,omitempty"`
 }
 
-// Readiness is what the health check answers.
+// Readiness is the response to GET /readyz and /healthz.
 type Readiness struct {
 	Ready      bool                  `json:"ready"`
 	Checks     []CheckResult         `json:"checks,omitempty"`

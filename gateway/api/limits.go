@@ -2,14 +2,23 @@ package api
 
 import "github.com/google/uuid"
 
-// MaxIDs is how many users a list may name.
-const MaxIDs = 100
+const (
+	// MaxBodyBytes limits the body of a single write. JSON can escape one byte of text or of an id as six (\u0000). Every
+	// valid user fits even then, with a quarter left for field names, the group and white space.
+	MaxBodyBytes = 128 << 10
 
-// NDJSON is the media type of a batch and of its answer: a JSON value a line.
+	// SmallBodyBytes is the size above which a body counts towards the limit on concurrent large bodies.
+	SmallBodyBytes = 16 << 10
+
+	// MaxBatchBytes limits the body of a batch.
+	MaxBatchBytes = 4 << 20
+
+	// MaxIDs limits how many users one request may select with ?id=.
+	MaxIDs = 100
+)
+
+// NDJSON is the media type of batch requests and responses: one JSON value per line.
 const NDJSON = "application/x-ndjson"
 
-// IDNamespace is where the ids are from that are made of keys (RFC 9562, section 5.8).
+// IDNamespace is the UUID namespace of the user ids that are derived from idempotency keys (RFC 9562, section 5.8).
 var IDNamespace = uuid.MustParse("6f1c2a57-8d9b-4d4e-9f0a-3b7e52c41d86")
-
-// MaxBatchBytes is the greatest size of a batch's body in bytes.
-const MaxBatchBytes = 4 << 20

@@ -7,25 +7,29 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// EncodeProblem returns a body of application/problem+json (RFC 9457) that names every invalid field. Its type is the
-// default, about:blank: the status says what kind of problem it is.
+// FieldError names an invalid field or query parameter, and explains what was expected.
+type FieldError struct{ Field, Detail string }
+
+// EncodeProblem returns an application/problem+json body (RFC 9457) that lists the invalid fields. Its type is always
+// about:blank, so the status alone identifies the kind of problem.
 func EncodeProblem(status int, detail string, fields []FieldError) []byte {
 	b := append([]byte(nil), `{"type":"about:blank","title":`...)
 	b, _ = jsontext.AppendQuote(b, http.StatusText(status))
 	b = strconv.AppendInt(append(b, `,"status":`...), int64(status), 10)
 	b, _ = jsontext.AppendQuote(append(b, `,"detail":`...), detail)
-	for i, f := range fields {
-		if i == 0 {
-			b = append(b, `,"errors":[`...)
-		} else {
-			b = append(b, ',')
-		}
-		b, _ = jsontext.AppendQuote(append(b, `{"field":`...), f.Field)
-		b, _ = jsontext.AppendQuote(append(b, `,"detail":`...), f.Detail)
-		b = append(b, '}')
-	}
+
 	if len(fields) > 0 {
+		b = append(b, `,"errors":[`...)
+		for i, f := range fields {
+			if i > 0 {
+				b = append(b, ',')
+			}
+			b, _ = jsontext.AppendQuote(append(b, `{"field":`...), f.Field)
+			b, _ = jsontext.AppendQuote(append(b, `,"detail":`...), f.Detail)
+			b = append(b, '}')
+		}
 		b = append(b, ']')
 	}
+
 	return append(b, "}\n"...)
 }

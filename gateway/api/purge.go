@@ -5,7 +5,7 @@ type ClusterPurge struct {
 	Nodes []NodePurge `json:"nodes"`
 }
 
-// NodePurge is how far a purge is on one node.
+// NodePurge is the progress of a purge on one node.
 type NodePurge struct {
 	Name       string   `json:"name"`
 	State      string   `json:"state"`

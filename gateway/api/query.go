@@ -8,90 +8,95 @@ import (
 	"tandem/shard"
 )
 
-// ListQuery is what a list asks for: Limit users from Offset on, or, if Walk, behind the user After ("": from the start).
+// ListQuery selects a page of up to Limit users, either by offset or by cursor.
 type ListQuery struct {
 	Offset, Limit uint64
-	Walk          bool
-	After         string
+	Walk          bool   // page by cursor instead of by offset
+	After         string // the last id of the walk's previous page; "" for its first page
 }
 
 const (
-	maxLimit     = 1000
-	defaultLimit = 100
-	cursorMark   = 'c' // first byte of a cursor: the version of its format
+	maxLimit      = 1000
+	defaultLimit  = 100
+	cursorVersion = 'c' // the first byte of a cursor, which identifies its format
 )
 
-// ParseListQuery reads the parameters of a list, and every one that is wrong.
-func ParseListQuery(values url.Values) (ListQuery, []FieldError) {
-	q, bad := ListQuery{Limit: defaultLimit}, []FieldError(nil)
+// ParseListQuery parses the parameters of a list, and returns an entry for each invalid one.
+func ParseListQuery(values url.Values) (q ListQuery, bad []FieldError) {
 	if values.Has("offset") {
-		n, err := strconv.ParseUint(values.Get("offset"), 10, 63)
+		offset, err := strconv.ParseUint(values.Get("offset"), 10, 63)
 		if err != nil {
-			bad = append(bad, FieldError{"offset", "expected an integer from 0 on"})
+			bad = append(bad, FieldError{"offset", "expected a non-negative integer"})
 		}
-		q.Offset = n
+		q.Offset = offset
 	}
+
+	q.Limit = defaultLimit
 	if values.Has("limit") {
-		n, err := strconv.ParseUint(values.Get("limit"), 10, 63)
-		if err != nil || n < 1 || n > maxLimit {
+		limit, err := strconv.ParseUint(values.Get("limit"), 10, 63)
+		if err != nil || limit < 1 || limit > maxLimit {
 			bad = append(bad, FieldError{"limit", "expected an integer from 1 to 1000"})
 		}
-		q.Limit = n
+		q.Limit = limit
 	}
-	if !values.Has("after") {
-		return q, bad
+
+	q.Walk = values.Has("after")
+	if q.Walk && values.Has("offset") {
+		bad = append(bad, FieldError{"after", "offset and after are mutually exclusive"})
 	}
-	if values.Has("offset") {
-		bad = append(bad, FieldError{"after", "offset and after exclude each other"})
+
+	if cursor := values.Get("after"); cursor != "" {
+		decoded, err := base64.RawURLEncoding.DecodeString(cursor)
+		if err == nil && len(decoded) > 0 {
+			q.After = string(decoded[1:])
+		}
+
+		// Encoding it again checks the version, and catches the line breaks and trailing bits that the decoder ignores.
+		validID := shard.CheckID(q.After) == nil || shard.IsLegacyID(q.After)
+		if !validID || EncodeCursor(q.After) != cursor {
+			bad = append(bad, FieldError{"after", "expected a cursor from a Link header, or an empty value to start"})
+		}
 	}
-	q.Walk = true
-	text := values.Get("after")
-	if text == "" {
-		return q, bad
-	}
-	b, err := base64.RawURLEncoding.DecodeString(text)
-	if err == nil && len(b) > 0 {
-		q.After = string(b[1:])
-	}
-	// The decoder ignores line breaks and trailing bits.
-	if shard.CheckID(q.After) != nil && !shard.IsLegacyID(q.After) || EncodeCursor(q.After) != text {
-		bad = append(bad, FieldError{"after", "expected a cursor from a Link header, or nothing to start a walk"})
-	}
+
 	return q, bad
 }
 
-// EncodeCursor makes the opaque cursor behind a user.
+// EncodeCursor returns the opaque cursor for the page after the user id.
 func EncodeCursor(id string) string {
-	return base64.RawURLEncoding.EncodeToString(append([]byte{cursorMark}, id...))
+	return base64.RawURLEncoding.EncodeToString(append([]byte{cursorVersion}, id...))
 }
 
-// LinkHeader makes the value of the Link header (RFC 8288) of a page with its number of users, last being the id of its last
-// one. more tells that shards with users lie behind those that a walk has read, so that it goes on although the page is
-// not full. A reference that is a query only keeps the path that the client asked, whatever it was (RFC 3986, section
-// 5.2.2).
-func LinkHeader(q ListQuery, total, users uint64, last string, more bool) string {
+// LinkHeader returns the Link header (RFC 8288) of a page that has count of the total users and ends with lastID. more
+// reports that a walk has non-empty shards left, so that it continues even after a short page.
+//
+// Each link is only a query, so it keeps whatever path the client requested (RFC 3986, section 5.2.2).
+func LinkHeader(q ListQuery, total, count uint64, lastID string, more bool) string {
 	limit := strconv.FormatUint(q.Limit, 10)
-	at := func(offset uint64, rel string) string {
+
+	if q.Walk {
+		links := "<?after=&limit=" + limit + `>; rel="first"`
+		if count == q.Limit || count > 0 && more {
+			links += ", <?after=" + EncodeCursor(lastID) + "&limit=" + limit + `>; rel="next"`
+		}
+		return links
+	}
+
+	link := func(offset uint64, rel string) string {
 		return "<?offset=" + strconv.FormatUint(offset, 10) + "&limit=" + limit + `>; rel="` + rel + `"`
 	}
-	if q.Walk {
-		walk := "<?after=&limit=" + limit + `>; rel="first"`
-		if users == q.Limit || users > 0 && more {
-			walk += ", <?after=" + EncodeCursor(last) + "&limit=" + limit + `>; rel="next"`
-		}
-		return walk
-	}
-	final := uint64(0)
+
+	var lastOffset uint64
 	if total > 0 {
-		final = (total - 1) / q.Limit * q.Limit
+		lastOffset = (total - 1) / q.Limit * q.Limit
 	}
-	text := at(0, "first")
+
+	links := link(0, "first")
 	if q.Offset > 0 {
-		// past the end, the last page is the one before
-		text += ", " + at(min(q.Offset-min(q.Offset, q.Limit), final), "prev")
+		previous := q.Offset - min(q.Offset, q.Limit)
+		links += ", " + link(min(previous, lastOffset), "prev") // from beyond the end, go back to the last page
 	}
-	if q.Offset+users < total && users > 0 {
-		text += ", " + at(q.Offset+users, "next")
+	if count > 0 && q.Offset+count < total {
+		links += ", " + link(q.Offset+count, "next")
 	}
-	return text + ", " + at(final, "last")
+	return links + ", " + link(lastOffset, "last")
 }

@@ -10,17 +10,17 @@ import (
 	"tandem/shard"
 )
 
-// Preconditions are those of a request: If-Match and If-None-Match.
+// Preconditions holds the If-Match and If-None-Match headers of a request.
 type Preconditions struct{ IfMatch, IfNoneMatch TagList }
 
-// MaxTags is how many versions each precondition of a write may name: so many fit in its frame.
+// MaxTags limits the versions in each precondition of a write, so that they fit into its frame.
 const MaxTags = 16
 
-// ErrInvalidTag is the class of a condition that is not a list of entity tags (RFC 9110, section 8.8.3).
-var ErrInvalidTag = errors.New("bad entity tag")
+// ErrInvalidTag means that a precondition is not a valid list of entity tags (RFC 9110, section 8.8.3).
+var ErrInvalidTag = errors.New("invalid entity tag")
 
-// GzipSuffix ends the tag of a version whose JSON was sent compressed: other bytes have another strong tag (RFC 9110,
-// section 8.8.3.3).
+// GzipSuffix is appended to the tag of a compressed response, because different bytes need a different strong tag
+// (RFC 9110, section 8.8.3.3).
 const GzipSuffix = "-gzip"
 
 // MaxTagBytes is the length of the longest tag: two 20-digit numbers, the hyphen, a suffix and the quotes.
@@ -48,27 +48,34 @@ func AppendTag(b []byte, tag EntityTag) []byte {
 	return append(append(b, tag.Suffix...), '"')
 }
 
-// ParseTags reads the value of If-Match, or of If-None-Match if weak is set: a user of any version for *, else of one
-// of the versions that it names. A tag that no version has names none, nor does a weak one where it does not count (RFC
-// 9110, section 8.8.3.2). Error: ErrInvalidTag.
-func ParseTags(text string, weak bool) (TagList, error) {
+// ParseTags parses the value of If-Match, or of If-None-Match if allowWeak is set. It omits the tags that cannot match: those
+// that no gateway issues, and weak ones in If-Match (RFC 9110, section 8.8.3.2). Its error wraps ErrInvalidTag.
+func ParseTags(text string, allowWeak bool) (TagList, error) {
 	if strings.Trim(text, " \t") == "*" {
 		return TagList{Kind: shard.AnyVersion}, nil
 	}
-	c, tags := TagList{Kind: shard.OneOf}, 0
-	for rest := strings.TrimLeft(text, " \t,"); rest != ""; rest = strings.TrimLeft(rest, " \t,") {
-		bare, isWeak := strings.CutPrefix(rest, "W/")
-		end := 0
-		if strings.HasPrefix(bare, `"`) {
-			end = 1 + strings.IndexByte(bare[1:], '"')
-		}
-		after := strings.TrimLeft(bare[min(end+1, len(bare)):], " \t")
-		if end < 1 || strings.ContainsFunc(bare[:end], func(c rune) bool { return c <= ' ' || c == 0x7f }) ||
-			after != "" && after[0] != ',' {
+
+	rest := strings.TrimLeft(text, " \t,")
+	if rest == "" {
+		return TagList{}, fmt.Errorf(`%w: expected * or a list of tags like "1-42", found none`, ErrInvalidTag)
+	}
+
+	list := TagList{Kind: shard.OneOf}
+	for rest != "" {
+		// Cut off the next tag, which has the form "value" or W/"value".
+		quoted, isWeak := strings.CutPrefix(rest, "W/")
+		unquoted, opened := strings.CutPrefix(quoted, `"`)
+		value, after, closed := strings.Cut(unquoted, `"`)
+		after = strings.TrimLeft(after, " \t")
+
+		hasControl := strings.ContainsFunc(value, func(c rune) bool { return c <= ' ' || c == 0x7f })
+		if !opened || !closed || hasControl || after != "" && after[0] != ',' {
 			return TagList{}, fmt.Errorf(`%w: expected * or a list of tags like "1-42", found %q`, ErrInvalidTag, text)
 		}
+		rest = strings.TrimLeft(after, " \t,")
 
-		epoch, tail, _ := strings.Cut(strings.TrimSuffix(bare[1:end], GzipSuffix), "-") // the same version in another form
+		// The compressed form of a version counts as that version.
+		epoch, tail, _ := strings.Cut(strings.TrimSuffix(value, GzipSuffix), "-")
 		lsn, _, _ := strings.Cut(tail, "-")
 		tag := EntityTag{Suffix: tail[len(lsn):]}
 		tag.Position.Epoch, _ = strconv.ParseUint(epoch, 10, 64)
@@ -77,13 +84,10 @@ func ParseTags(text string, weak bool) (TagList, error) {
 		// A version has only one spelling, and no LSN is 0.
 		canonical := strconv.FormatUint(tag.Position.Epoch, 10) == epoch && strconv.FormatUint(tag.Position.LSN, 10) == lsn
 		valid := canonical && tag.Position.LSN > 0 && (tag.Suffix == "" || len(tag.Suffix) == suffixBytes)
-		if valid && (weak || !isWeak) && !slices.Contains(c.Tags, tag) {
-			c.Tags = append(c.Tags, tag)
+		if valid && (allowWeak || !isWeak) && !slices.Contains(list.Tags, tag) {
+			list.Tags = append(list.Tags, tag)
 		}
-		tags, rest = tags+1, after
 	}
-	if tags == 0 {
-		return TagList{}, fmt.Errorf(`%w: expected * or a list of tags like "1-42", found none`, ErrInvalidTag)
-	}
-	return c, nil
+
+	return list, nil
 }

@@ -13,11 +13,11 @@ import (
 type Client struct {
 	T       testing.TB
 	URL     string
-	Prefix  string       // that a proxy at the url takes off each path
-	Handler http.Handler // is called directly if there is no url
+	Prefix  string       // that a proxy at URL strips from each path
+	Handler http.Handler // called directly if URL is empty
 }
 
-// Result is an answer of the gateway.
+// Result is a response from the gateway.
 type Result struct {
 	Status int
 	Header http.Header
@@ -25,57 +25,65 @@ type Result struct {
 }
 
 // Do sends one request; headers are pairs of name and value.
-func (r Client) Do(method, path, body string, headers ...string) Result {
-	r.T.Helper()
-	request, err := http.NewRequest(method, r.URL+path, strings.NewReader(body))
+func (c Client) Do(method, path, body string, headers ...string) Result {
+	c.T.Helper()
+
+	request, err := http.NewRequest(method, c.URL+path, strings.NewReader(body))
 	if err != nil {
-		r.T.Fatal(err)
+		c.T.Fatal(err)
 	}
 	for i := 0; i < len(headers); i += 2 {
 		request.Header.Add(headers[i], headers[i+1])
 	}
-	if r.URL == "" {
-		answer := httptest.NewRecorder()
-		r.Handler.ServeHTTP(answer, request)
-		got := Result{answer.Code, answer.Header(), answer.Body.String()}
-		CheckDescribed(r.T, request, body, got)
+
+	if c.URL == "" {
+		recorder := httptest.NewRecorder()
+		c.Handler.ServeHTTP(recorder, request)
+		got := Result{recorder.Code, recorder.Header(), recorder.Body.String()}
+		CheckDescribed(c.T, request, body, got)
 		return got
 	}
-	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request) // follows no redirect
+
+	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request) // does not follow redirects
 	if err != nil {
-		r.T.Fatal(err)
+		c.T.Fatal(err)
 	}
 	defer response.Body.Close()
+
 	text, err := io.ReadAll(response.Body)
 	if err != nil {
-		r.T.Fatal(err)
+		c.T.Fatal(err)
 	}
 	got := Result{response.StatusCode, response.Header, string(text)}
+
 	request = request.Clone(request.Context())
-	request.URL.Path = strings.TrimPrefix(request.URL.Path, r.Prefix)
-	CheckDescribed(r.T, request, body, got)
+	request.URL.Path = strings.TrimPrefix(request.URL.Path, c.Prefix)
+	CheckDescribed(c.T, request, body, got)
 	return got
 }
 
-// Must is ask that wants a status, and for every refusal a problem.
-func (r Client) Must(status int, method, path, body string, headers ...string) Result {
-	r.T.Helper()
-	got := r.Do(method, path, body, headers...)
+// Must is like Do, but requires a status, the standard headers, and a valid problem body for an error.
+func (c Client) Must(status int, method, path, body string, headers ...string) Result {
+	c.T.Helper()
+
+	got := c.Do(method, path, body, headers...)
 	if got.Status != status {
-		r.T.Fatalf("%s %s %.200s: status %d, expected %d: %.300s", method, path, body, got.Status, status, got.Body)
+		c.T.Fatalf("%s %s %.200s: status %d, expected %d: %.300s", method, path, body, got.Status, status, got.Body)
 	}
+
 	if got.Header.Get("X-Request-Id") == "" || got.Header.Get("Tandem-Nodes-Touched") == "" {
-		r.T.Errorf("%s %s: headers %v", method, path, got.Header)
+		c.T.Errorf("%s %s: missing standard headers: %v", method, path, got.Header)
 	}
 	if status >= 400 && method != http.MethodHead {
-		CheckProblem(r.T, got)
+		CheckProblem(c.T, got)
 	}
 	return got
 }
 
-// CheckProblem holds that an answer is a problem as RFC 9457 has it, and returns the fields that it names.
+// CheckProblem checks that a response is a valid problem (RFC 9457), and returns the invalid fields that it lists.
 func CheckProblem(t testing.TB, got Result) []string {
 	t.Helper()
+
 	var p struct {
 		Type, Title, Detail string
 		Status              int
@@ -83,15 +91,17 @@ func CheckProblem(t testing.TB, got Result) []string {
 	}
 	if err := json.Unmarshal([]byte(got.Body), &p); err != nil ||
 		got.Header.Get("Content-Type") != "application/problem+json" {
-		t.Errorf("no problem: %v in %s %.200s", err, got.Header.Get("Content-Type"), got.Body)
+		t.Errorf("not a problem response: %v in %s %.200s", err, got.Header.Get("Content-Type"), got.Body)
 	}
 	if p.Type != "about:blank" || p.Title != http.StatusText(got.Status) || p.Status != got.Status || p.Detail == "" {
 		t.Errorf("status %d: problem %+v", got.Status, p)
 	}
-	passes := got.Status == http.StatusServiceUnavailable || got.Status == http.StatusTooManyRequests
-	if again := got.Header.Get("Retry-After"); (again != "") != passes {
-		t.Errorf("status %d: Retry-After %q", got.Status, again)
+
+	retryable := got.Status == http.StatusServiceUnavailable || got.Status == http.StatusTooManyRequests
+	if retryAfter := got.Header.Get("Retry-After"); (retryAfter != "") != retryable {
+		t.Errorf("status %d: Retry-After %q", got.Status, retryAfter)
 	}
+
 	fields := []string{}
 	for _, f := range p.Errors {
 		if f.Detail == "" {

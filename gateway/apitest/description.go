@@ -8,16 +8,18 @@ import (
 	"tandem/gateway/judge"
 )
 
-// described returns the judge by the description. The path is relative to the test, in a sibling directory.
-var described = sync.OnceValues(func() (judge.Judge, error) { return judge.By("../rest/page/openapi.yaml") })
+// validator loads the OpenAPI description once. The path works for tests in any package next to this one.
+var validator = sync.OnceValues(func() (judge.Judge, error) { return judge.By("../rest/page/openapi.yaml") })
 
-// CheckDescribed holds an answer and its request against the description. Every answer that a Client gets
-// goes through here.
-func CheckDescribed(t testing.TB, asked *http.Request, body string, got Result) {
+// CheckDescribed validates a request and its response against the OpenAPI description. Client calls it for every
+// request.
+func CheckDescribed(t testing.TB, request *http.Request, body string, got Result) {
 	t.Helper()
-	by, err := described()
+
+	v, err := validator()
 	if err == nil {
-		err = judge.Check(by, judge.Exchange{Request: asked, Sent: body, Status: got.Status, Header: got.Header, Body: got.Body})
+		exchange := judge.Exchange{Request: request, Sent: body, Status: got.Status, Header: got.Header, Body: got.Body}
+		err = judge.Check(v, exchange)
 	}
 	if err != nil {
 		t.Error(err)

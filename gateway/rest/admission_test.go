@@ -130,7 +130,7 @@ func TestARequestWhoseTurnDoesNotComeIsNotStarted(t *testing.T) {
 		{"POST", "", smallUser}, {"PUT", "", ada}}
 	for _, q := range requests {
 		got := r.Must(503, q[0], "/api/user"+q[1], q[2])
-		if !strings.Contains(got.Body, "nothing was done") || got.Header.Get("Retry-After") == "" {
+		if !strings.Contains(got.Body, "was not executed") || got.Header.Get("Retry-After") == "" {
 			t.Errorf("%v: %+v", q, got)
 		}
 	}
@@ -216,15 +216,15 @@ func TestAnImmediateRetryIsHeld(t *testing.T) {
 		}
 
 		overdue := admitted(func(w *Service, c *call) response {
-			c.began = proc.Clock() - int64(deadline)
-			c.peer.RejectedAt = min(c.peer.RejectedAt, c.began) // as if it had come just after that
+			c.start = proc.Clock() - int64(deadline)
+			c.peer.RejectedAt = min(c.peer.RejectedAt, c.start) // as if it had come just after that
 			return getUser(w, c)
 		})
 		request := httptest.NewRequest("GET", "/api/user/a", nil)
 		peer := &admission.Peer{}
 
 		for _, want := range []admit.Verdict{admit.Late, admit.Hold} {
-			c := &call{http: request, id: "a", workspace: &workspace{peer: peer}}
+			c := &call{req: request, pathID: "a", workspace: &workspace{peer: peer}}
 			began := time.Now()
 			if a := overdue(r.service, c); a.status != 503 || c.pass.Verdict != want {
 				t.Errorf("status %d, verdict %d, expected %d", a.status, c.pass.Verdict, want)

@@ -1,80 +1,85 @@
 package rest
 
 import (
-	"fmt"
 	"net/http"
 
 	"tandem/gateway/admission"
+	"tandem/gateway/api"
 	"tandem/gateway/router"
 	"tandem/shard/admit"
 	"tandem/wire/proc"
 )
 
-// ticketFor returns the ticket of a call whose deadline has begun. bytes is the size of the user that it writes.
+// noShard is the shard of a request that spans shards: a count, a list or a batch.
+const noShard = -1
+
+// ticketFor returns the admission ticket of a request whose deadline has begun. bytes is the size of the user that it
+// writes, if any.
 func ticketFor(service *Service, c *call, class admit.Class, shard, bytes int) admit.Ticket {
-	t := admit.Ticket{Class: class, Cost: 1, Deadline: c.began + int64(service.Config.Deadline)}
-	t.Impatient = c.peer != nil && admit.IsImpatient(c.peer.RejectedAt, c.began)
+	ticket := admit.Ticket{Class: class, Cost: 1, Deadline: c.start + int64(service.Config.Deadline)}
+	ticket.Impatient = c.peer != nil && admit.IsImpatient(c.peer.RejectedAt, c.start)
 
 	if shard != noShard {
-		t.Node = router.CurrentViews(service.Router.Views).Views[shard].Leader
+		ticket.Node = router.CurrentViews(service.Router.Views).Views[shard].Leader
 	}
 	if bytes > admission.LargeUserBytes {
-		t.Class, t.Cost = admit.Large, bytes
+		ticket.Class = admit.Large
+		ticket.Cost = bytes
 	}
 
-	return t
+	return ticket
 }
 
-// admitted wraps a handler that calls enter. It frees the call's slot, and delays the rejection of a held call.
+// admitted wraps a handler that calls admission.Enter. It frees the request's slot afterwards, and delays the rejection of
+// a client that ignored Retry-After.
 func admitted(h handler) handler {
 	return func(service *Service, c *call) response {
-		c.waited = admission.AwaitIntake(service.Intake)
-		if c.began != 0 { // otherwise it begins when the body has been read
-			c.began = admission.ArrivalTime(c.peer, c.waited, c.began+c.waited.Duration)
+		c.intakeWait = admission.AwaitIntake(service.Intake)
+		if c.start != 0 { // otherwise the handler sets it after reading the body
+			c.start = admission.ArrivalTime(c.peer, c.intakeWait, c.start+c.intakeWait.Duration)
 		}
 
 		defer admission.Leave(service.Gate, &c.pass)
-		a := h(service, c)
+		resp := h(service, c)
 
-		impatient := c.pass.Verdict > admit.Wait // should the client retry immediately
+		// Remember a rejection, so that an immediate retry on this connection counts as impatient.
+		remember := c.pass.Verdict > admit.Wait
 		if c.pass.Verdict == admit.Hold {
 			hasRoom := admission.Hold(service.Gate, service.Draining)
-			impatient = !hasRoom && !admit.IsPardoned(c.request[1])
+			remember = !hasRoom && !admit.IsPardoned(c.requestID[1])
 		}
 
 		if c.peer != nil {
 			c.peer.RejectedAt = 0
-			if impatient {
+			if remember {
 				c.peer.RejectedAt = proc.Clock()
 			}
 		}
 
-		return a
+		return resp
 	}
 }
 
-func rejection(reason string) response {
-	return problem(http.StatusServiceUnavailable, fmt.Sprintf("%s; nothing was done", reason), nil)
-}
-
-// The responses to rejected work are made once, to keep rejection cheap.
+// The responses to rejected requests are encoded once, to keep rejection cheap. They must not be modified.
 var (
-	overloaded = rejection("more requests wait than can be served within the deadline (--max-requests)")
-	tooLate    = rejection("too little of the deadline was left when the gateway could start it")
-	manyLarge  = rejection("others write large users")
+	overloaded   = newRejection("overloaded: more requests are queued than can be served within the deadline (--max-requests)")
+	tooLate      = newRejection("overloaded: the request was queued for too much of its deadline")
+	tooManyLarge = newRejection("overloaded: too many writes of large users")
 )
 
-// rejected returns the response to work that the gate has turned away.
-func rejected(p *admission.Pass) response {
-	switch {
-	case p.Verdict == admit.Late:
-		return tooLate
-	case p.Ticket.Class == admit.Large:
-		return manyLarge
-	}
-
-	return overloaded
+func newRejection(reason string) *response {
+	resp := newProblem(http.StatusServiceUnavailable, reason+"; the request was not executed")
+	resp.body = api.EncodeProblem(resp.status, resp.detail, nil)
+	return resp
 }
 
-// noShard is the shard of a list or a batch.
-const noShard = -1
+// rejectionFor returns the response to a request that the gate has rejected.
+func rejectionFor(pass *admission.Pass) *response {
+	switch {
+	case pass.Verdict == admit.Late:
+		return tooLate
+	case pass.Ticket.Class == admit.Large:
+		return tooManyLarge
+	}
+	return overloaded
+}

@@ -2,8 +2,8 @@ package rest
 
 import (
 	"context"
-	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -13,75 +13,101 @@ import (
 	"tandem/gateway/auth"
 )
 
-// isHealth tells whether a path is one that says how the gateway is, which everybody may ask.
-func isHealth(path string) bool { return path == "/livez" || path == "/readyz" || path == "/healthz" }
+// Roles, as indexes into auth.Roles. Each includes the ones before it.
+const (
+	roleNone = iota - 1
+	roleRead
+	roleWrite
+	roleAdmin
+)
 
-// neededRole returns what a request needs of auth.Roles, -1 for none: health, OPTIONS and the description of the
-// interface are for everybody, and so are the metrics and the console, to look at, if the settings say so.
-func neededRole(c Config, method, path string) int {
-	isRead := method == http.MethodGet || method == http.MethodHead
-	isDocs := strings.HasPrefix(path, "/docs") || strings.HasPrefix(path, "/openapi.")
-	isConsole := isOfConsole(path)
-	isOpen := isDocs || path == metricsPath && c.OpenMetrics || isConsole && c.OpenConsole
-	switch {
-	case method == http.MethodOptions, isHealth(path), isRead && isOpen:
-		return -1
-	case isRead && (isConsole || path == metricsPath || strings.HasPrefix(path, usersPath)):
-		return 0
-	case strings.HasPrefix(path, usersPath):
-		return 1
-	}
-	return 2
-}
-
-// basicChallenge has a browser ask for a token: its user types it as the password of any name (RFC 7617).
+// basicChallenge makes a browser prompt for credentials. The password is the token; the name is ignored (RFC 7617).
 const basicChallenge = `Basic realm="tandem", charset="UTF-8"`
 
-// Authorize has a handler answer only who has a token that allows it; without tokens it is the handler itself.
-func Authorize(service *Service, find auth.Lookup, handler http.Handler) http.Handler {
-	if find == nil {
-		return handler
+var (
+	missingToken = auth.Decision{Status: http.StatusUnauthorized, Challenge: `Bearer realm="tandem"`,
+		Detail: "missing token; expected the header Authorization: Bearer TOKEN"}
+
+	crossOriginWrite = auth.Decision{Status: http.StatusForbidden,
+		Detail: "cross-origin write with credentials stored in the browser; use a bearer token"}
+)
+
+// requiredRole returns the lowest role that may make a request. Health checks, OPTIONS and the API documentation need no
+// token. The configuration can also open the metrics and the console for reading.
+func requiredRole(config Config, method, path string) int {
+	isDocs := strings.HasPrefix(path, "/docs") || strings.HasPrefix(path, "/openapi.")
+	isConsole := isConsolePath(path)
+	isOpen := isDocs || path == metricsPath && config.OpenMetrics || isConsole && config.OpenConsole
+
+	switch {
+	case method == http.MethodOptions, isHealthPath(path), isRead(method) && isOpen:
+		return roleNone
+	case isRead(method) && (isConsole || path == metricsPath || strings.HasPrefix(path, usersPath)):
+		return roleRead
+	case strings.HasPrefix(path, usersPath):
+		return roleWrite
 	}
-	failures, foreign := make(chan auth.Failure), http.NewCrossOriginProtection()
+	return roleAdmin
+}
+
+// Authorize is middleware that rejects requests without a token of the required role. If lookup is nil, it returns next
+// itself.
+func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Handler {
+	if lookup == nil {
+		return next
+	}
+
+	origins := http.NewCrossOriginProtection()
+	failures := make(chan auth.Failure)
 	go auth.ThrottleFailures(failures)
+
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		needed := neededRole(service.Config, r.Method, r.URL.Path)
-		if needed < 0 {
-			handler.ServeHTTP(w, r)
+		role := requiredRole(service.Config, r.Method, r.URL.Path)
+		if role == roleNone {
+			next.ServeHTTP(w, r)
 			return
 		}
-		sent, isThere, isBasic := auth.ParseHeader(r.Header.Get("Authorization"))
-		v := auth.Decision{Status: http.StatusUnauthorized, Detail: "expected a token in the header Authorization: Bearer TOKEN", Challenge: `Bearer realm="tandem"`}
-		t, wrong := auth.Token{}, error(nil)
-		if isThere {
-			t, wrong = find(sent)
-			v = auth.Decide(t, wrong, needed)
+
+		var token auth.Token
+		decision := missingToken
+		secret, present, isBasic := auth.ParseHeader(r.Header.Get("Authorization"))
+		if present {
+			var err error
+			token, err = lookup(secret)
+			decision = auth.Decide(token, err, role)
 		}
-		if v.Status == 0 && isBasic && foreign.Check(r) != nil {
-			v = auth.Decision{Status: http.StatusForbidden, Detail: "a page of another origin asks for this write by a browser that knows a token", Challenge: ""}
+
+		// A browser sends Basic credentials by itself, even for a request from another site's page.
+		if decision.Status == 0 && isBasic && origins.Check(r) != nil {
+			decision = crossOriginWrite
 		}
-		if v.Status == 0 {
+
+		if decision.Status == 0 {
 			if service.Audit != nil {
-				r = r.WithContext(context.WithValue(r.Context(), tokenName{}, t.Name))
+				r = r.WithContext(context.WithValue(r.Context(), tokenNameKey{}, token.Name))
 			}
-			if r.URL.Path == eventsPath {
-				stream, end := context.WithCancel(r.Context())
-				go auth.CancelWhenInvalid(stream, end, find, sent, needed)
-				r = r.WithContext(stream)
+			if r.URL.Path == eventsPath { // a stream can outlive its token
+				ctx, cancel := context.WithCancel(r.Context())
+				go auth.CancelWhenInvalid(ctx, cancel, lookup, secret, role)
+				r = r.WithContext(ctx)
 			}
-			handler.ServeHTTP(w, r)
+
+			next.ServeHTTP(w, r)
 			return
 		}
-		if v.Status == http.StatusUnauthorized {
-			wait := make(chan time.Duration, 1)
-			failures <- auth.Failure{Site: siteOf(addressOf(r.RemoteAddr)), Wait: wait}
-			time.Sleep(<-wait)
+
+		if decision.Status == http.StatusUnauthorized { // slow down clients that guess tokens
+			delay := make(chan time.Duration, 1)
+			failures <- auth.Failure{Site: clientKey(parseRemoteAddr(r.RemoteAddr)), Wait: delay}
+			time.Sleep(<-delay)
 		}
-		service.Metrics.Unauthorized.WithLabelValues(fmt.Sprint(v.Status)).Inc()
-		a := problem(v.Status, v.Detail, nil)
-		a.challenge, a.hangUp = v.Challenge, r.ContentLength != 0
-		id := requestID(r, uuid.New())
-		write(w, id, &a)
-		audit.RecordRejected(service.Audit, audit.NewEntry(r, t.Name, id, a.status))
+		service.Metrics.Unauthorized.WithLabelValues(strconv.Itoa(decision.Status)).Inc()
+
+		id := publicRequestID(r, uuid.New())
+		resp := problem(decision.Status, decision.Detail)
+		resp.challenge = decision.Challenge
+		resp.closeConn = r.ContentLength != 0
+		writeResponse(w, id, &resp)
+		audit.RecordRejected(service.Audit, audit.NewEntry(r, token.Name, id, resp.status))
 	})
 }

@@ -141,7 +141,7 @@ func TestWhatSettingsOpen(t *testing.T) {
 			if setting, there := opened[route]; there && setting.OpenMetrics == c.OpenMetrics {
 				want = -1
 			}
-			if got := neededRole(c, method, path); got != want {
+			if got := requiredRole(c, method, path); got != want {
 				t.Errorf("%s with metrics open %t, console open %t: role %d, expected %d", route, c.OpenMetrics,
 					c.OpenConsole, got, want)
 			}
@@ -285,7 +285,7 @@ func TestFailedAttemptsAreSlowedDown(t *testing.T) {
 	go auth.ThrottleFailures(failures)
 	fail := func(host string) time.Duration {
 		wait := make(chan time.Duration, 1)
-		failures <- auth.Failure{Site: siteOf(addressOf(host + ":1")), Wait: wait}
+		failures <- auth.Failure{Site: clientKey(parseRemoteAddr(host + ":1")), Wait: wait}
 		return <-wait
 	}
 	if a, b, c := fail("192.0.2.1"), fail("192.0.2.1"), fail("192.0.2.2"); a != auth.MinDelay || b != 2*auth.MinDelay || c != auth.MinDelay {

@@ -249,7 +249,7 @@ func TestLinesThatGetNoTurn(t *testing.T) {
 	r.occupy(admit.Lines)
 	line := `{"op":"create","user":{"id":"a","name":"a","email":"a","group":1}}`
 	for _, a := range r.batch(line, strings.Replace(line, `"a"`, `"b"`, 1)) {
-		if a.Status != 503 || !strings.Contains(a.Problem.Detail, "nothing was done") {
+		if a.Status != 503 || !strings.Contains(a.Problem.Detail, "was not executed") {
 			t.Errorf("%+v", a)
 		}
 	}
@@ -265,7 +265,7 @@ func TestLongLinesTakeMoreTurns(t *testing.T) {
 	r, lines := newRig(t, 200*time.Millisecond, ample), []string{}
 	for i := range 200 {
 		lines = append(lines, fmt.Sprintf(`{"op":"create","user":{"id":"u%d","name":"%s","email":"a","group":1}}`, i,
-			strings.Repeat("a", 7*askBytes)))
+			strings.Repeat("a", 7*bytesPerCost)))
 	}
 	for _, n := range r.nodes {
 		n.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
@@ -277,7 +277,7 @@ func TestLongLinesTakeMoreTurns(t *testing.T) {
 			asked[m.Record.ID] = true
 		}
 	}
-	if want := len(r.nodes) * admit.LinesPerNode / 8; len(asked) > want || len(asked) <= want-len(r.nodes)*waveAsks/8 {
+	if want := len(r.nodes) * admit.LinesPerNode / 8; len(asked) > want || len(asked) <= want-len(r.nodes)*maxWaveCost/8 {
 		t.Errorf("%d lines were under way at once, expected %d", len(asked), want)
 	}
 }
@@ -286,14 +286,14 @@ func TestLongLinesTakeMoreTurns(t *testing.T) {
 // all of them.
 func TestABatchLeavesTurnsToOthers(t *testing.T) {
 	for name, c := range map[string]struct{ lines, bytes, want int }{
-		"none": {0, 0, 0}, "few": {3, 100, 3}, "many": {1000, 100, waveAsks}, "long": {240, 7 * askBytes, waveAsks / 8},
+		"none": {0, 0, 0}, "few": {3, 100, 3}, "many": {1000, 100, maxWaveCost}, "long": {240, 7 * bytesPerCost, maxWaveCost / 8},
 		"longest": {4, api.MaxBatchBytes / 4, 1},
 	} {
 		lines := make([]*batchLine, c.lines)
 		for i := range lines {
 			lines[i] = &batchLine{text: make([]byte, c.bytes)}
 		}
-		if got, _ := cutWave(lines); got != c.want {
+		if got, _ := nextWaveSize(lines); got != c.want {
 			t.Errorf("%s: %d at once, expected %d", name, got, c.want)
 		}
 	}

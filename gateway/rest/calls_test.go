@@ -3,6 +3,7 @@ package rest
 import (
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -114,11 +115,11 @@ func TestWhatA503SaysOfAWrite(t *testing.T) {
 	id := r.idLedBy(0, "w")
 	r.nodes[0].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
 	got := r.Must(503, "DELETE", "/api/user/"+id, "")
-	if !strings.Contains(got.Body, "may have been done") || !strings.Contains(got.Body, "db-0") ||
+	if !strings.Contains(got.Body, "may have been applied") || !strings.Contains(got.Body, "db-0") ||
 		!strings.Contains(got.Body, router.ErrDeadline.Error()) {
 		t.Errorf("a write that was sent: %s", got.Body)
 	}
-	if got := r.Must(503, "GET", "/api/user/"+id, ""); strings.Contains(got.Body, "may have been done") {
+	if got := r.Must(503, "GET", "/api/user/"+id, ""); strings.Contains(got.Body, "may have been applied") {
 		t.Errorf("a read: %s", got.Body)
 	}
 	s, _ := shard.ShardOf(r.service.Router.Layout, id)
@@ -130,7 +131,7 @@ func TestWhatA503SaysOfAWrite(t *testing.T) {
 	got = r.Must(503, "DELETE", "/api/user/"+id, "")
 	named := strings.Contains(got.Body, "db-0 ("+r.service.Router.Members[0].Address+")") ||
 		strings.Contains(got.Body, r.service.Router.Members[other].Address)
-	if !named || !strings.Contains(got.Body, "cannot be reached") || strings.Contains(got.Body, "may have been done") {
+	if !named || !strings.Contains(got.Body, "cannot be reached") || strings.Contains(got.Body, "may have been applied") {
 		t.Errorf("a write that was never sent: %s", got.Body)
 	}
 }
@@ -241,15 +242,19 @@ func TestMetrics(t *testing.T) {
 }
 
 func TestA503SaysWhetherAWriteMayBeDone(t *testing.T) {
-	for uncertainTries, want := range map[int]string{
+	for attempts, want := range map[int]string{
 		0: "db-1 is silent",
-		1: "db-1 is silent; the write may have been done or may still be",
-		3: "db-1 is silent; that was one of 3 tries, and the write may have been done or may still be by any of them",
+		1: "db-1 is silent; the write may have been applied or may still be",
+		3: "db-1 is silent; after 3 attempts, the write may have been applied or may still be",
 	} {
-		o := router.Outcome{UncertainAttempts: uncertainTries, Err: errors.New("db-1 is silent")}
-		got := outcomeResponse("x", api.Preconditions{}, o, http.StatusOK, nil)
-		if !strings.Contains(string(got.body), `"detail":"`+want+`"`) || got.status != http.StatusServiceUnavailable {
-			t.Errorf("expected %s, found %d %s", want, got.status, got.body)
+		var op router.Operation
+		op.Outcome = router.Outcome{UncertainAttempts: attempts, Err: errors.New("db-1 is silent")}
+		resp := outcomeResponse("x", &op, http.StatusOK, nil)
+
+		got := httptest.NewRecorder()
+		writeResponse(got, "id", &resp)
+		if !strings.Contains(got.Body.String(), `"detail":"`+want+`"`) || got.Code != http.StatusServiceUnavailable {
+			t.Errorf("expected %s, found %d %s", want, got.Code, got.Body)
 		}
 	}
 }

@@ -98,12 +98,12 @@ func TestUnmetPreconditionsAreNamed(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	tag := r.Must(201, "POST", "/api/user/", ada).Header.Get("ETag")
 	for _, k := range []struct{ method, path, body, header, value, says string }{
-		{"PUT", "/api/user", ada, "If-Match", `"9-9"`, "If-Match does not name the version"},
-		{"DELETE", "/api/user/13AE742", "", "If-None-Match", tag, "If-None-Match names the version"},
-		{"POST", "/api/user", ada, "If-None-Match", "*", "If-None-Match: * wants no such user, but there is one"},
+		{"PUT", "/api/user", ada, "If-Match", `"9-9"`, "If-Match does not match the user's current version"},
+		{"DELETE", "/api/user/13AE742", "", "If-None-Match", tag, "If-None-Match matches the user's current version"},
+		{"POST", "/api/user", ada, "If-None-Match", "*", "If-None-Match: * requires that the user does not exist"},
 		{"DELETE", "/api/user/nobody", "", "If-Match", "*", "no such user"},
 		{"GET", "/api/user/nobody", "", "If-Match", "*", "no such user"},
-		{"GET", "/api/user/13AE742", "", "If-Match", `"9-9"`, "If-Match does not name the version"},
+		{"GET", "/api/user/13AE742", "", "If-Match", `"9-9"`, "If-Match does not match the user's current version"},
 		{"GET", "/api/user/count", "", "If-Match", tag, "has none"},
 	} {
 		if got := r.Must(412, k.method, k.path, k.body, k.header, k.value); !strings.Contains(got.Body, k.says) {

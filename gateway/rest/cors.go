@@ -7,12 +7,13 @@ import (
 	"github.com/rs/cors"
 )
 
-// AllowOrigins has browsers let pages of these origins use a handler, * for all; without any it is the handler itself.
-// No credentials are asked for: there are none.
-func AllowOrigins(origins []string, handler http.Handler) http.Handler {
+// AllowOrigins is CORS middleware that lets pages from the given origins call the API; * allows all. It does not allow
+// credentials that the browser stores. Without origins, it returns next itself.
+func AllowOrigins(origins []string, next http.Handler) http.Handler {
 	if len(origins) == 0 {
-		return handler
+		return next
 	}
+
 	return cors.New(cors.Options{
 		AllowedOrigins: origins,
 		AllowedMethods: []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch,
@@ -21,6 +22,6 @@ func AllowOrigins(origins []string, handler http.Handler) http.Handler {
 		ExposedHeaders: []string{"Content-Location", "ETag", "Link", "Location", "Preference-Applied", "Retry-After",
 			"Tandem-Nodes-Touched", "X-Request-Id", "X-Total-Count"},
 		MaxAge:             int(time.Hour / time.Second),
-		OptionsPassthrough: true, // so that a preflight is answered as every OPTIONS is
-	}).Handler(handler)
+		OptionsPassthrough: true, // serveOptions handles preflight requests too
+	}).Handler(next)
 }

@@ -55,7 +55,7 @@ func TestMergePatch(t *testing.T) {
 			t.Errorf("%s %s: %v", k.path, k.body, got.Header)
 		}
 	}
-	if got := r.Must(204, "OPTIONS", "/api/user/13AE742", ""); got.Header.Get("Accept-Patch") != mergePatch {
+	if got := r.Must(204, "OPTIONS", "/api/user/13AE742", ""); got.Header.Get("Accept-Patch") != mergePatchType {
 		t.Errorf("OPTIONS: %v", got.Header)
 	}
 	if got := r.Must(200, "GET", "/api/user/13AE742", ""); got.Body != strings.Replace(ada, "7}", "8}", 1)+"\n" {
@@ -193,13 +193,13 @@ func TestFailuresAreLogged(t *testing.T) {
 		r.service.bodies <- struct{}{}
 	}
 	const trace = "0af7651916cd43dd8448eb211c80319c"
-	for range 3 * failureLines {
+	for range 3 * logBurst {
 		r.Must(503, "POST", "/api/user/", ada+strings.Repeat(" ", api.SmallBodyBytes), "X-Request-Id", "mine", "Traceparent",
 			"00-"+trace+"-b7ad6b7169203331-01")
 	}
 	r.Must(404, "GET", "/api/user/nobody", "")
 	lines := strings.Split(strings.TrimSpace(log.String()), "\n")
-	if len(lines) < failureLines || len(lines) > 2*failureLines {
+	if len(lines) < logBurst || len(lines) > 2*logBurst {
 		t.Errorf("%d lines", len(lines))
 	}
 	for _, part := range []string{"path=/api/user/ ", "status=503", "request=mine", "trace=" + trace, "other bodies"} {

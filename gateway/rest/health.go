@@ -10,75 +10,93 @@ import (
 	"tandem/shard"
 )
 
-// live answers GET /livez: the process runs.
-func live(_ *Service, _ *call) response {
+// isHealthPath reports whether a path is a health check. Those need no token and are not rate-limited.
+func isHealthPath(path string) bool {
+	return path == "/livez" || path == "/readyz" || path == "/healthz"
+}
+
+// serveLiveness handles GET /livez, which succeeds as long as the process runs.
+func serveLiveness(*Service, *call) response {
 	return response{status: http.StatusOK, body: []byte("{\"live\":true}\n")}
 }
 
-// health answers GET /readyz and /healthz. /readyz is for load balancers: 200 while the gateway can serve any users.
-// /healthz also needs the leader of every shard to be reachable, as far as the views are known here. With verbose each
-// check is listed, else those that fail. A node that is refused, or that lacks something, is always named.
-func health(service *Service, c *call) response {
-	known, names := shard.GatewayStatus{}, []string{}
-	r := api.Readiness{Nodes: map[string]api.NodeHealth{}}
-	set := router.CurrentViews(service.Router.Views)
-	if set.Cluster == [16]byte{} {
-		known.Unknown = "no node has told yet of which cluster it is"
-		if set.Late && set.Reported != "" {
-			known.Unknown = "it is not known which cluster to serve; the nodes name as theirs: " + set.Reported
+// serveHealth handles GET /readyz and /healthz. /readyz is for load balancers: it succeeds while the gateway can serve any
+// users. /healthz also requires the leader of every shard to be reachable. Both list all nodes and the failing checks, or
+// all checks with ?verbose.
+func serveHealth(service *Service, c *call) response {
+	views := router.CurrentViews(service.Router.Views)
+
+	var state shard.GatewayStatus
+	if views.Cluster == [16]byte{} {
+		state.Unknown = "no node has reported its cluster yet"
+		if views.Late && views.Reported != "" {
+			state.Unknown = "cannot determine which cluster to serve; the nodes report: " + views.Reported
 		}
 	}
-	for i, n := range router.NodeStates(service.Router) {
+
+	readiness := api.Readiness{Nodes: map[string]api.NodeHealth{}}
+	var names []string
+	for i, node := range router.NodeStates(service.Router) {
 		name := service.Router.Members[i].Name
-		r.Nodes[name], names = n, append(names, name)
-		known.Up, known.Lacks, known.Refused = append(known.Up, n.Up), append(known.Lacks, n.FailingChecks), append(known.Refused, "")
-		if n.Mismatch != "" {
-			known.Refused[i] = n.Reason
+		names = append(names, name)
+		readiness.Nodes[name] = node
+
+		var mismatch string
+		if node.Mismatch != "" {
+			mismatch = node.Reason
 		}
+		state.Up = append(state.Up, node.Up)
+		state.Lacks = append(state.Lacks, node.FailingChecks)
+		state.Refused = append(state.Refused, mismatch)
 	}
-	r.Leaderless = shard.Leaderless(set.Views, known.Up)
-	checks := append(shard.GatewayChecks(known, names, r.Leaderless), ownChecks(service)...)
-	r.Ready = shard.GatewayUseful(known, checks)
-	if c.http.URL.Path == "/healthz" {
-		r.Ready = shard.Ready(checks)
-	}
+	readiness.Leaderless = shard.Leaderless(views.Views, state.Up)
+
+	checks := append(shard.GatewayChecks(state, names, readiness.Leaderless), processChecks(service)...)
 	for _, check := range checks {
-		if _, verbose := c.query["verbose"]; verbose || check.Reason != "" {
-			r.Checks = append(r.Checks, api.CheckResult{Name: check.Name, OK: check.Reason == "", Reason: check.Reason})
+		if c.query.Has("verbose") || check.Reason != "" {
+			result := api.CheckResult{Name: check.Name, OK: check.Reason == "", Reason: check.Reason}
+			readiness.Checks = append(readiness.Checks, result)
 		}
 	}
-	status := http.StatusOK
-	if !r.Ready {
-		status = http.StatusServiceUnavailable
+
+	if c.req.URL.Path == "/healthz" {
+		readiness.Ready = shard.Ready(checks)
+	} else {
+		readiness.Ready = shard.GatewayUseful(state, checks)
 	}
-	body := bytes.Buffer{}
+
+	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)
-	encoder.SetEscapeHTML(false) // people read it
-	if err := encoder.Encode(r); err != nil {
-		return problem(http.StatusInternalServerError, err.Error(), nil)
+	encoder.SetEscapeHTML(false) // keep the reasons readable
+	if err := encoder.Encode(readiness); err != nil {
+		return problem(http.StatusInternalServerError, err.Error())
 	}
-	return response{status: status, body: body.Bytes()}
+
+	if !readiness.Ready {
+		return response{status: http.StatusServiceUnavailable, body: body.Bytes()}
+	}
+	return response{status: http.StatusOK, body: body.Bytes()}
 }
 
-// ownChecks returns the checks that concern this process rather than the cluster.
-func ownChecks(service *Service) (checks []shard.Check) {
+// processChecks returns the checks that concern this process rather than the cluster.
+func processChecks(service *Service) (checks []shard.Check) {
 	if service.HasKeys != nil {
 		keys := shard.Check{Name: "keys"}
-		if !signaled(service.HasKeys) { // the URL is left out: anyone may read this response
-			keys.Reason = "no keys for JWTs could be read from --jwt-jwks yet; the log has the error"
+		if !isClosed(service.HasKeys) { // omit the URL, because anyone may read this response
+			keys.Reason = "JWT keys not loaded from --jwt-jwks yet; see the gateway's log"
 		}
 		checks = append(checks, keys)
 	}
 
-	if signaled(service.Draining) {
+	if isClosed(service.Draining) {
 		checks = append(checks, shard.Check{Name: "running", Reason: "this gateway is stopping"})
 	}
 
 	return checks
 }
 
-// signaled reports whether a channel that is only ever closed has been.
-func signaled(signal <-chan struct{}) bool {
+// isClosed reports whether a channel is closed. Nothing may ever be sent on it.
+func isClosed(signal <-chan struct{}) bool {
 	select {
 	case <-signal:
 		return true

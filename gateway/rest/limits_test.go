@@ -36,7 +36,7 @@ func TestPace(t *testing.T) {
 func TestSites(t *testing.T) {
 	for at, want := range map[string]string{"192.0.2.1:5": "192.0.2.1", "[::ffff:192.0.2.1]:5": "192.0.2.1",
 		"[2001:db8:1:2:3::4]:5": "2001:db8:1:2::", "[fe80::1%lo]:5": "fe80::", "[::1]:5": "::", "pipe": "invalid IP"} {
-		if got := siteOf(addressOf(at)).String(); got != want {
+		if got := clientKey(parseRemoteAddr(at)).String(); got != want {
 			t.Errorf("%s is known as %s, expected %s", at, got, want)
 		}
 	}
@@ -51,7 +51,7 @@ func (r *rig) limited(byFront bool, connections, rate, burst int) string {
 	}
 	w := *r.service
 	w.Config.ClientConnections, w.Config.ClientRate, w.Config.ClientBurst = connections, rate, burst
-	w.clients = newClients(w.Config)
+	w.clients = newClientTable(w.Config)
 	handler, rest, stopping := LimitRequests(&w, Routes(&w)), LimitConnections(&w, listener), make(chan struct{})
 	server := front.NewHTTPServer(handler, slog.New(slog.DiscardHandler))
 	if byFront {
@@ -127,7 +127,7 @@ func TestAnAddressHasSoManyConnections(t *testing.T) {
 			t.Cleanup(func() { conn.Close() })
 			return conn
 		}
-		for i := range 2 + spareMost {
+		for i := range 2 + maxExcessConnections {
 			open = append(open, dial())
 			if got := askBy(t, open[i], "/livez"); got.Status != 200 {
 				t.Fatalf("by the front %t, connection %d: %+v", byFront, i, got)
@@ -157,7 +157,7 @@ func TestAnAddressHasSoManyConnections(t *testing.T) {
 // TestManyAddressesTakeLittleMemory: some are forgotten; and all of an IPv6 site are one.
 func TestManyAddressesTakeLittleMemory(t *testing.T) {
 	w := &Service{Config: Config{ClientRate: 1}, Metrics: metrics.New()}
-	w.clients = newClients(w.Config)
+	w.clients = newClientTable(w.Config)
 	handler := LimitRequests(w, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(204) }))
 	ask := func(from string) int {
 		request, answer := httptest.NewRequest("GET", "/api/user", nil), httptest.NewRecorder()
@@ -168,19 +168,19 @@ func TestManyAddressesTakeLittleMemory(t *testing.T) {
 	if first, second := ask("[2001:db8::1]:1"), ask("[2001:db8::2]:1"); first != 204 || second != 429 {
 		t.Errorf("%d and %d of one site", first, second)
 	}
-	for i := range pacedMost + 100 {
+	for i := range maxRateEntries + 100 {
 		if got := ask(fmt.Sprintf("10.%d.%d.%d:1", i>>16, i>>8&255, i&255)); got != 204 {
 			t.Fatalf("address %d: %d", i, got)
 		}
 	}
-	if known := <-w.clients; known.paced.Len() != pacedMost {
-		t.Errorf("%d addresses are known", known.paced.Len())
+	if known := <-w.clients; known.rates.Len() != maxRateEntries {
+		t.Errorf("%d addresses are known", known.rates.Len())
 	}
 }
 
 // TestWithoutLimitsNothingStandsBetween a request and its handler, nor a client and the listener.
 func TestWithoutLimitsNothingStandsBetween(t *testing.T) {
-	w, handler, listener := &Service{clients: newClients(Config{})}, http.NewServeMux(), &net.TCPListener{}
+	w, handler, listener := &Service{clients: newClientTable(Config{})}, http.NewServeMux(), &net.TCPListener{}
 	if LimitRequests(w, handler) != http.Handler(handler) || LimitConnections(w, listener) != net.Listener(listener) {
 		t.Error("something does")
 	}

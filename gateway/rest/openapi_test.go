@@ -50,7 +50,7 @@ func TestEveryRouteIsDescribed(t *testing.T) {
 			there = append(there, strings.ToUpper(method)+" "+parameter.ReplaceAllString(path, "*"))
 		}
 	}
-	for _, r := range served {
+	for _, r := range routes {
 		wanted = append(wanted, r.method+" "+parameter.ReplaceAllString(r.path, "*"))
 	}
 	slices.Sort(there)

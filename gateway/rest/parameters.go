@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -9,33 +10,37 @@ import (
 	"tandem/gateway/api"
 )
 
-// checkQuery reads a query of which these parameters are known, each at most once but for id and name[], and names
-// those that are not as they should be. A query that is malformed is refused.
-func checkQuery(raw string, known []string) (values url.Values, bad []api.FieldError, refused *response) {
+// parseQuery parses a query string and lists its unknown and repeated parameters, sorted by name. Only id and names that
+// end in [] may be repeated. It returns a problem if the query is malformed.
+func parseQuery(raw string, known []string) (values url.Values, bad []api.FieldError, malformed *response) {
 	values, err := url.ParseQuery(raw)
 	if err != nil {
-		a := problem(http.StatusBadRequest, "the query is malformed: "+err.Error(), nil)
-		return nil, nil, &a
+		return nil, nil, newProblem(http.StatusBadRequest, "malformed query: "+err.Error())
 	}
+
 	for name, given := range values {
+		var detail string
 		switch {
 		case len(known) == 0:
-			bad = append(bad, api.FieldError{Field: name, Detail: "unknown parameter; this resource takes none"})
+			detail = "unknown parameter; this resource takes none"
 		case !slices.Contains(known, name):
-			bad = append(bad, api.FieldError{Field: name, Detail: "unknown parameter; expected one of [" + strings.Join(known, " ") + "]"})
+			detail = fmt.Sprintf("unknown parameter; expected one of %v", known)
 		case len(given) > 1 && name != "id" && !strings.HasSuffix(name, "[]"):
-			bad = append(bad, api.FieldError{Field: name, Detail: "repeated parameter"})
+			detail = "repeated parameter"
+		default:
+			continue
 		}
+		bad = append(bad, api.FieldError{Field: name, Detail: detail})
 	}
+
 	slices.SortFunc(bad, func(a, b api.FieldError) int { return strings.Compare(a.Field, b.Field) })
 	return values, bad, nil
 }
 
-// refuseParameters is the problem with parameters, nil if there is none.
-func refuseParameters(bad []api.FieldError) *response {
+// parameterProblem returns the response to invalid query parameters, or nil if there are none.
+func parameterProblem(bad []api.FieldError) *response {
 	if len(bad) == 0 {
 		return nil
 	}
-	a := problem(http.StatusBadRequest, "parameters that are wrong", bad)
-	return &a
+	return newProblem(http.StatusBadRequest, "invalid query parameters", bad...)
 }

@@ -19,10 +19,10 @@ func TestParameters(t *testing.T) {
 		"after=" + api.EncodeCursor(""): "after", "after=" + api.EncodeCursor("count"): "after",
 		"after=" + api.EncodeCursor("a") + "=": "after", "offset=1&after=": "after", "after=&after=": "after",
 	} {
-		values, odd, refused := checkQuery(text, []string{"offset", "limit", "after"})
+		values, odd, refused := parseQuery(text, []string{"offset", "limit", "after"})
 		q, bad := api.ParseListQuery(values)
 		if refused != nil {
-			t.Fatalf("%q: %s", text, refused.body)
+			t.Fatalf("%q: %s", text, refused.detail)
 		}
 		got := []string{}
 		for _, f := range append(odd, bad...) {

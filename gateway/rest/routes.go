@@ -1,86 +1,26 @@
 package rest
 
 import (
-	"cmp"
 	"fmt"
 	"net/http"
-	"net/url"
 	"runtime/debug"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/google/uuid"
 	"github.com/julienschmidt/httprouter"
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-
-	"tandem/gateway/admission"
-	"tandem/gateway/api"
-	"tandem/gateway/front"
-	"tandem/gateway/metrics"
-	"tandem/gateway/router"
-	"tandem/gateway/tracing"
-	"tandem/shard"
-	"tandem/wire"
-	"tandem/wire/proc"
 )
 
-// call is a request on its way through a handler.
-type call struct {
-	http    *http.Request
-	query   url.Values       // of parameters that the resource has, each once, but for a list's
-	bad     []api.FieldError // parameters of a list that it does not have, or more than once: it names what else is wrong
-	id      string           // of the user, from the path
-	about   string           // the id of the user that a body names
-	lines   []batchLine      // of a batch, when they are answered
-	request wire.RequestID   // of the write
-	waited  admission.IntakeWait
-	pass    admission.Pass // what admission has decided
-	began   int64          // from when on its deadline counts, in ns on the boot-time clock
-	shares  []router.Phase // of a count or a list: where its time has gone so far
-	*workspace
-}
-
-// workspace is the memory that the calls of a connection use one after another.
-type workspace struct {
-	call call
-	wave *router.Wave // of the last one that asked for one user; nil before
-	json api.UserDecoder
-	body [256]byte        // most users fit in as JSON
-	peer *admission.Peer  // nil if the connection has none
-	conn *front.ConnState // nil unless the front serves the connection
-}
-
-// quickCall is what calls take at most while a gateway keeps up.
-const quickCall = 10 * time.Millisecond
-
-// newCall returns the call of a request: in its connection's workspace, if the front serves it.
-func newCall(w http.ResponseWriter, r *http.Request, id string, request wire.RequestID) *call {
-	var space *workspace
-	if client, plain := w.(front.Writer); !plain {
-		space = &workspace{peer: admission.PeerOfRequest(r)}
-	} else if space, _ = client.State.Workspace.(*workspace); space == nil {
-		space = &workspace{peer: admission.PeerOfConn(client.Conn), conn: client.State}
-		client.State.Workspace = space
-	}
-
-	space.call = call{http: r, id: id, request: request, workspace: space}
-
-	return &space.call
-}
-
-// handler answers one kind of call.
+// handler returns the response to a request.
 type handler func(service *Service, c *call) response
 
-// route is a method of a resource.
+// route is one method of one resource.
 type route struct {
-	method, path, operation string   // the operation names it in the metrics
-	handler                 handler  // nil for an answer that is streamed
-	parameters              []string // that it knows
+	method, path string
+	operation    string   // its label in metrics and traces
+	handler      handler  // nil for a streamed response, whose handler is in Routes
+	parameters   []string // the query parameters that it accepts
 }
 
-// The paths that are more than one resource to the router, or are served otherwise than the rest.
 const (
 	usersPath   = "/api/user"
 	userPath    = "/api/user/:id"
@@ -89,219 +29,109 @@ const (
 	eventsPath  = "/status/events"
 )
 
-// served is the table of what is served. A GET may be a HEAD, and a path of users may have a slash at its end. The
-// count stands before a user.
-var served = [...]route{
-	{http.MethodPost, usersPath, "create", createUser, nil},
-	{http.MethodPut, usersPath, "update", updateUser, nil},
-	{http.MethodGet, usersPath, "list", listOrUsers, []string{"offset", "limit", "after", "id"}},
-	{http.MethodPost, "/api/user/batch", "batch", serveBatch, nil},
+// countMethods is the Allow header of countPath. httprouter would report the methods of userPath instead.
+const countMethods = "GET, HEAD, OPTIONS"
+
+// routes lists everything that the gateway serves. Each GET route also serves HEAD, and paths under usersPath accept a
+// trailing slash. countPath must come before userPath.
+var routes = [...]route{
+	{http.MethodPost, usersPath, "create", writeUser, nil},
+	{http.MethodPut, usersPath, "update", writeUser, nil},
+	{http.MethodGet, usersPath, "list", ifQueryHas("id", getUsers, listUsers), []string{"offset", "limit", "after", "id"}},
+	{http.MethodPost, "/api/user/batch", "batch", writeBatch, nil},
 	{http.MethodGet, countPath, "count", countUsers, nil},
 	{http.MethodGet, userPath, "get", getUser, nil},
-	{http.MethodPatch, userPath, "update", updateUser, nil},
-	{http.MethodDelete, userPath, "delete", deleteUser, nil},
-	{http.MethodGet, "/livez", "live", live, nil},
-	{http.MethodGet, "/readyz", "health", health, []string{"verbose"}},
-	{http.MethodGet, "/healthz", "health", health, []string{"verbose"}},
+	{http.MethodPatch, userPath, "update", writeUser, nil},
+	{http.MethodDelete, userPath, "delete", writeUser, nil},
+
+	{http.MethodGet, "/livez", "live", serveLiveness, nil},
+	{http.MethodGet, "/readyz", "health", serveHealth, []string{"verbose"}},
+	{http.MethodGet, "/healthz", "health", serveHealth, []string{"verbose"}},
 	{http.MethodGet, metricsPath, "metrics", nil, []string{"name[]"}},
-	{http.MethodGet, "/status", "status", showStatus, nil},
+	{http.MethodGet, "/status", "status", serveStatus, nil},
 	{http.MethodGet, eventsPath, "status", nil, nil},
-	{http.MethodPut, purgePath, "purge", servePurge, nil},
-	{http.MethodGet, "/", "console", showFile(consoleFiles, "console/index.html"), nil},
-	{http.MethodGet, "/console.css", "console", showFile(consoleFiles, "console/console.css"), nil},
-	{http.MethodGet, "/console.js", "console", showFile(consoleFiles, "console/console.js"), nil},
-	{http.MethodGet, "/icon.svg", "console", showFile(consoleFiles, "console/icon.svg"), nil},
-	{http.MethodGet, "/openapi.yaml", "docs", showFile(pageFiles, "page/openapi.yaml"), nil},
-	{http.MethodGet, "/openapi.json", "docs", describe, nil},
-	{http.MethodGet, "/docs", "docs", showFile(pageFiles, "page/index.html"), nil},
-	{http.MethodGet, "/docs/:id", "docs", showAsset, nil},
+	{http.MethodPut, "/purge/:id", "purge", servePurge, nil},
+
+	{http.MethodGet, "/", "console", serveFile(consoleFiles, "console/index.html"), nil},
+	{http.MethodGet, "/console.css", "console", serveFile(consoleFiles, "console/console.css"), nil},
+	{http.MethodGet, "/console.js", "console", serveFile(consoleFiles, "console/console.js"), nil},
+	{http.MethodGet, "/icon.svg", "console", serveFile(consoleFiles, "console/icon.svg"), nil},
+
+	{http.MethodGet, "/openapi.yaml", "docs", serveFile(pageFiles, "page/openapi.yaml"), nil},
+	{http.MethodGet, "/openapi.json", "docs", serveOpenAPIJSON, nil},
+	{http.MethodGet, "/docs", "docs", serveFile(pageFiles, "page/index.html"), nil},
+	{http.MethodGet, "/docs/:id", "docs", serveDocsAsset, nil},
 }
 
-// Routes makes the gateway's handler of the table.
+// Routes returns an HTTP handler that serves all routes.
 func Routes(service *Service) http.Handler {
 	mux := httprouter.New()
-	mux.RedirectTrailingSlash, mux.RedirectFixedPath = false, false
-	unrouted := func(operation string, h handler) http.Handler {
-		handle := wrap(service, operation, h)
-		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handle(w, r, nil) })
-	}
-	mux.NotFound = unrouted("none", notFound)
-	mux.MethodNotAllowed = unrouted("none", notAllowed)
-	mux.GlobalOPTIONS = unrouted("options", options)
-	mux.PanicHandler = func(w http.ResponseWriter, r *http.Request, cause any) {
-		if cause == http.ErrAbortHandler { // the server's own way to break a connection off
-			panic(cause)
-		}
-		service.Metrics.Panics.Inc()
-		a, id := problem(http.StatusInternalServerError, "the gateway has a bug; its log says more", nil),
-			requestID(r, uuid.New())
-		service.Log.Error("a handler panicked", "path", r.URL.Path, "request", id, "trace", traceID(r.Header), "cause", cause,
-			"stack", string(debug.Stack()))
-		write(w, id, &a)
-	}
-	counted, uncounted := httprouter.Handle(nil), wrap(service, "count", refuseCountWrite)
-	streams := map[string]http.Handler{metricsPath: showMetrics(service), eventsPath: showEvents(service)}
-	for _, r := range served {
-		if r.handler == nil {
-			mux.GET(r.path, wrapStream(streams[r.path], r.parameters))
-			mux.HEAD(r.path, wrapStream(streams[r.path], r.parameters))
-			continue
-		}
-		h := r.handler
-		if strings.HasPrefix(r.path, usersPath) {
-			h = admitted(h)
-		}
-		handle := wrap(service, r.operation, h, r.parameters...)
-		switch {
-		case r.path == countPath:
-			counted = handle
-			continue
-		case r.path == userPath && r.method == http.MethodGet:
-			handle = countOrUser(counted, handle)
-		case r.operation == "console":
-			handle = withConsolePolicy(handle)
-		case r.path == userPath:
-			handle = countOrUser(uncounted, handle)
-		}
-		paths, methods := []string{r.path}, []string{r.method}
+	mux.RedirectTrailingSlash = false
+	mux.RedirectFixedPath = false
+	mux.NotFound = withoutParams(newEndpoint(service, "none", notFound, nil))
+	mux.MethodNotAllowed = withoutParams(newEndpoint(service, "none", methodNotAllowed, nil))
+	mux.GlobalOPTIONS = withoutParams(newEndpoint(service, "options", serveOptions, nil))
+	mux.PanicHandler = panicHandler(service)
+
+	streams := map[string]http.Handler{metricsPath: metricsHandler(service), eventsPath: eventsHandler(service)}
+	var readCount httprouter.Handle
+	writeCount := newEndpoint(service, "count", rejectCountWrite, nil)
+
+	for _, r := range routes {
+		paths := []string{r.path}
 		if strings.HasPrefix(r.path, usersPath) {
 			paths = append(paths, r.path+"/")
+			r.handler = admitted(r.handler)
 		}
-		if r.method == http.MethodGet {
-			methods = append(methods, http.MethodHead)
+
+		var handle httprouter.Handle
+		if r.handler == nil {
+			handle = newStreamEndpoint(streams[r.path], r.parameters)
+		} else {
+			handle = newEndpoint(service, r.operation, r.handler, r.parameters)
 		}
-		for i := range len(paths) * len(methods) {
-			mux.Handle(methods[i%len(methods)], paths[i/len(methods)], handle)
+
+		switch {
+		case r.path == countPath:
+			readCount = handle
+			continue
+		case r.path == userPath && r.method == http.MethodGet:
+			handle = countOrUser(readCount, handle)
+		case r.path == userPath:
+			handle = countOrUser(writeCount, handle)
+		case r.operation == "console":
+			handle = withConsolePolicy(handle)
+		}
+
+		for _, path := range paths {
+			mux.Handle(r.method, path, handle)
+			if r.method == http.MethodGet {
+				mux.Handle(http.MethodHead, path, handle)
+			}
 		}
 	}
-	return unlessMisread(mux, unrouted("none", notFound))
+
+	return rejectAmbiguousPaths(mux)
 }
 
-// unlessMisread gives other the requests whose path the router would misread. An encoded slash is data, and no
-// delimiter (RFC 3986, section 2.2), but the router sees it decoded. An empty segment it would take for an id.
-func unlessMisread(mux, other http.Handler) http.Handler {
+// withoutParams adapts an endpoint that needs no path parameters to http.Handler.
+func withoutParams(handle httprouter.Handle) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handle(w, r, nil) })
+}
+
+// rejectAmbiguousPaths responds 404 to the paths that httprouter would misinterpret. It takes an encoded slash for a
+// separator, although that is data (RFC 3986, section 2.2), and an empty segment for an id.
+func rejectAmbiguousPaths(mux *httprouter.Router) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(strings.ToLower(r.URL.RawPath), "%2f") || strings.HasSuffix(r.URL.Path, "//") {
-			other.ServeHTTP(w, r)
+			mux.NotFound.ServeHTTP(w, r)
 			return
 		}
 		mux.ServeHTTP(w, r)
 	})
 }
 
-// statuses are those that handlers answer with; their counters are made once.
-var statuses = [...]int{200, 201, 204, 304, 400, 404, 405, 408, 409, 412, 413, 415, 422, 500, 503}
-
-// wrap makes a route of a handler: it gives the call its deadline, its ids and its parameters, of which these are
-// known, weighs the preconditions of reads, writes the answer and counts it. Who handles no resource is not asked about
-// parameters.
-func wrap(service *Service, operation string, h handler, parameters ...string) httprouter.Handle {
-	readsBody := operation == "create" || operation == "update" || operation == "batch"
-	anything, asksAll := operation == "none" || operation == "options", operation == "list" || operation == "count"
-	durations := service.Metrics.Durations.WithLabelValues(operation)
-	touched, counters := service.Metrics.NodesTouched.WithLabelValues(operation), map[int]prometheus.Counter{}
-	for _, status := range statuses {
-		counters[status] = service.Metrics.Requests.WithLabelValues(operation, strconv.Itoa(status))
-	}
-	return func(w http.ResponseWriter, r *http.Request, params httprouter.Params) {
-		came, request := time.Now(), uuid.New()
-		c := newCall(w, r, params.ByName("id"), request)
-		entered := proc.Clock()
-		if !readsBody {
-			c.began = entered
-		}
-		p, refused := api.Preconditions{}, (*response)(nil)
-		reads := (r.Method == http.MethodGet || r.Method == http.MethodHead) && !anything
-		if r.URL.RawQuery != "" && !anything {
-			c.query, c.bad, refused = checkQuery(r.URL.RawQuery, parameters)
-		}
-		if operation != "list" && refused == nil {
-			refused = refuseParameters(c.bad)
-		}
-		if reads && refused == nil && len(r.Header["If-Match"])+len(r.Header["If-None-Match"]) > 0 {
-			p, refused = readConditions(r.Header, http.DefaultMaxHeaderBytes)
-		}
-		a := response{}
-		if refused != nil {
-			a = *refused
-		} else {
-			a = h(service, c)
-		}
-		if len(a.body) > leastGzip && a.vary == "" {
-			a = compress(r, a)
-		}
-		if reads {
-			a = conditional(p, a)
-		}
-		a.hangUp = a.hangUp || r.ContentLength != 0 && (!readsBody || refused != nil)
-		if asksAll && a.account == nil { // of one user's it is there, if it was slow
-			a.account = accountOfAll(service, c)
-		}
-		write(w, requestID(r, request), &a)
-		if a.account != nil || a.status >= http.StatusInternalServerError {
-			logRequest(service, r, requestID(r, request), &a)
-		}
-		auditWrite(service.Audit, c, a.status)
-		if service.Traces != nil {
-			tracing.Record(service.Traces, r, tracing.Request{Operation: operation, ID: requestID(r, request), Start: came,
-				Status: a.status, NodesTouched: a.touched, Detail: a.detail, Timing: a.account})
-		}
-		if a.unread != nil {
-			defer func() { service.reservations <- *a.unread }()
-			if whole := writeBody(w, a.body, service.Config.SlowKB); !whole {
-				service.Metrics.SlowClients.Inc()
-			}
-		}
-		took := time.Since(came)
-		if c.peer != nil {
-			c.peer.RespondedAt = entered + int64(took)
-		}
-		if c.conn != nil {
-			c.conn.Quick = a.touched > 0 && took < quickCall
-		}
-		c.lines = nil // an idle connection keeps no lines
-		durations.Observe(took.Seconds())
-		touched.Observe(float64(a.touched))
-		counters[a.status].Inc()
-	}
-}
-
-// showMetrics makes the handler of the metrics, which the library writes.
-func showMetrics(service *Service) http.HandlerFunc {
-	library := promhttp.HandlerFor(service.Metrics.Registry, promhttp.HandlerOpts{})
-	return func(w http.ResponseWriter, r *http.Request) {
-		views := router.CurrentViews(service.Router.Views).Views
-		for i, n := range router.NodeStates(service.Router) {
-			under := shard.UnderReplicated(views, i)
-			metrics.SetNode(service.Metrics, service.Router.Members[i].Name, n.Up, n.FailingChecks, under)
-		}
-		library.ServeHTTP(w, r)
-	}
-}
-
-// wrapStream is wrap for a handler that writes its answer itself: it is asked unless the request is refused.
-func wrapStream(stream http.Handler, parameters []string) httprouter.Handle {
-	return func(w http.ResponseWriter, r *http.Request, _ httprouter.Params) {
-		_, bad, refused := checkQuery(r.URL.RawQuery, parameters)
-		p, malformed := readConditions(r.Header, http.DefaultMaxHeaderBytes)
-		a, id := conditional(p, response{status: http.StatusOK}), requestID(r, uuid.New())
-		if refused = cmp.Or(refused, refuseParameters(bad), malformed); refused != nil {
-			a = *refused
-		}
-		if a.hangUp = r.ContentLength != 0; a.status != http.StatusOK {
-			write(w, id, &a)
-			return
-		}
-		w.Header().Set("X-Request-Id", id)
-		w.Header().Set("Tandem-Nodes-Touched", "0")
-		if a.hangUp {
-			w.Header().Set("Connection", "close")
-		}
-		stream.ServeHTTP(w, r)
-	}
-}
-
-// countOrUser tells the count from a user: the router cannot route /api/user/count beside /api/user/:id.
+// countOrUser routes countPath and userPath, which httprouter cannot register side by side.
 func countOrUser(count, user httprouter.Handle) httprouter.Handle {
 	return func(w http.ResponseWriter, r *http.Request, params httprouter.Params) {
 		if params.ByName("id") == "count" {
@@ -312,48 +142,64 @@ func countOrUser(count, user httprouter.Handle) httprouter.Handle {
 	}
 }
 
-// requestID is the client's own id of the request, if it has 1 to 128 visible ASCII characters, else the one made here.
-func requestID(r *http.Request, made uuid.UUID) string {
-	own := ""
-	if lines := r.Header["X-Request-Id"]; lines != nil {
-		own = lines[0]
-	}
-	for i := range len(own) {
-		if own[i] <= ' ' || own[i] > '~' || len(own) > 128 {
-			own = ""
-			break
+// ifQueryHas routes a request by the presence of a query parameter.
+func ifQueryHas(parameter string, with, without handler) handler {
+	return func(service *Service, c *call) response {
+		chosen := without
+		if c.query.Has(parameter) {
+			chosen = with
 		}
+		return chosen(service, c)
 	}
-	if own != "" {
-		return own
+}
+
+// panicHandler returns the function that logs a handler's panic and responds 500.
+func panicHandler(service *Service) func(http.ResponseWriter, *http.Request, any) {
+	return func(w http.ResponseWriter, r *http.Request, cause any) {
+		if cause == http.ErrAbortHandler { // net/http's way to abort a connection, not a bug
+			panic(cause)
+		}
+
+		id := publicRequestID(r, uuid.New())
+		service.Metrics.Panics.Inc()
+		service.Log.Error("handler panicked", "path", r.URL.Path, "request", id, "trace", traceID(r.Header),
+			"cause", cause, "stack", string(debug.Stack()))
+
+		writeResponse(w, id, newProblem(http.StatusInternalServerError, "internal error; see the gateway's log"))
 	}
-	return made.String()
 }
 
 func notFound(_ *Service, c *call) response {
-	return problem(http.StatusNotFound, fmt.Sprintf("nothing is served at %s; users are at /api/user/",
-		c.http.URL.Path), nil)
+	return problem(http.StatusNotFound, fmt.Sprintf("no resource at %s; users are at /api/user/", c.req.URL.Path))
 }
 
-// notAllowed answers a method that the resource does not have; the router has set Allow, but for the count takes it for
-// a user.
-func notAllowed(_ *Service, c *call) response {
-	a := problem(http.StatusMethodNotAllowed, fmt.Sprintf("%s is not allowed at %s; the Allow header names what is",
-		c.http.Method, c.http.URL.Path), nil)
-	if strings.TrimSuffix(c.http.URL.Path, "/") == countPath {
-		a.allow = countMethods
+// methodNotAllowed responds 405. httprouter has already set the Allow header.
+func methodNotAllowed(_ *Service, c *call) response {
+	detail := fmt.Sprintf("method %s not allowed for %s; see the Allow header", c.req.Method, c.req.URL.Path)
+	resp := problem(http.StatusMethodNotAllowed, detail)
+	if strings.TrimSuffix(c.req.URL.Path, "/") == countPath {
+		resp.allow = countMethods
 	}
-	return a
+	return resp
 }
 
-// options answers OPTIONS; Allow is set as it is for notAllowed.
-func options(_ *Service, c *call) response {
-	a := response{status: http.StatusNoContent}
-	path := strings.TrimSuffix(c.http.URL.Path, "/")
+// rejectCountWrite handles DELETE and PATCH of countPath.
+func rejectCountWrite(*Service, *call) response {
+	resp := problem(http.StatusMethodNotAllowed, "the count is read-only; see the Allow header")
+	resp.allow = countMethods
+	return resp
+}
+
+// serveOptions handles OPTIONS for every path. httprouter has already set the Allow header.
+func serveOptions(_ *Service, c *call) response {
+	resp := response{status: http.StatusNoContent}
+
+	path := strings.TrimSuffix(c.req.URL.Path, "/")
 	if path == countPath {
-		a.allow = countMethods
-	} else if strings.HasPrefix(path, "/api/user/") {
-		a.acceptPatch = mergePatch
+		resp.allow = countMethods
+	} else if strings.HasPrefix(path, usersPath+"/") {
+		resp.acceptPatch = mergePatchType
 	}
-	return a
+
+	return resp
 }

@@ -14,31 +14,31 @@ import (
 	"tandem/gateway/tracing"
 )
 
-// maxBodies bounds the large bodies that are read at once, and so the memory they take: up to 256 KiB each.
-const maxBodies = 128
+// maxLargeBodies limits how many large request bodies are read concurrently. Each can use up to 256 KiB of memory.
+const maxLargeBodies = 128
 
-// failureLines is how many lines the log may have of single requests that failed, before it is one a second.
-const failureLines = 10
+// logBurst is how many failed or slow requests are logged in a burst. After that, one per second is.
+const logBurst = 10
 
-// Config holds the settings of the REST interface. Deadline, SlowRequest and SlowKB are read for each request, so
-// a copy of a service may have others.
+// Config holds the settings of the REST API. Deadline, SlowRequest and SlowKB are read for each request, so a reload can
+// change them in a copy of the Service.
 type Config struct {
 	Deadline    time.Duration
 	SlowRequest time.Duration
-	SlowKB      int
+	SlowKB      int // min rate at which a client must read a long response, in KiB/s
 
-	Lists    int
-	UnreadMB int
+	Lists    int // max concurrent lists
+	UnreadMB int // max size of the responses buffered for clients, in MiB
 
 	ClientConnections int
 	ClientRate        int
 	ClientBurst       int
 
-	OpenMetrics bool
-	OpenConsole bool
+	OpenMetrics bool // serve /metrics without a token
+	OpenConsole bool // serve the console and /status without a token
 }
 
-// Service is what the handlers share. The caller sets the exported fields and passes it to Start. No field changes
+// Service holds what the handlers share. The caller sets the exported fields and passes it to Start. No field changes
 // after that.
 type Service struct {
 	Config   Config
@@ -48,40 +48,42 @@ type Service struct {
 	Intake   *admission.Intake // nil lets new requests pass freely
 	Audit    *audit.Log        // nil without an audit log
 	Traces   *tracing.Tracer   // nil without a trace collector
-	HasKeys  chan struct{}     // closed when the keys of JWTs have first been read; nil without JWTs
-	Draining chan struct{}     // closed when a planned stop begins
+	HasKeys  chan struct{}     // closed once the JWT keys have been loaded; nil without JWTs
+	Draining chan struct{}     // closed when a graceful shutdown begins
 	Metrics  metrics.Metrics
 	Log      *slog.Logger
 
-	lists        chan struct{} // has an element for each list in flight
-	bodies       chan struct{} // for each large body that is being read
-	batches      chan struct{} // for each batch that is being read or served
-	reservations chan<- reservation
-	waves        chan *router.Wave // of batches, whose memory may be used again
-	clients      chan clients      // a cell: what is known of the clients' addresses; nil without limits for them
-	failures     *rate.Limiter     // of log lines about failed requests
-	slow         *rate.Limiter     // of those about slow ones
+	// Semaphores for the lists, large bodies and batches in flight.
+	lists   chan struct{}
+	bodies  chan struct{}
+	batches chan struct{}
+
+	reservations chan<- reservation // to runBudgets
+	waves        chan *router.Wave  // a free list, shared by all batches
+	clients      chan clientTable   // one slot, taken to use the table; nil without per-client limits
+
+	failureLog *rate.Limiter
+	slowLog    *rate.Limiter
 }
 
-// Start adds the limits that a service's settings call for, and starts the loop that budgets response buffers.
+// Start completes a service with its limits, and starts the goroutine that budgets response buffers.
 func Start(s Service) *Service {
 	s.lists = make(chan struct{}, s.Config.Lists)
-	s.bodies = make(chan struct{}, maxBodies)
+	s.bodies = make(chan struct{}, maxLargeBodies)
 	s.batches = make(chan struct{}, maxBatches)
-	s.waves = make(chan *router.Wave, keptWaves)
-	s.clients = newClients(s.Config)
-	s.failures = rate.NewLimiter(1, failureLines)
-	s.slow = rate.NewLimiter(1, failureLines)
+	s.waves = make(chan *router.Wave, maxFreeWaves)
+	s.clients = newClientTable(s.Config)
+	s.failureLog = rate.NewLimiter(1, logBurst)
+	s.slowLog = rate.NewLimiter(1, logBurst)
 
-	long := maxLong(s.Config)
-	small := s.Config.UnreadMB<<20 - long
-	s.Metrics.BufferedMax.WithLabelValues("small").Set(float64(small))
-	s.Metrics.BufferedMax.WithLabelValues("long").Set(float64(long))
+	long := bufferBudget{limit: longBudgetBytes(s.Config), gauge: s.Metrics.Buffered.WithLabelValues("long")}
+	small := bufferBudget{limit: s.Config.UnreadMB<<20 - long.limit, gauge: s.Metrics.Buffered.WithLabelValues("small")}
+	s.Metrics.BufferedMax.WithLabelValues("small").Set(float64(small.limit))
+	s.Metrics.BufferedMax.WithLabelValues("long").Set(float64(long.limit))
 
 	reservations := make(chan reservation, 64)
 	s.reservations = reservations
-	go runBudgets(reservations, unreadBudget{limit: small, gauge: s.Metrics.Buffered.WithLabelValues("small")},
-		unreadBudget{limit: long, gauge: s.Metrics.Buffered.WithLabelValues("long")})
+	go runBudgets(reservations, small, long)
 
 	return &s
 }

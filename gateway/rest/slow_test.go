@@ -66,7 +66,7 @@ func TestASlowRequestIsLoggedOnce(t *testing.T) {
 		sum += took.(float64)
 	}
 	write, _ := line["write"].(string)
-	if line["msg"] != "a request was slow" || line["request"] != "mine" || line["status"] != 201.0 || line["node"] != "db-1" ||
+	if line["msg"] != "slow request" || line["request"] != "mine" || line["status"] != 201.0 || line["node"] != "db-1" ||
 		line["trace"] != "0af7651916cd43dd8448eb211c80319c" || !strings.Contains(line["earlier"].(string), "leads the shard") ||
 		uuid.Validate(write) != nil || spent["new_view"].(float64) <= 0 || sum != line["took"] {
 		t.Errorf("found %v", line)
@@ -81,7 +81,7 @@ func TestASlowRequestIsLoggedOnce(t *testing.T) {
 	if lines = logOf(t, r, 0, httptest.NewRequest("GET", "/api/user", nil)); len(lines) != 1 || lines[0]["took"] == nil {
 		t.Fatalf("of a list found %v", lines)
 	}
-	if spent, _ = lines[0]["spent"].(map[string]any); spent[onCounts] == nil || spent[onPages] == nil {
+	if spent, _ = lines[0]["spent"].(map[string]any); spent[phaseCounts] == nil || spent[phasePages] == nil {
 		t.Errorf("of a list found %v", spent)
 	}
 }
@@ -94,7 +94,7 @@ func TestAFailedRequestIsLoggedOnce(t *testing.T) {
 	}
 	for _, slow := range []time.Duration{0, time.Hour} {
 		lines := logOf(t, r, slow, httptest.NewRequest("GET", "/api/user/x", nil))
-		if len(lines) != 1 || lines[0]["msg"] != "a request failed" || lines[0]["reason"] == nil ||
+		if len(lines) != 1 || lines[0]["msg"] != "request failed" || lines[0]["reason"] == nil ||
 			lines[0]["spent"].(map[string]any)["silence"] != lines[0]["took"] {
 			t.Errorf("found %v", lines)
 		}

@@ -54,7 +54,7 @@ func TestTagsOfAnotherClusterMatchNothing(t *testing.T) {
 			r.Must(412, "DELETE", "/api/user/a", "", "If-Match", old)
 
 			refused := r.Must(412, "PUT", "/api/user", `{"id":"a","group":2}`, "If-Match", old)
-			if refused.Header.Get("ETag") != tag || !strings.Contains(refused.Body, "If-Match does not name") {
+			if refused.Header.Get("ETag") != tag || !strings.Contains(refused.Body, "If-Match does not match") {
 				t.Errorf("If-Match %s: %+v", old, refused)
 			}
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strconv"
 	"strings"
 	"testing"
@@ -83,7 +84,7 @@ func TestASlowReaderIsCutOff(t *testing.T) {
 		held = max(held, r.metric(long))
 		time.Sleep(time.Millisecond)
 	}
-	if held < 20e6 || held > float64(maxLong(r.service.Config)) {
+	if held < 20e6 || held > float64(longBudgetBytes(r.service.Config)) {
 		t.Errorf("%v bytes were held", held)
 	}
 	for r.metric(long) > 0 {
@@ -95,7 +96,7 @@ func TestASlowReaderIsCutOff(t *testing.T) {
 func TestABudgetForLongLists(t *testing.T) {
 	r := newRig(t, 2*time.Second, time.Second)
 	r.fillLong(50, 10<<10)
-	others, refused := reserve(r.service, maxLong(r.service.Config), proc.Clock()+int64(ample))
+	others, refused := reserve(r.service, longBudgetBytes(r.service.Config), proc.Clock()+int64(ample))
 	if refused != nil {
 		t.Fatal(refused)
 	}
@@ -111,7 +112,7 @@ func TestABudgetForLongLists(t *testing.T) {
 
 // Bytes are granted in the order in which they were asked for, released once, and not granted to who has given up.
 func TestUnreadBudget(t *testing.T) {
-	budget := unreadBudget{limit: 10, gauge: prometheus.NewGauge(prometheus.GaugeOpts{Name: "x"})}
+	budget := bufferBudget{limit: 10, gauge: prometheus.NewGauge(prometheus.GaugeOpts{Name: "x"})}
 	reserved := func(bytes int) reservation { return reservation{bytes: bytes, granted: make(chan struct{}, 1)} }
 	released := func(n reservation) reservation { n.release = true; return n }
 	a, b, c, d := reserved(6), reserved(6), reserved(4), reserved(4)
@@ -137,8 +138,14 @@ func TestUnreadBudget(t *testing.T) {
 func TestAPageThatIsTooLong(t *testing.T) {
 	service := &Service{Config: Config{UnreadMB: 24}}
 	_, refused := reserve(service, 19<<20, proc.Clock()+int64(ample))
-	if refused == nil || refused.status != http.StatusBadRequest || !json.Valid(refused.body) ||
-		!strings.Contains(string(refused.body), "expected a smaller one") {
-		t.Errorf("%+v", refused)
+	if refused == nil {
+		t.Fatal("the page was accepted")
+	}
+
+	got := httptest.NewRecorder()
+	writeResponse(got, "id", refused)
+	if got.Code != http.StatusBadRequest || !json.Valid(got.Body.Bytes()) ||
+		!strings.Contains(got.Body.String(), "use a smaller limit") {
+		t.Errorf("%d %s", got.Code, got.Body)
 	}
 }

@@ -1,0 +1,178 @@
+package api
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"tandem/shard"
+	"tandem/wire"
+)
+
+// HasID is the bit for the id in a set of fields. The others are wire.HasName, wire.HasEmail and wire.HasGroup.
+const HasID = 1 << 3
+
+// userFields lists the fields of a user, in the order in which missing ones are reported.
+var userFields = [...]struct {
+	name string
+	bit  uint8
+}{{"id", HasID}, {"name", wire.HasName}, {"email", wire.HasEmail}, {"group", wire.HasGroup}}
+
+// TooLongDetail is the error for a name and an email that together exceed the limit.
+var TooLongDetail = fmt.Sprintf("expected at most %d bytes of UTF-8 in name and email together", shard.MaxText)
+
+// errJSON means that a body is not exactly one JSON value.
+var errJSON = errors.New("malformed JSON")
+
+// UserDecoder is memory that DecodeUser reuses. It is not safe for concurrent use.
+type UserDecoder struct {
+	buffer  bytes.Buffer
+	decoder jsontext.Decoder
+}
+
+// DecodeUser decodes a user from a JSON body. It returns the set of fields that are present, and an entry for every field
+// that is invalid, or required but missing. It returns an error, with the byte offset, only for malformed JSON.
+func DecodeUser(d *UserDecoder, body []byte, required uint8) (user wire.Record, present uint8, bad []FieldError, err error) {
+	d.buffer = *bytes.NewBuffer(body)
+	dec := &d.decoder
+	dec.Reset(&d.buffer, jsontext.AllowDuplicateNames(true))
+
+	isObject := dec.PeekKind() == '{'
+	if isObject {
+		_, err = dec.ReadToken()
+	} else {
+		_, err = dec.ReadValue() // read it all, because a syntax error takes precedence over the wrong type
+	}
+	if err != nil {
+		return user, 0, nil, syntaxError(err, len(body))
+	}
+
+	var nameBuffer [32]byte
+	for isObject && dec.PeekKind() == '"' {
+		quoted, err := dec.ReadValue()
+		if err != nil {
+			return user, 0, nil, syntaxError(err, len(body))
+		}
+		name, _ := jsontext.AppendUnquote(nameBuffer[:0], quoted) // the decoder has validated it
+
+		value, err := dec.ReadValue()
+		if err != nil {
+			return user, 0, nil, syntaxError(err, len(body))
+		}
+
+		var detail string
+		bit := fieldBit(name)
+		switch {
+		case bit == 0:
+			detail = "unknown field"
+		case present&bit != 0:
+			detail = "repeated field"
+		case value.Kind() == 'n':
+			detail = "null is not allowed"
+		default:
+			detail = setField(&user, bit, value)
+		}
+		present |= bit
+
+		if bit == HasID && detail == "" {
+			// Updates and deletes, which require an id, may name a migrated user whose id is no longer allowed.
+			mayExist := required&HasID != 0 && shard.IsLegacyID(user.ID)
+			if err := shard.CheckID(user.ID); err != nil && !mayExist {
+				detail = err.Error()
+			}
+		}
+		if detail != "" {
+			bad = append(bad, FieldError{string(name), detail})
+		}
+	}
+
+	if isObject {
+		if _, err := dec.ReadToken(); err != nil {
+			return user, 0, nil, syntaxError(err, len(body))
+		}
+	}
+	if rest := bytes.TrimLeft(body[dec.InputOffset():], " \t\r\n"); len(rest) > 0 {
+		return user, 0, nil, fmt.Errorf("%w: byte %d: expected the end of the body", errJSON, len(body)-len(rest))
+	}
+	if !isObject {
+		return user, 0, []FieldError{{"", "expected an object with id, name, email and group"}}, nil
+	}
+
+	tooLong := shard.CheckText(user.Name, user.Email) != nil
+	for _, field := range &userFields {
+		switch {
+		case required&^present&field.bit != 0:
+			bad = append(bad, FieldError{field.name, "required"})
+		case tooLong && present&field.bit&(wire.HasName|wire.HasEmail) != 0:
+			bad = append(bad, FieldError{field.name, TooLongDetail})
+		}
+	}
+
+	return user, present, bad, nil
+}
+
+// fieldBit returns the bit of a field, or 0 for an unknown name.
+func fieldBit(name []byte) uint8 {
+	switch string(name) {
+	case "id":
+		return HasID
+	case "name":
+		return wire.HasName
+	case "email":
+		return wire.HasEmail
+	case "group":
+		return wire.HasGroup
+	}
+	return 0
+}
+
+// setField stores a JSON value in the field with the given bit. It returns why the value is invalid, or "".
+func setField(user *wire.Record, bit uint8, value jsontext.Value) string {
+	if bit == wire.HasGroup {
+		group, err := strconv.ParseInt(string(value), 10, 64)
+		if value.Kind() != '0' || err != nil {
+			return "expected an integer from -9223372036854775808 to 9223372036854775807, without fraction or exponent"
+		}
+		user.Group = group
+		return ""
+	}
+
+	if value.Kind() != '"' {
+		return "expected a string"
+	}
+
+	text := []byte(value[1 : len(value)-1])
+	if bytes.IndexByte(text, '\\') >= 0 { // only escapes need a copy
+		unquoted, err := jsontext.AppendUnquote(nil, value)
+		if err != nil {
+			return err.Error()
+		}
+		text = unquoted
+	}
+
+	switch bit {
+	case HasID:
+		user.ID = string(text)
+	case wire.HasName:
+		user.Name = string(text)
+	case wire.HasEmail:
+		user.Email = string(text)
+	}
+	return ""
+}
+
+// syntaxError wraps a decoder's error in errJSON, and adds the byte offset. size is the length of the body.
+func syntaxError(err error, size int) error {
+	var syntax *jsontext.SyntacticError
+	if errors.As(err, &syntax) {
+		return fmt.Errorf("%w: byte %d: %w", errJSON, syntax.ByteOffset, syntax.Err)
+	}
+	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
+		return fmt.Errorf("%w: byte %d: unexpected end of the body", errJSON, size)
+	}
+	return fmt.Errorf("%w: %w", errJSON, err)
+}

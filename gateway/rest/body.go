@@ -1,0 +1,105 @@
+package rest
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"os"
+
+	"tandem/gateway/api"
+)
+
+// bodyLimits describes the request bodies that a route accepts.
+type bodyLimits struct {
+	mediaType string
+	maxBytes  int64
+	large     chan struct{} // semaphore for reading bodies longer than api.SmallBodyBytes
+}
+
+// readBody returns the body of a request, or a problem. It does not trust Content-Length: beyond api.SmallBodyBytes, it
+// allocates only for bytes that have arrived.
+func readBody(limits bodyLimits, r *http.Request) ([]byte, *response) {
+	if status, detail := checkBodyHeaders(limits, r); status != 0 {
+		return nil, bodyProblem(limits, r, status, detail)
+	}
+
+	// Read a small body of known length into a buffer of exactly that size.
+	head := make([]byte, min(max(r.ContentLength, 0), api.SmallBodyBytes))
+	size := 0
+	var err error
+	for err == nil && size < len(head) {
+		var n int
+		n, err = r.Body.Read(head[size:])
+		size += n
+	}
+
+	// If there may be more, read one byte past the small size to find out whether the body is large.
+	body := bytes.NewBuffer(head[:size])
+	if err == nil && r.ContentLength != int64(size) {
+		_, err = body.ReadFrom(io.LimitReader(r.Body, int64(api.SmallBodyBytes+1-size)))
+	}
+	if err == io.EOF {
+		err = nil
+	}
+
+	if err == nil && body.Len() > api.SmallBodyBytes {
+		select {
+		case limits.large <- struct{}{}:
+			_, err = body.ReadFrom(io.LimitReader(r.Body, limits.maxBytes-api.SmallBodyBytes))
+			<-limits.large
+		default:
+			detail := fmt.Sprintf("too many large requests: already reading %d bodies of more than %d bytes",
+				cap(limits.large), api.SmallBodyBytes)
+			return nil, bodyProblem(limits, r, http.StatusServiceUnavailable, detail)
+		}
+	}
+
+	switch {
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		detail := fmt.Sprintf("read request body: timeout after %d bytes", body.Len())
+		return nil, bodyProblem(limits, r, http.StatusRequestTimeout, detail)
+	case err != nil:
+		return nil, bodyProblem(limits, r, http.StatusBadRequest, "read request body: "+err.Error())
+	case int64(body.Len()) > limits.maxBytes:
+		detail := fmt.Sprintf("expected a body of at most %d bytes", limits.maxBytes)
+		return nil, bodyProblem(limits, r, http.StatusRequestEntityTooLarge, detail)
+	}
+
+	return body.Bytes(), nil
+}
+
+// checkBodyHeaders returns the status and detail with which to reject a body because of its headers. The status is 0 if
+// they are acceptable. Content-Type is optional.
+func checkBodyHeaders(limits bodyLimits, r *http.Request) (status int, detail string) {
+	if found := r.Header.Get("Content-Type"); found != "" && found != limits.mediaType {
+		mediaType, _, err := mime.ParseMediaType(found)
+		if err != nil || mediaType != limits.mediaType {
+			return http.StatusUnsupportedMediaType,
+				fmt.Sprintf("expected Content-Type %s, found %q", limits.mediaType, found)
+		}
+	}
+
+	if found := r.Header.Get("Content-Encoding"); found != "" && found != "identity" {
+		return http.StatusUnsupportedMediaType, fmt.Sprintf("expected no Content-Encoding, found %q", found)
+	}
+
+	if r.ContentLength > limits.maxBytes {
+		return http.StatusRequestEntityTooLarge,
+			fmt.Sprintf("expected a body of at most %d bytes, found %d", limits.maxBytes, r.ContentLength)
+	}
+
+	return 0, ""
+}
+
+// bodyProblem rejects a request whose body has not been read to its end.
+func bodyProblem(limits bodyLimits, r *http.Request, status int, detail string) *response {
+	resp := newProblem(status, detail)
+	resp.closeConn = true
+	if r.Method == http.MethodPatch {
+		resp.acceptPatch = limits.mediaType
+	}
+	return resp
+}

@@ -1,0 +1,68 @@
+package rest
+
+import (
+	"bytes"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/klauspost/compress/gzip"
+
+	"tandem/gateway/api"
+)
+
+const (
+	minGzipBytes = 1 << 10 // bodies up to this size are not worth compressing
+	maxGzipBytes = 4 << 20 // compressing this much takes about 15 ms
+)
+
+// compress gzips the body of a response if the client accepts that. If compression fails, the body stays as it is.
+func compress(r *http.Request, resp *response) {
+	resp.vary = "Accept-Encoding"
+	if len(resp.body) > maxGzipBytes || !acceptsGzip(r.Header["Accept-Encoding"]) {
+		return
+	}
+
+	// The stateless level needs no large tables for each writer.
+	compressed := bytes.NewBuffer(make([]byte, 0, len(resp.body)/2))
+	writer, err := gzip.NewWriterLevel(compressed, gzip.StatelessCompression)
+	if err != nil {
+		return
+	}
+	if _, err := writer.Write(resp.body); err != nil {
+		return
+	}
+	if err := writer.Close(); err != nil {
+		return
+	}
+
+	resp.body = compressed.Bytes()
+	resp.gzipped = true
+	if resp.etag != "" {
+		resp.etag = strings.TrimSuffix(resp.etag, `"`) + api.GzipSuffix + `"`
+	}
+}
+
+// acceptsGzip reports whether Accept-Encoding headers allow gzip. An entry for gzip overrides one for * (RFC 9110, section
+// 12.5.3).
+func acceptsGzip(values []string) bool {
+	wildcard := false
+	for item := range strings.SplitSeq(strings.Join(values, ","), ",") {
+		coding, parameter, _ := strings.Cut(item, ";")
+		key, value, _ := strings.Cut(parameter, "=")
+
+		accepted := true
+		if strings.EqualFold(strings.TrimSpace(key), "q") {
+			weight, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
+			accepted = err == nil && weight > 0
+		}
+
+		switch strings.ToLower(strings.TrimSpace(coding)) {
+		case "gzip", "x-gzip":
+			return accepted
+		case "*":
+			wildcard = accepted
+		}
+	}
+	return wildcard
+}

@@ -1,0 +1,105 @@
+package rest
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+)
+
+// maxExcessConnections is how many connections a client may open beyond its limit. They serve health checks, and tell the
+// client about the limit with a 429. Any more are closed immediately.
+const maxExcessConnections = 4
+
+// LimitConnections returns a listener that limits the open connections of each client. Without a limit, it returns
+// listener itself.
+func LimitConnections(service *Service, listener net.Listener) net.Listener {
+	if service.Config.ClientConnections == 0 {
+		return listener
+	}
+	return limitedListener{Listener: listener, limit: service.Config.ClientConnections, service: service}
+}
+
+type limitedListener struct {
+	net.Listener
+	limit   int
+	service *Service
+}
+
+func (l limitedListener) Accept() (net.Conn, error) {
+	for {
+		conn, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+
+		remote := parseRemoteAddr(conn.RemoteAddr().String())
+		if addConnection(l.service.clients, remote, l.limit) {
+			open := make(chan struct{}, 1)
+			open <- struct{}{}
+			return countedConn{Conn: conn, remote: remote, clients: l.service.clients, open: open}, nil
+		}
+
+		l.service.Metrics.Limited.WithLabelValues("connections").Inc()
+		conn.Close()
+	}
+}
+
+// countedConn is a connection that counts towards its client's limit until it is closed.
+type countedConn struct {
+	net.Conn
+	remote  netip.AddrPort
+	clients chan clientTable
+	open    chan struct{} // holds one element until the first Close
+}
+
+func (c countedConn) Close() error {
+	select {
+	case <-c.open:
+		removeConnection(c.clients, c.remote)
+	default:
+	}
+	return c.Conn.Close()
+}
+
+// addConnection counts a new connection, and reports whether it may stay open.
+func addConnection(clients chan clientTable, remote netip.AddrPort, limit int) bool {
+	client := clientKey(remote)
+	table := <-clients
+	defer func() { clients <- table }()
+
+	conns := table.connections[client]
+	switch {
+	case conns.regular < limit:
+		conns.regular++
+	case len(conns.excess) < maxExcessConnections:
+		conns.excess = append(conns.excess, remote)
+	default:
+		return false
+	}
+
+	table.connections[client] = conns
+	return true
+}
+
+// removeConnection stops counting a closed connection.
+func removeConnection(clients chan clientTable, remote netip.AddrPort) {
+	client := clientKey(remote)
+	table := <-clients
+	defer func() { clients <- table }()
+
+	conns := table.connections[client]
+	switch i := slices.Index(conns.excess, remote); {
+	case i >= 0:
+		conns.excess = slices.Delete(conns.excess, i, i+1)
+	case len(conns.excess) > 0: // the oldest excess connection becomes a regular one
+		conns.excess = slices.Delete(conns.excess, 0, 1)
+	default:
+		conns.regular--
+	}
+
+	if conns.regular+len(conns.excess) == 0 {
+		delete(table.connections, client)
+	} else {
+		table.connections[client] = conns
+	}
+}

@@ -1,0 +1,145 @@
+package rest
+
+import (
+	"cmp"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/julienschmidt/httprouter"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"tandem/gateway/api"
+	"tandem/gateway/tracing"
+	"tandem/wire/proc"
+)
+
+// quickRequest is the longest that a request takes while the gateway keeps up with its load.
+const quickRequest = 10 * time.Millisecond
+
+// handlerStatuses must list every status that a handler can return. Their counters are created in advance.
+var handlerStatuses = [...]int{200, 201, 204, 304, 400, 404, 405, 408, 409, 412, 413, 415, 422, 500, 503}
+
+// newEndpoint wraps a handler in the steps that all routes share: it validates the query, evaluates the preconditions of
+// reads, writes the response, and records the request in logs, traces and metrics.
+func newEndpoint(service *Service, operation string, h handler, parameters []string) httprouter.Handle {
+	readsBody := operation == "create" || operation == "update" || operation == "batch"
+	hasResource := operation != "none" && operation != "options"
+	spansShards := operation == "list" || operation == "count"
+
+	durations := service.Metrics.Durations.WithLabelValues(operation)
+	nodesTouched := service.Metrics.NodesTouched.WithLabelValues(operation)
+	requests := map[int]prometheus.Counter{}
+	for _, status := range handlerStatuses {
+		requests[status] = service.Metrics.Requests.WithLabelValues(operation, strconv.Itoa(status))
+	}
+
+	return func(w http.ResponseWriter, r *http.Request, params httprouter.Params) {
+		start := time.Now()
+		c := newCall(w, r, params.ByName("id"), uuid.New())
+		startClock := proc.Clock()
+		if !readsBody {
+			c.start = startClock
+		}
+
+		var invalid *response
+		if hasResource && r.URL.RawQuery != "" {
+			c.query, c.badParams, invalid = parseQuery(r.URL.RawQuery, parameters)
+		}
+		if invalid == nil && operation != "list" {
+			invalid = parameterProblem(c.badParams)
+		}
+
+		var conditions api.Preconditions
+		readsResource := hasResource && isRead(r.Method)
+		if invalid == nil && readsResource && hasPreconditions(r.Header) {
+			conditions, invalid = parsePreconditions(r.Header, maxReadTags)
+		}
+
+		var resp response
+		if invalid != nil {
+			resp = *invalid
+		} else {
+			resp = h(service, c)
+		}
+
+		if isUnencodedProblem(&resp) {
+			resp.body = api.EncodeProblem(resp.status, resp.detail, resp.fields)
+		}
+		if len(resp.body) > minGzipBytes && resp.vary == "" {
+			compress(r, &resp)
+		}
+		if readsResource {
+			applyPreconditions(&conditions, &resp)
+		}
+		if r.ContentLength != 0 && (!readsBody || invalid != nil) {
+			resp.closeConn = true
+		}
+		if spansShards && resp.timing == nil { // for single users, the router provides the timing
+			resp.timing = timingIfSlow(service, c)
+		}
+
+		id := publicRequestID(r, c.requestID)
+		writeResponse(w, id, &resp)
+
+		if resp.timing != nil || resp.status >= http.StatusInternalServerError {
+			logRequest(service, r, id, &resp)
+		}
+		if service.Audit != nil {
+			auditWrite(service.Audit, c, id, resp.status)
+		}
+		if service.Traces != nil {
+			tracing.Record(service.Traces, r, tracing.Request{Operation: operation, ID: id, Start: start,
+				Status: resp.status, NodesTouched: resp.nodesTouched, Detail: resp.detail, Timing: resp.timing})
+		}
+
+		if release := resp.reservation; release != nil {
+			defer func() { service.reservations <- *release }()
+			if err := writePaced(w, resp.body, service.Config.SlowKB); err != nil {
+				service.Metrics.SlowClients.Inc()
+			}
+		}
+
+		elapsed := time.Since(start)
+		if c.peer != nil {
+			c.peer.RespondedAt = startClock + int64(elapsed)
+		}
+		if c.conn != nil {
+			c.conn.Quick = resp.nodesTouched > 0 && elapsed < quickRequest
+		}
+		c.lines = nil // an idle connection must not keep a batch alive
+
+		durations.Observe(elapsed.Seconds())
+		nodesTouched.Observe(float64(resp.nodesTouched))
+		requests[resp.status].Inc()
+	}
+}
+
+// newStreamEndpoint validates a request's query and preconditions, then calls a handler that writes its own response.
+func newStreamEndpoint(stream http.Handler, parameters []string) httprouter.Handle {
+	return func(w http.ResponseWriter, r *http.Request, _ httprouter.Params) {
+		_, badParams, badQuery := parseQuery(r.URL.RawQuery, parameters)
+		conditions, badHeader := parsePreconditions(r.Header, maxReadTags)
+
+		resp := cmp.Or(badQuery, parameterProblem(badParams), badHeader)
+		if resp == nil {
+			resp = &response{status: http.StatusOK}
+			applyPreconditions(&conditions, resp)
+		}
+		resp.closeConn = r.ContentLength != 0
+
+		id := publicRequestID(r, uuid.New())
+		if resp.status != http.StatusOK {
+			writeResponse(w, id, resp)
+			return
+		}
+
+		w.Header().Set("X-Request-Id", id)
+		w.Header().Set("Tandem-Nodes-Touched", "0")
+		if resp.closeConn {
+			w.Header().Set("Connection", "close")
+		}
+		stream.ServeHTTP(w, r)
+	}
+}

@@ -1,0 +1,101 @@
+package rest
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+
+	"tandem/gateway/admission"
+	"tandem/gateway/api"
+	"tandem/gateway/router"
+	"tandem/shard"
+	"tandem/shard/admit"
+	"tandem/wire"
+)
+
+// getUser handles GET /api/user/{id}.
+func getUser(service *Service, c *call) response {
+	if err := shard.CheckID(c.pathID); err != nil {
+		return *invalidIDProblem(err)
+	}
+
+	s, _ := shard.ShardOf(service.Router.Layout, c.pathID)
+	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, admit.Read, s, 0), c.req) {
+		return *rejectionFor(&c.pass)
+	}
+
+	c.wave = router.NextWave(c.wave, 1)
+	op := &c.wave.Operations[0]
+	op.Message = wire.Message{Kind: wire.Get, Shard: uint64(s), Request: c.requestID, Record: wire.Record{ID: c.pathID}}
+	op.Conditions = api.Preconditions{}
+	router.Do(service.Router, c.wave, c.start)
+
+	return outcomeResponse(c.pathID, op, http.StatusOK, c.body[:0])
+}
+
+// getUsers handles GET /api/user?id=…. It reads each user independently, and returns those that exist in the order of the
+// query.
+func getUsers(service *Service, c *call) response {
+	ids := c.query["id"]
+	if invalid := parameterProblem(checkIDQuery(c, ids)); invalid != nil {
+		return *invalid
+	}
+
+	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, admit.List, noShard, 0), c.req) {
+		return *rejectionFor(&c.pass)
+	}
+
+	lines := make([]batchLine, len(ids))
+	for i, id := range ids {
+		s, _ := shard.ShardOf(service.Router.Layout, id)
+		lines[i] = batchLine{valid: true, kind: writeKind{success: http.StatusOK}, user: wire.Record{ID: id}, shard: s}
+	}
+	executeLines(service, c, lines)
+
+	body := []byte{'['}
+	for i := range lines {
+		result := &lines[i].result
+		if result.status >= http.StatusInternalServerError {
+			return *result
+		}
+		if result.status != http.StatusOK {
+			continue
+		}
+
+		if len(body) > 1 {
+			body = append(body, ',')
+		}
+		body = append(body, bytes.TrimSpace(result.body)...)
+	}
+	body = append(body, "]\n"...)
+
+	reserved, failed := reserve(service, len(body), c.start+int64(service.Config.Deadline))
+	if failed != nil {
+		return *failed
+	}
+
+	return response{status: http.StatusOK, body: body, reservation: reserved,
+		nodesTouched: countNodesTouched(service, lines), timing: slowestTiming(lines)}
+}
+
+// checkIDQuery returns all invalid parameters of a query that selects users by id.
+func checkIDQuery(c *call, ids []string) []api.FieldError {
+	bad := c.badParams
+	for _, name := range [...]string{"offset", "limit", "after"} {
+		if c.query.Has(name) {
+			bad = append(bad, api.FieldError{Field: name, Detail: "id and " + name + " are mutually exclusive"})
+		}
+	}
+
+	if len(ids) > api.MaxIDs {
+		detail := fmt.Sprintf("expected at most %d users, found %d", api.MaxIDs, len(ids))
+		bad = append(bad, api.FieldError{Field: "id", Detail: detail})
+	}
+	for _, id := range ids {
+		if err := shard.CheckID(id); err != nil && !shard.IsLegacyID(id) {
+			bad = append(bad, api.FieldError{Field: "id", Detail: err.Error()})
+		}
+	}
+
+	return bad
+}

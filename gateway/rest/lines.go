@@ -1,0 +1,187 @@
+package rest
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/google/uuid"
+
+	"tandem/gateway/admission"
+	"tandem/gateway/api"
+	"tandem/gateway/router"
+	"tandem/shard/admit"
+	"tandem/wire"
+)
+
+// The lines of a shard are sent in waves. Admission is first come, first served, so the cost of a wave is limited to let
+// other batches take turns. A line costs 1, plus 1 for every bytesPerCost bytes, because its size is what delays others.
+const (
+	maxWaveCost  = 32
+	bytesPerCost = 512
+	maxFreeWaves = 64 // kept for reuse
+)
+
+// timePerLine is the time to parse a line and encode its result on a busy gateway. A batch stops waiting for the nodes
+// that much earlier for each line, so that its response still meets the deadline.
+const timePerLine = 60 * time.Microsecond
+
+// batchLine is one operation of a request that has many: a write of a batch, or a get of getUsers.
+type batchLine struct {
+	text  []byte
+	valid bool // if not, it is never sent and result holds the problem
+
+	kind       writeKind // kind.op is 0 for a get
+	user       wire.Record
+	fields     uint8 // that an update changes
+	shard      int
+	conditions api.Preconditions
+
+	chained bool       // an earlier line has the same user
+	next    *batchLine // the next line with the same user, or nil
+
+	result response
+}
+
+// chainLinesByUser links the lines that write the same user, so that they are executed in order.
+func chainLinesByUser(lines []batchLine) {
+	latest := make(map[string]*batchLine, len(lines))
+	for i := range lines {
+		line := &lines[i]
+		if !line.valid {
+			continue
+		}
+
+		if previous := latest[line.user.ID]; previous != nil {
+			previous.next = line
+			line.chained = true
+		}
+		latest[line.user.ID] = line
+	}
+}
+
+// executeLines executes the valid lines and stores their results. It groups them by shard, because a shard's replicas
+// commit together the writes that arrive together. Shards run concurrently, so an unresponsive one holds up only one wave.
+func executeLines(service *Service, c *call, lines []batchLine) {
+	byShard := map[int][]*batchLine{} // its random order keeps batches from all starting with the same shard
+	for i := range lines {
+		if line := &lines[i]; line.valid && !line.chained {
+			byShard[line.shard] = append(byShard[line.shard], line)
+		}
+	}
+
+	margin := min(time.Duration(len(lines))*timePerLine, service.Config.Deadline/4)
+	done := make(chan struct{}, len(byShard))
+	for _, queue := range byShard {
+		go executeShard(service, c.req, queue, c.start-int64(margin), done)
+	}
+	for range byShard {
+		<-done
+	}
+}
+
+// executeShard executes the lines of one shard, wave by wave, and signals done. A chained line joins the queue when its
+// predecessor has finished. start is when the deadline began.
+func executeShard(service *Service, r *http.Request, queue []*batchLine, start int64, done chan<- struct{}) {
+	for len(queue) > 0 {
+		n, cost := nextWaveSize(queue)
+		leader := router.CurrentViews(service.Router.Views).Views[queue[0].shard].Leader
+		ticket := admit.Ticket{Class: admit.Lines, Node: leader, Cost: cost, Deadline: start + int64(service.Config.Deadline)}
+
+		var pass admission.Pass
+		if !admission.Enter(service.Gate, &pass, ticket, r) {
+			rejectLines(queue, rejectionFor(&pass))
+			break
+		}
+
+		var wave *router.Wave
+		select {
+		case wave = <-service.waves:
+		default:
+		}
+		wave = router.NextWave(wave, n)
+		for i, line := range queue[:n] {
+			wave.Operations[i].Message = lineMessage(line)
+			wave.Operations[i].Conditions = line.conditions
+		}
+
+		router.Do(service.Router, wave, start) // sends nothing once the deadline has passed
+		admission.Leave(service.Gate, &pass)
+
+		for i, line := range queue[:n] {
+			var buffer []byte // only gets return the user
+			if line.kind.op == 0 {
+				buffer = make([]byte, 0, 256)
+			}
+			line.result = outcomeResponse(line.user.ID, &wave.Operations[i], line.kind.success, buffer)
+
+			if line.next != nil {
+				queue = append(queue, line.next)
+			}
+		}
+		queue = queue[n:]
+
+		select {
+		case service.waves <- wave:
+		default:
+		}
+	}
+
+	done <- struct{}{}
+}
+
+// nextWaveSize returns how many lines from the front of a queue fit into one wave, and their cost.
+func nextWaveSize(queue []*batchLine) (n, cost int) {
+	for _, line := range queue {
+		lineCost := min(1+len(line.text)/bytesPerCost, maxWaveCost)
+		if cost+lineCost > maxWaveCost {
+			break
+		}
+		n++
+		cost += lineCost
+	}
+	return n, cost
+}
+
+// rejectLines sets the result of all lines in a queue, and of the lines chained to them.
+func rejectLines(queue []*batchLine, result *response) {
+	for _, first := range queue {
+		for line := first; line != nil; line = line.next {
+			line.result = *result
+		}
+	}
+}
+
+// lineMessage returns the message that asks a node to execute a line.
+func lineMessage(line *batchLine) wire.Message {
+	if line.kind.op == 0 {
+		return wire.Message{Kind: wire.Get, Shard: uint64(line.shard), Record: line.user}
+	}
+	return wire.Message{Kind: wire.Write, Shard: uint64(line.shard), Request: uuid.New(), Op: line.kind.op,
+		Fields: line.fields, Record: line.user}
+}
+
+// countNodesTouched returns how many distinct nodes executed the lines, assuming that the views have not changed since.
+func countNodesTouched(service *Service, lines []batchLine) int {
+	views := router.CurrentViews(service.Router.Views).Views
+	touched := map[int]bool{}
+	for i := range lines {
+		line := &lines[i]
+		if line.result.nodesTouched > 0 {
+			touched[views[line.shard].Leader] = true
+		}
+		if line.result.nodesTouched > 1 {
+			touched[views[line.shard].Backup] = true
+		}
+	}
+	return len(touched)
+}
+
+// slowestTiming returns the longest timing that the router reported for a line, or nil if it reported none.
+func slowestTiming(lines []batchLine) (slowest *router.Timing) {
+	for i := range lines {
+		if timing := lines[i].result.timing; timing != nil && (slowest == nil || timing.Duration > slowest.Duration) {
+			slowest = timing
+		}
+	}
+	return slowest
+}

@@ -1,0 +1,92 @@
+package rest
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+
+	"tandem/gateway/api"
+	"tandem/gateway/router"
+	"tandem/shard"
+	"tandem/wire"
+)
+
+// outcomeResponse returns the response to a finished get or write of the user id. On success it has the status success,
+// and its body is the user appended to buffer, unless buffer is nil or the status is 204.
+func outcomeResponse(id string, op *router.Operation, success int, buffer []byte) (resp response) {
+	outcome := &op.Outcome
+	if outcome.Err != nil {
+		status := http.StatusServiceUnavailable
+		if errors.Is(outcome.Err, router.ErrRejected) {
+			status = http.StatusInternalServerError
+		}
+
+		resp = problem(status, outcome.Err.Error()+uncertaintyNote(outcome.UncertainAttempts))
+		resp.timing = outcome.Timing
+		return resp
+	}
+
+	record := &outcome.Message.Record
+	tag := api.EntityTag{Position: shard.Position{Epoch: record.Epoch, LSN: record.LSN}, Suffix: outcome.TagSuffix}
+
+	switch outcome.Message.Result {
+	case wire.Missing:
+		resp = problem(http.StatusNotFound, "user "+id+" not found")
+		if err := shard.CheckID(id); err != nil { // a legacy id, which only a migrated user could have had
+			resp = *invalidIDProblem(err)
+		}
+
+	case wire.Exists:
+		resp = problem(http.StatusConflict, "user "+id+" already exists")
+
+	case wire.Mismatch:
+		conditions := &op.Conditions
+		current := shard.Record{ID: record.ID, Epoch: record.Epoch, LSN: record.LSN}
+		unmet := shard.Weigh(conditionOn(conditions.IfMatch, tag), conditionOn(conditions.IfNoneMatch, tag), current)
+		resp = problem(http.StatusPreconditionFailed, unmetDetail(unmet, conditions, &current))
+		if current.ID != "" {
+			resp.etag = string(api.AppendTag(nil, tag))
+		}
+
+	case wire.Oversized:
+		resp = problem(http.StatusUnprocessableEntity, "the update would make the user too large",
+			api.FieldError{Field: "name", Detail: api.TooLongDetail},
+			api.FieldError{Field: "email", Detail: api.TooLongDetail})
+
+	case wire.Reused:
+		resp = problem(http.StatusUnprocessableEntity, "Idempotency-Key already used for a different write of this user")
+
+	case wire.Deleted:
+		resp.status = http.StatusNoContent
+
+	default:
+		resp.status = success
+		resp.version = tag
+		resp.etag = string(api.AppendTag(make([]byte, 0, api.MaxTagBytes), tag))
+
+		record.ID = id
+		if buffer != nil && success != http.StatusNoContent {
+			resp.body = append(api.AppendUser(buffer, record), '\n')
+		}
+	}
+
+	resp.nodesTouched = int(outcome.Message.Touched)
+	resp.timing = outcome.Timing
+	return resp
+}
+
+// uncertaintyNote returns the warning to add to the error of a write that one of its attempts may have applied.
+func uncertaintyNote(attempts int) string {
+	switch attempts {
+	case 0:
+		return ""
+	case 1:
+		return "; the write may have been applied or may still be"
+	}
+	return fmt.Sprintf("; after %d attempts, the write may have been applied or may still be", attempts)
+}
+
+// invalidIDProblem returns the response to an id in the path that shard.CheckID rejects.
+func invalidIDProblem(err error) *response {
+	return newProblem(http.StatusUnprocessableEntity, "invalid user id", api.FieldError{Field: "id", Detail: err.Error()})
+}

@@ -1,0 +1,101 @@
+package rest
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+)
+
+// maxReadTags is effectively no limit. Unlike the tags of a write, those of a read are not sent to a node.
+const maxReadTags = http.DefaultMaxHeaderBytes
+
+func hasPreconditions(header http.Header) bool {
+	return len(header["If-Match"])+len(header["If-None-Match"]) > 0
+}
+
+// parsePreconditions parses If-Match and If-None-Match, each with at most maxTags versions. No resource has a modification
+// date, so If-Modified-Since and If-Unmodified-Since are ignored (RFC 9110, sections 13.1.3 and 13.1.4).
+func parsePreconditions(header http.Header, maxTags int) (conditions api.Preconditions, invalid *response) {
+	for _, name := range [...]string{"If-Match", "If-None-Match"} {
+		values := header[name]
+		if len(values) == 0 {
+			continue
+		}
+
+		list, err := api.ParseTags(strings.Join(values, ","), name == "If-None-Match")
+		if err == nil && len(list.Tags) > maxTags {
+			err = fmt.Errorf("%w: expected at most %d versions for a write, found %d",
+				api.ErrInvalidTag, maxTags, len(list.Tags))
+		}
+		if err != nil {
+			return conditions, newProblem(http.StatusBadRequest, name+": "+err.Error())
+		}
+
+		if name == "If-Match" {
+			conditions.IfMatch = list
+		} else {
+			conditions.IfNoneMatch = list
+		}
+	}
+
+	return conditions, nil
+}
+
+// applyPreconditions turns the response to a GET or HEAD into a 412 or 304 if its preconditions require that. They apply
+// to a 200 or a 404; any other status takes precedence (RFC 9110, section 13.2.1).
+func applyPreconditions(conditions *api.Preconditions, resp *response) {
+	if resp.status != http.StatusOK && resp.status != http.StatusNotFound {
+		return
+	}
+
+	tag := resp.version
+	current := shard.Record{Epoch: tag.Position.Epoch, LSN: tag.Position.LSN}
+	if resp.status == http.StatusOK {
+		current.ID = "exists" // shard.Weigh only checks whether the id is empty
+	}
+
+	unmet := shard.Weigh(conditionOn(conditions.IfMatch, tag), conditionOn(conditions.IfNoneMatch, tag), current)
+	switch unmet {
+	case shard.MatchUnmet:
+		failed := problem(http.StatusPreconditionFailed, unmetDetail(unmet, conditions, &current))
+		failed.etag = resp.etag
+		failed.nodesTouched = resp.nodesTouched
+		*resp = failed
+
+	case shard.UnlessUnmet:
+		resp.status = http.StatusNotModified
+		resp.body = nil
+		resp.gzipped = false
+	}
+}
+
+// conditionOn converts a tag list for shard.Weigh, given the user's current tag. A list that contains that tag is
+// equivalent to *, and any other list to an empty one.
+func conditionOn(list api.TagList, current api.EntityTag) shard.Condition {
+	if slices.Contains(list.Tags, current) {
+		return shard.Condition{Kind: shard.AnyVersion}
+	}
+	return shard.Condition{Kind: list.Kind}
+}
+
+// unmetDetail explains a failed precondition. current has an empty id if the user does not exist, and LSN 0 for a resource
+// without versions.
+func unmetDetail(unmet shard.Unmet, conditions *api.Preconditions, current *shard.Record) string {
+	switch {
+	case unmet == shard.UnlessUnmet && current.LSN == 0:
+		return "If-None-Match: the resource exists"
+	case unmet == shard.UnlessUnmet && conditions.IfNoneMatch.Kind == shard.AnyVersion:
+		return "If-None-Match: * requires that the user does not exist; its current version is in ETag"
+	case unmet == shard.UnlessUnmet:
+		return "If-None-Match matches the user's current version, which is in ETag"
+	case current.ID == "":
+		return "If-Match: no such user"
+	case current.LSN == 0:
+		return "If-Match: this resource has no versions"
+	}
+	return "If-Match does not match the user's current version, which is in ETag"
+}

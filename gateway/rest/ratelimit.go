@@ -1,0 +1,81 @@
+package rest
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"tandem/gateway/audit"
+	"tandem/wire/proc"
+)
+
+// LimitRequests is middleware that responds 429 to a client that exceeds its request rate, and on connections beyond its
+// connection limit. Health checks are exempt. Without limits, it returns next itself.
+func LimitRequests(service *Service, next http.Handler) http.Handler {
+	clients, config := service.clients, service.Config
+	if clients == nil {
+		return next
+	}
+
+	var interval int64
+	if config.ClientRate > 0 {
+		interval = int64(time.Second) / int64(config.ClientRate)
+	}
+	burst := cmp.Or(config.ClientBurst, config.ClientRate)
+
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if isHealthPath(r.URL.Path) {
+			next.ServeHTTP(w, r)
+			return
+		}
+
+		remote := parseRemoteAddr(r.RemoteAddr)
+		client := clientKey(remote)
+		var wait int64
+
+		table := <-clients
+		isExcess := slices.Contains(table.connections[client].excess, remote)
+		if interval > 0 && !isExcess {
+			due, _ := table.rates.Get(client)
+			due, wait = pace(due, proc.Clock(), interval, burst)
+			table.rates.Add(client, due)
+		}
+		clients <- table
+
+		if !isExcess && wait == 0 {
+			next.ServeHTTP(w, r)
+			return
+		}
+
+		limit := "requests"
+		detail := fmt.Sprintf("rate limit exceeded: more than %d requests per second from %v", config.ClientRate, client)
+		if isExcess {
+			limit = "connections"
+			detail = fmt.Sprintf("connection limit exceeded: more than %d connections from %v",
+				config.ClientConnections, client)
+		}
+		service.Metrics.Limited.WithLabelValues(limit).Inc()
+
+		id := publicRequestID(r, uuid.New())
+		resp := problem(http.StatusTooManyRequests, detail)
+		resp.closeConn = isExcess || r.ContentLength != 0
+		writeResponse(w, id, &resp)
+		audit.RecordRejected(service.Audit, audit.NewEntry(r, "", id, resp.status))
+	})
+}
+
+// pace implements the generic cell rate algorithm (ITU-T I.371), a token bucket whose state is a single number: due, the
+// time by which a client's past requests would have arrived at one per interval. A request that is more than burst
+// intervals ahead of that gets a positive wait, and leaves due unchanged. All times are in ns.
+func pace(due, now, interval int64, burst int) (nextDue, wait int64) {
+	nextDue = max(due, now) + interval
+	wait = nextDue - now - interval*int64(burst)
+	if wait > 0 {
+		return due, wait
+	}
+	return nextDue, 0
+}

@@ -1,0 +1,128 @@
+package rest
+
+import (
+	"log/slog"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"tandem/gateway/router"
+	"tandem/wire"
+	"tandem/wire/proc"
+)
+
+// The phases of a count or a list, in addition to router.PhaseGateway.
+const (
+	phaseCounts = "counts"
+	phasePages  = "pages"
+)
+
+// endPhase attributes the time since the previous phase of a count or a list to the named one.
+func endPhase(c *call, name string) {
+	c.phases = append(c.phases, router.Phase{Name: name, Duration: proc.Clock() - c.start - router.TotalTime(c.phases)})
+}
+
+// timingIfSlow returns the timing of a count or a list, or nil if it was not slow.
+func timingIfSlow(service *Service, c *call) *router.Timing {
+	elapsed := proc.Clock() - c.start
+	if elapsed < int64(service.Config.SlowRequest) {
+		return nil
+	}
+
+	remainder := router.Phase{Name: router.PhaseGateway, Duration: elapsed - router.TotalTime(c.phases)}
+	return &router.Timing{Start: c.start, Duration: elapsed, Phases: append(c.phases, remainder)}
+}
+
+// logRequest logs a request that failed or was slow, with a breakdown of its time. Each kind is rate-limited.
+func logRequest(service *Service, r *http.Request, requestID string, resp *response) {
+	timing := resp.timing
+
+	var message string
+	switch {
+	case resp.status >= http.StatusInternalServerError:
+		if !service.failureLog.Allow() {
+			return
+		}
+		message = "request failed"
+	case timing != nil && timing.Duration >= int64(service.Config.SlowRequest) && service.slowLog.Allow():
+		message = "slow request"
+	default:
+		return
+	}
+
+	attrs := []any{"method", r.Method, "path", r.URL.Path, "status", resp.status, "request", requestID}
+	if resp.detail != "" {
+		attrs = append(attrs, "reason", resp.detail)
+	}
+	if trace := traceID(r.Header); trace != "" {
+		attrs = append(attrs, "trace", trace)
+	}
+	if timing != nil {
+		attrs = append(attrs, "took", time.Duration(timing.Duration))
+		attrs = append(attrs, attemptAttrs(service, timing)...)
+		attrs = append(attrs, phasesAttr(timing.Phases))
+	}
+
+	service.Log.Warn(message, attrs...)
+}
+
+// attemptAttrs returns the log attributes that describe the attempts of a get or a write. A count or a list has none.
+func attemptAttrs(service *Service, timing *router.Timing) []any {
+	if timing.Message == nil {
+		return nil
+	}
+
+	attrs := []any{"shard", timing.Message.Shard, "tries", timing.Attempts}
+	if timing.Responded {
+		attrs = append(attrs, "node", service.Router.Members[timing.Node].Name)
+	}
+	if timing.Message.Kind == wire.Write { // the nodes log a write under this id, not under the client's
+		attrs = append(attrs, "write", uuid.UUID(timing.Message.Request))
+	}
+	if timing.LastError != router.ErrNotAttempted {
+		attrs = append(attrs, "earlier", timing.LastError.Error())
+	}
+	return attrs
+}
+
+// phasesAttr returns a log group with the total duration of the phases of each name, in order of first occurrence.
+func phasesAttr(phases []router.Phase) slog.Attr {
+	var totals []slog.Attr
+	for _, phase := range phases {
+		duration := time.Duration(phase.Duration)
+		if i := slices.IndexFunc(totals, func(total slog.Attr) bool { return total.Key == phase.Name }); i >= 0 {
+			totals[i] = slog.Duration(phase.Name, totals[i].Value.Duration()+duration)
+		} else {
+			totals = append(totals, slog.Duration(phase.Name, duration))
+		}
+	}
+	return slog.GroupAttrs("spent", totals...)
+}
+
+// traceparentPattern matches a W3C Trace Context header: version, trace id, parent id and flags. Future versions may append
+// more fields.
+var traceparentPattern = regexp.MustCompile(`^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-[0-9a-f]{2}(-|$)`)
+
+// traceID returns the trace id in a request's Traceparent header, or "" if the header is missing or invalid.
+func traceID(header http.Header) string {
+	match := traceparentPattern.FindStringSubmatch(header.Get("Traceparent"))
+	if match == nil {
+		return ""
+	}
+
+	version := match[1]
+	hasMoreFields := match[4] != ""
+	if version == "ff" || version == "00" && hasMoreFields {
+		return ""
+	}
+
+	trace, parent := match[2], match[3]
+	if strings.Trim(trace, "0") == "" || strings.Trim(parent, "0") == "" {
+		return ""
+	}
+	return trace
+}

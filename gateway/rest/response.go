@@ -1,0 +1,129 @@
+package rest
+
+import (
+	"cmp"
+	"net/http"
+	"strconv"
+
+	"tandem/gateway/api"
+	"tandem/gateway/front"
+	"tandem/gateway/router"
+)
+
+const (
+	jsonType       = "application/json"
+	problemType    = "application/problem+json"     // RFC 9457
+	mergePatchType = "application/merge-patch+json" // RFC 7396
+)
+
+// retryAfter is the Retry-After header of every 429 and 503, in seconds. A rate limit admits at least one request per
+// second, and no outage is known to last longer.
+const retryAfter = "1"
+
+// response is a response that has not been written yet.
+type response struct {
+	status int
+	body   []byte
+
+	// For a problem. Its body is encoded from these when it is needed.
+	detail string
+	fields []api.FieldError
+
+	// Header values. Empty ones are omitted.
+	contentType     string // defaults to jsonType if there is a body
+	vary            string
+	etag            string
+	location        string
+	contentLocation string
+	link            string
+	totalCount      string
+	allow           string
+	acceptPatch     string
+	challenge       string // WWW-Authenticate
+
+	version      api.EntityTag // of the user in the body; zero for other resources
+	nodesTouched int
+	timing       *router.Timing // nil unless the request was slow, failed or is traced
+	reservation  *reservation   // buffer space to release once the body is written; nil for small responses
+
+	gzipped   bool
+	minimal   bool // the body was omitted because the client prefers that
+	closeConn bool // close the connection afterwards, instead of waiting for the rest of an unread request body
+}
+
+// problem returns an error response that lists the invalid fields, if any.
+func problem(status int, detail string, fields ...api.FieldError) response {
+	return response{status: status, contentType: problemType, detail: detail, fields: fields}
+}
+
+// newProblem is like problem, for the functions that return nil on success.
+func newProblem(status int, detail string, fields ...api.FieldError) *response {
+	return &response{status: status, contentType: problemType, detail: detail, fields: fields}
+}
+
+// isUnencodedProblem reports whether a response still needs its body from api.EncodeProblem.
+func isUnencodedProblem(resp *response) bool {
+	return resp.body == nil && resp.contentType == problemType
+}
+
+// headerNames are the headers that writeResponse sets, in the order of its values.
+var headerNames = [...]string{
+	"X-Request-Id", "Tandem-Nodes-Touched", "Etag", "Location", "Content-Location",
+	"Link", "X-Total-Count", "Allow", "Content-Type", "Connection",
+	"Retry-After", "Cache-Control", "Content-Length", "Content-Encoding", "Accept-Patch",
+	"Preference-Applied", "Www-Authenticate", "Www-Authenticate", "Vary",
+}
+
+// writeResponse sends a response. If it has a reservation, the caller must send the body with writePaced.
+func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
+	if isUnencodedProblem(resp) {
+		resp.body = api.EncodeProblem(resp.status, resp.detail, resp.fields)
+	}
+
+	var contentType, length, encoding, preference string
+	if len(resp.body) > 0 {
+		contentType = jsonType
+	}
+	if resp.status != http.StatusNoContent && resp.status != http.StatusNotModified {
+		length = strconv.Itoa(len(resp.body))
+	}
+	if resp.gzipped {
+		encoding = "gzip"
+	}
+	if resp.minimal {
+		preference = "return=minimal"
+	}
+
+	var cache, retry, basic string
+	switch resp.status {
+	case http.StatusOK, http.StatusNotModified:
+		cache = "no-cache"
+	case http.StatusServiceUnavailable, http.StatusTooManyRequests:
+		retry = retryAfter
+	case http.StatusUnauthorized:
+		basic = basicChallenge // in a separate header, because some browsers miss it after another challenge
+	}
+
+	var connection string
+	if resp.closeConn {
+		front.MarkLast(w.Header())
+	}
+	if front.IsLast(w.Header()) {
+		connection = "close"
+	}
+
+	// httprouter may have set Allow, and the CORS middleware Vary.
+	allow := cmp.Or(resp.allow, w.Header().Get("Allow"))
+	vary := resp.vary
+	if vary != "" && w.Header().Get("Vary") != "" {
+		vary = w.Header().Get("Vary") + ", " + vary
+	}
+
+	values := [len(headerNames)]string{
+		requestID, strconv.Itoa(resp.nodesTouched), resp.etag, resp.location, resp.contentLocation,
+		resp.link, resp.totalCount, allow, cmp.Or(resp.contentType, contentType), connection,
+		retry, cache, length, encoding, resp.acceptPatch,
+		preference, resp.challenge, basic, vary,
+	}
+	front.WriteResponse(w, resp.status, headerNames[:], values[:], resp.body, resp.reservation != nil)
+}

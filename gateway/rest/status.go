@@ -1,0 +1,67 @@
+package rest
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"time"
+
+	"tandem/gateway/status"
+)
+
+const (
+	overviewTimeout   = 5 * time.Second  // how long GET /status waits for an overview
+	eventWriteTimeout = 10 * time.Second // how long a client may take to receive an event before it is disconnected
+)
+
+// serveStatus handles GET /status, which returns the latest overview of the cluster.
+func serveStatus(service *Service, c *call) response {
+	overviews := make(chan []byte, 1)
+	service.Monitor.Subscriptions <- status.Subscription{Out: overviews}
+	defer func() { service.Monitor.Subscriptions <- status.Subscription{Out: overviews, Cancel: true} }()
+
+	select {
+	case overview := <-overviews:
+		return response{status: http.StatusOK, body: overview}
+	case <-c.req.Context().Done():
+	case <-time.After(overviewTimeout):
+	}
+
+	return problem(http.StatusServiceUnavailable, "query the nodes for their status: timeout")
+}
+
+// eventsHandler returns the handler of GET /status/events, which streams each new overview as a server-sent event.
+func eventsHandler(service *Service) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/event-stream")
+		w.Header().Set("Cache-Control", "no-store")
+		if r.Method == http.MethodHead {
+			return
+		}
+
+		// When the server's read timeout expires, it would take the client for gone and cancel the request.
+		controller := http.NewResponseController(w)
+		_ = controller.SetReadDeadline(time.Time{})
+
+		overviews := make(chan []byte, 1)
+		service.Monitor.Subscriptions <- status.Subscription{Out: overviews}
+		defer func() { service.Monitor.Subscriptions <- status.Subscription{Out: overviews, Cancel: true} }()
+
+		for {
+			select {
+			case overview := <-overviews:
+				_ = controller.SetWriteDeadline(time.Now().Add(eventWriteTimeout))
+				if _, err := fmt.Fprintf(w, "data: %s\n\n", bytes.TrimSpace(overview)); err != nil {
+					return
+				}
+				if err := controller.Flush(); err != nil {
+					return
+				}
+			case <-r.Context().Done():
+				return
+			case <-service.Draining: // an open stream would delay the shutdown; the browser reconnects
+				return
+			}
+		}
+	}
+}

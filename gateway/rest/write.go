@@ -1,0 +1,183 @@
+package rest
+
+import (
+	"net/http"
+	"strings"
+
+	"tandem/gateway/admission"
+	"tandem/gateway/api"
+	"tandem/gateway/router"
+	"tandem/shard"
+	"tandem/shard/admit"
+	"tandem/wire"
+	"tandem/wire/proc"
+)
+
+// writeKind holds what differs between the kinds of write.
+type writeKind struct {
+	op       wire.Op
+	required uint8 // the fields that the user in the request must have
+	success  int   // HTTP status
+}
+
+var (
+	createKind = writeKind{wire.Create, wire.HasName | wire.HasEmail | wire.HasGroup, http.StatusCreated}
+	updateKind = writeKind{wire.Update, api.HasID, http.StatusOK}
+	patchKind  = writeKind{wire.Update, 0, http.StatusOK} // the id is in the path
+	deleteKind = writeKind{wire.Delete, api.HasID, http.StatusNoContent}
+)
+
+// kindOfMethod returns the kind of write that an HTTP method stands for, and the media type of its body.
+func kindOfMethod(method string) (kind writeKind, mediaType string) {
+	switch method {
+	case http.MethodPost:
+		return createKind, jsonType
+	case http.MethodPut:
+		return updateKind, jsonType
+	case http.MethodPatch:
+		return patchKind, mergePatchType
+	}
+	return deleteKind, ""
+}
+
+// writeUser handles every write of a single user: POST creates, PUT and PATCH update, and DELETE deletes.
+func writeUser(service *Service, c *call) response {
+	kind, mediaType := kindOfMethod(c.req.Method)
+
+	// Decode and validate the user.
+	var (
+		user    wire.Record
+		present uint8
+		body    []byte
+		invalid *response
+	)
+	if kind.op == wire.Delete {
+		user.ID = c.pathID
+		if err := shard.CheckID(user.ID); err != nil && !shard.IsLegacyID(user.ID) {
+			return *invalidIDProblem(err)
+		}
+	} else {
+		body, invalid = readBody(bodyLimits{mediaType, api.MaxBodyBytes, service.bodies}, c.req)
+		if invalid != nil {
+			return *invalid
+		}
+		c.start = admission.ArrivalTime(c.peer, c.intakeWait, proc.Clock()) // the upload is not part of the deadline
+
+		var badFields []api.FieldError
+		var err error
+		user, present, badFields, err = api.DecodeUser(&c.decoder, body, kind.required)
+		if kind == patchKind {
+			badFields = append(badFields, checkPatchID(c.pathID, user.ID)...)
+			user.ID = c.pathID
+		}
+		if invalid := userProblem(c.req.Method, badFields, err); invalid != nil {
+			return *invalid
+		}
+	}
+	if kind.op == wire.Update {
+		c.bodyID = user.ID // audited even if a header is invalid; a new user's id is not settled yet
+	}
+
+	// Parse the headers.
+	conditions, invalid := parsePreconditions(c.req.Header, api.MaxTags)
+	if invalid != nil {
+		return *invalid
+	}
+	key, invalid := parseIdempotencyKey(c.req.Header)
+	if invalid != nil {
+		return *invalid
+	}
+	if user.ID == "" {
+		user.ID = newUserID(key)
+	}
+	c.bodyID = user.ID
+
+	// Execute the write.
+	s, _ := shard.ShardOf(service.Router.Layout, user.ID)
+	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, admit.Write, s, len(body)), c.req) {
+		return *rejectionFor(&c.pass)
+	}
+
+	c.wave = router.NextWave(c.wave, 1)
+	op := &c.wave.Operations[0]
+	op.Message = wire.Message{Kind: wire.Write, Shard: uint64(s), Request: c.requestID, Op: kind.op, Record: user}
+	op.Conditions = conditions
+	if key != "" {
+		op.Message.Request = idempotentRequestID(user.ID, key)
+	}
+	if kind.op == wire.Update {
+		op.Message.Fields = present &^ api.HasID
+	}
+	router.Do(service.Router, c.wave, c.start)
+
+	// Build the response.
+	resp := outcomeResponse(user.ID, op, kind.success, c.body[:0])
+	if resp.status == kind.success && kind.op != wire.Delete {
+		finishWriteResponse(c.req, user.ID, &resp)
+	}
+	return resp
+}
+
+// checkPatchID validates the id in the path of a PATCH. The body may repeat that id, so that a client can send back what
+// GET returned, but it may not change it. A missing or invalid id in the body is left to api.DecodeUser.
+func checkPatchID(pathID, bodyID string) []api.FieldError {
+	if err := shard.CheckID(pathID); err != nil {
+		return []api.FieldError{{Field: "id", Detail: "invalid id in the URL: " + err.Error()}}
+	}
+	if bodyID != "" && bodyID != pathID && shard.CheckID(bodyID) == nil {
+		return []api.FieldError{{Field: "id", Detail: "must match the id in the URL: a user's id cannot be changed"}}
+	}
+	return nil
+}
+
+// userProblem turns the results of api.DecodeUser into a problem. It returns nil for a valid user.
+func userProblem(operation string, badFields []api.FieldError, err error) *response {
+	switch {
+	case err != nil:
+		return newProblem(http.StatusBadRequest, err.Error())
+	case len(badFields) > 0:
+		return newProblem(http.StatusUnprocessableEntity, operation+": the user has invalid fields", badFields...)
+	}
+	return nil
+}
+
+// finishWriteResponse adds the user's URL to the response to a successful create or update, and drops the body if the
+// client prefers that.
+func finishWriteResponse(r *http.Request, id string, resp *response) {
+	switch r.Method {
+	case http.MethodPost:
+		resp.location = relativeUserURL(r, id)
+	case http.MethodPut:
+		resp.contentLocation = relativeUserURL(r, id)
+	}
+
+	if prefer := r.Header["Prefer"]; prefer != nil && prefersMinimal(prefer) {
+		resp.body = nil
+		resp.minimal = true
+		if resp.status == http.StatusOK {
+			resp.status = http.StatusNoContent
+		}
+	}
+}
+
+// relativeUserURL returns a user's URL relative to a request for usersPath (RFC 3986, section 4.2), so that it stays valid
+// behind a proxy that adds a path prefix.
+func relativeUserURL(r *http.Request, id string) string {
+	if strings.HasSuffix(r.URL.Path, "/") {
+		return id
+	}
+	return "user/" + id
+}
+
+// prefersMinimal reports whether Prefer headers request return=minimal. Only the first occurrence of a preference counts
+// (RFC 7240, section 2).
+func prefersMinimal(values []string) bool {
+	for item := range strings.SplitSeq(strings.Join(values, ","), ",") {
+		preference, _, _ := strings.Cut(item, ";")
+		name, value, _ := strings.Cut(preference, "=")
+		if strings.EqualFold(strings.TrimSpace(name), "return") {
+			return strings.Trim(value, " \t\"") == "minimal"
+		}
+	}
+	return false
+}
