@@ -181,12 +181,12 @@ func TestConsole(t *testing.T) {
 	b := openBrowser(t, "http://"+plan.HTTP+"/")
 	const text = "document.getElementById('%s').innerText.includes('%s')"
 	says := func(id, words string) { t.Helper(); b.becomes(fmt.Sprintf(text, id, words)) }
-	says("health", "All is well")
+	says("health", "Healthy")
 	b.becomes("document.querySelectorAll('#ring .shard').length === 24")
 
 	b.run(chromedp.Click("#new"), chromedp.SendKeys("#user [name=id]", "13AE742"),
 		chromedp.SendKeys("#user [name=name]", "Ada <b>Lovelace</b>"), chromedp.SendKeys("#user [name=email]", "ada@example.org\r"))
-	says("said", "13AE742 is saved")
+	says("said", "13AE742 saved")
 	says("list", "<b>Lovelace</b>")
 	b.run(chromedp.Click("[aria-label='Change 13AE742']"), chromedp.WaitVisible("#edit"),
 		chromedp.SetValue("#user [name=group]", "9007199254740993"), chromedp.Click("#user [type=submit]"))
@@ -206,7 +206,7 @@ func TestConsole(t *testing.T) {
 	b.run(chromedp.SendKeys("#id", "13AE742\r"))
 	b.becomes("document.querySelectorAll('#list tr').length === 1")
 	b.run(chromedp.Click("[aria-label='Delete 13AE742']"), chromedp.Click("#remove .danger"))
-	says("said", "13AE742 is deleted")
+	says("said", "13AE742 deleted")
 	c.must(404, "GET", "/api/user/13AE742", "")
 	b.becomes("document.querySelectorAll('#operations tr:not(.idle)').length >= 3")
 
@@ -238,7 +238,7 @@ func TestConsole(t *testing.T) {
 	b.run(chromedp.Evaluate(`window.bars = []; setInterval(() => { const bar = document.querySelector('progress.repairing');
 	  if (bar) bars.push(bar.value); }, 20); 0`, nil))
 	c.start(1)
-	says("health", "All is well")
+	says("health", "Healthy")
 	b.becomes("document.querySelector('progress.repairing') === null")
 	bars := []float64{}
 	b.run(chromedp.Evaluate("bars", &bars))

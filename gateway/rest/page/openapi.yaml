@@ -1,30 +1,29 @@
-# The REST interface of a Tandem gateway. This file is kept by hand; tests hold every request and every answer of the
-# gateway's own tests to it, and every route.
+# The REST API of a Tandem gateway. This file is not generated. The gateway's tests validate every request and
+# response against it, and compare its paths with the route table.
 openapi: 3.1.0
 info:
   title: Tandem
   version: "1"
   license: {name: Apache License 2.0, identifier: Apache-2.0}
-  summary: Users over REST, each kept by two nodes.
+  summary: A REST API for user records, each replicated on two nodes.
   description: |
-    Every answer is linearizable, and is there within 250 ms, whatever becomes of one node.
+    Every response is linearizable and arrives within 250 ms, even if one node fails.
 
-    - Every GET may be a HEAD. OPTIONS names the methods of a resource. Under `/api` a trailing slash makes
-      no difference.
-    - Every answer has `X-Request-Id`, the client's own if it sent one, and `Tandem-Nodes-Touched`.
-    - Errors are problems (RFC 9457) that name every field and every parameter that is wrong.
-    - An answer of more than 1 KiB is compressed with gzip for clients that accept it.
-    - `traceparent` (W3C Trace Context) is kept with what the log says of a request.
+    - Every GET also works as HEAD. OPTIONS lists the methods of a resource. Under `/api`, a trailing slash is optional.
+    - Every response has `Tandem-Nodes-Touched` and `X-Request-Id`, which echoes the client's if it sent one.
+    - Errors are problem details (RFC 9457) that list every invalid field and parameter.
+    - Responses larger than 1 KiB are compressed with gzip if the client accepts it.
+    - Log messages about a request include the trace id from its `traceparent` header (W3C Trace Context).
 
-    The examples run as they stand, from top to bottom: begin with *Create a user*.
+    The examples work unchanged from top to bottom. Start with *Create a user*.
 servers:
   - {url: ./, description: this gateway}
-# without tokens a gateway asks for none
+# Authentication is required only if the gateway is configured with tokens.
 security: [{}, {token: []}, {browser: []}]
 tags:
-  - {name: users, description: "A user is `id`, `name`, `email` and `group`."}
+  - {name: users, description: "A user has the fields `id`, `name`, `email` and `group`."}
   - {name: operators, description: Health and metrics of this gateway.}
-  - {name: console, description: The page for operators and what it loads.}
+  - {name: console, description: The web console and its assets.}
 
 paths:
   /api/user:
@@ -32,7 +31,7 @@ paths:
       tags: [users]
       operationId: createUser
       summary: Create a user
-      description: "Without an `id` the gateway makes a UUID."
+      description: "If `id` is omitted, the gateway generates a UUID."
       parameters:
         - {$ref: "#/components/parameters/IfMatch"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
@@ -46,10 +45,10 @@ paths:
             example: {id: 13AE742, name: Ada Lovelace, email: ada@example.org, group: 7}
       responses:
         "201":
-          description: "It was created. With `Prefer: return=minimal` without the user."
+          description: "The user was created. The body is empty with `Prefer: return=minimal`."
           headers:
             ETag: {$ref: "#/components/headers/ETag"}
-            Location: {description: The user's own URL., schema: {type: string, format: uri-reference}}
+            Location: {description: The user's URL., schema: {type: string, format: uri-reference}}
             Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
           content: {application/json: {schema: {$ref: "#/components/schemas/User"}}}
         "400": {$ref: "#/components/responses/Malformed"}
@@ -67,8 +66,8 @@ paths:
     put:
       tags: [users]
       operationId: updateUser
-      summary: Change some fields of a user
-      description: Fields that are absent stay as they are. PATCH does the same with the id in the URL.
+      summary: Update some fields of a user
+      description: Omitted fields keep their values. PATCH does the same, with the id in the URL.
       parameters:
         - {$ref: "#/components/parameters/IfMatch"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
@@ -100,29 +99,29 @@ paths:
       operationId: listUsers
       summary: List users
       description: |
-        In a stable order. A page at a great offset costs no more than the first. To walk through all users begin with
-        an empty `after` and follow `rel="next"` of the `Link` header: no insert shifts such a walk. While users are
-        deleted a page may have fewer than `limit`: only a page without `rel="next"` is the last.
+        The order is stable, and a large offset costs no more than a small one. To iterate over all users, start with
+        an empty `after` and follow `rel="next"` in the `Link` header; concurrent inserts do not shift those pages.
+        Concurrent deletes can make a page shorter than `limit`, so stop only at a page without `rel="next"`.
       parameters:
         - name: offset
           in: query
-          description: How many users to pass over.
+          description: The number of users to skip.
           schema: {type: integer, format: int64, minimum: 0}
         - name: limit
           in: query
-          description: How many to give; 100 if absent.
+          description: The maximum number of users to return. The default is 100.
           schema: {type: integer, minimum: 1, maximum: 1000}
           example: 10
         - name: after
           in: query
-          description: "A cursor from a `Link` header, or nothing to begin a walk. Not together with `offset`."
+          description: "A cursor from a `Link` header, or an empty value for the first page. Cannot be combined with `offset`."
           allowEmptyValue: true
           schema: {type: string}
         - name: id
           in: query
           description: |
-            Instead of a page, the users with these ids, at most 100, in this order; who is not there is left out. Each is
-            read by itself. Not together with the others.
+            Return the users with these ids (at most 100) in this order, instead of a page. Users that do not exist are
+            omitted. Each user is read independently. Cannot be combined with the other parameters.
           schema: {type: array, maxItems: 100, items: {$ref: "#/components/schemas/ID"}}
         - {$ref: "#/components/parameters/IfMatch"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
@@ -130,8 +129,8 @@ paths:
         "200":
           description: A page of users.
           headers:
-            Link: {description: "Pages (RFC 8288): first, prev, next, last.", schema: {type: string}}
-            X-Total-Count: {description: How many users there are., schema: {type: integer}}
+            Link: {description: "Links to the first, prev, next and last pages (RFC 8288).", schema: {type: string}}
+            X-Total-Count: {description: The total number of users., schema: {type: integer}}
           content:
             application/json:
               schema: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/User"}}
@@ -152,7 +151,7 @@ paths:
         - {$ref: "#/components/parameters/IfNoneMatch"}
       responses:
         "200":
-          description: How many there are, each once.
+          description: The number of users, not counting replicas.
           content:
             application/json:
               schema:
@@ -171,14 +170,15 @@ paths:
     post:
       tags: [users]
       operationId: changeUsers
-      summary: Many writes at once
+      summary: Write many users in one request
       description: |
-        A line of JSON for each write: `op` is `create`, `update` or `delete`, `user` what a POST, a PUT or a DELETE would
-        name, and `if_match` and `if_none_match` are its preconditions. At most 1,000 lines and 4 MiB. It is no
-        transaction: each line is done or refused by itself, and those about the same user one after the other.
+        Send one line of JSON per write, up to 1,000 lines and 4 MiB. `op` is `create`, `update` or `delete`. `user` has
+        the fields of the corresponding POST or PUT, or only the id for a delete. `if_match` and `if_none_match` are
+        optional preconditions. A batch is not a transaction: each line succeeds or fails independently. Lines for the
+        same user are applied in order.
 
-        The answer has a line for each, in the same order: `status`, `id`, `etag`, and `problem` where there is one. Ask
-        again for lines with 503 only. A batch with an `Idempotency-Key` is refused (400).
+        The response has one line per write, in the same order, with `status`, `id`, `etag` and, on failure, `problem`.
+        Retry only the lines with status 503. A batch with an `Idempotency-Key` is rejected with 400.
       requestBody:
         required: true
         content:
@@ -189,7 +189,7 @@ paths:
               {"op":"create","user":{"name":"Alan Turing","email":"alan@example.org","group":8}}
       responses:
         "200":
-          description: What became of each line.
+          description: The result of each line.
           content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/LineAnswer"}}}
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
@@ -231,8 +231,8 @@ paths:
     patch:
       tags: [users]
       operationId: patchUser
-      summary: Change some fields of a user by a merge patch
-      description: "RFC 7396. `null` would take a field away, which every user has: 422."
+      summary: Update a user with a merge patch
+      description: "See RFC 7396. No field can be removed, so `null` is rejected with 422."
       parameters:
         - {$ref: "#/components/parameters/IfMatch"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
@@ -282,11 +282,11 @@ paths:
     get:
       tags: [operators]
       operationId: live
-      summary: Does this gateway run?
+      summary: Check that this gateway is running
       security: []
       responses:
         "200":
-          description: It does.
+          description: The gateway is running.
           content: {application/json: {schema: {type: object, properties: {live: {const: true}}, required: [live]}}}
         "304": {$ref: "#/components/responses/Same"}
         "400": {$ref: "#/components/responses/Malformed"}
@@ -295,7 +295,7 @@ paths:
     get:
       tags: [operators]
       operationId: ready
-      summary: Should a load balancer send requests to this gateway?
+      summary: Check whether a load balancer should send requests to this gateway
       parameters:
         - {$ref: "#/components/parameters/Verbose"}
       security: []
@@ -309,7 +309,7 @@ paths:
     get:
       tags: [operators]
       operationId: healthy
-      summary: Is this gateway ready, and does it reach the leader of every shard?
+      summary: Check that this gateway is ready and can reach the leader of every shard
       parameters:
         - {$ref: "#/components/parameters/Verbose"}
       security: []
@@ -327,10 +327,10 @@ paths:
       parameters:
         - name: name[]
           in: query
-          description: Only metrics of these names.
+          description: Return only the metrics with these names.
           schema: {type: array, items: {type: string}}
       responses:
-        "200": {description: In Prometheus' text format., content: {text/plain: {schema: {type: string}}}}
+        "200": {description: Metrics in the Prometheus text format., content: {text/plain: {schema: {type: string}}}}
         "304": {$ref: "#/components/responses/Same"}
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
@@ -340,9 +340,9 @@ paths:
     get:
       tags: [operators]
       operationId: status
-      summary: How the cluster is, as the console shows it
+      summary: Get the cluster status that the console displays
       responses:
-        "200": {description: "What is wrong, the nodes, the shards, changes of views, and rates.", content: {application/json: {schema: {type: object}}}}
+        "200": {description: "Faults, nodes, shards, view changes and request rates.", content: {application/json: {schema: {type: object}}}}
         "304": {$ref: "#/components/responses/Same"}
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
@@ -353,9 +353,9 @@ paths:
     get:
       tags: [console]
       operationId: statusEvents
-      summary: What /status answers, twice a second
+      summary: Stream the cluster status twice a second
       responses:
-        "200": {description: "Server-sent events without an end: try `curl -N`, not this page.", content: {text/event-stream: {schema: {type: string}}}}
+        "200": {description: "An endless stream of server-sent events. Use `curl -N`; this page cannot display it.", content: {text/event-stream: {schema: {type: string}}}}
         "304": {$ref: "#/components/responses/Same"}
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
@@ -363,18 +363,18 @@ paths:
         "429": {$ref: "#/components/responses/TooMany"}
   /purge/{id}:
     parameters:
-      - {name: id, in: path, required: true, description: Any name that no earlier purge has had., schema: {type: string, pattern: "^[A-Za-z0-9_-]{1,64}$"}, example: 13AE742}
+      - {name: id, in: path, required: true, description: A name that no earlier purge has used., schema: {type: string, pattern: "^[A-Za-z0-9_-]{1,64}$"}, example: 13AE742}
     put:
       tags: [operators]
       operationId: purge
       summary: Remove deleted users from the files of all nodes
       description: |
         Each node starts a purge when it first sees the id. Repeat the request until no node is `running`, which takes
-        at least 20 s; `gateway purge` does that. A node that is `purged` has nothing in its files that was deleted or
-        overwritten before the first request. Needs the role `admin`.
+        at least 20 s; `gateway purge` does that. The files of a `purged` node contain nothing that was deleted or
+        overwritten before the first request. Requires the `admin` role.
       responses:
         "200":
-          description: How far each node is.
+          description: The progress of each node.
           content:
             application/json:
               schema:
@@ -390,7 +390,7 @@ paths:
                         name: {type: string}
                         state: {enum: [running, purged, failed, unreachable]}
                         detail: {type: string, description: "The current step, or what went wrong."}
-                        notCovered: {type: array, items: {type: string}, description: Paths on the node that may hold deleted users and that no purge touches.}
+                        notCovered: {type: array, items: {type: string}, description: Paths on the node that may contain deleted users but are not purged.}
         "400": {$ref: "#/components/responses/Malformed"}
         "401": {$ref: "#/components/responses/Unknown"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -411,7 +411,7 @@ paths:
     get:
       tags: [console]
       operationId: consoleStyle
-      summary: Its style
+      summary: The console's style sheet
       responses:
         "200": {description: The file., content: {text/css: {schema: {type: string}}}}
         "304": {$ref: "#/components/responses/Same"}
@@ -423,7 +423,7 @@ paths:
     get:
       tags: [console]
       operationId: consoleScript
-      summary: Its script
+      summary: The console's script
       responses:
         "200": {description: The file., content: {text/javascript: {schema: {type: string}}}}
         "304": {$ref: "#/components/responses/Same"}
@@ -435,7 +435,7 @@ paths:
     get:
       tags: [console]
       operationId: consoleIcon
-      summary: Its icon
+      summary: The console's icon
       responses:
         "200": {description: The file., content: {image/svg+xml: {schema: {type: string}}}}
         "304": {$ref: "#/components/responses/Same"}
@@ -447,7 +447,7 @@ paths:
     get:
       tags: [operators]
       operationId: descriptionAsYAML
-      summary: This description
+      summary: This API description
       security: []
       responses:
         "200": {description: OpenAPI 3.1., content: {application/yaml: {schema: {type: string}}}}
@@ -459,7 +459,7 @@ paths:
     get:
       tags: [operators]
       operationId: descriptionAsJSON
-      summary: This description as JSON
+      summary: This API description as JSON
       security: []
       responses:
         "200": {description: OpenAPI 3.1., content: {application/json: {schema: {type: object}}}}
@@ -483,7 +483,7 @@ paths:
     get:
       tags: [operators]
       operationId: docsFile
-      summary: What this page is made of
+      summary: The assets of this page
       parameters:
         - {name: file, in: path, required: true, schema: {type: string}, example: swagger-ui.css}
       security: []
@@ -497,18 +497,18 @@ paths:
 
 components:
   securitySchemes:
-    token: {type: http, scheme: bearer, description: "A token of the gateway's file, or a JWT."}
-    browser: {type: http, scheme: basic, description: "The token as the password, with any name."}
+    token: {type: http, scheme: bearer, description: "A token from the gateway's token file, or a JWT."}
+    browser: {type: http, scheme: basic, description: "The token as the password, with any user name."}
   schemas:
     ID:
-      description: "Case-sensitive. `count` is a path of its own. Only users migrated from data format 2 have the ids
-        `changes`, `.` and `..`: they cannot be created, and are read with `?id=`."
+      description: "Case-sensitive. `count` is reserved. Only users migrated from data format 2 can have the ids
+        `changes`, `.` and `..`. Such users cannot be created; read them with `?id=`."
       type: string
       pattern: ^[A-Za-z0-9._~-]{1,128}$
       not: {enum: [count]}
     NewID: {$ref: "#/components/schemas/ID", not: {enum: [., .., changes]}}
     Text:
-      description: "Unicode; `name` and `email` have at most 16,384 bytes of UTF-8 together."
+      description: "Unicode text. `name` and `email` together are limited to 16,384 bytes of UTF-8."
       type: string
       maxLength: 16384
     Group: {type: integer, format: int64}
@@ -534,11 +534,11 @@ components:
       properties:
         op: {enum: [create, update, delete]}
         user: {$ref: "#/components/schemas/Fields"}
-        if_match: {type: string, description: As the header If-Match.}
-        if_none_match: {type: string, description: As the header If-None-Match.}
+        if_match: {type: string, description: Same as the If-Match header.}
+        if_none_match: {type: string, description: Same as the If-None-Match header.}
       additionalProperties: false
     LineAnswer:
-      description: A line of the answer to a batch.
+      description: A line of a batch response.
       type: object
       required: [status]
       properties:
@@ -557,7 +557,7 @@ components:
         status: {type: integer, minimum: 400, maximum: 599}
         detail: {type: string, minLength: 1}
         errors:
-          description: Every field, or every parameter, that is wrong.
+          description: All invalid fields or parameters.
           type: array
           minItems: 1
           items:
@@ -572,7 +572,7 @@ components:
       properties:
         ready: {type: boolean}
         checks:
-          description: Those that do not hold, or all.
+          description: The failing checks, or all checks with `verbose`.
           type: array
           items:
             type: object
@@ -587,88 +587,88 @@ components:
         shards_without_leader: {type: integer, minimum: 0}
       additionalProperties: false
   headers:
-    ETag: {description: The user's version. It is opaque; no other version and no newer cluster has the same., schema: {type: string}}
-    PreferenceApplied: {description: The preference that was followed., schema: {type: string}}
+    ETag: {description: The user's version. It is opaque and is never reused by another version or a newer cluster., schema: {type: string}}
+    PreferenceApplied: {description: The preference that was applied., schema: {type: string}}
   parameters:
     IfMatch:
       name: If-Match
       in: header
-      description: "Only if the user has one of these versions; `*` for any."
+      description: "Proceed only if the user has one of these versions. `*` matches any version."
       schema: {type: string}
     IfNoneMatch:
       name: If-None-Match
       in: header
-      description: "Only if the user has none of these versions; `*` if there is no such user."
+      description: "Proceed only if the user has none of these versions. `*` requires that the user does not exist."
       schema: {type: string}
     IdempotencyKey:
       name: Idempotency-Key
       in: header
       description: |
-        A text of your own, as a UUID. The same write of the same user with the same key is done once within 10 s, and
-        answered as it was; another one is refused (422).
+        A unique value of your choice, such as a UUID. For 10 s, repeating a write with the same key returns the original
+        response without applying it again. A different write of that user with the same key is rejected with 422.
       schema: {type: string, minLength: 1, maxLength: 257}
     Prefer:
       name: Prefer
       in: header
-      description: "`return=minimal` leaves the user out of the answer (RFC 7240)."
+      description: "`return=minimal` omits the user from the response (RFC 7240)."
       schema: {type: string}
-    Verbose: {name: verbose, in: query, description: Lists all checks., allowEmptyValue: true, schema: {type: string}}
+    Verbose: {name: verbose, in: query, description: Also list the checks that pass., allowEmptyValue: true, schema: {type: string}}
   responses:
     Changed:
-      description: It was changed; this is the whole user now.
+      description: The user was updated. The body has all of its fields.
       headers:
         ETag: {$ref: "#/components/headers/ETag"}
-        Content-Location: {description: The user's own URL., schema: {type: string, format: uri-reference}}
+        Content-Location: {description: The user's URL., schema: {type: string, format: uri-reference}}
       content: {application/json: {schema: {$ref: "#/components/schemas/User"}}}
     Done:
-      description: It was done.
+      description: The write was applied.
       headers: {Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}}
-    Same: {description: Nothing has changed since the version that `If-None-Match` names.}
+    Same: {description: The resource still has the version given in `If-None-Match`.}
     Health:
-      description: What this gateway knows of its nodes.
+      description: The health of this gateway and of the nodes as it sees them.
       content: {application/json: {schema: {$ref: "#/components/schemas/Readiness"}}}
     Malformed:
-      description: The body is no JSON, or a parameter or a header is wrong.
+      description: The body is not valid JSON, or a parameter or header is invalid.
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Unknown:
-      description: No token that holds; only where the gateway wants one.
+      description: The gateway requires a token, and the request has no valid one.
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
-      headers: {WWW-Authenticate: {description: What is expected., schema: {type: string}}}
+      headers: {WWW-Authenticate: {description: The accepted authentication schemes., schema: {type: string}}}
     Forbidden:
-      description: "The token's role does not allow it, or a page of another origin asks."
+      description: "The token's role does not allow this request, or a browser sent it from another origin."
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Missing:
-      description: There is none.
+      description: The resource does not exist.
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Slow:
-      description: The request has not arrived whole in 10 s.
+      description: The complete request did not arrive within 10 s.
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Exists:
-      description: A user has this id already.
+      description: A user with this id already exists.
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Unmet:
-      description: "A precondition does not hold; `ETag` has the version that is there."
+      description: "A precondition failed. `ETag` has the current version."
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     TooLarge:
       description: The body is too large.
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     NotJSON:
-      description: The body has another type.
+      description: The body has an unsupported media type or encoding.
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Unfit:
-      description: Fields that are wrong.
+      description: Some fields are invalid.
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     TooMany:
       description: |
-        This client's address asks too often, or has too many connections; only where the gateway has limits for that.
+        The client's address has exceeded the request rate or connection limit, if the gateway is configured with one.
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
-      headers: {Retry-After: {description: Seconds., schema: {type: integer}}}
+      headers: {Retry-After: {description: Seconds to wait before a retry., schema: {type: integer}}}
     Bug:
-      description: A bug of the gateway or of a node; the log says more.
+      description: An internal error in the gateway or a node. The log has details.
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Unavailable:
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
       description: |
-        It could not be answered in time. The detail says why, and whether a write may have been done all the same.
-        Under overload, a retry that ignores `Retry-After` may wait for some seconds for its own 503.
-      headers: {Retry-After: {description: Seconds., schema: {type: integer}}}
+        The request could not be completed in time. `detail` gives the reason, and whether a write may have been applied
+        anyway. Under overload, a retry that ignores `Retry-After` may be delayed for several seconds before its 503.
+      headers: {Retry-After: {description: Seconds to wait before a retry., schema: {type: integer}}}

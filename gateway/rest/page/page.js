@@ -1,4 +1,4 @@
-// The description is asked for by a relative URL, so that the page works behind a prefix, too.
+// The URL is relative, so that the page also works behind a proxy that adds a path prefix.
 SwaggerUIBundle({
   url: 'openapi.yaml',
   dom_id: '#page',
