@@ -103,7 +103,10 @@ func WriteBatch(db DB, data []byte) error {
 
 // FlushShard flushes the memtables of shard s, and waits until that is done.
 func FlushShard(db DB, s int) error {
-	if err := db.rocks.FlushCF(db.families[s], grocksdb.NewDefaultFlushOptions()); err != nil {
+	options := grocksdb.NewDefaultFlushOptions()
+	defer options.Destroy()
+
+	if err := db.rocks.FlushCF(db.families[s], options); err != nil {
 		return fmt.Errorf("%w: flushing shard %d: %w", ErrStore, s, err)
 	}
 

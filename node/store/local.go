@@ -24,9 +24,12 @@ func GetLocal(db DB, key string) ([]byte, error) {
 
 // PutLocal durably sets a local key.
 func PutLocal(db DB, key string, value []byte) error {
+	options := grocksdb.NewDefaultFlushOptions()
+	defer options.Destroy()
+
 	err := db.rocks.Put(db.write, []byte(key), value)
 	if err == nil {
-		err = db.rocks.Flush(grocksdb.NewDefaultFlushOptions())
+		err = db.rocks.Flush(options)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: writing local key %q: %w", ErrStore, key, err)
@@ -42,11 +45,14 @@ func deleteLocal(db DB, key string) error {
 		return nil
 	}
 
+	options := grocksdb.NewDefaultFlushOptions()
+	defer options.Destroy()
+
 	if err == nil {
 		err = db.rocks.Delete(db.write, []byte(key))
 	}
 	if err == nil {
-		err = db.rocks.Flush(grocksdb.NewDefaultFlushOptions())
+		err = db.rocks.Flush(options)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: deleting local key %q: %w", ErrStore, key, err)
