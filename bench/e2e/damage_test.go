@@ -19,7 +19,7 @@ import (
 )
 
 // dropped is what a node says when it gives up a damaged copy of a shard.
-const dropped = "it is dropped, and filled again from the other node"
+const dropped = "dropping it and rebuilding it from the other replica"
 
 // damageFiles changes some bytes in every file of a shard's data, at a place that depends on the file's size.
 func damageFiles(t *testing.T, dir string, place func(size int64) int64) {

@@ -119,7 +119,7 @@ func TestALogWithoutSpaceIsNotDamaged(t *testing.T) {
 	if err = os.Remove(probe); err != nil {
 		t.Fatal(err)
 	}
-	c.awaitLog(t, c.plan.Names[0], "starting anew")
+	c.awaitLog(t, c.plan.Names[0], "the disk accepts writes again; restarting")
 	c.await(0)
 	c.settle()
 	text, err := os.ReadFile(log)

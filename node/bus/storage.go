@@ -71,7 +71,7 @@ func AwaitRocksDB(storage *Storage, work RocksDBWork) error {
 func PrioritizeShard(storage *Storage, s int) {
 	select {
 	case storage.Priority <- s:
-	default: // it is due after writeTablesAfter
+	default: // it is due after maxBacklogDelay
 	}
 }
 

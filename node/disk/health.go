@@ -10,85 +10,100 @@ import (
 	"tandem/wire/proc"
 )
 
-// beginTurn has a loop watched from now until its next report, whatever it does, and returns the time. awaited tells
-// whether a request already waits for this turn.
-func beginTurn(storage *bus.Storage, loop bus.DiskLoop, awaited bool) int64 {
-	turn := shard.DiskTurn{Began: proc.Clock()}
-	if awaited {
-		turn.Blocking = turn.Began
-	}
-	storage.DiskHealth <- bus.DiskReport{Loop: loop, Turn: turn}
-	return turn.Began
-}
-
-// count adds what a report says of a write that is done.
-func count(f *bus.DiskStats, r bus.DiskReport) {
-	if r.Took > 0 {
-		histogram.Observe(&f.Seconds, float64(r.Took)/1e9)
-		histogram.Observe(&f.Entries, float64(r.Entries))
-		f.Bytes += r.Bytes
-	}
-}
-
-// RunHealth is the loop that watches how long requests wait for the disk loops. A node whose disk is full, or
-// slower than a neighbour's, asks for no lease, promises none and takes no part in Raft, and says so in its pings
-// (rules R12, R29).
+// RunHealth measures how long requests wait for the WAL and RocksDB loops. A node whose disk is full, or slower than a
+// neighbour's, neither requests nor grants leases, stays out of Raft, and reports that in its pings (rules R12, R29).
 func RunHealth(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
-	look := time.NewTimer(time.Hour)
+	var (
+		turns        [bus.NumDiskLoops]shard.DiskTurn
+		stats        bus.DiskStats
+		full         string // why the disk rejects writes
+		peerFasterAt int64  // when a neighbour's disk was last found to be faster
+		timerSet     bool   // false while the disk is idle and healthy
+	)
 	health := shard.DiskHealth{SlowAfter: int64(node.Config.SlowDisk), LookedAt: proc.Clock()}
-	outrunAt := int64(0)
-	turns := [bus.NumDiskLoops]shard.DiskTurn{}
-	full, told := "", shard.DiskHealthy
-	looks, figures := false, bus.DiskStats{} // looks: the timer runs
+	published := shard.DiskHealthy
+	timer := time.NewTimer(time.Hour)
+
 	for {
 		select {
-		case ask := <-storage.DiskStats:
-			figures.State, figures.Full = reportedState(health, told), full
-			figures.Blocked = time.Duration(health.Waited)
-			ask <- figures
+		case reply := <-storage.DiskStats:
+			stats.State = reportedState(health, published)
+			stats.Full = full
+			stats.Blocked = time.Duration(health.Waited)
+			reply <- stats
 			continue
-		case b := <-storage.DiskHealth:
-			count(&figures, b)
-			if b.FullChanged {
-				full = b.Full
+
+		case report := <-storage.DiskHealth:
+			recordWrite(&stats, report)
+			if report.FullChanged {
+				full = report.Full
 			} else {
-				turns[b.Loop] = b.Turn
+				turns[report.Loop] = report.Turn
 			}
-			if !looks { // an idle disk is not looked at
-				looks = true
-				look.Reset(shard.DiskLookEvery)
+
+			if !timerSet {
+				timerSet = true
+				timer.Reset(shard.DiskLookEvery)
 			}
-			if told != shard.DiskSlow && told != shard.DiskStalled { // else the write that it waits for may be done
+
+			// A slow or stalled disk is checked immediately, because this report may end the write that held it up.
+			if published != shard.DiskSlow && published != shard.DiskStalled {
 				continue
 			}
+
 		case <-storage.PeerFaster:
-			outrunAt = proc.Clock()
-		case <-look.C:
-			looks = false
+			peerFasterAt = proc.Clock()
+
+		case <-timer.C:
+			timerSet = false
 		}
 
 		now := proc.Clock()
 		turns[bus.WALLoop] = shard.WatchTurn(turns[bus.WALLoop], len(storage.Disk) > 0, now)
 		turns[bus.RocksDBLoop] = shard.WatchTurn(turns[bus.RocksDBLoop], len(storage.Priority) > 0, now)
-		health = shard.JudgeWrites(health, shard.BlockingSince(turns[:]), outrunAt, now)
+		health = shard.JudgeWrites(health, shard.BlockingSince(turns[:]), peerFasterAt, now)
 
-		state, reason := health.State, full
-		if idle := turns == [bus.NumDiskLoops]shard.DiskTurn{} && state == shard.DiskHealthy; !looks && !idle {
-			looks = true
-			look.Reset(shard.DiskLookEvery)
+		idle := turns == [bus.NumDiskLoops]shard.DiskTurn{} && health.State == shard.DiskHealthy
+		if !timerSet && !idle {
+			timerSet = true
+			timer.Reset(shard.DiskLookEvery)
 		}
+
+		state := health.State
+		reason := full
 		switch {
 		case full != "":
 			state = shard.DiskSlow
 		case state == shard.DiskSlow:
 			reason = fmt.Sprintf("a write takes more than %v, and a neighbour's disk is faster", node.Config.SlowDisk)
 		}
-		if state == told {
-			continue
+
+		if state != published {
+			logStateChange(node, published, state, reason)
+			publishState(peers, published, state, reason)
+			published = state
 		}
-		logDisk(node, told, state, reason)
-		tellDisk(peers, state, reason, told == shard.DiskSlow)
-		told = state
+	}
+}
+
+// beginTurn has RunHealth time a loop from now until its next report, and returns the current time. blocking says
+// whether a request is already waiting for this turn.
+func beginTurn(storage *bus.Storage, loop bus.DiskLoop, blocking bool) int64 {
+	turn := shard.DiskTurn{Began: proc.Clock()}
+	if blocking {
+		turn.Blocking = turn.Began
+	}
+	storage.DiskHealth <- bus.DiskReport{Loop: loop, Turn: turn}
+
+	return turn.Began
+}
+
+// recordWrite adds the completed write in a report, if there is one, to the statistics.
+func recordWrite(stats *bus.DiskStats, report bus.DiskReport) {
+	if report.Took > 0 {
+		histogram.Observe(&stats.Seconds, float64(report.Took)/1e9)
+		histogram.Observe(&stats.Entries, float64(report.Entries))
+		stats.Bytes += report.Bytes
 	}
 }
 
@@ -98,11 +113,12 @@ func reportedState(health shard.DiskHealth, state shard.DiskState) shard.DiskSta
 	if state == shard.DiskSlow || health.Waited > health.SlowAfter {
 		return shard.DiskSlow
 	}
+
 	return shard.DiskHealthy
 }
 
-// logDisk logs a change of the disk's state. Short stalls are too common on a busy disk to log.
-func logDisk(node *bus.Node, from, to shard.DiskState, reason string) {
+// logStateChange logs when the disk becomes slow or recovers. Short stalls are too common on a busy disk to log.
+func logStateChange(node *bus.Node, from, to shard.DiskState, reason string) {
 	switch {
 	case to == shard.DiskSlow:
 		node.Log.Warn("disk slow or full; suspending leases", "reason", reason)
@@ -111,25 +127,26 @@ func logDisk(node *bus.Node, from, to shard.DiskState, reason string) {
 	}
 }
 
-// tellDisk tells the lease sessions how the disk is, and the view service why it is slow, if it is or was; the newest
-// word counts.
-func tellDisk(peers *bus.Peers, state shard.DiskState, reason string, wasSlow bool) {
-	for _, handle := range peers.Leases {
-		if handle == nil {
+// publishState sends the new state to the lease loops, and the reason to the view service if the disk is or was slow.
+// Each replaces any value that has not been received yet.
+func publishState(peers *bus.Peers, from, to shard.DiskState, reason string) {
+	for _, loop := range peers.Leases {
+		if loop == nil {
 			continue
 		}
+
 		select {
-		case <-handle.Disk:
+		case <-loop.Disk:
 		default:
 		}
-		handle.Disk <- state
+		loop.Disk <- to
 	}
-	if state != shard.DiskSlow && !wasSlow {
-		return
+
+	if from == shard.DiskSlow || to == shard.DiskSlow {
+		select {
+		case <-peers.Views.Unhealthy:
+		default:
+		}
+		peers.Views.Unhealthy <- reason
 	}
-	select {
-	case <-peers.Views.Unhealthy:
-	default:
-	}
-	peers.Views.Unhealthy <- reason
 }

@@ -12,8 +12,8 @@ import (
 	"tandem/shard"
 )
 
-// watchedWiring returns a wiring whose disk is watched, and the disk states that a lease session would be told.
-func watchedWiring(t *testing.T) (*bus.Wiring, <-chan shard.DiskState) {
+// monitoredWiring returns a wiring with RunHealth running, and the disk states that a lease loop would receive.
+func monitoredWiring(t *testing.T) (*bus.Wiring, <-chan shard.DiskState) {
 	t.Helper()
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	w.Config.SlowDisk = 10 * time.Millisecond
@@ -25,9 +25,9 @@ func watchedWiring(t *testing.T) (*bus.Wiring, <-chan shard.DiskState) {
 	return w, w.Leases[1].Disk
 }
 
-// expectSlowOnlyAfter checks, while a loop hangs in background work, that the disk counts as healthy until a request
+// expectStalledOnlyAfter checks, while a loop hangs in background work, that the disk counts as healthy until a request
 // arrives, and as stalled from then on.
-func expectSlowOnlyAfter(t *testing.T, states <-chan shard.DiskState, request func()) {
+func expectStalledOnlyAfter(t *testing.T, states <-chan shard.DiskState, request func()) {
 	t.Helper()
 	select {
 	case state := <-states:
@@ -46,9 +46,9 @@ func expectSlowOnlyAfter(t *testing.T, states <-chan shard.DiskState, request fu
 	}
 }
 
-// A disk that hangs makes its node unready also where no neighbour is faster, but suspends the node only if one is.
-func TestAHungDiskSuspendsOnlyBesideAFasterOne(t *testing.T) {
-	w, states := watchedWiring(t)
+// A hung disk always makes its node unready, but suspends its leases only if a neighbour's disk is faster.
+func TestHungDiskSuspendsLeasesOnlyIfANeighbourIsFaster(t *testing.T) {
+	w, states := monitoredWiring(t)
 	beginTurn(&w.Storage, bus.WALLoop, true)
 	for deadline := time.Now().Add(30 * time.Second); status.DiskHang(&w.Storage) == ""; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
@@ -64,16 +64,16 @@ func TestAHungDiskSuspendsOnlyBesideAFasterOne(t *testing.T) {
 		case w.PeerFaster <- struct{}{}:
 		case state := <-states:
 			if state != shard.DiskSlow {
-				t.Fatalf("beside a faster neighbour the disk is in state %d", state)
+				t.Fatalf("with a faster neighbour the disk is in state %d", state)
 			}
 			return
 		}
 	}
 }
 
-// The WAL's loop is watched outside of writes too: here it hangs in the turn that begins a segment on an idle node.
-func TestAHangWhileAnIdleSegmentBeginsIsNoticed(t *testing.T) {
-	w, states := watchedWiring(t)
+// The WAL loop is timed outside writes too: here it hangs in the turn that starts a segment on an idle node.
+func TestHangInIdleRotationIsDetected(t *testing.T) {
+	w, states := monitoredWiring(t)
 	part := store.SavedPart(store.RaftFamilyID(w.DB), nil, nil)
 	l := nodetest.Store(t, w, nodetest.BeginWAL(t, w), part)
 
@@ -88,15 +88,15 @@ func TestAHangWhileAnIdleSegmentBeginsIsNoticed(t *testing.T) {
 		}
 	}
 
-	expectSlowOnlyAfter(t, states, func() { w.Disk <- []store.Part{part} })
+	expectStalledOnlyAfter(t, states, func() { w.Disk <- []store.Part{part} })
 }
 
-// Scans wait for the tables' loop, so a hang there is noticed even if too few writes arrive to fill its queue.
-func TestAHangOfTheTablesIsNoticed(t *testing.T) {
-	w, states := watchedWiring(t)
+// Scans wait for the RocksDB loop, so a hang there is noticed even if too few writes arrive to fill its queue.
+func TestHangInRocksDBLoopIsDetected(t *testing.T) {
+	w, states := monitoredWiring(t)
 	w.RocksDB = make(chan bus.RocksDBWork)
 	go RunRocksDB(&w.Storage)
 	w.RocksDB <- bus.RocksDBWork{DB: w.DB, Done: make(chan error)} // nobody receives, so the turn never ends
 
-	expectSlowOnlyAfter(t, states, func() { bus.PrioritizeShard(&w.Storage, 0) })
+	expectStalledOnlyAfter(t, states, func() { bus.PrioritizeShard(&w.Storage, 0) })
 }

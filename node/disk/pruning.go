@@ -11,21 +11,25 @@ import (
 )
 
 const (
-	pruneEvery = time.Second
-	spareFor   = 10 * time.Second // a pruned segment waits so long after the last one was begun, to be written over
+	pruneInterval = time.Second
+	keepSpareFor  = int64(10 * time.Second) // after the last segment was started
 )
 
-// RunPruning is the loop that removes segments of the WAL that nobody can need (shard.PruneLog), the oldest
-// first. One of them is left to be written over while segments are begun often. segments are those that were there at
-// the start.
+// RunPruning removes the WAL segments that are no longer needed (shard.PruneLog), oldest first. While new segments are
+// started often, it keeps one file as the spare, to be overwritten. segments are those found at start-up.
 //
 // A reused file keeps old batches until they are overwritten. So a purge first retires all segments and the spare, and
 // then each segment that is closed, up to the one that it seals. All later ones have only ever held later batches.
 func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, states <-chan views.State) {
-	held, inSync := bus.ShardsOf(node.Layout, node.Self), false
-	flushed, begun, ticks := uint64(0), int64(0), time.NewTicker(pruneEvery)
-	retiring := false
+	var (
+		inSync       bool   // all of this node's shards are
+		flushed      uint64 // RocksDB has flushed all batches up to this one
+		lastRotation int64  // when the last segment was started
+		retiring     bool   // a purge has begun, and has not sealed a segment yet
+	)
+	shards := bus.ShardsOf(node.Layout, node.Self)
 	holds := make([]shard.LogHold, node.Layout.Nodes)
+	ticker := time.NewTicker(pruneInterval)
 
 	for {
 		var purge chan<- error // waits until the spare is replaced
@@ -39,38 +43,41 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 			}
 
 			dropErr = store.DropSpare(node.Config.Data)
-			begun = proc.Clock()
+			lastRotation = proc.Clock()
 
 		case state := <-states:
 			inSync = true
-			for _, s := range held {
+			for _, s := range shards {
 				inSync = inSync && state.Views[s].InSync
 			}
 			continue
 
-		case h := <-storage.WALHolds:
+		case request := <-storage.WALHolds:
 			free, size := store.DiskRoom(storage.DB)
-			holds[h.Peer] = shard.GrantHold(h.Hold, free, size)
+			holds[request.Peer] = shard.GrantHold(request.Hold, free, size)
 			continue
 
-		case note := <-storage.ClosedSegments:
-			flushed, begun = note.Flushed, note.ClosedAt
-			note.Retired = retiring
-			retiring = retiring && !note.Sealed
-			if note.Bytes > 0 { // else this process had begun none before: those that were there are known
-				segments = append(segments, note)
+		case closed := <-storage.ClosedSegments:
+			flushed = closed.Flushed
+			lastRotation = closed.ClosedAt
+			closed.Retired = retiring
+			retiring = retiring && !closed.Sealed
+
+			if closed.Bytes > 0 { // otherwise it is from an earlier process, and already listed
+				segments = append(segments, closed)
 			}
 			segments = Prune(node, segments, flushed, inSync, true, holds...)
 
-		case <-ticks.C:
-			segments = Prune(node, segments, flushed, inSync, proc.Clock()-begun < int64(spareFor), holds...)
+		case <-ticker.C:
+			keepSpare := proc.Clock()-lastRotation < keepSpareFor
+			segments = Prune(node, segments, flushed, inSync, keepSpare, holds...)
 			continue
 		}
 
-		if path, lacks := store.LacksSpare(node.Config.Data); lacks {
+		if path, missing := store.LacksSpare(node.Config.Data); missing {
 			err := store.KeepSpare(node.Config.Data, store.FillFile(path, store.SegmentBytes))
-			if err != nil { // the disk loop then creates it, or reports why it cannot
-				node.Log.Warn("no segment of the WAL can be made beforehand", "error", err)
+			if err != nil { // the WAL loop then creates the file itself, or reports why it cannot
+				node.Log.Warn("preparing a spare WAL segment failed", "error", err)
 			}
 		}
 
@@ -80,11 +87,12 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 	}
 }
 
-// Prune removes segments, and returns those that are left. Repairs may hold segments, but not against a purge.
-func Prune(node *bus.Node, segments []bus.Segment, flushed uint64, inSync, spare bool,
+// Prune removes the segments that are no longer needed and returns the others, including any that it failed to remove.
+// A hold protects segments that a catch-up needs, unless a purge has retired them.
+func Prune(node *bus.Node, segments []bus.Segment, flushed uint64, inSync, keepSpare bool,
 	holds ...shard.LogHold) []bus.Segment {
 	list := make([]shard.LogSegment, len(segments))
-	retired := 0 // they are the oldest ones
+	retired := 0 // always the oldest ones
 	for i, s := range segments {
 		list[i] = shard.LogSegment{Last: s.Last, Bytes: s.Bytes, Closed: s.ClosedAt}
 		if s.Retired {
@@ -93,21 +101,24 @@ func Prune(node *bus.Node, segments []bus.Segment, flushed uint64, inSync, spare
 	}
 
 	var err error
-	if !spare {
+	if !keepSpare {
 		err = store.DropSpare(node.Config.Data)
 	}
+
 	n := shard.PruneLog(list, flushed, proc.Clock(), inSync, int64(node.Config.WalKeepMB)<<20)
 	n = min(n, shard.Unheld(list, holds, proc.Clock()))
 	n = max(n, shard.PruneLog(list[:retired], flushed, proc.Clock(), inSync, 0))
 
-	for ; n > 0 && err == nil; n-- { // what cannot be removed is tried again
-		reuse := spare && n == 1 && !segments[0].Retired
-		if err = store.PruneSegment(store.SegmentPath(node.Config.Data, segments[0].Number), reuse); err == nil {
+	for ; n > 0 && err == nil; n-- {
+		reuse := keepSpare && n == 1 && !segments[0].Retired
+		err = store.PruneSegment(store.SegmentPath(node.Config.Data, segments[0].Number), reuse)
+		if err == nil {
 			segments = segments[1:]
 		}
 	}
 	if err != nil {
-		node.Log.Warn("old segments of the WAL cannot be removed", "error", err)
+		node.Log.Warn("removing old WAL segments failed", "error", err)
 	}
+
 	return segments
 }

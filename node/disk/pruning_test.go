@@ -15,8 +15,8 @@ import (
 	"tandem/shard"
 )
 
-// A segment that cannot be removed is tried again, with those behind it; one that is gone is no matter.
-func TestASegmentThatCannotBeRemovedIsTriedAgain(t *testing.T) {
+// A segment that cannot be removed is retried, along with the later ones. One that is already gone is not an error.
+func TestFailedRemovalIsRetried(t *testing.T) {
 	node := &bus.Node{Config: config.Config{Data: t.TempDir()}, Log: slog.New(slog.DiscardHandler)}
 	segments, err := []bus.Segment{}, os.Mkdir(filepath.Join(node.Config.Data, "wal"), 0o700)
 	for n := uint64(1); n <= 4; n++ {
@@ -44,13 +44,13 @@ func TestASegmentThatCannotBeRemovedIsTriedAgain(t *testing.T) {
 	}
 }
 
-func TestPruningSparesWhatARepairHolds(t *testing.T) {
+func TestPruningRespectsHolds(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	segments := []bus.Segment{{Number: 1, Last: 5, Bytes: 1 << 30, ClosedAt: -shard.KeepLogFor}}
 
 	hold := shard.LogHold{After: 4, Since: math.MaxInt64, Until: math.MaxInt64}
 	if left := Prune(&wiring.Node, segments, 5, false, true, hold); len(left) != 1 {
-		t.Error("a segment beyond --wal-keep-mb was removed, although a repair needs it")
+		t.Error("a segment beyond --wal-keep-mb was removed, although a catch-up needs it")
 	}
 }
 

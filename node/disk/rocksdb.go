@@ -2,170 +2,136 @@ package disk
 
 import (
 	"runtime"
-	"slices"
 	"time"
 
 	"tandem/node/bus"
 	"tandem/node/store"
-	"tandem/shard"
 )
 
 const (
-	writeShardAt     = 192 << 10              // bytes of a shard's parts that wait, with which they are due for the tables
-	writeAllAt       = 8 << 20                // bytes of all, with which no more are taken until they are written
-	writeTablesAfter = 500 * time.Millisecond // after which all that waits is due
-	askFlushedEvery  = 20 * time.Millisecond  // it takes as long as some users' writes
+	maxBacklogBytes   = 8 << 20                // at this size, no more work is accepted until the backlog is written
+	maxBacklogDelay   = 500 * time.Millisecond // after which the whole backlog is due
+	flushPollInterval = 20 * time.Millisecond  // one poll costs as much as several writes
 )
 
-// backlog is what waits to be written to the tables.
-type backlog struct {
-	shards     map[int]shardBacklog // Raft's is that of shard.RaftShard
-	bytes      int
-	due        []int // the shards that are written next, in order; flushNext stands for a flush
-	hurried    []int // those that lists wait for, in order
-	wasHurried bool  // the last one that was written
-}
-
-// shardBacklog is what waits of one shard.
-type shardBacklog struct {
-	parts    []store.Part
-	bytes    int
-	sequence uint64 // of the last batch with one of them
-}
-
-// flushNext is no shard: all that was due before it is moved into files.
-const flushNext = -1
-
-// RunRocksDB is the loop that writes to RocksDB, later than the log and one shard at a time, so that a list waits for
-// little but its own. Until then the replicas have the writes in memory (replica.Overlay). Their loops hear of it by
-// the disk's, in order with what is stored. A failure it tells once, and writes no more.
+// RunRocksDB writes committed parts to RocksDB. It lags behind the WAL, and writes one shard at a time so that a scan
+// waits for little more than its own shard. Meanwhile the replicas keep those writes in memory (replica.Overlay). They
+// learn of its progress through the WAL loop, which keeps that in order with its own notifications.
 //
-// Everything but its select is watched by RunHealth.
+// After an error it writes nothing more. RunHealth times everything outside the select.
 func RunRocksDB(storage *bus.Storage) {
-	b, late, looks := backlog{shards: map[int]shardBacklog{}}, time.NewTimer(time.Hour), time.NewTimer(time.Hour)
-	// flushing: up to which batch memory is being moved into files
-	db, flushing, rings := store.DB{}, uint64(0), false
+	var (
+		db       store.DB
+		flushing uint64 // the last batch that the current flush covers
+		delaySet bool
+	)
+	pending := backlog{shards: map[int]shardBacklog{}}
+	delay := time.NewTimer(time.Hour)
+	flushPoll := time.NewTimer(time.Hour)
+
 	for {
-		work, err := bus.RocksDBWork{}, error(nil)
+		var work bus.RocksDBWork
 		poll := false
 
 		storage.DiskHealth <- bus.DiskReport{Loop: bus.RocksDBLoop}
-		select { // not watched: no case may touch RocksDB or a file
+		select { // not timed, so no case may touch RocksDB or a file
 		case work = <-storage.RocksDB:
-			if db, b = work.DB, addParts(b, work); !rings {
-				rings, _ = true, late.Reset(writeTablesAfter)
+			db = work.DB
+			pending = addParts(pending, work)
+			if !delaySet {
+				delaySet = true
+				delay.Reset(maxBacklogDelay)
 			}
 		case s := <-storage.Priority:
-			b.hurried = append(b.hurried, s)
-		case <-late.C:
-			b.due, rings = allDue(b), false
-		case <-looks.C:
+			pending.priority = append(pending.priority, s)
+		case <-delay.C:
+			pending.due = allDue(pending)
+			delaySet = false
+		case <-flushPoll.C:
 			poll = true
 		}
-		beginTurn(storage, bus.RocksDBLoop, len(b.hurried) > 0)
+		beginTurn(storage, bus.RocksDBLoop, len(pending.priority) > 0)
 
 		if poll && store.Flushed(db) {
 			storage.Flushed <- flushing
 		} else if poll {
-			looks.Reset(askFlushedEvery)
+			flushPoll.Reset(flushPollInterval)
 		}
 
-		atOnce := work.Done != nil || b.bytes >= writeAllAt
-		if atOnce {
-			b.due = allDue(b)
+		drain := work.Done != nil || pending.bytes >= maxBacklogBytes
+		if drain {
+			pending.due = allDue(pending)
 		}
 		if work.Flush {
-			b.due, flushing = append(allDue(b), flushNext), work.Sequence
+			pending.due = append(allDue(pending), flushMarker)
+			flushing = work.Sequence
 		}
-		for err == nil && (atOnce && len(b.due) > 0 || isIdle(storage) && len(b.due)+len(b.hurried) > 0) {
-			beginTurn(storage, bus.RocksDBLoop, len(b.hurried) > 0) // a long backlog is not one slow write
-			s, own := 0, shardBacklog{}
-			if b, s, own = takeNext(b, len(storage.RocksDB) == 0); s == flushNext {
-				looks.Reset(askFlushedEvery)
+
+		var err error
+		for err == nil && shouldWrite(storage, pending, drain) {
+			beginTurn(storage, bus.RocksDBLoop, len(pending.priority) > 0) // a long backlog is not one slow write
+
+			var s int
+			var next shardBacklog
+			pending, s, next = takeNext(pending, len(storage.RocksDB) == 0)
+
+			switch {
+			case s == flushMarker:
+				flushPoll.Reset(flushPollInterval)
 				err = store.Flush(db, false)
-			} else if own.parts != nil {
-				merged, bad := store.MergeParts(append(own.parts, store.AppliedPart(db, own.parts, own.sequence)))
-				if err = bad; err == nil {
-					err = writeShard(storage, db, merged, own.parts[len(own.parts)-1])
+			case next.parts != nil:
+				applied := store.AppliedPart(db, next.parts, next.sequence)
+
+				var merged []byte
+				merged, err = store.MergeParts(append(next.parts, applied))
+				if err == nil {
+					err = writeShard(storage, db, merged, next.parts[len(next.parts)-1])
 				}
 			}
 		}
 		if err == nil && work.Batch != nil {
 			err = store.WriteBatch(db, work.Batch)
 		}
-		tellOutcome(storage, work, err)
-	}
-}
 
-// tellOutcome tells who waits for some work what became of it. After an error it never returns, and tells all that wait
-// later the same.
-func tellOutcome(storage *bus.Storage, work bus.RocksDBWork, err error) {
-	if work.Done == nil && err != nil {
-		storage.RocksDBFailed <- err
-	}
-	for ; ; work = <-storage.RocksDB {
 		if work.Done != nil {
 			work.Done <- err
+		} else if err != nil {
+			storage.RocksDBFailed <- err
 		}
-		if err == nil {
-			return
+		if err != nil {
+			rejectAllWork(storage, err)
 		}
 	}
 }
 
-// isIdle tells whether the tables' loop has taken all that it was given.
-func isIdle(storage *bus.Storage) bool { return len(storage.RocksDB)+len(storage.Priority) == 0 }
-
-// takeNext takes the shard that is written next off the backlog, with what waits of it. Those that are hurried and
-// those that are due take turns. A hurry counts only once the queue is drained: it may be about what is still in there.
-func takeNext(b backlog, drained bool) (rest backlog, s int, own shardBacklog) {
-	b.wasHurried = len(b.due) == 0 || drained && len(b.hurried) > 0 && !b.wasHurried
-	if b.wasHurried {
-		s, b.hurried = b.hurried[0], b.hurried[1:]
-	} else {
-		s, b.due = b.due[0], b.due[1:]
+// shouldWrite reports whether to write another shard of the backlog now. Unless the backlog must be drained, receiving
+// new work comes first.
+func shouldWrite(storage *bus.Storage, b backlog, drain bool) bool {
+	if drain && len(b.due) > 0 {
+		return true
 	}
-	own = b.shards[s]
-	delete(b.shards, s)
-	b.bytes -= own.bytes
-	return b, s, own
+
+	return len(storage.RocksDB)+len(storage.Priority) == 0 && len(b.due)+len(b.priority) > 0
 }
 
-// addParts adds the parts of a batch to what waits. A shard of which much waits becomes due.
-func addParts(b backlog, work bus.RocksDBWork) backlog {
-	for _, p := range work.Parts {
-		s := p.Shard
-		if p.Raft {
-			s = shard.RaftShard
-		}
-		before := b.shards[s]
-		now := shardBacklog{append(before.parts, p), before.bytes + len(p.Bytes), work.Sequence}
-		b.shards[s], b.bytes = now, b.bytes+len(p.Bytes)
-		if now.bytes >= writeShardAt && !slices.Contains(b.due, s) {
-			b.due = append(b.due, s)
-		}
-	}
-	return b
-}
-
-// allDue returns the shards that are due, and behind them all others of which something waits.
-func allDue(b backlog) []int {
-	for s := range b.shards {
-		if !slices.Contains(b.due, s) {
-			b.due = append(b.due, s)
-		}
-	}
-	return b.due
-}
-
-// writeShard writes a shard's merged parts to the tables, and tells that they have all up to the last of these. Error:
-// ErrStore.
+// writeShard writes a shard's merged parts, and publishes that RocksDB has the shard up to the last of them.
 func writeShard(storage *bus.Storage, db store.DB, merged []byte, last store.Part) error {
 	err := store.WriteBatch(db, merged)
 	if err == nil && !last.Raft {
-		at := bus.StoredPosition{Shard: last.Shard, LSN: last.Last, InRocksDB: true, AlreadyReported: true}
-		storage.Written <- append(takeWritten(storage), at)
+		position := bus.StoredPosition{Shard: last.Shard, LSN: last.Last, InRocksDB: true, AlreadyReported: true}
+		storage.Written <- append(takeWritten(storage), position)
 	}
-	runtime.Gosched() // the write may have held the only processor up
+
+	runtime.Gosched() // the write may have occupied the only CPU
+
 	return err
+}
+
+// rejectAllWork discards all further work, and sends err to whoever waits for it. It never returns.
+func rejectAllWork(storage *bus.Storage, err error) {
+	for {
+		if work := <-storage.RocksDB; work.Done != nil {
+			work.Done <- err
+		}
+	}
 }

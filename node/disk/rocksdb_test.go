@@ -10,8 +10,8 @@ import (
 	"tandem/shard"
 )
 
-// queuedTables returns a storage whose tables' queue has ten batches, each with a write of the shards 0 and 2.
-func queuedTables(t *testing.T) *bus.Storage {
+// queuedBatches returns a storage whose RocksDB queue has ten batches, each with a write to shards 0 and 2.
+func queuedBatches(t *testing.T) *bus.Storage {
 	s := &bus.Storage{RocksDB: make(chan bus.RocksDBWork, bus.RocksDBQueueSize), Priority: make(chan int, 1),
 		Written: make(chan []bus.StoredPosition, 1), Flushed: make(chan uint64, 1), DiskHealth: nodetest.DiscardDiskReports()}
 	var err error
@@ -29,9 +29,9 @@ func queuedTables(t *testing.T) *bus.Storage {
 	return s
 }
 
-// A shard that is hurried is written first, with all that the log had of it, also what the loop had not taken yet.
-func TestAHurryIsForQueuedBatchesToo(t *testing.T) {
-	s := queuedTables(t)
+// A priority shard is written first, including the parts that were still in the loop's queue.
+func TestPriorityCoversQueuedBatches(t *testing.T) {
+	s := queuedBatches(t)
 	bus.PrioritizeShard(s, 2)
 	go RunRocksDB(s)
 	if written := <-s.Written; written[0].Shard != 2 || written[0].LSN != 10 {
@@ -42,14 +42,14 @@ func TestAHurryIsForQueuedBatchesToo(t *testing.T) {
 	}
 }
 
-// The log is pruned up to what is said to be flushed. So every shard is written before, and says how far that goes.
-func TestAFlushHasAllThatWaited(t *testing.T) {
-	s := queuedTables(t)
+// The WAL is pruned up to the batch reported as flushed, so every shard must be written, with its position, by then.
+func TestFlushCoversTheWholeBacklog(t *testing.T) {
+	s := queuedBatches(t)
 	s.RocksDB <- bus.RocksDBWork{DB: s.DB, Sequence: 10, Flush: true}
 	go RunRocksDB(s)
 	flushed := <-s.Flushed
 	applied, err := store.Applied(s.DB)
 	if err != nil || flushed != 10 || applied[store.FamilyID(s.DB, 0)] != 10 || applied[store.FamilyID(s.DB, 2)] != 10 {
-		t.Errorf("flushed up to %d, and the tables go to %v: %v", flushed, applied, err)
+		t.Errorf("flushed up to %d, but RocksDB has applied %v: %v", flushed, applied, err)
 	}
 }

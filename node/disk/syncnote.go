@@ -11,8 +11,24 @@ import (
 	"tandem/shard"
 )
 
-// noteEvery is how often it is noted how far the log is synced.
-const noteEvery = time.Second
+const syncNoteInterval = time.Second
+
+// RunSyncNotes records once a second how far the WAL is synced, so that VerifyWAL can detect a WAL that has lost its
+// end. A failed write does no harm by itself, and is ignored: the next note replaces it.
+func RunSyncNotes(node *bus.Node, storage *bus.Storage) {
+	ticker := time.NewTicker(syncNoteInterval)
+	slot := int64(0) // alternates, so that a torn write leaves the previous note intact
+
+	for range ticker.C {
+		select {
+		case note := <-storage.Synced:
+			if err := store.WriteSyncNote(node.Config.Data, note, slot); err == nil {
+				slot = 1 - slot
+			}
+		default: // no new batch
+		}
+	}
+}
 
 // VerifyWAL compares the WAL that was recovered from a data directory with the sync note. It reports how the WAL ends,
 // and which of the given shards have lost writes.
@@ -27,21 +43,6 @@ func VerifyWAL(dir string, found wal.Recovery, shards []int) (shard.LogVerdict, 
 
 	boot := store.ThisBoot()
 	known := shard.LogKnown{Synced: note.Head, SameBoot: note.Boot == boot && boot != 0, Broken: found.Damage != ""}
-	return shard.JudgeLog(store.LogPieces(found.Pieces), shards, known), nil
-}
 
-// RunSyncNotes is the loop that notes once a second how far the log has been synced, so that a log that has lost its
-// end is known for what it is. A note that cannot be written is no harm by itself, and comes again.
-func RunSyncNotes(node *bus.Node, storage *bus.Storage) {
-	ticks := time.NewTicker(noteEvery)
-	turn := int64(0)
-	for range ticks.C {
-		select {
-		case note := <-storage.Synced:
-			if store.WriteSyncNote(node.Config.Data, note, turn) == nil {
-				turn = 1 - turn
-			}
-		default: // nothing was written since
-		}
-	}
+	return shard.JudgeLog(store.LogPieces(found.Pieces), shards, known), nil
 }

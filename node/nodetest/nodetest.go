@@ -118,11 +118,11 @@ func BeginWAL(t *testing.T, wiring *bus.Wiring) store.Log {
 // Store writes parts as the loop of the disk does.
 func Store(t *testing.T, wiring *bus.Wiring, l store.Log, parts ...store.Part) store.Log {
 	t.Helper()
-	stored := store.Store(store.Storing{DB: wiring.DB, Log: l, Parts: parts})
-	if stored.Err != nil {
-		t.Fatal(stored.Err)
+	l, err := store.Commit(wiring.DB, l, parts...)
+	if err != nil {
+		t.Fatal(err)
 	}
-	return stored.Log
+	return l
 }
 
 // AwaitRocksDB returns when RocksDB has all that the log has.

@@ -130,9 +130,8 @@ func rewrite(f Found, entries []views.SavedEntry) error {
 	}
 
 	part := store.SavedPart(store.RaftFamilyID(db), append(old, entries...), nil)
-	stored := store.Store(store.Storing{DB: db, Log: log, Parts: []store.Part{part}})
-	if stored.Err != nil {
-		return stored.Err
+	if _, err := store.Commit(db, log, part); err != nil {
+		return err
 	}
 	if err := store.Flush(db, true); err != nil {
 		return err

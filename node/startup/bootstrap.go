@@ -59,8 +59,7 @@ func awaitBootstrap(s State) State {
 			s.saved = views.FoundingEntries(l, bootstrap)
 			parts := []store.Part{store.SavedPart(store.RaftFamilyID(s.Wiring.DB), s.saved, nil)}
 			log.Info("the cluster is bootstrapped", "nodes", l.Nodes, "shards", l.Shards)
-			stored := store.Store(store.Storing{DB: s.Wiring.DB, Log: s.Log, Parts: parts})
-			s.Log, s.Err = stored.Log, stored.Err
+			s.Log, s.Err = store.Commit(s.Wiring.DB, s.Log, parts...)
 			return s
 		}
 		select {

@@ -74,8 +74,7 @@ func LoadReplicas(start State) State {
 		if err == nil && found && at.Last == 0 {
 			*at = Replica{}
 			parts := []store.Part{store.WipePart(s, store.FamilyID(db, s))}
-			stored := store.Store(store.Storing{DB: db, Log: start.Log, Parts: parts})
-			start.Log, err = stored.Log, stored.Err
+			start.Log, err = store.Commit(db, start.Log, parts...)
 		}
 		if start.Err = err; err != nil {
 			break

@@ -80,43 +80,27 @@ func BeginLog(db DB, r wal.Recovery, start uint64, held []int) (Log, error) {
 	return l, PutLocal(db, logNoteKey, encodeLogNote(note))
 }
 
-// Storing is the argument and the result of Store.
-type Storing struct {
-	Later bool // write only to the WAL; the caller applies the parts to RocksDB later
-	DB    DB
-	Log   Log
-	Parts []Part
-	Batch []byte // the resulting batch; its memory is reused by the next call
-	Err   error
-}
-
-// Store durably appends parts to the WAL as one batch, then applies the batch to RocksDB unless s.Later is set. After
-// an error the log must not be written again.
+// Commit durably appends parts to the WAL as one batch, then applies the batch to RocksDB. After an error the log must
+// not be written again.
 //
-// It is a shorthand for start-up code and tools. Serving code calls the steps itself, to stay within the limit on call
-// depth.
-func Store(s Storing) Storing {
-	if s.Err != nil {
-		return s
-	}
+// It is for start-up code and tools. The WAL loop calls the steps itself, and leaves RocksDB to another loop.
+func Commit(db DB, l Log, parts ...Part) (Log, error) {
+	l, batch := EncodeBatch(db, l, parts, nil)
 
-	s.Log, s.Batch = EncodeBatch(s.DB, s.Log, s.Parts, s.Batch)
-
-	if blocks, needed := NeedsSegment(s.Log, s.Batch); needed {
-		s.Log, s.Err = NextSegment(s.Log, blocks)
-		if s.Err != nil {
-			return s
+	var err error
+	if blocks, needed := NeedsSegment(l, batch); needed {
+		l, err = NextSegment(l, blocks)
+		if err != nil {
+			return l, err
 		}
 	}
 
-	s.Log, s.Err = Append(s.Log, s.Batch)
-	if s.Err != nil || s.Later {
-		return s
+	l, err = Append(l, batch)
+	if err != nil {
+		return l, err
 	}
 
-	s.Err = WriteBatch(s.DB, s.Batch)
-
-	return s
+	return l, WriteBatch(db, batch)
 }
 
 // EncodeBatch builds the log's next batch from parts, reusing the memory of buffer. The batch must be passed to Append

@@ -27,9 +27,11 @@ func storeWithSegments(t *testing.T, batches, flushed int, at func(dir string, b
 		if n > 1 {
 			l, err = NextSegment(l, 1)
 		}
-		s := Store(Storing{DB: db, Log: l, Err: err, Parts: []Part{SavedPart(RaftFamilyID(db),
-			[]views.SavedEntry{{Key: "h", Value: []byte{byte(n)}}}, nil)}})
-		if l, err = s.Log, s.Err; n == flushed && err == nil {
+		if err == nil {
+			saved := []views.SavedEntry{{Key: "h", Value: []byte{byte(n)}}}
+			l, err = Commit(db, l, SavedPart(RaftFamilyID(db), saved, nil))
+		}
+		if n == flushed && err == nil {
 			l, err = NoteFlushed(l, uint64(n)), Flush(db, true)
 		}
 		if err == nil {
@@ -104,8 +106,8 @@ func TestDatabaseFromBeforeARenewedReplicaIsDetected(t *testing.T) {
 		t.Fatal(err)
 	}
 	part := EntriesPart(Copy{testLayout, 0, FamilyID(db, 0), &Buckets{}, nil}, someEntries(), true, 1)
-	if s := Store(Storing{DB: db, Log: l, Parts: []Part{part}}); s.Err != nil {
-		t.Fatal(s.Err)
+	if _, err := Commit(db, l, part); err != nil {
+		t.Fatal(err)
 	}
 	now := copyOf(t, db.dir)
 	if err = os.CopyFS(filepath.Join(before, logDirName), os.DirFS(filepath.Join(now, logDirName))); err != nil {

@@ -35,10 +35,10 @@ func TestReadingContinuesAfterATornAppend(t *testing.T) {
 		db, err = AddFamilies(db, held)
 	}
 	store := func(l Log, size int) Log {
-		s := Store(Storing{DB: db, Log: l, Parts: []Part{
-			SavedPart(RaftFamilyID(db), []views.SavedEntry{{Key: "h", Value: make([]byte, size)}}, nil)}})
-		err = errors.Join(err, s.Err)
-		return s.Log
+		saved := []views.SavedEntry{{Key: "h", Value: make([]byte, size)}}
+		l, commitErr := Commit(db, l, SavedPart(RaftFamilyID(db), saved, nil))
+		err = errors.Join(err, commitErr)
+		return l
 	}
 	l, bad := BeginLog(db, wal.Recovery{}, 1, held)
 	err = errors.Join(err, bad)
@@ -88,8 +88,7 @@ func logOfBatches(t *testing.T, batches int) DB {
 	l, err := BeginLog(db, wal.Recovery{}, 1, nil)
 	for n := 0; n < batches && err == nil; n++ {
 		saved := []views.SavedEntry{{Key: "h", Value: make([]byte, n%5*wal.BlockSize)}}
-		s := Store(Storing{DB: db, Log: l, Parts: []Part{SavedPart(RaftFamilyID(db), saved, nil)}})
-		l, err = s.Log, s.Err
+		l, err = Commit(db, l, SavedPart(RaftFamilyID(db), saved, nil))
 	}
 	if err != nil {
 		t.Fatal(err)

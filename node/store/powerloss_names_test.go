@@ -55,11 +55,9 @@ func walScript(root string) error {
 			return err
 		}
 		part := SavedPart(RaftFamilyID(db), []views.SavedEntry{{Key: "h", Value: []byte{byte(n)}}}, nil)
-		stored := Store(Storing{DB: db, Log: l, Parts: []Part{part}})
-		if stored.Err != nil {
-			return stored.Err
+		if l, err = Commit(db, l, part); err != nil {
+			return err
 		}
-		l = stored.Log
 		fmt.Println(n)
 
 		switch n {

@@ -57,9 +57,9 @@ func runWriter(dir string) error {
 	}
 	begun, oldest, bytes := uint64(0), uint64(1), 0
 	counts, lsns := map[int]*Buckets{}, map[int]uint64{}
-	s := Storing{DB: db, Log: l, Err: err}
-	for s.Err == nil {
-		n := writerEntry(s.Log.sequence+1, 0)
+	var batch []byte
+	for err == nil {
+		n := writerEntry(l.sequence+1, 0)
 		at, _ := shard.ShardOf(testLayout, n.ID)
 		at = held[at%len(held)]
 		if counts[at] == nil {
@@ -67,25 +67,35 @@ func runWriter(dir string) error {
 		}
 		lsns[at]++
 		n.LSN = lsns[at]
-		s.Parts = []Part{EntriesPart(Copy{testLayout, at, FamilyID(db, at), counts[at], nil}, []shard.Entry{n}, lsns[at] == 1, 1)}
-		before := StateOf(s.Log)
-		if s = Store(s); s.Err != nil {
+		part := EntriesPart(Copy{testLayout, at, FamilyID(db, at), counts[at], nil}, []shard.Entry{n}, lsns[at] == 1, 1)
+		before := StateOf(l)
+		l, batch = EncodeBatch(db, l, []Part{part}, batch)
+		if blocks, needed := NeedsSegment(l, batch); needed {
+			l, err = NextSegment(l, blocks)
+		}
+		if err == nil {
+			l, err = Append(l, batch)
+		}
+		if err == nil {
+			err = WriteBatch(db, batch)
+		}
+		if err != nil {
 			break
 		}
-		fmt.Println(StateOf(s.Log).Sequence)
-		if bytes += len(s.Batch); bytes > 3<<20 && begun == 0 {
-			begun, bytes = StateOf(s.Log).Sequence, 0
-			s.Err = Flush(db, false)
+		fmt.Println(StateOf(l).Sequence)
+		if bytes += len(batch); bytes > 3<<20 && begun == 0 {
+			begun, bytes = StateOf(l).Sequence, 0
+			err = Flush(db, false)
 		}
 		if begun > 0 && Flushed(db) {
-			s.Log, begun = NoteFlushed(s.Log, begun), 0
+			l, begun = NoteFlushed(l, begun), 0
 		}
-		if after := StateOf(s.Log); after.Segment != before.Segment && after.Segment > oldest+4 {
-			s.Err = errors.Join(s.Err, PruneSegment(SegmentPath(dir, oldest), oldest%2 == 0))
+		if after := StateOf(l); after.Segment != before.Segment && after.Segment > oldest+4 {
+			err = errors.Join(err, PruneSegment(SegmentPath(dir, oldest), oldest%2 == 0))
 			oldest++
 		}
 	}
-	return s.Err
+	return err
 }
 
 // readResult is what the reader process found in a data directory.

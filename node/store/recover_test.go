@@ -52,9 +52,8 @@ func loggedBatches(t *testing.T, batches int) (path string, file []byte, parts m
 				[]shard.Entry{entry}, lsns[s] == 1, 1))
 			parts[number] = append(parts[number], s)
 		}
-		stored := Store(Storing{DB: db, Log: l, Parts: group})
-		if l = stored.Log; stored.Err != nil {
-			t.Fatal(stored.Err)
+		if l, err = Commit(db, l, group...); err != nil {
+			t.Fatal(err)
 		}
 		ends = append(ends, l.next)
 	}

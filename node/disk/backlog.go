@@ -1,0 +1,82 @@
+package disk
+
+import (
+	"slices"
+
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+// shardDueBytes is the size at which a shard's backlog becomes due.
+const shardDueBytes = 192 << 10
+
+// flushMarker takes the place of a shard in backlog.due: RocksDB is flushed once the shards before it are written.
+const flushMarker = -1
+
+// backlog holds the parts that are in the WAL but not yet in RocksDB.
+type backlog struct {
+	shards          map[int]shardBacklog // Raft's parts are under shard.RaftShard
+	bytes           int
+	due             []int // queue of shards to write
+	priority        []int // queue of shards that scans wait for
+	lastWasPriority bool
+}
+
+// shardBacklog is one shard's share of the backlog.
+type shardBacklog struct {
+	parts    []store.Part
+	bytes    int
+	sequence uint64 // of the batch with the last part
+}
+
+// addParts adds the parts of a batch to the backlog.
+func addParts(b backlog, work bus.RocksDBWork) backlog {
+	for _, part := range work.Parts {
+		s := part.Shard
+		if part.Raft {
+			s = shard.RaftShard
+		}
+
+		own := b.shards[s]
+		own.parts = append(own.parts, part)
+		own.bytes += len(part.Bytes)
+		own.sequence = work.Sequence
+		b.shards[s] = own
+		b.bytes += len(part.Bytes)
+
+		if own.bytes >= shardDueBytes && !slices.Contains(b.due, s) {
+			b.due = append(b.due, s)
+		}
+	}
+
+	return b
+}
+
+// allDue returns the shards that are due, followed by all others that have a backlog.
+func allDue(b backlog) []int {
+	for s := range b.shards {
+		if !slices.Contains(b.due, s) {
+			b.due = append(b.due, s)
+		}
+	}
+
+	return b.due
+}
+
+// takeNext removes the next shard to write from the backlog, alternating between the two queues. A priority shard is
+// preferred only if the loop's input is empty, because its scan may be waiting for parts that are still in there.
+func takeNext(b backlog, inputEmpty bool) (rest backlog, s int, taken shardBacklog) {
+	b.lastWasPriority = len(b.due) == 0 || inputEmpty && len(b.priority) > 0 && !b.lastWasPriority
+	if b.lastWasPriority {
+		s, b.priority = b.priority[0], b.priority[1:]
+	} else {
+		s, b.due = b.due[0], b.due[1:]
+	}
+
+	taken = b.shards[s]
+	delete(b.shards, s)
+	b.bytes -= taken.bytes
+
+	return b, s, taken
+}

@@ -1,0 +1,81 @@
+package disk
+
+import (
+	"fmt"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/wire/proc"
+)
+
+// awaitSpace returns once the disk has enough free space. Until then, the replicas reject writes.
+func awaitSpace(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage) {
+	err := store.CheckSpace(node.Config.Data, store.Reserve)
+	if err == nil {
+		return
+	}
+
+	node.Log.Error("writes are waiting for free disk space", "error", err)
+	for err != nil {
+		publishDiskError(replicas, storage, err.Error())
+		time.Sleep(bus.DiskRetryInterval)
+		err = store.CheckSpace(node.Config.Data, store.Reserve)
+	}
+
+	node.Log.Info("disk space is available again; resuming writes")
+	publishDiskError(replicas, storage, "")
+}
+
+// restartAfterFailure takes over from the WAL loop after a failed write. The WAL must not be written again, because any
+// part of that write may be on disk, although none of it was acknowledged. Reads continue. Once the disk accepts writes
+// again, the process restarts in place and replays the WAL. synced is the last batch that was committed.
+func restartAfterFailure(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, db store.DB,
+	synced store.SyncNote, cause error) {
+	node.Log.Error("a write failed; serving only reads until the disk accepts writes again, then restarting",
+		"error", cause)
+
+	for s, mark := range store.Suspects(db, node.Member, cause) {
+		node.Log.Error("the data of a shard is damaged; it will be rebuilt from an intact replica after the restart",
+			"shard", s)
+
+		saved := make(chan int, 1)
+		storage.Corruption <- bus.CorruptionReport{Shard: s, Mark: mark, Done: saved}
+		<-saved
+	}
+
+	for err := cause; err != nil; {
+		publishDiskError(replicas, storage, fmt.Sprintf("%v: %v", store.ErrFull, cause))
+		time.Sleep(bus.DiskRetryInterval)
+
+		err = store.CheckSpace(node.Config.Data, store.Reserve)
+		if err == nil {
+			err = store.TryDisk(node.Config.Data)
+		}
+	}
+
+	// The data after the last synced batch may be torn, as after a reboot. Recovery must not take that for corruption.
+	synced.Boot = 0
+	for slot := range int64(2) {
+		if err := store.WriteSyncNote(node.Config.Data, synced, slot); err != nil {
+			node.Log.Warn("recording how far the WAL is synced failed", "error", err)
+		}
+	}
+
+	node.Log.Info("the disk accepts writes again; restarting")
+	proc.StopIf(node.Output, proc.StartAnew(node.Output))
+}
+
+// publishDiskError tells RunHealth and all replica loops why the disk rejects writes, or "" if it accepts them again.
+// RunHealth suspends the node's leases in between.
+func publishDiskError(replicas *bus.Replicas, storage *bus.Storage, reason string) {
+	storage.DiskHealth <- bus.DiskReport{FullChanged: true, Full: reason}
+
+	for _, loop := range replicas.Loops {
+		select {
+		case <-loop.DiskError:
+		default:
+		}
+		loop.DiskError <- reason
+	}
+}

@@ -1,0 +1,84 @@
+package disk
+
+import (
+	"slices"
+
+	"tandem/node/bus"
+	"tandem/node/store"
+)
+
+// storedPositions returns the position of each shard's part in a committed group. db has the column families that the
+// group renewed.
+//
+// A snapshot chunk has no LSN but is included, because its sender waits for the acknowledgement (shard.RepairWindow).
+func storedPositions(group []store.Part, db *store.DB) []bus.StoredPosition {
+	inRocksDB := needsRocksDB(group)
+
+	positions := make([]bus.StoredPosition, 0, len(group))
+	for i := range group {
+		part := &group[i]
+		if part.Raft {
+			continue
+		}
+
+		position := bus.StoredPosition{Shard: part.Shard, LSN: part.Last, Wiped: part.Wiped, InRocksDB: inRocksDB}
+		if part.Renewed {
+			renewed := *db
+			position.DB = &renewed
+		}
+		positions = append(positions, position)
+	}
+
+	return positions
+}
+
+// takeWritten removes and returns the positions that the RocksDB loop has published, if any.
+func takeWritten(storage *bus.Storage) []bus.StoredPosition {
+	select {
+	case written := <-storage.Written:
+		return written
+	default:
+		return nil
+	}
+}
+
+// notifyReplicas sends each replica loop the positions of its shards. They are appended to any that the loop has not
+// received yet, so the WAL loop never waits for it.
+func notifyReplicas(replicas *bus.Replicas, positions []bus.StoredPosition) {
+	for _, loop := range replicas.Loops {
+		var pending []bus.StoredPosition
+		select {
+		case pending = <-loop.Stored:
+		default:
+		}
+
+		for i := range positions {
+			if replicas.ByShard[positions[i].Shard] == loop {
+				pending = slices.Grow(pending, len(positions)-i)
+				pending = append(pending, positions[i])
+			}
+		}
+		if len(pending) > 0 {
+			loop.Stored <- pending
+		}
+	}
+}
+
+// notifyWaiters signals the senders that wait for their part of a committed group.
+func notifyWaiters(group []store.Part) {
+	for i := range group {
+		select {
+		case group[i].Done <- struct{}{}:
+		default: // a shard's part has no channel
+		}
+	}
+}
+
+// publishSynced passes the last synced batch to RunSyncNotes, replacing any that it has not received.
+func publishSynced(storage *bus.Storage, note store.SyncNote) {
+	select {
+	case <-storage.Synced:
+	default:
+	}
+	storage.Synced <- note
+}
