@@ -104,7 +104,7 @@ func TestUnmetPreconditionsAreNamed(t *testing.T) {
 		{"DELETE", "/api/user/nobody", "", "If-Match", "*", "no such user"},
 		{"GET", "/api/user/nobody", "", "If-Match", "*", "no such user"},
 		{"GET", "/api/user/13AE742", "", "If-Match", `"9-9"`, "If-Match does not match the user's current version"},
-		{"GET", "/api/user/count", "", "If-Match", tag, "has none"},
+		{"GET", "/api/user/count", "", "If-Match", tag, "has no versions"},
 	} {
 		if got := r.Must(412, k.method, k.path, k.body, k.header, k.value); !strings.Contains(got.Body, k.says) {
 			t.Errorf("%s %s %s: %s, expected %q", k.method, k.path, k.header, got.Body, k.says)

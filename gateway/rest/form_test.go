@@ -202,7 +202,7 @@ func TestFailuresAreLogged(t *testing.T) {
 	if len(lines) < logBurst || len(lines) > 2*logBurst {
 		t.Errorf("%d lines", len(lines))
 	}
-	for _, part := range []string{"path=/api/user/ ", "status=503", "request=mine", "trace=" + trace, "other bodies"} {
+	for _, part := range []string{"path=/api/user/ ", "status=503", "request=mine", "trace=" + trace, "too many large requests"} {
 		if !strings.Contains(lines[0], part) {
 			t.Errorf("%s does not say %s", lines[0], part)
 		}
