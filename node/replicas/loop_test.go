@@ -9,12 +9,12 @@ import (
 	"tandem/shard/replica"
 )
 
-// Of a copy that is known to be damaged nothing is read, so that its damage is not met, and logged, with each request.
-// The core refuses them.
-func TestADamagedCopyIsNotReadForRequests(t *testing.T) {
+// A replica that is known to be corrupt is not read, or every request would hit the corruption and log it. The state
+// machine rejects those requests.
+func TestCorruptReplicaIsNotRead(t *testing.T) {
 	node := &bus.Node{Layout: nodetest.Layout}
 	for _, kind := range []replica.EventKind{replica.GetAsked, replica.WriteAsked} {
-		// without a database: to read would panic
+		// It has no database, so a read would panic.
 		r := &Replica{state: replica.New(replica.Config{Shard: 5, Self: 0, Peer: "db-1", LSN: 1}, 1)}
 		r.state.View, r.state.Damage.Reason = shard.View{Leader: 0, Epoch: 1}, "a test"
 		event := &replica.Event{Kind: kind, Shard: 5, Change: shard.Change{ID: "x"}}
@@ -22,21 +22,21 @@ func TestADamagedCopyIsNotReadForRequests(t *testing.T) {
 			t.Errorf("kind %d: %d, %+v", kind, now, event)
 		}
 		if replica.NotServing(&r.state, 8) == "" {
-			t.Error("it is served")
+			t.Error("the replica is serving")
 		}
 	}
 }
 
-// Of the writes of a turn those go on with what follows them that are not the last event of their replica.
-func TestJoinWrites(t *testing.T) {
-	replicas, at := make([]Replica, 2), []int{1, 0}
+// A write is marked unless it is its replica's last event in the batch.
+func TestMarkBatchedWrites(t *testing.T) {
+	byShard := []*Replica{{}, {}}
 	event := func(kind replica.EventKind, s int) *replica.Event {
 		return &replica.Event{Kind: kind, Shard: s, More: true}
 	}
 	events := []*replica.Event{event(replica.WriteAsked, 0), event(replica.WriteAsked, 1), event(replica.GetAsked, 0),
 		event(replica.WriteAsked, 0), event(replica.PeerStored, 0), event(replica.WriteAsked, 0)}
-	for range 2 { // the second turn begins anew
-		joinWrites(replicas, at, events)
+	for range 2 { // the first batch must leave no state behind
+		markBatchedWrites(byShard, events)
 		for i, want := range []bool{true, false, false, true, false, false} {
 			if events[i].More != want {
 				t.Errorf("event %d: %t", i, events[i].More)
@@ -45,18 +45,23 @@ func TestJoinWrites(t *testing.T) {
 	}
 }
 
-// A lease that is renewed in time is not lost, and one that ran out before is, once.
-func TestLeasesThatRanOutAreCounted(t *testing.T) {
-	r := Replica{state: replica.State{Known: true, View: shard.View{Epoch: 1, InSync: true}, LeaseUntil: 100}}
+// A lease counts as lost only if it expired before its renewal.
+func TestExpiredLeasesAreCounted(t *testing.T) {
+	count := func(e *replica.Event, now int64) bus.ViewCounts {
+		r := Replica{state: replica.State{Known: true, View: shard.View{Epoch: 1, InSync: true}, LeaseUntil: 100}}
+		countEvent(nodetest.Layout, &r, e, now)
+		return r.viewCounts
+	}
+
 	renewal := &replica.Event{Kind: replica.LeaseCame, Epoch: 1}
-	if _, _, got := note(&bus.Node{Layout: nodetest.Layout, Self: 1}, &r, renewal, 90); got.LeasesLost != 0 {
+	if got := count(renewal, 90); got.LeasesLost != 0 {
 		t.Error("a lease that was renewed in time counts as lost")
 	}
-	if _, _, got := note(&bus.Node{Layout: nodetest.Layout, Self: 1}, &r, renewal, 101); got.LeasesLost != 1 {
-		t.Error("a lease that ran out does not count as lost")
+	if got := count(renewal, 101); got.LeasesLost != 1 {
+		t.Error("an expired lease does not count as lost")
 	}
 	alone := &replica.Event{Kind: replica.ViewLearnt, View: shard.View{Epoch: 2}}
-	if _, _, got := note(&bus.Node{Layout: nodetest.Layout, Self: 1}, &r, alone, 90); got.Changes[shard.WentAlone] != 1 {
-		t.Errorf("a leader went on alone, counted was %v", got)
+	if got := count(alone, 90); got.Changes[shard.WentAlone] != 1 {
+		t.Errorf("a leader continued without its backup, but the counts are %v", got)
 	}
 }

@@ -35,42 +35,42 @@ func TestASnapshotIsOpenedWhenItsTurnComes(t *testing.T) {
 	}
 	go catchup.Run(&wiring.Node, &wiring.Replicas, &wiring.Storage, &wiring.Peers, 1)
 
-	begins := func(s int) uint64 {
+	awaitBegin := func(s int) uint64 {
 		t.Helper()
-		for late := time.After(time.Minute); ; {
+		for timeout := time.After(time.Minute); ; {
 			select {
-			case ask := <-loop.Scans:
-				giveScan(nil, replicas[ask.Shard], ask, nil)
+			case request := <-loop.Scans:
+				openScan(nil, replicas[request.Shard], request, nil)
 			case out := <-link.Out:
 				if m := out[0].Message; m.Kind == wire.SnapBegin && m.Shard == uint64(s) {
 					return m.LSN
 				}
-			case <-late:
+			case <-timeout:
 				t.Fatalf("the snapshot of shard %d does not begin", s)
 			}
 		}
 	}
 
-	begins(0)
+	awaitBegin(0)
 	if held := (<-wiring.WALHolds).Hold; held.Since == math.MaxInt64 {
 		t.Errorf("the snapshot holds no WAL: %+v", held)
 	}
 
 	entries := []shard.Entry{{Result: shard.Created, ID: nodetest.IDs(3, 1)[0], Epoch: 1, LSN: 1}}
-	parts := storeEntries(nil, nodetest.Layout, replicas[3], &replica.Effect{Entries: entries}, 1)
+	parts := serializeEntries(nil, nodetest.Layout, replicas[3], &replica.Effect{Entries: entries}, 1)
 	if err = store.WriteBatch(db, store.JoinParts(nil, parts)); err != nil {
 		t.Fatal(err)
 	}
 	link.CatchUps <- bus.CatchUp{Shard: 0, Effect: replica.Effect{Kind: replica.FeedOver}}
 
-	if lsn := begins(3); lsn != 1 {
+	if lsn := awaitBegin(3); lsn != 1 {
 		t.Errorf("the second snapshot is as of LSN %d, before its turn", lsn)
 	}
 }
 
-// What is handed to the disk and not stored yet, and what is stored while a page is read, is in no part of the page:
-// not in where it begins, not in its users, not in their number.
-func TestAPageIsOfOneMoment(t *testing.T) {
+// A page shows one point in time. Writes that are not stored yet, or are stored while it is read, affect neither its
+// offset, nor its users, nor the total.
+func TestPageIsConsistent(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	var err error
 	if wiring.DB, err = store.AddFamilies(wiring.DB, []int{2}); err != nil {
@@ -78,36 +78,36 @@ func TestAPageIsOfOneMoment(t *testing.T) {
 	}
 	r := &Replica{state: replica.State{Shard: 2, View: shard.View{Leader: 0}}, db: wiring.DB}
 	all := nodetest.SortByKey(nodetest.IDs(2, 40))
-	was, lsn := all[:30], uint64(0)
+	initial, lsn := all[:30], uint64(0)
 	write := func(result shard.Result, ids ...string) []store.Part {
 		entries := []shard.Entry{}
 		for _, id := range ids {
 			lsn++
 			entries = append(entries, shard.Entry{Result: result, ID: id, Name: "n", Epoch: 1, LSN: lsn})
 		}
-		return storeEntries(nil, wiring.Layout, r, &replica.Effect{Entries: entries}, 1)
+		return serializeEntries(nil, wiring.Layout, r, &replica.Effect{Entries: entries}, 1)
 	}
-	keep := func(parts []store.Part) {
+	apply := func(parts []store.Part) {
 		if err := store.WriteBatch(wiring.DB, store.JoinParts(nil, parts)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	keep(write(shard.Created, was...))
+	apply(write(shard.Created, initial...))
 	r.state.Log.Applied, r.state.Log.Overlay.Written = lsn, lsn
-	handed := write(shard.Deleted, was[:4]...) // they stand before every page below
-	handed = append(handed, write(shard.Created, all[30:35]...)...)
+	submitted := write(shard.Deleted, initial[:4]...) // they sort before every page below
+	submitted = append(submitted, write(shard.Created, all[30:35]...)...)
 	for _, stored := range []bool{false, true} {
 		opened := make(chan bus.ShardScan, 1)
-		ask := bus.ScanRequest{Shard: 2, Opened: opened, Confirmed: make(chan shard.Reply, 1)}
-		if events := giveScan(nil, r, ask, nil); len(events) != 1 || events[0].Kind != replica.PageAsked {
-			t.Fatalf("the replica is asked %v", events)
+		request := bus.ScanRequest{Shard: 2, Opened: opened, Confirmed: make(chan shard.Reply, 1)}
+		if events := openScan(nil, r, request, nil); len(events) != 1 || events[0].Kind != replica.PageAsked {
+			t.Fatalf("events for the replica: %v", events)
 		}
 		scanned := <-opened
 		if !stored {
-			keep(handed) // after the scan was opened
+			apply(submitted) // after the scan initial opened
 		}
-		want := was
-		if stored { // and not reported yet: the scan has it all the same
+		want := initial
+		if stored { // the scan has the writes, although they are not reported yet
 			want = all[4:35]
 		}
 		for offset := 0; offset <= len(want)+1; offset += 7 {
@@ -115,7 +115,7 @@ func TestAPageIsOfOneMoment(t *testing.T) {
 			got, pages := []string{}, 0
 			for more := true; more && err == nil; pages++ {
 				var records []wire.Record
-				records, at, err = listing.Read(scanned.Scan, at, 300) // some users
+				records, at, err = listing.Read(scanned.Scan, at, 300) // a few users at a time
 				for _, u := range records {
 					got = append(got, u.ID)
 				}

@@ -6,90 +6,120 @@ import (
 	"tandem/shard/replica"
 )
 
-// serializer appends the parts of a batch for what a replica wants stored, and keeps its counts.
+// serializer appends the WAL parts for an effect, and updates the replica's counts.
 type serializer func(parts []store.Part, l shard.Layout, r *Replica, fx *replica.Effect, now int64) []store.Part
 
-// serializers are the effects that go to the disk. The table never changes.
+// serializers has the handler of each effect that writes to the disk.
 var serializers = map[replica.EffectKind]serializer{
-	replica.Persist: storeEntries, replica.Wipe: storeNothing, replica.Drop: dropCopy,
-	replica.PersistRecords: storeRecords,
-	replica.PersistWindow:  storeWindow,
-	replica.PersistHistory: storeWhole,
+	replica.Persist:        serializeEntries,
+	replica.Wipe:           serializeWipe,
+	replica.Drop:           serializeDrop,
+	replica.PersistRecords: serializeSnapshotUsers,
+	replica.PersistWindow:  serializeSnapshotWindow,
+	replica.PersistHistory: serializeSnapshotEnd,
 }
 
-// storeEntries makes a part for each epoch of the entries.
-func storeEntries(parts []store.Part, l shard.Layout, r *Replica, fx *replica.Effect, now int64) []store.Part {
-	s := r.state.Shard
-	stored := store.Copy{Layout: l, Shard: s, Family: store.FamilyID(r.db, s), Counts: &r.counts, Values: r.values}
+// serializeEntries appends one part for each epoch of the entries.
+func serializeEntries(parts []store.Part, l shard.Layout, r *Replica, fx *replica.Effect, now int64) []store.Part {
+	target := storedCopy(l, r)
+
 	for rest := fx.Entries; len(rest) > 0; {
+		epoch := rest[0].Epoch
 		n := 1
-		for n < len(rest) && rest[n].Epoch == rest[0].Epoch {
+		for n < len(rest) && rest[n].Epoch == epoch {
 			n++
 		}
-		part := store.EntriesPart(stored, rest[:n], rest[0].Epoch != r.epoch, stampOf(r, rest[n-1].LSN, now))
-		for i := range rest[:n] {
-			_, bucket := shard.ShardOf(l, rest[i].ID)
-			r.last[bucket] = rest[i].LSN
-			switch rest[i].Result {
+		entries := rest[:n]
+		rest = rest[n:]
+
+		stamp := requestIDStamp(r, entries[n-1].LSN, now)
+		parts = append(parts, store.EntriesPart(target, entries, epoch != r.epoch, stamp))
+		r.epoch = epoch
+
+		for i := range entries {
+			_, bucket := shard.ShardOf(l, entries[i].ID)
+			r.lastLSNs[bucket] = entries[i].LSN
+
+			switch entries[i].Result {
 			case shard.Created:
 				r.users++
 			case shard.Deleted:
 				r.users--
 			}
 		}
-		r.epoch, rest, parts = rest[0].Epoch, rest[n:], append(parts, part)
 	}
+
 	return parts
 }
 
-// stampOf returns the time from which a start counts the age of the request ids up to an LSN. Those of a repair are
-// older than their arrival (rule R18).
-func stampOf(r *Replica, lsn uint64, now int64) int64 {
-	return replica.ExpiresAt(&r.state.Log.Ages, lsn, now) - shard.RememberFor
+// serializeWipe appends the part that deletes all keys of the shard.
+func serializeWipe(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Effect, _ int64) []store.Part {
+	resetContents(r)
+	s := r.state.Shard
+
+	return append(parts, store.WipePart(s, store.FamilyID(r.db, s)))
 }
 
-// storeNothing drops all that is stored of the shard.
-func storeNothing(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Effect, _ int64) []store.Part {
-	// until the disk reports it, every bucket is in doubt
-	r.counts, r.last = store.Buckets{}, store.Buckets{}
-	r.users, r.epoch = 0, 0
-	return append(parts, store.WipePart(r.state.Shard, store.FamilyID(r.db, r.state.Shard)))
-}
+// serializeDrop appends the part that drops the shard's column family with its files.
+func serializeDrop(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Effect, _ int64) []store.Part {
+	resetContents(r)
 
-// dropCopy drops all that is stored of the shard, and its files.
-func dropCopy(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Effect, _ int64) []store.Part {
-	// until the disk reports it, every bucket is in doubt
-	r.counts, r.last = store.Buckets{}, store.Buckets{}
-	r.users, r.epoch = 0, 0
 	return append(parts, store.Part{Shard: r.state.Shard, Wiped: true, Renewed: true, AtOnce: true})
 }
 
-// storeRecords makes a part of some users of a snapshot.
-func storeRecords(parts []store.Part, l shard.Layout, r *Replica, fx *replica.Effect, _ int64) []store.Part {
-	r.last = allOf(shard.Unsettled)
-	s := r.state.Shard
-	stored := store.Copy{Layout: l, Shard: s, Family: store.FamilyID(r.db, s), Counts: &r.counts, Values: r.values}
-	part := store.RecordsPart(stored, fx.Records)
+// serializeSnapshotUsers appends the part for a chunk of a snapshot's users.
+func serializeSnapshotUsers(parts []store.Part, l shard.Layout, r *Replica, fx *replica.Effect, _ int64) []store.Part {
+	r.lastLSNs = allBuckets(shard.Unsettled)
 	r.users += uint64(len(fx.Records))
-	return append(parts, part)
+
+	return append(parts, store.RecordsPart(storedCopy(l, r), fx.Records))
 }
 
-// storeWindow makes a part of some of a snapshot's request-id window.
-func storeWindow(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect, now int64) []store.Part {
-	stamp := stampOf(r, fx.Entries[len(fx.Entries)-1].LSN, now)
-	return append(parts, store.WindowPart(r.state.Shard, store.FamilyID(r.db, r.state.Shard), fx.Entries, stamp))
+// serializeSnapshotWindow appends the part for a chunk of a snapshot's request-id window.
+func serializeSnapshotWindow(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect,
+	now int64) []store.Part {
+	s := r.state.Shard
+	stamp := requestIDStamp(r, fx.Entries[len(fx.Entries)-1].LSN, now)
+
+	return append(parts, store.WindowPart(s, store.FamilyID(r.db, s), fx.Entries, stamp))
 }
 
-// storeWhole makes the part that says that a snapshot is whole.
-func storeWhole(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect, now int64) []store.Part {
-	r.epoch, r.last = fx.LastEpoch, allOf(fx.LSN)
-	return append(parts, store.WholePart(r.state.Shard, store.FamilyID(r.db, r.state.Shard), fx, r.counts, now))
+// serializeSnapshotEnd appends the part that completes a snapshot.
+func serializeSnapshotEnd(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect, now int64) []store.Part {
+	r.epoch = fx.LastEpoch
+	r.lastLSNs = allBuckets(fx.LSN)
+	s := r.state.Shard
+
+	return append(parts, store.WholePart(s, store.FamilyID(r.db, s), fx, r.counts, now))
 }
 
-// allOf gives every bucket the same value.
-func allOf(value uint64) (all store.Buckets) {
-	for i := range all {
-		all[i] = value
+// storedCopy describes a replica to package store, which updates r.counts through it.
+func storedCopy(l shard.Layout, r *Replica) store.Copy {
+	s := r.state.Shard
+
+	return store.Copy{Layout: l, Shard: s, Family: store.FamilyID(r.db, s), Counts: &r.counts, Values: r.encoder}
+}
+
+// resetContents records that a replica is empty. Until the disk reports the wipe, scans treat all buckets as uncertain.
+func resetContents(r *Replica) {
+	r.counts = store.Buckets{}
+	r.lastLSNs = store.Buckets{}
+	r.users = 0
+	r.epoch = 0
+}
+
+// requestIDStamp returns the time from which a restarted node counts the age of the request ids up to an LSN. For those
+// received in a catch-up, that is earlier than their arrival (rule R18).
+func requestIDStamp(r *Replica, lsn uint64, now int64) int64 {
+	return replica.ExpiresAt(&r.state.Log.Ages, lsn, now) - shard.RememberFor
+}
+
+// allBuckets returns buckets that all have the given value.
+func allBuckets(value uint64) store.Buckets {
+	var buckets store.Buckets
+	for i := range buckets {
+		buckets[i] = value
 	}
-	return all
+
+	return buckets
 }

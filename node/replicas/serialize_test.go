@@ -12,8 +12,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// What a snapshot stores is read back at the next start: counts, history and the request-id window, but for what was
-// stored too long ago to be sent again; one that was broken off is dropped.
+// A restart loads a complete snapshot with its counts, history and unexpired request ids, and drops an interrupted one.
 func TestSnapshotsAreStored(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	held := bus.ShardsOf(nodetest.Layout, 0)
@@ -24,19 +23,19 @@ func TestSnapshotsAreStored(t *testing.T) {
 	records := []shard.Record{{ID: "a", Name: "Ada", Epoch: 3, LSN: 7}, {ID: "b", Name: "Bob", Epoch: 4, LSN: 9}}
 	window := []shard.Entry{{Request: shard.RequestID{1}, Result: shard.Updated, ID: "b", Name: "Bob", Epoch: 4, LSN: 9}}
 	earlier := []shard.Entry{{Request: shard.RequestID{2}, Result: shard.Created, ID: "a", Name: "Ada", Epoch: 3, LSN: 7}}
-	former := []shard.Entry{{Request: shard.RequestID{3}, Result: shard.Created, ID: "a", Name: "Ada", Epoch: 3, LSN: 6}}
+	expired := []shard.Entry{{Request: shard.RequestID{3}, Result: shard.Created, ID: "a", Name: "Ada", Epoch: 3, LSN: 6}}
 	now := proc.Clock()
-	for s, whole := range map[int]bool{held[0]: true, held[1]: false} {
+	for s, complete := range map[int]bool{held[0]: true, held[1]: false} {
 		r := &Replica{state: replica.State{Shard: s}, db: wiring.DB}
-		parts := storeEntries(nil, wiring.Layout, r, &replica.Effect{Entries: []shard.Entry{{ID: "old", Result: shard.Created,
+		parts := serializeEntries(nil, wiring.Layout, r, &replica.Effect{Entries: []shard.Entry{{ID: "old", Result: shard.Created,
 			Epoch: 1,
 			LSN:   1}}}, 1)
-		parts = append(parts, storeNothing(nil, wiring.Layout, r, nil, 1)...)
-		parts = append(parts, storeRecords(nil, wiring.Layout, r, &replica.Effect{Records: records}, 1)...)
-		parts = append(parts, storeWindow(nil, wiring.Layout, r, &replica.Effect{Entries: earlier}, now)...)
-		parts = append(parts, storeWindow(nil, wiring.Layout, r, &replica.Effect{Entries: former}, now-shard.RememberFor)...)
-		if whole {
-			parts = append(parts, storeWhole(nil, wiring.Layout, r, &replica.Effect{LSN: 9, LastEpoch: 4,
+		parts = append(parts, serializeWipe(nil, wiring.Layout, r, nil, 1)...)
+		parts = append(parts, serializeSnapshotUsers(nil, wiring.Layout, r, &replica.Effect{Records: records}, 1)...)
+		parts = append(parts, serializeSnapshotWindow(nil, wiring.Layout, r, &replica.Effect{Entries: earlier}, now)...)
+		parts = append(parts, serializeSnapshotWindow(nil, wiring.Layout, r, &replica.Effect{Entries: expired}, now-shard.RememberFor)...)
+		if complete {
+			parts = append(parts, serializeSnapshotEnd(nil, wiring.Layout, r, &replica.Effect{LSN: 9, LastEpoch: 4,
 				History: []shard.Position{{Epoch: 3, LSN: 1}, {Epoch: 4, LSN: 8}}, Entries: window}, now)...)
 		}
 		if err = store.WriteBatch(wiring.DB, store.JoinParts(nil, parts)); err != nil {
@@ -50,15 +49,15 @@ func TestSnapshotsAreStored(t *testing.T) {
 	if at := all.Replicas[held[0]]; at.Last != 9 || len(at.History) != 2 ||
 		at.History[1] != (shard.Position{Epoch: 4, LSN: 8}) || store.Total(at.Counts) != 2 || len(at.Window) != 2 ||
 		at.Window[0] != window[0] || at.Window[1] != earlier[0] {
-		t.Errorf("the whole one: %+v", at)
+		t.Errorf("the complete snapshot: %+v", at)
 	}
 	if at := all.Replicas[held[1]]; at.Last != 0 || store.Total(at.Counts) != 0 {
-		t.Errorf("the broken one: %+v", at)
+		t.Errorf("the interrupted snapshot: %+v", at)
 	}
 	for _, s := range held[:2] {
 		users := 0
-		see := func(_, _ []byte) bool { users++; return true }
-		err = store.WalkScan(store.OpenScan(wiring.DB, s), []byte{shard.UserPrefix}, see)
+		count := func(_, _ []byte) bool { users++; return true }
+		err = store.WalkScan(store.OpenScan(wiring.DB, s), []byte{shard.UserPrefix}, count)
 		if err != nil || users != map[bool]int{true: 2}[s == held[0]] {
 			t.Errorf("shard %d holds %d users, %v", s, users, err)
 		}

@@ -17,18 +17,18 @@ import (
 func TestSlowWritesAreLogged(t *testing.T) {
 	log := bytes.Buffer{}
 	node := &bus.Node{Config: config.Config{SlowRequest: 100 * time.Millisecond}, Log: slog.New(slog.NewTextHandler(&log, nil))}
-	r := &Replica{stages: &stages{}}
+	r := &Replica{timings: &writeTimings{}}
 	const ms = int64(time.Millisecond)
-	noteStage(node, r, &replica.Event{Kind: replica.WriteAsked}, 5000*ms)
+	recordTimings(node, r, &replica.Event{Kind: replica.WriteAsked}, 5000*ms)
 	r.state.Leading.Next = 1
 	r.state.Leading.Pending = []replica.Pending{{Entry: &shard.Entry{LSN: 1, Request: shard.RequestID{1}}}}
-	noteStage(node, r, &replica.Event{Kind: replica.PeerStored, LSN: 1}, 5090*ms)
-	noteStage(node, r, &replica.Event{Kind: replica.DiskStored, LSN: 1}, 5099*ms)
+	recordTimings(node, r, &replica.Event{Kind: replica.PeerStored, LSN: 1}, 5090*ms)
+	recordTimings(node, r, &replica.Event{Kind: replica.DiskStored, LSN: 1}, 5099*ms)
 	if log.Len() > 0 {
 		t.Errorf("a write of 99 ms is logged: %s", &log)
 	}
 	for range 2 {
-		noteStage(node, r, &replica.Event{Kind: replica.DiskStored, LSN: 1}, 5120*ms)
+		recordTimings(node, r, &replica.Event{Kind: replica.DiskStored, LSN: 1}, 5120*ms)
 	}
 	text := log.String()
 	if strings.Count(text, "\n") != 1 || !strings.Contains(text, "write=01000000-0000") ||
@@ -37,19 +37,18 @@ func TestSlowWritesAreLogged(t *testing.T) {
 	}
 }
 
-// An answer that took long tells where its time went, the parts in order; what was noted of another write counts for
-// none of them.
-func TestSlowAnswersTellTheirTimes(t *testing.T) {
+// A slow response reports the time of each stage. Timings left over from another write are ignored.
+func TestSlowResponsesCarryTimings(t *testing.T) {
 	const ms = int64(time.Millisecond)
 	node := &bus.Node{Config: config.Config{SlowRequest: time.Hour}}
-	r := &Replica{stages: &stages{}}
-	r.stages.backed[2] = 1 // of an earlier write
-	noteStage(node, r, &replica.Event{Kind: replica.WriteAsked, Began: 1010 * ms}, 1015*ms)
+	r := &Replica{timings: &writeTimings{}}
+	r.timings.replicatedAt[2] = 1 // of an earlier write
+	recordTimings(node, r, &replica.Event{Kind: replica.WriteAsked, Began: 1010 * ms}, 1015*ms)
 	r.state.Leading.Next = 1
 	r.state.Leading.Pending = make([]replica.Pending, replica.MaxPending)
-	noteStage(node, r, &replica.Event{Kind: replica.WriteAsked}, 1017*ms) // refused: too many are pending
+	recordTimings(node, r, &replica.Event{Kind: replica.WriteAsked}, 1017*ms) // rejected: too many are pending
 	r.state.Leading.Pending = r.state.Leading.Pending[:1]
-	noteStage(node, r, &replica.Event{Kind: replica.PeerStored, LSN: 1}, 1040*ms)
+	recordTimings(node, r, &replica.Event{Kind: replica.PeerStored, LSN: 1}, 1040*ms)
 	stored, read := &replica.Event{Kind: replica.DiskStored, Now: 1100 * ms},
 		&replica.Event{Kind: replica.GetAsked, Began: 1020 * ms, Now: 1100 * ms}
 	for what, c := range map[string]struct {
@@ -59,11 +58,11 @@ func TestSlowAnswersTellTheirTimes(t *testing.T) {
 		want   [4]uint64
 	}{
 		"a write, whose user was read from a file": {shard.Created, 1, stored, [4]uint64{10000, 5000, 25000, 60000}},
-		"a write of which nothing is known":        {shard.Updated, 2, stored, [4]uint64{0, 0, 0, 100000}},
+		"a write without timings":                  {shard.Updated, 2, stored, [4]uint64{0, 0, 0, 100000}},
 		"a get from a file":                        {shard.Found, 1, read, [4]uint64{20000, 80000, 0, 0}},
-		"a refusal that waited for a write":        {shard.Exists, 1, stored, [4]uint64{100000, 0, 0, 0}},
+		"a rejection that waited for a write":      {shard.Exists, 1, stored, [4]uint64{100000, 0, 0, 0}},
 	} {
-		if got := timesOf(r, c.result, c.lsn, c.event, 1000*ms); [4]uint64(got) != c.want {
+		if got := responseTimes(r, c.result, c.lsn, c.event, 1000*ms); [4]uint64(got) != c.want {
 			t.Errorf("%s: found %v, expected %v", what, got, c.want)
 		}
 	}

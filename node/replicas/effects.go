@@ -1,0 +1,178 @@
+package replicas
+
+import (
+	"math"
+
+	"tandem/node/bus"
+	"tandem/node/framing"
+	"tandem/node/scrub"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/lease"
+	"tandem/shard/replica"
+	"tandem/wire"
+	"tandem/wire/proc"
+)
+
+// dispatch carries out an effect that is addressed to another loop of this node. It returns false if fx is for
+// queueFrames instead. That includes a request that cannot be relayed, which it turns into a rejection.
+func dispatch(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, box *outbox, r *Replica, fx *replica.Effect) bool {
+	s := r.state.Shard
+
+	switch fx.Kind {
+	case replica.SetAlarm:
+		r.wantsTick = true
+
+	case replica.ReadUser:
+		request := fx.Asked
+		request.Began = request.Now
+		request.Seen = fx.LSN
+		box.fetches = append(box.fetches, bus.Fetch{Event: request, DB: r.db, Deadline: fetchDeadline(request)})
+
+	case replica.TryReading:
+		go retryRead(loops, fx.Asked)
+
+	case replica.Feed, replica.FeedSnapshot, replica.FeedNext, replica.FeedOver:
+		catchUp := bus.CatchUp{Shard: s, Effect: *fx, Version: r.codec.Version()}
+		if fx.Kind == replica.Feed {
+			catchUp.Ages = replica.AgesOf(r.state.Log.Window.Chunks, r.state.Log.Applied, proc.Clock())
+		}
+
+		select {
+		case peers.Links[r.peer].CatchUps <- catchUp:
+		default: // the catch-up loop is stuck; a new stream releases what this one has in flight
+			bus.BreakLink(peers.Links[r.peer], r.state.Stream.Number)
+		}
+
+	case replica.ScanShard:
+		go scrub.DigestShard(node, loops, s, store.OpenScan(r.db, s), *fx)
+
+	case replica.Relay:
+		select {
+		case peers.Links[r.peer].Relays <- bus.Relay{Stream: fx.Stream, Request: fx.Asked}:
+		default:
+			busy := shard.Reply{Refusal: shard.Busy, Reason: "too many requests are being relayed to the leader"}
+			*fx = replica.Effect{Kind: replica.Answer, Caller: fx.Asked.Caller, Reply: busy}
+			return false
+		}
+
+	case replica.TakeBackRelayed:
+		peers.Links[r.peer].RelayEvents <- bus.RelayEvent{Kind: bus.BecameLeader, Shard: s}
+
+	case replica.BreakStream:
+		bus.BreakLink(peers.Links[r.peer], fx.Stream)
+
+	case replica.Notify:
+		box.notices[r.peer] = append(box.notices[r.peer], lease.Event{
+			Kind:   lease.NoticeGiven,
+			Shard:  s,
+			Epoch:  fx.Epoch,
+			Notice: fx.Notice,
+			Lacked: shard.Position{Epoch: fx.LastEpoch, LSN: fx.LSN},
+		})
+
+	default:
+		return false
+	}
+
+	return true
+}
+
+// fetchDeadline returns the time by which the disk read for a request must have started.
+func fetchDeadline(request *replica.Event) int64 {
+	switch request.Kind {
+	case replica.WriteAsked:
+		return request.Deadline
+	case replica.ReadDue: // a retry, which no client waits for
+		return math.MaxInt64
+	default:
+		return request.Now + shard.ReadWithin
+	}
+}
+
+// queueFrames encodes the message of an effect of event e into the outbox. The effect's caller decides where it goes: a
+// *bus.Caller is a client's request, a *bus.Conn is the leader's connection, and without either it goes on the stream
+// to the peer. A caller that is a channel, which collects the replies of several shards, gets its reply immediately.
+func queueFrames(box *outbox, r *Replica, fx *replica.Effect, e *replica.Event) {
+	m := box.scratch
+	*m = wire.Message{Shard: uint64(r.state.Shard), Epoch: fx.Epoch, LSN: fx.LSN, Entries: m.Entries[:0]}
+	conn, toLeader := fx.Caller.(*bus.Conn)
+	client, toClient := fx.Caller.(*bus.Caller)
+
+	switch fx.Kind {
+	case replica.Answer:
+		if !toClient {
+			fx.Caller.(chan shard.Reply) <- fx.Reply // has a slot for each reply
+			return
+		}
+
+		conn = client.Conn
+		m.Kind = wire.Outcome
+		m.ID = client.ID
+		m.Result = fx.Reply.Result
+		m.Touched = uint64(fx.Reply.Touched)
+		m.Record = wire.Record(fx.Reply.Record)
+		if e.Now-client.ReceivedAt >= minTimedResponse {
+			m.Times = responseTimes(r, fx.Reply.Result, m.Record.LSN, e, client.ReceivedAt)
+		}
+		if fx.Reply.Refusal != 0 {
+			m.Kind = wire.Error
+			m.Code = framing.ErrorCodes[fx.Reply.Refusal]
+			m.Text = fx.Reply.Reason
+		}
+
+	case replica.SendStored:
+		m.Kind = wire.Stored
+
+	case replica.SendStoredPiece:
+		m.Kind = wire.StoredPiece
+		m.LSN = 0
+
+	case replica.SendPosition:
+		m.Kind = wire.Position
+		m.LastEpoch = fx.LastEpoch
+
+	case replica.SendStreamError:
+		m.Kind = wire.StreamError
+		m.Code = framing.ErrorCodes[fx.Reply.Refusal]
+		m.Text = fx.Reply.Reason
+
+	case replica.SendAsk:
+		m.Kind = wire.Ask
+		m.Stream = fx.Stream
+
+	case replica.SendApplied:
+		m.Kind = wire.Applied
+
+	case replica.SendScrub:
+		if !toLeader && r.codec.Version() < wire.Verifies { // the peer has just been downgraded
+			return
+		}
+
+		m.Kind = wire.Scrub
+		m.Phase = uint8(fx.Phase)
+		m.Text = fx.Reply.Reason
+		m.Users = fx.Digest.Users
+		m.Checksum = fx.Digest.Checksum
+	}
+
+	if toLeader || toClient {
+		buffer := connBuffer(box, conn)
+		buffer.Frames = r.codec.As(conn.Codec.Version()).AppendFrame(buffer.Frames, m)
+		if toClient {
+			buffer.Count++
+		}
+		return
+	}
+
+	buffer := streamBuffer(box, r.peer, fx.Stream)
+	if fx.Kind != replica.SendAppend {
+		buffer.Frames = r.codec.AppendFrame(buffer.Frames, m)
+		return
+	}
+
+	for rest := fx.Entries; len(rest) > 0; {
+		rest = framing.NextAppend(m, r.state.Shard, fx.Epoch, fx.Applied, rest)
+		buffer.Frames = r.codec.AppendFrame(buffer.Frames, m)
+	}
+}

@@ -1,0 +1,156 @@
+package replicas
+
+import (
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/wire"
+	"tandem/wire/proc"
+)
+
+// Replica is a replica's state machine, with what its loop needs to carry out the effects.
+type Replica struct {
+	state replica.State
+	db    store.DB   // has the shard's current column family
+	peer  int        // the node with the other replica
+	codec wire.Codec // for the protocol version of the stream to the peer
+
+	// The shard's contents, including writes that were sent to the disk but are not stored yet.
+	counts   store.Buckets // users in each bucket
+	lastLSNs store.Buckets // of the last write to each bucket
+	users    uint64        // the sum of counts
+	epoch    uint64        // of the last entry
+
+	scans        []bus.ScanRequest // waiting for RocksDB to catch up with the WAL
+	wantsTick    bool
+	hasNextEvent bool // used only within markBatchedWrites
+
+	requests   bus.RequestCounts
+	viewCounts bus.ViewCounts
+	timings    *writeTimings
+
+	// Reused buffers.
+	encoder *store.Encoder
+	key     []byte
+}
+
+// New returns a replica that was loaded from the store. peer is the node with the other replica, and epoch is that of
+// the last stored entry.
+func New(state replica.State, db store.DB, peer int, counts store.Buckets, epoch uint64) Replica {
+	return Replica{
+		state:   state,
+		db:      db,
+		peer:    peer,
+		codec:   wire.NewCodec().WithBuffers(),
+		counts:  counts,
+		users:   store.Total(counts),
+		epoch:   epoch,
+		timings: &writeTimings{},
+		encoder: &store.Encoder{},
+	}
+}
+
+// inspect returns copies of the replicas' states that other goroutines may read. It clears the slices and maps that the
+// loop goes on modifying.
+func inspect(replicas []Replica) []bus.ReplicaInfo {
+	infos := make([]bus.ReplicaInfo, len(replicas))
+	for i := range replicas {
+		r := &replicas[i]
+		infos[i] = bus.ReplicaInfo{
+			State:      r.state,
+			Users:      r.users,
+			Requests:   r.requests,
+			ViewCounts: r.viewCounts,
+			Now:        proc.Clock(),
+			DB:         r.db,
+			Version:    r.codec.Version(),
+		}
+
+		state := &infos[i].State
+		state.Leading.Pending = nil
+		state.Leading.Newest = nil
+		state.Backing.Filled = nil
+		state.Waiting = nil
+		state.Cache.Rows = nil
+		state.Log.Window = replica.Window{}
+		state.Log.Overlay = replica.Overlay{Written: state.Log.Overlay.Written}
+	}
+
+	return infos
+}
+
+// countEvent counts requests, view changes, and leases that expired before they were renewed. It must be called before
+// the event is passed to replica.Step.
+func countEvent(layout shard.Layout, r *Replica, e *replica.Event, now int64) {
+	if e.Began > 0 { // back from a disk read, and already counted
+		return
+	}
+
+	state := &r.state
+	switch e.Kind {
+	case replica.LeaseCame, replica.ViewLearnt:
+		if state.View.InSync && state.LeaseUntil > 0 && now > state.LeaseUntil {
+			r.viewCounts.LeasesLost++
+		}
+		if e.Kind == replica.ViewLearnt && state.Known && e.View.Epoch > state.View.Epoch {
+			r.viewCounts.PeerStored = max(r.viewCounts.PeerStored, state.Stream.PeerStored)
+			r.viewCounts.Changes[shard.ChangeOf(layout, state.Shard, state.View, e.View)]++
+		}
+	case replica.GetAsked:
+		r.requests.Get++
+	case replica.WriteAsked:
+		r.requests.Write++
+	case replica.CountAsked:
+		r.requests.Count++
+	case replica.PageAsked:
+		r.requests.List++
+	case replica.EntriesCame:
+		r.requests.Append++
+	}
+}
+
+// lookUp adds the current user to a get or a write on the leader, or sets e.Unread if that needs a disk read. It skips
+// requests that are back from such a read, and corrupt replicas, which serve nothing.
+//
+// It returns the time for the event, which must not be earlier than the lookup (rule R1). Only this loop changes the
+// row cache and the overlay, so their contents were the same at now. After a lookup in RocksDB it reads the clock.
+func lookUp(node *bus.Node, r *Replica, e *replica.Event, now int64) int64 {
+	needsUser := e.Kind == replica.WriteAsked || e.Kind == replica.GetAsked
+	if !needsUser || e.Began > 0 || r.state.View.Leader != node.Self || r.state.Damage.Reason != "" {
+		return now
+	}
+
+	id := e.Change.ID
+	if row := replica.Cached(&r.state, id); row != nil {
+		e.Current, e.Exists = *row, true
+		return now
+	}
+	if current, exists, known := replica.Unwritten(&r.state, id); known {
+		e.Current, e.Exists = current, exists
+		return now
+	}
+
+	_, bucket := shard.ShardOf(node.Layout, id)
+	r.key = shard.AppendKey(r.key[:0], bucket, id)
+	value, known := store.CachedUser(r.db, r.state.Shard, r.key)
+	now = proc.Clock()
+
+	e.Exists = value != nil
+	e.Unread = !known
+	if e.Exists {
+		current, err := store.DecodeValue(value)
+		e.Current = current
+		e.Current.ID = id
+		e.Unread = err != nil // fetchUser will report the error
+	}
+
+	return now
+}
+
+// saveCorruptionMark has a mark saved for a replica that has just been found corrupt.
+func saveCorruptionMark(node *bus.Node, storage *bus.Storage, r *Replica, reason string) {
+	s := r.state.Shard
+	mark := shard.Mark{Store: node.Member, Copy: store.FamilyID(r.db, s), Reason: reason}
+	storage.Corruption <- bus.CorruptionReport{Shard: s, Mark: mark}
+}

@@ -1,0 +1,99 @@
+package replicas
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"tandem/node/bus"
+	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/wire"
+)
+
+const (
+	slowLogInterval  = int64(time.Second)           // between a replica's log messages about slow writes
+	minTimedResponse = int64(10 * time.Millisecond) // faster responses carry no timings, which keeps them small
+)
+
+// writeTimings records the progress of a leader's pending writes, in ns on the node's clock. The arrays are indexed by
+// LSN modulo replica.MaxPending.
+type writeTimings struct {
+	sequencedAt  [replica.MaxPending]int64
+	replicatedAt [replica.MaxPending]int64 // when the backup reported the write as stored
+	readTime     [replica.MaxPending]int64 // spent reading the user from disk
+	loggedAt     int64                     // of the last message about a slow write
+}
+
+// recordTimings records the progress of a leader's writes, and must be called before the event is passed to
+// replica.Step. If the oldest pending write is stored late, it logs where the time went; the others waited for the same
+// cause.
+func recordTimings(node *bus.Node, r *Replica, e *replica.Event, now int64) {
+	t := r.timings
+	state := &r.state
+
+	switch e.Kind {
+	case replica.WriteAsked:
+		if len(state.Leading.Pending) >= replica.MaxPending { // every slot is in use
+			return
+		}
+
+		slot := (state.Leading.Next + 1) % replica.MaxPending // the write gets this LSN if it is sequenced
+		t.sequencedAt[slot] = now
+		t.readTime[slot] = 0
+		if e.Began > 0 {
+			t.readTime[slot] = now - e.Began
+		}
+
+	case replica.PeerStored:
+		first := max(state.Stream.PeerStored, state.Log.Applied) + 1
+		last := min(e.LSN, state.Leading.Next)
+		for lsn := first; lsn <= last; lsn++ {
+			t.replicatedAt[lsn%replica.MaxPending] = now
+		}
+
+	case replica.DiskStored:
+		if len(state.Leading.Pending) == 0 || state.Leading.Pending[0].Entry.LSN > e.LSN {
+			return
+		}
+
+		oldest := state.Leading.Pending[0].Entry
+		slot := oldest.LSN % replica.MaxPending
+		sequenced := t.sequencedAt[slot]
+		took := time.Duration(now - sequenced)
+		if now-t.loggedAt < slowLogInterval || took < bus.SlowRequestThreshold(node) {
+			return
+		}
+
+		replicated := max(t.replicatedAt[slot], sequenced) // the slot is stale if there is no backup
+		t.loggedAt = now
+		node.Log.Warn("a write was slow", "write", uuid.UUID(oldest.Request), "shard", state.Shard, "took", took,
+			"backup", time.Duration(replicated-sequenced), "disk", time.Duration(now-replicated))
+	}
+}
+
+// responseTimes breaks the time since a request was received down into the stages of wire.Message.Times, in µs. lsn is
+// that of the user in the response, and e is the event that produced the response. A slot may be left over from an
+// earlier write or leadership, so its times are clamped to the request's.
+func responseTimes(r *Replica, result shard.Result, lsn uint64, e *replica.Event, received int64) []uint64 {
+	sequenced, replicated := e.Now, e.Now
+	var read int64
+
+	isWrite := result >= shard.Created && result <= shard.Deleted
+	if isWrite && r.timings != nil {
+		slot := lsn % replica.MaxPending
+		sequenced = min(max(r.timings.sequencedAt[slot], received), e.Now)
+		replicated = min(max(r.timings.replicatedAt[slot], sequenced), e.Now)
+		read = r.timings.readTime[slot]
+	} else if e.Kind == replica.GetAsked && e.Began > 0 {
+		read = e.Now - e.Began
+	}
+	read = min(read, sequenced-received)
+
+	return []uint64{
+		wire.TimeOfQueue:  uint64(sequenced-received-read) / 1000,
+		wire.TimeOfRead:   uint64(read) / 1000,
+		wire.TimeOfBackup: uint64(replicated-sequenced) / 1000,
+		wire.TimeOfDisk:   uint64(e.Now-replicated) / 1000,
+	}
+}
