@@ -13,115 +13,129 @@ import (
 )
 
 const (
-	snapRecords = 1000 // users in a frame
-	snapHistory = 4000 // newest epochs that are sent
-	snapWindow  = 256  // entries of the request-id window in a frame
+	maxChunkUsers    = 1000
+	maxHistoryEpochs = 4000 // only the newest are sent
+	maxWindowEntries = 256  // of the request-id window, per frame
 )
 
 // snapshot is a shard that is being sent to its backup.
 type snapshot struct {
-	scan   *store.Scan // nil until its turn comes
-	opened int64       // ns on the node's clock
-	window []replica.Chunk
-	cursor store.Cursor
-	digest shard.Digest // of the users that were sent
+	scan     *store.Scan // nil until the first chunk is due
+	openedAt int64       // ns on the node's clock
+	window   []replica.Chunk
+	cursor   store.Cursor
+	err      error // from reading the scan
 
-	begun   bool            // the backup knows that a snapshot follows
-	records []shard.Record  // the next piece
-	err     error           // why it cannot be read
-	ends    []*wire.Message // frames that remain after the users; nil before that
+	begun  bool            // wire.SnapBegin was sent
+	digest shard.Digest    // of the users sent so far
+	ends   []*wire.Message // the remaining frames, once all users are sent; nil before that
 }
 
-// openSnapshot has the replica's loop open a scan, now that the snapshot's turn has come. A scan that was opened when
-// the snapshot was requested could be older than the WAL by now (rule R17). An obsolete request gets no scan.
-func openSnapshot(handles *bus.Replicas, f bus.CatchUp) snapshot {
+// openSnapshot has the replica's loop open a scan, now that the first chunk is due. A scan that was opened when the
+// snapshot was requested could be older than the WAL by now (rule R17). An obsolete request gets no scan.
+func openSnapshot(loops *bus.Replicas, request bus.CatchUp) snapshot {
 	opened := make(chan bus.ShardScan, 1)
-	handles.ByShard[f.Shard].Scans <- bus.ScanRequest{Shard: f.Shard, Opened: opened, Snapshot: true}
+	loops.ByShard[request.Shard].Scans <- bus.ScanRequest{Shard: request.Shard, Opened: opened, Snapshot: true}
 	scanned := <-opened
 
-	if scanned.View.Epoch != f.Effect.Epoch || scanned.Corruption != "" {
+	if scanned.View.Epoch != request.Effect.Epoch || scanned.Corruption != "" {
 		store.CloseScan(scanned.Scan)
 		return snapshot{}
 	}
 
-	return snapshot{scan: &scanned.Scan, opened: proc.Clock(), window: scanned.Window}
+	return snapshot{scan: &scanned.Scan, openedAt: proc.Clock(), window: scanned.Window}
 }
 
-// feedSnapshot sends the piece that was read, and returns its size in bytes. Once the users are verified and stored,
-// their digest, the request ids and the history follow, and the replica is told the snapshot's LSN.
-func feedSnapshot(node *bus.Node, handles *bus.Replicas, link *bus.Link, f bus.CatchUp, at snapshot) (rest snapshot, size int) {
-	s, last := f.Shard, at.cursor.Last
-	report := &replica.Event{Kind: replica.FeedDone, Shard: s, Stream: f.Effect.Stream, Epoch: f.Effect.Epoch, LSN: last}
+// reportSnapshotError tells the replica that its shard could not be read. Unless the cause is corruption, the report is
+// delayed, so that the retry gives the disk time to recover. The other shards wait as long.
+func reportSnapshotError(node *bus.Node, loops *bus.Replicas, request bus.CatchUp, snap snapshot) {
+	s := request.Shard
+	inbox := loops.ByShard[s].In
 
-	if store.IsDamage(at.err) {
-		node.Log.Error("the shard cannot be read for its backup", "shard", s, "error", at.err)
-		handles.ByShard[s].In <- []*replica.Event{{Kind: replica.DataDamaged, Shard: s, Reason: at.err.Error()}}
-		return at, 0
-	}
-	if at.err != nil { // the disk may work the next time; other shards wait as long
-		node.Log.Error("the shard cannot be read for its backup; trying again", "shard", s, "error", at.err)
-		report.Kind = replica.FeedFailed
-		time.AfterFunc(bus.DiskRetryInterval, func() { handles.ByShard[s].In <- []*replica.Event{report} })
-		return at, 0
+	if store.IsDamage(snap.err) {
+		node.Log.Error("the shard cannot be read for a snapshot", "shard", s, "error", snap.err)
+		inbox <- []*replica.Event{{Kind: replica.DataDamaged, Shard: s, Reason: snap.err.Error()}}
+		return
 	}
 
-	frames := []*wire.Message{}
-	if !at.begun {
-		at.begun = true
-		frames = append(frames, &wire.Message{Kind: wire.SnapBegin, Shard: uint64(s), Epoch: f.Effect.Epoch, LSN: last})
-	}
-
-	if len(at.records) > 0 {
-		data := &wire.Message{Kind: wire.SnapData, Shard: uint64(s), Epoch: f.Effect.Epoch}
-		for _, r := range at.records {
-			data.Records = append(data.Records, wire.Record(r))
-		}
-		at.digest = shard.AddDigests(at.digest, shard.DigestOf(at.records))
-		at.records = nil
-
-		return at, post(link, f.Effect.Stream, append(frames, data))
-	}
-
-	if at.ends == nil {
-		f.Ages = replica.AgesOf(at.window, last, proc.Clock())
-		at.ends = endFrames(f, replica.EntriesOf(at.window), last, at.cursor.History)
-		if f.Version >= wire.Verifies {
-			frames = append(frames, agesFrame(f), &wire.Message{Kind: wire.SnapSum, Shard: uint64(s), Epoch: f.Effect.Epoch,
-				Users: store.Total(at.cursor.Counts), Checksum: at.digest.Checksum})
-		}
-	}
-
-	size = post(link, f.Effect.Stream, append(frames, at.ends[0]))
-	at.ends = at.ends[1:]
-	if len(at.ends) == 0 {
-		node.Log.Info("the backup was sent the whole shard", "shard", s, "lsn", last, "users", at.digest.Users)
-		handles.ByShard[s].In <- []*replica.Event{report}
-	}
-
-	return at, size
+	node.Log.Error("the shard cannot be read for a snapshot; retrying", "shard", s, "error", snap.err)
+	failed := outcome(request, replica.FeedFailed, snap.cursor.Last)
+	time.AfterFunc(bus.DiskRetryInterval, func() { inbox <- failed })
 }
 
-// endFrames makes the last frames of a snapshot. Those with LSN 0 carry the request ids that have not expired, and the
-// last one completes the snapshot.
-func endFrames(f bus.CatchUp, window []shard.Entry, last uint64, history []shard.Position) []*wire.Message {
-	frames := []*wire.Message{}
+// sendSnapshotChunk sends users, and returns the chunk's size in bytes. Once there are no more users, the following
+// calls send their digest, the request ids and the history, and the last one reports the snapshot's LSN to the replica.
+func sendSnapshotChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, request bus.CatchUp, snap snapshot,
+	users []shard.Record) (snapshot, int) {
+	last := snap.cursor.Last
+
+	var frames []*wire.Message
+	if !snap.begun {
+		snap.begun = true
+
+		begin := newFrame(wire.SnapBegin, request)
+		begin.LSN = last
+		frames = append(frames, begin)
+	}
+
+	if len(users) > 0 {
+		data := newFrame(wire.SnapData, request)
+		for _, user := range users {
+			data.Records = append(data.Records, wire.Record(user))
+		}
+		snap.digest = shard.AddDigests(snap.digest, shard.DigestOf(users))
+
+		return snap, send(link, request.Effect.Stream, append(frames, data))
+	}
+
+	if snap.ends == nil {
+		request.Ages = replica.AgesOf(snap.window, last, proc.Clock())
+		snap.ends = endFrames(request, replica.EntriesOf(snap.window), last, snap.cursor.History)
+
+		if request.Version >= wire.Verifies {
+			sum := newFrame(wire.SnapSum, request)
+			sum.Users = store.Total(snap.cursor.Counts)
+			sum.Checksum = snap.digest.Checksum
+			frames = append(frames, agesFrame(request), sum)
+		}
+	}
+
+	size := send(link, request.Effect.Stream, append(frames, snap.ends[0]))
+	snap.ends = snap.ends[1:]
+	if len(snap.ends) == 0 {
+		s := request.Shard
+		node.Log.Info("the backup was sent the whole shard", "shard", s, "lsn", last, "users", snap.digest.Users)
+		loops.ByShard[s].In <- outcome(request, replica.FeedDone, last)
+	}
+
+	return snap, size
+}
+
+// endFrames returns the last frames of a snapshot. Those with LSN 0 carry the request ids that have not expired, and
+// the last one completes the snapshot.
+func endFrames(request bus.CatchUp, window []shard.Entry, last uint64, history []shard.Position) []*wire.Message {
+	var frames []*wire.Message
 	var m *wire.Message
 	size := 0
-	for _, n := range window {
-		if n.LSN > last || len(f.Ages) > 0 && n.LSN <= f.Ages[0] {
+	for _, entry := range window {
+		expired := len(request.Ages) > 0 && entry.LSN <= request.Ages[0]
+		if expired || entry.LSN > last {
 			continue
 		}
-		if m == nil || size > f.MaxBytes || len(m.Entries) == snapWindow {
-			m, size = &wire.Message{Kind: wire.SnapEnd, Shard: uint64(f.Shard), Epoch: f.Effect.Epoch}, 0
+
+		if m == nil || size > request.MaxBytes || len(m.Entries) == maxWindowEntries {
+			m = newFrame(wire.SnapEnd, request)
 			frames = append(frames, m)
+			size = 0
 		}
-		m.Entries = append(m.Entries, wire.Entry(n))
-		size += framing.EntrySize(&n)
+		m.Entries = append(m.Entries, wire.Entry(entry))
+		size += framing.EntrySize(&entry)
 	}
 
-	end := &wire.Message{Kind: wire.SnapEnd, Shard: uint64(f.Shard), Epoch: f.Effect.Epoch, LSN: last}
-	for _, h := range history[max(0, len(history)-snapHistory):] {
-		end.History = append(end.History, wire.LogPosition(h))
+	end := newFrame(wire.SnapEnd, request)
+	end.LSN = last
+	for _, position := range history[max(0, len(history)-maxHistoryEpochs):] {
+		end.History = append(end.History, wire.LogPosition(position))
 	}
 
 	return append(frames, end)

@@ -10,7 +10,7 @@ import (
 	"tandem/wire"
 )
 
-// The end of a snapshot brings the whole request-id window, in frames that fit, and the position in the last one only.
+// The end of a snapshot carries the whole request-id window in frames that fit. Only the last has the position.
 func TestEndFramesFit(t *testing.T) {
 	window := make([]shard.Entry, 3000)
 	for i := range window {
@@ -37,6 +37,6 @@ func TestEndFramesFit(t *testing.T) {
 		t.Errorf("%d entries of 2500", got)
 	}
 	if frames = endFrames(f, window, 0, nil); len(frames) != 1 || frames[0].LSN != 0 || len(frames[0].Entries) != 0 {
-		t.Errorf("of an empty shard: %+v", frames)
+		t.Errorf("frames of an empty shard: %+v", frames)
 	}
 }

@@ -12,110 +12,107 @@ import (
 	"tandem/wire"
 )
 
-// Cursor is what remains to be read of a list. A list reads whole buckets, also where it returns only some of their
-// users, so that each bucket can be checked against its count (rule R27).
+// Cursor is the state of a list in progress. A list reads whole buckets, even if it returns only some of their users,
+// so that each bucket can be verified against its count (rule R27).
 type Cursor struct {
-	start     []byte // key at which reading continues
-	after     []byte // users up to this key are not returned; nil for none
-	skip      uint64 // nor are so many users after that
 	Remaining uint64 // users still to return; 0 when the list is complete
 
-	first         int // bucket in which reading began
-	counts, found *[256]uint64
+	next  []byte // key at which reading continues
+	after []byte // users up to this key are not returned; nil for none
+	skip  uint64 // how many more users to skip after that
+
+	firstBucket   int
+	counts, found *[256]uint64 // users in each bucket: expected, and read so far
 }
 
-// Start returns where a list begins, after the id m.After or at m.Offset, in the order (bucket, id), and the number
-// of the shard's users. Buckets before the offset are skipped by their counts. Counts that may be ahead of the scan are
-// read from the scan itself.
-func Start(l shard.Layout, scanned bus.ShardScan, m *wire.Message) (users uint64, at Cursor, err error) {
+// Start returns the number of users in the shard, and a cursor for the list that m requests: after the id m.After or at
+// m.Offset, in the order (bucket, id). Buckets before the offset are skipped by their counts. Counts that may be ahead
+// of the scan are read from the scan itself.
+func Start(l shard.Layout, scanned bus.ShardScan, m *wire.Message) (users uint64, cursor Cursor, err error) {
 	counts := [256]uint64(scanned.Counts)
 	for _, bucket := range scanned.UncertainBuckets {
 		value, err := store.GetFrom(scanned.Scan, append([]byte(store.MetaBucket), bucket))
 		if err != nil {
-			return 0, at, err
+			return 0, Cursor{}, err
 		}
 
 		n, _, ok := store.ReadBucket(value)
 		if value != nil && !ok {
-			return 0, at, fmt.Errorf("%w: the count of bucket %d does not decode", shard.ErrScan, bucket)
+			return 0, Cursor{}, fmt.Errorf("%w: the count of bucket %d is malformed", shard.ErrScan, bucket)
 		}
 		counts[bucket] = n
 	}
 
-	at = Cursor{Remaining: m.Limit, counts: &counts, found: &[256]uint64{}}
-	at.first, at.skip, users = shard.SkipBuckets(&counts, m.Offset)
+	cursor = Cursor{Remaining: m.Limit, counts: &counts, found: &[256]uint64{}}
+	cursor.firstBucket, cursor.skip, users = shard.SkipBuckets(&counts, m.Offset)
 	if len(m.After) > 0 {
 		_, bucket := shard.ShardOf(l, string(m.After))
-		at.first = int(bucket)
-		at.after = shard.AppendKey(nil, bucket, string(m.After))
-		at.skip = 0
+		cursor.firstBucket = int(bucket)
+		cursor.after = shard.AppendKey(nil, bucket, string(m.After))
+		cursor.skip = 0
 	}
-	if at.first == len(counts) { // beyond the last user
+
+	if cursor.firstBucket == len(counts) { // the offset is beyond the last user
 		return users, Cursor{}, nil
 	}
-	at.start = []byte{shard.UserPrefix, byte(at.first)}
+	cursor.next = []byte{shard.UserPrefix, byte(cursor.firstBucket)}
 
-	return users, at, nil
+	return users, cursor, nil
 }
 
-// Read reads the next users of a list, up to about maxBytes, and returns what remains. The call that completes the
+// Read returns the next users of a list, up to about maxBytes, and the advanced cursor. The call that completes the
 // list also verifies it.
-func Read(scan store.Scan, at Cursor, maxBytes int) ([]wire.Record, Cursor, error) {
-	if at.Remaining == 0 {
-		return nil, at, nil
+func Read(scan store.Scan, cursor Cursor, maxBytes int) ([]wire.Record, Cursor, error) {
+	if cursor.Remaining == 0 {
+		return nil, cursor, nil
 	}
 
 	var records []wire.Record
-	var bad error
-	size, full := 0, false
-	end := len(at.counts) // the first bucket that is not read
+	size := 0
+	endBucket := len(cursor.counts) // the first one that is not read
 
-	err := store.WalkScan(scan, at.start, func(key, value []byte) bool {
-		if len(key) < 2 || key[0] != shard.UserPrefix || int(key[1]) >= end {
-			return false
+	walk := store.NewWalk(scan, cursor.next)
+	for store.Advance(&walk) {
+		key := walk.Key
+		if len(key) < 2 || key[0] != shard.UserPrefix || int(key[1]) >= endBucket {
+			break
 		}
+		bucket := key[1]
 
 		switch {
-		case at.Remaining == 0 || bytes.Compare(key, at.after) <= 0:
-		case at.skip > 0:
-			at.skip--
+		case cursor.Remaining == 0 || bytes.Compare(key, cursor.after) <= 0: // outside the list, so only counted
+		case cursor.skip > 0:
+			cursor.skip--
 		default:
-			size += len(key) + len(value) + framing.EntryOverhead
+			size += len(key) + len(walk.Value) + framing.EntryOverhead
 			if size > maxBytes && len(records) > 0 {
-				at.start = bytes.Clone(key)
-				full = true
-				return false
+				cursor.next = bytes.Clone(key)
+				return records, cursor, nil
 			}
 
-			var user shard.Record
-			user, bad = store.DecodeValue(value)
+			user, err := store.DecodeValue(walk.Value)
+			if err != nil {
+				return nil, Cursor{}, err
+			}
 			user.ID, _ = shard.KeyID(key)
 			records = append(records, wire.Record(user))
 
-			at.Remaining--
-			if at.Remaining == 0 {
-				end = int(key[1]) + 1
+			cursor.Remaining--
+			if cursor.Remaining == 0 {
+				endBucket = int(bucket) + 1
 			}
 		}
-		at.found[key[1]]++
-
-		return bad == nil
-	})
-	if err == nil {
-		err = bad
+		cursor.found[bucket]++
 	}
-	if err != nil {
-		return nil, Cursor{}, err
-	}
-	if full {
-		return records, at, nil
+	if walk.Err != nil {
+		return nil, Cursor{}, walk.Err
 	}
 
-	return records, Cursor{}, shard.CheckScan(at.counts, at.found, at.first, end)
+	return records, Cursor{}, shard.CheckScan(cursor.counts, cursor.found, cursor.firstBucket, endBucket)
 }
 
-// IsCorrupt tells whether an error of a scan means that the replica is corrupt. A backup that is out of sync may be
-// receiving a snapshot, whose users arrive before their counts.
+// IsCorrupt reports whether an error from a scan means that the replica is corrupt. Wrong counts do not on a backup
+// that is out of sync: it may be receiving a snapshot, whose users arrive before their counts.
 func IsCorrupt(scanned bus.ShardScan, err error) bool {
 	if errors.Is(err, shard.ErrScan) {
 		return scanned.Leads || scanned.View.InSync

@@ -1,3 +1,3 @@
-// Package walreader reads a shard's entries back from the WAL. A reader makes one pass for all shards that it is asked
-// for, and a sparse index tells it where to start.
+// Package walreader reads a shard's entries back from the WAL. A reader makes one pass for all requested shards, and a
+// sparse index tells it where to start.
 package walreader

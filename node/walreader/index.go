@@ -6,60 +6,66 @@ import (
 	"tandem/node/bus"
 )
 
-// A point of the index is kept if it lies so far from the one before it, by either measure. The second is for shards
-// that are seldom written to: most of the log between two of their entries is of others.
+// An index point is kept if it is at least this far from the previous one, by either measure. The second is for rarely
+// written shards, where most of the WAL between two entries belongs to other shards.
 const (
-	IndexStep    = 32 // LSNs of the shard
-	indexBatches = 64 // batches of the log
+	IndexStep        = 32 // LSNs of the shard
+	indexStepBatches = 64 // WAL batches
 )
 
-// indexMost is how many points of a shard are kept.
-const indexMost = 1 << 14
+// maxIndexPoints is the size at which the older half of a shard's points is dropped.
+const maxIndexPoints = 1 << 14
 
-// IndexPoint is a point of the sparse index: all entries of the shard with a greater LSN come after the sequence.
+// IndexPoint says that all entries of a shard after an LSN are in batches after a sequence number.
 type IndexPoint struct{ lsn, sequence uint64 }
 
-// RunIndex is the loop that knows where in the WAL the entries of each shard stand, roughly: searching the log from its
-// beginning for every repair would cost more than the repair. points are by shard, in order, as they were found at the
-// start.
+// RunIndex owns the sparse index, which gives the approximate place of each shard's entries in the WAL. Without it,
+// searching the WAL would cost more than the catch-up itself. points are those found at start-up, by shard, in order.
 func RunIndex(storage *bus.Storage, points [][]IndexPoint) {
 	for {
 		select {
-		case note := <-storage.IndexUpdates:
-			points = AddPoints(points, note)
-		case ask := <-storage.IndexLookups:
-			ask.Reply <- sequenceBefore(points[ask.Shard], ask.LSN)
+		case update := <-storage.IndexUpdates:
+			points = AddPoints(points, update)
+		case lookup := <-storage.IndexLookups:
+			lookup.Reply <- sequenceBefore(points[lookup.Shard], lookup.LSN)
 		}
 	}
 }
 
-// sequenceBefore returns a sequence after which an LSN comes, by the points of its shard; 0 if none is known.
-func sequenceBefore(list []IndexPoint, lsn uint64) uint64 {
-	if at := sort.Search(len(list), func(i int) bool { return list[i].lsn >= lsn }); at > 0 {
-		return list[at-1].sequence
+// sequenceBefore returns the sequence number of a batch before the one with the given LSN, or 0 if none is known.
+func sequenceBefore(points []IndexPoint, lsn uint64) uint64 {
+	i := sort.Search(len(points), func(i int) bool { return points[i].lsn >= lsn })
+	if i == 0 {
+		return 0
 	}
-	return 0
+
+	return points[i-1].sequence
 }
 
-// AddPoints notes where some shards are. It must be told of every batch with their entries: the last point of a shard
-// is always its newest entry, and moves up to the batch of the next one. A shard that begins anew at a lower LSN
-// forgets its points.
-func AddPoints(points [][]IndexPoint, note bus.IndexUpdate) [][]IndexPoint {
-	for _, m := range note.Positions {
-		list := points[m.Shard]
-		if len(list) == 0 || m.Wiped || m.LSN < list[len(list)-1].lsn {
+// AddPoints adds a batch to the index. It must be called for every batch with entries, because a shard's last point is
+// always its newest entry, and is moved up to just before the batch with the next one. A shard that is wiped, or whose
+// LSN goes back, loses its points.
+func AddPoints(points [][]IndexPoint, update bus.IndexUpdate) [][]IndexPoint {
+	for _, position := range update.Positions {
+		list := points[position.Shard]
+		if len(list) == 0 || position.Wiped || position.LSN < list[len(list)-1].lsn {
 			list = []IndexPoint{{}}
 		}
+
 		last := len(list) - 1
-		list[last].sequence = note.Sequence - 1
+		list[last].sequence = update.Sequence - 1
+
+		tooClose := last > 0 && list[last].lsn < list[last-1].lsn+IndexStep &&
+			list[last].sequence < list[last-1].sequence+indexStepBatches
 		switch {
-		case last > 0 && list[last].lsn < list[last-1].lsn+IndexStep &&
-			list[last].sequence < list[last-1].sequence+indexBatches:
+		case tooClose:
 			list = list[:last]
-		case last >= indexMost: // the WAL does not reach back for ever
+		case last >= maxIndexPoints:
 			list = append([]IndexPoint(nil), list[last/2:]...)
 		}
-		points[m.Shard] = append(list, IndexPoint{m.LSN, note.Sequence})
+
+		points[position.Shard] = append(list, IndexPoint{lsn: position.LSN, sequence: update.Sequence})
 	}
+
 	return points
 }

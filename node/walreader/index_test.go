@@ -6,8 +6,8 @@ import (
 	"tandem/node/bus"
 )
 
-// Every entry is looked for before its batch, and not long before it, however seldom its shard is written to.
-func TestTheIndexPointsCloseBeforeEachEntry(t *testing.T) {
+// The search for an entry starts shortly before its batch, however rarely its shard is written.
+func TestIndexPointsJustBeforeEachEntry(t *testing.T) {
 	const batches = 20000
 	for _, every := range []uint64{1, 7, 100, 5000} {
 		points := make([][]IndexPoint, 1)
@@ -15,8 +15,8 @@ func TestTheIndexPointsCloseBeforeEachEntry(t *testing.T) {
 			points = AddPoints(points, bus.IndexUpdate{Sequence: lsn * every, Positions: []bus.StoredPosition{{LSN: lsn}}})
 		}
 		for lsn := uint64(1); lsn*every <= batches; lsn++ {
-			if from := sequenceBefore(points[0], lsn); from >= lsn*every || lsn*every-from > indexBatches {
-				t.Fatalf("LSN %d is in batch %d, and is looked for from %d on", lsn, lsn*every, from)
+			if from := sequenceBefore(points[0], lsn); from >= lsn*every || lsn*every-from > indexStepBatches {
+				t.Fatalf("LSN %d is in batch %d, but the search starts at %d", lsn, lsn*every, from)
 			}
 		}
 		if len(points[0]) > batches/IndexStep+2 {
@@ -25,13 +25,13 @@ func TestTheIndexPointsCloseBeforeEachEntry(t *testing.T) {
 	}
 }
 
-func TestTheIndexFollowsAShardThatBeginsAnew(t *testing.T) {
+func TestIndexFollowsAnLSNThatGoesBack(t *testing.T) {
 	points := make([][]IndexPoint, 1)
 	for i, lsn := range []uint64{100, 200, 50, 150} {
 		points = AddPoints(points, bus.IndexUpdate{Sequence: uint64(i+1) * 1000, Positions: []bus.StoredPosition{{LSN: lsn}}})
 	}
 	if first, second := sequenceBefore(points[0], 50), sequenceBefore(points[0], 100); first != 2999 || second != 3999 {
-		t.Errorf("what batches 3000 and 4000 have is looked for from %d and %d on", first, second)
+		t.Errorf("the searches for batches 3000 and 4000 start at %d and %d", first, second)
 	}
 }
 
@@ -39,18 +39,18 @@ func TestTheIndexForgetsAShardThatIsWiped(t *testing.T) {
 	points := AddPoints(make([][]IndexPoint, 1), bus.IndexUpdate{Sequence: 1000, Positions: []bus.StoredPosition{{LSN: 100}}})
 	points = AddPoints(points, bus.IndexUpdate{Sequence: 2000, Positions: []bus.StoredPosition{{LSN: 200, Wiped: true}}})
 	if from := sequenceBefore(points[0], 100); from != 1999 {
-		t.Errorf("a shard that was wiped in batch 2000 is looked for from %d on", from)
+		t.Errorf("after a wipe in batch 2000, the search starts at %d", from)
 	}
 }
 
 func TestTheIndexIsBounded(t *testing.T) {
-	const batches = 3 * indexMost
+	const batches = 3 * maxIndexPoints
 	points := make([][]IndexPoint, 1)
 	for n := uint64(1); n <= batches; n++ {
 		points = AddPoints(points, bus.IndexUpdate{Sequence: n, Positions: []bus.StoredPosition{{LSN: n * IndexStep}}})
 	}
 	oldest, newest := sequenceBefore(points[0], 2*IndexStep), sequenceBefore(points[0], batches*IndexStep)
-	if len(points[0]) > indexMost+1 || oldest != 0 || newest != batches-1 {
-		t.Errorf("%d points; an old entry is looked for from %d on, the newest from %d on", len(points[0]), oldest, newest)
+	if len(points[0]) > maxIndexPoints+1 || oldest != 0 || newest != batches-1 {
+		t.Errorf("%d points; the search starts at %d for an old entry, and at %d for the newest", len(points[0]), oldest, newest)
 	}
 }

@@ -3,6 +3,7 @@ package walreader
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"tandem/node/bus"
 	"tandem/node/framing"
@@ -12,173 +13,208 @@ import (
 	"tandem/wire/proc"
 )
 
-// errPurged is the class of a log that no longer reaches back to what is wanted.
-var errPurged = errors.New("purged from the WAL")
+// errNotInWAL means that the WAL does not have the first requested entry, usually because it was pruned.
+var errNotInWAL = errors.New("not in the WAL")
 
 const (
-	aheadBytes = 2 << 20         // of a shard that are read ahead of their turn, at most a batch more
-	aheadFor   = 500e6           // ns for which a shard that was asked for is read ahead
-	aheadReach = uint64(1 << 11) // batches before what is asked for from where on others are read, too
+	maxReadaheadBytes = 2 << 20                       // per shard; may be exceeded by one batch
+	readaheadFor      = int64(500 * time.Millisecond) // after a shard's last request
+	maxRewindBatches  = uint64(1 << 11)               // how much earlier a pass may start to include another shard
 )
 
-// Request asks a reader for up to most entries of a shard, from LSN first on and none after last, in order, until they
-// have that many bytes (0: any). Without a
-// slot for the reply it only announces that the shard will be asked for, from there on.
+// Request asks for a shard's entries from LSN First up to at most Last, in order.
 type Request struct {
-	Shard                int
-	History              []shard.Position
-	First, Last          uint64
-	MaxEntries, MaxBytes int
-	Reply                chan<- Response
+	Shard       int
+	History     []shard.Position // entries of any other history are ignored
+	First, Last uint64
+	MaxEntries  int
+	MaxBytes    int             // the response ends with the entry that reaches this size; 0 for no limit
+	Reply       chan<- Response // if nil, the request only announces that the shard will be read from First
 }
 
-// Response is what a reader found: errPurged if that is nothing, or the log's own error.
+// Response has at least one entry, or the reason why there is none.
 type Response struct {
 	Entries []shard.Entry
 	Err     error
 }
 
-// readahead is what was read of a shard before it was asked for, of any history.
+// readahead holds the entries of a shard that were read before they were requested. They may be of any history.
 type readahead struct {
-	next    uint64 // LSN with which the shard's next turn begins
-	asked   int64  // when it was asked for, in ns on the node's clock
-	whole   bool   // nothing from next on was passed over
-	bytes   int
-	entries []shard.Entry
+	next        uint64 // the LSN that the shard's next request is expected to start with
+	requestedAt int64  // ns on the node's clock
+	contiguous  bool   // the current pass has skipped no entry from next on
+	bytes       int
+	entries     []shard.Entry
 }
 
-// Run is the loop that reads the WAL for some shards. It goes through the log once for all of them, and keeps
-// what it meets of each until that is asked for: most of a log is of other shards. It ends when no more asks come.
-func Run(node *bus.Node, storage *bus.Storage, asks <-chan Request) {
-	var log store.LogReader
-	var batch []byte
-	aheads := make([]readahead, node.Layout.Shards)
-	wanted := make([]bool, node.Layout.Shards)
-	defer func() { store.CloseLog(log) }()
-	for ask := range asks {
-		p, answer, reopened := &aheads[ask.Shard], Response{}, false // reopened: the log was opened for this ask
-		p.asked = proc.Clock()
-		if ask.Reply == nil {
-			p.next = ask.First
+// Run serves requests until the channel is closed. The WAL interleaves the shards, so it reads it once for all recently
+// requested ones, and buffers each shard's entries until they are requested.
+func Run(node *bus.Node, storage *bus.Storage, requests <-chan Request) {
+	var reader store.LogReader
+	defer func() { store.CloseLog(reader) }()
+
+	readaheads := make([]readahead, node.Layout.Shards)
+	inPass := make([]bool, node.Layout.Shards) // the shards that the current pass decodes
+
+	for request := range requests {
+		own := &readaheads[request.Shard]
+		own.requestedAt = proc.Clock()
+		if request.Reply == nil {
+			own.next = request.First
 			continue
 		}
+
+		var response Response
+		reopened := false
 		for {
-			more := p.whole
-			if more {
-				answer.Entries, *p, more = pickEntries(answer.Entries, *p, ask)
+			canContinue := own.contiguous
+			if canContinue {
+				response.Entries, *own, canContinue = takeEntries(response.Entries, *own, request)
 			}
-			if missing(ask, answer.Entries) == 0 {
+			if remaining(request, response.Entries) == 0 {
 				break
 			}
-			var err error
-			if more {
-				log, batch, err = store.NextBatch(log)
-				more = batch != nil
-			}
+
+			// Continue the current pass by one batch.
+			var batch []byte
 			var parts []store.Logged
-			if more && err == nil {
-				parts, err = store.ReadBatch(batch, wanted)
+			var err error
+			if canContinue {
+				reader, batch, err = store.NextBatch(reader)
 			}
-			if store.IsDiskError(err) { // the next try may do
-				node.Log.Warn("the disk does not let the WAL be read", "error", err)
+			if batch != nil && err == nil {
+				parts, err = store.ReadBatch(batch, inPass)
 			}
-			switch {
-			case more && err == nil:
-				keepAhead(aheads, wanted, parts, ask.Shard)
+			if batch != nil && err == nil {
+				addToReadaheads(readaheads, inPass, parts, request.Shard)
 				continue
-			case len(answer.Entries) > 0: // the rest when it is asked for
-			case !reopened: // a log that was open before may lack what came since
-				p.next, reopened = ask.First, true
-				store.CloseLog(log)
-				log, answer.Err = beginReading(storage, aheads, wanted, ask.Shard)
-				if answer.Err == nil {
+			}
+			if store.IsDiskError(err) { // a retry may succeed
+				node.Log.Warn("reading the WAL failed", "error", err)
+			}
+
+			// This pass has nothing more for the shard.
+			switch {
+			case len(response.Entries) > 0: // the next request will start a new pass
+			case !reopened: // a reader that was opened earlier may miss newer batches
+				reopened = true
+				own.next = request.First
+				store.CloseLog(reader)
+
+				from := planPass(storage, readaheads, inPass, request.Shard)
+				reader, response.Err = store.OpenLog(storage.DB, from)
+				resetReadaheads(readaheads, inPass, response.Err == nil)
+				if response.Err == nil {
 					continue
 				}
 			case err != nil:
-				answer.Err = err
+				response.Err = err
 			default:
-				answer.Err = fmt.Errorf("%w: LSN %d of shard %d", errPurged, ask.First, ask.Shard)
+				response.Err = fmt.Errorf("%w: LSN %d of shard %d", errNotInWAL, request.First, request.Shard)
 			}
-			p.whole = false
+
+			own.contiguous = false
 			break
 		}
-		p.next = ask.First + uint64(len(answer.Entries))
-		ask.Reply <- answer
+
+		own.next = request.First + uint64(len(response.Entries))
+		request.Reply <- response
 	}
 }
 
-// missing returns how many entries an ask may still be given.
-func missing(ask Request, entries []shard.Entry) uint64 {
-	next := ask.First + uint64(len(entries))
-	if next > ask.Last || ask.MaxBytes > 0 && framing.EntriesSize(entries) >= ask.MaxBytes {
+// remaining returns how many more entries a response with the given ones may take.
+func remaining(request Request, entries []shard.Entry) uint64 {
+	next := request.First + uint64(len(entries))
+	if next > request.Last || request.MaxBytes > 0 && framing.EntriesSize(entries) >= request.MaxBytes {
 		return 0
 	}
-	return min(ask.Last-next+1, uint64(ask.MaxEntries-len(entries)))
+
+	return min(request.Last-next+1, uint64(request.MaxEntries-len(entries)))
 }
 
-// pickEntries moves the entries that are due from what was read ahead. The log reads on silently behind what was
-// pruned, and may hold entries of a former incarnation: each entry must have the LSN that is due and the epoch
-// that the history gives it (rule R16). What does not follow is dropped; but more is false when an entry of this
-// history shows that those before it are missing.
-func pickEntries(entries []shard.Entry, p readahead, ask Request) (taken []shard.Entry, rest readahead, more bool) {
+// takeEntries moves entries from a readahead to those of a response.
+//
+// The WAL reader skips pruned segments silently, and the WAL may contain entries of an earlier history. So an entry is
+// taken only if it has the next LSN, and the epoch that the history gives that LSN (rule R16). Others are dropped. ok
+// is false if a later entry of this history shows that the next one is missing.
+func takeEntries(entries []shard.Entry, ahead readahead, request Request) (_ []shard.Entry, rest readahead, ok bool) {
 	size := framing.EntriesSize(entries)
-	for i := range p.entries {
-		n := &p.entries[i]
-		next := ask.First + uint64(len(entries))
-		gap := n.LSN > next && replica.Follows(ask.History, n.LSN, n)
-		if gap || next > ask.Last || len(entries) >= ask.MaxEntries || ask.MaxBytes > 0 && size >= ask.MaxBytes {
-			p.entries = append([]shard.Entry(nil), p.entries[i:]...)
-			return entries, p, !gap
+
+	for i := range ahead.entries {
+		entry := &ahead.entries[i]
+		next := request.First + uint64(len(entries))
+
+		gap := entry.LSN > next && replica.Follows(request.History, entry.LSN, entry)
+		full := len(entries) >= request.MaxEntries || request.MaxBytes > 0 && size >= request.MaxBytes
+		if gap || full || next > request.Last {
+			ahead.entries = append([]shard.Entry(nil), ahead.entries[i:]...)
+			return entries, ahead, !gap
 		}
-		p.bytes -= framing.EntrySize(n)
-		if replica.Follows(ask.History, next, n) {
-			entries, size = append(entries, *n), size+framing.EntrySize(n)
+
+		ahead.bytes -= framing.EntrySize(entry)
+		if replica.Follows(request.History, next, entry) {
+			entries = append(entries, *entry)
+			size += framing.EntrySize(entry)
 		}
 	}
-	p.entries, p.bytes = nil, 0
-	return entries, p, true
+
+	ahead.entries = nil
+	ahead.bytes = 0
+
+	return entries, ahead, true
 }
 
-// beginReading opens the WAL where a shard needs it, or where others need it that were asked for lately and lie little
-// before. What was read of them before begins anew.
-func beginReading(storage *bus.Storage, aheads []readahead, wanted []bool, asked int) (store.LogReader, error) {
-	sequences, now := make([]uint64, len(aheads)), proc.Clock()
-	for s := range aheads {
-		wanted[s] = now-aheads[s].asked < aheadFor && aheads[s].next > 0 || s == asked
-		if wanted[s] {
+// planPass sets inPass for a new pass, and returns the batch to start from. The pass includes the requested shard, and
+// other recently requested ones unless they are much further back in the WAL.
+func planPass(storage *bus.Storage, readaheads []readahead, inPass []bool, requested int) uint64 {
+	now := proc.Clock()
+
+	starts := make([]uint64, len(readaheads))
+	for s := range readaheads {
+		recent := now-readaheads[s].requestedAt < readaheadFor && readaheads[s].next > 0
+		inPass[s] = recent || s == requested
+		if inPass[s] {
 			reply := make(chan uint64, 1)
-			storage.IndexLookups <- bus.IndexLookup{Shard: s, LSN: aheads[s].next, Reply: reply}
-			sequences[s] = <-reply
+			storage.IndexLookups <- bus.IndexLookup{Shard: s, LSN: readaheads[s].next, Reply: reply}
+			starts[s] = <-reply
 		}
 	}
-	from := sequences[asked]
-	for s := range aheads {
-		wanted[s] = wanted[s] && sequences[s]+aheadReach >= sequences[asked]
-		if wanted[s] {
-			from = min(from, sequences[s])
+
+	from := starts[requested]
+	for s := range readaheads {
+		inPass[s] = inPass[s] && starts[s]+maxRewindBatches >= starts[requested]
+		if inPass[s] {
+			from = min(from, starts[s])
 		}
 	}
-	log, err := store.OpenLog(storage.DB, from)
-	for s := range aheads { // of a log that cannot be opened nothing is read
-		aheads[s] = readahead{next: aheads[s].next, asked: aheads[s].asked, whole: wanted[s] && err == nil}
-	}
-	return log, err
+
+	return from
 }
 
-// keepAhead adds to what was read ahead. Of a shard other than the one that is asked for and that does not keep up
-// something is passed over, so that the reading begins anew when its turn comes.
-func keepAhead(aheads []readahead, wanted []bool, parts []store.Logged, asked int) {
+// resetReadaheads discards all buffered entries at the start of a pass. opened says whether the WAL could be opened.
+func resetReadaheads(readaheads []readahead, inPass []bool, opened bool) {
+	for s, ahead := range readaheads {
+		readaheads[s] = readahead{next: ahead.next, requestedAt: ahead.requestedAt, contiguous: inPass[s] && opened}
+	}
+}
+
+// addToReadaheads buffers the entries of a batch. A shard other than the requested one leaves the pass if its buffer
+// overflows, and its next request starts a new one.
+func addToReadaheads(readaheads []readahead, inPass []bool, parts []store.Logged, requested int) {
 	for i := range parts {
 		s := parts[i].Shard
-		p := &aheads[s]
+		ahead := &readaheads[s]
+
 		for k := range parts[i].Entries {
-			if n := &parts[i].Entries[k]; wanted[s] && n.LSN >= p.next {
-				p.entries, p.bytes = append(p.entries, *n), p.bytes+framing.EntrySize(n)
+			if entry := &parts[i].Entries[k]; inPass[s] && entry.LSN >= ahead.next {
+				ahead.entries = append(ahead.entries, *entry)
+				ahead.bytes += framing.EntrySize(entry)
 			}
 		}
-		if p.bytes > aheadBytes && s != asked {
-			wanted[s] = false
-			*p = readahead{next: p.next, asked: p.asked}
+
+		if ahead.bytes > maxReadaheadBytes && s != requested {
+			inPass[s] = false
+			*ahead = readahead{next: ahead.next, requestedAt: ahead.requestedAt}
 		}
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"tandem/shard"
 )
 
-// logWiring is a node whose WAL has the entries of two shards, a few of each in turn, and knows where they stand.
-func logWiring(t *testing.T, most uint64) *bus.Wiring {
+// logWiring returns a node whose WAL interleaves count entries of each of two shards, with a running index.
+func logWiring(t *testing.T, count uint64) *bus.Wiring {
 	t.Helper()
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	var err error
@@ -21,8 +21,8 @@ func logWiring(t *testing.T, most uint64) *bus.Wiring {
 		t.Fatal(err)
 	}
 	points, l := make([][]IndexPoint, wiring.Layout.Shards), nodetest.BeginWAL(t, wiring)
-	for first := uint64(1); first <= most; first += 30 {
-		parts, last := []store.Part{}, min(first+29, most)
+	for first := uint64(1); first <= count; first += 30 {
+		parts, last := []store.Part{}, min(first+29, count)
 		for _, s := range []int{2, 5} {
 			entries := []shard.Entry{}
 			for lsn := first; lsn <= last; lsn++ {
@@ -40,58 +40,58 @@ func logWiring(t *testing.T, most uint64) *bus.Wiring {
 	return wiring
 }
 
-// startReader starts a reader of such a log, for as long as the test runs.
-func startReader(t *testing.T, most uint64) (*bus.Wiring, chan<- Request) {
-	wiring, asks := logWiring(t, most), make(chan Request, 4)
-	t.Cleanup(func() { close(asks) })
-	go Run(&wiring.Node, &wiring.Storage, asks)
-	return wiring, asks
+// startReader starts a reader of such a WAL, which runs until the test ends.
+func startReader(t *testing.T, count uint64) (*bus.Wiring, chan<- Request) {
+	wiring, requests := logWiring(t, count), make(chan Request, 4)
+	t.Cleanup(func() { close(requests) })
+	go Run(&wiring.Node, &wiring.Storage, requests)
+	return wiring, requests
 }
 
-// askLog asks a reader and checks that it gives the entries from first to last.
-func askLog(t *testing.T, asks chan<- Request, s int, first, most, last uint64) {
+// expectEntries requests up to count entries from first on, and checks that they end at last.
+func expectEntries(t *testing.T, requests chan<- Request, s int, first, count, last uint64) {
 	t.Helper()
 	found := make(chan Response, 1)
-	asks <- Request{s, []shard.Position{{Epoch: 1, LSN: 1}}, first, 1 << 20, int(most), 0, found}
-	answer := <-found
-	if answer.Err != nil || len(answer.Entries) == 0 {
-		t.Fatalf("shard %d from %d: %d entries, %v", s, first, len(answer.Entries), answer.Err)
+	requests <- Request{s, []shard.Position{{Epoch: 1, LSN: 1}}, first, 1 << 20, int(count), 0, found}
+	response := <-found
+	if response.Err != nil || len(response.Entries) == 0 {
+		t.Fatalf("shard %d from %d: %d entries, %v", s, first, len(response.Entries), response.Err)
 	}
-	for i, n := range answer.Entries {
+	for i, n := range response.Entries {
 		if want := nodetest.Entry(s, first+uint64(i), 1); n != want {
 			t.Fatalf("shard %d: expected %+v, found %+v", s, want, n)
 		}
 	}
-	if end := answer.Entries[len(answer.Entries)-1].LSN; end != last {
+	if end := response.Entries[len(response.Entries)-1].LSN; end != last {
 		t.Errorf("shard %d from %d: expected entries up to %d, found them up to %d", s, first, last, end)
 	}
 }
 
-// One pass over the log serves several shards, in any order of asking and from wherever each is; the end of the log is
-// no end.
+// One pass over the log serves several shards, whatever the order and the positions of the requests. The reader
+// remains usable after it has reached the end.
 func TestReaderServesShardsInTurn(t *testing.T) {
-	_, asks := startReader(t, 3000)
-	asks <- Request{Shard: 5, First: 400}
-	askLog(t, asks, 2, 1000, 500, 1499)
-	askLog(t, asks, 5, 400, 500, 899)
-	askLog(t, asks, 5, 900, 500, 1399)
-	askLog(t, asks, 2, 1500, 2000, 3000)
-	askLog(t, asks, 2, 1500, 10, 1509) // again, as after a stream that broke
-	askLog(t, asks, 5, 1400, 2000, 3000)
-	askLog(t, asks, 5, 2999, 10, 3000)
+	_, requests := startReader(t, 3000)
+	requests <- Request{Shard: 5, First: 400}
+	expectEntries(t, requests, 2, 1000, 500, 1499)
+	expectEntries(t, requests, 5, 400, 500, 899)
+	expectEntries(t, requests, 5, 900, 500, 1399)
+	expectEntries(t, requests, 2, 1500, 2000, 3000)
+	expectEntries(t, requests, 2, 1500, 10, 1509) // repeated, as after a broken stream
+	expectEntries(t, requests, 5, 1400, 2000, 3000)
+	expectEntries(t, requests, 5, 2999, 10, 3000)
 }
 
-// A shard that is not asked for does not pile up what is read for another.
-func TestReaderForgetsWhoDoesNotKeepUp(t *testing.T) {
-	_, asks := startReader(t, 4000)
-	asks <- Request{Shard: 5, First: 1}
-	askLog(t, asks, 2, 1, 4000, 4000)
-	askLog(t, asks, 5, 1, 500, 500)
+// Entries of a shard that is not requested do not pile up while another one is read.
+func TestReaderDropsAnOverflowingReadahead(t *testing.T) {
+	_, requests := startReader(t, 4000)
+	requests <- Request{Shard: 5, First: 1}
+	expectEntries(t, requests, 2, 1, 4000, 4000)
+	expectEntries(t, requests, 5, 1, 500, 500)
 }
 
-// A batch may hold more of a shard than is kept of one that does not keep up.
-func TestReaderTakesAGreatBatch(t *testing.T) {
-	wiring, asks := startReader(t, 1)
+// A single batch may exceed the readahead limit.
+func TestReaderHandlesALargeBatch(t *testing.T) {
+	wiring, requests := startReader(t, 1)
 	entries := []shard.Entry{}
 	for lsn := uint64(2); lsn <= 4096; lsn++ {
 		entries = append(entries, nodetest.Entry(2, lsn, 1))
@@ -99,40 +99,39 @@ func TestReaderTakesAGreatBatch(t *testing.T) {
 	part := store.EntriesPart(nodetest.EmptyCopy(wiring.DB, 2), entries, false, 1)
 	nodetest.Store(t, wiring, nodetest.BeginWAL(t, wiring), part)
 	for first := uint64(1); first < 4096; first += 512 {
-		askLog(t, asks, 2, first, 512, first+511)
+		expectEntries(t, requests, 2, first, 512, first+511)
 	}
 }
 
-// What the log does not have, or has of another history only, is an error and not a log with a hole.
-func TestReaderFindsNoOtherHistory(t *testing.T) {
-	_, asks := startReader(t, 20)
+// An entry that is missing, or exists only in another history, gives an error instead of a gap.
+func TestReaderIgnoresOtherHistories(t *testing.T) {
+	_, requests := startReader(t, 20)
 	for _, c := range []struct {
 		name        string
 		first, last uint64
 		history     []shard.Position
 	}{
-		{"behind the end", 21, 30, []shard.Position{{Epoch: 1, LSN: 1}}},
+		{"after the end", 21, 30, []shard.Position{{Epoch: 1, LSN: 1}}},
 		{"another epoch", 5, 10, []shard.Position{{Epoch: 1, LSN: 1}, {Epoch: 3, LSN: 4}}},
 		{"before the beginning", 0, 10, []shard.Position{{Epoch: 1, LSN: 1}}},
 	} {
 		found := make(chan Response, 1)
-		asks <- Request{2, c.history, c.first, c.last, 100, 0, found}
-		if answer := <-found; !errors.Is(answer.Err, errPurged) {
-			t.Errorf("%s: expected ErrPurged, found %d entries, %v", c.name, len(answer.Entries), answer.Err)
+		requests <- Request{2, c.history, c.first, c.last, 100, 0, found}
+		if response := <-found; !errors.Is(response.Err, errNotInWAL) {
+			t.Errorf("%s: expected errNotInWAL, found %d entries, %v", c.name, len(response.Entries), response.Err)
 		}
 	}
 	found := make(chan Response, 1)
-	asks <- Request{2, []shard.Position{{Epoch: 1, LSN: 1}, {Epoch: 3, LSN: 8}}, 5, 10, 100, 0, found}
-	if answer := <-found; answer.Err != nil || len(answer.Entries) != 3 {
-		t.Errorf("expected the 3 entries before the other epoch, found %d, %v", len(answer.Entries), answer.Err)
+	requests <- Request{2, []shard.Position{{Epoch: 1, LSN: 1}, {Epoch: 3, LSN: 8}}, 5, 10, 100, 0, found}
+	if response := <-found; response.Err != nil || len(response.Entries) != 3 {
+		t.Errorf("expected the 3 entries before the other epoch, found %d, %v", len(response.Entries), response.Err)
 	}
 }
 
-// A reader that has been open while the log moved on to another file goes on there, and takes the end of its own files
-// for no end.
-func TestReaderGoesOnInNewFiles(t *testing.T) {
-	wiring, asks := startReader(t, 100)
-	askLog(t, asks, 2, 1, 50, 50)
+// An open reader continues in segments that were started after it was opened.
+func TestReaderContinuesInNewSegments(t *testing.T) {
+	wiring, requests := startReader(t, 100)
+	expectEntries(t, requests, 2, 1, 50, 50)
 	lsn, l := uint64(101), nodetest.BeginWAL(t, wiring)
 	for range 3 {
 		for range 30 {
@@ -147,37 +146,37 @@ func TestReaderGoesOnInNewFiles(t *testing.T) {
 	}
 	for first := uint64(51); first < lsn; {
 		found := make(chan Response, 1)
-		asks <- Request{2, []shard.Position{{Epoch: 1, LSN: 1}}, first, lsn - 1, 40, 0, found}
-		answer := <-found
-		if answer.Err != nil || len(answer.Entries) == 0 || answer.Entries[0].LSN != first {
-			t.Fatalf("from %d: %d entries, %v", first, len(answer.Entries), answer.Err)
+		requests <- Request{2, []shard.Position{{Epoch: 1, LSN: 1}}, first, lsn - 1, 40, 0, found}
+		response := <-found
+		if response.Err != nil || len(response.Entries) == 0 || response.Entries[0].LSN != first {
+			t.Fatalf("from %d: %d entries, %v", first, len(response.Entries), response.Err)
 		}
-		first += uint64(len(answer.Entries))
+		first += uint64(len(response.Entries))
 	}
 }
 
-// A log that cannot be opened leaves nothing to be read of any shard: each that is asked for next is told so.
+// If the WAL cannot be opened, the following requests fail for every shard.
 func TestReaderOfALogThatCannotBeOpened(t *testing.T) {
 	wiring := *logWiring(t, 60)
 	behind := bus.IndexUpdate{Sequence: 1000, Positions: []bus.StoredPosition{{Shard: 2, LSN: 800},
 		{Shard: 5, LSN: 800}}}
 	wiring.IndexLookups = make(chan bus.IndexLookup) // an index that names batches that the log does not have
 	go RunIndex(&wiring.Storage, AddPoints(make([][]IndexPoint, wiring.Layout.Shards), behind))
-	asks := make(chan Request, 4)
-	t.Cleanup(func() { close(asks) })
-	go Run(&wiring.Node, &wiring.Storage, asks)
-	asks <- Request{Shard: 5, First: 900}
+	requests := make(chan Request, 4)
+	t.Cleanup(func() { close(requests) })
+	go Run(&wiring.Node, &wiring.Storage, requests)
+	requests <- Request{Shard: 5, First: 900}
 	for _, s := range []int{2, 5, 2} {
 		found := make(chan Response, 1)
-		asks <- Request{s, []shard.Position{{Epoch: 1, LSN: 1}}, 900, 1000, 10, 0, found}
-		if answer := <-found; answer.Err == nil {
-			t.Errorf("shard %d: %d entries", s, len(answer.Entries))
+		requests <- Request{s, []shard.Position{{Epoch: 1, LSN: 1}}, 900, 1000, 10, 0, found}
+		if response := <-found; response.Err == nil {
+			t.Errorf("shard %d: %d entries", s, len(response.Entries))
 		}
 	}
 }
 
-// What a node drops stands in the same WAL as its shards, and what it writes under store-local keys does not.
-func TestLocalKeysAndWipesAreReadOver(t *testing.T) {
+// Wipes are in the WAL with the shards' entries, and local keys are not. Neither is returned as an entry.
+func TestLocalKeysAndWipesAreSkipped(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	var err error
 	if wiring.DB, err = store.AddFamilies(wiring.DB, []int{5}); err != nil {
@@ -189,35 +188,35 @@ func TestLocalKeysAndWipesAreReadOver(t *testing.T) {
 	}
 	l := nodetest.Store(t, wiring, nodetest.BeginWAL(t, wiring), part)
 	nodetest.Store(t, wiring, l, store.WipePart(5, store.FamilyID(wiring.DB, 5)), part)
-	_, shares, err := store.RecoverLog(wiring.DB, wiring.Config.Data, nil, func(all []store.Logged, batch []byte) []store.Logged {
+	_, logged, err := store.RecoverLog(wiring.DB, wiring.Config.Data, nil, func(all []store.Logged, batch []byte) []store.Logged {
 		parts, bad := store.ReadBatch(batch, nil)
 		if bad != nil {
 			t.Error(bad)
 		}
 		return append(all, parts...)
 	})
-	if err != nil || len(shares) != 2 {
-		t.Errorf("%d shares of shards found, expected 2, %v", len(shares), err)
+	if err != nil || len(logged) != 2 {
+		t.Errorf("%d parts found, expected 2, %v", len(logged), err)
 	}
-	for _, p := range shares {
+	for _, p := range logged {
 		if len(p.Entries) != len(nodetest.Entries()) || p.Entries[0] != nodetest.Entries()[0] {
 			t.Errorf("%+v", p)
 		}
 	}
 }
 
-// A piece of a repair ends with the entry that fills the window, and has one at least.
-func TestAnAskEndsWithItsBytes(t *testing.T) {
+// A response ends with the entry that reaches MaxBytes, so it has at least one.
+func TestResponseEndsAtMaxBytes(t *testing.T) {
 	log := make([]shard.Entry, 10)
 	for i := range log {
 		log[i] = shard.Entry{LSN: uint64(i + 1), Epoch: 1, ID: "u", Name: strings.Repeat("n", 1000)}
 	}
-	ask := Request{History: []shard.Position{{Epoch: 1, LSN: 1}}, First: 1, Last: 10, MaxEntries: 8, MaxBytes: 2500}
-	taken, rest, more := pickEntries(nil, readahead{entries: log, bytes: framing.EntriesSize(log)}, ask)
-	if len(taken) != 3 || len(rest.entries) != 7 || !more || missing(ask, taken) != 0 {
-		t.Errorf("%d entries taken, %d left, %v, %d missing", len(taken), len(rest.entries), more, missing(ask, taken))
+	request := Request{History: []shard.Position{{Epoch: 1, LSN: 1}}, First: 1, Last: 10, MaxEntries: 8, MaxBytes: 2500}
+	taken, rest, more := takeEntries(nil, readahead{entries: log, bytes: framing.EntriesSize(log)}, request)
+	if len(taken) != 3 || len(rest.entries) != 7 || !more || remaining(request, taken) != 0 {
+		t.Errorf("%d entries taken, %d left, %v, %d missing", len(taken), len(rest.entries), more, remaining(request, taken))
 	}
-	if ask.MaxBytes = 0; missing(ask, taken) != 5 {
-		t.Errorf("without a limit in bytes %d are missing, expected 5", missing(ask, taken))
+	if request.MaxBytes = 0; remaining(request, taken) != 5 {
+		t.Errorf("without a limit in bytes %d are missing, expected 5", remaining(request, taken))
 	}
 }

@@ -1,0 +1,111 @@
+package catchup
+
+import (
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/framing"
+	"tandem/node/walreader"
+	"tandem/shard/replica"
+	"tandem/wire"
+	"tandem/wire/proc"
+)
+
+const (
+	maxChunkEntries = 512
+	sendTimeout     = 5 * time.Second
+)
+
+// sendWALChunk sends the next entries that a backup is missing, from the request's LSN up to at most its Applied, and
+// reports the outcome to the replica. It returns the chunk's size in bytes.
+func sendWALChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, reader chan<- walreader.Request,
+	request bus.CatchUp) int {
+	s := request.Shard
+	fx := &request.Effect
+	if fx.AtOnce {
+		request.MaxBytes = 0 // no limit
+	}
+
+	reply := make(chan walreader.Response, 1)
+	reader <- walreader.Request{
+		Shard:      s,
+		History:    fx.History,
+		First:      fx.LSN,
+		Last:       fx.Applied,
+		MaxEntries: maxChunkEntries,
+		MaxBytes:   request.MaxBytes,
+		Reply:      reply,
+	}
+	response := <-reply
+
+	if response.Err != nil {
+		node.Log.Info("the WAL no longer has the writes that the backup is missing; sending a snapshot",
+			"shard", s, "reason", response.Err)
+		loops.ByShard[s].In <- outcome(request, replica.FeedFailed, 0)
+		return 0
+	}
+
+	var frames []*wire.Message
+	if request.Version >= wire.Verifies {
+		frames = append(frames, agesFrame(request))
+	}
+	for rest := response.Entries; len(rest) > 0; {
+		m := &wire.Message{}
+		rest = framing.NextAppend(m, s, fx.Epoch, 0, rest)
+		frames = append(frames, m)
+	}
+
+	size := send(link, fx.Stream, frames)
+	last := fx.LSN + uint64(len(response.Entries)) - 1
+	loops.ByShard[s].In <- outcome(request, replica.FeedDone, last)
+
+	return size
+}
+
+// outcome returns the event that tells a replica how its request ended.
+func outcome(request bus.CatchUp, kind replica.EventKind, lsn uint64) []*replica.Event {
+	fx := &request.Effect
+
+	return []*replica.Event{{Kind: kind, Shard: request.Shard, Stream: fx.Stream, Epoch: fx.Epoch, LSN: lsn}}
+}
+
+// agesFrame tells a backup when the request ids of the following entries expire.
+func agesFrame(request bus.CatchUp) *wire.Message {
+	m := newFrame(wire.Ages, request)
+	m.Expiry = request.Ages
+
+	return m
+}
+
+// newFrame returns a frame with the shard and the epoch of a request.
+func newFrame(kind wire.Kind, request bus.CatchUp) *wire.Message {
+	return &wire.Message{Kind: kind, Shard: uint64(request.Shard), Epoch: request.Effect.Epoch}
+}
+
+// send queues the frames of a chunk, followed by a ping that measures how long they delay other traffic. It returns
+// their approximate size in bytes. If the peer does not read, it breaks the stream; the next one starts by comparing
+// positions.
+func send(link *bus.Link, stream uint64, frames []*wire.Message) int {
+	timeout := time.NewTimer(sendTimeout)
+	defer timeout.Stop()
+
+	ping := &wire.Message{Kind: wire.Ping, ID: uint64(proc.Clock())}
+	size := 0
+	for _, m := range append(frames, ping) {
+		select {
+		case link.Out <- []bus.Outbound{{Stream: stream, Message: m}}:
+		case <-timeout.C:
+			bus.BreakLink(link, stream)
+			return size
+		}
+
+		for i := range m.Entries {
+			size += framing.EntryOverhead + len(m.Entries[i].ID) + len(m.Entries[i].Name) + len(m.Entries[i].Email)
+		}
+		for i := range m.Records {
+			size += framing.EntryOverhead + len(m.Records[i].ID) + len(m.Records[i].Name) + len(m.Records[i].Email)
+		}
+	}
+
+	return size
+}
