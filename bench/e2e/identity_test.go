@@ -195,7 +195,7 @@ func TestLeaseTimesAreChangedNodeByNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		waited += strings.Count(string(log), "waiting until what was promised under a longer --grace is over")
-		for _, bad := range []string{"a connection is refused", "is promised nothing", "refuses this"} {
+		for _, bad := range []string{"a connection is refused", "granting no leases to a peer", "refuses this"} {
 			if at := strings.Index(string(log), bad); at >= 0 {
 				t.Errorf("%s: %.400s", name, log[max(0, at-100):])
 			}

@@ -12,58 +12,72 @@ import (
 	"tandem/wire/proc"
 )
 
-// RunBroadcast is the loop that tells the gateways the views: when they have greeted, and at every change. Whoever watches
-// is told the changes. It also counts the time on one replica.
+// RunBroadcast sends the views to each gateway when it subscribes, and after every change. It also publishes the
+// changes as watch events, and counts the time that shards spend on one replica.
 func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.State) {
-	watchers, before := map[*bus.Conn]bool{}, []shard.View(nil)
-	var frame *wire.Message
-	oneReplica, since := shard.OneReplica{}, time.Now()
+	var (
+		current    []shard.View
+		frame      *wire.Message // has the current views; nil until they are known
+		oneReplica shard.OneReplica
+	)
+	subscribers := map[*bus.Conn]bool{}
+	countingSince := time.Now()
 
 	for {
 		select {
 		case reply := <-node.OneReplica:
-			reply <- describeOneReplica(shard.OneReplicaAt(oneReplica, proc.Clock()), since)
-		case w := <-clients.ViewSubscriptions:
-			if w.Cancel {
-				delete(watchers, w.Conn)
+			counters := shard.OneReplicaAt(oneReplica, proc.Clock())
+			reply <- oneReplicaStatus(counters, countingSince)
+
+		case subscription := <-clients.ViewSubscriptions:
+			if subscription.Cancel {
+				delete(subscribers, subscription.Conn)
 				continue
 			}
-			watchers[w.Conn] = true
+
+			subscribers[subscription.Conn] = true
 			if frame != nil {
-				bus.Deliver(w.Conn, bus.Responses{Message: frame})
+				bus.Deliver(subscription.Conn, bus.Responses{Message: frame})
 			}
+
 		case state := <-states:
-			if len(before) == 0 {
-				since = time.Now()
+			if len(current) == 0 {
+				countingSince = time.Now()
 			}
 			oneReplica = shard.OneReplicaAfter(oneReplica, state.Views, node.Self, proc.Clock())
 
-			watch.Publish(&node.Events, changedViews(node, before, state.Views)...)
-			before = slices.Clone(state.Views)
-			bus.RecordOrigin(node.Origin, state) // a store that joined learns it from its first cluster state
-			frame = &wire.Message{Kind: wire.Views}
-			for _, v := range state.Views {
-				frame.Views = append(frame.Views, wire.View{Epoch: v.Epoch, Leader: uint64(v.Leader),
-					Backup: uint64(v.Backup), InSync: v.InSync})
-			}
-			for conn := range watchers {
+			watch.Publish(&node.Events, viewEvents(node, current, state.Views)...)
+			current = slices.Clone(state.Views)
+			bus.RecordOrigin(node.Origin, state) // a store that has joined learns its origin from the first state
+
+			frame = viewsFrame(state.Views)
+			for conn := range subscribers {
 				bus.Deliver(conn, bus.Responses{Message: frame})
 			}
 		}
 	}
 }
 
-// describeOneReplica converts counters that began at a time.
-func describeOneReplica(c shard.OneReplica, since time.Time) bus.OneReplicaStatus {
+func viewsFrame(all []shard.View) *wire.Message {
+	frame := &wire.Message{Kind: wire.Views}
+	for _, v := range all {
+		view := wire.View{Epoch: v.Epoch, Leader: uint64(v.Leader), Backup: uint64(v.Backup), InSync: v.InSync}
+		frame.Views = append(frame.Views, view)
+	}
+
+	return frame
+}
+
+func oneReplicaStatus(counters shard.OneReplica, since time.Time) bus.OneReplicaStatus {
 	return bus.OneReplicaStatus{
 		Since:           since.UTC(),
-		ObservedSeconds: time.Duration(c.Observed).Seconds(),
-		Seconds:         time.Duration(c.Any).Seconds(),
-		LedShardSeconds: c.Led,
+		ObservedSeconds: time.Duration(counters.Observed).Seconds(),
+		Seconds:         time.Duration(counters.Any).Seconds(),
+		LedShardSeconds: counters.Led,
 	}
 }
 
-// viewEvent is a new view of a shard. Role is what this node is to it, Was what it was before; "" is nothing.
+// viewEvent is the watch event for a shard's new view.
 type viewEvent struct {
 	watch.Header
 	Shard  int    `json:"shard"`
@@ -72,27 +86,40 @@ type viewEvent struct {
 	Leader string `json:"leader"`
 	Backup string `json:"backup"`
 	InSync bool   `json:"inSync"`
-	Role   string `json:"role,omitempty"`
-	Was    string `json:"was,omitempty"`
+	Role   string `json:"role,omitempty"` // of this node
+	Was    string `json:"was,omitempty"`  // its role in the previous view
 }
 
-// changedViews returns the views that differ from those before; of none there were before it returns nothing.
-func changedViews(node *bus.Node, before, after []shard.View) []watch.Event {
-	list := []watch.Event{}
-	role := func(v shard.View) string {
-		if v.Leader != node.Self && v.Backup != node.Self {
-			return ""
-		}
-		return bus.RoleNames[v.Leader == node.Self]
-	}
+// viewEvents returns an event for each shard whose view has changed. A shard's first view is not a change.
+func viewEvents(node *bus.Node, before, after []shard.View) []watch.Event {
+	var events []watch.Event
 	for s := range min(len(before), len(after)) {
-		was, is := before[s], after[s]
-		if is.Epoch == was.Epoch {
+		old, view := before[s], after[s]
+		if view.Epoch == old.Epoch {
 			continue
 		}
-		change := shard.ChangeNames[shard.ChangeOf(node.Layout, s, was, is)]
-		list = append(list, watch.Event{Shard: s, ID: "", Line: viewEvent{watch.Header{At: time.Now(), Event: "view"}, s, change, is.Epoch,
-			node.Members[is.Leader].Name, node.Members[is.Backup].Name, is.InSync, role(is), role(was)}})
+
+		events = append(events, watch.Event{Shard: s, Line: viewEvent{
+			Header: watch.Header{At: time.Now(), Event: "view"},
+			Shard:  s,
+			Change: shard.ChangeNames[shard.ChangeOf(node.Layout, s, old, view)],
+			Epoch:  view.Epoch,
+			Leader: node.Members[view.Leader].Name,
+			Backup: node.Members[view.Backup].Name,
+			InSync: view.InSync,
+			Role:   roleName(view, node.Self),
+			Was:    roleName(old, node.Self),
+		}})
 	}
-	return list
+
+	return events
+}
+
+// roleName returns a node's role in a view, or "" if it has none.
+func roleName(view shard.View, node int) string {
+	if view.Leader != node && view.Backup != node {
+		return ""
+	}
+
+	return bus.RoleNames[view.Leader == node]
 }

@@ -9,12 +9,12 @@ import (
 	"tandem/wire/proc"
 )
 
-func TestChangesOfViews(t *testing.T) {
+func TestViewEvents(t *testing.T) {
 	node := &bus.Node{Layout: nodetest.Layout, Self: 1, Members: []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}}
 	before := []shard.View{{Epoch: 1, Leader: 0, Backup: 1, InSync: true}, {Epoch: 1, Leader: 1, Backup: 2, InSync: true}}
 	after := []shard.View{{Epoch: 2, Leader: 1, Backup: 0}, before[1]}
-	list := changedViews(node, before, after)
-	if len(list) != 1 || len(changedViews(node, nil, after)) != 0 {
+	list := viewEvents(node, before, after)
+	if len(list) != 1 || len(viewEvents(node, nil, after)) != 0 {
 		t.Fatalf("%+v", list)
 	}
 	got := list[0].Line.(viewEvent)

@@ -10,86 +10,106 @@ import (
 	"tandem/shard/replica"
 )
 
-// reachFor is for how long a peer whose connection broke counts as reachable: one that is only dialled anew is back
-// before.
-const reachFor = 4 * links.MaxRedialDelay
+// unreachableAfter is how long a disconnected peer still counts as reachable. It is enough for a redial.
+const unreachableAfter = 4 * links.MaxRedialDelay
 
-// waitsFor tells whether a node that leaves waits for the other node of a shard to take it over or to catch up: it can
-// be reached, or could be until lately, and is not leaving, too.
-func waitsFor(r *replica.State, self int, peerLeaves bool, unreached time.Duration) bool {
-	return r.Known && r.View.Leader == self && !peerLeaves && unreached < reachFor
-}
-
-// HandOver stops a node as an operator wants it stopped: it hands its leaderships over to backups that are in sync, waits
-// for those that can be reached and are not, unless their node is leaving, too, then answers nothing any more and frees
-// its neighbours from what they promised it, so that nobody has to wait for it.
-func HandOver(node *bus.Node, handles *bus.Replicas, peers *bus.Peers) {
+// HandOver prepares a graceful shutdown. It transfers leadership to the backups, waiting for those that are catching
+// up. Then it stops serving, and releases the neighbours from their lease promises, so that they need not wait for
+// those to expire.
+func HandOver(node *bus.Node, loops *bus.Replicas, peers *bus.Peers) {
 	close(node.Stopping)
-	order(peers, lease.LeaveAsked)
-	began, busy := time.Now(), true
-	// when a connection to each node was last seen to stand
-	reached := slices.Repeat([]time.Time{began}, node.Layout.Nodes)
-	for busy && time.Since(began) < node.Config.HandoverTimeout {
-		time.Sleep(5 * time.Millisecond)
-		busy = false
-		leaving := peersLeaving(peers)
-		for _, i := range bus.InspectReplicas(handles) {
-			peer := bus.PeerOf(node.Layout, i.State.Shard, node.Self)
-			if i.State.Stream.Number != 0 {
-				reached[peer] = time.Now()
-			}
-			busy = busy || waitsFor(&i.State, node.Self, leaving[peer], time.Since(reached[peer]))
-		}
-	}
-	for _, s := range bus.ShardsOf(node.Layout, node.Self) {
-		handles.ByShard[s].In <- []*replica.Event{{Kind: replica.NodeStopping, Shard: s}}
-	}
-	for retired := false; !retired; time.Sleep(time.Millisecond) {
-		retired = true
-		for _, i := range bus.InspectReplicas(handles) {
-			retired = retired && i.State.Stopping
-		}
-	}
-	order(peers, lease.GoodbyeAsked)
-	time.Sleep(20 * time.Millisecond) // for what is written to be sent
-	if kept := ledShards(bus.InspectReplicas(handles), node.Self); len(kept) > 0 {
-		node.Log.Warn("this node still leads shards, as their other node cannot be reached, is leaving or did not "+
-			"catch up in time: they are not served until this node is started again", "shards", kept)
+	commandLeaseLoops(peers, lease.LeaveAsked)
+	awaitTransfers(node, loops, peers)
+
+	stopReplicas(node, loops)
+	commandLeaseLoops(peers, lease.GoodbyeAsked)
+	time.Sleep(20 * time.Millisecond) // lets the queued frames go out
+
+	if led := ledShards(bus.InspectReplicas(loops), node.Self); len(led) > 0 {
+		node.Log.Warn("handover incomplete: the backups are unreachable, stopping or still catching up; "+
+			"these shards are unavailable until this node restarts", "shards", led)
 		return
 	}
-	node.Log.Info("the leaderships are handed over")
+
+	node.Log.Info("handover complete")
 }
 
-// ledShards lists the shards that a node leads by what its replicas know.
-func ledShards(list []bus.ReplicaInfo, self int) []int {
-	led := []int{}
-	for _, i := range list {
-		if i.State.Known && i.State.View.Leader == self {
-			led = append(led, i.State.Shard)
+// awaitTransfers returns when no shard is left that a peer could take over, or after the handover timeout.
+func awaitTransfers(node *bus.Node, loops *bus.Replicas, peers *bus.Peers) {
+	started := time.Now()
+	lastConnected := slices.Repeat([]time.Time{started}, node.Layout.Nodes)
+
+	for waiting := true; waiting && time.Since(started) < node.Config.HandoverTimeout; {
+		time.Sleep(5 * time.Millisecond)
+
+		waiting = false
+		leaving := leavingPeers(peers)
+		for _, info := range bus.InspectReplicas(loops) {
+			peer := bus.PeerOf(node.Layout, info.State.Shard, node.Self)
+			if info.State.Stream.Number != 0 {
+				lastConnected[peer] = time.Now()
+			}
+
+			if shouldWait(&info.State, node.Self, leaving[peer], time.Since(lastConnected[peer])) {
+				waiting = true
+			}
+		}
+	}
+}
+
+// shouldWait reports whether this node still leads a shard that the peer can be expected to take over.
+func shouldWait(state *replica.State, self int, peerLeaving bool, disconnectedFor time.Duration) bool {
+	return state.Known && state.View.Leader == self && !peerLeaving && disconnectedFor < unreachableAfter
+}
+
+// stopReplicas tells all replicas to stop serving, and waits until they have.
+func stopReplicas(node *bus.Node, loops *bus.Replicas) {
+	for _, s := range bus.ShardsOf(node.Layout, node.Self) {
+		loops.ByShard[s].In <- []*replica.Event{{Kind: replica.NodeStopping, Shard: s}}
+	}
+
+	for stopped := false; !stopped; {
+		stopped = true
+		for _, info := range bus.InspectReplicas(loops) {
+			stopped = stopped && info.State.Stopping
+		}
+
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// ledShards returns the shards that this node leads according to its replicas, in order.
+func ledShards(infos []bus.ReplicaInfo, self int) []int {
+	var led []int
+	for _, info := range infos {
+		if info.State.Known && info.State.View.Leader == self {
+			led = append(led, info.State.Shard)
 		}
 	}
 	slices.Sort(led)
+
 	return led
 }
 
-// order tells all lease sessions what to do.
-func order(peers *bus.Peers, kind lease.EventKind) {
-	for _, handle := range peers.Leases {
-		if handle != nil {
-			handle.Commands <- kind
+// commandLeaseLoops sends a command to every lease loop.
+func commandLeaseLoops(peers *bus.Peers, command lease.EventKind) {
+	for _, loop := range peers.Leases {
+		if loop != nil {
+			loop.Commands <- command
 		}
 	}
 }
 
-// peersLeaving returns, by node, whether it is leaving, too: nothing can be handed to it.
-func peersLeaving(peers *bus.Peers) []bool {
+// leavingPeers reports, by node, which neighbours are shutting down too and so cannot take over.
+func leavingPeers(peers *bus.Peers) []bool {
 	leaving := make([]bool, len(peers.Leases))
-	for peer, handle := range peers.Leases {
-		if handle != nil {
+	for peer, loop := range peers.Leases {
+		if loop != nil {
 			reply := make(chan bool, 1)
-			handle.PeerLeaving <- reply
+			loop.PeerLeaving <- reply
 			leaving[peer] = <-reply
 		}
 	}
+
 	return leaving
 }

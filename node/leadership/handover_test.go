@@ -9,27 +9,27 @@ import (
 	"tandem/shard/replica"
 )
 
-// A node that leaves does not give a shard up because the other node is being dialled anew just then.
-func TestALeaverWaitsForWhoIsDialledAnew(t *testing.T) {
+// A stopping node does not give up on a handover just because it is redialing the peer.
+func TestHandoverWaitsForARedial(t *testing.T) {
 	led, backed := shard.View{Epoch: 3, Leader: 1, Backup: 2, InSync: true}, shard.View{Epoch: 3, Leader: 2, Backup: 1}
 	for name, c := range map[string]struct {
-		view       shard.View
-		peerLeaves bool
-		unreached  time.Duration
-		want       bool
+		view            shard.View
+		peerLeaving     bool
+		disconnectedFor time.Duration
+		want            bool
 	}{
-		"connected":                   {led, false, 0, true},
-		"dialled anew":                {led, false, links.MaxRedialDelay, true},
-		"out of reach for long":       {led, false, reachFor, false},
-		"the other one leaves, too":   {led, true, 0, false},
-		"the other one leads":         {backed, false, 0, false},
-		"the other one leads, leaves": {backed, true, reachFor, false},
+		"connected":                     {led, false, 0, true},
+		"redialing":                     {led, false, links.MaxRedialDelay, true},
+		"unreachable":                   {led, false, unreachableAfter, false},
+		"the peer is leaving too":       {led, true, 0, false},
+		"the peer leads":                {backed, false, 0, false},
+		"the peer leads and is leaving": {backed, true, unreachableAfter, false},
 	} {
 		r := &replica.State{Known: true, View: c.view}
-		if got := waitsFor(r, 1, c.peerLeaves, c.unreached); got != c.want {
+		if got := shouldWait(r, 1, c.peerLeaving, c.disconnectedFor); got != c.want {
 			t.Errorf("%s: found %v, expected %v", name, got, c.want)
 		}
-		if waitsFor(&replica.State{View: c.view}, 1, c.peerLeaves, c.unreached) {
+		if shouldWait(&replica.State{View: c.view}, 1, c.peerLeaving, c.disconnectedFor) {
 			t.Errorf("%s: it waits before it knows a view", name)
 		}
 	}

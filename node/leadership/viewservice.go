@@ -11,99 +11,123 @@ import (
 	"tandem/wire/proc"
 )
 
-// RunViewService is the loop that owns what this node knows of the agreement on the views. It hands what is to be
-// stored to the disk's loop, whose queue has room for it, and never waits for anybody else. While the disk is unhealthy
-// the node stays out of Raft (rule R12).
-func RunViewService(node *bus.Node, storage *bus.Storage, d *bus.ViewService) {
-	c := d.Initial
-	var out []views.Effect
+// RunViewService owns this node's member of the Raft group that stores the views. It waits for no other loop: the WAL
+// loop's queue always has room for its writes. While the disk is unhealthy, the node stays out of Raft (rule R12).
+func RunViewService(node *bus.Node, storage *bus.Storage, loop *bus.ViewService) {
+	var effects []views.Effect
 	var unhealthy string // why the node stays out of Raft
-	var judged chan<- struct{}
-	tick := time.NewTimer(0)
+	service := loop.Initial
+	timer := time.NewTimer(0)
+
 	for {
 		e := views.Event{Kind: views.Ticked}
+		var checked chan<- struct{} // a link waits to hear that this store is not a stale copy
+
 		select {
-		case <-tick.C:
-		case e.Data = <-d.In:
+		case <-timer.C:
+		case e.Data = <-loop.In:
 			e.Kind = views.MessageReceived
-		case e.Proposals = <-d.Proposals:
+		case e.Proposals = <-loop.Proposals:
 			e.Kind = views.ProposalAsked
-		case h := <-d.Joins:
-			if e.Kind, e.Member, e.Start = views.JoinAsked, h.Member, h.Start; h.Participates {
+		case process := <-loop.Joins:
+			e = views.Event{Kind: views.JoinAsked, Member: process.Member, Start: process.Start}
+			if process.Participates {
 				e.Kind = views.StartHeard
 			}
-		case g := <-d.Connections:
-			e.Kind, e.To, e.Start = views.PeerGreeted, g.Node, g.Known
-			if judged = g.Checked; !g.Up {
+		case connection := <-loop.Connections:
+			e = views.Event{Kind: views.PeerGreeted, To: connection.Node, Start: connection.Known}
+			if !connection.Up {
 				e.Kind = views.PeerParted
 			}
-		case <-d.Saved:
+			checked = connection.Checked
+		case <-loop.Saved:
 			e.Kind = views.Saved
-		case unhealthy = <-d.Unhealthy:
-			e.Kind, e.Unhealthy = views.DiskChanged, unhealthy != ""
-		case reply := <-d.Inspect:
-			s := bus.ViewsReport{State: c.State, Member: c.Self, Lead: c.Lead, Term: c.Term, Unhealthy: unhealthy}
-			for _, member := range c.State.Members {
-				s.Known = append(s.Known, views.KnownStart(c, member))
-			}
-			reply <- s
+		case unhealthy = <-loop.Unhealthy:
+			e = views.Event{Kind: views.DiskChanged, Unhealthy: unhealthy != ""}
+		case reply := <-loop.Inspect:
+			reply <- viewsReport(service, unhealthy)
 			continue
 		}
+
 		e.Now = proc.Clock()
-		c, out = views.Step(c, &e, out[:0])
-		if judged != nil && !c.Over { // before the disk has anything to do, which may hold up the only processor
-			close(judged)
+		service, effects = views.Step(service, &e, effects[:0])
+
+		// Release the link before any disk write starts, which may occupy the only CPU.
+		if checked != nil && !service.Over {
+			close(checked)
 		}
-		judged = nil
-		for i := range out {
-			if out[i].Kind == views.Save {
-				storage.Disk <- []store.Part{store.SavedPart(store.RaftFamilyID(storage.DB), out[i].Entries, d.Saved)}
+
+		for i := range effects {
+			if effects[i].Kind == views.Save {
+				part := store.SavedPart(store.RaftFamilyID(storage.DB), effects[i].Entries, loop.Saved)
+				storage.Disk <- []store.Part{part}
 			}
 		}
-		carry(node, d, out)
-		clear(out)
+		applyViewEffects(node, loop, effects)
+		clear(effects)
+
 		if e.Kind == views.Ticked {
-			tick.Reset(time.Duration(views.TickAfter(&c, e.Now)))
+			timer.Reset(time.Duration(views.TickAfter(&service, e.Now)))
 		}
 	}
 }
 
-// carry does what else the view service wants. Nobody is waited for: mail that does not fit is dropped, and of cluster
-// states only the newest counts.
-func carry(node *bus.Node, d *bus.ViewService, effects []views.Effect) {
+func viewsReport(service views.Service, unhealthy string) bus.ViewsReport {
+	report := bus.ViewsReport{
+		State:     service.State,
+		Member:    service.Self,
+		Lead:      service.Lead,
+		Term:      service.Term,
+		Unhealthy: unhealthy,
+	}
+	for _, member := range service.State.Members {
+		report.Known = append(report.Known, views.KnownStart(service, member))
+	}
+
+	return report
+}
+
+// applyViewEffects carries out all effects except views.Save. A Raft message is dropped if its queue is full, and a new
+// cluster state replaces one that has not been received.
+func applyViewEffects(node *bus.Node, loop *bus.ViewService, effects []views.Effect) {
 	for i := range effects {
-		switch e := &effects[i]; e.Kind {
+		switch fx := &effects[i]; fx.Kind {
 		case views.SendMessage:
-			if e.To < 0 || e.To >= len(d.Out) {
+			if fx.To < 0 || fx.To >= len(loop.Out) {
 				continue
 			}
+
 			select {
-			case d.Out[e.To] <- e.Data:
+			case loop.Out[fx.To] <- fx.Data:
 			default:
 			}
+
 		case views.StateChanged:
-			for _, follower := range d.States {
+			for _, subscriber := range loop.States {
 				select {
-				case <-follower:
+				case <-subscriber:
 				default:
 				}
-				follower <- e.State
+				subscriber <- fx.State
 			}
+
 		case views.Elected:
-			node.Log.Info("a Raft leader was elected", "leader", bus.NodeName(node, shard.NodeOf(e.Member)))
-			for _, follower := range d.Elected {
+			node.Log.Info("a Raft leader was elected", "leader", bus.NodeName(node, shard.NodeOf(fx.Member)))
+			for _, subscriber := range loop.Elected {
 				select {
-				case follower <- struct{}{}:
+				case subscriber <- struct{}{}:
 				default:
 				}
 			}
+
 		case views.Note:
-			node.Log.Warn(e.Text)
-		case views.Halt:
-			// the last effect that a view service has
-			node.Fatal <- bus.Fatal{Incompatible: fmt.Errorf("%w: %s", views.ErrVersion, e.Text)}
+			node.Log.Warn(fx.Text)
+
+		case views.Halt: // always the service's last effect
+			node.Fatal <- bus.Fatal{Incompatible: fmt.Errorf("%w: %s", views.ErrVersion, fx.Text)}
+
 		case views.Outdated:
-			node.Fatal <- bus.Fatal{StaleCopy: fmt.Errorf("%w: %s", store.ErrOldCopy, e.Text)}
+			node.Fatal <- bus.Fatal{StaleCopy: fmt.Errorf("%w: %s", store.ErrOldCopy, fx.Text)}
 		}
 	}
 }
