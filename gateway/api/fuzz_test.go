@@ -13,8 +13,7 @@ import (
 	"tandem/wire"
 )
 
-// FuzzUser: whatever the body, the decoder agrees with encoding/json on what is JSON, and what it accepts is written
-// and read back alike.
+// FuzzUser checks that the decoder agrees with encoding/json on what is valid JSON, and that accepted users round-trip.
 func FuzzUser(f *testing.F) {
 	for _, body := range []string{`{"id":"13AE742","name":"Ada","email":"ada@example.org","group":7}`, `{}`,
 		`{"name":null,"name":1}`, `{"group":1e400}`, `[{"id":[]}]`, "{\"name\":\"\xff\"}",
@@ -49,7 +48,7 @@ func FuzzUser(f *testing.F) {
 	})
 }
 
-// FuzzCursor: a text is a cursor only if cursor makes it.
+// FuzzCursor checks that only the output of EncodeCursor is accepted as a cursor.
 func FuzzCursor(f *testing.F) {
 	for _, text := range []string{"", EncodeCursor("13AE742"), EncodeCursor("count"), "Y2", "Yw", "%%%", "nonsense",
 		EncodeCursor("0198c0de-7a11-7000-8000-0123456789ab") + "="} {
@@ -63,7 +62,7 @@ func FuzzCursor(f *testing.F) {
 	})
 }
 
-// FuzzQuery: whatever the query, what is accepted is within the limits, and a user's own cursor leads back to it.
+// FuzzQuery checks that accepted queries are within the limits, and that a user's cursor decodes to its id.
 func FuzzQuery(f *testing.F) {
 	for _, text := range []string{"", "offset=100&limit=100", "limit=0", "after=&limit=1000",
 		"after=" + EncodeCursor("13AE742"), "offset=1&after=", "offset=1&offset=2", "limit=%zz"} {
@@ -88,8 +87,7 @@ func FuzzQuery(f *testing.F) {
 	})
 }
 
-// FuzzTags: the tag of a version is read back as that version, and what is read is spelt as it is written or never
-// matches.
+// FuzzTags checks that a version's tag round-trips, and that any other spelling never matches.
 func FuzzTags(f *testing.F) {
 	for _, text := range []string{`"1-2"`, `*`, `W/"1-2"`, `"a,b" , ,"1-2"`, `"01-2"`, `"1-2" "3-4"`, `"1-2-gzip"`, `"`, `W/`,
 		`"1-2-0123abcd-gzip"`, "\t\"18446744073709551615-1\""} {

@@ -25,7 +25,7 @@ const smallUser = `{"name":"a","email":"a","group":1}`
 
 var largeBody = `{"name":"` + strings.Repeat("a", 15<<10) + `","email":"a","group":1}`
 
-// occupy starts work of a class until its lanes at some nodes, or else at all, take no more. free finishes that work.
+// occupy starts work of a class until its lanes at the given nodes, or at all nodes, are full. free finishes that work.
 func (r *rig) occupy(class admit.Class, nodes ...int) (free func()) {
 	if nodes == nil {
 		nodes = []int{0, 1, 2}
@@ -94,7 +94,7 @@ func (r *rig) mustShow(metrics ...string) {
 	}
 }
 
-// idAt returns the id of a user that a node leads.
+// idAt returns the id of a user whose shard a node leads.
 func (r *rig) idAt(node int) string {
 	for i := 0; ; i++ {
 		id := fmt.Sprint("u", i)
@@ -121,7 +121,7 @@ func TestARequestBeyondTheLimitWaitsForItsTurn(t *testing.T) {
 	r.mustShow(`tandem_admission_wait_seconds_count{class="write"} 1`, "tandem_admission_in_flight 0")
 }
 
-func TestARequestWhoseTurnDoesNotComeIsNotStarted(t *testing.T) {
+func TestExpiredRequestIsNotStarted(t *testing.T) {
 	r := newRig(t, 40*time.Millisecond, ample)
 	r.limitTo(1)
 	r.occupy(admit.Read)
@@ -164,7 +164,7 @@ func TestSlowUploadsTakeNoSlot(t *testing.T) {
 
 	body, client := io.Pipe()
 	status := r.post(t.Context(), body)
-	if _, err := io.WriteString(client, smallUser[:10]); err != nil { // it is read once the handler is there
+	if _, err := io.WriteString(client, smallUser[:10]); err != nil { // returns once the handler reads the body
 		t.Fatal(err)
 	}
 	r.Must(200, "GET", "/api/user/count", "")
@@ -190,7 +190,7 @@ func TestSmallUsersPassLargeOnes(t *testing.T) {
 	}
 }
 
-func TestAClientThatIsGoneLeavesTheQueue(t *testing.T) {
+func TestDisconnectedClientLeavesTheQueue(t *testing.T) {
 	r := newRig(t, time.Hour, ample)
 	r.occupy(admit.Large)
 
@@ -217,7 +217,7 @@ func TestAnImmediateRetryIsHeld(t *testing.T) {
 
 		overdue := admitted(func(w *Service, c *call) response {
 			c.start = proc.Clock() - int64(deadline)
-			c.peer.RejectedAt = min(c.peer.RejectedAt, c.start) // as if it had come just after that
+			c.peer.RejectedAt = min(c.peer.RejectedAt, c.start) // as if it arrived right after the rejection
 			return getUser(w, c)
 		})
 		request := httptest.NewRequest("GET", "/api/user/a", nil)
@@ -281,7 +281,7 @@ func TestTheRetryBudgetSparesFailover(t *testing.T) {
 	time.Sleep(50 * time.Millisecond)
 	r.mustShow(`tandem_retries_total{reason="silence"} 0`)
 
-	r.store.SetViews(fake.Without(0)) // of which the gateway is not told
+	r.store.SetViews(fake.Without(0)) // without notifying the gateway
 	r.nodes[0].Stop()
 	if got := <-status; got != 201 {
 		t.Errorf("status %d", got)

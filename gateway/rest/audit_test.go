@@ -17,8 +17,8 @@ import (
 	"tandem/gateway/auth"
 )
 
-// auditOf serves a rig's routes with tokens and an audit log, and returns the handler, what opens the log anew, and
-// where it is.
+// auditOf serves a rig's routes with tokens and an audit log. It returns the handler, the channel that reopens the log,
+// and the log's path.
 func auditOf(t *testing.T) (w *Service, handler http.Handler, reopen chan os.Signal, log string) {
 	r, dir := newRig(t, ample, ample/2), t.TempDir()
 	w, log = r.service, filepath.Join(dir, "audit")
@@ -36,7 +36,7 @@ func auditOf(t *testing.T) (w *Service, handler http.Handler, reopen chan os.Sig
 	return w, guarded(t, w, auth.Config{Tokens: tokenFile}, Routes(w)), reopen, log
 }
 
-// readAudit returns the lines of an audit log, when all are written.
+// readAudit flushes an audit log and returns its entries.
 func readAudit(t *testing.T, a *audit.Log, log string) (lines []audit.Entry) {
 	t.Helper()
 	audit.Flush(t.Context(), a)
@@ -57,7 +57,7 @@ func readAudit(t *testing.T, a *audit.Log, log string) (lines []audit.Entry) {
 	return lines
 }
 
-// TestTheAuditLog has each write and each refused call, with who asked, and no values.
+// TestTheAuditLog checks that every write and every rejected request is logged with its caller, and without user data.
 func TestTheAuditLog(t *testing.T) {
 	w, handler, reopen, log := auditOf(t)
 	ask := func(method, path, token, body string) {

@@ -23,7 +23,7 @@ import (
 	"tandem/gateway/metrics"
 )
 
-// TestJWTs: each thing that can be wrong has its own reason in the log, and 401 for the caller.
+// TestJWTs checks that each kind of invalid JWT gets a 401 and its own reason in the log.
 func TestJWTs(t *testing.T) {
 	key, set := signer(t, "k1")
 	stranger, _ := signer(t, "k1")
@@ -56,7 +56,7 @@ func TestJWTs(t *testing.T) {
 	} {
 		log.Reset()
 		request, answer := httptest.NewRequest("POST", "/api/user", nil), httptest.NewRecorder()
-		request.RemoteAddr = fmt.Sprintf("10.0.0.%d:1", i) // or they would be slowed down
+		request.RemoteAddr = fmt.Sprintf("10.0.0.%d:1", i) // to avoid the throttling of failed attempts
 		request.Header.Set("Authorization", "Bearer "+c.sent)
 		handler.ServeHTTP(answer, request)
 		isNamed := c.reason == "" && log.Len() == 0 || c.reason != "" && strings.Contains(log.String(), "reason=") &&
@@ -68,7 +68,7 @@ func TestJWTs(t *testing.T) {
 	}
 }
 
-// TestNotReadyWithoutKeys: such a gateway would answer every JWT with 401.
+// TestNotReadyWithoutKeys covers a gateway that would reject every JWT with 401.
 func TestNotReadyWithoutKeys(t *testing.T) {
 	_, set := signer(t, "k1")
 	available := atomic.Bool{}
@@ -104,7 +104,7 @@ func TestNotReadyWithoutKeys(t *testing.T) {
 	r.Must(200, "GET", "/readyz", "")
 }
 
-// guarded is a handler for who has a token, as c names them.
+// guarded returns a handler that requires the tokens configured in c.
 func guarded(t *testing.T, w *Service, c auth.Config, handler http.Handler) http.Handler {
 	t.Helper()
 	find, err := auth.Open(c, w.HasKeys, w.Log)
@@ -114,7 +114,7 @@ func guarded(t *testing.T, w *Service, c auth.Config, handler http.Handler) http
 	return Authorize(w, find, handler)
 }
 
-// leastRoles are what the routes of the description need, and the console, as SECURITY.md has it: "" for no token.
+// leastRoles is the lowest role for each route, as documented in SECURITY.md. "" means no token.
 var leastRoles = map[string]string{
 	"GET /livez": "", "GET /readyz": "", "GET /healthz": "", "GET /docs": "", "GET /docs/{file}": "",
 	"GET /openapi.yaml": "", "GET /openapi.json": "", "OPTIONS /api/user": "",
@@ -127,13 +127,13 @@ var leastRoles = map[string]string{
 	"GET /anything":         "admin", "POST /": "admin", "DELETE /status": "admin", "POST /metrics": "admin",
 }
 
-// opened are the settings that show some of them to everybody.
+// opened maps routes to the setting that makes them public.
 var opened = map[string]Config{"GET /metrics": {OpenMetrics: true}, "GET /status": {OpenConsole: true},
 	"GET /status/events": {OpenConsole: true}, "GET /": {OpenConsole: true}, "GET /console.js": {OpenConsole: true},
 	"GET /console.css": {OpenConsole: true}, "GET /icon.svg": {OpenConsole: true}}
 
-// TestWhatSettingsOpen to everybody is what SECURITY.md says, and nothing else.
-func TestWhatSettingsOpen(t *testing.T) {
+// TestSettingsOpenOnlyDocumentedRoutes compares the routes that settings make public with SECURITY.md.
+func TestSettingsOpenOnlyDocumentedRoutes(t *testing.T) {
 	for route, least := range leastRoles {
 		method, path, _ := strings.Cut(route, " ")
 		for _, c := range []Config{{OpenMetrics: true}, {OpenConsole: true}} {
@@ -149,7 +149,7 @@ func TestWhatSettingsOpen(t *testing.T) {
 	}
 }
 
-// TestWhoMayCallWhat is the table of SECURITY.md: each route with each token.
+// TestWhoMayCallWhat calls each route with each token, and compares the result with the table in SECURITY.md.
 func TestWhoMayCallWhat(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "tokens")
 	text := hashed("r") + " read reader\n" + hashed("w") + " write shop 9999-12-31\n" + hashed("a") + " admin ada\n" +
@@ -176,7 +176,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 		for token, has := range map[string]int{"": -1, "wrong": -1, "old": -1, "r": 0, "w": 1, "a": 2} {
 			for _, scheme := range []string{"Bearer", "Basic"} {
 				request, answer := httptest.NewRequest(method, path, nil), httptest.NewRecorder()
-				asked++ // each from another address, or they would be slowed down
+				asked++ // a new address each time, to avoid the throttling of failed attempts
 				request.RemoteAddr = fmt.Sprintf("10.0.%d.%d:1", asked>>8, asked&255)
 				if request.SetBasicAuth("anyone", token); scheme == "Bearer" {
 					request.Header.Set("Authorization", "Bearer "+token)
@@ -201,8 +201,9 @@ func TestWhoMayCallWhat(t *testing.T) {
 	}
 }
 
-// TestOtherPagesDoNotWrite with the token that a browser knows; those of the gateway do, and programs.
-func TestOtherPagesDoNotWrite(t *testing.T) {
+// TestCrossOriginWritesAreRejected checks that only the gateway's own pages and non-browser clients can write with
+// Basic credentials.
+func TestCrossOriginWritesAreRejected(t *testing.T) {
 	r, trust, _ := securedRig(t)
 	transport := &http.Transport{TLSClientConfig: trust}
 	defer transport.CloseIdleConnections()
@@ -236,8 +237,8 @@ func TestOtherPagesDoNotWrite(t *testing.T) {
 	}
 }
 
-// TestCommandsShowAToken, and end at once without one that allows what they do.
-func TestCommandsShowAToken(t *testing.T) {
+// TestCommandsSendAToken also checks that commands fail immediately without a sufficient token.
+func TestCommandsSendAToken(t *testing.T) {
 	r, _, dir := securedRig(t)
 	users, token := filepath.Join(dir, "users.ndjson"), filepath.Join(dir, "token")
 	if err := errors.Join(os.WriteFile(users, []byte(ada), 0o600), os.WriteFile(token, []byte("w\n"), 0o600)); err != nil {
@@ -278,7 +279,7 @@ func TestCommandsShowAToken(t *testing.T) {
 	}
 }
 
-// TestFailedAttemptsAreSlowedDown, of each address by itself.
+// TestFailedAttemptsAreSlowedDown checks that each address is throttled separately.
 func TestFailedAttemptsAreSlowedDown(t *testing.T) {
 	failures := make(chan auth.Failure)
 	defer close(failures)

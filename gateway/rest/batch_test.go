@@ -21,7 +21,7 @@ import (
 	"tandem/wire"
 )
 
-// answered is a line of the answer to a batch.
+// answered is a line of a batch response.
 type answered struct {
 	Status  int
 	ID      string
@@ -33,7 +33,7 @@ type answered struct {
 	}
 }
 
-// batch sends lines and returns what became of each.
+// batch sends lines as a batch and returns their results.
 func (r *rig) batch(lines ...string) []answered {
 	r.T.Helper()
 	got := r.Must(200, "POST", "/api/user/batch", strings.Join(lines, "\n"))
@@ -54,8 +54,8 @@ func (r *rig) batch(lines ...string) []answered {
 	return all
 }
 
-// TestABatch: each line is answered as a request of its own would be, in order, and those about one user are done in
-// order.
+// TestABatch checks that each line gets the result of the equivalent single request, in order, and that lines for the
+// same user are applied in order.
 func TestABatch(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	r.Must(201, "POST", "/api/user/", ada)
@@ -89,7 +89,7 @@ func TestABatch(t *testing.T) {
 	}
 	texts := []string{}
 	for _, l := range lines {
-		texts = append(texts, l.text, " ") // what has no text is no line
+		texts = append(texts, l.text, " ") // blank lines are ignored
 	}
 	got := r.batch(texts...)
 	if len(got) != len(lines) {
@@ -114,10 +114,10 @@ func TestABatch(t *testing.T) {
 	if r.Must(404, "GET", "/api/user/batch", ""); len(r.service.batches) != 0 || admission.Snapshot(r.service.Gate).InFlight != 0 {
 		t.Error("a place is not given back")
 	}
-	r.Must(201, "POST", "/api/user/", user("batch", "")) // it is an id like any other
+	r.Must(201, "POST", "/api/user/", user("batch", "")) // "batch" is a valid user id
 }
 
-// TestTheLimitsOfABatch: beyond them nothing is done.
+// TestTheLimitsOfABatch checks that no line of an oversized batch is applied.
 func TestTheLimitsOfABatch(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	lines := []string{}
@@ -153,8 +153,8 @@ func TestTheLimitsOfABatch(t *testing.T) {
 	}
 }
 
-// TestLinesAreTriedAgain each by itself, with a request id of its own.
-func TestLinesAreTriedAgain(t *testing.T) {
+// TestLinesAreRetried checks that each line is retried separately, under its own request id.
+func TestLinesAreRetried(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	lock, seen := sync.Mutex{}, map[wire.RequestID]int{}
 	for _, n := range r.nodes {
@@ -181,7 +181,7 @@ func TestLinesAreTriedAgain(t *testing.T) {
 	}
 }
 
-// TestUsersByTheirIDs: those that are there, in the order of the query.
+// TestUsersByTheirIDs checks that the existing users are returned in the order of the query.
 func TestUsersByTheirIDs(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	r.store.Fill(200)
@@ -206,9 +206,8 @@ func TestUsersByTheirIDs(t *testing.T) {
 	}
 }
 
-// TestLinesAboutOneUserHoldNobodyUp: the others are asked for although that user's are not answered; and a line whose
-// turn comes after the deadline is not asked for.
-func TestLinesAboutOneUserHoldNobodyUp(t *testing.T) {
+// TestStalledUserDoesNotBlockOtherLines also checks that a line is not sent once the deadline has passed.
+func TestStalledUserDoesNotBlockOtherLines(t *testing.T) {
 	r, lines, others := newRig(t, 3*time.Second, 20*time.Millisecond), []string{}, atomic.Bool{}
 	r.Must(201, "POST", "/api/user/", ada)
 	for range 513 {
@@ -243,8 +242,8 @@ func TestLinesAboutOneUserHoldNobodyUp(t *testing.T) {
 	}
 }
 
-// Lines for which there is no turn before the deadline are answered then, and nobody is asked about them.
-func TestLinesThatGetNoTurn(t *testing.T) {
+// TestLinesThatAreNotAdmitted checks that lines still queued at the deadline fail without being sent.
+func TestLinesThatAreNotAdmitted(t *testing.T) {
 	r := newRig(t, 100*time.Millisecond, ample)
 	r.occupy(admit.Lines)
 	line := `{"op":"create","user":{"id":"a","name":"a","email":"a","group":1}}`
@@ -260,8 +259,8 @@ func TestLinesThatGetNoTurn(t *testing.T) {
 	}
 }
 
-// Long lines take several turns each, so that fewer of them are under way.
-func TestLongLinesTakeMoreTurns(t *testing.T) {
+// TestLongLinesCostMore checks that fewer long lines are in flight at a time.
+func TestLongLinesCostMore(t *testing.T) {
 	r, lines := newRig(t, 200*time.Millisecond, ample), []string{}
 	for i := range 200 {
 		lines = append(lines, fmt.Sprintf(`{"op":"create","user":{"id":"u%d","name":"%s","email":"a","group":1}}`, i,
@@ -282,9 +281,9 @@ func TestLongLinesTakeMoreTurns(t *testing.T) {
 	}
 }
 
-// A wave takes only a part of all turns, however long its lines are: else short lines of others would wait for
-// all of them.
-func TestABatchLeavesTurnsToOthers(t *testing.T) {
+// TestWaveCostIsLimited checks that long lines cannot fill the gate, which would make the short lines of other batches
+// wait for all of them.
+func TestWaveCostIsLimited(t *testing.T) {
 	for name, c := range map[string]struct{ lines, bytes, want int }{
 		"none": {0, 0, 0}, "few": {3, 100, 3}, "many": {1000, 100, maxWaveCost}, "long": {240, 7 * bytesPerCost, maxWaveCost / 8},
 		"longest": {4, api.MaxBatchBytes / 4, 1},
@@ -299,8 +298,8 @@ func TestABatchLeavesTurnsToOthers(t *testing.T) {
 	}
 }
 
-// A shard that is busy until all other lines have been asked for keeps none of them waiting.
-func TestABusyShardHoldsNoOtherLinesUp(t *testing.T) {
+// TestBusyShardDoesNotBlockOtherLines keeps one shard busy until all other lines have been sent.
+func TestBusyShardDoesNotBlockOtherLines(t *testing.T) {
 	r, lines, others := newRig(t, ample, ample/2), []string{}, atomic.Int64{}
 	for i := range maxLines {
 		lines = append(lines, fmt.Sprintf(`{"op":"create","user":{"id":"u%d","name":"a","email":"a","group":1}}`, i))

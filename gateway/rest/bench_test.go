@@ -22,8 +22,8 @@ func (s *sink) Write(b []byte) (int, error) { return len(b), nil }
 
 func (s *sink) WriteHeader(status int) { s.status = status }
 
-// BenchmarkGet takes a read through the whole handler and over loopback; the fake node's own work, in the same process,
-// is counted too.
+// BenchmarkGet measures a read through the whole handler and over loopback. It includes the work of the fake node,
+// which runs in the same process.
 func BenchmarkGet(b *testing.B) {
 	r := newRig(b, ample, ample/2)
 	r.store.Fill(10)
@@ -38,8 +38,8 @@ func BenchmarkGet(b *testing.B) {
 	}
 }
 
-// BenchmarkServe takes a request of wrk's and its answer over loopback, with a handler that does nothing: by the front,
-// and by net/http's server. The client is in the same process, and counted with it.
+// BenchmarkServe measures a request like wrk's over loopback with an empty handler, through the front and through
+// net/http. It includes the work of the client.
 func BenchmarkServe(b *testing.B) {
 	const text = "POST /api/user/ HTTP/1.1\r\nHost: 127.0.0.1:8080\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}"
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

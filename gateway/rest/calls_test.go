@@ -18,7 +18,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// writesSeen returns the writes that the nodes were sent.
+// writesSeen returns the writes that the nodes received.
 func writesSeen(r *rig) []*wire.Message {
 	all := []*wire.Message{}
 	for _, n := range r.nodes {
@@ -33,7 +33,7 @@ func writesSeen(r *rig) []*wire.Message {
 
 // once applies a verdict to the first write only.
 func once(v fake.Verdict, applied func(m *wire.Message)) fake.Hook {
-	var done atomic.Bool // both connections ask
+	var done atomic.Bool // called for both connections
 	return func(m *wire.Message) (fake.Verdict, *wire.Message) {
 		if m.Kind != wire.Write || done.Swap(true) {
 			return fake.Respond, nil
@@ -43,12 +43,11 @@ func once(v fake.Verdict, applied func(m *wire.Message)) fake.Hook {
 	}
 }
 
-// TestAWriteIsRepeatedUnderItsRequestID: whatever becomes of the first try, done or not, the second is the same
-// request.
-func TestAWriteIsRepeatedUnderItsRequestID(t *testing.T) {
+// TestRetryKeepsTheRequestID covers first attempts that were applied and ones that were not.
+func TestRetryKeepsTheRequestID(t *testing.T) {
 	for name, c := range map[string]struct {
 		what fake.Verdict
-		done bool // the first try is carried out, and its answer lost
+		done bool // the first attempt is applied, but its response is lost
 	}{"broken": {fake.HangUp, false}, "broken when done": {fake.HangUp, true}, "silent": {fake.Silent, false},
 		"silent when done": {fake.Silent, true}, "not leader": {fake.Reject, false}} {
 		t.Run(name, func(t *testing.T) {
@@ -73,8 +72,8 @@ func TestAWriteIsRepeatedUnderItsRequestID(t *testing.T) {
 	}
 }
 
-// TestDeadlinesAreInTheNodesClock: translated on each connection, and never later than when the gateway gives the try
-// up.
+// TestDeadlinesAreInTheNodesClock checks that each connection translates deadlines, and that they never fall after the
+// gateway abandons the attempt.
 func TestDeadlinesAreInTheNodesClock(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	before := proc.Clock()
@@ -86,7 +85,7 @@ func TestDeadlinesAreInTheNodesClock(t *testing.T) {
 	}
 }
 
-func TestARefusalThatLastsIsTheReason(t *testing.T) {
+func TestPersistentRejectionIsReported(t *testing.T) {
 	r := newRig(t, time.Second, 400*time.Millisecond)
 	id := r.idLedBy(2, "w")
 	for code, text := range map[wire.Code]string{wire.Unavailable: "the backup db-0 cannot be reached",
@@ -110,7 +109,7 @@ func TestARefusalThatLastsIsTheReason(t *testing.T) {
 	}
 }
 
-func TestWhatA503SaysOfAWrite(t *testing.T) {
+func TestUncertainWriteIsReported(t *testing.T) {
 	r := newRig(t, 500*time.Millisecond, 200*time.Millisecond)
 	id := r.idLedBy(0, "w")
 	r.nodes[0].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
@@ -136,8 +135,8 @@ func TestWhatA503SaysOfAWrite(t *testing.T) {
 	}
 }
 
-// TestALateAnswerCounts: a node whose every answer takes longer than a try still answers within the deadline.
-func TestALateAnswerCounts(t *testing.T) {
+// TestLateResponseCounts uses a node that responds after the attempt's timeout, but within the deadline.
+func TestLateResponseCounts(t *testing.T) {
 	r := newRig(t, ample, 20*time.Millisecond)
 	r.store.Fill(50)
 	slow := func(*wire.Message) (fake.Verdict, *wire.Message) {
@@ -151,7 +150,7 @@ func TestALateAnswerCounts(t *testing.T) {
 	r.Must(200, "PUT", "/api/user/", `{"id":"u7","group":1}`)
 }
 
-// TestADeadNodeBlocksNobody: neither one that is gone nor one that accepts and says nothing.
+// TestADeadNodeBlocksNobody covers both a stopped node and one that accepts connections but never responds.
 func TestADeadNodeBlocksNobody(t *testing.T) {
 	r := newRig(t, time.Second, 50*time.Millisecond)
 	dead, well := r.idLedBy(0, "d"), r.idLedBy(1, "w")
@@ -175,7 +174,7 @@ func TestADeadNodeBlocksNobody(t *testing.T) {
 	r.Must(200, "GET", "/api/user/"+well, "")
 	r.Must(503, "GET", "/api/user/"+dead, "")
 	r.nodes[0].SetHook(nil)
-	r.nodes[0].Listen(t, address) // it comes back, and nobody has to say so
+	r.nodes[0].Listen(t, address) // the gateway must notice the restart by itself
 	r.await(0, true)
 	r.Must(404, "GET", "/api/user/"+dead, "")
 }
@@ -205,8 +204,8 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-// TestAnotherClusterIsNamed: a node that refuses the greeting is named with its reason.
-func TestAnotherClusterIsNamed(t *testing.T) {
+// TestRejectedHandshakeIsReported checks that the node and its reason are reported.
+func TestRejectedHandshakeIsReported(t *testing.T) {
 	r := newRig(t, 150*time.Millisecond, 50*time.Millisecond)
 	members := slices.Clone(r.service.Router.Members)
 	members[1].Address, members[2].Address = members[2].Address, members[1].Address // a wrong --nodes
@@ -241,7 +240,7 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-func TestA503SaysWhetherAWriteMayBeDone(t *testing.T) {
+func TestUncertaintyNote(t *testing.T) {
 	for attempts, want := range map[int]string{
 		0: "db-1 is silent",
 		1: "db-1 is silent; the write may have been applied or may still be",
@@ -259,8 +258,8 @@ func TestA503SaysWhetherAWriteMayBeDone(t *testing.T) {
 	}
 }
 
-// TestASilentNodeIsDialledAgain: its connections are given up, and it is reached again when it hears.
-func TestASilentNodeIsDialledAgain(t *testing.T) {
+// TestUnresponsiveNodeIsRedialled checks that its connections are closed, and reopened once it recovers.
+func TestUnresponsiveNodeIsRedialled(t *testing.T) {
 	r := newSilenceRig(t, ample, 50*time.Millisecond, 80*time.Millisecond)
 	r.nodes[1].SetDeaf(true)
 	r.await(1, false)

@@ -15,7 +15,7 @@ import (
 	"tandem/shard"
 )
 
-// refusedAs polls until all connections to a node are refused for that.
+// refusedAs polls until all connections to a node are rejected for the given mismatch.
 func (r *rig) refusedAs(node int, want shard.Misfit) api.NodeHealth {
 	r.T.Helper()
 	for end := time.Now().Add(fake.Patience); ; time.Sleep(2 * time.Millisecond) {
@@ -35,8 +35,8 @@ func (r *rig) refusedAs(node int, want shard.Misfit) api.NodeHealth {
 	}
 }
 
-// TestANodeOfAnotherClusterGetsNoRequest, though its settings are all the same and its views the newest; it is named in
-// health and metrics, and served again when it is one of the cluster.
+// TestANodeOfAnotherClusterGetsNoRequest uses a node with identical settings and the newest views. Health and metrics
+// must report it, and it must be used again once it rejoins the cluster.
 func TestANodeOfAnotherClusterGetsNoRequest(t *testing.T) {
 	r := newRig(t, 240*time.Millisecond, 50*time.Millisecond)
 	foreign := fake.WireViews(router.CurrentViews(r.service.Router.Views).Views)
@@ -46,7 +46,7 @@ func TestANodeOfAnotherClusterGetsNoRequest(t *testing.T) {
 	r.nodes[1].SendViews(nil)
 	before := router.CurrentViews(r.service.Router.Views).Views
 	r.nodes[1].Mutex.Lock()
-	r.nodes[1].Views = foreign // after each welcome
+	r.nodes[1].Views = foreign // after each handshake
 	r.nodes[1].Mutex.Unlock()
 	r.nodes[1].SetIncarnation([16]byte{9})
 	state := r.refusedAs(1, shard.OtherIncarnation)
@@ -83,9 +83,9 @@ func TestANodeOfAnotherClusterGetsNoRequest(t *testing.T) {
 	}
 }
 
-// TestAClusterMadeAnewIsFollowed: when more than half of the nodes belong to another cluster, it is the one that is
-// served, and nothing that was known of the former one's views counts.
-func TestAClusterMadeAnewIsFollowed(t *testing.T) {
+// TestRecreatedClusterIsFollowed checks that the gateway switches to the cluster of a majority of nodes, and discards
+// the views of the old one.
+func TestRecreatedClusterIsFollowed(t *testing.T) {
 	r := newRig(t, ample, 50*time.Millisecond)
 	r.store.SetViews(fake.Swapped)
 	for _, n := range r.nodes {
@@ -109,14 +109,15 @@ func TestAClusterMadeAnewIsFollowed(t *testing.T) {
 	r.refusedAs(2, shard.OtherIncarnation)
 }
 
-// TestNoClusterIsGuessed: two nodes of different clusters answer, the third does not; --incarnation decides.
+// TestNoClusterIsGuessed has two nodes of different clusters respond while the third is down. Only --incarnation can
+// decide.
 func TestNoClusterIsGuessed(t *testing.T) {
 	r := newRig(t, 100*time.Millisecond, 50*time.Millisecond)
 	r.nodes[0].Stop()
 	r.nodes[1].SetIncarnation([16]byte{2})
 	config := r.service.Router.Config
 	torn := r.another(config, r.service.Router.Members)
-	torn.refusedAs(1, shard.OtherIncarnation) // not before both have been heard, for then one of them would be the cluster
+	torn.refusedAs(1, shard.OtherIncarnation) // wait for both, or the first one would determine the cluster
 	state := torn.refusedAs(2, shard.OtherIncarnation)
 	if !strings.Contains(state.Reason, uuid.UUID([16]byte{2}).String()) || !strings.Contains(state.Reason, "db-2") {
 		t.Errorf("%+v", state)
@@ -130,9 +131,9 @@ func TestNoClusterIsGuessed(t *testing.T) {
 	pinned.refusedAs(2, shard.OtherIncarnation)
 }
 
-// TestAClusterThatIsBootstrappedGetsNoRequest: nodes that belong to no cluster yet are kept, and served as soon as
-// they do.
-func TestAClusterThatIsBootstrappedGetsNoRequest(t *testing.T) {
+// TestBootstrappingClusterGetsNoRequest checks that the gateway stays connected to nodes without a cluster, and uses
+// them as soon as they have one.
+func TestBootstrappingClusterGetsNoRequest(t *testing.T) {
 	r := newRig(t, ample, 50*time.Millisecond)
 	for _, n := range r.nodes {
 		n.SetIncarnation([16]byte{})

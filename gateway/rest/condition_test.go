@@ -6,14 +6,14 @@ import (
 	"testing"
 )
 
-// TestPreconditions: the table of docs/rest.md, on a user that is there and on one that is not. A name of a header
-// stands before each value.
+// TestPreconditions checks the table in docs/rest.md, for an existing and a missing user. Headers are pairs of name and
+// value.
 func TestPreconditions(t *testing.T) {
 	const m, n = "If-Match", "If-None-Match"
 	for _, k := range []struct {
 		headers                                    []string
-		get, put, post, drop                       int // of the user that is there
-		missGet, missPut, missPost, missDrop, list int // of one that is not, and of list and count
+		get, put, post, drop                       int // for the existing user
+		missGet, missPut, missPost, missDrop, list int // for a missing user, and for list and count
 	}{
 		{nil, 200, 200, 409, 204, 404, 404, 201, 404, 200},
 		{[]string{m, `*`}, 200, 200, 409, 204, 412, 412, 412, 412, 200},
@@ -32,7 +32,7 @@ func TestPreconditions(t *testing.T) {
 		{[]string{n, `"0-0"`}, 200, 200, 409, 204, 404, 404, 201, 404, 200},
 		{[]string{m, `TAG`, n, `TAG`}, 304, 412, 412, 412, 412, 412, 412, 412, 412},
 		{[]string{m, `TAG`, n, `"9-9"`}, 200, 200, 409, 204, 412, 412, 412, 412, 412},
-		{[]string{m, `"9-9"`, n, `TAG`}, 412, 412, 412, 412, 412, 412, 412, 412, 412}, // the precedence of section 13.2.2
+		{[]string{m, `"9-9"`, n, `TAG`}, 412, 412, 412, 412, 412, 412, 412, 412, 412}, // the precedence in RFC 9110, section 13.2.2
 		{[]string{m, `*`, n, `*`}, 304, 412, 412, 412, 412, 412, 412, 412, 304},
 		{[]string{m, `x`}, 400, 400, 400, 400, 400, 400, 400, 400, 400},
 		{[]string{n, `"1-1`}, 400, 400, 400, 400, 400, 400, 400, 400, 400},
@@ -88,12 +88,12 @@ func TestPreconditions(t *testing.T) {
 			r.Must(405, "PATCH", path, "", headers()...)
 		}
 		r.Must(404, "GET", "/nowhere", "", headers()...)
-		r.Must(422, "PUT", "/api/user/", `{}`, headers()...) // what can be told without looking comes first
+		r.Must(422, "PUT", "/api/user/", `{}`, headers()...) // validation errors take precedence
 		r.Must(415, "POST", "/api/user/", `{}`, append(headers(), "Content-Type", "text/plain")...)
 	}
 }
 
-// TestUnmetPreconditionsAreNamed: the detail says which header it was.
+// TestUnmetPreconditionsAreNamed checks that the detail names the header that failed.
 func TestUnmetPreconditionsAreNamed(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	tag := r.Must(201, "POST", "/api/user/", ada).Header.Get("ETag")
@@ -112,8 +112,8 @@ func TestUnmetPreconditionsAreNamed(t *testing.T) {
 	}
 }
 
-// TestAMadeIDHasNoVersion: a create without an id meets If-None-Match always, and If-Match never.
-func TestAMadeIDHasNoVersion(t *testing.T) {
+// TestGeneratedIDHasNoVersion checks that a create without an id always passes If-None-Match and never If-Match.
+func TestGeneratedIDHasNoVersion(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	r.Must(201, "POST", "/api/user/", `{"name":"n","email":"e","group":1}`, "If-None-Match", "*")
 	r.Must(412, "POST", "/api/user/", `{"name":"n","email":"e","group":1}`, "If-Match", "*")

@@ -16,8 +16,8 @@ import (
 	"tandem/gateway/front"
 )
 
-// The console's page is there with all that it names, and a browser may load nothing from elsewhere.
-func TestConsoleIsWhole(t *testing.T) {
+// TestConsoleIsSelfContained checks that all assets of the page are served, and that its policy forbids other origins.
+func TestConsoleIsSelfContained(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	page := r.Must(200, "GET", "/?from=mail", "")
 	if page.Status != 200 || !strings.HasPrefix(page.Header.Get("Content-Type"), "text/html") ||
@@ -35,8 +35,8 @@ func TestConsoleIsWhole(t *testing.T) {
 	}
 }
 
-// A console is told at once how the cluster is, and does not hold up a gateway that is to stop.
-func TestConsolesAreTold(t *testing.T) {
+// TestStatusEvents checks that the first event arrives immediately, and that a stream does not delay shutdown.
+func TestStatusEvents(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -12,9 +12,9 @@ import (
 	"tandem/wire"
 )
 
-// TestCountsAvoidWhatIsNotInSync: after a failover that was told of, the node that has died is not asked at all, by
-// whichever node a walk begins.
-func TestCountsAvoidWhatIsNotInSync(t *testing.T) {
+// TestCountsAvoidStaleReplicas checks that after a known failover the dead node is never queried, wherever the cover
+// starts.
+func TestCountsAvoidStaleReplicas(t *testing.T) {
 	for dead := range 3 {
 		r := newRig(t, ample, ample/4)
 		r.store.Fill(100)
@@ -36,9 +36,9 @@ func TestCountsAvoidWhatIsNotInSync(t *testing.T) {
 	}
 }
 
-// TestCountsOfAFailoverThatNobodyToldOf: the node that has died is silent or gone, its neighbours lead alone, and the
-// gateway has the views of before.
-func TestCountsOfAFailoverThatNobodyToldOf(t *testing.T) {
+// TestCountsAfterUnannouncedFailover has a node hang or stop and its neighbours take over, while the gateway still has
+// the old views.
+func TestCountsAfterUnannouncedFailover(t *testing.T) {
 	for _, how := range []string{"deaf", "silent", "gone"} {
 		for dead := range 3 {
 			t.Run(fmt.Sprintf("db-%d %s", dead, how), func(t *testing.T) {
@@ -65,8 +65,8 @@ func TestCountsOfAFailoverThatNobodyToldOf(t *testing.T) {
 	}
 }
 
-// TestACountWaitsForTheFailover: neighbours refuse until they have taken over, and are asked again with the views that
-// are told then.
+// TestACountWaitsForTheFailover has the neighbours reject counts until they have taken over. The gateway must retry
+// with the new views.
 func TestACountWaitsForTheFailover(t *testing.T) {
 	r := newSilenceRig(t, ample, 20*time.Millisecond, 80*time.Millisecond)
 	r.store.Fill(100)
@@ -94,8 +94,8 @@ func TestACountWaitsForTheFailover(t *testing.T) {
 	}
 }
 
-// TestLeadersAnswerForBackupsThatAreNotInSync, even if a further node has to be asked: each node lags in some shard.
-func TestLeadersAnswerForBackupsThatAreNotInSync(t *testing.T) {
+// TestLeadersCountForStaleBackups makes each node lag in some shard, so that the count needs an extra node.
+func TestLeadersCountForStaleBackups(t *testing.T) {
 	r := newRig(t, ample, ample/4)
 	r.store.Fill(100)
 	r.store.SetViews(func(_ int, v shard.View) shard.View {
@@ -118,9 +118,9 @@ func ledByBoth(l shard.Layout, s int, v shard.View) shard.View {
 	return v
 }
 
-// TestCountsOfANodeThatItsPeersCannotReach: the others lead alone what they share with it, and as its backups refuse
-// what it leads; it leads on. Each shard has a replica that answers, no two nodes answer for all, and which shards a
-// node refuses it does not say.
+// TestCountsOfANodeThatItsPeersCannotReach isolates a node from its peers. They lead the shared shards without it, and
+// reject counts for the shards that it still leads. Every shard has a replica that responds, but no two nodes cover
+// all, and a rejection does not name the shard.
 func TestCountsOfANodeThatItsPeersCannotReach(t *testing.T) {
 	for lone := range 3 {
 		r := newRig(t, ample, ample/4)

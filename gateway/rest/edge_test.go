@@ -29,7 +29,7 @@ func TestOptionsOfTheServer(t *testing.T) {
 	}
 }
 
-// body is a request's body whose reading does something.
+// body is a request body that runs a function when it is read.
 type body func()
 
 func (b body) Read([]byte) (int, error) { b(); return 0, io.EOF }
@@ -56,8 +56,8 @@ func TestPanicsAreCounted(t *testing.T) {
 	}
 }
 
-// TestASlowUploadKeepsItsTime: the deadline is the nodes' time, not the client's own.
-func TestASlowUploadKeepsItsTime(t *testing.T) {
+// TestSlowUploadDoesNotUseTheDeadline checks that the deadline begins after the body has arrived.
+func TestSlowUploadDoesNotUseTheDeadline(t *testing.T) {
 	r := newRig(t, time.Second, 400*time.Millisecond)
 	in, out := io.Pipe()
 	go func() {
@@ -76,7 +76,7 @@ func TestASlowUploadKeepsItsTime(t *testing.T) {
 	}
 }
 
-func TestQueriesThatAreRefused(t *testing.T) {
+func TestInvalidQueries(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	for query, fields := range map[string][]string{"limit=%zz": {}, "a;b": {}, "limit=0&offset=x": {"offset", "limit"},
 		"after=%00": {"after"}} {

@@ -15,7 +15,7 @@ import (
 	"tandem/gateway/apitest"
 )
 
-// TestMergePatch: RFC 7396, for a user whose fields all must be there.
+// TestMergePatch checks RFC 7396 for a resource whose fields are all mandatory.
 func TestMergePatch(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	r.Must(201, "POST", "/api/user/", ada)
@@ -31,17 +31,17 @@ func TestMergePatch(t *testing.T) {
 		fields     []string
 		headers    []string
 	}{
-		{200, "13AE742/", ada, nil, kind}, // what GET gives can be put back
+		{200, "13AE742/", ada, nil, kind}, // the response to a GET is a valid patch
 		{200, "13AE742", `{}`, nil, []string{"Content-Type", "application/merge-patch+json; charset=utf-8"}},
 		{200, "13AE742", `{"group":8}`, nil, nil},
 		{412, "13AE742", `{"group":8}`, []string{}, append([]string{"If-Match", `"1-1"`}, kind...)},
 		{404, "nobody", `{"group":8}`, []string{}, kind},
-		{422, "13AE742", `{"name":null}`, []string{"name"}, kind}, // it would be taken away
+		{422, "13AE742", `{"name":null}`, []string{"name"}, kind}, // would remove the field
 		{422, "13AE742", `{"id":"other"}`, []string{"id"}, kind},
 		{422, "13AE742", `{"id":7}`, []string{"id"}, kind},
 		{422, "13AE742", `{"id":"a b","group":"x"}`, []string{"id", "group"}, kind},
 		{422, "a%20b", `{"group":8}`, []string{"id"}, kind},
-		{422, "13AE742", `"other"`, []string{""}, kind}, // it would take the user's place
+		{422, "13AE742", `"other"`, []string{""}, kind}, // would replace the whole user
 		{400, "13AE742", `{`, []string{}, kind},
 		{400, "13AE742?x=1", `{}`, []string{"x"}, kind},
 		{415, "13AE742", `{}`, []string{}, []string{"Content-Type", "application/json"}},
@@ -63,7 +63,7 @@ func TestMergePatch(t *testing.T) {
 	}
 }
 
-// TestPreferMinimal: what was done is answered without the user, what was not as ever.
+// TestPreferMinimal checks that the user is omitted on success, and that errors are unchanged.
 func TestPreferMinimal(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	for prefer, minimal := range map[string]bool{
@@ -89,7 +89,7 @@ func TestPreferMinimal(t *testing.T) {
 	}
 }
 
-func TestWhoAcceptsGzip(t *testing.T) {
+func TestAcceptsGzip(t *testing.T) {
 	for value, want := range map[string]bool{"gzip": true, "deflate, GZIP": true, "gzip;q=0": false, "gzip; q=0.5, *;q=0": true,
 		"*": true, "*;q=0": false, "gzip;q=0,*": false, "*, gzip;q=0.000": false, "x-gzip": true, "br, identity": false,
 		"": false, "gzip;q=x": false} {
@@ -99,11 +99,12 @@ func TestWhoAcceptsGzip(t *testing.T) {
 	}
 }
 
-// TestLongAnswersAreCompressed: by the front and by net/http, with a tag of their own that names the same version.
-func TestLongAnswersAreCompressed(t *testing.T) {
+// TestLongResponsesAreCompressed covers the front and net/http. A compressed response has its own tag for the same
+// version.
+func TestLongResponsesAreCompressed(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	long := `{"id":"long","name":"` + strings.Repeat("x", 1<<10) + `","email":"e","group":1}`
-	for _, more := range [][]string{nil, {"Origin", "https://x"}} { // with an Origin it goes past the front
+	for _, more := range [][]string{nil, {"Origin", "https://x"}} { // a request with an Origin bypasses the front
 		ask := func(status int, method, path, body string, headers ...string) apitest.Result {
 			return r.Must(status, method, path, body, append(headers, append([]string{"Accept-Encoding", "gzip"}, more...)...)...)
 		}
@@ -141,7 +142,7 @@ func TestLongAnswersAreCompressed(t *testing.T) {
 	}
 }
 
-// unpacked is the body of an answer that must be compressed.
+// unpacked returns the decompressed body of a response that must be compressed.
 func unpacked(t *testing.T, got apitest.Result) string {
 	t.Helper()
 	in, err := gzip.NewReader(strings.NewReader(got.Body))
@@ -155,7 +156,7 @@ func unpacked(t *testing.T, got apitest.Result) string {
 	return string(text)
 }
 
-// TestOrigins: pages of other origins are let in only if a setting names them.
+// TestOrigins checks that only configured origins are allowed.
 func TestOrigins(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	const page = "https://app.example"
@@ -183,10 +184,10 @@ func TestOrigins(t *testing.T) {
 
 func (r *rig) wiringHandler() http.Handler { return Routes(r.service) }
 
-// TestFailuresAreLogged with the request's ids, some of them.
+// TestFailuresAreLogged checks that the log has the request's ids, and is rate-limited.
 func TestFailuresAreLogged(t *testing.T) {
 	r, log := newRig(t, ample, ample/2), bytes.Buffer{}
-	w := *r.service // the loops of the gateway do not write to this log
+	w := *r.service // a copy, so that background goroutines do not write to this log
 	w.Log = slog.New(slog.NewTextHandler(&log, nil))
 	r.URL, r.Handler = "", Routes(&w)
 	for range cap(r.service.bodies) {

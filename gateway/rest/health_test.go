@@ -13,7 +13,7 @@ import (
 	"tandem/shard"
 )
 
-// readyz asks for all checks.
+// readyz requests all checks.
 func (r *rig) readyz() (all api.Readiness, text string) {
 	r.T.Helper()
 	text = r.Do("GET", "/readyz?verbose", "").Body
@@ -23,8 +23,9 @@ func (r *rig) readyz() (all api.Readiness, text string) {
 	return all, text
 }
 
-// TestARefusalSaysOnceWhy, whoever refuses: by no class of error and no address, and by the node's name once.
-func TestARefusalSaysOnceWhy(t *testing.T) {
+// TestHandshakeFailureIsReportedOnce checks that, whichever side rejects, the reason names the node once, with no error
+// class and no address.
+func TestHandshakeFailureIsReportedOnce(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	r.nodes[1].SetIncarnation([16]byte{9})
 	r.refusedAs(1, shard.OtherIncarnation)
@@ -43,8 +44,8 @@ func TestARefusalSaysOnceWhy(t *testing.T) {
 	}
 }
 
-// TestWhatANodeLacksIsShownWhileItIsConnected: of a node that is down nothing is known, so its series go.
-func TestWhatANodeLacksIsShownWhileItIsConnected(t *testing.T) {
+// TestFailingChecksAreExportedWhileConnected checks that the series of a node disappear when it goes down.
+func TestFailingChecksAreExportedWhileConnected(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	address := r.nodes[1].Listener.Addr().String()
 	lack := func(text string) {
@@ -56,7 +57,7 @@ func TestWhatANodeLacksIsShownWhileItIsConnected(t *testing.T) {
 	shows := func(present bool, want ...string) {
 		t.Helper()
 		for end := time.Now().Add(fake.Patience); ; time.Sleep(2 * time.Millisecond) {
-			for _, link := range r.service.Router.Links[1] { // a pong brings what the node says now
+			for _, link := range r.service.Router.Links[1] { // the next pong carries the node's new state
 				select {
 				case link.Nudge <- struct{}{}:
 				default:
@@ -92,8 +93,8 @@ func TestWhatANodeLacksIsShownWhileItIsConnected(t *testing.T) {
 	shows(true, disk+"0", views+"0")
 }
 
-// TestEachCheckSaysWhetherItHolds, all with verbose, else those that do not.
-func TestEachCheckSaysWhetherItHolds(t *testing.T) {
+// TestHealthChecksAreListed expects all checks with verbose, and otherwise only the failing ones.
+func TestHealthChecksAreListed(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	const good = `{"name":"cluster","ok":true},{"name":"shards","ok":true},` +
 		`{"name":"peers","ok":true},{"name":"nodes","ok":true}`
@@ -113,7 +114,7 @@ func TestEachCheckSaysWhetherItHolds(t *testing.T) {
 	}
 }
 
-// TestReadyWhileSomeShardsAreServed: all gateways see the same failed nodes, so they must not all leave the balancer.
+// All gateways see the same failed nodes, so a partial outage must not take them all out of the load balancer.
 func TestReadyWhileSomeShardsAreServed(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 

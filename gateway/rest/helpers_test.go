@@ -22,7 +22,7 @@ import (
 	"tandem/wire"
 )
 
-// runCommandOf runs the subcommand with a name.
+// runCommandOf runs the named subcommand.
 func runCommandOf(name string, args []string, in io.Reader, out, log io.Writer) int {
 	return cli.Run(append([]string{name}, args...), in, out, log)
 }
@@ -42,7 +42,7 @@ func serveHandler(t testing.TB, handler http.Handler, plain bool) string {
 	return address
 }
 
-// signer makes a key and the JWK Set that has it.
+// signer generates a key and a JWK Set that contains it.
 func signer(t testing.TB, id string) (*ecdsa.PrivateKey, string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -58,7 +58,7 @@ func signer(t testing.TB, id string) (*ecdsa.PrivateKey, string) {
 		text(point[33:]))
 }
 
-// issue signs a JWT with claims that hold, but for those that are given; nil takes one away.
+// issue signs a JWT with valid claims, overridden by other. A nil value removes a claim.
 func issue(t testing.TB, key any, id string, method jwt.SigningMethod, other jwt.MapClaims) string {
 	t.Helper()
 	claims := jwt.MapClaims{"aud": "tandem", "iss": "https://login.example", "sub": "ada", "roles": []string{"write"},
@@ -79,5 +79,5 @@ func issue(t testing.TB, key any, id string, method jwt.SigningMethod, other jwt
 
 const needed = wire.HasName | wire.HasEmail | wire.HasGroup
 
-// hashed is a token as its file has it.
+// hashed returns a token's hash, as stored in the token file.
 func hashed(token string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(token))) }

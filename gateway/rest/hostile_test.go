@@ -12,7 +12,7 @@ import (
 	"tandem/wire"
 )
 
-// always answers the requests of one kind with something else.
+// always overrides the response to all requests of one kind.
 func always(kind wire.Kind, what func(m *wire.Message) *wire.Message) fake.Hook {
 	return func(m *wire.Message) (fake.Verdict, *wire.Message) {
 		if m.Kind != kind {
@@ -22,7 +22,7 @@ func always(kind wire.Kind, what func(m *wire.Message) *wire.Message) fake.Hook 
 	}
 }
 
-// TestWrongCountsAreNotCounted: a node that answers a count with anything but each of its shards once is left out.
+// TestWrongCountsAreNotCounted checks that a node is excluded unless it reports each requested shard exactly once.
 func TestWrongCountsAreNotCounted(t *testing.T) {
 	good := func(m *wire.Message) []wire.ShardCount {
 		counts := []wire.ShardCount{}
@@ -66,7 +66,7 @@ func TestWrongCountsAreNotCounted(t *testing.T) {
 	}
 }
 
-// TestWrongPagesAreNotShown: so with a list.
+// TestWrongPagesAreNotShown checks that a node that returns an invalid page is excluded.
 func TestWrongPagesAreNotShown(t *testing.T) {
 	stranger := wire.Record{ID: "stranger"}
 	for name, what := range map[string]func(m *wire.Message) *wire.Message{
@@ -90,7 +90,7 @@ func TestWrongPagesAreNotShown(t *testing.T) {
 	}
 }
 
-func TestAnAnswerOfAnotherKindIsNoUser(t *testing.T) {
+func TestUnexpectedFrameKindFails(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	for _, n := range r.nodes {
 		n.SetHook(always(wire.Get, func(*wire.Message) *wire.Message { return &wire.Message{Kind: wire.Counts} }))
@@ -100,7 +100,7 @@ func TestAnAnswerOfAnotherKindIsNoUser(t *testing.T) {
 	}
 }
 
-// TestNoInsertPushesAUserOutOfAWalk: users are added between the count and the reading of every page.
+// TestNoInsertPushesAUserOutOfAWalk inserts users between the count and the read of every page.
 func TestNoInsertPushesAUserOutOfAWalk(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	r.store.Fill(300)
@@ -131,8 +131,8 @@ func TestNoInsertPushesAUserOutOfAWalk(t *testing.T) {
 	}
 }
 
-// TestAWalkGoesOnBehindEmptiedShards: all users of shards 5 to 12 are gone between the count and the reading.
-func TestAWalkGoesOnBehindEmptiedShards(t *testing.T) {
+// TestWalkSkipsEmptiedShards deletes all users of shards 5 to 12 between the count and the read.
+func TestWalkSkipsEmptiedShards(t *testing.T) {
 	for _, limit := range []string{"1", "20", "200"} {
 		r := newRig(t, ample, ample/2)
 		r.store.Fill(300)
@@ -168,7 +168,7 @@ func TestAWalkGoesOnBehindEmptiedShards(t *testing.T) {
 	}
 }
 
-// TestListsAreBounded: one too many waits no longer than its deadline, and a place that is free again is taken.
+// TestListsAreBounded checks that an excess list waits no longer than its deadline, and uses a slot that becomes free.
 func TestListsAreBounded(t *testing.T) {
 	r := newRig(t, 150*time.Millisecond, 50*time.Millisecond)
 	for range cap(r.service.lists) {
@@ -185,8 +185,8 @@ func TestListsAreBounded(t *testing.T) {
 	}
 }
 
-// TestAShortLastTryHidesNoReason: the try that the deadline cuts off says nothing about the node.
-func TestAShortLastTryHidesNoReason(t *testing.T) {
+// TestTruncatedAttemptHidesNoError checks that an attempt cut short by the deadline does not replace an earlier error.
+func TestTruncatedAttemptHidesNoError(t *testing.T) {
 	r := newRig(t, time.Second, ample)
 	id := r.idLedBy(0, "w")
 	asked := make(chan struct{}, 1)

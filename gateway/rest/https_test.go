@@ -28,8 +28,8 @@ type securedGateway struct {
 	listen, tokenFile, certFile, keyFile string
 }
 
-// securedRig is a gateway with HTTPS and tokens, served as main does it, with what clients trust, and the folder of its
-// files.
+// securedRig starts a gateway with HTTPS and tokens, as main does, and prepares its files and a trusting client
+// configuration.
 func securedRig(t *testing.T) (r *securedGateway, client *tls.Config, dir string) {
 	t.Helper()
 	r, dir = &securedGateway{rig: newRig(t, ample, ample/2)}, t.TempDir()
@@ -80,7 +80,7 @@ func (r *securedGateway) certify(ca certs.Pair) {
 	}
 }
 
-// TestTokensAndHTTPS: plain requests, which the front answers, and those of HTTP/2 are held to the same.
+// TestTokensAndHTTPS checks that the same rules apply to requests through the front and over HTTP/2.
 func TestTokensAndHTTPS(t *testing.T) {
 	r, trust, _ := securedRig(t)
 	url := "https://" + r.listen
@@ -142,8 +142,8 @@ func TestTokensAndHTTPS(t *testing.T) {
 	}
 }
 
-// TestCertificateAndTokensAreReadAnew, with a connection that stands.
-func TestCertificateAndTokensAreReadAnew(t *testing.T) {
+// TestCertificateAndTokensAreReloaded keeps a connection open during the reload.
+func TestCertificateAndTokensAreReloaded(t *testing.T) {
 	r, trust, _ := securedRig(t)
 	next, err := certs.NewAuthority("next", time.Now(), time.Hour)
 	if err != nil {

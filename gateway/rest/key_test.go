@@ -7,8 +7,8 @@ import (
 	"tandem/gateway/apitest"
 )
 
-// TestWritesWithAKey: what comes again is done once and answered as it was, at another gateway, too; another write with
-// the key is refused.
+// TestWritesWithAKey checks that a repeated write is applied once and gets the same response, even from another
+// gateway, and that a different write with the same key is rejected.
 func TestWritesWithAKey(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	key := []string{"Idempotency-Key", `"8e03978e-40d5-43e8-bc93-6894a57f9324"`}
@@ -42,8 +42,9 @@ func TestWritesWithAKey(t *testing.T) {
 	r.Must(400, "PUT", "/api/user/", ada, "Idempotency-Key", "a", "Idempotency-Key", "b")
 }
 
-// A client that sends a key counts on it: to ignore it would create this user once for each try.
-func TestABatchWithAKeyIsRefused(t *testing.T) {
+// TestBatchWithAKeyIsRejected matters because a client relies on its key: ignoring it would create the user once per
+// attempt.
+func TestBatchWithAKeyIsRejected(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	got := r.Must(400, "POST", "/api/user/batch", `{"op":"create","user":{"name":"n","email":"e","group":1}}`,
 		"Idempotency-Key", "k")

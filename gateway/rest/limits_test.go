@@ -22,9 +22,9 @@ func TestPace(t *testing.T) {
 	const every = 100
 	due := int64(0)
 	for i, c := range []struct{ at, wait int64 }{
-		{1000, 0}, {1000, 0}, {1000, 0}, {1000, 100}, {1000, 100}, // three at once, no more
-		{1099, 1}, {1100, 0}, {1100, 100}, // one more each 100
-		{5000, 0}, {5000, 0}, {5000, 0}, {5000, 100}, // a pause saves three up, not more
+		{1000, 0}, {1000, 0}, {1000, 0}, {1000, 100}, {1000, 100}, // a burst of three
+		{1099, 1}, {1100, 0}, {1100, 100}, // then one per 100
+		{5000, 0}, {5000, 0}, {5000, 0}, {5000, 100}, // a pause restores at most the burst
 	} {
 		next, wait := pace(due, c.at, every, 3)
 		if due = next; wait != c.wait {
@@ -33,7 +33,7 @@ func TestPace(t *testing.T) {
 	}
 }
 
-func TestSites(t *testing.T) {
+func TestClientKey(t *testing.T) {
 	for at, want := range map[string]string{"192.0.2.1:5": "192.0.2.1", "[::ffff:192.0.2.1]:5": "192.0.2.1",
 		"[2001:db8:1:2:3::4]:5": "2001:db8:1:2::", "[fe80::1%lo]:5": "fe80::", "[::1]:5": "::", "pipe": "invalid IP"} {
 		if got := clientKey(parseRemoteAddr(at)).String(); got != want {
@@ -42,7 +42,7 @@ func TestSites(t *testing.T) {
 	}
 }
 
-// limited serves a rig's routes as main does, with limits for its clients, by the front or by net/http alone.
+// limited serves a rig's routes with per-client limits, as main does, through the front or through net/http only.
 func (r *rig) limited(byFront bool, connections, rate, burst int) string {
 	r.T.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -64,7 +64,7 @@ func (r *rig) limited(byFront bool, connections, rate, burst int) string {
 	return listener.Addr().String()
 }
 
-// askBy asks by a connection that stands; 0 is the status where that was closed.
+// askBy sends a request on an open connection. It returns status 0 if the connection was closed.
 func askBy(t *testing.T, conn net.Conn, path string) apitest.Result {
 	t.Helper()
 	_ = conn.SetDeadline(time.Now().Add(fake.Patience))
@@ -86,8 +86,8 @@ func askBy(t *testing.T, conn net.Conn, path string) apitest.Result {
 	return got
 }
 
-// TestAnAddressIsAnsweredSoOften, whoever serves it; health always.
-func TestAnAddressIsAnsweredSoOften(t *testing.T) {
+// TestRateLimit covers the front and net/http. Health checks are exempt.
+func TestRateLimit(t *testing.T) {
 	for _, byFront := range []bool{true, false} {
 		r := newRig(t, ample, ample/2)
 		address, answered := r.limited(byFront, 0, 1, 3), 0
@@ -114,8 +114,9 @@ func TestAnAddressIsAnsweredSoOften(t *testing.T) {
 	}
 }
 
-// TestAnAddressHasSoManyConnections: those beyond are told so, and may ask for health; many more are closed at once.
-func TestAnAddressHasSoManyConnections(t *testing.T) {
+// TestConnectionLimit checks that a few excess connections get 429 and serve health checks, and that any more are
+// closed immediately.
+func TestConnectionLimit(t *testing.T) {
 	for _, byFront := range []bool{true, false} {
 		r := newRig(t, ample, ample/2)
 		address, open := r.limited(byFront, 2, 0, 0), []net.Conn{}
@@ -154,7 +155,7 @@ func TestAnAddressHasSoManyConnections(t *testing.T) {
 	}
 }
 
-// TestManyAddressesTakeLittleMemory: some are forgotten; and all of an IPv6 site are one.
+// TestManyAddressesTakeLittleMemory checks that old addresses are evicted, and that an IPv6 /64 counts as one client.
 func TestManyAddressesTakeLittleMemory(t *testing.T) {
 	w := &Service{Config: Config{ClientRate: 1}, Metrics: metrics.New()}
 	w.clients = newClientTable(w.Config)
@@ -178,8 +179,8 @@ func TestManyAddressesTakeLittleMemory(t *testing.T) {
 	}
 }
 
-// TestWithoutLimitsNothingStandsBetween a request and its handler, nor a client and the listener.
-func TestWithoutLimitsNothingStandsBetween(t *testing.T) {
+// TestNoWrappersWithoutLimits checks that the handler and the listener are returned unchanged.
+func TestNoWrappersWithoutLimits(t *testing.T) {
 	w, handler, listener := &Service{clients: newClientTable(Config{})}, http.NewServeMux(), &net.TCPListener{}
 	if LimitRequests(w, handler) != http.Handler(handler) || LimitConnections(w, listener) != net.Listener(listener) {
 		t.Error("something does")

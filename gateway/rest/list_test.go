@@ -16,7 +16,7 @@ import (
 	"tandem/wire"
 )
 
-// resolve is what a client makes of a reference in the answer about a URL (RFC 3986, section 5).
+// resolve resolves a reference against a base URL, as a client does (RFC 3986, section 5).
 func resolve(t testing.TB, base, reference string) string {
 	t.Helper()
 	at, err := url.Parse(base)
@@ -29,7 +29,7 @@ func resolve(t testing.TB, base, reference string) string {
 	return at.String()
 }
 
-// page lists one page: the ids, and the relations of its Link header.
+// page fetches one page, and returns its ids and the relations in its Link header.
 func (r *rig) page(path string) ([]string, map[string]string, apitest.Result) {
 	r.T.Helper()
 	got := r.Must(200, "GET", path, "")
@@ -61,9 +61,9 @@ func (r *rig) everyone() []string {
 	return all
 }
 
-// TestEveryWalkMeetsEachUserOnce, whatever the size of the page and wherever the nodes cut theirs; a walk by cursor may
-// end with one empty page.
-func TestEveryWalkMeetsEachUserOnce(t *testing.T) {
+// TestEveryWalkVisitsEachUserOnce varies the page size and where nodes split their responses. A walk by cursor may end
+// with one empty page.
+func TestEveryWalkVisitsEachUserOnce(t *testing.T) {
 	r := newRig(t, ample, ample/4)
 	r.store.Fill(1200)
 	want := r.everyone()
@@ -123,28 +123,28 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-// TestAWalkGoesOnBehindAUserThatIsGone: a cursor is a place, not a user.
-func TestAWalkGoesOnBehindAUserThatIsGone(t *testing.T) {
+// TestWalkContinuesAfterDeletedUser checks that a cursor marks a position, which outlives its user.
+func TestWalkContinuesAfterDeletedUser(t *testing.T) {
 	r := newRig(t, ample, ample/4)
 	r.store.Fill(300)
 	all := r.everyone()
 	_, links, _ := r.page("/api/user?after=&limit=100")
-	r.Must(204, "DELETE", "/api/user/"+all[3], "") // before the place: a walk by offset would now miss a user
+	r.Must(204, "DELETE", "/api/user/"+all[3], "") // before the cursor, so a walk by offset would now skip a user
 	ids, _, _ := r.page(links["next"])
 	if !slices.Equal(ids, all[100:200]) {
 		t.Errorf("the walk goes on at %.80v, expected %.80v", ids, all[100:200])
 	}
 }
 
-// TestOneNodeDown: count and list find every user on the two nodes that are left, and a node that says nothing costs a
-// third of the deadline at most.
+// TestOneNodeDown checks that count and list find every user on the two remaining nodes, and that an unresponsive node
+// costs at most a third of the deadline.
 func TestOneNodeDown(t *testing.T) {
 	for i := range 3 {
 		for _, how := range []string{"gone", "silent", "refuses"} {
 			t.Run(fmt.Sprintf("db-%d %s", i, how), func(t *testing.T) {
 				deadline := ample
 				if how == "silent" {
-					deadline = 3 * time.Second // a third of it is waited for the node, each time it is asked
+					deadline = 3 * time.Second // each query of the node waits for a third of it
 				}
 				r := newRig(t, deadline, 50*time.Millisecond)
 				r.store.Fill(200)
@@ -171,8 +171,8 @@ func TestOneNodeDown(t *testing.T) {
 	}
 }
 
-// TestTwoNodesDown: there is no cover; the answer comes at the deadline and says who is missing, unless one comes back
-// before.
+// TestTwoNodesDown leaves some shards without a replica. Unless a node returns in time, the response arrives at the
+// deadline and names a missing node.
 func TestTwoNodesDown(t *testing.T) {
 	r := newRig(t, 400*time.Millisecond, 50*time.Millisecond)
 	for _, i := range []int{0, 1} {
@@ -186,11 +186,11 @@ func TestTwoNodesDown(t *testing.T) {
 	}
 }
 
-func TestAPassingFailureOfAllNodes(t *testing.T) {
+func TestTransientFailureOfAllNodes(t *testing.T) {
 	r := newRig(t, ample, 50*time.Millisecond)
 	r.store.Fill(20)
 	for _, n := range r.nodes {
-		var asked atomic.Int64 // by both connections
+		var asked atomic.Int64 // called for both connections
 		n.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
 			if asked.Add(1) <= 2 {
 				return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Unavailable, Text: "not yet"}
@@ -203,11 +203,12 @@ func TestAPassingFailureOfAllNodes(t *testing.T) {
 	}
 }
 
-// TestASlowListKeepsTheDeadline: many pages, each of them within the time of a try, end at the deadline of the request.
+// TestASlowListKeepsTheDeadline has a node send many pages, each within the attempt timeout. The request must still end
+// at its deadline.
 func TestASlowListKeepsTheDeadline(t *testing.T) {
 	r := newRig(t, 150*time.Millisecond, 50*time.Millisecond)
 	r.store.Fill(1000)
-	r.store.MaxPage, r.store.Pause = 1, 20*time.Millisecond // 40 users or so in a shard, one at a time
+	r.store.MaxPage, r.store.Pause = 1, 20*time.Millisecond // about 40 users per shard, sent one at a time
 	if got := r.Must(503, "GET", "/api/user?limit=1000", ""); !strings.Contains(got.Body,
 		"no answer within the deadline: db-") {
 		t.Errorf("%s", got.Body)

@@ -14,7 +14,7 @@ import (
 	"tandem/gateway/api"
 )
 
-// description is what the tests read of page/openapi.yaml themselves.
+// description is the part of page/openapi.yaml that these tests read directly.
 type description struct {
 	Paths map[string]map[string]struct {
 		Parameters []struct {
@@ -33,7 +33,7 @@ func readDescription(t *testing.T) (d description) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// parameters of a whole path are no operation
+	// Drop path-level parameters, which would be parsed as an operation.
 	text = regexp.MustCompile(`(?m)^    parameters:\n(      .*\n)+`).ReplaceAll(text, nil)
 	if err = yaml.Unmarshal(text, &d); err != nil {
 		t.Fatal(err)
@@ -41,7 +41,7 @@ func readDescription(t *testing.T) (d description) {
 	return d
 }
 
-// TestEveryRouteIsDescribed, and nothing else.
+// TestEveryRouteIsDescribed also checks that every described route exists.
 func TestEveryRouteIsDescribed(t *testing.T) {
 	parameter := regexp.MustCompile(`:\w+|\{\w+\}`)
 	there, wanted := []string{}, []string{}
@@ -60,7 +60,7 @@ func TestEveryRouteIsDescribed(t *testing.T) {
 	}
 }
 
-// TestTheExamplesRun: those of the description, as they stand, a create first and a delete last.
+// TestTheExamplesRun runs the examples in the OpenAPI description unchanged, from create to delete.
 func TestTheExamplesRun(t *testing.T) {
 	r, d := newRig(t, ample, ample/2), readDescription(t)
 	examples := 0
@@ -71,7 +71,7 @@ func TestTheExamplesRun(t *testing.T) {
 				continue
 			}
 			asked := strings.NewReplacer("{id}", "13AE742", "{file}", "swagger-ui.css").Replace(path)
-			if path == eventsPath { // its body has no end; TestConsolesAreTold reads it
+			if path == eventsPath { // its body is endless; TestStatusEvents reads it
 				r.Must(200, "HEAD", asked, "")
 			} else if len(operation.RequestBody.Content) == 0 {
 				r.Must(map[string]int{"get": 200, "put": 200, "delete": 204}[method], strings.ToUpper(method), asked, "")
@@ -95,7 +95,7 @@ func TestTheExamplesRun(t *testing.T) {
 	}
 }
 
-// TestTheDescriptionIsServed: in both forms the same, and the page with all that it loads.
+// TestTheDescriptionIsServed checks that YAML and JSON agree, and that the page and all its assets are served.
 func TestTheDescriptionIsServed(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	kept, err := os.ReadFile("page/openapi.yaml")

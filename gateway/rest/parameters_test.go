@@ -34,7 +34,7 @@ func TestParameters(t *testing.T) {
 	}
 }
 
-// TestEveryWrongParameterIsNamed: unknown ones, repeated ones, and those of a list that are no numbers, in one answer.
+// TestEveryWrongParameterIsNamed checks that one response lists unknown, repeated and non-numeric parameters.
 func TestEveryWrongParameterIsNamed(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	for path, says := range map[string][]string{

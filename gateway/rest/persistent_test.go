@@ -12,10 +12,10 @@ import (
 	"tandem/wire"
 )
 
-// TestHopelessRequestsAreGivenUpAtOnce: two nodes are down for long. Neither replica can serve: one says so, or there
-// is no connection to it. Each is asked once, although the deadline is far, and the answer has the reason. For counts
-// of several shards a node is asked again for fewer at once.
-func TestHopelessRequestsAreGivenUpAtOnce(t *testing.T) {
+// TestHopelessRequestsFailFast has two nodes down for long, so that each replica is either unreachable or reports that
+// it cannot serve. Each is queried once, although the deadline is far off, and the response has the reason. A count of
+// several shards is retried with fewer shards.
+func TestHopelessRequestsFailFast(t *testing.T) {
 	stuckHere := func(*wire.Message) (fake.Verdict, *wire.Message) {
 		return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Stuck, Text: "no lease from db-9"}
 	}
@@ -53,7 +53,7 @@ func TestHopelessRequestsAreGivenUpAtOnce(t *testing.T) {
 	}
 }
 
-// awaitUnreachable polls until the connections to a node have been down for so long that requests give it up.
+// awaitUnreachable polls until a node has been disconnected for long enough that requests stop waiting for it.
 func (r *rig) awaitUnreachable(node int) {
 	r.T.Helper()
 	for end := time.Now().Add(fake.Patience); ; time.Sleep(10 * time.Millisecond) {

@@ -12,7 +12,7 @@ import (
 	"tandem/gateway/apitest"
 )
 
-// behind puts a reverse proxy before the gateway that takes a prefix off every path.
+// behind puts the gateway behind a reverse proxy that strips a path prefix.
 func (r *rig) behind(prefix string) {
 	to, err := url.Parse(r.URL)
 	if err != nil {
@@ -24,9 +24,9 @@ func (r *rig) behind(prefix string) {
 	r.URL, r.Prefix = proxy.URL, prefix
 }
 
-// TestReferencesHoldBehindAPrefix: a client that resolves Location, Content-Location and Link against the URL that it
-// asked gets where it should, whatever stands before the path, with a trailing slash and without.
-func TestReferencesHoldBehindAPrefix(t *testing.T) {
+// TestReferencesWorkBehindAPrefix resolves Location, Content-Location and Link against the request's URL, with various
+// prefixes, with and without a trailing slash.
+func TestReferencesWorkBehindAPrefix(t *testing.T) {
 	for _, prefix := range []string{"", "/storage/v1", "/api/user"} {
 		r := newRig(t, ample, ample/2)
 		if prefix != "" {
@@ -73,9 +73,9 @@ func TestReferencesHoldBehindAPrefix(t *testing.T) {
 	}
 }
 
-// TestPathsAreTakenAsTheyAre: nothing is redirected, %-encoding counts as what it stands for but for a slash, and no
-// path is cleaned.
-func TestPathsAreTakenAsTheyAre(t *testing.T) {
+// TestPathsAreNotNormalized checks that no path is redirected or cleaned, and that percent-encoding is decoded except
+// for a slash.
+func TestPathsAreNotNormalized(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	r.Must(201, "POST", "/api/user/", strings.Replace(ada, "13AE742", "A", 1))
 	for path, status := range map[string]int{
@@ -102,8 +102,8 @@ func TestPathsAreTakenAsTheyAre(t *testing.T) {
 	}
 }
 
-// TestUnknownParametersAreRefused on every route, by name; so is one that is given twice, and what is no query at all.
-func TestUnknownParametersAreRefused(t *testing.T) {
+// TestUnknownParametersAreRejected covers every route, as well as repeated parameters and malformed queries.
+func TestUnknownParametersAreRejected(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	r.Must(201, "POST", "/api/user/", ada)
 	for _, at := range []struct{ method, path, body string }{

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The id becomes part of a line that a node obeys.
+// The id becomes part of a command line that is sent to the nodes.
 func TestTheIDOfAPurgeCannotCarryAnotherCommand(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 

@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// hinder puts a proxy before the gateway that loses the first answer to each request. Before the first change of a user
-// somebody else is faster; of changes it loses the second answer.
+// hinder puts the gateway behind a proxy that drops the first response to each request. For updates, it lets another
+// client win the first attempt, and drops the second response.
 func (r *rig) hinder(t *testing.T) string {
 	lock, seen := sync.Mutex{}, map[string]int{}
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
@@ -56,7 +56,7 @@ func (r *rig) hinder(t *testing.T) string {
 	return proxy.URL
 }
 
-// TestTheRecipesRun as they stand, those whose language is on this machine.
+// TestTheRecipesRun runs the documented recipes unchanged, for each language that is installed.
 func TestTheRecipesRun(t *testing.T) {
 	text, err := os.ReadFile("../../docs/recipes.md")
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 
 const ada = `{"id":"13AE742","name":"Ada","email":"ada@example.org","group":7}`
 
-// ample is long enough that nothing in these tests is ever about time.
+// ample is a timeout that these tests never reach.
 const ample = 20 * time.Second
 
 func TestOneUser(t *testing.T) {
@@ -49,7 +49,7 @@ func TestOneUser(t *testing.T) {
 	r.Must(404, "PUT", "/api/user/", `{"id":"13AE742"}`)
 }
 
-func TestAnIDIsMade(t *testing.T) {
+func TestIDIsGenerated(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	made := r.Must(201, "POST", "/api/user/", `{"name":"n","email":"e","group":-1}`, "Content-Type",
 		"application/json; charset=utf-8")
@@ -96,7 +96,7 @@ func TestConditions(t *testing.T) {
 	r.Must(204, "DELETE", "/api/user/13AE742", "", "If-Match", `"7-7"`, "If-Match", `"1-3"`)
 }
 
-func TestBodiesThatAreRefused(t *testing.T) {
+func TestInvalidBodies(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	long := `{"name":"` + strings.Repeat("x", api.MaxBodyBytes) + `","email":"e","group":1}`
 	r.Must(413, "POST", "/api/user/", long)

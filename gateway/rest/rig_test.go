@@ -24,7 +24,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// rig is a gateway before fake nodes.
+// rig is a gateway in front of fake nodes.
 type rig struct {
 	apitest.Client
 	service *Service
@@ -32,14 +32,14 @@ type rig struct {
 	nodes   []*fake.Node
 }
 
-// newRig starts three fake nodes and a gateway that is connected to all of them. A slow machine makes no connection
-// seem silent.
+// newRig starts three fake nodes and a gateway that is connected to all of them. Its connections do not time out, even
+// on a slow machine.
 func newRig(t testing.TB, deadline, try time.Duration) *rig {
 	t.Helper()
 	return newSilenceRig(t, deadline, try, ample)
 }
 
-// newSilenceRig is newRig with a gateway that gives silent connections up.
+// newSilenceRig is like newRig, but the gateway closes unresponsive connections.
 func newSilenceRig(t testing.TB, deadline, try, silence time.Duration) *rig {
 	t.Helper()
 	r := &rig{Client: apitest.Client{T: t}}
@@ -80,8 +80,8 @@ func newSilenceRig(t testing.TB, deadline, try, silence time.Duration) *rig {
 	return r
 }
 
-// parkLinks blocks the links of a gateway for good, by a question whose answer nobody takes. They end only with the
-// process: those of all earlier tests would go on dialling, and take most of the processor from later ones.
+// parkLinks blocks a gateway's links forever, with a query whose reply is never received. Links end only with the
+// process, so those of earlier tests would keep dialling and starve later tests of CPU.
 func parkLinks(w *router.Router) {
 	for _, links := range w.Links {
 		for _, link := range links {
@@ -90,10 +90,10 @@ func parkLinks(w *router.Router) {
 	}
 }
 
-// byLibrary has all requests served by net/http, so that the same tests show that it answers as the front does.
+// byLibrary serves all requests through net/http, so that the same tests show that it responds like the front.
 var byLibrary = flag.Bool("bylibrary", false, "serve plain requests by net/http, too")
 
-// frontUnlessByLibrary returns what is left of a listener for net/http.
+// frontUnlessByLibrary starts the front, unless -bylibrary is set, and returns the listener for net/http.
 func frontUnlessByLibrary(t testing.TB, handler http.Handler, l net.Listener, stopping chan struct{}) net.Listener {
 	if *byLibrary {
 		return l
@@ -109,7 +109,7 @@ func (r *rig) await(node int, up bool) {
 	awaitLinks(r.T, r.service.Router, node, up)
 }
 
-// another returns a second gateway before the same nodes. It serves no HTTP.
+// another returns a second gateway for the same nodes. It does not serve HTTP.
 func (r *rig) another(c router.Config, members []proc.Member) *rig {
 	other, w, m := *r, *r.service, metrics.New()
 	gate := admission.NewGate(admission.Config{Nodes: len(members), Deadline: c.Deadline}, m)
@@ -149,7 +149,7 @@ func (r *rig) idLedBy(node int, prefix string) string {
 	}
 }
 
-// awaitViews polls until the gateway has the views that the nodes act by.
+// awaitViews polls until the gateway has the same views as the nodes.
 func (r *rig) awaitViews() {
 	r.T.Helper()
 	for end := time.Now().Add(fake.Patience); !slices.Equal(fake.WireViews(router.CurrentViews(r.service.Router.Views).Views),

@@ -13,7 +13,7 @@ import (
 	"tandem/shard"
 )
 
-// spelt is a text as JSON spells it at greatest length: every UTF-16 code unit by its number.
+// spelt returns the longest JSON encoding of a text, with every UTF-16 code unit escaped.
 func spelt(text string) string {
 	out := strings.Builder{}
 	for _, c := range text {
@@ -27,9 +27,9 @@ func spelt(text string) string {
 	return `"` + out.String() + `"`
 }
 
-// TestWhatIsStoredCanBePutBack: the largest users, of any text and however it is spelt, are stored, and what GET gives
-// of them POST and PUT take as it is.
-func TestWhatIsStoredCanBePutBack(t *testing.T) {
+// TestLargestUsersRoundTrip stores the largest users in any encoding, and checks that POST and PUT accept what GET
+// returns.
+func TestLargestUsersRoundTrip(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	half, number := shard.MaxText/2, 0
 	for name, texts := range map[string][2]string{
@@ -69,7 +69,8 @@ func TestWhatIsStoredCanBePutBack(t *testing.T) {
 	}
 }
 
-// TestTheLimitIsOnTheUser, not on its body: one byte more is refused by name, wherever it comes from.
+// TestTheLimitIsOnTheUser checks that one byte too many is rejected with the field names, regardless of the body's
+// size.
 func TestTheLimitIsOnTheUser(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	most := strings.Repeat("x", shard.MaxText)
@@ -92,8 +93,8 @@ func TestTheLimitIsOnTheUser(t *testing.T) {
 	r.Must(200, "PUT", "/api/user/", `{"id":"a"`+strings.Repeat(" ", api.MaxBodyBytes-10)+`}`)
 }
 
-// TestTextThatIsNoneIsRefused: what comes in is Unicode, and so what goes out is the same.
-func TestTextThatIsNoneIsRefused(t *testing.T) {
+// TestInvalidUnicodeIsRejected ensures that text comes back exactly as it was sent.
+func TestInvalidUnicodeIsRejected(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	for _, name := range []string{`"\udc00"`, `"\ud800"`, `"\udc00\ud800"`, `"\ud800A"`, `"\ud800\u0041"`,
 		`"\uD83D\uD83D"`, "\"\xff\"", "\"\xc0\x80\"", "\"\xed\xa0\x80\"", "\"\xf4\x90\x80\x80\"", "\"\x00\"", "\"a\x1fb\"",
@@ -122,7 +123,7 @@ func TestTextThatIsNoneIsRefused(t *testing.T) {
 	}
 }
 
-// TestLargeBodiesAreBounded: one too many is refused, and small ones go on.
+// TestLargeBodiesAreBounded checks that an excess large body is rejected while small ones are still served.
 func TestLargeBodiesAreBounded(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	large := ada + strings.Repeat(" ", api.SmallBodyBytes)
@@ -140,8 +141,8 @@ func TestLargeBodiesAreBounded(t *testing.T) {
 	}
 }
 
-// TestAClaimedLengthTakesNoMemory: a body gets memory for what has arrived. The least of many counts, for others may
-// take memory at the same time.
+// TestAClaimedLengthTakesNoMemory checks that a large Content-Length alone allocates little. It takes the minimum of
+// many runs, because other goroutines allocate too.
 func TestAClaimedLengthTakesNoMemory(t *testing.T) {
 	limits := bodyLimits{"application/json", api.MaxBodyBytes, make(chan struct{}, 1)}
 	var before, behind runtime.MemStats

@@ -22,8 +22,8 @@ import (
 	"tandem/wire"
 )
 
-// serveAsMain starts the gateway's own server with its listener, and returns its address. A request has readIn to
-// arrive whole.
+// serveAsMain starts the gateway's real server and listener, and returns the address. readIn is the read timeout of a
+// request.
 func (r *rig) serveAsMain(readIn time.Duration) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -37,7 +37,7 @@ func (r *rig) serveAsMain(readIn time.Duration) string {
 	return listener.Addr().String()
 }
 
-// talk sends bytes and reads all answers until the server closes or there is one for each of the methods.
+// talk sends raw bytes, and reads responses until there is one for each method or the server closes the connection.
 func talk(t *testing.T, address, text string, methods ...string) []apitest.Result {
 	t.Helper()
 	conn, err := net.Dial("tcp", address)
@@ -47,7 +47,7 @@ func talk(t *testing.T, address, text string, methods ...string) []apitest.Resul
 	return converse(t, conn, text, methods...)
 }
 
-// converse is talk by a connection that stands, which it closes.
+// converse is like talk, but uses an open connection and closes it.
 func converse(t *testing.T, conn net.Conn, text string, methods ...string) []apitest.Result {
 	t.Helper()
 	defer conn.Close()
@@ -74,7 +74,7 @@ func converse(t *testing.T, conn net.Conn, text string, methods ...string) []api
 		}
 		header := answer.Header
 		if answer.Close {
-			header.Set("Connection", "close") // the library takes it out
+			header.Set("Connection", "close") // net/http removes this header
 		}
 		all = append(all, apitest.Result{Status: answer.StatusCode, Header: header, Body: string(body)})
 		if len(all) == len(methods) {
@@ -83,9 +83,9 @@ func converse(t *testing.T, conn net.Conn, text string, methods ...string) []api
 	}
 }
 
-// TestWhatTheLibraryAnswersLooksLikeTheRest: what net/http says without asking a handler is a problem with a request
-// id, and closes the connection.
-func TestWhatTheLibraryAnswersLooksLikeTheRest(t *testing.T) {
+// TestNetHTTPErrorsAreProblems checks that the errors that net/http sends without calling a handler are problems with a
+// request id, and close the connection.
+func TestNetHTTPErrorsAreProblems(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	address := r.serveAsMain(ample)
 	const host = "Host: x\r\n"
@@ -148,8 +148,8 @@ func TestWhatTheLibraryAnswersLooksLikeTheRest(t *testing.T) {
 	}
 }
 
-// TestRequestsOnTheEdgeOfHTTP: shapes of which net/http makes requests. None lets one request hide in another.
-func TestRequestsOnTheEdgeOfHTTP(t *testing.T) {
+// TestHTTPEdgeCases sends unusual requests that net/http accepts. None may allow request smuggling.
+func TestHTTPEdgeCases(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	address := r.serveAsMain(ample)
 	const host, end = "Host: x\r\n", "Connection: close\r\n\r\n"
@@ -209,12 +209,12 @@ func TestRequestsOnTheEdgeOfHTTP(t *testing.T) {
 		if fmt.Sprint(got) != fmt.Sprint(k.statuses) {
 			t.Errorf("%s: %v, expected %v", name, got, k.statuses)
 		}
-		r.Must(200, "GET", "/api/user/13AE742", "") // what hid in the body was not done
+		r.Must(200, "GET", "/api/user/13AE742", "") // the request hidden in the body was not executed
 	}
 }
 
-// TestASlowUploadIsARequestTimeout: 408 in the same form as everything else, and the connection is closed; of a request
-// whose head does not come nothing is known, and the connection is closed without a word.
+// TestASlowUploadIsARequestTimeout expects a 408 problem and a closed connection. If even the headers do not arrive,
+// the connection is closed without a response.
 func TestASlowUploadIsARequestTimeout(t *testing.T) {
 	synctest.Test(t, testSlowUpload)
 }
@@ -256,8 +256,8 @@ func testSlowUpload(t *testing.T) {
 	}
 }
 
-// TestNobodyWaitsForABodyThatIsNotRead: the answer comes at once, although the body never does.
-func TestNobodyWaitsForABodyThatIsNotRead(t *testing.T) {
+// TestUnreadBodyDoesNotDelayResponse never sends the body, and expects an immediate response.
+func TestUnreadBodyDoesNotDelayResponse(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	address := r.serveAsMain(time.Hour)
 	for _, text := range []string{"DELETE /api/user/a", "GET /api/user/a", "PATCH /api/user", "POST /nowhere",
@@ -298,7 +298,7 @@ func (l pipeListener) Close() error {
 
 func (l pipeListener) Addr() net.Addr { return &net.UnixAddr{Name: "pipe"} }
 
-// serveVirtual starts the gateway's own server within a bubble, and returns a function that connects to it.
+// serveVirtual starts the gateway's real server inside a synctest bubble, and returns a function that connects to it.
 func serveVirtual(t *testing.T, handler http.Handler, m metrics.Metrics) (connect func() net.Conn) {
 	listener := pipeListener{make(chan net.Conn), make(chan struct{})}
 	server := front.NewHTTPServer(handler, slog.New(slog.DiscardHandler))

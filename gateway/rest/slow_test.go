@@ -16,7 +16,7 @@ import (
 	"tandem/wire"
 )
 
-// logOf asks a rig whose gateway takes requests from slow on for slow ones, and returns the lines of its log.
+// logOf runs requests against a gateway with the given threshold for slow requests, and returns its log lines.
 func logOf(t *testing.T, r *rig, slow time.Duration, requests ...*http.Request) (lines []map[string]any) {
 	t.Helper()
 	log, w := bytes.Buffer{}, *r.service
@@ -40,8 +40,8 @@ func logOf(t *testing.T, r *rig, slow time.Duration, requests ...*http.Request) 
 	return lines
 }
 
-// TestASlowRequestIsLoggedOnce, with what its client calls it, what the nodes call it, and where its time went: what a
-// try was lost to, and what the node says that the other one took there.
+// TestASlowRequestIsLoggedOnce checks for the client's id, the nodes' id, and the breakdown of the time, including
+// failed attempts and the time that the node reports for its backup.
 func TestASlowRequestIsLoggedOnce(t *testing.T) {
 	r := newRig(t, ample, ample)
 	id := r.idLedBy(1, "s")
@@ -86,7 +86,7 @@ func TestASlowRequestIsLoggedOnce(t *testing.T) {
 	}
 }
 
-// TestAFailedRequestIsLoggedOnce, whatever counts as slow.
+// TestAFailedRequestIsLoggedOnce checks that regardless of the threshold for slow requests.
 func TestAFailedRequestIsLoggedOnce(t *testing.T) {
 	r := newRig(t, 60*time.Millisecond, 50*time.Millisecond)
 	for _, n := range r.nodes {

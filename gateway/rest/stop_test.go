@@ -21,7 +21,7 @@ import (
 	"tandem/wire"
 )
 
-// TestTheFrontStops: an idle connection is closed, and a request under way is answered first.
+// TestTheFrontStops checks that an idle connection is closed, and that a request in flight completes first.
 func TestTheFrontStops(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	began, goOn := make(chan struct{}, 4), make(chan struct{})
@@ -66,7 +66,7 @@ func TestTheFrontStops(t *testing.T) {
 	}
 }
 
-// stoppable is a gateway that is served and stopped as main does it.
+// stoppable is a gateway that is started and stopped as in main.
 type stoppable struct {
 	*rig
 	socket  net.Listener
@@ -175,7 +175,7 @@ func TestCtrlCSkipsTheDrainAndEndsIdleConnections(t *testing.T) {
 	awaitSignal(t, g.stopped, "the stop")
 }
 
-// TestStopFinishesRequestsThatHaveBegun cuts a create in its request line, its headers and its body.
+// TestStopFinishesRequestsThatHaveBegun pauses a create in its request line, in its headers and in its body.
 func TestStopFinishesRequestsThatHaveBegun(t *testing.T) {
 	g := newStoppable(t, 0)
 

@@ -30,7 +30,8 @@ func (r *rig) moveTo(incarnation [16]byte) {
 	}
 }
 
-// TestTagsOfAnotherClusterMatchNothing: the fake nodes keep their users, so each cluster has the same epoch and LSN.
+// TestTagsOfAnotherClusterMatchNothing relies on the fake nodes keeping their users, so that epoch and LSN are the same
+// in each cluster.
 func TestTagsOfAnotherClusterMatchNothing(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	first := r.Must(201, "POST", "/api/user", `{"id":"a","name":"n","email":"e","group":1}`).Header.Get("ETag")

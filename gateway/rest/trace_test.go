@@ -16,14 +16,14 @@ import (
 	"tandem/wire"
 )
 
-// seen is a span as a collector got it.
+// seen is a span that the collector received.
 type seen struct {
 	service, trace, id, parent string
 	from, till                 uint64
 }
 
-// TestTracesReachACollector: a request continues its client's trace, with a span for each hop, whose parents are those
-// before it, and within whose time they lie.
+// TestTracesReachACollector checks that a request continues its client's trace with one span per hop, each nested in
+// the previous one.
 func TestTracesReachACollector(t *testing.T) {
 	got := make(chan map[string]seen, 100)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

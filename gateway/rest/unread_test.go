@@ -18,8 +18,8 @@ import (
 	"tandem/wire/proc"
 )
 
-// The users that a node has more of than it counted push nobody out, and the total is of the moment that the page
-// shows.
+// TestAPageOfMoreThanWasCounted inserts users after the count. They must not displace others, and the total must match
+// the page.
 func TestAPageOfMoreThanWasCounted(t *testing.T) {
 	r := newRig(t, ample, ample/4)
 	r.store.Fill(300)
@@ -30,7 +30,7 @@ func TestAPageOfMoreThanWasCounted(t *testing.T) {
 			}
 			a := r.store.Respond(n.Name, m)
 			for i := range a.Counts {
-				a.Counts[i].Users -= 3 // they come in between
+				a.Counts[i].Users -= 3 // inserted between the count and the read
 			}
 			return fake.Reject, a
 		})
@@ -44,7 +44,7 @@ func TestAPageOfMoreThanWasCounted(t *testing.T) {
 	}
 }
 
-// metric returns the value of a line of /metrics that begins so.
+// metric returns the value on the line of /metrics with the given prefix.
 func (r *rig) metric(line string) float64 {
 	r.T.Helper()
 	_, text, _ := strings.Cut("\n"+r.Do("GET", "/metrics", "").Body, "\n"+line)
@@ -68,10 +68,10 @@ func (r *rig) fillLong(users, bytes int) {
 	r.store.MaxPage, r.store.Order = 1, nil
 }
 
-// A client that does not take a list is cut off, and the bytes of the list are released.
+// TestASlowReaderIsCutOff checks that a client that does not read a list is disconnected, and its reservation released.
 func TestASlowReaderIsCutOff(t *testing.T) {
 	r := newRig(t, ample, ample/4)
-	r.fillLong(50, 400<<10) // 20 MB in all: more than the system takes
+	r.fillLong(50, 400<<10) // 20 MB in total, more than the socket buffers hold
 	conn, err := net.Dial("tcp", strings.TrimPrefix(r.URL, "http://"))
 	if err != nil {
 		t.Fatal(err)
@@ -92,7 +92,7 @@ func TestASlowReaderIsCutOff(t *testing.T) {
 	}
 }
 
-// While lists that wait for their clients take the whole budget, further long ones get 503, and small ones are served.
+// TestABudgetForLongLists checks that when the budget is exhausted, long lists get 503 and small ones are still served.
 func TestABudgetForLongLists(t *testing.T) {
 	r := newRig(t, 2*time.Second, time.Second)
 	r.fillLong(50, 10<<10)
@@ -110,8 +110,8 @@ func TestABudgetForLongLists(t *testing.T) {
 	r.Must(200, "GET", "/api/user?limit=1000", "")
 }
 
-// Bytes are granted in the order in which they were asked for, released once, and not granted to who has given up.
-func TestUnreadBudget(t *testing.T) {
+// TestBufferBudget checks that reservations are granted in order, released once, and not granted after a cancellation.
+func TestBufferBudget(t *testing.T) {
 	budget := bufferBudget{limit: 10, gauge: prometheus.NewGauge(prometheus.GaugeOpts{Name: "x"})}
 	reserved := func(bytes int) reservation { return reservation{bytes: bytes, granted: make(chan struct{}, 1)} }
 	released := func(n reservation) reservation { n.release = true; return n }
@@ -134,7 +134,7 @@ func TestUnreadBudget(t *testing.T) {
 	}
 }
 
-// A page that is larger than the whole budget is refused for good.
+// TestAPageThatIsTooLong checks that a page larger than the whole budget gets a permanent error.
 func TestAPageThatIsTooLong(t *testing.T) {
 	service := &Service{Config: Config{UnreadMB: 24}}
 	_, refused := reserve(service, 19<<20, proc.Clock()+int64(ample))

@@ -13,7 +13,7 @@ import (
 	"tandem/wire"
 )
 
-// replicas returns the leader and the backup of an id's shard, as the cluster was bootstrapped.
+// replicas returns the initial leader and backup of an id's shard.
 func (r *rig) replicas(id string) (leader, backup *fake.Node) {
 	s, _ := shard.ShardOf(r.service.Router.Layout, id)
 	v := shard.InitialView(r.service.Router.Layout, s)
@@ -32,7 +32,7 @@ func requestsOf(n *fake.Node) (all []wire.RequestID) {
 
 func put(id string) string { return `{"id":"` + id + `","name":"n","email":"e","group":1}` }
 
-// viewChanges returns how many changes of views the gateway has counted, whatever changed.
+// viewChanges returns how many view changes of any kind the gateway has counted.
 func (r *rig) viewChanges() (n float64) {
 	r.T.Helper()
 	for _, change := range shard.ChangeNames {
@@ -41,8 +41,8 @@ func (r *rig) viewChanges() (n float64) {
 	return n
 }
 
-// TestViewsThatAreToldRoute: the next request goes to the new leader first, whoever told of it.
-func TestViewsThatAreToldRoute(t *testing.T) {
+// TestAnnouncedViewsAreUsed checks that the next request goes to the new leader, whichever node announced it.
+func TestAnnouncedViewsAreUsed(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	id := r.idLedBy(1, "v")
 	leader, backup := r.replicas(id)
@@ -58,25 +58,25 @@ func TestViewsThatAreToldRoute(t *testing.T) {
 		}
 		leader.SetHook(nil)
 	}
-	// what is heard first changes nothing
+	// The initial views do not count as changes.
 	if n := r.viewChanges(); n != 48 || r.metric(`tandem_tries_bucket{le="1"} `) != 6 {
 		t.Errorf("%v changes of views are counted, expected 48, or a request needed two tries", n)
 	}
 }
 
-// TestViewsAreToldAfterWelcome: a gateway that begins learns what has changed before.
-func TestViewsAreToldAfterWelcome(t *testing.T) {
+// TestViewsAreSentAfterHandshake checks that a new gateway learns of earlier changes.
+func TestViewsAreSentAfterHandshake(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	r.store.SetViews(fake.Without(2))
 	r.nodes[0].SendViews(r.store.Current())
 	r = r.another(r.service.Router.Config, r.service.Router.Members)
 	r.URL, r.Handler = "", Routes(r.service)
 	r.awaitViews()
-	for node := range r.nodes { // of one that is not connected the metrics have nothing
+	for node := range r.nodes { // for a missing user, and for list and count
 		r.await(node, true)
 	}
 	body := r.Must(200, "GET", "/metrics", "").Body
-	// of 24 shards each node held 16; those of node 2 are led by one of the others alone
+	// Each node had 16 of the 24 shards. Those of node 2 are now led by another node without a backup.
 	for node, want := range []int{8, 8, 0} {
 		line := fmt.Sprintf("tandem_shards_under_replicated{node=\"db-%d\"} %d\n", node, want)
 		if !strings.Contains(body, line) {
@@ -85,7 +85,7 @@ func TestViewsAreToldAfterWelcome(t *testing.T) {
 	}
 }
 
-// TestNotLeaderLeadsToTheOtherReplica, with the same request, though nobody has told of new views.
+// TestNotLeaderLeadsToTheOtherReplica checks that the same request is retried there, even without new views.
 func TestNotLeaderLeadsToTheOtherReplica(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	id := r.idLedBy(0, "v")
@@ -102,7 +102,7 @@ func TestNotLeaderLeadsToTheOtherReplica(t *testing.T) {
 	}
 }
 
-// TestBothReplicasDown: the answer comes at the deadline, when both have been asked, and names a reason.
+// TestBothReplicasDown expects a response with a reason at the deadline, after both have been tried.
 func TestBothReplicasDown(t *testing.T) {
 	for _, how := range []string{"deaf", "silent", "gone", "not leader"} {
 		t.Run(how, func(t *testing.T) {
@@ -146,12 +146,12 @@ func TestBothReplicasDown(t *testing.T) {
 	}
 }
 
-// TestASilentNodeIsSentLittle: whatever a request waits for, it has two tries at most under way at a node.
-func TestASilentNodeIsSentLittle(t *testing.T) {
+// TestUnresponsiveNodeGetsFewAttempts checks that a request has at most two attempts in flight at a node.
+func TestUnresponsiveNodeGetsFewAttempts(t *testing.T) {
 	r := newRig(t, time.Second, 20*time.Millisecond)
 	id := r.idLedBy(1, "v")
 	leader, _ := r.replicas(id)
-	// it answers pings, so the connections stay
+	// It responds to pings, so the connections stay open.
 	leader.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
 	r.Must(503, "GET", "/api/user/"+id, "")
 	if n := len(leader.Requests()); n != router.MaxAttemptsPerNode {
@@ -159,14 +159,14 @@ func TestASilentNodeIsSentLittle(t *testing.T) {
 	}
 }
 
-// TestAnEarlierTrysOutcomeCounts while the other replica is waited for.
-func TestAnEarlierTrysOutcomeCounts(t *testing.T) {
+// TestEarlierAttemptsOutcomeCounts delivers that outcome while the gateway waits for the other replica.
+func TestEarlierAttemptsOutcomeCounts(t *testing.T) {
 	r := newRig(t, ample, 20*time.Millisecond)
 	id := r.idLedBy(0, "v")
 	leader, backup := r.replicas(id)
 	asked := make(chan struct{}, 100)
 	leader.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
-		<-asked // the backup has been: the first try has been given up
+		<-asked // the backup was tried, so the first attempt has been abandoned
 		return fake.Respond, nil
 	})
 	backup.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
@@ -176,8 +176,9 @@ func TestAnEarlierTrysOutcomeCounts(t *testing.T) {
 	r.Must(201, "POST", "/api/user/", put(id))
 }
 
-// TestOlderAndWrongViewsAreLeftOut: nodes learn at different times, and may be of another cluster.
-func TestOlderAndWrongViewsAreLeftOut(t *testing.T) {
+// TestStaleAndForeignViewsAreIgnored matters because nodes learn of changes at different times, and may belong to
+// another cluster.
+func TestStaleAndForeignViewsAreIgnored(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	initial := r.store.Current()
 	r.store.SetViews(fake.Swapped)
@@ -191,7 +192,7 @@ func TestOlderAndWrongViewsAreLeftOut(t *testing.T) {
 	for _, views := range [][]wire.View{initial, foreign, few, nil} {
 		r.nodes[1].SendViews(views)
 	}
-	r.store.SetViews(fake.Without(0)) // when this is known, what was told before on the same connection has been seen
+	r.store.SetViews(fake.Without(0)) // once this arrives, all earlier frames on the connection have been processed
 	r.nodes[1].SendViews(r.store.Current())
 	r.awaitViews()
 	// 16 of them are node 0's
@@ -200,7 +201,7 @@ func TestOlderAndWrongViewsAreLeftOut(t *testing.T) {
 	}
 }
 
-// TestAFloodOfViewsBlocksNobody: frames that all change something, from all nodes at once, while requests are answered.
+// TestAFloodOfViewsBlocksNobody has all nodes send a stream of view changes while requests are being served.
 func TestAFloodOfViewsBlocksNobody(t *testing.T) {
 	r := newRig(t, ample, ample/4)
 	r.store.Fill(20)
