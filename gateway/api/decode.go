@@ -34,9 +34,10 @@ type UserDecoder struct {
 	decoder jsontext.Decoder
 }
 
-// DecodeUser decodes a user from a JSON body. It returns the set of fields that are present, and an entry for every field
-// that is invalid, or required but missing. It returns an error, with the byte offset, only for malformed JSON.
-func DecodeUser(d *UserDecoder, body []byte, required uint8) (user wire.Record, present uint8, bad []FieldError, err error) {
+// DecodeUser decodes a user from a JSON body. It returns the set of fields that are present, and an entry for every
+// field that is invalid, or required but missing. It returns an error, with the byte offset, only for malformed JSON.
+func DecodeUser(d *UserDecoder, body []byte, required uint8) (
+	user wire.Record, present uint8, bad []FieldError, err error) {
 	d.buffer = *bytes.NewBuffer(body)
 	dec := &d.decoder
 	dec.Reset(&d.buffer, jsontext.AllowDuplicateNames(true))
@@ -103,7 +104,7 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (user wire.Record, 
 	}
 
 	tooLong := shard.CheckText(user.Name, user.Email) != nil
-	for _, field := range &userFields {
+	for _, field := range userFields {
 		switch {
 		case required&^present&field.bit != 0:
 			bad = append(bad, FieldError{field.name, "required"})

@@ -48,8 +48,8 @@ func AppendTag(b []byte, tag EntityTag) []byte {
 	return append(append(b, tag.Suffix...), '"')
 }
 
-// ParseTags parses the value of If-Match, or of If-None-Match if allowWeak is set. It omits the tags that cannot match: those
-// that no gateway issues, and weak ones in If-Match (RFC 9110, section 8.8.3.2). Its error wraps ErrInvalidTag.
+// ParseTags parses the value of If-Match, or of If-None-Match if allowWeak is set. It omits the tags that cannot match:
+// those that no gateway issues, and weak ones in If-Match (RFC 9110, section 8.8.3.2). Its error wraps ErrInvalidTag.
 func ParseTags(text string, allowWeak bool) (TagList, error) {
 	if strings.Trim(text, " \t") == "*" {
 		return TagList{Kind: shard.AnyVersion}, nil

@@ -30,8 +30,8 @@ func ticketFor(service *Service, c *call, class admit.Class, shard, bytes int) a
 	return ticket
 }
 
-// admitted wraps a handler that calls admission.Enter. It frees the request's slot afterwards, and delays the rejection of
-// a client that ignored Retry-After.
+// admitted wraps a handler that calls admission.Enter. It frees the request's slot afterwards, and delays the rejection
+// of a client that ignored Retry-After.
 func admitted(h handler) handler {
 	return func(service *Service, c *call) response {
 		c.intakeWait = admission.AwaitIntake(service.Intake)

@@ -32,8 +32,8 @@ var (
 		Detail: "cross-origin write with credentials stored in the browser; use a bearer token"}
 )
 
-// requiredRole returns the lowest role that may make a request. Health checks, OPTIONS and the API documentation need no
-// token. The configuration can also open the metrics and the console for reading.
+// requiredRole returns the lowest role that may make a request. Health checks, OPTIONS and the API documentation need
+// no token. The configuration can also open the metrics and the console for reading.
 func requiredRole(config Config, method, path string) int {
 	isDocs := strings.HasPrefix(path, "/docs") || strings.HasPrefix(path, "/openapi.")
 	isConsole := isConsolePath(path)

@@ -22,8 +22,8 @@ const (
 	writeGracePeriod = time.Second // that a client gets on top of the time that --slow-kb allows
 )
 
-// reservation is a message to runBudgets. It is sent twice: first to request buffer space, then with release set, either
-// to return the space or to cancel the request.
+// reservation is a message to runBudgets. It is sent twice: first to request buffer space, then with release set,
+// either to return the space or to cancel the request.
 type reservation struct {
 	bytes   int
 	granted chan struct{} // buffered; also identifies the reservation
@@ -73,8 +73,8 @@ func applyReservation(budget bufferBudget, r reservation) bufferBudget {
 	return budget
 }
 
-// reserve waits for buffer space until deadline, on the boot-time clock. It returns the message that releases the space,
-// or a problem.
+// reserve waits for buffer space until deadline, on the boot-time clock. It returns the message that releases the
+// space, or a problem.
 func reserve(service *Service, bytes int, deadline int64) (*reservation, *response) {
 	if limit := longBudgetBytes(service.Config); bytes > limit {
 		detail := fmt.Sprintf("use a smaller limit: these users take %d bytes, max %d", bytes, limit)
@@ -98,8 +98,8 @@ func reserve(service *Service, bytes int, deadline int64) (*reservation, *respon
 	}
 }
 
-// writePaced writes a body in chunks. It fails if the client reads less than minKBPerSecond after writeGracePeriod, or needs
-// more than front.WriteTimeout in total, so that a slow client cannot keep its reservation for long.
+// writePaced writes a body in chunks. It fails if the client reads less than minKBPerSecond after writeGracePeriod, or
+// needs more than front.WriteTimeout in total, so that a slow client cannot keep its reservation for long.
 func writePaced(w http.ResponseWriter, body []byte, minKBPerSecond int) error {
 	controller := http.NewResponseController(w)
 	start := time.Now()

@@ -63,8 +63,8 @@ func newCall(w http.ResponseWriter, r *http.Request, pathID string, requestID wi
 // maxRequestIDBytes limits the X-Request-Id that a client may choose.
 const maxRequestIDBytes = 128
 
-// publicRequestID returns the id that appears in the response and the logs: the client's X-Request-Id if that is 1 to 128
-// visible ASCII characters, otherwise the generated one.
+// publicRequestID returns the id that appears in the response and the logs: the client's X-Request-Id if that is 1 to
+// 128 visible ASCII characters, otherwise the generated one.
 func publicRequestID(r *http.Request, generated uuid.UUID) string {
 	values := r.Header["X-Request-Id"]
 	if len(values) > 0 && isVisibleASCII(values[0], maxRequestIDBytes) {

@@ -9,7 +9,8 @@ import (
 // maxRateEntries limits how many clients the rate limiter tracks. It evicts the least recently seen.
 const maxRateEntries = 1 << 16
 
-// ipv6ClientBits is the prefix length that identifies an IPv6 client, which can choose the other bits freely (RFC 4291).
+// ipv6ClientBits is the prefix length that identifies an IPv6 client, which can choose the other bits freely (RFC
+// 4291).
 const ipv6ClientBits = 64
 
 // clientTable is the state of the per-client limits, by clientKey.

@@ -43,8 +43,8 @@ func compress(r *http.Request, resp *response) {
 	}
 }
 
-// acceptsGzip reports whether Accept-Encoding headers allow gzip. An entry for gzip overrides one for * (RFC 9110, section
-// 12.5.3).
+// acceptsGzip reports whether Accept-Encoding headers allow gzip. An entry for gzip overrides one for * (RFC 9110,
+// section 12.5.3).
 func acceptsGzip(values []string) bool {
 	wildcard := false
 	for item := range strings.SplitSeq(strings.Join(values, ","), ",") {

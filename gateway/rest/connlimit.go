@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// maxExcessConnections is how many connections a client may open beyond its limit. They serve health checks, and tell the
-// client about the limit with a 429. Any more are closed immediately.
+// maxExcessConnections is how many connections a client may open beyond its limit. They serve health checks, and tell
+// the client about the limit with a 429. Any more are closed immediately.
 const maxExcessConnections = 4
 
 // LimitConnections returns a listener that limits the open connections of each client. Without a limit, it returns

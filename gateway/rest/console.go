@@ -17,8 +17,8 @@ const consolePolicy = "default-src 'self'; base-uri 'none'; form-action 'self'; 
 
 // isConsolePath reports whether a path is a file of the console, or the status that the console displays.
 func isConsolePath(path string) bool {
-	for i := range routes {
-		if r := &routes[i]; r.path == path {
+	for _, r := range routes {
+		if r.path == path {
 			return r.operation == "console" || r.operation == "status"
 		}
 	}

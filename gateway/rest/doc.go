@@ -8,7 +8,7 @@
 // control and hands the operation to the router, which retries until the deadline. All writes of a single user go
 // through writeUser.
 //
-// Memory use is bounded. Each connection can hold 16 KiB of headers and 128 KiB of body. Large bodies, batches and lists
-// each have a concurrency limit. Responses to lists and batches reserve their size from a budget until the client has
-// read them; other responses are small enough for the kernel's socket buffer.
+// Memory use is bounded. Each connection can hold 16 KiB of headers and 128 KiB of body. Large bodies, batches and
+// lists each have a concurrency limit. Responses to lists and batches reserve their size from a budget until the client
+// has read them; other responses are small enough for the kernel's socket buffer.
 package rest

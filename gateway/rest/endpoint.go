@@ -21,8 +21,8 @@ const quickRequest = 10 * time.Millisecond
 // handlerStatuses must list every status that a handler can return. Their counters are created in advance.
 var handlerStatuses = [...]int{200, 201, 204, 304, 400, 404, 405, 408, 409, 412, 413, 415, 422, 500, 503}
 
-// newEndpoint wraps a handler in the steps that all routes share: it validates the query, evaluates the preconditions of
-// reads, writes the response, and records the request in logs, traces and metrics.
+// newEndpoint wraps a handler in the steps that all routes share: it validates the query, evaluates the preconditions
+// of reads, writes the response, and records the request in logs, traces and metrics.
 func newEndpoint(service *Service, operation string, h handler, parameters []string) httprouter.Handle {
 	readsBody := operation == "create" || operation == "update" || operation == "batch"
 	hasResource := operation != "none" && operation != "options"

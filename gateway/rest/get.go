@@ -33,8 +33,8 @@ func getUser(service *Service, c *call) response {
 	return outcomeResponse(c.pathID, op, http.StatusOK, c.body[:0])
 }
 
-// getUsers handles GET /api/user?id=…. It reads each user independently, and returns those that exist in the order of the
-// query.
+// getUsers handles GET /api/user?id=…. It reads each user independently, and returns those that exist in the order of
+// the query.
 func getUsers(service *Service, c *call) response {
 	ids := c.query["id"]
 	if invalid := parameterProblem(checkIDQuery(c, ids)); invalid != nil {

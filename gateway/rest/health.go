@@ -20,9 +20,9 @@ func serveLiveness(*Service, *call) response {
 	return response{status: http.StatusOK, body: []byte("{\"live\":true}\n")}
 }
 
-// serveHealth handles GET /readyz and /healthz. /readyz is for load balancers: it succeeds while the gateway can serve any
-// users. /healthz also requires the leader of every shard to be reachable. Both list all nodes and the failing checks, or
-// all checks with ?verbose.
+// serveHealth handles GET /readyz and /healthz. /readyz is for load balancers: it succeeds while the gateway can serve
+// any users. /healthz also requires the leader of every shard to be reachable. Both list all nodes and the failing
+// checks, or all checks with ?verbose.
 func serveHealth(service *Service, c *call) response {
 	views := router.CurrentViews(service.Router.Views)
 

@@ -11,8 +11,8 @@ import (
 	"tandem/wire"
 )
 
-// The gateway keeps no state for an Idempotency-Key. It derives the request id from the key, so a retry has the same id at
-// any gateway, and the nodes apply each request id only once (rule R18).
+// The gateway keeps no state for an Idempotency-Key. It derives the request id from the key, so a retry has the same id
+// at any gateway, and the nodes apply each request id only once (rule R18).
 
 const maxKeyBytes = 255
 
@@ -51,7 +51,8 @@ func idempotentRequestID(userID, key string) (id wire.RequestID) {
 }
 
 // batchKeyProblem rejects a batch that has an Idempotency-Key, and returns nil for any other. The key could not be
-// honoured: nodes do not remember a line that they rejected, so a retry could apply it after the lines that followed it.
+// honoured: nodes do not remember a line that they rejected, so a retry could apply it after the lines that followed
+// it.
 func batchKeyProblem(header http.Header) *response {
 	if header["Idempotency-Key"] == nil {
 		return nil

@@ -13,8 +13,9 @@ import (
 	"tandem/wire"
 )
 
-// The lines of a shard are sent in waves. Admission is first come, first served, so the cost of a wave is limited to let
-// other batches take turns. A line costs 1, plus 1 for every bytesPerCost bytes, because its size is what delays others.
+// The lines of a shard are sent in waves. Admission is first come, first served, so the cost of a wave is limited to
+// let other batches take turns. A line costs 1, plus 1 for every bytesPerCost bytes, because its size is what delays
+// others.
 const (
 	maxWaveCost  = 32
 	bytesPerCost = 512
@@ -60,7 +61,8 @@ func chainLinesByUser(lines []batchLine) {
 }
 
 // executeLines executes the valid lines and stores their results. It groups them by shard, because a shard's replicas
-// commit together the writes that arrive together. Shards run concurrently, so an unresponsive one holds up only one wave.
+// commit together the writes that arrive together. Shards run concurrently, so an unresponsive one holds up only one
+// wave.
 func executeLines(service *Service, c *call, lines []batchLine) {
 	byShard := map[int][]*batchLine{} // its random order keeps batches from all starting with the same shard
 	for i := range lines {

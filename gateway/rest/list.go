@@ -36,8 +36,8 @@ func countUsers(service *Service, c *call) response {
 	return response{status: http.StatusOK, body: append(body, "}\n"...), nodesTouched: counts.NodesTouched}
 }
 
-// listUsers handles GET /api/user. It counts the users of each shard, plans the page from those counts, and reads it from
-// the nodes that supplied them. If a read fails, it starts over without the replica that failed.
+// listUsers handles GET /api/user. It counts the users of each shard, plans the page from those counts, and reads it
+// from the nodes that supplied them. If a read fails, it starts over without the replica that failed.
 func listUsers(service *Service, c *call) response {
 	query, badParams := api.ParseListQuery(c.query)
 	if invalid := parameterProblem(append(c.badParams, badParams...)); invalid != nil {

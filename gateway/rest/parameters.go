@@ -10,8 +10,8 @@ import (
 	"tandem/gateway/api"
 )
 
-// parseQuery parses a query string and lists its unknown and repeated parameters, sorted by name. Only id and names that
-// end in [] may be repeated. It returns a problem if the query is malformed.
+// parseQuery parses a query string and lists its unknown and repeated parameters, sorted by name. Only id and names
+// that end in [] may be repeated. It returns a problem if the query is malformed.
 func parseQuery(raw string, known []string) (values url.Values, bad []api.FieldError, malformed *response) {
 	values, err := url.ParseQuery(raw)
 	if err != nil {

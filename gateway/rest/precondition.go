@@ -17,8 +17,8 @@ func hasPreconditions(header http.Header) bool {
 	return len(header["If-Match"])+len(header["If-None-Match"]) > 0
 }
 
-// parsePreconditions parses If-Match and If-None-Match, each with at most maxTags versions. No resource has a modification
-// date, so If-Modified-Since and If-Unmodified-Since are ignored (RFC 9110, sections 13.1.3 and 13.1.4).
+// parsePreconditions parses If-Match and If-None-Match, each with at most maxTags versions. No resource has a
+// modification date, so If-Modified-Since and If-Unmodified-Since are ignored (RFC 9110, sections 13.1.3 and 13.1.4).
 func parsePreconditions(header http.Header, maxTags int) (conditions api.Preconditions, invalid *response) {
 	for _, name := range [...]string{"If-Match", "If-None-Match"} {
 		values := header[name]
@@ -45,8 +45,8 @@ func parsePreconditions(header http.Header, maxTags int) (conditions api.Precond
 	return conditions, nil
 }
 
-// applyPreconditions turns the response to a GET or HEAD into a 412 or 304 if its preconditions require that. They apply
-// to a 200 or a 404; any other status takes precedence (RFC 9110, section 13.2.1).
+// applyPreconditions turns the response to a GET or HEAD into a 412 or 304 if its preconditions require that. They
+// apply to a 200 or a 404; any other status takes precedence (RFC 9110, section 13.2.1).
 func applyPreconditions(conditions *api.Preconditions, resp *response) {
 	if resp.status != http.StatusOK && resp.status != http.StatusNotFound {
 		return
@@ -82,8 +82,8 @@ func conditionOn(list api.TagList, current api.EntityTag) shard.Condition {
 	return shard.Condition{Kind: list.Kind}
 }
 
-// unmetDetail explains a failed precondition. current has an empty id if the user does not exist, and LSN 0 for a resource
-// without versions.
+// unmetDetail explains a failed precondition. current has an empty id if the user does not exist, and LSN 0 for a
+// resource without versions.
 func unmetDetail(unmet shard.Unmet, conditions *api.Preconditions, current *shard.Record) string {
 	switch {
 	case unmet == shard.UnlessUnmet && current.LSN == 0:

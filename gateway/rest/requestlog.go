@@ -103,8 +103,8 @@ func phasesAttr(phases []router.Phase) slog.Attr {
 	return slog.GroupAttrs("spent", totals...)
 }
 
-// traceparentPattern matches a W3C Trace Context header: version, trace id, parent id and flags. Future versions may append
-// more fields.
+// traceparentPattern matches a W3C Trace Context header: version, trace id, parent id and flags. Future versions may
+// append more fields.
 var traceparentPattern = regexp.MustCompile(`^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-[0-9a-f]{2}(-|$)`)
 
 // traceID returns the trace id in a request's Traceparent header, or "" if the header is missing or invalid.

@@ -34,7 +34,7 @@ const countMethods = "GET, HEAD, OPTIONS"
 
 // routes lists everything that the gateway serves. Each GET route also serves HEAD, and paths under usersPath accept a
 // trailing slash. countPath must come before userPath.
-var routes = [...]route{
+var routes = []route{
 	{http.MethodPost, usersPath, "create", writeUser, nil},
 	{http.MethodPut, usersPath, "update", writeUser, nil},
 	{http.MethodGet, usersPath, "list", ifQueryHas("id", getUsers, listUsers), []string{"offset", "limit", "after", "id"}},

@@ -20,8 +20,8 @@ const maxLargeBodies = 128
 // logBurst is how many failed or slow requests are logged in a burst. After that, one per second is.
 const logBurst = 10
 
-// Config holds the settings of the REST API. Deadline, SlowRequest and SlowKB are read for each request, so a reload can
-// change them in a copy of the Service.
+// Config holds the settings of the REST API. Deadline, SlowRequest and SlowKB are read for each request, so a reload
+// can change them in a copy of the Service.
 type Config struct {
 	Deadline    time.Duration
 	SlowRequest time.Duration

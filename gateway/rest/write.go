@@ -118,8 +118,8 @@ func writeUser(service *Service, c *call) response {
 	return resp
 }
 
-// checkPatchID validates the id in the path of a PATCH. The body may repeat that id, so that a client can send back what
-// GET returned, but it may not change it. A missing or invalid id in the body is left to api.DecodeUser.
+// checkPatchID validates the id in the path of a PATCH. The body may repeat that id, so that a client can send back
+// what GET returned, but it may not change it. A missing or invalid id in the body is left to api.DecodeUser.
 func checkPatchID(pathID, bodyID string) []api.FieldError {
 	if err := shard.CheckID(pathID); err != nil {
 		return []api.FieldError{{Field: "id", Detail: "invalid id in the URL: " + err.Error()}}
@@ -160,8 +160,8 @@ func finishWriteResponse(r *http.Request, id string, resp *response) {
 	}
 }
 
-// relativeUserURL returns a user's URL relative to a request for usersPath (RFC 3986, section 4.2), so that it stays valid
-// behind a proxy that adds a path prefix.
+// relativeUserURL returns a user's URL relative to a request for usersPath (RFC 3986, section 4.2), so that it stays
+// valid behind a proxy that adds a path prefix.
 func relativeUserURL(r *http.Request, id string) string {
 	if strings.HasSuffix(r.URL.Path, "/") {
 		return id
@@ -169,8 +169,8 @@ func relativeUserURL(r *http.Request, id string) string {
 	return "user/" + id
 }
 
-// prefersMinimal reports whether Prefer headers request return=minimal. Only the first occurrence of a preference counts
-// (RFC 7240, section 2).
+// prefersMinimal reports whether Prefer headers request return=minimal. Only the first occurrence of a preference
+// counts (RFC 7240, section 2).
 func prefersMinimal(values []string) bool {
 	for item := range strings.SplitSeq(strings.Join(values, ","), ",") {
 		preference, _, _ := strings.Cut(item, ";")
