@@ -64,6 +64,7 @@ func applyPreconditions(conditions *api.Preconditions, resp *response) {
 		failed := problem(http.StatusPreconditionFailed, unmetDetail(unmet, conditions, &current))
 		failed.etag = resp.etag
 		failed.nodesTouched = resp.nodesTouched
+		failed.reservation = resp.reservation // must still be released
 		*resp = failed
 
 	case shard.UnlessUnmet:

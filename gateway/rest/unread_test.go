@@ -149,3 +149,15 @@ func TestAPageThatIsTooLong(t *testing.T) {
 		t.Errorf("%d %s", got.Code, got.Body)
 	}
 }
+
+func TestFailedPreconditionReleasesReservation(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	r.store.Fill(10)
+	r.Must(412, "GET", "/api/user", "", "If-Match", `"9-9"`)
+
+	for start := time.Now(); r.metric(`tandem_unread_bytes{size="small"} `) > 0; time.Sleep(time.Millisecond) {
+		if time.Since(start) > ample {
+			t.Fatal("the list's reservation was not released")
+		}
+	}
+}
