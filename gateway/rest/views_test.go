@@ -72,7 +72,7 @@ func TestViewsAreSentAfterHandshake(t *testing.T) {
 	r = r.another(r.service.Router.Config, r.service.Router.Members)
 	r.URL, r.Handler = "", Routes(r.service)
 	r.awaitViews()
-	for node := range r.nodes { // for a missing user, and for list and count
+	for node := range r.nodes { // the metrics omit a disconnected node
 		r.await(node, true)
 	}
 	body := r.Must(200, "GET", "/metrics", "").Body
