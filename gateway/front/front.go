@@ -79,7 +79,7 @@ type resumedConn struct {
 
 func (c resumedConn) Read(b []byte) (int, error) { return c.in.Read(b) }
 
-// Writer is who asked a plain request: what write and writeBody need of a response writer.
+// Writer is who asked a plain request: what write and writePaced need of a response writer.
 type Writer struct {
 	net.Conn
 	header http.Header // what the router sets
