@@ -72,7 +72,7 @@ func TestAdviceForTwoLostDirectories(t *testing.T) {
 		c.wipe(0)
 		c.wipe(1)
 		c.launchNodes()
-		c.advises("nobody serves the shards 0 1 2 3 4 5", "node recover --dry-run")
+		c.advises("no node serves shards 0 1 2 3 4 5", "node recover --dry-run")
 
 		c.killNodes()
 		nodeCommand(t, recoverArgs(c.dataDirs(nodes...)), 1, "the shards [0 3] have no complete copy")

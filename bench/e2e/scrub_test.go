@@ -185,7 +185,7 @@ func TestAReplicaOutOfSyncIsKept(t *testing.T) {
 
 	c.stop(1)
 	createMany(t, c, 300, 20)
-	c.advises("db-0 leads it alone", "Keep a replica that is out of sync")
+	c.advises("db-0 leads it without a backup", "Keep a replica that is out of sync")
 	awaitText(t, "the verdict of db-0", func() (string, error) {
 		verdicts, err := store.ReadVerdicts(short)
 		return fmt.Sprint(verdicts[0].Alone), err

@@ -48,7 +48,7 @@ func TestStatus(t *testing.T) {
 	c.kill(1)
 	becomes(1, "DEGRADED", "db-1 is dead", "start it again", "goes on without db-1", "over from db-1")
 	c.kill(2)
-	becomes(2, "DOWN  at least ", "not counted", "nobody serves the shards")
+	becomes(2, "DOWN  at least ", "not counted", "no node serves shards")
 	c.start(1)
 	c.start(2)
 	becomes(0, "WELL", "24 with two copies", "ONE REPLICA", "counted by db-0")

@@ -8,9 +8,9 @@ import (
 	"tandem/shard"
 )
 
-// TestAdviceFitsTheReason takes the reasons from the code that nodes make them with.
-func TestAdviceFitsTheReason(t *testing.T) {
-	refused := func(in shard.Misfit) shard.NodeStatus {
+// The reasons come from shard.NodeChecks, so that the advice cannot drift from the wording that nodes use.
+func TestAdviceMatchesReason(t *testing.T) {
+	rejected := func(in shard.Misfit) shard.NodeStatus {
 		return shard.NodeStatus{Learnt: true, Refused: map[string]string{"node db-2": string(in) + ": details"}}
 	}
 	corrupt := func(c shard.DamagedCopy) shard.NodeStatus {
@@ -27,12 +27,12 @@ func TestAdviceFitsTheReason(t *testing.T) {
 		"half of the nodes or more":       {shard.NodeStatus{Joins: true}, "db-2", 2},
 		"so it cannot help":               {corrupt(shard.DamagedCopy{Leads: true}), "db-0", 1},
 		"--shards N,...":                  {corrupt(shard.DamagedCopy{InSync: true}), "db-2", 1},
-		"upgrade the older side":          {refused(shard.OtherVersion), "db-2", 1},
-		"also needs an empty directory":   {refused(shard.OtherRing), "db-2", 1},
-		"another cluster's data":          {refused(shard.OtherIncarnation), "db-2", 1},
-		"--lease or --grace":              {refused(shard.OtherLease), "db-2", 1},
-		"check --name":                    {refused(shard.OtherName), "db-2", 1},
-		"a valid certificate":             {refused(shard.OtherCertificate), "db-2", 1},
+		"upgrade the older side":          {rejected(shard.OtherVersion), "db-2", 1},
+		"also needs an empty directory":   {rejected(shard.OtherRing), "db-2", 1},
+		"another cluster's data":          {rejected(shard.OtherIncarnation), "db-2", 1},
+		"--lease or --grace":              {rejected(shard.OtherLease), "db-2", 1},
+		"check --name":                    {rejected(shard.OtherName), "db-2", 1},
+		"a valid certificate":             {rejected(shard.OtherCertificate), "db-2", 1},
 		"more than half of the nodes run": {shard.NodeStatus{}, "db-2", 3},
 	} {
 		o := api.Overview{Nodes: []api.NodeOverview{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}},
@@ -45,7 +45,8 @@ func TestAdviceFitsTheReason(t *testing.T) {
 			}
 		}
 
-		if got := actionFor(&o, "db-0", o.Nodes[0].FailingChecks[0]); !strings.Contains(got, want) {
+		got := checkAction(&o, "db-0", o.Nodes[0].FailingChecks[0], isMajorityLost(o.Nodes), false)
+		if !strings.Contains(got, want) {
 			t.Errorf("%+v: the advice is %q, want %q", c, got, want)
 		}
 	}

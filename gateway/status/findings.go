@@ -3,76 +3,84 @@ package status
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"tandem/gateway/api"
 )
 
-// almostFull is the share of a disk that is to be free.
-const almostFull = 0.1
+// minFreeDisk is the fraction of a disk below which its free space is a finding.
+const minFreeDisk = 0.1
 
-// judgeCluster lists what is wrong, the worst first, and says how the cluster is as a whole.
-func judgeCluster(s survey) survey {
-	o := &s.o
-	o.Findings, o.Health = []api.Finding{}, api.HealthOK
-	unserved, alone := []string{}, map[string][]string{}
-	for _, one := range o.Shards {
-		if !one.Served && !one.Moving {
-			unserved = append(unserved, fmt.Sprint(one.Shard))
-		} else if one.Served && !one.InSync {
-			alone[one.Leader] = append(alone[one.Leader], fmt.Sprint(one.Shard))
+// diagnose returns the health of the cluster and its problems, most severe first.
+func diagnose(o *api.Overview) (health string, findings []api.Finding) {
+	health = api.HealthOK
+	findings = []api.Finding{}
+	majorityLost := isMajorityLost(o.Nodes)
+
+	var unserved []string
+	oneReplica := map[string][]string{} // shards without a backup in sync, by leader
+	for _, s := range o.Shards {
+		if !s.Served && !s.Moving {
+			unserved = append(unserved, strconv.Itoa(s.Shard))
+		} else if s.Served && !s.InSync {
+			oneReplica[s.Leader] = append(oneReplica[s.Leader], strconv.Itoa(s.Shard))
 		}
 	}
-	if len(unserved) > 0 {
-		o.Health = api.HealthDown
-		o.Findings = append(o.Findings, api.Finding{Severity: api.HealthDown, What: "nobody serves the shards " + strings.Join(unserved, " "),
-			Action: unservedAction(o)})
+	down := len(unserved) > 0
+	if down {
+		health = api.HealthDown
+		findings = append(findings, api.Finding{
+			Severity: api.HealthDown,
+			What:     "no node serves shards " + strings.Join(unserved, " "),
+			Action:   unservedAction(o.Nodes, majorityLost),
+		})
 	}
-	for _, one := range o.Shards {
-		if one.Differs != "" {
-			o.Findings = append(o.Findings, api.Finding{Severity: api.HealthDegraded,
-				What:   fmt.Sprintf("the replicas of shard %d differ: %s", one.Shard, one.Differs),
-				Action: disputeAction(one)})
+
+	for _, s := range o.Shards {
+		if s.Differs != "" {
+			what := fmt.Sprintf("the replicas of shard %d differ: %s", s.Shard, s.Differs)
+			findings = append(findings, degraded(what, divergenceAction(s)))
 		}
 	}
-	builds, follow := []string{}, []api.Finding{} // follow: what comes of a node that is away
+
+	var builds []string
 	for _, n := range o.Nodes {
+		if n.State != stateLive {
+			findings = append(findings, degraded(n.Name+" is "+n.State+": "+n.Reason, nodeAction(n, down)))
+		}
+		for _, check := range n.FailingChecks {
+			action := checkAction(o, n.Name, check, majorityLost, down)
+			findings = append(findings, degraded(n.Name+": "+check.Name+": "+check.Reason, action))
+		}
+		if n.Disk.Size > 0 && float64(n.Disk.Free) < minFreeDisk*float64(n.Disk.Size) {
+			what := fmt.Sprintf("the disk of %s has %d MiB left", n.Name, n.Disk.Free>>20)
+			findings = append(findings, degraded(what, "free up space: writes stop while the disk is full"))
+		}
+
 		if n.Build != "" && !slices.Contains(builds, n.Build) {
 			builds = append(builds, n.Build)
 		}
-		if n.State != "live" {
-			action := "start it again, with an empty directory if its data is lost; its shards have one copy until then"
-			switch {
-			case n.State == "suspect" && len(n.FailingChecks) > 0:
-				action = "see its failing checks below"
-			case n.State == "suspect":
-				action = "wait a moment; if it stays so, its log says more"
-			case len(unserved) > 0: // some have none
-				action = "start it again, with an empty directory if its data is lost"
-			}
-			o.Findings = append(o.Findings, api.Finding{Severity: api.HealthDegraded, What: n.Name + " is " + n.State + ": " + n.Reason, Action: action})
-		}
-		for _, check := range n.FailingChecks {
-			o.Findings = append(o.Findings, api.Finding{Severity: api.HealthDegraded, What: n.Name + ": " + check.Name + ": " + check.Reason,
-				Action: actionFor(o, n.Name, check)})
-		}
-		if n.Disk.Size > 0 && float64(n.Disk.Free) < almostFull*float64(n.Disk.Size) {
-			o.Findings = append(o.Findings, api.Finding{Severity: api.HealthDegraded, What: fmt.Sprintf("the disk of %s has %d MiB left", n.Name, n.Disk.Free>>20),
-				Action: "give it room: writes stop when it is full, and go on when it has room again"})
-		}
-		if shards := alone[n.Name]; len(shards) > 0 {
-			follow = append(follow, api.Finding{Severity: api.HealthDegraded,
-				What:   fmt.Sprintf("%d shards have one copy, on %s: %s", len(shards), n.Name, strings.Join(shards, " ")),
-				Action: "do not stop " + n.Name + " before they have two copies again"})
-		}
 	}
 	if len(builds) > 1 {
-		o.Findings = append(o.Findings, api.Finding{Severity: api.HealthDegraded, What: "the nodes run " + strings.Join(builds, "; "),
-			Action: "finish the upgrade, one node after the other"})
+		what := "the nodes run different builds: " + strings.Join(builds, "; ")
+		findings = append(findings, degraded(what, "finish the upgrade, one node at a time"))
 	}
-	o.Findings = append(o.Findings, follow...)
-	if o.Health == api.HealthOK && len(o.Findings) > 0 {
-		o.Health = api.HealthDegraded
+
+	// These come last, because they usually follow from a finding above.
+	for _, n := range o.Nodes {
+		if shards := oneReplica[n.Name]; len(shards) > 0 {
+			what := fmt.Sprintf("%d shards have one copy, on %s: %s", len(shards), n.Name, strings.Join(shards, " "))
+			findings = append(findings, degraded(what, "do not stop "+n.Name+" until they have two copies again"))
+		}
 	}
-	return s
+
+	if !down && len(findings) > 0 {
+		health = api.HealthDegraded
+	}
+	return health, findings
+}
+
+func degraded(what, action string) api.Finding {
+	return api.Finding{Severity: api.HealthDegraded, What: what, Action: action}
 }

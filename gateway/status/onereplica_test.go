@@ -7,7 +7,6 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/cli"
-	"tandem/gateway/router"
 	"tandem/wire/proc"
 )
 
@@ -25,18 +24,16 @@ func TestStatusShowsTheTimeOnOneReplica(t *testing.T) {
 		"mixed releases": {[3]string{old, longest, restarted}, []string{"ONE REPLICA  5.0 s, 2.50 % of", "counted by db-1"}},
 		"an old release": {[3]string{old, old, old}, []string{"ONE REPLICA  not reported"}},
 	} {
-		s := survey{
-			monitor: &Monitor{router: &router.Router{Members: []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}}},
-			links:   make([]api.NodeHealth, 3),
-			reports: make([]nodeReport, 3),
-		}
+		members := []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}
+		reports := make([]nodeReport, 3)
 		for i, status := range c.statuses {
-			if err := json.Unmarshal([]byte(status), &s.reports[i].Status); err != nil {
+			if err := json.Unmarshal([]byte(status), &reports[i].Status); err != nil {
 				t.Fatal(err)
 			}
 		}
 
-		o := describeNodes(s).o
+		o := api.Overview{Nodes: describeNodes(members, make([]api.NodeHealth, 3), reports)}
+		o.OneReplica = clusterOneReplica(o.Nodes)
 		if o.Nodes[0].OneReplica != nil {
 			t.Errorf("%s: a node without the counter shows %+v", name, o.Nodes[0].OneReplica)
 		}

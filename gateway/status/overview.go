@@ -1,234 +1,213 @@
 package status
 
 import (
-	"bytes"
-	"encoding/json"
-	"log/slog"
 	"slices"
 	"time"
 
 	"tandem/gateway/api"
-	"tandem/gateway/metrics"
 	"tandem/gateway/router"
-	"tandem/wire/certs"
+	"tandem/shard"
 	"tandem/wire/proc"
 )
 
-// The times of overviews.
 const (
-	overviewEvery = 500 * time.Millisecond // while somebody watches
-	askNodeFor    = 400 * time.Millisecond // for all that a node is asked
-	changesMost   = 60                     // lines of changes that are shown
-	movesWithin   = time.Second            // a shard is served again when its leadership moves
+	maxChanges = 60          // groups of view changes in an overview
+	moveGrace  = time.Second // a change of leader leaves a shard unserved for less than this
 )
 
-// Monitor queries the nodes over their text ports.
-type Monitor struct {
-	Subscriptions chan Subscription // subscribes to overviews, and unsubscribes
+// The states of a node.
+const (
+	stateLive    = "live"
+	stateSuspect = "suspect" // it is not ready, or only one of its link and its text port works
+	stateDead    = "dead"    // neither works
+)
 
-	router   *router.Router
-	certs    certs.Source
-	exposure string // what unauthenticated clients could do to this gateway; "" if nothing
-	metrics  metrics.Metrics
-	log      *slog.Logger
+// buildOverview queries the nodes and describes the cluster. The caller adds what depends on earlier overviews.
+func buildOverview(monitor *Monitor) api.Overview {
+	members := monitor.router.Members
+	set := router.CurrentViews(monitor.router.Views)
+	links := router.NodeStates(monitor.router)
+	o := api.Overview{At: time.Now(), Build: proc.Build()}
+	reports := queryNodes(monitor)
+
+	o.Exposures = listExposures(monitor, reports)
+	o.Nodes = describeNodes(members, links, reports)
+	o.OneReplica = clusterOneReplica(o.Nodes)
+	o.Shards = describeShards(members, set.Views, links, reports)
+	for i := range o.Nodes {
+		addRepairProgress(&o.Nodes[i], o.Shards, reports)
+	}
+
+	changes := router.GroupChanges(members, set.History)
+	o.Changes = changes[:min(len(changes), maxChanges)]
+
+	return o
 }
 
-// Start starts the loop that builds overviews. exposure says what unauthenticated clients could do to this
-// gateway, if anything.
-func Start(r *router.Router, source certs.Source, exposure string, m metrics.Metrics, log *slog.Logger) *Monitor {
-	started := &Monitor{Subscriptions: make(chan Subscription), router: r, certs: source, exposure: exposure, metrics: m, log: log}
-	go runOverview(started)
-
-	return started
-}
-
-// Subscription is somebody who wants overviews, or no longer does. Out has one slot: the newest wins.
-type Subscription struct {
-	Out    chan []byte
-	Cancel bool
-}
-
-// survey is what the stages of an overview know.
-type survey struct {
-	monitor *Monitor
-	set     router.ViewSet
-	links   []api.NodeHealth
-	reports []nodeReport
-	rates   rateHistory
-	stands  map[int]time.Time // by shard: since when nobody has served it
-	o       api.Overview
-}
-
-// surveyStages make an overview. The list never changes.
-var surveyStages = [...]func(survey) survey{askNodes, describeNodes, describeShards, ageStanding, describeRepairs,
-	describeChanges, measureRates, judgeCluster}
-
-// runOverview is the loop that makes overviews while somebody wants them, one for all who do: nobody else asks the
-// nodes for it, however many consoles are open, and no request waits for it.
-func runOverview(monitor *Monitor) {
-	watchers, ticks := map[chan []byte]bool{}, time.NewTicker(overviewEvery)
-	s, newest := survey{monitor: monitor}, []byte(nil) // newest: nil while nobody has been told yet of those who watch
-	for {
-		tick := ticks.C
-		if len(watchers) == 0 {
-			tick = nil
-		}
-		select {
-		case w := <-monitor.Subscriptions:
-			if watchers[w.Out] = true; w.Cancel {
-				delete(watchers, w.Out)
-				if len(watchers) == 0 {
-					newest, s.stands = nil, nil
-				}
-				continue
-			}
-			if newest != nil && time.Since(s.o.At) < overviewEvery { // however many ask
-				w.Out <- newest
-				continue
-			}
-		case <-tick:
-		}
-		s.set, s.links, s.o = router.CurrentViews(monitor.router.Views), router.NodeStates(monitor.router), api.Overview{At: time.Now(), Build: proc.Build()}
-		for _, stage := range surveyStages {
-			s = stage(s)
-		}
-		if newest == nil && slices.ContainsFunc(s.o.Shards, isMoving) {
-			continue // nobody can tell yet whether it is served again at once: who asks only once waits
-		}
-		text := bytes.Buffer{}
-		encoder := json.NewEncoder(&text)
-		encoder.SetEscapeHTML(false)
-		if err := encoder.Encode(s.o); err != nil {
-			monitor.log.Error("an overview cannot be written", "error", err)
-			continue
-		}
-		newest = text.Bytes()
-		for out := range watchers {
-			select {
-			case <-out:
-			default:
-			}
-			out <- newest
+// listExposures lists what unauthenticated clients could do to this gateway and to each node.
+func listExposures(monitor *Monitor, reports []nodeReport) []string {
+	exposures := []string{}
+	if monitor.exposure != "" {
+		exposures = append(exposures, "this gateway: "+monitor.exposure)
+	}
+	for i, member := range monitor.router.Members {
+		if open := reports[i].Status.TLS.Open; open != "" {
+			exposures = append(exposures, member.Name+": "+open)
 		}
 	}
+	return exposures
 }
 
-// describeNodes says how each node is.
-func describeNodes(s survey) survey {
-	s.o.Exposures = []string{}
-	if open := s.monitor.exposure; open != "" {
-		s.o.Exposures = append(s.o.Exposures, "this gateway: "+open)
-	}
-	for i, m := range s.monitor.router.Members {
-		report, link := s.reports[i], s.links[i]
-		n := api.NodeOverview{Name: m.Name, State: "live", Build: report.Status.Build, Leads: report.Status.Leads,
-			Backs: report.Status.Backs, Disk: report.Status.Disk, FailingChecks: []api.CheckResult{},
-			OneReplica: report.Status.OneReplica}
+// describeNodes combines the state of each node's links with its report.
+func describeNodes(members []proc.Member, links []api.NodeHealth, reports []nodeReport) []api.NodeOverview {
+	var nodes []api.NodeOverview
+	for i, member := range members {
+		report := reports[i]
+		n := api.NodeOverview{
+			Name:          member.Name,
+			State:         stateSuspect,
+			Build:         report.Status.Build,
+			Leads:         report.Status.Leads,
+			Backs:         report.Status.Backs,
+			Disk:          report.Status.Disk,
+			FailingChecks: []api.CheckResult{},
+			OneReplica:    report.Status.OneReplica,
+		}
 		for _, check := range report.Status.Checks {
 			if !check.OK {
 				n.FailingChecks = append(n.FailingChecks, check)
 			}
 		}
+
 		switch {
-		case !link.Up && report.Err != nil:
-			n.State, n.Reason = "dead", link.Reason
-		case !link.Up:
-			n.State, n.Reason = "suspect", link.Reason
+		case !links[i].Up && report.Err != nil:
+			n.State = stateDead
+			n.Reason = links[i].Reason
+		case !links[i].Up:
+			n.Reason = links[i].Reason
 		case report.Err != nil:
-			n.State, n.Reason = "suspect", "it does not say how it is: "+report.Err.Error()
+			n.Reason = "cannot query its status: " + report.Err.Error()
 		case !report.Status.Ready:
-			n.State, n.Reason = "suspect", "it is not ready"
+			n.Reason = "it is not ready"
+		default:
+			n.State = stateLive
 		}
-		if open := report.Status.TLS.Open; open != "" {
-			s.o.Exposures = append(s.o.Exposures, m.Name+": "+open)
-		}
-		s.o.Nodes = append(s.o.Nodes, n)
+		nodes = append(nodes, n)
 	}
-	s.o.OneReplica = clusterOneReplica(s.o.Nodes)
-	return s
+	return nodes
 }
 
-// describeShards says who holds each shard, and how far.
-func describeShards(s survey) survey {
-	for i, v := range s.set.Views {
-		o := api.ShardOverview{Shard: i, Leader: s.monitor.router.Members[v.Leader].Name, Backup: s.monitor.router.Members[v.Backup].Name,
-			InSync: v.InSync, Epoch: v.Epoch, Served: s.links[v.Leader].Up, Reason: s.links[v.Leader].Reason,
-			UsersUnknown: true}
-		for _, h := range s.reports[v.Leader].Shards {
-			if h.Shard == i && h.Role == "leader" {
-				o.LSN, o.Users, o.Lag = h.LSN, h.Users, h.Lag
-				o.UsersUnknown = false
-				o.Served, o.Reason = o.Served && !h.Stands, h.Error
-			}
-			if h.Shard == i && h.Role == "unknown" { // it has not learnt the views since it started
-				o.Served, o.Reason = false, h.Error
+// clusterOneReplica returns the one-replica time from the node that has observed the cluster the longest, or nil if no
+// node reports it. All nodes measure the same time, so a sum would count it several times.
+func clusterOneReplica(nodes []api.NodeOverview) *api.OneReplicaOverview {
+	var longest *api.OneReplicaOverview
+	for _, n := range nodes {
+		c := n.OneReplica
+		if c != nil && (longest == nil || c.ObservedSeconds > longest.ObservedSeconds) {
+			longest = &api.OneReplicaOverview{
+				Node:            n.Name,
+				Since:           c.Since,
+				ObservedSeconds: c.ObservedSeconds,
+				Seconds:         c.Seconds,
 			}
 		}
-		for _, h := range slices.Concat(s.reports[v.Leader].Shards, s.reports[v.Backup].Shards) {
-			if h.Shard == i && h.Scrubbed.After(o.Scrubbed) {
-				o.Scrubbed = h.Scrubbed
-			}
-			if h.Shard == i && o.Differs == "" {
-				o.Differs = h.Differs
-			}
-		}
-		s.o.Shards = append(s.o.Shards, o)
 	}
-	return s
+	return longest
 }
 
-func isMoving(one api.ShardOverview) bool { return one.Moving }
+// describeShards combines each shard's view with what its replicas report.
+func describeShards(members []proc.Member, views []shard.View, links []api.NodeHealth,
+	reports []nodeReport) []api.ShardOverview {
+	var shards []api.ShardOverview
+	for i, v := range views {
+		s := api.ShardOverview{
+			Shard:        i,
+			Leader:       members[v.Leader].Name,
+			Backup:       members[v.Backup].Name,
+			InSync:       v.InSync,
+			Epoch:        v.Epoch,
+			Served:       links[v.Leader].Up,
+			Reason:       links[v.Leader].Reason,
+			UsersUnknown: true,
+		}
 
-// ageStanding tells which shards stand still for so short a time that it may pass by itself.
-func ageStanding(s survey) survey {
-	before := s.stands
-	s.stands = map[int]time.Time{}
-	for i := range s.o.Shards {
-		one := &s.o.Shards[i]
-		if one.Served {
+		for _, replica := range reports[v.Leader].Shards {
+			if replica.Shard != i {
+				continue
+			}
+
+			switch replica.Role {
+			case "leader":
+				s.LSN = replica.LSN
+				s.Lag = replica.Lag
+				s.Users = replica.Users
+				s.UsersUnknown = false
+				s.Served = s.Served && !replica.Stalled
+				s.Reason = replica.Error
+			case "unknown": // the node has not learned the views since it started
+				s.Served = false
+				s.Reason = replica.Error
+			}
+		}
+
+		// Either replica may have the result of the last scrub.
+		for _, replica := range slices.Concat(reports[v.Leader].Shards, reports[v.Backup].Shards) {
+			if replica.Shard == i && replica.Scrubbed.After(s.Scrubbed) {
+				s.Scrubbed = replica.Scrubbed
+			}
+			if replica.Shard == i && s.Differs == "" {
+				s.Differs = replica.Differs
+			}
+		}
+		shards = append(shards, s)
+	}
+	return shards
+}
+
+// addRepairProgress sets how far a node's replicas have caught up. Each replica has the same weight.
+func addRepairProgress(n *api.NodeOverview, shards []api.ShardOverview, reports []nodeReport) {
+	var replicas, done float64
+	for _, s := range shards {
+		if s.Leader != n.Name && s.Backup != n.Name {
 			continue
 		}
-		since, known := before[one.Shard]
-		if !known {
-			since = s.o.At
-		}
-		s.stands[one.Shard], one.Moving = since, s.o.At.Sub(since) < movesWithin
-	}
-	return s
-}
 
-// describeRepairs says how far each node's copies are in sync again.
-func describeRepairs(s survey) survey {
-	for i := range s.o.Nodes {
-		r, held, done := &s.o.Nodes[i].Repair, 0.0, 0.0
-		for _, one := range s.o.Shards {
-			if one.Leader != s.o.Nodes[i].Name && one.Backup != s.o.Nodes[i].Name {
-				continue
-			}
-			held++
-			if one.InSync || one.Leader == s.o.Nodes[i].Name {
-				done++
-				continue
-			}
-			r.Shards++
-			r.ToGo += one.Lag
-			for _, report := range s.reports {
-				at := slices.IndexFunc(report.Repairs, func(p nodeRepair) bool { return p.Shard == one.Shard })
-				if at >= 0 {
-					p := report.Repairs[at]
-					done += float64(p.Done) / float64(p.Done+p.ToGo+1)
-					r.SecondsLeft = max(r.SecondsLeft, p.SecondsLeft)
-				}
+		replicas++
+		if s.InSync || s.Leader == n.Name {
+			done++
+			continue
+		}
+
+		n.Repair.Shards++
+		n.Repair.ToGo += s.Lag
+		for _, report := range reports {
+			i := slices.IndexFunc(report.Repairs, func(r repairStatus) bool { return r.Shard == s.Shard })
+			if i >= 0 {
+				repair := report.Repairs[i]
+				done += float64(repair.Done) / float64(repair.Done+repair.ToGo+1)
+				n.Repair.SecondsLeft = max(n.Repair.SecondsLeft, repair.SecondsLeft)
 			}
 		}
-		r.Done = done / max(held, 1)
 	}
-	return s
+	n.Repair.Done = done / max(replicas, 1)
 }
 
-// describeChanges lists the newest changes of views.
-func describeChanges(s survey) survey {
-	all := router.GroupChanges(s.monitor.router.Members, s.set.History)
-	s.o.Changes = all[:min(len(all), changesMost)]
-	return s
+// markMoving marks the shards that have been unserved so briefly that they may just be changing leaders. It returns
+// since when each unserved shard has been unserved; previous is its result for the previous overview.
+func markMoving(o *api.Overview, previous map[int]time.Time) map[int]time.Time {
+	unservedSince := map[int]time.Time{}
+	for i := range o.Shards {
+		s := &o.Shards[i]
+		if s.Served {
+			continue
+		}
+
+		since, ok := previous[s.Shard]
+		if !ok {
+			since = o.At
+		}
+		unservedSince[s.Shard] = since
+		s.Moving = o.At.Sub(since) < moveGrace
+	}
+	return unservedSince
 }

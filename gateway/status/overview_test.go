@@ -7,14 +7,13 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/cli"
-	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/wire/proc"
 )
 
 func TestStatusMarksAPartialUserCount(t *testing.T) {
 	leading := func(s int, users uint64) nodeReport {
-		return nodeReport{Shards: []heldReplica{{Shard: s, Role: "leader", Users: users}}}
+		return nodeReport{Shards: []replicaStatus{{Shard: s, Role: "leader", Users: users}}}
 	}
 	silent := nodeReport{Err: errors.New("timeout")}
 
@@ -27,15 +26,15 @@ func TestStatusMarksAPartialUserCount(t *testing.T) {
 		"a leader is down":             {false, silent, "  at least 7 users in 2 shards (1 not counted): "},
 		"a connected leader is silent": {true, silent, "  at least 7 users in 2 shards (1 not counted): "},
 	} {
-		s := describeShards(survey{
-			monitor: &Monitor{router: &router.Router{Members: []proc.Member{{Name: "db-0"}, {Name: "db-1"}}}},
-			set:     router.ViewSet{Views: []shard.View{{Leader: 0, Backup: 1}, {Leader: 1, Backup: 0}}},
-			links:   []api.NodeHealth{{Up: true}, {Up: c.up}},
-			reports: []nodeReport{leading(0, 7), c.report},
-		})
+		shards := describeShards(
+			[]proc.Member{{Name: "db-0"}, {Name: "db-1"}},
+			[]shard.View{{Leader: 0, Backup: 1}, {Leader: 1, Backup: 0}},
+			[]api.NodeHealth{{Up: true}, {Up: c.up}},
+			[]nodeReport{leading(0, 7), c.report},
+		)
 
 		out := strings.Builder{}
-		cli.PrintStatus(&out, s.o)
+		cli.PrintStatus(&out, api.Overview{Shards: shards})
 		if !strings.HasPrefix(out.String(), c.want) {
 			t.Errorf("%s: %q, want %q", name, out.String(), c.want)
 		}

@@ -14,8 +14,8 @@ const (
 	// purgeUnreachable is the state of a node that did not respond.
 	purgeUnreachable = "unreachable"
 
-	// askPurgeFor is how long a node may take to accept a connection, and then to respond.
-	askPurgeFor = 2 * time.Second
+	// purgeTimeout is how long a node may take to accept a connection, and then to respond.
+	purgeTimeout = 2 * time.Second
 )
 
 // Purge sends PURGE to all nodes concurrently, and returns the progress that each reports.
@@ -23,7 +23,7 @@ func Purge(monitor *Monitor, id string) api.ClusterPurge {
 	replies := make([]chan api.NodePurge, len(monitor.router.Members))
 	for i := range replies {
 		replies[i] = make(chan api.NodePurge, 1)
-		go askPurge(monitor, i, id, replies[i])
+		go purgeNode(monitor, i, id, replies[i])
 	}
 
 	all := api.ClusterPurge{}
@@ -34,11 +34,11 @@ func Purge(monitor *Monitor, id string) api.ClusterPurge {
 	return all
 }
 
-// askPurge is a goroutine that sends PURGE to one node.
-func askPurge(monitor *Monitor, node int, id string, reply chan<- api.NodePurge) {
+// purgeNode sends PURGE to one node, and its progress to reply.
+func purgeNode(monitor *Monitor, node int, id string, reply chan<- api.NodePurge) {
 	name := monitor.router.Members[node].Name
 
-	conn := peer.Reach(monitor.router.Names[node], askPurgeFor, name, monitor.certs)
+	conn := peer.Reach(monitor.router.Names[node], purgeTimeout, name, monitor.certs)
 	if conn.Err != nil {
 		reply <- api.NodePurge{Name: name, State: purgeUnreachable, Detail: conn.Err.Error()}
 		return
@@ -50,7 +50,7 @@ func askPurge(monitor *Monitor, node int, id string, reply chan<- api.NodePurge)
 		Error string
 	}
 
-	_ = conn.Raw.SetDeadline(time.Now().Add(askPurgeFor))
+	_ = conn.Raw.SetDeadline(time.Now().Add(purgeTimeout))
 	_, err := fmt.Fprintln(conn.Raw, "PURGE", id)
 	if err == nil {
 		err = json.NewDecoder(conn.In).Decode(&line)
@@ -59,7 +59,7 @@ func askPurge(monitor *Monitor, node int, id string, reply chan<- api.NodePurge)
 	switch {
 	case err != nil:
 		reply <- api.NodePurge{Name: name, State: purgeUnreachable, Detail: err.Error()}
-	case line.State == "": // it has not opened its data yet, or is of a release without purges
+	case line.State == "": // the node has not opened its data yet, or its release has no PURGE
 		reply <- api.NodePurge{Name: name, State: shard.PurgeFailed, Detail: "the node rejects the request: " + line.Error}
 	default:
 		line.Name = name

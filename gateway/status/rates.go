@@ -1,6 +1,7 @@
 package status
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -10,117 +11,141 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"tandem/gateway/api"
+	"tandem/gateway/metrics"
 )
 
-// ratesOver is the time over which rates are measured.
-const ratesOver = 5 * time.Second
+// rateWindow is the period over which rates and latencies are measured.
+const rateWindow = 5 * time.Second
 
-// counted is what had been counted at some time, by operation.
-type counted struct {
-	at      time.Time
-	count   map[string]uint64
-	failed  map[string]float64
-	buckets map[string]map[int]int64 // native ones of the durations, by their numbers
-	schema  map[string]int32
+// hiddenOperations has the operations that the overview omits, because they do not access users.
+var hiddenOperations = map[string]bool{
+	"none": true, "options": true, "health": true, "live": true, "status": true, "console": true, "docs": true,
 }
 
-// rateHistory is what was counted in the last seconds, the oldest first.
-type rateHistory []counted
+// sample is a snapshot of the gateway's request metrics. Its maps are keyed by operation.
+type sample struct {
+	at       time.Time
+	requests map[string]uint64
+	failed   map[string]float64       // requests with a 5xx status
+	buckets  map[string]map[int]int64 // of the native latency histogram, by index
+	schema   map[string]int32         // the resolution of that histogram
+}
 
-// unwatched are the operations that are no users' requests. The table never changes.
-var unwatched = map[string]bool{"none": true, "options": true, "health": true, "live": true, "status": true,
-	"console": true, "docs": true}
+// addSample appends a sample of the current metrics, and drops the samples that are older than rateWindow.
+func addSample(samples []sample, m metrics.Metrics, now time.Time) []sample {
+	current := sample{
+		at:       now,
+		requests: map[string]uint64{},
+		failed:   map[string]float64{},
+		buckets:  map[string]map[int]int64{},
+		schema:   map[string]int32{},
+	}
 
-// collect reads what a collector has counted.
-func collect(from prometheus.Collector) []*dto.Metric {
-	out, all := make(chan prometheus.Metric), []*dto.Metric{}
-	go func() { from.Collect(out); close(out) }()
+	for _, series := range collect(m.Durations) {
+		operation := labelValue(series, "operation")
+		current.requests[operation] = series.Histogram.GetSampleCount()
+		current.buckets[operation] = nativeBuckets(series.Histogram)
+		current.schema[operation] = series.Histogram.GetSchema()
+	}
+	for _, series := range collect(m.Requests) {
+		if strings.HasPrefix(labelValue(series, "status"), "5") {
+			current.failed[labelValue(series, "operation")] += series.Counter.GetValue()
+		}
+	}
+
+	return slices.DeleteFunc(append(samples, current), func(s sample) bool { return now.Sub(s.at) > rateWindow })
+}
+
+// operationRates returns the request rate, failure rate and latency of each operation between two samples.
+func operationRates(before, after sample) []api.OperationRate {
+	seconds := after.at.Sub(before.at).Seconds()
+
+	rates := []api.OperationRate{}
+	for _, name := range slices.Sorted(maps.Keys(after.requests)) {
+		if hiddenOperations[name] {
+			continue
+		}
+
+		r := api.OperationRate{Operation: name}
+		if seconds > 0 {
+			r.PerSecond = float64(after.requests[name]-before.requests[name]) / seconds
+			r.Failed = (after.failed[name] - before.failed[name]) / seconds
+		}
+		if schema := after.schema[name]; schema == before.schema[name] { // otherwise the buckets are not comparable
+			r.P50 = quantile(before.buckets[name], after.buckets[name], schema, 0.5)
+			r.P95 = quantile(before.buckets[name], after.buckets[name], schema, 0.95)
+			r.P99 = quantile(before.buckets[name], after.buckets[name], schema, 0.99)
+		}
+		rates = append(rates, r)
+	}
+	return rates
+}
+
+// collect returns the current value of each series of a collector.
+func collect(collector prometheus.Collector) []*dto.Metric {
+	out := make(chan prometheus.Metric)
+	go func() {
+		collector.Collect(out)
+		close(out)
+	}()
+
+	var all []*dto.Metric
 	for m := range out {
-		one := &dto.Metric{}
-		if m.Write(one) == nil {
-			all = append(all, one)
+		series := &dto.Metric{}
+		if err := m.Write(series); err == nil {
+			all = append(all, series)
 		}
 	}
 	return all
 }
 
-// labelOf returns the value of a metric's label.
-func labelOf(m *dto.Metric, name string) string {
-	for _, l := range m.Label {
-		if l.GetName() == name {
-			return l.GetValue()
+func labelValue(series *dto.Metric, name string) string {
+	for _, label := range series.Label {
+		if label.GetName() == name {
+			return label.GetValue()
 		}
 	}
 	return ""
 }
 
-// nativeBuckets returns the counts in a native histogram's buckets, by their numbers.
+// nativeBuckets decodes the spans and deltas of a native histogram into counts by bucket index.
 func nativeBuckets(h *dto.Histogram) map[int]int64 {
-	buckets, count := map[int]int64{}, int64(0)
-	number, at := 0, 0
+	buckets := map[int]int64{}
+	deltas := h.PositiveDelta
+	var index int
+	var count int64
+
 	for _, span := range h.PositiveSpan {
-		number += int(span.GetOffset())
+		index += int(span.GetOffset())
 		for range span.GetLength() {
-			count += h.PositiveDelta[at]
-			buckets[number] = count
-			number, at = number+1, at+1
+			count += deltas[0]
+			deltas = deltas[1:]
+			buckets[index] = count
+			index++
 		}
 	}
 	return buckets
 }
 
-// quantile returns the upper bound of the bucket in which a share of the values lies that came between two counts.
-func quantile(before, after map[int]int64, schema int32, share float64) float64 {
-	numbers, total := []int{}, int64(0)
-	for number, n := range after {
-		if n > before[number] {
-			numbers, total = append(numbers, number), total+n-before[number]
+// quantile returns the upper bound of the bucket that contains quantile q of the values observed between two snapshots
+// of a native histogram. It returns 0 if there were none.
+func quantile(before, after map[int]int64, schema int32, q float64) float64 {
+	var indexes []int
+	var total int64
+	for index, count := range after {
+		if count > before[index] {
+			indexes = append(indexes, index)
+			total += count - before[index]
 		}
 	}
-	slices.Sort(numbers)
-	wanted, seen := share*float64(total), int64(0)
-	for _, number := range numbers {
-		if seen += after[number] - before[number]; float64(seen) >= wanted {
-			return math.Exp2(float64(number) / math.Exp2(float64(schema)))
+	slices.Sort(indexes)
+
+	var seen int64
+	for _, index := range indexes {
+		seen += after[index] - before[index]
+		if float64(seen) >= q*float64(total) {
+			return math.Exp2(float64(index) / math.Exp2(float64(schema)))
 		}
 	}
 	return 0
-}
-
-// measureRates says how often each operation was asked in the last seconds, and how long that took.
-func measureRates(s survey) survey {
-	now := counted{s.o.At, map[string]uint64{}, map[string]float64{}, map[string]map[int]int64{}, map[string]int32{}}
-	for _, m := range collect(s.monitor.metrics.Durations) {
-		operation := labelOf(m, "operation")
-		now.count[operation], now.schema[operation] = m.Histogram.GetSampleCount(), m.Histogram.GetSchema()
-		now.buckets[operation] = nativeBuckets(m.Histogram)
-	}
-	for _, m := range collect(s.monitor.metrics.Requests) {
-		if strings.HasPrefix(labelOf(m, "status"), "5") {
-			now.failed[labelOf(m, "operation")] += m.Counter.GetValue()
-		}
-	}
-	s.rates = slices.DeleteFunc(append(s.rates, now), func(c counted) bool { return now.at.Sub(c.at) > ratesOver })
-	before, operations := s.rates[0], []string{}
-	for operation := range now.count {
-		if !unwatched[operation] {
-			operations = append(operations, operation)
-		}
-	}
-	slices.Sort(operations)
-	s.o.Operations = []api.OperationRate{}
-	for _, name := range operations {
-		r, took := api.OperationRate{Operation: name}, now.at.Sub(before.at).Seconds()
-		if took > 0 {
-			r.PerSecond = float64(now.count[name]-before.count[name]) / took
-			r.Failed = (now.failed[name] - before.failed[name]) / took
-		}
-		if schema := now.schema[name]; schema == before.schema[name] {
-			r.P50 = quantile(before.buckets[name], now.buckets[name], schema, 0.5)
-			r.P95 = quantile(before.buckets[name], now.buckets[name], schema, 0.95)
-			r.P99 = quantile(before.buckets[name], now.buckets[name], schema, 0.99)
-		}
-		s.o.Operations = append(s.o.Operations, r)
-	}
-	return s
 }

@@ -1,0 +1,115 @@
+package status
+
+import (
+	"bytes"
+	"encoding/json"
+	"log/slog"
+	"slices"
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/gateway/metrics"
+	"tandem/gateway/router"
+	"tandem/wire/certs"
+)
+
+// refreshInterval is the time between two overviews.
+const refreshInterval = 500 * time.Millisecond
+
+// Monitor queries the nodes over their text ports.
+type Monitor struct {
+	Subscriptions chan Subscription
+
+	router   *router.Router
+	certs    certs.Source
+	exposure string
+	metrics  metrics.Metrics
+	log      *slog.Logger
+}
+
+// Subscription starts or cancels the delivery of overviews, encoded as JSON.
+type Subscription struct {
+	Out    chan []byte // must have capacity 1; a new overview replaces an unread one
+	Cancel bool
+}
+
+// Start starts the goroutine that builds overviews. exposure says what unauthenticated clients could do to this
+// gateway; it is empty if they can do nothing.
+func Start(r *router.Router, source certs.Source, exposure string, m metrics.Metrics, log *slog.Logger) *Monitor {
+	monitor := &Monitor{
+		Subscriptions: make(chan Subscription),
+		router:        r,
+		certs:         source,
+		exposure:      exposure,
+		metrics:       m,
+		log:           log,
+	}
+	go runMonitor(monitor)
+
+	return monitor
+}
+
+// runMonitor builds overviews and sends them to the subscribers, forever.
+func runMonitor(monitor *Monitor) {
+	subscribers := map[chan []byte]bool{}
+	ticker := time.NewTicker(refreshInterval)
+
+	var overview api.Overview
+	var latest []byte // the last overview sent; nil if the current subscribers have had none
+	var unservedSince map[int]time.Time
+	var samples []sample
+
+	for {
+		tick := ticker.C
+		if len(subscribers) == 0 {
+			tick = nil
+		}
+
+		select {
+		case <-tick:
+		case s := <-monitor.Subscriptions:
+			if s.Cancel {
+				delete(subscribers, s.Out)
+				if len(subscribers) == 0 {
+					latest = nil
+					unservedSince = nil
+				}
+				continue
+			}
+
+			subscribers[s.Out] = true
+			if latest != nil && time.Since(overview.At) < refreshInterval {
+				s.Out <- latest
+				continue
+			}
+		}
+
+		overview = buildOverview(monitor)
+		unservedSince = markMoving(&overview, unservedSince)
+		samples = addSample(samples, monitor.metrics, overview.At)
+		overview.Operations = operationRates(samples[0], samples[len(samples)-1])
+		overview.Health, overview.Findings = diagnose(&overview)
+
+		// A client may read only the first overview, so delay it until each shard is either served or known to be down.
+		if latest == nil && slices.ContainsFunc(overview.Shards, func(s api.ShardOverview) bool { return s.Moving }) {
+			continue
+		}
+
+		var encoded bytes.Buffer
+		encoder := json.NewEncoder(&encoded)
+		encoder.SetEscapeHTML(false)
+		if err := encoder.Encode(overview); err != nil {
+			monitor.log.Error("cannot encode the cluster overview", "error", err)
+			continue
+		}
+		latest = encoded.Bytes()
+
+		for out := range subscribers {
+			select {
+			case <-out: // discard the unread one
+			default:
+			}
+			out <- latest
+		}
+	}
+}

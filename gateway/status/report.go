@@ -1,0 +1,92 @@
+package status
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/wire/peer"
+)
+
+// queryTimeout is how long a node may take to accept a connection, and then to respond.
+const queryTimeout = 400 * time.Millisecond
+
+// nodeReport holds a node's responses to STATUS, SHARDS and REPAIR, or the reason why there are none.
+type nodeReport struct {
+	Status  nodeStatus
+	Shards  []replicaStatus
+	Repairs []repairStatus
+	Err     error
+}
+
+// nodeStatus is the part of the STATUS response that the overview uses.
+type nodeStatus struct {
+	Ready        bool
+	Build        string
+	Leads, Backs int
+	Checks       []api.CheckResult
+	Disk         api.DiskStatus
+	TLS          struct{ Open string } // what unauthenticated clients could do to the node
+	OneReplica   *api.OneReplicaStatus // nil in older releases
+}
+
+// replicaStatus is an element of the SHARDS response.
+type replicaStatus struct {
+	Shard           int
+	Role            string
+	LSN, Users, Lag uint64
+	Error           string
+	Stalled         bool `json:"stands"` // the replica may not serve its shard
+	Scrubbed        time.Time
+	Differs         string
+}
+
+// repairStatus is an element of the REPAIR response.
+type repairStatus struct {
+	Shard       int
+	Done, ToGo  uint64
+	SecondsLeft float64
+}
+
+// queryNodes queries all nodes concurrently, and returns their reports in node order.
+func queryNodes(monitor *Monitor) []nodeReport {
+	results := make([]chan nodeReport, len(monitor.router.Members))
+	for node := range results {
+		results[node] = make(chan nodeReport, 1)
+		go queryNode(monitor, node, results[node])
+	}
+
+	reports := make([]nodeReport, len(results))
+	for node, result := range results {
+		reports[node] = <-result
+	}
+	return reports
+}
+
+// queryNode queries one node over a new connection, and sends its report to result.
+func queryNode(monitor *Monitor, node int, result chan<- nodeReport) {
+	conn := peer.Reach(monitor.router.Names[node], queryTimeout, monitor.router.Members[node].Name, monitor.certs)
+	if conn.Err != nil {
+		result <- nodeReport{Err: conn.Err}
+		return
+	}
+	defer conn.Raw.Close()
+
+	_ = conn.Raw.SetDeadline(time.Now().Add(queryTimeout))
+	if _, err := io.WriteString(conn.Raw, "STATUS\nSHARDS\nREPAIR\n"); err != nil {
+		result <- nodeReport{Err: err}
+		return
+	}
+
+	var report nodeReport
+	decoder := json.NewDecoder(conn.In)
+	for _, response := range []any{&report.Status, &report.Shards, &report.Repairs} {
+		if err := decoder.Decode(response); err != nil {
+			result <- nodeReport{Err: fmt.Errorf("read response: %w", err)}
+			return
+		}
+	}
+	result <- report
+}
