@@ -29,9 +29,9 @@ func TestHandshakeFailureIsReportedOnce(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	r.nodes[1].SetIncarnation([16]byte{9})
 	r.refusedAs(1, shard.OtherIncarnation)
-	foreign := "it belongs to another cluster of that name, with the incarnation " +
-		uuid.UUID([16]byte{9}).String() + " instead of " + uuid.UUID([16]byte{1}).String()
-	reasons := map[string]bool{"it refuses this gateway: another incarnation": true, foreign: true} // in turn
+	foreign := "the node belongs to another cluster of the same name: incarnation " +
+		uuid.UUID([16]byte{9}).String() + ", expected " + uuid.UUID([16]byte{1}).String()
+	reasons := map[string]bool{"the node rejects this gateway: another incarnation": true, foreign: true} // in turn
 	all, text := r.readyz()
 	peers := ""
 	for _, c := range all.Checks {

@@ -210,7 +210,7 @@ func TestASlowListKeepsTheDeadline(t *testing.T) {
 	r.store.Fill(1000)
 	r.store.MaxPage, r.store.Pause = 1, 20*time.Millisecond // about 40 users per shard, sent one at a time
 	if got := r.Must(503, "GET", "/api/user?limit=1000", ""); !strings.Contains(got.Body,
-		"no answer within the deadline: db-") {
+		"no response within the deadline: db-") {
 		t.Errorf("%s", got.Body)
 	}
 }

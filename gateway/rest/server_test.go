@@ -221,10 +221,9 @@ func TestASlowUploadIsARequestTimeout(t *testing.T) {
 
 func testSlowUpload(t *testing.T) {
 	m := metrics.New()
-	service := &Service{Config: Config{Deadline: ample}, Router: &router.Router{Views: make(chan router.ViewSet, 1)},
+	service := &Service{Config: Config{Deadline: ample}, Router: &router.Router{Views: router.NewViews(router.ViewSet{})},
 		Metrics: m, Log: slog.New(slog.DiscardHandler), bodies: make(chan struct{}, maxLargeBodies),
 		failureLog: rate.NewLimiter(1, logBurst), slowLog: rate.NewLimiter(1, logBurst)}
-	service.Router.Views <- router.ViewSet{} // no request gets as far as a node
 	r := &rig{Client: apitest.Client{T: t, Handler: Routes(service)}, service: service}
 	connect := serveVirtual(t, r.Handler, r.service.Metrics)
 	for name, text := range map[string]string{

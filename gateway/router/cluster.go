@@ -13,59 +13,61 @@ import (
 	"tandem/wire/peer"
 )
 
-// chooseClusterAfter is how long a gateway that has just started waits for a majority of the nodes to report their
-// cluster.
-const chooseClusterAfter = time.Second
+// majorityTimeout is how long after start-up the gateway waits for a majority of the nodes to report one incarnation.
+const majorityTimeout = time.Second
 
-// clusterReport is what a node says of its cluster in its welcome; done gets an element when it is taken into account.
+// noCluster is the incarnation of a node that has not joined a cluster, and of a gateway that has not chosen one.
+var noCluster [16]byte
+
+// clusterReport carries the incarnation from a node's handshake to mergeReports.
 type clusterReport struct {
 	node        int
 	incarnation [16]byte
-	done        chan<- struct{}
+	done        chan<- struct{} // signaled once the view set reflects the report
 }
 
-// updateCluster puts another cluster into the cell if what the nodes have reported calls for it, and returns whether it
-// did. The views of a cluster that was served before say nothing about the new one.
-func updateCluster(router *Router, by [][16]byte, waited bool) bool {
-	old := <-router.Views
-	set := old
-	set.Reported, set.Late = listReports(router, by), waited
-	if set.Cluster = shard.ChooseCluster(by, old.Cluster, waited); router.Config.Incarnation != "" {
-		set.Cluster = uuid.MustParse(router.Config.Incarnation) // was checked at the start
+// updateCluster chooses the cluster to serve from the incarnations that the nodes have reported, and publishes the
+// result. late says whether majorityTimeout has passed. If the choice changes, it nudges all links.
+func updateCluster(router *Router, reported [][16]byte, late bool) {
+	old := router.Views.Load()
+	set := *old
+	set.Reported = formatIncarnations(router, reported)
+	set.Late = late
+	set.Cluster = shard.ChooseCluster(reported, old.Cluster, late)
+	if router.Config.Incarnation != "" {
+		set.Cluster = uuid.MustParse(router.Config.Incarnation) // validated at start-up
 	}
-	chosen := set.Cluster != old.Cluster
-	if chosen || set.Reported != old.Reported {
-		set.Changed = make(chan struct{})
+
+	switched := set.Cluster != old.Cluster
+	if switched { // the old cluster's views say nothing about the new one
+		set.Views = initialViews(router.Layout)
+		set.History = nil
+		set.Heard = false
 	}
-	if chosen {
-		set.Views, set.History, set.Heard = make([]shard.View, router.Layout.Shards), nil, false
-		for s := range set.Views {
-			set.Views[s] = shard.InitialView(router.Layout, s)
-		}
-	}
-	router.Views <- set
-	if set.Changed != old.Changed {
-		close(old.Changed)
-	}
+	publishViews(router, set, switched || set.Reported != old.Reported)
+
+	anyReported := slices.ContainsFunc(reported, func(id [16]byte) bool { return id != noCluster })
 	switch {
-	case chosen && old.Cluster != [16]byte{}:
-		router.log.Warn("the nodes belong to another cluster now, which this gateway serves from now on",
+	case switched && old.Cluster != noCluster:
+		router.log.Warn("the nodes now belong to another cluster; switching to it",
 			"incarnation", uuid.UUID(set.Cluster), "before", uuid.UUID(old.Cluster), "nodes", set.Reported)
-	case chosen:
+	case switched:
 		router.log.Info("serving a cluster", "incarnation", uuid.UUID(set.Cluster), "nodes", set.Reported)
-	case waited && set.Cluster == [16]byte{} && set.Reported != old.Reported &&
-		slices.ContainsFunc(by, func(id [16]byte) bool { return id != [16]byte{} }):
-		router.log.Warn("it is not known which cluster to serve; --incarnation can say so", "nodes", set.Reported)
+	case late && set.Cluster == noCluster && set.Reported != old.Reported && anyReported:
+		router.log.Warn("cannot determine which cluster to serve; choose one with --incarnation", "nodes", set.Reported)
 	}
-	return chosen
+
+	if switched {
+		nudge(slices.Concat(router.Links...))
+	}
 }
 
-// listReports says which incarnation each node has reported, by name.
-func listReports(router *Router, by [][16]byte) string {
+// formatIncarnations lists each node's name and reported incarnation.
+func formatIncarnations(router *Router, reported [][16]byte) string {
 	var parts []string
-	for node, id := range by {
+	for node, id := range reported {
 		text := "none"
-		if id != [16]byte{} {
+		if id != noCluster {
 			text = uuid.UUID(id).String()
 		}
 		parts = append(parts, router.Members[node].Name+" "+text)
@@ -73,21 +75,23 @@ func listReports(router *Router, by [][16]byte) string {
 	return strings.Join(parts, ", ")
 }
 
-// checkCluster tells why a connection to a node of a cluster may carry no request, by which cluster is served; nil if
-// it may.
-func checkCluster(set ViewSet, incarnation [16]byte) error {
+// checkCluster returns an error unless a node with the given incarnation belongs to the served cluster.
+func checkCluster(set *ViewSet, incarnation [16]byte) error {
 	switch {
-	case incarnation == [16]byte{}:
-		return errors.New("it belongs to no cluster yet")
-	case set.Cluster == [16]byte{} && !set.Late:
-		return errors.New("it is not known yet which cluster to serve")
-	case set.Cluster == [16]byte{}:
-		return peer.MisfitError{In: shard.OtherIncarnation,
-			Text: "it is not known which cluster to serve; the nodes name as theirs: " + set.Reported}
+	case incarnation == noCluster:
+		return classified{errors.New("the node has not joined a cluster yet"), []error{errClusterUnknown}}
+
+	case set.Cluster == noCluster && !set.Late:
+		return classified{errors.New("the gateway has not chosen a cluster yet"), []error{errClusterUnknown}}
+
+	case set.Cluster == noCluster:
+		text := "cannot determine which cluster to serve; the nodes report: " + set.Reported
+		return peer.MisfitError{In: shard.OtherIncarnation, Text: text}
+
 	case set.Cluster != incarnation:
-		return peer.MisfitError{In: shard.OtherIncarnation,
-			Text: fmt.Sprintf("it belongs to another cluster of that name, with the incarnation %s instead of %s",
-				uuid.UUID(incarnation), uuid.UUID(set.Cluster))}
+		text := fmt.Sprintf("the node belongs to another cluster of the same name: incarnation %s, expected %s",
+			uuid.UUID(incarnation), uuid.UUID(set.Cluster))
+		return peer.MisfitError{In: shard.OtherIncarnation, Text: text}
 	}
 	return nil
 }

@@ -1,63 +1,45 @@
-// Package router sends reads and writes to the nodes that hold their shards. It keeps the connections, follows the
-// views, and retries until the deadline.
+// Package router sends reads and writes to the nodes that hold their shards. It maintains the connections (links),
+// tracks the views, and retries until the deadline, by the rules in docs/protocol.md.
 //
-// # Which cluster
+// [Do] runs gets and writes, [CountAll] counts, and [PlanPage] and [ReadPage] list. They run on the caller's goroutine
+// and pass requests to the goroutines of the links. All int64 times are nanoseconds on the boot-time clock.
 //
-// A name and settings do not tell two clusters apart, and an address may come to belong to a node of another one. So
-// every node says in its welcome to which incarnation of its cluster it belongs, and shard.ChooseCluster decides by
-// what all of them have said (cluster.go): what more than half say is served; before that nothing, for a second, and
-// then what the most of those say that were heard, if it is the only such. A choice stays until more than half say
-// something else: then the cluster was made anew, and the views of the former one are forgotten. --incarnation decides
-// instead. A connection to a node of any other incarnation carries no request, none of its views is believed, and it is
-// dialled on and named as refused, here and there. So that a node which refuses this gateway can still be heard, every
-// second greeting does not name the incarnation that is served.
+// # Choosing the cluster
 //
-// # Views, and what becomes of a request when a node dies
+// Two clusters can have the same name and settings, and an address can move from one to the other. So each node reports
+// its cluster's incarnation in the handshake, and the gateway serves the incarnation of the majority. If there is no
+// majority after a second, it serves the most common one, unless there is a tie. The choice stands until a majority
+// reports another incarnation; the gateway then discards the old cluster's views. --incarnation overrides all this.
 //
-// The gateway begins with the views that a cluster is bootstrapped with. Each node tells it the views after its welcome
-// and whenever one has changed; of each shard the one with the highest epoch counts (view.go). The view set is in a
-// cell, a channel of one element, which readers take out and put back. Nothing rests on its being new: a replica that
-// does not lead a shard passes the request on to the one that does, or says that it cannot, and then the shard's other
-// replica is asked. So a gateway that is cut off from a leader is served all the same, by way of its backup.
+// A node of any other incarnation gets no requests and its views are ignored. The gateway keeps redialing it, and both
+// sides report the mismatch.
 //
-// A leader that dies is replaced in some 150 ms, within the deadline of the requests that were waiting for it:
+// # Views and failover
 //
-//	ms    leader   backup       the gateway
-//	0     dies                  its connection breaks, or is silent: a try ends after --try (50 ms)
-//	50             passes on,   asks the other replica, then both in turn, with pauses of 5 to 15 ms
-//	               or refuses
-//	90                          no pong: the connections to the dead leader are given up, what waits there fails
-//	                            at once
-//	150            takes over   is told the new view, and looks for it every 10 ms: asks the new leader at once
-//	152            answers      the outcome, under the request id of the first try
-//	240                         the deadline: 503 with Retry-After, and the last reason that tells something
+// The gateway starts with the views of a new cluster. Each node sends its views after the handshake and after every
+// change, and for each shard the highest epoch wins. Stale views are harmless: a replica that is not the leader
+// forwards the request or rejects it, and the gateway then tries the other replica. A gateway that is cut off from a
+// leader is therefore still served, through the backup.
 //
-// When both replicas say that they could not answer for 1.5 s, or there has been no connection to them for as long,
-// the 503 comes at once, and does not speak of the deadline.
+// A dead leader is replaced in about 150 ms, within the deadline of the requests that were waiting for it:
 //
-// At most two tries of a request are under way at a node, so a node that hangs is not sent ever more. A count or a list
-// leaves out a node that has said nothing for a third of its time, and of one that refuses only the shards that it
-// refuses, and asks another cover; when there is none, it waits for newer views, unless those that are missing have
-// been away or stuck for 1.5 s.
+//	ms    leader   backup       gateway
+//	0     dies                  the connection breaks, or the attempt times out after 50 ms
+//	50             forwards     tries the backup, then both replicas in turn, with pauses of 5 to 15 ms
+//	               or rejects
+//	90                          no pong: closes its connections to the leader and fails their pending attempts
+//	150            takes over   receives the new view and immediately tries the new leader
+//	152            responds     has the outcome; all attempts used the same request id
+//	240                         the deadline: would respond with 503 and the most informative error
 //
-// Names of nodes are looked up in the background, and a node is dialled where it was reached last while its name is not
-// known to stand for another address; package wire/proc has that, and keeps the log from holding anybody up.
-//
-// A connection that says nothing for --silence (80 ms) although an answer is due is given up and dialled again, with
-// pauses of at most 50 ms (rule R19). A view that changes nudges the connections to the two nodes concerned: one that
-// is up has to answer a ping, one that waits to be dialled is dialled at once.
-//
-// The log says once that there is no connection to a node, for all connections to it and all dials that fail until it
-// is back; a node that is refused is named again every 10 s, for an operator must act (outage.go).
-//
-// A 503 says that a write may have been done, unless every try was refused before it could be: no connection, a full
-// queue, a deadline that had passed. That is said of all tries, the reason is of one.
+// A request fails before its deadline if both replicas have been unreachable or unable to serve for 1.5 s. A failed
+// write is reported as uncertain unless every attempt was certainly not executed: there was no connection, a queue was
+// full, or the attempt arrived after its deadline.
 //
 // # Overload
 //
-// Links read their replies out of turn (hurry.go). A tick or a try's timer that fires late shows that the gateway
-// itself has stalled, and does not count against the node.
+// A timer that fires late shows that the gateway itself has stalled, and does not count against the node.
 //
-// Without retry budget, a retry at a slow or busy node is put off. Retries after a broken connection, a refusal to
-// serve or a new view are free, so failover does not depend on it.
+// When the retry budget is empty, retries at a slow or busy node are postponed. Retries after a broken connection, a
+// node that cannot serve the shard, or a new view need no budget, so failover never depends on it.
 package router

@@ -12,7 +12,7 @@ import (
 
 const smallUser = `{"name":"a","email":"a","group":1}`
 
-// ledByBoth returns the view of shard s if both nodes of a pair lead alternate shards of it, as they may after a loss.
+// ledByBoth returns the view of shard s if the nodes of a pair take turns leading its shards, as after a failure.
 func ledByBoth(l shard.Layout, s int, v shard.View) shard.View {
 	if s/l.Nodes%2 == 1 {
 		v.Leader, v.Backup = v.Backup, v.Leader
@@ -20,11 +20,11 @@ func ledByBoth(l shard.Layout, s int, v shard.View) shard.View {
 	return v
 }
 
-// ample is long enough that nothing in these tests is ever about time.
+// ample is a timeout that no test reaches.
 const ample = 20 * time.Second
 
-// parkLinks blocks the links of a gateway for good, by a question whose answer nobody takes. They end only with the
-// process: those of all earlier tests would go on dialling, and take most of the processor from later ones.
+// parkLinks blocks a router's links forever, with a state query whose response is never received. Links cannot be
+// stopped, and those of earlier tests would otherwise keep dialing and take most of the CPU.
 func parkLinks(w *Router) {
 	for _, links := range w.Links {
 		for _, link := range links {
@@ -37,24 +37,24 @@ func parkLinks(w *Router) {
 func awaitLinks(t testing.TB, nodes *Router, node int, up bool) {
 	t.Helper()
 	for end := time.Now().Add(fake.Patience); ; time.Sleep(2 * time.Millisecond) {
-		fit := true
+		reached := true
 		for _, link := range nodes.Links[node] {
 			state := make(chan api.NodeHealth, 1)
 			link.State <- state
 			s := <-state
-			fit = fit && s.Up == up
+			reached = reached && s.Up == up
 		}
-		if fit {
+		if reached {
 			return
 		}
 		if time.Now().After(end) {
-			t.Fatalf("the connections to node %d do not become up=%v", node, up)
+			t.Fatalf("the links to node %d did not reach up=%v", node, up)
 		}
 	}
 }
 
-// requestsOf returns the request ids of the writes that a node was sent.
-func requestsOf(n *fake.Node) (all []wire.RequestID) {
+// writeIDs returns the request ids of the writes that a node has received.
+func writeIDs(n *fake.Node) (all []wire.RequestID) {
 	for _, m := range n.Requests() {
 		if m.Kind == wire.Write {
 			all = append(all, m.Request)

@@ -21,29 +21,37 @@ import (
 	"tandem/wire/proc"
 )
 
-func TestHurryingAReaderLosesNothing(t *testing.T) {
+func TestWakingAReaderLosesNoData(t *testing.T) {
 	ours, theirs := net.Pipe()
 	go func() {
 		for i := range len(smallUser) {
-			hurry(ours)
+			wakeReader(ours)
 			_, _ = theirs.Write([]byte{smallUser[i]})
 		}
 		theirs.Close()
 	}()
 
-	if got, err := io.ReadAll(hurriedReader{ours, ours}); err != nil || string(got) != smallUser {
+	if got, err := io.ReadAll(wakeableReader{ours, ours}); err != nil || string(got) != smallUser {
 		t.Errorf("%q, %v", got, err)
 	}
 }
 
-// newLink is a connection's channels, without a loop.
-func newLink() *Link {
-	return &Link{"db-0", 20 * time.Millisecond, make(chan request, linkQueue), make(chan chan<- api.NodeHealth),
-		make(chan struct{}, 1), make(chan viewReport, 1)}
+// testLink returns a link that no goroutine serves yet.
+func testLink() *Link { return newLink("db-0", 20*time.Millisecond, make(chan viewReport, 1)) }
+
+// serveConn runs serveLink on a connection that needs no handshake. A nil gate stands for an idle gateway.
+func serveConn(link *Link, conn net.Conn, clockOffset int64, gate *admission.Gate) error {
+	if gate == nil {
+		gate = admission.NewGate(admission.Config{Nodes: 1}, metrics.New())
+	}
+
+	router := &Router{Views: NewViews(ViewSet{}), gate: gate}
+	return serveLink(router, link, session{conn: conn, in: bufio.NewReader(conn), codec: wire.NewCodec(),
+		views: router.Views.Load(), clockOffset: clockOffset})
 }
 
-// connectLink runs a connection's loop, and returns the node's end of it, which is closed when the loop has ended. The
-// system takes what is written, as of a node: through a pipe a test that is slow would be a node that reads nothing.
+// connectLink serves a link over loopback, and returns the node's end of the connection and the result of serveLink.
+// Unlike a pipe, a socket buffers writes, so a slow test does not look like a node that has stopped reading.
 func connectLink(t *testing.T, link *Link, offset int64) (theirs net.Conn, ended <-chan error) {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -60,20 +68,17 @@ func connectLink(t *testing.T, link *Link, offset int64) (theirs net.Conn, ended
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { theirs.Close() })
-	over, told := make(chan error, 1), make(chan error, 1)
-	s := session{raw: ours, codec: wire.NewCodec(), in: bufio.NewReader(ours), offset: offset}
+
+	result := make(chan error, 1)
 	go func() {
-		over <- serveLink(linkRound{gate: admission.NewGate(admission.Config{Nodes: 1}, metrics.New()), link: link, session: s}).session.err
-	}()
-	go func() {
-		err := <-over
+		err := serveConn(link, ours, offset, nil)
 		ours.Close()
-		told <- err
+		result <- err
 	}()
-	return theirs, told
+	return theirs, result
 }
 
-// readOne reads the next frame that is no ping.
+// readOne reads the next frame that is not a ping.
 func readOne(t *testing.T, in *bufio.Reader) *wire.Message {
 	t.Helper()
 	for {
@@ -92,18 +97,18 @@ func readOne(t *testing.T, in *bufio.Reader) *wire.Message {
 	}
 }
 
-// TestTheNewestPongSetsTheClock, be it ahead of the older one or behind, and no answer but a pong does; a deadline is
-// never late by it.
-func TestTheNewestPongSetsTheClock(t *testing.T) {
-	link := newLink()
-	link.Tick = time.Hour // it is never silent
+// The latest pong sets the clock offset, whether that grows or shrinks. Other responses do not, and a converted deadline
+// is never too late.
+func TestLatestPongSetsClockOffset(t *testing.T) {
+	link := testLink()
+	link.tick = time.Hour // no heartbeat
 	theirs, ended := connectLink(t, link, fake.ClockOffset)
 	in, shared := bufio.NewReader(theirs), &wire.Message{Kind: wire.Write, Op: wire.Delete,
 		Record: wire.Record{ID: "a"}, Deadline: 1000}
 	for _, ahead := range []int64{fake.ClockOffset, 3 * fake.ClockOffset, -fake.ClockOffset, 2 * fake.ClockOffset} {
 		r := request{message: shared, reply: make(chan reply, 1)}
 		if ahead != fake.ClockOffset {
-			link.In <- r
+			link.requests <- r
 			pong := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Pong, Clock: proc.Clock() + ahead})
 			outcome := &wire.Message{Kind: wire.Outcome, ID: readOne(t, in).ID, Result: wire.Deleted, Clock: 9 * fake.ClockOffset}
 			if _, err := theirs.Write(wire.NewCodec().AppendFrame(pong, outcome)); err != nil {
@@ -113,28 +118,25 @@ func TestTheNewestPongSetsTheClock(t *testing.T) {
 				t.Fatal(got.err)
 			}
 		}
-		link.In <- r
+		link.requests <- r
 		got := readOne(t, in).Deadline - 1000
 		if got > ahead || got < ahead-int64(time.Minute) {
 			t.Errorf("%v ahead: the deadline is shifted by %v", time.Duration(ahead), time.Duration(got))
 		}
 	}
 	if shared.ID != 0 || shared.Deadline != 1000 {
-		t.Errorf("a message that tries share was changed: %+v", shared)
+		t.Errorf("the shared message was modified: %+v", shared)
 	}
 	theirs.Close()
 	<-ended
 }
 
-// TestAPingAsksForTheClockAgainAndAgain, whatever else travels, in virtual time: a slow machine is no silent node.
-func TestAPingAsksForTheClockAgainAndAgain(t *testing.T) {
+// This runs in virtual time, so that a slow machine does not look like an unresponsive node.
+func TestLinkPingsPeriodically(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		link, ended := newLink(), make(chan error, 1)
+		link, ended := testLink(), make(chan error, 1)
 		ours, theirs := net.Pipe()
-		s := session{raw: ours, in: bufio.NewReader(ours), codec: wire.NewCodec()}
-		go func() {
-			ended <- serveLink(linkRound{gate: admission.NewGate(admission.Config{Nodes: 1}, metrics.New()), link: link, session: s}).session.err
-		}()
+		go func() { ended <- serveConn(link, ours, 0, nil) }()
 		in := bufio.NewReader(theirs)
 		for range 2 {
 			body, err := wire.ReadFrame(in, nil)
@@ -149,21 +151,21 @@ func TestAPingAsksForTheClockAgainAndAgain(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if body, err := wire.ReadFrame(in, nil); err != nil || len(body) == 0 { // and one without an answer is the last
+		if body, err := wire.ReadFrame(in, nil); err != nil || len(body) == 0 { // this ping gets no pong
 			t.Fatal(err)
 		}
-		if err := <-ended; !strings.Contains(err.Error(), "silent") {
+		if err := <-ended; !strings.Contains(err.Error(), "ping timed out") {
 			t.Error(err)
 		}
 		ours.Close()
 	})
 }
 
-func TestRequestsOfABrokenConnectionFail(t *testing.T) {
-	link := newLink()
+func TestBrokenConnectionFailsPendingRequests(t *testing.T) {
+	link := testLink()
 	theirs, ended := connectLink(t, link, 0)
 	r := request{message: &wire.Message{Kind: wire.Get, Record: wire.Record{ID: "a"}}, reply: make(chan reply, 1)}
-	link.In <- r
+	link.requests <- r
 	readOne(t, bufio.NewReader(theirs))
 	theirs.Close()
 	if got := <-r.reply; !errors.Is(got.err, errLink) || errors.Is(got.err, errNotSent) {
@@ -172,10 +174,10 @@ func TestRequestsOfABrokenConnectionFail(t *testing.T) {
 	<-ended
 }
 
-// A process whose every tick is late still gives up a silent connection.
-func TestLateTicksDoNotHideSilence(t *testing.T) {
-	link := newLink()
-	link.Tick = time.Nanosecond
+// A process whose every tick is late still closes an unresponsive connection.
+func TestLateTicksDoNotHideADeadNode(t *testing.T) {
+	link := testLink()
+	link.tick = time.Nanosecond
 	_, ended := connectLink(t, link, 0)
 
 	select {
@@ -185,13 +187,12 @@ func TestLateTicksDoNotHideSilence(t *testing.T) {
 	}
 }
 
-// TestASilentConnectionIsGivenUp, with all that waits for it, when a ping has brought nothing.
-func TestASilentConnectionIsGivenUp(t *testing.T) {
-	link := newLink()
+func TestPingTimeoutFailsPendingRequests(t *testing.T) {
+	link := testLink()
 	theirs, ended := connectLink(t, link, 0)
 	replies := make(chan reply, 3)
 	for range cap(replies) {
-		link.In <- request{message: &wire.Message{Kind: wire.Get, Record: wire.Record{ID: "a"}}, reply: replies}
+		link.requests <- request{message: &wire.Message{Kind: wire.Get, Record: wire.Record{ID: "a"}}, reply: replies}
 	}
 	go func() { _, _ = io.Copy(io.Discard, theirs) }()
 	for range cap(replies) {
@@ -200,15 +201,15 @@ func TestASilentConnectionIsGivenUp(t *testing.T) {
 			t.Errorf("%+v", got)
 		}
 	}
-	if err := <-ended; !strings.Contains(err.Error(), "silent") {
+	if err := <-ended; !strings.Contains(err.Error(), "ping timed out") {
 		t.Error(err)
 	}
 }
 
-// TestANudgeIsAnsweredByAPing: a connection that has nothing to do shows whether it works when a view has changed.
-func TestANudgeIsAnsweredByAPing(t *testing.T) {
-	link := newLink()
-	link.Tick = time.Hour // no ping comes by itself
+// After a view change, even an idle link checks its connection.
+func TestNudgeSendsPing(t *testing.T) {
+	link := testLink()
+	link.tick = time.Hour // no periodic pings
 	link.Nudge <- struct{}{}
 	theirs, _ := connectLink(t, link, 0)
 	body, err := wire.ReadFrame(bufio.NewReader(theirs), nil)
@@ -220,20 +221,19 @@ func TestANudgeIsAnsweredByAPing(t *testing.T) {
 		t.Error(m, err)
 	}
 	if len(link.Nudge) != 0 {
-		t.Error("the nudge is still there")
+		t.Error("the nudge was not consumed")
 	}
 }
 
-// TestANudgeEndsAPause between two dials.
-func TestANudgeEndsAPause(t *testing.T) {
-	link, over := newLink(), make(chan struct{})
+func TestNudgeEndsRedialPause(t *testing.T) {
+	link, over := testLink(), make(chan struct{})
 	link.Nudge <- struct{}{}
-	rejectUntil(link, errNotSent, over, link.Nudge) // returns, or the test never ends
+	rejectUntil(link, errNotSent, over, link.Nudge) // hangs on failure
 }
 
-// loneRouter has one connection, to an address.
+// loneRouter returns a router with a single link to address. The caller starts runLink.
 func loneRouter(address string, log slog.Handler) (*Router, *Link) {
-	link := newLink()
+	link := testLink()
 	mine := peer.FirstGreeting(shard.RoleGateway, "tandem", "", []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}},
 		24)
 	mine.Ring = shard.RingHash(mine.Names)
@@ -242,18 +242,17 @@ func loneRouter(address string, log slog.Handler) (*Router, *Link) {
 	router := &Router{greeting: mine, Names: []proc.Names{names},
 		Config: Config{Cluster: "tandem"}, Layout: shard.Layout{Nodes: 3, Shards: 24},
 		Members: []proc.Member{{Name: "db-0", Address: address}},
-		Links:   [][]*Link{{link}}, Views: make(chan ViewSet, 1), clusterReports: make(chan clusterReport, 1),
-		viewReports: make(chan viewReport, 1), outages: make(chan outage, 1),
+		Links:   [][]*Link{{link}}, Views: NewViews(ViewSet{Changed: make(chan struct{})}),
+		clusterReports: make(chan clusterReport, 1),
+		viewReports:    make(chan viewReport, 1), outages: make(chan outage, 1),
 		gate: admission.NewGate(admission.Config{Nodes: 3}, metrics.New()), metrics: metrics.New(), log: slog.New(log)}
-	router.Views <- ViewSet{Changed: make(chan struct{})}
 	go mergeReports(router)
 	go logOutages(router, time.Now())
 	return router, link
 }
 
-// TestADialBlocksNoRequest: the node accepts and never welcomes; what is asked meanwhile is refused, and the state
-// told.
-func TestADialBlocksNoRequest(t *testing.T) {
+// While a node accepts connections but never completes the handshake, requests fail and state queries get a response.
+func TestDialDoesNotBlockRequests(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -262,13 +261,13 @@ func TestADialBlocksNoRequest(t *testing.T) {
 	router, link := loneRouter(listener.Addr().String(), slog.DiscardHandler)
 	go runLink(router, 0, link)
 	for range 3 {
-		conn, err := listener.Accept() // so it is being dialled now
+		conn, err := listener.Accept() // a dial is now in progress
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
 		r, state := request{message: &wire.Message{Kind: wire.Get}, reply: make(chan reply, 1)}, make(chan api.NodeHealth, 1)
-		link.In <- r
+		link.requests <- r
 		if got := <-r.reply; !errors.Is(got.err, errNotSent) || !strings.Contains(got.err.Error(), "db-0") {
 			t.Errorf("%+v", got)
 		}
@@ -279,8 +278,8 @@ func TestADialBlocksNoRequest(t *testing.T) {
 	}
 }
 
-// TestANewConnectionIsNotGivenUp: in the first second requests wait for it.
-func TestANewConnectionIsNotGivenUp(t *testing.T) {
+// Requests keep retrying a link that has only just started.
+func TestNewLinkIsNotUnreachable(t *testing.T) {
 	router, link := loneRouter("127.0.0.1:1", slog.DiscardHandler)
 	go runLink(router, 0, link)
 	state := make(chan api.NodeHealth, 1)
@@ -290,15 +289,15 @@ func TestANewConnectionIsNotGivenUp(t *testing.T) {
 	}
 }
 
-// A node that answers a list with more than was asked for is not believed, and what it sends is not gathered for ever.
-func TestAListWithoutEnd(t *testing.T) {
+// A list response ends once it exceeds the requested limit, even if the node announces more.
+func TestEndlessListResponseIsCutOff(t *testing.T) {
 	ask := &wire.Message{Kind: wire.List, Shard: 3, Limit: 4}
 	r := request{message: ask}
 	for i := range 3 {
 		page := &wire.Message{Kind: wire.Page, Shard: 3, More: true, Records: make([]wire.Record, 2)}
-		a, whole := mergePages(&r, page)
-		if whole != (i == 2) || len(a.Records) != 2*(i+1) {
-			t.Errorf("page %d: whole %v with %d users", i, whole, len(a.Records))
+		complete := mergePage(&r, page)
+		if complete != (i == 2) || len(page.Records) != 2*(i+1) {
+			t.Errorf("page %d: complete %v with %d users", i, complete, len(page.Records))
 		}
 	}
 }

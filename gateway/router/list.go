@@ -10,56 +10,70 @@ import (
 	"tandem/wire/proc"
 )
 
-// PlanPage cuts a page into frames for the nodes of the cover. Each asks for a whole page, so that what was inserted
-// since the count pushes nobody out; the last one of a page at an offset asks for what the others are to leave of it. A
-// walk reads from shard first on. behind is the first shard with users that the page does not reach.
-func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames []NodeFrame, behind int) {
-	segments, after := shard.PlanOffset(c.counts, q.Offset, q.Limit), []byte(nil)
-	home, _ := shard.ShardOf(l, q.After)
+// PlanPage returns the frames that read one page of a list from the nodes that produced the counts. A walk starts at
+// shard first. next is the first non-empty shard after the page, or l.Shards.
+func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames []NodeFrame, next int) {
+	var segments []shard.Segment
+	var after []byte
+	cursorShard, _ := shard.ShardOf(l, q.After)
 	switch {
-	case q.Walk && q.After != "" && first == home:
-		segments, after = shard.PlanAfter(c.counts, first, q.Limit), []byte(q.After)
-	case q.Walk:
-		rest := append(make([]uint64, first), c.counts[first:]...)
-		segments = shard.PlanOffset(rest, 0, q.Limit)
+	case !q.Walk:
+		segments = shard.PlanOffset(c.counts, q.Offset, q.Limit)
+	case q.After != "" && first == cursorShard:
+		segments = shard.PlanAfter(c.counts, first, q.Limit)
+		after = []byte(q.After)
+	default:
+		fromFirst := append(make([]uint64, first), c.counts[first:]...)
+		segments = shard.PlanOffset(fromFirst, 0, q.Limit)
 	}
-	behind, left := first, q.Limit
-	for i, part := range segments {
-		m := &wire.Message{Kind: wire.List, Shard: uint64(part.Shard), Offset: part.Offset, Limit: q.Limit}
+
+	next = first
+	remaining := q.Limit
+	for i, segment := range segments {
+		// Request a full page from each shard, so that users inserted since the count do not make the list skip others.
+		// Only the last shard of a page by offset is limited to what the earlier ones leave.
+		m := &wire.Message{Kind: wire.List, Shard: uint64(segment.Shard), Offset: segment.Offset, Limit: q.Limit}
 		if !q.Walk && i == len(segments)-1 {
-			m.Limit = left
+			m.Limit = remaining
 		}
-		left -= part.Limit
 		if i == 0 {
 			m.After = after
 		}
-		frames, behind = append(frames, NodeFrame{node: c.nodes[part.Shard], message: m}), part.Shard+1
+
+		frames = append(frames, NodeFrame{node: c.nodes[segment.Shard], message: m})
+		remaining -= segment.Limit
+		next = segment.Shard + 1
 	}
-	for behind < l.Shards && c.counts[behind] == 0 {
-		behind++
+
+	for next < l.Shards && c.counts[next] == 0 {
+		next++
 	}
-	return frames, behind
+	return frames, next
 }
 
-// ReadPage reads the users that frames ask for, in their order, up to limit. What a node gives of a shard is of one
-// moment, and so is the number of the shard's users, which takes the place of its count: total is the sum after that.
-// failed is the frame whose answer is missing or wrong, with err.
-func ReadPage(router *Router, frames []NodeFrame, c ShardCounts, limit uint64, until int64) (
+// ReadPage sends the frames of a page and returns up to limit users, in frame order. On an error, failed is the index of
+// the frame that caused it.
+//
+// A node reads a shard's users and their number from one snapshot. total uses those numbers in place of the older ones
+// in c.
+func ReadPage(router *Router, frames []NodeFrame, c ShardCounts, limit uint64, deadline int64) (
 	users []wire.Record, total uint64, failed int, err error) {
-	left := until - proc.Clock()
-	answers, failed, err := askAll(router, frames, readTimeout(router.Config.Try, left), time.Duration(left))
+	responses, failed, err := queryNodes(router, frames, time.Duration(deadline-proc.Clock()))
 	if err != nil {
 		return nil, 0, failed, err
 	}
+
 	total = c.Total
-	for i, a := range answers {
-		ask, got := frames[i].message, uint64(len(a.Records))
-		if a.Kind != wire.Page || a.Shard != ask.Shard || got > ask.Limit || a.Users < got {
-			name := router.Members[frames[i].node].Name
-			return nil, 0, i, fmt.Errorf("%s has not answered with the page asked for", name)
+	for i, page := range responses {
+		requested := frames[i].message
+		n := uint64(len(page.Records))
+		if page.Kind != wire.Page || page.Shard != requested.Shard || n > requested.Limit || page.Users < n {
+			return nil, 0, i, fmt.Errorf("%s did not return the requested page", router.Members[frames[i].node].Name)
 		}
-		total += a.Users - c.counts[ask.Shard]
-		users = append(users, a.Records[:min(got, limit-uint64(len(users)))]...)
+
+		total += page.Users - c.counts[requested.Shard]
+		room := limit - uint64(len(users))
+		users = append(users, page.Records[:min(n, room)]...)
 	}
 	return users, total, -1, nil
 }

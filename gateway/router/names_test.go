@@ -16,15 +16,15 @@ import (
 	"tandem/wire/proc"
 )
 
-// TestANodeIsFoundByItsName: a name server that takes longer than a dial is waited for; without one a node that stands
-// where it stood is found again; one that has moved is found where its name has come to point.
-func TestANodeIsFoundByItsName(t *testing.T) {
-	answers := make(chan []netip.Addr) // nil: the name server has none
+// A link waits for a lookup that takes longer than a dial, reuses the last address while DNS is down, and follows a node
+// to its new address.
+func TestLinkResolvesNodeName(t *testing.T) {
+	answers := make(chan []netip.Addr) // nil makes the lookup fail
 	lookup := func(ctx context.Context, _ string) ([]netip.Addr, error) {
 		select {
 		case found := <-answers:
 			if found == nil {
-				return nil, errors.New("the name server is away")
+				return nil, errors.New("the name server is down")
 			}
 			return found, nil
 		case <-ctx.Done():
@@ -40,15 +40,15 @@ func TestANodeIsFoundByItsName(t *testing.T) {
 	go proc.RunNames(router.Names[0])
 	go runLink(router, 0, link)
 	end := time.Now().Add(fake.Patience)
-	for again := 0; again < 3; { // several dials while it is looked up
+	for again := 0; again < 3; { // several dials during one lookup
 		if time.Now().After(end) {
-			t.Fatal("it is not said that the name is being looked up")
+			t.Fatal("the state does not mention the pending lookup")
 		}
 		state := make(chan api.NodeHealth, 1)
 		link.State <- state
 		if s := <-state; strings.Contains(s.Reason, "is being looked up") {
 			again++
-			link.Nudge <- struct{}{} // the next dial comes at once
+			link.Nudge <- struct{}{} // redial now
 			time.Sleep(dialTimeout)
 		}
 	}

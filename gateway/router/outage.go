@@ -9,63 +9,68 @@ import (
 )
 
 const (
-	logInterval        = time.Second      // at most one line about a node; a connection that lives longer counts as whole
-	refusedLogInterval = 10 * time.Second // a refusal that lasts is said again so often
-	resolveFor         = 5 * time.Second  // for so long a gateway that has just started waits for the names of nodes
+	minLogInterval      = time.Second      // between two warnings about the same subject
+	mismatchLogInterval = 10 * time.Second // a mismatch needs an operator, so its warning is repeated
+	resolveGrace        = 5 * time.Second  // after start-up, names that do not resolve are not logged for this long
+	stableAfter         = time.Second      // a connection that lasts longer than this ends the previous outage
 )
 
-// The kinds of outage that are no refusal.
+// The kinds of outage other than a mismatch.
 const (
-	lost    = "lost"    // the connection broke, or none is made
-	unknown = "unknown" // of which cluster the node is, or which one is to be served, is not known yet
-	unnamed = "unnamed" // the node's name stands for no address
+	outageLost       = "lost"       // the connection broke, or the dial failed
+	outageUndecided  = "undecided"  // the node or the gateway has no cluster yet
+	outageUnresolved = "unresolved" // the node's name has no address
 )
 
-// outage is that a connection to a node has ended, or was not made.
+// outage reports a failed dial or the end of a connection.
 type outage struct {
 	node     int
-	kind     string // of those above, or in what the two sides do not fit
+	kind     string // one of the constants above, or a shard.Misfit
 	err      error
-	lifetime time.Duration // how long the connection stood
+	lifetime time.Duration // of the connection; 0 for a failed dial
 	at       time.Time
 }
 
-// outageKind tells the kind of a session's outage.
-func outageKind(s session) string {
-	misfit := peer.MisfitError{}
+// outageKind classifies the error of a dial or a connection.
+func outageKind(err error) string {
+	var mismatch peer.MisfitError
 	switch {
-	case errors.As(s.err, &misfit):
-		return string(misfit.In)
-	case s.clusterErr != nil:
-		return unknown
-	case errors.Is(s.err, proc.ErrName):
-		return unnamed
+	case errors.As(err, &mismatch):
+		return string(mismatch.In)
+	case errors.Is(err, errClusterUnknown):
+		return outageUndecided
+	case errors.Is(err, proc.ErrName):
+		return outageUnresolved
 	}
-	return lost
+	return outageLost
 }
 
-// shouldLog tells whether an outage is to be logged, after the last one of the node that was, by a gateway
-// that started at a time. All connections to a node break when it is lost, and each dial that fails after that has a
-// reason of its own: one loss is said once.
-func shouldLog(o, logged outage, started time.Time) bool {
-	since, age := o.at.Sub(logged.at), o.at.Sub(started)
-	switch {
-	case since <= logInterval || o.kind == unknown && age <= chooseClusterAfter || o.kind == unnamed && age <= resolveFor:
-		return false
-	case o.kind != logged.kind || o.lifetime > logInterval:
-		return true
-	}
-	return o.kind != lost && o.kind != unknown && o.kind != unnamed && since > refusedLogInterval
-}
-
-// logOutages is the loop that writes to the log which nodes the gateway has no connection to. It knows what was logged
-// of each.
+// logOutages logs the outages that links report, forever. started is when the gateway started.
 func logOutages(router *Router, started time.Time) {
-	logged := make([]outage, len(router.Members))
+	lastLogged := make([]outage, len(router.Members))
 	for o := range router.outages {
-		if shouldLog(o, logged[o.node], started) {
-			router.log.Warn("no connection to a node; dialling on", "peer", router.Members[o.node].Name, "error", o.err)
-			logged[o.node] = o
+		if shouldLog(o, lastLogged[o.node], started) {
+			router.log.Warn("no connection to a node; retrying", "peer", router.Members[o.node].Name, "error", o.err)
+			lastLogged[o.node] = o
 		}
 	}
+}
+
+// shouldLog reports whether an outage is news, given the last one logged for its node. Losing a node breaks all its
+// links and fails every dial after that, often with different errors, but should produce only one line.
+func shouldLog(o, last outage, started time.Time) bool {
+	sinceLast := o.at.Sub(last.at)
+	uptime := o.at.Sub(started)
+
+	switch {
+	case sinceLast <= minLogInterval:
+		return false
+	case o.kind == outageUndecided && uptime <= majorityTimeout, o.kind == outageUnresolved && uptime <= resolveGrace:
+		return false // normal during start-up
+	case o.kind != last.kind || o.lifetime > stableAfter:
+		return true
+	}
+
+	isMismatch := o.kind != outageLost && o.kind != outageUndecided && o.kind != outageUnresolved
+	return isMismatch && sinceLast > mismatchLogInterval
 }

@@ -19,38 +19,38 @@ import (
 	"tandem/wire/proc"
 )
 
-// TestOneLossIsOneLine, whatever the connections to a node meet while it lasts.
-func TestOneLossIsOneLine(t *testing.T) {
+// An outage is logged once, whatever errors the links to the node get while it lasts.
+func TestOutageIsLoggedOnce(t *testing.T) {
 	started := time.Unix(1e9, 0)
-	at := func(after time.Duration, node int, kind, text string, stood time.Duration) outage {
-		return outage{node, kind, errors.New(text), stood, started.Add(after)}
+	at := func(after time.Duration, node int, kind, text string, lifetime time.Duration) outage {
+		return outage{node, kind, errors.New(text), lifetime, started.Add(after)}
 	}
 	const minute, ms = time.Minute, time.Millisecond
 	ring := string(shard.OtherRing)
 	all := []struct {
-		t    outage
-		said bool
+		t      outage
+		logged bool
 	}{
-		{at(ms, 0, unnamed, "is being looked up", 0), false}, // db-0 has a name that nobody knows
-		{at(5*ms, 1, unknown, "which cluster", 0), false},    // db-1 is welcomed, and served soon
-		{at(6*time.Second, 0, unnamed, "no such host", 0), true},
-		{at(60*time.Second, 0, unnamed, "the name server is away", 0), false},
+		{at(ms, 0, outageUnresolved, "is being looked up", 0), false}, // db-0 has a name that does not resolve
+		{at(5*ms, 1, outageUndecided, "which cluster", 0), false},     // db-1 connects before a cluster is chosen
+		{at(6*time.Second, 0, outageUnresolved, "no such host", 0), true},
+		{at(60*time.Second, 0, outageUnresolved, "the name server is away", 0), false},
 
-		{at(minute, 1, lost, "the connection broke", minute), true}, // db-1 is killed
-		{at(minute+2*ms, 1, lost, "it is silent", minute), false},   // the other connection
-		{at(minute+7*ms, 1, lost, "connection refused", 0), false},
-		{at(2*minute, 1, lost, "no answer", 0), false},
-		{at(3*minute, 1, lost, "the connection broke", 900*ms), false}, // it welcomes and ends
-		{at(4*minute, 1, lost, "the connection broke", minute), true},  // it was back, and is lost again
+		{at(minute, 1, outageLost, "the connection broke", minute), true}, // db-1 is killed
+		{at(minute+2*ms, 1, outageLost, "it is silent", minute), false},   // the other connection
+		{at(minute+7*ms, 1, outageLost, "connection refused", 0), false},
+		{at(2*minute, 1, outageLost, "no answer", 0), false},
+		{at(3*minute, 1, outageLost, "the connection broke", 900*ms), false}, // it closes right after the handshake
+		{at(4*minute, 1, outageLost, "the connection broke", minute), true},  // it was back, and is lost again
 
-		{at(4*minute+ms, 2, lost, "the connection broke", minute), true}, // another one
-		{at(4*minute+2*ms, 2, ring, "another order", 0), false},          // comes back with other settings: said by and by
+		{at(4*minute+ms, 2, outageLost, "the connection broke", minute), true}, // another node
+		{at(4*minute+2*ms, 2, ring, "another order", 0), false},                // returns with other settings; logged later
 		{at(4*minute+1002*ms, 2, ring, "another order", 0), true},
 		{at(4*minute+9*time.Second, 2, ring, "another order", 0), false},
-		{at(4*minute+12*time.Second, 2, ring, "another order", 0), true},      // and again, for an operator must act
-		{at(4*minute+14*time.Second, 2, lost, "connection refused", 0), true}, // it is stopped
-		{at(4*minute+40*time.Second, 2, unknown, "of no cluster yet", 0), true},
-		{at(5*minute, 2, unknown, "of no cluster yet", 0), false},
+		{at(4*minute+12*time.Second, 2, ring, "another order", 0), true},            // repeated, because it needs an operator
+		{at(4*minute+14*time.Second, 2, outageLost, "connection refused", 0), true}, // it is stopped
+		{at(4*minute+40*time.Second, 2, outageUndecided, "of no cluster yet", 0), true},
+		{at(5*minute, 2, outageUndecided, "of no cluster yet", 0), false},
 	}
 	want, log := []string{}, bytes.Buffer{}
 	router := &Router{Members: []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}},
@@ -58,7 +58,7 @@ func TestOneLossIsOneLine(t *testing.T) {
 		log:     slog.New(slog.NewTextHandler(&log, nil))}
 	for _, c := range all {
 		router.outages <- c.t
-		if c.said {
+		if c.logged {
 			want = append(want, fmt.Sprintf("peer=db-%d error=%q", c.t.node, c.t.err.Error()))
 		}
 	}
@@ -70,41 +70,40 @@ func TestOneLossIsOneLine(t *testing.T) {
 	}
 }
 
-// TestTheKindOfAnOutage: a node that is down at several addresses, dialled in turn, has one kind.
-func TestTheKindOfAnOutage(t *testing.T) {
+// Different dial errors at the addresses of one node have the same kind.
+func TestOutageKind(t *testing.T) {
 	for kind, errs := range map[string][]error{
-		unnamed:                   {fmt.Errorf("%w: no such host", proc.ErrName)},
+		outageUnresolved:          {fmt.Errorf("%w: no such host", proc.ErrName)},
 		string(shard.OtherShards): {fmt.Errorf("%w", peer.MisfitError{In: shard.OtherShards, Text: "24, not 12"})},
-		lost: {errors.New("the connection broke"),
+		outageLost: {errors.New("the connection broke"),
 			&net.OpError{Op: "dial", Addr: &net.TCPAddr{Port: 1}, Err: errors.New("refused")},
 			&net.OpError{Op: "dial", Addr: &net.TCPAddr{Port: 2}, Err: errors.New("timeout")}},
 	} {
 		for _, err := range errs {
-			if got := outageKind(session{err: err}); got != kind {
+			if got := outageKind(err); got != kind {
 				t.Errorf("%v: %q, expected %q", err, got, kind)
 			}
 		}
 	}
-	early := errors.New("it belongs to no cluster yet")
-	if got := outageKind(session{err: early, clusterErr: early}); got != unknown {
+	early := checkCluster(&ViewSet{}, noCluster)
+	if got := outageKind(early); got != outageUndecided {
 		t.Errorf("%v: %q", early, got)
 	}
 }
 
-// TestALossOfAllConnectionsIsOneLine: each of two connections to a node tells of its loss, and what its dials meet
-// after that; that makes one line.
-func TestALossOfAllConnectionsIsOneLine(t *testing.T) {
+// Both links to a node report its loss and their failed dials, which results in one log line.
+func TestLossOfAllLinksIsLoggedOnce(t *testing.T) {
 	node := &fake.Node{Name: "db-0", Incarnation: [16]byte{1},
 		Store: &fake.Store{Layout: shard.Layout{Nodes: 3, Shards: 24}}}
 	node.Listen(t, "127.0.0.1:0")
 	lone, link := loneRouter(node.Listener.Addr().String(), slog.DiscardHandler)
-	other, router, outages := newLink(), *lone, make(chan outage, 10000)
-	router.Links, router.outages = [][]*Link{{link, other}}, outages // not told to the log
+	other, router, outages := testLink(), *lone, make(chan outage, 10000)
+	router.Links, router.outages = [][]*Link{{link, other}}, outages // bypass logOutages
 	go runLink(&router, 0, link)
 	go runLink(&router, 0, other)
 	awaitLinks(t, &router, 0, true)
 	for len(outages) > 0 {
-		<-outages // of dials that a slow machine has made fail
+		<-outages // dials may have timed out on a slow machine
 	}
 	node.Stop()
 	logged, lines, lifetimes := outage{}, 0, 0
@@ -121,7 +120,7 @@ func TestALossOfAllConnectionsIsOneLine(t *testing.T) {
 				lines++
 			}
 		case <-time.After(fake.Patience):
-			t.Fatalf("no more comes after %d outages", n)
+			t.Fatalf("only %d outages were reported", n)
 		}
 	}
 	if lines != 1 {
@@ -129,9 +128,9 @@ func TestALossOfAllConnectionsIsOneLine(t *testing.T) {
 	}
 }
 
-// TestANodeThatFlapsHasOneOutage: it welcomes and closes at once, and is dialled on and on. How little of that is
-// logged TestOneLossIsOneLine says.
-func TestANodeThatFlapsHasOneOutage(t *testing.T) {
+// A node that closes each connection after the handshake is redialed, and all its outages have the same kind.
+// TestOutageIsLoggedOnce covers how they are logged.
+func TestFlappingNodeHasOneKindOfOutage(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -143,7 +142,7 @@ func TestANodeThatFlapsHasOneOutage(t *testing.T) {
 			if err != nil {
 				return
 			}
-			if hello, err := wire.ReadFrame(bufio.NewReader(conn), nil); err == nil { // else the gateway has given this dial up
+			if hello, err := wire.ReadFrame(bufio.NewReader(conn), nil); err == nil { // otherwise the dial timed out
 				m := &wire.Message{}
 				_ = wire.NewCodec().Decode(m, hello)
 				welcome := &wire.Message{Kind: wire.Welcome, ID: m.ID, Greeting: fake.Greeting("db-0")}
@@ -154,12 +153,12 @@ func TestANodeThatFlapsHasOneOutage(t *testing.T) {
 	}()
 	router, link := loneRouter(listener.Addr().String(), slog.DiscardHandler)
 	outages, flapping := make(chan outage), *router
-	flapping.outages = outages // instead of the log
+	flapping.outages = outages // bypass logOutages
 	go runLink(&flapping, 0, link)
 	for welcomed := 0; welcomed < 12; {
 		select {
 		case got := <-outages:
-			if got.kind != lost {
+			if got.kind != outageLost {
 				t.Fatalf("%+v", got)
 			}
 			if got.lifetime > 0 {

@@ -5,81 +5,77 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/wire"
-	"tandem/wire/proc"
 )
 
-// A busy gateway holds requests back while the node has not begun to answer what was sent last, as Nagle's algorithm
-// does (RFC 896). They then share a system call, a turn of the node and a sync, which saves more time than they wait.
+// A busy gateway holds requests back until the node starts to respond to the previous write, like Nagle's algorithm
+// (RFC 896). The held requests then share a system call, an iteration of the node's loop and an fsync, which saves more
+// time than they wait.
 const (
-	holdFrom = 24                   // requests of clients under way, from which on a gateway is busy
-	holdFor  = 2 * time.Millisecond // at most, so that a slow request holds no others up
+	holdMinInFlight = 24                   // a gateway is busy with this many client requests in flight
+	maxHold         = 2 * time.Millisecond // so that one slow request does not delay the others for long
 )
 
-// outgoing is what a link sends by a session.
+// outgoing tracks the requests that a session has sent.
 type outgoing struct {
-	frames   []byte             // to be sent next
-	pending  map[uint64]request // by request id: those that wait for an answer
-	last     uint64             // the last request id
-	scratch  *wire.Message      // is overwritten: messages themselves are shared and stay as they are
-	awaited  uint64             // the request id whose answer further requests are held for; 0 for none
-	holdOver *time.Timer        // rings when they go without it
+	pending   map[uint64]request // by frame id
+	lastID    uint64
+	scratch   *wire.Message // a copy of the message being encoded, because the original is read-only
+	heldFor   uint64        // further requests are held while this frame id is pending; 0 for none
+	holdTimer *time.Timer   // ends the hold after maxHold
 }
 
-// appendRequests appends the frames of first and of what else is waiting, and notes who waits for the answers.
-func appendRequests(link *Link, s session, first request, out outgoing) outgoing {
-	now := proc.Clock()
-	for r := first; ; {
-		if len(out.pending) < linkPending {
-			out.last++
-			r.written = max(now, r.try.sent) // it may have come in meanwhile
-			out.pending[out.last] = r
-			*out.scratch = *r.message
-			out.scratch.ID, out.scratch.Deadline = out.last, r.try.until+s.offset // only a write's frame bears it
-			if r.conditions != nil {
-				out.scratch.Match = wireCondition(r.conditions.IfMatch, s.tagSuffix)
-				out.scratch.Unless = wireCondition(r.conditions.IfNoneMatch, s.tagSuffix)
-			}
-			out.frames = s.codec.AppendFrame(out.frames, out.scratch)
-		} else {
-			r.reply <- reply{err: queueFull(link.Name), try: r.try, to: r.to}
-		}
-		if len(out.frames) > wire.PageBytes {
-			return out
-		}
-		select {
-		case r = <-link.In:
-		default:
-			return out
-		}
+// addPending assigns a frame id to a request and records it as pending. It returns the message to encode, which is
+// valid until the next call.
+func addPending(out *outgoing, r *request, s *session, now int64) *wire.Message {
+	out.lastID++
+	r.written = max(now, r.attempt.sent) // the request may have been queued after now was read
+	out.pending[out.lastID] = *r
+
+	m := out.scratch
+	*m = *r.message
+	m.ID = out.lastID
+	m.Deadline = r.attempt.startBy + s.clockOffset // encoded only for a write
+	if r.conditions != nil {
+		m.Match = wireCondition(r.conditions.IfMatch, s.tagSuffix)
+		m.Unless = wireCondition(r.conditions.IfNoneMatch, s.tagSuffix)
 	}
+	return m
 }
 
-// holdBehind begins a hold if the gateway is busy, with active requests under way. The next frame's answer ends it.
-func holdBehind(out outgoing, active int) outgoing {
-	if active >= holdFrom {
-		out.awaited = out.last + 1
-		out.holdOver.Reset(holdFor)
-	}
-	return out
-}
-
-// unlessHeld returns the requests that wait to be sent, or nil while they are held.
-func unlessHeld(in chan request, out outgoing) chan request {
-	if _, held := out.pending[out.awaited]; held {
-		return nil
-	}
-	return in
-}
-
-// wireCondition returns a precondition as it is sent to the cluster with this tag suffix: without the tags of other
-// clusters. The link calls it, because the gateway may turn to another cluster between two tries of a request.
+// wireCondition converts a precondition for the cluster with the given tag suffix, dropping the tags of other clusters.
+// The link does this, because the gateway may switch clusters between two attempts.
 func wireCondition(list api.TagList, suffix string) wire.Condition {
-	w := wire.Condition{Kind: uint8(list.Kind)}
+	c := wire.Condition{Kind: uint8(list.Kind)}
 	for _, tag := range list.Tags {
 		if tag.Suffix == suffix {
-			w.Versions = append(w.Versions, wire.LogPosition(tag.Position))
+			c.Versions = append(c.Versions, wire.LogPosition(tag.Position))
 		}
 	}
+	return c
+}
 
-	return w
+// pollRequest receives the next queued request into r, and reports whether there was one.
+func pollRequest(link *Link, r *request) bool {
+	select {
+	case *r = <-link.requests:
+		return true
+	default:
+		return false
+	}
+}
+
+// holdIfBusy starts a hold if the gateway is busy. The response to the next frame ends it.
+func holdIfBusy(out *outgoing, inFlight int) {
+	if inFlight >= holdMinInFlight {
+		out.heldFor = out.lastID + 1
+		out.holdTimer.Reset(maxHold)
+	}
+}
+
+// unlessHeld returns requests, or nil during a hold.
+func unlessHeld(requests chan request, out *outgoing) chan request {
+	if _, held := out.pending[out.heldFor]; held {
+		return nil
+	}
+	return requests
 }

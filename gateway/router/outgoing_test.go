@@ -17,24 +17,23 @@ import (
 	"tandem/wire/proc"
 )
 
-// A busy gateway holds requests until the node answers, and no longer than holdFor; another one holds none.
+// A busy gateway holds requests until the node responds, for at most maxHold. An idle gateway holds none.
 func TestRequestsAreHeldWhileTheGatewayIsBusy(t *testing.T) {
 	for _, c := range []struct {
-		active        int
-		answers, want time.Duration // when the first request is answered, and the second one sent
-	}{{holdFrom - 1, 2 * holdFor, 0}, {holdFrom, holdFor / 2, holdFor / 2}, {holdFrom, 2 * holdFor, holdFor}} {
+		active         int
+		responds, want time.Duration // when the first request gets its response, and the second is sent
+	}{{holdMinInFlight - 1, 2 * maxHold, 0}, {holdMinInFlight, maxHold / 2, maxHold / 2}, {holdMinInFlight, 2 * maxHold, maxHold}} {
 		synctest.Test(t, func(t *testing.T) {
 			ours, theirs := net.Pipe()
 			defer theirs.Close()
-			link, gate, in := newLink(), &admission.Gate{State: make(chan admit.Gate, 1)}, bufio.NewReader(theirs)
+			link, gate, in := testLink(), &admission.Gate{State: make(chan admit.Gate, 1)}, bufio.NewReader(theirs)
 			gate.State <- admit.Gate{InFlight: c.active}
-			go serveLink(linkRound{link: link, gate: gate,
-				session: session{raw: ours, codec: wire.NewCodec(), in: bufio.NewReader(ours)}})
+			go serveConn(link, ours, 0, gate)
 			r, began := request{message: &wire.Message{Kind: wire.Get}, reply: make(chan reply, 2)}, time.Now()
-			link.In <- r
-			answer := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Outcome, ID: readOne(t, in).ID})
-			time.AfterFunc(c.answers, func() { _, _ = theirs.Write(answer) })
-			link.In <- r
+			link.requests <- r
+			response := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Outcome, ID: readOne(t, in).ID})
+			time.AfterFunc(c.responds, func() { _, _ = theirs.Write(response) })
+			link.requests <- r
 			if readOne(t, in); time.Since(began) != c.want {
 				t.Errorf("%+v: sent after %v", c, time.Since(began))
 			}
@@ -42,21 +41,21 @@ func TestRequestsAreHeldWhileTheGatewayIsBusy(t *testing.T) {
 	}
 }
 
-// A connection's next request is not given the answer to a try that the one before has left pending.
-func TestALateAnswerReachesNoLaterRequest(t *testing.T) {
-	link := newLink()
+// A client connection reuses its wave, but must not receive the response to an attempt of its previous request.
+func TestLateResponseDoesNotReachNextRequest(t *testing.T) {
+	link := testLink()
 	var last *Wave
 	w := &Router{Config: Config{Deadline: ample, Try: time.Millisecond, SlowRequest: ample, Links: 1},
-		Views: make(chan ViewSet, 1), Links: [][]*Link{{link}, {link}}, Members: make([]proc.Member, 2), metrics: metrics.New()}
+		Views: NewViews(ViewSet{Views: []shard.View{{Leader: 0, Backup: 1}}}),
+		Links: [][]*Link{{link}, {link}}, Members: make([]proc.Member, 2), metrics: metrics.New()}
 	w.gate = admission.NewGate(admission.Config{Nodes: 2, Deadline: ample}, w.metrics)
-	w.Views <- ViewSet{Views: []shard.View{{Leader: 0, Backup: 1}}}
 	go func() {
 		give := func(r request, id string) {
-			r.reply <- reply{message: &wire.Message{Kind: wire.Outcome, Record: wire.Record{ID: id}}, try: r.try, to: r.to}
+			r.reply <- reply{message: &wire.Message{Kind: wire.Outcome, Record: wire.Record{ID: id}}, attempt: r.attempt, to: r.to}
 		}
-		first := <-link.In
-		give(<-link.In, "a")
-		next := <-link.In
+		first := <-link.requests
+		give(<-link.requests, "a")
+		next := <-link.requests
 		give(first, "a")
 		give(next, "b")
 	}()

@@ -2,10 +2,10 @@ package router
 
 import (
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"tandem/gateway/admission"
-	"tandem/gateway/api"
 	"tandem/gateway/metrics"
 	"tandem/shard"
 	"tandem/wire/certs"
@@ -13,49 +13,49 @@ import (
 	"tandem/wire/proc"
 )
 
-// Config holds a router's settings. Deadline, Try, SlowRequest and Traced are read for each request, so a copy of
-// a router may have others.
+// Config holds a router's settings.
 type Config struct {
 	Cluster     string
-	Incarnation string // the one to serve; "" for that of most nodes
-	Listen      string // names this gateway to the nodes
-	Links       int    // connections to each node
-	Silence     time.Duration
+	Incarnation string        // the incarnation to serve; "" to follow the majority of the nodes
+	Listen      string        // identifies this gateway to the nodes
+	Links       int           // connections per node
+	Silence     time.Duration // a connection is closed if a response is overdue and nothing arrives for this long
 
-	Deadline    time.Duration
-	Try         time.Duration
-	SlowRequest time.Duration
-	Traced      bool // every request keeps its timing, not only slow and failed ones
+	// These are read for each request, so a copy of a Router may use different values.
+	Deadline    time.Duration // for a whole request
+	Try         time.Duration // timeout of one attempt
+	SlowRequest time.Duration // a request that takes this long returns its Timing
+	Traced      bool          // every request returns its Timing
 }
 
-// Router holds the connections to a cluster's nodes and the channels of its loops. No field changes after the start.
+// Router holds the connections to a cluster's nodes. No field changes after Start.
 type Router struct {
 	Config  Config
 	Layout  shard.Layout
 	Members []proc.Member
-	Names   []proc.Names // by node: where it is dialled
-	Links   [][]*Link    // by node: its connections
-	Views   chan ViewSet // a cell; see CurrentViews
+	Names   []proc.Names             // by node: resolves its address
+	Links   [][]*Link                // by node
+	Views   *atomic.Pointer[ViewSet] // written only by mergeReports
 
-	greeting       shard.Greeting     // what this gateway says of itself, but for its cluster's incarnation
-	viewReports    chan viewReport    // what nodes say the views are
-	clusterReports chan clusterReport // and of which cluster they are
-	outages        chan outage        // why there is no connection to them
-	certs          certs.Source       // with which nodes are dialled
-	gate           *admission.Gate    // has the retry budget, and shows whether the gateway is busy
+	greeting       shard.Greeting // for handshakes; connect adds the incarnation
+	viewReports    chan viewReport
+	clusterReports chan clusterReport
+	outages        chan outage
+	certs          certs.Source
+	gate           *admission.Gate // has the retry budget and the number of requests in flight
 	metrics        metrics.Metrics
 	log            *slog.Logger
 }
 
-// Start connects to the nodes in the background. Its loops run until the process ends.
-func Start(c Config, members []proc.Member, layout shard.Layout, source certs.Source, gate *admission.Gate, m metrics.Metrics,
-	log *slog.Logger) *Router {
+// Start connects to the nodes in the background. Its goroutines run until the process exits.
+func Start(c Config, members []proc.Member, layout shard.Layout, source certs.Source, gate *admission.Gate,
+	m metrics.Metrics, log *slog.Logger) *Router {
 	router := &Router{
 		Config:         c,
 		Layout:         layout,
 		Members:        members,
 		Links:          make([][]*Link, len(members)),
-		Views:          make(chan ViewSet, 1),
+		Views:          NewViews(ViewSet{Views: initialViews(layout), Changed: make(chan struct{})}),
 		greeting:       peer.FirstGreeting(shard.RoleGateway, c.Cluster, c.Listen, members, layout.Shards),
 		viewReports:    make(chan viewReport, len(members)),
 		clusterReports: make(chan clusterReport, len(members)),
@@ -68,26 +68,18 @@ func Start(c Config, members []proc.Member, layout shard.Layout, source certs.So
 	router.greeting.Ring = shard.RingHash(router.greeting.Names)
 	router.greeting.Build = proc.Build()
 
-	for _, reason := range [...]failure{silence, unsent, broken, notLeader, unavailable, overdue, busy, diskError, stuck,
-		unreachable, notHere, unsure, outdated, RetryCover} {
-		m.Retries.WithLabelValues(string(reason)) // shown as 0 until there is one
+	for _, reason := range retryReasons {
+		m.Retries.WithLabelValues(string(reason)) // export the series as 0 before the first retry
 	}
 
-	views := make([]shard.View, layout.Shards) // the initial ones, until a node reports others
-	for s := range views {
-		views[s] = shard.InitialView(layout, s)
-	}
-	router.Views <- ViewSet{Views: views, Changed: make(chan struct{})}
-
+	tick := max(c.Silence/silenceTicks, time.Millisecond)
 	for node, member := range members {
 		names := proc.NewNames(member.Address, proc.AskNameServer)
 		router.Names = append(router.Names, names)
 		go proc.RunNames(names)
+
 		for range c.Links {
-			link := &Link{member.Name, max(c.Silence/silenceTicks, time.Millisecond),
-				make(chan request, linkQueue), make(chan chan<- api.NodeHealth), make(chan struct{}, 1),
-				router.viewReports}
-			router.Links[node] = append(router.Links[node], link)
+			router.Links[node] = append(router.Links[node], newLink(member.Name, tick, router.viewReports))
 		}
 	}
 

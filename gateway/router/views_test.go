@@ -15,9 +15,8 @@ import (
 	"tandem/wire/certs"
 )
 
-// TestViewsOfAnotherClusterAreLeftOut, whenever they come in: what was read of a connection before another cluster was
-// chosen may lie here.
-func TestViewsOfAnotherClusterAreLeftOut(t *testing.T) {
+// Reports that were read before the gateway switched clusters may still be queued.
+func TestViewsOfAnotherClusterAreIgnored(t *testing.T) {
 	store, fakes, members := fake.StartCluster(t)
 	m := metrics.New()
 	router := Start(Config{Listen: "test", Cluster: "tandem", Links: 2, Silence: ample}, members, store.Layout,
@@ -43,7 +42,7 @@ func TestViewsOfAnotherClusterAreLeftOut(t *testing.T) {
 	router.viewReports <- viewReport{"db-0", [16]byte{1}, own}
 	for end := time.Now().Add(fake.Patience); CurrentViews(router.Views).Views[0].Epoch < 2; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal("the views of the own cluster are not believed")
+			t.Fatal("the views of the served cluster were not merged")
 		}
 	}
 	if views := CurrentViews(router.Views).Views; views[0].Epoch != 2 || views[1].Epoch != 1 {
@@ -66,11 +65,11 @@ func TestMergeViews(t *testing.T) {
 	}
 	views, changed, err := mergeViews(l, old, fake.WireViews(old))
 	same("nothing new", views, changed, err)
-	news := fake.WireViews(old)
-	news[2].Epoch, news[2].InSync = 4, false
-	news[4].Epoch, news[4].Leader, news[4].Backup = 2, news[4].Backup, news[4].Leader
-	news[5].InSync = false // of the same epoch
-	views, changed, err = mergeViews(l, old, news)
+	reported := fake.WireViews(old)
+	reported[2].Epoch, reported[2].InSync = 4, false
+	reported[4].Epoch, reported[4].Leader, reported[4].Backup = 2, reported[4].Backup, reported[4].Leader
+	reported[5].InSync = false // of the same epoch
+	views, changed, err = mergeViews(l, old, reported)
 	if err != nil || !slices.Equal(changed, []int{2, 4}) || views[2] != (shard.View{Epoch: 4, Leader: old[2].Leader,
 		Backup: old[2].Backup}) ||
 		views[4] != (shard.View{Epoch: 2, Leader: old[4].Backup, Backup: old[4].Leader, InSync: true}) ||
@@ -85,9 +84,9 @@ func TestMergeViews(t *testing.T) {
 		"both":         func(all []wire.View) []wire.View { all[5].Backup = all[5].Leader; return all },
 		"beyond int":   func(all []wire.View) []wire.View { all[5].Leader += 1 << 63; return all },
 	} {
-		views, changed, err := mergeViews(l, old, spoil(slices.Clone(news)))
+		views, changed, err := mergeViews(l, old, spoil(slices.Clone(reported)))
 		same(what, views, changed, err)
-		if !errors.Is(err, errViews) {
+		if !errors.Is(err, errInvalidViews) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

@@ -10,14 +10,17 @@ import (
 	"tandem/wire/proc"
 )
 
-func TestChangesOfViewsAreLoggedByKindAndNodes(t *testing.T) {
+func TestViewChangesAreLoggedInGroups(t *testing.T) {
 	log, changes := strings.Builder{}, []ViewChange{}
 	for i, s := range []int{7, 1, 4} {
 		at := time.Unix(0, 0).Add(time.Duration(i) * time.Millisecond)
 		changes = append(changes, ViewChange{at, s, shard.SyncedBack, shard.View{Leader: 0, Backup: 1}},
 			ViewChange{at, s, shard.HandedBack, shard.View{Leader: 1, Backup: 0}})
 	}
-	logChanges(&Router{Members: []proc.Member{{Name: "a"}, {Name: "b"}}, log: slog.New(slog.NewTextHandler(&log, nil))}, changes)
+
+	router := &Router{Members: []proc.Member{{Name: "a"}, {Name: "b"}}, log: slog.New(slog.NewTextHandler(&log, nil))}
+	logChanges(router, changes)
+
 	lines := strings.Split(strings.TrimSpace(log.String()), "\n")
 	if len(lines) != 2 || !strings.Contains(lines[0], `reason=back_in_sync leader=a backup=b shards="[1 4 7]"`) ||
 		!strings.Contains(lines[1], `reason=handed_back leader=b backup=a shards="[1 4 7]"`) {

@@ -1,0 +1,200 @@
+package router
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+	"tandem/wire"
+	"tandem/wire/peer"
+)
+
+const (
+	// dialTimeout applies to connecting, and again to the handshake. It is short because TCP would resend a lost SYN
+	// only after a second.
+	dialTimeout = 100 * time.Millisecond
+
+	// The pause between dials doubles from the minimum to the maximum (rule R19).
+	minRedialPause = 5 * time.Millisecond
+	maxRedialPause = 50 * time.Millisecond
+
+	// unreachableAfter is how long a link must be down before requests stop waiting for it.
+	unreachableAfter = 1500 * time.Millisecond
+
+	// undecidedTimeout is how long a connection stays open while the node or the gateway has no cluster.
+	undecidedTimeout = time.Second
+)
+
+// downtime is the state of a link between connections.
+type downtime struct {
+	since time.Time     // when the last connection ended
+	pause time.Duration // before the next dial
+	err   error         // the reply to requests in the meantime
+}
+
+// runLink maintains one connection to a node, forever. While there is none, requests fail immediately.
+func runLink(router *Router, node int, link *Link) {
+	member := router.Members[node]
+	up := router.metrics.LinksUp.WithLabelValues(member.Name)
+	down := downtime{
+		since: time.Now(),
+		pause: minRedialPause,
+		err:   disconnectedError(member, errors.New("still connecting"), false),
+	}
+
+	var mismatch shard.Misfit // why the last handshake was rejected, if it was
+	omitIncarnation := false
+
+	for {
+		s, err := connect(router, node, link, down.err, omitIncarnation)
+		mismatch = recordMismatch(router, member.Name, mismatch, err)
+
+		// A node of another incarnation rejects the handshake without naming its own, which the gateway needs to choose
+		// a cluster. So every second handshake with such a node omits ours.
+		omitIncarnation = mismatch == shard.OtherIncarnation && !omitIncarnation
+
+		var lifetime time.Duration
+		if err == nil {
+			connected := time.Now()
+			up.Inc()
+			err = serveLink(router, link, s)
+			up.Dec()
+			s.conn.Close()
+
+			down.since = time.Now()
+			lifetime = down.since.Sub(connected)
+		}
+
+		down = awaitRedial(router, node, link, down, err, lifetime)
+	}
+}
+
+// connect dials a node, reports its incarnation to mergeReports, and returns a session if the node belongs to the
+// cluster that the gateway serves. Until it returns, requests fail with downErr.
+func connect(router *Router, node int, link *Link, downErr error, omitIncarnation bool) (session, error) {
+	greeting := func() shard.Greeting {
+		g := router.greeting
+		if !omitIncarnation {
+			g.Incarnation = router.Views.Load().Cluster
+		}
+		return g
+	}
+
+	dialed := make(chan peer.Conn, 1)
+	go func() {
+		dialed <- peer.Dial(router.Names[node], dialTimeout, greeting, router.Members[node].Name, router.certs)
+	}()
+	c := rejectUntil(link, downErr, dialed, nil)
+
+	var mismatch peer.MisfitError
+	if errors.As(c.Err, &mismatch) && mismatch.Refused {
+		mismatch.Text = "the node rejects this gateway: " + mismatch.Text
+		return session{}, mismatch
+	}
+	if c.Err != nil {
+		return session{}, c.Err
+	}
+
+	s := session{
+		conn:        c.Raw,
+		in:          c.In,
+		codec:       c.Codec.WithBuffers(),
+		incarnation: c.Theirs.Incarnation,
+		tagSuffix:   shard.TagSuffix(c.Theirs.Incarnation),
+		clockOffset: c.Offset,
+	}
+
+	merged := make(chan struct{}, 1)
+	router.clusterReports <- clusterReport{node: node, incarnation: s.incarnation, done: merged}
+	rejectUntil(link, downErr, merged, nil)
+
+	s.views = router.Views.Load()
+	err := checkCluster(s.views, s.incarnation)
+	if err == nil {
+		return s, nil
+	}
+
+	// If either side has no cluster yet, wait instead of redialing. A node closes the connection when it joins a
+	// cluster, and mergeReports nudges the link when the gateway chooses one.
+	if s.views.Cluster == noCluster || s.incarnation == noCluster {
+		closed := make(chan struct{})
+		go discardFrames(s, closed)
+
+		undecided := classified{fmt.Errorf("%s: %w", link.name, err), []error{errLink, errNotSent}}
+		rejectUntil(link, undecided, closed, link.Nudge)
+	}
+	s.conn.Close()
+	return session{}, err
+}
+
+// discardFrames reads a connection until it ends or undecidedTimeout has passed, and then closes done.
+func discardFrames(s session, done chan<- struct{}) {
+	defer close(done)
+	_ = s.conn.SetReadDeadline(time.Now().Add(undecidedTimeout))
+
+	var buffer []byte
+	var err error
+	for err == nil {
+		buffer, err = wire.ReadFrame(s.in, buffer)
+	}
+}
+
+// recordMismatch updates the gauge of rejected links after a dial. It returns the mismatch in dialErr, or "".
+func recordMismatch(router *Router, node string, previous shard.Misfit, dialErr error) shard.Misfit {
+	var mismatch peer.MisfitError
+	errors.As(dialErr, &mismatch)
+	if mismatch.In == previous {
+		return previous
+	}
+
+	if previous != "" {
+		router.metrics.LinksRejected.WithLabelValues(node, string(previous)).Dec()
+	}
+	if mismatch.In != "" {
+		router.metrics.LinksRejected.WithLabelValues(node, string(mismatch.In)).Inc()
+	}
+	return mismatch.In
+}
+
+// awaitRedial reports that a dial failed, or that a connection ended after the given lifetime. It then rejects requests
+// until the next dial is due.
+func awaitRedial(router *Router, node int, link *Link, down downtime, cause error, lifetime time.Duration) downtime {
+	// A node that closes each connection right after the handshake keeps its backoff, like one that is down.
+	if lifetime > stableAfter {
+		down.pause = minRedialPause
+	}
+	down.err = disconnectedError(router.Members[node], cause, time.Since(down.since) > unreachableAfter)
+
+	router.outages <- outage{node: node, kind: outageKind(cause), err: cause, lifetime: lifetime, at: time.Now()}
+	rejectUntil(link, down.err, time.After(down.pause), link.Nudge)
+
+	down.pause = min(2*down.pause, maxRedialPause)
+	return down
+}
+
+// rejectUntil stands in for serveLink while a link is down: it fails requests with err and responds to state queries.
+// It returns the first value received from done, or the zero value after a nudge.
+func rejectUntil[T any](link *Link, err error, done <-chan T, nudged <-chan struct{}) (result T) {
+	for {
+		select {
+		case r := <-link.requests:
+			failRequest(&r, err)
+
+		case response := <-link.State:
+			state := api.NodeHealth{Reason: err.Error()}
+			var mismatch peer.MisfitError
+			if errors.As(err, &mismatch) { // its text needs no prefix
+				state = api.NodeHealth{Reason: mismatch.Text, Mismatch: mismatch.In}
+			}
+			response <- state
+
+		case result = <-done:
+			return result
+
+		case <-nudged:
+			return result
+		}
+	}
+}

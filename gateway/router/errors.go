@@ -1,0 +1,89 @@
+package router
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+
+	"tandem/wire/proc"
+)
+
+// The error of a failed request wraps one of these, followed by the cause.
+var (
+	// ErrDeadline means that the deadline passed.
+	ErrDeadline = errors.New("no response within the deadline")
+
+	// ErrUnavailable means that the request was abandoned early, because no replica can serve it.
+	ErrUnavailable = errors.New("no replica is available")
+
+	// ErrRejected means that a node rejected the request, and a retry would not help.
+	ErrRejected = errors.New("a node rejected the request")
+)
+
+// ErrNotAttempted is the cause if the deadline passed before the first attempt.
+var ErrNotAttempted = errors.New("the request was not sent to any node")
+
+// The classes of a classified error.
+var (
+	errLink           = errors.New("link failure")       // the node did not respond at all
+	errNotSent        = errors.New("not sent")           // the frame certainly did not leave the gateway
+	errPersistent     = errors.New("persistent failure") // the node has been unreachable or stuck for a long time
+	errClusterUnknown = errors.New("cluster unknown")    // the node or the gateway has no cluster yet
+)
+
+// UnreachableText describes a node that has had no connection for longer than unreachableAfter.
+var UnreachableText = fmt.Sprintf("has been unreachable for more than %v", unreachableAfter)
+
+// classified is an error that also matches its classes in errors.Is. Clients read the message, so the classes are not
+// part of it.
+type classified struct {
+	error
+	classes []error
+}
+
+// Is reports whether the error belongs to a class.
+func (e classified) Is(class error) bool { return slices.Contains(e.classes, class) }
+
+// Unwrap returns the underlying error.
+func (e classified) Unwrap() error { return e.error }
+
+// FailureError returns the error of a request that got no response. expired says whether its deadline has passed.
+func FailureError(expired bool, cause error) error {
+	if expired {
+		return fmt.Errorf("%w: %w", ErrDeadline, cause)
+	}
+	return fmt.Errorf("%w: %w", ErrUnavailable, cause)
+}
+
+// disconnectedError returns the error for requests to a node that has no connection. persistent says whether that has
+// lasted longer than unreachableAfter.
+func disconnectedError(member proc.Member, cause error, persistent bool) error {
+	var dial *net.OpError
+	if errors.As(cause, &dial) && dial.Addr != nil && dial.Addr.String() == member.Address {
+		cause = dial.Err // do not repeat the address
+	}
+
+	state := "cannot be reached"
+	classes := []error{errLink, errNotSent}
+	if persistent {
+		state = UnreachableText
+		classes = append(classes, errPersistent)
+	}
+	return classified{fmt.Errorf("%s (%s) %s: %w", member.Name, member.Address, state, cause), classes}
+}
+
+// queueFullError reports that a queue on the way to a node had no room.
+func queueFullError(node string) error {
+	return classified{errors.New("too many requests are queued for " + node), []error{errLink, errNotSent}}
+}
+
+// timeoutError reports that a node did not respond in time.
+func timeoutError(node string) error {
+	return classified{errors.New(node + " is not responding"), []error{errLink}}
+}
+
+// stalledError replaces timeoutError if the gateway itself may be at fault.
+func stalledError(node string) error {
+	return classified{errors.New("this gateway stalled while waiting for " + node), []error{errLink}}
+}

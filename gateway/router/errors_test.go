@@ -1,0 +1,48 @@
+package router
+
+import (
+	"errors"
+	"net"
+	"testing"
+
+	"tandem/wire/proc"
+)
+
+// A message names the address once, and mentions the deadline only if it has passed.
+func TestFailureMessages(t *testing.T) {
+	at := proc.Member{Name: "db-2", Address: "127.0.0.1:7402"}
+	cause := &net.OpError{Op: "dial", Net: "tcp", Addr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 7402},
+		Err: errors.New("connection refused")}
+	recent := disconnectedError(at, cause, false)
+	long := disconnectedError(at, cause, true)
+	const passed, ahead = true, false
+	const where = "db-2 (127.0.0.1:7402) "
+	for _, c := range []struct {
+		late   bool
+		reason error
+		want   string
+	}{
+		{passed, recent, "no response within the deadline: " + where + "cannot be reached: connection refused"},
+		{ahead, long, "no replica is available: " + where +
+			"has been unreachable for more than 1.5s: connection refused"},
+		{passed, timeoutError("db-1"), "no response within the deadline: db-1 is not responding"},
+		{passed, queueFullError("db-1"), "no response within the deadline: too many requests are queued for db-1"},
+	} {
+		if got := FailureError(c.late, c.reason).Error(); got != c.want {
+			t.Errorf("expected %s, found %s", c.want, got)
+		}
+	}
+	if !errors.Is(long, errPersistent) || errors.Is(recent, errPersistent) || !errors.Is(recent, errNotSent) ||
+		errors.Is(timeoutError("db-1"), errNotSent) || !errors.Is(timeoutError("db-1"), errLink) {
+		t.Error("an error has the wrong classes")
+	}
+}
+
+func TestResolvedAddressIsReported(t *testing.T) {
+	cause := &net.OpError{Op: "dial", Net: "tcp", Addr: &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 7400},
+		Err: errors.New("connection refused")}
+	got := disconnectedError(proc.Member{Name: "db-2", Address: "db-2:7400"}, cause, false).Error()
+	if got != "db-2 (db-2:7400) cannot be reached: dial tcp 10.0.0.1:7400: connection refused" {
+		t.Error(got)
+	}
+}

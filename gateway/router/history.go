@@ -1,0 +1,70 @@
+package router
+
+import (
+	"slices"
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+	"tandem/wire/proc"
+)
+
+const (
+	maxHistory  = 500                    // view changes that are kept
+	groupWindow = 500 * time.Millisecond // similar changes this close together are shown as one
+)
+
+// ViewChange records a change of one shard's view.
+type ViewChange struct {
+	At     time.Time // when the gateway learned of it
+	Shard  int
+	Change shard.ViewChange
+	View   shard.View // the new view
+}
+
+// extendHistory returns old's history plus an entry for each changed shard. It drops the oldest entries to make room.
+func extendHistory(l shard.Layout, old *ViewSet, views []shard.View, changed []int) []ViewChange {
+	if len(changed) == 0 {
+		return old.History
+	}
+
+	excess := max(0, len(old.History)+len(changed)-maxHistory)
+	history := slices.Clone(old.History[min(excess, len(old.History)):])
+
+	now := time.Now()
+	for _, s := range changed {
+		change := shard.ChangeOf(l, s, old.Views[s], views[s])
+		history = append(history, ViewChange{At: now, Shard: s, Change: change, View: views[s]})
+	}
+	return history
+}
+
+// GroupChanges combines changes that have the same reason, leader and backup and are close in time. It returns the
+// newest group first.
+func GroupChanges(members []proc.Member, history []ViewChange) []api.ViewChanges {
+	groups := []api.ViewChanges{}
+	for _, c := range slices.Backward(history) {
+		reason := shard.ChangeNames[c.Change]
+		leader := members[c.View.Leader].Name
+		backup := members[c.View.Backup].Name
+
+		i := slices.IndexFunc(groups, func(g api.ViewChanges) bool {
+			return g.Reason == reason && g.Leader == leader && g.Backup == backup && g.At.Sub(c.At) < groupWindow
+		})
+		if i < 0 {
+			i = len(groups)
+			groups = append(groups, api.ViewChanges{At: c.At, Reason: reason, Leader: leader, Backup: backup})
+		}
+		groups[i].Shards = append(groups[i].Shards, c.Shard)
+	}
+	return groups
+}
+
+// logChanges logs one line for each group of changes, oldest first.
+func logChanges(router *Router, changes []ViewChange) {
+	for _, g := range slices.Backward(GroupChanges(router.Members, changes)) {
+		slices.Sort(g.Shards)
+		router.log.Info("shard views changed", "reason", g.Reason, "leader", g.Leader, "backup", g.Backup,
+			"shards", slices.Compact(g.Shards), "at", g.At)
+	}
+}

@@ -1,0 +1,123 @@
+package router
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"tandem/shard"
+	"tandem/wire"
+)
+
+// NodeFrame is one node's part of a count or a list.
+type NodeFrame struct {
+	node    int
+	message *wire.Message
+	roles   [2]int // in a count for a split node (see Exclusions): the leader and backup of all its shards
+}
+
+// queryNodes sends all frames concurrently and returns their responses in order. On an error, failed is the index of the
+// frame that caused it; otherwise it is -1.
+//
+// remaining is the time until the deadline. queryNodes gives up after a third of it without progress, which leaves time
+// to try other nodes twice.
+func queryNodes(router *Router, frames []NodeFrame, remaining time.Duration) (
+	responses []*wire.Message, failed int, err error) {
+	replies := make([]chan reply, len(frames))
+	progress := make(chan struct{}, 1)
+	for i, f := range frames {
+		replies[i] = make(chan reply, 1)
+		links := router.Links[f.node]
+		select {
+		case links[len(links)-1].requests <- request{message: f.message, reply: replies[i], progress: progress}:
+		default:
+			replies[i] <- reply{err: queueFullError(router.Members[f.node].Name)}
+		}
+	}
+
+	idleTimeout := min(remaining, max(remaining/3, router.Config.Try))
+	idle := time.NewTimer(idleTimeout)
+	defer idle.Stop()
+	deadline := time.NewTimer(remaining)
+	defer deadline.Stop()
+
+	for i, f := range frames {
+		node := router.Members[f.node].Name
+
+		var got reply
+		for !isReply(got) {
+			select {
+			case got = <-replies[i]:
+			case <-progress:
+				idle.Reset(idleTimeout)
+			case <-idle.C:
+				got.err = timeoutError(node)
+			case <-deadline.C:
+				got.err = timeoutError(node)
+			}
+		}
+		if got.err != nil {
+			return nil, i, got.err
+		}
+
+		if got.message.Kind == wire.Error {
+			err = fmt.Errorf("%s: %s", node, got.message.Text)
+			if got.message.Code == wire.Stuck {
+				err = classified{err, []error{errPersistent}}
+			}
+			return nil, i, err
+		}
+		responses = append(responses, got.message)
+	}
+	return responses, -1, nil
+}
+
+// Exclusions records the failures of one count or list, so that its next attempt avoids them. Copies share their state.
+type Exclusions struct {
+	// By node.
+	unresponsive []bool
+	unreachable  []bool // unresponsive, and not worth waiting for
+	split        []bool // it rejected a count of several shards, so it gets one frame per leader and backup
+
+	// By node and shard.
+	rejected map[[2]int]bool
+	stuck    map[[2]int]bool // rejected, and not worth waiting for
+}
+
+// NewExclusions returns an empty set of exclusions.
+func NewExclusions(l shard.Layout) Exclusions {
+	return Exclusions{
+		unresponsive: make([]bool, l.Nodes),
+		unreachable:  make([]bool, l.Nodes),
+		split:        make([]bool, l.Nodes),
+		rejected:     map[[2]int]bool{},
+		stuck:        map[[2]int]bool{},
+	}
+}
+
+// Exclude records that a frame failed with err. A node that did not respond is excluded entirely, and one that rejected
+// the frame only for the frame's shards.
+//
+// The first time that a node rejects several shards at once, it is only split. It may still serve the shards that it
+// leads but not those that it backs up, or those that it shares with one neighbor but not with the other.
+func Exclude(excluded Exclusions, f NodeFrame, err error) {
+	persistent := errors.Is(err, errPersistent)
+	shards := f.message.Set
+	if f.message.Kind == wire.List {
+		shards = []uint64{f.message.Shard}
+	}
+
+	switch {
+	case errors.Is(err, errLink):
+		excluded.unresponsive[f.node] = true
+		excluded.unreachable[f.node] = persistent
+	case len(shards) > 1 && !excluded.split[f.node]:
+		excluded.split[f.node] = true
+	default:
+		for _, s := range shards {
+			replica := [2]int{f.node, int(s)}
+			excluded.rejected[replica] = true
+			excluded.stuck[replica] = persistent
+		}
+	}
+}

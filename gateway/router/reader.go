@@ -1,0 +1,93 @@
+package router
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"tandem/wire"
+	"tandem/wire/proc"
+)
+
+// maxBatch limits how many responses readLink passes to serveLink at once.
+const maxBatch = 64
+
+// The runtime learns of readable sockets in the order in which they became readable, 128 at a time. A node's response
+// can thus wait behind thousands of new client requests. Timers do not wait in that queue, so a link that expects
+// responses uses one to wake its reader.
+const (
+	wakeInterval   = 3 * time.Millisecond
+	wakeMinPending = 8 // with fewer pending requests, waking on the link's ticks is enough
+)
+
+// readLink decodes a session's frames and sends them to out in batches, until the connection fails or quit is closed.
+// It then closes out.
+func readLink(link *Link, s session, out chan<- []*wire.Message, quit <-chan struct{}) {
+	defer close(out)
+
+	in := bufio.NewReaderSize(wakeableReader{s.conn, s.in}, s.in.Size())
+	codec := s.codec.WithBuffers()
+	var buffer []byte
+
+	for {
+		batch := make([]*wire.Message, 0, 16)
+		for len(batch) == 0 || in.Buffered() >= wire.HeadSize && len(batch) < maxBatch {
+			body, err := wire.ReadFrame(in, buffer)
+			if err != nil {
+				return
+			}
+			buffer = body
+
+			m := &wire.Message{}
+			if err := codec.Decode(m, body); err != nil {
+				return
+			}
+
+			switch m.Kind {
+			case wire.Pong:
+				// Turn the node's time into an offset from ours. Any delay makes the offset too small, never too
+				// large, so a deadline converted with it is never too late (rule R18).
+				m.Clock -= proc.Clock()
+			case wire.Views:
+				select {
+				case link.viewReports <- viewReport{node: link.name, incarnation: s.incarnation, views: m.Views}:
+				case <-quit:
+					return
+				}
+			}
+			batch = append(batch, m)
+		}
+
+		select {
+		case out <- batch:
+		case <-quit:
+			return
+		}
+	}
+}
+
+// wakeReader makes the wakeableReader of a connection check the socket now.
+func wakeReader(conn net.Conn) { _ = conn.SetReadDeadline(time.Unix(1, 0)) }
+
+// wakeableReader reads a connection through its buffer, and retries whenever wakeReader interrupts it.
+type wakeableReader struct {
+	conn net.Conn
+	in   io.Reader
+}
+
+func (r wakeableReader) Read(b []byte) (int, error) {
+	for {
+		n, err := r.in.Read(b)
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			return n, err
+		}
+
+		_ = r.conn.SetReadDeadline(time.Time{})
+		if n > 0 {
+			return n, nil
+		}
+	}
+}

@@ -1,0 +1,172 @@
+package router
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/shard"
+	"tandem/wire"
+)
+
+func TestStalledGatewayDoesNotBlameNode(t *testing.T) {
+	const due, until = int64(time.Second), int64(time.Hour)
+	for lateBy, want := range map[time.Duration]failure{time.Millisecond: timedOut, stalledAfter: none} {
+		q := &Operation{progress: progress{retry: retryState{waiting: true, due: due}}}
+		got := recordTimeout(q, "db-0", due+int64(lateBy), until)
+		if got != want || strings.Contains(q.timing.LastError.Error(), "gateway stalled") != (want == none) {
+			t.Errorf("late by %v: %q, %v", lateBy, got, q.timing.LastError)
+		}
+	}
+}
+
+// A negative outcome counts only if no other attempt can still execute the write. Otherwise a client could get 409 for a
+// write that succeeds a moment later (rule R20).
+func TestAcceptReply(t *testing.T) {
+	early, late := attempt{sent: 10, startBy: 60}, attempt{sent: 61, startBy: 110}
+	response := func(result wire.Result, at attempt) reply {
+		return reply{message: &wire.Message{Kind: wire.Outcome, Result: result}, attempt: at}
+	}
+	for name, c := range map[string]struct {
+		open  []attempt
+		got   reply
+		write bool
+		want  bool
+		left  int
+	}{
+		"the only attempt":            {[]attempt{early}, response(wire.Exists, early), true, true, 0},
+		"after the first was overdue": {[]attempt{early, late}, response(wire.Exists, late), true, true, 1},
+		"while the first may still follow": {[]attempt{early, {sent: 30, startBy: 80}},
+			response(wire.Exists, attempt{sent: 30, startBy: 80}), true, false, 1},
+		"of the first, while a second may": {[]attempt{early, late}, response(wire.Missing, early), true, false, 1},
+		"a success":                        {[]attempt{early, late}, response(wire.Created, early), true, true, 1},
+		"a get":                            {[]attempt{early, late}, response(wire.Missing, early), false, true, 1},
+		"a broken connection":              {[]attempt{early}, reply{err: errLink, attempt: early}, true, false, 1},
+		"a frame that did not leave":       {[]attempt{early}, reply{err: errNotSent, attempt: early}, true, false, 0},
+		"a response that a node has lost": {[]attempt{early}, reply{message: &wire.Message{Kind: wire.Error,
+			Code: wire.AnswerLost}, attempt: early}, true, false, 1},
+		"a busy node": {[]attempt{early}, reply{message: &wire.Message{Kind: wire.Error,
+			Code: wire.Busy}, attempt: early}, true, false, 0},
+		"no reply yet": {[]attempt{early}, reply{}, true, false, 1},
+	} {
+		open, accepted := acceptReply(c.open, c.got, c.write)
+		if accepted != c.want || len(open) != c.left {
+			t.Errorf("%s: accepted %v, %d attempts left", name, accepted, len(open))
+		}
+	}
+}
+
+// For example, a client should learn that one replica is corrupt, not that the other is unreachable.
+func TestMostInformativeFailureIsReported(t *testing.T) {
+	for _, c := range []struct {
+		earlier, failed failure
+		want            bool
+	}{
+		{none, notLeader, true}, {none, stuck, true}, {notLeader, notLeader, true}, {notLeader, unreachable, true},
+		{stuck, unreachable, false}, {stuck, unsent, false}, {stuck, notLeader, false}, {stuck, timedOut, true},
+		{stuck, stuck, true}, {unreachable, stuck, true}, {timedOut, notLeader, false}, {timedOut, unreachable, true},
+	} {
+		if got := isMoreInformative(c.failed, c.earlier); got != c.want {
+			t.Errorf("%q after %q: %v", c.failed, c.earlier, got)
+		}
+	}
+}
+
+// Persistent failures count only if they are consecutive and in the same view.
+func TestPersistentFailuresAreCounted(t *testing.T) {
+	initial, taken := shard.View{Epoch: 1, Leader: 1, Backup: 2, InSync: true}, shard.View{Epoch: 2, Leader: 2, Backup: 1}
+	for name, c := range map[string]struct {
+		failures []failure
+		last     shard.View
+		want     int
+	}{
+		"both":                         {[]failure{stuck, unreachable}, initial, 2},
+		"both, the other way around":   {[]failure{unreachable, stuck}, initial, 2},
+		"one":                          {[]failure{stuck}, initial, 1},
+		"one, and one that may pass":   {[]failure{stuck, unsent}, initial, 0},
+		"one that may pass between":    {[]failure{stuck, notLeader, unreachable}, initial, 1},
+		"the second in a newer view":   {[]failure{stuck, unreachable}, taken, 0},
+		"waiting in between is no end": {[]failure{stuck, none, unreachable}, initial, 2},
+	} {
+		at := retryState{view: initial, node: 1}
+		for i, failed := range c.failures {
+			view := initial
+			if i == len(c.failures)-1 {
+				view = c.last
+			}
+			at.waiting = true
+			at = planRetry(at, view, failed, 0)
+		}
+		if at.persistent != c.want {
+			t.Errorf("%s: %d, expected %d", name, at.persistent, c.want)
+		}
+	}
+}
+
+func TestPlanRetry(t *testing.T) {
+	const ms = int64(time.Millisecond)
+	initial := shard.View{Epoch: 1, Leader: 1, Backup: 2, InSync: true}
+	taken, alone := shard.View{Epoch: 2, Leader: 2, Backup: 1}, shard.View{Epoch: 2, Leader: 1, Backup: 2}
+	waits := retryState{view: initial, node: 1, waiting: true, due: 50 * ms}
+	pauses := retryState{view: initial, node: 1, due: 50 * ms, last: notLeader, fastFailures: 2}
+	for name, c := range map[string]struct {
+		from   retryState
+		view   shard.View
+		failed failure
+		node   int
+		after  int64 // ms until the next attempt; -1: the state stays as it was
+	}{
+		"nothing yet":    {waits, initial, none, 1, -1},
+		"in a pause":     {pauses, initial, none, 1, -1},
+		"silence":        {waits, initial, timedOut, 2, 0},
+		"not the leader": {waits, initial, notLeader, 2, 0},
+		"not the leader again": {retryState{view: initial, node: 2, waiting: true, last: notLeader, fastFailures: 1},
+			initial, notLeader, 1, 5},
+		"not the leader for the third time": {
+			retryState{view: initial, node: 2, waiting: true, last: notLeader, fastFailures: 2}, initial, notLeader, 1, 10},
+		"not the leader for the tenth time": {
+			retryState{view: initial, node: 2, waiting: true, last: notLeader, fastFailures: 9}, initial, notLeader, 1, 15},
+		"cannot serve now": {waits, initial, unavailable, 2, 10},
+		"cannot serve now, long since": {retryState{view: initial, node: 1, waiting: true, last: unavailable, fastFailures: 9},
+			initial, unavailable, 2, 15},
+		"a disk error": {waits, initial, diskError, 2, 10},
+		"not here":     {waits, initial, notHere, 2, 10},
+		"too busy":     {waits, initial, busy, 1, 10},
+		"overdue":      {waits, initial, overdue, 1, 10},
+		"broken":       {waits, initial, broken, 2, 0},
+		"no connection": {retryState{view: initial, node: 1, waiting: true, last: notLeader, fastFailures: 9},
+			initial, unsent, 2, 0},
+		"no connection to either": {retryState{view: initial, node: 2, waiting: true, last: unsent, fastFailures: 1},
+			initial, unsent, 1, 5},
+		"another leads while it waits":        {waits, taken, none, 2, 0},
+		"another leads, in a pause":           {pauses, taken, none, 2, 0},
+		"the same leads alone, in a pause":    {pauses, alone, none, 1, 0},
+		"the same leads alone while it waits": {waits, alone, none, 1, -1},
+		"not the leader, and the other is":    {waits, taken, notLeader, 2, 0},
+		"cannot serve, and the other does":    {waits, taken, unavailable, 2, 0},
+		"silent, and the other leads":         {waits, taken, timedOut, 2, 0},
+		"stuck":                               {waits, initial, stuck, 2, 0},
+		"unreachable":                         {waits, initial, unreachable, 2, 0},
+		"no connection, and the other stuck": {retryState{view: initial, node: 1, waiting: true, last: stuck, fastFailures: 1},
+			initial, unsent, 2, 5},
+		"no connection, and the other unreachable": {
+			retryState{view: initial, node: 1, waiting: true, last: unreachable, fastFailures: 9}, initial, unsent, 2, 15},
+
+		"a backup that is too busy": {retryState{view: initial, node: 2, waiting: true}, initial, busy, 1, 10},
+		"about to lead": {retryState{view: initial, node: 2, waiting: true, last: timedOut, fastFailures: 1},
+			taken, notLeader, 2, 5},
+		"an older view": {retryState{view: taken, node: 2, waiting: true}, initial, notLeader, 1, 0},
+	} {
+		got := planRetry(c.from, c.view, c.failed, 20*ms)
+		want := retryState{view: got.view, node: c.node, due: (20 + c.after) * ms, last: got.last, fastFailures: got.fastFailures,
+			persistent: got.persistent}
+		if c.after < 0 {
+			want.waiting, want.due = c.from.waiting, c.from.due
+		}
+		if got != want || got.view != c.from.view && got.view.Epoch <= c.from.view.Epoch ||
+			got.fastFailures < c.from.fastFailures {
+
+			t.Errorf("%s: %+v, expected %+v", name, got, want)
+		}
+	}
+}

@@ -1,0 +1,167 @@
+package router
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"tandem/gateway/admission"
+	"tandem/gateway/api"
+	"tandem/wire"
+	"tandem/wire/proc"
+)
+
+const writeTimeout = 80 * time.Millisecond
+
+// session is a connection to a node of the served cluster, after the handshake.
+type session struct {
+	conn        net.Conn
+	in          *bufio.Reader
+	codec       wire.Codec // for the agreed version; only serveLink may use its buffers
+	incarnation [16]byte   // of the node's cluster
+	tagSuffix   string     // of that cluster's entity tags
+	views       *ViewSet   // the last set in which that cluster was the served one
+
+	// Updated by each pong.
+	clockOffset   int64 // the node's clock is ahead of ours by at least this much
+	failingChecks string
+}
+
+// serveLink sends a link's requests over a session and delivers the responses, until the connection fails. It then
+// fails all pending requests and returns the cause.
+func serveLink(router *Router, link *Link, s session) error {
+	responses := make(chan []*wire.Message, 16)
+	quit := make(chan struct{})
+	go readLink(link, s, responses, quit)
+
+	ticker := time.NewTicker(link.tick)
+	defer ticker.Stop()
+
+	out := outgoing{pending: map[uint64]request{}, scratch: &wire.Message{}, holdTimer: time.NewTimer(maxHold)}
+	var frames []byte
+	var beat heartbeat
+	var wakeDue <-chan time.Time // nil while few requests are pending
+	var err error
+
+	for err == nil {
+		frames = frames[:0]
+		ping := false
+
+		select {
+		case r := <-unlessHeld(link.requests, &out):
+			// Encode all queued requests, so that they share one system call.
+			proc.LetOthersGo(link.requests)
+			holdIfBusy(&out, admission.Snapshot(router.gate).InFlight)
+			now := proc.Clock()
+			for more := true; more; {
+				if len(out.pending) < maxPending {
+					frames = s.codec.AppendFrame(frames, addPending(&out, &r, &s, now))
+				} else {
+					failRequest(&r, queueFullError(link.name))
+				}
+				more = len(frames) <= wire.PageBytes && pollRequest(link, &r)
+			}
+
+		case <-out.holdTimer.C:
+			out.heldFor = 0
+
+		case batch, open := <-responses:
+			if !open {
+				err = errors.New("connection lost")
+			}
+			beat.sinceFrame = 0
+			beat.awaiting = 0
+			deliverResponses(out.pending, batch, &s)
+
+		case response := <-link.State:
+			response <- api.NodeHealth{Up: true, FailingChecks: s.failingChecks}
+
+		case <-s.views.Changed: // checked below
+
+		case <-link.Nudge:
+			ping = beat.awaiting == 0
+
+		case <-wakeDue:
+			wakeReader(s.conn)
+			wakeDue = nil
+
+		case due := <-ticker.C:
+			if len(out.pending) > 0 || beat.awaiting > 0 {
+				wakeReader(s.conn)
+			}
+
+			var dead bool
+			ping, dead = advanceHeartbeat(&beat, time.Since(due) > link.tick/2, len(out.pending) > 0)
+			if dead {
+				err = errors.New("ping timed out")
+			}
+		}
+
+		if ping {
+			frames = s.codec.AppendFrame(frames, &wire.Message{Kind: wire.Ping})
+			beat.sincePing = 0
+			beat.awaiting = 1
+		}
+		if wakeDue == nil && len(out.pending) >= wakeMinPending {
+			wakeDue = time.After(wakeInterval)
+		}
+
+		// Check before every write, so that no request reaches a cluster that is no longer served.
+		s.views = router.Views.Load()
+		if err == nil && s.views.Cluster != s.incarnation {
+			err = errors.New("the gateway switched to another cluster")
+		}
+
+		if err == nil && len(frames) > 0 {
+			_ = s.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
+			_, err = s.conn.Write(frames)
+		}
+	}
+
+	close(quit)
+	for _, r := range out.pending {
+		failRequest(&r, classified{fmt.Errorf("%s: %w", link.name, err), []error{errLink}})
+	}
+	return err
+}
+
+// deliverResponses replies to the pending requests that a batch completes, and updates the session from any pongs.
+func deliverResponses(pending map[uint64]request, batch []*wire.Message, s *session) {
+	for _, m := range batch {
+		if m.Kind == wire.Pong {
+			s.clockOffset = m.Clock // converted by readLink
+			s.failingChecks = m.Text
+		}
+
+		r, ok := pending[m.ID]
+		if !ok {
+			continue
+		}
+
+		if m.Kind == wire.Page && !mergePage(&r, m) {
+			pending[m.ID] = r
+			select {
+			case r.progress <- struct{}{}:
+			default:
+			}
+			continue
+		}
+
+		delete(pending, m.ID)
+		m.At = r.written
+		r.reply <- reply{message: m, tagSuffix: s.tagSuffix, attempt: r.attempt, to: r.to}
+	}
+}
+
+// mergePage prepends the records of a list's earlier frames to page, and reports whether the response is complete. A
+// response that exceeds the requested limit counts as complete, so that it cannot grow forever; ReadPage rejects it.
+func mergePage(r *request, page *wire.Message) bool {
+	if len(r.records) > 0 {
+		page.Records = append(r.records, page.Records...)
+	}
+	r.records = page.Records
+
+	return !page.More || uint64(len(page.Records)) > r.message.Limit
+}

@@ -1,0 +1,106 @@
+package router
+
+import (
+	"time"
+
+	"tandem/wire"
+)
+
+// Timing breaks down the duration of a request, for the slow-request log and for traces.
+type Timing struct {
+	Message   *wire.Message // nil for a request that concerns several users
+	Start     int64
+	Duration  int64
+	Attempts  int
+	Responded bool
+	Node      int     // the node that responded, if any
+	LastError error   // why earlier attempts failed; ErrNotAttempted if none did
+	Phases    []Phase // in order
+}
+
+// Phase is a named part of a request's duration.
+type Phase struct {
+	Name     string
+	Duration int64
+}
+
+// A successful attempt has these phases, in order: PhaseGateway, NodePhases, phaseLink.
+const (
+	PhaseGateway = "gateway" // until the frame is written
+	phaseLink    = "link"    // the remainder: the network, and a node that was too fast to report its phases
+)
+
+// NodePhases names the durations that a node reports in its response.
+var NodePhases = [...]string{
+	wire.TimeOfQueue:  "queue",
+	wire.TimeOfRead:   "read",
+	wire.TimeOfBackup: "backup",
+	wire.TimeOfDisk:   "disk",
+}
+
+// failurePhases names the phase of a failed attempt, which includes the pause after it.
+var failurePhases = map[failure]string{
+	none:        "silence",
+	timedOut:    "silence",
+	unsent:      "connection",
+	broken:      "connection",
+	unreachable: "connection",
+	notLeader:   "new_view",
+	unavailable: "new_view",
+	outdated:    "new_view",
+	stuck:       "new_view",
+	notHere:     "new_view",
+	overdue:     "busy_node",
+	busy:        "busy_node",
+	ambiguous:   "busy_node",
+	diskError:   "broken_disk",
+}
+
+// TotalTime returns the sum of the phases' durations.
+func TotalTime(phases []Phase) int64 {
+	var total int64
+	for _, p := range phases {
+		total += p.Duration
+	}
+	return total
+}
+
+// finishTiming records the number of attempts of a finished operation. It returns the complete timing if the operation
+// was slow, failed or is traced, and nil otherwise.
+func finishTiming(router *Router, op *Operation) *Timing {
+	response := op.Outcome.Message
+	attempts := op.sent[0] + op.sent[1]
+	router.metrics.Attempts.Observe(float64(attempts))
+	if response != nil && op.timing.Duration < int64(router.Config.SlowRequest) && !router.Config.Traced {
+		return nil
+	}
+
+	t := op.timing // so far, it has one phase for each attempt that was retried
+	t.Attempts = attempts
+	t.Node = op.Outcome.node
+	t.Responded = response != nil
+
+	if response == nil {
+		name := failurePhases[op.retry.last]
+		switch {
+		case attempts == 0:
+			name = PhaseGateway
+		case op.retry.waiting:
+			name = failurePhases[timedOut]
+		}
+		t.Phases = append(t.Phases, Phase{name, t.Duration - TotalTime(t.Phases)})
+		return &t
+	}
+
+	// If the response is to an earlier attempt, drop the phases that ended after that attempt was written.
+	for len(t.Phases) > 0 && t.Start+TotalTime(t.Phases) > response.At {
+		t.Phases = t.Phases[:len(t.Phases)-1]
+	}
+
+	t.Phases = append(t.Phases, Phase{PhaseGateway, max(0, response.At-t.Start-TotalTime(t.Phases))})
+	for i, micros := range response.Times {
+		t.Phases = append(t.Phases, Phase{NodePhases[i], int64(micros) * int64(time.Microsecond)})
+	}
+	t.Phases = append(t.Phases, Phase{phaseLink, max(0, t.Duration-TotalTime(t.Phases))})
+	return &t
+}

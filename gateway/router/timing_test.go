@@ -1,0 +1,26 @@
+package router
+
+import (
+	"errors"
+	"reflect"
+	"testing"
+
+	"tandem/gateway/metrics"
+	"tandem/wire"
+)
+
+func TestResponseToEarlierAttemptDropsLaterPhases(t *testing.T) {
+	op := &Operation{progress: progress{
+		sent:    [2]int{2, 1},
+		timing:  Timing{LastError: errors.New("timeout"), Phases: []Phase{{"silence", 50}, {"connection", 20}}},
+		Outcome: Outcome{Message: &wire.Message{At: 60, Times: []uint64{0, 0, 0, 1}}},
+	}}
+
+	got := finishTiming(&Router{metrics: metrics.New()}, op).Phases
+	got[len(got)-1].Duration = 0 // the remainder
+	want := []Phase{{"silence", 50}, {PhaseGateway, 10}, {"queue", 0}, {"read", 0}, {"backup", 0}, {"disk", 1000},
+		{phaseLink, 0}}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("found %v, expected %v", got, want)
+	}
+}

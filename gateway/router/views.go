@@ -1,0 +1,176 @@
+package router
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"tandem/shard"
+	"tandem/wire"
+)
+
+// errInvalidViews marks views that do not fit the cluster's layout.
+var errInvalidViews = errors.New("invalid views")
+
+// ViewSet is an immutable snapshot of what the gateway knows about the cluster that it serves.
+type ViewSet struct {
+	Views   []shard.View // by shard
+	Heard   bool         // a node has reported views; until then, Views are those of a new cluster
+	History []ViewChange // changes since that first report, oldest first
+
+	Cluster  [16]byte // the served incarnation; zero until one is chosen
+	Reported string   // each node's incarnation, for messages
+	Late     bool     // the wait for a majority of the nodes is over
+
+	Changed chan struct{} // closed when a set with different Views, Cluster or Reported has been published
+}
+
+// viewReport carries the views that a node has sent to mergeReports.
+type viewReport struct {
+	node        string
+	incarnation [16]byte
+	views       []wire.View
+}
+
+// NewViews returns a value for Router.Views that starts with the given set.
+func NewViews(set ViewSet) *atomic.Pointer[ViewSet] {
+	views := &atomic.Pointer[ViewSet]{}
+	views.Store(&set)
+	return views
+}
+
+// CurrentViews returns the latest view set.
+func CurrentViews(views *atomic.Pointer[ViewSet]) ViewSet { return *views.Load() }
+
+// publishViews replaces the view set. If changed is true, it then wakes those who wait on the old one.
+func publishViews(router *Router, set ViewSet, changed bool) {
+	if changed {
+		set.Changed = make(chan struct{})
+	}
+
+	old := router.Views.Swap(&set)
+	if changed {
+		close(old.Changed)
+	}
+}
+
+// initialViews returns the views of a new cluster.
+func initialViews(l shard.Layout) []shard.View {
+	views := make([]shard.View, l.Shards)
+	for s := range views {
+		views[s] = shard.InitialView(l, s)
+	}
+	return views
+}
+
+// mergeReports merges the incarnations and views that nodes report into the view set, forever.
+func mergeReports(router *Router) {
+	incarnations := make([][16]byte, len(router.Members))
+	majorityTimer := time.NewTimer(majorityTimeout)
+	late := false
+
+	// Shards are handed back one by one, so collect changes for a while and log similar ones in one line.
+	var unlogged []ViewChange
+	var logDue <-chan time.Time // nil while unlogged is empty
+	var lastWarning time.Time
+
+	for {
+		select {
+		case report := <-router.clusterReports:
+			incarnations[report.node] = report.incarnation
+			updateCluster(router, incarnations, late)
+			report.done <- struct{}{}
+
+		case <-majorityTimer.C:
+			late = true
+			updateCluster(router, incarnations, late)
+
+		case report := <-router.viewReports:
+			changes, err := updateViews(router, report)
+			if err != nil && time.Since(lastWarning) > minLogInterval {
+				router.log.Warn("ignoring a node's views", "peer", report.node, "error", err)
+				lastWarning = time.Now()
+			}
+
+			for _, c := range changes {
+				router.metrics.ViewChanges.WithLabelValues(shard.ChangeNames[c.Change]).Inc()
+			}
+			unlogged = append(unlogged, changes...)
+			if logDue == nil && len(unlogged) > 0 {
+				logDue = time.After(groupWindow)
+			}
+
+		case <-logDue:
+			logChanges(router, unlogged)
+			unlogged = nil
+			logDue = nil
+		}
+	}
+}
+
+// updateViews publishes the newer views in a report, and nudges the links to the nodes that they involve (rule R19). It
+// returns the entries that it added to the history. Reports from other clusters are ignored.
+func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
+	old := router.Views.Load()
+	if report.incarnation != old.Cluster || report.incarnation == noCluster {
+		return nil, nil
+	}
+
+	views, changed, err := mergeViews(router.Layout, old.Views, report.views)
+	if err != nil {
+		return nil, err
+	}
+
+	set := *old
+	set.Views = views
+	set.Heard = true
+	if old.Heard {
+		set.History = extendHistory(router.Layout, old, views, changed)
+	}
+	publishViews(router, set, len(changed) > 0)
+
+	involved := make([]bool, router.Layout.Nodes)
+	for _, s := range changed {
+		involved[views[s].Leader] = true
+		involved[views[s].Backup] = true
+	}
+	for node := range involved {
+		if involved[node] {
+			nudge(router.Links[node])
+		}
+	}
+
+	return set.History[max(0, len(set.History)-len(changed)):], nil
+}
+
+// mergeViews returns the view with the higher epoch for each shard, and the shards that changed. If none did, or on an
+// error, it returns old itself. An older reported view is not an error, because nodes learn of changes at different
+// times.
+func mergeViews(l shard.Layout, old []shard.View, reported []wire.View) (views []shard.View, changed []int, err error) {
+	if len(reported) != l.Shards {
+		return old, nil, fmt.Errorf("%w: expected %d shards, found %d", errInvalidViews, l.Shards, len(reported))
+	}
+
+	views = old
+	for s, v := range reported {
+		first, second := shard.Pair(l, s)
+		straight := v.Leader == uint64(first) && v.Backup == uint64(second)
+		swapped := v.Leader == uint64(second) && v.Backup == uint64(first)
+		if !straight && !swapped {
+			return old, nil, fmt.Errorf("%w: shard %d: expected nodes %d and %d, found %d and %d",
+				errInvalidViews, s, first, second, v.Leader, v.Backup)
+		}
+		if v.Epoch <= old[s].Epoch {
+			continue
+		}
+
+		if len(changed) == 0 {
+			views = slices.Clone(old)
+		}
+		views[s] = shard.View{Epoch: v.Epoch, Leader: int(v.Leader), Backup: int(v.Backup), InSync: v.InSync}
+		changed = append(changed, s)
+	}
+	return views, changed, nil
+}

@@ -1,0 +1,205 @@
+package router
+
+import (
+	"time"
+
+	"tandem/gateway/admission"
+	"tandem/gateway/api"
+	"tandem/shard"
+	"tandem/wire"
+	"tandem/wire/proc"
+)
+
+// Wave is a set of operations that one goroutine runs concurrently.
+type Wave struct {
+	Operations []Operation
+
+	replies chan reply // has room for a reply to every attempt that can be pending, so links never block
+	timer   *time.Timer
+	shared  bool // a link or a Timing still refers to this wave, so it must not be reused
+}
+
+// Operation is a get or a write. The caller sets Message and Conditions, and Do sets Outcome. Links read Message and
+// Conditions for as long as an attempt is pending.
+type Operation struct {
+	Message    wire.Message
+	Conditions api.Preconditions // only for a write
+	progress
+}
+
+// progress is the part of an Operation that Do resets and updates. The arrays are indexed by side: 0 for the replica
+// that was the leader at the start, 1 for the other.
+type progress struct {
+	nodes   [2]int
+	sent    [2]int // number of attempts
+	pending [2]int // number of attempts without a reply
+
+	retry     retryState
+	open      []attempt // attempts that a node may have started, or may still start
+	uncertain bool      // a failed attempt may have executed the write
+	timing    Timing
+	reported  failure // the kind of timing.LastError
+
+	Outcome Outcome
+}
+
+// Outcome is the result of an operation. Once it is finished, either Message or Err is set.
+type Outcome struct {
+	Message   *wire.Message
+	TagSuffix string // for entity tags; identifies the cluster that responded
+	node      int    // the node that responded
+
+	Err               error // wraps ErrDeadline, ErrUnavailable or ErrRejected
+	UncertainAttempts int   // the number of attempts if a failed write may have been executed, otherwise 0
+
+	Timing *Timing // nil unless the operation was slow, failed or is traced
+}
+
+// NextWave returns a wave of n operations for the caller to fill in. It reuses last, which may be nil, if that is safe.
+func NextWave(last *Wave, n int) *Wave {
+	if last != nil && !last.shared && n <= cap(last.Operations) {
+		last.Operations = last.Operations[:n]
+		return last
+	}
+
+	return &Wave{
+		Operations: make([]Operation, n),
+		replies:    make(chan reply, 2*MaxAttemptsPerNode*n),
+		timer:      time.NewTimer(time.Hour),
+	}
+}
+
+// Do runs the operations of a wave and returns them with their outcomes. The deadline counts from began; if it has
+// already passed, nothing is sent.
+//
+// Each operation goes to the leader of its shard first. After a broken connection, a timeout or a temporary rejection,
+// it is sent again with the same request id, to the replica that planRetry chooses. A late response to an earlier
+// attempt still counts.
+func Do(router *Router, w *Wave, began int64) []Operation {
+	set := router.Views.Load()
+	now := proc.Clock()
+	deadline := began + int64(router.Config.Deadline)
+
+	resetOperations(w.Operations, set.Views, began, now)
+	defer w.timer.Stop()
+
+	var got reply
+	unfinished := len(w.Operations)
+	from, to := 0, len(w.Operations) // the operations that the last event may affect
+	wakeAt := deadline               // the earliest time at which an operation needs attention
+	timerAt := int64(0)              // the time that w.timer is set to
+
+	for {
+		for i := from; i < to; i++ {
+			op := &w.Operations[i]
+			if isFinished(op) {
+				continue
+			}
+
+			// Find out whether the current attempt has failed.
+			failed := none
+			if isReply(got) && got.to.operation == i {
+				side := got.to.side
+				op.pending[side]--
+
+				var accepted bool
+				op.open, accepted = acceptReply(op.open, got, op.Message.Kind == wire.Write)
+				if accepted {
+					op.Outcome = Outcome{Message: got.message, TagSuffix: got.tagSuffix, node: op.nodes[side]}
+				} else {
+					kind, cause := classifyReply(got, router.Members[op.nodes[side]].Name)
+					failed = recordFailure(op, kind, cause, side)
+				}
+			} else if isTimedOut(op, now, deadline) {
+				failed = recordTimeout(op, router.Members[op.retry.node].Name, now, deadline)
+			}
+
+			// Plan the next attempt. Without retry budget, give a slow or busy node more time. This does not delay
+			// failover, because the connection to a dead node breaks.
+			if failed == timedOut && now < deadline && !admission.AllowRetry(router.gate) {
+				failed = none
+				op.retry.due = now + int64(router.Config.Try)
+			}
+			if !isFinished(op) {
+				op.retry = planRetry(op.retry, set.Views[op.Message.Shard], failed, now)
+			}
+			if failed == busy && !admission.AllowRetry(router.gate) {
+				op.retry.due += int64(busyBackoff)
+			}
+
+			// Give up at the deadline, or when neither replica will recover before it.
+			if !isFinished(op) && (now >= deadline || op.retry.persistent >= len(op.nodes)) {
+				op.Outcome.Err = FailureError(now >= deadline, op.timing.LastError)
+				op.Outcome.UncertainAttempts = uncertainAttempts(op)
+			}
+
+			if isFinished(op) {
+				op.timing.Duration = now - began
+				op.Outcome.Timing = finishTiming(router, op)
+				w.shared = w.shared || op.pending != [2]int{} || op.Outcome.Timing != nil
+				unfinished--
+				continue
+			}
+
+			if !op.retry.waiting && op.retry.due <= now {
+				startBy := min(deadline, now+int64(router.Config.Try-attemptMargin))
+				sendAttempt(router, w, i, attempt{sent: now, startBy: startBy})
+			}
+			wakeAt = min(wakeAt, op.retry.due)
+		}
+		if unfinished == 0 {
+			return w.Operations
+		}
+
+		if wakeAt != timerAt {
+			w.timer.Reset(time.Duration(wakeAt - now))
+			timerAt = wakeAt
+		}
+
+		changed := set.Changed
+		got = awaitReply(w, changed)
+		set = router.Views.Load()
+		now = proc.Clock()
+
+		// A reply affects one operation. The timer or a new view may affect all of them.
+		from, to = got.to.operation, got.to.operation+1
+		if !isReply(got) || set.Changed != changed {
+			from, to = 0, len(w.Operations)
+			wakeAt = deadline
+			timerAt = 0
+		}
+	}
+}
+
+// resetOperations clears what an earlier use of the wave left behind, and makes each first attempt due at the leader.
+func resetOperations(ops []Operation, views []shard.View, began, now int64) {
+	for i := range ops {
+		op := &ops[i]
+		view := views[op.Message.Shard]
+		op.progress = progress{
+			nodes:  [2]int{view.Leader, view.Backup},
+			retry:  retryState{view: view, node: view.Leader, due: now},
+			open:   op.open[:0],
+			timing: Timing{Message: &op.Message, Start: began, LastError: ErrNotAttempted},
+		}
+	}
+}
+
+// awaitReply returns the next reply, or the zero reply when the timer fires or the views change. Replies that have
+// already arrived come first, so that their attempts do not time out.
+func awaitReply(w *Wave, changed <-chan struct{}) (got reply) {
+	if len(w.replies) > 0 {
+		return <-w.replies
+	}
+
+	select {
+	case got = <-w.replies:
+	case <-w.timer.C:
+	case <-changed:
+	}
+	return got
+}
+
+func isFinished(op *Operation) bool { return op.Outcome.Message != nil || op.Outcome.Err != nil }
+
+func isReply(got reply) bool { return got.message != nil || got.err != nil }
