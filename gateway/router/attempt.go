@@ -145,7 +145,8 @@ func isMoreInformative(kind, earlier failure) bool {
 // isTimedOut reports whether the current attempt has run out of time. An attempt that the deadline cuts short says
 // little about the node, so it counts only if there is no better error to report.
 func isTimedOut(op *Operation, now, deadline int64) bool {
-	return op.retry.waiting && (now >= op.retry.due || now >= deadline && (op.reported == none || op.reported == notLeader))
+	noBetterError := op.reported == none || op.reported == notLeader
+	return op.retry.waiting && (now >= op.retry.due || now >= deadline && noBetterError)
 }
 
 // recordTimeout records that the current attempt has run out of time, and returns timedOut. But if the gateway has

@@ -22,21 +22,14 @@ type ViewChange struct {
 	View   shard.View // the new view
 }
 
-// extendHistory returns old's history plus an entry for each changed shard. It drops the oldest entries to make room.
-func extendHistory(l shard.Layout, old *ViewSet, views []shard.View, changed []int) []ViewChange {
-	if len(changed) == 0 {
-		return old.History
+// extendHistory returns history followed by changes, without modifying it. It drops the oldest entries to make room.
+func extendHistory(history, changes []ViewChange) []ViewChange {
+	if len(changes) == 0 {
+		return history
 	}
 
-	excess := max(0, len(old.History)+len(changed)-maxHistory)
-	history := slices.Clone(old.History[min(excess, len(old.History)):])
-
-	now := time.Now()
-	for _, s := range changed {
-		change := shard.ChangeOf(l, s, old.Views[s], views[s])
-		history = append(history, ViewChange{At: now, Shard: s, Change: change, View: views[s]})
-	}
-	return history
+	keep := min(len(history), max(0, maxHistory-len(changes)))
+	return slices.Concat(history[len(history)-keep:], changes)
 }
 
 // GroupChanges combines changes that have the same reason, leader and backup and are close in time. It returns the

@@ -51,8 +51,8 @@ func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames
 	return frames, next
 }
 
-// ReadPage sends the frames of a page and returns up to limit users, in frame order. On an error, failed is the index of
-// the frame that caused it.
+// ReadPage sends the frames of a page and returns up to limit users, in frame order. On an error, failed is the index
+// of the frame that caused it.
 //
 // A node reads a shard's users and their number from one snapshot. total uses those numbers in place of the older ones
 // in c.

@@ -16,8 +16,8 @@ type NodeFrame struct {
 	roles   [2]int // in a count for a split node (see Exclusions): the leader and backup of all its shards
 }
 
-// queryNodes sends all frames concurrently and returns their responses in order. On an error, failed is the index of the
-// frame that caused it; otherwise it is -1.
+// queryNodes sends all frames concurrently and returns their responses in order. On an error, failed is the index of
+// the frame that caused it; otherwise it is -1.
 //
 // remaining is the time until the deadline. queryNodes gives up after a third of it without progress, which leaves time
 // to try other nodes twice.

@@ -123,12 +123,19 @@ func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
 		return nil, err
 	}
 
+	var changes []ViewChange
+	if old.Heard { // what the first report brings happened before this gateway was watching
+		now := time.Now()
+		for _, s := range changed {
+			change := shard.ChangeOf(router.Layout, s, old.Views[s], views[s])
+			changes = append(changes, ViewChange{At: now, Shard: s, Change: change, View: views[s]})
+		}
+	}
+
 	set := *old
 	set.Views = views
 	set.Heard = true
-	if old.Heard {
-		set.History = extendHistory(router.Layout, old, views, changed)
-	}
+	set.History = extendHistory(old.History, changes)
 	publishViews(router, set, len(changed) > 0)
 
 	involved := make([]bool, router.Layout.Nodes)
@@ -142,7 +149,7 @@ func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
 		}
 	}
 
-	return set.History[max(0, len(set.History)-len(changed)):], nil
+	return changes, nil
 }
 
 // mergeViews returns the view with the higher epoch for each shard, and the shards that changed. If none did, or on an
