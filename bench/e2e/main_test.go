@@ -169,7 +169,7 @@ func startPatient(t *testing.T, nodes int) *testCluster {
 // judged makes ask check every request and answer against the OpenAPI description.
 func (c *testCluster) judged() *testCluster {
 	c.t.Helper()
-	by, err := judge.By("../../gateway/rest/page/openapi.yaml")
+	by, err := judge.Load("../../gateway/rest/page/openapi.yaml")
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // validator loads the OpenAPI description once. The path works for tests in any package next to this one.
-var validator = sync.OnceValues(func() (judge.Judge, error) { return judge.By("../rest/page/openapi.yaml") })
+var validator = sync.OnceValues(func() (judge.Judge, error) { return judge.Load("../rest/page/openapi.yaml") })
 
 // CheckDescribed validates a request and its response against the OpenAPI description. Client calls it for every
 // request.

@@ -17,38 +17,40 @@ import (
 // ClockOffset is how far the clock of the fake nodes is ahead of this machine's.
 const ClockOffset = int64(1e15)
 
-// Patience is how long a test polls for what must come about.
+// Patience is how long a test polls for a condition before it fails.
 const Patience = 30 * time.Second
 
-// Verdict is what a hook wants done with a request.
+// Verdict is a hook's decision about a request.
 type Verdict int
 
 const (
-	Respond Verdict = iota // as a node would
-	Silent                 // never
-	HangUp                 // close the connection instead
-	Reject                 // with the hook's own message
+	Respond Verdict = iota // respond like a real node
+	Silent                 // do not respond
+	HangUp                 // close the connection
+	Reject                 // respond with the hook's message
 )
 
-// Hook decides over the requests that a fake node gets; the message is what it answers with under refuse.
+// Hook intercepts the requests that a node receives. Its message is used only with Reject.
 type Hook func(m *wire.Message) (Verdict, *wire.Message)
 
-// Node speaks the wire protocol over loopback.
+// Node is a fake node that speaks the wire protocol.
 type Node struct {
-	Name          string
-	Store         *Store
-	Listener      net.Listener // nil if it is reached by pipes
-	Mutex         sync.Mutex
-	hook          Hook
-	Incarnation   [16]byte        // the incarnation of its cluster
-	FailingChecks string          // what it says that it lacks
-	Gone          bool            // takes no more connections by pipes
-	deaf          bool            // as if it were cut off or paused: nothing that arrives has an effect
-	Views         []wire.View     // after each welcome; nothing if nil
-	seen          []*wire.Message // requests, in order of arrival
+	Name     string
+	Store    *Store
+	Listener net.Listener // nil if the test passes pipes to Serve
+
+	Mutex         sync.Mutex // guards the fields below
+	Incarnation   [16]byte
+	FailingChecks string      // sent in each pong
+	Views         []wire.View // sent after each handshake, unless nil
+	Gone          bool        // the test must not connect any more pipes
 	Open          []net.Conn
+	hook          Hook
+	deaf          bool
+	received      []*wire.Message
 }
 
+// Listen accepts connections on address in the background.
 func (n *Node) Listen(t testing.TB, address string) {
 	t.Helper()
 	listener, err := net.Listen("tcp", address)
@@ -56,6 +58,7 @@ func (n *Node) Listen(t testing.TB, address string) {
 		t.Fatal(err)
 	}
 	n.Listener = listener
+
 	go func() {
 		for {
 			conn, err := listener.Accept()
@@ -75,6 +78,7 @@ func (n *Node) Stop() {
 	if n.Listener != nil {
 		n.Listener.Close()
 	}
+
 	n.Mutex.Lock()
 	defer n.Mutex.Unlock()
 	n.Gone = true
@@ -84,91 +88,113 @@ func (n *Node) Stop() {
 	n.Open = nil
 }
 
-// SetHook puts a hook in force and forgets what was seen.
+// SetHook installs a hook and clears the recorded requests.
 func (n *Node) SetHook(h Hook) {
 	n.Mutex.Lock()
 	defer n.Mutex.Unlock()
-	n.hook, n.seen = h, nil
+	n.hook = h
+	n.received = nil
 }
 
-// Requests returns the requests since set.
+// Requests returns the requests received since the last SetHook, in order.
 func (n *Node) Requests() []*wire.Message {
 	n.Mutex.Lock()
 	defer n.Mutex.Unlock()
-	return slices.Clone(n.seen)
+	return slices.Clone(n.received)
 }
 
+// Serve handles the frames of one connection until it ends.
 func (n *Node) Serve(conn net.Conn) {
 	defer conn.Close()
 	in := bufio.NewReader(conn)
+
 	for {
 		body, err := wire.ReadFrame(in, nil)
 		if err != nil {
 			return
 		}
 		m := &wire.Message{}
-		err = wire.NewCodec().Decode(m, body)
-		if err != nil {
+		if err := wire.NewCodec().Decode(m, body); err != nil {
 			return
 		}
-		what, reply := Respond, (*wire.Message)(nil)
-		n.Mutex.Lock()
-		h, tells, deaf, is, lacks := n.hook, n.Views, n.deaf, n.Incarnation, n.FailingChecks
 		isRequest := m.Kind != wire.Hello && m.Kind != wire.Ping
+
+		n.Mutex.Lock()
+		hook := n.hook
+		deaf := n.deaf
+		views := n.Views
+		incarnation := n.Incarnation
+		failingChecks := n.FailingChecks
 		if isRequest {
-			n.seen = append(n.seen, m)
+			n.received = append(n.received, m)
 		}
 		n.Mutex.Unlock()
-		if isRequest && h != nil {
-			what, reply = h(m)
+
+		verdict := Respond
+		var response *wire.Message
+		if isRequest && hook != nil {
+			verdict, response = hook(m)
 		}
 		if deaf {
-			what = Silent
+			verdict = Silent
 		}
-		switch what {
+		switch verdict {
 		case Silent:
 			continue
 		case HangUp:
 			return
 		case Respond:
-			reply = n.Store.Respond(n.Name, m)
+			response = n.Store.Respond(n.Name, m)
 		}
-		if m.Kind == wire.Hello {
-			reply.Greeting.Incarnation = is
-			if theirs := m.Greeting.Incarnation; theirs != is && theirs != [16]byte{} && is != [16]byte{} {
-				reply = &wire.Message{Kind: wire.Error, Code: wire.WrongIncarnation, Text: "another incarnation"}
+
+		switch m.Kind {
+		case wire.Hello:
+			response.Greeting.Incarnation = incarnation
+			theirs := m.Greeting.Incarnation
+			if theirs != incarnation && theirs != [16]byte{} && incarnation != [16]byte{} {
+				response = &wire.Message{Kind: wire.Error, Code: wire.WrongIncarnation, Text: "another incarnation"}
+			}
+		case wire.Ping:
+			response.Text = failingChecks
+		}
+		response.ID = m.ID
+
+		if m.Kind == wire.List && response.Kind == wire.Page {
+			if err := n.sendPartialPages(conn, response); err != nil {
+				return
 			}
 		}
-		if m.Kind == wire.Ping {
-			reply.Text = lacks
+		frames := wire.NewCodec().AppendFrame(nil, response)
+		if m.Kind == wire.Hello && response.Kind == wire.Welcome && views != nil {
+			frames = wire.NewCodec().AppendFrame(frames, &wire.Message{Kind: wire.Views, Views: views})
 		}
-		reply.ID = m.ID
-		if m.Kind == wire.List && reply.Kind == wire.Page && !n.page(conn, reply) {
-			return
-		}
-		frames := wire.NewCodec().AppendFrame(nil, reply)
-		if m.Kind == wire.Hello && reply.Kind == wire.Welcome && tells != nil {
-			frames = wire.NewCodec().AppendFrame(frames, &wire.Message{Kind: wire.Views, Views: tells})
-		}
-		if _, err = conn.Write(frames); err != nil {
+		if _, err := conn.Write(frames); err != nil {
 			return
 		}
 	}
 }
 
-// page sends all pages of a list but the last, which it leaves in all.
-func (n *Node) page(conn net.Conn, all *wire.Message) bool {
+// sendPartialPages sends all frames of a list response but the last, whose records it leaves in page.
+func (n *Node) sendPartialPages(conn net.Conn, page *wire.Message) error {
 	n.Store.Mutex.Lock()
-	most, pause := n.Store.MaxPage, n.Store.Pause
+	maxRecords := n.Store.MaxPage
+	pause := n.Store.Pause
 	n.Store.Mutex.Unlock()
-	for time.Sleep(pause); len(all.Records) > most; time.Sleep(pause) {
-		part := *all
-		part.More, part.Records, all.Records = true, all.Records[:most], all.Records[most:]
+
+	for {
+		time.Sleep(pause)
+		if len(page.Records) <= maxRecords {
+			return nil
+		}
+
+		part := *page
+		part.More = true
+		part.Records = page.Records[:maxRecords]
+		page.Records = page.Records[maxRecords:]
 		if _, err := conn.Write(wire.NewCodec().AppendFrame(nil, &part)); err != nil {
-			return false
+			return err
 		}
 	}
-	return true
 }
 
 // StartCluster starts three nodes with 24 shards on loopback.
@@ -186,18 +212,18 @@ func StartCluster(t testing.TB) (store *Store, nodes []*Node, members []proc.Mem
 	return store, nodes, members
 }
 
-// Leave has a node take no more connections.
+// Leave sets Gone, but keeps the open connections.
 func (n *Node) Leave() {
 	n.Mutex.Lock()
 	defer n.Mutex.Unlock()
 	n.Gone = true
 }
 
-// SetIncarnation makes a node one of the cluster with the incarnation is, and ends its connections, as a new process would.
-func (n *Node) SetIncarnation(is [16]byte) {
+// SetIncarnation moves a node to another cluster and closes its connections, as a restart would.
+func (n *Node) SetIncarnation(incarnation [16]byte) {
 	n.Mutex.Lock()
 	defer n.Mutex.Unlock()
-	n.Incarnation = is
+	n.Incarnation = incarnation
 	for _, conn := range n.Open {
 		conn.Close()
 	}

@@ -12,20 +12,20 @@ import (
 	"tandem/wire/proc"
 )
 
-// Store is the data of all fake nodes of a cluster.
+// Store holds the data that all fake nodes of a cluster share.
 type Store struct {
 	Mutex   sync.Mutex
 	Layout  shard.Layout
-	Views   []shard.View // which the nodes act by, whatever they tell
+	Views   []shard.View // the nodes act on these, whatever views they send
 	Users   map[string]wire.Record
-	done    map[wire.RequestID]*wire.Message
-	Last    uint64
-	MaxPage int                   // records that fit a page
-	Pause   time.Duration         // before each page of a list
-	Order   map[int][]wire.Record // by shard, as far as it was asked for since the last change
+	done    map[wire.RequestID]*wire.Message // outcomes of writes
+	Last    uint64                           // the last LSN
+	MaxPage int                              // records per frame of a list
+	Pause   time.Duration                    // before each frame of a list
+	Order   map[int][]wire.Record            // cache for Ordered, by shard; set it to nil after changing Users
 }
 
-// NewStore is an empty one, with the views that a cluster is bootstrapped with.
+// NewStore returns an empty store with the views of a new cluster.
 func NewStore(layout shard.Layout) *Store {
 	s := &Store{Layout: layout, Users: map[string]wire.Record{}, done: map[wire.RequestID]*wire.Message{},
 		MaxPage: 1000}
@@ -35,21 +35,23 @@ func NewStore(layout shard.Layout) *Store {
 	return s
 }
 
-// Greeting is what a node of the cluster db-0, db-1, db-2 says of itself.
+// Greeting returns the handshake of a node in the cluster db-0, db-1, db-2.
 func Greeting(name string) wire.Greeting {
 	return wire.Greeting{Least: wire.Least, Most: wire.Most, Cluster: "tandem", Role: "node", Name: name,
 		Incarnation: [16]byte{1}, Ring: shard.RingHash([]string{"db-0", "db-1", "db-2"}), Shards: 24,
 		Lease: 100e6, Grace: 120e6, Store: 1}
 }
 
-// Respond is what a node says to a request.
+// Respond returns the named node's response to a message.
 func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 	s.Mutex.Lock()
 	defer s.Mutex.Unlock()
-	current, exists := s.Users[m.Record.ID]
-	if refusal := s.refuse(name, m); refusal != nil {
-		return refusal
+
+	if rejection := s.checkRole(name, m); rejection != nil {
+		return rejection
 	}
+
+	current, exists := s.Users[m.Record.ID]
 	switch m.Kind {
 	case wire.Hello:
 		return &wire.Message{Kind: wire.Welcome, Clock: proc.Clock() + ClockOffset, Greeting: Greeting(name)}
@@ -61,36 +63,41 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 		}
 		return &wire.Message{Kind: wire.Outcome, Result: wire.Found, Touched: 1, Record: current}
 	case wire.Count:
-		a := &wire.Message{Kind: wire.Counts}
+		response := &wire.Message{Kind: wire.Counts}
 		for _, want := range m.Set {
-			a.Counts = append(a.Counts, wire.ShardCount{Shard: want, Users: uint64(len(s.Ordered(int(want))))})
+			response.Counts = append(response.Counts, wire.ShardCount{Shard: want, Users: uint64(len(s.Ordered(int(want))))})
 		}
-		return a
+		return response
 	case wire.List:
 		return s.page(m)
 	}
-	if before := s.done[m.Request]; before != nil { // done is done once, whatever it became
+
+	// A repeated request id gets its first outcome again.
+	if before := s.done[m.Request]; before != nil {
 		again := *before
 		if again.Result <= wire.Deleted && again.Result != wire.Created+m.Op-wire.Create {
 			return &wire.Message{Kind: wire.Outcome, Result: wire.Reused, Touched: 1}
 		}
 		return &again
 	}
-	a := s.write(m, current, exists)
-	keep := *a
-	s.done[m.Request] = &keep
-	return a
+
+	response := s.write(m, current, exists)
+	saved := *response
+	s.done[m.Request] = &saved
+	return response
 }
 
-// refuse is what a node says to a request that another has to answer.
-func (s *Store) refuse(name string, m *wire.Message) *wire.Message {
+// checkRole returns an error response if the named node may not serve a request, and nil otherwise.
+func (s *Store) checkRole(name string, m *wire.Message) *wire.Message {
 	set := m.Set
 	if m.Kind == wire.Get || m.Kind == wire.Write || m.Kind == wire.List {
 		set = []uint64{m.Shard}
 	}
+
 	for _, at := range set {
 		v := s.Views[at]
-		leads, backs := name == "db-"+strconv.Itoa(v.Leader), name == "db-"+strconv.Itoa(v.Backup) && v.InSync
+		leads := name == "db-"+strconv.Itoa(v.Leader)
+		backs := name == "db-"+strconv.Itoa(v.Backup) && v.InSync
 		if m.Kind == wire.Get || m.Kind == wire.Write {
 			backs = false
 		}
@@ -102,18 +109,21 @@ func (s *Store) refuse(name string, m *wire.Message) *wire.Message {
 }
 
 func (s *Store) write(m *wire.Message, current wire.Record, exists bool) *wire.Message {
-	refused := &wire.Message{Kind: wire.Outcome, Touched: 1, Record: wire.Record{ID: m.Record.ID}}
+	rejection := &wire.Message{Kind: wire.Outcome, Touched: 1, Record: wire.Record{ID: m.Record.ID}}
 	switch {
-	case m.Match.Kind != 0 && !named(m.Match, current), m.Unless.Kind != 0 && named(m.Unless, current):
-		refused.Result, refused.Record = wire.Mismatch, current
-		return refused
+	case m.Match.Kind != 0 && !matches(m.Match, current), m.Unless.Kind != 0 && matches(m.Unless, current):
+		rejection.Result = wire.Mismatch
+		rejection.Record = current
+		return rejection
 	case m.Op == wire.Create && exists:
-		refused.Result, refused.Record = wire.Exists, current
-		return refused
+		rejection.Result = wire.Exists
+		rejection.Record = current
+		return rejection
 	case m.Op != wire.Create && !exists:
-		refused.Result = wire.Missing
-		return refused
+		rejection.Result = wire.Missing
+		return rejection
 	}
+
 	next := m.Record
 	if m.Op == wire.Update {
 		next = current
@@ -128,40 +138,46 @@ func (s *Store) write(m *wire.Message, current wire.Record, exists bool) *wire.M
 		}
 	}
 	if len(next.Name)+len(next.Email) > shard.MaxText {
-		refused.Result, refused.Record = wire.Oversized, current
-		return refused
+		rejection.Result = wire.Oversized
+		rejection.Record = current
+		return rejection
 	}
+
 	s.Last++
 	next.Epoch, next.LSN = 1, s.Last
-	s.Users[next.ID], s.Order = next, nil
+	s.Users[next.ID] = next
+	s.Order = nil
 	if m.Op == wire.Delete {
 		delete(s.Users, next.ID)
 	}
 	return &wire.Message{Kind: wire.Outcome, Result: wire.Created + m.Op - wire.Create, Touched: 2, Record: next}
 }
 
-// named tells whether a user, none with an empty id, is among those that a precondition names.
-func named(c wire.Condition, current wire.Record) bool {
+// matches reports whether a precondition names the current version of a user. An empty id means no user.
+func matches(c wire.Condition, current wire.Record) bool {
 	return current.ID != "" && (c.Kind == wire.AnyVersion ||
 		slices.Contains(c.Versions, wire.LogPosition{Epoch: current.Epoch, LSN: current.LSN}))
 }
 
-// Ordered returns the users of a shard in the global order.
+// Ordered returns the users of a shard in list order. The caller must hold Mutex.
 func (s *Store) Ordered(want int) []wire.Record {
 	if all, known := s.Order[want]; known {
 		return all
 	}
+
 	all := []wire.Record{}
 	for id, u := range s.Users {
 		if at, _ := shard.ShardOf(s.Layout, id); at == want {
 			all = append(all, u)
 		}
 	}
+
 	key := func(id string) string {
 		_, bucket := shard.ShardOf(s.Layout, id)
 		return string(shard.AppendKey(nil, bucket, id))
 	}
 	slices.SortFunc(all, func(a, b wire.Record) int { return cmp.Compare(key(a.ID), key(b.ID)) })
+
 	if s.Order == nil {
 		s.Order = map[int][]wire.Record{}
 	}
@@ -173,6 +189,7 @@ func (s *Store) page(m *wire.Message) *wire.Message {
 	if m.Limit < 1 || m.Limit > 1000 {
 		return &wire.Message{Kind: wire.Error, Code: wire.BadRequest, Text: "expected a limit of 1 to 1000"}
 	}
+
 	all := s.Ordered(int(m.Shard))
 	users := uint64(len(all))
 	start := int(m.Offset)
@@ -184,25 +201,25 @@ func (s *Store) page(m *wire.Message) *wire.Message {
 	return &wire.Message{Kind: wire.Page, Shard: m.Shard, Users: users, Records: all}
 }
 
-// Fill stores users u0 … without the gateway.
-func (store *Store) Fill(n int) {
-	store.Mutex.Lock()
-	defer store.Mutex.Unlock()
-	store.Order = nil
+// Fill stores n users, u0 and up, bypassing the gateway.
+func (s *Store) Fill(n int) {
+	s.Mutex.Lock()
+	defer s.Mutex.Unlock()
+	s.Order = nil
 	for i := range n {
 		id := "u" + strconv.Itoa(i)
-		store.Users[id] = wire.Record{ID: id, Name: "n", Email: "e", Group: int64(i), Epoch: 1, LSN: uint64(i + 1)}
+		s.Users[id] = wire.Record{ID: id, Name: "n", Email: "e", Group: int64(i), Epoch: 1, LSN: uint64(i + 1)}
 	}
 }
 
-// SetViews changes the views that the nodes act by; epochs are raised where a view has changed.
-func (store *Store) SetViews(change func(s int, v shard.View) shard.View) {
-	store.Mutex.Lock()
-	defer store.Mutex.Unlock()
-	for s, v := range store.Views {
-		if next := change(s, v); next != v {
+// SetViews applies change to the view of each shard, and increments the epoch of those that differ.
+func (s *Store) SetViews(change func(s int, v shard.View) shard.View) {
+	s.Mutex.Lock()
+	defer s.Mutex.Unlock()
+	for i, v := range s.Views {
+		if next := change(i, v); next != v {
 			next.Epoch = v.Epoch + 1
-			store.Views[s] = next
+			s.Views[i] = next
 		}
 	}
 }

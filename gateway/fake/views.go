@@ -7,7 +7,7 @@ import (
 	"tandem/wire"
 )
 
-// Without is the change of views after a node has died.
+// Without returns a change for SetViews that fails over from a dead node.
 func Without(node int) func(s int, v shard.View) shard.View {
 	return func(_ int, v shard.View) shard.View {
 		if v.Leader == node {
@@ -18,20 +18,20 @@ func Without(node int) func(s int, v shard.View) shard.View {
 	}
 }
 
-// Swapped is the change that lets all backups lead.
+// Swapped is a change for SetViews that makes every backup the leader.
 func Swapped(_ int, v shard.View) shard.View {
 	v.Leader, v.Backup = v.Backup, v.Leader
 	return v
 }
 
-// Current is the views that the nodes act by, as they are told.
+// Current returns the store's views in wire format.
 func (s *Store) Current() []wire.View {
 	s.Mutex.Lock()
 	defer s.Mutex.Unlock()
 	return WireViews(s.Views)
 }
 
-// WireViews is what a frame says of views.
+// WireViews converts views to wire format.
 func WireViews(views []shard.View) (all []wire.View) {
 	for _, v := range views {
 		all = append(all, wire.View{Epoch: v.Epoch, Leader: uint64(v.Leader), Backup: uint64(v.Backup), InSync: v.InSync})
@@ -39,18 +39,18 @@ func WireViews(views []shard.View) (all []wire.View) {
 	return all
 }
 
-// SendViews sends views on all open connections of a node, and after each welcome from now on.
+// SendViews sends views on all open connections of a node, and after each later handshake.
 func (n *Node) SendViews(views []wire.View) {
 	n.Mutex.Lock()
 	defer n.Mutex.Unlock()
 	n.Views = slices.Clone(views)
 	for _, conn := range n.Open {
-		// some have been closed
+		// Some of the connections may be closed.
 		_, _ = conn.Write(wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Views, Views: views}))
 	}
 }
 
-// SetDeaf makes a node deaf, or hear again.
+// SetDeaf sets whether a node ignores every frame, as if it were partitioned or paused.
 func (n *Node) SetDeaf(deaf bool) {
 	n.Mutex.Lock()
 	defer n.Mutex.Unlock()

@@ -11,15 +11,15 @@ import (
 	"testing"
 )
 
-func TestWhatIsNotDescribedIsFound(t *testing.T) {
-	by, err := By("../rest/page/openapi.yaml")
+func TestSchemaViolationsAreFound(t *testing.T) {
+	j, err := Load("../rest/page/openapi.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
 	const line = `{"op":"delete","user":{"id":"a"}}` + "\n"
 	for _, c := range []struct {
 		method, path, sent, kind, body string
-		described                      bool
+		valid                          bool
 	}{
 		{"GET", "/api/user/count", "", "application/json", `{"count":1}`, true},
 		{"GET", "/api/user/count", "", "application/json", `{"count":"1"}`, false},
@@ -30,16 +30,16 @@ func TestWhatIsNotDescribedIsFound(t *testing.T) {
 		{"POST", "/api/user/batch", `{"op":"rename","user":{"id":"a"}}`, ndjson, `{"status":204}`, false},
 	} {
 		header := http.Header{"Content-Type": {c.kind}}
-		err := Check(by, Exchange{httptest.NewRequest(c.method, c.path, nil), c.sent, http.StatusOK, header, c.body})
-		if (err == nil) != c.described {
+		err := Check(j, Exchange{httptest.NewRequest(c.method, c.path, nil), c.sent, http.StatusOK, header, c.body})
+		if (err == nil) != c.valid {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }
 
-// What the description says of all resources at once is checked, too.
-func TestWhatIsNoOperationIsChecked(t *testing.T) {
-	by, err := By("../rest/page/openapi.yaml")
+// The rules for all resources (404, 405, OPTIONS and HEAD) are checked too.
+func TestRequestsWithoutAnOperationAreChecked(t *testing.T) {
+	j, err := Load("../rest/page/openapi.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func TestWhatIsNoOperationIsChecked(t *testing.T) {
 		method, path string
 		status       int
 		allow, body  string
-		described    bool
+		valid        bool
 	}{
 		{"GET", "/other", 404, "", problem, true},
 		{"GET", "/other", 404, "", "{}", false},
@@ -64,14 +64,14 @@ func TestWhatIsNoOperationIsChecked(t *testing.T) {
 		{"HEAD", "/api/user?limit=0", 200, "", "", false},
 	} {
 		header := http.Header{"Content-Type": {"application/problem+json"}, "Allow": {c.allow}}
-		err := Check(by, Exchange{httptest.NewRequest(c.method, c.path, nil), "", c.status, header, c.body})
-		if (err == nil) != c.described {
+		err := Check(j, Exchange{httptest.NewRequest(c.method, c.path, nil), "", c.status, header, c.body})
+		if (err == nil) != c.valid {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }
 
-func TestABrokenDescriptionIsRefused(t *testing.T) {
+func TestInvalidDocumentIsRejected(t *testing.T) {
 	text, err := os.ReadFile("../rest/page/openapi.yaml")
 	broken := filepath.Join(t.TempDir(), "openapi.yaml")
 	if err == nil {
@@ -80,7 +80,7 @@ func TestABrokenDescriptionIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err = By(broken); err == nil {
-		t.Error("a description without info is taken")
+	if _, err = Load(broken); err == nil {
+		t.Error("a document without info was accepted")
 	}
 }

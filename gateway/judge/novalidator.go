@@ -2,8 +2,8 @@
 
 package judge
 
-// By returns a judge that says nothing: to build the validator for the race detector, or for fuzzing, takes minutes.
-// The same tests run with it otherwise.
-func By(string) (Judge, error) {
+// Load returns a Judge that accepts everything, because compiling the validator for the race detector or for fuzzing
+// takes minutes. Ordinary builds run the same tests with the validator.
+func Load(string) (Judge, error) {
 	return Judge{}, nil
 }

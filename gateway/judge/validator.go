@@ -15,29 +15,31 @@ import (
 	validator "github.com/pb33f/libopenapi-validator"
 )
 
-// By returns the judge by the description in a file, YAML or JSON. Errors: the file cannot be read, or is no
-// description by the schema of OpenAPI.
-func By(file string) (Judge, error) {
-	description, err := os.ReadFile(file)
+// Load reads an OpenAPI document in YAML or JSON, and checks it against the OpenAPI schema.
+func Load(file string) (Judge, error) {
+	text, err := os.ReadFile(file)
 	if err != nil {
 		return Judge{}, err
 	}
-	document, err := libopenapi.NewDocument(description)
+	document, err := libopenapi.NewDocument(text)
 	if err != nil {
 		return Judge{}, err
 	}
+
 	v, errs := validator.NewValidator(document)
 	if len(errs) > 0 {
 		return Judge{}, errors.Join(errs...)
 	}
-	if good, errs := v.ValidateDocument(); !good {
+	if valid, errs := v.ValidateDocument(); !valid {
 		return Judge{}, errors.New(fmt.Sprint(errs))
 	}
+
 	model, err := document.BuildV3Model()
 	if err != nil {
 		return Judge{}, err
 	}
-	statuses, parameter := map[string]map[string][]string{}, regexp.MustCompile(`\{\w+\}`)
+	statuses := map[string]map[string][]string{}
+	parameter := regexp.MustCompile(`\{\w+\}`)
 	for path, item := range model.Model.Paths.PathItems.FromOldest() {
 		methods := map[string][]string{}
 		for method, operation := range item.GetOperations().FromOldest() {
@@ -45,13 +47,15 @@ func By(file string) (Judge, error) {
 		}
 		statuses[parameter.ReplaceAllString(path, "*")] = methods
 	}
-	return Judge{statuses, func(request *http.Request, response *http.Response) (ofAnswer, ofRequest string) {
-		if good, errs := v.ValidateHttpResponse(request, response); !good {
-			ofAnswer = fmt.Sprint(errs)
+
+	validate := func(request *http.Request, response *http.Response) (inResponse, inRequest string) {
+		if valid, errs := v.ValidateHttpResponse(request, response); !valid {
+			inResponse = fmt.Sprint(errs)
 		}
-		if good, errs := v.ValidateHttpRequest(request); !good {
-			ofRequest = fmt.Sprint(errs)
+		if valid, errs := v.ValidateHttpRequest(request); !valid {
+			inRequest = fmt.Sprint(errs)
 		}
-		return ofAnswer, ofRequest
-	}}, nil
+		return inResponse, inRequest
+	}
+	return Judge{statuses: statuses, validate: validate}, nil
 }
