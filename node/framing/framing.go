@@ -28,7 +28,8 @@ func NextAppend(m *wire.Message, s int, epoch, applied uint64, entries []shard.E
 	*m = wire.Message{Kind: wire.Append, Shard: uint64(s), Epoch: epoch, LSN: entries[0].LSN, Applied: applied,
 		Entries: m.Entries[:0]}
 	for i, size := 0, 0; i < len(entries); i++ {
-		if size += EntrySize(&entries[i]); i > 0 && size > wire.PageBytes {
+		size += EntrySize(&entries[i])
+		if i > 0 && size > wire.PageBytes {
 			return entries[i:]
 		}
 		m.Entries = append(m.Entries, wire.Entry(entries[i]))

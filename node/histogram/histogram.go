@@ -13,11 +13,11 @@ import (
 // The buckets of a histogram: eight for each power of two, as those of a native histogram of Prometheus with this
 // schema, from 2^-20 (a microsecond, of seconds) to 2^12.
 const (
-	schema      = 3
-	perPower    = 1 << schema
-	leastPower  = -20
-	mostPower   = 12
-	bucketsMost = (mostPower - leastPower) * perPower
+	schema     = 3
+	perPower   = 1 << schema
+	minPower   = -20
+	maxPower   = 12
+	numBuckets = (maxPower - minPower) * perPower
 )
 
 // fractions are the upper bounds of the buckets within a power of two: 2^(i/8-1). The table never changes.
@@ -26,7 +26,7 @@ var fractions = [perPower]float64{0.5, 0.5452538663326288, 0.5946035575013605, 0
 
 // Histogram is plain numbers, which belong to one loop; whoever asks that gets a copy.
 type Histogram struct {
-	Counts [bucketsMost]uint64
+	Counts [numBuckets]uint64
 	Count  uint64
 	Sum    float64
 }
@@ -34,8 +34,8 @@ type Histogram struct {
 // Observe counts a value in a histogram. What is less than all buckets hold, as 0 is, belongs to the first.
 func Observe(h *Histogram, value float64) {
 	fraction, power := math.Frexp(max(value, math.SmallestNonzeroFloat64))
-	at := sort.SearchFloat64s(fractions[:], fraction) + (power-1-leastPower)*perPower
-	h.Counts[min(max(at, 0), bucketsMost-1)]++
+	at := sort.SearchFloat64s(fractions[:], fraction) + (power-1-minPower)*perPower
+	h.Counts[min(max(at, 0), numBuckets-1)]++
 	h.Count++
 	h.Sum += value
 }
@@ -53,15 +53,19 @@ func (e Metric) Desc() *prometheus.Desc { return e.Description }
 // Write writes the metric as the library wants it: Prometheus takes the native buckets if it knows them, else the
 // classic ones.
 func (e Metric) Write(out *dto.Metric) error {
-	h, native, classic := e.Values, map[int]int64{}, []*dto.Bucket{}
+	h := e.Values
+	native := map[int]int64{}
+	var classic []*dto.Bucket
+
 	sum := uint64(0)
 	for i, n := range h.Counts {
-		if sum += n; n > 0 {
-			native[i+leastPower*perPower] = int64(n)
+		sum += n
+		if n > 0 {
+			native[i+minPower*perPower] = int64(n)
 		}
 		if i%perPower == 0 { // a classic bucket ends at each power of two
 			classic = append(classic, &dto.Bucket{CumulativeCount: proto.Uint64(sum),
-				UpperBound: proto.Float64(math.Ldexp(1, i/perPower+leastPower))})
+				UpperBound: proto.Float64(math.Ldexp(1, i/perPower+minPower))})
 		}
 	}
 	m, err := prometheus.NewConstNativeHistogram(e.Description, h.Count, h.Sum, native, nil, 0, schema, 0, e.Created)

@@ -30,7 +30,7 @@ func TestHistogramBuckets(t *testing.T) {
 				want++
 			}
 		}
-		if bound := b.GetUpperBound(); b.GetCumulativeCount() != want && bound > math.Ldexp(1, leastPower) {
+		if bound := b.GetUpperBound(); b.GetCumulativeCount() != want && bound > math.Ldexp(1, minPower) {
 			t.Errorf("up to %v: found %d, expected %d", bound, b.GetCumulativeCount(), want)
 		}
 	}

@@ -7,125 +7,130 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/framing"
+	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/views"
 	"tandem/wire"
+	"tandem/wire/peer"
 	"tandem/wire/proc"
 )
 
-// controlStages are a round of a control connection. The list never changes.
-var controlStages = [...]func(linkRound) linkRound{dialPeer, beginControl, carryControl, endControl, pauseLink}
-
-// runControl keeps a second connection to another node, for what must not queue behind data: the pings of the lease
-// session with their answers, and Raft's messages (rule R19).
+// runControl maintains the control connection to another node. It carries lease pings and Raft messages, which must not
+// queue behind data (rule R19).
 func runControl(node *bus.Node, peers *bus.Peers, other int) {
-	k := linkRound{node: node, peers: peers, other: other, carries: "control", pause: redialLeast,
+	e := &endpoint{node: node, peers: peers, other: other, purpose: "control", delay: minRedialDelay,
 		opened: peers.Links[other].Opened}
+	handshake := func() shard.Greeting { return bus.Handshake(node) }
+
 	for {
-		k.stream++
-		for _, stage := range controlStages {
-			k = stage(k)
+		e.stream++
+		e.conn = peer.Dial(peers.Names[other], IdleTimeout(node.Config), handshake, node.Members[other].Name, node.Certs)
+		if err := RecordDial(node, peers, other, e.conn.Err); err != nil {
+			logUnreachable(e, err)
+			backOff(e, 0)
+			continue
 		}
+
+		start := time.Now()
+		trackConn(e)
+		beginControl(peers, other, views.Start(e.conn.Known))
+		err := sendControl(*e)
+		closeConn(e, err)
+		endControl(peers, other, err)
+		backOff(e, time.Since(start))
 	}
 }
 
-// beginControl tells the view service that the node hears it, if the node was reached.
-func beginControl(k linkRound) linkRound {
-	if k.err != nil {
-		return k
-	}
-	k = holdConn(k)
-	greetViewService(k.peers, k.other, views.Start(k.conn.Known))
-	return k
-}
-
-// greetViewService tells the view service that a connection to a peer stands, which knows that start of this store, and
-// returns once that is judged: an old copy of a store says nothing on it (rule R23). What waits from before was made
-// without that, and is dropped.
-func greetViewService(peers *bus.Peers, other int, known views.Start) {
+// beginControl reports a new control connection to the view service, with the latest start of this store that the peer
+// knows. It returns once that start is checked, because a stale copy must send nothing (rule R23). Raft messages queued
+// earlier predate the check and are dropped.
+func beginControl(peers *bus.Peers, other int, known views.Start) {
 	for mail := peers.Views.Out[other]; len(mail) > 0; {
 		<-mail
 	}
-	judged := make(chan struct{})
-	peers.Views.Connections <- bus.PeerConnection{Node: other, Known: known, Up: true, Checked: judged}
-	<-judged
+	checked := make(chan struct{})
+	peers.Views.Connections <- bus.PeerConnection{Node: other, Known: known, Up: true, Checked: checked}
+	<-checked
 }
 
-// endControl tells the view service and the lease session that the node hears them no more, if it did.
-func endControl(k linkRound) linkRound {
-	if k.began.IsZero() {
-		return k
+// endControl reports a lost control connection to the view service and the lease session.
+func endControl(peers *bus.Peers, other int, cause error) {
+	peers.Views.Connections <- bus.PeerConnection{Node: other}
+
+	if session := peers.Leases[other]; session != nil {
+		timedOut := errors.Is(cause, os.ErrDeadlineExceeded)
+		session.In <- bus.LeaseEvent{Event: lease.Event{Kind: lease.LinkBroken, TimedOut: timedOut}}
 	}
-	dropConn(k)
-	k.peers.Views.Connections <- bus.PeerConnection{Node: k.other}
-	if handle := k.peers.Leases[k.other]; handle != nil {
-		handle.In <- bus.LeaseEvent{Event: lease.Event{Kind: lease.LinkBroken, TimedOut: errors.Is(k.err, os.ErrDeadlineExceeded)}}
-	}
-	return k
 }
 
-// carryControl sends what goes out by a control connection until it ends, and has a goroutine beside it read the
-// answers. Its own pings are for when those of the lease session are not answered, or there is none.
-func carryControl(k linkRound) linkRound {
-	if k.began.IsZero() {
-		return k
-	}
-	c, urgent, mail := k.conn, k.peers.Links[k.other].Urgent, k.peers.Views.Out[k.other]
-	c.Codec = c.Codec.WithBuffers()
+// sendControl writes to a control connection until it fails, and starts its reader. Its own pings keep the connection
+// alive when there is no lease session, or that session's pings get no response.
+func sendControl(e endpoint) error {
+	urgent := e.peers.Links[e.other].Urgent
+	raft := e.peers.Views.Out[e.other]
+	codec := e.conn.Codec.WithBuffers()
+
 	failed := make(chan error, 1)
-	go readControl(k, failed)
-	ping := time.NewTimer(proc.UntilBeat(proc.Clock(), pingBeside))
+	go readControl(e, failed)
+
+	ping := time.NewTimer(proc.UntilBeat(proc.Clock(), pingInterval))
 	defer ping.Stop()
+
 	var frames []byte
 	for {
 		frames = frames[:0]
-		select {
-		case k.err = <-failed:
-			return k
-		case <-ping.C:
-			ping.Reset(proc.UntilBeat(proc.Clock(), pingBeside))
-			frames = c.Codec.AppendFrame(frames, &wire.Message{Kind: wire.Ping})
-		case m := <-urgent:
-			frames = c.Codec.AppendFrame(frames, m)
-		case data := <-mail:
-			frames = c.Codec.AppendFrame(frames, &wire.Message{Kind: wire.Raft, Data: data})
-		}
-		frames = addUrgent(c.Codec, frames, urgent, mail)
-		_ = c.Raw.SetWriteDeadline(time.Now().Add(IdleTimeout(k.node.Config)))
-		if _, k.err = c.Raw.Write(frames); k.err != nil {
-			return k
-		}
-	}
-}
 
-// addUrgent appends the pings and Raft messages that wait.
-func addUrgent(codec wire.Codec, frames []byte, urgent <-chan *wire.Message, mail <-chan []byte) []byte {
-	for {
 		select {
+		case err := <-failed:
+			return err
+		case <-ping.C:
+			ping.Reset(proc.UntilBeat(proc.Clock(), pingInterval))
+			frames = codec.AppendFrame(frames, &wire.Message{Kind: wire.Ping})
 		case m := <-urgent:
 			frames = codec.AppendFrame(frames, m)
-		case data := <-mail:
+		case data := <-raft:
 			frames = codec.AppendFrame(frames, &wire.Message{Kind: wire.Raft, Data: data})
-		default:
-			return frames
+		}
+
+		for more := true; more; {
+			select {
+			case m := <-urgent:
+				frames = codec.AppendFrame(frames, m)
+			case data := <-raft:
+				frames = codec.AppendFrame(frames, &wire.Message{Kind: wire.Raft, Data: data})
+			default:
+				more = false
+			}
+		}
+
+		deadline := time.Now().Add(IdleTimeout(e.node.Config))
+		_ = e.conn.Raw.SetWriteDeadline(deadline)
+		if _, err := e.conn.Raw.Write(frames); err != nil {
+			return err
 		}
 	}
 }
 
-// readControl passes the peer's promises to the lease session until the connection ends.
-func readControl(k linkRound, failed chan<- error) {
-	c, session := k.conn, k.peers.Leases[k.other]
-	codec, scratch := c.Codec.WithBuffers(), []byte(nil)
-	m, armed, err := &wire.Message{}, time.Time{}, error(nil)
+// readControl passes lease pongs to the lease session until the connection ends.
+func readControl(e endpoint, failed chan<- error) {
+	c := e.conn
+	session := e.peers.Leases[e.other]
+	codec := c.Codec.WithBuffers()
+
+	var scratch []byte
+	var armed time.Time
+	m := &wire.Message{}
 	for {
-		if armed, err = awaitFrame(&k, armed); err == nil {
+		var err error
+		armed, err = awaitFrame(&e, armed)
+		if err == nil {
 			scratch, err = wire.ReadFrame(c.In, scratch)
 		}
 		if err == nil {
 			err = codec.Decode(m, scratch)
 		}
 		if err == nil && m.Kind == wire.Error {
-			err = refusalBy(m)
+			err = peerError(m)
 		}
 		if err != nil {
 			failed <- err

@@ -20,16 +20,19 @@ func TestLeasePingsPassData(t *testing.T) {
 	link := &bus.Link{Out: make(chan []bus.Outbound, 1), Urgent: make(chan *wire.Message, 1), Break: make(chan uint64, 1)}
 	session := &bus.LeaseLoop{In: make(chan bus.LeaseEvent, 1), Contact: make(chan bus.PeerContact, 1)}
 	session.Contact <- bus.PeerContact{}
-	silent := time.Minute
-	k := linkRound{node: &bus.Node{Config: config.Config{PeerTimeout: silent}}, handles: &bus.Replicas{}, stream: 1, began: time.Now(),
+	timeout := time.Minute
+	e := endpoint{node: &bus.Node{Config: config.Config{PeerTimeout: timeout}}, replicas: &bus.Replicas{}, stream: 1,
 		peers: &bus.Peers{Links: []*bus.Link{link}, Leases: []*bus.LeaseLoop{session},
 			Views: &bus.ViewService{Out: []chan []byte{make(chan []byte, 1)}}}}
 	var far [2]net.Conn
-	for i, carry := range [...]func(linkRound) linkRound{carryStream, carryControl} {
+	for i, carry := range [...]func(endpoint) error{sendData, sendControl} {
 		near, other := net.Pipe() // without a buffer: what is not read is not taken
-		far[i], k.conn = other, peer.Conn{Raw: near, In: bufio.NewReader(near), Codec: wire.NewCodec()}
+		far[i], e.conn = other, peer.Conn{Raw: near, In: bufio.NewReader(near), Codec: wire.NewCodec()}
 		ended := make(chan struct{})
-		go func() { carry(k); close(ended) }()
+		go func(e endpoint) {
+			_ = carry(e)
+			close(ended)
+		}(e)
 		defer func() { near.Close(); other.Close(); <-ended }()
 		if i == 0 { // it is being written before there is a ping
 			link.Out <- []bus.Outbound{{Stream: 1, Frames: make([]byte, 1<<20)}}
@@ -39,7 +42,7 @@ func TestLeasePingsPassData(t *testing.T) {
 		}
 	}
 	link.Urgent <- &wire.Message{Kind: wire.LeasePing, At: 7, Claims: []wire.Claim{{Shard: 3, Epoch: 2}}}
-	_ = far[1].SetDeadline(time.Now().Add(silent))
+	_ = far[1].SetDeadline(time.Now().Add(timeout))
 	in, m := bufio.NewReader(far[1]), &wire.Message{}
 	for m.Kind != wire.LeasePing { // its own pings may come first
 		body, err := wire.ReadFrame(in, nil)

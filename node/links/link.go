@@ -20,278 +20,283 @@ import (
 	"tandem/wire/proc"
 )
 
-// errPeer is the class of a peer that does not fit: another protocol version, cluster or layout.
+// errPeer means that a peer is incompatible (protocol version, cluster or layout) or misbehaves.
 var errPeer = errors.New("wrong peer")
 
-// errNotYet is the class of a peer that cannot answer yet, and says why: it is dialled again.
-var errNotYet = errors.New("the other node says")
+// errNotYet means that a peer cannot serve yet. It is dialled again.
+var errNotYet = errors.New("peer not ready")
 
+// Bounds of the backoff between two dials.
 const (
-	redialLeast    = 5 * time.Millisecond
+	minRedialDelay = 5 * time.Millisecond
 	MaxRedialDelay = 50 * time.Millisecond
-	// the life after which a connection counts as whole: one that welcomes and breaks is dialled ever more slowly
-	wholeAfter = time.Second
-	sayEvery   = 10 * time.Second // between two lines about a node that cannot be reached, for the same while
-	pingEvery  = 20 * time.Millisecond
-	// between two pings of a connection's own: data, or lease pings and their answers, keep it awake, too
-	pingBeside = 2 * pingEvery
 )
 
-// IdleTimeout is how long a connection between nodes may be without a byte before it is given up and dialled anew: TCP
-// would send again only after a time that eats the budget (rule R19). Who reads waits for it in two parts (awaitFrame).
+const (
+	stableAfter      = time.Second           // a connection that breaks sooner does not reset the backoff
+	logInterval      = 10 * time.Second      // between two log lines about the same failure
+	deadlineInterval = 20 * time.Millisecond // between two updates of a deadline, which cost more than a frame
+	pingInterval     = 2 * deadlineInterval  // data and lease pings keep a connection alive, too
+)
+
+// IdleTimeout returns how long a connection between nodes may be idle before it is redialled. TCP would retransmit too
+// late for a request's deadline (rule R19). Readers wait for it in two parts: see awaitFrame.
 func IdleTimeout(c config.Config) time.Duration { return c.PeerTimeout * 5 / 4 }
 
-// linkRound is what the stages of a link know: of a stream, and of those before it.
-type linkRound struct {
-	node    *bus.Node
-	handles *bus.Replicas
-	peers   *bus.Peers
-	other   int    // the node at the other end
-	carries string // what the connection is for, as the log says it: data or control
-	shards  []int  // that are shared with the node
-	stream  uint64 // number of the connection
-	conn    peer.Conn
-	over    chan struct{} // is closed with the connection
-	began   time.Time     // the connection; zero if there is none
-	err     error         // why there is none, or why it has ended
-	pause   time.Duration // before the next dial
-	said    time.Time     // when the log has said last that the node cannot be reached
-	opened  chan struct{} // of a control connection: the node may have opened its data, so that a pause is over
+// endpoint is this node's end of the data or control connection to a peer. It lasts across reconnections.
+type endpoint struct {
+	node     *bus.Node
+	replicas *bus.Replicas
+	peers    *bus.Peers
+	other    int    // the peer's node number
+	purpose  string // "data" or "control", for the log
+	shards   []int  // shared with the peer
+
+	stream uint64 // number of the current connection
+	conn   peer.Conn
+	closed chan struct{} // closed together with conn
+
+	delay    time.Duration // before the next dial
+	loggedAt time.Time     // when a failed dial was last logged
+	opened   chan struct{} // control only: the data connection is back, which ends the delay
 }
 
-// linkStages are a round of a link. The list never changes.
-var linkStages = [...]func(linkRound) linkRound{dialPeer, beginStream, carryStream, endStream, pauseLink}
-
-// Start sets the loops going that keep the connections to another node.
-func Start(node *bus.Node, handles *bus.Replicas, peers *bus.Peers, other int, shards []int) {
-	go runRelay(node, handles, peers, other)
-	go runLink(node, handles, peers, other, shards)
+// Start starts the loops that maintain the connections to another node.
+func Start(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, other int, shards []int) {
+	go runRelay(node, replicas, peers, other)
+	go runData(node, replicas, peers, other, shards)
 	go runControl(node, peers, other)
 }
 
-// runLink keeps the connection for data to another node, and tells the replicas that are shared with it of each stream
-// that begins or ends.
-func runLink(node *bus.Node, handles *bus.Replicas, peers *bus.Peers, other int, shards []int) {
-	k := linkRound{node: node, handles: handles, peers: peers, other: other, carries: "data", shards: shards,
-		pause: redialLeast}
+// runData maintains the data connection to another node. Each connection is one stream.
+func runData(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, other int, shards []int) {
+	e := &endpoint{node: node, replicas: replicas, peers: peers, other: other, purpose: "data", shards: shards,
+		delay: minRedialDelay}
+	handshake := func() shard.Greeting { return bus.Handshake(node) }
+
 	for {
-		k.stream++
-		for _, stage := range linkStages {
-			k = stage(k)
+		e.stream++
+		e.conn = peer.Dial(peers.Names[other], IdleTimeout(node.Config), handshake, node.Members[other].Name, node.Certs)
+		if err := RecordDial(node, peers, other, e.conn.Err); err != nil {
+			logUnreachable(e, err)
+			backOff(e, 0)
+			continue
 		}
+
+		start := time.Now()
+		beginStream(e)
+		err := sendData(*e)
+		closeConn(e, err)
+		endStream(e)
+		backOff(e, time.Since(start))
 	}
 }
 
-// dialPeer dials the node and tells the loop that knows refusals what came of it.
-func dialPeer(k linkRound) linkRound {
-	name, mine := k.node.Members[k.other].Name, func() shard.Greeting { return bus.Handshake(k.node) }
-	k.conn = peer.Dial(k.peers.Names[k.other], IdleTimeout(k.node.Config), mine, name, k.node.Certs)
-	k.err = RecordDial(k.node, k.peers, k.other, k.conn.Err)
-	k.began = time.Time{}
-	if k.err != nil && time.Since(k.said) > sayEvery {
-		k.said = time.Now()
-		k.node.Log.Log(context.Background(), lossLevel(k), "a node cannot be reached; dialling on", "peer", name,
-			"for", k.carries, "error", k.err)
+// logUnreachable logs a failed dial, at most once per logInterval.
+func logUnreachable(e *endpoint, err error) {
+	if time.Since(e.loggedAt) <= logInterval {
+		return
 	}
-	return k
+
+	e.loggedAt = time.Now()
+	e.node.Log.Log(context.Background(), lossLevel(e.node, err), "a node cannot be reached; retrying",
+		"peer", e.node.Members[e.other].Name, "for", e.purpose, "error", err)
 }
 
-// beginStream tells who has to do with the node that a stream begins, if the node was reached.
-func beginStream(k linkRound) linkRound {
-	if k.err != nil {
-		return k
-	}
-	k.node.Log.Info("connected to a node", "peer", k.node.Members[k.other].Name, "stream", k.stream)
-	k = holdConn(k)
-	link := k.peers.Links[k.other]
+// beginStream announces a new data connection to the control loop, the relay and the replicas.
+func beginStream(e *endpoint) {
+	e.node.Log.Info("connected to a node", "peer", e.node.Members[e.other].Name, "stream", e.stream)
+	trackConn(e)
+
+	// A peer that has just opened its store drops earlier callers. The control loop need not wait now (rule R19).
+	link := e.peers.Links[e.other]
 	select {
-	case link.Opened <- struct{}{}: // who greeted before was sent away, and is back at once (rule R19)
+	case link.Opened <- struct{}{}:
 	default:
 	}
+
 	setConnected(link, true)
-	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: k.stream, Offset: k.conn.Offset}
-	version := k.conn.Codec.Version()
-	notify(k.handles, k.shards,
-		replica.Event{Kind: replica.StreamUp, Stream: k.stream, Version: version, OldPeer: version < wire.Verifies})
-	return k
+	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: e.stream, Offset: e.conn.Offset}
+
+	version := e.conn.Codec.Version()
+	notify(e.replicas, e.shards,
+		replica.Event{Kind: replica.StreamUp, Stream: e.stream, Version: version, OldPeer: version < wire.Verifies})
 }
 
-// holdConn notes that a connection begins. One that was made before this node knew its cluster ends when it does.
-func holdConn(k linkRound) linkRound {
-	k.began, k.over = time.Now(), make(chan struct{})
-	if len(k.conn.Mine.Founders) == 0 {
-		go endWhen(bus.LoadOrigin(k.node.Origin).Known, k.over, k.conn.Raw)
+// trackConn prepares a new connection. One made before this node knew its cluster is closed as soon as it does.
+func trackConn(e *endpoint) {
+	e.closed = make(chan struct{})
+	if len(e.conn.Mine.Founders) == 0 {
+		go closeOn(bus.LoadOrigin(e.node.Origin).Known, e.closed, e.conn.Raw)
 	}
-	return k
 }
 
-// dropConn closes a connection that has ended, and says why it has.
-func dropConn(k linkRound) {
-	k.conn.Raw.Close()
-	close(k.over)
-	k.node.Log.Log(context.Background(), lossLevel(k), "the connection to a node broke", "peer",
-		k.node.Members[k.other].Name, "for", k.carries, "stream", k.stream, "error", k.err)
+// closeConn closes the current connection and logs the cause.
+func closeConn(e *endpoint, cause error) {
+	e.conn.Raw.Close()
+	close(e.closed)
+
+	e.node.Log.Log(context.Background(), lossLevel(e.node, cause), "connection to a node lost",
+		"peer", e.node.Members[e.other].Name, "for", e.purpose, "stream", e.stream, "error", cause)
 }
 
-// refusalBy returns the error that another node's error frame is.
-func refusalBy(m *wire.Message) error {
+// peerError converts a peer's error frame to an error.
+func peerError(m *wire.Message) error {
 	if m.Code == wire.Unavailable {
 		return fmt.Errorf("%w: %s", errNotYet, m.Text)
 	}
-	return fmt.Errorf("%w: it says: %s", errPeer, m.Text)
+	return fmt.Errorf("%w: it reports: %s", errPeer, m.Text)
 }
 
-// lossLevel returns the level of a line that says that the other node is not connected. It is no warning where that one
-// has said that it cannot answer yet, nor while this node is stopping: then the others mostly are, too.
-func lossLevel(k linkRound) slog.Level {
+// lossLevel returns the log level for a failed connection. The failure is expected if the peer is not ready, or if this
+// node is stopping, because the others then usually are, too.
+func lossLevel(node *bus.Node, err error) slog.Level {
 	select {
-	case <-k.node.Stopping:
+	case <-node.Stopping:
 		return slog.LevelInfo
 	default:
 	}
-	if errors.Is(k.err, errNotYet) {
+
+	if errors.Is(err, errNotYet) {
 		return slog.LevelInfo
 	}
 	return slog.LevelWarn
 }
 
-// endStream tells who has to do with the node that the stream is over, if there was one.
-func endStream(k linkRound) linkRound {
-	if k.began.IsZero() {
-		return k
-	}
-	dropConn(k)
-	setConnected(k.peers.Links[k.other], false)
-	k.peers.Links[k.other].RelayEvents <- bus.RelayEvent{Kind: bus.StreamDown}
-	notify(k.handles, k.shards, replica.Event{Kind: replica.StreamDown, Stream: k.stream})
-	return k
+// endStream announces the end of the data connection to the relay and the replicas.
+func endStream(e *endpoint) {
+	link := e.peers.Links[e.other]
+	setConnected(link, false)
+	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamDown}
+
+	notify(e.replicas, e.shards, replica.Event{Kind: replica.StreamDown, Stream: e.stream})
 }
 
-// pauseLink waits before the next dial, each time longer, but not after a connection that was whole.
-func pauseLink(k linkRound) linkRound {
-	if !k.began.IsZero() && time.Since(k.began) > wholeAfter {
-		k.pause, k.said = redialLeast, time.Time{}
-		return k
+// backOff waits before the next dial, twice as long each time. A stable connection resets the delay instead.
+func backOff(e *endpoint, uptime time.Duration) {
+	if uptime > stableAfter {
+		e.delay = minRedialDelay
+		e.loggedAt = time.Time{}
+		return
 	}
+
 	select {
-	case <-k.opened:
-	case <-time.After(k.pause):
+	case <-e.opened:
+	case <-time.After(e.delay):
 	}
-	k.pause = min(2*k.pause, MaxRedialDelay)
-	return k
+	e.delay = min(2*e.delay, MaxRedialDelay)
 }
 
-// notify gives a copy of the event to the replicas of the shards.
-func notify(handles *bus.Replicas, shards []int, e replica.Event) {
+// notify sends a copy of an event to the replica of each shard.
+func notify(replicas *bus.Replicas, shards []int, e replica.Event) {
 	for _, s := range shards {
 		event := e
 		event.Shard = s
-		handles.ByShard[s].In <- []*replica.Event{&event}
+		replicas.ByShard[s].In <- []*replica.Event{&event}
 	}
 }
 
-// carryStream sends what goes out by a stream, all that is waiting in one system call, until the stream ends, and has a
-// goroutine beside it read what comes in.
-func carryStream(k linkRound) linkRound {
-	if k.began.IsZero() {
-		return k
-	}
-	c, link := k.conn, k.peers.Links[k.other]
-	c.Codec = c.Codec.WithBuffers()
+// sendData writes a stream's frames until it fails, batching all that are queued into one system call. It starts the
+// stream's reader.
+func sendData(e endpoint) error {
+	link := e.peers.Links[e.other]
+	codec := e.conn.Codec.WithBuffers()
+
 	failed := make(chan error, 1)
-	go readLink(k, failed)
-	ping := time.NewTimer(proc.UntilBeat(proc.Clock(), pingBeside))
+	go readData(e, failed)
+
+	ping := time.NewTimer(proc.UntilBeat(proc.Clock(), pingInterval))
 	defer ping.Stop()
+
 	var frames []byte
-	armed := time.Time{} // when the deadline was set; setting it for every frame costs more than the frame
+	var armed time.Time // when the write deadline was last set
 	for {
 		frames = frames[:0]
+
 		var batch []bus.Outbound
 		select {
-		case k.err = <-failed:
-			return k
+		case err := <-failed:
+			return err
 		case n := <-link.Break:
-			if n == k.stream {
-				k.err = fmt.Errorf("%w: it does not keep up, or its log has a gap", errPeer)
-				return k
+			if n == e.stream {
+				return fmt.Errorf("%w: it is too far behind, or its log has a gap", errPeer)
 			}
 		case <-ping.C:
-			ping.Reset(proc.UntilBeat(proc.Clock(), pingBeside))
-			frames = c.Codec.AppendFrame(frames, &wire.Message{Kind: wire.Ping, ID: uint64(proc.Clock())})
+			ping.Reset(proc.UntilBeat(proc.Clock(), pingInterval))
+			frames = codec.AppendFrame(frames, &wire.Message{Kind: wire.Ping, ID: uint64(proc.Clock())})
 		case batch = <-link.Out:
 		}
+
 		if batch != nil || len(link.Out) == 0 {
-			runtime.Gosched() // what else is about to be sent shares the system call
+			runtime.Gosched() // lets other senders join this system call
 		}
-		if batch != nil {
-			frames = addOutbound(c.Codec, frames, batch, link.Out, k.stream)
+
+		for more := batch != nil; more; {
+			for _, out := range batch {
+				if out.Stream != e.stream {
+					continue
+				}
+				if out.Message != nil {
+					frames = codec.AppendFrame(frames, out.Message)
+				}
+				frames = append(frames, out.Frames...)
+			}
+			if len(frames) > wire.PageBytes {
+				break
+			}
+
+			select {
+			case batch = <-link.Out:
+			default:
+				more = false
+			}
 		}
 		if len(frames) == 0 {
 			continue
 		}
-		if now := time.Now(); now.Sub(armed) > pingEvery {
+
+		if now := time.Now(); now.Sub(armed) > deadlineInterval {
 			armed = now
-			_ = c.Raw.SetWriteDeadline(now.Add(IdleTimeout(k.node.Config) + bus.TimeoutSlack(k.peers.Leases[k.other])))
+			timeout := IdleTimeout(e.node.Config) + bus.TimeoutSlack(e.peers.Leases[e.other])
+			_ = e.conn.Raw.SetWriteDeadline(now.Add(timeout))
 		}
-		if _, k.err = c.Raw.Write(frames); k.err != nil {
-			return k
-		}
-	}
-}
-
-// addOutbound appends the frames of first and of what else is waiting for the stream, up to about one frame's greatest
-// size.
-func addOutbound(codec wire.Codec, frames []byte, first []bus.Outbound, more <-chan []bus.Outbound, stream uint64) []byte {
-	for batch := first; ; {
-		for _, l := range batch {
-			if l.Stream == stream {
-				if l.Message != nil {
-					frames = codec.AppendFrame(frames, l.Message)
-				}
-				frames = append(frames, l.Frames...)
-			}
-		}
-		if len(frames) > wire.PageBytes {
-			return frames
-		}
-		select {
-		case batch = <-more:
-		default:
-			return frames
+		if _, err := e.conn.Raw.Write(frames); err != nil {
+			return err
 		}
 	}
 }
 
-// awaitFrame returns when a frame begins to come in, with when the deadline for it was set. The deadline may pass while
-// this process, or the whole machine, stands still: then what came meanwhile is waiting, and who was paused along needs
-// a moment. So there is a second, short one, which grows with the load (rule R30).
-func awaitFrame(k *linkRound, armed time.Time) (time.Time, error) {
-	raw, in, silent := k.conn.Raw, k.conn.In, k.node.Config.PeerTimeout
+// awaitFrame waits for the first byte of a frame, and returns when the read deadline was last set. The deadline can
+// expire while this process or the whole machine is paused: data may then be waiting, or a peer that was paused too may
+// need a moment. It therefore allows a second, short deadline, which grows with the load (rule R30).
+func awaitFrame(e *endpoint, armed time.Time) (time.Time, error) {
+	raw, in := e.conn.Raw, e.conn.In
+	timeout := e.node.Config.PeerTimeout
 
 	now := time.Now()
-	if now.Sub(armed) > pingEvery {
+	if now.Sub(armed) > deadlineInterval {
 		armed = now
-		_ = raw.SetReadDeadline(now.Add(silent))
+		_ = raw.SetReadDeadline(now.Add(timeout))
 	}
 	_, err := in.Peek(1)
 	if err == nil && !framing.FrameBuffered(in) { // the rest of the frame gets all of the time
 		armed = time.Now()
-		_ = raw.SetReadDeadline(armed.Add(silent))
+		_ = raw.SetReadDeadline(armed.Add(timeout))
 	}
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return armed, err
 	}
-	_ = raw.SetReadDeadline(time.Now().Add(silent/4 + bus.TimeoutSlack(k.peers.Leases[k.other])))
+	_ = raw.SetReadDeadline(time.Now().Add(timeout/4 + bus.TimeoutSlack(e.peers.Leases[e.other])))
 	if _, err = in.Peek(1); err == nil {
 		armed = time.Now()
-		_ = raw.SetReadDeadline(armed.Add(silent))
+		_ = raw.SetReadDeadline(armed.Add(timeout))
 	}
 	return armed, err
 }
 
-// tellQueued tells the loop that feeds backups for how many ns data has held up what follows it: the most since that
-// loop has looked.
-func tellQueued(link *bus.Link, queued int64) {
+// reportQueueDelay tells the catch-up loop how long, in ns, a ping queued behind data. The maximum is kept until that
+// loop reads it.
+func reportQueueDelay(link *bus.Link, queued int64) {
 	select {
 	case before := <-link.QueueDelay:
 		queued = max(queued, before)
@@ -299,25 +304,31 @@ func tellQueued(link *bus.Link, queued int64) {
 	}
 	select {
 	case link.QueueDelay <- queued:
-	default: // a connection that has just ended tells it, too
+	default: // the reader of the previous connection may have filled the slot
 	}
 }
 
-// readLink passes what the peer says to the replicas until the stream ends.
-func readLink(k linkRound, failed chan<- error) {
-	c, link := k.conn, k.peers.Links[k.other]
+// readData passes the peer's frames to the replicas and the relay until the stream ends.
+func readData(e endpoint, failed chan<- error) {
+	c := e.conn
+	link := e.peers.Links[e.other]
 	kinds := map[wire.Kind]replica.EventKind{wire.Stored: replica.PeerStored, wire.Position: replica.PeerPosition,
 		wire.StreamError: replica.PeerStreamError, wire.StoredPiece: replica.PeerStoredPiece,
 		wire.Scrub: replica.ScrubCame}
-	codec, scratch := c.Codec.WithBuffers(), []byte(nil)
-	m, armed, err := &wire.Message{}, time.Time{}, error(nil) // each frame takes the place of the one before
-	var events []*replica.Event                               // handed over when all that has arrived is read
-	quickest := int64(0)                                      // ns until a ping was answered that nothing held up
+	codec := c.Codec.WithBuffers()
+
+	var scratch []byte
+	var armed time.Time
+	m := &wire.Message{}        // reused for every frame
+	var events []*replica.Event // sent on when the read buffer is drained
+	minTrip := int64(0)         // ns: the round trip of a ping without queueing
 	for {
 		if len(events) > 0 && (len(events) == bus.MaxEventBatch || !framing.FrameBuffered(c.In)) {
-			events = bus.SendEvents(k.handles, events)
+			events = bus.SendEvents(e.replicas, events)
 		}
-		if armed, err = awaitFrame(&k, armed); err == nil {
+		var err error
+		armed, err = awaitFrame(&e, armed)
+		if err == nil {
 			scratch, err = wire.ReadFrame(c.In, scratch)
 		}
 		if err == nil {
@@ -327,43 +338,44 @@ func readLink(k linkRound, failed chan<- error) {
 			failed <- err
 			return
 		}
+
 		kind, known := kinds[m.Kind]
 		switch {
 		case m.Kind == wire.Pong:
 			now := proc.Clock()
-			link.RelayEvents <- bus.RelayEvent{Kind: bus.ClockSampled, Stream: k.stream, Offset: m.Clock - now}
-			trip := now - int64(m.ID)  // the id of a ping is when it was sent
-			quickest += quickest / 100 // the way may become longer
-			if quickest == 0 || trip < quickest {
-				quickest = trip
+			link.RelayEvents <- bus.RelayEvent{Kind: bus.ClockSampled, Stream: e.stream, Offset: m.Clock - now}
+			trip := now - int64(m.ID) // the id of a ping is when it was sent
+			minTrip += minTrip / 100  // the route may become slower
+			if minTrip == 0 || trip < minTrip {
+				minTrip = trip
 			}
-			tellQueued(link, trip-quickest)
+			reportQueueDelay(link, trip-minTrip)
 			continue
 		case m.ID != 0 && (m.Kind == wire.Outcome || m.Kind == wire.Error):
-			answer := *m
-			link.RelayEvents <- bus.RelayEvent{Kind: bus.ResponseReceived, Response: &answer}
+			response := *m
+			link.RelayEvents <- bus.RelayEvent{Kind: bus.ResponseReceived, Response: &response}
 			continue
 		case m.Kind == wire.Error:
-			failed <- refusalBy(m)
+			failed <- peerError(m)
 			return
-		case !known || m.Shard >= uint64(len(k.handles.ByShard)) || k.handles.ByShard[m.Shard] == nil ||
-			bus.PeerOf(k.node.Layout, int(m.Shard), k.node.Self) != k.other:
-			failed <- fmt.Errorf("%w: a frame of kind %d for shard %d: %s", errPeer, m.Kind, m.Shard, m.Text)
+		case !known || m.Shard >= uint64(len(e.replicas.ByShard)) || e.replicas.ByShard[m.Shard] == nil ||
+			bus.PeerOf(e.node.Layout, int(m.Shard), e.node.Self) != e.other:
+			failed <- fmt.Errorf("%w: unexpected frame of kind %d for shard %d: %s", errPeer, m.Kind, m.Shard, m.Text)
 			return
 		}
 		if m.Kind == wire.StreamError && m.Code == wire.Unavailable {
-			k.node.Log.Warn("the backup rejects what it was sent; reconnecting", "shard", m.Shard, "reason", m.Text)
+			e.node.Log.Warn("backup rejected replicated data; reconnecting", "shard", m.Shard, "reason", m.Text)
 		}
-		events = append(events, &replica.Event{Kind: kind, Shard: int(m.Shard), Stream: k.stream, Epoch: m.Epoch,
+
+		events = append(events, &replica.Event{Kind: kind, Shard: int(m.Shard), Stream: e.stream, Epoch: m.Epoch,
 			LSN: m.LSN, LastEpoch: m.LastEpoch,
 			Phase: replica.Phase(m.Phase), Digest: shard.Digest{Users: m.Users, Checksum: m.Checksum},
 			Reason: m.Text, Broken: m.Kind == wire.StreamError && m.Code == wire.Unavailable})
 	}
 }
 
-// endWhen ends a connection at over, unless it has ended before: who has greeted without saying what is known by then
-// is to greet again.
-func endWhen(over, ended <-chan struct{}, raw net.Conn) {
+// closeOn closes a connection when over is closed, unless it has ended before. This forces a new handshake.
+func closeOn(over, ended <-chan struct{}, raw net.Conn) {
 	select {
 	case <-over:
 		raw.Close() // which ends its reader

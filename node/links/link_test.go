@@ -45,7 +45,7 @@ func TestPauseIsNoSilence(t *testing.T) {
 		left := late
 		raw := lateConn{late: &left, data: frame}
 		in := bufio.NewReader(raw)
-		_, err := awaitFrame(&linkRound{node: &bus.Node{Config: config.Config{PeerTimeout: time.Second}},
+		_, err := awaitFrame(&endpoint{node: &bus.Node{Config: config.Config{PeerTimeout: time.Second}},
 			peers: &bus.Peers{Leases: []*bus.LeaseLoop{nil}}, conn: peer.Conn{Raw: raw, In: in}}, time.Time{})
 		if alive != (err == nil) || err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("%d deadlines passed: %v", late, err)
@@ -70,17 +70,14 @@ func TestALossWhileStoppingIsNoWarning(t *testing.T) {
 		if c.leaving {
 			close(one.Stopping)
 		}
-		link, views := &bus.Link{RelayEvents: make(chan bus.RelayEvent, 1)}, &bus.ViewService{Connections: make(chan bus.PeerConnection, 1)}
-		endStream(linkRound{node: &one, handles: &bus.Replicas{}, conn: peer.Conn{Raw: raw}, over: make(chan struct{}),
-			peers: &bus.Peers{Links: []*bus.Link{link}, Leases: []*bus.LeaseLoop{nil}, Views: views}, began: time.Now(),
-			err: c.err})
+		closeConn(&endpoint{node: &one, conn: peer.Conn{Raw: raw}, closed: make(chan struct{})}, c.err)
 		if !strings.Contains(said.String(), c.want) {
 			t.Errorf("leaving: %v, %v: %q, expected %s", c.leaving, c.err, said.String(), c.want)
 		}
 	}
 }
 
-// The loop that feeds backups learns for how long data has held up a ping, at most, beyond the quickest answer.
+// The loop that feeds backups learns for how long data has held up a ping, at most, beyond the minTrip answer.
 func TestPingsTellHowLongDataHoldsThemUp(t *testing.T) {
 	var answers []byte
 	for _, ago := range []time.Duration{time.Minute, time.Hour, time.Minute} {
@@ -89,7 +86,7 @@ func TestPingsTellHowLongDataHoldsThemUp(t *testing.T) {
 	}
 	link := &bus.Link{RelayEvents: make(chan bus.RelayEvent, 3), QueueDelay: make(chan int64, 1)}
 	one, raw, failed := &bus.Node{Config: config.Config{PeerTimeout: time.Second}}, lateConn{late: new(int)}, make(chan error, 1)
-	readLink(linkRound{node: one, handles: &bus.Replicas{}, peers: &bus.Peers{Links: []*bus.Link{link}},
+	readData(endpoint{node: one, replicas: &bus.Replicas{}, peers: &bus.Peers{Links: []*bus.Link{link}},
 		conn: peer.Conn{Raw: raw, In: bufio.NewReader(bytes.NewReader(answers)), Codec: wire.NewCodec()}}, failed)
 	if err := <-failed; !errors.Is(err, io.EOF) {
 		t.Fatal(err)
@@ -104,11 +101,13 @@ func TestPingsTellHowLongDataHoldsThemUp(t *testing.T) {
 func TestAPauseEndsWhenTheNodeHasOpened(t *testing.T) {
 	link, one := bus.NewLink(), &bus.Node{Log: slog.New(slog.DiscardHandler), Members: []proc.Member{{Name: "db-0"}}}
 	for range 2 { // the second time the first is still to be told
-		k := linkRound{node: one, handles: &bus.Replicas{}, peers: &bus.Peers{Links: []*bus.Link{link}}}
-		k.conn.Mine.Founders = []uint64{1}
-		beginStream(k)
+		e := endpoint{node: one, replicas: &bus.Replicas{}, peers: &bus.Peers{Links: []*bus.Link{link}}}
+		e.conn.Mine.Founders = []uint64{1}
+		beginStream(&e)
 	}
-	if k := pauseLink(linkRound{pause: time.Hour, opened: link.Opened}); k.pause != MaxRedialDelay {
-		t.Errorf("the next pause is %v", k.pause)
+	e := &endpoint{delay: time.Hour, opened: link.Opened}
+	backOff(e, 0)
+	if e.delay != MaxRedialDelay {
+		t.Errorf("the next pause is %v", e.delay)
 	}
 }

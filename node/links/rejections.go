@@ -13,32 +13,36 @@ import (
 )
 
 const (
-	refusedFor  = 5 * time.Second // a refusal counts for so long: whoever is refused comes again and again
-	refusedMost = 64              // refusals that are kept at a time: anybody can say any name
+	rejectionTTL  = 5 * time.Second // a rejected peer keeps retrying, which renews its entry
+	maxRejections = 64              // bounds memory: callers can claim any name
 )
 
-// RunRejections is the loop that knows who was refused, and by whom this node was: it says so in the log, about each side
-// every ten seconds at most, and tells STATUS.
+// RunRejections tracks rejected handshakes in both directions, for STATUS. It logs each peer at most once per
+// logInterval, unless the reason changes.
 func RunRejections(node *bus.Node, peers *bus.Peers) {
 	known := map[string]bus.Rejection{}
 	for {
 		select {
 		case r := <-peers.Rejected:
 			now := time.Now()
-			isOver := func(_ string, old bus.Rejection) bool { return now.Sub(old.At) > max(refusedFor, sayEvery) }
+			isOver := func(_ string, old bus.Rejection) bool { return now.Sub(old.At) > max(rejectionTTL, logInterval) }
 			maps.DeleteFunc(known, isOver)
 			old, again := known[r.Peer]
 			if r.Mismatch == "" {
-				if delete(known, r.Peer); again {
-					node.Log.Info("a connection that was refused fits now", "peer", r.Peer)
+				delete(known, r.Peer)
+				if again {
+					node.Log.Info("previously refused peer is now accepted", "peer", r.Peer)
 				}
 				continue
 			}
-			if !again && len(known) >= refusedMost {
+			if !again && len(known) >= maxRejections {
 				continue
 			}
-			r.At, r.LoggedAt, r.SinceLogged = now, old.LoggedAt, old.SinceLogged+1
-			if r.Mismatch != old.Mismatch || now.Sub(old.LoggedAt) > sayEvery {
+
+			r.At = now
+			r.LoggedAt = old.LoggedAt
+			r.SinceLogged = old.SinceLogged + 1
+			if r.Mismatch != old.Mismatch || now.Sub(old.LoggedAt) > logInterval {
 				node.Log.Warn("a connection is refused", "peer", r.Peer, "reason", r.Mismatch, "detail", r.Text, "times",
 					r.SinceLogged)
 				r.LoggedAt, r.SinceLogged = now, 0
@@ -48,11 +52,11 @@ func RunRejections(node *bus.Node, peers *bus.Peers) {
 			list, now := bus.Rejections{Reasons: map[string]string{}}, time.Now()
 			for _, peer := range slices.Sorted(maps.Keys(known)) {
 				r := known[peer]
-				if now.Sub(r.At) >= refusedFor {
+				if now.Sub(r.At) >= rejectionTTL {
 					continue
 				}
 				list.Reasons[peer] = string(r.Mismatch) + ": " + r.Text
-				if r.ByPeer && r.Mismatch == shard.OtherStore { // a store that this node refuses says nothing of its own
+				if r.ByPeer && r.Mismatch == shard.OtherStore { // only a peer's rejection is about this store
 					list.Replaced = r.Text
 				}
 			}
@@ -61,8 +65,8 @@ func RunRejections(node *bus.Node, peers *bus.Peers) {
 	}
 }
 
-// RecordDial tells the loop that knows refusals what came of a dial to node other, and returns the dial's error in this
-// node's words, as errPeer if the two do not work together. What nobody answered says nothing of a refusal.
+// RecordDial reports the outcome of a dial to RunRejections and returns its error, as errPeer if the nodes are
+// incompatible. Network errors are not rejections and are returned unchanged.
 func RecordDial(node *bus.Node, peers *bus.Peers, other int, err error) error {
 	member, misfit := node.Members[other], peer.MisfitError{}
 	if err != nil && !errors.As(err, &misfit) {
@@ -73,7 +77,8 @@ func RecordDial(node *bus.Node, peers *bus.Peers, other int, err error) error {
 		text = member.Name + " refuses this node: " + text
 	}
 	if err == nil || misfit.In != "" {
-		bus.RecordRejection(peers, bus.Rejection{Peer: "to node " + member.Name, Mismatch: misfit.In, Text: text, ByPeer: misfit.Refused})
+		bus.RecordRejection(peers, bus.Rejection{Peer: "to node " + member.Name, Mismatch: misfit.In, Text: text,
+			ByPeer: misfit.Refused})
 	}
 	switch {
 	case misfit.Refused:

@@ -65,7 +65,7 @@ func TestRefusalsAreToldAndBounded(t *testing.T) {
 	for i := range 1000 {
 		wiring.Rejected <- bus.Rejection{Peer: fmt.Sprint("gateway ", i), Mismatch: shard.OtherName, Text: "?"}
 	}
-	if got := ask(); len(got) != refusedMost || got["node db-1"] == "" {
+	if got := ask(); len(got) != maxRejections || got["node db-1"] == "" {
 		t.Errorf("%d are kept", len(got))
 	}
 }

@@ -19,7 +19,7 @@ const (
 // nodeMetrics are the metrics of a node but for its histograms. docs/observability/README.md lists them for people. The
 // table never changes.
 var nodeMetrics = [...]metric{
-	{"tandem_node_lacks", "1 where a node lacks something that it needs, by node and check.", gauge,
+	{"tandem_node_lacks", "1 if a readiness check fails, by node and check.", gauge,
 		[]string{"node", "check"}, func(s *scrape) (all []sample) {
 			for _, c := range s.checks {
 				all = append(all, sample{oneIf(c.Reason != ""), []string{s.wiring.Config.Name, c.Name}})
@@ -29,7 +29,7 @@ var nodeMetrics = [...]metric{
 	{"tandem_node_ready", "1 while the node is ready.", gauge, nil, func(s *scrape) []sample {
 		return []sample{{value: oneIf(shard.Ready(s.checks))}}
 	}},
-	{"tandem_operations_total", "What the replicas here were asked; of count and list once a shard.", counter,
+	{"tandem_operations_total", "Requests to this node's replicas; count and list once per shard.", counter,
 		[]string{"operation"}, func(s *scrape) []sample {
 			n := bus.RequestCounts{}
 			for _, h := range s.held {
@@ -39,27 +39,29 @@ var nodeMetrics = [...]metric{
 				{float64(n.Count), []string{"count"}}, {float64(n.List), []string{"list"}},
 				{float64(n.Append), []string{"append"}}}
 		}},
-	{"tandem_shard_leader", "1 where the node leads the shard, 0 where it backs it.", gauge, []string{"shard"},
+	{"tandem_shard_leader", "1 if the node leads the shard, 0 otherwise.", gauge, []string{"shard"},
 		withUnreachableShards(byShard(func(h *status.Replica) float64 { return oneIf(h.Role == "leader") }))},
-	{"tandem_shard_serving", "1 where the replica may answer for its shard.", gauge, []string{"shard"},
+	{"tandem_shard_serving", "1 if the replica may serve its shard.", gauge, []string{"shard"},
 		withUnreachableShards(byShard(func(h *status.Replica) float64 { return oneIf(h.State.NotServingSince == 0) }))},
-	{"tandem_shard_in_sync", "1 where the view has the shard's backup in sync.", gauge, []string{"shard"},
+	{"tandem_shard_in_sync", "1 if the shard's backup is in sync in the current view.", gauge, []string{"shard"},
 		byShard(func(h *status.Replica) float64 { return oneIf(h.InSync) })},
-	{"tandem_one_replica_seconds_total", "Time during which any shard of the cluster had no backup in sync. Every node counts it: take the max.",
+	{"tandem_one_replica_seconds_total",
+		"Time during which any shard of the cluster had no backup in sync. Every node counts it: take the max.",
 		counter, nil, whenServing(func(s *scrape) float64 { return s.oneReplica.Seconds })},
-	{"tandem_one_replica_shard_seconds_total", "Time without a backup in sync, added up over the shards that the node led. Sum it over nodes.",
+	{"tandem_one_replica_shard_seconds_total",
+		"Time without a backup in sync, added up over the shards that the node led. Sum it over nodes.",
 		counter, nil, whenServing(func(s *scrape) float64 { return s.oneReplica.LedShardSeconds })},
 	{"tandem_shard_lsn", "Writes in the shard's log that are stored here.", gauge, []string{"shard"},
 		byShard(func(h *status.Replica) float64 { return float64(h.LSN) })},
 	{"tandem_shard_users", "Users of the shard, as they are stored here.", gauge, []string{"shard"},
 		byShard(func(h *status.Replica) float64 { return float64(h.Users) })},
-	{"tandem_shard_lag_writes", "Writes of the shard that its backup has not stored, as its leader knows.", gauge,
+	{"tandem_shard_lag_writes", "Writes that the backup has not stored, as known to the leader.", gauge,
 		[]string{"shard"}, byLedShard(func(h *status.Replica) float64 { return float64(h.Lag) })},
 	{"tandem_shard_pending_writes", "Writes of the shard that its leader has sequenced and not applied.", gauge,
 		[]string{"shard"}, byLedShard(func(h *status.Replica) float64 {
 			return float64(h.State.Leading.Next - min(h.State.Leading.Next, h.LSN))
 		})},
-	{"tandem_repair_writes_to_go", "Writes that a backup lacks which this node repairs.", gauge,
+	{"tandem_repair_writes_to_go", "Writes still to be sent to a backup under repair.", gauge,
 		[]string{"shard", "backup"}, byRepair(func(r status.Repair) float64 { return float64(r.Remaining) })},
 	{"tandem_repair_seconds_left", "Time until a repair is done, at its present rate.", gauge,
 		[]string{"shard", "backup"}, byRepair(func(r status.Repair) float64 { return r.SecondsLeft })},
@@ -75,7 +77,7 @@ var nodeMetrics = [...]metric{
 			}
 			return []sample{{value: float64(n)}}
 		}},
-	{"tandem_view_changes_total", "Changes of the views of shards held here, by what changed.", counter,
+	{"tandem_view_changes_total", "View changes of this node's shards, by reason.", counter,
 		[]string{"reason"}, func(s *scrape) (all []sample) {
 			for change, name := range shard.ChangeNames {
 				n := uint64(0)
@@ -86,42 +88,42 @@ var nodeMetrics = [...]metric{
 			}
 			return all
 		}},
-	{"tandem_queue_length", "What waits for the loops: events for replicas, parts for the disk, frames for peers.",
+	{"tandem_queue_length", "Queued items: events for replicas, batches for the disk, frames for peers.",
 		gauge, []string{"queue"}, queueLengths},
-	{"tandem_raft_leader", "1 where the node leads Raft, by which the nodes agree on views.", gauge, nil,
+	{"tandem_raft_leader", "1 if the node is the Raft leader.", gauge, nil,
 		whenServing(func(s *scrape) float64 { return oneIf(s.views.Lead == s.views.Member) })},
-	{"tandem_raft_term", "Raft's term: it grows with every election.", gauge, nil,
+	{"tandem_raft_term", "Current Raft term.", gauge, nil,
 		whenServing(func(s *scrape) float64 { return float64(s.views.Term) })},
 	{"tandem_connections", "Open connections to the node.", gauge, nil,
 		whenServing(func(s *scrape) float64 { return float64(len(s.conns.Open)) })},
-	{"tandem_connections_unread_total", "Connections that were closed because their answers were not read.", counter,
+	{"tandem_connections_unread_total", "Connections closed because the client did not read its responses.", counter,
 		nil, whenServing(func(s *scrape) float64 { return float64(s.conns.ClosedSlow) })},
-	{"tandem_answers_bytes", "Memory taken by answers that clients have not read (--unread-mb).", gauge, nil,
+	{"tandem_answers_bytes", "Memory used by responses that clients have not read.", gauge, nil,
 		whenServing(func(s *scrape) float64 {
 			return float64(len(s.wiring.Buffered)*bus.BufferUnit + len(s.wiring.Pages)*bus.MaxPageBytes)
 		})},
-	{"tandem_answers_most_bytes", "How much memory such answers may take.", gauge, nil,
+	{"tandem_answers_most_bytes", "Memory limit for unread responses.", gauge, nil,
 		whenServing(func(s *scrape) float64 {
 			return float64(cap(s.wiring.Buffered)*bus.BufferUnit + cap(s.wiring.Pages)*bus.MaxPageBytes)
 		})},
 	{"tandem_commit_bytes_total", "Bytes written to the WAL, synced.", counter, nil,
 		whenServing(func(s *scrape) float64 { return float64(s.disk.Bytes) })},
-	{"tandem_disk_state", "How the node judges its disk: 1 at the state that it is in.", gauge, []string{"state"},
+	{"tandem_disk_state", "1 for the disk's current state, 0 for the others.", gauge, []string{"state"},
 		func(s *scrape) (all []sample) {
 			for state, name := range status.DiskStateNames {
 				all = append(all, sample{oneIf(s.wiring.Started && s.disk.State == shard.DiskState(state)), []string{name}})
 			}
 			return all
 		}},
-	{"tandem_disk_free_bytes", "Free bytes of the data folder's file system.", gauge, nil,
+	{"tandem_disk_free_bytes", "Free bytes on the data directory's file system.", gauge, nil,
 		whenServing(func(s *scrape) float64 { return float64(s.store.DiskFree) })},
-	{"tandem_disk_size_bytes", "Size of the data folder's file system.", gauge, nil,
+	{"tandem_disk_size_bytes", "Size of the data directory's file system.", gauge, nil,
 		whenServing(func(s *scrape) float64 { return float64(s.store.DiskSize) })},
 	{"tandem_log_bytes", "Bytes of the WAL that are kept.", gauge, nil,
 		whenServing(func(s *scrape) float64 { return float64(s.store.LogBytes) })},
 	{"tandem_log_segments", "Segments of the WAL that are kept.", gauge, nil,
 		whenServing(func(s *scrape) float64 { return float64(s.store.LogSegments) })},
-	{"tandem_rocksdb_memory_bytes", "Memory that RocksDB takes, by what for.", gauge, []string{"of"},
+	{"tandem_rocksdb_memory_bytes", "RocksDB memory, by use.", gauge, []string{"of"},
 		func(s *scrape) []sample {
 			return []sample{{float64(s.store.Memtables), []string{"memtables"}},
 				{float64(s.store.TableReaders), []string{"table_readers"}}, {float64(s.store.Cache), []string{"cache"}}}
@@ -130,13 +132,13 @@ var nodeMetrics = [...]metric{
 		byLevel(func(l int, s *scrape) float64 { return float64(s.store.Levels[l].Files) })},
 	{"tandem_rocksdb_file_bytes", "Bytes of RocksDB's table files, by level.", gauge, []string{"level"},
 		byLevel(func(l int, s *scrape) float64 { return float64(s.store.Levels[l].Bytes) })},
-	{"tandem_rocksdb_jobs", "What RocksDB does in the background.", gauge, []string{"job"}, func(s *scrape) []sample {
+	{"tandem_rocksdb_jobs", "Running RocksDB background jobs.", gauge, []string{"job"}, func(s *scrape) []sample {
 		return []sample{{float64(s.store.Compactions), []string{"compaction"}},
 			{float64(s.store.Flushes), []string{"flush"}}}
 	}},
 	{"tandem_rocksdb_errors_total", "Errors of RocksDB in the background.", counter, nil,
 		whenServing(func(s *scrape) float64 { return float64(s.store.Errors) })},
-	{"tandem_rocksdb_stopped", "1 while RocksDB takes no writes until it has compacted.", gauge, nil,
+	{"tandem_rocksdb_stopped", "1 while RocksDB stalls writes until it has compacted.", gauge, nil,
 		whenServing(func(s *scrape) float64 { return oneIf(s.store.Stopped) })},
 }
 

@@ -20,7 +20,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// scrape is what the loops say of themselves when the metrics are read. Until the node serves only the wiring is there.
+// scrape is the state that the loops report for one scrape. Until the node serves, only wiring and checks are set.
 type scrape struct {
 	wiring  *bus.Wiring
 	held    []status.Replica
@@ -34,13 +34,13 @@ type scrape struct {
 	oneReplica bus.OneReplicaStatus
 }
 
-// sample is a value with its labels, those of the metric's table in their order.
+// sample is a value with its label values, in the order of the metric's labels.
 type sample struct {
 	value  float64
 	labels []string
 }
 
-// metric is one line of what is shown; a metric without values is left out.
+// metric defines a metric. It is omitted if read returns no samples.
 type metric struct {
 	name, help string
 	kind       prometheus.ValueType
@@ -48,7 +48,7 @@ type metric struct {
 	read       func(s *scrape) []sample
 }
 
-// nodeCollector asks the loops when it is asked; between two scrapes nothing is done for the metrics but to count.
+// nodeCollector queries the loops on each scrape. Between scrapes, they only keep counts.
 type nodeCollector struct {
 	current      chan *bus.Wiring
 	descriptions []*prometheus.Desc // of nodeMetrics
@@ -61,8 +61,8 @@ type nodeCollector struct {
 func newCollector(current chan *bus.Wiring) nodeCollector {
 	c := nodeCollector{current: current, began: time.Now(),
 		seconds: prometheus.NewDesc("tandem_commit_seconds",
-			"Time of a synced write of the log, which is a batch of all shards.", nil, nil),
-		entries: prometheus.NewDesc("tandem_commit_writes", "Writes of users in a synced write of the log.", nil, nil)}
+			"Duration of a synced WAL write, which batches all shards.", nil, nil),
+		entries: prometheus.NewDesc("tandem_commit_writes", "User writes per synced WAL write.", nil, nil)}
 	for _, m := range nodeMetrics {
 		c.descriptions = append(c.descriptions, prometheus.NewDesc(m.name, m.help, m.labels, nil))
 	}
@@ -72,14 +72,29 @@ func newCollector(current chan *bus.Wiring) nodeCollector {
 // Describe describes nothing: which metrics there are depends on what the node holds.
 func (c nodeCollector) Describe(chan<- *prometheus.Desc) {}
 
-// Collect asks the loops, and gives out what they say.
+// Collect queries the loops and emits all metrics.
 func (c nodeCollector) Collect(out chan<- prometheus.Metric) {
-	wiring := <-c.current
-	c.current <- wiring
+	wiring := bus.CurrentWiring(c.current)
 	s := scrape{wiring: wiring}
-	for _, stage := range scrapeStages {
-		s = stage(s)
+	health := shard.NodeStatus{Waiting: "not serving yet"}
+
+	if wiring.Started {
+		s.held = status.Replicas(&wiring.Node, &wiring.Replicas)
+		s.views = bus.InspectViews(&wiring.Peers)
+		s.repairs = status.Repairs(&wiring.Node, s.held)
+		s.oneReplica = bus.QueryOneReplica(&wiring.Node)
+		health = status.Node(&wiring.Node, &wiring.Storage, &wiring.Peers, s.held, s.views)
+
+		disk := make(chan bus.DiskStats, 1)
+		conns := make(chan bus.ConnStats, 1)
+		wiring.DiskStats <- disk
+		wiring.ConnStats <- conns
+		s.disk = <-disk
+		s.conns = <-conns
+		s.store = store.FiguresOf(wiring.DB)
 	}
+	s.checks = shard.NodeChecks(health)
+
 	for i, m := range nodeMetrics {
 		for _, v := range m.read(&s) {
 			out <- prometheus.MustNewConstMetric(c.descriptions[i], m.kind, v.value, v.labels...)
@@ -91,59 +106,24 @@ func (c nodeCollector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// scrapeStages ask the loops, and judge what they say. The list never changes.
-var scrapeStages = [...]func(s scrape) scrape{askReplicas, judgeNode, askStorage}
-
-// askReplicas asks how the replicas and the view service are.
-func askReplicas(s scrape) scrape {
-	if s.wiring.Started {
-		s.held, s.views = status.Replicas(&s.wiring.Node, &s.wiring.Replicas), bus.InspectViews(&s.wiring.Peers)
-		s.repairs = status.Repairs(&s.wiring.Node, s.held)
-		s.oneReplica = bus.QueryOneReplica(&s.wiring.Node)
-	}
-	return s
-}
-
-// judgeNode tells whether the node is ready.
-func judgeNode(s scrape) scrape {
-	p := shard.NodeStatus{Waiting: "it does not serve yet"}
-	if s.wiring.Started {
-		p = status.Node(&s.wiring.Node, &s.wiring.Storage, &s.wiring.Peers, s.held, s.views)
-	}
-	s.checks = shard.NodeChecks(p)
-	return s
-}
-
-// askStorage asks for the figures of the disk, of RocksDB and of the connections.
-func askStorage(s scrape) scrape {
-	if !s.wiring.Started {
-		return s
-	}
-	figures, conns := make(chan bus.DiskStats, 1), make(chan bus.ConnStats, 1)
-	s.wiring.DiskStats <- figures
-	s.wiring.ConnStats <- conns
-	s.disk, s.conns, s.store = <-figures, <-conns, store.FiguresOf(s.wiring.DB)
-	return s
-}
-
 const (
 	scrapesAtOnce = 2
 	scrapeFor     = 5 * time.Second
 )
 
-// Serve serves a node's metrics at an address, if there is one. Error: ErrSettings.
+// Serve serves the metrics on listen, unless that is empty. It returns proc.ErrSettings if it cannot listen.
 func Serve(listen string, current chan *bus.Wiring, output proc.Output, log *slog.Logger) error {
 	if listen == "" {
 		return nil
 	}
 	listener, err := net.Listen("tcp", listen)
 	if err != nil {
-		return fmt.Errorf("%w: --metrics-listen: expected host:port where nobody listens yet, found %q: %w",
+		return fmt.Errorf("%w: --metrics-listen: expected an unused host:port, found %q: %w",
 			proc.ErrSettings, listen, err)
 	}
 	registry, dropped := prometheus.NewRegistry(), prometheus.CounterOpts{Name: "tandem_log_lines_dropped_total",
-		Help: "Lines of the log that were dropped, since they could not be written."}
-	build := prometheus.GaugeOpts{Name: "tandem_build_info", Help: "1, with what this program was built of.",
+		Help: "Log lines dropped because they could not be written."}
+	build := prometheus.GaugeOpts{Name: "tandem_build_info", Help: "Always 1; the labels describe the build.",
 		ConstLabels: proc.BuildLabels("node")}
 	registry.MustRegister(newCollector(current), collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
@@ -156,7 +136,7 @@ func Serve(listen string, current chan *bus.Wiring, output proc.Output, log *slo
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug)}
 	go func() {
 		if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
-			log.Error("metrics are served no more", "error", err)
+			log.Error("metrics server stopped", "error", err)
 		}
 	}()
 	log.Info("serving metrics", "listen", listener.Addr())

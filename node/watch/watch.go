@@ -11,12 +11,12 @@ import (
 // What WATCH costs at most: connections that watch at once, lines that wait for one of them, and lines a second that it
 // is given.
 const (
-	MaxSubscribers = 16
-	QueueSize      = 1 << 10
-	watchedRate    = 1000
+	MaxSubscribers    = 16
+	QueueSize         = 1 << 10
+	maxLinesPerSecond = 1000
 )
 
-// Hub is where the loop is reached that tells what happens here to whoever watches.
+// Hub holds the channels of the loop that distributes events.
 type Hub struct {
 	Published chan []Event
 	Missed    chan int // a cell: how many did not fit into Told since the last look
@@ -33,15 +33,14 @@ func NewHub() Hub {
 	return e
 }
 
-// Event is something that happens at this node: what it is about, and its line.
+// Event is a line for WATCH, with the shard and user that subscribers filter on.
 type Event struct {
 	Shard int    // -1 if it is about none
 	ID    string // of a write: the user
 	Line  any
 }
 
-// Subscriber is a connection that watches: what it wants to see, where its lines wait, and how many it was given and has
-// lost since that was told.
+// Subscriber is a watching connection: its filter, its queue and its counts of delivered and lost lines.
 type Subscriber struct {
 	Shard       int // -1 is any
 	Writes      bool
@@ -73,7 +72,7 @@ type lostEvent struct {
 	Lines int `json:"lines"`
 }
 
-// Publish hands over what happens, and waits for nobody: what does not fit is counted.
+// Publish queues events without blocking. Those that do not fit are counted as lost.
 func Publish(e *Hub, list ...Event) {
 	select {
 	case e.Published <- list:
@@ -83,7 +82,7 @@ func Publish(e *Hub, list ...Event) {
 	}
 }
 
-// PublishWrites tells what a replica hands to the WAL, if somebody wants to see that.
+// PublishWrites publishes the entries of a Persist effect, if any subscriber wants writes.
 func PublishWrites(e *Hub, s int, fx *replica.Effect) {
 	if len(e.Writes) == 0 || fx.Kind != replica.Persist {
 		return
@@ -96,38 +95,41 @@ func PublishWrites(e *Hub, s int, fx *replica.Effect) {
 	Publish(e, list...)
 }
 
-// Run is the loop that gives each onlooker the lines that it wants. It waits for none of them: one that does not
-// read, or wants more lines than there may be, loses them until the second is over, and is told how many.
+// Run distributes events and never blocks on a subscriber. One that is too slow, or exceeds the rate limit, loses lines
+// until the end of the second and is then told how many.
 func Run(e *Hub) {
-	onlookers, seconds := []Subscriber{}, time.NewTicker(time.Second)
+	var subscribers []Subscriber
+	seconds := time.NewTicker(time.Second)
+
 	for {
 		select {
 		case o := <-e.Joins:
-			if onlookers = append(onlookers, o); o.Cancel {
-				onlookers = slices.DeleteFunc(onlookers, func(other Subscriber) bool { return other.Lines == o.Lines })
+			subscribers = append(subscribers, o)
+			if o.Cancel {
+				subscribers = slices.DeleteFunc(subscribers, func(other Subscriber) bool { return other.Lines == o.Lines })
 			}
 		case list := <-e.Published:
-			for i := range onlookers {
-				onlookers[i] = show(onlookers[i], list)
+			for i := range subscribers {
+				subscribers[i] = deliver(subscribers[i], list)
 			}
 		case <-seconds.C:
 			missed := <-e.Missed
 			e.Missed <- 0
-			for i := range onlookers {
-				onlookers[i] = showLost(onlookers[i], missed)
+			for i := range subscribers {
+				subscribers[i] = reportLost(subscribers[i], missed)
 			}
 		}
 	}
 }
 
-// show gives an onlooker what it wants of a list, as far as there is room.
-func show(o Subscriber, list []Event) Subscriber {
+// deliver queues the events that match a subscriber, while there is room.
+func deliver(o Subscriber, list []Event) Subscriber {
 	for _, h := range list {
 		about := o.Shard < 0 || h.Shard < 0 || o.Shard == h.Shard
 		if !about || h.ID != "" && (!o.Writes || o.ID != "" && o.ID != h.ID) {
 			continue
 		}
-		if o.lost > 0 || o.given == watchedRate {
+		if o.lost > 0 || o.given == maxLinesPerSecond {
 			o.lost++
 			continue
 		}
@@ -141,9 +143,9 @@ func show(o Subscriber, list []Event) Subscriber {
 	return o
 }
 
-// showLost begins a second: an onlooker that has lost lines is told how many, when there is room for that; missed are
-// those that were lost before anybody saw whom they were for.
-func showLost(o Subscriber, missed int) Subscriber {
+// reportLost starts a new second and reports lost lines if the queue has room. missed counts the events that were
+// dropped before they reached Run.
+func reportLost(o Subscriber, missed int) Subscriber {
 	o.given, o.lost = 0, o.lost+missed
 	if o.lost == 0 {
 		return o
