@@ -24,63 +24,44 @@ import (
 	"tandem/wire/proc"
 )
 
-// serve lets a node answer: first, while the cluster is not bootstrapped as far as this store knows, with greetings
-// only, then with everything. It hands over what the stages know once all loops run, or one has failed.
-func serve(s startup.State, listener net.Listener, out chan<- startup.State) {
-	wirings := s.Wiring.Current
-	go server.Serve(wirings, listener, make(chan struct{}, s.Wiring.Config.MaxConnections))
-	s = startup.Load(s)
-	if s.Err == nil {
-		runLoops(s)
-		<-wirings
-		wirings <- s.Wiring
-		close(s.Wiring.Serving)
-	}
-	out <- s
-}
-
-// runEarlyLoops sets the loops going that a node needs before it serves.
-func runEarlyLoops(wiring *bus.Wiring) {
+// startEarlyLoops starts accepting connections. Until startLoops has run, the node only responds to handshakes and
+// status queries.
+func startEarlyLoops(wiring *bus.Wiring, listener net.Listener) {
 	go server.RunRegistry(wiring.ConnEvents, wiring.ConnStats, wiring.Log)
 	go links.RunRejections(&wiring.Node, &wiring.Peers)
 	go watch.Run(&wiring.Events)
+
 	for _, m := range wiring.Members {
 		names := proc.NewNames(m.Address, proc.AskNameServer)
 		wiring.Names = append(wiring.Names, names)
 		go proc.RunNames(names)
 	}
+
+	go server.Serve(wiring.Current, listener, make(chan struct{}, wiring.Config.MaxConnections))
 }
 
-// runLoops sets all loops going but the one that accepts connections.
-func runLoops(start startup.State) {
-	wiring := start.Wiring
-	loops := config.LoopCount(&wiring.Config)
-	for range loops {
-		wiring.Loops = append(wiring.Loops, bus.NewReplicaLoop())
-	}
-	shared, ends := make([][]int, wiring.Layout.Nodes), make([]shard.Position, wiring.Layout.Shards)
-	shares := make([][]replicas.Replica, loops)
+// startLoops starts the remaining loops, and then lets connections use them.
+func startLoops(loaded startup.Loaded) {
+	wiring := loaded.Wiring
+	node := &wiring.Node
+	handles := &wiring.Replicas
+	storage := &wiring.Storage
+	peers := &wiring.Peers
+
 	verdicts, err := store.ReadVerdicts(wiring.Config.Data)
 	if err != nil {
-		wiring.Log.Warn("the scrubber's verdicts are lost; all shards are compared again", "error", err)
+		wiring.Log.Warn("cannot read the scrubber's verdicts; all shards will be compared again", "error", err)
 	}
-	for i, s := range start.Shards {
+	shares := assignReplicas(wiring, loaded.Replicas, verdicts)
+
+	shared := make([][]int, wiring.Layout.Nodes) // by peer: the shards that both nodes have
+	ends := make([]shard.Position, wiring.Layout.Shards)
+	for _, s := range bus.ShardsOf(wiring.Layout, wiring.Self) {
 		peer := bus.PeerOf(wiring.Layout, s, wiring.Self)
-		wiring.ByShard[s] = wiring.Loops[i%loops]
 		shared[peer] = append(shared[peer], s)
-		at := &start.Replicas[s]
-		state := replica.New(replica.Config{Shard: s, Self: wiring.Self, Peer: wiring.Members[peer].Name, LSN: at.Last,
-			History: at.History, Window: at.Window, CacheSize: config.RowCacheSize(&wiring.Config, len(start.Shards)),
-			Name: wiring.Config.Name, Scrub: replica.Scrub{Dispute: verdicts[s].Dispute, Compared: verdicts[s].Compared}},
-			proc.Clock())
-		state.Leading.StoredFor = int64(wiring.Config.PeerTimeout)
-		epoch := newestEpoch(at.History)
-		ends[s] = shard.Position{Epoch: epoch, LSN: at.Last}
-		shares[i%loops] = append(shares[i%loops], replicas.New(state, wiring.DB, peer, at.Counts, epoch))
-		if at.Corruption != "" {
-			wiring.ByShard[s].In <- []*replica.Event{{Kind: replica.DataDamaged, Shard: s, Reason: at.Corruption}}
-		}
+		ends[s] = shard.Position{Epoch: newestEpoch(loaded.Replicas[s].History), LSN: loaded.Replicas[s].Last}
 	}
+
 	for peer := range wiring.Members {
 		if peer != wiring.Self {
 			wiring.Links[peer] = bus.NewLink()
@@ -89,22 +70,27 @@ func runLoops(start startup.State) {
 			wiring.Leases[peer] = bus.NewLeaseLoop(wiring.Views, peer)
 		}
 	}
-	node, handles, storage := &wiring.Node, &wiring.Replicas, &wiring.Storage
-	peers, clients := &wiring.Peers, &wiring.Clients
-	startDisk(node, handles, storage, start.Log)
+
+	// The wiring is complete, and read-only from here on.
+	go disk.RunWAL(node, handles, storage, loaded.Log)
+	go disk.RunRocksDB(storage)
+	go disk.RunSyncNotes(node, storage)
+	go disk.RunCorruptionMarks(node, storage)
 	go replicas.RunFetches(node, handles, storage, peers)
 	go status.RunReadiness(node, handles, storage, peers)
 	go disk.RunHealth(node, storage, peers)
-	go walreader.RunIndex(storage, start.WAL.Points)
-	go leadership.RunBroadcast(node, clients, wiring.Views.States[wiring.Layout.Nodes])
+	go walreader.RunIndex(storage, loaded.IndexPoints)
+	go leadership.RunBroadcast(node, &wiring.Clients, wiring.Views.States[wiring.Layout.Nodes])
 	go status.RunRepairProgress(node, handles)
 	go scrub.Run(node, handles, verdicts)
 	go purge.RunReclaim(node, handles)
 	go purge.Run(node, handles, storage)
-	go disk.RunPruning(node, storage, start.Segments, wiring.Views.States[wiring.Layout.Nodes+1])
-	for i, handle := range wiring.Loops {
-		go replicas.Run(node, handles, storage, peers, replicas.Share{Loop: handle, Replicas: shares[i]})
+	go disk.RunPruning(node, storage, loaded.Segments, wiring.Views.States[wiring.Layout.Nodes+1])
+
+	for i, loop := range wiring.Loops {
+		go replicas.Run(node, handles, storage, peers, replicas.Share{Loop: loop, Replicas: shares[i]})
 	}
+
 	for peer := range wiring.Members {
 		if wiring.Leases[peer] != nil {
 			session := lease.Config{Nodes: wiring.Layout.Nodes, Self: wiring.Self, Peer: peer, Shards: shared[peer],
@@ -117,17 +103,42 @@ func runLoops(start startup.State) {
 		}
 	}
 	go leadership.RunViewService(node, storage, wiring.Views)
+
+	<-wiring.Current
+	wiring.Current <- wiring
+	close(wiring.Serving)
 }
 
-// startDisk sets the loops going that write: the log, RocksDB behind it, and notes beside both.
-func startDisk(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, l store.Log) {
-	go disk.RunWAL(node, handles, storage, l)
-	go disk.RunRocksDB(storage)
-	go disk.RunSyncNotes(node, storage)
-	go disk.RunCorruptionMarks(node, storage)
+// assignReplicas adds the replica loops to wiring, and returns the replicas of each loop, assigned round-robin.
+func assignReplicas(wiring *bus.Wiring, stored []startup.Replica, verdicts map[int]store.Verdict) [][]replicas.Replica {
+	loops := config.LoopCount(&wiring.Config)
+	for range loops {
+		wiring.Loops = append(wiring.Loops, bus.NewReplicaLoop())
+	}
+
+	shares := make([][]replicas.Replica, loops)
+	shards := bus.ShardsOf(wiring.Layout, wiring.Self)
+	for i, s := range shards {
+		r := &stored[s]
+		peer := bus.PeerOf(wiring.Layout, s, wiring.Self)
+		state := replica.New(replica.Config{Shard: s, Self: wiring.Self, Peer: wiring.Members[peer].Name, LSN: r.Last,
+			History: r.History, Window: r.Window, CacheSize: config.RowCacheSize(&wiring.Config, len(shards)),
+			Name: wiring.Config.Name, Scrub: replica.Scrub{Dispute: verdicts[s].Dispute, Compared: verdicts[s].Compared}},
+			proc.Clock())
+		state.Leading.StoredFor = int64(wiring.Config.PeerTimeout)
+
+		loop := i % loops
+		wiring.ByShard[s] = wiring.Loops[loop]
+		shares[loop] = append(shares[loop], replicas.New(state, wiring.DB, peer, r.Counts, newestEpoch(r.History)))
+
+		if r.Corruption != "" {
+			wiring.ByShard[s].In <- []*replica.Event{{Kind: replica.DataDamaged, Shard: s, Reason: r.Corruption}}
+		}
+	}
+	return shares
 }
 
-// newestEpoch returns the last epoch of a history that has writes, 0 if none has.
+// newestEpoch returns the last epoch that has writes, or 0.
 func newestEpoch(history []shard.Position) uint64 {
 	if len(history) == 0 {
 		return 0

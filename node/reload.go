@@ -12,15 +12,15 @@ import (
 	"tandem/wire/proc"
 )
 
-// reloadable names the settings that a node takes while it runs, by their flags. The list never changes.
+// reloadable lists the flags that take effect without a restart.
 var reloadable = []string{"slow-request", "log-format", "log-level"}
 
-// runReload is the loop that reads the settings anew at each SIGHUP, from the same flags, environment and file. now has
-// those that count. What is wrong is refused, and changes nothing.
-func runReload(node *bus.Node, now *kong.Application, asked <-chan os.Signal) {
-	for range asked {
-		next := config.Config{}
-		parser, err := kong.New(&next, flags(io.Discard, io.Discard, func(int) {})...)
+// runReload rereads the flags, the environment and the configuration file on each SIGHUP. Invalid settings change
+// nothing.
+func runReload(node *bus.Node, current *kong.Application, signals <-chan os.Signal) {
+	for range signals {
+		var next config.Config
+		parser, err := kong.New(&next, parserOptions(io.Discard, io.Discard, func(int) {})...)
 		if err == nil {
 			_, err = parser.Parse(os.Args[1:])
 		}
@@ -31,13 +31,15 @@ func runReload(node *bus.Node, now *kong.Application, asked <-chan os.Signal) {
 			node.Log.Error("the settings cannot be used; those before still count", "error", err)
 			continue
 		}
-		taken, waiting := proc.Renew(now, parser.Model, reloadable)
-		now = parser.Model
-		if slices.Contains(taken, "slow-request") {
+
+		applied, needRestart := proc.Renew(current, parser.Model, reloadable)
+		current = parser.Model
+
+		if slices.Contains(applied, "slow-request") {
 			<-node.SlowRequest
 			node.SlowRequest <- next.SlowRequest
 		}
 		proc.SetLog(node.Output, next.LogSettings)
-		node.Log.Info("the settings were read anew", "taken", taken, "after a restart", waiting)
+		node.Log.Info("settings reloaded", "taken", applied, "after a restart", needRestart)
 	}
 }

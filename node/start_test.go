@@ -88,19 +88,23 @@ func startNode(t testing.TB, c config.Config, l net.Listener) *bus.Wiring {
 		return nil
 	}
 	layout := shard.Layout{Nodes: len(members), Shards: c.Shards}
-	s := startup.Open(bus.NewWiring(bus.Node{Config: c, Layout: layout, Members: members, Self: self,
-		Log: slog.New(slog.DiscardHandler)}), nil)
-	if s.Err == nil {
-		runEarlyLoops(s.Wiring)
-		served := make(chan startup.State, 1)
-		serve(s, l, served)
-		s = <-served
-	}
-	if s.Err != nil {
-		t.Error(s.Err)
+	early := bus.NewWiring(bus.Node{Config: c, Layout: layout, Members: members, Self: self,
+		Log: slog.New(slog.DiscardHandler)})
+
+	recovered, err := startup.Open(early, nil)
+	if err != nil {
+		t.Error(err)
 		return nil
 	}
-	return s.Wiring
+	startEarlyLoops(early, l)
+
+	loaded, err := startup.Load(early, recovered)
+	if err != nil {
+		t.Error(err)
+		return nil
+	}
+	startLoops(loaded)
+	return loaded.Wiring
 }
 
 func TestWhoGreetsTooEarlyComesAgainWhenTheNodeOpens(t *testing.T) {

@@ -224,7 +224,8 @@ func TestPurgeRemovesDeletedUsersFromEveryFile(t *testing.T) {
 			t.Errorf("a changed user: %s", got.body)
 		}
 	}
-	if log, _ := os.ReadFile(filepath.Join(c.plan.Dir, "db-0.log")); bytes.Contains(log, []byte("damaged")) {
+	if log, _ := os.ReadFile(filepath.Join(c.plan.Dir, "db-0.log")); bytes.Contains(log, []byte("damaged")) ||
+		bytes.Contains(log, []byte("as corrupt")) {
 		t.Errorf("the log of db-0:\n%s", log)
 	}
 }

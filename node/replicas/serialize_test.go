@@ -42,16 +42,16 @@ func TestSnapshotsAreStored(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	all := startup.LoadReplicas(startup.State{Wiring: wiring, Shards: held, Log: nodetest.BeginWAL(t, wiring)})
-	if all.Err != nil {
-		t.Fatal(all.Err)
+	all, _, err := startup.LoadReplicas(wiring, held, nodetest.BeginWAL(t, wiring))
+	if err != nil {
+		t.Fatal(err)
 	}
-	if at := all.Replicas[held[0]]; at.Last != 9 || len(at.History) != 2 ||
+	if at := all[held[0]]; at.Last != 9 || len(at.History) != 2 ||
 		at.History[1] != (shard.Position{Epoch: 4, LSN: 8}) || store.Total(at.Counts) != 2 || len(at.Window) != 2 ||
 		at.Window[0] != window[0] || at.Window[1] != earlier[0] {
 		t.Errorf("the complete snapshot: %+v", at)
 	}
-	if at := all.Replicas[held[1]]; at.Last != 0 || store.Total(at.Counts) != 0 {
+	if at := all[held[1]]; at.Last != 0 || store.Total(at.Counts) != 0 {
 		t.Errorf("the interrupted snapshot: %+v", at)
 	}
 	for _, s := range held[:2] {

@@ -11,87 +11,84 @@ import (
 	"tandem/wire/peer"
 )
 
-// sayWhy is how often a node that waits for the others says so.
-const sayWhy = 5 * time.Second
+const (
+	pollInterval    = 100 * time.Millisecond // between handshakes with a peer
+	waitLogInterval = 5 * time.Second        // between log messages about the wait
+)
 
-// heardGreeting is what a node's store said of itself.
-type heardGreeting struct {
-	Node     int
-	Greeting shard.Greeting
+// peerHandshake is a handshake received from a node.
+type peerHandshake struct {
+	node     int
+	greeting shard.Greeting
 }
 
-// callOthers greets the other nodes again and again, while this node's folder has no view service's state.
-func callOthers(s State) State {
-	if len(s.saved) > 0 {
-		return s
-	}
-	heard, over := make(chan heardGreeting), make(chan struct{})
-	for peer := range s.Wiring.Members {
-		if peer != s.Wiring.Self {
-			go callAround(&s.Wiring.Node, &s.Wiring.Peers, peer, heard, over)
+// bootstrap polls the other nodes until awaitBootstrap has a result. It is for a store without Raft state.
+func bootstrap(wiring *bus.Wiring, log store.Log) ([]views.SavedEntry, store.Log, error) {
+	handshakes := make(chan peerHandshake)
+	done := make(chan struct{})
+	defer close(done)
+
+	for other := range wiring.Members {
+		if other != wiring.Self {
+			go pollPeer(&wiring.Node, &wiring.Peers, other, handshakes, done)
 		}
 	}
-	s.heard, s.over = heard, over
-	return s
+	return awaitBootstrap(wiring, log, handshakes)
 }
 
-// awaitBootstrap is what a node does whose folder has no view service's state: it waits until the greetings of the
-// others say that a cluster is bootstrapped with it or was bootstrapped without it (rules R13, R14), and hands over the
-// saved entries to start from, stored, which is none for a store that has yet to join. A node that was stopped in
-// between begins anew here. Greetings come again and again, the newest of a node counts; once this has handed saved
-// entries over, this node's own greeting is to say so.
-func awaitBootstrap(s State) State {
-	if len(s.saved) > 0 {
-		return s
-	}
-	defer close(s.over)
-	l, log := s.Wiring.Layout, s.Wiring.Log
-	greetings := make([]shard.Greeting, l.Nodes)
-	said := time.NewTicker(sayWhy)
-	defer said.Stop()
+// awaitBootstrap waits until the latest handshakes of the other nodes show that the cluster is bootstrapped (rules R13
+// and R14). If this store is a founder, it stores and returns Raft's founding entries. Otherwise it returns none, and
+// the store joins later.
+func awaitBootstrap(wiring *bus.Wiring, log store.Log, handshakes <-chan peerHandshake) (
+	[]views.SavedEntry, store.Log, error) {
+	layout := wiring.Layout
+	greetings := make([]shard.Greeting, layout.Nodes)
+	ticker := time.NewTicker(waitLogInterval)
+	defer ticker.Stop()
+
 	for {
-		bootstrap := views.DecideBootstrap(l, s.Wiring.Member, greetings)
+		decision := views.DecideBootstrap(layout, wiring.Member, greetings)
 		switch {
-		case bootstrap.Join:
-			log.Info("the cluster was bootstrapped without this store: it joins")
-			return s
-		case bootstrap.Members != nil:
-			s.saved = views.FoundingEntries(l, bootstrap)
-			parts := []store.Part{store.SavedPart(store.RaftFamilyID(s.Wiring.DB), s.saved, nil)}
-			log.Info("the cluster is bootstrapped", "nodes", l.Nodes, "shards", l.Shards)
-			s.Log, s.Err = store.Commit(s.Wiring.DB, s.Log, parts...)
-			return s
+		case decision.Join:
+			wiring.Log.Info("joining a cluster that was bootstrapped without this store")
+			return nil, log, nil
+
+		case decision.Members != nil:
+			entries := views.FoundingEntries(layout, decision)
+			part := store.SavedPart(store.RaftFamilyID(wiring.DB), entries, nil)
+			wiring.Log.Info("the cluster is bootstrapped", "nodes", layout.Nodes, "shards", layout.Shards)
+			log, err := store.Commit(wiring.DB, log, part)
+			return entries, log, err
 		}
+
 		select {
-		case h := <-s.heard:
-			if h.Node >= 0 && h.Node < l.Nodes {
-				greetings[h.Node] = h.Greeting
+		case h := <-handshakes:
+			if h.node >= 0 && h.node < layout.Nodes {
+				greetings[h.node] = h.greeting
 			}
-		case <-said.C:
-			log.Info("waiting", "reason", bootstrap.Reason)
+		case <-ticker.C:
+			wiring.Log.Info("waiting", "reason", decision.Reason)
 		}
 	}
 }
 
-// callEvery is how often a node that waits for the bootstrap asks the others.
-const callEvery = 100 * time.Millisecond
-
-// callAround greets a peer again and again, and hands over what its store says of itself.
-func callAround(node *bus.Node, peers *bus.Peers, other int, heard chan<- heardGreeting, over <-chan struct{}) {
+// pollPeer dials a peer repeatedly and forwards its handshakes, until done is closed.
+func pollPeer(node *bus.Node, peers *bus.Peers, other int, handshakes chan<- peerHandshake, done <-chan struct{}) {
 	mine := func() shard.Greeting { return bus.Handshake(node) }
 	for {
 		c := peer.Dial(peers.Names[other], links.IdleTimeout(node.Config), mine, node.Members[other].Name, node.Certs)
 		if links.RecordDial(node, peers, other, c.Err) == nil {
 			c.Raw.Close()
 			select {
-			case heard <- heardGreeting{other, c.Theirs}:
-			case <-over:
+			case handshakes <- peerHandshake{other, c.Theirs}:
+			case <-done:
 				return
 			}
 		}
+
 		select {
-		case <-time.After(callEvery):
-		case <-over:
+		case <-time.After(pollInterval):
+		case <-done:
 			return
 		}
 	}

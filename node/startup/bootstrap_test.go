@@ -33,24 +33,23 @@ func TestViewServicesAgree(t *testing.T) {
 		wirings[i].Member = members[i]
 	}
 	founded := make(chan []views.SavedEntry, 3)
-	heard := make([]chan heardGreeting, 3)
+	heard := make([]chan peerHandshake, 3)
 	for i, wiring := range wirings {
-		heard[i] = make(chan heardGreeting, 16)
+		heard[i] = make(chan peerHandshake, 16)
 		go func() {
-			s := awaitBootstrap(State{Wiring: wiring, Log: nodetest.BeginWAL(t, wiring), heard: heard[i],
-				over: make(chan struct{})})
-			if s.Err != nil {
-				t.Error(s.Err)
+			saved, _, err := awaitBootstrap(wiring, nodetest.BeginWAL(t, wiring), heard[i])
+			if err != nil {
+				t.Error(err)
 			}
-			founded <- s.saved
+			founded <- saved
 		}()
 	}
 	for i := range wirings {
-		heard[0] <- heardGreeting{i, shard.Greeting{Member: members[i]}}
+		heard[0] <- peerHandshake{i, shard.Greeting{Member: members[i]}}
 	}
 	saved := <-founded
 	for i := 1; i < 3; i++ {
-		heard[i] <- heardGreeting{0, shard.Greeting{Member: members[0], Founders: members}}
+		heard[i] <- peerHandshake{0, shard.Greeting{Member: members[0], Founders: members}}
 		if again := <-founded; !reflect.DeepEqual(again, saved) {
 			t.Fatal("two bootstraps differ")
 		}

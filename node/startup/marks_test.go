@@ -28,9 +28,8 @@ func TestMarksThatAreGone(t *testing.T) {
 	wiring.Member = 1 << 16
 	path := filepath.Join(wiring.Config.Data, store.MarksName)
 	settle := func(names []string, marks map[int]shard.Mark) map[int]shard.Mark {
-		s := settleDamage(State{Wiring: wiring, names: names, marks: marks})
-		if s.Err != nil {
-			t.Fatal(s.Err)
+		if err := reconcileMarks(wiring, names, marks, openMode{}); err != nil {
+			t.Fatal(err)
 		}
 		return wiring.Marks
 	}
@@ -94,10 +93,12 @@ func TestADamagedLogIsNotAcceptedUnread(t *testing.T) {
 		t.Fatal(err)
 	}
 	started.Log = slog.New(slog.DiscardHandler)
-	s := judgeLog(State{Wiring: &started, Shards: []int{2}, marks: map[int]shard.Mark{}})
-	if s = beginLog(replayLog(markMissing(s))); s.Err != nil || len(s.marks) == 0 {
-		t.Fatalf("a start: %v, %v", s.marks, s.Err)
+	found := mustReadWAL(t, &started, 2)
+	marks, err := markLostWrites(&started.Node, found, map[int]shard.Mark{})
+	if err != nil || len(marks) == 0 {
+		t.Fatalf("a start: %v, %v", marks, err)
 	}
+	replayAndBegin(t, &started, found, 2)
 	from := folder
 	if folder = t.TempDir(); os.CopyFS(folder, os.DirFS(from)) != nil {
 		t.Fatal("the folder cannot be copied")

@@ -15,8 +15,30 @@ import (
 	"tandem/wire/proc"
 )
 
-// A store that has lost its log goes on behind what its data has of it: what is written then is not taken for the end of
-// a log that is short of the data at the next start.
+func mustReadWAL(t *testing.T, wiring *bus.Wiring, shards ...int) walContents {
+	t.Helper()
+	found, err := readWAL(wiring, shards)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return found
+}
+
+// replayAndBegin replays the WAL and opens it for writing, as Open does.
+func replayAndBegin(t *testing.T, wiring *bus.Wiring, found walContents, shards ...int) (store.Log, []bus.Segment) {
+	t.Helper()
+	if err := replayWAL(wiring, found.recovery); err != nil {
+		t.Fatal(err)
+	}
+
+	log, segments, err := beginWAL(wiring, found.recovery, shards)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return log, segments
+}
+
+// After the WAL is lost, a new one continues from RocksDB's position, so the next start does not find it too short.
 func TestTheLogGoesOnBehindTheData(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	l := nodetest.BeginWAL(t, wiring)
@@ -29,19 +51,20 @@ func TestTheLogGoesOnBehindTheData(t *testing.T) {
 		if err = errors.Join(err, os.RemoveAll(filepath.Join(wiring.Config.Data, "wal"))); err != nil {
 			t.Fatal(err)
 		}
-		lost := beginLog(replayLog(judgeLog(State{Wiring: wiring})))
-		if lost.Err != nil || lost.verdict.End != shard.DamagedEnd {
-			t.Fatalf("without its log: %+v, %v", lost.verdict, lost.Err)
+		lost := mustReadWAL(t, wiring)
+		if lost.verdict.End != shard.DamagedEnd {
+			t.Fatalf("without its log: %+v", lost.verdict)
 		}
-		if at := store.StateOf(lost.Log).Sequence; at < found.Last {
+		log, _ := replayAndBegin(t, wiring, lost)
+		if at := store.StateOf(log).Sequence; at < found.Last {
 			t.Errorf("the log goes on behind batch %d, and the data has %d", at, found.Last)
 		}
-		if again := judgeLog(State{Wiring: wiring}); again.Err != nil || again.verdict.End != shard.CleanEnd {
-			t.Errorf("at the next start, which comes before anything is written: %+v, %v", again.verdict, again.Err)
+		if again := mustReadWAL(t, wiring); again.verdict.End != shard.CleanEnd {
+			t.Errorf("at the next start, which comes before anything is written: %+v", again.verdict)
 		}
-		nodetest.Store(t, wiring, lost.Log, store.SavedPart(store.RaftFamilyID(wiring.DB), nil, nil))
-		if again := judgeLog(State{Wiring: wiring}); again.Err != nil || again.verdict.End == shard.DamagedEnd {
-			t.Errorf("at the next start: %+v, %v", again.verdict, again.Err)
+		nodetest.Store(t, wiring, log, store.SavedPart(store.RaftFamilyID(wiring.DB), nil, nil))
+		if again := mustReadWAL(t, wiring); again.verdict.End == shard.DamagedEnd {
+			t.Errorf("at the next start: %+v", again.verdict)
 		}
 	}
 }
@@ -59,17 +82,17 @@ func TestSegmentsOfBeforeTheStartArePruned(t *testing.T) {
 		}
 	}
 	wiring.Log = slog.New(slog.DiscardHandler)
-	s := beginLog(replayLog(judgeLog(State{Wiring: wiring})))
-	if s.Err != nil || len(s.Segments) != 4 {
-		t.Fatalf("%+v, %v", s.Segments, s.Err)
+	log, segments := replayAndBegin(t, wiring, mustReadWAL(t, wiring))
+	if len(segments) != 4 {
+		t.Fatalf("%+v", segments)
 	}
-	before := store.StateOf(s.Log)
-	bus.NotifySegmentClosed(&wiring.Storage, before, store.StateOf(nodetest.Store(t, wiring, s.Log, part)), proc.Clock())
-	for i := range s.Segments {
-		s.Segments[i].ClosedAt = -2 * shard.KeepLogFor
+	before := store.StateOf(log)
+	bus.NotifySegmentClosed(&wiring.Storage, before, store.StateOf(nodetest.Store(t, wiring, log, part)), proc.Clock())
+	for i := range segments {
+		segments[i].ClosedAt = -2 * shard.KeepLogFor
 	}
 	node := &bus.Node{Config: wiring.Config, Log: wiring.Log}
-	if left := disk.Prune(node, s.Segments, (<-wiring.ClosedSegments).Flushed, true, false); len(left) > 0 {
+	if left := disk.Prune(node, segments, (<-wiring.ClosedSegments).Flushed, true, false); len(left) > 0 {
 		t.Errorf("left: %+v", left)
 	}
 }

@@ -23,12 +23,12 @@ func TestCountsAndPositionAreReadBack(t *testing.T) {
 	if err := store.WriteBatch(wiring.DB, store.JoinParts(nil, []store.Part{part})); err != nil {
 		t.Fatal(err)
 	}
-	all := LoadReplicas(State{Wiring: wiring, Shards: held, Log: nodetest.BeginWAL(t, wiring)})
-	if all.Err != nil {
-		t.Fatal(all.Err)
+	all, _, err := LoadReplicas(wiring, held, nodetest.BeginWAL(t, wiring))
+	if err != nil {
+		t.Fatal(err)
 	}
 	for i, want := range []struct{ users, last uint64 }{{1, 10}, {0, 0}} {
-		if at := all.Replicas[held[i]]; store.Total(at.Counts) != want.users || at.Last != want.last {
+		if at := all[held[i]]; store.Total(at.Counts) != want.users || at.Last != want.last {
 			t.Errorf("shard %d: %d users up to LSN %d, expected %d up to %d", held[i], store.Total(at.Counts), at.Last,
 				want.users, want.last)
 		}
@@ -39,24 +39,26 @@ func TestCountsAndPositionAreReadBack(t *testing.T) {
 // cannot be read is told of, and costs no other.
 func TestAStartKeepsWhatItNeedsOfTheLog(t *testing.T) {
 	const now = 100 * shard.RememberFor
-	l := noLogged(nodetest.Layout.Shards, now)
+	l := newWALSummary(nodetest.Layout.Shards, now)
 	for n, stamp := range []int64{now - 2*shard.RememberFor, now - 1, now + 1} {
 		part := store.EntriesPart(store.Copy{Layout: nodetest.Layout, Shard: 5, Family: 1, Counts: &store.Buckets{}},
 			[]shard.Entry{nodetest.Entry(5, uint64(n+1)*walreader.IndexStep, 1)}, false, stamp)
-		l = keepParts(keepParts(l, store.JoinParts(nil, []store.Part{part})), []byte("no batch"))
+		l = summarizeBatch(summarizeBatch(l, store.JoinParts(nil, []store.Part{part})), []byte("no batch"))
 	}
-	if len(l.recent[5]) != 1 || l.recent[5][0].LSN != 2*walreader.IndexStep || len(l.Points[5]) != 4 || len(l.unread) != 3 {
-		t.Errorf("%d entries, %+v, %v", len(l.recent[5]), l.Points[5], l.unread)
+	if len(l.recent[5]) != 1 || l.recent[5][0].LSN != 2*walreader.IndexStep || len(l.points[5]) != 4 || len(l.unreadable) != 3 {
+		t.Errorf("%d entries, %+v, %v", len(l.recent[5]), l.points[5], l.unreadable)
 	}
-	s := State{WAL: l, Replicas: make([]Replica, nodetest.Layout.Shards)}
-	s.Replicas[5] = Replica{Last: walreader.IndexStep, History: []shard.Position{{Epoch: 1, LSN: 1}}}
-	s.WAL.unread = nil
-	if s = loadWindows(s); len(s.Replicas[5].Window) != 0 {
-		t.Error("an entry that the data lacks is taken for done")
+
+	replicas := make([]Replica, nodetest.Layout.Shards)
+	replicas[5] = Replica{Last: walreader.IndexStep, History: []shard.Position{{Epoch: 1, LSN: 1}}}
+	restoreWindows(replicas, l.recent)
+	if len(replicas[5].Window) != 0 {
+		t.Error("the window has an entry that is missing from the data")
 	}
-	s.WAL, s.Replicas[5].Last = l, 3*walreader.IndexStep
-	s.WAL.unread = nil
-	if s = loadWindows(s); len(s.Replicas[5].Window) != 1 {
-		t.Errorf("%+v", s.Replicas[5].Window)
+
+	replicas[5].Last = 3 * walreader.IndexStep
+	restoreWindows(replicas, l.recent)
+	if len(replicas[5].Window) != 1 {
+		t.Errorf("%+v", replicas[5].Window)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/config"
+	"tandem/node/nodetest"
 	"tandem/node/store"
 )
 
@@ -25,9 +26,18 @@ func TestAStartFinishesSettingAStoreAside(t *testing.T) {
 	}
 
 	w := &bus.Wiring{Node: bus.Node{Config: config.Config{Data: dir}, Log: slog.New(slog.DiscardHandler)}}
-	s := setStoreAside(refuseVoid(readFolder(State{Wiring: w})))
-	if _, err = os.Stat(filepath.Join(s.aside, "000004.sst")); err != nil {
-		t.Errorf("the rest of the store was not set aside: %v, %v", err, s.Err)
+	names, _, err := readDataDir(dir, w.Log)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	stop := make(chan os.Signal, 1)
+	stop <- os.Interrupt // prevents the restart
+	err = ReplaceUnusableStore(&w.Node, checkUsable(dir, names), stop)
+
+	moved, _ := filepath.Glob(filepath.Join(dir, "*", "000004.sst"))
+	if !errors.Is(err, ErrStopped) || len(moved) != 1 || filepath.Base(filepath.Dir(moved[0])) == store.UnfinishedAside {
+		t.Errorf("the rest of the store was not set aside: %v, %v", moved, err)
 	}
 }
 
@@ -39,7 +49,7 @@ func TestAStartThatIsNotTheDisksEndsAtOnce(t *testing.T) {
 		store.ErrUnreadable)} {
 		wiring := &bus.Wiring{Node: bus.Node{Config: config.Config{Data: t.TempDir()}}}
 		go func() {
-			waited <- runFailureStages(State{Wiring: wiring, stop: stop, Err: cause}, failureStages[:]).Err
+			waited <- RetryAfterFailure(wiring, cause, stop)
 		}()
 		select {
 		case err := <-waited:
@@ -52,22 +62,30 @@ func TestAStartThatIsNotTheDisksEndsAtOnce(t *testing.T) {
 	}
 }
 
-// A start that is told to stop does the stage that it is in, and none after that; that it ends is no failure.
-func TestAStartIsToldToStop(t *testing.T) {
-	stop, done := make(chan os.Signal, 1), 0
-	count := func(s State) State {
-		if done++; done == 2 {
-			stop <- os.Interrupt
-		}
-		return s
+// signalOnWrite is a log output that sends a signal.
+type signalOnWrite chan os.Signal
+
+func (s signalOnWrite) Write(p []byte) (int, error) {
+	s <- os.Interrupt
+	return len(p), nil
+}
+
+// After a signal, Open finishes the current step and begins no other. The exit code is 0.
+func TestSignalInterruptsOpen(t *testing.T) {
+	stop := make(chan os.Signal, 1)
+	c := config.Config{Data: filepath.Join(t.TempDir(), "data"), Listen: ":7400"} // the first step warns about it
+	log := slog.New(slog.NewTextHandler(signalOnWrite(stop), nil))
+	wiring := &bus.Wiring{Node: bus.Node{Config: c, Layout: nodetest.Layout, Log: log}}
+
+	_, err := Open(wiring, stop)
+	_, statErr := os.Stat(c.Data)
+	if wiring.InsecureReason == "" || statErr == nil || !errors.Is(err, ErrStopped) || ExitCode(err) != 0 {
+		t.Errorf("Open: %v, exit code %d; data directory: %v", err, ExitCode(err), statErr)
 	}
-	s := runStages(State{stop: stop}, []func(State) State{count, count, count})
-	if done != 2 || !errors.Is(s.Err, ErrStopped) || ExitCode(s.Err) != 0 {
-		t.Errorf("%d stages, %v, exit code %d", done, s.Err, ExitCode(s.Err))
-	}
-	s = runFailureStages(s, append(unusableStages[:], failureStages[:]...))
-	if !errors.Is(s.Err, ErrStopped) {
-		t.Errorf("in the end %v", s.Err)
+
+	err = ReplaceUnusableStore(&wiring.Node, err, stop)
+	if err = RetryAfterFailure(wiring, err, stop); !errors.Is(err, ErrStopped) {
+		t.Errorf("after the failure handlers: %v", err)
 	}
 }
 
@@ -77,8 +95,8 @@ func TestADataFolderThatIsALinkToNothing(t *testing.T) {
 	if err := os.Symlink("/nowhere", link); err != nil {
 		t.Fatal(err)
 	}
-	s := readFolder(State{Wiring: &bus.Wiring{Node: bus.Node{Config: config.Config{Data: link}}}})
-	if s.Err == nil || !strings.Contains(s.Err.Error(), link+" is a symbolic link to /nowhere") {
-		t.Error(s.Err)
+	_, _, err := readDataDir(link, nil)
+	if err == nil || !strings.Contains(err.Error(), link+" is a symbolic link to /nowhere") {
+		t.Error(err)
 	}
 }

@@ -1,0 +1,31 @@
+package main
+
+import (
+	"tandem/node/config"
+	"tandem/shard/replica"
+)
+
+const (
+	// gcPercent is the node's GOGC. The live heap holds all writes of the last 10 s, and with a higher value the page
+	// faults on new memory cost more than the collector saves.
+	gcPercent = 100
+
+	// heapBase is the heap allowed in addition to response buffers and shards, in bytes.
+	heapBase = 256 << 20
+
+	// rocksOverhead is RocksDB's memory besides its block cache: 64 MiB of memtables, and 32 MiB for compactions and
+	// table readers.
+	rocksOverhead = 96 << 20
+)
+
+// heapLimit returns the soft heap limit in bytes for a node with the given number of replicas. It exceeds the largest
+// possible live heap, or the collector would run continuously. GOMEMLIMIT overrides it.
+func heapLimit(c *config.Config, shards int) int64 {
+	perShard := int64(replica.MaxWindow + config.RowCacheSize(c, shards)*replica.RowBytes)
+	return heapBase + int64(c.BufferedMB)<<20 + int64(shards)*perShard
+}
+
+// offHeap returns the bytes that a node uses outside Go's heap. They count against a container's memory limit, too.
+func offHeap(c *config.Config) int64 {
+	return int64(c.CacheMB)<<20 + rocksOverhead
+}

@@ -1,0 +1,99 @@
+package startup
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/shard/views"
+	"tandem/wire/proc"
+)
+
+// ExitIncompatible is the exit code of a binary that does not support the cluster's version. Restarting it is useless.
+const ExitIncompatible = 3
+
+// diskRetryDelay is the pause before a restart after a disk error.
+const diskRetryDelay = time.Second
+
+// ExitCode returns the exit code for a start-up error.
+func ExitCode(err error) int {
+	switch {
+	case errors.Is(err, ErrStopped):
+		return 0
+	case errors.Is(err, views.ErrVersion):
+		return ExitIncompatible
+	}
+	return 1
+}
+
+// ReplaceUnusableStore sets the store aside and restarts the process with a new one if cause, the error of Open, means
+// that the store is unusable. Otherwise it returns cause.
+func ReplaceUnusableStore(node *bus.Node, cause error, stop <-chan os.Signal) error {
+	if !errors.Is(cause, store.ErrUnreadable) || store.IsDiskError(cause) {
+		return cause
+	}
+
+	aside, err := store.SetAside(node.Config.Data, time.Now())
+	if err != nil {
+		return fmt.Errorf("%w; cannot start a new store: %w", cause, err)
+	}
+
+	node.Log.Error("the store cannot be used; it is set aside, and a new one begins", "reason", cause, "aside", aside)
+	if strings.Contains(cause.Error(), store.ErrOldCopy.Error()) { // read from a file, so errors.Is cannot match
+		node.Log.Warn("if all data directories were restored from copies, stop all nodes and run node recover")
+	}
+
+	if len(stop) > 0 {
+		return ErrStopped
+	}
+	return fmt.Errorf("%w; cannot start a new store: %w", cause, proc.StartAnew(node.Output))
+}
+
+// RetryAfterFailure restarts the process if cause, the error of Open or Load, is corruption in known shards or a disk
+// error. Otherwise it returns cause. A node with a failing disk thus keeps retrying, and is not ready, until the disk
+// works or a signal arrives.
+func RetryAfterFailure(wiring *bus.Wiring, cause error, stop <-chan os.Signal) error {
+	if store.IsDamage(cause) {
+		restartWithMarks(wiring, cause)
+	}
+	if !store.IsDiskError(cause) {
+		return cause
+	}
+
+	wiring.Log.Error("start-up failed on a disk error; retrying", "error", cause)
+	select {
+	case sig := <-stop:
+		wiring.Log.Info("stopping while waiting for the disk", "signal", sig.String())
+		proc.Exit(wiring.Output, 0)
+		return cause
+	case <-time.After(diskRetryDelay):
+		return proc.StartAnew(wiring.Output)
+	}
+}
+
+// restartWithMarks marks the shards that cause refers to as corrupt and restarts the process, which then runs without
+// compactions. It returns if cause refers to no shard or the marks cannot be saved.
+func restartWithMarks(wiring *bus.Wiring, cause error) {
+	corrupt := store.Suspects(wiring.DB, wiring.Member, cause)
+	marks, err := store.ReadMarks(wiring.Config.Data)
+	if len(corrupt) == 0 || err != nil {
+		return
+	}
+
+	for s, mark := range corrupt {
+		marks = store.AddMark(marks, s, mark)
+	}
+	if err := store.WriteMarks(wiring.Config.Data, marks); err != nil {
+		return
+	}
+
+	wiring.Log.Error("the data of shards is damaged; restarting to rebuild them from intact replicas",
+		"shards", slices.Sorted(maps.Keys(corrupt)), "error", cause)
+	proc.StopIf(wiring.Output, proc.StartAnew(wiring.Output))
+}

@@ -1,0 +1,55 @@
+package startup
+
+import (
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/node/walreader"
+	"tandem/shard/views"
+	"tandem/wire/proc"
+)
+
+// Loaded is the state that the loops start from.
+type Loaded struct {
+	Wiring      *bus.Wiring // with the view service; not yet used by any connection
+	Replicas    []Replica   // by shard
+	Log         store.Log
+	Segments    []bus.Segment            // WAL segments written before this start
+	IndexPoints [][]walreader.IndexPoint // by shard
+}
+
+// Load waits until the cluster is bootstrapped, and loads the views and the replicas. The node must already accept
+// connections, because the other nodes need its handshake. Those connections use early, so Load returns a copy of it.
+func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
+	raft := recovered.raft
+	log := recovered.log
+	if len(raft) == 0 {
+		var err error
+		if raft, log, err = bootstrap(early, log); err != nil {
+			return Loaded{}, err
+		}
+	}
+
+	wiring := *early
+	service, err := views.Load(processOf(&wiring.Node), wiring.Layout, views.DefaultTiming, raft, proc.Clock())
+	if err != nil {
+		return Loaded{}, err
+	}
+	wiring.Started = true
+	bus.RecordOrigin(wiring.Origin, service.State)
+
+	// The views have one subscriber for each node, one for the gateways and one for WAL pruning.
+	wiring.Views = bus.NewViewService(service, wiring.Layout.Nodes+2)
+
+	replicas, log, err := LoadReplicas(&wiring, bus.ShardsOf(wiring.Layout, wiring.Self), log)
+	if err != nil {
+		return Loaded{}, err
+	}
+
+	summary := recovered.summary
+	if len(summary.unreadable) > 0 {
+		wiring.Log.Warn("cannot decode some WAL batches", "batches", len(summary.unreadable), "first", summary.unreadable[0])
+	}
+	restoreWindows(replicas, summary.recent)
+
+	return Loaded{&wiring, replicas, log, recovered.Segments, summary.points}, nil
+}

@@ -1,0 +1,115 @@
+package startup
+
+import (
+	"errors"
+	"os"
+
+	"tandem/node/bus"
+	"tandem/node/config"
+	"tandem/node/store"
+	"tandem/shard/views"
+	"tandem/wire/certs"
+	"tandem/wire/proc"
+)
+
+// ErrStopped means that a signal interrupted start-up. The node has granted no lease yet, so it can simply exit.
+var ErrStopped = errors.New("start-up interrupted by a signal")
+
+// Recovered is what Open has recovered from the data directory.
+type Recovered struct {
+	Segments []bus.Segment // WAL segments written before this start
+
+	log     store.Log
+	summary walSummary
+	raft    []views.SavedEntry // empty if the store has yet to join the cluster
+}
+
+// Open opens and recovers the data directory, and records the certificates, the store and its identity in wiring. If a
+// signal is waiting on stop, it returns ErrStopped after the current step.
+func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
+	dir := wiring.Config.Data
+	shards := bus.ShardsOf(wiring.Layout, wiring.Self)
+
+	if len(stop) > 0 {
+		return Recovered{}, ErrStopped
+	}
+	if err := orStopped(loadCerts(&wiring.Node), stop); err != nil {
+		return Recovered{}, err
+	}
+
+	// Check the directory before RocksDB touches it.
+	if err := orStopped(store.CheckRecovered(dir), stop); err != nil {
+		return Recovered{}, err
+	}
+	names, marks, err := readDataDir(dir, wiring.Log)
+	if err = orStopped(err, stop); err != nil {
+		return Recovered{}, err
+	}
+	if err = orStopped(checkUsable(dir, names), stop); err != nil {
+		return Recovered{}, err
+	}
+
+	mode, err := openStore(wiring, !store.HoldsStore(names), len(marks) > 0)
+	if err = orStopped(err, stop); err != nil {
+		return Recovered{}, err
+	}
+	if err = orStopped(asUnusable(claimStore(wiring, shards)), stop); err != nil {
+		return Recovered{}, err
+	}
+
+	// Find out which writes are lost, and save that before anything else changes.
+	found, err := readWAL(wiring, shards)
+	if err = orStopped(err, stop); err != nil {
+		return Recovered{}, err
+	}
+	marks, err = markLostWrites(&wiring.Node, found, marks)
+	if err = orStopped(err, stop); err != nil {
+		return Recovered{}, err
+	}
+	if err = orStopped(asUnusable(recordStart(wiring)), stop); err != nil {
+		return Recovered{}, err
+	}
+
+	if err = orStopped(replayWAL(wiring, found.recovery), stop); err != nil {
+		return Recovered{}, err
+	}
+	found.recovery.Pieces = nil // free the batches
+	log, segments, err := beginWAL(wiring, found.recovery, shards)
+	if err = orStopped(err, stop); err != nil {
+		return Recovered{}, err
+	}
+
+	if err = orStopped(reconcileMarks(wiring, names, marks, mode), stop); err != nil {
+		return Recovered{}, err
+	}
+	raft, err := loadRaft(wiring)
+	if err != nil {
+		return Recovered{}, err
+	}
+
+	return Recovered{Segments: segments, log: log, summary: found.summary, raft: raft}, nil
+}
+
+// orStopped returns the error of a step, or ErrStopped if the step succeeded and a signal is waiting.
+func orStopped(err error, stop <-chan os.Signal) error {
+	if err == nil && len(stop) > 0 {
+		return ErrStopped
+	}
+	return err
+}
+
+// loadCerts loads the node's certificates, if any are configured. It warns if the node is reachable without TLS.
+func loadCerts(node *bus.Node) (err error) {
+	c := &node.Config
+	node.Certs, err = certs.Start(c.Settings, config.Identity(*c), node.Log)
+	if err != nil {
+		return err
+	}
+
+	if !node.Certs.On() && !c.Insecure && !proc.OnLoopback(c.Listen) {
+		node.InsecureReason = "it listens at " + c.Listen + " without TLS: anyone who can connect reads and writes " +
+			"all users. Set --certs, or --insecure if the network is trusted"
+		node.Log.Warn("this node accepts unauthenticated clients", "reason", node.InsecureReason)
+	}
+	return nil
+}

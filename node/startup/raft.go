@@ -1,0 +1,72 @@
+package startup
+
+import (
+	"errors"
+	"fmt"
+
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/views"
+	"tandem/wire"
+	"tandem/wire/proc"
+)
+
+// loadRaft returns Raft's saved state. A node must not vote with corrupt state, so loadRaft discards that and returns
+// none; the store keeps its data and rejoins.
+func loadRaft(wiring *bus.Wiring) ([]views.SavedEntry, error) {
+	saved, err := store.ReadSaved(wiring.DB)
+	if err == nil && len(saved) > 0 {
+		_, err = views.Load(processOf(&wiring.Node), wiring.Layout, views.DefaultTiming, saved, proc.Clock())
+	}
+	if errors.Is(err, views.ErrVersion) || store.IsDiskError(err) { // neither means corruption
+		return nil, err
+	}
+
+	corruption := wiring.Marks[shard.RaftShard].Reason
+	if corruption == "" && err != nil {
+		corruption = err.Error()
+	}
+	if corruption == "" {
+		return saved, nil
+	}
+	return nil, resetRaft(wiring, corruption)
+}
+
+// resetRaft discards Raft's saved state and moves the store to its next generation, which gives it a new member id.
+func resetRaft(wiring *bus.Wiring, corruption string) error {
+	next, ok := shard.NextGeneration(wiring.Identity.Generation, wiring.Identity.Before)
+	if !ok {
+		return fmt.Errorf("%w: its Raft state is corrupt again after %d resets: %s", store.ErrUnreadable, next, corruption)
+	}
+	wiring.Log.Error("Raft's saved state is damaged; discarding it and rejoining the cluster", "reason", corruption)
+
+	wiring.Identity.Generation = next
+	wiring.Identity.Before = next
+	err := store.KeepIdentity(wiring.DB, wiring.Identity)
+	if err != nil {
+		return err
+	}
+	if wiring.DB, err = store.RenewRaft(wiring.DB); err != nil {
+		return err
+	}
+
+	delete(wiring.Marks, shard.RaftShard)
+	if err = store.SaveMarks(wiring.DB, wiring.Config.Data, wiring.Marks); err != nil {
+		return err
+	}
+	if len(wiring.Marks) == 0 {
+		if err = store.SetCompactions(wiring.DB, true); err != nil {
+			return err
+		}
+	}
+
+	wiring.Member, err = store.MemberID(wiring.Self, wiring.Identity)
+	return err
+}
+
+// processOf describes this process to the view service.
+func processOf(node *bus.Node) views.Process {
+	return views.Process{Member: node.Member, Start: node.Start, Former: node.FormerStarts, Least: wire.Least,
+		Most: wire.Most, Rules: views.EntryRules}
+}

@@ -1,0 +1,157 @@
+package startup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"tandem/node/bus"
+	"tandem/node/config"
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+// readDataDir creates the data directory if necessary, and returns its file names and its corruption marks.
+func readDataDir(dir string, log *slog.Logger) (names []string, marks map[int]shard.Mark, err error) {
+	if err = os.MkdirAll(dir, 0o755); err != nil {
+		if target, linkErr := os.Readlink(dir); linkErr == nil { // err says only "file exists"
+			err = fmt.Errorf("--data %s is a symbolic link to %s, which is not a directory: %w", dir, target, err)
+		}
+		return nil, nil, err
+	}
+	if err = errors.Join(store.InUse(dir), store.CheckSpace(dir, store.Opening)); err != nil {
+		return nil, nil, err
+	}
+
+	if names, err = store.NamesIn(dir); err != nil {
+		return nil, nil, err
+	}
+	if marks, err = store.ReadMarks(dir); err != nil {
+		return nil, nil, err
+	}
+
+	if store.NameManifest(dir, names) {
+		log.Warn("CURRENT was damaged or missing; it names the only manifest again")
+	}
+
+	// Check the format before any step that could set the store aside.
+	_, err = store.CheckFormat(dir)
+	return names, marks, err
+}
+
+// checkUsable returns store.ErrUnreadable if an earlier process has given the store up.
+func checkUsable(dir string, names []string) error {
+	if slices.Contains(names, store.UnfinishedAside) {
+		return fmt.Errorf("%w: setting the store aside was interrupted", store.ErrUnreadable)
+	}
+
+	reason, err := os.ReadFile(filepath.Join(dir, store.VoidName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return fmt.Errorf("%w: %s", store.ErrUnreadable, reason)
+}
+
+// openMode is how RocksDB was opened.
+type openMode struct {
+	lenient     bool // unreadable table files were tolerated
+	compactions bool // off while corruption is known or suspected
+}
+
+// openStore opens wiring.DB, trying the modes of shard.NextOpen in turn. It returns store.ErrUnreadable if they all
+// fail on corruption.
+func openStore(wiring *bus.Wiring, create, marked bool) (openMode, error) {
+	var err error
+	for failed := 0; ; failed++ {
+		lenient, ok := shard.NextOpen(failed)
+		if !ok {
+			return openMode{}, fmt.Errorf("%w: %w", store.ErrUnreadable, err)
+		}
+
+		mode := openMode{lenient: lenient, compactions: !marked && !lenient}
+		wiring.DB, err = store.Open(config.StoreOptions(wiring.Config), mode.lenient, mode.compactions, create)
+		if !store.IsDamage(err) {
+			return mode, err
+		}
+		wiring.Log.Error("the store cannot be opened as it is", "try", failed+1, "error", err)
+	}
+}
+
+// claimStore checks that the store belongs to this node, and creates the missing column families.
+func claimStore(wiring *bus.Wiring, shards []int) error {
+	err := store.CheckLocal(wiring.DB)
+	if err != nil {
+		return err
+	}
+
+	want := store.Identity{Format: store.Format, Cluster: wiring.Config.Cluster, Node: wiring.Config.Name,
+		Ring: strings.Join(wiring.Handshake.Names, ","), Shards: wiring.Layout.Shards}
+	if wiring.Identity, err = store.Claim(wiring.DB, want); err != nil {
+		return err
+	}
+	if wiring.DB, err = store.AddFamilies(wiring.DB, shards); err != nil {
+		return err
+	}
+
+	wiring.Member, err = store.MemberID(wiring.Self, wiring.Identity)
+	return err
+}
+
+// recordStart waits for the previous process's leases to expire, and then numbers this start.
+func recordStart(wiring *bus.Wiring) error {
+	err := awaitPreviousGrace(&wiring.Node, wiring.DB)
+	if err != nil {
+		return err
+	}
+
+	wiring.Start, wiring.FormerStarts, err = store.CountStart(wiring.DB, wiring.Handshake.Nonce)
+	return err
+}
+
+// asUnusable wraps corruption of the store's own keys in store.ErrUnreadable: no replica can restore those.
+func asUnusable(err error) error {
+	if store.IsDamage(err) {
+		return fmt.Errorf("%w: %w", store.ErrUnreadable, err)
+	}
+	return err
+}
+
+// reconcileMarks sets and saves wiring.Marks: those marks that still apply, plus one for each shard with an unreadable
+// table file. Compactions run only if none remains. names are the files found in the data directory.
+func reconcileMarks(wiring *bus.Wiring, names []string, marks map[int]shard.Mark, mode openMode) (err error) {
+	var unreadable map[int]string
+	if mode.lenient {
+		if unreadable, err = store.BadFiles(wiring.DB); err != nil {
+			return err
+		}
+	}
+
+	hadMarks, err := store.GetLocal(wiring.DB, store.MarksKey)
+	if err != nil {
+		return err
+	}
+	if hadMarks != nil && !slices.Contains(names, store.MarksName) {
+		wiring.Log.Error("the list of corrupt shards is missing; treating all as corrupt", "file", store.MarksName)
+		marks = store.MarkAll("is gone")
+	}
+
+	wiring.Marks = store.SettleMarks(marks, unreadable, wiring.Member, store.FamilyIDs(wiring.DB))
+	wiring.Lenient = mode.lenient
+	if err = store.SaveMarks(wiring.DB, wiring.Config.Data, wiring.Marks); err != nil {
+		return err
+	}
+
+	// Setting the option takes a while for each column family, so do it only on a change.
+	if compactions := len(wiring.Marks) == 0; compactions != mode.compactions {
+		return store.SetCompactions(wiring.DB, compactions)
+	}
+	return nil
+}

@@ -1,0 +1,117 @@
+package startup
+
+import (
+	"cmp"
+	"os"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/disk"
+	"tandem/node/store"
+	"tandem/node/wal"
+	"tandem/node/walreader"
+	"tandem/shard"
+	"tandem/wire/proc"
+)
+
+// walContents is the result of reading the WAL.
+type walContents struct {
+	recovery wal.Recovery
+	verdict  shard.LogVerdict
+	summary  walSummary
+}
+
+// readWAL reads the WAL, and checks how it ends and whether it matches RocksDB.
+func readWAL(wiring *bus.Wiring, shards []int) (walContents, error) {
+	dir := wiring.Config.Data
+	empty := newWALSummary(wiring.Layout.Shards, proc.Clock())
+	recovery, summary, err := store.RecoverLog(wiring.DB, dir, empty, summarizeBatch)
+	if err != nil {
+		return walContents{}, err
+	}
+
+	verdict, err := disk.VerifyWAL(dir, recovery, shards)
+	return walContents{recovery, verdict, summary}, err
+}
+
+// markLostWrites marks the shards whose writes the WAL has lost as corrupt, and saves the marks.
+func markLostWrites(node *bus.Node, found walContents, marks map[int]shard.Mark) (map[int]shard.Mark, error) {
+	if len(found.verdict.Missing) == 0 {
+		return marks, nil
+	}
+
+	reason := "the WAL is damaged: " + cmp.Or(found.recovery.Damage, "writes that were stored cannot be read")
+	node.Log.Error(reason, "shards", found.verdict.Missing)
+
+	for _, s := range found.verdict.Missing {
+		marks = store.AddMark(marks, s, shard.Mark{Reason: reason})
+	}
+	return marks, store.WriteMarks(node.Config.Data, marks)
+}
+
+// replayWAL applies the batches that RocksDB is missing.
+func replayWAL(wiring *bus.Wiring, recovery wal.Recovery) error {
+	unexpected, err := store.OddFiles(wiring.Config.Data)
+	if len(unexpected) > 0 {
+		wiring.Log.Warn("ignoring unexpected files in the WAL directory", "files", unexpected)
+	}
+	if err != nil {
+		return err
+	}
+
+	return store.Replay(wiring.DB, recovery)
+}
+
+// beginWAL opens the WAL for writing after the replayed segments, and returns those for pruning.
+func beginWAL(wiring *bus.Wiring, recovery wal.Recovery, shards []int) (store.Log, []bus.Segment, error) {
+	log, err := store.BeginLog(wiring.DB, recovery, wiring.Start.Number, shards)
+	if err != nil {
+		return log, nil, err
+	}
+
+	var segments []bus.Segment
+	for _, found := range recovery.Segments {
+		segment := bus.Segment{Number: found.Number, Last: found.Last, Bytes: found.Bytes, ClosedAt: proc.Clock()}
+
+		// Take the age from the file. Otherwise a node that keeps restarting would never prune.
+		if info, err := os.Stat(store.SegmentPath(wiring.Config.Data, found.Number)); err == nil {
+			segment.ClosedAt -= max(0, int64(time.Since(info.ModTime())))
+		}
+		segments = append(segments, segment)
+	}
+	return log, segments, nil
+}
+
+// walSummary is what the loops need to know about the WAL's entries.
+type walSummary struct {
+	now        int64                    // ns on the node's clock
+	recent     [][]shard.Entry          // by shard: entries in the request-id window, oldest first
+	points     [][]walreader.IndexPoint // by shard: where its entries are in the WAL
+	unreadable []error                  // one for each batch that could not be decoded
+}
+
+func newWALSummary(shards int, now int64) walSummary {
+	return walSummary{now: now, recent: make([][]shard.Entry, shards), points: make([][]walreader.IndexPoint, shards)}
+}
+
+// summarizeBatch adds one batch to the summary.
+func summarizeBatch(summary walSummary, batch []byte) walSummary {
+	parts, err := store.ReadBatch(batch, nil)
+	if err != nil { // not fatal: corruption is detected elsewhere, and repairs can do without the batch
+		summary.unreadable = append(summary.unreadable, err)
+	}
+
+	for _, p := range parts {
+		if p.Shard >= len(summary.recent) || len(p.Entries) == 0 {
+			continue
+		}
+
+		if bus.InRequestWindow(p.Stamp, summary.now) {
+			summary.recent[p.Shard] = append(summary.recent[p.Shard], p.Entries...)
+		}
+
+		last := []bus.StoredPosition{{Shard: p.Shard, LSN: p.Entries[len(p.Entries)-1].LSN}}
+		summary.points = walreader.AddPoints(summary.points, bus.IndexUpdate{Sequence: p.Sequence, Positions: last})
+	}
+	return summary
+}
