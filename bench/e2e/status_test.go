@@ -46,7 +46,7 @@ func TestStatus(t *testing.T) {
 		t.Errorf("%v: %s", err, text)
 	}
 	c.kill(1)
-	becomes(1, "DEGRADED", "db-1 is dead", "start it again", "goes on without db-1", "over from db-1")
+	becomes(1, "DEGRADED", "db-1 is dead", "start it again", "continues without db-1", "over from db-1")
 	c.kill(2)
 	becomes(2, "DOWN  at least ", "not counted", "no node serves shards")
 	c.start(1)
@@ -62,7 +62,7 @@ func TestStatus(t *testing.T) {
 		t.Errorf("time on one replica after two kills: %+v, %v", one, err)
 	}
 
-	if code, text := askStatusOf(t, "127.0.0.1:1"); code != 3 || !strings.Contains(text, "cannot be asked") {
+	if code, text := askStatusOf(t, "127.0.0.1:1"); code != 3 || !strings.Contains(text, "cannot query") {
 		t.Errorf("without a gateway: exit code %d: %s", code, text)
 	}
 }

@@ -1,16 +1,49 @@
 package cli
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
-	"strings"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/alecthomas/kong"
+
+	"tandem/wire/proc"
 )
 
-// requestTimeout limits each request of an import or an export.
-const requestTimeout = 10 * time.Second
+// Timing and retries of imports and exports.
+const (
+	requestTimeout   = 10 * time.Second
+	maxRetries       = 50 // consecutive attempts without progress
+	retryDelay       = 200 * time.Millisecond
+	progressInterval = 2 * time.Second
+)
+
+// Exit codes that several commands share.
+const (
+	ExitIncomplete  = 2 // import and export
+	ExitUnreachable = 3 // status and purge
+)
+
+// errInterrupted ends an import or an export after a signal.
+var errInterrupted = errors.New("interrupted by a signal")
+
+// streams are a command's standard input, output and error.
+type streams struct {
+	in       io.Reader
+	out, log io.Writer
+}
+
+// exitError ends a command with an exit code. Run prints the cause, if there is one.
+type exitError struct {
+	code  int
+	cause error
+}
+
+func (e exitError) Error() string { return fmt.Sprintf("exit code %d: %v", e.code, e.cause) }
 
 // commands is the grammar of the subcommands.
 type commands struct {
@@ -24,23 +57,31 @@ type commands struct {
 // --help or a usage error.
 func Run(args []string, in io.Reader, out, log io.Writer) int {
 	var flags commands
-	parser := kong.Must(&flags, kong.Name("gateway"), kong.DefaultEnvars("TANDEM"), kong.Writers(out, log))
+	parser := kong.Must(&flags, kong.Name("gateway"), proc.Envars("TANDEM"), kong.Writers(out, log))
 	parsed, err := parser.Parse(args)
 	parser.FatalIfErrorf(err)
 
-	switch name, _, _ := strings.Cut(parsed.Command(), " "); name {
-	case "import":
-		return runImport(flags.Import, in, log)
-	case "export":
-		return runExport(flags.Export, out, log)
-	case "purge":
-		return runPurge(flags.Purge, out, log)
-	default:
-		return runStatus(flags.Status, out, log)
+	err = parsed.Run(streams{in, out, log})
+	exit, hasCode := errors.AsType[exitError](err)
+	if !hasCode {
+		parser.FatalIfErrorf(err)
 	}
+	if exit.cause != nil {
+		fmt.Fprintln(log, "gateway:", exit.cause)
+	}
+
+	return exit.code
 }
 
-// PrintHelp prints the server's help, followed by the subcommands. They have a grammar of their own, so that they neither
+// cancelOnSignal returns a context that the first SIGINT or SIGTERM cancels. A second signal kills the process.
+func cancelOnSignal() (context.Context, context.CancelFunc) {
+	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	context.AfterFunc(ctx, cancel)
+
+	return ctx, cancel
+}
+
+// PrintHelp prints the server's help, followed by the subcommands. They have their own grammar, so that they neither
 // accept nor read the server's settings.
 func PrintHelp(options kong.HelpOptions, ctx *kong.Context) error {
 	if err := kong.DefaultHelpPrinter(options, ctx); err != nil {

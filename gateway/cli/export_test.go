@@ -13,7 +13,7 @@ import (
 	"tandem/gateway/rest"
 )
 
-func TestAnExportReplacesAFileOnlyWhenItIsWhole(t *testing.T) {
+func TestExportReplacesFileOnlyWhenComplete(t *testing.T) {
 	r, file, log := newRig(t, ample, ample/2), filepath.Join(t.TempDir(), "users.csv"), bytes.Buffer{}
 	r.store.Fill(1500)
 	if err := os.WriteFile(file, []byte("yesterday"), 0o600); err != nil {
@@ -28,22 +28,22 @@ func TestAnExportReplacesAFileOnlyWhenItIsWhole(t *testing.T) {
 		gateway.ServeHTTP(w, q)
 	}))
 	defer onePage.Close()
-	code := runCommandOf("export", []string{file, "--gateway", onePage.URL}, nil, nil, &log)
+	code := runCommand("export", []string{file, "--gateway", onePage.URL}, nil, nil, &log)
 	after := regexp.MustCompile(`--after '(.+)'`).FindStringSubmatch(log.String())
 	if text, _ := os.ReadFile(file); code != ExitIncomplete || after == nil || string(text) != "yesterday" {
 		t.Fatalf("%d %s, the file has %.50q", code, &log, text)
 	}
 	part, _ := os.ReadFile(file + partSuffix)
-	goOnWith := func(text []byte) int {
+	resumeWith := func(text []byte) int {
 		if err := os.WriteFile(file+partSuffix, text, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		return runCommandOf("export", []string{file, "--gateway", r.URL, "--after", after[1]}, nil, nil, &log)
+		return runCommand("export", []string{file, "--gateway", r.URL, "--after", after[1]}, nil, nil, &log)
 	}
-	if goOnWith(part[:100]) != ExitIncomplete || goOnWith(bytes.ToUpper(part)) != ExitIncomplete {
+	if resumeWith(part[:100]) != ExitIncomplete || resumeWith(bytes.ToUpper(part)) != ExitIncomplete {
 		t.Fatalf("it goes on with another part: %s", &log)
 	}
-	code = goOnWith(bytes.Repeat(part, 3)) // as if one that went on had been killed
+	code = resumeWith(bytes.Repeat(part, 3)) // as if one that went on had been killed
 	if text, _ := os.ReadFile(file); code != 0 || bytes.Count(text, []byte("\n")) != 1+1500 {
 		t.Errorf("%d %s, the file has %d lines", code, &log, bytes.Count(text, []byte("\n")))
 	}
@@ -52,7 +52,7 @@ func TestAnExportReplacesAFileOnlyWhenItIsWhole(t *testing.T) {
 	}
 }
 
-func TestCommandsAskAgainOnlyWhereThatMayHelp(t *testing.T) {
+func TestOnlyTemporaryErrorsAreRetried(t *testing.T) {
 	for status, want := range map[int]int{400: ExitIncomplete, 404: ExitIncomplete, 408: 0, 429: 0, 502: 0} {
 		first := make(chan struct{}, 1)
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -64,14 +64,14 @@ func TestCommandsAskAgainOnlyWhereThatMayHelp(t *testing.T) {
 			}
 		}))
 		log := bytes.Buffer{}
-		if code := runCommandOf("export", []string{"--gateway", server.URL}, nil, &log, &log); code != want {
+		if code := runCommand("export", []string{"--gateway", server.URL}, nil, &log, &log); code != want {
 			t.Errorf("after a %d: exit code %d, expected %d: %s", status, code, want, &log)
 		}
 		server.Close()
 	}
 }
 
-func TestAnExportToADescriptorAddsToItsFile(t *testing.T) {
+func TestExportAppendsToDescriptor(t *testing.T) {
 	r, log := newRig(t, ample, ample/2), bytes.Buffer{}
 	r.Must(201, "POST", "/api/user/", ada)
 	file, err := os.Create(filepath.Join(t.TempDir(), "users"))
@@ -80,7 +80,7 @@ func TestAnExportToADescriptorAddsToItsFile(t *testing.T) {
 	}
 	defer file.Close()
 	fmt.Fprintln(file, "before")
-	runCommandOf("export", []string{fmt.Sprint("/dev/fd/", file.Fd()), "--gateway", r.URL}, nil, nil, &log)
+	runCommand("export", []string{fmt.Sprint("/dev/fd/", file.Fd()), "--gateway", r.URL}, nil, nil, &log)
 	if text, _ := os.ReadFile(file.Name()); string(text) != "before\n"+ada+"\n" {
 		t.Errorf("%s, the file has %q", &log, text)
 	}

@@ -12,10 +12,10 @@ import (
 	"syscall"
 )
 
-// partSuffix ends the name of an export until it is whole: one that fails must not destroy the previous one.
+// partSuffix marks an incomplete export, so that a failed one does not destroy the previous file.
 const partSuffix = ".part"
 
-// checkpoint is how far an export has come. The zero value is its beginning.
+// checkpoint is a position in an export. The zero value is the start.
 type checkpoint struct {
 	users  int
 	bytes  int64
@@ -23,7 +23,7 @@ type checkpoint struct {
 	cursor string // of the next page
 }
 
-// checkpointFormat is a checkpoint as --after has it.
+// checkpointFormat is the syntax of --after. Checkpoints printed by earlier releases must stay valid.
 const checkpointFormat = "%d:%d:%x:%s"
 
 func parseCheckpoint(text string) (c checkpoint, err error) {
@@ -31,50 +31,65 @@ func parseCheckpoint(text string) (c checkpoint, err error) {
 		return c, nil
 	}
 	if _, err = fmt.Sscanf(text, checkpointFormat, &c.users, &c.bytes, &c.crc, &c.cursor); err != nil {
-		return c, fmt.Errorf("--after %q: expected what an export that ended early has said", text)
+		return c, fmt.Errorf("--after %q: expected a checkpoint printed by an interrupted export", text)
 	}
 	return c, nil
 }
 
-// descriptorPath matches the names of files that are open already, by a redirection of the shell.
+// descriptorPath matches paths of descriptors that the shell has already opened.
 var descriptorPath = regexp.MustCompile(`^/(dev/std(out|err)|(dev|proc/\w+)/fd/\d+)$`)
 
-// openExport opens what an export to a path writes to: a part beside that file, with its owner and permissions. A pipe,
-// a device or a descriptor is written directly.
+// openExport opens the part file for path, with the owner and permissions of the file it will replace. A pipe, device
+// or descriptor is opened directly.
 func openExport(path string, at checkpoint) (*os.File, error) {
-	old, missing := os.Stat(path)
-	if missing == nil && (!old.Mode().IsRegular() || descriptorPath.MatchString(path)) {
+	old, statErr := os.Stat(path)
+	exists := statErr == nil
+	if exists && (!old.Mode().IsRegular() || descriptorPath.MatchString(path)) {
 		return os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 	}
+
 	if _, err := os.Lstat(path); err == nil {
-		if path, err = filepath.EvalSymlinks(path); err != nil {
-			return nil, fmt.Errorf("expected a link that leads to a file: %w", err)
+		path, err = filepath.EvalSymlinks(path)
+		if err != nil {
+			return nil, fmt.Errorf("resolve symbolic link: %w", err)
 		}
 	}
-	if path += partSuffix; at.cursor != "" {
+
+	path += partSuffix
+	if at.cursor != "" {
 		return reopenPart(path, at)
 	}
-	_ = os.Remove(path) // where it stays, opening it fails
-	if missing != nil {
+
+	_ = os.Remove(path) // if this fails, so does the exclusive create
+	if !exists {
 		return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	}
+
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if owner := old.Sys().(*syscall.Stat_t); err == nil && file.Chown(-1, int(owner.Gid)) == nil {
-		_ = file.Chmod(old.Mode())         // where either fails, it is for this user alone
-		_ = file.Chown(int(owner.Uid), -1) // only root may
+	if err != nil {
+		return nil, err
 	}
-	return file, err
+
+	// If the group or mode cannot be copied, the file stays private. Only root may change the owner.
+	owner := old.Sys().(*syscall.Stat_t)
+	if err := file.Chown(-1, int(owner.Gid)); err == nil {
+		_ = file.Chmod(old.Mode())
+		_ = file.Chown(int(owner.Uid), -1)
+	}
+
+	return file, nil
 }
 
-// reopenPart cuts a part back to a checkpoint. Error: it does not begin with what was written until then.
+// reopenPart verifies a part file against a checkpoint and truncates it there.
 func reopenPart(path string, at checkpoint) (*os.File, error) {
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
 	}
+
 	sum := crc32.NewIEEE()
 	if _, err = io.CopyN(sum, file, at.bytes); err == io.EOF || err == nil && sum.Sum32() != at.crc {
-		err = fmt.Errorf("--after: %s is not what that export has written; begin anew without --after", path)
+		err = fmt.Errorf("--after: %s does not match the checkpoint; start again without --after", path)
 	}
 	if err == nil {
 		err = file.Truncate(at.bytes)
@@ -85,25 +100,28 @@ func reopenPart(path string, at checkpoint) (*os.File, error) {
 	return file, nil
 }
 
-// publishExport puts a whole part in the place of its file. Error: of the file system, or another export has begun.
+// publishExport renames a complete part file into place. It fails if another export has replaced the part file.
 func publishExport(part *os.File) error {
 	if err := part.Sync(); err != nil {
 		return err
 	}
+
 	written, err := part.Stat()
-	named, missing := os.Stat(part.Name())
-	if err != nil || missing != nil || !os.SameFile(written, named) {
-		return fmt.Errorf("%s was replaced or removed meanwhile", part.Name())
+	named, statErr := os.Stat(part.Name())
+	if err != nil || statErr != nil || !os.SameFile(written, named) {
+		return fmt.Errorf("%s was replaced or removed during the export", part.Name())
 	}
+
 	return os.Rename(part.Name(), strings.TrimSuffix(part.Name(), partSuffix))
 }
 
-// mayBlock tells whether a write may wait for ever, as one to a pipe does for its reader.
+// mayBlock reports whether a write can block indefinitely, as on a pipe.
 func mayBlock(out io.Writer) bool {
 	file, isFile := out.(*os.File)
 	if !isFile {
 		return false
 	}
+
 	info, err := file.Stat()
 	return err != nil || !info.Mode().IsRegular()
 }

@@ -16,11 +16,11 @@ import (
 
 const ada = `{"id":"13AE742","name":"Ada","email":"ada@example.org","group":7}`
 
-// ample is long enough that nothing in these tests is ever about time.
+// ample is a timeout that these tests never reach.
 const ample = 20 * time.Second
 
-// parkLinks blocks the links of a gateway for good, by a question whose answer nobody takes. They end only with the
-// process: those of all earlier tests would go on dialling, and take most of the processor from later ones.
+// parkLinks blocks a router's links forever with a query whose response is never read. Links cannot be stopped, and
+// would otherwise keep redialing and starve later tests of CPU.
 func parkLinks(w *router.Router) {
 	for _, links := range w.Links {
 		for _, link := range links {
@@ -29,7 +29,7 @@ func parkLinks(w *router.Router) {
 	}
 }
 
-// byLibrary has all requests served by net/http, so that the same tests show that it answers as the front does.
+// byLibrary serves all requests with net/http, to show that it responds like the front.
 var byLibrary = flag.Bool("bylibrary", false, "serve plain requests by net/http, too")
 
 // frontUnlessByLibrary returns what is left of a listener for net/http.

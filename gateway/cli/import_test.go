@@ -21,8 +21,8 @@ import (
 // unreadable marks the place in the text of an import at which reading it fails.
 const unreadable = "<EIO>"
 
-// bring runs an import of a text, and returns the exit code, what it says, and the file of rejected lines.
-func (r *rig) bring(text string, flags ...string) (code int, says, rejected string) {
+// runImport imports text and returns the exit code, the output and the rejected lines.
+func (r *rig) runImport(text string, flags ...string) (code int, output, rejected string) {
 	r.T.Helper()
 	out, log := filepath.Join(r.T.TempDir(), "rejected"), bytes.Buffer{}
 	text, _, fails := strings.Cut(text, unreadable)
@@ -30,13 +30,12 @@ func (r *rig) bring(text string, flags ...string) (code int, says, rejected stri
 	if fails {
 		in = io.MultiReader(in, iotest.ErrReader(syscall.EIO))
 	}
-	code = runCommandOf("import", append([]string{"-", "--gateway", r.URL, "--rejected", out}, flags...), in, nil, &log)
+	code = runCommand("import", append([]string{"-", "--gateway", r.URL, "--rejected", out}, flags...), in, nil, &log)
 	all, _ := os.ReadFile(out)
 	return code, log.String(), string(all)
 }
 
-// TestUsersOutAndIn: what an export writes in either format an import brings back.
-func TestUsersOutAndIn(t *testing.T) {
+func TestExportImportRoundTrip(t *testing.T) {
 	r, dir, log := newRig(t, ample, ample/2), t.TempDir(), bytes.Buffer{}
 	r.store.Fill(2500)
 	r.Must(201, "POST", "/api/user/", `{"id":"odd","name":"a,\"b\"\né \r\n\r\r\n\r","email":"","group":-9223372036854775808}`)
@@ -44,7 +43,7 @@ func TestUsersOutAndIn(t *testing.T) {
 	before := r.Must(200, "GET", "/api/user?limit=1000&offset=1600", "").Body
 	files := []string{filepath.Join(dir, "users.ndjson"), filepath.Join(dir, "users.csv")}
 	for _, file := range files {
-		if code := runCommandOf("export", []string{file, "--gateway", r.URL}, nil, nil, &log); code != 0 {
+		if code := runCommand("export", []string{file, "--gateway", r.URL}, nil, nil, &log); code != 0 {
 			t.Fatalf("%d %s", code, log.String())
 		}
 	}
@@ -53,7 +52,7 @@ func TestUsersOutAndIn(t *testing.T) {
 		clear(r.store.Users)
 		r.store.Order = nil
 		r.store.Mutex.Unlock()
-		code := runCommandOf("import", []string{file, "--gateway", r.URL}, nil, nil, &log)
+		code := runCommand("import", []string{file, "--gateway", r.URL}, nil, nil, &log)
 		after := r.Must(200, "GET", "/api/user?limit=1000&offset=1600", "").Body
 		if code != 0 || !strings.Contains(log.String(), "2501 created, 0 changed, 0 skipped, 0 rejected") || after != before {
 			t.Errorf("%s: %d %s", file, code, log.String())
@@ -65,15 +64,15 @@ func TestUsersOutAndIn(t *testing.T) {
 	}
 }
 
-// TestLinesThatAreRejected go to a file with their reasons; users that exist are what --on-conflict says.
+// Rejected lines are saved with their reasons, and --on-conflict decides about existing users.
 func TestLinesThatAreRejected(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	r.Must(201, "POST", "/api/user/", ada)
 	text := strings.Replace(ada, "7}", "8}", 1) + "\n\n{\"id\":\"a\"}\n{\"id\":\n" + strings.Replace(ada, "13AE742", "b", 1)
 	for _, k := range []struct {
-		policy, says string
-		lines        []string
-		group        string
+		policy, output string
+		lines          []string
+		group          string
 	}{
 		{"fail", "1 created, 0 changed, 0 skipped, 3 rejected", []string{`{"line":1,"status":409`, `{"line":3,"status":422`,
 			`{"line":4,"status":400`}, "7}"},
@@ -81,32 +80,32 @@ func TestLinesThatAreRejected(t *testing.T) {
 		{"replace", "0 created, 2 changed, 0 skipped, 2 rejected", []string{`{"line":3,"status":422`,
 			`{"line":4,"status":400`}, "8}"},
 	} {
-		code, says, rejected := r.bring(text, "--on-conflict", k.policy)
+		code, output, rejected := r.runImport(text, "--on-conflict", k.policy)
 		lines := strings.Split(strings.TrimSpace(rejected), "\n")
 		same := slices.EqualFunc(lines, k.lines, strings.HasPrefix)
-		if code != exitRejected || !strings.Contains(says, k.says) || !same || !strings.Contains(rejected, "name: required") {
-			t.Errorf("%s: %d %s%s", k.policy, code, says, rejected)
+		if code != exitRejected || !strings.Contains(output, k.output) || !same || !strings.Contains(rejected, "name: required") {
+			t.Errorf("%s: %d %s%s", k.policy, code, output, rejected)
 		}
 		if got := r.Must(200, "GET", "/api/user/13AE742", "").Body; !strings.Contains(got, k.group) {
 			t.Errorf("%s: %s", k.policy, got)
 		}
 	}
-	if code, says, _ := r.bring("name,id,group,email\nn,c,x,e\nn,d,1,e\n", "--format", "csv"); code != exitRejected ||
-		!strings.Contains(says, "1 created, 0 changed, 0 skipped, 1 rejected") {
-		t.Errorf("%d %s", code, says)
+	if code, output, _ := r.runImport("name,id,group,email\nn,c,x,e\nn,d,1,e\n", "--format", "csv"); code != exitRejected ||
+		!strings.Contains(output, "1 created, 0 changed, 0 skipped, 1 rejected") {
+		t.Errorf("%d %s", code, output)
 	}
 }
 
-// TestAnImportGoesOn where it says, after what it could not read, and is patient with a gateway that is busy.
-func TestAnImportGoesOn(t *testing.T) {
+// An import resumes at the line it printed after a read error, and retries while the gateway is busy.
+func TestImportResumes(t *testing.T) {
 	r, lines := newRig(t, ample, ample/2), []string{}
 	for i := range 1200 {
 		lines = append(lines, fmt.Sprintf(`{"id":"u%d","name":"n","email":"e","group":%d}`, i, i))
 	}
 	lines[1100] = `{"id":` + unreadable
-	busy, asked := r.URL, atomic.Int64{}
+	busy, requests := r.URL, atomic.Int64{}
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
-		if asked.Add(1)%2 == 1 {
+		if requests.Add(1)%2 == 1 {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
@@ -114,29 +113,29 @@ func TestAnImportGoesOn(t *testing.T) {
 	}))
 	defer proxy.Close()
 	r.URL = proxy.URL
-	code, says, _ := r.bring(strings.Join(lines, "\n"))
-	if code != ExitIncomplete || !strings.Contains(says, "--first 1101") {
-		t.Fatalf("%d %s", code, says)
+	code, output, _ := r.runImport(strings.Join(lines, "\n"))
+	if code != ExitIncomplete || !strings.Contains(output, "--first 1101") {
+		t.Fatalf("%d %s", code, output)
 	}
 	lines[1100] = `{"id":"u1100","name":"n","email":"e","group":1}`
-	code, says, _ = r.bring(strings.Join(lines, "\n"), "--first", "1101")
+	code, output, _ = r.runImport(strings.Join(lines, "\n"), "--first", "1101")
 	r.URL = busy
 	if got := r.Must(200, "GET", "/api/user/count", "").Body; code != 0 || got != "{\"count\":1200}\n" {
-		t.Errorf("%d %s %s", code, says, got)
+		t.Errorf("%d %s %s", code, output, got)
 	}
 }
 
-// forgetful returns the URL of a proxy before the gateway that does each request, but answers 503 to those whose numbers
-// are given. It counts them in asked.
-func (r *rig) forgetful(asked *atomic.Int64, forgets ...int64) string {
+// lossyProxy returns the URL of a proxy that forwards and counts all requests, but replaces the responses with the
+// given numbers by 503.
+func (r *rig) lossyProxy(requests *atomic.Int64, lost ...int64) string {
 	target, err := url.Parse(r.URL)
 	if err != nil {
 		r.T.Fatal(err)
 	}
 	proxy := httputil.NewSingleHostReverseProxy(target)
-	proxy.ModifyResponse = func(answer *http.Response) error {
-		if slices.Contains(forgets, asked.Add(1)) {
-			answer.StatusCode = http.StatusServiceUnavailable
+	proxy.ModifyResponse = func(response *http.Response) error {
+		if slices.Contains(lost, requests.Add(1)) {
+			response.StatusCode = http.StatusServiceUnavailable
 		}
 		return nil
 	}
@@ -145,53 +144,51 @@ func (r *rig) forgetful(asked *atomic.Int64, forgets ...int64) string {
 	return server.URL
 }
 
-// TestAnImportDoesNotTakeOthersUsersForItsOwn: what a batch without an answer has done is created; a user that was there
-// before, with other values, is a conflict all the same.
-func TestAnImportDoesNotTakeOthersUsersForItsOwn(t *testing.T) {
+// After a lost response, the import's own users count as created, but a different existing user is still a conflict.
+func TestImportDetectsConflictAfterLostResponse(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	r.Must(201, "POST", "/api/user/", ada)
-	asked := atomic.Int64{}
-	proxy := r.forgetful(&asked, 1, 3) // the first batch, and the first look at a user
+	requests := atomic.Int64{}
+	proxy := r.lossyProxy(&requests, 1, 3) // the first batch, and the first look at a user
 	text := strings.Replace(ada, "7}", "8}", 1) + "\n" + strings.Replace(ada, "13AE742", "b", 1)
 	for _, k := range []struct {
-		policy, says string
-		code         int
+		policy, output string
+		code           int
 	}{
 		{"fail", "1 created, 0 changed, 0 skipped, 1 rejected", exitRejected},
 		{"skip", "0 created, 0 changed, 2 skipped, 0 rejected", 0}, // whose they are is no matter here
 	} {
-		asked.Store(0)
-		code, says, rejected := r.bring(text, "--gateway", proxy, "--on-conflict", k.policy)
-		if code != k.code || !strings.Contains(says, k.says) || code != 0 && !strings.HasPrefix(rejected, `{"line":1,"status":409`) {
-			t.Errorf("%s: %d %s%s", k.policy, code, says, rejected)
+		requests.Store(0)
+		code, output, rejected := r.runImport(text, "--gateway", proxy, "--on-conflict", k.policy)
+		if code != k.code || !strings.Contains(output, k.output) || code != 0 && !strings.HasPrefix(rejected, `{"line":1,"status":409`) {
+			t.Errorf("%s: %d %s%s", k.policy, code, output, rejected)
 		}
 		r.Must(204, "DELETE", "/api/user/b", "")
 	}
 }
 
-// TestAUserWithoutAnIDIsImportedOnce, also if the answer to its creation was lost.
+// This holds even if the response to the create was lost.
 func TestAUserWithoutAnIDIsImportedOnce(t *testing.T) {
-	r, asked := newRig(t, ample, ample/2), atomic.Int64{}
+	r, requests := newRig(t, ample, ample/2), atomic.Int64{}
 	text := `{"name":"n","email":"e","group":1}` + "\n" + `{"id":"given","name":"n","email":"e","group":1}`
-	code, says, rejected := r.bring(text, "--gateway", r.forgetful(&asked, 1))
-	if code != 0 || !strings.Contains(says, "2 created") || asked.Load() < 2 {
-		t.Errorf("%d %s%s", code, says, rejected)
+	code, output, rejected := r.runImport(text, "--gateway", r.lossyProxy(&requests, 1))
+	if code != 0 || !strings.Contains(output, "2 created") || requests.Load() < 2 {
+		t.Errorf("%d %s%s", code, output, rejected)
 	}
 	if count := r.Must(200, "GET", "/api/user/count", "").Body; count != "{\"count\":2}\n" {
 		t.Errorf("after an import of two users there are %s", count)
 	}
 }
 
-// TestAnImportGoesOnBehindOthers: batches behind the line that it goes on with may have been done, which is no conflict,
-// and what was rejected before is still in the file.
-func TestAnImportGoesOnBehindOthers(t *testing.T) {
+// Lines beyond --first may already be imported, which is not a conflict. Earlier rejected lines are kept.
+func TestResumedImportAcceptsFinishedLines(t *testing.T) {
 	r, out, log := newRig(t, ample, ample/2), filepath.Join(t.TempDir(), "rejected"), bytes.Buffer{}
 	done := strings.Replace(ada, "13AE742", "done", 1)
 	r.Must(201, "POST", "/api/user/", done)
 	text := "{\"id\":\"a\"}\n" + ada + "\n" + done + "\n{\"id\":\"b\"}\n"
 	flags := []string{"-", "--gateway", r.URL, "--rejected", out}
-	runCommandOf("import", flags, strings.NewReader("{\"id\":\"a\"}\n"), nil, &log)
-	code := runCommandOf("import", append(flags, "--first", "2"), strings.NewReader(text), nil, &log)
+	runCommand("import", flags, strings.NewReader("{\"id\":\"a\"}\n"), nil, &log)
+	code := runCommand("import", append(flags, "--first", "2"), strings.NewReader(text), nil, &log)
 	rejected, _ := os.ReadFile(out)
 	if lines := bytes.Count(rejected, []byte("\n")); code != exitRejected || lines != 2 ||
 		!strings.Contains(log.String(), "2 created, 0 changed, 0 skipped, 1 rejected") {
@@ -201,10 +198,10 @@ func TestAnImportGoesOnBehindOthers(t *testing.T) {
 
 func TestRejectedLinesOfAllImportsStay(t *testing.T) {
 	r, out := newRig(t, ample, ample/2), filepath.Join(t.TempDir(), "rejected")
-	r.bring(`{"id":"a"}`, "--rejected", out)
-	r.bring("{\"id\":\"b\"}\n"+unreadable, "--rejected", out) // which ends early
+	r.runImport(`{"id":"a"}`, "--rejected", out)
+	r.runImport("{\"id\":\"b\"}\n"+unreadable, "--rejected", out) // which ends early
 	log := bytes.Buffer{}
-	if code := runCommandOf("import", []string{out, "--gateway", r.URL, "--rejected", out}, nil, nil, &log); code != ExitIncomplete {
+	if code := runCommand("import", []string{out, "--gateway", r.URL, "--rejected", out}, nil, nil, &log); code != ExitIncomplete {
 		t.Errorf("an import of its own rejected lines: %d %s", code, &log)
 	}
 	if kept, err := os.ReadFile(out); bytes.Count(kept, []byte("\n")) != 2 {
@@ -212,9 +209,9 @@ func TestRejectedLinesOfAllImportsStay(t *testing.T) {
 	}
 }
 
-func TestARejectedLineThatCannotBeKeptIsNotDone(t *testing.T) {
-	code, says, _ := newRig(t, ample, ample/2).bring(`{"id":"a"}`, "--rejected", "/dev/full")
-	if code != ExitIncomplete || !strings.Contains(says, "--first 1\n") {
-		t.Errorf("%d %s", code, says)
+func TestUnsavedRejectedLineIsNotDone(t *testing.T) {
+	code, output, _ := newRig(t, ample, ample/2).runImport(`{"id":"a"}`, "--rejected", "/dev/full")
+	if code != ExitIncomplete || !strings.Contains(output, "--first 1\n") {
+		t.Errorf("%d %s", code, output)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"tandem/gateway/client"
 )
 
-func TestABadLineCostsOnlyItself(t *testing.T) {
+func TestMalformedLineDoesNotAffectOthers(t *testing.T) {
 	const header, last = "name,email,group\r\n", `{"name":"n","email":"e","group":1}`
 	for _, c := range []struct{ format, text, rejected string }{
 		{"csv", byteOrderMark + header + "n,e\r\nn,e,007\r\n", `wrong number of fields","user":"n,e"`},
@@ -18,30 +18,30 @@ func TestABadLineCostsOnlyItself(t *testing.T) {
 		{"ndjson", strings.Repeat("1", maxImportLine+1) + "\n" + last, "expected at most"},
 		{"ndjson", last + `,"if_none_match":"*"` + "\n" + last, "expected a JSON object"},
 	} {
-		code, says, rejected := newRig(t, ample, ample/2).bring(c.text, "--format", c.format)
-		if code != exitRejected || !strings.HasPrefix(says, "1 created") || !strings.Contains(rejected, c.rejected) {
-			t.Errorf("%.80q: %d %s%.200s", c.text, code, says, rejected)
+		code, output, rejected := newRig(t, ample, ample/2).runImport(c.text, "--format", c.format)
+		if code != exitRejected || !strings.HasPrefix(output, "1 created") || !strings.Contains(rejected, c.rejected) {
+			t.Errorf("%.80q: %d %s%.200s", c.text, code, output, rejected)
 		}
 	}
 }
 
 func TestCSVWithoutAHeaderIsRefused(t *testing.T) {
-	code, says, _ := newRig(t, ample, ample/2).bring("a,n,e,1\n", "--format", "csv")
-	if code != ExitIncomplete || !strings.Contains(says, "expected a first line") {
-		t.Errorf("%d %s", code, says)
+	code, output, _ := newRig(t, ample, ample/2).runImport("a,n,e,1\n", "--format", "csv")
+	if code != ExitIncomplete || !strings.Contains(output, "expected a header") {
+		t.Errorf("%d %s", code, output)
 	}
 }
 
 func TestUsersWithoutAnIDAreCreatedOnce(t *testing.T) {
 	r, text := newRig(t, ample, ample/2), strings.Repeat(`{"name":"n","email":"e","group":1}`+"\n", 3)
-	r.bring(text)
-	code, says, _ := r.bring(text, "--first", "2")
+	r.runImport(text)
+	code, output, _ := r.runImport(text, "--first", "2")
 	if count := r.Must(200, "GET", "/api/user/count", "").Body; code != 0 || count != "{\"count\":3}\n" {
-		t.Errorf("%d %s%s", code, says, count)
+		t.Errorf("%d %s%s", code, output, count)
 	}
 }
 
-func TestALineWaitsForTheOneBeforeAboutItsUser(t *testing.T) {
+func TestLinesForOneUserKeepTheirOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		text, batches := `{"id":"a"}`+"\n"+`{"id":"b"}`+"\n"+`{"id":"\u0061"}`, make(chan importBatch, 10)
 		go cutBatches(t.Context(), readNDJSON(strings.NewReader(text)), importFlags{}, batches)
@@ -56,16 +56,16 @@ func TestALineWaitsForTheOneBeforeAboutItsUser(t *testing.T) {
 	})
 }
 
-func TestAnImportStopsWhileItsInputBringsNothing(t *testing.T) {
+func TestImportStopsWhileInputIsIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stop, end := context.WithCancel(t.Context())
-		answered := make(chan *importBatch)
-		for range importBatches {
-			go sendBatches(stop, client.Client{}, importFlags{}, make(chan importBatch), answered)
+		results := make(chan *importBatch)
+		for range importSenders {
+			go sendBatches(stop, client.Client{}, importFlags{}, make(chan importBatch), results)
 		}
 		end()
-		for range importBatches {
-			<-answered // else all goroutines wait, which fails the test
+		for range importSenders {
+			<-results // else all goroutines wait, which fails the test
 		}
 	})
 }

@@ -13,45 +13,51 @@ import (
 	"tandem/wire/proc"
 )
 
-// Probe asks the gateway that listens at an address of this machine for its health.
+// Probe returns the readiness of the local gateway that listens on an address.
 func Probe(listen string, secure bool) (api.Readiness, error) {
-	r, scheme := api.Readiness{}, "http"
+	address, err := proc.Reach(listen)
+	if err != nil {
+		return api.Readiness{}, err
+	}
+
+	scheme := "http"
 	if secure {
 		scheme = "https"
 	}
-	address, err := proc.Reach(listen)
+
+	// Use no proxy. Skip verification, because the certificate does not name the local address.
+	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	direct := http.Client{Timeout: 2 * time.Second, Transport: transport}
+	response, err := direct.Get(scheme + "://" + address + "/readyz")
 	if err != nil {
-		return r, err
+		return api.Readiness{}, err
 	}
-	// asked directly, whatever proxy is set; and it is this machine that is asked, whose certificate names others
-	direct := http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true,
-		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
-	answer, err := direct.Get(scheme + "://" + address + "/readyz")
-	if err != nil {
-		return r, err
+	defer response.Body.Close()
+
+	var r api.Readiness
+	err = json.NewDecoder(io.LimitReader(response.Body, client.MaxResponseBytes)).Decode(&r)
+	expected := response.StatusCode == http.StatusOK || response.StatusCode == http.StatusServiceUnavailable
+	if err != nil || !expected || len(r.Nodes) == 0 { // a gateway always lists its nodes
+		return api.Readiness{}, fmt.Errorf("%s is not a gateway: /readyz returned %s without a readiness report",
+			address, response.Status)
 	}
-	defer answer.Body.Close()
-	err = json.NewDecoder(io.LimitReader(answer.Body, client.MaxResponseBytes)).Decode(&r)
-	known := answer.StatusCode == http.StatusOK || answer.StatusCode == http.StatusServiceUnavailable
-	if err != nil || !known || len(r.Nodes) == 0 { // a gateway always names its nodes
-		return api.Readiness{}, fmt.Errorf("what answers at %s is no gateway: /readyz brings %s and not what a gateway says",
-			address, answer.Status)
-	}
+
 	return r, nil
 }
 
-// ReportProbe writes what is not as it should be, and returns an exit code, 0 where the gateway is ready: the
-// health check of containers.
+// ReportProbe prints the failing checks and returns the exit code of --health: 0 if the gateway is ready.
 func ReportProbe(r api.Readiness, err error, out io.Writer) int {
 	if err != nil {
-		fmt.Fprintln(out, "gateway: it cannot be asked:", err)
+		fmt.Fprintln(out, "gateway: health check failed:", err)
 		return 1
 	}
+
 	for _, c := range r.Checks {
 		fmt.Fprintf(out, "gateway: %s: %s\n", c.Name, c.Reason)
 	}
 	if !r.Ready {
 		return 1
 	}
+
 	return 0
 }

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// TestTheProbeAsksWhereItIsListenedAt: the address itself, or this machine's own if it is all of them.
-func TestTheProbeAsksWhereItIsListenedAt(t *testing.T) {
+// A wildcard address is probed on loopback.
+func TestProbeUsesListenAddress(t *testing.T) {
 	for _, address := range []string{"127.0.0.2:0", "0.0.0.0:0", "127.0.0.1:0"} {
 		listener, err := net.Listen("tcp4", address)
 		if err != nil {
@@ -33,7 +33,7 @@ func TestTheProbeAsksWhereItIsListenedAt(t *testing.T) {
 		}
 		_, port, _ := net.SplitHostPort(listener.Addr().String())
 		if wild := strings.HasPrefix(address, "0"); wild && (probe(":"+port) != 0 || probe("[::]:"+port) != 0) {
-			t.Error("a wildcard is not asked at 127.0.0.1")
+			t.Error("a wildcard is not requests at 127.0.0.1")
 		}
 		server.Close()
 		if code := probe(listener.Addr().String()); code == 0 {
@@ -42,19 +42,19 @@ func TestTheProbeAsksWhereItIsListenedAt(t *testing.T) {
 	}
 }
 
-// TestTheHealthCheckSaysWhatIsWrong: whatever answers at the port, an exit code that is not 0 comes with a reason.
-func TestTheHealthCheckSaysWhatIsWrong(t *testing.T) {
+// A nonzero exit code always comes with a reason.
+func TestProbeReportsFailures(t *testing.T) {
 	for name, c := range map[string]struct {
-		status     int
-		body, says string
-		code       int
+		status       int
+		body, output string
+		code         int
 	}{
 		"a gateway":             {200, `{"ready":true,"nodes":{"db-0":{"up":true}}}`, "", 0},
 		"one that is not ready": {503, `{"checks":[{"name":"shards","reason":"away"}],"nodes":{"a":{}}}`, "shards: away", 1},
-		"another server":        {404, `{"status":404}`, "is no gateway: /readyz brings 404 Not Found", 1},
-		"one that is ready":     {200, `{"ready":true}`, "is no gateway: /readyz brings 200 OK", 1},
-		"a page":                {200, `<html>`, "is no gateway", 1},
-		"nothing":               {200, ``, "is no gateway", 1},
+		"another server":        {404, `{"status":404}`, "is not a gateway: /readyz returned 404 Not Found", 1},
+		"one that is ready":     {200, `{"ready":true}`, "is not a gateway: /readyz returned 200 OK", 1},
+		"a page":                {200, `<html>`, "is not a gateway", 1},
+		"nothing":               {200, ``, "is not a gateway", 1},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(c.status)
@@ -64,11 +64,11 @@ func TestTheHealthCheckSaysWhatIsWrong(t *testing.T) {
 		r, err := Probe(address, false)
 		code := ReportProbe(r, err, &out)
 		server.Close()
-		if code != c.code || !strings.Contains(out.String(), c.says) || (out.Len() > 0) != (code > 0) {
-			t.Errorf("%s: code %d and %q, expected %d and %q", name, code, out.String(), c.code, c.says)
+		if code != c.code || !strings.Contains(out.String(), c.output) || (out.Len() > 0) != (code > 0) {
+			t.Errorf("%s: code %d and %q, expected %d and %q", name, code, out.String(), c.code, c.output)
 		}
 		r, err = Probe(address, false)
-		if code = ReportProbe(r, err, &out); code != 1 || !strings.Contains(out.String(), "it cannot be asked") {
+		if code = ReportProbe(r, err, &out); code != 1 || !strings.Contains(out.String(), "health check failed") {
 			t.Errorf("nothing listens: code %d and %q", code, out.String())
 		}
 	}

@@ -17,15 +17,11 @@ import (
 	"tandem/shard"
 )
 
-const purgeHelp = "Removes deleted users, and earlier values of changed ones, from the files of all nodes. It waits for " +
-	"that, at least 20 s, and reports on each node. Exit code: 0 all nodes are purged, 1 some node is not, 2 all are " +
-	"but one has files that purges do not cover, 3 the gateway cannot be asked."
-
 // purgeFlags are the flags of "gateway purge".
 type purgeFlags struct {
 	client.Flags
 	Wait   time.Duration `help:"How long to wait for the nodes. They continue after that, but count as not purged." default:"1h"`
-	Output string        `help:"table for people, json for programs." default:"table" enum:"table,json" short:"o"`
+	Output string        `help:"Output format: table or json." default:"table" enum:"table,json" short:"o"`
 }
 
 // The exit codes of "gateway purge", beside 0 and ExitUnreachable.
@@ -35,44 +31,46 @@ const (
 )
 
 const (
-	purgePollEvery  = time.Second
-	purgeRequestFor = 10 * time.Second
-	purgeRetries    = 10 // requests in a row that may fail once the purge has started
+	purgePollInterval = time.Second
+	purgeRetries      = 10 // requests in a row that may fail once the purge has started
 )
 
 // Help returns the details that kong prints for the command.
-func (purgeFlags) Help() string { return purgeHelp }
+func (purgeFlags) Help() string {
+	return "Removes deleted users, and earlier values of changed ones, from the files of all nodes. It waits for the " +
+		"result, at least 20 s, and reports on each node. Exit code: 0 all nodes purged, 1 a node is not purged, " +
+		"2 all purged but a node has files that purges do not cover, 3 the gateway cannot be queried."
+}
 
-// runPurge runs "gateway purge" and returns the exit code.
-func runPurge(flags purgeFlags, out, log io.Writer) int {
-	gateway, err := client.New(flags.Flags, purgeRequestFor)
+// Run runs "gateway purge".
+func (flags purgeFlags) Run(std streams) error {
+	gateway, err := client.New(flags.Flags, requestTimeout)
 	if err != nil {
-		fmt.Fprintln(log, "gateway:", err)
-		return ExitUnreachable
+		return exitError{ExitUnreachable, err}
 	}
 
-	result, err := awaitPurge(gateway, flags, log)
+	result, err := awaitPurge(gateway, flags, std.log)
 	if err != nil {
-		fmt.Fprintf(log, "gateway: cannot purge through %s: %v\n", flags.Gateway, err)
-		return ExitUnreachable
+		return exitError{ExitUnreachable, fmt.Errorf("cannot purge through %s: %w", flags.Gateway, err)}
 	}
 
 	if flags.Output == "json" {
-		_ = json.NewEncoder(out).Encode(result) // the exit code still tells the outcome
+		_ = json.NewEncoder(std.out).Encode(result) // the exit code still reports the outcome
 	} else {
-		printPurge(out, result)
+		printPurge(std.out, result)
 	}
 
-	return purgeExitCode(result)
+	return exitError{code: purgeExitCode(result)}
 }
 
 // awaitPurge starts a purge and polls it until no node is working on it, or the time is up.
 func awaitPurge(gateway client.Client, flags purgeFlags, log io.Writer) (api.ClusterPurge, error) {
 	id := uuid.NewString()
 	deadline := time.Now().Add(flags.Wait)
-	known, failures := api.ClusterPurge{}, 0
+	known := api.ClusterPurge{}
+	failures := 0
 
-	for ; ; time.Sleep(purgePollEvery) {
+	for ; ; time.Sleep(purgePollInterval) {
 		latest, err := client.Purge(gateway, id)
 		if err != nil {
 			failures++
@@ -112,7 +110,7 @@ func mergePurge(known, latest api.ClusterPurge, log io.Writer) api.ClusterPurge 
 	return latest
 }
 
-// printPurge writes the outcome for people.
+// printPurge prints the outcome as a table.
 func printPurge(out io.Writer, result api.ClusterPurge) {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NODE\tSTATE\tDETAIL")
@@ -132,7 +130,7 @@ func printPurge(out io.Writer, result api.ClusterPurge) {
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\n", n.Name, n.State, strings.Join(details, "; "))
 	}
-	_ = table.Flush() // the exit code still tells the outcome
+	_ = table.Flush() // the exit code still reports the outcome
 
 	fmt.Fprintf(out, "\n%d of %d nodes purged\n", purged, len(result.Nodes))
 }

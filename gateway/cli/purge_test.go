@@ -30,7 +30,7 @@ func purgeAgainst(t *testing.T, responses []any, flags ...string) (code int, out
 	defer server.Close()
 
 	out := bytes.Buffer{}
-	code = runCommandOf("purge", append([]string{"--gateway", server.URL}, flags...), nil, &out, &out)
+	code = runCommand("purge", append([]string{"--gateway", server.URL}, flags...), nil, &out, &out)
 
 	if len(paths) != len(responses) {
 		t.Errorf("%d requests, expected %d", len(paths), len(responses))

@@ -57,7 +57,7 @@ func newRig(t *testing.T, deadline, try time.Duration) *rig {
 	return &rig{apitest.Client{T: t, URL: server.URL}, service, store}
 }
 
-// runCommandOf runs the subcommand with a name.
-func runCommandOf(name string, args []string, in io.Reader, out, log io.Writer) int {
+// runCommand runs the subcommand with a name.
+func runCommand(name string, args []string, in io.Reader, out, log io.Writer) int {
 	return Run(append([]string{name}, args...), in, out, log)
 }

@@ -12,7 +12,148 @@ import (
 	"tandem/shard"
 )
 
-// oneReplicaSummary is the line of "gateway status" about it.
+// statusFlags are the flags of "gateway status".
+type statusFlags struct {
+	client.Flags
+	Watch  bool   `help:"Refresh every second until interrupted."`
+	Output string `help:"Output format: table or json." default:"table" enum:"table,json" short:"o"`
+}
+
+// healthExitCodes maps the cluster's health to the command's exit code.
+var healthExitCodes = map[string]int{api.HealthOK: 0, api.HealthDegraded: 1, api.HealthDown: 2}
+
+const (
+	watchInterval   = time.Second
+	statusTimeout   = 5 * time.Second
+	maxChangesShown = 5
+)
+
+// clearScreen moves the cursor home and clears the terminal (ECMA-48).
+const clearScreen = "\x1b[H\x1b[J"
+
+// Help returns the details that kong prints for the command.
+func (statusFlags) Help() string {
+	return "Shows the cluster's nodes, shards, repairs, view changes and problems, with the action to take for each " +
+		"problem. Exit code: 0 healthy, 1 degraded, 2 some users are unavailable, 3 the gateway cannot be queried."
+}
+
+// Run runs "gateway status".
+func (flags statusFlags) Run(std streams) error {
+	gateway, err := client.New(flags.Flags, statusTimeout)
+	if err != nil {
+		return exitError{ExitUnreachable, err}
+	}
+
+	for {
+		text, overview, err := client.Status(gateway)
+		code, known := healthExitCodes[overview.Health]
+		if err == nil && !known {
+			err = fmt.Errorf("unknown health %q", overview.Health)
+		}
+
+		if flags.Watch && flags.Output == "table" {
+			fmt.Fprint(std.out, clearScreen)
+		}
+
+		switch {
+		case err != nil:
+			fmt.Fprintf(std.log, "gateway: cannot query %s: %v\n", flags.Gateway, err)
+			code = ExitUnreachable
+		case flags.Output == "json":
+			fmt.Fprint(std.out, text)
+		default:
+			PrintStatus(std.out, overview)
+		}
+
+		if !flags.Watch {
+			return exitError{code: code}
+		}
+		time.Sleep(watchInterval)
+	}
+}
+
+// changeFormats describe a view change by its reason. The arguments are the new leader, the number of shards and the
+// new backup. The console has a similar table.
+var changeFormats = map[string]string{
+	shard.ChangeNames[shard.Takeover]:   "%[1]s took %[2]s over from %[3]s",
+	shard.ChangeNames[shard.WentAlone]:  "%[1]s continues without %[3]s: %[2]s",
+	shard.ChangeNames[shard.SyncedBack]: "%[3]s is in sync with %[1]s again: %[2]s",
+	shard.ChangeNames[shard.HandedOver]: "%[3]s handed %[2]s over to %[1]s",
+	shard.ChangeNames[shard.HandedBack]: "%[3]s handed %[2]s back to %[1]s",
+	shard.ChangeNames[shard.Renewed]:    "%[1]s leads %[2]s in a new epoch",
+}
+
+// PrintStatus prints an overview as text.
+func PrintStatus(out io.Writer, o api.Overview) {
+	single, unserved := 0, 0
+	for _, s := range o.Shards {
+		if !s.Served {
+			unserved++
+		} else if !s.InSync {
+			single++
+		}
+	}
+	fmt.Fprintf(out, "%s  %s: %d with two copies, %d with one, %d not served\n\n",
+		strings.ToUpper(o.Health), usersSummary(o.Shards), len(o.Shards)-single-unserved, single, unserved)
+
+	printNodes(out, o)
+	fmt.Fprintf(out, "\nSCRUB  %s\n", scrubSummary(o.Shards))
+	fmt.Fprintf(out, "\nONE REPLICA  %s\n", oneReplicaSummary(o.OneReplica))
+	printChanges(out, o)
+
+	if len(o.Findings) > 0 {
+		fmt.Fprint(out, "\nPROBLEMS\n")
+	}
+	for _, finding := range o.Findings {
+		fmt.Fprintf(out, "- %s\n  to do: %s\n", finding.What, finding.Action)
+	}
+
+	if len(o.Exposures) > 0 {
+		fmt.Fprintf(out, "\nINSECURE\n- %s\n", strings.Join(o.Exposures, "\n- "))
+	}
+}
+
+func printNodes(out io.Writer, o api.Overview) {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "NODE\tSTATE\tLEADS\tBACKS\tDISK\tFREE\tREPAIR\tVERSION")
+
+	for _, n := range o.Nodes {
+		if n.Disk.State == "" { // the node did not respond
+			fmt.Fprintf(table, "%s\t%s\t%d\t%d\t-\t-\t-\t-\n", n.Name, n.State, n.Leads, n.Backs)
+			continue
+		}
+
+		repair := "-"
+		if n.Repair.Shards > 0 {
+			repair = fmt.Sprintf("%.0f %%, %d writes to go", 100*n.Repair.Done, n.Repair.ToGo)
+		}
+		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\t%.1f GiB\t%s\t%s\n", n.Name, n.State, n.Leads, n.Backs, n.Disk.State,
+			float64(n.Disk.Free)/(1<<30), repair, n.Build)
+	}
+
+	_ = table.Flush() // the exit code still reports the health
+}
+
+func printChanges(out io.Writer, o api.Overview) {
+	if len(o.Changes) > 0 {
+		fmt.Fprint(out, "\nVIEW CHANGES\n")
+	}
+
+	for _, c := range o.Changes[:min(len(o.Changes), maxChangesShown)] {
+		shards := "1 shard"
+		if n := len(c.Shards); n != 1 {
+			shards = fmt.Sprintf("%d shards", n)
+		}
+
+		format, known := changeFormats[c.Reason]
+		if !known { // another release may report other reasons
+			format = "%[1]s leads %[2]s with %[3]s"
+		}
+		fmt.Fprintf(out, "%s  %s\n", c.At.Format(time.DateTime), fmt.Sprintf(format, c.Leader, shards, c.Backup))
+	}
+}
+
+// oneReplicaSummary reports how long shards have run on a single replica.
 func oneReplicaSummary(o *api.OneReplicaOverview) string {
 	if o == nil {
 		return "not reported: the nodes are unreachable, or they or the gateway run an older release"
@@ -27,131 +168,7 @@ func oneReplicaSummary(o *api.OneReplicaOverview) string {
 		o.Since.Local().Format(time.DateTime), o.Node)
 }
 
-// statusHelp says what the command is.
-const statusHelp = "Says how a cluster is: its nodes, shards, repairs and changes of views, what is wrong, and what to " +
-	"do about it. It asks a gateway. Exit code: 0 all is well, 1 something is wrong, 2 some users are not served, 3 the " +
-	"gateway cannot be asked."
-
-// statusFlags are the flags of "gateway status".
-type statusFlags struct {
-	client.Flags
-	Watch  bool   `help:"Go on, every second, until Ctrl-C."`
-	Output string `help:"table for people, json for programs." default:"table" enum:"table,json" short:"o"`
-}
-
-// exitCodes are those of the command, by the cluster's health. The table never changes.
-var exitCodes = map[string]int{api.HealthOK: 0, api.HealthDegraded: 1, api.HealthDown: 2}
-
-// ExitUnreachable is the exit code while the gateway cannot be asked.
-const ExitUnreachable = 3
-
-// Between two looks with --watch, and how long one may take.
-const (
-	statusEvery = time.Second
-	statusFor   = 5 * time.Second
-)
-
-// clearScreen moves a terminal's cursor to the beginning and clears what is behind it (ECMA-48).
-const clearScreen = "\x1b[H\x1b[J"
-
-// Help returns the details that kong prints for the command.
-func (statusFlags) Help() string { return statusHelp }
-
-// runStatus runs "gateway status" and returns the exit code.
-func runStatus(told statusFlags, out, log io.Writer) int {
-	gateway, err := client.New(told.Flags, statusFor)
-	if err != nil {
-		fmt.Fprintln(log, "gateway:", err)
-		return ExitUnreachable
-	}
-	for {
-		text, o, err := client.Status(gateway)
-		code, known := exitCodes[o.Health]
-		if told.Watch && told.Output == "table" {
-			fmt.Fprint(out, clearScreen)
-		}
-		switch {
-		case err != nil || !known:
-			fmt.Fprintf(log, "gateway: %s cannot be asked: %v\n", told.Gateway, err)
-			code = ExitUnreachable
-		case told.Output == "json":
-			fmt.Fprint(out, text)
-		default:
-			PrintStatus(out, o)
-		}
-		if !told.Watch {
-			return code
-		}
-		time.Sleep(statusEvery)
-	}
-}
-
-// changeWords says what a change of views was: of the leader, the number of shards and the backup after it. The table,
-// by its reason, never changes; the console has the same.
-var changeWords = map[string]string{
-	shard.ChangeNames[shard.Takeover]:   "%[1]s took %[2]s over from %[3]s",
-	shard.ChangeNames[shard.WentAlone]:  "%[1]s goes on without %[3]s: %[2]s",
-	shard.ChangeNames[shard.SyncedBack]: "%[3]s is in sync with %[1]s again: %[2]s",
-	shard.ChangeNames[shard.HandedOver]: "%[3]s handed %[2]s over to %[1]s",
-	shard.ChangeNames[shard.HandedBack]: "%[3]s handed %[2]s back to %[1]s",
-	shard.ChangeNames[shard.Renewed]:    "%[1]s leads %[2]s in a new epoch",
-}
-
-// PrintStatus writes an overview for people.
-func PrintStatus(out io.Writer, o api.Overview) {
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	alone, unserved := 0, 0
-	for _, s := range o.Shards {
-		if !s.Served {
-			unserved++
-		} else if !s.InSync {
-			alone++
-		}
-	}
-	fmt.Fprintf(out, "%s  %s: %d with two copies, %d with one, %d not served\n\n",
-		strings.ToUpper(o.Health), usersSummary(o.Shards), len(o.Shards)-alone-unserved, alone, unserved)
-	fmt.Fprintln(table, "NODE\tSTATE\tLEADS\tBACKS\tDISK\tFREE\tREPAIR\tVERSION")
-	for _, n := range o.Nodes {
-		if n.Disk.State == "" { // it does not answer: nothing is known of it
-			fmt.Fprintf(table, "%s\t%s\t%d\t%d\t-\t-\t-\t-\n", n.Name, n.State, n.Leads, n.Backs)
-			continue
-		}
-		repair := "-"
-		if n.Repair.Shards > 0 {
-			repair = fmt.Sprintf("%.0f %%, %d writes to go", 100*n.Repair.Done, n.Repair.ToGo)
-		}
-		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\t%.1f GiB\t%s\t%s\n", n.Name, n.State, n.Leads, n.Backs, n.Disk.State,
-			float64(n.Disk.Free)/(1<<30), repair, n.Build)
-	}
-	_ = table.Flush() // an output that takes nothing has nobody to tell
-	fmt.Fprintf(out, "\nSCRUB  %s\n", scrubSummary(o.Shards))
-	fmt.Fprintf(out, "\nONE REPLICA  %s\n", oneReplicaSummary(o.OneReplica))
-	if len(o.Changes) > 0 {
-		fmt.Fprint(out, "\nCHANGES OF VIEWS\n")
-	}
-	for _, c := range o.Changes[:min(len(o.Changes), 5)] {
-		shards := "1 shard"
-		if n := len(c.Shards); n != 1 {
-			shards = fmt.Sprintf("%d shards", n)
-		}
-		words, known := changeWords[c.Reason]
-		if !known { // a gateway of another version may have others
-			words = "%[1]s leads %[2]s with %[3]s"
-		}
-		fmt.Fprintf(out, "%s  %s\n", c.At.Format(time.DateTime), fmt.Sprintf(words, c.Leader, shards, c.Backup))
-	}
-	for i, w := range o.Findings {
-		if i == 0 {
-			fmt.Fprint(out, "\nWRONG\n")
-		}
-		fmt.Fprintf(out, "- %s\n  to do: %s\n", w.What, w.Action)
-	}
-	if len(o.Exposures) > 0 {
-		fmt.Fprintf(out, "\nOPEN TO STRANGERS\n- %s\n", strings.Join(o.Exposures, "\n- "))
-	}
-}
-
-// usersSummary gives the number of users, and says so if it leaves out shards that are unavailable or did not report.
+// usersSummary reports the number of users, as a lower bound if some shards are unavailable or did not report.
 func usersSummary(shards []api.ShardOverview) string {
 	users, uncounted := uint64(0), 0
 	for _, s := range shards {
@@ -169,7 +186,7 @@ func usersSummary(shards []api.ShardOverview) string {
 	return fmt.Sprintf("%d users in %d shards", users, len(shards))
 }
 
-// scrubSummary says how many shards had their replicas compared, and how long ago.
+// scrubSummary reports how many shards had their replicas compared, and when.
 func scrubSummary(shards []api.ShardOverview) string {
 	equal, differ := 0, 0
 	oldest := time.Time{}

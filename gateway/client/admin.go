@@ -9,21 +9,23 @@ import (
 	"tandem/gateway/api"
 )
 
-// Status asks a gateway for its overview, and returns it as text, too.
+// Status returns the cluster overview, both as raw JSON and decoded.
 func Status(c Client) (string, api.Overview, error) {
 	o := api.Overview{}
-	answer, err := c.http.Get(c.base + "/status")
+	response, err := c.http.Get(c.base + "/status")
 	if err != nil {
 		return "", o, err
 	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(answer.Body, MaxResponseBytes))
+	defer response.Body.Close()
+
+	text, err := io.ReadAll(io.LimitReader(response.Body, MaxResponseBytes))
 	if err == nil {
 		err = json.Unmarshal(text, &o)
 	}
 	if err == nil && o.Health == "" {
-		err = errors.New("what answers there is no gateway, or one of another version")
+		err = errors.New("the server is not a gateway, or runs an incompatible release")
 	}
+
 	return string(text), o, err
 }
 

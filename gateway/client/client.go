@@ -15,18 +15,21 @@ import (
 	"time"
 )
 
-// Flags are how a command reaches a gateway.
+// Flags specify how to reach a gateway.
 type Flags struct {
-	Gateway   string `help:"The gateway to ask." default:"http://127.0.0.1:8080"`
-	Token     string `help:"The token that it wants, if it wants one. Others on this machine can read command lines: give it in the environment, or in a file."`
-	TokenFile string `name:"token-file" help:"File with the token." placeholder:"FILE"`
-	CA        string `name:"ca" help:"File with the authorities whose certificates hold for https, in PEM; by default those of this machine." placeholder:"FILE"`
+	Gateway   string `help:"URL of the gateway." default:"http://127.0.0.1:8080"`
+	Token     string `help:"Bearer token, if the gateway requires one. Other local users can see command lines, so prefer the environment variable or --token-file."`
+	TokenFile string `name:"token-file" help:"File that contains the token." placeholder:"FILE"`
+	CA        string `name:"ca" help:"PEM file with the CA certificates to trust for HTTPS. The default is the system's CAs." placeholder:"FILE"`
 }
+
+// MaxResponseBytes limits how much of a response is read, except for lists and batches.
+const MaxResponseBytes = 1 << 20
 
 // localGateway is where a local gateway listens by default.
 const localGateway = "http://127.0.0.1:8080"
 
-// ErrPermanent is the class of failures that no later try changes: of a wrong URL, token or certificate.
+// ErrPermanent marks failures that a retry cannot fix, such as a wrong URL, token or certificate.
 var ErrPermanent = errors.New("permanent")
 
 // permanentError marks an error as ErrPermanent and leaves its text as it is.
@@ -42,77 +45,88 @@ type Client struct {
 	base string // the gateway's URL, without a trailing slash
 }
 
-// tokenCarrier shows a token to the gateway that it is for, and to no other server that an answer may lead to. Answers
-// that refuse are errors, which say why.
-type tokenCarrier struct {
-	http.RoundTripper
-	header  string
-	gateway *url.URL
-}
+// New returns a client whose requests each have the given timeout.
+func New(flags Flags, timeout time.Duration) (Client, error) {
+	gateway, err := url.Parse(flags.Gateway)
+	isHTTP := err == nil && (gateway.Scheme == "http" || gateway.Scheme == "https") && gateway.Hostname() != ""
+	if !isHTTP || strings.Contains(gateway.Path+"/", "/api/user/") {
+		return Client{}, fmt.Errorf("--gateway (or TANDEM_GATEWAY) %q: expected http://host:port or "+
+			"https://host:port, such as %s", flags.Gateway, localGateway)
+	}
 
-func (c tokenCarrier) RoundTrip(r *http.Request) (*http.Response, error) {
-	isSafe := r.URL.Scheme == c.gateway.Scheme || r.URL.Scheme == "https"
-	if c.header != "" && isSafe && r.URL.Host == c.gateway.Host {
-		r = r.Clone(r.Context())
-		r.Header.Set("Authorization", c.header)
-	}
-	answer, err := c.RoundTripper.RoundTrip(r)
-	_, distrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	if _, plain := errors.AsType[tls.RecordHeaderError](err); distrusted || plain {
-		return nil, permanentError{err}
-	}
-	if err != nil || answer.StatusCode < http.StatusBadRequest {
-		return answer, err
-	}
-	defer answer.Body.Close()
-	problem := struct{ Detail string }{}
-	_ = json.NewDecoder(io.LimitReader(answer.Body, MaxResponseBytes)).Decode(&problem) // others say nothing more
-	err = errors.New(strings.TrimSpace("the gateway answers " + answer.Status + " " + problem.Detail))
-	if answer.StatusCode == http.StatusUnauthorized || answer.StatusCode == http.StatusForbidden {
-		err = fmt.Errorf("the gateway wants a token that allows this (--token): %w", err)
-	}
-	temporary := answer.StatusCode == http.StatusRequestTimeout || answer.StatusCode == http.StatusTooManyRequests
-	if answer.StatusCode < http.StatusInternalServerError && !temporary {
-		err = permanentError{err}
-	}
-	return nil, err
-}
-
-// New makes the client of a command, which waits so long for an answer.
-func New(a Flags, patience time.Duration) (Client, error) {
-	gateway, err := url.Parse(a.Gateway)
-	isWeb := err == nil && (gateway.Scheme == "http" || gateway.Scheme == "https") && gateway.Hostname() != ""
-	if !isWeb || strings.Contains(gateway.Path+"/", "/api/user/") {
-		return Client{}, fmt.Errorf("--gateway (or TANDEM_GATEWAY) %q: expected http://host:port or https://host:port, such as %s",
-			a.Gateway, localGateway)
-	}
-	token, transport := a.Token, http.DefaultTransport.(*http.Transport).Clone()
-	if a.TokenFile != "" {
-		text, err := os.ReadFile(a.TokenFile)
+	token := flags.Token
+	if flags.TokenFile != "" {
+		text, err := os.ReadFile(flags.TokenFile)
 		if err != nil {
 			return Client{}, err
 		}
 		token = cmp.Or(token, strings.TrimSpace(string(text)))
 	}
-	if a.CA != "" {
-		text, err := os.ReadFile(a.CA)
+
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	if flags.CA != "" {
+		text, err := os.ReadFile(flags.CA)
 		if err != nil {
 			return Client{}, err
 		}
-		authorities := x509.NewCertPool()
-		if !authorities.AppendCertsFromPEM(text) {
-			return Client{}, fmt.Errorf("--ca: %s has no certificates in PEM", a.CA)
+
+		roots := x509.NewCertPool()
+		if !roots.AppendCertsFromPEM(text) {
+			return Client{}, fmt.Errorf("--ca: %s contains no PEM certificates", flags.CA)
 		}
-		transport.TLSClientConfig = &tls.Config{RootCAs: authorities}
+		transport.TLSClientConfig = &tls.Config{RootCAs: roots}
 	}
-	if token != "" {
-		token = "Bearer " + token
-	}
+
 	return Client{
-		http: &http.Client{Timeout: patience, Transport: tokenCarrier{transport, token, gateway}},
-		base: strings.TrimSuffix(a.Gateway, "/"),
+		http: &http.Client{Timeout: timeout, Transport: gatewayTransport{transport, token, gateway}},
+		base: strings.TrimSuffix(flags.Gateway, "/"),
 	}, nil
 }
 
-// MaxResponseBytes is how many bytes of a short response are read.
-const MaxResponseBytes = 1 << 20
+// gatewayTransport sends the token to its gateway only, never to the target of a redirect elsewhere. It turns error
+// responses into errors.
+type gatewayTransport struct {
+	http.RoundTripper
+	token   string
+	gateway *url.URL
+}
+
+func (t gatewayTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	isSafe := r.URL.Scheme == t.gateway.Scheme || r.URL.Scheme == "https"
+	if t.token != "" && isSafe && r.URL.Host == t.gateway.Host {
+		r = r.Clone(r.Context())
+		r.Header.Set("Authorization", "Bearer "+t.token)
+	}
+
+	response, err := t.RoundTripper.RoundTrip(r)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
+	if untrusted || notTLS {
+		return nil, permanentError{err}
+	}
+	if err != nil || response.StatusCode < http.StatusBadRequest {
+		return response, err
+	}
+	defer response.Body.Close()
+
+	return nil, responseError(response)
+}
+
+// responseError describes a response with an error status.
+func responseError(response *http.Response) error {
+	var problem struct{ Detail string }
+	_ = json.NewDecoder(io.LimitReader(response.Body, MaxResponseBytes)).Decode(&problem) // a proxy may send no JSON
+	err := errors.New(strings.TrimSpace("the gateway returned " + response.Status + " " + problem.Detail))
+
+	status := response.StatusCode
+	if status == http.StatusUnauthorized || status == http.StatusForbidden {
+		err = fmt.Errorf("a token with a sufficient role is required (--token): %w", err)
+	}
+
+	temporary := status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
+	if status < http.StatusInternalServerError && !temporary {
+		return permanentError{err}
+	}
+
+	return err
+}

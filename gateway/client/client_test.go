@@ -9,8 +9,7 @@ import (
 	"tandem/gateway/fake"
 )
 
-// A gateway that cannot be asked at all is refused at once, with what is expected.
-func TestWrongGateways(t *testing.T) {
+func TestInvalidGatewayURL(t *testing.T) {
 	for gateway, right := range map[string]bool{"http://127.0.0.1:8080": true, "https://users.example.org/": true,
 		"http://[::1]:8080/tandem": true, "127.0.0.1:8080": false, "localhost:8080": false, "": false, "ftp://a:1": false,
 		"http://": false, "http://127.0.0.1:8080/api/user/": false} {
@@ -21,15 +20,14 @@ func TestWrongGateways(t *testing.T) {
 	}
 }
 
-// TestATokenIsShownToItsGatewayOnly, wherever an answer leads.
-func TestATokenIsShownToItsGatewayOnly(t *testing.T) {
-	shown := make(chan string, 2)
+func TestTokenDoesNotFollowRedirects(t *testing.T) {
+	sent := make(chan string, 2)
 	other := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		shown <- r.Header.Get("Authorization")
+		sent <- r.Header.Get("Authorization")
 	}))
 	defer other.Close()
 	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		shown <- r.Header.Get("Authorization")
+		sent <- r.Header.Get("Authorization")
 		http.Redirect(w, r, other.URL, http.StatusFound)
 	}))
 	defer gateway.Close()
@@ -37,12 +35,12 @@ func TestATokenIsShownToItsGatewayOnly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer, err := client.http.Get(gateway.URL)
+	response, err := client.http.Get(gateway.URL)
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer.Body.Close()
-	if first, second := <-shown, <-shown; first != "Bearer secret" || second != "" {
-		t.Errorf("shown were %q, then %q", first, second)
+	response.Body.Close()
+	if first, second := <-sent, <-sent; first != "Bearer secret" || second != "" {
+		t.Errorf("sent were %q, then %q", first, second)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"tandem/gateway/api"
 )
 
-// Page is a page of users as JSON, and the cursor of the next one; "" for none.
+// Page is a page of users as JSON. Next is the cursor of the next page, or empty on the last.
 type Page struct {
 	Users []jsontext.Value
 	Next  string
@@ -22,24 +22,27 @@ type Page struct {
 // nextLink finds the next page in a Link header.
 var nextLink = regexp.MustCompile(`<([^>]*)>; rel="next"`)
 
-// ListUsers asks for a page.
+// ListUsers returns one page of users.
 func ListUsers(c Client, query url.Values) (page Page, err error) {
-	answer, err := c.http.Get(c.base + "/api/user?" + query.Encode())
+	response, err := c.http.Get(c.base + "/api/user?" + query.Encode())
 	if err != nil {
 		return page, err
 	}
-	defer answer.Body.Close()
-	if err = json.UnmarshalRead(answer.Body, &page.Users); err != nil {
+	defer response.Body.Close()
+
+	if err = json.UnmarshalRead(response.Body, &page.Users); err != nil {
 		return page, err
 	}
-	page.Total, _ = strconv.Atoi(answer.Header.Get("X-Total-Count"))
-	if link := nextLink.FindStringSubmatch(answer.Header.Get("Link")); link != nil {
-		next, err := answer.Request.URL.Parse(link[1])
+
+	page.Total, _ = strconv.Atoi(response.Header.Get("X-Total-Count"))
+	if link := nextLink.FindStringSubmatch(response.Header.Get("Link")); link != nil {
+		next, err := response.Request.URL.Parse(link[1])
 		if err != nil {
 			return page, err
 		}
 		page.Next = next.Query().Get("after")
 	}
+
 	return page, nil
 }
 
