@@ -5,9 +5,8 @@ package main
 
 import (
 	"crypto/tls"
-	"fmt"
 	"log/slog"
-	"net/http"
+	"net"
 	"os"
 	"os/signal"
 	"strings"
@@ -32,75 +31,98 @@ import (
 	"tandem/wire/proc"
 )
 
-// garbage is how much of it may gather, in percent of what lives on the heap, which is little: collecting less often
-// costs a few MiB.
-const garbage = 400
+// gcPercent is high because the live heap is small: collecting less often costs only a few MiB.
+const gcPercent = 400
 
-// maxHeap is the heap in bytes, beside what --unread-mb allows, from which on garbage is collected as it comes.
-// GOMEMLIMIT in the environment overrides it.
-const maxHeap = 192 << 20
+// baseHeapLimit plus --buffered-mb is the runtime's soft memory limit, unless GOMEMLIMIT is set.
+const baseHeapLimit = 192 << 20
 
 func main() {
 	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") {
 		os.Exit(cli.Run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 	}
 
-	config := config{}
-	output, reloads := proc.Start("gateway"), proc.Reloads() // first of all: until then SIGHUP ends the process
-	told := kong.Parse(&config, flags(proc.Piped{To: os.Stdout}, output, func(code int) { proc.Exit(output, code) })...)
-	if config.Health {
-		r, err := cli.Probe(config.Listen, config.HTTPSCert != "")
-		os.Exit(cli.ReportProbe(r, err, os.Stderr))
+	output := proc.Start("gateway")
+	reloads := proc.Reloads() // early, because SIGHUP kills the process until then
+
+	var c config
+	exit := func(code int) { proc.Exit(output, code) }
+	parsed := kong.Parse(&c, parserOptions(proc.Piped{To: os.Stdout}, output, exit)...)
+	if c.Health {
+		readiness, err := cli.Probe(c.Listen, c.HTTPSCert != "")
+		os.Exit(cli.ReportProbe(readiness, err, os.Stderr))
 	}
-	proc.SetLog(output, config.LogSettings)
-	stop := make(chan os.Signal, 1)
-	signal.Notify(stop, syscall.SIGTERM, syscall.SIGINT)
-	heap := int64(config.UnreadMB)<<20 + maxHeap
-	proc.TuneRuntime(garbage, heap, 0)
-	go admission.AdjustMemoryLimit(garbage, heap)
-	uuid.EnableRandPool()
+
+	proc.SetLog(output, c.LogSettings)
 	log := slog.Default()
-	members, layout, err := check(config)
+
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
+
+	heapLimit := int64(c.BufferedMB)<<20 + baseHeapLimit
+	proc.TuneRuntime(gcPercent, heapLimit, 0)
+	go admission.AdjustMemoryLimit(gcPercent, heapLimit)
+	uuid.EnableRandPool()
+
+	members, layout, err := check(c)
 	proc.StopIf(output, err)
-	source, err := certs.Start(config.Settings, shard.Identity{Cluster: config.Cluster, Role: shard.RoleGateway}, log)
+
+	source, err := certs.Start(c.Settings, shard.Identity{Cluster: c.Cluster, Role: shard.RoleGateway}, log)
 	proc.StopIf(output, err)
-	listener, err := proc.Listen(config.Listen)
+
+	listener, err := proc.Listen(c.Listen)
 	proc.StopIf(output, err)
-	service, err := startGateway(config, members, layout, source, log)
+
+	service, err := startGateway(c, members, layout, source, log)
 	proc.StopIf(output, err)
 	metrics.RegisterDroppedLogs(service.Metrics, output)
 	metrics.RegisterCertificate(service.Metrics, source)
-	routed, shared := make(chan http.Handler, 1), make(chan http.Handler, 1)
-	routed <- rest.Routes(service)
-	find, err := auth.Open(authConfigOf(config), service.HasKeys, log)
+
+	lookup, err := auth.Open(authConfigOf(c), service.HasKeys, log)
 	proc.StopIf(output, err)
-	handler := rest.LimitRequests(service, rest.Authorize(service, find, current(routed)))
-	warnOpen(openTo(config), log)
-	limited := netutil.LimitListener(admission.Listener{Listener: listener}, config.MaxConnections)
-	limited = rest.LimitConnections(service, limited)
-	if config.HTTPSCert != "" {
-		secured, err := certs.Server(config.HTTPSCert, config.HTTPSKey, log)
-		proc.StopIf(output, err)
-		limited = tls.NewListener(limited, secured)
+	if reason := exposure(c); reason != "" {
+		log.Warn("this gateway is not secured", "reason", reason)
 	}
-	shared <- rest.AllowOrigins(config.CorsOrigins, handler)
-	s := front.Serve(limited, handler, current(shared), service.Draining, service.Metrics, log)
-	go runReload(reloading{service, output, told.Model, routed, shared, handler}, reloads)
-	log.Info("serving REST", "listen", listener.Addr().String(), "nodes", config.Nodes)
+
+	clients, err := wrapListener(listener, c, service)
+	proc.StopIf(output, err)
+
+	h := newHandlers(c, service, lookup)
+	server := front.Serve(clients, h.api, delegate(h.withCORS), service.Draining, service.Metrics, log)
+	go runReload(service, h, parsed.Model, output, reloads)
+	log.Info("serving REST", "listen", listener.Addr().String(), "nodes", c.Nodes)
+
 	select {
-	case why := <-stop:
-		log.Info("stopping", "signal", why.String())
-		front.Drain(service.Draining, config.Drain, why, stop)
+	case received := <-signals:
+		log.Info("stopping", "signal", received.String())
+		front.Drain(service.Draining, c.Drain, received, signals)
 		front.EmptyBacklog(listener)
-		if !front.Shutdown(s) {
+		if !front.Shutdown(server) {
 			log.Warn("closing connections with unfinished requests", "waited", front.ShutdownTimeout)
 		}
 		flushLogs(service.Audit, service.Traces)
 		log.Info("stopped")
-	case err = <-s.Served:
+	case err = <-server.Served:
 		proc.StopIf(output, err)
 	}
+
 	proc.Exit(output, 0)
+}
+
+// wrapListener adds the connection limits and, if configured, TLS.
+func wrapListener(listener net.Listener, c config, service *rest.Service) (net.Listener, error) {
+	listener = netutil.LimitListener(admission.Listener{Listener: listener}, c.MaxConnections)
+	listener = rest.LimitConnections(service, listener)
+	if c.HTTPSCert == "" {
+		return listener, nil
+	}
+
+	tlsConfig, err := certs.Server(c.HTTPSCert, c.HTTPSKey, service.Log)
+	if err != nil {
+		return nil, err
+	}
+
+	return tls.NewListener(listener, tlsConfig), nil
 }
 
 // startGateway starts the parts of a gateway and returns the REST service on top of them.
@@ -138,7 +160,7 @@ func startGateway(c config, members []proc.Member, layout shard.Layout, source c
 	return rest.Start(rest.Service{
 		Config:   restConfigOf(c),
 		Router:   nodes,
-		Monitor:  status.Start(nodes, source, openTo(c), m, log),
+		Monitor:  status.Start(nodes, source, exposure(c), m, log),
 		Gate:     gate,
 		Intake:   intake,
 		Audit:    auditLog,
@@ -148,29 +170,4 @@ func startGateway(c config, members []proc.Member, layout shard.Layout, source c
 		Metrics:  m,
 		Log:      log,
 	}), nil
-}
-
-// warnOpen has the log say what strangers could do, if that is anything.
-func warnOpen(open string, log *slog.Logger) {
-	if open != "" {
-		log.Warn("this gateway is open to strangers", "reason", open)
-	}
-}
-
-// openTo says what strangers could do to a gateway with these settings; "" if only this machine reaches it, or if that
-// is allowed.
-func openTo(c config) string {
-	hasTokens := c.Tokens+c.JWTKeys != ""
-	if c.HTTPSCert != "" && hasTokens || c.Insecure || proc.OnLoopback(c.Listen) {
-		return ""
-	}
-	open, missing := "whoever reaches that reads and writes all users", "--tokens"
-	switch {
-	case hasTokens:
-		open, missing = "what passes there can be read on the way", "--https-cert"
-	case c.HTTPSCert == "":
-		missing = "--tokens and --https-cert"
-	}
-	return fmt.Sprintf("it listens at %s, and %s. Give it %s, or --insecure if the network keeps strangers away", c.Listen,
-		open, missing)
 }

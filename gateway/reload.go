@@ -4,42 +4,50 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"sync/atomic"
 
 	"github.com/alecthomas/kong"
 
+	"tandem/gateway/auth"
 	"tandem/gateway/rest"
 	"tandem/wire/proc"
 )
 
-// reloadable names the settings that a gateway takes while it runs, by their flags. The list never changes.
-var reloadable = []string{"deadline", "try", "slow-request", "slow-kb", "cors-origins", "log-format", "log-level"}
+// reloadable lists the flags that take effect on SIGHUP. All others need a restart.
+var reloadable = []string{"deadline", "attempt-timeout", "slow-request", "slow-kb", "cors-origins", "log-format",
+	"log-level"}
 
-// current returns a handler that gives each request to the one that is in a cell when it comes.
-func current(cell chan http.Handler) http.Handler {
+// handlers is the chain withCORS → api → routes. A reload replaces its ends; api keeps its rate limits and tokens.
+// The front calls api directly, because it leaves requests with an Origin header to net/http.
+type handlers struct {
+	withCORS *atomic.Pointer[http.Handler]
+	api      http.Handler
+	routes   *atomic.Pointer[http.Handler]
+}
+
+func newHandlers(c config, service *rest.Service, lookup auth.Lookup) handlers {
+	h := handlers{withCORS: new(atomic.Pointer[http.Handler]), routes: new(atomic.Pointer[http.Handler])}
+	h.routes.Store(new(rest.Routes(service)))
+	h.api = rest.LimitRequests(service, rest.Authorize(service, lookup, delegate(h.routes)))
+	h.withCORS.Store(new(rest.AllowOrigins(c.CorsOrigins, h.api)))
+
+	return h
+}
+
+// delegate passes each request to the handler that is current when it arrives.
+func delegate(current *atomic.Pointer[http.Handler]) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		h := <-cell
-		cell <- h
-		h.ServeHTTP(w, r)
+		(*current.Load()).ServeHTTP(w, r)
 	})
 }
 
-// reloading is what a loop needs that takes settings while a gateway serves: two cells, of which each request is
-// served by what is in them, and the handler that the second one wraps.
-type reloading struct {
-	service *rest.Service
-	output  proc.Output
-	told    *kong.Application // the settings that count
-	routes  chan http.Handler
-	origins chan http.Handler
-	inner   http.Handler
-}
-
-// runReload is the loop that reads the settings anew at each SIGHUP, from the same flags, environment and file. What is
-// wrong is refused, and changes nothing. Requests that are under way keep the settings that they began with.
-func runReload(r reloading, asked <-chan os.Signal) {
-	for range asked {
-		next := config{}
-		parser, err := kong.New(&next, flags(io.Discard, io.Discard, func(int) {})...)
+// runReload reloads the settings on each SIGHUP, from the same flags, environment and file. Invalid settings change
+// nothing. Requests in flight keep the settings that they started with.
+func runReload(service *rest.Service, h handlers, current *kong.Application, output proc.Output,
+	reloads <-chan os.Signal) {
+	for range reloads {
+		var next config
+		parser, err := kong.New(&next, parserOptions(io.Discard, io.Discard, func(int) {})...)
 		if err == nil {
 			_, err = parser.Parse(os.Args[1:])
 		}
@@ -47,21 +55,21 @@ func runReload(r reloading, asked <-chan os.Signal) {
 			_, _, err = check(next)
 		}
 		if err != nil {
-			r.service.Log.Error("the settings cannot be used; those before still count", "error", err)
+			service.Log.Error("the settings cannot be used; those before still count", "error", err)
 			continue
 		}
-		taken, waiting := proc.Renew(r.told, parser.Model, reloadable)
-		r.told = parser.Model
-		proc.SetLog(r.output, next.LogSettings)
-		<-r.routes
-		r.routes <- rest.Routes(reconfigured(*r.service, next))
-		<-r.origins
-		r.origins <- rest.AllowOrigins(next.CorsOrigins, r.inner)
-		r.service.Log.Info("the settings were read anew", "taken", taken, "after a restart", waiting)
+
+		applied, needRestart := proc.Renew(current, parser.Model, reloadable)
+		current = parser.Model
+
+		proc.SetLog(output, next.LogSettings)
+		h.routes.Store(new(rest.Routes(reconfigured(*service, next))))
+		h.withCORS.Store(new(rest.AllowOrigins(next.CorsOrigins, h.api)))
+		service.Log.Info("the settings were read anew", "taken", applied, "after a restart", needRestart)
 	}
 }
 
-// reconfigured returns a copy of a service with other settings. It shares all connections and limits with the original.
+// reconfigured returns a copy of a service with new settings. It shares the original's connections and limits.
 func reconfigured(service rest.Service, c config) *rest.Service {
 	nodes := *service.Router
 	nodes.Config = routerConfigOf(c, service.Traces != nil)

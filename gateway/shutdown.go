@@ -8,18 +8,18 @@ import (
 	"tandem/gateway/tracing"
 )
 
-// flushFor limits the wait for the audit log and the trace collector at exit.
-const flushFor = 3 * time.Second
+// flushTimeout limits the wait for the audit log and the trace collector at exit.
+const flushTimeout = 3 * time.Second
 
 // flushLogs writes the rest of the audit log and sends the remaining spans.
 func flushLogs(auditLog *audit.Log, traces *tracing.Tracer) {
-	late, cancel := context.WithTimeout(context.Background(), flushFor)
+	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 	defer cancel()
 
 	if auditLog != nil {
-		audit.Flush(late, auditLog)
+		audit.Flush(ctx, auditLog)
 	}
 	if traces != nil {
-		_ = traces.Flush(late) // a collector that is gone has nobody to tell
+		_ = traces.Flush(ctx) // losing spans must not fail the shutdown
 	}
 }

@@ -44,7 +44,7 @@ func (l Listener) Accept() (net.Conn, error) {
 	return peerConn{tcp, peerAddr{tcp.LocalAddr(), &Peer{socket: socket}}}, nil
 }
 
-// PeerOfRequest returns the state of the connection of a request that net/http serves. It is nil for HTTP/2, whose concurrent
+// PeerOfRequest returns the connection state of a request that net/http serves. It is nil for HTTP/2, whose concurrent
 // requests cannot share it.
 func PeerOfRequest(r *http.Request) *Peer {
 	if r.ProtoMajor != 1 {
@@ -61,7 +61,7 @@ func PeerOfConn(conn net.Conn) *Peer {
 	return local.state
 }
 
-// ArrivalTime returns when a request's deadline begins: when the last of its bytes reached this machine. On a busy gateway it
+// ArrivalTime returns when a request's deadline begins: when its last byte reached this machine. On a busy gateway it
 // may since have waited in the listener's backlog, the socket's buffer and the runtime's queues.
 func ArrivalTime(peer *Peer, wait IntakeWait, now int64) int64 {
 	atIntake := now - wait.Duration
@@ -69,18 +69,18 @@ func ArrivalTime(peer *Peer, wait IntakeWait, now int64) int64 {
 		return atIntake
 	}
 
-	// Asking the kernel costs a tenth of a request, so it is left out where the answer is known.
-	if answered := peer.RespondedAt; answered != 0 && (wait.whole || atIntake-answered < int64(noticeable)) {
+	// The system call costs a tenth of a request's CPU time, so skip it if the request cannot have waited elsewhere.
+	if last := peer.RespondedAt; last != 0 && (wait.complete || atIntake-last < int64(noticeable)) {
 		return atIntake
 	}
 
 	waited := time.Duration(0)
-	_ = peer.socket.Control(func(fd uintptr) { // a closed socket has no client to be late for
+	_ = peer.socket.Control(func(fd uintptr) { // fails only if the socket is closed
 		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
 			waited = time.Duration(info.Last_data_recv) * time.Millisecond
 		}
 	})
 
-	// A pipelined request's time begins when the one before it is answered.
+	// A pipelined request's time begins with the response to the previous one.
 	return max(now-int64(waited), peer.RespondedAt)
 }

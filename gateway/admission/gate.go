@@ -11,12 +11,12 @@ import (
 	"tandem/wire/proc"
 )
 
-// activePerProcessor is the default of --max-requests for each CPU.
-const activePerProcessor = 1000
+// defaultRequestsPerCPU is the default of --max-requests for each CPU.
+const defaultRequestsPerCPU = 1000
 
 const (
-	LargeUserBytes = 1 << 10  // bytes of a body beyond which its user is large
-	maxQueuedBytes = 32 << 20 // of the large users that wait
+	LargeUserBytes = 1 << 10  // a longer body puts a request in the Large class
+	maxQueuedBytes = 32 << 20 // total size of queued large requests
 )
 
 // classNames and rejectionNames label the metrics of admission.
@@ -35,7 +35,7 @@ type Config struct {
 	Deadline       time.Duration
 }
 
-// Gate is the gate that all work passes before it starts.
+// Gate admits or rejects all work before it starts.
 type Gate struct {
 	State   chan admit.Gate // one slot, which is taken to change what is in flight and what waits
 	metrics gateMetrics
@@ -46,12 +46,12 @@ func NewGate(c Config, m metrics.Metrics) *Gate {
 	g := &Gate{State: make(chan admit.Gate, 1), metrics: newGateMetrics(m)}
 	g.State <- admit.New(admit.Limits{
 		Nodes:    c.Nodes,
-		InFlight: cmp.Or(c.MaxRequests, activePerProcessor*runtime.GOMAXPROCS(0)),
+		InFlight: cmp.Or(c.MaxRequests, defaultRequestsPerCPU*runtime.GOMAXPROCS(0)),
 		Held:     c.MaxConnections - c.MaxConnections/8,
 		Bytes:    maxQueuedBytes,
 		Deadline: int64(c.Deadline),
 	})
-	showGate(m, g)
+	registerGauges(m, g)
 
 	return g
 }
@@ -63,7 +63,7 @@ func Snapshot(g *Gate) admit.Gate {
 	return gate
 }
 
-// Pass is work at the gate, and what became of it.
+// Pass records the gate's verdict on a unit of work.
 type Pass struct {
 	Ticket  admit.Ticket
 	Verdict admit.Verdict
@@ -110,8 +110,8 @@ func Enter(g *Gate, p *Pass, t admit.Ticket, r *http.Request) bool {
 }
 
 // awaitTurn returns a waiter's verdict, or Wait if it has given up.
-func awaitTurn(turn <-chan admit.Verdict, patience time.Duration, r *http.Request) admit.Verdict {
-	timeout := time.NewTimer(patience)
+func awaitTurn(turn <-chan admit.Verdict, maxWait time.Duration, r *http.Request) admit.Verdict {
+	timeout := time.NewTimer(maxWait)
 	defer timeout.Stop()
 
 	select {

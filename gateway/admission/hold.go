@@ -8,7 +8,7 @@ import (
 )
 
 // Hold delays the rejection of a request with the verdict admit.Hold, and reports whether the gateway then has room for
-// the connection's next request. A gateway that is draining holds nobody.
+// the connection's next request. A draining gateway does not delay.
 func Hold(g *Gate, draining <-chan struct{}) (hasRoom bool) {
 	released := make(chan bool, 1)
 	gate, first := admit.EnqueueHeld(<-g.State, released, proc.Clock())

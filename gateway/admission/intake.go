@@ -14,8 +14,8 @@ import (
 const (
 	intakeRound = 64 // new requests that may proceed before everything else that is ready has had its turn
 
-	// IntakeThreshold is the number of goroutines, about one a connection, from which on the intake is worth its cost. Fewer
-	// cannot delay a link for long.
+	// IntakeThreshold is the number of goroutines (about one per connection) at which the intake becomes worth its
+	// cost. Fewer cannot delay a link for long.
 	IntakeThreshold = 512
 
 	// noticeable is a delay that must count against a request's deadline. Shorter ones fit between the default deadline
@@ -32,7 +32,7 @@ const (
 type Intake struct {
 	tokens chan intakeToken
 	signal *os.File
-	from   int // goroutines from which on tokens are needed
+	from   int // tokens are needed at this many goroutines or more
 }
 
 type intakeToken struct {
@@ -71,10 +71,10 @@ func issueTokens(tokens chan<- intakeToken, signals *os.File) {
 	}
 }
 
-// IntakeWait is what a request has learned at the intake.
+// IntakeWait is a request's wait at the intake.
 type IntakeWait struct {
 	Duration int64 // ns
-	whole    bool  // the runtime kept up meanwhile, so the request has waited nowhere else
+	complete bool  // the runtime kept up meanwhile, so the request has waited nowhere else
 }
 
 // AwaitIntake waits for a token. Without an intake, or with few connections, it does not wait.
@@ -89,7 +89,7 @@ func AwaitIntake(in *Intake) (wait IntakeWait) {
 	default:
 		began := proc.Clock()
 		t = <-in.tokens
-		wait = IntakeWait{Duration: proc.Clock() - began, whole: t.lagged < began}
+		wait = IntakeWait{Duration: proc.Clock() - began, complete: t.lagged < began}
 	}
 
 	if t.first {

@@ -8,17 +8,17 @@ import (
 )
 
 const (
-	connectionBytes = 32 << 10 // of stack and heap that a goroutine with a busy connection keeps
-	freeConnections = 4096     // whose memory the base limit includes
-	connectionStep  = 512      // the limit changes by so many connections at a time
-	fitMemoryEvery  = time.Second / 2
+	connectionBytes     = 32 << 10 // stack and heap per busy connection
+	freeConnections     = 4096     // already covered by the base limit
+	connectionStep      = 512      // the limit changes by this many connections at a time
+	memoryCheckInterval = time.Second / 2
 )
 
-// AdjustMemoryLimit is the loop that raises the runtime's memory limit while there are very many connections. If what they keep
-// reached the limit, the collector would run without pause and take half of the CPU, just when it is needed most.
+// AdjustMemoryLimit is the loop that raises the runtime's memory limit while there are very many connections. If their
+// memory reached the limit, the garbage collector would run continuously and take half of the CPU.
 func AdjustMemoryLimit(gcPercent int, base int64) {
 	allowed := 0
-	for range time.Tick(fitMemoryEvery) {
+	for range time.Tick(memoryCheckInterval) {
 		extra := max(runtime.NumGoroutine()-freeConnections, 0) / connectionStep * connectionStep
 		if extra != allowed {
 			allowed = extra

@@ -7,7 +7,7 @@ import (
 	"tandem/shard/admit"
 )
 
-// gateMetrics count what the gate has decided.
+// gateMetrics count the gate's decisions.
 type gateMetrics struct {
 	queueTimes      [admit.Classes]prometheus.Observer // seconds
 	rejected        *prometheus.CounterVec             // by class and reason
@@ -15,7 +15,7 @@ type gateMetrics struct {
 	retriesDeferred prometheus.Counter
 }
 
-// newGateMetrics registers the metrics of what the gate has decided.
+// newGateMetrics registers the metrics of the gate's decisions.
 func newGateMetrics(shared metrics.Metrics) gateMetrics {
 	m := gateMetrics{limited: shared.Limited}
 	queueTimes := prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "tandem_admission_wait_seconds",
@@ -37,8 +37,8 @@ func newGateMetrics(shared metrics.Metrics) gateMetrics {
 	return m
 }
 
-// showGate registers the gauges of what is at the gate now.
-func showGate(m metrics.Metrics, g *Gate) {
+// registerGauges registers the gauges of the gate's current load.
+func registerGauges(m metrics.Metrics, g *Gate) {
 	inFlight := prometheus.GaugeOpts{Name: "tandem_admission_in_flight", Help: "Requests for users that are being served."}
 	held := prometheus.GaugeOpts{Name: "tandem_admission_held", Help: "Immediate retries whose rejection is being delayed."}
 	m.Registry.MustRegister(

@@ -17,40 +17,46 @@ import (
 )
 
 const (
-	auditedMost  = 1 << 14 // lines that may wait to be written; those beyond are dropped, and no request waits
-	MaxPathBytes = 256     // bytes of a path, and of an id, that a line has: strangers choose them
-	auditedBytes = 64 << 10
-	refusedRate  = 100 // lines a second about calls that were refused, or strangers would fill the disk …
-	refusedBurst = 1000
-	refusedMost  = auditedMost / 2 // … and push out those about writes
+	// MaxPathBytes truncates paths and ids in the log, since unauthenticated clients choose them.
+	MaxPathBytes = 256
+
+	queueSize  = 1 << 14 // further entries are dropped, so that no request waits
+	flushBytes = 64 << 10
+
+	// Entries about rejected requests are limited, so that they neither fill the disk nor displace those about writes.
+	rejectedPerSecond = 100
+	rejectedBurst     = 1000
+	rejectedQueueSize = queueSize / 2
 )
 
-// Log is where the lines of the audit log go.
+// Log is an open audit log.
 type Log struct {
-	lines   chan Entry
-	refused *rate.Limiter // of lines about calls that were refused
-	dropped prometheus.Counter
+	lines    chan Entry
+	rejected *rate.Limiter
+	dropped  prometheus.Counter
 }
 
-// newAuditing makes what an audit log is written by; nobody writes it yet.
-func newAuditing() *Log {
-	return &Log{make(chan Entry, auditedMost), rate.NewLimiter(refusedRate, refusedBurst),
-		prometheus.NewCounter(prometheus.CounterOpts{Name: "tandem_audit_lines_dropped_total",
-			Help: "Lines about writes that the audit log lacks, since they could not be written."})}
+func newLog() *Log {
+	return &Log{
+		lines:    make(chan Entry, queueSize),
+		rejected: rate.NewLimiter(rejectedPerSecond, rejectedBurst),
+		dropped: prometheus.NewCounter(prometheus.CounterOpts{Name: "tandem_audit_lines_dropped_total",
+			Help: "Audit log entries that were dropped because they could not be written."}),
+	}
 }
 
-// Entry is what the audit log says of a write, or of a call that was refused: nothing of a user but the id.
+// Entry records a write or a rejected request. It contains no user data except the id.
 type Entry struct {
 	Time    time.Time     `json:"time"`
 	By      string        `json:"by,omitempty"` // the name of the token
 	From    string        `json:"from"`
 	Method  string        `json:"method"`
 	Path    string        `json:"path"`
-	Op      string        `json:"op,omitempty"` // of a line of a batch
-	ID      string        `json:"id,omitempty"` // of the user
+	Op      string        `json:"op,omitempty"` // for a line of a batch
+	ID      string        `json:"id,omitempty"` // the user's id
 	Status  int           `json:"status"`
 	Request string        `json:"request"`
-	written chan struct{} // if it is there this is no line: it is closed when those before are written
+	flushed chan struct{} // if set, this is a marker from Flush, closed once earlier entries are written
 }
 
 // Open opens the audit log at path and starts its loop. It returns nil for an empty path. Error: proc.ErrSettings.
@@ -72,66 +78,76 @@ func Open(path string, registry prometheus.Registerer, log *slog.Logger) (*Log, 
 
 // Start starts the loop that writes the audit log to file, and reopens it at each signal.
 func Start(file *os.File, reopen <-chan os.Signal, log *slog.Logger) *Log {
-	a := newAuditing()
-	go runAudit(a, file, reopen, log)
+	a := newLog()
+	go run(a, file, reopen, log)
 
 	return a
 }
 
-// runAudit is the loop that writes the audit log. When it is told to it opens the file anew, by its name: what rotates
-// logs has moved the former one away.
-func runAudit(a *Log, file *os.File, reopen <-chan os.Signal, log *slog.Logger) {
-	held, isBroken := []byte(nil), false // lines to be written
+// run is the loop that writes the log. On a signal it reopens the file by name, to support log rotation.
+func run(a *Log, file *os.File, reopen <-chan os.Signal, log *slog.Logger) {
+	var pending []byte
+	failing := false
+
 	for {
-		line, isSignal := Entry{}, false
+		var entry Entry
+		rotate := false
+
 		select {
-		case line = <-a.lines:
-			if line.written == nil {
-				text, _ := json.Marshal(line) // texts and numbers always can be
-				held = append(append(held, text...), '\n')
+		case entry = <-a.lines:
+			if entry.flushed == nil {
+				text, _ := json.Marshal(entry) // cannot fail for these field types
+				pending = append(append(pending, text...), '\n')
 			}
 		case <-reopen:
-			isSignal = true
+			rotate = true
 		}
-		if len(a.lines) == 0 || len(held) > auditedBytes || line.written != nil || isSignal {
-			n, err := file.Write(held)
-			rest, lost := cutLines(held, n)
-			a.dropped.Add(float64(lost))
-			if held = rest; err != nil && !isBroken {
-				log.Error("the audit log cannot be written, and lacks lines until it can", "file", file.Name(), "error", err)
+
+		if len(a.lines) == 0 || len(pending) > flushBytes || entry.flushed != nil || rotate {
+			n, err := file.Write(pending)
+			if err != nil && !failing {
+				log.Error("cannot write the audit log; dropping entries", "file", file.Name(), "error", err)
 			}
-			isBroken = err != nil
+			failing = err != nil
+
+			var lost int
+			pending, lost = afterWrite(pending, n)
+			a.dropped.Add(float64(lost))
 		}
-		if line.written != nil {
-			close(line.written)
+
+		if entry.flushed != nil {
+			close(entry.flushed)
 		}
-		if !isSignal {
+		if !rotate {
 			continue
 		}
+
 		next, err := os.OpenFile(file.Name(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 		if err != nil {
-			log.Error("the audit log cannot be opened anew; it goes on in the former file", "error", err)
+			log.Error("cannot reopen the audit log; continuing with the previous file", "error", err)
 			continue
 		}
 		file.Close()
-		file, held = next, held[:0]
+		file = next
+		pending = pending[:0]
 	}
 }
 
-// cutLines returns what is to be written next when only so many bytes of lines were, and how many lines are lost: where
-// the file ends within a line that line has to end, or the next one could not be read either.
-func cutLines(held []byte, written int) (next []byte, lost int) {
-	lost = bytes.Count(held[written:], []byte("\n"))
-	if written == 0 && lost > 0 && held[0] == '\n' { // the end of a line that counts as lost already
-		return held[:1], lost - 1
+// afterWrite handles a possibly short write. It returns the new buffer and the number of lines lost. If the file now
+// ends inside a line, the buffer starts with a newline, so that the next entry is readable.
+func afterWrite(pending []byte, written int) (next []byte, lost int) {
+	lost = bytes.Count(pending[written:], []byte("\n"))
+	if written == 0 && lost > 0 && pending[0] == '\n' { // it ends a line that was already counted as lost
+		return pending[:1], lost - 1
 	}
-	if written > 0 && held[written-1] != '\n' {
-		return append(held[:0], '\n'), lost
+	if written > 0 && pending[written-1] != '\n' {
+		return append(pending[:0], '\n'), lost
 	}
-	return held[:0], lost
+
+	return pending[:0], lost
 }
 
-// Record hands a line about a write to the audit log. It never waits.
+// Record queues an entry, or drops it if the queue is full.
 func Record(a *Log, line Entry) {
 	select {
 	case a.lines <- line:
@@ -140,29 +156,30 @@ func Record(a *Log, line Entry) {
 	}
 }
 
-// RecordRejected has the audit log, if there is one, say that a call was refused, unless there are too many such lines:
-// metrics count all of these calls.
+// RecordRejected queues an entry about a rejected request, subject to the rate limit. Metrics count all rejections
+// regardless. a may be nil.
 func RecordRejected(a *Log, line Entry) {
-	if a != nil && len(a.lines) < refusedMost && a.refused.Allow() {
+	if a != nil && len(a.lines) < rejectedQueueSize && a.rejected.Allow() {
 		Record(a, line)
 	}
 }
 
-// NewEntry begins the line about a request.
+// NewEntry returns the entry for a request.
 func NewEntry(r *http.Request, by, id string, status int) Entry {
 	return Entry{Time: time.Now().UTC(), By: by, From: r.RemoteAddr, Method: r.Method,
 		Path: r.URL.Path[:min(len(r.URL.Path), MaxPathBytes)], Status: status, Request: id}
 }
 
-// Flush waits until all lines are written, or it is late.
-func Flush(late context.Context, a *Log) {
+// Flush waits until all queued entries are written or ctx is done.
+func Flush(ctx context.Context, a *Log) {
 	written := make(chan struct{})
 	select {
-	case a.lines <- Entry{written: written}:
-	case <-late.Done():
+	case a.lines <- Entry{flushed: written}:
+	case <-ctx.Done():
 	}
+
 	select {
 	case <-written:
-	case <-late.Done():
+	case <-ctx.Done():
 	}
 }

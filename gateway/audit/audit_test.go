@@ -19,9 +19,9 @@ func countOf(t *testing.T, c prometheus.Counter) float64 {
 	return m.GetCounter().GetValue()
 }
 
-// TestTheAuditLogHoldsNobodyUp: what does not fit is dropped and counted, and so is what cannot be written.
-func TestTheAuditLogHoldsNobodyUp(t *testing.T) {
-	a := newAuditing()
+// Entries that do not fit the queue or cannot be written are dropped and counted.
+func TestRecordNeverBlocks(t *testing.T) {
+	a := newLog()
 	a.lines = make(chan Entry, 2)
 	for range 5 {
 		Record(a, Entry{})
@@ -33,7 +33,7 @@ func TestTheAuditLogHoldsNobodyUp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	go runAudit(a, full, nil, slog.New(slog.DiscardHandler))
+	go run(a, full, nil, slog.New(slog.DiscardHandler))
 	Flush(t.Context(), a)
 	Flush(t.Context(), a) // what failed is counted behind the first one
 	if got := countOf(t, a.dropped); got != 5 {
@@ -41,39 +41,39 @@ func TestTheAuditLogHoldsNobodyUp(t *testing.T) {
 	}
 }
 
-// TestLinesBehindOneThatWasCut can be read: the disk was full within it.
-func TestLinesBehindOneThatWasCut(t *testing.T) {
+// If the disk fills up inside a line, later lines stay readable.
+func TestPartialLineIsTerminated(t *testing.T) {
 	for _, c := range []struct {
-		held    string
+		pending string
 		written int
 		next    string
 		lost    int
 	}{{"", 0, "", 0}, {"a\nb\n", 4, "", 0}, {"a\nb\n", 2, "", 1}, {"a\nb\n", 0, "", 2}, {"a\nbc\n", 3, "\n", 1},
 		{"a\nbc\n", 4, "\n", 1}, {"\na\n", 0, "\n", 1}, {"\na\n", 1, "", 1}, {"\na\n", 3, "", 0}, {"\n", 0, "\n", 0}} {
-		if next, lost := cutLines([]byte(c.held), c.written); string(next) != c.next || lost != c.lost {
-			t.Errorf("%d of %q: %q and %d lost, expected %q and %d", c.written, c.held, next, lost, c.next, c.lost)
+		if next, lost := afterWrite([]byte(c.pending), c.written); string(next) != c.next || lost != c.lost {
+			t.Errorf("%d of %q: %q and %d lost, expected %q and %d", c.written, c.pending, next, lost, c.next, c.lost)
 		}
 	}
 }
 
-// TestStrangersDoNotFillTheAuditLog, nor push writes out of it.
-func TestStrangersDoNotFillTheAuditLog(t *testing.T) {
-	a := newAuditing()
-	for range 10 * refusedBurst {
+// Rejected requests neither fill the log nor displace writes.
+func TestRejectionsAreRateLimited(t *testing.T) {
+	a := newLog()
+	for range 10 * rejectedBurst {
 		RecordRejected(a, Entry{})
 	}
-	if n := len(a.lines); n < refusedBurst || n > 3*refusedBurst {
-		t.Errorf("%d lines about %d refused calls", n, 10*refusedBurst)
+	if n := len(a.lines); n < rejectedBurst || n > 3*rejectedBurst {
+		t.Errorf("%d lines about %d rejected calls", n, 10*rejectedBurst)
 	}
-	a.refused.SetLimit(rate.Inf)
-	for range 2 * auditedMost {
+	a.rejected.SetLimit(rate.Inf)
+	for range 2 * queueSize {
 		RecordRejected(a, Entry{})
 	}
-	if n := len(a.lines); n != refusedMost || countOf(t, a.dropped) != 0 {
-		t.Errorf("%d lines about refused calls wait", n)
+	if n := len(a.lines); n != rejectedQueueSize || countOf(t, a.dropped) != 0 {
+		t.Errorf("%d lines about rejected calls wait", n)
 	}
 	Record(a, Entry{ID: "a"})
-	if len(a.lines) != refusedMost+1 {
+	if len(a.lines) != rejectedQueueSize+1 {
 		t.Error("there is no room for a write")
 	}
 }

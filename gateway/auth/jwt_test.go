@@ -14,11 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/MicahParks/keyfunc/v3"
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// signer makes a key and the JWK Set that has it.
+// signer returns a new key and a JWK Set that contains it.
 func signer(t testing.TB, id string) (*ecdsa.PrivateKey, string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -34,7 +33,7 @@ func signer(t testing.TB, id string) (*ecdsa.PrivateKey, string) {
 		text(point[33:]))
 }
 
-// issue signs a JWT with claims that hold, but for those that are given; nil takes one away.
+// issue signs a JWT with valid default claims. other overrides them, and a nil value removes one.
 func issue(t testing.TB, key any, id string, method jwt.SigningMethod, other jwt.MapClaims) string {
 	t.Helper()
 	claims := jwt.MapClaims{"aud": "tandem", "iss": "https://login.example", "sub": "ada", "roles": []string{"write"},
@@ -53,8 +52,8 @@ func issue(t testing.TB, key any, id string, method jwt.SigningMethod, other jwt
 	return text
 }
 
-// TestKeysOfAURL that is away when the gateway starts, and of one that is there.
-func TestKeysOfAURL(t *testing.T) {
+// Open succeeds even if the key server fails.
+func TestKeysFromURL(t *testing.T) {
 	key, set := signer(t, "k1")
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/keys" {
@@ -64,7 +63,7 @@ func TestKeysOfAURL(t *testing.T) {
 		fmt.Fprint(w, set)
 	}))
 	defer server.Close()
-	for path, holds := range map[string]bool{"/keys": true, "/away": false} {
+	for path, valid := range map[string]bool{"/keys": true, "/away": false} {
 		c := Config{JWTKeys: server.URL + path, JWTAudience: "tandem", JWTIssuer: "https://login.example",
 			JWTRoles: "roles"}
 		find, err := Open(c, make(chan struct{}), slog.New(slog.DiscardHandler))
@@ -72,7 +71,7 @@ func TestKeysOfAURL(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := find(issue(t, key, "k1", jwt.SigningMethodES256, nil))
-		if (err == nil) != holds || holds && got.Name != "ada" {
+		if (err == nil) != valid || valid && got.Name != "ada" {
 			t.Errorf("%s: %+v, %v", path, got, err)
 		}
 	}
@@ -81,11 +80,11 @@ func TestKeysOfAURL(t *testing.T) {
 	}
 }
 
-// TestSetsOfKeys: a key of a kind that is not known does not take the others along, and an answer without keys is none.
-func TestSetsOfKeys(t *testing.T) {
+// A key of an unknown type is skipped, and a set without usable keys is an error.
+func TestParseKeys(t *testing.T) {
 	key, set := signer(t, "k1")
 	one := strings.TrimSuffix(strings.TrimPrefix(set, `{"keys":[`), `]}`)
-	for text, holds := range map[string]bool{
+	for text, valid := range map[string]bool{
 		set: true, `{"keys":[{"kty":"AKP","kid":"a"},` + one + `]}`: true,
 		`{"keys":[{"kty":"EC","crv":"X"},7,` + one + `]}`: true, `{"keys":[]}`: false, `{}`: false, `null`: false,
 		`{"error":"try later"}`: false, `<html>`: false, set[:len(set)-9]: false,
@@ -93,21 +92,20 @@ func TestSetsOfKeys(t *testing.T) {
 		strings.Replace(set, `"kty"`, `"use":"enc","kty"`, 1): false,
 	} {
 		keys, err := parseKeys([]byte(text), nil)
-		if (err == nil) != holds {
+		if (err == nil) != valid {
 			t.Errorf("%s: %v", text, err)
 			continue
 		}
 		if err == nil {
 			_, err = jwt.Parse(issue(t, key, "k1", jwt.SigningMethodES256, nil), keys.Keyfunc)
 		}
-		if holds && err != nil {
+		if valid && err != nil {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
 }
 
-// TestKeysComeSafely: https does not lead on to http.
-func TestKeysComeSafely(t *testing.T) {
+func TestNoRedirectFromHTTPSToHTTP(t *testing.T) {
 	for path, ok := range map[string]bool{"https://a https://b": true, "http://a https://b": true,
 		"http://a http://b": true, "https://a http://b": false, "https://a https://b http://c": false} {
 		asked := []*http.Request{}
@@ -115,22 +113,20 @@ func TestKeysComeSafely(t *testing.T) {
 			asked = append(asked, httptest.NewRequest("GET", at, nil))
 		}
 		last := len(asked) - 1
-		if err := staySecure(asked[last], asked[:last]); (err == nil) != ok {
+		if err := checkRedirect(asked[last], asked[:last]); (err == nil) != ok {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
 }
 
-// TestANewKeyIsAskedFor when a JWT is by it, before the time for the next look has come.
-func TestANewKeyIsAskedFor(t *testing.T) {
+func TestUnknownKeyTriggersRefresh(t *testing.T) {
 	key, set := signer(t, "k1")
 	keys, err := parseKeys([]byte(set), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := jwtKeys{make(chan keyfunc.Keyfunc, 1), make(chan struct{}, 1)}
-	k.cell <- keys
-	find := findJWT(Config{JWTAudience: "tandem", JWTIssuer: "https://login.example"}, k, slog.New(slog.DiscardHandler))
+	k := newKeySet(keys)
+	find := newJWTLookup(Config{JWTAudience: "tandem", JWTIssuer: "https://login.example"}, k, slog.New(slog.DiscardHandler))
 	for _, id := range []string{"k1", "k2", "k2"} {
 		_, err = find(issue(t, key, id, jwt.SigningMethodES256, nil))
 		if isKnown := id == "k1"; (err == nil) != isKnown || len(k.unknown) == 1 == isKnown {
@@ -151,17 +147,15 @@ func TestRolesOfClaims(t *testing.T) {
 	}
 }
 
-// FuzzAuthorization: whatever the header says, only who shows a token or a JWT that was given away is let in, as who it
-// was given to.
+// Only an issued token or JWT authenticates, and only as its own identity.
 func FuzzAuthorization(f *testing.F) {
 	key, set := signer(f, "k1")
 	keys, err := parseKeys([]byte(set), nil)
 	if err != nil {
 		f.Fatal(err)
 	}
-	k := jwtKeys{make(chan keyfunc.Keyfunc, 1), make(chan struct{}, 1)}
-	k.cell <- keys
-	byJWT := findJWT(Config{JWTAudience: "tandem", JWTIssuer: "https://login.example", JWTRoles: "roles"}, k,
+	k := newKeySet(keys)
+	byJWT := newJWTLookup(Config{JWTAudience: "tandem", JWTIssuer: "https://login.example", JWTRoles: "roles"}, k,
 		slog.New(slog.DiscardHandler))
 	all, err := parseTokens(hashed("secret") + " read reader\n")
 	if err != nil {
@@ -176,8 +170,8 @@ func FuzzAuthorization(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, header string) {
-		sent, isThere, isBasic := ParseHeader(header)
-		if !isThere && isBasic {
+		sent, found, isBasic := ParseHeader(header)
+		if !found && isBasic {
 			t.Errorf("%q: %q", header, sent)
 		}
 		got, err := findToken(all, sent, time.Now())

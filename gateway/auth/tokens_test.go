@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-// hashed is a token as its file has it.
+// hashed returns a token as the token file stores it.
 func hashed(token string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(token))) }
 
-func TestAFileOfTokens(t *testing.T) {
+func TestParseTokens(t *testing.T) {
 	all, err := parseTokens("# tokens\n" + hashed("r") + " read reader\n" + hashed("w") + " write shop 2030-01-01 # until\n\n" +
 		hashed("a") + "\tadmin ada\n")
 	if err != nil || len(all) != 3 {
@@ -19,11 +19,11 @@ func TestAFileOfTokens(t *testing.T) {
 	}
 	for text, want := range map[string]string{"Bearer r": "r", "bearer  r": "r", "Bearer": "", "Basic eDpy": "r",
 		"basic OmE6Yg==": "a:b", "Basic x": "", "Basic eA==": ""} {
-		if got, isThere, isBasic := ParseHeader(text); got != want || !isThere || isBasic != (text[1] == 'a') {
-			t.Errorf("%s: %q %t %t", text, got, isThere, isBasic)
+		if got, found, isBasic := ParseHeader(text); got != want || !found || isBasic != (text[1] == 'a') {
+			t.Errorf("%s: %q %t %t", text, got, found, isBasic)
 		}
 	}
-	if _, isThere, _ := ParseHeader("Digest r"); isThere {
+	if _, found, _ := ParseHeader("Digest r"); found {
 		t.Error("a token of an unknown scheme")
 	}
 	for _, text := range []string{hashed("") + " read a", hashed("a") + " read a\n" + hashed("a") + " read a",
@@ -36,11 +36,11 @@ func TestAFileOfTokens(t *testing.T) {
 	}
 }
 
-// TestAHalfWrittenFileOfTokensDoesNotCount: a token without its date would hold, and others would not.
-func TestAHalfWrittenFileOfTokensDoesNotCount(t *testing.T) {
+// A partial file could revive an expired token and drop valid ones.
+func TestHalfWrittenTokenFileIsIgnored(t *testing.T) {
 	was := hashed("r") + " read reader\n"
-	known := tokensText{was, was}
-	for i, look := range []struct {
+	known := tokenFile{was, was}
+	for i, poll := range []struct {
 		text string
 		want int // tokens that are taken, -1 for none, -2 for an error
 	}{
@@ -49,13 +49,13 @@ func TestAHalfWrittenFileOfTokensDoesNotCount(t *testing.T) {
 		{"broken", -2}, {"broken", -2}, {was, -1}, {was, 1}, {"", -1}, {was, -1}, {"", -1}, {"", 0},
 	} {
 		got, all, err := -1, tokens(nil), error(nil)
-		if known, all, err = takeTokens(known, look.text); err != nil {
+		if known, all, err = changedTokens(known, poll.text); err != nil {
 			got = -2
 		} else if all != nil {
 			got = len(all)
 		}
-		if got != look.want {
-			t.Errorf("look %d finds %q: %d, expected %d", i, look.text, got, look.want)
+		if got != poll.want {
+			t.Errorf("poll %d finds %q: %d, expected %d", i, poll.text, got, poll.want)
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	handshakeFor = 5 * time.Millisecond // for TCP handshakes that have begun, on a local network
-	backlogFor   = time.Second          // for the connections in the backlog to be accepted
+	handshakeWait  = 5 * time.Millisecond // for TCP handshakes that have begun, on a local network
+	backlogTimeout = time.Second          // for the connections in the backlog to be accepted
 )
 
 // EmptyBacklog prepares a listener for being closed. Linux resets the connections that wait in the backlog of a closed
@@ -33,10 +33,10 @@ func EmptyBacklog(listener net.Listener) {
 			return
 		}
 
-		for end := time.Now().Add(backlogFor); time.Now().Before(end); {
-			time.Sleep(handshakeFor)
+		for end := time.Now().Add(backlogTimeout); time.Now().Before(end); {
+			time.Sleep(handshakeWait)
 
-			// Of a listener, Unacked is the length of its backlog.
+			// For a listener, Unacked is the length of the backlog.
 			info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 			if err != nil || info.Unacked == 0 {
 				return

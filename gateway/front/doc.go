@@ -3,13 +3,13 @@
 //
 // # Plain requests
 //
-// Most requests are short, come whole and want nothing special of their connection. These the front serves (front.go):
-// one goroutine a connection, which reads with net/http's own parser, asks the same handlers, and writes an answer in
-// one system call. net/http's server would start a goroutine for each request, which watches the connection meanwhile,
-// set three deadlines, and build and sort maps of headers. A head like the one before is not parsed again
-// (headcache.go). What is not plain (a request beyond 4 KiB, chunks, HEAD,
-// HTTP/1.0, whatever is malformed, late or odd) the front does not judge: it passes the connection on to net/http, with
-// the bytes that it has read, and net/http serves all that follows on it. Tests and a fuzz target send the same bytes
-// to both and compare what is executed and answered, and all tests of the gateway also run without the front
-// (-bylibrary).
+// A plain request is an HTTP/1.1 request for users that fits in 4 KiB, arrives promptly and does not affect its
+// connection. The front serves these with one goroutine per connection (conn.go). It parses with net/http's parser
+// (request.go), skips parsing if the headers repeat (headcache.go), calls the usual handlers, and writes the response
+// in one system call (response.go). This avoids the per-request costs of net/http's server: a goroutine that watches
+// the connection, three deadlines, and building and sorting header maps.
+//
+// The front never rejects a request. At the first one that is not plain (large, chunked, HEAD, HTTP/1.0, slow or
+// malformed), it hands the connection and the bytes read so far to net/http for good. Tests and a fuzz target send the
+// same bytes to both and compare the results, and the REST tests also run without the front (-bylibrary).
 package front

@@ -18,7 +18,7 @@ import (
 	"tandem/gateway/metrics"
 )
 
-// echo answers with all that a handler can see of a request. Of X-Unread it leaves the body alone, but for a byte.
+// echo responds with everything a handler can see of a request. With X-Unread it reads only one byte of the body.
 func echo(w http.ResponseWriter, r *http.Request) {
 	body, err := make([]byte, 1), error(nil)
 	if r.Header["X-Unread"] == nil {
@@ -61,8 +61,8 @@ func serveHandler(t testing.TB, handler http.Handler, plain bool) string {
 
 var changing = regexp.MustCompile(`(Date|X-Request-Id): [^\r]*`)
 
-// told returns the lines that a server answers to texts that are sent one after the other, sorted.
-func told(t testing.TB, address string, texts ...string) []string {
+// exchange sends texts one after another and returns the lines of the responses, sorted.
+func exchange(t testing.TB, address string, texts ...string) []string {
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
 		t.Fatal(err)
@@ -84,7 +84,7 @@ func told(t testing.TB, address string, texts ...string) []string {
 	return lines
 }
 
-// requestsOfAllKinds are plain, nearly plain, odd and hostile ones, and several in one.
+// requestsOfAllKinds are plain, nearly plain, unusual, malformed and pipelined requests.
 var requestsOfAllKinds = []string{
 	"GET /api/user/a HTTP/1.1\r\nHost: x\r\n\r\n",
 	"GET /api/user/a HTTP/1.1\r\nHost: x\r\n\r\nGET /api/user/b HTTP/1.1\r\nhost: y\r\nX-Request-Id: q\r\n\r\n",
@@ -167,24 +167,23 @@ var requestsOfAllKinds = []string{
 	"GET /api/user/a HTTP/1.1\r\nHost: x\r\n",
 }
 
-// TestTheFrontReadsAsTheLibrary: what the front serves is what net/http would have served, whatever comes.
-func TestTheFrontReadsAsTheLibrary(t *testing.T) {
+func TestFrontMatchesNetHTTP(t *testing.T) {
 	front, library := serveEcho(t, true), serveEcho(t, false)
 	for _, text := range requestsOfAllKinds {
-		if a, b := told(t, front, text), told(t, library, text); !slices.Equal(a, b) {
+		if a, b := exchange(t, front, text), exchange(t, library, text); !slices.Equal(a, b) {
 			t.Errorf("%.200q:\n%q\nnet/http:\n%q", text, a, b)
 		}
 	}
 }
 
-// TestRequestsInPieces: where a request is cut makes no difference.
-func TestRequestsInPieces(t *testing.T) {
+// Where a request is split makes no difference.
+func TestSplitRequests(t *testing.T) {
 	front, library := serveEcho(t, true), serveEcho(t, false)
 	text := "PUT /api/user HTTP/1.1\r\nHost: x\r\nContent-Length: 40\r\n\r\n" + strings.Repeat("b", 40) +
 		"GET /api/user/b HTTP/1.1\r\nHost: x\r\n\r\n"
-	whole := told(t, library, text)
+	whole := exchange(t, library, text)
 	for cut := 1; cut < len(text); cut += 5 {
-		if a := told(t, front, text[:cut], text[cut:]); !slices.Equal(a, whole) {
+		if a := exchange(t, front, text[:cut], text[cut:]); !slices.Equal(a, whole) {
 			t.Errorf("%q and %q:\n%q\nexpected:\n%q", text[:cut], text[cut:], a, whole)
 		}
 	}
@@ -197,7 +196,7 @@ func FuzzFront(f *testing.F) {
 	}
 	front, library := serveEcho(f, true), serveEcho(f, false)
 	f.Fuzz(func(t *testing.T, text string) {
-		if a, b := told(t, front, text), told(t, library, text); !slices.Equal(a, b) {
+		if a, b := exchange(t, front, text), exchange(t, library, text); !slices.Equal(a, b) {
 			t.Errorf("%q:\n%q\nnet/http:\n%q", text, a, b)
 		}
 	})

@@ -9,25 +9,25 @@ import (
 	"strconv"
 )
 
-// The limits of a head that is cached, so that an idle connection keeps little.
+// Limits on a cached head, so that an idle connection retains little memory.
 const (
-	cachedBytes   = 2 << 10
-	cachedHeaders = 16
+	maxCachedBytes   = 2 << 10
+	maxCachedHeaders = 16
 )
 
-// headCache has the last heads that net/http has parsed for a connection: of a plain request without a body, and of one
-// with. Most clients send the same headers each time. A head that differs only in its method, a path that needs no
-// decoding and the number in Content-Length is not parsed again.
+// headCache holds the last heads (request line and headers) parsed on a connection: one with a body and one without.
+// Most clients repeat their headers, so a head is not parsed again if it differs only in the method, the Content-Length
+// value, and a path that needs no decoding.
 type headCache struct {
-	bare, bodied cachedHead
-	body         cachedBody
-	raw          []byte // the head that net/http reads, as it came: it changes the case of names in place
+	noBody, withBody cachedHead
+	body             cachedBody
+	raw              []byte // a copy of the head being parsed; net/http changes the case of names in place
 }
 
-// cachedHead is a request with the bytes of its head behind the path, but for the number in Content-Length.
+// cachedHead is a parsed request and the bytes of its head after the path, split around the Content-Length value.
 type cachedHead struct {
-	request        *http.Request // nil for none
-	before, behind []byte        // the bytes before and behind that number; without a body all are before
+	request       *http.Request // nil for none
+	before, after []byte        // without a body, after is empty
 }
 
 // cachedBody is the body of a request with a cached head.
@@ -35,60 +35,74 @@ type cachedBody struct{ io.LimitedReader }
 
 func (cachedBody) Close() error { return nil }
 
-// lengthField begins the header of a body's length, in lower case.
 const lengthField = "\ncontent-length: "
 
-// cacheHead keeps the plain request that was just parsed, unless its head is long or spells its length in a rare way.
+// cacheHead caches the plain request that was just parsed, unless its head is long or its Content-Length is formatted
+// unusually.
 func cacheHead(heads *headCache, r *http.Request) {
 	head := heads.raw
-	if len(head) > cachedBytes || len(r.Header) > cachedHeaders {
+	if len(head) > maxCachedBytes || len(r.Header) > maxCachedHeaders {
 		return
 	}
+
 	rest := head[len(r.Method)+1+len(r.RequestURI):]
 	if r.ContentLength == 0 {
-		heads.bare = cachedHead{request: r, before: append(heads.bare.before[:0], rest...)}
+		heads.noBody = cachedHead{request: r, before: append(heads.noBody.before[:0], rest...)}
 		return
 	}
-	lower, number := bytes.Clone(rest), strconv.FormatInt(r.ContentLength, 10)
-	for i, c := range lower { // bytes.ToLower changes the length of what is not ASCII
+
+	lower := bytes.Clone(rest)
+	for i, c := range lower { // bytes.ToLower can change the length of non-ASCII text
 		if c >= 'A' && c <= 'Z' {
 			lower[i] = c + 'a' - 'A'
 		}
 	}
+
+	number := strconv.FormatInt(r.ContentLength, 10)
 	at := bytes.Index(lower, []byte(lengthField+number+"\r\n"))
 	if at < 0 || r.Header.Get("Content-Length") != number || bytes.Count(lower, []byte("content-length")) > 1 {
 		return
 	}
+
 	at += len(lengthField)
-	h := &heads.bodied
-	*h = cachedHead{r, append(h.before[:0], rest[:at]...), append(h.behind[:0], rest[at+len(number):]...)}
+	h := &heads.withBody
+	*h = cachedHead{r, append(h.before[:0], rest[:at]...), append(h.after[:0], rest[at+len(number):]...)}
 }
 
-// readCached reads a request whose head is next in a connection and begins as a plain one does, if the head is like one
-// that is cached and the body is there whole. Else it returns nil and has read nothing.
+// readCached reads the next request if its head matches a cached one and its body is fully buffered. Otherwise it
+// returns nil and consumes nothing. head must start with one of plainPrefixes.
 func readCached(heads *headCache, in *bufio.Reader, head []byte) *http.Request {
 	method, rest, _ := bytes.Cut(head, []byte(" "))
-	path := rest[:len(rest)-len(bytes.TrimLeftFunc(rest, isOfPlainPath))]
-	h := &heads.bodied
+	path := rest[:len(rest)-len(bytes.TrimLeftFunc(rest, isPlainPathChar))]
+
+	h := &heads.withBody
 	if string(method) == http.MethodGet || string(method) == http.MethodDelete {
-		h = &heads.bare
+		h = &heads.noBody
 	}
+
 	rest, begins := bytes.CutPrefix(rest[len(path):], h.before)
-	number, ends := bytes.CutSuffix(rest, h.behind)
+	number, ends := bytes.CutSuffix(rest, h.after)
 	r := h.request
-	if r == nil || !begins || !ends || h == &heads.bare && len(number) > 0 {
+	if r == nil || !begins || !ends || h == &heads.noBody && len(number) > 0 {
 		return nil
 	}
-	if h == &heads.bodied {
+
+	if h == &heads.withBody {
 		length, err := strconv.ParseUint(string(number), 10, 16)
 		if err != nil || number[0] == '0' || int(length) > in.Buffered()-len(head) {
 			return nil
 		}
+
 		if int64(length) != r.ContentLength {
-			r.ContentLength, r.Header["Content-Length"][0] = int64(length), string(number)
+			r.ContentLength = int64(length)
+			r.Header["Content-Length"][0] = string(number)
 		}
-		heads.body.R, heads.body.N, r.Body = in, r.ContentLength, &heads.body
+		heads.body.R = in
+		heads.body.N = r.ContentLength
+		r.Body = &heads.body
 	}
+
+	// Comparing first avoids allocating unchanged strings.
 	if r.Method != string(method) {
 		r.Method = string(method)
 	}
@@ -96,11 +110,13 @@ func readCached(heads *headCache, in *bufio.Reader, head []byte) *http.Request {
 		r.RequestURI = string(path)
 		*r.URL = url.URL{Path: r.RequestURI}
 	}
-	_, _ = in.Discard(len(head)) // it is in the buffer
+
+	_, _ = in.Discard(len(head)) // cannot fail: the head is buffered
+
 	return r
 }
 
-// isOfPlainPath tells whether a character is a slash or unreserved (RFC 3986, section 2.3).
-func isOfPlainPath(c rune) bool {
+// isPlainPathChar reports whether c is a slash or unreserved (RFC 3986, section 2.3).
+func isPlainPathChar(c rune) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '-' && c <= '9' || c == '_' || c == '~'
 }

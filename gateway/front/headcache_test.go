@@ -18,7 +18,7 @@ func TestACachedHeadChangesNothing(t *testing.T) {
 	}
 	texts := []string{}
 	for _, text := range requestsOfAllKinds {
-		if len(text) < readAhead {
+		if len(text) < readBufferSize {
 			texts = append(texts, get+put("1", "", "a")+text, text+text)
 		}
 	}
@@ -28,13 +28,13 @@ func TestACachedHeadChangesNothing(t *testing.T) {
 		}
 	}
 	for _, text := range texts {
-		if a, b := told(t, front, text), told(t, library, text); !slices.Equal(a, b) {
+		if a, b := exchange(t, front, text), exchange(t, library, text); !slices.Equal(a, b) {
 			t.Errorf("%q:\n%q\nnet/http:\n%q", text, a, b)
 		}
 	}
 }
 
-func TestHeadsThatAreAlikeAreParsedOnce(t *testing.T) {
+func TestSimilarHeadsAreParsedOnce(t *testing.T) {
 	in, heads := bufio.NewReader(strings.NewReader(
 		"PUT /api/user HTTP/1.1\r\ncontent-length: 1\r\nHost: x\r\n\r\na"+"GET /api/user/a HTTP/1.1\r\nHost: x\r\n\r\n"+
 			"POST /api/user/ HTTP/1.1\r\ncontent-length: 2\r\nHost: x\r\n\r\nab"+"DELETE /api/user/b HTTP/1.1\r\nHost: x\r\n\r\n"+

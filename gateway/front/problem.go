@@ -18,16 +18,18 @@ import (
 	"tandem/gateway/metrics"
 )
 
-// What net/http writes, in one piece, behind the status line of an answer that it gives without asking a handler; no
-// handler writes these headers. Only the answer to an unknown Expect looks otherwise.
-const libraryHeaders = "\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n"
+// builtinHeaders follow the status line, in the same write, when net/http responds without calling a handler. No
+// handler writes these headers. Only the response to an unknown Expect differs.
+const builtinHeaders = "\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n"
 
-// libraryAnswer tells whether bytes that are written to a client are such an answer, and what it says.
-func libraryAnswer(b []byte) (status int, detail string, is bool) {
+// parseBuiltinResponse reports whether b is one of net/http's own error responses, and returns its status and a
+// description.
+func parseBuiltinResponse(b []byte) (status int, detail string, ok bool) {
 	line, found := bytes.CutPrefix(b, []byte("HTTP/1.1 "))
 	if !found || len(line) < 3 || line[0] != '4' && line[0] != '5' {
 		return 0, "", false
 	}
+
 	status, err := strconv.Atoi(string(line[:3]))
 	if err != nil {
 		return 0, "", false
@@ -35,44 +37,51 @@ func libraryAnswer(b []byte) (status int, detail string, is bool) {
 	if status == http.StatusExpectationFailed {
 		return status, "expected no Expect, or 100-continue", true
 	}
+
 	end := max(bytes.IndexByte(line, '\r'), 0)
-	rest, is := bytes.CutPrefix(line[end:], []byte(libraryHeaders))
+	rest, ok := bytes.CutPrefix(line[end:], []byte(builtinHeaders))
 	text := strings.TrimPrefix(string(rest), fmt.Sprintf("%d %s", status, http.StatusText(status)))
-	switch text = strings.TrimPrefix(text, ": "); {
+	text = strings.TrimPrefix(text, ": ")
+
+	switch {
 	case status == http.StatusRequestHeaderFieldsTooLarge:
-		text = fmt.Sprintf("expected at most %d bytes of request line and headers", maxHeaders)
+		text = fmt.Sprintf("expected at most %d bytes of request line and headers", maxHeaderBytes)
 	case text == "":
 		text = "the request line, a header or the framing of the body is malformed"
 	}
-	return status, text, is
+
+	return status, text, ok
 }
 
-// problemConn is a connection of a client on which what net/http answers by itself is said as everything else is: as a
-// problem, with a request id.
+// problemConn rewrites net/http's own error responses as problem documents with a request id, like all other errors.
 type problemConn struct {
 	net.Conn
 	metrics metrics.Metrics
 }
 
 func (c problemConn) Write(b []byte) (int, error) {
-	status, detail, is := libraryAnswer(b)
-	if !is {
+	status, detail, ok := parseBuiltinResponse(b)
+	if !ok {
 		return c.Conn.Write(b)
 	}
+
 	c.metrics.Requests.WithLabelValues("unparsed", strconv.Itoa(status)).Inc()
+
 	p := api.EncodeProblem(status, detail, nil)
-	answer := http.Response{StatusCode: status, ProtoMajor: 1, ProtoMinor: 1, Close: true,
+	response := http.Response{StatusCode: status, ProtoMajor: 1, ProtoMinor: 1, Close: true,
 		ContentLength: int64(len(p)), Body: io.NopCloser(bytes.NewReader(p)),
 		Header: http.Header{"Content-Type": {"application/problem+json"}, "X-Request-Id": {uuid.NewString()},
 			"Tandem-Nodes-Touched": {"0"}, "Date": {time.Now().UTC().Format(http.TimeFormat)}}}
+
 	out := bytes.Buffer{}
-	if err := answer.Write(&out); err != nil {
+	if err := response.Write(&out); err != nil {
 		return 0, err
 	}
 	if _, err := c.Conn.Write(out.Bytes()); err != nil {
 		return 0, err
 	}
-	return len(b), nil // net/http counts what it wrote
+
+	return len(b), nil // net/http expects the length of its own response
 }
 
 // problemListener makes every connection a problemConn.
@@ -86,23 +95,24 @@ func (l problemListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, is := conn.(*tls.Conn); is { // HTTP/2, which the library knows by that type, and answers itself in frames
+	if _, isHTTP2 := conn.(*tls.Conn); isHTTP2 { // net/http needs this exact type to serve HTTP/2
 		return conn, nil
 	}
 	return problemConn{conn, l.metrics}, nil
 }
 
-// WithProblemResponses has the connections of a listener say as problems what net/http answers by itself.
+// WithProblemResponses wraps a listener so that net/http's own error responses become problem documents.
 func WithProblemResponses(l net.Listener, m metrics.Metrics) net.Listener {
 	return problemListener{l, m}
 }
 
-// refuseHTTP tells who speaks HTTP without TLS that it is wanted.
-func refuseHTTP(err error) {
+// rejectPlainHTTP responds with an error if a handshake failed because the client sent plain HTTP.
+func rejectPlainHTTP(err error) {
 	plain := tls.RecordHeaderError{}
 	if !errors.As(err, &plain) || plain.Conn == nil {
 		return
 	}
+
 	p := api.EncodeProblem(http.StatusBadRequest, "expected HTTPS at this port, found HTTP", nil)
 	fmt.Fprintf(plain.Conn, "HTTP/1.1 400 Bad Request\r\nContent-Type: application/problem+json\r\n"+
 		"Connection: close\r\nContent-Length: %d\r\n\r\n%s", len(p), p)

@@ -1,21 +1,22 @@
 package front
 
 import (
+	"net"
 	"net/http"
 	"slices"
 	"strconv"
 	"time"
 )
 
-// WriteResponse sends a response through the front or through net/http, whichever w belongs to. It has the headers in
-// names whose value is not empty; a name may occur twice in a row. If headOnly is set, the caller writes the body.
+// WriteResponse sends a response through the front or net/http, whichever w belongs to. It omits headers with an empty
+// value; a name may occur twice in a row. If headOnly is set, the caller writes the body.
 func WriteResponse(w http.ResponseWriter, status int, names, values []string, body []byte, headOnly bool) {
 	client, plain := w.(Writer)
 	if !plain {
 		setHeaders(w.Header(), names, slices.Clone(values))
 		w.WriteHeader(status)
 		if !headOnly {
-			_, _ = w.Write(body) // a client that has gone cannot be told
+			_, _ = w.Write(body) // a client that has gone cannot be exchange
 		}
 		return
 	}
@@ -27,7 +28,7 @@ func WriteResponse(w http.ResponseWriter, status int, names, values []string, bo
 		_ = client.SetWriteDeadline(now.Add(WriteTimeout))
 	}
 
-	b := strconv.AppendInt(append(client.space, "HTTP/1.1 "...), int64(status), 10)
+	b := strconv.AppendInt(append(client.buffer, "HTTP/1.1 "...), int64(status), 10)
 	b = append(append(b, ' '), http.StatusText(status)...)
 	b = append(append(b, "\r\nDate: "...), client.dates.date...)
 	for i, v := range values {
@@ -48,14 +49,54 @@ func WriteResponse(w http.ResponseWriter, status int, names, values []string, bo
 	}
 }
 
-// setHeaders sets the headers that have a value. h keeps values.
+// setHeaders sets the headers that have a value. h retains the values slice.
 func setHeaders(h http.Header, names, values []string) {
 	for i, name := range names {
 		if values[i] != "" {
 			h[name] = values[i : i+1 : i+1]
 		}
-		if i > 0 && values[i] != "" && names[i-1] == name { // the second of its name
+		if i > 0 && values[i] != "" && names[i-1] == name { // a repeated header
 			h[name] = values[i-1 : i+1 : i+1]
 		}
 	}
 }
+
+// Writer is the response writer of a plain request. Handlers must respond through WriteResponse.
+type Writer struct {
+	net.Conn
+	header http.Header // set by handlers
+	buffer []byte      // reused for each response
+	dates  *dateCache
+	State  *ConnState
+}
+
+// ConnState is what a handler keeps with a connection from one request to the next.
+type ConnState struct {
+	Workspace any  // the handler's own memory; nil at the first request
+	Quick     bool // set by the handler if the last request was served quickly; see yieldIfQuick
+}
+
+// dateCache holds a connection's last Date header. The write deadline is renewed whenever the date changes.
+type dateCache struct {
+	unix int64
+	date []byte
+}
+
+func (c Writer) Header() http.Header { return c.header }
+
+func (c Writer) WriteHeader(int) {}
+
+// Write sends raw bytes. After a failure the connection is closed.
+func (c Writer) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	if err != nil {
+		MarkLast(c.header)
+	}
+	return n, err
+}
+
+// MarkLast makes a response the last one of its connection, both for the front and for net/http.
+func MarkLast(h http.Header) { h["Connection"] = []string{"close"} }
+
+// IsLast reports whether MarkLast was called for a response.
+func IsLast(h http.Header) bool { return h["Connection"] != nil }

@@ -13,27 +13,27 @@ import (
 	"tandem/gateway/metrics"
 )
 
-// ShutdownTimeout limits the wait for requests in flight after the drain period. It lets an upload that began last use all of
-// its time to arrive.
-const ShutdownTimeout = readFor + 2*time.Second
+// ShutdownTimeout limits the wait for requests in flight after the drain period. It exceeds readTimeout, so that the
+// last upload can finish.
+const ShutdownTimeout = readTimeout + 2*time.Second
 
-// Server is what a planned stop has to end.
+// Server is a running front and its net/http server.
 type Server struct {
-	listener  net.Listener
-	server    *http.Server
-	Stopping  chan struct{}   // closing it makes the front end its idle connections
-	Served    chan error      // the result of server.Serve, which returns after the front's last connection
-	openAsked chan chan<- int // asks for the number of HTTP/1 connections that server has open
+	listener    net.Listener
+	server      *http.Server
+	Stopping    chan struct{}   // closing it makes the front end its idle connections
+	Served      chan error      // the result of server.Serve, which returns after the front's last connection
+	openQueries chan chan<- int // queries the number of HTTP/1 connections that server has open
 }
 
-// Serve serves a listener: plain requests by the front with the handler plain, all others by net/http.
+// Serve serves a listener. The front calls plain for plain requests, and net/http calls other for the rest.
 func Serve(listener net.Listener, plain, other http.Handler, draining <-chan struct{}, m metrics.Metrics,
 	log *slog.Logger) Server {
 	s := Server{listener: listener, server: NewHTTPServer(closeWhenDraining(draining, other), log),
-		Stopping: make(chan struct{}), Served: make(chan error, 1), openAsked: make(chan chan<- int)}
+		Stopping: make(chan struct{}), Served: make(chan error, 1), openQueries: make(chan chan<- int)}
 
 	changes := make(chan int)
-	go countOpen(changes, s.openAsked)
+	go countOpen(changes, s.openQueries)
 	s.server.ConnState = func(conn net.Conn, state http.ConnState) {
 		if _, isHTTP2 := conn.(*tls.Conn); isHTTP2 {
 			return
@@ -54,12 +54,12 @@ func Serve(listener net.Listener, plain, other http.Handler, draining <-chan str
 }
 
 // countOpen is the loop that adds up changes to the number of open connections.
-func countOpen(changes <-chan int, asked <-chan chan<- int) {
+func countOpen(changes <-chan int, queries <-chan chan<- int) {
 	for open := 0; ; {
 		select {
 		case change := <-changes:
 			open += change
-		case reply := <-asked:
+		case reply := <-queries:
 			reply <- open
 		}
 	}
@@ -77,10 +77,10 @@ func closeWhenDraining(draining <-chan struct{}, handler http.Handler) http.Hand
 	})
 }
 
-// Shutdown stops accepting connections and waits until every request that has begun is answered. It reports whether that
-// happened within ShutdownTimeout.
+// Shutdown stops accepting connections and waits for the response to every request that has begun. It reports whether
+// that happened within ShutdownTimeout.
 func Shutdown(s Server) bool {
-	late, cancel := context.WithTimeout(context.Background(), ShutdownTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), ShutdownTimeout)
 	defer cancel()
 
 	_ = s.listener.Close()
@@ -88,16 +88,16 @@ func Shutdown(s Server) bool {
 
 	select {
 	case <-s.Served:
-	case <-late.Done():
+	case <-ctx.Done():
 		return false
 	}
 
 	// Shutdown drops a request whose head net/http has not read yet, so it is left to end only HTTP/2 connections.
-	for open := make(chan int, 1); late.Err() == nil; time.Sleep(5 * time.Millisecond) {
+	for open := make(chan int, 1); ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
 		s.server.SetKeepAlivesEnabled(false) // also closes the connections that have become idle
-		s.openAsked <- open
+		s.openQueries <- open
 		if <-open == 0 {
-			return s.server.Shutdown(late) == nil
+			return s.server.Shutdown(ctx) == nil
 		}
 	}
 

@@ -7,8 +7,7 @@ import (
 	"tandem/shard"
 )
 
-// TestNoTracesUnlessACollectorIsNamed, and none by a protocol that is not spoken.
-func TestNoTracesUnlessACollectorIsNamed(t *testing.T) {
+func TestOpenNeedsCollectorAndSupportedProtocol(t *testing.T) {
 	if traces, err := Open(nil, shard.Layout{}, ""); traces != nil || err != nil {
 		t.Errorf("found %v, %v", traces, err)
 	}

@@ -1,0 +1,134 @@
+package auth
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strings"
+	"time"
+)
+
+// Roles lists the roles in ascending order: each includes those before it.
+var Roles = []string{"read", "write", "admin"}
+
+// Token is an authenticated identity, from the token file or a JWT.
+type Token struct {
+	role    int // index into Roles, or -1 for none
+	Name    string
+	expires time.Time // zero for never
+}
+
+// Config names the sources of tokens.
+type Config struct {
+	Tokens      string // path of the token file
+	JWTKeys     string // path or URL of a JWK Set
+	JWTAudience string
+	JWTIssuer   string
+	JWTRoles    string // the claim that holds the role
+}
+
+// Lookup authenticates the token that a client sent. Its error is safe to show to the client.
+type Lookup func(sent string) (Token, error)
+
+// Open loads the token file and the JWT keys, and keeps reloading them. It returns nil if neither is configured. It
+// closes hasKeys once the JWT keys have been read.
+func Open(c Config, hasKeys chan struct{}, log *slog.Logger) (Lookup, error) {
+	if c.Tokens == "" && c.JWTKeys == "" {
+		return nil, nil
+	}
+
+	current, err := openTokens(c.Tokens, log)
+	if err != nil {
+		return nil, err
+	}
+
+	var verifyJWT Lookup
+	if c.JWTKeys != "" {
+		keys, err := parseKeys(readKeys(c.JWTKeys))
+		if err != nil && !isURL(c.JWTKeys) {
+			return nil, fmt.Errorf("%s: %w", c.JWTKeys, err)
+		}
+		if err == nil {
+			close(hasKeys)
+		}
+
+		// An unreachable key server may come back soon. Until then only the token file applies.
+		set := newKeySet(keys)
+		go watchKeys(c.JWTKeys, err, set, hasKeys, log)
+		verifyJWT = newJWTLookup(c, set, log)
+	}
+
+	return func(sent string) (Token, error) {
+		token, err := findToken(*current.Load(), sent, time.Now())
+		if err == errUnknown && verifyJWT != nil && strings.Count(sent, ".") == 2 {
+			return verifyJWT(sent)
+		}
+
+		return token, err
+	}, nil
+}
+
+// ParseHeader returns the token in an Authorization header. With Basic authentication the token is the password, and
+// a browser may have added it to a cross-origin request on its own.
+func ParseHeader(header string) (sent string, found, isBasic bool) {
+	scheme, sent, _ := strings.Cut(header, " ")
+	sent = strings.TrimSpace(sent)
+
+	isBasic = strings.EqualFold(scheme, "Basic")
+	if isBasic {
+		text, _ := base64.StdEncoding.DecodeString(sent) // invalid base64 yields an unknown token
+		_, sent, _ = strings.Cut(string(text), ":")
+	}
+
+	return sent, isBasic || strings.EqualFold(scheme, "Bearer"), isBasic
+}
+
+// Decision is the result of authorization. Status is 0 if the request is allowed. Challenge is the value of
+// WWW-Authenticate (RFC 6750, section 3).
+type Decision struct {
+	Status            int
+	Detail, Challenge string
+}
+
+// Decide checks the result of a Lookup against the role that a request needs.
+func Decide(t Token, lookupErr error, needed int) Decision {
+	if lookupErr != nil {
+		return Decision{http.StatusUnauthorized, lookupErr.Error(), `Bearer realm="tandem", error="invalid_token"`}
+	}
+	if t.role >= needed {
+		return Decision{}
+	}
+
+	has := "no role"
+	if t.role >= 0 {
+		has = "the role " + Roles[t.role]
+	}
+
+	return Decision{
+		Status:    http.StatusForbidden,
+		Detail:    fmt.Sprintf("the token %s has %s, but this request needs %s", t.Name, has, Roles[needed]),
+		Challenge: `Bearer realm="tandem", error="insufficient_scope", scope="` + Roles[needed] + `"`,
+	}
+}
+
+// recheckInterval is how often the token of an event stream is checked again.
+const recheckInterval = time.Second
+
+// CancelWhenInvalid cancels a stream once its token expires, is revoked or loses the needed role.
+func CancelWhenInvalid(stream context.Context, cancel func(), lookup Lookup, sent string, needed int) {
+	defer cancel()
+
+	for {
+		select {
+		case <-stream.Done():
+			return
+		case <-time.After(recheckInterval):
+		}
+
+		if token, err := lookup(sent); err != nil || token.role < needed {
+			return
+		}
+	}
+}

@@ -1,0 +1,150 @@
+package front
+
+import (
+	"bufio"
+	"bytes"
+	"crypto/tls"
+	"io"
+	"net"
+	"net/http"
+	"runtime"
+	"runtime/debug"
+	"time"
+)
+
+// resumedConn replays the bytes that the front has already read.
+type resumedConn struct {
+	net.Conn
+	in io.Reader
+}
+
+func (c resumedConn) Read(b []byte) (int, error) { return c.in.Read(b) }
+
+// serveClient serves a connection's plain requests. At the first other request it hands the connection off to net/http.
+func serveClient(f front, conn net.Conn) {
+	in := bufio.NewReaderSize(conn, readBufferSize)
+	heads := &headCache{}
+	connState := &ConnState{}
+	w := http.ResponseWriter(Writer{conn, http.Header{}, make([]byte, 0, writeBufferSize), &dateCache{}, connState})
+	remoteAddr := conn.RemoteAddr().String()
+
+	handedOff := false
+	handOff := func(resumed net.Conn) {
+		f.clients <- client{conn, clientHandoff}
+		_ = conn.SetDeadline(time.Time{})
+		f.handedOff <- accepted{resumed, nil}
+		handedOff = true
+	}
+
+	defer func() {
+		if cause := recover(); cause != nil {
+			f.log.Error("panic while serving a connection", "cause", cause, "stack", string(debug.Stack()))
+		}
+
+		f.clients <- client{conn, clientGone}
+		if !handedOff {
+			conn.Close()
+		}
+	}()
+
+	if secured, isTLS := conn.(*tls.Conn); isTLS {
+		if err := handshake(secured); err != nil {
+			rejectPlainHTTP(err)
+			return
+		}
+		if secured.ConnectionState().NegotiatedProtocol == "h2" {
+			handOff(conn)
+			return
+		}
+	}
+
+	// As in net/http, the first request begins with one byte within readTimeout, and each later one with four bytes
+	// within idleTimeout.
+	state := clientNew
+	timeout := readTimeout
+	minBytes := 1
+	var deadlineSetAt time.Time
+	afterPost := false
+
+	for {
+		if now := time.Now(); now.Sub(deadlineSetAt) > deadlineSlack {
+			_ = conn.SetReadDeadline(now.Add(timeout + deadlineSlack))
+			deadlineSetAt = now
+		}
+		if signaled(f.stopping) {
+			limitWait(conn, state)
+		}
+
+		if _, err := in.Peek(minBytes); err != nil {
+			return
+		}
+		if afterPost {
+			skipEmptyLines(in)
+		}
+
+		request, buffered := readPlain(conn, in, heads)
+		if request == nil {
+			handOff(resumedConn{conn, io.MultiReader(bytes.NewReader(buffered), conn)})
+			return
+		}
+
+		pipelined := in.Buffered() - int(request.ContentLength)
+		request.RemoteAddr = remoteAddr
+		afterPost = request.Method == http.MethodPost
+
+		f.handler.ServeHTTP(w, request)
+		_, _ = in.Discard(in.Buffered() - pipelined) // the unread part of the body
+
+		if IsLast(w.Header()) { // pipelined requests must not be executed (RFC 9112, section 9.6)
+			discardPipelined(conn, in)
+			return
+		}
+		clear(w.Header())
+		yieldIfQuick(connState)
+
+		if state == clientNew {
+			state = clientUsed
+			f.clients <- client{conn, state}
+			timeout = idleTimeout
+			minBytes = 4
+			deadlineSetAt = time.Time{}
+		}
+	}
+}
+
+// skipEmptyLines drops the line ends that some clients send after the body of a POST (RFC 9112, section 2.2). Like
+// net/http, it looks at four bytes.
+func skipEmptyLines(in *bufio.Reader) {
+	next, _ := in.Peek(4)
+	_, _ = in.Discard(len(next) - len(bytes.TrimLeft(next, "\r\n")))
+}
+
+// discardPipelined briefly reads what a pipelining client is still sending. Closing a socket with unread data resets
+// the connection, which can cost the client its last response.
+func discardPipelined(conn net.Conn, in *bufio.Reader) {
+	if in.Buffered() == 0 {
+		return
+	}
+
+	_ = conn.SetReadDeadline(time.Now().Add(PartialTimeout))
+	_, _ = io.Copy(io.Discard, in)
+}
+
+// yieldIfQuick yields after a quick request. The client's next request has usually arrived by the time this goroutine
+// runs again, which saves an empty read. Yielding under overload would keep the run queue full, so that the runtime
+// would rarely poll for the nodes' responses.
+func yieldIfQuick(state *ConnState) {
+	if state.Quick {
+		state.Quick = false
+		runtime.Gosched()
+	}
+}
+
+// handshake completes the TLS handshake within readTimeout.
+func handshake(conn *tls.Conn) error {
+	_ = conn.SetDeadline(time.Now().Add(readTimeout))
+	if err := conn.Handshake(); err != nil {
+		return err
+	}
+	return conn.SetDeadline(time.Time{})
+}
