@@ -47,7 +47,11 @@ func EmptyBacklog(listener net.Listener) {
 
 // dropSYNs attaches a socket filter, which sees each segment from its TCP header on.
 func dropSYNs(fd int) error {
-	const flagsOffset, syn, keepAll = 13, 0x02, 0xffffffff
+	const (
+		flagsOffset = 13
+		syn         = 0x02
+		keepAll     = 0xffffffff
+	)
 
 	program := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: flagsOffset},

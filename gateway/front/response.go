@@ -16,7 +16,7 @@ func WriteResponse(w http.ResponseWriter, status int, names, values []string, bo
 		setHeaders(w.Header(), names, slices.Clone(values))
 		w.WriteHeader(status)
 		if !headOnly {
-			_, _ = w.Write(body) // a client that has gone cannot be exchange
+			_, _ = w.Write(body) // fails only if the client is gone
 		}
 		return
 	}

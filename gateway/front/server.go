@@ -28,7 +28,7 @@ func Linger(handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		handler.ServeHTTP(w, r)
 		if r.Close && r.ContentLength != 0 && r.Header.Get("Expect") == "" {
-			_ = http.NewResponseController(w).Flush() // a client that has gone cannot be exchange
+			_ = http.NewResponseController(w).Flush() // fails only if the client is gone
 			_, _ = io.CopyN(io.Discard, r.Body, maxLingerBytes)
 		}
 	})

@@ -14,7 +14,7 @@ import (
 )
 
 // The response to a list or a batch stays in memory until the client has read it, so it reserves its size from a budget
-// (--unread-mb). Small responses have their own budget, which clients that read long ones slowly cannot exhaust.
+// (--buffered-mb). Small responses have their own budget, which clients that read long ones slowly cannot exhaust.
 
 const (
 	maxSmallResponse = 256 << 10
@@ -94,7 +94,7 @@ func reserve(service *Service, bytes int, deadline int64) (*reservation, *respon
 	case <-timeout.C:
 		service.reservations <- *r
 		service.Metrics.BufferFull.Inc()
-		return nil, newProblem(http.StatusServiceUnavailable, "response buffers are full because of slow clients (--unread-mb)")
+		return nil, newProblem(http.StatusServiceUnavailable, "response buffers are full because of slow clients (--buffered-mb)")
 	}
 }
 

@@ -101,7 +101,7 @@ func TestABudgetForLongLists(t *testing.T) {
 		t.Fatal(refused)
 	}
 	got := r.Must(503, "GET", "/api/user?limit=1000", "")
-	if !strings.Contains(got.Body, "--unread-mb") || got.Header.Get("Retry-After") == "" ||
+	if !strings.Contains(got.Body, "--buffered-mb") || got.Header.Get("Retry-After") == "" ||
 		r.metric("tandem_lists_crowded_total ") != 1 {
 		t.Errorf("%s %v", got.Body, got.Header)
 	}

@@ -39,7 +39,7 @@ type Tracer struct {
 // endpointVariables name the collector, as in the OTLP exporter specification. One of them enables tracing.
 var endpointVariables = [...]string{"OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"}
 
-// Open returns a Tracer, or nil if the environment names no collector. The OpenTelemetry library reads the other
+// Open returns a Tracer, or nil if the environment names no collector. The tracing library reads the other
 // OTEL_* variables. Errors wrap proc.ErrSettings.
 func Open(members []proc.Member, layout shard.Layout, build string) (*Tracer, error) {
 	hasEndpoint := os.Getenv(endpointVariables[0]) != "" || os.Getenv(endpointVariables[1]) != ""
