@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"text/tabwriter"
@@ -20,12 +21,12 @@ type subcommands struct {
 	Certs      certtool.Command   `cmd:"" help:"Create, renew and list the certificates of a cluster."`
 	Discard    offline.Discard    `cmd:"" help:"Discard a replica that differs from the other one."`
 	Migrate    offline.Migrate    `cmd:"" help:"Convert a data directory of an earlier format."`
-	Recover    offline.Recover    `cmd:"" help:"Make a cluster of data directories restored from copies."`
+	Recover    offline.Recover    `cmd:"" help:"Rebuild a cluster from data directories restored from copies."`
 }
 
 // commandParser returns the parser of the commands.
 func commandParser() *kong.Kong {
-	return kong.Must(&subcommands{}, kong.Name("node"))
+	return kong.Must(&subcommands{}, kong.Name("node"), kong.BindTo(os.Stdout, (*io.Writer)(nil)))
 }
 
 // namesCommand reports whether the arguments begin with a command. The server takes only flags.

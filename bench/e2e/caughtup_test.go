@@ -36,7 +36,7 @@ func TestCaughtUpWaitsForEveryReplica(t *testing.T) {
 		_, text := askStatusOf(t, c.plan.HTTP)
 		return text, nil
 	}, "16 with one, 0 not served")
-	c.awaitProbe(1, "--caught-up", 1, "cannot be asked")
+	c.awaitProbe(1, "--caught-up", 1, "query readiness")
 	c.awaitProbe(0, "--caught-up", 0, "") // leading without a backup is the other node's problem
 
 	c.kill(2)

@@ -1,7 +1,6 @@
 package acceptloss
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"slices"
@@ -59,19 +58,20 @@ func TestAShardIsReadPastAFileThatCannotBeOpened(t *testing.T) {
 	if err = os.WriteFile(newest, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	told := Command{Data: c.Data}
-	a := readDamage(openToAccept(accepting{told: told, out: &bytes.Buffer{}}))
-	if a.err != nil || !strings.Contains(a.bad[2], "Corruption") {
-		t.Fatalf("%v, %v", a.bad, a.err)
+
+	if db, _, err = openStore(c.Data); err != nil {
+		t.Fatal(err)
 	}
-	a.shards, a.shard, a.marks = []int{2}, 2, map[int]shard.Mark{2: {Reason: "r"}}
-	if a = salvageFiles(a); a.err == nil {
-		a = readShard(a)
+	if bad, err := store.BadFiles(db); err != nil || !strings.Contains(bad[2], "Corruption") {
+		t.Fatalf("%v, %v", bad, err)
 	}
-	if a.err != nil {
-		t.Fatal(a.err)
+	salvaged, err := openSalvaged(c.Data, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
 	}
-	if len(a.left.Users) != 100 || a.left.Last != 100 || a.folder == "" {
-		t.Errorf("%d users up to LSN %d are left, from a copy in %q", len(a.left.Users), a.left.Last, a.folder)
+
+	left, err := readLeftover(dataDir{db: db}, salvaged, 2, filepath.Join(c.Data, "none"))
+	if err != nil || len(left.Users) != 100 || left.Last != 100 {
+		t.Errorf("%d users up to LSN %d are left: %v", len(left.Users), left.Last, err)
 	}
 }

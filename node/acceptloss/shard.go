@@ -1,14 +1,15 @@
 package acceptloss
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"text/tabwriter"
 	"time"
 
 	"tandem/node/store"
@@ -16,148 +17,172 @@ import (
 	"tandem/shard/replica"
 )
 
-// keptPath is where what is left of a shard lies while its copy is replaced.
-func keptPath(folder string, s int) string {
-	return filepath.Join(folder, fmt.Sprintf("left-of-%02d.json", s))
+// lsnJump is the minimum by which an accepted loss advances the shard's LSN. No other replica's log then matches, so
+// that replica is sent a snapshot.
+const lsnJump = 1 << 20
+
+// acceptShards replaces each replica with its readable part, and prints a table. A dry run only reads. Shards in
+// unreadable are read from salvaged.
+func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged store.DB, dryRun bool,
+	out io.Writer) error {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "shard\tusers\tlast write\tunreadable buckets\tcorruption")
+
+	var warnings strings.Builder
+	finish := func(err error) error { // also after an error, to report the shards that are done
+		err = errors.Join(err, table.Flush())
+		fmt.Fprint(out, warnings.String())
+		return err
+	}
+
+	for _, s := range shards {
+		path := filepath.Join(d.path, fmt.Sprintf("left-of-%02d.json", s))
+		reason := d.marks[s].Reason
+		source := d.db
+		if unreadable[s] != "" {
+			source = salvaged
+		}
+
+		left, err := readLeftover(d, source, s, path)
+		if err != nil {
+			return finish(err)
+		}
+
+		if !dryRun {
+			if err = saveLeftover(d, s, left, path, out); err != nil {
+				return finish(err)
+			}
+			if d.db, err = emptyReplica(d.db, s); err != nil {
+				return finish(err)
+			}
+			if err = writeReplica(d, s, left); err != nil {
+				return finish(err)
+			}
+			if err = unmark(d, s, path); err != nil {
+				return finish(err)
+			}
+		}
+
+		fmt.Fprintf(table, "%d\t%d\tepoch %d, LSN %d\t%d of 256\t%s\n", s, len(left.Users), left.Epoch, left.Last,
+			left.Unread, reason)
+		if left.Beyond > 0 {
+			fmt.Fprintf(&warnings, "shard %d has %d more users than its bucket counts say: some deleted users have "+
+				"reappeared\n", s, left.Beyond)
+		}
+	}
+	if err := finish(nil); err != nil {
+		return err
+	}
+
+	if dryRun {
+		fmt.Fprintln(out, "dry run: nothing was changed. The unreadable part of these shards would be lost permanently")
+	} else {
+		fmt.Fprintln(out, "the loss is accepted: the readable part of these shards is now their data")
+	}
+	return nil
 }
 
-// readShard reads bucket by bucket what can be read of a shard; or the file with what was left of it, if an earlier run
-// of the command has begun to replace the copy: the mark says so, or, where the marks were lost meanwhile, a copy that
-// has no history yet. Any other file is of an earlier damage.
-func readShard(a accepting) accepting {
-	a.left = store.Leftover{}
-	kept, found, err := readKept(keptPath(a.told.Data, a.shard))
-	if accepting := a.marks[a.shard].Accepting; accepting || !store.HoldsShard(a.db, a.shard) {
-		if a.left = kept; err != nil || !found && accepting {
-			a.err = fmt.Errorf("%w: what was left of shard %d, which an earlier run has begun to replace: %w",
-				store.ErrFolder, a.shard, cmp.Or(err, fs.ErrNotExist))
-		}
-		return a
-	}
-	db := a.db
-	if a.bad[a.shard] != "" {
-		db = a.salvaged
-	}
-	if !store.HoldsShard(db, a.shard) { // none of its files can be opened
-		a.left.Unread = 256
-		return a
-	}
-	left, begun, failed := store.ReadLeft(db, a.shard)
-	if a.left = left; found && failed == nil && !begun {
-		if a.left = kept; err != nil {
-			a.err = fmt.Errorf("%w: what was left of shard %d, which an earlier run has begun to replace: %w",
-				store.ErrFolder, a.shard, err)
-		}
-	}
-	return a
-}
-
-// readKept reads the file with what was left of a shard; found is false where there is none. Errors: of the file
-// system, or of what is in it.
-func readKept(path string) (left store.Leftover, found bool, err error) {
+// readLeftover returns the readable part of shard s in source. If an earlier run was interrupted while replacing the
+// replica, it returns what that run saved at path instead. The mark shows such a run or, if the marks were lost, a
+// replica without history does. In any other case a file at path is from an earlier corruption.
+func readLeftover(d dataDir, source store.DB, s int, path string) (store.Leftover, error) {
 	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return left, false, nil
+	saved := !errors.Is(err, fs.ErrNotExist)
+
+	switch {
+	case d.marks[s].Accepting:
+	case !store.HoldsShard(d.db, s):
+		if !saved {
+			return store.Leftover{}, nil
+		}
+	case !store.HoldsShard(source, s): // none of its files is readable
+		return store.Leftover{Unread: 256}, nil
+	default:
+		left, hasHistory, metaErr := store.ReadLeft(source, s)
+		if !saved || metaErr != nil || hasHistory {
+			return left, nil
+		}
 	}
+
+	left := store.Leftover{Kept: true}
 	if err == nil {
 		err = store.Unseal(text, &left)
 	}
-	left.Kept = true
-	return left, true, err
+	if err != nil {
+		return left, fmt.Errorf("%w: read the data of shard %d saved by an interrupted run: %w", store.ErrFolder, s, err)
+	}
+	return left, nil
 }
 
-// keepShard writes what is left of a shard to a file of the folder, synced, and says so in the shard's mark, which from
-// then on holds for any copy: if the command ends in the middle, a start serves nothing of the shard, and another run
-// of the command goes on with the file.
-func keepShard(a accepting) accepting {
-	m := a.marks[a.shard]
-	if m.Accepting {
-		return a
+// saveLeftover durably writes left to path and records that in the shard's mark. If the command is then interrupted,
+// the node does not serve the shard, and the next run continues from the file.
+func saveLeftover(d dataDir, s int, left store.Leftover, path string, out io.Writer) error {
+	mark := d.marks[s]
+	if mark.Accepting {
+		return nil
 	}
-	if !a.left.Kept { // a file of an earlier damage is nobody's to delete unread
-		path := keptPath(a.told.Data, a.shard)
+
+	if !left.Kept { // never overwrite a file that was not read
 		aside := path + "." + time.Now().UTC().Format("20060102T150405.000Z")
 		if err := os.Rename(path, aside); err == nil {
-			fmt.Fprintln(a.out, "a file of an earlier run, which is not about this damage, is kept as", aside)
+			fmt.Fprintln(out, "a file from an earlier corruption was renamed to", aside)
 		}
 	}
-	text, err := store.Seal(a.left)
-	a.err = errors.Join(err, store.WriteWhole(keptPath(a.told.Data, a.shard), text), store.SyncFolder(a.told.Data))
-	if a.err == nil {
-		m.Accepting = true
-		a.marks[a.shard] = m
-		a.err = store.WriteMarks(a.told.Data, a.marks)
+
+	text, err := store.Seal(left)
+	if err = errors.Join(err, store.WriteWhole(path, text), store.SyncFolder(d.path)); err != nil {
+		return err
 	}
-	return a
+
+	mark.Accepting = true
+	d.marks[s] = mark
+	return store.WriteMarks(d.path, d.marks)
 }
 
-// renewShard makes an empty copy of the shard in place of the damaged one.
-func renewShard(a accepting) accepting {
-	if !store.HoldsShard(a.db, a.shard) { // an earlier run ended between the two
-		a.db, a.err = store.AddFamilies(a.db, []int{a.shard})
-		return a
+// emptyReplica replaces the column family of shard s with an empty one.
+func emptyReplica(db store.DB, s int) (store.DB, error) {
+	if !store.HoldsShard(db, s) { // an earlier run was interrupted after dropping it
+		return store.AddFamilies(db, []int{s})
 	}
-	renewed, err := store.RenewFamily(a.db, a.shard)
-	if a.err = err; err == nil {
-		a.db = store.TakeFamily(a.db, renewed, a.shard)
+
+	family, err := store.RenewFamily(db, s)
+	if err != nil {
+		return db, err
 	}
-	return a
+	return store.TakeFamily(db, family, s), nil
 }
 
-// storeShard fills the new copy with what is left. Its history begins with the log's new end, which no other replica's
-// log fits.
-func storeShard(a accepting) accepting {
-	layout, family, counts := shard.Layout{Nodes: len(strings.Split(a.identity.Ring, ",")), Shards: a.identity.Shards},
-		store.FamilyID(a.db, a.shard), store.Buckets{}
-	for rest := a.left.Users; len(rest) > 0 && a.err == nil; {
-		n := min(len(rest), 1000)
-		part := store.RecordsPart(store.Copy{Layout: layout, Shard: a.shard, Family: family, Counts: &counts}, rest[:n])
-		a.err = store.WriteBatch(a.db, store.JoinParts(nil, []store.Part{part}))
-		rest = rest[n:]
+// writeReplica fills the empty replica with left. Its history begins at an LSN that no other replica has.
+func writeReplica(d dataDir, s int, left store.Leftover) error {
+	ring := strings.Split(d.identity.Ring, ",")
+	layout := shard.Layout{Nodes: len(ring), Shards: d.identity.Shards}
+	family := store.FamilyID(d.db, s)
+
+	var counts store.Buckets
+	for users := range slices.Chunk(left.Users, 1000) {
+		part := store.RecordsPart(store.Copy{Layout: layout, Shard: s, Family: family, Counts: &counts}, users)
+		if err := store.WriteBatch(d.db, store.JoinParts(nil, []store.Part{part})); err != nil {
+			return err
+		}
 	}
 
-	// The distance differs by node: if both accept the loss of one shard, what is left of it must not look the same.
-	node := slices.Index(strings.Split(a.identity.Ring, ","), a.identity.Node)
-	last := a.left.Last + acceptedJump*uint64(max(node, 0)+1)
-	end := replica.Effect{LSN: last, History: []shard.Position{{Epoch: max(a.left.Epoch, 1), LSN: last}}}
-	if a.err == nil {
-		a.err = store.WriteBatch(a.db, store.JoinParts(nil, []store.Part{store.WholePart(a.shard, family, &end,
-			counts, 0)}))
+	// The jump differs by node: if both accept the loss of one shard, their replicas must not look the same.
+	node := slices.Index(ring, d.identity.Node)
+	last := left.Last + lsnJump*uint64(max(node, 0)+1)
+	end := replica.Effect{LSN: last, History: []shard.Position{{Epoch: max(left.Epoch, 1), LSN: last}}}
+	part := store.WholePart(s, family, &end, counts, 0)
+	if err := store.WriteBatch(d.db, store.JoinParts(nil, []store.Part{part})); err != nil {
+		return err
 	}
-	if a.err == nil {
-		a.err = store.FlushShard(a.db, a.shard)
-	}
-	return a
+
+	return store.FlushShard(d.db, s)
 }
 
-// unmarkShard takes the shard's mark away, and the file with what was left.
-func unmarkShard(a accepting) accepting {
-	delete(a.marks, a.shard)
-	if a.err = store.SaveMarks(a.db, a.told.Data, a.marks); a.err == nil {
-		a.err = errors.Join(os.Remove(keptPath(a.told.Data, a.shard)), store.SyncFolder(a.told.Data))
+// unmark removes the shard's mark, and then the file saved at path.
+func unmark(d dataDir, s int, path string) error {
+	delete(d.marks, s)
+	if err := store.SaveMarks(d.db, d.path, d.marks); err != nil {
+		return err
 	}
-	return a
-}
-
-// salvageFiles opens, if one of the chosen shards has a file that cannot be opened, a copy of the store that lacks such
-// files (store.Salvage). One file that spans a whole shard would else hide all
-// others, and what was deleted as a whole would show. The copy is of links to the files, and goes when the command
-// ends.
-func salvageFiles(a accepting) accepting {
-	needed := false
-	for _, s := range a.shards {
-		needed = needed || a.bad[s] != ""
-	}
-	if !needed {
-		return a
-	}
-	if a.folder, a.err = os.MkdirTemp(a.told.Data, "salvage-"); a.err != nil {
-		return a
-	}
-	if a.err = store.Salvage(a.data, a.folder); a.err != nil {
-		return a
-	}
-	o := store.Options{Data: a.folder, Shards: shard.MaxShards, CacheMB: 64}
-	a.salvaged, a.err = store.Open(o, false, false, false)
-	return a
+	return errors.Join(os.Remove(path), store.SyncFolder(d.path))
 }

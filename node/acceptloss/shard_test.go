@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -50,24 +51,24 @@ func TestWhatAnEarlierRunHasKept(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			path := keptPath(wiring.Config.Data, 2)
+			path := filepath.Join(wiring.Config.Data, "left-of-02.json")
 			if c.text != "" && os.WriteFile(path, []byte(c.text), 0o600) != nil {
 				t.Fatal("cannot write")
 			}
-			a := accepting{told: Command{Data: wiring.Config.Data}, out: &bytes.Buffer{}, db: db, shard: 2,
+			d := dataDir{path: wiring.Config.Data, db: db,
 				marks: map[int]shard.Mark{2: {Store: 1 << 16, Copy: 1, Reason: "r", Accepting: c.accepting}}}
-			a = readShard(a)
-			if (a.err != nil) != (c.users < 0) || a.err == nil && len(a.left.Users) != c.users {
-				t.Fatalf("%d users, %v", len(a.left.Users), a.err)
+			left, err := readLeftover(d, db, 2, path)
+			if (err != nil) != (c.users < 0) || err == nil && len(left.Users) != c.users {
+				t.Fatalf("%d users, %v", len(left.Users), err)
 			}
-			if a.err != nil {
+			if err != nil {
 				if now, err := os.ReadFile(path); c.text != "" && (err != nil || string(now) != c.text) {
 					t.Error("the file was touched")
 				}
 				return
 			}
-			if a = keepShard(a); a.err != nil || !a.marks[2].Accepting {
-				t.Fatalf("%+v, %v", a.marks, a.err)
+			if err = saveLeftover(d, 2, left, path, &bytes.Buffer{}); err != nil || !d.marks[2].Accepting {
+				t.Fatalf("%+v, %v", d.marks, err)
 			}
 			names, _ := store.NamesIn(wiring.Config.Data)
 			aside := 0
@@ -76,9 +77,11 @@ func TestWhatAnEarlierRunHasKept(t *testing.T) {
 					aside++
 				}
 			}
-			if kept, found, err := readKept(path); err != nil || !found || len(kept.Users) != c.users ||
-				(aside == 1) != c.aside {
-				t.Errorf("kept %d, %v, %v; %d beside it", len(kept.Users), found, err, aside)
+			var kept store.Leftover
+			text, err := os.ReadFile(path)
+			err = errors.Join(err, store.Unseal(text, &kept))
+			if err != nil || len(kept.Users) != c.users || (aside == 1) != c.aside {
+				t.Errorf("kept %d, %v; %d beside it", len(kept.Users), err, aside)
 			}
 		})
 	}
@@ -90,9 +93,9 @@ func TestAFolderInUse(t *testing.T) {
 	if err := store.InUse(dir); err != nil {
 		t.Error(err)
 	}
-	a := openToAccept(accepting{told: Command{Data: dir, DryRun: true}, out: &bytes.Buffer{}})
-	if !errors.Is(a.err, store.ErrFolder) || !strings.Contains(a.err.Error(), "data folder of a node") {
-		t.Error(a.err)
+	err := Command{Data: dir, DryRun: true}.Run(&bytes.Buffer{})
+	if !errors.Is(err, store.ErrFolder) || !strings.Contains(err.Error(), "a node's data directory") {
+		t.Error(err)
 	}
 }
 
@@ -107,9 +110,9 @@ func TestBothNodesAcceptALossAtDifferentPositions(t *testing.T) {
 		}
 
 		identity := store.Identity{Node: name, Ring: "db-0,db-1,db-2", Shards: nodetest.Layout.Shards}
-		a := storeShard(accepting{db: db, identity: identity, shard: 2, left: store.Leftover{Epoch: 3, Last: 9}})
+		writeErr := writeReplica(dataDir{db: db, identity: identity}, 2, store.Leftover{Epoch: 3, Last: 9})
 		stored, _, err := store.ReadLeft(db, 2)
-		if err = errors.Join(a.err, err); err != nil {
+		if err = errors.Join(writeErr, err); err != nil {
 			t.Fatal(err)
 		}
 

@@ -19,63 +19,67 @@ import (
 	"tandem/wire/proc"
 )
 
-// certsHelp says what the commands are for.
-const certsHelp = "Makes and renews the certificates of a cluster, each process's in a folder of its own for --certs. " +
-	"The folder \"authority\" has the key that signs them: keep it where no process runs."
+const help = "Creates and renews the certificates of a cluster, with one directory for each process's --certs. " +
+	"The directory \"authority\" contains the CA's private key: keep it off the machines that run the cluster."
 
-// Command are the commands "node certs …".
+// Command holds the subcommands of "node certs".
 type Command struct {
-	Init  initCerts  `cmd:"" help:"Make an authority, and the certificates of a whole cluster."`
-	Issue issueCerts `cmd:"" help:"Make one more certificate."`
-	Renew renewCerts `cmd:"" help:"Make all certificates anew, or replace the authority."`
-	Show  showCerts  `cmd:"" help:"List all certificates, and how long they hold."`
+	Init  initCerts  `cmd:"" help:"Create a CA and the certificates of a whole cluster."`
+	Issue issueCerts `cmd:"" help:"Issue one more certificate."`
+	Renew renewCerts `cmd:"" help:"Renew all certificates, or replace the CA."`
+	Show  showCerts  `cmd:"" help:"List all certificates and when they expire."`
 }
 
-// certsFolder is where certificates are, and how new ones are made.
-type certsFolder struct {
-	Dir   string `help:"Folder of all certificates." default:"certs"`
-	Days  int    `help:"For how many days new certificates hold." default:"365"`
-	Owner string `help:"Who is to own the files of the processes; only root can give them away." placeholder:"UID:GID"`
+// issueFlags are the flags shared by the subcommands that issue certificates.
+type issueFlags struct {
+	Dir   string `help:"Directory of all certificates." default:"certs"`
+	Days  int    `help:"Validity of new certificates in days." default:"365"`
+	Owner string `help:"Owner of the processes' files; changing it requires root." placeholder:"UID:GID"`
 }
 
-// authorityName is the folder of the authority, and restName that of the certificate of REST.
+// Reserved directory names.
 const (
-	authorityName = "authority"
-	restName      = "rest"
+	caDirName   = "authority"
+	restDirName = "rest"
 )
 
-// errCerts is the class of certificates that cannot be made.
+// errCerts is wrapped by the errors of this package.
 var errCerts = errors.New("certificates")
 
 // Help returns the text that --help shows below the summary.
-func (Command) Help() string { return certsHelp }
+func (Command) Help() string { return help }
 
-// initCerts is told of "node certs init".
+// initCerts holds the flags of "node certs init".
 type initCerts struct {
-	certsFolder
-	Cluster       string   `help:"Name of the cluster." default:"tandem"`
-	Nodes         []string `help:"Names of its nodes." default:"db-0,db-1,db-2"`
-	Gateways      []string `help:"Names of its gateways." default:"gateway"`
-	Debug         []string `help:"Names of people who read lines of text." default:"debug"`
-	Hosts         []string `help:"Names and addresses at which clients reach REST." default:"localhost,127.0.0.1,gateway"`
-	AuthorityDays int      `name:"authority-days" help:"For how many days the authority holds." default:"3650"`
-	IfMissing     bool     `name:"if-missing" help:"Do nothing where there is an authority."`
+	issueFlags
+	Cluster   string   `help:"Name of the cluster." default:"tandem"`
+	Nodes     []string `help:"Names of its nodes." default:"db-0,db-1,db-2"`
+	Gateways  []string `help:"Names of its gateways." default:"gateway"`
+	Debug     []string `help:"Names of people who may use text commands." default:"debug"`
+	Hosts     []string `help:"Host names and IP addresses of the REST API." default:"localhost,127.0.0.1,gateway"`
+	CADays    int      `name:"ca-days" aliases:"authority-days" help:"Validity of the CA in days." default:"3650"`
+	IfMissing bool     `name:"if-missing" help:"Do nothing if a CA exists."`
 }
 
-// Run makes everything that a cluster needs. It never writes over a file.
+// Run creates the CA and all certificates. It never overwrites a file.
 func (c initCerts) Run() error {
-	at := filepath.Join(c.Dir, authorityName)
-	if _, err := os.Stat(filepath.Join(at, certs.CertName)); err == nil && c.IfMissing {
+	caDir := filepath.Join(c.Dir, caDirName)
+	if _, err := os.Stat(filepath.Join(caDir, certs.CertName)); err == nil && c.IfMissing {
 		return nil
 	}
 	if err := proc.CheckName("--cluster", c.Cluster); err != nil {
 		return err
 	}
-	ca, err := certs.NewAuthority(c.Cluster, time.Now(), time.Duration(c.AuthorityDays)*24*time.Hour)
-	if err == nil {
-		err = writeNew(at, ca, nil, "")
+
+	ca, err := certs.NewAuthority(c.Cluster, time.Now(), time.Duration(c.CADays)*24*time.Hour)
+	if err != nil {
+		return err
 	}
-	wanted := []certs.Wanted{}
+	if err = writeNew(caDir, ca, nil, ""); err != nil {
+		return err
+	}
+
+	var wanted []certs.Wanted
 	for role, names := range map[string][]string{shard.RoleNode: c.Nodes, shard.RoleGateway: c.Gateways,
 		shard.RoleDebug: c.Debug} {
 		for _, name := range names {
@@ -85,45 +89,49 @@ func (c initCerts) Run() error {
 	if len(c.Hosts) > 0 {
 		wanted = append(wanted, certs.Wanted{Hosts: c.Hosts})
 	}
+
 	for _, want := range wanted {
-		if err == nil {
-			err = issueNew(c.certsFolder, ca, want)
+		if err = issueNew(c.issueFlags, ca, want); err != nil {
+			return err
 		}
 	}
-	if err == nil {
-		fmt.Printf("%s has a folder for --certs of each process; node certs show --dir %s lists them\n", c.Dir, c.Dir)
-	}
-	return err
+
+	fmt.Printf("%s has one directory for each process's --certs; list them with node certs show --dir %s\n", c.Dir, c.Dir)
+	return nil
 }
 
-// issueCerts is told of "node certs issue".
+// issueCerts holds the flags of "node certs issue".
 type issueCerts struct {
-	certsFolder
+	issueFlags
 	Cluster string `help:"Name of the cluster." default:"tandem"`
 	Role    string `arg:"" help:"node, gateway or debug." enum:"node,gateway,debug"`
 	Name    string `arg:"" help:"Name of the process or person."`
 }
 
-// Run makes one more certificate.
+// Run issues one certificate.
 func (c issueCerts) Run() error {
-	ca, err := readPair(filepath.Join(c.Dir, authorityName))
-	if err == nil {
-		err = issueNew(c.certsFolder, ca, certs.Wanted{Who: shard.Identity{Cluster: c.Cluster, Role: c.Role, Name: c.Name}})
+	ca, err := readPair(filepath.Join(c.Dir, caDirName))
+	if err != nil {
+		return err
 	}
-	return err
+
+	who := shard.Identity{Cluster: c.Cluster, Role: c.Role, Name: c.Name}
+	return issueNew(c.issueFlags, ca, certs.Wanted{Who: who})
 }
 
-// issueNew makes a certificate, in a folder that is named after whom it is for.
-func issueNew(c certsFolder, ca certs.Pair, want certs.Wanted) error {
-	name := restName
+// issueNew issues a certificate into a directory named after its subject.
+func issueNew(c issueFlags, ca certs.Pair, want certs.Wanted) error {
+	name := restDirName
 	if want.Hosts == nil {
-		if name = want.Who.Name; name == authorityName || name == restName {
-			return fmt.Errorf("%w: %q is the name of another folder", errCerts, name)
+		name = want.Who.Name
+		if name == caDirName || name == restDirName {
+			return fmt.Errorf("%w: the name %q is reserved", errCerts, name)
 		}
 		if err := proc.CheckName("the name of a "+want.Who.Role, name); err != nil {
 			return err
 		}
 	}
+
 	want.Life = time.Duration(c.Days) * 24 * time.Hour
 	pair, err := certs.Issue(ca, want, time.Now())
 	if err != nil {
@@ -132,21 +140,23 @@ func issueNew(c certsFolder, ca certs.Pair, want certs.Wanted) error {
 	return writeNew(filepath.Join(c.Dir, name), pair, ca.Cert, c.Owner)
 }
 
-// writeNew writes the files of a process, keys for their owner alone. Error: if there is one already.
+// writeNew writes a process's files, and fails if one exists. Only the owner can read the key.
 func writeNew(dir string, pair certs.Pair, ca []byte, owner string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
+
 	uid, gid := -1, -1
 	if owner != "" {
 		user, group, _ := strings.Cut(owner, ":")
-		first, bad := strconv.Atoi(user)
-		second, worse := strconv.Atoi(group)
-		if bad != nil || worse != nil {
+		var uidErr, gidErr error
+		uid, uidErr = strconv.Atoi(user)
+		gid, gidErr = strconv.Atoi(group)
+		if uidErr != nil || gidErr != nil {
 			return fmt.Errorf("%w: --owner: expected UID:GID, found %q", errCerts, owner)
 		}
-		uid, gid = first, second
 	}
+
 	for name, text := range map[string][]byte{certs.KeyName: pair.Key, certs.CertName: pair.Cert, certs.CAName: ca} {
 		if text == nil {
 			continue
@@ -155,14 +165,16 @@ func writeNew(dir string, pair certs.Pair, ca []byte, owner string) error {
 		if name == certs.KeyName {
 			mode = 0o600
 		}
+
 		file, err := os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
 		if errors.Is(err, fs.ErrExist) {
-			return fmt.Errorf("%w: %s is there already, and nothing is written over; node certs renew replaces it", errCerts,
+			return fmt.Errorf("%w: %s already exists; use node certs renew to replace it", errCerts,
 				filepath.Join(dir, name))
 		}
 		if err != nil {
 			return err
 		}
+
 		_, err = file.Write(text)
 		if err == nil && owner != "" {
 			err = file.Chown(uid, gid)
@@ -177,17 +189,17 @@ func writeNew(dir string, pair certs.Pair, ca []byte, owner string) error {
 // readPair reads a certificate and its key.
 func readPair(dir string) (certs.Pair, error) {
 	cert, err := os.ReadFile(filepath.Join(dir, certs.CertName))
-	key, bad := os.ReadFile(filepath.Join(dir, certs.KeyName))
-	return certs.Pair{Cert: cert, Key: key}, errors.Join(err, bad)
+	key, keyErr := os.ReadFile(filepath.Join(dir, certs.KeyName))
+	return certs.Pair{Cert: cert, Key: key}, errors.Join(err, keyErr)
 }
 
-// issuedCert is a certificate in a folder.
+// issuedCert is a certificate and its directory.
 type issuedCert struct {
-	folder string
-	leaf   *x509.Certificate
+	dir  string
+	leaf *x509.Certificate
 }
 
-// listCerts reads the certificates of all folders, but for the authority's.
+// listCerts reads the certificates of all subdirectories, including the CA's.
 func listCerts(dir string) ([]issuedCert, error) {
 	paths, _ := filepath.Glob(filepath.Join(dir, "*", certs.CertName)) // the pattern is well-formed
 	found := []issuedCert{}
@@ -196,6 +208,7 @@ func listCerts(dir string) ([]issuedCert, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		block, _ := pem.Decode(text)
 		if block == nil {
 			return nil, fmt.Errorf("%w: %s: expected PEM", errCerts, path)
@@ -206,15 +219,16 @@ func listCerts(dir string) ([]issuedCert, error) {
 		}
 		found = append(found, issuedCert{filepath.Dir(path), leaf})
 	}
+
 	if len(found) == 0 {
-		return nil, fmt.Errorf("%w: none in %s; node certs init makes them", errCerts, dir)
+		return nil, fmt.Errorf("%w: none in %s; node certs init creates them", errCerts, dir)
 	}
 	return found, nil
 }
 
-// showCerts is told of "node certs show".
+// showCerts holds the flags of "node certs show".
 type showCerts struct {
-	Dir string `help:"Folder of all certificates." default:"certs"`
+	Dir string `help:"Directory of all certificates." default:"certs"`
 }
 
 // Run lists all certificates.
@@ -223,14 +237,15 @@ func (c showCerts) Run() error {
 	if err != nil {
 		return err
 	}
+
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "folder\tof\tserial\tissued by\texpires\tdays left")
+	fmt.Fprintln(table, "directory\tsubject\tserial\tissuer\texpires\tdays left")
 	for _, f := range found {
-		of := strings.Join(f.leaf.DNSNames, ",")
+		subject := strings.Join(f.leaf.DNSNames, ",")
 		if len(f.leaf.URIs) > 0 {
-			of = f.leaf.URIs[0].String()
+			subject = f.leaf.URIs[0].String()
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%d\n", f.folder, of, f.leaf.SerialNumber.Text(16),
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%d\n", f.dir, subject, f.leaf.SerialNumber.Text(16),
 			f.leaf.Issuer.CommonName, f.leaf.NotAfter.UTC().Format(time.DateOnly),
 			int(time.Until(f.leaf.NotAfter)/(24*time.Hour)))
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alecthomas/kong"
+
 	"tandem/shard"
 	"tandem/wire/certs"
 )
@@ -16,8 +18,8 @@ import (
 func madeCerts(t *testing.T) (initCerts, string) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "certs")
-	c := initCerts{certsFolder: certsFolder{Dir: dir, Days: 100}, Cluster: "test", Nodes: []string{"db-0", "db-1"},
-		Gateways: []string{"gw"}, Hosts: []string{"localhost", "10.1.1.1"}, AuthorityDays: 1000}
+	c := initCerts{issueFlags: issueFlags{Dir: dir, Days: 100}, Cluster: "test", Nodes: []string{"db-0", "db-1"},
+		Gateways: []string{"gw"}, Hosts: []string{"localhost", "10.1.1.1"}, CADays: 1000}
 	if err := c.Run(); err != nil {
 		t.Fatal(err)
 	}
@@ -36,20 +38,20 @@ func TestCertificatesOfACluster(t *testing.T) {
 			t.Errorf("%s: %v, %v", key, info.Mode(), err)
 		}
 	}
-	if err := c.Run(); !errors.Is(err, errCerts) || !strings.Contains(err.Error(), "written over") {
+	if err := c.Run(); !errors.Is(err, errCerts) || !strings.Contains(err.Error(), "already exists") {
 		t.Errorf("a second time: %v", err)
 	}
 	if c.IfMissing = true; c.Run() != nil {
 		t.Error("a second time, if missing")
 	}
-	more := issueCerts{certsFolder{Dir: dir, Days: 1000000}, "test", shard.RoleDebug, "ada"}
+	more := issueCerts{issueFlags{Dir: dir, Days: 1000000}, "test", shard.RoleDebug, "ada"}
 	if err := more.Run(); err != nil {
 		t.Error(err)
 	}
 	if err := more.Run(); !errors.Is(err, errCerts) {
 		t.Errorf("one more, twice: %v", err)
 	}
-	for _, name := range []string{authorityName, restName, "a/b", ""} {
+	for _, name := range []string{caDirName, restDirName, "a/b", ""} {
 		if more.Name = name; more.Run() == nil {
 			t.Errorf("%q is a name", name)
 		}
@@ -59,9 +61,20 @@ func TestCertificatesOfACluster(t *testing.T) {
 		t.Fatalf("%v, %v", found, err)
 	}
 	for _, f := range found {
-		if f.leaf.NotAfter.After(found[1].leaf.NotAfter) && f.folder != found[1].folder {
-			t.Errorf("%s outlives the authority", f.folder)
+		if f.leaf.NotAfter.After(found[1].leaf.NotAfter) && f.dir != found[1].dir {
+			t.Errorf("%s outlives the authority", f.dir)
 		}
+	}
+}
+
+func TestFormerFlagNamesStillWork(t *testing.T) {
+	var c Command
+	parser := kong.Must(&c)
+	if _, err := parser.Parse([]string{"init", "--authority-days=7"}); err != nil || c.Init.CADays != 7 {
+		t.Errorf("got %+v, %v", c.Init, err)
+	}
+	if _, err := parser.Parse([]string{"renew", "--authority"}); err != nil || !c.Renew.NewCA {
+		t.Errorf("got %+v, %v", c.Renew, err)
 	}
 }
 
@@ -94,7 +107,7 @@ func TestRenewingInSteps(t *testing.T) {
 	}
 	first := now()
 	before := first
-	for _, step := range []renewCerts{{Dir: dir, Days: 50}, {Dir: dir, Days: 50, Authority: true}, {Dir: dir, Days: 50},
+	for _, step := range []renewCerts{{Dir: dir, Days: 50}, {Dir: dir, Days: 50, NewCA: true}, {Dir: dir, Days: 50},
 		{Dir: dir, Days: 50, DropOld: true}} {
 		if err := step.Run(); err != nil {
 			t.Fatal(err)

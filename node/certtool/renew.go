@@ -3,6 +3,7 @@ package certtool
 import (
 	"bytes"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,35 +14,27 @@ import (
 	"tandem/wire/certs"
 )
 
-// renewCerts is told of "node certs renew".
+// renewCerts holds the flags of "node certs renew".
 type renewCerts struct {
-	Dir       string `help:"Folder of all certificates." default:"certs"`
-	Days      int    `help:"For how many days new certificates hold." default:"365"`
-	Authority bool   `help:"Make a new authority, which all trust beside the old one; certificates stay. Renew them next."`
-	DropOld   bool   `name:"drop-old" help:"Trust the newest authority only; certificates stay. For when all are renewed."`
+	Dir     string `help:"Directory of all certificates." default:"certs"`
+	Days    int    `help:"Validity of new certificates in days." default:"365"`
+	NewCA   bool   `name:"new-ca" aliases:"authority" help:"Create a new CA, trusted alongside the old one, and keep the certificates. Renew them next."`
+	DropOld bool   `name:"drop-old" help:"Trust only the newest CA, and keep the certificates. Use it after all are renewed."`
 }
 
-// Run makes new certificates for those that are there, each for whom it was. With --authority or --drop-old it changes
-// only whom all trust, so that each step can reach all processes before the next.
+// Run renews every certificate. With --new-ca or --drop-old it changes only the trusted CAs, so that each step of a
+// rotation can reach all processes before the next.
 func (c renewCerts) Run() error {
-	found, err := listCerts(c.Dir)
-	at := filepath.Join(c.Dir, authorityName)
-	ca, bad := readPair(at)
-	if err != nil || bad != nil {
-		return fmt.Errorf("%w: %w, %w", errCerts, err, bad)
+	caDir := filepath.Join(c.Dir, caDirName)
+	found, listErr := listCerts(c.Dir)
+	ca, err := readPair(caDir)
+	if err = errors.Join(listErr, err); err != nil {
+		return fmt.Errorf("%w: %w", errCerts, err)
 	}
+
 	switch {
-	case c.Authority:
-		life := found[0].leaf.NotAfter.Sub(found[0].leaf.NotBefore)
-		cluster := ""
-		for _, f := range found {
-			if f.folder == at {
-				life = f.leaf.NotAfter.Sub(f.leaf.NotBefore)
-			} else if len(f.leaf.URIs) > 0 {
-				cluster = f.leaf.URIs[0].Host
-			}
-		}
-		next, err := certs.NewAuthority(cluster, time.Now(), life)
+	case c.NewCA:
+		next, err := nextCA(found, caDir)
 		if err != nil {
 			return err
 		}
@@ -50,43 +43,69 @@ func (c renewCerts) Run() error {
 		newest, _ := pem.Decode(ca.Cert)
 		ca.Cert = pem.EncodeToMemory(newest)
 	}
-	if err = replaceFile(filepath.Join(at, certs.KeyName), ca.Key); err == nil {
-		err = replaceFile(filepath.Join(at, certs.CertName), ca.Cert)
+
+	if err = replaceFile(filepath.Join(caDir, certs.KeyName), ca.Key); err != nil {
+		return err
 	}
+	if err = replaceFile(filepath.Join(caDir, certs.CertName), ca.Cert); err != nil {
+		return err
+	}
+
 	for _, f := range found {
-		if f.folder == at || err != nil {
+		if f.dir == caDir {
 			continue
 		}
-		if err = replaceFile(filepath.Join(f.folder, certs.CAName), ca.Cert); err == nil && !c.Authority && !c.DropOld {
+
+		err = replaceFile(filepath.Join(f.dir, certs.CAName), ca.Cert)
+		if err == nil && !c.NewCA && !c.DropOld {
 			err = renewOne(f, ca, time.Duration(c.Days)*24*time.Hour)
 		}
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
-// renewOne makes a certificate anew, for whom it was.
-func renewOne(f issuedCert, ca certs.Pair, life time.Duration) error {
-	want, err := certs.Wanted{Hosts: f.leaf.DNSNames, Life: life}, error(nil)
+// nextCA creates a CA with the same cluster name and lifetime as the current one.
+func nextCA(found []issuedCert, caDir string) (certs.Pair, error) {
+	life := found[0].leaf.NotAfter.Sub(found[0].leaf.NotBefore)
+	cluster := ""
+	for _, f := range found {
+		if f.dir == caDir {
+			life = f.leaf.NotAfter.Sub(f.leaf.NotBefore)
+		} else if len(f.leaf.URIs) > 0 {
+			cluster = f.leaf.URIs[0].Host
+		}
+	}
+	return certs.NewAuthority(cluster, time.Now(), life)
+}
+
+// renewOne replaces a certificate and its key, keeping the subject.
+func renewOne(f issuedCert, ca certs.Pair, life time.Duration) (err error) {
+	want := certs.Wanted{Hosts: f.leaf.DNSNames, Life: life}
 	for _, ip := range f.leaf.IPAddresses {
 		want.Hosts = append(want.Hosts, ip.String())
 	}
 	if len(f.leaf.URIs) > 0 {
-		want.Who, err = shard.ReadIdentity([]string{f.leaf.URIs[0].String()})
+		if want.Who, err = shard.ReadIdentity([]string{f.leaf.URIs[0].String()}); err != nil {
+			return err
+		}
 	}
+
+	pair, err := certs.Issue(ca, want, time.Now())
 	if err != nil {
 		return err
 	}
-	pair, err := certs.Issue(ca, want, time.Now())
-	if err == nil {
-		err = replaceFile(filepath.Join(f.folder, certs.KeyName), pair.Key)
+
+	// A process that reads between these two steps finds a mismatch, and retries.
+	if err = replaceFile(filepath.Join(f.dir, certs.KeyName), pair.Key); err != nil {
+		return err
 	}
-	if err == nil { // who reads the files in between finds that the two do not fit, and reads them again
-		err = replaceFile(filepath.Join(f.folder, certs.CertName), pair.Cert)
-	}
-	return err
+	return replaceFile(filepath.Join(f.dir, certs.CertName), pair.Cert)
 }
 
-// replaceFile puts a file in the place of another at once, with its mode and its owner.
+// replaceFile replaces a file atomically, keeping its mode and owner.
 func replaceFile(path string, text []byte) error {
 	old, err := os.ReadFile(path)
 	if err != nil || bytes.Equal(old, text) {
@@ -96,15 +115,19 @@ func replaceFile(path string, text []byte) error {
 	if err != nil {
 		return err
 	}
+
 	next := path + ".new"
-	if err = os.WriteFile(next, text, 0o600); err == nil {
-		err = os.Chmod(next, info.Mode().Perm())
+	if err = os.WriteFile(next, text, 0o600); err != nil {
+		return err
 	}
-	if owner, known := info.Sys().(*syscall.Stat_t); known && err == nil {
-		err = os.Chown(next, int(owner.Uid), int(owner.Gid))
+	if err = os.Chmod(next, info.Mode().Perm()); err != nil {
+		return err
 	}
-	if err == nil {
-		err = os.Rename(next, path)
+	if owner, ok := info.Sys().(*syscall.Stat_t); ok {
+		if err = os.Chown(next, int(owner.Uid), int(owner.Gid)); err != nil {
+			return err
+		}
 	}
-	return err
+
+	return os.Rename(next, path)
 }

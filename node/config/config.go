@@ -17,34 +17,34 @@ import (
 	"tandem/wire/proc"
 )
 
-// Config is what a node is told by flags, or by TANDEM_… in its environment.
+// Config holds a node's settings. Aliases are the names that earlier releases used.
 type Config struct {
 	Name              string           `help:"Name of this node; one of those in --nodes." placeholder:"db-0"`
-	Listen            string           `help:"Address for the wire protocol and lines of text." default:"127.0.0.1:7400"`
-	Data              string           `help:"Folder of this node's data; made if it is missing." default:"data"`
-	Nodes             string           `help:"All nodes in ring order, name=host:port, separated by commas; the same on every node." placeholder:"db-0=host:port,…"`
-	Cluster           string           `help:"Name of the cluster; kept in the data folder and checked on every connection." default:"tandem"`
+	Listen            string           `help:"Address for the wire protocol and text commands." default:"127.0.0.1:7400"`
+	Data              string           `help:"Data directory; created if it does not exist." default:"data"`
+	Nodes             string           `help:"All nodes in ring order, as comma-separated name=host:port; the same on every node." placeholder:"db-0=host:port,…"`
+	Cluster           string           `help:"Name of the cluster; saved in the data directory and checked on every connection." default:"tandem"`
 	Shards            int              `help:"Number of shards; fixed when the cluster is first started." default:"24"`
-	CacheMB           uint64           `name:"cache-mb" help:"Block cache of RocksDB, MiB. Row caches take up to a quarter more." default:"128"`
+	CacheMB           uint64           `name:"cache-mb" help:"Size of RocksDB's block cache in MiB. Row caches use up to a quarter more." default:"128"`
 	TableKB           uint64           `name:"table-kb" hidden:"" help:"Size of RocksDB's table files in KiB, so that tests get many files and levels from little data."`
-	WalKeepMB         uint64           `name:"wal-keep-mb" help:"How much of its WAL a node keeps at most for a peer that is away, MiB; what was written in the last seconds is kept in any case." default:"1024"`
+	WalKeepMB         uint64           `name:"wal-keep-mb" help:"Max WAL to retain for a peer that is down, in MiB. The last few seconds are always retained." default:"1024"`
 	PurgeWithin       time.Duration    `name:"purge-within" help:"How long a deleted user's name and email may stay in this node's files; 0 for no limit." default:"24h"`
-	RepairMB          uint64           `name:"repair-mb" help:"How much a repair sends to one node, MiB a second; requests go first. A repair that does not gain on new writes exceeds it." default:"16"`
+	RepairMB          uint64           `name:"repair-mb" help:"Rate limit for repairing one node, in MiB per second. Requests have priority. A repair exceeds it if it cannot keep up with new writes." default:"16"`
 	ScrubEvery        time.Duration    `name:"scrub-every" help:"How often the two replicas of each shard are read and compared; with 0 only their user counts are compared." default:"24h"`
-	ScrubMB           uint64           `name:"scrub-mb" help:"Max rate at which the scrubber reads a shard, MiB a second." default:"8"`
-	Lease             time.Duration    `help:"For how long a node may serve after it asked its neighbour; less than --grace by more than clocks drift apart in it." default:"100ms"`
-	Grace             time.Duration    `help:"For how long a node keeps to what it promised its neighbour; at most 10s." default:"120ms"`
-	PeerTimeout       time.Duration    `name:"silent" help:"How long a leader waits for its backup to respond. A backup that takes this long to store a write is dropped soon after, if the leader's disk is faster." default:"80ms"`
-	SlowDisk          time.Duration    `name:"slow-disk" help:"A node whose disk takes longer for a write, while a neighbour's is faster, suspends its leases so that its neighbours take over; after so slow a read it hands its shards to them." default:"70ms"`
-	HandoverTimeout   time.Duration    `name:"leave-for" help:"How long a node that is stopped may take to hand its leaderships over." default:"20s"`
-	Loops             int              `help:"Loops that share this node's replicas; 0 is one for two processors." default:"0"`
-	MaxConnections    int              `name:"max-connections" help:"Connections that are open at once; more wait to be accepted." default:"16384"`
-	BufferedMB        uint64           `name:"unread-mb" help:"How much of its answers a node keeps for clients that read slowly, MiB, of all connections together: half of it pages." default:"256"`
-	BufferedPerConnMB uint64           `name:"unread-each-mb" help:"And how much for one connection, MiB; one that leaves more unread is closed." default:"8"`
-	SlowRequest       time.Duration    `name:"slow-request" help:"A write that takes longer here is written to the log, with where its time went." default:"100ms"`
-	MetricsListen     string           `name:"metrics-listen" help:"Address where Prometheus reads this node's metrics, at /metrics; none without it." placeholder:"host:port"`
-	Version           kong.VersionFlag `help:"Say which program this is, and exit." env:"-"`
-	Health            bool             `help:"Ask the node at --listen whether it is ready (READY), and exit with 0 or 1." env:"-"`
+	ScrubMB           uint64           `name:"scrub-mb" help:"Max rate at which the scrubber reads a shard, in MiB per second." default:"8"`
+	Lease             time.Duration    `help:"How long a lease is valid after it was requested. Must be shorter than --grace by more than the clock drift." default:"100ms"`
+	Grace             time.Duration    `help:"How long a node honours a lease that it granted; at most 10s." default:"120ms"`
+	PeerTimeout       time.Duration    `aliases:"silent" help:"How long a leader waits for its backup to respond. A backup that takes this long to store a write is dropped soon after, if the leader's disk is faster." default:"80ms"`
+	SlowDisk          time.Duration    `name:"slow-disk" help:"Latency above which the disk counts as slow. After a slow write the node suspends its leases, if a neighbour's disk is faster; after a slow read it hands its shards over." default:"70ms"`
+	HandoverTimeout   time.Duration    `aliases:"leave-for" help:"How long a stopping node may take to hand over the shards that it leads." default:"20s"`
+	Loops             int              `help:"Number of event loops for the replicas; 0 means one for every two CPUs." default:"0"`
+	MaxConnections    int              `name:"max-connections" help:"Max open connections; further ones wait to be accepted." default:"16384"`
+	BufferedMB        uint64           `name:"buffered-mb" aliases:"unread-mb" help:"Max responses buffered for slow clients in total, in MiB. Half is for list pages." default:"256"`
+	BufferedPerConnMB uint64           `name:"buffered-per-conn-mb" aliases:"unread-each-mb" help:"Max responses buffered for one connection, in MiB. A connection that exceeds it is closed." default:"8"`
+	SlowRequest       time.Duration    `name:"slow-request" help:"Log writes that take longer than this, with a breakdown of the time." default:"100ms"`
+	MetricsListen     string           `name:"metrics-listen" help:"Address for Prometheus metrics at /metrics; off by default." placeholder:"host:port"`
+	Version           kong.VersionFlag `help:"Print the version and exit." env:"-"`
+	Health            bool             `help:"Exit with 0 if the node at --listen is ready, and with 1 otherwise." env:"-"`
 	CaughtUp          bool             `name:"caught-up" help:"Like --health, but also exit with 1 while a replica on that node is being repaired or cannot serve." env:"-"`
 
 	// Pace has no effect: group commit needs no delay. Command lines written for earlier releases still set it.
@@ -55,14 +55,15 @@ type Config struct {
 	proc.FileSettings
 }
 
-// maxGrace is the greatest --grace: a start with a shorter one waits for the former one to be over, and a shard whose
-// leader is lost waits for it, too.
-const maxGrace = 10 * time.Second
+const (
+	// maxGrace limits --grace, because failover waits that long, and so does a restart with a shorter --grace.
+	maxGrace = 10 * time.Second
 
-// maxMB is the greatest size in MiB among the settings, 1 TiB.
-const maxMB = 1 << 20
+	// maxMB limits every size setting: 1 TiB.
+	maxMB = 1 << 20
+)
 
-// Check returns the ring and this node's number in it.
+// Check validates the settings, and returns the ring and this node's index in it. Errors wrap proc.ErrSettings.
 func Check(c Config) ([]proc.Member, int, error) {
 	members, err := proc.ParseNodes(c.Nodes)
 	if err != nil {
@@ -71,6 +72,7 @@ func Check(c Config) ([]proc.Member, int, error) {
 	if err = shard.CheckLayout(shard.Layout{Nodes: len(members), Shards: c.Shards}); err != nil {
 		return nil, 0, fmt.Errorf("%w: %w", proc.ErrSettings, err)
 	}
+
 	err = cmp.Or(proc.CheckName("--cluster", c.Cluster),
 		proc.Within("--cache-mb", c.CacheMB, 1, maxMB),
 		proc.Within("--wal-keep-mb", c.WalKeepMB, 0, maxMB),
@@ -81,26 +83,28 @@ func Check(c Config) ([]proc.Member, int, error) {
 		proc.Within("--loops", c.Loops, 0, shard.MaxShards),
 		proc.Within("--max-connections", c.MaxConnections, 1, proc.MaxConnections),
 		proc.Within("--lease", c.Lease, 10*time.Millisecond, maxGrace/11*10),
-		proc.Within("--grace, a tenth longer than --lease at least", c.Grace, c.Lease+c.Lease/10, maxGrace),
-		proc.Within("--silent", c.PeerTimeout, 20*time.Millisecond, maxGrace),
+		proc.Within("--grace (at least 1.1 times --lease)", c.Grace, c.Lease+c.Lease/10, maxGrace),
+		proc.Within("--peer-timeout", c.PeerTimeout, 20*time.Millisecond, maxGrace),
 		proc.Within("--slow-disk", c.SlowDisk, 10*time.Millisecond, maxGrace),
 		proc.Within("--slow-request", c.SlowRequest, 0, time.Hour),
-		proc.Within("--leave-for", c.HandoverTimeout, 0, time.Hour))
+		proc.Within("--handover-timeout", c.HandoverTimeout, 0, time.Hour))
 	if err != nil {
 		return nil, 0, err
 	}
+
 	if c.BufferedPerConnMB < 1 || c.BufferedMB < 2*c.BufferedPerConnMB || c.BufferedMB > maxMB {
-		return nil, 0, fmt.Errorf("%w: expected --unread-each-mb from 1 on and --unread-mb from twice that to %d; "+
-			"found %d and %d",
+		return nil, 0, fmt.Errorf("%w: expected --buffered-per-conn-mb of at least 1, and --buffered-mb from twice "+
+			"that to %d; found %d and %d",
 			proc.ErrSettings, maxMB, c.BufferedPerConnMB, c.BufferedMB)
 	}
 	if c.Data == "" {
-		return nil, 0, fmt.Errorf("%w: --data: expected a folder, found none", proc.ErrSettings)
+		return nil, 0, fmt.Errorf("%w: --data: expected a directory, found none", proc.ErrSettings)
 	}
+
 	self := slices.IndexFunc(members, func(m proc.Member) bool { return m.Name == c.Name })
 	if self < 0 {
-		return nil, 0, fmt.Errorf("%w: --name: expected one of the names in --nodes (%s), found %q", proc.ErrSettings, c.Nodes,
-			c.Name)
+		return nil, 0, fmt.Errorf("%w: --name: expected one of the names in --nodes (%s), found %q",
+			proc.ErrSettings, c.Nodes, c.Name)
 	}
 	return members, self, nil
 }
@@ -110,10 +114,10 @@ func LoopCount(c *Config) int {
 	return cmp.Or(c.Loops, max(1, runtime.GOMAXPROCS(0)/2))
 }
 
-// minPurgeWithin is the shortest limit that a node can keep: a purge has an eighth of it, and takes over 20 s.
+// minPurgeWithin is the shortest limit a node can meet: a purge gets an eighth of it, and takes over 20 s.
 const minPurgeWithin = 5 * time.Minute
 
-// checkPurgeWithin returns an error of class proc.ErrSettings for a limit that cannot be kept.
+// checkPurgeWithin rejects a limit that a node cannot meet.
 func checkPurgeWithin(limit time.Duration) error {
 	if limit != 0 && limit < minPurgeWithin {
 		return fmt.Errorf("%w: --purge-within: expected 0 or at least %v, found %v", proc.ErrSettings, minPurgeWithin, limit)
@@ -122,25 +126,27 @@ func checkPurgeWithin(limit time.Duration) error {
 	return nil
 }
 
-// StoreOptions returns what the database is told of the settings.
+// StoreOptions returns the store's share of the settings.
 func StoreOptions(c Config) store.Options {
 	return store.Options{Data: c.Data, Shards: c.Shards, CacheMB: c.CacheMB, TableKB: c.TableKB}
 }
 
-// RowCacheSize returns the size of the row cache of each of so many shards: together they take a quarter of what the block
-// cache does, at most.
+// RowCacheSize returns the number of rows that each of the node's replicas may cache. Together they use at most a
+// quarter of --cache-mb.
 func RowCacheSize(c *Config, shards int) int {
 	return min(int(c.CacheMB<<20/4)/shards/replica.RowBytes, 1<<20)
 }
 
-// Identity is what this node's certificate is to say.
+// Identity returns the identity that this node's certificate must have.
 func Identity(c Config) shard.Identity {
 	return shard.Identity{Cluster: c.Cluster, Role: shard.RoleNode, Name: c.Name}
 }
 
-// LeaseTiming returns the lease sessions' times as the settings want them.
+// LeaseTiming returns the configured timing of lease sessions.
 func LeaseTiming(c Config) lease.Timing {
 	t := lease.DefaultTiming()
-	t.Lease, t.Grace, t.Silent = int64(c.Lease), int64(c.Grace), int64(c.PeerTimeout)
+	t.Lease = int64(c.Lease)
+	t.Grace = int64(c.Grace)
+	t.Silent = int64(c.PeerTimeout)
 	return t
 }

@@ -7,10 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alecthomas/kong"
+
 	"tandem/wire/proc"
 )
 
-// Settings that cannot be are refused by their names; those just within the limits are not.
+// An invalid setting is rejected by name, and one just within its limits is accepted.
 func TestSettingsAreChecked(t *testing.T) {
 	valid := Config{Name: "db-0", Data: "data", Nodes: "db-0=h:1,db-1=h:2,db-2=h:3", Cluster: "test", Shards: 24,
 		CacheMB: 8, BufferedMB: 64, BufferedPerConnMB: 8, WalKeepMB: 64, RepairMB: 16, ScrubMB: 8, Lease: 2 * time.Second,
@@ -24,14 +26,14 @@ func TestSettingsAreChecked(t *testing.T) {
 		{"", func(c *Config) { c.Grace = maxGrace }},
 		{"--grace", func(c *Config) { c.Grace = maxGrace + 1 }},
 		{"--grace", func(c *Config) { c.Grace = c.Lease }},
-		{"--unread-mb", func(c *Config) { c.BufferedMB = maxMB + 1 }},
+		{"--buffered-mb", func(c *Config) { c.BufferedMB = maxMB + 1 }},
 		{"--max-connections", func(c *Config) { c.MaxConnections = 0 }},
 		{"", func(c *Config) { c.HandoverTimeout, c.WalKeepMB = 0, 0 }},
-		{"--leave-for", func(c *Config) { c.HandoverTimeout = -1 }},
+		{"--handover-timeout", func(c *Config) { c.HandoverTimeout = -1 }},
 		{"", func(c *Config) { c.PurgeWithin = minPurgeWithin }},
 		{"--purge-within", func(c *Config) { c.PurgeWithin = time.Minute }},
 		{"--purge-within", func(c *Config) { c.PurgeWithin = -time.Hour }},
-		{"--silent", func(c *Config) { c.PeerTimeout = time.Hour }},
+		{"--peer-timeout", func(c *Config) { c.PeerTimeout = time.Hour }},
 		{"--slow-disk", func(c *Config) { c.SlowDisk = time.Hour }},
 		{"--loops", func(c *Config) { c.Loops = -5 }},
 		{"--loops", func(c *Config) { c.Loops = 100_000 }},
@@ -56,6 +58,27 @@ func TestSettingsAreChecked(t *testing.T) {
 			t.Errorf("%q with a grace of %v: %v", c.name, time.Duration(changed.Grace), err)
 		}
 	}
+}
+
+func TestFormerNamesStillWork(t *testing.T) {
+	check := func(args ...string) {
+		t.Helper()
+		var c Config
+		_, err := kong.Must(&c, proc.Envars("TANDEM")).Parse(args)
+		if err != nil || c.PeerTimeout != time.Second || c.HandoverTimeout != 2*time.Second || c.BufferedMB != 30 ||
+			c.BufferedPerConnMB != 4 {
+			t.Errorf("%v: got %+v, %v", args, c, err)
+		}
+	}
+
+	check("--peer-timeout=1s", "--handover-timeout=2s", "--buffered-mb=30", "--buffered-per-conn-mb=4")
+	check("--silent=1s", "--leave-for=2s", "--unread-mb=30", "--unread-each-mb=4")
+
+	t.Setenv("TANDEM_SILENT", "1s")
+	t.Setenv("TANDEM_LEAVE_FOR", "2s")
+	t.Setenv("TANDEM_UNREAD_MB", "30")
+	t.Setenv("TANDEM_UNREAD_EACH_MB", "4")
+	check()
 }
 
 // The runtime derives GOMAXPROCS from the CPU quota, so the default must follow it and not the machine's CPU count.

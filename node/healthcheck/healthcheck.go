@@ -19,48 +19,49 @@ import (
 // Run runs "node --health" or "node --caught-up". It writes what is wrong to out and returns the exit code.
 func Run(c config.Config, out io.Writer) int {
 	response, err := QueryReadiness(c)
-	code := tellReady(response, err, out)
+	code := reportReadiness(response, err, out)
 	if code == 0 && c.CaughtUp {
 		return checkCaughtUp(c, response.Node, out)
 	}
 	return code
 }
 
-// tellReady writes what is not as it should be in the answer to READY, and returns an exit code, 0 where the node is
-// ready: the health check of containers.
-func tellReady(answer status.Readiness, err error, out io.Writer) int {
+// reportReadiness prints the failing checks, and returns the exit code: 0 if the node is ready.
+func reportReadiness(response status.Readiness, err error, out io.Writer) int {
 	if err != nil {
-		fmt.Fprintln(out, "node: it cannot be asked:", err)
+		fmt.Fprintln(out, "node: query readiness:", err)
 		return 1
 	}
-	for _, c := range answer.Checks {
+
+	for _, c := range response.Checks {
 		if c.Reason != "" {
-			fmt.Fprintf(out, "node: %s: %s: %s\n", answer.Node, c.Name, c.Reason)
+			fmt.Fprintf(out, "node: %s: %s: %s\n", response.Node, c.Name, c.Reason)
 		}
 	}
-	if !answer.Ready {
+
+	if !response.Ready {
 		return 1
 	}
 	return 0
 }
 
-// QueryReadiness asks for READY where a node with these settings listens.
+// QueryReadiness sends READY to the node at --listen.
 func QueryReadiness(c config.Config) (status.Readiness, error) {
-	answer := status.Readiness{}
+	response := status.Readiness{}
 
-	text, err := askOwnPort(c, "READY")
+	text, err := query(c, "READY")
 	if err == nil {
-		err = json.Unmarshal([]byte(text), &answer)
+		err = json.Unmarshal([]byte(text), &response)
 	}
-	if err == nil && answer.Checks == nil {
-		err = fmt.Errorf("expected the answer to READY from %s, found %q", c.Listen, strings.TrimSpace(text))
+	if err == nil && response.Checks == nil {
+		err = fmt.Errorf("expected the response to READY from %s, found %q", c.Listen, strings.TrimSpace(text))
 	}
 
-	return answer, err
+	return response, err
 }
 
-// askOwnPort sends a line to where a node with these settings listens, and returns the response.
-func askOwnPort(c config.Config, line string) (string, error) {
+// query sends a text command to the node at --listen, and returns the response.
+func query(c config.Config, line string) (string, error) {
 	address, err := proc.Reach(c.Listen)
 	if err != nil {
 		return "", err
@@ -90,20 +91,20 @@ func askOwnPort(c config.Config, line string) (string, error) {
 // checkCaughtUp returns the exit code of "node --caught-up" for a node that is ready. Serving one shard is enough to be
 // ready, but its neighbours may stop only when it can take over all of them.
 func checkCaughtUp(c config.Config, name string, out io.Writer) int {
-	held := []status.Replica{}
-	text, err := askOwnPort(c, "SHARDS")
+	replicas := []status.Replica{}
+	text, err := query(c, "SHARDS")
 	if err == nil {
-		err = json.Unmarshal([]byte(text), &held)
+		err = json.Unmarshal([]byte(text), &replicas)
 	}
 	if err != nil {
-		fmt.Fprintln(out, "node: reading its shards:", err)
+		fmt.Fprintln(out, "node: query shards:", err)
 		return 1
 	}
 
 	code := 0
-	for _, h := range held {
-		if h.NotServing { // which includes every backup that is not in sync
-			fmt.Fprintf(out, "node: %s: shard %d: %s\n", name, h.Shard, h.Error)
+	for _, r := range replicas {
+		if r.NotServing { // which includes every backup that is not in sync
+			fmt.Fprintf(out, "node: %s: shard %d: %s\n", name, r.Shard, r.Error)
 			code = 1
 		}
 	}

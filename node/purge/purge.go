@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	purgePoll       = 100 * time.Millisecond
-	purgeCompacts   = 3                              // attempts to compact one shard
-	purgeCurrentFor = 30 * time.Second               // for replicas to be in sync
-	purgePruneFor   = shard.KeepLogFor + time.Minute // for the old segments of the WAL to be removed
-	purgeScansFor   = 15 * time.Minute               // for scans to release replaced files
+	pollInterval   = 100 * time.Millisecond
+	maxCompactions = 3                              // attempts to compact one shard
+	syncTimeout    = 30 * time.Second               // for replicas to be in sync
+	pruneTimeout   = shard.KeepLogFor + time.Minute // for the old segments of the WAL to be removed
+	scanTimeout    = 15 * time.Minute               // for scans to release replaced files
 )
 
 // purgeProgress is what a running purge reports: its next step, or its end.
@@ -32,7 +32,8 @@ type purgeProgress struct {
 
 // purge is a goroutine that removes from this node's files all that was deleted or overwritten before it began. What
 // keeps one replica from being purged does not stop the rest.
-func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began time.Time, progress chan<- purgeProgress) {
+func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began time.Time,
+	progress chan<- purgeProgress) {
 	// A replica that is behind still has users that the cluster has deleted.
 	progress <- purgeProgress{step: "waiting for its replicas to be in sync"}
 	behind := awaitCurrent(handles)
@@ -64,18 +65,18 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 		behind = errors.New("a replica was refilled from its peer during the purge")
 	}
 
-	for _, folder := range store.OwnFolders(node.Config.Data) { // else a power loss could bring removed files back
-		errs = append(errs, store.SyncFolder(folder))
+	for _, dir := range store.OwnFolders(node.Config.Data) { // else a power loss could bring removed files back
+		errs = append(errs, store.SyncFolder(dir))
 	}
 
-	folders, badFolders := store.OtherFolders(node.Config.Data)
-	files, badFiles := store.OddFiles(node.Config.Data)
+	dirs, dirsErr := store.OtherFolders(node.Config.Data)
+	files, filesErr := store.OddFiles(node.Config.Data)
 
-	if err = errors.Join(behind, errors.Join(errs...), badFolders, badFiles); err == nil {
+	if err = errors.Join(behind, errors.Join(errs...), dirsErr, filesErr); err == nil {
 		err = store.PutLocal(storage.DB, store.PurgeKey, store.PurgeBytes(store.PurgeRecord{Since: began, Purged: true}))
 	}
 
-	progress <- purgeProgress{ended: true, err: err, others: append(folders, files...)}
+	progress <- purgeProgress{ended: true, err: err, others: append(dirs, files...)}
 }
 
 // awaitCurrent waits until each replica has been seen serving: it then has all writes that were acknowledged before.
@@ -83,7 +84,7 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 func awaitCurrent(handles *bus.Replicas) error {
 	current := map[int]bool{}
 
-	for deadline := time.Now().Add(purgeCurrentFor); ; time.Sleep(purgePoll) {
+	for deadline := time.Now().Add(syncTimeout); ; time.Sleep(pollInterval) {
 		var behind []int
 		reason := ""
 
@@ -134,7 +135,7 @@ func purgeShard(handles *bus.Replicas, s int) error {
 	stamp, err := store.RefillStamp(db, s)
 	if err == nil && stamp != 0 {
 		for bus.InRequestWindow(stamp, proc.Clock()) {
-			time.Sleep(purgePoll)
+			time.Sleep(pollInterval)
 		}
 		_, err = store.EraseWindow(db, s, stamp)
 	}
@@ -142,7 +143,7 @@ func purgeShard(handles *bus.Replicas, s int) error {
 		return err
 	}
 
-	for range purgeCompacts {
+	for range maxCompactions {
 		if err := store.FlushShard(db, s); err != nil {
 			return err
 		}
@@ -170,13 +171,13 @@ func purgeShard(handles *bus.Replicas, s int) error {
 		}
 	}
 
-	return fmt.Errorf("%w: %d compactions did not rewrite all its files", store.ErrStore, purgeCompacts)
+	return fmt.Errorf("%w: %d compactions did not rewrite all its files", store.ErrStore, maxCompactions)
 }
 
 // awaitPruned waits until the segments of the WAL up to a number are gone.
-func awaitPruned(folder string, last uint64) error {
-	for deadline := time.Now().Add(purgePruneFor); ; time.Sleep(purgePoll) {
-		left, err := store.SegmentsUpTo(folder, last)
+func awaitPruned(dir string, last uint64) error {
+	for deadline := time.Now().Add(pruneTimeout); ; time.Sleep(pollInterval) {
+		left, err := store.SegmentsUpTo(dir, last)
 		if err != nil || left == 0 {
 			return err
 		}
@@ -191,11 +192,11 @@ func awaitPruned(folder string, last uint64) error {
 func awaitReleased(db store.DB) error {
 	waiting, err := store.StrayTables(db)
 
-	for deadline := time.Now().Add(purgeScansFor); err == nil && len(waiting) > 0; {
+	for deadline := time.Now().Add(scanTimeout); err == nil && len(waiting) > 0; {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("%d replaced table files are still in use, such as %s", len(waiting), waiting[0])
 		}
-		time.Sleep(purgePoll)
+		time.Sleep(pollInterval)
 
 		var stray []string
 		stray, err = store.StrayTables(db)

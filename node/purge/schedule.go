@@ -12,7 +12,7 @@ import (
 
 const (
 	purgeCheck     = time.Second // between two checks of the schedule
-	purgeRecordAge = time.Minute // of a process, at which it gives a store without a record its first one
+	purgeRecordAge = time.Minute // uptime after which a store without a purge record gets one
 	purgeIDsKept   = 256
 )
 
@@ -148,7 +148,8 @@ func reportPurge(node *bus.Node, end purgeProgress, took time.Duration) bus.Purg
 	return bus.PurgeReport{State: shard.PurgeDone, NotCovered: end.others}
 }
 
-// allInSync tells whether every shard held here has both replicas in sync.
+// allInSync reports whether every shard held here has both replicas in sync.
 func allInSync(handles *bus.Replicas) bool {
-	return !slices.ContainsFunc(bus.InspectReplicas(handles), func(held bus.ReplicaInfo) bool { return !held.State.View.InSync })
+	outOfSync := func(r bus.ReplicaInfo) bool { return !r.State.View.InSync }
+	return !slices.ContainsFunc(bus.InspectReplicas(handles), outOfSync)
 }

@@ -14,9 +14,9 @@ import (
 
 const (
 	scrubTick  = 500 * time.Millisecond
-	scrubUsers = 256      // that a scan reads between two pauses
-	scrubBytes = 64 << 10 // likewise
-	scrubRest  = 9        // a scan pauses so many times as long as it has read, so it slows down on a busy node
+	scrubUsers = 256      // max users read between two pauses
+	scrubBytes = 64 << 10 // max bytes read between two pauses
+	scrubRest  = 9        // ratio of pause to read time, so that a scan slows down on a busy node
 )
 
 // scrubAttempt is the last scan that this process began for a shard.
@@ -135,7 +135,7 @@ func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, 
 	handles.ByShard[s].In <- []*replica.Event{report}
 }
 
-// inRound tells whether the round for which a scan was opened is still in progress.
+// inRound reports whether the round for which a scan was opened is still in progress.
 func inRound(all []bus.ReplicaInfo, s int, fx *replica.Effect) bool {
 	for i := range all {
 		if r := &all[i].State; r.Shard == s {

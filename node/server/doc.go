@@ -12,9 +12,9 @@
 //	requests in flight   1,024 per connection, each until its response is sent; then the connection is not read
 //	connections          --max-connections
 //	incoming frames      4 KiB for the handshake, 64 KiB from gateways, 1 MiB from nodes; a 32 KiB read buffer each
-//	buffered responses   64 KiB per connection; beyond that up to --unread-each-mb, and half of --unread-mb in
+//	buffered responses   64 KiB per connection; beyond that up to --buffered-per-conn-mb, and half of --buffered-mb in
 //	                     total. A connection that exceeds this, or reads nothing for 2 s, is closed
-//	list pages           --unread-each-mb per connection, and the other half of --unread-mb in total. A list that
+//	list pages           --buffered-per-conn-mb per connection, and the other half of --buffered-mb in total. A list that
 //	                     waits 200 ms for a slot is rejected as busy
 //	text commands        4 with long responses at a time; LIST returns at most 1 MiB of users
 //	WATCH                16 connections, each with 1,024 queued lines and 1,000 lines a second

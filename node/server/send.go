@@ -103,7 +103,7 @@ var errUnread = errors.New("its client does not read")
 // leaves so many bytes. Error: errUnread, if that is more than its share, or all are taken.
 func takeUnread(node *bus.Node, clients *bus.Clients, taken, bytes int) (int, error) {
 	if most := max(unreadOwn, int(node.Config.BufferedPerConnMB<<20)); bytes > most {
-		return taken, fmt.Errorf("%w: %d bytes are unread, %d are allowed (--unread-each-mb)", errUnread, bytes, most)
+		return taken, fmt.Errorf("%w: %d bytes are unread, %d are allowed (--buffered-per-conn-mb)", errUnread, bytes, most)
 	}
 	want := max(0, bytes-unreadOwn+bus.BufferUnit-1) / bus.BufferUnit
 	for ; taken > want; taken-- {
@@ -113,7 +113,7 @@ func takeUnread(node *bus.Node, clients *bus.Clients, taken, bytes int) (int, er
 		select {
 		case clients.Buffered <- struct{}{}:
 		default:
-			return taken, fmt.Errorf("%w: %d bytes are unread, and others leave unread all that is allowed (--unread-mb)",
+			return taken, fmt.Errorf("%w: %d bytes are unread, and others leave unread all that is allowed (--buffered-mb)",
 				errUnread, bytes)
 		}
 	}

@@ -43,7 +43,7 @@ func TestUnreadAnswersAreBounded(t *testing.T) {
 			}
 		}
 	}
-	if d := <-wiring.ConnEvents; !strings.Contains(d.SlowReason, "--unread-each-mb") || len(wiring.Buffered) != 0 {
+	if d := <-wiring.ConnEvents; !strings.Contains(d.SlowReason, "--buffered-per-conn-mb") || len(wiring.Buffered) != 0 {
 		t.Errorf("closed after %d bytes as %q, %d units are still taken", sent, d.SlowReason, len(wiring.Buffered))
 	}
 }
@@ -57,7 +57,7 @@ func TestAllThatIsUnreadIsBounded(t *testing.T) {
 		t.Fatal(first, err, second, none)
 	}
 	second, err = takeUnread(&wiring.Node, &wiring.Clients, second, unreadOwn+bus.BufferUnit+1)
-	if second != 1 || err == nil || !strings.Contains(err.Error(), "--unread-mb") {
+	if second != 1 || err == nil || !strings.Contains(err.Error(), "--buffered-mb") {
 		t.Errorf("%d units, %v", second, err)
 	}
 	if first, err = takeUnread(&wiring.Node, &wiring.Clients, first, 0); first != 0 || err != nil ||

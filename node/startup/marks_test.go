@@ -78,7 +78,7 @@ func TestADamagedLogIsNotAcceptedUnread(t *testing.T) {
 	}
 	out := &bytes.Buffer{}
 	for _, dry := range []bool{true, false} {
-		if err = acceptloss.Accept(acceptloss.Command{Data: folder, DryRun: dry}, out); err == nil ||
+		if err = (acceptloss.Command{Data: folder, DryRun: dry}).Run(out); err == nil ||
 			!strings.Contains(err.Error(), "segment 3 is missing") {
 			t.Fatalf("a segment is missing: %v, %s", err, out)
 		}
@@ -103,7 +103,7 @@ func TestADamagedLogIsNotAcceptedUnread(t *testing.T) {
 	if folder = t.TempDir(); os.CopyFS(folder, os.DirFS(from)) != nil {
 		t.Fatal("the folder cannot be copied")
 	}
-	if err = acceptloss.Accept(acceptloss.Command{Data: folder, DryRun: true}, out); err != nil {
+	if err = (acceptloss.Command{Data: folder, DryRun: true}).Run(out); err != nil {
 		t.Errorf("after a start: %v", err)
 	}
 }
