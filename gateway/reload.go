@@ -55,7 +55,7 @@ func runReload(service *rest.Service, h handlers, current *kong.Application, out
 			_, _, err = check(next)
 		}
 		if err != nil {
-			service.Log.Error("the settings cannot be used; those before still count", "error", err)
+			service.Log.Error("reload failed; keeping the current settings", "error", err)
 			continue
 		}
 
@@ -65,7 +65,7 @@ func runReload(service *rest.Service, h handlers, current *kong.Application, out
 		proc.SetLog(output, next.LogSettings)
 		h.routes.Store(new(rest.Routes(reconfigured(*service, next))))
 		h.withCORS.Store(new(rest.AllowOrigins(next.CorsOrigins, h.api)))
-		service.Log.Info("the settings were read anew", "taken", applied, "after a restart", needRestart)
+		service.Log.Info("settings reloaded", "taken", applied, "after a restart", needRestart)
 	}
 }
 

@@ -28,7 +28,7 @@ func runReload(node *bus.Node, current *kong.Application, signals <-chan os.Sign
 			_, _, err = config.Check(next)
 		}
 		if err != nil {
-			node.Log.Error("the settings cannot be used; those before still count", "error", err)
+			node.Log.Error("reload failed; keeping the current settings", "error", err)
 			continue
 		}
 

@@ -9,13 +9,12 @@ import (
 	"testing"
 )
 
-// Only the loop of replicas reads by the column families of shards once the node has started: what else reads has a
-// scan that the loop opened.
+// After start-up, only package replicas uses a shard's column family. Other readers get a scan that its loop opened.
 func TestWhoReadsByAColumnFamily(t *testing.T) {
 	allowed := map[string][]string{
-		"store.OpenScan":      {"startup/replicas.go", "replicas/loop.go", "replicas/outbox.go"},
-		"store.OpenPastWipes": {"replicas/loop.go"},
-		"store.CachedUser":    {"replicas/loop.go"},
+		"store.OpenScan":      {"startup/replicas.go", "replicas/effects.go", "replicas/scan.go"},
+		"store.OpenPastWipes": {"replicas/scan.go"},
+		"store.CachedUser":    {"replicas/replica.go"},
 		"store.GetUser":       {"replicas/fetch.go"},
 		"store.ReadLeft":      {"acceptloss/shard.go"},
 	}

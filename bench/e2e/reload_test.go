@@ -53,7 +53,7 @@ func TestSettingsAreReadAnew(t *testing.T) {
 			awaitPort(t, fmt.Sprintf("127.0.0.1:%d", map[string]int{"node": port, "gateway": port + 1}[program]))
 			for _, step := range []struct{ text, said string }{
 				{"slow-request: 2s\nmax-connections: 7\n", `taken=[slow-request] "after a restart"=[max-connections]`},
-				{"slow-request: 2\n", "the settings cannot be used; those before still count"},
+				{"slow-request: 2\n", "reload failed; keeping the current settings"},
 				{"slow-request: -2s\n", "--slow-request: expected 0s to 1h0m0s, found -2s"},
 				{"slow-reqest: 2s\n", `slow-reqest`},
 				{"slow-request: 2s\nlog-format: json\n", `"taken":["log-format"]`},

@@ -52,7 +52,8 @@ func (c Command) Run(out io.Writer) error {
 		return err
 	}
 	d := dataDir{path: c.Data}
-	if d.marks, err = store.ReadMarks(c.Data); err != nil {
+	d.marks, err = store.ReadMarks(c.Data)
+	if err != nil {
 		return err
 	}
 
@@ -66,7 +67,8 @@ func (c Command) Run(out io.Writer) error {
 		}
 	}
 
-	if d.db, d.identity, err = openStore(storeDir); err != nil {
+	d.db, d.identity, err = openStore(storeDir)
+	if err != nil {
 		return err
 	}
 	if err = replayWAL(d); err != nil {
@@ -102,7 +104,8 @@ func (c Command) Run(out io.Writer) error {
 		}
 		defer os.RemoveAll(salvageDir)
 
-		if salvaged, err = openSalvaged(storeDir, salvageDir); err != nil {
+		salvaged, err = openSalvaged(storeDir, salvageDir)
+		if err != nil {
 			return err
 		}
 	}

@@ -52,7 +52,8 @@ func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged s
 			if err = saveLeftover(d, s, left, path, out); err != nil {
 				return finish(err)
 			}
-			if d.db, err = emptyReplica(d.db, s); err != nil {
+			d.db, err = emptyReplica(d.db, s)
+			if err != nil {
 				return finish(err)
 			}
 			if err = writeReplica(d, s, left); err != nil {

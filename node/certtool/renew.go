@@ -88,7 +88,8 @@ func renewOne(f issuedCert, ca certs.Pair, life time.Duration) (err error) {
 		want.Hosts = append(want.Hosts, ip.String())
 	}
 	if len(f.leaf.URIs) > 0 {
-		if want.Who, err = shard.ReadIdentity([]string{f.leaf.URIs[0].String()}); err != nil {
+		want.Who, err = shard.ReadIdentity([]string{f.leaf.URIs[0].String()})
+		if err != nil {
 			return err
 		}
 	}

@@ -24,7 +24,8 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	log := recovered.log
 	if len(raft) == 0 {
 		var err error
-		if raft, log, err = bootstrap(early, log); err != nil {
+		raft, log, err = bootstrap(early, log)
+		if err != nil {
 			return Loaded{}, err
 		}
 	}

@@ -47,7 +47,8 @@ func resetRaft(wiring *bus.Wiring, corruption string) error {
 	if err != nil {
 		return err
 	}
-	if wiring.DB, err = store.RenewRaft(wiring.DB); err != nil {
+	wiring.DB, err = store.RenewRaft(wiring.DB)
+	if err != nil {
 		return err
 	}
 

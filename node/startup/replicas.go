@@ -35,7 +35,8 @@ func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, s
 
 		if hasData && r.Last == 0 {
 			wipe := store.WipePart(s, store.FamilyID(wiring.DB, s))
-			if log, err = store.Commit(wiring.DB, log, wipe); err != nil {
+			log, err = store.Commit(wiring.DB, log, wipe)
+			if err != nil {
 				return nil, log, err
 			}
 			continue

@@ -28,10 +28,12 @@ func readDataDir(dir string, log *slog.Logger) (names []string, marks map[int]sh
 		return nil, nil, err
 	}
 
-	if names, err = store.NamesIn(dir); err != nil {
+	names, err = store.NamesIn(dir)
+	if err != nil {
 		return nil, nil, err
 	}
-	if marks, err = store.ReadMarks(dir); err != nil {
+	marks, err = store.ReadMarks(dir)
+	if err != nil {
 		return nil, nil, err
 	}
 
@@ -94,10 +96,12 @@ func claimStore(wiring *bus.Wiring, shards []int) error {
 
 	want := store.Identity{Format: store.Format, Cluster: wiring.Config.Cluster, Node: wiring.Config.Name,
 		Ring: strings.Join(wiring.Handshake.Names, ","), Shards: wiring.Layout.Shards}
-	if wiring.Identity, err = store.Claim(wiring.DB, want); err != nil {
+	wiring.Identity, err = store.Claim(wiring.DB, want)
+	if err != nil {
 		return err
 	}
-	if wiring.DB, err = store.AddFamilies(wiring.DB, shards); err != nil {
+	wiring.DB, err = store.AddFamilies(wiring.DB, shards)
+	if err != nil {
 		return err
 	}
 
@@ -129,7 +133,8 @@ func asUnusable(err error) error {
 func reconcileMarks(wiring *bus.Wiring, names []string, marks map[int]shard.Mark, mode openMode) (err error) {
 	var unreadable map[int]string
 	if mode.lenient {
-		if unreadable, err = store.BadFiles(wiring.DB); err != nil {
+		unreadable, err = store.BadFiles(wiring.DB)
+		if err != nil {
 			return err
 		}
 	}
