@@ -275,7 +275,7 @@ func TestBrokenFramesGetAnErrorAndNothingElseSuffers(t *testing.T) {
 		"unknown shard": {append(hello, wire.NewCodec().AppendFrame(nil,
 			&wire.Message{Kind: wire.Get, Shard: 1 << 60})...), "holds no replica"},
 		"an answer": {append(hello, wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Page})...),
-			"is no request"},
+			"is not a request"},
 	} {
 		raw, err := net.Dial("tcp", wirings[0].Config.Listen)
 		if err != nil {

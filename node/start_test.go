@@ -123,7 +123,7 @@ func TestWhoGreetsTooEarlyComesAgainWhenTheNodeOpens(t *testing.T) {
 	for i := 1; i < 3; i++ {
 		go func() { started <- startNode(t, configs[i], listeners[i]) }()
 	}
-	if m := early.hear(); m.Kind != wire.Error || m.Code != wire.Unavailable || !strings.Contains(m.Text, "greeted again") {
+	if m := early.hear(); m.Kind != wire.Error || m.Code != wire.Unavailable || !strings.Contains(m.Text, "reconnect") {
 		t.Errorf("expected to be told to greet again, found %+v", m)
 	}
 	if _, err := wire.ReadFrame(early.in, nil); !errors.Is(err, io.EOF) {

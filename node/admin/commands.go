@@ -44,7 +44,8 @@ func linePing(wiring *bus.Wiring, _ []string) any {
 
 func lineStatus(wiring *bus.Wiring, _ []string) any {
 	served, errs := bus.RequestCounts{}, map[string]int{}
-	leads, backs, views := 0, 0, []shard.View{}
+	var leads, backs int
+	var views []shard.View
 	held := status.Replicas(&wiring.Node, &wiring.Replicas)
 	for _, h := range held {
 		served = status.AddCounts(served, h.Requests)
@@ -216,11 +217,13 @@ func lineLog(wiring *bus.Wiring, args []string) any {
 	held := status.Replicas(&wiring.Node, &wiring.Replicas)
 	h := held[slices.IndexFunc(held, func(h status.Replica) bool { return h.Shard == s })]
 	if lsn > h.LSN {
-		return ErrorResponse{Error: fmt.Sprintf("shard %d has no write with LSN %d yet: the last one here has %d", s, lsn, h.LSN)}
+		return ErrorResponse{Error: fmt.Sprintf("shard %d has no write with LSN %d yet: the last one here has %d", s,
+			lsn, h.LSN)}
 	}
 	asks, found := make(chan walreader.Request, 1), make(chan walreader.Response, 1)
 	go walreader.Run(&wiring.Node, &wiring.Storage, asks)
-	asks <- walreader.Request{Shard: s, History: h.State.Log.History, First: lsn, Last: lsn + n - 1, MaxEntries: int(n), MaxBytes: 0, Reply: found}
+	asks <- walreader.Request{Shard: s, History: h.State.Log.History, First: lsn, Last: lsn + n - 1,
+		MaxEntries: int(n), MaxBytes: 0, Reply: found}
 	close(asks)
 	answer := <-found
 	if answer.Err != nil {
@@ -263,7 +266,7 @@ func lineDigest(wiring *bus.Wiring, args []string) any {
 		})
 	}
 	if err == nil && meta.Last == 0 && store.Total(found) > 0 && !scanned.Leads && !scanned.View.InSync {
-		return ErrorResponse{fmt.Sprintf("shard %d is being refilled here", s), "the same line again, later"}
+		return ErrorResponse{fmt.Sprintf("shard %d is being refilled here", s), "a later retry"}
 	}
 	if err == nil {
 		err = shard.CheckScan((*[256]uint64)(&meta.Counts), (*[256]uint64)(&found), 0, len(found))

@@ -30,7 +30,8 @@ func TestADamagedCopyDeniesNoUser(t *testing.T) {
 		state := replica.State{Shard: 5}
 		state.Damage.Reason = reason
 		wiring.ByShard[5] = bus.NewReplicaLoop()
-		share := replicas.Share{Loop: wiring.ByShard[5], Replicas: []replicas.Replica{replicas.New(state, db, 1, store.Buckets{}, 0)}}
+		share := replicas.Share{Loop: wiring.ByShard[5],
+			Replicas: []replicas.Replica{replicas.New(state, db, 1, store.Buckets{}, 0)}}
 		go replicas.Run(&wiring.Node, &wiring.Replicas, &wiring.Storage, &wiring.Peers, share)
 
 		want := "no user has the id"

@@ -33,14 +33,16 @@ func lineWatch(wiring *bus.Wiring, args []string) any {
 	case len(args) == 2 && args[0] == "shard":
 		s, err := strconv.Atoi(args[1])
 		if err != nil || s < 0 || s >= wiring.Layout.Shards {
-			return ErrorResponse{fmt.Sprintf("shard %q: expected a number from 0 to %d", args[1], wiring.Layout.Shards-1), WatchUsage}
+			return ErrorResponse{fmt.Sprintf("shard %q: expected a number from 0 to %d", args[1],
+				wiring.Layout.Shards-1), WatchUsage}
 		}
 		o.Shard = s
 	default:
-		return ErrorResponse{"these arguments are not known", WatchUsage}
+		return ErrorResponse{"unknown arguments", WatchUsage}
 	}
 	if first, second := shard.Pair(wiring.Layout, o.Shard); wiring.ByShard[o.Shard] == nil {
-		return ErrorResponse{fmt.Sprintf("%s holds no replica of shard %d, and sees no writes of it", wiring.Config.Name, o.Shard),
+		return ErrorResponse{fmt.Sprintf("%s holds no replica of shard %d, and sees no writes of it",
+			wiring.Config.Name, o.Shard),
 			fmt.Sprintf("ask %s or %s", wiring.Members[first].Name, wiring.Members[second].Name)}
 	}
 	return o
@@ -53,7 +55,8 @@ func streamEvents(e *watch.Hub, raw net.Conn, o watch.Subscriber) error {
 	select {
 	case e.Slots <- struct{}{}:
 	default:
-		return answer.Encode(ErrorResponse{fmt.Sprintf("%d connections watch already", watch.MaxSubscribers), "the same line again, later"})
+		return answer.Encode(ErrorResponse{fmt.Sprintf("%d connections are already watching", watch.MaxSubscribers),
+			"a later retry"})
 	}
 	defer func() { <-e.Slots }()
 	if o.Writes {

@@ -7,7 +7,7 @@ import (
 	"tandem/wire"
 )
 
-// Clients bounds what accepted connections may have under way, and is where the loops are reached that know them.
+// Clients holds the limits shared by all accepted connections, and the channels of the loops that track them.
 type Clients struct {
 	ViewSubscriptions chan ViewSubscription
 	ConnEvents        chan ConnEvent
@@ -30,8 +30,8 @@ const (
 	WriteStallTimeout = 2 * time.Second // without a byte that a client takes, its connection is closed
 )
 
-// Conn is an accepted connection that speaks frames. Out has a slot for every answer that Slots admits, so whoever
-// answers never waits for a slow client.
+// Conn is an accepted wire-protocol connection. Out has room for a response to every request that Slots admits, so
+// responders never block on a slow client.
 type Conn struct {
 	Raw   net.Conn
 	Codec wire.Codec // of the version that was agreed on
@@ -45,7 +45,7 @@ type Conn struct {
 	Done        chan struct{} // closed when nothing is written any more
 }
 
-// Responses is what goes out by a connection, a message or frames that answer so many requests.
+// Responses is a message, or encoded frames that complete Count requests.
 type Responses struct {
 	Message *wire.Message
 	Frames  []byte
@@ -53,8 +53,7 @@ type Responses struct {
 	Sent    chan<- struct{} // of a page, for which there is a slot: closed when it has left; nil for everything else
 }
 
-// Deliver queues what goes out by a connection. One that does not read, so that its queue is full, is closed: nobody
-// waits for it.
+// Deliver queues responses without blocking. If the queue is full, it closes the connection.
 func Deliver(conn *Conn, a Responses) {
 	select {
 	case conn.Out <- a:
@@ -63,14 +62,14 @@ func Deliver(conn *Conn, a Responses) {
 	}
 }
 
-// Caller is who waits for the answer to a get or a write.
+// Caller identifies the client of a get or write.
 type Caller struct {
 	Conn       *Conn
 	ID         uint64
 	ReceivedAt int64 // ns on the node's clock
 }
 
-// ViewSubscription is a gateway's connection that is to be told the views, or no longer.
+// ViewSubscription subscribes a gateway's connection to view changes, or cancels that.
 type ViewSubscription struct {
 	Conn   *Conn
 	Cancel bool

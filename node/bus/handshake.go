@@ -13,14 +13,14 @@ type Origin struct {
 	Known       chan struct{}
 }
 
-// LoadOrigin looks at a node's origin in its cell: a channel of one element, which who reads it takes out and puts back.
+// LoadOrigin returns the origin in a one-slot channel, and puts it back.
 func LoadOrigin(cell chan Origin) Origin {
 	at := <-cell
 	cell <- at
 	return at
 }
 
-// RecordOrigin puts the origin that a cluster state tells into its cell, if none is known yet.
+// RecordOrigin stores the origin from a cluster state, unless one is already known.
 func RecordOrigin(cell chan Origin, b views.State) {
 	at := <-cell
 	if len(at.Founders) == 0 {
@@ -32,7 +32,7 @@ func RecordOrigin(cell chan Origin, b views.State) {
 	cell <- at
 }
 
-// Handshake is what this node says of itself.
+// Handshake returns this node's current handshake.
 func Handshake(node *Node) shard.Greeting {
 	at := <-node.Origin
 	node.Origin <- at

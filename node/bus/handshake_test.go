@@ -13,7 +13,8 @@ import (
 // greeting says so from then on.
 func TestAStoreThatJoinsGreetsAgain(t *testing.T) {
 	members := []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}
-	wiring := NewWiring(Node{Config: config.Config{Name: "db-0"}, Layout: shard.Layout{Nodes: 3, Shards: 24}, Members: members})
+	wiring := NewWiring(Node{Config: config.Config{Name: "db-0"}, Layout: shard.Layout{Nodes: 3, Shards: 24},
+		Members: members})
 	before, early := Handshake(&wiring.Node), LoadOrigin(wiring.Origin)
 	stores := []uint64{1<<16 | 1, 1<<16 | 2, 1<<16 | 3}
 	RecordOrigin(wiring.Origin, views.State{})

@@ -10,7 +10,7 @@ import (
 
 const leaseQueue = 256
 
-// LeaseLoop is where the loop is reached that keeps the lease session with a neighbour.
+// LeaseLoop holds the channels of the lease session with one neighbour.
 type LeaseLoop struct {
 	// pings and answers of the neighbour, which are dropped when they do not fit, and broken links
 	In          chan LeaseEvent
@@ -25,7 +25,7 @@ type LeaseLoop struct {
 	Probed      chan struct{}        // one slot, from the disk
 }
 
-// NewLeaseLoop makes what the loop of the promises between this node and a peer shares with others.
+// NewLeaseLoop creates the channels of the lease session with a peer.
 func NewLeaseLoop(service *ViewService, peer int) *LeaseLoop {
 	return &LeaseLoop{Probed: make(chan struct{}, 1),
 		In: make(chan LeaseEvent, leaseQueue), Notices: make(chan []lease.Event, leaseQueue),

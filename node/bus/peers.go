@@ -9,7 +9,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// Peers is where the loops are reached that have to do with other nodes, all by the node's number.
+// Peers holds the channels of the loops that deal with other nodes. Slices are indexed by node number.
 type Peers struct {
 	Links      []*Link      // nil for this node
 	Leases     []*LeaseLoop // nil where no shard is shared with the node
@@ -25,11 +25,11 @@ const (
 	CatchUpQueueSize = 4 * shard.MaxShards // what replicas may ask for and say of repairs, by two streams
 )
 
-// MaxRelayed bounds the requests passed on to a peer that wait for its answer: fewer than it takes from one connection,
-// so that the frames of the replicas behind them are always read.
+// MaxRelayed limits the pending requests relayed to a peer. It is below MaxInFlight, so the peer always reads the
+// replication frames behind them.
 const MaxRelayed = MaxInFlight / 2
 
-// Link is where the connection that this node keeps to another is reached.
+// Link holds the channels of the connections to one peer.
 type Link struct {
 	Out         chan []Outbound
 	Urgent      chan *wire.Message // pings: what does not fit is dropped
@@ -58,14 +58,14 @@ func BreakLink(link *Link, stream uint64) {
 	}
 }
 
-// Outbound is what goes out by one stream, a message or frames; it is dropped when another stream stands.
+// Outbound is a message or encoded frames for one stream. It is dropped if that stream has ended.
 type Outbound struct {
 	Stream  uint64
 	Message *wire.Message
 	Frames  []byte
 }
 
-// CatchUp is what a replica asks for: that its backup be fed what it lacks, or that this is over.
+// CatchUp is a replica's request to start, continue or stop catching up its backup.
 type CatchUp struct {
 	Shard    int
 	Effect   replica.Effect
@@ -101,7 +101,7 @@ type RelayEvent struct {
 	Shard    int
 }
 
-// Rejection is a greeting that did not fit, or with an empty Misfit one that did after all.
+// Rejection is a rejected handshake. An empty Mismatch means that the peer is now accepted.
 type Rejection struct {
 	Peer        string // role and name of the other side
 	Mismatch    shard.Misfit
@@ -112,13 +112,13 @@ type Rejection struct {
 	SinceLogged int // of the same kind since it was said
 }
 
-// Rejections are those that hold now.
+// Rejections lists the current rejections.
 type Rejections struct {
 	Reasons  map[string]string // by the other side, with the misfit
 	Replaced string            // what another node says that has another store in this one's place; "" if none does
 }
 
-// RecordRejection hands a refusal to the loop that knows them; what does not fit its queue comes again.
+// RecordRejection reports a rejection without blocking. It may be dropped, since rejected peers retry.
 func RecordRejection(peers *Peers, r Rejection) {
 	select {
 	case peers.Rejected <- r:

@@ -6,7 +6,7 @@ import (
 	"tandem/shard/replica"
 )
 
-// Replicas are where the loops of replicas are reached.
+// Replicas holds the channels of all replica loops.
 type Replicas struct {
 	Loops   []*ReplicaLoop // all of them
 	ByShard []*ReplicaLoop // the one that owns a shard's replica; nil where none is held
@@ -18,7 +18,7 @@ const (
 	MaxEventBatch = 256     // that a loop takes before it sends what they led to
 )
 
-// ReplicaLoop is where a loop of replicas is reached.
+// ReplicaLoop holds the channels of one replica loop.
 type ReplicaLoop struct {
 	// from lease sessions: views and leases, which the loop takes first
 	Leases chan []*replica.Event
@@ -75,8 +75,8 @@ func EventsFor(handles *Replicas, handle *ReplicaLoop, events []*replica.Event) 
 	return mine
 }
 
-// ScanRequest asks a loop for a scan of a shard. opened has one slot, and who asks closes the scan. confirmed has one slot
-// for whether, and that, what the scan shows may be given out; it is nil if that is not asked.
+// ScanRequest asks a replica loop to open a scan, which the caller must close. Opened and Confirmed need one slot each.
+// Confirmed, which may be nil, reports whether the scan may be served.
 type ScanRequest struct {
 	Shard     int
 	Opened    chan<- ShardScan
@@ -104,7 +104,7 @@ func OpenScan(handles *Replicas, s int) ShardScan {
 	return <-opened
 }
 
-// ReportReadError says that a shard cannot be read. Its replica hears of damage.
+// ReportReadError logs a failed read and, if damage is set, reports the corruption to the replica.
 func ReportReadError(node *Node, handles *Replicas, s int, err error, damage bool) {
 	node.Log.Error("a shard cannot be read", "shard", s, "error", err)
 	if damage {

@@ -9,7 +9,7 @@ import (
 	"tandem/shard/replica"
 )
 
-// Storage is the store, and where the loops are reached that write to it and know what it holds.
+// Storage holds the store and the channels of the loops that write to it.
 type Storage struct {
 	DB    store.DB
 	Marks map[int]shard.Mark // of damage, by shard, as they were at the start
@@ -48,8 +48,7 @@ type Fetch struct {
 	Deadline int64 // ns on the node's clock: when its reading must have begun
 }
 
-// RocksDBWork is a batch of the WAL on its way into the tables, or asks that what is in their memory be moved into
-// files.
+// RocksDBWork is a WAL batch to apply to RocksDB, or a request to flush its memtables.
 type RocksDBWork struct {
 	DB       store.DB     // as it is from now on
 	Parts    []store.Part // of a batch that they may get later
@@ -59,7 +58,7 @@ type RocksDBWork struct {
 	Flush    bool
 }
 
-// AwaitRocksDB has the tables get a batch at once, behind all that waits, or learn that a column family was renewed.
+// AwaitRocksDB applies a batch after all queued ones, or announces a recreated column family, and waits for the result.
 func AwaitRocksDB(storage *Storage, work RocksDBWork) error {
 	done := make(chan error, 1)
 	work.Done = done
@@ -67,7 +66,7 @@ func AwaitRocksDB(storage *Storage, work RocksDBWork) error {
 	return <-done
 }
 
-// PrioritizeShard has what waits of a shard written to the tables next.
+// PrioritizeShard asks for a shard's queued writes to be applied to RocksDB next.
 func PrioritizeShard(storage *Storage, s int) {
 	select {
 	case storage.Priority <- s:

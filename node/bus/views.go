@@ -7,8 +7,8 @@ import (
 
 const mailQueue = 1 << 10 // messages of view services that wait, in and out
 
-// ViewService is where the loop of the view service is reached. Whoever gives it something never waits: what does not
-// fit is dropped, and comes again, since view services repeat their messages, and askers their proposals and greetings.
+// ViewService holds the channels of the view service. Except on Connections and Inspect, senders never block: Raft
+// messages, proposals and joins are dropped when a queue is full, and repeated.
 type ViewService struct {
 	In chan []byte // messages of other nodes' view services
 	// repeated every 20 ms, and when Elected says so, until the cluster state shows the outcome
@@ -49,8 +49,8 @@ type PeerProcess struct {
 	Participates bool
 }
 
-// PeerConnection is a connection to a node: Up when it stands, with what that node knows to be the newest start of this store.
-// Judged is closed once that is judged, but not in an old copy.
+// PeerConnection reports that a control connection is up or down. Known is the latest start of this store that the peer
+// knows. Checked is closed once that is verified, and never if this store is a stale copy.
 type PeerConnection struct {
 	Node    int
 	Known   views.Start

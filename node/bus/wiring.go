@@ -16,8 +16,8 @@ import (
 	"tandem/wire/proc"
 )
 
-// Wiring is how this node's loops are wired. None of it changes after the start. A loop is given the parts that it
-// uses; whole it goes through the start, and with the connections, whose requests may be about anything.
+// Wiring holds the channels between a node's loops, and is immutable after start-up. A loop takes only the parts that
+// it uses; start-up code and connections take all of it.
 type Wiring struct {
 	Node
 	Replicas
@@ -55,38 +55,52 @@ type Node struct {
 	OneReplica chan chan<- OneReplicaStatus // queries the loop that broadcasts views
 }
 
-// Fatal is why this process may go on no more: its binary is of no use here (Halt: ErrVersion), or its store is an old
-// copy (Old: ErrOldCopy), and another takes its place.
+// Fatal is why this process must stop: its binary is incompatible with the cluster, or its store is a stale copy that
+// must be replaced.
 type Fatal struct {
 	Incompatible, StaleCopy error
 }
 
-// NewWiring makes the channels of a node of which Config, Layout, Members, Self, Output and Log are given; the loops
-// are not running yet.
+// NewWiring creates the channels of a node whose Config, Layout, Members, Self, Output and Log are set. It starts no
+// loop.
 func NewWiring(node Node) *Wiring {
-	c, l := &node.Config, node.Layout
-	cell := make(chan Origin, 1)
-	cell <- Origin{Known: make(chan struct{})}
-	lacking, slow := make(chan string, 1), make(chan time.Duration, 1)
-	slow <- c.SlowRequest
-	lacking <- "data: it has not opened its data yet, or waits for the other nodes of a new cluster"
-	mine := peer.FirstGreeting(shard.RoleNode, c.Cluster, c.Name, node.Members, l.Shards)
-	mine.Lease, mine.Grace, mine.Nonce = int64(c.Lease), int64(c.Grace), rand.Uint64()
-	mine.Ring, mine.Build = shard.RingHash(mine.Names), proc.Build()
-	node.Handshake, node.Origin, node.FailingChecks = mine, cell, lacking
-	node.SlowRequest = slow
+	c := &node.Config
+	l := node.Layout
+
+	hello := peer.FirstGreeting(shard.RoleNode, c.Cluster, c.Name, node.Members, l.Shards)
+	hello.Lease = int64(c.Lease)
+	hello.Grace = int64(c.Grace)
+	hello.Nonce = rand.Uint64()
+	hello.Ring = shard.RingHash(hello.Names)
+	hello.Build = proc.Build()
+	node.Handshake = hello
+
+	node.Origin = make(chan Origin, 1)
+	node.Origin <- Origin{Known: make(chan struct{})}
+	node.FailingChecks = make(chan string, 1)
+	node.FailingChecks <- "data: it has not opened its data yet, or waits for the other nodes of a new cluster"
+	node.SlowRequest = make(chan time.Duration, 1)
+	node.SlowRequest <- c.SlowRequest
+
 	node.OneReplica = make(chan chan<- OneReplicaStatus)
-	node.Serving, node.Stopping, node.Events = make(chan struct{}), make(chan struct{}), watch.NewHub()
-	node.Restart, node.Fatal, node.Current = make(chan string, 1), make(chan Fatal, 1), make(chan *Wiring, 1)
+	node.Serving = make(chan struct{})
+	node.Stopping = make(chan struct{})
+	node.Events = watch.NewHub()
+	node.Restart = make(chan string, 1)
+	node.Fatal = make(chan Fatal, 1)
+	node.Current = make(chan *Wiring, 1)
+
 	w := &Wiring{
 		node,
 		Replicas{ByShard: make([]*ReplicaLoop, l.Shards)},
-		Storage{Corruption: make(chan CorruptionReport, l.Shards+1), Disk: make(chan []store.Part, 2*replica.MaxPending*l.Shards),
+		Storage{Corruption: make(chan CorruptionReport, l.Shards+1),
+			Disk:    make(chan []store.Part, 2*replica.MaxPending*l.Shards),
 			Fetches: make(chan []Fetch, 64), RocksDB: make(chan RocksDBWork, RocksDBQueueSize), Priority: make(chan int, 1<<10),
 			Flushed: make(chan uint64, 1), Written: make(chan []StoredPosition, 1), RocksDBFailed: make(chan error, 1),
 			Synced: make(chan store.SyncNote, 1), ClosedSegments: make(chan Segment, 1<<10),
 			Probes: make(chan chan<- struct{}, l.Nodes), PeerFaster: make(chan struct{}, 1),
-			DiskHealth: make(chan DiskReport, 64), DiskStats: make(chan chan<- DiskStats), IndexUpdates: make(chan IndexUpdate, 1<<10),
+			DiskHealth: make(chan DiskReport,
+				64), DiskStats: make(chan chan<- DiskStats), IndexUpdates: make(chan IndexUpdate, 1<<10),
 			IndexLookups: make(chan IndexLookup), Purges: NewPurges(), WALHolds: make(chan WALHold, l.Nodes)},
 		Peers{Links: make([]*Link, l.Nodes), Leases: make([]*LeaseLoop, l.Nodes), Rejected: make(chan Rejection, 64),
 			Rejections: make(chan chan<- Rejections)},
@@ -114,7 +128,7 @@ func NodeName(node *Node, n int) string {
 	return node.Members[n].Name
 }
 
-// FailingChecks returns what the node lacks, as the last look has found it; "" if nothing.
+// FailingChecks returns the readiness checks that failed at the last poll, or "".
 func FailingChecks(node *Node) string {
 	text := <-node.FailingChecks
 	node.FailingChecks <- text

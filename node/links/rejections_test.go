@@ -74,7 +74,8 @@ func TestRefusalsAreToldAndBounded(t *testing.T) {
 // welcome nor misfit an error only, and a node that nobody reaches neither.
 func TestWhatADialIsSaidToBe(t *testing.T) {
 	members := []proc.Member{{Name: "db-0", Address: "a:1"}, {Name: "db-1"}, {Name: "db-2"}}
-	wiring := bus.NewWiring(bus.Node{Config: config.Config{Name: "db-1"}, Layout: nodetest.Layout, Members: members, Self: 1})
+	wiring := bus.NewWiring(bus.Node{Config: config.Config{Name: "db-1"}, Layout: nodetest.Layout,
+		Members: members, Self: 1})
 	broken := errors.New("connection refused")
 	for _, c := range []struct {
 		came  error

@@ -15,7 +15,8 @@ import (
 
 // relayRig is a relay loop without a link: what it sends is in the link's queue.
 func relayRig(t *testing.T) (*bus.Wiring, *bus.Conn) {
-	link := &bus.Link{Out: make(chan []bus.Outbound, 4), Relays: make(chan bus.Relay), RelayEvents: make(chan bus.RelayEvent)}
+	link := &bus.Link{Out: make(chan []bus.Outbound, 4), Relays: make(chan bus.Relay),
+		RelayEvents: make(chan bus.RelayEvent)}
 	wiring := &bus.Wiring{Node: bus.Node{Members: []proc.Member{{Name: "db-0"}, {Name: "db-1"}}},
 		Peers: bus.Peers{Links: []*bus.Link{nil, link}}}
 	go runRelay(&wiring.Node, &wiring.Replicas, &wiring.Peers, 1)
@@ -39,7 +40,8 @@ func told(t *testing.T, conn *bus.Conn) *wire.Message {
 func TestWhatIsPassedOn(t *testing.T) {
 	wiring, conn := relayRig(t)
 	link := wiring.Links[1]
-	asked := &replica.Event{Kind: replica.WriteAsked, Shard: 3, Caller: &bus.Caller{Conn: conn, ID: 77, ReceivedAt: 0}, Deadline: 1000,
+	asked := &replica.Event{Kind: replica.WriteAsked, Shard: 3,
+		Caller: &bus.Caller{Conn: conn, ID: 77, ReceivedAt: 0}, Deadline: 1000,
 		Change: shard.Change{Op: shard.Update, Request: [16]byte{9}, ID: "a", Name: "n", Email: "e",
 			Group: 4, Fields: shard.HasName, Match: shard.Condition{Kind: shard.OneOf,
 				Versions: []shard.Position{{Epoch: 1, LSN: 2}}}, Unless: shard.Condition{Kind: shard.AnyVersion}}}
@@ -56,7 +58,8 @@ func TestWhatIsPassedOn(t *testing.T) {
 		t.Fatalf("sent: %+v", sent)
 	}
 	// nobody's
-	link.RelayEvents <- bus.RelayEvent{Kind: bus.ResponseReceived, Response: &wire.Message{Kind: wire.Outcome, ID: m.ID + 1}}
+	link.RelayEvents <- bus.RelayEvent{Kind: bus.ResponseReceived,
+		Response: &wire.Message{Kind: wire.Outcome, ID: m.ID + 1}}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.ResponseReceived, Response: &wire.Message{Kind: wire.Outcome, ID: m.ID,
 		Result:  wire.Found,
 		Touched: 1}}
@@ -71,13 +74,15 @@ func TestWhatIsLostOnTheWay(t *testing.T) {
 	wiring, conn := relayRig(t)
 	link := wiring.Links[1]
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 4}
-	link.Relays <- bus.Relay{Stream: 4, Request: &replica.Event{Kind: replica.WriteAsked, Caller: &bus.Caller{Conn: conn, ID: 5, ReceivedAt: 0}}}
+	link.Relays <- bus.Relay{Stream: 4,
+		Request: &replica.Event{Kind: replica.WriteAsked, Caller: &bus.Caller{Conn: conn, ID: 5, ReceivedAt: 0}}}
 	<-link.Out
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamDown}
 	if m := told(t, conn); m.Kind != wire.Error || m.Code != wire.AnswerLost || m.ID != 5 {
 		t.Errorf("%+v", m)
 	}
-	link.Relays <- bus.Relay{Stream: 4, Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 6, ReceivedAt: 0}}}
+	link.Relays <- bus.Relay{Stream: 4,
+		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 6, ReceivedAt: 0}}}
 	if m := told(t, conn); m.Code != wire.NotLeader || m.ID != 6 || len(link.Out) != 0 {
 		t.Errorf("of a stream that is over: %+v", m)
 	}
@@ -89,18 +94,22 @@ func TestNotTooMuchIsPassedOn(t *testing.T) {
 	link := wiring.Links[1]
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 1}
 	for range cap(link.Out) {
-		link.Relays <- bus.Relay{Stream: 1, Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 1, ReceivedAt: 0}}}
+		link.Relays <- bus.Relay{Stream: 1,
+			Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 1, ReceivedAt: 0}}}
 	}
-	link.Relays <- bus.Relay{Stream: 1, Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 2, ReceivedAt: 0}}}
+	link.Relays <- bus.Relay{Stream: 1,
+		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 2, ReceivedAt: 0}}}
 	if m := told(t, conn); m.Code != wire.Busy || m.ID != 2 {
 		t.Fatalf("a full queue: %+v", m)
 	}
 	for n := cap(link.Out); n < bus.MaxRelayed; n++ {
 		<-link.Out
-		link.Relays <- bus.Relay{Stream: 1, Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 1, ReceivedAt: 0}}}
+		link.Relays <- bus.Relay{Stream: 1,
+			Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 1, ReceivedAt: 0}}}
 	}
 	<-link.Out
-	link.Relays <- bus.Relay{Stream: 1, Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 3, ReceivedAt: 0}}}
+	link.Relays <- bus.Relay{Stream: 1,
+		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 3, ReceivedAt: 0}}}
 	if m := told(t, conn); m.Code != wire.Busy || m.ID != 3 {
 		t.Errorf("too many wait: %+v", m)
 	}
@@ -112,10 +121,13 @@ func TestWhatALeaderThatHangsKeeps(t *testing.T) {
 	wiring, conn := relayRig(t)
 	link := wiring.Links[1]
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 1}
-	link.Relays <- bus.Relay{Stream: 1, Request: &replica.Event{Kind: replica.WriteAsked, Caller: &bus.Caller{Conn: conn, ID: 5, ReceivedAt: 0},
-		Deadline: proc.Clock() + int64(time.Hour)}}
-	link.Relays <- bus.Relay{Stream: 1, Request: &replica.Event{Kind: replica.WriteAsked, Caller: &bus.Caller{Conn: conn, ID: 6, ReceivedAt: 0}, Deadline: proc.Clock() - 1}}
-	link.Relays <- bus.Relay{Stream: 1, Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 7, ReceivedAt: 0}}}
+	link.Relays <- bus.Relay{Stream: 1,
+		Request: &replica.Event{Kind: replica.WriteAsked, Caller: &bus.Caller{Conn: conn, ID: 5, ReceivedAt: 0},
+			Deadline: proc.Clock() + int64(time.Hour)}}
+	link.Relays <- bus.Relay{Stream: 1, Request: &replica.Event{Kind: replica.WriteAsked,
+		Caller: &bus.Caller{Conn: conn, ID: 6, ReceivedAt: 0}, Deadline: proc.Clock() - 1}}
+	link.Relays <- bus.Relay{Stream: 1,
+		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 7, ReceivedAt: 0}}}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.ClockSampled, Stream: 1, Offset: 1}
 	if m := told(t, conn); m.Code != wire.AnswerLost || m.ID != 6 {
 		t.Errorf("%+v", m)
@@ -127,7 +139,8 @@ func TestWhatALeaderThatHangsKeeps(t *testing.T) {
 		}
 	}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.ClockSampled, Stream: 1, Offset: 1}
-	link.Relays <- bus.Relay{Stream: 1, Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 8, ReceivedAt: 0}}}
+	link.Relays <- bus.Relay{Stream: 1,
+		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 8, ReceivedAt: 0}}}
 	if m := told(t, conn); m.Code != wire.NotLeader || m.ID != 8 {
 		t.Errorf("%+v", m)
 	}
@@ -141,7 +154,8 @@ func TestWhatANewLeaderTakesBack(t *testing.T) {
 	mine := &replica.Event{Kind: replica.WriteAsked, Shard: 1, Caller: &bus.Caller{Conn: conn, ID: 5, ReceivedAt: 0}}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 1}
 	link.Relays <- bus.Relay{Stream: 1, Request: mine}
-	link.Relays <- bus.Relay{Stream: 1, Request: &replica.Event{Kind: replica.GetAsked, Shard: 0, Caller: &bus.Caller{Conn: conn, ID: 6, ReceivedAt: 0}}}
+	link.Relays <- bus.Relay{Stream: 1, Request: &replica.Event{Kind: replica.GetAsked, Shard: 0,
+		Caller: &bus.Caller{Conn: conn, ID: 6, ReceivedAt: 0}}}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.BecameLeader, Shard: 1}
 	if events := <-handle.In; len(events) != 1 || events[0] != mine {
 		t.Errorf("%+v", events)

@@ -11,26 +11,27 @@ import (
 	"tandem/wire"
 )
 
-// answerWithin is how long a count or a list waits for the replicas: a backup's answer may have to wait for its leader
+// replicaTimeout is how long a count or a list waits for the replicas: a backup's answer may have to wait for its leader
 // (rule R2).
-const answerWithin = 200 * time.Millisecond
+const replicaTimeout = 200 * time.Millisecond
 
 // countShards asks the replicas of the shards in m.Set and answers with their counts.
-func countShards(handles *bus.Replicas, conn *bus.Conn, m *wire.Message) {
+func countShards(replicas *bus.Replicas, conn *bus.Conn, m *wire.Message) {
 	replies, events := make([]chan shard.Reply, len(m.Set)), make([]*replica.Event, len(m.Set))
 	for i, s := range m.Set {
 		replies[i] = make(chan shard.Reply, 1)
 		events[i] = &replica.Event{Kind: replica.CountAsked, Shard: int(s), Caller: replies[i]}
 	}
-	bus.SendRequests(handles, events)
-	late := time.NewTimer(answerWithin)
+	bus.SendRequests(replicas, events)
+	late := time.NewTimer(replicaTimeout)
 	defer late.Stop()
 	frame := &wire.Message{Kind: wire.Counts, ID: m.ID}
 	for i, s := range m.Set {
 		select {
 		case reply := <-replies[i]:
 			if reply.Refusal != 0 {
-				bus.Deliver(conn, bus.Responses{Message: &wire.Message{Kind: wire.Error, ID: m.ID, Code: framing.ErrorCodes[reply.Refusal],
+				bus.Deliver(conn, bus.Responses{Message: &wire.Message{Kind: wire.Error, ID: m.ID,
+					Code: framing.ErrorCodes[reply.Refusal],
 					Text: fmt.Sprintf("shard %d: %s", s, reply.Reason)}})
 				return
 			}

@@ -19,55 +19,64 @@ import (
 )
 
 const (
-	writeFor  = 5 * time.Second  // for a client that has sent all to read the rest of its answers
-	greetMost = 4 << 10          // bytes of the first frame of a connection
-	askMost   = 64 << 10         // and of every other, but for those of nodes
-	rearm     = time.Second      // between two settings of the same deadline
-	quietFor  = 30 * time.Second // without a frame, after which a connection that has greeted is closed
+	drainTimeout    = 5 * time.Second  // for a client that has finished sending to read its responses
+	maxHelloBytes   = 4 << 10          // limit for the first frame
+	maxRequestBytes = 64 << 10         // limit for a gateway's frames
+	rearm           = time.Second      // between two updates of the read deadline
+	frameTimeout    = 30 * time.Second // without a frame, after the handshake
 )
 
-// awaitGreeting reads the greeting of a connection that speaks frames, and refuses it if it does not fit.
-func awaitGreeting(c accepted) accepted {
-	_ = c.raw.SetReadDeadline(time.Now().Add(helloFor))
-	c.codec, c.message = wire.NewCodec(), &wire.Message{}
-	body, err := wire.ReadFrameUpTo(c.in, nil, greetMost)
-	if err == nil && c.stranger == "" { // what a stranger says is not looked into
-		err = c.codec.Decode(c.message, body)
-	}
-	refusal := refuseCertificate(c, err)
-	if refusal == nil {
-		refusal = judge(&c.wiring.Node, &c.wiring.Peers, c.message, err)
-	}
-	if refusal != nil {
-		_, _ = c.raw.Write(c.codec.AppendFrame(nil, refusal)) // the first thing that is sent: it needs no deadline
-	}
-	if c.over = err != nil || refusal != nil; !c.over {
-		c.codec, _ = c.codec.Agree(c.message.Greeting)
-		c.scratch = body
-	}
-	return c
-}
+// serveFrames checks a connection's handshake, then reads its frames and passes them on in batches.
+func serveFrames(c client) {
+	wiring := c.wiring
+	raw, in := c.raw, c.in
+	codec := wire.NewCodec()
+	m := &wire.Message{} // reused for every frame
 
-// serveFrames is the loop that reads a connection's frames, from the greeting on.
-func serveFrames(c accepted) accepted {
-	wiring, raw, in := c.wiring, c.raw, c.in
-	codec, m, scratch := c.codec.WithBuffers(), c.message, c.scratch
-	conn := newConn(&wiring.Node, raw, c.codec, &m.Greeting)
-	finished := make(chan struct{})
-	go sendAnswers(&wiring.Node, &wiring.Clients, conn, finished)
-	defer func() { close(finished); <-conn.Done }()
-	if unfollow := welcome(&wiring.Node, &wiring.Peers, &wiring.Clients, conn, m); unfollow != nil {
-		defer unfollow()
+	_ = raw.SetReadDeadline(time.Now().Add(handshakeTimeout))
+	scratch, err := wire.ReadFrameUpTo(in, nil, maxHelloBytes)
+	if err == nil && c.certError == "" { // input from an unauthenticated client is never decoded
+		err = codec.Decode(m, scratch)
 	}
+
+	rejection := checkCertificate(c, m, err)
+	if rejection == nil {
+		rejection = checkHello(&wiring.Node, &wiring.Peers, m, err)
+	}
+	if rejection != nil {
+		_, _ = raw.Write(codec.AppendFrame(nil, rejection)) // the first write needs no deadline
+	}
+	if err != nil || rejection != nil {
+		return
+	}
+
+	codec, _ = codec.Agree(m.Greeting)
+	conn := newConn(&wiring.Node, raw, codec, &m.Greeting)
+	codec = codec.WithBuffers()
+
+	finished := make(chan struct{})
+	go sendResponses(&wiring.Node, &wiring.Clients, conn, finished)
+	defer func() {
+		close(finished)
+		<-conn.Done
+	}()
+
+	if unsubscribe := welcome(&wiring.Node, &wiring.Peers, &wiring.Clients, conn, m); unsubscribe != nil {
+		defer unsubscribe()
+	}
+
 	var events []*replica.Event
-	var armed, came int64 // when the deadline was set, once a second is enough, and when the last frames came
+	var armed int64      // when the read deadline was last set
+	var receivedAt int64 // when the current batch began to arrive
 	for {
-		if armed == 0 || came-armed > int64(rearm) {
-			armed, _ = proc.Clock(), raw.SetReadDeadline(time.Now().Add(quietFor))
+		if armed == 0 || receivedAt-armed > int64(rearm) {
+			armed = proc.Clock()
+			_ = raw.SetReadDeadline(time.Now().Add(frameTimeout))
 		}
-		body, err := wire.ReadFrameUpTo(in, scratch, frameMost(conn.Peer))
+
+		body, err := wire.ReadFrameUpTo(in, scratch, maxFrameBytes(conn.Peer))
 		if len(events) == 0 {
-			came = proc.Clock()
+			receivedAt = proc.Clock()
 		}
 		if err == nil {
 			scratch = body
@@ -77,20 +86,23 @@ func serveFrames(c accepted) accepted {
 			bus.Deliver(conn, bus.Responses{Message: &wire.Message{Kind: wire.Error, Code: wire.BadFrame, Text: err.Error()}})
 		}
 		if errors.Is(err, io.EOF) {
-			awaitAnswers(conn)
+			awaitResponses(conn)
 		}
 		if err != nil {
-			return c
+			return
 		}
-		refusal := refuse(&wiring.Node, &wiring.Replicas, &wiring.Peers, conn.Peer, m)
-		if refusal == nil && conn.Peer >= 0 && conn.Store != 0 {
-			passOn(&wiring.Node, &wiring.Peers, conn, m)
+
+		rejection := validateFrame(&wiring.Node, &wiring.Replicas, &wiring.Peers, conn.Peer, m)
+		if rejection == nil && conn.Peer >= 0 && conn.Store != 0 {
+			forwardControl(&wiring.Node, &wiring.Peers, conn, m)
 		}
-		if begins(conn, m, refusal) {
-			if event := dispatch(&wiring.Node, &wiring.Replicas, &wiring.Clients, bus.Caller{Conn: conn, ID: m.ID, ReceivedAt: came}, m); event != nil {
+		if admitFrame(conn, m, rejection) {
+			from := bus.Caller{Conn: conn, ID: m.ID, ReceivedAt: receivedAt}
+			if event := dispatch(&wiring.Node, &wiring.Replicas, &wiring.Clients, from, m); event != nil {
 				events = append(events, event)
 			}
 		}
+
 		switch whole := !framing.FrameBuffered(in); {
 		case conn.Peer < 0 && (whole || len(events) == maxRequestBatch):
 			events = bus.SendRequests(&wiring.Replicas, events)
@@ -100,18 +112,17 @@ func serveFrames(c accepted) accepted {
 	}
 }
 
-// frameMost returns how many bytes a frame from node peer, or with -1 from anybody else, may have. Only nodes have
-// large ones to send.
-func frameMost(peer int) int {
+// maxFrameBytes returns the frame size limit for a node, or for a gateway if peer is -1.
+func maxFrameBytes(peer int) int {
 	if peer < 0 {
-		return askMost
+		return maxRequestBytes
 	}
 	return wire.MaxFrame
 }
 
-// awaitAnswers waits until every request of a client that has finished sending is answered: then all slots are free.
-func awaitAnswers(conn *bus.Conn) {
-	late := time.NewTimer(writeFor)
+// awaitResponses waits until all requests of a half-closed connection have been served, which frees all slots.
+func awaitResponses(conn *bus.Conn) {
+	late := time.NewTimer(drainTimeout)
 	defer late.Stop()
 	for range cap(conn.Slots) {
 		select {
@@ -124,16 +135,17 @@ func awaitAnswers(conn *bus.Conn) {
 	}
 }
 
-// welcome answers a hello that fits. A gateway is told the views from then on; how that ends is returned. Who greets
-// before the node has opened its data, or before it knows its cluster, is to come again when it has, and learns that by
-// the end of the connection.
+// welcome responds to an accepted hello. It subscribes a gateway to the views and returns the function that
+// unsubscribes it. A client that connects before the node has opened its data, or knows its cluster, is disconnected
+// once it has.
 func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.Conn, hello *wire.Message) func() {
 	name := hello.Greeting.Role + " " + hello.Greeting.Name
-	clients.ConnEvents <- bus.ConnEvent{Raw: conn.Raw, Info: bus.ConnInfo{Remote: conn.Raw.RemoteAddr().String(), Protocol: "frames", Caller: name}}
+	clients.ConnEvents <- bus.ConnEvent{Raw: conn.Raw,
+		Info: bus.ConnInfo{Remote: conn.Raw.RemoteAddr().String(), Protocol: "frames", Caller: name}}
 	mine, at := bus.Handshake(node), bus.LoadOrigin(node.Origin)
 	known := wire.StoreStart{}
 	other := conn.Peer
-	if node.Started && other >= 0 { // what is known without this hello, which then counts (rule R23)
+	if node.Started && other >= 0 { // report the start known before this hello, then record it (rule R23)
 		status := bus.InspectViews(peers)
 		if other < len(status.Known) && status.State.Members[other] == hello.Greeting.Store {
 			known = wire.StoreStart(status.Known[other])
@@ -144,10 +156,10 @@ func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.C
 		Clock: proc.Clock(), Founders: mine.Founders, Known: known}})
 	switch {
 	case !node.Started:
-		go sendAway(conn, node.Serving)
+		go forceReconnect(conn, node.Serving)
 		return nil
 	case len(mine.Founders) == 0:
-		go sendAway(conn, at.Known)
+		go forceReconnect(conn, at.Known)
 	}
 	if other >= 0 {
 		return nil
@@ -156,9 +168,9 @@ func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.C
 	return func() { clients.ViewSubscriptions <- bus.ViewSubscription{Conn: conn, Cancel: true} }
 }
 
-// passOn gives the lease session and the view service what a node says that dialled. What does
-// not fit is dropped, and comes again.
-func passOn(node *bus.Node, peers *bus.Peers, conn *bus.Conn, m *wire.Message) {
+// forwardControl passes a peer's control frames to the lease session and the view service. They are dropped if a queue
+// is full; the peer repeats them.
+func forwardControl(node *bus.Node, peers *bus.Peers, conn *bus.Conn, m *wire.Message) {
 	if m.Kind == wire.Raft || m.Kind == wire.LeasePing {
 		select {
 		case process := <-conn.Unconfirmed:
@@ -167,7 +179,7 @@ func passOn(node *bus.Node, peers *bus.Peers, conn *bus.Conn, m *wire.Message) {
 		}
 	}
 	switch {
-	case m.Kind == wire.Ping && node.Started: // the view service looks whether it is a new store
+	case m.Kind == wire.Ping && node.Started: // lets the view service detect a new store
 		select {
 		case peers.Views.Joins <- bus.PeerProcess{Member: conn.Store}:
 		default:
@@ -189,55 +201,64 @@ func passOn(node *bus.Node, peers *bus.Peers, conn *bus.Conn, m *wire.Message) {
 	}
 }
 
-// begins tells whether a frame is to be answered, once there is a slot for it if it is a request. One that is refused
-// has its refusal as the answer.
-func begins(conn *bus.Conn, m, refusal *wire.Message) bool {
+// admitFrame waits for a slot if the frame is a request, sends the rejection if there is one, and reports whether to
+// dispatch the frame.
+func admitFrame(conn *bus.Conn, m, rejection *wire.Message) bool {
 	if m.Kind == wire.Get || m.Kind == wire.Write || m.Kind == wire.Count || m.Kind == wire.List {
-		select { // a client with too many requests under way is read no further
+		select { // back-pressure: stop reading while too many requests are in flight
 		case conn.Slots <- struct{}{}:
 		case <-conn.Done:
 			return false
 		}
 	}
-	if refusal != nil {
-		bus.Deliver(conn, bus.Responses{Message: refusal})
+	if rejection != nil {
+		bus.Deliver(conn, bus.Responses{Message: rejection})
 	}
-	return refusal == nil
+	return rejection == nil
 }
 
-// dispatch makes an event of a frame for the loop that answers it, or answers it.
-func dispatch(node *bus.Node, handles *bus.Replicas, clients *bus.Clients, from bus.Caller, m *wire.Message) *replica.Event {
+// dispatch converts a frame to an event for a replica. It returns nil for frames that are handled without one.
+func dispatch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, from bus.Caller,
+	m *wire.Message) *replica.Event {
 	conn, both := from.Conn, &struct { // in one allocation
 		event replica.Event
 		from  bus.Caller
 	}{from: from}
 	e := &both.event
-	e.Shard, e.Relayed, e.Caller = int(m.Shard), conn.Peer >= 0, conn
+	e.Shard = int(m.Shard)
+	e.Relayed = conn.Peer >= 0
+	e.Caller = conn
 	e.Epoch, e.LSN = m.Epoch, m.LSN
+
 	switch m.Kind {
 	case wire.Ping:
-		bus.Deliver(conn, bus.Responses{Message: &wire.Message{Kind: wire.Pong, ID: m.ID, Clock: proc.Clock(), Text: bus.FailingChecks(node)}})
+		bus.Deliver(conn, bus.Responses{Message: &wire.Message{Kind: wire.Pong, ID: m.ID, Clock: proc.Clock(),
+			Text: bus.FailingChecks(node)}})
 		return nil
-	case wire.LeasePing, wire.Raft: // were passed on
+	case wire.LeasePing, wire.Raft: // handled by forwardControl
 		return nil
 	case wire.Count:
 		asked := *m
-		go countShards(handles, conn, &asked)
+		go countShards(replicas, conn, &asked)
 		return nil
 	case wire.List:
 		asked := *m
-		go listPage(node, handles, clients, conn, &asked)
+		go listPage(node, replicas, clients, conn, &asked)
 		return nil
 	case wire.Get:
 		e.Kind, e.Caller = replica.GetAsked, &both.from
 		e.Change.ID = m.Record.ID
 	case wire.Write:
-		e.Kind, e.Caller, e.Deadline = replica.WriteAsked, &both.from, m.Deadline
+		e.Kind = replica.WriteAsked
+		e.Caller = &both.from
+		e.Deadline = m.Deadline
 		e.Change = framing.Change(m)
 	case wire.Ask:
 		e.Kind, e.Stream = replica.PositionAsked, m.Stream
 	case wire.Append:
-		e.Kind, e.Applied, e.Entries = replica.EntriesCame, m.Applied, framing.Entries(m)
+		e.Kind = replica.EntriesCame
+		e.Applied = m.Applied
+		e.Entries = framing.Entries(m)
 	case wire.Applied:
 		e.Kind = replica.LeaderTold
 	case wire.SnapBegin:
@@ -245,23 +266,26 @@ func dispatch(node *bus.Node, handles *bus.Replicas, clients *bus.Clients, from 
 	case wire.SnapData:
 		e.Kind, e.Records = replica.SnapshotCame, framing.Records(m)
 	case wire.SnapEnd:
-		e.Kind, e.Entries, e.History = replica.SnapshotEnded, framing.Entries(m), framing.History(m)
+		e.Kind = replica.SnapshotEnded
+		e.Entries = framing.Entries(m)
+		e.History = framing.History(m)
 		e.Summed = conn.Codec.Version() >= wire.Verifies
 	case wire.SnapSum:
 		e.Kind, e.Digest = replica.SnapshotSummed, shard.Digest{Users: m.Users, Checksum: m.Checksum}
 	case wire.Ages:
 		e.Kind, e.Ages = replica.AgesCame, m.Expiry
 	case wire.Scrub:
-		e.Kind, e.Phase, e.Reason = replica.ScrubCame, replica.Phase(m.Phase), m.Text
+		e.Kind = replica.ScrubCame
+		e.Phase = replica.Phase(m.Phase)
+		e.Reason = m.Text
 		e.Digest = shard.Digest{Users: m.Users, Checksum: m.Checksum}
 	}
 	return e
 }
 
-// refuse checks what the core need not, of a frame from node peer (-1: a gateway): that the request is one, that the
-// shard is held here and that values are allowed. It returns an error frame that names what was wrong and what is
-// expected, or nil.
-func refuse(node *bus.Node, handles *bus.Replicas, peers *bus.Peers, peer int, m *wire.Message) *wire.Message {
+// validateFrame checks the kind, shard and values of a frame from a node, or from a gateway if peer is -1. It returns
+// the error frame to send, or nil.
+func validateFrame(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, peer int, m *wire.Message) *wire.Message {
 	code, text := wire.BadRequest, ""
 	ofStream := m.Kind >= wire.Ask && m.Kind <= wire.SnapEnd && m.Kind != wire.Position && m.Kind != wire.Stored &&
 		m.Kind != wire.StreamError || m.Kind == wire.Ages || m.Kind == wire.SnapSum || m.Kind == wire.Scrub
@@ -273,7 +297,7 @@ func refuse(node *bus.Node, handles *bus.Replicas, peers *bus.Peers, peer int, m
 		one[0] = m.Shard
 		asked = one[:]
 	}
-	isAbsent := func(s uint64) bool { return s >= uint64(len(handles.ByShard)) || handles.ByShard[s] == nil }
+	isAbsent := func(s uint64) bool { return s >= uint64(len(replicas.ByShard)) || replicas.ByShard[s] == nil }
 	absent := slices.IndexFunc(asked, isAbsent)
 	var badID, badText error
 	if m.Kind == wire.Get || m.Kind == wire.Write {
@@ -289,13 +313,13 @@ func refuse(node *bus.Node, handles *bus.Replicas, peers *bus.Peers, peer int, m
 	case absent >= 0:
 		code, text = wire.NotHere, fmt.Sprintf("%s holds no replica of shard %d", node.Config.Name, asked[absent])
 	case !hasShard && m.Kind != wire.Count && m.Kind != wire.Ping && !ofLease && !ofRaft:
-		text = fmt.Sprintf("kind %d is no request that a node answers", m.Kind)
+		text = fmt.Sprintf("kind %d is not a request", m.Kind)
 	case badID != nil:
 		text = badID.Error()
 	case ofStream && peer != bus.PeerOf(node.Layout, int(m.Shard), node.Self):
 		text = fmt.Sprintf("the sender holds no replica of shard %d", m.Shard)
 	case ofRaft && (peer < 0 || peer == node.Self), ofLease && (peer < 0 || peers.Leases[peer] == nil):
-		text = fmt.Sprintf("kind %d is for nodes among themselves", m.Kind)
+		text = fmt.Sprintf("kind %d is only valid between nodes", m.Kind)
 	case ofStream && m.Kind == wire.SnapEnd && (m.LSN > 0) != (len(m.History) > 0):
 		text = "expected a history with the end of a snapshot that is not empty, and only there"
 	case m.Kind == wire.Write && (m.Op < wire.Create || m.Op > wire.Delete):
@@ -312,18 +336,17 @@ func refuse(node *bus.Node, handles *bus.Replicas, peers *bus.Peers, peer int, m
 	return &wire.Message{Kind: wire.Error, ID: m.ID, Code: code, Text: text}
 }
 
-// sendAway ends a client's connection at over, unless it has ended before, and says why: it greeted before this node
-// could welcome it for good, and is to greet again.
-func sendAway(conn *bus.Conn, over <-chan struct{}) {
+// forceReconnect tells a client to reconnect and closes its connection when over is closed, unless it has ended before.
+func forceReconnect(conn *bus.Conn, over <-chan struct{}) {
 	select {
 	case <-over:
 	case <-conn.Done:
 		return
 	}
-	left, late := make(chan struct{}), time.NewTimer(writeFor)
+	left, late := make(chan struct{}), time.NewTimer(drainTimeout)
 	defer late.Stop()
 	bus.Deliver(conn, bus.Responses{Sent: left, Message: &wire.Message{Kind: wire.Error, Code: wire.Unavailable,
-		Text: "it knows more than when it was greeted, and is to be greeted again"}})
+		Text: "node state changed since the handshake; reconnect"}})
 	select {
 	case <-left:
 	case <-conn.Done:
@@ -333,5 +356,5 @@ func sendAway(conn *bus.Conn, over <-chan struct{}) {
 }
 
 const (
-	maxRequestBatch = 32 // requests that a client's connection hands over before others have their turn
+	maxRequestBatch = 32 // requests per batch, so that other connections get a turn
 )

@@ -13,27 +13,34 @@ import (
 )
 
 const (
-	takeWithin = time.Second // for a page that is not the last one to leave
+	pageTimeout = time.Second // for a page that is not the last one to leave
 )
 
-// listPage answers a list from one moment of its shard, in as many pages as it takes. The next page is read when the
-// one before has left, and none is sent before the replica has said that what the scan shows is committed and may be
-// given out (rules R1, R2).
-func listPage(node *bus.Node, handles *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
-	if refusal := admit(clients, conn, m.ID); refusal != nil {
-		bus.Deliver(conn, bus.Responses{Message: refusal})
+// listPage serves a list from one snapshot of its shard. Each page is read while the previous one is sent, and none is
+// sent before the replica confirms that the scan is committed (rules R1, R2).
+func listPage(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
+	if rejection := admit(clients, conn, m.ID); rejection != nil {
+		bus.Deliver(conn, bus.Responses{Message: rejection})
 		return
 	}
-	defer func() { <-clients.Pages; <-conn.Pages }()
+	defer func() {
+		<-clients.Pages
+		<-conn.Pages
+	}()
+
 	opened, confirmed := make(chan bus.ShardScan, 1), make(chan shard.Reply, 1)
-	handles.ByShard[m.Shard].Scans <- bus.ScanRequest{Shard: int(m.Shard), Opened: opened, Confirmed: confirmed}
+	replicas.ByShard[m.Shard].Scans <- bus.ScanRequest{Shard: int(m.Shard), Opened: opened, Confirmed: confirmed}
 	scanned := <-opened
-	users, at, err := uint64(0), listing.Cursor{}, error(nil)
+
+	var users uint64
+	var at listing.Cursor
+	var err error
 	last := awaitScan(clients, m.ID, confirmed) // what ends the list
 	if last == nil {
 		users, at, err = listing.Start(node.Layout, scanned, m)
 		<-clients.Scans
 	}
+
 	var left chan struct{} // closed when the last page that was sent has left
 	for last == nil {
 		page, late := &wire.Message{Kind: wire.Page, ID: m.ID, Shard: m.Shard, Users: users}, (*wire.Message)(nil)
@@ -49,12 +56,12 @@ func listPage(node *bus.Node, handles *bus.Replicas, clients *bus.Clients, conn 
 		case late != nil:
 			last = late
 		case err != nil:
-			bus.ReportReadError(node, handles, int(m.Shard), err, listing.IsCorrupt(scanned, err))
+			bus.ReportReadError(node, replicas, int(m.Shard), err, listing.IsCorrupt(scanned, err))
 			last = &wire.Message{Kind: wire.Error, ID: m.ID, Code: wire.Disk, Text: err.Error()}
 		case left == nil:
 			last = confirmation(m.ID, confirmed)
 		default:
-			last = awaitLeft(m.ID, left, conn.Done)
+			last = awaitSent(m.ID, left, conn.Done)
 		}
 		if last == nil && page.More {
 			left = make(chan struct{})
@@ -64,6 +71,7 @@ func listPage(node *bus.Node, handles *bus.Replicas, clients *bus.Clients, conn 
 		}
 	}
 	store.CloseScan(scanned.Scan)
+
 	left = make(chan struct{})
 	bus.Deliver(conn, bus.Responses{Frames: appendPage(conn.Codec, last), Count: 1, Sent: left})
 	last.Records = nil // only the frame is kept
@@ -82,32 +90,31 @@ func appendPage(codec wire.Codec, page *wire.Message) []byte {
 	return codec.AppendFrame(make([]byte, 0, size), page)
 }
 
-// admit waits for a list's turn to make pages, among those of its connection and of all, so that what clients do not
-// read is bounded. It returns the error for the list if the turn does not come.
+// admit reserves a page slot of the connection and one of the node, which bound unread pages. It returns an error frame
+// on timeout.
 func admit(clients *bus.Clients, conn *bus.Conn, id uint64) *wire.Message {
-	late := time.NewTimer(answerWithin)
+	late := time.NewTimer(replicaTimeout)
 	defer late.Stop()
-	text := "as many pages as are allowed wait for clients to read them"
-	refusal := &wire.Message{Kind: wire.Error, ID: id, Code: wire.Busy, Text: text}
+	text := "too many pages are waiting for clients to read them"
+	rejection := &wire.Message{Kind: wire.Error, ID: id, Code: wire.Busy, Text: text}
 	select {
 	case conn.Pages <- struct{}{}:
 	case <-late.C:
-		return refusal
+		return rejection
 	}
 	select {
 	case clients.Pages <- struct{}{}:
 		return nil
 	case <-late.C:
 		<-conn.Pages
-		return refusal
+		return rejection
 	}
 }
 
-// awaitScan waits for a turn to read a scan, which it then has, but not longer than anybody waits for the answer: reads
-// may hang. It returns the error for the list if the turn does not come, or if the replica has said by then that
-// nothing of the scan may be given out.
+// awaitScan takes a slot for reading a scan. It returns an error frame on timeout, as reads may hang, or if the replica
+// has already rejected the scan.
 func awaitScan(clients *bus.Clients, id uint64, confirmed chan shard.Reply) *wire.Message {
-	late := time.NewTimer(answerWithin)
+	late := time.NewTimer(replicaTimeout)
 	defer late.Stop()
 	select {
 	case clients.Scans <- struct{}{}:
@@ -116,7 +123,8 @@ func awaitScan(clients *bus.Clients, id uint64, confirmed chan shard.Reply) *wir
 	}
 	select {
 	case r := <-confirmed:
-		if confirmed <- r; r.Refusal != 0 {
+		confirmed <- r
+		if r.Refusal != 0 {
 			<-clients.Scans
 			return &wire.Message{Kind: wire.Error, ID: id, Code: framing.ErrorCodes[r.Refusal], Text: r.Reason}
 		}
@@ -125,9 +133,9 @@ func awaitScan(clients *bus.Clients, id uint64, confirmed chan shard.Reply) *wir
 	return nil
 }
 
-// awaitLeft waits until a page has left; else it is the error that ends the list.
-func awaitLeft(id uint64, left, ended <-chan struct{}) *wire.Message {
-	late := time.NewTimer(takeWithin)
+// awaitSent waits until a page is sent, or returns the error frame that ends the list.
+func awaitSent(id uint64, left, ended <-chan struct{}) *wire.Message {
+	late := time.NewTimer(pageTimeout)
 	defer late.Stop()
 	select {
 	case <-left:
@@ -135,15 +143,14 @@ func awaitLeft(id uint64, left, ended <-chan struct{}) *wire.Message {
 	case <-ended:
 		return &wire.Message{Kind: wire.Error, ID: id, Code: wire.Busy, Text: "the connection is gone"}
 	case <-late.C:
-		text := fmt.Sprintf("a page was not read for %v", takeWithin)
+		text := fmt.Sprintf("a page was not read for %v", pageTimeout)
 		return &wire.Message{Kind: wire.Error, ID: id, Code: wire.Busy, Text: text}
 	}
 }
 
-// confirmation waits until the replica says that what a scan shows may be given out; else it is the error for the
-// request.
+// confirmation waits until the replica confirms a scan, or returns an error frame.
 func confirmation(id uint64, confirmed <-chan shard.Reply) *wire.Message {
-	late := time.NewTimer(answerWithin)
+	late := time.NewTimer(replicaTimeout)
 	defer late.Stop()
 	select {
 	case r := <-confirmed:

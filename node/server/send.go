@@ -20,11 +20,11 @@ import (
 )
 
 const (
-	unreadOwn = 64 << 10 // bytes of answers that a connection may leave unread for nothing
+	freeBufferBytes = 64 << 10 // bytes that a connection may buffer without using the shared budget
 )
 
-// batch is what is sent at once: frames, how many bytes of them count as unread, how many requests they answer, and who
-// waits for pages among them to leave.
+// batch is one write: its frames, how many bytes count as unread, how many requests it completes, and the channels to
+// close once its pages are sent.
 type batch struct {
 	frames []byte
 	unread int
@@ -46,35 +46,45 @@ func newConn(node *bus.Node, raw net.Conn, codec wire.Codec, hello *wire.Greetin
 		Pages: make(chan struct{}, max(1, node.Config.BufferedPerConnMB<<20/bus.MaxPageBytes)), Done: make(chan struct{})}
 }
 
-// sendAnswers is the loop that owns what a connection has to send: all that waits goes out in one system call. What the
-// system does not take at once, as the client does not read, a goroutine pushes on while the loop takes what comes, so
-// that it always knows how much is unread; beyond the connection's share, or when all connections have no more, the
-// connection is closed. A request's slot is free when its answer has left, so that a client that does not read is read
-// no further. After the reader has finished the loop sends what is left and ends.
-func sendAnswers(node *bus.Node, clients *bus.Clients, conn *bus.Conn, finished <-chan struct{}) {
+// sendResponses owns the sending side of a connection, and writes all queued responses in one system call. If the
+// kernel does not take them all, a goroutine writes the rest while this loop keeps counting unread bytes; over the
+// limit, the connection is closed. A request's slot is freed only once its response is sent. After finished is closed,
+// the loop sends what is left and returns.
+func sendResponses(node *bus.Node, clients *bus.Clients, conn *bus.Conn, finished <-chan struct{}) {
 	defer close(conn.Done)
-	send, waiting, codec := sender(conn.Raw), []bus.Responses(nil), conn.Codec.WithBuffers()
-	var moving batch // what the goroutine pushes; it does while there are frames
-	unread, taken, added := 0, 0, 0
-	pushed, last, broken := make(chan error, 1), false, error(nil)
+
+	send := sender(conn.Raw)
+	codec := conn.Codec.WithBuffers()
+	pushed := make(chan error, 1)
+
+	var waiting []bus.Responses
+	var moving batch      // being written by push, while it has frames
+	var unread, added int // bytes
+	var taken int         // units of clients.Buffered
+	var last bool         // the reader has finished
+	var broken error
 	for broken == nil && (!last || len(waiting)+len(moving.frames) > 0) {
 		select {
 		case a := <-conn.Out:
-			if a.Message == nil { // a pong waits for nobody
-				runtime.Gosched() // what else is about to be answered shares the system call
+			if a.Message == nil { // single messages, such as pongs, are not delayed
+				runtime.Gosched() // lets other responses join this system call
 			}
-			waiting, added = queueAnswers(codec, waiting, conn.Out, a)
+			waiting, added = queueResponses(codec, waiting, conn.Out, a)
 			unread += added
 		case broken = <-pushed:
 			unread -= moving.unread
 			moving = free(conn, moving)
 		case <-finished:
-			waiting, added = queueAnswers(codec, waiting, conn.Out, bus.Responses{})
-			unread, last, finished = unread+added, true, nil
+			waiting, added = queueResponses(codec, waiting, conn.Out, bus.Responses{})
+			unread = unread + added
+			last = true
+			finished = nil
 		}
+
 		for sent := 0; broken == nil && len(waiting) > 0 && len(moving.frames) == 0; {
 			moving, waiting = fillBatch(moving, waiting)
-			if sent, broken = send(moving.frames); sent == len(moving.frames) {
+			sent, broken = send(moving.frames)
+			if sent == len(moving.frames) {
 				unread -= moving.unread
 				moving = free(conn, moving)
 			} else if broken == nil {
@@ -82,9 +92,10 @@ func sendAnswers(node *bus.Node, clients *bus.Clients, conn *bus.Conn, finished 
 			}
 		}
 		if broken == nil {
-			taken, broken = takeUnread(node, clients, taken, unread)
+			taken, broken = reserveBuffer(node, clients, taken, unread)
 		}
 	}
+
 	for range taken {
 		<-clients.Buffered
 	}
@@ -96,16 +107,17 @@ func sendAnswers(node *bus.Node, clients *bus.Clients, conn *bus.Conn, finished 
 	}
 }
 
-// errUnread is the end of a connection that leaves too much unread, or anything for too long.
+// errUnread ends a connection whose client leaves too much unread, or reads nothing for too long.
 var errUnread = errors.New("its client does not read")
 
-// takeUnread takes units of what all connections may leave unread, or gives them back, so that they cover one that
-// leaves so many bytes. Error: errUnread, if that is more than its share, or all are taken.
-func takeUnread(node *bus.Node, clients *bus.Clients, taken, bytes int) (int, error) {
-	if most := max(unreadOwn, int(node.Config.BufferedPerConnMB<<20)); bytes > most {
-		return taken, fmt.Errorf("%w: %d bytes are unread, %d are allowed (--buffered-per-conn-mb)", errUnread, bytes, most)
+// reserveBuffer adjusts a connection's units of the shared budget to cover bytes, and returns the new number. It
+// returns errUnread if the connection's limit or the budget is exceeded.
+func reserveBuffer(node *bus.Node, clients *bus.Clients, taken, bytes int) (int, error) {
+	if most := max(freeBufferBytes, int(node.Config.BufferedPerConnMB<<20)); bytes > most {
+		return taken, fmt.Errorf("%w: %d bytes are unread, %d are allowed (--buffered-per-conn-mb)",
+			errUnread, bytes, most)
 	}
-	want := max(0, bytes-unreadOwn+bus.BufferUnit-1) / bus.BufferUnit
+	want := max(0, bytes-freeBufferBytes+bus.BufferUnit-1) / bus.BufferUnit
 	for ; taken > want; taken-- {
 		<-clients.Buffered
 	}
@@ -113,16 +125,17 @@ func takeUnread(node *bus.Node, clients *bus.Clients, taken, bytes int) (int, er
 		select {
 		case clients.Buffered <- struct{}{}:
 		default:
-			return taken, fmt.Errorf("%w: %d bytes are unread, and others leave unread all that is allowed (--buffered-mb)",
+			return taken, fmt.Errorf("%w: %d bytes are unread, and the shared limit is reached (--buffered-mb)",
 				errUnread, bytes)
 		}
 	}
 	return taken, nil
 }
 
-// queueAnswers appends an answer and what else waits, up to about the size of a page, and returns how many bytes of it
-// count as unread until they have left.
-func queueAnswers(codec wire.Codec, waiting []bus.Responses, more <-chan bus.Responses, a bus.Responses) (queue []bus.Responses, unread int) {
+// queueResponses appends a response and any others that are queued, up to about a page, and returns how many bytes
+// count as unread.
+func queueResponses(codec wire.Codec, waiting []bus.Responses, more <-chan bus.Responses,
+	a bus.Responses) (queue []bus.Responses, unread int) {
 	for size := 0; ; {
 		if m := a.Message; m != nil {
 			if m.Kind == wire.Outcome || m.Kind == wire.Counts || m.Kind == wire.Page || m.Kind == wire.Error {
@@ -173,8 +186,7 @@ func fillBatch(b batch, waiting []bus.Responses) (batch, []bus.Responses) {
 	return b, rest
 }
 
-// free empties a batch that has left: the requests that it answers are no longer under way. Its buffer is kept, but
-// not a large one.
+// free releases a sent batch's slots and returns it empty. Only small buffers are kept.
 func free(conn *bus.Conn, b batch) batch {
 	for range b.slots {
 		select {
@@ -192,8 +204,8 @@ func free(conn *bus.Conn, b batch) batch {
 	return batch{frames: b.frames[:0], left: b.left[:0]}
 }
 
-// sender returns a function that sends as many bytes as the system takes without waiting, and returns how many those
-// are; none of a connection that knows no such sending.
+// sender returns a function that writes as much as possible without blocking. It writes nothing if the connection has
+// no file descriptor, as with TLS.
 func sender(raw net.Conn) func(frames []byte) (int, error) {
 	by, knows := raw.(syscall.Conn)
 	if !knows {
@@ -222,7 +234,7 @@ func sender(raw net.Conn) func(frames []byte) (int, error) {
 	}
 }
 
-// push sends bytes for as long as the client takes some of them, and tells when they have left, or why they cannot.
+// push writes frames for as long as the client makes progress, and reports the outcome on pushed.
 func push(raw net.Conn, frames []byte, pushed chan<- error) {
 	for len(frames) > 0 {
 		_ = raw.SetWriteDeadline(time.Now().Add(bus.WriteStallTimeout))
@@ -232,7 +244,7 @@ func push(raw net.Conn, frames []byte, pushed chan<- error) {
 			continue
 		}
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			err = fmt.Errorf("%w: it took nothing for %v", errUnread, bus.WriteStallTimeout)
+			err = fmt.Errorf("%w: no progress for %v", errUnread, bus.WriteStallTimeout)
 		}
 		if err != nil {
 			pushed <- err

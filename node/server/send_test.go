@@ -30,7 +30,7 @@ func TestUnreadAnswersAreBounded(t *testing.T) {
 	wiring := &bus.Wiring{Node: bus.Node{Config: config.Config{BufferedPerConnMB: 1}},
 		Clients: bus.Clients{Buffered: make(chan struct{}, 1000), ConnEvents: make(chan bus.ConnEvent, 1)}}
 	conn := newConn(&wiring.Node, raw, wire.NewCodec(), &wire.Greeting{})
-	go sendAnswers(&wiring.Node, &wiring.Clients, conn, make(chan struct{}))
+	go sendResponses(&wiring.Node, &wiring.Clients, conn, make(chan struct{}))
 	frames, sent, open := make([]byte, 100<<10), 0, true
 	for ; open && sent < 1<<30; sent += len(frames) {
 		bus.Deliver(conn, bus.Responses{Frames: frames, Count: 1})
@@ -50,17 +50,18 @@ func TestUnreadAnswersAreBounded(t *testing.T) {
 
 // What all connections leave unread is bounded, too, but each has a little of its own.
 func TestAllThatIsUnreadIsBounded(t *testing.T) {
-	wiring := &bus.Wiring{Node: bus.Node{Config: config.Config{BufferedPerConnMB: 8}}, Clients: bus.Clients{Buffered: make(chan struct{}, 3)}}
-	first, err := takeUnread(&wiring.Node, &wiring.Clients, 0, unreadOwn+2*bus.BufferUnit)
-	second, none := takeUnread(&wiring.Node, &wiring.Clients, 0, unreadOwn)
+	wiring := &bus.Wiring{Node: bus.Node{Config: config.Config{BufferedPerConnMB: 8}},
+		Clients: bus.Clients{Buffered: make(chan struct{}, 3)}}
+	first, err := reserveBuffer(&wiring.Node, &wiring.Clients, 0, freeBufferBytes+2*bus.BufferUnit)
+	second, none := reserveBuffer(&wiring.Node, &wiring.Clients, 0, freeBufferBytes)
 	if first != 2 || err != nil || second != 0 || none != nil {
 		t.Fatal(first, err, second, none)
 	}
-	second, err = takeUnread(&wiring.Node, &wiring.Clients, second, unreadOwn+bus.BufferUnit+1)
+	second, err = reserveBuffer(&wiring.Node, &wiring.Clients, second, freeBufferBytes+bus.BufferUnit+1)
 	if second != 1 || err == nil || !strings.Contains(err.Error(), "--buffered-mb") {
 		t.Errorf("%d units, %v", second, err)
 	}
-	if first, err = takeUnread(&wiring.Node, &wiring.Clients, first, 0); first != 0 || err != nil ||
+	if first, err = reserveBuffer(&wiring.Node, &wiring.Clients, first, 0); first != 0 || err != nil ||
 		len(wiring.Buffered) != second {
 		t.Errorf("%d units, %v", first, err)
 	}

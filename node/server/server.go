@@ -19,12 +19,12 @@ import (
 )
 
 const (
-	helloFor   = 10 * time.Second // for the greeting to be whole
-	readBuffer = 32 << 10
+	handshakeTimeout = 10 * time.Second // to complete a handshake
+	readBuffer       = 32 << 10
 )
 
-// Serve takes connections until the listener is closed; at most as many as seats has slots are open at once. wirings
-// has one slot, with the wiring that a connection is served in.
+// Serve accepts connections until the listener is closed. The capacity of seats limits how many are open. wirings is a
+// one-slot channel that holds the current wiring.
 func Serve(wirings chan *bus.Wiring, listener net.Listener, seats chan struct{}) {
 	for {
 		seats <- struct{}{}
@@ -33,8 +33,8 @@ func Serve(wirings chan *bus.Wiring, listener net.Listener, seats chan struct{})
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		if err != nil { // out of file handles, say: those that are open go on
-			wiring.Log.Warn("a connection could not be accepted", "error", err)
+		if err != nil { // for example, out of file descriptors; open connections are unaffected
+			wiring.Log.Warn("accept failed", "error", err)
 			time.Sleep(50 * time.Millisecond)
 			<-seats
 			continue
@@ -43,65 +43,87 @@ func Serve(wirings chan *bus.Wiring, listener net.Listener, seats chan struct{})
 	}
 }
 
-// accepted is what the stages of an accepted connection know of it so far.
-type accepted struct {
-	wiring *bus.Wiring
-	raw    net.Conn
-	who    shard.Identity // by its certificate, where there is TLS
-	// why its certificate is refused, which it is told when it has said something; "" if it is not
-	stranger string
-	watches  bool // a gateway that speaks lines of text, to hear how this node is
-	in       *bufio.Reader
-	letter   bool // its first byte is one, so it speaks lines of text
-	codec    wire.Codec
-	message  *wire.Message // the greeting; each frame takes the place of the one before
-	scratch  []byte        // where frames are read
-	over     bool
+// client is an accepted connection whose protocol is known.
+type client struct {
+	wiring    *bus.Wiring
+	raw       net.Conn
+	in        *bufio.Reader
+	secured   bool           // it uses TLS
+	who       shard.Identity // from its certificate
+	certError string         // why its certificate is rejected; empty if it is accepted
 }
 
-// connStages are an accepted connection's life.
-var connStages = [...]func(accepted) accepted{meetCaller, awaitFirstByte, refuseLines, serveLines,
-	awaitGreeting, serveFrames}
+// protocol is what a connection speaks.
+type protocol int
 
-// serveConn is a connection's goroutine.
+const (
+	frameProtocol protocol = iota
+	textProtocol
+)
+
+// handlers routes a connection by its protocol. It is never modified.
+var handlers = map[protocol]func(client){frameProtocol: serveFrames, textProtocol: serveText}
+
+// protocolOf tells the protocol from a connection's first byte. Commands start with a letter, frames with 0xce.
+func protocolOf(first byte) protocol {
+	if lower := first | 0x20; lower >= 'a' && lower <= 'z' {
+		return textProtocol
+	}
+	return frameProtocol
+}
+
+// serveConn performs the TLS handshake, detects the protocol, and serves the connection until it ends.
 func serveConn(wiring *bus.Wiring, raw net.Conn, seats <-chan struct{}) {
 	if wiring.Certs.On() {
 		raw = certs.Answer(wiring.Certs, raw)
 	}
-	wiring.ConnEvents <- bus.ConnEvent{Raw: raw, Info: bus.ConnInfo{Remote: raw.RemoteAddr().String(), Protocol: "nothing yet"}}
-	c := accepted{wiring: wiring, raw: raw}
-	for _, stage := range connStages {
-		if !c.over {
-			c = stage(c)
+
+	info := bus.ConnInfo{Remote: raw.RemoteAddr().String(), Protocol: "nothing yet"}
+	wiring.ConnEvents <- bus.ConnEvent{Raw: raw, Info: info}
+	defer func() {
+		raw.Close()
+		wiring.ConnEvents <- bus.ConnEvent{Raw: raw, Closed: true}
+		<-seats
+	}()
+
+	c := client{wiring: wiring, raw: raw}
+	timeout := bus.IdleTimeout
+	if conn, ok := raw.(certs.Conn); ok {
+		_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
+		who, err := certs.Meet(conn)
+		switch {
+		case errors.Is(err, certs.ErrCertificate): // reported to the client below, in its own protocol
+			c.certError = err.Error()
+			timeout = handshakeTimeout
+		case errors.Is(err, certs.ErrPlain):
+			rejectPlaintext(c, err)
+			return
+		case err != nil:
+			return
 		}
-	}
-	raw.Close()
-	wiring.ConnEvents <- bus.ConnEvent{Raw: raw, Closed: true}
-	<-seats
-}
 
-// awaitFirstByte tells by the first byte what a connection speaks: a letter begins a line of text, 0xce a frame. Until
-// then it costs one small goroutine and no buffer.
-func awaitFirstByte(c accepted) accepted {
+		_ = conn.SetDeadline(time.Time{})
+		c.secured = true
+		c.who = who
+	}
+
+	// The read buffer is allocated only after the first byte, so that silent connections stay cheap.
 	first := make([]byte, 1)
-	within := bus.IdleTimeout
-	if c.stranger != "" {
-		within = helloFor
+	_ = raw.SetReadDeadline(time.Now().Add(timeout))
+	if _, err := io.ReadFull(raw, first); err != nil {
+		return
 	}
-	_ = c.raw.SetReadDeadline(time.Now().Add(within))
-	_, err := io.ReadFull(c.raw, first)
-	if c.over = err != nil; c.over {
-		return c
-	}
-	c.letter = first[0]|0x20 >= 'a' && first[0]|0x20 <= 'z'
-	c.in = bufio.NewReaderSize(io.MultiReader(bytes.NewReader(first), c.raw), readBuffer)
-	return c
+	c.in = bufio.NewReaderSize(io.MultiReader(bytes.NewReader(first), raw), readBuffer)
+
+	handlers[protocolOf(first[0])](c)
 }
 
-// RunRegistry is the loop that knows the open connections. Of those that are closed because their answers are not
-// read it logs one a second at most.
+// RunRegistry tracks the open connections. It logs those closed for not reading, at most one a second.
 func RunRegistry(events <-chan bus.ConnEvent, asks <-chan chan<- bus.ConnStats, log *slog.Logger) {
-	open, unread, said := map[net.Conn]bus.ConnInfo{}, 0, time.Time{}
+	open := map[net.Conn]bus.ConnInfo{}
+	unread := 0
+	var loggedAt time.Time
+
 	for {
 		select {
 		case d := <-events:
@@ -111,9 +133,10 @@ func RunRegistry(events <-chan bus.ConnEvent, asks <-chan chan<- bus.ConnStats, 
 			case d.SlowReason == "":
 				open[d.Raw] = d.Info
 			default:
-				if unread++; time.Since(said) > time.Second {
-					said = time.Now()
-					log.Warn("a connection is closed that does not read its answers", "remote", info.Remote, "caller",
+				unread++
+				if time.Since(loggedAt) > time.Second {
+					loggedAt = time.Now()
+					log.Warn("closed a connection that does not read its responses", "remote", info.Remote, "caller",
 						info.Caller, "reason", d.SlowReason, "so far", unread)
 				}
 			}
@@ -127,9 +150,8 @@ func RunRegistry(events <-chan bus.ConnEvent, asks <-chan chan<- bus.ConnStats, 
 	}
 }
 
-// judge checks the first frame of a connection, which was read with err. It returns an error frame that names what was
-// expected, or nil if there is nothing to say.
-func judge(node *bus.Node, peers *bus.Peers, m *wire.Message, err error) *wire.Message {
+// checkHello checks the first frame, which was read with err. It returns the error frame to send, or nil.
+func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message, err error) *wire.Message {
 	if errors.Is(err, wire.ErrFrame) || errors.Is(err, wire.ErrChecksum) {
 		return &wire.Message{Kind: wire.Error, Code: wire.BadFrame, Text: err.Error()}
 	}
@@ -152,11 +174,25 @@ func judge(node *bus.Node, peers *bus.Peers, m *wire.Message, err error) *wire.M
 	return &wire.Message{Kind: wire.Error, ID: m.ID, Code: peer.CodeOf(misfit), Text: text}
 }
 
-// serveLines hands a text connection to the admin commands.
-func serveLines(c accepted) accepted {
-	if c.letter {
-		c.over = true
-		admin.Serve(c.wiring, c.raw, c.in, c.watches)
+// serveText passes a text connection to the admin commands, if its certificate allows that.
+func serveText(c client) {
+	isGateway := false
+	reason := c.certError
+	if c.secured && reason == "" {
+		cluster := c.wiring.Config.Cluster
+		isGateway = shard.Unentitled(c.who, cluster, shard.RoleGateway, "") == ""
+		if !isGateway {
+			reason = shard.Unentitled(c.who, cluster, shard.RoleDebug, "")
+		}
 	}
-	return c
+
+	if reason != "" {
+		recordCertRejection(c, reason)
+		_ = c.raw.SetDeadline(time.Now().Add(handshakeTimeout))
+		_, _ = c.in.ReadSlice('\n') // closing with unread input would reset the connection and lose the response
+		fmt.Fprintln(c.raw, admin.ErrorResponse{Error: reason, Expected: "a certificate of the role debug"}.Line())
+		return
+	}
+
+	admin.Serve(c.wiring, c.raw, c.in, isGateway)
 }

@@ -10,7 +10,8 @@ import (
 )
 
 // DiskStateNames names the states of a disk. The table never changes.
-var DiskStateNames = [...]string{shard.DiskHealthy: "healthy", shard.DiskDistrusted: "distrusted", shard.DiskSlow: "slow"}
+var DiskStateNames = [...]string{shard.DiskHealthy: "healthy", shard.DiskDistrusted: "distrusted",
+	shard.DiskSlow: "slow"}
 
 // Disk is a node's disk in a line of text, in bytes.
 type Disk struct {

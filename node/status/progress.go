@@ -25,8 +25,7 @@ type repairing struct {
 	Left   float64 // seconds
 }
 
-// RunRepairProgress is the loop that writes to the log how the repairs go on which this node feeds, and when a backup has
-// been brought in sync again.
+// RunRepairProgress logs the progress and the end of the repairs that this node leads.
 func RunRepairProgress(node *bus.Node, handles *bus.Replicas) {
 	under := map[string]repairing{} // by backup
 	ticks := time.NewTicker(progressEvery)
@@ -34,7 +33,8 @@ func RunRepairProgress(node *bus.Node, handles *bus.Replicas) {
 		held := Replicas(node, handles)
 		list := Repairs(node, held)
 		for _, r := range list {
-			watch.Publish(&node.Events, watch.Event{Shard: r.Shard, ID: "", Line: repairEvent{watch.Header{At: time.Now(), Event: "repair"}, r}})
+			line := repairEvent{watch.Header{At: time.Now(), Event: "repair"}, r}
+			watch.Publish(&node.Events, watch.Event{Shard: r.Shard, Line: line})
 		}
 		now := sumUp(under, list, proc.Clock())
 		for backup, r := range now {
@@ -49,7 +49,7 @@ func RunRepairProgress(node *bus.Node, handles *bus.Replicas) {
 		}
 		for backup, r := range under {
 			if _, goesOn := now[backup]; !goesOn {
-				node.Log.Info("a backup is repaired, or lost again", "backup", backup, "writes", r.Most,
+				node.Log.Info("backup repair ended: in sync or disconnected", "backup", backup, "writes", r.Most,
 					slog.Duration("took", time.Duration(proc.Clock()-r.Since)))
 			}
 		}
@@ -68,9 +68,13 @@ func sumUp(before map[string]repairing, list []Repair, now int64) map[string]rep
 				r.Since = now
 			}
 		}
-		r.Shards, r.ToGo, r.Rate = r.Shards+1, r.ToGo+one.Remaining, r.Rate+one.Rate
+
+		r.Shards++
+		r.ToGo += one.Remaining
+		r.Rate += one.Rate
 		r.Most = max(r.Most, r.ToGo)
-		if r.Left = 0; r.Rate > 0 {
+		r.Left = 0
+		if r.Rate > 0 {
 			r.Left = float64(r.ToGo) / r.Rate
 		}
 		sums[one.Backup] = r

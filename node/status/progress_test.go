@@ -6,7 +6,8 @@ import (
 
 // TestRepairsAreSummedUp: the shards of a backup are one repair, which remembers when it began and how much it was.
 func TestRepairsAreSummedUp(t *testing.T) {
-	first := sumUp(nil, []Repair{{Shard: 1, Backup: "db-1", Remaining: 600, Rate: 50}, {Shard: 2, Backup: "db-2", Remaining: 7},
+	first := sumUp(nil, []Repair{{Shard: 1, Backup: "db-1", Remaining: 600, Rate: 50},
+		{Shard: 2, Backup: "db-2", Remaining: 7},
 		{Shard: 3, Backup: "db-1", Remaining: 400, Rate: 50}}, 1000)
 	if r := first["db-1"]; len(first) != 2 || r != (repairing{Looks: 1, Since: 1000, Shards: 2, ToGo: 1000, Most: 1000,
 		Rate: 100, Left: 10}) {

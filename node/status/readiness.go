@@ -14,22 +14,21 @@ import (
 	"tandem/shard/replica"
 )
 
-// Readiness is what READY answers, and a part of STATUS: whether the node is ready, and each thing that it needs
-// for it.
+// Readiness is the response to READY.
 type Readiness struct {
 	Node   string        `json:"node"`
 	Ready  bool          `json:"ready"`
 	Checks []CheckResult `json:"checks"`
 }
 
-// CheckResult is a check and whether it holds, or else why not: in the form that the gateway's /readyz has, too.
+// CheckResult is the result of one check, in the format of the gateway's /readyz.
 type CheckResult struct {
 	Name   string `json:"name"`
 	OK     bool   `json:"ok"`
 	Reason string `json:"reason,omitempty"`
 }
 
-// CheckResults says of each check whether it holds.
+// CheckResults converts checks to their JSON form.
 func CheckResults(checks []shard.Check) []CheckResult {
 	all := make([]CheckResult, len(checks))
 	for i, c := range checks {
@@ -38,8 +37,7 @@ func CheckResults(checks []shard.Check) []CheckResult {
 	return all
 }
 
-// Node gathers what decides whether the node is ready: how its replicas are, how its view service is, and who
-// is refused.
+// Node collects the inputs of the readiness checks.
 func Node(node *bus.Node, storage *bus.Storage, peers *bus.Peers, held []Replica, c bus.ViewsReport) shard.NodeStatus {
 	reply := make(chan bus.Rejections, 1)
 	peers.Rejections <- reply
@@ -61,8 +59,7 @@ func Node(node *bus.Node, storage *bus.Storage, peers *bus.Peers, held []Replica
 // healthEvery is how often a node looks whether it is ready.
 const healthEvery = 500 * time.Millisecond
 
-// RunReadiness is the loop that looks whether the node is ready, says so in the log when that changes, and keeps the
-// newest word in a cell for whoever answers pings.
+// RunReadiness polls the readiness checks and publishes the result for pongs. It logs a change once two polls agree.
 func RunReadiness(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, peers *bus.Peers) {
 	said, known := "", ""
 	ticks := time.NewTicker(healthEvery)
@@ -79,7 +76,8 @@ func RunReadiness(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, p
 		<-node.FailingChecks
 		node.FailingChecks <- lacks
 		if lacks == known && lacks != said {
-			watch.Publish(&node.Events, watch.Event{Shard: -1, ID: "", Line: healthEvent{watch.Header{At: time.Now(), Event: "health"}, lacks}})
+			line := healthEvent{watch.Header{At: time.Now(), Event: "health"}, lacks}
+			watch.Publish(&node.Events, watch.Event{Shard: -1, Line: line})
 		}
 		switch settled := lacks == known; {
 		case settled && lacks != said && lacks != "":
@@ -87,11 +85,11 @@ func RunReadiness(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, p
 			if shard.AwaitsOperator(checks) {
 				level = slog.LevelError
 			}
-			node.Log.Log(context.Background(), level, "the node lacks something that it needs", "ready",
+			node.Log.Log(context.Background(), level, "readiness checks are failing", "ready",
 				shard.Ready(checks), "reason", lacks)
 			said = lacks
 		case settled && lacks != said:
-			node.Log.Info("the node lacks nothing that it needs")
+			node.Log.Info("all readiness checks pass")
 			said = lacks
 		}
 		known = lacks

@@ -79,7 +79,8 @@ func lagOf(r *replica.State, before uint64) uint64 {
 
 // AddCounts adds up what two replicas have answered.
 func AddCounts(a, b bus.RequestCounts) bus.RequestCounts {
-	return bus.RequestCounts{Get: a.Get + b.Get, Write: a.Write + b.Write, Count: a.Count + b.Count, List: a.List + b.List, Append: a.Append + b.Append}
+	return bus.RequestCounts{Get: a.Get + b.Get, Write: a.Write + b.Write, Count: a.Count + b.Count,
+		List: a.List + b.List, Append: a.Append + b.Append}
 }
 
 // Repair is the repair of a backup in a line of text.
