@@ -2,6 +2,7 @@ package consistency
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
@@ -9,43 +10,63 @@ import (
 	"tandem/bench/workload"
 )
 
-// CheckCounts holds every count and every total of a list between what was acknowledged before it and what may have
-// happened by its end. base is how many users there were before. It returns what is wrong, at most ten of it, and how
-// many counts were checked.
-func CheckCounts(samples []target.Sample, base uint64) (wrong []string, checked int) {
-	var madeFor, madeMaybe, gone, goneMaybe []time.Duration // ends of what is sure, begins of what may be
+// maxViolations is how many wrong counts CheckCounts describes.
+const maxViolations = 10
+
+// writeTimes bounds when the writes of one kind took effect. Both lists are sorted.
+type writeTimes struct {
+	certain  []time.Duration // end times of the acknowledged writes
+	possible []time.Duration // start times of the writes that were acknowledged or have an unknown outcome
+}
+
+// CheckCounts checks that every count and list total includes all writes acknowledged before the request started, and
+// none that started after it ended. base is the number of users before the run. It returns the first ten violations and
+// the number of counts checked.
+func CheckCounts(samples []target.Sample, base uint64) (violations []string, checked int) {
+	creates := timesOf(samples, workload.OpCreate, http.StatusCreated)
+	deletes := timesOf(samples, workload.OpDelete, http.StatusNoContent)
+
 	for _, s := range samples {
-		switch {
-		case s.Op.Kind == workload.OpCreate && s.Status == 201:
-			madeFor, madeMaybe = append(madeFor, s.Done), append(madeMaybe, s.Sent)
-		case s.Op.Kind == workload.OpCreate && s.Failed:
-			madeMaybe = append(madeMaybe, s.Sent)
-		case s.Op.Kind == workload.OpDelete && s.Status == 204:
-			gone, goneMaybe = append(gone, s.Done), append(goneMaybe, s.Sent)
-		case s.Op.Kind == workload.OpDelete && s.Failed:
-			goneMaybe = append(goneMaybe, s.Sent)
-		}
-	}
-	for _, times := range [][]time.Duration{madeFor, madeMaybe, gone, goneMaybe} {
-		slices.Sort(times)
-	}
-	for _, s := range samples {
-		if s.Op.Kind != workload.OpCount && s.Op.Kind != workload.OpList || s.Status != 200 || s.Wrong != "" || s.Uncounted {
+		hasCount := s.Op.Kind == workload.OpCount || s.Op.Kind == workload.OpList
+		if !hasCount || s.Status != http.StatusOK || s.Wrong != "" || s.Uncounted {
 			continue
 		}
 		checked++
-		low := int(base) + upTo(madeFor, s.Sent) - upTo(goneMaybe, s.Done)
-		high := int(base) + upTo(madeMaybe, s.Done) - upTo(gone, s.Sent)
-		if n := int(s.Count); (n < low || n > high) && len(wrong) < 10 {
-			wrong = append(wrong, fmt.Sprintf("at %v a %s said %d users; %d to %d were there",
-				s.Sent.Round(time.Millisecond), s.Op.Kind, n, low, high))
+
+		low := int(base) + countUpTo(creates.certain, s.Sent) - countUpTo(deletes.possible, s.Done)
+		high := int(base) + countUpTo(creates.possible, s.Done) - countUpTo(deletes.certain, s.Sent)
+		if n := int(s.Count); (n < low || n > high) && len(violations) < maxViolations {
+			violation := fmt.Sprintf("%s at %v reported %d users, expected %d to %d",
+				s.Op.Kind, s.Sent.Round(time.Millisecond), n, low, high)
+			violations = append(violations, violation)
 		}
 	}
-	return wrong, checked
+
+	return violations, checked
 }
 
-// upTo returns how many of some times in order are not after a moment.
-func upTo(times []time.Duration, at time.Duration) int {
-	n, _ := slices.BinarySearch(times, at+1)
+// timesOf collects the times of the writes of one kind. success is the status that acknowledges such a write.
+func timesOf(samples []target.Sample, kind string, success int) writeTimes {
+	var times writeTimes
+	for _, s := range samples {
+		if s.Op.Kind != kind {
+			continue
+		}
+		if s.Status == success {
+			times.certain = append(times.certain, s.Done)
+		}
+		if s.Status == success || s.Failed {
+			times.possible = append(times.possible, s.Sent)
+		}
+	}
+
+	slices.Sort(times.certain)
+	slices.Sort(times.possible)
+	return times
+}
+
+// countUpTo returns how many of the sorted times are at or before limit.
+func countUpTo(times []time.Duration, limit time.Duration) int {
+	n, _ := slices.BinarySearch(times, limit+1)
 	return n
 }

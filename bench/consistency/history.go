@@ -3,6 +3,7 @@ package consistency
 import (
 	"cmp"
 	"math"
+	"net/http"
 	"runtime"
 	"slices"
 	"strings"
@@ -15,185 +16,188 @@ import (
 	"tandem/bench/workload"
 )
 
-// Result is what the check of the histories has shown.
+// Result summarizes the linearizability check.
 type Result struct {
 	Users      int    `json:"users"`
 	Operations int    `json:"operations"`
-	Open       int    `json:"open"` // writes without an answer
-	Unknown    int    `json:"unknown"`
-	Illegal    int    `json:"illegal"`
-	First      string `json:"first,omitempty"` // the user of the first violation
-	Page       string `json:"page,omitempty"`  // where it is drawn
+	Open       int    `json:"open"`            // writes without a response
+	Unknown    int    `json:"unknown"`         // histories whose check timed out
+	Illegal    int    `json:"illegal"`         // histories that are not linearizable
+	First      string `json:"first,omitempty"` // ID of the user with the shortest illegal history
+	Page       string `json:"page,omitempty"`  // path of that history's visualization
 }
 
-// Never is the end of an operation that has none.
+// Never is the return time of an operation without a response.
 const Never = math.MaxInt64
 
-// histories sorts samples by the user that they are about. Users in lists that the run does nothing to are others'.
-func histories(samples []target.Sample) map[string][]porcupine.Operation {
-	all, ours := map[string][]porcupine.Operation{}, map[string]bool{}
-	for _, s := range samples {
-		ours[s.Op.User.ID] = true
-	}
-	for _, s := range samples {
-		call, back := int64(s.Sent), int64(s.Done)
-		for _, u := range s.Items {
-			if !ours[u.ID] {
-				continue
-			}
-			all[u.ID] = append(all[u.ID], porcupine.Operation{Input: input{Kind: workload.OpGet, User: workload.User{ID: u.ID}},
-				Call: call, Output: output{200, u, ""}, Return: back})
-		}
-		switch kind := s.Op.Kind; {
-		case kind == workload.OpCount || kind == workload.OpList, s.Wrong != "":
-			continue
-		case s.Failed && kind == workload.OpGet:
-			continue
-		case s.Failed:
-			back = Never
-		}
-		in, out := input{s.Op.Kind, s.Op.User, s.Match}, output{s.Status, s.Read, s.Tag}
-		if s.Failed {
-			out = output{}
-		}
-		if in.Kind == workload.OpGet || in.Kind == workload.OpDelete {
-			in.User = workload.User{ID: s.Op.User.ID}
-		}
-		all[in.User.ID] = append(all[in.User.ID], porcupine.Operation{Input: in, Call: call, Output: out, Return: back})
-	}
-	return all
-}
-
-// tighten makes a history quicker to judge without judging it otherwise: a write without an answer whose unique text
-// was read was done before that read ended; the others are told apart. They may be left out, since they may never have
-// been done: if the rest is linearizable so is all.
-func tighten(history []porcupine.Operation) (seen, unseen []porcupine.Operation) {
-	for _, o := range history {
-		in := o.Input.(input)
-		if o.Return != Never {
-			seen = append(seen, o)
-			continue
-		}
-		for _, r := range history {
-			got := r.Output.(output).User
-			name := in.User.Name != "" && got.Name == in.User.Name
-			if r.Return >= o.Call && (name || in.User.Email != "" && in.Kind == workload.OpUpdate &&
-				got.Email == in.User.Email) {
-				o.Return = min(o.Return, r.Return)
-			}
-		}
-		if o.Return == Never || in.Kind == workload.OpDelete {
-			unseen = append(unseen, o)
-		} else {
-			seen = append(seen, o)
-		}
-	}
-	return seen, unseen
-}
-
-// suspect is the history of one user and what the check says of it.
-type suspect struct {
+// userHistory is the history of one user and the result of checking it.
+type userHistory struct {
 	ID      string
 	History []porcupine.Operation
 	Result  porcupine.CheckResult
 }
 
-// judgeHistory checks one user's history.
-func judgeHistory(s suspect, initial State, limit time.Duration) suspect {
-	model := userModel(initial)
-	seen, unseen := tighten(s.History)
-	isUpdate := func(o porcupine.Operation) bool { return o.Input.(input).Kind == workload.OpUpdate }
-	more := slices.DeleteFunc(slices.Clone(unseen), isUpdate) // what else a lack of reads may hide
-	slices.SortFunc(seen, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
-	versions := make([][2]uint64, len(seen))
-	for i, o := range seen {
-		versions[i] = version(o.Output.(output).Tag)
-	}
-	if witness(seen, versions, model) {
-		s.Result = porcupine.Ok
-		return s
-	}
-	for _, further := range [][]porcupine.Operation{nil, more, unseen} {
-		if s.Result != porcupine.Ok && (s.Result == "" || len(further) > 0) {
-			s.Result = porcupine.CheckOperationsTimeout(model, slices.Concat(seen, further), limit)
-		}
-	}
-	return s
-}
+// CheckHistories checks every user's history for linearizability, and writes a visualization of the shortest illegal
+// one to pagePath. timeout limits each search; it drops to one second once interrupt is closed.
+func CheckHistories(samples []target.Sample, initial State, timeout time.Duration, pagePath string,
+	interrupt <-chan struct{}) Result {
+	histories := groupByUser(samples)
 
-// CheckHistories judges the history of every user, each for at most limit, and draws the first that is not linearizable
-// to a file. Once early is closed none gets more than a second.
-func CheckHistories(samples []target.Sample, initial State, limit time.Duration, drawing string,
-	early <-chan struct{}) Result {
-	all := histories(samples)
-	todo, done, r := make(chan suspect), make(chan suspect), Result{Users: len(all)}
+	pending := make(chan userHistory, len(histories))
+	for id, history := range histories {
+		pending <- userHistory{ID: id, History: history}
+	}
+	close(pending)
+
+	checked := make(chan userHistory)
 	for range runtime.GOMAXPROCS(0) {
-		go func(limit time.Duration) {
-			for s := range todo {
-				if shutdown.Requested(early) {
-					limit = min(limit, time.Second)
-				}
-				done <- judgeHistory(s, initial, limit)
-			}
-		}(limit)
+		go checkWorker(pending, checked, initial, timeout, interrupt)
 	}
-	go func() {
-		for id, history := range all {
-			todo <- suspect{ID: id, History: history}
-		}
-		close(todo)
-	}()
-	illegal := []suspect{}
-	for range all {
-		s := <-done
-		r.Operations += len(s.History)
-		for _, o := range s.History {
+
+	result := Result{Users: len(histories)}
+	var illegal []userHistory
+	for range histories {
+		h := <-checked
+
+		result.Operations += len(h.History)
+		for _, o := range h.History {
 			if o.Return == Never {
-				r.Open++
+				result.Open++
 			}
 		}
-		switch s.Result {
+
+		switch h.Result {
 		case porcupine.Unknown:
-			r.Unknown++
+			result.Unknown++
 		case porcupine.Illegal:
-			illegal = append(illegal, s)
+			illegal = append(illegal, h)
 		}
 	}
-	slices.SortFunc(illegal, func(a, b suspect) int {
-		return cmp.Or(cmp.Compare(len(a.History), len(b.History)), strings.Compare(a.ID, b.ID))
+	if len(illegal) == 0 {
+		return result
+	}
+
+	shortest := slices.MinFunc(illegal, func(a, b userHistory) int {
+		byLength := cmp.Compare(len(a.History), len(b.History))
+		return cmp.Or(byLength, strings.Compare(a.ID, b.ID))
 	})
-	if r.Illegal = len(illegal); r.Illegal > 0 {
-		r.First = illegal[0].ID
-		if draw(illegal[0], initial, limit, drawing) == nil {
-			r.Page = drawing
-		}
+	result.Illegal = len(illegal)
+	result.First = shortest.ID
+	if err := visualize(shortest.History, initial, timeout, pagePath); err == nil {
+		result.Page = pagePath
 	}
-	return r
+
+	return result
 }
 
-// draw writes a page that shows a history and how far it can be explained. Operations that overlap are drawn as those
-// of different clients.
-func draw(s suspect, initial State, limit time.Duration, path string) error {
-	history, free := slices.Clone(s.History), []int64{}
-	slices.SortFunc(history, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
-	last := int64(0)
+// groupByUser converts samples into one history per user ID. An item of a list counts as a get of that user, unless the
+// run never operates on the user, who then belongs to another client.
+func groupByUser(samples []target.Sample) map[string][]porcupine.Operation {
+	ours := map[string]bool{}
+	for _, s := range samples {
+		ours[s.Op.User.ID] = true
+	}
+
+	histories := map[string][]porcupine.Operation{}
+	for _, s := range samples {
+		o := porcupine.Operation{Call: int64(s.Sent), Return: int64(s.Done)}
+
+		for _, u := range s.Items {
+			if ours[u.ID] {
+				o.Input = input{Kind: workload.OpGet, User: workload.User{ID: u.ID}}
+				o.Output = output{Status: http.StatusOK, User: u}
+				histories[u.ID] = append(histories[u.ID], o)
+			}
+		}
+
+		kind := s.Op.Kind
+		if kind == workload.OpCount || kind == workload.OpList || s.Wrong != "" || s.Failed && kind == workload.OpGet {
+			continue
+		}
+
+		in := input{Kind: kind, User: s.Op.User, Match: s.Match}
+		if kind == workload.OpGet || kind == workload.OpDelete {
+			in.User = workload.User{ID: s.Op.User.ID}
+		}
+		o.Input = in
+
+		if s.Failed {
+			o.Output = output{Status: noResponse}
+			o.Return = Never
+		} else {
+			o.Output = output{Status: s.Status, User: s.Read, Tag: s.Tag}
+		}
+		histories[in.User.ID] = append(histories[in.User.ID], o)
+	}
+
+	return histories
+}
+
+// checkWorker checks histories until pending is closed.
+func checkWorker(pending <-chan userHistory, checked chan<- userHistory, initial State, timeout time.Duration,
+	interrupt <-chan struct{}) {
+	for h := range pending {
+		if shutdown.Requested(interrupt) {
+			timeout = min(timeout, time.Second)
+		}
+
+		h.Result = checkHistory(h.History, initial, timeout)
+		checked <- h
+	}
+}
+
+// checkHistory checks one user's history, trying the cheapest proofs first.
+func checkHistory(history []porcupine.Operation, initial State, timeout time.Duration) porcupine.CheckResult {
+	model := userModel(initial)
+	required, optional := splitOptional(history)
+	if findWitness(required, versionOrder(required), model) {
+		return porcupine.Ok
+	}
+
+	// Creates and deletes can explain a response even though nobody read their values, so they are added first.
+	createsAndDeletes := slices.DeleteFunc(slices.Clone(optional), func(o porcupine.Operation) bool {
+		return o.Input.(input).Kind == workload.OpUpdate
+	})
+
+	result := porcupine.CheckOperationsTimeout(model, required, timeout)
+	for _, extra := range [][]porcupine.Operation{createsAndDeletes, optional} {
+		if result != porcupine.Ok && len(extra) > 0 {
+			result = porcupine.CheckOperationsTimeout(model, slices.Concat(required, extra), timeout)
+		}
+	}
+
+	return result
+}
+
+// splitOptional shrinks the search without changing its result. A write without a response whose unique value was read
+// took effect before that read returned, which bounds its return time. Any other such write is optional: it may never
+// have executed, so the history is linearizable if the required operations are. Those are sorted by call time.
+func splitOptional(history []porcupine.Operation) (required, optional []porcupine.Operation) {
 	for _, o := range history {
 		if o.Return != Never {
-			last = max(last, o.Return)
+			required = append(required, o)
+			continue
+		}
+
+		in := o.Input.(input)
+		for _, read := range history {
+			got := read.Output.(output).User
+			sameName := in.User.Name != "" && got.Name == in.User.Name
+			sameEmail := in.Kind == workload.OpUpdate && in.User.Email != "" && got.Email == in.User.Email
+			if read.Return >= o.Call && (sameName || sameEmail) {
+				o.Return = min(o.Return, read.Return)
+			}
+		}
+
+		if o.Return == Never || in.Kind == workload.OpDelete {
+			optional = append(optional, o)
+		} else {
+			required = append(required, o)
 		}
 	}
-	for i, o := range history {
-		if o.Return == Never { // drawn to the end
-			o.Return = last + 1
-		}
-		client := slices.IndexFunc(free, func(until int64) bool { return until < o.Call })
-		if client < 0 {
-			client, free = len(free), append(free, 0)
-		}
-		free[client], o.ClientId = o.Return, client
-		history[i] = o
-	}
-	model := userModel(initial)
-	_, info := porcupine.CheckOperationsVerbose(model, history, limit)
-	return porcupine.VisualizePath(model, info, path)
+
+	slices.SortFunc(required, byCallTime)
+	return required, optional
 }
+
+func byCallTime(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) }

@@ -2,121 +2,146 @@ package consistency
 
 import (
 	"fmt"
+	"net/http"
 
 	"github.com/anishathalye/porcupine"
 
 	"tandem/bench/workload"
 )
 
-// input is an operation on one user, as the model sees it.
+// input is an operation on one user.
 type input struct {
 	Kind  string
 	User  workload.User
-	Match string
+	Match string // If-Match
 }
 
-// output is what it was answered. Status 0 is no answer: the operation may have been done at any later time, or never.
+// noResponse is the status of a write whose outcome is unknown: it may take effect at any later time, or never.
+const noResponse = 0
+
+// output is the response to an operation.
 type output struct {
 	Status int
 	User   workload.User
-	Tag    string
+	Tag    string // ETag
 }
 
-// State is what is known of a user at one moment of a linearization. It begins with nothing known when the users
-// were made by an earlier run.
+// State is what is known about a user at one point of a linearization. The zero value means that nothing is known, as
+// for a user that an earlier run created.
 type State struct {
-	Known    bool // whether it is there
+	Known    bool // Present is valid
 	Present  bool
-	Complete bool // User is all of it
+	Complete bool // every field of User is valid
 	User     workload.User
-	Tag      string // "" if it is not known, as after a write without an answer
+	Tag      string // empty if unknown, as after a write without a response
 }
 
-// userModel is what the answers about one user must agree with: a register that is created, updated in part and
-// deleted.
+// stored is the state of a user that exists and whose fields are all known.
+func stored(u workload.User, tag string) State {
+	return State{Known: true, Present: true, Complete: true, User: u, Tag: tag}
+}
+
+// userModel specifies one user as a register that can be created, partially updated and deleted.
 func userModel(initial State) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return initial },
-		Step: func(state, in, out any) (bool, any) { return stepUser(state.(State), in.(input), out.(output)) },
+		Step: func(state, in, out any) (bool, any) {
+			return stepUser(state.(State), in.(input), out.(output))
+		},
 		DescribeOperation: func(in, out any) string {
-			i, o := in.(input), out.(output)
-			return fmt.Sprintf("%s %s%s → %s", i.Kind, describeFields(i.User), i.Match, describeOutput(o))
+			return describeInput(in.(input)) + " → " + describeOutput(out.(output))
 		},
 		DescribeState: func(state any) string { return fmt.Sprintf("%+v", state) },
 	}
 }
 
-func describeFields(u workload.User) string {
-	if u == (workload.User{ID: u.ID}) {
-		return ""
+func describeInput(in input) string {
+	if in.User == (workload.User{ID: in.User.ID}) {
+		return in.Kind + " " + in.Match
 	}
-	return fmt.Sprintf("%q %q %d ", u.Name, u.Email, u.Group)
+	return fmt.Sprintf("%s %q %q %d %s", in.Kind, in.User.Name, in.User.Email, in.User.Group, in.Match)
 }
 
-func describeOutput(o output) string {
-	if o.Status == 0 {
-		return "no answer"
+func describeOutput(out output) string {
+	if out.Status == noResponse {
+		return "no response"
 	}
-	if o.User.ID == "" {
-		return fmt.Sprint(o.Status)
+	if out.User.ID == "" {
+		return fmt.Sprint(out.Status)
 	}
-	return fmt.Sprintf("%d %q %q %d %s", o.Status, o.User.Name, o.User.Email, o.User.Group, o.Tag)
+	return fmt.Sprintf("%d %q %q %d %s", out.Status, out.User.Name, out.User.Email, out.User.Group, out.Tag)
 }
 
-// stepUser says whether an operation can have been answered so at this moment, and what is known after it.
-func stepUser(b State, in input, out output) (bool, State) {
-	maybe, surely := !b.Known || b.Present, b.Known && b.Present // it is there
-	fits := in.Match == "" || !b.Known || b.Tag == in.Match || !b.Complete
+// stepUser reports whether a response is legal in state s, and returns the state after the operation.
+func stepUser(s State, in input, out output) (bool, State) {
+	mayExist := !s.Known || s.Present
+	mustExist := s.Known && s.Present
+	mayMatch := in.Match == "" || !s.Known || s.Tag == in.Match || !s.Complete
+	updated := workload.Merge(s.User, in.User)
+
 	switch {
-	case out.Status == 0:
-		return true, attempt(b, in, workload.Merge(b.User, in.User))
-	case out.Status == 404:
-		// a condition on who is not there fails before anything else
-		return !surely && in.Match == "", State{Known: true}
-	case out.Status == 409:
-		if !b.Known {
-			b = State{Known: true, Present: true}
+	case out.Status == noResponse:
+		return true, applyUnacknowledged(s, in, updated)
+	case out.Status == http.StatusNotFound:
+		// A conditional request for a missing user must fail with 412 instead.
+		return !mustExist && in.Match == "", State{Known: true}
+	case out.Status == http.StatusConflict:
+		if !s.Known {
+			s = State{Known: true, Present: true}
 		}
-		return maybe, b
-	case out.Status == 412:
-		return in.Match != "" && !(surely && b.Tag == in.Match), b
+		return mayExist, s
+	case out.Status == http.StatusPreconditionFailed:
+		return in.Match != "" && !(mustExist && s.Tag == in.Match), s
 	case in.Kind == workload.OpCreate:
-		return !surely && out.User == in.User, State{true, true, true, out.User, out.Tag}
+		return !mustExist && out.User == in.User, stored(out.User, out.Tag)
 	case in.Kind == workload.OpDelete:
-		return maybe && fits, State{Known: true}
+		return mayExist && mayMatch, State{Known: true}
+	case out.User.ID == "": // an update whose response has no body
+		next := stored(updated, out.Tag)
+		next.Complete = s.Complete
+		return mayExist && mayMatch, next
 	}
-	if out.User.ID == "" { // an update whose answer does not show the user
-		return maybe && fits, State{true, true, b.Complete, workload.Merge(b.User, in.User), out.Tag}
-	}
-	want := b.User
+
+	// What remains is a get or an update that returned the user.
+	want := s.User
 	if in.Kind == workload.OpUpdate {
-		want = workload.Merge(want, in.User)
+		want = updated
 	}
-	good := maybe && (!b.Complete || want == out.User) && workload.Merge(out.User, in.User) == out.User
-	if in.Kind == workload.OpUpdate { // its text is unique, so the user has changed, and the tag must have, too
-		good = good && fits && (out.Tag == "" || out.Tag != b.Tag)
-	} else if b.Tag != "" && out.Tag != "" {
-		good = good && b.Tag == out.Tag
+	legal := mayExist && (!s.Complete || want == out.User) && workload.Merge(out.User, in.User) == out.User
+
+	if in.Kind == workload.OpUpdate {
+		// Every update writes a unique value, so the ETag must change.
+		legal = legal && mayMatch && (out.Tag == "" || out.Tag != s.Tag)
+	} else if s.Tag != "" && out.Tag != "" {
+		legal = legal && s.Tag == out.Tag
 	}
+
 	tag := out.Tag
 	if in.Kind == workload.OpGet && tag == "" {
-		tag = b.Tag // a list has no tags
+		tag = s.Tag // the items of a list carry no ETag
 	}
-	return good, State{true, true, true, out.User, tag}
+
+	return legal, stored(out.User, tag)
 }
 
-// attempt returns what is known after a write that was not answered, if it was done at this moment; merged is
-// the user that an update makes.
-func attempt(b State, in input, merged workload.User) State {
+// applyUnacknowledged returns the state after a write without a response, assuming that it executes now. updated is the
+// resulting user if the write is an update.
+func applyUnacknowledged(s State, in input, updated workload.User) State {
+	matches := in.Match == "" || s.Tag == in.Match
+
 	switch {
-	case in.Kind == workload.OpCreate && b.Known && !b.Present:
-		return State{true, true, true, in.User, ""}
-	case in.Kind == workload.OpDelete && b.Known && b.Present && (in.Match == "" || b.Tag == in.Match):
+	case in.Kind == workload.OpCreate && s.Known && !s.Present:
+		return stored(in.User, "")
+	case in.Kind == workload.OpDelete && s.Known && s.Present && matches:
 		return State{Known: true}
-	case in.Kind == workload.OpUpdate && b.Complete && b.Present && (in.Match == "" || b.Tag == in.Match):
-		return State{true, true, true, merged, ""}
-	case !b.Known || !b.Complete: // whatever it was, it may have changed
-		return State{Known: b.Known && in.Kind != workload.OpDelete, Present: b.Present && in.Kind != workload.OpDelete}
+	case in.Kind == workload.OpUpdate && s.Complete && s.Present && matches:
+		return stored(updated, "")
+	case !s.Known || !s.Complete: // too little is known to tell whether the write has an effect
+		if in.Kind == workload.OpDelete {
+			return State{}
+		}
+		return State{Known: s.Known, Present: s.Present}
 	}
-	return b
+
+	return s
 }

@@ -3,6 +3,7 @@ package consistency
 import (
 	"cmp"
 	"math"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,83 +13,132 @@ import (
 	"tandem/bench/workload"
 )
 
-// version reads an ETag as two numbers in order of writing, as Tandem's are: "epoch-lsn", and perhaps the cluster's
-// suffix. One that says nothing is the last.
+// version parses a Tandem ETag, "epoch-lsn" with an optional cluster suffix, into a pair that sorts in write order. An
+// ETag that does not parse sorts last.
 func version(tag string) [2]uint64 {
-	left, right, two := strings.Cut(strings.Trim(tag, `"`), "-")
-	if !two {
-		left, right = "0", left
+	epochText, lsnText, found := strings.Cut(strings.Trim(tag, `"`), "-")
+	if !found {
+		lsnText = epochText
+		epochText = "0"
 	}
-	right, _, _ = strings.Cut(right, "-")
-	epoch, bad := strconv.ParseUint(left, 10, 64)
-	lsn, worse := strconv.ParseUint(right, 10, 64)
-	if bad != nil || worse != nil {
+	lsnText, _, _ = strings.Cut(lsnText, "-")
+
+	epoch, epochErr := strconv.ParseUint(epochText, 10, 64)
+	lsn, lsnErr := strconv.ParseUint(lsnText, 10, 64)
+	if epochErr != nil || lsnErr != nil {
 		return [2]uint64{math.MaxUint64, math.MaxUint64}
 	}
+
 	return [2]uint64{epoch, lsn}
 }
 
-// witness looks for an order of a history, which is in order of calls, in which every answer is right, by the versions
-// that the answers bear: true is a proof that it is linearizable, false says nothing. It is quick where a search among
-// all orders is not: when many ask for one user at once.
-func witness(history []porcupine.Operation, versions [][2]uint64, model porcupine.Model) bool {
-	tagged := []int{} // answered operations with a version, the oldest first
+// versionOrder returns the indexes of the operations whose response has an ETag, oldest version first. A write comes
+// before the reads of its version.
+func versionOrder(history []porcupine.Operation) []int {
+	var order []int
+	versions := make([][2]uint64, len(history))
 	for i, o := range history {
-		if o.Output.(output).Tag != "" {
-			tagged = append(tagged, i)
+		if tag := o.Output.(output).Tag; tag != "" {
+			order = append(order, i)
+			versions[i] = version(tag)
 		}
 	}
-	slices.SortStableFunc(tagged, func(a, b int) int {
-		newer := cmp.Or(cmp.Compare(versions[a][0], versions[b][0]), cmp.Compare(versions[a][1], versions[b][1]))
-		if newer != 0 || history[a].Input.(input).Kind == history[b].Input.(input).Kind {
-			return newer
+
+	slices.SortStableFunc(order, func(a, b int) int {
+		byVersion := cmp.Or(cmp.Compare(versions[a][0], versions[b][0]), cmp.Compare(versions[a][1], versions[b][1]))
+		kind := history[a].Input.(input).Kind
+
+		switch {
+		case byVersion != 0 || kind == history[b].Input.(input).Kind:
+			return byVersion
+		case kind == workload.OpGet:
+			return 1
 		}
-		// after the write that it reads
-		return map[bool]int{true: 1, false: -1}[history[a].Input.(input).Kind == workload.OpGet]
+		return -1
 	})
-	taken, head, state := make([]bool, len(history)), 0, model.Init()
+
+	return order
+}
+
+// The priorities by which findWitness chooses the next operation, lowest first.
+const (
+	priorityNone        = iota
+	priorityUnversioned // a legal write whose position no ETag determines
+	priorityObserved    // a write without a response whose value appears in the next version
+	priorityNextVersion // the operation with the oldest remaining ETag
+	priorityReadOnly    // changes nothing, so delaying it cannot help
+)
+
+// findWitness greedily builds one linearization of a history, guided by its versionOrder. The history must be sorted by
+// call time. True proves that the history is linearizable; false is inconclusive. Unlike an exhaustive search, it stays
+// fast when many requests for one user overlap.
+func findWitness(history []porcupine.Operation, order []int, model porcupine.Model) bool {
+	placed := make([]bool, len(history))
+	first := 0 // the first operation that is not placed yet
+	state := model.Init()
+
 	for range history {
-		for head < len(history) && taken[head] {
-			head++
+		for first < len(history) && placed[first] {
+			first++
 		}
-		for len(tagged) > 0 && taken[tagged[0]] {
-			tagged = tagged[1:]
+		for len(order) > 0 && placed[order[0]] {
+			order = order[1:]
 		}
-		next, seen := -1, workload.User{}
-		if len(tagged) > 0 {
-			next, seen = tagged[0], history[tagged[0]].Output.(output).User
+
+		next := -1
+		var nextUser workload.User
+		if len(order) > 0 {
+			next = order[0]
+			nextUser = history[next].Output.(output).User
 		}
-		best, good, until := -1, 0, int64(Never)
-		// what may come next: nothing that is left ended before it began
-		for i := head; i < len(history) && history[i].Call <= until; i++ {
-			o := history[i]
-			if taken[i] {
+
+		// An operation is a candidate if no remaining operation returned before it was called.
+		best := -1
+		bestPriority := priorityNone
+		earliestReturn := int64(Never)
+		for i := first; i < len(history) && history[i].Call <= earliestReturn; i++ {
+			if placed[i] {
 				continue
 			}
-			until = min(until, o.Return)
-			in, out := o.Input.(input), o.Output.(output)
+			earliestReturn = min(earliestReturn, history[i].Return)
+
+			in := history[i].Input.(input)
+			out := history[i].Output.(output)
 			legal, _ := model.Step(state, in, out)
-			rank := 0
-			switch name, email := in.User.Name, in.User.Email; {
-			case out.Status == 0 && (name != "" && name == seen.Name || name == "" && email != "" && email == seen.Email):
-				rank = 2 // what the next version shows must have been done
-			case out.Status == 0 || !legal:
-			case state.(State).Known && (in.Kind == workload.OpGet || out.Status >= 300):
-				rank = 4 // it changes nothing: no order in which it comes later is better
+
+			priority := priorityNone
+			switch {
+			case out.Status == noResponse && hasValueOf(nextUser, in.User):
+				priority = priorityObserved
+			case out.Status == noResponse || !legal:
+			case state.(State).Known && (in.Kind == workload.OpGet || out.Status >= http.StatusMultipleChoices):
+				priority = priorityReadOnly
 			case i == next:
-				rank = 3
+				priority = priorityNextVersion
 			case next < 0 || in.Kind == workload.OpDelete:
-				rank = 1
+				priority = priorityUnversioned
 			}
-			if rank > good {
-				best, good = i, rank
+
+			if priority > bestPriority {
+				best = i
+				bestPriority = priority
 			}
 		}
 		if best < 0 {
 			return false
 		}
+
 		_, state = model.Step(state, history[best].Input, history[best].Output)
-		taken[best] = true
+		placed[best] = true
 	}
+
 	return true
+}
+
+// hasValueOf reports whether a user contains the unique value of a write: its name, or else its email.
+func hasValueOf(u, written workload.User) bool {
+	if written.Name != "" {
+		return u.Name == written.Name
+	}
+	return written.Email != "" && u.Email == written.Email
 }

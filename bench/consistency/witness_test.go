@@ -1,7 +1,6 @@
 package consistency
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -12,31 +11,30 @@ import (
 	"tandem/bench/workload"
 )
 
-// crowded makes a history of one user at which many write and read at once, some without an answer, and which is
-// linearizable.
+// crowded generates a linearizable history of one user with many concurrent reads and writes, some without a response.
 func crowded(seed uint64, operations int) []porcupine.Operation {
-	chance, now := rand.New(rand.NewPCG(seed, 1)), workload.User{ID: "a", Name: "n0", Email: "e0", Group: 1}
+	random, now := rand.New(rand.NewPCG(seed, 1)), workload.User{ID: "a", Name: "n0", Email: "e0", Group: 1}
 	history := []porcupine.Operation{op(workload.OpCreate, 0, 1, now, 201, now, `"1-0"`)}
 	for i := 1; i <= operations; i++ {
-		at := int64(100 + 10*i) // when it is done; it may be asked 30 before and be answered 30 after, as many others
-		from, to := at-chance.Int64N(300), at+1+chance.Int64N(300)
+		at := int64(100 + 10*i) // when it takes effect; up to 30 others fit between that and its call or return
+		from, to := at-random.Int64N(300), at+1+random.Int64N(300)
 		tag := fmt.Sprintf(`"1-%d"`, len(history))
-		if chance.IntN(2) == 0 {
+		if random.IntN(2) == 0 {
 			history = append(history, op(workload.OpGet, max(2, from), to, workload.User{ID: "a"}, 200, now, "?"))
 			continue
 		}
 		fields := workload.User{ID: "a", Name: fmt.Sprint("n", i)}
-		if chance.IntN(3) == 0 {
+		if random.IntN(3) == 0 {
 			fields = workload.User{ID: "a", Email: fmt.Sprint("e", i), Group: int64(i)}
 		}
 		now = workload.Merge(now, fields)
-		if chance.IntN(5) == 0 {
+		if random.IntN(5) == 0 {
 			history = append(history, op(workload.OpUpdate, max(2, from), Never, fields, 0, workload.User{}))
 		} else {
 			history = append(history, op(workload.OpUpdate, max(2, from), to, fields, 200, now, tag))
 		}
 	}
-	last := "" // reads bear the version that they read
+	last := "" // each read carries the ETag of the preceding write
 	for i, o := range history {
 		out := o.Output.(output)
 		switch {
@@ -53,15 +51,10 @@ func crowded(seed uint64, operations int) []porcupine.Operation {
 	return history
 }
 
-// proves says whether the versions alone prove a history right.
+// proves reports whether findWitness alone shows that a history is linearizable.
 func proves(history []porcupine.Operation) bool {
-	seen, _ := tighten(history)
-	slices.SortFunc(seen, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
-	versions := make([][2]uint64, len(seen))
-	for i, o := range seen {
-		versions[i] = version(o.Output.(output).Tag)
-	}
-	return witness(seen, versions, userModel(State{Known: true}))
+	required, _ := splitOptional(history)
+	return findWitness(required, versionOrder(required), userModel(State{Known: true}))
 }
 
 func TestVersionIsReadFromTagsOfBothKinds(t *testing.T) {
@@ -79,12 +72,12 @@ func TestCrowdedHistoriesAreDecided(t *testing.T) {
 		if proves(history) {
 			proven++
 		}
-		// A read of what was long overwritten is never proven right.
+		// A stale read must never be accepted.
 		i := slices.IndexFunc(history, func(o porcupine.Operation) bool { return o.Input.(input).Kind == workload.OpGet })
 		stale := history[i]
 		stale.Call, stale.Return = 1_000_000, 1_000_001
 		if proves(append(slices.Clone(history), stale)) {
-			t.Errorf("seed %d: a stale read is taken for right", seed)
+			t.Errorf("seed %d: a stale read was accepted", seed)
 		}
 	}
 	if proven < 18 {

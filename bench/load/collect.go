@@ -10,151 +10,134 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"tandem/bench/target"
-	"tandem/bench/workload"
-	"tandem/shard"
 )
 
-// DefaultLayout are how the users are parted when it is judged how long a part of them was not answered: as a cluster
-// with the settings of the defaults has its shards. Operations about no single user are a cell of their own.
-var DefaultLayout = shard.Layout{Nodes: 3, Shards: 24}
+const (
+	progressInterval = time.Second
+	chunkSize        = 1 << 10 // samples that are packed together
+)
 
-// cellOf returns the cell of an operation.
-func cellOf(op workload.Operation) int {
-	if op.Kind == workload.OpCount || op.Kind == workload.OpList {
-		return -1
-	}
-	cell, _ := shard.ShardOf(DefaultLayout, op.User.ID)
-	return cell
-}
-
-// Outcome is all that a run has seen.
-type Outcome struct {
-	Replication *Replication // during the mix; nil if the target does not report it
-
-	Died            error // a process of bench's own cluster that nobody has ended
-	Tally           Tally
-	Samples         []target.Sample // empty if no histories are kept
-	Stalls          []Stall
-	DiskStalls      []Stall // in which the disk stood still, as far as it was probed
-	Events          []Event
-	From            time.Duration      // when the run phase began
-	Seconds         map[string]float64 // phase → how long it took
-	Base            uint64             // users that were there before
-	ConnectionLimit string             // why there were fewer connections than usual
-	Suspended       time.Duration      // for which this machine was suspended
-	Shortages       []string           // what else it lacked
-	Missing         int                // users of the load that could not be created in time
-	ReadBack        ReadBack
-	Err             error
-}
-
-// Progress is the state of a run for its progress.
-type Progress struct {
-	Phase        string
-	At           time.Duration
-	Total        uint64 // requests so far in this phase
-	Rate         float64
-	P50, P99     time.Duration
-	Max          time.Duration
-	Late, Failed uint64
-	Stall        time.Duration
-	Event        string
-}
-
-// inbox is what a collector listens to.
+// inbox is the set of channels that collect receives from.
 type inbox struct {
-	Samples chan target.Sample
-	Stalls  chan Stall
-	Syncs   chan Stall
-	Events  chan Event
+	Samples    chan target.Sample
+	Stalls     chan Stall
+	DiskStalls chan Stall
+	Events     chan Event
 }
 
-// showEvery is the time between two looks at a run.
-const showEvery = time.Second
-
-// pileSize is how many samples lie together until they are packed.
-const pileSize = 1 << 10
-
-// pack makes bytes of samples. As they are they would be hundreds of MiB of pointers at the end of a long run, which
-// the garbage collector follows each time: for that long it takes the processors from what is measured.
-func pack(samples []target.Sample) ([]byte, error) {
-	var b bytes.Buffer
-	encoder := msgpack.NewEncoder(&b)
-	encoder.UseArrayEncodedStructs(true)
-	encoder.UseCompactInts(true)
-	err := encoder.Encode(samples)
-	return b.Bytes(), err
-}
-
-// unpack makes samples of all that was packed, in their order, and of rest.
-func unpack(packed [][]byte, rest []target.Sample) ([]target.Sample, error) {
-	all := make([]target.Sample, 0, len(packed)*pileSize+len(rest))
-	for _, b := range packed {
-		var some []target.Sample
-		if err := msgpack.Unmarshal(b, &some); err != nil {
-			return nil, err
-		}
-		all = append(all, some...)
+func newInbox() inbox {
+	return inbox{
+		Samples:    make(chan target.Sample, 1<<16),
+		Stalls:     make(chan Stall),
+		DiskStalls: make(chan Stall),
+		Events:     make(chan Event),
 	}
-	return append(all, rest...), nil
 }
 
-// collect counts what comes until the samples end, shows how it stands every second, and sends what it has. It keeps
-// the samples themselves only if histories are kept.
-func collect(r jobRun, show chan<- Progress) {
-	in, o := r.in, Outcome{Tally: NewTally(r.job.Budget, r.job.Width), Seconds: map[string]float64{}}
-	look := time.NewTicker(showEvery)
-	defer look.Stop()
-	recent, now := hdrhistogram.New(MinLatency, MaxLatency, 2), Progress{}
-	packed, pile := [][]byte{}, make([]target.Sample, 0, pileSize)
+// collect records everything from the inbox and sends a progress update every second. When in.Samples is closed, it
+// closes updates and sends the outcome. It keeps the individual samples only if j.Check is set.
+func collect(j Job, start time.Time, in inbox, updates chan<- Progress, result chan<- Outcome) {
+	o := Outcome{Tally: NewTally(j.Budget, j.Width)}
+	var packed [][]byte
+	chunk := make([]target.Sample, 0, chunkSize)
+
+	var progress Progress
+	recent := hdrhistogram.New(MinLatency, MaxLatency, 2) // latencies since the last update
+	ticker := time.NewTicker(progressInterval)
+	defer ticker.Stop()
+
 	for {
 		select {
-		case s, more := <-in.Samples:
-			if !more {
-				close(show)
-				var err error
-				o.Samples, err = unpack(packed, pile)
+		case s, ok := <-in.Samples:
+			if !ok {
+				close(updates)
+				samples, err := unpack(packed, chunk)
+				o.Samples = samples
 				o.Err = errors.Join(o.Err, err)
-				r.counted <- o
+				result <- o
 				return
 			}
-			if s.Phase != now.Phase {
-				now = Progress{Phase: s.Phase, Event: now.Event}
-			}
+
 			o.Tally = AddSample(o.Tally, s)
-			if r.job.Check {
-				pile = append(pile, s)
+			progress = addToProgress(progress, s, j.Budget)
+			_ = recent.RecordValue(histogramValue(s.Done - s.Intended))
+
+			if j.Check {
+				chunk = append(chunk, s)
 			}
-			if len(pile) == pileSize {
-				b, err := pack(pile)
-				o.Err, packed, pile = errors.Join(o.Err, err), append(packed, b), pile[:0]
+			if len(chunk) == chunkSize {
+				data, err := pack(chunk)
+				o.Err = errors.Join(o.Err, err)
+				packed = append(packed, data)
+				chunk = chunk[:0]
 			}
-			_ = recent.RecordValue(min(MaxLatency, (s.Done - s.Intended).Microseconds())) // within the range
-			now.Total++
-			if s.Failed {
-				now.Failed++
-			}
-			if s.Failed || s.Done-s.Intended > r.job.Budget {
-				now.Late++
-			}
-		case e := <-in.Events:
-			o.Events = append(o.Events, e)
-			now.Event = strings.TrimPrefix(now.Event+"; "+e.Text, "; ")
-		case l := <-in.Stalls:
-			o.Stalls = append(o.Stalls, l)
-			now.Stall = max(now.Stall, l.To-l.From)
-		case l := <-in.Syncs:
-			o.DiskStalls = append(o.DiskStalls, l)
-		case <-look.C:
-			now.At, now.Rate = time.Since(r.begin), float64(recent.TotalCount())/showEvery.Seconds()
-			now.P50, now.P99, now.Max = Microseconds(recent.ValueAtQuantile(50)),
-				Microseconds(recent.ValueAtQuantile(99)), Microseconds(recent.Max())
+
+		case event := <-in.Events:
+			o.Events = append(o.Events, event)
+			progress.Event = strings.TrimPrefix(progress.Event+"; "+event.Text, "; ")
+
+		case stall := <-in.Stalls:
+			o.Stalls = append(o.Stalls, stall)
+			progress.Stall = max(progress.Stall, stall.To-stall.From)
+
+		case stall := <-in.DiskStalls:
+			o.DiskStalls = append(o.DiskStalls, stall)
+
+		case <-ticker.C:
+			progress.At = time.Since(start)
+			progress.Rate = float64(recent.TotalCount()) / progressInterval.Seconds()
+			progress.P50 = Microseconds(recent.ValueAtQuantile(50))
+			progress.P99 = Microseconds(recent.ValueAtQuantile(99))
+			progress.Max = Microseconds(recent.Max())
 			recent.Reset()
+
 			select {
-			case show <- now:
-			default: // a terminal that is slow
+			case updates <- progress:
+			default: // a slow terminal must not block the run
 			}
-			now.Event = ""
+			progress.Event = ""
 		}
 	}
+}
+
+// addToProgress counts a sample. The first sample of a phase resets the counts.
+func addToProgress(p Progress, s target.Sample, budget time.Duration) Progress {
+	if s.Phase != p.Phase {
+		p = Progress{Phase: s.Phase, Event: p.Event}
+	}
+
+	p.Total++
+	if s.Failed {
+		p.Failed++
+	}
+	if s.Failed || s.Done-s.Intended > budget {
+		p.Late++
+	}
+	return p
+}
+
+// pack serializes samples. Unpacked, those of a long run are hundreds of MiB of pointers, and the garbage collector
+// would take CPU time from the system under test to scan them in every cycle.
+func pack(samples []target.Sample) ([]byte, error) {
+	var buffer bytes.Buffer
+	encoder := msgpack.NewEncoder(&buffer)
+	encoder.UseArrayEncodedStructs(true)
+	encoder.UseCompactInts(true)
+
+	err := encoder.Encode(samples)
+	return buffer.Bytes(), err
+}
+
+// unpack returns the samples of all packed chunks in order, followed by rest.
+func unpack(packed [][]byte, rest []target.Sample) ([]target.Sample, error) {
+	all := make([]target.Sample, 0, len(packed)*chunkSize+len(rest))
+	for _, data := range packed {
+		var chunk []target.Sample
+		if err := msgpack.Unmarshal(data, &chunk); err != nil {
+			return nil, err
+		}
+		all = append(all, chunk...)
+	}
+
+	return append(all, rest...), nil
 }

@@ -10,7 +10,7 @@ import (
 	"tandem/bench/target"
 )
 
-// What is packed comes back as it was, in its order.
+// Packing preserves samples and their order.
 func TestPackedSamplesComeBack(t *testing.T) {
 	random, want, packed := rand.New(rand.NewSource(1)), []target.Sample{}, [][]byte{}
 	for range 3 {
@@ -18,7 +18,7 @@ func TestPackedSamplesComeBack(t *testing.T) {
 		for i := range some {
 			value, ok := quick.Value(reflect.TypeFor[target.Sample](), random)
 			if !ok {
-				t.Fatal("no sample can be made up")
+				t.Fatal("cannot generate a sample")
 			}
 			some[i] = value.Interface().(target.Sample)
 		}
@@ -33,6 +33,6 @@ func TestPackedSamplesComeBack(t *testing.T) {
 		t.Errorf("%v, got\n%+v, want\n%+v", err, got, want)
 	}
 	if _, err = unpack([][]byte{{0xc1}}, nil); err == nil {
-		t.Error("bytes that are no samples give some")
+		t.Error("invalid data was unpacked without an error")
 	}
 }

@@ -1,6 +1,7 @@
 package load
 
 import (
+	"net/http"
 	"time"
 
 	"tandem/bench/shutdown"
@@ -8,87 +9,100 @@ import (
 	"tandem/bench/workload"
 )
 
-// phase is a part of a run: operations on a schedule.
+// phase is a sequence of operations and their schedule.
 type phase struct {
-	Name     string
-	Count    uint64    // how many operations; 0 for no limit
-	Rate     float64   // operations a second; 0 for as many as the connections carry
-	Closed   int       // how many may be under way at once
-	Start    time.Time // of the schedule
-	Next     func(w workload.Workload, i, made uint64) (workload.Operation, uint64)
-	Workload workload.Workload
+	Name        string
+	Count       uint64  // number of operations; 0 for no limit
+	Rate        float64 // operations per second; 0 for as fast as MaxInFlight allows
+	MaxInFlight int
+	Start       time.Time // when the first operation is due
+	Next        func(w workload.Workload, i, created uint64) (workload.Operation, uint64)
+	Workload    workload.Workload
 }
 
-// generator asks for operations: by a client, in a beat, and with a channel for the answers.
+// generator is what a phase needs to send requests and report their samples.
 type generator struct {
 	client  target.Client
-	beat    Clock
+	clock   Clock
 	samples chan<- target.Sample
 }
 
-// shot is an operation that is due at a time; held tells that it, or one before it, waited for a connection.
-type shot struct {
-	op   workload.Operation
-	due  time.Time
-	held bool
+// scheduledOp is an operation and its intended start.
+type scheduledOp struct {
+	op     workload.Operation
+	due    time.Time
+	queued bool // it was delayed because it, or an earlier operation, waited for a connection
 }
 
-// stopEvery is how often a schedule that waits looks whether it is to end.
-const stopEvery = 250 * time.Millisecond
+// stopPollInterval is how often a sleeping schedule checks whether to stop.
+const stopPollInterval = 250 * time.Millisecond
 
-// drive starts the operations of a phase on schedule, whatever the answers do, until all are started or stop is closed,
-// waits until all are answered, and sends how many users were created by them.
-func drive(g generator, p phase, stop <-chan struct{}, done chan<- uint64) {
-	places := make(chan struct{}, p.Closed)
-	made, held := uint64(0), false
+// drive starts the operations of a phase on schedule, without waiting for responses, until all have started or stop is
+// closed. It then waits for them to finish, and returns the number of new users that they tried to create.
+func drive(g generator, p phase, stop <-chan struct{}) (created uint64) {
+	inFlight := make(chan struct{}, p.MaxInFlight)
+	queued := false
+
 	for i := uint64(0); p.Count == 0 || i < p.Count; i++ {
-		due := g.beat.Now()
+		due := g.clock.Now()
 		if p.Rate > 0 {
-			due = p.Start.Add(time.Duration(float64(i) / p.Rate * float64(time.Second)))
-			for wait := due.Sub(g.beat.Now()); wait > 0 && !shutdown.Requested(stop); wait = due.Sub(g.beat.Now()) {
-				held = false // on schedule again
-				g.beat.Sleep(min(wait, stopEvery))
+			offset := time.Duration(float64(i) / p.Rate * float64(time.Second))
+			due = p.Start.Add(offset)
+
+			for wait := due.Sub(g.clock.Now()); wait > 0 && !shutdown.Requested(stop); wait = due.Sub(g.clock.Now()) {
+				queued = false // back on schedule
+				g.clock.Sleep(min(wait, stopPollInterval))
 			}
 		}
 		if shutdown.Requested(stop) {
 			break
 		}
+
 		select {
-		case places <- struct{}{}:
+		case inFlight <- struct{}{}:
 		default:
-			held = true
-			places <- struct{}{}
+			queued = true
+			inFlight <- struct{}{}
 			if p.Rate == 0 {
-				due = g.beat.Now()
+				due = g.clock.Now()
 			}
 		}
-		op := workload.Operation{}
-		op, made = p.Next(p.Workload, i, made)
-		go shoot(g, p, shot{op, due, held}, places)
+
+		var op workload.Operation
+		op, created = p.Next(p.Workload, i, created)
+		go execute(g, p, scheduledOp{op, due, queued}, inFlight)
 	}
-	for range p.Closed {
-		places <- struct{}{}
+
+	// Taking every slot waits for the operations in flight.
+	for range p.MaxInFlight {
+		inFlight <- struct{}{}
 	}
-	done <- made
+	return created
 }
 
-// shoot does one operation and frees its connection.
-func shoot(g generator, p phase, now shot, places <-chan struct{}) {
-	op := now.op
-	first, modify := op, op.Kind == workload.OpModify
-	if modify {
-		first.Kind = workload.OpGet
+// execute performs one operation, emits a sample for each of its requests, and releases its slot in inFlight.
+func execute(g generator, p phase, scheduled scheduledOp, inFlight <-chan struct{}) {
+	op := scheduled.op
+	isModify := op.Kind == workload.OpModify
+	if isModify {
+		op.Kind = workload.OpGet
 	}
-	s := target.Send(g.client, first, "", p.Workload.Records)
-	s.Phase, s.Intended = p.Name, now.due.Sub(g.client.Start)
-	s.Queued, s.Cell = now.held, cellOf(op)
+
+	s := target.Send(g.client, op, "", p.Workload.Records)
+	s.Phase = p.Name
+	s.Intended = scheduled.due.Sub(g.client.Start)
+	s.Queued = scheduled.queued
+	s.Cell = cellOf(op)
 	g.samples <- s
-	if modify && s.Status == 200 {
+
+	if isModify && s.Status == http.StatusOK {
 		op.Kind = workload.OpUpdate
-		second := target.Send(g.client, op, s.Tag, p.Workload.Records)
-		// it could not start before the answer to the first
-		second.Phase, second.Cell, second.Intended = p.Name, s.Cell, second.Sent
-		g.samples <- second
+		update := target.Send(g.client, op, s.Tag, p.Workload.Records)
+		update.Phase = p.Name
+		update.Intended = update.Sent // it could not start before the get returned
+		update.Cell = s.Cell
+		g.samples <- update
 	}
-	<-places
+
+	<-inFlight
 }

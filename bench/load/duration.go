@@ -2,7 +2,7 @@ package load
 
 import "time"
 
-// RoundDuration is a time for a person.
+// RoundDuration rounds a duration for display.
 func RoundDuration(d time.Duration) time.Duration {
 	switch {
 	case d >= 10*time.Second:
@@ -13,5 +13,5 @@ func RoundDuration(d time.Duration) time.Duration {
 	return d.Round(10 * time.Microsecond)
 }
 
-// Microseconds is a value of a histogram as a time.
+// Microseconds converts a histogram value to a duration.
 func Microseconds(n int64) time.Duration { return time.Duration(n) * time.Microsecond }

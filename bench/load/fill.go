@@ -17,180 +17,209 @@ import (
 	"tandem/bench/workload"
 )
 
-// errFill is the class of a fill that did not create all of its users.
 var errFill = errors.New("not all users were created")
 
-// progressEvery is the time between two lines of progress.
-const progressEvery = 2 * time.Second
-
-// A create that is answered 503 is asked again, as Retry-After says.
 const (
-	fillTries   = 10
-	fillPause   = 200 * time.Millisecond
+	// FillTimeout limits one request of a fill.
 	FillTimeout = 10 * time.Second
-	existed     = "status 409 Conflict"
-
-	DefaultBatchSize = 250  // users of a request, where nothing else is said
-	MaxBatchSize     = 1000 // users of a request, as the gateway has it
-	// batches that are under way at once: more bring no more users, and the gateway serves few
-	mostBatches = 6
+	// DefaultBatchSize is the default number of users in a request.
+	DefaultBatchSize = 250
+	// MaxBatchSize is the gateway's limit on the users in a request.
+	MaxBatchSize = 1000
 )
 
-// UserRange is some users of a fill, by number.
+const (
+	maxBatchesInFlight   = 6  // more add no throughput, and the gateway serves only a few concurrently
+	fillAttempts         = 10 // for a create that gets 503
+	fillRetryDelay       = 200 * time.Millisecond
+	fillProgressInterval = 2 * time.Second
+)
+
+// The outcome of a create is the reason for its failure, or "" on success. These outcomes get special treatment.
+const (
+	outcomeExists      = "status 409 Conflict"
+	outcomeUnavailable = "status 503" // a prefix
+	outcomeNoBatches   = "batches are not supported"
+)
+
+// UserRange is a range of user numbers.
 type UserRange struct{ First, Count uint64 }
 
-// Fill creates some users of a seed through REST, so many in a request, connections at once, and prints its
-// progress. It ends early with its client.
-func Fill(c target.Client, seed uint64, all UserRange, connections, batch int) error {
-	first, users := all.First, all.Count
-	target, client := c.URL, &http.Client{Timeout: c.Timeout, Transport: c.HTTP.Transport}
-	if batch > 1 {
-		connections = min(connections, mostBatches)
+// Fill creates a range of a seed's users through REST, batchSize to a request, and prints its progress. It stops when
+// the client is interrupted.
+func Fill(c target.Client, seed uint64, users UserRange, connections, batchSize int) error {
+	if batchSize > 1 {
+		connections = min(connections, maxBatchesInFlight)
 	}
-	spans, outcomes := make(chan UserRange, connections), make(chan []string, connections)
+
+	client := &http.Client{Timeout: c.Timeout, Transport: c.HTTP.Transport}
+	batches := make(chan UserRange, connections)
+	results := make(chan []string, connections)
+	go splitRange(users, uint64(batchSize), batches, c.Early)
 	for range max(1, connections) {
-		go createUsers(client, target, seed, spans, outcomes)
+		go fillWorker(client, c.URL, seed, batches, results)
 	}
-	go func() {
-		defer close(spans)
-		for at := uint64(0); at < users; at += uint64(batch) {
-			select {
-			case spans <- UserRange{first + at, min(uint64(batch), users-at)}:
-			case <-c.Early:
-				return
-			}
-		}
-	}()
-	begin := time.Now()
-	tick := time.NewTicker(progressEvery)
-	defer tick.Stop()
-	failures, failed := map[string]uint64{}, uint64(0)
-	for done := uint64(0); done < users; {
+
+	start := time.Now()
+	ticker := time.NewTicker(fillProgressInterval)
+	defer ticker.Stop()
+
+	var done, failed uint64
+	failures := map[string]uint64{}
+	for done < users.Count {
 		select {
 		case <-c.Early:
-			return fmt.Errorf("%w: %d of %d users were created, not counting requests that were under way", cluster.ErrInterrupted, done-failed, users)
-		case all := <-outcomes:
-			done += uint64(len(all))
-			for _, why := range all {
-				if why != "" {
-					failures[why]++
+			return fmt.Errorf("%w: %d of %d users were created, not counting requests in flight",
+				cluster.ErrInterrupted, done-failed, users.Count)
+
+		case outcomes := <-results:
+			done += uint64(len(outcomes))
+			for _, outcome := range outcomes {
+				if outcome != "" {
+					failures[outcome]++
 					failed++
 				}
 			}
-		case <-tick.C:
-			spent := time.Since(begin).Seconds()
-			left := time.Duration(float64(users-done) * spent / float64(max(done, 1)) * float64(time.Second))
+
+		case <-ticker.C:
+			elapsed := time.Since(start).Seconds()
+			secondsLeft := float64(users.Count-done) * elapsed / float64(max(done, 1))
+			left := time.Duration(secondsLeft * float64(time.Second)).Round(time.Second)
 			go cluster.Tell("%d of %d users, %.0f users/s, %d errors, %v left\n",
-				done, users, float64(done)/spent, failed, left.Round(time.Second))
+				done, users.Count, float64(done)/elapsed, failed, left)
 		}
 	}
-	spent := time.Since(begin)
-	fmt.Printf("%d users in %v: %.0f users/s, %d errors\n", users-failed, spent.Round(time.Millisecond),
-		float64(users)/spent.Seconds(), failed)
-	if failed == 0 {
-		return nil
+
+	elapsed := time.Since(start)
+	fmt.Printf("%d users in %v: %.0f users/s, %d errors\n",
+		users.Count-failed, elapsed.Round(time.Millisecond), float64(users.Count)/elapsed.Seconds(), failed)
+
+	if failed > 0 {
+		return fillError(failures, users.First+users.Count)
 	}
-	return notCreated(failures, first+users)
+	return nil
 }
 
-// notCreated says why users were not created, by how many, and which number is the first behind them.
-func notCreated(failures map[string]uint64, next uint64) error {
-	reasons, class := []string{}, errFill
-	for why, n := range failures {
-		reason := fmt.Sprintf("%d times %s", n, why)
-		if why == existed {
-			reason += fmt.Sprintf(" (these users exist already: --first %d or another --seed makes others)", next)
+// splitRange sends users in ranges of the given size until quit is closed, and then closes batches.
+func splitRange(users UserRange, size uint64, batches chan<- UserRange, quit <-chan struct{}) {
+	defer close(batches)
+
+	for offset := uint64(0); offset < users.Count; offset += size {
+		select {
+		case batches <- UserRange{users.First + offset, min(size, users.Count-offset)}:
+		case <-quit:
+			return
+		}
+	}
+}
+
+// fillError summarizes the failures of a fill, counted by outcome. next is the first user number after its range.
+func fillError(failures map[string]uint64, next uint64) error {
+	kind := errFill
+	var reasons []string
+
+	for outcome, n := range failures {
+		reason := fmt.Sprintf("%d times %s", n, outcome)
+		if outcome == outcomeExists {
+			reason += fmt.Sprintf(" (these users already exist; use --first %d or another --seed)", next)
 		}
 		reasons = append(reasons, reason)
-		if strings.HasPrefix(why, target.WithBlame(cluster.OfGenerator, "")) {
-			class = cluster.ErrOwn
+
+		if strings.HasPrefix(outcome, target.WithBlame(cluster.OfGenerator, "")) {
+			kind = cluster.ErrOwn
 		}
 	}
+
 	slices.Sort(reasons)
-	return fmt.Errorf("%w: %s", class, strings.Join(reasons, "; "))
+	return fmt.Errorf("%w: %s", kind, strings.Join(reasons, "; "))
 }
 
-// createUsers creates the users of spans, one span after the other, and sends for each an outcome a user: why it
-// failed, empty if it did not.
-func createUsers(client *http.Client, target string, seed uint64, spans <-chan UserRange, outcomes chan<- []string) {
-	for s := range spans {
-		why, left := make([]string, s.Count), make([]int, s.Count)
-		for i := range left {
-			left[i] = i
+// fillWorker creates the users of each range that it receives, and sends their outcomes.
+func fillWorker(client *http.Client, baseURL string, seed uint64, batches <-chan UserRange, results chan<- []string) {
+	for batch := range batches {
+		pending := make([]workload.User, batch.Count)
+		for i := range pending {
+			pending[i] = workload.MakeUser(seed, batch.First+uint64(i))
 		}
-		for try := 0; len(left) > 0 && try < fillTries; try++ {
-			if try > 0 {
-				time.Sleep(fillPause)
+
+		final := make([]string, 0, batch.Count)
+		for attempt := 1; len(pending) > 0; attempt++ {
+			if attempt > 1 {
+				time.Sleep(fillRetryDelay)
 			}
-			users := make([]workload.User, len(left))
-			for i, at := range left {
-				users[i] = workload.MakeUser(seed, s.First+uint64(at))
-			}
-			send := createBatch
-			if s.Count == 1 {
-				send = createUser
-			}
-			answers, again := send(client, target, users), left[:0]
-			if answers[0] == noBatch {
-				for i := range users {
-					answers[i] = createUser(client, target, users[i:])[0]
+
+			var retry []workload.User
+			for i, outcome := range createUsers(client, baseURL, pending, batch.Count > 1) {
+				switch {
+				case attempt > 1 && outcome == outcomeExists:
+					final = append(final, "") // an earlier attempt succeeded despite its 503
+				case attempt < fillAttempts && strings.HasPrefix(outcome, outcomeUnavailable):
+					retry = append(retry, pending[i])
+				default:
+					final = append(final, outcome)
 				}
 			}
-			for i, at := range left {
-				if why[at] = answers[i]; try > 0 && why[at] == existed {
-					why[at] = "" // by the try before, whose answer did not come in time
-				}
-				if strings.HasPrefix(why[at], busy) {
-					again = append(again, at)
-				}
-			}
-			left = again
+			pending = retry
 		}
-		outcomes <- why
+
+		results <- final
 	}
 }
 
-const (
-	busy    = "status 503"                   // begins the outcome of a create that is asked again
-	noBatch = "many at once are not offered" // users of such a service are created one by one
-)
-
-// createBatch creates some users by one request, and returns an outcome for each.
-func createBatch(client *http.Client, baseURL string, users []workload.User) []string {
-	lines, err := target.PostBatch(client, baseURL, users)
-	if err != nil {
-		return slices.Repeat([]string{target.WithBlame(cluster.Blame(err), target.FailureReason(err))}, len(users))
+// createUsers returns the outcome of creating each user. It falls back to single requests if the service has no batches.
+func createUsers(client *http.Client, baseURL string, users []workload.User, useBatch bool) []string {
+	if useBatch {
+		if outcomes := createBatch(client, baseURL, users); outcomes[0] != outcomeNoBatches {
+			return outcomes
+		}
 	}
+
 	outcomes := make([]string, len(users))
-	for i, line := range lines {
-		switch line.Status {
+	for i, u := range users {
+		outcomes[i] = createUser(client, baseURL, u)
+	}
+	return outcomes
+}
+
+// createBatch creates users in one request, and returns the outcome for each.
+func createBatch(client *http.Client, baseURL string, users []workload.User) []string {
+	results, err := target.PostBatch(client, baseURL, users)
+	if err != nil {
+		outcome := target.WithBlame(cluster.Blame(err), target.FailureReason(err))
+		return slices.Repeat([]string{outcome}, len(users))
+	}
+
+	outcomes := make([]string, len(users))
+	for i, result := range results {
+		switch result.Status {
 		case http.StatusCreated:
 		case http.StatusNotFound, http.StatusMethodNotAllowed:
-			outcomes[i] = noBatch
+			outcomes[i] = outcomeNoBatches
 		default:
-			outcomes[i] = "status " + target.StatusLine(line.Status)
+			outcomes[i] = "status " + target.StatusLine(result.Status)
 		}
 	}
 	return outcomes
 }
 
-// createUser sends the create of one user, and returns its outcome.
-func createUser(client *http.Client, baseURL string, users []workload.User) []string {
-	body, err := json.Marshal(users[0])
+// createUser creates one user and returns the outcome.
+func createUser(client *http.Client, baseURL string, u workload.User) string {
+	body, err := json.Marshal(u)
 	if err != nil {
-		return []string{err.Error()}
+		return err.Error()
 	}
-	answer, err := client.Post(baseURL+"/api/user/", "application/json", bytes.NewReader(body))
+
+	response, err := client.Post(baseURL+"/api/user/", "application/json", bytes.NewReader(body))
 	if err != nil {
-		return []string{target.WithBlame(cluster.Blame(err), target.FailureReason(err))}
+		return target.WithBlame(cluster.Blame(err), target.FailureReason(err))
 	}
-	defer answer.Body.Close()
-	_, err = io.Copy(io.Discard, answer.Body)
-	switch {
-	case err != nil:
-		return []string{"an answer broke off"}
-	case answer.StatusCode != http.StatusCreated:
-		return []string{"status " + answer.Status}
+	defer response.Body.Close()
+
+	if _, err = io.Copy(io.Discard, response.Body); err != nil {
+		return "truncated response"
 	}
-	return []string{""}
+	if response.StatusCode != http.StatusCreated {
+		return "status " + response.Status
+	}
+	return ""
 }

@@ -18,12 +18,12 @@ import (
 
 // fill creates users as bench fill does.
 func fill(baseURL string, seed, first, users uint64, connections int) error {
-	way := target.NewClient(target.Service{URL: baseURL}, connections, true, FillTimeout, time.Now())
-	defer way.Close()
-	return Fill(way, seed, UserRange{first, users}, connections, 1)
+	client := target.NewClient(target.Service{URL: baseURL}, connections, true, FillTimeout, time.Now())
+	defer client.Close()
+	return Fill(client, seed, UserRange{first, users}, connections, 1)
 }
 
-// TestFillInBatches: lines that are answered 503 are asked again, those alone.
+// Only the lines of a batch that get 503 are retried.
 func TestFillInBatches(t *testing.T) {
 	seen, requests := map[workload.User]int{}, 0
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -41,18 +41,18 @@ func TestFillInBatches(t *testing.T) {
 			if seen[line.User]++; line.User == workload.MakeUser(3, 25) && seen[line.User] < 3 {
 				status = 503
 			} else if seen[line.User] > 1 {
-				status = 409 // the try before has been done after all
+				status = 409 // the previous attempt succeeded after all
 			}
 			fmt.Fprintf(w, "{\"status\":%d}\n", status)
 		}
 	}))
 	defer server.Close()
-	way := target.NewClient(target.Service{URL: server.URL}, 1, true, FillTimeout, time.Now())
-	defer way.Close()
-	if err := Fill(way, 3, UserRange{20, 25}, 1, 10); err != nil || len(seen) != 25 || requests != 5 {
+	client := target.NewClient(target.Service{URL: server.URL}, 1, true, FillTimeout, time.Now())
+	defer client.Close()
+	if err := Fill(client, 3, UserRange{20, 25}, 1, 10); err != nil || len(seen) != 25 || requests != 5 {
 		t.Errorf("%v, %d users, %d requests", err, len(seen), requests)
 	}
-	if err := Fill(way, 3, UserRange{40, 6}, 1, 10); !errors.Is(err, errFill) ||
+	if err := Fill(client, 3, UserRange{40, 6}, 1, 10); !errors.Is(err, errFill) ||
 		!strings.Contains(err.Error(), "5 times status 409") ||
 		!strings.Contains(err.Error(), "--first 46 or another --seed") {
 		t.Errorf("users that were there before: %v", err)
@@ -92,10 +92,10 @@ func TestFillReportsWhatFailed(t *testing.T) {
 		t.Errorf("a user that was there before: %v", err)
 	}
 	if err := fill(server.URL, 3, 10, 5, 4); !errors.Is(err, errFill) || !strings.Contains(err.Error(), "1 times") {
-		t.Errorf("an answer that broke off: %v", err)
+		t.Errorf("truncated response: %v", err)
 	}
 	server.Close()
 	if err := fill(server.URL, 3, 0, 5, 2); !errors.Is(err, errFill) || !strings.Contains(err.Error(), "5 times") {
-		t.Errorf("nobody listens: %v", err)
+		t.Errorf("server closed: %v", err)
 	}
 }

@@ -10,235 +10,150 @@ import (
 	"tandem/bench/workload"
 )
 
-// Job is a run as it is to be made.
+// Job describes a run.
 type Job struct {
 	Target   target.Service
 	Workload workload.Workload
-	Rate     float64
-	Duration time.Duration // 0: until the script ends
+	Rate     float64       // operations per second
+	Duration time.Duration // of the mix; 0 to run until the script ends
 	Timeout  time.Duration
-	Budget   time.Duration
-	Width    time.Duration // of a piece of time in the charts
-	// how long the cluster may take until every user of the load is created, and until every user can be read in the end
-	Settle          time.Duration
+	Budget   time.Duration // a slower request is late
+	Width    time.Duration // of one slot of the timeline
+	Settle   time.Duration // how long the load and check phases keep retrying
+
 	Connections     int
+	ConnectionLimit string // why Connections is lower than usual, or ""
 	KeepAlive       bool
-	Load, Mixed     bool          // which phases
-	Check           bool          // keep histories and read all back
-	Shared          bool          // others may write too: counts are not judged
-	Partial         bool          // some users may not be served in the end
-	Probe           string        // a folder on the disk of the nodes, whose stalls are measured; none if empty
-	MaxSync         time.Duration // a write there that takes longer is a stall
-	Clock           Clock
-	Early           <-chan struct{} // is closed when the run is to end before its time
-	ConnectionLimit string          // why there are fewer connections than usual; they are as many as usual if empty
-	Script          Script
-	Show            func(shown <-chan Progress, ended chan<- struct{})
+
+	Load    bool // run the load phase
+	Mixed   bool // run the mix
+	Check   bool // keep all samples and run the check phase
+	Shared  bool // other clients may write, so counts and lists are not checked
+	Partial bool // some users may be unavailable at the end
+
+	Probe   string        // a directory on the nodes' disk to probe for stalls, or ""
+	MaxSync time.Duration // a slower write to Probe is a stall
+
+	Clock  Clock
+	Early  <-chan struct{} // closed to interrupt the run
+	Script Script
+	Show   func(updates <-chan Progress, done chan<- struct{}) // closes done after updates is closed
 }
 
-// Script does something to the cluster while it is under load, until it has done all or quit is closed.
-type Script func(begin, from time.Time, events chan<- Event, quit <-chan struct{}, ended chan<- error)
+// Script acts on the cluster during the mix, until it has finished or quit is closed, and then sends its result. start
+// is the start of the run, and mixStart that of the mix.
+type Script func(start, mixStart time.Time, events chan<- Event, quit <-chan struct{}, result chan<- error)
 
-// Workers is how many creates are under way at once in the load phase, and reads in the check phase.
+// Workers is the number of requests in flight during the load and check phases.
 const Workers = 64
 
-// jobRun is a job under way.
-type jobRun struct {
-	job            Job
-	client         target.Client
-	w              workload.Workload
-	begin, from    time.Time // of the run, and of its mix
-	slept          int64     // for how many nanoseconds this machine had been suspended when it began
-	in             inbox
-	shown, unwatch chan struct{}
-	counted        chan Outcome
-	watched        chan error
-	made           uint64             // users that the mix has created
-	seconds        map[string]float64 // phase → how long it took
-	base           uint64             // users that were there before
-	missing        int                // users of the load that could not be created
-	back           ReadBack
-	replication    *Replication // during the mix; nil if the target does not report it
-	silent         bool         // the target did not answer before the load
-	err            error
+// Outcome is everything that a run recorded.
+type Outcome struct {
+	Replication *Replication // during the mix; nil if the target does not report it
+
+	Died            error // a process of bench's own cluster exited unexpectedly
+	Tally           Tally
+	Samples         []target.Sample // empty unless Job.Check is set
+	Stalls          []Stall         // of this process
+	DiskStalls      []Stall         // of the probed disk
+	Events          []Event
+	From            time.Duration      // when the mix started
+	Seconds         map[string]float64 // duration of each phase
+	Base            uint64             // number of users before the run
+	ConnectionLimit string             // copied from the job
+	Suspended       time.Duration      // how long this machine was suspended
+	Shortages       []string           // resources that this machine ran short of
+	Missing         int                // users that the load phase could not create in time
+	ReadBack        ReadBack
+	Err             error
 }
 
-// jobStages make a run, one after the other. The list never changes.
-var jobStages = []func(jobRun) jobRun{connectJob, askBase, startWatch, loadUsers, runMix, readRun}
-
-// Run makes a run and sends what it has seen.
+// Run executes a job and sends its outcome.
 func Run(j Job, out chan<- Outcome) {
-	r := jobRun{job: j, w: j.Workload, begin: j.Clock.Now(), slept: sleptFor(), seconds: map[string]float64{}}
-	for _, stage := range jobStages {
-		if !r.silent {
-			r = stage(r)
-		}
-	}
-	defer r.client.Close()
-	if r.silent {
-		out <- Outcome{Err: r.err, Tally: NewTally(j.Budget, j.Width)}
+	start := j.Clock.Now()
+	suspendedBefore := suspendedTime()
+
+	client := target.NewClient(j.Target, j.Connections, j.KeepAlive, j.Timeout, start)
+	defer client.Close()
+	client.Early = j.Early
+
+	base := AwaitCount(client, start.Add(j.Settle))
+	if base.Err != nil {
+		out <- Outcome{Err: base.Err, Tally: NewTally(j.Budget, j.Width)}
 		return
 	}
-	close(r.unwatch)
-	if r.err = errors.Join(r.err, <-r.watched); r.err == nil && shutdown.Requested(j.Early) {
-		r.err = cluster.ErrInterrupted
+
+	// Start the goroutines that observe the run.
+	in := newInbox()
+	progress := make(chan Progress, 4)
+	shown := make(chan struct{})
+	collected := make(chan Outcome, 1)
+	stopWatching := make(chan struct{})
+	watched := make(chan error, 1)
+	go j.Show(progress, shown)
+	go collect(j, start, in, progress, collected)
+	go watchHost(j, start, in, stopWatching, watched)
+
+	g := generator{client, j.Clock, in.Samples}
+	seconds := map[string]float64{}
+
+	missing := 0
+	if j.Load {
+		loadStart := j.Clock.Now()
+		missing = preload(g, j, loadStart.Add(j.Settle))
+		seconds[workload.PhaseLoad] = time.Since(loadStart).Seconds()
 	}
-	close(r.in.Samples)
-	awaitShown(r.shown)
-	o := <-r.counted
-	o.From, o.Seconds, o.Base = r.from.Sub(r.begin), r.seconds, r.base
-	o.Missing, o.ReadBack, o.Err = r.missing, r.back, errors.Join(o.Err, r.err)
-	o.Replication = r.replication
-	o.ConnectionLimit, o.Suspended = j.ConnectionLimit, time.Duration(sleptFor()-r.slept).Round(time.Second)
-	out <- o
-}
+	j.Workload.First += j.Workload.Records
 
-// connectJob makes the client.
-func connectJob(r jobRun) jobRun {
-	j := r.job
-	r.client = target.NewClient(j.Target, j.Connections, j.KeepAlive, j.Timeout, r.begin)
-	r.client.Early = j.Early
-	return r
-}
+	mix, err := runMix(g, j, in.Events)
+	if mix.ran {
+		seconds[workload.PhaseRun] = mix.elapsed.Seconds()
+	}
 
-// askBase asks how many users are there before the load.
-func askBase(r jobRun) jobRun {
-	before := AwaitCount(r.client, r.begin.Add(r.job.Settle))
-	r.base, r.err, r.silent = before.Count, before.Err, before.Err != nil
-	return r
-}
-
-// startWatch starts what counts the answers, shows how the run goes, and watches this process.
-func startWatch(r jobRun) jobRun {
-	r.in = inbox{make(chan target.Sample, 1<<16), make(chan Stall), make(chan Stall), make(chan Event)}
-	r.shown, r.unwatch = make(chan struct{}), make(chan struct{})
-	r.counted, r.watched = make(chan Outcome, 1), make(chan error, 1)
-	show := make(chan Progress, 4)
-	go r.job.Show(show, r.shown)
-	go collect(r, show)
-	go watchHost(r.job, r.begin, r.in, r.unwatch, r.watched)
-	return r
-}
-
-// loadUsers creates the users of the load, if that is one of the phases.
-func loadUsers(r jobRun) jobRun {
-	if j := r.job; j.Load {
-		from := j.Clock.Now()
-		loading := phase{Name: workload.PhaseLoad, Closed: min(Workers, j.Connections), Next: workload.LoadOperation,
-			Workload: r.w}
-		loaded := make(chan []uint64, 1)
-		g := generator{r.client, j.Clock, r.in.Samples}
-		keys := numbers(r.w.Records)
-		if j.Target.Fields == nil && target.SupportsBatches(r.client) {
-			keys = loadInBatches(g, loading, keys)
+	var readBack ReadBack
+	if j.Check && !shutdown.Requested(j.Early) {
+		deadline := time.Now().Add(j.Settle)
+		readBack = readUsers(g, j, j.Workload.Records+mix.created, deadline)
+		if readBack.Unreadable == 0 && !j.Shared {
+			readBack = countUsers(client, readBack, base.Count, deadline)
+			readBack = checkLists(client, readBack, base.Count)
 		}
-		go persist(g, loading, keys, from.Add(j.Settle), loaded)
-		r.missing = len(<-loaded)
-		r.seconds[workload.PhaseLoad] = time.Since(from).Seconds()
-	}
-	r.w.First += r.w.Records
-	return r
-}
-
-// runMix runs the mix and the script beside it, if that is one of the phases and there is time for it.
-func runMix(r jobRun) jobRun {
-	// A client of its own, so that it takes no connection from the load.
-	observer := target.NewClient(r.job.Target, 1, true, StatusTimeout, r.begin)
-	defer observer.Close()
-	status := ClusterStatus{}
-	if r.job.Mixed && !shutdown.Requested(r.job.Early) {
-		status = ReadStatus(observer)
 	}
 
-	j, now := r.job, r.job.Clock.Now()
-	r.from = now.Add(j.Width - now.Sub(r.begin)%j.Width) // so that the pieces of the timeline begin with it
-	j.Clock.Sleep(r.from.Sub(now))
-	if !j.Mixed || shutdown.Requested(j.Early) {
-		return r
+	// Stop the observers. Nobody may be reading the progress output, so the wait for it is limited.
+	close(stopWatching)
+	err = errors.Join(err, <-watched)
+	if err == nil && shutdown.Requested(j.Early) {
+		err = cluster.ErrInterrupted
 	}
-	running := phase{Name: workload.PhaseRun, Count: uint64(j.Rate * j.Duration.Seconds()), Rate: j.Rate,
-		Closed: j.Connections,
-		Start:  r.from, Next: workload.RunOperation, Workload: r.w}
-	stop, done, scripted := make(chan struct{}), make(chan uint64, 1), make(chan error, 1)
-	go drive(generator{r.client, j.Clock, r.in.Samples}, running, stop, done)
-	go runScript(r, stop, scripted)
-	over, measured := make(chan struct{}), make(chan *Replication, 1)
-	go watchReplication(observer, status, over, measured)
-
-	r.made = <-done
-	r.err = <-scripted
-	r.seconds[workload.PhaseRun] = time.Since(r.from).Seconds()
-
-	close(over)
-	r.replication = <-measured
-	return r
-}
-
-// readRun reads everything back, if histories are kept and there is time for it.
-func readRun(r jobRun) jobRun {
-	if r.job.Check && !shutdown.Requested(r.job.Early) {
-		r.back = readBack(backRead{c: r.client, j: r.job, w: r.w, made: r.made, base: r.base, samples: r.in.Samples})
-	}
-	return r
-}
-
-// awaitShown waits until a run has been shown, but not for one who does not read it.
-func awaitShown(shown <-chan struct{}) {
+	close(in.Samples)
 	select {
 	case <-shown:
 	case <-time.After(cluster.TellFor):
 	}
+
+	o := <-collected
+	o.From = mix.start.Sub(start)
+	o.Seconds = seconds
+	o.Base = base.Count
+	o.Missing = missing
+	o.ReadBack = readBack
+	o.Replication = mix.replication
+	o.ConnectionLimit = j.ConnectionLimit
+	o.Suspended = (suspendedTime() - suspendedBefore).Round(time.Second)
+	o.Err = errors.Join(o.Err, err)
+	out <- o
 }
 
-// watchHost watches this process and the probed disk until quit is closed.
-func watchHost(j Job, begin time.Time, in inbox, quit <-chan struct{}, ended chan<- error) {
+// watchHost reports stalls of this process and of the probed disk until quit is closed, then sends the probe's error.
+func watchHost(j Job, start time.Time, in inbox, quit <-chan struct{}, result chan<- error) {
 	probed := make(chan error, 1)
-	if j.Probe != "" {
-		go probeDisk(probe{j.Probe, j.MaxSync, begin}, in.Syncs, quit, probed)
-	} else {
+	if j.Probe == "" {
 		probed <- nil
-	}
-	watch(j.Clock, begin, in.Stalls, quit)
-	ended <- <-probed
-}
-
-// runScript runs a job's script beside its load, and closes stop when the load is to end before its time: when it is
-// ended early, or with the script if the load has no end of its own.
-func runScript(r jobRun, stop chan<- struct{}, ended chan<- error) {
-	j, quit, over := r.job, make(chan struct{}), make(chan error, 1)
-	if j.Script != nil {
-		go j.Script(r.begin, r.from, r.in.Events, quit, over)
 	} else {
-		over <- nil
+		go func() { probed <- probeDisk(probe{j.Probe, j.MaxSync, start}, in.DiskStalls, quit) }()
 	}
-	var finished <-chan time.Time
-	if j.Duration > 0 {
-		finished = time.After(time.Until(r.from.Add(j.Duration)))
-	}
-	var err error
-	early := j.Duration == 0
-	select {
-	case err = <-over:
-		if early {
-			break
-		}
-		select {
-		case <-finished:
-		case <-j.Early:
-			early, err = true, cluster.ErrInterrupted
-		}
-	case <-finished:
-		close(quit)
-		err = <-over
-	case <-j.Early:
-		early = true
-		close(quit)
-		if err = <-over; err == nil {
-			err = cluster.ErrInterrupted
-		}
-	}
-	if early { // else all that was to start is started, however late
-		close(stop)
-	}
-	ended <- err
+
+	watchStalls(j.Clock, start, in.Stalls, quit)
+	result <- <-probed
 }

@@ -7,46 +7,53 @@ import (
 )
 
 const (
-	probeEvery = 20 * time.Millisecond
-	probeSize  = 4096 // bytes of a probe's write
+	probeInterval = 20 * time.Millisecond
+	probeSize     = 4096 // bytes per write
 )
 
-// probe says how a disk is probed: in which folder, and what a write may take; times count from Begin.
+// probe configures probeDisk.
 type probe struct {
-	Dir   string
-	Most  time.Duration
-	Begin time.Time
+	Dir     string
+	MaxSync time.Duration // a slower write is a stall
+	Start   time.Time     // the origin of the times in stalls
 }
 
-// probeDisk writes to a file in a folder, synced, again and again, and reports each write that takes longer than it
-// may: for so long the disk stood still for everybody, and not only for one node.
-func probeDisk(p probe, syncs chan<- Stall, quit <-chan struct{}, ended chan<- error) {
+// probeDisk repeatedly writes and syncs a small file until quit is closed, and reports every slow write. During such a
+// write the disk stalled for all processes, so the delay is not the fault of a node.
+func probeDisk(p probe, stalls chan<- Stall, quit <-chan struct{}) error {
 	file, err := os.CreateTemp(p.Dir, "probe-")
 	if err != nil {
-		ended <- err
-		return
+		return err
 	}
 	defer file.Close()
-	err = os.Remove(file.Name()) // it goes with this process, however that ends
+
+	// Unlink the file now, so that nothing is left behind however the process exits.
+	if err = os.Remove(file.Name()); err != nil {
+		return err
+	}
+
 	block := make([]byte, probeSize)
 	for err == nil {
 		select {
 		case <-quit:
-			ended <- nil
-			return
-		case <-time.After(probeEvery):
+			return nil
+		case <-time.After(probeInterval):
 		}
+
 		from := time.Now()
 		if _, err = file.WriteAt(block, 0); err == nil {
-			err = syscall.Fdatasync(int(file.Fd()))
+			fd := int(file.Fd())
+			err = syscall.Fdatasync(fd)
 		}
-		if to := time.Now(); to.Sub(from) > p.Most {
+		to := time.Now()
+
+		if to.Sub(from) > p.MaxSync {
 			select {
-			case syncs <- Stall{from.Sub(p.Begin), to.Sub(p.Begin)}:
+			case stalls <- Stall{from.Sub(p.Start), to.Sub(p.Start)}:
 			case <-quit:
 			}
 		}
 	}
-	<-quit
-	ended <- err
+
+	return err
 }

@@ -11,97 +11,124 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// plainEvery is how many looks at a run make one line where there is no terminal.
-const plainEvery = 5
+// Progress is a periodic update on a run. The rate and the latencies cover the time since the previous update; the
+// counts and Stall cover the current phase.
+type Progress struct {
+	Phase        string
+	At           time.Duration
+	Total        uint64
+	Rate         float64
+	P50, P99     time.Duration
+	Max          time.Duration
+	Late, Failed uint64
+	Stall        time.Duration // the longest stall of this process
+	Event        string        // the events since the previous update
+}
 
-// IsTerminal says whether a file is a terminal.
+// updatesPerLine thins out the updates when the output is not a terminal.
+const updatesPerLine = 5
+
+// IsTerminal reports whether a file is a terminal.
 func IsTerminal(file *os.File) bool {
-	_, err := unix.IoctlGetTermios(int(file.Fd()), unix.TCGETS)
+	fd := int(file.Fd())
+	_, err := unix.IoctlGetTermios(fd, unix.TCGETS)
 	return err == nil
 }
 
-// progressText is a run's state in a line.
-func progressText(s Progress) string {
-	line := fmt.Sprintf("%6.0f/s  p50 %v  p99 %v  max %v  beyond %d  failed %d", s.Rate, RoundDuration(s.P50), RoundDuration(s.P99),
-		RoundDuration(s.Max), s.Late, s.Failed)
-	if s.Stall > 0 {
-		line += fmt.Sprintf("  own stall %v", RoundDuration(s.Stall))
-	}
-	return line
-}
-
-// PlainProgress prints a run's state as lines, now and then and when a fault comes.
-func PlainProgress(out io.Writer) func(shown <-chan Progress, ended chan<- struct{}) {
-	return func(shown <-chan Progress, ended chan<- struct{}) {
-		n, last := 0, ""
-		for s := range shown {
-			if n++; n%plainEvery == 0 || s.Event != "" || s.Phase != last {
-				fmt.Fprintf(out, "%6v  %-5s %7d  %s  %s\n", s.At.Round(time.Second), s.Phase, s.Total, progressText(s), s.Event)
-			}
-			last = s.Phase
-		}
-		close(ended)
-	}
-}
-
-// showBars shows a run's state as a bar for each phase; faults go by above them. totals are how many requests a phase
-// has.
-func showBars(totals map[string]int64) func(shown <-chan Progress, ended chan<- struct{}) {
-	return func(shown <-chan Progress, ended chan<- struct{}) {
-		bars, phase := mpb.New(mpb.WithWidth(40), mpb.WithOutput(os.Stderr)), ""
-		var bar *mpb.Bar
-		texts := make(chan string, 1) // the newest text, for the library's goroutine
-		var newest func(decor.Statistics) string
-		for s := range shown {
-			if s.Phase == "" {
-				continue
-			}
-			if s.Phase != phase {
-				if bar != nil {
-					bar.SetTotal(-1, true)
-				}
-				phase, newest = s.Phase, latestText(texts)
-				name, text := decor.Name(fmt.Sprintf("%-5s ", phase)), decor.Any(newest)
-				bar = bars.AddBar(max(totals[phase], 1), mpb.PrependDecorators(name, decor.Percentage()),
-					mpb.AppendDecorators(text))
-			}
-			select {
-			case <-texts:
-			default:
-			}
-			texts <- progressText(s)
-			bar.SetCurrent(int64(s.Total))
-			if s.Event != "" {
-				_, _ = fmt.Fprintf(bars, "%6v  %s\n", s.At.Round(time.Second), s.Event) // it is only for the eye
-			}
-		}
-		if bar != nil {
-			bar.SetTotal(-1, true)
-		}
-		bars.Wait()
-		close(ended)
-	}
-}
-
-// latestText makes a decorator that shows the newest text; it is called by one goroutine only.
-func latestText(texts <-chan string) func(decor.Statistics) string {
-	shown := ""
-	return func(decor.Statistics) string {
-		select {
-		case shown = <-texts:
-		default:
-		}
-		return shown
-	}
-}
-
-// ChooseProgress chooses how a run is shown.
-func ChooseProgress(quiet bool, totals map[string]int64) func(shown <-chan Progress, ended chan<- struct{}) {
+// ChooseProgress returns a function for Job.Show: bars on a terminal, plain lines otherwise, or nothing if quiet. totals
+// is the expected number of requests in each phase.
+func ChooseProgress(quiet bool, totals map[string]int64) func(updates <-chan Progress, done chan<- struct{}) {
 	switch {
 	case quiet:
 		return PlainProgress(io.Discard)
 	case IsTerminal(os.Stderr):
-		return showBars(totals)
+		return barProgress(totals)
 	}
 	return PlainProgress(os.Stderr)
+}
+
+// PlainProgress returns a function for Job.Show that prints a line periodically, on an event, and on a new phase.
+func PlainProgress(out io.Writer) func(updates <-chan Progress, done chan<- struct{}) {
+	return func(updates <-chan Progress, done chan<- struct{}) {
+		defer close(done)
+
+		received := 0
+		phase := ""
+		for p := range updates {
+			received++
+			if received%updatesPerLine == 0 || p.Event != "" || p.Phase != phase {
+				at := p.At.Round(time.Second)
+				fmt.Fprintf(out, "%6v  %-5s %7d  %s  %s\n", at, p.Phase, p.Total, progressText(p), p.Event)
+			}
+			phase = p.Phase
+		}
+	}
+}
+
+// barProgress returns a function for Job.Show that draws a bar for each phase, and prints events above the bars.
+func barProgress(totals map[string]int64) func(updates <-chan Progress, done chan<- struct{}) {
+	return func(updates <-chan Progress, done chan<- struct{}) {
+		defer close(done)
+
+		bars := mpb.New(mpb.WithWidth(40), mpb.WithOutput(os.Stderr))
+		texts := make(chan string, 1) // passes the latest text to mpb's goroutine
+		var bar *mpb.Bar
+		phase := ""
+
+		for p := range updates {
+			if p.Phase == "" {
+				continue
+			}
+
+			if p.Phase != phase {
+				if bar != nil {
+					bar.SetTotal(-1, true)
+				}
+				phase = p.Phase
+
+				name := decor.Name(fmt.Sprintf("%-5s ", phase))
+				text := decor.Any(latestText(texts))
+				left := mpb.PrependDecorators(name, decor.Percentage())
+				bar = bars.AddBar(max(totals[phase], 1), left, mpb.AppendDecorators(text))
+			}
+
+			select {
+			case <-texts: // discard a text that was never drawn
+			default:
+			}
+			texts <- progressText(p)
+			bar.SetCurrent(int64(p.Total))
+
+			if p.Event != "" {
+				_, _ = fmt.Fprintf(bars, "%6v  %s\n", p.At.Round(time.Second), p.Event) // progress is best effort
+			}
+		}
+
+		if bar != nil {
+			bar.SetTotal(-1, true)
+		}
+		bars.Wait()
+	}
+}
+
+// latestText returns a decorator that shows the last text received. Only one goroutine may call it.
+func latestText(texts <-chan string) func(decor.Statistics) string {
+	latest := ""
+	return func(decor.Statistics) string {
+		select {
+		case latest = <-texts:
+		default:
+		}
+		return latest
+	}
+}
+
+// progressText formats the figures of an update.
+func progressText(p Progress) string {
+	text := fmt.Sprintf("%6.0f/s  p50 %v  p99 %v  max %v  late %d  failed %d",
+		p.Rate, RoundDuration(p.P50), RoundDuration(p.P99), RoundDuration(p.Max), p.Late, p.Failed)
+	if p.Stall > 0 {
+		text += fmt.Sprintf("  generator stall %v", RoundDuration(p.Stall))
+	}
+	return text
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"tandem/bench/cluster"
@@ -13,183 +12,96 @@ import (
 	"tandem/bench/workload"
 )
 
-// ReadBack is what reading everything back has shown.
+// ReadBack is the result of the check phase. The count and the lists are only checked if every user could be read and
+// no other client writes.
 type ReadBack struct {
-	Attempted    bool   // it was tried
+	Attempted    bool
 	Unreadable   int    // users that could not be read in time
-	Present      uint64 // users of this run that are there
-	Counted      bool   // COUNT was asked and answered: every user could be read and nobody else writes
-	Count        uint64 // what it says then
-	CountErr     error  // why it says nothing
-	ListMismatch string // how the list of all users differs from what was read; "" if it does not
-	Walked       bool
-	Users        map[string]workload.User // the users that are there
+	Present      uint64 // users of this run that exist
+	Counted      bool   // Count is valid
+	Count        uint64
+	CountErr     error
+	ListMismatch string                   // how the lists differ from the users that were read, or ""
+	Walked       bool                     // all users were listed
+	Users        map[string]workload.User // the existing users by ID
 }
 
 const (
-	RetryPause = 100 * time.Millisecond
-	walkLimit  = 200_000 // users up to which all are listed in the end
-	walkTries  = 20
-	walkPage   = "%s/api/user?offset=%d&limit=100" // where there are no cursors
+	countAttempts  = 3
+	pageRetries    = 20
+	maxListedUsers = 200_000 // beyond this, only a few pages are checked
+	offsetPageURL  = "%s/api/user?offset=%d&limit=100"
 )
 
-// CountResult is the count of all users, or why there is none.
-type CountResult struct {
-	Count uint64
-	Err   error
-}
+// readUsers reads the first n users of a job, retrying until the deadline.
+func readUsers(g generator, j Job, n uint64, deadline time.Time) ReadBack {
+	p := phase{
+		Name:        workload.PhaseCheck,
+		MaxInFlight: min(Workers, j.Connections),
+		Next:        getOperation,
+		Workload:    j.Workload,
+	}
 
-// counting is a count that is asked for again and again.
-type counting struct {
-	c     target.Client
-	until time.Time
-	told  bool // that no good answer has come at once
-	asked target.Sample
-	found CountResult
-	ended bool
-}
-
-// countStages are a try at a count. The list never changes.
-var countStages = []func(counting) counting{askCount, judgeCount}
-
-// AwaitCount asks for the count until it is answered, or until a time, and says when that does not come at once.
-// Behind a path that leads nowhere, or without a token that is asked for, it never does.
-func AwaitCount(c target.Client, until time.Time) CountResult {
-	n := counting{c: c, until: until}
-	for {
-		for _, stage := range countStages {
-			n = stage(n)
+	users := map[string]workload.User{}
+	unreadable := driveWithRetries(g.client, g.clock, p, keysBelow(n), deadline, func(s target.Sample) {
+		g.samples <- s
+		if !s.Failed && s.Status == http.StatusOK {
+			users[s.Read.ID] = s.Read
 		}
-		if n.ended {
-			return n.found
-		}
-		time.Sleep(RetryPause)
-	}
+	})
+
+	return ReadBack{Attempted: true, Unreadable: len(unreadable), Present: uint64(len(users)), Users: users}
 }
 
-// askCount asks for the count once.
-func askCount(n counting) counting {
-	n.asked = target.Send(n.c, workload.Operation{Kind: workload.OpCount}, "", 0)
-	n.asked.Err += n.asked.Detail // is only shown here; elsewhere failures are counted by it
-	return n
+// getOperation returns the check phase's operation for a key.
+func getOperation(w workload.Workload, key, _ uint64) (workload.Operation, uint64) {
+	id := workload.MakeUser(w.Users, key).ID
+	return workload.Operation{Kind: workload.OpGet, Key: key, User: workload.User{ID: id}}, 0
 }
 
-// judgeCount decides whether an answer ends the counting, and tells of the first that does not.
-func judgeCount(n counting) counting {
-	s := n.asked
-	if n.ended = !s.Failed && s.Wrong == ""; n.ended {
-		n.found.Count = s.Count
-		return n
-	}
-	class := target.ErrUnreachable
-	if s.Blame == cluster.OfGenerator {
-		class = cluster.ErrOwn
-	}
-	shut := s.Status == http.StatusUnauthorized || s.Status == http.StatusForbidden // --token may be missing
-	switch nowhere := shut || s.Status == http.StatusNotFound && strings.Count(n.c.URL, "/") > 2; {
-	case shutdown.Requested(n.c.Early):
-		n.ended, n.found.Err = true, cluster.ErrInterrupted
-	case nowhere || time.Now().After(n.until):
-		why := target.WithBlame(s.Blame, s.Err+s.Wrong)
-		n.ended, n.found.Err = true, fmt.Errorf("%w: GET %s/api/user/count: %s", class, n.c.URL, why)
-	case !n.told:
-		n.told = true
-		cluster.Tell("bench: no good answer at %s (%s); trying on for %v (--settle)\n", n.c.URL, s.Err+s.Wrong,
-			time.Until(n.until).Round(time.Second))
-	}
-	return n
-}
+// countUsers adds the target's count to b. base is the number of users before the run. It retries an unexpected count,
+// because a write that timed out may still be in flight.
+func countUsers(c target.Client, b ReadBack, base uint64, deadline time.Time) ReadBack {
+	for range countAttempts {
+		result := AwaitCount(c, deadline)
+		b.Counted = result.Err == nil
+		b.Count = result.Count
+		b.CountErr = result.Err
 
-// backRead is a run that is being read back.
-type backRead struct {
-	c          target.Client
-	j          Job
-	w          workload.Workload
-	made, base uint64 // users that the run has created, and that were there before it
-	until      time.Time
-	samples    chan<- target.Sample
-	found      ReadBack
-}
-
-// backStages read a run back, one after the other. The list never changes.
-var backStages = []func(backRead) backRead{readUsers, countBack, readPages, walkBack}
-
-// readBack reads every user of a run, again if it must until the time to settle is over, then asks for their count and
-// lists them all.
-func readBack(b backRead) ReadBack {
-	b.until, b.found = time.Now().Add(b.j.Settle), ReadBack{Attempted: true, Users: map[string]workload.User{}}
-	for _, stage := range backStages {
-		b = stage(b)
-	}
-	return b.found
-}
-
-// readUsers reads every user.
-func readUsers(b backRead) backRead {
-	keys := numbers(b.w.Records + b.made)
-	reading := phase{Name: workload.PhaseCheck, Closed: min(Workers, b.j.Connections), Workload: b.w,
-		Next: func(w workload.Workload, key, _ uint64) (workload.Operation, uint64) {
-			return workload.Operation{Kind: workload.OpGet, Key: key,
-				User: workload.User{ID: workload.MakeUser(w.Users, key).ID}}, 0
-		}}
-	// without places, so that what is left comes after every sample
-	own, left := make(chan target.Sample), make(chan []uint64)
-	go persist(generator{b.c, b.j.Clock, own}, reading, keys, b.until, left)
-	for reads := true; reads; {
-		select {
-		case s := <-own:
-			if b.samples <- s; !s.Failed && s.Status == http.StatusOK {
-				b.found.Users[s.Read.ID] = s.Read
-			}
-		case keys = <-left:
-			reads = false
-		}
-	}
-	b.found.Unreadable, b.found.Present = len(keys), uint64(len(b.found.Users))
-	return b
-}
-
-// isKnown says that every user could be read and nobody else writes, so that counts and lists can be judged.
-func isKnown(b backRead) bool { return b.found.Unreadable == 0 && !b.j.Shared }
-
-// countBack asks for the count of all users.
-func countBack(b backRead) backRead {
-	for try := 0; try < 3 && isKnown(b); try++ { // a write that was given up may still be on its way
-		t := AwaitCount(b.c, b.until)
-		b.found.Counted, b.found.Count, b.found.CountErr = t.Err == nil, t.Count, t.Err
-		if t.Err != nil || t.Count == b.base+b.found.Present {
+		if result.Err != nil || result.Count == base+b.Present {
 			break
 		}
 		time.Sleep(RetryPause)
 	}
+
 	return b
 }
 
-// readPages lists some pages, if their users are known and counted.
-func readPages(b backRead) backRead {
-	if isKnown(b) && b.found.CountErr == nil && b.found.Count == b.base+b.found.Present {
-		b.found.ListMismatch = checkPages(b.c, b.found.Users, b.found.Count)
+// checkLists compares the target's lists with the users in b: a few pages if the count was right, then all users unless
+// there are too many.
+func checkLists(c target.Client, b ReadBack, base uint64) ReadBack {
+	total := base + b.Present
+	if b.CountErr == nil && b.Count == total {
+		b.ListMismatch = checkPages(c, b.Users, total)
 	}
-	return b
-}
 
-// walkBack lists all users, if they are known and not too many.
-func walkBack(b backRead) backRead {
-	if isKnown(b) && b.base+b.found.Present <= walkLimit && b.found.ListMismatch == "" {
-		b.found.ListMismatch = VerifyList(b.c, b.found.Users, b.base)
-		b.found.Walked = !shutdown.Requested(b.c.Early)
+	if b.ListMismatch == "" && total <= maxListedUsers {
+		b.ListMismatch = VerifyList(c, b.Users, base)
+		b.Walked = !shutdown.Requested(c.Early)
 	}
+
 	return b
 }
 
-// checkPages lists pages at some offsets while nothing is written, and returns what is wrong with them: a page is as
-// long as it can be, and its users are those that were read.
-func checkPages(c target.Client, users map[string]workload.User, all uint64) string {
+// checkPages fetches pages at a few offsets while nothing writes. Each must be as long as the total allows and agree
+// with users. It returns the first mismatch, or "" if there is none or the client is interrupted.
+func checkPages(c target.Client, users map[string]workload.User, total uint64) string {
 	const limit = 100
-	for _, offset := range []uint64{0, all / 3, all - min(all, limit/2), all} {
-		path, want := fmt.Sprintf("/api/user?offset=%d&limit=%d", offset, limit), min(limit, all-offset)
+
+	for _, offset := range []uint64{0, total / 3, total - min(total, limit/2), total} {
+		path := fmt.Sprintf("/api/user?offset=%d&limit=%d", offset, limit)
 		page, _, err := target.FetchPage(c, c.URL+path)
-		for tries := 0; err != nil && !errors.Is(err, cluster.ErrInterrupted) && tries < walkTries; tries++ {
+		for retries := 0; err != nil && !errors.Is(err, cluster.ErrInterrupted) && retries < pageRetries; retries++ {
 			time.Sleep(RetryPause)
 			page, _, err = target.FetchPage(c, c.URL+path)
 		}
@@ -197,64 +109,78 @@ func checkPages(c target.Client, users map[string]workload.User, all uint64) str
 			return ""
 		}
 		if err != nil {
-			return fmt.Sprintf("GET %s was not answered: %v", path, err)
+			return fmt.Sprintf("GET %s failed: %v", path, err)
 		}
-		if uint64(len(page)) != want {
-			return fmt.Sprintf("GET %s lists %d users, expected %d of %d", path, len(page), want, all)
+
+		if want := min(limit, total-offset); uint64(len(page)) != want {
+			return fmt.Sprintf("GET %s lists %d users, expected %d of %d", path, len(page), want, total)
 		}
 		for _, u := range page {
-			if read, ours := users[u.ID]; ours && read != u {
+			if read, ok := users[u.ID]; ok && read != u {
 				return fmt.Sprintf("GET %s lists %+v, which was read as %+v", path, u, read)
 			}
 		}
 	}
+
 	return ""
 }
 
-// VerifyList lists all users, by cursor if there are any, and returns how that differs from the users that must be
-// there, and others of which there are so many.
-func VerifyList(c target.Client, users map[string]workload.User, others uint64) string {
-	met, strangers, differ := map[string]bool{}, uint64(0), 0
-	url, tries := c.URL+"/api/user?after=&limit=1000", 0
+// VerifyList lists all users, by cursor if the service supports it. The list must contain each of users exactly once,
+// plus wantOthers more. It returns the mismatch, or "" if there is none or the client is interrupted.
+func VerifyList(c target.Client, users map[string]workload.User, wantOthers uint64) string {
+	url := c.URL + "/api/user?after=&limit=1000"
 	if c.Unsupported.After {
-		url = fmt.Sprintf(walkPage, c.URL, 0)
+		url = fmt.Sprintf(offsetPageURL, c.URL, 0)
 	}
+
+	listed := map[string]bool{}
+	var others uint64
+	var different, retries int
+
 	for url != "" {
-		page, answer, err := target.FetchPage(c, url)
-		if errors.Is(err, cluster.ErrInterrupted) { // which is no fault of the target
+		page, response, err := target.FetchPage(c, url)
+		if errors.Is(err, cluster.ErrInterrupted) {
 			return ""
 		}
 		if err != nil {
-			if tries++; tries > walkTries {
-				return fmt.Sprintf("the walk over all users could not be ended: %v", err)
+			if retries == pageRetries {
+				return fmt.Sprintf("listing all users failed: %v", err)
 			}
+			retries++
 			time.Sleep(RetryPause)
 			continue
 		}
-		if tries, url = 0, target.NextPage(answer); c.Unsupported.After && len(page) > 0 {
-			url = fmt.Sprintf(walkPage, c.URL, len(met)+len(page))
-		}
+		retries = 0
+
 		for _, u := range page {
-			want, ours := users[u.ID]
-			if met[u.ID] {
+			if listed[u.ID] {
 				return fmt.Sprintf("user %s is listed twice", u.ID)
 			}
-			met[u.ID] = true
-			if !ours {
-				strangers++
+			listed[u.ID] = true
+
+			if want, ok := users[u.ID]; !ok {
+				others++
 			} else if want != u {
-				differ++
+				different++
 			}
 		}
+
+		url = target.NextPage(response)
+		if c.Unsupported.After && len(page) > 0 {
+			url = fmt.Sprintf(offsetPageURL, c.URL, len(listed))
+		}
 	}
+
 	missing := 0
 	for id := range users {
-		if !met[id] {
+		if !listed[id] {
 			missing++
 		}
 	}
-	if missing > 0 || strangers != others || differ > 0 {
-		return fmt.Sprintf("of %d users that were read back %d are not listed and %d differ; %d other users are listed, %d were there before", len(users), missing, differ, strangers, others)
+
+	if missing == 0 && different == 0 && others == wantOthers {
+		return ""
 	}
-	return ""
+	return fmt.Sprintf("of %d users read back, %d are not listed and %d differ; %d other users are listed, expected %d",
+		len(users), missing, different, others, wantOthers)
 }

@@ -11,7 +11,7 @@ import (
 	"tandem/bench/workload"
 )
 
-// A run that is ended while it lists its users has found nothing wrong.
+// A run that is interrupted while listing its users reports no mismatch.
 func TestAnInterruptedListProvesNothing(t *testing.T) {
 	early := make(chan struct{})
 	empty := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "[]") }))
@@ -20,12 +20,13 @@ func TestAnInterruptedListProvesNothing(t *testing.T) {
 	c := target.NewClient(target.Service{URL: empty.URL}, 1, true, time.Minute, time.Now())
 	defer c.Close()
 	c.Early = early
-	b := backRead{c: c, found: ReadBack{Present: 1, Count: 1, Users: map[string]workload.User{"a": {ID: "a"}}}}
-	if readPages(b).found.ListMismatch == "" || walkBack(b).found.ListMismatch == "" {
-		t.Fatal("the list lacks a user, and that is not reported")
+	b := ReadBack{Present: 1, Count: 1, Users: map[string]workload.User{"a": {ID: "a"}}}
+	if checkPages(c, b.Users, 1) == "" || VerifyList(c, b.Users, 0) == "" || checkLists(c, b, 0).ListMismatch == "" {
+		t.Fatal("a user missing from the list was not reported")
 	}
+
 	close(early)
-	if found := walkBack(readPages(b)).found; found.ListMismatch != "" || found.Walked {
-		t.Errorf("%+v", found)
+	if got := checkLists(c, b, 0); got.ListMismatch != "" || got.Walked {
+		t.Errorf("%+v", got)
 	}
 }

@@ -15,8 +15,8 @@ import (
 // How often a gateway's /status is read during a run, and how long that may take. The nodes count the time themselves;
 // reading it repeatedly only saves what a restart would lose.
 const (
-	statusEvery   = time.Second
-	StatusTimeout = 3 * time.Second
+	statusInterval = time.Second
+	StatusTimeout  = 3 * time.Second
 )
 
 // Replication is how long some shard had no backup in sync during a part of a run, and how often views changed.
@@ -32,7 +32,7 @@ func (r Replication) Percent() float64 {
 	return 100 * r.OneReplica.Seconds() / max(r.Observed.Seconds(), 1e-9)
 }
 
-// String describes it in a report.
+// String formats the measurement for a report.
 func (r Replication) String() string {
 	if !r.Counted {
 		return fmt.Sprintf("%d view changes; the nodes do not report the time on one replica", r.ViewChanges)
@@ -71,7 +71,7 @@ type nodeCounter struct {
 	Seconds float64
 }
 
-// ReadStatus reads /status. Other services, and gateways that want another token, give the zero value.
+// ReadStatus reads /status. Other services, and gateways that reject the token, give the zero value.
 func ReadStatus(c target.Client) ClusterStatus {
 	ctx, cancel := context.WithTimeout(context.Background(), StatusTimeout)
 	defer cancel()
@@ -123,7 +123,8 @@ func AddStatus(m ReplicationMeter, s ClusterStatus) ReplicationMeter {
 		epochs += shard.Epoch
 	}
 	if m.readings == 0 {
-		m.first, m.firstEpochs = s.At, epochs
+		m.first = s.At
+		m.firstEpochs = epochs
 	}
 	m.readings++
 	m.last = s.At
@@ -175,7 +176,7 @@ func watchReplication(c target.Client, first ClusterStatus, quit <-chan struct{}
 
 	for over := m.readings == 0; !over; {
 		select {
-		case <-time.After(statusEvery):
+		case <-time.After(statusInterval):
 		case <-quit:
 			over = true
 		}

@@ -9,156 +9,219 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/target"
 	"tandem/bench/workload"
+	"tandem/shard"
 )
 
-// The range of a histogram, in microseconds.
+// The range of the latency histograms, in microseconds.
 const (
 	MinLatency = 1
 	MaxLatency = 600_000_000
 )
 
-// MinGap is the shortest time without a good answer that is kept.
+// MinGap is the length that a period without any successful response must exceed to be recorded.
 const MinGap = 10 * time.Millisecond
 
-// maxLate is how many late requests are kept one by one.
-const maxLate = 1 << 20
+// Limits on the samples that a tally keeps individually.
+const (
+	maxLate  = 1 << 20
+	maxWrong = 1000
+)
 
-// Group is what is counted of one kind of operation in one phase.
-type Group struct {
-	Intended, Service *hdrhistogram.Histogram
-	Requests, Failed  uint64
-	Outcomes          map[string]uint64
+// DefaultLayout divides the users into cells, for which outages are tracked separately. The cells are the shards of a
+// cluster with default settings.
+var DefaultLayout = shard.Layout{Nodes: 3, Shards: 24}
+
+// cellOf returns the cell of an operation. Counts and lists share a cell of their own.
+func cellOf(op workload.Operation) int {
+	if op.Kind == workload.OpCount || op.Kind == workload.OpList {
+		return -1
+	}
+
+	cell, _ := shard.ShardOf(DefaultLayout, op.User.ID)
+	return cell
 }
 
-// slot is what is counted of the requests that were to start in one piece of time.
-type slot struct {
-	Latency            *hdrhistogram.Histogram
-	OK, Failed, Beyond uint64
-}
-
-// GroupKey names a group.
+// GroupKey identifies a group.
 type GroupKey struct{ Phase, Kind string }
 
-// outage is a time in which a cell gave no good answer: from the intended start of its first request that failed to the
-// next good answer. Last is when the last request failed in it.
-type outage struct{ From, Last, To time.Duration }
+// Group is the statistics of one kind of operation in one phase.
+type Group struct {
+	Intended         *hdrhistogram.Histogram // latency from the scheduled start
+	Service          *hdrhistogram.Histogram // latency from the actual start
+	Requests, Failed uint64
+	Outcomes         map[string]uint64 // requests by status or failure reason
+}
 
-// Tally is all that is counted of a run; the loop that collects owns it.
+// slot is the statistics of the requests scheduled in one interval of the timeline.
+type slot struct {
+	Latency    *hdrhistogram.Histogram
+	OK, Failed uint64
+	Beyond     uint64 // failed or over budget
+}
+
+// outage is a period in which a cell returned no successful response.
+type outage struct {
+	From time.Duration // the scheduled start of the first failed request
+	Last time.Duration // the last failure
+	To   time.Duration // the next success, or Last while there is none
+}
+
+// Tally is the statistics of a run. Copies share maps and histograms, so only one goroutine may use it at a time.
 type Tally struct {
-	Width         time.Duration // of a slot
-	Budget        time.Duration
+	Width  time.Duration // of a slot
+	Budget time.Duration
+
+	// These cover all phases.
 	Groups        map[GroupKey]Group
-	Slots         map[int]slot
-	Late          []target.Sample // of the run phase: beyond the budget, or without a good answer
-	Dropped       uint64          // late ones that were too many to keep
-	Lag           *hdrhistogram.Histogram
-	MaxLag        time.Duration
-	Queued        uint64
 	Wrong         []target.Sample
-	LocalFailures map[string]uint64 // requests of all phases that failed on this machine or on the way, by reason
-	OpenOutages   map[int]outage    // cell → its outage that no good answer has ended yet
-	Outages       []outage          // those that a good answer has ended
-	Began         time.Duration     // of the run phase: when its first request was to start
-	LastGood      time.Duration     // and when the last good answer came; Began before there is one
-	LastDone      time.Duration     // and the last answer or failure
-	Gaps          []Stall           // times in which no request at all was answered well
-	Touched       map[string]map[int]uint64
+	LocalFailures map[string]uint64         // failures caused by this machine or the network, by reason
+	Touched       map[string]map[int]uint64 // requests by kind and number of nodes touched
+
+	// These cover only the run phase.
+	Slots       map[int]slot
+	Late        []target.Sample         // failed or over budget
+	Dropped     uint64                  // late samples that did not fit into Late
+	Lag         *hdrhistogram.Histogram // from the scheduled to the actual start, except for queued requests
+	MaxLag      time.Duration
+	Queued      uint64
+	OpenOutages map[int]outage // ongoing outages by cell
+	Outages     []outage       // outages that have ended
+	Began       time.Duration  // the scheduled start of the first request
+	LastGood    time.Duration  // the last success, or Began while there is none
+	LastDone    time.Duration  // the last success or failure
+	Gaps        []Stall        // periods without a success in any cell
 }
 
-// NewTally returns a tally of nothing.
+// NewTally returns an empty tally.
 func NewTally(budget, width time.Duration) Tally {
-	return Tally{Width: width, Budget: budget, Groups: map[GroupKey]Group{}, Slots: map[int]slot{},
-		Lag: hdrhistogram.New(MinLatency, MaxLatency, 3), LocalFailures: map[string]uint64{}, OpenOutages: map[int]outage{},
-		Touched: map[string]map[int]uint64{}}
+	return Tally{
+		Width:         width,
+		Budget:        budget,
+		Groups:        map[GroupKey]Group{},
+		LocalFailures: map[string]uint64{},
+		Touched:       map[string]map[int]uint64{},
+		Slots:         map[int]slot{},
+		Lag:           hdrhistogram.New(MinLatency, MaxLatency, 3),
+		OpenOutages:   map[int]outage{},
+	}
 }
 
-// AddSample adds a sample to a tally.
+// AddSample returns the tally with a sample added. The argument must not be used afterwards.
 func AddSample(t Tally, s target.Sample) Tally {
-	key := GroupKey{s.Phase, s.Op.Kind}
-	g, known := t.Groups[key]
-	if !known {
-		g = Group{hdrhistogram.New(MinLatency, MaxLatency, 3), hdrhistogram.New(MinLatency, MaxLatency, 3), 0, 0,
-			map[string]uint64{}}
+	t = addToTotals(t, s)
+	if s.Phase == workload.PhaseRun {
+		t = addToTimeline(t, s)
+		t = trackOutages(t, s)
 	}
+	return t
+}
+
+// addToTotals updates the statistics that cover all phases.
+func addToTotals(t Tally, s target.Sample) Tally {
+	key := GroupKey{s.Phase, s.Op.Kind}
+	g, ok := t.Groups[key]
+	if !ok {
+		g.Intended = hdrhistogram.New(MinLatency, MaxLatency, 3)
+		g.Service = hdrhistogram.New(MinLatency, MaxLatency, 3)
+		g.Outcomes = map[string]uint64{}
+	}
+
 	g.Requests++
-	_ = g.Intended.RecordValue(min(MaxLatency, (s.Done - s.Intended).Microseconds())) // within the range
-	_ = g.Service.RecordValue(min(MaxLatency, (s.Done - s.Sent).Microseconds()))
-	outcome := s.Err
+	_ = g.Intended.RecordValue(histogramValue(s.Done - s.Intended))
+	_ = g.Service.RecordValue(histogramValue(s.Done - s.Sent))
+
 	if s.Failed {
+		reason := target.WithBlame(s.Blame, s.Err)
 		g.Failed++
+		g.Outcomes[reason]++
 		if s.Blame != cluster.OfTarget {
-			outcome = target.WithBlame(s.Blame, s.Err)
-			t.LocalFailures[outcome]++
+			t.LocalFailures[reason]++
 		}
 	} else {
-		outcome = "status " + strconv.Itoa(s.Status)
+		g.Outcomes["status "+strconv.Itoa(s.Status)]++
 	}
-	g.Outcomes[outcome]++
 	t.Groups[key] = g
-	if s.Wrong != "" && len(t.Wrong) < 1000 {
+
+	if s.Wrong != "" && len(t.Wrong) < maxWrong {
 		t.Wrong = append(t.Wrong, s)
 	}
+
 	if s.Touched > 0 {
 		if t.Touched[s.Op.Kind] == nil {
 			t.Touched[s.Op.Kind] = map[int]uint64{}
 		}
 		t.Touched[s.Op.Kind][s.Touched]++
 	}
-	if s.Phase == workload.PhaseRun {
-		t = overTime(t, s)
-	}
+
 	return t
 }
 
-// overTime adds a sample of the run phase to what is kept over time.
-func overTime(t Tally, s target.Sample) Tally {
-	at := int(s.Intended / t.Width)
-	l, known := t.Slots[at]
-	if !known {
-		l.Latency = hdrhistogram.New(MinLatency, MaxLatency, 2)
+// addToTimeline updates the sample's slot, the late requests and the generator's lag.
+func addToTimeline(t Tally, s target.Sample) Tally {
+	index := int(s.Intended / t.Width)
+	current, ok := t.Slots[index]
+	if !ok {
+		current.Latency = hdrhistogram.New(MinLatency, MaxLatency, 2)
 	}
-	_ = l.Latency.RecordValue(min(MaxLatency, (s.Done - s.Intended).Microseconds())) // within the range
-	late := s.Failed || s.Done-s.Intended > t.Budget
+
+	latency := s.Done - s.Intended
+	_ = current.Latency.RecordValue(histogramValue(latency))
 	if s.Failed {
-		l.Failed++
+		current.Failed++
 	} else {
-		l.OK++
+		current.OK++
 	}
-	if late {
-		l.Beyond++
+
+	if s.Failed || latency > t.Budget {
+		current.Beyond++
+		if len(t.Late) < maxLate {
+			t.Late = append(t.Late, s)
+		} else {
+			t.Dropped++
+		}
 	}
-	t.Slots[at] = l
-	switch {
-	case late && len(t.Late) < maxLate:
-		t.Late = append(t.Late, s)
-	case late:
-		t.Dropped++
-	}
+	t.Slots[index] = current
+
 	if s.Queued {
 		t.Queued++
 	} else {
-		_ = t.Lag.RecordValue(max(1, min(MaxLatency, (s.Sent-s.Intended).Microseconds())))
-		t.MaxLag = max(t.MaxLag, s.Sent-s.Intended)
+		lag := s.Sent - s.Intended
+		_ = t.Lag.RecordValue(histogramValue(max(lag, time.Microsecond)))
+		t.MaxLag = max(t.MaxLag, lag)
 	}
-	bad, failing := t.OpenOutages[s.Cell]
+
+	return t
+}
+
+// trackOutages updates the outage of the sample's cell, and the gaps in which no cell responded.
+func trackOutages(t Tally, s target.Sample) Tally {
+	open, isOpen := t.OpenOutages[s.Cell]
 	switch {
-	case s.Failed && !failing:
-		t.OpenOutages[s.Cell] = outage{s.Intended, s.Done, s.Done}
+	case s.Failed && !isOpen:
+		t.OpenOutages[s.Cell] = outage{From: s.Intended, Last: s.Done, To: s.Done}
 	case s.Failed:
-		last := max(bad.Last, s.Done)
-		t.OpenOutages[s.Cell] = outage{min(bad.From, s.Intended), last, last}
-	case failing && s.Sent >= bad.From: // one that was sent before says nothing about the time since
-		t.Outages = append(t.Outages, outage{bad.From, bad.Last, s.Done})
+		last := max(open.Last, s.Done)
+		t.OpenOutages[s.Cell] = outage{From: min(open.From, s.Intended), Last: last, To: last}
+	case isOpen && s.Sent >= open.From: // a request sent before the outage does not show that it has ended
+		t.Outages = append(t.Outages, outage{From: open.From, Last: open.Last, To: s.Done})
 		delete(t.OpenOutages, s.Cell)
 	}
+
 	if t.Began == 0 {
-		t.Began, t.LastGood = s.Intended, s.Intended
+		t.Began = s.Intended
+		t.LastGood = s.Intended
 	}
-	if t.LastDone = max(t.LastDone, s.Done); !s.Failed && s.Done > t.LastGood {
+	t.LastDone = max(t.LastDone, s.Done)
+
+	if !s.Failed && s.Done > t.LastGood {
 		if s.Done-t.LastGood > MinGap {
 			t.Gaps = append(t.Gaps, Stall{t.LastGood, s.Done})
 		}
 		t.LastGood = s.Done
 	}
+
 	return t
 }
+
+// histogramValue converts a latency to microseconds, capped so that recording it cannot fail.
+func histogramValue(latency time.Duration) int64 { return min(MaxLatency, latency.Microseconds()) }

@@ -23,7 +23,7 @@ func FuzzTarget(f *testing.F) {
 		if host, port := HostPort(target); host == "" || port == "" {
 			t.Errorf("%q gives host %q and port %q", text, host, port)
 		}
-		if _, err = request(Client{URL: target}, workload.Operation{Kind: workload.OpCount}, "", 0); err != nil {
+		if _, err = newRequest(t.Context(), target, workload.Operation{Kind: workload.OpCount}, "", 0); err != nil {
 			t.Errorf("%q makes no request: %v", text, err)
 		}
 	})

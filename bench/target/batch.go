@@ -15,57 +15,73 @@ import (
 	"tandem/bench/workload"
 )
 
-// batchPath is where a gateway takes batches.
 const batchPath = "/api/user/batch"
 
-// BatchResult is the answer to a line of a batch.
+// batchLine is one line of a batch request.
+type batchLine struct {
+	Op   string        `json:"op"`
+	User workload.User `json:"user"`
+}
+
+// BatchResult is one line of a batch response.
 type BatchResult struct {
 	Status int    `json:"status"`
 	ETag   string `json:"etag"`
 }
 
-// StatusLine returns a status with its words.
+// StatusLine formats a status code with its reason phrase, such as "409 Conflict".
 func StatusLine(code int) string { return fmt.Sprintf("%d %s", code, http.StatusText(code)) }
 
-// PostBatch sends the creates of some users in one request, and returns an answer for each. Of a batch that is
-// refused each has its status. Errors: of the connection, or of an answer that breaks off.
-func PostBatch(client *http.Client, target string, users []workload.User) ([]BatchResult, error) {
-	body, change := bytes.NewBuffer(make([]byte, 0, 160*len(users))), struct {
-		Op   string        `json:"op"`
-		User workload.User `json:"user"`
-	}{Op: "create"}
-	out := jsontext.NewEncoder(body)
-	for _, change.User = range users {
-		if err := json.MarshalEncode(out, &change); err != nil {
+// PostBatch creates users in one request and returns a result for each. If the whole batch is rejected, every result
+// has the status of the response. An error means that the connection failed or the response was truncated.
+func PostBatch(client *http.Client, baseURL string, users []workload.User) ([]BatchResult, error) {
+	const typicalLineSize = 160
+	buffer := make([]byte, 0, typicalLineSize*len(users))
+	body := bytes.NewBuffer(buffer)
+
+	encoder := jsontext.NewEncoder(body)
+	line := batchLine{Op: "create"}
+	for _, u := range users {
+		line.User = u
+		if err := json.MarshalEncode(encoder, &line); err != nil {
 			return nil, err
 		}
 	}
-	answer, err := client.Post(target+batchPath, "application/x-ndjson", body)
+
+	response, err := client.Post(baseURL+batchPath, "application/x-ndjson", body)
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Body.Close()
-	lines, in := slices.Repeat([]BatchResult{{Status: answer.StatusCode}}, len(users)), jsontext.NewDecoder(answer.Body)
-	for i := 0; i < len(lines) && answer.StatusCode == http.StatusOK && err == nil; i++ {
-		err = json.UnmarshalDecode(in, &lines[i])
+	defer response.Body.Close()
+
+	results := slices.Repeat([]BatchResult{{Status: response.StatusCode}}, len(users))
+	if response.StatusCode == http.StatusOK {
+		decoder := jsontext.NewDecoder(response.Body)
+		for i := 0; i < len(results) && err == nil; i++ {
+			err = json.UnmarshalDecode(decoder, &results[i])
+		}
 	}
-	_, _ = io.Copy(io.Discard, answer.Body)
-	return lines, err
+
+	_, _ = io.Copy(io.Discard, response.Body) // so that the connection can be reused
+	return results, err
 }
 
-// SupportsBatches tells whether a target is a gateway of Tandem that takes batches. No other service is sent one: it
-// might take it for a user.
+// SupportsBatches reports whether the target is a Tandem gateway that accepts batches. Other services must not be sent
+// one, because they might store it as a user.
 func SupportsBatches(c Client) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), c.Timeout)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodOptions, c.URL+batchPath, nil)
+
+	request, err := http.NewRequestWithContext(ctx, http.MethodOptions, c.URL+batchPath, nil)
 	if err != nil {
 		return false
 	}
-	said, err := c.HTTP.Do(r)
+	response, err := c.HTTP.Do(request)
 	if err != nil {
 		return false
 	}
-	said.Body.Close()
-	return said.Header.Get("Tandem-Nodes-Touched") != "" && strings.Contains(said.Header.Get("Allow"), http.MethodPost)
+	response.Body.Close()
+
+	isTandem := response.Header.Get("Tandem-Nodes-Touched") != ""
+	return isTandem && strings.Contains(response.Header.Get("Allow"), http.MethodPost)
 }

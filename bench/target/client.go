@@ -17,117 +17,157 @@ import (
 	"tandem/bench/workload"
 )
 
-// MaxResponseSize is how much of an answer is read: more than a page of the largest size.
+// MaxResponseSize limits how much of a response body is read. It exceeds the largest possible page.
 const MaxResponseSize = 64 << 20
 
-// Client is the way to a target. It is never changed. Close gives it back; when Early is closed no more pages are
-// fetched.
+// Client sends requests to one service. It is safe for concurrent use.
 type Client struct {
 	HTTP        *http.Client
-	URL         string // URL without a slash at its end
+	URL         string // without a trailing slash
 	Unsupported Unsupported
 	Timeout     time.Duration
-	Start       time.Time
-	Early       <-chan struct{}
-	Close       func()
+	Start       time.Time       // the origin of the times in samples
+	Early       <-chan struct{} // closed when the run is interrupted; FetchPage then fails
+	Close       func()          // releases the connections and stops DNS lookups
 }
 
-// NewClient makes the way to a target with so many connections; without keepAlive each request has a connection of its
-// own. No proxy that the environment names is between: its time would be taken for the target's. A connection that is
-// not used is closed before a gateway would (after 2 minutes), so that no request meets its end. HTTP/2 is not spoken:
-// a request has a connection for itself, and its time is its own.
-func NewClient(at Service, connections int, keepAlive bool, timeout time.Duration, begin time.Time) Client {
+// NewClient returns a client that opens at most the given number of connections. Without keepAlive, each request uses a
+// new one.
+//
+// So that a request's latency is the target's alone, the client ignores proxy settings in the environment, and does not
+// use HTTP/2, where requests would share a connection.
+func NewClient(service Service, connections int, keepAlive bool, timeout time.Duration, start time.Time) Client {
 	quit := make(chan struct{})
-	host, port := HostPort(at.URL)
-	dial := dialTo(host, port, timeout, net.DefaultResolver.LookupHost, quit)
-	transport := &http.Transport{DialContext: dial, MaxIdleConns: connections, MaxIdleConnsPerHost: connections,
-		MaxConnsPerHost: connections, DisableKeepAlives: !keepAlive, DisableCompression: true, IdleConnTimeout: time.Minute,
-		TLSClientConfig: &tls.Config{RootCAs: at.Roots, MinVersion: tls.VersionTLS12}}
-	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	closing := func() {
-		close(quit)
-		transport.CloseIdleConnections()
+	host, port := HostPort(service.URL)
+
+	transport := &http.Transport{
+		DialContext:         newDialer(host, port, timeout, net.DefaultResolver.LookupHost, quit),
+		MaxIdleConns:        connections,
+		MaxIdleConnsPerHost: connections,
+		MaxConnsPerHost:     connections,
+		DisableKeepAlives:   !keepAlive,
+		DisableCompression:  true,
+		IdleConnTimeout:     time.Minute, // below the gateway's two minutes, so no request races with its close
+		TLSClientConfig:     &tls.Config{RootCAs: service.Roots, MinVersion: tls.VersionTLS12},
 	}
-	way := &http.Client{Transport: transport, CheckRedirect: noRedirect}
-	if len(at.Header) > 0 || at.Fields != nil {
-		way.Transport = dialect{at, transport}
+
+	client := &http.Client{
+		Transport:     transport,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	return Client{way, strings.TrimSuffix(at.URL, "/"), at.Unsupported, timeout, begin, nil, closing}
+	if len(service.Header) > 0 || service.Fields != nil {
+		client.Transport = dialect{service, transport}
+	}
+
+	return Client{
+		HTTP:        client,
+		URL:         strings.TrimSuffix(service.URL, "/"),
+		Unsupported: service.Unsupported,
+		Timeout:     timeout,
+		Start:       start,
+		Close: func() {
+			close(quit)
+			transport.CloseIdleConnections()
+		},
+	}
 }
 
-// partial is a user of which only some fields are sent.
-type partial struct {
+// Send performs an operation and returns its sample, in which the caller sets Phase and Intended. match is the If-Match
+// header, if any. users is the number of users, to which a list's offset is scaled.
+func Send(c Client, op workload.Operation, match string, users uint64) Sample {
+	ctx, cancel := context.WithTimeout(context.Background(), c.Timeout)
+	defer cancel()
+
+	s := Sample{Op: op, Match: match, Sent: time.Since(c.Start)}
+	var response *http.Response
+	var body []byte
+	request, err := newRequest(ctx, c.URL, op, match, users)
+	if err == nil {
+		response, body, err = fetch(c, request)
+	}
+	s.Done = time.Since(c.Start)
+
+	if err != nil {
+		s.Failed = true
+		s.Blame = cluster.Blame(err)
+		s.Timeout = s.Blame == cluster.OfTarget && errors.Is(err, context.DeadlineExceeded)
+		if s.Timeout {
+			s.Err = "timeout"
+		} else {
+			s.Err = FailureReason(err)
+		}
+		return s
+	}
+
+	s.Status = response.StatusCode
+	return ParseResponse(s, Response{response.Header, body, c.Unsupported}, response.Status)
+}
+
+// partialUser is the body of an update, which omits the unchanged fields.
+type partialUser struct {
 	ID    string `json:"id"`
 	Name  string `json:"name,omitempty"`
 	Email string `json:"email,omitempty"`
 	Group int64  `json:"group,omitempty"`
 }
 
-// request makes the HTTP request of an operation; users is how many a list has to do with.
-func request(c Client, op workload.Operation, match string, users uint64) (*http.Request, error) {
-	method, path, body := http.MethodGet, "/api/user/"+op.User.ID, ""
+// newRequest builds the HTTP request for an operation. See Send for match and users.
+func newRequest(ctx context.Context, baseURL string, op workload.Operation, match string,
+	users uint64) (*http.Request, error) {
+	method := http.MethodGet
+	path := "/api/user/"
 	var content any
+
 	switch op.Kind {
 	case workload.OpCreate:
-		method, path, content = http.MethodPost, "/api/user/", op.User
+		method = http.MethodPost
+		content = op.User
 	case workload.OpUpdate:
-		method, path, content = http.MethodPut, "/api/user/", partial(op.User)
+		method = http.MethodPut
+		content = partialUser(op.User)
 	case workload.OpDelete:
 		method = http.MethodDelete
+		path += op.User.ID
 	case workload.OpCount:
-		path = "/api/user/count"
+		path += "count"
 	case workload.OpList:
 		offset, _ := bits.Mul64(op.Offset, users)
 		path = fmt.Sprintf("/api/user?offset=%d&limit=%d", offset, op.Limit)
+	default:
+		path += op.User.ID
 	}
+
+	body := ""
 	if content != nil {
-		text, err := json.Marshal(content)
+		encoded, err := json.Marshal(content)
 		if err != nil {
 			return nil, err
 		}
-		body = string(text)
+		body = string(encoded)
 	}
-	r, err := http.NewRequest(method, c.URL+path, strings.NewReader(body))
+
+	request, err := http.NewRequestWithContext(ctx, method, baseURL+path, strings.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
 	if content != nil {
-		r.Header.Set("Content-Type", "application/json")
+		request.Header.Set("Content-Type", "application/json")
 	}
 	if match != "" {
-		r.Header.Set("If-Match", match)
+		request.Header.Set("If-Match", match)
 	}
-	return r, nil
+
+	return request, nil
 }
 
-// Send sends the request of an operation and returns what became of it; phase and intended start are the caller's.
-func Send(c Client, op workload.Operation, match string, users uint64) Sample {
-	s := Sample{Op: op, Match: match}
-	ctx, cancel := context.WithTimeout(context.Background(), c.Timeout)
-	defer cancel()
-	s.Sent = time.Since(c.Start)
-	r, err := request(c, op, match, users)
-	var said *http.Response
-	if err == nil {
-		said, err = c.HTTP.Do(r.WithContext(ctx))
-	}
-	var body []byte
-	if err == nil {
-		body, err = io.ReadAll(io.LimitReader(said.Body, MaxResponseSize))
-		said.Body.Close()
-	}
-	s.Done = time.Since(c.Start)
+// fetch sends a request, then reads and closes the response body.
+func fetch(c Client, request *http.Request) (*http.Response, []byte, error) {
+	response, err := c.HTTP.Do(request)
 	if err != nil {
-		s.Failed, s.Blame = true, cluster.Blame(err)
-		s.Timeout = s.Blame == cluster.OfTarget && errors.Is(err, context.DeadlineExceeded)
-		if s.Err = "timeout"; !s.Timeout {
-			s.Err = FailureReason(err)
-		}
-		return s
+		return nil, nil, err
 	}
-	s.Status = said.StatusCode
-	return ParseResponse(s, Response{said.Header, body, c.Unsupported}, said.Status)
-}
+	defer response.Body.Close()
 
-// ErrUnreachable is the class of a target that does not answer.
-var ErrUnreachable = errors.New("the target does not answer")
+	body, err := io.ReadAll(io.LimitReader(response.Body, MaxResponseSize))
+	return response, body, err
+}

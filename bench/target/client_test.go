@@ -18,40 +18,40 @@ import (
 	"tandem/bench/workload"
 )
 
-func TestWhoseFaultAnErrorIs(t *testing.T) {
-	asked := func(err error) error { // as an HTTP client returns it
+func TestErrorsAreBlamedOnTheRightParty(t *testing.T) {
+	wrap := func(err error) error { // as an HTTP client returns it
 		dial := &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", err)}
 		return &url.Error{Op: "Get", URL: "http://x", Err: dial}
 	}
 	for _, c := range []struct {
 		err   error
-		whose cluster.Party
+		party cluster.Party
 	}{
-		{asked(syscall.EMFILE), cluster.OfGenerator},
-		{asked(syscall.ENFILE), cluster.OfGenerator},
-		{asked(syscall.EADDRNOTAVAIL), cluster.OfGenerator},
-		{asked(syscall.EADDRINUSE), cluster.OfGenerator},
-		{asked(syscall.ENOBUFS), cluster.OfGenerator},
-		{asked(syscall.ENOMEM), cluster.OfGenerator},
-		{asked(syscall.EPERM), cluster.OfGenerator},
-		{asked(syscall.EACCES), cluster.OfGenerator},
-		{asked(syscall.ENETUNREACH), cluster.OfNetwork},
-		{asked(syscall.ENETDOWN), cluster.OfNetwork},
-		{asked(&net.DNSError{Err: "no such host", Name: "x", IsNotFound: true}), cluster.OfNetwork},
-		{asked(&net.DNSError{Err: "i/o timeout", Name: "x", IsTimeout: true}), cluster.OfNetwork},
-		{asked(&net.DNSError{UnwrapErr: syscall.EMFILE, Err: "socket", Name: "x"}), cluster.OfGenerator},
-		{asked(syscall.EHOSTUNREACH), cluster.OfTarget}, // its host or container is gone
-		{asked(syscall.ECONNREFUSED), cluster.OfTarget},
-		{asked(syscall.ECONNRESET), cluster.OfTarget},
-		{asked(syscall.EPIPE), cluster.OfTarget},
-		{asked(syscall.ETIMEDOUT), cluster.OfTarget},
+		{wrap(syscall.EMFILE), cluster.OfGenerator},
+		{wrap(syscall.ENFILE), cluster.OfGenerator},
+		{wrap(syscall.EADDRNOTAVAIL), cluster.OfGenerator},
+		{wrap(syscall.EADDRINUSE), cluster.OfGenerator},
+		{wrap(syscall.ENOBUFS), cluster.OfGenerator},
+		{wrap(syscall.ENOMEM), cluster.OfGenerator},
+		{wrap(syscall.EPERM), cluster.OfGenerator},
+		{wrap(syscall.EACCES), cluster.OfGenerator},
+		{wrap(syscall.ENETUNREACH), cluster.OfNetwork},
+		{wrap(syscall.ENETDOWN), cluster.OfNetwork},
+		{wrap(&net.DNSError{Err: "no such host", Name: "x", IsNotFound: true}), cluster.OfNetwork},
+		{wrap(&net.DNSError{Err: "i/o timeout", Name: "x", IsTimeout: true}), cluster.OfNetwork},
+		{wrap(&net.DNSError{UnwrapErr: syscall.EMFILE, Err: "socket", Name: "x"}), cluster.OfGenerator},
+		{wrap(syscall.EHOSTUNREACH), cluster.OfTarget}, // its host or container is gone
+		{wrap(syscall.ECONNREFUSED), cluster.OfTarget},
+		{wrap(syscall.ECONNRESET), cluster.OfTarget},
+		{wrap(syscall.EPIPE), cluster.OfTarget},
+		{wrap(syscall.ETIMEDOUT), cluster.OfTarget},
 		{io.EOF, cluster.OfTarget},
 		{io.ErrUnexpectedEOF, cluster.OfTarget},
 		{context.DeadlineExceeded, cluster.OfTarget},
 		{errors.New("malformed HTTP response"), cluster.OfTarget},
 	} {
-		if got := cluster.Blame(c.err); got != c.whose {
-			t.Errorf("%v is of party %d, expected %d", c.err, got, c.whose)
+		if got := cluster.Blame(c.err); got != c.party {
+			t.Errorf("%v is of party %d, expected %d", c.err, got, c.party)
 		}
 	}
 	one := &net.OpError{Op: "read", Net: "tcp", Source: &net.TCPAddr{Port: 4711},
@@ -62,24 +62,24 @@ func TestWhoseFaultAnErrorIs(t *testing.T) {
 	}
 }
 
-// A name is looked up apart from requests: the addresses that worked hold while the name server does not answer.
-func TestNamesAreLookedUpApart(t *testing.T) {
+// Cached addresses stay in use while the name server fails.
+func TestNamesAreResolvedInTheBackground(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, `{"count":3}`)
 	}))
 	defer server.Close()
 	_, port, _ := net.SplitHostPort(server.Listener.Addr().String())
-	quit, tries := make(chan struct{}), make(chan int, 1)
+	quit, attempts := make(chan struct{}), make(chan int, 1)
 	defer close(quit)
-	tries <- 0
-	ask := func(ctx context.Context, host string) ([]string, error) {
-		n := <-tries
-		if tries <- n + 1; n != 1 {
+	attempts <- 0
+	lookup := func(ctx context.Context, host string) ([]string, error) {
+		n := <-attempts
+		if attempts <- n + 1; n != 1 {
 			return nil, &net.DNSError{Err: "server misbehaving", Name: host}
 		}
 		return []string{"127.0.0.1"}, nil
 	}
-	dial := dialTo("gateway.test", port, time.Second, ask, quit)
+	dial := newDialer("gateway.test", port, time.Second, lookup, quit)
 	conn, err := dial(t.Context(), "tcp", "")
 	if cluster.Blame(err) != cluster.OfNetwork {
 		t.Errorf("a name that is not known: %v", err)
@@ -91,23 +91,23 @@ func TestNamesAreLookedUpApart(t *testing.T) {
 		t.Fatal(err)
 	}
 	conn.Close()
-	book := make(chan look)
-	go keepAddresses(ask, "gateway.test", book, quit) // its first look-up fails, as all from now on
-	if got := <-book; got.Err == nil {
+	cache := make(chan lookupResult)
+	go cacheAddresses(lookup, "gateway.test", cache, quit) // every lookup fails from now on
+	if got := <-cache; got.Err == nil {
 		t.Errorf("%+v", got)
 	}
 	if conn, err = dial(t.Context(), "tcp", ""); err != nil {
-		t.Errorf("a name server that is gone costs a connection: %v", err)
+		t.Errorf("dial during a DNS outage: %v", err)
 	} else {
 		conn.Close()
 	}
 }
 
-// The header of a stranger does not decide how much memory a report takes.
-func TestAbsurdNodesTouchedAreNone(t *testing.T) {
+// A header from the target must not determine how much memory a report uses.
+func TestImplausibleNodesTouchedIsIgnored(t *testing.T) {
 	for text, want := range map[string]int{"2": 2, "99999999999": 0, "-1": -1, "x": 0} {
-		said := Response{Header: http.Header{"Tandem-Nodes-Touched": {text}}}
-		s := ParseResponse(Sample{Op: workload.Operation{Kind: workload.OpGet}, Status: 404}, said, "404 Not Found")
+		response := Response{Header: http.Header{"Tandem-Nodes-Touched": {text}}}
+		s := ParseResponse(Sample{Op: workload.Operation{Kind: workload.OpGet}, Status: 404}, response, "404 Not Found")
 		if s.Touched != want {
 			t.Errorf("%q: %d nodes", text, s.Touched)
 		}

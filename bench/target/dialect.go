@@ -8,102 +8,121 @@ import (
 	"strings"
 )
 
-// dialect is the way of requests to a service that wants headers or has other names of fields. It changes requests and
-// answers, so that everything before it speaks as to Tandem's gateway.
+// dialect is the transport for a service that needs extra headers or has other JSON field names. It translates requests
+// and responses, so that the rest of bench can treat every service as a Tandem gateway.
 type dialect struct {
-	at   Service
-	next http.RoundTripper
+	service Service
+	next    http.RoundTripper
 }
 
-// RoundTrip sends a request in the words of the service, and returns its answer in those of Tandem.
+// RoundTrip implements http.RoundTripper.
 func (d dialect) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
-	for name, values := range d.at.Header {
+	for name, values := range d.service.Header {
 		r.Header[name] = values
 	}
-	if host := d.at.Header.Get("Host"); host != "" {
-		r.Host = host // the header itself is not sent (http.Request)
+	if host := d.service.Header.Get("Host"); host != "" {
+		r.Host = host // net/http ignores a Host entry in Header
 	}
-	if d.at.Fields == nil {
+	if d.service.Fields == nil {
 		return d.next.RoundTrip(r)
 	}
+
 	if r.Body != nil && r.Body != http.NoBody {
 		body, err := io.ReadAll(r.Body)
-		_ = r.Body.Close() // it is in memory
+		_ = r.Body.Close() // an in-memory reader
 		if err != nil {
 			return nil, err
 		}
-		body = renameUser(body, d.at.Fields, false)
-		r.ContentLength, r.Body = int64(len(body)), io.NopCloser(bytes.NewReader(body))
+
+		body = renameFields(body, tandemNames, d.service.Fields)
+		r.ContentLength = int64(len(body))
+		r.Body = io.NopCloser(bytes.NewReader(body))
 		r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
 	}
-	answer, err := d.next.RoundTrip(r)
-	if err != nil || answer.StatusCode >= http.StatusMultipleChoices {
-		return answer, err
+
+	response, err := d.next.RoundTrip(r)
+	if err != nil || response.StatusCode >= http.StatusMultipleChoices {
+		return response, err
 	}
-	body, err := io.ReadAll(io.LimitReader(answer.Body, MaxResponseSize))
-	_ = answer.Body.Close() // what is wrong with it has been said by the read
+
+	body, err := io.ReadAll(io.LimitReader(response.Body, MaxResponseSize))
+	_ = response.Body.Close() // the read reports any error
 	if err != nil {
 		return nil, err
 	}
-	said, total := translate(r, body, d.at.Fields)
-	if total != "" {
-		answer.Header.Set("X-Total-Count", total)
-	}
-	answer.ContentLength, answer.Body = int64(len(said)), io.NopCloser(bytes.NewReader(said))
-	return answer, nil
-}
 
-// translate returns a good answer as Tandem would say it, and the total of a list if it is in the body. What is no such
-// answer stays as it is, for whoever judges it.
-func translate(r *http.Request, body []byte, names fieldNames) (said []byte, total string) {
-	path := strings.TrimSuffix(r.URL.Path, "/")
-	switch {
+	total := ""
+	switch path := strings.TrimSuffix(r.URL.Path, "/"); {
 	case strings.HasSuffix(path, "/api/user/count"):
-		count, whole := json.RawMessage(body), map[string]json.RawMessage{}
-		if field := names["count"]; field != "" {
-			_ = json.Unmarshal(body, &whole) // without it there is no count
-			count = whole[field]
-		}
-		if len(bytes.TrimSpace(count)) > 0 {
-			return append(append([]byte(`{"count":`), count...), '}'), ""
-		}
+		body = translateCount(body, d.service.Fields)
 	case r.Method == http.MethodGet && strings.HasSuffix(path, "/api/user"):
-		users, whole, list := json.RawMessage(body), map[string]json.RawMessage{}, []json.RawMessage{}
-		if field := names["users"]; field != "" {
-			_ = json.Unmarshal(body, &whole) // without it there is no list
-			users, total = whole[field], string(whole[names["total"]])
-		}
-		if json.Unmarshal(users, &list) != nil {
-			return body, total
-		}
-		for i, u := range list {
-			list[i] = renameUser(u, names, true)
-		}
-		said, _ = json.Marshal(list) // its parts have been JSON before
-		return said, total
-	case len(bytes.TrimSpace(body)) > 0:
-		return renameUser(body, names, true), ""
+		body, total = translateList(body, d.service.Fields)
+	default:
+		body = renameFields(body, d.service.Fields, tandemNames)
 	}
-	return body, ""
+
+	if total != "" {
+		response.Header.Set("X-Total-Count", total)
+	}
+	response.ContentLength = int64(len(body))
+	response.Body = io.NopCloser(bytes.NewReader(body))
+	return response, nil
 }
 
-// renameUser gives the fields of a user the names that a service has for them, or back. Other fields are left out; what
-// is no JSON object stays as it is.
-func renameUser(text []byte, names fieldNames, back bool) []byte {
-	was, is := map[string]json.RawMessage{}, map[string]json.RawMessage{}
-	if json.Unmarshal(text, &was) != nil {
-		return text
+// translateCount converts a count response to Tandem's format. A body without a count is left for ParseResponse to
+// report.
+func translateCount(body []byte, names fieldNames) []byte {
+	count := body
+	if field := names["count"]; field != "" {
+		var object map[string]json.RawMessage
+		_ = json.Unmarshal(body, &object) // on error, the count is empty
+		count = object[field]
 	}
+
+	if len(bytes.TrimSpace(count)) == 0 {
+		return body
+	}
+	return []byte(`{"count":` + string(count) + `}`)
+}
+
+// translateList converts a list response to Tandem's format, and extracts the total if the body has one. A body without
+// a list is left for ParseResponse to report.
+func translateList(body []byte, names fieldNames) (translated []byte, total string) {
+	list := body
+	if field := names["users"]; field != "" {
+		var object map[string]json.RawMessage
+		_ = json.Unmarshal(body, &object) // on error, the list is empty and fails to parse below
+		list = object[field]
+		total = string(object[names["total"]])
+	}
+
+	var users []json.RawMessage
+	if err := json.Unmarshal(list, &users); err != nil {
+		return body, total
+	}
+	for i, u := range users {
+		users[i] = renameFields(u, names, tandemNames)
+	}
+
+	translated, _ = json.Marshal(users) // cannot fail: every element is valid JSON
+	return translated, total
+}
+
+// renameFields renames the fields of a JSON user and drops unknown ones. Anything but a JSON object is left unchanged.
+func renameFields(user []byte, from, to fieldNames) []byte {
+	var original map[string]json.RawMessage
+	if err := json.Unmarshal(user, &original); err != nil {
+		return user
+	}
+
+	renamed := map[string]json.RawMessage{}
 	for _, field := range userFields {
-		from, to := field, names[field]
-		if back {
-			from, to = to, from
-		}
-		if value, there := was[from]; there {
-			is[to] = value
+		if value, ok := original[from[field]]; ok {
+			renamed[to[field]] = value
 		}
 	}
-	text, _ = json.Marshal(is) // its parts have been JSON before
-	return text
+
+	user, _ = json.Marshal(renamed) // cannot fail: every value is valid JSON
+	return user
 }

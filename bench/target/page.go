@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"time"
@@ -15,49 +14,50 @@ import (
 	"tandem/bench/workload"
 )
 
-// NextPage returns the URL of the next page that the Link header of an answer names, "" if there is none. A reference
-// is relative to what was asked (RFC 8288, section 3.2; RFC 3986, section 5).
-func NextPage(answer *http.Response) string {
-	for _, link := range answer.Header.Values("Link") {
-		for part := range strings.SplitSeq(link, ",") {
-			reference, relation, _ := strings.Cut(strings.TrimSpace(part), ">;")
-			if !strings.Contains(relation, `rel="next"`) {
-				continue
-			}
-			if next, err := answer.Request.URL.Parse(strings.TrimPrefix(reference, "<")); err == nil {
-				return next.String()
-			}
-		}
-	}
-	return ""
-}
-
 // PageTimeout limits the request for one page of users.
 const PageTimeout = 5 * time.Second
 
-// FetchPage gets a page of users, and the answer that it came in, whose header names the page behind it.
+// FetchPage gets a page of users. It also returns the response, for NextPage.
 func FetchPage(c Client, url string) ([]workload.User, *http.Response, error) {
 	if shutdown.Requested(c.Early) {
 		return nil, nil, cluster.ErrInterrupted
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), PageTimeout)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, nil, err
 	}
-	answer, err := c.HTTP.Do(r)
+	response, body, err := fetch(c, request)
 	if err != nil {
-		return nil, nil, err
+		return nil, response, err
 	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(answer.Body, MaxResponseSize))
-	if err == nil && answer.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %.300s", answer.Status, bytes.TrimSpace(body))
+	if response.StatusCode != http.StatusOK {
+		return nil, response, fmt.Errorf("%s: %.300s", response.Status, bytes.TrimSpace(body))
 	}
+
 	var page []workload.User
-	if err == nil {
-		err = json.Unmarshal(body, &page)
+	err = json.Unmarshal(body, &page)
+	return page, response, err
+}
+
+// NextPage returns the URL of the response's rel="next" link, or "" if it has none. A relative link is resolved against
+// the request's URL (RFC 8288, section 3.2; RFC 3986, section 5).
+func NextPage(response *http.Response) string {
+	for _, header := range response.Header.Values("Link") {
+		for link := range strings.SplitSeq(header, ",") {
+			reference, params, _ := strings.Cut(strings.TrimSpace(link), ">;")
+			if !strings.Contains(params, `rel="next"`) {
+				continue
+			}
+
+			if next, err := response.Request.URL.Parse(strings.TrimPrefix(reference, "<")); err == nil {
+				return next.String()
+			}
+		}
 	}
-	return page, answer, err
+
+	return ""
 }

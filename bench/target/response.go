@@ -12,15 +12,15 @@ import (
 	"tandem/bench/workload"
 )
 
-// maxItems is how many users of a page are checked as reads of theirs.
+// maxItems is how many users of a page are kept for the linearizability check.
 const maxItems = 8
 
-// maxTouched is the largest number of nodes that an answer may name; more is no number of nodes.
+// maxTouched is the largest plausible Tandem-Nodes-Touched. Larger values are ignored, because reports allocate memory
+// in proportion to it.
 const maxTouched = 1 << 10
 
-// allowed are the statuses that an operation may be answered with when nothing has failed, the one that says that it
-// was done first. The table never changes.
-var allowed = map[string][]int{
+// expectedStatuses lists the statuses that a healthy service may return for each operation, success first.
+var expectedStatuses = map[string][]int{
 	workload.OpCreate: {201, 409},
 	workload.OpGet:    {200, 404},
 	workload.OpUpdate: {200, 404, 412},
@@ -29,106 +29,129 @@ var allowed = map[string][]int{
 	workload.OpList:   {200},
 }
 
-// Response is what came back from a service.
+// Response is the header and body of an HTTP response.
 type Response struct {
 	Header      http.Header
 	Body        []byte
-	Unsupported Unsupported // what it need not have
+	Unsupported Unsupported // what the response may omit
 }
 
-// readers read the body of an answer that says that an operation was done. The table never changes.
-var readers = map[string]func(Sample, Response) (Sample, error){workload.OpCreate: readOne,
-	workload.OpGet: readOne, workload.OpUpdate: readOne,
-	workload.OpCount: readCount, workload.OpList: readList}
-
-// ParseResponse reads an answer into a sample.
-func ParseResponse(s Sample, a Response, status string) Sample {
-	s.Tag = a.Header.Get("ETag")
-	if s.Touched, _ = strconv.Atoi(a.Header.Get("Tandem-Nodes-Touched")); s.Touched > maxTouched {
+// ParseResponse completes a sample, whose Op and Status are set, from its response. statusLine is used in messages.
+func ParseResponse(s Sample, r Response, statusLine string) Sample {
+	s.Tag = r.Header.Get("ETag")
+	s.Touched, _ = strconv.Atoi(r.Header.Get("Tandem-Nodes-Touched"))
+	if s.Touched > maxTouched {
 		s.Touched = 0
 	}
-	if s.Failed = s.Status >= 500 || s.Status == http.StatusTooManyRequests; s.Failed {
-		s.Err, s.Detail = "status "+status, fmt.Sprintf(": %.300s", bytes.TrimSpace(a.Body))
+
+	s.Failed = s.Status >= http.StatusInternalServerError || s.Status == http.StatusTooManyRequests
+	if s.Failed {
+		s.Err = "status " + statusLine
+		s.Detail = fmt.Sprintf(": %.300s", bytes.TrimSpace(r.Body))
 		return s
 	}
-	expected := allowed[s.Op.Kind]
-	if a.Unsupported.Codes && s.Status >= 200 && s.Status < 300 {
+
+	expected := expectedStatuses[s.Op.Kind]
+	success := s.Status/100 == 2
+	if r.Unsupported.Codes && success {
 		s.Status = expected[0]
 	}
-	if a.Unsupported.ETag {
+	if r.Unsupported.ETag {
 		s.Tag = ""
 	}
+
 	if !slices.Contains(expected, s.Status) {
-		s.Wrong = fmt.Sprintf("status %s, expected one of %v", status, expected)
-		if s.Status >= 200 && s.Status < 300 {
-			s.Wrong += " (--without codes, if the target says so that it was done)"
+		hint := ""
+		if success {
+			hint = " (use --without codes if the target reports success this way)"
 		}
-		s.Wrong += fmt.Sprintf(": %.200s", a.Body)
+		s.Wrong = fmt.Sprintf("status %s, expected one of %v%s: %.200s", statusLine, expected, hint, r.Body)
 		return s
 	}
-	read := readers[s.Op.Kind]
-	if s.Status >= 300 || read == nil {
+	if !success {
 		return s
 	}
-	s, err := read(s, a)
+
+	var err error
+	switch s.Op.Kind {
+	case workload.OpCreate, workload.OpGet, workload.OpUpdate:
+		s, err = parseUser(s, r)
+	case workload.OpCount:
+		s.Count, err = parseCount(r.Body)
+	case workload.OpList:
+		s, err = parseList(s, r)
+	}
 	if err != nil {
-		s.Wrong = fmt.Sprintf("status %d with an answer that cannot be read: %v: %.200q", s.Status, err, a.Body)
+		s.Wrong = fmt.Sprintf("status %d with an invalid response: %v: %.200q", s.Status, err, r.Body)
 	}
+
 	return s
 }
 
-// readOne reads the answer about one user. One that need not show the user says of a create that all of it is there,
-// and of an update nothing.
-func readOne(s Sample, a Response) (Sample, error) {
-	if s.Tag == "" && !a.Unsupported.ETag {
-		return s, errors.New("no ETag (--without etag, if the target has none)")
+// parseUser parses the response to a create, get or update.
+func parseUser(s Sample, r Response) (Sample, error) {
+	if s.Tag == "" && !r.Unsupported.ETag {
+		return s, errors.New("no ETag (use --without etag if the target has none)")
 	}
-	write := s.Op.Kind != workload.OpGet
-	err := json.Unmarshal(a.Body, &s.Read)
-	if write && a.Unsupported.Body && (err != nil || s.Read.ID == "") {
-		if s.Read = (workload.User{}); s.Op.Kind == workload.OpCreate {
+
+	err := json.Unmarshal(r.Body, &s.Read)
+
+	// If writes need not return the user, a create is assumed to have stored what was sent, and an update tells nothing.
+	if s.Op.Kind != workload.OpGet && r.Unsupported.Body && (err != nil || s.Read.ID == "") {
+		s.Read = workload.User{}
+		if s.Op.Kind == workload.OpCreate {
 			s.Read = s.Op.User
 		}
 		return s, nil
 	}
+
 	if err == nil && s.Read.ID != s.Op.User.ID {
-		s.Wrong = fmt.Sprintf("the answer is about user %q", s.Read.ID)
+		s.Wrong = fmt.Sprintf("the response contains another user, %q", s.Read.ID)
 	}
 	return s, err
 }
 
-// readCount reads how many users there are.
-func readCount(s Sample, a Response) (Sample, error) {
-	var got struct{ Count *uint64 }
-	err := json.Unmarshal(a.Body, &got)
-	if err == nil && got.Count == nil {
-		err = errors.New("no count in it")
+// parseCount parses the body of a count response.
+func parseCount(body []byte) (uint64, error) {
+	var parsed struct{ Count *uint64 }
+	if err := json.Unmarshal(body, &parsed); err != nil {
+		return 0, err
 	}
-	if err == nil {
-		s.Count = *got.Count
+	if parsed.Count == nil {
+		return 0, errors.New("no count field")
 	}
-	return s, err
+
+	return *parsed.Count, nil
 }
 
-// readList reads a page of users, and how many there are in all.
-func readList(s Sample, a Response) (Sample, error) {
-	total := a.Header.Get("X-Total-Count")
-	if s.Uncounted = a.Unsupported.Total; !s.Uncounted {
-		n, err := strconv.ParseUint(total, 10, 64)
+// parseList parses a page of users and the total that comes with it.
+func parseList(s Sample, r Response) (Sample, error) {
+	s.Uncounted = r.Unsupported.Total
+	if !s.Uncounted {
+		header := r.Header.Get("X-Total-Count")
+		total, err := strconv.ParseUint(header, 10, 64)
 		if err != nil {
-			return s, fmt.Errorf("X-Total-Count is %q (--without total, if the target has none)", total)
+			return s, fmt.Errorf("X-Total-Count is %q (use --without total if the target has none)", header)
 		}
-		s.Count = n
+		s.Count = total
 	}
-	err := json.Unmarshal(a.Body, &s.Items)
+
+	var page []workload.User
+	err := json.Unmarshal(r.Body, &page)
+	kept := min(len(page), maxItems)
+	s.Items = slices.Clone(page[:kept])
+	if err != nil {
+		return s, err
+	}
+
 	ids := map[string]bool{}
-	for _, u := range s.Items {
+	for _, u := range page {
 		ids[u.ID] = true
 	}
-	if err == nil && (len(ids) != len(s.Items) || uint64(len(ids)) > s.Op.Limit) {
-		s.Wrong = fmt.Sprintf("a page of %d users, %d different ones, at most %d were asked for", len(s.Items),
-			len(ids), s.Op.Limit)
+	if len(ids) != len(page) || uint64(len(ids)) > s.Op.Limit {
+		s.Wrong = fmt.Sprintf("the page has %d users, %d of them distinct; the limit was %d",
+			len(page), len(ids), s.Op.Limit)
 	}
-	s.Items = slices.Clone(s.Items[:min(len(s.Items), maxItems)])
-	return s, err
+
+	return s, nil
 }

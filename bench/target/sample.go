@@ -7,28 +7,29 @@ import (
 	"tandem/bench/workload"
 )
 
-// Sample is what became of one request. Times are since the run's begin.
+// Sample records the outcome of one request. Times are relative to the start of the run.
 type Sample struct {
 	Op       workload.Operation
 	Phase    string
-	Intended time.Duration // when it was to start
-	Sent     time.Duration // when it was given to the connection
-	Done     time.Duration // when its answer was read, or given up
-	Queued   bool          // it started late because as many requests as allowed were under way
-	Status   int           // 0 if there was no answer
-	Failed   bool          // there was no answer, or one that says that the service has failed
-	Cell     int
-	Timeout  bool
-	Blame    cluster.Party // whose fault it is that there was no answer
-	Err      string
-	Detail   string          // what an answer that counts as a failure said, behind a colon
-	Read     workload.User   // the user in the answer
-	Items    []workload.User // of a list, some of its users
-	Tag      string          // ETag of the answer
-	Match    string          // If-Match of the request
-	Count    uint64          // of a count, or X-Total-Count of a list
-	// of a list: the service does not say how many users there are
-	Uncounted bool
-	Touched   int    // Tandem-Nodes-Touched, 0 if there is none
-	Wrong     string // how the answer contradicts itself or the request
+	Intended time.Duration // when it was scheduled to start
+	Sent     time.Duration // when it was handed to the HTTP client
+	Done     time.Duration // when the response was read or the request failed
+	Queued   bool          // it started late because the limit on requests in flight was reached
+
+	Status  int  // 0 without a response
+	Failed  bool // no response, 5xx or 429
+	Cell    int  // the part of the key space that it addresses, for tracking outages
+	Timeout bool
+	Blame   cluster.Party // who caused a missing response
+	Err     string        // the reason for a failure; equal failures have equal text
+	Detail  string        // the start of a failure's response body, prefixed with ": "
+
+	Read      workload.User   // the user in the response
+	Items     []workload.User // the first users of a list
+	Tag       string          // the response's ETag
+	Match     string          // the request's If-Match
+	Count     uint64          // the result of a count, or a list's X-Total-Count
+	Uncounted bool            // the service reports no total with a list
+	Touched   int             // Tandem-Nodes-Touched, or 0 if absent
+	Wrong     string          // how the response contradicts itself or the request
 }

@@ -1,15 +1,11 @@
 package target
 
 import (
-	"cmp"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"os"
-	"slices"
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
@@ -17,164 +13,100 @@ import (
 	"tandem/bench/limits"
 )
 
-// AccessFlags are what a service may ask for beside its URL.
+// AccessFlags configure authentication and TLS for a service.
 type AccessFlags struct {
-	Header []string `short:"H" help:"A header of every request; can be given several times." sep:"none" placeholder:"'NAME: VALUE'"`
-	Token  string   `help:"Bearer token of every request." placeholder:"TOKEN"`
-	CA     string   `name:"ca" help:"File of the authorities whose certificates hold, in PEM (default: those of this machine)." type:"existingfile"`
+	Header []string `short:"H" help:"Header to send with every request. Repeatable." sep:"none" placeholder:"'NAME: VALUE'"`
+	Token  string   `help:"Bearer token to send with every request." placeholder:"TOKEN"`
+	CA     string   `name:"ca" help:"PEM file of trusted CA certificates (default: the system's)." type:"existingfile"`
 }
 
-// DialectFlags are how a service differs from Tandem's gateway.
+// DialectFlags describe how a service differs from a Tandem gateway.
 type DialectFlags struct {
-	Fields  string   `help:"File with the names that the target has for fields, as JSON, such as {\"name\":\"fullName\"}." type:"existingfile"`
-	Without []string `help:"What the target does not have: ${lackHelp}. It is reported as not judged, not as wrong." placeholder:"NAME"`
+	Fields  string   `help:"JSON file that maps Tandem's field names to the target's, such as {\"name\":\"fullName\"}." type:"existingfile"`
+	Without []string `help:"Features that the target does not support: ${lackHelp}. Their checks are skipped and listed in the report." placeholder:"NAME"`
 }
 
-// Service is what is asked over REST: where it is, how it lets a client in, and how it differs from Tandem's gateway.
+// Service describes a REST service: its address, its credentials, and how it differs from a Tandem gateway.
 type Service struct {
 	URL         string
-	Header      http.Header    // of every request
-	Roots       *x509.CertPool // the authorities whose certificates hold; nil: those of this machine
-	Fields      fieldNames     // nil: as Tandem has them
+	Header      http.Header    // sent with every request
+	Roots       *x509.CertPool // trusted CAs; nil for the system's
+	Fields      fieldNames     // nil for Tandem's names
 	Unsupported Unsupported
 }
 
-// Unsupported is what a service does not have, so that nothing about it is judged.
-type Unsupported struct{ ETag, Total, After, Conflict, Codes, Body bool }
-
-// The names of what a service may lack.
-const (
-	lackETag, lackTotal, lackAfter    = "etag", "total", "after"
-	lackConflict, lackCodes, lackBody = "conflict", "codes", "body"
-
-	UnsupportedHelp = "etag, total, after, conflict, codes, body"
-)
-
-// unjudged says of each thing that a service may lack what is not judged without it. The table never changes.
-var unjudged = map[string]string{
-	lackETag:     "ETag and If-Match: an update on a condition was sent without it",
-	lackTotal:    "totals of lists (X-Total-Count)",
-	lackAfter:    "lists by cursor (after, Link): in the end all users were listed by offset",
-	lackConflict: "creates of users who exist (409): none were sent",
-	lackCodes:    "which status of 200 to 299 an answer has",
-	lackBody:     "what the answers to writes show: their effect was judged by reads",
-}
-
-// lacksOf reads the names of what a service lacks.
-func lacksOf(names []string) (Unsupported, error) {
-	for _, name := range names {
-		if unjudged[name] == "" {
-			return Unsupported{}, fmt.Errorf("%w: --without: expected some of %s, found %q", limits.ErrSettings, UnsupportedHelp, name)
-		}
+// NewService validates the flags that describe a service. flag names the source of url in errors.
+func NewService(flag, url string, access AccessFlags, dialect DialectFlags) (Service, error) {
+	baseURL, err := parseTarget(flag, url)
+	if err != nil {
+		return Service{}, err
 	}
-	return Unsupported{ETag: slices.Contains(names, lackETag), Total: slices.Contains(names, lackTotal),
-		After: slices.Contains(names, lackAfter), Conflict: slices.Contains(names, lackConflict),
-		Codes: slices.Contains(names, lackCodes), Body: slices.Contains(names, lackBody)}, nil
-}
 
-// SkippedChecks says what was not judged of a service that lacks some things.
-func SkippedChecks(names []string) []string {
-	list := []string{}
-	for _, name := range slices.Sorted(slices.Values(names)) {
-		list = append(list, unjudged[name])
+	header, err := parseHeaders(access.Header, access.Token)
+	if err != nil {
+		return Service{}, fmt.Errorf("%w: %w", limits.ErrSettings, err)
 	}
-	return slices.Compact(list)
+
+	roots, err := readRoots(access.CA)
+	if err != nil {
+		return Service{}, fmt.Errorf("%w: --ca %s: expected PEM certificates: %w", limits.ErrSettings, access.CA, err)
+	}
+
+	fields, err := readFieldNames(dialect.Fields)
+	if err != nil {
+		return Service{}, fmt.Errorf(`%w: --fields %s: expected JSON such as {"name":"fullName"}: %w`,
+			limits.ErrSettings, dialect.Fields, err)
+	}
+
+	unsupported, err := parseUnsupported(dialect.Without)
+	if err != nil {
+		return Service{}, fmt.Errorf("%w: --without: %w", limits.ErrSettings, err)
+	}
+
+	return Service{URL: baseURL, Header: header, Roots: roots, Fields: fields, Unsupported: unsupported}, nil
 }
 
-// headerOf reads headers, and adds that of a bearer token (RFC 6750, section 2.1).
-func headerOf(lines []string, token string) (http.Header, error) {
+// parseHeaders parses "Name: value" lines, and adds the header for a bearer token (RFC 6750, section 2.1).
+func parseHeaders(lines []string, token string) (http.Header, error) {
 	header := http.Header{}
 	for _, line := range lines {
-		name, value, colon := strings.Cut(line, ":")
+		name, value, hasColon := strings.Cut(line, ":")
 		value = strings.TrimSpace(value)
-		if !colon || !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
-			return nil, fmt.Errorf("%w: --header: expected 'Name: value', found %d characters that begin with %.20q",
-				limits.ErrSettings, len(line), name) // the value may be a secret
+		if !hasColon || !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
+			// The value may be a secret, so it is not printed.
+			return nil, fmt.Errorf("--header: expected 'Name: value', found %d characters starting with %.20q",
+				len(line), name)
 		}
 		header.Add(name, value)
 	}
-	if token == "" {
+
+	switch {
+	case token == "":
 		return header, nil
+	case header.Get("Authorization") != "":
+		return nil, errors.New("--token and --header Authorization cannot be combined")
+	case !httpguts.ValidHeaderFieldValue(token) || strings.ContainsAny(token, " \t"):
+		return nil, errors.New("--token: expected printable characters without spaces")
 	}
-	if header.Get("Authorization") != "" {
-		return nil, fmt.Errorf("%w: --token and --header Authorization: expected one of the two", limits.ErrSettings)
-	}
-	if !httpguts.ValidHeaderFieldValue(token) || strings.ContainsAny(token, " \t") {
-		return nil, fmt.Errorf("%w: --token: expected visible characters without spaces", limits.ErrSettings)
-	}
+
 	header.Set("Authorization", "Bearer "+token)
 	return header, nil
 }
 
-// rootsOf reads a file of authorities; "" is nil, those of this machine.
-func rootsOf(path string) (*x509.CertPool, error) {
+// readRoots reads a PEM file of CA certificates. It returns nil for an empty path.
+func readRoots(path string) (*x509.CertPool, error) {
 	if path == "" {
 		return nil, nil
 	}
-	roots, text := x509.NewCertPool(), []byte(nil)
-	text, err := os.ReadFile(path)
-	if err == nil && !roots.AppendCertsFromPEM(text) {
-		err = errors.New("there is no certificate in it")
-	}
+
+	pem, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("%w: --ca %s: expected certificates in PEM: %w", limits.ErrSettings, path, err)
+		return nil, err
+	}
+
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(pem) {
+		return nil, errors.New("no certificate found")
 	}
 	return roots, nil
-}
-
-// fieldNames are the names that a service has for the fields of Tandem's JSON. Beside those of a user there are count,
-// the field of the count ("": the body is the number), users, the field of a list that has the users ("": the body is
-// the list), and total, the field beside it that says how many there are in all ("": X-Total-Count does).
-type fieldNames map[string]string
-
-// tandemNames are the names as Tandem has them. The table never changes.
-var tandemNames = fieldNames{"id": "id", "name": "name", "email": "email", "group": "group", "count": "count",
-	"users": "", "total": ""}
-
-// userFields are the fields of a user. The list never changes.
-var userFields = []string{"id", "name", "email", "group"}
-
-// fieldsOf reads a file of names; "" is nil, as Tandem has them.
-func fieldsOf(path string) (fieldNames, error) {
-	if path == "" {
-		return nil, nil
-	}
-	given := fieldNames{}
-	text, err := os.ReadFile(path)
-	if err == nil {
-		err = json.Unmarshal(text, &given)
-	}
-	all := maps.Clone(tandemNames)
-	for _, field := range slices.Sorted(maps.Keys(given)) {
-		if _, known := all[field]; !known && err == nil {
-			err = fmt.Errorf("there is no field %q, expected some of %v", field, slices.Sorted(maps.Keys(all)))
-		}
-		all[field] = given[field]
-	}
-	taken := map[string]string{}
-	for _, field := range userFields {
-		name := all[field]
-		if other, twice := taken[name]; err == nil && (twice || name == "") {
-			err = fmt.Errorf("%s is called %q: expected a name of its own (%s)", field, name, other)
-		}
-		taken[name] = field
-	}
-	if err == nil && all["total"] != "" && all["users"] == "" {
-		err = errors.New("total is a field beside users, which has no name")
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: --fields %s: expected JSON such as {\"name\":\"fullName\"}: %w", limits.ErrSettings, path, err)
-	}
-	return all, nil
-}
-
-// NewService returns the service at the URL that a flag gives, as the other flags describe it.
-func NewService(flag, url string, a AccessFlags, d DialectFlags) (Service, error) {
-	s, wrong := Service{}, [5]error{}
-	s.URL, wrong[0] = parseTarget(flag, url)
-	s.Header, wrong[1] = headerOf(a.Header, a.Token)
-	s.Roots, wrong[2] = rootsOf(a.CA)
-	s.Fields, wrong[3] = fieldsOf(d.Fields)
-	s.Unsupported, wrong[4] = lacksOf(d.Without)
-	return s, cmp.Or(wrong[:]...)
 }

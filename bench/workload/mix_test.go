@@ -1,15 +1,16 @@
 package workload
 
 import (
+	"fmt"
 	"math"
 	"strings"
 	"testing"
 )
 
 func TestAWorkloadIsAFunctionOfItsSeed(t *testing.T) {
-	for name, recipe := range Mixes {
-		w := Prepare(Workload{Records: 1000, Seed: 5, Users: 9, Size: 40, Mix: recipe})
-		other := Prepare(Workload{Records: 1000, Seed: 6, Users: 9, Mix: recipe})
+	for name, mix := range Mixes {
+		w := Prepare(Workload{Records: 1000, Seed: 5, Users: 9, Size: 40, Mix: mix})
+		other := Prepare(Workload{Records: 1000, Seed: 6, Users: 9, Mix: mix})
 		kinds, made, again, same := map[string]int{}, uint64(0), uint64(0), 0
 		for i := range uint64(20_000) {
 			var op, twin Operation
@@ -25,13 +26,13 @@ func TestAWorkloadIsAFunctionOfItsSeed(t *testing.T) {
 				(op.User.ID != MakeUser(9, op.Key).ID || op.Key >= 1000+made) {
 				t.Fatalf("%s: %+v", name, op)
 			}
-			if name := op.User.Name; name != "" && (!strings.Contains(name, unique(op.Number)) || len(name) < 40) {
+			if name := op.User.Name; name != "" && (!strings.Contains(name, fmt.Sprint("#", op.Number)) || len(name) < 40) {
 				t.Fatalf("the name %q of operation %d", name, op.Number)
 			}
 		}
-		for _, s := range recipe.Shares {
-			if got := float64(kinds[s.kind]) / 200; math.Abs(got-float64(s.of)) > 2 {
-				t.Errorf("%s: %.1f %% are %s, expected %d", name, got, s.kind, s.of)
+		for _, s := range mix.Shares {
+			if got := float64(kinds[s.kind]) / 200; math.Abs(got-float64(s.percent)) > 2 {
+				t.Errorf("%s: %.1f %% are %s, expected %d", name, got, s.kind, s.percent)
 			}
 		}
 		if same > 15_000 {
@@ -43,7 +44,7 @@ func TestAWorkloadIsAFunctionOfItsSeed(t *testing.T) {
 func TestZipf(t *testing.T) {
 	z, hits := newZipf(10_000), make([]int, 10_000)
 	for i := range uint64(200_000) {
-		hits[rank(z, mix(i*golden64+1))]++
+		hits[rank(z, hash(i*golden64+1))]++
 	}
 	sum := 0.0
 	for i := range 10_000 {

@@ -32,7 +32,7 @@ func TestUsersOfASeed(t *testing.T) {
 		t.Errorf("%d distinct ids in %d shards", len(ids), len(spread))
 	}
 	if got := fmt.Sprint(MakeUser(1, 0)); got != golden {
-		t.Errorf("user 0 of seed 1 is %s, was %s: data sets made before would not be found again", got, golden)
+		t.Errorf("user 0 of seed 1 is %s, want %s: existing data sets would no longer match", got, golden)
 	}
 }
 

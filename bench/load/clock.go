@@ -1,0 +1,55 @@
+package load
+
+import (
+	"cmp"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"tandem/bench/shutdown"
+)
+
+// Clock is the load generator's source of time. Tests substitute one that stalls.
+type Clock struct {
+	Now   func() time.Time
+	Sleep func(time.Duration)
+}
+
+// RealClock is the system clock.
+var RealClock = Clock{time.Now, time.Sleep}
+
+const (
+	stallCheckInterval = time.Millisecond
+	minStall           = 3 * time.Millisecond // shorter delays are ordinary scheduling jitter
+)
+
+// Stall is an interval without progress, relative to the start of the run.
+type Stall struct{ From, To time.Duration }
+
+// watchStalls sleeps in a loop until quit is closed, and reports every late wake-up. Whatever delayed it also delayed
+// the requests of this process.
+func watchStalls(clock Clock, start time.Time, stalls chan<- Stall, quit <-chan struct{}) {
+	for !shutdown.Requested(quit) {
+		due := clock.Now().Add(stallCheckInterval)
+		clock.Sleep(stallCheckInterval)
+
+		if now := clock.Now(); now.Sub(due) > minStall {
+			select {
+			case stalls <- Stall{due.Sub(start), now.Sub(start)}:
+			case <-quit:
+			}
+		}
+	}
+}
+
+// suspendedTime returns how long this machine has been suspended since boot, or 0 if that is unknown. Measurements use
+// CLOCK_MONOTONIC, which stops during a suspend, while CLOCK_BOOTTIME does not; see clock_gettime(2).
+func suspendedTime() time.Duration {
+	var monotonic, boot unix.Timespec
+	err := cmp.Or(unix.ClockGettime(unix.CLOCK_MONOTONIC, &monotonic), unix.ClockGettime(unix.CLOCK_BOOTTIME, &boot))
+	if err != nil {
+		return 0
+	}
+
+	return time.Duration(boot.Nano() - monotonic.Nano())
+}

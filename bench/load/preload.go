@@ -1,0 +1,113 @@
+package load
+
+import (
+	"net/http"
+	"slices"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/shutdown"
+	"tandem/bench/target"
+	"tandem/bench/workload"
+)
+
+// batchBytes is the approximate size to which a batch of large users is limited.
+const batchBytes = 64 << 10
+
+// preload runs the load phase, and returns how many users could not be created by the deadline. It uses batches if the
+// target supports them, and single requests for whatever remains.
+func preload(g generator, j Job, deadline time.Time) int {
+	p := phase{
+		Name:        workload.PhaseLoad,
+		MaxInFlight: min(Workers, j.Connections),
+		Next:        workload.LoadOperation,
+		Workload:    j.Workload,
+	}
+
+	keys := keysBelow(j.Workload.Records)
+	if j.Target.Fields == nil && target.SupportsBatches(g.client) {
+		keys = createInBatches(g, p, keys)
+	}
+
+	keys = driveWithRetries(g.client, g.clock, p, keys, deadline, func(s target.Sample) { g.samples <- s })
+	return len(keys)
+}
+
+// createInBatches makes one attempt to create the users with the given keys, and returns the keys that failed or were
+// not sent.
+func createInBatches(g generator, p phase, keys []uint64) []uint64 {
+	size := min(DefaultBatchSize, 1+batchBytes/max(1, p.Workload.Size))
+	workers := min(p.MaxInFlight, maxBatchesInFlight)
+
+	batches := make(chan []uint64)
+	results := make(chan []uint64, workers)
+	for range workers {
+		go func() {
+			var failed []uint64
+			for batch := range batches {
+				failed = append(failed, sendBatch(g, p, batch)...)
+			}
+			results <- failed
+		}()
+	}
+
+	for batch := range slices.Chunk(keys, size) {
+		batches <- batch
+	}
+	close(batches)
+
+	var remaining []uint64
+	for range workers {
+		remaining = append(remaining, <-results...)
+	}
+	return remaining
+}
+
+// sendBatch creates users in one request, emits a sample for each, and returns the keys to retry.
+func sendBatch(g generator, p phase, keys []uint64) (retry []uint64) {
+	c := g.client
+	if shutdown.Requested(c.Early) {
+		return keys
+	}
+
+	ops := make([]workload.Operation, len(keys))
+	users := make([]workload.User, len(keys))
+	for i, key := range keys {
+		ops[i], _ = p.Next(p.Workload, key, 0)
+		users[i] = ops[i].User
+	}
+
+	client := &http.Client{Timeout: c.Timeout, Transport: c.HTTP.Transport}
+	sent := time.Since(c.Start)
+	results, err := target.PostBatch(client, c.URL, users)
+	done := time.Since(c.Start)
+
+	unsupported := c.Unsupported
+	unsupported.Body = true // a batch result does not contain the user
+
+	for i, op := range ops {
+		// A proxy may reject batches. If the user is really at fault, the single create will show it.
+		if err == nil && results[i].Status/100 == 4 {
+			retry = append(retry, op.Key)
+			continue
+		}
+
+		s := target.Sample{Op: op, Phase: p.Name, Intended: sent, Sent: sent, Done: done, Cell: cellOf(op)}
+		if err != nil {
+			s.Failed = true
+			s.Blame = cluster.Blame(err)
+			s.Err = target.FailureReason(err)
+		} else {
+			s.Status = results[i].Status
+			response := target.Response{Header: http.Header{"Etag": {results[i].ETag}}, Unsupported: unsupported}
+			s = target.ParseResponse(s, response, target.StatusLine(s.Status))
+		}
+
+		g.samples <- s
+		if s.Failed {
+			retry = append(retry, op.Key)
+		}
+	}
+
+	return retry
+}

@@ -1,0 +1,60 @@
+package load
+
+import (
+	"time"
+
+	"tandem/bench/shutdown"
+	"tandem/bench/target"
+	"tandem/bench/workload"
+)
+
+// RetryPause is the delay before a failed request is repeated.
+const RetryPause = 100 * time.Millisecond
+
+// keysBelow returns the keys 0 to n-1.
+func keysBelow(n uint64) []uint64 {
+	keys := make([]uint64, n)
+	for i := range keys {
+		keys[i] = uint64(i)
+	}
+	return keys
+}
+
+// driveWithRetries performs a phase's operation for each key, and repeats the failed ones in rounds until the deadline.
+// The first round runs regardless of the deadline, unless the client is interrupted. It passes every sample to record,
+// and returns the keys that never succeeded.
+func driveWithRetries(c target.Client, clock Clock, p phase, keys []uint64, deadline time.Time,
+	record func(target.Sample)) []uint64 {
+	for len(keys) > 0 {
+		roundKeys := keys
+		round := p
+		round.Count = uint64(len(roundKeys))
+		round.Next = func(w workload.Workload, i, created uint64) (workload.Operation, uint64) {
+			return p.Next(w, roundKeys[i], created)
+		}
+
+		samples := make(chan target.Sample, Workers)
+		go func() {
+			defer close(samples)
+			drive(generator{c, clock, samples}, round, c.Early)
+		}()
+
+		var failed []uint64
+		attempted := 0
+		for s := range samples {
+			attempted++
+			record(s)
+			if s.Failed {
+				failed = append(failed, s.Op.Key)
+			}
+		}
+
+		keys = append(failed, roundKeys[attempted:]...)
+		if len(keys) == 0 || time.Now().After(deadline) || shutdown.Requested(c.Early) {
+			break
+		}
+		time.Sleep(RetryPause)
+	}
+
+	return keys
+}

@@ -1,0 +1,113 @@
+package target
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"time"
+
+	"tandem/bench/cluster"
+)
+
+// LookupTimeout limits one DNS lookup.
+const LookupTimeout = 5 * time.Second
+
+const (
+	lookupInterval   = 5 * time.Second        // after a successful lookup
+	lookupRetryDelay = 200 * time.Millisecond // after a failed one
+)
+
+// lookupFunc resolves a host name.
+type lookupFunc func(ctx context.Context, host string) ([]string, error)
+
+// lookupResult is what a lookupFunc returned.
+type lookupResult struct {
+	Addrs []string
+	Err   error
+}
+
+// dialFunc is a DialContext for http.Transport that ignores the address, because it always dials the same service.
+type dialFunc func(ctx context.Context, network, _ string) (net.Conn, error)
+
+// newDialer returns a dialer for one host and port. A host name is resolved in the background until quit is closed, so
+// that DNS latency is not measured as the target's.
+func newDialer(host, port string, timeout time.Duration, lookup lookupFunc, quit <-chan struct{}) dialFunc {
+	dialer := &net.Dialer{Timeout: timeout}
+	if _, err := netip.ParseAddr(host); err == nil {
+		return func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return dialer.DialContext(ctx, network, net.JoinHostPort(host, port))
+		}
+	}
+
+	cache := make(chan lookupResult)
+	go cacheAddresses(lookup, host, cache, quit)
+
+	return func(ctx context.Context, network, _ string) (conn net.Conn, err error) {
+		var resolved lookupResult
+		select {
+		case resolved = <-cache:
+		case <-ctx.Done():
+			return nil, &net.DNSError{Err: "no response from the name server", Name: host, IsTimeout: true}
+		}
+
+		if len(resolved.Addrs) == 0 {
+			if resolved.Err != nil {
+				return nil, resolved.Err
+			}
+			return nil, &net.DNSError{Err: "no addresses", Name: host, IsNotFound: true}
+		}
+
+		for _, addr := range resolved.Addrs {
+			conn, err = dialer.DialContext(ctx, network, net.JoinHostPort(addr, port))
+			if err == nil || cluster.Blame(err) == cluster.OfGenerator {
+				break
+			}
+		}
+		return conn, err
+	}
+}
+
+// cacheAddresses resolves host periodically and offers the latest result on cache, from the first lookup until quit is
+// closed. A failed lookup does not replace known addresses, so requests are unaffected by a DNS outage.
+func cacheAddresses(lookup lookupFunc, host string, cache chan<- lookupResult, quit <-chan struct{}) {
+	var (
+		current lookupResult
+		offer   chan<- lookupResult // nil until there is a result
+		refresh <-chan time.Time
+	)
+
+	results := make(chan lookupResult, 1)
+	go lookupOnce(lookup, host, results)
+
+	for {
+		select {
+		case offer <- current:
+
+		case result := <-results:
+			if result.Err == nil || len(current.Addrs) == 0 {
+				current = result
+				offer = cache
+			}
+
+			if result.Err == nil {
+				refresh = time.After(lookupInterval)
+			} else {
+				refresh = time.After(lookupRetryDelay)
+			}
+
+		case <-refresh:
+			go lookupOnce(lookup, host, results)
+
+		case <-quit:
+			return
+		}
+	}
+}
+
+func lookupOnce(lookup lookupFunc, host string, results chan<- lookupResult) {
+	ctx, cancel := context.WithTimeout(context.Background(), LookupTimeout)
+	defer cancel()
+
+	addrs, err := lookup(ctx, host)
+	results <- lookupResult{addrs, err}
+}
