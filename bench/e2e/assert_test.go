@@ -48,7 +48,7 @@ func TestVerdictsForCI(t *testing.T) {
 		t.Errorf("code %d, %+v: %s", code, got, text)
 	}
 	if code, text, got = run("--target", "http://127.0.0.1:1", "--settle", "0s"); code != verdict.ExitUsage ||
-		got.Suite.Errors != 1 || !strings.Contains(text, "::error title=bench::the target does not answer") {
+		got.Suite.Errors != 1 || !strings.Contains(text, "::error title=bench::target unreachable") {
 		t.Errorf("code %d, %+v: %s", code, got, text)
 	}
 }

@@ -189,8 +189,8 @@ func TestATargetThatDoesNotAnswerIsNamedAtOnce(t *testing.T) {
 	args := []string{"run", "--target", "http://127.0.0.1:1", "--settle", "1200ms", "--out", t.TempDir()}
 	code, text := runBench(t, args...)
 	first, rest, _ := strings.Cut(text, "\n")
-	if code != verdict.ExitUsage || !strings.Contains(first, "no good answer at http://127.0.0.1:1 (dial: ") ||
-		!strings.Contains(first, "trying on for 1s (--settle)") || strings.Contains(rest, "trying on") {
+	if code != verdict.ExitUsage || !strings.Contains(first, "no valid response from http://127.0.0.1:1 (dial: ") ||
+		!strings.Contains(first, "retrying for 1s (--settle)") || strings.Contains(rest, "retrying") {
 		t.Errorf("code %d: %s", code, text)
 	}
 }
