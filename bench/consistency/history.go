@@ -150,7 +150,12 @@ func checkWorker(pending <-chan userHistory, checked chan<- userHistory, initial
 func checkHistory(history []porcupine.Operation, initial State, timeout time.Duration) porcupine.CheckResult {
 	model := userModel(initial)
 	required, optional := splitOptional(history)
-	if findWitness(required, versionOrder(required), model) {
+
+	versions := make([][2]uint64, len(required))
+	for i, o := range required {
+		versions[i] = version(o.Output.(output).Tag)
+	}
+	if findWitness(required, versionOrder(required, versions), model) {
 		return porcupine.Ok
 	}
 

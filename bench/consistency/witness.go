@@ -34,13 +34,11 @@ func version(tag string) [2]uint64 {
 
 // versionOrder returns the indexes of the operations whose response has an ETag, oldest version first. A write comes
 // before the reads of its version.
-func versionOrder(history []porcupine.Operation) []int {
+func versionOrder(history []porcupine.Operation, versions [][2]uint64) []int {
 	var order []int
-	versions := make([][2]uint64, len(history))
 	for i, o := range history {
-		if tag := o.Output.(output).Tag; tag != "" {
+		if o.Output.(output).Tag != "" {
 			order = append(order, i)
-			versions[i] = version(tag)
 		}
 	}
 

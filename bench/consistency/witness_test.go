@@ -54,7 +54,11 @@ func crowded(seed uint64, operations int) []porcupine.Operation {
 // proves reports whether findWitness alone shows that a history is linearizable.
 func proves(history []porcupine.Operation) bool {
 	required, _ := splitOptional(history)
-	return findWitness(required, versionOrder(required), userModel(State{Known: true}))
+	versions := make([][2]uint64, len(required))
+	for i, o := range required {
+		versions[i] = version(o.Output.(output).Tag)
+	}
+	return findWitness(required, versionOrder(required, versions), userModel(State{Known: true}))
 }
 
 func TestVersionIsReadFromTagsOfBothKinds(t *testing.T) {

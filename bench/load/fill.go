@@ -166,7 +166,7 @@ func fillWorker(client *http.Client, baseURL string, seed uint64, batches <-chan
 	}
 }
 
-// createUsers returns the outcome of creating each user. It falls back to single requests if the service has no batches.
+// createUsers returns the outcome of creating each user. If batches are unsupported, it sends single requests.
 func createUsers(client *http.Client, baseURL string, users []workload.User, useBatch bool) []string {
 	if useBatch {
 		if outcomes := createBatch(client, baseURL, users); outcomes[0] != outcomeNoBatches {

@@ -97,10 +97,15 @@ func Run(j Job, out chan<- Outcome) {
 	g := generator{client, j.Clock, in.Samples}
 	seconds := map[string]float64{}
 
-	missing := 0
+	// Create the users: in batches if possible, and singly whatever remains.
+	var missing []uint64
 	if j.Load {
 		loadStart := j.Clock.Now()
-		missing = preload(g, j, loadStart.Add(j.Settle))
+		keys := keysBelow(j.Workload.Records)
+		if j.Target.Fields == nil && target.SupportsBatches(client) {
+			keys = createInBatches(g, loadPhase(j), keys)
+		}
+		missing, _ = driveWithRetries(g, loadPhase(j), keys, loadStart.Add(j.Settle))
 		seconds[workload.PhaseLoad] = time.Since(loadStart).Seconds()
 	}
 	j.Workload.First += j.Workload.Records
@@ -113,7 +118,10 @@ func Run(j Job, out chan<- Outcome) {
 	var readBack ReadBack
 	if j.Check && !shutdown.Requested(j.Early) {
 		deadline := time.Now().Add(j.Settle)
-		readBack = readUsers(g, j, j.Workload.Records+mix.created, deadline)
+		keys := keysBelow(j.Workload.Records + mix.created)
+		unreadable, users := driveWithRetries(g, checkPhase(j), keys, deadline)
+		readBack = ReadBack{Attempted: true, Unreadable: len(unreadable), Present: uint64(len(users)), Users: users}
+
 		if readBack.Unreadable == 0 && !j.Shared {
 			readBack = countUsers(client, readBack, base.Count, deadline)
 			readBack = checkLists(client, readBack, base.Count)
@@ -136,7 +144,7 @@ func Run(j Job, out chan<- Outcome) {
 	o.From = mix.start.Sub(start)
 	o.Seconds = seconds
 	o.Base = base.Count
-	o.Missing = missing
+	o.Missing = len(missing)
 	o.ReadBack = readBack
 	o.Replication = mix.replication
 	o.ConnectionLimit = j.ConnectionLimit

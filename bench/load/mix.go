@@ -64,8 +64,8 @@ func runMix(g generator, j Job, events chan<- Event) (mixResult, error) {
 	return mixResult{ran: true, start: start, elapsed: elapsed, created: created, replication: <-measured}, err
 }
 
-// superviseScript runs a job's script and returns when the mix is over. It closes stopLoad if the job is interrupted, or
-// when the script ends in a job without a duration. Otherwise every scheduled operation starts, however late.
+// superviseScript runs a job's script and returns when the mix is over. It closes stopLoad if the job is interrupted,
+// or when the script ends in a job without a duration. Otherwise every scheduled operation starts, however late.
 func superviseScript(j Job, start, mixStart time.Time, events chan<- Event, stopLoad chan<- struct{}) error {
 	quit := make(chan struct{})
 	result := make(chan error, 1)

@@ -14,23 +14,14 @@ import (
 // batchBytes is the approximate size to which a batch of large users is limited.
 const batchBytes = 64 << 10
 
-// preload runs the load phase, and returns how many users could not be created by the deadline. It uses batches if the
-// target supports them, and single requests for whatever remains.
-func preload(g generator, j Job, deadline time.Time) int {
-	p := phase{
+// loadPhase returns the phase that creates a job's initial users.
+func loadPhase(j Job) phase {
+	return phase{
 		Name:        workload.PhaseLoad,
 		MaxInFlight: min(Workers, j.Connections),
 		Next:        workload.LoadOperation,
 		Workload:    j.Workload,
 	}
-
-	keys := keysBelow(j.Workload.Records)
-	if j.Target.Fields == nil && target.SupportsBatches(g.client) {
-		keys = createInBatches(g, p, keys)
-	}
-
-	keys = driveWithRetries(g.client, g.clock, p, keys, deadline, func(s target.Sample) { g.samples <- s })
-	return len(keys)
 }
 
 // createInBatches makes one attempt to create the users with the given keys, and returns the keys that failed or were

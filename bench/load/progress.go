@@ -35,8 +35,8 @@ func IsTerminal(file *os.File) bool {
 	return err == nil
 }
 
-// ChooseProgress returns a function for Job.Show: bars on a terminal, plain lines otherwise, or nothing if quiet. totals
-// is the expected number of requests in each phase.
+// ChooseProgress returns a function for Job.Show: bars on a terminal, plain lines otherwise, or nothing if quiet.
+// totals is the expected number of requests in each phase.
 func ChooseProgress(quiet bool, totals map[string]int64) func(updates <-chan Progress, done chan<- struct{}) {
 	switch {
 	case quiet:

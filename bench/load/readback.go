@@ -3,7 +3,6 @@ package load
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"tandem/bench/cluster"
@@ -33,24 +32,14 @@ const (
 	offsetPageURL  = "%s/api/user?offset=%d&limit=100"
 )
 
-// readUsers reads the first n users of a job, retrying until the deadline.
-func readUsers(g generator, j Job, n uint64, deadline time.Time) ReadBack {
-	p := phase{
+// checkPhase returns the phase that reads a job's users back.
+func checkPhase(j Job) phase {
+	return phase{
 		Name:        workload.PhaseCheck,
 		MaxInFlight: min(Workers, j.Connections),
 		Next:        getOperation,
 		Workload:    j.Workload,
 	}
-
-	users := map[string]workload.User{}
-	unreadable := driveWithRetries(g.client, g.clock, p, keysBelow(n), deadline, func(s target.Sample) {
-		g.samples <- s
-		if !s.Failed && s.Status == http.StatusOK {
-			users[s.Read.ID] = s.Read
-		}
-	})
-
-	return ReadBack{Attempted: true, Unreadable: len(unreadable), Present: uint64(len(users)), Users: users}
 }
 
 // getOperation returns the check phase's operation for a key.

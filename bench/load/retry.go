@@ -1,6 +1,7 @@
 package load
 
 import (
+	"net/http"
 	"time"
 
 	"tandem/bench/shutdown"
@@ -21,10 +22,11 @@ func keysBelow(n uint64) []uint64 {
 }
 
 // driveWithRetries performs a phase's operation for each key, and repeats the failed ones in rounds until the deadline.
-// The first round runs regardless of the deadline, unless the client is interrupted. It passes every sample to record,
-// and returns the keys that never succeeded.
-func driveWithRetries(c target.Client, clock Clock, p phase, keys []uint64, deadline time.Time,
-	record func(target.Sample)) []uint64 {
+// The first round runs regardless of the deadline, unless the client is interrupted. It returns the keys that
+// never succeeded, and the users that were read, by ID.
+func driveWithRetries(g generator, p phase, keys []uint64, deadline time.Time) ([]uint64, map[string]workload.User) {
+	read := map[string]workload.User{}
+
 	for len(keys) > 0 {
 		roundKeys := keys
 		round := p
@@ -36,25 +38,28 @@ func driveWithRetries(c target.Client, clock Clock, p phase, keys []uint64, dead
 		samples := make(chan target.Sample, Workers)
 		go func() {
 			defer close(samples)
-			drive(generator{c, clock, samples}, round, c.Early)
+			drive(generator{g.client, g.clock, samples}, round, g.client.Early)
 		}()
 
 		var failed []uint64
 		attempted := 0
 		for s := range samples {
 			attempted++
-			record(s)
+			g.samples <- s
+
 			if s.Failed {
 				failed = append(failed, s.Op.Key)
+			} else if s.Status == http.StatusOK {
+				read[s.Read.ID] = s.Read
 			}
 		}
 
 		keys = append(failed, roundKeys[attempted:]...)
-		if len(keys) == 0 || time.Now().After(deadline) || shutdown.Requested(c.Early) {
+		if len(keys) == 0 || time.Now().After(deadline) || shutdown.Requested(g.client.Early) {
 			break
 		}
 		time.Sleep(RetryPause)
 	}
 
-	return keys
+	return keys, read
 }

@@ -28,7 +28,7 @@ var (
 // golden64 is 2^64 divided by the golden ratio. Its multiples are spread evenly over the 64-bit integers.
 const golden64 = 0x9e3779b97f4a7c15
 
-// hash is the finalizer of SplitMix64: every bit of the result depends on every bit of x.
+// hash is the finalizer of splitmix64: every bit of the result depends on every bit of x.
 func hash(x uint64) uint64 {
 	x ^= x >> 30
 	x *= 0xbf58476d1ce4e5b9
