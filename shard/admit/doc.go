@@ -15,7 +15,7 @@
 // # Deadlines
 //
 // A request must start while twice its lane's usual latency is left of its deadline: at least a quarter, at most half.
-// It is rejected on arrival if the queue ahead of it is predicted to take longer, and later if the prediction was wrong.
+// It is rejected on arrival if the queue ahead of it is predicted to take longer, or later if that was not foreseen.
 //
 // # Retry storms
 //

@@ -1,9 +1,9 @@
 package lease
 
-// Cause is why a node proposes to lead a shard without its peer, as the log reports it.
+// Cause is the reason, for the log, why a node proposes to lead a shard without its peer.
 type Cause string
 
-// The causes.
+// The causes. "It" is the peer.
 const (
 	NoPings     Cause = "its pings have stopped"
 	NoLease     Cause = "it pings, but leases are not renewed"
@@ -13,8 +13,8 @@ const (
 	Restart     Cause = "this node has restarted"
 )
 
-// causeOf narrows NoLease down by what is known of the peer.
-func causeOf(p *Session, cause Cause) Cause {
+// refineCause replaces NoLease with a more specific cause, if one is known.
+func refineCause(p *Session, cause Cause) Cause {
 	switch {
 	case cause != NoLease:
 		return cause
@@ -23,5 +23,6 @@ func causeOf(p *Session, cause Cause) Cause {
 	case p.PeerUnhealthy:
 		return Suspended
 	}
+
 	return NoLease
 }

@@ -12,10 +12,10 @@ type Comparison struct {
 	Faster    bool  // the series has lasted for the margin: the peer is the only slow one
 }
 
-// The times of a comparison, in ns.
+// The durations of a comparison, in ns.
 const (
-	fastProbe = 20 * 1000 * 1000 // a probe that takes no longer is always fast
-	// Writes that a shared stall has held finish in any order, so a peer gets this long after the first fast probe.
+	fastProbe = 20 * 1000 * 1000 // a probe up to this long always counts as fast
+	// Writes that a shared stall has blocked finish in any order, so a peer gets this long after the first fast probe.
 	margin      = 30 * 1000 * 1000
 	minProbeGap = 5 * 1000 * 1000
 	maxProbeGap = 1000 * 1000 * 1000
@@ -23,8 +23,8 @@ const (
 	lateNoticeFor = 30 * 1000 * 1000
 )
 
-// compare advances the comparison of disks, and starts a probe when one is due.
-func compare(p *Session, e *Event, out []Effect) (Comparison, []Effect) {
+// compareDisks advances the comparison of disks, and starts a probe when one is due.
+func compareDisks(p *Session, e *Event, out []Effect) (Comparison, []Effect) {
 	c := p.Comparison
 
 	// A backup whose own pings do not arrive may still answer ours, and so keep its place.
@@ -43,7 +43,8 @@ func compare(p *Session, e *Event, out []Effect) (Comparison, []Effect) {
 		if fast && c.FastSince == 0 && c.ProbeAt >= c.Since {
 			c.FastSince = e.Now
 		}
-		c.ProbeAt, c.ProbedAt = 0, e.Now
+		c.ProbeAt = 0
+		c.ProbedAt = e.Now
 	}
 	c.Faster = c.FastSince > 0 && e.Now-c.FastSince >= margin
 
@@ -60,26 +61,26 @@ func compare(p *Session, e *Event, out []Effect) (Comparison, []Effect) {
 	return c, out
 }
 
-// isOutrun reports whether a ping is evidence that only this node's disk is slow. A peer of an earlier release cannot
-// compare, so with it the timeout alone decides.
-func isOutrun(p *Session, e *Event) bool {
+// peerIsFaster reports whether a ping is evidence that only this node's disk is slow. A peer of an earlier release
+// cannot compare, so with it the timeout alone decides.
+func peerIsFaster(p *Session, e *Event) bool {
 	return p.Disk != shard.DiskHealthy && e.Store == p.Store && (e.Faster || !e.Compares)
 }
 
-// sharesStall reports whether the peer has suspended itself for a stall that holds this node's disk, too. Replacing it
-// would gain nothing.
+// sharesStall reports whether the peer has suspended itself for a stall that affects this node's disk, too.
+// Replacing it would gain nothing.
 func sharesStall(p *Session) bool {
 	return p.PeerThere && p.PeerUnhealthy && p.PeerStalled && !p.Comparison.Faster
 }
 
-// isLate reports whether a shard's backup owes an ack for too long, and has not put that down to its disk. A backup
+// isLate reports whether a shard's backup is late with an ack, and has not reported a stalled disk. A backup
 // whose disk stalls suspends itself once it is shown to be the only slow one.
 func isLate(s *Share, now int64) bool {
 	return s.LateSince > 0 && now-s.LateAt <= lateNoticeFor
 }
 
-// noteLate takes a replica's notice that its backup owes an ack for too long.
-func noteLate(p Session, e *Event) Session {
+// recordLateBackup records a replica's notice that its backup is late with an ack.
+func recordLateBackup(p Session, e *Event) Session {
 	stalled := p.PeerThere && p.PeerStalledAt > 0 && e.Now-p.PeerStalledAt <= p.Timing.Silent/2
 	excused := stalled && e.Notice == shard.BackupLate
 
@@ -92,7 +93,8 @@ func noteLate(p Session, e *Event) Session {
 		if !isLate(s, e.Now) {
 			s.LateSince = e.Now
 		}
-		s.LateAt, p.LateAt = e.Now, e.Now
+		s.LateAt = e.Now
+		p.LateAt = e.Now
 	}
 
 	return p

@@ -1,5 +1,9 @@
-// Package lease is what two neighbours promise each other: leases of the shards that both hold, and who proposes which
-// change of their views when. Step takes a session's state and an event, and returns the state after it with the
-// effects that the shell is to carry out. It is pure; docs/protocol.md has the rules that it keeps (R3 to R6, R9, R24,
-// R25).
+// Package lease is the protocol between two neighbouring nodes. They grant each other leases on the shards that both
+// hold, and propose a view change when the other one fails or should take a shard over.
+//
+// A node requests leases in a ping, and its peer grants them in a pong. Each grant is a promise: for a grace period,
+// which outlasts the lease, the granting node does not serve the shard without the other.
+//
+// The package is pure. Step applies an event to a Session and returns the effects for the node to carry out. Rule
+// numbers refer to docs/protocol.md.
 package lease

@@ -6,9 +6,9 @@ import (
 	"tandem/shard"
 )
 
-// TestALeaseThatTheGraceDoesNotCover is not promised, and that is said once; one that it covers is. Who restarts with
-// other times is judged by these.
-func TestALeaseThatTheGraceDoesNotCover(t *testing.T) {
+// A lease that the grace period does not cover is not granted, which is logged once. A peer that restarts with another
+// lease time is checked against the new one.
+func TestLeaseLongerThanGraceIsNotGranted(t *testing.T) {
 	p, noted := sessionAt(1, shard.View{Epoch: 1, Leader: 0, Backup: 1, InSync: true}, 1000*ms), 0
 	for i, c := range []struct {
 		process, lease int64
@@ -17,7 +17,7 @@ func TestALeaseThatTheGraceDoesNotCover(t *testing.T) {
 	}{{1, 100 * ms, true, 0}, {1, 109 * ms, true, 0}, {1, 110 * ms, false, 1}, {1, 110 * ms, false, 1},
 		{2, 1000 * ms, false, 2}, {2, 0, false, 3}, {2, 1<<63 - 1, false, 4}, {3, 100 * ms, true, 4},
 		{3, 110 * ms, false, 5}} {
-		p.Shares[0].LeaderRestarted = false // what a new process of the leader means is another rule's
+		p.Shares[0].LeaderRestarted = false // rule R9 is tested elsewhere
 		now := 1000*ms + int64(i+1)*ms
 		p.LastHeard = now
 		var out []Effect
@@ -40,12 +40,11 @@ func TestALeaseThatTheGraceDoesNotCover(t *testing.T) {
 	}
 }
 
-// TestWhoDoesNotAnswerIsPromisedNothing: a leader that is heard, and does not hear, would keep its shards for ever. One
-// that says that it is unhealthy need not answer.
-func TestWhoDoesNotAnswerIsPromisedNothing(t *testing.T) {
+// Otherwise a leader that can send but not receive would keep its shards forever. A suspended leader need not respond.
+func TestUnresponsivePeerGetsNoLease(t *testing.T) {
 	for name, c := range map[string]struct {
 		answered  int64 // ms: when the last ping was sent that the leader has answered
-		unhealthy bool  // the leader was, as its ping before this one said
+		unhealthy bool  // the leader's previous ping reported a suspension
 		promised  bool
 	}{
 		"it answers":                    {1990, false, true},
@@ -65,11 +64,11 @@ func TestWhoDoesNotAnswerIsPromisedNothing(t *testing.T) {
 	}
 }
 
-// TestWhoIsSaidNotToAnswerYields: a leader without leases goes on alone, but while its backup says that it gets no
-// answers from here it leaves it to that to take over, for as long as that may take.
-func TestWhoIsSaidNotToAnswerYields(t *testing.T) {
+// A leader without leases continues without its backup. But if the backup reports it as unresponsive, it first gives
+// the backup time to take over.
+func TestLeaderReportedAsUnresponsiveYields(t *testing.T) {
 	for name, c := range map[string]struct {
-		silent, unanswered bool  // the backup says nothing; that it gets no answers
+		silent, unanswered bool  // the backup sends nothing; it reports this node as unresponsive
 		after              int64 // ms from the last lease to the proposal
 	}{
 		"the backup is silent":         {silent: true, after: 85},
@@ -99,9 +98,9 @@ func TestWhoIsSaidNotToAnswerYields(t *testing.T) {
 	}
 }
 
-// TestWhoIsAnsweredByNobody looks for the fault in itself: it asks for no leases, still promises them, says of nobody
-// that it does not answer, and leaves its shards to its backups for as long as these may need.
-func TestWhoIsAnsweredByNobody(t *testing.T) {
+// An isolated node requests no leases but still grants them, reports nobody as unresponsive, and gives its backups time
+// to take over.
+func TestIsolatedNode(t *testing.T) {
 	for _, unheard := range []bool{false, true} {
 		p, _ := stepAll(sessionAt(0, inSync, 1000*ms),
 			Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: []Claim{{0, 1}}, Now: 1000 * ms})
@@ -127,16 +126,15 @@ func TestWhoIsAnsweredByNobody(t *testing.T) {
 			}
 		}
 		if want := [2]int64{140, 140}; !unheard && (asked != want[0] || alone != want[1]) {
-			t.Errorf("another neighbour answers: asks until %d ms, goes on alone at %d, expected %v", asked, alone, want)
+			t.Errorf("another neighbour answers: asks until %d ms, drops the backup at %d, expected %v", asked, alone, want)
 		}
 		if want := [2]int64{40, 285}; unheard && (asked != want[0] || alone != want[1]) {
-			t.Errorf("nobody answers: asks until %d ms, goes on alone at %d, expected %v", asked, alone, want)
+			t.Errorf("nobody answers: asks until %d ms, drops the backup at %d, expected %v", asked, alone, want)
 		}
 	}
 }
 
-// TestWhatAFormerProcessPromisedIsWaitedOut, if it kept its promises for longer than this one does.
-func TestWhatAFormerProcessPromisedIsWaitedOut(t *testing.T) {
+func TestLongerPreviousGraceIsWaitedOut(t *testing.T) {
 	for _, c := range [][3]int64{{0, 120, 0}, {120, 120, 0}, {120, 1200, 0}, {1200, 120, 1200}} {
 		if got := WaitOut(c[0], c[1]); got != c[2] {
 			t.Errorf("former %d, now %d: %d, want %d", c[0], c[1], got, c[2])

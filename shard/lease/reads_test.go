@@ -6,12 +6,12 @@ import (
 	"tandem/shard"
 )
 
-// A leader that cannot read its data hands the leadership over, to a backup that asks for leases: one that cannot read
-// either asks for none.
-func TestWhoCannotReadHandsOver(t *testing.T) {
+// A leader that cannot read its data hands over to a backup that requests leases. A backup that cannot read requests
+// none.
+func TestLeaderThatCannotReadHandsOver(t *testing.T) {
 	for name, c := range map[string]struct {
 		trouble Event
-		asks    bool // the backup does
+		asks    bool // the backup requests leases
 	}{
 		"a read hangs":                {Event{Kind: ReadsChanged, Disk: shard.DiskSlow}, true},
 		"a read fails":                {Event{Kind: NoticeGiven, Notice: shard.ReadsFail}, true},

@@ -6,10 +6,9 @@ import (
 	"tandem/shard"
 )
 
-// A backup that has restarted together with its leader does not take over with a log that ends before the leader's,
-// however long the leader asks for no lease; one whose log has all of it does, once it has been told. Who has not
-// restarted needs no word (rule R24).
-func TestBackupsThatRestartAskTheLeader(t *testing.T) {
+// A backup that restarted together with its leader never takes over with a shorter log. With a complete log it takes
+// over once the leader has reported its position. A backup that did not restart need not wait (rule R24).
+func TestRestartedBackupWaitsForLeadersPosition(t *testing.T) {
 	ping := func(at int64, ends ...LastEntry) Event {
 		return Event{Kind: PingReceived, Store: 7, Start: 4, At: at, Lease: 100 * ms, LastEntries: ends, Now: at}
 	}
@@ -17,10 +16,10 @@ func TestBackupsThatRestartAskTheLeader(t *testing.T) {
 	views := Event{Kind: ViewsLearnt, Store: 7, Now: 510 * ms, Views: []shard.View{inSync, {}, {}}}
 	cases := []struct {
 		name     string
-		end      *LastEntry // what the leader tells from 700 ms on; nil: nothing
+		end      *LastEntry // what the leader reports from 700 ms on; nil: nothing
 		silent   bool       // the leader says nothing at all
 		compared bool       // the leader has compared the logs in this process
-		by       int64      // ms: proposed by then, and not before the word
+		by       int64      // ms: proposed by then, and not before the leader's report
 	}{
 		{"level", &LastEntry{0, 1, shard.Position{Epoch: 1, LSN: 9}}, false, false, 710},
 		{"the leader has less", &LastEntry{0, 1, shard.Position{Epoch: 1, LSN: 8}}, false, false, 710},
@@ -58,25 +57,25 @@ func TestBackupsThatRestartAskTheLeader(t *testing.T) {
 		}
 		told := c.end != nil && c.by > 0 && c.by < 1000 && first < 700
 		if (first > 0) != (c.by > 0) || first > c.by || told || (lacks > 0) != (c.by == 0) || lacks > 1 {
-			t.Errorf("%s: proposed at %d ms, expected by %d; says %d times what it lacks", c.name, first, c.by, lacks)
+			t.Errorf("%s: proposed at %d ms, expected by %d; %d LogBehind effects", c.name, first, c.by, lacks)
 		}
 	}
-	// learnt, and then backup all along
+	// A backup that did not restart takes over without waiting.
 	p, _ := stepAll(sessionAt(1, inSync, 1000*ms),
 		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Now: 1000 * ms})
 	p.Shares[0].Unverified = false
-	anew := Event{Kind: PingReceived, Store: 7, Start: 2, At: 2, Lease: 100 * ms, Now: 1001 * ms}
-	anew.LastEntries = []LastEntry{end(5, 99)}
-	if _, out := stepAll(p, anew, Event{Kind: Ticked, Now: 1002 * ms}); len(out) == 0 {
-		t.Error("it says nothing")
+	restart := Event{Kind: PingReceived, Store: 7, Start: 2, At: 2, Lease: 100 * ms, Now: 1001 * ms}
+	restart.LastEntries = []LastEntry{end(5, 99)}
+	if _, out := stepAll(p, restart, Event{Kind: Ticked, Now: 1002 * ms}); len(out) == 0 {
+		t.Error("no effects")
 	} else if n, _ := countEffects(out, Propose); n != 1 {
-		t.Errorf("who has not restarted waits for a word: %+v", out)
+		t.Errorf("a backup that did not restart waited for the leader: %+v", out)
 	}
 }
 
-// A proposal that was made before the leader was heard is repeated no more once the leader has said what is lacking,
-// and nothing is promised either.
-func TestProposalsOfABackupThatLacksWrites(t *testing.T) {
+// A backup stops repeating an earlier proposal once its leader reports a write that it is missing, and still grants no
+// leases.
+func TestBackupMissingWritesStopsProposing(t *testing.T) {
 	p := New(Config{Nodes: 3, Self: 1, Peer: 0, Shards: []int{0}, Number: 2,
 		LastEntries: []shard.Position{{Epoch: 1, LSN: 9}, {}, {}}, Timing: DefaultTiming()}, 500*ms)
 	p, _ = stepAll(p, Event{Kind: ViewsLearnt, Store: 7, Now: 510 * ms, Views: []shard.View{inSync, {}, {}}})
@@ -90,15 +89,15 @@ func TestProposalsOfABackupThatLacksWrites(t *testing.T) {
 	_, out = stepAll(p, append(append([]Event{ping}, ticksOf(705*ms, 1000*ms)...),
 		Event{Kind: RaftElected, Now: 1001 * ms})...)
 	if n, _ := countEffects(out, Propose); n > 0 {
-		t.Errorf("it proposes on: %+v", out)
+		t.Errorf("still proposing: %+v", out)
 	}
 	if n, pong := countEffects(out, SendPong); n != 1 || len(pong.Claims) > 0 {
-		t.Errorf("it promises: %+v", out)
+		t.Errorf("granted a lease: %+v", out)
 	}
 }
 
-// A leader that has restarted says where its logs end until it learns another view.
-func TestRestartedLeaderTellsItsLogsEnd(t *testing.T) {
+// A restarted leader reports where its logs end until it learns another view.
+func TestRestartedLeaderReportsItsPosition(t *testing.T) {
 	p := New(Config{Nodes: 3, Self: 0, Peer: 1, Shards: []int{0}, Number: 2,
 		LastEntries: []shard.Position{{Epoch: 1, LSN: 9}, {}, {}}, Timing: DefaultTiming()}, 500*ms)
 	p, _ = stepAll(p, Event{Kind: ViewsLearnt, Store: 7, Now: 510 * ms, Views: []shard.View{inSync, {}, {}}})
@@ -116,9 +115,9 @@ func TestRestartedLeaderTellsItsLogsEnd(t *testing.T) {
 	}
 }
 
-// A leader that has found that its backup lacks a write says so in its pings, for as long as the view stands: the backup
-// does not take over then, even if it hears no more from the leader.
-func TestLeaderTellsWhatItsBackupLacks(t *testing.T) {
+// A leader's pings name a write that its backup is missing for as long as the view lasts. The backup then does not take
+// over, even if the leader fails.
+func TestLeaderReportsMissingWrite(t *testing.T) {
 	lacked := shard.Position{Epoch: 1, LSN: 9}
 	_, out := stepAll(sessionAt(0, inSync, 1000*ms), append([]Event{{Kind: NoticeGiven, Notice: shard.BackupLacks,
 		Epoch: 1, Lacked: lacked, Now: 1001 * ms}}, ticksOf(1002*ms, 1025*ms)...)...)
@@ -141,9 +140,9 @@ func TestLeaderTellsWhatItsBackupLacks(t *testing.T) {
 	}
 }
 
-// The first process of a store leads what the initial view gives it, since nobody has led before it. A later process, or
-// one that first learns a later view, has restarted (rule R8).
-func TestFirstLeadersLeadAtOnce(t *testing.T) {
+// A store's first process leads the shards of the initial view. A later process, or one that first learns a later view,
+// counts as restarted (rule R8).
+func TestFirstLeadersLeadImmediately(t *testing.T) {
 	for _, c := range []struct {
 		number    uint64 // of the process
 		epoch     uint64

@@ -13,8 +13,8 @@ var (
 	alone  = shard.View{Epoch: 2, Leader: 0, Backup: 1}
 )
 
-// sessionAt returns the lease session of node 0 with node 1 over shard 0 of a cluster of three, that began at 0 and
-// knows a view.
+// sessionAt returns the session of node self (0 or 1) with the other node, for shard 0 of a three-node cluster. The
+// process started at 0 and learns the view v at now.
 func sessionAt(self int, v shard.View, now int64) Session {
 	p := New(Config{Nodes: 3, Self: self, Peer: 1 - self, Shards: []int{0}, Number: 2,
 		Timing: DefaultTiming()}, 0)
@@ -33,7 +33,7 @@ func stepAll(p Session, events ...Event) (Session, []Effect) {
 	return p, out
 }
 
-// ticks are what a lease session that is not paused gets every 5 ms.
+// ticksOf returns a tick every 5 ms, as a process that is not paused gets.
 func ticksOf(from, to int64) (list []Event) {
 	for now := from; now <= to; now += 5 * ms {
 		list = append(list, Event{Kind: Ticked, Now: now})
@@ -50,8 +50,8 @@ func countEffects(effects []Effect, kind EffectKind) (n int, last Effect) {
 	return n, last
 }
 
-// Good-bye is a ping of the next start: nothing is promised or asked for after it, and what the peer had promised is
-// free at once.
+// A goodbye is a ping with the next start. The node neither grants nor requests leases afterwards, and the peer's
+// promises end immediately.
 func TestGoodbyeFreesThePeer(t *testing.T) {
 	leaver, out := stepAll(sessionAt(1, inSync, 1000*ms), Event{Kind: GoodbyeAsked, Now: 1000 * ms})
 	_, bye := countEffects(out, SendPing)
@@ -61,7 +61,7 @@ func TestGoodbyeFreesThePeer(t *testing.T) {
 	_, out = stepAll(leaver, append(ticksOf(1005*ms, 1300*ms),
 		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: []Claim{{0, 1}}, Now: 1300 * ms})...)
 	if len(out) != 0 {
-		t.Errorf("after good-bye: %+v", out)
+		t.Errorf("after the goodbye: %+v", out)
 	}
 	stayer, _ := stepAll(sessionAt(0, inSync, 1000*ms),
 		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: []Claim{{0, 1}}, Now: 1000 * ms})
@@ -73,7 +73,7 @@ func TestGoodbyeFreesThePeer(t *testing.T) {
 	}
 }
 
-// A backup whose leader says that its former process is gone takes the shard at once (rule R9).
+// A backup takes over as soon as its leader reports a restart (rule R9).
 func TestBackupOfARestartedLeader(t *testing.T) {
 	p, _ := stepAll(sessionAt(1, inSync, 1000*ms),
 		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: []Claim{{0, 1}}, Now: 1000 * ms})
@@ -88,8 +88,7 @@ func TestBackupOfARestartedLeader(t *testing.T) {
 	}
 }
 
-// A handing over that takes too long is called off.
-func TestHandingOverIsCalledOff(t *testing.T) {
+func TestSlowHandoverIsCancelled(t *testing.T) {
 	p := sessionAt(0, inSync, 1000*ms)
 	p, _ = stepAll(p, Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: []Claim{{0, 1}}, Now: 1001 * ms},
 		Event{Kind: LeaveAsked, Now: 1002 * ms})
@@ -99,21 +98,21 @@ func TestHandingOverIsCalledOff(t *testing.T) {
 	}
 	p, out = stepAll(p, ticksOf(1010*ms, 1055*ms)...)
 	if n, _ := countEffects(out, TellDrain); n != 0 {
-		t.Errorf("called off too early: %+v", out)
+		t.Errorf("cancelled too early: %+v", out)
 	}
 	p, out = stepAll(p, Event{Kind: Ticked, Now: 1060 * ms})
 	if n, told := countEffects(out, TellDrain); n != 1 || told.Until != 0 {
-		t.Errorf("not called off: %+v", out)
+		t.Errorf("not cancelled: %+v", out)
 	}
 	_, out = stepAll(p, Event{Kind: NoticeGiven, Notice: shard.Drained, Epoch: 1, Now: 1061 * ms})
 	if n, _ := countEffects(out, Propose); n != 0 {
-		t.Errorf("handed over after it was called off: %+v", out)
+		t.Errorf("handed over after it was cancelled: %+v", out)
 	}
 }
 
-// Who has handed a leadership over does not take it back before the new leader has had the time to ask for a promise,
-// and not at all while it is leaving.
-func TestWhatIsHandedOverIsNotTakenBack(t *testing.T) {
+// After a handover, the former leader does not take the shard back before the new one has had time to request a lease,
+// and never while it is leaving.
+func TestHandoverIsNotReversed(t *testing.T) {
 	handed := shard.View{Epoch: 2, Leader: 1, Backup: 0, InSync: true}
 	for _, leaves := range []bool{false, true} {
 		p, _ := stepAll(sessionAt(0, inSync, 1000*ms), ticksOf(1005*ms, 1040*ms)...)
@@ -125,7 +124,7 @@ func TestWhatIsHandedOverIsNotTakenBack(t *testing.T) {
 		}
 		p, out := stepAll(p, append(learnt, ticksOf(1501*ms, 1615*ms)...)...)
 		if n, _ := countEffects(out, Propose); n != 0 {
-			t.Errorf("leaves %v: taken back at once", leaves)
+			t.Errorf("leaves %v: taken back immediately", leaves)
 		}
 		_, out = stepAll(p, ticksOf(1620*ms, 3000*ms)...)
 		if n, _ := countEffects(out, Propose); leaves != (n == 0) {
@@ -134,8 +133,8 @@ func TestWhatIsHandedOverIsNotTakenBack(t *testing.T) {
 	}
 }
 
-// A leader alone that is to leave asks its replica, once, to have somebody to hand over to.
-func TestLeaverThatLeadsAlone(t *testing.T) {
+// A leaving leader without a backup drains once, so that its replica readmits a backup to hand over to.
+func TestLeavingLeaderWithoutBackup(t *testing.T) {
 	p := sessionAt(0, shard.View{Epoch: 1, Leader: 0, Backup: 1}, 1000*ms)
 	_, out := stepAll(p, ticksOf(1001*ms, 1100*ms)...)
 	if n, _ := countEffects(out, TellDrain); n != 0 {
@@ -147,15 +146,15 @@ func TestLeaverThatLeadsAlone(t *testing.T) {
 	}
 }
 
-// A leader that goes on after a pause waits for answers before it takes its backup for silent; one that was not paused
-// does not.
-func TestPauseIsNoSilence(t *testing.T) {
+// A leader that resumes after a pause waits for responses before it times out its backup. One that was not paused does
+// not.
+func TestPauseDoesNotTimeOutTheBackup(t *testing.T) {
 	p := sessionAt(0, inSync, 1000*ms)
 	p, _ = stepAll(p, Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: []Claim{{0, 1}}, Now: 1001 * ms},
 		Event{Kind: Ticked, Now: 1001 * ms})
 	paused, out := stepAll(p, Event{Kind: Ticked, Now: 1120 * ms})
 	if n, _ := countEffects(out, Propose); n != 0 {
-		t.Errorf("alone at once: %+v", out)
+		t.Errorf("dropped the backup immediately: %+v", out)
 	}
 	_, out = stepAll(paused, ticksOf(1125*ms, 1170*ms)...)
 	if n, _ := countEffects(out, Propose); n != 1 {
@@ -167,8 +166,7 @@ func TestPauseIsNoSilence(t *testing.T) {
 	}
 }
 
-// A backup that goes on after a pause gives the leader's pings a moment before it takes the shard; a leader that says
-// nothing loses it.
+// A backup that resumes after a pause waits briefly for its leader's pings, and takes over if none arrive.
 func TestBackupAfterAPause(t *testing.T) {
 	ping := func(now int64) Event {
 		return Event{Kind: PingReceived, Store: 7, Start: 1, At: now, Lease: 100 * ms, Claims: []Claim{{0, 1}}, Now: now}
@@ -177,7 +175,7 @@ func TestBackupAfterAPause(t *testing.T) {
 		{Kind: Ticked, Now: 1205 * ms}}
 	p, out := stepAll(sessionAt(1, inSync, 1000*ms), wake...)
 	if n, _ := countEffects(out, Propose); n != 0 {
-		t.Errorf("taken at once: %+v", out)
+		t.Errorf("took over immediately: %+v", out)
 	}
 	pong := Event{Kind: PongReceived, Store: 7, At: 1205 * ms, Now: 1209 * ms}
 	_, out = stepAll(p, append([]Event{pong, ping(1210 * ms)}, ticksOf(1215*ms, 1300*ms)...)...)
@@ -196,8 +194,8 @@ func TestBackupAfterAPause(t *testing.T) {
 	}
 }
 
-// A backup that is damaged while it is not in sync asks for a new epoch, once.
-func TestDamagedBackupAsksForAnEpoch(t *testing.T) {
+// A corrupt backup that is out of sync proposes a new epoch, once.
+func TestCorruptBackupProposesAnEpoch(t *testing.T) {
 	_, out := stepAll(sessionAt(1, alone, 1000*ms), Event{Kind: NoticeGiven, Notice: shard.CopyDamaged, Epoch: 2,
 		Now: 1000 * ms}, Event{Kind: Ticked, Now: 1001 * ms}, Event{Kind: Ticked, Now: 1002 * ms})
 	if n, asked := countEffects(out, Propose); n != 1 || asked.Proposals[0] != (shard.Proposal{Shard: 0, Epoch: 2,
@@ -206,9 +204,9 @@ func TestDamagedBackupAsksForAnEpoch(t *testing.T) {
 	}
 }
 
-// A process promises nothing that its former process may have promised otherwise: its first view is free a grace after
-// its start (rule R5).
-func TestStartIsTakenForAPromise(t *testing.T) {
+// A process honours whatever its predecessor may have promised, by waiting for a grace period after its start (rule
+// R5).
+func TestStartCountsAsAPromise(t *testing.T) {
 	p := New(Config{Nodes: 3, Self: 1, Peer: 0, Shards: []int{0}, Number: 2,
 		Timing: DefaultTiming()}, 500*ms)
 	p, out := stepAll(p, Event{Kind: ViewsLearnt, Store: 7, Now: 510 * ms, Views: []shard.View{inSync, {}, {}}})
@@ -225,9 +223,9 @@ func TestStartIsTakenForAPromise(t *testing.T) {
 	}
 }
 
-// A process that is older than a grace when it learns its views has heeded no ping before: it gives the leader a grace
-// to be heard (rule R24).
-func TestViewsThatComeLateGiveTheLeaderTime(t *testing.T) {
+// A process ignores pings until it learns its views. However late that is, its leader then gets a full grace period
+// (rule R24).
+func TestLateViewsGiveTheLeaderTime(t *testing.T) {
 	p := New(Config{Nodes: 3, Self: 1, Peer: 0, Shards: []int{0}, Number: 2,
 		LastEntries: []shard.Position{{Epoch: 1, LSN: 9}, {}, {}}, Timing: DefaultTiming()}, 500*ms)
 	p, _ = stepAll(p, ticksOf(505*ms, 895*ms)...)
@@ -245,8 +243,8 @@ func TestViewsThatComeLateGiveTheLeaderTime(t *testing.T) {
 	}
 }
 
-// Pings and answers of another store are dropped (rule R13).
-func TestAnotherStoreIsNotHeard(t *testing.T) {
+// Pings and pongs from another store are ignored (rule R13).
+func TestAnotherStoreIsIgnored(t *testing.T) {
 	for _, e := range []Event{
 		{Kind: PingReceived, Store: 8, Start: 1, At: 1, Lease: 100 * ms, Claims: []Claim{{0, 1}}, Now: 1001 * ms},
 		{Kind: PongReceived, Store: 8, At: 1000 * ms, Claims: []Claim{{0, 1}}, Now: 1001 * ms},
@@ -258,17 +256,17 @@ func TestAnotherStoreIsNotHeard(t *testing.T) {
 	}
 }
 
-// A node whose disk is unhealthy neither asks nor promises, but says how it is; two that are unhealthy together, as
-// when they share a disk, go on as if they were well, since nobody could take over from them (rule R12).
+// A suspended node reports its state, and neither requests nor grants leases. Two suspended nodes, as on a shared disk,
+// continue normally, since neither could take over (rule R12).
 func TestUnhealthyNodesTogether(t *testing.T) {
 	ping := Event{Kind: PingReceived, Store: 7, Start: 1, At: 1000 * ms, Lease: 100 * ms, Claims: []Claim{{0, 1}},
 		Now: 1000 * ms}
 	p, out := stepAll(sessionAt(0, inSync, 1000*ms), Event{Kind: DiskChanged, Disk: shard.DiskSlow, Now: 1000 * ms}, ping)
 	if n, fx := countEffects(out, SendPing); n != 1 || !fx.Unhealthy || len(fx.Claims) > 0 {
-		t.Fatalf("it turns unhealthy: %+v", out)
+		t.Fatalf("on suspension: %+v", out)
 	}
 	if n, _ := countEffects(out, SendPong); n != 0 {
-		t.Fatalf("alone it promises: %+v", out)
+		t.Fatalf("responded to a healthy peer: %+v", out)
 	}
 	ping.Unhealthy, ping.At, ping.Now = true, 1010*ms, 1010*ms
 	p, out = stepAll(p, ping, Event{Kind: NoticeGiven, Notice: shard.BackupTimedOut, Epoch: 1, Now: 1010 * ms},
@@ -279,25 +277,24 @@ func TestUnhealthyNodesTogether(t *testing.T) {
 		t.Errorf("both are unhealthy: %+v", out)
 	}
 	if n, _ := countEffects(out, Propose); n != 0 {
-		t.Errorf("it blames a backup that waits for the disk as it does: %+v", out)
+		t.Errorf("dropped a backup that shares the slow disk: %+v", out)
 	}
 	ping.Unhealthy, ping.At, ping.Now = false, 1015*ms, 1025*ms // a ping that is older than the newest would not count
 	p, out = stepAll(p, ping)
 	if n, _ := countEffects(out, SendPong); n != 0 {
-		t.Errorf("the peer is well again: %+v", out)
+		t.Errorf("after the peer recovered: %+v", out)
 	}
 	_, out = stepAll(p, append([]Event{{Kind: DiskChanged, Now: 1150 * ms}}, ticksOf(1150*ms, 1180*ms)...)...)
 	if n, _ := countEffects(out, Propose); n != 0 {
-		t.Errorf("well again, it takes its own silence for the peer's: %+v", out)
+		t.Errorf("blamed the peer for its own suspension: %+v", out)
 	}
 	if n, fx := countEffects(out, SendPing); n == 0 || fx.Unhealthy || len(fx.Claims) != 1 {
-		t.Errorf("well again: %+v", out)
+		t.Errorf("after recovery: %+v", out)
 	}
 }
 
-// Nothing is handed to a neighbour that is about to stop, neither by a node that is leaving too nor because placement
-// wants it there.
-func TestNothingIsHandedToWhoLeaves(t *testing.T) {
+// A peer that is about to stop gets no shard, even if this node is leaving too or the peer is the preferred leader.
+func TestNoHandoverToALeavingPeer(t *testing.T) {
 	led := shard.View{Epoch: 2, Leader: 1, Backup: 0, InSync: true} // placement wants node 0
 	for name, c := range map[string]struct{ leaves, peerLeaves, handed bool }{
 		"placement wants it": {false, false, true}, "the peer leaves": {false, true, false},
@@ -311,7 +308,7 @@ func TestNothingIsHandedToWhoLeaves(t *testing.T) {
 		if c.leaves {
 			p, _ = stepAll(p, Event{Kind: LeaveAsked, Now: 1000 * ms})
 		}
-		p.Timing.Silent = 1 << 40 // no answers are wanted here
+		p.Timing.Silent = 1 << 40 // disable timeouts
 		_, out := stepAll(p, ticksOf(1005*ms, 2100*ms)...)
 		if n, _ := countEffects(out, TellDrain); n > 0 != c.handed {
 			t.Errorf("%s: %d times", name, n)
@@ -319,16 +316,15 @@ func TestNothingIsHandedToWhoLeaves(t *testing.T) {
 	}
 }
 
-// A node that leads for the one before it, too, hands half of its own shards to the one behind it, but only once that
-// has lasted.
-func TestWhoLeadsForALostNodeSharesItsLoad(t *testing.T) {
+// A node that has taken over its predecessor's shards hands half of its own to its successor, after a delay.
+func TestLoadOfALostNodeIsShared(t *testing.T) {
 	own, lost := shard.View{Epoch: 1, Leader: 1, Backup: 2, InSync: true}, shard.View{Epoch: 2, Leader: 1, Backup: 0}
 	views := []shard.View{inSync, own, {}, inSync, own, {}}
 	p := New(Config{Nodes: 3, Self: 1, Peer: 2, Shards: []int{1, 4}, Number: 1, Timing: DefaultTiming()}, 0)
 	p, _ = stepAll(p, Event{Kind: ViewsLearnt, Store: 7, Views: views, Now: ms},
 		Event{Kind: PongReceived, Store: 7, At: ms, Claims: []Claim{{1, 1}, {4, 1}}, Now: ms},
 		Event{Kind: PingReceived, Store: 7, Start: 1, At: ms, Lease: 100 * ms, Claims: []Claim{{1, 1}, {4, 1}}, Now: ms})
-	p.Timing.Silent = 1 << 40 // no answers are wanted here
+	p.Timing.Silent = 1 << 40 // disable timeouts
 	p, out := stepAll(p, ticksOf(5*ms, 3000*ms)...)
 	if n, _ := countEffects(out, TellDrain); n > 0 {
 		t.Fatalf("no node is lost, and %d shards are handed over", n)
@@ -345,9 +341,9 @@ func TestWhoLeadsForALostNodeSharesItsLoad(t *testing.T) {
 	}
 }
 
-// What a neighbour's process has said of itself counts no longer once another store has taken its place, and that it
-// leaves no longer once the connection to it broke: who is there then is waited for by a node that leaves.
-func TestWhatAFormerProcessSaidIsForgotten(t *testing.T) {
+// The peer's status is forgotten when its store is replaced. That it is leaving is also forgotten when the connection
+// breaks, so that a leaving node waits for the next process.
+func TestStalePeerStatusIsForgotten(t *testing.T) {
 	said := Event{Kind: PingReceived, Store: 7, Start: 9, At: 5000 * ms, Lease: 1 << 40, Unhealthy: true, Leaving: true,
 		Now: 1000 * ms}
 	p, _ := stepAll(sessionAt(0, inSync, 1000*ms), said)
@@ -365,6 +361,6 @@ func TestWhatAFormerProcessSaidIsForgotten(t *testing.T) {
 	}
 	said.At, said.Now = 5001*ms, 1003*ms
 	if p, _ = stepAll(p, said); !p.PeerLeaves {
-		t.Error("it says again that it leaves, and is not heard")
+		t.Error("a repeated report that the peer is leaving was ignored")
 	}
 }

@@ -2,10 +2,10 @@ package lease
 
 // The limits of a session's slack, in ns.
 const (
-	idleRoundTrip = 5 * 1000 * 1000  // a ping that takes no longer earns none
-	slackFactor   = 6                // of the time that a ping takes beyond that
-	maxSlack      = 30 * 1000 * 1000 // more would make a takeover soon after another fault miss the budget
-	slackDecay    = 50               // ns in which it shrinks by one
+	idleRoundTrip = 5 * 1000 * 1000  // round trips up to this long add no slack
+	slackFactor   = 6                // multiplies the part of a round trip above idleRoundTrip
+	maxSlack      = 30 * 1000 * 1000 // with more, a takeover soon after another fault would miss the latency bound
+	slackDecay    = 50               // the slack shrinks by 1 ns in this many ns
 )
 
 // nextSlack returns by how many ns the peer's timeouts are extended (rule R30). On a saturated machine pings are slow
@@ -22,7 +22,7 @@ func nextSlack(p *Session, e *Event) int64 {
 	}
 
 	trip := e.Now - e.At
-	if trip > p.Timing.Grace+p.Slack { // an outage, and no measure of load
+	if trip > p.Timing.Grace+p.Slack { // an outage, which says nothing about load
 		return p.Slack
 	}
 

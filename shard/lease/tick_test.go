@@ -6,10 +6,9 @@ import (
 	"tandem/shard"
 )
 
-// TestTicksAndPingsGoByTheBeat: a lease session to which nothing can come due pings and is ticked at each beat of its
-// clock, however late the tick before was; one to which something can is ticked in between, too. A leader that waits for
-// the first promise in its view pings as often.
-func TestTicksAndPingsGoByTheBeat(t *testing.T) {
+// An idle session ticks and pings at multiples of the ping interval, however late the previous tick was. It ticks more
+// often when something could become due, and a leader pings more often until its first lease in a view.
+func TestTicksAndPingsAreAligned(t *testing.T) {
 	p := sessionAt(0, inSync, 1000*ms)
 	if TickAfter(&p, 1001*ms) != 4*ms {
 		t.Errorf("a leader without a promise in its view: the next tick after %d", TickAfter(&p, 1001*ms))

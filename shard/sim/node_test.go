@@ -303,8 +303,17 @@ func (w *simWorld) stepSessionOn(n *simNode, peer int, from *simStream, e *lease
 			e.Elsewhere = max(e.Elsewhere, lease.AnsweredAt(p))
 		}
 	}
+
+	var shares [8]lease.Share // keeps the copy off the heap
+	before := *n.sessions[peer]
+	before.Shares = append(shares[:0], before.Shares...)
+
 	p, out := lease.Step(*n.sessions[peer], e, nil)
 	*n.sessions[peer] = p
+	if err := lease.CheckStep(&before, &p, e, out); err != nil {
+		w.fail("node %d, lease session with node %d: invariant violated: %v", n.number, peer, err)
+	}
+
 	if w.observer != nil {
 		w.observer(n, fmt.Sprint("lease with db-", peer), e, out)
 	}

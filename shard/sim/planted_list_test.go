@@ -49,54 +49,54 @@ var plantedBugs = []planted{
 	{rule: "R2", name: "a former leader's applied LSN is kept", unreached: "every later leader has what an earlier one applied, so the old LSN is still safe", edits: []edit{
 		{"../replica/view.go", "\t\tr.Backing.LeaderApplied = 0\n", ""}}},
 	{rule: "R3", name: "an unresponsive neighbour is granted leases", seed: 207, single: true, edits: []edit{
-		{"../lease/steps.go", "covered && !unanswered && agreed", "covered && agreed"}}},
-	{rule: "R3", name: "a leader that is reported as unresponsive continues without its backup", unreached: "a leader waits for a backup that pings (R29), which mostly takes over first; TestWhoIsSaidNotToAnswerYields covers it", edits: []edit{
-		{"../lease/steps.go", "return told &&", "return told && now < 0 &&"}}},
+		{"../lease/ping.go", "covered && !unanswered && eligible", "covered && eligible"}}},
+	{rule: "R3", name: "a leader that is reported as unresponsive continues without its backup", unreached: "a leader waits for a backup that pings (R29), which mostly takes over first; TestLeaderReportedAsUnresponsiveYields covers it", edits: []edit{
+		{"../lease/tick.go", "return reported &&", "return reported && now < 0 &&"}}},
 	{rule: "R3", name: "an isolated leader continues without its backup", seed: 40532396646336245, single: true, edits: []edit{
-		{"../lease/session.go", "	p.Unheard = unheard", "	p.Unheard = unheard && e.Now < 0"}}},
+		{"../lease/step.go", "p.Unheard = isolated", "p.Unheard = isolated && e.Now < 0"}}},
 	{rule: "R3", name: "a lease starts at the pong instead of the ping", seed: 941252322120434660, edits: []edit{
-		{"../lease/steps.go", "Until: e.At + p.Timing.Lease", "Until: e.Now + p.Timing.Lease"}}},
+		{"../lease/ping.go", "Until: e.At + p.Timing.Lease", "Until: e.Now + p.Timing.Lease"}}},
 	{rule: "R3", name: "a promise is forgotten at a view change", seed: 382805968326492914, edits: []edit{
-		{"../lease/steps.go", "s.Proposed, s.Drain, s.Steady = shard.View{}, 0, 0\n", "s.Proposed, s.Drain, s.Steady = shard.View{}, 0, 0\n		s.Answered = e.Now - p.Timing.Grace\n"}}},
-	{rule: "R3", name: "a promise is forgotten at a restart", unreached: "not hit in thousands of seeds: the backup must restart, learn its view and win within 100 ms, just when its leader is cut off; TestStartIsTakenForAPromise covers it", edits: []edit{
+		{"../lease/view.go", "s.Proposed = shard.View{}\n", "s.Proposed = shard.View{}\n\t\ts.Answered = e.Now - p.Timing.Grace\n"}}},
+	{rule: "R3", name: "a promise is forgotten at a restart", unreached: "not hit in thousands of seeds: the backup must restart, learn its view and win within 100 ms, just when its leader is cut off; TestStartCountsAsAPromise covers it", edits: []edit{
 		{"../lease/session.go", "Share{Shard: s, Answered: now}", "Share{Shard: s, Answered: now - c.Timing.Grace}"}}},
 	{rule: "R3", name: "the grace has no margin for clock drift", seed: 2918, slow: true, edits: []edit{
-		{"../lease/session.go", "Grace: 120 * ms", "Grace: 92 * ms"},
+		{"../lease/timing.go", "Grace:     120 * ms", "Grace: 92 * ms"},
 		{"../greeting.go", "grace >= lease && grace-lease >= lease/Drift", "lease < 1<<62"},
-		{"../lease/steps.go", "shard.Covers(p.Timing.Grace, e.Lease)", "e.Lease < 1<<62"}}},
-	{rule: "R24", name: "a leader does not tell its backup which write it is missing", unreached: "a log must lose its end just before the leader becomes unresponsive, which two in some 15,000 seeds do; TestLeaderTellsWhatItsBackupLacks covers it", edits: []edit{
-		{"../lease/steps.go", "case told && s.Lacked.LSN > 0:", "case told && s.Lacked.LSN > 0 && s.Restarted:"}}},
+		{"../lease/ping.go", "shard.Covers(p.Timing.Grace, e.Lease)", "e.Lease < 1<<62"}}},
+	{rule: "R24", name: "a leader does not tell its backup which write it is missing", unreached: "a log must lose its end just before the leader becomes unresponsive, which two in some 15,000 seeds do; TestLeaderReportsMissingWrite covers it", edits: []edit{
+		{"../lease/ping.go", "&& s.Lacked.LSN > 0:", "&& s.Lacked.LSN > 0 && s.Restarted:"}}},
 	{rule: "R25", name: "a lease is granted that is longer than the granting node's grace", seed: 618, edits: []edit{
-		{"../lease/steps.go", "shard.Covers(p.Timing.Grace, e.Lease)", "e.Lease < 1<<62"}}},
-	{rule: "R25", name: "a node that restarts with a shorter grace forgets its earlier promises", unreached: "only one run in many thousands hits it; TestWhatAFormerProcessPromisedIsWaitedOut covers it", edits: []edit{
-		{"../lease/session.go", "	if former > grace {\n		return former\n	}\n	return 0\n", "	return 0\n"}}},
+		{"../lease/ping.go", "shard.Covers(p.Timing.Grace, e.Lease)", "e.Lease < 1<<62"}}},
+	{rule: "R25", name: "a node that restarts with a shorter grace forgets its earlier promises", unreached: "only one run in many thousands hits it; TestLongerPreviousGraceIsWaitedOut covers it", edits: []edit{
+		{"../lease/timing.go", "\tif former > grace {\n\t\treturn former\n\t}\n\treturn 0\n", "\treturn 0\n"}}},
 	{rule: "R25", name: "handshakes accept incompatible lease times, and pings omit theirs", seed: 618, edits: []edit{
 		{"../greeting.go", "grace >= lease && grace-lease >= lease/Drift", "lease < 1<<62"},
-		{"../lease/steps.go", "At: now, Lease: p.Timing.Lease, Unhealthy", "At: now, Lease: 1, Unhealthy"}}},
+		{"../lease/ping.go", "Lease:       p.Timing.Lease,", "Lease: 1,"}}},
 	{rule: "R3", name: "leases are still granted after proposing a view change", seed: 3, single: true, slow: true, edits: []edit{
-		{"../lease/steps.go", "v.Epoch == s.View.Epoch && s.Proposed.Epoch == 0", "v.Epoch == s.View.Epoch"}}},
+		{"../lease/ping.go", "if s.Proposed.Epoch > 0 || e.Unhealthy", "if e.Unhealthy"}}},
 	{rule: "R3", name: "a lease for any epoch is accepted", unreached: "promises do not depend on epochs and outlast every lease, so a lease of an older epoch is still backed by one", edits: []edit{
-		{"../lease/steps.go", "agreed := s.Known && v.Shard == s.Shard && v.Epoch == s.View.Epoch &&", "agreed := s.Known && v.Shard == s.Shard &&"},
-		{"../lease/steps.go", "if !s.Known || v.Shard != s.Shard || v.Epoch != s.View.Epoch {", "if !s.Known || v.Shard != s.Shard {"},
-		{"../lease/steps.go", "Epoch: v.Epoch, Until: e.At", "Epoch: s.View.Epoch, Until: e.At"}}},
+		{"../lease/ping.go", "if claim.Shard != s.Shard || claim.Epoch != s.View.Epoch {", "if claim.Shard != s.Shard {"},
+		{"../lease/ping.go", "if !s.Known || claim.Shard != s.Shard || claim.Epoch != s.View.Epoch {", "if !s.Known || claim.Shard != s.Shard {"},
+		{"../lease/ping.go", "Epoch: claim.Epoch, Until: e.At", "Epoch: s.View.Epoch, Until: e.At"}}},
 	{rule: "R3", name: "a lease survives a view change", unreached: "promises do not depend on epochs and outlast every lease, so a lease of an older view is still backed by one", edits: []edit{
 		{"../replica/view.go", "r.LeaseUntil = 0", "_ = r.LeaseUntil"}}},
 	{rule: "R4", name: "a leader in sync needs no lease", seed: 194, edits: []edit{
 		{"../replica/serve.go", "if now < r.LeaseUntil {", "if now < r.LeaseUntil || isLeader {"}}},
 	{rule: "R5", name: "a leader without a backup serves immediately", seed: 382805968326492914, edits: []edit{
-		{"../lease/steps.go", "FreeFrom: s.Answered + p.Timing.Grace", "FreeFrom: 0"}}},
+		{"../lease/view.go", "FreeFrom:  s.Answered + p.Timing.Grace", "FreeFrom: 0"}}},
 	{rule: "R5", name: "the backup takes over without waiting for its promise", seed: 67553994410557480, edits: []edit{
-		{"../lease/steps.go", "max(s.Answered, s.Since) + max(p.Timing.Grace, timeout)", "s.Answered + p.Timing.Grace/2"},
-		{"../lease/steps.go", "FreeFrom: s.Answered + p.Timing.Grace", "FreeFrom: s.Answered"}}},
+		{"../lease/tick.go", "max(s.Answered, s.Since) + max(p.Timing.Grace, timeout)", "s.Answered + p.Timing.Grace/2 + 0*timeout"},
+		{"../lease/view.go", "FreeFrom:  s.Answered + p.Timing.Grace", "FreeFrom: s.Answered"}}},
 	{rule: "R6", name: "a proposal wins regardless of its epoch", seed: 206, edits: []edit{
 		{"../views/state.go", "old.Epoch == p.Epoch && p.View.Epoch == p.Epoch+1 &&", "old.Epoch >= p.Epoch &&"},
 		{"../views/state.go", "views[p.Shard] = p.View", "views[p.Shard] = shard.View{old.Epoch + 1, p.View.Leader, p.View.Backup, p.View.InSync}"}}},
 	{rule: "R6", name: "a replica out of sync becomes leader", seed: 4, edits: []edit{
-		{"../lease/steps.go", "		case s.View.InSync && !p.Leaving:", "		default:"},
+		{"../lease/tick.go", "\t\tcase s.View.InSync && !p.Leaving:", "\t\tdefault:"},
 		{"../views/state.go", "p.View.Backup == old.Leader && old.InSync", "p.View.Backup == old.Leader"}}},
 	{rule: "R6", name: "an open proposal is not repeated", seed: 11, single: true, edits: []edit{
-		{"../lease/steps.go", "(s.AskedAt == 0 || now-s.AskedAt >= p.Timing.AskEvery)", "s.AskedAt == 0"},
-		{"../lease/steps.go", "		p.Shares[i].AskedAt = 0\n", "		_ = i\n"}}},
+		{"../lease/view.go", "s.AskedAt == 0 || now-s.AskedAt >= p.Timing.AskEvery", "s.AskedAt == 0"},
+		{"../lease/view.go", "\t\tp.Shares[i].AskedAt = 0\n", "\t\t_ = i\n"}}},
 	{rule: "R6", name: "a node that is out of contact still proposes", seed: 67553994410573565, single: true, edits: []edit{
 		{"../views/message.go", "if m.GetFrom() == c.Self && !c.inContact {", "if m.GetFrom() == 0 {"}}},
 	{rule: "R6", name: "a Raft leader without a quorum still resets election timers", unreached: "its connections break soon after, which also stops it from resetting timers; TestServiceLeaderThatHearsNobody covers it", edits: []edit{
@@ -112,16 +112,16 @@ var plantedBugs = []planted{
 	{rule: "R7", name: "a broken stream undoes the re-admission barrier", seed: 544935554911830026, edits: []edit{
 		{"../replica/leader.go", "r.Repair = Repair{AckRequired: r.Repair.AckRequired, Barrier: max(r.Repair.Barrier, r.Log.Submitted)}", "r.Repair = Repair{}"}}},
 	{rule: "R8", name: "a restarted leader keeps leading", seed: 92, edits: []edit{
-		{"../lease/steps.go", "s.Restarted = v.Leader == p.Self && (former || s.Restarted && v.InSync)", "s.Restarted = former && false"}}},
+		{"../lease/view.go", "s.Restarted = v.Leader == p.Self && (inherited || s.Restarted && v.InSync)", "s.Restarted = inherited && false"}}},
 	{rule: "R8", name: "a restarted leader without a backup keeps its epoch", seed: 2234, slow: true, edits: []edit{
-		{"../lease/steps.go", "s.Restarted = v.Leader == p.Self && (former || s.Restarted && v.InSync)", "s.Restarted = v.Leader == p.Self && v.InSync && (former || s.Restarted)"}}},
+		{"../lease/view.go", "s.Restarted = v.Leader == p.Self && (inherited || s.Restarted && v.InSync)", "s.Restarted = v.Leader == p.Self && v.InSync && (inherited || s.Restarted)"}}},
 	{rule: "R8", name: "a restarted node trusts the views on its disk", seed: 4390, slow: true, edits: []edit{
 		{"../views/load.go", "CatchingUp:    true,", ""}}},
 	{rule: "R9", name: "a restarted leader requests leases, and its backup keeps granting them", seed: 99, single: true, edits: []edit{
-		{"../lease/steps.go", "s.LeaderRestarted = s.View.InSync", "s.LeaderRestarted = false"},
-		{"../lease/steps.go", "s.Proposed.Epoch == 0 && !s.Restarted &&", "s.Proposed.Epoch == 0 &&"}}},
+		{"../lease/ping.go", "s.LeaderRestarted = s.View.InSync", "s.LeaderRestarted = false"},
+		{"../lease/ping.go", "s.Proposed.Epoch == 0 && !s.Restarted &&", "s.Proposed.Epoch == 0 &&"}}},
 	{rule: "R9", name: "a restarted leader waits for its backup forever", seed: 112589990684262538, edits: []edit{
-		{"../lease/steps.go", "!s.View.InSync || now-s.Since > p.Timing.FreshFor, Restart", "!s.View.InSync, Restart"}}},
+		{"../lease/tick.go", "due = !s.View.InSync || now-s.Since > p.Timing.FreshFor", "due = !s.View.InSync"}}},
 	{rule: "R10", name: "a new leader serves before its disk has every write", unreached: "a disk that takes as long as a grace is unhealthy by then (R12), and a leadership is handed over only when everything is stored", edits: []edit{
 		{"../replica/view.go", "r.Leading.Takeover = r.Log.Submitted", "r.Leading.Takeover = 0"}}},
 	{rule: "R10", name: "a new leader forgets the request ids that it received as backup", seed: 4, edits: []edit{
@@ -133,16 +133,16 @@ var plantedBugs = []planted{
 	{rule: "R12", name: "a Raft leader that steps down in a stall waits a full timeout to campaign", unreached: "nodes stay in Raft while all disks stall (R29), so their leader seldom steps down; TestServiceLeaderThatStepsDownStandsAgain covers it", edits: []edit{
 		{"../views/election.go", "c.leaderHeardAt -= c.electionTimeout", "c.leaderHeardAt -= 0"}}},
 	{rule: "R12", name: "a node with a slow disk keeps granting leases", seed: 27, single: true, edits: []edit{
-		{"../lease/steps.go", "p.Unhealthy = hangs || p.Disk == shard.DiskSlow", "p.Unhealthy = hangs"}}},
+		{"../lease/health.go", "p.Unhealthy = hangs || p.Disk == shard.DiskSlow", "p.Unhealthy = hangs"}}},
 	{rule: "R12", name: "a vote request delayed by a stall is dropped, and the deposed leader waits a full timeout", unreached: "one run in a thousand of those in which all disks stall shows it; TestServiceAfterAStallOfACandidate covers it", edits: []edit{
 		{"../views/message.go", "return m.GetType() == raftpb.MsgVote || ", "return "},
 		{"../views/message.go", "if deposed && status.GetVote() == 0 {", "if deposed && status.GetTerm() == 0 {"}}},
 	{rule: "R13", name: "a wiped store keeps its roles", unreached: "not hit in thousands of seeds: a store is ignored until its handshake is checked, and its peer takes over before it is replaced; TestServiceWipedNodeJoins covers it", edits: []edit{
 		{"../views/membership.go", "if v.Leader == node && (v.InSync || !sameStore) {", "if v.Leader == node && !v.InSync && !sameStore {"},
 		{"../views/membership.go", "shard.View{Epoch: v.Epoch + 1, Leader: v.Leader, Backup: v.Backup}", "shard.View{Epoch: v.Epoch + 1, Leader: v.Leader, Backup: v.Backup, InSync: v.InSync}"}}},
-	{rule: "R13", name: "pings from another store are accepted", unreached: "not hit in thousands of seeds: a non-member knows no view and lists no shard, and a dead store's frames seldom outlive its membership; TestAnotherStoreIsNotHeard covers it", edits: []edit{
-		{"../lease/steps.go", "if e.Store != p.Store || e.Start < p.PeerStart || p.Stopped {", "if e.Start < p.PeerStart || p.Stopped {"},
-		{"../lease/steps.go", "if e.Store != p.Store || p.Stopped {", "if p.Stopped {"}}},
+	{rule: "R13", name: "pings from another store are accepted", unreached: "not hit in thousands of seeds: a non-member knows no view and lists no shard, and a dead store's frames seldom outlive its membership; TestAnotherStoreIsIgnored covers it", edits: []edit{
+		{"../lease/ping.go", "if ignoresPing(&p, e) {\n\t\treturn p, out", "if e.Start < p.PeerStart || p.Stopped {\n\t\treturn p, out"},
+		{"../lease/ping.go", "if e.Store != p.Store || p.Stopped {", "if p.Stopped {"}}},
 	{rule: "R15", name: "a backup's log that is ahead of the leader's is accepted", seed: 470, slow: true, edits: []edit{
 		{"../replica/repair.go", "isPrefix := e.LSN <= r.Leading.Next && (e.LSN == 0", "isPrefix := (e.LSN == 0"}}},
 	{rule: "R15", name: "the epoch of a position is not compared", seed: 1108, slow: true, edits: []edit{
@@ -184,7 +184,7 @@ var plantedBugs = []planted{
 	{rule: "R18", name: "request ids are forgotten at a restart", seed: 4, edits: []edit{
 		{"node_test.go", "d.window()}, w.clock(n))\n", "nil}, w.clock(n))\n"}}},
 	{rule: "R18", name: "request ids are not sent with a snapshot", unreached: "not hit in thousands of seeds: a write must be retried, within its deadline, at a backup that was rebuilt from a snapshot and has become leader; TestEndFramesFit and TestSnapshotsAreStored check that the window is sent and stored", edits: []edit{
-		{"node_test.go", "d.window()}, w.clock(n))\n", "nil}, w.clock(n))\n"}}},
+		{"repair_test.go", "window: d.window()}", "window: nil}"}}},
 	{rule: "R18", name: "an overdue write is sequenced", seed: 360, edits: []edit{
 		{"../replica/write.go", "if e.Now > e.Deadline {", "if e.Deadline == 0 {"}}},
 	{rule: "R20", name: "a negative result is trusted while another attempt may still succeed", seed: 4, edits: []edit{
@@ -216,12 +216,12 @@ var plantedBugs = []planted{
 	{rule: "R23", name: "a stale copy votes", seed: 28, slow: true, edits: []edit{
 		{"../views/start.go", "if e.Kind == PeerGreeted && isStaleCopy(", "if e.Kind == PeerGreeted && e.To < 0 && isStaleCopy("}}},
 	{rule: "R24", name: "a backup that is missing writes takes over", seed: 446, slow: true, edits: []edit{
-		{"../lease/steps.go", "due = due && !s.Behind && (s.LeaderLastKnown || !there)", "due = due && (s.LeaderLastKnown || !there)"},
-		{"../lease/steps.go", "s.Proposed.Epoch > 0 && !s.Behind && (s.AskedAt", "s.Proposed.Epoch > 0 && (s.AskedAt"}}},
-	{rule: "R24", name: "a restarted backup takes over before its leader has reported its position", unreached: "only one run in many thousands hits it; TestBackupsThatRestartAskTheLeader covers it", edits: []edit{
-		{"../lease/steps.go", "due = due && !s.Behind && (s.LeaderLastKnown || !there)", "due = due && !s.Behind && (s.LeaderLastKnown || !there || s.Unverified)"}}},
+		{"../lease/tick.go", "return due && !s.Behind && (s.LeaderLastKnown || !mayReport)", "return due && (s.LeaderLastKnown || !mayReport)"},
+		{"../lease/view.go", "s.Proposed.Epoch == 0 || s.Behind ||", "s.Proposed.Epoch == 0 ||"}}},
+	{rule: "R24", name: "a restarted backup takes over before its leader has reported its position", unreached: "only one run in many thousands hits it; TestRestartedBackupWaitsForLeadersPosition covers it", edits: []edit{
+		{"../lease/tick.go", "return due && !s.Behind && (s.LeaderLastKnown || !mayReport)", "return due && !s.Behind && (s.LeaderLastKnown || !mayReport || s.Unverified)"}}},
 	{rule: "R24", name: "a leader's timeout starts before the views were learned", seed: 304, slow: true, edits: []edit{
-		{"../lease/steps.go", "max(s.Answered, s.Since) + max(p.Timing.Grace, timeout)", "s.Answered + max(p.Timing.Grace, timeout)"}}},
+		{"../lease/tick.go", "max(s.Answered, s.Since) + max(p.Timing.Grace, timeout)", "s.Answered + max(p.Timing.Grace, timeout)"}}},
 	{rule: "R24", name: "a restarted backup serves before the logs were compared", seed: 1870, slow: true, edits: []edit{
 		{"../replica/serve.go", "!r.Backing.Compared && now < r.LeaseUntil:", "!r.Backing.Compared && now < 0:"}}},
 	{rule: "R24", name: "a backup that returns with less than it has acked is accepted", unreached: "not hit in thousands of seeds: the leader must die within the ms that it takes to resend its applied entries; TestBackupThatComesBackWithLess covers it", edits: []edit{
@@ -233,11 +233,11 @@ var plantedBugs = []planted{
 	{rule: "R26", name: "a file read from before the replica had all acknowledged writes decides a write", unreached: "not hit in thousands of seeds: a leadership must be lost and regained during a single read; TestWriteThatWaitedForAFileThroughAView covers it", edits: []edit{
 		{"../replica/serve.go", "e.Began < r.CompleteSince {", "e.Began < r.CompleteSince && e.Kind != WriteAsked {"}}},
 	{rule: "R26", name: "a leader whose reads hang keeps its shards", seed: 17, single: true, edits: []edit{
-		{"../lease/steps.go", "shard.Since(p.Unreadable, e.Disk != shard.DiskHealthy, e.Now)", "0"}}},
+		{"../lease/health.go", "shard.Since(p.Unreadable, e.Disk != shard.DiskHealthy, e.Now)", "0"}}},
 	{rule: "R26", name: "a node whose replica loop hangs keeps granting leases", seed: 69, single: true, edits: []edit{
-		{"../lease/steps.go", "hangs := p.Held > 0 && now-p.Held > shard.HeldFor", "hangs := p.Held < 0"}}},
+		{"../lease/health.go", "hangs := p.Held > 0 && now-p.Held > shard.HeldFor", "hangs := p.Held < 0"}}},
 	{rule: "R26", name: "a leader whose reads fail keeps its shard", seed: 125, single: true, edits: []edit{
-		{"../lease/steps.go", "shard.Since(s.Unreadable, e.Notice == shard.ReadsFail, e.Now)", "0"}}},
+		{"../lease/notice.go", "shard.Since(s.Unreadable, e.Notice == shard.ReadsFail, e.Now)", "0"}}},
 	{rule: "R26", name: "file reads are queued without a time limit", unreached: "while reads hang they would take the slots of connections, which are not simulated; TestWhichReadsWait covers it", edits: []edit{
 		{"../readpool.go", "return ahead <= 0 || p.Waiting < maxQueuedReads && takes*ahead/int64(p.Places) <= until-now", "return ahead < 1<<62 || takes < until-now"},
 		{"reads_test.go", "if one.until >= w.now {", "if one.until > 0 {"}}},
@@ -249,7 +249,7 @@ var plantedBugs = []planted{
 	{rule: "R29", name: "a node whose own disk stalls replaces a suspended peer", seed: 327, single: true, edits: []edit{
 		{"../lease/compare.go", "p.PeerStalled && !p.Comparison.Faster", "p.PeerStalled && p.Stopped"}}},
 	{rule: "R29", name: "a finished suspension counts towards a peer's timeout", seed: 7, single: true, edits: []edit{
-		{"../lease/session.go", "was && !p.Unhealthy || peerWas && !p.PeerUnhealthy || sharesStall(&p)", "was && peerWas && p.Stopped || sharesStall(&p)"}}},
+		{"../lease/step.go", "wasSuspended && !p.Unhealthy || peerWasSuspended && !p.PeerUnhealthy", "wasSuspended && peerWasSuspended && p.Stopped"}}},
 	{rule: "R29", name: "a node waits for a peer of an earlier release to compare", seed: 279, single: true, edits: []edit{
 		{"../lease/compare.go", "(e.Faster || !e.Compares)", "e.Faster"}}},
 	{rule: "R29", name: "a slow disk is trusted before the next write is done", seed: 151, single: true, edits: []edit{
@@ -257,7 +257,7 @@ var plantedBugs = []planted{
 	{rule: "R29", name: "a late backup is dropped before the budget requires it", seed: 55, single: true, edits: []edit{
 		{"../lease/compare.go", "now-s.LateSince > p.Timing.Grace*2/3+p.Slack", "now-s.LateSince > p.Slack"}}},
 	{rule: "R29", name: "a late backup is still granted leases", seed: 119, single: true, edits: []edit{
-		{"../lease/steps.go", "!isLate(s, e.Now) {", "!isLate(s, 2*e.Now) {"}}},
+		{"../lease/ping.go", "&& !isLate(s, e.Now)", "&& !isLate(s, 2*e.Now)"}}},
 	{rule: "R29", name: "a backup that was dropped once is backed off", seed: 119, single: true, edits: []edit{
 		{"../replica/view.go", "l.Drops > freeDrops", "l.Drops > 0"}}},
 	{rule: "R30", name: "timeouts ignore slow pings", seed: 4503599627370527, single: true, edits: []edit{
@@ -269,12 +269,12 @@ var plantedBugs = []planted{
 	{rule: "stop", name: "a stopping leader keeps its backup's backoff", unreached: "only one run in many thousands hits it; TestLeaverLetsItsBackupInAtOnce covers it", edits: []edit{
 		{"../replica/view.go", "\t\tr.Leading.BackoffUntil = 0\n", ""}}},
 	{rule: "preferred", name: "a node that stops being the preferred leader never becomes it again", seed: 18014398509482068, edits: []edit{
-		{"../lease/steps.go", "preferred == p.Peer, e.Now)", "preferred == p.Peer || s.PeerPreferred > 0, e.Now)"}}},
+		{"../lease/view.go", "preferred == p.Peer, e.Now)", "preferred == p.Peer || s.PeerPreferred > 0, e.Now)"}}},
 	{rule: "stop", name: "a leadership is handed over with writes pending", seed: 100330, slow: true, edits: []edit{
 		{"../replica/leader.go", "if leading.Draining && idle && stream.Agreed && stream.PeerStored >= leading.Next {", "if _ = idle; leading.Draining {"},
 		{"../replica/serve.go", "case isLeader && r.Leading.Draining:", "case isLeader && r.Leading.Draining && now < 0:"}}},
-	{rule: "pause", name: "a paused leader drops its backup as soon as it resumes", unreached: "only one run in many thousands hits it; TestPauseIsNoSilence covers it", edits: []edit{
-		{"../lease/steps.go", "if e.Now-p.LastTick > shard.PauseGap {", "if p.LastTick < 0 {"}}},
+	{rule: "pause", name: "a paused leader drops its backup as soon as it resumes", unreached: "only one run in many thousands hits it; TestPauseDoesNotTimeOutTheBackup covers it", edits: []edit{
+		{"../lease/health.go", "if e.Now-p.LastTick > shard.PauseGap {", "if p.LastTick < 0 {"}}},
 	{rule: "damage", name: "a corrupt replica keeps serving", seed: 248, edits: []edit{
 		{"../replica/serve.go", "\tcase r.Damage.Reason != \"\":\n\t\treturn", "\tcase r.Damage.Reason != \"\" && now < 0:\n\t\treturn"}}},
 	{rule: "damage", name: "a leftover block in a recycled WAL file is accepted", seed: 2, edits: []edit{
@@ -292,7 +292,7 @@ var plantedBugs = []planted{
 	{rule: "damage", name: "a corrupt backup drops its data in the same epoch", seed: 206, edits: []edit{
 		{"../replica/disk.go", "r.View.Epoch <= r.Damage.Epoch {", "r.View.Epoch < r.Damage.Epoch {"}}},
 	{rule: "damage", name: "a corrupt replica keeps granting leases", seed: 51, single: true, edits: []edit{
-		{"../lease/steps.go", "			s.Damaged, s.DamagedIn = e.Notice == shard.CopyDamaged, e.Epoch\n", ""}}},
+		{"../lease/notice.go", "\t\t\ts.Damaged = e.Notice == shard.CopyDamaged\n\t\t\ts.DamagedIn = e.Epoch\n", ""}}},
 	{rule: "R1", name: "a get returns a write before the replica knows that it is stored", unreached: "RocksDB must get a write, and two gets must run, before the loop learns that it is stored; TestAGetThatIsAheadOfTheLogWaits covers it", edits: []edit{
 		{"../replica/read.go", "if shown > r.Log.Applied {", "if shown > r.Log.Submitted {"}}},
 	{rule: "R17", name: "a repair that does not gain on new writes never gets priority", unreached: "simulated clients write too little; TestARepairOvertakesAnyWriter covers it", edits: []edit{

@@ -1,0 +1,73 @@
+package lease
+
+import "tandem/shard"
+
+// onNotice handles a notice from a local replica.
+func onNotice(p Session, e *Event, out []Effect) (Session, []Effect) {
+	for i := range p.Shares {
+		s := &p.Shares[i]
+		if s.Shard != e.Shard {
+			continue
+		}
+
+		// Notices about this node's copy apply in any view.
+		switch e.Notice {
+		case shard.LogsCompared:
+			s.Unverified = false
+		case shard.CopyDamaged, shard.CopyRestored:
+			s.Damaged = e.Notice == shard.CopyDamaged
+			s.DamagedIn = e.Epoch
+		case shard.ReadsFail, shard.ReadsWork:
+			s.Unreadable = shard.Since(s.Unreadable, e.Notice == shard.ReadsFail, e.Now)
+		}
+
+		// The others apply only to the leader of the current view.
+		if e.Epoch != s.View.Epoch || s.View.Leader != p.Self || s.Restarted {
+			continue
+		}
+
+		switch e.Notice {
+		case shard.BackupLacks:
+			s.Lacked = e.Lacked
+
+		case shard.AckRequired:
+			// The backup must grant leases from now on (rule R7). Give it half a timeout for the first.
+			s.AckRequired = true
+			s.Heard = max(s.Heard, e.Now-p.Timing.Silent/2)
+
+		case shard.BackupTimedOut:
+			if mayDropBackup(&p, s, e.Now) {
+				s.Proposed = nextView(s, p.Self, p.Peer, false)
+				s.AskedAt = 0
+				out = append(out, Effect{Kind: DropsPeer, Shard: s.Shard, Cause: CannotStore})
+			}
+
+		case shard.CaughtUp:
+			// A suspended leader delays readmission, because an in-sync backup would time it out and take over.
+			delays := p.Unhealthy && e.Now-p.TurnedAt <= 2*p.Timing.FreshFor
+			if s.AckRequired && s.Proposed.Epoch == 0 && !delays {
+				readmit := shard.Proposal{Shard: s.Shard, Epoch: s.View.Epoch, View: nextView(s, p.Self, p.Peer, true)}
+				out = append(out, Effect{Kind: Propose, Proposals: []shard.Proposal{readmit}})
+			}
+
+		case shard.Drained:
+			if !p.Unhealthy && s.Drain > 0 && s.Proposed.Epoch == 0 {
+				s.Proposed = nextView(s, p.Peer, p.Self, true)
+				s.AskedAt = 0
+			}
+		}
+	}
+
+	return p, out
+}
+
+// mayDropBackup reports whether a leader may propose to continue without a backup that has failed to store a write.
+func mayDropBackup(p *Session, s *Share, now int64) bool {
+	needsBackup := s.View.InSync || s.AckRequired
+	alreadyProposed := s.Proposed.Epoch > 0 && !s.Proposed.InSync
+
+	// Just after this node's own suspension, a backup that still pings is not to blame for the delay.
+	justResumed := !p.Unhealthy && p.PeerThere && now-p.TurnedAt <= p.Timing.Silent/2
+
+	return needsBackup && !alreadyProposed && !justResumed && !abstains(p, s) && !yields(p, s, now)
+}

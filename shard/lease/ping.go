@@ -1,0 +1,190 @@
+package lease
+
+import "tandem/shard"
+
+// sendPing sends a ping if one is due. Pings fall on multiples of their interval, so that those to all neighbours go
+// out together.
+//
+// A leader requests a lease for every shard, so that it already has one when it sets the readmission barrier (rule R7).
+// A backup requests one only if it is in sync and can read the shard (rule R26).
+func sendPing(p Session, now int64, out []Effect) (Session, []Effect) {
+	interval := pingInterval(&p, now)
+	if p.Stopped || now/interval == p.LastPing/interval {
+		return p, out
+	}
+	p.LastPing = now
+
+	// A suspended node lets its in-sync leases expire, and so does an isolated one, which no grant would reach. The
+	// exception is a suspended peer, which could not take over (rules R3, R12).
+	renews := !p.Unhealthy && !p.Unheard || p.PeerUnhealthy
+
+	claims := make([]Claim, 0, len(p.Shares))
+	var required []LastEntry
+	for i := range p.Shares {
+		s := &p.Shares[i]
+		if !s.Known || s.Damaged {
+			continue
+		}
+
+		// Name a write without which the backup must not take over (rule R24).
+		switch {
+		case s.View.InSync && s.Restarted:
+			required = append(required, LastEntry{s.Shard, s.View.Epoch, s.Last})
+		case s.View.InSync && s.Lacked.LSN > 0:
+			required = append(required, LastEntry{s.Shard, s.View.Epoch, s.Lacked})
+		}
+
+		readable := max(p.Unreadable, s.Unreadable) == 0
+		wanted := s.View.Leader == p.Self || s.View.InSync && readable
+		if wanted && s.Proposed.Epoch == 0 && !s.Restarted && (renews || !s.View.InSync) {
+			claims = append(claims, Claim{s.Shard, s.View.Epoch})
+		}
+	}
+
+	return p, append(out, Effect{
+		Kind:        SendPing,
+		Start:       p.Start,
+		At:          now,
+		Lease:       p.Timing.Lease,
+		Claims:      claims,
+		LastEntries: required,
+		Unhealthy:   p.Unhealthy,
+		Leaving:     p.Leaving,
+		Stalled:     p.Disk != shard.DiskHealthy,
+		Faster:      p.Comparison.Faster,
+	})
+}
+
+// ignoresPing reports whether a ping comes from another store (rule R13), from an earlier process, or after this node's
+// goodbye.
+func ignoresPing(p *Session, e *Event) bool {
+	return e.Store != p.Store || e.Start < p.PeerStart || p.Stopped
+}
+
+// onPing responds with a pong that grants those of the requested leases that this node can promise (rule R3).
+func onPing(p Session, e *Event, out []Effect) (Session, []Effect) {
+	if ignoresPing(&p, e) {
+		return p, out
+	}
+
+	// A suspended node responds only to a suspended peer (rule R12).
+	if p.Unhealthy && !p.PeerUnhealthy {
+		return p, out
+	}
+
+	// A peer that does not respond gets no leases, unless this node is the isolated one.
+	unanswered := e.Now-AnsweredAt(&p) > p.Timing.Silent/2+p.Slack && !p.Unheard
+
+	// Nor does a peer whose lease, allowing for clock drift, could outlast the promise (rule R25). Log that once.
+	covered := e.Lease > 0 && shard.Covers(p.Timing.Grace, e.Lease)
+	switch {
+	case covered:
+		p.Uncovered = 0
+	case p.Uncovered != e.Lease:
+		p.Uncovered = e.Lease
+		out = append(out, Effect{Kind: TooLong, Lease: e.Lease})
+	}
+
+	peerRestarted := e.Start > p.PeerStart && p.PeerStart > 0
+	p.PeerStart = e.Start
+
+	granted := make([]Claim, 0, len(e.Claims))
+	for i := range p.Shares {
+		s := &p.Shares[i]
+		if !s.Known {
+			continue
+		}
+
+		// Promises to the peer's previous process are void (rule R9).
+		if peerRestarted {
+			if s.View.Leader == p.Peer {
+				s.LeaderRestarted = s.View.InSync
+			} else {
+				s.Answered = e.Now - p.Timing.Grace
+			}
+		}
+
+		// Grant nothing after proposing a view change (rule R3). A healthy node also grants a suspended peer nothing
+		// for an in-sync shard (rule R12).
+		if s.Proposed.Epoch > 0 || e.Unhealthy && !p.Unhealthy && s.View.InSync {
+			continue
+		}
+
+		// A backup grants leases to its leader in any view, but a leader only to an in-sync backup.
+		eligible := s.View.Leader != p.Self || s.View.InSync
+		grants := covered && !unanswered && eligible && !s.LeaderRestarted && !s.Damaged && !isLate(s, e.Now)
+
+		for _, claim := range e.Claims {
+			if claim.Shard != s.Shard || claim.Epoch != s.View.Epoch {
+				continue
+			}
+
+			s.Asked = e.Now
+			if grants {
+				s.Answered = e.Now
+				granted = append(granted, claim)
+			}
+		}
+	}
+
+	return p, append(out, Effect{Kind: SendPong, At: e.At, Claims: granted, Unanswered: unanswered})
+}
+
+// checkLastEntries compares an unverified backup's log with the write that its leader's ping requires. The leader's log
+// has every write that was acknowledged in the view, so a backup whose log ends earlier may have lost some (rule R24).
+func checkLastEntries(p Session, e *Event, out []Effect) (Session, []Effect) {
+	if e.Store != p.Store || e.Start != p.PeerStart || p.Stopped {
+		return p, out
+	}
+
+	for i := range p.Shares {
+		s := &p.Shares[i]
+		if s.View.Leader != p.Peer || !s.Unverified {
+			continue
+		}
+
+		for _, last := range e.LastEntries {
+			if last.Shard != s.Shard || last.Epoch != s.View.Epoch || s.LeaderLastKnown {
+				continue
+			}
+
+			s.LeaderLastKnown = true
+			s.Behind = last.At.Epoch > s.Last.Epoch || last.At.Epoch == s.Last.Epoch && last.At.LSN > s.Last.LSN
+			if s.Behind {
+				out = append(out, Effect{Kind: LogBehind, Shard: s.Shard, Epoch: s.View.Epoch, LastEntry: last})
+			}
+		}
+	}
+
+	return p, out
+}
+
+// onPong passes the granted leases to the replicas. A lease runs from when the ping was sent, so it ends before the
+// peer's promise does (rule R3; Gray and Cheriton, SOSP 1989).
+func onPong(p Session, e *Event, out []Effect) (Session, []Effect) {
+	if e.Store != p.Store || p.Stopped {
+		return p, out
+	}
+
+	p.LastHeard = max(p.LastHeard, e.At)
+	if e.Unanswered {
+		p.PeerUnanswered = e.Now
+	}
+
+	for i := range p.Shares {
+		s := &p.Shares[i]
+		for _, claim := range e.Claims {
+			if !s.Known || claim.Shard != s.Shard || claim.Epoch != s.View.Epoch {
+				continue
+			}
+
+			s.Heard = max(s.Heard, e.At)
+			if s.Steady == 0 && s.View.InSync {
+				s.Steady = e.Now
+			}
+			out = append(out, Effect{Kind: TellLease, Shard: s.Shard, Epoch: claim.Epoch, Until: e.At + p.Timing.Lease})
+		}
+	}
+
+	return p, out
+}

@@ -1,0 +1,77 @@
+package lease
+
+import "tandem/shard"
+
+// Step is the lease protocol. It applies an event to a session, appends the resulting effects to out, and returns the
+// next state. The session that was passed in must not be used again.
+//
+// Every event first updates the health of both nodes. Its handler runs next, and then any ping or proposal that has
+// become due is sent.
+func Step(p Session, e *Event, out []Effect) (Session, []Effect) {
+	wasSuspended := p.Unhealthy
+	peerWasSuspended := p.PeerUnhealthy
+	wasStalled := p.Disk != shard.DiskHealthy
+	wasFaster := p.Comparison.Faster
+
+	p.Slack = nextSlack(&p, e)
+	p = recordEvent(p, e)
+	p = updateHealth(p, e.Now)
+	if e.Kind == NoticeGiven && (e.Notice == shard.BackupLate || e.Notice == shard.BackupCutOff) {
+		p = recordLateBackup(p, e)
+	}
+
+	// Report a change in the disk comparison immediately. The latency bound leaves no time to wait for the next ping.
+	p.Comparison, out = compareDisks(&p, e, out)
+	stalled := p.Disk != shard.DiskHealthy
+	if stalled != wasStalled || p.Comparison.Faster != wasFaster {
+		p.LastPing = 0
+	}
+
+	// When this node's isolation ends, the peer's leases need time to arrive.
+	isolated := e.Elsewhere > 0 && e.Now-max(AnsweredAt(&p), e.Elsewhere) > p.Timing.Silent/2+p.Slack
+	if p.Unheard && !isolated {
+		p = extendTimeout(p, e.Now)
+	}
+	p.Unheard = isolated
+
+	// Report a suspension immediately too. If both nodes are suspended they continue, since neither could take over.
+	if p.Unhealthy != wasSuspended {
+		p.LastPing = 0
+		p.TurnedAt = e.Now
+	}
+
+	// Silence does not count against the peer if a finished suspension or a shared stall caused it (rule R29).
+	resumed := wasSuspended && !p.Unhealthy || peerWasSuspended && !p.PeerUnhealthy
+	if p.PeerThere && (resumed || sharesStall(&p)) {
+		p = extendTimeout(p, e.Now)
+		p.ExcusedAt = e.Now
+	}
+
+	switch e.Kind {
+	case PingReceived:
+		p, out = onPing(p, e, out)
+		p, out = checkLastEntries(p, e, out)
+		if peerIsFaster(&p, e) {
+			out = append(out, Effect{Kind: Outrun})
+		}
+	case PongReceived:
+		p, out = onPong(p, e, out)
+	case ViewsLearnt:
+		p, out = onViews(p, e, out)
+	case NoticeGiven:
+		p, out = onNotice(p, e, out)
+	case RaftElected:
+		p = makeProposalsDue(p)
+	case LeaveAsked:
+		p.Leaving = true
+	case GoodbyeAsked:
+		// To the peer a goodbye looks like a restart, which releases it from its promises.
+		p.Stopped = true
+		out = append(out, Effect{Kind: SendPing, Start: p.Start + 1, At: e.Now, Lease: p.Timing.Lease, Leaving: true})
+	case Ticked:
+		p, out = onTick(p, e.Now, out)
+	}
+
+	p, out = sendPing(p, e.Now, out)
+	return sendProposals(p, e.Now, out)
+}

@@ -1,0 +1,135 @@
+package lease
+
+// onTick starts the view changes that the passage of time calls for: takeovers after a timeout, and handovers.
+func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
+	if p.Stopped {
+		return p, out
+	}
+
+	for i := range p.Shares {
+		s := &p.Shares[i]
+		if abstains(&p, s) {
+			continue
+		}
+
+		leads := s.Known && s.View.Leader == p.Self
+		due := false // whether to propose leading without the peer
+		cause := NoLease
+
+		switch {
+		case s.Known && s.Damaged && !leads && !s.View.InSync && s.DamagedIn == s.View.Epoch && s.Proposed.Epoch == 0:
+			// What a corrupt backup has reported about its log is void. It ends the epoch, so that no proposal to
+			// readmit it can be accepted after it has dropped its data.
+			s.Proposed = nextView(s, p.Peer, p.Self, false)
+			s.AskedAt = 0
+		case !s.Known || s.Damaged || s.Proposed.Epoch > 0 && !s.Proposed.InSync:
+			// This node cannot lead, or has already proposed to.
+		case leads && s.Restarted:
+			// A restarted leader needs a new epoch, but first lets an in-sync backup take over (rules R8, R9).
+			due = !s.View.InSync || now-s.Since > p.Timing.FreshFor
+			cause = Restart
+		case leads:
+			due, cause = shouldDropBackup(&p, s, now)
+		case s.View.InSync && !p.Leaving:
+			due = shouldTakeOver(&p, s, now)
+		}
+
+		if due {
+			s.Proposed = nextView(s, p.Self, p.Peer, false)
+			s.AskedAt = 0
+			out = append(out, Effect{Kind: DropsPeer, Shard: s.Shard, Cause: refineCause(&p, cause)})
+		}
+
+		if !leads {
+			continue
+		}
+
+		drain := false
+		switch {
+		case !s.View.InSync:
+			// A leaving leader drains so that its replica readmits the backup, which can then take the shard.
+			drain = p.Leaving && s.Drain == 0
+		case s.Restarted || s.Proposed.Epoch > 0:
+			// The view is about to change anyway.
+		case s.Drain == 0:
+			drain = shouldHandOver(&p, s, now)
+		case s.Drain > 0 && now-s.Drain > p.Timing.DrainFor:
+			// The pending writes took too long. Cancel the handover.
+			s.Drain = 0
+			s.Steady = now
+			out = append(out, Effect{Kind: TellDrain, Shard: s.Shard, Epoch: s.View.Epoch})
+		}
+
+		if drain {
+			s.Drain = now
+			until := now + p.Timing.DrainFor
+			out = append(out, Effect{Kind: TellDrain, Shard: s.Shard, Epoch: s.View.Epoch, Until: until})
+		}
+	}
+
+	return p, out
+}
+
+// shouldDropBackup reports whether a leader should continue without its backup, and why: the backup has stopped
+// granting leases, or is late with an ack.
+func shouldDropBackup(p *Session, s *Share, now int64) (bool, Cause) {
+	timeout := p.Timing.Silent + p.Slack
+	silence := now - max(min(s.Heard, p.LastHeard), s.Since)
+	timedOut := silence > timeout
+
+	// The leader cannot serve alone until its own promise ends, so a backup that still pings gets that time (rule R29).
+	promiseEnds := s.Answered + p.Timing.Grace
+	early := p.PeerThere && now < promiseEnds-p.Timing.AskEvery && silence < timeout+p.Timing.Grace/2
+
+	needsBackup := s.View.InSync || s.AckRequired
+	due := needsBackup && (timedOut && !early || isOverdue(p, s, now)) && !yields(p, s, now)
+
+	if timedOut {
+		return due, NoLease
+	}
+	return due, LateAck
+}
+
+// yields reports whether a leader without a lease should wait for its backup to take over (rule R3). It does if the
+// backup reports it as unresponsive or if it is isolated, since gateways may not get its responses either. The wait is
+// limited, because the backup may be unable to take over.
+func yields(p *Session, s *Share, now int64) bool {
+	reported := p.PeerUnanswered > 0 && now-p.PeerUnanswered <= p.Timing.Silent
+	waited := now - max(s.Heard, s.Since) - p.Slack - p.Timing.Grace
+
+	return reported && waited <= p.Timing.Silent || p.Unheard && waited <= 2*p.Timing.Silent
+}
+
+// shouldTakeOver reports whether an in-sync backup should replace its leader: the leader has restarted (rule R9), or
+// the backup's promise has ended (rule R5).
+func shouldTakeOver(p *Session, s *Share, now int64) bool {
+	// Count from when the view was learned at the earliest. Before that the leader had no reason to request a lease.
+	timeout := p.Timing.Silent + p.Slack
+	expiry := max(s.Answered, s.Since) + max(p.Timing.Grace, timeout)
+
+	// Wait a little after a pause or an excused silence, because the leader's pings may be queued here.
+	deadline := max(expiry, p.ResumedAt+p.Timing.Silent/4, p.ExcusedAt+p.Timing.Silent/2)
+	due := s.LeaderRestarted || now > deadline
+
+	// An unverified backup gives a live leader time to report where its log ends, and never takes over with a shorter
+	// log (rule R24).
+	if s.Unverified {
+		mayReport := now-p.Pinged <= p.Timing.Grace && now-s.Since <= p.Timing.FreshFor
+		return due && !s.Behind && (s.LeaderLastKnown || !mayReport)
+	}
+
+	return due
+}
+
+// shouldHandOver reports whether a leader should hand a shard to its in-sync backup: this node is leaving, only the
+// backup can read the shard (rule R26), or the backup is the preferred leader.
+func shouldHandOver(p *Session, s *Share, now int64) bool {
+	// A backup that cannot read the shard requests no lease. Allow it one ping interval to notice a shared failure.
+	unreadable := max(p.Unreadable, s.Unreadable)
+	onlyPeerReads := unreadable > 0 && s.Asked > unreadable+p.Timing.PingEvery
+
+	settled := now-max(s.Steady, s.PeerPreferred) > p.Timing.SteadyFor
+	preferred := unreadable == 0 && s.PeerPreferred > 0 && settled && now-s.Asked < p.Timing.Silent
+
+	return s.Steady > 0 && !p.PeerLeaves && (p.Leaving || onlyPeerReads || preferred)
+}

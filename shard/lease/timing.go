@@ -1,0 +1,83 @@
+package lease
+
+import "tandem/shard"
+
+// Timing holds the durations of the protocol, in ns. Each node measures them on its own monotonic clock.
+type Timing struct {
+	PingEvery int64 // the interval between pings
+	Lease     int64 // how long a lease lasts, from when the ping was sent
+	Grace     int64 // how long a promise lasts, from when the ping was answered; exceeds Lease by more than clock drift
+	Silent    int64 // how long a leader waits for a response before continuing without its backup
+	AskEvery  int64 // the interval at which an open proposal is repeated
+	FreshFor  int64 // how long a restarted leader waits for its backup to take over
+	DrainFor  int64 // how long a handover waits for pending writes
+	SteadyFor int64 // how long a shard must be in sync before it is handed to its preferred leader
+}
+
+// DefaultTiming returns the durations that meet the 250 ms latency bound.
+func DefaultTiming() Timing {
+	const ms = 1000 * 1000
+
+	return Timing{
+		PingEvery: 20 * ms,
+		Lease:     100 * ms,
+		Grace:     120 * ms,
+		Silent:    80 * ms,
+		AskEvery:  20 * ms,
+		FreshFor:  1000 * ms,
+		DrainFor:  50 * ms,
+		SteadyFor: 1000 * ms,
+	}
+}
+
+// WaitOut returns how long a starting process must wait before it sends anything, given the previous process's grace
+// period and its own. A neighbour may still rely on a promise of the previous process (rule R25). The start already
+// counts as a promise for the new grace period, so only a longer one needs a wait.
+func WaitOut(former, grace int64) int64 {
+	if former > grace {
+		return former
+	}
+	return 0
+}
+
+// pingInterval returns the current interval between pings. It is shorter while a leader waits for its first lease in a
+// view, which the backup can grant only once it has learned that view too.
+func pingInterval(p *Session, now int64) int64 {
+	for i := range p.Shares {
+		s := &p.Shares[i]
+		needsLease := s.View.Leader == p.Self && s.View.InSync && !s.Restarted
+		if needsLease && s.Heard < s.Since && now-s.Since < p.Timing.Silent {
+			return p.Timing.PingEvery / 4
+		}
+	}
+
+	return p.Timing.PingEvery
+}
+
+// TickAfter returns the time from now until the session's next tick. Ticks fall on multiples of the ping interval, or
+// of a quarter of it when something could become due sooner.
+func TickAfter(p *Session, now int64) int64 {
+	urgent := p.Leaving || p.Disk != shard.DiskHealthy || p.Unreadable > 0 || p.Comparison.Since > 0
+
+	for i := range p.Shares {
+		s := &p.Shares[i]
+
+		var nearTimeout bool
+		if s.View.Leader == p.Self {
+			silence := now - max(s.Since, min(s.Heard, p.LastHeard))
+			nearTimeout = (s.View.InSync || s.AckRequired) && silence > p.Timing.Silent/2
+		} else {
+			nearTimeout = s.View.InSync && now-max(s.Since, s.Answered) > p.Timing.Grace/2
+		}
+
+		changing := s.Proposed.Epoch > 0 || s.Drain > 0 || s.Restarted || s.LeaderRestarted || s.Damaged
+		urgent = urgent || nearTimeout || changing
+	}
+
+	interval := pingInterval(p, now)
+	if urgent {
+		interval = p.Timing.PingEvery / 4
+	}
+
+	return interval - now%interval
+}

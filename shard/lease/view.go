@@ -1,0 +1,112 @@
+package lease
+
+import "tandem/shard"
+
+// onViews adopts every view that is later than the known one, and passes it to the replica.
+func onViews(p Session, e *Event, out []Effect) (Session, []Effect) {
+	// If the peer's store was replaced, nothing that the old one reported still applies.
+	if e.Store != p.Store {
+		p.Store = e.Store
+		p.PeerStart = 0
+		p.PeerAt = 0
+		p.PeerUnhealthy = false
+		p.PeerLeaves = false
+		p.PeerStalled = false
+		p.Pinged = 0
+		p.Uncovered = 0
+	}
+
+	layout := shard.Layout{Nodes: p.Nodes, Shards: len(e.Views)}
+	for i := range p.Shares {
+		s := &p.Shares[i]
+
+		preferred := shard.PreferredLeader(layout, e.Views, s.Shard)
+		s.PeerPreferred = shard.Since(s.PeerPreferred, preferred == p.Peer, e.Now)
+
+		v := e.Views[s.Shard]
+		if s.Known && v.Epoch <= s.View.Epoch {
+			continue
+		}
+
+		// The first view that a process learns is its predecessor's, unless it is a store's first process in the
+		// initial view. It must not lead in that view, or in the in-sync views that follow it (rules R8, R9).
+		inherited := !s.Known && !(p.First && v.Epoch == shard.InitialEpoch)
+		s.Restarted = v.Leader == p.Self && (inherited || s.Restarted && v.InSync)
+		s.Unverified = v.Backup == p.Self && v.InSync && (!s.Known || s.Unverified)
+
+		s.View = v
+		s.Known = true
+		s.Since = e.Now
+
+		// Reset what belonged to the previous view. Answered stays, because a promise outlives its view (rule R3).
+		s.Proposed = shard.View{}
+		s.Steady = 0
+		s.AckRequired = false
+		s.Lacked = shard.Position{}
+		s.Drain = 0
+		s.LateSince = 0
+		s.LeaderRestarted = false
+		s.LeaderLastKnown = false
+		s.Behind = false
+
+		out = append(out, Effect{
+			Kind:      TellView,
+			Shard:     s.Shard,
+			View:      v,
+			FreeFrom:  s.Answered + p.Timing.Grace,
+			Restarted: s.Restarted,
+		})
+	}
+
+	return p, out
+}
+
+// nextView returns the view that follows a share's current one, with the given roles.
+func nextView(s *Share, leader, backup int, inSync bool) shard.View {
+	return shard.View{Epoch: s.View.Epoch + 1, Leader: leader, Backup: backup, InSync: inSync}
+}
+
+// abstains reports whether this node is too unhealthy to propose a view of a shard. With a slow disk a proposal would
+// achieve nothing, and while a replica loop hangs an in-sync peer should take over (rule R12).
+func abstains(p *Session, s *Share) bool {
+	return p.Disk == shard.DiskSlow || p.Unhealthy && s.View.InSync
+}
+
+// sendProposals sends the open proposals that are due, in one effect. Each is repeated until its outcome is known (rule
+// R6).
+//
+// A backup that has since learned that its log is behind stops repeating its proposal (rule R24). The proposal stays
+// open and so still blocks leases, because it may already have been accepted.
+func sendProposals(p Session, now int64, out []Effect) (Session, []Effect) {
+	if p.Stopped {
+		return p, out
+	}
+
+	var proposals []shard.Proposal
+	for i := range p.Shares {
+		s := &p.Shares[i]
+		if s.Proposed.Epoch == 0 || s.Behind || abstains(&p, s) {
+			continue
+		}
+
+		if s.AskedAt == 0 || now-s.AskedAt >= p.Timing.AskEvery {
+			s.AskedAt = now
+			proposals = append(proposals, shard.Proposal{Shard: s.Shard, Epoch: s.View.Epoch, View: s.Proposed})
+		}
+	}
+
+	if len(proposals) > 0 {
+		out = append(out, Effect{Kind: Propose, Proposals: proposals})
+	}
+
+	return p, out
+}
+
+// makeProposalsDue makes sendProposals repeat every open proposal immediately.
+func makeProposalsDue(p Session) Session {
+	for i := range p.Shares {
+		p.Shares[i].AskedAt = 0
+	}
+
+	return p
+}
