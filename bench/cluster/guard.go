@@ -18,9 +18,11 @@ import (
 // releaseMessage, sent to a guard's standard input, tells it to exit without killing anything.
 const releaseMessage = "freed"
 
+const runVariable = "TANDEM_BENCH_STARTED_BY"
+
 // runMark is an environment entry of every process that this bench starts. It distinguishes them from the processes
 // that a later bench starts in the same directory.
-var runMark = "TANDEM_BENCH_STARTED_BY=" + rand.Text()
+var runMark = runVariable + "=" + rand.Text()
 
 // Guard is the body of the guard process. It reads its standard input until the bench that started it exits, for
 // whatever reason. Unless it was released, it then kills every process that has that bench's mark and logs to dir.
