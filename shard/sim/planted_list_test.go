@@ -183,7 +183,7 @@ var plantedBugs = []planted{
 		{"../replica/window.go", "w.Chunks[0].Writes[0].Until < now ||", "w.Chunks[0].Writes[0].Until < now || len(w.Places) > 2 ||"}}},
 	{rule: "R18", name: "request ids are forgotten at a restart", seed: 4, edits: []edit{
 		{"node_test.go", "d.window()}, w.clock(n))\n", "nil}, w.clock(n))\n"}}},
-	{rule: "R18", name: "request ids are not sent with a snapshot", unreached: "not hit in thousands of seeds: a write must be retried, within its deadline, at a backup that was rebuilt from a snapshot and has become leader; TestEndFramesFit and TestSnapshotsAreStored check that the window is sent and stored", edits: []edit{
+	{rule: "R18", name: "request ids are not sent with a snapshot", seed: 14, edits: []edit{
 		{"repair_test.go", "window: d.window()}", "window: nil}"}}},
 	{rule: "R18", name: "an overdue write is sequenced", seed: 360, edits: []edit{
 		{"../replica/write.go", "if e.Now > e.Deadline {", "if e.Deadline == 0 {"}}},

@@ -129,3 +129,23 @@ func (w *simWorld) feedPiece(n *simNode, peer int, r simRepair) {
 	end(replica.Event{LSN: r.last, History: r.history, Entries: r.window})
 	w.step(n, &replica.Event{Kind: replica.FeedDone, Shard: s, Stream: fx.Stream, Epoch: fx.Epoch, LSN: r.last})
 }
+
+// checkSnapshotWindow checks that a replica that has just accepted a snapshot knows the request ids of the recent
+// acknowledged writes in it (rule R18). The clients' history alone rarely reveals a lost id: the replica would have to
+// become leader and receive a retry before the write's deadline.
+func (w *simWorld) checkSnapshotWindow(n *simNode, s int) {
+	log := &n.replicas[s].Log
+
+	for _, op := range w.ops {
+		acked := op.kind == opWrite && op.shard == s && op.answered > 0 && op.reply.Result <= shard.Deleted
+		recent := w.now-op.invoked < shard.RememberFor/2
+		if w.beyond || !acked || !recent || op.former != nil || op.reply.Record.LSN > log.Submitted {
+			continue
+		}
+
+		if _, ok := log.Window.Places[op.change.Request]; !ok {
+			w.fail("node %d shard %d: the snapshot at LSN %d is missing the request id of LSN %d",
+				n.number, s, log.Submitted, op.reply.Record.LSN)
+		}
+	}
+}

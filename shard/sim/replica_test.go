@@ -77,6 +77,9 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 	}
 	w.dispute = cmp.Or(w.dispute, r.Scrub.Dispute)
 	w.checkBounds(n, r)
+	if e.Kind == replica.SnapshotEnded && r.Log.Submitted > before.Log.Submitted {
+		w.checkSnapshotWindow(n, e.Shard)
+	}
 	for k := range out {
 		w.act(n, e.Shard, &out[k])
 	}
