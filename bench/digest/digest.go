@@ -13,118 +13,111 @@ import (
 	"tandem/bench/load"
 )
 
-// errNodes is the class of nodes that cannot be asked.
-var errNodes = errors.New("the nodes cannot be asked")
+var errNodes = errors.New("cannot query the nodes")
 
-// Result is what the comparison of all replicas has shown.
+// Result is the outcome of comparing the replicas of all shards.
 type Result struct {
 	Shards  int
 	Users   uint64
 	Took    time.Duration
-	Unequal []string
-	Err     error
+	Unequal []string // one description per mismatch
+	Err     error    // set if the comparison could not be made
 }
 
-// Text says what the comparison has shown.
-func Text(d Result) string {
-	if len(d.Unequal) == 0 {
-		return fmt.Sprintf("digests     %d shards, %d users: both replicas of each are equal (%v)\n", d.Shards, d.Users,
-			load.RoundDuration(d.Took))
+// Text formats a result for a terminal.
+func Text(r Result) string {
+	if len(r.Unequal) == 0 {
+		return fmt.Sprintf("digests     %d shards, %d users: both replicas of each are equal (%v)\n",
+			r.Shards, r.Users, load.RoundDuration(r.Took))
 	}
-	return fmt.Sprintf("digests     %d of %d shards DIFFER:\n  %s\n", len(d.Unequal), d.Shards,
-		strings.Join(d.Unequal, "\n  "))
+
+	return fmt.Sprintf("digests     %d of %d shards DIFFER:\n  %s\n",
+		len(r.Unequal), r.Shards, strings.Join(r.Unequal, "\n  "))
 }
 
-// ShardLocations asks all nodes which shards they hold.
+// ShardLocations returns, for each shard, the addresses of the nodes that have a replica of it.
 func ShardLocations(addrs []string) (map[int][]string, error) {
-	by := map[int][]string{}
+	locations := map[int][]string{}
 	for _, addr := range addrs {
-		var held []struct{ Shard int }
+		var replicas []struct{ Shard int }
 		line, err := cluster.AskLine(addr, "SHARDS")
 		if err == nil {
-			err = json.Unmarshal([]byte(line), &held)
+			err = json.Unmarshal([]byte(line), &replicas)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%w: SHARDS of %s: %w", errNodes, addr, err)
 		}
-		for _, h := range held {
-			by[h.Shard] = append(by[h.Shard], addr)
+
+		for _, replica := range replicas {
+			locations[replica.Shard] = append(locations[replica.Shard], addr)
 		}
 	}
-	return by, nil
+
+	return locations, nil
 }
 
-// comparison is what the stages of a comparison of all replicas know so far.
-type comparison struct {
-	addrs []string
-	began time.Time
-	wait  time.Duration
-	by    map[int][]string // shard → the nodes that hold it
-	found Result           // its Err ends the comparison
-}
+// Compare compares the replicas of every shard. Since a node may be starting or catching up, it retries errors and
+// mismatches until the timeout.
+func Compare(addrs []string, timeout time.Duration) Result {
+	start := time.Now()
 
-// compareStages compare all replicas. The list never changes.
-var compareStages = []func(comparison) comparison{findHolders, compareHeld}
-
-// Compare compares the digests of every shard on all nodes that hold it, again until they are at the same
-// position or the time to wait is over.
-func Compare(addrs []string, wait time.Duration) Result {
-	k := comparison{addrs: addrs, began: time.Now(), wait: wait}
-	for _, stage := range compareStages {
-		if k.found.Err == nil {
-			k = stage(k)
-		}
-	}
-	k.found.Took = time.Since(k.began)
-	return k.found
-}
-
-// findHolders asks which node holds which shards, again until all nodes have answered or the time to wait is over.
-func findHolders(k comparison) comparison {
-	k.by, k.found.Err = ShardLocations(k.addrs)
-	for k.found.Err != nil && time.Since(k.began) < k.wait {
+	locations, err := ShardLocations(addrs)
+	for err != nil && time.Since(start) < timeout {
 		time.Sleep(load.RetryPause)
-		k.by, k.found.Err = ShardLocations(k.addrs)
+		locations, err = ShardLocations(addrs)
 	}
-	if k.found.Err == nil && len(k.by) == 0 {
-		k.found.Err = fmt.Errorf("%w: none of them holds a shard", errNodes)
+	if err == nil && len(locations) == 0 {
+		err = fmt.Errorf("%w: none of them has a shard", errNodes)
 	}
-	return k
-}
+	if err != nil {
+		return Result{Took: time.Since(start), Err: err}
+	}
 
-// compareHeld compares the digests of the shards.
-func compareHeld(k comparison) comparison {
-	by, d, held := k.by, &k.found, slices.Sorted(maps.Keys(k.by))
-	d.Shards = len(held)
-	for i, shard := range held {
-		if i == 0 && shard > 0 || i > 0 && shard != held[i-1]+1 {
-			d.Unequal = append(d.Unequal, fmt.Sprintf("the shard before %d is held by nobody", shard))
+	result := Result{Shards: len(locations)}
+	for _, shard := range slices.Sorted(maps.Keys(locations)) {
+		if shard > 0 && locations[shard-1] == nil {
+			result.Unequal = append(result.Unequal, fmt.Sprintf("shard %d has no replica", shard-1))
 		}
-		for {
-			first, differ := cluster.AskDigest(by[shard][0], shard), []string{}
-			for _, addr := range by[shard][1:] {
-				other := cluster.AskDigest(addr, shard)
-				if first.Error+other.Error != "" || first.Role == other.Role || first.LSN != other.LSN ||
-					first.Digest != other.Digest || first.Users != other.Users {
-					differ = append(differ, fmt.Sprintf("shard %d: %s %s; %s %s", shard, by[shard][0], describeDigest(first),
-						addr, describeDigest(other)))
-				}
-			}
-			if len(by[shard]) != 2 {
-				differ = append(differ, fmt.Sprintf("shard %d is held by %v, not by two nodes", shard, by[shard]))
-			}
-			if len(differ) == 0 || time.Since(k.began) > k.wait {
-				d.Users, d.Unequal = d.Users+first.Users, append(d.Unequal, differ...)
-				break
-			}
+
+		users, mismatches := compareShard(shard, locations[shard])
+		for len(mismatches) > 0 && time.Since(start) <= timeout {
 			time.Sleep(load.RetryPause)
+			users, mismatches = compareShard(shard, locations[shard])
 		}
+
+		result.Users += users
+		result.Unequal = append(result.Unequal, mismatches...)
 	}
-	return k
+
+	result.Took = time.Since(start)
+	return result
 }
 
-// describeDigest says what a replica has, or why that is unknown.
-func describeDigest(d cluster.Digest) string {
+// compareShard checks that a shard has two replicas, with different roles and the same contents. users is the count
+// on the first replica.
+func compareShard(shard int, addrs []string) (users uint64, mismatches []string) {
+	first := cluster.AskDigest(addrs[0], shard)
+
+	for _, addr := range addrs[1:] {
+		other := cluster.AskDigest(addr, shard)
+		failed := first.Error != "" || other.Error != ""
+		equal := first.LSN == other.LSN && first.Digest == other.Digest && first.Users == other.Users
+
+		if failed || !equal || first.Role == other.Role {
+			mismatch := fmt.Sprintf("shard %d: %s %s; %s %s", shard, addrs[0], describe(first), addr, describe(other))
+			mismatches = append(mismatches, mismatch)
+		}
+	}
+
+	if len(addrs) != 2 {
+		mismatches = append(mismatches, fmt.Sprintf("shard %d has replicas on %v, expected two nodes", shard, addrs))
+	}
+
+	return first.Users, mismatches
+}
+
+// describe formats a replica's digest, or the error that it returned instead.
+func describe(d cluster.Digest) string {
 	if d.Error != "" {
 		return "fails: " + d.Error
 	}

@@ -1,346 +1,348 @@
 package fault
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
 	"tandem/bench/cluster"
-	"tandem/bench/limits"
 )
 
-// The kinds of trial in which one node's disk fails. Each hits one copy of the data only.
-const (
-	trialFlipLog      = "disk-flip-wal"
-	trialFlipTable    = "disk-flip-sst"
-	trialFlipManifest = "disk-flip-manifest"
-	trialFlipCurrent  = "disk-flip-current"
-	trialFlipOptions  = "disk-flip-options"
-	trialReadError    = "disk-eio-read"
-	trialWriteError   = "disk-eio-write"
-	trialSyncError    = "disk-eio-sync"
-	trialShort        = "disk-short-write"
-	trialFull         = "disk-full"
-	trialOldCopy      = "disk-old-copy"
-	trialTorn         = "disk-torn"
-	trialIdleHang     = "disk-idle-hang"
-)
-
-// The kinds in which the disk of a node fails that has led alone, while the other copy is away and older. A loss must
-// be reported; old data must not be served.
-const (
-	trialLoneLog      = "disk-lone-wal"
-	trialLoneTable    = "disk-lone-sst"
-	trialLoneManifest = "disk-lone-manifest"
-	trialLoneCurrent  = "disk-lone-current"
-	trialLoneCopy     = "disk-lone-copy"
-	trialLoneTorn     = "disk-lone-torn"
-)
-
-// The kinds in which a disk takes long, or does not answer for a while.
-const (
-	trialSlowRead = "slow-read"
-	trialSlowSync = "slow-sync"
-	trialHangRead = "hang-read"
-	trialHangSync = "hang-sync"
-	trialLagSync  = "lag-sync" // always so slow that the node must be taken over, unlike slow-sync
-)
-
-// diskKinds are all of these, in the order in which a group of them is tried. The list never changes.
-var diskKinds = []string{trialFlipLog, trialFlipTable, trialFlipManifest, trialFlipCurrent, trialFlipOptions,
-	trialReadError, trialWriteError, trialSyncError, trialShort, trialFull, trialOldCopy, trialTorn, trialIdleHang,
-	trialLoneLog, trialLoneTable, trialLoneManifest, trialLoneCurrent, trialLoneCopy, trialLoneTorn,
-	trialSlowRead, trialSlowSync, trialHangRead, trialHangSync, trialLagSync}
-
-// The times of a disk's fault, and of one of a lone leader's.
-var (
-	diskLength = [2]time.Duration{300 * time.Millisecond, 2 * time.Second}
-	loneLength = [2]time.Duration{time.Second, 2 * time.Second}
-	idleLength = [2]time.Duration{2 * time.Second, 3 * time.Second} // the gateway must reconnect and write meanwhile
-)
-
-// flips are what the kinds that flip a bit flip it in. The table never changes.
-var flips = map[string]string{trialFlipLog: cluster.FileLog, trialFlipTable: cluster.FileTable,
-	trialFlipManifest: cluster.FileManifest,
-	trialFlipCurrent:  cluster.FileCurrent, trialFlipOptions: cluster.FileOptions,
-	trialLoneLog: cluster.FileLog, trialLoneTable: cluster.FileTable, trialLoneManifest: cluster.FileManifest,
-	trialLoneCurrent: cluster.FileCurrent}
-
-func IsDisk(kind string) bool { return slices.Contains(diskKinds, kind) }
-
-func IsSoleCopy(kind string) bool { return strings.HasPrefix(kind, "disk-lone-") }
-
-// ExpandKinds returns kinds of trial with the groups among them written out: a group is what stands before a hyphen,
-// such as disk or disk-flip. The kinds of a lone leader are in a group of their own only, disk-lone.
-func ExpandKinds(words []string) ([]string, error) {
-	all := []string{}
-	for _, word := range words {
-		if _, known := lengths[word]; known {
-			all = append(all, word)
-			continue
-		}
-		group := slices.DeleteFunc(slices.Clone(diskKinds), func(kind string) bool {
-			return !strings.HasPrefix(kind, word+"-") || IsSoleCopy(kind) && !strings.HasPrefix(word, "disk-lone")
-		})
-		if len(group) == 0 {
-			return nil, fmt.Errorf("%w: --kinds: expected kill, term, pause, cut, oneway, gateway, all, noisy, noisy-stall, or %s, "+
-				"or a group of these such as disk, disk-flip or disk-lone, found %q",
-				limits.ErrSettings, strings.Join(diskKinds, ", "), word)
-		}
-		all = append(all, group...)
-	}
-	return all, nil
-}
-
-// stage is some steps that are done at once, after a while.
+// A stage is a set of steps that run concurrently after a delay.
 type stage struct {
-	Wait  time.Duration
-	Steps []cluster.Step
-	Whole bool // and not before all shards are in sync
+	Wait   time.Duration
+	Steps  []cluster.Step
+	InSync bool // also wait until all shards are in sync
 }
 
-// diskStages are what the trials of disks do, in order, by kind. The first stage is the fault. The table never changes.
-var diskStages = map[string]func(t Trial, names []string) []stage{
-	trialFlipLog: flipStages, trialFlipTable: flipStages, trialFlipManifest: flipStages, trialFlipCurrent: flipStages,
-	trialFlipOptions: flipStages,
-	trialOldCopy:     copyStages, trialTorn: tornStages, trialIdleHang: idleHangStages,
-	trialLoneLog: loneStages, trialLoneTable: loneStages, trialLoneManifest: loneStages, trialLoneCurrent: loneStages,
-	trialLoneCopy: loneStages, trialLoneTorn: loneStages,
-	trialReadError: ruleStages, trialWriteError: ruleStages, trialSyncError: ruleStages, trialShort: ruleStages,
-	trialFull:     ruleStages,
-	trialSlowRead: ruleStages, trialSlowSync: ruleStages, trialHangRead: ruleStages, trialHangSync: ruleStages,
-	trialLagSync: ruleStages,
+// diskPlanners maps each disk trial kind to the function that plans its stages.
+var diskPlanners = map[string]func(t Trial, names []string) []stage{
+	trialFlipLog:      flipStages,
+	trialFlipTable:    flipStages,
+	trialFlipManifest: flipStages,
+	trialFlipCurrent:  flipStages,
+	trialFlipOptions:  flipStages,
+	trialOldCopy:      oldCopyStages,
+	trialTorn:         tornStages,
+	trialIdleHang:     idleHangStages,
+	trialLoneLog:      soleCopyStages,
+	trialLoneTable:    soleCopyStages,
+	trialLoneManifest: soleCopyStages,
+	trialLoneCurrent:  soleCopyStages,
+	trialLoneCopy:     soleCopyStages,
+	trialLoneTorn:     soleCopyStages,
+	trialReadError:    ruleStages,
+	trialWriteError:   ruleStages,
+	trialSyncError:    ruleStages,
+	trialShort:        ruleStages,
+	trialFull:         ruleStages,
+	trialSlowRead:     ruleStages,
+	trialSlowSync:     ruleStages,
+	trialHangRead:     ruleStages,
+	trialHangSync:     ruleStages,
+	trialLagSync:      ruleStages,
 }
 
-// way returns one of n ways in which a trial can go, by its random draw; each purpose uses bits of its own.
-func way(t Trial, place, n int) int { return int(t.Draw >> (8 * place) % uint64(n)) }
+// stopKinds are the ways to stop a process before its files are modified.
+var stopKinds = []string{cluster.FaultKill, cluster.FaultTerm}
 
-// stops are the ways in which a process is ended before its data is touched. The list never changes.
-var stops = []string{cluster.FaultKill, cluster.FaultTerm}
+// lateSyncs delays WAL syncs enough that a power loss usually finds unsynced writes, but not enough for the node to
+// consider its disk slow.
+var lateSyncs = cluster.Rule{
+	Ops: cluster.OpsSync, Files: cluster.FilesLog, Action: cluster.ActSlow, Slow: 30 * time.Millisecond,
+}
 
-// single makes a stage of one step.
+// choose derives a number in [0, n) from the trial's random draw. Independent choices use different slots.
+func choose(t Trial, slot, n int) int { return int(t.Draw >> (8 * slot) % uint64(n)) }
+
+// single returns a stage with one step.
 func single(wait time.Duration, kind, node string) stage {
 	return stage{Wait: wait, Steps: []cluster.Step{{Kind: kind, Node: node}}}
 }
 
-// whole makes the first of some stages wait until all shards are in sync: what comes then hits one copy only.
-func whole(first stage, more ...stage) []stage {
-	first.Whole = true
-	return append([]stage{first}, more...)
-}
-
-// flipStep makes the step that flips a bit.
-func flipStep(t Trial) cluster.Step {
-	s := cluster.Step{Kind: cluster.FaultFlip, Node: t.Node, File: flips[t.Kind], Chance: t.Draw >> 16,
-		Spare: !IsSoleCopy(t.Kind)}
-	if s.File == cluster.FileTable {
-		s.Section = cluster.TableSections[way(t, 1, len(cluster.TableSections))]
-	}
+// inSync makes a stage wait until all shards are in sync, so that the fault that follows affects only one replica.
+func inSync(s stage) stage {
+	s.InSync = true
 	return s
 }
 
-// flipStages flips a bit while the node is stopped, or while it runs, which is then started anew. Then everything on
-// it is read. A node that runs is stopped in sync only: if it leads a shard alone by then, as another disk was slow,
-// its damage would hit the only whole copy.
-func flipStages(t Trial, _ []string) []stage {
-	stop, flip, begin := stops[way(t, 0, 4)%2], flipStep(t), []stage{}
-	if flip.File == cluster.FileTable {
-		begin = tableStages(t)
-	}
-	if way(t, 0, 4) < 2 {
-		return append(begin, whole(single(t.Quiet, stop, t.Node),
-			stage{Wait: t.Lasts / 2, Steps: []cluster.Step{flip}},
-			single(t.Lasts/2, cluster.FaultStart, t.Node), single(200*time.Millisecond, cluster.FaultScrub, t.Node))...)
-	}
-	return append(begin, whole(stage{Wait: t.Quiet, Steps: []cluster.Step{flip}},
-		single(t.Lasts, cluster.FaultScrub, t.Node),
-		whole(single(100*time.Millisecond, stop, t.Node))[0],
-		single(50*time.Millisecond, cluster.FaultStart, t.Node),
-		single(200*time.Millisecond, cluster.FaultScrub, t.Node))...)
-}
-
-// tableStages starts a node anew, which brings what is in its log to tables.
-func tableStages(t Trial) []stage {
-	return whole(single(t.Quiet, cluster.FaultTerm, t.Node), single(0, cluster.FaultStart, t.Node))
-}
-
-// everyNode makes a stage of one step for each node, in a trial's order.
+// everyNode returns a stage with one step per node, in the trial's order.
 func everyNode(t Trial, wait time.Duration, kind string, names []string) stage {
 	all := stage{Wait: wait}
-	for _, at := range t.Order {
-		all.Steps = append(all.Steps, cluster.Step{Kind: kind, Node: names[at]})
+	for _, i := range t.Order {
+		all.Steps = append(all.Steps, cluster.Step{Kind: kind, Node: names[i]})
 	}
+
 	return all
 }
 
-// withdrawal ends the rules of all disks and all cuts, and starts all nodes, at whatever stage the trial of a disk was.
-func withdrawal(names []string) []stage {
-	cure, revive := stage{}, stage{}
+// flipStep returns the step that flips a bit.
+func flipStep(t Trial) cluster.Step {
+	step := cluster.Step{
+		Kind:   cluster.FaultFlip,
+		Node:   t.Node,
+		File:   flippedFiles[t.Kind],
+		Chance: t.Draw >> 16,
+		Spare:  !IsSoleCopy(t.Kind),
+	}
+	if step.File == cluster.FileTable {
+		step.Section = cluster.TableSections[choose(t, 1, len(cluster.TableSections))]
+	}
+
+	return step
+}
+
+// flushStages restarts a node, which flushes its WAL to SST files and empties its cache.
+func flushStages(t Trial) []stage {
+	return []stage{
+		inSync(single(t.Quiet, cluster.FaultTerm, t.Node)),
+		single(0, cluster.FaultStart, t.Node),
+	}
+}
+
+// saveCopyStages stops a node, copies its data directory and restarts it.
+func saveCopyStages(t Trial) []stage {
+	return []stage{
+		inSync(single(t.Quiet, cluster.FaultTerm, t.Node)),
+		single(0, cluster.FaultCopy, t.Node),
+		single(0, cluster.FaultStart, t.Node),
+	}
+}
+
+// flipStages flips a bit in a stopped or a running node, restarts the node and makes it read all of its data.
+func flipStages(t Trial, _ []string) []stage {
+	variant := choose(t, 0, 4)
+	stop := stopKinds[variant%2]
+	flip := flipStep(t)
+
+	var stages []stage
+	if flip.File == cluster.FileTable {
+		stages = flushStages(t)
+	}
+
+	if variant < 2 {
+		return append(stages,
+			inSync(single(t.Quiet, stop, t.Node)),
+			stage{Wait: t.Lasts / 2, Steps: []cluster.Step{flip}},
+			single(t.Lasts/2, cluster.FaultStart, t.Node),
+			single(200*time.Millisecond, cluster.FaultScrub, t.Node))
+	}
+
+	// Stop the node only when the cluster is in sync. If another disk was slow, this node may be leading a shard
+	// without a backup, and the corruption would hit the only complete replica.
+	return append(stages,
+		stage{Wait: t.Quiet, Steps: []cluster.Step{flip}, InSync: true},
+		single(t.Lasts, cluster.FaultScrub, t.Node),
+		inSync(single(100*time.Millisecond, stop, t.Node)),
+		single(50*time.Millisecond, cluster.FaultStart, t.Node),
+		single(200*time.Millisecond, cluster.FaultScrub, t.Node))
+}
+
+// cleanupStages undoes an interrupted disk trial at any point: it clears all disk rules and partitions, and starts
+// all stopped nodes.
+func cleanupStages(names []string) []stage {
+	var cure, revive stage
 	for _, name := range names {
 		cure.Steps = append(cure.Steps, cluster.Step{Kind: cluster.FaultCure, Node: name})
 		revive.Steps = append(revive.Steps, cluster.Step{Kind: cluster.FaultRevive, Node: name})
 	}
+
 	return []stage{cure, single(0, cluster.FaultHeal, ""), revive}
 }
 
-// copyStages copies a stopped node's folder, lets it take part for a while, and puts the copy in its place; half of
-// the times all nodes lose their power before.
-func copyStages(t Trial, names []string) []stage {
-	before := whole(single(t.Quiet, cluster.FaultTerm, t.Node), single(0, cluster.FaultCopy, t.Node),
-		single(0, cluster.FaultStart, t.Node))
-	before = append(before, whole(single(0, cluster.FaultLook, t.Node))...) // it has taken part from then on
-	if way(t, 0, 2) == 0 {
-		return append(before, whole(single(time.Second+t.Lasts, stops[way(t, 1, 2)], t.Node),
-			stage{Steps: []cluster.Step{{Kind: cluster.FaultPutBack, Node: t.Node, Spare: true}}},
-			single(t.Lasts/4, cluster.FaultStart, t.Node))...)
+// oldCopyStages copies a node's data directory, lets the node run for a while, and then restores the stale copy. Half
+// of the trials kill all nodes before the restore.
+func oldCopyStages(t Trial, names []string) []stage {
+	rejoined := inSync(single(0, cluster.FaultLook, t.Node)) // the copy goes stale from here on
+	restore := stage{Steps: []cluster.Step{{Kind: cluster.FaultPutBack, Node: t.Node, Spare: true}}}
+
+	stop := single(time.Second+t.Lasts, stopKinds[choose(t, 1, 2)], t.Node)
+	start := single(t.Lasts/4, cluster.FaultStart, t.Node)
+	if choose(t, 0, 2) == 1 {
+		stop = everyNode(t, stop.Wait, cluster.FaultKill, names)
+		start = everyNode(t, start.Wait, cluster.FaultStart, names)
 	}
-	return append(before, whole(everyNode(t, time.Second+t.Lasts, cluster.FaultKill, names),
-		stage{Steps: []cluster.Step{{Kind: cluster.FaultPutBack, Node: t.Node, Spare: true}}},
-		everyNode(t, t.Lasts/4, cluster.FaultStart, names))...)
+
+	return append(saveCopyStages(t), rejoined, inSync(stop), restore, start)
 }
 
-// lateSyncs lets a node's log be synced so late that a loss of power mostly meets writes that are not yet synced, and
-// not so late that the disk counts as slow.
-var lateSyncs = cluster.Rule{Ops: cluster.OpsSync, Files: cluster.FilesLog, Action: cluster.ActSlow,
-	Slow: 30 * time.Millisecond}
+// powerLossStages delays the nodes' syncs, kills the nodes together, discards unsynced writes and restarts the nodes.
+func powerLossStages(t Trial, quiet, downtime time.Duration, nodes []string) []stage {
+	delay := stage{Wait: quiet}
+	kill := stage{Wait: 50*time.Millisecond + quiet/4}
+	lose := stage{}
+	start := stage{Wait: downtime}
 
-// powerLoss takes the power from some nodes at once, while their syncs are late.
-func powerLoss(t Trial, quiet, lasts time.Duration, nodes []string) []stage {
-	ill, kill := stage{Wait: quiet}, stage{Wait: 50*time.Millisecond + quiet/4}
-	lose, start := stage{}, stage{Wait: lasts}
 	for i, node := range nodes {
-		ill.Steps = append(ill.Steps, cluster.Step{Kind: cluster.FaultIll, Node: node, Rule: lateSyncs})
+		seed := t.Draw>>16 + uint64(i)
+		delay.Steps = append(delay.Steps, cluster.Step{Kind: cluster.FaultIll, Node: node, Rule: lateSyncs})
 		kill.Steps = append(kill.Steps, cluster.Step{Kind: cluster.FaultKill, Node: node})
-		lose.Steps = append(lose.Steps, cluster.Step{Kind: cluster.FaultLose, Node: node,
-			Chance: t.Draw>>16 + uint64(i)})
+		lose.Steps = append(lose.Steps, cluster.Step{Kind: cluster.FaultLose, Node: node, Chance: seed})
 		start.Steps = append(start.Steps, cluster.Step{Kind: cluster.FaultStart, Node: node})
 	}
-	return []stage{ill, kill, lose, start}
+
+	return []stage{delay, kill, lose, start}
 }
 
-// tornStages takes the power from a node, or, one time in three, from all.
+// tornStages simulates a power loss on one node or, in a third of the trials, on all nodes.
 func tornStages(t Trial, names []string) []stage {
 	nodes := []string{t.Node}
-	if way(t, 0, 3) == 0 {
-		nodes = []string{}
-		for _, at := range t.Order {
-			nodes = append(nodes, names[at])
+	if choose(t, 0, 3) == 0 {
+		nodes = nil
+		for _, i := range t.Order {
+			nodes = append(nodes, names[i])
 		}
 	}
-	stages := powerLoss(t, t.Quiet, t.Lasts, nodes)
-	return whole(stages[0], stages[1:]...)
+
+	stages := powerLossStages(t, t.Quiet, t.Lasts, nodes)
+	stages[0].InSync = true
+
+	return stages
 }
 
-// idleHangStages hangs a leader's disk while it begins a WAL segment, which it does after some seconds without a write.
-// The gateway is cut off until the hang is met. Then writes return, and the node must report its disk as slow.
+// idleHangStages hangs a leader's disk while it opens a WAL segment, which it does after a few idle seconds. The
+// gateway is cut off until a sync hangs. Then writes resume, and the node must report its disk as slow.
 func idleHangStages(t Trial, _ []string) []stage {
-	cut := cluster.Step{Kind: cluster.FaultCut, Node: "gateway", Other: "all"}
-	hang := cluster.Step{Kind: cluster.FaultIll, Node: t.Node,
-		Rule: cluster.Rule{Ops: cluster.OpsSync, Files: cluster.FilesLog, Action: cluster.ActHang}}
+	cut := cluster.Step{Kind: cluster.FaultCut, Node: GatewayName, Other: "all"}
+	rule := cluster.Rule{Ops: cluster.OpsSync, Files: cluster.FilesLog, Action: cluster.ActHang}
+	hang := cluster.Step{Kind: cluster.FaultIll, Node: t.Node, Rule: rule}
 
-	return whole(stage{Wait: t.Quiet, Steps: []cluster.Step{cut}},
-		stage{Wait: time.Second, Steps: []cluster.Step{hang}}, // the last writes are done by then
+	return []stage{
+		{Wait: t.Quiet, Steps: []cluster.Step{cut}, InSync: true},
+		{Wait: time.Second, Steps: []cluster.Step{hang}}, // the last writes have completed by then
 		single(0, cluster.FaultAwaitHit, t.Node),
 		single(0, cluster.FaultHeal, ""),
-		single(t.Lasts, cluster.FaultCure, t.Node))
+		single(t.Lasts, cluster.FaultCure, t.Node),
+	}
 }
 
-// ruleOf returns how the disk fails in a kind of trial.
-func ruleOf(t Trial) cluster.Rule {
-	often := []uint64{1, 1, 3, 10}[way(t, 1, 4)]
-	writes := []uint64{cluster.FilesAll, cluster.FilesAll, cluster.FilesLog,
-		cluster.FilesTable | cluster.FilesManifest}[way(t, 2, 4)]
+// diskRule returns the rule that makes system calls fail, slow down or hang in a trial.
+func diskRule(t Trial) cluster.Rule {
+	every := []uint64{1, 1, 3, 10}[choose(t, 1, 4)]
+	written := []uint64{
+		cluster.FilesAll, cluster.FilesAll, cluster.FilesLog, cluster.FilesTable | cluster.FilesManifest,
+	}[choose(t, 2, 4)]
+	delay := []time.Duration{5, 20, 80, 300}[choose(t, 3, 4)] * time.Millisecond
+	failure := cluster.Rule{Files: written, Action: cluster.ActFail, Error: syscall.EIO, Every: every}
+
 	switch t.Kind {
 	case trialReadError:
-		reads := []uint64{cluster.FilesAll, cluster.FilesTable, cluster.FilesLog}[way(t, 2, 3)]
-		return cluster.Rule{Ops: cluster.OpsRead, Files: reads, Action: cluster.ActFail,
-			Error: syscall.EIO, Every: often}
+		failure.Ops = cluster.OpsRead
+		failure.Files = []uint64{cluster.FilesAll, cluster.FilesTable, cluster.FilesLog}[choose(t, 2, 3)]
+		return failure
 	case trialWriteError:
-		return cluster.Rule{Ops: cluster.OpsWrite, Files: writes, Action: cluster.ActFail, Error: syscall.EIO,
-			Every: often}
+		failure.Ops = cluster.OpsWrite
+		return failure
 	case trialSyncError:
-		return cluster.Rule{Ops: cluster.OpsSync, Files: writes, Action: cluster.ActFail, Error: syscall.EIO,
-			Every: often}
+		failure.Ops = cluster.OpsSync
+		return failure
 	case trialShort:
-		why := []syscall.Errno{syscall.EIO, syscall.ENOSPC}[way(t, 3, 2)]
-		return cluster.Rule{Ops: cluster.OpsWrite, Files: writes, Action: cluster.ActShort, Error: why,
-			Every: often * 4,
-			Most:  uint64(1 + way(t, 4, 3))}
+		return cluster.Rule{
+			Ops:    cluster.OpsWrite,
+			Files:  written,
+			Action: cluster.ActShort,
+			Error:  []syscall.Errno{syscall.EIO, syscall.ENOSPC}[choose(t, 3, 2)],
+			Every:  every * 4,
+			Most:   uint64(1 + choose(t, 4, 3)),
+		}
 	case trialFull:
-		return cluster.Rule{Ops: cluster.OpsWrite | cluster.OpsAllocate, Files: cluster.FilesAll,
-			Action: cluster.ActFail, Error: syscall.ENOSPC}
+		return cluster.Rule{
+			Ops:    cluster.OpsWrite | cluster.OpsAllocate,
+			Files:  cluster.FilesAll,
+			Action: cluster.ActFail,
+			Error:  syscall.ENOSPC,
+		}
 	case trialLagSync:
-		late := time.Duration(100+way(t, 3, 201)) * time.Millisecond
-		return cluster.Rule{Ops: cluster.OpsSync, Files: cluster.FilesAll, Action: cluster.ActSlow, Slow: late}
-	case trialSlowRead, trialSlowSync:
-		ops := map[string]uint64{trialSlowRead: cluster.OpsRead, trialSlowSync: cluster.OpsSync}[t.Kind]
-		late := []time.Duration{5, 20, 80, 300}[way(t, 3, 4)] * time.Millisecond
-		return cluster.Rule{Ops: ops, Files: cluster.FilesAll, Action: cluster.ActSlow, Slow: late}
+		lag := time.Duration(100+choose(t, 3, 201)) * time.Millisecond
+		return cluster.Rule{Ops: cluster.OpsSync, Files: cluster.FilesAll, Action: cluster.ActSlow, Slow: lag}
+	case trialSlowRead:
+		return cluster.Rule{Ops: cluster.OpsRead, Files: cluster.FilesAll, Action: cluster.ActSlow, Slow: delay}
+	case trialSlowSync:
+		return cluster.Rule{Ops: cluster.OpsSync, Files: cluster.FilesAll, Action: cluster.ActSlow, Slow: delay}
+	case trialHangRead:
+		return cluster.Rule{Ops: cluster.OpsRead, Files: cluster.FilesAll, Action: cluster.ActHang}
+	default: // trialHangSync
+		return cluster.Rule{Ops: cluster.OpsSync, Files: cluster.FilesAll, Action: cluster.ActHang}
 	}
-	ops := map[string]uint64{trialHangRead: cluster.OpsRead, trialHangSync: cluster.OpsSync}[t.Kind]
-	return cluster.Rule{Ops: ops, Files: cluster.FilesAll, Action: cluster.ActHang}
 }
 
-// onlyAtStart tells whether a rule is met for sure only by a node that is being started: that is when it reads its
-// log, and makes tables of it.
-func onlyAtStart(r cluster.Rule) bool {
-	return r.Ops == cluster.OpsRead && r.Files == cluster.FilesLog || r.Ops&(cluster.OpsWrite|cluster.OpsSync) != 0 &&
-		r.Files&cluster.FilesLog == 0
+// needsRestart reports whether only a starting node is sure to trigger a rule. That is when it reads its WAL and
+// writes SST files.
+func needsRestart(r cluster.Rule) bool {
+	readsWAL := r.Ops == cluster.OpsRead && r.Files == cluster.FilesLog
+	writesOtherFiles := r.Ops&(cluster.OpsWrite|cluster.OpsSync) != 0 && r.Files&cluster.FilesLog == 0
+
+	return readsWAL || writesOtherFiles
 }
 
-// ruleStages lets the disk fail for a while: of a node that runs, or, one time in four at least, of one that is being
-// started. A process that ends by itself is started again when the disk is well. After half of the failed syncs of a
-// node that runs it loses its power.
+// ruleStages applies a disk rule for a while. At least a quarter of the rules that inject errors apply while the node
+// starts. If the node exits, it is restarted once the rule is cleared.
 func ruleStages(t Trial, _ []string) []stage {
-	r := ruleOf(t)
-	ill := cluster.Step{Kind: cluster.FaultIll, Node: t.Node, Rule: r}
-	cure := single(t.Lasts, cluster.FaultCure, t.Node)
-	again := []stage{single(0, cluster.FaultLook, t.Node), single(0, cluster.FaultRevive, t.Node)}
-	if onlyAtStart(r) || way(t, 0, 4) == 0 && r.Action != cluster.ActSlow && r.Action != cluster.ActHang {
-		begin := whole(single(t.Quiet, cluster.FaultTerm, t.Node), stage{Steps: []cluster.Step{ill}},
-			single(50*time.Millisecond, cluster.FaultLaunch, t.Node), cure)
-		return append(begin, again...)
+	rule := diskRule(t)
+	injectsErrors := rule.Action != cluster.ActSlow && rule.Action != cluster.ActHang
+	variant := choose(t, 0, 4)
+
+	inject := []cluster.Step{{Kind: cluster.FaultIll, Node: t.Node, Rule: rule}}
+	recovery := []stage{
+		single(t.Lasts, cluster.FaultCure, t.Node),
+		single(0, cluster.FaultLook, t.Node),
+		single(0, cluster.FaultRevive, t.Node),
 	}
-	begin := []stage{}
-	if r.Ops&cluster.OpsRead != 0 { // from tables, none of which is in its cache
-		begin = tableStages(t)
+
+	if needsRestart(rule) || variant == 0 && injectsErrors {
+		return append([]stage{
+			inSync(single(t.Quiet, cluster.FaultTerm, t.Node)),
+			{Steps: inject},
+			single(50*time.Millisecond, cluster.FaultLaunch, t.Node),
+		}, recovery...)
 	}
-	begin = append(begin, whole(stage{Wait: t.Quiet, Steps: []cluster.Step{ill}})...)
-	if r.Action != cluster.ActSlow && r.Action != cluster.ActHang { // on a disk that hangs a scrub does not end
-		begin = append(begin, single(0, cluster.FaultScrub, t.Node))
+
+	var stages []stage
+	if rule.Ops&cluster.OpsRead != 0 { // reads must miss the cache to reach the disk
+		stages = flushStages(t)
 	}
-	if t.Kind == trialSyncError && way(t, 0, 4) < 3 {
-		lose := stage{Steps: []cluster.Step{{Kind: cluster.FaultLose, Node: t.Node, Chance: t.Draw >> 16}}}
-		return append(begin, single(t.Lasts/2, cluster.FaultKill, t.Node), lose,
+	stages = append(stages, stage{Wait: t.Quiet, Steps: inject, InSync: true})
+	if injectsErrors { // a scrub would not finish on a hanging disk
+		stages = append(stages, single(0, cluster.FaultScrub, t.Node))
+	}
+
+	// Most failed syncs of a running node are followed by a power loss.
+	if t.Kind == trialSyncError && variant < 3 {
+		return append(stages,
+			single(t.Lasts/2, cluster.FaultKill, t.Node),
+			stage{Steps: []cluster.Step{{Kind: cluster.FaultLose, Node: t.Node, Chance: t.Draw >> 16}}},
 			single(t.Lasts/2, cluster.FaultStart, t.Node))
 	}
-	return append(append(begin, cure), again...)
+
+	return append(stages, recovery...)
 }
 
-// loneStages kills a neighbour, lets the node lead alone, and hurts its data before the neighbour comes back with the
-// older copy.
-func loneStages(t Trial, names []string) []stage {
-	other := names[(slices.Index(names, t.Node)+1+way(t, 0, len(names)-1))%len(names)]
-	begin := []stage{}
-	if t.Kind == trialLoneCopy {
-		begin = whole(single(t.Quiet, cluster.FaultTerm, t.Node), single(0, cluster.FaultCopy, t.Node),
-			single(0, cluster.FaultStart, t.Node))
+// soleCopyStages kills another node, lets this node lead without a backup, and corrupts its data before the other
+// node returns with the stale replica.
+func soleCopyStages(t Trial, names []string) []stage {
+	distance := 1 + choose(t, 0, len(names)-1)
+	other := names[(slices.Index(names, t.Node)+distance)%len(names)]
+
+	var stages []stage
+	corrupt := flipStep(t)
+	switch t.Kind {
+	case trialLoneCopy:
+		stages = saveCopyStages(t)
+		corrupt = cluster.Step{Kind: cluster.FaultPutBack, Node: t.Node}
+	case trialLoneTable:
+		stages = flushStages(t)
 	}
-	if t.Kind == trialLoneTable {
-		begin = tableStages(t)
-	}
-	begin = append(begin, whole(single(t.Quiet, cluster.FaultKill, other))...)
-	end := []stage{single(t.Lasts, cluster.FaultScrub, t.Node), single(0, cluster.FaultStart, other)}
+	stages = append(stages, inSync(single(t.Quiet, cluster.FaultKill, other)))
+
 	if t.Kind == trialLoneTorn {
-		return slices.Concat(begin, powerLoss(t, time.Second+t.Lasts, t.Lasts/2, []string{t.Node}), end)
+		stages = append(stages, powerLossStages(t, time.Second+t.Lasts, t.Lasts/2, []string{t.Node})...)
+	} else {
+		stop := stopKinds[choose(t, 1, 2)]
+		stages = append(stages,
+			single(time.Second+t.Lasts, stop, t.Node),
+			stage{Steps: []cluster.Step{corrupt}},
+			single(t.Lasts/2, cluster.FaultStart, t.Node))
 	}
-	hurt := flipStep(t)
-	if t.Kind == trialLoneCopy {
-		hurt = cluster.Step{Kind: cluster.FaultPutBack, Node: t.Node}
-	}
-	begin = append(begin, single(time.Second+t.Lasts, stops[way(t, 1, 2)], t.Node), stage{Steps: []cluster.Step{hurt}},
-		single(t.Lasts/2, cluster.FaultStart, t.Node))
-	return append(begin, end...)
+
+	return append(stages, single(t.Lasts, cluster.FaultScrub, t.Node), single(0, cluster.FaultStart, other))
 }

@@ -1,12 +1,9 @@
 package fault
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -15,258 +12,202 @@ import (
 	"tandem/bench/load"
 )
 
-// ErrDisk is the class of a trial of a disk that a node has failed.
-var ErrDisk = errors.New("a fault of a disk")
+// ErrDisk is wrapped by the error of a disk trial in which the node misbehaved.
+var ErrDisk = errors.New("disk trial failed")
 
-// telling are the words by which a node's log names what has happened to its disk, by the prefix of the kind of trial.
-// The table never changes.
-var telling = []struct {
-	Kind  string
-	Words *regexp.Regexp
-}{
-	{"disk-flip-", CorruptionPattern}, {"disk-lone-copy", oldWords}, {"disk-lone-", CorruptionPattern},
-	{"disk-old-copy", oldWords},
-	{trialIdleHang, regexp.MustCompile(`disk (is )?slow`)},
-	{"disk-full", regexp.MustCompile(`(?i)no space`)},
-	{"disk-", regexp.MustCompile(`(?i)input/output|i/o error|io error|no space`)},
-}
-
-var (
-	CorruptionPattern = regexp.MustCompile(`CURRENT was damaged|WAL is damaged|data of (a shard|shards) is damaged|` +
-		`Raft's saved state is damaged|store cannot be (opened as it is|used)|(shard|user) cannot be read.*Corruption: `)
-	oldWords = regexp.MustCompile(`the store is an old copy of itself`)
-)
-
-// namedIn returns the first line of a node's log that tells of what a kind of trial has done to its disk.
-func namedIn(log []byte, kind string) string {
-	for _, t := range telling {
-		if !strings.HasPrefix(kind, t.Kind) {
-			continue
-		}
-		for line := range bytes.Lines(log) {
-			if t.Words.Match(line) {
-				return string(bytes.TrimSpace(line))
-			}
-		}
-		return ""
-	}
-	return ""
-}
-
-// lossWords are those of CorruptionPattern with which a node gives up data; an opening that goes on with all of it is
-// none.
-var lossWords = regexp.MustCompile(`WAL is damaged|data of (a shard|shards) is damaged|` +
-	`saved state is damaged|store cannot be used`)
-
-// falseIn returns the first line of a node's log that tells of damaged data although no file was changed in its kind of
-// trial.
-func falseIn(log []byte, kind string) string {
-	if flips[kind] != "" || kind == trialOldCopy || kind == trialLoneCopy {
-		return ""
-	}
-	for line := range bytes.Lines(log) {
-		if lossWords.Match(line) {
-			return string(bytes.TrimSpace(line))
-		}
-	}
-	return ""
-}
-
-// refusing are the kinds in which the disk refuses writes or syncs. Debian builds RocksDB with its assertions, one of
-// which fails where a write of the OPTIONS file is refused: no program can prevent that; a supervisor starts it again.
-var refusing = []string{trialWriteError, trialSyncError, trialShort, trialFull}
-
-// abortIn returns the assertion of RocksDB with which a node's log ends a process, "" if there is none.
-func abortIn(log []byte) string {
-	for line := range bytes.Lines(log) {
-		if bytes.Contains(line, []byte("rocksdb::")) && bytes.Contains(line, []byte("Assertion `")) {
-			return string(bytes.TrimSpace(line))
-		}
-	}
-	return ""
-}
-
-// judgeDisk lists what is wrong with what a trial of a disk has shown. Where both copies may be hit, a lone leader's
-// that is, the cluster need not be in sync if the node tells why. Whether all that was answered can be right the
-// histories say.
-func judgeDisk(kind string, f load.DiskResult) []string {
-	wrong := []string{}
-	aborted := f.Abort != "" && slices.Contains(refusing, kind)
-	if f.Exits > 0 && !aborted {
-		wrong = append(wrong, "the node ended by itself")
-	}
-	if f.FalseReport != "" {
-		wrong = append(wrong, "the node tells of damage that nobody has done: "+f.FalseReport)
-	}
-	if f.MustReport && f.Reported == "" && !aborted {
-		wrong = append(wrong, "the node does not say what it found")
-	}
-	if f.ResyncError != "" && (!IsSoleCopy(kind) || kind == trialLoneTorn || f.Reported == "") {
-		wrong = append(wrong, f.ResyncError)
-	}
-	return wrong
-}
-
-// logSize returns how long a node's log is.
-func logSize(p cluster.Plan, node string) int64 {
-	info, err := os.Stat(filepath.Join(p.Dir, node+".log"))
-	if err != nil {
-		return 0
-	}
-	return info.Size()
-}
-
-// logSince returns a node's log from a place on, and its STATUS.
-func logSince(p cluster.Plan, node string, from int64) []byte {
-	text, err := os.ReadFile(filepath.Join(p.Dir, node+".log"))
-	if err != nil {
-		return nil
-	}
-	status, _ := cluster.AskLine(p.Addrs[slices.Index(p.Names, node)], "STATUS") // of a node that is down there is none
-	return append(text[min(from, int64(len(text))):], status...)
-}
-
-// SoleCopySettle is how long a cluster may take until it is in sync after a lone leader's data was damaged. It need not
-// succeed.
+// SoleCopySettle is how long to wait for the cluster to get back in sync after a sole-copy trial. It may never do so.
 const SoleCopySettle = 10 * time.Second
 
-// tryDiskFault makes a trial of a disk. Nothing else is wrong with the cluster when it begins, so that it hits one
-// copy only. When quit is closed the rules of all disks end, all nodes are started, and nothing is judged.
-func tryDiskFault(r trialRun, done chan<- error) {
-	t, at, quit := r.trial, r.at, r.quit
-	f, flip := load.DiskResult{MustReport: t.Kind == trialOldCopy || t.Kind == trialLoneCopy}, cluster.Flipped{}
-	from, failed := logSize(at.Plan, t.Node), error(nil)
-	folder, list, withdrawn := filepath.Join(at.Plan.Dir, t.Node), diskStages[t.Kind](t, at.Plan.Names), false
-	// what the older copy serves without the newer one counts, too
-	for i := 0; i < len(list) && (failed == nil || IsSoleCopy(t.Kind)); i++ {
-		ready := make(chan error, 1)
-		go awaitStage(list[i], at, ready)
-		select {
-		case err := <-ready:
-			if err != nil { // nothing has been done yet, or the node has passed what was done before
-				done <- err
-				return
+// mayAbort lists the kinds in which a RocksDB assertion may abort the node. Debian builds RocksDB with assertions, and
+// one fails if the OPTIONS file cannot be written. The node cannot prevent that; its supervisor restarts it.
+var mayAbort = []string{trialWriteError, trialSyncError, trialShort, trialFull}
+
+// runDiskTrial injects a disk fault into a healthy cluster and checks the node's reaction. If the run ends early, it
+// undoes the fault and checks nothing.
+func runDiskTrial(r trialRun) error {
+	t := r.trial
+	plan := r.site.Plan
+	dataDir := filepath.Join(plan.Dir, t.Node)
+	logOffset := logSize(plan, t.Node)
+	stages := diskPlanners[t.Kind](t, plan.Names)
+
+	result := load.DiskResult{MustReport: t.Kind == trialOldCopy || t.Kind == trialLoneCopy}
+	quit := r.quit
+	var (
+		flip        cluster.Flipped
+		stepErr     error
+		interrupted bool
+	)
+
+	// A sole-copy trial continues after a failed step, to test what the stale replica serves on its own.
+	for i := 0; i < len(stages) && (stepErr == nil || IsSoleCopy(t.Kind)); i++ {
+		ready, err := awaitStage(stages[i], r.site, quit)
+		if err != nil {
+			return err // no fault is in place yet, or the node has already handled it
+		}
+		if !ready {
+			stages = append(stages[:i:i], cleanupStages(plan.Names)...)
+			quit = nil
+			interrupted = true
+		}
+
+		// The node can only detect a flipped bit that is still there when it starts.
+		steps := stages[i].Steps
+		if steps[0].Kind == cluster.FaultStart && flip.Must {
+			result.MustReport = result.MustReport || cluster.FlippedFile(dataDir, flip) != ""
+		}
+
+		event := load.Event{Kind: t.Kind, Text: steps[0].Text(), Heal: i > 0, At: time.Since(r.begin)}
+		for _, note := range runDiskSteps(r.site, steps) {
+			result = addStepResult(result, t.Kind, note)
+			if note.Flip.Path != "" {
+				flip = note.Flip
 			}
-		case <-quit:
-			list, quit, withdrawn = append(list[:i:i], withdrawal(at.Plan.Names)...), nil, true
-		}
-		now := list[i]
-		if first := now.Steps[0]; first.Kind == cluster.FaultStart && flip.Must {
-			f.MustReport = f.MustReport || cluster.FlippedFile(folder, flip) != ""
-		}
-		e, results := load.Event{Kind: t.Kind, Text: now.Steps[0].Text(), Heal: i > 0, At: time.Since(r.begin)},
-			make(chan cluster.Note, len(now.Steps))
-		for _, s := range now.Steps {
-			go cluster.DoDiskStep(at, s, results)
-		}
-		for range now.Steps {
-			n := <-results
-			if f = noteDown(f, t.Kind, n); n.Flip.Path != "" {
-				flip = n.Flip
-			}
-			if n.Err != nil && failed == nil {
-				failed = fmt.Errorf("%s: %s", e.Text, cluster.LastLine(n.Err))
+			if note.Err != nil && stepErr == nil {
+				stepErr = fmt.Errorf("%s: %s", event.Text, cluster.LastLine(note.Err))
 			}
 		}
-		e.Took = time.Since(r.begin) - e.At
-		r.events <- e
+		event.Took = time.Since(r.begin) - event.At
+		r.events <- event
 	}
-	if withdrawn {
-		done <- nil
-		return
+	if interrupted {
+		return nil
 	}
-	last := load.Event{Kind: t.Kind, Text: "in sync", Heal: true, At: time.Since(r.begin)}
-	end := diskEnd{t, at, f, flip, from, failed}
-	for _, stage := range diskEnds {
-		end = stage(end)
+
+	resyncStart := time.Now()
+	if err := awaitResync(r.site, t, stepErr != nil); err != nil && stepErr == nil {
+		result.ResyncError = err.Error()
 	}
-	f = end.found
-	last.Took, last.Disk = f.Resync, &f
-	if r.events <- last; len(f.Wrong) > 0 {
-		done <- fmt.Errorf("%w: %s of %s: %s (%s)", ErrDisk, t.Kind, t.Node, strings.Join(f.Wrong, "; "),
-			strings.Join(f.Notes, "; "))
-		return
+	result.Resync = time.Since(resyncStart)
+
+	// Restore a bit that the node never read, or a later trial on another node would find both replicas corrupt.
+	if path := cluster.FlippedFile(dataDir, flip); path != "" && flip.Path != "" {
+		result.Notes = append(result.Notes, "the flipped bit was still on disk at the end")
+		_ = cluster.PutByte(path, flip.At, flip.Was) // the file may be gone by now
 	}
-	done <- nil
+
+	log := logAndStatus(plan, t.Node, logOffset)
+	result.Reported = findReport(log, t.Kind)
+	result.FalseReport = findFalseReport(log, t.Kind)
+	result.Abort = findAbort(log)
+	result.Wrong = diskViolations(t.Kind, result)
+	if stepErr != nil {
+		result.Wrong = append(result.Wrong, stepErr.Error())
+	}
+
+	// A node exits once it has set aside more than a few unusable stores.
+	if len(result.Wrong) == 0 {
+		result.Notes = append(result.Notes, cluster.DropAside(dataDir)...)
+	}
+
+	r.events <- load.Event{
+		Kind: t.Kind, Text: "in sync", Heal: true, At: resyncStart.Sub(r.begin), Took: result.Resync, Disk: &result,
+	}
+	if len(result.Wrong) > 0 {
+		return fmt.Errorf("%w: %s of %s: %s (%s)",
+			ErrDisk, t.Kind, t.Node, strings.Join(result.Wrong, "; "), strings.Join(result.Notes, "; "))
+	}
+
+	return nil
 }
 
-// awaitStage waits until a stage can begin.
-func awaitStage(s stage, at cluster.Site, ready chan<- error) {
-	time.Sleep(s.Wait)
-	if !s.Whole {
-		ready <- nil
-		return
+// awaitStage waits until a stage may begin. It returns false if quit is closed first.
+func awaitStage(s stage, site cluster.Site, quit <-chan struct{}) (ready bool, err error) {
+	select {
+	case <-time.After(s.Wait):
+	case <-quit:
+		return false, nil
 	}
-	ready <- cluster.AwaitSync(at.Plan.Addrs, at.Limit)
+	if !s.InSync {
+		return true, nil
+	}
+
+	synced := make(chan error, 1)
+	go func() { synced <- cluster.AwaitSync(site.Plan.Addrs, site.Limit) }()
+
+	select {
+	case err := <-synced:
+		return err == nil, err
+	case <-quit:
+		return false, nil
+	}
 }
 
-// diskEnd is the end of a trial of a disk.
-type diskEnd struct {
-	trial  Trial
-	at     cluster.Site
-	found  load.DiskResult
-	flip   cluster.Flipped
-	from   int64 // where the node's log begins that the trial is judged by
-	failed error // a step that could not be done
+// runDiskSteps runs steps concurrently and returns their results in order of completion.
+func runDiskSteps(site cluster.Site, steps []cluster.Step) []cluster.Note {
+	results := make(chan cluster.Note, len(steps))
+	for _, step := range steps {
+		go cluster.DoDiskStep(site, step, results)
+	}
+
+	notes := make([]cluster.Note, len(steps))
+	for i := range notes {
+		notes[i] = <-results
+	}
+
+	return notes
 }
 
-// diskEnds end and judge a trial of a disk, one after the other. The list never changes.
-var diskEnds = []func(diskEnd) diskEnd{awaitWhole, unflip, judgeTrial}
+// addStepResult adds the result of one step to that of its trial.
+func addStepResult(result load.DiskResult, kind string, note cluster.Note) load.DiskResult {
+	if note.Text != "" {
+		result.Notes = append(result.Notes, note.Text)
+	}
+	if strings.HasPrefix(note.Text, cluster.EndedMark) {
+		result.Exits++
+	}
+	if note.Spared != "" {
+		result.Skipped = note.Spared
+		result.MustReport = false
+	}
 
-// awaitWhole ends the rule of the disk and waits until the cluster is in sync again.
-func awaitWhole(e diskEnd) diskEnd {
-	limit, began := e.at.Limit, time.Now()
-	if IsSoleCopy(e.trial.Kind) && e.trial.Kind != trialLoneTorn {
-		limit = min(limit, SoleCopySettle)
+	// A node must log system calls that failed, but not those that were only delayed.
+	onlyDelays := kind == trialTorn || kind == trialLoneTorn || !strings.HasPrefix(kind, "disk-")
+	result.Hits += note.Hits
+	if note.Hits > 0 && !onlyDelays {
+		result.MustReport = true
 	}
-	if e.failed != nil { // it cannot be
-		limit = 0
-	}
-	// the control file is there, as the cluster has started with it
-	_ = cluster.SetRule(cluster.ControlFile(e.at.Plan, e.trial.Node), cluster.Rule{})
-	if err := cluster.AwaitSync(e.at.Plan.Addrs, limit); err != nil && e.failed == nil {
-		e.found.ResyncError = err.Error()
-	}
-	e.found.Resync = time.Since(began)
-	return e
+
+	return result
 }
 
-// unflip flips a bit back that the node did not read, so that the next trial, of another node, does not find it.
-func unflip(e diskEnd) diskEnd {
-	path := cluster.FlippedFile(filepath.Join(e.at.Plan.Dir, e.trial.Node), e.flip)
-	if path != "" && e.flip.Path != "" {
-		e.found.Notes = append(e.found.Notes, "the bit was still there in the end")
-		_ = cluster.PutByte(path, e.flip.At, e.flip.Was) // the file may be gone by now
+// awaitResync clears the node's disk rule and waits until the cluster is in sync. After a failed step that cannot
+// happen, so it does not wait.
+func awaitResync(site cluster.Site, t Trial, stepFailed bool) error {
+	timeout := site.Limit
+	switch {
+	case stepFailed:
+		timeout = 0
+	case IsSoleCopy(t.Kind) && t.Kind != trialLoneTorn:
+		timeout = min(timeout, SoleCopySettle)
 	}
-	return e
+
+	// The control file exists, since the cluster was started with it.
+	_ = cluster.SetRule(cluster.ControlFile(site.Plan, t.Node), cluster.Rule{})
+
+	return cluster.AwaitSync(site.Plan.Addrs, timeout)
 }
 
-// judgeTrial reads the node's log and judges what was found.
-func judgeTrial(e diskEnd) diskEnd {
-	kind, f, said := e.trial.Kind, e.found, logSince(e.at.Plan, e.trial.Node, e.from)
-	f.Reported, f.FalseReport, f.Abort = namedIn(said, kind), falseIn(said, kind), abortIn(said)
-	if f.Wrong = judgeDisk(kind, f); e.failed != nil {
-		f.Wrong = append(f.Wrong, e.failed.Error())
-	}
-	if len(f.Wrong) == 0 { // a node keeps few stores that it has set aside, and ends when there are more
-		f.Notes = append(f.Notes, cluster.DropAside(filepath.Join(e.at.Plan.Dir, e.trial.Node))...)
-	}
-	e.found = f
-	return e
-}
+// diskViolations lists what the node did wrong in a disk trial. Responses are checked separately, as histories.
+func diskViolations(kind string, result load.DiskResult) []string {
+	violations := []string{}
+	aborted := result.Abort != "" && slices.Contains(mayAbort, kind)
 
-// noteDown adds the result of a step. A node whose calls have failed must name that in its log.
-func noteDown(f load.DiskResult, kind string, n cluster.Note) load.DiskResult {
-	if n.Text != "" {
-		f.Notes = append(f.Notes, n.Text)
+	if result.Exits > 0 && !aborted {
+		violations = append(violations, "the node exited unexpectedly")
 	}
-	if strings.HasPrefix(n.Text, cluster.EndedMark) {
-		f.Exits++
+	if result.FalseReport != "" {
+		violations = append(violations, "the node reported corruption, but none was injected: "+result.FalseReport)
 	}
-	if f.Hits += n.Hits; n.Spared != "" {
-		f.Skipped, f.MustReport = n.Spared, false
+	if result.MustReport && result.Reported == "" && !aborted {
+		violations = append(violations, "the node did not report the fault")
 	}
-	late := kind == trialTorn || kind == trialLoneTorn // their calls were late only
-	f.MustReport = f.MustReport || n.Hits > 0 && !late && strings.HasPrefix(kind, "disk-")
-	return f
+
+	// After its only current replica was corrupted, a shard may stay out of sync if the node reports why.
+	lossReported := IsSoleCopy(kind) && kind != trialLoneTorn && result.Reported != ""
+	if result.ResyncError != "" && !lossReported {
+		violations = append(violations, result.ResyncError)
+	}
+
+	return violations
 }

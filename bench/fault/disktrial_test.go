@@ -11,8 +11,8 @@ import (
 	"tandem/bench/load"
 )
 
-// Every trial of a disk hurts the data of one node only, or takes the power from nodes, and leaves every node running
-// and every disk well.
+// Every disk trial corrupts at most one node's data or simulates a power loss, and ends with all nodes running and all
+// disk rules cleared.
 func TestDiskTrials(t *testing.T) {
 	names := []string{"db-0", "db-1", "db-2"}
 	list := PlanTrials(7, diskKinds, 60, names)
@@ -21,16 +21,22 @@ func TestDiskTrials(t *testing.T) {
 	}
 	ways := map[string]map[string]bool{}
 	for _, one := range list {
-		stages, down, ill, hurt, way := diskStages[one.Kind](one, names), map[string]bool{}, map[string]bool{},
-			map[string]bool{}, ""
+		stages := diskPlanners[one.Kind](one, names)
+		down := map[string]bool{}
+		ill := map[string]bool{}
+		hurt := map[string]bool{}
+		way := ""
+
 		for _, now := range stages {
 			for _, s := range now.Steps {
 				if s.Node != "" && s.Node != "gateway" && !slices.Contains(names, s.Node) || now.Wait < 0 {
 					t.Fatalf("%+v: %+v", one, s)
 				}
-				switch way += s.Kind + " "; s.Kind {
+				way += s.Kind + " "
+				switch s.Kind {
 				case cluster.FaultKill, cluster.FaultTerm:
-					if down[s.Node] = true; hurt[s.Node] && flips[one.Kind] != "" && !now.Whole {
+					down[s.Node] = true
+					if hurt[s.Node] && flippedFiles[one.Kind] != "" && !now.InSync {
 						t.Errorf("%s: a damaged node is stopped that may lead alone: %+v", one.Kind, stages)
 					}
 				case cluster.FaultStart, cluster.FaultLaunch, cluster.FaultRevive:
@@ -62,7 +68,7 @@ func TestDiskTrials(t *testing.T) {
 			len(hurt) == 1 && !hurt[one.Node] {
 			t.Errorf("%s: down %v, ill %v, hurt %v: %+v", one.Kind, down, ill, hurt, stages)
 		}
-		if !stages[0].Whole || stages[0].Wait == 0 || len(hurt) == 0 && one.Kind != trialTorn &&
+		if !stages[0].InSync || stages[0].Wait == 0 || len(hurt) == 0 && one.Kind != trialTorn &&
 			one.Kind != trialLoneTorn {
 			t.Errorf("%s hurts nothing: %+v", one.Kind, stages)
 		}
@@ -97,7 +103,7 @@ func TestDiskKinds(t *testing.T) {
 			t.Errorf("%s: %v, %v", c.words, got, err)
 		}
 		for _, kind := range got {
-			if _, known := lengths[kind]; !known || IsDisk(kind) != (diskStages[kind] != nil) {
+			if _, longest := durationRange(kind); longest == 0 || IsDisk(kind) != (diskPlanners[kind] != nil) {
 				t.Errorf("%s is not a kind of fault", kind)
 			}
 		}
@@ -109,7 +115,7 @@ func TestDiskKinds(t *testing.T) {
 	}
 }
 
-func TestJudgeDisk(t *testing.T) {
+func TestDiskViolations(t *testing.T) {
 	for _, c := range []struct {
 		kind string
 		f    load.DiskResult
@@ -130,24 +136,24 @@ func TestJudgeDisk(t *testing.T) {
 		{trialWriteError, load.DiskResult{MustReport: true, Exits: 1, Abort: "rocksdb::"}, 0},
 		{trialFull, load.DiskResult{MustReport: true, Reported: "level=ERROR", FalseReport: "level=ERROR"}, 1},
 	} {
-		if got := judgeDisk(c.kind, c.f); len(got) != c.want {
+		if got := diskViolations(c.kind, c.f); len(got) != c.want {
 			t.Errorf("%s %+v: %v", c.kind, c.f, got)
 		}
 	}
 }
 
-func TestAbortIn(t *testing.T) {
+func TestFindAbort(t *testing.T) {
 	abort := "node: ./file/writable_file_writer.h:312: rocksdb::IOStatus rocksdb::WritableFileWriter::" +
 		"AssertFalseAndGetStatusForPrevError(): Assertion `sync_without_flush_called_' failed."
-	if got := abortIn([]byte("level=INFO\n" + abort + "\nSIGABRT: abort\n")); got != abort {
+	if got := findAbort([]byte("level=INFO\n" + abort + "\nSIGABRT: abort\n")); got != abort {
 		t.Errorf("found %q", got)
 	}
-	if got := abortIn([]byte("level=ERROR msg=\"rocksdb::\"\npanic: Assertion `x' failed\n")); got != "" {
+	if got := findAbort([]byte("level=ERROR msg=\"rocksdb::\"\npanic: Assertion `x' failed\n")); got != "" {
 		t.Errorf("found %q", got)
 	}
 }
 
-func TestNamedIn(t *testing.T) {
+func TestFindReport(t *testing.T) {
 	log := `level=INFO msg=view shard=1
 level=WARN msg="CURRENT was damaged or missing; it names the only manifest again"
 level=ERROR msg="a write failed" error="IO error: No space left on device"
@@ -155,7 +161,7 @@ level=ERROR msg="the store cannot be used; it is set aside" reason="the store is
 `
 	for kind, want := range map[string]string{trialFlipTable: "CURRENT", trialLoneLog: "CURRENT", trialFull: "No space",
 		trialSyncError: "IO error", trialOldCopy: "old copy", trialLoneCopy: "old copy", trialKill: ""} {
-		if got := namedIn([]byte(log), kind); want == "" && got != "" || !strings.Contains(got, want) {
+		if got := findReport([]byte(log), kind); want == "" && got != "" || !strings.Contains(got, want) {
 			t.Errorf("%s: %q", kind, got)
 		}
 	}
@@ -163,52 +169,52 @@ level=ERROR msg="the store cannot be used; it is set aside" reason="the store is
 		"the data of shards is damaged; they are filled again", "Raft's saved state is damaged; the store",
 		"the store cannot be opened as it is", "the store cannot be used; it is set aside, and a new one begins",
 		`a shard cannot be read" error="store: Corruption: block`} {
-		if namedIn([]byte(line+"\n"), trialFlipLog) == "" {
+		if findReport([]byte(line+"\n"), trialFlipLog) == "" {
 			t.Errorf("not told by %q", line)
 		}
 	}
 	for _, line := range []string{`a user cannot be read" error="IO error"`, "a node cannot be reached",
 		"the disk refuses writes"} {
-		if got := namedIn([]byte(line+"\n"), trialFlipLog); got != "" {
+		if got := findReport([]byte(line+"\n"), trialFlipLog); got != "" {
 			t.Errorf("told by %q", got)
 		}
 	}
 }
 
-func TestFalseIn(t *testing.T) {
+func TestFindFalseReport(t *testing.T) {
 	log := "level=ERROR msg=\"the store cannot be opened as it is\"\n" +
 		"level=ERROR msg=\"the WAL is damaged: writes\"\n"
 	for kind, want := range map[string]string{
 		trialFull: "the WAL", trialTorn: "the WAL", trialReadError: "the WAL",
 		trialLoneTorn: "the WAL", trialFlipLog: "", trialLoneTable: "", trialOldCopy: "", trialLoneCopy: ""} {
-		if got := falseIn([]byte(log), kind); want == "" && got != "" || !strings.Contains(got, want) {
+		if got := findFalseReport([]byte(log), kind); want == "" && got != "" || !strings.Contains(got, want) {
 			t.Errorf("%s: %q", kind, got)
 		}
 	}
 }
 
-func TestNoteDown(t *testing.T) {
+func TestAddStepResult(t *testing.T) {
 	f := load.DiskResult{}
 	for _, n := range []cluster.Note{{Text: "EIO of all"}, {Text: "3 calls met it", Hits: 3},
 		{Text: cluster.EndedMark + "meanwhile: killed"}, {}} {
-		f = noteDown(f, trialWriteError, n)
+		f = addStepResult(f, trialWriteError, n)
 	}
 	if !f.MustReport || f.Hits != 3 || f.Exits != 1 || len(f.Notes) != 3 {
 		t.Errorf("%+v", f)
 	}
 	for _, kind := range []string{trialSlowSync, trialTorn, trialLoneTorn} {
-		if f = noteDown(load.DiskResult{}, kind, cluster.Note{Hits: 3}); f.MustReport {
+		if f = addStepResult(load.DiskResult{}, kind, cluster.Note{Hits: 3}); f.MustReport {
 			t.Errorf("%s: a disk that was slow is nothing that a node must tell of", kind)
 		}
 	}
 }
 
-// What would hit the only copy of a shard is not done, and is no trial, but for the kinds that are about that.
+// Except in sole-copy trials, a step that would corrupt the only replica of a shard is skipped.
 func TestTheOnlyCopyIsSpared(t *testing.T) {
 	for _, kind := range diskKinds {
 		for draw := range uint64(256) {
 			one := Trial{Kind: kind, Node: "db-1", Draw: draw * 0x0101010101010101, Order: []int{0, 1, 2}}
-			for _, now := range diskStages[kind](one, []string{"db-0", "db-1", "db-2"}) {
+			for _, now := range diskPlanners[kind](one, []string{"db-0", "db-1", "db-2"}) {
 				for _, s := range now.Steps {
 					if hurts := s.Kind == cluster.FaultFlip || s.Kind == cluster.FaultPutBack; hurts && s.Spare == IsSoleCopy(kind) {
 						t.Fatalf("%s, draw %d: %+v", kind, draw, s)
@@ -217,8 +223,8 @@ func TestTheOnlyCopyIsSpared(t *testing.T) {
 			}
 		}
 	}
-	f := noteDown(load.DiskResult{MustReport: true}, trialOldCopy, cluster.Note{Text: "why", Spared: "why"})
-	if f.Skipped != "why" || f.MustReport || len(judgeDisk(trialOldCopy, f)) > 0 {
+	f := addStepResult(load.DiskResult{MustReport: true}, trialOldCopy, cluster.Note{Text: "why", Spared: "why"})
+	if f.Skipped != "why" || f.MustReport || len(diskViolations(trialOldCopy, f)) > 0 {
 		t.Errorf("%+v", f)
 	}
 }

@@ -11,42 +11,46 @@ import (
 	"tandem/bench/workload"
 )
 
-// The kinds of trial in which the disks of all nodes are slow at the same time, and then one node is killed.
+// Trial kinds that slow down all disks at the same time, and then kill one node.
 const (
 	KindNoisy      = "noisy"       // a neighbour writes large synced files to the shared disk
 	KindNoisyStall = "noisy-stall" // the shim hangs all syncs repeatedly, however fast the disk is
 )
 
 const (
-	probedUsers      = 200             // that are read after the kill; enough to meet every shard
-	NoisyReadTimeout = 2 * time.Second // this is about outages, not latency
+	probedUsers      = 200             // users read after the kill; enough to cover every shard
+	NoisyReadTimeout = 2 * time.Second // generous: noisy trials test availability, not latency
 )
 
 func isNoisy(kind string) bool { return kind == KindNoisy || kind == KindNoisyStall }
 
-// tryNoisy makes a trial of a noisy kind and waits until the cluster is in sync.
-func tryNoisy(r trialRun, done chan<- error) {
+// runNoisyTrial kills a node while all disks are slow, counts the unreadable users, and waits until the cluster is
+// back in sync.
+func runNoisyTrial(r trialRun) error {
 	t := r.trial
-	c := target.NewClient(target.Service{URL: "http://" + r.at.Plan.HTTP}, probedUsers, true, NoisyReadTimeout, r.begin)
+	service := target.Service{URL: "http://" + r.site.Plan.HTTP}
+	c := target.NewClient(service, probedUsers, true, NoisyReadTimeout, r.begin)
 	defer c.Close()
 
 	meter := load.AddStatus(load.ReplicationMeter{}, load.ReadStatus(c))
 	r.events <- load.Event{Kind: t.Kind, Text: t.Kind + ", then kill " + t.Node, At: time.Since(r.begin)}
-	stop, noise := make(chan struct{}), make(chan error, 1)
-	go makeNoise(t, r.at.Plan, stop, noise)
+
+	stop := make(chan struct{})
+	noise := make(chan error, 1)
+	go makeNoise(t, r.site.Plan, stop, noise)
 
 	sleepUnless(r.quit, t.Lasts)
 	meter = load.AddStatus(meter, load.ReadStatus(c))
 
 	// /status waits for slow disks and moving shards. Without this pause the kill would come at a calm moment.
-	if sleepUnless(r.quit, t.Quiet); shutdown.Requested(r.quit) {
+	sleepUnless(r.quit, t.Quiet)
+	if shutdown.Requested(r.quit) {
 		close(stop)
-		done <- <-noise
-		return
+		return <-noise
 	}
 
 	result := load.NoisyResult{Kind: t.Kind, Killed: t.Node, Replication: load.ReplicationOf(meter)}
-	err := r.at.Do(cluster.Step{Kind: cluster.FaultKill, Node: t.Node})
+	err := r.site.Do(cluster.Step{Kind: cluster.FaultKill, Node: t.Node})
 	if err == nil {
 		result.Probed, result.Unreadable = probeUsers(c, r.workload)
 	}
@@ -57,15 +61,16 @@ func tryNoisy(r trialRun, done chan<- error) {
 	start := cluster.Step{Kind: cluster.FaultStart, Node: t.Node}
 	last := load.Event{Kind: t.Kind, Text: start.Text(), Heal: true, At: time.Since(r.begin), Noisy: &result}
 	if err == nil {
-		err = r.at.Do(start)
+		err = r.site.Do(start)
 	}
 	last.Took = time.Since(r.begin) - last.At
 	r.events <- last
 
 	if err == nil && !shutdown.Requested(r.quit) {
-		err = cluster.AwaitSync(r.at.Plan.Addrs, r.at.Limit)
+		err = cluster.AwaitSync(r.site.Plan.Addrs, r.site.Limit)
 	}
-	done <- errors.Join(err, noiseErr)
+
+	return errors.Join(err, noiseErr)
 }
 
 // makeNoise slows all disks down until stop is closed.
@@ -78,7 +83,7 @@ func makeNoise(t Trial, p cluster.Plan, stop <-chan struct{}, ended chan<- error
 	ended <- cluster.WriteNoise(p, stop)
 }
 
-// sleepUnless sleeps for a time, or until quit is closed.
+// sleepUnless sleeps for d, or until quit is closed.
 func sleepUnless(quit <-chan struct{}, d time.Duration) {
 	select {
 	case <-quit:
@@ -105,12 +110,15 @@ func probeUsers(c target.Client, w workload.Workload) (probed, unreadable int) {
 	return probed, unreadable
 }
 
-// probeUser repeats a read until it succeeds. 404 counts: the mix deletes users, and the histories find lost ones.
+// probeUser repeats a read until it succeeds. A 404 counts as success: the workload deletes users, and the
+// history check finds lost ones.
 func probeUser(c target.Client, w workload.Workload, key uint64, deadline time.Time, readable chan<- bool) {
-	get := workload.Operation{Kind: workload.OpGet, Key: key, User: workload.User{ID: workload.MakeUser(w.Users, key).ID}}
+	id := workload.MakeUser(w.Users, key).ID
+	get := workload.Operation{Kind: workload.OpGet, Key: key, User: workload.User{ID: id}}
 
 	for target.Send(c, get, "", 0).Failed {
-		if time.Sleep(load.RetryPause); time.Now().After(deadline) {
+		time.Sleep(load.RetryPause)
+		if time.Now().After(deadline) {
 			readable <- false
 			return
 		}

@@ -43,7 +43,7 @@ func TestBriefTrialsOutlastTheBudget(t *testing.T) {
 		if one.Kind != trialLagSync {
 			continue
 		}
-		if delay := ruleOf(one).Slow; delay < 100*time.Millisecond || delay > 300*time.Millisecond {
+		if delay := diskRule(one).Slow; delay < 100*time.Millisecond || delay > 300*time.Millisecond {
 			t.Errorf("%s delays syncs by %v", one.Kind, delay)
 		}
 	}

@@ -13,153 +13,197 @@ import (
 	"tandem/bench/limits"
 )
 
-// TimelineHelp is what --help says of the timeline.
-const TimelineHelp = "Faults on the timeline, such as 'kill db-1 at 10s; start db-1 at 70s'. Also term, pause, resume, 'pause db-0 at 5s for 800ms', " +
-	"'cut db-0 from db-1 at 5s for 2s' (both ways; also peers, gateway), 'cut db-0 to db-1 at 5s' (one way), 'refuse db-0 from gateway at 5s', 'heal at 9s', 'random at 5s', 'random every 10s'."
+// TimelineHelp describes the timeline syntax for --help.
+const TimelineHelp = "Faults to inject at fixed times, such as 'kill db-1 at 10s; start db-1 at 70s'. " +
+	"Also term, pause, resume, 'pause db-0 at 5s for 800ms', " +
+	"'cut db-0 from db-1 at 5s for 2s' (both ways; also peers, gateway), 'cut db-0 to db-1 at 5s' (one way), " +
+	"'refuse db-0 from gateway at 5s', 'heal at 9s', 'random at 5s', 'random every 10s'."
 
-// undo is what takes a fault back.
-var undo = map[string]string{cluster.FaultKill: cluster.FaultStart, cluster.FaultTerm: cluster.FaultStart,
-	cluster.FaultPause: cluster.FaultResume, cluster.FaultCut: cluster.FaultHeal,
-	cluster.FaultRefuse: cluster.FaultHeal}
+// minRandomFault is the shortest duration of a random fault. Random faults start at least twice this far apart.
+const minRandomFault = 20 * time.Millisecond
 
-// ParseTimeline reads a timeline of a run of a length. Steps at random hang on the seed alone.
+// undoKinds maps each kind of step that injects a fault to the kind that undoes it.
+var undoKinds = map[string]string{
+	cluster.FaultKill:   cluster.FaultStart,
+	cluster.FaultTerm:   cluster.FaultStart,
+	cluster.FaultPause:  cluster.FaultResume,
+	cluster.FaultCut:    cluster.FaultHeal,
+	cluster.FaultRefuse: cluster.FaultHeal,
+}
+
+// ParseTimeline parses the timeline of a run with the given length, and returns its steps sorted by time. Random steps
+// depend only on the seed. If names is empty, any node name is accepted.
 func ParseTimeline(text string, seed uint64, names []string, length time.Duration) ([]cluster.Step, error) {
 	steps := []cluster.Step{}
-	for i, part := range strings.Split(text, ";") {
-		words := strings.Fields(part)
+	for i, entry := range strings.Split(text, ";") {
+		words := strings.Fields(entry)
 		if len(words) == 0 {
 			continue
 		}
+
 		if words[0] == "random" {
-			drawn, err := drawFaults(words, rand.New(rand.NewPCG(seed, uint64(i))), names, length)
+			random := rand.New(rand.NewPCG(seed, uint64(i)))
+			drawn, err := randomSteps(words, random, names, length)
 			if err != nil {
 				return nil, err
 			}
 			steps = append(steps, drawn...)
 			continue
 		}
-		s, back, err := parseStep(words)
+
+		step, undo, err := parseStep(words)
+		if err == nil {
+			err = checkNames(step, names)
+		}
 		if err != nil {
-			return nil, fmt.Errorf("%w: %q: %w", cluster.ErrFault, strings.TrimSpace(part), err)
+			return nil, fmt.Errorf("%w: %q: %w", cluster.ErrFault, strings.TrimSpace(entry), err)
 		}
-		known := append(slices.Clone(names), "", "gateway")
-		sides := append(slices.Clone(known), "peers", "all")
-		switch {
-		case len(names) > 0 && !slices.Contains(known, s.Node):
-			return nil, fmt.Errorf("%w: %q: no node is called %s (there are %v)", cluster.ErrFault,
-				strings.TrimSpace(part),
-				s.Node, names)
-		case len(names) > 0 && !slices.Contains(sides, s.Other) || s.Other != "" && s.Other == s.Node:
-			return nil, fmt.Errorf("%w: %q: expected another node, gateway, peers or all as the other side, "+
-				"found %s (there are %v)", cluster.ErrFault, strings.TrimSpace(part), s.Other, names)
-		}
-		if steps = append(steps, s); back.Kind != "" {
-			steps = append(steps, back)
+
+		steps = append(steps, step)
+		if undo.Kind != "" {
+			steps = append(steps, undo)
 		}
 	}
+
 	if len(steps) > limits.MaxFaults {
-		return nil, fmt.Errorf("%w: these are %d steps; expected at most %d", cluster.ErrFault, len(steps), limits.MaxFaults)
+		return nil, fmt.Errorf("%w: the timeline has %d steps; expected at most %d",
+			cluster.ErrFault, len(steps), limits.MaxFaults)
 	}
 	for _, s := range steps {
-		if s.At < 0 || s.At > length { // a sum of two times may be more than a time can be
-			return nil, fmt.Errorf("%w: %q at %v comes after the end of the run at %v", cluster.ErrFault, s.Text(),
-				s.At, length)
+		if s.At < 0 || s.At > length { // negative if "at" plus "for" overflowed
+			return nil, fmt.Errorf("%w: %q at %v comes after the end of the run at %v",
+				cluster.ErrFault, s.Text(), s.At, length)
 		}
 	}
+
 	slices.SortStableFunc(steps, func(a, b cluster.Step) int { return cmp.Compare(a.At, b.At) })
 	return steps, nil
 }
 
-// parseStep reads one step, and what takes it back if "for" says when.
-func parseStep(words []string) (s, back cluster.Step, err error) {
-	s.Kind = words[0]
-	rest := words[1:]
-	take := func(word string) (string, bool) {
-		if len(rest) >= 2 && rest[0] == word {
-			value := rest[1]
-			rest = rest[2:]
-			return value, true
-		}
-		return "", false
+// checkNames checks that a step refers to processes of the cluster.
+func checkNames(s cluster.Step, names []string) error {
+	processes := slices.Concat(names, []string{"", GatewayName})
+	if len(names) > 0 && !slices.Contains(processes, s.Node) {
+		return fmt.Errorf("no node is called %s (the nodes are %v)", s.Node, names)
 	}
-	if undo[s.Kind] == "" && !slices.Contains([]string{cluster.FaultStart, cluster.FaultResume, cluster.FaultHeal},
-		s.Kind) {
-		return s, back, errors.New("expected kill, term, start, pause, resume, cut, refuse, heal or random")
+
+	sides := slices.Concat(processes, []string{"peers", "all"})
+	unknown := len(names) > 0 && !slices.Contains(sides, s.Other)
+	if unknown || s.Other != "" && s.Other == s.Node {
+		return fmt.Errorf("expected another node, gateway, peers or all as the other side, found %s (the nodes are %v)",
+			s.Other, names)
 	}
-	if s.Kind != cluster.FaultHeal && len(rest) > 0 {
-		s.Node, rest = rest[0], rest[1:]
-	}
-	if undo[s.Kind] == cluster.FaultHeal {
-		other, both := take("from")
-		if !both {
-			other, s.OneWay = take("to")
-		}
-		if s.Other = other; other == "" {
-			return s, back, errors.New("expected 'from' or 'to' and the other side")
-		}
-	}
-	at, given := take("at")
-	if !given {
-		return s, back, errors.New("expected 'at' and a time")
-	}
-	if s.At, err = time.ParseDuration(at); err != nil || s.At < 0 {
-		return s, back, fmt.Errorf("expected a time, found %q", at)
-	}
-	if length, given := take("for"); given && undo[s.Kind] != "" {
-		d, err := time.ParseDuration(length)
-		if err != nil || d <= 0 {
-			return s, back, fmt.Errorf("expected a length of time, found %q", length)
-		}
-		back = cluster.Step{At: s.At + d, Kind: undo[s.Kind], Node: s.Node}
-		if back.Kind == cluster.FaultHeal {
-			back.Node = ""
-		}
-	}
-	if len(rest) > 0 {
-		return s, back, fmt.Errorf("%q is too much", strings.Join(rest, " "))
-	}
-	return s, back, nil
+
+	return nil
 }
 
-// leastFault is the shortest time that a random fault lasts; none begins later than so long before the end, or sooner
-// than twice so long after another.
-const leastFault = 20 * time.Millisecond
+// parseStep parses "KIND [NODE] [from|to OTHER] at TIME [for DURATION]". undo is zero unless there is a duration.
+func parseStep(words []string) (step, undo cluster.Step, err error) {
+	step.Kind = words[0]
+	rest := words[1:]
 
-// drawFaults reads "random at T" or "random every T": a process is killed and started, ended and started, or paused and
-// resumed.
-func drawFaults(words []string, chance *rand.Rand, names []string, length time.Duration) ([]cluster.Step, error) {
-	if len(words) != 3 || words[1] != "at" && words[1] != "every" || len(names) == 0 {
-		return nil, fmt.Errorf("%w: %q: expected 'random at' or 'random every' and a time, and nodes that are known",
-			cluster.ErrFault, strings.Join(words, " "))
+	undoKind := undoKinds[step.Kind]
+	recoveries := []string{cluster.FaultStart, cluster.FaultResume, cluster.FaultHeal}
+	if undoKind == "" && !slices.Contains(recoveries, step.Kind) {
+		return step, undo, errors.New("expected kill, term, start, pause, resume, cut, refuse, heal or random")
 	}
-	at, err := time.ParseDuration(words[2])
-	if err != nil || at <= 0 {
+
+	if step.Kind != cluster.FaultHeal && len(rest) > 0 {
+		step.Node = rest[0]
+		rest = rest[1:]
+	}
+
+	if undoKind == cluster.FaultHeal {
+		step.Other, rest = cutOption(rest, "from")
+		if step.Other == "" {
+			step.Other, rest = cutOption(rest, "to")
+			step.OneWay = true
+		}
+		if step.Other == "" {
+			return step, undo, errors.New("expected 'from' or 'to' and the other side")
+		}
+	}
+
+	at, rest := cutOption(rest, "at")
+	if at == "" {
+		return step, undo, errors.New("expected 'at' and a time")
+	}
+	step.At, err = time.ParseDuration(at)
+	if err != nil || step.At < 0 {
+		return step, undo, fmt.Errorf("expected a time, found %q", at)
+	}
+
+	length, rest := cutOption(rest, "for")
+	if length != "" && undoKind != "" {
+		d, err := time.ParseDuration(length)
+		if err != nil || d <= 0 {
+			return step, undo, fmt.Errorf("expected a positive duration, found %q", length)
+		}
+
+		undo = cluster.Step{At: step.At + d, Kind: undoKind}
+		if undoKind != cluster.FaultHeal {
+			undo.Node = step.Node
+		}
+	}
+
+	if len(rest) > 0 {
+		return step, undo, fmt.Errorf("unexpected %q at the end", strings.Join(rest, " "))
+	}
+
+	return step, undo, nil
+}
+
+// cutOption removes a leading keyword and its value from words. The value is "" if they are not there.
+func cutOption(words []string, keyword string) (value string, rest []string) {
+	if len(words) < 2 || words[0] != keyword {
+		return "", words
+	}
+
+	return words[1], words[2:]
+}
+
+// randomSteps expands "random at T" or "random every T". Each fault kills, terminates or pauses a node, and is undone
+// before the run ends.
+func randomSteps(words []string, random *rand.Rand, names []string, length time.Duration) ([]cluster.Step, error) {
+	text := strings.Join(words, " ")
+	if len(words) != 3 || words[1] != "at" && words[1] != "every" || len(names) == 0 {
+		return nil, fmt.Errorf("%w: %q: expected 'random at' or 'random every' and a time, and known node names",
+			cluster.ErrFault, text)
+	}
+
+	first, err := time.ParseDuration(words[2])
+	if err != nil || first <= 0 {
 		return nil, fmt.Errorf("%w: expected a time, found %q", cluster.ErrFault, words[2])
 	}
-	text := strings.Join(words, " ")
-	switch count := length / at; {
-	case at > length-leastFault:
-		return nil, fmt.Errorf("%w: %q: it comes after the end of the run at %v, or less than %v before",
-			cluster.ErrFault, text, length, leastFault)
-	case words[1] == "every" && (at < 2*leastFault || count > limits.MaxFaults):
-		return nil, fmt.Errorf("%w: %q: expected at least %v, and at most %d of them in %v",
-			cluster.ErrFault, text, 2*leastFault, limits.MaxFaults, length)
+	if first > length-minRandomFault {
+		return nil, fmt.Errorf("%w: %q comes after the end of the run at %v, or less than %v before it",
+			cluster.ErrFault, text, length, minRandomFault)
 	}
-	every := at
-	if words[1] == "at" {
-		every = length
-	}
-	steps := []cluster.Step{}
-	for ; at <= length-leastFault; at += every {
-		kind := []string{cluster.FaultKill, cluster.FaultTerm, cluster.FaultPause}[chance.IntN(3)]
-		node := names[chance.IntN(len(names))]
-		lasts := time.Second + time.Duration(chance.Int64N(int64(2*time.Second)))
-		if kind == cluster.FaultPause {
-			lasts = 20*time.Millisecond + time.Duration(chance.Int64N(int64(2*time.Second)))
+
+	interval := length
+	if words[1] == "every" {
+		interval = first
+		if interval < 2*minRandomFault || length/interval > limits.MaxFaults {
+			return nil, fmt.Errorf("%w: %q: expected at least %v between faults, and at most %d faults in %v",
+				cluster.ErrFault, text, 2*minRandomFault, limits.MaxFaults, length)
 		}
-		lasts = max(leastFault, min(lasts, length-at, every/2))
-		steps = append(steps, cluster.Step{At: at, Kind: kind, Node: node},
-			cluster.Step{At: at + lasts, Kind: undo[kind], Node: node})
 	}
+
+	steps := []cluster.Step{}
+	for at := first; at <= length-minRandomFault; at += interval {
+		kind := []string{cluster.FaultKill, cluster.FaultTerm, cluster.FaultPause}[random.IntN(3)]
+		node := names[random.IntN(len(names))]
+
+		lasts := randomDuration(random, time.Second, 3*time.Second)
+		if kind == cluster.FaultPause {
+			lasts = randomDuration(random, minRandomFault, minRandomFault+2*time.Second)
+		}
+		lasts = max(minRandomFault, min(lasts, length-at, interval/2))
+
+		steps = append(steps,
+			cluster.Step{At: at, Kind: kind, Node: node},
+			cluster.Step{At: at + lasts, Kind: undoKinds[kind], Node: node})
+	}
+
 	return steps, nil
 }

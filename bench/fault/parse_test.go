@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// The parsers take any text: they read it or say what is wrong, and what they read can be done.
+// For any input, the parser returns either an error or sorted steps within the run that survive a round trip.
 func FuzzFaults(f *testing.F) {
 	for _, text := range []string{"kill db-1 at 10s; start db-1 at 70s", "pause db-0 at 5s for 800ms",
 		"cut db-0 from db-1 at 5s for 2s", "cut db-0 to peers at 5s", "refuse db-0 from gateway at 5s",

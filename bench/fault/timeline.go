@@ -11,77 +11,103 @@ import (
 	"tandem/bench/load"
 )
 
-// ShellCommands makes steps commands of the shell: templates are by the step's kind, and {node} in them is the node.
+// ShellCommands performs steps by running shell commands. templates maps a step's kind to its command, in which {node}
+// stands for the node's name.
 func ShellCommands(templates map[string]string) cluster.Perform {
 	return func(s cluster.Step) error {
 		template := templates[s.Kind]
 		if template == "" {
-			return fmt.Errorf("%w: %s: no command is known for it (--fault-command %s='…{node}…')", cluster.ErrFault,
-				s.Text(), s.Kind)
+			return fmt.Errorf("%w: %s: no command configured (--fault-command %s='…{node}…')",
+				cluster.ErrFault, s.Text(), s.Kind)
 		}
-		out, err := exec.Command("sh", "-c", strings.ReplaceAll(template, "{node}", s.Node)).CombinedOutput()
+
+		command := strings.ReplaceAll(template, "{node}", s.Node)
+		out, err := exec.Command("sh", "-c", command).CombinedOutput()
 		if err != nil {
 			return fmt.Errorf("%w: %s: %w: %s", cluster.ErrFault, s.Text(), err, out)
 		}
+
 		return nil
 	}
 }
 
-// TimelineScript makes a script of steps at fixed times; one that takes long delays only those of the same node. What
-// fails is reported, and fails the run. When the load ends, what would have taken a fault back is done at once.
+// TimelineScript returns a script that runs steps at fixed times. A slow step delays only later steps on the same
+// node. A failed step fails the run. When the load ends, active faults are undone immediately.
 func TimelineScript(steps []cluster.Step, do cluster.Perform) load.Script {
 	return func(begin, from time.Time, events chan<- load.Event, quit <-chan struct{}, ended chan<- error) {
-		results, busy, over := make(chan load.Event, len(steps)), map[string]bool{}, false
-		var failed error
-		for len(steps) > 0 || len(busy) > 0 {
-			next := slices.IndexFunc(steps, func(s cluster.Step) bool { return !busy[s.Node] })
+		pending := slices.Clone(steps)
+		results := make(chan load.Event, len(steps))
+		busy := map[string]bool{} // nodes with a step in progress
+		quitting := false
+		var firstErr error
+
+		for len(pending) > 0 || len(busy) > 0 {
 			var due <-chan time.Time
+			next := slices.IndexFunc(pending, func(s cluster.Step) bool { return !busy[s.Node] })
 			if next >= 0 {
-				wait := time.Until(from.Add(steps[next].At))
-				if over {
+				wait := time.Until(from.Add(pending[next].At))
+				if quitting {
 					wait = 0
 				}
 				due = time.After(wait)
 			}
+
 			select {
 			case <-due:
-				go act(steps[next], do, begin, results)
-				busy[steps[next].Node] = true
-				steps = slices.Delete(slices.Clone(steps), next, next+1)
-			case e := <-results:
-				delete(busy, e.Node)
-				if events <- e; e.Err != "" && failed == nil {
-					failed = fmt.Errorf("%w: %s: %s", cluster.ErrFault, e.Text, e.Err)
+				go runStep(pending[next], do, begin, results)
+				busy[pending[next].Node] = true
+				pending = slices.Delete(pending, next, next+1)
+
+			case event := <-results:
+				delete(busy, event.Node)
+				events <- event
+				if event.Err != "" && firstErr == nil {
+					firstErr = fmt.Errorf("%w: %s: %s", cluster.ErrFault, event.Text, event.Err)
 				}
+
 			case <-quit:
-				steps, quit, over = healing(steps), nil, true
+				pending = undoSteps(pending)
+				quit = nil
+				quitting = true
 			}
 		}
-		ended <- failed
+
+		ended <- firstErr
 	}
 }
 
-// healing returns those of the steps that are left which take back what has been done.
-func healing(left []cluster.Step) []cluster.Step {
-	list, undone := []cluster.Step{}, map[string]bool{} // nodes whose next fault does not come any more
-	for _, s := range left {
-		if undo[s.Kind] != "" {
-			undone[s.Node] = true
-		} else if !undone[s.Node] {
-			list = append(list, s)
+// undoSteps returns the pending steps that undo a fault that has already been injected.
+func undoSteps(pending []cluster.Step) []cluster.Step {
+	var steps []cluster.Step
+	cancelled := map[string]bool{} // nodes whose next fault will not be injected
+
+	for _, s := range pending {
+		if undoKinds[s.Kind] != "" {
+			cancelled[s.Node] = true
+		} else if !cancelled[s.Node] {
+			steps = append(steps, s)
 		}
 	}
-	return list
+
+	return steps
 }
 
-// act does a step and tells of it.
-func act(s cluster.Step, do cluster.Perform, begin time.Time, results chan<- load.Event) {
-	at := time.Now()
+// runStep performs a step and sends its event to results.
+func runStep(s cluster.Step, do cluster.Perform, begin time.Time, results chan<- load.Event) {
+	start := time.Now()
 	err := do(s)
-	e := load.Event{At: at.Sub(begin), Took: time.Since(at), Kind: s.Kind, Text: s.Text(), Node: s.Node,
-		Heal: undo[s.Kind] == ""}
-	if err != nil {
-		e.Err = err.Error()
+
+	event := load.Event{
+		At:   start.Sub(begin),
+		Took: time.Since(start),
+		Kind: s.Kind,
+		Text: s.Text(),
+		Node: s.Node,
+		Heal: undoKinds[s.Kind] == "",
 	}
-	results <- e
+	if err != nil {
+		event.Err = err.Error()
+	}
+
+	results <- event
 }

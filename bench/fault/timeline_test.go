@@ -12,8 +12,8 @@ import (
 	"tandem/bench/load"
 )
 
-// Steps of one node wait for each other; when the load ends, what was done is taken back, and nothing else.
-func TestTimelineTakesBack(t *testing.T) {
+// Steps on one node run in sequence. When the load ends, active faults are undone and all other steps are dropped.
+func TestTimelineUndoesActiveFaults(t *testing.T) {
 	all, err := ParseTimeline("term db-1 at 0s for 1ms; pause db-0 at 0s for 1h; kill db-2 at 1h for 1h", 1, nil,
 		3*time.Hour)
 	if err != nil {

@@ -9,196 +9,178 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/bench/load"
+	"tandem/bench/shutdown"
 	"tandem/bench/workload"
 )
 
-// The kinds of trial: each is a fault, a while, and its end.
-const (
-	trialKill    = "kill"    // kill -9 of a node, then a start
-	trialTerm    = "term"    // SIGTERM to a node, then a start
-	trialPause   = "pause"   // SIGSTOP, then SIGCONT
-	trialCut     = "cut"     // a node and all others do not hear each other
-	trialOneWay  = "oneway"  // the others do not hear a node, it hears them
-	trialGateway = "gateway" // a node and the gateway do not hear each other
-	trialAll     = "all"     // kill -9 of all nodes at once, then starts in any order
-)
-
-// Trial is one fault of a chaos run.
+// Trial is one fault of a chaos run or a rolling upgrade.
 type Trial struct {
 	Kind  string
 	Node  string
-	Quiet time.Duration // before it
-	Lasts time.Duration
-	Order []int  // in which nodes are started again
-	Draw  uint64 // what else is left to chance in a trial of a disk
+	Quiet time.Duration // delay before the fault
+	Lasts time.Duration // duration of the fault
+	Order []int         // node indexes, for faults that affect all nodes
+	Draw  uint64        // random bits that select the variant of a disk or noisy trial
 
-	// Of a trial of an upgrade:
-	Stop     string // the kind of step that ends the process
-	Bin      string // the directory of the binary that it is started with
-	EndRound bool   // everything is checked after it
+	// Upgrade trials only:
+	Stop     string // kind of the step that stops the process
+	Bin      string // directory of the binary to restart it with
+	EndRound bool   // all data is checked after this trial
 }
 
-// shortest and longest lengths of a fault of each kind. The table never changes.
-var lengths = map[string][2]time.Duration{
-	trialKill: {50 * time.Millisecond, 1500 * time.Millisecond}, trialTerm: {50 * time.Millisecond,
-		1500 * time.Millisecond},
-	trialPause: {20 * time.Millisecond, time.Second}, trialCut: {50 * time.Millisecond, 1500 * time.Millisecond},
-	trialOneWay: {50 * time.Millisecond, 1500 * time.Millisecond}, trialGateway: {50 * time.Millisecond, time.Second},
-	trialAll:     {20 * time.Millisecond, time.Second},
-	trialFlipLog: diskLength, trialFlipTable: diskLength, trialFlipManifest: diskLength, trialFlipCurrent: diskLength,
-	trialFlipOptions: diskLength, trialReadError: diskLength, trialWriteError: diskLength, trialSyncError: diskLength,
-	trialShort: diskLength, trialFull: diskLength, trialOldCopy: diskLength, trialTorn: diskLength,
-	trialLoneLog: loneLength, trialLoneTable: loneLength, trialLoneManifest: loneLength, trialLoneCurrent: loneLength,
-	trialLoneCopy: loneLength, trialLoneTorn: loneLength,
-	trialIdleHang: idleLength,
-	trialSlowRead: diskLength, trialSlowSync: diskLength, trialHangRead: diskLength, trialHangSync: diskLength,
-	trialLagSync: diskLength,
-	KindNoisy:    {10 * time.Second, 12 * time.Second}, KindNoisyStall: {2 * time.Second, 3 * time.Second},
-}
+// PlanTrials returns perKind trials of each kind, in an order that depends only on the seed. The kinds must come from
+// ExpandKinds.
+func PlanTrials(seed uint64, kinds []string, perKind int, names []string) []Trial {
+	random := rand.New(rand.NewPCG(seed, 0x7a11))
 
-// PlanTrials returns so many trials of each kind, as ExpandKinds gives them, in random order: a pure function of the
-// seed.
-func PlanTrials(seed uint64, kinds []string, each int, names []string) []Trial {
-	chance, all := rand.New(rand.NewPCG(seed, 0x7a11)), []Trial{}
+	trials := []Trial{}
 	for _, kind := range kinds {
-		length := lengths[kind]
-		for range each {
-			t := Trial{Kind: kind, Node: names[chance.IntN(len(names))],
-				Quiet: 200*time.Millisecond + time.Duration(chance.Int64N(int64(800*time.Millisecond))),
-				Lasts: length[0] + time.Duration(chance.Int64N(int64(length[1]-length[0]))),
-				Order: chance.Perm(len(names))}
-			if IsDisk(kind) || isNoisy(kind) {
-				t.Draw = chance.Uint64()
+		shortest, longest := durationRange(kind)
+		for range perKind {
+			t := Trial{
+				Kind:  kind,
+				Node:  names[random.IntN(len(names))],
+				Quiet: randomDuration(random, 200*time.Millisecond, time.Second),
+				Lasts: randomDuration(random, shortest, longest),
+				Order: random.Perm(len(names)),
 			}
-			all = append(all, t)
+			if IsDisk(kind) || isNoisy(kind) {
+				t.Draw = random.Uint64()
+			}
+			trials = append(trials, t)
 		}
 	}
-	chance.Shuffle(len(all), func(i, k int) { all[i], all[k] = all[k], all[i] })
-	slices.SortStableFunc(all, func(a, b Trial) int { // each of a lone leader needs a cluster of its own
-		return map[bool]int{true: 1}[IsSoleCopy(a.Kind)] - map[bool]int{true: 1}[IsSoleCopy(b.Kind)]
-	})
-	return all
+	random.Shuffle(len(trials), func(i, j int) { trials[i], trials[j] = trials[j], trials[i] })
+
+	// Sole-copy trials come last, because each needs its own cluster.
+	ordered := make([]Trial, 0, len(trials))
+	var soleCopy []Trial
+	for _, t := range trials {
+		if IsSoleCopy(t.Kind) {
+			soleCopy = append(soleCopy, t)
+		} else {
+			ordered = append(ordered, t)
+		}
+	}
+
+	return append(ordered, soleCopy...)
 }
 
-// ShortenTrials makes trials as short as a test of the takeover allows: each fault lasts 1.5 budgets, so a request that
-// waits for its end is late. Kinds that need their time keep it.
-func ShortenTrials(list []Trial, budget time.Duration) []Trial {
-	list = slices.Clone(list)
-	for i, t := range list {
+// randomDuration returns a duration in [low, high).
+func randomDuration(random *rand.Rand, low, high time.Duration) time.Duration {
+	return low + time.Duration(random.Int64N(int64(high-low)))
+}
+
+// ShortenTrials makes trials as short as a failover test allows: each fault lasts 1.5 times the latency budget, so a
+// request that waits for the fault to end is late. Noisy and disk-* trials keep their duration.
+func ShortenTrials(trials []Trial, budget time.Duration) []Trial {
+	trials = slices.Clone(trials)
+	for i, t := range trials {
 		if isNoisy(t.Kind) || strings.HasPrefix(t.Kind, "disk-") {
 			continue
 		}
 
-		list[i].Quiet = t.Quiet / 4
-		list[i].Lasts = budget * 3 / 2
+		trials[i].Quiet = t.Quiet / 4
+		trials[i].Lasts = budget * 3 / 2
 	}
 
-	return list
+	return trials
 }
 
-// stepsOf returns what a trial does at its begin and at its end. The steps of one end are done at once.
-func stepsOf(t Trial, names []string) (begin, end []cluster.Step) {
-	one := func(kind, other string, oneWay bool) []cluster.Step {
-		return []cluster.Step{{Kind: kind, Node: t.Node, Other: other, OneWay: oneWay}}
-	}
+// trialSteps returns the steps that inject a process or network fault, and those that undo it.
+func trialSteps(t Trial, names []string) (inject, undo []cluster.Step) {
 	if t.Bin != "" {
-		return one(t.Stop, "", false), []cluster.Step{{Kind: cluster.FaultStart, Node: t.Node, Bin: t.Bin}}
+		return []cluster.Step{{Kind: t.Stop, Node: t.Node}},
+			[]cluster.Step{{Kind: cluster.FaultStart, Node: t.Node, Bin: t.Bin}}
 	}
+
 	heal := []cluster.Step{{Kind: cluster.FaultHeal}}
 	switch t.Kind {
-	case trialKill, trialTerm:
-		return one(t.Kind, "", false), one(cluster.FaultStart, "", false)
-	case trialPause:
-		return one(cluster.FaultPause, "", false), one(cluster.FaultResume, "", false)
-	case trialCut:
-		return one(cluster.FaultCut, "peers", false), heal
-	case trialOneWay:
-		return one(cluster.FaultCut, "peers", true), heal
+	case trialKill, trialTerm, trialPause: // named like their steps
+		return []cluster.Step{{Kind: t.Kind, Node: t.Node}}, []cluster.Step{{Kind: undoKinds[t.Kind], Node: t.Node}}
+	case trialCut, trialOneWay:
+		oneWay := t.Kind == trialOneWay
+		return []cluster.Step{{Kind: cluster.FaultCut, Node: t.Node, Other: "peers", OneWay: oneWay}}, heal
 	case trialGateway:
-		return one(cluster.FaultCut, "gateway", false), heal
+		return []cluster.Step{{Kind: cluster.FaultCut, Node: t.Node, Other: GatewayName}}, heal
 	}
-	for _, at := range t.Order {
-		begin, end = append(begin, cluster.Step{Kind: cluster.FaultKill, Node: names[at]}),
-			append(end, cluster.Step{Kind: cluster.FaultStart, Node: names[at]})
+
+	for _, i := range t.Order {
+		inject = append(inject, cluster.Step{Kind: cluster.FaultKill, Node: names[i]})
+		undo = append(undo, cluster.Step{Kind: cluster.FaultStart, Node: names[i]})
 	}
-	return begin, end
+
+	return inject, undo
 }
 
-// trialRun is a trial as it is to be made: with a cluster, in a run that began at a time, and ended early by quit.
+// trialRun is a trial and the run that it is part of.
 type trialRun struct {
-	trial  Trial
-	at     cluster.Site
-	begin  time.Time
-	events chan<- load.Event
-	quit   <-chan struct{}
-
-	workload workload.Workload // that runs meanwhile
+	trial    Trial
+	site     cluster.Site
+	workload workload.Workload
+	begin    time.Time // event times are relative to this
+	events   chan<- load.Event
+	quit     <-chan struct{} // closed when the run ends early
 }
 
-// TrialScript makes a script of trials, one after the other: each waits until the cluster is in sync again after the
-// one before.
-func TrialScript(list []Trial, at cluster.Site, w workload.Workload) load.Script {
+// TrialScript returns a script that runs trials in sequence. Each trial ends when the cluster is back in sync.
+func TrialScript(trials []Trial, site cluster.Site, w workload.Workload) load.Script {
 	return func(begin, _ time.Time, events chan<- load.Event, quit <-chan struct{}, ended chan<- error) {
-		for _, t := range list {
-			done, r := make(chan error, 1), trialRun{t, at, begin, events, quit, w}
+		var err error
+		for _, t := range trials {
+			r := trialRun{trial: t, site: site, workload: w, begin: begin, events: events, quit: quit}
 			switch {
 			case IsDisk(t.Kind):
-				go tryDiskFault(r, done)
+				err = runDiskTrial(r)
 			case isNoisy(t.Kind):
-				go tryNoisy(r, done)
+				err = runNoisyTrial(r)
 			case t.Kind == trialWipe:
-				go tryWipe(r, done)
+				err = runWipeTrial(r)
 			default:
-				go tryFault(r, done)
+				err = runSimpleTrial(r)
 			}
-			if err := <-done; err != nil {
-				ended <- err
-				return
-			}
-			select {
-			case <-quit:
-				ended <- nil
-				return
-			default:
+
+			if err != nil || shutdown.Requested(quit) {
+				break
 			}
 		}
-		ended <- nil
+
+		ended <- err
 	}
 }
 
-// tryFault makes a trial and waits until the cluster is in sync.
-func tryFault(r trialRun, done chan<- error) {
-	t, at, quit := r.trial, r.at, r.quit
-	first, last := stepsOf(t, at.Plan.Names)
-	for i, now := range []stage{{Wait: t.Quiet, Steps: first}, {Wait: t.Lasts, Steps: last}} {
-		select {
-		case <-time.After(now.Wait):
-		case <-quit:
+// runSimpleTrial injects a process or network fault, undoes it, and waits until the cluster is in sync.
+func runSimpleTrial(r trialRun) error {
+	t := r.trial
+	inject, undo := trialSteps(t, r.site.Plan.Names)
+
+	for i, s := range []stage{{Wait: t.Quiet, Steps: inject}, {Wait: t.Lasts, Steps: undo}} {
+		sleepUnless(r.quit, s.Wait)
+
+		results := make(chan load.Event, len(s.Steps))
+		for _, step := range s.Steps {
+			go runStep(step, r.site.Do, r.begin, results)
 		}
-		results, err := make(chan load.Event, len(now.Steps)), error(nil)
-		for _, s := range now.Steps {
-			go act(s, at.Do, r.begin, results)
+
+		event := load.Event{Kind: t.Kind, Text: s.Steps[0].Text(), Heal: i > 0, At: time.Since(r.begin)}
+		if t.Kind == trialAll {
+			event.Text = t.Kind + " " + s.Steps[0].Kind
 		}
-		e := load.Event{Kind: t.Kind, Text: now.Steps[0].Text(), Heal: i > 0, At: time.Since(r.begin)}
-		for range now.Steps {
-			if did := <-results; did.Err != "" {
-				err = fmt.Errorf("%w: %s: %s", cluster.ErrFault, did.Text, did.Err)
+
+		var err error
+		for range s.Steps {
+			if result := <-results; result.Err != "" {
+				err = fmt.Errorf("%w: %s: %s", cluster.ErrFault, result.Text, result.Err)
 			}
 		}
-		if e.Took = time.Since(r.begin) - e.At; t.Kind == trialAll {
-			e.Text = e.Kind + " " + now.Steps[0].Kind
-		}
-		if r.events <- e; err != nil {
-			done <- err
-			return
+
+		event.Took = time.Since(r.begin) - event.At
+		r.events <- event
+		if err != nil {
+			return err
 		}
 	}
-	synced := make(chan error, 1)
-	go func() { synced <- cluster.AwaitSync(at.Plan.Addrs, at.Limit) }()
-	select {
-	case err := <-synced:
-		done <- err
-	case <-quit: // the trials after it are not made
-		done <- nil
-	}
+
+	_, err := awaitStage(stage{InSync: true}, r.site, r.quit)
+	return err
 }

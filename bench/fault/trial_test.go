@@ -36,7 +36,7 @@ func TestTimelines(t *testing.T) {
 		t.Errorf("%v: %v", err, random)
 	}
 	for i := 0; i+1 < len(random); i += 2 {
-		if on, off := random[i], random[i+1]; off.Kind != undo[on.Kind] || off.Node != on.Node || off.At <= on.At ||
+		if on, off := random[i], random[i+1]; off.Kind != undoKinds[on.Kind] || off.Node != on.Node || off.At <= on.At ||
 			off.At > time.Minute {
 			t.Errorf("%+v is taken back by %+v", on, off)
 		}
@@ -53,7 +53,7 @@ func TestTrials(t *testing.T) {
 	number := map[string]int{}
 	for _, one := range list {
 		number[one.Kind]++
-		begin, end := stepsOf(one, names)
+		begin, end := trialSteps(one, names)
 		for _, s := range append(begin, end...) {
 			if s.Kind != cluster.FaultHeal && !slices.Contains(names, s.Node) || one.Lasts < 20*time.Millisecond ||
 				one.Lasts > 3*time.Second {

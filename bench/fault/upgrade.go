@@ -9,7 +9,7 @@ import (
 	"tandem/bench/cluster"
 )
 
-// The kinds of trial that only an upgrade has.
+// Trial kinds that occur only in a rolling upgrade.
 const (
 	trialUpgrade  = "upgrade"  // SIGTERM, then a start of the new binary
 	trialRollback = "rollback" // kill -9, then a start of the old binary on what the new one left behind
@@ -19,11 +19,11 @@ const (
 // GatewayName is the gateway's name among the processes of a cluster.
 const GatewayName = "gateway"
 
-// UpgradeStep is one thing that happens to one process.
+// UpgradeStep is a trial kind applied to one process.
 type UpgradeStep struct{ kind, process string }
 
-// UpgradeRounds returns the steps of a rolling upgrade of some nodes and their gateway, in rounds after each of which
-// everything is checked. Each round kills a process of either version while the versions are mixed.
+// UpgradeRounds returns the steps of a rolling upgrade of the nodes and their gateway, grouped in rounds. All data is
+// checked after each round. Each round kills a process of either version while the versions are mixed.
 func UpgradeRounds(nodes []string, wipe bool) [][]UpgradeStep {
 	first, last := nodes[0], nodes[len(nodes)-1]
 	rounds := [][]UpgradeStep{}
@@ -38,7 +38,7 @@ func UpgradeRounds(nodes []string, wipe bool) [][]UpgradeStep {
 		[]UpgradeStep{{trialRollback, first}, {trialKill, nodes[1]}, {trialKill, first}},
 		[]UpgradeStep{{trialRollback, GatewayName}, {trialKill, last}, {trialUpgrade, first}, {trialKill, first}})
 
-	// A round each: the second rebuild would hide a difference that the first one left.
+	// One wipe per round: the second rebuild would hide a difference that the first one left.
 	if wipe {
 		rounds = append(rounds, []UpgradeStep{{trialWipe, first}}, []UpgradeStep{{trialWipe, last}})
 	}
@@ -48,18 +48,24 @@ func UpgradeRounds(nodes []string, wipe bool) [][]UpgradeStep {
 		[]UpgradeStep{{trialUpgrade, GatewayName}, {trialKill, first}})
 }
 
-// PlanUpgrade turns rounds into trials, from the binaries in one directory to those in another. The moments are a pure
-// function of the seed. The upgraded cluster runs for soak before the last trial.
+// PlanUpgrade turns rounds into trials, from the binaries in one directory to those in another. The timing depends
+// only on the seed. The upgraded cluster runs for soak before the last trial.
 func PlanUpgrade(rounds [][]UpgradeStep, from, to string, seed uint64, soak time.Duration) []Trial {
-	chance := rand.New(rand.NewPCG(seed, 0x0b6d))
+	random := rand.New(rand.NewPCG(seed, 0x0b6d))
 	upgraded := map[string]bool{}
 	trials := []Trial{}
 
 	for _, round := range rounds {
 		for i, step := range round {
-			t := Trial{Kind: step.kind, Node: step.process, Stop: cluster.FaultKill, Bin: from, EndRound: i == len(round)-1}
-			t.Quiet = 300*time.Millisecond + time.Duration(chance.Int64N(int64(500*time.Millisecond)))
-			t.Lasts = 50*time.Millisecond + time.Duration(chance.Int64N(int64(600*time.Millisecond)))
+			t := Trial{
+				Kind:     step.kind,
+				Node:     step.process,
+				Quiet:    randomDuration(random, 300*time.Millisecond, 800*time.Millisecond),
+				Lasts:    randomDuration(random, 50*time.Millisecond, 650*time.Millisecond),
+				Stop:     cluster.FaultKill,
+				Bin:      from,
+				EndRound: i == len(round)-1,
+			}
 
 			switch step.kind {
 			case trialUpgrade:
@@ -72,7 +78,7 @@ func PlanUpgrade(rounds [][]UpgradeStep, from, to string, seed uint64, soak time
 				t.Bin = to
 			}
 
-			// Nothing is served while the only gateway is down, so the report has rows of its own for it.
+			// Nothing is served while the only gateway is down, so the report lists these trials separately.
 			if step.process == GatewayName {
 				t.Kind += " " + GatewayName
 				t.Lasts = 0
@@ -85,7 +91,7 @@ func PlanUpgrade(rounds [][]UpgradeStep, from, to string, seed uint64, soak time
 	return trials
 }
 
-// RoundsText lists rounds for a terminal, a line each.
+// RoundsText formats rounds for a terminal, one per line.
 func RoundsText(rounds [][]UpgradeStep) string {
 	var text strings.Builder
 	for i, round := range rounds {

@@ -8,31 +8,28 @@ import (
 	"tandem/bench/shutdown"
 )
 
-// tryWipe replaces a node's data directory by an empty one, and waits until its neighbours have rebuilt it from
+// runWipeTrial empties a node's data directory, and waits until the node has rebuilt it from its neighbours'
 // snapshots.
-func tryWipe(r trialRun, done chan<- error) {
+func runWipeTrial(r trialRun) error {
 	node := r.trial.Node
-	if err := cluster.AwaitPruned(r.at, r.quit); err != nil || shutdown.Requested(r.quit) {
-		done <- err
-		return
+	if err := cluster.AwaitPruned(r.site, r.quit); err != nil || shutdown.Requested(r.quit) {
+		return err
 	}
 
 	stopped := time.Since(r.begin)
-	err := cluster.Wipe(r.at, node)
+	err := cluster.Wipe(r.site, node)
 	started := time.Since(r.begin)
 	r.events <- load.Event{Kind: trialWipe, Text: "wipe " + node, At: stopped, Took: started - stopped}
 	if err != nil {
-		done <- err
-		return
+		return err
 	}
 
-	err = r.at.Do(cluster.Step{Kind: cluster.FaultStart, Node: node})
-	r.events <- load.Event{Kind: trialWipe, Text: "start " + node, Heal: true, At: started,
-		Took: time.Since(r.begin) - started}
+	err = r.site.Do(cluster.Step{Kind: cluster.FaultStart, Node: node})
+	took := time.Since(r.begin) - started
+	r.events <- load.Event{Kind: trialWipe, Text: "start " + node, Heal: true, At: started, Took: took}
 	if err != nil {
-		done <- err
-		return
+		return err
 	}
 
-	done <- cluster.AwaitSync(r.at.Plan.Addrs, r.at.Limit)
+	return cluster.AwaitSync(r.site.Plan.Addrs, r.site.Limit)
 }

@@ -1,9 +1,7 @@
 package report
 
 import (
-	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -11,111 +9,154 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/shutdown"
 	"tandem/bench/verdict"
+	"tandem/bench/workload"
 )
 
-// ViolationFile is the file that shows the first history that is not linearizable.
+// ViolationFile is the page that shows the first history that is not linearizable.
 const ViolationFile = "violation.html"
 
-// assessment is what the stages of judging a run know so far.
-type assessment struct {
-	ran       load.Outcome
-	job       load.Job
-	flags     load.Flags
-	began     time.Time
+// Assess checks the responses and latencies of a run and returns its report.
+func Assess(o load.Outcome, job load.Job, flags load.Flags, began time.Time) Report {
+	var checked checks
+	if job.Check {
+		checked = checkConsistency(o, job, flags)
+	}
+	wrong := findWrong(o, job, checked)
+	unproven := findUnproven(o.ReadBack, job, checked.histories)
+
+	budget, generator := verdict.CheckBudget(o)
+	intended, _ := RunHistograms(o.Tally.Groups)
+
+	r := Report{
+		Began:       began,
+		Verdict:     verdict.Conclude(budget, generator, wrong, unproven, flags.MaxStall),
+		Budget:      budget,
+		Generator:   generator,
+		Seconds:     o.Seconds,
+		Operations:  OperationsOf(o.Tally.Groups),
+		Width:       o.Tally.Width,
+		Timeline:    timelineOf(o.Tally, o.From),
+		Curve:       CurveOf(o.Tally.Groups),
+		Faults:      faultsOf(o),
+		Stalls:      o.Stalls,
+		Histories:   checked.histories,
+		Counts:      checked.counts,
+		ReadBack:    describeReadBack(o.ReadBack),
+		Touched:     touchedOf(o.Tally.Touched),
+		From:        o.From,
+		Histogram:   intended.Export(),
+		Replication: o.Replication,
+	}
+	if seconds := o.Seconds[workload.PhaseRun]; seconds > 0 {
+		r.Rate = float64(budget.Requests) / seconds
+	}
+
+	return r
+}
+
+// checks is the result of the consistency checks.
+type checks struct {
 	histories consistency.Result
-	counts    int      // how many were checked
-	badCounts []string // what is wrong with them
-	wrong     []string
-	unproven  []string // what could not be judged
-	report    Report
+	counts    int      // COUNT responses checked
+	badCounts []string // violations among them
 }
 
-// assessStages judge a run. The list never changes.
-var assessStages = []func(assessment) assessment{checkAnswers, findWrong, makeReport}
-
-// Assess checks the responses of a run and returns its report.
-func Assess(ran load.Outcome, j load.Job, flags load.Flags, began time.Time) Report {
-	a := assessment{ran: ran, job: j, flags: flags, began: began}
-	for _, stage := range assessStages {
-		a = stage(a)
-	}
-	return a.report
-}
-
-// checkAnswers checks the histories and, beside that, the counts.
-func checkAnswers(a assessment) assessment {
-	j, f := a.job, a.flags
-	if !j.Check {
-		return a
-	}
-	done, initial := make(chan consistency.Result, 1), consistency.State{Known: j.Load}
+// checkConsistency checks the histories and the counts concurrently.
+func checkConsistency(o load.Outcome, job load.Job, flags load.Flags) checks {
+	initial := consistency.State{Known: job.Load}
+	page := filepath.Join(flags.Out, ViolationFile)
+	histories := make(chan consistency.Result, 1)
 	go func() {
-		done <- consistency.CheckHistories(a.ran.Samples, initial, f.CheckTimeout,
-			filepath.Join(f.Out, ViolationFile), j.Early)
+		histories <- consistency.CheckHistories(o.Samples, initial, flags.CheckTimeout, page, job.Early)
 	}()
-	if !j.Shared {
-		a.badCounts, a.counts = consistency.CheckCounts(a.ran.Samples, a.ran.Base)
+
+	var c checks
+	if !job.Shared {
+		c.badCounts, c.counts = consistency.CheckCounts(o.Samples, o.Base)
 	}
-	a.histories = <-done
-	return a
+	c.histories = <-histories
+
+	return c
 }
 
-// findWrong lists what a run shows to be wrong, and what could not be judged.
-func findWrong(a assessment) assessment {
-	o, j, h := a.ran, a.job, a.histories
-	wrong, unproven := []string(nil), []string(nil)
-	shown := map[string]bool{} // one of each kind: what is wrong with many of them is mostly one thing
+// findWrong describes the incorrect responses of a run.
+func findWrong(o load.Outcome, job load.Job, checked checks) []string {
+	var wrong []string
+
+	// One example per operation kind is enough: the others usually have the same cause.
+	shown := map[string]bool{}
 	for _, s := range o.Tally.Wrong {
-		if !shown[s.Op.Kind] {
-			shown[s.Op.Kind] = true
-			wrong = append(wrong, fmt.Sprintf("%s %s of %s at %v: %s", s.Phase, s.Op.Kind, s.Op.User.ID,
-				load.RoundDuration(s.Sent-o.From), s.Wrong))
+		if shown[s.Op.Kind] {
+			continue
 		}
+
+		shown[s.Op.Kind] = true
+		at := load.RoundDuration(s.Sent - o.From)
+		wrong = append(wrong, fmt.Sprintf("%s %s of %s at %v: %s", s.Phase, s.Op.Kind, s.Op.User.ID, at, s.Wrong))
 	}
 	if n := len(o.Tally.Wrong) - len(wrong); n > 0 {
-		wrong = append(wrong, fmt.Sprintf("%d more answers that cannot be", n))
+		wrong = append(wrong, fmt.Sprintf("%d more incorrect responses", n))
 	}
-	if h.Illegal > 0 {
+
+	if h := checked.histories; h.Illegal > 0 {
 		wrong = append(wrong,
-			fmt.Sprintf("the histories of %d users are not linearizable; the first is %s, drawn in %s", h.Illegal,
-				h.First, h.Page))
+			fmt.Sprintf("the histories of %d users are not linearizable; the first is %s, drawn in %s",
+				h.Illegal, h.First, h.Page))
 	}
-	wrong = append(wrong, a.badCounts...)
-	if h.Unknown > 0 {
-		unproven = append(unproven,
-			fmt.Sprintf("the histories of %d users could not be decided in time (--check-timeout)", h.Unknown))
-	}
-	b := o.ReadBack
-	if b.Attempted && b.Unreadable > 0 && !j.Partial {
-		unproven = append(unproven, fmt.Sprintf("%d users could not be read back within %v", b.Unreadable, j.Settle))
-	}
-	if b.Attempted && b.Unreadable == 0 && b.CountErr != nil {
-		unproven = append(unproven, "in the end COUNT was not answered: "+b.CountErr.Error())
-	}
-	if b.Counted && j.Load {
-		if b.Count != o.Base+b.Present {
-			wrong = append(wrong, fmt.Sprintf("in the end COUNT says %d; %d users of this run are there and %d others",
-				b.Count, b.Present, o.Base))
+	wrong = append(wrong, checked.badCounts...)
+
+	if back := o.ReadBack; back.Counted && job.Load {
+		if back.Count != o.Base+back.Present {
+			wrong = append(wrong, fmt.Sprintf("the final COUNT is %d; expected %d users of this run plus %d others",
+				back.Count, back.Present, o.Base))
 		}
-		if b.ListMismatch != "" {
-			wrong = append(wrong, b.ListMismatch)
+		if back.ListMismatch != "" {
+			wrong = append(wrong, back.ListMismatch)
 		}
 	}
-	if shutdown.Requested(j.Early) {
-		unproven = nil // there was no time for it, and nothing passes
-	}
-	a.wrong, a.unproven = wrong, unproven
-	return a
+
+	return wrong
 }
 
-// WriteJSON writes a report for other programs and returns its verdict.
-func WriteJSON(r Report, path string) error {
-	text, err := json.MarshalIndent(r, "", "  ")
-	if err == nil {
-		err = os.WriteFile(path, append(text, '\n'), 0o644)
+// findUnproven describes the checks that could not be completed.
+func findUnproven(back load.ReadBack, job load.Job, histories consistency.Result) []string {
+	if shutdown.Requested(job.Early) {
+		return nil // an interrupted run had no time for its checks, and never passes anyway
 	}
-	if err == nil && r.Verdict.Code != verdict.ExitPass {
-		return r.Verdict
+
+	var unproven []string
+	if histories.Unknown > 0 {
+		unproven = append(unproven,
+			fmt.Sprintf("checking the histories of %d users timed out (--check-timeout)", histories.Unknown))
 	}
-	return err
+	if back.Attempted && back.Unreadable > 0 && !job.Partial {
+		unproven = append(unproven,
+			fmt.Sprintf("%d users could not be read back within %v", back.Unreadable, job.Settle))
+	}
+	if back.Attempted && back.Unreadable == 0 && back.CountErr != nil {
+		unproven = append(unproven, "the final COUNT failed: "+back.CountErr.Error())
+	}
+
+	return unproven
+}
+
+// describeReadBack summarizes the final read of all users. It omits checks that were not made, such as COUNT on a
+// shared target.
+func describeReadBack(back load.ReadBack) string {
+	switch {
+	case !back.Attempted:
+		return ""
+	case back.ListMismatch != "" || back.Unreadable > 0:
+		return fmt.Sprintf("%d users could not be read back; %s", back.Unreadable, back.ListMismatch)
+	}
+
+	text := fmt.Sprintf("%d users of this run exist", back.Present)
+	if back.Counted {
+		text += fmt.Sprintf(", COUNT is %d", back.Count)
+	}
+	if back.Walked {
+		text += ", each is listed once"
+	}
+
+	return text
 }

@@ -9,13 +9,13 @@ import (
 	"tandem/bench/verdict"
 )
 
-// JUnitSuites is a file of results as CI systems read it: the JUnit schema of Apache Ant, in a root of suites.
+// JUnitSuites is the root of a result file for CI systems, in Apache Ant's JUnit schema.
 type JUnitSuites struct {
 	XMLName xml.Name   `xml:"testsuites"`
 	Suite   junitSuite `xml:"testsuite"`
 }
 
-// junitSuite is a run. Time is in seconds.
+// junitSuite is one run. Time is in seconds.
 type junitSuite struct {
 	Name     string      `xml:"name,attr"`
 	Tests    int         `xml:"tests,attr"`
@@ -27,7 +27,7 @@ type junitSuite struct {
 	Cases    []JUnitCase `xml:"testcase"`
 }
 
-// JUnitCase is one thing that was judged. At most one of the three says that it did not pass.
+// JUnitCase is one check. It passed unless Failure, Error or Skipped is set; at most one of them is.
 type JUnitCase struct {
 	Class   string     `xml:"classname,attr"`
 	Name    string     `xml:"name,attr"`
@@ -36,20 +36,21 @@ type JUnitCase struct {
 	Skipped *junitNote `xml:"skipped"`
 }
 
-// junitNote says why.
+// junitNote explains why a case did not pass.
 type junitNote struct {
 	Message string `xml:"message,attr"`
 	Text    string `xml:",chardata"`
 }
 
-// JUnitCases lists what was judged in a run. budget tells whether there was one; err is why there is no report, if
-// there is none.
-func JUnitCases(r Report, budget bool, err error) []JUnitCase {
+// JUnitCases returns the checks of a run. A non-nil err is the reason why the run produced no report. CI systems
+// track cases by name, so the names must stay stable.
+func JUnitCases(r Report, hasBudget bool, err error) []JUnitCase {
 	const class = "bench.run"
 	if err != nil {
 		return []JUnitCase{{Class: class, Name: "the run can be judged", Error: &junitNote{Message: err.Error()}}}
 	}
-	why := &junitNote{r.Verdict.Summary, strings.Join(r.Verdict.Reasons, "\n")}
+
+	why := &junitNote{Message: r.Verdict.Summary, Text: strings.Join(r.Verdict.Reasons, "\n")}
 	judged := JUnitCase{Class: class, Name: "the run can be judged"}
 	right := JUnitCase{Class: class, Name: "the answers are right"}
 	switch r.Verdict.Code {
@@ -59,14 +60,17 @@ func JUnitCases(r Report, budget bool, err error) []JUnitCase {
 		right.Failure = why
 	}
 	list := []JUnitCase{judged, right}
-	if budget {
+
+	if hasBudget {
 		kept := JUnitCase{Class: class, Name: fmt.Sprintf("every request is answered within %v", r.Budget.Budget)}
-		if text := fmt.Sprintf("%d of %d requests took longer or failed; the longest took %v", r.Budget.OverBudget,
-			r.Budget.Requests, r.Budget.Max.Round(time.Microsecond)); r.Budget.OverBudget > 0 {
+		if r.Budget.OverBudget > 0 {
+			text := fmt.Sprintf("%d of %d requests took longer or failed; the longest took %v",
+				r.Budget.OverBudget, r.Budget.Requests, r.Budget.Max.Round(time.Microsecond))
 			kept.Failure = &junitNote{Message: text}
 		}
 		list = append(list, kept)
 	}
+
 	for _, a := range r.Assertions {
 		one := JUnitCase{Class: class, Name: a.Text}
 		if !a.Passed {
@@ -74,16 +78,25 @@ func JUnitCases(r Report, budget bool, err error) []JUnitCase {
 		}
 		list = append(list, one)
 	}
-	for _, what := range r.Skipped {
-		list = append(list, JUnitCase{Class: class, Name: what, Skipped: &junitNote{Message: "the target does not have it"}})
+
+	unsupported := &junitNote{Message: "not supported by the target"}
+	for _, feature := range r.Skipped {
+		list = append(list, JUnitCase{Class: class, Name: feature, Skipped: unsupported})
 	}
+
 	return list
 }
 
-// JUnitXML is a file with the results of a run that took so long.
+// JUnitXML encodes the cases of a run as a JUnit file.
 func JUnitXML(name string, cases []JUnitCase, began time.Time, took time.Duration) ([]byte, error) {
-	s := junitSuite{Name: name, Tests: len(cases), Time: fmt.Sprintf("%.3f", took.Seconds()),
-		Began: began.UTC().Format("2006-01-02T15:04:05"), Cases: cases}
+	s := junitSuite{
+		Name:  name,
+		Tests: len(cases),
+		Time:  fmt.Sprintf("%.3f", took.Seconds()),
+		Began: began.UTC().Format("2006-01-02T15:04:05"),
+		Cases: cases,
+	}
+
 	for _, c := range cases {
 		switch {
 		case c.Failure != nil:
@@ -94,17 +107,23 @@ func JUnitXML(name string, cases []JUnitCase, began time.Time, took time.Duratio
 			s.Skipped++
 		}
 	}
+
 	text, err := xml.MarshalIndent(JUnitSuites{Suite: s}, "", "  ")
-	return append([]byte(xml.Header), append(text, '\n')...), err
+	return []byte(xml.Header + string(text) + "\n"), err
 }
 
-// GitHubAnnotation is a verdict as a workflow command of GitHub, which shows it with the run of the workflow.
+// GitHubAnnotation formats a verdict as a GitHub Actions command that annotates the workflow run.
 func GitHubAnnotation(v verdict.Verdict) string {
-	level := map[int]string{verdict.ExitPass: "notice", verdict.ExitLagged: "warning"}[v.Code]
-	if level == "" {
-		level = "error"
+	level := "error"
+	switch v.Code {
+	case verdict.ExitPass:
+		level = "notice"
+	case verdict.ExitLagged:
+		level = "warning"
 	}
+
 	text := strings.Join(append([]string{v.Summary}, v.Reasons...), "\n")
 	escaped := strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A").Replace(text)
+
 	return fmt.Sprintf("::%s title=bench::%s", level, escaped)
 }

@@ -13,93 +13,144 @@ import (
 	"tandem/bench/workload"
 )
 
-// pageText is the page of a report; it refers to nothing outside of it.
+// pageTemplate is the HTML report. It loads no external resources.
 //
 //go:embed report.html.tmpl
-var pageText string
+var pageTemplate string
 
-// StyleTemplate is how all pages look: a template of its own.
+// StyleTemplate is the style sheet that all of bench's HTML pages share.
 //
 //go:embed style.html.tmpl
 var StyleTemplate string
 
-// secondsOf is a time on the axis.
-func secondsOf(d time.Duration) float64 { return d.Seconds() }
+// maxNines is the end of the percentile axis, which counts nines: 2 is 99 %, 3 is 99.9 %.
+const maxNines = 5.2
 
-// mostNines is where the axis of percentiles ends, in nines.
-const mostNines = 5.2
-
-// CurveChart is a chart for percentile curves, without any; limit is in ms.
+// CurveChart returns an empty chart for percentile curves, with a horizontal line at limit milliseconds.
 func CurveChart(title string, limit float64) chart.Chart {
-	return chart.Chart{Title: title, Unit: " ms", Log: true, To: mostNines, Limit: limit,
-		Ticks: []chart.Tick{{At: 0, Text: "0 %"}, {At: 0.30103, Text: "50 %"}, {At: 1, Text: "90 %"},
-			{At: 2, Text: "99 %"}, {At: 3, Text: "99.9 %"}, {At: 4, Text: "99.99 %"},
-			{At: 5, Text: "99.999 %"}}}
+	ticks := []chart.Tick{
+		{At: 0, Text: "0 %"}, {At: 0.30103, Text: "50 %"}, {At: 1, Text: "90 %"}, {At: 2, Text: "99 %"},
+		{At: 3, Text: "99.9 %"}, {At: 4, Text: "99.99 %"}, {At: 5, Text: "99.999 %"},
+	}
+
+	return chart.Chart{Title: title, Unit: " ms", Log: true, To: maxNines, Limit: limit, Ticks: ticks}
 }
 
-// CurveLine draws what a curve has at each percentile as a line.
-func CurveLine(line chart.Series, curve []Percentile, of func(Percentile) float64) chart.Series {
+// CurveLine adds one point per percentile to a series. value selects the y coordinate.
+func CurveLine(line chart.Series, curve []Percentile, value func(Percentile) float64) chart.Series {
 	for _, p := range curve {
-		at := -math.Log10(max(1e-9, 1-p.At/100)) // nines
-		line.X, line.Y = append(line.X, min(mostNines, at)), append(line.Y, of(p))
+		nines := -math.Log10(max(1e-9, 1-p.At/100))
+		line = addPoint(line, min(maxNines, nines), value(p))
 	}
+
 	return line
 }
 
-// chartsOf are the charts of latency and throughput over time, and the percentile curve.
+func addPoint(s chart.Series, x, y float64) chart.Series {
+	s.X = append(s.X, x)
+	s.Y = append(s.Y, y)
+
+	return s
+}
+
+func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
+
+// chartsOf returns the charts of latency over time, throughput over time, and latency percentiles.
 func chartsOf(r Report) []chart.Chart {
 	if len(r.Timeline) == 0 {
 		return nil
 	}
-	length := max(r.Seconds[workload.PhaseRun], secondsOf(r.Timeline[len(r.Timeline)-1].At))
-	width := max(secondsOf(r.Width), 1e-3)
-	latency := chart.Chart{Title: "Latency from the intended start, over time (log)", Unit: " ms", Log: true, To: length,
-		Limit: float64(r.Budget.Budget) / 1e6, Ticks: chart.TimeTicks(length)}
-	flow := chart.Chart{Title: "Requests a second, over time", To: length, Ticks: latency.Ticks}
-	top, p99, p50 := chart.Series{Name: "longest", Class: "a"}, chart.Series{Name: "p99", Class: "b"},
-		chart.Series{Name: "median", Class: "c"}
-	good, failed := chart.Series{Name: "answered", Class: "c"}, chart.Series{Name: "failed", Class: "a"}
-	for _, m := range r.Timeline {
-		at := secondsOf(m.At)
-		top.X, top.Y = append(top.X, at), append(top.Y, float64(m.Max)/1e6)
-		p99.X, p99.Y = append(p99.X, at), append(p99.Y, float64(m.P99)/1e6)
-		p50.X, p50.Y = append(p50.X, at), append(p50.Y, float64(m.P50)/1e6)
-		good.X, good.Y = append(good.X, at), append(good.Y, float64(m.OK)/width)
-		failed.X, failed.Y = append(failed.X, at), append(failed.Y, float64(m.Failed)/width)
+
+	latency := latencyChart(r)
+	throughput := chart.Chart{
+		Title:  "Requests per second, over time",
+		To:     latency.To,
+		Ticks:  latency.Ticks,
+		Marks:  latency.Marks,
+		Series: throughputSeries(r),
 	}
-	for _, f := range r.Faults {
-		latency.Marks = append(latency.Marks, chart.Tick{At: secondsOf(f.At), Text: f.Text})
+
+	intended := func(p Percentile) float64 { return milliseconds(p.Intended) }
+	service := func(p Percentile) float64 { return milliseconds(p.Service) }
+	curve := CurveChart("Latency percentiles (log)", latency.Limit)
+	curve.Series = []chart.Series{
+		CurveLine(chart.Series{Name: "intended start", Class: "a"}, r.Curve, intended),
+		CurveLine(chart.Series{Name: "send", Class: "b"}, r.Curve, service),
 	}
-	for _, s := range r.Stalls {
-		latency.Bands = append(latency.Bands, [2]float64{secondsOf(s.From - r.From), secondsOf(s.To - r.From)})
-	}
-	latency.Series, flow.Series, flow.Marks = []chart.Series{p50, p99, top}, []chart.Series{good, failed}, latency.Marks
-	curve := CurveChart("Percentiles of the latency (log)", latency.Limit)
-	intended := func(p Percentile) float64 { return float64(p.Intended) / 1e6 }
-	service := func(p Percentile) float64 { return float64(p.Service) / 1e6 }
-	curve.Series = []chart.Series{CurveLine(chart.Series{Name: "intended start", Class: "a"}, r.Curve, intended),
-		CurveLine(chart.Series{Name: "send", Class: "b"}, r.Curve, service)}
-	return []chart.Chart{latency, flow, curve}
+
+	return []chart.Chart{latency, throughput, curve}
 }
 
-// pageOf is a report as one page that needs nothing else.
-func pageOf(r Report) (string, error) {
-	t, err := template.New("report").Funcs(template.FuncMap{"ms": Millis, "short": load.RoundDuration}).Parse(pageText)
-	if err == nil {
-		_, err = t.New("style").Parse(StyleTemplate)
+// latencyChart plots latency over time, with marks for faults and bands for generator stalls.
+func latencyChart(r Report) chart.Chart {
+	median := chart.Series{Name: "median", Class: "c"}
+	p99 := chart.Series{Name: "p99", Class: "b"}
+	longest := chart.Series{Name: "longest", Class: "a"}
+	for _, interval := range r.Timeline {
+		at := interval.At.Seconds()
+		median = addPoint(median, at, milliseconds(interval.P50))
+		p99 = addPoint(p99, at, milliseconds(interval.P99))
+		longest = addPoint(longest, at, milliseconds(interval.Max))
 	}
+
+	last := r.Timeline[len(r.Timeline)-1]
+	length := max(r.Seconds[workload.PhaseRun], last.At.Seconds())
+	c := chart.Chart{
+		Title:  "Latency from the intended start, over time (log)",
+		Unit:   " ms",
+		Log:    true,
+		To:     length,
+		Limit:  milliseconds(r.Budget.Budget),
+		Ticks:  chart.TimeTicks(length),
+		Series: []chart.Series{median, p99, longest},
+	}
+
+	for _, f := range r.Faults {
+		c.Marks = append(c.Marks, chart.Tick{At: f.At.Seconds(), Text: f.Text})
+	}
+	for _, s := range r.Stalls {
+		c.Bands = append(c.Bands, [2]float64{(s.From - r.From).Seconds(), (s.To - r.From).Seconds()})
+	}
+
+	return c
+}
+
+// throughputSeries returns the successful and the failed requests per second over time.
+func throughputSeries(r Report) []chart.Series {
+	width := max(r.Width.Seconds(), 1e-3)
+
+	succeeded := chart.Series{Name: "succeeded", Class: "c"}
+	failed := chart.Series{Name: "failed", Class: "a"}
+	for _, interval := range r.Timeline {
+		at := interval.At.Seconds()
+		succeeded = addPoint(succeeded, at, float64(interval.OK)/width)
+		failed = addPoint(failed, at, float64(interval.Failed)/width)
+	}
+
+	return []chart.Series{succeeded, failed}
+}
+
+// renderPage renders a report and its charts as a self-contained HTML page.
+func renderPage(r Report, charts []chart.Chart) (string, error) {
+	funcs := template.FuncMap{"ms": Millis, "short": load.RoundDuration}
+	page, err := template.New("report").Funcs(funcs).Parse(pageTemplate)
 	if err != nil {
 		return "", err
 	}
-	drawn := []template.HTML{}
-	for _, c := range chartsOf(r) {
-		drawn = append(drawn, chart.Draw(c))
+	if _, err := page.New("style").Parse(StyleTemplate); err != nil {
+		return "", err
 	}
-	var b bytes.Buffer
-	err = t.Execute(&b, struct {
+
+	data := struct {
 		Report
 		Charts []template.HTML
 		Pass   bool
-	}{r, drawn, r.Verdict.Code == verdict.ExitPass})
+	}{Report: r, Pass: r.Verdict.Code == verdict.ExitPass}
+	for _, c := range charts {
+		data.Charts = append(data.Charts, chart.Draw(c))
+	}
+
+	var b bytes.Buffer
+	err = page.Execute(&b, data)
 	return b.String(), err
 }

@@ -10,14 +10,15 @@ import (
 	"tandem/bench/workload"
 )
 
-// An outage that nothing ends lasts until the last request, and what happens after a fault belongs to that one only.
+// An open outage lasts until the last request, and each outage is attributed only to the latest fault.
 func TestOutagesBelongToOneFault(t *testing.T) {
 	tl := load.NewTally(250*time.Millisecond, time.Second)
 	for ms := 0; ms < 10_000; ms += 10 {
 		at := time.Duration(ms) * time.Millisecond
 		s := target.Sample{Phase: workload.PhaseRun, Op: workload.Operation{Kind: workload.OpGet}, Cell: ms / 10 % 4, Intended: at, Sent: at,
 			Done: at + time.Millisecond, Status: 200}
-		if s.Failed = ms >= 5000 || ms >= 2000 && ms < 3000; s.Failed {
+		s.Failed = ms >= 5000 || ms >= 2000 && ms < 3000
+		if s.Failed {
 			s.Status, s.Err, s.Done = 503, "status 503", at+300*time.Millisecond
 		}
 		tl = load.AddSample(tl, s)
@@ -35,7 +36,7 @@ func TestOutagesBelongToOneFault(t *testing.T) {
 	}
 }
 
-// A cell that failed before a fault and is asked again only long after it says nothing about that fault.
+// A cell that failed before a fault and is not requested again until long after does not count against that fault.
 func TestOutagesBeginWithTheirOwnFault(t *testing.T) {
 	tl, at := load.NewTally(250*time.Millisecond, time.Second),
 		func(s int) time.Duration { return time.Duration(s) * time.Second }

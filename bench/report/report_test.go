@@ -18,7 +18,8 @@ func TestFaultsOnTheTimelineShowTheirOutage(t *testing.T) {
 	for i := range 200 {
 		s := target.Sample{Phase: workload.PhaseRun, Op: workload.Operation{Kind: workload.OpGet}, Intended: at(1000 + 10*i), Sent: at(1000 + 10*i),
 			Done: at(1001 + 10*i), Status: 200, Cell: i % 2}
-		if s.Failed = s.Cell == 1 && i >= 11 && i < 70; s.Failed {
+		s.Failed = s.Cell == 1 && i >= 11 && i < 70
+		if s.Failed {
 			s.Status = 503
 		}
 		if i < 20 || i >= 40 {
@@ -32,18 +33,18 @@ func TestFaultsOnTheTimelineShowTheirOutage(t *testing.T) {
 	}
 }
 
-func TestTheEndSaysOnlyWhatWasAsked(t *testing.T) {
+func TestReadBackOmitsChecksNotMade(t *testing.T) {
 	for _, c := range []struct {
 		back load.ReadBack
 		want string
 	}{
 		{load.ReadBack{}, ""},
-		{load.ReadBack{Attempted: true, Present: 7}, "7 users of this run are there"},
+		{load.ReadBack{Attempted: true, Present: 7}, "7 users of this run exist"},
 		{load.ReadBack{Attempted: true, Present: 7, Counted: true, Count: 9, Walked: true},
-			"7 users of this run are there, COUNT says 9, each is listed once"},
+			"7 users of this run exist, COUNT is 9, each is listed once"},
 		{load.ReadBack{Attempted: true, Present: 7, Unreadable: 2}, "2 users could not be read back; "},
 	} {
-		if got := inTheEnd(c.back); got != c.want {
+		if got := describeReadBack(c.back); got != c.want {
 			t.Errorf("%+v: %q, expected %q", c.back, got, c.want)
 		}
 	}

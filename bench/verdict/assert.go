@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -14,147 +15,195 @@ import (
 	"tandem/bench/workload"
 )
 
-// AssertHelp is what --help says of assertions.
-const AssertHelp = "What must hold of the mix, such as 'p99<20ms', 'get.max<=100ms', 'errors<0.1%' or 'rate>=500'; " +
-	"can be given several times."
+// AssertHelp describes assertions for --help.
+const AssertHelp = "Condition that the run phase must meet, such as 'p99<20ms', 'get.max<=100ms', 'errors<0.1%' or " +
+	"'rate>=500'. Can be repeated."
 
-// assertForm is the grammar of an assertion: [OPERATION.]MEASURE COMPARISON VALUE.
-var assertForm = regexp.MustCompile(
+// assertionSyntax matches [OPERATION.]MEASURE COMPARISON VALUE.
+var assertionSyntax = regexp.MustCompile(
 	`^(?:(create|get|update|delete|count|list)\.)?(p[0-9]+(?:\.[0-9]+)?|mean|max|errors|rate)\s*(<=|>=|<|>)\s*(\S+)$`)
 
-// Assertion is something that must hold of the requests of the run phase.
+// Assertion is a condition on the requests of the run phase.
 type Assertion struct {
 	Text    string
-	Kind    string  // of operation; "" is all
-	Measure string  // errors, rate, or one of latency: mean, max, p and a percentile
-	At      float64 // which percentile
-	Compare string
-	Limit   float64 // nanoseconds, errors in a hundred requests, or requests a second
+	Kind    string  // operation kind; "" for all
+	Measure string  // errors, rate, mean, max, or a percentile such as p99
+	At      float64 // the percentile, if Measure is one
+	Compare string  // <, <=, > or >=
+	Limit   float64 // nanoseconds, percent of requests, or requests per second
 }
 
-// AssertionResult is what came of an assertion.
+// AssertionResult is the outcome of an assertion.
 type AssertionResult struct {
 	Text   string `json:"assertion"`
 	Found  string `json:"found"`
 	Passed bool   `json:"holds"`
 }
 
-// ParseAssertions reads assertions.
+// ParseAssertions parses the values of --assert.
 func ParseAssertions(texts []string) ([]Assertion, error) {
-	list := []Assertion{}
+	assertions := []Assertion{}
 	for _, text := range texts {
-		refuse := func(what string) ([]Assertion, error) {
-			return nil, fmt.Errorf("%w: --assert %q: expected %s", limits.ErrSettings, text, what)
+		a, err := parseAssertion(text)
+		if err != nil {
+			return nil, fmt.Errorf("%w: --assert %q: %w", limits.ErrSettings, text, err)
 		}
-		m := assertForm.FindStringSubmatch(strings.TrimSpace(text))
-		if m == nil {
-			return refuse("[OPERATION.]MEASURE, one of < <= > >=, and a value, such as get.p99<20ms; " +
-				"a measure is p and a percentile, mean, max, errors or rate")
-		}
-		a, err := Assertion{Text: text, Kind: m[1], Measure: m[2], Compare: m[3]}, error(nil)
-		switch a.Measure {
-		case "errors":
-			number, percent := strings.CutSuffix(m[4], "%")
-			if a.Limit, err = strconv.ParseFloat(number, 64); err != nil || !percent || !(a.Limit >= 0 && a.Limit <= 100) {
-				return refuse("errors in percent of the requests, such as 0.1%")
-			}
-		case "rate":
-			if a.Limit, err = strconv.ParseFloat(m[4], 64); err != nil || !(a.Limit >= 0 && a.Limit <= limits.MaxRate) {
-				return refuse("a rate in requests a second, such as 500")
-			}
-		default:
-			limit, err := time.ParseDuration(m[4])
-			if a.Limit = float64(limit); err != nil || limit < 0 {
-				return refuse("a time with its unit, such as 20ms")
-			}
-			percentile, isPercentile := strings.CutPrefix(a.Measure, "p")
-			if !isPercentile {
-				break
-			}
-			if a.At, err = strconv.ParseFloat(percentile, 64); err != nil || a.At > 100 {
-				return refuse("a percentile of at most 100")
-			}
-		}
-		list = append(list, a)
+		assertions = append(assertions, a)
 	}
-	return list, nil
+
+	return assertions, nil
 }
 
-// Measurement is what assertions are about: the latency from the intended start, in microseconds, and how many requests
-// there were.
+func parseAssertion(text string) (Assertion, error) {
+	match := assertionSyntax.FindStringSubmatch(strings.TrimSpace(text))
+	if match == nil {
+		return Assertion{}, errors.New("expected [OPERATION.]MEASURE, one of < <= > >=, and a value, " +
+			"such as get.p99<20ms; a measure is p and a percentile, mean, max, errors or rate")
+	}
+
+	limit, err := parseLimit(match[2], match[4])
+	if err != nil {
+		return Assertion{}, err
+	}
+	a := Assertion{Text: text, Kind: match[1], Measure: match[2], Compare: match[3], Limit: limit}
+
+	if percentile, ok := strings.CutPrefix(a.Measure, "p"); ok {
+		a.At, err = strconv.ParseFloat(percentile, 64)
+		if err != nil || a.At > 100 {
+			return Assertion{}, errors.New("expected a percentile of at most 100")
+		}
+	}
+
+	return a, nil
+}
+
+// parseLimit parses the value that a measure is compared with. The range checks are negated so that they reject NaN.
+func parseLimit(measure, text string) (float64, error) {
+	switch measure {
+	case "errors":
+		number, isPercent := strings.CutSuffix(text, "%")
+		percent, err := strconv.ParseFloat(number, 64)
+		if err != nil || !isPercent || !(percent >= 0 && percent <= 100) {
+			return 0, errors.New("expected errors in percent of the requests, such as 0.1%")
+		}
+		return percent, nil
+
+	case "rate":
+		rate, err := strconv.ParseFloat(text, 64)
+		if err != nil || !(rate >= 0 && rate <= limits.MaxRate) {
+			return 0, errors.New("expected a rate in requests per second, such as 500")
+		}
+		return rate, nil
+
+	default:
+		latency, err := time.ParseDuration(text)
+		if err != nil || latency < 0 {
+			return 0, errors.New("expected a time with its unit, such as 20ms")
+		}
+		return float64(latency), nil
+	}
+}
+
+// Measurement is the data that assertions are evaluated on.
 type Measurement struct {
-	Latency          *hdrhistogram.Histogram
+	Latency          *hdrhistogram.Histogram // microseconds from the intended start
 	Requests, Failed uint64
 }
 
-// MeasureRun adds up the run phase by the kinds of operation; "" is all of them.
+// MeasureRun sums up the run phase by operation kind. The key "" covers all kinds.
 func MeasureRun(groups map[load.GroupKey]load.Group) map[string]Measurement {
-	all := map[string]Measurement{}
+	byKind := map[string]Measurement{}
 	for key, g := range groups {
-		for _, kind := range []string{key.Kind, ""} {
-			m, known := all[kind]
-			if !known {
-				m.Latency = hdrhistogram.New(load.MinLatency, load.MaxLatency, 3)
-			}
-			if key.Phase != workload.PhaseRun {
-				continue
-			}
-			m.Latency.Merge(g.Intended)
-			m.Requests, m.Failed = m.Requests+g.Requests, m.Failed+g.Failed
-			all[kind] = m
-		}
-	}
-	return all
-}
-
-// CheckAssertions holds assertions against a run phase that took so many seconds. Nothing holds of requests that there
-// were none of.
-func CheckAssertions(list []Assertion, all map[string]Measurement, seconds float64) []AssertionResult {
-	results := []AssertionResult{}
-	for _, a := range list {
-		m := all[a.Kind]
-		if m.Requests == 0 || seconds <= 0 {
-			results = append(results, AssertionResult{a.Text, "no such request", false})
+		if key.Phase != workload.PhaseRun {
 			continue
 		}
-		value, found := 0.0, ""
-		switch a.Measure {
-		case "errors":
-			value = 100 * float64(m.Failed) / float64(m.Requests)
-			found = fmt.Sprintf("%.3g%%", value)
-		case "rate":
-			value = float64(m.Requests-m.Failed) / seconds
-			found = fmt.Sprintf("%.1f", value)
-		case "mean":
-			value = m.Latency.Mean() * float64(time.Microsecond)
-		case "max":
-			value = float64(load.Microseconds(m.Latency.Max()))
-		default:
-			value = float64(load.Microseconds(m.Latency.ValueAtPercentile(a.At)))
+
+		for _, kind := range []string{key.Kind, ""} {
+			m := byKind[kind]
+			if m.Latency == nil {
+				m.Latency = hdrhistogram.New(load.MinLatency, load.MaxLatency, 3)
+			}
+
+			m.Latency.Merge(g.Intended)
+			m.Requests += g.Requests
+			m.Failed += g.Failed
+			byKind[kind] = m
 		}
-		if found == "" {
-			found = time.Duration(value).Round(time.Microsecond).String()
-		}
-		holds := map[string]bool{"<": value < a.Limit, "<=": value <= a.Limit, ">": value > a.Limit,
-			">=": value >= a.Limit}[a.Compare]
-		results = append(results, AssertionResult{a.Text, found, holds})
 	}
+
+	return byKind
+}
+
+// CheckAssertions evaluates assertions on a run phase of the given length. An assertion without requests fails.
+func CheckAssertions(assertions []Assertion, byKind map[string]Measurement, seconds float64) []AssertionResult {
+	results := []AssertionResult{}
+	for _, a := range assertions {
+		m := byKind[a.Kind]
+		if m.Requests == 0 || seconds <= 0 {
+			results = append(results, AssertionResult{Text: a.Text, Found: "no such request"})
+			continue
+		}
+
+		value, found := measure(a, m, seconds)
+		results = append(results, AssertionResult{Text: a.Text, Found: found, Passed: satisfies(a, value)})
+	}
+
 	return results
 }
 
-// WithAssertions returns the verdict of a run with what came of its assertions. Without a budget requests may be late
-// and fail as far as the assertions allow it.
-func WithAssertions(v Verdict, results []AssertionResult, budget bool) Verdict {
-	if v.Code == ExitBudget && !budget {
+// measure returns the value of an assertion's measure, in the unit of its limit and as text.
+func measure(a Assertion, m Measurement, seconds float64) (value float64, text string) {
+	switch a.Measure {
+	case "errors":
+		value = 100 * float64(m.Failed) / float64(m.Requests)
+		return value, fmt.Sprintf("%.3g%%", value)
+	case "rate":
+		value = float64(m.Requests-m.Failed) / seconds
+		return value, fmt.Sprintf("%.1f", value)
+	case "mean":
+		value = m.Latency.Mean() * float64(time.Microsecond)
+	case "max":
+		value = float64(load.Microseconds(m.Latency.Max()))
+	default:
+		value = float64(load.Microseconds(m.Latency.ValueAtPercentile(a.At)))
+	}
+
+	return value, time.Duration(value).Round(time.Microsecond).String()
+}
+
+func satisfies(a Assertion, value float64) bool {
+	switch a.Compare {
+	case "<":
+		return value < a.Limit
+	case "<=":
+		return value <= a.Limit
+	case ">":
+		return value > a.Limit
+	case ">=":
+		return value >= a.Limit
+	}
+
+	return false
+}
+
+// WithAssertions adds the results of assertions to a verdict. If the run has no budget, only the assertions limit late
+// and failed requests.
+func WithAssertions(v Verdict, results []AssertionResult, hasBudget bool) Verdict {
+	if v.Code == ExitBudget && !hasBudget {
 		v = Verdict{Summary: Summaries[ExitPass], Reasons: []string{}}
 	}
-	for _, a := range results {
-		if a.Passed {
+
+	for _, result := range results {
+		if result.Passed {
 			continue
 		}
-		if v.Reasons = append(v.Reasons, fmt.Sprintf("%s does not hold: %s", a.Text, a.Found)); v.Code == ExitPass {
-			v.Code, v.Summary = ExitAssert, Summaries[ExitAssert]
+
+		v.Reasons = append(v.Reasons, fmt.Sprintf("%s does not hold: %s", result.Text, result.Found))
+		if v.Code == ExitPass {
+			v.Code = ExitAssert
+			v.Summary = Summaries[ExitAssert]
 		}
 	}
+
 	return v
 }

@@ -49,8 +49,8 @@ func TestAssertions(t *testing.T) {
 	}
 }
 
-// Percentiles are read as the library counts them.
-func TestPercentilesOfNothing(t *testing.T) {
+// An assertion fails if there were no requests.
+func TestAssertionWithoutRequestsFails(t *testing.T) {
 	none := map[string]Measurement{"": {Latency: hdrhistogram.New(load.MinLatency, load.MaxLatency, 3)}}
 	if got := CheckAssertions([]Assertion{{Text: "x", Measure: "max", Compare: "<", Limit: 1e9}}, none, 1); got[0].Passed {
 		t.Error("something holds of no request")

@@ -10,7 +10,7 @@ import (
 	"tandem/bench/workload"
 )
 
-func TestLateRequestsAreSortedByWhoseFaultTheyAre(t *testing.T) {
+func TestLateRequestsAreAttributed(t *testing.T) {
 	at := func(n int) time.Duration { return time.Duration(n) * time.Millisecond }
 	// the last one when the run was over
 	o := load.Outcome{Tally: load.NewTally(at(250), at(100)), Stalls: []load.Stall{{From: at(500), To: at(800)}, {From: at(100), To: at(200)},
@@ -66,8 +66,8 @@ func TestLateRequestsAreSortedByWhoseFaultTheyAre(t *testing.T) {
 	}
 }
 
-// What this machine lacked makes a run void, in whatever phase; it neither counts against the budget nor as an answer
-// that could not be judged.
+// A local resource shortage in any phase voids the run. It counts neither against the budget nor as an unverified
+// response.
 func TestShortagesMakeARunVoid(t *testing.T) {
 	failed := target.Sample{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Done: time.Second, Failed: true,
 		Blame: cluster.OfGenerator,

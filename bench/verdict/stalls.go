@@ -9,31 +9,49 @@ import (
 	"tandem/bench/target"
 )
 
-// probeAfter is how long after a disk stall late requests are still attributed to it.
-const probeAfter = 250 * time.Millisecond
+// diskStallGrace is how long after a disk stall late requests are still attributed to it.
+const diskStallGrace = 250 * time.Millisecond
 
-// struck tells whether a request that was late or got 503 was under way while the disk stood still, or soon after.
-func struck(syncs []load.Stall, s target.Sample) bool {
+// explainedByGenerator reports whether a late request would have met the budget without the generator's own delays.
+func explainedByGenerator(stalls []load.Stall, s target.Sample, budget time.Duration) bool {
+	if s.Failed && !s.Timeout {
+		return false
+	}
+
+	// A late send is the generator's fault, unless the request was waiting for a connection.
+	start := s.Sent
+	if s.Queued {
+		start = s.Intended
+	}
+
+	return s.Done-start-overlap(stalls, start, s.Done) <= budget
+}
+
+// explainedByDisk reports whether a request that was late or got a 503 was in flight during a disk stall, or shortly
+// after one.
+func explainedByDisk(stalls []load.Stall, s target.Sample) bool {
 	if s.Failed && !s.Timeout && s.Status != http.StatusServiceUnavailable {
 		return false
 	}
-	for _, one := range syncs {
-		if s.Intended < one.To+probeAfter && s.Done > one.From {
-			return true
-		}
-	}
-	return false
+
+	return slices.ContainsFunc(stalls, func(stall load.Stall) bool {
+		return s.Intended < stall.To+diskStallGrace && s.Done > stall.From
+	})
 }
 
-// overlap returns how much of the time from one moment to another lies in stalls, which are in order and apart.
+// overlap returns how much of the interval [from, to) lies in stalls, which must be sorted and disjoint.
 func overlap(stalls []load.Stall, from, to time.Duration) time.Duration {
-	sum := time.Duration(0)
-	first, _ := slices.BinarySearchFunc(stalls, from, func(s load.Stall, at time.Duration) int { return int(s.To - at) })
+	first, _ := slices.BinarySearchFunc(stalls, from, func(s load.Stall, at time.Duration) int {
+		return int(s.To - at)
+	})
+
+	var total time.Duration
 	for _, s := range stalls[first:] {
 		if s.From >= to {
 			break
 		}
-		sum += max(0, min(s.To, to)-max(s.From, from))
+		total += max(0, min(s.To, to)-max(s.From, from))
 	}
-	return sum
+
+	return total
 }

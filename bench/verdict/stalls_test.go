@@ -9,8 +9,8 @@ import (
 	"tandem/bench/workload"
 )
 
-// TestWhatTheDiskIsBlamedFor: requests that were under way while it stood still, and soon after.
-func TestWhatTheDiskIsBlamedFor(t *testing.T) {
+// A disk stall excuses the requests that were in flight during it or shortly after.
+func TestDiskStallsExcuseLateRequests(t *testing.T) {
 	at := func(n int) time.Duration { return time.Duration(n) * time.Millisecond }
 	syncs := []load.Stall{{From: at(1000), To: at(1300)}, {From: at(5000), To: at(5101)}}
 	for name, c := range map[string]struct {
@@ -22,7 +22,7 @@ func TestWhatTheDiskIsBlamedFor(t *testing.T) {
 		"soon after": {1540, 1800, true}, "later": {1551, 1900, false}, "around the second": {4900, 5300, true},
 		"in the end": {6000, 6500, false},
 	} {
-		if got := struck(syncs, target.Sample{Intended: at(c.from), Done: at(c.to)}); got != c.want {
+		if got := explainedByDisk(syncs, target.Sample{Intended: at(c.from), Done: at(c.to)}); got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

@@ -1,6 +1,14 @@
 package verdict
 
-// The exit codes.
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"tandem/bench/load"
+)
+
+// Exit codes of bench.
 const (
 	ExitPass   = 0
 	ExitUsage  = 1
@@ -10,22 +18,84 @@ const (
 	ExitAssert = 5
 )
 
-// ExitHelp is what --help says of them.
-const ExitHelp = "Exit codes: 0 pass; 1 usage, or it could not be run; 2 the budget was missed; 3 wrong answers, or some that could not be judged; " +
-	"4 the generator could not keep its schedule, or its machine lacked what it needs; 5 an assertion does not hold."
+// ExitHelp describes the exit codes for --help.
+const ExitHelp = "Exit codes: 0 pass; 1 usage error, or the run could not be made; 2 latency budget missed; " +
+	"3 incorrect or unverifiable responses; 4 the generator fell behind schedule or ran out of resources; " +
+	"5 an assertion failed."
 
-// Verdict is the result of a run. As an error it carries the exit code.
+// Verdict is the result of a run. As an error, it carries the exit code.
 type Verdict struct {
 	Code    int      `json:"code"`
 	Summary string   `json:"word"`
 	Reasons []string `json:"reasons"`
 }
 
-// Error is the verdict in a word.
+// Error returns the summary.
 func (v Verdict) Error() string { return v.Summary }
 
-// Summaries are the verdicts by their exit codes. The table never changes.
-var Summaries = map[int]string{ExitPass: "PASS", ExitBudget: "FAIL: the budget was missed",
+// Summaries gives the default summary for each exit code. These strings are also values in JSON reports.
+var Summaries = map[int]string{
+	ExitPass:   "PASS",
+	ExitBudget: "FAIL: the budget was missed",
 	ExitWrong:  "FAIL: wrong answers",
 	ExitLagged: "NOT JUDGED: the generator could not keep its schedule",
-	ExitAssert: "FAIL: an assertion does not hold"}
+	ExitAssert: "FAIL: an assertion does not hold",
+}
+
+// Conclude returns the verdict of a run. Wrong responses take precedence, then problems of the generator, then the
+// budget. Unproven responses count as wrong, unless the generator ran out of resources.
+func Conclude(budget BudgetStats, gen GeneratorStats, wrong, unproven []string, maxStall time.Duration) Verdict {
+	problems := generatorProblems(budget, gen, maxStall)
+
+	reasons := slices.Concat(wrong, unproven, problems)
+	if budget.OverBudget > 0 {
+		longest := load.RoundDuration(budget.Max)
+		reasons = append(reasons,
+			fmt.Sprintf("%d of %d requests took longer than %v or failed (%d failed); the longest took %v",
+				budget.OverBudget, budget.Requests, budget.Budget, budget.Failed, longest))
+	}
+
+	code := ExitPass
+	switch {
+	case len(wrong) > 0:
+		code = ExitWrong
+	case len(gen.Shortages) > 0:
+		summary := "NOT JUDGED: this machine or the path to the target ran out of resources"
+		return Verdict{Code: ExitLagged, Summary: summary, Reasons: reasons}
+	case len(unproven) > 0:
+		return Verdict{Code: ExitWrong, Summary: "NOT PROVEN: some responses could not be verified", Reasons: reasons}
+	case len(problems) > 0:
+		code = ExitLagged
+	case budget.OverBudget > 0:
+		code = ExitBudget
+	}
+
+	return Verdict{Code: code, Summary: Summaries[code], Reasons: reasons}
+}
+
+// requestsPerExcuse limits how many late requests local stalls may excuse: one in this many requests.
+const requestsPerExcuse = 100
+
+// generatorProblems lists the reasons why a run's latencies say nothing reliable about the target.
+func generatorProblems(budget BudgetStats, gen GeneratorStats, maxStall time.Duration) []string {
+	problems := slices.Clone(gen.Shortages)
+
+	if gen.LongestStall > maxStall {
+		stall := load.RoundDuration(gen.LongestStall)
+		problems = append(problems, fmt.Sprintf("the generator itself stalled for %v, more than %v", stall, maxStall))
+	}
+	if gen.MaxLag > maxStall {
+		lag := load.RoundDuration(gen.MaxLag)
+		problems = append(problems, fmt.Sprintf("a request was sent %v behind schedule, more than %v", lag, maxStall))
+	}
+
+	// If most late requests have no excuse, the target missed the budget regardless of the stalls.
+	excused := gen.Explained + gen.DiskExplained
+	if uint64(excused)*requestsPerExcuse > budget.Requests && excused >= budget.OverBudget {
+		problems = append(problems,
+			fmt.Sprintf("%d of %d requests were late during generator or disk stalls, more than one in %d",
+				excused, budget.Requests, requestsPerExcuse))
+	}
+
+	return problems
+}

@@ -1,0 +1,174 @@
+package report
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+
+	"tandem/bench/consistency"
+	"tandem/bench/load"
+	"tandem/bench/workload"
+)
+
+// LatencyOf summarizes a histogram of microseconds.
+func LatencyOf(h *hdrhistogram.Histogram) Latency {
+	values := h.ValueAtPercentilesSlice([]float64{50, 90, 99, 99.9})
+
+	return Latency{
+		Mean: time.Duration(h.Mean() * float64(time.Microsecond)),
+		P50:  load.Microseconds(values[0]),
+		P90:  load.Microseconds(values[1]),
+		P99:  load.Microseconds(values[2]),
+		P999: load.Microseconds(values[3]),
+		Max:  load.Microseconds(h.Max()),
+	}
+}
+
+// OperationsOf returns one row per group, sorted by phase and operation kind.
+func OperationsOf(groups map[load.GroupKey]load.Group) []Operation {
+	rows := []Operation{}
+	for key, g := range groups {
+		rows = append(rows, Operation{
+			Phase:    key.Phase,
+			Kind:     key.Kind,
+			Requests: g.Requests,
+			Failed:   g.Failed,
+			Intended: LatencyOf(g.Intended),
+			Service:  LatencyOf(g.Service),
+			Outcomes: g.Outcomes,
+		})
+	}
+
+	phases := []string{workload.PhaseLoad, workload.PhaseRun, workload.PhaseCheck}
+	slices.SortFunc(rows, func(a, b Operation) int {
+		byPhase := slices.Index(phases, a.Phase) - slices.Index(phases, b.Phase)
+		return cmp.Or(byPhase, strings.Compare(a.Kind, b.Kind))
+	})
+
+	return rows
+}
+
+// timelineOf returns the intervals of a tally, with times relative to runStart.
+func timelineOf(t load.Tally, runStart time.Duration) []Interval {
+	intervals := []Interval{}
+	for _, i := range slices.Sorted(maps.Keys(t.Slots)) {
+		slot := t.Slots[i]
+		values := slot.Latency.ValueAtPercentilesSlice([]float64{50, 99})
+
+		intervals = append(intervals, Interval{
+			At:         max(0, time.Duration(i)*t.Width-runStart),
+			OK:         slot.OK,
+			Failed:     slot.Failed,
+			OverBudget: slot.Beyond,
+			P50:        load.Microseconds(values[0]),
+			P99:        load.Microseconds(values[1]),
+			Max:        load.Microseconds(slot.Latency.Max()),
+		})
+	}
+
+	return intervals
+}
+
+// RunHistograms merges the histograms of the run phase: latency from the intended start, and from the actual send.
+func RunHistograms(groups map[load.GroupKey]load.Group) (intended, service *hdrhistogram.Histogram) {
+	intended = hdrhistogram.New(load.MinLatency, load.MaxLatency, 3)
+	service = hdrhistogram.New(load.MinLatency, load.MaxLatency, 3)
+
+	for key, g := range groups {
+		if key.Phase == workload.PhaseRun {
+			intended.Merge(g.Intended)
+			service.Merge(g.Service)
+		}
+	}
+
+	return intended, service
+}
+
+// CurveOf returns the percentile curve of the run phase.
+func CurveOf(groups map[load.GroupKey]load.Group) []Percentile {
+	intended, service := RunHistograms(groups)
+
+	var curve []Percentile
+	for _, p := range []float64{0, 10, 25, 50, 75, 90, 95, 99, 99.5, 99.9, 99.95, 99.99, 99.995, 99.999, 100} {
+		curve = append(curve, Percentile{
+			At:       p,
+			Intended: load.Microseconds(intended.ValueAtPercentile(p)),
+			Service:  load.Microseconds(service.ValueAtPercentile(p)),
+		})
+	}
+
+	return curve
+}
+
+// faultsOf measures the impact of each event on the responses until the next event. It sorts o.Events in place.
+func faultsOf(o load.Outcome) []Fault {
+	// An outage or gap that no successful response ended lasts until the last request.
+	outages := slices.Clone(o.Tally.Outages)
+	outages = slices.AppendSeq(outages, maps.Values(o.Tally.OpenOutages))
+	gaps := slices.Clone(o.Tally.Gaps)
+	if o.Tally.LastDone-o.Tally.LastGood > load.MinGap {
+		gaps = append(gaps, load.Stall{From: o.Tally.LastGood, To: o.Tally.LastDone})
+	}
+
+	slices.SortStableFunc(o.Events, func(a, b load.Event) int { return cmp.Compare(a.At, b.At) })
+
+	faults := []Fault{}
+	for i, e := range o.Events {
+		f := Fault{Event: e}
+		until := time.Duration(consistency.Never)
+		if i+1 < len(o.Events) {
+			until = o.Events[i+1].At
+		}
+
+		for _, gap := range gaps {
+			f.Gap = max(f.Gap, min(gap.To, until)-max(gap.From, e.At))
+		}
+
+		// An outage whose last failure precedes the event only looks open because its users were not requested again.
+		for _, outage := range outages {
+			if outage.Last > e.At {
+				f.Outage = max(f.Outage, min(outage.To, until)-max(outage.From, e.At))
+			}
+		}
+
+		for _, s := range o.Tally.Late {
+			if s.Done <= e.At || s.Done > until {
+				continue
+			}
+
+			latency := s.Done - s.Intended
+			f.OverBudget++
+			f.Max = max(f.Max, latency)
+			if s.Failed {
+				f.Failed++
+			} else {
+				f.Outage = max(f.Outage, latency)
+			}
+		}
+
+		f.At -= o.From
+		faults = append(faults, f)
+	}
+
+	return faults
+}
+
+// touchedOf returns, for each operation kind, request counts indexed by the number of nodes involved.
+func touchedOf(touched map[string]map[int]uint64) map[string][]uint64 {
+	table := map[string][]uint64{}
+	for kind, byNodes := range touched {
+		maxNodes := slices.Max(slices.Collect(maps.Keys(byNodes)))
+
+		row := make([]uint64, maxNodes+1)
+		for nodes, requests := range byNodes {
+			row[nodes] = requests
+		}
+		table[kind] = row
+	}
+
+	return table
+}
