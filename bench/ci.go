@@ -9,30 +9,34 @@ import (
 	"tandem/bench/verdict"
 )
 
-// tellCI writes what came of a run for a CI system, as far as that was asked for, and returns the error that the run
-// ends with.
-func tellCI(r targetRun) error {
-	failed := r.err
-	if r.report.Verdict.Summary != "" { // there is a report; its verdict is no failure to make one
-		failed = nil
+// reportToCI writes the outputs that --github and --junit request. runErr is the run's error or failed verdict. It is
+// returned, unless the JUnit file cannot be written; incorrect responses take precedence even over that.
+func reportToCI(c runCommand, plan runPlan, result runResult, runErr error) error {
+	// If there is a verdict, the run itself worked.
+	aborted := runErr
+	if result.report.Verdict.Summary != "" {
+		aborted = nil
 	}
-	if r.c.GitHub {
-		v := r.report.Verdict
-		if failed != nil {
-			v = verdict.Verdict{Code: verdict.ExitUsage, Summary: failed.Error()}
+
+	if c.GitHub {
+		v := result.report.Verdict
+		if aborted != nil {
+			v = verdict.Verdict{Code: verdict.ExitUsage, Summary: aborted.Error()}
 		}
 		fmt.Println(report.GitHubAnnotation(v))
 	}
-	if r.c.JUnit == "" {
-		return r.err
+	if c.JUnit == "" {
+		return runErr
 	}
-	text, err := report.JUnitXML(r.plan.Target.URL, report.JUnitCases(r.report, !r.plan.Unbound, failed), r.began,
-		time.Since(r.began))
+
+	cases := report.JUnitCases(result.report, !plan.noBudget, aborted)
+	text, err := report.JUnitXML(plan.target.URL, cases, result.began, time.Since(result.began))
 	if err == nil {
-		err = os.WriteFile(r.c.JUnit, text, 0o644)
+		err = os.WriteFile(c.JUnit, text, 0o644)
 	}
-	if err != nil && (r.err == nil || r.report.Verdict.Code != verdict.ExitWrong) {
+	if err != nil && (runErr == nil || result.report.Verdict.Code != verdict.ExitWrong) {
 		return fmt.Errorf("--junit: %w", err)
 	}
-	return r.err
+
+	return runErr
 }

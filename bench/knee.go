@@ -3,123 +3,145 @@ package main
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"tandem/bench/cluster"
 	"tandem/bench/limits"
 	"tandem/bench/load"
 	"tandem/bench/report"
+	"tandem/bench/target"
 	"tandem/bench/verdict"
 	"tandem/bench/workload"
 )
 
-// search is a search for the knee, and what broke it off.
-type search struct {
-	Tries []report.KneeAttempt
-	Err   error
+// kneeSearch is the result of a search for the knee: the highest rate at which a target meets the latency budget.
+type kneeSearch struct {
+	attempts []report.KneeAttempt
+	err      error // why the search was aborted
 }
 
-// The search for the knee.
 const (
-	kneeFirst  = 500.0
-	kneeNarrow = 1.1 // the search ends when what fails is less than so many times what holds
+	kneeFirstRate = 500.0
+	kneeMinRate   = 20.0 // the search gives up if a lower rate fails
+	kneePrecision = 1.1  // the search ends when the failing rate is within this factor of the passing one
 )
 
-// searchKnee looks for the highest rate at which a target keeps the budget: it doubles the rate until a short run
-// fails, and halves the way between what holds and what fails until they are near.
-func searchKnee(r targetRun) targetRun {
-	j, tries := r.job, []report.KneeAttempt{}
-	good, bad := 0.0, 0.0
-	j.Check = false
-	var failed error
-	for rate := kneeFirst; rate <= limits.MaxRate && (bad == 0 || bad > kneeNarrow*good); {
-		ran := make(chan load.Outcome, 1)
-		j.Rate = rate
-		go load.Run(j, ran)
-		o := <-ran
-		j.Workload.Users++ // the next try has users of its own, so that every try has the same work
-		k, p := verdict.CheckBudget(o)
-		t := tryAt(o, k, p, rate, r.c.MaxStall)
-		if failed = o.Err; failed != nil {
-			t.Failure = failed.Error()
-		}
-		tries = append(tries, t)
-		cluster.Tell("%8.0f/s  p99 %v  max %v  own stall %v  %s\n", rate, load.RoundDuration(t.P99), load.RoundDuration(t.Max), load.RoundDuration(t.Stall),
-			t.Failure)
-		if t.Failure == "" {
-			good = rate
+// searchKnee doubles the rate until an attempt fails, then bisects.
+func searchKnee(job load.Job, maxStall time.Duration) kneeSearch {
+	var s kneeSearch
+	var passing, failing float64
+	job.Check = false
+
+	for rate := kneeFirstRate; rate <= limits.MaxRate && (failing == 0 || failing > kneePrecision*passing); {
+		job.Rate = rate
+		outcome := runJob(job)
+		job.Workload.Users++ // new users for each attempt, so that all attempts do the same work
+
+		attempt := kneeAttempt(outcome, rate, maxStall)
+		s.attempts = append(s.attempts, attempt)
+		s.err = outcome.Err
+		cluster.Tell("%8.0f/s  p99 %v  max %v  generator stall %v  %s\n", rate, load.RoundDuration(attempt.P99),
+			load.RoundDuration(attempt.Max), load.RoundDuration(attempt.Stall), attempt.Failure)
+
+		if attempt.Failure == "" {
+			passing = rate
 		} else {
-			bad = rate
+			failing = rate
 		}
+
 		switch {
-		case failed != nil || t.Wrong != "":
-			rate = limits.MaxRate + 1
-		case bad == 0:
+		case s.err != nil || attempt.Wrong != "" || failing > 0 && failing < kneeMinRate:
+			return s
+		case failing == 0:
 			rate *= 2
 		default:
-			rate = (good + bad) / 2
-		}
-		if bad > 0 && bad < 20 { // not even that holds
-			break
+			rate = (passing + failing) / 2
 		}
 	}
-	r.found = search{tries, failed}
-	return r
+
+	return s
 }
 
-// judgeKnee returns the highest rate that held, and the verdict of a search: wrong answers count first, then a search
-// that was broken off, then a generator that could not do more.
-func judgeKnee(s search) (best report.KneeAttempt, v verdict.Verdict) {
-	lowest := report.KneeAttempt{} // that did not hold
-	for _, k := range s.Tries {
+// kneeAttempt evaluates a run at one rate.
+func kneeAttempt(o load.Outcome, rate float64, maxStall time.Duration) report.KneeAttempt {
+	budget, generator := verdict.CheckBudget(o)
+	intended, _ := report.RunHistograms(o.Tally.Groups)
+
+	a := report.KneeAttempt{Rate: rate, P99: load.Microseconds(intended.ValueAtPercentile(99)), Max: budget.Max,
+		Stall: generator.LongestStall}
+	if seconds := o.Seconds[workload.PhaseRun]; seconds > 0 {
+		a.Achieved = float64(budget.Requests) / seconds
+	}
+	if len(o.Tally.Wrong) > 0 {
+		a.Wrong = o.Tally.Wrong[0].Wrong
+	}
+
+	// The generator's problems come first, because they may have caused the others.
+	switch {
+	case len(generator.Shortages) > 0:
+		a.Failure, a.GeneratorLimited = generator.Shortages[0], true
+	case generator.LongestStall > maxStall || generator.MaxLag > maxStall:
+		a.Failure, a.GeneratorLimited = "the generator lagged", true
+	case budget.OverBudget > 0:
+		a.Failure = fmt.Sprintf("%d requests over budget", budget.OverBudget)
+	case a.Achieved < 0.95*rate:
+		a.Failure = fmt.Sprintf("only %.0f/s completed", a.Achieved)
+	}
+	if o.Err != nil {
+		a.Failure = o.Err.Error()
+	}
+
+	return a
+}
+
+// kneeVerdict returns the fastest attempt that passed, and the verdict. Incorrect responses take precedence, then an
+// aborted search, then a generator at its limit.
+func kneeVerdict(s kneeSearch) (best report.KneeAttempt, v verdict.Verdict) {
+	var lowestFailed report.KneeAttempt
+	for _, a := range s.attempts {
 		switch {
-		case k.Wrong != "":
+		case a.Wrong != "":
 			return best, verdict.Verdict{Code: verdict.ExitWrong, Summary: verdict.Summaries[verdict.ExitWrong],
-				Reasons: []string{k.Wrong}}
-		case k.Failure == "" && k.Rate > best.Rate:
-			best = k
-		case k.Failure != "" && (lowest.Rate == 0 || k.Rate < lowest.Rate):
-			lowest = k
+				Reasons: []string{a.Wrong}}
+		case a.Failure == "" && a.Rate > best.Rate:
+			best = a
+		case a.Failure != "" && (lowestFailed.Rate == 0 || a.Rate < lowestFailed.Rate):
+			lowestFailed = a
 		}
 	}
-	v.Summary = fmt.Sprintf("knee: %.0f requests/s (%.0f/s done; p99 %v, longest %v)", best.Rate, best.Achieved,
+
+	v.Summary = fmt.Sprintf("knee: %.0f requests/s (%.0f/s completed; p99 %v, max %v)", best.Rate, best.Achieved,
 		best.P99.Round(10*time.Microsecond), best.Max.Round(10*time.Microsecond))
+
 	switch {
-	case errors.Is(s.Err, cluster.ErrOwn):
-		return best, verdict.Verdict{Code: verdict.ExitLagged, Summary: "NOT JUDGED: " + s.Err.Error(), Reasons: nil}
-	case s.Err != nil:
-		return best, verdict.Verdict{Code: verdict.ExitUsage, Summary: "NOT JUDGED: " + s.Err.Error(), Reasons: nil}
-	case lowest.GeneratorLimited:
-		return best, verdict.Verdict{Code: verdict.ExitLagged,
-			Summary: fmt.Sprintf("NOT JUDGED: %s held, but at %.0f/s the generator lagged: the knee may be higher", v.Summary,
-				lowest.Rate), Reasons: nil}
+	case errors.Is(s.err, cluster.ErrOwn):
+		v.Code, v.Summary = verdict.ExitLagged, "NOT JUDGED: "+s.err.Error()
+	case s.err != nil:
+		v.Code, v.Summary = verdict.ExitUsage, "NOT JUDGED: "+s.err.Error()
+	case lowestFailed.GeneratorLimited:
+		v.Code = verdict.ExitLagged
+		v.Summary = fmt.Sprintf("NOT JUDGED: %s passed, but the generator lagged at %.0f/s, so the knee may be higher",
+			v.Summary, lowestFailed.Rate)
 	case best.Rate == 0:
-		return best, verdict.Verdict{Code: verdict.ExitBudget, Summary: "no rate keeps the budget", Reasons: nil}
+		v.Code, v.Summary = verdict.ExitBudget, "no rate meets the latency budget"
 	}
+
 	return best, v
 }
 
-// tryAt reads a short run.
-func tryAt(o load.Outcome, k verdict.BudgetStats, p verdict.GeneratorStats, rate float64,
-	mostStall time.Duration) report.KneeAttempt {
-	intended, _ := report.RunHistograms(o.Tally.Groups)
-	t := report.KneeAttempt{Rate: rate, P99: load.Microseconds(intended.ValueAtPercentile(99)), Max: k.Max,
-		Stall: p.LongestStall}
-	if o.Seconds[workload.PhaseRun] > 0 {
-		t.Achieved = float64(k.Requests) / o.Seconds[workload.PhaseRun]
+// publishKnee prints the result of a search and writes knee.json.
+func publishKnee(c runCommand, job load.Job, s kneeSearch) error {
+	if errors.Is(s.err, target.ErrUnreachable) || errors.Is(s.err, cluster.ErrOwn) && len(s.attempts) <= 1 {
+		return s.err
 	}
-	if len(o.Tally.Wrong) > 0 {
-		t.Wrong = o.Tally.Wrong[0].Wrong
-	}
-	switch {
-	case len(p.Shortages) > 0:
-		t.Failure, t.GeneratorLimited = p.Shortages[0], true
-	case p.LongestStall > mostStall || p.MaxLag > mostStall: // whatever else was missed may be its doing
-		t.Failure, t.GeneratorLimited = "the generator lagged", true
-	case k.OverBudget > 0:
-		t.Failure = fmt.Sprintf("%d requests beyond the budget", k.OverBudget)
-	case t.Achieved < 0.95*rate:
-		t.Failure = fmt.Sprintf("only %.0f/s were done", t.Achieved)
-	}
-	return t
+
+	r := report.Report{Title: "highest rate within the budget, mix " + c.Mix, Began: time.Now(),
+		Settings: reportedSettings(c, job), Knee: s.attempts}
+	_, r.Verdict = kneeVerdict(s)
+
+	err := report.WriteJSON(r, filepath.Join(c.Out, "knee.json"))
+	fmt.Println(r.Verdict.Summary)
+
+	return err
 }

@@ -8,70 +8,75 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/bench/limits"
-	"tandem/bench/load"
 	"tandem/bench/shutdown"
-	"tandem/bench/target"
 )
 
-// clusterCommand starts a local cluster.
+// clusterCommand is "bench cluster": it starts a local cluster.
 type clusterCommand struct {
-	Dir         string `help:"Folder for data, logs and pid files." required:"" type:"path"`
+	Dir         string `help:"Directory for data, logs and pid files." required:"" type:"path"`
 	Nodes       int    `help:"Number of nodes, at least 3." default:"3"`
-	HTTP        string `name:"http" help:"Where the gateway serves REST." default:"127.0.0.1:8080"`
-	Port        int    `help:"Port of db-0; db-1 has the next one, and so on." default:"7400"`
-	Bin         string `help:"Folder of the binaries node and gateway (default: that of bench)." type:"path"`
+	HTTP        string `name:"http" help:"Address on which the gateway serves REST." default:"127.0.0.1:8080"`
+	Port        int    `help:"Port of db-0; db-1 uses the next one, and so on." default:"7400"`
+	Bin         string `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
 	Shards      int    `help:"Number of shards, fixed at the first start." default:"24"`
-	MetricsPort int    `name:"metrics-port" help:"Port where db-0 shows its metrics; db-1 has the next one, and so on. 0: none does." default:"0"`
-	Detach      bool   `help:"Return once all serve, and leave them running."`
+	MetricsPort int    `name:"metrics-port" help:"Metrics port of db-0; db-1 uses the next one, and so on. 0 disables the nodes' metrics." default:"0"`
+	Detach      bool   `help:"Exit once the cluster is ready, and leave it running."`
 
-	Restart time.Duration `help:"How long after its end a process is started again, but for those of --detach. 0: never." default:"5s"`
+	Restart time.Duration `help:"Delay before a process that exited is restarted; 0 never restarts. Ignored with --detach." default:"5s"`
 }
 
-// Run starts the cluster and, unless it is detached, stops it at Ctrl-C.
-func (c clusterCommand) Run(e shutdown.Notice) error {
+// Run starts the cluster. Without --detach it then supervises it until Ctrl-C.
+func (c clusterCommand) Run(notice shutdown.Notice) error {
 	err := cmp.Or(limits.CheckAddress("--http", c.HTTP), limits.CheckDuration("--restart", c.Restart, 0, limits.MaxWait))
 	if err != nil {
 		return err
 	}
+
 	plan, err := cluster.Settle(cluster.Plan{Dir: c.Dir, Bin: c.Bin, HTTP: c.HTTP, Nodes: c.Nodes, Port: c.Port,
-		MetricsPort: c.MetricsPort, Shards: c.Shards, Early: e.Early})
-	if err == nil && slices.Contains(plan.Addrs, c.HTTP) {
-		err = fmt.Errorf("%w: --http %s is the address of a node, too (--port %d and the next ones)",
+		MetricsPort: c.MetricsPort, Shards: c.Shards, Early: notice.Early})
+	if err != nil {
+		return err
+	}
+	if slices.Contains(plan.Addrs, c.HTTP) {
+		return fmt.Errorf("%w: --http %s is also the address of a node (--port %d and the following ports)",
 			cluster.ErrPlan, c.HTTP, c.Port)
 	}
-	if err == nil {
-		err = limits.CheckWritableDir("--dir", plan.Dir)
+	if err = limits.CheckWritableDir("--dir", plan.Dir); err != nil {
+		return err
 	}
+
+	releaseGuard, err := cluster.StartGuard(plan.Dir)
+	defer releaseGuard()
 	if err != nil {
 		return err
 	}
-	free, err := cluster.StartGuard(plan.Dir)
-	defer free()
-	if err != nil {
-		return err
-	}
-	e.Clusters <- plan.Dir
+
+	notice.Clusters <- plan.Dir
 	running, err := cluster.Start(plan)
-	failed := err != nil
-	if !failed {
-		fmt.Print(cluster.Welcome(plan, c.Detach, c.Restart))
-	}
-	if !failed && !c.Detach {
-		running, err = cluster.Hold(plan, running, c.Restart, e.Early)
-	}
-	if failed || !c.Detach {
+	if err != nil {
 		cluster.StopProcesses(running, cluster.StopGrace)
+		return err
 	}
-	if !failed && !c.Detach && err == nil {
-		fmt.Printf("Tandem is stopped. Its data stays in %s.\n", plan.Dir)
+
+	fmt.Print(cluster.Welcome(plan, c.Detach, c.Restart))
+	if c.Detach {
+		return nil
 	}
-	return err
+
+	running, err = cluster.Hold(plan, running, c.Restart, notice.Early)
+	cluster.StopProcesses(running, cluster.StopGrace)
+	if err != nil {
+		return err
+	}
+
+	fmt.Printf("Tandem is stopped. Its data remains in %s.\n", plan.Dir)
+	return nil
 }
 
-// stopCommand stops a cluster that goes on in the background.
+// stopCommand is "bench stop": it stops a detached cluster.
 type stopCommand struct {
-	Dir   string        `help:"Folder that the cluster was started with." required:"" type:"path"`
-	Grace time.Duration `help:"How long a process may take before it is killed." default:"15s"`
+	Dir   string        `help:"Directory that the cluster was started with." required:"" type:"path"`
+	Grace time.Duration `help:"How long a process may take to exit before it is killed." default:"15s"`
 }
 
 // Run stops the cluster.
@@ -79,44 +84,17 @@ func (c stopCommand) Run() error {
 	if err := limits.CheckDuration("--grace", c.Grace, 0, limits.MaxWait); err != nil {
 		return err
 	}
+
 	return cluster.Stop(c.Dir, c.Grace)
 }
 
-// fillCommand creates users.
-type fillCommand struct {
-	target.AccessFlags
-	Target      string `help:"URL of the gateway." default:"${gateway}"`
-	Users       uint64 `help:"How many users to create." default:"1000000"`
-	Connections int    `help:"How many requests are under way at once." default:"64"`
-	Batch       int    `help:"How many users are created by a request; with 1 each is a request of its own." default:"250"`
-	First       uint64 `help:"Number of the first user." default:"0"`
-	Seed        uint64 `help:"Same seed, same users." default:"1"`
-}
-
-// Run creates the users.
-func (c fillCommand) Run(e shutdown.Notice) error {
-	service, wrong := target.NewService("--target", c.Target, c.AccessFlags, target.DialectFlags{})
-	files, unknown := limits.MaxOpenFiles()
-	connections, _, tooMany := limits.Connections(max(c.Connections, -1), limits.BaseFiles, files)
-	err := cmp.Or(wrong, limits.CheckRange("--users", float64(c.Users), 1, limits.MaxUsers),
-		limits.CheckRange("--connections", float64(c.Connections), 1, limits.MaxUsers),
-		limits.CheckRange("--batch", float64(c.Batch), 1, load.MaxBatchSize), unknown, tooMany)
-	if err != nil {
-		return err
-	}
-	way := target.NewClient(service, connections, true, load.FillTimeout, time.Now())
-	defer way.Close()
-	way.Early = e.Early
-	return load.Fill(way, c.Seed, load.UserRange{First: c.First, Count: c.Users}, connections, c.Batch)
-}
-
-// guardCommand ends the processes of a cluster when the bench that runs it is gone; it is started by bench itself.
+// guardCommand is a helper process that bench starts next to a cluster. It stops the cluster if bench dies.
 type guardCommand struct {
-	Dir  string `arg:"" help:"Folder of the cluster."`
-	Mark string `arg:"" help:"What that bench's processes have in their environment."`
+	Dir  string `arg:"" help:"Directory of the cluster."`
+	Mark string `arg:"" help:"Marker in the environment of the cluster's processes."`
 }
 
-// Run stays until bench is gone or the guard is freed.
+// Run blocks until bench exits or releases the guard.
 func (c guardCommand) Run() error {
 	cluster.Guard(c.Dir, c.Mark)
 	return nil

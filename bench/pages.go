@@ -20,152 +20,168 @@ import (
 	"tandem/bench/target"
 )
 
-// errPages is the class of a LIST that could not be measured.
 var errPages = errors.New("cannot measure LIST")
 
-// bigPage is the largest page that may be asked for; mostSamples is how many pages of a kind may be.
 const (
-	bigPage     = 1000
-	mostSamples = 1_000_000
+	maxPageSize = 1000 // the largest limit that the gateway accepts
+	maxSamples  = 1_000_000
+	cursorPages = 20 // at least this many pages at the end of the list are measured by cursor
 )
 
-// page is what came of one LIST.
-type page struct {
-	total uint64
-	next  string // path of the page behind it; "" if there is none
-	took  time.Duration
-}
-
-// pageNames are the kinds of page that are measured; the number is the offset of the far one.
-const pageNames = "offset 0|offset %d|by cursor near the end"
-
-// pagesCommand measures LIST.
+// pagesCommand is "bench pages": it measures the latency of LIST.
 type pagesCommand struct {
 	target.AccessFlags
 	Target  string `help:"URL of the gateway." default:"${gateway}"`
-	Samples int    `help:"Pages of each kind." default:"200"`
-	Limit   int    `help:"Users a page." default:"100"`
+	Samples int    `help:"Number of pages to fetch of each kind." default:"200"`
+	Limit   int    `help:"Users per page." default:"100"`
 }
 
-// Run takes the latency of LIST at offset 0 and near the end, in turn so that both meet the same machine, and of a walk
-// by cursor over the last pages, and prints them.
-func (c pagesCommand) Run(e shutdown.Notice) error {
-	samples, limit := c.Samples, c.Limit
-	service, wrong := target.NewService("--target", c.Target, c.AccessFlags, target.DialectFlags{})
-	err := cmp.Or(wrong, limits.CheckRange("--samples", float64(samples), 1, mostSamples),
-		limits.CheckRange("--limit", float64(limit), 1, bigPage))
+// page is the result of one LIST request.
+type page struct {
+	total uint64
+	next  string // URL of the next page, or ""
+	took  time.Duration
+}
+
+// pageKind is one way of requesting a page, with its latencies in microseconds.
+type pageKind struct {
+	name    string
+	url     string
+	cursor  bool // each sample follows the link of the one before
+	latency *hdrhistogram.Histogram
+}
+
+// Run measures LIST at offset 0, at the last offset, and by cursor near the end. It interleaves the three so that they
+// run under the same conditions.
+func (c pagesCommand) Run(notice shutdown.Notice) error {
+	service, err := target.NewService("--target", c.Target, c.AccessFlags, target.DialectFlags{})
+	err = cmp.Or(err,
+		limits.CheckRange("--samples", float64(c.Samples), 1, maxSamples),
+		limits.CheckRange("--limit", float64(c.Limit), 1, maxPageSize))
 	if err != nil {
 		return err
 	}
-	way := target.NewClient(service, 1, true, load.FillTimeout, time.Now())
-	defer way.Close()
-	client := &http.Client{Timeout: load.FillTimeout, Transport: way.HTTP.Transport}
-	size, users := uint64(limit), service.URL+"/api/user"
-	get := func(url string) (page, error) {
-		if shutdown.Requested(e.Early) {
-			return page{}, cluster.ErrInterrupted
-		}
-		return getPage(client, url)
-	}
-	head, err := get(fmt.Sprintf("%s?offset=0&limit=%d", users, limit))
+
+	rest := target.NewClient(service, 1, true, load.FillTimeout, time.Now())
+	defer rest.Close()
+	client := &http.Client{Timeout: load.FillTimeout, Transport: rest.HTTP.Transport}
+
+	users := service.URL + "/api/user"
+	firstURL := fmt.Sprintf("%s?offset=0&limit=%d", users, c.Limit)
+	first, err := getPage(client, firstURL, notice.Early)
 	if err != nil {
 		return err
 	}
-	if head.total < size {
-		return fmt.Errorf("%w: %d users are stored, at least one page of %d is needed (bench fill makes them)",
-			errPages, head.total, limit)
+	if first.total < uint64(c.Limit) {
+		return fmt.Errorf("%w: %d users are stored, but one page needs %d; create them with bench fill",
+			errPages, first.total, c.Limit)
 	}
-	far, err := walkFar(get, users, limit, head.total)
+
+	cursorURL, err := seekNearEnd(client, users, c.Limit, first.total, notice.Early)
 	if err != nil {
 		return err
 	}
-	spread := [3]*hdrhistogram.Histogram{}
-	for k := range spread {
-		spread[k] = hdrhistogram.New(1, time.Minute.Microseconds(), 3)
+
+	last := first.total - uint64(c.Limit)
+	kinds := []pageKind{
+		{name: "offset 0", url: firstURL},
+		{name: fmt.Sprintf("offset %d", last), url: fmt.Sprintf("%s?offset=%d&limit=%d", users, last, c.Limit)},
+		{name: "by cursor near the end", url: cursorURL, cursor: true},
 	}
-	urls := [3]string{fmt.Sprintf("%s?offset=0&limit=%d", users, limit),
-		fmt.Sprintf("%s?offset=%d&limit=%d", users, head.total-size, limit), far}
-	for range samples {
-		for k, url := range urls {
-			got, err := get(url)
+	for i := range kinds {
+		kinds[i].latency = hdrhistogram.New(1, time.Minute.Microseconds(), 3)
+	}
+
+	for range c.Samples {
+		for i, kind := range kinds {
+			got, err := getPage(client, kind.url, notice.Early)
 			if err != nil {
 				return err
 			}
-			_ = spread[k].RecordValue(got.took.Microseconds()) // the client's time limit is within its range
-			if k < 2 {
-				continue
-			}
-			if urls[k] = got.next; got.next == "" { // at the end the walk goes back to where 20 pages are left
-				urls[k] = far
+
+			_ = kind.latency.RecordValue(got.took.Microseconds()) // the client's timeout keeps it in range
+			if kind.cursor {
+				kinds[i].url = cmp.Or(got.next, cursorURL) // start over after the last page
 			}
 		}
 	}
-	names := strings.Split(fmt.Sprintf(pageNames, head.total-size), "|")
-	text := spreadText(names, spread[:])
-	_, err = fmt.Printf("LIST of %d users, limit %d, %d samples (ms)\n%s", head.total, limit, samples, text)
+
+	_, err = fmt.Printf("LIST of %d users, limit %d, %d samples (ms)\n%s", first.total, c.Limit, c.Samples,
+		pagesTable(kinds))
 	return err
 }
 
-// walkFar returns the URL of the page behind which 20 pages are left to measure. A cursor comes only from the page
-// before it: the walk begins with large pages.
-func walkFar(get func(url string) (page, error), users string, limit int, total uint64) (string, error) {
-	far := fmt.Sprintf("%s?after=&limit=%d", users, bigPage)
-	for at := uint64(bigPage); at+20*uint64(limit) <= total; at += bigPage {
-		got, err := get(far)
+// seekNearEnd returns the cursor URL of a page near the end of the list. A cursor comes only from the previous page, so
+// it walks there with pages of the max size.
+func seekNearEnd(client *http.Client, users string, limit int, total uint64, early <-chan struct{}) (string, error) {
+	next := fmt.Sprintf("%s?after=&limit=%d", users, maxPageSize)
+	for seen := uint64(maxPageSize); seen+cursorPages*uint64(limit) <= total; seen += maxPageSize {
+		got, err := getPage(client, next, early)
 		if err != nil {
 			return "", err
 		}
-		if far = got.next; far == "" {
-			return "", fmt.Errorf("%w: the walk by cursor ends before %d users", errPages, at)
+		if got.next == "" {
+			return "", fmt.Errorf("%w: the walk by cursor ends before %d users", errPages, seen)
 		}
+		next = got.next
 	}
-	return withLimit(far, limit)
-}
 
-// spreadText is a line for each kind of page, and how much the second costs over the first.
-func spreadText(names []string, spread []*hdrhistogram.Histogram) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%-24s %9s %9s %9s\n", "", "p50", "p99", "max")
-	for k, h := range spread {
-		fmt.Fprintf(&b, "%-24s %9.2f %9.2f %9.2f\n", names[k], float64(h.ValueAtQuantile(50))/1e3,
-			float64(h.ValueAtQuantile(99))/1e3, float64(h.Max())/1e3)
-	}
-	near, far := spread[0].ValueAtQuantile(50), spread[1].ValueAtQuantile(50)
-	fmt.Fprintf(&b, "ratio of the medians, end to begin: %.2f\n", float64(far)/float64(max(1, near)))
-	return b.String()
-}
-
-// withLimit returns the URL of a page with another limit.
-func withLimit(at string, limit int) (string, error) {
-	page, err := url.Parse(at)
+	link, err := url.Parse(next)
 	if err != nil {
-		return "", fmt.Errorf("%w: the link of the next page: %w", errPages, err)
+		return "", fmt.Errorf("%w: parse the link to the next page: %w", errPages, err)
 	}
-	query := page.Query()
+	query := link.Query()
 	query.Set("limit", strconv.Itoa(limit))
-	page.RawQuery = query.Encode()
-	return page.String(), nil
+	link.RawQuery = query.Encode()
+
+	return link.String(), nil
 }
 
-// getPage fetches one page, all of it.
-func getPage(client *http.Client, url string) (page, error) {
-	begin := time.Now()
-	answer, err := client.Get(url)
+// getPage times one LIST request, including the transfer of its body. It sends nothing once early is closed.
+func getPage(client *http.Client, url string, early <-chan struct{}) (page, error) {
+	if shutdown.Requested(early) {
+		return page{}, cluster.ErrInterrupted
+	}
+
+	start := time.Now()
+	response, err := client.Get(url)
 	if err != nil {
 		return page{}, fmt.Errorf("%w: %w", errPages, err)
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		why, _ := io.ReadAll(io.LimitReader(answer.Body, 1<<10)) // the problem: why there is no page
-		return page{}, fmt.Errorf("%w: %s: %s: %s", errPages, url, answer.Status, strings.TrimSpace(string(why)))
+	defer response.Body.Close()
+
+	if response.StatusCode != http.StatusOK {
+		problem, _ := io.ReadAll(io.LimitReader(response.Body, 1<<10)) // only for the error message
+		detail := strings.TrimSpace(string(problem))
+		return page{}, fmt.Errorf("%w: %s: %s: %s", errPages, url, response.Status, detail)
 	}
-	if _, err = io.Copy(io.Discard, answer.Body); err != nil {
+	if _, err = io.Copy(io.Discard, response.Body); err != nil {
 		return page{}, fmt.Errorf("%w: %w", errPages, err)
 	}
-	got := page{took: time.Since(begin)}
-	if got.total, err = strconv.ParseUint(answer.Header.Get("X-Total-Count"), 10, 64); err != nil {
+	took := time.Since(start)
+
+	total, err := strconv.ParseUint(response.Header.Get("X-Total-Count"), 10, 64)
+	if err != nil {
 		return page{}, fmt.Errorf("%w: X-Total-Count: %w", errPages, err)
 	}
-	got.next = target.NextPage(answer)
-	return got, nil
+
+	return page{total: total, next: target.NextPage(response), took: took}, nil
+}
+
+// pagesTable formats a line for each kind of page, and the ratio of the second kind's median to the first's.
+func pagesTable(kinds []pageKind) string {
+	var b strings.Builder
+
+	fmt.Fprintf(&b, "%-24s %9s %9s %9s\n", "", "p50", "p99", "max")
+	for _, kind := range kinds {
+		h := kind.latency
+		fmt.Fprintf(&b, "%-24s %9.2f %9.2f %9.2f\n", kind.name, float64(h.ValueAtQuantile(50))/1e3,
+			float64(h.ValueAtQuantile(99))/1e3, float64(h.Max())/1e3)
+	}
+
+	first := max(1, kinds[0].latency.ValueAtQuantile(50))
+	last := kinds[1].latency.ValueAtQuantile(50)
+	fmt.Fprintf(&b, "ratio of the medians, last page to first: %.2f\n", float64(last)/float64(first))
+
+	return b.String()
 }

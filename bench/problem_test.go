@@ -13,8 +13,8 @@ import (
 	"tandem/bench/workload"
 )
 
-// What a gateway says in a 503 is in the message of whoever gave up on it.
-func TestAProblemIsPassedOn(t *testing.T) {
+// The detail of a 503 response appears in the caller's error.
+func TestErrorsIncludeTheProblemDetail(t *testing.T) {
 	const why = "no answer within the deadline: db-1 is silent"
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
@@ -23,14 +23,14 @@ func TestAProblemIsPassedOn(t *testing.T) {
 	defer server.Close()
 	c := target.NewClient(target.Service{URL: server.URL}, 1, true, time.Second, time.Now())
 	defer c.Close()
-	_, pageErr := getPage(c.HTTP, server.URL)
+	_, pageErr := getPage(c.HTTP, server.URL, nil)
 	_, _, listErr := target.FetchPage(c, server.URL)
 	for what, err := range map[string]error{"a page": pageErr, "a list": listErr, "a count": load.AwaitCount(c, time.Now()).Err} {
 		if err == nil || !strings.Contains(err.Error(), "503") || !strings.Contains(err.Error(), why) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	// failures are counted by their status alone
+	// Failed samples are grouped by status, so they omit the detail.
 	if s := target.Send(c, workload.Operation{Kind: workload.OpCount}, "", 0); s.Err != "status 503 Service Unavailable" {
 		t.Errorf("%q", s.Err)
 	}

@@ -14,7 +14,7 @@ import (
 	"tandem/bench/workload"
 )
 
-func TestSettingsThatCannotBe(t *testing.T) {
+func TestInvalidRunSettings(t *testing.T) {
 	good := runCommand{Rate: "500", Duration: time.Minute, Phases: "load,run", Cluster: true}
 	if rate, err := checkRun(good); rate != 500 || err != nil {
 		t.Error(rate, err)
@@ -22,7 +22,7 @@ func TestSettingsThatCannotBe(t *testing.T) {
 	for name, change := range map[string]func(*runCommand){
 		"no number":          func(c *runCommand) { c.Rate = "fast" },
 		"not a number":       func(c *runCommand) { c.Rate = "NaN" },
-		"no end":             func(c *runCommand) { c.Rate = "Inf" },
+		"infinite":           func(c *runCommand) { c.Rate = "Inf" },
 		"nothing to do":      func(c *runCommand) { c.Rate, c.Duration = "1", 500*time.Millisecond },
 		"no phase":           func(c *runCommand) { c.Phases = "rnu" },
 		"unknown users":      func(c *runCommand) { c.Phases = "run" },
@@ -52,8 +52,8 @@ func TestEveryStepNeedsACommand(t *testing.T) {
 	}
 }
 
-// What spoils a run comes before its verdict, but for wrong answers, which stay.
-func TestWhatSpoilsARun(t *testing.T) {
+// An invalid run overrides its verdict, unless there were incorrect responses.
+func TestInvalidRunOverridesVerdict(t *testing.T) {
 	loaded := func(outcome string, n, failed uint64) load.Tally {
 		return load.Tally{Groups: map[load.GroupKey]load.Group{{Phase: workload.PhaseLoad, Kind: workload.OpCreate}: {Requests: 100, Failed: failed,
 			Outcomes: map[string]uint64{outcome: n}}}}
@@ -68,15 +68,15 @@ func TestWhatSpoilsARun(t *testing.T) {
 		"a failed fault":   {runCommand{}, load.Outcome{Err: cluster.ErrFault}, verdict.ExitPass, verdict.ExitUsage},
 		"Ctrl-C":           {runCommand{}, load.Outcome{Err: cluster.ErrInterrupted}, verdict.ExitBudget, verdict.ExitUsage},
 		"wrong and failed": {runCommand{}, load.Outcome{Err: cluster.ErrFault}, verdict.ExitWrong, verdict.ExitWrong},
-		"a death":          {runCommand{}, load.Outcome{Died: cluster.ErrProcess}, verdict.ExitPass, verdict.ExitWrong},
+		"a crash":          {runCommand{}, load.Outcome{Died: cluster.ErrProcess}, verdict.ExitPass, verdict.ExitWrong},
 		"known users": {runCommand{Flags: load.Flags{UsersSeed: 7}}, load.Outcome{Tally: loaded("status 409", 3, 0)},
 			verdict.ExitWrong, verdict.ExitUsage},
 		"unknown users": {runCommand{}, load.Outcome{Tally: loaded("status 409", 3, 0)}, verdict.ExitWrong, verdict.ExitWrong},
-		"second tries": {runCommand{Flags: load.Flags{UsersSeed: 7}}, load.Outcome{Tally: loaded("status 409", 3, 3)},
+		"retries": {runCommand{Flags: load.Flags{UsersSeed: 7}}, load.Outcome{Tally: loaded("status 409", 3, 3)},
 			verdict.ExitPass, verdict.ExitPass},
-		"no whole load": {runCommand{}, load.Outcome{Missing: 1, Tally: loaded("status 503", 50, 50)}, verdict.ExitPass, verdict.ExitUsage},
+		"incomplete load": {runCommand{}, load.Outcome{Missing: 1, Tally: loaded("status 503", 50, 50)}, verdict.ExitPass, verdict.ExitUsage},
 	} {
-		if v := amend(verdict.Verdict{Code: c.was}, c.c, c.o); v.Code != c.want {
+		if v := amendVerdict(verdict.Verdict{Code: c.was}, c.c, c.o); v.Code != c.want {
 			t.Errorf("%s: %+v, expected code %d", name, v, c.want)
 		}
 	}
@@ -86,7 +86,7 @@ func TestALoadThatRanOutOfFilesIsNotJudged(t *testing.T) {
 	failed := target.Sample{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Done: time.Second, Failed: true,
 		Blame: cluster.OfGenerator, Err: "socket: too many open files"}
 	o := load.Outcome{Missing: 1, Tally: load.AddSample(load.NewTally(time.Second, time.Second), failed)}
-	if v := amend(verdict.Verdict{Code: verdict.ExitLagged}, runCommand{}, o); v.Code != verdict.ExitLagged {
-		t.Errorf("a load that lacked files: %+v", v)
+	if v := amendVerdict(verdict.Verdict{Code: verdict.ExitLagged}, runCommand{}, o); v.Code != verdict.ExitLagged {
+		t.Errorf("a load that ran out of files: %+v", v)
 	}
 }

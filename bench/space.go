@@ -18,119 +18,138 @@ import (
 	"tandem/bench/target"
 )
 
-// spaceCommand measures how much of the disk the users take.
+// spaceCommand is "bench space": it measures the disk usage per user.
 type spaceCommand struct {
 	target.AccessFlags
-	Users  uint64 `help:"Users to create in a cluster of its own; 0 measures the one at --target." default:"0"`
-	Nodes  int    `help:"Nodes of the own cluster; 0: 3." default:"0"`
-	Bin    string `help:"Folder of the binaries node and gateway (default: that of bench)." type:"path"`
-	Dir    string `help:"Folder of the cluster's data: that of bench cluster (default: data), or where its own is to be (default: tandem-space in the folder for temporary files)." type:"path"`
-	Target string `help:"URL of the gateway (default: the one that runs with --dir, else ${gateway})."`
+	Users  uint64 `help:"Start a cluster and create this many users; 0 measures the running cluster at --target." default:"0"`
+	Nodes  int    `help:"Number of nodes, with --users; 0 means 3." default:"0"`
+	Bin    string `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
+	Dir    string `help:"The cluster's data directory (default: data; with --users, tandem-space in the temporary directory)." type:"path"`
+	Target string `help:"URL of the gateway (default: the one that runs in --dir, otherwise ${gateway})."`
 }
 
-// Run prints bytes on disk, bytes of JSON, and their ratio.
-func (c spaceCommand) Run(e shutdown.Notice) error {
-	dir, nodes := c.Dir, cmp.Or(c.Nodes, load.DefaultLayout.Nodes)
-	if dir == "" {
-		dir = map[bool]string{false: "data", true: filepath.Join(os.TempDir(), "tandem-space")}[c.Users > 0]
+// Run prints the bytes on disk, the bytes of JSON, and their ratio.
+func (c spaceCommand) Run(notice shutdown.Notice) error {
+	ownCluster := c.Users > 0
+	nodes := cmp.Or(c.Nodes, load.DefaultLayout.Nodes)
+	dir := cmp.Or(c.Dir, "data")
+	if ownCluster {
+		dir = cmp.Or(c.Dir, filepath.Join(os.TempDir(), "tandem-space"))
 	}
-	// another cluster's users say nothing of this disk use
-	at := cmp.Or(c.Target, cluster.GatewayOf(dir), target.DefaultURL())
-	service, wrong := target.NewService("--target", at, c.AccessFlags, target.DialectFlags{})
-	err := cmp.Or(wrong, limits.CheckRange("--users", float64(c.Users), 0, limits.MaxUsers),
+
+	// Prefer the directory's own gateway: another cluster's users are unrelated to this disk usage.
+	url := cmp.Or(c.Target, cluster.GatewayOf(dir), target.DefaultURL())
+	service, err := target.NewService("--target", url, c.AccessFlags, target.DialectFlags{})
+	err = cmp.Or(err,
+		limits.CheckRange("--users", float64(c.Users), 0, limits.MaxUsers),
 		limits.CheckClusterSize("--nodes", nodes, load.DefaultLayout.Shards))
-	if own := c.Users > 0; err == nil && (own && c.Target != "" || !own && (c.Nodes != 0 || c.Bin != "")) {
-		err = fmt.Errorf("%w: --users measures a cluster of its own, with --nodes and --bin; "+
-			"without it the one at --target is measured: give the flags of one of the two", limits.ErrSettings)
-	}
 	if err != nil {
 		return err
 	}
-	if c.Users > 0 {
-		l := cluster.OpenOwn(cluster.OwnSettings{Nodes: nodes, Shards: load.DefaultLayout.Shards, Bin: c.Bin, Dir: dir,
-			Early: e.Early, Running: e.Clusters})
-		defer l.End()
-		if l.Err != nil {
-			return l.Err
+	if ownCluster && c.Target != "" || !ownCluster && (c.Nodes != 0 || c.Bin != "") {
+		return fmt.Errorf("%w: use either --users (with --nodes and --bin) to measure a new cluster, "+
+			"or --target to measure a running one", limits.ErrSettings)
+	}
+
+	if ownCluster {
+		own := openCluster(dir, c.Bin, nodes, notice)
+		defer own.End()
+		if own.Err != nil {
+			return own.Err
 		}
-		service = target.Service{URL: "http://" + l.Plan.HTTP}
-		way := target.NewClient(service, load.Workers, true, load.FillTimeout, time.Now())
-		defer way.Close()
-		way.Early = e.Early
-		if err := load.Fill(way, 1, load.UserRange{First: 0, Count: c.Users}, load.Workers,
-			load.DefaultBatchSize); err != nil {
+
+		service = target.Service{URL: "http://" + own.Plan.HTTP}
+		if err = createUsers(service, c.Users, notice.Early); err != nil {
 			return err
 		}
-	} else if _, files, err := diskUse(dir); err != nil || files == 0 {
-		return fmt.Errorf("%w: there is no data of nodes in --dir %s: %w",
-			limits.ErrSettings, dir, cmp.Or(err, os.ErrNotExist))
+	} else if _, files, err := diskUsage(dir); err != nil || files == 0 {
+		return fmt.Errorf("%w: no node data in --dir %s: %w", limits.ErrSettings, dir, cmp.Or(err, os.ErrNotExist))
 	}
-	reader := target.NewClient(service, 1, true, target.PageTimeout, time.Now())
-	defer reader.Close()
-	reader.Early = e.Early
-	b := weighUsers(reader)
-	if b.Err != nil {
-		return b.Err
-	}
-	used, files, err := diskUse(dir)
+
+	users, jsonBytes, err := jsonSize(service, notice.Early)
 	if err != nil {
 		return err
 	}
-	if b.Bytes == 0 || files == 0 {
-		return fmt.Errorf("%w: there are no users at %s, or no data in %s", limits.ErrSettings, service.URL, dir)
+	diskBytes, files, err := diskUsage(dir)
+	if err != nil {
+		return err
 	}
-	_, err = fmt.Printf("users         %d\nJSON as sent  %d bytes, %.1f a user\n"+
-		"on disk       %d bytes, %.1f a user, WAL and both replicas included\nratio         %.2f\n",
-		b.Users, b.Bytes, float64(b.Bytes)/float64(b.Users), used, float64(used)/float64(b.Users),
-		float64(used)/float64(b.Bytes))
+	if jsonBytes == 0 || files == 0 {
+		return fmt.Errorf("%w: no users at %s, or no data in %s", limits.ErrSettings, service.URL, dir)
+	}
+
+	_, err = fmt.Printf("users         %d\n"+
+		"JSON as sent  %d bytes, %.1f per user\n"+
+		"on disk       %d bytes, %.1f per user, WAL and both replicas included\n"+
+		"ratio         %.2f\n",
+		users, jsonBytes, float64(jsonBytes)/float64(users), diskBytes, float64(diskBytes)/float64(users),
+		float64(diskBytes)/float64(jsonBytes))
 	return err
 }
 
-// bulk is how much JSON all users are.
-type bulk struct {
-	Users, Bytes uint64
-	Err          error
+// createUsers fills a service with the same users as "bench fill" does by default.
+func createUsers(service target.Service, count uint64, early <-chan struct{}) error {
+	client := target.NewClient(service, load.Workers, true, load.FillTimeout, time.Now())
+	defer client.Close()
+	client.Early = early
+
+	return load.Fill(client, 1, load.UserRange{Count: count}, load.Workers, load.DefaultBatchSize)
 }
 
-// weighUsers walks over all users and adds up their JSON as a create sends it.
-func weighUsers(c target.Client) bulk {
-	b := bulk{}
-	for url := c.URL + "/api/user?after=&limit=1000"; url != "" && b.Err == nil; {
-		page, answer, err := target.FetchPage(c, url)
-		if b.Err = err; err == nil {
-			url = target.NextPage(answer)
+// jsonSize lists all users and adds up the size of their JSON, as a create request would send it.
+func jsonSize(service target.Service, early <-chan struct{}) (users, bytes uint64, err error) {
+	client := target.NewClient(service, 1, true, target.PageTimeout, time.Now())
+	defer client.Close()
+	client.Early = early
+
+	for url := client.URL + "/api/user?after=&limit=1000"; url != ""; {
+		page, response, err := target.FetchPage(client, url)
+		if err != nil {
+			return 0, 0, err
 		}
-		for _, u := range page {
-			text, _ := json.Marshal(u) // a user is always fit for JSON
-			b.Users, b.Bytes = b.Users+1, b.Bytes+uint64(len(text))
+
+		for _, user := range page {
+			text, _ := json.Marshal(user) // cannot fail for this type
+			users++
+			bytes += uint64(len(text))
 		}
+		url = target.NextPage(response)
 	}
-	return b
+
+	return users, bytes, nil
 }
 
-// diskUse adds up what the files of all nodes take of the disk, as the file system has set it aside.
-func diskUse(dir string) (bytes uint64, files int, err error) {
+// diskUsage adds up the blocks that the file system has allocated to the files of all nodes in dir.
+func diskUsage(dir string) (bytes uint64, files int, err error) {
 	nodes, err := filepath.Glob(filepath.Join(dir, "db-*"))
+	if err != nil {
+		return 0, 0, err
+	}
+
+	add := func(_ string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+
+		info, err := entry.Info()
+		if err != nil {
+			return nil // RocksDB has just deleted the file
+		}
+		if stat, ok := info.Sys().(*syscall.Stat_t); ok {
+			bytes += uint64(stat.Blocks) * 512
+			files++
+		}
+		return nil
+	}
+
 	for _, node := range nodes {
 		if strings.HasSuffix(node, ".log") || strings.HasSuffix(node, ".pid") {
 			continue
 		}
-		walkErr := filepath.WalkDir(node, func(path string, entry fs.DirEntry, err error) error {
-			if err != nil {
-				return err
-			}
-			info, err := entry.Info()
-			if err != nil {
-				return nil // RocksDB removed it meanwhile
-			}
-			if stat, ok := info.Sys().(*syscall.Stat_t); ok {
-				bytes, files = bytes+uint64(stat.Blocks)*512, files+1
-			}
-			return nil
-		})
-		if err == nil {
-			err = walkErr
+		if err = filepath.WalkDir(node, add); err != nil {
+			return 0, 0, err
 		}
 	}
-	return bytes, files, err
+
+	return bytes, files, nil
 }

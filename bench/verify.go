@@ -12,18 +12,18 @@ import (
 	"tandem/bench/verdict"
 )
 
-// localNodes is where the nodes of a local cluster listen by default.
+// localNodes lists the default addresses of a local cluster.
 const localNodes = "db-0=127.0.0.1:7400,db-1=127.0.0.1:7401,db-2=127.0.0.1:7402"
 
-// verifyCommand compares the replicas of every shard.
+// verifyCommand is "bench verify": it compares the replicas of every shard.
 type verifyCommand struct {
-	Nodes string        `help:"All nodes, name=host:port, separated by commas." default:"${localNodes}"`
-	Wait  time.Duration `help:"How long both replicas of a shard may take to come to the same position." default:"30s"`
+	Nodes string        `help:"All nodes, as comma-separated name=host:port." default:"${localNodes}"`
+	Wait  time.Duration `help:"How long to wait for both replicas of a shard to reach the same position." default:"30s"`
 }
 
-// Run prints the digests' sum; different replicas are wrong answers.
-func (c verifyCommand) Run(e shutdown.Notice) error {
-	addrs := []string{}
+// Run prints a summary of the digests. Replicas that differ give the same exit code as incorrect responses.
+func (c verifyCommand) Run(notice shutdown.Notice) error {
+	var addrs []string
 	for part := range strings.SplitSeq(c.Nodes, ",") {
 		_, addr, ok := strings.Cut(strings.TrimSpace(part), "=")
 		if err := limits.CheckAddress("--nodes", addr); !ok || err != nil {
@@ -34,24 +34,29 @@ func (c verifyCommand) Run(e shutdown.Notice) error {
 	if err := limits.CheckDuration("--wait", c.Wait, 0, limits.MaxWait); err != nil {
 		return err
 	}
-	out, d := make(chan digest.Result, 1), digest.Result{}
+
+	done := make(chan digest.Result, 1)
 	go func() {
 		if _, err := digest.ShardLocations(addrs); err != nil {
-			cluster.Tell("bench: %v; it is waited for up to %v (--wait)\n", err, c.Wait)
+			cluster.Tell("bench: %v; waiting up to %v (--wait)\n", err, c.Wait)
 		}
-		out <- digest.Compare(addrs, c.Wait)
+		done <- digest.Compare(addrs, c.Wait)
 	}()
+
+	var result digest.Result
 	select {
-	case d = <-out:
-	case <-e.Early:
+	case result = <-done:
+	case <-notice.Early:
 		return cluster.ErrInterrupted
 	}
-	if d.Err != nil {
-		return d.Err
+	if result.Err != nil {
+		return result.Err
 	}
-	_, err := fmt.Print(digest.Text(d))
-	if len(d.Unequal) > 0 {
+
+	_, err := fmt.Print(digest.Text(result))
+	if len(result.Unequal) > 0 {
 		return verdict.Verdict{Code: verdict.ExitWrong, Summary: "the replicas differ"}
 	}
+
 	return err
 }

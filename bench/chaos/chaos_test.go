@@ -16,14 +16,16 @@ func TestSoleCopyTrialsHaveRoundsOfTheirOwn(t *testing.T) {
 	}
 
 	list := fault.PlanTrials(7, kinds, 60, cluster.NodeNames(3))
-	if first := slices.IndexFunc(list, func(one fault.Trial) bool { return fault.IsSoleCopy(one.Kind) }); len(roundOf(list,
-		len(list))) != first || len(roundOf(list[first:], len(list))) != 1 || len(roundOf(list, 20)) != 20 {
-		t.Errorf("rounds of %d and %d trials", len(roundOf(list, len(list))), len(roundOf(list[first:], len(list))))
+	first := slices.IndexFunc(list, func(one fault.Trial) bool { return fault.IsSoleCopy(one.Kind) })
+	before := nextRound(list, len(list))
+	sole := nextRound(list[first:], len(list))
+	if len(before) != first || len(sole) != 1 || len(nextRound(list, 20)) != 20 {
+		t.Errorf("rounds of %d and %d trials", len(before), len(sole))
 	}
 }
 
 func TestAnInterruptedRunDoesNotPass(t *testing.T) {
 	if v := chaosVerdict(chaosReport{Faults: 1, Stopped: true}, false, 1); v.Code != verdict.ExitUsage {
-		t.Errorf("ended behind its last fault: %+v", v)
+		t.Errorf("interrupted after its last fault: %+v", v)
 	}
 }

@@ -33,7 +33,7 @@ func addNoisy(r chaosReport, faults []report.Fault) chaosReport {
 
 // lateUnderNoise counts the late or failed requests of noisy trials. When all disks are slow, they are allowed.
 func lateUnderNoise(r chaosReport) int {
-	return r.Kinds[fault.KindNoisy].Beyond + r.Kinds[fault.KindNoisyStall].Beyond
+	return r.Kinds[fault.KindNoisy].OverBudget + r.Kinds[fault.KindNoisyStall].OverBudget
 }
 
 // noisyText describes the noisy trials for a terminal.

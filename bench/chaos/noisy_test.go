@@ -29,7 +29,9 @@ func TestNoisyTrialsAreJudged(t *testing.T) {
 			{Event: load.Event{Kind: fault.KindNoisy, Heal: true, Noisy: &result}},
 			{Event: load.Event{Kind: "kill"}, OverBudget: c.otherLate},
 		}}
-		r := addRound(chaosReport{Kinds: map[string]faultCost{}}, round, nil)
+		r := addRound(chaosReport{Kinds: map[string]faultCost{}}, round)
+		r = addNoisy(r, round.Faults)
+		r = addFaults(r, round, nil)
 
 		if v, strict := chaosVerdict(r, false, 2), chaosVerdict(r, true, 2); v.Code != c.want || strict.Code != c.wantStrict {
 			t.Errorf("%s: %+v, and with --strict %+v; want codes %d and %d", name, v, strict, c.want, c.wantStrict)

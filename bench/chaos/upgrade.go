@@ -18,25 +18,25 @@ import (
 	"tandem/shard"
 )
 
-// UpgradeCommand upgrades a cluster under load, one process at a time.
+// UpgradeCommand is "bench upgrade": it upgrades a cluster under load, one process at a time.
 type UpgradeCommand struct {
 	load.Flags
-	From   string        `help:"Directory of the old binaries node and gateway." type:"path" required:"" placeholder:"BIN"`
-	Bin    string        `help:"Directory of the new binaries node and gateway (default: that of bench)." type:"path"`
-	Rate   float64       `help:"Operations a second." default:"300"`
-	Nodes  int           `help:"Nodes of the cluster." default:"3"`
-	InSync time.Duration `name:"in-sync" help:"How long the cluster may take after a step until all shards are in sync." default:"60s"`
-	Wipe   bool          `help:"Also rebuild a wiped node of either version from the other version's snapshots." default:"true" negatable:""`
-	Soak   time.Duration `help:"How long the upgraded cluster runs before the last kill; more than 10m includes the switch to a new protocol version." default:"0s"`
+	From        string        `help:"Directory of the old binaries node and gateway." type:"path" required:"" placeholder:"BIN"`
+	Bin         string        `help:"Directory of the new binaries node and gateway (default: that of bench)." type:"path"`
+	Rate        float64       `help:"Operations per second." default:"300"`
+	Nodes       int           `help:"Number of nodes." default:"3"`
+	SyncTimeout time.Duration `name:"sync-timeout" aliases:"in-sync" help:"How long to wait after a step for all shards to be in sync." default:"60s"`
+	Wipe        bool          `help:"Also rebuild a wiped node of either version from the other version's snapshots." default:"true" negatable:""`
+	Soak        time.Duration `help:"How long the upgraded cluster runs before the last kill; more than 10m includes the switch to a new protocol version." default:"0s"`
 }
 
 // versionTimeout is how long a binary may take to print its version.
 const versionTimeout = 30 * time.Second
 
-// Run makes the upgrade a chaos run whose faults are the upgrade's steps, so that it has all checks of one.
-func (c UpgradeCommand) Run(e shutdown.Notice) error {
+// Run treats the steps of the upgrade as the faults of a chaos run, so that the same checks apply.
+func (c UpgradeCommand) Run(notice shutdown.Notice) error {
 	nodes := min(max(c.Nodes, 1), shard.MaxShards)
-	chaos := Command{Flags: c.Flags, Rate: c.Rate, Nodes: c.Nodes, Bin: c.From, InSync: c.InSync}
+	chaos := Command{Flags: c.Flags, Rate: c.Rate, Nodes: c.Nodes, Bin: c.From, SyncTimeout: c.SyncTimeout}
 
 	files, err := limits.MaxOpenFiles()
 	if err != nil {
@@ -57,11 +57,11 @@ func (c UpgradeCommand) Run(e shutdown.Notice) error {
 		}
 		bin = filepath.Dir(self)
 	}
-	from, err := buildIn("--from", c.From)
+	from, err := binaryVersion("--from", c.From)
 	if err != nil {
 		return err
 	}
-	to, err := buildIn("--bin", bin)
+	to, err := binaryVersion("--bin", bin)
 	if err != nil {
 		return err
 	}
@@ -72,34 +72,31 @@ func (c UpgradeCommand) Run(e shutdown.Notice) error {
 	rounds := fault.UpgradeRounds(cluster.NodeNames(nodes), c.Wipe)
 	fmt.Printf("from        %s\nto          %s\n%s\n", from, to, fault.RoundsText(rounds))
 
-	list := fault.PlanUpgrade(rounds, c.From, bin, c.Seed, c.Soak)
-	total := makeTrials(chaos, load.NewWorkload(c.Flags, "crud"), list, e)
-	if total.Clusters == 0 {
-		return total.failed
+	trials := fault.PlanUpgrade(rounds, c.From, bin, c.Seed, c.Soak)
+	total, err := runTrials(chaos, trials, notice)
+	if err != nil {
+		return err
 	}
 
 	// A mixed cluster that rejects all writes has perfect histories.
-	if total.uncreated > 0 && !total.Stopped && len(total.Short) == 0 {
+	if total.uncreated > 0 && !total.Stopped && len(total.Shortages) == 0 {
 		total.Wrong = append(total.Wrong, fmt.Sprintf("%d users could not be created within %v", total.uncreated, c.Settle))
 	}
 
-	v := chaosVerdict(total, false, len(list))
+	v := chaosVerdict(total, false, len(trials))
 	return publishChaos(total, chaosText(total), v, filepath.Join(c.Out, "upgrade.json"))
 }
 
-// checkUpgrade tells what is wrong with the settings that only an upgrade has.
+// checkUpgrade validates the settings that are specific to an upgrade.
 func checkUpgrade(c UpgradeCommand) error {
-	if !(c.Rate > 0 && c.Rate <= limits.MaxRate) {
-		return fmt.Errorf("%w: --rate: expected a number up to %.0f, found %v", limits.ErrSettings, limits.MaxRate, c.Rate)
-	}
-
 	return cmp.Or(
-		limits.CheckDuration("--in-sync", c.InSync, time.Nanosecond, limits.MaxWait),
+		checkRate(c.Rate),
+		limits.CheckDuration("--sync-timeout", c.SyncTimeout, time.Nanosecond, limits.MaxWait),
 		limits.CheckDuration("--soak", c.Soak, 0, limits.MaxWait))
 }
 
-// buildIn checks that both programs in a directory run, and returns the node's version. flag names it in errors.
-func buildIn(flag, dir string) (string, error) {
+// binaryVersion checks that both programs in a directory run, and returns the node's version. Errors name the flag.
+func binaryVersion(flag, dir string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), versionTimeout)
 	defer cancel()
 

@@ -12,130 +12,141 @@ import (
 	"tandem/wire/proc"
 )
 
-// What a run may open beside its connections.
+// Open files that a run needs besides its connections.
 const (
-	BaseFiles  = 16 // outputs, reports, look-ups, the runtime's own
-	laneFiles  = 13 // for each ordered pair of processes of an own cluster: a proxy's listener and connections
-	childFiles = 4  // for each process of an own cluster: logs and lines of text
+	BaseFiles  = 16 // outputs, reports, DNS lookups and the Go runtime
+	proxyFiles = 13 // per ordered pair of processes in bench's own cluster: a proxy's listener and connections
+	childFiles = 4  // per process in bench's own cluster: logs and text-port connections
 )
 
-// usualConnections is how many requests may be under way at once where nothing else is said and open files allow for
-// it.
-const usualConnections = 4096
+const (
+	defaultConnections = 4096 // if the limit of open files allows
+	minConnections     = 8    // with room for fewer, a run is pointless
+)
 
-// leastConnections is how many must be possible at least: with fewer a run without a given number has no sense.
-const leastConnections = 8
-
-// FilesNeeded returns how many files a run opens beside its connections; nodes is that of its own cluster, 0 for none.
+// FilesNeeded returns how many files a run opens besides its connections. nodes is the size of bench's own cluster, or
+// 0 if there is none.
 func FilesNeeded(nodes int) int {
 	if nodes == 0 {
 		return BaseFiles
 	}
-	return BaseFiles + laneFiles*nodes*nodes + childFiles*(nodes+1)
+
+	return BaseFiles + proxyFiles*nodes*nodes + childFiles*(nodes+1)
 }
 
-// Connections returns how many connections a run may have at once when so many are wanted (0: not said), so many
-// other files are open and limit files are allowed; fewer tells why they are fewer than usual.
-func Connections(wanted, others int, limit uint64) (n int, fewer string, err error) {
-	room := int(min(limit, 1<<30)) - others
+// Connections returns how many connections a run may open, given the number wanted (0 for the default), the files
+// reserved for other uses, and the limit of open files. If the limit lowered the default, reduced explains that.
+func Connections(wanted, reserved int, limit uint64) (n int, reduced string, err error) {
+	room := int(min(limit, 1<<30)) - reserved
+
 	switch {
 	case wanted < 0:
 		return 0, "", fmt.Errorf("%w: --connections %d: expected a number of at least 1", ErrSettings, wanted)
-	case wanted > room || room < leastConnections:
-		return 0, "", fmt.Errorf("%w: --connections %d needs %d open files and this process may have %d (ulimit -n): "+
-			"expected at most %d connections, or a higher limit",
-			ErrSettings, max(wanted, leastConnections), max(wanted, leastConnections)+others, limit, max(0, room))
+	case wanted > room || room < minConnections:
+		needed := max(wanted, minConnections)
+		return 0, "", fmt.Errorf("%w: --connections %d needs %d open files, but the limit is %d (ulimit -n): "+
+			"use at most %d connections, or raise the limit", ErrSettings, needed, needed+reserved, limit, max(0, room))
 	case wanted > 0:
 		return wanted, "", nil
-	case room < usualConnections:
-		fewer = fmt.Sprintf("at most %d connections, since this process may have %d open files (ulimit -n)", room, limit)
-		return room, fewer, nil
+	case room < defaultConnections:
+		return room, fmt.Sprintf("at most %d connections, because the limit is %d open files (ulimit -n)", room, limit), nil
 	}
-	return usualConnections, "", nil
+
+	return defaultConnections, "", nil
 }
 
-// MaxOpenFiles returns how many files this process may have open. Go has raised the soft limit to the hard one at the
-// start.
+// MaxOpenFiles returns this process's limit of open files. Go raises the soft limit to the hard one at startup.
 func MaxOpenFiles() (uint64, error) {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		return 0, fmt.Errorf("the limit of open files: %w", err)
+		return 0, fmt.Errorf("read the limit of open files: %w", err)
 	}
+
 	return limit.Cur, nil
 }
 
-// What a run keeps in memory, in bytes: measured, and rather too little, so that nothing is refused that would be
-// possible.
+// Measured memory use of a run. The figures err on the low side, so that no feasible run is rejected.
 const (
-	keptOperation = 1200 // for each operation whose history is kept, and its check
-	keptUser      = 250  // for each user
+	bytesPerOperation = 1200 // to record and check it in a history
+	bytesPerUser      = 250
 )
 
-// MemoryNeeded returns how much memory a run of so many operations with so many users needs, in bytes.
+// MemoryNeeded estimates the memory of a run in bytes. check is whether the run records histories.
 func MemoryNeeded(operations float64, users uint64, check bool) float64 {
-	need := float64(users) * keptUser
+	need := float64(users) * bytesPerUser
 	if check {
-		need += (operations + 2*float64(users)) * keptOperation // each user is created and read back
+		need += (operations + 2*float64(users)) * bytesPerOperation // each user is also created and read back
 	}
+
 	return need
 }
 
-// CheckMemory refuses a run that would need more memory than there is, in bytes; the machine would end it without a
-// report.
-func CheckMemory(need, there float64) error {
-	if need <= there {
+// CheckMemory rejects a run that needs more bytes than are available, since it would be killed without a report.
+func CheckMemory(need, available float64) error {
+	if need <= available {
 		return nil
 	}
-	return fmt.Errorf("%w: the histories of --rate times --duration operations and --records users "+
-		"need about %.1f GiB of memory and %.1f GiB are free: expected less of them, or --no-check",
-		ErrSettings, need/(1<<30), there/(1<<30))
+
+	return fmt.Errorf("%w: the run needs about %.1f GiB of memory, but %.1f GiB are free: "+
+		"lower --rate, --duration or --records, or use --no-check", ErrSettings, need/(1<<30), available/(1<<30))
 }
 
-// freeMemory returns how many bytes this process may take, from the text of /proc/meminfo and the memory limit of its
-// cgroup. An empty text limits nothing.
-func freeMemory(meminfo string, limit int64) float64 {
-	there := map[string]float64{}
-	for line := range strings.Lines(meminfo) {
-		if words := strings.Fields(line); len(words) >= 2 {
-			if kib, err := strconv.ParseFloat(words[1], 64); err == nil {
-				there[words[0]] = kib * 1024
-			}
-		}
-	}
-	free, known := there["MemAvailable:"]
-	if free += there["SwapFree:"]; !known {
-		free = 1 << 60
-	}
-	return min(free, float64(limit))
-}
-
-// AvailableMemory returns how many bytes this process may take.
+// AvailableMemory returns how many bytes this process can allocate.
 func AvailableMemory() float64 {
-	meminfo, _ := os.ReadFile("/proc/meminfo") // what cannot be read limits nothing
+	meminfo, _ := os.ReadFile("/proc/meminfo") // if unreadable, only the cgroup's limit applies
 	return freeMemory(string(meminfo), proc.MemoryLimit())
 }
 
-// trialSize is how many bytes are written to see whether a folder takes anything: more than most reports have.
-const trialSize = 1 << 20
-
-// CheckWritableDir makes a folder if it is not there, and writes a file into it and removes it again, so that a run
-// does not end without its results.
-func CheckWritableDir(flag, dir string) error {
-	err := os.MkdirAll(dir, 0o755)
-	var file *os.File
-	if err == nil {
-		file, err = os.CreateTemp(dir, ".trial-")
-	}
-	if err == nil {
-		if _, err = file.Write(make([]byte, trialSize)); err == nil {
-			err = file.Sync() // some file systems find out only then that they are full
+// freeMemory returns the free memory and swap in the text of /proc/meminfo, capped at the cgroup's limit.
+func freeMemory(meminfo string, limit int64) float64 {
+	bytes := map[string]float64{}
+	for line := range strings.Lines(meminfo) {
+		fields := strings.Fields(line)
+		if len(fields) < 2 {
+			continue
 		}
-		_ = file.Close()
-		_ = os.Remove(file.Name())
+		if kib, err := strconv.ParseFloat(fields[1], 64); err == nil {
+			bytes[fields[0]] = kib * 1024
+		}
 	}
-	if err != nil {
-		return fmt.Errorf("%w: %s %s: expected a folder that can be written to: %w",
-			ErrSettings, flag, filepath.Clean(dir), err)
+
+	available, ok := bytes["MemAvailable:"]
+	if !ok {
+		return min(1<<60, float64(limit))
 	}
+
+	return min(available+bytes["SwapFree:"], float64(limit))
+}
+
+// testFileSize is larger than most reports.
+const testFileSize = 1 << 20
+
+// CheckWritableDir creates a directory if needed and writes a test file to it, so that a run fails at its start rather
+// than losing its results at the end.
+func CheckWritableDir(flag, dir string) error {
+	if err := writeTestFile(dir); err != nil {
+		return fmt.Errorf("%w: %s %s: expected a writable directory: %w", ErrSettings, flag, filepath.Clean(dir), err)
+	}
+
 	return nil
+}
+
+// writeTestFile creates dir, writes a file to it, and removes the file.
+func writeTestFile(dir string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+
+	file, err := os.CreateTemp(dir, ".trial-")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(file.Name())
+	defer file.Close()
+
+	if _, err = file.Write(make([]byte, testFileSize)); err != nil {
+		return err
+	}
+
+	return file.Sync() // some file systems report a full disk only here
 }

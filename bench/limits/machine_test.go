@@ -7,12 +7,12 @@ import (
 
 func TestConnectionsFitTheLimit(t *testing.T) {
 	for _, c := range []struct {
-		wanted, others int
-		limit          uint64
-		n              int
-		fewer, refused bool
+		wanted, reserved  int
+		limit             uint64
+		n                 int
+		reduced, rejected bool
 	}{
-		{0, 16, 1 << 20, usualConnections, false, false},
+		{0, 16, 1 << 20, defaultConnections, false, false},
 		{0, 16, 1024, 1008, true, false},
 		{0, 16, 20, 0, false, true},
 		{500, 16, 1024, 500, false, false},
@@ -22,15 +22,15 @@ func TestConnectionsFitTheLimit(t *testing.T) {
 		{-1, 16, 1024, 0, false, true},
 		{0, 2000, 1024, 0, false, true},
 	} {
-		n, fewer, err := Connections(c.wanted, c.others, c.limit)
-		well := n == c.n && (fewer != "") == c.fewer && (err != nil) == c.refused
-		if !well || err != nil && !errors.Is(err, ErrSettings) {
-			t.Errorf("%+v: %d, %q, %v", c, n, fewer, err)
+		n, reduced, err := Connections(c.wanted, c.reserved, c.limit)
+		ok := n == c.n && (reduced != "") == c.reduced && (err != nil) == c.rejected
+		if !ok || err != nil && !errors.Is(err, ErrSettings) {
+			t.Errorf("%+v: %d, %q, %v", c, n, reduced, err)
 		}
 	}
 }
 
-func TestMemoryIsKnown(t *testing.T) {
+func TestMemoryLimits(t *testing.T) {
 	info := "MemTotal: 100 kB\nMemAvailable:      50 kB\nSwapFree: 10 kB\n"
 	for _, c := range []struct {
 		info  string
@@ -44,6 +44,6 @@ func TestMemoryIsKnown(t *testing.T) {
 		}
 	}
 	if CheckMemory(MemoryNeeded(1e6, 1000, true), 1<<30) == nil || CheckMemory(MemoryNeeded(1e6, 1000, false), 1<<30) != nil {
-		t.Error("a run is to be refused for its histories only")
+		t.Error("the run should be rejected only if it records histories")
 	}
 }

@@ -170,8 +170,8 @@ func minGoodputShare(connections int) float64 {
 	return 0
 }
 
-// judgeOverload compares a run with the targets.
-func judgeOverload(r Report) []overloadCheck {
+// checkTargets compares a run with the targets.
+func checkTargets(r Report) []overloadCheck {
 	var checks []overloadCheck
 
 	if curve := stepsOfKind(r, stepClosed); len(curve) > 0 {
@@ -239,7 +239,8 @@ func checkAdmitted(s overloadStep, budget time.Duration) overloadCheck {
 
 // checkRecovery checks the time from the end of the open loop to full service.
 func checkRecovery(s overloadStep) overloadCheck {
-	c := overloadCheck{Target: fmt.Sprintf("full service within %v after the overload", maxRecovery), Code: verdict.ExitAssert}
+	c := overloadCheck{Target: fmt.Sprintf("full service within %v after the overload", maxRecovery),
+		Code: verdict.ExitAssert}
 	if s.Recovery == nil {
 		c.Found = fmt.Sprintf("not within %v, at %.0f requests/s", recoveryTail-fullServiceFor, s.TailRate)
 		return c
@@ -299,11 +300,11 @@ func checkPeakMemory(peaks map[string]uint64, limit uint64) overloadCheck {
 func overloadVerdict(r Report, err error) verdict.Verdict {
 	switch {
 	case len(r.Wrong) > 0:
-		return verdict.Verdict{Code: verdict.ExitWrong, Summary: "FAIL: something is wrong", Reasons: r.Wrong}
+		return verdict.Verdict{Code: verdict.ExitWrong, Summary: "FAIL: a correctness check failed", Reasons: r.Wrong}
 	case errors.Is(err, cluster.ErrOwn):
-		return verdict.Verdict{Code: verdict.ExitLagged, Summary: "NOT JUDGED: " + err.Error(), Reasons: nil}
+		return verdict.Verdict{Code: verdict.ExitLagged, Summary: "NOT JUDGED: " + err.Error()}
 	case err != nil:
-		return verdict.Verdict{Code: verdict.ExitUsage, Summary: "NOT JUDGED: " + err.Error(), Reasons: nil}
+		return verdict.Verdict{Code: verdict.ExitUsage, Summary: "NOT JUDGED: " + err.Error()}
 	}
 
 	for _, v := range []verdict.Verdict{

@@ -22,7 +22,8 @@ func passingOverload() Report {
 	open.Rate, open.Offered, open.Recovery = 2000, 2000, &recovery
 
 	return Report{Memory: map[string]uint64{"gateway": 100}, MaxMemory: 100, Steps: []overloadStep{
-		step(stepClosed, 256, 1000), step(stepClosed, 4000, 800), step(stepClosed, 8000, 600), step(stepCold, 8000, 600), open}}
+		step(stepClosed, 256, 1000), step(stepClosed, 4000, 800), step(stepClosed, 8000, 600),
+		step(stepCold, 8000, 600), open}}
 }
 
 func TestOverloadIsJudged(t *testing.T) {
@@ -56,7 +57,7 @@ func TestOverloadIsJudged(t *testing.T) {
 		for i := range r.Steps {
 			r.Steps[i].Bottleneck = bottleneckOf(r.Steps[i])
 		}
-		r.Checks = judgeOverload(r)
+		r.Checks = checkTargets(r)
 
 		if v := overloadVerdict(r, nil); v.Code != c.want {
 			t.Errorf("%s: %+v, want code %d", name, v, c.want)

@@ -30,9 +30,9 @@ import (
 
 // Command measures how a cluster behaves with more load than it can serve.
 type Command struct {
-	Target          string        `help:"http:// URL of a gateway (default: a cluster of its own). The users that are created stay."`
-	Header          []string      `short:"H" help:"A header of every request; can be given several times." sep:"none" placeholder:"'NAME: VALUE'"`
-	Token           string        `help:"Bearer token of every request." placeholder:"TOKEN"`
+	Target          string        `help:"http:// URL of a gateway (default: start a local cluster). Created users are not deleted."`
+	Header          []string      `short:"H" help:"Header to send with every request; repeatable." sep:"none" placeholder:"'NAME: VALUE'"`
+	Token           string        `help:"Bearer token to send with every request." placeholder:"TOKEN"`
 	Connections     []int         `help:"Connections of each closed loop, ascending; the first is the baseline." default:"256,1000,2000,4000,8000"`
 	Duration        time.Duration `help:"Length of each load." default:"10s"`
 	Rate            float64       `help:"Requests per second of the open loop (default: twice the highest goodput)."`
@@ -40,9 +40,9 @@ type Command struct {
 	Size            int           `help:"Length of a user's name in bytes." default:"10"`
 	Budget          time.Duration `help:"Max latency of an admitted request in the open loop." default:"250ms"`
 	Timeout         time.Duration `help:"A request without a response for this long has failed." default:"8s"`
-	MaxMemoryMB     uint64        `name:"max-memory-mb" help:"Max peak memory of each process of its own cluster, in MiB." default:"1024"`
+	MaxMemoryMB     uint64        `name:"max-memory-mb" help:"Max peak memory of each process of the local cluster, in MiB." default:"1024"`
 	Cold            bool          `help:"Also load a cluster that has just started, for each count from 4000 connections on; not with --target." default:"true" negatable:""`
-	Nodes           int           `help:"Nodes of its own cluster (default: 3)."`
+	Nodes           int           `help:"Number of nodes of the local cluster (default: 3)."`
 	Bin             string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
 	Out             string        `help:"Directory for the results." default:"results" type:"path"`
 }
@@ -64,21 +64,21 @@ type overloadTarget struct {
 }
 
 // Run measures, prints and writes the report, and returns the verdict.
-func (asked Command) Run(e shutdown.Notice) error {
-	c := asked
+func (c Command) Run(notice shutdown.Notice) error {
 	files, err := limits.MaxOpenFiles()
 	if err != nil {
 		return err
 	}
 	if c.OpenConnections == 0 {
-		c.OpenConnections = min(openConnections, int(min(files, 1<<30))-overloadFiles)
+		room := int(min(files, 1<<30)) - overloadFiles
+		c.OpenConnections = min(openConnections, room)
 	}
 	if err = cmp.Or(checkOverload(c), checkOverloadFiles(c, files)); err != nil {
 		return err
 	}
-	at, err := target.NewService("--target", cmp.Or(c.Target, target.LocalURL),
-		target.AccessFlags{Header: c.Header, Token: c.Token},
-		target.DialectFlags{})
+
+	access := target.AccessFlags{Header: c.Header, Token: c.Token}
+	at, err := target.NewService("--target", cmp.Or(c.Target, target.LocalURL), access, target.DialectFlags{})
 	if err != nil {
 		return err
 	}
@@ -93,15 +93,15 @@ func (asked Command) Run(e shutdown.Notice) error {
 		t := overloadTarget{own: cluster.Own{End: func() {}}}
 		if c.Target == "" {
 			t.own = cluster.OpenOwn(cluster.OwnSettings{Nodes: cmp.Or(c.Nodes, load.DefaultLayout.Nodes),
-				Shards: load.DefaultLayout.Shards,
-				Bin:    c.Bin, Dir: filepath.Join(c.Out, "cluster"), Direct: true, Early: e.Early, Running: e.Clusters})
+				Shards: load.DefaultLayout.Shards, Bin: c.Bin, Dir: filepath.Join(c.Out, "cluster"), Direct: true,
+				Early: notice.Early, Running: notice.Clusters})
 			at.URL = "http://" + t.own.Plan.HTTP
 		}
 		t.client = target.NewClient(at, 1, true, load.StatusTimeout, r.Began)
-		t.client.Early = e.Early
+		t.client.Early = notice.Early
 
 		if err = t.own.Err; err == nil {
-			t.load, err = createLoad(c, at, e.Early)
+			t.load, err = createLoad(c, at, notice.Early)
 		}
 		if err == nil {
 			var acknowledged uint64
@@ -112,7 +112,8 @@ func (asked Command) Run(e shutdown.Notice) error {
 		}
 
 		t.client.Close()
-		if t.own.End(); err != nil {
+		t.own.End()
+		if err != nil {
 			break
 		}
 	}
@@ -121,7 +122,7 @@ func (asked Command) Run(e shutdown.Notice) error {
 	}
 
 	r.Notes = overloadNotes(r)
-	r.Checks = judgeOverload(r)
+	r.Checks = checkTargets(r)
 	r.Verdict = overloadVerdict(r, err)
 
 	var charts []template.HTML
@@ -139,13 +140,15 @@ const overloadFiles = 128
 func checkOverload(c Command) error {
 	switch {
 	case len(c.Connections) == 0 || c.Connections[0] < 1 || !slices.IsSorted(c.Connections):
-		return fmt.Errorf("%w: --connections: expected ascending numbers of at least 1, found %v", limits.ErrSettings, c.Connections)
+		return fmt.Errorf("%w: --connections: expected ascending numbers of at least 1, found %v",
+			limits.ErrSettings, c.Connections)
 	case c.Target != "" && (c.Nodes != 0 || c.Bin != ""):
 		return fmt.Errorf("%w: --nodes and --bin are for bench's own cluster, not for --target", limits.ErrSettings)
 	case strings.HasPrefix(strings.ToLower(c.Target), "https:"):
 		return fmt.Errorf("%w: --target: expected http://host:port; overload does not support TLS", limits.ErrSettings)
 	case c.Rate != 0 && !(c.Rate >= 1 && c.Rate <= limits.MaxRate):
-		return fmt.Errorf("%w: --rate: expected a number from 1 to %.0f, found %v", limits.ErrSettings, limits.MaxRate, c.Rate)
+		return fmt.Errorf("%w: --rate: expected a number from 1 to %.0f, found %v",
+			limits.ErrSettings, limits.MaxRate, c.Rate)
 	}
 
 	return cmp.Or(
@@ -200,7 +203,8 @@ func createLoad(c Command, at target.Service, stop <-chan struct{}) (httpload.Lo
 		return load, fmt.Errorf("%w: %w", target.ErrUnreachable, err)
 	}
 	defer conn.Close()
-	if load.Addr, err = netip.ParseAddrPort(conn.RemoteAddr().String()); err != nil {
+	load.Addr, err = netip.ParseAddrPort(conn.RemoteAddr().String())
+	if err != nil {
 		return load, err
 	}
 

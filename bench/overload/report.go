@@ -53,7 +53,8 @@ func overloadText(r Report) string {
 	var b strings.Builder
 
 	table := tabwriter.NewWriter(&b, 0, 8, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprint(table, "\nload\tgoodput/s\tsent/s\trejected\tfailed\tp50 ms\tp99\tmax\tview changes\tgenerator CPU\tbusy\t\n")
+	fmt.Fprint(table, "\nload\tgoodput/s\tsent/s\trejected\tfailed\tp50 ms\tp99\tmax\t"+
+		"view changes\tgenerator CPU\tbusy\t\n")
 	for _, s := range r.Steps {
 		changes := "-"
 		if s.Replication != nil {

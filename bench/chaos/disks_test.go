@@ -9,17 +9,19 @@ import (
 	"tandem/bench/report"
 )
 
-// The rounds' faults of disks are added up by kind, and numbered in the run.
+// Disk trials are summed by kind, and numbered across rounds.
 func TestDisksAreReported(t *testing.T) {
 	r := chaosReport{Faults: 4, Kinds: map[string]faultCost{}, Disks: map[string]diskFaultCost{}}
 	one := report.Report{Faults: []report.Fault{{Event: load.Event{Kind: "disk-torn"}}, {Event: load.Event{Kind: "disk-torn", Heal: true,
 		Disk: &load.DiskResult{Resync: time.Second}}}, {Event: load.Event{Kind: "disk-flip-wal"}},
 		{Event: load.Event{Kind: "disk-flip-wal", Heal: true}}, {Event: load.Event{Kind: "disk-flip-wal", Heal: true,
 			Disk: &load.DiskResult{MustReport: true, Exits: 2, Wrong: []string{"it says nothing"}, Notes: []string{"bit 3"}}}}}}
-	r = addRound(r, one, nil)
+	r = addDisks(r, one.Faults)
+	r = addFaults(r, one, nil)
+
 	if r.Faults != 6 || len(r.Trials) != 2 || r.Trials[1].Number != 6 ||
 		r.Disks["disk-flip-wal"] != (diskFaultCost{Tried: 1,
-			Met: 1, Ended: 1, Bad: 1}) || r.Disks["disk-torn"].Whole != time.Second {
+			MustReport: 1, Exited: 1, Failed: 1}) || r.Disks["disk-torn"].MaxResync != time.Second {
 		t.Errorf("%+v", r)
 	}
 	if text := disksText(r); !strings.Contains(text, "fault 6, disk-flip-wal: it says nothing (bit 3)") {
@@ -30,7 +32,7 @@ func TestDisksAreReported(t *testing.T) {
 func TestSkippedDiskTrialsDoNotCountAsTried(t *testing.T) {
 	skipped := load.Event{Kind: "disk-old-copy", Disk: &load.DiskResult{Skipped: "why"}}
 	r := addDisks(chaosReport{Disks: map[string]diskFaultCost{}}, []report.Fault{{Event: skipped}})
-	if got := r.Disks[skipped.Kind]; got.Tried != 0 || got.Spared != 1 {
+	if got := r.Disks[skipped.Kind]; got.Tried != 0 || got.Skipped != 1 {
 		t.Errorf("%+v", got)
 	}
 }

@@ -1,0 +1,221 @@
+package chaos
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/digest"
+	"tandem/bench/fault"
+	"tandem/bench/load"
+	"tandem/bench/report"
+	"tandem/bench/shutdown"
+	"tandem/bench/target"
+	"tandem/bench/workload"
+)
+
+// roundResult is the result of one round of trials.
+type roundResult struct {
+	outcome load.Outcome
+	report  report.Report
+	wrong   []string // failed checks besides those in report
+	stopped bool     // by a signal, or because this machine ran short of resources
+}
+
+// runTrials runs trials in rounds against a cluster whose processes are connected through proxies. It returns an error
+// only if the first cluster does not start.
+//
+// A cluster is retired when it has failed a check, or may have lost data because a fault hit a shard's only replica.
+// Its files are kept for inspection, and any further rounds use a new cluster.
+func runTrials(c Command, trials []fault.Trial, notice shutdown.Notice) (chaosReport, error) {
+	w := load.NewWorkload(c.Flags, "crud")
+	total := chaosReport{Began: time.Now(), Seed: c.Seed, UsersSeed: w.Users, Budget: c.Budget,
+		Kinds: map[string]faultCost{}, Disks: map[string]diskFaultCost{}}
+	disks := slices.ContainsFunc(trials, func(t fault.Trial) bool {
+		return fault.IsDisk(t.Kind) || t.Kind == fault.KindNoisyStall
+	})
+
+	own := cluster.Own{End: func() {}}
+	defer func() { own.End() }()
+	retired := true
+	var users map[string]workload.User // read back from the current cluster
+
+	for total.Faults < len(trials) {
+		if retired {
+			own.End()
+			own = cluster.OpenOwn(cluster.OwnSettings{Nodes: c.Nodes, Shards: load.DefaultLayout.Shards, Bin: c.Bin,
+				Dir: clusterDir(c.Out, total.Clusters), Disks: disks, Early: notice.Early, Running: notice.Clusters})
+			if own.Err != nil {
+				return addStartFailure(total, own.Err)
+			}
+			total.Clusters++
+			users = map[string]workload.User{}
+		}
+
+		round := nextRound(trials[total.Faults:], c.Round)
+		job := roundJob(c, own, w, round, notice.Early)
+		result := runRound(job, own, c.Flags)
+		w.Users++ // each round has its own users
+
+		before := total
+		maps.Copy(users, result.outcome.ReadBack.Users)
+		total.Stopped = result.stopped
+		total.Wrong = append(total.Wrong, result.wrong...)
+		total.uncreated += result.outcome.Missing
+		total = addRound(total, result.report)
+		total = addDisks(total, result.report.Faults)
+		total = addNoisy(total, result.report.Faults)
+		total = addFaults(total, result.report, result.outcome.Stalls)
+
+		fmt.Printf("%4d of %d faults, %d requests, %d over %v, max %v; %d histories checked, %d failed checks\n",
+			total.Faults, len(trials), total.Requests, total.OverBudget, c.Budget, load.RoundDuration(total.Max),
+			total.Histories.Users, len(total.Wrong))
+
+		retired = len(total.Wrong) > len(before.Wrong) || fault.IsSoleCopy(round[0].Kind)
+		if total.Stopped || len(total.Wrong) > 0 && !c.KeepGoing || total.Faults == before.Faults {
+			break
+		}
+	}
+
+	if !retired {
+		total = addFinalChecks(total, own.Plan, users)
+	}
+
+	return total, nil
+}
+
+// clusterDir returns the directory of a run's cluster, counted from 0. The first has no number in its name.
+func clusterDir(out string, index int) string {
+	if index == 0 {
+		return filepath.Join(out, "cluster")
+	}
+
+	return filepath.Join(out, fmt.Sprintf("cluster-%d", index+1))
+}
+
+// addStartFailure records that a replacement cluster did not start. For the first cluster it returns err instead.
+func addStartFailure(total chaosReport, err error) (chaosReport, error) {
+	reason := "start a replacement cluster: " + err.Error()
+
+	switch {
+	case total.Clusters == 0:
+		return total, err
+	case errors.Is(err, cluster.ErrProcess):
+		total.Wrong = append(total.Wrong, reason)
+	case !errors.Is(err, cluster.ErrInterrupted):
+		total.Shortages = append(total.Shortages, reason)
+	}
+
+	return total, nil
+}
+
+// nextRound returns the first trials, up to one marked EndRound or else at most size. A trial that hits a shard's only
+// replica gets a round to itself.
+func nextRound(trials []fault.Trial, size int) []fault.Trial {
+	if last := slices.IndexFunc(trials, func(t fault.Trial) bool { return t.EndRound }); last >= 0 {
+		return trials[:last+1]
+	}
+
+	n := slices.IndexFunc(trials, func(t fault.Trial) bool { return fault.IsSoleCopy(t.Kind) })
+	switch {
+	case n == 0:
+		return trials[:1]
+	case n < 0:
+		n = len(trials)
+	}
+
+	return trials[:min(n, max(1, size))]
+}
+
+// roundJob returns a job that loads the cluster for as long as the round's trials take.
+func roundJob(c Command, own cluster.Own, w workload.Workload, round []fault.Trial, early <-chan struct{}) load.Job {
+	job := load.NewJob(c.Flags, w, target.Service{URL: "http://" + own.Plan.HTTP}, c.Rate, 0)
+	job.Early = early
+	job.Width = time.Second
+
+	job.Show = load.PlainProgress(io.Discard)
+	if load.IsTerminal(os.Stderr) && !c.Quiet {
+		job.Show = load.PlainProgress(os.Stderr)
+	}
+
+	site := cluster.Site{Plan: own.Plan, Do: cluster.PerformBy(own.Orders), Limit: c.SyncTimeout}
+	job.Script = fault.TrialScript(round, site, w)
+
+	// A shard whose only replica is corrupt may stay unavailable.
+	job.Partial = fault.IsSoleCopy(round[0].Kind)
+	if job.Partial {
+		job.Settle = min(job.Settle, fault.SoleCopySettle)
+	}
+
+	return job
+}
+
+// runRound runs a round's job, then checks the processes, the responses and the replicas' digests.
+func runRound(job load.Job, own cluster.Own, flags load.Flags) roundResult {
+	began := time.Now()
+	done := make(chan load.Outcome, 1)
+	load.Run(job, done)
+	outcome := <-done
+	for len(own.Short) > 0 {
+		shortage := <-own.Short
+		outcome.Shortages = append(outcome.Shortages, shortage.Error())
+	}
+
+	var result roundResult
+	switch {
+	case errors.Is(outcome.Err, cluster.ErrOwn):
+		result.stopped = true
+		outcome.Shortages = append(outcome.Shortages, outcome.Err.Error())
+	case errors.Is(outcome.Err, cluster.ErrInterrupted):
+		result.stopped = true
+	case outcome.Err != nil:
+		result.wrong = append(result.wrong, outcome.Err.Error())
+	}
+
+	// After a failed disk trial, dead processes and differing digests are only consequences.
+	diskFailed := errors.Is(outcome.Err, fault.ErrDisk)
+	died := cluster.PerformBy(own.Orders)(cluster.Step{Kind: cluster.FaultLook})
+	if died != nil && !diskFailed {
+		result.wrong = append(result.wrong, died.Error())
+	}
+
+	result.outcome = outcome
+	result.report = report.Assess(outcome, job, flags, began)
+
+	unavailable := job.Partial && outcome.ReadBack.Unreadable > 0
+	if diskFailed || unavailable {
+		return result
+	}
+	if d := digest.Compare(own.Plan.Addrs, job.Settle); d.Err != nil || len(d.Unequal) > 0 {
+		result.wrong = append(result.wrong, fmt.Sprintf("digests differ: %v %v", d.Unequal, d.Err))
+	}
+
+	return result
+}
+
+// addFinalChecks compares the users read back in all of a cluster's rounds with its full list, and then the digests.
+func addFinalChecks(total chaosReport, plan cluster.Plan, users map[string]workload.User) chaosReport {
+	total.Users = len(users)
+	if !total.Stopped {
+		client := target.NewClient(target.Service{URL: "http://" + plan.HTTP}, 1, true, target.PageTimeout, time.Now())
+		defer client.Close()
+
+		if mismatch := load.VerifyList(client, users, 0); mismatch != "" && len(total.Wrong) == 0 {
+			total.Wrong = append(total.Wrong, "final list: "+mismatch)
+		}
+	}
+
+	d := digest.Compare(plan.Addrs, target.PageTimeout)
+	total.Digests = digest.Text(d)
+	if d.Err != nil || len(d.Unequal) > 0 {
+		total.Wrong = append(total.Wrong, fmt.Sprintf("final digests: %v %v", d.Unequal, d.Err))
+	}
+
+	return total
+}

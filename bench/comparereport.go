@@ -1,0 +1,179 @@
+package main
+
+import (
+	"bytes"
+	_ "embed"
+	"fmt"
+	"html/template"
+	"os"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"tandem/bench/chart"
+	"tandem/bench/report"
+	"tandem/bench/workload"
+)
+
+// comparisonTemplate is a self-contained page.
+//
+//go:embed compare.html.tmpl
+var comparisonTemplate string
+
+// comparisonPage is the data of comparisonTemplate.
+type comparisonPage struct {
+	Mix           string
+	Began         time.Time
+	Rounds        int
+	Duration      time.Duration
+	First, Second string // URLs
+	Charts        []template.HTML
+	Rows          []ratioRow
+}
+
+// ratioRow compares one latency figure of the two services.
+type ratioRow struct {
+	Name          string
+	First, Second string // in milliseconds
+	Ratio         string // of Second to First
+	Min, Max      string // of the ratios of single rounds
+}
+
+// latencyFigures returns the names of the compared figures in order, and their values in a report: some percentiles of
+// all operations, then p50 and p99 of each kind.
+func latencyFigures(r report.Report) (names []string, values map[string]time.Duration) {
+	values = map[string]time.Duration{}
+	add := func(name string, value time.Duration) {
+		names = append(names, name)
+		values[name] = value
+	}
+
+	for _, p := range r.Curve {
+		if slices.Contains([]float64{50, 90, 99, 99.9, 100}, p.At) {
+			add(strings.Replace(fmt.Sprintf("all p%g", p.At), "p100", "max", 1), p.Intended)
+		}
+	}
+	for _, op := range r.Operations {
+		if op.Phase == workload.PhaseRun {
+			add(op.Kind+" p50", op.Intended.P50)
+			add(op.Kind+" p99", op.Intended.P99)
+		}
+	}
+
+	return names, values
+}
+
+// ratioRows compares the latencies of the two services.
+func ratioRows(both [2]contender) []ratioRow {
+	roundRatios := map[string][]float64{}
+	for round := range both[0].turns {
+		_, first := latencyFigures(both[0].turns[round].report)
+		_, second := latencyFigures(both[1].turns[round].report)
+		for name, base := range first {
+			if base > 0 {
+				roundRatios[name] = append(roundRatios[name], float64(second[name])/float64(base))
+			}
+		}
+	}
+
+	names, first := latencyFigures(both[0].total)
+	_, second := latencyFigures(both[1].total)
+
+	var rows []ratioRow
+	for _, name := range names {
+		row := ratioRow{Name: name, First: report.Millis(first[name]), Second: report.Millis(second[name]),
+			Ratio: report.Ratio(float64(second[name]), float64(first[name]))}
+		if ratios := roundRatios[name]; len(ratios) > 0 {
+			row.Min = fmt.Sprintf("%.2f", slices.Min(ratios))
+			row.Max = fmt.Sprintf("%.2f", slices.Max(ratios))
+		}
+		rows = append(rows, row)
+	}
+
+	return rows
+}
+
+// printComparison prints the table of ratios and a summary line for each service.
+func printComparison(both [2]contender, rows []ratioRow) error {
+	table := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', tabwriter.AlignRight)
+	fmt.Fprint(table, "\nlatency (ms)\t1\t2\t2 : 1\tper round\t\n")
+	for _, row := range rows {
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s to %s\t\n", row.Name, row.First, row.Second, row.Ratio, row.Min, row.Max)
+	}
+	err := table.Flush()
+
+	for i, one := range both {
+		var overBudget int
+		var requests uint64
+		var meanRate float64
+		for _, t := range one.turns {
+			overBudget += t.report.Budget.OverBudget
+			requests += t.report.Budget.Requests
+			meanRate += t.report.Rate / float64(len(one.turns))
+		}
+
+		fmt.Printf("%d  %s: %.0f requests/s, %d of %d over budget or failed\n",
+			i+1, one.plan.target.URL, meanRate, overBudget, requests)
+	}
+
+	return err
+}
+
+// comparisonCharts draws the percentile curves of both services, and their latency and throughput over time.
+func comparisonCharts(both [2]contender) []template.HTML {
+	budget := float64(both[0].turns[0].report.Budget.Budget) / 1e6
+	curve := report.CurveChart("Latency percentiles, from the intended start (log)", budget)
+	latency := chart.Chart{Title: "Latency over time, p99 (log)", Unit: " ms", Log: true, Limit: budget}
+	throughput := chart.Chart{Title: "Responses per second, over time"}
+
+	intended := func(p report.Percentile) float64 { return float64(p.Intended) / 1e6 }
+	end := 0.0
+	for i, one := range both {
+		class := []string{"a", "c"}[i]
+		line := report.CurveLine(chart.Series{Name: fmt.Sprint(i + 1), Class: class}, one.total.Curve, intended)
+		curve.Series = append(curve.Series, line)
+
+		for _, t := range one.turns {
+			var x, p99, ok []float64
+			for _, slot := range t.report.Timeline {
+				at := (t.start + slot.At).Seconds()
+				end = max(end, at)
+				x = append(x, at)
+				p99 = append(p99, float64(slot.P99)/1e6)
+				ok = append(ok, float64(slot.OK)/t.report.Width.Seconds())
+			}
+
+			latency.Series = append(latency.Series, chart.Series{Class: class, X: x, Y: p99})
+			throughput.Series = append(throughput.Series, chart.Series{Class: class, X: x, Y: ok})
+		}
+	}
+
+	latency.To, throughput.To = end, end
+	latency.Ticks = chart.TimeTicks(end)
+	throughput.Ticks = latency.Ticks
+
+	return []template.HTML{chart.Draw(curve), chart.Draw(latency), chart.Draw(throughput)}
+}
+
+// writeComparison writes the page and prints its path.
+func writeComparison(page comparisonPage, path string) error {
+	t, err := template.New("comparison").Parse(comparisonTemplate)
+	if err != nil {
+		return err
+	}
+	if _, err = t.New("style").Parse(report.StyleTemplate); err != nil {
+		return err
+	}
+
+	var text bytes.Buffer
+	if err = t.Execute(&text, page); err != nil {
+		return err
+	}
+	if err = os.WriteFile(path, text.Bytes(), 0o644); err != nil {
+		return err
+	}
+
+	fmt.Printf("report: %s\n", path)
+	return nil
+}
