@@ -24,7 +24,7 @@ func TestVerdictsForCI(t *testing.T) {
 	run := func(more ...string) (int, string, report.JUnitSuites) {
 		target := (&fakeStore{spoil: spoil}).serve(t)
 		code, text := runBench(t, append([]string{"run", "--target", target, "--out", t.TempDir(), "--records", "100",
-			"--rate", "300", "--duration", "1s", "--timeout", "20s", "--most-stall", "1h", "--github", "--junit", file}, more...)...)
+			"--rate", "300", "--duration", "1s", "--timeout", "20s", "--max-stall", "1h", "--github", "--junit", file}, more...)...)
 		var suites report.JUnitSuites
 		xmlText, err := os.ReadFile(file)
 		if err == nil {

@@ -66,7 +66,7 @@ func TestARunOnAClusterOfItsOwn(t *testing.T) {
 	dir := t.TempDir()
 	code, out := runBench(t, "run", "--cluster", "--bin", binaries, "--out", dir, "--duration", "3s", "--rate", "200",
 		"--records", "300", "--timeout", "20s", "--budget", "15s",
-		"--most-stall", "15s", "--fault", "pause db-1 at 1s for 30ms; cut db-0 to db-1 at 1.5s for 30ms")
+		"--max-stall", "15s", "--fault", "pause db-1 at 1s for 30ms; cut db-0 to db-1 at 1.5s for 30ms")
 	if code != verdict.ExitPass && code != verdict.ExitBudget || !strings.Contains(out, "0 not linearizable") ||
 		!strings.Contains(out, "each is listed once") {
 		t.Errorf("code %d: %s", code, out)
@@ -111,7 +111,7 @@ func TestExitCodeOfWhatIsWrong(t *testing.T) {
 				_ = syscall.Kill(f.PID, syscall.SIGKILL)
 			}
 		}
-		if code, out := s.end(t); code != verdict.ExitWrong || !strings.Contains(out, "died by itself") {
+		if code, out := s.end(t); code != verdict.ExitWrong || !strings.Contains(out, "exited unexpectedly") {
 			t.Errorf("code %d: %s", code, out)
 		}
 	})

@@ -17,7 +17,7 @@ func TestTwoServicesSideBySide(t *testing.T) {
 	const late = 30 * time.Millisecond
 	quick, slow, dir := &fakeStore{}, &fakeStore{wait: func(int) { time.Sleep(late) }}, t.TempDir()
 	code, text := runBench(t, "compare", quick.serve(t), slow.serve(t), "--rate", "100", "--duration", "1s", "--rounds", "2",
-		"--records", "100", "--out", dir, "--most-stall", "1h", "--timeout", "20s", "--budget", "20s")
+		"--records", "100", "--out", dir, "--max-stall", "1h", "--timeout", "20s", "--budget", "20s")
 	row := regexp.MustCompile(`all p50 +([0-9.]+) +([0-9.]+) +([0-9.]+) +[0-9.]+ to [0-9.]+`).FindStringSubmatch(text)
 	if code != verdict.ExitPass || row == nil || strings.Count(text, "PASS") != 4 {
 		t.Fatalf("code %d: %s", code, text)

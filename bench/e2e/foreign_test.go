@@ -98,7 +98,7 @@ func serveForeign(t *testing.T, f *fakeStore) []string {
 	}
 	return []string{"run", "--target", server.URL + "/team/v2", "--ca", filepath.Join(dir, "ca.pem"),
 		"--fields", filepath.Join(dir, "fields.json"), "-H", "X-Tenant: a:b", "--out", dir, "--records", "100",
-		"--rate", "300", "--duration", "1s", "--budget", "20s", "--timeout", "20s", "--most-stall", "1h"}
+		"--rate", "300", "--duration", "1s", "--budget", "20s", "--timeout", "20s", "--max-stall", "1h"}
 }
 
 // TestAForeignService: what another team has built is judged by what it has, and only by that.

@@ -22,9 +22,9 @@ type Flags struct {
 	KeepAlive    bool          `name:"keep-alive" help:"Reuse connections." default:"true" negatable:""`
 	Timeout      time.Duration `help:"Request timeout." default:"1s"`
 	Budget       time.Duration `help:"Latency that no request may exceed." default:"250ms"`
-	MaxStall     time.Duration `name:"most-stall" help:"Longest stall of the load generator that still allows a verdict." default:"100ms"`
+	MaxStall     time.Duration `name:"max-stall" aliases:"most-stall" help:"Longest stall of the load generator that still allows a verdict." default:"100ms"`
 	Probe        string        `help:"Directory on the nodes' disk to probe for stalls. Late requests that overlap a disk stall are excused." type:"existingdir"`
-	MaxSync      time.Duration `name:"most-sync" help:"A small synced write to the probed disk that takes longer than this counts as a stall." default:"100ms"`
+	MaxSync      time.Duration `name:"max-sync" aliases:"most-sync" help:"A small synced write to the probed disk that takes longer than this counts as a stall." default:"100ms"`
 	Settle       time.Duration `help:"How long to keep retrying when creating the users, and when reading them back at the end." default:"30s"`
 	CheckTimeout time.Duration `name:"check-timeout" help:"Time limit for checking one user's history. A check that takes longer is inconclusive." default:"20s"`
 	Out          string        `help:"Directory for the results." default:"results" type:"path"`
@@ -40,8 +40,8 @@ func CheckFlags(f Flags) error {
 		limits.CheckRange("--size", float64(f.Size), 0, limits.MaxNameSize),
 		limits.CheckDuration("--timeout", f.Timeout, positive, limits.MaxWait),
 		limits.CheckDuration("--budget", f.Budget, positive, limits.MaxWait),
-		limits.CheckDuration("--most-stall", f.MaxStall, 0, limits.MaxWait),
-		limits.CheckDuration("--most-sync", f.MaxSync, positive, limits.MaxWait),
+		limits.CheckDuration("--max-stall", f.MaxStall, 0, limits.MaxWait),
+		limits.CheckDuration("--max-sync", f.MaxSync, positive, limits.MaxWait),
 		limits.CheckDuration("--settle", f.Settle, 0, limits.MaxWait),
 		limits.CheckDuration("--check-timeout", f.CheckTimeout, positive, limits.MaxWait),
 	)

@@ -246,7 +246,9 @@ func runOverloadSteps(t overloadTarget, steps []overloadStep, r Report) (Report,
 			step.Name = fmt.Sprintf("open loop, %.0f/s", step.Rate)
 			spec.Tail = recoveryTail
 		}
-		spec.Connections, spec.Rate, spec.TailRate = step.Connections, step.Rate, step.TailRate
+		spec.Connections = step.Connections
+		spec.Rate = step.Rate
+		spec.TailRate = step.TailRate
 
 		// A load must not inherit the repairs of the one before. If they never end, its time on one replica shows that.
 		if len(t.own.Plan.Addrs) > 0 && step.Kind != stepCold {
