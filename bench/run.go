@@ -91,7 +91,7 @@ func newJob(c runCommand, plan runPlan, early <-chan struct{}) load.Job {
 	job.ConnectionLimit = plan.connectionLimit
 	job.Workload.Fresh = plan.target.Unsupported.Conflict
 
-	// Earlier runs on the same users have created users too. A random offset avoids theirs.
+	// Earlier runs wrote to the same users. A random offset keeps this run's values distinct from theirs.
 	if !job.Load {
 		job.Workload.Numbers = rand.Uint64() >> 28
 	}

@@ -33,7 +33,8 @@ type Command struct {
 }
 
 // Run injects the faults into a new cluster, one at a time, and reports their effects.
-func (c Command) Run(notice shutdown.Notice) error {
+func (flags Command) Run(notice shutdown.Notice) error {
+	c := flags
 	nodes := min(max(c.Nodes, 1), shard.MaxShards)
 	files, filesErr := limits.MaxOpenFiles()
 	connections, _, connectionsErr := limits.Connections(c.Connections, limits.FilesNeeded(nodes), files)

@@ -64,7 +64,8 @@ type overloadTarget struct {
 }
 
 // Run measures, prints and writes the report, and returns the verdict.
-func (c Command) Run(notice shutdown.Notice) error {
+func (flags Command) Run(notice shutdown.Notice) error {
+	c := flags
 	files, err := limits.MaxOpenFiles()
 	if err != nil {
 		return err
