@@ -12,37 +12,45 @@ type Clients struct {
 	ViewSubscriptions chan ViewSubscription
 	ConnEvents        chan ConnEvent
 	ConnStats         chan chan<- ConnStats
-	Scans             chan struct{} // has an element for each page that is being read from RocksDB
-	Pages             chan struct{} // has an element for each list that has a slot for a page
-	// has an element for each BufferUnit bytes of answers that wait for clients to read, beyond unreadOwn of each
-	Buffered      chan struct{}
-	LongResponses chan struct{} // has an element for each line of text under way whose answer may be long
+	Scans             chan struct{} // semaphore: pages being read from RocksDB
+	Pages             chan struct{} // semaphore: lists that may hold a page in memory
+	Buffered          chan struct{} // semaphore: BufferUnits of unsent responses beyond each connection's allowance
+	LongResponses     chan struct{} // semaphore: running text commands whose response may be long
 }
 
 const (
-	scansAtOnce = 8    // pages that are read from RocksDB at the same time
-	textsAtOnce = 4    // lines of text with long answers
-	MaxInFlight = 1024 // requests of a connection that wait for an answer
-	// bytes of a page's frame: it is cut at wire.PageBytes, behind the user that goes beyond
-	MaxPageBytes      = wire.PageBytes + 64<<10
-	BufferUnit        = 64 << 10        // beyond that it takes its share of what all may, in steps of so many bytes
-	IdleTimeout       = 5 * time.Minute // a connection without a byte is closed
-	WriteStallTimeout = 2 * time.Second // without a byte that a client takes, its connection is closed
+	maxScans         = 8 // pages read from RocksDB concurrently
+	maxLongResponses = 4 // concurrent text commands with long responses
+
+	// MaxInFlight limits the requests of one connection that await a response.
+	MaxInFlight = 1024
+
+	// MaxPageBytes bounds a page's frame. A page ends after the user that takes it past wire.PageBytes.
+	MaxPageBytes = wire.PageBytes + 64<<10
+
+	// BufferUnit is the step in which connections draw on the shared budget for unsent responses.
+	BufferUnit = 64 << 10
+
+	// IdleTimeout is how long a connection may send nothing before it is closed.
+	IdleTimeout = 5 * time.Minute
+
+	// WriteStallTimeout is how long a write may make no progress before its connection is closed.
+	WriteStallTimeout = 2 * time.Second
 )
 
 // Conn is an accepted wire-protocol connection. Out has room for a response to every request that Slots admits, so
 // responders never block on a slow client.
 type Conn struct {
 	Raw   net.Conn
-	Codec wire.Codec // of the version that was agreed on
-	Peer  int        // the node that dialled, -1 for a gateway
+	Codec wire.Codec // for the negotiated protocol version
+	Peer  int        // number of the node that dialled, or -1 for a gateway
 	Store uint64     // member id of that node's store
-	// one slot: its process, until it has shown on this connection that it takes part
+	// Unconfirmed holds the peer's process until its first Raft message or lease ping shows that it participates.
 	Unconfirmed chan PeerProcess
 	Out         chan Responses
-	Slots       chan struct{}
-	Pages       chan struct{} // as that of the node, for this connection alone
-	Done        chan struct{} // closed when nothing is written any more
+	Slots       chan struct{} // semaphore: requests in flight
+	Pages       chan struct{} // like Clients.Pages, for this connection only
+	Done        chan struct{} // closed when the sender has exited
 }
 
 // Responses is a message, or encoded frames that complete Count requests.
@@ -50,13 +58,13 @@ type Responses struct {
 	Message *wire.Message
 	Frames  []byte
 	Count   int
-	Sent    chan<- struct{} // of a page, for which there is a slot: closed when it has left; nil for everything else
+	Sent    chan<- struct{} // list pages only: closed once the page is written
 }
 
 // Deliver queues responses without blocking. If the queue is full, it closes the connection.
-func Deliver(conn *Conn, a Responses) {
+func Deliver(conn *Conn, r Responses) {
 	select {
-	case conn.Out <- a:
+	case conn.Out <- r:
 	default:
 		conn.Raw.Close()
 	}
@@ -82,16 +90,15 @@ type ConnInfo struct {
 	Caller   string `json:"caller,omitempty"`
 }
 
-// ConnEvent is a connection that was opened, became known, or was closed.
+// ConnEvent reports that a connection was opened, identified or closed.
 type ConnEvent struct {
 	Raw        net.Conn
 	Info       ConnInfo
 	Closed     bool
-	SlowReason string // why it is closed whose answers are not read; "" if that is not so
+	SlowReason string // set if the connection is closed because its client does not read
 }
 
-// ConnStats is what the connection registry knows: the connections that are open, and how many were closed because
-// their answers were not read.
+// ConnStats lists the open connections, and counts those closed for not reading their responses.
 type ConnStats struct {
 	Open       []ConnInfo
 	ClosedSlow int

@@ -5,39 +5,44 @@ import (
 	"tandem/shard/views"
 )
 
-// Origin is the cluster that this node's store belongs to: the member ids by node that it was bootstrapped with, and
-// its incarnation; both are empty until they are known, when Known is closed. They never change after that.
+// Origin identifies the cluster that this node's store belongs to: its founding member ids, by node, and its
+// incarnation. Both are empty until Known is closed, and never change afterwards.
 type Origin struct {
 	Founders    []uint64
 	Incarnation [16]byte
 	Known       chan struct{}
 }
 
-// LoadOrigin returns the origin in a one-slot channel, and puts it back.
+// LoadOrigin returns the current origin from its cell.
 func LoadOrigin(cell chan Origin) Origin {
-	at := <-cell
-	cell <- at
-	return at
+	origin := <-cell
+	cell <- origin
+	return origin
 }
 
 // RecordOrigin stores the origin from a cluster state, unless one is already known.
-func RecordOrigin(cell chan Origin, b views.State) {
-	at := <-cell
-	if len(at.Founders) == 0 {
-		at.Founders, at.Incarnation = views.Founders(b), b.Incarnation
-		if len(at.Founders) > 0 {
-			close(at.Known)
+func RecordOrigin(cell chan Origin, state views.State) {
+	origin := <-cell
+	if len(origin.Founders) == 0 {
+		origin.Founders = views.Founders(state)
+		origin.Incarnation = state.Incarnation
+		if len(origin.Founders) > 0 {
+			close(origin.Known)
 		}
 	}
-	cell <- at
+	cell <- origin
 }
 
 // Handshake returns this node's current handshake.
 func Handshake(node *Node) shard.Greeting {
-	at := <-node.Origin
-	node.Origin <- at
+	origin := <-node.Origin
+	node.Origin <- origin
+
 	g := node.Handshake
-	g.Incarnation, g.Founders = at.Incarnation, at.Founders
-	g.Member, g.Start = node.Member, node.Start.Number
+	g.Incarnation = origin.Incarnation
+	g.Founders = origin.Founders
+	g.Member = node.Member
+	g.Start = node.Start.Number
+
 	return g
 }

@@ -9,9 +9,8 @@ import (
 	"tandem/wire/proc"
 )
 
-// TestAStoreThatJoinsGreetsAgain: what was greeted while this node did not know its cluster yet ends when it does; its
-// greeting says so from then on.
-func TestAStoreThatJoinsGreetsAgain(t *testing.T) {
+// TestHandshakeGainsOrigin checks that learning the cluster closes Origin.Known and changes later handshakes.
+func TestHandshakeGainsOrigin(t *testing.T) {
 	members := []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}
 	wiring := NewWiring(Node{Config: config.Config{Name: "db-0"}, Layout: shard.Layout{Nodes: 3, Shards: 24},
 		Members: members})
@@ -20,19 +19,19 @@ func TestAStoreThatJoinsGreetsAgain(t *testing.T) {
 	RecordOrigin(wiring.Origin, views.State{})
 	select {
 	case <-early.Known:
-		t.Error("an empty state tells no cluster")
+		t.Error("an empty state set the origin")
 	default:
 	}
 	state := views.State{Members: stores, Incarnation: shard.Incarnation(stores, nil)}
 	RecordOrigin(wiring.Origin, state)
 	<-early.Known
-	// never another one
+	// A known origin is never replaced.
 	RecordOrigin(wiring.Origin, views.State{Members: []uint64{9<<16 | 1, 9<<16 | 2, 9<<16 | 3}, Incarnation: [16]byte{9}})
 	after := Handshake(&wiring.Node)
 	if before.Incarnation != [16]byte{} || after.Incarnation != state.Incarnation || len(after.Founders) != 3 {
 		t.Errorf("before %v, after %v", before.Incarnation, after.Incarnation)
 	}
-	// all but the name, which is its own, fits who knows none
+	// A handshake without an origin fits one with it. Only the name mismatches, as both are this node's.
 	if in, text := shard.Fits(before, after, ""); in != shard.OtherName {
 		t.Error(in, text)
 	}

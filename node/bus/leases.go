@@ -12,47 +12,53 @@ const leaseQueue = 256
 
 // LeaseLoop holds the channels of the lease session with one neighbour.
 type LeaseLoop struct {
-	// pings and answers of the neighbour, which are dropped when they do not fit, and broken links
-	In          chan LeaseEvent
-	Notices     chan []lease.Event   // of replicas
-	Disk        chan shard.DiskState // one slot, the newest wins
-	Reads       chan shard.DiskState // of reads of files; likewise
+	In          chan LeaseEvent      // pings and pongs (dropped when full), and broken links
+	Notices     chan []lease.Event   // from the replicas
+	Disk        chan shard.DiskState // one slot, newest wins: state of disk writes
+	Reads       chan shard.DiskState // one slot, newest wins: state of file reads
 	Commands    chan lease.EventKind // LeaveAsked, GoodbyeAsked
-	PeerLeaving chan chan<- bool     // whether the peer is leaving, too
-	Contact     chan PeerContact     // a cell, for the sessions with other neighbours and for the connections
+	PeerLeaving chan chan<- bool     // queries whether the peer is leaving, too
+	Contact     chan PeerContact     // a cell, read by the other lease sessions and by the links
 	States      <-chan views.State   // from the view service
 	Elected     <-chan struct{}      // from the view service
-	Probed      chan struct{}        // one slot, from the disk
+	Probed      chan struct{}        // one slot: a disk probe has completed
 }
 
 // NewLeaseLoop creates the channels of the lease session with a peer.
 func NewLeaseLoop(service *ViewService, peer int) *LeaseLoop {
-	return &LeaseLoop{Probed: make(chan struct{}, 1),
-		In: make(chan LeaseEvent, leaseQueue), Notices: make(chan []lease.Event, leaseQueue),
-		Contact: make(chan PeerContact, 1), Disk: make(chan shard.DiskState, 1), Reads: make(chan shard.DiskState, 1),
-		Commands: make(chan lease.EventKind, 4), PeerLeaving: make(chan chan<- bool),
-		States: service.States[peer], Elected: service.Elected[peer]}
+	return &LeaseLoop{
+		In:          make(chan LeaseEvent, leaseQueue),
+		Notices:     make(chan []lease.Event, leaseQueue),
+		Disk:        make(chan shard.DiskState, 1),
+		Reads:       make(chan shard.DiskState, 1),
+		Commands:    make(chan lease.EventKind, 4),
+		PeerLeaving: make(chan chan<- bool),
+		Contact:     make(chan PeerContact, 1),
+		States:      service.States[peer],
+		Elected:     service.Elected[peer],
+		Probed:      make(chan struct{}, 1),
+	}
 }
 
-// PeerContact is how well a neighbour has been answering pings.
+// PeerContact describes how promptly a neighbour has been responding to pings.
 type PeerContact struct {
-	RespondedAt int64 // lease.AnsweredAt
-	Slack       time.Duration
+	RespondedAt int64         // see lease.AnsweredAt
+	Slack       time.Duration // extends timeouts under load
 }
 
-// TimeoutSlack returns by how much a node's timeouts are extended; handle is nil for a node that is no neighbour.
-func TimeoutSlack(handle *LeaseLoop) time.Duration {
-	if handle == nil {
+// TimeoutSlack returns how much to extend the timeouts for a peer. The loop is nil if the peer is not a neighbour.
+func TimeoutSlack(loop *LeaseLoop) time.Duration {
+	if loop == nil {
 		return 0
 	}
 
-	heard := <-handle.Contact
-	handle.Contact <- heard
+	contact := <-loop.Contact
+	loop.Contact <- contact
 
-	return heard.Slack
+	return contact.Slack
 }
 
-// LeaseEvent is an event for a lease session; Conn is the connection by which a ping came.
+// LeaseEvent is an event for a lease session. For a ping, Conn is the connection to respond on.
 type LeaseEvent struct {
 	Event lease.Event
 	Conn  *Conn

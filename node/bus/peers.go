@@ -12,17 +12,17 @@ import (
 // Peers holds the channels of the loops that deal with other nodes. Slices are indexed by node number.
 type Peers struct {
 	Links      []*Link      // nil for this node
-	Leases     []*LeaseLoop // nil where no shard is shared with the node
+	Leases     []*LeaseLoop // nil for nodes that share no shard with this one
 	Views      *ViewService
-	Names      []proc.Names // where the node is dialled
+	Names      []proc.Names // addresses to dial
 	Rejected   chan Rejection
-	Rejections chan chan<- Rejections // asks who is refused, and why
+	Rejections chan chan<- Rejections // queries the current rejections
 }
 
 const (
 	linkQueue        = 1 << 13
 	urgentQueue      = 256
-	CatchUpQueueSize = 4 * shard.MaxShards // what replicas may ask for and say of repairs, by two streams
+	CatchUpQueueSize = 4 * shard.MaxShards // room for all replicas' requests and repair reports on two streams
 )
 
 // MaxRelayed limits the pending requests relayed to a peer. It is below MaxInFlight, so the peer always reads the
@@ -32,22 +32,29 @@ const MaxRelayed = MaxInFlight / 2
 // Link holds the channels of the connections to one peer.
 type Link struct {
 	Out         chan []Outbound
-	Urgent      chan *wire.Message // pings: what does not fit is dropped
+	Urgent      chan *wire.Message // lease pings; dropped when full
 	Break       chan uint64        // one slot: number of a stream that must end
-	Opened      chan struct{}      // one slot: a connection for data has begun
-	Connected   chan struct{}      // one slot, full while the connection for data is up
-	CatchUps    chan CatchUp       // backups that are to be fed, and what becomes of that
-	QueueDelay  chan int64         // one slot: the most ns that a ping was held up by data before it, lately
+	Opened      chan struct{}      // one slot: the data connection was established
+	Connected   chan struct{}      // one slot, full while the data connection is up
+	CatchUps    chan CatchUp       // requests to the catch-up loop
+	QueueDelay  chan int64         // one slot: longest recent delay of a ping behind data, in ns
 	Relays      chan Relay         // requests for shards that the peer leads
-	RelayEvents chan RelayEvent    // what becomes of them
+	RelayEvents chan RelayEvent    // responses and connection changes, for the relay
 }
 
-// NewLink makes what the loops of a link share.
+// NewLink creates the channels of a link.
 func NewLink() *Link {
-	return &Link{Out: make(chan []Outbound, linkQueue), Urgent: make(chan *wire.Message, urgentQueue),
-		Break: make(chan uint64, 1), Opened: make(chan struct{}, 1), QueueDelay: make(chan int64, 1),
-		CatchUps: make(chan CatchUp, CatchUpQueueSize), Relays: make(chan Relay, MaxRelayed),
-		RelayEvents: make(chan RelayEvent, MaxRelayed), Connected: make(chan struct{}, 1)}
+	return &Link{
+		Out:         make(chan []Outbound, linkQueue),
+		Urgent:      make(chan *wire.Message, urgentQueue),
+		Break:       make(chan uint64, 1),
+		Opened:      make(chan struct{}, 1),
+		Connected:   make(chan struct{}, 1),
+		CatchUps:    make(chan CatchUp, CatchUpQueueSize),
+		QueueDelay:  make(chan int64, 1),
+		Relays:      make(chan Relay, MaxRelayed),
+		RelayEvents: make(chan RelayEvent, MaxRelayed),
+	}
 }
 
 // BreakLink asks the link to end a stream.
@@ -69,30 +76,29 @@ type Outbound struct {
 type CatchUp struct {
 	Shard    int
 	Effect   replica.Effect
-	Version  uint64   // of the protocol on its stream
-	Ages     []uint64 // of the request ids, as replica.AgesOf returns them
-	MaxBytes int      // bytes that its next piece may have, beside one user more (shard.NextPiece)
+	Version  uint64   // protocol version of the stream
+	Ages     []uint64 // ages of the request ids; see replica.AgesOf
+	MaxBytes int      // size of the next chunk, which one user may exceed; see shard.NextPiece
 }
 
-// Relay is a request for a shard that the peer leads, to be passed on by a stream.
+// Relay is a request to forward on a stream, because the peer leads its shard.
 type Relay struct {
 	Stream  uint64
 	Request *replica.Event
 }
 
-// RelayEventKind is what a relay hears of.
+// RelayEventKind is the kind of a RelayEvent.
 type RelayEventKind uint8
 
 const (
-	StreamUp RelayEventKind = iota + 1 // Stream, with Offset
+	StreamUp RelayEventKind = iota + 1 // sets Stream and Offset
 	StreamDown
-	ClockSampled     // by Stream: Offset
-	ResponseReceived // Answer, from the peer
+	ClockSampled     // sets Stream and Offset
+	ResponseReceived // sets Response
 	BecameLeader     // this node has become the leader of Shard
 )
 
-// RelayEvent is what becomes of requests that are passed on. Offset is how many ns the peer's clock is at least ahead
-// of ours.
+// RelayEvent is an event for the relay loop. Offset is a lower bound, in ns, on how far the peer's clock is ahead.
 type RelayEvent struct {
 	Kind     RelayEventKind
 	Stream   uint64
@@ -106,16 +112,16 @@ type Rejection struct {
 	Peer        string // role and name of the other side
 	Mismatch    shard.Misfit
 	Text        string
-	ByPeer      bool // the other side refuses this node
+	ByPeer      bool // the other side rejected this node
 	At          time.Time
 	LoggedAt    time.Time
-	SinceLogged int // of the same kind since it was said
+	SinceLogged int // rejections of this peer since LoggedAt
 }
 
 // Rejections lists the current rejections.
 type Rejections struct {
-	Reasons  map[string]string // by the other side, with the misfit
-	Replaced string            // what another node says that has another store in this one's place; "" if none does
+	Reasons  map[string]string // mismatch and detail, by peer
+	Replaced string            // a peer's report that this store was replaced, or empty
 }
 
 // RecordRejection reports a rejection without blocking. It may be dropped, since rejected peers retry.

@@ -4,20 +4,25 @@ import (
 	"time"
 )
 
-// Purges is where the loops that take part in a purge are reached.
+// Purges holds the channels of the loops that take part in a purge. Reply channels need one slot.
 type Purges struct {
 	Requests chan PurgeRequest
-	Status   chan PurgeStatus   // a cell, so that STATUS waits for no disk
-	Retire   chan chan<- error  // to the pruning loop: reuse no segment until the WAL is sealed; one slot
-	Seal     chan chan<- uint64 // to the disk loop: see SealWAL; one slot
+	Status   chan PurgeStatus   // a cell, so that STATUS never waits for the disk
+	Retire   chan chan<- error  // to the pruning loop: reuse no segment until the WAL is sealed
+	Seal     chan chan<- uint64 // to the WAL loop; see SealWAL
 }
 
-// NewPurges makes the channels of a Purges.
+// NewPurges creates the channels for purges.
 func NewPurges() Purges {
 	status := make(chan PurgeStatus, 1)
 	status <- PurgeStatus{}
 
-	return Purges{make(chan PurgeRequest), status, make(chan chan<- error), make(chan chan<- uint64)}
+	return Purges{
+		Requests: make(chan PurgeRequest),
+		Status:   status,
+		Retire:   make(chan chan<- error),
+		Seal:     make(chan chan<- uint64),
+	}
 }
 
 // PurgeRequest asks for a purge that starts after the first request with its id. The reply has one slot.
@@ -33,14 +38,14 @@ type PurgeReport struct {
 	NotCovered []string `json:"notCovered,omitempty"` // paths that may hold deleted users
 }
 
-// PurgeStatus is what STATUS shows of purges.
+// PurgeStatus is the purge section of STATUS.
 type PurgeStatus struct {
-	PurgedUpTo time.Time `json:"purgedUpTo,omitzero"` // nothing that was deleted before is in a file
-	Step       string    `json:"step,omitempty"`      // of the purge that is running
-	Error      string    `json:"error,omitempty"`     // of the last one
+	PurgedUpTo time.Time `json:"purgedUpTo,omitzero"` // no file holds data deleted before this time
+	Step       string    `json:"step,omitempty"`      // current step of the running purge
+	Error      string    `json:"error,omitempty"`     // why the last purge failed
 }
 
-// QueryPurgeStatus returns what STATUS shows of purges.
+// QueryPurgeStatus returns the current purge status.
 func QueryPurgeStatus(storage *Storage) PurgeStatus {
 	status := <-storage.Purges.Status
 	storage.Purges.Status <- status
@@ -48,8 +53,8 @@ func QueryPurgeStatus(storage *Storage) PurgeStatus {
 	return status
 }
 
-// SealWAL ends the WAL's current segment and has all up to there flushed to table files. It returns the number of that
-// segment. None up to it will be reused, nor kept for an absent backup. Error: the spare could not be removed.
+// SealWAL closes the current WAL segment, requests a flush of everything up to it, and returns its number. No segment
+// up to that one will be reused, or kept for an absent backup. An error means that the spare segment was not removed.
 func SealWAL(storage *Storage) (uint64, error) {
 	retired := make(chan error, 1)
 	storage.Purges.Retire <- retired

@@ -4,7 +4,7 @@ import (
 	"tandem/shard"
 )
 
-// RoleNames names what a replica is, by whether its node leads the shard.
+// RoleNames maps whether a node leads a shard to the name of its replica's role.
 var RoleNames = map[bool]string{true: "leader", false: "backup"}
 
 // ShardsOf returns the shards of which a node holds a replica.
@@ -16,15 +16,16 @@ func ShardsOf(l shard.Layout, node int) []int {
 			held = append(held, s)
 		}
 	}
+
 	return held
 }
 
 // PeerOf returns the node that holds the other replica of a shard.
 func PeerOf(l shard.Layout, s, self int) int {
-	first := s % l.Nodes // as shard.Pair says
+	first := s % l.Nodes // same placement as shard.Pair
 	return first + (first+1)%l.Nodes - self
 }
 
-// InRequestWindow tells whether a request id of a stamp, in ns on the node's clock, may still be sent again. A stamp after now
-// was made before the machine restarted, when every deadline of then was over.
+// InRequestWindow reports whether a request id stamped at stamp, in ns on the node's clock, may still be retried. A
+// stamp after now predates a reboot, so its deadline has passed.
 func InRequestWindow(stamp, now int64) bool { return stamp <= now && stamp > now-shard.RememberFor }

@@ -11,50 +11,53 @@ import (
 
 // Storage holds the store and the channels of the loops that write to it.
 type Storage struct {
-	DB    store.DB
-	Marks map[int]shard.Mark // of damage, by shard, as they were at the start
-	// it was opened past files that cannot be read, and is to be opened anew when these are gone
-	Lenient    bool
-	Corruption chan CorruptionReport // has room for every shard, so that a replica never waits for the file of marks
-	Disk       chan []store.Part
-	Fetches    chan []Fetch          // users that are to be read from files
-	RocksDB    chan RocksDBWork      // what the log has and the tables are to get
-	Priority   chan int              // shards of which they are to get it next
-	Written    chan []StoredPosition // one slot: up to where they have each shard
-	Flushed    chan uint64           // one slot: up to which batch they have all in files
-	// one slot: why they could not be written to, which ends the writing of this process
-	RocksDBFailed  chan error
-	Synced         chan store.SyncNote // one slot, the newest wins: the last batch that was synced
-	ClosedSegments chan Segment        // the segments of the WAL that are no longer written to
-	DiskHealth     chan DiskReport
-	Probes         chan chan<- struct{}  // whom to tell when an empty batch is synced; a slot for each neighbour
-	PeerFaster     chan struct{}         // one slot: a neighbour's disk is faster than this one
-	DiskStats      chan chan<- DiskStats // asks how the disk's writes went
-	IndexUpdates   chan IndexUpdate
-	IndexLookups   chan IndexLookup
-	Purges         Purges
-	WALHolds       chan WALHold // what repairs need of the WAL
+	DB      store.DB
+	Marks   map[int]shard.Mark // corruption marks at start-up, by shard
+	Lenient bool               // the store was opened despite unreadable files; reopen it once they are gone
+
+	Corruption chan CorruptionReport // has room for every shard, so a replica never waits for the marks file
+	Disk       chan []store.Part     // writes for the WAL
+	Fetches    chan []Fetch          // users to read from files
+
+	RocksDB       chan RocksDBWork      // WAL batches to apply to RocksDB
+	Priority      chan int              // shards whose writes to apply first
+	Written       chan []StoredPosition // one slot: how far RocksDB has each shard
+	Flushed       chan uint64           // one slot: the last batch that RocksDB has flushed to files
+	RocksDBFailed chan error            // one slot: a write error, after which this process writes no more
+
+	Synced         chan store.SyncNote // one slot, newest wins: the last synced batch
+	ClosedSegments chan Segment        // WAL segments that are complete
+
+	DiskHealth chan DiskReport
+	Probes     chan chan<- struct{}  // requests to sync an empty batch and signal; one slot per neighbour
+	PeerFaster chan struct{}         // one slot: a neighbour's disk is faster than this one
+	DiskStats  chan chan<- DiskStats // queries the write statistics
+
+	IndexUpdates chan IndexUpdate
+	IndexLookups chan IndexLookup
+	Purges       Purges
+	WALHolds     chan WALHold // parts of the WAL that repairs need
 }
 
 const (
-	DiskRetryInterval = 250 * time.Millisecond // between two looks at a disk that refuses writes
-	RocksDBQueueSize  = 16                     // batches that wait while others are written
+	DiskRetryInterval = 250 * time.Millisecond // between retries on a disk that rejects writes
+	RocksDBQueueSize  = 16                     // batches queued for RocksDB
 )
 
-// Fetch is a request whose user must be read from a file, with the store as the loop of its replica has it.
+// Fetch is a request whose user must be read from a file. DB is the replica loop's current store.
 type Fetch struct {
 	Event    *replica.Event
 	DB       store.DB
-	Deadline int64 // ns on the node's clock: when its reading must have begun
+	Deadline int64 // the read must start by then, in ns on the node's clock
 }
 
 // RocksDBWork is a WAL batch to apply to RocksDB, or a request to flush its memtables.
 type RocksDBWork struct {
-	DB       store.DB     // as it is from now on
-	Parts    []store.Part // of a batch that they may get later
-	Batch    []byte       // that they get at once, behind all that waits
-	Sequence uint64       // of the batch
-	Done     chan<- error // told when they have what they get at once; nil if nobody waits
+	DB       store.DB     // the store to use from now on
+	Parts    []store.Part // writes that may be applied later
+	Batch    []byte       // applied immediately, after all queued writes
+	Sequence uint64       // WAL sequence of the batch
+	Done     chan<- error // optional: receives the result of the immediate work
 	Flush    bool
 }
 
@@ -63,6 +66,7 @@ func AwaitRocksDB(storage *Storage, work RocksDBWork) error {
 	done := make(chan error, 1)
 	work.Done = done
 	storage.RocksDB <- work
+
 	return <-done
 }
 
@@ -70,30 +74,30 @@ func AwaitRocksDB(storage *Storage, work RocksDBWork) error {
 func PrioritizeShard(storage *Storage, s int) {
 	select {
 	case storage.Priority <- s:
-	default: // it is due after maxBacklogDelay
+	default: // the RocksDB loop applies them after its usual delay
 	}
 }
 
-// CorruptionReport tells the loop of the marks that a copy of a shard is damaged, or that it is dropped with its files.
+// CorruptionReport reports that a shard's copy is corrupt, or that it was dropped with its files.
 type CorruptionReport struct {
 	Shard   int
 	Mark    shard.Mark
 	Dropped bool
-	Done    chan<- int // told how many marks are left, when the file says so; nil if nobody waits
+	Done    chan<- int // optional: receives the number of remaining marks once the file is written
 }
 
-// Segment is a segment of the WAL that is no longer written to, and what the header of the next one says.
+// Segment describes a closed WAL segment, partly from the next segment's header.
 type Segment struct {
 	Number   uint64
 	Last     uint64 // sequence of its last batch
 	Bytes    int64
-	ClosedAt int64  // when the next one was begun, in ns on the node's clock
-	Flushed  uint64 // the tables have all batches up to it
+	ClosedAt int64  // when the next segment was started, in ns on the node's clock
+	Flushed  uint64 // RocksDB has flushed all batches up to this sequence
 	Sealed   bool   // a purge closed it
 	Retired  bool   // a purge removes it: its file is not reused, and it is not kept for an absent backup
 }
 
-// NotifySegmentClosed says that a segment of the log is no longer written to, if the log was in another one before.
+// NotifySegmentClosed reports a closed segment if the WAL moved to a new one between before and after.
 func NotifySegmentClosed(storage *Storage, before, after store.LogState, now int64) {
 	if before.Segment != after.Segment {
 		storage.ClosedSegments <- Segment{Number: before.Segment, Last: before.Sequence, Bytes: before.Bytes,
@@ -107,21 +111,21 @@ type WALHold struct {
 	Hold shard.LogHold
 }
 
-// IndexUpdate is how far some shards' logs had come when the WAL had reached a sequence.
+// IndexUpdate records the log positions of some shards at a WAL sequence.
 type IndexUpdate struct {
 	Sequence  uint64
 	Positions []StoredPosition
 }
 
-// IndexLookup asks from which WAL sequence on the log of a shard must be read to find an LSN; 0 is its beginning.
+// IndexLookup asks for the WAL sequence from which to read to find a shard's LSN. A reply of 0 means the beginning.
 type IndexLookup struct {
 	Shard int
 	LSN   uint64
 	Reply chan<- uint64
 }
 
-// DiskLoop is a loop that requests wait for while it touches files. The loops for pruning, sync notes and marks are not
-// among them: a request waits for those only by way of the WAL's loop.
+// DiskLoop identifies a loop whose file I/O blocks requests. The loops for pruning, sync notes and marks are not
+// included: they delay a request only through the WAL loop.
 type DiskLoop int
 
 const (
@@ -130,22 +134,22 @@ const (
 	NumDiskLoops
 )
 
-// DiskReport says that a loop begins a turn, that it waits for work (the zero Turn), or why the disk refuses writes.
+// DiskReport reports that a loop starts a turn of work, that it is idle (the zero Turn), or why the disk rejects writes.
 type DiskReport struct {
 	Loop        DiskLoop
 	Turn        shard.DiskTurn
-	Took        int64 // ns, of the write that the previous turn has done; 0 if it did none
-	Entries     int   // writes of users in it
-	Bytes       int64 // of the WAL
-	FullChanged bool  // Full counts, and nothing else
+	Took        int64 // duration in ns of the previous turn's write, or 0 if it wrote nothing
+	Entries     int   // user writes in that write
+	Bytes       int64 // WAL bytes
+	FullChanged bool  // only Full is valid in this report
 	Full        string
 }
 
-// DiskStats are what is known of the disk's writes since the start.
+// DiskStats holds the statistics of disk writes since start-up.
 type DiskStats struct {
-	Seconds, Entries histogram.Histogram // of a synced write of the log, with the tables' memory
+	Seconds, Entries histogram.Histogram // per synced WAL write, including the memtable update
 	Bytes            int64
 	State            shard.DiskState
 	Full             string
-	Blocked          time.Duration // for how long requests have waited for the write in flight
+	Blocked          time.Duration // how long requests have waited for the write in flight
 }

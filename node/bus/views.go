@@ -5,44 +5,54 @@ import (
 	"tandem/shard/views"
 )
 
-const mailQueue = 1 << 10 // messages of view services that wait, in and out
+const raftQueue = 1 << 10 // Raft messages queued in each direction
 
 // ViewService holds the channels of the view service. Except on Connections and Inspect, senders never block: Raft
 // messages, proposals and joins are dropped when a queue is full, and repeated.
 type ViewService struct {
-	In chan []byte // messages of other nodes' view services
-	// repeated every 20 ms, and when Elected says so, until the cluster state shows the outcome
+	In chan []byte // Raft messages from other nodes
+	// Proposals are repeated every 20 ms, and after an election, until the cluster state shows the outcome.
 	Proposals chan []shard.Proposal
-	Joins     chan PeerProcess // of members and of stores that are none
-	// connections to other nodes that stand or broke: whoever tells waits, as nothing is sent before it is known
+	Joins     chan PeerProcess // from members and from stores that are not members
+	// Connections is unbuffered, because nothing may be sent on a connection before the service knows of it.
 	Connections chan PeerConnection
-	Unhealthy   chan string // one slot, the newest wins: why the disk is slow or full, "" while it is healthy
+	Unhealthy   chan string // one slot, newest wins: why the disk is slow or full, or ""
 	Inspect     chan chan<- ViewsReport
 
-	Out     []chan []byte      // by node, for its view service; the link there empties it
-	States  []chan views.State // one slot each, the newest wins: one for each loop that follows the views
+	Out     []chan []byte      // Raft messages by destination, drained by the control connection
+	States  []chan views.State // one per subscribing loop; one slot, newest wins
 	Elected []chan struct{}    // one slot each: there is a new Raft leader
-	Saved   chan struct{}      // from the disk, one slot
-	Initial views.Service      // what the loop starts with
+	Saved   chan struct{}      // one slot: the WAL loop has saved the Raft state
+	Initial views.Service      // the loop's initial state
 }
 
-// NewViewService makes the channels for a view service, with followers loops that are told of cluster states and
-// elections.
-func NewViewService(c views.Service, followers int) *ViewService {
-	d := &ViewService{In: make(chan []byte, mailQueue), Proposals: make(chan []shard.Proposal, 64),
-		Joins: make(chan PeerProcess, 16), Connections: make(chan PeerConnection), Unhealthy: make(chan string, 1),
-		Inspect: make(chan chan<- ViewsReport), Saved: make(chan struct{}, 1), Initial: c}
-	for range c.Layout.Nodes {
-		d.Out = append(d.Out, make(chan []byte, mailQueue))
+// NewViewService creates the channels of a view service that reports cluster states and elections to a number of
+// subscribing loops.
+func NewViewService(initial views.Service, subscribers int) *ViewService {
+	service := &ViewService{
+		In:          make(chan []byte, raftQueue),
+		Proposals:   make(chan []shard.Proposal, 64),
+		Joins:       make(chan PeerProcess, 16),
+		Connections: make(chan PeerConnection),
+		Unhealthy:   make(chan string, 1),
+		Inspect:     make(chan chan<- ViewsReport),
+		Saved:       make(chan struct{}, 1),
+		Initial:     initial,
 	}
-	for range followers {
-		d.States, d.Elected = append(d.States, make(chan views.State, 1)), append(d.Elected, make(chan struct{}, 1))
+
+	for range initial.Layout.Nodes {
+		service.Out = append(service.Out, make(chan []byte, raftQueue))
 	}
-	return d
+	for range subscribers {
+		service.States = append(service.States, make(chan views.State, 1))
+		service.Elected = append(service.Elected, make(chan struct{}, 1))
+	}
+
+	return service
 }
 
-// PeerProcess is a process of a store that greets this node; without a start it is only there. One that Participates has
-// judged which start of its store this node knows.
+// PeerProcess is a peer's process that has contacted this node. Without a Start, it only shows that the store exists.
+// Participates means that the process has checked the start of its store that this node knows.
 type PeerProcess struct {
 	Member       uint64
 	Start        views.Start
@@ -58,19 +68,20 @@ type PeerConnection struct {
 	Checked chan<- struct{}
 }
 
-// ViewsReport is what the view service says about itself.
+// ViewsReport is the status of the view service.
 type ViewsReport struct {
 	State     views.State
 	Member    uint64 // this node's store
 	Lead      uint64 // member id of the Raft leader, 0 while none is known
 	Term      uint64
-	Unhealthy string        // why the node stays out of Raft; "" while it does not
-	Known     []views.Start // by node: the newest start of its member that is known here
+	Unhealthy string        // why the node stays out of Raft, or empty
+	Known     []views.Start // by node: the latest known start of its store
 }
 
-// InspectViews asks the view service how it is.
+// InspectViews returns the status of the view service.
 func InspectViews(peers *Peers) ViewsReport {
 	reply := make(chan ViewsReport, 1)
 	peers.Views.Inspect <- reply
+
 	return <-reply
 }

@@ -35,22 +35,22 @@ type Node struct {
 	Identity       store.Identity
 	Member         uint64         // member id of this node's store
 	Start          views.Start    // this process
-	FormerStarts   []uint64       // nonces of the starts before it that the store remembers, the newest first
-	Handshake      shard.Greeting // what this node says of itself, but for what changes; see greeting
-	Origin         chan Origin    // a cell with the cluster that this store belongs to; see LoadOrigin
-	Started        bool           // the loops run; until then only greetings are answered
-	Serving        chan struct{}  // closed when they do
+	FormerStarts   []uint64       // nonces of the store's earlier starts, newest first
+	Handshake      shard.Greeting // the constant part of the handshake; see Handshake
+	Origin         chan Origin    // a cell: this store's cluster; see LoadOrigin
+	Started        bool           // the loops are running; until then only handshakes are served
+	Serving        chan struct{}  // closed when the loops are running
 	Stopping       chan struct{}  // closed when this node begins to stop
-	FailingChecks  chan string    // a cell: what the node lacks; see lacks
-	Restart        chan string    // why this process must start anew in place
-	Fatal          chan Fatal     // why it must end, or set its store aside: one slot
+	FailingChecks  chan string    // a cell: the failing readiness checks
+	Restart        chan string    // why this process must re-execute itself
+	Fatal          chan Fatal     // one slot: why it must exit, or set its store aside
 	Log            *slog.Logger
 	Output         proc.Output        // where the log goes
-	SlowRequest    chan time.Duration // a cell: --slow-request as it was read last; nil while that is never read anew
+	SlowRequest    chan time.Duration // a cell: the current --slow-request; nil if it is never reloaded
 	Certs          certs.Source
-	InsecureReason string       // what strangers could do to this node; "" if nothing is known, or --insecure allows it
-	Current        chan *Wiring // a cell with the wiring that connections are served in
-	Events         watch.Hub    // what happens, for whoever watches
+	InsecureReason string       // what unauthenticated clients could do; empty with --insecure
+	Current        chan *Wiring // a cell: the wiring for new connections
+	Events         watch.Hub    // events for WATCH clients
 
 	OneReplica chan chan<- OneReplicaStatus // queries the loop that broadcasts views
 }
@@ -91,36 +91,59 @@ func NewWiring(node Node) *Wiring {
 	node.Current = make(chan *Wiring, 1)
 
 	w := &Wiring{
-		node,
-		Replicas{ByShard: make([]*ReplicaLoop, l.Shards)},
-		Storage{Corruption: make(chan CorruptionReport, l.Shards+1),
-			Disk:    make(chan []store.Part, 2*replica.MaxPending*l.Shards),
-			Fetches: make(chan []Fetch, 64), RocksDB: make(chan RocksDBWork, RocksDBQueueSize), Priority: make(chan int, 1<<10),
-			Flushed: make(chan uint64, 1), Written: make(chan []StoredPosition, 1), RocksDBFailed: make(chan error, 1),
-			Synced: make(chan store.SyncNote, 1), ClosedSegments: make(chan Segment, 1<<10),
-			Probes: make(chan chan<- struct{}, l.Nodes), PeerFaster: make(chan struct{}, 1),
-			DiskHealth: make(chan DiskReport,
-				64), DiskStats: make(chan chan<- DiskStats), IndexUpdates: make(chan IndexUpdate, 1<<10),
-			IndexLookups: make(chan IndexLookup), Purges: NewPurges(), WALHolds: make(chan WALHold, l.Nodes)},
-		Peers{Links: make([]*Link, l.Nodes), Leases: make([]*LeaseLoop, l.Nodes), Rejected: make(chan Rejection, 64),
-			Rejections: make(chan chan<- Rejections)},
-		Clients{ViewSubscriptions: make(chan ViewSubscription, 64), ConnEvents: make(chan ConnEvent, 64),
-			ConnStats: make(chan chan<- ConnStats), Scans: make(chan struct{}, scansAtOnce),
+		Node:     node,
+		Replicas: Replicas{ByShard: make([]*ReplicaLoop, l.Shards)},
+		Storage: Storage{
+			Corruption:     make(chan CorruptionReport, l.Shards+1),
+			Disk:           make(chan []store.Part, 2*replica.MaxPending*l.Shards),
+			Fetches:        make(chan []Fetch, 64),
+			RocksDB:        make(chan RocksDBWork, RocksDBQueueSize),
+			Priority:       make(chan int, 1<<10),
+			Written:        make(chan []StoredPosition, 1),
+			Flushed:        make(chan uint64, 1),
+			RocksDBFailed:  make(chan error, 1),
+			Synced:         make(chan store.SyncNote, 1),
+			ClosedSegments: make(chan Segment, 1<<10),
+			DiskHealth:     make(chan DiskReport, 64),
+			Probes:         make(chan chan<- struct{}, l.Nodes),
+			PeerFaster:     make(chan struct{}, 1),
+			DiskStats:      make(chan chan<- DiskStats),
+			IndexUpdates:   make(chan IndexUpdate, 1<<10),
+			IndexLookups:   make(chan IndexLookup),
+			Purges:         NewPurges(),
+			WALHolds:       make(chan WALHold, l.Nodes),
+		},
+		Peers: Peers{
+			Links:      make([]*Link, l.Nodes),
+			Leases:     make([]*LeaseLoop, l.Nodes),
+			Rejected:   make(chan Rejection, 64),
+			Rejections: make(chan chan<- Rejections),
+		},
+		Clients: Clients{
+			ViewSubscriptions: make(chan ViewSubscription, 64),
+			ConnEvents:        make(chan ConnEvent, 64),
+			ConnStats:         make(chan chan<- ConnStats),
+			Scans:             make(chan struct{}, maxScans),
+			LongResponses:     make(chan struct{}, maxLongResponses),
+
+			// Pages and other responses each get half of --buffered-mb.
 			Pages:    make(chan struct{}, max(1, c.BufferedMB<<19/MaxPageBytes)),
-			Buffered: make(chan struct{}, max(1, c.BufferedMB<<19/BufferUnit)), LongResponses: make(chan struct{}, textsAtOnce)},
+			Buffered: make(chan struct{}, max(1, c.BufferedMB<<19/BufferUnit)),
+		},
 	}
 	w.Current <- w
+
 	return w
 }
 
-// CurrentWiring returns the wiring that is in a cell.
+// CurrentWiring returns the wiring from its cell.
 func CurrentWiring(cell chan *Wiring) *Wiring {
 	w := <-cell
 	cell <- w
 	return w
 }
 
-// NodeName returns the name of a node by its number, "" if there is none of that number.
+// NodeName returns the name of node n, or "" if there is no such node.
 func NodeName(node *Node, n int) string {
 	if n < 0 || n >= len(node.Members) {
 		return ""
@@ -135,14 +158,16 @@ func FailingChecks(node *Node) string {
 	return text
 }
 
-// SlowRequestThreshold returns --slow-request as it was read last.
+// SlowRequestThreshold returns the current value of --slow-request.
 func SlowRequestThreshold(node *Node) time.Duration {
 	if node.SlowRequest == nil {
 		return node.Config.SlowRequest
 	}
-	now := <-node.SlowRequest
-	node.SlowRequest <- now
-	return now
+
+	threshold := <-node.SlowRequest
+	node.SlowRequest <- threshold
+
+	return threshold
 }
 
 // OneReplicaStatus is shard.OneReplica in STATUS and in the metrics.

@@ -6,7 +6,7 @@ import (
 	"tandem/wire"
 )
 
-// LeaseState returns how this node is, as its pings and pongs say.
+// LeaseState returns the state flags of a lease ping or pong.
 func LeaseState(fx *lease.Effect) (state uint8) {
 	if fx.Unhealthy {
 		state |= wire.IsUnhealthy
@@ -26,9 +26,11 @@ func LeaseState(fx *lease.Effect) (state uint8) {
 	if fx.Faster {
 		state |= wire.IsFaster
 	}
+
 	return state
 }
 
+// WireClaims converts lease claims to their wire form.
 func WireClaims(claims []lease.Claim) []wire.Claim {
 	list := make([]wire.Claim, len(claims))
 	for i, v := range claims {
@@ -37,6 +39,7 @@ func WireClaims(claims []lease.Claim) []wire.Claim {
 	return list
 }
 
+// Claims is the inverse of WireClaims.
 func Claims(claims []wire.Claim) []lease.Claim {
 	list := make([]lease.Claim, len(claims))
 	for i, v := range claims {
@@ -45,6 +48,7 @@ func Claims(claims []wire.Claim) []lease.Claim {
 	return list
 }
 
+// WireLastEntries converts the shards' last log positions to their wire form.
 func WireLastEntries(ends []lease.LastEntry) []wire.LastEntry {
 	list := make([]wire.LastEntry, len(ends))
 	for i, e := range ends {
@@ -53,6 +57,7 @@ func WireLastEntries(ends []lease.LastEntry) []wire.LastEntry {
 	return list
 }
 
+// LastEntries is the inverse of WireLastEntries.
 func LastEntries(ends []wire.LastEntry) []lease.LastEntry {
 	list := make([]lease.LastEntry, len(ends))
 	for i, e := range ends {

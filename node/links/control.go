@@ -45,9 +45,10 @@ func runControl(node *bus.Node, peers *bus.Peers, other int) {
 // knows. It returns once that start is checked, because a stale copy must send nothing (rule R23). Raft messages queued
 // earlier predate the check and are dropped.
 func beginControl(peers *bus.Peers, other int, known views.Start) {
-	for mail := peers.Views.Out[other]; len(mail) > 0; {
-		<-mail
+	for queue := peers.Views.Out[other]; len(queue) > 0; {
+		<-queue
 	}
+
 	checked := make(chan struct{})
 	peers.Views.Connections <- bus.PeerConnection{Node: other, Known: known, Up: true, Checked: checked}
 	<-checked
@@ -136,9 +137,11 @@ func readControl(e endpoint, failed chan<- error) {
 			failed <- err
 			return
 		}
+
 		if m.Kind != wire.LeasePong || session == nil {
 			continue
 		}
+
 		pong := lease.Event{Kind: lease.PongReceived, Store: c.Theirs.Member, At: m.At,
 			Unanswered: m.State&wire.IsUnanswered != 0, Claims: framing.Claims(m.Claims)}
 		select {

@@ -14,8 +14,7 @@ import (
 	"tandem/wire/peer"
 )
 
-// A peer that takes no data, as when it comes faster than the network carries it, is still pinged, and its promises are
-// heard.
+// TestLeasePingsPassData checks that lease pings and pongs get through while the data connection is blocked.
 func TestLeasePingsPassData(t *testing.T) {
 	link := &bus.Link{Out: make(chan []bus.Outbound, 1), Urgent: make(chan *wire.Message, 1), Break: make(chan uint64, 1)}
 	session := &bus.LeaseLoop{In: make(chan bus.LeaseEvent, 1), Contact: make(chan bus.PeerContact, 1)}
@@ -26,7 +25,7 @@ func TestLeasePingsPassData(t *testing.T) {
 			Views: &bus.ViewService{Out: []chan []byte{make(chan []byte, 1)}}}}
 	var far [2]net.Conn
 	for i, carry := range [...]func(endpoint) error{sendData, sendControl} {
-		near, other := net.Pipe() // without a buffer: what is not read is not taken
+		near, other := net.Pipe() // unbuffered: a write blocks until it is read
 		far[i], e.conn = other, peer.Conn{Raw: near, In: bufio.NewReader(near), Codec: wire.NewCodec()}
 		ended := make(chan struct{})
 		go func(e endpoint) {
@@ -34,7 +33,7 @@ func TestLeasePingsPassData(t *testing.T) {
 			close(ended)
 		}(e)
 		defer func() { near.Close(); other.Close(); <-ended }()
-		if i == 0 { // it is being written before there is a ping
+		if i == 0 { // block the data connection before the ping is sent
 			link.Out <- []bus.Outbound{{Stream: 1, Frames: make([]byte, 1<<20)}}
 			if _, err := other.Read(make([]byte, 1)); err != nil {
 				t.Fatal(err)
@@ -44,7 +43,7 @@ func TestLeasePingsPassData(t *testing.T) {
 	link.Urgent <- &wire.Message{Kind: wire.LeasePing, At: 7, Claims: []wire.Claim{{Shard: 3, Epoch: 2}}}
 	_ = far[1].SetDeadline(time.Now().Add(timeout))
 	in, m := bufio.NewReader(far[1]), &wire.Message{}
-	for m.Kind != wire.LeasePing { // its own pings may come first
+	for m.Kind != wire.LeasePing { // keep-alive pings may come first
 		body, err := wire.ReadFrame(in, nil)
 		if err == nil {
 			err = wire.NewCodec().Decode(m, body)

@@ -19,7 +19,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// lateConn is a connection whose read deadline has passed so many times before what is there can be read.
+// lateConn is a connection whose first reads time out, late times in all, before it returns data.
 type lateConn struct {
 	net.Conn
 	late *int
@@ -37,9 +37,9 @@ func (c lateConn) Read(b []byte) (int, error) {
 	return copy(b, c.data), nil
 }
 
-// A deadline that passed while this process stood still does not end a connection by which a frame has come; silence
-// does.
-func TestPauseIsNoSilence(t *testing.T) {
+// TestPauseDoesNotTimeOutConnection checks that a connection survives node expired deadline if a frame is waiting,
+// but not two.
+func TestPauseDoesNotTimeOutConnection(t *testing.T) {
 	frame := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Pong, Clock: 7})
 	for late, alive := range []bool{true, true, false} {
 		left := late
@@ -57,57 +57,56 @@ func TestPauseIsNoSilence(t *testing.T) {
 	}
 }
 
-// Where all nodes are stopped at once each loses the others: that is no warning.
-func TestALossWhileStoppingIsNoWarning(t *testing.T) {
+// TestLossWhileStoppingIsNotAWarning covers a cluster shutdown, in which every node loses its peers.
+func TestLossWhileStoppingIsNotAWarning(t *testing.T) {
 	for _, c := range []struct {
 		leaving bool
 		err     error
 		want    string
 	}{{false, io.EOF, "level=WARN"}, {false, errNotYet, "level=INFO"}, {true, io.EOF, "level=INFO"}} {
-		said, raw := bytes.Buffer{}, net.Conn(lateConn{})
-		one := bus.Node{Log: slog.New(slog.NewTextHandler(&said, nil)), Members: []proc.Member{{Name: "db-0"}},
+		logged, raw := bytes.Buffer{}, net.Conn(lateConn{})
+		node := bus.Node{Log: slog.New(slog.NewTextHandler(&logged, nil)), Members: []proc.Member{{Name: "db-0"}},
 			Stopping: make(chan struct{})}
 		if c.leaving {
-			close(one.Stopping)
+			close(node.Stopping)
 		}
-		closeConn(&endpoint{node: &one, conn: peer.Conn{Raw: raw}, closed: make(chan struct{})}, c.err)
-		if !strings.Contains(said.String(), c.want) {
-			t.Errorf("leaving: %v, %v: %q, expected %s", c.leaving, c.err, said.String(), c.want)
+		closeConn(&endpoint{node: &node, conn: peer.Conn{Raw: raw}, closed: make(chan struct{})}, c.err)
+		if !strings.Contains(logged.String(), c.want) {
+			t.Errorf("leaving: %v, %v: %q, expected %s", c.leaving, c.err, logged.String(), c.want)
 		}
 	}
 }
 
-// The loop that feeds backups learns for how long data has held up a ping, at most, beyond the minTrip answer.
-func TestPingsTellHowLongDataHoldsThemUp(t *testing.T) {
-	var answers []byte
+// TestPongsReportQueueDelay checks that the catch-up loop gets the longest round trip minus the shortest.
+func TestPongsReportQueueDelay(t *testing.T) {
+	var pongs []byte
 	for _, ago := range []time.Duration{time.Minute, time.Hour, time.Minute} {
-		answers = wire.NewCodec().AppendFrame(answers, &wire.Message{Kind: wire.Pong,
+		pongs = wire.NewCodec().AppendFrame(pongs, &wire.Message{Kind: wire.Pong,
 			ID: uint64(proc.Clock() - int64(ago))})
 	}
 	link := &bus.Link{RelayEvents: make(chan bus.RelayEvent, 3), QueueDelay: make(chan int64, 1)}
-	one, raw, failed := &bus.Node{Config: config.Config{PeerTimeout: time.Second}}, lateConn{late: new(int)}, make(chan error, 1)
-	readData(endpoint{node: one, replicas: &bus.Replicas{}, peers: &bus.Peers{Links: []*bus.Link{link}},
-		conn: peer.Conn{Raw: raw, In: bufio.NewReader(bytes.NewReader(answers)), Codec: wire.NewCodec()}}, failed)
+	node, raw, failed := &bus.Node{Config: config.Config{PeerTimeout: time.Second}}, lateConn{late: new(int)}, make(chan error, 1)
+	readData(endpoint{node: node, replicas: &bus.Replicas{}, peers: &bus.Peers{Links: []*bus.Link{link}},
+		conn: peer.Conn{Raw: raw, In: bufio.NewReader(bytes.NewReader(pongs)), Codec: wire.NewCodec()}}, failed)
 	if err := <-failed; !errors.Is(err, io.EOF) {
 		t.Fatal(err)
 	}
 	if queued := time.Duration(<-link.QueueDelay).Round(time.Minute); queued != time.Hour-time.Minute {
-		t.Errorf("held up for %v", queued)
+		t.Errorf("queue delay is %v", queued)
 	}
 }
 
-// A control connection that was refused, as the node had not opened its data, is dialled again when that for data is
-// back.
-func TestAPauseEndsWhenTheNodeHasOpened(t *testing.T) {
-	link, one := bus.NewLink(), &bus.Node{Log: slog.New(slog.DiscardHandler), Members: []proc.Member{{Name: "db-0"}}}
-	for range 2 { // the second time the first is still to be told
-		e := endpoint{node: one, replicas: &bus.Replicas{}, peers: &bus.Peers{Links: []*bus.Link{link}}}
+// TestDataConnectionEndsControlBackoff checks that the control loop redials as soon as the data connection is up.
+func TestDataConnectionEndsControlBackoff(t *testing.T) {
+	link, node := bus.NewLink(), &bus.Node{Log: slog.New(slog.DiscardHandler), Members: []proc.Member{{Name: "db-0"}}}
+	for range 2 { // the second signal must not block on the first
+		e := endpoint{node: node, replicas: &bus.Replicas{}, peers: &bus.Peers{Links: []*bus.Link{link}}}
 		e.conn.Mine.Founders = []uint64{1}
 		beginStream(&e)
 	}
 	e := &endpoint{delay: time.Hour, opened: link.Opened}
 	backOff(e, 0)
 	if e.delay != MaxRedialDelay {
-		t.Errorf("the next pause is %v", e.delay)
+		t.Errorf("the next delay is %v", e.delay)
 	}
 }

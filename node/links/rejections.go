@@ -3,6 +3,7 @@ package links
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -24,64 +25,82 @@ func RunRejections(node *bus.Node, peers *bus.Peers) {
 	for {
 		select {
 		case r := <-peers.Rejected:
-			now := time.Now()
-			isOver := func(_ string, old bus.Rejection) bool { return now.Sub(old.At) > max(rejectionTTL, logInterval) }
-			maps.DeleteFunc(known, isOver)
-			old, again := known[r.Peer]
-			if r.Mismatch == "" {
-				delete(known, r.Peer)
-				if again {
-					node.Log.Info("previously refused peer is now accepted", "peer", r.Peer)
-				}
-				continue
-			}
-			if !again && len(known) >= maxRejections {
-				continue
-			}
-
-			r.At = now
-			r.LoggedAt = old.LoggedAt
-			r.SinceLogged = old.SinceLogged + 1
-			if r.Mismatch != old.Mismatch || now.Sub(old.LoggedAt) > logInterval {
-				node.Log.Warn("a connection is refused", "peer", r.Peer, "reason", r.Mismatch, "detail", r.Text, "times",
-					r.SinceLogged)
-				r.LoggedAt, r.SinceLogged = now, 0
-			}
-			known[r.Peer] = r
-		case ask := <-peers.Rejections:
-			list, now := bus.Rejections{Reasons: map[string]string{}}, time.Now()
-			for _, peer := range slices.Sorted(maps.Keys(known)) {
-				r := known[peer]
-				if now.Sub(r.At) >= rejectionTTL {
-					continue
-				}
-				list.Reasons[peer] = string(r.Mismatch) + ": " + r.Text
-				if r.ByPeer && r.Mismatch == shard.OtherStore { // only a peer's rejection is about this store
-					list.Replaced = r.Text
-				}
-			}
-			ask <- list
+			trackRejection(node.Log, known, r)
+		case reply := <-peers.Rejections:
+			reply <- currentRejections(known)
 		}
 	}
+}
+
+// trackRejection updates known with the outcome of a handshake, and drops expired entries.
+func trackRejection(log *slog.Logger, known map[string]bus.Rejection, r bus.Rejection) {
+	now := time.Now()
+	expired := func(_ string, old bus.Rejection) bool { return now.Sub(old.At) > max(rejectionTTL, logInterval) }
+	maps.DeleteFunc(known, expired)
+
+	old, seen := known[r.Peer]
+	if r.Mismatch == "" {
+		delete(known, r.Peer)
+		if seen {
+			log.Info("previously rejected peer is now accepted", "peer", r.Peer)
+		}
+		return
+	}
+	if !seen && len(known) >= maxRejections {
+		return
+	}
+
+	r.At = now
+	r.LoggedAt = old.LoggedAt
+	r.SinceLogged = old.SinceLogged + 1
+	if r.Mismatch != old.Mismatch || now.Sub(old.LoggedAt) > logInterval {
+		log.Warn("handshake rejected", "peer", r.Peer, "reason", r.Mismatch, "detail", r.Text, "times", r.SinceLogged)
+		r.LoggedAt = now
+		r.SinceLogged = 0
+	}
+	known[r.Peer] = r
+}
+
+// currentRejections lists the rejections that are younger than rejectionTTL.
+func currentRejections(known map[string]bus.Rejection) bus.Rejections {
+	list := bus.Rejections{Reasons: map[string]string{}}
+	now := time.Now()
+
+	for _, name := range slices.Sorted(maps.Keys(known)) {
+		r := known[name]
+		if now.Sub(r.At) >= rejectionTTL {
+			continue
+		}
+
+		list.Reasons[name] = string(r.Mismatch) + ": " + r.Text
+		if r.ByPeer && r.Mismatch == shard.OtherStore { // only a peer's rejection is about this store
+			list.Replaced = r.Text
+		}
+	}
+
+	return list
 }
 
 // RecordDial reports the outcome of a dial to RunRejections and returns its error, as errPeer if the nodes are
 // incompatible. Network errors are not rejections and are returned unchanged.
 func RecordDial(node *bus.Node, peers *bus.Peers, other int, err error) error {
-	member, misfit := node.Members[other], peer.MisfitError{}
-	if err != nil && !errors.As(err, &misfit) {
+	var mismatch peer.MisfitError
+	if err != nil && !errors.As(err, &mismatch) {
 		return err
 	}
-	text := misfit.Text
-	if misfit.Refused {
+
+	member := node.Members[other]
+	text := mismatch.Text
+	if mismatch.Refused {
 		text = member.Name + " refuses this node: " + text
 	}
-	if err == nil || misfit.In != "" {
-		bus.RecordRejection(peers, bus.Rejection{Peer: "to node " + member.Name, Mismatch: misfit.In, Text: text,
-			ByPeer: misfit.Refused})
+	if err == nil || mismatch.In != "" {
+		bus.RecordRejection(peers, bus.Rejection{Peer: "to node " + member.Name, Mismatch: mismatch.In, Text: text,
+			ByPeer: mismatch.Refused})
 	}
+
 	switch {
-	case misfit.Refused:
+	case mismatch.Refused:
 		return fmt.Errorf("%w: %s", errPeer, text)
 	case err != nil:
 		return fmt.Errorf("%w at %s: %s", errPeer, member.Address, text)

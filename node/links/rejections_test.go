@@ -22,16 +22,16 @@ type countedLines struct{ n *atomic.Int64 }
 
 func (c countedLines) Write(b []byte) (int, error) { c.n.Add(1); return len(b), nil }
 
-// TestRefusalsAreToldAndBounded: STATUS has each side that is refused with the reason until it fits, the log has each
-// once in ten seconds and for each new reason, and names without end take no memory without end.
-func TestRefusalsAreToldAndBounded(t *testing.T) {
+// TestRejectionsAreReportedAndBounded checks that STATUS lists each rejected peer until it is accepted, that repeats
+// are not logged, and that the number of entries is bounded.
+func TestRejectionsAreReportedAndBounded(t *testing.T) {
 	lines := countedLines{&atomic.Int64{}}
 	members := []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}
 	wiring := bus.NewWiring(bus.Node{Config: config.Config{Name: "db-0"}, Layout: nodetest.Layout, Members: members,
 		Log: slog.New(slog.NewTextHandler(lines, nil))})
 	go RunRejections(&wiring.Node, &wiring.Peers)
 	known := bus.Rejections{}
-	ask := func() map[string]string {
+	query := func() map[string]string {
 		for len(wiring.Rejected) > 0 {
 			time.Sleep(time.Millisecond)
 		}
@@ -44,7 +44,7 @@ func TestRefusalsAreToldAndBounded(t *testing.T) {
 		wiring.Rejected <- bus.Rejection{Peer: "node db-1", Mismatch: shard.OtherRing, Text: "another order"}
 	}
 	wiring.Rejected <- bus.Rejection{Peer: "gateway x", Mismatch: shard.OtherIncarnation, Text: "foreign"}
-	if got := ask(); len(got) != 2 || got["node db-1"] != "ring: another order" ||
+	if got := query(); len(got) != 2 || got["node db-1"] != "ring: another order" ||
 		got["gateway x"] != "incarnation: foreign" {
 		t.Errorf("%v", got)
 	}
@@ -53,35 +53,35 @@ func TestRefusalsAreToldAndBounded(t *testing.T) {
 	}
 	wiring.Rejected <- bus.Rejection{Peer: "node db-1", Mismatch: shard.OtherLease, Text: "too long"}
 	wiring.Rejected <- bus.Rejection{Peer: "gateway x"}
-	if got := ask(); len(got) != 1 || !strings.HasPrefix(got["node db-1"], "lease: ") {
+	if got := query(); len(got) != 1 || !strings.HasPrefix(got["node db-1"], "lease: ") {
 		t.Errorf("%v", got)
 	}
-	for _, byPeer := range []bool{false, true} { // who refuses a store that was replaced is well itself
+	for _, byPeer := range []bool{false, true} { // rejecting a peer's store says nothing about ours
 		wiring.Rejected <- bus.Rejection{Peer: "node db-2", Mismatch: shard.OtherStore, Text: "replaced", ByPeer: byPeer}
-		if ask(); (known.Replaced == "replaced") != byPeer {
+		if query(); (known.Replaced == "replaced") != byPeer {
 			t.Errorf("refused by the other node %v: replaced %q", byPeer, known.Replaced)
 		}
 	}
 	for i := range 1000 {
 		wiring.Rejected <- bus.Rejection{Peer: fmt.Sprint("gateway ", i), Mismatch: shard.OtherName, Text: "?"}
 	}
-	if got := ask(); len(got) != maxRejections || got["node db-1"] == "" {
+	if got := query(); len(got) != maxRejections || got["node db-1"] == "" {
 		t.Errorf("%d are kept", len(got))
 	}
 }
 
-// TestWhatADialIsSaidToBe: a misfit of either side is an error of this node and a refusal, an answer that is neither
-// welcome nor misfit an error only, and a node that nobody reaches neither.
-func TestWhatADialIsSaidToBe(t *testing.T) {
+// TestRecordDial checks that a mismatch on either side is both errPeer and a rejection, that any other bad response
+// is only errPeer, and that a network error is neither.
+func TestRecordDial(t *testing.T) {
 	members := []proc.Member{{Name: "db-0", Address: "a:1"}, {Name: "db-1"}, {Name: "db-2"}}
 	wiring := bus.NewWiring(bus.Node{Config: config.Config{Name: "db-1"}, Layout: nodetest.Layout,
 		Members: members, Self: 1})
 	broken := errors.New("connection refused")
 	for _, c := range []struct {
-		came  error
-		text  string // of the error; "" for none
-		known bool
-		want  bus.Rejection
+		dialErr error
+		text    string // of the error; "" for none
+		known   bool
+		want    bus.Rejection
 	}{
 		{nil, "", true, bus.Rejection{Peer: "to node db-0"}},
 		{broken, "connection refused", false, bus.Rejection{}},
@@ -94,19 +94,19 @@ func TestWhatADialIsSaidToBe(t *testing.T) {
 		{peer.MisfitError{Text: "too many", Refused: true}, "wrong peer: db-0 refuses this node: too many", false,
 			bus.Rejection{}},
 	} {
-		err := RecordDial(&wiring.Node, &wiring.Peers, 0, c.came)
+		err := RecordDial(&wiring.Node, &wiring.Peers, 0, c.dialErr)
 		if text := fmt.Sprint(err); (err != nil || c.text != "") && text != c.text {
-			t.Errorf("%v: %v, expected %q", c.came, err, c.text)
+			t.Errorf("%v: %v, expected %q", c.dialErr, err, c.text)
 		}
-		if errors.Is(err, errPeer) != (err != nil && c.came != broken) {
-			t.Errorf("%v is of the wrong class: %v", c.came, err)
+		if errors.Is(err, errPeer) != (err != nil && c.dialErr != broken) {
+			t.Errorf("%v is of the wrong class: %v", c.dialErr, err)
 		}
 		if n := len(wiring.Rejected); c.known != (n == 1) || n > 1 {
-			t.Fatalf("%v: %d refusals", c.came, n)
+			t.Fatalf("%v: %d rejections", c.dialErr, n)
 		}
 		if c.known {
 			if got := <-wiring.Rejected; got != c.want {
-				t.Errorf("%v: %+v, expected %+v", c.came, got, c.want)
+				t.Errorf("%v: %+v, expected %+v", c.dialErr, got, c.want)
 			}
 		}
 	}

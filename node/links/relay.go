@@ -16,43 +16,48 @@ func runRelay(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, peer int
 
 	waiting := map[uint64]bus.Relay{} // by request id on the link
 	var stream uint64                 // 0 while disconnected
-	var offset int64                  // ns that the peer's clock is at least ahead
-	var last uint64                   // the last request id
+	var offset int64                  // lower bound on how far the peer's clock is ahead, in ns
+	var lastID uint64
 
 	for {
 		select {
 		case r := <-link.Relays:
 			code := wire.NotLeader
 			if r.Stream == stream {
-				last++
-				code = forward(link, waiting, r, last, offset)
+				lastID++
+				code = forward(link, waiting, r, lastID, offset)
 			}
 			if code != 0 {
 				text := name + " leads the shard, but the request cannot be relayed now"
 				respond(r, &wire.Message{Kind: wire.Error, Code: code, Text: text})
 			}
+
 		case e := <-link.RelayEvents:
-			cutoff := int64(0) // the cutoff for takeExpired
+			cutoff := int64(0) // see takeExpired
 			switch {
 			case e.Kind == bus.StreamUp:
-				stream, offset = e.Stream, e.Offset
+				stream = e.Stream
+				offset = e.Offset
 			case e.Kind == bus.StreamDown:
-				stream, cutoff = 0, math.MaxInt64
+				stream = 0
+				cutoff = math.MaxInt64
 			case e.Kind == bus.ClockSampled && e.Stream == stream:
-				offset, cutoff = e.Offset, proc.Clock()
+				offset = e.Offset
+				cutoff = proc.Clock()
 			case e.Kind == bus.ResponseReceived:
-				if r, waits := waiting[e.Response.ID]; waits {
+				if r, ok := waiting[e.Response.ID]; ok {
 					delete(waiting, e.Response.ID)
-					e.Response.Touched = max(e.Response.Touched, 2) // this node was needed, too
+					e.Response.Touched = max(e.Response.Touched, 2) // the leader and this node
 					respond(r, e.Response)
 				}
 			case e.Kind == bus.BecameLeader:
-				mine := takeBack(waiting, e.Shard)
-				go bus.SendEvents(replicas, mine)
+				requests := takeBack(waiting, e.Shard)
+				go bus.SendEvents(replicas, requests)
 			}
+
 			for _, r := range takeExpired(waiting, cutoff) {
-				respond(r, &wire.Message{Kind: wire.Error, Code: wire.AnswerLost, Text: "the leader " + name +
-					" did not respond to the relayed request"})
+				text := "the leader " + name + " did not respond to the relayed request"
+				respond(r, &wire.Message{Kind: wire.Error, Code: wire.AnswerLost, Text: text})
 			}
 		}
 	}
@@ -63,6 +68,7 @@ func forward(link *bus.Link, waiting map[uint64]bus.Relay, r bus.Relay, id uint6
 	if len(waiting) >= bus.MaxRelayed {
 		return wire.Busy
 	}
+
 	select {
 	case link.Out <- []bus.Outbound{{Stream: r.Stream, Message: relayed(r.Request, id, offset)}}:
 		waiting[id] = r
@@ -88,33 +94,40 @@ func relayed(e *replica.Event, id uint64, offset int64) *wire.Message {
 		m.Kind = wire.Write
 		m.Deadline = e.Deadline + offset
 		m.Request = c.Request
-		m.Op, m.Fields = c.Op, c.Fields
+		m.Op = c.Op
+		m.Fields = c.Fields
 		m.Record = wire.Record{ID: c.ID, Name: c.Name, Email: c.Email, Group: c.Group}
-		m.Match.Kind, m.Unless.Kind = uint8(c.Match.Kind), uint8(c.Unless.Kind)
+
+		m.Match.Kind = uint8(c.Match.Kind)
 		for _, p := range c.Match.Versions {
 			m.Match.Versions = append(m.Match.Versions, wire.LogPosition(p))
 		}
+
+		m.Unless.Kind = uint8(c.Unless.Kind)
 		for _, p := range c.Unless.Versions {
 			m.Unless.Versions = append(m.Unless.Versions, wire.LogPosition(p))
 		}
 	}
+
 	return m
 }
 
 // takeExpired removes and returns the writes whose deadline is before cutoff; a hung leader would otherwise hold them
 // forever. A cutoff of 0 takes nothing, and math.MaxInt64 takes all requests. The leader may have executed these
 // writes, or may still do so.
-func takeExpired(waiting map[uint64]bus.Relay, cutoff int64) (unanswered []bus.Relay) {
+func takeExpired(waiting map[uint64]bus.Relay, cutoff int64) (expired []bus.Relay) {
 	if cutoff == 0 {
 		return nil
 	}
+
 	for id, r := range waiting {
 		if cutoff == math.MaxInt64 || r.Request.Kind == replica.WriteAsked && r.Request.Deadline < cutoff {
 			delete(waiting, id)
-			unanswered = append(unanswered, r)
+			expired = append(expired, r)
 		}
 	}
-	return unanswered
+
+	return expired
 }
 
 // takeBack removes and returns the requests for a shard that this node now leads. Writes that the former leader has
@@ -126,5 +139,6 @@ func takeBack(waiting map[uint64]bus.Relay, s int) (events []*replica.Event) {
 			events = append(events, r.Request)
 		}
 	}
+
 	return events
 }

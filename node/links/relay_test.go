@@ -13,7 +13,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// relayRig is a relay loop without a link: what it sends is in the link's queue.
+// relayRig starts a relay loop without a connection. What it sends stays in the link's queue.
 func relayRig(t *testing.T) (*bus.Wiring, *bus.Conn) {
 	link := &bus.Link{Out: make(chan []bus.Outbound, 4), Relays: make(chan bus.Relay),
 		RelayEvents: make(chan bus.RelayEvent)}
@@ -23,54 +23,53 @@ func relayRig(t *testing.T) (*bus.Wiring, *bus.Conn) {
 	return wiring, &bus.Conn{Out: make(chan bus.Responses, 8)}
 }
 
-// told returns the next frame for a connection.
-func told(t *testing.T, conn *bus.Conn) *wire.Message {
+// nextResponse returns the next frame for a connection.
+func nextResponse(t *testing.T, conn *bus.Conn) *wire.Message {
 	t.Helper()
 	select {
 	case a := <-conn.Out:
 		return a.Message
 	case <-time.After(20 * time.Second):
-		t.Fatal("no answer")
+		t.Fatal("no response")
 		return nil
 	}
 }
 
-// TestWhatIsPassedOn: the leader gets the request under an id of the link and with a deadline on its own clock, the
-// asker its answer under its own id.
-func TestWhatIsPassedOn(t *testing.T) {
+// TestRelayForwardsRequest checks that the leader gets a link-local id and a deadline on its own clock, and
+// that the client gets the response under its original id.
+func TestRelayForwardsRequest(t *testing.T) {
 	wiring, conn := relayRig(t)
 	link := wiring.Links[1]
-	asked := &replica.Event{Kind: replica.WriteAsked, Shard: 3,
+	request := &replica.Event{Kind: replica.WriteAsked, Shard: 3,
 		Caller: &bus.Caller{Conn: conn, ID: 77, ReceivedAt: 0}, Deadline: 1000,
 		Change: shard.Change{Op: shard.Update, Request: [16]byte{9}, ID: "a", Name: "n", Email: "e",
 			Group: 4, Fields: shard.HasName, Match: shard.Condition{Kind: shard.OneOf,
 				Versions: []shard.Position{{Epoch: 1, LSN: 2}}}, Unless: shard.Condition{Kind: shard.AnyVersion}}}
-	link.Relays <- bus.Relay{Stream: 1, Request: asked}
-	if m := told(t, conn); m.Kind != wire.Error || m.Code != wire.NotLeader || m.ID != 77 || len(link.Out) != 0 {
+	link.Relays <- bus.Relay{Stream: 1, Request: request}
+	if m := nextResponse(t, conn); m.Kind != wire.Error || m.Code != wire.NotLeader || m.ID != 77 || len(link.Out) != 0 {
 		t.Fatalf("without a stream: %+v", m)
 	}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 1, Offset: 5000}
-	link.Relays <- bus.Relay{Stream: 1, Request: asked}
+	link.Relays <- bus.Relay{Stream: 1, Request: request}
 	sent := (<-link.Out)[0]
 	m := sent.Message
 	if sent.Stream != 1 || m.Kind != wire.Write || m.ID == 0 || m.Shard != 3 || m.Deadline != 6000 ||
-		m.Request != asked.Change.Request || !reflect.DeepEqual(framing.Change(m), asked.Change) {
+		m.Request != request.Change.Request || !reflect.DeepEqual(framing.Change(m), request.Change) {
 		t.Fatalf("sent: %+v", sent)
 	}
-	// nobody's
+	// This response matches no request.
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.ResponseReceived,
 		Response: &wire.Message{Kind: wire.Outcome, ID: m.ID + 1}}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.ResponseReceived, Response: &wire.Message{Kind: wire.Outcome, ID: m.ID,
 		Result:  wire.Found,
 		Touched: 1}}
-	if a := told(t, conn); a.ID != 77 || a.Result != wire.Found || a.Touched != 2 {
-		t.Errorf("answer: %+v", a)
+	if a := nextResponse(t, conn); a.ID != 77 || a.Result != wire.Found || a.Touched != 2 {
+		t.Errorf("response: %+v", a)
 	}
 }
 
-// TestWhatIsLostOnTheWay: when the connection breaks, a write may have left. The asker is told so, not that it was
-// refused.
-func TestWhatIsLostOnTheWay(t *testing.T) {
+// TestRelayReportsLostResponse checks that a write in flight on a broken connection is reported as lost, not rejected.
+func TestRelayReportsLostResponse(t *testing.T) {
 	wiring, conn := relayRig(t)
 	link := wiring.Links[1]
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 4}
@@ -78,18 +77,18 @@ func TestWhatIsLostOnTheWay(t *testing.T) {
 		Request: &replica.Event{Kind: replica.WriteAsked, Caller: &bus.Caller{Conn: conn, ID: 5, ReceivedAt: 0}}}
 	<-link.Out
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamDown}
-	if m := told(t, conn); m.Kind != wire.Error || m.Code != wire.AnswerLost || m.ID != 5 {
+	if m := nextResponse(t, conn); m.Kind != wire.Error || m.Code != wire.AnswerLost || m.ID != 5 {
 		t.Errorf("%+v", m)
 	}
 	link.Relays <- bus.Relay{Stream: 4,
 		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 6, ReceivedAt: 0}}}
-	if m := told(t, conn); m.Code != wire.NotLeader || m.ID != 6 || len(link.Out) != 0 {
-		t.Errorf("of a stream that is over: %+v", m)
+	if m := nextResponse(t, conn); m.Code != wire.NotLeader || m.ID != 6 || len(link.Out) != 0 {
+		t.Errorf("on an ended stream: %+v", m)
 	}
 }
 
-// TestNotTooMuchIsPassedOn: the list of those that wait is bounded, and so is the link's queue.
-func TestNotTooMuchIsPassedOn(t *testing.T) {
+// TestRelayIsBounded checks the limits on waiting requests and on the link's queue.
+func TestRelayIsBounded(t *testing.T) {
 	wiring, conn := relayRig(t)
 	link := wiring.Links[1]
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 1}
@@ -99,7 +98,7 @@ func TestNotTooMuchIsPassedOn(t *testing.T) {
 	}
 	link.Relays <- bus.Relay{Stream: 1,
 		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 2, ReceivedAt: 0}}}
-	if m := told(t, conn); m.Code != wire.Busy || m.ID != 2 {
+	if m := nextResponse(t, conn); m.Code != wire.Busy || m.ID != 2 {
 		t.Fatalf("a full queue: %+v", m)
 	}
 	for n := cap(link.Out); n < bus.MaxRelayed; n++ {
@@ -110,14 +109,14 @@ func TestNotTooMuchIsPassedOn(t *testing.T) {
 	<-link.Out
 	link.Relays <- bus.Relay{Stream: 1,
 		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 3, ReceivedAt: 0}}}
-	if m := told(t, conn); m.Code != wire.Busy || m.ID != 3 {
+	if m := nextResponse(t, conn); m.Code != wire.Busy || m.ID != 3 {
 		t.Errorf("too many wait: %+v", m)
 	}
 }
 
-// TestWhatALeaderThatHangsKeeps: a write's answer is given up when its deadline is over, on the next word of the peer's
-// clock; a late clock of a stream that is over begins nothing.
-func TestWhatALeaderThatHangsKeeps(t *testing.T) {
+// TestRelayExpiresWrites checks that an overdue write is given up at the next clock sample, and that a late sample
+// does not revive an ended stream.
+func TestRelayExpiresWrites(t *testing.T) {
 	wiring, conn := relayRig(t)
 	link := wiring.Links[1]
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 1}
@@ -129,39 +128,39 @@ func TestWhatALeaderThatHangsKeeps(t *testing.T) {
 	link.Relays <- bus.Relay{Stream: 1,
 		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 7, ReceivedAt: 0}}}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.ClockSampled, Stream: 1, Offset: 1}
-	if m := told(t, conn); m.Code != wire.AnswerLost || m.ID != 6 {
+	if m := nextResponse(t, conn); m.Code != wire.AnswerLost || m.ID != 6 {
 		t.Errorf("%+v", m)
 	}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamDown}
 	for range 2 {
-		if m := told(t, conn); m.Code != wire.AnswerLost || m.ID == 6 {
+		if m := nextResponse(t, conn); m.Code != wire.AnswerLost || m.ID == 6 {
 			t.Errorf("%+v", m)
 		}
 	}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.ClockSampled, Stream: 1, Offset: 1}
 	link.Relays <- bus.Relay{Stream: 1,
 		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 8, ReceivedAt: 0}}}
-	if m := told(t, conn); m.Code != wire.NotLeader || m.ID != 8 {
+	if m := nextResponse(t, conn); m.Code != wire.NotLeader || m.ID != 8 {
 		t.Errorf("%+v", m)
 	}
 }
 
-// TestWhatANewLeaderTakesBack: requests for its shard go to its own replica again.
-func TestWhatANewLeaderTakesBack(t *testing.T) {
+// TestNewLeaderTakesBackRequests checks that relayed requests return to the local replica once it leads.
+func TestNewLeaderTakesBackRequests(t *testing.T) {
 	wiring, conn := relayRig(t)
-	link, handle := wiring.Links[1], &bus.ReplicaLoop{In: make(chan []*replica.Event, 1)}
-	wiring.Loops, wiring.ByShard = []*bus.ReplicaLoop{handle}, []*bus.ReplicaLoop{handle, handle}
+	link, loop := wiring.Links[1], &bus.ReplicaLoop{In: make(chan []*replica.Event, 1)}
+	wiring.Loops, wiring.ByShard = []*bus.ReplicaLoop{loop}, []*bus.ReplicaLoop{loop, loop}
 	mine := &replica.Event{Kind: replica.WriteAsked, Shard: 1, Caller: &bus.Caller{Conn: conn, ID: 5, ReceivedAt: 0}}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 1}
 	link.Relays <- bus.Relay{Stream: 1, Request: mine}
 	link.Relays <- bus.Relay{Stream: 1, Request: &replica.Event{Kind: replica.GetAsked, Shard: 0,
 		Caller: &bus.Caller{Conn: conn, ID: 6, ReceivedAt: 0}}}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.BecameLeader, Shard: 1}
-	if events := <-handle.In; len(events) != 1 || events[0] != mine {
+	if events := <-loop.In; len(events) != 1 || events[0] != mine {
 		t.Errorf("%+v", events)
 	}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamDown}
-	if m := told(t, conn); m.Code != wire.AnswerLost || m.ID != 6 || len(conn.Out) != 0 {
+	if m := nextResponse(t, conn); m.Code != wire.AnswerLost || m.ID != 6 || len(conn.Out) != 0 {
 		t.Errorf("%+v", m)
 	}
 }

@@ -12,14 +12,13 @@ import (
 	"tandem/wire"
 )
 
-const (
-	pageTimeout = time.Second // for a page that is not the last one to leave
-)
+// pageTimeout is how long a client may take to read a page, other than the last one.
+const pageTimeout = time.Second
 
-// listPage serves a list from one snapshot of its shard. Each page is read while the previous one is sent, and none is
+// serveList serves a list from one snapshot of its shard. Each page is read while the previous one is sent, and none is
 // sent before the replica confirms that the scan is committed (rules R1, R2).
-func listPage(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
-	if rejection := admit(clients, conn, m.ID); rejection != nil {
+func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
+	if rejection := reservePage(clients, conn, m.ID); rejection != nil {
 		bus.Deliver(conn, bus.Responses{Message: rejection})
 		return
 	}
@@ -28,99 +27,112 @@ func listPage(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn
 		<-conn.Pages
 	}()
 
-	opened, confirmed := make(chan bus.ShardScan, 1), make(chan shard.Reply, 1)
+	opened := make(chan bus.ShardScan, 1)
+	confirmed := make(chan shard.Reply, 1)
 	replicas.ByShard[m.Shard].Scans <- bus.ScanRequest{Shard: int(m.Shard), Opened: opened, Confirmed: confirmed}
 	scanned := <-opened
 
 	var users uint64
-	var at listing.Cursor
+	var cursor listing.Cursor
 	var err error
-	last := awaitScan(clients, m.ID, confirmed) // what ends the list
+	last := reserveScan(clients, m.ID, confirmed) // the final frame: an error or the last page
 	if last == nil {
-		users, at, err = listing.Start(node.Layout, scanned, m)
+		users, cursor, err = listing.Start(node.Layout, scanned, m)
 		<-clients.Scans
 	}
 
-	var left chan struct{} // closed when the last page that was sent has left
+	var sent chan struct{} // closed once the previous page is written
 	for last == nil {
-		page, late := &wire.Message{Kind: wire.Page, ID: m.ID, Shard: m.Shard, Users: users}, (*wire.Message)(nil)
+		page := &wire.Message{Kind: wire.Page, ID: m.ID, Shard: m.Shard, Users: users}
+		var busy *wire.Message
 		if err == nil {
-			late = awaitScan(clients, m.ID, nil)
+			busy = reserveScan(clients, m.ID, nil)
 		}
-		if err == nil && late == nil {
-			page.Records, at, err = listing.Read(scanned.Scan, at, wire.PageBytes)
+		if err == nil && busy == nil {
+			page.Records, cursor, err = listing.Read(scanned.Scan, cursor, wire.PageBytes)
 			<-clients.Scans
 		}
-		page.More = at.Remaining > 0
+		page.More = cursor.Remaining > 0
+
 		switch {
-		case late != nil:
-			last = late
+		case busy != nil:
+			last = busy
 		case err != nil:
 			bus.ReportReadError(node, replicas, int(m.Shard), err, listing.IsCorrupt(scanned, err))
 			last = &wire.Message{Kind: wire.Error, ID: m.ID, Code: wire.Disk, Text: err.Error()}
-		case left == nil:
-			last = confirmation(m.ID, confirmed)
+		case sent == nil:
+			last = awaitConfirmation(m.ID, confirmed)
 		default:
-			last = awaitSent(m.ID, left, conn.Done)
+			last = awaitSent(m.ID, sent, conn.Done)
 		}
+
 		if last == nil && page.More {
-			left = make(chan struct{})
-			bus.Deliver(conn, bus.Responses{Frames: appendPage(conn.Codec, page), Sent: left})
+			sent = make(chan struct{})
+			bus.Deliver(conn, bus.Responses{Frames: encodePage(conn.Codec, page), Sent: sent})
 		} else if last == nil {
 			last = page
 		}
 	}
 	store.CloseScan(scanned.Scan)
 
-	left = make(chan struct{})
-	bus.Deliver(conn, bus.Responses{Frames: appendPage(conn.Codec, last), Count: 1, Sent: left})
+	sent = make(chan struct{})
+	bus.Deliver(conn, bus.Responses{Frames: encodePage(conn.Codec, last), Count: 1, Sent: sent})
 	last.Records = nil // only the frame is kept
-	select {           // until then it is in memory
-	case <-left:
+
+	// The page slots stay reserved while the frame is in memory.
+	select {
+	case <-sent:
 	case <-conn.Done:
 	}
 }
 
-// appendPage makes the frame of a page, in a buffer that is large enough at once.
-func appendPage(codec wire.Codec, page *wire.Message) []byte {
+// encodePage encodes a page into a new buffer, which is sized so that it never grows.
+func encodePage(codec wire.Codec, page *wire.Message) []byte {
 	size := framing.EntryOverhead + len(page.Text)
 	for i := range page.Records {
-		size += framing.EntryOverhead + len(page.Records[i].ID) + len(page.Records[i].Name) + len(page.Records[i].Email)
+		r := &page.Records[i]
+		size += framing.EntryOverhead + len(r.ID) + len(r.Name) + len(r.Email)
 	}
+
 	return codec.AppendFrame(make([]byte, 0, size), page)
 }
 
-// admit reserves a page slot of the connection and one of the node, which bound unread pages. It returns an error frame
-// on timeout.
-func admit(clients *bus.Clients, conn *bus.Conn, id uint64) *wire.Message {
-	late := time.NewTimer(replicaTimeout)
-	defer late.Stop()
+// reservePage takes a page slot of the connection and one of the node, which bound the pages in memory. It returns an
+// error frame on timeout.
+func reservePage(clients *bus.Clients, conn *bus.Conn, id uint64) *wire.Message {
+	timeout := time.NewTimer(replicaTimeout)
+	defer timeout.Stop()
+
 	text := "too many pages are waiting for clients to read them"
 	rejection := &wire.Message{Kind: wire.Error, ID: id, Code: wire.Busy, Text: text}
+
 	select {
 	case conn.Pages <- struct{}{}:
-	case <-late.C:
+	case <-timeout.C:
 		return rejection
 	}
+
 	select {
 	case clients.Pages <- struct{}{}:
 		return nil
-	case <-late.C:
+	case <-timeout.C:
 		<-conn.Pages
 		return rejection
 	}
 }
 
-// awaitScan takes a slot for reading a scan. It returns an error frame on timeout, as reads may hang, or if the replica
-// has already rejected the scan.
-func awaitScan(clients *bus.Clients, id uint64, confirmed chan shard.Reply) *wire.Message {
-	late := time.NewTimer(replicaTimeout)
-	defer late.Stop()
+// reserveScan takes a slot for reading a scan. It returns an error frame on timeout, as reads may hang, or if the
+// replica has already rejected the scan.
+func reserveScan(clients *bus.Clients, id uint64, confirmed chan shard.Reply) *wire.Message {
+	timeout := time.NewTimer(replicaTimeout)
+	defer timeout.Stop()
+
 	select {
 	case clients.Scans <- struct{}{}:
-	case <-late.C:
-		return &wire.Message{Kind: wire.Error, ID: id, Code: wire.Busy, Text: "too many pages wait to be read from the disk"}
+	case <-timeout.C:
+		return &wire.Message{Kind: wire.Error, ID: id, Code: wire.Busy, Text: "too many pages are waiting for disk reads"}
 	}
+
 	select {
 	case r := <-confirmed:
 		confirmed <- r
@@ -130,35 +142,38 @@ func awaitScan(clients *bus.Clients, id uint64, confirmed chan shard.Reply) *wir
 		}
 	default:
 	}
+
 	return nil
 }
 
 // awaitSent waits until a page is sent, or returns the error frame that ends the list.
-func awaitSent(id uint64, left, ended <-chan struct{}) *wire.Message {
-	late := time.NewTimer(pageTimeout)
-	defer late.Stop()
+func awaitSent(id uint64, sent, closed <-chan struct{}) *wire.Message {
+	timeout := time.NewTimer(pageTimeout)
+	defer timeout.Stop()
+
 	select {
-	case <-left:
+	case <-sent:
 		return nil
-	case <-ended:
-		return &wire.Message{Kind: wire.Error, ID: id, Code: wire.Busy, Text: "the connection is gone"}
-	case <-late.C:
-		text := fmt.Sprintf("a page was not read for %v", pageTimeout)
+	case <-closed:
+		return &wire.Message{Kind: wire.Error, ID: id, Code: wire.Busy, Text: "connection closed"}
+	case <-timeout.C:
+		text := fmt.Sprintf("client did not read a page within %v", pageTimeout)
 		return &wire.Message{Kind: wire.Error, ID: id, Code: wire.Busy, Text: text}
 	}
 }
 
-// confirmation waits until the replica confirms a scan, or returns an error frame.
-func confirmation(id uint64, confirmed <-chan shard.Reply) *wire.Message {
-	late := time.NewTimer(replicaTimeout)
-	defer late.Stop()
+// awaitConfirmation waits until the replica confirms a scan, or returns an error frame.
+func awaitConfirmation(id uint64, confirmed <-chan shard.Reply) *wire.Message {
+	timeout := time.NewTimer(replicaTimeout)
+	defer timeout.Stop()
+
 	select {
 	case r := <-confirmed:
 		if r.Refusal != 0 {
 			return &wire.Message{Kind: wire.Error, ID: id, Code: framing.ErrorCodes[r.Refusal], Text: r.Reason}
 		}
 		return nil
-	case <-late.C:
-		return tooLate(id)
+	case <-timeout.C:
+		return unconfirmed(id)
 	}
 }

@@ -4,13 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"runtime"
 	"slices"
-	"syscall"
-	"time"
-
-	"golang.org/x/sys/unix"
 
 	"tandem/node/bus"
 	"tandem/shard"
@@ -19,31 +14,38 @@ import (
 	"tandem/wire/proc"
 )
 
-const (
-	freeBufferBytes = 64 << 10 // bytes that a connection may buffer without using the shared budget
-)
+// freeBufferBytes is how much a connection may buffer without using the shared budget.
+const freeBufferBytes = 64 << 10
 
-// batch is one write: its frames, how many bytes count as unread, how many requests it completes, and the channels to
-// close once its pages are sent.
+// batch is the content of one write.
 type batch struct {
-	frames []byte
-	unread int
-	slots  int
-	left   []chan<- struct{}
+	frames    []byte
+	unread    int               // bytes that count against the buffer limits; pages have limits of their own
+	slots     int               // requests that it completes
+	pagesSent []chan<- struct{} // closed once it is written
 }
 
-// newConn makes a connection that speaks frames. The requests that it may have under way, and the pages, are bounded.
+// newConn creates a wire-protocol connection, with limits on its requests in flight and its list pages.
 func newConn(node *bus.Node, raw net.Conn, codec wire.Codec, hello *wire.Greeting) *bus.Conn {
 	other := -1
 	if hello.Role == shard.RoleNode {
 		other = slices.IndexFunc(node.Members, func(n proc.Member) bool { return n.Name == hello.Name })
 	}
-	unheard := make(chan bus.PeerProcess, 1)
-	unheard <- bus.PeerProcess{Member: hello.Store, Start: views.Start(hello.Start), Participates: true}
-	return &bus.Conn{Raw: raw, Codec: codec, Peer: other, Store: hello.Store, Unconfirmed: unheard,
-		Out:   make(chan bus.Responses, bus.MaxInFlight+bus.MaxInFlight/4),
-		Slots: make(chan struct{}, bus.MaxInFlight),
-		Pages: make(chan struct{}, max(1, node.Config.BufferedPerConnMB<<20/bus.MaxPageBytes)), Done: make(chan struct{})}
+
+	process := make(chan bus.PeerProcess, 1)
+	process <- bus.PeerProcess{Member: hello.Store, Start: views.Start(hello.Start), Participates: true}
+
+	return &bus.Conn{
+		Raw:         raw,
+		Codec:       codec,
+		Peer:        other,
+		Store:       hello.Store,
+		Unconfirmed: process,
+		Out:         make(chan bus.Responses, bus.MaxInFlight+bus.MaxInFlight/4),
+		Slots:       make(chan struct{}, bus.MaxInFlight),
+		Pages:       make(chan struct{}, max(1, node.Config.BufferedPerConnMB<<20/bus.MaxPageBytes)),
+		Done:        make(chan struct{}),
+	}
 }
 
 // sendResponses owns the sending side of a connection, and writes all queued responses in one system call. If the
@@ -53,70 +55,73 @@ func newConn(node *bus.Node, raw net.Conn, codec wire.Codec, hello *wire.Greetin
 func sendResponses(node *bus.Node, clients *bus.Clients, conn *bus.Conn, finished <-chan struct{}) {
 	defer close(conn.Done)
 
-	send := sender(conn.Raw)
+	send := nonBlockingWriter(conn.Raw)
 	codec := conn.Codec.WithBuffers()
-	pushed := make(chan error, 1)
+	written := make(chan error, 1)
 
 	var waiting []bus.Responses
-	var moving batch      // being written by push, while it has frames
+	var writing batch     // has frames while finishWrite is writing them
 	var unread, added int // bytes
 	var taken int         // units of clients.Buffered
 	var last bool         // the reader has finished
-	var broken error
-	for broken == nil && (!last || len(waiting)+len(moving.frames) > 0) {
+	var err error
+	for err == nil && (!last || len(waiting)+len(writing.frames) > 0) {
 		select {
-		case a := <-conn.Out:
-			if a.Message == nil { // single messages, such as pongs, are not delayed
+		case r := <-conn.Out:
+			if r.Message == nil { // single messages, such as pongs, are not delayed
 				runtime.Gosched() // lets other responses join this system call
 			}
-			waiting, added = queueResponses(codec, waiting, conn.Out, a)
+			waiting, added = queueResponses(codec, waiting, conn.Out, r)
 			unread += added
-		case broken = <-pushed:
-			unread -= moving.unread
-			moving = free(conn, moving)
+		case err = <-written:
+			unread -= writing.unread
+			writing = release(conn, writing)
 		case <-finished:
 			waiting, added = queueResponses(codec, waiting, conn.Out, bus.Responses{})
-			unread = unread + added
+			unread += added
 			last = true
 			finished = nil
 		}
 
-		for sent := 0; broken == nil && len(waiting) > 0 && len(moving.frames) == 0; {
-			moving, waiting = fillBatch(moving, waiting)
-			sent, broken = send(moving.frames)
-			if sent == len(moving.frames) {
-				unread -= moving.unread
-				moving = free(conn, moving)
-			} else if broken == nil {
-				go push(conn.Raw, moving.frames[sent:], pushed)
+		for sent := 0; err == nil && len(waiting) > 0 && len(writing.frames) == 0; {
+			writing, waiting = fillBatch(writing, waiting)
+			sent, err = send(writing.frames)
+			if sent == len(writing.frames) {
+				unread -= writing.unread
+				writing = release(conn, writing)
+			} else if err == nil {
+				go finishWrite(conn.Raw, writing.frames[sent:], written)
 			}
 		}
-		if broken == nil {
-			taken, broken = reserveBuffer(node, clients, taken, unread)
+
+		if err == nil {
+			taken, err = reserveBuffer(node, clients, taken, unread)
 		}
 	}
 
 	for range taken {
 		<-clients.Buffered
 	}
-	if errors.Is(broken, errUnread) {
-		clients.ConnEvents <- bus.ConnEvent{Raw: conn.Raw, SlowReason: broken.Error()}
+	if errors.Is(err, errSlowClient) {
+		clients.ConnEvents <- bus.ConnEvent{Raw: conn.Raw, SlowReason: err.Error()}
 	}
-	if broken != nil {
-		conn.Raw.Close() // which ends the reader, and whoever pushes
+	if err != nil {
+		conn.Raw.Close() // also stops the reader and finishWrite
 	}
 }
 
-// errUnread ends a connection whose client leaves too much unread, or reads nothing for too long.
-var errUnread = errors.New("its client does not read")
+// errSlowClient ends a connection whose client leaves too much unread, or reads nothing for too long.
+var errSlowClient = errors.New("client is not reading")
 
 // reserveBuffer adjusts a connection's units of the shared budget to cover bytes, and returns the new number. It
-// returns errUnread if the connection's limit or the budget is exceeded.
+// returns errSlowClient if the connection's limit or the budget is exceeded.
 func reserveBuffer(node *bus.Node, clients *bus.Clients, taken, bytes int) (int, error) {
-	if most := max(freeBufferBytes, int(node.Config.BufferedPerConnMB<<20)); bytes > most {
-		return taken, fmt.Errorf("%w: %d bytes are unread, %d are allowed (--buffered-per-conn-mb)",
-			errUnread, bytes, most)
+	limit := max(freeBufferBytes, int(node.Config.BufferedPerConnMB<<20))
+	if bytes > limit {
+		return taken, fmt.Errorf("%w: %d bytes buffered, limit is %d (--buffered-per-conn-mb)",
+			errSlowClient, bytes, limit)
 	}
+
 	want := max(0, bytes-freeBufferBytes+bus.BufferUnit-1) / bus.BufferUnit
 	for ; taken > want; taken-- {
 		<-clients.Buffered
@@ -125,132 +130,91 @@ func reserveBuffer(node *bus.Node, clients *bus.Clients, taken, bytes int) (int,
 		select {
 		case clients.Buffered <- struct{}{}:
 		default:
-			return taken, fmt.Errorf("%w: %d bytes are unread, and the shared limit is reached (--buffered-mb)",
-				errUnread, bytes)
+			return taken, fmt.Errorf("%w: %d bytes buffered, shared limit reached (--buffered-mb)",
+				errSlowClient, bytes)
 		}
 	}
+
 	return taken, nil
 }
 
 // queueResponses appends a response and any others that are queued, up to about a page, and returns how many bytes
 // count as unread.
 func queueResponses(codec wire.Codec, waiting []bus.Responses, more <-chan bus.Responses,
-	a bus.Responses) (queue []bus.Responses, unread int) {
+	r bus.Responses) (queue []bus.Responses, unread int) {
 	for size := 0; ; {
-		if m := a.Message; m != nil {
+		if m := r.Message; m != nil {
 			if m.Kind == wire.Outcome || m.Kind == wire.Counts || m.Kind == wire.Page || m.Kind == wire.Error {
-				a.Count++
+				r.Count++
 			}
-			a.Message, a.Frames = nil, codec.AppendFrame(a.Frames, m)
+			r.Frames = codec.AppendFrame(r.Frames, m)
+			r.Message = nil
 		}
-		if len(a.Frames) > 0 {
-			waiting = append(waiting, a)
+		if len(r.Frames) > 0 {
+			waiting = append(waiting, r)
 		}
-		size += len(a.Frames)
-		if a.Sent == nil {
-			unread += len(a.Frames)
+
+		size += len(r.Frames)
+		if r.Sent == nil {
+			unread += len(r.Frames)
 		}
 		if size > wire.PageBytes {
 			return waiting, unread
 		}
+
 		select {
-		case a = <-more:
+		case r = <-more:
 		default:
 			return waiting, unread
 		}
 	}
 }
 
-// fillBatch moves answers that wait into an empty batch, up to about the size of a page. A page is not copied.
+// fillBatch moves waiting responses into an empty batch, up to about a page. A large first response is not copied.
 func fillBatch(b batch, waiting []bus.Responses) (batch, []bus.Responses) {
 	n := 0
 	for ; n < len(waiting); n++ {
-		a := &waiting[n]
-		if n > 0 && len(b.frames)+len(a.Frames) > wire.PageBytes {
+		r := &waiting[n]
+		if n > 0 && len(b.frames)+len(r.Frames) > wire.PageBytes {
 			break
 		}
-		if n == 0 && len(a.Frames) > bus.BufferUnit {
-			b.frames = a.Frames[:len(a.Frames):len(a.Frames)]
+
+		if n == 0 && len(r.Frames) > bus.BufferUnit {
+			b.frames = r.Frames[:len(r.Frames):len(r.Frames)]
 		} else {
-			b.frames = append(b.frames, a.Frames...)
+			b.frames = append(b.frames, r.Frames...)
 		}
-		b.slots += a.Count
-		if a.Sent != nil {
-			b.left = append(b.left, a.Sent)
+
+		b.slots += r.Count
+		if r.Sent != nil {
+			b.pagesSent = append(b.pagesSent, r.Sent)
 		} else {
-			b.unread += len(a.Frames)
+			b.unread += len(r.Frames)
 		}
 	}
+
 	rest := waiting[:copy(waiting, waiting[n:])]
 	clear(waiting[len(rest):])
+
 	return b, rest
 }
 
-// free releases a sent batch's slots and returns it empty. Only small buffers are kept.
-func free(conn *bus.Conn, b batch) batch {
+// release frees a sent batch's slots and returns it empty. Only small buffers are kept.
+func release(conn *bus.Conn, b batch) batch {
 	for range b.slots {
 		select {
 		case <-conn.Slots:
-		default: // an error that answers no request
+		default: // an error frame that belongs to no request
 		}
 	}
-	for _, left := range b.left {
-		close(left)
+
+	for _, sent := range b.pagesSent {
+		close(sent)
 	}
-	clear(b.left)
+	clear(b.pagesSent)
+
 	if cap(b.frames) > bus.BufferUnit {
-		return batch{left: b.left[:0]}
+		return batch{pagesSent: b.pagesSent[:0]}
 	}
-	return batch{frames: b.frames[:0], left: b.left[:0]}
-}
-
-// sender returns a function that writes as much as possible without blocking. It writes nothing if the connection has
-// no file descriptor, as with TLS.
-func sender(raw net.Conn) func(frames []byte) (int, error) {
-	by, knows := raw.(syscall.Conn)
-	if !knows {
-		return func([]byte) (int, error) { return 0, nil }
-	}
-	file, bad := by.SyscallConn()
-	var what []byte
-	var sent int
-	var err error
-	once := func(fd uintptr) bool {
-		sent, err = unix.Write(int(fd), what)
-		return true
-	}
-	return func(frames []byte) (int, error) {
-		if bad != nil {
-			return 0, bad
-		}
-		what = frames
-		if closed := file.Write(once); closed != nil {
-			return 0, closed
-		}
-		if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EINTR) {
-			err = nil
-		}
-		return max(sent, 0), err
-	}
-}
-
-// push writes frames for as long as the client makes progress, and reports the outcome on pushed.
-func push(raw net.Conn, frames []byte, pushed chan<- error) {
-	for len(frames) > 0 {
-		_ = raw.SetWriteDeadline(time.Now().Add(bus.WriteStallTimeout))
-		sent, err := raw.Write(frames)
-		frames = frames[sent:]
-		if errors.Is(err, os.ErrDeadlineExceeded) && sent > 0 {
-			continue
-		}
-		if errors.Is(err, os.ErrDeadlineExceeded) {
-			err = fmt.Errorf("%w: no progress for %v", errUnread, bus.WriteStallTimeout)
-		}
-		if err != nil {
-			pushed <- err
-			return
-		}
-	}
-	_ = raw.SetWriteDeadline(time.Time{})
-	pushed <- nil
+	return batch{frames: b.frames[:0], pagesSent: b.pagesSent[:0]}
 }

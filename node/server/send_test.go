@@ -11,8 +11,8 @@ import (
 	"tandem/wire"
 )
 
-// A connection that leaves more unread than its share is closed, whatever it asks for, and gives back what it took.
-func TestUnreadAnswersAreBounded(t *testing.T) {
+// TestConnectionBufferLimit checks that a connection over its buffer limit is closed and releases its budget.
+func TestConnectionBufferLimit(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -48,14 +48,14 @@ func TestUnreadAnswersAreBounded(t *testing.T) {
 	}
 }
 
-// What all connections leave unread is bounded, too, but each has a little of its own.
-func TestAllThatIsUnreadIsBounded(t *testing.T) {
+// TestSharedBufferLimit checks the shared budget, and each connection's free allowance.
+func TestSharedBufferLimit(t *testing.T) {
 	wiring := &bus.Wiring{Node: bus.Node{Config: config.Config{BufferedPerConnMB: 8}},
 		Clients: bus.Clients{Buffered: make(chan struct{}, 3)}}
 	first, err := reserveBuffer(&wiring.Node, &wiring.Clients, 0, freeBufferBytes+2*bus.BufferUnit)
-	second, none := reserveBuffer(&wiring.Node, &wiring.Clients, 0, freeBufferBytes)
-	if first != 2 || err != nil || second != 0 || none != nil {
-		t.Fatal(first, err, second, none)
+	second, secondErr := reserveBuffer(&wiring.Node, &wiring.Clients, 0, freeBufferBytes)
+	if first != 2 || err != nil || second != 0 || secondErr != nil {
+		t.Fatal(first, err, second, secondErr)
 	}
 	second, err = reserveBuffer(&wiring.Node, &wiring.Clients, second, freeBufferBytes+bus.BufferUnit+1)
 	if second != 1 || err == nil || !strings.Contains(err.Error(), "--buffered-mb") {

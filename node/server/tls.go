@@ -37,7 +37,7 @@ func rejectPlaintext(c client, err error) {
 func recordCertRejection(c client, text string) {
 	host, _, _ := net.SplitHostPort(c.raw.RemoteAddr().String())
 	bus.RecordRejection(&c.wiring.Peers,
-		bus.Rejection{Peer: "somebody at " + host, Mismatch: shard.OtherCertificate, Text: text})
+		bus.Rejection{Peer: "client at " + host, Mismatch: shard.OtherCertificate, Text: text})
 }
 
 // checkCertificate checks a hello against the client's certificate, and returns the error frame to send, or nil. It
@@ -51,16 +51,17 @@ func checkCertificate(c client, m *wire.Message, err error) *wire.Message {
 	switch {
 	case text == "" && m.Kind == wire.Error: // the caller rejects this node's certificate
 		bus.RecordRejection(&c.wiring.Peers,
-			bus.Rejection{Peer: c.who.Role + " " + c.who.Name, Mismatch: shard.OtherCertificate,
+			bus.Rejection{Peer: c.identity.Role + " " + c.identity.Name, Mismatch: shard.OtherCertificate,
 				Text: m.Text, ByPeer: true})
 		return m
 	case text == "" && m.Kind == wire.Hello:
-		text = shard.Unentitled(c.who, c.wiring.Config.Cluster, m.Greeting.Role, m.Greeting.Name)
-		m.Greeting.Name = c.who.Name
+		text = shard.Unentitled(c.identity, c.wiring.Config.Cluster, m.Greeting.Role, m.Greeting.Name)
+		m.Greeting.Name = c.identity.Name
 	}
 	if text == "" {
 		return nil
 	}
+
 	recordCertRejection(c, text)
 	return &wire.Message{Kind: wire.Error, ID: m.ID, Code: wire.WrongCertificate, Text: text}
 }

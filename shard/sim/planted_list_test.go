@@ -189,7 +189,7 @@ var plantedBugs = []planted{
 		{"../replica/write.go", "if e.Now > e.Deadline {", "if e.Deadline == 0 {"}}},
 	{rule: "R20", name: "a negative result is trusted while another attempt may still succeed", seed: 4, edits: []edit{
 		{"client_test.go", "(t.done || t.sent < op.overdue)", "t.done"}}},
-	{rule: "R21", name: "a relayed write whose response was lost counts as rejected", unreached: "only one run in many thousands hits it; TestWhatIsLostOnTheWay checks that the caller is told that the write may have succeeded", edits: []edit{
+	{rule: "R21", name: "a relayed write whose response was lost counts as rejected", unreached: "only one run in many thousands hits it; TestRelayReportsLostResponse checks that the caller is told that the write may have succeeded", edits: []edit{
 		{"client_test.go", "			t.op.overdue = max(t.op.overdue, t.sent+tryFor) // it may yet be done\n", ""}}},
 	{rule: "R21", name: "relayed requests are left with a hung leader", seed: 37, single: true, slow: true, edits: []edit{
 		{"../replica/view.go", "\t\tout = append(out, Effect{Kind: TakeBackRelayed})\n", ""},

@@ -1,0 +1,145 @@
+package links
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/framing"
+	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/wire"
+	"tandem/wire/proc"
+)
+
+// eventKinds maps the frames that a backup sends to replica events. It is never modified.
+var eventKinds = map[wire.Kind]replica.EventKind{
+	wire.Stored:      replica.PeerStored,
+	wire.Position:    replica.PeerPosition,
+	wire.StreamError: replica.PeerStreamError,
+	wire.StoredPiece: replica.PeerStoredPiece,
+	wire.Scrub:       replica.ScrubCame,
+}
+
+// readData passes the peer's frames to the replicas and the relay until the stream ends.
+func readData(e endpoint, failed chan<- error) {
+	c := e.conn
+	link := e.peers.Links[e.other]
+	codec := c.Codec.WithBuffers()
+
+	var scratch []byte
+	var armed time.Time
+	m := &wire.Message{}        // reused for every frame
+	var events []*replica.Event // forwarded when the read buffer is drained
+	minTrip := int64(0)         // ns: the round trip of a ping without queueing
+	for {
+		if len(events) > 0 && (len(events) == bus.MaxEventBatch || !framing.FrameBuffered(c.In)) {
+			events = bus.SendEvents(e.replicas, events)
+		}
+
+		var err error
+		armed, err = awaitFrame(&e, armed)
+		if err == nil {
+			scratch, err = wire.ReadFrame(c.In, scratch)
+		}
+		if err == nil {
+			err = codec.Decode(m, scratch)
+		}
+		if err != nil {
+			failed <- err
+			return
+		}
+
+		kind, known := eventKinds[m.Kind]
+		switch {
+		case m.Kind == wire.Pong:
+			now := proc.Clock()
+			link.RelayEvents <- bus.RelayEvent{Kind: bus.ClockSampled, Stream: e.stream, Offset: m.Clock - now}
+
+			trip := now - int64(m.ID) // a ping's id is its send time
+			minTrip += minTrip / 100  // drifts up, in case the route gets slower
+			if minTrip == 0 || trip < minTrip {
+				minTrip = trip
+			}
+			reportQueueDelay(link, trip-minTrip)
+			continue
+		case m.ID != 0 && (m.Kind == wire.Outcome || m.Kind == wire.Error):
+			response := *m
+			link.RelayEvents <- bus.RelayEvent{Kind: bus.ResponseReceived, Response: &response}
+			continue
+		case m.Kind == wire.Error:
+			failed <- peerError(m)
+			return
+		case !known || m.Shard >= uint64(len(e.replicas.ByShard)) || e.replicas.ByShard[m.Shard] == nil ||
+			bus.PeerOf(e.node.Layout, int(m.Shard), e.node.Self) != e.other:
+			failed <- fmt.Errorf("%w: unexpected frame of kind %d for shard %d: %s", errPeer, m.Kind, m.Shard, m.Text)
+			return
+		}
+
+		broken := m.Kind == wire.StreamError && m.Code == wire.Unavailable
+		if broken {
+			e.node.Log.Warn("backup rejected replicated data; reconnecting", "shard", m.Shard, "reason", m.Text)
+		}
+
+		events = append(events, &replica.Event{
+			Kind:      kind,
+			Shard:     int(m.Shard),
+			Stream:    e.stream,
+			Epoch:     m.Epoch,
+			LSN:       m.LSN,
+			LastEpoch: m.LastEpoch,
+			Phase:     replica.Phase(m.Phase),
+			Digest:    shard.Digest{Users: m.Users, Checksum: m.Checksum},
+			Reason:    m.Text,
+			Broken:    broken,
+		})
+	}
+}
+
+// reportQueueDelay tells the catch-up loop how long, in ns, a ping queued behind data. The maximum is kept until that
+// loop reads it.
+func reportQueueDelay(link *bus.Link, queued int64) {
+	select {
+	case before := <-link.QueueDelay:
+		queued = max(queued, before)
+	default:
+	}
+
+	select {
+	case link.QueueDelay <- queued:
+	default: // the reader of the previous connection may have filled the slot
+	}
+}
+
+// awaitFrame waits for the first byte of a frame, and returns when the read deadline was last set. The deadline can
+// expire while this process or the whole machine is paused: data may then be waiting, or a peer that was paused too may
+// need a moment. It therefore allows a second, short deadline, which grows with the load (rule R30).
+func awaitFrame(e *endpoint, armed time.Time) (time.Time, error) {
+	raw, in := e.conn.Raw, e.conn.In
+	timeout := e.node.Config.PeerTimeout
+
+	now := time.Now()
+	if now.Sub(armed) > deadlineInterval {
+		armed = now
+		_ = raw.SetReadDeadline(now.Add(timeout))
+	}
+
+	_, err := in.Peek(1)
+	if err == nil && !framing.FrameBuffered(in) { // the rest of the frame gets a full timeout
+		armed = time.Now()
+		_ = raw.SetReadDeadline(armed.Add(timeout))
+	}
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		return armed, err
+	}
+
+	_ = raw.SetReadDeadline(time.Now().Add(timeout/4 + bus.TimeoutSlack(e.peers.Leases[e.other])))
+	if _, err = in.Peek(1); err == nil {
+		armed = time.Now()
+		_ = raw.SetReadDeadline(armed.Add(timeout))
+	}
+
+	return armed, err
+}

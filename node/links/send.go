@@ -1,0 +1,81 @@
+package links
+
+import (
+	"fmt"
+	"runtime"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/wire"
+	"tandem/wire/proc"
+)
+
+// sendData writes a stream's frames until it fails, batching all that are queued into one system call. It starts the
+// stream's reader.
+func sendData(e endpoint) error {
+	link := e.peers.Links[e.other]
+	codec := e.conn.Codec.WithBuffers()
+
+	failed := make(chan error, 1)
+	go readData(e, failed)
+
+	ping := time.NewTimer(proc.UntilBeat(proc.Clock(), pingInterval))
+	defer ping.Stop()
+
+	var frames []byte
+	var armed time.Time // when the write deadline was last set
+	for {
+		frames = frames[:0]
+
+		var batch []bus.Outbound
+		select {
+		case err := <-failed:
+			return err
+		case n := <-link.Break:
+			if n == e.stream {
+				return fmt.Errorf("%w: it is too far behind, or its log has a gap", errPeer)
+			}
+		case <-ping.C:
+			ping.Reset(proc.UntilBeat(proc.Clock(), pingInterval))
+			frames = codec.AppendFrame(frames, &wire.Message{Kind: wire.Ping, ID: uint64(proc.Clock())})
+		case batch = <-link.Out:
+		}
+
+		if batch != nil || len(link.Out) == 0 {
+			runtime.Gosched() // lets other senders join this system call
+		}
+
+		for more := batch != nil; more; {
+			for _, out := range batch {
+				if out.Stream != e.stream {
+					continue
+				}
+				if out.Message != nil {
+					frames = codec.AppendFrame(frames, out.Message)
+				}
+				frames = append(frames, out.Frames...)
+			}
+			if len(frames) > wire.PageBytes {
+				break
+			}
+
+			select {
+			case batch = <-link.Out:
+			default:
+				more = false
+			}
+		}
+		if len(frames) == 0 {
+			continue
+		}
+
+		if now := time.Now(); now.Sub(armed) > deadlineInterval {
+			armed = now
+			timeout := IdleTimeout(e.node.Config) + bus.TimeoutSlack(e.peers.Leases[e.other])
+			_ = e.conn.Raw.SetWriteDeadline(now.Add(timeout))
+		}
+		if _, err := e.conn.Raw.Write(frames); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,148 @@
+package server
+
+import (
+	"tandem/node/bus"
+	"tandem/node/framing"
+	"tandem/shard"
+	"tandem/shard/lease"
+	"tandem/shard/replica"
+	"tandem/wire"
+	"tandem/wire/proc"
+)
+
+// admitFrame waits for a slot if the frame is a request, sends the rejection if there is one, and reports whether to
+// dispatch the frame.
+func admitFrame(conn *bus.Conn, m, rejection *wire.Message) bool {
+	if m.Kind == wire.Get || m.Kind == wire.Write || m.Kind == wire.Count || m.Kind == wire.List {
+		select { // back-pressure: stop reading while too many requests are in flight
+		case conn.Slots <- struct{}{}:
+		case <-conn.Done:
+			return false
+		}
+	}
+
+	if rejection != nil {
+		bus.Deliver(conn, bus.Responses{Message: rejection})
+	}
+	return rejection == nil
+}
+
+// dispatch converts a frame to an event for a replica. It returns nil for frames that are handled without one.
+func dispatch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, from bus.Caller,
+	m *wire.Message) *replica.Event {
+	conn := from.Conn
+
+	// The event and its caller share one allocation.
+	both := &struct {
+		event replica.Event
+		from  bus.Caller
+	}{from: from}
+	e := &both.event
+	e.Shard = int(m.Shard)
+	e.Relayed = conn.Peer >= 0
+	e.Caller = conn
+	e.Epoch = m.Epoch
+	e.LSN = m.LSN
+
+	switch m.Kind {
+	case wire.Ping:
+		bus.Deliver(conn, bus.Responses{Message: &wire.Message{Kind: wire.Pong, ID: m.ID, Clock: proc.Clock(),
+			Text: bus.FailingChecks(node)}})
+		return nil
+	case wire.LeasePing, wire.Raft: // handled by forwardControl
+		return nil
+	case wire.Count:
+		request := *m
+		go countShards(replicas, conn, &request)
+		return nil
+	case wire.List:
+		request := *m
+		go serveList(node, replicas, clients, conn, &request)
+		return nil
+	case wire.Get:
+		e.Kind = replica.GetAsked
+		e.Caller = &both.from
+		e.Change.ID = m.Record.ID
+	case wire.Write:
+		e.Kind = replica.WriteAsked
+		e.Caller = &both.from
+		e.Deadline = m.Deadline
+		e.Change = framing.Change(m)
+	case wire.Ask:
+		e.Kind = replica.PositionAsked
+		e.Stream = m.Stream
+	case wire.Append:
+		e.Kind = replica.EntriesCame
+		e.Applied = m.Applied
+		e.Entries = framing.Entries(m)
+	case wire.Applied:
+		e.Kind = replica.LeaderTold
+	case wire.SnapBegin:
+		e.Kind = replica.SnapshotBegun
+	case wire.SnapData:
+		e.Kind = replica.SnapshotCame
+		e.Records = framing.Records(m)
+	case wire.SnapEnd:
+		e.Kind = replica.SnapshotEnded
+		e.Entries = framing.Entries(m)
+		e.History = framing.History(m)
+		e.Summed = conn.Codec.Version() >= wire.Verifies
+	case wire.SnapSum:
+		e.Kind = replica.SnapshotSummed
+		e.Digest = shard.Digest{Users: m.Users, Checksum: m.Checksum}
+	case wire.Ages:
+		e.Kind = replica.AgesCame
+		e.Ages = m.Expiry
+	case wire.Scrub:
+		e.Kind = replica.ScrubCame
+		e.Phase = replica.Phase(m.Phase)
+		e.Reason = m.Text
+		e.Digest = shard.Digest{Users: m.Users, Checksum: m.Checksum}
+	}
+
+	return e
+}
+
+// forwardControl passes a peer's control frames to the lease session and the view service. They are dropped if a queue
+// is full; the peer repeats them.
+func forwardControl(node *bus.Node, peers *bus.Peers, conn *bus.Conn, m *wire.Message) {
+	if m.Kind == wire.Raft || m.Kind == wire.LeasePing {
+		select {
+		case process := <-conn.Unconfirmed:
+			peers.Views.Joins <- process
+		default:
+		}
+	}
+
+	switch {
+	case m.Kind == wire.Ping && node.Started: // lets the view service detect a new store
+		select {
+		case peers.Views.Joins <- bus.PeerProcess{Member: conn.Store}:
+		default:
+		}
+	case m.Kind == wire.LeasePing:
+		ping := lease.Event{
+			Kind:        lease.PingReceived,
+			Store:       conn.Store,
+			Start:       m.Start,
+			At:          m.At,
+			Lease:       m.Lease,
+			Claims:      framing.Claims(m.Claims),
+			LastEntries: framing.LastEntries(m.LastEntries),
+			Unhealthy:   m.State&wire.IsUnhealthy != 0,
+			Leaving:     m.State&wire.IsLeaving != 0,
+			Compares:    m.State&wire.IsComparing != 0,
+			Stalled:     m.State&wire.IsStalled != 0,
+			Faster:      m.State&wire.IsFaster != 0,
+		}
+		select {
+		case peers.Leases[conn.Peer].In <- bus.LeaseEvent{Event: ping, Conn: conn}:
+		default:
+		}
+	case m.Kind == wire.Raft:
+		select {
+		case peers.Views.In <- m.Data:
+		default:
+		}
+	}
+}

@@ -1,0 +1,104 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/shard"
+	"tandem/shard/views"
+	"tandem/wire"
+	"tandem/wire/peer"
+	"tandem/wire/proc"
+)
+
+// checkHello checks the first frame, which was read with err. It returns the error frame to send, or nil.
+func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message, err error) *wire.Message {
+	if errors.Is(err, wire.ErrFrame) || errors.Is(err, wire.ErrChecksum) {
+		return &wire.Message{Kind: wire.Error, Code: wire.BadFrame, Text: err.Error()}
+	}
+	if err != nil {
+		return nil
+	}
+	if m.Kind != wire.Hello {
+		return &wire.Message{Kind: wire.Error, ID: m.ID, Code: wire.BadRequest,
+			Text: fmt.Sprintf("expected hello (kind %d) first, found kind %d", wire.Hello, m.Kind)}
+	}
+
+	mine := bus.Handshake(node)
+	theirs := peer.Hear(m)
+	if node.Started && theirs.Role == shard.RoleNode {
+		mine.Replaced = bus.InspectViews(peers).State.Replaced
+	}
+
+	mismatch, text := shard.Fits(mine, theirs, "")
+	bus.RecordRejection(peers, bus.Rejection{Peer: theirs.Role + " " + theirs.Name, Mismatch: mismatch, Text: text})
+	if mismatch == "" {
+		return nil
+	}
+	return &wire.Message{Kind: wire.Error, ID: m.ID, Code: peer.CodeOf(mismatch), Text: text}
+}
+
+// welcome responds to an accepted hello. It subscribes a gateway to the views and returns the function that
+// unsubscribes it. A client that connects before the node has opened its data, or knows its cluster, is disconnected
+// once it has.
+func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.Conn, hello *wire.Message) func() {
+	name := hello.Greeting.Role + " " + hello.Greeting.Name
+	info := bus.ConnInfo{Remote: conn.Raw.RemoteAddr().String(), Protocol: "frames", Caller: name}
+	clients.ConnEvents <- bus.ConnEvent{Raw: conn.Raw, Info: info}
+
+	mine := bus.Handshake(node)
+	origin := bus.LoadOrigin(node.Origin)
+
+	known := wire.StoreStart{}
+	other := conn.Peer
+	if node.Started && other >= 0 { // report the start known before this hello, then record it (rule R23)
+		status := bus.InspectViews(peers)
+		if other < len(status.Known) && status.State.Members[other] == hello.Greeting.Store {
+			known = wire.StoreStart(status.Known[other])
+		}
+		peers.Views.Joins <- bus.PeerProcess{Member: hello.Greeting.Store, Start: views.Start(hello.Greeting.Start)}
+	}
+
+	bus.Deliver(conn, bus.Responses{Message: &wire.Message{Kind: wire.Welcome, ID: hello.ID, Greeting: peer.Say(mine),
+		Clock: proc.Clock(), Founders: mine.Founders, Known: known}})
+
+	switch {
+	case !node.Started:
+		go forceReconnect(conn, node.Serving)
+		return nil
+	case len(mine.Founders) == 0:
+		go forceReconnect(conn, origin.Known)
+	}
+
+	if other >= 0 {
+		return nil
+	}
+	clients.ViewSubscriptions <- bus.ViewSubscription{Conn: conn}
+	return func() { clients.ViewSubscriptions <- bus.ViewSubscription{Conn: conn, Cancel: true} }
+}
+
+// forceReconnect waits until trigger is closed, then tells the client to reconnect and closes its connection. It
+// returns early if the connection ends.
+func forceReconnect(conn *bus.Conn, trigger <-chan struct{}) {
+	select {
+	case <-trigger:
+	case <-conn.Done:
+		return
+	}
+
+	timeout := time.NewTimer(drainTimeout)
+	defer timeout.Stop()
+
+	sent := make(chan struct{})
+	bus.Deliver(conn, bus.Responses{Sent: sent, Message: &wire.Message{Kind: wire.Error, Code: wire.Unavailable,
+		Text: "node state changed since the handshake; reconnect"}})
+	select {
+	case <-sent:
+	case <-conn.Done:
+	case <-timeout.C:
+	}
+
+	conn.Raw.Close() // also stops its reader
+}

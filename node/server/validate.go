@@ -1,0 +1,81 @@
+package server
+
+import (
+	"fmt"
+	"slices"
+
+	"tandem/node/bus"
+	"tandem/shard"
+	"tandem/wire"
+)
+
+// validateFrame checks the kind, shard and values of a frame from a node, or from a gateway if peer is -1. It returns
+// the error frame to send, or nil.
+func validateFrame(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, peer int, m *wire.Message) *wire.Message {
+	isStream := isReplication(m.Kind)
+	isLease := m.Kind == wire.LeasePing
+	isRaft := m.Kind == wire.Raft
+	hasShard := isStream || m.Kind == wire.Get || m.Kind == wire.Write || m.Kind == wire.List
+
+	shards := m.Set
+	var single [1]uint64
+	if hasShard {
+		single[0] = m.Shard
+		shards = single[:]
+	}
+	isAbsent := func(s uint64) bool { return s >= uint64(len(replicas.ByShard)) || replicas.ByShard[s] == nil }
+	absent := slices.IndexFunc(shards, isAbsent)
+
+	var idErr, textErr error
+	if m.Kind == wire.Get || m.Kind == wire.Write {
+		idErr = shard.CheckID(m.Record.ID)
+		textErr = shard.CheckText(m.Record.Name, m.Record.Email)
+	}
+	if idErr != nil && shard.IsLegacyID(m.Record.ID) && (m.Kind == wire.Get || m.Op != wire.Create) {
+		idErr = nil // existing users with a legacy id stay accessible
+	}
+
+	code := wire.BadRequest
+	var text string
+	switch {
+	case !node.Started && m.Kind != wire.Ping:
+		code = wire.Unavailable
+		text = node.Config.Name + " has not opened its data yet, or waits for the other nodes of a new cluster"
+	case absent >= 0:
+		code = wire.NotHere
+		text = fmt.Sprintf("%s holds no replica of shard %d", node.Config.Name, shards[absent])
+	case !hasShard && m.Kind != wire.Count && m.Kind != wire.Ping && !isLease && !isRaft:
+		text = fmt.Sprintf("kind %d is not a request", m.Kind)
+	case idErr != nil:
+		text = idErr.Error()
+	case isStream && peer != bus.PeerOf(node.Layout, int(m.Shard), node.Self):
+		text = fmt.Sprintf("the sender holds no replica of shard %d", m.Shard)
+	case isRaft && (peer < 0 || peer == node.Self), isLease && (peer < 0 || peers.Leases[peer] == nil):
+		text = fmt.Sprintf("kind %d is only valid between nodes", m.Kind)
+	case m.Kind == wire.SnapEnd && (m.LSN > 0) != (len(m.History) > 0):
+		text = "expected a history at the end of a snapshot if and only if the snapshot is not empty"
+	case m.Kind == wire.Write && (m.Op < wire.Create || m.Op > wire.Delete):
+		text = fmt.Sprintf("expected op 1 to 3, found %d", m.Op)
+	case textErr != nil:
+		text = textErr.Error()
+	case m.Kind == wire.List && (m.Limit < 1 || m.Limit > 1000):
+		text = fmt.Sprintf("expected a limit of 1 to 1000, found %d", m.Limit)
+	case m.Kind == wire.Count && len(m.Set) > node.Layout.Shards:
+		text = fmt.Sprintf("expected at most %d shards, found %d", node.Layout.Shards, len(m.Set))
+	default:
+		return nil
+	}
+
+	return &wire.Message{Kind: wire.Error, ID: m.ID, Code: code, Text: text}
+}
+
+// isReplication reports whether a frame kind is one that a leader sends to its backup.
+func isReplication(kind wire.Kind) bool {
+	switch kind {
+	case wire.Ages, wire.SnapSum, wire.Scrub:
+		return true
+	case wire.Position, wire.Stored, wire.StreamError: // the backup's responses
+		return false
+	}
+	return kind >= wire.Ask && kind <= wire.SnapEnd
+}
