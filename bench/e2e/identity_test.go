@@ -195,7 +195,7 @@ func TestLeaseTimesAreChangedNodeByNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		waited += strings.Count(string(log), "waiting for leases granted under a longer --grace to expire")
-		for _, bad := range []string{"handshake rejected", "granting no leases to a peer", "refuses this"} {
+		for _, bad := range []string{"handshake rejected", "granting no leases to a peer", "rejected this"} {
 			if at := strings.Index(string(log), bad); at >= 0 {
 				t.Errorf("%s: %.400s", name, log[max(0, at-100):])
 			}

@@ -173,7 +173,7 @@ level=ERROR msg="the store cannot be used; it is set aside" reason="the store is
 			t.Errorf("not told by %q", line)
 		}
 	}
-	for _, line := range []string{`a user cannot be read" error="IO error"`, "a node cannot be reached",
+	for _, line := range []string{`a user cannot be read" error="IO error"`, "cannot reach a node",
 		"the disk refuses writes"} {
 		if got := findReport([]byte(line+"\n"), trialFlipLog); got != "" {
 			t.Errorf("told by %q", got)

@@ -134,7 +134,7 @@ const (
 	NumDiskLoops
 )
 
-// DiskReport reports that a loop starts a turn of work, that it is idle (the zero Turn), or why the disk rejects writes.
+// DiskReport reports that a loop starts a turn of work, that it is idle (the zero Turn), or why writes are rejected.
 type DiskReport struct {
 	Loop        DiskLoop
 	Turn        shard.DiskTurn

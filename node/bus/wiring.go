@@ -28,27 +28,28 @@ type Wiring struct {
 
 // Node is this process: its settings, its place in the ring, its store's identity, its log, and how it ends.
 type Node struct {
-	Config         config.Config
-	Layout         shard.Layout
-	Members        []proc.Member
-	Self           int // the number of this node
-	Identity       store.Identity
-	Member         uint64         // member id of this node's store
-	Start          views.Start    // this process
-	FormerStarts   []uint64       // nonces of the store's earlier starts, newest first
-	Handshake      shard.Greeting // the constant part of the handshake; see Handshake
-	Origin         chan Origin    // a cell: this store's cluster; see LoadOrigin
-	Started        bool           // the loops are running; until then only handshakes are served
-	Serving        chan struct{}  // closed when the loops are running
-	Stopping       chan struct{}  // closed when this node begins to stop
-	FailingChecks  chan string    // a cell: the failing readiness checks
-	Restart        chan string    // why this process must re-execute itself
-	Fatal          chan Fatal     // one slot: why it must exit, or set its store aside
-	Log            *slog.Logger
-	Output         proc.Output        // where the log goes
-	SlowRequest    chan time.Duration // a cell: the current --slow-request; nil if it is never reloaded
-	Certs          certs.Source
-	InsecureReason string       // what unauthenticated clients could do; empty with --insecure
+	Config        config.Config
+	Layout        shard.Layout
+	Members       []proc.Member
+	Self          int // the number of this node
+	Identity      store.Identity
+	Member        uint64         // member id of this node's store
+	Start         views.Start    // this process
+	FormerStarts  []uint64       // nonces of the store's earlier starts, newest first
+	Handshake     shard.Greeting // the constant part of the handshake; see Handshake
+	Origin        chan Origin    // a cell: this store's cluster; see LoadOrigin
+	Started       bool           // the loops are running; until then only handshakes are served
+	Serving       chan struct{}  // closed when the loops are running
+	Stopping      chan struct{}  // closed when this node begins to stop
+	FailingChecks chan string    // a cell: the failing readiness checks
+	Restart       chan string    // why this process must re-execute itself
+	Fatal         chan Fatal     // one slot: why it must exit, or set its store aside
+	Log           *slog.Logger
+	Output        proc.Output        // where the log goes
+	SlowRequest   chan time.Duration // a cell: the current --slow-request; nil if it is never reloaded
+	Certs         certs.Source
+	// InsecureReason is what unauthenticated clients could do. It is empty if no risk is known, or with --insecure.
+	InsecureReason string
 	Current        chan *Wiring // a cell: the wiring for new connections
 	Events         watch.Hub    // events for WATCH clients
 

@@ -85,7 +85,9 @@ func TestPongsReportQueueDelay(t *testing.T) {
 			ID: uint64(proc.Clock() - int64(ago))})
 	}
 	link := &bus.Link{RelayEvents: make(chan bus.RelayEvent, 3), QueueDelay: make(chan int64, 1)}
-	node, raw, failed := &bus.Node{Config: config.Config{PeerTimeout: time.Second}}, lateConn{late: new(int)}, make(chan error, 1)
+	node := &bus.Node{Config: config.Config{PeerTimeout: time.Second}}
+	raw := lateConn{late: new(int)}
+	failed := make(chan error, 1)
 	readData(endpoint{node: node, replicas: &bus.Replicas{}, peers: &bus.Peers{Links: []*bus.Link{link}},
 		conn: peer.Conn{Raw: raw, In: bufio.NewReader(bytes.NewReader(pongs)), Codec: wire.NewCodec()}}, failed)
 	if err := <-failed; !errors.Is(err, io.EOF) {

@@ -92,7 +92,7 @@ func RecordDial(node *bus.Node, peers *bus.Peers, other int, err error) error {
 	member := node.Members[other]
 	text := mismatch.Text
 	if mismatch.Refused {
-		text = member.Name + " refuses this node: " + text
+		text = member.Name + " rejected this node: " + text
 	}
 	if err == nil || mismatch.In != "" {
 		bus.RecordRejection(peers, bus.Rejection{Peer: "to node " + member.Name, Mismatch: mismatch.In, Text: text,

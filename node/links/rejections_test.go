@@ -86,12 +86,12 @@ func TestRecordDial(t *testing.T) {
 		{nil, "", true, bus.Rejection{Peer: "to node db-0"}},
 		{broken, "connection refused", false, bus.Rejection{}},
 		{peer.MisfitError{In: shard.OtherRing, Text: "another order", Refused: true},
-			"wrong peer: db-0 refuses this node: another order", true,
-			bus.Rejection{Peer: "to node db-0", Mismatch: shard.OtherRing, Text: "db-0 refuses this node: another order",
+			"wrong peer: db-0 rejected this node: another order", true,
+			bus.Rejection{Peer: "to node db-0", Mismatch: shard.OtherRing, Text: "db-0 rejected this node: another order",
 				ByPeer: true}},
 		{peer.MisfitError{In: shard.OtherRing, Text: "another order"}, "wrong peer at a:1: another order", true,
 			bus.Rejection{Peer: "to node db-0", Mismatch: shard.OtherRing, Text: "another order"}},
-		{peer.MisfitError{Text: "too many", Refused: true}, "wrong peer: db-0 refuses this node: too many", false,
+		{peer.MisfitError{Text: "too many", Refused: true}, "wrong peer: db-0 rejected this node: too many", false,
 			bus.Rejection{}},
 	} {
 		err := RecordDial(&wiring.Node, &wiring.Peers, 0, c.dialErr)
