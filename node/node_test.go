@@ -240,8 +240,8 @@ func TestLinesOfText(t *testing.T) {
 		"DROP TABLE":                             `unknown command \"DROP\"`,
 		"HELP":                                   "GET id",
 		"GET /api/user HTTP/1.1":                 "HTTP/1.1 400",
-		strings.Repeat("A", 5000):                "a line of more than 1024 bytes",
-		strings.Repeat("B", 50000):               "a line of more than 1024 bytes",
+		strings.Repeat("A", 5000):                "line is longer than 1024 bytes",
+		strings.Repeat("B", 50000):               "line is longer than 1024 bytes",
 	} {
 		if got := line(t, lead, text); !strings.Contains(got, want) {
 			t.Errorf("%.40q answered %.200q, expected %q in it", text, got, want)

@@ -14,94 +14,111 @@ import (
 	"tandem/node/watch"
 )
 
-// maxLine is the longest line of text in bytes.
+// maxLine is the max length of a command line in bytes.
 const maxLine = 1024
 
-// anyArgs is for a command that looks at its arguments itself.
+// anyArgs marks a command that validates its own arguments.
 const anyArgs = -1
 
-// command is a line of text that a node answers: what it takes, what it says, and what makes its response.
+// command describes a text command.
 type command struct {
 	usage, help string
-	args        int
-	long        bool // its response may be long: few of these are made at a time, and kept until they are read
-	health      bool // it says how this node is, and nothing of users: gateways may ask it, too
+	args        int  // number of arguments, or anyArgs
+	long        bool // the response may be large, so it occupies a slot of Wiring.LongResponses until it is written
+	health      bool // exposes no user data, so gateways may run it; also works before the node has started
 	run         func(wiring *bus.Wiring, args []string) any
 }
 
-// commands are all lines that a node answers; all but PURGE only read. The table never changes.
+// commands are the text commands by name, except HELP. Only PURGE changes anything. The table never changes.
 var commands = map[string]command{
-	"PING":  {"PING", "PONG once this node serves", 0, false, true, linePing},
-	"READY": {"READY", "readiness, and any failing checks", 0, false, true, lineReady},
-	"STATUS": {"STATUS", "this node: store, readiness, Raft, connections, what it has served (SHARDS has the replicas)",
-		0, false, true, lineStatus},
-	"VIEW":   {"VIEW", "leader and backup of every shard", 0, true, false, lineView},
-	"SHARDS": {"SHARDS", "the replicas held here: role, position, users", 0, true, true, lineShards},
-	"GET":    {"GET id", "a user, from the local replica", 1, false, false, lineGet},
-	"COUNT":  {"COUNT", "the users of the shards held here", 0, false, false, lineCount},
-	"LIST":   {"LIST offset limit", "users of the shards led here, in the global order", 2, true, false, lineList},
-	"REPAIR": {"REPAIR", "the backups that this node is repairing: writes to go, rate, time left", 0, true, true,
-		lineRepair},
-	"WAL":    {"WAL shard lsn n", "n entries of a shard's WAL from an LSN on", 3, true, false, lineLog},
-	"CONNS":  {"CONNS", "the open connections", 0, true, false, lineConns},
-	"DIGEST": {"DIGEST shard", "count, position and hash of all records of a shard", 1, true, false, lineDigest},
-	"PURGE": {"PURGE id", "removes deleted users from this node's files; repeat the id to see progress",
-		1, false, false, linePurge},
-	"WATCH": {WatchUsage, "streams events, one per line: views, repairs, health and optionally writes",
-		anyArgs, false, false, lineWatch},
+	"PING":  {usage: "PING", help: "PONG once this node is serving", health: true, run: handlePing},
+	"READY": {usage: "READY", help: "readiness, and any failing checks", health: true, run: handleReady},
+	"STATUS": {usage: "STATUS", help: "this node's store, readiness, Raft state, connections and request counts",
+		health: true, run: handleStatus},
+	"VIEW": {usage: "VIEW", help: "leader and backup of every shard", long: true, run: handleView},
+	"SHARDS": {usage: "SHARDS", help: "role, log position and user count of each local replica",
+		long: true, health: true, run: handleShards},
+	"GET":   {usage: "GET id", help: "a user, from the local replica", args: 1, run: handleGet},
+	"COUNT": {usage: "COUNT", help: "number of users in the local replicas, by role", run: handleCount},
+	"LIST": {usage: "LIST offset limit", help: "users of the shards that this node leads, in list order",
+		args: 2, long: true, run: handleList},
+	"REPAIR": {usage: "REPAIR", help: "the backups that this node is repairing: remaining writes, rate, time left",
+		long: true, health: true, run: handleRepair},
+	"WAL": {usage: "WAL shard lsn n", help: "n entries of a shard's WAL, starting at an LSN",
+		args: 3, long: true, run: handleWAL},
+	"CONNS": {usage: "CONNS", help: "the open connections", long: true, run: handleConns},
+	"DIGEST": {usage: "DIGEST shard", help: "user count, log position and hash of a local replica",
+		args: 1, long: true, run: handleDigest},
+	"PURGE": {usage: "PURGE id", help: "removes deleted users from this node's files; repeat the id to see progress",
+		args: 1, run: handlePurge},
+	"WATCH": {usage: WatchUsage, help: "streams events, one per line: views, repairs, health and optionally writes",
+		args: anyArgs, run: handleWatch},
 }
 
-// ErrorResponse is the response to a line that could not be answered.
+// ErrorResponse is the response to a command that failed or was rejected.
 type ErrorResponse struct {
 	Error    string `json:"error"`
-	Expected string `json:"expected,omitempty"`
+	Expected string `json:"expected,omitempty"` // what the client should do instead
 }
 
-// Serve responds to the commands on a text connection, with one JSON line each, until the client has sent all.
+// Line returns the response as JSON, without a newline.
+func (e ErrorResponse) Line() string {
+	text, _ := json.Marshal(e) // two strings always marshal
+	return string(text)
+}
+
+// Serve responds to the commands on a text connection, with one JSON line each, until the client stops sending.
 // isGateway limits the client to health commands and PURGE.
 func Serve(wiring *bus.Wiring, raw net.Conn, in *bufio.Reader, isGateway bool) {
 	wiring.ConnEvents <- bus.ConnEvent{Raw: raw,
-		Info: bus.ConnInfo{Remote: raw.RemoteAddr().String(), Protocol: "lines", Caller: ""}}
+		Info: bus.ConnInfo{Remote: raw.RemoteAddr().String(), Protocol: "lines"}}
+
 	for {
 		_ = raw.SetReadDeadline(time.Now().Add(bus.IdleTimeout))
 		line, err := in.ReadSlice('\n')
 		wiring = bus.CurrentWiring(wiring.Current) // the node may have opened its data since the last line
 		text := strings.TrimSpace(string(line))
+
 		var response any
-		held := false // a slot among those whose answers may be long
+		holdsSlot := false
 		switch {
 		case err == bufio.ErrBufferFull || len(text) > maxLine:
-			response = ErrorResponse{fmt.Sprintf("a line of more than %d bytes", maxLine), "one command a line; HELP lists them"}
+			response = ErrorResponse{fmt.Sprintf("line is longer than %d bytes", maxLine),
+				"one command per line; HELP lists them"}
 			err = io.EOF
 		case isHTTP(text):
 			_, _ = io.WriteString(raw, httpResponse(wiring.Config.Name))
 			return
 		case text != "":
-			response, held = execute(wiring, text, isGateway)
+			response, holdsSlot = execute(wiring, text, isGateway)
 		}
-		if o, restricted := response.(watch.Subscriber); restricted {
-			_ = streamEvents(&wiring.Events, raw, o) // it ends with its connection
+
+		if subscriber, ok := response.(watch.Subscriber); ok {
+			_ = streamEvents(&wiring.Events, raw, subscriber) // returns only when the connection is finished
 			return
 		}
-		var badWrite error
+
+		var writeErr error
 		if response != nil {
 			_ = raw.SetWriteDeadline(time.Now().Add(bus.WriteStallTimeout))
-			badWrite = json.NewEncoder(raw).Encode(response)
+			writeErr = json.NewEncoder(raw).Encode(response)
 		}
-		if held {
+		if holdsSlot {
 			<-wiring.LongResponses
 		}
-		if err != nil || badWrite != nil {
+		if err != nil || writeErr != nil {
 			return
 		}
 	}
 }
 
-// execute runs one line; a gateway (restricted) may only ask for health, and purge. held tells that its response has one of the
-// slots for long ones, to be given back when it is written.
-func execute(wiring *bus.Wiring, text string, restricted bool) (response any, held bool) {
+// execute authorizes and runs one command. If holdsSlot is true, the caller must release a slot of
+// wiring.LongResponses after it has written the response.
+func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, holdsSlot bool) {
 	words := strings.Fields(text)
-	name, args := strings.ToUpper(words[0]), words[1:]
+	name := strings.ToUpper(words[0])
+	args := words[1:]
+
 	if name == "HELP" {
 		help := map[string]string{"HELP": "this list"}
 		for _, c := range commands {
@@ -109,56 +126,54 @@ func execute(wiring *bus.Wiring, text string, restricted bool) (response any, he
 		}
 		return help, false
 	}
+
 	c, known := commands[name]
 	switch {
 	case !known:
 		return ErrorResponse{fmt.Sprintf("unknown command %q", words[0]),
-			"one of PING, READY, STATUS, VIEW, SHARDS, GET, COUNT, LIST, WAL, REPAIR, CONNS, DIGEST, WATCH, PURGE, HELP"}, false
-	case name == "PURGE" && wiring.Certs.On() && !restricted:
+			"one of PING, READY, STATUS, VIEW, SHARDS, GET, COUNT, LIST, WAL, REPAIR, CONNS, DIGEST, WATCH, PURGE, " +
+				"HELP"}, false
+	case name == "PURGE" && wiring.Certs.On() && !isGateway:
 		return ErrorResponse{"only a certificate of the role gateway allows PURGE", "the command gateway purge"}, false
-	case restricted && !c.health && name != "PURGE":
+	case isGateway && !c.health && name != "PURGE":
 		return ErrorResponse{"a certificate of the role gateway does not allow " + name,
-			"PING, READY, STATUS, SHARDS, REPAIR or PURGE, " +
-				"or a certificate of the role debug"}, false
+			"PING, READY, STATUS, SHARDS, REPAIR or PURGE, or a certificate of the role debug"}, false
 	case c.args != anyArgs && len(args) != c.args:
-		return ErrorResponse{fmt.Sprintf("%s takes %s, found %d", name, countArguments(c.args), len(args)), c.usage}, false
-	case !wiring.Started && !c.health && name != "CONNS": // there is nothing yet that it could be asked of
-		return ErrorResponse{Error: "this node has not opened its data yet, or waits for the other nodes of a new cluster"}, false
+		noun := "arguments"
+		if c.args == 1 {
+			noun = "argument"
+		}
+		return ErrorResponse{fmt.Sprintf("%s takes %d %s, found %d", name, c.args, noun, len(args)), c.usage}, false
+	case !wiring.Started && !c.health && name != "CONNS": // the loops that these commands query are not running yet
+		return ErrorResponse{
+			Error: "this node has not opened its data yet, or is waiting for the other nodes of a new cluster"}, false
 	case !c.long:
 		return c.run(wiring, args), false
 	}
-	late := time.NewTimer(bus.WriteStallTimeout)
-	defer late.Stop()
+
+	timeout := time.NewTimer(bus.WriteStallTimeout)
+	defer timeout.Stop()
+
 	select {
 	case wiring.LongResponses <- struct{}{}:
 		return c.run(wiring, args), true
-	case <-late.C:
+	case <-timeout.C:
 		return ErrorResponse{fmt.Sprintf("%d long responses are already in progress", cap(wiring.LongResponses)),
 			"a later retry"}, false
 	}
 }
 
-// countArguments is a number of arguments for people.
-func countArguments(n int) string {
-	if n == 1 {
-		return "1 argument"
-	}
-	return strconv.Itoa(n) + " arguments"
-}
-
-// isHTTP tells a request line of HTTP, which has come to the wrong port.
+// isHTTP reports whether text is an HTTP request line, sent to this port by mistake.
 func isHTTP(text string) bool {
 	words := strings.Fields(text)
 	return len(words) == 3 && strings.HasPrefix(words[2], "HTTP/")
 }
 
-func httpResponse(name string) string {
-	body := fmt.Sprintf(`{"title":"Not REST","status":400,"detail":"this is the wire port of node %s; REST is served by the gateway, by default on port 8080"}`+"\n", name)
-	return "HTTP/1.1 400 Bad Request\r\nContent-Type: application/problem+json\r\nConnection: close\r\nContent-Length: " + strconv.Itoa(len(body)) + "\r\n\r\n" + body
-}
+// httpResponse returns a 400 response that points an HTTP client to the gateway.
+func httpResponse(node string) string {
+	body := `{"title":"Not REST","status":400,"detail":"this is the wire port of node ` + node +
+		`; REST is served by the gateway, by default on port 8080"}` + "\n"
 
-// Line is a fault as a line of text has it.
-func (f ErrorResponse) Line() string {
-	text, _ := json.Marshal(f) // it has two strings
-	return string(text)
+	return "HTTP/1.1 400 Bad Request\r\nContent-Type: application/problem+json\r\nConnection: close\r\n" +
+		"Content-Length: " + strconv.Itoa(len(body)) + "\r\n\r\n" + body
 }

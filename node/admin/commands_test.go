@@ -13,20 +13,22 @@ import (
 	"tandem/shard/replica"
 )
 
-// A copy that is damaged denies no user: that may be among what cannot be read.
-func TestADamagedCopyDeniesNoUser(t *testing.T) {
+// A corrupt replica must not report a user as missing, because the user may be in the corrupt part.
+func TestGetFromCorruptReplicaReportsCorruption(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	db, err := store.AddFamilies(wiring.DB, []int{5})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	id := ""
 	wiring.ByShard = make([]*bus.ReplicaLoop, nodetest.Layout.Shards)
 	for s, n := -1, 0; s != 5; n++ {
 		id = fmt.Sprint("u", n)
 		s, _ = shard.ShardOf(nodetest.Layout, id)
 	}
-	for _, reason := range []string{"", "a bit is another one"} {
+
+	for _, reason := range []string{"", "flipped bit"} {
 		state := replica.State{Shard: 5}
 		state.Damage.Reason = reason
 		wiring.ByShard[5] = bus.NewReplicaLoop()
@@ -36,10 +38,10 @@ func TestADamagedCopyDeniesNoUser(t *testing.T) {
 
 		want := "no user has the id"
 		if reason != "" {
-			want = "data of shard 5 is damaged: " + reason
+			want = "replica of shard 5 is corrupt: " + reason
 		}
-		if got := fmt.Sprint(lineGet(wiring, []string{id})); !strings.Contains(got, want) {
-			t.Errorf("damage %q: it says %s", reason, got)
+		if got := fmt.Sprint(handleGet(wiring, []string{id})); !strings.Contains(got, want) {
+			t.Errorf("corruption %q: got %s", reason, got)
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// The buckets of a histogram: eight for each power of two, as those of a native histogram of Prometheus with this
-// schema, from 2^-20 (a microsecond, of seconds) to 2^12.
+// Each power of two from 2^-20 (about a microsecond, in seconds) to 2^12 has eight buckets, as in a Prometheus native
+// histogram of schema 3.
 const (
 	schema     = 3
 	perPower   = 1 << schema
@@ -24,23 +24,24 @@ const (
 var fractions = [perPower]float64{0.5, 0.5452538663326288, 0.5946035575013605, 0.6484197773255048, 0.7071067811865475,
 	0.7711054127039704, 0.8408964152537144, 0.9170040432046711}
 
-// Histogram is plain numbers, which belong to one loop; whoever asks that gets a copy.
+// Histogram counts values by bucket. It is not safe for concurrent use: one loop owns it and hands out copies.
 type Histogram struct {
 	Counts [numBuckets]uint64
 	Count  uint64
 	Sum    float64
 }
 
-// Observe counts a value in a histogram. What is less than all buckets hold, as 0 is, belongs to the first.
+// Observe adds a value. Values out of range, including 0, count in the first or last bucket.
 func Observe(h *Histogram, value float64) {
 	fraction, power := math.Frexp(max(value, math.SmallestNonzeroFloat64))
-	at := sort.SearchFloat64s(fractions[:], fraction) + (power-1-minPower)*perPower
-	h.Counts[min(max(at, 0), numBuckets-1)]++
+	bucket := sort.SearchFloat64s(fractions[:], fraction) + (power-1-minPower)*perPower
+
+	h.Counts[min(max(bucket, 0), numBuckets-1)]++
 	h.Count++
 	h.Sum += value
 }
 
-// Metric is a histogram as it is scraped: with classic buckets, and natively where that is asked for.
+// Metric adapts a Histogram to prometheus.Metric.
 type Metric struct {
 	Description *prometheus.Desc
 	Values      *Histogram
@@ -48,32 +49,35 @@ type Metric struct {
 }
 
 // Desc returns the metric's description.
-func (e Metric) Desc() *prometheus.Desc { return e.Description }
+func (metric Metric) Desc() *prometheus.Desc { return metric.Description }
 
-// Write writes the metric as the library wants it: Prometheus takes the native buckets if it knows them, else the
-// classic ones.
-func (e Metric) Write(out *dto.Metric) error {
-	h := e.Values
+// Write emits both native and classic buckets. Prometheus uses the native ones if it supports them.
+func (metric Metric) Write(out *dto.Metric) error {
+	h := metric.Values
 	native := map[int]int64{}
 	var classic []*dto.Bucket
 
-	sum := uint64(0)
+	cumulative := uint64(0)
 	for i, n := range h.Counts {
-		sum += n
+		cumulative += n
 		if n > 0 {
 			native[i+minPower*perPower] = int64(n)
 		}
 		if i%perPower == 0 { // a classic bucket ends at each power of two
-			classic = append(classic, &dto.Bucket{CumulativeCount: proto.Uint64(sum),
+			classic = append(classic, &dto.Bucket{CumulativeCount: proto.Uint64(cumulative),
 				UpperBound: proto.Float64(math.Ldexp(1, i/perPower+minPower))})
 		}
 	}
-	m, err := prometheus.NewConstNativeHistogram(e.Description, h.Count, h.Sum, native, nil, 0, schema, 0, e.Created)
-	if err == nil {
-		err = m.Write(out)
+
+	m, err := prometheus.NewConstNativeHistogram(metric.Description, h.Count, h.Sum, native, nil, 0, schema, 0,
+		metric.Created)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		out.Histogram.Bucket = classic
+	if err := m.Write(out); err != nil {
+		return err
 	}
-	return err
+	out.Histogram.Bucket = classic
+
+	return nil
 }

@@ -9,13 +9,14 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// A histogram counts each value in the bucket that holds it, natively and in the classic buckets, whatever the value.
+// Every value, even one out of range, is counted in the right bucket.
 func TestHistogramBuckets(t *testing.T) {
 	h := Histogram{}
 	values := []float64{0, 1e-9, 0.00025, 0.001, 0.5, 1, 1.0001, 2, 3, 1000, 1e9}
 	for _, v := range values {
 		Observe(&h, v)
 	}
+
 	m := dto.Metric{}
 	if err := (Metric{prometheus.NewDesc("x", "x", nil, nil), &h, time.Now()}).Write(&m); err != nil {
 		t.Fatal(err)
@@ -23,6 +24,7 @@ func TestHistogramBuckets(t *testing.T) {
 	if m.Histogram.GetSampleCount() != uint64(len(values)) || len(m.Histogram.PositiveSpan) == 0 {
 		t.Errorf("found %v", m.Histogram)
 	}
+
 	for _, b := range m.Histogram.Bucket {
 		want := uint64(0)
 		for _, v := range values {

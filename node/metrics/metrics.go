@@ -22,14 +22,14 @@ import (
 
 // scrape is the state that the loops report for one scrape. Until the node serves, only wiring and checks are set.
 type scrape struct {
-	wiring  *bus.Wiring
-	held    []status.Replica
-	views   bus.ViewsReport
-	checks  []shard.Check
-	disk    bus.DiskStats
-	store   store.Figures
-	conns   bus.ConnStats
-	repairs []status.Repair
+	wiring   *bus.Wiring
+	replicas []status.Replica
+	views    bus.ViewsReport
+	checks   []shard.Check
+	disk     bus.DiskStats
+	store    store.Figures
+	conns    bus.ConnStats
+	repairs  []status.Repair
 
 	oneReplica bus.OneReplicaStatus
 }
@@ -51,25 +51,27 @@ type metric struct {
 // nodeCollector queries the loops on each scrape. Between scrapes, they only keep counts.
 type nodeCollector struct {
 	current      chan *bus.Wiring
-	descriptions []*prometheus.Desc // of nodeMetrics
+	descriptions []*prometheus.Desc // parallel to nodeMetrics
 	seconds      *prometheus.Desc
 	entries      *prometheus.Desc
-	began        time.Time
+	created      time.Time
 }
 
-// newCollector makes the collector of the node whose wiring is in a cell.
+// newCollector returns a collector that reads the node's wiring from current on each scrape.
 func newCollector(current chan *bus.Wiring) nodeCollector {
-	c := nodeCollector{current: current, began: time.Now(),
+	c := nodeCollector{current: current, created: time.Now(),
 		seconds: prometheus.NewDesc("tandem_commit_seconds",
 			"Duration of a synced WAL write, which batches all shards.", nil, nil),
 		entries: prometheus.NewDesc("tandem_commit_writes", "User writes per synced WAL write.", nil, nil)}
+
 	for _, m := range nodeMetrics {
 		c.descriptions = append(c.descriptions, prometheus.NewDesc(m.name, m.help, m.labels, nil))
 	}
+
 	return c
 }
 
-// Describe describes nothing: which metrics there are depends on what the node holds.
+// Describe sends nothing, which makes the collector unchecked: its metrics depend on the node's state.
 func (c nodeCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect queries the loops and emits all metrics.
@@ -79,11 +81,11 @@ func (c nodeCollector) Collect(out chan<- prometheus.Metric) {
 	health := shard.NodeStatus{Waiting: "not serving yet"}
 
 	if wiring.Started {
-		s.held = status.Replicas(&wiring.Node, &wiring.Replicas)
+		s.replicas = status.Replicas(&wiring.Node, &wiring.Replicas)
 		s.views = bus.InspectViews(&wiring.Peers)
-		s.repairs = status.Repairs(&wiring.Node, s.held)
+		s.repairs = status.Repairs(&wiring.Node, s.replicas)
 		s.oneReplica = bus.QueryOneReplica(&wiring.Node)
-		health = status.Node(&wiring.Node, &wiring.Storage, &wiring.Peers, s.held, s.views)
+		health = status.Node(&wiring.Node, &wiring.Storage, &wiring.Peers, s.replicas, s.views)
 
 		disk := make(chan bus.DiskStats, 1)
 		conns := make(chan bus.ConnStats, 1)
@@ -101,14 +103,14 @@ func (c nodeCollector) Collect(out chan<- prometheus.Metric) {
 		}
 	}
 	if wiring.Started {
-		out <- histogram.Metric{Description: c.seconds, Values: &s.disk.Seconds, Created: c.began}
-		out <- histogram.Metric{Description: c.entries, Values: &s.disk.Entries, Created: c.began}
+		out <- histogram.Metric{Description: c.seconds, Values: &s.disk.Seconds, Created: c.created}
+		out <- histogram.Metric{Description: c.entries, Values: &s.disk.Entries, Created: c.created}
 	}
 }
 
 const (
-	scrapesAtOnce = 2
-	scrapeFor     = 5 * time.Second
+	maxConcurrentScrapes = 2
+	scrapeTimeout        = 5 * time.Second
 )
 
 // Serve serves the metrics on listen, unless that is empty. It returns proc.ErrSettings if it cannot listen.
@@ -116,29 +118,36 @@ func Serve(listen string, current chan *bus.Wiring, output proc.Output, log *slo
 	if listen == "" {
 		return nil
 	}
+
 	listener, err := net.Listen("tcp", listen)
 	if err != nil {
 		return fmt.Errorf("%w: --metrics-listen: expected an unused host:port, found %q: %w",
 			proc.ErrSettings, listen, err)
 	}
-	registry, dropped := prometheus.NewRegistry(), prometheus.CounterOpts{Name: "tandem_log_lines_dropped_total",
+
+	dropped := prometheus.CounterOpts{Name: "tandem_log_lines_dropped_total",
 		Help: "Log lines dropped because they could not be written."}
 	build := prometheus.GaugeOpts{Name: "tandem_build_info", Help: "Always 1; the labels describe the build.",
 		ConstLabels: proc.BuildLabels("node")}
+
+	registry := prometheus.NewRegistry()
 	registry.MustRegister(newCollector(current), collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		prometheus.NewCounterFunc(dropped, func() float64 { return float64(output.Dropped()) }),
 		prometheus.NewGaugeFunc(build, func() float64 { return 1 }))
+
+	options := promhttp.HandlerOpts{MaxRequestsInFlight: maxConcurrentScrapes, Timeout: scrapeTimeout}
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{MaxRequestsInFlight: scrapesAtOnce,
-		Timeout: scrapeFor}))
-	server := &http.Server{Handler: mux, ReadTimeout: scrapeFor, WriteTimeout: 2 * scrapeFor, IdleTimeout: bus.IdleTimeout,
-		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug)}
+	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, options))
+	server := &http.Server{Handler: mux, ReadTimeout: scrapeTimeout, WriteTimeout: 2 * scrapeTimeout,
+		IdleTimeout: bus.IdleTimeout, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug)}
+
 	go func() {
 		if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 			log.Error("metrics server stopped", "error", err)
 		}
 	}()
 	log.Info("serving metrics", "listen", listener.Addr())
+
 	return nil
 }

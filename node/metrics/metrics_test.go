@@ -7,8 +7,8 @@ import (
 	"tandem/wire/proc"
 )
 
-// An address for the metrics that cannot be is refused by name.
-func TestMetricsListenIsRefusedByName(t *testing.T) {
+// The error for an invalid listen address names the flag.
+func TestInvalidListenAddressNamesTheFlag(t *testing.T) {
 	for _, address := range []string{"7500", "nowhere.invalid:1", "127.0.0.1:99999"} {
 		err := Serve(address, nil, proc.Output{}, nil)
 		if err == nil || !strings.Contains(err.Error(), "--metrics-listen") {

@@ -19,8 +19,10 @@ import (
 	"tandem/wire/proc"
 )
 
+// Layout is the cluster layout that the tests use.
 var Layout = shard.Layout{Nodes: 3, Shards: 24}
 
+// Entries returns log entries that cover every operation and unusual field values.
 func Entries() []shard.Entry {
 	return []shard.Entry{
 		{Request: shard.RequestID{1}, Result: shard.Created, ID: "13AE742", Name: "Ada", Email: "ada@example.org",
@@ -33,55 +35,62 @@ func Entries() []shard.Entry {
 	}
 }
 
+// Entry returns a create of about 1 kB with the given log position.
 func Entry(s int, lsn, epoch uint64) shard.Entry {
 	return shard.Entry{Request: [16]byte{byte(s), byte(lsn)}, Result: shard.Created, ID: fmt.Sprintf("%d-%d", s, lsn),
 		Name: strings.Repeat("n", 1000), Email: "e", Epoch: epoch, LSN: lsn}
 }
 
-// IDs returns so many ids of a shard.
+// IDs returns n user IDs that belong to shard s.
 func IDs(s, n int) []string {
 	ids := []string{}
 	for i := 0; len(ids) < n; i++ {
 		id := fmt.Sprint("user-", i)
-		if at, _ := shard.ShardOf(Layout, id); at == s {
+		if owner, _ := shard.ShardOf(Layout, id); owner == s {
 			ids = append(ids, id)
 		}
 	}
+
 	return ids
 }
 
-// SortByKey sorts ids as a list has them.
+// SortByKey sorts IDs in list order.
 func SortByKey(ids []string) []string {
 	key := func(id string) string {
 		_, bucket := shard.ShardOf(Layout, id)
 		return string(shard.AppendKey(nil, bucket, id))
 	}
+
 	return slices.SortedFunc(slices.Values(ids), func(a, b string) int { return strings.Compare(key(a), key(b)) })
 }
 
-// EmptyCopy is a node's copy of a shard that has no users yet.
+// EmptyCopy returns a replica of shard s without users.
 func EmptyCopy(db store.DB, s int) store.Copy {
 	return store.Copy{Layout: Layout, Shard: s, Family: store.FamilyID(db, s), Counts: &store.Buckets{}}
 }
 
-// OpenStore opens the store in a folder as it is, or makes one.
+// OpenStore opens the store in the data directory, and creates it if there is none.
 func OpenStore(c store.Options) (store.DB, error) {
 	if err := os.MkdirAll(c.Data, 0o755); err != nil {
 		return store.DB{}, err
 	}
+
 	names, err := store.NamesIn(c.Data)
 	if err != nil {
 		return store.DB{}, err
 	}
+
 	return store.Open(c, false, true, !store.HoldsStore(names))
 }
 
-// Wiring opens a store in dir with the loops that the view service needs.
+// Wiring returns the wiring of node self with a store in dir. The node's loops are not started.
 func Wiring(t *testing.T, dir string, l shard.Layout, self int) *bus.Wiring {
 	t.Helper()
+
 	c := config.Config{Data: dir, Shards: l.Shards, CacheMB: 1}
 	wiring := bus.NewWiring(bus.Node{Config: c, Layout: l, Members: make([]proc.Member, l.Nodes), Self: self,
 		Log: slog.New(slog.DiscardHandler)})
+
 	db, err := OpenStore(config.StoreOptions(c))
 	if err == nil {
 		db, err = store.AddFamilies(db, nil)
@@ -90,44 +99,54 @@ func Wiring(t *testing.T, dir string, l shard.Layout, self int) *bus.Wiring {
 		t.Fatal(err)
 	}
 	wiring.DB = db
-	wiring.DiskHealth, wiring.IndexUpdates = DiscardDiskReports(), make(chan bus.IndexUpdate, 1<<16) // whose loops do not run
+
+	// The loops that read these channels are not running, so senders must not block.
+	wiring.DiskHealth = DiscardDiskReports()
+	wiring.IndexUpdates = make(chan bus.IndexUpdate, 1<<16)
+
 	return wiring
 }
 
-// DiscardDiskReports returns a channel for disk reports that are discarded.
+// DiscardDiskReports returns a channel that accepts and drops disk reports.
 func DiscardDiskReports() chan bus.DiskReport {
 	reports := make(chan bus.DiskReport)
 	go func() {
 		for range reports {
 		}
 	}()
+
 	return reports
 }
 
-// BeginWAL begins the WAL behind what is there.
+// BeginWAL recovers the existing WAL and opens it for appending.
 func BeginWAL(t *testing.T, wiring *bus.Wiring) store.Log {
 	t.Helper()
+
 	found, _, err := store.RecoverLog(wiring.DB, wiring.Config.Data, 0, nil)
-	l, bad := store.BeginLog(wiring.DB, found, 1, nil)
-	if err = errors.Join(err, bad); err != nil {
+	l, beginErr := store.BeginLog(wiring.DB, found, 1, nil)
+	if err = errors.Join(err, beginErr); err != nil {
 		t.Fatal(err)
 	}
+
 	return l
 }
 
-// Store writes parts as the loop of the disk does.
+// Store commits parts to the WAL, as the WAL loop does.
 func Store(t *testing.T, wiring *bus.Wiring, l store.Log, parts ...store.Part) store.Log {
 	t.Helper()
+
 	l, err := store.Commit(wiring.DB, l, parts...)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return l
 }
 
-// AwaitRocksDB returns when RocksDB has all that the log has.
+// AwaitRocksDB waits until RocksDB has applied the whole WAL.
 func AwaitRocksDB(t *testing.T, storage *bus.Storage) {
 	t.Helper()
+
 	if err := bus.AwaitRocksDB(storage, bus.RocksDBWork{DB: storage.DB}); err != nil {
 		t.Fatal(err)
 	}
@@ -144,5 +163,6 @@ func FilesContaining(dir, marker string) (paths []string) {
 		}
 		return nil
 	})
+
 	return paths
 }

@@ -10,10 +10,10 @@ import (
 )
 
 const discardHelp = "Discards this node's replica of shards that the scrubber has found to differ from the other " +
-	"replica. Run it on one of the two nodes only, after stopping that node. At the next start the replica is dropped " +
-	"and refilled, as soon as the other node leads the shard. Users that only this replica has are lost."
+	"replica. Run it on one of the two nodes only, after stopping that node. At the next start the replica is " +
+	"dropped and rebuilt, as soon as the other node leads the shard. Users that only this replica has are lost."
 
-// Discard are the flags of "node discard".
+// Discard holds the flags of "node discard".
 type Discard struct {
 	Data   string `help:"The node's data directory; the node must be stopped." default:"data"`
 	Shards []int  `help:"Shards whose replica is discarded." required:"" placeholder:"N"`
@@ -79,27 +79,28 @@ func discard(flags Discard, out io.Writer) error {
 	if err = store.WriteVerdicts(flags.Data, verdicts); err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "discarded; it is refilled once this node runs and the other one leads. Do not discard that one, too")
+	fmt.Fprintln(out, "discarded; the replica is rebuilt once this node is running and the other node leads the "+
+		"shard. Do not discard the other replica too")
 
 	return nil
 }
 
-// checkDiscard returns why the replica of shard s must not be discarded; nil if it may.
+// checkDiscard returns why the replica of shard s must not be discarded, or nil.
 func checkDiscard(flags Discard, s int, verdict store.Verdict, mark shard.Mark) error {
-	held, err := store.HasReplica(flags.Data, s)
+	exists, err := store.HasReplica(flags.Data, s)
 
 	switch {
 	case err != nil:
 		return err
-	case !held:
+	case !exists:
 		return fmt.Errorf("this node has no replica of shard %d", s)
 	case flags.Force || mark.Reason == shard.Discarded:
 		return nil
 	case verdict.Dispute == "":
-		return fmt.Errorf("this node does not know the replicas of shard %d to differ (--force overrides this)", s)
+		return fmt.Errorf("the replicas of shard %d are not known to differ on this node (--force overrides this)", s)
 	case verdict.Alone:
-		return fmt.Errorf("this node leads shard %d alone, so nothing would serve it. To keep the other replica, see "+
-			`"Keep a replica that is out of sync" in docs/operations.md`, s)
+		return fmt.Errorf("this node leads shard %d alone, so no node could serve it. To keep the other replica, "+
+			`see "Keep a replica that is out of sync" in docs/operations.md`, s)
 	}
 
 	return nil

@@ -15,7 +15,7 @@ const migrateHelp = "Converts a node's data directory from format 2 to the curre
 	"It verifies the data first, and is safe to interrupt and to repeat. " +
 	"The older program cannot open the directory afterwards."
 
-// Migrate are the flags of "node migrate".
+// Migrate holds the flags of "node migrate".
 type Migrate struct {
 	Data        string `help:"The node's data directory; the node must be stopped." default:"data"`
 	DryRun      bool   `name:"dry-run" help:"Verify the directory, report what would be done, and change nothing."`
@@ -45,11 +45,12 @@ func migrateDirectory(flags Migrate, out io.Writer) error {
 	}
 
 	if plan.Done {
-		fmt.Fprintf(out, "%s is already of format %d; nothing to do\n", flags.Data, store.Format)
+		fmt.Fprintf(out, "%s already has format %d; nothing to do\n", flags.Data, store.Format)
 		return nil
 	}
 
-	users, verified := uint64(0), 0
+	var users uint64
+	var verified int
 	for _, s := range plan.Shards {
 		if s.Corruption != "" {
 			fmt.Fprintf(out, "shard %d is corrupt and will not be served from this copy: %s\n", s.Number, s.Corruption)
@@ -66,7 +67,7 @@ func migrateDirectory(flags Migrate, out io.Writer) error {
 	}
 
 	if err := migrate.Apply(plan); err != nil {
-		return fmt.Errorf("%w; no data was lost: remove the cause and run the command again", err)
+		return fmt.Errorf("%w; no data was lost: fix the cause and run the command again", err)
 	}
 	fmt.Fprintf(out, "migrated %s from format %d to format %d\n", flags.Data, store.MigratableFormat, store.Format)
 

@@ -10,16 +10,16 @@ import (
 	"tandem/shard"
 )
 
-// Recover are the arguments of "node recover".
+// Recover holds the arguments of "node recover".
 type Recover struct {
 	Dirs      []string `arg:"" name:"dir" help:"The data directory of each node, in any order. Leave out a node that has no copy."`
 	DryRun    bool     `name:"dry-run" help:"Print which replica wins for each shard, and change nothing."`
 	AllowLoss bool     `name:"allow-loss" help:"Continue even if a shard has no complete copy, or its newest writes are only in a corrupt one."`
 }
 
-const recoverHelp = "Makes a consistent cluster of data directories that were restored from copies, also from copies " +
+const recoverHelp = "Builds a consistent cluster from restored data directories, even if their copies were " +
 	"taken at different times. For each shard the verified replica with the later position wins. Stop all nodes, " +
-	"look with --dry-run, run it, and start all nodes. It can be interrupted and repeated."
+	"preview with --dry-run, run it, and start all nodes. It can be interrupted and repeated."
 
 // Help returns the text that --help shows below the summary.
 func (Recover) Help() string { return recoverHelp }
@@ -29,7 +29,7 @@ func (c Recover) Run() error {
 	return recoverCluster(c, os.Stdout)
 }
 
-// recoverCluster does the command, and writes its report to out.
+// recoverCluster runs the recovery and writes its report to out.
 func recoverCluster(flags Recover, out io.Writer) error {
 	if err := restore.CheckDirectories(flags.Dirs); err != nil {
 		return err
@@ -60,12 +60,12 @@ func recoverCluster(flags Recover, out io.Writer) error {
 	}
 
 	if shards := restore.Incomplete(plan); len(shards) > 0 && !flags.AllowLoss {
-		return fmt.Errorf("%w: the shards %v have no complete copy in these directories; add the directories that are "+
-			"missing, or give the shards up with --allow-loss", shard.ErrRestore, shards)
+		return fmt.Errorf("%w: the shards %v have no complete copy in these directories; add the missing "+
+			"directories, or accept the loss with --allow-loss", shard.ErrRestore, shards)
 	}
 	if shards := restore.Regressed(plan); len(shards) > 0 && !flags.AllowLoss {
-		return fmt.Errorf("%w: the newest writes of the shards %v are only in corrupt copies; use other copies, or give "+
-			"those writes up with --allow-loss", shard.ErrRestore, shards)
+		return fmt.Errorf("%w: the newest writes of the shards %v are only in corrupt copies; use other copies, or "+
+			"accept the loss with --allow-loss", shard.ErrRestore, shards)
 	}
 
 	if flags.DryRun {
@@ -74,7 +74,7 @@ func recoverCluster(flags Recover, out io.Writer) error {
 	}
 
 	if err := restore.Apply(plan, now); err != nil {
-		return fmt.Errorf("the recovery has not finished, run it again: %w", err)
+		return fmt.Errorf("recovery did not finish; run it again: %w", err)
 	}
 	fmt.Fprintf(out, "recovered in epoch %d: start all nodes\n", plan.Epoch)
 

@@ -27,25 +27,25 @@ type purgeProgress struct {
 	step   string
 	ended  bool
 	err    error
-	others []string // paths that it does not cover
+	others []string // paths in the data directory that a purge does not cover
 }
 
-// purge is a goroutine that removes from this node's files all that was deleted or overwritten before it began. What
-// keeps one replica from being purged does not stop the rest.
+// purge removes from this node's files all data that was deleted or overwritten before began. It runs as a goroutine.
+// A failure on one replica does not stop the others from being purged.
 func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began time.Time,
 	progress chan<- purgeProgress) {
 	// A replica that is behind still has users that the cluster has deleted.
-	progress <- purgeProgress{step: "waiting for its replicas to be in sync"}
+	progress <- purgeProgress{step: "waiting for the local replicas to be in sync"}
 	behind := awaitCurrent(handles)
 	stamps := refillStamps(handles)
 
-	progress <- purgeProgress{step: "starting a new segment of the WAL"}
+	progress <- purgeProgress{step: "starting a new WAL segment"}
 	lastSegment, err := bus.SealWAL(storage)
 
 	errs := []error{err}
-	held := slices.Sorted(maps.Keys(stamps))
-	for i, s := range held {
-		progress <- purgeProgress{step: fmt.Sprintf("compacting shard %d of %d", i+1, len(held))}
+	shards := slices.Sorted(maps.Keys(stamps))
+	for i, s := range shards {
+		progress <- purgeProgress{step: fmt.Sprintf("compacting shard %d of %d", i+1, len(shards))}
 		if err := purgeShard(handles, s); err != nil {
 			errs = append(errs, fmt.Errorf("shard %d: %w", s, err))
 		}
@@ -57,15 +57,15 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 	progress <- purgeProgress{step: "waiting for scans to release replaced files"}
 	errs = append(errs, awaitReleased(storage.DB))
 
-	// A snapshot brings the writes of the last seconds, in the request-id window, and with them deleted users.
+	// A snapshot's request-id window contains recent writes, so it can bring deleted users back into the files.
 	if behind == nil {
 		behind = awaitCurrent(handles)
 	}
 	if behind == nil && !maps.Equal(stamps, refillStamps(handles)) {
-		behind = errors.New("a replica was refilled from its peer during the purge")
+		behind = errors.New("a replica was rebuilt from its peer during the purge")
 	}
 
-	for _, dir := range store.OwnFolders(node.Config.Data) { // else a power loss could bring removed files back
+	for _, dir := range store.OwnFolders(node.Config.Data) { // otherwise a power loss could bring removed files back
 		errs = append(errs, store.SyncFolder(dir))
 	}
 
@@ -73,7 +73,8 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 	files, filesErr := store.OddFiles(node.Config.Data)
 
 	if err = errors.Join(behind, errors.Join(errs...), dirsErr, filesErr); err == nil {
-		err = store.PutLocal(storage.DB, store.PurgeKey, store.PurgeBytes(store.PurgeRecord{Since: began, Purged: true}))
+		record := store.PurgeRecord{Since: began, Purged: true}
+		err = store.PutLocal(storage.DB, store.PurgeKey, store.PurgeBytes(record))
 	}
 
 	progress <- purgeProgress{ended: true, err: err, others: append(dirs, files...)}
@@ -88,9 +89,10 @@ func awaitCurrent(handles *bus.Replicas) error {
 		var behind []int
 		reason := ""
 
-		for _, held := range bus.InspectReplicas(handles) {
-			s, why := held.State.Shard, replica.NotServing(&held.State, held.Now)
-			current[s] = current[s] || why == "" || held.State.Damage.Reason != ""
+		for _, info := range bus.InspectReplicas(handles) {
+			s := info.State.Shard
+			why := replica.NotServing(&info.State, info.Now)
+			current[s] = current[s] || why == "" || info.State.Damage.Reason != ""
 			if !current[s] {
 				behind = append(behind, s)
 				reason = why
@@ -106,30 +108,30 @@ func awaitCurrent(handles *bus.Replicas) error {
 	}
 }
 
-// refillStamps returns, for each shard held here, when its last snapshot arrived; 0 if that is not known.
+// refillStamps returns, for each local replica, when its last snapshot arrived; 0 if that is not known.
 func refillStamps(handles *bus.Replicas) map[int]int64 {
 	stamps := map[int]int64{}
 
-	for _, held := range bus.InspectReplicas(handles) {
+	for _, info := range bus.InspectReplicas(handles) {
 		stamp := int64(0)
-		if held.State.Damage.Reason == "" {
-			stamp, _ = store.RefillStamp(held.DB, held.State.Shard) // purgeShard reports the error
+		if info.State.Damage.Reason == "" {
+			stamp, _ = store.RefillStamp(info.DB, info.State.Shard) // purgeShard reports the error
 		}
-		stamps[held.State.Shard] = stamp
+		stamps[info.State.Shard] = stamp
 	}
 
 	return stamps
 }
 
-// purgeShard compacts a replica unless its files have no dead entries, and then rests. Errors: store.ErrStore,
-// store.ErrFull, or that it is corrupt.
+// purgeShard compacts a replica unless its files have no dead entries, and then pauses. It fails with
+// store.ErrStore, with store.ErrFull, or because the replica is corrupt.
 func purgeShard(handles *bus.Replicas, s int) error {
 	all := bus.InspectReplicas(handles)
-	held := all[slices.IndexFunc(all, func(i bus.ReplicaInfo) bool { return i.State.Shard == s })]
-	db := held.DB
+	info := all[slices.IndexFunc(all, func(i bus.ReplicaInfo) bool { return i.State.Shard == s })]
+	db := info.DB
 
-	if reason := held.State.Damage.Reason; reason != "" {
-		return fmt.Errorf("it is corrupt, and cannot be compacted: %s", reason)
+	if reason := info.State.Damage.Reason; reason != "" {
+		return fmt.Errorf("cannot compact a corrupt replica: %s", reason)
 	}
 
 	stamp, err := store.RefillStamp(db, s)
@@ -153,7 +155,7 @@ func purgeShard(handles *bus.Replicas, s int) error {
 			return nil
 		}
 
-		garbage, err := store.GarbageOf(db, s, held.Users)
+		garbage, err := store.GarbageOf(db, s, info.Users)
 		if err == nil {
 			err = store.CheckCompactionRoom(db, shard.CompactionRoom(garbage, before.Bytes))
 		}
@@ -174,7 +176,7 @@ func purgeShard(handles *bus.Replicas, s int) error {
 	return fmt.Errorf("%w: %d compactions did not rewrite all its files", store.ErrStore, maxCompactions)
 }
 
-// awaitPruned waits until the segments of the WAL up to a number are gone.
+// awaitPruned waits until the WAL segments up to last have been removed.
 func awaitPruned(dir string, last uint64) error {
 	for deadline := time.Now().Add(pruneTimeout); ; time.Sleep(pollInterval) {
 		left, err := store.SegmentsUpTo(dir, last)
@@ -182,7 +184,7 @@ func awaitPruned(dir string, last uint64) error {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%d old segments of the WAL were not removed; the node's log says why", left)
+			return fmt.Errorf("%d old WAL segments were not removed; see the node's log", left)
 		}
 	}
 }

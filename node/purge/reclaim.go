@@ -11,42 +11,43 @@ import (
 )
 
 const (
-	reclaimCheck = time.Second      // between two checks of all replicas
-	reclaimRetry = 30 * time.Second // after a replica's garbage could not be measured or compacted
+	reclaimInterval = time.Second      // between two checks of all replicas
+	reclaimRetry    = 30 * time.Second // after a replica's garbage could not be measured or compacted
 )
 
-// reclaiming is what RunReclaim remembers about one replica.
-type reclaiming struct {
+// reclaimState is what RunReclaim remembers about one replica.
+type reclaimState struct {
 	decision shard.Reclaiming
-	stamp    int64 // of the last snapshot whose leftovers were dealt with
-	refilled bool  // those leftovers still need a compaction
+	stamp    int64 // of the last snapshot whose request-id window has been erased
+	refilled bool  // the data that the snapshot replaced still needs a compaction
 	retryAt  int64 // ns on the node's clock
 }
 
 // RunReclaim is the loop that compacts replicas whose deleted users cost too much space or scan time
 // (shard.NextReclaim). The tombstones are counted in RocksDB, so a restart forgets nothing that matters. It compacts
-// one replica at a time and then rests, so that requests and RocksDB's own compactions get their turn.
+// one replica at a time and then pauses, so that requests and RocksDB's own compactions get their turn.
 func RunReclaim(node *bus.Node, handles *bus.Replicas) {
-	replicas := make([]reclaiming, node.Layout.Shards)
+	replicas := make([]reclaimState, node.Layout.Shards)
 	started := proc.Clock()
 
 	for {
 		// Not a ticker: after a long compaction it would bring two checks so close that deletes seem to have paused.
-		time.Sleep(reclaimCheck)
+		time.Sleep(reclaimInterval)
 
-		for _, held := range bus.InspectReplicas(handles) {
-			s := held.State.Shard
+		for _, info := range bus.InspectReplicas(handles) {
+			s := info.State.Shard
 			r := &replicas[s]
 
-			// Compacting a corrupt file would end all writing, and a replica that is being filled is about to change.
-			if held.State.Damage.Reason != "" || held.State.Backing.Filling || proc.Clock() < r.retryAt {
+			// Compacting a corrupt file would make RocksDB reject all writes, and a replica that is being rebuilt is
+			// about to change.
+			if info.State.Damage.Reason != "" || info.State.Backing.Filling || proc.Clock() < r.retryAt {
 				continue
 			}
 
-			settled, err := settleRefill(r, held, started)
+			settled, err := settleRefill(r, info, started)
 			if err == nil && settled {
 				var took time.Duration
-				took, err = reclaim(node, r, held)
+				took, err = reclaim(node, r, info)
 				time.Sleep(took / 2)
 			}
 
@@ -58,10 +59,11 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 	}
 }
 
-// settleRefill erases the request-id window of a replica's last snapshot once that has expired. It returns false
-// before: one compaction then drops both the window and the data that the snapshot replaced. Error: store.ErrStore.
-func settleRefill(r *reclaiming, held bus.ReplicaInfo, started int64) (settled bool, err error) {
-	stamp, err := store.RefillStamp(held.DB, held.State.Shard)
+// settleRefill erases the request-id window of a replica's last snapshot once that has expired. Until then it
+// returns false, so that a single compaction drops both the window and the data that the snapshot replaced. It fails
+// with store.ErrStore.
+func settleRefill(r *reclaimState, info bus.ReplicaInfo, started int64) (settled bool, err error) {
+	stamp, err := store.RefillStamp(info.DB, info.State.Shard)
 	if err != nil || stamp == 0 || stamp == r.stamp {
 		return true, err
 	}
@@ -71,12 +73,12 @@ func settleRefill(r *reclaiming, held bus.ReplicaInfo, started int64) (settled b
 		return false, nil
 	}
 
-	erased, err := store.EraseWindow(held.DB, held.State.Shard, stamp)
+	erased, err := store.EraseWindow(info.DB, info.State.Shard, stamp)
 	if err != nil {
 		return false, err
 	}
 
-	// The wipe of a snapshot in this process may still be in a memtable, where no counter shows it.
+	// If the snapshot arrived since start-up, its range delete may still be in a memtable, where no counter shows it.
 	r.refilled = r.refilled || erased || started < stamp && stamp <= now
 	r.stamp = stamp
 
@@ -85,10 +87,11 @@ func settleRefill(r *reclaiming, held bus.ReplicaInfo, started int64) (settled b
 
 // reclaim compacts a replica if its garbage calls for it, and returns how long that took. Errors: store.ErrStore,
 // store.ErrFull.
-func reclaim(node *bus.Node, r *reclaiming, held bus.ReplicaInfo) (time.Duration, error) {
-	db, s := held.DB, held.State.Shard
+func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Duration, error) {
+	db := info.DB
+	s := info.State.Shard
 
-	garbage, err := store.GarbageOf(db, s, held.Users)
+	garbage, err := store.GarbageOf(db, s, info.Users)
 	if err != nil {
 		return 0, err
 	}
@@ -97,7 +100,8 @@ func reclaim(node *bus.Node, r *reclaiming, held bus.ReplicaInfo) (time.Duration
 	var action shard.ReclaimAction
 	r.decision, action = shard.NextReclaim(r.decision, garbage, node.Layout.Shards, proc.Clock())
 
-	buckets, due := shard.AllBuckets(), action == shard.CompactShard
+	buckets := shard.AllBuckets()
+	due := action == shard.CompactShard
 	if action == shard.SampleShard {
 		sample, err := store.SampleShard(db, s)
 		if err != nil {

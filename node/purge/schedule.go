@@ -11,40 +11,43 @@ import (
 )
 
 const (
-	purgeCheck     = time.Second // between two checks of the schedule
-	purgeRecordAge = time.Minute // uptime after which a store without a purge record gets one
-	purgeIDsKept   = 256
+	scheduleInterval = time.Second // between two checks of the schedule
+	purgeRecordAge   = time.Minute // uptime after which a store without a purge record gets one
+	maxPurgeIDs      = 256
 )
 
 // requestedPurge is a purge that was requested by an id.
 type requestedPurge struct {
 	id     string
-	round  int // which purge of this process serves it
+	round  int // number of the purge that serves the request, counted since start-up
 	report bus.PurgeReport
 }
 
 // Run is the loop that starts purges, one at a time: on request, and when shard.PurgeDue says so. All requests
 // that arrive during a purge share the next one.
 func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
-	handle, progress := storage.Purges, make(chan purgeProgress)
-	started, ticks := time.Now(), time.NewTicker(purgeCheck)
+	purges := storage.Purges
+	progress := make(chan purgeProgress)
+	started := time.Now()
+	ticks := time.NewTicker(scheduleInterval)
 	record, recorded := LoadRecord(node, storage.DB)
 
 	var requested []requestedPurge
 	var status bus.PurgeStatus
 	var began, failed time.Time
-	round, running := 0, false
+	var round int
+	var running bool
 
 	for {
 		if record.Purged {
 			status.PurgedUpTo = record.Since.UTC()
 		}
-		<-handle.Status
-		handle.Status <- status
+		<-purges.Status
+		purges.Status <- status
 
 		due := false
 		select {
-		case request := <-handle.Requests:
+		case request := <-purges.Requests:
 			var report bus.PurgeReport
 			requested, report = admitPurge(requested, request.ID, round, status.Step)
 			request.Reply <- report
@@ -92,8 +95,8 @@ func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 	}
 }
 
-// LoadRecord returns the store's record, or a first one that it does not have yet. One that cannot be read makes a
-// purge due. The times are wall times: they must count across reboots.
+// LoadRecord returns the stored record of the last purge. If there is none, it returns an initial record and false. An
+// unreadable record makes a purge due. Records use wall-clock time, because they must remain valid across reboots.
 func LoadRecord(node *bus.Node, db store.DB) (record store.PurgeRecord, recorded bool) {
 	value, err := store.GetLocal(db, store.PurgeKey)
 	if err == nil && value == nil {
@@ -104,17 +107,17 @@ func LoadRecord(node *bus.Node, db store.DB) (record store.PurgeRecord, recorded
 		record, err = store.ReadPurge(value)
 	}
 	if err != nil {
-		node.Log.Warn("cannot read when the last purge was; assuming that one is due", "error", err)
+		node.Log.Warn("cannot read the time of the last purge; assuming that one is due", "error", err)
 	}
 
 	return record, true
 }
 
-// admitPurge returns the report for an id. A new id is given the purge after the current round.
+// admitPurge returns the report for an id. A new id is assigned to the next purge.
 func admitPurge(requested []requestedPurge, id string, round int, step string) ([]requestedPurge, bus.PurgeReport) {
 	at := slices.IndexFunc(requested, func(r requestedPurge) bool { return r.id == id })
 	if at < 0 {
-		requested = append(requested[max(0, len(requested)+1-purgeIDsKept):], requestedPurge{id: id, round: round + 1})
+		requested = append(requested[max(0, len(requested)+1-maxPurgeIDs):], requestedPurge{id: id, round: round + 1})
 		at = len(requested) - 1
 	}
 
@@ -133,7 +136,7 @@ func admitPurge(requested []requestedPurge, id string, round int, step string) (
 // reportPurge logs the end of a purge and returns its report.
 func reportPurge(node *bus.Node, end purgeProgress, took time.Duration) bus.PurgeReport {
 	if len(end.others) > 0 {
-		node.Log.Warn("purges do not cover these paths, which may hold deleted users", "paths", end.others)
+		node.Log.Warn("purges do not cover these paths, which may contain deleted users", "paths", end.others)
 	}
 
 	if end.err != nil {
@@ -148,7 +151,7 @@ func reportPurge(node *bus.Node, end purgeProgress, took time.Duration) bus.Purg
 	return bus.PurgeReport{State: shard.PurgeDone, NotCovered: end.others}
 }
 
-// allInSync reports whether every shard held here has both replicas in sync.
+// allInSync reports whether every local shard has both replicas in sync.
 func allInSync(handles *bus.Replicas) bool {
 	outOfSync := func(r bus.ReplicaInfo) bool { return !r.State.View.InSync }
 	return !slices.ContainsFunc(bus.InspectReplicas(handles), outOfSync)

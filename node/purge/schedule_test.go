@@ -19,10 +19,10 @@ func TestARequestIsServedByAPurgeThatStartsAfterIt(t *testing.T) {
 		t.Errorf("the same id during its purge: %+v, %+v", requested, again)
 	}
 
-	for i := range 2 * purgeIDsKept {
+	for i := range 2 * maxPurgeIDs {
 		requested, _ = admitPurge(requested, fmt.Sprint(i), 4, "")
 	}
-	if len(requested) != purgeIDsKept {
+	if len(requested) != maxPurgeIDs {
 		t.Errorf("%d ids are kept", len(requested))
 	}
 }

@@ -13,44 +13,46 @@ import (
 )
 
 const (
-	scrubTick  = 500 * time.Millisecond
-	scrubUsers = 256      // max users read between two pauses
-	scrubBytes = 64 << 10 // max bytes read between two pauses
-	scrubRest  = 9        // ratio of pause to read time, so that a scan slows down on a busy node
+	pollInterval = 500 * time.Millisecond
+	batchUsers   = 256      // max users read between two pauses
+	batchBytes   = 64 << 10 // max bytes read between two pauses
+	pauseRatio   = 9        // ratio of pause to read time, so that a scan slows down on a busy node
 )
 
-// scrubAttempt is the last scan that this process began for a shard.
-type scrubAttempt struct {
-	at    int64 // ms since 1970
+// attempt is the last scan that this process began for a shard.
+type attempt struct {
+	at    int64 // Unix time in ms
 	epoch uint64
 }
 
-// Run is the loop that has the replicas of the shards led here compared (rule R28): their counts once in each
-// view, and their users as shard.NextScrub says, one shard at a time. It also logs and saves the verdicts.
+// Run schedules comparisons of the two replicas of each shard that this node leads (rule R28). User counts are
+// compared once per view, and contents when shard.NextScrub picks the shard, one shard at a time. Run also logs and
+// saves the verdicts.
 func Run(node *bus.Node, handles *bus.Replicas, saved map[int]store.Verdict) {
-	attempts := map[int]scrubAttempt{}
+	attempts := map[int]attempt{}
 	logged := saved
 
-	for now := range time.Tick(scrubTick) {
+	for now := range time.Tick(pollInterval) {
 		verdicts := map[int]store.Verdict{}
 		var candidates []shard.ScrubCandidate
 		var events []*replica.Event
 		epochs := map[int]uint64{}
 		scanning := false
 
-		for _, i := range bus.InspectReplicas(handles) {
-			r := &i.State
+		for _, info := range bus.InspectReplicas(handles) {
+			r := &info.State
 			if r.Scrub.Compared > 0 || r.Scrub.Dispute != "" {
 				verdicts[r.Shard] = store.Verdict{Compared: r.Scrub.Compared, Dispute: r.Scrub.Dispute,
 					Alone: r.Scrub.Dispute != "" && r.View.Leader == r.Self && !r.View.InSync}
 			}
 
 			switch {
-			case !replica.CanScrub(r) || i.Version < wire.Verifies:
+			case !replica.CanScrub(r) || info.Version < wire.Verifies:
 			case replica.Scrubbing(r):
 				scanning = scanning || r.Scrub.Round.Full
 			case r.Scrub.Counted != r.View.Epoch:
-				events = append(events, &replica.Event{Kind: replica.ScrubDue, Shard: r.Shard, Phase: replica.ScrubCount})
+				events = append(events,
+					&replica.Event{Kind: replica.ScrubDue, Shard: r.Shard, Phase: replica.ScrubCount})
 			default:
 				last := attempts[r.Shard]
 				epochs[r.Shard] = r.View.Epoch
@@ -61,7 +63,7 @@ func Run(node *bus.Node, handles *bus.Replicas, saved map[int]store.Verdict) {
 
 		s, due := shard.NextScrub(candidates, now.UnixMilli(), node.Config.ScrubEvery.Milliseconds())
 		if due && !scanning {
-			attempts[s] = scrubAttempt{now.UnixMilli(), epochs[s]}
+			attempts[s] = attempt{now.UnixMilli(), epochs[s]}
 			events = append(events, &replica.Event{Kind: replica.ScrubDue, Shard: s, Phase: replica.ScrubStart})
 		}
 		bus.SendEvents(handles, events)
@@ -84,15 +86,15 @@ func logVerdicts(node *bus.Node, before, after map[int]store.Verdict) {
 	for s, v := range after {
 		switch {
 		case v.Dispute != "" && before[s].Dispute == "":
-			node.Log.Error("the replicas of a shard differ; neither is overwritten until one is discarded (node discard)",
-				"shard", s, "difference", v.Dispute)
+			node.Log.Error("the replicas of a shard differ; neither is overwritten until one is discarded "+
+				"(node discard)", "shard", s, "difference", v.Dispute)
 		case v.Dispute == "" && before[s].Dispute != "":
 			node.Log.Info("the replicas of a shard are equal again", "shard", s)
 		}
 	}
 }
 
-// DigestShard digests a scan at the pace that the settings allow, and reports to the replica.
+// DigestShard computes the digest of a scan at no more than the configured rate, and sends it to the replica.
 func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, fx replica.Effect) {
 	defer store.CloseScan(scan)
 
@@ -105,7 +107,7 @@ func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, 
 		began := time.Now()
 
 		var users []shard.Record
-		users, cursor, err = store.ReadUsers(scan, cursor, scrubUsers, scrubBytes)
+		users, cursor, err = store.ReadUsers(scan, cursor, batchUsers, batchBytes)
 		size := 0
 		for i := range users {
 			size += len(users[i].ID) + len(users[i].Name) + len(users[i].Email)
@@ -115,9 +117,9 @@ func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, 
 
 		took := time.Since(began)
 		paced := time.Duration(size) * time.Second / time.Duration(node.Config.ScrubMB<<20)
-		time.Sleep(max(min(scrubRest*took, time.Second), paced-took))
+		time.Sleep(max(min(pauseRatio*took, time.Second), paced-took))
 
-		// An open scan keeps obsolete files on the disk, so it ends with its round.
+		// An open scan keeps obsolete files on the disk, so stop if its round has ended.
 		if time.Since(checked) > time.Second {
 			checked = time.Now()
 			if !inRound(bus.InspectReplicas(handles), s, &fx) {

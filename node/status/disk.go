@@ -9,32 +9,37 @@ import (
 	"tandem/shard"
 )
 
-// DiskStateNames names the states of a disk. The table never changes.
+// DiskStateNames names the disk states in STATUS and the metrics. shard.DiskStalled needs no name, because
+// disk.RunHealth reports a stalled disk as healthy or slow. The table never changes.
 var DiskStateNames = [...]string{shard.DiskHealthy: "healthy", shard.DiskDistrusted: "distrusted",
 	shard.DiskSlow: "slow"}
 
-// Disk is a node's disk in a line of text, in bytes.
+// Disk is the disk section of STATUS. Sizes are in bytes.
 type Disk struct {
 	State string `json:"state"`
 	Free  uint64 `json:"free"`
 	Size  uint64 `json:"size"`
 }
 
-// QueryDisk asks how the disk is.
+// QueryDisk returns the disk's state and free space.
 func QueryDisk(storage *bus.Storage) Disk {
-	figures := make(chan bus.DiskStats, 1)
-	storage.DiskStats <- figures
+	reply := make(chan bus.DiskStats, 1)
+	storage.DiskStats <- reply
 	free, size := store.DiskRoom(storage.DB)
-	return Disk{DiskStateNames[(<-figures).State], free, size}
+
+	return Disk{DiskStateNames[(<-reply).State], free, size}
 }
 
-// DiskHang says why a node is not ready whose disk hangs although it has not suspended itself; "" if it does not hang.
+// DiskHang returns why the node is not ready if a write hangs, and "" otherwise. It covers a node that has not
+// suspended its leases because its neighbours' disks are no faster.
 func DiskHang(storage *bus.Storage) string {
-	figures := make(chan bus.DiskStats, 1)
-	storage.DiskStats <- figures
+	reply := make(chan bus.DiskStats, 1)
+	storage.DiskStats <- reply
 
-	if (<-figures).Blocked > shard.StuckFor {
-		return fmt.Sprintf("a write has taken more than %v, and no neighbour's disk is faster", time.Duration(shard.StuckFor))
+	if (<-reply).Blocked > shard.StuckFor {
+		return fmt.Sprintf("a write has taken more than %v, and no neighbour's disk is faster",
+			time.Duration(shard.StuckFor))
 	}
+
 	return ""
 }

@@ -10,79 +10,85 @@ import (
 )
 
 const (
-	progressEvery = time.Second // between two looks at the repairs
-	progressSaid  = 5           // looks between two lines about one that goes on
+	progressInterval = time.Second // between polls of the repairs
+	pollsPerLogLine  = 5           // polls between log lines about the same repair
 )
 
-// repairing is the repairs of one backup's shards together.
-type repairing struct {
-	Looks  int     // at which it went on
-	Since  int64   // ns on the node's clock of the first look
-	Shards int     // that are left
-	ToGo   uint64  // writes that are left
-	Most   uint64  // the most that were left at a look
-	Rate   float64 // writes a second
-	Left   float64 // seconds
+// backupRepair sums the repairs of all shards that have the same backup node.
+type backupRepair struct {
+	Polls        int     // polls that have seen it in progress
+	Since        int64   // time of the first poll, in ns on the node's clock
+	Shards       int     // shards still under repair
+	Remaining    uint64  // writes still to be sent
+	MaxRemaining uint64  // highest Remaining of any poll
+	Rate         float64 // writes per second
+	SecondsLeft  float64 // estimated from Rate
 }
 
 // RunRepairProgress logs the progress and the end of the repairs that this node leads.
 func RunRepairProgress(node *bus.Node, handles *bus.Replicas) {
-	under := map[string]repairing{} // by backup
-	ticks := time.NewTicker(progressEvery)
+	previous := map[string]backupRepair{} // by backup
+	ticks := time.NewTicker(progressInterval)
+
 	for range ticks.C {
-		held := Replicas(node, handles)
-		list := Repairs(node, held)
+		replicas := Replicas(node, handles)
+		list := Repairs(node, replicas)
 		for _, r := range list {
 			line := repairEvent{watch.Header{At: time.Now(), Event: "repair"}, r}
 			watch.Publish(&node.Events, watch.Event{Shard: r.Shard, Line: line})
 		}
-		now := sumUp(under, list, proc.Clock())
-		for backup, r := range now {
-			if r.Looks%progressSaid == 1 {
-				left := slog.Int("seconds left", int(r.Left+1))
-				if r.Rate == 0 { // so it is while whole shards are sent
+
+		current := sumByBackup(previous, list, proc.Clock())
+		for backup, r := range current {
+			if r.Polls%pollsPerLogLine == 1 {
+				left := slog.Int("seconds left", int(r.SecondsLeft+1))
+				if r.Rate == 0 { // no rate is known while snapshots are being sent
 					left = slog.String("seconds left", "unknown")
 				}
-				node.Log.Info("repairing a backup", "backup", backup, "shards", r.Shards, "to go", r.ToGo, "per second",
-					int(r.Rate), left)
+				node.Log.Info("repairing a backup", "backup", backup, "shards", r.Shards, "remaining", r.Remaining,
+					"per second", int(r.Rate), left)
 			}
 		}
-		for backup, r := range under {
-			if _, goesOn := now[backup]; !goesOn {
-				node.Log.Info("backup repair ended: in sync or disconnected", "backup", backup, "writes", r.Most,
-					slog.Duration("took", time.Duration(proc.Clock()-r.Since)))
+
+		for backup, r := range previous {
+			if _, continues := current[backup]; !continues {
+				node.Log.Info("backup repair ended: in sync or disconnected", "backup", backup,
+					"writes", r.MaxRemaining, slog.Duration("took", time.Duration(proc.Clock()-r.Since)))
 			}
 		}
-		under = now
+
+		previous = current
 	}
 }
 
-// sumUp adds up the repairs of each backup's shards, with what is known from the look before.
-func sumUp(before map[string]repairing, list []Repair, now int64) map[string]repairing {
-	sums := map[string]repairing{}
-	for _, one := range list {
-		r, seen := sums[one.Backup]
+// sumByBackup groups repairs by backup node. It carries over the start time and the maximum from the previous poll.
+func sumByBackup(before map[string]backupRepair, list []Repair, now int64) map[string]backupRepair {
+	sums := map[string]backupRepair{}
+	for _, repair := range list {
+		r, seen := sums[repair.Backup]
 		if !seen {
-			r = repairing{Looks: before[one.Backup].Looks + 1, Since: before[one.Backup].Since, Most: before[one.Backup].Most}
-			if r.Looks == 1 {
+			last := before[repair.Backup]
+			r = backupRepair{Polls: last.Polls + 1, Since: last.Since, MaxRemaining: last.MaxRemaining}
+			if r.Polls == 1 {
 				r.Since = now
 			}
 		}
 
 		r.Shards++
-		r.ToGo += one.Remaining
-		r.Rate += one.Rate
-		r.Most = max(r.Most, r.ToGo)
-		r.Left = 0
+		r.Remaining += repair.Remaining
+		r.Rate += repair.Rate
+		r.MaxRemaining = max(r.MaxRemaining, r.Remaining)
+		r.SecondsLeft = 0
 		if r.Rate > 0 {
-			r.Left = float64(r.ToGo) / r.Rate
+			r.SecondsLeft = float64(r.Remaining) / r.Rate
 		}
-		sums[one.Backup] = r
+		sums[repair.Backup] = r
 	}
+
 	return sums
 }
 
-// repairEvent is how the repair of a backup stands.
+// repairEvent reports the progress of a repair to WATCH.
 type repairEvent struct {
 	watch.Header
 	Repair

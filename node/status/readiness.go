@@ -38,66 +38,77 @@ func CheckResults(checks []shard.Check) []CheckResult {
 }
 
 // Node collects the inputs of the readiness checks.
-func Node(node *bus.Node, storage *bus.Storage, peers *bus.Peers, held []Replica, c bus.ViewsReport) shard.NodeStatus {
+func Node(node *bus.Node, storage *bus.Storage, peers *bus.Peers, replicas []Replica,
+	views bus.ViewsReport) shard.NodeStatus {
 	reply := make(chan bus.Rejections, 1)
 	peers.Rejections <- reply
-	refused := <-reply
-	p := shard.NodeStatus{Leader: c.Lead != 0, Joins: !slices.Contains(c.State.Members, node.Member),
-		Silent: cmp.Or(c.Unhealthy, DiskHang(storage)), Refused: refused.Reasons, Replaced: refused.Replaced}
-	for _, h := range held {
-		p.Learnt = p.Learnt || h.State.Known
-		p.NotServing = append(p.NotServing, replica.NotServing(&h.State, h.now))
+	rejected := <-reply
+
+	health := shard.NodeStatus{Leader: views.Lead != 0, Joins: !slices.Contains(views.State.Members, node.Member),
+		Silent: cmp.Or(views.Unhealthy, DiskHang(storage)), Refused: rejected.Reasons, Replaced: rejected.Replaced}
+
+	for _, h := range replicas {
+		health.Learnt = health.Learnt || h.State.Known
+		health.NotServing = append(health.NotServing, replica.NotServing(&h.State, h.now))
 		if r := &h.State; r.Damage.Reason != "" && r.Known {
 			leads := r.View.Leader == node.Self
-			p.Damaged = append(p.Damaged, shard.DamagedCopy{Shard: h.Shard, Peer: r.Peer, PeerUp: r.Stream.Number != 0,
-				Leads: leads, InSync: r.View.InSync, For: h.now - r.Damage.At})
+			health.Damaged = append(health.Damaged, shard.DamagedCopy{Shard: h.Shard, Peer: r.Peer,
+				PeerUp: r.Stream.Number != 0, Leads: leads, InSync: r.View.InSync, For: h.now - r.Damage.At})
 		}
 	}
-	return p
+
+	return health
 }
 
-// healthEvery is how often a node looks whether it is ready.
-const healthEvery = 500 * time.Millisecond
+// readinessInterval is the time between polls of the readiness checks.
+const readinessInterval = 500 * time.Millisecond
 
 // RunReadiness polls the readiness checks and publishes the result for pongs. It logs a change once two polls agree.
 func RunReadiness(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, peers *bus.Peers) {
-	said, known := "", ""
-	ticks := time.NewTicker(healthEvery)
+	var logged, previous string // the failing checks as last logged, and at the previous poll
+	ticks := time.NewTicker(readinessInterval)
+
 	for range ticks.C {
-		held, c := Replicas(node, handles), bus.InspectViews(peers)
-		checks := shard.NodeChecks(Node(node, storage, peers, held, c))
-		reasons := []string{}
+		replicas := Replicas(node, handles)
+		views := bus.InspectViews(peers)
+		checks := shard.NodeChecks(Node(node, storage, peers, replicas, views))
+
+		var reasons []string
 		for _, check := range checks {
 			if check.Reason != "" {
 				reasons = append(reasons, check.Name+": "+check.Reason)
 			}
 		}
-		lacks := strings.Join(reasons, "; ")
+		failing := strings.Join(reasons, "; ")
 		<-node.FailingChecks
-		node.FailingChecks <- lacks
-		if lacks == known && lacks != said {
-			line := healthEvent{watch.Header{At: time.Now(), Event: "health"}, lacks}
-			watch.Publish(&node.Events, watch.Event{Shard: -1, Line: line})
+		node.FailingChecks <- failing
+
+		settled := failing == previous
+		previous = failing
+		if !settled || failing == logged {
+			continue
 		}
-		switch settled := lacks == known; {
-		case settled && lacks != said && lacks != "":
-			level := slog.LevelWarn
-			if shard.AwaitsOperator(checks) {
-				level = slog.LevelError
-			}
-			node.Log.Log(context.Background(), level, "readiness checks are failing", "ready",
-				shard.Ready(checks), "reason", lacks)
-			said = lacks
-		case settled && lacks != said:
+		logged = failing
+
+		line := healthEvent{watch.Header{At: time.Now(), Event: "health"}, failing}
+		watch.Publish(&node.Events, watch.Event{Shard: -1, Line: line})
+
+		if failing == "" {
 			node.Log.Info("all readiness checks pass")
-			said = lacks
+			continue
 		}
-		known = lacks
+
+		level := slog.LevelWarn
+		if shard.AwaitsOperator(checks) {
+			level = slog.LevelError
+		}
+		node.Log.Log(context.Background(), level, "readiness checks are failing", "ready", shard.Ready(checks),
+			"reason", failing)
 	}
 }
 
-// healthEvent is what the node lacks from now on to be ready, "" if nothing.
+// healthEvent reports a change of the readiness checks to WATCH.
 type healthEvent struct {
 	watch.Header
-	Lacks string `json:"lacks"`
+	Failing string `json:"lacks"` // "" if all checks pass
 }

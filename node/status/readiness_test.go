@@ -7,8 +7,8 @@ import (
 	"tandem/shard"
 )
 
-// READY and STATUS say of each check whether it holds, as the gateway's /readyz does.
-func TestEachCheckSaysWhetherItHolds(t *testing.T) {
+// READY and STATUS report the result of each check, as the gateway's /readyz does.
+func TestReadinessListsEveryCheck(t *testing.T) {
 	got, err := json.Marshal(Readiness{"db-0", false, CheckResults([]shard.Check{{Name: "data"},
 		{Name: "disk", Reason: "it is full"}})})
 	want := `{"node":"db-0","ready":false,"checks":[{"name":"data","ok":true},` +

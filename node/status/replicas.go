@@ -9,7 +9,7 @@ import (
 	"tandem/shard/replica"
 )
 
-// Replica is a replica in a line of text.
+// Replica is the status of a local replica, as SHARDS reports it.
 type Replica struct {
 	Shard      int    `json:"shard"`
 	Role       string `json:"role"`
@@ -18,99 +18,109 @@ type Replica struct {
 	InSync     bool   `json:"inSync"`
 	LSN        uint64 `json:"lsn"`
 	Users      uint64 `json:"users"`
-	Lag        uint64 `json:"lag,omitempty"`    // of a leader: writes that its backup has not stored
-	NotServing bool   `json:"stands,omitempty"` // it may not answer for its shard
-	// why it answers nothing or cannot be read, or why the pair takes no writes
+	Lag        uint64 `json:"lag,omitempty"`    // on a leader: writes that its backup has not stored
+	NotServing bool   `json:"stands,omitempty"` // the replica must not serve requests now
+	// Error is why the replica is not serving or cannot be read, or why the shard rejects writes.
 	Error       string            `json:"error,omitempty"`
-	LegacyError string            `json:"trouble,omitempty"` // Error, under the name that the first release gave it
+	LegacyError string            `json:"trouble,omitempty"` // the first release's name for Error
 	Scrubbed    time.Time         `json:"scrubbed,omitzero"` // when the two replicas were last compared
 	Differs     string            `json:"differs,omitempty"` // how they differ
 	Requests    bus.RequestCounts `json:"-"`
 	ViewCounts  bus.ViewCounts    `json:"-"`
 	State       replica.State     `json:"-"`
-	now         int64             `json:"-"`
+	now         int64             // when State was taken, in ns on the node's clock
 }
 
-// unknownRole is what a replica is until the views are learnt.
+// unknownRole is the role of a replica until the node has learned the views.
 const unknownRole = "unknown"
 
-// Replicas asks every replica held here how it is.
+// Replicas returns the status of every local replica, ordered by shard.
 func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 	list := []Replica{}
-	for _, i := range bus.InspectReplicas(handles) {
-		r := &i.State
-		h := Replica{Shard: r.Shard, Role: bus.RoleNames[r.View.Leader == node.Self], Peer: r.Peer, Epoch: r.View.Epoch,
-			InSync: r.View.InSync, LSN: r.Log.Applied, Users: i.Users,
-			Error: r.Log.DiskError, Requests: i.Requests, ViewCounts: i.ViewCounts, State: *r, now: i.Now}
+	for _, info := range bus.InspectReplicas(handles) {
+		r := &info.State
+		entry := Replica{Shard: r.Shard, Role: bus.RoleNames[r.View.Leader == node.Self], Peer: r.Peer,
+			Epoch: r.View.Epoch, InSync: r.View.InSync, LSN: r.Log.Applied, Users: info.Users, Error: r.Log.DiskError,
+			Requests: info.Requests, ViewCounts: info.ViewCounts, State: *r, now: info.Now}
 		if !r.Known {
-			h.Role = unknownRole
+			entry.Role = unknownRole
 		}
-		if h.Role == bus.RoleNames[true] {
-			h.Lag = lagOf(r, i.ViewCounts.PeerStored)
+		if entry.Role == bus.RoleNames[true] {
+			entry.Lag = backupLag(r, info.ViewCounts.PeerStored)
 		}
-		if h.Error == "" && r.ReadError != "" {
-			h.Error = "a user cannot be read: " + r.ReadError
+
+		if entry.Error == "" && r.ReadError != "" {
+			entry.Error = "cannot read a user: " + r.ReadError
 		}
-		reason := replica.NotServing(r, i.Now)
-		h.NotServing, h.Error = reason != "", cmp.Or(h.Error, reason)
-		if h.Error == "" && r.View.Leader == node.Self {
-			h.Error = r.Leading.BackupError
+		reason := replica.NotServing(r, info.Now)
+		entry.NotServing = reason != ""
+		entry.Error = cmp.Or(entry.Error, reason)
+		if entry.Error == "" && r.View.Leader == node.Self {
+			entry.Error = r.Leading.BackupError
 		}
-		h.LegacyError = h.Error
+		entry.LegacyError = entry.Error
+
 		if r.Scrub.Compared > 0 {
-			h.Scrubbed = time.UnixMilli(r.Scrub.Compared).UTC()
+			entry.Scrubbed = time.UnixMilli(r.Scrub.Compared).UTC()
 		}
-		h.Differs = r.Scrub.Dispute
-		list = append(list, h)
+		entry.Differs = r.Scrub.Dispute
+
+		list = append(list, entry)
 	}
+
 	slices.SortFunc(list, func(a, b Replica) int { return a.Shard - b.Shard })
 	return list
 }
 
-// lagOf returns how many writes a leader's backup has not stored, as far as the leader knows. Until their logs are
-// compared that is what came since the backup was heard last (before), or since this node became the leader.
-func lagOf(r *replica.State, before uint64) uint64 {
+// backupLag returns how many writes a leader's backup has not stored, as far as the leader knows. Until their logs are
+// compared, it counts the writes since the backup's last report, or since this node became the leader.
+func backupLag(r *replica.State, lastReported uint64) uint64 {
 	stored := r.Stream.PeerStored
 	if !r.Stream.Agreed && !r.Repair.Compared {
-		stored = max(stored, before, r.Leading.Takeover)
+		stored = max(stored, lastReported, r.Leading.Takeover)
 	}
+
 	return r.Leading.Next - min(r.Leading.Next, stored)
 }
 
-// AddCounts adds up what two replicas have answered.
+// AddCounts returns the sum of two sets of request counts.
 func AddCounts(a, b bus.RequestCounts) bus.RequestCounts {
 	return bus.RequestCounts{Get: a.Get + b.Get, Write: a.Write + b.Write, Count: a.Count + b.Count,
 		List: a.List + b.List, Append: a.Append + b.Append}
 }
 
-// Repair is the repair of a backup in a line of text.
+// Repair is the progress of one shard's repair, as REPAIR reports it.
 type Repair struct {
 	Shard       int     `json:"shard"`
 	Backup      string  `json:"backup"`
-	Snapshot    bool    `json:"snapshot"` // the whole shard is sent, as the log does not reach back
+	Snapshot    bool    `json:"snapshot"` // a snapshot is sent, because the WAL does not go back far enough
 	Done        uint64  `json:"done"`     // writes
 	Remaining   uint64  `json:"toGo"`     // writes
 	Rate        float64 `json:"perSecond"`
 	SecondsLeft float64 `json:"secondsLeft"`
 }
 
-// Repairs lists what this node, as leader, is repairing.
-func Repairs(node *bus.Node, held []Replica) []Repair {
+// Repairs lists the repairs in progress for the shards that this node leads.
+func Repairs(node *bus.Node, replicas []Replica) []Repair {
 	list := []Repair{}
-	for _, h := range held {
-		r := &h.State
+	for _, entry := range replicas {
+		r := &entry.State
 		if r.View.Leader != node.Self || r.View.InSync || !r.Repair.Compared || r.Repair.Blocked {
 			continue
 		}
-		done, took := float64(r.Stream.PeerStored+1)-float64(r.Repair.First), float64(h.now-r.Repair.Since)/1e9
-		one := Repair{Shard: h.Shard, Backup: r.Peer, Snapshot: r.Repair.Snapshot,
+
+		done := float64(r.Stream.PeerStored+1) - float64(r.Repair.First)
+		took := float64(entry.now-r.Repair.Since) / 1e9
+
+		repair := Repair{Shard: entry.Shard, Backup: r.Peer, Snapshot: r.Repair.Snapshot,
 			Remaining: r.Leading.Next - min(r.Leading.Next, r.Stream.PeerStored)}
-		one.Done = uint64(max(0, done))
+		repair.Done = uint64(max(0, done))
 		if done > 0 && took > 0 {
-			one.Rate = done / took
-			one.SecondsLeft = float64(one.Remaining) / one.Rate
+			repair.Rate = done / took
+			repair.SecondsLeft = float64(repair.Remaining) / repair.Rate
 		}
-		list = append(list, one)
+		list = append(list, repair)
 	}
+
 	return list
 }

@@ -8,55 +8,56 @@ import (
 	"tandem/shard/replica"
 )
 
-// What WATCH costs at most: connections that watch at once, lines that wait for one of them, and lines a second that it
-// is given.
+// Limits on the cost of WATCH.
 const (
 	MaxSubscribers    = 16
-	QueueSize         = 1 << 10
-	maxLinesPerSecond = 1000
+	QueueSize         = 1 << 10 // lines queued per subscriber
+	maxLinesPerSecond = 1000    // per subscriber
 )
 
 // Hub holds the channels of the loop that distributes events.
 type Hub struct {
 	Published chan []Event
-	Missed    chan int // a cell: how many did not fit into Told since the last look
+	Missed    chan int // always holds one value: the events dropped this second because Published was full
 	Joins     chan Subscriber
-	Slots     chan struct{} // has an element for each connection that watches
-	Writes    chan struct{} // and for each of them that wants to see writes: without one nothing is made of these
+	Slots     chan struct{} // one element per subscriber
+	Writes    chan struct{} // one element per subscriber that wants writes; if empty, no write events are built
 }
 
-// NewHub makes the channels.
+// NewHub returns a hub without subscribers. Start Run to serve it.
 func NewHub() Hub {
-	e := Hub{Published: make(chan []Event, 1<<10), Missed: make(chan int, 1), Joins: make(chan Subscriber),
+	hub := Hub{Published: make(chan []Event, 1<<10), Missed: make(chan int, 1), Joins: make(chan Subscriber),
 		Slots: make(chan struct{}, MaxSubscribers), Writes: make(chan struct{}, MaxSubscribers)}
-	e.Missed <- 0
-	return e
+	hub.Missed <- 0
+
+	return hub
 }
 
 // Event is a line for WATCH, with the shard and user that subscribers filter on.
 type Event struct {
-	Shard int    // -1 if it is about none
-	ID    string // of a write: the user
+	Shard int    // -1 if the event concerns no shard
+	ID    string // the user, for a write
 	Line  any
 }
 
 // Subscriber is a watching connection: its filter, its queue and its counts of delivered and lost lines.
 type Subscriber struct {
-	Shard       int // -1 is any
-	Writes      bool
-	ID          string // of the user whose writes it wants; "" is any
-	Lines       chan any
-	given, lost int
-	Cancel      bool
+	Shard     int // -1 matches all shards
+	Writes    bool
+	ID        string // only this user's writes; "" matches all users
+	Lines     chan any
+	delivered int  // lines queued this second
+	lost      int  // lines dropped and not reported yet
+	Cancel    bool // when sent to Hub.Joins: unsubscribe the subscriber with these Lines
 }
 
-// Header begins each line that WATCH answers.
+// Header holds the fields that all WATCH lines have.
 type Header struct {
 	At    time.Time `json:"at"`
 	Event string    `json:"event"`
 }
 
-// writeEvent is a write that this node hands to its WAL.
+// writeEvent reports a write as it is submitted to the WAL.
 type writeEvent struct {
 	Header
 	Shard int    `json:"shard"`
@@ -66,55 +67,61 @@ type writeEvent struct {
 	LSN   uint64 `json:"lsn"`
 }
 
-// lostEvent says how many lines were left out since the last one.
+// lostEvent reports how many lines were dropped since the previous lostEvent.
 type lostEvent struct {
 	Header
 	Lines int `json:"lines"`
 }
 
 // Publish queues events without blocking. Those that do not fit are counted as lost.
-func Publish(e *Hub, list ...Event) {
+func Publish(hub *Hub, events ...Event) {
 	select {
-	case e.Published <- list:
+	case hub.Published <- events:
 	default:
-		missed := <-e.Missed
-		e.Missed <- missed + len(list)
+		missed := <-hub.Missed
+		hub.Missed <- missed + len(events)
 	}
 }
 
 // PublishWrites publishes the entries of a Persist effect, if any subscriber wants writes.
-func PublishWrites(e *Hub, s int, fx *replica.Effect) {
-	if len(e.Writes) == 0 || fx.Kind != replica.Persist {
+func PublishWrites(hub *Hub, s int, fx *replica.Effect) {
+	if len(hub.Writes) == 0 || fx.Kind != replica.Persist {
 		return
 	}
-	list, now := make([]Event, len(fx.Entries)), time.Now()
+
+	now := time.Now()
+	events := make([]Event, len(fx.Entries))
 	for i := range fx.Entries {
 		w := &fx.Entries[i]
-		list[i] = Event{s, w.ID, writeEvent{Header{now, "write"}, s, OpNames[w.Result], w.ID, w.Epoch, w.LSN}}
+		events[i] = Event{s, w.ID, writeEvent{Header{now, "write"}, s, OpNames[w.Result], w.ID, w.Epoch, w.LSN}}
 	}
-	Publish(e, list...)
+
+	Publish(hub, events...)
 }
 
 // Run distributes events and never blocks on a subscriber. One that is too slow, or exceeds the rate limit, loses lines
 // until the end of the second and is then told how many.
-func Run(e *Hub) {
+func Run(hub *Hub) {
 	var subscribers []Subscriber
 	seconds := time.NewTicker(time.Second)
 
 	for {
 		select {
-		case o := <-e.Joins:
-			subscribers = append(subscribers, o)
-			if o.Cancel {
-				subscribers = slices.DeleteFunc(subscribers, func(other Subscriber) bool { return other.Lines == o.Lines })
+		case sub := <-hub.Joins:
+			subscribers = append(subscribers, sub)
+			if sub.Cancel {
+				sameQueue := func(other Subscriber) bool { return other.Lines == sub.Lines }
+				subscribers = slices.DeleteFunc(subscribers, sameQueue)
 			}
-		case list := <-e.Published:
+
+		case events := <-hub.Published:
 			for i := range subscribers {
-				subscribers[i] = deliver(subscribers[i], list)
+				subscribers[i] = deliver(subscribers[i], events)
 			}
+
 		case <-seconds.C:
-			missed := <-e.Missed
-			e.Missed <- 0
+			missed := <-hub.Missed
+			hub.Missed <- 0
 			for i := range subscribers {
 				subscribers[i] = reportLost(subscribers[i], missed)
 			}
@@ -123,40 +130,47 @@ func Run(e *Hub) {
 }
 
 // deliver queues the events that match a subscriber, while there is room.
-func deliver(o Subscriber, list []Event) Subscriber {
-	for _, h := range list {
-		about := o.Shard < 0 || h.Shard < 0 || o.Shard == h.Shard
-		if !about || h.ID != "" && (!o.Writes || o.ID != "" && o.ID != h.ID) {
+func deliver(sub Subscriber, events []Event) Subscriber {
+	for _, event := range events {
+		shardMatches := sub.Shard < 0 || event.Shard < 0 || sub.Shard == event.Shard
+		userMatches := event.ID == "" || sub.Writes && (sub.ID == "" || sub.ID == event.ID)
+		if !shardMatches || !userMatches {
 			continue
 		}
-		if o.lost > 0 || o.given == maxLinesPerSecond {
-			o.lost++
+
+		if sub.lost > 0 || sub.delivered == maxLinesPerSecond {
+			sub.lost++
 			continue
 		}
+
 		select {
-		case o.Lines <- h.Line:
-			o.given++
+		case sub.Lines <- event.Line:
+			sub.delivered++
 		default:
-			o.lost++
+			sub.lost++
 		}
 	}
-	return o
+
+	return sub
 }
 
 // reportLost starts a new second and reports lost lines if the queue has room. missed counts the events that were
 // dropped before they reached Run.
-func reportLost(o Subscriber, missed int) Subscriber {
-	o.given, o.lost = 0, o.lost+missed
-	if o.lost == 0 {
-		return o
+func reportLost(sub Subscriber, missed int) Subscriber {
+	sub.delivered = 0
+	sub.lost += missed
+	if sub.lost == 0 {
+		return sub
 	}
+
 	select {
-	case o.Lines <- lostEvent{Header{time.Now(), "lost"}, o.lost}:
-		o.lost = 0
+	case sub.Lines <- lostEvent{Header{time.Now(), "lost"}, sub.lost}:
+		sub.lost = 0
 	default:
 	}
-	return o
+
+	return sub
 }
 
-// OpNames names what an entry of a log does. The table never changes.
+// OpNames names the operation of a log entry. The table never changes.
 var OpNames = map[shard.Result]string{shard.Created: "create", shard.Updated: "update", shard.Deleted: "delete"}

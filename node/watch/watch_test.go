@@ -4,33 +4,39 @@ import (
 	"testing"
 )
 
-// An onlooker that does not read, or wants more lines than it may have, loses some, and is told how many when there is
-// room again.
-func TestASlowOnlookerIsToldWhatItLost(t *testing.T) {
-	o := Subscriber{Shard: -1, Writes: true, Lines: make(chan any, 3)}
+// A subscriber that does not read, or exceeds the rate limit, loses lines and is told how many once its queue has room.
+func TestSlowSubscriberIsToldOfLostLines(t *testing.T) {
+	sub := Subscriber{Shard: -1, Writes: true, Lines: make(chan any, 3)}
 	list := []Event{{Line: 1}, {Line: 2}, {Line: 3}, {Line: 4}, {Line: 5}}
-	if o = deliver(o, list); len(o.Lines) != 3 || o.lost != 2 {
-		t.Fatalf("%d lines wait, %d are lost", len(o.Lines), o.lost)
+	sub = deliver(sub, list)
+	if len(sub.Lines) != 3 || sub.lost != 2 {
+		t.Fatalf("%d lines queued, %d lost", len(sub.Lines), sub.lost)
 	}
-	if o = reportLost(o, 0); o.lost != 2 {
-		t.Fatal("it was told without room for that")
+
+	sub = reportLost(sub, 0)
+	if sub.lost != 2 {
+		t.Fatal("loss reported although the queue is full")
 	}
-	<-o.Lines
-	if o = deliver(o, list[:1]); o.lost != 3 {
-		t.Fatal("a line came before it was told what it lacks")
+
+	<-sub.Lines
+	sub = deliver(sub, list[:1])
+	if sub.lost != 3 {
+		t.Fatal("line delivered before the loss was reported")
 	}
-	o = reportLost(o, 4)
+
+	sub = reportLost(sub, 4)
 	for range 2 {
-		<-o.Lines
+		<-sub.Lines
 	}
-	if last, isLost := (<-o.Lines).(lostEvent); !isLost || last.Lines != 7 || o.lost != 0 {
-		t.Errorf("it was told %+v", last)
+	if last, isLost := (<-sub.Lines).(lostEvent); !isLost || last.Lines != 7 || sub.lost != 0 {
+		t.Errorf("last line: %+v", last)
 	}
-	o = Subscriber{Shard: 3, Lines: make(chan any, 2*maxLinesPerSecond)}
+
+	sub = Subscriber{Shard: 3, Lines: make(chan any, 2*maxLinesPerSecond)}
 	for range maxLinesPerSecond + 5 {
-		o = deliver(o, []Event{{Shard: 3}, {Shard: 4}, {Shard: 3, ID: "x"}})
+		sub = deliver(sub, []Event{{Shard: 3}, {Shard: 4}, {Shard: 3, ID: "x"}})
 	}
-	if len(o.Lines) != maxLinesPerSecond || o.lost != 5 {
-		t.Errorf("%d lines in a second, %d are lost", len(o.Lines), o.lost)
+	if len(sub.Lines) != maxLinesPerSecond || sub.lost != 5 {
+		t.Errorf("%d lines in a second, %d are lost", len(sub.Lines), sub.lost)
 	}
 }
