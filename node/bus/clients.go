@@ -14,7 +14,7 @@ type Clients struct {
 	ConnStats         chan chan<- ConnStats
 	Scans             chan struct{} // semaphore: pages being read from RocksDB
 	Pages             chan struct{} // semaphore: lists that may hold a page in memory
-	Buffered          chan struct{} // semaphore: BufferUnits of unsent responses beyond each connection's allowance
+	Buffered          chan struct{} // semaphore: one slot per BufferUnit unsent beyond a connection's allowance
 	LongResponses     chan struct{} // semaphore: running text commands whose response may be long
 }
 
