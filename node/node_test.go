@@ -267,7 +267,7 @@ func TestBrokenFramesGetAnErrorAndNothingElseSuffers(t *testing.T) {
 		"claims 32 GiB": {[]byte{0xce, 0, 0, 0, 6, 0x91, 0xdd, 0x7f, 0xff, 0xff, 0xff}, "bytes left"},
 		"no greeting":   {wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Ping}), "expected hello"},
 		"another cluster": {wire.NewCodec().AppendFrame(nil,
-			&wire.Message{Kind: wire.Hello, Greeting: peer.Say(wrong)}), `belongs to cluster "test", not "other"`},
+			&wire.Message{Kind: wire.Hello, Greeting: peer.Say(wrong)}), `belongs to cluster "test", but test belongs to "other"`},
 		"append by a client": {append(hello, wire.NewCodec().AppendFrame(nil,
 			&wire.Message{Kind: wire.Append, Shard: 2})...), "holds no replica of shard 2"},
 		"unheld shard": {append(hello, wire.NewCodec().AppendFrame(nil,

@@ -81,7 +81,9 @@ func isHiddenFlag(bin, line string) bool {
 
 	if variable == "" {
 		out, err := commandOf(bin, command, name+"=1", "--help").CombinedOutput()
-		return err == nil || strings.Contains(string(out), name+": ") // the latter: 1 is no value for it
+
+		// If 1 is not a valid value, the error names the flag, and an alias by its current name.
+		return err == nil || regexp.MustCompile(`error: --[a-z-]+: `).Match(out)
 	}
 
 	// The variable of an alias shows in --help while it is set.

@@ -102,7 +102,7 @@ func TestSIGHUPEndsNoStart(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer writer.Close()
-		if err = command.Wait(); command.ProcessState.ExitCode() != 1 || !strings.Contains(says.String(), pipe+" is none") {
+		if err = command.Wait(); command.ProcessState.ExitCode() != 1 || !strings.Contains(says.String(), pipe+" is not a regular file") {
 			t.Errorf("%s: %v %s", program, err, says.String())
 		}
 	}

@@ -235,7 +235,7 @@ var plantedBugs = []planted{
 	{rule: "R26", name: "a leader whose reads hang keeps its shards", seed: 17, single: true, edits: []edit{
 		{"../lease/health.go", "shard.Since(p.Unreadable, e.Disk != shard.DiskHealthy, e.Now)", "0"}}},
 	{rule: "R26", name: "a node whose replica loop hangs keeps granting leases", seed: 69, single: true, edits: []edit{
-		{"../lease/health.go", "hangs := p.Held > 0 && now-p.Held > shard.HeldFor", "hangs := p.Held < 0"}}},
+		{"../lease/health.go", "hangs := p.Held > 0 && now-p.Held > shard.HeldFor+p.Slack", "hangs := p.Held < 0"}}},
 	{rule: "R26", name: "a leader whose reads fail keeps its shard", seed: 125, single: true, edits: []edit{
 		{"../lease/notice.go", "shard.Since(s.Unreadable, e.Notice == shard.ReadsFail, e.Now)", "0"}}},
 	{rule: "R26", name: "file reads are queued without a time limit", unreached: "while reads hang they would take the slots of connections, which are not simulated; TestWhichReadsWait covers it", edits: []edit{
