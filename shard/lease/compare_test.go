@@ -189,3 +189,20 @@ func TestAClosedConnectionEndsTheSlack(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailedBackupIsDroppedOnceTheLeaderMay(t *testing.T) {
+	p := sessionAt(0, inSync, 1000*ms)
+	p.LastHeard, p.Shares[0].Heard = 1000*ms, 1000*ms
+
+	p, out := stepAll(p, Event{Kind: DiskChanged, Disk: shard.DiskSlow, Now: 1001 * ms},
+		Event{Kind: NoticeGiven, Notice: shard.BackupTimedOut, Epoch: inSync.Epoch, Now: 1002 * ms})
+	if n, _ := countEffects(out, DropsPeer); n > 0 {
+		t.Fatalf("a suspended leader dropped its backup: %+v", out)
+	}
+
+	_, out = stepAll(p, Event{Kind: DiskChanged, Disk: shard.DiskHealthy, Now: 1003 * ms},
+		Event{Kind: Ticked, Now: 1045 * ms})
+	if n, fx := countEffects(out, DropsPeer); n != 1 || fx.Cause != CannotStore {
+		t.Errorf("after the suspension: %+v", out)
+	}
+}

@@ -36,6 +36,8 @@ func onNotice(p Session, e *Event, out []Effect) (Session, []Effect) {
 			s.Heard = max(s.Heard, e.Now-p.Timing.Silent/2)
 
 		case shard.BackupTimedOut:
+			// The replica may not report it again, so a drop that is not allowed now is left to onTick.
+			s.BackupFailed = true
 			if mayDropBackup(&p, s, e.Now) {
 				s.Proposed = nextView(s, p.Self, p.Peer, false)
 				s.AskedAt = 0

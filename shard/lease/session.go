@@ -80,6 +80,7 @@ type Share struct {
 	// Set only on a leader.
 	Restarted         bool           // the view predates this process, which must not serve in it (rules R8, R9)
 	AckRequired       bool           // the backup is being readmitted and is treated as in sync (rule R7)
+	BackupFailed      bool           // the backup is missing writes or cannot store them, and must be dropped (rule R24)
 	Lacked            shard.Position // an acked or applied write that the in-sync backup is missing, if any (rule R24)
 	Drain             int64          // when the handover began; 0 if there is none
 	LateSince, LateAt int64          // the first and last of a series of notices that the backup is late (rule R29)

@@ -28,6 +28,9 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 			// A restarted leader needs a new epoch, but first lets an in-sync backup take over (rules R8, R9).
 			due = !s.View.InSync || now-s.Since > p.Timing.FreshFor
 			cause = Restart
+		case leads && s.BackupFailed && mayDropBackup(&p, s, now):
+			due = true
+			cause = CannotStore
 		case leads:
 			due, cause = shouldDropBackup(&p, s, now)
 		case s.View.InSync && !p.Leaving:

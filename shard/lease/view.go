@@ -43,6 +43,7 @@ func onViews(p Session, e *Event, out []Effect) (Session, []Effect) {
 		s.Steady = 0
 		s.AckRequired = false
 		s.Lacked = shard.Position{}
+		s.BackupFailed = false
 		s.Drain = 0
 		s.LateSince = 0
 		s.LeaderRestarted = false
