@@ -142,7 +142,7 @@ func checkPlannedStops(t *testing.T, node, gateway corev1.PodSpec) {
 
 	leaveFor := time.Duration(0)
 	for _, variable := range node.Containers[0].Env {
-		if variable.Name == "TANDEM_LEAVE_FOR" {
+		if variable.Name == "TANDEM_HANDOVER_TIMEOUT" {
 			leaveFor, _ = time.ParseDuration(variable.Value)
 		}
 	}

@@ -43,7 +43,7 @@ spec:
         app: tandem-db
     spec:
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 3600 # more than TANDEM_LEAVE_FOR; a stop usually takes under a second
+      terminationGracePeriodSeconds: 3600 # more than TANDEM_HANDOVER_TIMEOUT; a stop usually takes under a second
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -76,7 +76,7 @@ spec:
               value: 0.0.0.0:7500
             - name: TANDEM_DATA
               value: /var/lib/tandem/data
-            - name: TANDEM_LEAVE_FOR # after SIGTERM, a node first finishes repairing its neighbours
+            - name: TANDEM_HANDOVER_TIMEOUT # after SIGTERM, a node first finishes repairing its neighbours
               value: 59m
           ports:
             - name: frames
