@@ -206,7 +206,7 @@ func TestDisconnectedClientLeavesTheQueue(t *testing.T) {
 		`tandem_admission_rejected_total{class="large",reason="expired"} 1`)
 }
 
-// A retry right after a rejection is held until the overload is over, or the gateway stops.
+// A retry right after a rejection is held until the gateway has room, also during a drain.
 func TestAnImmediateRetryIsHeld(t *testing.T) {
 	for _, stops := range []bool{false, true} {
 		const deadline = time.Second
@@ -229,7 +229,7 @@ func TestAnImmediateRetryIsHeld(t *testing.T) {
 			if a := overdue(r.service, c); a.status != 503 || c.pass.Verdict != want {
 				t.Errorf("status %d, verdict %d, expected %d", a.status, c.pass.Verdict, want)
 			}
-			if want == admit.Hold && !stops && time.Since(began) < admit.ReleaseEvery {
+			if want == admit.Hold && time.Since(began) < admit.ReleaseEvery {
 				t.Error("it was not held")
 			}
 		}

@@ -45,7 +45,7 @@ func admitted(h handler) handler {
 		// Remember a rejection, so that an immediate retry on this connection counts as impatient.
 		remember := c.pass.Verdict > admit.Wait
 		if c.pass.Verdict == admit.Hold {
-			hasRoom := admission.Hold(service.Gate, service.Draining)
+			hasRoom := admission.Hold(service.Gate)
 			remember = !hasRoom && !admit.IsPardoned(c.requestID[1])
 		}
 

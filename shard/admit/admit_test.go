@@ -62,7 +62,7 @@ func (m *model) arrive(t Ticket) {
 		m.gate = Enqueue(m.gate, t, j, j.startBy)
 		m.waiting = append(m.waiting, j)
 	case Hold:
-		if !t.Impatient {
+		if !t.Impatient && (t.Class == Lines || m.rejected < rejectionBurst) {
 			m.t.Fatalf("%+v is held", j)
 		}
 		m.gate, _ = EnqueueHeld(m.gate, j, m.now)
@@ -160,7 +160,7 @@ func TestRandomEvents(t *testing.T) {
 				m.finish(func(*job) bool { return random.IntN(8) == 0 })
 			case event == 18 && m.held > 0:
 				var r Released
-				m.gate, r = Release(m.gate, m.now, false)
+				m.gate, r = Release(m.gate, m.now)
 				m.held -= len(r.Who)
 			case len(m.waiting) > 0:
 				all := slices.Concat(m.waiting, m.running)
@@ -290,7 +290,7 @@ func releaseAll(t *testing.T, n int, load loadSample) (first, last int64, withRo
 		g.holds.sample = load
 
 		var r Released
-		g, r = Release(g, last, false)
+		g, r = Release(g, last)
 		for _, who := range r.Who {
 			if who != next {
 				t.Fatalf("%v is released before %d", who, next)
@@ -331,6 +331,23 @@ func TestHoldsGrowWithTheCrowdAndEndWithTheOverload(t *testing.T) {
 		if first != c.first*ms || last != c.last*ms || withRoom != c.withRoom {
 			t.Errorf("%s: released from %d to %d ms, %d with room", name, first/ms, last/ms, withRoom)
 		}
+	}
+}
+
+func TestRejectionsBeyondTheBudgetAreHeld(t *testing.T) {
+	g, verdicts := newGate(10), map[Verdict]int{}
+	offer := func(n int, now int64) {
+		for range n {
+			var verdict Verdict
+			g, verdict, _ = Arrive(g, ticket(Write, 0, now-deadline), now)
+			verdicts[verdict]++
+		}
+	}
+
+	offer(rejectionBurst+30, deadline)
+	offer(30, deadline+10*rejectionEvery)
+	if verdicts[Late] != rejectionBurst+10 || verdicts[Hold] != 50 || g.Held != 50 {
+		t.Errorf("%v, %d held", verdicts, g.Held)
 	}
 }
 

@@ -21,8 +21,8 @@
 //
 // A rejection costs the gateway nearly as much as a write, because system calls dominate both. Clients that retry
 // immediately could use all of its CPU. So a request that follows a rejection on its connection immediately, and meets
-// a queue, is held: its own rejection is delayed, for 1 to 6 s by the number held. Held requests are released earlier,
-// oldest first, whenever the gateway has room for more connections.
+// a queue, is held: its own rejection is delayed, for 1 to 6 s by the number held. So is any request beyond a budget
+// of immediate rejections. Held requests are released earlier, oldest first, whenever the gateway has room for more.
 //
 // The gateway's own optional retries draw on a budget that finished work refills.
 package admit

@@ -72,12 +72,13 @@ type Gate struct {
 	Queued   [Classes]int // waiters
 	Held     int
 
-	lanes        []lane // by class, then by node
-	turn         int    // the lane that Next looks at first
-	queuedBytes  int
-	retryCredit  int
-	holds        holds
-	lastRejected int64 // when Arrive last rejected a ticket
+	lanes         []lane // by class, then by node
+	turn          int    // the lane that Next looks at first
+	queuedBytes   int
+	retryCredit   int
+	holds         holds
+	rejectionsDue int64 // when the budget of immediate rejections is full again
+	lastRejected  int64 // when Arrive last rejected a ticket
 }
 
 // New returns an empty gate.
@@ -123,8 +124,8 @@ func Arrive(g Gate, t Ticket, now int64) (_ Gate, _ Verdict, startBy int64) {
 	overloaded := g.lastRejected != 0 && now-g.lastRejected < g.Limits.Deadline
 	standing := isSingle && overloaded && delay > g.Limits.Deadline/3
 	if slack < 0 || standing && wait == 0 {
-		g.lastRejected = now
-		return g, Late, startBy
+		verdict := reject(&g, t.Class, Late, now)
+		return g, verdict, startBy
 	}
 
 	if len(l.queue) == 0 && hasSlot(&g, l, t.Class) && hasShare(l, t.Cost, shareOf(&g, t.Class)) {
@@ -136,8 +137,8 @@ func Arrive(g Gate, t Ticket, now int64) (_ Gate, _ Verdict, startBy int64) {
 	case t.Class == Lines: // bounded by the batches in flight
 		return g, Wait, startBy
 	case wait > slack, standing, t.Class == Large && g.queuedBytes+t.Cost > g.Limits.Bytes:
-		g.lastRejected = now
-		return g, Full, startBy
+		verdict := reject(&g, t.Class, Full, now)
+		return g, verdict, startBy
 	}
 
 	return g, Wait, startBy

@@ -7,6 +7,10 @@ const (
 	// impatientWithin is how soon after a rejection the next request of a connection counts as an immediate retry, in ns.
 	impatientWithin = 100e6
 
+	// The budget of immediate rejections: one in so many ns, and a burst.
+	rejectionEvery = 5e6
+	rejectionBurst = 200
+
 	// From crowd held requests on, every immediate retry is held. Otherwise those that happen to meet no queue would
 	// refill the gateway faster than Release allows. That ends once minRoomShare of its calls find room.
 	crowd        = 1000
@@ -60,6 +64,25 @@ func mustHold(g *Gate, delay int64) bool {
 	return g.Held < g.Limits.Held && (crowded || delay > g.Limits.Deadline/4)
 }
 
+// reject returns the verdict for work that is rejected on arrival: the given one, or Hold if the budget of immediate
+// rejections is used up. The budget slows down the retries that a connection does not reveal: those on new connections,
+// on HTTP/2 streams and through proxies.
+func reject(g *Gate, class Class, verdict Verdict, now int64) Verdict {
+	g.lastRejected = now
+	if class == Lines || g.Held >= g.Limits.Held {
+		return verdict
+	}
+
+	due := max(g.rejectionsDue, now) + rejectionEvery
+	if due-now > rejectionBurst*rejectionEvery {
+		g.Held++
+		return Hold
+	}
+
+	g.rejectionsDue = due
+	return verdict
+}
+
 // EnqueueHeld adds a request with the verdict Hold. If it is the first, the caller must begin to call Release.
 func EnqueueHeld(g Gate, who any, now int64) (_ Gate, first bool) {
 	first = len(g.holds.queue) == 0
@@ -78,8 +101,8 @@ type Released struct {
 	Last    bool  // no more are queued, so the calls of Release end
 }
 
-// Release ends the holds that are due, oldest first; with all, every one.
-func Release(g Gate, now int64, all bool) (Gate, Released) {
+// Release ends the holds that are due, oldest first.
+func Release(g Gate, now int64) (Gate, Released) {
 	h := &g.holds
 	h.rate += (h.sample.arrivals*(1e9/ReleaseEvery) - h.rate) / 8
 	r := Released{HasRoom: hasRoom(&g)}
@@ -96,7 +119,7 @@ func Release(g Gate, now int64, all bool) (Gate, Released) {
 	}
 
 	for i, request := range h.queue {
-		if !all && i >= max(welcome, pace(now-request.since, len(h.queue))) {
+		if i >= max(welcome, pace(now-request.since, len(h.queue))) {
 			break
 		}
 		r.Who = append(r.Who, request.who)
