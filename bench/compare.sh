@@ -15,7 +15,7 @@
 # (20000) that are there before, FILL (20s: time to make them), ROUNDS (1; every second one takes the stores in reverse
 # order), PORT (7500: the first of the ports that are used).
 #
-# Beside the rates stands the processor time that a request takes, by process: it varies less than they do.
+# Beside the rates stands the CPU time that a request takes, by process: it varies less than they do.
 set -eu
 
 duration=${DURATION:-10s}
@@ -142,7 +142,7 @@ start_postgres() {
 ! has etcd || start_etcd
 ! has postgres || start_postgres
 
-# spent PIDS: the processor time that processes have taken so far, and those that they started and that ended, in clock ticks
+# spent PIDS: the CPU time that processes have taken so far, and those that they started and that ended, in clock ticks
 # (proc(5)).
 spent() {
     sum=0
@@ -186,7 +186,7 @@ done
 [ "$failed" = 0 ] || exit 1
 
 printf '%-8s %-8s %11s %10s %8s %8s %8s %7s   %s\n' store what connections requests/s 'p50 ms' 'p99 ms' 'max ms' failed \
-    'processor µs a request' | tee "$dir/table.txt"
+    'CPU µs per request' | tee "$dir/table.txt"
 run=0
 round=0
 targets="tandem $beside"

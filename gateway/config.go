@@ -36,7 +36,7 @@ type config struct {
 	Lists             int              `help:"Maximum number of lists read from the nodes concurrently. Each takes memory for up to 1,000 users." default:"32"`
 	BufferedMB        int              `name:"buffered-mb" aliases:"unread-mb" help:"Memory for list responses that clients have not read yet, in MiB. A quarter is reserved for lists of at most 256 KiB." default:"64"`
 	SlowKB            int              `name:"slow-kb" help:"Disconnect a client that reads a list at less than this many KiB per second, after the first second." default:"1024"`
-	CorsOrigins       []string         `name:"cors-origins" help:"Comma-separated origins allowed to call the API from a browser (CORS), or * for all. The default is none." placeholder:"ORIGINS,..."`
+	CorsOrigins       []string         `name:"cors-origins" help:"Comma-separated origins allowed to call the API from a browser (CORS), or * for all. The default is none." placeholder:"ORIGIN"`
 	ClientConnections int              `name:"client-connections" help:"Maximum number of open connections per client address; 0 for no limit." default:"0"`
 	ClientRate        int              `name:"client-rate" help:"Maximum requests per second per client address; 0 for no limit." default:"0"`
 	ClientBurst       int              `name:"client-burst" help:"Burst size for --client-rate; 0 for one second's worth of requests." default:"0"`

@@ -149,7 +149,7 @@ func Leaderless(views []View, up []bool) int {
 	return n
 }
 
-// GatewayChecks runs a gateway's readiness checks. A gateway is ready if it knows its cluster and can reach the leader
+// GatewayChecks runs a gateway's strict health checks: it must know its cluster and be able to reach the leader
 // of every shard. Failed handshakes and the nodes' own failing checks are reported under the nodes' names.
 func GatewayChecks(p GatewayStatus, names []string, leaderless int) []Check {
 	shards := ""

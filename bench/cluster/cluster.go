@@ -96,7 +96,7 @@ func Hold(p Plan, processes []Process, pause time.Duration, early <-chan struct{
 				next = fmt.Sprintf("restarting it in %v", pause)
 				time.AfterFunc(pause, func() { restart <- i })
 			}
-			Tell("bench: died by itself: %s; its data is kept, %s\n", DescribeEnd(processes[i]), next)
+			Tell("bench: process exited: %s; its data is kept, %s\n", DescribeEnd(processes[i]), next)
 
 		case i := <-restart:
 			child, err := Launch(p.Dir, processes[i].Name, Commands(p)[i])

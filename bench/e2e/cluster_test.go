@@ -114,7 +114,7 @@ func TestBenchCluster(t *testing.T) {
 			}
 		}
 		isBack := func(f cluster.Child) bool { return f.Name == "db-1" && f.PID != killed }
-		for end := time.Now().Add(patience); !strings.Contains(said(), "died by itself: db-1 (signal: killed)") ||
+		for end := time.Now().Add(patience); !strings.Contains(said(), "process exited: db-1 (signal: killed)") ||
 			!slices.ContainsFunc(cluster.Running(plan.Dir), isBack); {
 			if time.Sleep(10 * time.Millisecond); time.Now().After(end) {
 				t.Fatalf("the death of db-1 is not told, or it is not started again: %s", said())

@@ -155,7 +155,7 @@ func TestFindAbort(t *testing.T) {
 
 func TestFindReport(t *testing.T) {
 	log := `level=INFO msg=view shard=1
-level=WARN msg="CURRENT was damaged or missing; it names the only manifest again"
+level=WARN msg="CURRENT was damaged or missing; rewrote it to point to the only manifest"
 level=ERROR msg="a write failed" error="IO error: No space left on device"
 level=ERROR msg="the store cannot be used; it is set aside" reason="the store is an old copy of itself: …"
 `

@@ -38,7 +38,7 @@ func readDataDir(dir string, log *slog.Logger) (names []string, marks map[int]sh
 	}
 
 	if store.NameManifest(dir, names) {
-		log.Warn("CURRENT was damaged or missing; it names the only manifest again")
+		log.Warn("CURRENT was damaged or missing; rewrote it to point to the only manifest")
 	}
 
 	// Check the format before any step that could set the store aside.

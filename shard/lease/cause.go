@@ -9,7 +9,7 @@ const (
 	NoLease     Cause = "it pings, but leases are not renewed"
 	Suspended   Cause = "it has suspended itself: its disk is slow or full, or its replica loop hangs"
 	LateAck     Cause = "it is late to store a write, while this node's disk is fast"
-	CannotStore Cause = "it cannot store: it reports a disk error or lacks writes"
+	CannotStore Cause = "it reports a disk error or is missing writes"
 	Restart     Cause = "this node has restarted"
 )
 

@@ -15,7 +15,7 @@ func CheckStep(before, after *Session, e *Event, effects []Effect) error {
 	case before.Stopped && !after.Stopped:
 		return errors.New("the session resumed after its goodbye")
 	case after.Store == before.Store && after.PeerStart < before.PeerStart:
-		return fmt.Errorf("the peer's start went back from %d to %d", before.PeerStart, after.PeerStart)
+		return fmt.Errorf("the peer's start number decreased from %d to %d", before.PeerStart, after.PeerStart)
 	case after.Slack < 0 || after.Slack > maxSlack:
 		return fmt.Errorf("R30: the slack is %d ns, max %d", after.Slack, maxSlack)
 	}
@@ -54,7 +54,7 @@ func checkTransition(before, after *Share, peerRestarted bool) error {
 	case !changed && before.Proposed.Epoch > 0 && after.Proposed.Epoch == 0:
 		return fmt.Errorf("R6: a proposal was withdrawn within epoch %d", after.View.Epoch)
 	case !changed && before.AckRequired && !after.AckRequired:
-		return fmt.Errorf("R7: the barrier was lifted within epoch %d", after.View.Epoch)
+		return fmt.Errorf("R7: the backup's ack is no longer required, without a view change after epoch %d", after.View.Epoch)
 	}
 
 	return nil

@@ -50,7 +50,7 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 		drain := false
 		switch {
 		case !s.View.InSync:
-			// A leaving leader drains so that its replica readmits the backup, which can then take the shard.
+			// Before shutdown, drain writes so that the backup can get back in sync and take over.
 			drain = p.Leaving && s.Drain == 0
 		case s.Restarted || s.Proposed.Epoch > 0:
 			// The view is about to change anyway.

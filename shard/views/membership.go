@@ -118,7 +118,7 @@ func promoteLearner(c Service, now int64, out []Effect) (Service, []Effect) {
 			{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: proto.Uint64(previous)},
 		}})
 
-		action := fmt.Sprintf("take the place of %x", shard.StoreOf(previous))
+		action := fmt.Sprintf("replace store %x", shard.StoreOf(previous))
 		if shard.StoreOf(id) == shard.StoreOf(previous) {
 			action = "rejoin with its data"
 		}

@@ -89,7 +89,7 @@ type Service struct {
 	nextCampaign    int64   // this node does not campaign before then
 	campaignedAt    int64   // time of its last campaign after a timeout
 	electionTimeout int64   // how long after leaderHeardAt it campaigns
-	awaitingVotes   bool    // as a candidate, it has already extended its wait for votes
+	awaitingVotes   bool    // this election's timeout has already been extended
 	inContact       bool    // the result of hasContact at the start of this step
 
 	// Work of the Raft leader.
