@@ -105,7 +105,7 @@ func TestAPurgeStartsByItselfAndWaitsForScans(t *testing.T) {
 
 	// The loop as a restart would begin it, 23 hours after the last purge.
 	old := store.PurgeRecord{Since: time.Now().Add(-23 * time.Hour)}
-	if err := store.PutLocal(w.DB, store.PurgeKey, store.PurgeBytes(old)); err != nil {
+	if err := store.PutLocal(w.DB, store.PurgeKey, store.EncodePurge(old)); err != nil {
 		t.Fatal(err)
 	}
 	restarted, own, fresh := w.Node, w.Storage, bus.NewPurges()

@@ -12,11 +12,11 @@ import (
 // After start-up, only package replicas uses a shard's column family. Other readers get a scan that its loop opened.
 func TestWhoReadsByAColumnFamily(t *testing.T) {
 	allowed := map[string][]string{
-		"store.OpenScan":      {"startup/replicas.go", "replicas/effects.go", "replicas/scan.go"},
-		"store.OpenPastWipes": {"replicas/scan.go"},
-		"store.CachedUser":    {"replicas/replica.go"},
-		"store.GetUser":       {"replicas/fetch.go"},
-		"store.ReadLeft":      {"acceptloss/shard.go"},
+		"store.OpenScan":     {"startup/replicas.go", "replicas/effects.go", "replicas/scan.go"},
+		"store.OpenRawScan":  {"replicas/scan.go"},
+		"store.CachedUser":   {"replicas/replica.go"},
+		"store.GetUser":      {"replicas/fetch.go"},
+		"store.ReadLeftover": {"acceptloss/shard.go"},
 	}
 	for name, text := range sources(t) {
 		for what, files := range allowed {

@@ -74,7 +74,7 @@ func (c Command) Run(out io.Writer) error {
 	if err = replayWAL(d); err != nil {
 		return err
 	}
-	unreadable, err := store.BadFiles(d.db)
+	unreadable, err := store.UnreadableShards(d.db)
 	if err != nil {
 		return err
 	}
@@ -126,13 +126,13 @@ func (c Command) Run(out io.Writer) error {
 
 // checkDataDir checks that dir contains a store that is not in use, and returns its file names.
 func checkDataDir(dir string) ([]string, error) {
-	names, err := store.NamesIn(dir)
+	names, err := store.ListDir(dir)
 	if err != nil {
 		return nil, err
 	}
 
 	if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "MANIFEST-") }) {
-		return nil, fmt.Errorf("%w: there is no store in %s; expected a node's data directory", store.ErrFolder, dir)
+		return nil, fmt.Errorf("%w: there is no store in %s; expected a node's data directory", store.ErrDataDir, dir)
 	}
 	return names, store.InUse(dir)
 }
@@ -146,7 +146,7 @@ func openStore(dir string) (store.DB, store.Identity, error) {
 
 	identity, err := store.ReadIdentity(db)
 	if err == nil && identity.Format != store.Format {
-		err = fmt.Errorf("%w: it has format %d, and this program reads format %d", store.ErrFolder, identity.Format,
+		err = fmt.Errorf("%w: it has format %d, and this program reads format %d", store.ErrDataDir, identity.Format,
 			store.Format)
 	}
 	return db, identity, err
@@ -177,7 +177,7 @@ func replayWAL(d dataDir) error {
 	}
 	if verdict.End == shard.DamagedEnd {
 		return fmt.Errorf("%w: WAL corrupt (%s), affected shards unknown: start the node once, then check STATUS",
-			store.ErrFolder, cmp.Or(recovery.Damage, "writes cannot be read"))
+			store.ErrDataDir, cmp.Or(recovery.Damage, "writes cannot be read"))
 	}
 
 	return store.Replay(d.db, recovery)
@@ -188,7 +188,7 @@ func checkMarksFile(db store.DB, names []string) error {
 	hadMarks, err := store.GetLocal(db, store.MarksKey)
 	if err == nil && hadMarks != nil && !slices.Contains(names, store.MarksName) {
 		return fmt.Errorf("%w: %s, which lists the corrupt shards, is missing: start the node once to mark all shards "+
-			"as corrupt", store.ErrFolder, store.MarksName)
+			"as corrupt", store.ErrDataDir, store.MarksName)
 	}
 	return err
 }
@@ -196,11 +196,11 @@ func checkMarksFile(db store.DB, names []string) error {
 // readViews reports whether the store has joined the cluster and, by shard, whether the node last led it without a
 // backup. ledAlone is nil if that is unknown.
 func readViews(d dataDir, out io.Writer) (joined bool, ledAlone []bool, err error) {
-	if !store.HoldsRaft(d.db) {
+	if !store.HasRaft(d.db) {
 		return false, nil, nil
 	}
 
-	saved, err := store.ReadSaved(d.db)
+	saved, err := store.ReadRaftState(d.db)
 	switch {
 	case store.IsDiskError(err):
 		return false, nil, err
@@ -225,7 +225,7 @@ func readViews(d dataDir, out io.Writer) (joined bool, ledAlone []bool, err erro
 func chooseShards(d dataDir, named []int, ledAlone []bool) (chosen, skipped []int, err error) {
 	var corrupt []int
 	for s, mark := range d.marks {
-		if s < shard.MaxShards && (store.HoldsShard(d.db, s) || mark.Accepting) {
+		if s < shard.MaxShards && (store.HasShard(d.db, s) || mark.Accepting) {
 			corrupt = append(corrupt, s)
 		}
 	}
@@ -278,7 +278,7 @@ func acceptStore(d dataDir, dryRun bool, out io.Writer) error {
 		id.Before = id.Generation
 		id.Generation = shard.Displaces
 	}
-	if err := store.KeepIdentity(d.db, id); err != nil {
+	if err := store.WriteIdentity(d.db, id); err != nil {
 		return err
 	}
 

@@ -62,7 +62,7 @@ func TestAShardIsReadPastAFileThatCannotBeOpened(t *testing.T) {
 	if db, _, err = openStore(c.Data); err != nil {
 		t.Fatal(err)
 	}
-	if bad, err := store.BadFiles(db); err != nil || !strings.Contains(bad[2], "Corruption") {
+	if bad, err := store.UnreadableShards(db); err != nil || !strings.Contains(bad[2], "Corruption") {
 		t.Fatalf("%v, %v", bad, err)
 	}
 	salvaged, err := openSalvaged(c.Data, t.TempDir())

@@ -92,14 +92,14 @@ func readLeftover(d dataDir, source store.DB, s int, path string) (store.Leftove
 
 	switch {
 	case d.marks[s].Accepting:
-	case !store.HoldsShard(d.db, s):
+	case !store.HasShard(d.db, s):
 		if !saved {
 			return store.Leftover{}, nil
 		}
-	case !store.HoldsShard(source, s): // none of its files is readable
+	case !store.HasShard(source, s): // none of its files is readable
 		return store.Leftover{Unread: 256}, nil
 	default:
-		left, hasHistory, metaErr := store.ReadLeft(source, s)
+		left, hasHistory, metaErr := store.ReadLeftover(source, s)
 		if !saved || metaErr != nil || hasHistory {
 			return left, nil
 		}
@@ -110,7 +110,7 @@ func readLeftover(d dataDir, source store.DB, s int, path string) (store.Leftove
 		err = store.Unseal(text, &left)
 	}
 	if err != nil {
-		return left, fmt.Errorf("%w: read the data of shard %d saved by an interrupted run: %w", store.ErrFolder, s, err)
+		return left, fmt.Errorf("%w: read the data of shard %d saved by an interrupted run: %w", store.ErrDataDir, s, err)
 	}
 	return left, nil
 }
@@ -131,7 +131,7 @@ func saveLeftover(d dataDir, s int, left store.Leftover, path string, out io.Wri
 	}
 
 	text, err := store.Seal(left)
-	if err = errors.Join(err, store.WriteWhole(path, text), store.SyncFolder(d.path)); err != nil {
+	if err = errors.Join(err, store.WriteFileAtomic(path, text), store.SyncDir(d.path)); err != nil {
 		return err
 	}
 
@@ -142,15 +142,15 @@ func saveLeftover(d dataDir, s int, left store.Leftover, path string, out io.Wri
 
 // emptyReplica replaces the column family of shard s with an empty one.
 func emptyReplica(db store.DB, s int) (store.DB, error) {
-	if !store.HoldsShard(db, s) { // an earlier run was interrupted after dropping it
+	if !store.HasShard(db, s) { // an earlier run was interrupted after dropping it
 		return store.AddFamilies(db, []int{s})
 	}
 
-	family, err := store.RenewFamily(db, s)
+	family, err := store.RecreateFamily(db, s)
 	if err != nil {
 		return db, err
 	}
-	return store.TakeFamily(db, family, s), nil
+	return store.SwitchFamily(db, family, s), nil
 }
 
 // writeReplica fills the empty replica with left. Its history begins at an LSN that no other replica has.
@@ -171,7 +171,7 @@ func writeReplica(d dataDir, s int, left store.Leftover) error {
 	node := slices.Index(ring, d.identity.Node)
 	last := left.Last + lsnJump*uint64(max(node, 0)+1)
 	end := replica.Effect{LSN: last, History: []shard.Position{{Epoch: max(left.Epoch, 1), LSN: last}}}
-	part := store.WholePart(s, family, &end, counts, 0)
+	part := store.SnapshotEndPart(s, family, &end, counts, 0)
 	if err := store.WriteBatch(d.db, store.JoinParts(nil, []store.Part{part})); err != nil {
 		return err
 	}
@@ -185,5 +185,5 @@ func unmark(d dataDir, s int, path string) error {
 	if err := store.SaveMarks(d.db, d.path, d.marks); err != nil {
 		return err
 	}
-	return errors.Join(os.Remove(path), store.SyncFolder(d.path))
+	return errors.Join(os.Remove(path), store.SyncDir(d.path))
 }

@@ -70,7 +70,7 @@ func TestWhatAnEarlierRunHasKept(t *testing.T) {
 			if err = saveLeftover(d, 2, left, path, &bytes.Buffer{}); err != nil || !d.marks[2].Accepting {
 				t.Fatalf("%+v, %v", d.marks, err)
 			}
-			names, _ := store.NamesIn(wiring.Config.Data)
+			names, _ := store.ListDir(wiring.Config.Data)
 			aside := 0
 			for _, name := range names {
 				if strings.HasPrefix(name, "left-of-02.json.") {
@@ -94,7 +94,7 @@ func TestAFolderInUse(t *testing.T) {
 		t.Error(err)
 	}
 	err := Command{Data: dir, DryRun: true}.Run(&bytes.Buffer{})
-	if !errors.Is(err, store.ErrFolder) || !strings.Contains(err.Error(), "a node's data directory") {
+	if !errors.Is(err, store.ErrDataDir) || !strings.Contains(err.Error(), "a node's data directory") {
 		t.Error(err)
 	}
 }
@@ -111,7 +111,7 @@ func TestBothNodesAcceptALossAtDifferentPositions(t *testing.T) {
 
 		identity := store.Identity{Node: name, Ring: "db-0,db-1,db-2", Shards: nodetest.Layout.Shards}
 		writeErr := writeReplica(dataDir{db: db, identity: identity}, 2, store.Leftover{Epoch: 3, Last: 9})
-		stored, _, err := store.ReadLeft(db, 2)
+		stored, _, err := store.ReadLeftover(db, 2)
 		if err = errors.Join(writeErr, err); err != nil {
 			t.Fatal(err)
 		}

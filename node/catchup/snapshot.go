@@ -52,7 +52,7 @@ func reportSnapshotError(node *bus.Node, loops *bus.Replicas, request bus.CatchU
 	s := request.Shard
 	inbox := loops.ByShard[s].In
 
-	if store.IsDamage(snap.err) {
+	if store.IsCorruption(snap.err) {
 		node.Log.Error("the shard cannot be read for a snapshot", "shard", s, "error", snap.err)
 		inbox <- []*replica.Event{{Kind: replica.DataDamaged, Shard: s, Reason: snap.err.Error()}}
 		return

@@ -41,7 +41,7 @@ func RunCorruptionMarks(node *bus.Node, storage *bus.Storage) {
 func dropReplica(node *bus.Node, storage *bus.Storage, db store.DB, s int) (store.DB, error) {
 	node.Log.Warn("the data of a shard is damaged; dropping it and rebuilding it from the other replica", "shard", s)
 
-	db, err := store.RenewFamily(db, s)
+	db, err := store.RecreateFamily(db, s)
 	if err != nil {
 		return db, err
 	}

@@ -50,7 +50,7 @@ func restartAfterFailure(node *bus.Node, replicas *bus.Replicas, storage *bus.St
 
 		err = store.CheckSpace(node.Config.Data, store.Reserve)
 		if err == nil {
-			err = store.TryDisk(node.Config.Data)
+			err = store.ProbeDisk(node.Config.Data)
 		}
 	}
 

@@ -74,7 +74,7 @@ func TestHungDiskSuspendsLeasesOnlyIfANeighbourIsFaster(t *testing.T) {
 // The WAL loop is timed outside writes too: here it hangs in the turn that starts a segment on an idle node.
 func TestHangInIdleRotationIsDetected(t *testing.T) {
 	w, states := monitoredWiring(t)
-	part := store.SavedPart(store.RaftFamilyID(w.DB), nil, nil)
+	part := store.RaftPart(store.RaftFamilyID(w.DB), nil, nil)
 	l := nodetest.Store(t, w, nodetest.BeginWAL(t, w), part)
 
 	w.ClosedSegments = make(chan bus.Segment) // nobody receives, so the turn never ends

@@ -53,7 +53,7 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 			continue
 
 		case request := <-storage.WALHolds:
-			free, size := store.DiskRoom(storage.DB)
+			free, size := store.DiskSpace(storage.DB)
 			holds[request.Peer] = shard.GrantHold(request.Hold, free, size)
 			continue
 
@@ -74,8 +74,8 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 			continue
 		}
 
-		if path, missing := store.LacksSpare(node.Config.Data); missing {
-			err := store.KeepSpare(node.Config.Data, store.FillFile(path, store.SegmentBytes))
+		if path, missing := store.NeedsSpare(node.Config.Data); missing {
+			err := store.KeepSpare(node.Config.Data, store.CreateZeroFile(path, store.SegmentBytes))
 			if err != nil { // the WAL loop then creates the file itself, or reports why it cannot
 				node.Log.Warn("preparing a spare WAL segment failed", "error", err)
 			}

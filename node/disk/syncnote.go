@@ -41,7 +41,7 @@ func VerifyWAL(dir string, found wal.Recovery, shards []int) (shard.LogVerdict, 
 		note.Head = shard.BatchHead{}
 	}
 
-	boot := store.ThisBoot()
+	boot := store.BootID()
 	known := shard.LogKnown{Synced: note.Head, SameBoot: note.Boot == boot && boot != 0, Broken: found.Damage != ""}
 
 	return shard.JudgeLog(store.LogPieces(found.Pieces), shards, known), nil

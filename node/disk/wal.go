@@ -40,7 +40,7 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 		spaceCheckedAt int64
 	)
 	db := storage.DB
-	boot := store.ThisBoot()
+	boot := store.BootID()
 	ticker := time.NewTicker(flushCheckInterval)
 
 	for {
@@ -51,7 +51,7 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 		err := work.rocksDBErr
 		switch {
 		case work.flushed:
-			log = store.NoteFlushed(log, work.flushedTo)
+			log = store.SetFlushed(log, work.flushedTo)
 			flush.inFlight = false
 			sealing.flushed = work.flushedTo >= sealing.sequence
 

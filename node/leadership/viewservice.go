@@ -59,7 +59,7 @@ func RunViewService(node *bus.Node, storage *bus.Storage, loop *bus.ViewService)
 
 		for i := range effects {
 			if effects[i].Kind == views.Save {
-				part := store.SavedPart(store.RaftFamilyID(storage.DB), effects[i].Entries, loop.Saved)
+				part := store.RaftPart(store.RaftFamilyID(storage.DB), effects[i].Entries, loop.Saved)
 				storage.Disk <- []store.Part{part}
 			}
 		}
@@ -127,7 +127,7 @@ func applyViewEffects(node *bus.Node, loop *bus.ViewService, effects []views.Eff
 			node.Fatal <- bus.Fatal{Incompatible: fmt.Errorf("%w: %s", views.ErrVersion, fx.Text)}
 
 		case views.Outdated:
-			node.Fatal <- bus.Fatal{StaleCopy: fmt.Errorf("%w: %s", store.ErrOldCopy, fx.Text)}
+			node.Fatal <- bus.Fatal{StaleCopy: fmt.Errorf("%w: %s", store.ErrStaleStore, fx.Text)}
 		}
 	}
 }

@@ -118,5 +118,5 @@ func IsCorrupt(scanned bus.ShardScan, err error) bool {
 		return scanned.Leads || scanned.View.InSync
 	}
 
-	return store.IsDamage(err)
+	return store.IsCorruption(err)
 }

@@ -93,7 +93,7 @@ func (c nodeCollector) Collect(out chan<- prometheus.Metric) {
 		wiring.ConnStats <- conns
 		s.disk = <-disk
 		s.conns = <-conns
-		s.store = store.FiguresOf(wiring.DB)
+		s.store = store.ReadStats(wiring.DB)
 	}
 	s.checks = shard.NodeChecks(health)
 

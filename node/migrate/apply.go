@@ -36,7 +36,7 @@ func Apply(plan Plan) error {
 
 	// Prepare could not take the lock, since a read-only database has none.
 	if db.rocks.GetLatestSequenceNumber() != plan.sequence {
-		return fmt.Errorf("%w: %s was written to while it was being verified", store.ErrFolder, plan.dir)
+		return fmt.Errorf("%w: %s was written to while it was being verified", store.ErrDataDir, plan.dir)
 	}
 
 	// The corruption marks must be on disk before a node can see format 5.

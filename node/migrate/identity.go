@@ -66,7 +66,7 @@ func findPosition(db database, layout shard.Layout) (position int, held []int, e
 	}
 
 	return 0, nil, fmt.Errorf("%w: its column families match none of the %d nodes, probably because a start was "+
-		"interrupted: start and stop the older program on it once, then migrate it", store.ErrFolder, layout.Nodes)
+		"interrupted: start and stop the older program on it once, then migrate it", store.ErrDataDir, layout.Nodes)
 }
 
 // convertIdentity returns the identity of format 5. Format 2 accepted names that a node can no longer be started with.

@@ -61,5 +61,5 @@ func writeMarks(dir string, shards []Shard) error {
 		return nil
 	}
 
-	return errors.Join(err, store.SyncFolder(dir))
+	return errors.Join(err, store.SyncDir(dir))
 }

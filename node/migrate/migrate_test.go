@@ -82,7 +82,7 @@ func TestAWriteAfterVerificationStopsTheMigration(t *testing.T) {
 	must(t, err)
 	edit(t, dir, change{defaultFamily, startCounterKey, make([]byte, 8)})
 
-	if err := Apply(plan); !errors.Is(err, store.ErrFolder) {
+	if err := Apply(plan); !errors.Is(err, store.ErrDataDir) {
 		t.Errorf("expected a refusal, found %v", err)
 	}
 }
@@ -254,7 +254,7 @@ func TestOtherFormatsAreRejectedUnchanged(t *testing.T) {
 		_, openErr := store.Open(store.Options{Data: dir, Shards: 6, CacheMB: 1}, true, false, false)
 		_, copyErr := store.LinkedCopy(dir)
 		for _, err := range []error{openErr, copyErr} {
-			if !errors.Is(err, store.ErrFolder) || !strings.Contains(err.Error(), text) {
+			if !errors.Is(err, store.ErrDataDir) || !strings.Contains(err.Error(), text) {
 				t.Errorf("identity %q: %v", identity, err)
 			}
 		}
@@ -276,7 +276,7 @@ func TestAnotherProgramsDatabaseIsRejectedUnchanged(t *testing.T) {
 	db.Close()
 
 	wantRejected(t, Options{Dir: dir}, "unknown format")
-	if _, err := store.CheckFormat(dir); !errors.Is(err, store.ErrFolder) {
+	if _, err := store.CheckFormat(dir); !errors.Is(err, store.ErrDataDir) {
 		t.Errorf("a node would start on it: %v", err)
 	}
 }

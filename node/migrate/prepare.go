@@ -97,7 +97,7 @@ func Prepare(o Options) (Plan, error) {
 		}
 
 		switch {
-		case errors.Is(err, errMismatch) || store.IsDamage(err):
+		case errors.Is(err, errMismatch) || store.IsCorruption(err):
 			s = Shard{Number: number, Corruption: err.Error()}
 			failures = append(failures, fmt.Sprintf("shard %d: %v", number, err))
 		case err != nil: // a failed read says nothing about the data
@@ -148,12 +148,12 @@ func Prepare(o Options) (Plan, error) {
 
 // checkDirectory rejects a directory that has no database, or that a running node uses.
 func checkDirectory(dir string) error {
-	names, err := store.NamesIn(dir)
+	names, err := store.ListDir(dir)
 	if err != nil {
 		return err
 	}
-	if !store.HoldsStore(names) {
-		return fmt.Errorf("%w: there is no store in %s, expected the data directory of a node", store.ErrFolder, dir)
+	if !store.ContainsStore(names) {
+		return fmt.Errorf("%w: there is no store in %s, expected the data directory of a node", store.ErrDataDir, dir)
 	}
 
 	return store.InUse(dir)
@@ -162,7 +162,7 @@ func checkDirectory(dir string) error {
 // withRemedy adds advice to an error about corruption that affects the whole directory. It returns other errors
 // unchanged.
 func withRemedy(err error) error {
-	if !store.IsDamage(err) && !errors.Is(err, ErrCorrupt) {
+	if !store.IsCorruption(err) && !errors.Is(err, ErrCorrupt) {
 		return err
 	}
 

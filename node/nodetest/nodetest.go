@@ -75,12 +75,12 @@ func OpenStore(c store.Options) (store.DB, error) {
 		return store.DB{}, err
 	}
 
-	names, err := store.NamesIn(c.Data)
+	names, err := store.ListDir(c.Data)
 	if err != nil {
 		return store.DB{}, err
 	}
 
-	return store.Open(c, false, true, !store.HoldsStore(names))
+	return store.Open(c, false, true, !store.ContainsStore(names))
 }
 
 // Wiring returns the wiring of node self with a store in dir. The node's loops are not started.

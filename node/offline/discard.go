@@ -32,11 +32,11 @@ func (c Discard) Run() error {
 // discard marks disputed replicas as corrupt and ends their dispute. It deletes nothing: the node drops a corrupt
 // replica only while the other one leads.
 func discard(flags Discard, out io.Writer) error {
-	names, err := store.NamesIn(flags.Data)
+	names, err := store.ListDir(flags.Data)
 	if err != nil {
 		return err
 	}
-	if !store.HoldsStore(names) {
+	if !store.ContainsStore(names) {
 		return fmt.Errorf("%s is not a node's data directory", flags.Data)
 	}
 	if err = store.InUse(flags.Data); err != nil {

@@ -65,16 +65,16 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 		behind = errors.New("a replica was rebuilt from its peer during the purge")
 	}
 
-	for _, dir := range store.OwnFolders(node.Config.Data) { // otherwise a power loss could bring removed files back
-		errs = append(errs, store.SyncFolder(dir))
+	for _, dir := range store.StoreDirs(node.Config.Data) { // otherwise a power loss could bring removed files back
+		errs = append(errs, store.SyncDir(dir))
 	}
 
-	dirs, dirsErr := store.OtherFolders(node.Config.Data)
-	files, filesErr := store.OddFiles(node.Config.Data)
+	dirs, dirsErr := store.ForeignDirs(node.Config.Data)
+	files, filesErr := store.UnexpectedFiles(node.Config.Data)
 
 	if err = errors.Join(behind, errors.Join(errs...), dirsErr, filesErr); err == nil {
 		record := store.PurgeRecord{Since: began, Purged: true}
-		err = store.PutLocal(storage.DB, store.PurgeKey, store.PurgeBytes(record))
+		err = store.PutLocal(storage.DB, store.PurgeKey, store.EncodePurge(record))
 	}
 
 	progress <- purgeProgress{ended: true, err: err, others: append(dirs, files...)}
@@ -115,7 +115,7 @@ func refillStamps(handles *bus.Replicas) map[int]int64 {
 	for _, info := range bus.InspectReplicas(handles) {
 		stamp := int64(0)
 		if info.State.Damage.Reason == "" {
-			stamp, _ = store.RefillStamp(info.DB, info.State.Shard) // purgeShard reports the error
+			stamp, _ = store.SnapshotTime(info.DB, info.State.Shard) // purgeShard reports the error
 		}
 		stamps[info.State.Shard] = stamp
 	}
@@ -134,7 +134,7 @@ func purgeShard(handles *bus.Replicas, s int) error {
 		return fmt.Errorf("cannot compact a corrupt replica: %s", reason)
 	}
 
-	stamp, err := store.RefillStamp(db, s)
+	stamp, err := store.SnapshotTime(db, s)
 	if err == nil && stamp != 0 {
 		for bus.InRequestWindow(stamp, proc.Clock()) {
 			time.Sleep(pollInterval)
@@ -157,7 +157,7 @@ func purgeShard(handles *bus.Replicas, s int) error {
 
 		garbage, err := store.GarbageOf(db, s, info.Users)
 		if err == nil {
-			err = store.CheckCompactionRoom(db, shard.CompactionRoom(garbage, before.Bytes))
+			err = store.CheckCompactionSpace(db, shard.CompactionRoom(garbage, before.Bytes))
 		}
 		if err != nil {
 			return err

@@ -63,7 +63,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 // returns false, so that a single compaction drops both the window and the data that the snapshot replaced. It fails
 // with store.ErrStore.
 func settleRefill(r *reclaimState, info bus.ReplicaInfo, started int64) (settled bool, err error) {
-	stamp, err := store.RefillStamp(info.DB, info.State.Shard)
+	stamp, err := store.SnapshotTime(info.DB, info.State.Shard)
 	if err != nil || stamp == 0 || stamp == r.stamp {
 		return true, err
 	}
@@ -116,7 +116,7 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 	r.decision.Sampled = 0 // so that a failed attempt is decided again
 
 	before := store.TablesOf(db, s)
-	if err := store.CheckCompactionRoom(db, shard.CompactionRoom(garbage, before.Bytes)); err != nil {
+	if err := store.CheckCompactionSpace(db, shard.CompactionRoom(garbage, before.Bytes)); err != nil {
 		return 0, err
 	}
 

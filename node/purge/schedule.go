@@ -76,7 +76,7 @@ func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 		case <-ticks.C:
 			// Without a record, a node that restarts often would never be due.
 			if !recorded && node.Config.PurgeWithin > 0 && time.Since(started) >= purgeRecordAge {
-				recorded = store.PutLocal(storage.DB, store.PurgeKey, store.PurgeBytes(record)) == nil
+				recorded = store.PutLocal(storage.DB, store.PurgeKey, store.EncodePurge(record)) == nil
 			}
 
 			due = !running && shard.PurgeDue(shard.PurgeSchedule{Within: int64(node.Config.PurgeWithin),

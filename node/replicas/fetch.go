@@ -182,7 +182,7 @@ func fetchUser(node *bus.Node, loops *bus.Replicas, fetch bus.Fetch, slot int, d
 	}
 
 	events := []*replica.Event{e}
-	if store.IsDamage(err) {
+	if store.IsCorruption(err) {
 		events = []*replica.Event{{Kind: replica.DataDamaged, Shard: e.Shard, Reason: err.Error()}, e}
 	}
 	loops.ByShard[e.Shard].In <- events

@@ -156,7 +156,7 @@ func appendStoredEvents(events []*replica.Event, buffer []replica.Event, byShard
 
 		if position.DB != nil {
 			r := byShard[position.Shard]
-			r.db = store.TakeFamily(r.db, *position.DB, position.Shard)
+			r.db = store.SwitchFamily(r.db, *position.DB, position.Shard)
 		}
 	}
 

@@ -27,8 +27,8 @@ func openScan(storage *bus.Storage, r *Replica, request bus.ScanRequest, events 
 	}
 	if opened.Corruption == "" {
 		opened.Scan = store.OpenScan(r.db, request.Shard)
-	} else { // the scan will not be served, and a normal one is unsafe on unreadable files (see store.BadFiles)
-		opened.Scan = store.OpenPastWipes(r.db, request.Shard)
+	} else { // the scan will not be served, and a normal one is unsafe on unreadable files (see store.UnreadableShards)
+		opened.Scan = store.OpenRawScan(r.db, request.Shard)
 	}
 	if request.Snapshot {
 		opened.Window = replica.CopyChunks(&r.state.Log.Window)

@@ -90,7 +90,7 @@ func serializeSnapshotEnd(parts []store.Part, _ shard.Layout, r *Replica, fx *re
 	r.lastLSNs = allBuckets(fx.LSN)
 	s := r.state.Shard
 
-	return append(parts, store.WholePart(s, store.FamilyID(r.db, s), fx, r.counts, now))
+	return append(parts, store.SnapshotEndPart(s, store.FamilyID(r.db, s), fx, r.counts, now))
 }
 
 // storedCopy describes a replica to package store, which updates r.counts through it.

@@ -107,7 +107,7 @@ func rewrite(f Found, entries []views.SavedEntry) error {
 		return err
 	}
 
-	start, _, err := store.CountStart(db, rand.Uint64())
+	start, _, err := store.RecordStart(db, rand.Uint64())
 	if err != nil {
 		return err
 	}
@@ -117,10 +117,10 @@ func rewrite(f Found, entries []views.SavedEntry) error {
 	}
 
 	// One batch replaces a readable state, so an interruption leaves the old one or the new one.
-	old, err := store.ReadSaved(db)
-	if _, marked := o.marks[shard.RaftShard]; marked || store.IsDamage(err) {
+	old, err := store.ReadRaftState(db)
+	if _, marked := o.marks[shard.RaftShard]; marked || store.IsCorruption(err) {
 		old = nil
-		db, err = store.RenewRaft(db)
+		db, err = store.RecreateRaft(db)
 	}
 	if err != nil {
 		return err
@@ -129,7 +129,7 @@ func rewrite(f Found, entries []views.SavedEntry) error {
 		old[i].Delete = true
 	}
 
-	part := store.SavedPart(store.RaftFamilyID(db), append(old, entries...), nil)
+	part := store.RaftPart(store.RaftFamilyID(db), append(old, entries...), nil)
 	if _, err := store.Commit(db, log, part); err != nil {
 		return err
 	}

@@ -76,17 +76,17 @@ func Inspect(dir string) ([]Found, error) {
 
 	var all []Found
 	for _, path := range append([]string{dir}, aside...) {
-		names, err := store.NamesIn(path)
+		names, err := store.ListDir(path)
 		if err != nil {
 			return nil, err
 		}
-		if !store.HoldsStore(names) {
+		if !store.ContainsStore(names) {
 			continue
 		}
 
 		found, err := inspectStore(path)
-		unusable := store.IsDamage(err) || errors.Is(err, errNoIdentity) ||
-			path != dir && errors.Is(err, store.ErrFolder)
+		unusable := store.IsCorruption(err) || errors.Is(err, errNoIdentity) ||
+			path != dir && errors.Is(err, store.ErrDataDir)
 		if unusable && !store.IsDiskError(err) {
 			found = Found{Unusable: err.Error()}
 		} else if err != nil {
@@ -161,11 +161,11 @@ func inspectStore(path string) (Found, error) {
 // readState returns the last cluster state of a store and its Raft term, or zero values if it has none or a corrupt
 // one.
 func readState(o openStore) (views.State, uint64, error) {
-	if !store.HoldsRaft(o.db) {
+	if !store.HasRaft(o.db) {
 		return views.State{}, 0, nil
 	}
 
-	saved, err := store.ReadSaved(o.db)
+	saved, err := store.ReadRaftState(o.db)
 	if store.IsDiskError(err) {
 		return views.State{}, 0, err
 	}
@@ -188,7 +188,7 @@ func readState(o openStore) (views.State, uint64, error) {
 // verifyReplica reads all users of a shard and checks them against the bucket counts. On error it still returns the
 // shard's metadata, if that was readable.
 func verifyReplica(o openStore, s int, inSync bool) (shard.ColdReplica, error) {
-	if !store.HoldsShard(o.db, s) || o.badFiles[s] != "" {
+	if !store.HasShard(o.db, s) || o.badFiles[s] != "" {
 		return shard.ColdReplica{}, nil
 	}
 

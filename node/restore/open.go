@@ -32,11 +32,11 @@ type openStore struct {
 
 // openDatabase opens the database in a directory, tolerating unreadable files and with compactions disabled.
 func openDatabase(dir string) (store.DB, error) {
-	names, err := store.NamesIn(dir)
+	names, err := store.ListDir(dir)
 	if err != nil {
 		return store.DB{}, err
 	}
-	store.NameManifest(dir, names)
+	store.RepairCurrent(dir, names)
 
 	return store.Open(store.Options{Data: dir, Shards: shard.MaxShards, CacheMB: 64}, true, false, false)
 }
@@ -55,7 +55,7 @@ func identify(db store.DB) (openStore, error) {
 		return openStore{}, errNoIdentity
 	}
 	if identity.Format != store.Format {
-		return openStore{}, fmt.Errorf("%w: it has format %d, but this program reads format %d", store.ErrFolder,
+		return openStore{}, fmt.Errorf("%w: it has format %d, but this program reads format %d", store.ErrDataDir,
 			identity.Format, store.Format)
 	}
 
@@ -95,7 +95,7 @@ func replay(o openStore, dir string) (openStore, error) {
 		synced.Head = shard.BatchHead{}
 	}
 
-	boot := store.ThisBoot()
+	boot := store.BootID()
 	verdict := shard.JudgeLog(store.LogPieces(o.recovery.Pieces), o.held, shard.LogKnown{
 		Synced:   synced.Head,
 		SameBoot: synced.Boot == boot && boot != 0,
@@ -110,7 +110,7 @@ func replay(o openStore, dir string) (openStore, error) {
 	if err != nil {
 		return o, err
 	}
-	names, err := store.NamesIn(dir)
+	names, err := store.ListDir(dir)
 	if err != nil {
 		return o, err
 	}
@@ -126,11 +126,11 @@ func replay(o openStore, dir string) (openStore, error) {
 	if err := store.Replay(o.db, o.recovery); err != nil {
 		return o, err
 	}
-	o.badFiles, err = store.BadFiles(o.db)
+	o.badFiles, err = store.UnreadableShards(o.db)
 	if err != nil {
 		return o, err
 	}
-	o.marks = store.SettleMarks(marks, o.badFiles, o.member, store.FamilyIDs(o.db))
+	o.marks = store.ReconcileMarks(marks, o.badFiles, o.member, store.FamilyIDs(o.db))
 
 	return o, nil
 }

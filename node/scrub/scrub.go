@@ -132,7 +132,7 @@ func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, 
 		Phase: replica.ScrubResult, Digest: digest}
 	if err != nil {
 		report.Phase = replica.ScrubFailed
-		bus.ReportReadError(node, handles, s, err, store.IsDamage(err))
+		bus.ReportReadError(node, handles, s, err, store.IsCorruption(err))
 	}
 	handles.ByShard[s].In <- []*replica.Event{report}
 }

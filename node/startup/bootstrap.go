@@ -55,7 +55,7 @@ func awaitBootstrap(wiring *bus.Wiring, log store.Log, handshakes <-chan peerHan
 
 		case decision.Members != nil:
 			entries := views.FoundingEntries(layout, decision)
-			part := store.SavedPart(store.RaftFamilyID(wiring.DB), entries, nil)
+			part := store.RaftPart(store.RaftFamilyID(wiring.DB), entries, nil)
 			wiring.Log.Info("the cluster is bootstrapped", "nodes", layout.Nodes, "shards", layout.Shards)
 			log, err := store.Commit(wiring.DB, log, part)
 			return entries, log, err

@@ -55,7 +55,7 @@ func TestViewServicesAgree(t *testing.T) {
 		}
 	}
 	start := func(i int, member uint64) {
-		saved, err := store.ReadSaved(wirings[i].DB)
+		saved, err := store.ReadRaftState(wirings[i].DB)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -135,7 +135,7 @@ func TestViewServicesAgree(t *testing.T) {
 		func() bool { s := ask(handles[lead]); return s.Lead == ask(other).Lead && s.Unhealthy == "" })
 	for i, d := range handles {
 		nodetest.AwaitRocksDB(t, &wirings[i].Storage)
-		stored, err := store.ReadSaved(wirings[i].DB)
+		stored, err := store.ReadRaftState(wirings[i].DB)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -45,7 +45,7 @@ func ReplaceUnusableStore(node *bus.Node, cause error, stop <-chan os.Signal) er
 	}
 
 	node.Log.Error("the store cannot be used; it is set aside, and a new one begins", "reason", cause, "aside", aside)
-	if strings.Contains(cause.Error(), store.ErrOldCopy.Error()) { // read from a file, so errors.Is cannot match
+	if strings.Contains(cause.Error(), store.ErrStaleStore.Error()) { // read from a file, so errors.Is cannot match
 		node.Log.Warn("if all data directories were restored from copies, stop all nodes and run node recover")
 	}
 
@@ -59,7 +59,7 @@ func ReplaceUnusableStore(node *bus.Node, cause error, stop <-chan os.Signal) er
 // error. Otherwise it returns cause. A node with a failing disk thus keeps retrying, and is not ready, until the disk
 // works or a signal arrives.
 func RetryAfterFailure(wiring *bus.Wiring, cause error, stop <-chan os.Signal) error {
-	if store.IsDamage(cause) {
+	if store.IsCorruption(cause) {
 		restartWithMarks(wiring, cause)
 	}
 	if !store.IsDiskError(cause) {

@@ -66,7 +66,7 @@ func TestADamagedLogIsNotAcceptedUnread(t *testing.T) {
 		Shards: nodetest.Layout.Shards})
 	l := nodetest.BeginWAL(t, wiring)
 	for range 2 {
-		l = nodetest.Store(t, wiring, l, store.SavedPart(store.RaftFamilyID(wiring.DB), nil, nil))
+		l = nodetest.Store(t, wiring, l, store.RaftPart(store.RaftFamilyID(wiring.DB), nil, nil))
 		var bad error
 		l, bad = store.NextSegment(l, 1)
 		err = errors.Join(err, bad)

@@ -49,7 +49,7 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 		return Recovered{}, err
 	}
 
-	mode, err := openStore(wiring, !store.HoldsStore(names), len(marks) > 0)
+	mode, err := openStore(wiring, !store.ContainsStore(names), len(marks) > 0)
 	if err = orStopped(err, stop); err != nil {
 		return Recovered{}, err
 	}

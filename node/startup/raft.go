@@ -15,7 +15,7 @@ import (
 // loadRaft returns Raft's saved state. A node must not vote with corrupt state, so loadRaft discards that and returns
 // none; the store keeps its data and rejoins.
 func loadRaft(wiring *bus.Wiring) ([]views.SavedEntry, error) {
-	saved, err := store.ReadSaved(wiring.DB)
+	saved, err := store.ReadRaftState(wiring.DB)
 	if err == nil && len(saved) > 0 {
 		_, err = views.Load(processOf(&wiring.Node), wiring.Layout, views.DefaultTiming, saved, proc.Clock())
 	}
@@ -43,11 +43,11 @@ func resetRaft(wiring *bus.Wiring, corruption string) error {
 
 	wiring.Identity.Generation = next
 	wiring.Identity.Before = next
-	err := store.KeepIdentity(wiring.DB, wiring.Identity)
+	err := store.WriteIdentity(wiring.DB, wiring.Identity)
 	if err != nil {
 		return err
 	}
-	wiring.DB, err = store.RenewRaft(wiring.DB)
+	wiring.DB, err = store.RecreateRaft(wiring.DB)
 	if err != nil {
 		return err
 	}

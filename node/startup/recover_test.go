@@ -43,7 +43,7 @@ func TestTheLogGoesOnBehindTheData(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	l := nodetest.BeginWAL(t, wiring)
 	for range 5 {
-		l = nodetest.Store(t, wiring, l, store.SavedPart(store.RaftFamilyID(wiring.DB), nil, nil))
+		l = nodetest.Store(t, wiring, l, store.RaftPart(store.RaftFamilyID(wiring.DB), nil, nil))
 	}
 	wiring.Log = slog.New(slog.DiscardHandler)
 	for range 2 {
@@ -62,7 +62,7 @@ func TestTheLogGoesOnBehindTheData(t *testing.T) {
 		if again := mustReadWAL(t, wiring); again.verdict.End != shard.CleanEnd {
 			t.Errorf("at the next start, which comes before anything is written: %+v", again.verdict)
 		}
-		nodetest.Store(t, wiring, log, store.SavedPart(store.RaftFamilyID(wiring.DB), nil, nil))
+		nodetest.Store(t, wiring, log, store.RaftPart(store.RaftFamilyID(wiring.DB), nil, nil))
 		if again := mustReadWAL(t, wiring); again.verdict.End == shard.DamagedEnd {
 			t.Errorf("at the next start: %+v", again.verdict)
 		}
@@ -73,7 +73,7 @@ func TestTheLogGoesOnBehindTheData(t *testing.T) {
 // segment is full: the tables have all of it.
 func TestSegmentsOfBeforeTheStartArePruned(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
-	part, l := store.SavedPart(store.RaftFamilyID(wiring.DB), nil, nil), nodetest.BeginWAL(t, wiring)
+	part, l := store.RaftPart(store.RaftFamilyID(wiring.DB), nil, nil), nodetest.BeginWAL(t, wiring)
 	for range 3 {
 		l = nodetest.Store(t, wiring, l, part)
 		var err error

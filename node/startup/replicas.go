@@ -49,7 +49,7 @@ func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, s
 // readReplica reads the metadata of shard s. A corrupt replica is returned without an error and without data to wipe:
 // it may be the only copy, so the views decide whether to drop it.
 func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool, err error) {
-	if mark, marked := wiring.Marks[s]; marked { // a normal scan of it is unsafe; see store.BadFiles
+	if mark, marked := wiring.Marks[s]; marked { // a normal scan of it is unsafe; see store.UnreadableShards
 		wiring.Log.Error("the data of a shard is damaged", "shard", s, "error", mark.Reason)
 		return Replica{Corruption: mark.Reason}, false, nil
 	}
@@ -93,7 +93,7 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 	})
 	store.CloseScan(scan)
 
-	if store.IsDamage(err) {
+	if store.IsCorruption(err) {
 		wiring.Log.Error("the data of a shard is damaged", "shard", s, "error", err)
 		return Replica{Corruption: err.Error()}, false, nil
 	}

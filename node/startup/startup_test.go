@@ -45,7 +45,7 @@ func TestAStartFinishesSettingAStoreAside(t *testing.T) {
 // meanwhile.
 func TestAStartThatIsNotTheDisksEndsAtOnce(t *testing.T) {
 	waited, stop := make(chan error, 1), make(chan os.Signal)
-	for _, cause := range []error{nil, store.ErrFolder, fmt.Errorf("%w: opening: Corruption: no CURRENT",
+	for _, cause := range []error{nil, store.ErrDataDir, fmt.Errorf("%w: opening: Corruption: no CURRENT",
 		store.ErrUnreadable)} {
 		wiring := &bus.Wiring{Node: bus.Node{Config: config.Config{Data: t.TempDir()}}}
 		go func() {

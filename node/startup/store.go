@@ -28,7 +28,7 @@ func readDataDir(dir string, log *slog.Logger) (names []string, marks map[int]sh
 		return nil, nil, err
 	}
 
-	names, err = store.NamesIn(dir)
+	names, err = store.ListDir(dir)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -37,7 +37,7 @@ func readDataDir(dir string, log *slog.Logger) (names []string, marks map[int]sh
 		return nil, nil, err
 	}
 
-	if store.NameManifest(dir, names) {
+	if store.RepairCurrent(dir, names) {
 		log.Warn("CURRENT was damaged or missing; rewrote it to point to the only manifest")
 	}
 
@@ -52,7 +52,7 @@ func checkUsable(dir string, names []string) error {
 		return fmt.Errorf("%w: setting the store aside was interrupted", store.ErrUnreadable)
 	}
 
-	reason, err := os.ReadFile(filepath.Join(dir, store.VoidName))
+	reason, err := os.ReadFile(filepath.Join(dir, store.UnusableName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -80,7 +80,7 @@ func openStore(wiring *bus.Wiring, create, marked bool) (openMode, error) {
 
 		mode := openMode{lenient: lenient, compactions: !marked && !lenient}
 		wiring.DB, err = store.Open(config.StoreOptions(wiring.Config), mode.lenient, mode.compactions, create)
-		if !store.IsDamage(err) {
+		if !store.IsCorruption(err) {
 			return mode, err
 		}
 		wiring.Log.Error("the store cannot be opened as it is", "try", failed+1, "error", err)
@@ -116,13 +116,13 @@ func recordStart(wiring *bus.Wiring) error {
 		return err
 	}
 
-	wiring.Start, wiring.FormerStarts, err = store.CountStart(wiring.DB, wiring.Handshake.Nonce)
+	wiring.Start, wiring.FormerStarts, err = store.RecordStart(wiring.DB, wiring.Handshake.Nonce)
 	return err
 }
 
 // asUnusable wraps corruption of the store's own keys in store.ErrUnreadable: no replica can restore those.
 func asUnusable(err error) error {
-	if store.IsDamage(err) {
+	if store.IsCorruption(err) {
 		return fmt.Errorf("%w: %w", store.ErrUnreadable, err)
 	}
 	return err
@@ -133,7 +133,7 @@ func asUnusable(err error) error {
 func reconcileMarks(wiring *bus.Wiring, names []string, marks map[int]shard.Mark, mode openMode) (err error) {
 	var unreadable map[int]string
 	if mode.lenient {
-		unreadable, err = store.BadFiles(wiring.DB)
+		unreadable, err = store.UnreadableShards(wiring.DB)
 		if err != nil {
 			return err
 		}
@@ -148,7 +148,7 @@ func reconcileMarks(wiring *bus.Wiring, names []string, marks map[int]shard.Mark
 		marks = store.MarkAll("is gone")
 	}
 
-	wiring.Marks = store.SettleMarks(marks, unreadable, wiring.Member, store.FamilyIDs(wiring.DB))
+	wiring.Marks = store.ReconcileMarks(marks, unreadable, wiring.Member, store.FamilyIDs(wiring.DB))
 	wiring.Lenient = mode.lenient
 	if err = store.SaveMarks(wiring.DB, wiring.Config.Data, wiring.Marks); err != nil {
 		return err

@@ -51,7 +51,7 @@ func markLostWrites(node *bus.Node, found walContents, marks map[int]shard.Mark)
 
 // replayWAL applies the batches that RocksDB is missing.
 func replayWAL(wiring *bus.Wiring, recovery wal.Recovery) error {
-	unexpected, err := store.OddFiles(wiring.Config.Data)
+	unexpected, err := store.UnexpectedFiles(wiring.Config.Data)
 	if len(unexpected) > 0 {
 		wiring.Log.Warn("ignoring unexpected files in the WAL directory", "files", unexpected)
 	}

@@ -25,7 +25,7 @@ type Disk struct {
 func QueryDisk(storage *bus.Storage) Disk {
 	reply := make(chan bus.DiskStats, 1)
 	storage.DiskStats <- reply
-	free, size := store.DiskRoom(storage.DB)
+	free, size := store.DiskSpace(storage.DB)
 
 	return Disk{DiskStateNames[(<-reply).State], free, size}
 }

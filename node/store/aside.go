@@ -29,7 +29,7 @@ const maxAsideStores = 3
 //
 // It returns ErrUnreadable if too many stores were already set aside.
 func SetAside(dir string, now time.Time) (string, error) {
-	names, err := NamesIn(dir)
+	names, err := ListDir(dir)
 	if err != nil {
 		return "", err
 	}
@@ -45,14 +45,14 @@ func SetAside(dir string, now time.Time) (string, error) {
 	if err := os.MkdirAll(unfinished, 0o755); err != nil {
 		return "", err
 	}
-	if err := SyncFolder(dir); err != nil {
+	if err := SyncDir(dir); err != nil {
 		return "", err
 	}
 
 	if err := moveInto(unfinished, dir, rest); err != nil {
 		return "", err
 	}
-	if err := errors.Join(SyncFolder(unfinished), SyncFolder(dir)); err != nil {
+	if err := errors.Join(SyncDir(unfinished), SyncDir(dir)); err != nil {
 		return "", err
 	}
 
@@ -61,13 +61,13 @@ func SetAside(dir string, now time.Time) (string, error) {
 		return "", err
 	}
 
-	return aside, SyncFolder(dir)
+	return aside, SyncDir(dir)
 }
 
 // moveInto moves the named files from one directory into another. If a name exists in both, the files belong to two
-// different stores and nothing is moved. CURRENT is exempt, because NameManifest recreates it at start-up.
+// different stores and nothing is moved. CURRENT is exempt, because RepairCurrent recreates it at start-up.
 func moveInto(to, from string, names []string) error {
-	moved, err := NamesIn(to)
+	moved, err := ListDir(to)
 	if err != nil {
 		return err
 	}

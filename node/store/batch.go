@@ -77,7 +77,7 @@ type Part struct {
 	Records uint32 // number of RocksDB records in Bytes
 	Bytes   []byte
 	Wiped   bool            // deletes all data of the shard
-	Renewed bool            // also drops the shard's files, which a batch cannot express (see RenewFamily)
+	Renewed bool            // also drops the shard's files, which a batch cannot express (see RecreateFamily)
 	AtOnce  bool            // must be in RocksDB, not only in the WAL, before it is reported as stored
 	Raft    bool            // belongs to Raft's saved state, not to a shard
 	Done    chan<- struct{} // notified when a Raft part is stored, with a buffer of one; nil for a shard's part
@@ -196,8 +196,8 @@ func ReadBucket(value []byte) (users, lsn uint64, ok bool) {
 	return users, lsn, m > 0 && n+m == len(value)
 }
 
-// SavedPart serializes changes to the view service's saved state, in order. done is notified when they are stored.
-func SavedPart(family uint32, saved []views.SavedEntry, done chan<- struct{}) Part {
+// RaftPart serializes changes to the view service's saved state, in order. done is notified when they are stored.
+func RaftPart(family uint32, saved []views.SavedEntry, done chan<- struct{}) Part {
 	var b []byte
 	for i := range saved {
 		entry := &saved[i]

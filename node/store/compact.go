@@ -28,7 +28,7 @@ func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
 	active, _ := db.rocks.GetIntPropertyCF("rocksdb.num-deletes-active-mem-table", family)
 	immutable, _ := db.rocks.GetIntPropertyCF("rocksdb.num-deletes-imm-mem-tables", family)
 	text := db.rocks.GetPropertyCF("rocksdb.aggregated-table-properties", family)
-	runtime.KeepAlive(family) // see TakeFamily
+	runtime.KeepAlive(family) // see SwitchFamily
 
 	var sums [4]uint64
 	for i, name := range [...]string{"# deletions", "# range deletions", "raw key size", "raw value size"} {
@@ -184,9 +184,9 @@ func StrayTables(db DB) ([]string, error) {
 	return stray, nil
 }
 
-// CheckCompactionRoom returns ErrFull unless the disk has room for need bytes of new files. Only a small compaction may
-// use part of the Reserve, because writes wait while it is in use.
-func CheckCompactionRoom(db DB, need uint64) error {
+// CheckCompactionSpace returns ErrFull unless the disk has room for need bytes of new files. Only a small compaction
+// may use part of the Reserve, because writes wait while it is in use.
+func CheckCompactionSpace(db DB, need uint64) error {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(db.dir, &disk); err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrFull, db.dir, err)

@@ -218,10 +218,10 @@ func TestWipedDataAndAStoredWindowAreCompactedAway(t *testing.T) {
 	family, name := FamilyID(db, 0), noise(-1, 2000)
 	entries := []shard.Entry{{ID: "a", Name: string(name), LSN: 3}}
 	whole := &replica.Effect{LSN: 9, Entries: entries}
-	parts := []Part{WipePart(0, family), WindowPart(0, family, entries, 76), WholePart(0, family, whole, Buckets{}, 77)}
+	parts := []Part{WipePart(0, family), WindowPart(0, family, entries, 76), SnapshotEndPart(0, family, whole, Buckets{}, 77)}
 	mustDo(t, WriteBatch(db, JoinParts(nil, parts)), FlushShard(db, 0))
 
-	stamp, err := RefillStamp(db, 0)
+	stamp, err := SnapshotTime(db, 0)
 	garbage, bad := GarbageOf(db, 0, 0)
 	mustDo(t, err, bad)
 	if stamp != 77 || !garbage.Refilled || !inTables(t, db, name[100:200]) || !inTables(t, db, noise(5, 100)) {
@@ -253,7 +253,7 @@ func TestWipedDataAndAStoredWindowAreCompactedAway(t *testing.T) {
 
 func TestADroppedCopyLeavesNoFiles(t *testing.T) {
 	db, _ := layeredShard(t)
-	renewed, err := RenewFamily(db, 0)
+	renewed, err := RecreateFamily(db, 0)
 	mustDo(t, err)
 
 	if stray, err := StrayTables(renewed); err != nil || len(stray) > 0 {

@@ -8,9 +8,9 @@ import (
 	"tandem/shard"
 )
 
-// IsDamage reports whether an error means corruption: a checksum mismatch, a missing file, or users that disagree with
-// their bucket counts.
-func IsDamage(err error) bool {
+// IsCorruption reports whether an error means corruption: a checksum mismatch, a missing file, or users that disagree
+// with their bucket counts.
+func IsCorruption(err error) bool {
 	if err == nil {
 		return false
 	}
@@ -24,13 +24,14 @@ func IsDamage(err error) bool {
 	return strings.Contains(text, "Corruption: ") || strings.Contains(text, "No such file or directory")
 }
 
-// BadFiles returns the shards that have an unreadable table file, each with the reason. It reads only the index and the
-// first block of each file. A disk error says nothing about the data, and is returned as an error instead.
+// UnreadableShards returns the shards that have an unreadable table file, each with the reason. It reads only the
+// index and the first block of each file. A disk error says nothing about the data, and is returned as an error
+// instead.
 //
 // It ignores range deletions. When a file cannot be opened, a RocksDB 7.8 iterator that applies them either drops the
 // error and continues, or frees an invalid pointer when it is closed. So the shards returned here must only be read
-// with range deletions ignored, as OpenPastWipes does.
-func BadFiles(db DB) (map[int]string, error) {
+// with range deletions ignored, as OpenRawScan does.
+func UnreadableShards(db DB) (map[int]string, error) {
 	reasons := map[int]string{}
 	var diskErr error
 
@@ -64,7 +65,7 @@ func BadFiles(db DB) (map[int]string, error) {
 // compaction or start. It returns none unless cause means corruption.
 func Suspects(db DB, member uint64, cause error) map[int]shard.Mark {
 	marks := map[int]shard.Mark{}
-	if !IsDamage(cause) || db.rocks == nil {
+	if !IsCorruption(cause) || db.rocks == nil {
 		return marks
 	}
 

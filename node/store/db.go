@@ -25,7 +25,7 @@ type DB struct {
 	options    *grocksdb.Options
 	read       *grocksdb.ReadOptions
 	cachedRead *grocksdb.ReadOptions // reads from memory only
-	rawRead    *grocksdb.ReadOptions // ignores range deletions, so that no read error is lost (see BadFiles)
+	rawRead    *grocksdb.ReadOptions // ignores range deletions, so that no read error is lost (see UnreadableShards)
 	write      *grocksdb.WriteOptions
 }
 
@@ -35,7 +35,7 @@ type DB struct {
 // until the call returns.
 func GetUser(db DB, s int, key []byte) ([]byte, error) {
 	value, err := db.rocks.GetCF(db.read, db.families[s], key)
-	runtime.KeepAlive(db.families[s]) // see TakeFamily
+	runtime.KeepAlive(db.families[s]) // see SwitchFamily
 	if err != nil {
 		return nil, fmt.Errorf("%w: reading a user of shard %d: %w", ErrStore, s, err)
 	}
@@ -69,8 +69,8 @@ func CachedUser(db DB, s int, key []byte) (value []byte, known bool) {
 	return bytes.Clone(found.Data()), true
 }
 
-// ReadSaved returns the view service's saved state in key order. It is empty if the node never joined a cluster.
-func ReadSaved(db DB) ([]views.SavedEntry, error) {
+// ReadRaftState returns the view service's saved state in key order. It is empty if the node never joined a cluster.
+func ReadRaftState(db DB) ([]views.SavedEntry, error) {
 	it := db.rocks.NewIteratorCF(db.rawRead, db.raft)
 	defer it.Close()
 

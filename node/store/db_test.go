@@ -80,7 +80,7 @@ func TestSavedEntriesAreReadBackInOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	write := func(saved ...views.SavedEntry) {
-		if err := WriteBatch(db, JoinParts(nil, []Part{SavedPart(RaftFamilyID(db), saved, nil)})); err != nil {
+		if err := WriteBatch(db, JoinParts(nil, []Part{RaftPart(RaftFamilyID(db), saved, nil)})); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -88,7 +88,7 @@ func TestSavedEntriesAreReadBackInOrder(t *testing.T) {
 		views.SavedEntry{Key: "e1", Value: []byte{}})
 	write(views.SavedEntry{Key: "e3", Value: []byte("3")}, views.SavedEntry{Key: "e3", Delete: true},
 		views.SavedEntry{Key: "e2", Delete: true}, views.SavedEntry{Key: "e2", Value: []byte("4")})
-	got, err := ReadSaved(db)
+	got, err := ReadRaftState(db)
 	want := []views.SavedEntry{{Key: "e1", Value: []byte{}}, {Key: "e2", Value: []byte("4")}, {Key: "s",
 		Value: []byte("1")}}
 	if err != nil || !reflect.DeepEqual(got, want) {

@@ -13,33 +13,34 @@ import (
 )
 
 var (
-	// ErrFolder reports a data directory that this process must not use, for example because it belongs to another node
+	// ErrDataDir reports a data directory that this process must not use, for example because it belongs to another node
 	// or cluster. Such a directory is rejected, never wiped.
-	ErrFolder = errors.New("cannot use the data directory")
+	ErrDataDir = errors.New("cannot use the data directory")
 
 	// ErrUnreadable reports a data directory from which nothing can be recovered.
 	ErrUnreadable = errors.New("the data directory is unreadable")
 
-	// ErrOldCopy reports a store that was rolled back to an earlier state, so it may be missing writes and votes that
-	// were acknowledged under its id. The text must not change: it is stored in VoidName and matched at the next start.
-	ErrOldCopy = errors.New("the store is an old copy of itself")
+	// ErrStaleStore reports a store that was rolled back to an earlier state, so it may be missing writes and votes that
+	// were acknowledged under its id. The text must not change: it is stored in UnusableName and matched at the next
+	// start.
+	ErrStaleStore = errors.New("the store is an old copy of itself")
 )
 
-// VoidName is the file that records why a store must not be used again. The next start sets the store aside, together
-// with this file.
-const VoidName = "void.txt"
+// UnusableName is the file that records why a store must not be used again. The next start sets the store aside,
+// together with this file.
+const UnusableName = "void.txt"
 
 // storeFile matches the names of a store's own files. No new store is created in a directory that has one. It matches
 // only numbered *.log files, which are RocksDB's, because a program's log may be in the parent of a data directory.
 var storeFile = regexp.MustCompile(`^(CURRENT|MANIFEST-|IDENTITY|OPTIONS-)|\.sst$|^(\d+\.log|` + logDirName + `)$`)
 
-// HoldsStore reports whether a directory with these entries contains a store, or the remains of one.
-func HoldsStore(names []string) bool {
+// ContainsStore reports whether a directory with these entries contains a store, or the remains of one.
+func ContainsStore(names []string) bool {
 	return slices.ContainsFunc(names, storeFile.MatchString)
 }
 
-// NamesIn returns the names of a directory's entries.
-func NamesIn(dir string) ([]string, error) {
+// ListDir returns the names of a directory's entries.
+func ListDir(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 
 	names := []string{}
@@ -50,9 +51,9 @@ func NamesIn(dir string) ([]string, error) {
 	return names, err
 }
 
-// NameManifest repairs RocksDB's CURRENT file if it is missing or wrong and there is exactly one manifest for it to
+// RepairCurrent repairs RocksDB's CURRENT file if it is missing or wrong and there is exactly one manifest for it to
 // name. names are the entries of dir. It reports whether it rewrote the file.
-func NameManifest(dir string, names []string) bool {
+func RepairCurrent(dir string, names []string) bool {
 	path := filepath.Join(dir, "CURRENT")
 	current, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -69,24 +70,24 @@ func NameManifest(dir string, names []string) bool {
 	if string(current) == want {
 		return false
 	}
-	if err := WriteWhole(path, []byte(want)); err != nil {
+	if err := WriteFileAtomic(path, []byte(want)); err != nil {
 		return false
 	}
 
-	return SyncFolder(dir) == nil
+	return SyncDir(dir) == nil
 }
 
-// MarkVoid durably records why the store in dir must not be used again.
-func MarkVoid(dir string, reason error) error {
-	err := WriteWhole(filepath.Join(dir, VoidName), []byte(reason.Error()))
-	if err := errors.Join(err, SyncFolder(dir)); err != nil {
+// MarkUnusable durably records why the store in dir must not be used again.
+func MarkUnusable(dir string, reason error) error {
+	err := WriteFileAtomic(filepath.Join(dir, UnusableName), []byte(reason.Error()))
+	if err := errors.Join(err, SyncDir(dir)); err != nil {
 		return fmt.Errorf("marking the store as unusable: %w", err)
 	}
 
 	return nil
 }
 
-// InUse returns ErrFolder if another process has the database in dir open. It tests the record lock that RocksDB takes
+// InUse returns ErrDataDir if another process has the database in dir open. It tests the record lock that RocksDB takes
 // on the file LOCK.
 //
 // A process must not call it while it has the database open itself: closing any descriptor of that file releases the
@@ -101,7 +102,7 @@ func InUse(dir string) error {
 	lock := unix.Flock_t{Type: unix.F_WRLCK}
 	err = unix.FcntlFlock(f.Fd(), unix.F_GETLK, &lock)
 	if err == nil && lock.Type != unix.F_UNLCK {
-		return fmt.Errorf("%w: %s is in use by process %d: stop that node first", ErrFolder, dir, lock.Pid)
+		return fmt.Errorf("%w: %s is in use by process %d: stop that node first", ErrDataDir, dir, lock.Pid)
 	}
 
 	return nil

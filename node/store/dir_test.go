@@ -33,11 +33,11 @@ func TestCurrentIsRepairedIfThereIsOneManifest(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		names, err := NamesIn(dir)
+		names, err := ListDir(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
-		changed := NameManifest(dir, names)
+		changed := RepairCurrent(dir, names)
 		text, _ := os.ReadFile(filepath.Join(dir, "CURRENT"))
 		if changed != (c.want != "") || changed && string(text) != c.want {
 			t.Errorf("%+v: %v, %q", c, changed, text)
@@ -64,8 +64,8 @@ func TestStoresAreSetAside(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		names, err := NamesIn(dir)
-		if err != nil || len(names) != round+1 || HoldsStore(names) {
+		names, err := ListDir(dir)
+		if err != nil || len(names) != round+1 || ContainsStore(names) {
 			t.Errorf("left: %v, %v", names, err)
 		}
 		if text, err := os.ReadFile(filepath.Join(aside, "000001.log")); err != nil ||
@@ -83,15 +83,15 @@ func TestRemainsOfAStoreAreNotOverwritten(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(c.Data, name), []byte("x"), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		names, err := NamesIn(c.Data)
-		if err != nil || !HoldsStore(names) {
+		names, err := ListDir(c.Data)
+		if err != nil || !ContainsStore(names) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if _, err := Open(c, false, true, !HoldsStore(names)); err == nil {
+		if _, err := Open(c, false, true, !ContainsStore(names)); err == nil {
 			t.Errorf("a directory with %s was opened as if it were whole", name)
 		}
 	}
-	if HoldsStore([]string{MarksName, syncNoteName, asidePrefix + "x", "lost+found", "db-0.log", "wallet"}) {
+	if ContainsStore([]string{MarksName, syncNoteName, asidePrefix + "x", "lost+found", "db-0.log", "wallet"}) {
 		t.Error("a directory without a database is taken for one")
 	}
 }

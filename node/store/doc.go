@@ -2,8 +2,8 @@
 // files next to them. It is the only serving code that calls RocksDB or touches WAL files, whose format is defined in
 // package wal. It starts no goroutines: the node decides when to write, flush and compact.
 //
-// A DB is an immutable set of handles. Functions that replace a handle, such as AddFamilies and RenewFamily, return a
-// new DB. RocksDB's errors wrap ErrStore; IsDamage and IsDiskError classify them.
+// A DB is an immutable set of handles. Functions that replace a handle, such as AddFamilies and RecreateFamily, return
+// a new DB. RocksDB's errors wrap ErrStore; IsCorruption and IsDiskError classify them.
 //
 // # Keys
 //

@@ -43,11 +43,11 @@ func FamilyIDs(db DB) []uint32 { return db.ids }
 // RaftFamilyID returns the column family id of Raft's saved state.
 func RaftFamilyID(db DB) uint32 { return db.raftID }
 
-// HoldsShard reports whether shard s has a column family.
-func HoldsShard(db DB, s int) bool { return s < len(db.families) && db.families[s] != nil }
+// HasShard reports whether shard s has a column family.
+func HasShard(db DB, s int) bool { return s < len(db.families) && db.families[s] != nil }
 
-// HoldsRaft reports whether Raft's saved state has a column family.
-func HoldsRaft(db DB) bool { return db.raft != nil }
+// HasRaft reports whether Raft's saved state has a column family.
+func HasRaft(db DB) bool { return db.raft != nil }
 
 // AddFamilies creates the column families of Raft and of the given shards, unless they exist, and returns the new DB.
 func AddFamilies(db DB, shards []int) (DB, error) {
@@ -79,11 +79,11 @@ func AddFamilies(db DB, shards []int) (DB, error) {
 	return db, nil
 }
 
-// RenewFamily replaces the column family of shard s with an empty one, and deletes its files without reading them. It
-// must not run concurrently with writes.
+// RecreateFamily replaces the column family of shard s with an empty one, and deletes its files without reading them.
+// It must not run concurrently with writes.
 //
-// The old handle stays usable for readers, because its files remain open. TakeFamily releases it.
-func RenewFamily(db DB, s int) (DB, error) {
+// The old handle stays usable for readers, because its files remain open. SwitchFamily releases it.
+func RecreateFamily(db DB, s int) (DB, error) {
 	name := db.families[s].Name()
 	files := db.rocks.GetLiveFilesMetaData()
 	if err := db.rocks.DropColumnFamily(db.families[s]); err != nil {
@@ -111,8 +111,8 @@ func RenewFamily(db DB, s int) (DB, error) {
 	return db, nil
 }
 
-// RenewRaft replaces Raft's column family with an empty one. The old handle is destroyed, so it must not be in use.
-func RenewRaft(db DB) (DB, error) {
+// RecreateRaft replaces Raft's column family with an empty one. The old handle is destroyed, so it must not be in use.
+func RecreateRaft(db DB) (DB, error) {
 	if err := db.rocks.DropColumnFamily(db.raft); err != nil {
 		return db, fmt.Errorf("%w: dropping column family %s: %w", ErrStore, raftFamily, err)
 	}
@@ -129,11 +129,11 @@ func RenewRaft(db DB) (DB, error) {
 	return db, nil
 }
 
-// TakeFamily returns db with shard s switched to the column family in renewed, a result of RenewFamily.
+// SwitchFamily returns db with shard s switched to the column family in renewed, a result of RecreateFamily.
 //
 // A finalizer destroys the old handle, which frees its disk space, once nothing refers to it. Readers on other
 // goroutines must therefore keep their handle alive during each call into RocksDB.
-func TakeFamily(db, renewed DB, s int) DB {
+func SwitchFamily(db, renewed DB, s int) DB {
 	runtime.SetFinalizer(db.families[s], (*grocksdb.ColumnFamilyHandle).Destroy)
 
 	db.families = slices.Clone(db.families)

@@ -43,8 +43,8 @@ func Unseal(text []byte, value any) error {
 	return json.Unmarshal(e.Data, value)
 }
 
-// WriteWhole atomically replaces a file, and syncs its contents. The caller must sync the directory.
-func WriteWhole(path string, text []byte) error {
+// WriteFileAtomic atomically replaces a file, and syncs its contents. The caller must sync the directory.
+func WriteFileAtomic(path string, text []byte) error {
 	temp := path + ".new"
 	f, err := os.OpenFile(temp, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o644)
 	if err != nil {
@@ -59,8 +59,8 @@ func WriteWhole(path string, text []byte) error {
 	return os.Rename(temp, path)
 }
 
-// SyncFolder makes the entries of a directory durable.
-func SyncFolder(dir string) error {
+// SyncDir makes the entries of a directory durable.
+func SyncDir(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
 		return err
@@ -81,7 +81,7 @@ func syncParents(dir string) error {
 	for path != filepath.Dir(path) {
 		path = filepath.Dir(path)
 
-		err := SyncFolder(path)
+		err := SyncDir(path)
 		skip := errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) ||
 			errors.Is(err, unix.EROFS) || errors.Is(err, unix.EINVAL)
 		if err != nil && !skip {

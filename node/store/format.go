@@ -16,7 +16,7 @@ const Format = 5
 // MigratableFormat is the earlier released format, which "node migrate" converts to Format.
 const MigratableFormat = 2
 
-// CheckFormat returns the format of a data directory, with ErrFolder unless it is Format. It changes no file, and must
+// CheckFormat returns the format of a data directory, with ErrDataDir unless it is Format. It changes no file, and must
 // precede every write to the directory: opening a RocksDB database for writing already replaces its manifest and its
 // log.
 //
@@ -25,12 +25,12 @@ const MigratableFormat = 2
 func CheckFormat(dir string) (format int, err error) {
 	identity, foreign, err := peekIdentity(dir)
 	switch {
-	case IsDamage(err):
+	case IsCorruption(err):
 		return 0, nil
 	case err != nil:
 		return 0, fmt.Errorf("%w: reading the format of %s: %w", ErrStore, dir, err)
 	case foreign:
-		return 0, fmt.Errorf("%w: %s contains a RocksDB database of an unknown format", ErrFolder, dir)
+		return 0, fmt.Errorf("%w: %s contains a RocksDB database of an unknown format", ErrDataDir, dir)
 	case identity == nil:
 		return 0, nil
 	}
@@ -40,7 +40,7 @@ func CheckFormat(dir string) (format int, err error) {
 		Format int `json:"format"`
 	}
 	if err := json.Unmarshal(identity, &stated); err != nil {
-		return 0, fmt.Errorf("%w: %s has an unknown format: decoding its identity: %w", ErrFolder, dir, err)
+		return 0, fmt.Errorf("%w: %s has an unknown format: decoding its identity: %w", ErrDataDir, dir, err)
 	}
 
 	return stated.Format, formatError(dir, stated.Format)
@@ -53,14 +53,14 @@ func formatError(dir string, format int) error {
 		return nil
 	case format == MigratableFormat:
 		return fmt.Errorf("%w: %s has format %d, but this program reads format %d: stop the cluster and run "+
-			"`node migrate --data %s`, then do the same on every other node", ErrFolder, dir, format, Format, dir)
+			"`node migrate --data %s`, then do the same on every other node", ErrDataDir, dir, format, Format, dir)
 	case format < Format:
 		return fmt.Errorf("%w: %s has format %d, which this program no longer reads (it reads format %d): "+
-			"open it with the older program that wrote it", ErrFolder, dir, format, Format)
+			"open it with the older program that wrote it", ErrDataDir, dir, format, Format)
 	}
 
 	return fmt.Errorf("%w: %s has format %d, which this program is too old to read (it reads format %d): "+
-		"open it with the newer program that wrote it", ErrFolder, dir, format, Format)
+		"open it with the newer program that wrote it", ErrDataDir, dir, format, Format)
 }
 
 // peekIdentity opens the database in dir read-only and returns its identity, or nil if it has none. foreign reports
@@ -87,7 +87,7 @@ func peekIdentity(dir string) (identity []byte, foreign bool, err error) {
 
 	read := grocksdb.NewDefaultReadOptions()
 	defer read.Destroy()
-	read.SetIgnoreRangeDeletions(true) // see BadFiles
+	read.SetIgnoreRangeDeletions(true) // see UnreadableShards
 
 	identity, err = db.GetBytes(read, []byte(identityKey))
 	isOurs := func(family string) bool { return family == raftFamily || strings.HasPrefix(family, "shard-") }

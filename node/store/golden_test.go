@@ -82,7 +82,7 @@ func TestGoldenBytes(t *testing.T) {
 	golden(t, "wipe-part", WipePart(5, 9).Bytes)
 	records := []shard.Record{{ID: "a", Name: "Ada", Email: "e", Group: 7, Epoch: 3, LSN: 7}}
 	golden(t, "records-part", RecordsPart(Copy{testLayout, 5, 9, &Buckets{}, nil}, records).Bytes)
-	whole := WholePart(5, 9, &replica.Effect{LSN: 10, History: []shard.Position{{Epoch: 3, LSN: 7}}, Entries: entries},
+	whole := SnapshotEndPart(5, 9, &replica.Effect{LSN: 10, History: []shard.Position{{Epoch: 3, LSN: 7}}, Entries: entries},
 		counts, 77)
 	_, values = splitRecords(t, whole.Bytes)
 	window := values[len(values)-1]
@@ -90,7 +90,7 @@ func TestGoldenBytes(t *testing.T) {
 	if read, at, err := ReadWindow(window); err != nil || at != 77 || !reflect.DeepEqual(read, entries) {
 		t.Errorf("a window is read as %+v of %d, %v", read, at, err)
 	}
-	golden(t, "raft-part", SavedPart(7, []views.SavedEntry{{Key: "e\x00\x01", Value: []byte("entry")},
+	golden(t, "raft-part", RaftPart(7, []views.SavedEntry{{Key: "e\x00\x01", Value: []byte("entry")},
 		{Key: "e\x00\x02", Delete: true}}, nil).Bytes)
 	golden(t, "log-note", encodeLogNote(wal.Note{LogID: 1 << 56, Flushed: 2, Void: 3, Begun: 4}))
 	identity := Identity{Format: Format, Cluster: "tandem", Node: "db-0", Ring: "db-0,db-1,db-2", Shards: 24,

@@ -32,11 +32,11 @@ func openForTest(c Options) (DB, error) {
 	if err := os.MkdirAll(c.Data, 0o755); err != nil {
 		return DB{}, err
 	}
-	names, err := NamesIn(c.Data)
+	names, err := ListDir(c.Data)
 	if err != nil {
 		return DB{}, err
 	}
-	return Open(c, false, true, !HoldsStore(names))
+	return Open(c, false, true, !ContainsStore(names))
 }
 
 // heldBy returns the shards of which a node has a replica.

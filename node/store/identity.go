@@ -38,7 +38,7 @@ type Identity struct {
 }
 
 // Claim checks that the data directory belongs to the node described by want, and returns the stored identity. A new
-// directory gets that identity, with a new store id. It returns ErrFolder if the identities differ.
+// directory gets that identity, with a new store id. It returns ErrDataDir if the identities differ.
 func Claim(db DB, want Identity) (Identity, error) {
 	value, err := GetLocal(db, identityKey)
 	if err != nil {
@@ -46,12 +46,12 @@ func Claim(db DB, want Identity) (Identity, error) {
 	}
 	if value == nil {
 		want.Store = uuid.NewString()
-		return want, KeepIdentity(db, want)
+		return want, WriteIdentity(db, want)
 	}
 
 	var have Identity
 	if err := json.Unmarshal(value, &have); err != nil {
-		return have, fmt.Errorf("%w: decoding its identity: %w", ErrFolder, err)
+		return have, fmt.Errorf("%w: decoding its identity: %w", ErrDataDir, err)
 	}
 	if have.Format != want.Format {
 		return have, formatError(db.dir, have.Format)
@@ -69,11 +69,11 @@ func Claim(db DB, want Identity) (Identity, error) {
 	migrated := want
 	migrated.Ring = PartialRing(strings.Split(want.Ring, ","), want.Node)
 	if have == migrated {
-		return want, KeepIdentity(db, want)
+		return want, WriteIdentity(db, want)
 	}
 
 	return have, fmt.Errorf("%w: it was created for node %s in the ring %s (cluster %s, %d shards, format %d), "+
-		"but is being started as node %s in the ring %s (cluster %s, %d shards, format %d)", ErrFolder,
+		"but is being started as node %s in the ring %s (cluster %s, %d shards, format %d)", ErrDataDir,
 		have.Node, have.Ring, have.Cluster, have.Shards, have.Format,
 		want.Node, want.Ring, want.Cluster, want.Shards, want.Format)
 }
@@ -105,8 +105,8 @@ func ReadIdentity(db DB) (Identity, error) {
 	return identity, err
 }
 
-// KeepIdentity durably stores an identity.
-func KeepIdentity(db DB, identity Identity) error {
+// WriteIdentity durably stores an identity.
+func WriteIdentity(db DB, identity Identity) error {
 	value, err := json.Marshal(identity)
 	if err != nil {
 		return err
@@ -115,19 +115,19 @@ func KeepIdentity(db DB, identity Identity) error {
 	return PutLocal(db, identityKey, value)
 }
 
-// CountStart durably records a new start of the store, with the next start number and this process's nonce. It returns
+// RecordStart durably records a new start of the store, with the next start number and this process's nonce. It returns
 // that start and the nonces of recent earlier starts, newest first.
 //
 // It must be called before the node sends anything. The nonces distinguish this process from any that ran, or still
 // run, on a copy of the directory (rule R23).
-func CountStart(db DB, nonce uint64) (start views.Start, former []uint64, err error) {
+func RecordStart(db DB, nonce uint64) (start views.Start, former []uint64, err error) {
 	value, err := GetLocal(db, startKey)
 	if err != nil {
 		return start, nil, err
 	}
 	if len(value)%8 != 0 {
 		return start, nil, fmt.Errorf("%w: its record of recent starts has %d bytes, expected a multiple of 8",
-			ErrFolder, len(value))
+			ErrDataDir, len(value))
 	}
 
 	var last uint64

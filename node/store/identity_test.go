@@ -25,11 +25,11 @@ func TestStartCountSurvivesLossOfTheWAL(t *testing.T) {
 		t.Fatal(err)
 	}
 	for nonce := range uint64(3) {
-		if start, _, err := CountStart(db, 100+nonce); err != nil || start.Number != nonce+1 {
+		if start, _, err := RecordStart(db, 100+nonce); err != nil || start.Number != nonce+1 {
 			t.Fatalf("%+v, %v", start, err)
 		}
 	}
-	names, err := NamesIn(dir)
+	names, err := ListDir(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func TestStartCountSurvivesLossOfTheWAL(t *testing.T) {
 		true, false, false); err != nil {
 		t.Fatal(err)
 	}
-	start, former, err := CountStart(db, 200)
+	start, former, err := RecordStart(db, 200)
 	if err != nil || start.Number != 4 || !slices.Equal(former, []uint64{102, 101, 100}) {
 		t.Errorf("start %d, former nonces %d, %v", start.Number, former, err)
 	}
@@ -89,7 +89,7 @@ func TestCorruptLocalKeyIsDetected(t *testing.T) {
 	if value, err := GetLocal(db, "x"); err != nil || string(value) != "a newer one" {
 		t.Errorf("%q, %v", value, err)
 	}
-	if err = CheckLocal(db); !IsDamage(err) {
+	if err = CheckLocal(db); !IsCorruption(err) {
 		t.Errorf("a corrupt value: %v", err)
 	}
 }
@@ -118,7 +118,7 @@ func TestTruncatedFileOfLocalKeysIsDetected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err = CheckLocal(db); !IsDamage(err) {
+	if err = CheckLocal(db); !IsCorruption(err) {
 		t.Errorf("a truncated file: %v", err)
 	}
 }
@@ -145,7 +145,7 @@ func TestDirectoryOfAnotherNodeIsRejected(t *testing.T) {
 		if err = errors.Join(err, PutLocal(db, identityKey, value)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err = Claim(db, mine); !errors.Is(err, ErrFolder) || !strings.Contains(err.Error(), says) {
+		if _, err = Claim(db, mine); !errors.Is(err, ErrDataDir) || !strings.Contains(err.Error(), says) {
 			t.Errorf("a directory of format %d: %v", format, err)
 		}
 		if kept, err := GetLocal(db, identityKey); err != nil || !bytes.Equal(kept, value) {

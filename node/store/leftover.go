@@ -16,11 +16,11 @@ type Leftover struct {
 	Kept bool `json:"-"` // loaded from the file of an earlier run
 }
 
-// ReadLeft reads as much of corrupt shard s as possible. hasHistory reports whether any epoch is recorded for it.
+// ReadLeftover reads as much of corrupt shard s as possible. hasHistory reports whether any epoch is recorded for it.
 //
 // An error means that the metadata is unreadable. left is still valid then, but its position may come from the users
 // alone, and they are not checked against the counts.
-func ReadLeft(db DB, s int) (left Leftover, hasHistory bool, err error) {
+func ReadLeftover(db DB, s int) (left Leftover, hasHistory bool, err error) {
 	scan := OpenScan(db, s)
 	defer func() { CloseScan(scan) }()
 

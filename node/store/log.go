@@ -68,7 +68,7 @@ func BeginLog(db DB, r wal.Recovery, start uint64, held []int) (Log, error) {
 	}
 
 	// The previous process may have been killed between a rename and its sync. This one relies on the names it found.
-	if err := errors.Join(SyncFolder(logDir), SyncFolder(db.dir)); err != nil {
+	if err := errors.Join(SyncDir(logDir), SyncDir(db.dir)); err != nil {
 		return l, err
 	}
 	if isNew {
@@ -155,9 +155,9 @@ func Append(l Log, batch []byte) (Log, error) {
 	return l, err
 }
 
-// NoteFlushed tells the log that RocksDB has durably flushed all batches up to a sequence number. NextSegment records
+// SetFlushed tells the log that RocksDB has durably flushed all batches up to a sequence number. NextSegment records
 // that in the database, and then in the new segment's header.
-func NoteFlushed(l Log, sequence uint64) Log {
+func SetFlushed(l Log, sequence uint64) Log {
 	l.flushed = sequence
 	return l
 }

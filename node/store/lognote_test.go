@@ -29,10 +29,10 @@ func storeWithSegments(t *testing.T, batches, flushed int, at func(dir string, b
 		}
 		if err == nil {
 			saved := []views.SavedEntry{{Key: "h", Value: []byte{byte(n)}}}
-			l, err = Commit(db, l, SavedPart(RaftFamilyID(db), saved, nil))
+			l, err = Commit(db, l, RaftPart(RaftFamilyID(db), saved, nil))
 		}
 		if n == flushed && err == nil {
-			l, err = NoteFlushed(l, uint64(n)), Flush(db, true)
+			l, err = SetFlushed(l, uint64(n)), Flush(db, true)
 		}
 		if err == nil {
 			at(dir, n)
@@ -101,7 +101,7 @@ func TestMismatchOfDatabaseAndWALIsDetected(t *testing.T) {
 func TestDatabaseFromBeforeARenewedReplicaIsDetected(t *testing.T) {
 	before := ""
 	db, l := storeWithSegments(t, 1, 0, func(dir string, _ int) { before = copyOf(t, dir, logDirName) })
-	db, err := RenewFamily(db, 0)
+	db, err := RecreateFamily(db, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,7 +154,7 @@ func TestSegmentThatCannotBeOpenedIsReported(t *testing.T) {
 	if r, err := recoverIn(t, renamed); err != nil || r.Last != 4 || len(r.Pieces) != 4 || r.Pieces[1].Kind != wal.Bad {
 		t.Errorf("a segment has an unexpected name: %+v, %v", r, err)
 	}
-	if odd, err := OddFiles(renamed); err != nil || len(odd) != 1 || odd[0] != path(renamed, "2.wal") {
+	if odd, err := UnexpectedFiles(renamed); err != nil || len(odd) != 1 || odd[0] != path(renamed, "2.wal") {
 		t.Errorf("the renamed segment is not reported: %v, %v", odd, err)
 	}
 }

@@ -14,8 +14,8 @@ import (
 // windowBytes is how much of a segment is read at a time.
 const windowBytes = 64 * wal.BlockSize
 
-// ErrLogDamaged reports an unreadable part of the WAL that is followed by later batches, so it is not a torn append.
-var ErrLogDamaged = errors.New("the WAL is damaged")
+// ErrLogCorrupt reports an unreadable part of the WAL that is followed by later batches, so it is not a torn append.
+var ErrLogCorrupt = errors.New("the WAL is damaged")
 
 // LogReader is a position in the WAL, which may be written and pruned concurrently. It must be closed with CloseLog.
 type LogReader struct {
@@ -157,7 +157,7 @@ func CloseLog(r LogReader) {
 }
 
 // NextBatch returns the next batch of the WAL, or nil at its current end. A later call may then return more. It returns
-// ErrLogDamaged if the next batch was stored but is unreadable.
+// ErrLogCorrupt if the next batch was stored but is unreadable.
 func NextBatch(r LogReader) (LogReader, []byte, error) {
 	for {
 		if !r.open {
@@ -241,7 +241,7 @@ func NextBatch(r LogReader) (LogReader, []byte, error) {
 				corrupt = err != nil || !ok || header.Flushed < newest
 			}
 			if corrupt {
-				return r, nil, fmt.Errorf("%w: after batch %d, in %s", ErrLogDamaged, r.last, path)
+				return r, nil, fmt.Errorf("%w: after batch %d, in %s", ErrLogCorrupt, r.last, path)
 			}
 
 			if !complete {

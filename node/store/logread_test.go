@@ -20,7 +20,7 @@ func readAll(db DB) (last uint64, err error) {
 		if r, batch, err = NextBatch(r); batch == nil {
 			break
 		}
-		last = SequenceBehind(batch) - 1
+		last = NextSequence(batch) - 1
 	}
 	CloseLog(r)
 	return last, err
@@ -36,7 +36,7 @@ func TestReadingContinuesAfterATornAppend(t *testing.T) {
 	}
 	store := func(l Log, size int) Log {
 		saved := []views.SavedEntry{{Key: "h", Value: make([]byte, size)}}
-		l, commitErr := Commit(db, l, SavedPart(RaftFamilyID(db), saved, nil))
+		l, commitErr := Commit(db, l, RaftPart(RaftFamilyID(db), saved, nil))
 		err = errors.Join(err, commitErr)
 		return l
 	}
@@ -57,7 +57,7 @@ func TestReadingContinuesAfterATornAppend(t *testing.T) {
 	if err = os.WriteFile(path, text, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if last, err := readAll(db); !errors.Is(err, ErrLogDamaged) || last != 1 {
+	if last, err := readAll(db); !errors.Is(err, ErrLogCorrupt) || last != 1 {
 		t.Errorf("an unreadable batch before an intact one: batch %d, %v", last, err)
 	}
 	clear(text[(end+1)*wal.BlockSize:]) // the second batch was the last, and is torn
@@ -88,7 +88,7 @@ func logOfBatches(t *testing.T, batches int) DB {
 	l, err := BeginLog(db, wal.Recovery{}, 1, nil)
 	for n := 0; n < batches && err == nil; n++ {
 		saved := []views.SavedEntry{{Key: "h", Value: make([]byte, n%5*wal.BlockSize)}}
-		l, err = Commit(db, l, SavedPart(RaftFamilyID(db), saved, nil))
+		l, err = Commit(db, l, RaftPart(RaftFamilyID(db), saved, nil))
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -110,7 +110,7 @@ func firstFrom(t *testing.T, db DB, from uint64) uint64 {
 	if batch == nil {
 		return 0
 	}
-	return SequenceBehind(batch) - 1
+	return NextSequence(batch) - 1
 }
 
 // A repair opens the WAL once per shard. Reading a whole segment each time would stall a node just after it took over.

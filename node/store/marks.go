@@ -67,10 +67,10 @@ func AddMark(marks map[int]shard.Mark, s int, m shard.Mark) map[int]shard.Mark {
 	return marks
 }
 
-// SettleMarks reconciles marks with the open store, given its member id and its column family ids by shard. It drops
+// ReconcileMarks reconciles marks with the open store, given its member id and its column family ids by shard. It drops
 // marks of other stores and of replicas that no longer exist, and adds one for each shard in badFiles, a result of
-// BadFiles.
-func SettleMarks(marks map[int]shard.Mark, badFiles map[int]string, member uint64, ids []uint32) map[int]shard.Mark {
+// UnreadableShards.
+func ReconcileMarks(marks map[int]shard.Mark, badFiles map[int]string, member uint64, ids []uint32) map[int]shard.Mark {
 	settled := map[int]shard.Mark{}
 	for s, m := range marks {
 		var id uint32
@@ -105,7 +105,7 @@ func WriteMarks(dir string, marks map[int]shard.Mark) error {
 		return err
 	}
 
-	return errors.Join(WriteWhole(filepath.Join(dir, MarksName), text), SyncFolder(dir))
+	return errors.Join(WriteFileAtomic(filepath.Join(dir, MarksName), text), SyncDir(dir))
 }
 
 // SaveMarks durably replaces the file of marks, or removes it if there are none, and updates MarksKey to match. The key
@@ -122,7 +122,7 @@ func SaveMarks(db DB, dir string, marks map[int]shard.Mark) error {
 				err = nil
 			}
 
-			return errors.Join(err, SyncFolder(dir))
+			return errors.Join(err, SyncDir(dir))
 		}
 	}
 
@@ -130,7 +130,7 @@ func SaveMarks(db DB, dir string, marks map[int]shard.Mark) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(WriteWhole(path, text), SyncFolder(dir)); err != nil {
+	if err := errors.Join(WriteFileAtomic(path, text), SyncDir(dir)); err != nil {
 		return err
 	}
 

@@ -45,7 +45,7 @@ func TestSettleMarksKeepsUnfinishedAcceptLoss(t *testing.T) {
 		2: {Store: 1 << 16, Copy: 4, Reason: "r", Accepting: true}, 3: {Reason: "no such shard here"},
 		shard.RaftShard: {Reason: "r"}}
 	bad := map[int]string{0: "a file", 2: "a file of the new copy"}
-	got := SettleMarks(marks, bad, 1<<16, copies)
+	got := ReconcileMarks(marks, bad, 1<<16, copies)
 	if len(got) != 3 || got[0] != (shard.Mark{Store: 1 << 16, Copy: 5, Reason: "a file"}) || got[2].Copy != 7 ||
 		!got[2].Accepting || got[shard.RaftShard].Store != 1<<16 {
 		t.Errorf("%v", got)
@@ -60,7 +60,7 @@ func TestMarksAreSettled(t *testing.T) {
 	marks := map[int]shard.Mark{0: {Reason: "the log"}, 1: {Store: member, Copy: 9, Reason: "block"},
 		2: {Store: member, Copy: 4, Reason: "an older copy"},
 		3: {Store: other, Copy: 6, Reason: "another store"}, shard.RaftShard: {Reason: "the log"}}
-	got := SettleMarks(marks, map[int]string{4: "a file"}, member, []uint32{3, 9, 5, 6, 8})
+	got := ReconcileMarks(marks, map[int]string{4: "a file"}, member, []uint32{3, 9, 5, 6, 8})
 	want := map[int]shard.Mark{0: {Store: member, Copy: 3, Reason: "the log"}, 1: marks[1],
 		4: {Store: member, Copy: 8, Reason: "a file"}, shard.RaftShard: {Store: member, Reason: "the log"}}
 	if fmt.Sprint(got) != fmt.Sprint(want) {

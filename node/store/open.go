@@ -33,7 +33,7 @@ const (
 // With lenient set, unreadable table files do not fail the open. compactions must be false while a file is known to be
 // corrupt, because RocksDB rejects all writes once a compaction has hit corruption.
 //
-// A directory of another format is left unchanged, and Open returns ErrFolder.
+// A directory of another format is left unchanged, and Open returns ErrDataDir.
 func Open(c Options, lenient, compactions, create bool) (DB, error) {
 	if _, err := CheckFormat(c.Data); err != nil {
 		return DB{}, err

@@ -54,7 +54,7 @@ func walScript(root string) error {
 		if l, err = NextSegment(l, 1); err != nil {
 			return err
 		}
-		part := SavedPart(RaftFamilyID(db), []views.SavedEntry{{Key: "h", Value: []byte{byte(n)}}}, nil)
+		part := RaftPart(RaftFamilyID(db), []views.SavedEntry{{Key: "h", Value: []byte{byte(n)}}}, nil)
 		if l, err = Commit(db, l, part); err != nil {
 			return err
 		}
@@ -62,11 +62,11 @@ func walScript(root string) error {
 
 		switch n {
 		case 1:
-			path, _ := LacksSpare(dir)
-			err = KeepSpare(dir, FillFile(path, SegmentBytes))
+			path, _ := NeedsSpare(dir)
+			err = KeepSpare(dir, CreateZeroFile(path, SegmentBytes))
 		case 3:
 			err = Flush(db, true)
-			l = NoteFlushed(l, n)
+			l = SetFlushed(l, n)
 		case 4:
 			err = errors.Join(PruneSegment(SegmentPath(dir, 1), false), PruneSegment(SegmentPath(dir, 2), true))
 		case 5:
@@ -138,7 +138,7 @@ func TestPowerLossKeepsTheWALWithoutUnsyncedNames(t *testing.T) {
 }
 
 // asideFiles are the files of the store that asideScript sets aside.
-var asideFiles = []string{"000004.sst", "CURRENT", VoidName, logDirName}
+var asideFiles = []string{"000004.sst", "CURRENT", UnusableName, logDirName}
 
 func asideScript(root string) error {
 	_, err := SetAside(root, time.Unix(0, 0))
@@ -157,7 +157,7 @@ func TestPowerLossNeverSplitsAStoreThatIsSetAside(t *testing.T) {
 	}
 
 	losePower(t, "aside", root, func(string) bool { return true }, func(dir, printed string) error {
-		names, err := NamesIn(dir)
+		names, err := ListDir(dir)
 		if err != nil {
 			return err
 		}
@@ -170,10 +170,10 @@ func TestPowerLossNeverSplitsAStoreThatIsSetAside(t *testing.T) {
 			}
 		}
 
-		if names, err = NamesIn(dir); err != nil || len(names) != 1 || names[0] == UnfinishedAside {
+		if names, err = ListDir(dir); err != nil || len(names) != 1 || names[0] == UnfinishedAside {
 			return errors.Join(err, fmt.Errorf("the data directory has %v", names))
 		}
-		if moved, err := NamesIn(filepath.Join(dir, names[0])); !slices.Equal(moved, asideFiles) {
+		if moved, err := ListDir(filepath.Join(dir, names[0])); !slices.Equal(moved, asideFiles) {
 			return errors.Join(err, fmt.Errorf("%v were set aside", moved))
 		}
 		return nil
@@ -210,10 +210,10 @@ func filesScript(root string) error {
 	}
 	fmt.Println(MarksName)
 
-	if err := MarkVoid(root, ErrOldCopy); err != nil {
+	if err := MarkUnusable(root, ErrStaleStore); err != nil {
 		return err
 	}
-	fmt.Println(VoidName)
+	fmt.Println(UnusableName)
 	return nil
 }
 

@@ -88,7 +88,7 @@ func runWriter(dir string) error {
 			err = Flush(db, false)
 		}
 		if begun > 0 && Flushed(db) {
-			l, begun = NoteFlushed(l, begun), 0
+			l, begun = SetFlushed(l, begun), 0
 		}
 		if after := StateOf(l); after.Segment != before.Segment && after.Segment > oldest+4 {
 			err = errors.Join(err, PruneSegment(SegmentPath(dir, oldest), oldest%2 == 0))
@@ -187,7 +187,7 @@ func readStore(dir string) (users map[string]uint64, r wal.Recovery, err error) 
 		return nil, r, err
 	}
 	for _, s := range held {
-		if !HoldsShard(db, s) {
+		if !HasShard(db, s) {
 			continue
 		}
 		scan := OpenScan(db, s)

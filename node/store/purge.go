@@ -19,8 +19,8 @@ type PurgeRecord struct {
 	Purged bool // there has been a complete purge
 }
 
-// PurgeBytes encodes the value of PurgeKey: Since in Unix ms (8 bytes, big-endian), then Purged (1 byte).
-func PurgeBytes(r PurgeRecord) []byte {
+// EncodePurge encodes the value of PurgeKey: Since in Unix ms (8 bytes, big-endian), then Purged (1 byte).
+func EncodePurge(r PurgeRecord) []byte {
 	value := binary.BigEndian.AppendUint64(nil, uint64(r.Since.UnixMilli()))
 	if r.Purged {
 		return append(value, 1)
@@ -56,12 +56,12 @@ func SegmentsUpTo(dir string, last uint64) (int, error) {
 	return count, err
 }
 
-// OwnFolders returns the directories from which a purge removes files.
-func OwnFolders(dir string) []string { return []string{dir, filepath.Join(dir, logDirName)} }
+// StoreDirs returns the directories from which a purge removes files.
+func StoreDirs(dir string) []string { return []string{dir, filepath.Join(dir, logDirName)} }
 
-// OtherFolders returns the subdirectories of a data directory that are not part of the store, such as stores that were
+// ForeignDirs returns the subdirectories of a data directory that are not part of the store, such as stores that were
 // set aside. They may contain users, and purges do not touch them.
-func OtherFolders(dir string) ([]string, error) {
+func ForeignDirs(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 
 	var others []string

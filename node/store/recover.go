@@ -24,7 +24,7 @@ func decodeLogNote(value []byte) (wal.Note, error) {
 		return wal.Note{}, nil
 	}
 	if len(value) != 32 {
-		return wal.Note{}, fmt.Errorf("%w: its WAL state has %d bytes, expected 32", ErrFolder, len(value))
+		return wal.Note{}, fmt.Errorf("%w: its WAL state has %d bytes, expected 32", ErrDataDir, len(value))
 	}
 
 	return wal.Note{
@@ -68,8 +68,8 @@ func listSegments(dir string) (numbers []uint64, unexpected []string, err error)
 	return numbers, unexpected, nil
 }
 
-// OddFiles returns the paths of the entries in the WAL's directory that are not part of the WAL.
-func OddFiles(dir string) ([]string, error) {
+// UnexpectedFiles returns the paths of the entries in the WAL's directory that are not part of the WAL.
+func UnexpectedFiles(dir string) ([]string, error) {
 	_, names, err := listSegments(dir)
 
 	var paths []string

@@ -36,7 +36,7 @@ func loggedBatches(t *testing.T, batches int) (path string, file []byte, parts m
 		for range 1 + rng.IntN(3) {
 			s := held[rng.IntN(len(held))]
 			if rng.IntN(8) == 0 {
-				group = append(group, SavedPart(RaftFamilyID(db), []views.SavedEntry{{Key: "h", Value: []byte("hard")}},
+				group = append(group, RaftPart(RaftFamilyID(db), []views.SavedEntry{{Key: "h", Value: []byte("hard")}},
 					nil))
 				parts[number] = append(parts[number], shard.RaftShard)
 				continue

@@ -27,7 +27,7 @@ func Applied(db DB) (map[uint32]uint64, error) {
 		applied[id] = 0
 
 		value, err := db.rocks.GetCF(db.read, family, []byte(key))
-		if IsDamage(err) {
+		if IsCorruption(err) {
 			continue
 		}
 		if err != nil {

@@ -43,7 +43,7 @@ func AsideStores(dir string) ([]string, error) {
 	return paths, err
 }
 
-// CheckRecovered returns ErrFolder if a recovery of the data directory has not finished. Some of the cluster's
+// CheckRecovered returns ErrDataDir if a recovery of the data directory has not finished. Some of the cluster's
 // directories may then have the new state and others the old one.
 func CheckRecovered(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, recoveryName)); err != nil {
@@ -54,7 +54,7 @@ func CheckRecovered(dir string) error {
 	}
 
 	return fmt.Errorf("%w: a recovery of %s has not finished: stop all nodes and run `node recover` again, with the "+
-		"same directories", ErrFolder, dir)
+		"same directories", ErrDataDir, dir)
 }
 
 // PendingSwap returns the moves that an interrupted recovery still has to make.
@@ -70,7 +70,7 @@ func PendingSwap(dir string) (Swap, error) {
 
 	var swap Swap
 	if err := Unseal(text, &swap); err != nil {
-		return Swap{}, fmt.Errorf("%w: %s is corrupt (%w): restore the directory from its copy", ErrFolder, path, err)
+		return Swap{}, fmt.Errorf("%w: %s is corrupt (%w): restore the directory from its copy", ErrDataDir, path, err)
 	}
 
 	return swap, nil
@@ -83,11 +83,11 @@ func BeginRecovery(dir string, swap Swap) error {
 	if err != nil {
 		return err
 	}
-	if err := WriteWhole(filepath.Join(dir, recoveryName), text); err != nil {
+	if err := WriteFileAtomic(filepath.Join(dir, recoveryName), text); err != nil {
 		return err
 	}
 
-	return SyncFolder(dir)
+	return SyncDir(dir)
 }
 
 // FinishSwap makes the recorded moves. It can be interrupted and repeated at any point, because each half is recorded
@@ -119,7 +119,7 @@ func FinishSwap(dir string, swap Swap) error {
 
 // moveStore durably moves everything in a directory to another, except set-aside stores and the record of a recovery.
 func moveStore(from, to string) error {
-	names, err := NamesIn(from)
+	names, err := ListDir(from)
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func moveStore(from, to string) error {
 		}
 	}
 
-	return errors.Join(SyncFolder(to), SyncFolder(from))
+	return errors.Join(SyncDir(to), SyncDir(from))
 }
 
 // EndRecovery lets nodes start in a data directory again, even if its store was marked as an old copy. It also
@@ -148,13 +148,13 @@ func EndRecovery(dir string) error {
 	}
 
 	for _, file := range files {
-		if file.Name() == VoidName || strings.HasPrefix(file.Name(), linkedCopyPrefix) {
+		if file.Name() == UnusableName || strings.HasPrefix(file.Name(), linkedCopyPrefix) {
 			if err := os.RemoveAll(filepath.Join(dir, file.Name())); err != nil {
 				return err
 			}
 		}
 	}
-	if err := SyncFolder(dir); err != nil {
+	if err := SyncDir(dir); err != nil {
 		return err
 	}
 
@@ -162,5 +162,5 @@ func EndRecovery(dir string) error {
 		return err
 	}
 
-	return SyncFolder(dir)
+	return SyncDir(dir)
 }

@@ -23,7 +23,7 @@ func TestASwapIsFinishedFromAnyPoint(t *testing.T) {
 		"half out":   {both, map[string]string{out + "/a": "new", "b": "new", in + "/a": "old", in + "/b": "old"}},
 		"all out":    {both, map[string]string{out + "/a": "new", out + "/b": "new", in + "/a": "old", in + "/b": "old"}},
 		"half in":    {Swap{In: in}, map[string]string{out + "/a": "new", out + "/b": "new", "a": "old", in + "/b": "old"}},
-		"void is in": {Swap{}, map[string]string{out + "/a": "new", out + "/b": "new", "a": "old", "b": "old", VoidName: ""}},
+		"void is in": {Swap{}, map[string]string{out + "/a": "new", out + "/b": "new", "a": "old", "b": "old", UnusableName: ""}},
 	} {
 		dir, files := t.TempDir(), fstest.MapFS{}
 		for path, text := range c.files {
@@ -39,7 +39,7 @@ func TestASwapIsFinishedFromAnyPoint(t *testing.T) {
 				t.Fatalf("%s: %v", name, err)
 			}
 		}
-		if err := CheckRecovered(dir); !errors.Is(err, ErrFolder) {
+		if err := CheckRecovered(dir); !errors.Is(err, ErrDataDir) {
 			t.Errorf("%s: a node may start before the recovery has ended: %v", name, err)
 		}
 		if err := errors.Join(EndRecovery(dir), CheckRecovered(dir)); err != nil {

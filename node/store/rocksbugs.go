@@ -11,8 +11,8 @@ package store
 // continues without that level. A related bug lets a range deletion reset an error that was already recorded (#11786).
 // Both are in code that only runs when range deletions are applied, so:
 //
-//   - A Scan takes keys and values from an iterator that ignores them. That covers ReadLeft too.
-//   - ReadSaved, CheckLocal and BadFiles use only such an iterator (DB.rawRead).
+//   - A Scan takes keys and values from an iterator that ignores them. That covers ReadLeftover too.
+//   - ReadRaftState, CheckLocal and UnreadableShards use only such an iterator (DB.rawRead).
 //   - The sample that decides on a compaction can be incomplete, which costs at most an extra or late compaction.
 //
 // A read from memory returns an empty value (#12443, 9.1). With BlockCacheTier, a table file that is not open counts

@@ -190,7 +190,7 @@ func checkGets(t *testing.T, db DB, l leveled) (failed int) {
 		value, err := GetUser(db, 0, userKey(id))
 		if err == nil {
 			check("from files", id, value)
-		} else if failed++; !IsDamage(err) {
+		} else if failed++; !IsCorruption(err) {
 			t.Fatal(err)
 		}
 	}
@@ -261,7 +261,7 @@ func TestAScanCrossesFilesWithAWipe(t *testing.T) {
 	}
 }
 
-// BadFiles finds a corrupt file at any position of any level, also below a wipe.
+// UnreadableShards finds a corrupt file at any position of any level, also below a wipe.
 func TestBadFilesFindsEveryFile(t *testing.T) {
 	t.Parallel()
 	l := leveledStore(t)
@@ -269,7 +269,7 @@ func TestBadFilesFindsEveryFile(t *testing.T) {
 	for _, level := range []int{0, 1, 3} {
 		files := tablesAt(l.db, familyName(0), level)
 		for _, file := range files[:min(len(files), 3)] {
-			if bad, err := BadFiles(corruptCopy(t, l.db, file.Name, metaIndex)); err != nil || bad[0] == "" {
+			if bad, err := UnreadableShards(corruptCopy(t, l.db, file.Name, metaIndex)); err != nil || bad[0] == "" {
 				t.Errorf("%s on level %d cannot be opened: %v, %v", file.Name, level, bad, err)
 			}
 		}
@@ -306,11 +306,11 @@ func TestOtherIteratorsReportAnUnreadableFile(t *testing.T) {
 
 		for _, at := range []int{firstBlock, metaIndex} {
 			corrupt := corruptCopy(t, db, tablesAt(db, name, 1)[1].Name, at)
-			_, met := ReadSaved(corrupt)
+			_, met := ReadRaftState(corrupt)
 			if name != raftFamily {
 				met = CheckLocal(corrupt)
 			}
-			if !IsDamage(met) {
+			if !IsCorruption(met) {
 				t.Errorf("%s, corrupt at %d: error %v", name, at, met)
 			}
 		}
@@ -335,7 +335,7 @@ func TestSalvageKeepsTheOrderOfLevels(t *testing.T) {
 		if err != nil {
 			t.Fatalf("level %d: %v", level, err)
 		}
-		left, _, err := ReadLeft(db, 0)
+		left, _, err := ReadLeftover(db, 0)
 		if err != nil {
 			t.Fatalf("level %d: %v", level, err)
 		}

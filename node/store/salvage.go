@@ -59,7 +59,7 @@ func Salvage(from, to string) error {
 		manifest = appendDeletion(manifest, families[table.ColumnFamilyName], table.Level, number)
 	}
 
-	return WriteWhole(path, manifest) // replaces the hard link, leaving the original manifest unchanged
+	return WriteFileAtomic(path, manifest) // replaces the hard link, leaving the original manifest unchanged
 }
 
 // listTables returns the table files of a store and the ids of its column families by name, without changing it.

@@ -34,7 +34,7 @@ func filesOfShard(db DB, below bool) (names []string) {
 	return names
 }
 
-// BadFiles reports a file that cannot be opened, on any level, without crashing. accept-loss then reads the other
+// UnreadableShards reports a file that cannot be opened, on any level, without crashing. accept-loss then reads the other
 // files: a bad file that spans the whole shard does not hide them, and wiped users do not reappear.
 func TestFilesThatCannotBeOpened(t *testing.T) {
 	for _, below := range []bool{false, true} {
@@ -88,7 +88,7 @@ func TestFilesThatCannotBeOpened(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			bad, err := BadFiles(db)
+			bad, err := UnreadableShards(db)
 			if err != nil || !strings.Contains(bad[2], "Corruption") {
 				t.Fatalf("%v, %v", bad, err)
 			}
@@ -101,7 +101,7 @@ func TestFilesThatCannotBeOpened(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			left, _, err := ReadLeft(salvaged, 2)
+			left, _, err := ReadLeftover(salvaged, 2)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -16,7 +16,7 @@ import (
 // has deleted. So keys and values come from the second, and the first only says whether a key was wiped.
 type Scan struct {
 	all     *grocksdb.Iterator // ignores range deletions
-	live    *grocksdb.Iterator // applies them; nil in a scan from OpenPastWipes
+	live    *grocksdb.Iterator // applies them; nil in a scan from OpenRawScan
 	options [2]*grocksdb.ReadOptions
 }
 
@@ -49,9 +49,9 @@ func OpenScan(db DB, s int) Scan {
 	}
 }
 
-// OpenPastWipes opens a scan that ignores range deletions, for a shard that BadFiles has reported. Wiped keys appear if
-// a readable file still has them.
-func OpenPastWipes(db DB, s int) Scan {
+// OpenRawScan opens a scan that ignores range deletions, for a shard that UnreadableShards has reported. Wiped keys
+// appear if a readable file still has them.
+func OpenRawScan(db DB, s int) Scan {
 	return Scan{all: db.rocks.NewIteratorCF(db.rawRead, db.families[s])}
 }
 

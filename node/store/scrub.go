@@ -43,5 +43,5 @@ func WriteVerdicts(dir string, verdicts map[int]Verdict) error {
 		return err
 	}
 
-	return errors.Join(WriteWhole(filepath.Join(dir, ScrubsName), text), SyncFolder(dir))
+	return errors.Join(WriteFileAtomic(filepath.Join(dir, ScrubsName), text), SyncDir(dir))
 }

@@ -121,7 +121,7 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 		return fail(fmt.Errorf("%s was not created by this node: %w", path, errors.Join(err, fs.ErrExist)))
 	}
-	if err := errors.Join(os.Rename(temp, path), SyncFolder(logDir)); err != nil {
+	if err := errors.Join(os.Rename(temp, path), SyncDir(logDir)); err != nil {
 		return fail(err)
 	}
 
@@ -176,9 +176,9 @@ func clearPath(path string) error {
 	return errors.Join(err, os.Remove(path))
 }
 
-// FillFile creates a file of zeros and syncs it. An existing file is unlinked, never truncated: it may be a pruned
-// segment that a power loss can still bring back under its old name.
-func FillFile(path string, size int64) error {
+// CreateZeroFile creates a file of zeros and syncs it. An existing file is unlinked, never truncated: it may be a
+// pruned segment that a power loss can still bring back under its old name.
+func CreateZeroFile(path string, size int64) error {
 	if err := clearPath(path); err != nil {
 		return err
 	}
@@ -186,9 +186,9 @@ func FillFile(path string, size int64) error {
 	return createZeroFile(path, size)
 }
 
-// LacksSpare reports whether the WAL has no spare file, which saves the writer from zeroing its next segment itself. To
-// create one, call FillFile with the returned path and SegmentBytes, then KeepSpare.
-func LacksSpare(dir string) (path string, lacks bool) {
+// NeedsSpare reports whether the WAL has no spare file, which saves the writer from zeroing its next segment itself. To
+// create one, call CreateZeroFile with the returned path and SegmentBytes, then KeepSpare.
+func NeedsSpare(dir string) (path string, lacks bool) {
 	_, err := os.Lstat(filepath.Join(dir, logDirName, spareName))
 
 	return filepath.Join(dir, logDirName, stagedName), err != nil

@@ -79,9 +79,9 @@ func TestInvalidSpareIsNotUsed(t *testing.T) {
 			}
 		}
 	}
-	making, _ := LacksSpare(dir) // as left by a process killed while filling a spare
+	making, _ := NeedsSpare(dir) // as left by a process killed while filling a spare
 	bad := os.WriteFile(making, []byte("short"), 0o600)
-	odd, err := OddFiles(dir)
+	odd, err := UnexpectedFiles(dir)
 	if err = errors.Join(err, bad); err != nil || len(odd) != 2 {
 		t.Fatalf("expected both directories to be kept, found: %v, %v", odd, err)
 	}

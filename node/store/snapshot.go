@@ -11,7 +11,7 @@ import (
 	"tandem/shard/replica"
 )
 
-// A received snapshot is stored as a WipePart, any number of RecordsPart and WindowPart, and finally a WholePart.
+// A received snapshot is stored as a WipePart, any number of RecordsPart and WindowPart, and finally a SnapshotEndPart.
 
 // WipePart serializes the deletion of all data of shard s.
 //
@@ -46,9 +46,10 @@ func RecordsPart(c Copy, records []shard.Record) Part {
 	return Part{Shard: c.Shard, Records: uint32(len(records)), Bytes: b, AtOnce: true}
 }
 
-// WholePart serializes the metadata that completes a snapshot: the bucket counts, the epoch history and the last chunk
-// of the request-id window. The counts carry the shard's position, so a shard without them is known to be incomplete.
-func WholePart(s int, family uint32, fx *replica.Effect, counts Buckets, now int64) Part {
+// SnapshotEndPart serializes the metadata that completes a snapshot: the bucket counts, the epoch history and the last
+// chunk of the request-id window. The counts carry the shard's position, so a shard without them is known to be
+// incomplete.
+func SnapshotEndPart(s int, family uint32, fx *replica.Effect, counts Buckets, now int64) Part {
 	p := Part{Shard: s, Last: fx.LSN, AtOnce: true}
 	put := binary.AppendUvarint([]byte{tagFamilyPut}, uint64(family))
 	add := func(key, value []byte) {

@@ -53,8 +53,8 @@ func fileSystemBytes(fs *unix.Statfs_t) (free, size uint64) {
 	return fs.Bavail * uint64(fs.Frsize), fs.Blocks * uint64(fs.Frsize)
 }
 
-// DiskRoom returns the free and the total bytes of the data directory's file system, or zeros if they are unavailable.
-func DiskRoom(db DB) (free, size uint64) {
+// DiskSpace returns the free and the total bytes of the data directory's file system, or zeros if they are unavailable.
+func DiskSpace(db DB) (free, size uint64) {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(db.dir, &fs); err != nil {
 		return 0, 0
@@ -80,8 +80,8 @@ func CheckSpace(dir string, required freeSpace) error {
 	return nil
 }
 
-// TryDisk tests whether dir is writable, by writing, syncing and removing a small file.
-func TryDisk(dir string) error {
+// ProbeDisk tests whether dir is writable, by writing, syncing and removing a small file.
+func ProbeDisk(dir string) error {
 	path := filepath.Join(dir, "probe")
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {

@@ -14,7 +14,7 @@ func TestIsDiskError(t *testing.T) {
 		want bool
 	}{
 		{nil, false},
-		{fmt.Errorf("%w: damaged.json: %w", ErrFolder, &os.PathError{Op: "read", Path: "damaged.json",
+		{fmt.Errorf("%w: damaged.json: %w", ErrDataDir, &os.PathError{Op: "read", Path: "damaged.json",
 			Err: syscall.EIO}), true},
 		{fmt.Errorf("%w: %w", ErrStore, errors.New("IO error: While fdatasync: db-1/000514.log: Input/output error")),
 			true},
@@ -26,7 +26,7 @@ func TestIsDiskError(t *testing.T) {
 		{errors.New("IO error: While lock file: db-1/LOCK: Resource temporarily unavailable"), false},
 		{errors.New("IO error: While open a file for reading: db-1/000007.sst: Permission denied"), false},
 		{errors.New("Corruption: block checksum mismatch: stored = 1, computed = 2 in db-1/000007.sst"), false},
-		{fmt.Errorf("%w: it was made as another node", ErrFolder), false},
+		{fmt.Errorf("%w: it was made as another node", ErrDataDir), false},
 	} {
 		if got := IsDiskError(c.err); got != c.want {
 			t.Errorf("%v: %v", c.err, got)

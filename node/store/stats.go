@@ -28,8 +28,8 @@ type Figures struct {
 	LogSpare              int64 // size of the WAL files that are waiting to be reused
 }
 
-// FiguresOf collects the current statistics. Those that are unavailable are 0.
-func FiguresOf(db DB) Figures {
+// ReadStats collects the current statistics. Those that are unavailable are 0.
+func ReadStats(db DB) Figures {
 	var f Figures
 
 	if memory, err := grocksdb.GetApproximateMemoryUsageByType([]*grocksdb.DB{db.rocks}, nil); err == nil {

@@ -25,7 +25,7 @@ const (
 type SyncNote struct {
 	Head     shard.BatchHead // without counts
 	Sequence uint64
-	Boot     uint64 // from ThisBoot; 0 after a failed write, which may have left garbage after the batch
+	Boot     uint64 // from BootID; 0 after a failed write, which may have left garbage after the batch
 }
 
 // LastSynced returns the sync note for the last batch of l. It is valid only if the last append to l, if any,
@@ -36,8 +36,8 @@ func LastSynced(l Log, boot uint64) SyncNote {
 	return SyncNote{Head: head, Sequence: l.sequence, Boot: boot}
 }
 
-// ThisBoot returns a number that changes whenever the machine reboots, or 0 if it is unavailable.
-func ThisBoot() uint64 {
+// BootID returns a number that changes whenever the machine reboots, or 0 if it is unavailable.
+func BootID() uint64 {
 	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
 		return 0
@@ -106,5 +106,5 @@ func WriteSyncNote(dir string, note SyncNote, slot int64) error {
 		return nil
 	}
 
-	return SyncFolder(dir)
+	return SyncDir(dir)
 }

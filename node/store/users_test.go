@@ -36,7 +36,7 @@ func TestAScanNeverHidesAnUnreadableFile(t *testing.T) {
 	for _, level := range []int{0, 1, 3} {
 		for _, file := range tablesAt(l.db, familyName(0), level) {
 			found, err := readShard(corruptCopy(t, l.db, file.Name, firstBlock))
-			if err == nil && !maps.Equal(found, l.live) || err != nil && !IsDamage(err) || level == 1 && err == nil {
+			if err == nil && !maps.Equal(found, l.live) || err != nil && !IsCorruption(err) || level == 1 && err == nil {
 				t.Errorf("%s on level %d: %d of %d users, error %v", file.Name, level, len(found), len(l.live), err)
 			}
 		}
@@ -71,7 +71,7 @@ func TestAScanNeverReturnsOlderVersions(t *testing.T) {
 		}
 		return user.LSN == 1003
 	})
-	if !IsDamage(err) {
+	if !IsCorruption(err) {
 		t.Errorf("error %v", err)
 	}
 }
@@ -85,7 +85,7 @@ func TestAScanIsCheckedAgainstTheCounts(t *testing.T) {
 
 	for _, key := range [][]byte{shard.AppendKey(nil, 0, "first"), shard.AppendKey(nil, 255, "last")} {
 		mustDo(t, l.db.rocks.PutCF(l.db.write, family, key, value))
-		if _, err := readShard(l.db); !errors.Is(err, shard.ErrScan) || !IsDamage(err) {
+		if _, err := readShard(l.db); !errors.Is(err, shard.ErrScan) || !IsCorruption(err) {
 			t.Errorf("with a user too many: %v", err)
 		}
 		mustDo(t, l.db.rocks.DeleteCF(l.db.write, family, key))

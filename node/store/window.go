@@ -12,11 +12,11 @@ import (
 // A snapshot stores the sender's request-id window in the shard's meta, for a restart within the next seconds. Its
 // entries have names and emails, and no later delete touches them, so they are removed once they have expired.
 
-// RefillStamp returns when shard s last finished receiving a snapshot, in ns on the node's clock. It is 0 if there was
+// SnapshotTime returns when shard s last finished receiving a snapshot, in ns on the node's clock. It is 0 if there was
 // none, or if one is in progress.
-func RefillStamp(db DB, s int) (int64, error) {
+func SnapshotTime(db DB, s int) (int64, error) {
 	value, err := db.rocks.GetCF(db.read, db.families[s], []byte(MetaWindow))
-	runtime.KeepAlive(db.families[s]) // see TakeFamily
+	runtime.KeepAlive(db.families[s]) // see SwitchFamily
 	if err != nil {
 		return 0, fmt.Errorf("%w: reading the request-id window of shard %d: %w", ErrStore, s, err)
 	}
