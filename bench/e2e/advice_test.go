@@ -10,9 +10,9 @@ import (
 	"tandem/shard"
 )
 
-// These tests cause a fault, wait for the advice of "gateway status", follow it, and check that the cluster is well.
+// These tests cause a fault, wait for advice from "gateway status", follow it, and check that the cluster recovers.
 
-// usersOf returns the users whose shards have one of these nodes as the first of their pair.
+// usersOf returns the users whose shard has one of the given nodes as the first of its replica pair.
 func (c *testCluster) usersOf(users []workload.User, firsts ...int) []workload.User {
 	l := shard.Layout{Nodes: c.plan.Nodes, Shards: c.plan.Shards}
 
@@ -23,7 +23,7 @@ func (c *testCluster) usersOf(users []workload.User, firsts ...int) []workload.U
 	})
 }
 
-// isWellWith waits until the cluster is well, and checks that it has exactly these users.
+// isWellWith waits until the cluster is healthy, and checks that it has exactly these users.
 func (c *testCluster) isWellWith(users []workload.User) {
 	c.t.Helper()
 	c.settle()
@@ -59,8 +59,8 @@ func TestAdviceForALostLoneLeader(t *testing.T) {
 	}
 }
 
-// TestAdviceForTwoLostDirectories: the one store that is left has no majority, so accept-loss cannot help. The first
-// round recovers it alone, the second together with the new stores.
+// TestAdviceForTwoLostDirectories leaves one store, which is not a majority, so accept-loss cannot help. The first
+// round recovers that store by itself, the second together with the new stores.
 func TestAdviceForTwoLostDirectories(t *testing.T) {
 	t.Parallel()
 	c := startSmall(t, 3)
@@ -88,7 +88,7 @@ func TestAdviceForTwoLostDirectories(t *testing.T) {
 	}
 }
 
-// markCorrupt makes a node that does not run lose trust in all its shards and in its Raft state.
+// markCorrupt makes a stopped node treat all its shards and its Raft state as corrupt.
 func (c *testCluster) markCorrupt(i int) {
 	c.t.Helper()
 	if err := os.WriteFile(filepath.Join(c.dataDirs()[i], "damaged.json"), []byte("garbage"), 0o644); err != nil {
@@ -129,7 +129,7 @@ func TestAdviceWhenBothCopiesAreCorrupt(t *testing.T) {
 	createMany(t, c, 0, 40)
 	c.settle()
 	c.killNodes()
-	c.launchNodes() // which moves the WAL into table files
+	c.launchNodes() // a restart flushes the WAL to table files
 	c.settle()
 	c.killNodes()
 
@@ -152,7 +152,7 @@ func TestAdviceWhenTheOtherCopyIsLost(t *testing.T) {
 	users := createMany(t, c, 0, 40)
 	c.settle()
 	c.killNodes()
-	c.launchNodes() // which moves the WAL into table files
+	c.launchNodes() // a restart flushes the WAL to table files
 	c.settle()
 	c.killNodes()
 

@@ -16,14 +16,14 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// seriesValues maps a series with its labels to its samples, one a minute, in promtool's notation.
+// seriesValues maps a series, including its labels, to its samples: one per minute, in promtool's notation.
 type seriesValues map[string]string
 
-// alertCase is something that happens to a healthy cluster, and how many alerts of one name then fire.
+// alertCase is an event in a healthy cluster, and the number of alerts with a given name that then fire.
 type alertCase struct {
 	alert, story string
-	minute       int          // at which the alerts are counted
-	changed      seriesValues // by a regular expression, which must match series that the cluster exports
+	minute       int          // when the alerts are counted
+	changed      seriesValues // keyed by regular expression, which must match series that the cluster exports
 	added        seriesValues // series that exist only during the outage
 	firing       int
 }
@@ -116,7 +116,7 @@ func scrapeSeries(c *testCluster, job, instance, address string) seriesValues {
 	return all
 }
 
-// scrapeCluster scrapes the nodes from a number on, and the gateway twice, as if there were two.
+// scrapeCluster scrapes the nodes from firstNode on. It scrapes the gateway twice, to simulate two gateways.
 func scrapeCluster(c *testCluster, firstNode int) seriesValues {
 	all := scrapeSeries(c, "tandem-gateway", "gateway-0", c.plan.HTTP)
 	maps.Copy(all, scrapeSeries(c, "tandem-gateway", "gateway-1", c.plan.HTTP))
@@ -127,7 +127,8 @@ func scrapeCluster(c *testCluster, firstNode int) seriesValues {
 	return all
 }
 
-// promtoolCase turns a case into a test of promtool, with those series of a cluster that the alert's expression names.
+// promtoolCase converts a case to a promtool test. The input includes the cluster's series that the alert's expression
+// refers to.
 func promtoolCase(t *testing.T, c alertCase, expression string, cluster seriesValues) map[string]any {
 	all := seriesValues{} // a case that outlasts the scraped samples has only the series that it changes
 	for series, values := range cluster {
@@ -217,12 +218,12 @@ func TestAlerts(t *testing.T) {
 		tests = append(tests, promtoolCase(t, one, expressions[one.alert], healthy))
 	}
 
-	// Prometheus has no history here: only the three other nodes can name the five shards of these two.
+	// Prometheus has no history here, so only the three surviving nodes can report the five shards of the killed pair.
 	c.kill(0)
 	c.kill(1)
 	outage := awaitSeries(c, 2, `^tandem_shard_serving.*shard="(0|5|10|15|20)".* 0`, 3*5)
 	lost := alertCase{alert: "TandemShardNotServed", story: "two neighbours were killed", minute: 2, firing: 5}
-	maps.DeleteFunc(outage, func(series, _ string) bool { // the others may still be changing their leader
+	maps.DeleteFunc(outage, func(series, _ string) bool { // other shards may still be changing leader
 		return !regexp.MustCompile(`shard="(0|5|10|15|20)"`).MatchString(series)
 	})
 	tests = append(tests, promtoolCase(t, lost, expressions[lost.alert], outage))
@@ -241,7 +242,7 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
-// awaitSeries scrapes a cluster until a pattern matches a number of its series, each followed by a space and its value.
+// awaitSeries scrapes a cluster until exactly want series match pattern. Each series is matched as "series values".
 func awaitSeries(c *testCluster, firstNode int, pattern string, want int) seriesValues {
 	c.t.Helper()
 

@@ -15,15 +15,15 @@ import (
 	"tandem/gateway/judge"
 )
 
-// reply is an answer of the gateway, read whole.
+// reply is a gateway response with its body fully read.
 type reply struct {
 	status int
 	header http.Header
 	body   string
-	url    *url.URL // that was asked
+	url    *url.URL // the request URL
 }
 
-// user reads the body as a user.
+// user decodes the body as a user.
 func (r reply) user(t *testing.T) workload.User {
 	t.Helper()
 	var u workload.User
@@ -33,7 +33,7 @@ func (r reply) user(t *testing.T) workload.User {
 	return u
 }
 
-// touched is how many nodes the answer says that it needed.
+// touched returns the number of nodes that the request needed according to its response, or -1 if that is not reported.
 func (r reply) touched() int {
 	n, err := strconv.Atoi(r.header.Get("Tandem-Nodes-Touched"))
 	if err != nil {
@@ -67,7 +67,7 @@ func (c *testCluster) ask(method, path, body string, headers ...string) (reply, 
 	return reply{answer.StatusCode, answer.Header, string(text), answer.Request.URL}, err
 }
 
-// must is ask where another status than the wanted one ends the test.
+// must is like ask, but fails the test unless the response has the wanted status.
 func (c *testCluster) must(want int, method, path, body string, headers ...string) reply {
 	c.t.Helper()
 	got, err := c.ask(method, path, body, headers...)
@@ -81,8 +81,8 @@ func (c *testCluster) must(want int, method, path, body string, headers ...strin
 	return got
 }
 
-// eventually is must with patience: 503 is asked again. A create that was answered so may have been done all the same,
-// so that the next try gets 409.
+// eventually is like must, but retries on 503. A create that got 503 may still have been applied, so 409 on a retry
+// counts as success.
 func (c *testCluster) eventually(want int, method, path, body string, headers ...string) reply {
 	c.t.Helper()
 	got, err := c.insist(want, method, path, body, headers...)
@@ -92,7 +92,7 @@ func (c *testCluster) eventually(want int, method, path, body string, headers ..
 	return got
 }
 
-// insist is eventually for a goroutine, which must not end the test.
+// insist is like eventually, but returns an error instead of failing the test, so other goroutines can call it.
 func (c *testCluster) insist(want int, method, path, body string, headers ...string) (reply, error) {
 	again := false
 	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
@@ -108,7 +108,7 @@ func (c *testCluster) insist(want int, method, path, body string, headers ...str
 	}
 }
 
-// count asks for the number of users.
+// count returns the number of users.
 func (c *testCluster) count() uint64 {
 	c.t.Helper()
 	var got struct{ Count uint64 }

@@ -12,7 +12,7 @@ import (
 	"tandem/bench/verdict"
 )
 
-// What is wrong, and what is missed, is what a CI system shows.
+// Failures and missed targets are reported in formats that a CI system displays.
 func TestVerdictsForCI(t *testing.T) {
 	spoil := func(_ *fakeStore, n int, r *http.Request) string {
 		if n > 150 && n%10 == 0 && r.Method == http.MethodGet {

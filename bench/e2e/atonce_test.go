@@ -10,10 +10,10 @@ import (
 	"tandem/bench/workload"
 )
 
-// atOnce is how many requests a test has under way where their order says nothing.
+// atOnce is the number of requests that a test keeps in flight when their order does not matter.
 const atOnce = 16
 
-// forEach does something for each number below n, some of them at once. What fails ends the test.
+// forEach calls do concurrently for each number below n. Any error fails the test.
 func forEach(t *testing.T, n int, do func(i int) error) {
 	t.Helper()
 	next, failed := make(chan int), make(chan error, atOnce)
@@ -41,7 +41,7 @@ func forEach(t *testing.T, n int, do func(i int) error) {
 	}
 }
 
-// createAll creates users, and readAll holds that each is read as it was written.
+// createAll creates users concurrently. readAll checks that each one reads back as written.
 func (c *testCluster) createAll(t *testing.T, users []workload.User) {
 	t.Helper()
 	forEach(t, len(users), func(i int) error {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// awaitProbe waits until "node FLAG" against node i ends with an exit code and prints some words.
+// awaitProbe waits until "node FLAG", run against node i, exits with code and prints words.
 func (c *testCluster) awaitProbe(i int, flag string, code int, words string) {
 	c.t.Helper()
 
@@ -24,7 +24,7 @@ func (c *testCluster) awaitProbe(i int, flag string, code int, words string) {
 	}
 }
 
-// TestCaughtUpWaitsForEveryReplica: db-1 returns while db-2, which alone can repair half of its shards, is down.
+// TestCaughtUpWaitsForEveryReplica restarts db-1 while db-2, the only source for repairing half of its shards, is down.
 func TestCaughtUpWaitsForEveryReplica(t *testing.T) {
 	t.Parallel()
 

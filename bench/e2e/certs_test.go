@@ -18,15 +18,15 @@ import (
 	"tandem/bench/cluster"
 )
 
-// restClient is who reads and writes users at a gateway until it is told to stop, and what failed then.
+// restClient reads and writes users through a gateway until it is stopped, then sends its failures on wrong.
 type restClient struct {
 	url   string
-	name  string // that its users begin with
+	name  string // prefix of its user ids
 	http  *http.Client
 	wrong chan []string
 }
 
-// useUntil is a loop that creates users and gets them.
+// useUntil creates users and reads them back until stop is closed.
 func useUntil(stop <-chan struct{}, c restClient) {
 	wrong := []string{}
 	defer func() { c.wrong <- wrong }()
@@ -56,8 +56,8 @@ func useUntil(stop <-chan struct{}, c restClient) {
 	}
 }
 
-// TestCertificatesAreReplacedUnderLoad: those of nodes, of gateways and of REST, and the authority, while users are
-// written and read by connections that stand and by new ones. No request fails.
+// TestCertificatesAreReplacedUnderLoad replaces the node, gateway and REST certificates and the CA while clients write
+// and read users over both existing and new connections. No request may fail.
 func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 	if err := buildAll(); err != nil {
 		t.Fatal(err)
@@ -74,7 +74,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 	t.Setenv(cluster.CertsVariable, dir)
 	c := startPatient(t, 3)
 	secured, rest := fmt.Sprint("127.0.0.1:", freePorts(t, 1)), filepath.Join(dir, "rest")
-	args := cluster.Commands(c.plan)[c.plan.Nodes] // the last of a flag counts
+	args := cluster.Commands(c.plan)[c.plan.Nodes] // the last occurrence of a flag wins
 	args = append(args, "--listen", secured, "--https-cert", filepath.Join(rest, "tls.crt"), "--https-key",
 		filepath.Join(rest, "tls.key"))
 	gateway := exec.Command(args[0], args[1:]...)
@@ -83,7 +83,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 	}
 	defer func() { _ = gateway.Process.Kill(); _ = gateway.Wait() }()
 	awaitPort(t, secured)
-	trust := func() *tls.Config { // as the file has it now
+	trust := func() *tls.Config { // uses the current contents of the CA file
 		text, err := os.ReadFile(filepath.Join(rest, "ca.crt"))
 		if err != nil {
 			t.Error(err)
@@ -133,7 +133,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 	}
 	for _, step := range [][]string{{"renew"}, {"renew", "--authority"}, {"renew"}, {"renew", "--drop-old"}} {
 		run(step...)
-		time.Sleep(5 * time.Second) // they count within two
+		time.Sleep(5 * time.Second) // new certificates take effect within 2 s
 		for _, serial := range strings.Fields(serials()) {
 			if isNew := len(step) == 1; known[serial] == isNew {
 				t.Errorf("after %v: the certificate %s, where those before were %v", step, serial, known)

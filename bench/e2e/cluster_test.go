@@ -25,7 +25,7 @@ func benchCluster(p cluster.Plan, more ...string) *exec.Cmd {
 	return exec.Command(filepath.Join(binaries, "bench"), args...)
 }
 
-// gone waits until nothing of a plan is running.
+// gone waits until none of a plan's processes is running.
 func gone(t *testing.T, p cluster.Plan) {
 	t.Helper()
 	for end := time.Now().Add(patience); len(cluster.Running(p.Dir)) > 0; time.Sleep(20 * time.Millisecond) {
@@ -35,8 +35,8 @@ func gone(t *testing.T, p cluster.Plan) {
 	}
 }
 
-// coarse checks that the timers of a process may ring late, all of its threads': what the kernel shows of the slack is
-// root's to read.
+// coarse checks that a process has set the timer slack of all its threads. Only root can read the slack that the kernel
+// reports.
 func coarse(t *testing.T, name string, pid int) {
 	t.Helper()
 	environ, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "environ"))
@@ -88,7 +88,7 @@ func TestBenchCluster(t *testing.T) {
 		}
 		defer stderr.Close()
 		said := func() string {
-			text, _ := os.ReadFile(complaints) // it is there
+			text, _ := os.ReadFile(complaints) // created above
 			return string(text)
 		}
 		command.Stderr = stderr

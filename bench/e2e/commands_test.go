@@ -20,7 +20,7 @@ import (
 	"tandem/bench/verdict"
 )
 
-// runBench runs the binary and returns its exit code and what it says.
+// runBench runs the bench binary and returns its exit code and output.
 func runBench(t *testing.T, args ...string) (int, string) {
 	t.Helper()
 	if err := buildAll(); err != nil {
@@ -60,7 +60,7 @@ func TestExitCodesOfUsage(t *testing.T) {
 	}
 }
 
-// TestARunOnAClusterOfItsOwn judges answers, not times: those hang on how busy the machine is.
+// TestARunOnAClusterOfItsOwn checks responses but not latencies, which depend on how busy the machine is.
 func TestARunOnAClusterOfItsOwn(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -89,7 +89,7 @@ func TestChaosInShort(t *testing.T) {
 	}
 }
 
-// Wrong answers, and the death of a process that nobody has ended, come out as the code that is theirs.
+// Wrong responses and the unexpected exit of a process both result in verdict.ExitWrong.
 func TestExitCodeOfWhatIsWrong(t *testing.T) {
 	t.Parallel()
 	t.Run("a server that forgets", func(t *testing.T) {
@@ -117,19 +117,19 @@ func TestExitCodeOfWhatIsWrong(t *testing.T) {
 	})
 }
 
-// fakeNode answers lines of text from a table.
+// fakeNode starts a text protocol server that looks up its responses in answers, and returns its address.
 func fakeNode(t *testing.T, answers map[string]string) string {
 	t.Helper()
 	return listenNode(t, func(line string) string { return answers[line] })
 }
 
-// emptyNode answers lines of text with empty ones, and tells of each.
+// emptyNode starts a text protocol server that calls told for each request and responds with an empty line.
 func emptyNode(t *testing.T, told func()) string {
 	t.Helper()
 	return listenNode(t, func(string) string { told(); return "" })
 }
 
-// listenNode answers lines of text.
+// listenNode starts a server that responds to one line of text per connection, and returns its address.
 func listenNode(t *testing.T, answer func(line string) string) string {
 	t.Helper()
 	listen, err := net.Listen("tcp", "127.0.0.1:0")

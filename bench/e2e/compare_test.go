@@ -12,7 +12,7 @@ import (
 	"tandem/bench/verdict"
 )
 
-// Of two services the slower one shows as such, in the table and on the page.
+// When two services are compared, the table and the HTML page show which one is slower.
 func TestTwoServicesSideBySide(t *testing.T) {
 	const late = 30 * time.Millisecond
 	quick, slow, dir := &fakeStore{}, &fakeStore{wait: func(int) { time.Sleep(late) }}, t.TempDir()

@@ -19,11 +19,11 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// consoleShots is where the screenshots go.
+// consoleShots is the directory for screenshots.
 var consoleShots = flag.String("console.shots", "", "folder for the screenshots; without it they are thrown away")
 
-// accessible is a check in the page: each thing that can be focused has a name for who cannot see it, and each text
-// that is shown has the contrast to what is behind it that WCAG 2.2 wants (1.4.3: 4.5, and 3 for large text).
+// accessible is a script that checks the page. Every focusable element must have an accessible name, and all visible
+// text must have the contrast that WCAG 2.2 requires (1.4.3: a ratio of 4.5, or 3 for large text).
 const accessible = `(() => {
   const faults = [], channels = c => c.match(/[\d.]+/g).map(Number);
   const light = c => { const [r, g, b] = c.map(v => { v /= 255; return v <= 0.04045 ? v / 12.92 : ((v + 0.055) / 1.055) ** 2.4; });
@@ -44,14 +44,14 @@ const accessible = `(() => {
   return faults;
 })()`
 
-// browser is a page in headless Chromium, and what its console has said that is an error.
+// browser is a page in headless Chromium, with the errors from its JavaScript console.
 type browser struct {
 	t      *testing.T
 	ctx    context.Context
 	errors chan string
 }
 
-// openBrowser opens a page at an address; it ends with the test.
+// openBrowser opens the page at address. The browser is closed when the test ends.
 func openBrowser(t *testing.T, address string) browser {
 	t.Helper()
 	program, err := exec.LookPath("chromium")
@@ -63,7 +63,8 @@ func openBrowser(t *testing.T, address string) browser {
 		chromedp.WSURLReadTimeout(patience))
 	process, end := chromedp.NewExecAllocator(t.Context(), flags...)
 	t.Cleanup(end)
-	ctx, stop := chromedp.NewContext(process, chromedp.WithErrorf(func(string, ...any) {})) // of events that it does not know
+	// Discard chromedp's errors about events that it does not know.
+	ctx, stop := chromedp.NewContext(process, chromedp.WithErrorf(func(string, ...any) {}))
 	t.Cleanup(stop)
 	b := browser{t, ctx, make(chan string, 1000)}
 	chromedp.ListenTarget(ctx, func(event any) {
@@ -87,7 +88,7 @@ func openBrowser(t *testing.T, address string) browser {
 	return b
 }
 
-// run does something in the page.
+// run performs actions in the page.
 func (b browser) run(actions ...chromedp.Action) {
 	b.t.Helper()
 	late, cancel := context.WithTimeout(b.ctx, patience)
@@ -113,7 +114,7 @@ func (b browser) becomes(expression string) {
 	}
 }
 
-// shoot keeps a screenshot, and looks whether the page is accessible.
+// shoot checks that the page is accessible, and saves a screenshot.
 func (b browser) shoot(name string) {
 	b.t.Helper()
 	faults := []string{}
@@ -124,7 +125,7 @@ func (b browser) shoot(name string) {
 	b.keep(name, func(image *[]byte) chromedp.Action { return chromedp.FullScreenshot(image, 100) })
 }
 
-// keep writes a screenshot into the folder for them, if there is one.
+// keep saves a screenshot if -console.shots is set.
 func (b browser) keep(name string, shot func(*[]byte) chromedp.Action) {
 	b.t.Helper()
 	if *consoleShots == "" {
@@ -137,7 +138,7 @@ func (b browser) keep(name string, shot func(*[]byte) chromedp.Action) {
 	}
 }
 
-// TestReportInBrowser looks at the report of a run with a kill and a restart in it.
+// TestReportInBrowser opens the report of a run in which a node is killed and restarted.
 func TestReportInBrowser(t *testing.T) {
 	if err := buildAll(); err != nil {
 		t.Fatal(err)
@@ -145,7 +146,7 @@ func TestReportInBrowser(t *testing.T) {
 	out := t.TempDir()
 	run := exec.CommandContext(t.Context(), filepath.Join(binaries, "bench"), "run", "--cluster", "--rate", "300", "--duration",
 		"12s", "--fault", "kill db-1 at 4s; start db-1 at 8s", "--out", out)
-	if text, err := run.CombinedOutput(); err != nil { // the verdict is no matter here
+	if text, err := run.CombinedOutput(); err != nil { // the verdict does not matter here
 		t.Logf("%v: %s", err, text)
 	}
 	b := openBrowser(t, "file://"+filepath.Join(out, "report.html"))
@@ -157,7 +158,7 @@ func TestReportInBrowser(t *testing.T) {
 	}
 }
 
-// lostTime measures, until it is told to end, for how long this process did not run although it wanted to.
+// lostTime measures how long this process was runnable but not scheduled. It sends the total when end is closed.
 func lostTime(end <-chan struct{}, lost chan<- time.Duration) {
 	const step = 5 * time.Millisecond
 	for sum := time.Duration(0); ; {
@@ -172,8 +173,8 @@ func lostTime(end <-chan struct{}, lost chan<- time.Duration) {
 	}
 }
 
-// TestConsole goes through the console as an operator does: a node is killed, which the page shows within a second, and
-// started again, and its repair is shown until it is done; users are created, found, changed and deleted.
+// TestConsole uses the console as an operator would. It creates, finds, updates and deletes users. It kills a node,
+// which the page must show within a second, then restarts it and watches the repair until it completes.
 func TestConsole(t *testing.T) {
 	plan := planTest(t, 3)
 	plan.Wraps = slices.Repeat([][]string{{"env", "TANDEM_REPAIR_MB=1"}}, 4) // slow enough to be seen
@@ -194,7 +195,7 @@ func TestConsole(t *testing.T) {
 	if body := c.must(200, "GET", "/api/user/13AE742", "").body; !strings.Contains(body, `"group":9007199254740993`) {
 		t.Errorf("the group was changed to something else: %s", body)
 	}
-	for i := range 24 { // before any load: while users are deleted, a page may have fewer than it asks for
+	for i := range 24 { // before the load starts: concurrent deletes can make a page shorter than requested
 		c.must(201, "POST", "/api/user/", fmt.Sprintf(`{"id":"page-%d","name":"n","email":"e","group":1}`, i))
 	}
 	b.run(chromedp.Click("#all"))
@@ -210,7 +211,8 @@ func TestConsole(t *testing.T) {
 	c.must(404, "GET", "/api/user/13AE742", "")
 	b.becomes("document.querySelectorAll('#operations tr:not(.idle)').length >= 3")
 
-	c.settle() // a shard that db-1 leads alone, as its other node was slow, would stand still without it
+	// If a slow backup had left db-1 as the only replica of a shard, killing db-1 would stall that shard.
+	c.settle()
 	end, lost, killed := make(chan struct{}), make(chan time.Duration, 1), time.Now()
 	go lostTime(end, lost)
 	c.kill(1)
@@ -225,7 +227,7 @@ func TestConsole(t *testing.T) {
 	long := "Grace Hopper" + strings.Repeat(" ", 4000)
 	for i := range 2500 {
 		until := time.Now().Add(patience)
-		for status := 0; status != 201 && status != 409; { // on a busy machine some are refused, and may be done all the same
+		for status := 0; status != 201 && status != 409; { // on a busy machine a create may fail and still be applied
 			got, err := c.ask("POST", "/api/user/", fmt.Sprintf(`{"id":"long-%d","name":"%s","email":"g@example.org","group":1}`, i, long))
 			if status = got.status; err != nil || time.Now().After(until) {
 				t.Fatalf("user long-%d cannot be created: %v, %d %s", i, err, got.status, got.body)

@@ -24,7 +24,7 @@ func TestUsersThroughREST(t *testing.T) {
 	t.Run("many", c.manyAtOnce)
 }
 
-// manyAtOnce changes and reads several users by one request each.
+// manyAtOnce writes many users in one request, and reads several in another.
 func (c *testCluster) manyAtOnce(t *testing.T) {
 	lines := ""
 	for i := range 500 {
@@ -103,7 +103,7 @@ func (c *testCluster) updateUsers(t *testing.T) {
 	checkProblem(t, c.must(404, "PUT", "/api/user/", `{"id":"nobody","name":"x"}`))
 }
 
-// checkProblem holds that an answer is an RFC 9457 problem that names its status.
+// checkProblem checks that a response is an RFC 9457 problem that includes its status.
 func checkProblem(t *testing.T, r reply) map[string]any {
 	t.Helper()
 	got := map[string]any{}
@@ -186,7 +186,7 @@ func (c *testCluster) deleteUsers(t *testing.T) {
 	}
 }
 
-// strangeIDs are all ids of the alphabet's edges; upper and lower case are different users.
+// strangeIDs tests ids at the edges of what is allowed. Ids are case-sensitive.
 func (c *testCluster) strangeIDs(t *testing.T) {
 	ids := []string{"a", "A", "~", ".hidden", "-", "_", "Count", "counts", strings.Repeat("x", 128),
 		"6ba7b810-9dad-11d1-80b4-00c04fd430c8", "6BA7B810-9DAD-11D1-80B4-00C04FD430C8"}

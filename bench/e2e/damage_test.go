@@ -18,10 +18,10 @@ import (
 	"tandem/shard"
 )
 
-// dropped is what a node says when it gives up a damaged copy of a shard.
+// dropped is what a node logs when it discards a corrupt replica of a shard.
 const dropped = "dropping it and rebuilding it from the other replica"
 
-// damageFiles changes some bytes in every file of a shard's data, at a place that depends on the file's size.
+// damageFiles corrupts 16 bytes in every shard table file, at an offset that place computes from the file's size.
 func damageFiles(t *testing.T, dir string, place func(size int64) int64) {
 	t.Helper()
 	for _, path := range shardTables(t, dir) {
@@ -39,13 +39,14 @@ func damageFiles(t *testing.T, dir string, place func(size int64) int64) {
 	}
 }
 
-// Data that fails its checksum is never served: the other replica serves, and the damaged one is filled again from it.
+// Data that fails its checksum is never served. The other replica serves the shard, and the corrupt one is rebuilt from
+// it.
 func TestDamagedDataIsFilledAgain(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	users := createMany(t, c, 0, 300)
 	c.stop(1)
-	c.start(1) // which makes files of what was in the WAL
+	c.start(1) // a restart flushes the WAL to table files
 	c.settle()
 	c.stop(1)
 	damageFiles(t, filepath.Join(c.plan.Dir, "db-1"), func(int64) int64 { return 20 })
@@ -74,8 +75,8 @@ func TestDamagedDataIsFilledAgain(t *testing.T) {
 	}
 }
 
-// Damage that is met when files are merged, long before anybody reads there, stops RocksDB's writes. The node says
-// which shards it is, merges nothing more, and is filled again.
+// Corruption that a compaction finds, long before any read would, stops RocksDB's writes. The node reports the affected
+// shards, stops compacting, and rebuilds them.
 func TestDamageThatAMergeMeets(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
@@ -94,19 +95,19 @@ func TestDamageThatAMergeMeets(t *testing.T) {
 	}
 	create(0)
 	c.stop(1)
-	c.start(1) // which makes files of what was in the WAL
+	c.start(1) // a restart flushes the WAL to table files
 	c.settle()
 	c.stop(1)
 	damageFiles(t, filepath.Join(c.plan.Dir, "db-1"), func(size int64) int64 { return size / 2 })
 	c.start(1)
-	// as many files of a shard as begin a merge
+	// Add table files until a shard has enough to trigger a compaction.
 	for round := 1; round < 10 && !c.hasLogged(t, "db-1", dropped); round++ {
 		create(round)
 		c.stop(1)
 		c.start(1)
 	}
 	c.awaitLog(t, "db-1", dropped)
-	for s := range c.plan.Shards { // of the other shards a read meets it
+	for s := range c.plan.Shards { // in the other shards, a read finds the corruption
 		first, second := shard.Pair(shard.Layout{Nodes: c.plan.Nodes, Shards: c.plan.Shards}, s)
 		for end := time.Now().Add(patience); first == 1 || second == 1; time.Sleep(50 * time.Millisecond) {
 			line, err := cluster.AskLine(c.plan.Addrs[1], fmt.Sprint("DIGEST ", s))
@@ -125,7 +126,7 @@ func TestDamageThatAMergeMeets(t *testing.T) {
 	}
 }
 
-// flip changes one bit of a file, at a place that depends on its size.
+// flip flips one bit of a file, at an offset that place computes from the file's size.
 func flip(t *testing.T, path string, place func(size int) int) {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -141,10 +142,10 @@ func flip(t *testing.T, path string, place func(size int) int) {
 	}
 }
 
-// segments are the files of a node's WAL.
+// segments is the glob pattern for a node's WAL files.
 const segments = "wal/0*.wal"
 
-// inTheLog returns a place in the newest segment of a node's log, within a batch that has others behind it.
+// inTheLog returns an offset in a node's newest WAL segment, inside a batch that is not the last.
 func inTheLog(t *testing.T, dir string) int {
 	t.Helper()
 	segment, err := os.ReadFile(theFile(t, dir, segments))
@@ -156,7 +157,7 @@ func inTheLog(t *testing.T, dir string) int {
 	return batches[len(batches)/2].Block*wal.BlockSize + 100
 }
 
-// theFile returns the newest file of a folder with such a name.
+// theFile returns the newest file in dir that matches pattern.
 func theFile(t *testing.T, dir, pattern string) string {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join(dir, pattern))
@@ -166,8 +167,8 @@ func theFile(t *testing.T, dir, pattern string) string {
 	return paths[len(paths)-1]
 }
 
-// Whatever file of a node is damaged while it is down, it starts again: what can be read stays, the rest is filled
-// again, and the log says what was found. A store of which nothing can be read is set aside, and a new one begins.
+// A node starts no matter which of its files was corrupted while it was down. It keeps what is readable, rebuilds the
+// rest, and logs what it found. A completely unreadable store is set aside and replaced with a new one.
 func TestEveryFileMayBeDamaged(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
@@ -181,7 +182,7 @@ func TestEveryFileMayBeDamaged(t *testing.T) {
 	}
 	for _, hit := range []struct {
 		name, says string
-		tables     bool // they are damaged, so what is in the log is brought to tables before
+		tables     bool // the case corrupts table files, so the WAL is flushed to them first
 		damage     func(*testing.T)
 	}{
 		{"footers of tables", dropped, true, tables(end(20))},
@@ -222,12 +223,12 @@ func TestEveryFileMayBeDamaged(t *testing.T) {
 		t.Run(hit.name, func(t *testing.T) {
 			if hit.tables {
 				c.stop(1)
-				c.start(1) // which makes tables of what was in the log
+				c.start(1) // a restart flushes the WAL to table files
 			}
 			users = append(users, createMany(t, c, len(users), 30)...)
-			note, _ := os.ReadFile(filepath.Join(dir, "synced-to")) // none yet is as good
+			note, _ := os.ReadFile(filepath.Join(dir, "synced-to")) // the file may not exist yet
 			users = append(users, createMany(t, c, len(users), 10)...)
-			awaitChange(t, filepath.Join(dir, "synced-to"), note) // it is noted that the log was synced so far
+			awaitChange(t, filepath.Join(dir, "synced-to"), note) // the node records how far its WAL is synced
 			c.stop(1)
 			before, err := os.ReadFile(filepath.Join(c.plan.Dir, "db-1.log"))
 			if err != nil {
@@ -262,7 +263,8 @@ func shardTables(t *testing.T, dir string) []string {
 	return tables
 }
 
-// sort asks for users, and returns those that are served and what is answered, with another status, to the rest.
+// sort reads users. It returns those that were served, and the response bodies for the rest, which must have the status
+// other.
 func (c *testCluster) sort(t *testing.T, users []workload.User, other int) (served []workload.User, rest []string) {
 	t.Helper()
 	answers := make([]reply, len(users))
@@ -283,14 +285,14 @@ func (c *testCluster) sort(t *testing.T, users []workload.User, other int) (serv
 	return served, rest
 }
 
-// A flipped bit in the log of a leader that is alone loses nothing in silence: the shards that lost writes by it are
-// not served, and named, until an operator accepts the loss. Then what is left of them is their data, on both nodes.
+// A flipped bit in the WAL of a leader without a backup never loses data silently. The shards that lost writes are
+// reported, and are not served until an operator accepts the loss. What remains then becomes their data on both nodes.
 func TestALoneLeadersLogIsDamaged(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	dir := filepath.Join(c.plan.Dir, "db-0")
 	users := createMany(t, c, 0, 100)
-	c.settle() // on a machine that is busy a backup may have been lost meanwhile
+	c.settle() // on a busy machine a backup may have fallen out of sync by now
 	c.kill(1)
 	users = append(users, createMany(t, c, 100, 600)...)
 	c.kill(0)
@@ -301,7 +303,7 @@ func TestALoneLeadersLogIsDamaged(t *testing.T) {
 	}
 	at := bytes.Index(text, []byte("name 550"))
 	if at < 0 {
-		for i := 540; i < 600 && at < 0; i++ { // led by another node
+		for i := 540; i < 600 && at < 0; i++ { // another node leads that user's shard
 			at = bytes.Index(text, []byte(fmt.Sprint("name ", i)))
 		}
 	}

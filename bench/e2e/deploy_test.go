@@ -17,10 +17,10 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// deployFolder has the units and the manifest.
+// deployFolder is the directory with the systemd units and the Kubernetes manifest.
 var deployFolder = filepath.Join("..", "..", "docs", "deploy")
 
-// TestUnits has systemd look at the units, with the programs where they say.
+// TestUnits runs systemd-analyze on the units, with their program paths replaced by those of the test binaries.
 func TestUnits(t *testing.T) {
 	verify, err := exec.LookPath("systemd-analyze")
 	if err != nil {
@@ -48,8 +48,8 @@ func TestUnits(t *testing.T) {
 	}
 }
 
-// TestManifest reads the manifest strictly into the types of Kubernetes' API, and looks whether what it tells the
-// programs are settings of theirs, and whether what it names is there.
+// TestManifest decodes the manifest strictly into the Kubernetes API types. It checks that the programs accept every
+// setting that the manifest passes, and that everything it refers to exists.
 func TestManifest(t *testing.T) {
 	if err := buildAll(); err != nil {
 		t.Fatal(err)
@@ -116,7 +116,7 @@ func TestManifest(t *testing.T) {
 			t.Errorf("%s has no budget of 1, or no service", program)
 		}
 	}
-	for i := range int(*nodes.Spec.Replicas) { // a pod is called by its set and its number
+	for i := range int(*nodes.Spec.Replicas) { // a pod's name is its StatefulSet's name plus its ordinal
 		name := nodes.Name + "-" + string(rune('0'+i))
 		if !strings.Contains(settings.Data["TANDEM_NODES"], name+"="+name+"."+nodes.Spec.ServiceName+":7400") {
 			t.Errorf("%s is not among the nodes: %s", name, settings.Data["TANDEM_NODES"])

@@ -20,8 +20,7 @@ import (
 // smallDisk is the size of the file system that the node fills.
 const smallDisk = "size=48m"
 
-// startOnSmallDisk starts a cluster in which db-1 has its data on a small file system of its own, seen by that process
-// alone.
+// startOnSmallDisk starts a cluster in which db-1 keeps its data on a small file system that only its process can see.
 func startOnSmallDisk(t *testing.T) *testCluster {
 	t.Helper()
 	if out, err := exec.Command("unshare", "-rm", "true").CombinedOutput(); err != nil {
@@ -117,7 +116,7 @@ func TestFullDisk(t *testing.T) {
 		}
 		return status.Raft.Silent
 	}
-	// its log may have room set aside: write until it is used up
+	// The WAL may have preallocated space: write until that is used up.
 	for end := time.Now().Add(patience); silent() == ""; next++ {
 		create(next)
 		if time.Now().After(end) {
@@ -127,7 +126,7 @@ func TestFullDisk(t *testing.T) {
 	if why := silent(); !strings.Contains(why, "no space left") {
 		t.Errorf("db-1 says why it is silent: %q", why)
 	}
-	well := 0 // the others have taken over, and write all shards without it
+	well := 0 // consecutive successes; the other nodes take over and accept writes to all shards
 	for end := time.Now().Add(patience); well < 50; next++ {
 		well++
 		if got := create(next); got.status != 201 {
@@ -143,6 +142,6 @@ func TestFullDisk(t *testing.T) {
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
 	}
-	c.settle() // it is fed what it missed, and leads again
+	c.settle() // db-1 catches up and leads its shards again
 	c.verify(t, records)
 }

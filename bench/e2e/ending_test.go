@@ -22,12 +22,12 @@ import (
 	"tandem/bench/verdict"
 )
 
-// started is a bench under way.
+// started is a running bench process.
 type started struct {
 	cmd   *exec.Cmd
-	lines *bufio.Reader // what it says
-	far   *os.File      // the end of the pipe where that is read
-	root  string        // folder of all that it makes
+	lines *bufio.Reader // its output
+	far   *os.File      // the read end of the output pipe
+	root  string        // the directory for everything that it creates
 }
 
 // startBench starts bench with its output in a pipe.
@@ -36,7 +36,7 @@ func startBench(t *testing.T, root string, command ...string) started {
 	return startSaying(t, root, nil, command...)
 }
 
-// startSaying starts bench with its standard error in a file, or in the pipe of its output if there is none.
+// startSaying starts bench with its standard error going to errors, or to the output pipe if errors is nil.
 func startSaying(t *testing.T, root string, errors *os.File, command ...string) started {
 	t.Helper()
 	if err := buildAll(); err != nil {
@@ -64,7 +64,7 @@ func startSaying(t *testing.T, root string, errors *os.File, command ...string) 
 	return s
 }
 
-// children are the processes that log into a folder of this bench.
+// children returns the processes that log into a directory under s.root.
 func (s started) children() []int {
 	all := []int{}
 	_ = filepath.WalkDir(s.root, func(path string, entry os.DirEntry, err error) error {
@@ -76,7 +76,7 @@ func (s started) children() []int {
 	return all
 }
 
-// until reads what is said up to a line with a word in it.
+// until reads the output up to the first line that contains word.
 func (s started) until(t *testing.T, word string) {
 	t.Helper()
 	said := ""
@@ -88,7 +88,7 @@ func (s started) until(t *testing.T, word string) {
 	}
 }
 
-// end waits for the end of bench and returns its exit code, that of a signal being -1, and what else it said.
+// end waits for bench to exit. It returns the exit code (-1 if a signal killed it) and the remaining output.
 func (s started) end(t *testing.T) (int, string) {
 	t.Helper()
 	rest := make(chan string, 1)
@@ -109,7 +109,7 @@ func (s started) end(t *testing.T) (int, string) {
 	return s.cmd.ProcessState.ExitCode(), <-rest
 }
 
-// alone waits until none of the children is left.
+// alone waits until all child processes have exited.
 func (s started) alone(t *testing.T) {
 	t.Helper()
 	for end := time.Now().Add(patience); len(s.children()) > 0; time.Sleep(10 * time.Millisecond) {
@@ -119,7 +119,7 @@ func (s started) alone(t *testing.T) {
 	}
 }
 
-// kept checks that there is a report, and that it says that the run was ended early.
+// kept checks that a report was written, and that it says "ended early" exactly if early is set.
 func (s started) kept(t *testing.T, early bool) {
 	t.Helper()
 	var r report.Report
@@ -132,7 +132,7 @@ func (s started) kept(t *testing.T, early bool) {
 	}
 }
 
-// ownRun is the command line of a run with a cluster of its own that goes on until it is ended.
+// ownRun returns the command line of a run that starts its own cluster and continues until it is stopped.
 func ownRun(root string, more ...string) []string {
 	return append([]string{filepath.Join(binaries, "bench"), "run", "--cluster", "--bin", binaries, "--out", root,
 		"--rate", "50", "--duration", "10m", "--records", "50"}, more...)
@@ -143,7 +143,7 @@ func TestARunEndsInOrder(t *testing.T) {
 	hangUp := func(s started) error { return s.cmd.Process.Signal(syscall.SIGHUP) }
 	for name, c := range map[string]struct {
 		more []string
-		when string // said by then
+		when string // the output to wait for before calling end
 		end  func(s started) error
 	}{
 		"hangup":                {nil, " run ", hangUp},
@@ -221,12 +221,12 @@ func TestNothingStaysBehind(t *testing.T) {
 					t.Fatal("no cluster was started")
 				}
 			}
-			if c.code == verdict.ExitPass { // which only a cluster that serves ends with
+			if c.code == verdict.ExitPass { // this exit code needs a cluster that is already serving
 				s.until(t, "Ctrl-C stops all")
 			}
 			if len(c.sign) > 1 && c.sign[0] == syscall.SIGINT {
 				for _, pid := range s.children() {
-					_ = syscall.Kill(pid, syscall.SIGSTOP) // they do not end in order
+					_ = syscall.Kill(pid, syscall.SIGSTOP) // keeps them from shutting down gracefully
 				}
 			}
 			for i, sign := range c.sign {
@@ -234,7 +234,7 @@ func TestNothingStaysBehind(t *testing.T) {
 					t.Fatal(err)
 				}
 				if len(c.sign) > 1 && sign == syscall.SIGINT && i == 0 {
-					s.until(t, "once more") // two equal signals that are pending are one
+					s.until(t, "once more") // two identical pending signals would be merged
 				}
 			}
 			if code, text := s.end(t); code != c.code {
@@ -248,7 +248,7 @@ func TestNothingStaysBehind(t *testing.T) {
 	}
 }
 
-// A reader of standard error that stands still holds up neither a run nor its end.
+// A stalled reader of standard error blocks neither a run nor its shutdown.
 func TestAReaderThatStandsStill(t *testing.T) {
 	t.Parallel()
 	asked := make(chan struct{}, 1)
@@ -273,7 +273,7 @@ func TestAReaderThatStandsStill(t *testing.T) {
 	s.kept(t, true)
 }
 
-// A hangup that was ignored at the start, as nohup does it, ends nothing.
+// If SIGHUP is ignored at startup, as under nohup, it does not stop the run.
 func TestAnIgnoredHangupStaysIgnored(t *testing.T) {
 	t.Parallel()
 	target, dir := new(fakeStore).serve(t), t.TempDir()
@@ -289,7 +289,7 @@ func TestAnIgnoredHangupStaysIgnored(t *testing.T) {
 	s.kept(t, false)
 }
 
-// Commands without a cluster end early, too, whatever they wait for.
+// Commands that start no cluster also exit early on a signal, whatever they are waiting for.
 func TestSmallCommandsEndEarly(t *testing.T) {
 	t.Parallel()
 	asked, release := make(chan string, 1<<16), make(chan struct{})
@@ -314,7 +314,7 @@ func TestSmallCommandsEndEarly(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(data, "db-0", "file"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	for name, args := range map[string][]string{ // each has a path of its own
+	for name, args := range map[string][]string{ // each command has its own URL path
 		"fill":   {"fill", "--target", server.URL + "/fill", "--users", "100"},
 		"pages":  {"pages", "--target", server.URL + "/pages", "--samples", "1000000"},
 		"space":  {"space", "--target", server.URL + "/space", "--dir", data},

@@ -21,18 +21,18 @@ import (
 	"tandem/bench/workload"
 )
 
-// fakeStore is a REST server that keeps users in memory, right but for what spoil does.
+// fakeStore is an in-memory REST server for users. It behaves correctly except for the faults that spoil injects.
 type fakeStore struct {
 	lock    sync.Mutex
 	users   map[string]workload.User
-	before  map[string]workload.User // as they were before their last update
+	before  map[string]workload.User // each user before its last update
 	version map[string]int
-	held    map[string]func() // by user: a write that was answered and is done after the next one
+	held    map[string]func() // by user: an acknowledged write that is applied only after the next one
 	order   []string
 	writes  int
 	asked   int
-	spoil   func(f *fakeStore, n int, r *http.Request) string // what to do wrong with the request, "" for nothing
-	wait    func(n int)                                       // before the request is looked at
+	spoil   func(f *fakeStore, n int, r *http.Request) string // the fault to inject, or "" for none
+	wait    func(n int)                                       // called before a request is handled
 }
 
 func (f *fakeStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -97,7 +97,7 @@ func (f *fakeStore) answer(r *http.Request, wrong string) (int, any) {
 			return 200, old
 		}
 		return 200, u
-	case id == "batch": // not offered
+	case id == "batch": // not supported
 		return 405, nil
 	case r.Method == "POST":
 		if _, there := f.users[sent.ID]; there {
@@ -144,7 +144,7 @@ func (f *fakeStore) answer(r *http.Request, wrong string) (int, any) {
 	return 204, nil
 }
 
-// serve lets a store begin empty, and returns its URL.
+// serve starts a server with an empty store and returns its URL.
 func (f *fakeStore) serve(t *testing.T) string {
 	t.Helper()
 	f.users, f.before, f.version = map[string]workload.User{}, map[string]workload.User{}, map[string]int{}
@@ -158,7 +158,8 @@ func (f *fakeStore) serve(t *testing.T) string {
 func against(t *testing.T, f *fakeStore, change func(*load.Job)) report.Report {
 	t.Helper()
 	baseURL := f.serve(t)
-	f.users["stranger"], f.order = workload.User{ID: "stranger", Name: "n", Email: "e", Group: 1}, []string{"stranger"} // of an earlier run
+	// This user is left over from an earlier run.
+	f.users["stranger"], f.order = workload.User{ID: "stranger", Name: "n", Email: "e", Group: 1}, []string{"stranger"}
 	flags := load.Flags{Records: 100, Seed: 3, Connections: 512, KeepAlive: true, Timeout: 3 * time.Second,
 		Budget:   250 * time.Millisecond,
 		MaxStall: time.Hour, Settle: 2 * time.Second, CheckTimeout: 10 * time.Second, Out: t.TempDir(), Quiet: true}
@@ -188,7 +189,7 @@ func against(t *testing.T, f *fakeStore, change func(*load.Job)) report.Report {
 	return r
 }
 
-// checkReports publishes a report and looks at its files.
+// checkReports publishes a report and checks its files.
 func checkReports(t *testing.T, r report.Report, dir string) {
 	t.Helper()
 	var v verdict.Verdict
@@ -212,7 +213,7 @@ func TestARightServerPasses(t *testing.T) {
 	for _, name := range []string{"crud", "a", "d", "e", "f"} {
 		t.Run(name, func(t *testing.T) {
 			r := against(t, &fakeStore{}, func(j *load.Job) {
-				j.Duration, j.Budget = 300*time.Millisecond, time.Hour // what is judged here is not time
+				j.Duration, j.Budget = 300*time.Millisecond, time.Hour // latency is not under test here
 				j.Workload = load.NewWorkload(load.Flags{Records: 50, Seed: 1}, name)
 			})
 			if r.Verdict.Code != verdict.ExitPass || r.Histories.Users < 50 || r.Histories.Unknown > 0 || r.Budget.Requests < 100 {
@@ -243,8 +244,8 @@ func TestAStallShowsAsLongAsItIs(t *testing.T) {
 	if r.Verdict.Code != verdict.ExitBudget {
 		t.Errorf("a stall of 1 s comes to %+v", r.Verdict)
 	}
-	// What was to start in the first three quarters of the stall took more than a quarter of a second, though only the
-	// few that were under way took so long from their send.
+	// Requests scheduled in the first three quarters of the stall took more than 250 ms from their scheduled time.
+	// Measured from the actual send, only the few that were in flight took that long.
 	if r.Budget.Max < 900*time.Millisecond || r.Budget.OverBudget < 200 || r.Generator.Queued < 200 {
 		t.Errorf("a stall of 1 s shows as %+v, %+v", r.Budget, r.Generator)
 	}
@@ -297,8 +298,8 @@ func TestWrongAnswersAreFound(t *testing.T) {
 	}
 }
 
-// TestNoAnswerIsNoWrongAnswer holds that a write that was answered 503 may have been done or not; it counts against the
-// budget only.
+// TestNoAnswerIsNoWrongAnswer checks that a write that got 503 may or may not have been applied. It counts only against
+// the budget.
 func TestNoAnswerIsNoWrongAnswer(t *testing.T) {
 	spoil := func(f *fakeStore, n int, r *http.Request) string {
 		if f.writes++; r.Method == "GET" || n < 150 || f.writes%4 > 0 {
@@ -312,15 +313,15 @@ func TestNoAnswerIsNoWrongAnswer(t *testing.T) {
 	}
 }
 
-// TestAGeneratorThatLagsSaysSo gives the generator a time that stands still once: the pause is its own, not the
-// server's.
+// TestAGeneratorThatLagsSaysSo gives the load generator a clock that stalls once. The pause must be attributed to the
+// generator, not the server.
 func TestAGeneratorThatLagsSaysSo(t *testing.T) {
 	slept := make(chan int, 1)
 	slept <- 0
 	lagging := load.Clock{Now: time.Now, Sleep: func(d time.Duration) {
 		n := 1 + <-slept
 		slept <- n
-		if n == 200 || n == 201 || n == 202 { // the schedule and the watch
+		if n == 200 || n == 201 || n == 202 { // both the scheduler and the stall watcher
 			d = 500 * time.Millisecond
 		}
 		time.Sleep(d)

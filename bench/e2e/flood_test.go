@@ -13,8 +13,8 @@ import (
 	"tandem/wire"
 )
 
-// flood keeps as many gets as a connection may have under way at the first node, by so many connections, until stop is
-// closed, and counts what is answered.
+// flood opens conns connections to the first node, and keeps the maximum number of gets in flight on each until stop is
+// closed. It counts the responses in answered.
 func (c *testCluster) flood(conns int, stop chan struct{}, answered *atomic.Int64) {
 	layout, burst := shard.Layout{Nodes: c.plan.Nodes, Shards: c.plan.Shards}, []byte(nil)
 	for i := uint64(0); len(burst) < 32<<10; i++ {
@@ -53,8 +53,8 @@ func (c *testCluster) flood(conns int, stop chan struct{}, answered *atomic.Int6
 	}
 }
 
-// A node that is asked for far more than it can answer keeps what it promises, and others have their turn: no view
-// changes, and a client beside the flood is served.
+// A node that receives far more requests than it can handle keeps its lease promises and stays fair: no view changes,
+// and another client is served during the flood.
 func TestAFloodOfGetsChangesNoView(t *testing.T) {
 	plan := planTest(t, 3)
 	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, plan.Nodes)

@@ -16,7 +16,7 @@ import (
 	"tandem/bench/workload"
 )
 
-// foreignUser is a user as another team has named its fields. Login is one that Tandem does not know.
+// foreignUser is a user with another team's field names. Name holds a login, which has no equivalent in Tandem.
 type foreignUser struct {
 	UserID   string `json:"userId,omitempty"`
 	FullName string `json:"fullName,omitempty"`
@@ -25,11 +25,11 @@ type foreignUser struct {
 	Name     string `json:"name,omitempty"`
 }
 
-// foreignNames is the file that says so.
+// foreignNames is the content of the --fields file that maps those names.
 const foreignNames = `{"id":"userId","name":"fullName","email":"mail","group":"groupId","count":"","users":"items"}`
 
-// foreign is a service of another team in front of a store: at a path of its own, for those who have a token and a
-// header, with other names, without ETag, totals and cursors. A create of a user who exists replaces it.
+// foreign wraps a store in another team's service. It has its own path prefix and field names, requires a token and a
+// header, and has no ETags, totals or cursors. Creating an existing user replaces it.
 func foreign(f *fakeStore) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		path, ours := strings.CutPrefix(r.URL.Path, "/team/v2")
@@ -101,7 +101,7 @@ func serveForeign(t *testing.T, f *fakeStore) []string {
 		"--rate", "300", "--duration", "1s", "--budget", "20s", "--timeout", "20s", "--max-stall", "1h"}
 }
 
-// TestAForeignService: what another team has built is judged by what it has, and only by that.
+// TestAForeignService checks that bench verifies another team's service only on the features that the service has.
 func TestAForeignService(t *testing.T) {
 	t.Setenv("TANDEM_BENCH_TOKEN", "s3cret")
 	lost := func(f *fakeStore, n int, r *http.Request) string {

@@ -21,10 +21,10 @@ import (
 	"tandem/wire"
 )
 
-// maxGrowth bounds what hostile clients may make a process take, in KiB.
+// maxGrowth is how much a process's memory may grow under hostile clients, in KiB.
 const maxGrowth = 512 << 10
 
-// resident returns the memory of a process, in KiB.
+// resident returns the resident memory of a process, in KiB.
 func resident(t *testing.T, p cluster.Process) int {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
@@ -39,12 +39,11 @@ func resident(t *testing.T, p cluster.Process) int {
 	return n
 }
 
-// served is what a client has met: requests that worked, of them those that were asked again after a 503, and that
-// failed.
+// served counts a client's successful requests, its retries after a 503, and its failed requests.
 type served struct{ worked, again, failed int }
 
-// goodClient does CRUD until told to stop. A 503 is asked again, as Retry-After says; what it asked for may then be
-// done already.
+// goodClient runs CRUD requests until stop is closed. It retries after a 503, as Retry-After advises; the first attempt
+// may already have been applied.
 func goodClient(c *testCluster, stop <-chan struct{}, done chan<- served) {
 	var s served
 	for i := uint64(0); ; i++ {
@@ -80,8 +79,8 @@ func goodClient(c *testCluster, stop <-chan struct{}, done chan<- served) {
 	}
 }
 
-// whileServing runs an attack beside a good client, which must not suffer, and holds that the attacked stay alive and
-// small.
+// whileServing runs an attack alongside a well-behaved client. It checks that the client is unaffected, and that all
+// processes stay alive and within maxGrowth.
 func (c *testCluster) whileServing(t *testing.T, attack func()) {
 	t.Helper()
 	before := make([]int, len(c.processes))
@@ -104,12 +103,12 @@ func (c *testCluster) whileServing(t *testing.T, attack func()) {
 	if s.failed > 0 || s.worked == 0 {
 		t.Error("the good client was harmed")
 	}
-	for i := range c.plan.Nodes { // a machine that stood still costs views, which nobody here is to blame for
+	for i := range c.plan.Nodes { // a stalled machine causes view changes, which are not the attack's fault
 		c.awaitReady(i)
 	}
 }
 
-// awaitReady waits until a node takes its part in all that it holds.
+// awaitReady waits until node i reports that it is ready for all its shards.
 func (c *testCluster) awaitReady(i int) {
 	c.t.Helper()
 	for end := time.Now().Add(patience); !c.status(i).Ready; time.Sleep(10 * time.Millisecond) {
@@ -119,8 +118,8 @@ func (c *testCluster) awaitReady(i int) {
 	}
 }
 
-// throw sends bytes over a new connection and returns all that comes back until the other side closes, or half is told
-// to: then the sender closes its half first.
+// throw sends data over a new connection and returns everything received until the peer closes it. If half is set,
+// throw closes its write side after sending.
 func throw(t *testing.T, addr string, data []byte, half bool) []byte {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
@@ -141,7 +140,7 @@ func throw(t *testing.T, addr string, data []byte, half bool) []byte {
 	return answer
 }
 
-// lastFrame decodes the last frame of an answer.
+// lastFrame decodes the last frame of a response.
 func lastFrame(answer []byte) *wire.Message {
 	in := bufio.NewReader(bytes.NewReader(answer))
 	var last *wire.Message
@@ -155,13 +154,13 @@ func lastFrame(answer []byte) *wire.Message {
 		if err != nil {
 			return nil
 		}
-		if m.Kind != wire.Views { // told to every gateway, whenever they change
+		if m.Kind != wire.Views { // pushed to every gateway whenever the views change
 			last = m
 		}
 	}
 }
 
-// frame puts a head before a body.
+// frame prepends a frame header to body.
 func frame(body ...byte) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{wire.Uint32Byte}, uint32(len(body))), body...)
 }
@@ -174,8 +173,8 @@ func TestHostileClients(t *testing.T) {
 	t.Run("idle", func(t *testing.T) { c.whileServing(t, func() { c.idleClients(t) }) })
 }
 
-// hostileFrames are frames that would make a careless decoder allocate or recurse without bound. Each is answered by an
-// error frame that says at which byte and what was expected, and then the connection is closed.
+// hostileFrames sends frames that would make a careless decoder allocate or recurse without bound. Each must get an
+// error frame with the byte offset and what was expected there, and then the connection must be closed.
 func (c *testCluster) hostileFrames(t *testing.T) {
 	deep := bytes.Repeat([]byte{0x91}, wire.MaxFrame)
 	bad := map[string][]byte{
@@ -207,7 +206,7 @@ func (c *testCluster) hostileFrames(t *testing.T) {
 			}
 		}
 	}
-	// A flipped byte under a checksum.
+	// A flipped bit in data that a checksum covers.
 	create := wire.Message{Kind: wire.Write, ID: 9, Op: wire.Create, Record: wire.Record{ID: "x", Name: "n"}}
 	write := wire.NewCodec().AppendFrame(nil, &create)
 	write[len(write)-8] ^= 1
@@ -245,7 +244,7 @@ func (c *testCluster) hostileFrames(t *testing.T) {
 	}
 }
 
-// noise is random bytes, frames cut at random, and lines without end, on nodes and gateway.
+// noise sends random bytes, randomly truncated frames and endless lines to the nodes and the gateway.
 func (c *testCluster) noise(t *testing.T) {
 	chance := rand.New(rand.NewPCG(1, 2))
 	message := wire.Message{Kind: wire.Get, ID: 2, Record: wire.Record{ID: "x"}}
@@ -270,7 +269,7 @@ func (c *testCluster) noise(t *testing.T) {
 	throw(t, c.plan.Addrs[0], long, true)
 	throw(t, c.plan.HTTP, append([]byte("GET /"), long...), true)
 	throw(t, c.plan.HTTP, append([]byte("GET / HTTP/1.1\r\nHost: x\r\nX-Long: "), long...), true)
-	claims := []net.Conn{} // a megabyte is claimed and never sent
+	claims := []net.Conn{} // each announces a 1 MiB frame and never sends it
 	for range 500 {
 		if conn, err := net.Dial("tcp", c.plan.Addrs[1]); err == nil {
 			_, _ = conn.Write(append(c.hello(), wire.Uint32Byte, 0, 0x10, 0, 0))
@@ -286,8 +285,8 @@ func (c *testCluster) noise(t *testing.T) {
 	}
 }
 
-// slowClients send a good request a byte at a time. Each is answered; while the machine is busy with other tests that
-// may be a 503, as to anybody.
+// slowClients sends valid requests one byte at a time. Each must get a response. As for any client, that may be a 503
+// while other tests keep the machine busy.
 func (c *testCluster) slowClients(t *testing.T) {
 	request := "GET /api/user/count HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
 	frames := append(c.hello(), wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Ping, ID: 2})...)
@@ -326,8 +325,7 @@ func (c *testCluster) slowClients(t *testing.T) {
 	}
 }
 
-// idleClients open many connections that say nothing, to a node and to the gateway, and then a client asks each of
-// them.
+// idleClients opens many idle connections to a node and to the gateway, and checks that both still serve new clients.
 func (c *testCluster) idleClients(t *testing.T) {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
@@ -365,5 +363,5 @@ func (c *testCluster) idleClients(t *testing.T) {
 			t.Errorf("status %d, %+v", status, s)
 		}
 	}
-	c.awaitReady(0) // with all of them open
+	c.awaitReady(0) // while the idle connections are still open
 }

@@ -13,7 +13,7 @@ import (
 	"tandem/bench/workload"
 )
 
-// relaunchWith launches process i of the plan again, with further settings.
+// relaunchWith relaunches process i of the plan with additional flags.
 func (c *testCluster) relaunchWith(i int, settings ...string) {
 	c.t.Helper()
 	p, err := cluster.Launch(c.plan.Dir, c.processes[i].Name, append(cluster.Commands(c.plan)[i], settings...))
@@ -23,7 +23,7 @@ func (c *testCluster) relaunchWith(i int, settings ...string) {
 	c.processes[i] = p
 }
 
-// awaitText asks until what is said has all texts.
+// awaitText calls ask until its result contains all texts.
 func awaitText(t *testing.T, what string, ask func() (string, error), texts ...string) {
 	t.Helper()
 	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
@@ -39,14 +39,14 @@ func awaitText(t *testing.T, what string, ask func() (string, error), texts ...s
 	}
 }
 
-// statusSays waits until the STATUS of a node has all texts.
+// statusSays waits until the STATUS of node i contains all texts.
 func (c *testCluster) statusSays(i int, texts ...string) {
 	c.t.Helper()
 	awaitText(c.t, c.plan.Names[i], func() (string, error) { return cluster.AskLine(c.plan.Addrs[i], "STATUS") },
 		texts...)
 }
 
-// gatewaySays waits until what the gateway answers has all texts.
+// gatewaySays waits until the gateway's response for path contains all texts.
 func (c *testCluster) gatewaySays(path string, texts ...string) {
 	c.t.Helper()
 	ask := func() (string, error) {
@@ -56,7 +56,7 @@ func (c *testCluster) gatewaySays(path string, texts ...string) {
 	awaitText(c.t, path, ask, texts...)
 }
 
-// named are n users of a name.
+// named returns n users with the same name.
 func named(prefix, name string, n int) []workload.User {
 	users := make([]workload.User, n)
 	for i := range users {
@@ -65,7 +65,7 @@ func named(prefix, name string, n int) []workload.User {
 	return users
 }
 
-// createNamed makes n users of a name, and readNamed holds that they are read so.
+// createNamed creates n users with the same name. readNamed checks that they read back unchanged.
 func (c *testCluster) createNamed(prefix, name string, n int) {
 	c.t.Helper()
 	c.createAll(c.t, named(prefix, name, n))
@@ -76,8 +76,8 @@ func (c *testCluster) readNamed(prefix, name string, n int) {
 	c.readAll(c.t, named(prefix, name, n))
 }
 
-// TestANodeOfAnotherClusterIsNotAsked: an address of cluster A comes to belong to a node of cluster B that has the same
-// name and settings, and whose views have changed more often. A goes on with its own, and all sides say why.
+// TestANodeOfAnotherClusterIsNotAsked gives an address of cluster A to a node of cluster B that has the same name and
+// settings, and newer views. A continues with its own nodes, and all sides report the reason.
 func TestANodeOfAnotherClusterIsNotAsked(t *testing.T) {
 	t.Parallel()
 	a, b := startTest(t, 3), startTest(t, 3)
@@ -126,8 +126,8 @@ func TestANodeOfAnotherClusterIsNotAsked(t *testing.T) {
 	a.readNamed("new", "ofA", 20)
 }
 
-// TestAnotherOrderOfNodesIsRefused, of a node at its start, as its folder has the order in which it was made, and of a
-// gateway by all nodes.
+// TestAnotherOrderOfNodesIsRefused lists the nodes in a different order. A node rejects that at startup, because its
+// data directory records the original order. A gateway with that order is rejected by all nodes.
 func TestAnotherOrderOfNodesIsRefused(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
@@ -156,8 +156,8 @@ func TestAnotherOrderOfNodesIsRefused(t *testing.T) {
 	c.readNamed("u", "x", 10)
 }
 
-// TestOtherLeaseTimesAreRefused: a node whose lease its neighbours' grace does not cover gets no connection, is named
-// on both sides, and the others go on.
+// TestOtherLeaseTimesAreRefused starts a node whose lease is longer than its neighbours' grace period covers. Its
+// connections are rejected, both sides report why, and the other nodes continue.
 func TestOtherLeaseTimesAreRefused(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
@@ -172,8 +172,8 @@ func TestOtherLeaseTimesAreRefused(t *testing.T) {
 	c.readNamed("u", "x", 30)
 }
 
-// TestLeaseTimesAreChangedNodeByNode: the grace is raised everywhere, then the lease; and back in the other order. No
-// connection is refused on the way.
+// TestLeaseTimesAreChangedNodeByNode raises the grace period on every node, then the lease, and lowers them again in
+// reverse order. No connection may be rejected along the way.
 func TestLeaseTimesAreChangedNodeByNode(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)

@@ -9,14 +9,15 @@ import (
 	"tandem/shard"
 )
 
-// keyedWrite is a write with an Idempotency-Key, and the answer that it got first.
+// keyedWrite is a write with an Idempotency-Key, and its first response.
 type keyedWrite struct {
 	method, path, body, key string
 	first                   reply
 }
 
-// TestAKeyOutlastsItsLeaderAndItsGateway: writes of every method are sent again when both processes that answered them
-// were killed. The backup, asked by a gateway that knows nothing of them, gives the first answers and does nothing.
+// TestAKeyOutlastsItsLeaderAndItsGateway resends a write of every method after killing the leader and the gateway that
+// handled it. Through a gateway that has never seen the keys, the backup returns the original responses and applies
+// nothing.
 func TestAKeyOutlastsItsLeaderAndItsGateway(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3).judged()
@@ -63,7 +64,7 @@ func TestAKeyOutlastsItsLeaderAndItsGateway(t *testing.T) {
 	}
 }
 
-// typeFor returns the Content-Type of the bodies of a method.
+// typeFor returns the Content-Type of a method's request bodies.
 func typeFor(method string) string {
 	if method == http.MethodPatch {
 		return "application/merge-patch+json"

@@ -13,22 +13,22 @@ import (
 	"tandem/bench/workload"
 )
 
-// record is what a writer knows of one of its users: the states that it may be in. After an acknowledged write that is
-// one; a write without an answer leaves two, and the writer leaves that user alone from then on.
+// record holds the states that one of a writer's users may be in. An acknowledged write leaves one state. A write with
+// an unknown outcome leaves two, and the writer does not touch that user again.
 type record struct {
 	id    string
-	maybe []workload.User // an empty id: no such user
+	maybe []workload.User // an empty ID means that the user does not exist
 }
 
-// writer writes users of its own until told to stop, and keeps what was acknowledged.
+// writer writes its own set of users until it is stopped, and records what was acknowledged.
 type writer struct {
 	cluster *testCluster
 	name    int
 	records []record
-	wrong   []string // answers that contradict what was acknowledged
+	wrong   []string // responses that contradict an acknowledged write
 }
 
-// writeLoad is a number of writers under way.
+// writeLoad is a group of running writers.
 type writeLoad struct {
 	writers []*writer
 	stop    chan struct{}
@@ -37,7 +37,7 @@ type writeLoad struct {
 	misses  *atomic.Int64
 }
 
-// startLoad sets writers to work; round sets apart the users of this load.
+// startLoad starts the writers. round keeps their user ids distinct from those of other loads.
 func startLoad(c *testCluster, round, writers int) *writeLoad {
 	l := &writeLoad{nil, make(chan struct{}), make(chan struct{}, writers), &atomic.Int64{}, &atomic.Int64{}}
 	for i := range writers {
@@ -59,7 +59,7 @@ func startLoad(c *testCluster, round, writers int) *writeLoad {
 	return l
 }
 
-// write does one random write and notes what it means.
+// write performs one random write and records the user's possible states.
 func (w *writer) write(chance *rand.Rand, l *writeLoad) {
 	n := len(w.records)
 	at := n
@@ -98,7 +98,7 @@ func (w *writer) write(chance *rand.Rand, l *writeLoad) {
 	}
 }
 
-// more waits until so many further writes were acknowledged.
+// more waits until another acks writes have been acknowledged.
 func (l *writeLoad) more(t *testing.T, acks int64) {
 	t.Helper()
 	goal := l.acks.Load() + acks
@@ -128,7 +128,7 @@ func (l *writeLoad) finish(t *testing.T) []record {
 	return all
 }
 
-// verify reads every user back: it must be in one of the states that it may be in. The count and the list must agree.
+// verify reads every user back and checks that it is in one of its possible states. The count and the list must agree.
 func (c *testCluster) verify(t *testing.T, records []record) {
 	t.Helper()
 	present := []string{}
@@ -173,7 +173,7 @@ func TestNothingAcknowledgedIsLost(t *testing.T) {
 		for i := range c.plan.Nodes {
 			l.more(t, 300)
 			c.kill(i)
-			l.more(t, 100) // by whoever has taken over, or is left alone
+			l.more(t, 100) // served by the new leaders, and by leaders that lost their backup
 			c.start(i)
 		}
 		l.more(t, 300)

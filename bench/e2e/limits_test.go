@@ -12,7 +12,7 @@ import (
 	"tandem/bench/verdict"
 )
 
-// slowly answers every request after a time.
+// slowly starts a server that delays every response, and returns its URL.
 func slowly(t *testing.T, after time.Duration) string {
 	t.Helper()
 	f := &fakeStore{wait: func(int) { time.Sleep(after) }}
@@ -35,8 +35,8 @@ func TestTheOwnLimitOfFilesIsNotTheTargets(t *testing.T) {
 	}
 }
 
-// A proxy of the environment is not between bench and its target: 0.0.0.0 is this machine, though not one that proxies
-// are not used for anyway.
+// bench ignores a proxy set in the environment. The target is 0.0.0.0 because that reaches this machine but, unlike a
+// loopback address, is not exempt from proxying anyway.
 func TestNoProxyIsBetween(t *testing.T) {
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusBadGateway)

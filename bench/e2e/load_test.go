@@ -12,7 +12,7 @@ import (
 	"tandem/bench/workload"
 )
 
-// A run loads a gateway's users in batches, and finds them with the versions that the lines were answered with.
+// A run loads users into a gateway in batches. They read back with the versions that the batch responses reported.
 func TestTheLoadPhaseUsesBatches(t *testing.T) {
 	t.Parallel()
 	c := startPatient(t, 3)

@@ -27,16 +27,16 @@ import (
 	"tandem/wire"
 )
 
-// The end-to-end tests start the real processes; this file is what they share.
+// The end-to-end tests start the real processes. This file has their shared helpers.
 
-// patience is how long a test polls for what must come about: far longer than it ever takes.
+// patience is how long a test polls for an expected condition: far longer than it ever takes.
 const patience = 60 * time.Second
 
-// binaries is the folder that TestMain makes for buildAll.
+// binaries is the directory that TestMain creates for buildAll.
 var binaries string
 
-// watchdog ends every process whose binary is in a folder, and the folder, when its input ends: also when a test is
-// killed or runs into its time limit and no cleanup is done.
+// watchdog is a script that waits for its input to close, then kills every process whose binary is in a directory and
+// removes the directory. This works even if the tests are killed or time out, when no cleanup function runs.
 const watchdog = `cat; for p in /proc/[0-9]*; do
 	case $(readlink "$p/exe") in "$1"/*) kill -9 "${p#/proc/}";; esac
 done; rm -rf "$1"`
@@ -46,7 +46,7 @@ func TestMain(m *testing.M) {
 		trickleAll(address)
 		return
 	}
-	if signal.Ignored(syscall.SIGHUP) { // as under nohup: what is caught here is not ignored by the processes of the tests
+	if signal.Ignored(syscall.SIGHUP) { // as under nohup; catching it keeps child processes from ignoring it too
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	}
 	dir, err := os.MkdirTemp("", "tandem-bin-")
@@ -73,7 +73,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// buildAll makes the three binaries, once for all tests.
+// buildAll builds the three binaries, once for all tests.
 var buildAll = sync.OnceValue(func() error {
 	out, err := exec.Command("go", "build", "-o", binaries, "tandem/node", "tandem/gateway",
 		"tandem/bench").CombinedOutput()
@@ -83,20 +83,20 @@ var buildAll = sync.OnceValue(func() error {
 	return nil
 })
 
-// The ports of the tests lie between those of bench's own clusters and those of outgoing connections.
+// The tests use ports between those of bench's own clusters and the ephemeral range.
 const (
 	firstPort = cluster.MostPort
 	portCount = 2700
 )
 
-// portsGiven counts the ports that tests were given, from a random one on: tests that run at once get different ones.
+// portsGiven counts the ports handed out to tests, from a random start, so that concurrent tests get different ones.
 var portsGiven = func() *atomic.Int64 {
 	given := &atomic.Int64{}
 	given.Store(rand.Int64N(portCount))
 	return given
 }()
 
-// freePorts returns the first of n ports in a row that nobody listens on.
+// freePorts returns the first of n consecutive free ports.
 func freePorts(t *testing.T, n int) int {
 	t.Helper()
 	for range 200 {
@@ -119,11 +119,11 @@ type testCluster struct {
 	plan      cluster.Plan
 	processes []cluster.Process // the nodes in order, then the gateway
 	client    *http.Client
-	measured  int         // requests whose nodes were counted
-	judge     judge.Judge // of all that is asked, if there is one
+	measured  int         // the number of requests whose touched nodes were counted
+	judge     judge.Judge // if set, validates every request and response
 }
 
-// planTest returns a settled plan in a folder of its own.
+// planTest returns a complete cluster plan with its own directory.
 func planTest(t *testing.T, nodes int) cluster.Plan {
 	t.Helper()
 	if err := buildAll(); err != nil {
@@ -139,34 +139,34 @@ func planTest(t *testing.T, nodes int) cluster.Plan {
 	return plan
 }
 
-// startTest starts a cluster that ends with the test; its logs must then be free of panics.
+// startTest starts a cluster that is stopped when the test ends. Its logs must then be free of panics.
 func startTest(t *testing.T, nodes int) *testCluster {
 	t.Helper()
 	return startPlan(t, planTest(t, nodes))
 }
 
-// startPlan starts the cluster of a plan, which ends with the test.
+// startPlan starts the cluster of a plan, and stops it when the test ends.
 func startPlan(t *testing.T, plan cluster.Plan) *testCluster {
 	t.Helper()
 	processes, err := cluster.Start(plan)
 	return adopt(t, plan, processes, err)
 }
 
-// patientSettings are settings with which nothing of a cluster goes by how busy the machine is. The list never changes.
+// patientSettings sets timeouts long enough that a busy machine does not affect a cluster. It is never modified.
 var patientSettings = []string{"TANDEM_DEADLINE=8s", "TANDEM_TRY=8s", "TANDEM_LEASE=1s", "TANDEM_GRACE=1200ms",
 	"TANDEM_SILENT=900ms", "TANDEM_SLOW_DISK=900ms"}
 
-// startPatient is startTest with a gateway that waits long and asks once: for tests of what is answered, which must not
-// hang on how busy the machine is, and where a second try would be counted.
+// startPatient is like startTest, but the gateway has long timeouts and makes a single attempt. It is for tests of
+// responses, which must not depend on machine load, and in which a retry would be counted.
 func startPatient(t *testing.T, nodes int) *testCluster {
 	t.Helper()
 	plan := planTest(t, nodes)
-	// Views must not change because many processes share few processors.
+	// CPU contention between the many processes must not cause view changes.
 	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, nodes+1)
 	return startPlan(t, plan)
 }
 
-// judged makes ask check every request and answer against the OpenAPI description.
+// judged makes ask check every request and response against the OpenAPI description.
 func (c *testCluster) judged() *testCluster {
 	c.t.Helper()
 	by, err := judge.Load("../../gateway/rest/page/openapi.yaml")
@@ -177,7 +177,7 @@ func (c *testCluster) judged() *testCluster {
 	return c
 }
 
-// adopt ends the processes of a plan with the test.
+// adopt wraps a plan's running processes in a testCluster, and stops them when the test ends.
 func adopt(t *testing.T, plan cluster.Plan, processes []cluster.Process, err error) *testCluster {
 	t.Helper()
 	c := &testCluster{t, plan, processes, &http.Client{Timeout: 10 * time.Second,
@@ -202,7 +202,7 @@ func adopt(t *testing.T, plan cluster.Plan, processes []cluster.Process, err err
 	return c
 }
 
-// settle waits until every backup is in sync and every shard is led by the node that placement wants.
+// settle waits until every backup is in sync and every shard is led by its preferred leader.
 func (c *testCluster) settle() {
 	c.t.Helper()
 	l, why := shard.Layout{Nodes: c.plan.Nodes, Shards: c.plan.Shards}, ""
@@ -224,7 +224,7 @@ func (c *testCluster) settle() {
 	c.t.Fatal(why)
 }
 
-// start launches process i of the plan again and waits until it serves.
+// start relaunches process i of the plan and waits until it serves.
 func (c *testCluster) start(i int) {
 	c.t.Helper()
 	c.relaunch(i)
@@ -253,7 +253,7 @@ func (c *testCluster) await(i int) {
 	}
 }
 
-// kill ends process i with SIGKILL.
+// kill sends SIGKILL to process i and waits for it to exit.
 func (c *testCluster) kill(i int) {
 	c.t.Helper()
 	if err := c.processes[i].Cmd.Process.Signal(syscall.SIGKILL); err != nil {
@@ -283,19 +283,19 @@ func (c *testCluster) status(i int) nodeStatus {
 	return got
 }
 
-// hello is the first frame of a connection to a node of this cluster.
+// hello returns the first frame of a connection to a node of this cluster.
 func (c *testCluster) hello() []byte {
 	return wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Hello, ID: 1, Greeting: c.greeting()})
 }
 
-// greeting is that of a client of this cluster.
+// greeting returns the handshake of a client of this cluster.
 func (c *testCluster) greeting() wire.Greeting {
 	return wire.Greeting{Least: wire.Least, Most: wire.Most, Cluster: "tandem", Role: shard.RoleGateway, Name: "test",
 		Ring: shard.RingHash(c.plan.Names), Shards: uint64(c.plan.Shards)}
 }
 
-// userJSON is a user as the body of a request.
+// userJSON encodes a user as a request body.
 func userJSON(u workload.User) string {
-	text, _ := json.Marshal(u) // a user is always fit for JSON
+	text, _ := json.Marshal(u) // encoding a user cannot fail
 	return string(text)
 }

@@ -17,12 +17,12 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// nameServer answers each question for an address with 127.0.0.1, after a while, on port 53 of an address that it
-// returns. It ends when the connection is closed.
+// nameServer starts a DNS server on port 53 of the address that it returns. It resolves every name to 127.0.0.1 after a
+// delay, and stops when the returned connection is closed.
 func nameServer(t *testing.T, takes time.Duration) (server net.PacketConn, at string) {
 	t.Helper()
 	var err error
-	for range 20 { // other tests have theirs
+	for range 20 { // another test may be using the address
 		at = fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(250), rand.IntN(250), 1+rand.IntN(250))
 		if server, err = net.ListenPacket("udp", at+":53"); err == nil {
 			break
@@ -55,8 +55,8 @@ func nameServer(t *testing.T, takes time.Duration) (server net.PacketConn, at st
 	return server, at
 }
 
-// Nodes that are named, and not numbered, find each other by a name server that takes longer than a dial may, and go on
-// without it: where a node was reached last it is dialled again. It needs root, and a mount namespace.
+// Nodes that are addressed by host name find each other even if DNS is slower than the dial timeout. They also survive
+// a DNS outage, by redialling the address at which a node was last reached. The test needs root and a mount namespace.
 func TestASlowNameServer(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 || exec.Command("unshare", "-m", "true").Run() != nil {
@@ -82,7 +82,7 @@ func TestASlowNameServer(t *testing.T) {
 	c := startPlan(t, plan)
 	look := c.fillUsers(40)
 	server.Close()
-	for i := range plan.Nodes { // which ends all of its connections
+	for i := range plan.Nodes { // pausing a node breaks all its connections
 		node := c.processes[i].Cmd.Process
 		err := node.Signal(syscall.SIGSTOP)
 		time.Sleep(400 * time.Millisecond)

@@ -19,10 +19,10 @@ import (
 	"time"
 )
 
-// observability is the folder of the dashboard, the alerts and the list of metrics.
+// observability is the directory with the dashboard, the alerts and the list of metrics.
 var observability = filepath.Join("..", "..", "docs", "observability")
 
-// The names of metrics in an expression, and in what is scraped with their kinds. The patterns never change.
+// These patterns find metric names, metric types and alert expressions. They are never modified.
 var (
 	metricWord   = regexp.MustCompile(`\b(?:tandem|process|go)_[a-z_]+\b`)
 	scrapedKind  = regexp.MustCompile(`(?m)^# TYPE (\S+) (\S+)$`)
@@ -30,7 +30,7 @@ var (
 	metricInPage = regexp.MustCompile("(?m)^\\| `(tandem_[a-z_]+)`")
 )
 
-// dashboardQueries returns the expressions of the dashboard's panels by their titles, as Grafana would ask them.
+// dashboardQueries returns the expressions of the dashboard's panels, by title, as Grafana would send them.
 func dashboardQueries(t *testing.T) map[string][]string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(observability, "grafana", "tandem.json"))
@@ -72,7 +72,7 @@ func alertQueries(t *testing.T) []string {
 	return all
 }
 
-// fetchText returns what is at a URL, "" if nothing answers with 200.
+// fetchText returns the body at a URL, or "" unless the request succeeds with 200.
 func fetchText(c *http.Client, at string) string {
 	answer, err := c.Get(at)
 	if err != nil {
@@ -86,8 +86,8 @@ func fetchText(c *http.Client, at string) string {
 	return string(text)
 }
 
-// scrapeAll returns the names in what is scraped from some addresses, those of a histogram's series among them, and
-// the names of the metrics alone.
+// scrapeAll scrapes the addresses. It returns the names of all series, including those of histograms, and the names of
+// the metrics themselves.
 func scrapeAll(t *testing.T, c *http.Client, addresses []string) (series, metrics map[string]bool) {
 	t.Helper()
 	series, metrics = map[string]bool{}, map[string]bool{}
@@ -113,7 +113,7 @@ func scrapeAll(t *testing.T, c *http.Client, addresses []string) (series, metric
 	return series, metrics
 }
 
-// startObserved starts a cluster whose nodes show their metrics, and returns where its processes do.
+// startObserved starts a cluster whose nodes export metrics, and returns the nodes' metrics addresses.
 func startObserved(t *testing.T, size int) (c *testCluster, nodes []string) {
 	t.Helper()
 	plan := planTest(t, size)
@@ -125,8 +125,8 @@ func startObserved(t *testing.T, size int) (c *testCluster, nodes []string) {
 	return startPlan(t, plan), nodes
 }
 
-// TestObservability holds the dashboard, the alerts and the page of metrics to what a cluster shows. Where Debian's
-// prometheus is installed it scrapes the cluster, and answers every query of them.
+// TestObservability checks the dashboard, the alerts and the metrics page against what a cluster exports. If Debian's
+// prometheus package is installed, Prometheus also scrapes the cluster and evaluates every query.
 func TestObservability(t *testing.T) {
 	t.Parallel()
 	c, nodes := startObserved(t, 3)
@@ -138,7 +138,7 @@ func TestObservability(t *testing.T) {
 	for _, list := range dashboardQueries(t) {
 		queries = append(queries, list...)
 	}
-	// what is there only while it is needed
+	// These metrics exist only while they have something to report.
 	metrics["tandem_repair_writes_to_go"], metrics["tandem_repair_seconds_left"] = true, true
 	metrics["tandem_links_refused"] = true
 	for _, query := range queries {
@@ -163,7 +163,7 @@ func TestObservability(t *testing.T) {
 	t.Run("prometheus", func(t *testing.T) { askPrometheus(t, c, nodes) })
 }
 
-// askPrometheus has Prometheus scrape a cluster, and asks it every query of the dashboard and the alerts.
+// askPrometheus has Prometheus scrape a cluster, and runs every query of the dashboard and the alerts.
 func askPrometheus(t *testing.T, c *testCluster, nodes []string) {
 	program, err := exec.LookPath("prometheus")
 	if err != nil {
@@ -191,7 +191,7 @@ func askPrometheus(t *testing.T, c *testCluster, nodes []string) {
 	ask := func(query string) string {
 		return fetchText(c.client, "http://"+listen+"/api/v1/query?query="+url.QueryEscape(query))
 	}
-	const twice = `count(rate(process_cpu_seconds_total[30s])) == 4` // each process was scraped
+	const twice = `count(rate(process_cpu_seconds_total[30s])) == 4` // each process was scraped at least twice
 	for end := time.Now().Add(patience); !strings.Contains(ask(twice), `"value"`); time.Sleep(200 * time.Millisecond) {
 		if time.Now().After(end) {
 			said, _ := os.ReadFile(log.Name())

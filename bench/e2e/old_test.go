@@ -11,7 +11,7 @@ import (
 	"tandem/bench/cluster"
 )
 
-// copyFolder copies the data folder of process i as it is, and returns where to.
+// copyFolder copies the data directory of process i, and returns the path of the copy.
 func (c *testCluster) copyFolder(i int) string {
 	c.t.Helper()
 	to := filepath.Join(c.t.TempDir(), "copy")
@@ -21,7 +21,7 @@ func (c *testCluster) copyFolder(i int) string {
 	return to
 }
 
-// putFolderBack puts a copy in the place of the data folder of process i.
+// putFolderBack replaces the data directory of process i with a copy.
 func (c *testCluster) putFolderBack(i int, from string) {
 	c.t.Helper()
 	folder := filepath.Join(c.plan.Dir, c.plan.Names[i])
@@ -33,8 +33,8 @@ func (c *testCluster) putFolderBack(i int, from string) {
 	}
 }
 
-// A folder that is put back to what it was before its last start is known for that, and set aside: nothing that was
-// acknowledged since is lost, in a start of all nodes after a power cut either.
+// A data directory that is restored to its state before the last start is detected and set aside. No write acknowledged
+// since then is lost, even when all nodes restart together, as after a power cut.
 func TestAnOldCopyOfAFolderIsSetAside(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
@@ -63,14 +63,14 @@ func TestAnOldCopyOfAFolderIsSetAside(t *testing.T) {
 	}
 }
 
-// A copy that was made while its process ran has the number of the newest start. It is found out by what it lacks, of
-// Raft's log or of a shard, by the nodes that are there to be asked.
+// A copy taken from a running node has the latest start number. The reachable nodes detect it by what is missing from
+// its Raft log or from a shard.
 func TestACopyOfARunningFolderIsFoundOut(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	users := createMany(t, c, 0, 200)
 	node := c.processes[0].Cmd.Process
-	if err := node.Signal(syscall.SIGSTOP); err != nil { // so that the copy is of one moment
+	if err := node.Signal(syscall.SIGSTOP); err != nil { // so that the copy is consistent
 		t.Fatal(err)
 	}
 	old := c.copyFolder(0)
@@ -79,14 +79,14 @@ func TestACopyOfARunningFolderIsFoundOut(t *testing.T) {
 	}
 	users = append(users, createMany(t, c, 200, 200)...)
 	c.settle()
-	c.kill(1) // and all are killed, with views decided since the copy was made
+	c.kill(1) // causes view changes that the copy has not seen
 	c.start(1)
 	c.settle()
 	for i := range 3 {
 		c.kill(i)
 	}
 	c.putFolderBack(0, old)
-	for _, i := range []int{1, 2} { // they are there to be asked
+	for _, i := range []int{1, 2} { // these must be reachable when db-0 starts
 		c.relaunch(i)
 	}
 	c.await(1)
@@ -96,9 +96,9 @@ func TestACopyOfARunningFolderIsFoundOut(t *testing.T) {
 	c.allThere(t, users)
 }
 
-// A node once starts in an empty folder, as one whose volume was not mounted, and that store takes the place of the one
-// before. When the former folder is back its store is none of the cluster's any more: it serves nothing, says so in its
-// log, its STATUS and its health, and what to do. Its folder moved away, the node takes part again.
+// A node starts once with an empty directory, as if its volume were not mounted, and the new store replaces the old
+// one. When the old directory returns, its store no longer belongs to the cluster. The node serves nothing, and reports
+// the problem and the remedy in its log, STATUS and health check. Once the directory is moved away, the node rejoins.
 func TestAReplacedStoreThatComesBack(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)

@@ -20,10 +20,10 @@ import (
 	"tandem/bench/workload"
 )
 
-// pipeSize is that of the pipes that these tests read no more: the smallest there is.
+// pipeSize is the capacity of the pipes that these tests leave unread: the smallest possible.
 const pipeSize = 4096
 
-// fullPipe returns the ends of a pipe that takes nothing more until it is read.
+// fullPipe returns the ends of a full pipe. Writes block until it is read.
 func fullPipe(t *testing.T) (reader, writer *os.File) {
 	t.Helper()
 	ends := [2]int{}
@@ -40,7 +40,7 @@ func fullPipe(t *testing.T) (reader, writer *os.File) {
 	return os.NewFile(uintptr(ends[0]), "reader"), os.NewFile(uintptr(ends[1]), "writer")
 }
 
-// startInto starts process i of the cluster again, with its output going to a file of the test.
+// startInto restarts process i of the cluster with its output redirected to a file.
 func (c *testCluster) startInto(i int, output *os.File) {
 	c.t.Helper()
 	argv := cluster.Commands(c.plan)[i]
@@ -59,7 +59,7 @@ func (c *testCluster) startInto(i int, output *os.File) {
 	c.processes[i] = p
 }
 
-// leave ends process i as an operator does, and holds that it ends well.
+// leave stops process i with SIGTERM, and checks that it exits successfully.
 func (c *testCluster) leave(i int) {
 	c.t.Helper()
 	p := c.processes[i]
@@ -76,7 +76,7 @@ func (c *testCluster) leave(i int) {
 	}
 }
 
-// load.Fill creates some users of every shard, and returns a look at all of them.
+// fillUsers creates n users across the shards, and returns a function that checks that all of them can be read.
 func (c *testCluster) fillUsers(n int) func() {
 	c.t.Helper()
 	for i := range n {
@@ -90,8 +90,8 @@ func (c *testCluster) fillUsers(n int) func() {
 	}
 }
 
-// TestALogThatNobodyReads: the pipe to which a node and the gateway write their log is full from the start. They start,
-// serve all users and stop in order all the same, and what they have said is there for who reads it later.
+// TestALogThatNobodyReads has a node and the gateway log to pipes that are full from the start. They still start, serve
+// all users and shut down gracefully, and their log lines can be read later.
 func TestALogThatNobodyReads(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
@@ -126,7 +126,7 @@ func TestALogThatNobodyReads(t *testing.T) {
 	}
 }
 
-// TestALogThatNobodyReadsHoldsUpNoStop: the last words get a moment, not for ever.
+// TestALogThatNobodyReadsHoldsUpNoStop checks that a stopping process waits only briefly to write its last log lines.
 func TestALogThatNobodyReadsHoldsUpNoStop(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
@@ -140,7 +140,7 @@ func TestALogThatNobodyReadsHoldsUpNoStop(t *testing.T) {
 	}
 }
 
-// TestALogWhoseReaderIsGone: node and gateway go on, and say how many lines could not be written.
+// TestALogWhoseReaderIsGone checks that a node and the gateway keep running, and report how many lines they dropped.
 func TestALogWhoseReaderIsGone(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
@@ -173,7 +173,7 @@ func TestALogWhoseReaderIsGone(t *testing.T) {
 	c.leave(0)
 }
 
-// TestLastWords: what ends a process at its start is said before it ends.
+// TestLastWords checks that a process that fails at startup prints the reason before it exits.
 func TestLastWords(t *testing.T) {
 	t.Parallel()
 	if err := buildAll(); err != nil {
@@ -196,8 +196,7 @@ func TestLastWords(t *testing.T) {
 	}
 }
 
-// TestALogOnATerminal: a process in the background of a terminal that stops whoever writes to it from there is not
-// stopped.
+// TestALogOnATerminal checks that a background process is not suspended when it logs to a terminal with TOSTOP set.
 func TestALogOnATerminal(t *testing.T) {
 	t.Parallel()
 	if err := buildAll(); err != nil {
@@ -207,7 +206,7 @@ func TestALogOnATerminal(t *testing.T) {
 	defer master.Close()
 	go func() { _, _ = io.Copy(io.Discard, master) }()
 	address := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
-	// The shell with job control puts the gateway into the background, and stays until its own input ends.
+	// The shell enables job control, runs the gateway in the background, and stays until its own input is closed.
 	shell := exec.Command("sh", "-c", `set -m; "$0" "$@" & cat >/dev/null; kill -9 $!`,
 		filepath.Join(binaries, "gateway"), "--listen", address,
 		"--nodes", "db-0=127.0.0.1:1,db-1=127.0.0.1:2,db-2=127.0.0.1:3")
@@ -238,7 +237,7 @@ func TestALogOnATerminal(t *testing.T) {
 	}
 }
 
-// openTerminal makes a terminal that stops those in the background who write to it, and returns its ends.
+// openTerminal returns both ends of a new pseudo-terminal that suspends background processes that write to it.
 func openTerminal(t *testing.T) (master, terminal *os.File) {
 	t.Helper()
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)

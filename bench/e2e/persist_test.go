@@ -10,8 +10,8 @@ import (
 	"tandem/bench/workload"
 )
 
-// A load is there to make users: one whose create failed is created again, and may turn out to have been created at the
-// first try.
+// The load phase must create every user, so a failed create is retried. The retry may find that the first attempt was
+// applied.
 func TestLoadIsTriedAgain(t *testing.T) {
 	creates := 0
 	store := &fakeStore{spoil: func(_ *fakeStore, _ int, r *http.Request) string {

@@ -20,11 +20,11 @@ import (
 	"tandem/bench/workload"
 )
 
-// newMarker returns a random text that occurs nowhere else.
+// newMarker returns a random string that occurs nowhere else.
 func newMarker() string { return rand.Text() + rand.Text() }
 
-// unzstd returns the contents of all Zstandard frames in a file. RocksDB stores each block of its last level as one.
-// The other levels have LZ4, which keeps the first occurrence of a random text as it is.
+// unzstd returns the contents of all Zstandard frames in a file. RocksDB stores each block of its last level as one
+// frame. The other levels use LZ4, which leaves the first occurrence of a random string unchanged.
 func unzstd(t *testing.T, content []byte) []byte {
 	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
 	if err != nil {
@@ -35,7 +35,7 @@ func unzstd(t *testing.T, content []byte) []byte {
 	magic, plain := []byte{0x28, 0xb5, 0x2f, 0xfd}, bytes.Buffer{}
 	for at := bytes.Index(content, magic); at >= 0; at = bytes.Index(content, magic) {
 		if decoder.Reset(bytes.NewReader(content[at:])) == nil {
-			_, _ = io.Copy(&plain, decoder) // it ends with an error at the bytes behind the frame
+			_, _ = io.Copy(&plain, decoder) // fails at the bytes after the frame, which is expected
 		}
 		content = content[at+1:]
 	}
@@ -43,8 +43,8 @@ func unzstd(t *testing.T, content []byte) []byte {
 	return plain.Bytes()
 }
 
-// whereIs returns the kinds of file below a directory that have any third of a marker: their extensions, with "+zstd"
-// where it had to be decompressed.
+// whereIs returns the extensions of the files under dir that contain any third of marker. An extension has the suffix
+// "+zstd" if the match was in compressed data.
 func whereIs(t *testing.T, dir, marker string) (kinds []string) {
 	t.Helper()
 	has := func(content []byte) bool {
@@ -71,7 +71,7 @@ func whereIs(t *testing.T, dir, marker string) (kinds []string) {
 func (c *testCluster) purge() (int, string) {
 	c.t.Helper()
 	command := exec.Command(filepath.Join(binaries, "gateway"), "purge", "--gateway", "http://"+c.plan.HTTP, "-o", "json")
-	out, _ := command.Output() // its exit code is what counts
+	out, _ := command.Output() // only the exit code matters
 
 	var result struct {
 		Nodes []struct {
@@ -100,14 +100,15 @@ func (c *testCluster) writeMarked(want int, method, prefix, name, email string) 
 func (c *testCluster) deleteMarked(prefix string) {
 	c.t.Helper()
 	for i := range markedUsers {
-		// 404 follows a 503 of a delete that was done.
+		// A retry gets 404 if the attempt that got 503 was applied.
 		if got, err := c.insist(204, "DELETE", fmt.Sprint("/api/user/", prefix, i), ""); err != nil && got.status != 404 {
 			c.t.Fatal(err)
 		}
 	}
 }
 
-// lose kills a node and waits until the others serve without it: a patient gateway would be slow to retry.
+// lose kills a node and waits until the others serve without it, because a gateway with patientSettings would be slow
+// to retry.
 func (c *testCluster) lose(i int) {
 	c.t.Helper()
 	c.kill(i)
@@ -123,8 +124,8 @@ func (c *testCluster) lose(i int) {
 	}
 }
 
-// restartWithOldLog restarts all nodes, which moves their users into table files, and lets them prune their WALs at
-// once, so that a replica that is lost afterwards needs a snapshot.
+// restartWithOldLog restarts all nodes, which flushes their users to table files. It backdates the WAL segments so that
+// they are pruned immediately, and a replica that is lost afterwards needs a snapshot.
 func (c *testCluster) restartWithOldLog() {
 	c.t.Helper()
 	for i := range c.plan.Nodes {
@@ -194,7 +195,8 @@ func TestPurgeRemovesDeletedUsersFromEveryFile(t *testing.T) {
 			case <-stop:
 				return
 			case <-time.After(20 * time.Millisecond):
-				_, _ = c.ask("POST", "/api/user", userJSON(workload.User{ID: fmt.Sprint("load", i), Name: "n", Email: "e", Group: 1})) // only load
+				// This is only background load, so the result does not matter.
+				_, _ = c.ask("POST", "/api/user", userJSON(workload.User{ID: fmt.Sprint("load", i), Name: "n", Email: "e", Group: 1}))
 			}
 		}
 	}()
@@ -214,7 +216,7 @@ func TestPurgeRemovesDeletedUsersFromEveryFile(t *testing.T) {
 		t.Errorf("the search does not see into compressed tables: a live user is only in %v", found)
 	}
 
-	// The log that the purge left is whole: a restart finds no corruption and every user.
+	// The purge left the WAL intact: a restart finds every user and no corruption.
 	c.kill(0)
 	c.start(0)
 	c.settle()
@@ -230,7 +232,7 @@ func TestPurgeRemovesDeletedUsersFromEveryFile(t *testing.T) {
 	}
 }
 
-// A node that is down is reported, and the others drop the log that they keep for it.
+// A node that is down is reported, and the others drop the WAL that they were retaining for it.
 func TestPurgeReportsWhatItCannotReach(t *testing.T) {
 	t.Parallel()
 	c := startPatient(t, 3)
@@ -259,7 +261,7 @@ func TestPurgeReportsWhatItCannotReach(t *testing.T) {
 		}
 	}
 
-	// The deletes reach it all the same, by snapshots.
+	// The deletes still reach db-2, through snapshots.
 	c.start(2)
 	c.settle()
 	if got := c.eventually(200, "GET", "/api/user?limit=100", ""); strings.Contains(got.body, "gone") {

@@ -24,7 +24,7 @@ func readManual(t *testing.T, pages ...string) string {
 	return all
 }
 
-// TestREADMEExamples runs those that ask a running cluster by REST, in order and as they stand but for the addresses.
+// TestREADMEExamples runs the documented examples that use the REST API, in order, changing only their addresses.
 func TestREADMEExamples(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("curl"); err != nil {
@@ -57,11 +57,11 @@ func TestREADMEExamples(t *testing.T) {
 	}
 }
 
-// varying matches what "gateway status" says that is of one run: times, ports, space, builds, the number of users,
-// how many shards changed at once, and how far the scrubber is.
+// varying matches the parts of the "gateway status" output that differ between runs: times, ports, disk space, builds,
+// the number of users, the number of shards that changed together, and the scrubber's progress.
 var varying = regexp.MustCompile(`\d+ shards, different.*|\d{4}-\S+ \S+|:\d+\)|\d+ users|[\d.]+ GiB.*|(handed|took|db-1:) \d+ shards?`)
 
-// statusLines returns the lines of a status without what varies, nor the widths of columns.
+// statusLines returns the lines of a status without the varying parts and the column padding.
 func statusLines(status string) (lines []string) {
 	for line := range strings.Lines(varying.ReplaceAllString(status, "")) {
 		lines = append(lines, strings.Join(strings.Fields(strings.TrimSuffix(line, "…\n")), " "))
@@ -69,7 +69,7 @@ func statusLines(status string) (lines []string) {
 	return lines
 }
 
-// TestREADMEStatus: a cluster whose db-1 is down says each line that docs/operations.md shows.
+// TestREADMEStatus checks that the status of a cluster with db-1 down has every line that docs/operations.md shows.
 func TestREADMEStatus(t *testing.T) {
 	t.Parallel()
 	shown := regexp.MustCompile("(?s)```text\n(DEGRADED.*?)```").FindStringSubmatch(readManual(t, "docs/operations.md"))

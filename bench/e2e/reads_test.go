@@ -12,7 +12,7 @@ import (
 	"tandem/bench/workload"
 )
 
-// largeUsers returns users of whose data a node's cache holds only a part.
+// largeUsers returns users that are too large to all fit in a node's cache.
 func largeUsers(n int) []workload.User {
 	chance, users := rand.New(rand.NewPCG(1, 2)), make([]workload.User, n)
 	for i := range users {
@@ -25,7 +25,7 @@ func largeUsers(n int) []workload.User {
 	return users
 }
 
-// spoilReads lets reads of the nodes' tables fail by a rule.
+// spoilReads applies a fault rule to reads of the nodes' table files.
 func (c *testCluster) spoilReads(nodes []string, r cluster.Rule) {
 	c.t.Helper()
 	r.Ops, r.Files = cluster.OpsRead, cluster.FilesTable
@@ -36,8 +36,8 @@ func (c *testCluster) spoilReads(nodes []string, r cluster.Rule) {
 	}
 }
 
-// ledBy returns how many shards a node leads, how many backups are in sync, and the sum of all epochs, which grows with
-// each change of a view.
+// ledBy returns the number of shards that a node leads, the number of backups in sync, and the sum of all epochs, which
+// grows with every view change.
 func (c *testCluster) ledBy(name string) (leads, inSync int, epochs uint64) {
 	views, _ := cluster.AskSync(c.plan.Addrs[1])
 	for _, v := range views {
@@ -52,8 +52,8 @@ func (c *testCluster) ledBy(name string) (leads, inSync int, epochs uint64) {
 	return leads, inSync, epochs
 }
 
-// Slow reads of files on all nodes change no view. When they hang or fail on one node, the other replicas lead its
-// shards, and all stay in sync; once its disk is well it leads again.
+// Slow file reads on all nodes cause no view change. If reads hang or fail on one node, the other replicas take over
+// its shards and all stay in sync. Once its disk recovers, the node leads again.
 func TestDisksThatDoNotGiveBackWhatTheyHave(t *testing.T) {
 	t.Parallel()
 	plan := planTest(t, 3)
@@ -71,7 +71,7 @@ func TestDisksThatDoNotGiveBackWhatTheyHave(t *testing.T) {
 	for i := range plan.Names {
 		c.kill(i)
 	}
-	for i := range plan.Names { // which makes files of what was in the WAL
+	for i := range plan.Names { // a restart flushes the WAL to table files
 		c.relaunch(i)
 	}
 	for i := range plan.Names {

@@ -15,7 +15,7 @@ import (
 	"tandem/bench/workload"
 )
 
-// epochsOf returns the epochs of all shards as a node knows them, added up, and how many of the shards are in sync.
+// epochsOf returns the sum of all shards' epochs as a node knows them, and the number of shards in sync.
 func epochsOf(t *testing.T, c *testCluster, node int) (epochs uint64, inSync int) {
 	t.Helper()
 	var views []struct {
@@ -38,8 +38,8 @@ func epochsOf(t *testing.T, c *testCluster, node int) (epochs uint64, inSync int
 	return epochs, inSync
 }
 
-// fillAnew creates users, takes the first node's folder away, and lets the node be filled again once slow has slowed that
-// down. The views may change so many times a shard until it is in sync.
+// fillAnew creates users, deletes the first node's data directory, calls slow to throttle the rebuild, and restarts the
+// node. Until it is in sync, there may be at most changes view changes per shard.
 func (c *testCluster) fillAnew(t *testing.T, users []workload.User, changes int, slow func()) {
 	t.Helper()
 	c.createAll(t, users)
@@ -49,7 +49,7 @@ func (c *testCluster) fillAnew(t *testing.T, users []workload.User, changes int,
 		t.Fatal(err)
 	}
 	slow()
-	time.Sleep(time.Second) // its neighbours go on alone
+	time.Sleep(time.Second) // its neighbours continue without a backup
 	before, _ := epochsOf(t, c, 1)
 	c.start(0)
 	began := time.Now()
@@ -61,8 +61,9 @@ func (c *testCluster) fillAnew(t *testing.T, users []workload.User, changes int,
 	}
 }
 
-// A node that lost its folder is filled though its disk takes longer than its neighbours send: they send what it has
-// room for. Nobody takes that for a failure: the views change no more often than it takes to let it in.
+// A node that lost its data directory is rebuilt even if its disk is slower than its neighbours can send, because they
+// send only what it has room for. The slowness is not treated as a failure: the only view changes are those needed for
+// the node to rejoin.
 func TestASlowDiskIsFilled(t *testing.T) {
 	t.Parallel()
 	c, control := startOverShims(t)
@@ -80,8 +81,8 @@ func TestASlowDiskIsFilled(t *testing.T) {
 	c.readAll(t, users)
 }
 
-// slowLink returns the address of a proxy: what comes by it to target shares a link of rate bytes/s, which is as quick
-// as can be while that is 0.
+// slowLink returns the address of a proxy to target. All traffic towards target shares a link of rate bytes/s; a rate
+// of 0 means unlimited.
 func slowLink(t *testing.T, target string, rate *atomic.Int64) string {
 	t.Helper()
 	listen, err := net.Listen("tcp", "127.0.0.1:0")
@@ -124,8 +125,8 @@ func slowLink(t *testing.T, target string, rate *atomic.Int64) string {
 	return listen.Addr().String()
 }
 
-// A node that lost its folder is filled by a link that takes long for what may be under way of a repair at once. No
-// connection breaks for that, so the views change no more often than it takes to let the node in.
+// A node that lost its data directory is rebuilt over a link that is slow to carry the data that a repair may have in
+// flight. No connection breaks because of that, so the only view changes are those needed for the node to rejoin.
 func TestASlowLinkIsEnoughToFill(t *testing.T) {
 	t.Parallel()
 	plan, rate := planTest(t, 3), &atomic.Int64{}

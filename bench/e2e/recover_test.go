@@ -45,7 +45,7 @@ func (c *testCluster) dataDirs(nodes ...int) []string {
 	return some
 }
 
-// nodeCommand runs the node program, and checks its exit code and that it prints some words.
+// nodeCommand runs the node program, and checks its exit code and that its output contains all words.
 func nodeCommand(t *testing.T, args []string, code int, words ...string) string {
 	t.Helper()
 	command := exec.Command(filepath.Join(binaries, "node"), args...)
@@ -61,7 +61,7 @@ func recoverArgs(dirs []string, flags ...string) []string {
 	return append(append([]string{"recover"}, flags...), dirs...)
 }
 
-// advises waits until "gateway status" prints some words.
+// advises waits until the output of "gateway status" contains all words.
 func (c *testCluster) advises(words ...string) {
 	c.t.Helper()
 	awaitText(c.t, "gateway status", func() (string, error) {
@@ -70,7 +70,7 @@ func (c *testCluster) advises(words ...string) {
 	}, words...)
 }
 
-// killNodes kills all nodes at once, so that none takes over from another.
+// killNodes kills all nodes simultaneously, so that none takes over from another.
 func (c *testCluster) killNodes() {
 	c.t.Helper()
 	for _, node := range c.processes[:c.plan.Nodes] {
@@ -91,7 +91,7 @@ func (c *testCluster) launchNodes() {
 	}
 }
 
-// wipe removes the data directory of a node that does not run.
+// wipe removes the data directory of a stopped node.
 func (c *testCluster) wipe(i int) {
 	c.t.Helper()
 	if err := os.RemoveAll(c.dataDirs()[i]); err != nil {
@@ -110,7 +110,7 @@ func (c *testCluster) coldCopy(i int) string {
 	return copied
 }
 
-// restore kills all nodes, and puts the copies in the place of their directories.
+// restore kills all nodes, and replaces their data directories with the copies.
 func (c *testCluster) restore(copies []string) {
 	c.t.Helper()
 	c.killNodes()
@@ -119,7 +119,7 @@ func (c *testCluster) restore(copies []string) {
 	}
 }
 
-// retag writes a user again with the same content, and returns its new tag.
+// retag rewrites a user with the same content, and returns its new ETag.
 func (c *testCluster) retag(u workload.User) string {
 	c.t.Helper()
 	return c.eventually(200, "PUT", "/api/user", userJSON(u)).header.Get("ETag")
@@ -148,8 +148,8 @@ func checksums(t *testing.T, dirs []string) map[string][32]byte {
 	return sums
 }
 
-// TestRecoverAfterAFailedStart restores copies that were taken in turn, starts them, and follows the advice. The
-// gateway keeps running throughout.
+// TestRecoverAfterAFailedStart restores copies that were taken one after another, starts the nodes, and follows the
+// advice. The gateway keeps running throughout.
 func TestRecoverAfterAFailedStart(t *testing.T) {
 	t.Parallel()
 	c := startSmall(t, 3)
@@ -193,8 +193,8 @@ func TestRecoverAfterAFailedStart(t *testing.T) {
 	}
 }
 
-// TestRecoverFiveNodes has writes between the copies, so each pair has one replica behind. The same copies are then
-// recovered a second time, without those of two nodes.
+// TestRecoverFiveNodes writes between taking the copies, so one replica of each pair is behind. It then recovers from
+// the same copies a second time, leaving out those of two nodes.
 func TestRecoverFiveNodes(t *testing.T) {
 	t.Parallel()
 	c := startSmall(t, 5)
@@ -227,7 +227,7 @@ func TestRecoverFiveNodes(t *testing.T) {
 	}
 }
 
-// inCopies returns the users that the copies of some nodes have, if node i was copied after batch i was created.
+// inCopies returns the users in the copies of the given nodes, assuming node i was copied after batch i was created.
 func (c *testCluster) inCopies(batches [][]workload.User, nodes []int) []workload.User {
 	l := shard.Layout{Nodes: c.plan.Nodes, Shards: c.plan.Shards}
 
@@ -245,8 +245,8 @@ func (c *testCluster) inCopies(batches [][]workload.User, nodes []int) []workloa
 	return users
 }
 
-// TestRecoverKilledNodes: the last writes are only in the WAL of two nodes, the third is behind, and the recovery is
-// itself killed at several points.
+// TestRecoverKilledNodes recovers a cluster whose last writes are only in the WALs of two nodes, while the third is
+// behind. The recovery itself is killed at several points.
 func TestRecoverKilledNodes(t *testing.T) {
 	t.Parallel()
 	c := startSmall(t, 3)
@@ -291,15 +291,15 @@ func TestRecoverKilledNodes(t *testing.T) {
 	c.allThere(t, users)
 }
 
-// TestRecoverVerifiesCopies: a copy with a flipped bit does not win and is refilled, and a shard without a complete copy
-// is given up only on request.
+// TestRecoverVerifiesCopies checks that a copy with a flipped bit is not chosen and is rebuilt, and that a shard
+// without a complete copy is given up only on request.
 func TestRecoverVerifiesCopies(t *testing.T) {
 	t.Parallel()
 	c := startSmall(t, 3)
 	users := createMany(t, c, 0, 120)
 	c.settle()
 	c.killNodes()
-	c.launchNodes() // which moves the WAL into table files
+	c.launchNodes() // a restart flushes the WAL to table files
 	c.settle()
 	c.killNodes()
 
@@ -313,7 +313,7 @@ func TestRecoverVerifiesCopies(t *testing.T) {
 	c.allThere(t, users)
 }
 
-// TestRecoverPastACorruptWAL: the newest copy has lost its WAL, so the recovery must go back to the older ones.
+// TestRecoverPastACorruptWAL removes the WAL of the newest copy, so the recovery must fall back to the older ones.
 func TestRecoverPastACorruptWAL(t *testing.T) {
 	t.Parallel()
 	c := startSmall(t, 3)
@@ -326,7 +326,7 @@ func TestRecoverPastACorruptWAL(t *testing.T) {
 	createMany(t, c, 100, 40)
 	c.settle()
 	c.stop(2)
-	c.start(2) // which moves the WAL into table files
+	c.start(2) // a restart flushes the WAL to table files
 	c.settle()
 
 	c.restore(older)
@@ -341,7 +341,8 @@ func TestRecoverPastACorruptWAL(t *testing.T) {
 	c.allThere(t, users)
 }
 
-// TestANewClusterRepeatsNoTag: the gateway keeps running while its cluster is founded again, with the same first write.
+// TestANewClusterRepeatsNoTag recreates a cluster behind a running gateway and repeats the first write, which must get
+// a different ETag.
 func TestANewClusterRepeatsNoTag(t *testing.T) {
 	t.Parallel()
 	c := startSmall(t, 3)
@@ -359,7 +360,7 @@ func TestANewClusterRepeatsNoTag(t *testing.T) {
 	tag := c.eventually(200, "GET", path, "", "If-None-Match", old).header.Get("ETag")
 	c.eventually(412, "DELETE", path, "", "If-Match", old)
 
-	// The suffix outlives the founders' stores.
+	// The ETag suffix outlives the stores that founded the cluster.
 	c.settle()
 	c.kill(0)
 	c.wipe(0)

@@ -36,7 +36,7 @@ func startSurveyed(t *testing.T, bin string) surveyed {
 		}
 	})
 
-	// By a variable, which a release without metrics of nodes ignores.
+	// The metrics port is set through the environment, which a release without node metrics ignores.
 	start := commandOf(bin, "bench cluster", "--detach", "--dir", dir, "--port", strconv.Itoa(port), "--http", address(3))
 	start.Env = slices.Concat(os.Environ(), patientSettings, []string{"TANDEM_BENCH_METRICS_PORT=" + strconv.Itoa(port+4)})
 	if out, err := start.CombinedOutput(); err != nil {
@@ -96,7 +96,7 @@ func sendSurveyed(method, url, header, body string) surveyedResponse {
 	}
 	defer response.Body.Close()
 
-	text, _ := io.ReadAll(response.Body) // a body that is cut off offers no fields
+	text, _ := io.ReadAll(response.Body) // a truncated body contributes no fields
 	return surveyedResponse{response.StatusCode, response.Header, text}
 }
 
@@ -105,8 +105,8 @@ func surveyedUser(id string) string {
 	return userJSON(workload.User{ID: id, Name: "Ada", Email: "ada@example.org", Group: 1})
 }
 
-// exchanges are the requests of a survey, in order, and the status by which a build shows that it offers each. They
-// leave no user behind. Add to them when a release has a new route; the lists depend on those that are here.
+// exchanges are the requests of a survey, in order, each with the status that shows that a build supports it. They
+// leave no user behind. Add entries when a release has a new route; the recorded lists depend on the existing ones.
 var exchanges = []struct {
 	method, path, header, body string
 	status                     int
@@ -152,10 +152,10 @@ var exchanges = []struct {
 	{"HEAD", "/metrics", "", "", 200},
 }
 
-// transportHeaders depend on how a response is sent, and are no promise.
+// transportHeaders depend on how a response is sent, and are not part of the interface.
 var transportHeaders = []string{"Connection", "Content-Length", "Date"}
 
-// addExchanges adds the requests that get their status, and the headers and fields of their responses.
+// addExchanges adds the requests that get their expected status, and the headers and fields of their responses.
 func addExchanges(found offers, c surveyed) {
 	for _, e := range exchanges {
 		response := sendSurveyed(e.method, c.gateway+e.path, e.header, e.body)
@@ -284,7 +284,7 @@ var (
 	metricLabel = regexp.MustCompile(`(\w+)="((?:[^"\\]|\\.)*)"`)
 )
 
-// enumeratedLabels are the labels whose values alerts and dashboards select by. Those of others vary by cluster.
+// enumeratedLabels are the labels whose values alerts and dashboards select on. Other labels' values vary by cluster.
 var enumeratedLabels = []string{"operation", "reason", "check", "size", "limit", "state", "stage", "role"}
 
 // addMetrics adds a program's metrics with their types and labels.

@@ -20,7 +20,7 @@ var (
 
 // surveyCommands returns the commands of a build, their flags, and the environment variable of each flag.
 func surveyCommands(t *testing.T, source, bin string) offers {
-	// --help does not list the subcommands of node and gateway, but their page does. The first release had none.
+	// --help does not list the subcommands of node and gateway, but docs/settings.md does. The first release had none.
 	page, err := os.ReadFile(filepath.Join(source, "docs", "settings.md"))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		t.Fatal(err)
@@ -71,7 +71,7 @@ func commandOf(bin, command string, args ...string) *exec.Cmd {
 
 var flagLine = regexp.MustCompile(`^flag ([a-z][a-z -]*?) (--[a-z-]+)(?: \$([A-Z_]+))?$`)
 
-// isHiddenFlag tells whether a line names a flag, or a flag's variable, that is accepted although --help omits it.
+// isHiddenFlag reports whether a line names a flag, or a flag's variable, that is accepted although --help omits it.
 func isHiddenFlag(bin, line string) bool {
 	m := flagLine.FindStringSubmatch(line)
 	if m == nil {
@@ -82,7 +82,7 @@ func isHiddenFlag(bin, line string) bool {
 	if variable == "" {
 		out, err := commandOf(bin, command, name+"=1", "--help").CombinedOutput()
 
-		// If 1 is not a valid value, the error names the flag, and an alias by its current name.
+		// If 1 is not a valid value, the error names the flag. For an alias, it gives the flag's current name.
 		return err == nil || regexp.MustCompile(`error: --[a-z-]+: `).Match(out)
 	}
 

@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// What a release offered must keep working. testdata/released has a list for each release, with a line for each thing
-// that it offered first; this build must offer every line that withdrawn.txt does not excuse. CONTRIBUTING.md
-// ("Releases") says how a list is made.
+// Everything that a release offered must keep working. testdata/released has a list for each release, with one line for
+// each feature that the release introduced. This build must offer every line that is not in withdrawn.txt.
+// CONTRIBUTING.md ("Releases") explains how to record a list.
 
 var recordRelease = flag.String("released.record", "",
 	"the commit whose list of interfaces TestRecordRelease writes; make build-release must have built it")
@@ -107,7 +107,8 @@ func TestRecordRelease(t *testing.T) {
 	}
 	bin := filepath.Join(source, "bin")
 
-	// Only what is there in several surveys counts: a passing state, such as a node that is not ready, is no promise.
+	// Record only what appears in every survey: a transient state, such as a node that is not ready, is not part of the
+	// interface.
 	running := startSurveyed(t, bin)
 	time.Sleep(3 * time.Second)
 	offered := surveyCluster(t, running)

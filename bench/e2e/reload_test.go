@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// TestSettingsAreReadAnew by both programs at SIGHUP: what can be taken counts at once, what cannot is named, and a file
-// that is wrong changes nothing.
+// TestSettingsAreReadAnew checks that both programs reload their settings on SIGHUP. Reloadable settings take effect
+// immediately, those that need a restart are logged, and an invalid file changes nothing.
 func TestSettingsAreReadAnew(t *testing.T) {
 	if err := buildAll(); err != nil {
 		t.Fatal(err)
@@ -68,8 +68,8 @@ func TestSettingsAreReadAnew(t *testing.T) {
 	}
 }
 
-// TestSIGHUPEndsNoStart: it may come while a program still reads its settings; here it waits for them, at a pipe, which it
-// then refuses.
+// TestSIGHUPEndsNoStart checks that SIGHUP does not kill a program that is still reading its settings. The settings
+// file is a FIFO, so the program blocks opening it, and then rejects it.
 func TestSIGHUPEndsNoStart(t *testing.T) {
 	if err := buildAll(); err != nil {
 		t.Fatal(err)
@@ -85,11 +85,11 @@ func TestSIGHUPEndsNoStart(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer func() { _ = command.Process.Kill() }()
-		awaitText(t, program, func() (string, error) { // what its threads wait for in the kernel
+		awaitText(t, program, func() (string, error) { // returns where its threads are blocked in the kernel
 			tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/wchan", command.Process.Pid))
 			waits := ""
 			for _, task := range tasks {
-				text, _ := os.ReadFile(task) // a thread may end
+				text, _ := os.ReadFile(task) // the thread may have exited
 				waits += string(text) + " "
 			}
 			return waits, err
@@ -97,7 +97,7 @@ func TestSIGHUPEndsNoStart(t *testing.T) {
 		if err := command.Process.Signal(syscall.SIGHUP); err != nil {
 			t.Fatal(err)
 		}
-		writer, err := os.OpenFile(pipe, os.O_RDWR, 0) // which waits for no reader
+		writer, err := os.OpenFile(pipe, os.O_RDWR, 0) // O_RDWR does not wait for a reader
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -108,7 +108,7 @@ func TestSIGHUPEndsNoStart(t *testing.T) {
 	}
 }
 
-// TestAGatewayTakesOriginsWhileItServes, for requests by connections that stand, too.
+// TestAGatewayTakesOriginsWhileItServes checks that reloaded CORS origins also apply to existing connections.
 func TestAGatewayTakesOriginsWhileItServes(t *testing.T) {
 	if err := buildAll(); err != nil {
 		t.Fatal(err)

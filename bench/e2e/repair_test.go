@@ -15,7 +15,7 @@ import (
 	"tandem/shard"
 )
 
-// createMany creates users through REST, each until it is acknowledged.
+// createMany creates users through REST, retrying each until it is acknowledged.
 func createMany(t *testing.T, c *testCluster, first, n int) []workload.User {
 	t.Helper()
 	users := make([]workload.User, n)
@@ -26,7 +26,7 @@ func createMany(t *testing.T, c *testCluster, first, n int) []workload.User {
 	return users
 }
 
-// allThere holds that every user is read as it was written, and that both replicas of every shard are equal.
+// allThere checks that every user reads back as written, and that both replicas of every shard are equal.
 func (c *testCluster) allThere(t *testing.T, users []workload.User) {
 	t.Helper()
 	c.readAll(t, users)
@@ -54,13 +54,13 @@ func digestOf(c *testCluster, node, s int) (string, error) {
 	return digest, nil
 }
 
-// A node whose folder is lost comes back under its name with an empty one, takes the place of the lost store, and is
-// filled again.
+// A node that lost its data directory restarts under the same name with an empty one. The new store replaces the lost
+// one and is rebuilt.
 func TestAWipedNodeIsFilledAgain(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	users := createMany(t, c, 0, 300)
-	c.settle() // on a machine that is busy a backup may have been lost meanwhile
+	c.settle() // on a busy machine a backup may have fallen out of sync by now
 	c.kill(1)
 	if err := os.RemoveAll(filepath.Join(c.plan.Dir, "db-1")); err != nil {
 		t.Fatal(err)
@@ -70,14 +70,14 @@ func TestAWipedNodeIsFilledAgain(t *testing.T) {
 	users = append(users, createMany(t, c, 400, 100)...)
 	c.settle()
 	c.allThere(t, users)
-	c.kill(0) // what it was filled with is as good as the first copy
+	c.kill(0) // the rebuilt replicas must serve as well as the originals
 	c.readAll(t, users)
 	c.start(0)
 	c.settle()
 	c.allThere(t, users)
 }
 
-// stop ends process i as an operator does.
+// stop sends SIGTERM to process i and waits for it to exit.
 func (c *testCluster) stop(i int) {
 	c.t.Helper()
 	if err := c.processes[i].Cmd.Process.Signal(syscall.SIGTERM); err != nil {
@@ -86,7 +86,7 @@ func (c *testCluster) stop(i int) {
 	<-c.processes[i].Gone
 }
 
-// awaitLog waits until a node's log has a text.
+// awaitLog waits until a node's log contains text.
 func (c *testCluster) awaitLog(t *testing.T, name, text string) {
 	t.Helper()
 	for end := time.Now().Add(patience); !c.hasLogged(t, name, text); time.Sleep(50 * time.Millisecond) {

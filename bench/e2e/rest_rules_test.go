@@ -21,7 +21,7 @@ import (
 	"tandem/shard"
 )
 
-// TestRESTRules holds the rules of docs/rest.md against the real processes.
+// TestRESTRules checks the rules of docs/rest.md against the real processes.
 func TestRESTRules(t *testing.T) {
 	t.Parallel()
 	c := startPatient(t, 3).judged()
@@ -38,7 +38,7 @@ func TestRESTRules(t *testing.T) {
 	}
 }
 
-// slowUpload begins a create and never ends it, and sends all that the gateway says.
+// slowUpload starts a create request and never finishes it. It sends the gateway's full response on out.
 func slowUpload(address string, out chan<- string) {
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
@@ -52,7 +52,7 @@ func slowUpload(address string, out chan<- string) {
 	out <- string(answer)
 }
 
-// preconditions are decided by the leader: what a stale client asks for is not done.
+// preconditions tests conditional requests. The leader evaluates them, so a stale client's request is not applied.
 func (c *testCluster) preconditions(t *testing.T) {
 	body := func(id string) string { return `{"id":"` + id + `","name":"n","email":"e","group":1}` }
 	old := c.must(201, "POST", "/api/user/", body("p1"), "If-None-Match", "*").header.Get("ETag")
@@ -90,7 +90,7 @@ func (c *testCluster) preconditions(t *testing.T) {
 	checkProblem(t, c.must(404, "GET", "/api/user/p2", ""))
 }
 
-// putBack stores the largest users that there can be, in the longest spelling, and puts back what is read.
+// putBack stores the largest possible user in its longest JSON encoding, reads it, and writes back what it read.
 func (c *testCluster) putBack(t *testing.T) {
 	spelling := `"` + strings.Repeat(`\u0000`, shard.MaxText/2) + `"`
 	large := `{"id":"large","name":` + spelling + `,"email":` + spelling + `,"group":-9223372036854775808}`
@@ -110,7 +110,7 @@ func (c *testCluster) putBack(t *testing.T) {
 	c.must(204, "DELETE", "/api/user/large", "")
 }
 
-// cannedAnswers are those of net/http, which look like all others.
+// cannedAnswers checks that the error responses that net/http generates look like all the others.
 func (c *testCluster) cannedAnswers(t *testing.T) {
 	for request, status := range map[string]int{
 		"GET /api/user HTTP/1.1\r\n\r\n":    400,
@@ -134,8 +134,8 @@ func (c *testCluster) cannedAnswers(t *testing.T) {
 	}
 }
 
-// behindAPrefix has the load generator's own clients follow the links of a gateway behind a reverse proxy that takes a
-// prefix off.
+// behindAPrefix has the load generator's clients follow the links of a gateway behind a reverse proxy that strips a
+// path prefix.
 func (c *testCluster) behindAPrefix(t *testing.T) {
 	to, err := url.Parse("http://" + c.plan.HTTP)
 	if err != nil {
@@ -165,7 +165,7 @@ func (c *testCluster) behindAPrefix(t *testing.T) {
 			t.Fatal(err)
 		}
 		answer.Body.Close()
-		at, err := answer.Location() // resolved against what was asked, as the library does it for every client
+		at, err := answer.Location() // resolved against the request URL, as for any net/http client
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -17,7 +17,7 @@ import (
 	"tandem/bench/workload"
 )
 
-// manyUsers is how many users the walks meet.
+// manyUsers is the number of users that the pagination tests list.
 const manyUsers = 10_000
 
 // pageOf lists one page and returns its users' ids.
@@ -47,7 +47,7 @@ func links(r reply) map[string]string {
 	return found
 }
 
-// walkByOffset lists all users, limit a page, and returns their ids in order.
+// walkByOffset lists all users in pages of size limit, and returns their ids in order.
 func (c *testCluster) walkByOffset(limit int) []string {
 	c.t.Helper()
 	all := []string{}
@@ -63,7 +63,7 @@ func (c *testCluster) walkByOffset(limit int) []string {
 	}
 }
 
-// walkByCursor lists all users by the next links of a walk by cursor.
+// walkByCursor lists all users with cursor pagination, following the next links.
 func (c *testCluster) walkByCursor(limit int) []string {
 	c.t.Helper()
 	all := []string{}
@@ -119,7 +119,7 @@ func TestTenThousandUsersAreListedOnce(t *testing.T) {
 	})
 }
 
-// checkWalk holds that a walk met each user exactly once.
+// checkWalk checks that a listing returned each user exactly once.
 func (c *testCluster) checkWalk(t *testing.T, how string, ids []string, want map[string]bool) {
 	t.Helper()
 	met := map[string]int{}
@@ -138,7 +138,7 @@ func (c *testCluster) checkWalk(t *testing.T, how string, ids []string, want map
 	}
 }
 
-// listEdges are the limits of LIST and its links.
+// listEdges tests the edge cases of LIST and its links.
 func (c *testCluster) listEdges(t *testing.T) {
 	if ids, got := c.pageOf("/api/user"); len(ids) != 100 || got.header.Get("X-Total-Count") != strconv.Itoa(manyUsers) {
 		t.Errorf("without settings: %d users, X-Total-Count %s", len(ids), got.header.Get("X-Total-Count"))

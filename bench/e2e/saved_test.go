@@ -85,7 +85,7 @@ func unpackSaved(t *testing.T, format int) (cluster.Plan, map[string]savedUser) 
 	return plan, users
 }
 
-// migrateNode runs "node migrate" on the directory of node i, behind the words of wrap.
+// migrateNode runs "node migrate" on the directory of node i, with wrap as a prefix of the command line.
 func migrateNode(plan cluster.Plan, i int, wrap ...string) (string, error) {
 	argv := append(slices.Clone(wrap), filepath.Join(plan.Bin, "node"), "migrate", "--data",
 		filepath.Join(plan.Dir, plan.Names[i]))
@@ -322,9 +322,9 @@ func TestAStaleMigratedReplicaNeverServes(t *testing.T) {
 	launch(2, "db-2")
 	launch(1, "db-1")
 
-	// Shard 1 is in sync again only if the two have agreed on views, and db-2 acts on them. Before that, db-2 shows the
-	// views from before it was killed.
-	const savedEpoch = 10 // of shard 1, at db-1
+	// Shard 1 is back in sync only once the two nodes have agreed on views and db-2 has acted on them. Until then, db-2
+	// reports the views from before it was killed.
+	const savedEpoch = 10 // shard 1's epoch in db-1's saved data
 	var views []cluster.View
 	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
 		views, _ = cluster.AskSync(plan.Addrs[2])

@@ -30,7 +30,7 @@ func startScrubbing(t *testing.T) *testCluster {
 	return startPlan(t, plan)
 }
 
-// scrubbedSince tells whether every shard was compared after a time. It fails the test if replicas differ.
+// scrubbedSince reports whether every shard was compared after since. It fails the test if replicas differ.
 func (c *testCluster) scrubbedSince(since time.Time) bool {
 	c.t.Helper()
 	var status struct {
@@ -81,7 +81,8 @@ func TestScrubsUnderWrites(t *testing.T) {
 	}
 }
 
-// shorten removes users of shard 0 from a stopped node and corrects its counts, as a refill by ad09b6c could.
+// shorten removes users of shard 0 from a stopped node and adjusts its counts to match, as a rebuild by commit ad09b6c
+// could.
 func shorten(t *testing.T, dir string, n int) {
 	t.Helper()
 	out, err := exec.Command("cp", "-a", dir, dir+".open").CombinedOutput() // this process keeps RocksDB's lock on it
@@ -116,7 +117,7 @@ func shorten(t *testing.T, dir string, n int) {
 	}
 }
 
-// A short replica is reported, also after a restart. The command that status names brings all users back.
+// A replica with missing users is reported, even after a restart. The command that status suggests restores all users.
 func TestAShortReplicaIsFoundAndDiscarded(t *testing.T) {
 	t.Parallel()
 	c := startScrubbing(t)
@@ -129,7 +130,7 @@ func TestAShortReplicaIsFoundAndDiscarded(t *testing.T) {
 	}
 
 	c.stop(0)
-	c.start(0) // which moves the WAL into table files
+	c.start(0) // a restart flushes the WAL to table files
 	c.settle()
 	c.stop(0)
 	shorten(t, dir, 10)
@@ -167,7 +168,7 @@ func TestAShortReplicaIsFoundAndDiscarded(t *testing.T) {
 	c.allThere(t, users)
 }
 
-// The only serving replica is discarded only by force, and the documented steps then bring the other one's users back.
+// Discarding the only serving replica needs --force. The documented steps then restore the other replica's users.
 func TestAReplicaOutOfSyncIsKept(t *testing.T) {
 	t.Parallel()
 	c := startScrubbing(t)
@@ -175,7 +176,7 @@ func TestAReplicaOutOfSyncIsKept(t *testing.T) {
 	short := c.dataDirs()[0]
 
 	c.stop(0)
-	c.start(0) // which moves the WAL into table files
+	c.start(0) // a restart flushes the WAL to table files
 	c.settle()
 	c.stop(0)
 	shorten(t, short, 10)

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// flagRow is what a reader is told of a flag: its variable of the environment, if it has one, and its default.
+// flagRow is what is documented about a flag: its environment variable, if it has one, and its default.
 type flagRow struct{ env, def string }
 
 var (
@@ -19,8 +19,8 @@ var (
 	inBackticks = regexp.MustCompile("`([^`]*)`")
 )
 
-// helpDefault returns the default that --help shows behind the equals sign of a flag, "" for a placeholder: texts are
-// quoted, numbers and times begin with a digit, and lists end in an ellipsis.
+// helpDefault returns the default that --help shows after a flag's equals sign, or "" for a placeholder. In a default,
+// strings are quoted, numbers and durations begin with a digit, and lists end in an ellipsis.
 func helpDefault(value string) string {
 	list, isList := strings.CutSuffix(value, ",...")
 	text, err := strconv.Unquote(value)
@@ -33,7 +33,7 @@ func helpDefault(value string) string {
 	return ""
 }
 
-// helpSettings reads the flags in what --help prints.
+// helpSettings parses the flags in --help output.
 func helpSettings(help string) map[string]flagRow {
 	all, last := map[string]flagRow{}, ""
 	for line := range strings.Lines(help) {
@@ -55,7 +55,7 @@ func helpSettings(help string) map[string]flagRow {
 	return all
 }
 
-// helpOf returns what a program prints when it is asked for help.
+// helpOf returns a program's --help output.
 func helpOf(t *testing.T, program string) string {
 	words := append(strings.Fields(program), "--help")
 	out, err := exec.Command(filepath.Join(binaries, words[0]), words[1:]...).Output()
@@ -65,7 +65,7 @@ func helpOf(t *testing.T, program string) string {
 	return string(out)
 }
 
-// Help as kong prints it is understood: quoted texts, numbers, lists, switches and placeholders.
+// helpSettings parses kong's help format: quoted strings, numbers, lists, switches and placeholders.
 func TestHelpIsUnderstood(t *testing.T) {
 	got := helpSettings("Flags:\n  -h, --help                 Show it.\n" +
 		"      --listen=\"a:1\"         Address\n                             ($TANDEM_LISTEN).\n" +

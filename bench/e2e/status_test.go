@@ -17,16 +17,17 @@ func askStatusOf(t *testing.T, address string, flags ...string) (int, string) {
 	ask := exec.Command(filepath.Join(binaries, "gateway"), append([]string{"status", "--gateway", "http://" + address},
 		flags...)...)
 	ask.Stdout, ask.Stderr = &out, &out
-	_ = ask.Run() // its exit code is what counts
+	_ = ask.Run() // only the exit code matters
 	return ask.ProcessState.ExitCode(), out.String()
 }
 
-// TestStatus: the command says how the cluster is, by its exit code, too, while nodes are killed and come back.
+// TestStatus checks that the output and exit code of "gateway status" follow the cluster's state while nodes are killed
+// and restarted.
 func TestStatus(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	c.must(201, "POST", "/api/user/", ada)
-	// becomes waits until the command ends with a code and says some words.
+	// becomes waits until the command exits with code and prints all words.
 	becomes := func(code int, words ...string) {
 		t.Helper()
 		found, text := -1, ""
@@ -67,7 +68,7 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-// containsAll tells whether a text has all words.
+// containsAll reports whether text contains all words.
 func containsAll(text string, words []string) bool {
 	for _, w := range words {
 		if !strings.Contains(text, w) {

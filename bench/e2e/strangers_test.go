@@ -21,16 +21,17 @@ import (
 )
 
 const (
-	strangers     = 2000 // connections at once of clients that a process does not know
-	strangerMost  = 128  // KiB that each may take, with what its handshake leaves behind
+	strangers     = 2000 // concurrent connections from unauthenticated clients
+	strangerMost  = 128  // KiB that each may use, including what its handshake leaves allocated
 	halfRequest   = "GET /api/user HTTP/1.1\r\nHost: x\r\nX: "
 	halfHandshake = "\x16\x03\x01\x02\x00\x01"
 )
 
-// halfGreeting begins a frame of 4 KiB, the longest that a greeting may be.
+// halfGreeting is the start of a 4 KiB frame, the maximum size of a handshake.
 var halfGreeting = string([]byte{wire.Uint32Byte, 0, 0, 0x10, 0}) + strings.Repeat("x", 4000)
 
-// visited is a process whose neighbours are away, and what a stranger tells it: within TLS, if there is a handshake.
+// visited describes a process that runs without its peers, and what an unauthenticated client sends it. If handshake is
+// set, the client sends it over TLS.
 type visited struct {
 	program   string
 	certified bool
@@ -38,7 +39,7 @@ type visited struct {
 	handshake bool
 }
 
-// startAlone starts a node or a gateway, and returns where it listens: for requests first, and a node for its metrics.
+// startAlone starts a node or a gateway and returns its addresses: first for requests, then, for a node, for metrics.
 func startAlone(t *testing.T, v visited) (addresses []string, p cluster.Process) {
 	t.Helper()
 	if err := buildAll(); err != nil {
@@ -76,7 +77,7 @@ func startAlone(t *testing.T, v visited) (addresses []string, p cluster.Process)
 	return addresses, p
 }
 
-// visit opens a connection as a stranger, who shows no certificate.
+// visit connects without a client certificate and sends v.says.
 func visit(address string, v visited) (net.Conn, error) {
 	conn, err := net.Dial("tcp", address)
 	if err == nil && v.handshake {
@@ -89,7 +90,7 @@ func visit(address string, v visited) (net.Conn, error) {
 	return conn, err
 }
 
-// TestMemoryOfStrangers: what a connection takes of whom nothing is known yet. SECURITY.md has the figures.
+// TestMemoryOfStrangers measures the memory used by an unauthenticated connection. SECURITY.md has the figures.
 func TestMemoryOfStrangers(t *testing.T) {
 	for _, v := range []visited{{"gateway", false, "", false}, {"gateway", false, halfRequest, false},
 		{"gateway", true, "", false}, {"gateway", true, halfHandshake, false}, {"gateway", true, halfRequest, true},
@@ -97,7 +98,7 @@ func TestMemoryOfStrangers(t *testing.T) {
 		{"node", true, "", false}, {"node", true, halfHandshake, false}, {"node", true, "", true}} {
 		t.Run(fmt.Sprintf("%s, TLS %t, says %.6q", v.program, v.certified, v.says), func(t *testing.T) {
 			addresses, p := startAlone(t, v)
-			time.Sleep(time.Second) // until it has begun all that it does alone
+			time.Sleep(time.Second) // let its startup work finish
 			before, open, lock, all := resident(t, p), []net.Conn{}, sync.Mutex{}, sync.WaitGroup{}
 			for range 20 {
 				all.Go(func() {
@@ -126,17 +127,17 @@ func TestMemoryOfStrangers(t *testing.T) {
 	}
 }
 
-// TestGarbageAtEveryPort: noise, TLS where there is none, and none where there is TLS. The process goes on, and is as
-// small as before.
+// TestGarbageAtEveryPort sends random bytes, TLS to plaintext ports, and plaintext to TLS ports. The process must keep
+// running, and its memory must not grow.
 func TestGarbageAtEveryPort(t *testing.T) {
-	hello := halfHandshake + strings.Repeat("\x00", 0x1fb) // whole by its length
+	hello := halfHandshake + strings.Repeat("\x00", 0x1fb) // complete according to its length field
 	for _, v := range []visited{{program: "gateway"}, {program: "gateway", certified: true}, {program: "node"},
 		{program: "node", certified: true}} {
 		t.Run(fmt.Sprintf("%s, TLS %t", v.program, v.certified), func(t *testing.T) {
 			addresses, p := startAlone(t, v)
 			chance, before := rand.New(rand.NewPCG(3, 4)), 0
 			for i := range 2000 {
-				if i == 200 { // it has met all of them
+				if i == 200 { // by now the process has seen every kind of input
 					before = resident(t, p)
 				}
 				junk := make([]byte, 1+chance.IntN(3000))
@@ -148,7 +149,7 @@ func TestGarbageAtEveryPort(t *testing.T) {
 				for _, at := range addresses {
 					throw(t, at, []byte(said), true)
 				}
-				if v.certified && i%10 == 0 { // and within TLS
+				if v.certified && i%10 == 0 { // also send it over TLS
 					if conn, err := visit(addresses[0], visited{says: said, handshake: true}); err == nil {
 						conn.Close()
 					}
@@ -158,20 +159,21 @@ func TestGarbageAtEveryPort(t *testing.T) {
 				t.Errorf("it grew from %d KiB to %d", before, after)
 			}
 			for _, at := range addresses {
-				awaitPort(t, at) // it goes on
+				awaitPort(t, at) // the process is still running
 			}
 		})
 	}
 }
 
-// trickleVariable is the variable of the environment that has this program be nothing but slow clients of an address,
-// until its input ends: in a process of their own they hold up none of those who measure.
+// trickleVariable is the environment variable that makes the test binary act only as slow clients of an address, until
+// its input is closed. In a separate process, they do not delay the clients that measure latency.
 const trickleVariable = "TANDEM_TEST_TRICKLE"
 
-// slowClients is how many there are. Some are always cut off and about to come again: 5,000 are connected.
+// slowClients is the number of slow clients. Some are always reconnecting, which leaves about 5,000 connected.
 const slowClients = 6400
 
-// trickleAll is that program. A third of the clients each send a header, a body, and read no answer.
+// trickleAll runs the slow clients. A third trickle a header, a third trickle a body, and a third never read their
+// response.
 func trickleAll(address string) {
 	body := "POST /api/user HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 9999\r\n\r\n"
 	go func() {
@@ -183,11 +185,12 @@ func trickleAll(address string) {
 	_, _ = io.Copy(io.Discard, os.Stdin)
 }
 
-// trickleIn is how long the slow clients take to come, or all would be cut off, and come again, at once.
+// trickleIn is the period over which the slow clients start. Otherwise they would all be disconnected, and reconnect,
+// at the same time.
 const trickleIn = 10 * time.Second
 
-// trickle is a client that says something at once, and from then on a byte a second; when its connection is closed it
-// dials again. It reads nothing.
+// trickle is a client that sends first immediately, then one byte per second, and reconnects when its connection is
+// closed. It never reads.
 func trickle(address, first string) {
 	for {
 		conn, err := net.Dial("tcp", address)
@@ -203,8 +206,8 @@ func trickle(address, first string) {
 	}
 }
 
-// latencies asks for a user again and again, on a schedule, by so many connections, and returns how long each answer
-// took from when it was due, the shortest first.
+// latencies has several clients read a user repeatedly on a fixed schedule. It returns the latencies, measured from
+// each request's scheduled time, in ascending order.
 func latencies(c *testCluster, clients int, every, during time.Duration) []time.Duration {
 	took, lock, all, began := []time.Duration{}, sync.Mutex{}, sync.WaitGroup{}, time.Now()
 	for i := range clients {
@@ -227,8 +230,8 @@ func latencies(c *testCluster, clients int, every, during time.Duration) []time.
 	return took
 }
 
-// TestSlowClientsBesideALoad: 5,000 clients that send a byte a second, of a header or of a body, or read no answer. All
-// others are answered. How fast, without and with them, the log says.
+// TestSlowClientsBesideALoad runs 5,000 clients that send a header or a body at one byte per second, or never read
+// their response. All other clients must be served. The test logs their latency with and without the slow clients.
 func TestSlowClientsBesideALoad(t *testing.T) {
 	c := startPatient(t, 3)
 	c.must(201, "POST", "/api/user/", ada)

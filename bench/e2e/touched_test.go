@@ -12,7 +12,7 @@ import (
 	"tandem/bench/workload"
 )
 
-// served returns what each node has answered so far.
+// served returns each node's counters of requests served so far.
 func (c *testCluster) served() []map[string]uint64 {
 	all := make([]map[string]uint64, c.plan.Nodes)
 	for i := range all {
@@ -21,9 +21,9 @@ func (c *testCluster) served() []map[string]uint64 {
 	return all
 }
 
-// TestNodesTouched holds what is the point of the placement: a request needs few nodes whatever N is. The answer's
-// header says so, and the nodes' own counters bear it out. It is said of requests that need no second try, as one does
-// whose node does not answer in time on a busy machine.
+// TestNodesTouched checks the purpose of the placement: a request needs only a few nodes, whatever N is. The response
+// header reports the number, and the nodes' own counters must confirm it. This applies only to requests without
+// retries, which happen when a node responds too slowly on a busy machine.
 func TestNodesTouched(t *testing.T) {
 	for _, nodes := range []int{3, 5, 9} {
 		t.Run(fmt.Sprintf("N=%d", nodes), func(t *testing.T) {
@@ -42,14 +42,14 @@ func TestNodesTouched(t *testing.T) {
 			}
 			c.touches(t, "whole list", 1, half, 200, "GET", "/api/user?limit=1000", "")
 			c.touches(t, "missing", 1, 1, 404, "GET", "/api/user/nobody", "")
-			if c.measured < 150 { // of 212 or so
+			if c.measured < 150 { // out of about 212
 				t.Errorf("only %d requests were answered without another try", c.measured)
 			}
 		})
 	}
 }
 
-// The command measures the same: a read needs one node, a write two, or only its leader if it is refused.
+// bench micro measures the same: a read needs one node and a write two, or only the leader if the write is rejected.
 func TestMicroCountsNodes(t *testing.T) {
 	for _, setting := range patientSettings {
 		name, value, _ := strings.Cut(setting, "=")
@@ -62,7 +62,7 @@ func TestMicroCountsNodes(t *testing.T) {
 	for kind, want := range map[string]string{
 		workload.OpGet: `  1: \d\d.*`, workload.OpCount: `  [12]: \d.*`, workload.OpList: `  [12]: \d.*`,
 		workload.OpUpdate: `.*  2: \d.*`, workload.OpDelete: `.*  2: \d.*`,
-		workload.OpCreate: `(  1: \d\d?)?  2: \d.*`, // of the 100 of the load none is refused
+		workload.OpCreate: `(  1: \d\d?)?  2: \d.*`, // none of the load phase's 100 creates is rejected
 	} {
 		if line := regexp.MustCompile(`(?m)^    3  ` + kind + ` *` + want + `$`); !line.MatchString(out) {
 			t.Errorf("no line %v in %s", line, out)
@@ -70,10 +70,10 @@ func TestMicroCountsNodes(t *testing.T) {
 	}
 }
 
-// retries returns how many tries the gateway has made anew so far.
+// retries returns the number of retries that the gateway has made so far.
 func (c *testCluster) retries() (n int) {
 	for _, line := range retriesLine.FindAllStringSubmatch(c.must(200, "GET", "/metrics", "").body, -1) {
-		one, _ := strconv.Atoi(line[1]) // digits
+		one, _ := strconv.Atoi(line[1]) // the pattern matches only digits
 		n += one
 	}
 	return n
@@ -81,8 +81,8 @@ func (c *testCluster) retries() (n int) {
 
 var retriesLine = regexp.MustCompile(`(?m)^tandem_retries_total\{[^}]*\} (\d+)$`)
 
-// touches sends a request and holds that it needed least to most nodes, by its header and by the nodes' counters. One
-// that was tried anew is passed over.
+// touches sends a request and checks that it needed between least and most nodes, according to both its response header
+// and the nodes' counters. A request that was retried is not checked.
 func (c *testCluster) touches(t *testing.T, what string, least, most, want int, method, path, body string) {
 	t.Helper()
 	before, retries := c.served(), c.retries()

@@ -23,11 +23,11 @@ import (
 // hexLine is a frame of a transcript in docs/wire.md: > goes to the node, < comes from it.
 var hexLine = regexp.MustCompile(`(?m)^    ([<>]) ([0-9a-f]+)$`)
 
-// changing are the parts of an answer that are others in each cluster, or each run.
+// changing matches the parts of a response that differ between clusters or runs.
 var changing = regexp.MustCompile(
 	`"(clock|build|touched|incarnation|store|start|nonce|founders|known|lease|grace|epoch|lsn|crc)":("[^"]*"|\{[^}]*\}|\[[^\]]*\]|[0-9]+)`)
 
-// TestTranscripts has a node answer the bytes that docs/wire.md shows, and holds what the page says of its answers.
+// TestTranscripts sends a node the bytes that docs/wire.md shows, and checks its responses against that page.
 func TestTranscripts(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "wire.md"))
@@ -54,7 +54,7 @@ func TestTranscripts(t *testing.T) {
 			continue
 		}
 		body := []byte(nil)
-		for pushed := true; pushed; { // what comes without being asked for has the request id 0
+		for pushed := true; pushed; { // skip unsolicited frames, which have request id 0
 			if body, err = wire.ReadFrame(in, nil); err != nil {
 				t.Fatal(err)
 			}
@@ -73,8 +73,8 @@ func TestTranscripts(t *testing.T) {
 	}
 }
 
-// TestDissectorReadsARealRun captures what the processes of a cluster say from its start on, and has tshark read it with
-// the dissector: as many frames of each kind as the tap sees in the same capture, and none malformed.
+// TestDissectorReadsARealRun captures a cluster's traffic from startup, and has tshark decode it with the dissector.
+// tshark must find as many frames of each kind as the tap does in the same capture, and no malformed ones.
 func TestDissectorReadsARealRun(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"tshark", "dumpcap"} {
@@ -115,7 +115,7 @@ func TestDissectorReadsARealRun(t *testing.T) {
 		c.eventually(201, "POST", "/api/user/", u)
 		c.eventually(200, "GET", fmt.Sprint("/api/user/w", i), "")
 	}
-	// what dumpcap has not written when it is ended is lost, and on a busy machine it is late
+	// dumpcap loses what it has not written when it is stopped, and it lags on a busy machine.
 	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
 		if so, _ := os.ReadFile(capture); bytes.Contains(so, []byte("w19")) {
 			break

@@ -10,8 +10,8 @@ import (
 	"tandem/bench/verdict"
 )
 
-// Settings that cannot be are refused by name, with what is expected, before anything is done: no cluster is started,
-// no target is waited for.
+// Invalid settings are rejected with their name and what is expected, before anything else happens: bench neither
+// starts a cluster nor waits for a target.
 func TestSettingsAreRefusedByName(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -183,7 +183,7 @@ func TestSettingsAreRefusedByName(t *testing.T) {
 	}
 }
 
-// A target that does not answer is tried again for --settle, and that is said at once.
+// An unresponsive target is retried for the duration of --settle, and bench reports that immediately.
 func TestATargetThatDoesNotAnswerIsNamedAtOnce(t *testing.T) {
 	t.Parallel()
 	args := []string{"run", "--target", "http://127.0.0.1:1", "--settle", "1200ms", "--out", t.TempDir()}

@@ -14,8 +14,8 @@ import (
 	"tandem/bench/workload"
 )
 
-// A node whose disk does not let it start goes on trying, in one process, and serves when the disk is well; told to
-// stop meanwhile it stops.
+// A node that cannot start because of its disk keeps retrying in the same process, and serves once the disk recovers.
+// It still stops on SIGTERM while it waits.
 func TestAStartWaitsForItsDisk(t *testing.T) {
 	t.Parallel()
 	c, control := startOverShims(t)
@@ -72,7 +72,7 @@ func TestAStartWaitsForItsDisk(t *testing.T) {
 	}
 }
 
-// awaitChange waits until a file has other contents than before, and returns them.
+// awaitChange waits until a file's contents differ from before, and returns them.
 func awaitChange(t *testing.T, path string, before []byte) []byte {
 	t.Helper()
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
@@ -84,8 +84,8 @@ func awaitChange(t *testing.T, path string, before []byte) []byte {
 	return nil
 }
 
-// A write of the log that finds no space may have been done in part. The node waits for space and starts anew, and
-// takes what lies there for no damage, though the machine has not gone down.
+// A WAL write that fails with ENOSPC may have been partly written. The node waits for space and restarts. It must not
+// treat the partial write as corruption, even though the machine did not crash.
 func TestALogWithoutSpaceIsNotDamaged(t *testing.T) {
 	t.Parallel()
 	c, control := startOverShims(t)
@@ -93,7 +93,7 @@ func TestALogWithoutSpaceIsNotDamaged(t *testing.T) {
 	probe, log, number := filepath.Join(folder, "probe"), folder+".log", 0
 	create := func(n int) {
 		for range n {
-			number++ // whatever comes of it
+			number++ // the outcome of the create does not matter
 			_, _ = c.ask("POST", "/api/user/", userJSON(workload.User{ID: fmt.Sprint("u", number), Name: "n", Email: "e", Group: 1}))
 		}
 	}
@@ -101,8 +101,8 @@ func TestALogWithoutSpaceIsNotDamaged(t *testing.T) {
 	note := awaitChange(t, filepath.Join(folder, "synced-to"), nil)
 	create(20)
 	note = awaitChange(t, filepath.Join(folder, "synced-to"), note)
-	create(20)                    // which the next note is about
-	err := os.Mkdir(probe, 0o755) // so that the node finds that its disk takes no files
+	create(20)                    // the next update of synced-to covers these
+	err := os.Mkdir(probe, 0o755) // makes the node's disk probe fail to create its file
 	if err == nil {
 		err = cluster.SetRule(control, cluster.Rule{Ops: cluster.OpsWrite, Files: cluster.FilesLog,
 			Action: cluster.ActFail, Error: syscall.ENOSPC, Most: 1})
@@ -128,7 +128,7 @@ func TestALogWithoutSpaceIsNotDamaged(t *testing.T) {
 	}
 }
 
-// startOverShims starts a cluster whose disks can fail, and returns it and what rules the disk of its first node.
+// startOverShims starts a cluster with disk fault injection. It returns the cluster and the first node's control file.
 func startOverShims(t *testing.T) (c *testCluster, control string) {
 	t.Helper()
 	plan := planTest(t, 3)
@@ -140,21 +140,21 @@ func startOverShims(t *testing.T) (c *testCluster, control string) {
 	return startPlan(t, plan), cluster.ControlFile(plan, plan.Names[0])
 }
 
-// RocksDB's own calls go through the shim: in a node that starts and writes, every kind of operation meets its rule,
-// and what it has synced is known.
+// RocksDB's own calls go through the shim. In a node that starts and writes, every kind of operation matches its rule,
+// and the shim tracks what has been synced.
 func TestShimMeetsRocksDB(t *testing.T) {
 	t.Parallel()
 	c, control := startOverShims(t)
 	if err := cluster.CheckShims(c.plan); err != nil {
 		t.Fatal(err)
 	}
-	for _, ops := range []uint64{cluster.OpsWrite, cluster.OpsSync} { // a slow call is one that the rule has met
+	for _, ops := range []uint64{cluster.OpsWrite, cluster.OpsSync} { // a delayed call shows that the rule matched
 		late := cluster.Rule{Ops: ops, Files: cluster.FilesLog, Action: cluster.ActSlow, Slow: time.Microsecond}
 		if err := cluster.SetRule(control, late); err != nil {
 			t.Fatal(err)
 		}
 		for i, end := 0, time.Now().Add(patience); ; i++ {
-			// whatever comes of it
+			// The outcome of the create does not matter.
 			_, _ = c.ask("POST", "/api/user/", userJSON(workload.User{ID: fmt.Sprintf("u%d-%d", ops, i), Name: "n", Email: "e", Group: 1}))
 			s, err := cluster.ReadShim(control)
 			if err != nil || time.Now().After(end) {

@@ -16,7 +16,7 @@ import (
 	"tandem/bench/verdict"
 )
 
-// runWire runs a command of bench wire with a standard input, and returns what it prints to standard output.
+// runWire runs a bench wire subcommand with the given standard input, and returns its standard output.
 func runWire(t *testing.T, input string, args ...string) string {
 	t.Helper()
 	if err := buildAll(); err != nil {
@@ -32,7 +32,7 @@ func runWire(t *testing.T, input string, args ...string) string {
 	return string(out)
 }
 
-// beginWire starts a command of bench wire that goes on; what it has printed is returned when it is ended.
+// beginWire starts a long-running bench wire subcommand. The returned function stops it and returns its output.
 func beginWire(t *testing.T, args ...string) (end func() string) {
 	t.Helper()
 	if err := buildAll(); err != nil {
@@ -85,7 +85,7 @@ func TestFramesAndLinesOfJSON(t *testing.T) {
 	}
 }
 
-// awaitPort waits until somebody listens.
+// awaitPort waits until addr accepts connections.
 func awaitPort(t *testing.T, addr string) {
 	t.Helper()
 	for end := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
@@ -100,7 +100,7 @@ func awaitPort(t *testing.T, addr string) {
 	}
 }
 
-// A session, the proxy that it goes through, the tap beside it and the replay of what was seen fit each other.
+// A session, the proxy that it goes through, a tap on its traffic and a replay of the capture all agree.
 func TestWireTools(t *testing.T) {
 	t.Parallel()
 	c := startPatient(t, 3)
@@ -111,7 +111,7 @@ func TestWireTools(t *testing.T) {
 	tap := func() string { return "" }
 	if os.Getuid() == 0 {
 		tap = beginWire(t, "tap", "--ports", port, "--id", "13AE742")
-		time.Sleep(300 * time.Millisecond) // it says nothing until a frame comes by
+		time.Sleep(300 * time.Millisecond) // the tap prints nothing until it sees a frame
 	}
 	script := `# a create, sent to whoever it is
 help get
@@ -146,7 +146,7 @@ PING
 		!strings.Contains(text, "gateway bench-wire → db-0") || strings.Contains(text, "u7")) {
 		t.Errorf("the tap has seen\n%s", text)
 	}
-	capture := seen[:strings.LastIndex(seen, "}\n")+2] // behind it bench says that it was ended
+	capture := seen[:strings.LastIndex(seen, "}\n")+2] // drop the message that bench prints when it is stopped
 	nodes := fmt.Sprintf("db-0=%s,db-1=%s,db-2=%s", c.plan.Addrs[0], c.plan.Addrs[1], c.plan.Addrs[2])
 	again := runWire(t, capture, "replay", "-", "--nodes", nodes, "--speed", "10")
 	if !strings.Contains(again, "db-0: got outcome exists, but the capture has outcome created") ||
