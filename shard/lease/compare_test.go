@@ -6,16 +6,16 @@ import (
 	"tandem/shard"
 )
 
-// scene is what the peer and the disk of node 0 do from 1000 ms on. Functions get the ms since then.
+// scene describes how node 0's peer and disk behave from 1000 ms on. Its functions take the ms elapsed since then.
 type scene struct {
 	view      shard.View
-	probe     func(began int64) int64 // ms that a probe takes
-	stalled   func(at int64) bool     // the peer's pings say so
-	suspended func(at int64) bool     // and that it is unhealthy; it neither asks nor answers
-	silent    func(at int64) bool     // it sends nothing
-	pingless  bool                    // it answers pings, but its own do not arrive
-	notice    shard.Notice            // that the replica repeats
-	trip      int64                   // ms until a ping is answered
+	probe     func(began int64) int64 // duration of a probe, in ms
+	stalled   func(at int64) bool     // the peer's pings report a stalled disk
+	suspended func(at int64) bool     // the peer reports a suspension, requests no leases and sends no pongs
+	silent    func(at int64) bool     // the peer sends nothing
+	pingless  bool                    // the peer responds to pings, but its own do not arrive
+	notice    shard.Notice            // sent repeatedly by the replica
+	trip      int64                   // round-trip time of a ping, in ms
 }
 
 // outcome is what node 0 did, in ms since the scene began; 0 for never.
@@ -31,7 +31,7 @@ func after(from int64) func(int64) bool { return func(at int64) bool { return at
 
 func takes(n int64) func(int64) int64 { return func(int64) int64 { return n } }
 
-// play runs a scene for some ms, or until node 0 proposes a view.
+// play runs a scene for length ms, or until node 0 proposes a view.
 func play(s scene, length int64) (o outcome) {
 	p, later := sessionAt(0, s.view, 1000*ms), map[int64][]Event{}
 	claims := []Claim{{0, s.view.Epoch}}

@@ -43,7 +43,7 @@ func TestLeaseLongerThanGraceIsNotGranted(t *testing.T) {
 // Otherwise a leader that can send but not receive would keep its shards forever. A suspended leader need not respond.
 func TestUnresponsivePeerGetsNoLease(t *testing.T) {
 	for name, c := range map[string]struct {
-		answered  int64 // ms: when the last ping was sent that the leader has answered
+		answered  int64 // ms: send time of the last ping that the leader responded to
 		unhealthy bool  // the leader's previous ping reported a suspension
 		promised  bool
 	}{
@@ -104,7 +104,7 @@ func TestIsolatedNode(t *testing.T) {
 	for _, unheard := range []bool{false, true} {
 		p, _ := stepAll(sessionAt(0, inSync, 1000*ms),
 			Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: []Claim{{0, 1}}, Now: 1000 * ms})
-		asked, alone := int64(0), int64(0) // ms after the last answer: the last lease asked for, the first proposal
+		asked, alone := int64(0), int64(0) // ms from the last pong to the last lease request, and to the first proposal
 		for now := 1005 * ms; now < 1400*ms && alone == 0; now += 5 * ms {
 			elsewhere := now
 			if unheard {

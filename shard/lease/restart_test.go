@@ -17,9 +17,9 @@ func TestRestartedBackupWaitsForLeadersPosition(t *testing.T) {
 	cases := []struct {
 		name     string
 		end      *LastEntry // what the leader reports from 700 ms on; nil: nothing
-		silent   bool       // the leader says nothing at all
+		silent   bool       // the leader sends nothing
 		compared bool       // the leader has compared the logs in this process
-		by       int64      // ms: proposed by then, and not before the leader's report
+		by       int64      // ms: deadline for the proposal, which must follow the leader's report; 0: never
 	}{
 		{"level", &LastEntry{0, 1, shard.Position{Epoch: 1, LSN: 9}}, false, false, 710},
 		{"the leader has less", &LastEntry{0, 1, shard.Position{Epoch: 1, LSN: 8}}, false, false, 710},

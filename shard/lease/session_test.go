@@ -33,7 +33,7 @@ func stepAll(p Session, events ...Event) (Session, []Effect) {
 	return p, out
 }
 
-// ticksOf returns a tick every 5 ms, as a process that is not paused gets.
+// ticksOf returns a tick every 5 ms, as a running process receives them.
 func ticksOf(from, to int64) (list []Event) {
 	for now := from; now <= to; now += 5 * ms {
 		list = append(list, Event{Kind: Ticked, Now: now})
@@ -50,8 +50,8 @@ func countEffects(effects []Effect, kind EffectKind) (n int, last Effect) {
 	return n, last
 }
 
-// A goodbye is a ping with the next start. The node neither grants nor requests leases afterwards, and the peer's
-// promises end immediately.
+// A goodbye is a ping with the next start number. The node neither grants nor requests leases afterwards, and the
+// peer's promises end immediately.
 func TestGoodbyeFreesThePeer(t *testing.T) {
 	leaver, out := stepAll(sessionAt(1, inSync, 1000*ms), Event{Kind: GoodbyeAsked, Now: 1000 * ms})
 	_, bye := countEffects(out, SendPing)
@@ -188,7 +188,7 @@ func TestBackupAfterAPause(t *testing.T) {
 		t.Errorf("not taken: %+v", out)
 	}
 	p, _ = stepAll(sessionAt(1, inSync, 1000*ms), wake[:3]...)
-	_, out = stepAll(p, Event{Kind: Ticked, Now: 1260 * ms}) // always late, but no ping has come since
+	_, out = stepAll(p, Event{Kind: Ticked, Now: 1260 * ms}) // another late tick, and still no ping
 	if n, _ := countEffects(out, Propose); n != 1 {
 		t.Errorf("not taken between pauses: %+v", out)
 	}
@@ -295,7 +295,7 @@ func TestUnhealthyNodesTogether(t *testing.T) {
 
 // A peer that is about to stop gets no shard, even if this node is leaving too or the peer is the preferred leader.
 func TestNoHandoverToALeavingPeer(t *testing.T) {
-	led := shard.View{Epoch: 2, Leader: 1, Backup: 0, InSync: true} // placement wants node 0
+	led := shard.View{Epoch: 2, Leader: 1, Backup: 0, InSync: true} // node 0 is the preferred leader
 	for name, c := range map[string]struct{ leaves, peerLeaves, handed bool }{
 		"placement wants it": {false, false, true}, "the peer leaves": {false, true, false},
 		"this node leaves": {true, false, true}, "both leave": {true, true, false},

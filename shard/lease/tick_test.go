@@ -15,7 +15,7 @@ func TestTicksAndPingsAreAligned(t *testing.T) {
 	}
 	p.Shares[0].Heard = 1000 * ms
 	for _, c := range []struct{ now, after, pings int64 }{{1000, 20, 0}, {1013, 7, 0}, {1020, 20, 1}, {1029, 11, 0},
-		{1041, 4, 1}, {1045, 5, 0}, {1060, 5, 1}} { // the last answer is of 1,000 ms
+		{1041, 4, 1}, {1045, 5, 0}, {1060, 5, 1}} { // the last pong arrived at 1000 ms
 		var out []Effect
 		p, out = stepAll(p, Event{Kind: Ticked, Now: c.now * ms})
 		if n, _ := countEffects(out, SendPing); int64(n) != c.pings || TickAfter(&p, c.now*ms) != c.after*ms {

@@ -2,7 +2,7 @@ package sim
 
 import "tandem/shard"
 
-// planBusy reserves some seeds of a single fault for busy disks and CPUs (rules R29, R30).
+// planBusy reserves some single-fault seeds for busy disks and CPUs (rules R29, R30).
 func planBusy(seed uint64, p plan) plan {
 	switch seed % 64 {
 	case 7, 39:
@@ -18,14 +18,14 @@ func planBusy(seed uint64, p plan) plan {
 	return p
 }
 
-// makeNoise stalls all disks again and again, each a little earlier or longer than the others. No view may change. Then
-// a node is killed, and its shards must be served without it.
+// makeNoise stalls all disks repeatedly, with slightly different start and end times. No view may change. It then kills
+// victim, whose shards must be served without it.
 func (w *simWorld) makeNoise(victim *simNode) {
 	views := len(w.epochs)
 	at := int64(1)
 
 	for at < 2000*ms {
-		lasts := 190*ms + w.delay(210*ms) // so all stall together for 100 ms at least
+		lasts := 190*ms + w.delay(210*ms) // all stalls overlap for at least 100 ms
 		for _, n := range w.nodes {
 			until := w.now + at + lasts + w.delay(90*ms)
 			w.after(at+w.delay(90*ms), func() {
@@ -40,19 +40,19 @@ func (w *simWorld) makeNoise(victim *simNode) {
 		if len(w.epochs) > views {
 			w.fail("%d views changed while all disks were slow together", len(w.epochs)-views)
 		}
-		w.stalled = max(w.stalled, w.now+w.plan.budget-tryFor) // for requests that the last stall has held
+		w.stalled = max(w.stalled, w.now+w.plan.budget-tryFor) // excuses requests delayed by the last stall
 		w.kill(victim, 1000*ms)
 	})
 }
 
-// slowDown delays every sync of one disk, from too little to be noticed to more than the budget.
+// slowDown delays every sync of one disk, by anything from an unnoticeable time to more than the request budget.
 func (w *simWorld) slowDown(n *simNode) {
 	n.disk.extra = 10*ms + w.delay(290*ms)
 	w.after(2000*ms, func() { n.disk.extra = 0 })
 }
 
-// delayData holds what a leader sends to its backup, while their pings pass. A delay that fits the budget must not cost
-// the replica, and after a longer one it must be back at once.
+// delayData delays a leader's data connection to its backup, but not their pings. A delay within the budget must not
+// drop the backup, and after a longer one the backup must be in sync again promptly.
 func (w *simWorld) delayData(n *simNode) {
 	_, backup := shard.Pair(w.plan.layout, n.number)
 	views, lasts := len(w.epochs), 60*ms+w.delay(340*ms)
@@ -70,7 +70,7 @@ func (w *simWorld) delayData(n *simNode) {
 	})
 }
 
-// saturate delays all frames between nodes more and more, as saturated CPUs do. No view may change.
+// saturate delays all frames between nodes by increasing amounts, as saturated CPUs do. No view may change.
 func (w *simWorld) saturate() {
 	views := len(w.epochs)
 	delayAll := func(by int64) {

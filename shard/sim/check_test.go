@@ -11,7 +11,7 @@ import (
 	"tandem/shard/replica"
 )
 
-// settled says what is not as it should be once all faults are over, "" if nothing.
+// settled returns "" if the cluster has fully recovered from its faults, and otherwise describes what is still wrong.
 func (w *simWorld) settled() string {
 	views := make([]shard.View, w.plan.layout.Shards)
 	for s := range views {
@@ -47,13 +47,13 @@ func (w *simWorld) settled() string {
 	return ""
 }
 
-// marked tells whether a node holds its copy of a shard for damaged.
+// marked reports whether a node has marked its copy of a shard as corrupt.
 func (w *simWorld) marked(node, s int) bool {
 	d := &w.nodes[node].disk
 	return shard.MarkHolds(d.marks[s], w.nodes[node].member, d.copyOf(s))
 }
 
-// checkBounds checks what is bounded.
+// checkBounds checks a replica's limit on pending writes and the order of its log positions.
 func (w *simWorld) checkBounds(n *simNode, r *replica.State) {
 	if len(r.Leading.Pending) > replica.MaxPending || r.View.Leader != r.Self && len(r.Leading.Pending) > 0 ||
 		r.Log.Applied > r.Log.Submitted ||
@@ -63,8 +63,8 @@ func (w *simWorld) checkBounds(n *simNode, r *replica.State) {
 	}
 }
 
-// orphaned tells whether the only whole copy of a shard is damaged, or both are: that is one fault more than is
-// promised to be survived.
+// orphaned reports whether a shard's only complete copy is corrupt, or both copies are. That is one fault more than the
+// protocol tolerates.
 func (w *simWorld) orphaned(s int) bool {
 	lost := 0
 	for _, n := range w.nodes {
@@ -81,7 +81,7 @@ func (w *simWorld) orphaned(s int) bool {
 	return false
 }
 
-// verify replays the log of each shard and checks every answer against it.
+// verify replays each shard's log and checks every response against it.
 func (w *simWorld) verify() {
 	if w.dispute != "" {
 		w.fail("a scrub found equal replicas to differ: %s", w.dispute)
@@ -98,7 +98,7 @@ func (w *simWorld) verify() {
 			}
 		}
 		slices.SortStableFunc(ops, func(a, b *simOp) int { return cmp.Compare(a.answered, b.answered) })
-		shown := make([]uint64, 0, len(ops)) // by answer: the log up to there is known to whoever asks after it
+		shown := make([]uint64, 0, len(ops)) // per response: the LSN that later requests must observe
 		for _, op := range ops {
 			before := sort.Search(len(shown), func(i int) bool { return ops[i].answered >= op.invoked })
 			if before > 0 {
@@ -117,8 +117,8 @@ func (w *simWorld) verify() {
 	w.checkHistories()
 }
 
-// replay checks that both replicas are equal, and returns the shard's state after each LSN, and where each request was
-// done.
+// replay checks that both replicas are equal. It returns the shard's state after each LSN, and the LSN at which each
+// request was applied.
 func (w *simWorld) replay(s int) ([]map[string]shard.Record, map[shard.RequestID]uint64) {
 	first, second := shard.Pair(w.plan.layout, s)
 	a, b := w.nodes[first].disk.shards[s], w.nodes[second].disk.shards[s]
@@ -163,8 +163,9 @@ func (w *simWorld) replay(s int) ([]map[string]shard.Record, map[shard.RequestID
 	return states, byRequest
 }
 
-// judge checks one answer: a write's against its place in the log, any other against the states between its call and
-// its answer. It returns the first LSN that explains the answer: whoever asks later must see as much.
+// judge checks one response: a successful write against its position in the log, anything else against the states
+// between its invocation and its response. It returns the first LSN that explains the response, which later requests
+// must observe.
 func (w *simWorld) judge(op *simOp, states []map[string]shard.Record, byRequest map[shard.RequestID]uint64) uint64 {
 	at := op.reply.Record.LSN
 	if op.kind == opWrite && op.reply.Result <= shard.Deleted {
@@ -189,7 +190,7 @@ func (w *simWorld) judge(op *simOp, states []map[string]shard.Record, byRequest 
 	return 0
 }
 
-// explains tells whether a state gives an answer that changed nothing.
+// explains reports whether state would produce the response to op, which changed nothing.
 func (w *simWorld) explains(op *simOp, state map[string]shard.Record) bool {
 	current, exists := state[op.change.ID]
 	switch op.kind {

@@ -19,10 +19,10 @@ const (
 	opList
 )
 
-// simOp is a request of a client, through all its tries.
+// simOp is a client request, across all its attempts.
 type simOp struct {
-	abandoned bool // it is not tried again
-	refused   bool // a refusal came that was not accepted
+	abandoned bool // no further attempts are made
+	refused   bool // a rejection arrived but was not accepted as final
 	client    int
 	kind      opKind
 	shard     int
@@ -30,32 +30,32 @@ type simOp struct {
 	invoked   int64
 	answered  int64 // 0 while open
 	reply     shard.Reply
-	offset    uint64 // of a list
+	offset    uint64 // list only
 	limit     uint64
-	page      []shard.Record // of a list
-	users     uint64         // of the shard, as a list says
-	floor     uint64         // highest LSN that an answer had shown before this began
-	ceil      uint64         // highest LSN on any disk when it was answered
+	page      []shard.Record // list only
+	users     uint64         // the shard's user count, as reported by a list
+	floor     uint64         // highest LSN in any response before the invocation
+	ceil      uint64         // highest LSN on any disk at the time of the response
 	tries     int
-	owed      [8]int // by node: tries that it has not answered, two at most
-	overdue   int64  // when the last try that was given up can no longer be sequenced
-	former    *simOp // whose request id this one has; nil for an id of its own
+	owed      [8]int // by node: outstanding attempts, at most two
+	overdue   int64  // when the last abandoned attempt can no longer be sequenced
+	former    *simOp // the earlier request whose id this one reuses, or nil
 }
 
-// simTry is one try of a request at one node.
+// simTry is one attempt of a request, at one node.
 type simTry struct {
 	op    *simOp
 	gate  *simGate
 	node  int
 	done  bool
-	asked bool // the node was sent it
-	owes  bool // and has not answered it
+	asked bool // it was sent to the node
+	owes  bool // the node has not responded yet
 	sent  int64
 	page  []shard.Record
 	users uint64
 }
 
-// simGate is a gateway: it knows views, and tries until the deadline.
+// simGate is a gateway: it tracks views and retries requests until their deadline.
 type simGate struct {
 	number int
 	views  []shard.View
@@ -69,7 +69,7 @@ func (g *simGate) learn(views []shard.View) {
 	}
 }
 
-// client asks one thing after another.
+// client issues random requests, one at a time, until the load ends.
 func (w *simWorld) client(number, count int) {
 	if w.calm {
 		return
@@ -107,9 +107,9 @@ func (w *simWorld) client(number, count int) {
 			w.after(2*ms, watch)
 			return
 		}
-		// what a stall of all disks held needs a moment more; a refusal is not believed before its tries are overdue (R20)
-		// A real gateway accepts a refusal once all tries are answered. This one waits until they are overdue, which a
-		// lasting slow disk makes it do again and again.
+		// Requests delayed by a stall of all disks get extra time. So do rejected writes on a slow disk (rule R20): a
+		// real gateway accepts a rejection once all attempts have a response, but this one waits until they are
+		// overdue, and a persistently slow disk makes it wait again and again.
 		excused := op.refused && w.plan.single && w.plan.faults[0] == slowDisk
 		if op.answered == 0 && !excused && w.plan.single && w.now > w.stalled+tryFor+10*ms {
 			w.fail("request %+v of client %d was not answered in time", op.change, number)
@@ -119,7 +119,7 @@ func (w *simWorld) client(number, count int) {
 	w.after(w.plan.think/4+w.delay(w.plan.think), watch)
 }
 
-// try sends a request to a node, and again to another when it is refused or silent.
+// try sends one attempt of a request to a node, and schedules a retry at the other replica in case it times out.
 func (w *simWorld) try(op *simOp, gate *simGate, node int) {
 	if op.answered != 0 || op.abandoned || w.now > op.invoked+w.plan.budget {
 		return
@@ -148,7 +148,7 @@ func (w *simWorld) try(op *simOp, gate *simGate, node int) {
 	}
 	op.owed[node], t.asked, t.owes = op.owed[node]+1, true, true
 	process, lost := n.process, w.cut[g][node]
-	w.after(100*ms, func() { // a connection that is broken or silent is given up
+	w.after(100*ms, func() { // give up on a broken or unresponsive connection
 		if n.process != process || n.paused || lost || w.cut[g][node] || w.cut[node][g] {
 			w.free(t)
 		}
@@ -166,7 +166,7 @@ func (w *simWorld) try(op *simOp, gate *simGate, node int) {
 	if w.chance(2) && !w.plan.single {
 		late = w.plan.stuck
 	}
-	if op.kind == opWrite && w.chance(w.plan.twice) { // as another try of it: no refusal counts before both are overdue
+	if op.kind == opWrite && w.chance(w.plan.twice) { // a duplicate: rejections wait until both are overdue
 		w.seen["request: sent twice at once"]++
 		op.overdue = max(op.overdue, w.now+tryFor)
 		w.on(n, w.delay(w.plan.stuck), func() { w.ask(n, t, t, deadline) })
@@ -179,8 +179,8 @@ func (w *simWorld) other(op *simOp, node int) int {
 	return first + second - node
 }
 
-// again tries elsewhere after a pause: at the leader that is known by then, or at the other replica if that has just
-// refused.
+// again retries after a pause: at the leader known by then or, if that node has just failed the attempt, at the other
+// replica.
 func (w *simWorld) again(t *simTry, pause int64) {
 	t.done = true
 	w.after(w.delay(pause), func() {
@@ -192,7 +192,7 @@ func (w *simWorld) again(t *simTry, pause int64) {
 	})
 }
 
-// simRelay is a try that a node passed on to the leader by a stream.
+// simRelay is an attempt that a node has forwarded to the leader over a stream.
 type simRelay struct {
 	try    *simTry
 	stream *simStream
@@ -200,7 +200,7 @@ type simRelay struct {
 	over   bool
 }
 
-// relay passes a request on to the leader. Its deadline becomes one on the leader's clock, never later than it was.
+// relay forwards a request to the leader. The deadline is converted to the leader's clock, and never extended.
 func (w *simWorld) relay(n *simNode, peer int, fx *replica.Effect) {
 	t, s := fx.Asked.Caller.(*simTry), n.links[peer]
 	if s == nil || s.broken || s.number != fx.Stream {
@@ -217,7 +217,7 @@ func (w *simWorld) relay(n *simNode, peer int, fx *replica.Effect) {
 	}
 }
 
-// reclaim gives a new leader the requests that it passed on to the former one.
+// reclaim returns to a new leader the requests that it had forwarded to the previous one.
 func (w *simWorld) reclaim(n *simNode, peer, s int) {
 	if n.links[peer] == nil {
 		return
@@ -232,7 +232,7 @@ func (w *simWorld) reclaim(n *simNode, peer, s int) {
 	}
 }
 
-// free takes a try off the list of those that its node owes an answer.
+// free stops counting an attempt as outstanding at its node.
 func (w *simWorld) free(t *simTry) {
 	if t.owes {
 		t.owes = false
@@ -240,14 +240,14 @@ func (w *simWorld) free(t *simTry) {
 	}
 }
 
-// lose tells of what was passed on by a stream that broke that its answer is lost.
+// lose reports a lost response for every request that was forwarded over a broken stream.
 func (w *simWorld) lose(s *simStream) {
 	for _, r := range s.relays {
 		w.lost(s.from, r)
 	}
 }
 
-// lost tells a gateway that the answer to a try is lost.
+// lost notifies the gateway that the response to a forwarded attempt was lost.
 func (w *simWorld) lost(n *simNode, r *simRelay) {
 	if r.over {
 		return
@@ -267,7 +267,7 @@ func (w *simWorld) lost(n *simNode, r *simRelay) {
 	})
 }
 
-// answer takes a reply to whoever asked, by the node that passed the request on if one did.
+// answer delivers a reply to its caller, through the forwarding node if there is one.
 func (w *simWorld) answer(n *simNode, caller shard.Caller, reply shard.Reply) {
 	switch c := caller.(type) {
 	case *simTry:
@@ -284,12 +284,12 @@ func (w *simWorld) answer(n *simNode, caller shard.Caller, reply shard.Reply) {
 	}
 }
 
-// ask is what a connection's loop does with a request. What a read answers is read before its event is made, and the
-// clock is sampled after it.
+// ask handles a request as a node's connection loop does. A read fetches its data before the event is delivered, so the
+// clock is sampled after the data is read.
 func (w *simWorld) ask(n *simNode, t *simTry, caller shard.Caller, deadline int64) {
 	op := t.op
 	disk := n.disk.shards[op.shard]
-	if disk.rotten && op.kind != opWrite { // nothing comes of the read
+	if disk.rotten && op.kind != opWrite { // the read hits the corruption
 		w.feelRot(n, op.shard)
 	}
 	e := &replica.Event{Shard: op.shard, Caller: caller, Relayed: caller != shard.Caller(t), Change: op.change,
@@ -321,7 +321,7 @@ func (w *simWorld) ask(n *simNode, t *simTry, caller shard.Caller, deadline int6
 	w.on(n, w.delay(w.plan.read), func() { w.step(n, e) })
 }
 
-// reply takes an answer to its gateway.
+// reply delivers a response to the gateway, which completes or retries the request.
 func (w *simWorld) reply(n *simNode, t *simTry, reply shard.Reply) {
 	g := len(w.nodes) + t.gate.number
 	if w.cut[n.number][g] {
@@ -336,9 +336,9 @@ func (w *simWorld) reply(n *simNode, t *simTry, reply shard.Reply) {
 		w.free(t)
 		switch {
 		case op.answered != 0:
-		case w.plan.outage > 0 && w.now > t.sent+w.plan.outage/2: // the client has repeated the request since
+		case w.plan.outage > 0 && w.now > t.sent+w.plan.outage/2: // the client has retried since
 		case op.kind == opWrite && reply.Result >= shard.Missing && (t.done || t.sent < op.overdue):
-			// another try of it may have been done since, or may yet be (rule R20)
+			// Another attempt may have been applied since, or may still be (rule R20).
 			op.refused = true
 			if !t.done {
 				t.done = true

@@ -7,7 +7,7 @@ import (
 	"tandem/shard"
 )
 
-// drawConditions gives a write preconditions. It draws nothing by chance: what came before it decides.
+// drawConditions adds preconditions to a write. It uses no randomness: draw and earlier responses determine them.
 func (w *simWorld) drawConditions(op *simOp, draw int) {
 	c := &op.change
 	shown := []shard.Position{w.shown[nameOf(op)], {Epoch: 1, LSN: w.acked[op.shard]}}
@@ -25,7 +25,7 @@ func (w *simWorld) drawConditions(op *simOp, draw int) {
 	case 5:
 		c.Match, c.Unless = shard.Condition{Kind: shard.OneOf, Versions: shown}, shard.Condition{Kind: shard.OneOf,
 			Versions: shown[1:]}
-	case 6: // nothing but tags that no version has
+	case 6: // only tags that match no version
 		c.Match, c.Unless = shard.Condition{Kind: shard.OneOf}, shard.Condition{Kind: shard.AnyVersion}
 	case 7:
 		c.Match, c.Unless = shard.Condition{Kind: shard.AnyVersion}, shard.Condition{Kind: shard.OneOf}
@@ -33,18 +33,18 @@ func (w *simWorld) drawConditions(op *simOp, draw int) {
 	w.seen[fmt.Sprint("write: preconditions ", draw%8)]++
 }
 
-// nameOf tells users of all shards apart.
+// nameOf returns a key for the user of op that is unique across shards.
 func nameOf(op *simOp) string { return fmt.Sprint(op.shard, op.change.ID) }
 
-// noteShown keeps the version of a user that an answer showed last.
+// noteShown records the version of a user that the latest response returned.
 func (w *simWorld) noteShown(op *simOp) {
 	if r := op.reply.Record; op.kind <= opGet && r.ID != "" {
 		w.shown[nameOf(op)] = shard.Position{Epoch: r.Epoch, LSN: r.LSN}
 	}
 }
 
-// mayMeet tells whether a state may meet a write's preconditions, and whether it surely does. What a write left that
-// was not answered has a version that nobody knows.
+// mayMeet reports whether a state may satisfy a write's preconditions, and whether it certainly does. The two differ
+// after a write that got no response, because the resulting version is unknown.
 func mayMeet(c *shard.Change, s known) (may, surely bool) {
 	may, surely = true, true
 	for i, cond := range []shard.Condition{c.Match, c.Unless} {
@@ -63,8 +63,8 @@ func mayMeet(c *shard.Change, s known) (may, surely bool) {
 	return may, surely
 }
 
-// outcome is the result of a write that finds a record; an empty id stands for no user. It is written anew here: a
-// judge that asked the replica's own rule would share its faults.
+// outcome returns the result of applying a write to current, whose ID is empty if the user does not exist. It
+// reimplements the replica's logic so that the checker does not share its bugs.
 func outcome(c *shard.Change, current shard.Record) shard.Result {
 	exists := current.ID != ""
 	names := func(cond shard.Condition) bool {

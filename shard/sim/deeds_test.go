@@ -7,8 +7,8 @@ import (
 	"tandem/shard/replica"
 )
 
-// kill ends a process: what was not synced is lost, but for the write that was under way, which may have reached the
-// disk.
+// kill ends a node's process and restarts it after down. Unsynced data is lost, except that the write in flight may
+// have reached the disk.
 func (w *simWorld) kill(n *simNode, down int64) {
 	if !n.up {
 		return
@@ -48,7 +48,7 @@ func (w *simWorld) kill(n *simNode, down int64) {
 	})
 }
 
-// pause stops a process in its tracks; what comes in waits, and is done all at once when it goes on.
+// pause freezes a process. Incoming events are queued, and handled in one burst when it resumes.
 func (w *simWorld) pause(n *simNode, lasts int64) {
 	if !n.up || n.paused {
 		return
@@ -74,7 +74,7 @@ func (w *simWorld) resume(n *simNode) {
 	}
 }
 
-// fill makes a disk refuse writes, and says so to the loops, as the shell does.
+// fill makes a disk reject writes for a while, and notifies the replicas as a real node does.
 func (w *simWorld) fill(n *simNode, lasts int64) {
 	process := n.process
 	say := func(full bool, reason string) {
@@ -96,7 +96,7 @@ func (w *simWorld) fill(n *simNode, lasts int64) {
 	})
 }
 
-// term stops a node as an operator does: it hands its leaderships over, says good-bye, and goes.
+// term stops a node gracefully: it hands over the shards that it leads, says goodbye, and exits.
 func (w *simWorld) term(n *simNode, down int64) {
 	if !n.up || n.leaving {
 		return
@@ -138,15 +138,15 @@ func (w *simWorld) term(n *simNode, down int64) {
 	w.on(n, 5*ms, look)
 }
 
-// wipe takes a node's folder away; it comes back as a new store.
+// wipe deletes a node's data directory. The node restarts with a new store.
 func (w *simWorld) wipe(n *simNode, down int64) {
 	w.kill(n, down)
 	n.disk = newSimDisk(w.plan.layout, w.plan.slow[n.number])
 	w.newStore(n)
 }
 
-// rot damages a replica's data: whatever is read of it fails its checksum. It does so while all is well, or to a
-// replica on which nothing rests.
+// rot corrupts one of a node's replicas, so that every read of it fails its checksum. It does so only while the cluster
+// is healthy, or to an out-of-sync backup that nothing depends on.
 func (w *simWorld) rot(n *simNode) {
 	held := []int{}
 	for s, r := range n.replicas {
@@ -171,7 +171,7 @@ func (w *simWorld) rot(n *simNode) {
 		r.Name = "damaged"
 		n.disk.shards[s].records[id] = r
 	}
-	late := 20 * ms // a read may find it before
+	late := 20 * ms // a read may detect it earlier
 	if w.chance(50) && !w.plan.single {
 		late = 400 * ms
 	}
@@ -184,7 +184,7 @@ func (w *simWorld) heal() {
 	w.mend()
 	w.plan.lossy, w.plan.deaf, w.plan.mute, w.plan.late = 0, 0, 0, 2*ms
 	for _, n := range w.nodes {
-		if w.plan.unequal { // all are to have the same times from now on
+		if w.plan.unequal { // restart with the default lease times
 			w.kill(n, 1)
 		}
 	}

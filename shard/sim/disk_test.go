@@ -10,49 +10,49 @@ import (
 	"tandem/shard/views"
 )
 
-// simDisk is a node's disk: what is synced, and what waits for the next sync.
+// simDisk is a node's disk: the synced data, and the writes waiting for the next sync.
 type simDisk struct {
-	grace     int64 // ns for which the last process kept its promises
+	grace     int64 // the last process's grace period, in ns
 	layout    shard.Layout
 	shards    []*simShard
 	start     uint64            // number of the last start
-	nonces    []uint64          // of the last starts, the newest first
-	entries   map[string][]byte // of the view service
+	nonces    []uint64          // of recent starts, newest first
+	entries   map[string][]byte // the view service's saved entries
 	ahead     simLog
-	marks     map[int]shard.Mark // of damage, by shard
+	marks     map[int]shard.Mark // corruption marks, by shard
 	queue     []simPart
 	writing   bool
-	hungUntil int64           // nothing is synced before
-	full      bool            // nothing can be written now
-	told      shard.DiskState // as the node's loops were told
-	began     int64           // when the sync under way began
+	hungUntil int64           // no sync completes before this time
+	full      bool            // writes are rejected
+	told      shard.DiskState // the state last reported to the node's loops
+	began     int64           // when the sync in flight began
 	health    shard.DiskHealth
-	outrunAt  int64   // when a neighbour last said that its disk is faster
-	slow      int64   // ns that a sync takes at most
-	extra     int64   // and every sync takes besides
-	lanes     []int64 // by peer: when the last word of its lease session arrives at a replica
-	wants     []int64 // by peer: when the last word of a replica arrives at its lease session
+	outrunAt  int64   // when a neighbour last reported a faster disk
+	slow      int64   // maximum duration of a sync, in ns
+	extra     int64   // fixed delay added to every sync
+	lanes     []int64 // by peer: arrival time of the last event from its lease session to a replica
+	wants     []int64 // by peer: arrival time of the last event from a replica to its lease session
 	reads     simReads
 }
 
-// simShard is what the disk holds of a shard: the users, the meta, and the WAL with whatever was written before the
-// last wipe.
+// simShard is a shard's data on disk: the users, the metadata and the WAL, which keeps entries from before the last
+// wipe.
 type simShard struct {
 	records map[string]shard.Record
 	last    uint64
 	history []shard.Position
-	filled  []shard.Entry // of the window, as a snapshot brought it
-	wal     []shard.Entry // in the order of writing
-	purged  int           // entries of it that are gone
-	rotten  bool          // what is read fails its checksum
-	copied  uint32        // how often the shard's copy was dropped with its files
+	filled  []shard.Entry // request id window received with a snapshot
+	wal     []shard.Entry // in write order
+	purged  int           // number of purged entries at the start of wal
+	rotten  bool          // reads fail their checksum
+	copied  uint32        // how often the copy was dropped together with its files
 }
 
 type simPart struct {
-	shard   int // -1: of the view service
+	shard   int // -1 for the view service
 	effect  replica.Effect
 	entries []views.SavedEntry
-	probed  func() // of a probe, which counts as an empty part of the view service
+	probed  func() // set for a probe, which counts as an empty view service write
 }
 
 func newSimDisk(l shard.Layout, slow int64) simDisk {
@@ -64,14 +64,14 @@ func newSimDisk(l shard.Layout, slow int64) simDisk {
 	return d
 }
 
-// bear writes what the view service starts from at bootstrap.
+// bear writes the view service's initial entries, as bootstrap does.
 func (d *simDisk) bear(l shard.Layout, members []uint64) {
 	for _, f := range views.InitialEntries(l, members) {
 		d.entries[f.Key] = f.Value
 	}
 }
 
-// savedEntries are the view service's saved entries in the order of their keys.
+// savedEntries returns the view service's saved entries, sorted by key.
 func (d *simDisk) savedEntries() []views.SavedEntry {
 	list := []views.SavedEntry{}
 	for _, key := range sortedKeys(d.entries) {
@@ -84,8 +84,8 @@ func (s *simShard) wipe() {
 	s.records, s.last, s.history, s.filled, s.rotten = map[string]shard.Record{}, 0, nil, nil, false
 }
 
-// window has the entries whose request ids are remembered: of this incarnation all that the log still has, and what the
-// snapshot brought.
+// window returns the entries whose request ids are remembered: those received with a snapshot, followed by the logged
+// entries of the current history.
 func (s *simShard) window() []shard.Entry {
 	list := append([]shard.Entry(nil), s.filled...)
 	want := uint64(1)
@@ -95,7 +95,7 @@ func (s *simShard) window() []shard.Entry {
 	if s.last == 0 {
 		return list
 	}
-	for i := range s.wal { // request ids are kept apart from the log that may be purged
+	for i := range s.wal { // includes purged entries: request ids are stored separately
 		n := &s.wal[i]
 		if n.LSN >= want && replica.Follows(s.history, n.LSN, n) && n.LSN <= s.last {
 			list, want = append(list, *n), n.LSN+1
@@ -104,7 +104,7 @@ func (s *simShard) window() []shard.Entry {
 	return list
 }
 
-// collect reads entries from the WAL, from first on to last.
+// collect reads the entries with LSNs first through last from the WAL.
 func (s *simShard) collect(history []shard.Position, first, last uint64) []shard.Entry {
 	list := []shard.Entry{}
 	for i := s.purged; i < len(s.wal) && first <= last; i++ {
@@ -157,7 +157,7 @@ func (d *simDisk) apply(w *simWorld, n *simNode, p *simPart) {
 	}
 }
 
-// write queues a part; all that waits is written and synced at once.
+// write queues a part. Everything queued is written and synced together.
 func (w *simWorld) write(n *simNode, p simPart) {
 	n.disk.queue = append(n.disk.queue, p)
 	if !n.disk.writing {
@@ -166,7 +166,7 @@ func (w *simWorld) write(n *simNode, p simPart) {
 	}
 }
 
-// flush syncs what is queued. It can be read a little before the loops hear of it.
+// flush syncs the queued parts. They become readable shortly before the node's loops are notified.
 func (w *simWorld) flush(n *simNode) {
 	process, group, began := n.process, len(n.disk.queue), w.now
 	n.disk.began = began
@@ -197,7 +197,7 @@ func (w *simWorld) flush(n *simNode) {
 	w.after(min(takes, 5*ms), try)
 }
 
-// judgeDisk looks how long writes take: a node whose disk is slow falls silent (rules R12, R29).
+// judgeDisk checks write latency and reports changes: a node with a slow disk suspends its leases (rules R12, R29).
 func (w *simWorld) judgeDisk(n *simNode) {
 	write := int64(0)
 	if n.disk.writing && slices.ContainsFunc(n.disk.queue, func(p simPart) bool { return p.probed == nil }) {
@@ -222,7 +222,7 @@ func (w *simWorld) judgeDisk(n *simNode) {
 	}
 }
 
-// stored tells the loops what was synced.
+// stored notifies the node's loops of the parts that were synced.
 func (w *simWorld) stored(n *simNode, group []simPart) {
 	for i := range group {
 		p := &group[i]
@@ -245,7 +245,7 @@ func (w *simWorld) stored(n *simNode, group []simPart) {
 	}
 }
 
-// feelRot has the shell find out, if it has not yet.
+// feelRot makes a node detect that its copy of a shard is corrupt, if it is and the node does not know yet.
 func (w *simWorld) feelRot(n *simNode, s int) {
 	if n.disk.shards[s].rotten && n.replicas[s].Damage.Reason == "" {
 		n.disk.marks[s] = shard.Mark{Store: n.member, Copy: n.disk.copyOf(s), Reason: "found by a read"}

@@ -55,18 +55,18 @@ var allFaults = []fault{crash, shortCrash, pause, justTooLong, isolate, cutPair,
 	slowLink, stall, fullDisk, purge, term, wipe, rot, logRot, killAll, standstill, sharedStall, oldStore, oldAll,
 	oldVote}
 
-// singleFaults are those of which any one may happen without a request missing its budget. Nodes that share a machine
-// or a disk stand still together.
+// singleFaults are the faults of which any one must not make a request miss its budget. Nodes that share a machine or a
+// disk stall together.
 var singleFaults = []fault{crash, shortCrash, pause, justTooLong, isolate, cutPair, cutOneWay, cutGate, breakLink,
 	stall, fullDisk, term, rot, standstill, sharedStall}
 
-// readFaults are those of disks that do not give back what they have, and of loops that hang.
+// readFaults are disk reads that hang, fail or are slow, and replica loops that hang.
 var readFaults = []fault{hungReads, failedReads, slowReads, heldLoop}
 
-// halfFaults are those of a network that works for a node in one way only.
+// halfFaults are network faults in which a node's connections work in one direction only.
 var halfFaults = []fault{deaf, undialled, unanswering, unanswered, unasking, pairUnanswered, pairUnasking}
 
-// aim is a moment in which a fault is likely, as seeds at random seldom hit it.
+// aim is a protocol step at which faults are injected deliberately, because random timing rarely hits it.
 type aim string
 
 const (
@@ -83,7 +83,7 @@ const (
 
 var allAims = []aim{flipped, wished, drained, feeding, snapshots, filling, proposing, restarted, leaving}
 
-// chaos strikes now and then.
+// chaos injects faults at random intervals until the load ends.
 func (w *simWorld) chaos() {
 	if w.calm {
 		return
@@ -103,7 +103,8 @@ func (w *simWorld) strikeAnywhere(when string) {
 	w.strike(w.plan.faults[w.rng.IntN(len(w.plan.faults))], n, (n+1+w.rng.IntN(len(w.nodes)-1))%len(w.nodes), when)
 }
 
-// moment strikes one of two nodes, at one of the moments that the seed aims at, at once or a little later.
+// moment is called at protocol step a. If the plan targets that step, it may inject a fault into one of the two nodes
+// shortly afterwards.
 func (w *simWorld) moment(a aim, n, peer int) {
 	if w.calm || len(w.plan.faults) == 0 || !slices.Contains(w.plan.aims, a) || !w.chance(35) {
 		return
@@ -122,7 +123,7 @@ func (w *simWorld) moment(a aim, n, peer int) {
 	})
 }
 
-// strikeOnce makes the one fault of a run happen, at a moment when all is well.
+// strikeOnce injects the fault of a single-fault run as soon as the cluster is healthy.
 func (w *simWorld) strikeOnce() {
 	if !w.quiet() {
 		w.after(10*ms, w.strikeOnce)
@@ -132,10 +133,10 @@ func (w *simWorld) strikeOnce() {
 	w.strikeAnywhere("")
 }
 
-// stallWhileAway takes a node away, and lets the disks of all stall once a second until some time after it has come
-// back. No stall begins while the others still take over from the node: both at once hold requests for too long. Half
-// of the times all disks have stalled before, and another one's disk has
-// just stalled by itself; no request is judged that began before.
+// stallWhileAway stops a node, and stalls all disks once a second until some time after it has restarted. No stall
+// begins during the takeover, since the two together would delay requests for too long. In half of the runs the stop is
+// preceded by stalls of all disks and then of other's disk alone. Requests that began before the stop may miss their
+// budget.
 func (w *simWorld) stallWhileAway(n, other *simNode) {
 	goes, down := w.kill, 2000*ms+w.delay(1500*ms)
 	if w.chance(50) {
@@ -174,7 +175,8 @@ func (w *simWorld) stallAll(lasts int64) {
 	w.note("all disks stall until %.3f ms", float64(until)/float64(ms))
 }
 
-// quiet tells whether nothing is wrong: every replica is in sync in the newest view, and every store a member.
+// quiet reports whether the cluster is healthy: every replica is in sync in the latest view, and every store is a
+// member.
 func (w *simWorld) quiet() bool {
 	for _, n := range w.nodes {
 		if !n.up || n.paused || n.leaving || n.disk.full {
@@ -196,8 +198,8 @@ func (w *simWorld) quiet() bool {
 	return true
 }
 
-// halve has connections work in one way only: those of a node, or the one that it dialled to another. A connection that
-// loses one direction soon loses the other one, too: what is not acknowledged is followed by nothing.
+// halve makes connections work in one direction only: all those of n, or the ones that n dialled to a. A connection
+// that loses one direction soon loses the other too, because a sender stops when its data is not acknowledged.
 func (w *simWorld) halve(f fault, n, a *simNode, lasts int64) {
 	for i := range w.cut {
 		gate := i >= len(w.nodes)
@@ -219,7 +221,7 @@ func (w *simWorld) halve(f fault, n, a *simNode, lasts int64) {
 		}
 	}
 	if !w.plan.single || !slices.Contains([]fault{pairUnanswered, pairUnasking}, f) && w.chance(50) {
-		lasts = max(lasts, 700*ms) // the node is lost when its neighbours have had the time to take over
+		lasts = max(lasts, 700*ms) // kill the node once its neighbours have had time to take over
 		w.after(300*ms+w.delay(300*ms), func() {
 			if w.halved == at {
 				w.kill(n, lasts)
@@ -239,7 +241,7 @@ func (w *simWorld) halve(f fault, n, a *simNode, lasts int64) {
 	w.after(lasts, w.mend)
 }
 
-// strike makes a fault happen to a node, or between it and another; it ends by itself.
+// strike injects a fault into a node, or between it and another node. The fault ends by itself.
 func (w *simWorld) strike(f fault, number, other int, when string) {
 	n, a := w.nodes[number], w.nodes[other]
 	lasts := w.delay(80 * ms)
@@ -250,7 +252,7 @@ func (w *simWorld) strike(f fault, number, other int, when string) {
 		lasts = w.delay(2000 * ms)
 	}
 	if f == wipe && !w.quiet() || w.frail() {
-		return // the only whole copy may be lost
+		return // the only complete copy could be lost
 	}
 	w.seen["fault: "+string(f)+when]++
 	w.note("FAULT %s: node %d (and %d), for %.1f ms", f, n.number, a.number, float64(lasts)/float64(ms))
@@ -298,7 +300,7 @@ func (w *simWorld) strike(f fault, number, other int, when string) {
 		w.after(lasts, w.mend)
 	case breakLink:
 		for _, s := range [...]*simStream{n.links[a.number], n.controls[a.number]} {
-			if s != nil && w.chance(70) { // one of them, both, or none
+			if s != nil && w.chance(70) { // breaks one, both or neither
 				w.sever(s)
 			}
 		}

@@ -2,7 +2,7 @@ package sim
 
 import "tandem/shard"
 
-// The scripts of the golden traces. What a scene says stands above its lines in the trace.
+// goldenScripts are the scripts of the golden traces. Each scene's text is printed above its lines in the trace.
 var goldenScripts = map[string][]scene{
 	"takeover": {
 		{says: `TAKEOVER: the leader of a shard is killed. Its backup takes over and serves.

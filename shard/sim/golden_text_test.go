@@ -19,8 +19,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// traceWords has the words for each type of kind. They are read from the sources, so that a trace says what the code
-// says.
+// traceWords maps each enumeration type to the names of its constants, as words. They are parsed from the sources, so
+// that traces use the same terms as the code.
 type traceWords map[reflect.Type][]string
 
 func readWords() (traceWords, error) {
@@ -52,13 +52,13 @@ func readWords() (traceWords, error) {
 	return all, nil
 }
 
-// traceOp and traceResult stand for shard.Op and shard.Result, which are names of the same type.
+// traceOp and traceResult stand in for shard.Op and shard.Result, which are aliases of the same type.
 type (
 	traceOp     uint8
 	traceResult uint8
 )
 
-// constants returns the words of the constants of a type, which count from 1.
+// constants returns the names of a type's constants as words, indexed by value. The values start at 1.
 func constants(file *ast.File, kind string) []string {
 	names := []string{"-"}
 	for _, d := range file.Decls {
@@ -76,7 +76,7 @@ func constants(file *ast.File, kind string) []string {
 	return names
 }
 
-// splitWords writes a name as words: PeerStored is "peer stored".
+// splitWords splits an identifier into words: PeerStored becomes "peer stored".
 func splitWords(name string) string {
 	var b strings.Builder
 	for i, c := range name {
@@ -88,16 +88,16 @@ func splitWords(name string) string {
 	return strings.ReplaceAll(b.String(), "lsn", "LSN")
 }
 
-// Fields that a trace leaves out, as they are the same all the time or say nothing to a reader, and those that are
-// times on a node's clock.
+// A trace omits hiddenFields, which are constant or of no interest to a reader. The timeFields are times on a node's
+// clock.
 var (
 	hiddenFields = strings.Fields("Compares Kind Now Shard Caller Stream Store Lease At Wall Began Current Exists Version " +
 		"Data To History Records Deadline Text Ages")
 	timeFields = strings.Fields("Until FreeFrom")
 )
 
-// describe writes an event or an effect: its kind, and the fields that are set. clock turns a time on the
-// node's clock into one of the trace.
+// describe formats an event or an effect as its kind and its non-zero fields. clock converts a time on the node's clock
+// to trace time.
 func (words traceWords) describe(x any, clock func(int64) string) string {
 	v := reflect.Indirect(reflect.ValueOf(x))
 	kind := words.describeValue(v.FieldByName("Kind"))
@@ -112,7 +112,7 @@ func (words traceWords) describe(x any, clock func(int64) string) string {
 		case f.IsZero() || f.Kind() == reflect.Slice && f.Len() == 0 || slices.Contains(hiddenFields, name):
 		case slices.Contains(timeFields, name):
 			said = append(said, splitWords(name)+" "+clock(f.Int()))
-		case f.Kind() == reflect.Struct && name == "Start": // of a greeting
+		case f.Kind() == reflect.Struct && name == "Start": // part of the handshake
 		case f.Kind() == reflect.Bool:
 			said = append(said, splitWords(name))
 		case f.CanInt(), f.CanUint() && f.Kind() == reflect.Uint64 && name != "Member":
@@ -128,7 +128,7 @@ func (words traceWords) describe(x any, clock func(int64) string) string {
 	return kind + " (" + strings.Join(said, ", ") + ")"
 }
 
-// describeValue writes a field that is more than a number.
+// describeValue formats a field that is not a plain number.
 func (words traceWords) describeValue(v reflect.Value) string {
 	said := []string{}
 	switch x := v.Interface().(type) {
@@ -187,7 +187,7 @@ func describeView(v shard.View) string {
 	return fmt.Sprintf("epoch %d: db-%d leads alone", v.Epoch, v.Leader)
 }
 
-// describeMessage writes a message of Raft's, by Raft's own name for it.
+// describeMessage formats a Raft message, using Raft's name for its type.
 func describeMessage(data []byte, came bool) string {
 	var m raftpb.Message
 	if proto.Unmarshal(data, &m) != nil {

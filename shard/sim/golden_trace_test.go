@@ -21,32 +21,33 @@ import (
 
 var update = flag.Bool("update", false, "write the golden traces instead of comparing with them")
 
-// constantSource is a source of numbers that are always the same: every delay is half of the longest one, and what is
-// no more likely than not does not happen. Its low bits keep rand from drawing again.
+// constantSource is a random source that always returns the same number: every delay is half its maximum, and nothing
+// with a probability of 50% or less happens. The low bits keep rand from rejecting the number and drawing again.
 type constantSource struct{}
 
 func (constantSource) Uint64() uint64 { return 0x8000_1357_9bdf_0246 }
 
-// scene is a part of a script: what a reader is told, what is done, and what a line must have until the next begins.
+// scene is one step of a script: a text for the reader, an action, and the strings that a trace line must contain for
+// the scene to end.
 type scene struct {
 	says  string
 	does  func(*goldenTrace)
 	until []string
-	brief bool // of the view service only proposals and new states are written
-	mute  bool // nothing is written
+	brief bool // print only the view service's proposals and new states
+	mute  bool // print nothing
 }
 
-// goldenTrace is a run of the simulator in which nothing is left to chance, as a text for readers: each event that
-// comes to a state machine, and what it decides.
+// goldenTrace is a simulator run without randomness, rendered as readable text: each event that a state machine
+// receives, and the resulting effects.
 type goldenTrace struct {
 	w         *simWorld
 	words     traceWords
 	out       bytes.Buffer
-	began     int64           // the virtual time that the trace calls 0
-	last      string          // the last line of an event, whether it was written or not
-	writtenAt int64           // when a line was written last
-	seen      map[string]bool // what routine lines have said before
-	omitted   int             // lines left out since the last one
+	began     int64           // the virtual time shown as 0
+	last      string          // the last event's line, even if it was not printed
+	writtenAt int64           // when the last line was printed
+	seen      map[string]bool // routine lines already printed
+	omitted   int             // lines omitted since the last printed one
 	brief     bool
 	mute      bool
 }
@@ -68,10 +69,10 @@ func newGoldenTrace(t *testing.T) *goldenTrace {
 	return &goldenTrace{w: w, words: words, seen: map[string]bool{}}
 }
 
-// widest is how many columns a line has, unless it is one effect.
+// widest is the maximum width of a line in columns, unless the line is a single effect.
 const widest = 132
 
-// line writes a line of the trace. Where it is long, each effect gets a line of its own.
+// line prints a trace line. If it is too long, each effect goes on its own line.
 func (g *goldenTrace) line(who, part, text string, effects ...string) {
 	g.last = fmt.Sprintf("%-5s %-15s %s", who, part, strings.Join(append([]string{text}, effects...), " → "))
 	if g.mute {
@@ -92,7 +93,7 @@ func (g *goldenTrace) line(who, part, text string, effects ...string) {
 	}
 }
 
-// routine writes a line unless it was written before.
+// routine prints a line unless the same one, apart from its times, was printed before.
 func (g *goldenTrace) routine(who, part, text string, effects ...string) {
 	key := times.ReplaceAllString(fmt.Sprint(who, part, text, effects), "")
 	if g.seen[key] && !g.mute {
@@ -109,7 +110,7 @@ func (g *goldenTrace) time(virtual int64) string {
 
 var times = regexp.MustCompile(`[0-9-]+\.[0-9]\b`)
 
-// observe writes a step of a state machine, unless it is routine that says nothing new.
+// observe prints a step of a state machine, unless it is routine and adds nothing new.
 func (g *goldenTrace) observe(n *simNode, part string, event, effects any) {
 	clock := func(at int64) string { return g.time(at-n.skew) + " ms" }
 	said := []string{}
@@ -125,7 +126,7 @@ func (g *goldenTrace) observe(n *simNode, part string, event, effects any) {
 		said = append(said, text)
 	}
 	who, text := fmt.Sprint("db-", n.number), g.words.describe(event, clock)
-	routine, quiet := false, false // what is written once; what is left out if nothing comes of it
+	routine, quiet := false, false // routine: printed once; quiet: omitted if it has no effects
 	switch e := event.(type) {
 	case *replica.Event:
 		routine, quiet = e.Kind <= replica.PageAsked || e.Kind == replica.LeaseCame, e.Kind == replica.Ticked
@@ -145,7 +146,7 @@ func (g *goldenTrace) observe(n *simNode, part string, event, effects any) {
 	}
 }
 
-// Write takes the simulator's own trace, of which only the tries of the gateway are kept.
+// Write receives the simulator's own trace, and keeps only the gateway's attempts.
 func (g *goldenTrace) Write(text []byte) (int, error) {
 	var gate, try, request, kind, node int
 	if n, _ := fmt.Sscanf(string(text[10:]), "gateway %d: try %d of request %x (kind %d) at node %d", &gate, &try,
@@ -155,7 +156,7 @@ func (g *goldenTrace) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// ask has a client ask for something, and writes when it is answered.
+// ask sends a client request, and prints the response when it arrives. An op of 0 is a get.
 func (g *goldenTrace) ask(op shard.Op, id string) {
 	w := g.w
 	change := shard.Change{Request: shard.RequestID{0, 0, byte(len(w.ops) + 1)}, Op: op, ID: id, Name: id,
@@ -180,15 +181,14 @@ func (g *goldenTrace) ask(op shard.Op, id string) {
 	look()
 }
 
-// kill ends a process, whose next one starts after a while.
+// kill kills a node's process and restarts it after down.
 func (g *goldenTrace) kill(node int, down int64) {
 	g.line(fmt.Sprint("db-", node), "process", "is killed")
 	g.w.after(down, func() { g.line(fmt.Sprint("db-", node), "process", "starts again") })
 	g.w.kill(g.w.nodes[node], down)
 }
 
-// play runs a script, and returns the trace. It begins when the cluster has started, and the leader that placement
-// wants leads.
+// play runs a script and returns the trace, which begins once the cluster is up and the preferred leader leads.
 func (g *goldenTrace) play(t *testing.T, script []scene) []byte {
 	t.Helper()
 	w := g.w

@@ -5,7 +5,7 @@ import (
 	"tandem/shard/lease"
 )
 
-// drawTiming returns the lease times of a process: those of the settings, or any that settings may have.
+// drawTiming returns the lease times for a process: the defaults or, if the plan has unequal times, random valid ones.
 func (w *simWorld) drawTiming(n *simNode) lease.Timing {
 	t := lease.DefaultTiming()
 	if w.plan.unequal && !n.shortens && w.times.IntN(3) > 0 {
@@ -16,8 +16,8 @@ func (w *simWorld) drawTiming(n *simNode) lease.Timing {
 	return t
 }
 
-// waitsOut draws the lease times of a process that is about to start. If its store's former process kept its promises
-// for longer it is started later, and true is returned.
+// waitsOut draws the lease times for a process that is about to start. If the store's previous process had a longer
+// grace period, it postpones the start and returns true.
 func (w *simWorld) waitsOut(n *simNode) bool {
 	n.timing = w.drawTiming(n)
 	wait, process := lease.WaitOut(n.disk.grace, n.timing.Grace), n.process
@@ -28,16 +28,16 @@ func (w *simWorld) waitsOut(n *simNode) bool {
 	w.seen["lease times: a longer grace is waited out"]++
 	w.after(int64(float64(wait)/n.rate), func() {
 		if !n.up && n.process == process {
-			n.disk.grace = 0 // over
+			n.disk.grace = 0 // the previous grace period has ended
 			w.boot(n.number)
 		}
 	})
 	return true
 }
 
-// shorten cuts a node off from all nodes but not from the gateways, just when a neighbour keeps its promises for less
-// long than that node takes them: from now on, as it restarts with the times of the settings, or all along. It comes
-// again and again while the load lasts.
+// shorten partitions a node from the other nodes, but not from the gateways, when its lease time exceeds a neighbour's
+// grace period. Either that grace period was always shorter, or the neighbour is now restarted with the default times.
+// It repeats until the load ends.
 func (w *simWorld) shorten() {
 	if w.calm {
 		return
@@ -64,8 +64,8 @@ func (w *simWorld) shorten() {
 	}
 }
 
-// fit tells whether the lease times of two nodes go together, as their greetings say; blind runs have them connected
-// all the same, as if the greetings did not.
+// fit reports whether the handshake accepts the lease times of two nodes as compatible. Blind runs connect them
+// regardless, as if the handshake did not carry the times.
 func (w *simWorld) fit(n, p *simNode) bool {
 	says := func(n *simNode) shard.Greeting {
 		return shard.Greeting{Role: shard.RoleNode, Name: string(rune('a' + n.number)), Names: []string{"a", "b", "c", "d",

@@ -9,19 +9,19 @@ import (
 	"tandem/shard/replica"
 )
 
-// frameUsers is how many users a page of the simulator has before it is cut.
+// frameUsers is the maximum number of users in a simulated page.
 const frameUsers = 2
 
-// simCounts is what a node's loop counts of a shard: the users of each bucket, with all that was handed to the disk,
-// and the LSN of the bucket's last write.
+// simCounts holds a shard's per-bucket counters: the number of users, including all writes submitted to the disk, and
+// the LSN of the last write.
 type simCounts struct{ users, last [256]uint64 }
 
-// simBucket puts the few ids of a shard into two buckets, so that pages begin within a bucket, too.
+// simBucket maps a shard's few ids to only two buckets, so that some pages start in the middle of a bucket.
 func simBucket(id string) byte { return id[len(id)-1] & 1 }
 
 func listKey(id string) string { return string(shard.AppendKey(nil, simBucket(id), id)) }
 
-// inOrder returns users in the order of a list.
+// inOrder returns the users in list order.
 func inOrder(records map[string]shard.Record) []shard.Record {
 	rows := make([]shard.Record, 0, len(records))
 	for _, r := range records {
@@ -39,7 +39,7 @@ func countRows(rows []shard.Record) (c simCounts) {
 	return c
 }
 
-// handed counts as the shell's loop does what it hands to the disk.
+// handed returns the counters after an effect is submitted to the disk, updated as a real node does.
 func (c simCounts) handed(fx *replica.Effect) simCounts {
 	switch fx.Kind {
 	case replica.Persist:
@@ -78,8 +78,8 @@ func all(lsn uint64) (last [256]uint64) {
 	return last
 }
 
-// simList is a list at a node: what its view shows, from where its next page is read, and what the replica says about
-// it.
+// simList is a list request in progress at a node: its read view, the position of the next page, and the replica's
+// reply.
 type simList struct {
 	try   *simTry
 	view  []shard.Record
@@ -89,15 +89,15 @@ type simList struct {
 	reply *shard.Reply
 }
 
-// list opens a view, and asks the replica in the same turn whether what it shows may be given out. The pages are read
-// from the view one after another. The view is opened when RocksDB has what was stored when it was asked for.
+// list waits until RocksDB has everything that was stored when the request arrived. It then opens a read view and, in
+// the same loop iteration, asks the replica whether the view may be served. Pages are read from the view one by one.
 func (w *simWorld) list(n *simNode, t *simTry, e *replica.Event) {
 	from := replica.ScanFrom(n.replicas[t.op.shard])
 	var open func()
 	open = func() {
 		if replica.LacksForScan(n.replicas[t.op.shard], from) {
 			w.seen["list: it waits for RocksDB"]++
-			w.writeTables(n, t.op.shard) // which is hurried
+			w.writeTables(n, t.op.shard) // a waiting list triggers the write early
 			w.on(n, ms, open)
 			return
 		}
@@ -121,7 +121,7 @@ func (w *simWorld) openList(n *simNode, t *simTry, e *replica.Event) {
 	w.readPage(n, c)
 }
 
-// readPage reads the next page of a list; the answer leaves when all are read and the replica agrees.
+// readPage reads the next page of a list. The response is sent once all pages are read and the replica has replied.
 func (w *simWorld) readPage(n *simNode, c *simList) {
 	rows, op := c.view, c.try.op
 	at := c.skip + sort.Search(len(rows), func(i int) bool { return listKey(rows[i].ID) >= c.from })
@@ -144,14 +144,14 @@ func (w *simWorld) readPage(n *simNode, c *simList) {
 	})
 }
 
-// agree takes what the replica says about a list.
+// agree receives the replica's reply to a list request, and responds if all pages have been read.
 func (w *simWorld) agree(n *simNode, c *simList, reply shard.Reply) {
 	if c.reply = &reply; c.whole && c.view == nil {
 		w.reply(n, c.try, reply)
 	}
 }
 
-// explainsList tells whether a state gives a list: its users in order from an offset on, and their number.
+// explainsList reports whether state would produce a list response: the same page of users and the same total.
 func explainsList(op *simOp, state map[string]shard.Record) bool {
 	rows := inOrder(state)
 	rows = rows[min(int(op.offset), len(rows)):]

@@ -10,27 +10,26 @@ import (
 	"tandem/shard/replica"
 )
 
-// simBatch is a batch of the WAL that was synced since the process started.
+// simBatch is a WAL batch that was synced since the process started.
 type simBatch struct {
 	head  shard.BatchHead
 	parts []simPart
 }
 
-// simLog is a node's WAL as the next start will find it: on what it rests, what is in it, and what has
-// become of it.
+// simLog is a node's WAL as the next start will find it: the base state, the batches on top of it, and any corruption.
 type simLog struct {
-	shards  []*simShard       // as the start found them, and what has been moved out of the log since
-	entries map[string][]byte // likewise
+	shards  []*simShard       // base state: as at the start, plus the batches checkpointed since
+	entries map[string][]byte // base state of the view service
 	log     []simBatch
 	number  uint64
 	totals  []uint64
-	noted   shard.BatchHead // the batch up to which the log is noted as synced
-	hit     []int           // batches that cannot be read any more, by place in log
-	passed  []int           // batches that the store passes over because of that
-	cut     int             // batches that are missing from the end
+	noted   shard.BatchHead // the last batch recorded as synced
+	hit     []int           // unreadable batches, by index in log
+	passed  []int           // batches that the store skips as a result
+	cut     int             // number of batches missing from the end
 }
 
-// mostLogged is how many batches lie in a log before the older ones are moved out of it.
+// mostLogged is the number of batches in a log above which the older ones are checkpointed into the base state.
 const mostLogged = 60
 
 func copyShards(list []*simShard) []*simShard {
@@ -43,13 +42,13 @@ func copyShards(list []*simShard) []*simShard {
 	return all
 }
 
-// begin is what a start does once the store is open: all is moved out of the log.
+// begin checkpoints the entire log, as a starting node does once its store is open.
 func (d *simDisk) begin() {
 	d.ahead = simLog{shards: copyShards(d.shards), entries: maps.Clone(d.entries), totals: make([]uint64,
 		shard.RaftShard+1)}
 }
 
-// noteBatch adds what was synced together to the log.
+// noteBatch appends parts that were synced together to the log, as one batch.
 func (w *simWorld) noteBatch(n *simNode, parts []simPart) {
 	l := &n.disk.ahead
 	if len(parts) == 0 {
@@ -87,7 +86,7 @@ func (w *simWorld) heldBy(n *simNode) []int {
 	return held
 }
 
-// takeParts applies parts to a state, as they are.
+// takeParts applies parts to a state without checking them.
 func takeParts(shards []*simShard, entries map[string][]byte, parts []simPart) {
 	for i := range parts {
 		p := &parts[i]
@@ -134,8 +133,8 @@ func (s *simShard) take(fx *replica.Effect) {
 	}
 }
 
-// damageLog makes a batch of a node's log unreadable, or cuts its end off, while the process is down. The log of a node
-// on which alone something rests is damaged only where that can be known.
+// damageLog kills a node and makes one batch of its log unreadable, or truncates the log. If the node may have the only
+// copy of some data, only detectable corruption is injected.
 func (w *simWorld) damageLog(n *simNode, down int64) {
 	l, spare := &n.disk.ahead, w.quiet()
 	if len(l.log) == 0 {
@@ -163,8 +162,8 @@ func (w *simWorld) damageLog(n *simNode, down int64) {
 	}
 }
 
-// allMembers tells whether every store has its copy of Raft's state: two that have lost it at the same time, or before
-// the one is out of the configuration, are more than is promised to be survived.
+// allMembers reports whether every store has its copy of the Raft state. The protocol does not tolerate a second store
+// losing it before the first has been removed from the configuration.
 func (w *simWorld) allMembers() bool {
 	newest := &slices.MaxFunc(w.nodes, func(a, b *simNode) int {
 		return cmp.Compare(a.service.State.Index,
@@ -176,7 +175,7 @@ func (w *simWorld) allMembers() bool {
 	})
 }
 
-// recover opens a node's store as the shell does: the log is judged before it is read, and what is damaged is marked.
+// recover opens a node's store as a real node does: it verifies the log before replaying it, and marks corrupt shards.
 func (w *simWorld) recover(n *simNode) {
 	d := &n.disk
 	l := &d.ahead
@@ -202,7 +201,7 @@ func (w *simWorld) recover(n *simNode) {
 		w.note("node %d: its log: %+v", n.number, verdict)
 		for s, found := range shards {
 			before := d.shards[s]
-			if before.rotten { // another damage, which stays
+			if before.rotten { // unrelated corruption, which persists
 				continue
 			}
 			same := found.last == before.last && reflect.DeepEqual(found.records, before.records) &&
@@ -226,7 +225,7 @@ func (w *simWorld) recover(n *simNode) {
 	d.begin()
 }
 
-// copyOf numbers the copy that a shard has now; Raft's part has none.
+// copyOf returns the number of a shard's current copy, or 0 for the Raft state, whose copies are not numbered.
 func (d *simDisk) copyOf(s int) uint32 {
 	if s == shard.RaftShard {
 		return 0

@@ -9,23 +9,23 @@ import (
 	"tandem/shard/views"
 )
 
-// simStream is a connection that one node dialled to another; what is sent in one direction arrives in order.
+// simStream is a connection that one node dialled to another. Each direction delivers in order.
 type simStream struct {
 	number    uint64
 	from, to  *simNode
-	control   bool // for lease pings with their answers, and Raft's messages; else for data
+	control   bool // carries pings, pongs and Raft messages rather than data
 	processes [2]int
 	broken    bool
-	lastWord  bool     // what is on its way to the dialler when it breaks still arrives there
-	limbo     int64    // once broken: nothing arrives before
+	lastWord  bool     // frames in flight to the dialler survive a break
+	limbo     int64    // after a break, nothing arrives before this time
 	due       [2]int64 // by direction: when the last frame arrives
 	held      [2][]func()
 	relays    []*simRelay
-	heard     bool // the dialler has shown on it that it takes part
+	heard     bool // the dialler has sent a ping or a Raft message on it
 }
 
-// dial keeps a connection from a node to a peer, for data or control: it tries, and looks whether the one that stands is
-// silent.
+// dial maintains a node's data or control connection to a peer. It periodically connects if there is no connection, and
+// closes one that has become unresponsive.
 func (w *simWorld) dial(n *simNode, peer int, control bool) {
 	p, s := w.nodes[peer], *n.connTo(peer, control)
 	cut := w.cut[n.number][peer] || w.cut[peer][n.number] || w.drops[n.number][peer] != [2]bool{}
@@ -44,7 +44,7 @@ func (w *simWorld) dial(n *simNode, peer int, control bool) {
 			w.streamEvent(n, peer, replica.StreamUp, s.number)
 		}
 		w.join(s)
-	case s != nil && cut && w.halved > 0: // silence alone tells
+	case s != nil && cut && w.halved > 0: // only a timeout reveals the fault
 		if w.now-w.halved > 80*ms {
 			w.sever(s)
 		}
@@ -54,7 +54,7 @@ func (w *simWorld) dial(n *simNode, peer int, control bool) {
 	w.on(n, 5*ms+w.delay(15*ms), func() { w.dial(n, peer, control) })
 }
 
-// connTo is where a node has its connection to a peer, for data or control.
+// connTo returns the slot for a node's data or control connection to a peer.
 func (n *simNode) connTo(peer int, control bool) **simStream {
 	if control {
 		return &n.controls[peer]
@@ -62,7 +62,8 @@ func (n *simNode) connTo(peer int, control bool) **simStream {
 	return &n.links[peer]
 }
 
-// join says hello for as long as a connection stands: a store that is no member becomes one.
+// join asks the peer to admit the dialler's store as a member. A replacement store repeats the request for as long as
+// the connection lasts.
 func (w *simWorld) join(s *simStream) {
 	if s.broken || s.from.process != s.processes[0] {
 		return
@@ -76,7 +77,7 @@ func (w *simWorld) join(s *simStream) {
 	}
 }
 
-// streamEvent tells the replicas that are shared with a peer of a stream.
+// streamEvent delivers a stream event to every replica that is shared with peer.
 func (w *simWorld) streamEvent(n *simNode, peer int, kind replica.EventKind, number uint64) {
 	for s := range n.replicas {
 		if n.replicas[s] != nil && w.peerOf(n, s) == peer {
@@ -85,8 +86,7 @@ func (w *simWorld) streamEvent(n *simNode, peer int, kind replica.EventKind, num
 	}
 }
 
-// sever breaks a connection. What is on its way to the acceptor still arrives, and now and then what is on its way to
-// the dialler.
+// sever breaks a connection. Frames in flight to the acceptor still arrive, and sometimes so do those to the dialler.
 func (w *simWorld) sever(s *simStream) {
 	if s.broken {
 		return
@@ -113,8 +113,8 @@ func (w *simWorld) sever(s *simStream) {
 	})
 }
 
-// carry delivers something over a stream: direction 0 to the acceptor, 1 to the dialler. While the direction is cut it
-// is held back.
+// carry delivers a frame over a stream: direction 0 is to the acceptor, 1 to the dialler. The frame is held back while
+// that direction is partitioned.
 func (w *simWorld) carry(s *simStream, direction int, run func()) {
 	ends := [2]*simNode{s.from, s.to}
 	sender, receiver := ends[direction], ends[1-direction]
@@ -126,7 +126,7 @@ func (w *simWorld) carry(s *simStream, direction int, run func()) {
 			return
 		case s.broken:
 			w.seen["network: frame of a broken connection"]++
-			if w.now < s.limbo { // what was under way comes far too late, in its order
+			if w.now < s.limbo { // frames in flight arrive very late, but in order
 				w.on(receiver, s.limbo-w.now, run)
 				return
 			}
@@ -145,7 +145,7 @@ func (w *simWorld) carry(s *simStream, direction int, run func()) {
 	w.on(receiver, s.due[direction]-w.now, deliver)
 }
 
-// mend ends all cuts: what was held back arrives in its order, unless its connection broke meanwhile.
+// mend ends all partitions. Frames that were held back arrive in order, unless their connection has broken meanwhile.
 func (w *simWorld) mend() {
 	w.halved = 0
 	for i := range w.cut {
@@ -187,7 +187,7 @@ func (w *simWorld) toLeader(s *simStream, e replica.Event) {
 	w.carry(s, 1, func() { w.step(s.from, &e) })
 }
 
-// lossy sends by a control connection on which messages are lost and doubled.
+// lossy sends a message over a control connection, which may drop or duplicate it.
 func (w *simWorld) lossy(s *simStream, direction int, run func()) {
 	if w.plan.lossy > 0 && w.chance(w.plan.lossy) {
 		return
@@ -211,7 +211,7 @@ func (w *simWorld) ping(n *simNode, peer int, e lease.Event) {
 	})
 }
 
-// hear tells the acceptor's view service, once, that the process which dialled takes part.
+// hear notifies the acceptor's view service, once per connection, that the dialling process is participating.
 func (w *simWorld) hear(s *simStream, member uint64, start views.Start) {
 	if !s.heard {
 		s.heard = true

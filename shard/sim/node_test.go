@@ -13,45 +13,45 @@ import (
 	"tandem/shard/views"
 )
 
-// simNode is one node: the loops of its view service, its lease sessions and its replicas, and what they stand on.
+// simNode is one node: its view service, lease sessions and replicas, and its simulated clock, disk and connections.
 type simNode struct {
 	number   int
 	member   uint64
 	start    views.Start // of this process
-	former   []uint64    // nonces of the starts before it
-	stores   int         // that this node has had
+	former   []uint64    // nonces of earlier starts
+	stores   int         // how many stores this node has had
 	up       bool
 	paused   bool
 	leaving  bool
 	process  int
 	timing   lease.Timing
-	shortens bool // its next process has the times of the settings
-	lost     int  // up to this process, what was on its way is lost: the machine went down with the process
+	shortens bool // its next process uses the default lease times
+	lost     int  // last process that died with its machine; frames in flight up to it are lost
 	backlog  []func()
 	rate     float64
 	skew     int64
 	replicas []*replica.State // by shard
 	repairs  []shard.Repairs  // by peer
-	// by shard: what is sent to its backup
+	// by shard: the repair being sent to its backup
 	repairing []simRepair
-	users     []int // by shard: with all that was handed to the disk
+	users     []int // by shard: user count, including writes submitted to the disk
 	counts    []simCounts
 	sessions  []*lease.Session // by peer
-	learnt    []views.State    // by peer: the newest that its lease session was told
-	tickAt    []int64          // by peer: when its lease session is ticked next
+	learnt    []views.State    // by peer: the latest state given to its lease session
+	tickAt    []int64          // by peer: time of its lease session's next tick
 	service   views.Service
 	disk      simDisk
 	tables    []simTables      // by shard
-	reported  int64            // when the last word of its log or its tables arrives
-	links     []*simStream     // by peer: dialled by this node, for data
-	controls  []*simStream     // likewise for control
-	copies    []simCopy        // of its folder, oldest first
-	rolled    bool             // an old copy of its store took the place of the newest
-	doomed    bool             // and it is not known yet what comes of that
-	old       bool             // and the store has not started since the copy was made
-	most      uint64           // the newest version that its binary speaks
-	held      [2]int64         // from when until when its loop of replicas hangs
-	queued    []*replica.Event // what waits for that loop
+	reported  int64            // arrival time of the last notification from the WAL or RocksDB
+	links     []*simStream     // by peer: data connections dialled by this node
+	controls  []*simStream     // by peer: control connections dialled by this node
+	copies    []simCopy        // of its data directory, oldest first
+	rolled    bool             // its store was replaced by a stale copy
+	doomed    bool             // rolled, and the outcome is not known yet
+	old       bool             // rolled, and the store had not restarted since the copy was made
+	most      uint64           // the highest protocol version that its binary supports
+	held      [2]int64         // start and end of a hang of its replica loop
+	queued    []*replica.Event // events waiting for that loop
 }
 
 func newSimNode(w *simWorld, number int) *simNode {
@@ -75,11 +75,11 @@ func (w *simWorld) newStore(n *simNode) {
 	n.member = shard.MemberID(n.number, store)
 }
 
-// clock is the node's own: it starts anywhere and runs a little fast or slow.
+// clock returns the node's local time, which has an arbitrary offset and runs slightly fast or slow.
 func (w *simWorld) clock(n *simNode) int64 { return n.skew + int64(float64(w.now)*n.rate) }
 
-// on runs something on a node after a while, unless the node's process is another one by then. A paused node does it
-// when it goes on.
+// on schedules run on a node after d. It is dropped if the process has ended by then, and deferred while the node is
+// paused.
 func (w *simWorld) on(n *simNode, d int64, run func()) {
 	process := n.process
 	w.after(d, func() {
@@ -93,14 +93,14 @@ func (w *simWorld) on(n *simNode, d int64, run func()) {
 	})
 }
 
-// boot starts a node's process from what its disk holds.
+// boot starts a node's process from the contents of its disk.
 func (w *simWorld) boot(number int) {
 	n := w.nodes[number]
 	if w.waitsOut(n) {
 		return
 	}
 	n.up, n.paused, n.leaving, n.process, n.backlog = true, false, false, n.process+1, nil
-	n.disk.start++ // synced before anything is said
+	n.disk.start++ // synced before any message is sent
 	n.start, n.former = views.Start{Number: n.disk.start, Nonce: w.rng.Uint64()}, n.disk.nonces
 	n.disk.nonces = append([]uint64{n.start.Nonce}, n.former[:min(len(n.former), views.FormerStarts-1)]...)
 	n.disk.queue, n.disk.writing, n.disk.full, n.disk.told, n.disk.health = nil, false, false, 0,
@@ -124,7 +124,7 @@ func (w *simWorld) boot(number int) {
 		damaged := shard.MarkHolds(n.disk.marks[s], n.member, n.disk.copyOf(s))
 		if d.last == 0 && !damaged {
 			d.wipe()
-			n.disk.ahead.shards[s].wipe() // what a later start finds rests on it
+			n.disk.ahead.shards[s].wipe() // the base state for later starts must match
 		}
 		n.tables[s] = tablesOf(d)
 		r := replica.New(replica.Config{Shard: s, Self: number, Name: fmt.Sprint("db-", number),
@@ -138,7 +138,7 @@ func (w *simWorld) boot(number int) {
 		if h := len(d.history); h > 0 {
 			ends[s] = shard.Position{Epoch: d.history[h-1].Epoch, LSN: d.last}
 		}
-		if damaged { // what its store holds is not looked at
+		if damaged { // ignore the stored data
 			r = replica.New(replica.Config{Shard: s, Self: number, Peer: fmt.Sprint("db-", peer)}, w.clock(n))
 			w.on(n, 1, func() { w.step(n, &replica.Event{Kind: replica.DataDamaged, Shard: s, Reason: n.disk.marks[s].Reason}) })
 		}
@@ -168,8 +168,8 @@ func (w *simWorld) boot(number int) {
 	}
 }
 
-// arm has a lease session ticked when it is due next, if that is before the tick that is set already. As the shell's,
-// a tick is a little late.
+// arm schedules a lease session's next tick, unless an earlier one is already scheduled. As on a real node, ticks fire
+// slightly late.
 func (w *simWorld) arm(n *simNode, peer int) {
 	if n.sessions[peer] == nil {
 		return
@@ -187,7 +187,7 @@ func (w *simWorld) arm(n *simNode, peer int) {
 	})
 }
 
-// ticks keeps a node's clocks going: those of the view service and of the lease sessions when they are due.
+// ticks starts a node's timers: for the view service, the lease sessions and the disk health check.
 func (w *simWorld) ticks(n *simNode) {
 	var service, disk func()
 	service = func() {
@@ -245,7 +245,7 @@ func (w *simWorld) actService(n *simNode, out []views.Effect) {
 			w.setAside(n, fx.Text)
 		case views.Note:
 			if strings.Contains(fx.Text, "may not join") &&
-				!w.beyond { // it was wiped while its wish to lead alone was being granted
+				!w.beyond { // it was wiped while its proposal to lead without a backup was being committed
 				w.beyond = true
 				w.seen["wiped: the only whole copy"]++
 			}
@@ -254,7 +254,7 @@ func (w *simWorld) actService(n *simNode, out []views.Effect) {
 	}
 }
 
-// learnState checks that all nodes see the same states, and passes one on to the lease sessions and the gateways.
+// learnState checks that all nodes see the same view service states, and forwards b to the lease sessions and gateways.
 func (w *simWorld) learnState(n *simNode, b views.State) {
 	text := fmt.Sprint(b)
 	if first, seen := w.states[b.Index]; seen && first != text {
@@ -290,7 +290,7 @@ func (w *simWorld) stepSession(n *simNode, peer int, e *lease.Event) {
 	w.stepSessionOn(n, peer, nil, e)
 }
 
-// stepSessionOn gives an event to a lease session; from is the connection by which a ping came.
+// stepSessionOn delivers an event to a lease session. For a ping, from is the connection on which it arrived.
 func (w *simWorld) stepSessionOn(n *simNode, peer int, from *simStream, e *lease.Event) {
 	if n.sessions[peer] == nil {
 		return

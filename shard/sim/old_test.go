@@ -10,13 +10,13 @@ import (
 	"tandem/shard/views"
 )
 
-// simCopy is a node's folder as it was at some moment of a start.
+// simCopy is a point-in-time copy of a node's data directory.
 type simCopy struct {
 	member uint64
 	disk   simDisk
 }
 
-// copyDisk copies what is synced.
+// copyDisk copies the synced contents of a disk.
 func copyDisk(d *simDisk) simDisk {
 	c := newSimDisk(d.layout, d.slow)
 	c.start, c.nonces, c.entries, c.marks, c.shards = d.start, d.nonces, maps.Clone(d.entries), maps.Clone(d.marks),
@@ -27,13 +27,14 @@ func copyDisk(d *simDisk) simDisk {
 	return c
 }
 
-// backUp makes a copy of a node's folder, whether its process runs or not. The last three are kept.
+// backUp copies a node's data directory, whether or not its process is running. The last three copies are kept.
 func (w *simWorld) backUp(n *simNode) {
 	n.copies = append(n.copies[max(0, len(n.copies)-2):], simCopy{n.member, copyDisk(&n.disk)})
 }
 
-// frail tells whether an old copy runs somewhere that its start does not tell, as the store has not started since it
-// was made, and that has not been found out yet: a further fault is then more than is promised to be survived.
+// frail reports whether another fault would exceed what the protocol tolerates. That is the case while a node runs on a
+// stale copy that is still undetected, and that its start number cannot reveal because the store had not restarted
+// since the copy was made. It also reports true until w.hush.
 func (w *simWorld) frail() bool {
 	if w.now < w.hush {
 		return true
@@ -48,8 +49,9 @@ func (w *simWorld) frail() bool {
 	return false
 }
 
-// copyOf picks a copy of a node's folder that its start tells, or one that it does not; nil if there is none. All other
-// nodes know the node's newest start, and all is well.
+// copyOf picks a copy of a node's data directory: one from the current start if running is set, otherwise one from an
+// earlier start, which its start number reveals as stale. It returns nil if there is none, or unless all stores are
+// members and all nodes know the node's latest start.
 func (w *simWorld) copyOf(n *simNode, running bool) *simCopy {
 	if !w.allMembers() {
 		return nil
@@ -70,7 +72,7 @@ func (w *simWorld) copyOf(n *simNode, running bool) *simCopy {
 	return nil
 }
 
-// rollBack kills a node and puts an old copy of its folder in the place of the newest.
+// rollBack kills a node and replaces its data directory with a stale copy.
 func (w *simWorld) rollBack(n *simNode, c *simCopy, down int64) {
 	n.old = c.disk.start == n.disk.start
 	if n.old {
@@ -87,11 +89,11 @@ func (w *simWorld) rollBack(n *simNode, c *simCopy, down int64) {
 	}
 }
 
-// restore strikes with an old copy: of one node; with all nodes killed too; or while one node has missed what this one
-// and a third decided, which goes away.
+// restore injects a stale copy into n. With oldStore only n is affected, and with oldAll all other nodes are killed
+// too. With oldVote, other is partitioned and misses what n and the third node decide; the third node is then killed.
 func (w *simWorld) restore(f fault, n, other *simNode, lasts int64) {
 	var c *simCopy
-	if !w.quiet() && w.chance(60) { // until all is well
+	if !w.quiet() && w.chance(60) { // wait for the cluster to recover
 		w.hush = w.now + 60*ms
 		w.after(50*ms, func() {
 			if w.hush = w.now; !w.calm {
@@ -101,7 +103,7 @@ func (w *simWorld) restore(f fault, n, other *simNode, lasts int64) {
 		return
 	}
 	if w.quiet() {
-		if c = w.copyOf(n, w.chance(50) && f != oldVote); c == nil { // the next one will find one
+		if c = w.copyOf(n, w.chance(50) && f != oldVote); c == nil { // prepare a copy for the next such fault
 			w.backUp(n)
 			if w.chance(70) {
 				w.kill(n, w.delay(20*ms))
@@ -136,7 +138,7 @@ func (w *simWorld) restore(f fault, n, other *simNode, lasts int64) {
 	}
 }
 
-// setAside is what a node does whose store is an old copy of itself: a new and empty one takes its place.
+// setAside replaces a store that was found to be a stale copy with a new, empty one, as a real node does.
 func (w *simWorld) setAside(n *simNode, why string) {
 	w.seen["old copy: set aside"]++
 	w.note("node %d: %s", n.number, why)
@@ -146,8 +148,8 @@ func (w *simWorld) setAside(n *simNode, why string) {
 	w.on(n, 0, func() { w.wipe(n, w.delay(20*ms)) })
 }
 
-// overtakes notes that an old copy which its start does not tell is about to lead, without the other replica being
-// there to be asked: then both copies are hit.
+// overtakes records when a stale copy that its start number cannot reveal is about to lead while the other replica is
+// unavailable for comparison. Both copies are then affected, which the protocol does not tolerate.
 func (w *simWorld) overtakes(n *simNode, peer int, proposals []shard.Proposal) {
 	t := lease.DefaultTiming()
 	for _, p := range proposals {
@@ -162,8 +164,8 @@ func (w *simWorld) overtakes(n *simNode, peer int, proposals []shard.Proposal) {
 	}
 }
 
-// entryRenew is a kind of entry of the next version, which only the simulator knows: a shard's view gets the next
-// epoch, if it is still of this one.
+// entryRenew is an entry kind of the next protocol version, which exists only in the simulator. It increments a shard's
+// epoch if the epoch still has the given value.
 const entryRenew = 50
 
 func applyRenew(b views.State, numbers []uint64) (views.State, error) {
@@ -178,8 +180,8 @@ func applyRenew(b views.State, numbers []uint64) (views.State, error) {
 	return b, nil
 }
 
-// load makes a node's view service, with the binary that the node has now. An operator who is told that the binary is
-// too old brings the newer one.
+// load creates a node's view service for the binary that the node now runs. If that binary is too old, it is upgraded,
+// as an operator would do.
 func (w *simWorld) load(n *simNode) {
 	if w.plan.raise > 0 && w.chance(60) && !w.calm {
 		n.most = views.InitialVersion + min(uint64(w.rng.IntN(4)), 1)
@@ -207,7 +209,7 @@ func (w *simWorld) load(n *simNode) {
 	}
 }
 
-// halted is what comes of a node whose binary may not be in the cluster.
+// halted upgrades and restarts a node that stopped because its binary is too old for the cluster.
 func (w *simWorld) halted(n *simNode, why string) {
 	w.seen["versions: too old a binary stops"]++
 	if !w.raised || n.most > views.InitialVersion {
@@ -217,7 +219,7 @@ func (w *simWorld) halted(n *simNode, why string) {
 	w.on(n, 0, func() { w.kill(n, w.delay(20*ms)) })
 }
 
-// renew has nodes of the next version ask for what only that has, whatever version is in force.
+// renew occasionally makes an upgraded node propose an entry of the next version, whichever version is active.
 func (w *simWorld) renew(n *simNode) {
 	if w.plan.raise == 0 || n.most == views.InitialVersion || !w.chance(3) || w.calm {
 		return

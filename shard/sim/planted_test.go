@@ -22,23 +22,23 @@ var (
 	plantedFor   = flag.Duration("planted.for", 40*time.Second, "how long the simulator may look for a bug")
 )
 
-// edit replaces a text, which a file must have exactly once.
+// edit replaces a text that must occur exactly once in the file.
 type edit struct{ file, old, new string }
 
-// planted is a bug, and the rule of docs/protocol.md that it breaks.
+// planted is a deliberate bug, with the rule in docs/protocol.md that it breaks.
 type planted struct {
 	rule, name string
-	seed       int64  // one that has shown it, tried first; 0 if any will do. Every change of the simulator may make it void
-	single     bool   // it shows in runs of a single fault, as a request that is not answered in time
-	slow       bool   // it takes the simulator more than a second or two
-	unreached  string // why the simulator cannot show it, "" if it can
+	seed       int64  // a seed that caught it, tried first; 0 for any. Simulator changes may invalidate it
+	single     bool   // single-fault runs catch it, as a request that misses its budget
+	slow       bool   // catching it takes more than a second or two
+	unreached  string // why the simulator cannot catch it; "" if it can
 	edits      []edit
 }
 
 var plantedFailure = regexp.MustCompile(`(?m)seed (\d+) at ([\d.]+) ms: (.*)$`)
 
-// TestPlanted plants one bug after another in a copy of the sources, and has the simulator run until it fails. A bug
-// that is not caught, that does not compile, or that only makes the process panic, fails the test.
+// TestPlanted inserts each bug into a copy of the sources and runs the simulator until it fails. The test fails if a
+// bug is not caught, does not compile, or only causes a panic.
 func TestPlanted(t *testing.T) {
 	only := regexp.MustCompile(*plantedOnly)
 	for _, bug := range plantedBugs {
@@ -63,7 +63,7 @@ func TestPlanted(t *testing.T) {
 	}
 }
 
-// Each edit finds its text, exactly once.
+// The text that each edit replaces occurs exactly once.
 func TestPlantedTexts(t *testing.T) {
 	for _, bug := range plantedBugs {
 		texts := map[string]string{}
@@ -118,7 +118,7 @@ func hunt(t *testing.T, bug planted) string {
 			return out
 		}
 
-		// A change of the protocol moves what a seed meets, but its plan still suits the bug.
+		// A protocol change alters a seed's run, but the seed's plan still suits the bug.
 		if out := run("-sim.variants", "-sim.seeds=2000", fmt.Sprint("-sim.from=", bug.seed%variantStride),
 			fmt.Sprint("-sim.seconds=", plantedFor.Seconds())); strings.Contains(out, "FAIL") {
 			return out
@@ -132,7 +132,7 @@ func hunt(t *testing.T, bug planted) string {
 		fmt.Sprint("-sim.seconds=", plantedFor.Seconds()))
 }
 
-// The sources as they are pass the seeds that show planted bugs.
+// The seeds that catch planted bugs pass on the unmodified sources.
 func TestPlantedSeeds(t *testing.T) {
 	for _, bug := range plantedBugs {
 		if w := runSim(uint64(bug.seed), nil, -1); w.failure != "" {

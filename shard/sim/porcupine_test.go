@@ -10,15 +10,15 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// known is what the model knows of a key: whether there is a user, of what content, and of which version if an answer
-// has shown it.
+// known is the model's state for one key: whether the user exists, its content, and its version if a response has
+// revealed it.
 type known struct {
 	exists bool
 	text   string
 	at     shard.Position
 }
 
-// asked is an operation for the checker: the request, and the result, Open if it was never answered.
+// asked is an operation for the checker: a request and its result. The open field is set if there was no response.
 type asked struct {
 	change shard.Change
 	get    bool
@@ -65,8 +65,8 @@ func splitText(text string) [3]string {
 	return parts
 }
 
-// stepModel tells whether an operation may happen in a state, and the state after it. An operation that was never
-// answered may have done what it asks, or nothing.
+// stepModel reports whether an operation is legal in a state, and returns the next state. An operation without a
+// response may or may not have taken effect.
 func stepModel(state, input, _ any) (bool, any) {
 	s, a := state.(known), input.(asked)
 	done := known{exists: true, at: a.at}
@@ -87,7 +87,7 @@ func stepModel(state, input, _ any) (bool, any) {
 		return !surely, s
 	case !may:
 		return a.open, s
-	case a.open && able: // that it was never done is the same as its being done last
+	case a.open && able: // never taking effect is equivalent to taking effect last
 		return true, done
 	case a.open:
 		return true, s
@@ -99,13 +99,12 @@ func stepModel(state, input, _ any) (bool, any) {
 	return able, done
 }
 
-// checkHistories has porcupine look for an order of all requests of each user that explains every answer (Herlihy and
-// Wing, TOPLAS 1990).
+// checkHistories uses porcupine to check that each user's requests are linearizable (Herlihy and Wing, TOPLAS 1990).
 func (w *simWorld) checkHistories() {
 	model := porcupine.Model{Init: func() any { return known{} }, Step: stepModel}
 	history := map[string][]porcupine.Operation{}
 	for _, op := range w.ops {
-		if op.kind >= opCount || op.former != nil { // what was answered before belongs to then
+		if op.kind >= opCount || op.former != nil { // a repeated request belongs to the original operation
 			continue
 		}
 		key := nameOf(op)

@@ -8,24 +8,24 @@ import (
 	"tandem/shard/replica"
 )
 
-// simReads is what a node's disk does with reads of files.
+// simReads is the state of file reads on a node's disk.
 type simReads struct {
-	hungUntil int64     // none ends before
-	failUntil int64     // all fail before
-	slow      int64     // ns that one takes at most; 0 for what is usual
-	began     []int64   // of those under way, the oldest first
-	waiting   []simRead // the others, which take their turn
+	hungUntil int64     // no read completes before this time
+	failUntil int64     // reads fail until this time
+	slow      int64     // maximum duration of a read, in ns; 0 for the default
+	began     []int64   // start times of the reads in flight, oldest first
+	waiting   []simRead // queued reads
 	pool      shard.ReadPool
 	health    shard.DiskHealth
 }
 
-// simRead is a request whose user is to be read from a file, and when that must have begun.
+// simRead is a request whose user must be read from a file, with the deadline for starting the read.
 type simRead struct {
 	event *replica.Event
 	until int64
 }
 
-// oldest is when the first of the reads under way began, 0 if there is none.
+// oldest returns the start time of the oldest read in flight, or 0 if there is none.
 func (r *simReads) oldest() int64 {
 	if len(r.began) == 0 {
 		return 0
@@ -33,13 +33,13 @@ func (r *simReads) oldest() int64 {
 	return r.began[0]
 }
 
-// anew is how reads are at the start of a process.
+// anew returns the read state for a new process. Injected faults carry over.
 func (r *simReads) anew(now int64) simReads {
 	return simReads{hungUntil: r.hungUntil, failUntil: r.failUntil, slow: r.slow,
 		health: shard.DiskHealth{SlowAfter: 70 * ms, LookedAt: now}}
 }
 
-// judgeReads looks how long reads take, and tells the lease sessions.
+// judgeReads checks read latency and reports changes to the lease sessions.
 func (w *simWorld) judgeReads(n *simNode) {
 	w.nextRead(n)
 	d := &n.disk.reads
@@ -53,17 +53,18 @@ func (w *simWorld) judgeReads(n *simNode) {
 	}
 }
 
-// misses tells whether a user that is looked for is in no cache, nor among what RocksDB lacks.
+// misses decides whether a lookup misses all caches and needs a file read. A user with a write that has not reached
+// RocksDB never does.
 func (w *simWorld) misses(n *simNode, s int, id string) bool {
 	_, _, known := replica.Unwritten(n.replicas[s], id)
 	return w.plan.miss > 0 && w.files.IntN(100) < w.plan.miss && !known
 }
 
-// readsAtOnce is how many reads a simulated disk has under way.
+// readsAtOnce is the maximum number of concurrent reads on a simulated disk.
 const readsAtOnce = 2
 
-// readUser has a user read from a file, as the shell does: what the file has when the read begins is given back when it
-// ends. Who cannot expect its turn in time is refused.
+// readUser queues a file read of a user, as a real node does. The read returns what the file contained when it began.
+// It is rejected if it is unlikely to start in time.
 func (w *simWorld) readUser(n *simNode, fx *replica.Effect) {
 	e, d := *fx.Asked, &n.disk.reads
 	e.Began, e.Seen, e.Unread = e.Now, fx.LSN, false
@@ -84,7 +85,7 @@ func (w *simWorld) readUser(n *simNode, fx *replica.Effect) {
 	w.nextRead(n)
 }
 
-// nextRead refuses the reads whose time is over, and begins others as far as there is room.
+// nextRead rejects the queued reads that have expired, and starts others while there is capacity.
 func (w *simWorld) nextRead(n *simNode) {
 	d := &n.disk.reads
 	d.waiting = slices.DeleteFunc(d.waiting, func(one simRead) bool {
@@ -102,7 +103,7 @@ func (w *simWorld) nextRead(n *simNode) {
 	}
 }
 
-// readFile reads the user of an event, which then goes back to its replica.
+// readFile reads the user that an event refers to, and then returns the event to its replica.
 func (w *simWorld) readFile(n *simNode, e *replica.Event) {
 	d, began := &n.disk.reads, w.now
 	if n.disk.shards[e.Shard].rotten {
@@ -133,7 +134,7 @@ func (w *simWorld) readFile(n *simNode, e *replica.Event) {
 	w.on(n, takes, end)
 }
 
-// spoilReads lets the reads of a node hang or fail for a while, or those of all nodes be slow.
+// spoilReads temporarily makes one node's reads hang or fail, or slows down the reads of all nodes.
 func (w *simWorld) spoilReads(f fault, n *simNode, lasts int64) {
 	switch f {
 	case hungReads:

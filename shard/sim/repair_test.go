@@ -7,8 +7,8 @@ import (
 	"tandem/shard/replica"
 )
 
-// simRepair is what a leader's shell keeps of a repair that waits for its turn: for one from the log the effect, for a
-// whole shard what is left of it, too.
+// simRepair is a leader's state for a queued repair: the effect that requested it and, for a snapshot, the data that
+// remains to be sent.
 type simRepair struct {
 	shard   int
 	effect  replica.Effect
@@ -21,7 +21,7 @@ type simRepair struct {
 	ages    []uint64
 }
 
-// openSnapshot makes a repair of the whole shard as the disk has it now, with the request ids up to there.
+// openSnapshot captures a shard's current state on disk, including its request ids, for a snapshot repair.
 func (w *simWorld) openSnapshot(n *simNode, s int, fx *replica.Effect) simRepair {
 	d := n.disk.shards[s]
 	r := simRepair{shard: s, effect: *fx, last: d.last, history: append([]shard.Position(nil), d.history...),
@@ -38,7 +38,7 @@ func (w *simWorld) openSnapshot(n *simNode, s int, fx *replica.Effect) simRepair
 	return r
 }
 
-// addRepair has a repair wait for its turn among those of other shards with the same backup.
+// addRepair queues a repair with those of the other shards that have the same backup.
 func (w *simWorld) addRepair(n *simNode, peer int, r simRepair) {
 	n.repairing[r.shard] = r
 	n.repairs[peer] = shard.AddRepair(n.repairs[peer], shard.Repair{Shard: r.shard, Stream: r.effect.Stream,
@@ -46,7 +46,7 @@ func (w *simWorld) addRepair(n *simNode, peer int, r simRepair) {
 	w.feedOn(n, peer)
 }
 
-// feedOn sends what has its turn.
+// feedOn runs the queued repairs that are due.
 func (w *simWorld) feedOn(n *simNode, peer int) {
 	for {
 		all, next, due := shard.NextRepair(n.repairs[peer], true)
@@ -64,7 +64,7 @@ func (w *simWorld) feedOn(n *simNode, peer int) {
 	}
 }
 
-// feed sends what the backup lacks from the WAL, up to 20 entries at a time.
+// feed sends the backup its missing entries from the WAL, up to 20 at a time.
 func (w *simWorld) feed(n *simNode, s, peer int, fx *replica.Effect, ages []uint64) {
 	if n.disk.shards[s].rotten {
 		w.feelRot(n, s)
@@ -83,7 +83,8 @@ func (w *simWorld) feed(n *simNode, s, peer int, fx *replica.Effect, ages []uint
 		LSN: entries[len(entries)-1].LSN})
 }
 
-// feedPiece sends the next piece of a whole shard, a record; behind the last one what makes it whole.
+// feedPiece sends the next chunk of a snapshot: one record or, after the last record, the request ids and the metadata
+// that complete it.
 func (w *simWorld) feedPiece(n *simNode, peer int, r simRepair) {
 	fx, s := &r.effect, r.shard
 	if n.disk.shards[s].rotten {
@@ -94,7 +95,7 @@ func (w *simWorld) feedPiece(n *simNode, peer int, r simRepair) {
 	if leader := n.replicas[s]; !r.begun && (leader.View.Epoch != fx.Epoch || leader.Damage.Reason != "") {
 		return
 	}
-	if !r.begun { // the scan is opened when its turn has come
+	if !r.begun { // the snapshot is taken when the repair starts, not when it is queued
 		r = w.openSnapshot(n, s, fx)
 		w.note("node %d: shard %d sends a snapshot as of LSN %d", n.number, s, r.last)
 		send(replica.Event{Kind: replica.SnapshotBegun, LSN: r.last})

@@ -6,8 +6,8 @@ import (
 	"tandem/shard"
 )
 
-// repeat gives every third request of a client the request id of its last write that was done: the same write once
-// more, or another one.
+// repeat makes every third request reuse the request id of its client's last successful write, for either the same
+// write or a different one.
 func (w *simWorld) repeat(op *simOp) {
 	for i := len(w.ops) - 1; i >= 0 && len(w.ops)%3 == 0; i-- {
 		former := w.ops[i]
@@ -25,8 +25,8 @@ func (w *simWorld) repeat(op *simOp) {
 	}
 }
 
-// checkRepeats holds that the same write was answered as it was, and that another one was refused. It returns how many
-// of each there were.
+// checkRepeats checks that repeated writes got their original response, and that different writes with a reused id were
+// rejected. It returns the number of each.
 func (w *simWorld) checkRepeats() (same, others int) {
 	for _, op := range w.ops {
 		switch {
@@ -44,15 +44,15 @@ func (w *simWorld) checkRepeats() (same, others int) {
 	return same, others
 }
 
-// TestSimRepeats: a write that comes again long after it was answered, through all faults, is answered as it was, and
-// its request id is taken (rule R18).
+// TestSimRepeats checks that, under any fault, a write repeated long after its response gets the same response, and
+// that no other write can use its request id (rule R18).
 func TestSimRepeats(t *testing.T) {
 	same, others := 0, 0
 	for seed := range uint64(60) {
 		w := newSim(seed, nil, -1)
 		w.repeats = true
 		w.run()
-		if w.beyond { // more was lost than is promised to be survived
+		if w.beyond { // the faults exceeded what the protocol tolerates
 			continue
 		}
 		a, b := w.checkRepeats()

@@ -7,9 +7,9 @@ import (
 	"tandem/shard"
 )
 
-// checkReplay holds that a start finds all that a node's log was given, when RocksDB has lost its memory: its files have
-// each shard up to a batch of its own, the log is pruned as early as may be, and the rest is replayed. It draws by a
-// generator of its own, so that a seed's run stays as it is.
+// checkReplay checks that a restart recovers every logged write after RocksDB has lost its memtables. Each shard is
+// flushed up to a different batch, the log is pruned as early as allowed, and the rest is replayed. It uses its own
+// random generator so that it does not alter the seed's run.
 func (w *simWorld) checkReplay(n *simNode) {
 	l := &n.disk.ahead
 	if len(l.log) == 0 {
@@ -37,7 +37,7 @@ func (w *simWorld) checkReplay(n *simNode) {
 				}
 			}
 		}
-		applied := flushed + rng.Uint64N(l.number-flushed+1) // a full memtable is flushed by itself
+		applied := flushed + rng.Uint64N(l.number-flushed+1) // a full memtable is flushed independently
 		take(given[s], func(uint64) bool { return true })
 		take(found[s], func(sequence uint64) bool { return sequence <= applied })
 		take(found[s], func(sequence uint64) bool { return sequence > pruned && shard.Replays(applied, sequence) })

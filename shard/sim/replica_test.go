@@ -9,14 +9,14 @@ import (
 	"tandem/shard/replica"
 )
 
-// tell hands an event from a lease session to a replica; what one lease session says arrives in order.
+// tell delivers an event from a lease session to a replica. Events from one session arrive in order.
 func (w *simWorld) tell(n *simNode, peer int, e *replica.Event) {
 	p := &n.disk.lanes[peer]
 	*p = max(*p+1, w.now+w.delay(ms/5))
 	w.on(n, *p-w.now, func() { w.step(n, e) })
 }
 
-// hold puts an event behind those that the loop of replicas takes, in their order, once it hangs no more.
+// hold queues an event while the replica loop hangs. The events are delivered in order when it resumes.
 func (w *simWorld) hold(n *simNode, e *replica.Event) {
 	n.queued = append(n.queued, e)
 	if len(n.queued) > 1 {
@@ -37,7 +37,7 @@ func (w *simWorld) hold(n *simNode, e *replica.Event) {
 	w.on(n, n.held[1]-w.now, goOn)
 }
 
-// step gives an event to a replica. What a get or a write reads is read before the clock is sampled (rule R1).
+// step delivers an event to a replica. A get or a write reads its data before the clock is sampled (rule R1).
 func (w *simWorld) step(n *simNode, e *replica.Event) {
 	r := n.replicas[e.Shard]
 	if r == nil {
@@ -57,7 +57,7 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 		e.Unread = w.misses(n, e.Shard, e.Change.ID)
 	}
 	e.More = w.plan.joined && e.Kind == replica.WriteAsked && e.Change.Request[1]%2 == 0
-	if e.More { // who comes in meanwhile goes along
+	if e.More { // writes that arrive meanwhile join the batch
 		w.on(n, ms/5, func() { w.step(n, &replica.Event{Kind: replica.Ticked, Shard: e.Shard}) })
 	}
 	if e.Kind == replica.ScrubDue || e.Kind == replica.ScrubCame {
@@ -155,7 +155,7 @@ func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 			shard.Drained: drained}[notice]; aimed {
 			w.moment(a, n.number, peer)
 		}
-		at := &n.disk.wants[peer] // what replicas ask of a lease session arrives in order
+		at := &n.disk.wants[peer] // notices from replicas to a lease session arrive in order
 		*at = max(*at+1, w.now+w.delay(ms/5))
 		w.on(n, *at-w.now, func() {
 			w.stepSession(n, peer, &lease.Event{Kind: lease.NoticeGiven, Shard: s, Epoch: epoch, Notice: notice,
@@ -169,7 +169,7 @@ func (w *simWorld) peerOf(n *simNode, s int) int {
 	return first + second - n.number
 }
 
-// persist hands a replica's effect to the disk, and counts the users as the shell does.
+// persist submits a replica's effect to the disk, and updates the user counts as a real node does.
 func (w *simWorld) persist(n *simNode, s int, fx *replica.Effect) {
 	part := simPart{shard: s, effect: *fx}
 	n.counts[s] = n.counts[s].handed(fx)

@@ -29,7 +29,7 @@ var (
 	simSeconds  = flag.Float64("sim.seconds", 0, "TestSimMany starts no run after so many seconds; 0 for no limit")
 )
 
-// simReport is what some runs came to.
+// simReport summarises a set of runs.
 type simReport struct {
 	runs, asked, open int
 	virtual           int64
@@ -38,7 +38,7 @@ type simReport struct {
 	failures          []string
 }
 
-// add notes a run that has ended.
+// add records a finished run.
 func (r *simReport) add(w *simWorld) {
 	r.runs++
 	r.virtual += w.now
@@ -62,7 +62,7 @@ func (r *simReport) add(w *simWorld) {
 	}
 }
 
-// meets tells whether a seed is a run of this single fault; of any run, if the fault is "".
+// meets reports whether seed is a single-fault run of f. Every seed matches an empty f.
 func meets(seed uint64, f fault) bool {
 	if f == "" {
 		return true
@@ -71,10 +71,10 @@ func meets(seed uint64, f fault) bool {
 	return p.single && p.faults[0] == f
 }
 
-// runSeeds runs seeds on two goroutines until they are done, the time is over, or some have failed.
+// runSeeds runs seeds on two goroutines until all are done, the time limit expires, or mostFailures have failed.
 func runSeeds(from, count, stride uint64, limit time.Duration, mostFailures int) simReport {
 	report := simReport{seen: map[string]int{}, slowest: map[string]int64{}}
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a run leaves much behind, and none of it for long
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // runs allocate a lot of short-lived garbage
 	began := time.Now()
 	next := uint64(0)
 	var lock sync.Mutex
@@ -119,7 +119,7 @@ func (r *simReport) tell(t *testing.T, took time.Duration, kinds bool) {
 	}
 }
 
-// TestSim runs seeds that are always the same, and some that never ran before.
+// TestSim runs a fixed set of seeds, and then new ones derived from the current time.
 func TestSim(t *testing.T) {
 	fixed, fresh := uint64(80), 4*time.Second
 	if testing.Short() {
@@ -135,7 +135,7 @@ func TestSim(t *testing.T) {
 	report.tell(t, time.Since(began), false)
 }
 
-// TestSimMany is what "make sim" runs; without it, a few seeds.
+// TestSimMany is the test that "make sim" runs. Without flags it runs only a few seeds.
 func TestSimMany(t *testing.T) {
 	from, stride := *simFrom, uint64(1)
 	switch {
@@ -151,7 +151,7 @@ func TestSimMany(t *testing.T) {
 	report.tell(t, time.Since(began), true)
 }
 
-// TestSimReplay runs one seed, and prints what happens in it; if none is named, one that was once taken for a failure.
+// TestSimReplay runs one seed and prints what happens. The default seed once caused a false failure.
 func TestSimReplay(t *testing.T) {
 	var trace io.Writer
 	if *simTrace {
@@ -163,7 +163,7 @@ func TestSimReplay(t *testing.T) {
 	report.tell(t, time.Since(began), true)
 }
 
-// Same seed, same trace: twice in this process, and once in another.
+// A seed produces the same trace twice in this process, and once more in another process.
 func TestSimSameTrace(t *testing.T) {
 	for _, seed := range []uint64{2, 3, 4, 14} {
 		first, second := fnv.New64a(), fnv.New64a()

@@ -8,7 +8,7 @@ import (
 	"tandem/shard/replica"
 )
 
-// planStorage lets some seeds scrub, alter snapshots, begin with replicas that differ, or have a very long outage.
+// planStorage reserves some seeds for scrubs, corrupted snapshots, diverged replicas and very long outages.
 func planStorage(seed uint64, p plan) plan {
 	switch seed % 64 {
 	case 16, 34:
@@ -25,7 +25,7 @@ func planStorage(seed uint64, p plan) plan {
 		p.outage = shard.RememberFor + 1000*ms
 		p.faults, p.aims, p.unequal = nil, nil, false
 		p.reads, p.budget, p.mute = 0.1, p.outage+2000*ms, 0
-		p.twice = 0 // doubled tries can put off a refusal for all of so long a budget
+		p.twice = 0 // duplicate attempts could postpone a rejection for this entire budget
 	}
 
 	if seed%256 == 62 {
@@ -37,7 +37,7 @@ func planStorage(seed uint64, p plan) plan {
 	return p
 }
 
-// scrub lets every leader begin a round now and then.
+// scrub starts a scrub round on every leader at random intervals.
 func (w *simWorld) scrub() {
 	for _, n := range w.nodes {
 		for s, r := range n.replicas {
@@ -69,7 +69,7 @@ func (w *simWorld) sendScrub(n *simNode, s int, fx *replica.Effect) {
 	w.toBackup(n, w.peerOf(n, s), fx.Stream, e)
 }
 
-// scanShard digests what RocksDB has now, with the recent writes, and reports that a while later.
+// scanShard computes the digest of RocksDB's current contents plus the recent writes, and reports it after a delay.
 func (w *simWorld) scanShard(n *simNode, s int, fx *replica.Effect) {
 	replaced, recent := replica.Overlaid(fx.Entries)
 	users := slices.DeleteFunc(slices.Collect(maps.Values(n.tables[s].records)),
@@ -88,7 +88,7 @@ func (w *simWorld) scanShard(n *simNode, s int, fx *replica.Effect) {
 	})
 }
 
-// alter sometimes loses or changes a piece of a snapshot after the leader has read it.
+// alter sometimes drops or modifies a snapshot chunk after the leader has read it.
 func (w *simWorld) alter(piece []shard.Record) []shard.Record {
 	if w.plan.altered == 0 || w.calm || !w.chance(w.plan.altered) {
 		return piece
@@ -104,25 +104,25 @@ func (w *simWorld) alter(piece []shard.Record) []shard.Record {
 	return []shard.Record{changed}
 }
 
-// plantUser gives one replica of shard 0 a user that is in no log, as if the other one had been refilled without it.
+// plantUser adds a user that is in no log to one replica of shard 0, as if the other had been rebuilt without it.
 func (w *simWorld) plantUser(n *simNode, id string) {
 	n.disk.shards[0].records[id] = shard.Record{ID: id}
 	n.tables[0].records[id] = shard.Record{ID: id}
 	n.users[0]++
 }
 
-// diverge makes the replicas of shard 0 differ, and checks that this is found, and that the user that only one of them
-// has survives what would otherwise overwrite that replica (rule R28).
+// diverge makes the replicas of shard 0 differ. It checks that the difference is detected, and that a user present on
+// only one replica survives a fault that would otherwise overwrite that replica (rule R28).
 func (w *simWorld) diverge() {
 	w.until(w.now + 100*ms)
 	for w.failure == "" && min(w.nodes[0].disk.shards[0].last, w.nodes[1].disk.shards[0].last) == 0 {
-		w.until(w.now + 10*ms) // a replica without a log counts as empty, and is refilled
+		w.until(w.now + 10*ms) // a replica without a log counts as empty and would be rebuilt
 	}
 
 	at := w.rng.IntN(2)
 	fuller, other := w.nodes[at], w.nodes[1-at]
 	w.plantUser(fuller, "only")
-	if w.chance(50) { // their counts agree
+	if w.chance(50) { // make the user counts equal
 		w.plantUser(other, "another")
 	}
 

@@ -7,19 +7,19 @@ import (
 	"tandem/shard/replica"
 )
 
-// simTables is what RocksDB has of a shard. It is written later than the log, and a process that starts brings it up to
-// that.
+// simTables is a shard's data in RocksDB. It lags behind the log, and catches up when a process starts.
 type simTables struct {
 	records map[string]shard.Record
 	last    uint64
-	lacking []shard.Entry // what the log has beyond that
+	lacking []shard.Entry // logged entries after last
 }
 
-// tablesOf is what a process that starts, or a part that is written at once, leaves in RocksDB.
+// tablesOf returns RocksDB's contents when it is up to date: after a start, or after a part that is written
+// immediately.
 func tablesOf(s *simShard) simTables { return simTables{records: maps.Clone(s.records), last: s.last} }
 
-// behind notes that RocksDB lacks entries that the log has. It gets them a while later, with all that has come by then,
-// and the replica hears of it.
+// behind records logged entries that have not reached RocksDB. After a delay they are written, together with any that
+// have arrived since, and the replica is notified.
 func (w *simWorld) behind(n *simNode, s int, entries []shard.Entry) {
 	t := &n.tables[s]
 	first := len(t.lacking) == 0
@@ -31,7 +31,7 @@ func (w *simWorld) behind(n *simNode, s int, entries []shard.Entry) {
 
 func (w *simWorld) writeTables(n *simNode, s int) {
 	t := &n.tables[s]
-	if len(t.lacking) == 0 { // they were written at once, with what came behind them
+	if len(t.lacking) == 0 { // a later part that was written immediately included them
 		return
 	}
 	for i := range t.lacking {
@@ -46,13 +46,14 @@ func (w *simWorld) writeTables(n *simNode, s int) {
 	w.report(n, func() { w.step(n, &replica.Event{Kind: replica.TablesWritten, Shard: s, Written: t.last}) })
 }
 
-// report tells a node's loops something of its log or its tables; all that arrives in order.
+// report delivers a notification from the WAL or RocksDB to a node's loops. Notifications arrive in order.
 func (w *simWorld) report(n *simNode, run func()) {
 	n.reported = max(n.reported+1, w.now+w.delay(ms/2))
 	w.on(n, n.reported-w.now, run)
 }
 
-// lookUp reads a user as the shell does: the replica has some cached, and what RocksDB may lack.
+// lookUp reads a user as a real node does: from the replica's row cache, then from its writes that may not have reached
+// RocksDB, and finally from RocksDB.
 func (w *simWorld) lookUp(n *simNode, s int, id string) (shard.Record, bool) {
 	if row := replica.Cached(n.replicas[s], id); row != nil {
 		w.seen["read: from the row cache"]++

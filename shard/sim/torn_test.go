@@ -8,15 +8,14 @@ import (
 )
 
 const (
-	tornSegment = 7 // the number of the segment that is written; its file was that of the one before it
+	tornSegment = 7 // the segment being written, which reuses the previous segment's file
 	mostBytes   = 9000
-	sector      = 512 // bytes that a disk writes whole at least
+	sector      = 512 // the disk's atomic write unit, in bytes
 )
 
-// tear puts the bytes on a disk that the end of a node's log has when its process ends or its machine loses power: all
-// that was synced, and of the batch under way whichever blocks the disk has written, in whatever order. Recovery is to
-// find the one, and to take the other for what it is. It draws by a generator of its own, so that a seed's run stays as
-// it is.
+// tear builds the bytes at the end of a node's log after a crash or power loss: everything that was synced, and an
+// arbitrary subset of the blocks of the batch in flight. Recovery must find the synced batches and recognise the rest
+// as a torn write. It uses its own random generator so that it does not alter the seed's run.
 func (w *simWorld) tear(n *simNode) {
 	rng := rand.New(rand.NewPCG(w.seed, uint64(n.process)<<8|uint64(n.number)))
 	l, logID := &n.disk.ahead, n.member
@@ -36,7 +35,7 @@ func (w *simWorld) tear(n *simNode) {
 	lacks, garbled := rng.IntN((len(segment)-end)/wal.BlockSize), n.lost == n.process && rng.IntN(3) == 0
 	for i, at := 0, end; at < len(segment); i, at = i+1, at+wal.BlockSize {
 		switch written := rng.IntN(2) == 0; {
-		case i == lacks && garbled: // old and new sectors
+		case i == lacks && garbled: // a mix of old and new sectors
 			copy(segment[at:at+sector*(1+rng.IntN(7))], old[at:])
 		case i == lacks || !written:
 			copy(segment[at:at+wal.BlockSize], old[at:])
@@ -47,7 +46,7 @@ func (w *simWorld) tear(n *simNode) {
 		Begun: tornSegment}), wal.Read(logID, tornSegment, segment)), wal.Tables{}))
 }
 
-// checkEnd holds that recovery has found the batches of a log, and behind them nothing but what was being written.
+// checkEnd checks that recovery found all batches of log, followed by nothing but the torn write.
 func (w *simWorld) checkEnd(n *simNode, log []simBatch, found wal.Recovery) {
 	kinds := map[wal.PieceKind]shard.LogPieceKind{wal.Begun: shard.BegunBatch, wal.Bad: shard.BadPlace,
 		wal.Cut: shard.CutPlace}

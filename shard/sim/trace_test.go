@@ -17,7 +17,7 @@ var (
 	noticeNames = strings.Fields("- BackupTimedOut BackupLacks AckRequired CaughtUp Drained LogsCompared CopyDamaged CopyRestored ReadsFail ReadsWork BackupLate BackupCutOff")
 )
 
-// tellStep is a line of the trace: what came, where the replica stands, and what is to be done.
+// tellStep formats a trace line: the event, the replica's state, and the effects.
 func tellStep(r *replica.State, e *replica.Event, out []replica.Effect) string {
 	var b strings.Builder
 	b.WriteString(eventNames[e.Kind])

@@ -10,10 +10,11 @@ import (
 	"tandem/shard/replica"
 )
 
-// The simulator drives the real Step, lease.Step and views.Step of a whole cluster in virtual time: nodes with their
-// own clocks, disks that lose what was not synced, connections that break, hang or lose one direction, gateways that
-// retry, and clients. Same seed, same run. An even seed draws many faults, and only the answers that came must be
-// right; an odd one draws a single fault, and every request must be answered within its budget too.
+// The simulator drives the real replica.Step, lease.Step and views.Step of a whole cluster in virtual time. It models
+// nodes with their own clocks, disks that lose unsynced data, connections that break, hang or lose one direction,
+// gateways that retry, and clients. A seed determines the run. Even seeds inject many faults, and require only that the
+// responses received are correct. Odd seeds inject a single fault, and also require a response to every request within
+// its budget.
 
 const ms = int64(1000 * 1000)
 
@@ -38,87 +39,88 @@ func (t *tasks) Pop() any {
 	return last
 }
 
-// plan is what a seed draws: the shape of the cluster, the load and the kinds of faults.
+// plan is the configuration drawn from a seed: the shape of the cluster, the load and the kinds of faults. Durations
+// are in nanoseconds.
 type plan struct {
 	layout   shard.Layout
 	gateways int
 	clients  int
 	keys     int     // per shard
-	reads    float64 // share of gets, counts and lists
-	faults   []fault // kinds that happen; empty for a calm run
-	aims     []aim   // moments at which a fault is likely
-	every    int64   // ns between two faults, at most
-	lossy    int     // of 100 pings and Raft messages so many are lost, and as many come twice
-	late     int64   // ns that a frame is late at most; one in a hundred is
-	stuck    int64   // ns that a request is late at most; one in fifty is
-	stray    int     // of 100 requests so many go first to the replica that does not lead, as the gateway's view is old
-	deaf     int     // of 100 new views so many do not reach a gateway
-	mute     int     // of 100 answers so many are lost on their way to the gateway
-	twice    int     // of 100 tries so many are sent twice
-	lastWord int     // of 100 broken connections so many still bring to the dialler what was on its way
-	drift    float64 // a node's clock runs so much faster or slower at most
-	extreme  bool    // and just as much
-	read     int64   // ns that a read takes at most
-	miss     int     // of 100 users that are looked for so many must be read from a file
-	tables   int64   // ns that RocksDB lags behind the log at most
-	near     uint64  // writes that a backup may lack when its leader sets the barrier; the others come from the WAL
-	inFlight int     // the MaxInFlight of replicas; 0 for their own
-	joined   bool    // half of the writes wait a moment for what comes next, as within a turn of the loop
-	shortLog bool    // the WAL keeps three entries of a shard
-	think    int64   // ns that a client waits between two requests at most
-	slow     []int64 // by node: ns that a sync takes at most
-	budget   int64   // ns after which a client gives up
-	unequal  bool    // each process has lease times of its own
-	blind    bool    // and greetings do not tell them, so that only the lease sessions decide
-	raise    int64   // ns after which the next version is put in force, once all nodes speak it; 0: all have the same binary
-	single   bool    // one fault only, and every request must be answered
-	length   int64   // ns of load
-	scrubs   bool    // leaders have the replicas compared all the time
-	altered  int     // of 100 pieces of snapshots so many are lost or changed
-	diverges bool    // the replicas of a shard come to differ, and only that is judged
-	oldPeers bool    // each node takes its peers for a release without scrubs
-	outage   int64   // ns for which all nodes but one are paused
+	reads    float64 // fraction of requests that are gets, counts or lists
+	faults   []fault // kinds to inject; empty for a run without faults
+	aims     []aim   // protocol steps at which faults are likely
+	every    int64   // maximum time between two faults
+	lossy    int     // percentage of pings and Raft messages that are lost, and that are duplicated
+	late     int64   // maximum delay of a late frame; 1% are late
+	stuck    int64   // maximum delay of a late request; 2% are late
+	stray    int     // percentage of requests sent to the non-leader first, as with a stale view
+	deaf     int     // percentage of new views that do not reach a gateway
+	mute     int     // percentage of responses lost on the way to the gateway
+	twice    int     // percentage of attempts that are sent twice
+	lastWord int     // percentage of broken connections that still deliver in-flight frames to the dialler
+	drift    float64 // maximum relative drift of a node's clock
+	extreme  bool    // every clock drifts by the maximum
+	read     int64   // maximum duration of a read
+	miss     int     // percentage of lookups that need a file read
+	tables   int64   // maximum lag of RocksDB behind the log
+	near     uint64  // writes that a backup may be missing when the barrier is set; the rest come from the WAL
+	inFlight int     // the replicas' MaxInFlight; 0 for the default
+	joined   bool    // half of the writes wait briefly to be batched, as within one loop iteration
+	shortLog bool    // the WAL keeps only three entries per shard
+	think    int64   // maximum pause between a client's requests
+	slow     []int64 // by node: maximum duration of a sync
+	budget   int64   // time after which a client gives up
+	unequal  bool    // each process has its own lease times
+	blind    bool    // handshakes ignore lease times, so only the lease sessions check them
+	raise    int64   // delay before activating the next version once all nodes support it; 0 for no upgrades
+	single   bool    // one fault only, and every request must get a response
+	length   int64   // duration of the load
+	scrubs   bool    // leaders scrub continuously
+	altered  int     // percentage of snapshot chunks that are lost or modified
+	diverges bool    // one shard's replicas diverge, and only the handling of that is checked
+	oldPeers bool    // each node treats its peers as running a release without scrubs
+	outage   int64   // how long all nodes but one are paused
 }
 
 type simWorld struct {
 	seed    uint64
 	plan    plan
 	rng     *rand.Rand
-	times   *rand.Rand // what draws lease times, so that runs without them stay what they are
-	files   *rand.Rand // and reads of files
+	times   *rand.Rand // draws lease times; separate so that it does not alter other runs
+	files   *rand.Rand // likewise for file reads
 	now     int64
-	turns   int // events within the tenth of a second of now
+	turns   int // events in the current 100 ms interval
 	queue   tasks
 	seq     int
 	nodes   []*simNode
 	gates   []*simGate
 	streams uint64
-	slow    [][]int64   // by sender and receiver: ns that a frame is late at most besides
-	cut     [][]bool    // by sender and receiver, nodes first and then gateways: what is sent now is held back
-	drops   [][][2]bool // by dialler, acceptor and direction: what a connection brings is lost
+	slow    [][]int64   // by sender and receiver: maximum extra delay of a frame, in ns
+	cut     [][]bool    // by sender and receiver (nodes, then gateways): frames are held back
+	drops   [][][2]bool // by dialler, acceptor and direction: frames do not get through
 	ops     []*simOp
-	acked   []uint64                  // by shard: highest LSN that an answer has shown
-	shown   map[string]shard.Position // by shard and user: the version that the last answer has shown
+	acked   []uint64                  // by shard: highest LSN in any response
+	shown   map[string]shard.Position // by shard and user: the version in the latest response
 	epochs  map[[2]uint64]shard.View  // by shard and epoch
 	states  map[uint64]string         // by index: the views as first seen
-	written map[[3]uint64]shard.Entry // by shard, epoch and LSN: all that ever reached a disk
-	halved  int64                     // when the network began to work for a node in one way only; 0 if it does not
+	written map[[3]uint64]shard.Entry // by shard, epoch and LSN: every entry that ever reached a disk
+	halved  int64                     // when the current one-way network fault began; 0 for none
 	calm    bool                      // no further faults
-	hush    int64                     // none before
-	raised  bool                      // the next version is in force
+	hush    int64                     // no faults before this time
+	raised  bool                      // the next protocol version is active
 	failure string
-	dispute string    // the first one that a replica had
-	unknown bool      // a log may have lost its end, and nobody knows it; until all is well the other copies must stay
-	beyond  bool      // more was lost than is promised to be survived: an operator must decide, and the end is not judged
+	dispute string    // the first scrub dispute that any replica reported
+	unknown bool      // a log may be truncated undetectably; spare the other copies until recovery
+	beyond  bool      // faults exceeded what is tolerated: an operator must decide, so skip the final checks
 	trace   io.Writer // nil for none
 	only    int       // the shard whose replicas' events are traced; -1 for all
 	seen    map[string]int
-	struck  int64 // when the fault of a single-fault run happened
-	stalled int64 // when the last stall of all disks while a node was away was over
-	repeats bool  // clients come back with the request ids of their former writes
-	slowest int64 // ns that the slowest request took that was open then or came later
+	struck  int64 // when the fault of a single-fault run was injected
+	stalled int64 // end of the last cluster-wide stall, which excuses late requests
+	repeats bool  // clients reuse the request ids of their earlier writes
+	slowest int64 // highest latency, in ns, of the requests that completed after struck
 
-	// observer is told of every step before its effects are carried out; nil for none
+	// observer, if not nil, is called for every step before its effects are carried out.
 	observer func(n *simNode, part string, event, effects any)
 }
 
@@ -144,7 +146,8 @@ func (w *simWorld) note(format string, args ...any) {
 	}
 }
 
-// drawPlan makes a swarm of what may happen: each seed has its own mix, so that no kind of fault hides another.
+// drawPlan draws a random plan. As in swarm testing, each seed enables its own subset of faults, so that no kind of
+// fault masks another.
 func drawPlan(rng *rand.Rand, single bool) plan {
 	p := plan{layout: shard.Layout{Nodes: 3, Shards: 3}, gateways: 1 + rng.IntN(3), clients: 3 + rng.IntN(3),
 		keys:  1 + rng.IntN(4),
@@ -165,7 +168,7 @@ func drawPlan(rng *rand.Rand, single bool) plan {
 		p.faults = []fault{singleFaults[rng.IntN(len(singleFaults))]}
 		return p
 	}
-	rare := 2 + 5*rng.IntN(2) // few kinds meet each other more often than many
+	rare := 2 + 5*rng.IntN(2) // with fewer kinds, each combination occurs more often
 	for _, f := range allFaults {
 		if rng.IntN(rare) == 0 {
 			p.faults = append(p.faults, f)
@@ -191,7 +194,7 @@ func drawPlan(rng *rand.Rand, single bool) plan {
 		}
 	}
 	p.shortLog = rng.IntN(6) == 0
-	if rng.IntN(8) == 0 { // hardly anything is written
+	if rng.IntN(8) == 0 { // almost no writes
 		p.reads = 0.97
 	}
 	if rng.IntN(3) == 0 {
@@ -203,7 +206,8 @@ func drawPlan(rng *rand.Rand, single bool) plan {
 	return p
 }
 
-// planOf draws a seed's plan. What came later is drawn apart, so that runs without it stay what they are.
+// planOf draws a seed's plan. Options beyond those of drawPlan use separate random generators, so that they do not
+// alter the runs that do not use them.
 func planOf(seed uint64, rng, times *rand.Rand) plan {
 	p := drawPlan(rng, seed%2 == 1)
 	if p.single && rand.New(rand.NewPCG(seed, 29)).IntN(16) == 0 {
@@ -227,7 +231,7 @@ func planOf(seed uint64, rng, times *rand.Rand) plan {
 			p.faults = append(p.faults, halfFaults...)
 		}
 	}
-	if seed%16 == 8 { // its users are small
+	if seed%16 == 8 { // simulated users are small, so lower the limit to reach it
 		p.inFlight = 1 + int(seed/16%24)
 	}
 	p.joined = seed/2%3 == 0
@@ -236,13 +240,13 @@ func planOf(seed uint64, rng, times *rand.Rand) plan {
 	}
 	p.unequal = !p.single && times.IntN(6) == 0
 	p.blind = p.unequal && times.IntN(2) == 0
-	if p.unequal && times.IntN(2) == 0 { // other faults would end most of what a promise means
+	if p.unequal && times.IntN(2) == 0 { // other faults would mostly mask the effect of unequal lease times
 		p.faults, p.aims = nil, nil
 	}
 	return planBusy(seed, planStorage(seed, p))
 }
 
-// variantStride separates the variants of a seed: runs with the same plan, and other random draws.
+// variantStride separates the variants of a seed: runs with the same plan but different random draws.
 const variantStride = 1 << 52
 
 // newSim makes a cluster that is about to be bootstrapped.
@@ -261,7 +265,7 @@ func newSim(seed uint64, trace io.Writer, only int) *simWorld {
 	return w
 }
 
-// open makes the nodes and gateways of a world that has its plan, and starts them.
+// open creates and starts the nodes and gateways that the plan calls for.
 func (w *simWorld) open() {
 	n := w.plan.layout.Nodes
 	w.acked = make([]uint64, w.plan.layout.Shards)
@@ -288,14 +292,14 @@ func (w *simWorld) open() {
 	}
 }
 
-// runSim runs a seed to its end and returns the world; failure says what was wrong, "" if nothing was.
+// runSim runs a seed to completion and returns the world, whose failure field is "" if the run passed.
 func runSim(seed uint64, trace io.Writer, only int) *simWorld {
 	return newSim(seed, trace, only).run()
 }
 
 func (w *simWorld) run() *simWorld {
 	w.note("plan %+v", w.plan)
-	w.until(400 * ms) // until it serves
+	w.until(400 * ms) // wait for the cluster to start serving
 	for c := range w.plan.clients {
 		w.client(c, 0)
 	}
@@ -330,10 +334,11 @@ func (w *simWorld) run() *simWorld {
 	return w
 }
 
-// mostTurns is how many events a run may have within a tenth of a second; the busiest of 2,000 seeds had a tenth of it.
+// mostTurns is the maximum number of events in 100 ms of virtual time. The busiest of 2,000 seeds reached a tenth of
+// it.
 const mostTurns = 200_000
 
-// until lets everything happen that is due before a time.
+// until runs all tasks that are due by end, or until the run fails.
 func (w *simWorld) until(end int64) {
 	for w.failure == "" && len(w.queue) > 0 && w.queue[0].at <= end {
 		next := heap.Pop(&w.queue).(task)
@@ -350,7 +355,7 @@ func (w *simWorld) until(end int64) {
 	w.now = max(w.now, end)
 }
 
-// settle waits until all shards are in sync and equal on both replicas, and the last requests are answered or given up.
+// settle waits until both replicas of every shard are in sync and equal, and all requests have completed or timed out.
 func (w *simWorld) settle() {
 	for range 60 {
 		w.until(w.now + 100*ms)
