@@ -13,7 +13,7 @@ import (
 	"tandem/wire"
 )
 
-// A list that is longer than a page comes in several, all of them of one moment, while the shard is written to.
+// A list that exceeds one page arrives in several pages. All show the same point in time, despite concurrent writes.
 func TestAListInSeveralPages(t *testing.T) {
 	wirings := startCluster(t)
 	s := 2
@@ -31,7 +31,7 @@ func TestAListInSeveralPages(t *testing.T) {
 		}
 	}
 	other := connect(t, lead)
-	// an empty id counts as none
+	// An empty After is the same as none.
 	page := c.ask(&wire.Message{Kind: wire.List, ID: 7, Shard: uint64(s), After: []byte{}, Limit: 1000})
 	for _, n := range []int{79, 0} {
 		if a := other.ask(big(n, wire.Delete)); a.Result != wire.Deleted {
@@ -59,8 +59,8 @@ func TestAListInSeveralPages(t *testing.T) {
 	}
 }
 
-// A client that asks for lists and reads none holds its share of pages and no more, is closed, and leaves nothing
-// behind; others are served meanwhile.
+// A client that requests lists but never reads them is limited to its share of pages and then disconnected, which frees
+// its pages and buffers. Other clients are served in the meantime.
 func TestAClientThatDoesNotReadIsBounded(t *testing.T) {
 	wirings := startCluster(t)
 	s := 2
@@ -88,7 +88,8 @@ func TestAClientThatDoesNotReadIsBounded(t *testing.T) {
 		case a.Result == wire.Found:
 			served++
 		case a.Code != wire.Unavailable:
-			// where the whole machine stands still a lease runs out, which says nothing of the client that does not read
+			// Unavailable is tolerated: a lease expires if the whole machine stalls, which is not the slow client's
+			// fault.
 			t.Fatalf("another client: %+v", a)
 		}
 		most = max(most, len(lead.Pages))
@@ -99,7 +100,7 @@ func TestAClientThatDoesNotReadIsBounded(t *testing.T) {
 	if most != share || served == 0 {
 		t.Errorf("it held %d pages, expected %d; another client was served %d times", most, share, served)
 	}
-	for len(lead.Pages)+len(lead.Buffered) > 0 { // or the test does not end
+	for len(lead.Pages)+len(lead.Buffered) > 0 { // a leak makes the test hang here
 		runtime.Gosched()
 	}
 	if text := line(t, lead, "STATUS"); !strings.Contains(text, `"closedUnread":1`) {

@@ -8,7 +8,8 @@ import (
 	"tandem/wire"
 )
 
-// load lets 64 clients ask three nodes for b.N answers, each client one at a time, made by request from its number.
+// load sends b.N requests to three nodes from 64 clients, each with one request in flight. request builds the nth
+// request, and every response must have the result want.
 func load(b *testing.B, request func(n uint64) *wire.Message, want wire.Result) {
 	wirings := startCluster(b)
 	const clients = 64

@@ -19,7 +19,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// client is a connection that has greeted.
+// client is a connection to a node that speaks the wire protocol.
 type client struct {
 	t     testing.TB
 	raw   net.Conn
@@ -47,8 +47,8 @@ func connect(t testing.TB, wiring *bus.Wiring) client {
 	return c
 }
 
-// ask sends a frame and returns the answer. Only an answer that does not come at all ends the test: each has its own
-// time.
+// ask sends a frame and returns the response. Each call sets a new, long deadline, so only a response that never
+// arrives fails the test.
 func (c client) ask(m *wire.Message) *wire.Message {
 	c.t.Helper()
 	_ = c.raw.SetDeadline(time.Now().Add(time.Minute))
@@ -58,7 +58,7 @@ func (c client) ask(m *wire.Message) *wire.Message {
 	return c.hear()
 }
 
-// askServed asks again while the leadership of the shard is handed over, as a gateway does.
+// askServed is like ask, but retries while the shard's leadership is being handed over, as a gateway does.
 func (c client) askServed(m *wire.Message) *wire.Message {
 	c.t.Helper()
 	a := c.ask(m)
@@ -80,7 +80,7 @@ func (c client) hear() *wire.Message {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	if m.Kind == wire.Views { // told to whoever greets as a gateway
+	if m.Kind == wire.Views { // sent unrequested to every gateway connection
 		return c.hear()
 	}
 	return m
@@ -135,7 +135,7 @@ func TestWritesReadsCountsAndPages(t *testing.T) {
 		Record: wire.Record{ID: "user-7"}}); a.Result != wire.Found || a.Record != first.Record {
 		t.Errorf("get: %+v", a)
 	}
-	backup := clients[shard.InitialView(nodetest.Layout, s).Backup] // passes requests on (rule R21)
+	backup := clients[shard.InitialView(nodetest.Layout, s).Backup] // relays requests (rule R21)
 	if a := backup.ask(&wire.Message{Kind: wire.Get, ID: 9, Shard: uint64(s),
 		Record: wire.Record{ID: "user-7"}}); a.ID != 9 || a.Result != wire.Found || a.Record != first.Record ||
 		a.Touched != 2 {
@@ -188,7 +188,7 @@ func TestWritesReadsCountsAndPages(t *testing.T) {
 	}
 }
 
-// line asks a node a line of text and returns the answer's line.
+// line sends a text command to a node and returns the first line of the response.
 func line(t *testing.T, wiring *bus.Wiring, text string) string {
 	raw, err := net.Dial("tcp", wiring.Config.Listen)
 	if err != nil {
@@ -305,17 +305,17 @@ func TestBrokenFramesGetAnErrorAndNothingElseSuffers(t *testing.T) {
 	}
 }
 
-// A value that does not decode is an error for who asks for it, until the neighbour leads the shard, whose copy is
-// whole.
+// Reading a value that cannot be decoded returns an error until the neighbour, whose replica is intact, takes over the
+// shard.
 func TestDamagedUserIsServedByTheNeighbour(t *testing.T) {
 	wirings := startCluster(t)
 	lead := wirings[leaderOf("13AE742")]
 	s, bucket := shard.ShardOf(nodetest.Layout, "13AE742")
 	c := connect(t, lead)
 	c.ask(write("13AE742", wire.Create, 1))
-	store.CloseScan(bus.OpenScan(&lead.Replicas, s).Scan) // no replica has the user in memory any more
+	store.CloseScan(bus.OpenScan(&lead.Replicas, s).Scan) // afterwards, no replica has the user in memory
 	key, value := shard.AppendKey(nil, bucket, "13AE742"), "no msgpack"
-	// of RocksDB's batch format: a put to a column family
+	// A put to a column family, in RocksDB's batch format.
 	put := []byte{5, byte(store.FamilyID(lead.DB, s)), byte(len(key))}
 	put = append(append(append(put, key...), byte(len(value))), value...)
 	damage := store.Part{Records: 1, Bytes: put}
@@ -330,14 +330,14 @@ func TestDamagedUserIsServedByTheNeighbour(t *testing.T) {
 	for end := time.Now().Add(20 * time.Second); a.Code == wire.Disk && time.Now().Before(end); a = c.askServed(get) {
 		time.Sleep(5 * time.Millisecond)
 	}
-	if a.Result != wire.Found { // passed on to the neighbour, which leads now
+	if a.Result != wire.Found { // relayed to the neighbour, which now leads
 		t.Errorf("a user that the neighbour can read: %+v", a)
 	}
 	if a := c.askServed(write("13AE742", wire.Update, 2)); a.Result != wire.Updated {
 		t.Errorf("an update of a user that the neighbour can read: %+v", a)
 	}
 	other := &wire.Message{Kind: wire.Get, ID: 6, Shard: uint64(s), Record: wire.Record{ID: "nobody"}}
-	if a := c.askServed(other); a.Result != wire.Missing { // the shard may be on its way back
+	if a := c.askServed(other); a.Result != wire.Missing { // leadership may be moving back
 		t.Errorf("another user of the shard: %+v", a)
 	}
 }

@@ -40,7 +40,7 @@ func idsInShard(n int) (ids []string) {
 	return ids
 }
 
-// writeAll does the same write to each user.
+// writeAll applies the same write to each user.
 func writeAll(t *testing.T, c client, ids []string, op wire.Op, name string) {
 	t.Helper()
 	for _, id := range ids {
@@ -84,8 +84,8 @@ func TestBothReplicasCompactAfterAMassDelete(t *testing.T) {
 	}
 }
 
-// The schedule counts from the record in the store, so it holds across restarts. The purge must also wait for a scan
-// that holds replaced files.
+// The schedule is based on the purge record in the store, so it survives restarts. The purge must also wait for a scan
+// that keeps replaced files open.
 func TestAPurgeStartsByItselfAndWaitsForScans(t *testing.T) {
 	t.Parallel()
 	w := startCluster(t)[shard.InitialView(nodetest.Layout, 0).Leader]
@@ -103,7 +103,7 @@ func TestAPurgeStartsByItselfAndWaitsForScans(t *testing.T) {
 		t.Fatalf("before the purge the name is in %s", found)
 	}
 
-	// The loop as a restart would begin it, 23 hours after the last purge.
+	// Start the purge loop as a restart would, 23 hours after the last purge.
 	old := store.PurgeRecord{Since: time.Now().Add(-23 * time.Hour)}
 	if err := store.PutLocal(w.DB, store.PurgeKey, store.EncodePurge(old)); err != nil {
 		t.Fatal(err)
@@ -131,7 +131,8 @@ func TestAPurgeStartsByItselfAndWaitsForScans(t *testing.T) {
 	}
 }
 
-// The spare is a pruned segment with all its batches, and a segment made from it keeps them behind its end.
+// Sealing the WAL must remove the spare. It is a pruned segment that still contains its batches, and a segment that
+// reuses it keeps them past its own end.
 func TestTheSpareDoesNotOutliveASeal(t *testing.T) {
 	w := startCluster(t)[0]
 	marker := rand.Text()
@@ -147,7 +148,7 @@ func TestTheSpareDoesNotOutliveASeal(t *testing.T) {
 		}
 	}
 
-	// The first seal lets the pruning loop finish the spare that it makes at the start.
+	// The first seal lets the pruning loop finish the spare that it creates at start-up.
 	if _, err := bus.SealWAL(&w.Storage); err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,8 @@ import (
 	"tandem/wire/peer"
 )
 
-// FuzzStranger: whatever somebody sends who has not greeted, text or frames, a node answers or hangs up, and goes on.
+// FuzzStranger sends arbitrary text or frames on a new connection, before any handshake. The node must respond or close
+// the connection, and keep running.
 func FuzzStranger(f *testing.F) {
 	configs, listeners := configsOf(f)
 	wirings := startConfigured(f, configs, listeners)
@@ -30,7 +31,7 @@ func FuzzStranger(f *testing.F) {
 		}
 		defer raw.Close()
 		_ = raw.SetDeadline(time.Now().Add(20 * time.Second))
-		_, _ = raw.Write(text) // it may have hung up
+		_, _ = raw.Write(text) // the node may have closed the connection
 		_ = raw.(*net.TCPConn).CloseWrite()
 		if _, err = io.Copy(io.Discard, raw); err != nil {
 			if late, is := err.(net.Error); is && late.Timeout() {

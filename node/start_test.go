@@ -22,8 +22,9 @@ import (
 	"tandem/wire"
 )
 
-// configsOf makes the settings of three nodes with free ports, and the listeners there. Its times are long: on a busy
-// machine the three, which share a process, would take each other for dead, and no test here is about that.
+// configsOf returns the configurations of three nodes on free ports, and their listeners. The timeouts are long because
+// the nodes share a process and would otherwise declare each other dead on a busy machine. No test here covers failure
+// detection.
 func configsOf(t testing.TB) ([]config.Config, []net.Listener) {
 	configs, listeners, names := make([]config.Config, 3), make([]net.Listener, 3), make([]string, 3)
 	for i := range listeners {
@@ -70,7 +71,7 @@ func startConfigured(t testing.TB, configs []config.Config, listeners []net.List
 	for _, wiring := range wirings {
 		for ready := false; !ready; time.Sleep(time.Millisecond) {
 			ready = true
-			// bootstrap: the leaders pass a view in which they are alone, and go back to where placement wants them
+			// During bootstrap, leaders pass through a view without a backup, then return to their initial placement.
 			for _, h := range status.Replicas(&wiring.Node, &wiring.Replicas) {
 				ready = ready && h.Error == "" && h.InSync && (h.Role == "leader") == (shard.InitialView(nodetest.Layout,
 					h.Shard).Leader == wiring.Self)
@@ -80,7 +81,7 @@ func startConfigured(t testing.TB, configs []config.Config, listeners []net.List
 	return wirings
 }
 
-// startNode runs a node in this process as main does; nil if it cannot.
+// startNode runs a node in this process, as main does. It returns nil on failure.
 func startNode(t testing.TB, c config.Config, l net.Listener) *bus.Wiring {
 	members, self, err := config.Check(c)
 	if err != nil {
@@ -136,8 +137,8 @@ func TestWhoGreetsTooEarlyComesAgainWhenTheNodeOpens(t *testing.T) {
 	}
 }
 
-// TestLinesOfWhoCameTooEarly: a connection of text that was there before the node opened its data is answered from it
-// afterwards, and crashes nothing.
+// A text connection that was opened before the node opened its data does not crash the node, and is served from that
+// data once it is open.
 func TestLinesOfWhoCameTooEarly(t *testing.T) {
 	configs, listeners := configsOf(t)
 	started := make(chan *bus.Wiring)

@@ -22,7 +22,7 @@ import (
 
 const aYear = 365 * 24 * time.Hour
 
-// issued is a certificate for a process of the cluster "test", or another one.
+// issued returns a certificate for the identity who ("cluster/role/name"), signed by ca.
 func issued(t *testing.T, ca certs.Pair, who string, from time.Time, life time.Duration) certs.Pair {
 	t.Helper()
 	id, err := shard.ReadIdentity([]string{"tandem://" + who})
@@ -56,7 +56,7 @@ func writeCerts(t *testing.T, ca, p certs.Pair) string {
 	return dir
 }
 
-// callWith connects to a node with a certificate, or with none.
+// callWith connects to a node over TLS, presenting the certificate shown unless it is empty.
 func callWith(t *testing.T, address string, shown certs.Pair) net.Conn {
 	t.Helper()
 	c := &tls.Config{InsecureSkipVerify: true}
@@ -76,7 +76,7 @@ func callWith(t *testing.T, address string, shown certs.Pair) net.Conn {
 	return conn
 }
 
-// greetAs greets by a connection, in a role and by a name, and returns the answer.
+// greetAs sends a handshake with the given role and name on conn, and returns the response.
 func greetAs(t *testing.T, conn net.Conn, wiring *bus.Wiring, role, name string) *wire.Message {
 	t.Helper()
 	g := bus.Handshake(&wiring.Node)
@@ -87,8 +87,8 @@ func greetAs(t *testing.T, conn net.Conn, wiring *bus.Wiring, role, name string)
 	return newClient(t, conn).ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(g)})
 }
 
-// TestWhoMaySpeak is the table of SECURITY.md, each cell by a connection to a node of a cluster with TLS; and that
-// cluster works.
+// TestWhoMaySpeak checks each cell of the table in SECURITY.md by connecting to a node of a TLS cluster. It also checks
+// that the cluster works.
 func TestWhoMaySpeak(t *testing.T) {
 	ca, other, now := authorityFor(t), authorityFor(t), time.Now()
 	configs, listeners := configsOf(t)
@@ -102,8 +102,8 @@ func TestWhoMaySpeak(t *testing.T) {
 	for _, c := range []struct {
 		what       string
 		shown      certs.Pair
-		role, name string // of the greeting
-		want       string // in the refusal; "" for a welcome
+		role, name string // claimed in the handshake
+		want       string // part of the rejection message, or "" if accepted
 	}{
 		{"a gateway", gateway, shard.RoleGateway, "gw", ""},
 		{"no certificate", certs.Pair{}, shard.RoleGateway, "gw", "no certificate was presented"},
@@ -137,7 +137,7 @@ func TestWhoMaySpeak(t *testing.T) {
 		{"a gateway", gateway, "STATUS", `"started":true`},
 		{"a gateway", gateway, "COUNT", "role gateway does not allow COUNT"},
 		{"a gateway", gateway, "WAL 0 1 1", "role gateway does not allow WAL"},
-		{"a gateway", gateway, "PURGE not/an/id", "invalid purge id"}, // it is let through
+		{"a gateway", gateway, "PURGE not/an/id", "invalid purge id"}, // passes the role check
 		{"a person", debug, "PURGE p1", "only a certificate of the role gateway"},
 		{"a node", second, "purge p1", "only a certificate of the role gateway"},
 		{"a gateway of another cluster", issued(t, ca, "else/gateway/gw", now, aYear), "STATUS", "is for cluster"},
@@ -161,7 +161,8 @@ func TestWhoMaySpeak(t *testing.T) {
 	testRevocation(t, wirings[0], gateway)
 }
 
-// testRevocation: who is connected is cut off when its certificate is revoked, and can do no more than its role before.
+// testRevocation checks that a connected client is limited to its role, and is disconnected when its certificate is
+// revoked.
 func testRevocation(t *testing.T, node *bus.Wiring, gateway certs.Pair) {
 	conn := callWith(t, node.Config.Listen, gateway)
 	if m := greetAs(t, conn, node, shard.RoleGateway, "gw"); m.Kind != wire.Welcome {
@@ -191,7 +192,7 @@ func testRevocation(t *testing.T, node *bus.Wiring, gateway certs.Pair) {
 	}
 }
 
-// TestADialToWhoIsNotMeant ends with which certificate was wrong, on both sides.
+// If a dial reaches the wrong node, both sides report which certificate was wrong.
 func TestADialToWhoIsNotMeant(t *testing.T) {
 	ca, now := authorityFor(t), time.Now()
 	configs, listeners := configsOf(t)

@@ -12,8 +12,8 @@ import (
 	"tandem/wire"
 )
 
-// Who watches a user sees the writes of that user, also after it has ended what it sends; when it is gone its place is
-// free.
+// A client that watches a user sees that user's writes, even after closing its sending side. Its slot is freed when it
+// disconnects.
 func TestWatchShowsWrites(t *testing.T) {
 	wirings := startCluster(t)
 	id := "13AE742"
@@ -41,7 +41,7 @@ func TestWatchShowsWrites(t *testing.T) {
 	if text := hear(); !strings.Contains(text, `"event":"watching"`) {
 		t.Fatalf("it begins with %s", text)
 	}
-	other := 0 // a user of the same leader
+	other := 0 // another user with the same leader
 	for leaderOf(fmt.Sprint(other)) != leaderOf(id) {
 		other++
 	}

@@ -11,7 +11,7 @@ import (
 	"tandem/bench/workload"
 )
 
-// op makes an operation of a history.
+// op builds one operation of a history. The optional arguments are the response's ETag and the request's If-Match.
 func op(kind string, from, to int64, fields workload.User, status int, read workload.User, more ...string) porcupine.Operation {
 	match, tag := "", ""
 	if len(more) > 0 {

@@ -9,8 +9,8 @@ import (
 	"tandem/bench/cluster"
 )
 
-// Whatever the cluster's size, every mix of versions has a kill, nothing but an upgrade or a
-// rollback changes a binary, and everything is upgraded in the end.
+// For any cluster size, the plan kills a process in every mix of versions, changes a binary only in an upgrade or a
+// rollback, and ends with every process upgraded.
 func TestUpgradePlanKillsInEveryMixedState(t *testing.T) {
 	for _, size := range []int{3, 4, 9} {
 		nodes := cluster.NodeNames(size)

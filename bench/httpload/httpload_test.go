@@ -38,7 +38,7 @@ func TestResponsesAreParsedFromPartialReads(t *testing.T) {
 	}
 }
 
-// loadOn returns a short load on a server, with request bodies of the given size.
+// loadOn starts a server and returns a short Load aimed at it, with request bodies of the given size.
 func loadOn(t *testing.T, size int, handler http.HandlerFunc) Load {
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
@@ -77,7 +77,7 @@ func TestCountsAgreeWithTheServer(t *testing.T) {
 				panic(http.ErrAbortHandler)
 			case 2:
 				good.Add(1)
-				_, _ = w.Write(make([]byte, 100_000)) // chunked, and more than one read
+				_, _ = w.Write(make([]byte, 100_000)) // chunked, and too large for one read
 			default:
 				good.Add(1)
 			}

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestProbe: each write that takes longer than the limit is reported, in order, and nothing is left behind.
+// The disk probe reports each write that exceeds the limit, in order, and leaves no file behind.
 func TestProbe(t *testing.T) {
 	dir, begin := t.TempDir(), time.Now()
 	syncs, quit, ended := make(chan Stall), make(chan struct{}), make(chan error, 1)

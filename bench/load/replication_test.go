@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// statusAt makes a reading. A node is "START:SECONDS", or "" if it reports no counter.
+// statusAt builds a cluster status. Each node is given as "START:SECONDS", or "" if it reports no counter.
 func statusAt(t *testing.T, second, epoch int, nodes ...string) ClusterStatus {
 	t.Helper()
 

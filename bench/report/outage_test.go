@@ -10,7 +10,7 @@ import (
 	"tandem/bench/workload"
 )
 
-// An open outage lasts until the last request, and each outage is attributed only to the latest fault.
+// An outage that never ends lasts until the last request, and each outage is attributed only to the latest fault.
 func TestOutagesBelongToOneFault(t *testing.T) {
 	tl := load.NewTally(250*time.Millisecond, time.Second)
 	for ms := 0; ms < 10_000; ms += 10 {

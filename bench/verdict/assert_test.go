@@ -13,7 +13,7 @@ import (
 
 func TestAssertions(t *testing.T) {
 	o := load.NewTally(time.Second, time.Second)
-	for i := range 1000 { // 1 to 1000 ms; the deletes fail
+	for i := range 1000 { // latencies of 1 to 1000 ms; the deletes fail
 		s := target.Sample{Phase: workload.PhaseRun, Op: workload.Operation{Kind: workload.OpGet}, Done: time.Duration(i+1) * time.Millisecond, Status: 200}
 		if i%10 == 0 {
 			s.Op.Kind, s.Failed = workload.OpDelete, true

@@ -12,28 +12,28 @@ import (
 
 func TestLateRequestsAreAttributed(t *testing.T) {
 	at := func(n int) time.Duration { return time.Duration(n) * time.Millisecond }
-	// the last one when the run was over
+	// The last stall begins after the run has ended.
 	o := load.Outcome{Tally: load.NewTally(at(250), at(100)), Stalls: []load.Stall{{From: at(500), To: at(800)}, {From: at(100), To: at(200)},
 		{From: at(5000), To: at(9000)}},
 		Seconds: map[string]float64{workload.PhaseRun: 1.5}}
 	for _, s := range []target.Sample{
-		// 100 ms of it are the stall
+		// late, but a stall accounts for 100 ms
 		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Intended: at(0), Sent: at(1), Done: at(251)},
 		// sent late
 		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Intended: at(500), Sent: at(800), Done: at(900)},
-		// sent late, and late by itself
+		// sent late, and over budget even without that delay
 		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Intended: at(500), Sent: at(800), Done: at(1051)},
 		// waited for a connection
 		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Intended: at(900), Sent: at(1300), Done: at(1310), Queued: true},
-		// a timeout in the stall
+		// timed out during a stall
 		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Intended: at(490), Sent: at(490), Done: at(810), Failed: true,
 			Timeout: true},
-		// refused
+		// rejected
 		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Intended: at(490), Sent: at(490), Done: at(500), Failed: true,
 			Status: 503},
-		// good
+		// successful and within budget
 		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Intended: at(1400), Sent: at(1400), Done: at(1410), Status: 200},
-		// not judged
+		// in the load phase, which is not checked
 		{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseLoad, Intended: at(1400), Sent: at(1400), Done: at(3410), Failed: true,
 			Status: 503},
 	} {

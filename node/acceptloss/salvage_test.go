@@ -13,8 +13,8 @@ import (
 	"tandem/shard"
 )
 
-// accept-loss reads a shard of which a file cannot be opened from a copy without that file: the users of the other
-// files are left.
+// If one of a shard's SST files cannot be opened, accept-loss reads the shard from a copy without that file, which
+// recovers the users in the other files.
 func TestAShardIsReadPastAFileThatCannotBeOpened(t *testing.T) {
 	c := config.Config{Data: t.TempDir(), Shards: nodetest.Layout.Shards, CacheMB: 1}
 	db, err := nodetest.OpenStore(config.StoreOptions(c))
@@ -46,7 +46,7 @@ func TestAShardIsReadPastAFileThatCannotBeOpened(t *testing.T) {
 		t.Fatal("the folder cannot be copied")
 	}
 	files, err := filepath.Glob(filepath.Join(c.Data, "*.sst"))
-	if err != nil || len(files) != 3 { // two of the shard, and one that says whose folder it is
+	if err != nil || len(files) != 3 { // two for the shard, and one with the store's identity
 		t.Fatalf("%v, %v", files, err)
 	}
 	newest := slices.Max(files)
@@ -54,7 +54,7 @@ func TestAShardIsReadPastAFileThatCannotBeOpened(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text[len(text)-53-20] ^= 4 // of the block before the footer, which says where the index is
+	text[len(text)-53-20] ^= 4 // in the block before the footer, which locates the index
 	if err = os.WriteFile(newest, text, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -13,8 +13,8 @@ import (
 	"tandem/shard"
 )
 
-// What an earlier run has kept of a shard is used where that run has begun to replace the copy, whether the marks still
-// say so or were lost, and is never deleted unread.
+// If an earlier run had begun to replace the replica, the users that it saved to a file are used, whether the marks
+// still record the replacement or were lost. The file is never deleted without being read.
 func TestWhatAnEarlierRunHasKept(t *testing.T) {
 	saved := store.Leftover{Users: []shard.Record{{ID: "a", Name: "Ada", Email: "a@x", Epoch: 3, LSN: 9}}, Epoch: 3,
 		Last: 9}
@@ -25,11 +25,11 @@ func TestWhatAnEarlierRunHasKept(t *testing.T) {
 	entries := []shard.Entry{nodetest.Entry(2, 1, 1), nodetest.Entry(2, 2, 1)}
 	for _, c := range []struct {
 		name      string
-		text      string // of the file, "" for none
-		accepting bool   // the mark says that the copy is being replaced
-		begun     bool   // the copy has a history
-		users     int    // that are left, -1 for an error
-		aside     bool   // the file is kept beside the new one
+		text      string // the saved file's content, or "" for no file
+		accepting bool   // the mark records that the replica is being replaced
+		begun     bool   // the replica has a history
+		users     int    // how many users are recovered, or -1 for an error
+		aside     bool   // the old file is kept next to the new one
 	}{
 		{"a first run", "", false, true, 2, false},
 		{"a file of an earlier damage", string(text), false, true, 2, true},
@@ -87,7 +87,7 @@ func TestWhatAnEarlierRunHasKept(t *testing.T) {
 	}
 }
 
-// A folder whose store another process has open is refused by name.
+// An empty directory does not count as in use, and the command rejects it because it is not a node's data directory.
 func TestAFolderInUse(t *testing.T) {
 	dir := t.TempDir()
 	if err := store.InUse(dir); err != nil {

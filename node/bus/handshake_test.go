@@ -31,7 +31,8 @@ func TestHandshakeGainsOrigin(t *testing.T) {
 	if before.Incarnation != [16]byte{} || after.Incarnation != state.Incarnation || len(after.Founders) != 3 {
 		t.Errorf("before %v, after %v", before.Incarnation, after.Incarnation)
 	}
-	// A handshake without an origin fits one with it. Only the name mismatches, as both are this node's.
+	// A handshake without an origin is compatible with one that has it. Only the name check fails, because both
+	// handshakes come from this node.
 	if in, text := shard.Fits(before, after, ""); in != shard.OtherName {
 		t.Error(in, text)
 	}

@@ -14,7 +14,7 @@ import (
 	"tandem/wire/certs"
 )
 
-// madeCerts are the certificates of a cluster.
+// madeCerts creates a cluster's certificates, and returns the command that did so and their directory.
 func madeCerts(t *testing.T) (initCerts, string) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "certs")
@@ -26,7 +26,7 @@ func madeCerts(t *testing.T) (initCerts, string) {
 	return c, dir
 }
 
-// TestCertificatesOfACluster are made in one go, are never written over, and their keys are for their owner alone.
+// One command creates all of a cluster's certificates. It never overwrites them, and only the owner can read the keys.
 func TestCertificatesOfACluster(t *testing.T) {
 	c, dir := madeCerts(t)
 	keys, _ := filepath.Glob(filepath.Join(dir, "*", certs.KeyName))
@@ -78,8 +78,8 @@ func TestFormerFlagNamesStillWork(t *testing.T) {
 	}
 }
 
-// TestRenewingInSteps: while the files of one process are those of a step and another's are those of the next, each
-// trusts the other; and what was trusted before the last step no longer is after it.
+// Two processes that are one renewal step apart trust each other. After the last step, a certificate from the old CA is
+// no longer trusted.
 func TestRenewingInSteps(t *testing.T) {
 	_, dir := madeCerts(t)
 	read := func(name, file string) []byte {
@@ -93,7 +93,7 @@ func TestRenewingInSteps(t *testing.T) {
 	now := func() files {
 		return files{read("db-0", certs.CAName), read("db-0", certs.CertName), read("db-0", certs.KeyName)}
 	}
-	fits := func(trusts, shown files) error { // a process whose authorities are those of another step
+	fits := func(trusts, shown files) error { // checks one step's certificate against another step's CAs
 		at := t.TempDir()
 		for name, text := range map[string][]byte{certs.CAName: trusts.ca, certs.CertName: shown.cert,
 			certs.KeyName: shown.key} {

@@ -22,7 +22,7 @@ func TestFailedRemovalIsRetried(t *testing.T) {
 	for n := uint64(1); n <= 4; n++ {
 		path := store.SegmentPath(node.Config.Data, n)
 		switch n {
-		case 1: // gone
+		case 1: // already removed
 		case 2:
 			err = errors.Join(err, os.MkdirAll(filepath.Join(path, "x"), 0o700))
 		default:

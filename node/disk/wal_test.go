@@ -7,8 +7,8 @@ import (
 	"tandem/node/store"
 )
 
-// A dropped replica's position carries the DB with its new column family, and the whole group is in RocksDB by then.
-// Raft's part has no position.
+// The position reported for a dropped replica carries the DB with its new column family, and the whole group is in
+// RocksDB by then. No position is reported for the Raft part.
 func TestStoredPositions(t *testing.T) {
 	storage := &bus.Storage{RocksDB: make(chan bus.RocksDBWork, 1)}
 	group := []store.Part{{Shard: 1, Last: 5}, {Shard: 2, Wiped: true, Renewed: true, AtOnce: true}, {Raft: true, Last: 9}}

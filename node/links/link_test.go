@@ -19,7 +19,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// lateConn is a connection whose first reads time out, late times in all, before it returns data.
+// lateConn is a connection whose first *late reads time out. Later reads return data.
 type lateConn struct {
 	net.Conn
 	late *int
@@ -37,8 +37,8 @@ func (c lateConn) Read(b []byte) (int, error) {
 	return copy(b, c.data), nil
 }
 
-// TestPauseDoesNotTimeOutConnection checks that a connection survives node expired deadline if a frame is waiting,
-// but not two.
+// TestPauseDoesNotTimeOutConnection checks that a connection with a frame waiting survives one expired deadline, but
+// not two.
 func TestPauseDoesNotTimeOutConnection(t *testing.T) {
 	frame := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Pong, Clock: 7})
 	for late, alive := range []bool{true, true, false} {

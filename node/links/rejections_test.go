@@ -56,7 +56,7 @@ func TestRejectionsAreReportedAndBounded(t *testing.T) {
 	if got := query(); len(got) != 1 || !strings.HasPrefix(got["node db-1"], "lease: ") {
 		t.Errorf("%v", got)
 	}
-	for _, byPeer := range []bool{false, true} { // rejecting a peer's store says nothing about ours
+	for _, byPeer := range []bool{false, true} { // rejecting a peer's store does not mean ours was replaced
 		wiring.Rejected <- bus.Rejection{Peer: "node db-2", Mismatch: shard.OtherStore, Text: "replaced", ByPeer: byPeer}
 		if query(); (known.Replaced == "replaced") != byPeer {
 			t.Errorf("refused by the other node %v: replaced %q", byPeer, known.Replaced)
@@ -79,7 +79,7 @@ func TestRecordDial(t *testing.T) {
 	broken := errors.New("connection refused")
 	for _, c := range []struct {
 		dialErr error
-		text    string // of the error; "" for none
+		text    string // the expected error message, or "" for no error
 		known   bool
 		want    bus.Rejection
 	}{

@@ -114,8 +114,8 @@ func TestRelayIsBounded(t *testing.T) {
 	}
 }
 
-// TestRelayExpiresWrites checks that an overdue write is given up at the next clock sample, and that a late sample
-// does not revive an ended stream.
+// TestRelayExpiresWrites checks that an overdue write is abandoned at the next clock sample, and that a late sample
+// does not revive a closed stream.
 func TestRelayExpiresWrites(t *testing.T) {
 	wiring, conn := relayRig(t)
 	link := wiring.Links[1]

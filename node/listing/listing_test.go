@@ -11,7 +11,7 @@ import (
 	"tandem/wire"
 )
 
-// A page fails if a bucket that it touches has lost a user, also if that user would not have been on the page.
+// A page fails if a bucket that it touches has lost a user, even if that user would not have been on the page.
 func TestAPageIsCheckedAgainstTheCounts(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	db, err := store.AddFamilies(wiring.DB, []int{2})

@@ -102,7 +102,7 @@ func files(t *testing.T, dir string) map[string]string {
 	return all
 }
 
-// wantRejected checks that a migration fails with an error that contains a text, and changes no file.
+// wantRejected checks that a migration fails with an error that contains text, and changes no file.
 func wantRejected(t *testing.T, o Options, text string) {
 	t.Helper()
 	before := files(t, o.Dir)

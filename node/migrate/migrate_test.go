@@ -113,7 +113,7 @@ func TestCountsAreVerified(t *testing.T) {
 	}
 }
 
-// An iterator of RocksDB 7.8.3 ends without an error at an unreadable first block of a level's second file.
+// In RocksDB 7.8.3, an iterator ends without an error if the first block of a level's second file is unreadable.
 func TestAnUnreadableBlockInALaterFileIsFound(t *testing.T) {
 	dir := savedNode(t, "db-0")
 	db, err := openDatabase(dir, false)
@@ -165,7 +165,7 @@ func TestKnownCorruptionIsCarriedOver(t *testing.T) {
 	}
 }
 
-// A directory that began in format 1 still has its counts and its position under other keys.
+// A directory that was created in format 1 still has its counts and its position under the old keys.
 func TestKeysOfFormat1AreConverted(t *testing.T) {
 	dir := savedNode(t, "db-0")
 	before, err := Prepare(Options{Dir: dir})
@@ -249,7 +249,7 @@ func TestOtherFormatsAreRejectedUnchanged(t *testing.T) {
 		edit(t, dir, change{defaultFamily, identityKey, []byte(identity)})
 		wantRejected(t, Options{Dir: dir}, text)
 
-		// Every other command goes through one of these.
+		// Every other command opens the directory through one of these two functions.
 		before := files(t, dir)
 		_, openErr := store.Open(store.Options{Data: dir, Shards: 6, CacheMB: 1}, true, false, false)
 		_, copyErr := store.LinkedCopy(dir)

@@ -16,7 +16,7 @@ import (
 	"tandem/wire"
 )
 
-// A snapshot that waits for its turn has no scan yet, and the one that is being sent holds the WAL.
+// A queued snapshot has no scan yet, and the one that is being sent keeps the WAL from being pruned.
 func TestASnapshotIsOpenedWhenItsTurnComes(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	db, err := store.AddFamilies(wiring.DB, []int{0, 3})
@@ -104,7 +104,7 @@ func TestPageIsConsistent(t *testing.T) {
 		}
 		scanned := <-opened
 		if !stored {
-			apply(submitted) // after the scan initial opened
+			apply(submitted) // after the scan was opened
 		}
 		want := initial
 		if stored { // the scan has the writes, although they are not reported yet

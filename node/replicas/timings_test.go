@@ -42,7 +42,7 @@ func TestSlowResponsesCarryTimings(t *testing.T) {
 	const ms = int64(time.Millisecond)
 	node := &bus.Node{Config: config.Config{SlowRequest: time.Hour}}
 	r := &Replica{timings: &writeTimings{}}
-	r.timings.replicatedAt[2] = 1 // of an earlier write
+	r.timings.replicatedAt[2] = 1 // left over from an earlier write
 	recordTimings(node, r, &replica.Event{Kind: replica.WriteAsked, Began: 1010 * ms}, 1015*ms)
 	r.state.Leading.Next = 1
 	r.state.Leading.Pending = make([]replica.Pending, replica.MaxPending)

@@ -18,8 +18,8 @@ import (
 	"tandem/wire/proc"
 )
 
-// TestViewServicesAgree runs three view services on real disks: they are bootstrapped, elect, decide, go on without a
-// leader whose disk is unhealthy, and what they stored is enough to start from.
+// TestViewServicesAgree runs three view services on real disks. They bootstrap, elect a leader, commit decisions and
+// continue without a leader whose disk is unhealthy. What they stored is enough to restart from.
 func TestViewServicesAgree(t *testing.T) {
 	l := shard.Layout{Nodes: 3, Shards: 6}
 	wirings, handles, members := make([]*bus.Wiring, 3), make([]*bus.ViewService, 3), make([]uint64, 3)

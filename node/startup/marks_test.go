@@ -17,8 +17,8 @@ import (
 	"tandem/shard"
 )
 
-// A file of marks that is gone although the store notes that there is one marks all that is there. Once nothing is
-// marked the store notes none.
+// If the store records that a marks file exists but the file is missing, everything in the store is marked corrupt.
+// Once nothing is marked, the store no longer records a marks file.
 func TestMarksThatAreGone(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	var err error
@@ -42,7 +42,7 @@ func TestMarksThatAreGone(t *testing.T) {
 	if err = os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	// the two shards and Raft's state
+	// Three marks: the two shards and the Raft state.
 	if marks := settle(nil, nil); len(marks) != 3 || !strings.Contains(marks[5].Reason, "is gone") {
 		t.Errorf("the file is gone, and yet: %v", marks)
 	}
@@ -58,8 +58,9 @@ func TestMarksThatAreGone(t *testing.T) {
 	}
 }
 
-// The command judges the log as a start does, also its end. Damage that no start has met is refused, with the reason;
-// once one has, it is not met again, though that start wrote nothing, as one that finds none of its peers.
+// accept-loss checks the WAL, including its end, as start-up does. It rejects corruption that no start-up has seen yet,
+// and reports why. Once a start-up has seen the corruption it is not reported again, even if that start-up wrote
+// nothing, as happens when a node finds none of its peers.
 func TestADamagedLogIsNotAcceptedUnread(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	_, err := store.Claim(wiring.DB, store.Identity{Format: store.Format, Node: "db-0", Ring: "db-0,db-1,db-2",
@@ -82,7 +83,7 @@ func TestADamagedLogIsNotAcceptedUnread(t *testing.T) {
 			!strings.Contains(err.Error(), "segment 3 is missing") {
 			t.Fatalf("a segment is missing: %v, %s", err, out)
 		}
-		from := folder // the database of the one before is still open
+		from := folder // the previous run's database is still open
 		if folder = t.TempDir(); os.CopyFS(folder, os.DirFS(from)) != nil {
 			t.Fatal("the folder cannot be copied")
 		}

@@ -69,8 +69,8 @@ func TestTheLogGoesOnBehindTheData(t *testing.T) {
 	}
 }
 
-// What is left of the log from before a start is pruned as soon as this start writes, and not only when its first
-// segment is full: the tables have all of it.
+// Segments from before a restart are pruned as soon as the node writes, not only once its first segment is full,
+// because RocksDB already has all their writes.
 func TestSegmentsOfBeforeTheStartArePruned(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	part, l := store.RaftPart(store.RaftFamilyID(wiring.DB), nil, nil), nodetest.BeginWAL(t, wiring)

@@ -10,7 +10,7 @@ import (
 	"tandem/shard"
 )
 
-// What a shard holds is known again after a restart.
+// A shard's counts and position are restored after a restart.
 func TestCountsAndPositionAreReadBack(t *testing.T) {
 	held := bus.ShardsOf(nodetest.Layout, 0)
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
@@ -35,8 +35,8 @@ func TestCountsAndPositionAreReadBack(t *testing.T) {
 	}
 }
 
-// A start keeps of the log where the entries of its shards stand, and the request ids of the last moments. A batch that
-// cannot be read is told of, and costs no other.
+// From the WAL, start-up keeps the location of each shard's entries and the recent request ids. An unreadable batch is
+// reported and does not affect the others.
 func TestAStartKeepsWhatItNeedsOfTheLog(t *testing.T) {
 	const now = 100 * shard.RememberFor
 	l := newWALSummary(nodetest.Layout.Shards, now)

@@ -16,7 +16,7 @@ import (
 	"tandem/node/store"
 )
 
-// A start does not open the rest of a store whose move was interrupted: it completes the move.
+// If moving a store aside was interrupted, start-up completes the move instead of opening the remaining files.
 func TestAStartFinishesSettingAStoreAside(t *testing.T) {
 	dir := t.TempDir()
 	err := errors.Join(os.Mkdir(filepath.Join(dir, store.UnfinishedAside), 0o700),
@@ -41,8 +41,8 @@ func TestAStartFinishesSettingAStoreAside(t *testing.T) {
 	}
 }
 
-// A wrong setting ends a start with its reason; what the disk does not do lets it wait, and it can be stopped
-// meanwhile.
+// A failure that is not a disk error, such as a wrong setting, ends start-up immediately with its cause. Only a disk
+// error makes the node wait and retry, and it can be stopped while it waits.
 func TestAStartThatIsNotTheDisksEndsAtOnce(t *testing.T) {
 	waited, stop := make(chan error, 1), make(chan os.Signal)
 	for _, cause := range []error{nil, store.ErrDataDir, fmt.Errorf("%w: opening: Corruption: no CURRENT",
@@ -89,7 +89,7 @@ func TestSignalInterruptsOpen(t *testing.T) {
 	}
 }
 
-// A data folder that is a link to nothing is named with what it links to.
+// If the data directory is a dangling symbolic link, the error names the link and its target.
 func TestADataFolderThatIsALinkToNothing(t *testing.T) {
 	link := filepath.Join(t.TempDir(), "data")
 	if err := os.Symlink("/nowhere", link); err != nil {

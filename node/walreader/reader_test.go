@@ -40,7 +40,7 @@ func logWiring(t *testing.T, count uint64) *bus.Wiring {
 	return wiring
 }
 
-// startReader starts a reader of such a WAL, which runs until the test ends.
+// startReader starts a reader on a WAL built by logWiring. It runs until the test ends.
 func startReader(t *testing.T, count uint64) (*bus.Wiring, chan<- Request) {
 	wiring, requests := logWiring(t, count), make(chan Request, 4)
 	t.Cleanup(func() { close(requests) })
@@ -48,7 +48,7 @@ func startReader(t *testing.T, count uint64) (*bus.Wiring, chan<- Request) {
 	return wiring, requests
 }
 
-// expectEntries requests up to count entries from first on, and checks that they end at last.
+// expectEntries requests up to count entries starting at first, and checks that they end at last.
 func expectEntries(t *testing.T, requests chan<- Request, s int, first, count, last uint64) {
 	t.Helper()
 	found := make(chan Response, 1)
@@ -160,7 +160,7 @@ func TestReaderOfALogThatCannotBeOpened(t *testing.T) {
 	wiring := *logWiring(t, 60)
 	behind := bus.IndexUpdate{Sequence: 1000, Positions: []bus.StoredPosition{{Shard: 2, LSN: 800},
 		{Shard: 5, LSN: 800}}}
-	wiring.IndexLookups = make(chan bus.IndexLookup) // an index that names batches that the log does not have
+	wiring.IndexLookups = make(chan bus.IndexLookup) // this index points to batches that are not in the WAL
 	go RunIndex(&wiring.Storage, AddPoints(make([][]IndexPoint, wiring.Layout.Shards), behind))
 	requests := make(chan Request, 4)
 	t.Cleanup(func() { close(requests) })
