@@ -1,21 +1,29 @@
 #!/bin/sh
-# Runs wrk against Tandem, against a three-node etcd, and against PostgreSQL with a synchronous standby behind a small REST
-# server (bench/pgrest), all on this machine, in turn, and prints a table. From the repository's root, after make build:
+# Runs wrk against Tandem, a three-node etcd, and PostgreSQL with a synchronous standby behind a small REST server
+# (bench/pgrest), one after another on this machine, and prints a table. Run it from the repository root, after
+# make build:
 #
 #   bench/compare.sh
 #
-# It needs wrk, etcd, curl and PostgreSQL. With INSTALL=1 it installs what is missing of them, with apt-get, after it has said
-# what. BESIDE="etcd postgres" says beside what Tandem is measured.
+# It needs wrk, etcd, curl and PostgreSQL. With INSTALL=1 it lists the missing ones and installs them with apt-get.
+# BESIDE (default "etcd postgres") selects the stores that Tandem is compared with.
 #
-# To measure this build beside another build of Tandem, which needs only wrk and curl, name the directory of its binaries:
+# To compare this build with another build of Tandem, set OTHER to the directory of that build's binaries. This needs
+# only wrk and curl:
 #
 #   OTHER=bin/release-ad09b6c/bin CONNECTIONS=64 ROUNDS=6 bench/compare.sh
 #
-# Settings, in the environment: DURATION (10s) of each run, CONNECTIONS ("64 1 256": one run with each number), THREADS (2), USERS
-# (20000) that are there before, FILL (20s: time to make them), ROUNDS (1; every second one takes the stores in reverse
-# order), PORT (7500: the first of the ports that are used).
+# Environment variables, with their defaults:
 #
-# Beside the rates stands the CPU time that a request takes, by process: it varies less than they do.
+#   DURATION     10s         length of each run
+#   CONNECTIONS  "64 1 256"  connection counts; one run for each
+#   THREADS      2           wrk threads
+#   USERS        20000       users created before measuring
+#   FILL         20s         time allowed for creating them
+#   ROUNDS       1           number of rounds; every second one runs the stores in reverse order
+#   PORT         7500        first of the ports used
+#
+# The table also shows the CPU time per request, by process, because it varies less than the request rates.
 set -eu
 
 duration=${DURATION:-10s}
@@ -30,7 +38,7 @@ beside=${BESIDE:-etcd postgres}
 [ -z "$other_bin" ] || beside="other ${BESIDE:-}"
 here=$(dirname "$0")
 
-# lua/load.lua has fresh ids for ten runs; an eleventh would create users that exist.
+# lua/load.lua has unused ids for ten runs; an eleventh would try to create users that already exist.
 runs=$((rounds * $(echo "$connections" | wc -w)))
 [ "$runs" -le 10 ] || { echo "compare: ROUNDS times the number of CONNECTIONS is $runs; expected at most 10" >&2; exit 1; }
 
@@ -58,7 +66,7 @@ pg=$(dirname "$pg")
 
 dir=$(mktemp -d)
 etcds=
-# PostgreSQL runs for nobody who is root.
+# PostgreSQL does not run as root.
 [ "$(id -u)" = 0 ] && as="setpriv --reuid=postgres --regid=postgres --clear-groups" || as=
 rest=
 finish() {
@@ -88,7 +96,7 @@ if [ -n "$other_bin" ]; then
     echo "other:  $("$other_bin/node" --version)" >&2
 fi
 
-# start_etcd starts three nodes and finds their leader, to which the requests go: that is one hop less than by a follower.
+# start_etcd starts three nodes and finds their leader. Requests go to the leader, which saves the hop from a follower.
 start_etcd() {
     peers=
     for i in 0 1 2; do
@@ -118,8 +126,8 @@ start_etcd() {
     done
 }
 
-# start_postgres starts a database, a standby that has stored what is acknowledged, and a REST server. Nothing else is set but
-# where the sockets are.
+# start_postgres starts a primary, a synchronous standby and a REST server. Apart from replication and the socket
+# locations, PostgreSQL keeps its default settings.
 start_postgres() {
     go build -o "$dir/pgrest" ./bench/pgrest
     sockets=$dir/postgres
@@ -142,28 +150,28 @@ start_postgres() {
 ! has etcd || start_etcd
 ! has postgres || start_postgres
 
-# spent PIDS: the CPU time that processes have taken so far, and those that they started and that ended, in clock ticks
-# (proc(5)).
+# spent PIDS: prints the CPU time used so far by these processes and their terminated children, in clock ticks
+# (see proc(5)).
 spent() {
     sum=0
     for pid in $1; do
         [ -f "/proc/$pid/stat" ] || continue
-        # shellcheck disable=SC2046 # its fields; the name before the last ")" may hold spaces
+        # shellcheck disable=SC2046 # split into fields; the name before the last ")" may contain spaces
         set -- $(sed 's/.*) //' "/proc/$pid/stat")
         sum=$((sum + ${12} + ${13} + ${14} + ${15}))
     done
     echo "$sum"
 }
 ticks=$(getconf CLK_TCK)
-# databases: the processes of PostgreSQL, of which each connection has one.
+# databases: prints the process ids of PostgreSQL, which runs one process per connection.
 databases() {
     for data in "$dir"/postgres/*/postmaster.pid; do
         [ ! -f "$data" ] || { first=$(head -n 1 "$data") && echo "$first" && pgrep -P "$first"; }
     done
 }
 
-# load TARGET ACT RUN DURATION CONNECTIONS: one run of wrk; leaves its figures in $result. A run with failed requests is shown and
-# makes the whole script fail at its end.
+# load TARGET ACT RUN DURATION CONNECTIONS: runs wrk once and stores its figures in $result. If any request fails, it
+# prints wrk's output, and the script exits with an error at the end.
 failed=0
 load() {
     case "$1" in tandem) url=$tandem ;; other) url=$other ;; etcd) url=$etcd ;; *) url=$postgres ;; esac
@@ -215,7 +223,7 @@ while [ "$round" -lt "$rounds" ]; do
         run=$((run + 1))
     done
     round=$((round + 1))
-    # A store's compactions slow down the one that is measured after it.
+    # Reverse the order, because a store's compactions slow down the store that is measured after it.
     # shellcheck disable=SC2086 # a list of names
     targets=$(printf '%s\n' $targets | tac)
 done

@@ -69,7 +69,7 @@ func TestSettings(t *testing.T) {
 		"--node-timeout":    func(c *config) { c.NodeTimeout = time.Hour },
 		"--cluster":         func(c *config) { c.Cluster = "" },
 		"--incarnation":     func(c *config) { c.Incarnation = "db-0" },
-		// beyond it, nodes may have forgotten the id of a retried write
+		// With a longer deadline, nodes may have forgotten the id of a retried write.
 		"--deadline":               func(c *config) { c.Deadline = 9*time.Second + 1 },
 		"--buffered-mb":            func(c *config) { c.BufferedMB = minBufferedMB - 1 },
 		"--deadline: ":             func(c *config) { c.Deadline = 0 },

@@ -1,8 +1,13 @@
--- The requests of compare.sh, for wrk. Arguments: target (etcd, or any other name for the REST calls), what to do (fill, create, update, read), a number
--- that sets apart the fresh ids of this run, how many users are there from the fill, and the number of threads.
+-- The wrk script that generates the requests of compare.sh. Its arguments are:
 --
--- Both targets get the same JSON as value. An etcd key and value travel in base64; an id starts at a multiple of three bytes and
--- is made of groups of three digits, so that its base64 is put together from pieces made beforehand.
+--   1. the target: etcd, or any other name for the REST API
+--   2. the operation: fill, create, update or read
+--   3. the run number, which keeps the new ids of this run distinct from those of other runs
+--   4. the number of users that the fill creates
+--   5. the number of threads
+--
+-- All targets store the same JSON value. etcd takes keys and values in base64. An id starts at a multiple of three
+-- bytes and consists of three-digit groups, so its base64 can be concatenated from precomputed chunks.
 
 local alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
@@ -44,7 +49,7 @@ end
 function init(args)
   target, act, run, users = args[1], args[2], tonumber(args[3]), tonumber(args[4])
   done_here, sent = 0, 0
-  fresh = (number + 1) * 100000000 + run * 10000000 -- each thread and run has ids of its own
+  fresh = (number + 1) * 100000000 + run * 10000000 -- each thread and run has its own id range
   share = math.ceil(users / tonumber(args[5]))
   if act == "fill" then
     fresh = number * share
@@ -54,7 +59,7 @@ function init(args)
   if act == "fill" then
     response = function()
       done_here = done_here + 1
-      if done_here == share + 256 then -- the last of the share have long been answered
+      if done_here == share + 256 then -- the margin lets all creates of this thread's share complete
         wrk.thread:stop()
       end
     end
@@ -62,14 +67,14 @@ function init(args)
 end
 
 function request()
-  if number == 0 and not tried then -- wrk asks its first thread for one request more than it sends
+  if number == 0 and not tried then -- wrk calls request() once on its first thread without sending the result
     tried, sent = true, sent - 1
   end
   local n = fresh + math.max(sent, 0)
   if act == "update" or act == "read" then
     n = math.random(0, users - 1)
   elseif act == "fill" and sent >= share then
-    n = 900000000 + number * 1000000 + sent -- under way when the fill is whole: outside of what is read
+    n = 900000000 + number * 1000000 + sent -- surplus requests of the fill use ids that are never read
   end
   sent = sent + 1
   if target == "etcd" then

@@ -35,7 +35,7 @@ func TestRecordNeverBlocks(t *testing.T) {
 	}
 	go run(a, full, nil, slog.New(slog.DiscardHandler))
 	Flush(t.Context(), a)
-	Flush(t.Context(), a) // what failed is counted behind the first one
+	Flush(t.Context(), a)
 	if got := countOf(t, a.dropped); got != 5 {
 		t.Errorf("%v of 5 lines are dropped, where the disk is full", got)
 	}

@@ -24,7 +24,7 @@ func signer(t testing.TB, id string) (*ecdsa.PrivateKey, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	point, err := key.PublicKey.Bytes() // 4, x, y
+	point, err := key.PublicKey.Bytes() // uncompressed point: 0x04, x, y
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func signer(t testing.TB, id string) (*ecdsa.PrivateKey, string) {
 		text(point[33:]))
 }
 
-// issue signs a JWT with valid default claims. other overrides them, and a nil value removes one.
+// issue signs a JWT with valid default claims. The claims in other override them, and a nil value removes a claim.
 func issue(t testing.TB, key any, id string, method jwt.SigningMethod, other jwt.MapClaims) string {
 	t.Helper()
 	claims := jwt.MapClaims{"aud": "tandem", "iss": "https://login.example", "sub": "ada", "roles": []string{"write"},

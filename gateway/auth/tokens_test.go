@@ -36,13 +36,13 @@ func TestParseTokens(t *testing.T) {
 	}
 }
 
-// A partial file could revive an expired token and drop valid ones.
+// Loading a partially written file could revive an expired token and drop valid ones.
 func TestHalfWrittenTokenFileIsIgnored(t *testing.T) {
 	was := hashed("r") + " read reader\n"
 	known := tokenFile{was, was}
 	for i, poll := range []struct {
 		text string
-		want int // tokens that are taken, -1 for none, -2 for an error
+		want int // number of tokens loaded; -1 if nothing is reloaded, -2 for an error
 	}{
 		{was, -1}, {"", -1}, {was + hashed("x") + " read old", -1}, {was + hashed("x") + " read old 2020-01-01", -1},
 		{was + hashed("x") + " read old 2020-01-01", 2}, {was + hashed("x") + " read old 2020-01-01", -1}, {"broken", -1},

@@ -29,10 +29,10 @@ func parkLinks(w *router.Router) {
 	}
 }
 
-// byLibrary serves all requests with net/http, to show that it responds like the front.
+// byLibrary serves all requests through net/http, so that the same tests show that it responds like the front.
 var byLibrary = flag.Bool("bylibrary", false, "serve plain requests by net/http, too")
 
-// frontUnlessByLibrary returns what is left of a listener for net/http.
+// frontUnlessByLibrary starts the front, unless -bylibrary is set, and returns the listener for net/http.
 func frontUnlessByLibrary(t testing.TB, handler http.Handler, l net.Listener, stopping chan struct{}) net.Listener {
 	if *byLibrary {
 		return l

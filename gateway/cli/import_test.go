@@ -18,7 +18,7 @@ import (
 	"testing/iotest"
 )
 
-// unreadable marks the place in the text of an import at which reading it fails.
+// unreadable marks the position in an import's input at which reading fails.
 const unreadable = "<EIO>"
 
 // runImport imports text and returns the exit code, the output and the rejected lines.
@@ -64,7 +64,7 @@ func TestExportImportRoundTrip(t *testing.T) {
 	}
 }
 
-// Rejected lines are saved with their reasons, and --on-conflict decides about existing users.
+// Rejected lines are saved with their reasons, and --on-conflict determines what happens to existing users.
 func TestLinesThatAreRejected(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	r.Must(201, "POST", "/api/user/", ada)
@@ -125,8 +125,8 @@ func TestImportResumes(t *testing.T) {
 	}
 }
 
-// lossyProxy returns the URL of a proxy that forwards and counts all requests, but replaces the responses with the
-// given numbers by 503.
+// lossyProxy returns the URL of a proxy that forwards and counts all requests. If a request's number is in lost, the
+// proxy replaces its response with a 503.
 func (r *rig) lossyProxy(requests *atomic.Int64, lost ...int64) string {
 	target, err := url.Parse(r.URL)
 	if err != nil {
@@ -149,14 +149,14 @@ func TestImportDetectsConflictAfterLostResponse(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	r.Must(201, "POST", "/api/user/", ada)
 	requests := atomic.Int64{}
-	proxy := r.lossyProxy(&requests, 1, 3) // the first batch, and the first look at a user
+	proxy := r.lossyProxy(&requests, 1, 3) // lose the responses to the first batch and the first user lookup
 	text := strings.Replace(ada, "7}", "8}", 1) + "\n" + strings.Replace(ada, "13AE742", "b", 1)
 	for _, k := range []struct {
 		policy, output string
 		code           int
 	}{
 		{"fail", "1 created, 0 changed, 0 skipped, 1 rejected", exitRejected},
-		{"skip", "0 created, 0 changed, 2 skipped, 0 rejected", 0}, // whose they are is no matter here
+		{"skip", "0 created, 0 changed, 2 skipped, 0 rejected", 0}, // who created them does not matter here
 	} {
 		requests.Store(0)
 		code, output, rejected := r.runImport(text, "--gateway", proxy, "--on-conflict", k.policy)
@@ -167,7 +167,7 @@ func TestImportDetectsConflictAfterLostResponse(t *testing.T) {
 	}
 }
 
-// This holds even if the response to the create was lost.
+// A user without an id is imported once, even if the response to the create was lost.
 func TestAUserWithoutAnIDIsImportedOnce(t *testing.T) {
 	r, requests := newRig(t, ample, ample/2), atomic.Int64{}
 	text := `{"name":"n","email":"e","group":1}` + "\n" + `{"id":"given","name":"n","email":"e","group":1}`
@@ -199,7 +199,7 @@ func TestResumedImportAcceptsFinishedLines(t *testing.T) {
 func TestRejectedLinesOfAllImportsStay(t *testing.T) {
 	r, out := newRig(t, ample, ample/2), filepath.Join(t.TempDir(), "rejected")
 	r.runImport(`{"id":"a"}`, "--rejected", out)
-	r.runImport("{\"id\":\"b\"}\n"+unreadable, "--rejected", out) // which ends early
+	r.runImport("{\"id\":\"b\"}\n"+unreadable, "--rejected", out) // this import ends early, with a read error
 	log := bytes.Buffer{}
 	if code := runCommand("import", []string{out, "--gateway", r.URL, "--rejected", out}, nil, nil, &log); code != ExitIncomplete {
 		t.Errorf("an import of its own rejected lines: %d %s", code, &log)

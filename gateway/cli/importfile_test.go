@@ -65,7 +65,7 @@ func TestImportStopsWhileInputIsIdle(t *testing.T) {
 		}
 		end()
 		for range importSenders {
-			<-results // else all goroutines wait, which fails the test
+			<-results // if a sender does not stop, synctest reports a deadlock
 		}
 	})
 }

@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// purgeAgainst runs "gateway purge" against a server that gives these responses in turn. A number is a status.
+// purgeAgainst runs "gateway purge" against a server that sends the given responses in order. A number stands for an
+// HTTP status code.
 func purgeAgainst(t *testing.T, responses []any, flags ...string) (code int, output string) {
 	t.Helper()
 	queue, paths := make(chan any, len(responses)), make(chan string, len(responses)+1)

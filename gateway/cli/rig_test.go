@@ -17,7 +17,7 @@ import (
 	"tandem/wire/certs"
 )
 
-// rig is a gateway before fake nodes.
+// rig is a gateway in front of fake nodes.
 type rig struct {
 	apitest.Client
 	service *rest.Service
@@ -57,7 +57,7 @@ func newRig(t *testing.T, deadline, try time.Duration) *rig {
 	return &rig{apitest.Client{T: t, URL: server.URL}, service, store}
 }
 
-// runCommand runs the subcommand with a name.
+// runCommand runs the named subcommand.
 func runCommand(name string, args []string, in io.Reader, out, log io.Writer) int {
 	return Run(append([]string{name}, args...), in, out, log)
 }

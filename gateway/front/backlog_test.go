@@ -1,4 +1,4 @@
-// Go listens with Multipath TCP by default, whose sockets do not take the filter of EmptyBacklog.
+// Go listens with Multipath TCP by default, and such sockets do not support the filter that EmptyBacklog attaches.
 //go:debug multipathtcp=0
 
 package front

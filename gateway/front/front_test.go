@@ -39,7 +39,7 @@ func echo(w http.ResponseWriter, r *http.Request) {
 		false)
 }
 
-// serveEcho starts a server of echo, with or without the front, and returns its address.
+// serveEcho starts a server that runs echo, with or without the front, and returns its address.
 func serveEcho(t testing.TB, plain bool) string {
 	return serveHandler(t, http.HandlerFunc(echo), plain)
 }
@@ -74,7 +74,7 @@ func exchange(t testing.TB, address string, texts ...string) []string {
 			time.Sleep(5 * time.Millisecond)
 		}
 		if _, err = io.WriteString(conn, text); err != nil {
-			break // it has been closed
+			break // the server has closed the connection
 		}
 	}
 	_ = conn.(*net.TCPConn).CloseWrite()
@@ -176,7 +176,7 @@ func TestFrontMatchesNetHTTP(t *testing.T) {
 	}
 }
 
-// Where a request is split makes no difference.
+// The response is the same wherever a request is split.
 func TestSplitRequests(t *testing.T) {
 	front, library := serveEcho(t, true), serveEcho(t, false)
 	text := "PUT /api/user HTTP/1.1\r\nHost: x\r\nContent-Length: 40\r\n\r\n" + strings.Repeat("b", 40) +

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Whatever head is cached, the next request is served as net/http would serve it.
+// Whichever request head is cached, the next request is served as net/http would serve it.
 func TestACachedHeadChangesNothing(t *testing.T) {
 	front, library := serveEcho(t, true), serveEcho(t, false)
 	const get = "GET /api/user/z?q=1 HTTP/1.1\r\nHost: x\r\n\r\n"

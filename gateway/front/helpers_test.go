@@ -19,7 +19,7 @@ func listenOnLoopback(t *testing.T) net.Listener {
 	return socket
 }
 
-// dialAndSend opens a connection and sends the beginning of a conversation.
+// dialAndSend opens a connection, sends text and leaves the connection open.
 func dialAndSend(t *testing.T, socket net.Listener, text string) net.Conn {
 	t.Helper()
 

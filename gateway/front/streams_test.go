@@ -111,7 +111,7 @@ func replay(chunks []string, withFront bool) []string {
 
 	conn := &scriptedConn{chunks: slices.Clone(chunks)}
 	conns <- conn
-	time.Sleep(time.Minute) // on the bubble's clock: until the server has nothing left to do
+	time.Sleep(time.Minute) // virtual time: returns once the server has nothing left to do
 	synctest.Wait()
 	close(conns)
 	close(stopping)
@@ -138,7 +138,8 @@ func replay(chunks []string, withFront bool) []string {
 	}
 }
 
-// generateRequest returns a request that is mostly plain, since the first other one ends the front's part.
+// generateRequest returns a random request. Most are plain, because the front hands the connection over to net/http at
+// the first request that is not.
 func generateRequest(random *rand.Rand) string {
 	pick := func(choices ...string) string { return choices[random.IntN(len(choices))] }
 	rarely := func(choices ...string) string {
@@ -191,8 +192,8 @@ func generateStream(random *rand.Rand) (chunks []string) {
 	return chunks
 }
 
-// TestFrontMatchesNetHTTPOnGeneratedStreams compares what is executed as well as what is sent: a request that runs
-// behind a closed connection shows in no response.
+// TestFrontMatchesNetHTTPOnGeneratedStreams compares the executed requests as well as the responses, because a request
+// that runs after its connection has closed produces no response.
 func TestFrontMatchesNetHTTPOnGeneratedStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for seed := range uint64(2000) {

@@ -25,7 +25,8 @@ const smallUser = `{"name":"a","email":"a","group":1}`
 
 var largeBody = `{"name":"` + strings.Repeat("a", 15<<10) + `","email":"a","group":1}`
 
-// occupy starts work of a class until its lanes at the given nodes, or at all nodes, are full. free finishes that work.
+// occupy starts work of a class until its lanes at the given nodes, or at all nodes, are full. Calling free finishes
+// that work.
 func (r *rig) occupy(class admit.Class, nodes ...int) (free func()) {
 	if nodes == nil {
 		nodes = []int{0, 1, 2}
@@ -72,7 +73,7 @@ func (r *rig) awaitGate(what string, holds func(admit.Gate) bool) {
 	}
 }
 
-// post creates a user in the background, and sends the status.
+// post creates a user in the background. The returned channel receives the response status.
 func (r *rig) post(ctx context.Context, body io.Reader) <-chan int {
 	status := make(chan int, 1)
 	go func() {
@@ -94,7 +95,7 @@ func (r *rig) mustShow(metrics ...string) {
 	}
 }
 
-// idAt returns the id of a user whose shard a node leads.
+// idAt returns a user id whose shard is led by the given node.
 func (r *rig) idAt(node int) string {
 	for i := 0; ; i++ {
 		id := fmt.Sprint("u", i)
@@ -264,7 +265,7 @@ func TestTimeInTheSocketCounts(t *testing.T) {
 	r.mustShow(`tandem_admission_rejected_total{class="write",reason="late"} 1`)
 }
 
-// Without budget a slow write is not sent again, but one whose connection breaks is.
+// Once the retry budget is exhausted, a slow write is not retried, but a write whose connection breaks still is.
 func TestTheRetryBudgetSparesFailover(t *testing.T) {
 	r := newSilenceRig(t, ample, time.Millisecond, ample)
 	for admission.AllowRetry(r.service.Gate) {

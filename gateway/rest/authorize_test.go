@@ -114,7 +114,7 @@ func guarded(t *testing.T, w *Service, c auth.Config, handler http.Handler) http
 	return Authorize(w, find, handler)
 }
 
-// leastRoles is the lowest role for each route, as documented in SECURITY.md. "" means no token.
+// leastRoles is the minimum role for each route, as documented in SECURITY.md. "" means that no token is required.
 var leastRoles = map[string]string{
 	"GET /livez": "", "GET /readyz": "", "GET /healthz": "", "GET /docs": "", "GET /docs/{file}": "",
 	"GET /openapi.yaml": "", "GET /openapi.json": "", "OPTIONS /api/user": "",
@@ -267,7 +267,7 @@ func TestCommandsSendAToken(t *testing.T) {
 	} {
 		t.Setenv("TANDEM_TOKEN", c.token)
 		out := bytes.Buffer{}
-		got := runCommandOf(c.name, append(slices.Clone(access), c.args...), nil, &out, &out) // the last --gateway counts
+		got := runCommandOf(c.name, append(slices.Clone(access), c.args...), nil, &out, &out) // the last --gateway wins
 		if got != c.want || !strings.Contains(out.String(), c.says) {
 			t.Errorf("%v with %q: %d, expected %d and %q: %s", c.args, c.token, got, c.want, c.says, out.String())
 		}

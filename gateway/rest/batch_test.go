@@ -21,7 +21,7 @@ import (
 	"tandem/wire"
 )
 
-// answered is a line of a batch response.
+// answered is one line of a batch response.
 type answered struct {
 	Status  int
 	ID      string

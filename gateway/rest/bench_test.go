@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sink is a response writer that keeps the status only.
+// sink is a response writer that records only the status.
 type sink struct {
 	header http.Header
 	status int

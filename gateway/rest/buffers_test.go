@@ -122,7 +122,7 @@ func TestBufferBudget(t *testing.T) {
 	if budget.used != 6 || len(a.granted) != 1 || len(b.granted)+len(c.granted)+len(d.granted) != 0 {
 		t.Fatalf("%+v", budget)
 	}
-	budget = applyReservation(budget, released(b)) // gives up
+	budget = applyReservation(budget, released(b)) // b is cancelled while it waits
 	if budget.used != 10 || len(c.granted) != 1 || len(d.granted) != 0 {
 		t.Fatalf("%+v", budget)
 	}

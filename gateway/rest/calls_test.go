@@ -31,7 +31,7 @@ func writesSeen(r *rig) []*wire.Message {
 	return all
 }
 
-// once applies a verdict to the first write only.
+// once returns a hook that applies a verdict to the first write only.
 func once(v fake.Verdict, applied func(m *wire.Message)) fake.Hook {
 	var done atomic.Bool // called for both connections
 	return func(m *wire.Message) (fake.Verdict, *wire.Message) {
@@ -72,8 +72,8 @@ func TestRetryKeepsTheRequestID(t *testing.T) {
 	}
 }
 
-// TestDeadlinesAreInTheNodesClock checks that each connection translates deadlines, and that they never fall after the
-// gateway abandons the attempt.
+// TestDeadlinesAreInTheNodesClock checks that each connection converts deadlines to its node's clock, and that a
+// deadline is never later than the time at which the gateway abandons the attempt.
 func TestDeadlinesAreInTheNodesClock(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	before := proc.Clock()

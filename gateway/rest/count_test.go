@@ -12,8 +12,8 @@ import (
 	"tandem/wire"
 )
 
-// TestCountsAvoidStaleReplicas checks that after a known failover the dead node is never queried, wherever the cover
-// starts.
+// TestCountsAvoidStaleReplicas checks that after a known failover the dead node is never queried, whichever node the
+// gateway starts from when it picks nodes to cover all shards.
 func TestCountsAvoidStaleReplicas(t *testing.T) {
 	for dead := range 3 {
 		r := newRig(t, ample, ample/4)
@@ -110,7 +110,8 @@ func TestLeadersCountForStaleBackups(t *testing.T) {
 	}
 }
 
-// ledByBoth returns the view of shard s if both nodes of a pair lead alternate shards of it, as they may after a loss.
+// ledByBoth returns the view of shard s when the two nodes of a pair lead its shards alternately, as they may after a
+// failure.
 func ledByBoth(l shard.Layout, s int, v shard.View) shard.View {
 	if s/l.Nodes%2 == 1 {
 		v.Leader, v.Backup = v.Backup, v.Leader

@@ -99,8 +99,8 @@ func TestAcceptsGzip(t *testing.T) {
 	}
 }
 
-// TestLongResponsesAreCompressed covers the front and net/http. A compressed response has its own tag for the same
-// version.
+// TestLongResponsesAreCompressed covers the front and net/http. A compressed response has a different ETag than the
+// uncompressed one of the same version.
 func TestLongResponsesAreCompressed(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	long := `{"id":"long","name":"` + strings.Repeat("x", 1<<10) + `","email":"e","group":1}`

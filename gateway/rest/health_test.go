@@ -13,7 +13,7 @@ import (
 	"tandem/shard"
 )
 
-// readyz requests all checks.
+// readyz requests the results of all readiness checks.
 func (r *rig) readyz() (all api.Readiness, text string) {
 	r.T.Helper()
 	text = r.Do("GET", "/readyz?verbose", "").Body
@@ -31,7 +31,7 @@ func TestHandshakeFailureIsReportedOnce(t *testing.T) {
 	r.refusedAs(1, shard.OtherIncarnation)
 	foreign := "the node belongs to another cluster of the same name: incarnation " +
 		uuid.UUID([16]byte{9}).String() + ", expected " + uuid.UUID([16]byte{1}).String()
-	reasons := map[string]bool{"the node rejects this gateway: another incarnation": true, foreign: true} // in turn
+	reasons := map[string]bool{"the node rejects this gateway: another incarnation": true, foreign: true} // alternating
 	all, text := r.readyz()
 	peers := ""
 	for _, c := range all.Checks {

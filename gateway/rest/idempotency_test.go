@@ -7,8 +7,8 @@ import (
 	"tandem/gateway/apitest"
 )
 
-// TestWritesWithAKey checks that a repeated write is applied once and gets the same response, even from another
-// gateway, and that a different write with the same key is rejected.
+// TestWritesWithAKey checks that a write repeated with the same idempotency key is applied once and gets the same
+// response, even from another gateway, and that a different write with that key is rejected.
 func TestWritesWithAKey(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	key := []string{"Idempotency-Key", `"8e03978e-40d5-43e8-bc93-6894a57f9324"`}
@@ -42,8 +42,8 @@ func TestWritesWithAKey(t *testing.T) {
 	r.Must(400, "PUT", "/api/user/", ada, "Idempotency-Key", "a", "Idempotency-Key", "b")
 }
 
-// TestBatchWithAKeyIsRejected matters because a client relies on its key: ignoring it would create the user once per
-// attempt.
+// TestBatchWithAKeyIsRejected checks that an idempotency key on a batch is not silently ignored. The client relies on
+// the key, so ignoring it would create the user once per attempt.
 func TestBatchWithAKeyIsRejected(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	got := r.Must(400, "POST", "/api/user/batch", `{"op":"create","user":{"name":"n","email":"e","group":1}}`,

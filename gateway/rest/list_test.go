@@ -71,7 +71,7 @@ func TestEveryWalkVisitsEachUserOnce(t *testing.T) {
 		r.store.Mutex.Lock()
 		r.store.MaxPage = cut
 		r.store.Mutex.Unlock()
-		for _, limit := range []int{1, 30, 100, 400, 1000} { // 1,200 is a multiple of most
+		for _, limit := range []int{1, 30, 100, 400, 1000} { // most of these divide 1,200 evenly
 			if limit == 1 && cut == 7 {
 				continue
 			}

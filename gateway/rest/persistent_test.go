@@ -12,9 +12,9 @@ import (
 	"tandem/wire"
 )
 
-// TestHopelessRequestsFailFast has two nodes down for long, so that each replica is either unreachable or reports that
-// it cannot serve. Each is queried once, although the deadline is far off, and the response has the reason. A count of
-// several shards is retried with fewer shards.
+// TestHopelessRequestsFailFast keeps two nodes down for a long time, so that each replica is either unreachable or
+// reports that it cannot serve. Each is queried only once, although the deadline is far off, and the response gives the
+// reason. A count of several shards is retried with fewer shards.
 func TestHopelessRequestsFailFast(t *testing.T) {
 	stuckHere := func(*wire.Message) (fake.Verdict, *wire.Message) {
 		return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Stuck, Text: "no lease from db-9"}

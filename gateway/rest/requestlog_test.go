@@ -86,7 +86,7 @@ func TestASlowRequestIsLoggedOnce(t *testing.T) {
 	}
 }
 
-// TestAFailedRequestIsLoggedOnce checks that regardless of the threshold for slow requests.
+// TestAFailedRequestIsLoggedOnce checks that a failure is logged once, whatever the threshold for slow requests.
 func TestAFailedRequestIsLoggedOnce(t *testing.T) {
 	r := newRig(t, 60*time.Millisecond, 50*time.Millisecond)
 	for _, n := range r.nodes {

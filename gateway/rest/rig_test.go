@@ -139,7 +139,7 @@ func awaitLinks(t testing.TB, nodes *router.Router, node int, up bool) {
 	}
 }
 
-// idLedBy returns an id whose shard a node leads.
+// idLedBy returns a user id whose shard is led by the given node.
 func (r *rig) idLedBy(node int, prefix string) string {
 	for i := 0; ; i++ {
 		id := prefix + strconv.Itoa(i)

@@ -22,8 +22,8 @@ import (
 	"tandem/wire"
 )
 
-// serveAsMain starts the gateway's real server and listener, and returns the address. readIn is the read timeout of a
-// request.
+// serveAsMain starts the gateway's real server and listener, and returns the address. readIn is the timeout for reading
+// a request.
 func (r *rig) serveAsMain(readIn time.Duration) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -83,8 +83,8 @@ func converse(t *testing.T, conn net.Conn, text string, methods ...string) []api
 	}
 }
 
-// TestNetHTTPErrorsAreProblems checks that the errors that net/http sends without calling a handler are problems with a
-// request id, and close the connection.
+// TestNetHTTPErrorsAreProblems covers the errors that net/http sends without calling a handler. They must be problem
+// responses with a request id, and must close the connection.
 func TestNetHTTPErrorsAreProblems(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	address := r.serveAsMain(ample)

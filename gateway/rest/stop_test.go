@@ -1,4 +1,4 @@
-// Go listens with Multipath TCP by default, whose sockets do not take the filter of front.EmptyBacklog.
+// Go listens with Multipath TCP by default, and such sockets do not support the filter of front.EmptyBacklog.
 //go:debug multipathtcp=0
 
 package rest
@@ -103,7 +103,7 @@ func listenOnLoopback(t *testing.T) net.Listener {
 	return socket
 }
 
-// dialAndSend opens a connection and sends the beginning of a conversation.
+// dialAndSend opens a connection, sends text and leaves the connection open.
 func dialAndSend(t *testing.T, socket net.Listener, text string) net.Conn {
 	t.Helper()
 

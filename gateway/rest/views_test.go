@@ -76,7 +76,7 @@ func TestViewsAreSentAfterHandshake(t *testing.T) {
 		r.await(node, true)
 	}
 	body := r.Must(200, "GET", "/metrics", "").Body
-	// Each node had 16 of the 24 shards. Those of node 2 are now led by another node without a backup.
+	// Each node has a replica of 16 of the 24 shards. Those of node 2 are now led by another node without a backup.
 	for node, want := range []int{8, 8, 0} {
 		line := fmt.Sprintf("tandem_shards_under_replicated{node=\"db-%d\"} %d\n", node, want)
 		if !strings.Contains(body, line) {
@@ -151,7 +151,7 @@ func TestUnresponsiveNodeGetsFewAttempts(t *testing.T) {
 	r := newRig(t, time.Second, 20*time.Millisecond)
 	id := r.idLedBy(1, "v")
 	leader, _ := r.replicas(id)
-	// It responds to pings, so the connections stay open.
+	// The leader still responds to pings, so its connections stay open.
 	leader.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
 	r.Must(503, "GET", "/api/user/"+id, "")
 	if n := len(leader.Requests()); n != router.MaxAttemptsPerNode {
@@ -159,7 +159,8 @@ func TestUnresponsiveNodeGetsFewAttempts(t *testing.T) {
 	}
 }
 
-// TestEarlierAttemptsOutcomeCounts delivers that outcome while the gateway waits for the other replica.
+// TestEarlierAttemptsOutcomeCounts delivers the outcome of an abandoned attempt while the gateway waits for the other
+// replica.
 func TestEarlierAttemptsOutcomeCounts(t *testing.T) {
 	r := newRig(t, ample, 20*time.Millisecond)
 	id := r.idLedBy(0, "v")
@@ -176,8 +177,8 @@ func TestEarlierAttemptsOutcomeCounts(t *testing.T) {
 	r.Must(201, "POST", "/api/user/", put(id))
 }
 
-// TestStaleAndForeignViewsAreIgnored matters because nodes learn of changes at different times, and may belong to
-// another cluster.
+// TestStaleAndForeignViewsAreIgnored covers views that arrive because nodes learn of changes at different times, or
+// belong to another cluster.
 func TestStaleAndForeignViewsAreIgnored(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	initial := r.store.Current()
@@ -195,7 +196,7 @@ func TestStaleAndForeignViewsAreIgnored(t *testing.T) {
 	r.store.SetViews(fake.Without(0)) // once this arrives, all earlier frames on the connection have been processed
 	r.nodes[1].SendViews(r.store.Current())
 	r.awaitViews()
-	// 16 of them are node 0's
+	// Only the views of the 16 shards with a replica on node 0 have changed.
 	if n := r.viewChanges(); n != 16 {
 		t.Errorf("%v changes of views were taken, expected 16", n)
 	}

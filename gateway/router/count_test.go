@@ -9,8 +9,8 @@ import (
 	"tandem/wire"
 )
 
-// An unresponsive node is excluded at once. A node that rejects several shards is first split, and loses only the
-// shards that it then rejects again.
+// An unresponsive node is excluded immediately. If a node rejects a request for several shards, the request is first
+// split by shard, and the node is excluded only for the shards that it rejects again.
 func TestExclude(t *testing.T) {
 	l, views := shard.Layout{Nodes: 3, Shards: 6}, []shard.View{}
 	for s := range l.Shards {

@@ -12,7 +12,8 @@ import (
 
 const smallUser = `{"name":"a","email":"a","group":1}`
 
-// ledByBoth returns the view of shard s if the nodes of a pair take turns leading its shards, as after a failure.
+// ledByBoth returns the view of shard s when the two nodes of a pair lead its shards alternately, as they may after a
+// failure.
 func ledByBoth(l shard.Layout, s int, v shard.View) shard.View {
 	if s/l.Nodes%2 == 1 {
 		v.Leader, v.Backup = v.Backup, v.Leader

@@ -17,7 +17,8 @@ import (
 	"tandem/wire/proc"
 )
 
-// A busy gateway holds requests until the node responds, for at most maxHold. An idle gateway holds none.
+// A busy gateway delays sending further requests until the node responds, for at most maxHold. An idle gateway sends
+// them immediately.
 func TestRequestsAreHeldWhileTheGatewayIsBusy(t *testing.T) {
 	for _, c := range []struct {
 		active         int

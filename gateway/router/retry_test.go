@@ -114,7 +114,7 @@ func TestPlanRetry(t *testing.T) {
 		view   shard.View
 		failed failure
 		node   int
-		after  int64 // ms until the next attempt; -1: the state stays as it was
+		after  int64 // ms until the next attempt; -1 if the state is unchanged
 	}{
 		"nothing yet":    {waits, initial, none, 1, -1},
 		"in a pause":     {pauses, initial, none, 1, -1},

@@ -68,7 +68,7 @@ func TestMergeViews(t *testing.T) {
 	reported := fake.WireViews(old)
 	reported[2].Epoch, reported[2].InSync = 4, false
 	reported[4].Epoch, reported[4].Leader, reported[4].Backup = 2, reported[4].Backup, reported[4].Leader
-	reported[5].InSync = false // of the same epoch
+	reported[5].InSync = false // ignored, because the epoch is unchanged
 	views, changed, err = mergeViews(l, old, reported)
 	if err != nil || !slices.Equal(changed, []int{2, 4}) || views[2] != (shard.View{Epoch: 4, Leader: old[2].Leader,
 		Backup: old[2].Backup}) ||

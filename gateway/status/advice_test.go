@@ -19,8 +19,8 @@ func TestAdviceMatchesReason(t *testing.T) {
 
 	for want, c := range map[string]struct {
 		status shard.NodeStatus
-		leader string // of the only shard, which has one copy
-		nodes  int    // that have this status, of three
+		leader string // leader of the only shard, which has one replica
+		nodes  int    // how many of the three nodes have this status
 	}{
 		"wait: it joins":                  {shard.NodeStatus{Joins: true}, "db-2", 1},
 		"only its former store had all":   {shard.NodeStatus{Joins: true}, "db-0", 1},
