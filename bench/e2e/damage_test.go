@@ -207,10 +207,10 @@ func TestEveryFileMayBeDamaged(t *testing.T) {
 				t.Fatal(err)
 			}
 		}},
-		{"CURRENT", "it names the only manifest again", false, func(t *testing.T) {
+		{"CURRENT", "point to the only manifest", false, func(t *testing.T) {
 			flip(t, filepath.Join(dir, "CURRENT"), middle)
 		}},
-		{"CURRENT is missing", "it names the only manifest again", false, func(t *testing.T) {
+		{"CURRENT is missing", "point to the only manifest", false, func(t *testing.T) {
 			if err := os.Remove(filepath.Join(dir, "CURRENT")); err != nil {
 				t.Fatal(err)
 			}
