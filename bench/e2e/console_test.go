@@ -44,7 +44,7 @@ const accessible = `(() => {
   return faults;
 })()`
 
-// browser is a page in headless Chromium, with the errors from its JavaScript console.
+// browser is a page in headless Chromium, with the errors from its script console.
 type browser struct {
 	t      *testing.T
 	ctx    context.Context
