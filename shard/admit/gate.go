@@ -3,26 +3,26 @@ package admit
 // Class is a kind of work.
 type Class int
 
-// The classes. Those before List have a lane for each node.
+// The classes of work. Those before List have a lane for each node.
 const (
-	Read  Class = iota // of one user
-	Write              // of one small user
+	Read  Class = iota // a read of one user
+	Write              // a write of one small user
 	Large              // a write of a large user; its cost is its bytes
-	Lines              // of a batch that has been admitted; they take no slot, and cost one for each short line
-	List               // also a count
+	Lines              // lines of an admitted batch; they take no slot, and each short line costs 1
+	List               // a list or count request
 	Batch
 
 	Classes = iota
 )
 
-// LinesPerNode is the cost of the lines of batches that one node may have in flight.
+// LinesPerNode is the max total cost of the batch lines that may be in flight to one node.
 const LinesPerNode = 192
 
-// share is the cost that a lane may have in flight.
+// share is the total cost that a lane may have in flight: normally, and while reads or small writes are queued.
 type share struct{ normal, contended int }
 
-// shares has the share of each class. A gateway's connection to a node carries at most 1,000 requests. More large users
-// or lines at once would delay the node's other work, and its leases.
+// shares holds the share of each class. A gateway's connection to a node carries at most 1,000 requests. Allowing more
+// large writes or batch lines concurrently would delay the node's other work, including its lease renewals.
 var shares = [Classes]share{
 	Read:  {900, 900},
 	Write: {900, 900},
@@ -35,19 +35,19 @@ var shares = [Classes]share{
 // Limits are the settings of a gate.
 type Limits struct {
 	Nodes    int
-	InFlight int   // requests
-	Held     int   // requests whose rejection is delayed
-	Bytes    int   // of the large users that wait
-	Deadline int64 // ns that a request has in all
+	InFlight int   // max requests in flight
+	Held     int   // max requests whose rejection is being delayed
+	Bytes    int   // max total size of the queued large writes
+	Deadline int64 // total time allowed for a request, in ns
 }
 
 // Ticket describes work that wants to start.
 type Ticket struct {
 	Class     Class
-	Node      int   // that leads its shard; 0 for a list or a batch
+	Node      int   // the node that leads the request's shard; 0 for a list or a batch
 	Cost      int   // at least 1
 	Deadline  int64 // when it must be finished
-	Impatient bool  // it followed a rejection on its connection immediately
+	Impatient bool  // the request immediately followed a rejection on the same connection
 }
 
 // Waiter is a ticket in a queue.
@@ -61,15 +61,15 @@ type lane struct {
 	queue      []Waiter
 	queuedCost int
 	running    int
-	cost       int   // of what is running
-	latency    int64 // moving average, from start to finish
+	cost       int   // total cost of the running work
+	latency    int64 // moving average of the time from start to finish
 }
 
-// Gate is the state of admission.
+// Gate is the state of a gateway's admission control.
 type Gate struct {
 	Limits   Limits
 	InFlight int          // requests that have started and not finished
-	Queued   [Classes]int // waiters
+	Queued   [Classes]int // number of waiters in each class
 	Held     int
 
 	lanes         []lane // by class, then by node
@@ -86,13 +86,13 @@ func New(limits Limits) Gate {
 	return Gate{Limits: limits, lanes: make([]lane, Classes*limits.Nodes), retryCredit: maxRetryCredit}
 }
 
-// Verdict is what becomes of a ticket.
+// Verdict is the gate's decision about a ticket.
 type Verdict int
 
 // The verdicts. All after Wait are rejections.
 const (
-	Start   Verdict = iota // call Finish when it is done
-	Wait                   // call Enqueue before any other function
+	Start   Verdict = iota // the work may start; call Finish when it is done
+	Wait                   // the work must queue; call Enqueue before any other function
 	Late                   // it was too old when the gateway read it
 	Full                   // the queue ahead of it is too long
 	Expired                // its turn did not come in time
@@ -119,7 +119,7 @@ func Arrive(g Gate, t Ticket, now int64) (_ Gate, _ Verdict, startBy int64) {
 		return g, Hold, startBy
 	}
 
-	// Under a standing overload a long queue only adds latency, so it is kept shorter than for a burst.
+	// Under sustained overload a long queue only adds latency, so the queue is kept shorter than during a burst.
 	isSingle := t.Class == Read || t.Class == Write
 	overloaded := g.lastRejected != 0 && now-g.lastRejected < g.Limits.Deadline
 	standing := isSingle && overloaded && delay > g.Limits.Deadline/3
@@ -134,7 +134,7 @@ func Arrive(g Gate, t Ticket, now int64) (_ Gate, _ Verdict, startBy int64) {
 	}
 
 	switch {
-	case t.Class == Lines: // bounded by the batches in flight
+	case t.Class == Lines: // this queue is bounded by the number of batches in flight
 		return g, Wait, startBy
 	case wait > slack, standing, t.Class == Large && g.queuedBytes+t.Cost > g.Limits.Bytes:
 		verdict := reject(&g, t.Class, Full, now)
@@ -172,7 +172,7 @@ func Withdraw(g Gate, t Ticket, who any) (Gate, bool) {
 func Finish(g Gate, t Ticket, took int64) Gate {
 	l := laneOf(&g, t)
 
-	// The average spans about four rounds of the lane, so that one stall does not dominate it.
+	// The average spans about four times as many requests as are running, so that one stall does not dominate it.
 	l.latency += (min(took, g.Limits.Deadline) - l.latency) / int64(4*l.running)
 	l.running--
 	l.cost -= t.Cost
@@ -187,8 +187,8 @@ func Finish(g Gate, t Ticket, took int64) Gate {
 	return g
 }
 
-// Next takes a waiter out of its queue, with the verdict Start or Expired. It returns Wait if all have to wait on. Call
-// it until then after Finish. Lanes take turns.
+// Next removes a waiter from its queue and returns it with the verdict Start or Expired. It returns Wait if every
+// waiter must keep waiting. After Finish, call Next until it returns Wait. Lanes are served round-robin.
 func Next(g Gate, now int64) (Gate, Waiter, Verdict) {
 	if g.Queued == [Classes]int{} {
 		return g, Waiter{}, Wait
@@ -223,11 +223,11 @@ func Next(g Gate, now int64) (Gate, Waiter, Verdict) {
 
 func laneOf(g *Gate, t Ticket) *lane { return &g.lanes[int(t.Class)*g.Limits.Nodes+t.Node] }
 
-// reserve returns how much of its deadline work must have left to start. The floor covers ordinary jitter. The ceiling
-// lets fresh requests through after a stall, which is how the average recovers.
+// reserve returns how much time must remain before the deadline for work to start. The lower bound covers ordinary
+// jitter. The upper bound lets new requests start after a stall, so that the average latency can recover.
 func reserve(class Class, latency, deadline int64) int64 {
 	floor := deadline / 4
-	if class == Lines { // their batch has had its reserve
+	if class == Lines { // the reserve was already applied to their batch
 		floor = 0
 	}
 
@@ -264,7 +264,7 @@ func dropHead(l *lane) {
 	l.queue = l.queue[1:]
 }
 
-// countQueued counts a waiter in (sign 1) or out (sign -1).
+// countQueued adds a waiter to the queue counters (sign 1) or subtracts it (sign -1).
 func countQueued(g *Gate, l *lane, class Class, cost, sign int) {
 	g.Queued[class] += sign
 	l.queuedCost += sign * cost

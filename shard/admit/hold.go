@@ -7,23 +7,25 @@ const (
 	// impatientWithin is how soon after a rejection the next request of a connection counts as an immediate retry, in ns.
 	impatientWithin = 100e6
 
-	// The budget of immediate rejections: one in so many ns, and a burst.
+	// The rate limit on immediate rejections: one per rejectionEvery ns, with bursts of up to rejectionBurst.
 	rejectionEvery = 5e6
 	rejectionBurst = 200
 
-	// From crowd held requests on, every immediate retry is held. Otherwise those that happen to meet no queue would
-	// refill the gateway faster than Release allows. That ends once minRoomShare of its calls find room.
+	// Once the number of held requests reaches crowd, every immediate retry is held. Otherwise the retries that happen to
+	// find no queue would refill the gateway faster than Release allows. This ends once the fraction of Release calls that
+	// find spare capacity reaches minRoomShare.
 	crowd        = 1000
 	minRoomShare = 0.15
 
-	// Without room, holds end at a steady pace: thousands of rejections at once would make all other requests late.
-	minHold      = 1e9   // ns, as Retry-After says; from then on minPerCall are released at a time
-	overdueHold  = 3.5e9 // ns; from then on one in overdueCalls
-	maxHold      = 6e9   // ns; from then on all
+	// Without spare capacity, held requests are released at a steady pace, because thousands of simultaneous rejections
+	// would make all other requests late.
+	minHold      = 1e9   // ns, matching Retry-After; after this long, each call releases minPerCall requests
+	overdueHold  = 3.5e9 // ns; after this long, each call releases 1/overdueCalls of the held requests
+	maxHold      = 6e9   // ns; after this long, a request is always released
 	minPerCall   = 5
 	overdueCalls = 200
 
-	rampPerCall = 8 // more are released with each call that finds room
+	rampPerCall = 8 // each call that finds spare capacity releases this many more requests than the last
 )
 
 // heldRequest is a request whose rejection is delayed.
@@ -36,16 +38,16 @@ type heldRequest struct {
 type loadSample struct {
 	arrivals int
 	inFlight int   // sum over the arrivals
-	delay    int64 // likewise
+	delay    int64 // sum over the arrivals
 }
 
 // holds is the state of the delayed rejections.
 type holds struct {
 	queue     []heldRequest // oldest first
 	sample    loadSample
-	rate      int     // arrivals a second, as a moving average
-	roomShare float64 // of the calls of Release that found room, as a moving average
-	ramp      int     // requests that one call of Release ends while there is room
+	rate      int     // moving average of the arrivals per second
+	roomShare float64 // moving average of the fraction of Release calls that found spare capacity
+	ramp      int     // how many requests one Release call releases while there is spare capacity
 }
 
 // IsImpatient reports whether a request is an immediate retry. rejected is when its connection's previous request was
@@ -54,8 +56,9 @@ func IsImpatient(rejected, arrived int64) bool {
 	return rejected != 0 && arrived-rejected < impatientWithin
 }
 
-// IsPardoned reports whether the request after a held one counts as new, although the gateway has no room. One in 16
-// does, by a random byte, so that no connection is shut out for the whole of a long overload.
+// IsPardoned reports whether the request that follows a held one is treated as new rather than as a retry, even though
+// the gateway has no spare capacity. One in 16 is, chosen by a random byte, so that no connection is shut out for the
+// whole of a long overload.
 func IsPardoned(random byte) bool { return random%16 == 0 }
 
 // mustHold reports whether an immediate retry is held. delay is the time from its arrival to its predicted start.
@@ -65,8 +68,8 @@ func mustHold(g *Gate, delay int64) bool {
 }
 
 // reject returns the verdict for work that is rejected on arrival: the given one, or Hold if the budget of immediate
-// rejections is used up. The budget slows down the retries that a connection does not reveal: those on new connections,
-// on HTTP/2 streams and through proxies.
+// rejections is used up. The budget slows down retries that cannot be recognized by their connection: those that arrive
+// on new connections, on HTTP/2 streams or through proxies.
 func reject(g *Gate, class Class, verdict Verdict, now int64) Verdict {
 	g.lastRejected = now
 	if class == Lines || g.Held >= g.Limits.Held {
@@ -97,8 +100,8 @@ func EnqueueHeld(g Gate, who any, now int64) (_ Gate, first bool) {
 // Released is the result of a call of Release.
 type Released struct {
 	Who     []any // the requests that get their rejection now
-	HasRoom bool  // their next requests do not count as immediate retries
-	Last    bool  // no more are queued, so the calls of Release end
+	HasRoom bool  // the gateway has spare capacity, so these clients' next requests do not count as immediate retries
+	Last    bool  // no held requests remain, so the caller stops calling Release
 }
 
 // Release ends the holds that are due, oldest first.
@@ -133,7 +136,8 @@ func Release(g Gate, now int64) (Gate, Released) {
 	return g, r
 }
 
-// pace returns how many of the held requests one call of Release ends without room, by the ns that they have waited.
+// pace returns how many held requests one Release call may release when there is no spare capacity. waited is how long
+// the request has been held, in ns.
 func pace(waited int64, held int) int {
 	switch {
 	case waited >= maxHold:

@@ -1,7 +1,7 @@
 package admit
 
 const (
-	retryPrice     = 10 // finished requests pay for one optional retry
+	retryPrice     = 10 // this many finished requests earn one optional retry
 	maxRetryCredit = 100 * retryPrice
 )
 

@@ -2,8 +2,8 @@ package lease
 
 import "tandem/shard"
 
-// Comparison finds out whether this node's disk is faster than that of a peer that is late (rule R29). While the peer
-// is late, this node writes one probe after another. Times are in ns on this node's clock; 0 means none.
+// Comparison determines whether this node's disk is faster than that of a late peer (rule R29). While the peer is late,
+// this node repeatedly times a synced write, called a probe. Times are in ns on this node's clock; 0 means none.
 type Comparison struct {
 	Since     int64 // when the peer became late
 	ProbeAt   int64 // start of the probe in flight
@@ -27,13 +27,14 @@ const (
 func compareDisks(p *Session, e *Event, out []Effect) (Comparison, []Effect) {
 	c := p.Comparison
 
-	// A backup whose own pings do not arrive may still answer ours, and so keep its place.
+	// A backup whose own pings do not arrive may still respond to ours, and so remain in the view.
 	responds := p.PeerThere || e.Now-p.LastHeard <= p.Timing.Silent/2+p.Slack
 	late := p.PeerThere && p.PeerStalled || responds && p.LateAt > 0 && e.Now-p.LateAt <= lateNoticeFor
 	c.Since = shard.Since(c.Since, late, e.Now)
 	age := e.Now - c.Since
 
-	// A probe is measured against the peer's delay, so that a hung disk is also found beside one that is merely slow.
+	// The limit for a fast probe grows with the peer's delay, so that a hung disk on the peer is detected even if this
+	// node's disk is slow.
 	fast := late && (c.ProbeAt == 0 || e.Now-c.ProbeAt <= max(fastProbe, age/3))
 	if !fast {
 		c.FastSince = 0
@@ -100,8 +101,8 @@ func recordLateBackup(p Session, e *Event) Session {
 	return p
 }
 
-// isOverdue reports whether a leader continues without a late backup. Its promises have been running out since the
-// backup became late, and it could not serve alone any earlier, so it waits as long as that allows.
+// isOverdue reports whether a leader should continue without a late backup. The leader has granted no lease since the
+// backup became late, and cannot serve without it until its earlier promises expire, so it uses that time to wait.
 func isOverdue(p *Session, s *Share, now int64) bool {
 	return s.LateSince > 0 && now-s.LateAt <= lateNoticeFor && now-s.LateSince > p.Timing.Grace*2/3+p.Slack &&
 		p.Comparison.Faster

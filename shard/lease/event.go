@@ -49,7 +49,7 @@ type Event struct {
 	Shard       int
 	Epoch       uint64
 	Notice      shard.Notice
-	Lacked      shard.Position // the notice BackupLacks: the missing write
+	Lacked      shard.Position // NoticeGiven with BackupLacks: the write that the backup is missing
 	Unhealthy   bool           // PingReceived: the peer is suspended
 	Leaving     bool           // PingReceived: the peer is about to stop
 	Unanswered  bool           // PongReceived: the peer gets no responses from this node

@@ -13,7 +13,7 @@ func recordEvent(p Session, e *Event) Session {
 			return p
 		}
 
-		// A ping that was overtaken must not overwrite newer status.
+		// A ping that arrives out of order must not overwrite newer status.
 		if e.Start > p.PeerStart || e.At >= p.PeerAt {
 			p.PeerAt = e.At
 			p.PeerUnhealthy = e.Unhealthy
@@ -46,8 +46,8 @@ func recordEvent(p Session, e *Event) Session {
 		p.Unreadable = shard.Since(p.Unreadable, e.Disk != shard.DiskHealthy, e.Now)
 
 	case Ticked:
-		// After a pause the peer's pings may be queued here. Once they are answered, continuing without the peer would
-		// take a full grace period, so it is better to wait for its responses.
+		// After this process was paused, the peer's pings may be queued here. Once this node responds to them, it must wait a
+		// full grace period to continue without the peer, so it is better to wait for the peer's responses.
 		if e.Now-p.LastTick > shard.PauseGap {
 			if p.Pinged >= p.ResumedAt { // repeated pauses must not postpone a takeover forever
 				p.ResumedAt = e.Now

@@ -14,8 +14,8 @@ func sendPing(p Session, now int64, out []Effect) (Session, []Effect) {
 	}
 	p.LastPing = now
 
-	// A suspended node lets its in-sync leases expire, and so does an isolated one, which no grant would reach. The
-	// exception is a suspended peer, which could not take over (rules R3, R12).
+	// A suspended node lets its leases on in-sync shards expire. So does an isolated node, which would not receive the
+	// grants anyway. The exception is when the peer is suspended, since it could not take over (rules R3, R12).
 	renews := !p.Unhealthy && !p.Unheard || p.PeerUnhealthy
 
 	claims := make([]Claim, 0, len(p.Shares))
@@ -26,7 +26,7 @@ func sendPing(p Session, now int64, out []Effect) (Session, []Effect) {
 			continue
 		}
 
-		// Name a write without which the backup must not take over (rule R24).
+		// Tell the backup which write it must have before it may take over (rule R24).
 		switch {
 		case s.View.InSync && s.Restarted:
 			required = append(required, LastEntry{s.Shard, s.View.Epoch, s.Last})

@@ -13,7 +13,7 @@ type Session struct {
 	Shares     []Share
 
 	// This process.
-	Start     int64 // identifies it: twice its start number. Its goodbye carries Start+1
+	Start     int64 // identifies the process: twice its start number. Its goodbye (final) ping carries Start+1
 	First     bool  // it is its store's first process, so no earlier one has led a shard
 	LastPing  int64 // when it last sent a ping; 0 sends the next one immediately
 	LastTick  int64
@@ -64,7 +64,7 @@ type Share struct {
 	// Leases.
 	Answered int64 // when this node last granted one, in any epoch; initially the start of the process (rule R3)
 	Asked    int64 // when the peer last requested one
-	Heard    int64 // when the last ping that earned this node one was sent
+	Heard    int64 // when this node sent the last ping for which it was granted a lease
 	Steady   int64 // since when the view has been in sync with leases arriving; 0 if it has not
 
 	// The open proposal. It is for the next epoch, and stays open until a later view is learned (rule R6).

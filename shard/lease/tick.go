@@ -18,8 +18,8 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 
 		switch {
 		case s.Known && s.Damaged && !leads && !s.View.InSync && s.DamagedIn == s.View.Epoch && s.Proposed.Epoch == 0:
-			// What a corrupt backup has reported about its log is void. It ends the epoch, so that no proposal to
-			// readmit it can be accepted after it has dropped its data.
+			// A corrupt backup's earlier reports about its log are no longer valid. It proposes a new epoch, so that no proposal
+			// to readmit it can be accepted after it has dropped its data.
 			s.Proposed = nextView(s, p.Peer, p.Self, false)
 			s.AskedAt = 0
 		case !s.Known || s.Damaged || s.Proposed.Epoch > 0 && !s.Proposed.InSync:
@@ -80,7 +80,8 @@ func shouldDropBackup(p *Session, s *Share, now int64) (bool, Cause) {
 	silence := now - max(min(s.Heard, p.LastHeard), s.Since)
 	timedOut := silence > timeout
 
-	// The leader cannot serve alone until its own promise ends, so a backup that still pings gets that time (rule R29).
+	// The leader cannot serve without the backup until its own promise ends, so it waits that long for a backup that still
+	// pings (rule R29).
 	promiseEnds := s.Answered + p.Timing.Grace
 	early := p.PeerThere && now < promiseEnds-p.Timing.AskEvery && silence < timeout+p.Timing.Grace/2
 

@@ -28,8 +28,9 @@ func onViews(p Session, e *Event, out []Effect) (Session, []Effect) {
 			continue
 		}
 
-		// The first view that a process learns is its predecessor's, unless it is a store's first process in the
-		// initial view. It must not lead in that view, or in the in-sync views that follow it (rules R8, R9).
+		// The first view that a process learns is inherited from the previous process, unless this is the store's first
+		// process and the view is the initial one. The process must not lead in an inherited view, or in the in-sync views
+		// that follow it (rules R8, R9).
 		inherited := !s.Known && !(p.First && v.Epoch == shard.InitialEpoch)
 		s.Restarted = v.Leader == p.Self && (inherited || s.Restarted && v.InSync)
 		s.Unverified = v.Backup == p.Self && v.InSync && (!s.Known || s.Unverified)

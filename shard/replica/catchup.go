@@ -1,7 +1,8 @@
 package replica
 
-// CatchUp tracks whether a repair from the WAL gains on the shard's new writes (rule R17). Progress is measured in
-// rounds of roundChunks chunks. A round is lost if the shard took more than half as many new writes as the repair sent.
+// CatchUp tracks whether a repair from the WAL is catching up with the shard's new writes (rule R17). Progress is
+// measured in rounds of roundChunks chunks. A round is lost if the shard accepted more than half as many new writes as
+// the repair sent.
 type CatchUp struct {
 	Pieces        int    // chunks sent in this round
 	Fed, Applied  uint64 // Repair.Fed and Log.Applied when this round began

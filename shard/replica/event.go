@@ -145,7 +145,7 @@ const (
 	SendPosition    // the backup's log ends at LSN, in LastEpoch
 	SendStreamError // the backup failed with Reply.Refusal and Reply.Reason
 
-	// Repairs, on Stream. The shards of a node take turns.
+	// Repairs, on Stream. The shards of a node take turns to send repair data.
 
 	Feed         // send WAL entries that match History, from LSN up to Applied at most; report FeedDone or FeedFailed
 	FeedSnapshot // send a snapshot, taken when its turn comes, one chunk per FeedNext; report FeedDone
@@ -158,8 +158,9 @@ const (
 	Relay           // relay the request Asked to the leader on Stream, and its response back to the caller
 	TakeBackRelayed // this replica now leads: resubmit to it the relayed requests that have no response yet
 
-	// ReadUser reads the user of Asked from RocksDB's files, which have all writes up to LSN. Report Asked again, with
-	// Began and Seen set, or ReadFailed. If Asked is a ReadDue, report ReadsWell or ReadFailed.
+	// ReadUser reads the user that Asked refers to from RocksDB's files, which have all writes up to LSN. The node then
+	// reports Asked again, with Began and Seen set, or ReadFailed. If Asked is a ReadDue, it reports ReadsWell or
+	// ReadFailed.
 	ReadUser
 	TryReading // after ReadAgainAfter, report ReadDue for the user of Asked
 

@@ -12,7 +12,7 @@ func compareLogs(r State, e *Event, out []Effect) (State, []Effect) {
 	}
 
 	isPrefix := e.LSN <= r.Leading.Next && (e.LSN == 0 || epochOf(&r, e.LSN) == e.LastEpoch)
-	required := max(r.Log.Applied, r.Leading.Takeover, r.Stream.PeerStored) // of a backup that is in sync
+	required := max(r.Log.Applied, r.Leading.Takeover, r.Stream.PeerStored) // the LSN that an in-sync backup must have
 
 	r.Repair.First = e.LSN + 1
 	r.Repair.Since = e.Now
@@ -140,7 +140,8 @@ func advanceRepair(r State, now int64, out []Effect) (State, []Effect) {
 		return r, out
 	}
 
-	// The tail is sent out of turn, so it must be no larger than the last chunk that waited for its turn (rule R17).
+	// The final entries (the tail) are sent without waiting for this shard's turn, so there must be no more of them than
+	// in the last chunk that did wait (rule R17).
 	maxTail := min(r.Leading.NearEnd, repair.Piece)
 	lag := r.Log.Applied - min(repair.Fed, r.Log.Applied)
 	if lag <= maxTail {

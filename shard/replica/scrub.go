@@ -177,8 +177,8 @@ func advanceScrub(r *State, e *Event, out []Effect) (Scrub, []Effect) {
 	return s, out
 }
 
-// Overlaid tells how to apply the entries of a ScanShard effect to its scan: skip the scanned users whose ids are in
-// replaced, and add users.
+// Overlaid returns how to apply the entries of a ScanShard effect to its scan: the caller skips the scanned users whose
+// ids are in replaced, and adds the records in users.
 func Overlaid(recent []shard.Entry) (replaced map[string]bool, users []shard.Record) {
 	replaced = make(map[string]bool, len(recent))
 

@@ -102,7 +102,7 @@ func releaseResponses(r *State, now int64, serving bool, out []Effect) ([]Pendin
 		case w.Until > now:
 			waiting = append(waiting, w)
 		default:
-			// The caller has given up, but its connection counts on one response for each request.
+			// The caller has given up, but its connection expects one response for each request.
 			timeout := shard.Reply{Refusal: shard.Unavailable, Reason: "timed out waiting to confirm the result"}
 			out = append(out, Effect{Kind: Answer, Caller: w.Caller, Reply: timeout})
 		}

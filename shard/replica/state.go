@@ -21,7 +21,8 @@ type State struct {
 	LeaseUntil      int64 // when the lease expires; invariant: a new epoch begins without one (rule R3)
 	NotServingSince int64 // time of the first event that found the replica not serving; 0 while it serves
 
-	// CompleteSince is when this node's disk began to hold every acknowledged write. An earlier read may be stale.
+	// CompleteSince is the time since which this node's disk has held every acknowledged write. A read that began earlier
+	// may be stale.
 	CompleteSince int64
 
 	Stopping  bool // the node is about to stop; invariant: it never reverts to false

@@ -127,8 +127,8 @@ func remember(w Window, entries []shard.Entry, touched int) Window {
 	return w
 }
 
-// forgetExpired drops the writes that have expired on this node, and those up to the LSN expired, which have expired on
-// the leader. A request id stays known if a later write has it too.
+// forgetExpired drops the writes that have expired on this node, and those that have expired on the leader (LSN <=
+// expired). A request id stays known if a later write has the same id.
 func forgetExpired(w Window, now int64, expired uint64) Window {
 	for len(w.Chunks) > 0 && (w.Chunks[0].Writes[0].Until < now || w.Chunks[0].Writes[0].LSN <= expired) {
 		c := &w.Chunks[0]

@@ -25,7 +25,8 @@ func onWrite(r State, e *Event, reason string, out []Effect) (State, []shard.Ent
 	unmet := shard.Weigh(e.Change.Match, e.Change.Unless, current)
 	result, record := decide(&e.Change, current, unmet)
 
-	// A negative result waits for the write that it is based on, which may yet be lost (invariant I4).
+	// The response to a write that changes nothing waits for the write on which its result is based, because that write
+	// may still be lost (invariant I4).
 	if result >= shard.Missing {
 		reply := shard.Reply{Result: result, Record: record, Touched: 1}
 		r.Waiting = append(r.Waiting, Waiting{LSN: basedOn, Until: e.Now + WaitFor, Caller: e.Caller, Reply: reply})
