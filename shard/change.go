@@ -8,7 +8,7 @@ const (
 	Takeover   ViewChange = iota // the backup became leader, because the leader was unresponsive or restarted
 	WentAlone                    // the leader dropped its backup, which was unresponsive, slow or corrupt
 	SyncedBack                   // the backup caught up and is in sync again
-	HandedOver                   // the leader handed the shard over, to stop or to share the load of a failed node
+	HandedOver                   // the leader handed the shard over, to shut down or to spread a failed node's load
 	HandedBack                   // the first node of the shard's pair leads it again
 	Renewed                      // only the epoch changed, which invalidates everything from the previous one
 )

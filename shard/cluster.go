@@ -1,8 +1,8 @@
 package shard
 
-// ChooseCluster decides which cluster a gateway serves, and returns its incarnation, or zero for none. reported holds
-// the incarnation that each configured node last reported, or zero. chosen is the current choice. waited means that the
-// reachable nodes have had time to respond.
+// ChooseCluster decides which cluster a gateway serves, and returns its incarnation (permanent id), or zero for none.
+// reported holds the incarnation that each configured node last reported, or zero. chosen is the current choice. waited
+// means that the reachable nodes have had time to respond.
 //
 // A majority of all nodes always wins, since the cluster may have been recreated. Without a majority the current choice
 // stands. If there is none yet, the incarnation with strictly the most votes wins after the wait. So a single address

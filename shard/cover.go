@@ -41,7 +41,7 @@ func Cover(l Layout, views []View, down []bool, rejected map[[2]int]bool, turn i
 			}
 		}
 
-		// Cover each pair of neighbours by its far node if possible, because that also covers the next pair.
+		// Each pair of neighbours needs one chosen node. Prefer the far one, because it is also in the next pair.
 		for step := range l.Nodes {
 			near := (start + step) % l.Nodes
 			far := (near + 1) % l.Nodes
@@ -65,7 +65,7 @@ func Cover(l Layout, views []View, down []bool, rejected map[[2]int]bool, turn i
 		return nil, err
 	}
 
-	// A shard that its chosen node cannot serve falls to its other node.
+	// If the chosen node cannot serve a shard, use the shard's other node.
 	nodes := make([]int, l.Shards)
 	for s, v := range views {
 		node, other := v.Leader, v.Backup

@@ -27,11 +27,12 @@ const (
 	// DiskLookEvery is the time between two checks.
 	DiskLookEvery = 5 * 1000 * 1000
 
-	// maxCheckGap is the max time that one check counts. A longer gap means that this process was paused.
+	// maxCheckGap is the max time that one check adds to an operation's duration. A longer gap means that this process was
+	// paused.
 	maxCheckGap = 3 * DiskLookEvery
 
 	// A disk that was slow once, perhaps because it is shared, is trusted again after minTrustAfter. The time doubles
-	// with each relapse, up to maxTrustAfter, and is reset after forgetSlowAfter without a slow operation.
+	// whenever the disk is slow again, up to maxTrustAfter, and is reset after forgetSlowAfter without a slow operation.
 	minTrustAfter   = 60 * 1000 * 1000
 	maxTrustAfter   = 16 * minTrustAfter
 	forgetSlowAfter = 5 * 1000 * 1000 * 1000

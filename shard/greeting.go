@@ -16,11 +16,11 @@ type Greeting struct {
 	Role         string // RoleGateway or RoleNode
 	Name         string
 	Build        string
-	Incarnation  [16]byte // of its cluster; zero while it knows none
+	Incarnation  [16]byte // permanent id of its cluster; zero while it knows none
 	Ring         uint64   // RingHash of its node names
 	Names        []string // node names in ring order; not sent, so set only in this process's own handshake
 	Shards       uint64
-	Lease, Grace int64    // ns; 0 for a gateway
+	Lease, Grace int64    // its lease duration and grace period, in ns; 0 for a gateway
 	Member       uint64   // member id of its store; 0 if the node has not responded yet
 	Start, Nonce uint64   // start number of its store, and nonce of its process
 	Founders     []uint64 // member ids, by node, with which its cluster was bootstrapped; empty before that

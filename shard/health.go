@@ -47,8 +47,8 @@ type DamagedCopy struct {
 }
 
 // describeUnrepairable describes the corrupt replicas that cannot be rebuilt automatically. An out-of-sync backup is
-// simply rebuilt by its leader. If the shard is in sync, a peer with an intact replica continues without this one long
-// before StuckFor. So a shard that is still in sync after that has no intact replica.
+// simply rebuilt by its leader. If the shard is in sync, a peer with an intact replica drops this one from the view
+// long before StuckFor has passed. So a shard that is still in sync after that has no intact replica.
 func describeUnrepairable(copies []DamagedCopy) string {
 	var onlyCopy []int
 	peerDown := map[string][]int{}

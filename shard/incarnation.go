@@ -9,9 +9,9 @@ import (
 // incarnationNamespace is the UUID namespace of incarnations, 6f0d6a1c-2a52-4b7e-9b0e-5d1f6e0c7a34.
 const incarnationNamespace = "\x6f\x0d\x6a\x1c\x2a\x52\x4b\x7e\x9b\x0e\x5d\x1f\x6e\x0c\x7a\x34"
 
-// Incarnation returns the permanent id of a cluster, or zero without founders. It is a version 5 UUID (RFC 9562 section
-// 5.5) of the founders' member ids and the initial views. Each node computes the views itself, so including them keeps
-// binaries that disagree on them from founding a cluster together.
+// Incarnation returns the permanent id of a cluster, or zero if there are no founders (the stores that bootstrapped
+// it). It is a version 5 UUID (RFC 9562 section 5.5) of the founders' member ids and the initial views. Each node
+// computes the views itself, so including them keeps binaries that disagree on them from founding a cluster together.
 func Incarnation(founders []uint64, views []View) (id [16]byte) {
 	if len(founders) == 0 {
 		return id
@@ -39,8 +39,9 @@ const TaggedSince = 4
 // taggedVersion is the UUID version of a TaggedIncarnation (RFC 9562 section 5.8).
 const taggedVersion = 8
 
-// TaggedIncarnation is the Incarnation of a cluster whose entity tags name the cluster. It differs from Incarnation
-// only in its UUID version, which tells a gateway how to format tags. It is zero without founders.
+// TaggedIncarnation is the Incarnation of a cluster whose HTTP entity tags include part of its id (see TagSuffix). It
+// differs from Incarnation only in its UUID version, which tells a gateway how to format tags. It is zero without
+// founders.
 func TaggedIncarnation(founders []uint64, views []View) [16]byte {
 	id := Incarnation(founders, views)
 	if len(founders) > 0 {

@@ -1,8 +1,8 @@
 package shard
 
-// A member id is a store's id in Raft. From the top, it has 48 bits of the store id, 8 bits for the generation, and 8
-// bits for the node's number plus one. The generation counts how often the store has rejoined Raft after losing its
-// Raft state. A later generation keeps the user data of the earlier ones.
+// A member id is a store's id in Raft. From the most significant bit down, it has 48 bits of the store id, 8 bits for
+// the generation, and 8 bits for the node's number plus one. The generation counts how often the store has rejoined
+// Raft after losing its Raft state. A later generation keeps the user data of the earlier ones.
 const (
 	nodeMask        = 1<<8 - 1
 	generationShift = 8
@@ -27,8 +27,8 @@ func MemberOf(member uint64, generation uint8) uint64 {
 // PlaceholderMember returns the member id that stands for a node without a store in the recovery with this epoch.
 func PlaceholderMember(node int, epoch uint64) uint64 { return epoch<<storeShift | uint64(node+1) }
 
-// Displaces is the generation of a new store that an operator allows to replace a lost one, even though the lost one
-// led shards without a backup. The other replicas of those shards then become authoritative.
+// Displaces is a reserved generation number. It marks a new store that an operator allows to replace a lost one, even
+// though the lost one led shards without a backup. The other replicas of those shards then become authoritative.
 const Displaces = 255
 
 // NextGeneration returns the generation in which a store rejoins. before is its generation before the current one,

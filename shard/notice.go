@@ -5,7 +5,7 @@ type Notice uint8
 
 // The notices.
 const (
-	BackupTimedOut Notice = iota + 1 // the backup cannot store, so the leader wants to continue without it
+	BackupTimedOut Notice = iota + 1 // the backup cannot store writes, so the leader wants to continue without it
 	BackupLacks                      // the in-sync backup is missing a write that it has acked, or that is applied
 	AckRequired                      // the leader has set the re-admission barrier, and now needs acks (rule R7)
 	CaughtUp                         // the backup has every write, so the leader wants it readmitted

@@ -11,14 +11,15 @@ type OneReplica struct {
 	// Any is the part of Observed in which at least one shard of the cluster had no backup in sync. Every node
 	// measures the same quantity, so it must not be added up over nodes.
 	Any int64
-	// Led is the time without a backup in sync, added up over the shards that this node led. A shard has one leader,
-	// so the sum over nodes counts nothing twice. It is in seconds: nanoseconds of 1,024 shards overflow in 104 days.
+	// Led is the time without a backup in sync, added up over the shards that this node led. A shard has one leader, so
+	// the sum over nodes counts nothing twice. It is in seconds, because a sum in ns over 1,024 shards would overflow in
+	// 104 days.
 	Led float64
 
-	known bool  // views were learned
+	known bool  // whether this process has learned any views yet
 	at    int64 // the time up to which the counters are complete
 	any   bool  // some shard has no backup in sync now
-	led   int   // shards that this node leads without one now
+	led   int   // how many shards this node now leads without a backup in sync
 }
 
 // OneReplicaAt returns the counters at a later time, given that the views have not changed.

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// The states of a purge on one node.
+// The states of a purge, which erases deleted data from the files of one node.
 const (
 	PurgeRunning = "running"
 	PurgeDone    = "purged"
@@ -22,8 +22,8 @@ type PurgeSchedule struct {
 }
 
 // PurgeDue reports whether a purge must start now so that no deleted data outlives the limit. A purge drops the WAL
-// that is kept for an absent backup, which then needs a snapshot, so it waits a while for the backup to return. The
-// last eighth of the limit is left for the purge itself, and for a few retries.
+// that is kept for an absent backup, and that backup then needs a snapshot. So the node delays the purge for a while in
+// case the backup returns. The last eighth of the limit is left for the purge itself, and for a few retries.
 func PurgeDue(s PurgeSchedule) bool {
 	switch {
 	case s.Within == 0, s.Failed && s.SinceFailed < s.Within/32:

@@ -2,24 +2,27 @@ package shard
 
 // RocksDB compacts a level when it has grown, and deletes hardly make it grow: a delete adds a small tombstone and
 // leaves the user's value in an older file. Both take space, and every scan steps over both. The functions here decide
-// when a node compacts a shard itself. Each rule requires garbage in proportion to what the compaction rewrites.
+// when a node compacts a shard itself. Each rule triggers a compaction only if the garbage is large in proportion to
+// the data that would be rewritten.
 
 const (
 	// ReclaimEvery is the time in ns between two checks of a shard whose deletes continue, and between two samples.
 	ReclaimEvery = 20 * 1000 * 1000 * 1000
 
-	// SampleUsers is the min number of live users in a sample. It reads whole buckets, which the hash makes
-	// representative. The first users of a bucket have similar ids, and may be unlike the rest.
+	// SampleUsers is the min number of live users in a sample. A sample reads whole buckets, which are representative
+	// because users are assigned to them by hash. Reading less would not do: the first users of a bucket have similar ids,
+	// and may be unlike the rest.
 	SampleUsers = 1000
 
 	// SampleRun is how many live users a sample steps over at the start of each other bucket, to find gaps.
 	SampleRun = 4
 
-	// HollowGap is how many dead entries between two live users make a bucket hollow. A deleted user leaves two.
+	// HollowGap is how many dead entries between two live users make a bucket count as hollow, that is, slow to scan. A
+	// deleted user leaves two dead entries: its value and a tombstone.
 	HollowGap = 64
 
-	// toleratedDeletes is how many tombstones all shards together may keep, regardless of size. One page can cross
-	// all of them, at about 0.3 µs each.
+	// toleratedDeletes is how many tombstones all shards together may keep, regardless of size. Listing one page may have
+	// to skip all of them, at about 0.3 µs each.
 	toleratedDeletes = 12000
 
 	// toleratedBytes is how much garbage one shard may keep, regardless of its size. Exceeding it takes at least
@@ -32,7 +35,7 @@ const (
 type Garbage struct {
 	Users    uint64 // live users
 	Deletes  uint64 // tombstones, in memory and in files
-	Bytes    uint64 // of all keys and values in files, live or dead, uncompressed
+	Bytes    uint64 // uncompressed size of all keys and values in files, live or dead
 	Refilled bool   // a snapshot replaced the data, and the old data may still be in files
 }
 
@@ -50,7 +53,7 @@ type Sample struct {
 
 // Reclaiming is what a node remembers about one replica between two checks. Times are in ns.
 type Reclaiming struct {
-	Deletes   uint64 // at the last check
+	Deletes   uint64 // the tombstones at the last check
 	Sampled   uint64 // the tombstones at the last sample
 	SampledAt int64
 	BusySince int64 // since when every check has found new tombstones; 0 if the last one found none
@@ -62,7 +65,7 @@ type ReclaimAction uint8
 // The actions.
 const (
 	KeepGarbage  ReclaimAction = iota
-	SampleShard                // the counts do not decide: take a Sample and call ReclaimSampled
+	SampleShard                // the counts are inconclusive: take a Sample and call ReclaimSampled
 	CompactShard               // compact the whole shard
 )
 
@@ -92,7 +95,7 @@ func NextReclaim(r Reclaiming, g Garbage, shards int, now int64) (Reclaiming, Re
 }
 
 // ReclaimSampled decides which buckets to compact when only a small share of a shard's users is deleted. That still
-// matters if they were much larger than the others, or neighbours in the list order.
+// matters if the deleted users were much larger than the others, or adjacent in the list order.
 func ReclaimSampled(g Garbage, s Sample, shards int) (buckets BucketRange, due bool) {
 	live := g.Users * s.Bytes / max(1, s.Users)
 

@@ -27,7 +27,7 @@ type LogPieceKind uint8
 // The kinds of piece.
 const (
 	WholeBatch  LogPieceKind = iota + 1 // an intact batch, which the store applies
-	PassedBatch                         // an intact batch that the store skips, because it follows a bad place
+	PassedBatch                         // an intact batch that the store skips, because it follows unreadable bytes
 	BegunBatch                          // the start of a batch whose end cannot be read
 	BadPlace                            // bytes that fail their checksum
 	CutPlace                            // the data ends in the middle of a batch
@@ -39,7 +39,7 @@ type LogPiece struct {
 	Head BatchHead // set for WholeBatch and PassedBatch
 }
 
-// LogKnown is what other files tell about a WAL.
+// LogKnown is what recovery knows about a WAL from sources other than the WAL itself.
 type LogKnown struct {
 	Synced   BatchHead // the last batch recorded as synced, without counts; Number is 0 if unknown
 	SameBoot bool      // only the process has restarted since then, not the machine
@@ -67,12 +67,12 @@ type LogVerdict struct {
 //
 // A batch is written only after the previous one is synced. So bytes that fail their checksum are a torn write only if
 // no other batch begins after them. Even then the machine must have gone down: a process that dies can truncate its
-// last batch, but not garble it. The counts in later batches show which shards a lost batch wrote to. A shard that no
-// later batch counts may be among them.
+// last batch, but not garble it. The counts in later batches show which shards a lost batch wrote to. If no later batch
+// has a count for some shard, the lost batch may have written to it too.
 func JudgeLog(pieces []LogPiece, held []int, known LogKnown) LogVerdict {
 	all := append(slices.Clone(held), RaftShard)
 
-	// What is known of the latest start.
+	// What is known about the latest run of the process on this store.
 	var last BatchHead          // its last readable batch
 	fromFirst := false          // the WAL has its first batch, so a shard that was never counted has no parts
 	totals := map[int]uint64{}  // by shard: the last total seen
@@ -96,7 +96,8 @@ func JudgeLog(pieces []LogPiece, held []int, known LogKnown) LogVerdict {
 			continue
 		}
 
-		// Each start moves the previous one's writes out of the WAL before it writes, so earlier batches do not matter.
+		// At start-up, a process moves the previous run's writes out of the WAL before it writes anything, so batches of
+		// earlier runs do not matter.
 		if p.Head.Start != last.Start {
 			clear(totals)
 			clear(lost)
@@ -203,8 +204,9 @@ type Mark struct {
 	Accepting bool `json:"accepting,omitempty"`
 }
 
-// MarkHolds reports whether a mark applies to the copy with the number at in the store self. A mark for a copy that was
-// dropped does not, and nor does one from another store, as in a restored directory.
+// MarkHolds reports whether a mark applies to a copy of a shard. at is the copy's number, and self is the member id of
+// its store. A mark for a copy that was dropped does not, and nor does one from another store, as in a restored
+// directory.
 func MarkHolds(m Mark, self uint64, at uint32) bool {
 	return StoreOf(m.Store) == StoreOf(self) && (m.Copy == at || m.Accepting) && m.Reason != ""
 }
@@ -217,7 +219,7 @@ func NextOpen(failed int) (lenient, ok bool) { return failed > 0, failed < 2 }
 
 // WAL retention, and when RocksDB is flushed.
 const (
-	KeepLogFor = 2 * RememberFor        // ns for which a closed segment is kept, since a start reads its request ids
+	KeepLogFor = 2 * RememberFor        // ns to keep a closed segment, since start-up reads its request ids
 	FlushBytes = 32 << 20               // unflushed bytes of the WAL that trigger a flush
 	FlushIdle  = 5 * 1000 * 1000 * 1000 // ns without a write that trigger a flush
 )

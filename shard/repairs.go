@@ -17,8 +17,8 @@ const (
 
 // NextPiece returns the size limit of the next repair chunk. size was the limit of the last chunk, and sent its actual
 // size. queued is the extra delay in ns of a ping that was sent behind it. Adapting to that delay keeps a repair from
-// filling the queues that appends and leases share, as in LEDBAT (RFC 6817). A chunk below its limit says nothing about
-// larger ones.
+// filling the queues that appends and leases share, as in LEDBAT (RFC 6817). The limit grows only after a full chunk,
+// because a smaller one does not show that the link can carry more.
 func NextPiece(size, sent int, queued int64) int {
 	switch {
 	case queued > QueueMost:
@@ -36,7 +36,7 @@ type Repair struct {
 	Stream uint64 // the stream to send on; 0 means that there is no repair
 	Whole  bool   // it sends a snapshot
 	AtOnce bool   // it skips the queue, because the leader holds back new writes until it is sent (rule R7)
-	Urgent bool   // it is not gaining on the shard's new writes
+	Urgent bool   // the backup is not catching up, because new writes arrive too fast
 }
 
 // Repairs is the queue of repairs from a node to one neighbour.

@@ -15,12 +15,12 @@ type ColdStore struct {
 	Name     string // for messages
 	Node     int
 	Joined   bool                // it was a member of the cluster, not just a new store that waited to join
-	Replicas map[int]ColdReplica // by shard; all that its node holds
+	Replicas map[int]ColdReplica // by shard, for every shard that its node holds
 }
 
 // ColdReplica is a store's copy of one shard.
 type ColdReplica struct {
-	At     Position // of its last write; zero if it is empty, or was still being rebuilt
+	At     Position // position of its last write; zero if it is empty, or was still being rebuilt
 	Users  uint64
 	InSync bool   // by the store's own last view it led the shard, or was its in-sync backup
 	Defect string // why it cannot be shown to be complete; "" if it was verified
@@ -43,14 +43,14 @@ type Winner struct {
 }
 
 // ComparePositions orders two positions in a shard's history. A later epoch wins over a higher LSN: its leader had
-// every acknowledged write of the epochs before, so what an earlier one has beyond that was never acknowledged.
+// every acknowledged write of the epochs before, so any further write from an earlier epoch was never acknowledged.
 func ComparePositions(a, b Position) int {
 	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.LSN, b.LSN))
 }
 
 // ChooseStores returns, by node, the index of the store that the node continues with; -1 for a node without one. A node
-// has several if a start has set one aside. The first wins a tie. It returns ErrRestore if the newest copies that only
-// one node has are spread over several of its stores.
+// has several stores if it has set an old one aside at start-up. On a tie, the first store wins. It returns ErrRestore
+// if the newest copies that only one node has are spread over several of its stores.
 func ChooseStores(l Layout, stores []ColdStore) ([]int, error) {
 	holders := make([][]int, l.Shards)
 	for s := range holders {
@@ -163,13 +163,13 @@ func PickWinner(l Layout, s int, stores []ColdStore) Winner {
 // earliestRecovery is 2025-01-01 in ms since 1970. A clock that shows less was never set.
 const earliestRecovery = 1_735_689_600_000
 
-// RecoveryEpoch returns the epoch in which a recovered cluster continues, given the highest that its stores know and
-// the wall time in ms since 1970.
+// RecoveryEpoch returns the epoch in which a recovered cluster continues, given the highest epoch that its stores know
+// and the wall time in ms since 1970.
 //
 // It must be above every epoch that was ever used, or an entity tag would be issued again for other content. The
-// copies cannot tell which those are: the cluster ran on after they were taken, and may have been recovered from them
-// before. But a view change takes a synced Raft commit, so epochs grow more slowly than one per ms, and the wall time
-// is above them all. It returns ErrRestore if the clock is not set.
+// restored copies do not show which epochs were used: the cluster ran on after they were taken, and may have been
+// recovered from them before. But a view change takes a synced Raft commit, so epochs grow more slowly than one per ms,
+// and the wall time is above them all. It returns ErrRestore if the clock is not set.
 func RecoveryEpoch(highest uint64, now int64) (uint64, error) {
 	if now < earliestRecovery {
 		return 0, fmt.Errorf("%w: the system clock shows a time before 2025, and the new epochs are taken from it: "+

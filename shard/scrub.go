@@ -9,8 +9,8 @@ const scrubRetry = 60 * 1000
 // ScrubCandidate is a shard that a node leads, with both replicas in sync. Times are in ms since 1970, 0 for never.
 type ScrubCandidate struct {
 	Shard    int
-	Compared int64 // the last verdict
-	Tried    int64 // the last attempt of this process
+	Compared int64 // when a scrub, which compares the two replicas, last reached a verdict
+	Tried    int64 // when this process last attempted a scrub
 	Disputed bool  // the replicas were found to differ
 	NewView  bool  // the view has changed since the last attempt, so a replica may have been rebuilt
 }

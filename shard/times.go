@@ -8,7 +8,7 @@ const (
 	// HeldFor is how long a replica loop may leave a lease event unread before it counts as hung (rule R26).
 	HeldFor = 40 * 1000 * 1000
 
-	// RememberFor is how long a request id stays in the window. It is far longer than any deadline.
+	// RememberFor is how long a request id stays in the deduplication window. It is far longer than any deadline.
 	RememberFor = 10 * 1000 * 1000 * 1000
 
 	// StuckFor is how long a replica must have been unable to serve before it reports that retries are futile.

@@ -5,8 +5,8 @@ const HoldFor = 10 * 1000 * 1000 * 1000
 
 // LogHold is the part of the WAL that the repairs of one neighbour still need. Times are in ns on the node's clock.
 type LogHold struct {
-	After uint64 // the batches after this sequence
-	Since int64  // and the segments that were closed from then on
+	After uint64 // the batches after this sequence number are needed
+	Since int64  // the segments that were closed at or after this time are needed too
 	Until int64  // when the hold expires
 }
 

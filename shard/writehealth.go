@@ -2,7 +2,7 @@ package shard
 
 // Intervals of the write latency check, in ns.
 const (
-	comparisonTakes = 50 * 1000 * 1000  // a stall is reported this long before SlowAfter, to allow a comparison
+	comparisonTakes = 50 * 1000 * 1000  // report a stall this long before SlowAfter, so neighbours can compare disks
 	outrunFor       = 50 * 1000 * 1000  // how long a neighbour's report is valid; each ping repeats it
 	nextWriteWithin = 2 * DiskLookEvery // a write that starts so soon after a slow one has queued behind it
 )

@@ -73,7 +73,7 @@ func DecideBootstrap(l shard.Layout, self uint64, greetings []shard.Greeting) Bo
 // needs them. An empty state has none.
 func Founders(state State) []uint64 {
 	members := slices.Clone(state.Members)
-	for _, id := range slices.Backward(state.Replaced) { // ends with each node's first store
+	for _, id := range slices.Backward(state.Replaced) { // newest first, so each node's first store is assigned last
 		members[shard.NodeOf(id)] = id
 	}
 

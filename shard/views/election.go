@@ -52,7 +52,8 @@ func tickLeader(c Service, raftTicks, now int64) Service {
 		c.Raft.Tick()
 	}
 
-	// A leader that steps down for lack of a quorum would be last in rank, so its timeout is skipped (rule R12).
+	// A leader that steps down for lack of a quorum would be the last node to campaign (see electionTimeoutOf), so its
+	// election timeout is treated as already expired (rule R12).
 	c.leaderHeardAt = now
 	if c.Raft.BasicStatus().RaftState != raft.StateLeader {
 		c.leaderHeardAt -= c.electionTimeout
@@ -115,8 +116,8 @@ func electionTimeoutOf(c Service) int64 {
 	return c.Timing.Campaign + c.Timing.Rank*min(rank, 3) + c.Timing.Rank/2*max(0, rank-3)
 }
 
-// hasContact reports whether this node has recently heard from the nodes that it needs to learn decisions: a leader
-// from a majority, counting itself, and any other node from its leader.
+// hasContact reports whether this node has recently heard from enough nodes to learn what Raft commits. A Raft leader
+// must have heard from a majority, counting itself. Any other node must have heard from its leader.
 //
 // A node without contact proposes nothing. Its proposal might still arrive, and be committed under another leader. The
 // node would then be the sole leader of its shards without ever learning it, and nobody could serve them (rule R6).

@@ -29,7 +29,7 @@ const (
 
 // decodeMessage decodes and validates a message from another view service. It returns nil if the message is malformed,
 // is for another store, comes from a replaced store, or is not one that Raft sends to peers. Raft trusts its input, and
-// panics if that is impossible.
+// panics on a message that no correct peer could send.
 func decodeMessage(c Service, data []byte) *raftpb.Message {
 	m := &raftpb.Message{}
 	if proto.Unmarshal(data, m) != nil {
@@ -207,8 +207,8 @@ func stepRaft(c Service, m *raftpb.Message, now int64) Service {
 		c.lastContact[node] = now
 	}
 
-	// A leader that was deposed by a candidate that may not win campaigns immediately. Otherwise the cluster would have
-	// no leader until the next timeout (rule R12).
+	// If this node was the leader and has been deposed without voting for the candidate, that candidate may not win. So
+	// this node campaigns immediately. Otherwise the cluster would have no leader until the next timeout (rule R12).
 	status := c.Raft.BasicStatus()
 	deposed := before.RaftState == raft.StateLeader && status.RaftState != raft.StateLeader
 	if deposed && status.GetVote() == 0 {

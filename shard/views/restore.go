@@ -42,8 +42,8 @@ type Recovery struct {
 // RecoveredEntries returns the saved state that every store of a recovered cluster gets.
 //
 // Each shard's winner leads it without a backup, so the other replica is compared and repaired before it is used. No
-// start is recorded, so no store is mistaken for a stale copy (rule R23). Raft's index and term jump with the epochs,
-// so a store that was left out of the recovery can never win an election with the abandoned history.
+// start is recorded, so no store is mistaken for a stale copy (rule R23). Raft's index and term are both set to the
+// recovery epoch, so a store that was left out of the recovery can never win an election with the abandoned history.
 //
 // A node without a store gets a placeholder member, which does not vote and which a new store replaces like a lost one
 // (rule R13). Its former store counts as replaced. If it turns up, it is rejected rather than overwritten.

@@ -36,8 +36,8 @@ const (
 	compactEvery = 512 // entries between two snapshots
 	keepEntries  = 64  // entries kept before a snapshot, so that a node that is slightly behind needs no snapshot
 
-	maxMessageBytes     = 256 << 10 // of the entries in one message
-	maxUncommittedBytes = 1 << 20   // of the entries that are proposed but not committed
+	maxMessageBytes     = 256 << 10 // max size of the entries in one message
+	maxUncommittedBytes = 1 << 20   // max size of the entries that are proposed but not committed
 	maxInflightMessages = 64        // unacked append messages to one node
 )
 
@@ -82,7 +82,7 @@ type Service struct {
 	Heard []Heard
 
 	// Elections.
-	lastContact     []int64 // by node: its member's last message; on a leader, no earlier than its election
+	lastContact     []int64 // by node: time of its last message; on a leader, no earlier than its election
 	lastLeader      int     // node of the latest known leader; -1 before the first
 	leaderHeardAt   int64   // time of the last contact with the leader
 	tickedAt        int64   // time of the last tick

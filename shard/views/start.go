@@ -29,7 +29,8 @@ func rememberedStarts(current Start, former []uint64) []Start {
 	return starts
 }
 
-// isStaleCopy reports whether a store fails to remember a start of it that is known elsewhere (rule R23).
+// isStaleCopy reports whether other nodes know a start of this store that the store does not remember. If so, the store
+// is an older copy of itself, such as a restored directory (rule R23).
 func isStaleCopy(remembered []Start, known Start) bool {
 	return known.Number > 0 && !slices.Contains(remembered, known)
 }
