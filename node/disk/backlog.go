@@ -8,13 +8,13 @@ import (
 	"tandem/shard"
 )
 
-// shardDueBytes is the size at which a shard's backlog becomes due.
+// shardDueBytes is the size at which a shard's backlog becomes due to be written to RocksDB.
 const shardDueBytes = 192 << 10
 
 // flushMarker takes the place of a shard in backlog.due: RocksDB is flushed once the shards before it are written.
 const flushMarker = -1
 
-// backlog holds the parts that are in the WAL but not yet in RocksDB.
+// backlog holds the parts of batches (store.Part) that are in the WAL but not yet in RocksDB.
 type backlog struct {
 	shards          map[int]shardBacklog // Raft's parts are under shard.RaftShard
 	bytes           int
@@ -27,7 +27,7 @@ type backlog struct {
 type shardBacklog struct {
 	parts    []store.Part
 	bytes    int
-	sequence uint64 // of the batch with the last part
+	sequence uint64 // sequence number of the batch with the last part
 }
 
 // addParts adds the parts of a batch to the backlog.

@@ -107,8 +107,8 @@ func recordWrite(stats *bus.DiskStats, report bus.DiskReport) {
 	}
 }
 
-// reportedState returns the state for STATUS and the metrics. To an operator a write beyond --slow-disk is slow,
-// whether or not a neighbour's disk is faster.
+// reportedState returns the state for STATUS and the metrics. It reports the disk as slow if a write takes longer than
+// --slow-disk, whether or not a neighbour's disk is faster.
 func reportedState(health shard.DiskHealth, state shard.DiskState) shard.DiskState {
 	if state == shard.DiskSlow || health.Waited > health.SlowAfter {
 		return shard.DiskSlow

@@ -7,8 +7,8 @@ import (
 	"tandem/node/store"
 )
 
-// storedPositions returns the position of each shard's part in a committed group. db has the column families that the
-// group renewed.
+// storedPositions returns the position of each shard's part in a committed group. db includes the column families that
+// were recreated for this group.
 //
 // A snapshot chunk has no LSN but is included, because its sender waits for the acknowledgement (shard.RepairWindow).
 func storedPositions(group []store.Part, db *store.DB) []bus.StoredPosition {

@@ -18,11 +18,13 @@ const (
 // RunPruning removes the WAL segments that are no longer needed (shard.PruneLog), oldest first. While new segments are
 // started often, it keeps one file as the spare, to be overwritten. segments are those found at start-up.
 //
-// A reused file keeps old batches until they are overwritten. So a purge first retires all segments and the spare, and
-// then each segment that is closed, up to the one that it seals. All later ones have only ever held later batches.
+// A reused file keeps old batches until they are overwritten. A purge, which erases deleted data from disk, therefore
+// drops the spare and retires all closed segments: their files are never reused. It also retires each segment that is
+// closed afterwards, up to the one that it seals (see seal). The files of later segments have only ever held later
+// batches.
 func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, states <-chan views.State) {
 	var (
-		inSync       bool   // all of this node's shards are
+		inSync       bool   // all of this node's shards are in sync
 		flushed      uint64 // RocksDB has flushed all batches up to this one
 		lastRotation int64  // when the last segment was started
 		retiring     bool   // a purge has begun, and has not sealed a segment yet
@@ -32,7 +34,7 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 	ticker := time.NewTicker(pruneInterval)
 
 	for {
-		var purge chan<- error // waits until the spare is replaced
+		var purge chan<- error // set if a purge is waiting for the spare to be replaced
 		var dropErr error
 
 		select {
@@ -88,7 +90,7 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 }
 
 // Prune removes the segments that are no longer needed and returns the others, including any that it failed to remove.
-// A hold protects segments that a catch-up needs, unless a purge has retired them.
+// Each of holds protects the segments that a peer needs to catch up, unless a purge has retired them.
 func Prune(node *bus.Node, segments []bus.Segment, flushed uint64, inSync, keepSpare bool,
 	holds ...shard.LogHold) []bus.Segment {
 	list := make([]shard.LogSegment, len(segments))

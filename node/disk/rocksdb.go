@@ -10,7 +10,7 @@ import (
 
 const (
 	maxBacklogBytes   = 8 << 20                // at this size, no more work is accepted until the backlog is written
-	maxBacklogDelay   = 500 * time.Millisecond // after which the whole backlog is due
+	maxBacklogDelay   = 500 * time.Millisecond // after this delay, the whole backlog is due
 	flushPollInterval = 20 * time.Millisecond  // one poll costs as much as several writes
 )
 
@@ -114,7 +114,7 @@ func shouldWrite(storage *bus.Storage, b backlog, drain bool) bool {
 	return len(storage.RocksDB)+len(storage.Priority) == 0 && len(b.due)+len(b.priority) > 0
 }
 
-// writeShard writes a shard's merged parts, and publishes that RocksDB has the shard up to the last of them.
+// writeShard writes a shard's merged parts, and reports the last part's LSN as written to RocksDB.
 func writeShard(storage *bus.Storage, db store.DB, merged []byte, last store.Part) error {
 	err := store.WriteBatch(db, merged)
 	if err == nil && !last.Raft {

@@ -9,9 +9,9 @@ import (
 // records that RocksDB has flushed all of it. So the loop closes the current segment, requests a flush, and then starts
 // another segment.
 type seal struct {
-	reply    chan<- uint64 // receives segment when all that is done; nil if no purge is waiting
-	segment  uint64        // the last one that the purge removes
-	sequence uint64        // of its last batch
+	reply    chan<- uint64 // receives segment after those steps; nil if no purge is waiting
+	segment  uint64        // the last segment that the purge removes
+	sequence uint64        // sequence number of that segment's last batch
 	flushed  bool          // RocksDB has flushed that batch
 }
 

@@ -13,7 +13,7 @@ import (
 
 const (
 	maxGroupBytes      = 1 << 20                // a group commit is closed at this size, so the next need not wait long
-	flushCheckInterval = 500 * time.Millisecond // while there are no writes
+	flushCheckInterval = 500 * time.Millisecond // how often an idle WAL loop checks whether a flush is due
 	spaceCheckInterval = int64(5 * time.Millisecond)
 )
 
@@ -130,7 +130,7 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 		now := proc.Clock()
 		report = bus.DiskReport{Took: now - work.began, Entries: countEntries(group), Bytes: store.LogBytes(batch)}
 
-		// Announce it. Pending positions from RocksDB go first, because this group may have wiped their shards.
+		// Announce the commit. Pending positions from RocksDB go first, because this group may have wiped their shards.
 		positions := storedPositions(group, &db)
 		notifyReplicas(replicas, append(takeWritten(storage), positions...))
 		storage.IndexUpdates <- bus.IndexUpdate{Sequence: after.Sequence, Positions: positions}
@@ -151,7 +151,7 @@ type walWork struct {
 	group      []store.Part // to be committed
 	flushed    bool         // RocksDB has flushed all batches up to flushedTo
 	flushedTo  uint64
-	written    []bus.StoredPosition // how far RocksDB has each shard
+	written    []bus.StoredPosition // each shard's last position written to RocksDB
 	rocksDBErr error
 	tick       bool
 	seal       chan<- uint64 // a purge requests a seal
@@ -166,12 +166,12 @@ func awaitWork(storage *bus.Storage, ticks <-chan time.Time, previous bus.DiskRe
 	blocking := false // requests wait for this turn
 	select {
 	case parts := <-storage.Disk:
-		proc.LetOthersGo(storage.Disk) // also lets the links send first: the write may occupy the only CPU
+		proc.LetOthersGo(storage.Disk) // also lets peer connections send first: the write may occupy the only CPU
 		work.group = collectGroup(buffer, parts, storage.Disk)
 		blocking = true
 	case done := <-storage.Probes:
 		work.group = collectGroup(buffer, []store.Part{store.ProbePart(done)}, storage.Disk)
-		blocking = len(work.group) > 1 // if a lone probe counted, two slow disks would keep each other probing
+		blocking = len(work.group) > 1 // if a lone probe were blocking, two slow nodes would probe each other forever
 	case work.flushedTo = <-storage.Flushed:
 		work.flushed = true
 	case work.written = <-storage.Written:

@@ -118,9 +118,9 @@ func Prepare(o Options) (Plan, error) {
 			return Plan{}, withRemedy(fmt.Errorf("%w: there are users, but no Raft snapshot", ErrCorrupt))
 		}
 
-		// The store never became a member. If the others list it as a founder, it would create the first views by
-		// itself, and the current first views differ from those of format 2. With a new id it joins instead, and
-		// receives theirs.
+		// The store never became a Raft member. If the other nodes list it as a founding member, it would create the initial
+		// views itself, and this release's initial views differ from those of format 2. With a new id it joins the cluster
+		// instead, and receives the views from the other nodes.
 		plan.Identity.Store = uuid.NewString()
 	}
 

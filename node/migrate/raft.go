@@ -25,7 +25,7 @@ const (
 const (
 	oldStateFormat = 1 // of the state in a snapshot of format 2
 	newStateFormat = 2
-	clusterVersion = 3 // in force after a migration; the cluster raises it by itself
+	clusterVersion = 3 // protocol version after a migration; the cluster raises it by itself
 	proposalFields = 6 // numbers in a proposal of a view
 )
 
@@ -75,8 +75,8 @@ func convertRaft(saved map[string][]byte, layout shard.Layout, member uint64) ([
 	return changes, err
 }
 
-// convertEntry translates an entry of Raft's log. Format 2 had bare lists of proposals, and barriers of two numbers
-// that change nothing: those become empty entries.
+// convertEntry translates an entry of Raft's log. Format 2 had bare lists of proposals, and barrier entries, which
+// consist of two numbers and change nothing. A barrier becomes an empty entry.
 func convertEntry(value []byte) ([]byte, error) {
 	entry := &raftpb.Entry{}
 	if err := proto.Unmarshal(value, entry); err != nil {
@@ -134,7 +134,7 @@ func convertSnapshot(value []byte, layout shard.Layout) ([]byte, error) {
 	founders := views.Founders(views.State{Members: members, Replaced: replaced})
 	incarnation := shard.Incarnation(founders, firstViews(layout))
 
-	// No start is known yet: each node announces its next one, with its protocol version.
+	// No node's process start is recorded yet. Each node announces its next start, with its protocol version.
 	unknownStarts := make([]uint64, 3*layout.Nodes)
 	numbers := []uint64{newStateFormat, old[1], clusterVersion, binary.BigEndian.Uint64(incarnation[:8]),
 		binary.BigEndian.Uint64(incarnation[8:])}

@@ -45,7 +45,7 @@ func verifyShard(db database, number int) (Shard, error) {
 		return s, err
 	}
 
-	// The counts must not come from the iterator that they check.
+	// Read the counts with point lookups, because they are used to check the iterator's results.
 	keys := []string{oldPositionKey}
 	for _, prefix := range []string{oldBucketKey, bucketKey} {
 		for bucket := range len(s.counts) {

@@ -97,7 +97,8 @@ func rewrite(f Found, entries []views.SavedEntry) error {
 		return err
 	}
 
-	// The marks must be on disk before BeginLog makes the old WAL obsolete: it may be the only evidence for them.
+	// The marks must be on disk before BeginLog makes the old WAL obsolete: that WAL may be the only evidence of the
+	// corruption.
 	for s, r := range f.Replicas {
 		if _, marked := o.marks[s]; r.Defect != "" && !marked {
 			o.marks[s] = shard.Mark{Store: o.member, Copy: store.FamilyID(db, s), Reason: r.Defect}
@@ -116,7 +117,7 @@ func rewrite(f Found, entries []views.SavedEntry) error {
 		return err
 	}
 
-	// One batch replaces a readable state, so an interruption leaves the old one or the new one.
+	// A readable Raft state is replaced in one batch, so an interruption leaves either the old or the new state.
 	old, err := store.ReadRaftState(db)
 	if _, marked := o.marks[shard.RaftShard]; marked || store.IsCorruption(err) {
 		old = nil

@@ -106,7 +106,8 @@ func Inspect(dir string) ([]Found, error) {
 	return all, nil
 }
 
-// inspectStore reads one store through a linked copy, so that replaying the WAL does not change the original.
+// inspectStore reads one store through a copy made of hard links, so that replaying the WAL does not change the
+// original.
 func inspectStore(path string) (Found, error) {
 	linked, err := store.LinkedCopy(path)
 	if linked != "" {
@@ -144,7 +145,7 @@ func inspectStore(path string) (Found, error) {
 	for _, s := range o.held {
 		inSync := isMember && (found.State.Views[s].Leader == o.node || found.State.Views[s].InSync)
 		r, err := verifyReplica(o, s, inSync)
-		if store.IsDiskError(err) { // says nothing about the data
+		if store.IsDiskError(err) { // a disk error does not mean that the data is corrupt
 			return Found{}, err
 		}
 		if err != nil {
@@ -204,7 +205,7 @@ func verifyReplica(o openStore, s int, inSync bool) (shard.ColdReplica, error) {
 	if n := len(cursor.History); n > 0 {
 		r.At.Epoch = cursor.History[n-1].Epoch
 	}
-	if cursor.Last == 0 && !inSync { // any users are those of an unfinished snapshot, which a start drops
+	if cursor.Last == 0 && !inSync { // any users are those of an unfinished snapshot, which the node drops at start-up
 		return r, nil
 	}
 

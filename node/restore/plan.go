@@ -202,8 +202,8 @@ func Incomplete(p Plan) []int {
 	return shards
 }
 
-// Regressed returns the shards whose complete winner is missing writes that the other, corrupt copy is known to have.
-// The recovered cluster drops that copy.
+// Regressed returns the shards whose winning replica is complete, but is missing writes that the other, corrupt copy is
+// known to have. The recovered cluster drops that copy.
 func Regressed(p Plan) []int {
 	var shards []int
 	for s, winner := range p.Winners {

@@ -95,7 +95,7 @@ const (
 )
 
 // EntriesPart serializes entries of one shard and one epoch, and updates c.Counts. startsEpoch must be set for the
-// first entries of an epoch, whose start is then recorded in the same part (rule R11).
+// first entries of an epoch, so that the epoch's first LSN is recorded in the same part (rule R11).
 func EntriesPart(c Copy, entries []shard.Entry, startsEpoch bool, now int64) Part {
 	last := &entries[len(entries)-1]
 	p := Part{Shard: c.Shard, Last: last.LSN, Entries: len(entries)}

@@ -12,8 +12,8 @@ import (
 // a part header, and doubles as its version.
 const batchHeadMagic = 0x83
 
-// appendBatchHead appends h as a LogData record of varints: start, batch number and the number of counts, then for each
-// count the shard, its parts in this batch and its parts in total.
+// appendBatchHead appends h as a LogData record of varints: the store's start number, the batch number and the number
+// of counts. Each count follows as the shard, its number of parts in this batch, and its total number of parts.
 func appendBatchHead(b []byte, h shard.BatchHead) []byte {
 	body := make([]byte, 0, 16+8*len(h.Counts))
 	body = append(body, batchHeadMagic)

@@ -154,7 +154,8 @@ func Compact(db DB, s int, buckets shard.BucketRange) {
 }
 
 // Rewritten reports whether compacting a whole shard dropped all dead entries that its files had before. That is not
-// certain if the shard gained a level, because an automatic compaction may have moved old values out of reach.
+// certain if the shard gained a level, because an automatic compaction may have moved old values to a level that the
+// manual compaction did not cover.
 func Rewritten(before, after Tables) bool {
 	survives := func(name string) bool { return slices.Contains(before.Names, name) }
 
@@ -185,7 +186,7 @@ func StrayTables(db DB) ([]string, error) {
 }
 
 // CheckCompactionSpace returns ErrFull unless the disk has room for need bytes of new files. Only a small compaction
-// may use part of the Reserve, because writes wait while it is in use.
+// may use part of the Reserve, because writes wait while less than the Reserve is free.
 func CheckCompactionSpace(db DB, need uint64) error {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(db.dir, &disk); err != nil {

@@ -31,7 +31,8 @@ var (
 const UnusableName = "void.txt"
 
 // storeFile matches the names of a store's own files. No new store is created in a directory that has one. It matches
-// only numbered *.log files, which are RocksDB's, because a program's log may be in the parent of a data directory.
+// only numbered *.log files, which are RocksDB's, so that a directory is not mistaken for a store because it contains a
+// program's log, as the parent of a data directory may.
 var storeFile = regexp.MustCompile(`^(CURRENT|MANIFEST-|IDENTITY|OPTIONS-)|\.sst$|^(\d+\.log|` + logDirName + `)$`)
 
 // ContainsStore reports whether a directory with these entries contains a store, or the remains of one.

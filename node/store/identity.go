@@ -32,8 +32,8 @@ type Identity struct {
 	Store   string `json:"store"` // the store id, a random UUID
 	// Generation counts how often the store has rejoined Raft because its Raft state could no longer be trusted.
 	Generation uint8 `json:"generation"`
-	// Before is the generation at the time an operator allowed this store to replace a lost one. Counting resumes from
-	// it.
+	// Before is the value that Generation had when an operator allowed this store to replace a lost one. Generation later
+	// resumes counting from this value.
 	Before uint8 `json:"before,omitempty"`
 }
 

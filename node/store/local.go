@@ -9,7 +9,8 @@ import (
 // Local keys describe the store itself and are not replicated. They are in the default column family and bypass the
 // WAL, so every change is flushed immediately.
 
-// GraceKey is the local key of how long the previous process kept its lease promises: ns, 8 bytes.
+// GraceKey is the local key that stores the previous process's grace period, which is how long it honoured the leases
+// it granted. The value is in ns and takes 8 bytes.
 const GraceKey = "grace"
 
 // GetLocal returns the value of a local key, or nil if it is not set.

@@ -29,16 +29,16 @@ type Log struct {
 	sequence uint64 // of the last batch
 	buffer   []byte // aligned for direct I/O
 
-	// What this start of the store has written, for the heads of batches.
+	// These fields count what was written since the store was last started. They go into each shard.BatchHead.
 	start   uint64   // number of the start
 	batches uint64   // number of batches
 	held    []int    // the node's shards
 	totals  []uint64 // number of parts, by shard up to shard.RaftShard
 }
 
-// BeginLog prepares the WAL for writing, for the given start of a store that holds the given shards. The recovery must
-// have been replayed. BeginLog records in the database that all existing segments are obsolete, so that later
-// recoveries ignore whatever is torn or corrupt in them. The first batch goes into a new segment.
+// BeginLog prepares the WAL for writing, given the store's start number (see RecordStart) and the shards that it holds.
+// The recovery must have been replayed. BeginLog records in the database that all existing segments are obsolete, so
+// that later recoveries ignore whatever is torn or corrupt in them. The first batch goes into a new segment.
 func BeginLog(db DB, r wal.Recovery, start uint64, held []int) (Log, error) {
 	lastSegment := max(r.Note.Begun, r.Note.Void)
 	if n := len(r.Segments); n > 0 {

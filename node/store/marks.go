@@ -57,8 +57,8 @@ func MarkAll(problem string) map[int]shard.Mark {
 	return marks
 }
 
-// AddMark sets the mark of shard s and returns marks. It keeps a mark of an unfinished accept-loss, which indicates
-// that the shard's remaining data was saved to a file.
+// AddMark sets the mark of shard s and returns marks. It does not replace the mark of an unfinished "node accept-loss",
+// because that mark indicates that the shard's remaining data was saved to a file.
 func AddMark(marks map[int]shard.Mark, s int, m shard.Mark) map[int]shard.Mark {
 	if !marks[s].Accepting {
 		marks[s] = m

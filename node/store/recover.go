@@ -119,7 +119,8 @@ func RecoverLog[T any](db DB, dir string, acc T, fold func(T, []byte) T) (wal.Re
 		}
 	}
 
-	// Compare the log with the database: neither may have something that the other must have had first.
+	// Compare the log with the database: the database must have no batch that the log never had, and the log must refer to
+	// no column family that the database never had.
 	applied, err := Applied(db)
 
 	var tables wal.Tables

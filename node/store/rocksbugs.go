@@ -1,8 +1,9 @@
 package store
 
 // This file lists the bugs of RocksDB 7.8.3 that were fixed in later releases, up to 11.8, and that can give a wrong
-// result without an error. Each has a guard, or a reason why it cannot occur here. Read it before using a new feature
-// of RocksDB. Numbers are pull requests of facebook/rocksdb; rocksbugs_test.go tests the claims with corrupt files.
+// result without an error. For each bug, it names the guard or explains why the bug cannot occur here. Read this list
+// before using a new feature of RocksDB. Numbers are pull requests of facebook/rocksdb; rocksbugs_test.go tests the
+// claims with corrupt files.
 //
 // # Guarded
 //

@@ -13,7 +13,8 @@ import (
 // drops a whole level without an error if it cannot read the first block of the level's next file
 // (facebook/rocksdb#11782). Keys are then missing, and older values and deleted keys from lower levels appear, which no
 // count would reveal. An iterator that ignores range deletions does not take that path, but returns keys that a wipe
-// has deleted. So keys and values come from the second, and the first only says whether a key was wiped.
+// has deleted. So keys and values come from the iterator that ignores range deletions, and the other only shows whether
+// a key was wiped (see WipePart).
 type Scan struct {
 	all     *grocksdb.Iterator // ignores range deletions
 	live    *grocksdb.Iterator // applies them; nil in a scan from OpenRawScan
@@ -112,7 +113,7 @@ func Advance(w *Walk) bool {
 
 			next := live.Key().Data()
 			w.aligned = bytes.Equal(next, key)
-			if !w.aligned { // wiped, and so is everything before next
+			if !w.aligned { // key was wiped, and so were all keys between it and next
 				all.Seek(next)
 				continue
 			}

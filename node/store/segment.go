@@ -77,7 +77,8 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 		}
 	}
 
-	// The database must record a flush before a header does. Otherwise recovery would take it for an older copy.
+	// The database must record a flush before a header does. Otherwise recovery would mistake the database for an outdated
+	// copy.
 	if l.flushed != l.note.Flushed {
 		l.note.Flushed = l.flushed
 		l.note.Begun = previous.segment
@@ -131,7 +132,8 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 	}
 	l.open = true
 
-	// Record that the segment exists: in the previous segment's footer or, for the first of a start, in the database.
+	// Record that the segment exists: in the previous segment's footer or, for the first segment since the process
+	// started, in the database.
 	if previous.open {
 		l.buffer = wal.AppendFooter(l.buffer[:0], l.note.LogID, previous.segment)
 		err = writeAt(previous.file, l.buffer, int64(previous.next)*wal.BlockSize)
@@ -186,8 +188,8 @@ func CreateZeroFile(path string, size int64) error {
 	return createZeroFile(path, size)
 }
 
-// NeedsSpare reports whether the WAL has no spare file, which saves the writer from zeroing its next segment itself. To
-// create one, call CreateZeroFile with the returned path and SegmentBytes, then KeepSpare.
+// NeedsSpare reports whether the WAL has no spare file. A spare saves the writer from zeroing its next segment itself.
+// To create one, call CreateZeroFile with the returned path and SegmentBytes, then KeepSpare.
 func NeedsSpare(dir string) (path string, lacks bool) {
 	_, err := os.Lstat(filepath.Join(dir, logDirName, spareName))
 

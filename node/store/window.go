@@ -9,8 +9,9 @@ import (
 	"github.com/linxGnu/grocksdb"
 )
 
-// A snapshot stores the sender's request-id window in the shard's meta, for a restart within the next seconds. Its
-// entries have names and emails, and no later delete touches them, so they are removed once they have expired.
+// A snapshot stores the sender's request-id window in the shard's metadata, in case the node restarts within the next
+// few seconds. The window's entries contain names and emails, which deleting a user does not remove, so the entries are
+// erased once they have expired.
 
 // SnapshotTime returns when shard s last finished receiving a snapshot, in ns on the node's clock. It is 0 if there was
 // none, or if one is in progress.

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Note is the database's record of its log. It is durable before a segment header repeats its Flushed, and before the
-// first segment after a start receives a batch.
+// Note is the database's record of its log. It is made durable before its Flushed value is copied into a segment
+// header, and before the first segment of a newly started process receives a batch.
 type Note struct {
 	LogID   uint64 // 0 if the database never had a log
 	Flushed uint64 // the database has durably flushed all batches up to this one
@@ -178,7 +178,7 @@ func checkEnd(r Recovery, s Segment) Recovery {
 	return r
 }
 
-// Tables is what the database's contents reveal about the log.
+// Tables holds the facts from the database that End checks the log against.
 type Tables struct {
 	Last   uint64 // the newest batch of which the database has any data; the log must have had it first
 	Lacked bool   // the log refers to something that the database never had, such as a newer replica of a shard

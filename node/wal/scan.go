@@ -13,7 +13,7 @@ const (
 	Whole PieceKind = iota + 1 // an intact batch
 	Begun                      // the intact blocks of an incomplete batch
 	Bad                        // a block that was, or may have been, written to this segment and fails its CRC
-	Cut                        // a block of a batch that was never written
+	Cut                        // a block that is missing from its batch because it was never written
 )
 
 // Piece is a batch, or a defect, that recovery finds in a segment.
@@ -153,7 +153,7 @@ func joinPayloads(blocks []byte, size int) []byte {
 // first position, within a partly written batch, or before a block of a later batch.
 func defectsAt(b Blocks, at int) (pieces []Piece, next int) {
 	var begun, bad, sawUnknown bool
-	end := at + 1 // of the blocks that must have been written
+	end := at + 1 // end of the range of blocks that must have been written
 
 	for next = at; next < len(b.states); next++ {
 		h := b.headers[next]
