@@ -14,7 +14,7 @@ type Clients struct {
 	ConnStats         chan chan<- ConnStats
 	Scans             chan struct{} // semaphore: pages being read from RocksDB
 	Pages             chan struct{} // semaphore: lists that may hold a page in memory
-	Buffered          chan struct{} // semaphore: one slot per BufferUnit unsent beyond a connection's allowance
+	Buffered          chan struct{} // semaphore: one slot per BufferUnit of unsent data over a connection's quota
 	LongResponses     chan struct{} // semaphore: running text commands whose response may be long
 }
 
@@ -45,7 +45,8 @@ type Conn struct {
 	Codec wire.Codec // for the negotiated protocol version
 	Peer  int        // number of the node that dialled, or -1 for a gateway
 	Store uint64     // member id of that node's store
-	// Unconfirmed holds the peer's process until its first Raft message or lease ping shows that it participates.
+	// Unconfirmed holds the peer's process until its first Raft message or lease ping, which shows that it has verified
+	// that its store is not a stale copy.
 	Unconfirmed chan PeerProcess
 	Out         chan Responses
 	Slots       chan struct{} // semaphore: requests in flight
@@ -83,7 +84,7 @@ type ViewSubscription struct {
 	Cancel bool
 }
 
-// ConnInfo is one line of CONNS.
+// ConnInfo is one line in the output of the CONNS command.
 type ConnInfo struct {
 	Remote   string `json:"remote"`
 	Protocol string `json:"speaks"`

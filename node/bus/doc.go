@@ -78,5 +78,5 @@
 //   - Messages that are retried anyway (proposals, pings, Raft messages) are dropped when their queue is full.
 //   - Nothing blocks on a client. A connection whose queue is full is closed.
 //
-// Back-pressure is applied at the edge, in package server.
+// Back-pressure is applied where requests enter the node, in package server.
 package bus

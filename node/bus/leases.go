@@ -16,7 +16,7 @@ type LeaseLoop struct {
 	Notices     chan []lease.Event   // from the replicas
 	Disk        chan shard.DiskState // one slot, newest wins: state of disk writes
 	Reads       chan shard.DiskState // one slot, newest wins: state of file reads
-	Commands    chan lease.EventKind // LeaveAsked, GoodbyeAsked
+	Commands    chan lease.EventKind // shutdown steps: lease.LeaveAsked, then lease.GoodbyeAsked
 	PeerLeaving chan chan<- bool     // queries whether the peer is leaving, too
 	Contact     chan PeerContact     // a cell, read by the other lease sessions and by the links
 	States      <-chan views.State   // from the view service

@@ -107,7 +107,7 @@ type RelayEvent struct {
 	Shard    int
 }
 
-// Rejection is a rejected handshake. An empty Mismatch means that the peer is now accepted.
+// Rejection describes a rejected handshake. An empty Mismatch means that the peer is now accepted.
 type Rejection struct {
 	Peer        string // role and name of the other side
 	Mismatch    shard.Misfit

@@ -25,7 +25,8 @@ func NewPurges() Purges {
 	}
 }
 
-// PurgeRequest asks for a purge that starts after the first request with its id. The reply has one slot.
+// PurgeRequest asks for a purge. Only a purge that starts after the first request with this ID satisfies it. Reply must
+// have a buffer of one.
 type PurgeRequest struct {
 	ID    string
 	Reply chan<- PurgeReport

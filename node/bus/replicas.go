@@ -15,14 +15,14 @@ type Replicas struct {
 const (
 	eventQueue    = 1 << 10 // batches of events queued for a replica loop
 	requestQueue  = 8       // batches of client requests queued for it
-	MaxEventBatch = 256     // events that a loop replicas before it sends their effects
+	MaxEventBatch = 256     // events that a replica loop handles before it sends their effects
 )
 
 // ReplicaLoop holds the channels of one replica loop.
 type ReplicaLoop struct {
 	// Leases carries views and leases from the lease sessions. The loop reads it first.
 	Leases chan []*replica.Event
-	// In carries events from peers and local loops. It always drains, as the loop blocks only on the disk.
+	// In carries events from peers and local loops. The loop always empties it, because it blocks only on the disk.
 	In chan []*replica.Event
 	// Requests carries client requests. It is short, so that clients take turns when the loop is overloaded.
 	Requests  chan []*replica.Event

@@ -141,7 +141,7 @@ type DiskReport struct {
 	Took        int64 // duration in ns of the previous turn's write, or 0 if it wrote nothing
 	Entries     int   // user writes in that write
 	Bytes       int64 // WAL bytes
-	FullChanged bool  // only Full is valid in this report
+	FullChanged bool  // if set, Full (why writes are rejected) is the only valid field
 	Full        string
 }
 

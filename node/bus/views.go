@@ -52,7 +52,8 @@ func NewViewService(initial views.Service, subscribers int) *ViewService {
 }
 
 // PeerProcess is a peer's process that has contacted this node. Without a Start, it only shows that the store exists.
-// Participates means that the process has checked the start of its store that this node knows.
+// Participates means that the process has verified that its store is not a stale copy, by checking it against the
+// latest start (process run) of that store that this node knows.
 type PeerProcess struct {
 	Member       uint64
 	Start        views.Start

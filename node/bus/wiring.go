@@ -26,7 +26,8 @@ type Wiring struct {
 	Clients
 }
 
-// Node is this process: its settings, its place in the ring, its store's identity, its log, and how it ends.
+// Node describes this process: its settings, its place in the ring, its store's identity, its log, and the channels
+// that stop or restart it.
 type Node struct {
 	Config        config.Config
 	Layout        shard.Layout
@@ -34,7 +35,7 @@ type Node struct {
 	Self          int // the number of this node
 	Identity      store.Identity
 	Member        uint64         // member id of this node's store
-	Start         views.Start    // this process
+	Start         views.Start    // identifies this run of the process
 	FormerStarts  []uint64       // nonces of the store's earlier starts, newest first
 	Handshake     shard.Greeting // the constant part of the handshake; see Handshake
 	Origin        chan Origin    // a cell: this store's cluster; see LoadOrigin
@@ -48,7 +49,7 @@ type Node struct {
 	Output        proc.Output        // where the log goes
 	SlowRequest   chan time.Duration // a cell: the current --slow-request; nil if it is never reloaded
 	Certs         certs.Source
-	// InsecureReason is what unauthenticated clients could do. It is empty if no risk is known, or with --insecure.
+	// InsecureReason describes what unauthenticated clients could do. It is empty if no risk is known, or with --insecure.
 	InsecureReason string
 	Current        chan *Wiring // a cell: the wiring for new connections
 	Events         watch.Hub    // events for WATCH clients
@@ -171,7 +172,7 @@ func SlowRequestThreshold(node *Node) time.Duration {
 	return threshold
 }
 
-// OneReplicaStatus is shard.OneReplica in STATUS and in the metrics.
+// OneReplicaStatus reports, for STATUS and the metrics, how long shards have run on one replica; see shard.OneReplica.
 type OneReplicaStatus struct {
 	Since           time.Time `json:"since"` // when counting began; it changes when the node restarts
 	ObservedSeconds float64   `json:"observedSeconds"`

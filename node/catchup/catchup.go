@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	idleTimeout       = time.Second // without work, after which the WAL reader is closed
+	idleTimeout       = time.Second // the WAL reader is closed after this long without work
 	holdRenewInterval = int64(time.Second)
 )
 
@@ -24,10 +24,10 @@ type session struct {
 	snapshots []snapshot             // by shard
 	reader    chan walreader.Request // nil while the WAL reader is closed
 
-	stream        uint64 // of the last chunk
+	stream        uint64 // the stream on which the last chunk was sent
 	lastSentAt    int64  // ns on the node's clock
 	lastBytes     int
-	maxChunkBytes int // for the next chunk
+	maxChunkBytes int // size limit of the next chunk
 	holdRenewedAt int64
 }
 
@@ -194,6 +194,6 @@ func renewHold(storage *bus.Storage, c session, peer int, now int64) {
 
 	select {
 	case storage.WALHolds <- bus.WALHold{Peer: peer, Hold: hold}:
-	default: // the next renewal will do
+	default: // the queue is full; the next renewal sends the hold again
 	}
 }

@@ -15,7 +15,7 @@ import (
 const (
 	maxChunkUsers    = 1000
 	maxHistoryEpochs = 4000 // only the newest are sent
-	maxWindowEntries = 256  // of the request-id window, per frame
+	maxWindowEntries = 256  // entries of the request-id window in one frame
 )
 
 // snapshot is a shard that is being sent to its backup.
@@ -24,7 +24,7 @@ type snapshot struct {
 	openedAt int64       // ns on the node's clock
 	window   []replica.Chunk
 	cursor   store.Cursor
-	err      error // from reading the scan
+	err      error // the error from reading the scan
 
 	begun  bool            // wire.SnapBegin was sent
 	digest shard.Digest    // of the users sent so far
@@ -32,7 +32,8 @@ type snapshot struct {
 }
 
 // openSnapshot has the replica's loop open a scan, now that the first chunk is due. A scan that was opened when the
-// snapshot was requested could be older than the WAL by now (rule R17). An obsolete request gets no scan.
+// snapshot was requested could be older than the WAL by now (rule R17). No scan is returned if the epoch has changed or
+// the replica is corrupt.
 func openSnapshot(loops *bus.Replicas, request bus.CatchUp) snapshot {
 	opened := make(chan bus.ShardScan, 1)
 	loops.ByShard[request.Shard].Scans <- bus.ScanRequest{Shard: request.Shard, Opened: opened, Snapshot: true}
@@ -47,7 +48,7 @@ func openSnapshot(loops *bus.Replicas, request bus.CatchUp) snapshot {
 }
 
 // reportSnapshotError tells the replica that its shard could not be read. Unless the cause is corruption, the report is
-// delayed, so that the retry gives the disk time to recover. The other shards wait as long.
+// delayed, so that the retry gives the disk time to recover. This delays the other shards too.
 func reportSnapshotError(node *bus.Node, loops *bus.Replicas, request bus.CatchUp, snap snapshot) {
 	s := request.Shard
 	inbox := loops.ByShard[s].In

@@ -198,7 +198,8 @@ func pongFrame(fx *lease.Effect) *wire.Message {
 	}
 }
 
-// notifyReplicas sends each replica loop its events. Blocking is safe, because those never wait for a lease loop.
+// notifyReplicas sends each replica loop its events. Blocking is safe, because replica loops never wait for a lease
+// loop.
 func notifyReplicas(loops *bus.Replicas, events []*replica.Event) {
 	for _, loop := range loops.Loops {
 		if own := bus.EventsFor(loops, loop, events); len(own) > 0 {

@@ -52,7 +52,7 @@ func RunViewService(node *bus.Node, storage *bus.Storage, loop *bus.ViewService)
 		e.Now = proc.Clock()
 		service, effects = views.Step(service, &e, effects[:0])
 
-		// Release the link before any disk write starts, which may occupy the only CPU.
+		// Unblock the waiting link before any disk write starts, because the write may occupy the only CPU.
 		if checked != nil && !service.Over {
 			close(checked)
 		}

@@ -42,8 +42,8 @@ func runControl(node *bus.Node, peers *bus.Peers, other int) {
 }
 
 // beginControl reports a new control connection to the view service, with the latest start of this store that the peer
-// knows. It returns once that start is checked, because a stale copy must send nothing (rule R23). Raft messages queued
-// earlier predate the check and are dropped.
+// knows. It returns once that start is checked, because a node whose store is a stale copy must send nothing
+// (rule R23). Raft messages queued earlier predate the check and are dropped.
 func beginControl(peers *bus.Peers, other int, known views.Start) {
 	for queue := peers.Views.Out[other]; len(queue) > 0; {
 		<-queue

@@ -28,13 +28,13 @@ const (
 
 const (
 	stableAfter      = time.Second           // a connection that breaks sooner does not reset the backoff
-	logInterval      = 10 * time.Second      // between two log lines about the same failure
-	deadlineInterval = 20 * time.Millisecond // between two updates of a deadline, which cost more than a frame
+	logInterval      = 10 * time.Second      // minimum time between log lines about the same failure
+	deadlineInterval = 20 * time.Millisecond // limits deadline updates, as each costs more than a frame
 	pingInterval     = 2 * deadlineInterval  // data and lease pings keep a connection alive, too
 )
 
-// IdleTimeout returns how long a connection between nodes may be idle before it is redialled. TCP would retransmit too
-// late for a request's deadline (rule R19). Readers wait for it in two parts: see awaitFrame.
+// IdleTimeout returns how long a connection between nodes may be idle before it is redialled. Waiting for TCP to
+// retransmit would miss a request's deadline (rule R19). Readers split this timeout in two: see awaitFrame.
 func IdleTimeout(c config.Config) time.Duration { return c.PeerTimeout * 5 / 4 }
 
 // endpoint is this node's end of the data or control connection to a peer. It lasts across reconnections.
@@ -52,7 +52,7 @@ type endpoint struct {
 
 	delay    time.Duration // backoff before the next dial
 	loggedAt time.Time     // when a failed dial was last logged
-	opened   chan struct{} // control only: the data connection is back, which ends the delay
+	opened   chan struct{} // control only: signals that the data connection is back, which ends the backoff
 }
 
 // Start starts the loops that maintain the connections to another node.
@@ -73,7 +73,8 @@ func logUnreachable(e *endpoint, err error) {
 		"peer", e.node.Members[e.other].Name, "for", e.purpose, "error", err)
 }
 
-// trackConn prepares a new connection. One made before this node knew its cluster is closed as soon as it does.
+// trackConn prepares a new connection. If this node does not know its cluster yet, the connection is closed once it
+// does, to force a new handshake.
 func trackConn(e *endpoint) {
 	e.closed = make(chan struct{})
 	if len(e.conn.Mine.Founders) == 0 {
@@ -99,7 +100,7 @@ func peerError(m *wire.Message) error {
 }
 
 // lossLevel returns the log level for a failed connection. The failure is expected if the peer is not ready, or if this
-// node is stopping, because the others then usually are, too.
+// node is stopping, because the other nodes are then usually stopping too.
 func lossLevel(node *bus.Node, err error) slog.Level {
 	select {
 	case <-node.Stopping:

@@ -47,7 +47,7 @@ func runRelay(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, peer int
 			case e.Kind == bus.ResponseReceived:
 				if r, ok := waiting[e.Response.ID]; ok {
 					delete(waiting, e.Response.ID)
-					e.Response.Touched = max(e.Response.Touched, 2) // the leader and this node
+					e.Response.Touched = max(e.Response.Touched, 2) // at least two nodes took part: the leader and this one
 					respond(r, e.Response)
 				}
 			case e.Kind == bus.BecameLeader:

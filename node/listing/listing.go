@@ -69,7 +69,7 @@ func Read(scan store.Scan, cursor Cursor, maxBytes int) ([]wire.Record, Cursor, 
 
 	var records []wire.Record
 	size := 0
-	endBucket := len(cursor.counts) // the first one that is not read
+	endBucket := len(cursor.counts) // the first bucket that is not read
 
 	walk := store.NewWalk(scan, cursor.next)
 	for store.Advance(&walk) {
@@ -111,8 +111,8 @@ func Read(scan store.Scan, cursor Cursor, maxBytes int) ([]wire.Record, Cursor, 
 	return records, Cursor{}, shard.CheckScan(cursor.counts, cursor.found, cursor.firstBucket, endBucket)
 }
 
-// IsCorrupt reports whether an error from a scan means that the replica is corrupt. Wrong counts do not on a backup
-// that is out of sync: it may be receiving a snapshot, whose users arrive before their counts.
+// IsCorrupt reports whether an error from a scan means that the replica is corrupt. On an out-of-sync backup, wrong
+// counts are not corruption: it may be receiving a snapshot, whose users arrive before their counts.
 func IsCorrupt(scanned bus.ShardScan, err error) bool {
 	if errors.Is(err, shard.ErrScan) {
 		return scanned.Leads || scanned.View.InSync

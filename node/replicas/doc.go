@@ -13,7 +13,8 @@
 //
 // A scan comes with the loop's bucket counts. These run ahead of the scan, because writes are counted when they are
 // sent to the disk. Buckets with writes that RocksDB may not have (replica.BucketsAhead) are therefore counted from the
-// scan. That takes microseconds each, whereas all 256 would take 1 to 3 ms, many times as long as reading 100 users.
+// scan. That takes microseconds per bucket, whereas all 256 would take 1 to 3 ms, many times as long as reading 100
+// users.
 //
 // Package purge gets the column family in a bus.ReplicaInfo. It serves nothing from it, and writes only to erase an
 // expired request-id window.

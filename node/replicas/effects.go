@@ -102,7 +102,7 @@ func queueFrames(box *outbox, r *Replica, fx *replica.Effect, e *replica.Event) 
 	switch fx.Kind {
 	case replica.Answer:
 		if !toClient {
-			fx.Caller.(chan shard.Reply) <- fx.Reply // has a slot for each reply
+			fx.Caller.(chan shard.Reply) <- fx.Reply // never blocks: the channel has a slot for each reply
 			return
 		}
 

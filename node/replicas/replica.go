@@ -18,9 +18,9 @@ type Replica struct {
 
 	// The shard's contents, including writes that were sent to the disk but are not stored yet.
 	counts   store.Buckets // users in each bucket
-	lastLSNs store.Buckets // of the last write to each bucket
+	lastLSNs store.Buckets // LSN of the last write to each bucket
 	users    uint64        // the sum of counts
-	epoch    uint64        // of the last entry
+	epoch    uint64        // epoch of the last entry
 
 	scans        []bus.ScanRequest // waiting for RocksDB to catch up with the WAL
 	wantsTick    bool
@@ -83,7 +83,7 @@ func inspect(replicas []Replica) []bus.ReplicaInfo {
 // countEvent counts requests, view changes, and leases that expired before they were renewed. It must be called before
 // the event is passed to replica.Step.
 func countEvent(layout shard.Layout, r *Replica, e *replica.Event, now int64) {
-	if e.Began > 0 { // back from a disk read, and already counted
+	if e.Began > 0 { // the request has returned from a disk read and was already counted
 		return
 	}
 
@@ -148,7 +148,7 @@ func lookUp(node *bus.Node, r *Replica, e *replica.Event, now int64) int64 {
 	return now
 }
 
-// saveCorruptionMark has a mark saved for a replica that has just been found corrupt.
+// saveCorruptionMark asks for a persistent mark that records that a replica has just been found corrupt.
 func saveCorruptionMark(node *bus.Node, storage *bus.Storage, r *Replica, reason string) {
 	s := r.state.Shard
 	mark := shard.Mark{Store: node.Member, Copy: store.FamilyID(r.db, s), Reason: reason}

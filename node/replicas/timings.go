@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	slowLogInterval  = int64(time.Second)           // between a replica's log messages about slow writes
+	slowLogInterval  = int64(time.Second)           // minimum time between a replica's slow-write log messages
 	minTimedResponse = int64(10 * time.Millisecond) // faster responses carry no timings, which keeps them small
 )
 
@@ -21,8 +21,8 @@ const (
 type writeTimings struct {
 	sequencedAt  [replica.MaxPending]int64
 	replicatedAt [replica.MaxPending]int64 // when the backup reported the write as stored
-	readTime     [replica.MaxPending]int64 // spent reading the user from disk
-	loggedAt     int64                     // of the last message about a slow write
+	readTime     [replica.MaxPending]int64 // time spent reading the user from disk
+	loggedAt     int64                     // when a slow write was last logged
 }
 
 // recordTimings records the progress of a leader's writes, and must be called before the event is passed to

@@ -18,7 +18,7 @@
 //	                     waits 200 ms for a slot is rejected as busy
 //	text commands        4 with long responses at a time; LIST returns at most 1 MiB of users
 //	WATCH                16 connections, each with 1,024 queued lines and 1,000 lines a second
-//	request-id windows   64 MiB per shard; beyond that its leader is busy
+//	request-id windows   64 MiB per shard; beyond that its leader rejects writes as busy
 //	row caches           a quarter of --cache-mb
 //	relayed requests     512 per peer
 //

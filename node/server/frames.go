@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	drainTimeout     = 5 * time.Second  // for a client that has finished sending to read its responses
+	drainTimeout     = 5 * time.Second  // time allowed for a half-closed client to read its responses
 	maxHelloBytes    = 4 << 10          // limit for the first frame
 	maxRequestBytes  = 64 << 10         // limit for a gateway's frames
 	maxRequestBatch  = 32               // requests per batch, so that other connections get a turn
-	deadlineInterval = time.Second      // between two updates of the read deadline
-	frameTimeout     = 30 * time.Second // without a frame, after the handshake
+	deadlineInterval = time.Second      // minimum time between updates of the read deadline
+	frameTimeout     = 30 * time.Second // maximum wait for a frame, after the handshake
 )
 
 // serveFrames checks a connection's handshake, then reads its frames and passes them on in batches.

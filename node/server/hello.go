@@ -13,7 +13,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// checkHello checks the first frame, which was read with err. It returns the error frame to send, or nil.
+// checkHello checks the first frame; err is the error from reading it. It returns the error frame to send, or nil.
 func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message, err error) *wire.Message {
 	if errors.Is(err, wire.ErrFrame) || errors.Is(err, wire.ErrChecksum) {
 		return &wire.Message{Kind: wire.Error, Code: wire.BadFrame, Text: err.Error()}
@@ -42,7 +42,7 @@ func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message, err error) *w
 
 // welcome responds to an accepted hello. It subscribes a gateway to the views and returns the function that
 // unsubscribes it. A client that connects before the node has opened its data, or knows its cluster, is disconnected
-// once it has.
+// when that happens, so that it repeats the handshake.
 func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.Conn, hello *wire.Message) func() {
 	name := hello.Greeting.Role + " " + hello.Greeting.Name
 	info := bus.ConnInfo{Remote: conn.Raw.RemoteAddr().String(), Protocol: "frames", Caller: name}
@@ -53,7 +53,7 @@ func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.C
 
 	known := wire.StoreStart{}
 	other := conn.Peer
-	if node.Started && other >= 0 { // report the start known before this hello, then record it (rule R23)
+	if node.Started && other >= 0 { // report the peer's previously known start, then record the new one (rule R23)
 		status := bus.InspectViews(peers)
 		if other < len(status.Known) && status.State.Members[other] == hello.Greeting.Store {
 			known = wire.StoreStart(status.Known[other])

@@ -8,7 +8,8 @@ import (
 	"tandem/node/bus"
 )
 
-// RunRegistry tracks the open connections. It logs those closed for not reading, at most one a second.
+// RunRegistry tracks the open connections. It logs connections that were closed because the client did not read its
+// responses, at most one a second.
 func RunRegistry(events <-chan bus.ConnEvent, queries <-chan chan<- bus.ConnStats, log *slog.Logger) {
 	open := map[net.Conn]bus.ConnInfo{}
 	closedSlow := 0

@@ -21,8 +21,8 @@ const freeBufferBytes = 64 << 10
 type batch struct {
 	frames    []byte
 	unread    int               // bytes that count against the buffer limits; pages have limits of their own
-	slots     int               // requests that it completes
-	pagesSent []chan<- struct{} // closed once it is written
+	slots     int               // number of requests that this batch completes
+	pagesSent []chan<- struct{} // closed once this batch is written
 }
 
 // newConn creates a wire-protocol connection, with limits on its requests in flight and its list pages.
@@ -113,7 +113,7 @@ func sendResponses(node *bus.Node, clients *bus.Clients, conn *bus.Conn, finishe
 // errSlowClient ends a connection whose client leaves too much unread, or reads nothing for too long.
 var errSlowClient = errors.New("client is not reading")
 
-// reserveBuffer adjusts a connection's units of the shared budget to cover bytes, and returns the new number. It
+// reserveBuffer takes or frees units of the shared budget to cover bytes, and returns how many the connection holds. It
 // returns errSlowClient if the connection's limit or the budget is exceeded.
 func reserveBuffer(node *bus.Node, clients *bus.Clients, taken, bytes int) (int, error) {
 	limit := max(freeBufferBytes, int(node.Config.BufferedPerConnMB<<20))

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	handshakeTimeout = 10 * time.Second // to complete a handshake
+	handshakeTimeout = 10 * time.Second // time allowed to complete a handshake
 	readBuffer       = 32 << 10         // bytes per connection
 )
 
@@ -46,7 +46,7 @@ type client struct {
 	wiring    *bus.Wiring
 	raw       net.Conn
 	in        *bufio.Reader
-	secured   bool           // it uses TLS
+	secured   bool           // the connection uses TLS
 	identity  shard.Identity // from its certificate
 	certError string         // why its certificate is rejected; empty if it is accepted
 }

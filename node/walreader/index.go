@@ -20,7 +20,7 @@ const maxIndexPoints = 1 << 14
 type IndexPoint struct{ lsn, sequence uint64 }
 
 // RunIndex owns the sparse index, which gives the approximate place of each shard's entries in the WAL. Without it,
-// searching the WAL would cost more than the catch-up itself. points are those found at start-up, by shard, in order.
+// searching the WAL would cost more than the catch-up itself. points holds the start-up index, by shard, in order.
 func RunIndex(storage *bus.Storage, points [][]IndexPoint) {
 	for {
 		select {

@@ -18,7 +18,7 @@ var errNotInWAL = errors.New("not in the WAL")
 
 const (
 	maxReadaheadBytes = 2 << 20                       // per shard; may be exceeded by one batch
-	readaheadFor      = int64(500 * time.Millisecond) // after a shard's last request
+	readaheadFor      = int64(500 * time.Millisecond) // how long a shard is read ahead after its last request
 	maxRewindBatches  = uint64(1 << 11)               // how much earlier a pass may start to include another shard
 )
 
