@@ -66,8 +66,9 @@
 // to snapend, and storedpiece onwards) have request id 0, belong to the stream of the shard that they name, and are
 // ordered. Unsolicited frames (leases, Raft messages, views) also have request id 0.
 //
-// The response to a list is one or more pages with its request id; all but the last have more set. Together they hold
-// at most limit records, in order. The records and the users field all reflect the shard at a single point in time.
+// The response to a list is one or more pages with its request id; all but the last have the "more" field set.
+// Together they hold at most "limit" records, in order. The records and the "users" field all reflect the shard at a
+// single point in time.
 // Frames for other requests may arrive between two pages. A replica sends no page until it knows that it may serve the
 // whole list, so each page is valid on arrival. An error after some pages means that the rest is unavailable and the
 // list must be requested again.

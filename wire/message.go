@@ -58,7 +58,7 @@ const (
 	Overdue                          // the deadline passed before the request was sequenced
 	Busy                             // too many requests are waiting
 	Disk                             // this node cannot write to its disk
-	Stuck                            // Unavailable for so long that retrying at this node is pointless
+	Stuck                            // the shard has been unavailable so long that retrying at this node is pointless
 	AnswerLost                       // the leader's response to a forwarded request was lost; a write may still apply
 	WrongCertificate                 // handshake: a certificate is missing, invalid, or for another role or name
 )
@@ -89,7 +89,7 @@ const (
 	// The remaining bits let two nodes compare their disks. Earlier releases neither set nor read them.
 	IsComparing // it is probing its own disk because the receiver's has stalled
 	IsStalled   // its disk is not keeping up
-	IsFaster    // its probes are fast while the receiver is late
+	IsFaster    // its disk probes are fast while the receiver is late
 )
 
 // Result is the outcome of a get or a write.
@@ -141,7 +141,8 @@ type Record struct {
 	Epoch, LSN      uint64
 }
 
-// Entry is one write in a shard's log. Result is Created, Updated or Deleted; ID to LSN are the record after the write.
+// Entry is one write in a shard's log. Result is Created, Updated or Deleted; the fields from ID to LSN are the
+// user's record after the write.
 type Entry struct {
 	Request         RequestID
 	Result          Result
@@ -208,7 +209,7 @@ type Message struct {
 	Clock     int64  // ns on the sender's boot-time clock
 	Deadline  int64  // ns on the receiver's boot-time clock
 	Start     int64  // the sender's start number; see StoreStart
-	Lease     int64  // ns for which the pinging node relies on a granted lease
+	Lease     int64  // how long the pinging node relies on a granted lease, in ns
 
 	// At is when the lease ping was sent, in ns on the pinging node's boot-time clock. The gateway also sets it locally
 	// on a response, to the time at which it sent the request.

@@ -37,7 +37,7 @@ const recoverHint = "If the data directories were restored from copies, or half 
 // dataDir is an open data directory.
 type dataDir struct {
 	path     string
-	db       store.DB // in a dry run, that of a copy
+	db       store.DB // in a dry run, a copy of the store
 	identity store.Identity
 	marks    map[int]shard.Mark
 }
@@ -152,7 +152,7 @@ func openStore(dir string) (store.DB, store.Identity, error) {
 	return db, identity, err
 }
 
-// openSalvaged opens a copy, in to, of the store in from without its unreadable files.
+// openSalvaged copies the store at path from to path to, leaving out its unreadable files, and opens the copy.
 func openSalvaged(from, to string) (store.DB, error) {
 	if err := store.Salvage(from, to); err != nil {
 		return store.DB{}, err
@@ -183,7 +183,7 @@ func replayWAL(d dataDir) error {
 	return store.Replay(d.db, recovery)
 }
 
-// checkMarksFile returns an error if the store has corruption marks but their file is not among names.
+// checkMarksFile returns an error if the store should have a file of corruption marks, but names does not list it.
 func checkMarksFile(db store.DB, names []string) error {
 	hadMarks, err := store.GetLocal(db, store.MarksKey)
 	if err == nil && hadMarks != nil && !slices.Contains(names, store.MarksName) {
@@ -263,8 +263,8 @@ func reportSkipped(out io.Writer, shards []int, viewsKnown bool) {
 		"other node has\n", shards, reason)
 }
 
-// acceptStore allows a store that has not joined yet to replace its predecessor, even if that had the only copy of
-// some writes.
+// acceptStore allows a store that has not joined the cluster yet to replace the node's previous store, even if the
+// previous store had the only copy of some writes.
 func acceptStore(d dataDir, dryRun bool, out io.Writer) error {
 	id := d.identity
 	if dryRun {

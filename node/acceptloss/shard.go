@@ -84,8 +84,9 @@ func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged s
 }
 
 // readLeftover returns the readable part of shard s in source. If an earlier run was interrupted while replacing the
-// replica, it returns what that run saved at path instead. The mark shows such a run or, if the marks were lost, a
-// replica without history does. In any other case a file at path is from an earlier corruption.
+// replica, it returns what that run saved at path instead. Such a run is recognized by the shard's corruption mark or,
+// if the marks were lost, by a replica without an epoch history. In any other case, a file at path is left over from an
+// earlier corruption.
 func readLeftover(d dataDir, source store.DB, s int, path string) (store.Leftover, error) {
 	text, err := os.ReadFile(path)
 	saved := !errors.Is(err, fs.ErrNotExist)

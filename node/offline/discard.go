@@ -29,8 +29,8 @@ func (c Discard) Run() error {
 	return discard(c, os.Stdout)
 }
 
-// discard marks disputed replicas as corrupt and ends their dispute. It deletes nothing: the node drops a corrupt
-// replica only while the other one leads.
+// discard marks disputed replicas (those found to differ from the shard's other replica) as corrupt, which ends the
+// dispute. It deletes nothing: the node drops a corrupt replica only while the other replica is the leader.
 func discard(flags Discard, out io.Writer) error {
 	names, err := store.ListDir(flags.Data)
 	if err != nil {

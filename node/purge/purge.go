@@ -16,10 +16,10 @@ import (
 
 const (
 	pollInterval   = 100 * time.Millisecond
-	maxCompactions = 3                              // attempts to compact one shard
-	syncTimeout    = 30 * time.Second               // for replicas to be in sync
-	pruneTimeout   = shard.KeepLogFor + time.Minute // for the old segments of the WAL to be removed
-	scanTimeout    = 15 * time.Minute               // for scans to release replaced files
+	maxCompactions = 3                              // max attempts to compact one shard
+	syncTimeout    = 30 * time.Second               // max wait for replicas to be in sync
+	pruneTimeout   = shard.KeepLogFor + time.Minute // max wait for the old segments of the WAL to be removed
+	scanTimeout    = 15 * time.Minute               // max wait for scans to release replaced files
 )
 
 // purgeProgress is what a running purge reports: its next step, or its end.
@@ -30,8 +30,8 @@ type purgeProgress struct {
 	others []string // paths in the data directory that a purge does not cover
 }
 
-// purge removes from this node's files all data that was deleted or overwritten before began. It runs as a goroutine.
-// A failure on one replica does not stop the others from being purged.
+// purge removes from this node's files all data that was deleted or overwritten before the time began. It runs as a
+// goroutine. A failure on one replica does not stop the others from being purged.
 func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began time.Time,
 	progress chan<- purgeProgress) {
 	// A replica that is behind still has users that the cluster has deleted.
@@ -80,8 +80,8 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 	progress <- purgeProgress{ended: true, err: err, others: append(dirs, files...)}
 }
 
-// awaitCurrent waits until each replica has been seen serving: it then has all writes that were acknowledged before.
-// Corrupt ones are left to purgeShard.
+// awaitCurrent waits until each replica has been seen serving, which shows that it has all previously acknowledged
+// writes. It skips corrupt replicas, which purgeShard reports.
 func awaitCurrent(handles *bus.Replicas) error {
 	current := map[int]bool{}
 
@@ -189,8 +189,8 @@ func awaitPruned(dir string, last uint64) error {
 	}
 }
 
-// awaitReleased waits until the table files that compactions have replaced so far are gone. A scan keeps those that it
-// was opened on.
+// awaitReleased waits until the table files that compactions have replaced so far are deleted. An open scan keeps the
+// files that existed when it began.
 func awaitReleased(db store.DB) error {
 	waiting, err := store.StrayTables(db)
 

@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	reclaimInterval = time.Second      // between two checks of all replicas
-	reclaimRetry    = 30 * time.Second // after a replica's garbage could not be measured or compacted
+	reclaimInterval = time.Second      // time between two checks of all replicas
+	reclaimRetry    = 30 * time.Second // delay after a replica's garbage could not be measured or compacted
 )
 
 // reclaimState is what RunReclaim remembers about one replica.
 type reclaimState struct {
 	decision shard.Reclaiming
-	stamp    int64 // of the last snapshot whose request-id window has been erased
+	stamp    int64 // arrival time of the last snapshot whose request-id window has been erased
 	refilled bool  // the data that the snapshot replaced still needs a compaction
 	retryAt  int64 // ns on the node's clock
 }
@@ -31,7 +31,8 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 	started := proc.Clock()
 
 	for {
-		// Not a ticker: after a long compaction it would bring two checks so close that deletes seem to have paused.
+		// A ticker is unsuitable here. After a long compaction it would fire twice in quick succession, and the second check
+		// would wrongly conclude that deletes have paused.
 		time.Sleep(reclaimInterval)
 
 		for _, info := range bus.InspectReplicas(handles) {
@@ -113,7 +114,7 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 		return 0, nil
 	}
 
-	r.decision.Sampled = 0 // so that a failed attempt is decided again
+	r.decision.Sampled = 0 // if the attempt fails, the next check decides again whether to compact
 
 	before := store.TablesOf(db, s)
 	if err := store.CheckCompactionSpace(db, shard.CompactionRoom(garbage, before.Bytes)); err != nil {

@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	scheduleInterval = time.Second // between two checks of the schedule
+	scheduleInterval = time.Second // time between two checks of the schedule
 	purgeRecordAge   = time.Minute // uptime after which a store without a purge record gets one
 	maxPurgeIDs      = 256
 )
 
-// requestedPurge is a purge that was requested by an id.
+// requestedPurge is a purge that a client requested and identifies by an id.
 type requestedPurge struct {
 	id     string
 	round  int // number of the purge that serves the request, counted since start-up
@@ -74,7 +74,7 @@ func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 			}
 
 		case <-ticks.C:
-			// Without a record, a node that restarts often would never be due.
+			// Without a stored record, a purge would never become due on a node that restarts often.
 			if !recorded && node.Config.PurgeWithin > 0 && time.Since(started) >= purgeRecordAge {
 				recorded = store.PutLocal(storage.DB, store.PurgeKey, store.EncodePurge(record)) == nil
 			}

@@ -81,7 +81,7 @@ func Run(node *bus.Node, handles *bus.Replicas, saved map[int]store.Verdict) {
 	}
 }
 
-// logVerdicts logs disputes that have begun or ended.
+// logVerdicts logs when a shard's two replicas are found to differ (a dispute), and when a dispute ends.
 func logVerdicts(node *bus.Node, before, after map[int]store.Verdict) {
 	for s, v := range after {
 		switch {
@@ -137,7 +137,7 @@ func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, 
 	handles.ByShard[s].In <- []*replica.Event{report}
 }
 
-// inRound reports whether the round for which a scan was opened is still in progress.
+// inRound reports whether the round of comparison for which a scan was opened is still in progress.
 func inRound(all []bus.ReplicaInfo, s int, fx *replica.Effect) bool {
 	for i := range all {
 		if r := &all[i].State; r.Shard == s {

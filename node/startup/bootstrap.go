@@ -37,8 +37,8 @@ func bootstrap(wiring *bus.Wiring, log store.Log) ([]views.SavedEntry, store.Log
 }
 
 // awaitBootstrap waits until the latest handshakes of the other nodes show that the cluster is bootstrapped (rules R13
-// and R14). If this store is a founder, it stores and returns Raft's founding entries. Otherwise it returns none, and
-// the store joins later.
+// and R14). If this store is a founder (one of the cluster's initial members), it saves and returns the initial entries
+// of the Raft log. Otherwise it returns no entries, and the store joins later.
 func awaitBootstrap(wiring *bus.Wiring, log store.Log, handshakes <-chan peerHandshake) (
 	[]views.SavedEntry, store.Log, error) {
 	layout := wiring.Layout

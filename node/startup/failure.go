@@ -45,7 +45,7 @@ func ReplaceUnusableStore(node *bus.Node, cause error, stop <-chan os.Signal) er
 	}
 
 	node.Log.Error("the store cannot be used; it is set aside, and a new one begins", "reason", cause, "aside", aside)
-	if strings.Contains(cause.Error(), store.ErrStaleStore.Error()) { // read from a file, so errors.Is cannot match
+	if strings.Contains(cause.Error(), store.ErrStaleStore.Error()) { // saved as text, so errors.Is cannot match
 		node.Log.Warn("if all data directories were restored from copies, stop all nodes and run node recover")
 	}
 

@@ -10,7 +10,7 @@ import (
 
 // Loaded is the state that the loops start from.
 type Loaded struct {
-	Wiring      *bus.Wiring // with the view service; not yet used by any connection
+	Wiring      *bus.Wiring // includes the view service; not yet used by any connection
 	Replicas    []Replica   // by shard
 	Log         store.Log
 	Segments    []bus.Segment            // WAL segments written before this start
@@ -18,7 +18,8 @@ type Loaded struct {
 }
 
 // Load waits until the cluster is bootstrapped, and loads the views and the replicas. The node must already accept
-// connections, because the other nodes need its handshake. Those connections use early, so Load returns a copy of it.
+// connections, because the other nodes need its handshake. Those connections are using the wiring passed as early, so
+// Load returns a copy instead of modifying it.
 func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	raft := recovered.raft
 	log := recovered.log

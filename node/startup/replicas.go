@@ -22,7 +22,7 @@ type Replica struct {
 }
 
 // LoadReplicas reads the metadata of the given shards, and returns it indexed by shard. It wipes a replica that has
-// data but no position, which is what an interrupted snapshot leaves.
+// data but no log position, which is what an interrupted snapshot leaves.
 func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, store.Log, error) {
 	replicas := make([]Replica, wiring.Layout.Shards)
 	now := proc.Clock()
@@ -77,7 +77,7 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 			r.History = append(r.History,
 				shard.Position{Epoch: binary.BigEndian.Uint64(key[2:]), LSN: binary.BigEndian.Uint64(value)})
 
-		case name == store.MetaWindow: // came with a snapshot, and may have expired
+		case name == store.MetaWindow: // this window came with a snapshot, and may have expired
 			entries, stamp, err := store.ReadWindow(value)
 			if err != nil {
 				malformed = append(malformed, err)

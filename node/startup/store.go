@@ -46,7 +46,7 @@ func readDataDir(dir string, log *slog.Logger) (names []string, marks map[int]sh
 	return names, marks, err
 }
 
-// checkUsable returns store.ErrUnreadable if an earlier process has given the store up.
+// checkUsable returns store.ErrUnreadable if an earlier process has recorded that the store is unusable.
 func checkUsable(dir string, names []string) error {
 	if slices.Contains(names, store.UnfinishedAside) {
 		return fmt.Errorf("%w: setting the store aside was interrupted", store.ErrUnreadable)
@@ -109,7 +109,7 @@ func claimStore(wiring *bus.Wiring, shards []int) error {
 	return err
 }
 
-// recordStart waits for the previous process's leases to expire, and then numbers this start.
+// recordStart waits for the previous process's leases to expire, and then gives this process its start number.
 func recordStart(wiring *bus.Wiring) error {
 	err := awaitPreviousGrace(&wiring.Node, wiring.DB)
 	if err != nil {
@@ -128,8 +128,8 @@ func asUnusable(err error) error {
 	return err
 }
 
-// reconcileMarks sets and saves wiring.Marks: those marks that still apply, plus one for each shard with an unreadable
-// table file. Compactions run only if none remains. names are the files found in the data directory.
+// reconcileMarks sets wiring.Marks to the corruption marks that still apply, plus one for each shard with an unreadable
+// table file, and saves them. Compactions run only if no mark remains. names lists the files in the data directory.
 func reconcileMarks(wiring *bus.Wiring, names []string, marks map[int]shard.Mark, mode openMode) (err error) {
 	var unreadable map[int]string
 	if mode.lenient {

@@ -62,7 +62,7 @@ func replayWAL(wiring *bus.Wiring, recovery wal.Recovery) error {
 	return store.Replay(wiring.DB, recovery)
 }
 
-// beginWAL opens the WAL for writing after the replayed segments, and returns those for pruning.
+// beginWAL opens the WAL for writing after the replayed segments, and returns those segments for later pruning.
 func beginWAL(wiring *bus.Wiring, recovery wal.Recovery, shards []int) (store.Log, []bus.Segment, error) {
 	log, err := store.BeginLog(wiring.DB, recovery, wiring.Start.Number, shards)
 	if err != nil {

@@ -30,8 +30,8 @@ func QueryDisk(storage *bus.Storage) Disk {
 	return Disk{DiskStateNames[(<-reply).State], free, size}
 }
 
-// DiskHang returns why the node is not ready if a write hangs, and "" otherwise. It covers a node that has not
-// suspended its leases because its neighbours' disks are no faster.
+// DiskHang returns why the node is not ready if a disk write hangs, and "" otherwise. This check matters when the
+// neighbours' disks are no faster, because the node then does not suspend its leases.
 func DiskHang(storage *bus.Storage) string {
 	reply := make(chan bus.DiskStats, 1)
 	storage.DiskStats <- reply

@@ -63,7 +63,8 @@ func Node(node *bus.Node, storage *bus.Storage, peers *bus.Peers, replicas []Rep
 // readinessInterval is the time between polls of the readiness checks.
 const readinessInterval = 500 * time.Millisecond
 
-// RunReadiness polls the readiness checks and publishes the result for pongs. It logs a change once two polls agree.
+// RunReadiness polls the readiness checks and publishes the result, which the node reports in pong frames. It logs a
+// change once two consecutive polls agree.
 func RunReadiness(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, peers *bus.Peers) {
 	var logged, previous string // the failing checks as last logged, and at the previous poll
 	ticks := time.NewTicker(readinessInterval)

@@ -94,8 +94,8 @@ type Repair struct {
 	Shard       int     `json:"shard"`
 	Backup      string  `json:"backup"`
 	Snapshot    bool    `json:"snapshot"` // a snapshot is sent, because the WAL does not go back far enough
-	Done        uint64  `json:"done"`     // writes
-	Remaining   uint64  `json:"toGo"`     // writes
+	Done        uint64  `json:"done"`     // number of writes already repaired
+	Remaining   uint64  `json:"toGo"`     // number of writes still to be sent
 	Rate        float64 `json:"perSecond"`
 	SecondsLeft float64 `json:"secondsLeft"`
 }

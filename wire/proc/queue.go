@@ -14,7 +14,7 @@ const (
 // line is a queued log line.
 type line struct {
 	Text    []byte
-	Reports uint64 // for a warning about dropped lines, their number; otherwise 0
+	Reports uint64 // the number of dropped lines that this line warns about; 0 for an ordinary line
 }
 
 // queue holds the log lines that are waiting to be written.

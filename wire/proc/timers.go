@@ -46,6 +46,6 @@ func CoarseTimers() {
 		_ = syscall.Exec(program, os.Args, os.Environ())
 	}
 
-	// Exec failed, but it has reset the open file limit that Go raised at start-up.
+	// Exec failed, but the attempt has reset the limit on open files that Go raised at start-up.
 	_ = unix.Setrlimit(unix.RLIMIT_NOFILE, &fileLimit)
 }
