@@ -13,7 +13,7 @@ import (
 type Peer struct {
 	socket      syscall.RawConn
 	RespondedAt int64 // when its last response was written
-	RejectedAt  int64 // likewise, if that was a rejection; else 0
+	RejectedAt  int64 // when its last response was written, if that was a rejection; otherwise 0
 }
 
 // peerAddr is the local address of a client's connection. It carries the connection's state, because an address is all

@@ -1,6 +1,6 @@
 // Package admission decides when a request may start, and rejects those that cannot meet their deadline.
 //
-// # More than can be served
+// # Handling overload
 //
 // A request for users passes two queues. At the intake (intake.go) it waits until replies from nodes, dials, health
 // checks and admitted requests have had the CPU. At the gate (gate.go) it waits for a slot in its lane; package

@@ -30,18 +30,19 @@ var (
 // Config holds the settings that bound admission.
 type Config struct {
 	Nodes          int
-	MaxRequests    int // 0 for a default by the number of CPUs
+	MaxRequests    int // 0 selects a default based on the number of CPUs
 	MaxConnections int
 	Deadline       time.Duration
 }
 
 // Gate admits or rejects all work before it starts.
 type Gate struct {
-	State   chan admit.Gate // one slot, which is taken to change what is in flight and what waits
+	State   chan admit.Gate // one-slot channel used as a lock: receive the state, change it, and send it back
 	metrics gateMetrics
 }
 
-// NewGate returns an idle gate and registers its metrics. Held requests leave some connections to others.
+// NewGate returns an idle gate and registers its metrics. It limits the requests whose rejection is delayed (see Hold),
+// so that they cannot occupy every connection.
 func NewGate(c Config, m metrics.Metrics) *Gate {
 	g := &Gate{State: make(chan admit.Gate, 1), metrics: newGateMetrics(m)}
 	g.State <- admit.New(admit.Limits{

@@ -14,21 +14,21 @@ import (
 const (
 	intakeRound = 64 // new requests that may proceed before everything else that is ready has had its turn
 
-	// IntakeThreshold is the number of goroutines (about one per connection) at which the intake becomes worth its
-	// cost. Fewer cannot delay a link for long.
+	// IntakeThreshold is the number of goroutines (about one per connection) at which the intake becomes worth its cost.
+	// Fewer goroutines cannot delay a connection to a node for long.
 	IntakeThreshold = 512
 
-	// noticeable is a delay that must count against a request's deadline. Shorter ones fit between the default deadline
-	// and the 250 ms that clients are promised.
+	// noticeable is the shortest delay that must count against a request's deadline. Shorter delays fit in the margin
+	// between the default deadline and the 250 ms that clients are promised.
 	noticeable = 8 * time.Millisecond
 )
 
-// Intake gives new requests the lowest priority, which goroutines do not have. Without it thousands of them fill the
-// runtime's queue, and links, admitted requests and health checks wait behind them.
+// Intake gives new requests the lowest priority, since Go has no goroutine priorities. Without it, thousands of new
+// requests fill the run queue, and connections to nodes, admitted requests and health checks wait behind them.
 //
-// A new request needs a token. The first token of each round makes its taker write to a pipe, and the next round is
-// issued when the runtime reports that pipe readable. It polls when nothing else can run, or else every 10 ms, and it
-// reports sockets that became ready earlier first.
+// A new request needs a token, and tokens are issued in rounds. The request that takes the first token of a round
+// writes to a pipe, and the next round is issued when the runtime reports that pipe readable. The runtime polls when
+// nothing else can run, or else every 10 ms, and reports descriptors in the order in which they became ready.
 type Intake struct {
 	tokens chan intakeToken
 	signal *os.File
@@ -36,7 +36,7 @@ type Intake struct {
 }
 
 type intakeToken struct {
-	first  bool  // of its round
+	first  bool  // whether this is the first token of its round
 	lagged int64 // when the runtime last took noticeably long to report the pipe, in ns on the boot-time clock
 }
 

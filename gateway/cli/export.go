@@ -81,7 +81,7 @@ func (flags exportFlags) Run(std streams) error {
 
 // exportUsers writes the users after a checkpoint, page by page. It returns the last checkpoint that has a next page.
 func exportUsers(gateway client.Client, asCSV bool, at checkpoint, std streams) (checkpoint, error) {
-	// A context cannot interrupt a blocked write, so with such an output signals keep their default action.
+	// A context cannot interrupt a blocked write, so if the output can block, signals keep their default action.
 	ctx := context.Background()
 	if !mayBlock(std.out) {
 		var cancel context.CancelFunc

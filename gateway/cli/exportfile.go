@@ -19,7 +19,7 @@ const partSuffix = ".part"
 type checkpoint struct {
 	users  int
 	bytes  int64
-	crc    uint32 // of these bytes
+	crc    uint32 // checksum of the bytes written so far
 	cursor string // of the next page
 }
 

@@ -26,7 +26,7 @@ const (
 type importLine struct {
 	fileUser
 	op           string
-	maybeCreated bool   // by an earlier attempt or an earlier import
+	maybeCreated bool   // an earlier attempt or an earlier import may have created the user
 	status       int    // the final HTTP status; 0 while pending
 	reason       string // why it was rejected
 }
@@ -146,7 +146,7 @@ func withID(user fileUser) (fileUser, string) {
 		return user, string(id)
 	}
 
-	// An Idempotency-Key cannot contain a space, so none yields the same id.
+	// An Idempotency-Key cannot contain a space, so no client's key yields the same id.
 	seed := fmt.Appendf(nil, "%d %s", user.line, user.text)
 	id := uuid.NewHash(sha256.New(), api.IDNamespace, seed, 8).String()
 

@@ -90,8 +90,8 @@ func awaitPurge(gateway client.Client, flags purgeFlags, log io.Writer) (api.Clu
 	}
 }
 
-// mergePurge returns the latest reports, and logs the steps that are new. A node that was purged stays so, even if it
-// has stopped or forgotten the id since.
+// mergePurge returns the latest reports, and logs the steps that are new. A node that has finished the purge still
+// counts as purged, even if it has since stopped or forgotten the purge's id.
 func mergePurge(known, latest api.ClusterPurge, log io.Writer) api.ClusterPurge {
 	for i, now := range latest.Nodes {
 		before := api.NodePurge{}

@@ -58,8 +58,8 @@ func serveClient(f front, conn net.Conn) {
 		}
 	}
 
-	// As in net/http, the first request begins with one byte within readTimeout, and each later one with four bytes
-	// within idleTimeout.
+	// As in net/http, wait up to readTimeout for one byte of the first request, and up to idleTimeout for four bytes of
+	// each later request.
 	state := clientNew
 	timeout := readTimeout
 	minBytes := 1

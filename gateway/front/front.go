@@ -18,7 +18,7 @@ const (
 
 	deadlineSlack     = time.Second     // a read deadline is renewed at most this often, and may fire this much late
 	acceptsPerYield   = 64              // connections accepted before other goroutines get a turn
-	firstRequestGrace = time.Second / 2 // at shutdown, for a new connection's first request to begin
+	firstRequestGrace = time.Second / 2 // at shutdown, how long to wait for a new connection's first request
 )
 
 // front is the state shared by all connections until they are handed off to net/http.
@@ -87,7 +87,7 @@ func acceptClients(f front, listener net.Listener, closed chan<- struct{}) {
 	defer close(closed)
 
 	for n := 1; ; n++ {
-		if n%acceptsPerYield == 0 { // thousands of new goroutines would otherwise queue up in front of the links
+		if n%acceptsPerYield == 0 { // otherwise thousands of new goroutines would delay the connections to nodes
 			runtime.Gosched()
 		}
 
@@ -144,7 +144,7 @@ func limitWait(conn net.Conn, state clientState) {
 	}
 }
 
-// signaled reports whether a channel that is only ever closed has been.
+// signaled reports whether a channel has been closed. Nothing may ever be sent on the channel.
 func signaled(signal <-chan struct{}) bool {
 	select {
 	case <-signal:

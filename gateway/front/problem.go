@@ -19,7 +19,7 @@ import (
 )
 
 // builtinHeaders follow the status line, in the same write, when net/http responds without calling a handler. No
-// handler writes these headers. Only the response to an unknown Expect differs.
+// handler writes these headers. Only net/http's response to an unknown Expect header uses different ones.
 const builtinHeaders = "\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n"
 
 // parseBuiltinResponse reports whether b is one of net/http's own error responses, and returns its status and a

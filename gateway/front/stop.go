@@ -66,7 +66,7 @@ func countOpen(changes <-chan int, queries <-chan chan<- int) {
 }
 
 // closeWhenDraining ends each connection after its next response once the gateway drains. That is the only safe way to
-// end a connection: closing an idle one can cross a request, which its sender cannot know to have been ignored.
+// end a connection: closing an idle one can race with a new request, whose sender cannot tell that it was ignored.
 func closeWhenDraining(draining <-chan struct{}, handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if signaled(draining) {
@@ -92,7 +92,7 @@ func Shutdown(s Server) bool {
 		return false
 	}
 
-	// Shutdown drops a request whose head net/http has not read yet, so it is left to end only HTTP/2 connections.
+	// net/http's Shutdown drops a request whose head it has not read yet, so use it only to end HTTP/2 connections.
 	for open := make(chan int, 1); ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
 		s.server.SetKeepAlivesEnabled(false) // also closes the connections that have become idle
 		s.openQueries <- open
@@ -104,8 +104,8 @@ func Shutdown(s Server) bool {
 	return false
 }
 
-// Drain fails readiness and keeps serving for --drain, so that load balancers can move away. Ctrl-C skips the wait, and
-// a second signal ends it.
+// Drain makes the readiness check fail and keeps serving for --drain, so that load balancers can move traffic away.
+// Ctrl-C skips the wait, and a second signal ends it.
 func Drain(draining chan<- struct{}, period time.Duration, first os.Signal, signals <-chan os.Signal) {
 	close(draining)
 	if first != syscall.SIGTERM {

@@ -42,7 +42,7 @@ func admitted(h handler) handler {
 		defer admission.Leave(service.Gate, &c.pass)
 		resp := h(service, c)
 
-		// Remember a rejection, so that an immediate retry on this connection counts as impatient.
+		// Remember a rejection, to detect a client that retries on this connection without waiting.
 		remember := c.pass.Verdict > admit.Wait
 		if c.pass.Verdict == admit.Hold {
 			hasRoom := admission.Hold(service.Gate)

@@ -19,7 +19,7 @@ import (
 const (
 	maxSmallResponse = 256 << 10
 	writeChunkBytes  = 64 << 10
-	writeGracePeriod = time.Second // that a client gets on top of the time that --slow-kb allows
+	writeGracePeriod = time.Second // extra time for a client to read, beyond what --slow-kb allows
 )
 
 // reservation is a message to runBudgets. It is sent twice: first to request buffer space, then with release set,

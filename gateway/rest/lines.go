@@ -13,9 +13,9 @@ import (
 	"tandem/wire"
 )
 
-// The lines of a shard are sent in waves. Admission is first come, first served, so the cost of a wave is limited to
-// let other batches take turns. A line costs 1, plus 1 for every bytesPerCost bytes, because its size is what delays
-// others.
+// The lines of a shard are sent in groups called waves. Admission is first come, first served, so the cost of a wave is
+// limited to let other batches take turns. A line costs 1, plus 1 for every bytesPerCost bytes, because its size is
+// what delays others.
 const (
 	maxWaveCost  = 32
 	bytesPerCost = 512
@@ -33,7 +33,7 @@ type batchLine struct {
 
 	kind       writeKind // kind.op is 0 for a get
 	user       wire.Record
-	fields     uint8 // that an update changes
+	fields     uint8 // the fields that an update changes
 	shard      int
 	conditions api.Preconditions
 

@@ -85,7 +85,7 @@ func listUsers(service *Service, c *call) response {
 			continue
 		}
 
-		// An empty page would end a walk early. If its shards were emptied after the count, skip them.
+		// An empty page would end paging by cursor early. If its shards were emptied after the count, skip them.
 		more := nextShard < service.Router.Layout.Shards
 		if query.Walk && len(users) == 0 && more {
 			firstShard = nextShard

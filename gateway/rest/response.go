@@ -25,7 +25,7 @@ type response struct {
 	status int
 	body   []byte
 
-	// For a problem. Its body is encoded from these when it is needed.
+	// Set for an error response, whose body is encoded from these fields when it is needed.
 	detail string
 	fields []api.FieldError
 

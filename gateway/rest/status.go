@@ -39,7 +39,7 @@ func eventsHandler(service *Service) http.HandlerFunc {
 			return
 		}
 
-		// When the server's read timeout expires, it would take the client for gone and cancel the request.
+		// If the read timeout expired, the server would assume that the client is gone and cancel the request.
 		controller := http.NewResponseController(w)
 		_ = controller.SetReadDeadline(time.Time{})
 

@@ -62,7 +62,8 @@ func sendAttempt(router *Router, w *Wave, i int, a attempt) {
 	}
 }
 
-// currentSide returns the side of the current attempt or, during a pause, of the next one.
+// currentSide returns the side of the current attempt or, during a pause, of the next one. Side 0 is the replica that
+// was the leader when the operation began, and side 1 is the other.
 func currentSide(op *Operation) int {
 	if op.retry.node == op.nodes[0] {
 		return 0
@@ -73,8 +74,8 @@ func currentSide(op *Operation) int {
 // acceptReply reports whether a reply finishes its operation. Any outcome does, except a negative one for a write while
 // another attempt may still execute that write afterwards (rule R20).
 //
-// It also returns the attempts that remain open. The reply's own attempt does if its connection broke or a node lost
-// its response.
+// It also returns the attempts that remain open, which a node may have started or may still start. The attempt that
+// this reply belongs to remains open if its connection broke or a node lost its response.
 func acceptReply(open []attempt, got reply, write bool) (stillOpen []attempt, accepted bool) {
 	isOutcome := got.err == nil && got.message != nil && got.message.Kind == wire.Outcome
 	accepted = isOutcome

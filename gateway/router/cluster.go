@@ -27,7 +27,7 @@ type clusterReport struct {
 }
 
 // updateCluster chooses the cluster to serve from the incarnations that the nodes have reported, and publishes the
-// result. late says whether majorityTimeout has passed. If the choice changes, it nudges all links.
+// result. late says whether majorityTimeout has passed. If the choice changes, it wakes all links (see nudge).
 func updateCluster(router *Router, reported [][16]byte, late bool) {
 	old := router.Views.Load()
 	set := *old

@@ -51,8 +51,8 @@ func runLink(router *Router, node int, link *Link) {
 		s, err := connect(router, node, link, down.err, omitIncarnation)
 		mismatch = recordMismatch(router, member.Name, mismatch, err)
 
-		// A node of another incarnation rejects the handshake without naming its own, which the gateway needs to choose
-		// a cluster. So every second handshake with such a node omits ours.
+		// A node of another incarnation rejects the handshake without naming its own incarnation, which the gateway needs to
+		// choose a cluster. So every second handshake with such a node omits the gateway's incarnation.
 		omitIncarnation = mismatch == shard.OtherIncarnation && !omitIncarnation
 
 		var lifetime time.Duration

@@ -10,8 +10,8 @@ import (
 	"tandem/wire/proc"
 )
 
-// PlanPage returns the frames that read one page of a list from the nodes that produced the counts. A walk starts at
-// shard first. next is the first non-empty shard after the page, or l.Shards.
+// PlanPage returns the frames that read one page of a list from the nodes that produced the counts. Paging by cursor
+// starts at shard first. next is the first non-empty shard after the page, or l.Shards.
 func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames []NodeFrame, next int) {
 	var segments []shard.Segment
 	var after []byte
@@ -31,7 +31,7 @@ func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames
 	remaining := q.Limit
 	for i, segment := range segments {
 		// Request a full page from each shard, so that users inserted since the count do not make the list skip others.
-		// Only the last shard of a page by offset is limited to what the earlier ones leave.
+		// When paging by offset, only the last shard is limited to the room that earlier shards leave in the page.
 		m := &wire.Message{Kind: wire.List, Shard: uint64(segment.Shard), Offset: segment.Offset, Limit: q.Limit}
 		if !q.Walk && i == len(segments)-1 {
 			m.Limit = remaining

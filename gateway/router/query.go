@@ -98,8 +98,9 @@ func NewExclusions(l shard.Layout) Exclusions {
 // Exclude records that a frame failed with err. A node that did not respond is excluded entirely, and one that rejected
 // the frame only for the frame's shards.
 //
-// The first time that a node rejects several shards at once, it is only split. It may still serve the shards that it
-// leads but not those that it backs up, or those that it shares with one neighbor but not with the other.
+// The first time that a node rejects several shards at once, it is not excluded but marked as split, so that it is
+// queried for smaller groups of shards. It may still serve the shards that it leads but not those that it backs up, or
+// those that it shares with one neighbor but not with the other.
 func Exclude(excluded Exclusions, f NodeFrame, err error) {
 	persistent := errors.Is(err, errPersistent)
 	shards := f.message.Set

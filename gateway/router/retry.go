@@ -19,7 +19,7 @@ const (
 	notLeader   failure = "not_leader"  // the node does not lead the shard
 	notHere     failure = "not_here"    // the node has no replica of the shard
 	unavailable failure = "unavailable" // the node cannot serve the shard at the moment
-	stuck       failure = "stuck"       // it has been unable to for so long that a retry is pointless
+	stuck       failure = "stuck"       // the node has been unable to serve it for so long that a retry is pointless
 	overdue     failure = "overdue"     // the node could not start the attempt in time
 	busy        failure = "busy"        // the node is overloaded
 	diskError   failure = "disk"        // the node's disk failed

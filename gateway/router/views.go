@@ -71,7 +71,7 @@ func mergeReports(router *Router) {
 	majorityTimer := time.NewTimer(majorityTimeout)
 	late := false
 
-	// Shards are handed back one by one, so collect changes for a while and log similar ones in one line.
+	// Shards return to a recovered node one by one, so collect changes briefly and log similar ones in one line.
 	var unlogged []ViewChange
 	var logDue <-chan time.Time // nil while unlogged is empty
 	var lastWarning time.Time
@@ -124,7 +124,7 @@ func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
 	}
 
 	var changes []ViewChange
-	if old.Heard { // what the first report brings happened before this gateway was watching
+	if old.Heard { // the changes in the first report happened before this gateway was watching
 		now := time.Now()
 		for _, s := range changed {
 			change := shard.ChangeOf(router.Layout, s, old.Views[s], views[s])

@@ -114,7 +114,7 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 				failed = recordTimeout(op, router.Members[op.retry.node].Name, now, deadline)
 			}
 
-			// Plan the next attempt. Without retry budget, give a slow or busy node more time. This does not delay
+			// Plan the next attempt. If the retry budget is empty, give a slow or busy node more time. This does not delay
 			// failover, because the connection to a dead node breaks.
 			if failed == timedOut && now < deadline && !admission.AllowRetry(router.gate) {
 				failed = none

@@ -51,8 +51,8 @@ var mismatchActions = []struct {
 	{shard.OtherStore, replacedAdvice},
 }
 
-// isMajorityLost reports whether so many nodes have a store that is not a cluster member that the others can never
-// elect a Raft leader, and so can never let them join.
+// isMajorityLost reports whether too few nodes have a store that belongs to the cluster to elect a Raft leader. Without
+// a leader, the remaining nodes can never join.
 func isMajorityLost(nodes []api.NodeOverview) bool {
 	nonMembers := 0
 	for _, n := range nodes {

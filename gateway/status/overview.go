@@ -97,8 +97,9 @@ func describeNodes(members []proc.Member, links []api.NodeHealth, reports []node
 	return nodes
 }
 
-// clusterOneReplica returns the one-replica time from the node that has observed the cluster the longest, or nil if no
-// node reports it. All nodes measure the same time, so a sum would count it several times.
+// clusterOneReplica returns how long shards have run on a single replica, according to the node that has observed the
+// cluster the longest, or nil if no node reports it. All nodes measure the same time, so a sum would count it several
+// times.
 func clusterOneReplica(nodes []api.NodeOverview) *api.OneReplicaOverview {
 	var longest *api.OneReplicaOverview
 	for _, n := range nodes {
@@ -192,8 +193,8 @@ func addRepairProgress(n *api.NodeOverview, shards []api.ShardOverview, reports 
 	n.Repair.Done = done / max(replicas, 1)
 }
 
-// markMoving marks the shards that have been unserved so briefly that they may just be changing leaders. It returns
-// since when each unserved shard has been unserved; previous is its result for the previous overview.
+// markMoving marks the shards that have been unserved so briefly that they may just be changing leaders. It returns the
+// time at which each unserved shard became unserved; previous is its result for the previous overview.
 func markMoving(o *api.Overview, previous map[int]time.Time) map[int]time.Time {
 	unservedSince := map[int]time.Time{}
 	for i := range o.Shards {
