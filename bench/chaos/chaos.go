@@ -89,7 +89,7 @@ func checkRate(rate float64) error {
 	return fmt.Errorf("%w: --rate: expected a number up to %.0f, found %v", limits.ErrSettings, limits.MaxRate, rate)
 }
 
-// chaosVerdict returns the verdict of a run that was to inject the planned number of faults.
+// chaosVerdict returns the verdict of a run. planned is the number of faults that the run should have injected.
 func chaosVerdict(r chaosReport, strict bool, planned int) verdict.Verdict {
 	switch {
 	case len(r.Wrong) > 0:

@@ -21,7 +21,8 @@ type diskFaultCost struct {
 	Failed     int           `json:"wrong"`
 	MaxResync  time.Duration `json:"whole"` // longest time until all shards were in sync
 
-	// Skipped trials left the data alone, because the node held a shard's only intact replica. They are not in Tried.
+	// Skipped counts the trials that did not touch the data, because the node held a shard's only intact replica. They are
+	// not included in Tried.
 	Skipped int `json:"spared,omitempty"`
 }
 

@@ -9,7 +9,8 @@ import (
 	"tandem/bench/report"
 )
 
-// maxOneReplicaPercent is the largest share of the time under noise that may be spent on one replica.
+// maxOneReplicaPercent limits how long some shard may lack an in-sync backup, as a percentage of the time during which
+// noisy trials slow the disks down.
 const maxOneReplicaPercent = 5.0
 
 // addNoisy adds the noisy trials of a round to a report.
@@ -31,7 +32,8 @@ func addNoisy(r chaosReport, faults []report.Fault) chaosReport {
 	return r
 }
 
-// lateUnderNoise counts the late or failed requests of noisy trials. When all disks are slow, they are allowed.
+// lateUnderNoise counts the late or failed requests of noisy trials. These are allowed, because a noisy trial slows all
+// disks down.
 func lateUnderNoise(r chaosReport) int {
 	return r.Kinds[fault.KindNoisy].OverBudget + r.Kinds[fault.KindNoisyStall].OverBudget
 }

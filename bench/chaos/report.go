@@ -43,7 +43,7 @@ type chaosReport struct {
 	Trials        []diskTrial              `json:"diskTrials,omitempty"`
 
 	Replication *load.Replication  `json:"replication,omitempty"` // of all rounds, faults included
-	UnderNoise  *load.Replication  `json:"underNoise,omitempty"`  // of the noisy trials, before their kills
+	UnderNoise  *load.Replication  `json:"underNoise,omitempty"`  // measured during the noisy trials, before each kill
 	Noisy       []load.NoisyResult `json:"noisyTrials,omitempty"`
 
 	uncreated int // users of the rounds' load phases that could not be created
@@ -100,8 +100,8 @@ func addRound(r chaosReport, round report.Report) chaosReport {
 	return r
 }
 
-// addFaults adds the effects of a round's faults to a report. Everything until the next fault, including the steps that
-// heal it, is attributed to a fault.
+// addFaults adds the effects of a round's faults to a report. Each fault is charged with everything that happens until
+// the next one, including the steps that heal it.
 func addFaults(r chaosReport, round report.Report, stalls []load.Stall) chaosReport {
 	for i, f := range round.Faults {
 		if f.Heal {

@@ -25,7 +25,7 @@ type roundResult struct {
 	outcome load.Outcome
 	report  report.Report
 	wrong   []string // failed checks besides those in report
-	stopped bool     // by a signal, or because this machine ran short of resources
+	stopped bool     // ended early by a signal, or because this machine ran short of resources
 }
 
 // runTrials runs trials in rounds against a cluster whose processes are connected through proxies. It returns an error
@@ -115,8 +115,8 @@ func addStartFailure(total chaosReport, err error) (chaosReport, error) {
 	return total, nil
 }
 
-// nextRound returns the first trials, up to one marked EndRound or else at most size. A trial that hits a shard's only
-// replica gets a round to itself.
+// nextRound returns the trials of the next round: those up to the first one marked EndRound, or else at most size
+// trials. A trial that hits a shard's only replica gets a round to itself.
 func nextRound(trials []fault.Trial, size int) []fault.Trial {
 	if last := slices.IndexFunc(trials, func(t fault.Trial) bool { return t.EndRound }); last >= 0 {
 		return trials[:last+1]

@@ -78,7 +78,7 @@ func (c UpgradeCommand) Run(notice shutdown.Notice) error {
 		return err
 	}
 
-	// A mixed cluster that rejects all writes has perfect histories.
+	// A mixed-version cluster that rejects every write would pass the history check, so failed creates are checked too.
 	if total.uncreated > 0 && !total.Stopped && len(total.Shortages) == 0 {
 		total.Wrong = append(total.Wrong, fmt.Sprintf("%d users could not be created within %v", total.uncreated, c.Settle))
 	}

@@ -15,8 +15,8 @@ var errAllExited = errors.New("all processes of the cluster have exited")
 // StopGrace is how long a process may take to stop before it is killed.
 const StopGrace = 15 * time.Second
 
-// Start launches the nodes of a settled plan, then its gateway. It returns when all of them are ready or Plan.Early is
-// closed. Even on an error it returns the processes that it launched, which the caller must stop.
+// Start launches the nodes of a plan that Settle has completed, then its gateway. It returns when all of them are ready
+// or Plan.Early is closed. Even on an error it returns the processes that it launched, which the caller must stop.
 func Start(p Plan) ([]Process, error) {
 	if old := Running(p.Dir); len(old) > 0 {
 		return nil, fmt.Errorf("%w: %s from an earlier start is still running (stop it with bin/bench stop --dir %s)",

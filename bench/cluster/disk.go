@@ -22,7 +22,7 @@ type Site struct {
 type Note struct {
 	Text   string
 	Flip   Flipped
-	Hits   uint64 // calls that a rule affected
+	Hits   uint64 // number of system calls that the disk rule affected
 	Spared string // if not empty, the step was skipped to protect the only copy of a shard, as this text explains
 	Err    error
 }
@@ -36,7 +36,8 @@ const (
 	startAttempts = 3                // for a process that exits while starting, as under a supervisor
 )
 
-// diskStepHandlers holds the handler for each kind of step that is specific to disk trials, or differs in them.
+// diskStepHandlers holds the handlers for the kinds of step that only disk trials use, or that behave differently in
+// disk trials.
 var diskStepHandlers = map[string]func(Site, Step) Note{
 	FaultFlip:     flipBit,
 	FaultCopy:     copyData,
@@ -136,7 +137,7 @@ func awaitHit(at Site, s Step) Note {
 // scrub makes a node read all users of all its shards. The node logs any corruption that it finds.
 func scrub(at Site, s Step) Note {
 	addr := at.Plan.Addrs[slices.Index(at.Plan.Names, s.Node)]
-	replicas, _ := textport.QueryJSON[[]replicaStatus](addr, "SHARDS") // a node that cannot list them reads nothing
+	replicas, _ := textport.QueryJSON[[]replicaStatus](addr, "SHARDS") // if this fails, no shard is read
 
 	var failures []string
 	for _, r := range replicas {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A noisy neighbour writes and syncs a file of noiseMiB, pauses, and starts again.
+// WriteNoise imitates another program on the same disk: it writes and syncs a file of noiseMiB, pauses, and repeats.
 const (
 	noiseMiB   = 200
 	noisePause = time.Second
@@ -58,8 +58,8 @@ func writeSynced(path string) error {
 	return file.Sync()
 }
 
-// StallDisks repeatedly hangs the syncs of all nodes at the same time, until stop is closed. The nodes must run under
-// the shim. The lengths of the stalls are a function of the seed.
+// StallDisks repeatedly hangs the syncs of all nodes at the same time, until stop is closed. The nodes must have loaded
+// the fault injection library (see Shims). The seed determines the lengths of the stalls.
 func StallDisks(p Plan, seed uint64, stop <-chan struct{}) error {
 	random := rand.New(rand.NewPCG(seed, 0))
 

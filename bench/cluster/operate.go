@@ -30,7 +30,7 @@ func PerformBy(orders chan<- Order) Perform {
 func operate(p Plan, processes []Process, links []link, orders <-chan Order, done chan<- []Process) {
 	names := processNames(p)
 	commands := Commands(p)
-	stopped := make([]bool, len(names)) // by an order
+	stopped := make([]bool, len(names)) // true for a process that an order has stopped
 	var cuts []Step
 
 	for o := range orders {
@@ -110,7 +110,7 @@ func relaunch(dir string, old Process, argv []string, s Step) (Process, error) {
 	return old, fmt.Errorf("%w: %s is already running", ErrFault, s.Node)
 }
 
-// unexpectedExit returns an error if a process has exited that no order stopped.
+// unexpectedExit returns an error if a process has exited although no order stopped it.
 func unexpectedExit(processes []Process, stopped []bool) error {
 	for i, p := range processes {
 		if hasExited(p) && !stopped[i] {

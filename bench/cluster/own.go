@@ -11,10 +11,10 @@ import (
 type OwnSettings struct {
 	Nodes, Shards int
 	Bin, Dir      string
-	Disks         bool            // run the nodes under the shim, so that disk faults can be injected
+	Disks         bool            // preload the shim library into the nodes, so that disk faults can be injected
 	Direct        bool            // use no proxies: connections cannot be cut, but cost bench no CPU
 	Early         <-chan struct{} // closing it aborts the start
-	Running       chan string     // buffers the cluster's directory for as long as its processes may exist
+	Running       chan string     // holds the cluster's directory as its buffered value while processes may exist
 }
 
 // Own is a disposable cluster that bench started for one run. Its data stays available for inspection until the next
@@ -22,7 +22,7 @@ type OwnSettings struct {
 type Own struct {
 	Plan   Plan
 	Orders chan Order
-	Short  chan error // errors of the proxies that match ErrOwn
+	Short  chan error // receives the proxies' errors about exhausted local resources (ErrOwn)
 	End    func()     // stops the cluster; call it even if Err is set
 	Err    error      // why the cluster did not start
 }

@@ -57,8 +57,8 @@ type StoredFile struct {
 	Size int64
 }
 
-// pickFile chooses a non-empty file of a kind. Tables are chosen uniformly. Three times in four a WAL segment is the
-// newest, which is being written. Of the other kinds only the newest file is in use, so that one is chosen.
+// pickFile chooses a non-empty file of a kind. Tables are chosen uniformly. For the WAL, three times in four it chooses
+// the newest segment, which is being written. For other kinds it chooses the newest file, the only one in use.
 func pickFile(files []StoredFile, kind string, random uint64) (StoredFile, bool) {
 	candidates := slices.DeleteFunc(slices.Clone(files), func(f StoredFile) bool {
 		return FileKind(f.Name) != kind || f.Size == 0

@@ -23,12 +23,12 @@ const gatewayName = "gateway"
 
 // Plan describes a local cluster. Fields that are per process list the nodes in order, then the gateway.
 type Plan struct {
-	Dir, Bin    string // the directories for the data and of the binaries
+	Dir, Bin    string // Dir holds the data; Bin holds the binaries
 	HTTP        string // the gateway's address
 	Nodes       int
 	Shards      int
-	Port        int // of the first node; the others follow
-	MetricsPort int // likewise; 0 disables the nodes' metrics
+	Port        int // port of the first node; the other nodes use the following ports
+	MetricsPort int // metrics port of the first node, numbered like Port; 0 disables the nodes' metrics
 
 	// Filled in by Settle, per node. Metrics stays empty if MetricsPort is 0.
 	Names, Addrs, Metrics []string

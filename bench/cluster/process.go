@@ -30,12 +30,12 @@ const StartLimit = 60 * time.Second
 // pollInterval is the pause between two queries while waiting for a process.
 const pollInterval = 50 * time.Millisecond
 
-// minProcesses is the smallest number of processes that share the CPUs: three nodes and a gateway. Each gets that share
-// as its GOMAXPROCS, because with more threads they would spend their time waking each other.
+// minProcesses is the smallest number of processes that share the CPUs: three nodes and a gateway. Each process gets
+// its share of the CPUs as GOMAXPROCS, because more threads would spend their time waking each other.
 const minProcesses = 4
 
-// noDrain makes a gateway stop without delay, since it has no load balancer. It is not a flag, which the gateways of
-// earlier releases would reject.
+// noDrain makes a gateway stop without delay, since it has no load balancer. It is an environment variable because
+// gateways of earlier releases would reject the flag.
 const noDrain = "TANDEM_DRAIN=0s"
 
 // logTailLines is how many lines from the log of a failed process go into an error.
@@ -82,7 +82,7 @@ func Launch(dir, name string, argv []string) (Process, error) {
 
 	pid := strconv.Itoa(p.Cmd.Process.Pid)
 	if err := os.WriteFile(filepath.Join(dir, name+".pid"), []byte(pid+"\n"), 0o644); err != nil {
-		_ = p.Cmd.Process.Kill() // bench stop could not find it
+		_ = p.Cmd.Process.Kill() // without a pid file, "bench stop" could not find the process
 		return p, fmt.Errorf("%w %s: write pid file: %w", ErrProcess, name, err)
 	}
 	return p, nil

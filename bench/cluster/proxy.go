@@ -21,8 +21,8 @@ type link struct {
 // gates determines what a link lets through. Bytes at a closed gate are delayed until it opens, which is how TCP
 // behaves on a network that drops packets.
 type gates struct {
-	forward  bool // from the process that opened the connection
-	backward bool // to that process
+	forward  bool // lets bytes pass from the process that opened the connection
+	backward bool // lets bytes pass back to that process
 	refuse   bool // reset existing and new connections
 }
 

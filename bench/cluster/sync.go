@@ -27,8 +27,8 @@ type replicaStatus struct {
 	Error string
 }
 
-// AskSync returns a node's views of all shards. The problem is empty if every backup is in sync and none of the node's
-// replicas reports an error.
+// AskSync returns a node's views of all shards, and a description of what is out of sync. The description is empty if
+// every backup is in sync and none of the node's replicas reports an error.
 func AskSync(addr string) (views []View, problem string) {
 	views, err := textport.QueryJSON[[]View](addr, "VIEW")
 	if err != nil {

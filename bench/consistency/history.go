@@ -90,8 +90,8 @@ func CheckHistories(samples []target.Sample, initial State, timeout time.Duratio
 	return result
 }
 
-// groupByUser converts samples into one history per user ID. An item of a list counts as a get of that user, unless the
-// run never operates on the user, who then belongs to another client.
+// groupByUser converts samples into one history per user ID. An item in a list response counts as a get of that user.
+// Users on which the run never operates belong to another client and are ignored.
 func groupByUser(samples []target.Sample) map[string][]porcupine.Operation {
 	ours := map[string]bool{}
 	for _, s := range samples {
@@ -159,7 +159,7 @@ func checkHistory(history []porcupine.Operation, initial State, timeout time.Dur
 		return porcupine.Ok
 	}
 
-	// Creates and deletes can explain a response even though nobody read their values, so they are added first.
+	// An optional create or delete can explain a response even though nobody read its value, so try adding these first.
 	createsAndDeletes := slices.DeleteFunc(slices.Clone(optional), func(o porcupine.Operation) bool {
 		return o.Input.(input).Kind == workload.OpUpdate
 	})
@@ -174,9 +174,10 @@ func checkHistory(history []porcupine.Operation, initial State, timeout time.Dur
 	return result
 }
 
-// splitOptional shrinks the search without changing its result. A write without a response whose unique value was read
-// took effect before that read returned, which bounds its return time. Any other such write is optional: it may never
-// have executed, so the history is linearizable if the required operations are. Those are sorted by call time.
+// splitOptional divides a history into required and optional operations, which shrinks the search without changing its
+// result. If a write got no response but its unique value was read, it took effect before that read returned, which
+// bounds its return time. Any other write without a response is optional: it may never have executed, so the history is
+// linearizable if the required operations are. The required operations are sorted by call time.
 func splitOptional(history []porcupine.Operation) (required, optional []porcupine.Operation) {
 	for _, o := range history {
 		if o.Return != Never {

@@ -52,7 +52,8 @@ var lateSyncs = cluster.Rule{
 	Ops: cluster.OpsSync, Files: cluster.FilesLog, Action: cluster.ActSlow, Slow: 30 * time.Millisecond,
 }
 
-// choose derives a number in [0, n) from the trial's random draw. Independent choices use different slots.
+// choose derives a number in [0, n) from t.Draw. slot selects which bits are used, so independent choices must pass
+// different slots.
 func choose(t Trial, slot, n int) int { return int(t.Draw >> (8 * slot) % uint64(n)) }
 
 // single returns a stage with one step.
@@ -266,8 +267,8 @@ func diskRule(t Trial) cluster.Rule {
 	}
 }
 
-// needsRestart reports whether only a starting node is sure to trigger a rule. That is when it reads its WAL and
-// writes SST files.
+// needsRestart reports whether a node must be restarted to be sure that it triggers a rule. A starting node always
+// reads its WAL and writes SST files.
 func needsRestart(r cluster.Rule) bool {
 	readsWAL := r.Ops == cluster.OpsRead && r.Files == cluster.FilesLog
 	writesOtherFiles := r.Ops&(cluster.OpsWrite|cluster.OpsSync) != 0 && r.Files&cluster.FilesLog == 0

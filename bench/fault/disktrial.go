@@ -15,7 +15,8 @@ import (
 // ErrDisk is wrapped by the error of a disk trial in which the node misbehaved.
 var ErrDisk = errors.New("disk trial failed")
 
-// SoleCopySettle is how long to wait for the cluster to get back in sync after a sole-copy trial. It may never do so.
+// SoleCopySettle is how long to wait for the cluster to get back in sync after a trial that attacks a shard's only
+// current replica. The cluster may never get back in sync.
 const SoleCopySettle = 10 * time.Second
 
 // mayAbort lists the kinds in which a RocksDB assertion may abort the node. Debian builds RocksDB with assertions, and
@@ -171,8 +172,8 @@ func addStepResult(result load.DiskResult, kind string, note cluster.Note) load.
 	return result
 }
 
-// awaitResync clears the node's disk rule and waits until the cluster is in sync. After a failed step that cannot
-// happen, so it does not wait.
+// awaitResync clears the node's disk rule and waits until the cluster is in sync. If a step has failed, the cluster
+// cannot get back in sync, so awaitResync does not wait.
 func awaitResync(site cluster.Site, t Trial, stepFailed bool) error {
 	timeout := site.Limit
 	switch {
@@ -188,7 +189,8 @@ func awaitResync(site cluster.Site, t Trial, stepFailed bool) error {
 	return cluster.AwaitSync(site.Plan.Addrs, timeout)
 }
 
-// diskViolations lists what the node did wrong in a disk trial. Responses are checked separately, as histories.
+// diskViolations lists what the node did wrong in a disk trial. Its responses to clients are covered separately, by the
+// linearizability check.
 func diskViolations(kind string, result load.DiskResult) []string {
 	violations := []string{}
 	aborted := result.Abort != "" && slices.Contains(mayAbort, kind)

@@ -17,7 +17,7 @@ var CorruptionPattern = regexp.MustCompile(
 		`store cannot be (opened as it is|used)|(shard|user) cannot be read.*Corruption: `)
 
 var (
-	// dataLossPattern is the part of CorruptionPattern with which a node discards data.
+	// dataLossPattern matches those messages of CorruptionPattern that report that the node discarded data.
 	dataLossPattern = regexp.MustCompile(
 		`WAL is damaged|data of (a shard|shards) is damaged|saved state is damaged|store cannot be used`)
 

@@ -42,7 +42,8 @@ func runNoisyTrial(r trialRun) error {
 	sleepUnless(r.quit, t.Lasts)
 	meter = load.AddStatus(meter, load.ReadStatus(c))
 
-	// /status waits for slow disks and moving shards. Without this pause the kill would come at a calm moment.
+	// Reading /status blocks while disks are slow or shards are moving, so it tends to return at a calm moment. Pause so
+	// that the kill does not always come at such a moment.
 	sleepUnless(r.quit, t.Quiet)
 	if shutdown.Requested(r.quit) {
 		close(stop)

@@ -38,7 +38,8 @@ func UpgradeRounds(nodes []string, wipe bool) [][]UpgradeStep {
 		[]UpgradeStep{{trialRollback, first}, {trialKill, nodes[1]}, {trialKill, first}},
 		[]UpgradeStep{{trialRollback, GatewayName}, {trialKill, last}, {trialUpgrade, first}, {trialKill, first}})
 
-	// One wipe per round: the second rebuild would hide a difference that the first one left.
+	// Wipe only one node per round. Otherwise the second rebuild would hide any difference between replicas that the first
+	// one left.
 	if wipe {
 		rounds = append(rounds, []UpgradeStep{{trialWipe, first}}, []UpgradeStep{{trialWipe, last}})
 	}
@@ -48,8 +49,8 @@ func UpgradeRounds(nodes []string, wipe bool) [][]UpgradeStep {
 		[]UpgradeStep{{trialUpgrade, GatewayName}, {trialKill, first}})
 }
 
-// PlanUpgrade turns rounds into trials, from the binaries in one directory to those in another. The timing depends
-// only on the seed. The upgraded cluster runs for soak before the last trial.
+// PlanUpgrade turns rounds into the trials of an upgrade. from and to are the directories of the old and new binaries.
+// The timing depends only on the seed. soak is how long the upgraded cluster runs before the last trial.
 func PlanUpgrade(rounds [][]UpgradeStep, from, to string, seed uint64, soak time.Duration) []Trial {
 	random := rand.New(rand.NewPCG(seed, 0x0b6d))
 	upgraded := map[string]bool{}

@@ -1,4 +1,5 @@
-// Package load runs a Job against a target: it creates the users, sends the mix on an open-loop schedule, and reads
-// everything back. Meanwhile it records latencies, stalls of this process and of the disk, and the time spent on one
-// replica. It only measures; the consistency and verdict packages check the Outcome.
+// Package load runs a Job against a target in three phases. The load phase creates the users, the run phase sends a mix
+// of operations on an open-loop schedule, and the check phase reads everything back. Meanwhile the package records
+// latencies, stalls of this process and of the disk, and how long some shard had no in-sync backup. It only measures;
+// the consistency and verdict packages check the Outcome.
 package load

@@ -73,7 +73,7 @@ func drive(g generator, p phase, stop <-chan struct{}) (created uint64) {
 		go execute(g, p, scheduledOp{op, due, queued}, inFlight)
 	}
 
-	// Taking every slot waits for the operations in flight.
+	// Acquire every slot, which blocks until all operations in flight have finished.
 	for range p.MaxInFlight {
 		inFlight <- struct{}{}
 	}

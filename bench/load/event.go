@@ -31,7 +31,7 @@ type DiskResult struct {
 	Wrong       []string      `json:"wrong,omitempty"`
 }
 
-// NoisyResult is the result of a trial that kills a node while the cluster is under noise.
+// NoisyResult is the result of a noisy trial, which kills a node while all disks are slowed down.
 type NoisyResult struct {
 	Kind        string       `json:"kind"`
 	Killed      string       `json:"killed"`

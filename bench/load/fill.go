@@ -29,7 +29,7 @@ const (
 )
 
 const (
-	maxBatchesInFlight   = 6  // more add no throughput, and the gateway serves only a few concurrently
+	maxBatchesInFlight   = 6  // more would add no throughput, and the gateway serves only a few concurrently
 	fillAttempts         = 10 // for a create that gets 503
 	fillRetryDelay       = 200 * time.Millisecond
 	fillProgressInterval = 2 * time.Second
@@ -45,8 +45,8 @@ const (
 // UserRange is a range of user numbers.
 type UserRange struct{ First, Count uint64 }
 
-// Fill creates a range of a seed's users through REST, batchSize to a request, and prints its progress. It stops when
-// the client is interrupted.
+// Fill creates a range of the users that a seed generates, through the REST API with batchSize users per request. It
+// prints its progress, and stops when the client is interrupted.
 func Fill(c target.Client, seed uint64, users UserRange, connections, batchSize int) error {
 	if batchSize > 1 {
 		connections = min(connections, maxBatchesInFlight)

@@ -26,7 +26,7 @@ type Job struct {
 	KeepAlive       bool
 
 	Load    bool // run the load phase
-	Mixed   bool // run the mix
+	Mixed   bool // run the mix of operations (the run phase)
 	Check   bool // keep all samples and run the check phase
 	Shared  bool // other clients may write, so counts and lists are not checked
 	Partial bool // some users may be unavailable at the end
@@ -40,8 +40,8 @@ type Job struct {
 	Show   func(updates <-chan Progress, done chan<- struct{}) // closes done after updates is closed
 }
 
-// Script acts on the cluster during the mix, until it has finished or quit is closed, and then sends its result. start
-// is the start of the run, and mixStart that of the mix.
+// Script acts on the cluster, for example by injecting faults, while the mix of operations runs. It sends its result
+// when it has finished or quit is closed. start is when the run began, and mixStart is when the mix began.
 type Script func(start, mixStart time.Time, events chan<- Event, quit <-chan struct{}, result chan<- error)
 
 // Workers is the number of requests in flight during the load and check phases.
@@ -97,7 +97,7 @@ func Run(j Job, out chan<- Outcome) {
 	g := generator{client, j.Clock, in.Samples}
 	seconds := map[string]float64{}
 
-	// Create the users: in batches if possible, and singly whatever remains.
+	// Create the users in batches if possible, then create any remaining ones individually.
 	var missing []uint64
 	if j.Load {
 		loadStart := j.Clock.Now()

@@ -12,8 +12,8 @@ import (
 	"tandem/bench/target"
 )
 
-// How often a gateway's /status is read during a run, and how long that may take. The nodes count the time themselves;
-// reading it repeatedly only saves what a restart would lose.
+// How often a gateway's /status is read during a run, and how long a read may take. The nodes themselves count the time
+// without an in-sync backup; polling only preserves the counts that a node's restart would lose.
 const (
 	statusInterval = time.Second
 	StatusTimeout  = 3 * time.Second
@@ -27,7 +27,7 @@ type Replication struct {
 	ViewChanges uint64        `json:"viewChanges"`
 }
 
-// Percent is the share of the time on one replica.
+// Percent returns the percentage of the time during which some shard had no in-sync backup.
 func (r Replication) Percent() float64 {
 	return 100 * r.OneReplica.Seconds() / max(r.Observed.Seconds(), 1e-9)
 }
@@ -42,7 +42,7 @@ func (r Replication) String() string {
 		r.Observed.Seconds(), r.Percent(), r.ViewChanges)
 }
 
-// AddReplication adds up two parts of a run. Nil is a part that was not measured.
+// AddReplication adds up the measurements of two parts of a run. A nil argument means that the part was not measured.
 func AddReplication(a, b *Replication) *Replication {
 	if a == nil {
 		return b
@@ -65,7 +65,8 @@ type ClusterStatus struct {
 	Shards []struct{ Epoch uint64 }
 }
 
-// nodeCounter is a node's count of the seconds on one replica. Since changes when the node restarts.
+// nodeCounter is a node's count of the seconds during which some shard had no in-sync backup. The field Since changes
+// when the node restarts.
 type nodeCounter struct {
 	Since   time.Time
 	Seconds float64
@@ -111,8 +112,9 @@ type nodeReading struct {
 	total float64
 }
 
-// AddStatus adds a reading. Every node counts the same time but misses what happens while it is down or cut off. So
-// each node's increase gives a lower bound of the total, and the greatest bound is taken.
+// AddStatus adds a reading to a meter. Every node measures the same time without an in-sync backup, but misses what
+// happens while it is down or partitioned. The increase of each node's counter therefore gives a lower bound on the
+// total, and the meter keeps the greatest bound.
 func AddStatus(m ReplicationMeter, s ClusterStatus) ReplicationMeter {
 	if len(s.Shards) == 0 {
 		return m

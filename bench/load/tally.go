@@ -27,8 +27,8 @@ const (
 	maxWrong = 1000
 )
 
-// DefaultLayout divides the users into cells, for which outages are tracked separately. The cells are the shards of a
-// cluster with default settings.
+// DefaultLayout divides the users into groups, called cells, whose outages are tracked separately. The cells are the
+// shards of a cluster with default settings.
 var DefaultLayout = shard.Layout{Nodes: 3, Shards: 24}
 
 // cellOf returns the cell of an operation. Counts and lists share a cell of their own.

@@ -24,10 +24,10 @@ const (
 
 const (
 	maxRecovery    = time.Second // from the end of the overload to full service
-	fullServiceFor = time.Second // without a rejected, failed or late request
+	fullServiceFor = time.Second // how long no request may be rejected, fail or be late
 	minOffered     = 0.9         // share of the open loop's rate that must be sent for a pass
-	saturated      = 0.9         // share of its time that a generator is busy when it is the bottleneck
-	negligible     = 0.01        // share of the requests
+	saturated      = 0.9         // a generator that is busy for more than this share of the time is saturated
+	negligible     = 0.01        // a share of the requests that is small enough to ignore
 )
 
 // Report is the result of an overload run, as in overload.json. Durations are in nanoseconds.
@@ -69,7 +69,7 @@ type overloadStep struct {
 	Timeline []httpload.Counts `json:"timeline,omitempty"` // of the open loop, in slots of 50 ms
 }
 
-// overloadCheck is a target and how the run did.
+// overloadCheck is a performance goal and the run's result for it.
 type overloadCheck struct {
 	Target string `json:"target"`
 	Found  string `json:"found"`
@@ -104,7 +104,7 @@ func measuredStep(s overloadStep, load httpload.Load, r httpload.Result) overloa
 // bottleneckOf explains how the generator limited a step, or returns "" if it did not.
 func bottleneckOf(s overloadStep) string {
 	if s.Kind != stepOpen {
-		// A server that rejects requests was offered more than it takes, however busy the generator was.
+		// If the server rejects requests, it is overloaded, so the generator was not the limit however busy it was.
 		if s.Busy > saturated && s.RejectedPercent < 100*negligible {
 			return fmt.Sprintf("the generator was busy %.0f %% of the time", 100*s.Busy)
 		}
@@ -146,7 +146,7 @@ func stepsOfKind(r Report, kind string) []overloadStep {
 	return slices.DeleteFunc(slices.Clone(r.Steps), func(s overloadStep) bool { return s.Kind != kind })
 }
 
-// kneeOf returns the highest goodput of the curve.
+// kneeOf returns the highest goodput on the curve of goodput against the number of connections.
 func kneeOf(r Report) float64 {
 	knee := 0.0
 	for _, s := range r.Steps {
@@ -158,7 +158,8 @@ func kneeOf(r Report) float64 {
 	return knee
 }
 
-// minGoodputShare is the target for a number of connections, as a share of the baseline. There is none beyond 8,000.
+// minGoodputShare returns the goodput required at a number of connections, as a share of the baseline's goodput. There
+// is no requirement above 8,000 connections.
 func minGoodputShare(connections int) float64 {
 	switch {
 	case connections <= 4000:
@@ -170,7 +171,7 @@ func minGoodputShare(connections int) float64 {
 	return 0
 }
 
-// checkTargets compares a run with the targets.
+// checkTargets compares a run with the performance goals.
 func checkTargets(r Report) []overloadCheck {
 	var checks []overloadCheck
 
@@ -193,8 +194,9 @@ func checkTargets(r Report) []overloadCheck {
 	return checks
 }
 
-// checkGoodput compares a closed loop with the baseline. A generator at its limit understates a goodput, so it casts
-// doubt on a miss if it limited the step, and on a pass if it limited the baseline.
+// checkGoodput compares the goodput of a closed-loop step with the baseline. A saturated generator understates goodput,
+// so a failure is inconclusive if the generator limited the step, and a pass is inconclusive if it limited the
+// baseline.
 func checkGoodput(s, baseline overloadStep) overloadCheck {
 	want, share := minGoodputShare(s.Connections), s.Goodput/max(1, baseline.Goodput)
 	c := overloadCheck{
@@ -216,7 +218,8 @@ func checkGoodput(s, baseline overloadStep) overloadCheck {
 	return c
 }
 
-// checkAdmitted checks the open loop's latency. A miss counts even if less than the intended load was sent.
+// checkAdmitted checks the latency of the requests accepted during the open-loop step. Exceeding the budget fails the
+// check even if less than the intended load was sent.
 func checkAdmitted(s overloadStep, budget time.Duration) overloadCheck {
 	c := overloadCheck{
 		Target: fmt.Sprintf("open loop: admitted requests within %v", budget),
@@ -254,7 +257,7 @@ func checkRecovery(s overloadStep) overloadCheck {
 	return c
 }
 
-// checkViewChanges returns no check for a target that never reported its views.
+// checkViewChanges checks the number of view changes. It returns no check if the gateway never reported its views.
 func checkViewChanges(steps []overloadStep) []overloadCheck {
 	changes, unknown := uint64(0), 0
 	for _, s := range steps {
@@ -295,8 +298,8 @@ func checkPeakMemory(peaks map[string]uint64, limit uint64) overloadCheck {
 	return c
 }
 
-// overloadVerdict concludes a run; err is what ended it early. Each check has already allowed for the generator, so a
-// missed target counts before one that could not be judged.
+// overloadVerdict returns the verdict of a run; err is the error that ended it early, if any. Each check already
+// accounts for the generator's limits, so a failed check takes precedence over an inconclusive one.
 func overloadVerdict(r Report, err error) verdict.Verdict {
 	switch {
 	case len(r.Wrong) > 0:

@@ -48,7 +48,7 @@ type Command struct {
 }
 
 const (
-	coldFrom        = 4000  // connections
+	coldFrom        = 4000  // fewest connections for which a newly started cluster is tested
 	openConnections = 16000 // just below a gateway's default --max-connections
 	maxWarmUp       = time.Second
 	recoveryTail    = 3 * time.Second // of normal load after the overload
@@ -134,7 +134,7 @@ func (flags Command) Run(notice shutdown.Notice) error {
 	return publishOverload(r, charts, overloadText(r), c.Out)
 }
 
-// overloadFiles is what bench and a gateway may have open besides the connections of the load.
+// overloadFiles is how many file descriptors bench and a gateway may need besides the connections of the load.
 const overloadFiles = 128
 
 // checkOverload reports invalid settings.
@@ -161,8 +161,8 @@ func checkOverload(c Command) error {
 		limits.CheckClusterSize("--nodes", cmp.Or(c.Nodes, load.DefaultLayout.Nodes), load.DefaultLayout.Shards))
 }
 
-// checkOverloadFiles reports connections that the limit of open files does not allow. Go has already raised the soft
-// limit to the hard one.
+// checkOverloadFiles returns an error if the requested connections would exceed the limit on open files. Go has already
+// raised the soft limit to the hard one.
 func checkOverloadFiles(c Command, limit uint64) error {
 	for _, n := range c.Connections {
 		if _, _, err := limits.Connections(n, overloadFiles, limit); err != nil {
@@ -174,8 +174,8 @@ func checkOverloadFiles(c Command, limit uint64) error {
 		float64(limit)-overloadFiles)
 }
 
-// planOverload returns the loads of each cluster. Every cold load has a new one. The last cluster, or the target, gets
-// a warm-up, the goodput curve and the open loop.
+// planOverload returns the steps to run, grouped by cluster. Each cold-start step gets a new cluster. The last cluster,
+// or the one given by --target, gets a warm-up, the steps of the goodput curve and the open-loop step.
 func planOverload(c Command) [][]overloadStep {
 	var plans [][]overloadStep
 	warm := []overloadStep{{Kind: stepWarmUp, Connections: c.Connections[0]}}
@@ -251,7 +251,8 @@ func runOverloadSteps(t overloadTarget, steps []overloadStep, r Report) (Report,
 		spec.Rate = step.Rate
 		spec.TailRate = step.TailRate
 
-		// A load must not inherit the repairs of the one before. If they never end, its time on one replica shows that.
+		// Wait for the replica repairs that the previous step caused, so that they do not affect this one. If they never
+		// finish, this step's time without an in-sync backup shows it.
 		if len(t.own.Plan.Addrs) > 0 && step.Kind != stepCold {
 			_ = cluster.AwaitSync(t.own.Plan.Addrs, settleWithin)
 		}

@@ -157,7 +157,7 @@ func curveCharts(curve []overloadStep) []chart.Chart {
 	}
 }
 
-// openLoopChart draws the overload, which ends at a time, and the normal load after it.
+// openLoopChart draws the overload, which lasts until the time end, and the normal load after it.
 func openLoopChart(s overloadStep, end float64) chart.Chart {
 	width := httpload.SlotWidth.Seconds()
 	var x, inTime, rejected, other []float64

@@ -42,8 +42,8 @@ var Summaries = map[int]string{
 	ExitAssert: "FAIL: an assertion does not hold",
 }
 
-// Conclude returns the verdict of a run. Wrong responses take precedence, then problems of the generator, then the
-// budget. Unproven responses count as wrong, unless the generator ran out of resources.
+// Conclude returns the verdict of a run. Wrong responses take precedence, then problems of the load generator, then the
+// latency budget. Responses that could not be verified count as wrong, unless the generator ran out of resources.
 func Conclude(budget BudgetStats, gen GeneratorStats, wrong, unproven []string, maxStall time.Duration) Verdict {
 	problems := generatorProblems(budget, gen, maxStall)
 
@@ -73,7 +73,8 @@ func Conclude(budget BudgetStats, gen GeneratorStats, wrong, unproven []string, 
 	return Verdict{Code: code, Summary: Summaries[code], Reasons: reasons}
 }
 
-// requestsPerExcuse limits how many late requests local stalls may excuse: one in this many requests.
+// requestsPerExcuse limits how many late requests may be attributed to stalls of this machine rather than to the
+// target: one in this many requests.
 const requestsPerExcuse = 100
 
 // generatorProblems lists the reasons why a run's latencies say nothing reliable about the target.
@@ -89,7 +90,7 @@ func generatorProblems(budget BudgetStats, gen GeneratorStats, maxStall time.Dur
 		problems = append(problems, fmt.Sprintf("a request was sent %v behind schedule, more than %v", lag, maxStall))
 	}
 
-	// If most late requests have no excuse, the target missed the budget regardless of the stalls.
+	// If stalls explain only a minority of the late requests, the target missed the budget regardless of them.
 	excused := gen.Explained + gen.DiskExplained
 	if uint64(excused)*requestsPerExcuse > budget.Requests && excused >= budget.OverBudget {
 		problems = append(problems,
