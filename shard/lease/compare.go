@@ -103,7 +103,8 @@ func recordLateBackup(p Session, e *Event) Session {
 
 // isOverdue reports whether a leader should continue without a late backup. The leader has granted no lease since the
 // backup became late, and cannot serve without it until its earlier promises expire, so it uses that time to wait.
+//
+// The wait is measured up to the last notice rather than to now, because the backup may have caught up since then.
 func isOverdue(p *Session, s *Share, now int64) bool {
-	return s.LateSince > 0 && now-s.LateAt <= lateNoticeFor && now-s.LateSince > p.Timing.Grace*2/3+p.Slack &&
-		p.Comparison.Faster
+	return isLate(s, now) && s.LateAt-s.LateSince >= p.Timing.Grace*2/3+p.Slack && p.Comparison.Faster
 }

@@ -15,6 +15,7 @@ type scene struct {
 	silent    func(at int64) bool     // the peer sends nothing
 	pingless  bool                    // the peer responds to pings, but its own do not arrive
 	notice    shard.Notice            // sent repeatedly by the replica
+	caughtUp  func(at int64) bool     // the replica sends no more notices
 	trip      int64                   // round-trip time of a ping, in ms
 }
 
@@ -47,7 +48,7 @@ func play(s scene, length int64) (o outcome) {
 			}
 			events = append(events, ping)
 		}
-		if at%10 == 0 && s.notice != 0 {
+		if at%10 == 0 && s.notice != 0 && !is(s.caughtUp) {
 			events = append(events, Event{Kind: NoticeGiven, Notice: s.notice, Epoch: s.view.Epoch})
 		}
 		if at%5 == 0 {
@@ -150,6 +151,13 @@ func TestALateBackupGetsTheTimeOfItsPromise(t *testing.T) {
 	late.stalled, late.probe = nil, takes(5000)
 	if o := play(late, 1000); o.proposed > 0 {
 		t.Errorf("beside a slow disk: %+v", o)
+	}
+}
+
+func TestABackupThatHasCaughtUpIsNotDropped(t *testing.T) {
+	s := scene{view: inSync, probe: takes(1), notice: shard.BackupLate, caughtUp: after(75)}
+	if o := play(s, 1000); o.proposed > 0 {
+		t.Errorf("got %+v, want no proposal", o)
 	}
 }
 

@@ -257,7 +257,9 @@ var plantedBugs = []planted{
 	{rule: "R29", name: "a slow disk is trusted before the next write is done", seed: 151, single: true, edits: []edit{
 		{"../writehealth.go", "case slow, unproven:", "case slow, unproven && write < 0:"}}},
 	{rule: "R29", name: "a late backup is dropped before the budget requires it", seed: 55, single: true, edits: []edit{
-		{"../lease/compare.go", "now-s.LateSince > p.Timing.Grace*2/3+p.Slack", "now-s.LateSince > p.Slack"}}},
+		{"../lease/compare.go", "s.LateSince >= p.Timing.Grace*2/3+p.Slack", "s.LateSince >= p.Slack"}}},
+	{rule: "R29", name: "a late backup is dropped after it has caught up", seed: 1798264897593079, single: true, edits: []edit{
+		{"../lease/compare.go", "s.LateAt-s.LateSince >=", "now-s.LateSince >"}}},
 	{rule: "R29", name: "a late backup is still granted leases", seed: 119, single: true, edits: []edit{
 		{"../lease/ping.go", "&& !isLate(s, e.Now)", "&& !isLate(s, 2*e.Now)"}}},
 	{rule: "R29", name: "a backup that was dropped once is backed off", seed: 119, single: true, edits: []edit{
