@@ -172,16 +172,28 @@ func TestAPeerOfAnEarlierReleaseCountsAsFaster(t *testing.T) {
 }
 
 func TestTimeoutsGrowWithRoundTrips(t *testing.T) {
-	idle := play(scene{view: inSync, silent: after(500)}, 1000)
-	busy := play(scene{view: inSync, silent: after(500), trip: 10}, 1000)
-	if longer := busy.proposed - idle.proposed; idle.proposed == 0 || longer < 20 || longer > maxSlack/ms {
-		t.Errorf("a silent backup on an idle machine: %+v; on a saturated one: %+v", idle, busy)
+	for _, view := range []shard.View{inSync, {Epoch: 1, Leader: 1, Backup: 0, InSync: true}} {
+		idle := play(scene{view: view, silent: after(1000)}, 2000)
+		busy := play(scene{view: view, silent: after(1000), trip: 40}, 2000)
+
+		if longer := busy.proposed - idle.proposed; idle.proposed == 0 || longer < 100 || longer > maxSlack/ms {
+			t.Errorf("%+v: a silent peer on an idle machine: %+v; on a saturated one: %+v", view, idle, busy)
+		}
+	}
+}
+
+func TestAPauseIsNotSustainedLoad(t *testing.T) {
+	p := sessionAt(0, inSync, 1000*ms)
+
+	// Twice, the pongs for 100 ms of pings arrive together.
+	for _, end := range []int64{1100, 1200} {
+		for sent := end - 100; sent < end; sent += 10 {
+			p, _ = stepAll(p, Event{Kind: PongReceived, Store: 7, At: sent * ms, Now: end * ms})
+		}
 	}
 
-	for _, view := range []shard.View{inSync, {Epoch: 1, Leader: 1, Backup: 0, InSync: true}} {
-		if o := play(scene{view: view, silent: after(500), trip: 40}, 500+100+maxSlack/ms); o.proposed == 0 {
-			t.Errorf("%+v, a node that is gone from a saturated machine: %+v", view, o)
-		}
+	if p.Slack != briefSlack {
+		t.Errorf("got a slack of %d ns, want %d", p.Slack, briefSlack)
 	}
 }
 

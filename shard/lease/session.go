@@ -50,6 +50,7 @@ type Session struct {
 	ExcusedAt  int64 // when its silence was last attributed to a shared stall or a finished suspension
 	LateAt     int64 // the latest LateAt of the shares
 	Comparison Comparison
+	Load       Load
 	Slack      int64 // added to timeouts while pings are slow; at most maxSlack (rule R30)
 }
 

@@ -2,11 +2,42 @@ package lease
 
 // The limits of a session's slack, in ns.
 const (
-	idleRoundTrip = 5 * 1000 * 1000  // round trips up to this long add no slack
-	slackFactor   = 6                // multiplies the part of a round trip above idleRoundTrip
-	maxSlack      = 30 * 1000 * 1000 // with more, a takeover soon after another fault would miss the latency bound
-	slackDecay    = 50               // the slack shrinks by 1 ns in this many ns
+	idleRoundTrip = 5 * 1000 * 1000   // round trips up to this long add no slack
+	slackFactor   = 6                 // multiplies the part of a round trip above idleRoundTrip
+	briefSlack    = 30 * 1000 * 1000  // the max without sustained load: what the latency bound can spare for a takeover
+	maxSlack      = 240 * 1000 * 1000 // the max under sustained load
+	slackDecay    = 50                // the slack shrinks by 1 ns in this many ns
 )
+
+// The load counts as sustained once this fraction of about the last loadWindow round trips was slow. During an import a
+// third of them are. A single pause makes only one or two slow.
+const (
+	sustainedLoad = 0.2
+	loadWindow    = 32
+)
+
+// Load estimates from ping round trips how busy the two nodes are (rule R30).
+type Load struct {
+	SlowShare float64 // moving average of the fraction of round trips that exceed idleRoundTrip
+	SampledAt int64   // when the last round trip that was counted ended, in ns
+}
+
+// nextLoad counts the round trip of a pong. Round trips that overlap count once, because one pause delays them all.
+func nextLoad(p *Session, e *Event) Load {
+	if e.Kind == LinkBroken && !e.TimedOut {
+		return Load{}
+	}
+	if e.Kind != PongReceived || e.Store != p.Store || e.At < p.Load.SampledAt {
+		return p.Load
+	}
+
+	slow := 0.0
+	if e.Now-e.At > idleRoundTrip {
+		slow = 1
+	}
+
+	return Load{SlowShare: p.Load.SlowShare + (slow-p.Load.SlowShare)/loadWindow, SampledAt: e.Now}
+}
 
 // nextSlack returns by how many ns the peer's timeouts are extended (rule R30). On a saturated machine pings are slow
 // long before one is slow enough for a timeout, so the slack follows their round trips, as TCP's retransmission timeout
@@ -26,6 +57,11 @@ func nextSlack(p *Session, e *Event) int64 {
 		return p.Slack
 	}
 
-	wanted := min(slackFactor*(trip-idleRoundTrip), maxSlack)
+	limit := int64(briefSlack)
+	if p.Load.SlowShare >= sustainedLoad {
+		limit = maxSlack
+	}
+
+	wanted := min(slackFactor*(trip-idleRoundTrip), limit)
 	return max(p.Slack, wanted)
 }

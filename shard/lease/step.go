@@ -13,6 +13,7 @@ func Step(p Session, e *Event, out []Effect) (Session, []Effect) {
 	wasStalled := p.Disk != shard.DiskHealthy
 	wasFaster := p.Comparison.Faster
 
+	p.Load = nextLoad(&p, e)
 	p.Slack = nextSlack(&p, e)
 	p = recordEvent(p, e)
 	p = updateHealth(p, e.Now)

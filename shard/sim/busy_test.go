@@ -12,6 +12,8 @@ func planBusy(seed uint64, p plan) plan {
 		p.oldPeers = seed%256 == 23
 	case 31:
 		p.faults, p.length = []fault{saturated}, 3000*ms
+	case 47:
+		p.faults = []fault{twoPauses}
 	case 55:
 		p.faults = []fault{slowData}
 	}
@@ -70,7 +72,15 @@ func (w *simWorld) delayData(n *simNode) {
 	})
 }
 
-// saturate delays all frames between nodes by increasing amounts, as saturated CPUs do. No view may change.
+// pauseTwice pauses a node too briefly for a timeout, and soon afterwards for longer. The slow pings of the first pause
+// are not sustained load, so they must not make the takeover late.
+func (w *simWorld) pauseTwice(n *simNode, lasts int64) {
+	w.pause(n, 40*ms+w.delay(15*ms))
+	w.after(300*ms, func() { w.pause(n, lasts) })
+}
+
+// saturate delays all frames between nodes by increasing amounts, as saturated CPUs do, and at one point by more than
+// a timeout. No view may change.
 func (w *simWorld) saturate() {
 	views := len(w.epochs)
 	delayAll := func(by int64) {
@@ -83,11 +93,13 @@ func (w *simWorld) saturate() {
 
 	delayAll(10 * ms)
 	w.after(500*ms, func() { delayAll(26 * ms) })
-	w.after(1500*ms, func() {
+	w.after(1200*ms, func() { delayAll(80 * ms) })
+	w.after(1300*ms, func() { delayAll(26 * ms) })
+	w.after(1800*ms, func() {
 		delayAll(0)
 		if len(w.epochs) > views {
 			w.fail("%d views changed on a saturated machine", len(w.epochs)-views)
 		}
 	})
-	w.stalled = w.now + 1500*ms + w.plan.budget
+	w.stalled = w.now + 1800*ms + w.plan.budget
 }

@@ -35,6 +35,7 @@ const (
 	slowDisk       fault = "every write of one disk is slow"
 	slowData       fault = "a connection for data is slow, and pings are not"
 	saturated      fault = "all CPUs are saturated"
+	twoPauses      fault = "a brief pause, then a long one"
 	hungReads      fault = "reads of files hang"
 	failedReads    fault = "reads of files fail"
 	slowReads      fault = "reads of files are slow on all nodes"
@@ -317,6 +318,8 @@ func (w *simWorld) strike(f fault, number, other int, when string) {
 		w.makeNoise(n)
 	case saturated:
 		w.saturate()
+	case twoPauses:
+		w.pauseTwice(n, lasts)
 	case slowDisk:
 		w.slowDown(n)
 	case slowData:

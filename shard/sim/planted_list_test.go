@@ -266,6 +266,10 @@ var plantedBugs = []planted{
 		{"../replica/view.go", "l.Drops > freeDrops", "l.Drops > 0"}}},
 	{rule: "R30", name: "timeouts ignore slow pings", seed: 4503599627370527, single: true, edits: []edit{
 		{"../lease/slack.go", "return max(p.Slack, wanted)", "return min(0, max(0, wanted))"}}},
+	{rule: "R30", name: "sustained load earns no more slack than a pause", seed: 121597189939003423, single: true, edits: []edit{
+		{"../lease/slack.go", "limit = maxSlack", "limit = briefSlack"}}},
+	{rule: "R30", name: "a single pause counts as sustained load", seed: 4503599627370543, single: true, edits: []edit{
+		{"../lease/slack.go", "p.Load.SlowShare >= sustainedLoad", "p.Load.SlowShare >= 0"}}},
 	{rule: "stop", name: "a node says goodbye while it still serves requests", unreached: "not hit in thousands of seeds: the stopping node's last lease ends within 20 ms of its peer continuing without it; the node, not the protocol, sets that order", edits: []edit{
 		{"deeds_test.go", "			w.step(n, &replica.Event{Kind: replica.NodeStopping, Shard: s})\n", "			_ = s\n"}}},
 	{rule: "stop", name: "a leader keeps serving during a handover", seed: 5956, slow: true, edits: []edit{
