@@ -13,7 +13,7 @@ import (
 type Client struct {
 	T       testing.TB
 	URL     string
-	Prefix  string       // that a proxy at URL strips from each path
+	Prefix  string       // a path prefix that a proxy at URL strips from each request
 	Handler http.Handler // called directly if URL is empty
 }
 
@@ -62,13 +62,14 @@ func (c Client) Do(method, path, body string, headers ...string) Result {
 	return got
 }
 
-// Must is like Do, but requires a status, the standard headers, and a valid problem body for an error.
+// Must is like Do, but fails the test unless the response has the given status and the standard headers. An error
+// response must also have a valid problem body (RFC 9457).
 func (c Client) Must(status int, method, path, body string, headers ...string) Result {
 	c.T.Helper()
 
 	got := c.Do(method, path, body, headers...)
 	if got.Status != status {
-		c.T.Fatalf("%s %s %.200s: status %d, expected %d: %.300s", method, path, body, got.Status, status, got.Body)
+		c.T.Fatalf("%s %s %.200s: got status %d, want %d: %.300s", method, path, body, got.Status, status, got.Body)
 	}
 
 	if got.Header.Get("X-Request-Id") == "" || got.Header.Get("Tandem-Nodes-Touched") == "" {
@@ -94,18 +95,19 @@ func CheckProblem(t testing.TB, got Result) []string {
 		t.Errorf("not a problem response: %v in %s %.200s", err, got.Header.Get("Content-Type"), got.Body)
 	}
 	if p.Type != "about:blank" || p.Title != http.StatusText(got.Status) || p.Status != got.Status || p.Detail == "" {
-		t.Errorf("status %d: problem %+v", got.Status, p)
+		t.Errorf("got status %d with problem %+v, want type about:blank, a detail, and the matching title and status",
+			got.Status, p)
 	}
 
 	retryable := got.Status == http.StatusServiceUnavailable || got.Status == http.StatusTooManyRequests
 	if retryAfter := got.Header.Get("Retry-After"); (retryAfter != "") != retryable {
-		t.Errorf("status %d: Retry-After %q", got.Status, retryAfter)
+		t.Errorf("got status %d with Retry-After %q, want that header on 429 and 503 only", got.Status, retryAfter)
 	}
 
 	fields := []string{}
 	for _, f := range p.Errors {
 		if f.Detail == "" {
-			t.Errorf("field %q without a detail", f.Field)
+			t.Errorf("the problem lists field %q without a detail", f.Field)
 		}
 		fields = append(fields, f.Field)
 	}

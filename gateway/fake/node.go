@@ -41,9 +41,9 @@ type Node struct {
 
 	Mutex         sync.Mutex // guards the fields below
 	Incarnation   [16]byte
-	FailingChecks string      // sent in each pong
+	FailingChecks string      // the node's failing health checks, sent in each pong
 	Views         []wire.View // sent after each handshake, unless nil
-	Gone          bool        // the test must not connect any more pipes
+	Gone          bool        // the node has stopped or left, so the test must not pass more pipes to Serve
 	Open          []net.Conn
 	hook          Hook
 	deaf          bool
@@ -174,7 +174,8 @@ func (n *Node) Serve(conn net.Conn) {
 	}
 }
 
-// sendPartialPages sends all frames of a list response but the last, whose records it leaves in page.
+// sendPartialPages splits a list response into frames of at most MaxPage records. It sends all but the last frame, and
+// leaves the records of that one in page for the caller to send.
 func (n *Node) sendPartialPages(conn net.Conn, page *wire.Message) error {
 	n.Store.Mutex.Lock()
 	maxRecords := n.Store.MaxPage
@@ -212,7 +213,7 @@ func StartCluster(t testing.TB) (store *Store, nodes []*Node, members []proc.Mem
 	return store, nodes, members
 }
 
-// Leave sets Gone, but keeps the open connections.
+// Leave marks the node as Gone, so that it gets no new connections, but keeps the open ones.
 func (n *Node) Leave() {
 	n.Mutex.Lock()
 	defer n.Mutex.Unlock()

@@ -16,12 +16,12 @@ import (
 type Store struct {
 	Mutex   sync.Mutex
 	Layout  shard.Layout
-	Views   []shard.View // the nodes act on these, whatever views they send
+	Views   []shard.View // by shard: decides which node serves it, even if the nodes announce other views
 	Users   map[string]wire.Record
-	done    map[wire.RequestID]*wire.Message // outcomes of writes
-	Last    uint64                           // the last LSN
+	done    map[wire.RequestID]*wire.Message // the response to each write so far, so that a retry gets the same one
+	Last    uint64                           // the log sequence number (LSN) of the last write
 	MaxPage int                              // records per frame of a list
-	Pause   time.Duration                    // before each frame of a list
+	Pause   time.Duration                    // the delay before each frame of a list response
 	Order   map[int][]wire.Record            // cache for Ordered, by shard; set it to nil after changing Users
 }
 
@@ -153,7 +153,8 @@ func (s *Store) write(m *wire.Message, current wire.Record, exists bool) *wire.M
 	return &wire.Message{Kind: wire.Outcome, Result: wire.Created + m.Op - wire.Create, Touched: 2, Record: next}
 }
 
-// matches reports whether a precondition names the current version of a user. An empty id means no user.
+// matches reports whether a precondition names the current version of a user. current.ID is empty if the user does not
+// exist.
 func matches(c wire.Condition, current wire.Record) bool {
 	return current.ID != "" && (c.Kind == wire.AnyVersion ||
 		slices.Contains(c.Versions, wire.LogPosition{Epoch: current.Epoch, LSN: current.LSN}))

@@ -37,8 +37,8 @@ type Exchange struct {
 	Body    string
 }
 
-// Check returns an error if the response violates the document, or if the request does and was not rejected. It checks
-// a batch line by line, because the document's schemas describe single lines.
+// Check returns an error if the response violates the OpenAPI document, or if the gateway accepted a request that
+// violates it. It checks a batch line by line, because the document's schemas describe single lines.
 func Check(j Judge, e Exchange) error {
 	if j.validate == nil {
 		return nil
@@ -69,7 +69,8 @@ func Check(j Judge, e Exchange) error {
 	lines := slices.DeleteFunc(strings.Split(e.Sent, "\n"), isBlank)
 	responses := strings.Split(strings.TrimSpace(e.Body), "\n")
 	if len(responses) != len(lines) {
-		return fmt.Errorf("a batch of %d lines has %d responses", len(lines), len(responses))
+		return fmt.Errorf("sent a batch of %d lines and got %d response lines, expected one per line",
+			len(lines), len(responses))
 	}
 
 	var errs []error
@@ -191,7 +192,8 @@ func normalizeRequest(e Exchange) *http.Request {
 	return request
 }
 
-// checkSchemas validates an exchange whose bodies hold one value each. normalized is its result from normalizeRequest.
+// checkSchemas validates an exchange whose request and response bodies hold one JSON value each. normalized must be the
+// result of normalizeRequest(e).
 func checkSchemas(j Judge, e Exchange, normalized *http.Request) error {
 	body := io.NopCloser(strings.NewReader(e.Body))
 	response := &http.Response{StatusCode: e.Status, Header: e.Header, Request: normalized, Body: body}

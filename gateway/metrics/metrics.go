@@ -15,7 +15,7 @@ const (
 	maxNativeBuckets = 160
 )
 
-// Metrics holds the shared metrics. New has their names, labels and descriptions.
+// Metrics holds the shared metrics. See New for their names, labels and descriptions.
 type Metrics struct {
 	Registry *prometheus.Registry // served at GET /metrics
 
@@ -27,13 +27,13 @@ type Metrics struct {
 	Limited      *prometheus.CounterVec
 	Panics       prometheus.Counter
 
-	// List responses that wait for their clients.
+	// List responses that are buffered until their clients read them.
 	Buffered    *prometheus.GaugeVec
 	BufferedMax *prometheus.GaugeVec
 	BufferFull  prometheus.Counter
 	SlowClients prometheus.Counter
 
-	// Nodes.
+	// The nodes, and the requests and connections to them.
 	Attempts        prometheus.Histogram
 	Retries         *prometheus.CounterVec
 	ViewChanges     *prometheus.CounterVec

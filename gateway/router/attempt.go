@@ -9,23 +9,24 @@ import (
 )
 
 // MaxAttemptsPerNode limits the pending attempts of one operation at one node, so that retries do not pile up at a node
-// that hangs. Each uses a different connection.
+// that hangs. Each of those attempts uses a different connection.
 const MaxAttemptsPerNode = 2
 
 const (
 	attemptMargin = 2 * time.Millisecond  // a node must start an attempt at least this long before it times out
-	shortTimeout  = 15 * time.Millisecond // replaces the attempt timeout at a node that already owes a response
+	shortTimeout  = 15 * time.Millisecond // the attempt timeout at a node that has not yet responded to an earlier attempt
 	stalledAfter  = 25 * time.Millisecond // a timer that fires this late shows that the gateway itself has stalled
 )
 
 // attempt identifies one transmission of an operation.
 type attempt struct {
 	sent    int64
-	startBy int64 // the node must not start it after this time
+	startBy int64 // the node must not start the attempt after this time
 }
 
-// sendAttempt queues an attempt of operation i on a link to the node whose turn it is. If that node already has the
-// maximum number of attempts, the operation just waits for those again. sendAttempt never blocks.
+// sendAttempt queues an attempt of operation i on a connection to the node that planRetry chose. If that node already
+// has the maximum number of pending attempts, nothing is sent and the operation keeps waiting for those. sendAttempt
+// never blocks.
 func sendAttempt(router *Router, w *Wave, i int, a attempt) {
 	op := &w.Operations[i]
 	side := currentSide(op)
@@ -71,11 +72,11 @@ func currentSide(op *Operation) int {
 	return 1
 }
 
-// acceptReply reports whether a reply finishes its operation. Any outcome does, except a negative one for a write while
-// another attempt may still execute that write afterwards (rule R20).
+// acceptReply reports whether a reply finishes its operation. Any wire.Outcome does, with one exception: a write that
+// was rejected (say, with "not found") is not finished while another attempt may still execute it (rule R20).
 //
-// It also returns the attempts that remain open, which a node may have started or may still start. The attempt that
-// this reply belongs to remains open if its connection broke or a node lost its response.
+// It also returns the attempts that remain open, meaning that a node may have started them or may still start them. The
+// attempt that this reply belongs to remains open if its connection broke or a node lost its response.
 func acceptReply(open []attempt, got reply, write bool) (stillOpen []attempt, accepted bool) {
 	isOutcome := got.err == nil && got.message != nil && got.message.Kind == wire.Outcome
 	accepted = isOutcome
@@ -112,8 +113,9 @@ func classifyReply(got reply, node string) (failure, error) {
 	return retryableCodes[got.message.Code], fmt.Errorf("%s: %s", node, got.message.Text)
 }
 
-// recordFailure records the result of classifyReply for an attempt at the given side. Kind none finishes the operation.
-// It returns the failure of the current attempt, which is none if the reply belongs to an earlier one.
+// recordFailure records the result of classifyReply for an attempt at the given side (see currentSide). If kind is
+// none, a retry would not help, so the operation fails. recordFailure returns kind if the reply belongs to the current
+// attempt, and none if it belongs to an earlier one.
 func recordFailure(op *Operation, kind failure, cause error, side int) failure {
 	op.uncertain = op.uncertain || !notExecuted[kind]
 
@@ -131,8 +133,9 @@ func recordFailure(op *Operation, kind failure, cause error, side int) failure {
 	return kind
 }
 
-// isMoreInformative reports whether a client learns more from a new failure than from an earlier one. "Not the leader"
-// says little, and an unreachable replica must not hide why the reachable one is stuck.
+// isMoreInformative reports whether a new failure makes a better error message for the client than an earlier one. "Not
+// the leader" explains little, and "unreachable" from one replica must not replace the reason why the other replica
+// cannot serve the shard.
 func isMoreInformative(kind, earlier failure) bool {
 	switch earlier {
 	case none, notLeader:
@@ -143,15 +146,17 @@ func isMoreInformative(kind, earlier failure) bool {
 	return kind != notLeader
 }
 
-// isTimedOut reports whether the current attempt has run out of time. An attempt that the deadline cuts short says
-// little about the node, so it counts only if there is no better error to report.
+// isTimedOut reports whether the current attempt has run out of time. If the request's deadline passes before the
+// attempt's own timeout, the node may be healthy, so that counts as a timeout only if there is no better error to
+// report.
 func isTimedOut(op *Operation, now, deadline int64) bool {
 	noBetterError := op.reported == none || op.reported == notLeader
 	return op.retry.waiting && (now >= op.retry.due || now >= deadline && noBetterError)
 }
 
-// recordTimeout records that the current attempt has run out of time, and returns timedOut. But if the gateway has
-// stalled, the response may be waiting in a socket: then it extends the attempt and returns none.
+// recordTimeout records that the current attempt has run out of time, and returns timedOut. If the gateway itself has
+// stalled, however, the response may be waiting unread in a socket. In that case recordTimeout extends the attempt and
+// returns none.
 func recordTimeout(op *Operation, node string, now, deadline int64) failure {
 	if now-min(op.retry.due, deadline) < int64(stalledAfter) {
 		op.timing.LastError = timeoutError(node)

@@ -16,18 +16,20 @@ import (
 // majorityTimeout is how long after start-up the gateway waits for a majority of the nodes to report one incarnation.
 const majorityTimeout = time.Second
 
-// noCluster is the incarnation of a node that has not joined a cluster, and of a gateway that has not chosen one.
+// noCluster is the zero incarnation (cluster UUID). A node has it until it joins a cluster, and a gateway until it
+// chooses one.
 var noCluster [16]byte
 
 // clusterReport carries the incarnation from a node's handshake to mergeReports.
 type clusterReport struct {
 	node        int
 	incarnation [16]byte
-	done        chan<- struct{} // signaled once the view set reflects the report
+	done        chan<- struct{} // signaled once mergeReports has updated the ViewSet with this report
 }
 
-// updateCluster chooses the cluster to serve from the incarnations that the nodes have reported, and publishes the
-// result. late says whether majorityTimeout has passed. If the choice changes, it wakes all links (see nudge).
+// updateCluster chooses the cluster to serve from the incarnations (cluster UUIDs) that the nodes have reported, and
+// publishes the result. late says whether majorityTimeout has passed. If the choice changes, updateCluster wakes all
+// links (see nudge).
 func updateCluster(router *Router, reported [][16]byte, late bool) {
 	old := router.Views.Load()
 	set := *old

@@ -23,7 +23,8 @@ const (
 	// unreachableAfter is how long a link must be down before requests stop waiting for it.
 	unreachableAfter = 1500 * time.Millisecond
 
-	// undecidedTimeout is how long a connection stays open while the node or the gateway has no cluster.
+	// undecidedTimeout is how long a connection stays open while the node has not joined a cluster, or the gateway has
+	// not chosen one.
 	undecidedTimeout = time.Second
 )
 
@@ -31,7 +32,7 @@ const (
 type downtime struct {
 	since time.Time     // when the last connection ended
 	pause time.Duration // before the next dial
-	err   error         // the reply to requests in the meantime
+	err   error         // the error with which requests fail until the link is connected again
 }
 
 // runLink maintains one connection to a node, forever. While there is none, requests fail immediately.
@@ -51,8 +52,9 @@ func runLink(router *Router, node int, link *Link) {
 		s, err := connect(router, node, link, down.err, omitIncarnation)
 		mismatch = recordMismatch(router, member.Name, mismatch, err)
 
-		// A node of another incarnation rejects the handshake without naming its own incarnation, which the gateway needs to
-		// choose a cluster. So every second handshake with such a node omits the gateway's incarnation.
+		// A node of another cluster rejects the handshake without revealing its incarnation (cluster UUID), which the
+		// gateway needs in order to choose a cluster. To learn it, the gateway omits its own incarnation from every
+		// second handshake with such a node.
 		omitIncarnation = mismatch == shard.OtherIncarnation && !omitIncarnation
 
 		var lifetime time.Duration
@@ -116,8 +118,8 @@ func connect(router *Router, node int, link *Link, downErr error, omitIncarnatio
 		return s, nil
 	}
 
-	// If either side has no cluster yet, wait instead of redialing. A node closes the connection when it joins a
-	// cluster, and mergeReports nudges the link when the gateway chooses one.
+	// If the node has not joined a cluster or the gateway has not chosen one, wait instead of redialing. The node
+	// closes the connection when it joins, and mergeReports wakes the link when the gateway chooses.
 	if s.views.Cluster == noCluster || s.incarnation == noCluster {
 		closed := make(chan struct{})
 		go discardFrames(s, closed)
@@ -158,10 +160,11 @@ func recordMismatch(router *Router, node string, previous shard.Misfit, dialErr 
 	return mismatch.In
 }
 
-// awaitRedial reports that a dial failed, or that a connection ended after the given lifetime. It then rejects requests
-// until the next dial is due.
+// awaitRedial reports to logOutages that a dial failed, or that a connection ended after the given lifetime. It then
+// fails the link's requests until the next dial is due.
 func awaitRedial(router *Router, node int, link *Link, down downtime, cause error, lifetime time.Duration) downtime {
-	// A node that closes each connection right after the handshake keeps its backoff, like one that is down.
+	// Reset the backoff only after a stable connection, so that a node that closes each connection right after the
+	// handshake is redialed as slowly as one that is down.
 	if lifetime > stableAfter {
 		down.pause = minRedialPause
 	}
@@ -174,8 +177,8 @@ func awaitRedial(router *Router, node int, link *Link, down downtime, cause erro
 	return down
 }
 
-// rejectUntil stands in for serveLink while a link is down: it fails requests with err and responds to state queries.
-// It returns the first value received from done, or the zero value after a nudge.
+// rejectUntil runs instead of serveLink while a link is down: it fails requests with err and responds to state queries.
+// It returns the first value received from done, or the zero value if nudged is signaled first.
 func rejectUntil[T any](link *Link, err error, done <-chan T, nudged <-chan struct{}) (result T) {
 	for {
 		select {
@@ -185,7 +188,7 @@ func rejectUntil[T any](link *Link, err error, done <-chan T, nudged <-chan stru
 		case response := <-link.State:
 			state := api.NodeHealth{Reason: err.Error()}
 			var mismatch peer.MisfitError
-			if errors.As(err, &mismatch) { // its text needs no prefix
+			if errors.As(err, &mismatch) { // report the handshake mismatch alone, without the "cannot be reached" prefix
 				state = api.NodeHealth{Reason: mismatch.Text, Mismatch: mismatch.In}
 			}
 			response <- state

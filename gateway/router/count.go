@@ -19,8 +19,9 @@ type ShardCounts struct {
 	nodes  []int    // by shard: the node that counted it
 }
 
-// CountAll counts the users of all shards by querying a cover: a set of nodes that together can serve every shard. turn
-// rotates the choice of cover. When a node fails, CountAll adds that to excluded and tries another cover.
+// CountAll counts the users of all shards by querying a cover: a set of nodes that together can serve every shard.
+// Callers vary turn to spread the load over different covers. When a node fails, CountAll records the failure in
+// excluded and tries another cover.
 func CountAll(router *Router, excluded Exclusions, turn int, deadline int64) (ShardCounts, error) {
 	cause := ErrNotAttempted
 	previous := router.Views.Load().Views
@@ -39,14 +40,14 @@ func CountAll(router *Router, excluded Exclusions, turn int, deadline int64) (Sh
 				cause = err
 			}
 
-			// Some shard has no replica left. Retry the replicas that rejected it, because the views may change. If
-			// there are none, retry the unresponsive nodes.
+			// Every replica of some shard has been excluded. Retry the replicas that rejected the count, because the
+			// views may change. If none rejected it, retry the unresponsive nodes.
 			if len(excluded.rejected) == 0 {
 				clear(excluded.unresponsive)
 			}
 			clear(excluded.rejected)
 
-			// Waiting is pointless if the persistent failures alone rule out a cover.
+			// Give up now if there is no cover even when only the long-lasting failures are excluded.
 			if _, err := shard.Cover(router.Layout, views, excluded.unreachable, excluded.stuck, turn); err != nil {
 				break
 			}
@@ -96,8 +97,8 @@ func planCount(l shard.Layout, views []shard.View, cover []int, split []bool) (f
 	return frames, touched
 }
 
-// addCounts adds the responses to result. Each must count every shard of its frame exactly once; failed is the index of
-// the first that does not, or -1.
+// addCounts adds the responses to result. Each response must count every shard of its frame exactly once. failed is the
+// index of the first response that does not, or -1.
 func addCounts(router *Router, result *ShardCounts, frames []NodeFrame, responses []*wire.Message) (
 	failed int, err error) {
 	expected := make([]bool, len(result.counts))

@@ -40,6 +40,7 @@
 //
 // A timer that fires late shows that the gateway itself has stalled, and does not count against the node.
 //
-// When the retry budget is empty, retries at a slow or busy node are postponed. Retries after a broken connection, a
-// node that cannot serve the shard, or a new view need no budget, so failover never depends on it.
+// The retry budget limits the gateway's rate of retries. When it is used up, retries at a slow or busy node are
+// postponed. Failover never depends on the budget: it does not apply after a broken connection, a new view, or a node's
+// response that it cannot serve the shard.
 package router

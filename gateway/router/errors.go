@@ -9,7 +9,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// The error of a failed request wraps one of these, followed by the cause.
+// The error of a failed request wraps one of these errors, followed by the cause.
 var (
 	// ErrDeadline means that the deadline passed.
 	ErrDeadline = errors.New("no response within the deadline")
@@ -24,7 +24,7 @@ var (
 // ErrNotAttempted is the cause if the deadline passed before the first attempt.
 var ErrNotAttempted = errors.New("the request was not sent to any node")
 
-// The classes of a classified error.
+// Error classes. A classified error (see below) matches one or more of them in errors.Is.
 var (
 	errLink           = errors.New("link failure")       // the node did not respond at all
 	errNotSent        = errors.New("not sent")           // the frame certainly did not leave the gateway
@@ -83,7 +83,7 @@ func timeoutError(node string) error {
 	return classified{errors.New(node + " is not responding"), []error{errLink}}
 }
 
-// stalledError replaces timeoutError if the gateway itself may be at fault.
+// stalledError is used instead of timeoutError if the gateway itself stalled, so that the node may not be at fault.
 func stalledError(node string) error {
 	return classified{errors.New("this gateway stalled while waiting for " + node), []error{errLink}}
 }

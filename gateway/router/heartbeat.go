@@ -6,26 +6,26 @@ package router
 const (
 	silenceTicks = 4 // Config.Silence in ticks: quietTicks + pongTicks - 1, because the first tick may be short
 
-	pingTicks  = 10 // ping this often in any case, to track the node's clock
+	pingTicks  = 10 // ping at this interval even when idle, to track the node's clock
 	quietTicks = 2  // also ping if a response is due and nothing has arrived for this long
 	pongTicks  = 3  // close the connection if nothing arrives for this long after a ping
 
-	maxSkippedTicks = 3 // consecutive late ticks that are not counted
+	maxSkippedTicks = 3 // at most this many late ticks in a row are ignored
 )
 
 // heartbeat decides when to ping a node and when to give up on a connection. All fields count ticks.
 type heartbeat struct {
 	sinceFrame int // since the last frame arrived
 	sincePing  int
-	awaiting   int // 1 + the ticks since a ping after which nothing has arrived; 0 if there is no such ping
+	awaiting   int // ticks since an unanswered ping, counted from 1; 0 if a frame has arrived since the last ping
 	skipped    int
 }
 
 // advanceHeartbeat counts a tick. late says whether the tick was processed late, and responseDue whether any request is
 // pending. It reports whether to send a ping, and whether the connection is dead.
 func advanceHeartbeat(h *heartbeat, late, responseDue bool) (ping, dead bool) {
-	// A process that is late may not have read what the node sent. But one that is always late must still detect a dead
-	// node.
+	// Ignore a late tick: this process was paused, and may not yet have read what the node sent. Ignore only a few in a
+	// row, so that a process that is always late still detects a dead node.
 	if late && h.skipped < maxSkippedTicks {
 		h.skipped++
 		return false, false

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	maxHistory  = 500                    // view changes that are kept
+	maxHistory  = 500                    // the number of view changes that the history keeps
 	groupWindow = 500 * time.Millisecond // similar changes this close together are shown as one
 )
 
@@ -22,7 +22,8 @@ type ViewChange struct {
 	View   shard.View // the new view
 }
 
-// extendHistory returns history followed by changes, without modifying it. It drops the oldest entries to make room.
+// extendHistory returns history followed by changes, dropping the oldest entries to stay within maxHistory. It does not
+// modify its arguments.
 func extendHistory(history, changes []ViewChange) []ViewChange {
 	if len(changes) == 0 {
 		return history

@@ -17,8 +17,8 @@ type Link struct {
 	State chan chan<- api.NodeHealth // send a channel to receive the connection's state on it
 	Nudge chan struct{}              // makes the link ping now if it is connected, or dial now if it is not
 
-	name        string        // of the node
-	tick        time.Duration // the unit of the heartbeat
+	name        string        // the node's name
+	tick        time.Duration // the interval at which the heartbeat advances
 	requests    chan request
 	viewReports chan<- viewReport
 }
@@ -34,16 +34,16 @@ type request struct {
 
 	// Set by the link.
 	written int64         // when the frame was encoded
-	records []wire.Record // of the partial responses so far
+	records []wire.Record // the records of the partial list responses received so far
 }
 
-// replyTo identifies the sender of a request within a wave.
+// replyTo identifies the operation of a Wave that sent a request, and the replica that it went to (see currentSide).
 type replyTo struct{ operation, side int }
 
 // reply is a node's response to a request, or the reason why there is none.
 type reply struct {
 	message   *wire.Message
-	tagSuffix string // of the cluster that responded
+	tagSuffix string // identifies the responding cluster in entity tags (ETags)
 	err       error
 
 	// Copied from the request.
@@ -72,7 +72,7 @@ func nudge(links []*Link) {
 	for _, link := range links {
 		select {
 		case link.Nudge <- struct{}{}:
-		default: // one is already pending
+		default: // the link has a nudge pending already
 		}
 	}
 }

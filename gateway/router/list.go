@@ -54,8 +54,8 @@ func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames
 // ReadPage sends the frames of a page and returns up to limit users, in frame order. On an error, failed is the index
 // of the frame that caused it.
 //
-// A node reads a shard's users and their number from one snapshot. total uses those numbers in place of the older ones
-// in c.
+// total is the number of users in the cluster. For the shards that were read, it uses the count that the node returned
+// with the page, which is newer than the one in c and consistent with the page.
 func ReadPage(router *Router, frames []NodeFrame, c ShardCounts, limit uint64, deadline int64) (
 	users []wire.Record, total uint64, failed int, err error) {
 	responses, failed, err := queryNodes(router, frames, time.Duration(deadline-proc.Clock()))

@@ -27,7 +27,7 @@ type outage struct {
 	node     int
 	kind     string // one of the constants above, or a shard.Misfit
 	err      error
-	lifetime time.Duration // of the connection; 0 for a failed dial
+	lifetime time.Duration // how long the connection lasted; 0 for a failed dial
 	at       time.Time
 }
 
@@ -56,8 +56,8 @@ func logOutages(router *Router, started time.Time) {
 	}
 }
 
-// shouldLog reports whether an outage is news, given the last one logged for its node. Losing a node breaks all its
-// links and fails every dial after that, often with different errors, but should produce only one line.
+// shouldLog reports whether to log an outage, given the last one logged for its node. Losing a node breaks all its
+// links and fails every dial after that, often with different errors, but should produce only one log line.
 func shouldLog(o, last outage, started time.Time) bool {
 	sinceLast := o.at.Sub(last.at)
 	uptime := o.at.Sub(started)

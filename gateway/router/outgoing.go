@@ -11,8 +11,8 @@ import (
 // (RFC 896). The held requests then share a system call, an iteration of the node's loop and an fsync, which saves more
 // time than they wait.
 const (
-	holdMinInFlight = 24                   // a gateway is busy with this many client requests in flight
-	maxHold         = 2 * time.Millisecond // so that one slow request does not delay the others for long
+	holdMinInFlight = 24                   // the gateway is busy if this many client requests are in flight
+	maxHold         = 2 * time.Millisecond // the longest hold, so that one slow request does not delay the others for long
 )
 
 // outgoing tracks the requests that a session has sent.
@@ -42,8 +42,9 @@ func addPending(out *outgoing, r *request, s *session, now int64) *wire.Message 
 	return m
 }
 
-// wireCondition converts a precondition for the cluster with the given tag suffix, dropping the tags of other clusters.
-// The link does this, because the gateway may switch clusters between two attempts.
+// wireCondition converts an If-Match or If-None-Match list to wire format. It keeps only the entity tags with the given
+// suffix, that is, those issued by the node's cluster. The link converts the list for each attempt, because the gateway
+// may switch clusters between two attempts.
 func wireCondition(list api.TagList, suffix string) wire.Condition {
 	c := wire.Condition{Kind: uint8(list.Kind)}
 	for _, tag := range list.Tags {
@@ -64,7 +65,8 @@ func pollRequest(link *Link, r *request) bool {
 	}
 }
 
-// holdIfBusy starts a hold if the gateway is busy. The response to the next frame ends it.
+// holdIfBusy starts holding requests back if the gateway is busy. The hold ends with the response to the next frame
+// sent, or after maxHold.
 func holdIfBusy(out *outgoing, inFlight int) {
 	if inFlight >= holdMinInFlight {
 		out.heldFor = out.lastID + 1
@@ -72,7 +74,7 @@ func holdIfBusy(out *outgoing, inFlight int) {
 	}
 }
 
-// unlessHeld returns requests, or nil during a hold.
+// unlessHeld returns the channel requests, or nil while requests are held back, which disables its select case.
 func unlessHeld(requests chan request, out *outgoing) chan request {
 	if _, held := out.pending[out.heldFor]; held {
 		return nil

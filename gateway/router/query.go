@@ -13,14 +13,14 @@ import (
 type NodeFrame struct {
 	node    int
 	message *wire.Message
-	roles   [2]int // in a count for a split node (see Exclusions): the leader and backup of all its shards
+	roles   [2]int // the leader and backup of every shard in the frame; set only if Exclusions.split is true for the node
 }
 
 // queryNodes sends all frames concurrently and returns their responses in order. On an error, failed is the index of
 // the frame that caused it; otherwise it is -1.
 //
-// remaining is the time until the deadline. queryNodes gives up after a third of it without progress, which leaves time
-// to try other nodes twice.
+// remaining is the time until the deadline. queryNodes gives up if no response or partial response arrives for a third
+// of that time, so that the caller can try other nodes twice.
 func queryNodes(router *Router, frames []NodeFrame, remaining time.Duration) (
 	responses []*wire.Message, failed int, err error) {
 	replies := make([]chan reply, len(frames))
@@ -76,12 +76,12 @@ func queryNodes(router *Router, frames []NodeFrame, remaining time.Duration) (
 type Exclusions struct {
 	// By node.
 	unresponsive []bool
-	unreachable  []bool // unresponsive, and not worth waiting for
-	split        []bool // it rejected a count of several shards, so it gets one frame per leader and backup
+	unreachable  []bool // the node has been disconnected for so long that waiting for it is pointless
+	split        []bool // the node rejected a count of several shards, so it now gets one frame per (leader, backup) pair
 
 	// By node and shard.
 	rejected map[[2]int]bool
-	stuck    map[[2]int]bool // rejected, and not worth waiting for
+	stuck    map[[2]int]bool // the node has been rejecting the shard for so long that waiting for it is pointless
 }
 
 // NewExclusions returns an empty set of exclusions.
@@ -95,8 +95,8 @@ func NewExclusions(l shard.Layout) Exclusions {
 	}
 }
 
-// Exclude records that a frame failed with err. A node that did not respond is excluded entirely, and one that rejected
-// the frame only for the frame's shards.
+// Exclude records that a frame failed with err. A node that did not respond is excluded for all shards. A node that
+// rejected the frame is excluded only for the frame's shards.
 //
 // The first time that a node rejects several shards at once, it is not excluded but marked as split, so that it is
 // queried for smaller groups of shards. It may still serve the shards that it leads but not those that it backs up, or

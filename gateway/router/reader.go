@@ -20,7 +20,7 @@ const maxBatch = 64
 // responses uses one to wake its reader.
 const (
 	wakeInterval   = 3 * time.Millisecond
-	wakeMinPending = 8 // with fewer pending requests, waking on the link's ticks is enough
+	wakeMinPending = 8 // with fewer pending requests, the reader is woken only on heartbeat ticks
 )
 
 // readLink decodes a session's frames and sends them to out in batches, until the connection fails or quit is closed.

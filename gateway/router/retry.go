@@ -19,11 +19,11 @@ const (
 	notLeader   failure = "not_leader"  // the node does not lead the shard
 	notHere     failure = "not_here"    // the node has no replica of the shard
 	unavailable failure = "unavailable" // the node cannot serve the shard at the moment
-	stuck       failure = "stuck"       // the node has been unable to serve it for so long that a retry is pointless
+	stuck       failure = "stuck"       // like unavailable, but for so long that a retry is pointless
 	overdue     failure = "overdue"     // the node could not start the attempt in time
 	busy        failure = "busy"        // the node is overloaded
 	diskError   failure = "disk"        // the node's disk failed
-	ambiguous   failure = "unsure"      // a negative outcome, while another attempt may still succeed
+	ambiguous   failure = "unsure"      // the node rejected a write that another attempt may still execute
 	outdated    failure = "view"        // the shard's view has changed
 
 	// RetryCover labels the retry of a count or a list with a different set of nodes.
@@ -47,7 +47,8 @@ var retryableCodes = map[wire.Code]failure{
 }
 
 // notExecuted has the failures after which an attempt has certainly not executed its write. notLeader and unavailable
-// are not among them: a deposed leader rejects writes that it had sequenced, and its successor may have stored those.
+// are not among them: a leader that is replaced rejects its pending writes, but the new leader may already have stored
+// them.
 var notExecuted = map[failure]bool{
 	none:        true,
 	unsent:      true,
@@ -61,22 +62,22 @@ var notExecuted = map[failure]bool{
 var persistent = map[failure]bool{stuck: true, unreachable: true}
 
 const (
-	pauseStep        = 5 * time.Millisecond  // the pause grows by this much with each fast failure
-	maxPause         = 15 * time.Millisecond // up to this limit
+	pauseStep        = 5 * time.Millisecond  // added to the pause for each of retryState.fastFailures
+	maxPause         = 15 * time.Millisecond // the longest pause that pauseStep can add up to
 	unavailablePause = 10 * time.Millisecond // the minimum pause after a node cannot serve the shard
-	busyBackoff      = 30 * time.Millisecond // added to the pause after a busy node if the retry budget is empty
+	busyBackoff      = 30 * time.Millisecond // added to the pause if the node is busy and the retry budget is used up
 )
 
 // retryState says which node an operation tries, and when.
 type retryState struct {
 	view    shard.View // the newest view seen
 	waiting bool       // an attempt is in flight; otherwise the operation pauses before the next one
-	node    int        // the node of that attempt
+	node    int        // the node of the attempt in flight, or of the next one
 	due     int64      // when the attempt times out, or the pause ends
 
-	last         failure // of the previous attempt
+	last         failure // why the previous attempt failed
 	fastFailures int     // attempts that failed without waiting for a timeout
-	persistent   int     // consecutive persistent failures, which alternate between the replicas
+	persistent   int     // the number of consecutive persistent failures; 2 means that both replicas had one
 }
 
 // planRetry decides which replica to try next, and when. view is the shard's current view. failed is the failure of the

@@ -16,13 +16,13 @@ import (
 // Config holds a router's settings.
 type Config struct {
 	Cluster     string
-	Incarnation string        // the incarnation to serve; "" to follow the majority of the nodes
-	Listen      string        // identifies this gateway to the nodes
+	Incarnation string        // the UUID of the cluster to serve; "" to follow the majority of the nodes
+	Listen      string        // this gateway's listen address, which identifies it to the nodes
 	Links       int           // connections per node
 	Silence     time.Duration // a connection is closed if a response is overdue and nothing arrives for this long
 
 	// These are read for each request, so a copy of a Router may use different values.
-	Deadline    time.Duration // for a whole request
+	Deadline    time.Duration // timeout of a whole request, including retries
 	Try         time.Duration // timeout of one attempt
 	SlowRequest time.Duration // a request that takes this long returns its Timing
 	Traced      bool          // every request returns its Timing

@@ -19,10 +19,10 @@ const writeTimeout = 80 * time.Millisecond
 type session struct {
 	conn        net.Conn
 	in          *bufio.Reader
-	codec       wire.Codec // for the agreed version; only serveLink may use its buffers
-	incarnation [16]byte   // of the node's cluster
-	tagSuffix   string     // of that cluster's entity tags
-	views       *ViewSet   // the last set in which that cluster was the served one
+	codec       wire.Codec // for the negotiated protocol version; only serveLink may use its buffers
+	incarnation [16]byte   // the UUID of the node's cluster
+	tagSuffix   string     // identifies that cluster in entity tags (ETags)
+	views       *ViewSet   // the latest view set, reloaded before each write to check that the cluster is still served
 
 	// Updated by each pong.
 	clockOffset   int64 // the node's clock is ahead of ours by at least this much
@@ -78,7 +78,7 @@ func serveLink(router *Router, link *Link, s session) error {
 		case response := <-link.State:
 			response <- api.NodeHealth{Up: true, FailingChecks: s.failingChecks}
 
-		case <-s.views.Changed: // checked below
+		case <-s.views.Changed: // wake up for the cluster check below
 
 		case <-link.Nudge:
 			ping = beat.awaiting == 0
@@ -131,7 +131,7 @@ func serveLink(router *Router, link *Link, s session) error {
 func deliverResponses(pending map[uint64]request, batch []*wire.Message, s *session) {
 	for _, m := range batch {
 		if m.Kind == wire.Pong {
-			s.clockOffset = m.Clock // converted by readLink
+			s.clockOffset = m.Clock // readLink has already converted the node's time to an offset
 			s.failingChecks = m.Text
 		}
 

@@ -27,7 +27,7 @@ type Phase struct {
 // A successful attempt has these phases, in order: PhaseGateway, NodePhases, phaseLink.
 const (
 	PhaseGateway = "gateway" // until the frame is written
-	phaseLink    = "link"    // the remainder: the network, and a node that was too fast to report its phases
+	phaseLink    = "link"    // the remaining time: the network, plus the node's time if it did not report any phases
 )
 
 // NodePhases names the durations that a node reports in its response.

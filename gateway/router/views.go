@@ -18,16 +18,16 @@ var errInvalidViews = errors.New("invalid views")
 type ViewSet struct {
 	Views   []shard.View // by shard
 	Heard   bool         // a node has reported views; until then, Views are those of a new cluster
-	History []ViewChange // changes since that first report, oldest first
+	History []ViewChange // the view changes since the first report, oldest first
 
-	Cluster  [16]byte // the served incarnation; zero until one is chosen
+	Cluster  [16]byte // the incarnation (UUID) of the served cluster; zero until one is chosen
 	Reported string   // each node's incarnation, for messages
-	Late     bool     // the wait for a majority of the nodes is over
+	Late     bool     // majorityTimeout has passed, so the gateway no longer waits for a majority of the nodes
 
 	Changed chan struct{} // closed when a set with different Views, Cluster or Reported has been published
 }
 
-// viewReport carries the views that a node has sent to mergeReports.
+// viewReport passes a node's views from its link to mergeReports.
 type viewReport struct {
 	node        string
 	incarnation [16]byte
@@ -44,7 +44,8 @@ func NewViews(set ViewSet) *atomic.Pointer[ViewSet] {
 // CurrentViews returns the latest view set.
 func CurrentViews(views *atomic.Pointer[ViewSet]) ViewSet { return *views.Load() }
 
-// publishViews replaces the view set. If changed is true, it then wakes those who wait on the old one.
+// publishViews replaces the view set. If changed is true, it then wakes the goroutines that wait on the old set's
+// Changed channel.
 func publishViews(router *Router, set ViewSet, changed bool) {
 	if changed {
 		set.Changed = make(chan struct{})
@@ -110,8 +111,9 @@ func mergeReports(router *Router) {
 	}
 }
 
-// updateViews publishes the newer views in a report, and nudges the links to the nodes that they involve (rule R19). It
-// returns the entries that it added to the history. Reports from other clusters are ignored.
+// updateViews publishes those views of a report that are newer than the known ones, and makes the links to their
+// leaders and backups ping or dial immediately (rule R19). It returns the entries that it added to the history. Reports
+// from other clusters are ignored.
 func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
 	old := router.Views.Load()
 	if report.incarnation != old.Cluster || report.incarnation == noCluster {
@@ -152,9 +154,9 @@ func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
 	return changes, nil
 }
 
-// mergeViews returns the view with the higher epoch for each shard, and the shards that changed. If none did, or on an
-// error, it returns old itself. An older reported view is not an error, because nodes learn of changes at different
-// times.
+// mergeViews merges reported into old, keeping the view with the higher epoch for each shard. It returns the result and
+// the shards that changed; if none changed, or on an error, the result is old itself. An outdated reported view is not
+// an error, because nodes learn of changes at different times.
 func mergeViews(l shard.Layout, old []shard.View, reported []wire.View) (views []shard.View, changed []int, err error) {
 	if len(reported) != l.Shards {
 		return old, nil, fmt.Errorf("%w: expected %d shards, found %d", errInvalidViews, l.Shards, len(reported))
@@ -166,7 +168,7 @@ func mergeViews(l shard.Layout, old []shard.View, reported []wire.View) (views [
 		straight := v.Leader == uint64(first) && v.Backup == uint64(second)
 		swapped := v.Leader == uint64(second) && v.Backup == uint64(first)
 		if !straight && !swapped {
-			return old, nil, fmt.Errorf("%w: shard %d: expected nodes %d and %d, found %d and %d",
+			return old, nil, fmt.Errorf("%w: shard %d: expected nodes %d and %d as its replicas, found leader %d and backup %d",
 				errInvalidViews, s, first, second, v.Leader, v.Backup)
 		}
 		if v.Epoch <= old[s].Epoch {

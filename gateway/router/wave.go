@@ -38,7 +38,7 @@ type progress struct {
 	open      []attempt // attempts that a node may have started, or may still start
 	uncertain bool      // a failed attempt may have executed the write
 	timing    Timing
-	reported  failure // the kind of timing.LastError
+	reported  failure // the kind of failure behind timing.LastError
 
 	Outcome Outcome
 }
@@ -114,8 +114,8 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 				failed = recordTimeout(op, router.Members[op.retry.node].Name, now, deadline)
 			}
 
-			// Plan the next attempt. If the retry budget is empty, give a slow or busy node more time. This does not delay
-			// failover, because the connection to a dead node breaks.
+			// Plan the next attempt. If the retry budget is used up, give a slow or busy node more time instead. This
+			// does not delay failover, because a dead node is detected by its broken connection.
 			if failed == timedOut && now < deadline && !admission.AllowRetry(router.gate) {
 				failed = none
 				op.retry.due = now + int64(router.Config.Try)
@@ -171,7 +171,8 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 	}
 }
 
-// resetOperations clears what an earlier use of the wave left behind, and makes each first attempt due at the leader.
+// resetOperations clears the state left by an earlier use of the wave, and schedules each operation's first attempt for
+// now, at the leader of its shard.
 func resetOperations(ops []Operation, views []shard.View, began, now int64) {
 	for i := range ops {
 		op := &ops[i]
@@ -185,8 +186,8 @@ func resetOperations(ops []Operation, views []shard.View, began, now int64) {
 	}
 }
 
-// awaitReply returns the next reply, or the zero reply when the timer fires or the views change. Replies that have
-// already arrived come first, so that their attempts do not time out.
+// awaitReply returns the next reply, or the zero reply when the timer fires or the views change. A reply that has
+// already arrived takes priority over the timer, so that its attempt does not count as timed out.
 func awaitReply(w *Wave, changed <-chan struct{}) (got reply) {
 	if len(w.replies) > 0 {
 		return <-w.replies

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// recoverAdvice is the last resort when the stores cannot form a cluster by themselves.
+	// recoverAdvice is the last resort when the nodes cannot form a cluster from their current data directories.
 	recoverAdvice = "stop all nodes, run `node recover --dry-run DIR...` on all their data directories, " +
 		"run it again without --dry-run, and start them"
 
@@ -51,8 +51,8 @@ var mismatchActions = []struct {
 	{shard.OtherStore, replacedAdvice},
 }
 
-// isMajorityLost reports whether too few nodes have a store that belongs to the cluster to elect a Raft leader. Without
-// a leader, the remaining nodes can never join.
+// isMajorityLost reports whether so many nodes have a data directory that is not a cluster member that the others
+// cannot elect a Raft leader. Without a Raft leader, those nodes can never rejoin.
 func isMajorityLost(nodes []api.NodeOverview) bool {
 	nonMembers := 0
 	for _, n := range nodes {
@@ -138,8 +138,8 @@ func unservedAction(nodes []api.NodeOverview, majorityLost bool) string {
 	return "follow the advice for the nodes below" + noRecovery
 }
 
-// divergenceAction returns the advice for a shard whose replicas differ. While the cluster runs, a replica may be
-// discarded only if the shard can do without it.
+// divergenceAction returns the advice for a shard whose replicas differ. While the cluster runs, the operator may
+// discard a replica only if the other one can serve the shard alone.
 func divergenceAction(s api.ShardOverview) string {
 	discard := fmt.Sprintf("run node discard --data DIR --shards %d on that node only, and start it", s.Shard)
 	if s.InSync {

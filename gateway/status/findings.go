@@ -9,7 +9,7 @@ import (
 	"tandem/gateway/api"
 )
 
-// minFreeDisk is the fraction of a disk below which its free space is a finding.
+// minFreeDisk is the fraction of a node's disk that must be free; less is reported as a problem.
 const minFreeDisk = 0.1
 
 // diagnose returns the health of the cluster and its problems, most severe first.
@@ -67,7 +67,7 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 		findings = append(findings, degraded(what, "finish the upgrade, one node at a time"))
 	}
 
-	// These come last, because they usually follow from a finding above.
+	// Shards with one copy are listed last, because they are usually a consequence of a problem above.
 	for _, n := range o.Nodes {
 		if shards := oneReplica[n.Name]; len(shards) > 0 {
 			what := fmt.Sprintf("%d shards have one copy, on %s: %s", len(shards), n.Name, strings.Join(shards, " "))

@@ -33,8 +33,8 @@ type Subscription struct {
 	Cancel bool
 }
 
-// Start starts the goroutine that builds overviews. exposure says what unauthenticated clients could do to this
-// gateway; it is empty if they can do nothing.
+// Start starts the goroutine that builds overviews. exposure is a security warning for the overview: it describes what
+// unauthenticated clients could do to this gateway, and is empty if they can do nothing.
 func Start(r *router.Router, source certs.Source, exposure string, m metrics.Metrics, log *slog.Logger) *Monitor {
 	monitor := &Monitor{
 		Subscriptions: make(chan Subscription),
@@ -90,7 +90,8 @@ func runMonitor(monitor *Monitor) {
 		overview.Operations = operationRates(samples[0], samples[len(samples)-1])
 		overview.Health, overview.Findings = diagnose(&overview)
 
-		// A client may read only the first overview, so delay it until each shard is either served or known to be down.
+		// Some clients read only one overview. Delay the first one while a shard may be changing leaders, so that they
+		// see each shard as either served or down.
 		if latest == nil && slices.ContainsFunc(overview.Shards, func(s api.ShardOverview) bool { return s.Moving }) {
 			continue
 		}
@@ -106,7 +107,7 @@ func runMonitor(monitor *Monitor) {
 
 		for out := range subscribers {
 			select {
-			case <-out: // discard the unread one
+			case <-out: // discard the previous overview if the subscriber has not read it
 			default:
 			}
 			out <- latest

@@ -11,18 +11,19 @@ import (
 )
 
 const (
-	maxChanges = 60          // groups of view changes in an overview
-	moveGrace  = time.Second // a change of leader leaves a shard unserved for less than this
+	maxChanges = 60          // the maximum number of groups of view changes in an overview
+	moveGrace  = time.Second // a shard that is unserved for less than this may just be changing leaders
 )
 
 // The states of a node.
 const (
 	stateLive    = "live"
-	stateSuspect = "suspect" // it is not ready, or only one of its link and its text port works
-	stateDead    = "dead"    // neither works
+	stateSuspect = "suspect" // the node is not ready, or either its link or its text port does not work
+	stateDead    = "dead"    // neither the node's link nor its text port works
 )
 
-// buildOverview queries the nodes and describes the cluster. The caller adds what depends on earlier overviews.
+// buildOverview queries the nodes and describes the cluster. The caller adds the parts that depend on earlier
+// overviews: request rates, moving shards and findings.
 func buildOverview(monitor *Monitor) api.Overview {
 	members := monitor.router.Members
 	set := router.CurrentViews(monitor.router.Views)
@@ -165,7 +166,8 @@ func describeShards(members []proc.Member, views []shard.View, links []api.NodeH
 	return shards
 }
 
-// addRepairProgress sets how far a node's replicas have caught up. Each replica has the same weight.
+// addRepairProgress sets n.Repair to how far the node's replicas have caught up. Progress is averaged over the
+// replicas, regardless of their sizes.
 func addRepairProgress(n *api.NodeOverview, shards []api.ShardOverview, reports []nodeReport) {
 	var replicas, done float64
 	for _, s := range shards {

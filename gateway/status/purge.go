@@ -34,7 +34,7 @@ func Purge(monitor *Monitor, id string) api.ClusterPurge {
 	return all
 }
 
-// purgeNode sends PURGE to one node, and its progress to reply.
+// purgeNode sends PURGE to one node, and sends the progress that the node reports to reply.
 func purgeNode(monitor *Monitor, node int, id string, reply chan<- api.NodePurge) {
 	name := monitor.router.Members[node].Name
 

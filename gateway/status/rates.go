@@ -27,7 +27,7 @@ type sample struct {
 	at       time.Time
 	requests map[string]uint64
 	failed   map[string]float64       // requests with a 5xx status
-	buckets  map[string]map[int]int64 // of the native latency histogram, by index
+	buckets  map[string]map[int]int64 // the counts of the native latency histogram, by bucket index
 	schema   map[string]int32         // the resolution of that histogram
 }
 
