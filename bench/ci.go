@@ -9,10 +9,11 @@ import (
 	"tandem/bench/verdict"
 )
 
-// reportToCI writes the outputs that --github and --junit request. runErr is the run's error or failed verdict. It is
-// returned, unless the JUnit file cannot be written; incorrect responses take precedence even over that.
+// reportToCI writes the outputs that --github and --junit request. runErr is the run's error or failed verdict, and is
+// normally returned unchanged. If the JUnit file cannot be written, that error is returned instead, unless the run
+// found incorrect responses.
 func reportToCI(c runCommand, plan runPlan, result runResult, runErr error) error {
-	// If there is a verdict, the run itself worked.
+	// If the run has a verdict, it was not aborted, and runErr is only that verdict.
 	aborted := runErr
 	if result.report.Verdict.Summary != "" {
 		aborted = nil

@@ -18,8 +18,8 @@ import (
 
 const maxRounds = 1000
 
-// secondFlags configure the second service of a comparison. Nothing is inherited from the first, so that a token is
-// never sent to the wrong service.
+// secondFlags configure the second service of a comparison. Nothing is inherited from the first service, so that a
+// token is never sent to the wrong one.
 type secondFlags struct {
 	SecondHeader  []string `name:"second-header" help:"Like --header, for URL2." sep:"none" placeholder:"'NAME: VALUE'"`
 	SecondToken   string   `name:"second-token" help:"Like --token, for URL2." placeholder:"TOKEN"`
@@ -47,13 +47,13 @@ type contender struct {
 	plan   runPlan
 	turns  []turn
 	groups map[load.GroupKey]load.Group // merged over all turns
-	total  report.Report                // the latencies of groups; set after the last round
+	total  report.Report                // the latency figures computed from groups; set after the last round
 }
 
 // turn is one service's run in one round.
 type turn struct {
 	report report.Report
-	start  time.Duration // of the mix, since the start of the comparison
+	start  time.Duration // when the run phase began, relative to the start of the comparison
 }
 
 // Run loads both services, prints the ratios and writes compare.html.
@@ -101,7 +101,8 @@ func (flags compareCommand) Run(notice shutdown.Notice) error {
 	return checkComparison(both)
 }
 
-// planComparison validates and parses the flags. It also returns them with the number of connections resolved.
+// planComparison validates and parses the flags. It returns a copy of them with Connections resolved, and the two
+// services.
 func planComparison(c compareCommand) (compareCommand, [2]contender, error) {
 	first, firstErr := target.NewService("URL1", c.First, c.AccessFlags, c.DialectFlags)
 	second, secondErr := target.NewService("URL2", c.Second,
@@ -152,8 +153,9 @@ func addTurn(c contender, result runResult, began time.Time) contender {
 	return c
 }
 
-// checkComparison prints and returns the worst verdict that makes the latencies meaningless: incorrect responses, an
-// invalid run or a lagging generator. A missed latency budget is a valid result.
+// checkComparison looks for a verdict that makes the comparison meaningless: incorrect responses, an invalid run or a
+// lagging generator, in that order. It prints and returns the first that it finds. A missed latency budget is a valid
+// result.
 func checkComparison(both [2]contender) error {
 	for _, code := range []int{verdict.ExitWrong, verdict.ExitUsage, verdict.ExitLagged} {
 		for _, one := range both {

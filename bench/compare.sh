@@ -38,11 +38,11 @@ beside=${BESIDE:-etcd postgres}
 [ -z "$other_bin" ] || beside="other ${BESIDE:-}"
 here=$(dirname "$0")
 
-# lua/load.lua has unused ids for ten runs; an eleventh would try to create users that already exist.
+# lua/load.lua reserves user ids for ten runs; an eleventh would try to create users that already exist.
 runs=$((rounds * $(echo "$connections" | wc -w)))
 [ "$runs" -le 10 ] || { echo "compare: ROUNDS times the number of CONNECTIONS is $runs; expected at most 10" >&2; exit 1; }
 
-[ -x bin/bench ] || { echo "compare: bin/bench is missing; make build makes it" >&2; exit 1; }
+[ -x bin/bench ] || { echo "compare: bin/bench is missing; run make build" >&2; exit 1; }
 missing=
 command -v wrk >/dev/null || missing="$missing wrk"
 command -v curl >/dev/null || missing="$missing curl"
@@ -55,7 +55,7 @@ if [ -n "$missing" ]; then
     [ "$(id -u)" = 0 ] || sudo="sudo "
     install="${sudo}apt-get install -y --no-install-recommends$missing"
     if [ "${INSTALL:-}" != 1 ]; then
-        echo "compare: missing:$missing. Run this, or set INSTALL=1 to have it run: $install" >&2
+        echo "compare: missing:$missing. Set INSTALL=1 to install them, or run: $install" >&2
         exit 1
     fi
     echo "compare: installing:$missing ($install)" >&2
@@ -121,7 +121,7 @@ start_etcd() {
             fi
         done
         tries=$((tries + 1))
-        [ "$tries" -lt 300 ] || { echo "compare: etcd does not start" >&2; tail -n 5 "$dir"/etcd/*.log >&2; exit 1; }
+        [ "$tries" -lt 300 ] || { echo "compare: etcd did not start; the end of its logs follows" >&2; tail -n 5 "$dir"/etcd/*.log >&2; exit 1; }
         sleep 0.1
     done
 }
@@ -181,13 +181,13 @@ load() {
     # shellcheck disable=SC2086 # a list of figures
     set -- "$1" "$2" $result
     if [ $# -ne 9 ] || [ "$5" != 0 ] || [ "$6" != 0 ] || grep -q UNFINISHED "$dir/wrk.txt"; then
-        echo "compare: $1 $2: not every request succeeded, or there was no time for all" >&2
+        echo "compare: $1 $2: some requests failed, or the run ended before all were sent" >&2
         cat "$dir/wrk.txt" >&2
         failed=1
     fi
 }
 
-echo "filling each with $users users" >&2
+echo "creating $users users in each store" >&2
 for target in tandem $beside; do
     load "$target" fill 0 "$fill" 16
 done

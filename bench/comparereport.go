@@ -16,7 +16,7 @@ import (
 	"tandem/bench/workload"
 )
 
-// comparisonTemplate is a self-contained page.
+// comparisonTemplate is the template of compare.html, which loads no external resources.
 //
 //go:embed compare.html.tmpl
 var comparisonTemplate string
@@ -36,12 +36,12 @@ type comparisonPage struct {
 type ratioRow struct {
 	Name          string
 	First, Second string // in milliseconds
-	Ratio         string // of Second to First
-	Min, Max      string // of the ratios of single rounds
+	Ratio         string // Second divided by First
+	Min, Max      string // the lowest and highest ratio in a single round
 }
 
-// latencyFigures returns the names of the compared figures in order, and their values in a report: some percentiles of
-// all operations, then p50 and p99 of each kind.
+// latencyFigures returns the names of the latency figures to compare, in display order, and their values in a report.
+// The figures are some percentiles over all operations, then p50 and p99 of each kind of operation.
 func latencyFigures(r report.Report) (names []string, values map[string]time.Duration) {
 	values = map[string]time.Duration{}
 	add := func(name string, value time.Duration) {

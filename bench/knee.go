@@ -23,7 +23,7 @@ type kneeSearch struct {
 
 const (
 	kneeFirstRate = 500.0
-	kneeMinRate   = 20.0 // the search gives up if a lower rate fails
+	kneeMinRate   = 20.0 // the search gives up once a rate below this one fails
 	kneePrecision = 1.1  // the search ends when the failing rate is within this factor of the passing one
 )
 
@@ -77,7 +77,7 @@ func kneeAttempt(o load.Outcome, rate float64, maxStall time.Duration) report.Kn
 		a.Wrong = o.Tally.Wrong[0].Wrong
 	}
 
-	// The generator's problems come first, because they may have caused the others.
+	// Check for problems of the load generator first, because they may have caused the other failures.
 	switch {
 	case len(generator.Shortages) > 0:
 		a.Failure, a.GeneratorLimited = generator.Shortages[0], true
@@ -95,8 +95,8 @@ func kneeAttempt(o load.Outcome, rate float64, maxStall time.Duration) report.Kn
 	return a
 }
 
-// kneeVerdict returns the fastest attempt that passed, and the verdict. Incorrect responses take precedence, then an
-// aborted search, then a generator at its limit.
+// kneeVerdict returns the fastest attempt that passed, and the verdict of the search. In order of precedence, the
+// verdict reports incorrect responses, an aborted search, or a load generator that could not keep up.
 func kneeVerdict(s kneeSearch) (best report.KneeAttempt, v verdict.Verdict) {
 	var lowestFailed report.KneeAttempt
 	for _, a := range s.attempts {

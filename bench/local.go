@@ -91,7 +91,7 @@ func (c stopCommand) Run() error {
 // guardCommand is a helper process that bench starts next to a cluster. It stops the cluster if bench dies.
 type guardCommand struct {
 	Dir  string `arg:"" help:"Directory of the cluster."`
-	Mark string `arg:"" help:"Marker in the environment of the cluster's processes."`
+	Mark string `arg:"" help:"The environment entry that marks the cluster's processes."`
 }
 
 // Run blocks until bench exits or releases the guard.

@@ -29,7 +29,7 @@ type microCommand struct {
 // microRate is in operations per second. It is low in order to avoid retries, which touch more nodes.
 const microRate = 100
 
-// Run prints a table for each cluster size. The counts come from a response header.
+// Run prints a table for each cluster size. The counts come from the response header Tandem-Nodes-Touched.
 func (c microCommand) Run(notice shutdown.Notice) error {
 	err := limits.CheckRange("--operations", float64(c.Operations), 1, maxSamples)
 	for _, nodes := range c.Nodes {

@@ -47,7 +47,7 @@ type page struct {
 type pageKind struct {
 	name    string
 	url     string
-	cursor  bool // each sample follows the link of the one before
+	cursor  bool // each request follows the link to the next page from the previous response
 	latency *hdrhistogram.Histogram
 }
 
@@ -111,8 +111,8 @@ func (c pagesCommand) Run(notice shutdown.Notice) error {
 	return err
 }
 
-// seekNearEnd returns the cursor URL of a page near the end of the list. A cursor comes only from the previous page, so
-// it walks there with pages of the max size.
+// seekNearEnd returns the cursor URL of a page near the end of the list. A cursor is available only from the previous
+// page, so seekNearEnd pages through the list with the largest page size.
 func seekNearEnd(client *http.Client, users string, limit int, total uint64, early <-chan struct{}) (string, error) {
 	next := fmt.Sprintf("%s?after=&limit=%d", users, maxPageSize)
 	for seen := uint64(maxPageSize); seen+cursorPages*uint64(limit) <= total; seen += maxPageSize {
@@ -121,7 +121,7 @@ func seekNearEnd(client *http.Client, users string, limit int, total uint64, ear
 			return "", err
 		}
 		if got.next == "" {
-			return "", fmt.Errorf("%w: the walk by cursor ends before %d users", errPages, seen)
+			return "", fmt.Errorf("%w: paging by cursor ended before user %d, although the total is higher", errPages, seen)
 		}
 		next = got.next
 	}

@@ -36,7 +36,7 @@ func (flags runCommand) Run(notice shutdown.Notice) error {
 		return err
 	}
 
-	// An earlier run's violation page must not pass for this run's.
+	// Remove the violation page of an earlier run, so that it is not mistaken for this run's.
 	if err = os.Remove(filepath.Join(c.Out, report.ViolationFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
@@ -91,7 +91,8 @@ func newJob(c runCommand, plan runPlan, early <-chan struct{}) load.Job {
 	job.ConnectionLimit = plan.connectionLimit
 	job.Workload.Fresh = plan.target.Unsupported.Conflict
 
-	// Earlier runs wrote to the same users. A random offset keeps this run's values distinct from theirs.
+	// Without a load phase, earlier runs have written to the same users. A random offset keeps the values that this run
+	// writes distinct from theirs.
 	if !job.Load {
 		job.Workload.Numbers = rand.Uint64() >> 28
 	}
@@ -112,8 +113,8 @@ func runJob(job load.Job) load.Outcome {
 	return <-done
 }
 
-// measure runs a job and checks its outcome. own is the zero value without --cluster. An error means that there is
-// nothing to report.
+// measure runs a job and checks its outcome. own is bench's own cluster, or the zero value without --cluster. An error
+// means that the run produced no report.
 func measure(c runCommand, plan runPlan, job load.Job, own cluster.Own) (runResult, error) {
 	began := time.Now()
 	outcome := runJob(job)
@@ -144,7 +145,8 @@ func measure(c runCommand, plan runPlan, job load.Job, own cluster.Own) (runResu
 // amendVerdict overrides a verdict if the run was invalid: a process crashed, the run was interrupted, its users could
 // not be loaded, or a fault could not be injected.
 func amendVerdict(v verdict.Verdict, c runCommand, o load.Outcome) verdict.Verdict {
-	// A create that failed may still have been applied, so each failure accounts for one conflict at the retry.
+	// A create that failed may still have been applied, and its retry then gets a 409. Only conflicts beyond the number
+	// of failures show that users existed before the run.
 	creates := o.Tally.Groups[load.GroupKey{Phase: workload.PhaseLoad, Kind: workload.OpCreate}]
 	conflicts := creates.Outcomes["status 409"]
 

@@ -52,9 +52,9 @@ type runPlan struct {
 	target          target.Service
 	rate            float64 // 0 searches for the highest rate
 	faults          []cluster.Step
-	connectionLimit string // why there are fewer connections than by default, or ""
+	connectionLimit string // why the run has fewer connections than the default; "" if it does not
 	assertions      []verdict.Assertion
-	noBudget        bool // the assertions replace the latency budget
+	noBudget        bool // --budget is 0, so only the assertions limit the latency
 }
 
 // planRun validates and parses the flags. It also returns them with their defaults resolved.
@@ -175,7 +175,8 @@ func checkConflicts(c runCommand) error {
 	return nil
 }
 
-// checkCommands rejects a fault that bench has no way to inject.
+// checkCommands rejects a fault that bench cannot inject, because the run has neither --cluster nor a --fault-command
+// for it.
 func checkCommands(c runCommand, faults []cluster.Step) error {
 	for _, step := range faults {
 		if !c.Cluster && c.FaultCommand[step.Kind] == "" {

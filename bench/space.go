@@ -37,7 +37,7 @@ func (c spaceCommand) Run(notice shutdown.Notice) error {
 		dir = cmp.Or(c.Dir, filepath.Join(os.TempDir(), "tandem-space"))
 	}
 
-	// Prefer the directory's own gateway: another cluster's users are unrelated to this disk usage.
+	// Prefer the gateway that runs in dir over the default URL, which may belong to another cluster with other users.
 	url := cmp.Or(c.Target, cluster.GatewayOf(dir), target.DefaultURL())
 	service, err := target.NewService("--target", url, c.AccessFlags, target.DialectFlags{})
 	err = cmp.Or(err,

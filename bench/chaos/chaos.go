@@ -86,7 +86,8 @@ func checkRate(rate float64) error {
 		return nil
 	}
 
-	return fmt.Errorf("%w: --rate: expected a number up to %.0f, found %v", limits.ErrSettings, limits.MaxRate, rate)
+	return fmt.Errorf("%w: --rate: expected a number above 0 and up to %.0f, found %v",
+		limits.ErrSettings, limits.MaxRate, rate)
 }
 
 // chaosVerdict returns the verdict of a run. planned is the number of faults that the run should have injected.
@@ -105,14 +106,14 @@ func chaosVerdict(r chaosReport, strict bool, planned int) verdict.Verdict {
 	case strict && r.OverBudget > lateUnderNoise(r):
 		return verdict.Verdict{Code: verdict.ExitBudget, Summary: verdict.Summaries[verdict.ExitBudget]}
 	case strict && r.UnderNoise != nil && r.UnderNoise.Percent() > maxOneReplicaPercent:
-		return verdict.Verdict{Code: verdict.ExitAssert, Summary: "FAIL: too long on one replica under noise"}
+		return verdict.Verdict{Code: verdict.ExitAssert, Summary: "FAIL: shards ran on one replica for too long while the disks were slow"}
 	}
 
 	return verdict.Verdict{Summary: "PASS: nothing acknowledged was lost, and every history is linearizable"}
 }
 
-// publishChaos writes a report to a file and prints its summary. It returns the verdict as an error unless that is a
-// pass.
+// publishChaos writes a report to a file and prints its summary. Unless the run passed, it returns the verdict as an
+// error.
 func publishChaos(total chaosReport, summary string, v verdict.Verdict, path string) error {
 	// Write the file first, because stdout may have lost its reader.
 	text, err := json.MarshalIndent(total, "", "  ")

@@ -15,20 +15,20 @@ import (
 // diskFaultCost counts the results of the disk trials of one kind.
 type diskFaultCost struct {
 	Tried      int           `json:"tried"`
-	MustReport int           `json:"met"`   // the node was bound to notice the fault
-	Reported   int           `json:"named"` // the node reported it
+	MustReport int           `json:"met"`   // the node had to notice and report the fault
+	Reported   int           `json:"named"` // the node did report the fault
 	Exited     int           `json:"ended"` // the node exited on its own
 	Failed     int           `json:"wrong"`
 	MaxResync  time.Duration `json:"whole"` // longest time until all shards were in sync
 
-	// Skipped counts the trials that did not touch the data, because the node held a shard's only intact replica. They are
-	// not included in Tried.
+	// Skipped counts the trials that left the node's data alone, because it included the only intact replica of a
+	// shard. They are not included in Tried.
 	Skipped int `json:"spared,omitempty"`
 }
 
 // diskTrial is the result of one disk trial.
 type diskTrial struct {
-	Number int    `json:"number"` // of the fault in the run, from 1
+	Number int    `json:"number"` // the fault's position in the run, counted from 1
 	Kind   string `json:"kind"`
 	load.DiskResult
 }

@@ -51,7 +51,7 @@ func noisyText(r chaosReport) string {
 		if t.Replication != nil {
 			measured = t.Replication.String()
 		}
-		fmt.Fprintf(&b, "%-11s %s; %d of %d users unreadable without %s\n", t.Kind, measured, t.Unreadable, t.Probed,
+		fmt.Fprintf(&b, "%-11s %s; %d of %d users unreadable while %s was down\n", t.Kind, measured, t.Unreadable, t.Probed,
 			t.Killed)
 	}
 

@@ -14,7 +14,7 @@ import (
 	"tandem/bench/verdict"
 )
 
-// chaosReport is the sum of a run's rounds, as in chaos.json and upgrade.json.
+// chaosReport holds the totals of all rounds of a run. It is written to chaos.json or upgrade.json.
 type chaosReport struct {
 	Began         time.Time                `json:"began"`
 	Seed          uint64                   `json:"seed"`
@@ -24,8 +24,8 @@ type chaosReport struct {
 	Requests      uint64                   `json:"requests"`
 	OverBudget    int                      `json:"beyond"`
 	Failed        int                      `json:"failed"`
-	Explained     int                      `json:"explained"` // late requests excused by the generator's stalls
-	DiskExplained int                      `json:"struck"`    // late requests excused by the probed disk's stalls
+	Explained     int                      `json:"explained"` // late requests excused by stalls of the generator
+	DiskExplained int                      `json:"struck"`    // late requests excused because the probed disk stalled
 	Max           time.Duration            `json:"max"`
 	Stall         time.Duration            `json:"longestStall"`
 	Kinds         map[string]faultCost     `json:"kinds"`
@@ -60,10 +60,10 @@ type faultCost struct {
 
 // budgetMiss is a fault that made requests late or fail. Its times show where to look in the processes' logs.
 type budgetMiss struct {
-	Number     int           `json:"number"` // of the fault in the run, from 1
+	Number     int           `json:"number"` // the fault's position in the run, counted from 1
 	Text       string        `json:"text"`
 	Began      time.Time     `json:"began"`
-	Lasted     time.Duration `json:"lasted"` // until it was healed
+	Lasted     time.Duration `json:"lasted"` // the time from injecting the fault until it was healed
 	Outage     time.Duration `json:"outage"`
 	Gap        time.Duration `json:"gap"`
 	OverBudget int           `json:"beyond"`

@@ -24,15 +24,15 @@ import (
 type roundResult struct {
 	outcome load.Outcome
 	report  report.Report
-	wrong   []string // failed checks besides those in report
+	wrong   []string // failed checks that report does not already list
 	stopped bool     // ended early by a signal, or because this machine ran short of resources
 }
 
 // runTrials runs trials in rounds against a cluster whose processes are connected through proxies. It returns an error
 // only if the first cluster does not start.
 //
-// A cluster is retired when it has failed a check, or may have lost data because a fault hit a shard's only replica.
-// Its files are kept for inspection, and any further rounds use a new cluster.
+// A cluster is no longer used once it has failed a check, or may have lost data because a fault hit a shard's only
+// replica. Its files are kept for inspection, and any further rounds use a new cluster.
 func runTrials(c Command, trials []fault.Trial, notice shutdown.Notice) (chaosReport, error) {
 	w := load.NewWorkload(c.Flags, "crud")
 	total := chaosReport{Began: time.Now(), Seed: c.Seed, UsersSeed: w.Users, Budget: c.Budget,
@@ -90,7 +90,8 @@ func runTrials(c Command, trials []fault.Trial, notice shutdown.Notice) (chaosRe
 	return total, nil
 }
 
-// clusterDir returns the directory of a run's cluster, counted from 0. The first has no number in its name.
+// clusterDir returns the directory of a run's cluster with the given index, counted from 0: cluster, cluster-2, and so
+// on.
 func clusterDir(out string, index int) string {
 	if index == 0 {
 		return filepath.Join(out, "cluster")
@@ -178,7 +179,8 @@ func runRound(job load.Job, own cluster.Own, flags load.Flags) roundResult {
 		result.wrong = append(result.wrong, outcome.Err.Error())
 	}
 
-	// After a failed disk trial, dead processes and differing digests are only consequences.
+	// After a failed disk trial, dead processes and differing digests are consequences of that failure, so they are not
+	// reported separately.
 	diskFailed := errors.Is(outcome.Err, fault.ErrDisk)
 	died := cluster.PerformBy(own.Orders)(cluster.Step{Kind: cluster.FaultLook})
 	if died != nil && !diskFailed {
@@ -193,13 +195,15 @@ func runRound(job load.Job, own cluster.Own, flags load.Flags) roundResult {
 		return result
 	}
 	if d := digest.Compare(own.Plan.Addrs, job.Settle); d.Err != nil || len(d.Unequal) > 0 {
-		result.wrong = append(result.wrong, fmt.Sprintf("digests differ: %v %v", d.Unequal, d.Err))
+		result.wrong = append(result.wrong, fmt.Sprintf("the replicas' digests differ or cannot be read: mismatches %v, error: %v",
+			d.Unequal, d.Err))
 	}
 
 	return result
 }
 
-// addFinalChecks compares the users read back in all of a cluster's rounds with its full list, and then the digests.
+// addFinalChecks runs the last checks on a cluster: its full list of users must match the users read back in all
+// rounds, and the digests of each shard's replicas must be equal.
 func addFinalChecks(total chaosReport, plan cluster.Plan, users map[string]workload.User) chaosReport {
 	total.Users = len(users)
 	if !total.Stopped {
@@ -214,7 +218,8 @@ func addFinalChecks(total chaosReport, plan cluster.Plan, users map[string]workl
 	d := digest.Compare(plan.Addrs, target.PageTimeout)
 	total.Digests = digest.Text(d)
 	if d.Err != nil || len(d.Unequal) > 0 {
-		total.Wrong = append(total.Wrong, fmt.Sprintf("final digests: %v %v", d.Unequal, d.Err))
+		total.Wrong = append(total.Wrong, fmt.Sprintf("final digests differ or cannot be read: mismatches %v, error: %v",
+			d.Unequal, d.Err))
 	}
 
 	return total

@@ -95,7 +95,8 @@ func checkUpgrade(c UpgradeCommand) error {
 		limits.CheckDuration("--soak", c.Soak, 0, limits.MaxWait))
 }
 
-// binaryVersion checks that both programs in a directory run, and returns the node's version. Errors name the flag.
+// binaryVersion checks that the node and gateway binaries in dir can be run, and returns the node's version. flag is
+// the option that supplied dir, for error messages.
 func binaryVersion(flag, dir string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), versionTimeout)
 	defer cancel()

@@ -15,8 +15,8 @@ type Chart struct {
 	Ticks       []Tick
 	Series      []Series
 	Marks       []Tick       // labelled vertical lines
-	Bands       [][2]float64 // shaded x ranges, where the generator stalled
-	Limit       float64      // a horizontal line; 0 for none
+	Bands       [][2]float64 // shaded x ranges, which show when the load generator stalled
+	Limit       float64      // the y value of a horizontal line; 0 for no line
 	From, To    float64      // range of the x axis
 }
 

@@ -20,8 +20,8 @@ const (
 	OfNetwork                // name resolution or routing
 )
 
-// localErrors make a request fail before it leaves this machine: it is out of file descriptors, ports or socket memory,
-// or a local policy forbids the connection. See connect(2) and socket(2).
+// localErrors are the errors with which a request fails before it leaves this machine: the machine is out of file
+// descriptors, ports or socket memory, or a local policy forbids the connection. See connect(2) and socket(2).
 var localErrors = []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.EADDRNOTAVAIL, syscall.EADDRINUSE,
 	syscall.ENOBUFS, syscall.ENOMEM, syscall.EAGAIN, syscall.EACCES, syscall.EPERM, syscall.EAFNOSUPPORT,
 	syscall.EPROTONOSUPPORT}

@@ -15,8 +15,9 @@ var errAllExited = errors.New("all processes of the cluster have exited")
 // StopGrace is how long a process may take to stop before it is killed.
 const StopGrace = 15 * time.Second
 
-// Start launches the nodes of a plan that Settle has completed, then its gateway. It returns when all of them are ready
-// or Plan.Early is closed. Even on an error it returns the processes that it launched, which the caller must stop.
+// Start launches the nodes of a plan, then its gateway. The plan must come from Settle. Start returns when all
+// processes are ready or Plan.Early is closed. Even on an error it returns the processes that it launched, which the
+// caller must stop.
 func Start(p Plan) ([]Process, error) {
 	if old := Running(p.Dir); len(old) > 0 {
 		return nil, fmt.Errorf("%w: %s from an earlier start is still running (stop it with bin/bench stop --dir %s)",
@@ -69,9 +70,9 @@ func awaitReady(n int, ready <-chan error, cancel <-chan struct{}) error {
 	return nil
 }
 
-// Hold supervises processes until early is closed, and returns them as they are then. Like an orchestrator, it reports
-// a process that exits and restarts it after a pause. A pause of 0 disables restarts; Hold then fails once no process
-// is left.
+// Hold supervises processes until early is closed, and returns the current processes, which may have been restarted.
+// Like an orchestrator, it reports a process that exits and restarts it after a pause. A pause of 0 disables restarts;
+// Hold then fails once no process is left.
 func Hold(p Plan, processes []Process, pause time.Duration, early <-chan struct{}) ([]Process, error) {
 	exited := make(chan int, len(processes))
 	restart := make(chan int, len(processes))
@@ -131,7 +132,7 @@ func StopProcesses(started []Process, grace time.Duration) {
 				Tell("bench: %s did not stop within %v; killing it\n", p.Name, grace)
 				_ = p.Cmd.Process.Kill()
 				<-p.Gone
-				timeout = time.After(0) // the grace period is over for the others too
+				timeout = time.After(0) // the grace period has also expired for the remaining processes
 			}
 			_ = os.Remove(strings.TrimSuffix(p.log, ".log") + ".pid")
 		}

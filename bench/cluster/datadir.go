@@ -13,7 +13,8 @@ import (
 
 // This file inspects and modifies the files in a node's data directory.
 
-// AsideMark is the name prefix of the subdirectories into which a node moves stores that it no longer uses.
+// AsideMark is the name prefix of the subdirectories into which a node moves data that it can no longer use, such as a
+// corrupt store.
 const AsideMark = "set-aside-"
 
 // FilesIn lists the regular files below a data directory, except those of stores that were set aside. Files that vanish
@@ -54,7 +55,8 @@ func PutByte(path string, at int64, value byte) error {
 	return err
 }
 
-// DropAside removes the stores that a node has set aside, as its operator would, and returns a line about each.
+// DropAside deletes the unusable stores that a node has set aside (see AsideMark), as an operator would. It returns one
+// line of text for each.
 func DropAside(dir string) []string {
 	stores, _ := filepath.Glob(filepath.Join(dir, AsideMark+"*")) // the pattern is well-formed
 
@@ -72,10 +74,10 @@ type Flipped struct {
 	Path     string
 	Inode    uint64
 	At       int64  // offset of the byte
-	Was      byte   // its original value
-	Is       byte   // its corrupt value
+	Was      byte   // the byte's original value
+	Is       byte   // the byte's value after the flip
 	Must     bool   // a node that starts and reads all its users must detect the corruption
-	Sequence uint64 // for a bit in the WAL, the batch that contains it
+	Sequence uint64 // for a bit in the WAL, the sequence number of the batch that contains it
 }
 
 // flipBit flips one bit in a node's data directory, as chosen by a step.
@@ -119,8 +121,9 @@ func mustBeDetected(s Step) bool {
 	return s.File != FileOptions && s.Section != sectionFilter
 }
 
-// batchAt returns the batch that contains a block of a WAL segment, or 0 if there is none. A starting node must detect
-// corruption in that batch if another one follows, in this segment or the next; otherwise it looks like a torn write.
+// batchAt returns the sequence number of the batch that contains a block of a WAL segment, or 0 if there is none.
+// mustDetect reports whether a starting node must detect corruption in that batch. It must if another batch follows, in
+// this segment or the next; corruption in the last batch looks like a torn write.
 func batchAt(content wal.Content, block int) (sequence uint64, mustDetect bool) {
 	for _, p := range content.Pieces {
 		if p.Kind == wal.Whole && p.Block <= block && block < p.Block+wal.BlocksOf(len(p.Batch)) {
@@ -162,7 +165,8 @@ func FlippedFile(dir string, f Flipped) string {
 }
 
 // loseUnsynced simulates a power loss: it truncates each file to a length between what was synced and what was written.
-// It then resets the control file, which clears the rule and makes the remaining bytes count as synced.
+// It then resets the shim's control file (see shim.go), which ends the disk fault and makes the remaining bytes count
+// as synced.
 func loseUnsynced(dir, control string, random uint64) Note {
 	state, err := ReadShim(control)
 
@@ -187,7 +191,7 @@ func loseUnsynced(dir, control string, random uint64) Note {
 	return Note{Text: fmt.Sprintf("%d calls affected, truncated: %v", state.Hits, truncated), Hits: state.Hits, Err: err}
 }
 
-// copySuffix turns the path of a data directory into the path of its copy.
+// copySuffix is appended to the path of a data directory to get the path of its copy.
 const copySuffix = ".copy"
 
 // saveCopy copies a data directory, replacing any earlier copy.
@@ -198,8 +202,8 @@ func saveCopy(dir string) error {
 	return os.CopyFS(dir+copySuffix, os.DirFS(dir))
 }
 
-// restoreCopy replaces a data directory with its copy. It resets the control file, whose entries describe the old
-// files.
+// restoreCopy replaces a data directory with its copy. It also resets the shim's control file, whose entries describe
+// the replaced files.
 func restoreCopy(dir, control string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return err

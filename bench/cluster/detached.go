@@ -18,8 +18,8 @@ import (
 var errStop = errors.New("cannot stop the cluster")
 
 const (
-	supervisorSlack = time.Second            // what a supervising bench may need on top of the grace period
-	minKillInterval = 200 * time.Millisecond // between two signals to a process that is still running
+	supervisorSlack = time.Second            // the time that a supervising bench may need beyond the grace period
+	minKillInterval = 200 * time.Millisecond // the minimum time between two signals to a process that is still running
 	exitPoll        = 20 * time.Millisecond
 )
 
@@ -29,8 +29,8 @@ type Child struct {
 	PID  int
 }
 
-// Running returns the running processes that have a pid file in a directory. Pids are reused, so a process counts only
-// if its standard output is the log with the same name. That also excludes zombies, which have no open files.
+// Running returns the running processes that have a pid file in a directory. Because pids are reused, the process in
+// NAME.pid counts only if its standard output is NAME.log. That also excludes zombies, which have no open files.
 func Running(dir string) []Child {
 	files, _ := filepath.Glob(filepath.Join(dir, "*.pid")) // the pattern is well-formed
 
@@ -72,7 +72,8 @@ func GatewayOf(dir string) string {
 	return ""
 }
 
-// supervisorOf returns the pid of another bench that is the parent of one of the processes, or 0.
+// supervisorOf returns the pid of another bench process that is the parent of one of the given processes, or 0 if there
+// is none.
 func supervisorOf(processes []Child) int {
 	for _, child := range processes {
 		// The name in parentheses is followed by the state and the parent's pid; see proc(5).
@@ -120,8 +121,8 @@ func Stop(dir string, grace time.Duration) error {
 	return nil
 }
 
-// stopChildren terminates the processes in a directory, except those to skip, and waits until they have exited. It
-// kills those that outlast the grace period.
+// stopChildren terminates the processes that have a pid file in dir, except those for which skip returns true, and
+// waits until they have exited. It kills those that outlast the grace period.
 func stopChildren(dir string, grace time.Duration, skip func(Child) bool) {
 	var nextSignal time.Time
 	for attempts := 0; ; {

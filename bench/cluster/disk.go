@@ -11,7 +11,7 @@ import (
 	"tandem/bench/cluster/textport"
 )
 
-// Site is a cluster in which trials run.
+// Site is a running cluster into which trials inject their faults.
 type Site struct {
 	Plan  Plan
 	Do    Perform
@@ -22,7 +22,7 @@ type Site struct {
 type Note struct {
 	Text   string
 	Flip   Flipped
-	Hits   uint64 // number of system calls that the disk rule affected
+	Hits   uint64 // the number of system calls that the injected disk fault affected
 	Spared string // if not empty, the step was skipped to protect the only copy of a shard, as this text explains
 	Err    error
 }
@@ -32,8 +32,8 @@ const EndedMark = "exited unexpectedly "
 
 const (
 	retryPause    = 100 * time.Millisecond
-	hitTimeout    = 20 * time.Second // several times the interval at which an idle node touches its WAL
-	startAttempts = 3                // for a process that exits while starting, as under a supervisor
+	hitTimeout    = 20 * time.Second // for awaitHit; an idle node writes to its WAL several times within it
+	startAttempts = 3                // how often to start a process that exits during start-up, as a supervisor would
 )
 
 // diskStepHandlers holds the handlers for the kinds of step that only disk trials use, or that behave differently in
@@ -75,8 +75,8 @@ func DoDiskStep(at Site, s Step, out chan<- Note) {
 	out <- Note{Err: err}
 }
 
-// ledWithoutBackup returns the shards that a node leads without an in-sync backup, according to those of the other
-// nodes that respond.
+// ledWithoutBackup returns the shards that a node leads without an in-sync backup. It queries the other nodes, and
+// ignores those that do not respond.
 func ledWithoutBackup(p Plan, node string) []int {
 	var shards []int
 	for i, name := range p.Names {
@@ -124,14 +124,14 @@ func clearRule(at Site, s Step) Note {
 	return Note{Text: fmt.Sprintf("%d calls affected", state.Hits), Hits: state.Hits, Err: err}
 }
 
-// awaitHit waits until the node's rule has affected a call.
+// awaitHit waits until the disk fault injected into a node has affected at least one system call.
 func awaitHit(at Site, s Step) Note {
 	for deadline := time.Now().Add(hitTimeout); time.Now().Before(deadline); time.Sleep(retryPause) {
 		if state, err := ReadShim(ControlFile(at.Plan, s.Node)); err != nil || state.Hits > 0 {
 			return Note{Err: err}
 		}
 	}
-	return Note{Err: fmt.Errorf("%w: the disk rule affected no call within %v", ErrFault, hitTimeout)}
+	return Note{Err: fmt.Errorf("%w: the injected disk fault affected no system call within %v", ErrFault, hitTimeout)}
 }
 
 // scrub makes a node read all users of all its shards. The node logs any corruption that it finds.
@@ -164,7 +164,8 @@ func startWithRetries(at Site, s Step) Note {
 	return Note{Text: fmt.Sprintf("%s%d times: %s", EndedMark, len(exits), exits[0]), Err: err}
 }
 
-// checkForExits reports an unexpected exit as a note rather than an error, so that the trial continues.
+// checkForExits reports a process that exited unexpectedly in Note.Text rather than Note.Err, so that the trial
+// continues.
 func checkForExits(at Site, s Step) Note {
 	if err := at.Do(s); err != nil {
 		return Note{Text: EndedMark + "during the trial: " + LastLine(err)}

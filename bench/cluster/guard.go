@@ -20,24 +20,26 @@ const releaseMessage = "freed"
 
 const runVariable = "TANDEM_BENCH_STARTED_BY"
 
-// runMark is an environment entry of every process that this bench starts. It distinguishes them from the processes
-// that a later bench starts in the same directory.
+// runMark is a unique environment entry that this bench gives to every process it starts. The mark distinguishes them
+// from the processes that a later bench starts in the same directory.
 var runMark = runVariable + "=" + rand.Text()
 
-// Guard is the body of the guard process. It reads its standard input until the bench that started it exits, for
-// whatever reason. Unless it was released, it then kills every process that has that bench's mark and logs to dir.
+// Guard is the main function of the guard process, which cleans up if bench dies. It reads its standard input until the
+// bench that started it exits, for whatever reason. Unless that bench sent releaseMessage, Guard then kills every
+// process that has mark in its environment and logs to dir.
 //
-// PR_SET_PDEATHSIG (see prctl(2)) cannot replace it. That signal is tied to the thread that started the child, and is
-// lost when the child calls exec from a thread other than its first, as nodes may.
+// PR_SET_PDEATHSIG (see prctl(2)) cannot replace the guard. That signal is tied to the thread that started the child,
+// and is lost when the child calls exec from a thread other than its first, as nodes may.
 func Guard(dir, mark string) {
-	signal.Ignore(syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM) // only the end of its input stops it
+	signal.Ignore(syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM) // only the end of standard input stops the guard
 
 	input, err := io.ReadAll(os.Stdin)
 	if err == nil && string(input) == releaseMessage {
 		return
 	}
 
-	// Scan until nothing turns up any more: a process that was just being started appears a little later.
+	// Scan until several scans in a row find nothing, because a process that was just being started appears a little
+	// later.
 	for emptyScans := 0; emptyScans < 3; emptyScans++ {
 		for _, pid := range LoggingInto(dir) {
 			if hasMark(pid, mark) {
@@ -75,11 +77,11 @@ func LoggingInto(dir string) []int {
 	return found
 }
 
-// StartGuard starts a guard for the cluster in dir, which must be absolute and free of symbolic links. The function
-// that it returns releases the guard.
+// StartGuard starts a guard process (see Guard) for the cluster in dir, which must be absolute and free of symbolic
+// links. Calling release makes the guard exit without killing anything.
 func StartGuard(dir string) (release func(), err error) {
-	// Neither the path nor the first argument contains "bench", so the guard survives a kill of all processes with that
-	// name.
+	// Neither the guard's path nor its argv[0] contains "bench", so it survives if all processes named bench are
+	// killed.
 	guard := exec.Command("/proc/self/exe", "guard", dir, runMark)
 	guard.Args[0] = "tandem-guard"
 	guard.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

@@ -9,20 +9,22 @@ import (
 	"time"
 )
 
-// WriteNoise imitates another program on the same disk: it writes and syncs a file of noiseMiB, pauses, and repeats.
+// To imitate another program on the same disk, WriteNoise repeatedly writes and syncs a file of noiseMiB, with
+// noisePause in between.
 const (
 	noiseMiB   = 200
 	noisePause = time.Second
 )
 
-// The length of a stall of all disks, and the pause between stalls.
+// For StallDisks: the range of a stall's length, and the pause between stalls.
 const (
 	minStall   = 100 * time.Millisecond
 	maxStall   = 300 * time.Millisecond
 	stallPause = 200 * time.Millisecond
 )
 
-// WriteNoise keeps the disk under a cluster's directory busy until stop is closed, and removes its file.
+// WriteNoise keeps the disk that holds a cluster's directory busy by writing a large file, until stop is closed. It
+// then removes the file.
 func WriteNoise(p Plan, stop <-chan struct{}) error {
 	path := filepath.Join(p.Dir, "noise")
 	defer os.Remove(path)
@@ -78,7 +80,7 @@ func StallDisks(p Plan, seed uint64, stop <-chan struct{}) error {
 	}
 }
 
-// setRules gives all nodes the same rule.
+// setRules injects the same disk fault into all nodes.
 func setRules(p Plan, r Rule) error {
 	var err error
 	for _, name := range p.Names {

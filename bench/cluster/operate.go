@@ -30,7 +30,7 @@ func PerformBy(orders chan<- Order) Perform {
 func operate(p Plan, processes []Process, links []link, orders <-chan Order, done chan<- []Process) {
 	names := processNames(p)
 	commands := Commands(p)
-	stopped := make([]bool, len(names)) // true for a process that an order has stopped
+	stopped := make([]bool, len(names)) // true for a process that was stopped on purpose, by an Order
 	var cuts []Step
 
 	for o := range orders {
@@ -99,7 +99,8 @@ func operate(p Plan, processes []Process, links []link, orders <-chan Order, don
 	done <- processes
 }
 
-// relaunch starts a process that has exited. If it is still running, FaultRevive does nothing and other steps fail.
+// relaunch restarts a process that has exited. If the process is still running, relaunch does nothing for a FaultRevive
+// step, and fails for any other.
 func relaunch(dir string, old Process, argv []string, s Step) (Process, error) {
 	switch {
 	case hasExited(old):
@@ -110,7 +111,7 @@ func relaunch(dir string, old Process, argv []string, s Step) (Process, error) {
 	return old, fmt.Errorf("%w: %s is already running", ErrFault, s.Node)
 }
 
-// unexpectedExit returns an error if a process has exited although no order stopped it.
+// unexpectedExit returns an error if a process has exited although it was not stopped on purpose.
 func unexpectedExit(processes []Process, stopped []bool) error {
 	for i, p := range processes {
 		if hasExited(p) && !stopped[i] {

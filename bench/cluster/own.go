@@ -12,9 +12,9 @@ type OwnSettings struct {
 	Nodes, Shards int
 	Bin, Dir      string
 	Disks         bool            // preload the shim library into the nodes, so that disk faults can be injected
-	Direct        bool            // use no proxies: connections cannot be cut, but cost bench no CPU
+	Direct        bool            // omit the proxies, which saves CPU time but rules out network faults
 	Early         <-chan struct{} // closing it aborts the start
-	Running       chan string     // holds the cluster's directory as its buffered value while processes may exist
+	Running       chan string     // OpenOwn sends the cluster's directory here and End removes it; see shutdown.Notice.Clusters
 }
 
 // Own is a disposable cluster that bench started for one run. Its data stays available for inspection until the next
@@ -56,7 +56,8 @@ func OpenOwn(set OwnSettings) Own {
 			return fail(err)
 		}
 		for i, wrap := range own.Plan.Wraps {
-			own.Plan.Wraps[i] = append(wrap, "TANDEM_TABLE_KB=2") // gives small shards several files and levels
+			// Small SST files, so that even small shards have several files and levels.
+			own.Plan.Wraps[i] = append(wrap, "TANDEM_TABLE_KB=2")
 		}
 	}
 
@@ -76,7 +77,7 @@ func OpenOwn(set OwnSettings) Own {
 		go runLink(l)
 	}
 
-	// From here on processes may exist, so End has to work even after a failure.
+	// From here on processes may be running, so own.End must be set even if the start fails.
 	set.Running <- own.Plan.Dir
 	processes, err := Start(own.Plan)
 	if err == nil && set.Disks {

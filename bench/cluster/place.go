@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// This file chooses where a fault strikes: which file, which bit, and how much is lost. It does no I/O.
+// This file chooses where a disk fault strikes: which file and bit to corrupt, and how much unsynced data to lose. It
+// does no I/O.
 
 // The kinds of file in a data directory: WAL segments, and the files of RocksDB.
 const (
@@ -57,8 +58,9 @@ type StoredFile struct {
 	Size int64
 }
 
-// pickFile chooses a non-empty file of a kind. Tables are chosen uniformly. For the WAL, three times in four it chooses
-// the newest segment, which is being written. For other kinds it chooses the newest file, the only one in use.
+// pickFile chooses a non-empty file of a kind. For tables, every file is equally likely. For the WAL, it chooses the
+// segment being written three times in four, and otherwise any segment. For other kinds it chooses the newest file, the
+// only one in use.
 func pickFile(files []StoredFile, kind string, random uint64) (StoredFile, bool) {
 	candidates := slices.DeleteFunc(slices.Clone(files), func(f StoredFile) bool {
 		return FileKind(f.Name) != kind || f.Size == 0
@@ -102,9 +104,10 @@ func readHandle(b []byte, limit int64) (block span, rest []byte, ok bool) {
 	return span{int64(offset), int64(offset + size)}, b[n+m:], true
 }
 
-// findFilterHandle returns the metaindex from the filter's handle on, or nil if there is no filter. Each entry has
-// three varints: the length of the key prefix shared with the previous entry, of the rest of the key, and of the value.
-// The rest of the key and the value follow.
+// findFilterHandle searches a table's metaindex block for the filter's entry. It returns the bytes starting at the
+// filter's block handle, or nil if there is no filter. Each entry starts with three varints: the lengths of the key
+// prefix shared with the previous entry, of the rest of the key, and of the value. The rest of the key and the value
+// follow.
 func findFilterHandle(metaindex []byte) []byte {
 	for len(metaindex) > 0 {
 		shared, a := binary.Uvarint(metaindex)
@@ -127,7 +130,8 @@ func findFilterHandle(metaindex []byte) []byte {
 	return nil
 }
 
-// tableSection locates a section of a table file. For a missing filter it returns the data section.
+// tableSection locates a section of a table file. If the filter is requested but the table has none, it returns the
+// data section.
 func tableSection(file []byte, section string) (span, error) {
 	size := int64(len(file))
 	if size < footerBytes || binary.LittleEndian.Uint64(file[size-8:]) != tableMagic {
@@ -163,7 +167,7 @@ func pickBit(s span, random uint64) (offset int64, bit uint) {
 	return s.from + int64((random>>3)%uint64(max(1, s.to-s.from))), uint(random & 7)
 }
 
-// sizeAfterPowerLoss chooses a size between what was synced and what was written.
+// sizeAfterPowerLoss chooses a file's size after a simulated power loss: between its synced size and its current size.
 func sizeAfterPowerLoss(size int64, s Synced, random uint64) int64 {
 	if !s.Known || s.Bytes >= size {
 		return size

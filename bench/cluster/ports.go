@@ -39,8 +39,8 @@ func CheckFree(addr string) error {
 	}
 	defer probe.Close()
 
-	// A child forked in the meantime shares the socket until it calls exec. Without a shutdown the port would stay in use
-	// for that long.
+	// A child process forked since the Listen shares the socket until it calls exec. Shut the socket down, or the port
+	// would stay in use until then.
 	socket, err := probe.(*net.TCPListener).SyscallConn()
 	if err != nil {
 		return err

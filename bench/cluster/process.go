@@ -30,12 +30,12 @@ const StartLimit = 60 * time.Second
 // pollInterval is the pause between two queries while waiting for a process.
 const pollInterval = 50 * time.Millisecond
 
-// minProcesses is the smallest number of processes that share the CPUs: three nodes and a gateway. Each process gets
-// its share of the CPUs as GOMAXPROCS, because more threads would spend their time waking each other.
+// minProcesses is the number of processes in the smallest cluster: three nodes and a gateway. Each child process gets
+// GOMAXPROCS set to the CPUs divided by this number, because more threads would spend their time waking each other.
 const minProcesses = 4
 
-// noDrain makes a gateway stop without delay, since it has no load balancer. It is an environment variable because
-// gateways of earlier releases would reject the flag.
+// noDrain makes a gateway stop without waiting for a load balancer to drain it, since a local cluster has none. It is
+// an environment variable because gateways of earlier releases would reject the flag.
 const noDrain = "TANDEM_DRAIN=0s"
 
 // logTailLines is how many lines from the log of a failed process go into an error.
@@ -44,7 +44,7 @@ const logTailLines = 12
 // Process is a child process.
 type Process struct {
 	Name string
-	log  string // path
+	log  string // the path of the log file
 	Cmd  *exec.Cmd
 	Gone chan struct{} // closed when the process has exited and Cmd.ProcessState is set
 }
@@ -67,7 +67,7 @@ func Launch(dir, name string, argv []string) (Process, error) {
 	p.Cmd.Stdout = log
 	p.Cmd.Stderr = log
 
-	// The last entry for a name wins, so bench's own environment overrides the defaults.
+	// For a duplicate variable the last entry wins, so bench's own environment overrides the two defaults.
 	threads := "GOMAXPROCS=" + strconv.Itoa(max(1, runtime.GOMAXPROCS(0)/minProcesses))
 	p.Cmd.Env = slices.Concat([]string{threads, noDrain}, os.Environ(), []string{runMark})
 	p.Cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -130,7 +130,8 @@ func AwaitGateway(p Process, addr string, ready chan<- error) {
 	last := "no response yet"
 	for deadline := time.Now().Add(StartLimit); time.Now().Before(deadline); time.Sleep(pollInterval) {
 		if hasExited(p) {
-			ready <- fmt.Errorf("%w %s %v", ErrProcess, DescribeEnd(p), errEarlyExit) // not wrapped: only nodes are retried
+			// %v instead of %w, so that startWithRetries retries only nodes.
+			ready <- fmt.Errorf("%w %s %v", ErrProcess, DescribeEnd(p), errEarlyExit)
 			return
 		}
 

@@ -15,7 +15,7 @@ type link struct {
 	listener  net.Listener
 	target    string
 	control   chan gateChange // closing it stops the link
-	shortages chan<- error    // receives errors that match ErrOwn; they are dropped while it is full
+	shortages chan<- error    // receives errors that match ErrOwn; they are dropped while the channel is full
 }
 
 // gates determines what a link lets through. Bytes at a closed gate are delayed until it opens, which is how TCP
@@ -41,7 +41,8 @@ func setGates(l link, g gates) {
 	<-done
 }
 
-// addProxies creates a link from each process to each other node, and returns a plan that uses them.
+// addProxies creates a proxy (a link) from each process to each other node. It returns the links, and a plan in which
+// the processes connect through them.
 func addProxies(p Plan, shortages chan<- error) (Plan, []link, error) {
 	var links []link
 	for _, from := range processNames(p) {
@@ -67,7 +68,7 @@ func addProxies(p Plan, shortages chan<- error) (Plan, []link, error) {
 // tunnel is one connection through a link.
 type tunnel struct {
 	client            net.Conn
-	forward, backward chan bool // the latest state of each gate, if the tunnel has not seen it yet
+	forward, backward chan bool // each holds the gate's new state (true for open) until the tunnel reads it
 }
 
 // runLink owns the gates and tunnels of a link until its control channel is closed.
@@ -113,8 +114,8 @@ func runLink(l link) {
 	}
 }
 
-// applyGates passes new gates on to tunnels. The gates of a refused tunnel are opened, so that its goroutines see the
-// reset and exit.
+// applyGates sends the new state of the gates to each tunnel. If g.refuse is set, it resets the connections and opens
+// their gates, so that their goroutines see the reset and exit.
 func applyGates(tunnels []tunnel, g gates) {
 	for _, t := range tunnels {
 		if g.refuse {
@@ -142,7 +143,7 @@ func reset(conn net.Conn) {
 	_ = conn.Close()
 }
 
-// reportShortage passes on a proxy's error if this machine caused it.
+// reportShortage sends a proxy's error to shortages if this machine caused it, for example by running out of ports.
 func reportShortage(err error, shortages chan<- error) {
 	if Blame(err) != OfGenerator {
 		return
@@ -154,7 +155,7 @@ func reportShortage(err error, shortages chan<- error) {
 	}
 }
 
-// acceptClients accepts connections until the listener is closed. It survives other errors.
+// acceptClients accepts connections until the listener is closed. After any other error it pauses and continues.
 func acceptClients(listener net.Listener, accepted chan<- net.Conn, shortages chan<- error) {
 	defer close(accepted)
 
@@ -224,7 +225,7 @@ func pump(from, to net.Conn, gate <-chan bool, done chan<- struct{}) {
 		}
 	}
 
-	// Whatever the other direction is holding back is lost with the connection.
+	// Reset both connections. Any bytes held back at the other direction's gate are lost.
 	reset(from)
 	reset(to)
 	done <- struct{}{}
@@ -243,7 +244,7 @@ func isCut(cuts []Step, from, to string) bool {
 	return false
 }
 
-// gatesOf returns the gates that a link has while the cuts are in effect.
+// gatesOf returns the state of a link's gates while the given cuts are in effect.
 func gatesOf(l link, cuts []Step) gates {
 	refusals := slices.DeleteFunc(slices.Clone(cuts), func(s Step) bool { return s.Kind != FaultRefuse })
 	return gates{

@@ -21,7 +21,7 @@ var shimSource []byte
 
 var errShim = errors.New("cannot inject disk faults")
 
-// The operations that a rule can match, as bits.
+// The file operations that a Rule can match, as a bit set.
 const (
 	OpsRead = 1 << iota
 	OpsWrite
@@ -31,7 +31,7 @@ const (
 	opsRename
 )
 
-// The kinds of file that a rule can match, as bits.
+// The kinds of file that a Rule can match, as a bit set.
 const (
 	FilesLog = 1 << iota
 	FilesTable
@@ -42,15 +42,15 @@ const (
 	FilesAll = 1<<iota - 1
 )
 
-// What a rule does to a matching call.
+// What a Rule does to a matching system call.
 const (
 	ActFail  = 1 + iota
 	ActShort // a read or write transfers half its bytes; after a short write, the next write to that file fails
 	ActSlow
-	ActHang // until the rule is cleared
+	ActHang // the call blocks until the rule is cleared
 )
 
-// Rule describes a disk fault. A rule without operations injects nothing.
+// Rule describes a disk fault for the shim to inject. A rule whose Ops is 0 injects nothing.
 type Rule struct {
 	Ops, Files uint64
 	Action     uint64
@@ -87,7 +87,7 @@ func buildShim(dir string) (string, error) {
 	library := filepath.Join(dir, "shim.so")
 	out, err := exec.Command(compiler, "-shared", "-fPIC", "-O2", "-o", library, source, "-ldl").CombinedOutput()
 	if err != nil {
-		return "", fmt.Errorf("%w: they need a C compiler (cc or $CC): %s: %w: %s", errShim, compiler, err, out)
+		return "", fmt.Errorf("%w: a C compiler (cc or $CC) is required: %s: %w: %s", errShim, compiler, err, out)
 	}
 	return library, nil
 }
@@ -115,8 +115,8 @@ func Shims(p Plan) ([][]string, error) {
 	return wraps, err
 }
 
-// SetRule replaces the rule in a control file and resets its counters. A rule without operations ends the fault and
-// leaves the counters as they are.
+// SetRule replaces the rule in a shim's control file and resets the counters of calls and hits. A rule whose Ops is 0
+// ends the fault and leaves the counters as they are.
 func SetRule(control string, r Rule) error {
 	file, err := os.OpenFile(control, os.O_WRONLY, 0)
 	if err != nil {
@@ -167,7 +167,7 @@ type ShimState struct {
 func ReadShim(control string) (ShimState, error) {
 	b, err := os.ReadFile(control)
 	if err == nil && len(b) != controlLength {
-		err = fmt.Errorf("%d bytes, expected %d", len(b), controlLength)
+		err = fmt.Errorf("the control file has %d bytes, expected %d", len(b), controlLength)
 	}
 	if err != nil {
 		return ShimState{}, fmt.Errorf("%w: read %s: %w", errShim, control, err)

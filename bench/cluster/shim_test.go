@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// driver is a running shim/try.c with the shim loaded.
+// driver is a running instance of the test program shim/try.c, with the shim loaded.
 type driver struct {
 	dir, control string
 	in           io.Writer
@@ -108,14 +108,14 @@ func TestShimFails(t *testing.T) {
 	kinds := []uint64{FilesLog, FilesTable, FilesManifest, FilesCurrent, filesOptions, filesOther}
 	for i, name := range names {
 		if got := p.call(t, "open %s", filepath.Join(p.dir, name)); got != fmt.Sprintf("%d -", i) {
-			t.Fatal(got)
+			t.Fatalf("open %s: got %q, want file number %d", name, got, i)
 		}
 		p.call(t, "write %d 4096", i)
 	}
 	outside := len(names)
 	p.call(t, "open %s", p.dir+"-other.wal")
 	if s := p.state(t); s.Loads != 1 || s.Hits != 0 {
-		t.Fatalf("%d loads, %d hits before any rule", s.Loads, s.Hits)
+		t.Fatalf("before any rule: got %d loads and %d hits, want 1 and 0", s.Loads, s.Hits)
 	}
 	for _, c := range []struct {
 		ops     uint64
@@ -137,15 +137,15 @@ func TestShimFails(t *testing.T) {
 					want = "0 -"
 				}
 				if got := p.call(t, c.call, k); got != want && !(k == outside && strings.HasSuffix(got, " -")) {
-					t.Errorf("a rule for %s: "+c.call+" is %s, expected %s", names[i], k, got, want)
+					t.Errorf("a rule for %s: "+c.call+": got %s, want %s", names[i], k, got, want)
 				}
 			}
 			if s := p.state(t); s.Hits != 1 {
-				t.Errorf(c.call+": %d hits", i, s.Hits)
+				t.Errorf(c.call+": got %d hits, want 1", i, s.Hits)
 			}
 			p.rule(t, Rule{})
 			if got := p.call(t, c.call, i); got != c.healthy {
-				t.Errorf("without a rule "+c.call+" is %s", i, got)
+				t.Errorf("without a rule, "+c.call+": got %s, want %s", i, got, c.healthy)
 			}
 		}
 	}
@@ -153,22 +153,22 @@ func TestShimFails(t *testing.T) {
 	p.rule(t, Rule{Ops: opsRename, Files: FilesCurrent, Action: ActFail, Error: syscall.ENOSPC})
 	lock, current := filepath.Join(p.dir, "LOCK"), filepath.Join(p.dir, "CURRENT")
 	if got := p.call(t, "rename %s %s", lock, current); got != "-1 ENOSPC" {
-		t.Error(got)
+		t.Errorf("rename: got %q, want ENOSPC", got)
 	}
 
 	p.rule(t, Rule{Ops: OpsAllocate, Files: FilesAll, Action: ActFail, Error: syscall.ENOSPC})
 	if got := p.call(t, "open %s", filepath.Join(p.dir, "000009.sst")); got != "-1 ENOSPC" {
-		t.Error(got)
+		t.Errorf("create a file: got %q, want ENOSPC", got)
 	}
 
 	p.rule(t, Rule{Ops: OpsRead, Files: FilesAll, Action: ActFail, Error: syscall.EIO})
 	p.call(t, "open %s", current)
 	if got := p.call(t, "fread %d 16", outside+1); got != "0 EIO" {
-		t.Errorf("stream read: %s", got)
+		t.Errorf("stream read: got %q, want EIO", got)
 	}
 	p.rule(t, Rule{})
 	if got := p.call(t, "fread %d 16", outside+1); got != "16 -" {
-		t.Errorf("stream read after clearing the rule: %s", got)
+		t.Errorf("stream read after clearing the rule: got %q, want 16 bytes", got)
 	}
 }
 
@@ -183,18 +183,18 @@ func TestShimLimitsAndActions(t *testing.T) {
 		got = append(got, p.call(t, "write 0 8"))
 	}
 	if want := "8 -,8 -,-1 EIO,8 -,8 -,-1 EIO,8 -,8 -,8 -,8 -,8 -,8 -"; strings.Join(got, ",") != want {
-		t.Errorf("one in three, two at most: %v", got)
+		t.Errorf("every third call, at most twice: got %v, want %s", got, want)
 	}
 
 	p.rule(t, Rule{Ops: OpsWrite, Files: FilesLog, Action: ActShort, Error: syscall.ENOSPC, Most: 1})
 	got = []string{p.call(t, "write 0 100"), p.call(t, "write 0 50"), p.call(t, "write 0 50")}
 	if strings.Join(got, ",") != "50 -,-1 ENOSPC,50 -" {
-		t.Errorf("a write that is cut short: %v", got)
+		t.Errorf("short write: got %v, want 50 bytes, ENOSPC, 50 bytes", got)
 	}
 
 	p.rule(t, Rule{Ops: OpsSync, Files: FilesLog, Action: ActSlow, Slow: time.Millisecond})
 	if got := p.call(t, "fdatasync 0 0"); got != "0 -" || p.state(t).Hits != 1 {
-		t.Errorf("a slow sync: %s, %d hits", got, p.state(t).Hits)
+		t.Errorf("slow sync: got %s with %d hits, want success with 1 hit", got, p.state(t).Hits)
 	}
 
 	p.rule(t, Rule{Ops: OpsSync, Files: FilesLog, Action: ActHang})
@@ -211,7 +211,7 @@ func TestShimLimitsAndActions(t *testing.T) {
 	}
 	p.rule(t, Rule{})
 	if got := <-p.out; got != "0 -" {
-		t.Errorf("sync after hanging: %s", got)
+		t.Errorf("sync after the hang ended: got %s, want success", got)
 	}
 }
 
@@ -224,16 +224,16 @@ func TestShimWithSyncedWrites(t *testing.T) {
 	p.rule(t, short)
 	if got := []string{p.call(t, "pwrite 0 16384"), p.call(t, "pwrite 0 8192"), p.call(t, "pwrite 0 8192")}; strings.Join(got,
 		",") != "8192 -,-1 EIO,8192 -" {
-		t.Errorf("four blocks, cut short: %v", got)
+		t.Errorf("short write of four blocks: got %v, want two blocks, EIO, two blocks", got)
 	}
 	p.rule(t, short)
 	if got := []string{p.call(t, "pwrite 0 4096"), p.call(t, "pwrite 0 4096")}; strings.Join(got, ",") != "-1 EIO,4096 -" {
-		t.Errorf("one block, cut short: %v", got)
+		t.Errorf("short write of one block: got %v, want EIO, then one block", got)
 	}
 
 	p.rule(t, Rule{Ops: OpsSync, Files: FilesLog, Action: ActFail, Error: syscall.EIO, Most: 1})
 	if got := []string{p.call(t, "pwrite 0 4096"), p.call(t, "pwrite 0 4096")}; strings.Join(got, ",") != "-1 EIO,4096 -" {
-		t.Errorf("write with a failing sync: %v", got)
+		t.Errorf("write with a failing sync: got %v, want EIO, then one block", got)
 	}
 }
 
@@ -249,7 +249,7 @@ func TestShimTracksSyncedBytes(t *testing.T) {
 
 	p.rule(t, Rule{Ops: OpsSync, Files: FilesManifest, Action: ActFail, Error: syscall.EIO})
 	if got := []string{p.call(t, "fsync 0 0"), p.call(t, "fsync 1 0")}; strings.Join(got, ",") != "0 -,-1 EIO" {
-		t.Error(got)
+		t.Errorf("fsync of the WAL and the manifest: got %v, want success and EIO", got)
 	}
 	p.rule(t, Rule{})
 	p.call(t, "fsync 1 0")
@@ -268,16 +268,17 @@ func TestShimTracksSyncedBytes(t *testing.T) {
 		}
 		if left["000004.wal"] < 1500 || left["000004.wal"] > 1800 || left["MANIFEST-000005"] < 1000 ||
 			left["MANIFEST-000005"] > 1500 {
-			t.Fatalf("a power loss leaves %v", left)
+			t.Fatalf("after a power loss: got sizes %v, want 1500 to 1800 for the WAL and 1000 to 1500 for the manifest",
+				left)
 		}
 		lengths[left["000004.wal"]] = true
 	}
 	if len(lengths) < 20 {
-		t.Errorf("40 power losses leave %d lengths", len(lengths))
+		t.Errorf("40 power losses: got %d distinct sizes, want at least 20", len(lengths))
 	}
 
 	if n := loseUnsynced(p.dir, p.control, 7); n.Err != nil || !strings.Contains(n.Text, "MANIFEST-000005 from 1500 to 1") {
-		t.Errorf("%+v", n)
+		t.Errorf("got %+v, want the manifest truncated from 1500 bytes", n)
 	}
 	if n := loseUnsynced(p.dir, p.control, 8); n.Err != nil || !strings.Contains(n.Text, "truncated: []") {
 		t.Errorf("a second power loss discarded data that survived the first: %+v", n)
@@ -290,14 +291,14 @@ func TestShimTracksSyncedBytes(t *testing.T) {
 	p.call(t, "open %s", filepath.Join(p.dir, "000008.wal"))
 	inode, err := InodeOf(filepath.Join(p.dir, "000008.wal"))
 	if s := p.state(t).Synced[inode]; err != nil || s.Bytes != 0 || !s.Known {
-		t.Errorf("a new file: %+v, %v", s, err)
+		t.Errorf("new file: got %+v, %v; want it tracked with 0 synced bytes", s, err)
 	}
 }
 
 // Without a compiler the error says what is needed.
 func TestShimNeedsACompiler(t *testing.T) {
 	t.Setenv("CC", "/nowhere/cc")
-	if _, err := buildShim(t.TempDir()); err == nil || !strings.Contains(err.Error(), "need a C compiler") {
-		t.Errorf("%v", err)
+	if _, err := buildShim(t.TempDir()); err == nil || !strings.Contains(err.Error(), "a C compiler (cc or $CC) is required") {
+		t.Errorf("got error %v, want it to ask for a C compiler", err)
 	}
 }

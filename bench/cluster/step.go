@@ -9,14 +9,14 @@ import (
 // ErrFault marks errors about a fault that cannot be parsed or injected.
 var ErrFault = errors.New("fault")
 
-// The kinds of step that a timeline can contain.
+// The kinds of step that a fault timeline (--fault) can contain.
 const (
 	FaultKill   = "kill"   // SIGKILL
 	FaultTerm   = "term"   // SIGTERM
 	FaultStart  = "start"  // starts a stopped process and waits until it is ready
 	FaultPause  = "pause"  // SIGSTOP
 	FaultResume = "resume" // SIGCONT
-	FaultCut    = "cut"    // holds back the bytes between two processes: both ways with "from", one way with "to"
+	FaultCut    = "cut"    // holds back the bytes between two processes: "cut A from B" both ways, "cut A to B" one way
 	FaultRefuse = "refuse" // resets existing and new connections between two processes
 	FaultHeal   = "heal"   // undoes all cuts and refusals
 )
@@ -42,7 +42,7 @@ const (
 
 // Step injects or heals one fault.
 type Step struct {
-	At   time.Duration // on the timeline
+	At   time.Duration // when the step runs, if it is part of a timeline
 	Kind string
 	Node string
 
@@ -52,9 +52,9 @@ type Step struct {
 
 	File    string // for a flip: the kind of file
 	Section string // for a flip: the section of a table file
-	Chance  uint64 // a random number that chooses the file and bit, or how much is lost
+	Chance  uint64 // a random number that chooses the file and bit to flip, or how much unsynced data is lost
 	Rule    Rule   // for FaultIll
-	Spare   bool   // skip the step if the node leads a shard without a backup, as it would destroy the only copy
+	Spare   bool   // skip the step if it would destroy the only current replica of a shard
 }
 
 // Text formats a step in the syntax of a timeline.

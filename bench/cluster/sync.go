@@ -52,8 +52,8 @@ func AskSync(addr string) (views []View, problem string) {
 	return views, ""
 }
 
-// AwaitSync waits until all nodes agree on the view of every shard and every backup is in sync. After the time limit it
-// returns the remaining problem.
+// AwaitSync waits until all nodes agree on the view of every shard and every backup is in sync. If that takes longer
+// than limit, it returns an error that describes what is still out of sync.
 func AwaitSync(addrs []string, limit time.Duration) error {
 	for deadline := time.Now().Add(limit); ; time.Sleep(20 * time.Millisecond) {
 		var all [][]View

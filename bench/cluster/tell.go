@@ -10,7 +10,7 @@ import (
 // ErrInterrupted marks work that was aborted by a signal, or because nothing reads the output any more.
 var ErrInterrupted = errors.New("ended early")
 
-// TellFor is how long Tell waits for its write.
+// TellFor is how long Tell waits for its write to standard error to complete.
 const TellFor = time.Second
 
 // Tell prints to standard error. It gives up waiting after TellFor, so that a stopped terminal or a full pipe cannot

@@ -13,8 +13,9 @@ import (
 // takeoverLimit is how long the other nodes get to take over from a stopped one.
 const takeoverLimit = 5 * time.Second
 
-// AwaitPruned waits until no node's WAL reaches back to the first write of a shard. From then on an empty replica is
-// rebuilt from a snapshot, not from the log. It returns early, without an error, when quit is closed.
+// AwaitPruned waits until every node has pruned the first write of at least one shard from its WAL. From then on, an
+// empty replica of such a shard is rebuilt from a snapshot instead of the WAL. AwaitPruned returns early, without an
+// error, when quit is closed.
 func AwaitPruned(at Site, quit <-chan struct{}) error {
 	deadline := time.Now().Add(at.Limit)
 
@@ -58,7 +59,7 @@ func checkPruned(addr string) error {
 		}
 	}
 
-	return fmt.Errorf("it still contains the first write of each of its %d shards", len(replicas))
+	return fmt.Errorf("the WAL still contains the first write of each of the node's %d shards", len(replicas))
 }
 
 // Wipe stops a node and deletes its data directory. On a busy machine the node may have just started leading a shard

@@ -20,7 +20,7 @@ import (
 type Result struct {
 	Users      int    `json:"users"`
 	Operations int    `json:"operations"`
-	Open       int    `json:"open"`            // writes without a response
+	Open       int    `json:"open"`            // the number of writes without a response
 	Unknown    int    `json:"unknown"`         // histories whose check timed out
 	Illegal    int    `json:"illegal"`         // histories that are not linearizable
 	First      string `json:"first,omitempty"` // ID of the user with the shortest illegal history
@@ -38,7 +38,7 @@ type userHistory struct {
 }
 
 // CheckHistories checks every user's history for linearizability, and writes a visualization of the shortest illegal
-// one to pagePath. timeout limits each search; it drops to one second once interrupt is closed.
+// one to pagePath. timeout limits the check of each history; once interrupt is closed, the limit is at most one second.
 func CheckHistories(samples []target.Sample, initial State, timeout time.Duration, pagePath string,
 	interrupt <-chan struct{}) Result {
 	histories := groupByUser(samples)
@@ -91,7 +91,7 @@ func CheckHistories(samples []target.Sample, initial State, timeout time.Duratio
 }
 
 // groupByUser converts samples into one history per user ID. An item in a list response counts as a get of that user.
-// Users on which the run never operates belong to another client and are ignored.
+// Listed users that no operation of this run addresses belong to another client, and are ignored.
 func groupByUser(samples []target.Sample) map[string][]porcupine.Operation {
 	ours := map[string]bool{}
 	for _, s := range samples {
@@ -159,7 +159,8 @@ func checkHistory(history []porcupine.Operation, initial State, timeout time.Dur
 		return porcupine.Ok
 	}
 
-	// An optional create or delete can explain a response even though nobody read its value, so try adding these first.
+	// If the required operations alone are not linearizable, retry with optional ones added. Creates and deletes come
+	// first, because they can explain a response (such as a 404) even if their value was never read.
 	createsAndDeletes := slices.DeleteFunc(slices.Clone(optional), func(o porcupine.Operation) bool {
 		return o.Input.(input).Kind == workload.OpUpdate
 	})
@@ -175,9 +176,10 @@ func checkHistory(history []porcupine.Operation, initial State, timeout time.Dur
 }
 
 // splitOptional divides a history into required and optional operations, which shrinks the search without changing its
-// result. If a write got no response but its unique value was read, it took effect before that read returned, which
-// bounds its return time. Any other write without a response is optional: it may never have executed, so the history is
-// linearizable if the required operations are. The required operations are sorted by call time.
+// result. Operations with a response are required. So is a write without a response whose unique value was read: it
+// took effect before that read returned, which bounds its return time. Any other write without a response is optional:
+// it may never have executed, so the history is linearizable if the required operations are. The required operations
+// are sorted by call time.
 func splitOptional(history []porcupine.Operation) (required, optional []porcupine.Operation) {
 	for _, o := range history {
 		if o.Return != Never {

@@ -29,7 +29,7 @@ type output struct {
 // State is what is known about a user at one point of a linearization. The zero value means that nothing is known, as
 // for a user that an earlier run created.
 type State struct {
-	Known    bool // Present is valid
+	Known    bool // it is known whether the user exists, so Present is valid
 	Present  bool
 	Complete bool // every field of User is valid
 	User     workload.User

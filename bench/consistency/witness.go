@@ -61,15 +61,15 @@ func versionOrder(history []porcupine.Operation, versions [][2]uint64) []int {
 // The priorities by which findWitness chooses the next operation, lowest first.
 const (
 	priorityNone        = iota
-	priorityUnversioned // a legal write whose position no ETag determines
-	priorityObserved    // a write without a response whose value appears in the next version
+	priorityUnversioned // a legal write that has no ETag to determine its position
+	priorityObserved    // a write without a response whose value appears in the user's next version
 	priorityNextVersion // the operation with the oldest remaining ETag
-	priorityReadOnly    // changes nothing, so delaying it cannot help
+	priorityReadOnly    // an operation that changes nothing, so that delaying it cannot help
 )
 
-// findWitness greedily builds one linearization of a history, guided by its versionOrder. The history must be sorted by
-// call time. True proves that the history is linearizable; false is inconclusive. Unlike an exhaustive search, it stays
-// fast when many requests for one user overlap.
+// findWitness greedily tries to build one linearization of a history, guided by the order of the ETags (see
+// versionOrder). The history must be sorted by call time. True proves that the history is linearizable; false is
+// inconclusive. Unlike an exhaustive search, findWitness stays fast when many requests for one user overlap.
 func findWitness(history []porcupine.Operation, order []int, model porcupine.Model) bool {
 	placed := make([]bool, len(history))
 	first := 0 // the first operation that is not placed yet

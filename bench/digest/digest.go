@@ -67,7 +67,7 @@ func Compare(addrs []string, timeout time.Duration) Result {
 		locations, err = ShardLocations(addrs)
 	}
 	if err == nil && len(locations) == 0 {
-		err = fmt.Errorf("%w: none of them has a shard", errNodes)
+		err = fmt.Errorf("%w: no node reports any shard", errNodes)
 	}
 	if err != nil {
 		return Result{Took: time.Since(start), Err: err}

@@ -19,7 +19,7 @@ func slowly(t *testing.T, after time.Duration) string {
 	return f.serve(t)
 }
 
-func TestTheOwnLimitOfFilesIsNotTheTargets(t *testing.T) {
+func TestOwnFileLimitIsNotBlamedOnTheTarget(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	run := []string{"sh", "-c", `ulimit -n 32; exec "$@"`, "sh", filepath.Join(binaries, "bench"), "run",
@@ -27,17 +27,17 @@ func TestTheOwnLimitOfFilesIsNotTheTargets(t *testing.T) {
 	short := []string{"--rate", "300", "--duration", "2s", "--records", "20", "--quiet"}
 	s := startBench(t, dir, slices.Concat(run, short)...)
 	if code, text := s.end(t); code != verdict.ExitLagged || !strings.Contains(text, "ulimit -n") {
-		t.Errorf("code %d: %s", code, text)
+		t.Errorf("got exit code %d, want ExitLagged and a mention of ulimit -n: %s", code, text)
 	}
 	s = startBench(t, dir, slices.Concat(run, []string{"--connections", "100"})...)
 	if code, text := s.end(t); code != verdict.ExitUsage || !strings.Contains(text, "at most 16 connections") {
-		t.Errorf("code %d: %s", code, text)
+		t.Errorf("got exit code %d, want ExitUsage and a limit of 16 connections: %s", code, text)
 	}
 }
 
 // bench ignores a proxy set in the environment. The target is 0.0.0.0 because that reaches this machine but, unlike a
 // loopback address, is not exempt from proxying anyway.
-func TestNoProxyIsBetween(t *testing.T) {
+func TestProxyInEnvironmentIsIgnored(t *testing.T) {
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusBadGateway)
 	}))
@@ -46,8 +46,8 @@ func TestNoProxyIsBetween(t *testing.T) {
 	t.Setenv("HTTP_PROXY", proxy.URL)
 	for _, args := range [][]string{{"fill", "--users", "100"}, {"pages", "--samples", "3"}} {
 		code, out := runBench(t, append(args, "--target", target)...)
-		if code != verdict.ExitPass && !strings.Contains(out, "the walk by cursor ends") {
-			t.Errorf("%v: code %d: %s", args, code, out)
+		if code != verdict.ExitPass && !strings.Contains(out, "paging by cursor ended") {
+			t.Errorf("%v: got exit code %d, want the target to be reached directly: %s", args, code, out)
 		}
 	}
 }

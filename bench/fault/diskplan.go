@@ -61,13 +61,14 @@ func single(wait time.Duration, kind, node string) stage {
 	return stage{Wait: wait, Steps: []cluster.Step{{Kind: kind, Node: node}}}
 }
 
-// inSync makes a stage wait until all shards are in sync, so that the fault that follows affects only one replica.
+// inSync makes a stage wait until all shards are in sync before it runs, so that its fault leaves each shard with an
+// intact replica.
 func inSync(s stage) stage {
 	s.InSync = true
 	return s
 }
 
-// everyNode returns a stage with one step per node, in the trial's order.
+// everyNode returns a stage with one step of the given kind per node, in the order of t.Order.
 func everyNode(t Trial, wait time.Duration, kind string, names []string) stage {
 	all := stage{Wait: wait}
 	for _, i := range t.Order {
@@ -139,8 +140,8 @@ func flipStages(t Trial, _ []string) []stage {
 		single(200*time.Millisecond, cluster.FaultScrub, t.Node))
 }
 
-// cleanupStages undoes an interrupted disk trial at any point: it clears all disk rules and partitions, and starts
-// all stopped nodes.
+// cleanupStages returns the stages that undo a disk trial, wherever it was interrupted. They clear all disk faults and
+// partitions, and start all stopped nodes.
 func cleanupStages(names []string) []stage {
 	var cure, revive stage
 	for _, name := range names {
@@ -201,8 +202,9 @@ func tornStages(t Trial, names []string) []stage {
 	return stages
 }
 
-// idleHangStages hangs a leader's disk while it opens a WAL segment, which it does after a few idle seconds. The
-// gateway is cut off until a sync hangs. Then writes resume, and the node must report its disk as slow.
+// idleHangStages hangs a leader's disk while the node opens a new WAL segment, which it does after a few idle seconds.
+// To keep the node idle, the gateway is cut off until a sync hangs. Then writes resume, and the node must report its
+// disk as slow.
 func idleHangStages(t Trial, _ []string) []stage {
 	cut := cluster.Step{Kind: cluster.FaultCut, Node: GatewayName, Other: "all"}
 	rule := cluster.Rule{Ops: cluster.OpsSync, Files: cluster.FilesLog, Action: cluster.ActHang}
@@ -267,8 +269,8 @@ func diskRule(t Trial) cluster.Rule {
 	}
 }
 
-// needsRestart reports whether a node must be restarted to be sure that it triggers a rule. A starting node always
-// reads its WAL and writes SST files.
+// needsRestart reports whether a node must be restarted to make sure that it runs into a disk fault. A running node may
+// neither read its WAL nor write SST files, but a starting node always does both.
 func needsRestart(r cluster.Rule) bool {
 	readsWAL := r.Ops == cluster.OpsRead && r.Files == cluster.FilesLog
 	writesOtherFiles := r.Ops&(cluster.OpsWrite|cluster.OpsSync) != 0 && r.Files&cluster.FilesLog == 0
@@ -276,8 +278,8 @@ func needsRestart(r cluster.Rule) bool {
 	return readsWAL || writesOtherFiles
 }
 
-// ruleStages applies a disk rule for a while. At least a quarter of the rules that inject errors apply while the node
-// starts. If the node exits, it is restarted once the rule is cleared.
+// ruleStages injects a disk fault (see diskRule) for a while. At least a quarter of the faults that return errors are
+// injected while the node starts. If the node exits, it is restarted once the fault has ended.
 func ruleStages(t Trial, _ []string) []stage {
 	rule := diskRule(t)
 	injectsErrors := rule.Action != cluster.ActSlow && rule.Action != cluster.ActHang
@@ -307,7 +309,7 @@ func ruleStages(t Trial, _ []string) []stage {
 		stages = append(stages, single(0, cluster.FaultScrub, t.Node))
 	}
 
-	// Most failed syncs of a running node are followed by a power loss.
+	// In most trials, follow the failed syncs of a running node with a power loss.
 	if t.Kind == trialSyncError && variant < 3 {
 		return append(stages,
 			single(t.Lasts/2, cluster.FaultKill, t.Node),
@@ -318,8 +320,8 @@ func ruleStages(t Trial, _ []string) []stage {
 	return append(stages, recovery...)
 }
 
-// soleCopyStages kills another node, lets this node lead without a backup, and corrupts its data before the other
-// node returns with the stale replica.
+// soleCopyStages corrupts the only current replica of a shard. It kills another node, so that t.Node leads without a
+// backup, and corrupts t.Node's data before the other node returns with its stale replica.
 func soleCopyStages(t Trial, names []string) []stage {
 	distance := 1 + choose(t, 0, len(names)-1)
 	other := names[(slices.Index(names, t.Node)+distance)%len(names)]

@@ -40,11 +40,12 @@ func runDiskTrial(r trialRun) error {
 		interrupted bool
 	)
 
-	// A sole-copy trial continues after a failed step, to test what the stale replica serves on its own.
+	// A trial that corrupts a shard's only current replica continues after a failed step, to test what the stale
+	// replica serves on its own.
 	for i := 0; i < len(stages) && (stepErr == nil || IsSoleCopy(t.Kind)); i++ {
 		ready, err := awaitStage(stages[i], r.site, quit)
 		if err != nil {
-			return err // no fault is in place yet, or the node has already handled it
+			return err // no cleanup is needed: no fault is in place yet, or the node has already handled it
 		}
 		if !ready {
 			stages = append(stages[:i:i], cleanupStages(plan.Names)...)
@@ -81,7 +82,8 @@ func runDiskTrial(r trialRun) error {
 	}
 	result.Resync = time.Since(resyncStart)
 
-	// Restore a bit that the node never read, or a later trial on another node would find both replicas corrupt.
+	// If the flipped bit is still on disk, restore it. Otherwise a later trial on another node could leave both
+	// replicas corrupt.
 	if path := cluster.FlippedFile(dataDir, flip); path != "" && flip.Path != "" {
 		result.Notes = append(result.Notes, "the flipped bit was still on disk at the end")
 		_ = cluster.PutByte(path, flip.At, flip.Was) // the file may be gone by now
@@ -96,7 +98,7 @@ func runDiskTrial(r trialRun) error {
 		result.Wrong = append(result.Wrong, stepErr.Error())
 	}
 
-	// A node exits once it has set aside more than a few unusable stores.
+	// Delete the unusable stores that the node has set aside, because it exits once it has more than a few.
 	if len(result.Wrong) == 0 {
 		result.Notes = append(result.Notes, cluster.DropAside(dataDir)...)
 	}
@@ -172,7 +174,7 @@ func addStepResult(result load.DiskResult, kind string, note cluster.Note) load.
 	return result
 }
 
-// awaitResync clears the node's disk rule and waits until the cluster is in sync. If a step has failed, the cluster
+// awaitResync ends the node's disk fault and waits until the cluster is in sync. If a step has failed, the cluster
 // cannot get back in sync, so awaitResync does not wait.
 func awaitResync(site cluster.Site, t Trial, stepFailed bool) error {
 	timeout := site.Limit
@@ -183,7 +185,7 @@ func awaitResync(site cluster.Site, t Trial, stepFailed bool) error {
 		timeout = min(timeout, SoleCopySettle)
 	}
 
-	// The control file exists, since the cluster was started with it.
+	// Ignore the error: the control file must exist, since the cluster was started with it.
 	_ = cluster.SetRule(cluster.ControlFile(site.Plan, t.Node), cluster.Rule{})
 
 	return cluster.AwaitSync(site.Plan.Addrs, timeout)
@@ -205,7 +207,8 @@ func diskViolations(kind string, result load.DiskResult) []string {
 		violations = append(violations, "the node did not report the fault")
 	}
 
-	// After its only current replica was corrupted, a shard may stay out of sync if the node reports why.
+	// A shard whose only current replica was corrupted may stay out of sync, provided that the node reports the
+	// corruption.
 	lossReported := IsSoleCopy(kind) && kind != trialLoneTorn && result.Reported != ""
 	if result.ResyncError != "" && !lossReported {
 		violations = append(violations, result.ResyncError)

@@ -1,4 +1,4 @@
-// Package fault plans faults and turns them into scripts that run beside a load. A timeline has steps at fixed times.
-// A trial is one fault, drawn from a seed, followed by a wait until the cluster is in sync. Package cluster performs
-// the individual steps.
+// Package fault plans faults and turns them into scripts that run concurrently with a load. There are two kinds of
+// plan. A timeline has steps at fixed times. A trial is one random fault, chosen from a seed, followed by a wait until
+// the cluster is in sync. Package cluster performs the individual steps.
 package fault

@@ -82,7 +82,7 @@ var flippedFiles = map[string]string{
 // IsDisk reports whether a trial kind injects a fault into one node's disk.
 func IsDisk(kind string) bool { return slices.Contains(diskKinds, kind) }
 
-// IsSoleCopy reports whether a trial kind attacks the only current replica of a shard.
+// IsSoleCopy reports whether a trial kind corrupts the only current replica of a shard.
 func IsSoleCopy(kind string) bool { return strings.HasPrefix(kind, "disk-lone-") }
 
 // durationRange returns the bounds of a fault's duration, or zeros if the kind is unknown.

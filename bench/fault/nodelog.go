@@ -17,7 +17,7 @@ var CorruptionPattern = regexp.MustCompile(
 		`store cannot be (opened as it is|used)|(shard|user) cannot be read.*Corruption: `)
 
 var (
-	// dataLossPattern matches those messages of CorruptionPattern that report that the node discarded data.
+	// dataLossPattern matches the subset of CorruptionPattern's messages which say that the node discarded data.
 	dataLossPattern = regexp.MustCompile(
 		`WAL is damaged|data of (a shard|shards) is damaged|saved state is damaged|store cannot be used`)
 
@@ -56,7 +56,8 @@ func findReport(log []byte, kind string) string {
 	return ""
 }
 
-// findFalseReport returns the first log line that reports data loss although the trial kind modifies no file, or "".
+// findFalseReport returns the first log line that reports data loss in a trial that modifies no file, or "" if there is
+// none.
 func findFalseReport(log []byte, kind string) string {
 	if flippedFiles[kind] != "" || kind == trialOldCopy || kind == trialLoneCopy {
 		return ""

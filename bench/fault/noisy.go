@@ -13,12 +13,12 @@ import (
 
 // Trial kinds that slow down all disks at the same time, and then kill one node.
 const (
-	KindNoisy      = "noisy"       // a neighbour writes large synced files to the shared disk
-	KindNoisyStall = "noisy-stall" // the shim hangs all syncs repeatedly, however fast the disk is
+	KindNoisy      = "noisy"       // bench writes and syncs large files on the nodes' disk, like a noisy neighbour
+	KindNoisyStall = "noisy-stall" // the preloaded shim repeatedly hangs all syncs, however fast the disk is
 )
 
 const (
-	probedUsers      = 200             // users read after the kill; enough to cover every shard
+	probedUsers      = 200             // the number of users read after the kill; enough to cover every shard
 	NoisyReadTimeout = 2 * time.Second // generous: noisy trials test availability, not latency
 )
 
@@ -42,8 +42,8 @@ func runNoisyTrial(r trialRun) error {
 	sleepUnless(r.quit, t.Lasts)
 	meter = load.AddStatus(meter, load.ReadStatus(c))
 
-	// Reading /status blocks while disks are slow or shards are moving, so it tends to return at a calm moment. Pause so
-	// that the kill does not always come at such a moment.
+	// Reading /status blocks while disks are slow or shards are changing leaders, so it tends to return when the
+	// cluster is healthy. Pause, so that the kill does not always come at such a moment.
 	sleepUnless(r.quit, t.Quiet)
 	if shutdown.Requested(r.quit) {
 		close(stop)
@@ -111,8 +111,8 @@ func probeUsers(c target.Client, w workload.Workload) (probed, unreadable int) {
 	return probed, unreadable
 }
 
-// probeUser repeats a read until it succeeds. A 404 counts as success: the workload deletes users, and the
-// history check finds lost ones.
+// probeUser repeats a read until it succeeds or the deadline passes, and sends the result to readable. A 404 counts as
+// success, because the workload deletes users; lost users are found by the history check.
 func probeUser(c target.Client, w workload.Workload, key uint64, deadline time.Time, readable chan<- bool) {
 	id := workload.MakeUser(w.Users, key).ID
 	get := workload.Operation{Kind: workload.OpGet, Key: key, User: workload.User{ID: id}}

@@ -79,7 +79,7 @@ func TimelineScript(steps []cluster.Step, do cluster.Perform) load.Script {
 // undoSteps returns the pending steps that undo a fault that has already been injected.
 func undoSteps(pending []cluster.Step) []cluster.Step {
 	var steps []cluster.Step
-	cancelled := map[string]bool{} // nodes whose next fault will not be injected
+	cancelled := map[string]bool{} // nodes whose next fault will not be injected, so that its undo step is not needed
 
 	for _, s := range pending {
 		if undoKinds[s.Kind] != "" {

@@ -24,8 +24,8 @@ type Trial struct {
 
 	// Upgrade trials only:
 	Stop     string // kind of the step that stops the process
-	Bin      string // directory of the binary to restart it with
-	EndRound bool   // all data is checked after this trial
+	Bin      string // the directory of the binary with which the process is restarted
+	EndRound bool   // the round ends after this trial, and all data is checked
 }
 
 // PlanTrials returns perKind trials of each kind, in an order that depends only on the seed. The kinds must come from
@@ -71,8 +71,8 @@ func randomDuration(random *rand.Rand, low, high time.Duration) time.Duration {
 	return low + time.Duration(random.Int64N(int64(high-low)))
 }
 
-// ShortenTrials makes trials as short as a failover test allows: each fault lasts 1.5 times the latency budget, so a
-// request that waits for the fault to end is late. Noisy and disk-* trials keep their duration.
+// ShortenTrials makes trials as short as a failover test allows. Each fault lasts 1.5 times the latency budget, so that
+// without a failover, a request would miss the budget. Noisy and disk-* trials keep their duration.
 func ShortenTrials(trials []Trial, budget time.Duration) []Trial {
 	trials = slices.Clone(trials)
 	for i, t := range trials {
@@ -96,7 +96,7 @@ func trialSteps(t Trial, names []string) (inject, undo []cluster.Step) {
 
 	heal := []cluster.Step{{Kind: cluster.FaultHeal}}
 	switch t.Kind {
-	case trialKill, trialTerm, trialPause: // named like their steps
+	case trialKill, trialTerm, trialPause: // these trial kinds have the same names as their step kinds
 		return []cluster.Step{{Kind: t.Kind, Node: t.Node}}, []cluster.Step{{Kind: undoKinds[t.Kind], Node: t.Node}}
 	case trialCut, trialOneWay:
 		oneWay := t.Kind == trialOneWay

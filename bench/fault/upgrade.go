@@ -12,7 +12,7 @@ import (
 // Trial kinds that occur only in a rolling upgrade.
 const (
 	trialUpgrade  = "upgrade"  // SIGTERM, then a start of the new binary
-	trialRollback = "rollback" // kill -9, then a start of the old binary on what the new one left behind
+	trialRollback = "rollback" // kill -9, then a start of the old binary on the data that the new one wrote
 	trialWipe     = "wipe"     // SIGTERM, then a start with an empty data directory
 )
 
@@ -23,7 +23,7 @@ const GatewayName = "gateway"
 type UpgradeStep struct{ kind, process string }
 
 // UpgradeRounds returns the steps of a rolling upgrade of the nodes and their gateway, grouped in rounds. All data is
-// checked after each round. Each round kills a process of either version while the versions are mixed.
+// checked after each round. While the cluster runs both versions, the rounds kill processes of each version.
 func UpgradeRounds(nodes []string, wipe bool) [][]UpgradeStep {
 	first, last := nodes[0], nodes[len(nodes)-1]
 	rounds := [][]UpgradeStep{}
@@ -32,7 +32,7 @@ func UpgradeRounds(nodes []string, wipe bool) [][]UpgradeStep {
 		rounds = append(rounds, []UpgradeStep{{trialUpgrade, node}, {trialKill, node}, {trialKill, last}})
 	}
 
-	// The first and the last node are neighbours in the ring, and now of different versions.
+	// The first and the last node share shards, as neighbours in the ring, and at this point run different versions.
 	rounds = append(rounds,
 		[]UpgradeStep{{trialUpgrade, GatewayName}, {trialKill, last}, {trialKill, first}},
 		[]UpgradeStep{{trialRollback, first}, {trialKill, nodes[1]}, {trialKill, first}},

@@ -10,15 +10,15 @@ import (
 type observation struct {
 	At        time.Time
 	From, To  string // addresses
-	Sender    string // name from the handshake; "" if that was not captured
-	Receiver  string // likewise
+	Sender    string // the sender's name from its handshake; "" if the handshake was not captured
+	Receiver  string // the receiver's name, on the same terms
 	Body      []byte // nil in the final observation, which only reports Missed
 	Message   wire.Message
 	DecodeErr error
-	Kind      string        // name of the kind
-	Missed    uint64        // total of flow.missed so far, over all flows
+	Kind      string        // the name of the frame's kind
+	Missed    uint64        // the bytes missed so far on all connections (see flow.missed)
 	Latency   time.Duration // time since the request; 0 unless this is a response to a captured request
-	Selected  bool          // passed the filter
+	Selected  bool          // the frame passed the filter, and is to be printed
 	Line      string        // the output, if Selected
 }
 
@@ -32,8 +32,8 @@ type exchangeKey struct {
 // byRequestID is the exchangeKey.kind of all exchanges that are matched by request id.
 const byRequestID = wire.Get
 
-// exchangeOf returns the key that matches a request with its response. For other frames, both booleans are false. The
-// response to an append is the stored frame for its last entry.
+// exchangeOf returns the key that matches a request with its response. For a frame that is neither, both booleans are
+// false. The response to an Append frame is the Stored frame that acknowledges its last entry.
 func exchangeOf(m *wire.Message, from, to string) (key exchangeKey, isRequest, isResponse bool) {
 	switch m.Kind {
 	case wire.Hello, wire.Ping, wire.Get, wire.Write, wire.Count, wire.List:
@@ -96,7 +96,7 @@ func annotate(t tracker, f *Filter, o observation) (tracker, observation) {
 
 	switch {
 	case isResponse && isPending:
-		// A response is selected with its request, or if --kind names it and no sampling applies.
+		// Print a response if its request was printed, or if --kind names the response's kind and --sample is off.
 		o.Latency = o.At.Sub(request.at)
 		o.Selected = request.selected || matched && f.Sample <= 1 && len(f.Kind) > 0
 		if !m.More {

@@ -61,7 +61,8 @@ func (c encCommand) Run() error {
 
 type decCommand struct{}
 
-// Run decodes the frames on standard input. It stops at a bad frame header, because it cannot find the next frame then.
+// Run decodes the frames on standard input. It stops at an invalid frame header, because the start of the next frame is
+// then unknown.
 func (c decCommand) Run() error {
 	in := bufio.NewReader(os.Stdin)
 	if first, err := in.Peek(1); err == nil && first[0] != wire.Uint32Byte {

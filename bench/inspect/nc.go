@@ -42,7 +42,7 @@ func (c ncCommand) Run(interrupted Early) error {
 	frames := make(chan received, 64)
 	go receiveFrames(s, frames)
 
-	lastID := uint64(1) // used by hello
+	lastID := uint64(1) // the handshake used request id 1
 	var sentAt time.Time
 	waiting := false
 	timeout := time.NewTimer(responseTimeout)

@@ -99,9 +99,9 @@ func forwardConn(client net.Conn, target string, segments chan<- segment) {
 	<-done
 }
 
-// forwardBytes copies one direction of a connection. It reports each segment before forwarding it, so that a response
-// is never printed before its request. If printing falls behind, segments go unreported instead of delaying the
-// connection, and the gap in Seq counts as missed bytes.
+// forwardBytes copies one direction of a connection. It sends each segment to segments before forwarding it, so that a
+// response is never printed before its request. If printing falls behind, segments are left out rather than delaying
+// the connection; the resulting gap in Seq is reported as missed bytes.
 func forwardBytes(from, to net.Conn, s segment, segments chan<- segment, done chan<- struct{}) {
 	buffer := make([]byte, 64<<10)
 	for {
@@ -124,7 +124,7 @@ func forwardBytes(from, to net.Conn, s segment, segments chan<- segment, done ch
 		}
 	}
 
-	// Close only this direction. The other may continue, as it does with nc -N.
+	// Close only this direction, because the other may still carry data, as it does with nc -N.
 	if conn, ok := to.(interface{ CloseWrite() error }); ok {
 		_ = conn.CloseWrite()
 	}

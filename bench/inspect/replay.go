@@ -68,7 +68,7 @@ type capturedRequest struct {
 	offset  time.Duration // since the first request
 	node    string        // name or address
 	object  map[string]any
-	outcome string // of the captured response; "" if there is none
+	outcome string // the outcome (see outcomeOf) of the captured response; "" if there is none
 }
 
 // outcomeOf returns the part of a response that a replay compares: the kind, and the result or error code.
@@ -139,8 +139,8 @@ type sentRequest struct {
 	err  error
 }
 
-// resend sends the requests with their original spacing divided by speed. It announces each on sent before it writes
-// it, so that the announcement precedes the response, and closes sent at the end.
+// resend sends the requests with their original spacing divided by speed. Before it writes a request, it announces it
+// on the channel sent, so that the announcement always precedes the response. It closes sent at the end.
 func resend(requests []capturedRequest, sessions map[string]session, speed float64, sent chan<- sentRequest) {
 	defer close(sent)
 
@@ -150,7 +150,7 @@ func resend(requests []capturedRequest, sessions map[string]session, speed float
 
 		s, ok := sessions[r.node]
 		if !ok {
-			sent <- sentRequest{err: fmt.Errorf("%w: --nodes: missing %s, to which the capture has requests",
+			sent <- sentRequest{err: fmt.Errorf("%w: --nodes does not list %s, to which the capture has requests",
 				ErrSettings, r.node)}
 			return
 		}
@@ -163,7 +163,7 @@ func resend(requests []capturedRequest, sessions map[string]session, speed float
 			delete(r.object, "shard")
 		}
 
-		id := uint64(i) + 2 // hello used 1
+		id := uint64(i) + 2 // the handshake used request id 1
 		frame, err := encodeRequest(s, id, r.object)
 		sent <- sentRequest{key: replayKey{s.Node, id}, at: time.Now(), want: r.outcome, err: err}
 		if err != nil {

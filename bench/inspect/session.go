@@ -65,7 +65,8 @@ func openSession(address string) (session, error) {
 	}, nil
 }
 
-// discoverGreeting learns the cluster's configuration from a node's STATUS and returns a greeting that matches it.
+// discoverGreeting learns the cluster's configuration from a node's STATUS, and returns a handshake (a Greeting) that
+// the node will accept.
 func discoverGreeting(address string) (shard.Greeting, error) {
 	line, err := cluster.AskLine(address, "STATUS")
 	if err != nil {
@@ -97,9 +98,9 @@ func discoverGreeting(address string) (shard.Greeting, error) {
 	}, nil
 }
 
-// encodeRequest encodes a request as a frame, after filling in the omitted fields that are tedious to work out by hand:
-// the request id, the user's shard, the limit of a list and, for a write, its own request id, its deadline and the
-// fields that an update changes.
+// encodeRequest encodes a request as a frame. It first fills in the omitted fields that are tedious to work out by
+// hand: the frame's request id, the user's shard, and the limit of a list. For a write it also fills in the id that
+// makes retries idempotent, the deadline, and the set of fields that an update changes.
 func encodeRequest(s session, id uint64, request map[string]any) ([]byte, error) {
 	defaults := map[string]any{frametext.KeyID: id}
 
@@ -138,7 +139,7 @@ func encodeRequest(s session, id uint64, request map[string]any) ([]byte, error)
 	return frametext.Make(s.Codec, line, true)
 }
 
-// received is a frame from a node. If Err is set, the connection has ended instead.
+// received is a frame from a node or, if Err is set, the end of the connection.
 type received struct {
 	At      time.Time
 	Node    string

@@ -22,8 +22,8 @@ type Output struct {
 }
 
 const (
-	// maxFlows bounds the number of flows, and of hops in the summary. When it is reached, all flows are reset and new
-	// hops are ignored.
+	// maxFlows limits the number of flows (directions of connections) and the number of hops in the summary. At the
+	// limit, all flows are forgotten, and new hops are left out of the summary.
 	maxFlows = 1 << 14
 
 	// drainTimeout is how long watch keeps printing already captured frames after an interrupt.
@@ -142,13 +142,13 @@ func formatFrame(o observation, format string) string {
 	return string(frametext.Show(codec, o.Body, notes...)) + "\n"
 }
 
-// hop groups responses by kind, sender and receiver.
+// hop is the key by which the summary groups responses: their kind, sender and receiver.
 type hop struct{ kind, from, to string }
 
 // summary holds the totals that watch prints at the end.
 type summary struct {
 	frames, printed uint64
-	missed          uint64 // bytes
+	missed          uint64 // the number of bytes that were not captured or were not part of a frame
 	latencies       map[hop]*hdrhistogram.Histogram
 }
 
@@ -168,7 +168,7 @@ func addToSummary(sum summary, o observation) summary {
 
 	key := hop{kind: o.Kind, from: cmp.Or(o.Sender, o.From), to: o.Receiver}
 	if key.to == "" {
-		key.to, _, _ = net.SplitHostPort(o.To) // a client's port differs for each connection
+		key.to, _, _ = net.SplitHostPort(o.To) // use only the host, because a client's port differs for each connection
 	}
 	if sum.latencies[key] == nil && len(sum.latencies) < maxFlows {
 		sum.latencies[key] = hdrhistogram.New(1, maxLatencyMicros, 3)

@@ -20,8 +20,8 @@ const (
 )
 
 const (
-	defaultConnections = 4096 // if the limit of open files allows
-	minConnections     = 8    // with room for fewer, a run is pointless
+	defaultConnections = 4096 // the default, unless the limit of open files is too low for it
+	minConnections     = 8    // a run is rejected if the limit of open files allows fewer connections
 )
 
 // FilesNeeded returns how many files a run opens besides its connections. nodes is the size of bench's own cluster, or
@@ -35,7 +35,8 @@ func FilesNeeded(nodes int) int {
 }
 
 // Connections returns how many connections a run may open, given the number wanted (0 for the default), the files
-// reserved for other uses, and the limit of open files. If the limit lowered the default, reduced explains that.
+// reserved for other uses, and the limit of open files. If the limit allows fewer than the default, reduced is a
+// message that says so.
 func Connections(wanted, reserved int, limit uint64) (n int, reduced string, err error) {
 	room := int(min(limit, 1<<30)) - reserved
 
@@ -67,7 +68,7 @@ func MaxOpenFiles() (uint64, error) {
 
 // Measured memory use of a run. The figures err on the low side, so that no feasible run is rejected.
 const (
-	bytesPerOperation = 1200 // to record and check it in a history
+	bytesPerOperation = 1200 // to record an operation in a history and check it
 	bytesPerUser      = 250
 )
 
@@ -81,7 +82,8 @@ func MemoryNeeded(operations float64, users uint64, check bool) float64 {
 	return need
 }
 
-// CheckMemory rejects a run that needs more bytes than are available, since it would be killed without a report.
+// CheckMemory rejects a run that needs more bytes than are available, since the kernel would kill it before it wrote a
+// report.
 func CheckMemory(need, available float64) error {
 	if need <= available {
 		return nil
@@ -118,7 +120,7 @@ func freeMemory(meminfo string, limit int64) float64 {
 	return min(available+bytes["SwapFree:"], float64(limit))
 }
 
-// testFileSize is larger than most reports.
+// testFileSize is the size of the file that CheckWritableDir writes. It is larger than most reports.
 const testFileSize = 1 << 20
 
 // CheckWritableDir creates a directory if needed and writes a test file to it, so that a run fails at its start rather

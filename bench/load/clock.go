@@ -26,8 +26,8 @@ const (
 // Stall is an interval without progress, relative to the start of the run.
 type Stall struct{ From, To time.Duration }
 
-// watchStalls sleeps in a loop until quit is closed, and reports every late wake-up. Whatever delayed it also delayed
-// the requests of this process.
+// watchStalls detects stalls of this process: it sleeps in a loop until quit is closed, and reports every late wake-up.
+// Whatever delayed a wake-up also delayed this process's requests.
 func watchStalls(clock Clock, start time.Time, stalls chan<- Stall, quit <-chan struct{}) {
 	for !shutdown.Requested(quit) {
 		due := clock.Now().Add(stallCheckInterval)

@@ -14,7 +14,7 @@ import (
 
 const (
 	progressInterval = time.Second
-	chunkSize        = 1 << 10 // samples that are packed together
+	chunkSize        = 1 << 10 // the number of samples that are serialized together; see pack
 )
 
 // inbox is the set of channels that collect receives from.
@@ -116,8 +116,8 @@ func addToProgress(p Progress, s target.Sample, budget time.Duration) Progress {
 	return p
 }
 
-// pack serializes samples. Unpacked, those of a long run are hundreds of MiB of pointers, and the garbage collector
-// would take CPU time from the system under test to scan them in every cycle.
+// pack serializes samples to save garbage collection time. As Go values, the samples of a long run are hundreds of MiB
+// with many pointers, and scanning them in every cycle would take CPU time from the system under test.
 func pack(samples []target.Sample) ([]byte, error) {
 	var buffer bytes.Buffer
 	encoder := msgpack.NewEncoder(&buffer)

@@ -31,7 +31,7 @@ type generator struct {
 type scheduledOp struct {
 	op     workload.Operation
 	due    time.Time
-	queued bool // it was delayed because it, or an earlier operation, waited for a connection
+	queued bool // the start was delayed because this operation, or an earlier one, waited for a connection
 }
 
 // stopPollInterval is how often a sleeping schedule checks whether to stop.
@@ -99,7 +99,7 @@ func execute(g generator, p phase, scheduled scheduledOp, inFlight <-chan struct
 		op.Kind = workload.OpUpdate
 		update := target.Send(g.client, op, s.Tag, p.Workload.Records)
 		update.Phase = p.Name
-		update.Intended = update.Sent // it could not start before the get returned
+		update.Intended = update.Sent // the update could not start before the get returned
 		update.Cell = s.Cell
 		g.samples <- update
 	}

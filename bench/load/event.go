@@ -10,7 +10,7 @@ type Event struct {
 	Text string        `json:"text"`
 	Node string        `json:"node,omitempty"`
 	Err  string        `json:"error,omitempty"`
-	Heal bool          `json:"heal,omitempty"` // it undoes an earlier event
+	Heal bool          `json:"heal,omitempty"` // the event undoes an earlier one
 
 	Disk  *DiskResult  `json:"disk,omitempty"`  // set on the last event of a disk trial
 	Noisy *NoisyResult `json:"noisy,omitempty"` // set on the last event of a noisy trial
@@ -19,15 +19,15 @@ type Event struct {
 // DiskResult is the result of a trial that injects a disk fault into a node.
 type DiskResult struct {
 	Notes       []string      `json:"notes"`            // the exact steps taken
-	Hits        uint64        `json:"hits,omitempty"`   // calls that were made to fail
+	Hits        uint64        `json:"hits,omitempty"`   // the number of system calls that the fault affected
 	Exits       int           `json:"ended,omitempty"`  // how often the node exited and was restarted
-	MustReport  bool          `json:"must"`             // the node ran into the fault, so it must log it
+	MustReport  bool          `json:"must"`             // the node ran into the fault, so its log must report it
 	Reported    string        `json:"named,omitempty"`  // the first log line that reports the fault
 	FalseReport string        `json:"false,omitempty"`  // the first log line that reports corruption of intact data
-	Resync      time.Duration `json:"whole,omitempty"`  // from the last step until all replicas were in sync
+	Resync      time.Duration `json:"whole,omitempty"`  // the time from the last step until all replicas were in sync
 	ResyncError string        `json:"unsync,omitempty"` // why the replicas did not get back in sync
 	Abort       string        `json:"abort,omitempty"`  // the RocksDB assertion that aborted the node
-	Skipped     string        `json:"spared,omitempty"` // why the data was left intact, which voids the trial
+	Skipped     string        `json:"spared,omitempty"` // why the trial injected no fault, and so does not count
 	Wrong       []string      `json:"wrong,omitempty"`
 }
 
@@ -35,7 +35,7 @@ type DiskResult struct {
 type NoisyResult struct {
 	Kind        string       `json:"kind"`
 	Killed      string       `json:"killed"`
-	Replication *Replication `json:"replication"` // under noise, before the kill; nil if /status could not be read
+	Replication *Replication `json:"replication"` // measured before the kill; nil if /status could not be read
 	Probed      int          `json:"probed"`
 	Unreadable  int          `json:"unreadable"` // probed users that could not be read while the node was down
 }

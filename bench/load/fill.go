@@ -20,33 +20,34 @@ import (
 var errFill = errors.New("not all users were created")
 
 const (
-	// FillTimeout limits one request of a fill.
+	// FillTimeout is the timeout of each request that Fill sends.
 	FillTimeout = 10 * time.Second
 	// DefaultBatchSize is the default number of users in a request.
 	DefaultBatchSize = 250
-	// MaxBatchSize is the gateway's limit on the users in a request.
+	// MaxBatchSize is the largest number of users that the gateway accepts in one batch request.
 	MaxBatchSize = 1000
 )
 
 const (
 	maxBatchesInFlight   = 6  // more would add no throughput, and the gateway serves only a few concurrently
-	fillAttempts         = 10 // for a create that gets 503
+	fillAttempts         = 10 // the maximum number of attempts for a create that gets 503
 	fillRetryDelay       = 200 * time.Millisecond
 	fillProgressInterval = 2 * time.Second
 )
 
-// The outcome of a create is the reason for its failure, or "" on success. These outcomes get special treatment.
+// The outcome of a create is a string: the reason for its failure, or "" on success. The outcomes below get special
+// treatment.
 const (
 	outcomeExists      = "status 409 Conflict"
-	outcomeUnavailable = "status 503" // a prefix
+	outcomeUnavailable = "status 503" // matched as a prefix
 	outcomeNoBatches   = "batches are not supported"
 )
 
 // UserRange is a range of user numbers.
 type UserRange struct{ First, Count uint64 }
 
-// Fill creates a range of the users that a seed generates, through the REST API with batchSize users per request. It
-// prints its progress, and stops when the client is interrupted.
+// Fill creates users through the REST API, batchSize per request. The users are a range of those that seed generates.
+// Fill prints its progress, and stops when the client is interrupted.
 func Fill(c target.Client, seed uint64, users UserRange, connections, batchSize int) error {
 	if batchSize > 1 {
 		connections = min(connections, maxBatchesInFlight)
@@ -113,13 +114,14 @@ func splitRange(users UserRange, size uint64, batches chan<- UserRange, quit <-c
 	}
 }
 
-// fillError summarizes the failures of a fill, counted by outcome. next is the first user number after its range.
+// fillError returns an error that summarizes the failed creates, which failures counts by outcome. next is the first
+// user number after the range that was filled.
 func fillError(failures map[string]uint64, next uint64) error {
 	kind := errFill
 	var reasons []string
 
 	for outcome, n := range failures {
-		reason := fmt.Sprintf("%d times %s", n, outcome)
+		reason := fmt.Sprintf("%d failed with: %s", n, outcome)
 		if outcome == outcomeExists {
 			reason += fmt.Sprintf(" (these users already exist; use --first %d or another --seed)", next)
 		}

@@ -50,12 +50,12 @@ func TestFillInBatches(t *testing.T) {
 	client := target.NewClient(target.Service{URL: server.URL}, 1, true, FillTimeout, time.Now())
 	defer client.Close()
 	if err := Fill(client, 3, UserRange{20, 25}, 1, 10); err != nil || len(seen) != 25 || requests != 5 {
-		t.Errorf("%v, %d users, %d requests", err, len(seen), requests)
+		t.Errorf("got error %v, %d users and %d requests; want no error, 25 users and 5 requests", err, len(seen), requests)
 	}
 	if err := Fill(client, 3, UserRange{40, 6}, 1, 10); !errors.Is(err, errFill) ||
-		!strings.Contains(err.Error(), "5 times status 409") ||
+		!strings.Contains(err.Error(), "5 failed with: status 409") ||
 		!strings.Contains(err.Error(), "--first 46 or another --seed") {
-		t.Errorf("users that were there before: %v", err)
+		t.Errorf("existing users: got error %v, want 5 conflicts and advice to use --first 46", err)
 	}
 }
 
@@ -85,17 +85,17 @@ func TestFillReportsWhatFailed(t *testing.T) {
 	}))
 	defer server.Close()
 	if err := fill(server.URL+"/", 3, 20, 30, 4); err != nil || len(made) != 29 {
-		t.Errorf("%v, %d users", err, len(made))
+		t.Errorf("got error %v and %d users, want no error and 29 users", err, len(made))
 	}
 	if err := fill(server.URL, 3, 25, 1, 4); !errors.Is(err, errFill) ||
-		!strings.Contains(err.Error(), "1 times status 409") {
-		t.Errorf("a user that was there before: %v", err)
+		!strings.Contains(err.Error(), "1 failed with: status 409") {
+		t.Errorf("existing user: got error %v, want 1 conflict", err)
 	}
-	if err := fill(server.URL, 3, 10, 5, 4); !errors.Is(err, errFill) || !strings.Contains(err.Error(), "1 times") {
-		t.Errorf("truncated response: %v", err)
+	if err := fill(server.URL, 3, 10, 5, 4); !errors.Is(err, errFill) || !strings.Contains(err.Error(), "1 failed") {
+		t.Errorf("truncated response: got error %v, want 1 failure", err)
 	}
 	server.Close()
-	if err := fill(server.URL, 3, 0, 5, 2); !errors.Is(err, errFill) || !strings.Contains(err.Error(), "5 times") {
-		t.Errorf("server closed: %v", err)
+	if err := fill(server.URL, 3, 0, 5, 2); !errors.Is(err, errFill) || !strings.Contains(err.Error(), "5 failed") {
+		t.Errorf("server closed: got error %v, want 5 failures", err)
 	}
 }

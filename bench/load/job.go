@@ -15,10 +15,10 @@ type Job struct {
 	Target   target.Service
 	Workload workload.Workload
 	Rate     float64       // operations per second
-	Duration time.Duration // of the mix; 0 to run until the script ends
+	Duration time.Duration // how long the run phase lasts; 0 to run until the script ends
 	Timeout  time.Duration
 	Budget   time.Duration // a slower request is late
-	Width    time.Duration // of one slot of the timeline
+	Width    time.Duration // the length of one time slot in the report's timeline
 	Settle   time.Duration // how long the load and check phases keep retrying
 
 	Connections     int
@@ -29,7 +29,7 @@ type Job struct {
 	Mixed   bool // run the mix of operations (the run phase)
 	Check   bool // keep all samples and run the check phase
 	Shared  bool // other clients may write, so counts and lists are not checked
-	Partial bool // some users may be unavailable at the end
+	Partial bool // accept that some users may be unreadable at the end
 
 	Probe   string        // a directory on the nodes' disk to probe for stalls, or ""
 	MaxSync time.Duration // a slower write to Probe is a stall
@@ -40,8 +40,9 @@ type Job struct {
 	Show   func(updates <-chan Progress, done chan<- struct{}) // closes done after updates is closed
 }
 
-// Script acts on the cluster, for example by injecting faults, while the mix of operations runs. It sends its result
-// when it has finished or quit is closed. start is when the run began, and mixStart is when the mix began.
+// Script acts on the cluster, for example by injecting faults, while the mix of operations runs. When it has finished,
+// or after quit is closed, it sends its error or nil to result. start is when the run began, and mixStart is when the
+// mix began.
 type Script func(start, mixStart time.Time, events chan<- Event, quit <-chan struct{}, result chan<- error)
 
 // Workers is the number of requests in flight during the load and check phases.
@@ -49,15 +50,15 @@ const Workers = 64
 
 // Outcome is everything that a run recorded.
 type Outcome struct {
-	Replication *Replication // during the mix; nil if the target does not report it
+	Replication *Replication // measured during the run phase; nil if the target does not report it
 
-	Died            error // a process of bench's own cluster exited unexpectedly
+	Died            error // set if a process of bench's own cluster exited unexpectedly
 	Tally           Tally
 	Samples         []target.Sample // empty unless Job.Check is set
-	Stalls          []Stall         // of this process
-	DiskStalls      []Stall         // of the probed disk
+	Stalls          []Stall         // the stalls of this process
+	DiskStalls      []Stall         // the stalls of the probed disk
 	Events          []Event
-	From            time.Duration      // when the mix started
+	From            time.Duration      // when the run phase began, relative to the start of the job
 	Seconds         map[string]float64 // duration of each phase
 	Base            uint64             // number of users before the run
 	ConnectionLimit string             // copied from the job
@@ -128,7 +129,7 @@ func Run(j Job, out chan<- Outcome) {
 		}
 	}
 
-	// Stop the observers. Nobody may be reading the progress output, so the wait for it is limited.
+	// Stop the observers. Wait only briefly for the progress display, which blocks if nothing reads its output.
 	close(stopWatching)
 	err = errors.Join(err, <-watched)
 	if err == nil && shutdown.Requested(j.Early) {

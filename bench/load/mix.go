@@ -21,7 +21,7 @@ type mixResult struct {
 
 // runMix runs a job's mix and its script concurrently, unless the job has no mix or was interrupted.
 func runMix(g generator, j Job, events chan<- Event) (mixResult, error) {
-	// Polling /status has its own client, so that it takes no connection from the load.
+	// Poll /status with a separate client, so that polling does not take a connection away from the load.
 	observer := target.NewClient(j.Target, 1, true, StatusTimeout, g.client.Start)
 	defer observer.Close()
 
@@ -30,7 +30,7 @@ func runMix(g generator, j Job, events chan<- Event) (mixResult, error) {
 		firstStatus = ReadStatus(observer)
 	}
 
-	// Start on a slot boundary of the timeline.
+	// Start at the boundary between two time slots of the report's timeline.
 	now := j.Clock.Now()
 	wait := j.Width - now.Sub(g.client.Start)%j.Width
 	start := now.Add(wait)
@@ -64,8 +64,9 @@ func runMix(g generator, j Job, events chan<- Event) (mixResult, error) {
 	return mixResult{ran: true, start: start, elapsed: elapsed, created: created, replication: <-measured}, err
 }
 
-// superviseScript runs a job's script and returns when the mix is over. It closes stopLoad if the job is interrupted,
-// or when the script ends in a job without a duration. Otherwise every scheduled operation starts, however late.
+// superviseScript runs a job's script and returns when the run phase is over. It closes stopLoad if the job is
+// interrupted, or when the script ends in a job without a duration. In all other cases stopLoad stays open, so that
+// every scheduled operation starts, however late.
 func superviseScript(j Job, start, mixStart time.Time, events chan<- Event, stopLoad chan<- struct{}) error {
 	quit := make(chan struct{})
 	result := make(chan error, 1)
@@ -94,7 +95,7 @@ func superviseScript(j Job, start, mixStart time.Time, events chan<- Event, stop
 		return err
 	}
 
-	// The script ended first.
+	// The script ended before the run phase did. If the job has a duration, wait until it is over.
 	if j.Duration > 0 {
 		select {
 		case <-timeUp:

@@ -11,7 +11,8 @@ import (
 	"tandem/bench/workload"
 )
 
-// batchBytes is the approximate size to which a batch of large users is limited.
+// batchBytes is the approximate size limit of a batch request. It reduces the number of users per batch if they are
+// large.
 const batchBytes = 64 << 10
 
 // loadPhase returns the phase that creates a job's initial users.
@@ -77,7 +78,8 @@ func sendBatch(g generator, p phase, keys []uint64) (retry []uint64) {
 	unsupported.Body = true // a batch result does not contain the user
 
 	for i, op := range ops {
-		// A proxy may reject batches. If the user is really at fault, the single create will show it.
+		// Retry a rejected user with a single create. A proxy may have rejected the batch as such; if the user itself
+		// is invalid, the single create will report that.
 		if err == nil && results[i].Status/100 == 4 {
 			retry = append(retry, op.Key)
 			continue

@@ -15,7 +15,7 @@ const (
 type probe struct {
 	Dir     string
 	MaxSync time.Duration // a slower write is a stall
-	Start   time.Time     // the origin of the times in stalls
+	Start   time.Time     // stalls are reported relative to this time
 }
 
 // probeDisk repeatedly writes and syncs a small file until quit is closed, and reports every slow write. During such a

@@ -25,7 +25,7 @@ type Progress struct {
 	Event        string        // the events since the previous update
 }
 
-// updatesPerLine thins out the updates when the output is not a terminal.
+// updatesPerLine is the number of updates for each line that PlainProgress prints.
 const updatesPerLine = 5
 
 // IsTerminal reports whether a file is a terminal.

@@ -20,15 +20,15 @@ type ReadBack struct {
 	Counted      bool   // Count is valid
 	Count        uint64
 	CountErr     error
-	ListMismatch string                   // how the lists differ from the users that were read, or ""
-	Walked       bool                     // all users were listed
+	ListMismatch string                   // how the listed users differ from those read individually; "" if they agree
+	Walked       bool                     // the complete list of users was fetched and compared
 	Users        map[string]workload.User // the existing users by ID
 }
 
 const (
 	countAttempts  = 3
 	pageRetries    = 20
-	maxListedUsers = 200_000 // beyond this, only a few pages are checked
+	maxListedUsers = 200_000 // with more users than this, only a few pages of the list are checked
 	offsetPageURL  = "%s/api/user?offset=%d&limit=100"
 )
 
@@ -48,8 +48,8 @@ func getOperation(w workload.Workload, key, _ uint64) (workload.Operation, uint6
 	return workload.Operation{Kind: workload.OpGet, Key: key, User: workload.User{ID: id}}, 0
 }
 
-// countUsers adds the target's count to b. base is the number of users before the run. It retries an unexpected count,
-// because a write that timed out may still be in flight.
+// countUsers requests the target's count of users and stores it in b. base is the number of users before the run. An
+// unexpected count is requested again, because a write that timed out may still be in flight.
 func countUsers(c target.Client, b ReadBack, base uint64, deadline time.Time) ReadBack {
 	for range countAttempts {
 		result := AwaitCount(c, deadline)
@@ -66,8 +66,8 @@ func countUsers(c target.Client, b ReadBack, base uint64, deadline time.Time) Re
 	return b
 }
 
-// checkLists compares the target's lists with the users in b: a few pages if the count was right, then all users unless
-// there are too many.
+// checkLists compares the target's list of users with the users in b. If the count was correct, it first checks a few
+// pages. It then checks the complete list, unless that has more than maxListedUsers.
 func checkLists(c target.Client, b ReadBack, base uint64) ReadBack {
 	total := base + b.Present
 	if b.CountErr == nil && b.Count == total {
@@ -82,8 +82,9 @@ func checkLists(c target.Client, b ReadBack, base uint64) ReadBack {
 	return b
 }
 
-// checkPages fetches pages at a few offsets while nothing writes. Each must be as long as the total allows and agree
-// with users. It returns the first mismatch, or "" if there is none or the client is interrupted.
+// checkPages fetches pages at a few offsets, while no client is writing. Each page must have the length that total
+// implies, and its users must equal those in users. checkPages returns the first mismatch, or "" if there is none or
+// the client is interrupted.
 func checkPages(c target.Client, users map[string]workload.User, total uint64) string {
 	const limit = 100
 
@@ -102,11 +103,11 @@ func checkPages(c target.Client, users map[string]workload.User, total uint64) s
 		}
 
 		if want := min(limit, total-offset); uint64(len(page)) != want {
-			return fmt.Sprintf("GET %s lists %d users, expected %d of %d", path, len(page), want, total)
+			return fmt.Sprintf("GET %s lists %d users, expected %d (the total is %d)", path, len(page), want, total)
 		}
 		for _, u := range page {
 			if read, ok := users[u.ID]; ok && read != u {
-				return fmt.Sprintf("GET %s lists %+v, which was read as %+v", path, u, read)
+				return fmt.Sprintf("GET %s lists %+v, but a GET of that user returned %+v", path, u, read)
 			}
 		}
 	}
@@ -115,7 +116,8 @@ func checkPages(c target.Client, users map[string]workload.User, total uint64) s
 }
 
 // VerifyList lists all users, by cursor if the service supports it. The list must contain each of users exactly once,
-// plus wantOthers more. It returns the mismatch, or "" if there is none or the client is interrupted.
+// and exactly wantOthers other users. VerifyList returns the mismatch, or "" if there is none or the client is
+// interrupted.
 func VerifyList(c target.Client, users map[string]workload.User, wantOthers uint64) string {
 	url := c.URL + "/api/user?after=&limit=1000"
 	if c.Unsupported.After {

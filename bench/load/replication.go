@@ -13,17 +13,18 @@ import (
 )
 
 // How often a gateway's /status is read during a run, and how long a read may take. The nodes themselves count the time
-// without an in-sync backup; polling only preserves the counts that a node's restart would lose.
+// without an in-sync backup. Polling is needed only because a node's counter is lost when it restarts.
 const (
 	statusInterval = time.Second
 	StatusTimeout  = 3 * time.Second
 )
 
-// Replication is how long some shard had no backup in sync during a part of a run, and how often views changed.
+// Replication holds two measurements for a part of a run: how long some shard had no in-sync backup, and how often the
+// views of the shards changed.
 type Replication struct {
 	Observed    time.Duration `json:"observed"`
 	OneReplica  time.Duration `json:"oneReplica"`
-	Counted     bool          `json:"oneReplicaCounted"` // false if no node has the counter
+	Counted     bool          `json:"oneReplicaCounted"` // false if no node reports that time, as in older releases
 	ViewChanges uint64        `json:"viewChanges"`
 }
 
@@ -72,7 +73,8 @@ type nodeCounter struct {
 	Seconds float64
 }
 
-// ReadStatus reads /status. Other services, and gateways that reject the token, give the zero value.
+// ReadStatus reads a gateway's /status. It returns the zero value on any failure, for example if the target is another
+// service or rejects the token.
 func ReadStatus(c target.Client) ClusterStatus {
 	ctx, cancel := context.WithTimeout(context.Background(), StatusTimeout)
 	defer cancel()
@@ -106,7 +108,8 @@ type ReplicationMeter struct {
 	nodes       map[string]nodeReading
 }
 
-// nodeReading is the last reading of a node's counter, with the meter's seconds at that time.
+// nodeReading is the last reading of a node's counter. total is the value of ReplicationMeter.seconds after that
+// reading.
 type nodeReading struct {
 	nodeCounter
 	total float64
@@ -165,14 +168,16 @@ func ReplicationOf(m ReplicationMeter) *Replication {
 
 	observed := m.last.Sub(m.first)
 	return &Replication{
-		Observed:    observed,
-		OneReplica:  min(observed, time.Duration(m.seconds*float64(time.Second))), // nodes are read at different times
+		Observed: observed,
+		// Capped, because the nodes' counters are read at slightly different times.
+		OneReplica:  min(observed, time.Duration(m.seconds*float64(time.Second))),
 		Counted:     len(m.nodes) > 0,
 		ViewChanges: m.epochs - m.firstEpochs,
 	}
 }
 
-// watchReplication measures from a first reading until quit is closed. Without a first reading it sends nil.
+// watchReplication polls /status, starting from the reading first, until quit is closed. It then sends the measurement
+// to result, or nil if first is empty.
 func watchReplication(c target.Client, first ClusterStatus, quit <-chan struct{}, result chan<- *Replication) {
 	m := AddStatus(ReplicationMeter{}, first)
 

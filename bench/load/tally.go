@@ -18,10 +18,10 @@ const (
 	MaxLatency = 600_000_000
 )
 
-// MinGap is the length that a period without any successful response must exceed to be recorded.
+// MinGap is the threshold for recording a gap, which is a period without any successful response.
 const MinGap = 10 * time.Millisecond
 
-// Limits on the samples that a tally keeps individually.
+// The maximum numbers of late and of incorrect samples that a Tally keeps.
 const (
 	maxLate  = 1 << 20
 	maxWrong = 1000
@@ -31,7 +31,7 @@ const (
 // shards of a cluster with default settings.
 var DefaultLayout = shard.Layout{Nodes: 3, Shards: 24}
 
-// cellOf returns the cell of an operation. Counts and lists share a cell of their own.
+// cellOf returns the cell (see DefaultLayout) of an operation's user. Counts and lists have no user, and share cell -1.
 func cellOf(op workload.Operation) int {
 	if op.Kind == workload.OpCount || op.Kind == workload.OpList {
 		return -1
@@ -41,7 +41,7 @@ func cellOf(op workload.Operation) int {
 	return cell
 }
 
-// GroupKey identifies a group.
+// GroupKey identifies a Group: one kind of operation in one phase.
 type GroupKey struct{ Phase, Kind string }
 
 // Group is the statistics of one kind of operation in one phase.
@@ -56,10 +56,10 @@ type Group struct {
 type slot struct {
 	Latency    *hdrhistogram.Histogram
 	OK, Failed uint64
-	Beyond     uint64 // failed or over budget
+	Beyond     uint64 // the number of requests that failed or exceeded the latency budget
 }
 
-// outage is a period in which a cell returned no successful response.
+// outage is a period in which no request for the users of one cell (see DefaultLayout) succeeded.
 type outage struct {
 	From time.Duration // the scheduled start of the first failed request
 	Last time.Duration // the last failure
@@ -68,7 +68,7 @@ type outage struct {
 
 // Tally is the statistics of a run. Copies share maps and histograms, so only one goroutine may use it at a time.
 type Tally struct {
-	Width  time.Duration // of a slot
+	Width  time.Duration // the length of one time slot
 	Budget time.Duration
 
 	// These cover all phases.
@@ -79,17 +79,17 @@ type Tally struct {
 
 	// These cover only the run phase.
 	Slots       map[int]slot
-	Late        []target.Sample         // failed or over budget
+	Late        []target.Sample         // the requests that failed or exceeded the latency budget
 	Dropped     uint64                  // late samples that did not fit into Late
-	Lag         *hdrhistogram.Histogram // from the scheduled to the actual start, except for queued requests
+	Lag         *hdrhistogram.Histogram // how far behind schedule requests started, not counting Queued ones
 	MaxLag      time.Duration
-	Queued      uint64
+	Queued      uint64         // the number of requests that waited for a connection
 	OpenOutages map[int]outage // ongoing outages by cell
 	Outages     []outage       // outages that have ended
 	Began       time.Duration  // the scheduled start of the first request
 	LastGood    time.Duration  // the last success, or Began while there is none
 	LastDone    time.Duration  // the last success or failure
-	Gaps        []Stall        // periods without a success in any cell
+	Gaps        []Stall        // periods in which no request at all succeeded
 }
 
 // NewTally returns an empty tally.
@@ -106,7 +106,7 @@ func NewTally(budget, width time.Duration) Tally {
 	}
 }
 
-// AddSample returns the tally with a sample added. The argument must not be used afterwards.
+// AddSample returns the tally with a sample added. The old tally t must not be used afterwards.
 func AddSample(t Tally, s target.Sample) Tally {
 	t = addToTotals(t, s)
 	if s.Phase == workload.PhaseRun {

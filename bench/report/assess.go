@@ -12,7 +12,7 @@ import (
 	"tandem/bench/workload"
 )
 
-// ViolationFile is the page that shows the first history that is not linearizable.
+// ViolationFile is the name of the HTML page that visualizes a history that is not linearizable.
 const ViolationFile = "violation.html"
 
 // Assess checks the responses and latencies of a run and returns its report.
@@ -57,8 +57,8 @@ func Assess(o load.Outcome, job load.Job, flags load.Flags, began time.Time) Rep
 // checks is the result of the consistency checks.
 type checks struct {
 	histories consistency.Result
-	counts    int      // COUNT responses checked
-	badCounts []string // violations among them
+	counts    int      // the number of counts and list totals that were checked
+	badCounts []string // describes those that were out of bounds
 }
 
 // checkConsistency checks the histories and the counts concurrently.
@@ -121,7 +121,7 @@ func findWrong(o load.Outcome, job load.Job, checked checks) []string {
 // findUnproven describes the checks that could not be completed.
 func findUnproven(back load.ReadBack, job load.Job, histories consistency.Result) []string {
 	if shutdown.Requested(job.Early) {
-		return nil // an interrupted run had no time for its checks, and never passes anyway
+		return nil // an interrupted run has no time to complete its checks, and never passes anyway
 	}
 
 	var unproven []string

@@ -20,7 +20,7 @@ func Read(path string) (Report, error) {
 		err = fmt.Errorf("%w: it contains no operations", limits.ErrSettings)
 	}
 	if err != nil {
-		return old, fmt.Errorf("reading the report to compare with, %s: %w", path, err)
+		return old, fmt.Errorf("read the report %s for comparison: %w", path, err)
 	}
 
 	return old, nil

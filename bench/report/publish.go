@@ -14,9 +14,10 @@ import (
 	"tandem/bench/verdict"
 )
 
-// Publish writes a report to dir as JSON, HTML and a percentile curve, prints text, and returns the verdict if the run
-// did not pass. The files come first, because stdout may be closed. A write error, or an earlier error passed as
-// failed, replaces any verdict except ExitWrong.
+// Publish writes a report to dir as JSON, HTML and a percentile curve, and then prints text. The files come first,
+// because stdout may be closed. Publish returns the verdict as an error if the run did not pass. If a file cannot be
+// written, or the caller passes an earlier error as failed, it returns that error instead, unless the verdict is
+// ExitWrong.
 func Publish(r Report, dir, text string, failed error) error {
 	pagePath := filepath.Join(dir, "report.html")
 	page, err := renderPage(r, chartsOf(r))

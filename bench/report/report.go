@@ -30,14 +30,15 @@ type Report struct {
 	Histories  consistency.Result     `json:"histories"`
 	Counts     int                    `json:"countsChecked"`
 	ReadBack   string                 `json:"readBack,omitempty"`
-	Skipped    []string               `json:"notJudged,omitempty"` // features that the target lacks
+	Skipped    []string               `json:"notJudged,omitempty"` // checks of features that the target does not support
 	// Touched has, per operation, request counts indexed by the number of nodes involved.
 	Touched map[string][]uint64 `json:"nodesTouched,omitempty"`
 	Knee    []KneeAttempt       `json:"knee,omitempty"`
 
 	Assertions []verdict.AssertionResult `json:"assertions,omitempty"`
 	From       time.Duration             `json:"from"` // start of the run phase, relative to the whole job
-	Histogram  *hdrhistogram.Snapshot    `json:"-"`    // run phase latency from the intended start
+	// The latencies of the run phase, measured from each request's scheduled start.
+	Histogram *hdrhistogram.Snapshot `json:"-"`
 
 	Replication *load.Replication `json:"replication,omitempty"` // nil if the target does not report it
 }

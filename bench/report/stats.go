@@ -106,7 +106,7 @@ func CurveOf(groups map[load.GroupKey]load.Group) []Percentile {
 
 // faultsOf measures the impact of each event on the responses until the next event. It sorts o.Events in place.
 func faultsOf(o load.Outcome) []Fault {
-	// An outage or gap that no successful response ended lasts until the last request.
+	// If an outage or gap had not ended by the end of the run, count it until the last request.
 	outages := slices.Clone(o.Tally.Outages)
 	outages = slices.AppendSeq(outages, maps.Values(o.Tally.OpenOutages))
 	gaps := slices.Clone(o.Tally.Gaps)
@@ -128,7 +128,8 @@ func faultsOf(o load.Outcome) []Fault {
 			f.Gap = max(f.Gap, min(gap.To, until)-max(gap.From, e.At))
 		}
 
-		// An outage whose last failure precedes the event only looks open because its users were not requested again.
+		// Ignore an outage whose last failure precedes the event. It extends past the event only because no request for
+		// its users was sent in the meantime.
 		for _, outage := range outages {
 			if outage.Last > e.At {
 				f.Outage = max(f.Outage, min(outage.To, until)-max(outage.From, e.At))

@@ -11,12 +11,13 @@ import (
 	"tandem/bench/cluster"
 )
 
-// Notice connects a command to Watch.
+// Notice holds the channels between a command and Watch.
 type Notice struct {
 	// Early is closed when the command should stop its processes, write its report and return.
 	Early <-chan struct{}
 
-	// Clusters buffers the directory of the command's running cluster, if any. A forced exit kills that cluster.
+	// Clusters holds the directory of the command's running cluster, if any, as its one buffered value. Watch kills
+	// that cluster before a forced exit.
 	Clusters chan string
 }
 
@@ -40,7 +41,8 @@ func Listen() <-chan os.Signal {
 		signal.Notify(signals, syscall.SIGHUP)
 	}
 
-	// A broken pipe or an oversized file should fail the write, not kill the process before its report.
+	// Catch and discard these signals, so that a broken pipe or an oversized file fails the write instead of killing
+	// the process before it has written its report.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE, syscall.SIGXFSZ)
 
 	return signals
@@ -64,7 +66,7 @@ func Watch(signals <-chan os.Signal, early chan<- struct{}, clusters <-chan stri
 	cluster.Tell("bench: %s: stopping; press Ctrl-C once more to exit immediately\n", reason)
 
 	for s := range signals {
-		// SIGHUP can arrive twice: a shell that loses its terminal forwards it to children that already got it.
+		// A second SIGHUP does not force an exit: when a terminal closes, both the kernel and the shell may send one.
 		if s == syscall.SIGHUP {
 			continue
 		}
@@ -78,7 +80,8 @@ func Watch(signals <-chan os.Signal, early chan<- struct{}, clusters <-chan stri
 	}
 }
 
-// awaitClosed sends name when fd has no reader left. It uses poll(2), because the next write may be a long way off.
+// awaitClosed sends name to closed when fd has no reader left. It uses poll(2) rather than waiting for a write to fail,
+// because the next write may not happen for a long time.
 func awaitClosed(fd int32, name string, closed chan<- string) {
 	for {
 		polled := []unix.PollFd{{Fd: fd}}

@@ -34,8 +34,8 @@ type Client struct {
 // NewClient returns a client that opens at most the given number of connections. Without keepAlive, each request uses a
 // new one.
 //
-// So that a request's latency is the target's alone, the client ignores proxy settings in the environment, and does not
-// use HTTP/2, where requests would share a connection.
+// To measure only the target's latency, the client ignores proxy settings in the environment, and does not use HTTP/2,
+// where requests would share a connection.
 func NewClient(service Service, connections int, keepAlive bool, timeout time.Duration, start time.Time) Client {
 	quit := make(chan struct{})
 	host, port := HostPort(service.URL)
@@ -47,8 +47,9 @@ func NewClient(service Service, connections int, keepAlive bool, timeout time.Du
 		MaxConnsPerHost:     connections,
 		DisableKeepAlives:   !keepAlive,
 		DisableCompression:  true,
-		IdleConnTimeout:     time.Minute, // below the gateway's two minutes, so no request races with its close
-		TLSClientConfig:     &tls.Config{RootCAs: service.Roots, MinVersion: tls.VersionTLS12},
+		// Shorter than the gateway's two minutes, so that no request is sent as the gateway closes the connection.
+		IdleConnTimeout: time.Minute,
+		TLSClientConfig: &tls.Config{RootCAs: service.Roots, MinVersion: tls.VersionTLS12},
 	}
 
 	client := &http.Client{
@@ -72,8 +73,8 @@ func NewClient(service Service, connections int, keepAlive bool, timeout time.Du
 	}
 }
 
-// Send performs an operation and returns its sample, in which the caller sets Phase and Intended. match is the If-Match
-// header, if any. users is the number of users, to which a list's offset is scaled.
+// Send performs an operation and returns its sample; the caller must set Phase and Intended. match is the If-Match
+// header, if any. users is the number of users, which converts a list's fractional Offset into a position.
 func Send(c Client, op workload.Operation, match string, users uint64) Sample {
 	ctx, cancel := context.WithTimeout(context.Background(), c.Timeout)
 	defer cancel()

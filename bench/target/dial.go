@@ -13,8 +13,8 @@ import (
 const LookupTimeout = 5 * time.Second
 
 const (
-	lookupInterval   = 5 * time.Second        // after a successful lookup
-	lookupRetryDelay = 200 * time.Millisecond // after a failed one
+	lookupInterval   = 5 * time.Second        // the delay until the next lookup, after a successful one
+	lookupRetryDelay = 200 * time.Millisecond // the delay until the next lookup, after a failed one
 )
 
 // lookupFunc resolves a host name.
@@ -30,7 +30,7 @@ type lookupResult struct {
 type dialFunc func(ctx context.Context, network, _ string) (net.Conn, error)
 
 // newDialer returns a dialer for one host and port. A host name is resolved in the background until quit is closed, so
-// that DNS latency is not measured as the target's.
+// that DNS lookups do not add to the measured latency.
 func newDialer(host, port string, timeout time.Duration, lookup lookupFunc, quit <-chan struct{}) dialFunc {
 	dialer := &net.Dialer{Timeout: timeout}
 	if _, err := netip.ParseAddr(host); err == nil {
@@ -67,8 +67,9 @@ func newDialer(host, port string, timeout time.Duration, lookup lookupFunc, quit
 	}
 }
 
-// cacheAddresses resolves host periodically and offers the latest result on cache, from the first lookup until quit is
-// closed. A failed lookup does not replace known addresses, so requests are unaffected by a DNS outage.
+// cacheAddresses resolves host periodically, and sends the latest result to anyone who receives from cache, from the
+// first lookup until quit is closed. A failed lookup does not replace known addresses, so requests are unaffected by a
+// DNS outage.
 func cacheAddresses(lookup lookupFunc, host string, cache chan<- lookupResult, quit <-chan struct{}) {
 	var (
 		current lookupResult

@@ -24,7 +24,7 @@ func FailureReason(err error) string {
 	return err.Error()
 }
 
-// WithBlame prefixes a failure reason with its origin, unless that is the target.
+// WithBlame prefixes a failure reason with "local error" or "network error", unless the target caused the failure.
 func WithBlame(party cluster.Party, reason string) string {
 	switch party {
 	case cluster.OfGenerator:

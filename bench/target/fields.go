@@ -24,7 +24,8 @@ var tandemNames = fieldNames{
 
 var userFields = []string{"id", "name", "email", "group"}
 
-// readFieldNames reads the file given by --fields. Fields that it omits keep Tandem's names. An empty path gives nil.
+// readFieldNames reads the file given by --fields. Fields that the file omits keep Tandem's names. For an empty path it
+// returns nil.
 func readFieldNames(path string) (fieldNames, error) {
 	if path == "" {
 		return nil, nil
@@ -52,7 +53,7 @@ func readFieldNames(path string) (fieldNames, error) {
 	for _, field := range userFields {
 		name := names[field]
 		if name == "" {
-			return nil, fmt.Errorf("%s has an empty name", field)
+			return nil, fmt.Errorf("the field %s is mapped to an empty name", field)
 		}
 		if other, ok := usedBy[name]; ok {
 			return nil, fmt.Errorf("%s and %s are both mapped to %q: each needs a name of its own", other, field, name)

@@ -14,7 +14,7 @@ import (
 	"tandem/bench/workload"
 )
 
-// PageTimeout limits the request for one page of users.
+// PageTimeout is the timeout of the request for one page of users.
 const PageTimeout = 5 * time.Second
 
 // FetchPage gets a page of users. It also returns the response, for NextPage.

@@ -15,8 +15,8 @@ import (
 // maxItems is how many users of a page are kept for the linearizability check.
 const maxItems = 8
 
-// maxTouched is the largest plausible Tandem-Nodes-Touched. Larger values are ignored, because reports allocate memory
-// in proportion to it.
+// maxTouched is the largest plausible value of the header Tandem-Nodes-Touched. Larger values are ignored, because a
+// report allocates memory in proportion to the value.
 const maxTouched = 1 << 10
 
 // expectedStatuses lists the statuses that a healthy service may return for each operation, success first.
@@ -96,7 +96,8 @@ func parseUser(s Sample, r Response) (Sample, error) {
 
 	err := json.Unmarshal(r.Body, &s.Read)
 
-	// If writes need not return the user, a create is assumed to have stored what was sent, and an update tells nothing.
+	// With --without body, the response to a write need not contain the user. Assume that a create stored what was
+	// sent, and treat the result of an update as unknown.
 	if s.Op.Kind != workload.OpGet && r.Unsupported.Body && (err != nil || s.Read.ID == "") {
 		s.Read = workload.User{}
 		if s.Op.Kind == workload.OpCreate {

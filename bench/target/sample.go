@@ -14,11 +14,11 @@ type Sample struct {
 	Intended time.Duration // when it was scheduled to start
 	Sent     time.Duration // when it was handed to the HTTP client
 	Done     time.Duration // when the response was read or the request failed
-	Queued   bool          // it started late because the limit on requests in flight was reached
+	Queued   bool          // the request started late because the limit on requests in flight was reached
 
 	Status  int  // 0 without a response
 	Failed  bool // no response, 5xx or 429
-	Cell    int  // the part of the key space that it addresses, for tracking outages
+	Cell    int  // the group of users that the request addresses, for tracking outages; see load.DefaultLayout
 	Timeout bool
 	Blame   cluster.Party // who caused a missing response
 	Err     string        // the reason for a failure; equal failures have equal text

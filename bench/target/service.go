@@ -35,7 +35,8 @@ type Service struct {
 	Unsupported Unsupported
 }
 
-// NewService validates the flags that describe a service. flag names the source of url in errors.
+// NewService validates the flags that describe a service, and returns the service. flag is the name of the flag or
+// argument that supplied url, for error messages.
 func NewService(flag, url string, access AccessFlags, dialect DialectFlags) (Service, error) {
 	baseURL, err := parseTarget(flag, url)
 	if err != nil {

@@ -186,8 +186,8 @@ func satisfies(a Assertion, value float64) bool {
 	return false
 }
 
-// WithAssertions adds the results of assertions to a verdict. If the run has no budget, only the assertions limit late
-// and failed requests.
+// WithAssertions adds the results of assertions to a verdict. If the run has no latency budget, late and failed
+// requests fail the run only through an assertion.
 func WithAssertions(v Verdict, results []AssertionResult, hasBudget bool) Verdict {
 	if v.Code == ExitBudget && !hasBudget {
 		v = Verdict{Summary: Summaries[ExitPass], Reasons: []string{}}

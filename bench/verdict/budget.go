@@ -23,7 +23,7 @@ type GeneratorStats struct {
 	DiskStalls       int           `json:"diskStalls"`
 	LongestDiskStall time.Duration `json:"longestDiskStall"`
 	DiskExplained    int           `json:"struck"`              // late requests attributed to stalls of the probed disk
-	Shortages        []string      `json:"shortages,omitempty"` // resources exhausted here or in a proxy
+	Shortages        []string      `json:"shortages,omitempty"` // resources that the generator or its proxies ran out of
 }
 
 // BudgetStats compares the run phase with its latency budget.
@@ -103,7 +103,8 @@ func generatorStats(o load.Outcome) GeneratorStats {
 func shortages(o load.Outcome) []string {
 	list := []string{}
 	for reason, n := range o.Tally.LocalFailures {
-		list = append(list, fmt.Sprintf("%d requests failed here and not at the target: %s", n, reason))
+		list = append(list, fmt.Sprintf("%d requests failed because of this machine or the network, not the target: %s",
+			n, reason))
 	}
 	slices.Sort(list)
 

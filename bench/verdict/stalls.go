@@ -18,7 +18,8 @@ func explainedByGenerator(stalls []load.Stall, s target.Sample, budget time.Dura
 		return false
 	}
 
-	// A late send is the generator's fault, unless the request was waiting for a connection.
+	// Do not count the delay before the request was sent, which is the generator's fault, unless the request was
+	// waiting for a connection.
 	start := s.Sent
 	if s.Queued {
 		start = s.Intended

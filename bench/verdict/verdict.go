@@ -74,7 +74,7 @@ func Conclude(budget BudgetStats, gen GeneratorStats, wrong, unproven []string, 
 }
 
 // requestsPerExcuse limits how many late requests may be attributed to stalls of this machine rather than to the
-// target: one in this many requests.
+// target: at most one for every requestsPerExcuse requests of the run.
 const requestsPerExcuse = 100
 
 // generatorProblems lists the reasons why a run's latencies say nothing reliable about the target.
@@ -83,14 +83,17 @@ func generatorProblems(budget BudgetStats, gen GeneratorStats, maxStall time.Dur
 
 	if gen.LongestStall > maxStall {
 		stall := load.RoundDuration(gen.LongestStall)
-		problems = append(problems, fmt.Sprintf("the generator itself stalled for %v, more than %v", stall, maxStall))
+		problems = append(problems, fmt.Sprintf("the generator itself stalled for %v, more than %v (--max-stall)",
+			stall, maxStall))
 	}
 	if gen.MaxLag > maxStall {
 		lag := load.RoundDuration(gen.MaxLag)
-		problems = append(problems, fmt.Sprintf("a request was sent %v behind schedule, more than %v", lag, maxStall))
+		problems = append(problems, fmt.Sprintf("a request was sent %v behind schedule, more than %v (--max-stall)",
+			lag, maxStall))
 	}
 
-	// If stalls explain only a minority of the late requests, the target missed the budget regardless of them.
+	// Too many excused requests make the run inconclusive. The exception is a run in which most late requests are not
+	// excused: the target then missed the budget regardless of the stalls.
 	excused := gen.Explained + gen.DiskExplained
 	if uint64(excused)*requestsPerExcuse > budget.Requests && excused >= budget.OverBudget {
 		problems = append(problems,

@@ -52,7 +52,8 @@ type Workload struct {
 	Fresh   bool   // never create a user that may already exist
 }
 
-// Prepare completes a workload: it takes the key distribution from the mix if none is set, and precomputes it.
+// Prepare completes a workload. If no key distribution is set, it uses that of the mix. It also precomputes the Zipf
+// distribution if that is needed.
 func Prepare(w Workload) Workload {
 	if w.Keys == "" {
 		w.Keys = w.Mix.Keys
@@ -93,7 +94,7 @@ func RunOperation(w Workload, i, created uint64) (Operation, uint64) {
 			created++
 		}
 	case OpDelete:
-		op.Key = random % users // always uniform, or the hot keys would soon be gone
+		op.Key = random % users // always choose uniformly, or the most popular users would soon be deleted
 	default:
 		op.Key = chooseKey(w, random, users)
 	}
@@ -117,8 +118,8 @@ func RunOperation(w Workload, i, created uint64) (Operation, uint64) {
 	return op, created
 }
 
-// uniqueName appends the operation's number to a name, so that a read identifies the write that it observed, and pads
-// the result to the workload's size.
+// uniqueName appends an operation's number to a name, so that each value read can be traced to its write. It pads the
+// result to w.Size.
 func uniqueName(w Workload, name string, number uint64) string {
 	name = fmt.Sprintf("%s #%d", name, number)
 	padding := max(0, w.Size-len(name))

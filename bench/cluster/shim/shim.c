@@ -38,7 +38,7 @@ struct entry {
   uint64_t inode, synced, poison;
 };
 
-/* All words have 64 bits in native byte order. ops is written last when a fault begins, and first when it ends. */
+/* Each word has 64 bits, in native byte order. ops is written last when a fault begins, and first when it ends. */
 struct control {
   uint64_t ops, files, action, error, micros, every, most, calls, hits, loads, rate, spare[5];
   struct entry table[TABLE];

@@ -37,7 +37,7 @@ func Make(codec wire.Codec, line []byte, check bool) ([]byte, error) {
 		return nil, err
 	}
 
-	// Reduce the object to the elements that the frame has.
+	// Keep only the members that are encoded as elements of the frame, with the kind as a number.
 	object[KeyKind] = json.Number(strconv.Itoa(kind))
 	crc := object[KeyCRC]
 	delete(object, KeyCRC)
@@ -91,7 +91,8 @@ func findKind(table []wire.Layout, value any) (int, error) {
 	return 0, fmt.Errorf("%w: kind: expected one of %s; found %v", ErrLine, strings.Join(names, " "), value)
 }
 
-// appendChecksum adds the checksum element to a body. It uses override, unless that is nil.
+// appendChecksum appends the checksum element to a frame body. If override is not nil, it is used instead of the
+// computed checksum.
 func appendChecksum(body []byte, override any) ([]byte, error) {
 	body[0]++ // every kind has fewer than 15 fields, so the array's length is in its format byte
 	crc := crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli))
@@ -111,7 +112,7 @@ type element struct {
 	path    string // for errors, such as ".entries[0].record"
 	shape   wire.Shape
 	value   any  // nil if omitted
-	isGroup bool // a group within a flat repeated array, which has no array header of its own
+	isGroup bool // the value is one group of fields in a repeated array, and is encoded without an array header of its own
 }
 
 // encodeBody encodes an object as msgpack according to shape, depth first.
@@ -208,7 +209,7 @@ func encodeScalar(enc *msgpack.Encoder, shape wire.Shape, value any) error {
 			return enc.EncodeNil()
 		}
 		text, ok := value.(string)
-		data, err := hex.DecodeString(strings.ReplaceAll(text, "-", "")) // dashes allow a UUID
+		data, err := hex.DecodeString(strings.ReplaceAll(text, "-", "")) // dashes are ignored, so that a UUID is accepted
 		if !ok || err != nil {
 			return fmt.Errorf("expected bytes in hexadecimal, found %v", value)
 		}

@@ -48,8 +48,8 @@ func ParseRequest(table []wire.Layout, line string) (map[string]any, error) {
 	return object, nil
 }
 
-// findField looks up a name among a kind's fields, and then among those of its record. For an unknown name it returns
-// the zero Shape, and leaves the error to Make.
+// findField looks up a field name among a frame kind's fields, and then among the fields of its record. For an unknown
+// name it returns the zero Shape; Make reports the error later.
 func findField(fields []wire.Shape, name string) (shape wire.Shape, inRecord bool) {
 	var recordFields []wire.Shape
 	for _, f := range fields {

@@ -84,10 +84,11 @@ func bodyShape(table []wire.Layout, body []byte) wire.Shape {
 	return wire.Shape{Type: wire.Tuple, Elements: elements}
 }
 
-// cursor is the position within a msgpack array, or within one group of a flat repeated array.
+// cursor is a position within a msgpack array, or within one group of fields of a repeated array. Such groups are
+// stored back to back, without array headers of their own.
 type cursor struct {
 	shape       wire.Shape
-	index, left int // the next element, and how many remain
+	index, left int // the index of the next element, and the number of elements that remain
 }
 
 // showElements writes a body's elements as members of the open JSON object. Tuples and groups become objects, and other
@@ -117,7 +118,7 @@ func showElements(out *jsontext.Encoder, shape wire.Shape, body []byte, omitChec
 			continue
 		}
 
-		// Open the next group of a flat repeated array.
+		// Start the JSON object for the next group of fields of a repeated array.
 		if size := len(top.shape.Elements); top.shape.Type == wire.Repeated && size > 1 {
 			group := cursor{shape: wire.Shape{Type: wire.Tuple, Elements: top.shape.Elements}, left: min(size, top.left)}
 			top.left -= group.left
@@ -144,7 +145,7 @@ func showElements(out *jsontext.Encoder, shape wire.Shape, body []byte, omitChec
 		if element.Type == wire.Tuple {
 			_ = out.WriteToken(jsontext.BeginObject)
 		} else {
-			element.Type = wire.Repeated // also for an array where the table expects a scalar
+			element.Type = wire.Repeated // this also covers a malformed frame with an array in place of a scalar
 			_ = out.WriteToken(jsontext.BeginArray)
 		}
 		n, _ := dec.DecodeArrayLen()
