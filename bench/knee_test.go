@@ -28,7 +28,8 @@ func TestKneeVerdict(t *testing.T) {
 			verdict.ExitWrong, 0},
 	} {
 		if best, v := kneeVerdict(c.s); v.Code != c.code || best.Rate != c.best {
-			t.Errorf("%s: %+v, %+v", c.name, best, v)
+			t.Errorf("%s: got best attempt %+v and verdict %+v, want rate %v and code %d",
+				c.name, best, v, c.best, c.code)
 		}
 	}
 }

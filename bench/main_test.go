@@ -33,7 +33,7 @@ func TestRenamedFlagsKeepTheirOldNames(t *testing.T) {
 			got := set.Chaos
 			if got.MaxStall != 7*time.Second || got.MaxSync != 8*time.Second || got.SyncTimeout != 9*time.Second ||
 				!got.KeepGoing {
-				t.Errorf("parsed %+v", got)
+				t.Errorf("got %+v, want 7s, 8s, 9s and KeepGoing", got)
 			}
 		})
 	}

@@ -15,7 +15,7 @@ import (
 
 // The detail of a 503 response appears in the caller's error.
 func TestErrorsIncludeTheProblemDetail(t *testing.T) {
-	const why = "no answer within the deadline: db-1 is silent"
+	const why = "no response within the deadline: db-1 is not responding"
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		_, _ = io.WriteString(w, `{"status":503,"detail":"`+why+`"}`+"\n")
@@ -27,11 +27,11 @@ func TestErrorsIncludeTheProblemDetail(t *testing.T) {
 	_, _, listErr := target.FetchPage(c, server.URL)
 	for what, err := range map[string]error{"a page": pageErr, "a list": listErr, "a count": load.AwaitCount(c, time.Now()).Err} {
 		if err == nil || !strings.Contains(err.Error(), "503") || !strings.Contains(err.Error(), why) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got error %v, want it to contain the status and the detail", what, err)
 		}
 	}
 	// Failed samples are grouped by status, so they omit the detail.
 	if s := target.Send(c, workload.Operation{Kind: workload.OpCount}, "", 0); s.Err != "status 503 Service Unavailable" {
-		t.Errorf("%q", s.Err)
+		t.Errorf("got Err %q, want only the status line", s.Err)
 	}
 }

@@ -17,22 +17,22 @@ import (
 func TestInvalidRunSettings(t *testing.T) {
 	good := runCommand{Rate: "500", Duration: time.Minute, Phases: "load,run", Cluster: true}
 	if rate, err := checkRun(good); rate != 500 || err != nil {
-		t.Error(rate, err)
+		t.Errorf("got rate %v, error %v; want 500", rate, err)
 	}
 	for name, change := range map[string]func(*runCommand){
-		"no number":          func(c *runCommand) { c.Rate = "fast" },
-		"not a number":       func(c *runCommand) { c.Rate = "NaN" },
-		"infinite":           func(c *runCommand) { c.Rate = "Inf" },
-		"nothing to do":      func(c *runCommand) { c.Rate, c.Duration = "1", 500*time.Millisecond },
-		"no phase":           func(c *runCommand) { c.Phases = "rnu" },
-		"unknown users":      func(c *runCommand) { c.Phases = "run" },
-		"faults and max":     func(c *runCommand) { c.Rate, c.Fault = "max", "kill db-1 at 1s" },
-		"nothing to compare": func(c *runCommand) { c.Compare = "pure_test.go" },
+		"rate is a word":                 func(c *runCommand) { c.Rate = "fast" },
+		"rate is NaN":                    func(c *runCommand) { c.Rate = "NaN" },
+		"infinite rate":                  func(c *runCommand) { c.Rate = "Inf" },
+		"less than one operation":        func(c *runCommand) { c.Rate, c.Duration = "1", 500*time.Millisecond },
+		"unknown phase":                  func(c *runCommand) { c.Phases = "rnu" },
+		"run phase without --users-seed": func(c *runCommand) { c.Phases = "run" },
+		"faults and max":                 func(c *runCommand) { c.Rate, c.Fault = "max", "kill db-1 at 1s" },
+		"missing report to compare with": func(c *runCommand) { c.Compare = "pure_test.go" },
 	} {
 		c := good
 		change(&c)
 		if _, err := checkRun(c); err == nil {
-			t.Errorf("%s: no error", name)
+			t.Errorf("%s: got no error, want one", name)
 		}
 	}
 }
@@ -44,7 +44,7 @@ func TestEveryStepNeedsACommand(t *testing.T) {
 	}
 	c := runCommand{FaultCommand: map[string]string{"kill": "x"}}
 	if err = checkCommands(c, steps); !errors.Is(err, limits.ErrSettings) {
-		t.Errorf("a start without a command: %v", err)
+		t.Errorf("start without a command: got error %v, want ErrSettings", err)
 	}
 	c.FaultCommand["start"] = "x"
 	if err = checkCommands(c, steps); err != nil {
@@ -77,16 +77,16 @@ func TestInvalidRunOverridesVerdict(t *testing.T) {
 		"incomplete load": {runCommand{}, load.Outcome{Missing: 1, Tally: loaded("status 503", 50, 50)}, verdict.ExitPass, verdict.ExitUsage},
 	} {
 		if v := amendVerdict(verdict.Verdict{Code: c.was}, c.c, c.o); v.Code != c.want {
-			t.Errorf("%s: %+v, expected code %d", name, v, c.want)
+			t.Errorf("%s: got %+v, want code %d", name, v, c.want)
 		}
 	}
 }
 
-func TestALoadThatRanOutOfFilesIsNotJudged(t *testing.T) {
+func TestLoadThatRanOutOfFilesIsInconclusive(t *testing.T) {
 	failed := target.Sample{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Done: time.Second, Failed: true,
 		Blame: cluster.OfGenerator, Err: "socket: too many open files"}
 	o := load.Outcome{Missing: 1, Tally: load.AddSample(load.NewTally(time.Second, time.Second), failed)}
 	if v := amendVerdict(verdict.Verdict{Code: verdict.ExitLagged}, runCommand{}, o); v.Code != verdict.ExitLagged {
-		t.Errorf("a load that ran out of files: %+v", v)
+		t.Errorf("got %+v, want ExitLagged", v)
 	}
 }

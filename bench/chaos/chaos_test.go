@@ -9,7 +9,7 @@ import (
 	"tandem/bench/verdict"
 )
 
-func TestSoleCopyTrialsHaveRoundsOfTheirOwn(t *testing.T) {
+func TestSoleCopyTrialsRunInSeparateRounds(t *testing.T) {
 	kinds, err := fault.ExpandKinds([]string{"disk", "disk-lone", "slow", "hang", "lag"})
 	if err != nil {
 		t.Fatal(err)
@@ -20,12 +20,13 @@ func TestSoleCopyTrialsHaveRoundsOfTheirOwn(t *testing.T) {
 	before := nextRound(list, len(list))
 	sole := nextRound(list[first:], len(list))
 	if len(before) != first || len(sole) != 1 || len(nextRound(list, 20)) != 20 {
-		t.Errorf("rounds of %d and %d trials", len(before), len(sole))
+		t.Errorf("got %d trials before the first sole-copy trial and %d in its round, want %d and 1",
+			len(before), len(sole), first)
 	}
 }
 
 func TestAnInterruptedRunDoesNotPass(t *testing.T) {
 	if v := chaosVerdict(chaosReport{Faults: 1, Stopped: true}, false, 1); v.Code != verdict.ExitUsage {
-		t.Errorf("interrupted after its last fault: %+v", v)
+		t.Errorf("run interrupted after its last fault: got %+v, want ExitUsage", v)
 	}
 }

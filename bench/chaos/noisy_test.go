@@ -11,16 +11,16 @@ import (
 	"tandem/bench/verdict"
 )
 
-func TestNoisyTrialsAreJudged(t *testing.T) {
+func TestVerdictOfNoisyTrials(t *testing.T) {
 	for name, c := range map[string]struct {
 		oneReplica            time.Duration
 		unreadable, otherLate int
 		want, wantStrict      int
 	}{
-		"late responses are allowed": {400 * time.Millisecond, 0, 0, verdict.ExitPass, verdict.ExitPass},
-		"but not in other trials":    {0, 0, 1, verdict.ExitPass, verdict.ExitBudget},
-		"too long on one replica":    {600 * time.Millisecond, 0, 0, verdict.ExitPass, verdict.ExitAssert},
-		"a user is unreadable after": {0, 1, 0, verdict.ExitWrong, verdict.ExitWrong},
+		"late responses are allowed":          {400 * time.Millisecond, 0, 0, verdict.ExitPass, verdict.ExitPass},
+		"late responses in other trials":      {0, 0, 1, verdict.ExitPass, verdict.ExitBudget},
+		"too long on one replica":             {600 * time.Millisecond, 0, 0, verdict.ExitPass, verdict.ExitAssert},
+		"a user is unreadable after the kill": {0, 1, 0, verdict.ExitWrong, verdict.ExitWrong},
 	} {
 		result := load.NoisyResult{Kind: fault.KindNoisy, Killed: "db-1", Probed: 200, Unreadable: c.unreadable,
 			Replication: &load.Replication{Observed: 10 * time.Second, OneReplica: c.oneReplica, Counted: true}}
@@ -34,10 +34,10 @@ func TestNoisyTrialsAreJudged(t *testing.T) {
 		r = addFaults(r, round, nil)
 
 		if v, strict := chaosVerdict(r, false, 2), chaosVerdict(r, true, 2); v.Code != c.want || strict.Code != c.wantStrict {
-			t.Errorf("%s: %+v, and with --strict %+v; want codes %d and %d", name, v, strict, c.want, c.wantStrict)
+			t.Errorf("%s: got %+v, and with --strict %+v; want codes %d and %d", name, v, strict, c.want, c.wantStrict)
 		}
 		if text := noisyText(r); !strings.Contains(text, "30 requests were late") {
-			t.Errorf("%s: %s", name, text)
+			t.Errorf("%s: got text %q, want it to report 30 late requests", name, text)
 		}
 	}
 }

@@ -45,7 +45,7 @@ func hasGuard(dir string) bool {
 }
 
 // When a bench is killed, its guard kills its children, but not those of the next bench in the same directory.
-func TestAGuardSparesTheNextBench(t *testing.T) {
+func TestGuardSparesTheNextBench(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -79,6 +79,6 @@ func TestAGuardSparesTheNextBench(t *testing.T) {
 	}
 
 	if left := LoggingInto(dir); !slices.Equal(left, []int{next.Cmd.Process.Pid}) {
-		t.Errorf("still running: %v, want only %d of the next bench", left, next.Cmd.Process.Pid)
+		t.Errorf("got running pids %v, want only %d, the child of the next bench", left, next.Cmd.Process.Pid)
 	}
 }

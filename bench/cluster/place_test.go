@@ -16,7 +16,7 @@ func TestFileKinds(t *testing.T) {
 		"000008.sst": FileTable, "MANIFEST-000005": FileManifest, "CURRENT": FileCurrent,
 		"OPTIONS-000041": FileOptions, "LOCK": "", "LOG": "", "000008.dbtmp": "", "OPTIONS": ""} {
 		if got := FileKind(name); got != want {
-			t.Errorf("%s is of kind %q, expected %q", name, got, want)
+			t.Errorf("FileKind(%q) = %q, want %q", name, got, want)
 		}
 	}
 }
@@ -31,10 +31,10 @@ func TestPickFile(t *testing.T) {
 		for random := range uint64(64) {
 			f, found := pickFile(files, kind, random)
 			if !found || FileKind(f.Name) != kind || f.Size == 0 {
-				t.Fatalf("for %s by %d: %+v", kind, random, f)
+				t.Fatalf("kind %s, random %d: got %+v, want a non-empty file of that kind", kind, random, f)
 			}
 			if again, _ := pickFile(files, kind, random); again != f {
-				t.Fatalf("the same number chooses %v and %v", f, again)
+				t.Fatalf("the same random number chose %v, then %v", f, again)
 			}
 			seen[f.Name]++
 		}
@@ -42,7 +42,7 @@ func TestPickFile(t *testing.T) {
 
 	if seen["wal/0000000012.wal"] < 48 || seen["wal/0000000007.wal"] == 0 || seen["000003.sst"] == 0 ||
 		seen["000009.sst"] == 0 || seen["MANIFEST-000005"] > 0 {
-		t.Errorf("chosen: %v", seen)
+		t.Errorf("got choices %v, want every table, mostly the newest WAL segment, and only the newest manifest", seen)
 	}
 	if f, found := pickFile(files, FileOptions, 1); found {
 		t.Errorf("got %+v, want no file", f)
@@ -60,7 +60,7 @@ func TestTableSections(t *testing.T) {
 		s, err := tableSection(file, section)
 		sections[section] = s
 		if err != nil || s.from >= s.to || s.to > int64(len(file)) {
-			t.Fatalf("%s: %+v, %v", section, s, err)
+			t.Fatalf("section %s: got %+v, %v; want a non-empty span within the file", section, s, err)
 		}
 	}
 
@@ -69,7 +69,8 @@ func TestTableSections(t *testing.T) {
 	footer, magic := sections[sectionFooter], sections[sectionMagic]
 	if data.from != 0 || data.to > filter.from || filter.to > index.from || index.to > footer.from ||
 		footer.from != size-53 || footer.to > magic.from || magic.to != size {
-		t.Errorf("%d bytes: %+v", size, sections)
+		t.Errorf("table of %d bytes: got sections %+v, want data, filter, index, footer and magic in that order",
+			size, sections)
 	}
 	if end := file[data.to-blockTrailer:]; filter.from != data.to && !bytes.Contains(end, []byte("rocksdb")) {
 		t.Errorf("unexpected gap between data and filter: %+v", sections)
@@ -78,7 +79,7 @@ func TestTableSections(t *testing.T) {
 	for _, bad := range [][]byte{nil, file[:20], file[:size-1], append(bytes.Clone(file[:size-1]), 0),
 		append(append(bytes.Clone(file[:footer.from+1]), bytes.Repeat([]byte{0xff}, 40)...), file[magic.from:]...)} {
 		if s, err := tableSection(bad, sectionIndex); !errors.Is(err, ErrFault) {
-			t.Errorf("invalid table of %d bytes: got %+v, %v", len(bad), s, err)
+			t.Errorf("invalid table of %d bytes: got %+v, %v; want ErrFault", len(bad), s, err)
 		}
 	}
 }
@@ -99,7 +100,7 @@ func TestSectionsOfCorruptTables(t *testing.T) {
 		for _, section := range TableSections {
 			s, err := tableSection(file, section)
 			if err == nil && (s.from < 0 || s.to > int64(len(file)) || s.from > s.to) {
-				t.Fatalf("seed %d: %s is %+v of %d bytes", seed, section, s, len(file))
+				t.Fatalf("seed %d: got section %s at %+v, want it within the file's %d bytes", seed, section, s, len(file))
 			}
 			if err != nil {
 				rejected++
@@ -116,12 +117,12 @@ func TestPickBit(t *testing.T) {
 	for random := range uint64(400) {
 		at, bit := pickBit(span{10, 15}, random)
 		if at < 10 || at >= 15 || bit > 7 {
-			t.Fatalf("bit %d of byte %d", bit, at)
+			t.Fatalf("got bit %d of byte %d, want a bit of bytes 10 to 14", bit, at)
 		}
 		seen[[2]int64{at, int64(bit)}] = true
 	}
 	if len(seen) != 40 {
-		t.Errorf("%d of 40 bits", len(seen))
+		t.Errorf("got %d distinct bits, want 40", len(seen))
 	}
 }
 
@@ -139,7 +140,7 @@ func TestWhichFlipsMustBeDetected(t *testing.T) {
 		{Step{File: FileCurrent}, true},
 	} {
 		if got := mustBeDetected(c.s); got != c.want {
-			t.Errorf("%+v", c)
+			t.Errorf("mustBeDetected(%+v) = %v, want %v", c.s, got, c.want)
 		}
 	}
 
@@ -152,7 +153,8 @@ func TestWhichFlipsMustBeDetected(t *testing.T) {
 	content := wal.Scan(segment, wal.Classify(segment, 5, 1, 0))
 	for block, want := range []uint64{0, 7, 7, 8, 8, 9, 9, 0} {
 		if got, must := batchAt(content, block); got != want || must != (got == 7 || got == 8) {
-			t.Errorf("block %d is in batch %d, must be detected: %v", block, got, must)
+			t.Errorf("block %d: got batch %d and mustDetect = %v, want batch %d, and true only for batches 7 and 8",
+				block, got, must, want)
 		}
 	}
 
@@ -166,7 +168,7 @@ func TestWhichFlipsMustBeDetected(t *testing.T) {
 	}
 	f := Flipped{Path: path, Inode: inode, At: 9, Is: segment[9], Sequence: 7}
 	if got := FlippedFile(dir, f); got != path {
-		t.Errorf("flip in batch 7 with batches up to 6 flushed: got %q", got)
+		t.Errorf("flip in batch 7 with batches up to 6 flushed: got %q, want %q", got, path)
 	}
 	f.Sequence = 6
 	if FlippedFile(dir, f) != "" {

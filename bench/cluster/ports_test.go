@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestACheckedPortIsFreeWhileChildrenAreForked(t *testing.T) {
+func TestCheckedPortIsFreeWhileChildrenAreForked(t *testing.T) {
 	addrs, err := freeAddresses(1)
 	if err != nil {
 		t.Fatal(err)
@@ -24,6 +24,6 @@ func TestACheckedPortIsFreeWhileChildrenAreForked(t *testing.T) {
 		err = CheckFree(addrs[0])
 	}
 	if failed := <-forked; failed != nil || err != nil {
-		t.Error(failed, err)
+		t.Errorf("got fork error %v and CheckFree error %v, want neither", failed, err)
 	}
 }

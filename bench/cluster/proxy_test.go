@@ -72,7 +72,7 @@ func TestLinkObeysItsGates(t *testing.T) {
 	}
 	defer conn.Close()
 	if got := exchange(t, conn, "one", testTimeout); got != "ONE" {
-		t.Fatalf("open link: got %q", got)
+		t.Fatalf("open link: got %q, want ONE", got)
 	}
 
 	for _, closed := range []gates{{forward: true}, {backward: true}, {}} {
@@ -82,18 +82,18 @@ func TestLinkObeysItsGates(t *testing.T) {
 		}
 		setGates(l, openGates)
 		if got := exchange(t, conn, "", testTimeout); got != "TWO" {
-			t.Errorf("after reopening %+v: got %q", closed, got)
+			t.Errorf("after reopening %+v: got %q, want TWO", closed, got)
 		}
 	}
 
 	setGates(l, gates{refuse: true})
 	if got := exchange(t, conn, "three", testTimeout); got != "broken" {
-		t.Errorf("refused connection: got %q", got)
+		t.Errorf("refused connection: got %q, want it broken", got)
 	}
 	again, err := net.Dial("tcp", l.listener.Addr().String())
 	if err == nil {
 		if got := exchange(t, again, "four", testTimeout); got != "broken" {
-			t.Errorf("a new connection is not refused: %q", got)
+			t.Errorf("new connection while refusing: got %q, want it broken", got)
 		}
 		again.Close()
 	}
@@ -116,10 +116,10 @@ func TestCuts(t *testing.T) {
 		{[]Step{both}, "gateway", "db-0", false}, {[]Step{both}, "db-1", "db-2", false},
 		{[]Step{oneWay}, "db-1", "db-2", true}, {[]Step{oneWay}, "db-2", "db-1", false}, {nil, "db-0", "db-1", false}} {
 		if got := isCut(c.cuts, c.from, c.to); got != c.want {
-			t.Errorf("%v: %s to %s: %v", c.cuts, c.from, c.to, got)
+			t.Errorf("cuts %v, from %s to %s: got %v, want %v", c.cuts, c.from, c.to, got, c.want)
 		}
 	}
 	if g := gatesOf(link{from: "db-2", to: "db-1"}, []Step{oneWay}); g != (gates{forward: true}) {
-		t.Errorf("%+v", g)
+		t.Errorf("got gates %+v, want only the forward gate open", g)
 	}
 }

@@ -41,21 +41,21 @@ func TestHistories(t *testing.T) {
 			[]porcupine.Operation{create, update, op(workload.OpGet, 5, 6, none, 200, u, "1")}},
 		{"a create that is not seen", State{Known: true}, porcupine.Illegal,
 			[]porcupine.Operation{create, op(workload.OpGet, 3, 4, none, 404, workload.User{})}},
-		{"at the same time", State{Known: true}, porcupine.Ok, []porcupine.Operation{create, update,
+		{"a read concurrent with a write", State{Known: true}, porcupine.Ok, []porcupine.Operation{create, update,
 			op(workload.OpGet, 3, 5, none, 200, u, "1")}},
-		{"another version", State{Known: true}, porcupine.Illegal, []porcupine.Operation{create,
+		{"a read with the wrong ETag", State{Known: true}, porcupine.Illegal, []porcupine.Operation{create,
 			op(workload.OpGet, 3, 4, none, 200, u, "7")}},
 		{"created twice", State{Known: true}, porcupine.Illegal, []porcupine.Operation{create,
 			op(workload.OpCreate, 3, 4, u, 201, u, "2")}},
 		{"conflict without a user", State{Known: true}, porcupine.Illegal,
 			[]porcupine.Operation{op(workload.OpCreate, 1, 2, u, 409, workload.User{})}},
-		{"no response, done", State{Known: true}, porcupine.Ok, []porcupine.Operation{create, lost,
+		{"no response, applied", State{Known: true}, porcupine.Ok, []porcupine.Operation{create, lost,
 			op(workload.OpGet, 5, 6, none, 200, renamed, "2")}},
-		{"no response, not done", State{Known: true}, porcupine.Ok, []porcupine.Operation{create, lost,
+		{"no response, not applied", State{Known: true}, porcupine.Ok, []porcupine.Operation{create, lost,
 			op(workload.OpGet, 5, 6, none, 200, u, "1")}},
-		{"no response, done late", State{Known: true}, porcupine.Ok, []porcupine.Operation{create, lost,
+		{"no response, applied late", State{Known: true}, porcupine.Ok, []porcupine.Operation{create, lost,
 			op(workload.OpGet, 5, 6, none, 200, u, "1"), op(workload.OpGet, 7, 8, none, 200, renamed, "2")}},
-		{"no response, done and undone", State{Known: true}, porcupine.Illegal,
+		{"no response, applied and then lost", State{Known: true}, porcupine.Illegal,
 			[]porcupine.Operation{create, lost, op(workload.OpGet, 5, 6, none, 200, renamed, "2"),
 				op(workload.OpGet, 7, 8, none, 200, u, "1")}},
 		{"a delete without a response", State{Known: true}, porcupine.Ok,
@@ -85,7 +85,7 @@ func TestHistories(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			if got := checkHistory(c.history, c.initial, 5*time.Second); got != c.want {
-				t.Errorf("%s, expected %s", got, c.want)
+				t.Errorf("got %s, want %s", got, c.want)
 			}
 		})
 	}
@@ -103,7 +103,8 @@ func TestCountsAreBounded(t *testing.T) {
 		for n := range 12 {
 			wrong, checked := CheckCounts(append(slices.Clone(samples), at(workload.OpCount, c.from, c.to, 200, uint64(n))), 5)
 			if good := n >= c.low && n <= c.high; good != (len(wrong) == 0) || checked != 1 {
-				t.Errorf("a count of %d from %d to %d: %v", n, c.from, c.to, wrong)
+				t.Errorf("count of %d between times %d and %d: got violations %v, want them only outside %d to %d",
+					n, c.from, c.to, wrong, c.low, c.high)
 			}
 		}
 	}

@@ -61,15 +61,15 @@ func proves(history []porcupine.Operation) bool {
 	return findWitness(required, versionOrder(required, versions), userModel(State{Known: true}))
 }
 
-func TestVersionIsReadFromTagsOfBothKinds(t *testing.T) {
+func TestVersionIsParsedWithAndWithoutClusterSuffix(t *testing.T) {
 	for _, tag := range []string{`"3-17"`, `"3-17-5f3a9c01"`} {
 		if got := version(tag); got != [2]uint64{3, 17} {
-			t.Errorf("%s is read as %v", tag, got)
+			t.Errorf("version(%s) = %v, want [3 17]", tag, got)
 		}
 	}
 }
 
-func TestCrowdedHistoriesAreDecided(t *testing.T) {
+func TestHighlyConcurrentHistoriesAreDecided(t *testing.T) {
 	proven := 0
 	for seed := range uint64(20) {
 		history := crowded(seed, 600)
@@ -85,6 +85,6 @@ func TestCrowdedHistoriesAreDecided(t *testing.T) {
 		}
 	}
 	if proven < 18 {
-		t.Errorf("%d of 20 histories were proven", proven)
+		t.Errorf("got %d of 20 histories proven, want at least 18", proven)
 	}
 }

@@ -31,7 +31,7 @@ func (c *testCluster) isWellWith(users []workload.User) {
 	c.allThere(c.t, users)
 }
 
-func TestAdviceForALostLoneLeader(t *testing.T) {
+func TestAdviceForALostLeaderWithoutBackup(t *testing.T) {
 	t.Parallel()
 	c := startSmall(t, 3)
 	users := createMany(t, c, 0, 40)
@@ -55,12 +55,12 @@ func TestAdviceForALostLoneLeader(t *testing.T) {
 	c.isWellWith(users)
 
 	if again := c.retag(lone); again == lost {
-		t.Errorf("the tag %s of a lost write was issued again", lost)
+		t.Errorf("the ETag %s of a lost write was issued again", lost)
 	}
 }
 
-// TestAdviceForTwoLostDirectories leaves one store, which is not a majority, so accept-loss cannot help. The first
-// round recovers that store by itself, the second together with the new stores.
+// TestAdviceForTwoLostDirectories leaves only one node with its data. That is not a majority, so accept-loss cannot
+// help. The first round runs node recover on that data directory only, and the second on all three.
 func TestAdviceForTwoLostDirectories(t *testing.T) {
 	t.Parallel()
 	c := startSmall(t, 3)
@@ -78,7 +78,7 @@ func TestAdviceForTwoLostDirectories(t *testing.T) {
 		nodeCommand(t, recoverArgs(c.dataDirs(nodes...)), 1, "the shards [0 3] have no complete copy")
 		nodeCommand(t, recoverArgs(c.dataDirs(nodes...), "--allow-loss"), 0, "shard 0 has no copy")
 		c.launchNodes()
-		if len(nodes) == 1 { // neither node of two shards had a store
+		if len(nodes) == 1 { // two shards have lost the data directories of both their nodes
 			c.advises("stop db-0, run `node accept-loss")
 			c.stop(0)
 			nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[0]}, 0, "takes the place")
@@ -171,7 +171,7 @@ func TestAdviceWhenTheOtherCopyIsLost(t *testing.T) {
 	c.readAll(t, c.usersOf(users, 1, 2))
 }
 
-func TestAdviceForNodesThatDoNotFit(t *testing.T) {
+func TestAdviceForMismatchedNodes(t *testing.T) {
 	t.Parallel()
 	c, other := startSmall(t, 3), startSmall(t, 3)
 	users := createMany(t, c, 0, 20)

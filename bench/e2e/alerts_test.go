@@ -52,7 +52,7 @@ var alertCases = []alertCase{
 		`^tandem_shard_serving.*shard="3"`: "1 1 0x9", `^tandem_shard_serving.*shard="([^3]|\d\d)"`: "1x9",
 		`^tandem_shard_leader`: "1x9"}, nil, 1},
 
-	{"TandemUnderReplicated", "a backup stays away", 9,
+	{"TandemUnderReplicated", "a backup stays down", 9,
 		seriesValues{`^tandem_shards_under_replicated.*"db-2"`: "0 5x9"}, nil, 1},
 	{"TandemUnderReplicated", "a backup returns soon", 4,
 		seriesValues{`^tandem_shards_under_replicated.*"db-2"`: "0 5 5 5 5 0x9"}, nil, 0},
@@ -145,7 +145,7 @@ func promtoolCase(t *testing.T, c alertCase, expression string, cluster seriesVa
 			}
 		}
 		if !found {
-			t.Errorf("%s: the cluster exports nothing like %s", c.story, pattern)
+			t.Errorf("%s: the cluster exports no series that matches %s", c.story, pattern)
 		}
 	}
 	maps.Copy(all, c.added)
@@ -259,7 +259,7 @@ func awaitSeries(c *testCluster, firstNode int, pattern string, want int) series
 			return all
 		}
 		if time.Now().After(end) {
-			c.t.Fatalf("%s matches %v, want %d series", pattern, found, want)
+			c.t.Fatalf("%s: got matches %v, want %d series", pattern, found, want)
 		}
 	}
 }

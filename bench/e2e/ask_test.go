@@ -28,7 +28,7 @@ func (r reply) user(t *testing.T) workload.User {
 	t.Helper()
 	var u workload.User
 	if err := json.Unmarshal([]byte(r.body), &u); err != nil {
-		t.Fatalf("%v in %q", err, r.body)
+		t.Fatalf("decode the user: %v; body %q", err, r.body)
 	}
 	return u
 }
@@ -75,7 +75,7 @@ func (c *testCluster) must(want int, method, path, body string, headers ...strin
 		c.t.Fatalf("%s %s: %v", method, path, err)
 	}
 	if got.status != want {
-		c.t.Fatalf("%s %s %s: status %d, expected %d: %s", method, path, body[:min(len(body), 200)], got.status, want,
+		c.t.Fatalf("%s %s %s: got status %d, want %d: %s", method, path, body[:min(len(body), 200)], got.status, want,
 			got.body)
 	}
 	return got
@@ -102,7 +102,7 @@ func (c *testCluster) insist(want int, method, path, body string, headers ...str
 		}
 		again = true
 		if err != nil || got.status != http.StatusServiceUnavailable || time.Now().After(end) {
-			return got, fmt.Errorf("%s %s: %v, status %d, expected %d: %s", method, path, err, got.status, want,
+			return got, fmt.Errorf("%s %s: error %v, got status %d, want %d: %s", method, path, err, got.status, want,
 				got.body)
 		}
 	}
@@ -114,7 +114,7 @@ func (c *testCluster) count() uint64 {
 	var got struct{ Count uint64 }
 	answer := c.eventually(http.StatusOK, "GET", "/api/user/count", "")
 	if err := json.Unmarshal([]byte(answer.body), &got); err != nil {
-		c.t.Fatalf("%v in %q", err, answer.body)
+		c.t.Fatalf("decode the count: %v; body %q", err, answer.body)
 	}
 	return got.Count
 }

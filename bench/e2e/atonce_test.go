@@ -41,7 +41,7 @@ func forEach(t *testing.T, n int, do func(i int) error) {
 	}
 }
 
-// createAll creates users concurrently. readAll checks that each one reads back as written.
+// createAll creates users concurrently.
 func (c *testCluster) createAll(t *testing.T, users []workload.User) {
 	t.Helper()
 	forEach(t, len(users), func(i int) error {
@@ -50,6 +50,7 @@ func (c *testCluster) createAll(t *testing.T, users []workload.User) {
 	})
 }
 
+// readAll checks that each user reads back as written.
 func (c *testCluster) readAll(t *testing.T, users []workload.User) {
 	t.Helper()
 	forEach(t, len(users), func(i int) error {
@@ -59,7 +60,7 @@ func (c *testCluster) readAll(t *testing.T, users []workload.User) {
 			err = json.Unmarshal([]byte(got.body), &found)
 		}
 		if err == nil && found != users[i] {
-			err = fmt.Errorf("%+v is read as %+v", users[i], found)
+			err = fmt.Errorf("got user %+v, want %+v", found, users[i])
 		}
 		return err
 	})

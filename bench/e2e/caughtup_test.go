@@ -19,7 +19,8 @@ func (c *testCluster) awaitProbe(i int, flag string, code int, words string) {
 			return
 		}
 		if time.Now().After(end) {
-			c.t.Fatalf("node %s: %v: %s; want exit code %d and %q", flag, probe.ProcessState, out, code, words)
+			c.t.Fatalf("node %s: got %v with output %s; want exit code %d and %q",
+				flag, probe.ProcessState, out, code, words)
 		}
 	}
 }
@@ -37,7 +38,7 @@ func TestCaughtUpWaitsForEveryReplica(t *testing.T) {
 		return text, nil
 	}, "16 with one, 0 not served")
 	c.awaitProbe(1, "--caught-up", 1, "query readiness")
-	c.awaitProbe(0, "--caught-up", 0, "") // leading without a backup is the other node's problem
+	c.awaitProbe(0, "--caught-up", 0, "") // db-0 is caught up although it leads without a backup
 
 	c.kill(2)
 	c.start(1)

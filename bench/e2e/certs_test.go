@@ -47,7 +47,7 @@ func useUntil(stop <-chan struct{}, c restClient) {
 				got.Body.Close()
 			}
 			if err == nil && (made.StatusCode != 201 || got.StatusCode != 200) {
-				err = fmt.Errorf("%s, %s", made.Status, got.Status)
+				err = fmt.Errorf("got %s for the create and %s for the get, want 201 and 200", made.Status, got.Status)
 			}
 		}
 		if err != nil {
@@ -104,7 +104,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 		_, after, found := strings.Cut(line, `"serial":"`)
 		conn, bad := tls.Dial("tcp", secured, trust())
 		if err != nil || bad != nil || !found {
-			t.Fatalf("%s, %v, %v", line, err, bad)
+			t.Fatalf("cannot read the certificates' serial numbers: STATUS %s, query error %v, TLS error %v", line, err, bad)
 		}
 		defer conn.Close()
 		return strings.SplitN(after, `"`, 2)[0] + " " + conn.ConnectionState().PeerCertificates[0].SerialNumber.Text(16)
@@ -121,7 +121,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 		}
 	}
 	if code, text := askStatusOf(t, c.plan.HTTP); code != 0 || strings.Contains(text, "suspect") {
-		t.Errorf("with TLS the gateway says with code %d: %s", code, text)
+		t.Errorf("gateway status with TLS: got exit code %d, want 0 and no suspect node: %s", code, text)
 	}
 	stop, known := make(chan struct{}), map[string]bool{}
 	for i := range clients {
@@ -136,7 +136,8 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 		time.Sleep(5 * time.Second) // new certificates take effect within 2 s
 		for _, serial := range strings.Fields(serials()) {
 			if isNew := len(step) == 1; known[serial] == isNew {
-				t.Errorf("after %v: the certificate %s, where those before were %v", step, serial, known)
+				t.Errorf("after %v: got certificate %s, want a new one only after a plain renew; earlier ones: %v",
+					step, serial, known)
 			}
 			known[serial] = true
 		}
@@ -144,7 +145,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 	close(stop)
 	for _, c := range clients {
 		if wrong := <-c.wrong; len(wrong) > 0 {
-			t.Errorf("%d requests failed, first %s", len(wrong), wrong[0])
+			t.Errorf("%d requests failed; the first: %s", len(wrong), wrong[0])
 		}
 	}
 }

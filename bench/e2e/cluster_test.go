@@ -41,13 +41,13 @@ func coarse(t *testing.T, name string, pid int) {
 	t.Helper()
 	environ, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "environ"))
 	if err != nil || !strings.Contains(string(environ), "TANDEM_TIMER_SLACK_SET=1") {
-		t.Errorf("%s has not set its timers' slack: %v", name, err)
+		t.Errorf("%s has not set its timer slack (read error: %v)", name, err)
 	}
 	threads, _ := filepath.Glob(filepath.Join("/proc", strconv.Itoa(pid), "task", "*"))
 	for _, thread := range threads {
 		slack, err := os.ReadFile(filepath.Join("/proc", filepath.Base(thread), "timerslack_ns"))
 		if err == nil && strings.TrimSpace(string(slack)) != "2000000" {
-			t.Errorf("thread %s of %s has timers with %s ns of slack", filepath.Base(thread), name,
+			t.Errorf("thread %s of %s: got a timer slack of %s ns, want 2000000", filepath.Base(thread), name,
 				strings.TrimSpace(string(slack)))
 		}
 	}
@@ -61,22 +61,22 @@ func TestBenchCluster(t *testing.T) {
 		out, err := benchCluster(plan, "--detach").CombinedOutput()
 		for _, want := range append([]string{"http://" + plan.HTTP, "curl", "nc -N", "bench stop"}, plan.Addrs...) {
 			if err != nil || !strings.Contains(string(out), want) {
-				t.Fatalf("%v: %q is not in %s", err, want, out)
+				t.Fatalf("error %v; want %q in the output: %s", err, want, out)
 			}
 		}
 		if n := len(cluster.Running(plan.Dir)); n != 4 {
-			t.Fatalf("%d processes are running, expected 4", n)
+			t.Fatalf("got %d running processes, want 4", n)
 		}
 		for _, f := range cluster.Running(plan.Dir) {
 			coarse(t, f.Name, f.PID)
 		}
 		out, err = benchCluster(plan).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), "still running") || len(cluster.Running(plan.Dir)) != 4 {
-			t.Errorf("a second start: %v: %s", err, out)
+			t.Errorf("second start: got error %v, want a report that the cluster is still running: %s", err, out)
 		}
 		if out, err = exec.Command(filepath.Join(binaries, "bench"), "stop", "--dir",
 			plan.Dir).CombinedOutput(); err != nil || len(cluster.Running(plan.Dir)) != 0 {
-			t.Errorf("stop: %v: %s, running: %v", err, out, cluster.Running(plan.Dir))
+			t.Errorf("bench stop: got error %v with output %s; still running: %v", err, out, cluster.Running(plan.Dir))
 		}
 	})
 	t.Run("in the foreground", func(t *testing.T) {
@@ -103,7 +103,7 @@ func TestBenchCluster(t *testing.T) {
 		for line := ""; !strings.Contains(line, "Ctrl-C"); {
 			if line, err = in.ReadString('\n'); err != nil {
 				_ = command.Wait()
-				t.Fatalf("%v: %s", err, said())
+				t.Fatalf("read the output of bench cluster: %v: %s", err, said())
 			}
 		}
 		killed := 0
@@ -117,7 +117,7 @@ func TestBenchCluster(t *testing.T) {
 		for end := time.Now().Add(patience); !strings.Contains(said(), "process exited: db-1 (signal: killed)") ||
 			!slices.ContainsFunc(cluster.Running(plan.Dir), isBack); {
 			if time.Sleep(10 * time.Millisecond); time.Now().After(end) {
-				t.Fatalf("the death of db-1 is not told, or it is not started again: %s", said())
+				t.Fatalf("the exit of db-1 was not reported, or it was not restarted: %s", said())
 			}
 		}
 		if err = command.Process.Signal(os.Interrupt); err != nil {
@@ -125,11 +125,11 @@ func TestBenchCluster(t *testing.T) {
 		}
 		_, _ = io.Copy(io.Discard, in)
 		if err = command.Wait(); err != nil {
-			t.Errorf("%v: %s", err, said())
+			t.Errorf("bench cluster after Ctrl-C: got %v, want a clean exit: %s", err, said())
 		}
 		gone(t, plan)
 	})
-	t.Run("in the foreground, and stopped from elsewhere", func(t *testing.T) {
+	t.Run("in the foreground, stopped by another bench", func(t *testing.T) {
 		command := benchCluster(plan, "--restart=1ms")
 		out, err := command.StdoutPipe()
 		if err = errors.Join(err, command.Start()); err != nil {
@@ -148,7 +148,7 @@ func TestBenchCluster(t *testing.T) {
 		}
 		last, _ := io.ReadAll(in)
 		if err = command.Wait(); err != nil || !strings.Contains(string(last), "is stopped") {
-			t.Errorf("%v: %s", err, last)
+			t.Errorf("got error %v and output %s, want a clean exit and a report that the cluster is stopped", err, last)
 		}
 		gone(t, plan)
 	})
@@ -161,14 +161,16 @@ func TestBenchCluster(t *testing.T) {
 		out, err := benchCluster(plan).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), plan.Addrs[2]) || !strings.Contains(string(out), "db-2") ||
 			len(cluster.Running(plan.Dir)) != 0 {
-			t.Errorf("%v: %s, running: %v", err, out, cluster.Running(plan.Dir))
+			t.Errorf("got error %v, output %s and running processes %v; want an error that names db-2 and its address, and no processes",
+				err, out, cluster.Running(plan.Dir))
 		}
 	})
-	t.Run("another layout than the data's", func(t *testing.T) {
+	t.Run("shard count differs from the stored one", func(t *testing.T) {
 		out, err := benchCluster(plan, "--shards", "30").CombinedOutput()
 		if err == nil || !strings.Contains(string(out), "24") || !strings.Contains(string(out), "30") ||
 			len(cluster.Running(plan.Dir)) != 0 {
-			t.Errorf("%v: %s, running: %v", err, out, cluster.Running(plan.Dir))
+			t.Errorf("got error %v, output %s and running processes %v; want an error that names both shard counts, and no processes",
+				err, out, cluster.Running(plan.Dir))
 		}
 	})
 	t.Run("two nodes", func(t *testing.T) {
@@ -176,7 +178,7 @@ func TestBenchCluster(t *testing.T) {
 		plan.Nodes = 2
 		out, err := benchCluster(plan).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), "at least 3") || len(cluster.Running(plan.Dir)) != 0 {
-			t.Errorf("%v: %s", err, out)
+			t.Errorf("got error %v and output %s, want an error that asks for at least 3 nodes", err, out)
 		}
 	})
 }

@@ -37,25 +37,25 @@ func runBench(t *testing.T, args ...string) (int, string) {
 	return 0, string(out)
 }
 
-func TestProgramsSayWhichTheyAre(t *testing.T) {
+func TestProgramsPrintTheirVersion(t *testing.T) {
 	if err := buildAll(); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"node", "gateway", "bench"} {
 		out, err := exec.Command(filepath.Join(binaries, name), "--version").Output()
 		if err != nil || !strings.HasPrefix(string(out), name+" v") || !strings.Contains(string(out), runtime.Version()) {
-			t.Errorf("%s: %q, %v", name, out, err)
+			t.Errorf("%s --version: got %q, %v; want the program's name, its version and the Go version", name, out, err)
 		}
 	}
 }
 
-func TestExitCodesOfUsage(t *testing.T) {
+func TestUsageErrorsExitWithCode1(t *testing.T) {
 	t.Parallel()
 	for _, args := range [][]string{{"run", "--rate", "often"}, {"run", "--mix", "z"}, {"dance"},
 		{"run", "--fault", "kill db-1 at 1s"}, {"verify", "--nodes", "x"},
 		{"run", "--target", "http://127.0.0.1:1", "--settle", "1ms", "--out", t.TempDir()}} {
 		if code, out := runBench(t, args...); code != verdict.ExitUsage || out == "" {
-			t.Errorf("%v: code %d: %s", args, code, out)
+			t.Errorf("%v: got exit code %d, want ExitUsage with a message: %s", args, code, out)
 		}
 	}
 }
@@ -69,36 +69,36 @@ func TestARunOnAClusterOfItsOwn(t *testing.T) {
 		"--max-stall", "15s", "--fault", "pause db-1 at 1s for 30ms; cut db-0 to db-1 at 1.5s for 30ms")
 	if code != verdict.ExitPass && code != verdict.ExitBudget || !strings.Contains(out, "0 not linearizable") ||
 		!strings.Contains(out, "each is listed once") {
-		t.Errorf("code %d: %s", code, out)
+		t.Errorf("got exit code %d, want ExitPass or ExitBudget, linearizable histories and a complete list: %s", code, out)
 	}
 	for _, name := range []string{"report.html", "report.json", "latency.hgrm"} {
 		if info, err := os.Stat(filepath.Join(dir, name)); err != nil || info.Size() < 1000 {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s is missing or smaller than 1000 bytes (error: %v)", name, err)
 		}
 	}
 	if left := cluster.Running(filepath.Join(dir, "cluster")); len(left) > 0 {
-		t.Errorf("left behind: %v", left)
+		t.Errorf("processes still running: %v", left)
 	}
 }
 
-func TestChaosInShort(t *testing.T) {
+func TestShortChaosRun(t *testing.T) {
 	code, out := runBench(t, "chaos", "--bin", binaries, "--out", t.TempDir(), "--each", "1", "--records", "200",
 		"--rate", "150", "--quiet")
 	if code != verdict.ExitPass || !strings.Contains(out, "PASS") || !strings.Contains(out, "both replicas of each are equal") {
-		t.Errorf("code %d: %s", code, out)
+		t.Errorf("got exit code %d, want ExitPass and equal digests: %s", code, out)
 	}
 }
 
 // Wrong responses and the unexpected exit of a process both result in verdict.ExitWrong.
-func TestExitCodeOfWhatIsWrong(t *testing.T) {
+func TestExitCodeOfIncorrectResults(t *testing.T) {
 	t.Parallel()
-	t.Run("a server that forgets", func(t *testing.T) {
+	t.Run("a server that loses updates", func(t *testing.T) {
 		store, forget := &fakeStore{}, map[string]string{"PUT": "lost"}
 		store.spoil = func(_ *fakeStore, _ int, r *http.Request) string { return forget[r.Method] }
 		code, out := runBench(t, "run", "--target", store.serve(t), "--out", t.TempDir(),
 			"--rate", "100", "--duration", "1s", "--records", "20", "--quiet")
 		if code != verdict.ExitWrong || !strings.Contains(out, "FAIL: ") {
-			t.Errorf("code %d: %s", code, out)
+			t.Errorf("got exit code %d, want ExitWrong: %s", code, out)
 		}
 	})
 	t.Run("a node that dies", func(t *testing.T) {
@@ -112,7 +112,7 @@ func TestExitCodeOfWhatIsWrong(t *testing.T) {
 			}
 		}
 		if code, out := s.end(t); code != verdict.ExitWrong || !strings.Contains(out, "exited unexpectedly") {
-			t.Errorf("code %d: %s", code, out)
+			t.Errorf("got exit code %d, want ExitWrong and a report of the exit: %s", code, out)
 		}
 	})
 }
@@ -151,7 +151,7 @@ func listenNode(t *testing.T, answer func(line string) string) string {
 	return listen.Addr().String()
 }
 
-func TestReplicasThatDifferAreFound(t *testing.T) {
+func TestDifferingReplicasAreFound(t *testing.T) {
 	t.Parallel()
 	view := `[{"shard":0,"epoch":7,"leader":"db-0","backup":"db-1","inSync":true}]`
 	good := `{"shard":0,"role":"leader","users":5,"epoch":7,"lsn":9,"digest":"abc"}`
@@ -166,7 +166,7 @@ func TestReplicasThatDifferAreFound(t *testing.T) {
 			strings.Replace(view, "true", "false", 1), zero, false, false},
 		{"another view", `{"error":"x"}`, strings.Replace(view, "7", "8", 1), zero, false, false},
 		{"two leaders", good, view, zero, false, true},
-		{"shards that nobody holds", backup, view, three, false, true},
+		{"shards without a replica", backup, view, three, false, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			addrs := []string{fakeNode(t, map[string]string{"SHARDS": c.shards, "DIGEST 0": good, "DIGEST 3": good,
@@ -174,14 +174,14 @@ func TestReplicasThatDifferAreFound(t *testing.T) {
 				"DIGEST 3": backup, "VIEW": c.view})}
 			if d := digest.Compare(addrs, 50*time.Millisecond); d.Err != nil || (len(d.Unequal) == 0) != c.equal ||
 				!strings.Contains(digest.Text(d), map[bool]string{true: "are equal", false: "DIFFER"}[c.equal]) {
-				t.Errorf("%+v", d)
+				t.Errorf("got %+v, want equal = %v", d, c.equal)
 			}
 			if err := cluster.AwaitSync(addrs, 50*time.Millisecond); (err == nil) != c.synced {
-				t.Error(err)
+				t.Errorf("AwaitSync: got error %v, want in sync = %v", err, c.synced)
 			}
 			code, text := runBench(t, "verify", "--wait", "50ms", "--nodes", "a="+addrs[0]+",b="+addrs[1])
 			if want := map[bool]int{true: verdict.ExitPass, false: verdict.ExitWrong}[c.equal]; code != want {
-				t.Errorf("verify ends with %d: %s", code, text)
+				t.Errorf("bench verify: got exit code %d, want %d: %s", code, want, text)
 			}
 		})
 	}

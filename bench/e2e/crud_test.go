@@ -18,7 +18,7 @@ func TestUsersThroughREST(t *testing.T) {
 	t.Run("create", c.createUsers)
 	t.Run("read", c.readUsers)
 	t.Run("update", c.updateUsers)
-	t.Run("refuse", c.refuseRequests)
+	t.Run("reject", c.refuseRequests)
 	t.Run("delete", c.deleteUsers)
 	t.Run("ids", c.strangeIDs)
 	t.Run("many", c.manyAtOnce)
@@ -33,12 +33,12 @@ func (c *testCluster) manyAtOnce(t *testing.T) {
 	lines += `{"op":"update","user":{"id":"many-3","group":-3}}` + "\n" + `{"op":"delete","user":{"id":"many-4"}}`
 	got := c.must(200, "POST", "/api/user/batch", lines, "Content-Type", "application/x-ndjson")
 	if made := strings.Count(got.body, `{"status":201,`); made != 500 || !strings.HasSuffix(got.body, `{"status":204,"id":"many-4"}`+"\n") {
-		t.Errorf("%d created, %.300s", made, got.body)
+		t.Errorf("got %d creates, want 500 and a final delete: %.300s", made, got.body)
 	}
 	three := []workload.User{}
 	read := c.must(200, "GET", "/api/user?id=many-499&id=many-4&id=many-3", "")
 	if err := json.Unmarshal([]byte(read.body), &three); err != nil || len(three) != 2 || three[1].Group != -3 {
-		t.Errorf("%v %s", err, read.body)
+		t.Errorf("get by ids: got error %v and body %s, want 2 users, the second one updated", err, read.body)
 	}
 }
 
@@ -47,40 +47,41 @@ func (c *testCluster) createUsers(t *testing.T) {
 	at, err := made.url.Parse(made.header.Get("Location"))
 	named := made.header.Get("ETag") != "" && made.header.Get("X-Request-Id") != ""
 	if err != nil || at.Path != "/api/user/13AE742" || !named || made.touched() != 2 {
-		t.Errorf("headers of a create: %v", made.header)
+		t.Errorf("create: got headers %v, want Location, ETag, X-Request-Id and 2 nodes touched", made.header)
 	}
 	if made.user(t) != (workload.User{ID: "13AE742", Name: "Ada Lovelace", Email: "ada@example.org", Group: 7}) {
-		t.Errorf("created %s", made.body)
+		t.Errorf("create: got %s, want the user that was sent", made.body)
 	}
 	again := c.must(409, "POST", "/api/user", ada)
 	checkProblem(t, again)
 	nameless := c.must(201, "POST", "/api/user/", `{"name":"No Id","email":"no@example.org","group":-1}`)
 	u := nameless.user(t)
 	if len(u.ID) != 36 || nameless.header.Get("Location") != u.ID || u.Group != -1 {
-		t.Errorf("created without an id: %s, Location %s", nameless.body, nameless.header.Get("Location"))
+		t.Errorf("create without an id: got %s with Location %s, want a UUID in both",
+			nameless.body, nameless.header.Get("Location"))
 	}
 	if n := c.count(); n != 2 {
-		t.Errorf("count is %d, expected 2", n)
+		t.Errorf("got count %d, want 2", n)
 	}
 }
 
 func (c *testCluster) readUsers(t *testing.T) {
 	got := c.must(200, "GET", "/api/user/13AE742", "")
 	if got.user(t) != (workload.User{ID: "13AE742", Name: "Ada Lovelace", Email: "ada@example.org", Group: 7}) || got.touched() != 1 {
-		t.Errorf("read %s, %v", got.body, got.header)
+		t.Errorf("get: got %s with headers %v, want the created user and 1 node touched", got.body, got.header)
 	}
 	if slash := c.must(200, "GET", "/api/user/13AE742/", ""); slash.body != got.body {
-		t.Errorf("with a trailing slash: %s", slash.body)
+		t.Errorf("get with a trailing slash: got %s, want the same user", slash.body)
 	}
 	same := c.must(304, "GET", "/api/user/13AE742", "", "If-None-Match", got.header.Get("ETag"))
 	if same.body != "" || same.header.Get("ETag") != got.header.Get("ETag") {
-		t.Errorf("not modified: %q, %v", same.body, same.header)
+		t.Errorf("304: got body %q and headers %v, want no body and the same ETag", same.body, same.header)
 	}
 	c.must(200, "GET", "/api/user/13AE742", "", "If-None-Match", `"another"`)
 	checkProblem(t, c.must(404, "GET", "/api/user/13ae742", ""))
 	if head := c.must(200, "HEAD", "/api/user/13AE742", ""); head.body != "" ||
 		head.header.Get("ETag") != got.header.Get("ETag") {
-		t.Errorf("HEAD: %q, %v", head.body, head.header)
+		t.Errorf("HEAD: got body %q and headers %v, want no body and the same ETag", head.body, head.header)
 	}
 }
 
@@ -88,17 +89,19 @@ func (c *testCluster) updateUsers(t *testing.T) {
 	before := c.must(200, "GET", "/api/user/13AE742", "")
 	after := c.must(200, "PUT", "/api/user/", `{"id":"13AE742","name":"Ada King"}`)
 	if after.user(t) != (workload.User{ID: "13AE742", Name: "Ada King", Email: "ada@example.org", Group: 7}) || after.touched() != 2 {
-		t.Errorf("a partial update gave %s, %v", after.body, after.header)
+		t.Errorf("partial update: got %s with headers %v, want only the name changed and 2 nodes touched",
+			after.body, after.header)
 	}
 	if after.header.Get("ETag") == before.header.Get("ETag") || after.header.Get("ETag") == "" {
-		t.Errorf("ETag %q after %q", after.header.Get("ETag"), before.header.Get("ETag"))
+		t.Errorf("got ETag %q after the update, want one that differs from %q",
+			after.header.Get("ETag"), before.header.Get("ETag"))
 	}
 	checkProblem(t, c.must(412, "PUT", "/api/user/", `{"id":"13AE742","group":9}`, "If-Match", before.header.Get("ETag")))
 	matched := c.must(200, "PUT", "/api/user", `{"id":"13AE742","group":9}`, "If-Match", after.header.Get("ETag"))
 	want := workload.User{ID: "13AE742", Name: "Ada King", Email: "ada@example.org", Group: 9}
 	if read := c.must(200, "GET", "/api/user/13AE742", ""); matched.user(t) != want || read.user(t) != want ||
 		read.header.Get("ETag") != matched.header.Get("ETag") {
-		t.Errorf("updated to %s, read %s", matched.body, read.body)
+		t.Errorf("the update returned %s and a get %s, want %+v with the same ETag", matched.body, read.body, want)
 	}
 	checkProblem(t, c.must(404, "PUT", "/api/user/", `{"id":"nobody","name":"x"}`))
 }
@@ -109,10 +112,10 @@ func checkProblem(t *testing.T, r reply) map[string]any {
 	got := map[string]any{}
 	if err := json.Unmarshal([]byte(r.body), &got); err != nil || !strings.HasPrefix(r.header.Get("Content-Type"),
 		"application/problem+json") {
-		t.Errorf("no problem: %v, %s, %q", err, r.header.Get("Content-Type"), r.body)
+		t.Errorf("not a problem response: error %v, Content-Type %s, body %q", err, r.header.Get("Content-Type"), r.body)
 	}
 	if got["status"] != float64(r.status) || got["title"] == nil || r.header.Get("X-Request-Id") == "" || r.touched() < 0 {
-		t.Errorf("problem %s with headers %v", r.body, r.header)
+		t.Errorf("got problem %s with headers %v, want a status, a title and the standard headers", r.body, r.header)
 	}
 	return got
 }
@@ -146,26 +149,26 @@ func (c *testCluster) refuseRequests(t *testing.T) {
 		headers := []string{"Content-Type", "application/json"}
 		got, err := c.ask(k.method, k.path, k.body, headers...)
 		if err != nil || got.status != k.status {
-			t.Errorf("%s: %v, status %d, expected %d: %s", name, err, got.status, k.status, got.body)
+			t.Errorf("%s: error %v, got status %d, want %d: %s", name, err, got.status, k.status, got.body)
 			continue
 		}
 		checkProblem(t, got)
 		if !strings.Contains(got.body, k.says) {
-			t.Errorf("%s: %s does not name %q", name, got.body, k.says)
+			t.Errorf("%s: got %s, want it to mention %q", name, got.body, k.says)
 		}
 		if k.status == http.StatusMethodNotAllowed && got.header.Get("Allow") == "" {
-			t.Errorf("%s: no Allow", name)
+			t.Errorf("%s: the Allow header is missing", name)
 		}
 	}
 	checkProblem(t, c.must(415, "POST", "/api/user/", ada, "Content-Type", "text/plain"))
 	every := c.must(422, "POST", "/api/user/", `{"id":"a1","name":3,"email":4,"group":"x"}`)
 	for _, field := range []string{"name", "email", "group"} {
 		if !strings.Contains(every.body, field) {
-			t.Errorf("%s does not name %s", every.body, field)
+			t.Errorf("got %s, want it to mention the field %s", every.body, field)
 		}
 	}
 	if n := c.count(); n != 2 {
-		t.Errorf("count is %d after refusals, expected 2", n)
+		t.Errorf("after the rejected requests: got count %d, want 2", n)
 	}
 }
 
@@ -173,16 +176,16 @@ func (c *testCluster) deleteUsers(t *testing.T) {
 	checkProblem(t, c.must(412, "DELETE", "/api/user/13AE742", "", "If-Match", `"0-0"`))
 	tag := c.must(200, "GET", "/api/user/13AE742", "").header.Get("ETag")
 	if gone := c.must(204, "DELETE", "/api/user/13AE742", "", "If-Match", tag); gone.body != "" || gone.touched() != 2 {
-		t.Errorf("deleted: %q, %v", gone.body, gone.header)
+		t.Errorf("delete: got body %q and headers %v, want no body and 2 nodes touched", gone.body, gone.header)
 	}
 	checkProblem(t, c.must(404, "GET", "/api/user/13AE742", ""))
 	checkProblem(t, c.must(404, "DELETE", "/api/user/13AE742", ""))
 	if n := c.count(); n != 1 {
-		t.Errorf("count is %d, expected 1", n)
+		t.Errorf("got count %d, want 1", n)
 	}
 	back := c.must(201, "POST", "/api/user/", ada)
 	if back.header.Get("ETag") == tag {
-		t.Error("a user that was made again bears the ETag that it had before")
+		t.Error("a recreated user has the same ETag as before its deletion")
 	}
 }
 
@@ -196,10 +199,10 @@ func (c *testCluster) strangeIDs(t *testing.T) {
 	}
 	for i, id := range ids {
 		if got := c.must(200, "GET", "/api/user/"+id, "").user(t); got != (workload.User{ID: id, Name: "n" + strconv.Itoa(i), Email: "e", Group: int64(i)}) {
-			t.Errorf("id %q: read %+v", id, got)
+			t.Errorf("id %q: got %+v, want the user that was created", id, got)
 		}
 	}
 	if n := c.count(); n != before+uint64(len(ids)) {
-		t.Errorf("count is %d, expected %d", n, before+uint64(len(ids)))
+		t.Errorf("got count %d, want %d", n, before+uint64(len(ids)))
 	}
 }

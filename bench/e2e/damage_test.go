@@ -41,7 +41,7 @@ func damageFiles(t *testing.T, dir string, place func(size int64) int64) {
 
 // Data that fails its checksum is never served. The other replica serves the shard, and the corrupt one is rebuilt from
 // it.
-func TestDamagedDataIsFilledAgain(t *testing.T) {
+func TestCorruptDataIsRebuilt(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	users := createMany(t, c, 0, 300)
@@ -61,23 +61,23 @@ func TestDamagedDataIsFilledAgain(t *testing.T) {
 			break
 		}
 		if time.Now().After(end) {
-			t.Fatal("db-1 has not noticed that its data is damaged")
+			t.Fatal("db-1 did not detect that its data is corrupt")
 		}
 	}
 	c.settle()
 	c.allThere(t, users)
 	log, err := os.ReadFile(filepath.Join(c.plan.Dir, "db-1.log"))
 	if err != nil || strings.Count(string(log), "msg=serving") != 3 {
-		t.Errorf("expected three starts of db-1, and none of its own: %v", err)
+		t.Errorf("want exactly three starts in the log of db-1, with no restart of its own (read error: %v)", err)
 	}
 	if _, err := os.Stat(filepath.Join(c.plan.Dir, "db-1", "damaged.json")); !os.IsNotExist(err) {
-		t.Errorf("the marks stay: %v", err)
+		t.Errorf("damaged.json still exists after the repair (stat error: %v)", err)
 	}
 }
 
 // Corruption that a compaction finds, long before any read would, stops RocksDB's writes. The node reports the affected
 // shards, stops compacting, and rebuilds them.
-func TestDamageThatAMergeMeets(t *testing.T) {
+func TestCorruptionFoundByACompaction(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	chance, users := rand.New(rand.NewPCG(1, 2)), []workload.User{}
@@ -115,14 +115,14 @@ func TestDamageThatAMergeMeets(t *testing.T) {
 				break
 			}
 			if time.Now().After(end) {
-				t.Fatalf("shard %d is not filled again: %v %s", s, err, line)
+				t.Fatalf("shard %d was not rebuilt: error %v, response %s", s, err, line)
 			}
 		}
 	}
 	c.settle()
 	c.allThere(t, users)
 	if _, err := os.Stat(filepath.Join(c.plan.Dir, "db-1", "damaged.json")); !os.IsNotExist(err) {
-		t.Errorf("the marks stay: %v", err)
+		t.Errorf("damaged.json still exists after the repair (stat error: %v)", err)
 	}
 }
 
@@ -152,7 +152,8 @@ func inTheLog(t *testing.T, dir string) int {
 	h, ok := wal.ReadHeader(segment)
 	batches := wal.Scan(segment, wal.Classify(segment, h.LogID, h.Segment, 0)).Pieces
 	if err != nil || !ok || len(batches) < 3 {
-		t.Fatal("a segment without batches: ", err, ok, len(batches))
+		t.Fatalf("got error %v, valid header = %v and %d batches; want a segment with at least 3 batches",
+			err, ok, len(batches))
 	}
 	return batches[len(batches)/2].Block*wal.BlockSize + 100
 }
@@ -162,14 +163,14 @@ func theFile(t *testing.T, dir, pattern string) string {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join(dir, pattern))
 	if err != nil || len(paths) == 0 {
-		t.Fatal("no file ", pattern, err)
+		t.Fatalf("no file matches %s (error: %v)", pattern, err)
 	}
 	return paths[len(paths)-1]
 }
 
 // A node starts no matter which of its files was corrupted while it was down. It keeps what is readable, rebuilds the
 // rest, and logs what it found. A completely unreadable store is set aside and replaced with a new one.
-func TestEveryFileMayBeDamaged(t *testing.T) {
+func TestNodeSurvivesCorruptionOfAnyFile(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	users, dir := createMany(t, c, 0, 300), filepath.Join(c.plan.Dir, "db-1")
@@ -241,7 +242,7 @@ func TestEveryFileMayBeDamaged(t *testing.T) {
 			c.allThere(t, users)
 			after, err := os.ReadFile(filepath.Join(c.plan.Dir, "db-1.log"))
 			if err != nil || !strings.Contains(string(after[len(before):]), hit.says) {
-				t.Errorf("db-1 does not say %q: %v", hit.says, err)
+				t.Errorf("the log of db-1 does not contain %q (read error: %v)", hit.says, err)
 			}
 		})
 	}
@@ -258,13 +259,13 @@ func shardTables(t *testing.T, dir string) []string {
 		}
 	}
 	if err != nil || len(tables) == 0 {
-		t.Fatal("no tables of shards", err)
+		t.Fatalf("found no table files of shards (error: %v)", err)
 	}
 	return tables
 }
 
-// sort reads users. It returns those that were served, and the response bodies for the rest, which must have the status
-// other.
+// sort reads users, and returns those that were served and the response bodies for the rest. Those responses must have
+// the status code other.
 func (c *testCluster) sort(t *testing.T, users []workload.User, other int) (served []workload.User, rest []string) {
 	t.Helper()
 	answers := make([]reply, len(users))
@@ -279,7 +280,7 @@ func (c *testCluster) sort(t *testing.T, users []workload.User, other int) (serv
 		case other:
 			rest = append(rest, got.body)
 		default:
-			t.Fatalf("%s: %d %s", users[i].ID, got.status, got.body)
+			t.Fatalf("get %s: got status %d, want 200 or %d: %s", users[i].ID, got.status, other, got.body)
 		}
 	}
 	return served, rest
@@ -287,7 +288,7 @@ func (c *testCluster) sort(t *testing.T, users []workload.User, other int) (serv
 
 // A flipped bit in the WAL of a leader without a backup never loses data silently. The shards that lost writes are
 // reported, and are not served until an operator accepts the loss. What remains then becomes their data on both nodes.
-func TestALoneLeadersLogIsDamaged(t *testing.T) {
+func TestCorruptWALOfALeaderWithoutBackup(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	dir := filepath.Join(c.plan.Dir, "db-0")
@@ -327,17 +328,19 @@ func TestALoneLeadersLogIsDamaged(t *testing.T) {
 			lost = lost || check.Name == "copies" && strings.Contains(check.Reason, "node accept-loss")
 		}
 		if time.Now().After(end) {
-			t.Fatal("db-0 does not name what only it had: ", line)
+			t.Fatal("db-0 does not report the shards for which it had the only copy: ", line)
 		}
 	}
 	served, refused := c.sort(t, users, 503)
 	if len(served) == 0 || !strings.Contains(strings.Join(refused, ""), "is corrupt") {
-		t.Errorf("%d users are served, the others are refused so: %q", len(served), refused)
+		t.Errorf("got %d users served and the errors %q; want some served, and errors that mention the corruption",
+			len(served), refused)
 	}
 	inUse, err := exec.Command(filepath.Join(c.plan.Bin, "node"), "accept-loss", "--dry-run", "--data",
 		dir).CombinedOutput()
 	if err == nil || !strings.Contains(string(inUse), "in use by process") {
-		t.Errorf("accept-loss on the folder of a node that runs: %v: %s", err, inUse)
+		t.Errorf("accept-loss on the directory of a running node: got error %v, want a report that it is in use: %s",
+			err, inUse)
 	}
 	c.stop(0)
 	accept := func(args ...string) string {
@@ -351,17 +354,17 @@ func TestALoneLeadersLogIsDamaged(t *testing.T) {
 	said := accept("--dry-run")
 	for _, want := range []string{"dry run: nothing was changed", "the WAL is damaged"} {
 		if !strings.Contains(said, want) {
-			t.Errorf("a dry run does not say that %s: %s", want, said)
+			t.Errorf("the dry run does not print %q: %s", want, said)
 		}
 	}
 	if said = accept(); !strings.Contains(said, "the loss is accepted") {
-		t.Errorf("accept-loss says %s", said)
+		t.Errorf("accept-loss: got %s, want a confirmation", said)
 	}
 	c.start(0)
 	c.settle()
 	left, _ := c.sort(t, users, 404)
 	if len(left) < len(users)-100 {
-		t.Errorf("%d users of %d are left", len(left), len(users))
+		t.Errorf("got %d of %d users after accept-loss, want at most 100 lost", len(left), len(users))
 	}
 	c.allThere(t, left)
 }

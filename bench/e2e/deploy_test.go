@@ -31,7 +31,7 @@ func TestUnits(t *testing.T) {
 	}
 	units, err := filepath.Glob(filepath.Join(deployFolder, "*.service"))
 	if err != nil || len(units) != 2 {
-		t.Fatalf("found the units %v, %v", units, err)
+		t.Fatalf("got units %v, error %v; want 2 units", units, err)
 	}
 	for _, unit := range units {
 		text, err := os.ReadFile(unit)
@@ -85,7 +85,7 @@ func TestManifest(t *testing.T) {
 		case "NetworkPolicy":
 			err = yaml.UnmarshalStrict(part, &networkingv1.NetworkPolicy{})
 		default:
-			t.Errorf("what is a %q?", head.Kind)
+			t.Errorf("unexpected Kubernetes kind %q", head.Kind)
 		}
 		if err != nil {
 			t.Errorf("%s: %v", head.Kind, err)
@@ -113,17 +113,17 @@ func TestManifest(t *testing.T) {
 		}
 		serves := func(s corev1.Service) bool { return s.Spec.Selector["app"] == pod.Labels["app"] }
 		if !slices.ContainsFunc(budgets, fits) || !slices.ContainsFunc(services, serves) {
-			t.Errorf("%s has no budget of 1, or no service", program)
+			t.Errorf("%s has no Service, or no PodDisruptionBudget with maxUnavailable 1", program)
 		}
 	}
 	for i := range int(*nodes.Spec.Replicas) { // a pod's name is its StatefulSet's name plus its ordinal
 		name := nodes.Name + "-" + string(rune('0'+i))
 		if !strings.Contains(settings.Data["TANDEM_NODES"], name+"="+name+"."+nodes.Spec.ServiceName+":7400") {
-			t.Errorf("%s is not among the nodes: %s", name, settings.Data["TANDEM_NODES"])
+			t.Errorf("%s is missing from TANDEM_NODES: %s", name, settings.Data["TANDEM_NODES"])
 		}
 	}
 	if nodes.Spec.VolumeClaimTemplates[0].Name != nodes.Spec.Template.Spec.Containers[0].VolumeMounts[0].Name {
-		t.Error("the volume claimed is not the one that is mounted")
+		t.Error("the claimed volume is not the one that is mounted")
 	}
 	checkPlannedStops(t, nodes.Spec.Template.Spec, gateways.Spec.Template.Spec)
 }
@@ -147,12 +147,14 @@ func checkPlannedStops(t *testing.T, node, gateway corev1.PodSpec) {
 		}
 	}
 	if leaveFor == 0 || leaveFor >= grace(node) {
-		t.Errorf("a node may take %v to leave, and is killed after %v", leaveFor, grace(node))
+		t.Errorf("got a handover timeout of %v, want more than 0 and less than the node's termination grace period of %v",
+			leaveFor, grace(node))
 	}
 
 	const drain, finish = 5 * time.Second, 16 * time.Second // see docs/operations.md
 	preStop := time.Duration(gateway.Containers[0].Lifecycle.PreStop.Sleep.Seconds) * time.Second
 	if preStop == 0 || preStop+drain+finish >= grace(gateway) {
-		t.Errorf("a gateway's preStop takes %v, and it is killed after %v", preStop, grace(gateway))
+		t.Errorf("got a preStop sleep of %v, want more than 0, with time left to drain within the gateway's termination grace period of %v",
+			preStop, grace(gateway))
 	}
 }

@@ -24,7 +24,7 @@ const smallDisk = "size=48m"
 func startOnSmallDisk(t *testing.T) *testCluster {
 	t.Helper()
 	if out, err := exec.Command("unshare", "-rm", "true").CombinedOutput(); err != nil {
-		t.Skipf("no mount namespace can be had here: %v: %s", err, out)
+		t.Skipf("cannot create a mount namespace: %v: %s", err, out)
 	}
 	plan := planTest(t, 3)
 	processes := []cluster.Process{}
@@ -100,7 +100,7 @@ func TestFullDisk(t *testing.T) {
 	next := 0
 	for ; next < 200; next++ { // a busy machine may miss a deadline now and then
 		if got := create(next); got.status != 201 && got.status != 503 {
-			t.Fatalf("a create on an empty disk: %d %s", got.status, got.body)
+			t.Fatalf("create on an empty disk: got status %d, want 201 or 503: %s", got.status, got.body)
 		}
 	}
 	written := slices.DeleteFunc(slices.Clone(records), func(r record) bool { return len(r.maybe) > 1 })
@@ -120,11 +120,11 @@ func TestFullDisk(t *testing.T) {
 	for end := time.Now().Add(patience); silent() == ""; next++ {
 		create(next)
 		if time.Now().After(end) {
-			t.Fatalf("after %d writes db-1 does not say that its disk is full", next)
+			t.Fatalf("after %d writes, db-1 has not reported that its disk is full", next)
 		}
 	}
 	if why := silent(); !strings.Contains(why, "no space left") {
-		t.Errorf("db-1 says why it is silent: %q", why)
+		t.Errorf("db-1 reports %q, want it to mention the full disk", why)
 	}
 	well := 0 // consecutive successes; the other nodes take over and accept writes to all shards
 	for end := time.Now().Add(patience); well < 50; next++ {
@@ -132,7 +132,7 @@ func TestFullDisk(t *testing.T) {
 		if got := create(next); got.status != 201 {
 			well = 0
 			if time.Now().After(end) {
-				t.Fatalf("with a full disk on db-1 the answer is %d %s", got.status, got.body)
+				t.Fatalf("with a full disk on db-1: got status %d, want 201: %s", got.status, got.body)
 			}
 		}
 	}

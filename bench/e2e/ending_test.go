@@ -83,7 +83,7 @@ func (s started) until(t *testing.T, word string) {
 	for !strings.Contains(said, word) {
 		line, err := s.lines.ReadString('\n')
 		if said += line; err != nil {
-			t.Fatalf("%q was not said: %v: %s", word, err, said)
+			t.Fatalf("%q did not appear in the output (read error: %v): %s", word, err, said)
 		}
 	}
 }
@@ -104,7 +104,7 @@ func (s started) end(t *testing.T) (int, string) {
 	select {
 	case <-ended:
 	case <-time.After(patience):
-		t.Fatal("it does not end")
+		t.Fatal("bench did not exit")
 	}
 	return s.cmd.ProcessState.ExitCode(), <-rest
 }
@@ -114,12 +114,12 @@ func (s started) alone(t *testing.T) {
 	t.Helper()
 	for end := time.Now().Add(patience); len(s.children()) > 0; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("left behind: %v", s.children())
+			t.Fatalf("processes still running: %v", s.children())
 		}
 	}
 }
 
-// kept checks that a report was written, and that it says "ended early" exactly if early is set.
+// kept checks that a report was written, and that its verdict says "ended early" if and only if early is set.
 func (s started) kept(t *testing.T, early bool) {
 	t.Helper()
 	var r report.Report
@@ -128,7 +128,7 @@ func (s started) kept(t *testing.T, early bool) {
 		err = json.Unmarshal(text, &r)
 	}
 	if err != nil || strings.Contains(r.Verdict.Summary, "ended early") != early {
-		t.Errorf("the report: %v, %+v", err, r.Verdict)
+		t.Errorf("report.json: got error %v and verdict %+v, want ended early = %v", err, r.Verdict, early)
 	}
 }
 
@@ -138,7 +138,7 @@ func ownRun(root string, more ...string) []string {
 		"--rate", "50", "--duration", "10m", "--records", "50"}, more...)
 }
 
-func TestARunEndsInOrder(t *testing.T) {
+func TestInterruptedRunShutsDownCleanly(t *testing.T) {
 	t.Parallel()
 	hangUp := func(s started) error { return s.cmd.Process.Signal(syscall.SIGHUP) }
 	for name, c := range map[string]struct {
@@ -149,7 +149,7 @@ func TestARunEndsInOrder(t *testing.T) {
 		"hangup":                {nil, " run ", hangUp},
 		"hangup while it loads": {[]string{"--records", "3000000"}, " load ", hangUp},
 		"SIGTERM":               {nil, " run ", func(s started) error { return s.cmd.Process.Signal(syscall.SIGTERM) }},
-		"nobody reads":          {nil, " run ", func(s started) error { return s.far.Close() }},
+		"output is closed":      {nil, " run ", func(s started) error { return s.far.Close() }},
 		"few operations":        {[]string{"--rate", "0.01", "--duration", "1h"}, " load ", hangUp},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -161,17 +161,17 @@ func TestARunEndsInOrder(t *testing.T) {
 				t.Fatal(err)
 			}
 			if code, text := s.end(t); code != verdict.ExitUsage {
-				t.Errorf("code %d: %s", code, text)
+				t.Errorf("got exit code %d, want ExitUsage: %s", code, text)
 			}
 			if left := s.children(); len(left) > 0 {
-				t.Errorf("left behind: %v", left)
+				t.Errorf("processes still running: %v", left)
 			}
 			s.kept(t, true)
 		})
 	}
 }
 
-func TestNothingStaysBehind(t *testing.T) {
+func TestNoProcessOutlivesBench(t *testing.T) {
 	t.Parallel()
 	bench := func(args ...string) func(string) []string {
 		return func(root string) []string {
@@ -238,18 +238,18 @@ func TestNothingStaysBehind(t *testing.T) {
 				}
 			}
 			if code, text := s.end(t); code != c.code {
-				t.Errorf("code %d, expected %d: %s", code, c.code, text)
+				t.Errorf("got exit code %d, want %d: %s", code, c.code, text)
 			}
 			s.alone(t)
 			if left, _ := filepath.Glob(filepath.Join(root, "tandem-micro-*")); len(left) > 0 {
-				t.Errorf("left behind: %v", left)
+				t.Errorf("temporary directories were not removed: %v", left)
 			}
 		})
 	}
 }
 
 // A stalled reader of standard error blocks neither a run nor its shutdown.
-func TestAReaderThatStandsStill(t *testing.T) {
+func TestStalledStderrReaderDoesNotBlockARun(t *testing.T) {
 	t.Parallel()
 	asked := make(chan struct{}, 1)
 	store := &fakeStore{wait: func(n int) {
@@ -268,13 +268,13 @@ func TestAReaderThatStandsStill(t *testing.T) {
 		t.Fatal(err)
 	}
 	if code, text := s.end(t); code != verdict.ExitUsage || !strings.Contains(text, "ended early") {
-		t.Errorf("code %d: %s", code, text)
+		t.Errorf("got exit code %d, want ExitUsage and a report that the run ended early: %s", code, text)
 	}
 	s.kept(t, true)
 }
 
 // If SIGHUP is ignored at startup, as under nohup, it does not stop the run.
-func TestAnIgnoredHangupStaysIgnored(t *testing.T) {
+func TestIgnoredHangupStaysIgnored(t *testing.T) {
 	t.Parallel()
 	target, dir := new(fakeStore).serve(t), t.TempDir()
 	s := startBench(t, dir, "sh", "-c", `trap "" HUP; exec "$@"`, "sh", filepath.Join(binaries, "bench"), "run",
@@ -284,13 +284,13 @@ func TestAnIgnoredHangupStaysIgnored(t *testing.T) {
 		t.Fatal(err)
 	}
 	if code, text := s.end(t); code == verdict.ExitUsage {
-		t.Errorf("code %d: %s", code, text)
+		t.Errorf("got exit code %d, want the run to complete: %s", code, text)
 	}
 	s.kept(t, false)
 }
 
 // Commands that start no cluster also exit early on a signal, whatever they are waiting for.
-func TestSmallCommandsEndEarly(t *testing.T) {
+func TestCommandsWithoutAClusterStopOnASignal(t *testing.T) {
 	t.Parallel()
 	asked, release := make(chan string, 1<<16), make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -328,7 +328,7 @@ func TestSmallCommandsEndEarly(t *testing.T) {
 				t.Fatal(err)
 			}
 			if code, text := s.end(t); code != verdict.ExitUsage || !strings.Contains(text, "ended early") {
-				t.Errorf("code %d: %s", code, text)
+				t.Errorf("got exit code %d, want ExitUsage and a report that the command ended early: %s", code, text)
 			}
 		})
 	}

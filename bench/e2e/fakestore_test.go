@@ -182,7 +182,7 @@ func against(t *testing.T, f *fakeStore, change func(*load.Job)) report.Report {
 	r := report.Assess(o, j, flags, time.Now())
 	if r.Histories.Page != "" {
 		if page, err := os.ReadFile(r.Histories.Page); err != nil || !strings.Contains(string(page), "<html") {
-			t.Errorf("the drawing of the violation: %v", err)
+			t.Errorf("the page that visualizes the violation is missing or is not HTML (read error: %v)", err)
 		}
 	}
 	checkReports(t, r, flags.Out)
@@ -197,12 +197,13 @@ func checkReports(t *testing.T, r report.Report, dir string) {
 		v, _ = err.(verdict.Verdict)
 	}
 	if v.Code != r.Verdict.Code {
-		t.Errorf("publishing gives the code %d, expected %d", v.Code, r.Verdict.Code)
+		t.Errorf("Publish: got exit code %d, want %d", v.Code, r.Verdict.Code)
 	}
 	page, err := os.ReadFile(filepath.Join(dir, "report.html"))
 	if text := string(page); err != nil || strings.Count(text, "<svg") != 3 || strings.Contains(text, "src=") ||
 		strings.Contains(text, "href=") || !strings.Contains(text, r.Verdict.Summary) {
-		t.Errorf("the page: %v, %d bytes", err, len(page))
+		t.Errorf("report.html: got error %v and %d bytes, want a self-contained page with 3 charts and the verdict",
+			err, len(page))
 	}
 	if _, err = report.CompareWith(r, filepath.Join(dir, "report.json")); err != nil {
 		t.Error(err)
@@ -217,7 +218,7 @@ func TestARightServerPasses(t *testing.T) {
 				j.Workload = load.NewWorkload(load.Flags{Records: 50, Seed: 1}, name)
 			})
 			if r.Verdict.Code != verdict.ExitPass || r.Histories.Users < 50 || r.Histories.Unknown > 0 || r.Budget.Requests < 100 {
-				t.Errorf("%+v, %+v", r.Verdict, r.Histories)
+				t.Errorf("got %+v and %+v, want a pass with at least 50 histories, all decided", r.Verdict, r.Histories)
 			}
 			if name == "crud" && r.Counts == 0 {
 				t.Error("no count was checked")
@@ -226,7 +227,7 @@ func TestARightServerPasses(t *testing.T) {
 	}
 }
 
-func TestAStallShowsAsLongAsItIs(t *testing.T) {
+func TestServerStallIsMeasuredInFull(t *testing.T) {
 	begin := make(chan time.Time, 1)
 	f := &fakeStore{}
 	f.wait = func(n int) {
@@ -242,12 +243,13 @@ func TestAStallShowsAsLongAsItIs(t *testing.T) {
 	}
 	r := against(t, f, func(j *load.Job) { j.Connections, j.Duration = 8, 1500*time.Millisecond })
 	if r.Verdict.Code != verdict.ExitBudget {
-		t.Errorf("a stall of 1 s comes to %+v", r.Verdict)
+		t.Errorf("stall of 1 s: got %+v, want ExitBudget", r.Verdict)
 	}
 	// Requests scheduled in the first three quarters of the stall took more than 250 ms from their scheduled time.
 	// Measured from the actual send, only the few that were in flight took that long.
 	if r.Budget.Max < 900*time.Millisecond || r.Budget.OverBudget < 200 || r.Generator.Queued < 200 {
-		t.Errorf("a stall of 1 s shows as %+v, %+v", r.Budget, r.Generator)
+		t.Errorf("stall of 1 s: got %+v and %+v; want a max of at least 900 ms, and at least 200 requests late and queued",
+			r.Budget, r.Generator)
 	}
 	slow := 0
 	for _, o := range r.Operations {
@@ -256,7 +258,7 @@ func TestAStallShowsAsLongAsItIs(t *testing.T) {
 		}
 	}
 	if slow == 0 {
-		t.Error("the latency from the send should be short for most")
+		t.Error("no operation has a median latency below 100 ms when measured from the actual send")
 	}
 }
 
@@ -278,29 +280,29 @@ func TestWrongAnswersAreFound(t *testing.T) {
 		{"a lost create", every(3, "lost", "POST")},
 		{"a lost update", every(3, "lost", "PUT")},
 		{"a lost delete", every(3, "lost", "DELETE")},
-		{"a read of what was before a write", every(5, "stale", "GET")},
-		{"writes in another order", every(3, "late", "PUT")},
-		{"a tag that stays as it was", every(3, "same tag", "PUT")},
+		{"a stale read", every(5, "stale", "GET")},
+		{"reordered writes", every(3, "late", "PUT")},
+		{"an unchanged ETag", every(3, "same tag", "PUT")},
 		{"a wrong count", every(1, "count", "GET")},
-		{"pages that are empty", every(1, "no page", "GET")},
+		{"empty pages", every(1, "no page", "GET")},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			r := against(t, &fakeStore{spoil: c.spoil}, func(j *load.Job) { j.Duration = 600 * time.Millisecond })
 			if r.Verdict.Code != verdict.ExitWrong || len(r.Verdict.Reasons) == 0 {
-				t.Errorf("%+v, %+v", r.Verdict, r.Histories)
+				t.Errorf("got %+v and %+v, want ExitWrong with a reason", r.Verdict, r.Histories)
 			}
-			if c.name != "a wrong count" && c.name != "pages that are empty" &&
+			if c.name != "a wrong count" && c.name != "empty pages" &&
 				(r.Histories.Illegal == 0 || r.Histories.Page == "") {
-				t.Errorf("%+v", r.Histories)
+				t.Errorf("got %+v, want a history that is not linearizable, and its visualization", r.Histories)
 			}
 		})
 	}
 }
 
-// TestNoAnswerIsNoWrongAnswer checks that a write that got 503 may or may not have been applied. It counts only against
-// the budget.
-func TestNoAnswerIsNoWrongAnswer(t *testing.T) {
+// TestUnknownOutcomeIsNotIncorrect checks that a write that got 503 is accepted whether or not it was applied. It
+// counts only against the latency budget.
+func TestUnknownOutcomeIsNotIncorrect(t *testing.T) {
 	spoil := func(f *fakeStore, n int, r *http.Request) string {
 		if f.writes++; r.Method == "GET" || n < 150 || f.writes%4 > 0 {
 			return ""
@@ -309,13 +311,14 @@ func TestNoAnswerIsNoWrongAnswer(t *testing.T) {
 	}
 	r := against(t, &fakeStore{spoil: spoil}, nil)
 	if r.Verdict.Code != verdict.ExitBudget || r.Budget.Failed < 10 || r.Histories.Open < 10 {
-		t.Errorf("%+v, %+v, %+v", r.Verdict, r.Budget, r.Histories)
+		t.Errorf("got %+v, %+v and %+v; want ExitBudget, with at least 10 failed writes of unknown outcome",
+			r.Verdict, r.Budget, r.Histories)
 	}
 }
 
-// TestAGeneratorThatLagsSaysSo gives the load generator a clock that stalls once. The pause must be attributed to the
+// TestGeneratorLagIsReported gives the load generator a clock that stalls once. The pause must be attributed to the
 // generator, not the server.
-func TestAGeneratorThatLagsSaysSo(t *testing.T) {
+func TestGeneratorLagIsReported(t *testing.T) {
 	slept := make(chan int, 1)
 	slept <- 0
 	lagging := load.Clock{Now: time.Now, Sleep: func(d time.Duration) {
@@ -329,9 +332,10 @@ func TestAGeneratorThatLagsSaysSo(t *testing.T) {
 	r := against(t, &fakeStore{}, func(j *load.Job) { j.Clock = lagging })
 	if r.Verdict.Code != verdict.ExitLagged || r.Generator.LongestStall < 400*time.Millisecond ||
 		r.Generator.MaxLag < 300*time.Millisecond {
-		t.Errorf("%+v, %+v", r.Verdict, r.Generator)
+		t.Errorf("got %+v and %+v; want ExitLagged, a stall of at least 400 ms and a lag of at least 300 ms",
+			r.Verdict, r.Generator)
 	}
 	if r.Generator.Explained == 0 {
-		t.Error("late requests are not explained by the generator's own pause")
+		t.Error("no late request was attributed to the generator's stall")
 	}
 }

@@ -53,9 +53,9 @@ func (c *testCluster) flood(conns int, stop chan struct{}, answered *atomic.Int6
 	}
 }
 
-// A node that receives far more requests than it can handle keeps its lease promises and stays fair: no view changes,
-// and another client is served during the flood.
-func TestAFloodOfGetsChangesNoView(t *testing.T) {
+// A node that receives far more requests than it can handle still renews its leases and treats clients fairly: no view
+// changes, and another client is served during the flood.
+func TestFloodOfGetsCausesNoViewChange(t *testing.T) {
 	plan := planTest(t, 3)
 	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, plan.Nodes)
 	c := startPlan(t, plan)
@@ -71,7 +71,8 @@ func TestAFloodOfGetsChangesNoView(t *testing.T) {
 	}
 	_, _, after := c.ledBy("")
 	if good < 100 || after != before || answered.Load() < 1000 {
-		t.Errorf("beside a flood with %d answers %d of %d gets are answered, and %d views change", answered.Load(), good,
+		t.Errorf("got %d responses to the flood, %d of %d other gets served, and %d view changes; want at least 1000, 100 served, and none",
+			answered.Load(), good,
 			asked, after-before)
 	}
 }

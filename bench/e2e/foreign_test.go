@@ -101,8 +101,8 @@ func serveForeign(t *testing.T, f *fakeStore) []string {
 		"--rate", "300", "--duration", "1s", "--budget", "20s", "--timeout", "20s", "--max-stall", "1h"}
 }
 
-// TestAForeignService checks that bench verifies another team's service only on the features that the service has.
-func TestAForeignService(t *testing.T) {
+// TestThirdPartyService checks that bench verifies another team's service only on the features that the service has.
+func TestThirdPartyService(t *testing.T) {
 	t.Setenv("TANDEM_BENCH_TOKEN", "s3cret")
 	lost := func(f *fakeStore, n int, r *http.Request) string {
 		if r.Method == http.MethodPut {
@@ -120,22 +120,22 @@ func TestAForeignService(t *testing.T) {
 		code  int
 		want  []string
 	}{
-		{"as it is", nil, without, verdict.ExitPass, []string{"PASS", "each is listed once", "not judged  totals of lists",
+		{"unsupported features are skipped", nil, without, verdict.ExitPass, []string{"PASS", "each is listed once", "not judged  totals of lists",
 			"not judged  ETag"}},
-		{"with conditions", nil, slices.Concat(without, []string{"--mix", "f"}), verdict.ExitPass, []string{"PASS"}},
-		{"updates that are lost", lost, without, verdict.ExitWrong, []string{"not linearizable"}},
-		{"judged by all", nil, nil, verdict.ExitWrong, []string{"--without etag", "--without total",
+		{"conditional updates", nil, slices.Concat(without, []string{"--mix", "f"}), verdict.ExitPass, []string{"PASS"}},
+		{"lost updates", lost, without, verdict.ExitWrong, []string{"not linearizable"}},
+		{"all checks enabled", nil, nil, verdict.ExitWrong, []string{"--without etag", "--without total",
 			"--without codes"}},
-		{"another token", nil, []string{"--token", "other"}, verdict.ExitUsage, []string{"401"}},
+		{"wrong token", nil, []string{"--token", "other"}, verdict.ExitUsage, []string{"401"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			code, text := runBench(t, append(serveForeign(t, &fakeStore{spoil: c.spoil}), c.more...)...)
 			if code != c.code || strings.Contains(text, "s3cret") {
-				t.Errorf("code %d, expected %d: %s", code, c.code, text)
+				t.Errorf("got exit code %d, want %d and no token in the output: %s", code, c.code, text)
 			}
 			for _, want := range c.want {
 				if !strings.Contains(text, want) {
-					t.Errorf("%q is not in %s", want, text)
+					t.Errorf("want %q in the output: %s", want, text)
 				}
 			}
 		})

@@ -92,16 +92,16 @@ func (c *testCluster) whileServing(t *testing.T, attack func()) {
 	attack()
 	for i, p := range c.processes {
 		after := resident(t, p)
-		t.Logf("%s: %d MiB before, %d MiB at the height", p.Name, before[i]>>10, after>>10)
+		t.Logf("%s: %d MiB before, %d MiB at the peak", p.Name, before[i]>>10, after>>10)
 		if after-before[i] > maxGrowth {
-			t.Errorf("%s grew by %d MiB", p.Name, (after-before[i])>>10)
+			t.Errorf("%s: memory grew by %d MiB, want at most %d", p.Name, (after-before[i])>>10, maxGrowth>>10)
 		}
 	}
 	close(stop)
 	s := <-done
-	t.Logf("a good client: %+v", s)
+	t.Logf("well-behaved client: %+v", s)
 	if s.failed > 0 || s.worked == 0 {
-		t.Error("the good client was harmed")
+		t.Errorf("well-behaved client: got %+v, want some successes and no failures", s)
 	}
 	for i := range c.plan.Nodes { // a stalled machine causes view changes, which are not the attack's fault
 		c.awaitReady(i)
@@ -135,7 +135,7 @@ func throw(t *testing.T, addr string, data []byte, half bool) []byte {
 	}
 	answer, err := io.ReadAll(conn)
 	if ne, ok := err.(net.Error); ok && ne.Timeout() {
-		t.Errorf("% x: the connection stays open", data[:min(len(data), 40)])
+		t.Errorf("after sending % x: the connection was not closed", data[:min(len(data), 40)])
 	}
 	return answer
 }
@@ -202,7 +202,8 @@ func (c *testCluster) hostileFrames(t *testing.T) {
 			answer := throw(t, c.plan.Addrs[0], data, false)
 			m := lastFrame(answer)
 			if m == nil || m.Kind != wire.Error || m.Code != wire.BadFrame || !strings.Contains(m.Text, "expected") {
-				t.Errorf("%s, greeted %v: answered %+v (% x)", name, greeted, m, answer[:min(len(answer), 64)])
+				t.Errorf("%s, after a handshake = %v: got %+v (% x), want a BadFrame error that says what was expected",
+					name, greeted, m, answer[:min(len(answer), 64)])
 			}
 		}
 	}
@@ -211,7 +212,7 @@ func (c *testCluster) hostileFrames(t *testing.T) {
 	write := wire.NewCodec().AppendFrame(nil, &create)
 	write[len(write)-8] ^= 1
 	if m := lastFrame(throw(t, c.plan.Addrs[0], append(c.hello(), write...), false)); m == nil || m.Kind != wire.Error {
-		t.Errorf("a broken checksum is answered %+v", m)
+		t.Errorf("wrong checksum: got %+v, want an error frame", m)
 	}
 	for want, change := range map[wire.Code]func(g wire.Greeting) wire.Greeting{
 		wire.WrongVersion:     func(g wire.Greeting) wire.Greeting { g.Least, g.Most = 99, 99; return g },
@@ -229,7 +230,7 @@ func (c *testCluster) hostileFrames(t *testing.T) {
 		hello := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Hello, ID: 1, Greeting: g})
 		m := lastFrame(throw(t, c.plan.Addrs[0], hello, true))
 		if m == nil || m.Kind != wire.Error || m.Code != want {
-			t.Errorf("hello %+v is answered %+v", g, m)
+			t.Errorf("hello %+v: got %+v, want error code %v", g, m, want)
 		}
 	}
 	// Frames that only a leader may send, for a shard that is led elsewhere or does not exist.
@@ -277,7 +278,7 @@ func (c *testCluster) noise(t *testing.T) {
 		}
 	}
 	if n := len(claims); n != 500 {
-		t.Errorf("%d of 500 connections were accepted", n)
+		t.Errorf("got %d accepted connections, want 500", n)
 	}
 	time.Sleep(500 * time.Millisecond)
 	for _, conn := range claims {
@@ -320,7 +321,7 @@ func (c *testCluster) slowClients(t *testing.T) {
 	}
 	for range 300 {
 		if why := <-ended; why != "" {
-			t.Errorf("a slow client got no answer: %s", why)
+			t.Errorf("a slow client got no response: %s", why)
 		}
 	}
 }
@@ -360,7 +361,7 @@ func (c *testCluster) idleClients(t *testing.T) {
 			answer.Body.Close()
 		}
 		if s := c.status(0); status != http.StatusOK || s.Node != c.plan.Names[0] {
-			t.Errorf("status %d, %+v", status, s)
+			t.Errorf("got HTTP status %d and node status %+v, want 200 and the status of db-0", status, s)
 		}
 	}
 	c.awaitReady(0) // while the idle connections are still open

@@ -34,7 +34,7 @@ func awaitText(t *testing.T, what string, ask func() (string, error), texts ...s
 			return
 		}
 		if time.Now().After(end) {
-			t.Fatalf("%s does not say %q: %v %s", what, missing, err, said)
+			t.Fatalf("%s does not contain %q: error %v, text %s", what, missing, err, said)
 		}
 	}
 }
@@ -65,20 +65,22 @@ func named(prefix, name string, n int) []workload.User {
 	return users
 }
 
-// createNamed creates n users with the same name. readNamed checks that they read back unchanged.
+// createNamed creates n users with the same name.
 func (c *testCluster) createNamed(prefix, name string, n int) {
 	c.t.Helper()
 	c.createAll(c.t, named(prefix, name, n))
 }
 
+// readNamed checks that the users from createNamed read back unchanged.
 func (c *testCluster) readNamed(prefix, name string, n int) {
 	c.t.Helper()
 	c.readAll(c.t, named(prefix, name, n))
 }
 
-// TestANodeOfAnotherClusterIsNotAsked gives an address of cluster A to a node of cluster B that has the same name and
+// TestNodeOfAnotherClusterGetsNoRequests gives an address of cluster A to a node of cluster B that has the same name
+// and
 // settings, and newer views. A continues with its own nodes, and all sides report the reason.
-func TestANodeOfAnotherClusterIsNotAsked(t *testing.T) {
+func TestNodeOfAnotherClusterGetsNoRequests(t *testing.T) {
 	t.Parallel()
 	a, b := startTest(t, 3), startTest(t, 3)
 	a.createNamed("u", "ofA", 50)
@@ -112,7 +114,7 @@ func TestANodeOfAnotherClusterIsNotAsked(t *testing.T) {
 		b.eventually(404, "GET", fmt.Sprint("/api/user/new", i), "")
 	}
 	if a.count() != 70 || b.count() != 50 {
-		t.Errorf("%d users in A, %d in B", a.count(), b.count())
+		t.Errorf("got %d users in A and %d in B, want 70 and 50", a.count(), b.count())
 	}
 	for i := range 4 {
 		b.stop(i)
@@ -126,9 +128,9 @@ func TestANodeOfAnotherClusterIsNotAsked(t *testing.T) {
 	a.readNamed("new", "ofA", 20)
 }
 
-// TestAnotherOrderOfNodesIsRefused lists the nodes in a different order. A node rejects that at startup, because its
+// TestDifferentNodeOrderIsRejected lists the nodes in a different order. A node rejects that at startup, because its
 // data directory records the original order. A gateway with that order is rejected by all nodes.
-func TestAnotherOrderOfNodesIsRefused(t *testing.T) {
+func TestDifferentNodeOrderIsRejected(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	c.createNamed("u", "x", 10)
@@ -146,7 +148,7 @@ func TestAnotherOrderOfNodesIsRefused(t *testing.T) {
 	<-c.processes[0].Gone
 	c.awaitLog(t, "db-0", "it was created for node db-0 in the ring db-0,db-1,db-2 (")
 	if said := cluster.DescribeEnd(c.processes[0]); !strings.Contains(said, "db-1,db-0,db-2") {
-		t.Errorf("it does not name the order that it was given: %s", said)
+		t.Errorf("the node's error does not name the order that it was given: %s", said)
 	}
 	c.stop(3)
 	c.plan.Lists = nil
@@ -156,9 +158,9 @@ func TestAnotherOrderOfNodesIsRefused(t *testing.T) {
 	c.readNamed("u", "x", 10)
 }
 
-// TestOtherLeaseTimesAreRefused starts a node whose lease is longer than its neighbours' grace period covers. Its
+// TestMismatchedLeaseTimesAreRejected starts a node whose lease is longer than its neighbours' grace period covers. Its
 // connections are rejected, both sides report why, and the other nodes continue.
-func TestOtherLeaseTimesAreRefused(t *testing.T) {
+func TestMismatchedLeaseTimesAreRejected(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	c.stop(0)
@@ -197,11 +199,11 @@ func TestLeaseTimesAreChangedNodeByNode(t *testing.T) {
 		waited += strings.Count(string(log), "waiting for leases granted under a longer --grace to expire")
 		for _, bad := range []string{"handshake rejected", "granting no leases to a peer", "rejected this"} {
 			if at := strings.Index(string(log), bad); at >= 0 {
-				t.Errorf("%s: %.400s", name, log[max(0, at-100):])
+				t.Errorf("%s logged a rejected connection: %.400s", name, log[max(0, at-100):])
 			}
 		}
 	}
 	if waited != 3 {
-		t.Errorf("a longer grace was waited out %d times, want once a node", waited)
+		t.Errorf("the nodes waited for a longer grace period %d times, want 3 (once per node)", waited)
 	}
 }

@@ -15,10 +15,11 @@ type keyedWrite struct {
 	first                   reply
 }
 
-// TestAKeyOutlastsItsLeaderAndItsGateway resends a write of every method after killing the leader and the gateway that
+// TestIdempotencyKeySurvivesLeaderAndGateway resends a write of every method after killing the leader and the gateway
+// that
 // handled it. Through a gateway that has never seen the keys, the backup returns the original responses and applies
 // nothing.
-func TestAKeyOutlastsItsLeaderAndItsGateway(t *testing.T) {
+func TestIdempotencyKeySurvivesLeaderAndGateway(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3).judged()
 	layout, began := shard.Layout{Nodes: c.plan.Nodes, Shards: c.plan.Shards}, time.Now()
@@ -44,7 +45,7 @@ func TestAKeyOutlastsItsLeaderAndItsGateway(t *testing.T) {
 	again := func(w keyedWrite, status int) reply {
 		got, err := c.insist(status, w.method, w.path, w.body, "Idempotency-Key", w.key, "Content-Type", typeFor(w.method))
 		if time.Since(began) >= shard.RememberFor && got.status != 0 && got.status < http.StatusInternalServerError {
-			t.Skip("this machine took longer than keys are kept")
+			t.Skip("the idempotency keys expired, because this machine is too slow")
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -53,14 +54,14 @@ func TestAKeyOutlastsItsLeaderAndItsGateway(t *testing.T) {
 	}
 	for _, w := range writes {
 		if got := again(w, w.first.status); got.body != w.first.body || got.header.Get("ETag") != w.first.header.Get("ETag") {
-			t.Errorf("%s again: %+v, at first %+v", w.method, got, w.first)
+			t.Errorf("repeated %s: got %+v, want the first response %+v", w.method, got, w.first)
 		}
 	}
 	other := writes[1]
 	other.body = `{"id":"` + id + `","group":3}`
 	again(other, http.StatusUnprocessableEntity)
 	if users := c.count(); users != 0 {
-		t.Errorf("%d users are there, and the only one was deleted", users)
+		t.Errorf("got %d users, want 0, because the only one was deleted", users)
 	}
 }
 

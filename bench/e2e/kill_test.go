@@ -92,7 +92,7 @@ func (w *writer) write(chance *rand.Rand, l *writeLoad) {
 		l.acks.Add(1)
 		r.maybe = []workload.User{next}
 	default:
-		w.wrong = append(w.wrong, fmt.Sprintf("%s %s of %+v: status %d, expected %d: %s", method, r.id, now, got.status,
+		w.wrong = append(w.wrong, fmt.Sprintf("%s %s of %+v: got status %d, want %d: %s", method, r.id, now, got.status,
 			want, got.body))
 		r.maybe = append(r.maybe, next)
 	}
@@ -104,7 +104,7 @@ func (l *writeLoad) more(t *testing.T, acks int64) {
 	goal := l.acks.Load() + acks
 	for end := time.Now().Add(patience); l.acks.Load() < goal; time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("the writers do not go on: %d writes acknowledged, %d expected, %d without an answer",
+			t.Fatalf("the writers make no progress: got %d acknowledged writes, want %d; %d writes got no response",
 				l.acks.Load(), goal, l.misses.Load())
 		}
 	}
@@ -120,11 +120,11 @@ func (l *writeLoad) finish(t *testing.T) []record {
 	}
 	for _, w := range l.writers {
 		for _, wrong := range w.wrong {
-			t.Errorf("an answer contradicts what was acknowledged: %s", wrong)
+			t.Errorf("a response contradicts an acknowledged write: %s", wrong)
 		}
 		all = append(all, w.records...)
 	}
-	t.Logf("%d writes acknowledged, %d without an answer, %d users", l.acks.Load(), l.misses.Load(), len(all))
+	t.Logf("%d writes acknowledged, %d without a response, %d users", l.acks.Load(), l.misses.Load(), len(all))
 	return all
 }
 
@@ -145,22 +145,22 @@ func (c *testCluster) verify(t *testing.T, records []record) {
 			present = append(present, r.id)
 		}
 		if err != nil || (got.status != 200 && got.status != 404) {
-			t.Fatalf("GET %s: %v, status %d", r.id, err, got.status)
+			t.Fatalf("GET %s: got error %v and status %d, want 200 or 404", r.id, err, got.status)
 		}
 		if !slices.Contains(r.maybe, found) {
 			if lost++; lost <= 10 {
-				t.Errorf("an acknowledged write is lost: read %+v, expected one of %+v", found, r.maybe)
+				t.Errorf("an acknowledged write is lost: got %+v, want one of %+v", found, r.maybe)
 			}
 		}
 	}
 	if n := c.count(); n != uint64(len(present)) {
-		t.Errorf("count is %d, %d users are there", n, len(present))
+		t.Errorf("got count %d, want %d, the number of users read back", n, len(present))
 	}
 	listed := c.walkByOffset(1000)
 	slices.Sort(listed)
 	slices.Sort(present)
 	if !slices.Equal(listed, present) {
-		t.Errorf("%d users are listed, %d are there", len(listed), len(present))
+		t.Errorf("the list of %d users differs from the %d users read back", len(listed), len(present))
 	}
 }
 
@@ -180,7 +180,7 @@ func TestNothingAcknowledgedIsLost(t *testing.T) {
 		records = append(records, l.finish(t)...)
 		c.verify(t, records)
 	})
-	t.Run("kill -9 of all nodes at once", func(t *testing.T) {
+	t.Run("kill -9 of all nodes together", func(t *testing.T) {
 		for round := range 2 {
 			l := startLoad(c, round+1, 8)
 			l.more(t, 300)

@@ -26,33 +26,33 @@ func netcat(t *testing.T, addr, text string) string {
 	}
 	answer, err := io.ReadAll(conn)
 	if err != nil {
-		t.Fatalf("%q: %v after %q", text, err, answer)
+		t.Fatalf("send %q: got error %v after receiving %q", text, err, answer)
 	}
 	return string(answer)
 }
 
-func TestLinesOfText(t *testing.T) {
+func TestTextPortCommands(t *testing.T) {
 	t.Parallel()
 	c := startPatient(t, 3)
 	c.must(201, "POST", "/api/user/", ada)
-	t.Run("one answer a line", func(t *testing.T) {
+	t.Run("one response per line", func(t *testing.T) {
 		for _, line := range []string{"PING", "ping", "HELP", "STATUS", "COUNT", "SHARDS", "LIST 0 10", "GET nobody",
 			"NONSENSE", "GET", "LIST x y"} {
 			answer := netcat(t, c.plan.Addrs[0], line+"\n")
 			if strings.Count(answer, "\n") != 1 || !json.Valid([]byte(answer)) {
-				t.Errorf("%s: expected one line of JSON, found %q", line, answer)
+				t.Errorf("%s: got %q, want one line of JSON", line, answer)
 			}
 		}
 	})
 	t.Run("several lines", func(t *testing.T) {
 		if answer := netcat(t, c.plan.Addrs[1], "PING\r\nSTATUS\nPING\n"); strings.Count(answer, "\n") != 3 {
-			t.Errorf("three lines were answered %q", answer)
+			t.Errorf("three commands: got %q, want three lines", answer)
 		}
 	})
 	t.Run("status", func(t *testing.T) {
 		for i, name := range c.plan.Names {
 			if s := c.status(i); s.Node != name || s.Cluster != "tandem" || !s.Ready {
-				t.Errorf("status of %s: %+v", name, s)
+				t.Errorf("STATUS of %s: got %+v, want its name, the cluster tandem, and ready", name, s)
 			}
 		}
 	})
@@ -64,24 +64,24 @@ func TestLinesOfText(t *testing.T) {
 			}
 		}
 		if found == 0 {
-			t.Error("no node gives the user")
+			t.Error("no node returned the user")
 		}
 	})
 	t.Run("unknown", func(t *testing.T) {
 		if answer := netcat(t, c.plan.Addrs[0], "NONSENSE\n"); !strings.Contains(answer, "HELP") {
-			t.Errorf("an unknown command is answered %q, expected a hint to HELP", answer)
+			t.Errorf("unknown command: got %q, want a mention of HELP", answer)
 		}
 	})
 	t.Run("no newline at the end", func(t *testing.T) {
 		if answer := netcat(t, c.plan.Addrs[0], "PING"); strings.Count(answer, "\n") != 1 {
-			t.Errorf("answered %q", answer)
+			t.Errorf("got %q, want one line", answer)
 		}
 	})
 	t.Run("http", func(t *testing.T) {
 		for _, head := range []string{"GET /api/user/count HTTP/1.1", "POST /api/user/ HTTP/1.1", "HEAD / HTTP/1.0"} {
 			answer := netcat(t, c.plan.Addrs[0], head+"\r\nHost: x\r\n\r\n")
 			if !strings.HasPrefix(answer, "HTTP/1.1 400 ") || !strings.Contains(answer, "gateway") {
-				t.Errorf("%s is answered %q", head, answer)
+				t.Errorf("%s: got %q, want a 400 that points to the gateway", head, answer)
 			}
 		}
 	})

@@ -13,7 +13,7 @@ import (
 )
 
 // A run loads users into a gateway in batches. They read back with the versions that the batch responses reported.
-func TestTheLoadPhaseUsesBatches(t *testing.T) {
+func TestLoadPhaseUsesBatches(t *testing.T) {
 	t.Parallel()
 	c := startPatient(t, 3)
 
@@ -27,7 +27,8 @@ func TestTheLoadPhaseUsesBatches(t *testing.T) {
 	load.Run(j, done)
 	o := <-done
 	if o.Err != nil || o.Missing > 0 || c.count() != records {
-		t.Errorf("%d users are missing, %d are there: %v", o.Missing, c.count(), o.Err)
+		t.Errorf("got %d missing users, count %d and error %v; want all %d users created",
+			o.Missing, c.count(), o.Err, records)
 	}
 
 	sent := map[time.Duration]int{}
@@ -37,10 +38,10 @@ func TestTheLoadPhaseUsesBatches(t *testing.T) {
 		}
 		sent[s.Sent]++
 		if s.Wrong != "" || s.Status == 201 && s.Tag != c.eventually(200, "GET", "/api/user/"+s.Op.User.ID, "").header.Get("ETag") {
-			t.Errorf("%+v", s)
+			t.Errorf("got sample %+v, want a correct response with the ETag that a get returns", s)
 		}
 	}
 	if most := slices.Max(slices.Collect(maps.Values(sent))); most < load.DefaultBatchSize {
-		t.Errorf("at most %d users were sent at once", most)
+		t.Errorf("got at most %d users per request, want %d", most, load.DefaultBatchSize)
 	}
 }

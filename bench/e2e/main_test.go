@@ -156,8 +156,8 @@ func startPlan(t *testing.T, plan cluster.Plan) *testCluster {
 var patientSettings = []string{"TANDEM_DEADLINE=8s", "TANDEM_TRY=8s", "TANDEM_LEASE=1s", "TANDEM_GRACE=1200ms",
 	"TANDEM_SILENT=900ms", "TANDEM_SLOW_DISK=900ms"}
 
-// startPatient is like startTest, but the gateway has long timeouts and makes a single attempt. It is for tests of
-// responses, which must not depend on machine load, and in which a retry would be counted.
+// startPatient is like startTest, but the gateway has long timeouts and makes a single attempt. Use it to test
+// responses that must not depend on machine load, or where a retry would distort a count.
 func startPatient(t *testing.T, nodes int) *testCluster {
 	t.Helper()
 	plan := planTest(t, nodes)
@@ -189,7 +189,7 @@ func adopt(t *testing.T, plan cluster.Plan, processes []cluster.Process, err err
 		for _, log := range logs {
 			text, err := os.ReadFile(log)
 			if err != nil || bytes.Contains(text, []byte("panic")) || bytes.Contains(text, []byte("fatal error")) {
-				t.Errorf("%s: %v\n%s", log, err, text[:min(len(text), 8000)])
+				t.Errorf("%s is unreadable (error: %v) or contains a panic:\n%s", log, err, text[:min(len(text), 8000)])
 			} else if t.Failed() {
 				t.Logf("the end of %s:\n%s", log, text[max(0, len(text)-3000):])
 			}
@@ -214,7 +214,7 @@ func (c *testCluster) settle() {
 		why = ""
 		for _, v := range views {
 			if want := c.plan.Names[shard.InitialView(l, v.Shard).Leader]; v.Leader != want {
-				why = fmt.Sprintf("shard %d is led by %s, not by %s", v.Shard, v.Leader, want)
+				why = fmt.Sprintf("shard %d: got leader %s, want %s", v.Shard, v.Leader, want)
 			}
 		}
 		if why == "" {
@@ -278,7 +278,7 @@ func (c *testCluster) status(i int) nodeStatus {
 		err = json.Unmarshal([]byte(line), &got)
 	}
 	if err != nil {
-		c.t.Fatalf("STATUS of %s: %v in %q", c.plan.Names[i], err, line)
+		c.t.Fatalf("STATUS of %s: error %v, response %q", c.plan.Names[i], err, line)
 	}
 	return got
 }

@@ -57,10 +57,10 @@ func nameServer(t *testing.T, takes time.Duration) (server net.PacketConn, at st
 
 // Nodes that are addressed by host name find each other even if DNS is slower than the dial timeout. They also survive
 // a DNS outage, by redialling the address at which a node was last reached. The test needs root and a mount namespace.
-func TestASlowNameServer(t *testing.T) {
+func TestSlowNameServer(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 || exec.Command("unshare", "-m", "true").Run() != nil {
-		t.Skip("to have name servers of their own the processes need root, and a mount namespace")
+		t.Skip("giving the processes their own name server needs root and a mount namespace")
 	}
 	plan := planTest(t, 3)
 	server, at := nameServer(t, 150*time.Millisecond)

@@ -50,7 +50,7 @@ func dashboardQueries(t *testing.T) map[string][]string {
 		}
 	}
 	if len(all) < 20 {
-		t.Fatalf("the dashboard has %d panels with queries", len(all))
+		t.Fatalf("got %d dashboard panels with queries, want at least 20", len(all))
 	}
 	return all
 }
@@ -67,7 +67,7 @@ func alertQueries(t *testing.T) []string {
 		all = append(all, m[1])
 	}
 	if n := strings.Count(string(text), "- alert:"); n != len(all) {
-		t.Fatalf("%d alerts, %d expressions were understood", n, len(all))
+		t.Fatalf("found %d alerts, but could extract only %d expressions", n, len(all))
 	}
 	return all
 }
@@ -94,7 +94,7 @@ func scrapeAll(t *testing.T, c *http.Client, addresses []string) (series, metric
 	for _, address := range addresses {
 		text := fetchText(c, "http://"+address+"/metrics")
 		if text == "" {
-			t.Fatalf("%s shows no metrics", address)
+			t.Fatalf("%s exports no metrics", address)
 		}
 		for _, m := range scrapedKind.FindAllStringSubmatch(text, -1) {
 			series[m[1]], metrics[m[1]] = true, true
@@ -144,7 +144,7 @@ func TestObservability(t *testing.T) {
 	for _, query := range queries {
 		for _, word := range metricWord.FindAllString(query, -1) {
 			if !series[word] && !metrics[word] {
-				t.Errorf("%s: nobody shows %s", query, word)
+				t.Errorf("the query %s uses %s, which no process exports", query, word)
 			}
 		}
 	}
@@ -158,7 +158,7 @@ func TestObservability(t *testing.T) {
 	}
 	maps.DeleteFunc(metrics, func(name string, _ bool) bool { return !strings.HasPrefix(name, "tandem_") })
 	if got, want := slices.Sorted(maps.Keys(listed)), slices.Sorted(maps.Keys(metrics)); !slices.Equal(got, want) {
-		t.Errorf("the page lists\n%v\nand there are\n%v", got, want)
+		t.Errorf("the metrics page lists\n%v\nwant the exported metrics\n%v", got, want)
 	}
 	t.Run("prometheus", func(t *testing.T) { askPrometheus(t, c, nodes) })
 }
@@ -167,7 +167,7 @@ func TestObservability(t *testing.T) {
 func askPrometheus(t *testing.T, c *testCluster, nodes []string) {
 	program, err := exec.LookPath("prometheus")
 	if err != nil {
-		t.Skip("Debian's package prometheus is not installed: the names were held to what is shown, the queries not run")
+		t.Skip("Debian's package prometheus is not installed: the metric names were checked, but the queries were not run")
 	}
 	dir, listen := t.TempDir(), "127.0.0.1:"+strconv.Itoa(freePorts(t, 1))
 	rules, err := filepath.Abs(filepath.Join(observability, "alerts.yaml"))
@@ -195,20 +195,20 @@ func askPrometheus(t *testing.T, c *testCluster, nodes []string) {
 	for end := time.Now().Add(patience); !strings.Contains(ask(twice), `"value"`); time.Sleep(200 * time.Millisecond) {
 		if time.Now().After(end) {
 			said, _ := os.ReadFile(log.Name())
-			t.Fatalf("Prometheus scrapes nothing: %s\n%s", ask("up"), said)
+			t.Fatalf("Prometheus has not scraped every process twice: %s\n%s", ask("up"), said)
 		}
 		c.must(200, "PUT", "/api/user/", `{"id":"o1","group":2}`)
 	}
 	for title, queries := range dashboardQueries(t) {
 		for _, query := range queries {
 			if answer := ask(query); !strings.Contains(answer, `"value"`) {
-				t.Errorf("%s: %s answers %q", title, query, answer)
+				t.Errorf("panel %s, query %s: got %q, want a value", title, query, answer)
 			}
 		}
 	}
 	for _, query := range alertQueries(t) {
 		if answer := ask(query); !strings.Contains(answer, `"status":"success"`) {
-			t.Errorf("%s answers %q", query, answer)
+			t.Errorf("alert query %s: got %q, want success", query, answer)
 		}
 	}
 }

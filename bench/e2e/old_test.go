@@ -35,7 +35,7 @@ func (c *testCluster) putFolderBack(i int, from string) {
 
 // A data directory that is restored to its state before the last start is detected and set aside. No write acknowledged
 // since then is lost, even when all nodes restart together, as after a power cut.
-func TestAnOldCopyOfAFolderIsSetAside(t *testing.T) {
+func TestStaleCopyOfADataDirectoryIsSetAside(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	users := createMany(t, c, 0, 200)
@@ -59,13 +59,13 @@ func TestAnOldCopyOfAFolderIsSetAside(t *testing.T) {
 	c.allThere(t, users)
 	if aside, err := filepath.Glob(filepath.Join(c.plan.Dir, "db-0", cluster.AsideMark+"*")); err != nil ||
 		len(aside) != 1 {
-		t.Errorf("the old copy is not kept: %v, %v", aside, err)
+		t.Errorf("got set-aside stores %v, error %v; want one, the stale copy", aside, err)
 	}
 }
 
-// A copy taken from a running node has the latest start number. The reachable nodes detect it by what is missing from
-// its Raft log or from a shard.
-func TestACopyOfARunningFolderIsFoundOut(t *testing.T) {
+// A copy taken from a running node has the latest start number, so that does not reveal it as stale. The other nodes
+// detect it by what is missing from its Raft log or from a shard.
+func TestStaleCopyOfARunningNodeIsDetected(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	users := createMany(t, c, 0, 200)
@@ -99,7 +99,7 @@ func TestACopyOfARunningFolderIsFoundOut(t *testing.T) {
 // A node starts once with an empty directory, as if its volume were not mounted, and the new store replaces the old
 // one. When the old directory returns, its store no longer belongs to the cluster. The node serves nothing, and reports
 // the problem and the remedy in its log, STATUS and health check. Once the directory is moved away, the node rejoins.
-func TestAReplacedStoreThatComesBack(t *testing.T) {
+func TestReplacedStoreThatReturnsIsRejected(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	users, folder := createMany(t, c, 0, 100), filepath.Join(c.plan.Dir, "db-0")
@@ -118,7 +118,7 @@ func TestAReplacedStoreThatComesBack(t *testing.T) {
 		`"ready":false`, "move its data directory away")
 	health := exec.Command(filepath.Join(c.plan.Bin, "node"), "--listen", c.plan.Addrs[0], "--health")
 	if out, err := health.CombinedOutput(); err == nil {
-		t.Errorf("it counts as healthy: %s", out)
+		t.Errorf("node --health succeeded, want a failure: %s", out)
 	}
 	c.readAll(t, users)
 	c.stop(0)

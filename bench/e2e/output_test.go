@@ -69,10 +69,10 @@ func (c *testCluster) leave(i int) {
 	select {
 	case <-p.Gone:
 	case <-time.After(patience):
-		c.t.Fatalf("%s does not end", p.Name)
+		c.t.Fatalf("%s did not exit after SIGTERM", p.Name)
 	}
 	if !p.Cmd.ProcessState.Success() {
-		c.t.Errorf("%s: %v", p.Name, p.Cmd.ProcessState)
+		c.t.Errorf("%s: got %v, want exit code 0", p.Name, p.Cmd.ProcessState)
 	}
 }
 
@@ -90,9 +90,10 @@ func (c *testCluster) fillUsers(n int) func() {
 	}
 }
 
-// TestALogThatNobodyReads has a node and the gateway log to pipes that are full from the start. They still start, serve
+// TestUnreadLogDoesNotBlockServing has a node and the gateway log to pipes that are full from the start. They still
+// start, serve
 // all users and shut down gracefully, and their log lines can be read later.
-func TestALogThatNobodyReads(t *testing.T) {
+func TestUnreadLogDoesNotBlockServing(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	look := c.fillUsers(50)
@@ -120,14 +121,14 @@ func TestALogThatNobodyReads(t *testing.T) {
 				continue
 			}
 			if !strings.Contains(text, want) {
-				t.Errorf("%s is missing in %.2000q", want, strings.TrimLeft(text, "\n"))
+				t.Errorf("want %s in the log: %.2000q", want, strings.TrimLeft(text, "\n"))
 			}
 		}
 	}
 }
 
-// TestALogThatNobodyReadsHoldsUpNoStop checks that a stopping process waits only briefly to write its last log lines.
-func TestALogThatNobodyReadsHoldsUpNoStop(t *testing.T) {
+// TestUnreadLogDoesNotBlockShutdown checks that a stopping process waits only briefly to write its last log lines.
+func TestUnreadLogDoesNotBlockShutdown(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	for _, i := range []int{c.plan.Nodes, 0} {
@@ -140,8 +141,8 @@ func TestALogThatNobodyReadsHoldsUpNoStop(t *testing.T) {
 	}
 }
 
-// TestALogWhoseReaderIsGone checks that a node and the gateway keep running, and report how many lines they dropped.
-func TestALogWhoseReaderIsGone(t *testing.T) {
+// TestLogPipeWithoutAReader checks that a node and the gateway keep running, and report how many lines they dropped.
+func TestLogPipeWithoutAReader(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	look := c.fillUsers(50)
@@ -163,18 +164,19 @@ func TestALogWhoseReaderIsGone(t *testing.T) {
 		err = json.Unmarshal([]byte(line), &status)
 	}
 	if err != nil || status.LogDropped == 0 {
-		t.Errorf("the node has dropped %d lines: %v in %q", status.LogDropped, err, line)
+		t.Errorf("the node reports %d dropped log lines, want at least 1 (error %v, response %q)",
+			status.LogDropped, err, line)
 	}
 	metrics, name := c.must(http.StatusOK, "GET", "/metrics", "").body, "\ntandem_log_lines_dropped_total "
 	if !strings.Contains(metrics, name) || strings.Contains(metrics, name+"0\n") {
-		t.Error("the gateway has dropped no line")
+		t.Error("the gateway reports no dropped log lines, want at least 1")
 	}
 	c.leave(c.plan.Nodes)
 	c.leave(0)
 }
 
-// TestLastWords checks that a process that fails at startup prints the reason before it exits.
-func TestLastWords(t *testing.T) {
+// TestStartupErrorIsPrinted checks that a process that fails at startup prints the reason before it exits.
+func TestStartupErrorIsPrinted(t *testing.T) {
 	t.Parallel()
 	if err := buildAll(); err != nil {
 		t.Fatal(err)
@@ -191,13 +193,14 @@ func TestLastWords(t *testing.T) {
 	} {
 		out, err := exec.Command(filepath.Join(binaries, c.program), c.args...).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), c.want) {
-			t.Errorf("%s %v: %v; it says %q, expected %q", c.program, c.args, err, out, c.want)
+			t.Errorf("%s %v: got error %v and output %q, want a failure with %q", c.program, c.args, err, out, c.want)
 		}
 	}
 }
 
-// TestALogOnATerminal checks that a background process is not suspended when it logs to a terminal with TOSTOP set.
-func TestALogOnATerminal(t *testing.T) {
+// TestLoggingToATerminalFromTheBackground checks that a background process is not suspended when it logs to a terminal
+// with TOSTOP set.
+func TestLoggingToATerminalFromTheBackground(t *testing.T) {
 	t.Parallel()
 	if err := buildAll(); err != nil {
 		t.Fatal(err)

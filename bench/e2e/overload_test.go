@@ -22,7 +22,7 @@ func TestOverloadOnItsOwnCluster(t *testing.T) {
 	code, out := runBench(t, "overload", "--bin", binaries, "--out", dir, "--connections", "2,4", "--duration", "300ms",
 		"--rate", "100", "--open-connections", "50", "--timeout", "20s")
 	if code == verdict.ExitUsage || code == verdict.ExitWrong {
-		t.Fatalf("code %d: %s", code, out)
+		t.Fatalf("got exit code %d, want neither ExitUsage nor ExitWrong: %s", code, out)
 	}
 
 	var r overload.Report
@@ -31,7 +31,7 @@ func TestOverloadOnItsOwnCluster(t *testing.T) {
 		err = json.Unmarshal(text, &r)
 	}
 	if err != nil || len(r.Steps) != 3 || r.Verdict.Code != code || len(r.Memory) != 4 || r.Memory["gateway"] < 1<<20 {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("overload.json is unreadable (error: %v) or lacks steps, the verdict or memory figures: %s", err, out)
 	}
 	if !slices.ContainsFunc(r.Steps[2].Timeline, func(c httpload.Counts) bool { return c.Good > 0 }) {
 		t.Errorf("no create succeeded: %s", out)
@@ -39,9 +39,9 @@ func TestOverloadOnItsOwnCluster(t *testing.T) {
 
 	page, err := os.ReadFile(filepath.Join(dir, "overload.html"))
 	if err != nil || strings.Count(string(page), "<svg") != 3 || strings.Contains(string(page), "NaN") {
-		t.Errorf("%v: %s", err, page)
+		t.Errorf("overload.html: got error %v, want 3 charts without NaN: %s", err, page)
 	}
 	if left := cluster.Running(filepath.Join(dir, "cluster")); len(left) > 0 {
-		t.Errorf("left behind: %v", left)
+		t.Errorf("processes still running: %v", left)
 	}
 }

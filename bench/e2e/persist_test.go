@@ -12,7 +12,7 @@ import (
 
 // The load phase must create every user, so a failed create is retried. The retry may find that the first attempt was
 // applied.
-func TestLoadIsTriedAgain(t *testing.T) {
+func TestFailedCreatesOfTheLoadPhaseAreRetried(t *testing.T) {
 	creates := 0
 	store := &fakeStore{spoil: func(_ *fakeStore, _ int, r *http.Request) string {
 		if r.Method == "POST" {
@@ -29,7 +29,7 @@ func TestLoadIsTriedAgain(t *testing.T) {
 			o.Kind == workload.OpCreate
 	})]
 	if r.Verdict.Code != verdict.ExitPass || load.Requests != 160 || load.Failed != 60 || load.Outcomes["status 409"] != 30 {
-		t.Errorf("expected that 60 of 160 creates failed and 30 users were there at the second try, found %+v, %+v",
+		t.Errorf("got %+v and %+v; want a pass with 160 creates, of which 60 failed and 30 conflicted on the retry",
 			load, r.Verdict)
 	}
 }

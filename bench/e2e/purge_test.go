@@ -80,7 +80,7 @@ func (c *testCluster) purge() (int, string) {
 		}
 	}
 	if err := json.Unmarshal(out, &result); err != nil {
-		c.t.Fatalf("%v in %q", err, out)
+		c.t.Fatalf("decode the output of gateway purge: %v; output %q", err, out)
 	}
 	c.t.Logf("gateway purge: %s", out)
 
@@ -119,7 +119,7 @@ func (c *testCluster) lose(i int) {
 			return
 		}
 		if time.Now().After(deadline) {
-			c.t.Fatal(text)
+			c.t.Fatalf("gateway status does not show the failover:\n%s", text)
 		}
 	}
 }
@@ -153,13 +153,13 @@ func (c *testCluster) restartWithOldLog() {
 	}
 	for deadline := time.Now().Add(patience); slices.ContainsFunc(segments, exists); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			c.t.Fatal("the old segments are not pruned")
+			c.t.Fatal("the old WAL segments were not pruned")
 		}
 	}
 }
 
-// Deleted and overwritten values are in table files, in live and reused segments of the WAL, and in the request-id
-// window of a snapshot. A purge removes them all, while other writes continue.
+// Deleted and overwritten values remain in table files, in live and reused WAL segments, and among the recent request
+// outcomes that a snapshot carries. A purge removes them all, while other writes continue.
 func TestPurgeRemovesDeletedUsersFromEveryFile(t *testing.T) {
 	t.Parallel()
 	c := startPatient(t, 3)
@@ -183,7 +183,7 @@ func TestPurgeRemovesDeletedUsersFromEveryFile(t *testing.T) {
 
 	for _, marker := range []string{name, email, earlier, inWindow} {
 		if found := whereIs(t, c.plan.Dir, marker); len(found) == 0 {
-			t.Fatal("before the purge a marker is in no file")
+			t.Fatal("a marker is in no file even before the purge, so the test would prove nothing")
 		}
 	}
 
@@ -205,15 +205,15 @@ func TestPurgeRemovesDeletedUsersFromEveryFile(t *testing.T) {
 	<-stopped
 
 	if code != 0 {
-		t.Fatalf("exit code %d: %s", code, states)
+		t.Fatalf("gateway purge: got exit code %d, want 0: %s", code, states)
 	}
 	for what, marker := range map[string]string{"name": name, "email": email, "earlier name": earlier, "window": inWindow} {
 		if found := whereIs(t, c.plan.Dir, marker); len(found) > 0 {
-			t.Errorf("after the purge the %s is in %v", what, found)
+			t.Errorf("after the purge, the %s is still in files of type %v", what, found)
 		}
 	}
 	if found := whereIs(t, c.plan.Dir, kept); !slices.Contains(found, ".sst+zstd") {
-		t.Errorf("the search does not see into compressed tables: a live user is only in %v", found)
+		t.Errorf("a live user was found only in %v, want also .sst+zstd: the search does not cover compressed tables", found)
 	}
 
 	// The purge left the WAL intact: a restart finds every user and no corruption.
@@ -223,17 +223,17 @@ func TestPurgeRemovesDeletedUsersFromEveryFile(t *testing.T) {
 	for i := range markedUsers {
 		c.eventually(404, "GET", fmt.Sprint("/api/user/gone", i), "")
 		if got := c.eventually(200, "GET", fmt.Sprint("/api/user/changed", i), ""); !strings.Contains(got.body, kept) {
-			t.Errorf("a changed user: %s", got.body)
+			t.Errorf("updated user: got %s, want the new name", got.body)
 		}
 	}
 	if log, _ := os.ReadFile(filepath.Join(c.plan.Dir, "db-0.log")); bytes.Contains(log, []byte("damaged")) ||
 		bytes.Contains(log, []byte("as corrupt")) {
-		t.Errorf("the log of db-0:\n%s", log)
+		t.Errorf("the log of db-0 reports corruption:\n%s", log)
 	}
 }
 
 // A node that is down is reported, and the others drop the WAL that they were retaining for it.
-func TestPurgeReportsWhatItCannotReach(t *testing.T) {
+func TestPurgeReportsUnreachableNodes(t *testing.T) {
 	t.Parallel()
 	c := startPatient(t, 3)
 	name := newMarker()
@@ -248,16 +248,17 @@ func TestPurgeReportsWhatItCannotReach(t *testing.T) {
 	}
 	for _, node := range c.plan.Names {
 		if found := whereIs(t, filepath.Join(c.plan.Dir, node), name); !slices.Contains(found, ".wal") {
-			t.Fatalf("before the purge %s has the name in %v", node, found)
+			t.Fatalf("before the purge, %s has the name in %v, want it in the WAL", node, found)
 		}
 	}
 
 	if code, states := c.purge(); code != 1 || states != "[{purged []} {purged ["+aside+"]} {unreachable []}]" {
-		t.Errorf("exit code %d: %s", code, states)
+		t.Errorf("got exit code %d and states %s; want 1, two nodes purged (db-1 with a directory not covered), and db-2 unreachable",
+			code, states)
 	}
 	for _, node := range c.plan.Names[:2] {
 		if found := whereIs(t, filepath.Join(c.plan.Dir, node), name); len(found) > 0 {
-			t.Errorf("after the purge %s has the name in %v", node, found)
+			t.Errorf("after the purge, %s still has the name in %v", node, found)
 		}
 	}
 
@@ -265,6 +266,6 @@ func TestPurgeReportsWhatItCannotReach(t *testing.T) {
 	c.start(2)
 	c.settle()
 	if got := c.eventually(200, "GET", "/api/user?limit=100", ""); strings.Contains(got.body, "gone") {
-		t.Errorf("deleted users are back: %s", got.body)
+		t.Errorf("the list contains deleted users: %s", got.body)
 	}
 }

@@ -37,7 +37,7 @@ func TestREADMEExamples(t *testing.T) {
 	pages := readManual(t, "docs/rest.md", "docs/operations.md", "README.md")
 	examples := regexp.MustCompile(`(?m)^(curl|bin/gateway (ex|im)port) .*`).FindAllString(pages, -1)
 	if len(examples) < 10 {
-		t.Fatalf("only these examples were found: %q", examples)
+		t.Fatalf("got examples %q, want at least 10", examples)
 	}
 	here := strings.NewReplacer("127.0.0.1:8080", c.plan.HTTP, "curl ", "curl --fail --noproxy '*' ",
 		"port users", "port --gateway http://"+c.plan.HTTP+" users")
@@ -53,7 +53,7 @@ func TestREADMEExamples(t *testing.T) {
 	wanted := []string{"201 Created", `[{"id":"13AE742","name":"Ada Lovelace","email":"ada@lovelace.example","group":7}]`,
 		`{"count":1}`, `{"status":201,`, "204 No Content", `"ready":true`, "0 created, 0 changed, 1 skipped, 0 rejected"}
 	if !containsAll(all, wanted) {
-		t.Errorf("expected each of %q, found\n%s", wanted, all)
+		t.Errorf("got\n%s\nwant each of %q", all, wanted)
 	}
 }
 
@@ -84,5 +84,5 @@ func TestREADMEStatus(t *testing.T) {
 			return
 		}
 	}
-	t.Errorf("docs/operations.md shows\n%s\nthe cluster says\n%s", shown[1], said)
+	t.Errorf("docs/operations.md shows\n%s\nbut gateway status prints\n%s", shown[1], said)
 }

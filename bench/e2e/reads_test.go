@@ -54,7 +54,7 @@ func (c *testCluster) ledBy(name string) (leads, inSync int, epochs uint64) {
 
 // Slow file reads on all nodes cause no view change. If reads hang or fail on one node, the other replicas take over
 // its shards and all stay in sync. Once its disk recovers, the node leads again.
-func TestDisksThatDoNotGiveBackWhatTheyHave(t *testing.T) {
+func TestSlowHangingAndFailingDiskReads(t *testing.T) {
 	t.Parallel()
 	plan := planTest(t, 3)
 	wraps, err := cluster.Shims(plan)
@@ -82,7 +82,7 @@ func TestDisksThatDoNotGiveBackWhatTheyHave(t *testing.T) {
 	c.spoilReads(plan.Names, cluster.Rule{Action: cluster.ActSlow, Slow: 5 * time.Millisecond})
 	c.readAll(t, users)
 	if _, _, after := c.ledBy(""); after != before {
-		t.Errorf("slow disks have changed %d views", after-before)
+		t.Errorf("slow reads caused %d view changes, want none", after-before)
 	}
 	c.spoilReads(plan.Names, cluster.Rule{})
 	for name, rule := range map[string]cluster.Rule{
@@ -95,11 +95,12 @@ func TestDisksThatDoNotGiveBackWhatTheyHave(t *testing.T) {
 			leads, inSync, after = c.ledBy(plan.Names[0])
 		}
 		if leads > 0 || inSync != plan.Shards || after > before+uint64(plan.Shards) {
-			t.Errorf("reads that %s: %s leads %d shards, %d are in sync, %d views have changed", name, plan.Names[0],
+			t.Errorf("reads that %s: %s leads %d shards, with %d shards in sync and %d view changes; want it to lead none, all in sync, and at most one change per shard",
+				name, plan.Names[0],
 				leads, inSync, after-before)
 		}
 		if state, err := cluster.ReadShim(cluster.ControlFile(plan, plan.Names[0])); err != nil || state.Hits == 0 {
-			t.Errorf("reads that %s: none did: %v", name, err)
+			t.Errorf("reads that %s: the fault affected no read (error: %v)", name, err)
 		}
 		c.spoilReads(plan.Names[:1], cluster.Rule{})
 		c.settle()

@@ -27,7 +27,7 @@ func epochsOf(t *testing.T, c *testCluster, node int) (epochs uint64, inSync int
 		err = json.Unmarshal([]byte(line), &views)
 	}
 	if err != nil {
-		t.Fatalf("%v: %s", err, line)
+		t.Fatalf("VIEW: error %v, response %s", err, line)
 	}
 	for _, v := range views {
 		epochs += v.Epoch
@@ -39,7 +39,7 @@ func epochsOf(t *testing.T, c *testCluster, node int) (epochs uint64, inSync int
 }
 
 // fillAnew creates users, deletes the first node's data directory, calls slow to throttle the rebuild, and restarts the
-// node. Until it is in sync, there may be at most changes view changes per shard.
+// node. The argument changes is the maximum number of view changes per shard until the node is in sync.
 func (c *testCluster) fillAnew(t *testing.T, users []workload.User, changes int, slow func()) {
 	t.Helper()
 	c.createAll(t, users)
@@ -55,16 +55,16 @@ func (c *testCluster) fillAnew(t *testing.T, users []workload.User, changes int,
 	began := time.Now()
 	c.settle()
 	after, inSync := epochsOf(t, c, 1)
-	t.Logf("%d shards in sync after %v, %d changes of views", inSync, time.Since(began), after-before)
+	t.Logf("%d shards in sync after %v, %d view changes", inSync, time.Since(began), after-before)
 	if most := uint64(changes * c.plan.Shards); after-before > most {
-		t.Errorf("%d changes of views, at most %d are needed", after-before, most)
+		t.Errorf("got %d view changes, want at most %d", after-before, most)
 	}
 }
 
 // A node that lost its data directory is rebuilt even if its disk is slower than its neighbours can send, because they
 // send only what it has room for. The slowness is not treated as a failure: the only view changes are those needed for
 // the node to rejoin.
-func TestASlowDiskIsFilled(t *testing.T) {
+func TestNodeWithASlowDiskIsRebuilt(t *testing.T) {
 	t.Parallel()
 	c, control := startOverShims(t)
 	users := make([]workload.User, 3000)
@@ -125,9 +125,9 @@ func slowLink(t *testing.T, target string, rate *atomic.Int64) string {
 	return listen.Addr().String()
 }
 
-// A node that lost its data directory is rebuilt over a link that is slow to carry the data that a repair may have in
-// flight. No connection breaks because of that, so the only view changes are those needed for the node to rejoin.
-func TestASlowLinkIsEnoughToFill(t *testing.T) {
+// A node that lost its data directory is rebuilt over a link so slow that the data in flight takes long to arrive. No
+// connection breaks because of that, so the only view changes are those needed for the node to rejoin.
+func TestNodeIsRebuiltOverASlowLink(t *testing.T) {
 	t.Parallel()
 	plan, rate := planTest(t, 3), &atomic.Int64{}
 	nodes := func(first string) string {

@@ -51,7 +51,7 @@ func nodeCommand(t *testing.T, args []string, code int, words ...string) string 
 	command := exec.Command(filepath.Join(binaries, "node"), args...)
 	out, _ := command.CombinedOutput()
 	if got := command.ProcessState.ExitCode(); got != code || !containsAll(string(out), words) {
-		t.Fatalf("node %v: exit code %d, want %d and %q in:\n%s", args, got, code, words, out)
+		t.Fatalf("node %v: got exit code %d, want %d and %q in:\n%s", args, got, code, words, out)
 	}
 
 	return string(out)
@@ -172,7 +172,7 @@ func TestRecoverAfterAFailedStart(t *testing.T) {
 	before := checksums(t, c.dataDirs())
 	nodeCommand(t, recoverArgs(c.dataDirs(), "--dry-run"), 0, "winner", "is moved back", "4 users in 6 complete shards")
 	if !maps.Equal(before, checksums(t, c.dataDirs())) {
-		t.Fatal("the dry run has changed the directories")
+		t.Fatal("the dry run changed the data directories")
 	}
 
 	if err := store.WriteVerdicts(c.dataDirs()[2], map[int]store.Verdict{1: {Compared: 1}}); err != nil {
@@ -180,7 +180,7 @@ func TestRecoverAfterAFailedStart(t *testing.T) {
 	}
 	nodeCommand(t, recoverArgs(c.dataDirs(2, 0, 1)), 0, "start all nodes")
 	if verdicts, err := store.ReadVerdicts(c.dataDirs()[2]); err != nil || len(verdicts) > 0 {
-		t.Errorf("comparisons from before the restore are kept: %v, %v", verdicts, err)
+		t.Errorf("got scrub results %v from before the restore (error: %v), want none", verdicts, err)
 	}
 	c.launchNodes()
 	c.settle()
@@ -189,7 +189,7 @@ func TestRecoverAfterAFailedStart(t *testing.T) {
 
 	c.eventually(304, "GET", path, "", "If-None-Match", kept)
 	if again := c.retag(users[0]); again == lost {
-		t.Errorf("the tag %s of a lost write was issued again", lost)
+		t.Errorf("the ETag %s of a lost write was issued again", lost)
 	}
 }
 
@@ -221,7 +221,7 @@ func TestRecoverFiveNodes(t *testing.T) {
 
 		tag := c.retag(batches[0][0])
 		if tags[tag] {
-			t.Errorf("both recoveries issue the tag %s", tag)
+			t.Errorf("both recoveries issued the ETag %s", tag)
 		}
 		tags[tag] = true
 	}
@@ -341,9 +341,9 @@ func TestRecoverPastACorruptWAL(t *testing.T) {
 	c.allThere(t, users)
 }
 
-// TestANewClusterRepeatsNoTag recreates a cluster behind a running gateway and repeats the first write, which must get
+// TestNewClusterRepeatsNoETag recreates a cluster behind a running gateway and repeats the first write, which must get
 // a different ETag.
-func TestANewClusterRepeatsNoTag(t *testing.T) {
+func TestNewClusterRepeatsNoETag(t *testing.T) {
 	t.Parallel()
 	c := startSmall(t, 3)
 	path := "/api/user/" + createMany(t, c, 0, 1)[0].ID
@@ -371,7 +371,7 @@ func TestANewClusterRepeatsNoTag(t *testing.T) {
 	c.eventually(304, "GET", path, "", "If-None-Match", tag)
 }
 
-func TestRecoverRefusesWrongDirectories(t *testing.T) {
+func TestRecoverRejectsWrongDirectories(t *testing.T) {
 	t.Parallel()
 	c, other := startSmall(t, 3), startSmall(t, 3)
 	c.killNodes()
@@ -394,6 +394,6 @@ func TestRecoverRefusesWrongDirectories(t *testing.T) {
 	}
 
 	if !maps.Equal(before, checksums(t, append(c.dataDirs(), foreign))) {
-		t.Error("a refusal has changed the directories")
+		t.Error("a rejected command changed the data directories")
 	}
 }

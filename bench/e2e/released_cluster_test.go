@@ -19,13 +19,14 @@ import (
 	"tandem/shard"
 )
 
-// surveyed is a running cluster of any release.
+// surveyed is a running cluster of any release, whose public interface a test records (surveys).
 type surveyed struct {
 	gateway, nodeMetrics string // URLs
 	node                 string // address
 }
 
-// startSurveyed starts a cluster with a build's own bench, which knows when that build's nodes serve.
+// startSurveyed starts a cluster with the bench binary of the same build, which knows how to tell that its nodes are
+// ready.
 func startSurveyed(t *testing.T, bin string) surveyed {
 	dir := t.TempDir()
 	port := freePorts(t, 7)
@@ -49,7 +50,7 @@ func startSurveyed(t *testing.T, bin string) surveyed {
 	deadline := time.Now().Add(patience)
 	for sendSurveyed("GET", c.gateway+"/api/user/count", "", "").status != http.StatusOK {
 		if time.Now().After(deadline) {
-			t.Fatalf("the cluster does not serve within %v", patience)
+			t.Fatalf("the cluster did not serve requests within %v", patience)
 		}
 		time.Sleep(50 * time.Millisecond)
 	}

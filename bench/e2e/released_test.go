@@ -73,7 +73,7 @@ func TestReleasedInterfacesAreKept(t *testing.T) {
 	}
 	for _, line := range listedLines(t, filepath.Join(releasedDir, withdrawnList)) {
 		if missing[line] == "" {
-			t.Errorf("%s excuses what no release offered: %s", withdrawnList, line)
+			t.Errorf("%s lists a feature that no release offered: %s", withdrawnList, line)
 		}
 		delete(missing, line)
 	}
@@ -91,7 +91,7 @@ func TestReleasedInterfacesAreKept(t *testing.T) {
 	}
 
 	for _, line := range slices.Sorted(maps.Keys(missing)) {
-		t.Errorf("offered since %s, and gone: %s", missing[line], line)
+		t.Errorf("a feature offered since %s is missing: %s", missing[line], line)
 	}
 }
 

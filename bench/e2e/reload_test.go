@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-// TestSettingsAreReadAnew checks that both programs reload their settings on SIGHUP. Reloadable settings take effect
+// TestSettingsAreReloaded checks that both programs reload their settings on SIGHUP. Reloadable settings take effect
 // immediately, those that need a restart are logged, and an invalid file changes nothing.
-func TestSettingsAreReadAnew(t *testing.T) {
+func TestSettingsAreReloaded(t *testing.T) {
 	if err := buildAll(); err != nil {
 		t.Fatal(err)
 	}
@@ -68,9 +68,10 @@ func TestSettingsAreReadAnew(t *testing.T) {
 	}
 }
 
-// TestSIGHUPEndsNoStart checks that SIGHUP does not kill a program that is still reading its settings. The settings
+// TestSIGHUPDuringStartupIsNotFatal checks that SIGHUP does not kill a program that is still reading its settings. The
+// settings
 // file is a FIFO, so the program blocks opening it, and then rejects it.
-func TestSIGHUPEndsNoStart(t *testing.T) {
+func TestSIGHUPDuringStartupIsNotFatal(t *testing.T) {
 	if err := buildAll(); err != nil {
 		t.Fatal(err)
 	}
@@ -103,13 +104,14 @@ func TestSIGHUPEndsNoStart(t *testing.T) {
 		}
 		defer writer.Close()
 		if err = command.Wait(); command.ProcessState.ExitCode() != 1 || !strings.Contains(says.String(), pipe+" is not a regular file") {
-			t.Errorf("%s: %v %s", program, err, says.String())
+			t.Errorf("%s: got %v with output %s, want exit code 1 and an error about the settings file",
+				program, err, says.String())
 		}
 	}
 }
 
-// TestAGatewayTakesOriginsWhileItServes checks that reloaded CORS origins also apply to existing connections.
-func TestAGatewayTakesOriginsWhileItServes(t *testing.T) {
+// TestReloadedOriginsApplyToExistingConnections checks that reloaded CORS origins also apply to existing connections.
+func TestReloadedOriginsApplyToExistingConnections(t *testing.T) {
 	if err := buildAll(); err != nil {
 		t.Fatal(err)
 	}

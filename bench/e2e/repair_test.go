@@ -31,14 +31,15 @@ func (c *testCluster) allThere(t *testing.T, users []workload.User) {
 	t.Helper()
 	c.readAll(t, users)
 	if n := c.count(); n != uint64(len(users)) {
-		t.Errorf("COUNT says %d of %d users", n, len(users))
+		t.Errorf("got count %d, want %d", n, len(users))
 	}
 	forEach(t, c.plan.Shards, func(s int) error {
 		first, second := shard.Pair(shard.Layout{Nodes: c.plan.Nodes, Shards: c.plan.Shards}, s)
 		a, err := digestOf(c, first, s)
 		b, bad := digestOf(c, second, s)
 		if err = errors.Join(err, bad); err == nil && a != b {
-			err = fmt.Errorf("shard %d: %s on %s, %s on %s", s, a, c.plan.Names[first], b, c.plan.Names[second])
+			err = fmt.Errorf("the replicas of shard %d differ: digest %s on %s, %s on %s",
+				s, a, c.plan.Names[first], b, c.plan.Names[second])
 		}
 		return err
 	})
@@ -56,7 +57,7 @@ func digestOf(c *testCluster, node, s int) (string, error) {
 
 // A node that lost its data directory restarts under the same name with an empty one. The new store replaces the lost
 // one and is rebuilt.
-func TestAWipedNodeIsFilledAgain(t *testing.T) {
+func TestWipedNodeIsRebuilt(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	users := createMany(t, c, 0, 300)
@@ -91,7 +92,7 @@ func (c *testCluster) awaitLog(t *testing.T, name, text string) {
 	t.Helper()
 	for end := time.Now().Add(patience); !c.hasLogged(t, name, text); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%s has not said %q", name, text)
+			t.Fatalf("%s has not logged %q", name, text)
 		}
 	}
 }

@@ -28,13 +28,13 @@ func TestRESTRules(t *testing.T) {
 	upload := make(chan string, 1)
 	go slowUpload(c.plan.HTTP, upload)
 	t.Run("preconditions", c.preconditions)
-	t.Run("stored and put back", c.putBack)
-	t.Run("canned", c.cannedAnswers)
+	t.Run("read and written back", c.putBack)
+	t.Run("net/http errors", c.cannedAnswers)
 	t.Run("prefix", c.behindAPrefix)
 	answer := <-upload
 	isProblem, closes := strings.Contains(answer, "problem+json"), strings.Contains(answer, "\r\nConnection: close\r\n")
 	if !strings.HasPrefix(answer, "HTTP/1.1 408 ") || !isProblem || !closes {
-		t.Errorf("a slow upload is answered %q", answer)
+		t.Errorf("slow upload: got %q, want a 408 problem that closes the connection", answer)
 	}
 }
 
@@ -97,12 +97,13 @@ func (c *testCluster) putBack(t *testing.T) {
 	c.must(201, "POST", "/api/user/", large)
 	got := c.must(200, "GET", "/api/user/large", "")
 	if put := c.must(200, "PUT", "/api/user/", got.body); put.body != got.body || len(got.body) < 6*shard.MaxText {
-		t.Errorf("put back, %d bytes are %d", len(got.body), len(put.body))
+		t.Errorf("a user of %d bytes was written back and returned as %d bytes; want the same body, in its longest encoding",
+			len(got.body), len(put.body))
 	}
 	larger := `{"id":"large","name":"` + strings.Repeat("x", shard.MaxText/2+1) + `"}`
 	checkProblem(t, c.must(422, "PUT", "/api/user/", larger))
 	if list := c.must(200, "GET", "/api/user?limit=10", ""); !strings.Contains(list.body, strings.TrimSpace(got.body)) {
-		t.Errorf("a list of %d bytes shows another user", len(list.body))
+		t.Errorf("the list (%d bytes) does not contain the large user unchanged", len(list.body))
 	}
 	for _, id := range []string{".", "..", "changes", "count"} {
 		checkProblem(t, c.must(422, "POST", "/api/user/", `{"id":"`+id+`","name":"n","email":"e","group":1}`))
@@ -128,7 +129,8 @@ func (c *testCluster) cannedAnswers(t *testing.T) {
 		}
 		text, err := io.ReadAll(answer.Body)
 		if err != nil || answer.StatusCode != status || !answer.Close {
-			t.Errorf("%.50q: %v, %s", request, err, answer.Status)
+			t.Errorf("%.50q: got %s (error: %v), want status %d and a closed connection",
+				request, answer.Status, err, status)
 		}
 		checkProblem(t, reply{answer.StatusCode, answer.Header, string(text), nil})
 	}
@@ -156,7 +158,7 @@ func (c *testCluster) behindAPrefix(t *testing.T) {
 		t.Error("behind a prefix:", why)
 	}
 	if code, out := runBench(t, "pages", "--target", baseURL, "--samples", "60", "--limit", "10"); code != verdict.ExitPass {
-		t.Errorf("bench pages: code %d: %s", code, out)
+		t.Errorf("bench pages: got exit code %d, want ExitPass: %s", code, out)
 	}
 	for _, path := range []string{"/api/user", "/api/user/"} {
 		nameless := strings.NewReader(`{"name":"n","email":"e","group":1}`)
@@ -175,7 +177,7 @@ func (c *testCluster) behindAPrefix(t *testing.T) {
 		}
 		got.Body.Close()
 		if got.StatusCode != 200 || got.Header.Get("ETag") != answer.Header.Get("ETag") {
-			t.Errorf("POST %s: %s is %s", path, at, got.Status)
+			t.Errorf("POST %s: a get of its Location %s returned %s, want 200 with the same ETag", path, at, got.Status)
 		}
 	}
 }

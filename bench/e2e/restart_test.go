@@ -26,7 +26,7 @@ func (c *testCluster) pageOf(path string) ([]string, reply) {
 	got := c.eventually(http.StatusOK, "GET", path, "")
 	var users []workload.User
 	if err := json.Unmarshal([]byte(got.body), &users); err != nil {
-		c.t.Fatalf("%v in %.200q", err, got.body)
+		c.t.Fatalf("decode the page: %v; body %.200q", err, got.body)
 	}
 	ids := make([]string, len(users))
 	for i := range users {
@@ -55,7 +55,7 @@ func (c *testCluster) walkByOffset(limit int) []string {
 		ids, got := c.pageOf(fmt.Sprintf("/api/user?offset=%d&limit=%d", len(all), limit))
 		all = append(all, ids...)
 		if total := got.header.Get("X-Total-Count"); len(ids) > 0 && len(ids) < limit && total != strconv.Itoa(len(all)) {
-			c.t.Errorf("X-Total-Count is %s at the end of %d users", total, len(all))
+			c.t.Errorf("last page: got X-Total-Count %s, want %d", total, len(all))
 		}
 		if len(ids) < limit {
 			return all
@@ -72,7 +72,8 @@ func (c *testCluster) walkByCursor(limit int) []string {
 		all = append(all, ids...)
 		path = links(got)["next"]
 		if path != "" && (!strings.Contains(path, "after=") || len(ids) == 0) {
-			c.t.Fatalf("a walk by cursor goes on at %q after a page of %d", path, len(ids))
+			c.t.Fatalf("got the next link %q after a page of %d users, want a cursor link after a non-empty page",
+				path, len(ids))
 		}
 	}
 	return all
@@ -91,7 +92,7 @@ func TestTenThousandUsersAreListedOnce(t *testing.T) {
 	byOffset := c.walkByOffset(1000)
 	c.checkWalk(t, "offset", byOffset, want)
 	if odd := c.walkByOffset(777); !slices.Equal(odd, byOffset) {
-		t.Error("the order changes with the size of the page")
+		t.Error("the order of the list depends on the page size")
 	}
 	byCursor := c.walkByCursor(900)
 	c.checkWalk(t, "cursor", byCursor, want)
@@ -107,12 +108,12 @@ func TestTenThousandUsersAreListedOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !slices.Equal(c.walkByOffset(1000), byOffset) || c.count() != manyUsers {
-			t.Errorf("after a restart the list differs, count %d", c.count())
+			t.Errorf("after a restart, the list or the count (%d) differs", c.count())
 		}
 		for i := range uint64(50) {
 			u := workload.MakeUser(1, i*97)
 			if got := c.must(200, "GET", "/api/user/"+u.ID, "").user(t); got != u {
-				t.Errorf("read %+v, expected %+v", got, u)
+				t.Errorf("got %+v, want %+v", got, u)
 			}
 		}
 		c.must(201, "POST", "/api/user/", ada)
@@ -133,7 +134,7 @@ func (c *testCluster) checkWalk(t *testing.T, how string, ids []string, want map
 		}
 	}
 	if twice > 0 || len(ids) != len(want) || !maps.EqualFunc(met, want, func(int, bool) bool { return true }) {
-		t.Errorf("the walk by %s met %d users, %d of them more than once; expected %d, each once", how, len(ids), twice,
+		t.Errorf("listing by %s: got %d users, %d of them more than once; want %d, each once", how, len(ids), twice,
 			len(want))
 	}
 }
@@ -141,24 +142,25 @@ func (c *testCluster) checkWalk(t *testing.T, how string, ids []string, want map
 // listEdges tests the edge cases of LIST and its links.
 func (c *testCluster) listEdges(t *testing.T) {
 	if ids, got := c.pageOf("/api/user"); len(ids) != 100 || got.header.Get("X-Total-Count") != strconv.Itoa(manyUsers) {
-		t.Errorf("without settings: %d users, X-Total-Count %s", len(ids), got.header.Get("X-Total-Count"))
+		t.Errorf("without parameters: got %d users and X-Total-Count %s, want 100 and the total",
+			len(ids), got.header.Get("X-Total-Count"))
 	}
 	if ids, got := c.pageOf(fmt.Sprintf("/api/user/?offset=%d", manyUsers)); len(ids) != 0 ||
 		strings.TrimSpace(got.body) != "[]" {
-		t.Errorf("past the end: %s", got.body)
+		t.Errorf("past the end: got %s, want an empty array", got.body)
 	}
 	_, middle := c.pageOf("/api/user?offset=500&limit=100")
 	for relation, offset := range map[string]string{"first": "offset=0", "prev": "offset=400", "next": "offset=600",
 		"last": "offset=9900"} {
 		if path := links(middle)[relation]; !strings.Contains(path+"&", offset+"&") {
-			t.Errorf("the link %s is %q, expected %s", relation, path, offset)
+			t.Errorf("link %s: got %q, want %s", relation, path, offset)
 		}
 	}
 	for _, query := range []string{"limit=0", "limit=1001", "limit=x", "offset=-1", "offset=x", "after=%25%25",
 		"after=nonsense", "offset=1&after="} {
 		got, err := c.ask("GET", "/api/user?"+query, "")
 		if err != nil || (got.status != 400 && got.status != 422) {
-			t.Errorf("%s: %v, status %d, expected 400 or 422", query, err, got.status)
+			t.Errorf("%s: got error %v and status %d, want 400 or 422", query, err, got.status)
 			continue
 		}
 		checkProblem(t, got)

@@ -74,7 +74,7 @@ func unpackSaved(t *testing.T, format int) (cluster.Plan, map[string]savedUser) 
 	var list []savedUser
 	text, err := os.ReadFile(filepath.Join(plan.Dir, "users.json"))
 	if err = errors.Join(err, json.Unmarshal(text, &list)); err != nil || len(list) < 50 {
-		t.Fatalf("users.json has %d users: %v", len(list), err)
+		t.Fatalf("users.json: got %d users (error: %v), want at least 50", len(list), err)
 	}
 
 	users := map[string]savedUser{}
@@ -111,13 +111,13 @@ func (c *testCluster) hasSavedUsers(t *testing.T, want map[string]savedUser) {
 		var found []workload.User
 		got := c.eventually(200, "GET", "/api/user?id="+url.QueryEscape(id), "")
 		if err := json.Unmarshal([]byte(got.body), &found); err != nil || !slices.Equal(found, []workload.User{saved.User}) {
-			t.Errorf("user %q is %.200s, expected %.200v", id, got.body, saved.User)
+			t.Errorf("user %q: got %.200s, want %.200v", id, got.body, saved.User)
 		}
 
 		// A failed precondition returns the current ETag, also for ids that have no URL.
 		line := fmt.Sprintf(`{"op":"delete","user":{"id":%q},"if_none_match":"*"}`, id)
 		if status, etag := c.batchLine(t, line); status != 412 || etag != saved.ETag {
-			t.Errorf("user %q has the ETag %s (status %d), expected %s", id, etag, status, saved.ETag)
+			t.Errorf("user %q: got ETag %s with status %d, want %s with 412", id, etag, status, saved.ETag)
 		}
 	}
 
@@ -125,18 +125,18 @@ func (c *testCluster) hasSavedUsers(t *testing.T, want map[string]savedUser) {
 	ids := slices.Sorted(maps.Keys(want))
 	for _, listed := range [][]string{c.walkByCursor(1), c.walkByOffset(20)} {
 		if slices.Sort(listed); !slices.Equal(listed, ids) {
-			t.Errorf("listed %v, expected %v", listed, ids)
+			t.Errorf("got list %v, want %v", listed, ids)
 		}
 	}
 	if n := c.count(); n != uint64(len(want)) {
-		t.Errorf("counted %d users, expected %d", n, len(want))
+		t.Errorf("got count %d, want %d", n, len(want))
 	}
 
 	for s := range c.plan.Shards {
 		first, err := digestOf(c, s%c.plan.Nodes, s)
 		second, secondErr := digestOf(c, (s+1)%c.plan.Nodes, s)
 		if err = errors.Join(err, secondErr); err != nil || first != second {
-			t.Errorf("the replicas of shard %d have the digests %s and %s: %v", s, first, second, err)
+			t.Errorf("shard %d: got the digests %s and %s (error: %v), want them equal", s, first, second, err)
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (c *testCluster) batchLine(t *testing.T, line string) (status int, etag str
 	}
 	got := c.must(200, "POST", "/api/user/batch", line, "Content-Type", "application/x-ndjson")
 	if err := json.Unmarshal([]byte(got.body), &result); err != nil {
-		t.Fatalf("%v in %q", err, got.body)
+		t.Fatalf("decode the batch result: %v; body %q", err, got.body)
 	}
 
 	return result.Status, result.ETag
@@ -160,7 +160,7 @@ func (c *testCluster) batchLine(t *testing.T, line string) (status int, etag str
 func (c *testCluster) acceptsSavedETag(t *testing.T, saved savedUser) {
 	t.Helper()
 	if got := c.must(200, "GET", "/api/user/"+saved.User.ID, ""); got.header.Get("ETag") != saved.ETag {
-		t.Errorf("GET returns the ETag %s, expected %s", got.header.Get("ETag"), saved.ETag)
+		t.Errorf("got ETag %s, want %s", got.header.Get("ETag"), saved.ETag)
 	}
 
 	update := fmt.Sprintf(`{"id":%q,"group":1}`, saved.User.ID)
@@ -203,7 +203,7 @@ func TestSavedFormat5Opens(t *testing.T) {
 	dir := filepath.Join(plan.Dir, "db-0")
 	before := directoryContents(t, dir)
 	if out, err := migrateNode(plan, 0); err != nil || !strings.Contains(out, "nothing to do") {
-		t.Errorf("migrating the current format: %v: %s", err, out)
+		t.Errorf("migrating the current format: got error %v, want nothing to do: %s", err, out)
 	}
 	if !maps.Equal(before, directoryContents(t, dir)) {
 		t.Error("node migrate changed a directory of the current format")
@@ -214,7 +214,7 @@ func TestSavedFormat5Opens(t *testing.T) {
 	c.acceptsSavedETag(t, users["u1"])
 }
 
-func TestSavedFormat2IsRefusedUnchanged(t *testing.T) {
+func TestSavedFormat2IsRejectedAndLeftUnchanged(t *testing.T) {
 	t.Parallel()
 	plan, _ := unpackSaved(t, 2)
 	node, dir := filepath.Join(plan.Bin, "node"), filepath.Join(plan.Dir, "db-0")
@@ -229,7 +229,7 @@ func TestSavedFormat2IsRefusedUnchanged(t *testing.T) {
 	} {
 		out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), "node migrate --data "+dir) {
-			t.Errorf("%v: %v: %s", argv, err, out)
+			t.Errorf("%v: got error %v, want a failure that suggests node migrate: %s", argv, err, out)
 		}
 		if !maps.Equal(before, directoryContents(t, dir)) {
 			t.Fatalf("%v changed the directory", argv)
@@ -252,21 +252,22 @@ func TestSavedFormat2Migrates(t *testing.T) {
 	c.hasSavedUsers(t, users)
 
 	if out, err := migrateNode(plan, 0); err == nil || !strings.Contains(out, "is in use") {
-		t.Errorf("migrating the directory of a running node: %v: %s", err, out)
+		t.Errorf("migrating the directory of a running node: got error %v, want a report that it is in use: %s", err, out)
 	}
 
 	out, err := exec.Command(filepath.Join(plan.Bin, "gateway"), "export", "--gateway", "http://"+plan.HTTP).Output()
 	if lines := bytes.Count(out, []byte("\n")); err != nil || lines != len(users) {
-		t.Errorf("exported %d of %d users: %v", lines, len(users), err)
+		t.Errorf("got %d exported users, want %d (error: %v)", lines, len(users), err)
 	}
 	for line := range bytes.Lines(out) {
 		var exported workload.User
 		if err := json.Unmarshal(line, &exported); err != nil || exported != users[exported.ID].User {
-			t.Errorf("exported %.200s: %v", line, err)
+			t.Errorf("the exported user %.200s differs from the saved one (error: %v)", line, err)
 		}
 	}
 
-	// Updates put the users that are rejected today into the WAL; then each replica is rebuilt from the other.
+	// The current release would reject these users as new ones. Update them, which puts them into the WAL; then rebuild
+	// each replica from the other.
 	legacy := []string{"changes", ".", "..", "largest", "not-utf8"}
 	for _, id := range legacy {
 		got := c.must(200, "PUT", "/api/user/", fmt.Sprintf(`{"id":%q,"group":77}`, id), "If-Match", users[id].ETag,
@@ -295,17 +296,18 @@ func TestSavedFormat2Migrates(t *testing.T) {
 	c.must(204, "DELETE", "/api/user/largest", "")
 	c.must(204, "DELETE", "/api/user/not-utf8", "")
 	if status, _ := c.batchLine(t, `{"op":"delete","user":{"id":".."}}`); status != 204 {
-		t.Errorf(`deleting ".." in a batch: status %d`, status)
+		t.Errorf(`deleting ".." in a batch: got status %d, want 204`, status)
 	}
 	if got := c.must(200, "GET", "/api/user?id="+strings.Join(legacy, "&id="), ""); got.body != "[]\n" {
-		t.Errorf("deleted users are still there: %.200s", got.body)
+		t.Errorf("deleted users are still listed: %.200s", got.body)
 	}
 	c.must(422, "DELETE", "/api/user/changes", "")
 	c.must(422, "POST", "/api/user/", `{"id":"changes","name":"n","email":"e","group":1}`)
 }
 
-// The stale node and one other are a majority. The shards that the third node led alone must wait for it.
-func TestAStaleMigratedReplicaNeverServes(t *testing.T) {
+// The stale node and one other form a majority. The shards that the third node led without a backup must stay
+// unavailable until it returns.
+func TestStaleMigratedReplicaNeverServes(t *testing.T) {
 	t.Parallel()
 	plan, users := unpackSaved(t, 2)
 	migrateAll(t, plan)
@@ -374,11 +376,12 @@ func TestMigrationSurvivesAFailingDisk(t *testing.T) {
 				break
 			}
 			if failures++; failures == 300 || strings.Contains(out, "orrupt") {
-				t.Fatalf("run %d under %+v: %v: %s", failures, rule, err, out)
+				t.Fatalf("migration %d with the disk fault %+v reports corruption or keeps failing: %v: %s",
+					failures, rule, err, out)
 			}
 		}
 		if failures == 0 {
-			t.Errorf("%+v failed no run", rule)
+			t.Errorf("the disk fault %+v made no migration fail", rule)
 		}
 		t.Logf("%d runs failed under %+v", failures, rule)
 	}
@@ -386,7 +389,7 @@ func TestMigrationSurvivesAFailingDisk(t *testing.T) {
 	startPlan(t, plan).hasSavedUsers(t, users)
 }
 
-func TestACorruptShardIsRebuiltAfterMigration(t *testing.T) {
+func TestCorruptShardIsRebuiltAfterMigration(t *testing.T) {
 	t.Parallel()
 	plan, users := unpackSaved(t, 2)
 	dir := filepath.Join(plan.Dir, "db-0")
@@ -394,7 +397,7 @@ func TestACorruptShardIsRebuiltAfterMigration(t *testing.T) {
 	// A table of shard 0, whose other replica is in sync.
 	flip(t, filepath.Join(dir, "000020.sst"), func(int) int { return 20 })
 	if out, err := migrateNode(plan, 0); err == nil || !strings.Contains(out, "shard 0: ") {
-		t.Fatalf("migrating a corrupt directory: %v: %s", err, out)
+		t.Fatalf("migrating a corrupt directory: got error %v, want a failure that names shard 0: %s", err, out)
 	}
 
 	out, err := exec.Command(filepath.Join(plan.Bin, "node"), "migrate", "--data", dir, "--mark-corrupt").CombinedOutput()

@@ -47,7 +47,7 @@ func (c *testCluster) scrubbedSince(since time.Time) bool {
 	all := len(status.Shards) == c.plan.Shards
 	for _, s := range status.Shards {
 		if s.Differs != "" {
-			c.t.Fatal("equal replicas are found to differ: ", s.Differs)
+			c.t.Fatal("a scrub reports that equal replicas differ: ", s.Differs)
 		}
 		all = all && s.Scrubbed.After(since)
 	}
@@ -62,7 +62,7 @@ func TestScrubsUnderWrites(t *testing.T) {
 
 	for round, rounds, began := 0, 0, time.Now(); rounds < 3; round++ {
 		if time.Since(began) > patience {
-			t.Fatal("not all shards are scrubbed")
+			t.Fatal("not all shards were scrubbed in time")
 		}
 		forEach(t, 200, func(i int) error {
 			id := fmt.Sprint("u", round, "-", i)
@@ -99,7 +99,7 @@ func shorten(t *testing.T, dir string, n int) {
 	cursor, err := store.NewCursor(scan)
 	users, _, bad := store.ReadUsers(scan, cursor, n, 1<<20)
 	if err = errors.Join(err, bad); err != nil || len(users) != n {
-		t.Fatalf("%d users: %v", len(users), err)
+		t.Fatalf("read %d users, want %d (error: %v)", len(users), n, err)
 	}
 
 	deletes := []shard.Entry{}
@@ -118,7 +118,7 @@ func shorten(t *testing.T, dir string, n int) {
 }
 
 // A replica with missing users is reported, even after a restart. The command that status suggests restores all users.
-func TestAShortReplicaIsFoundAndDiscarded(t *testing.T) {
+func TestReplicaWithMissingUsersIsFoundAndDiscarded(t *testing.T) {
 	t.Parallel()
 	c := startScrubbing(t)
 	users := createMany(t, c, 0, 300)
@@ -144,20 +144,20 @@ func TestAShortReplicaIsFoundAndDiscarded(t *testing.T) {
 		}, "users")
 	}
 	if out, err := discard("--shards", "0"); err == nil {
-		t.Fatalf("a running node's replica is discarded: %s", out)
+		t.Fatalf("node discard succeeded on a running node: %s", out)
 	}
 
 	c.settle()
 	c.stop(1)
 	c.start(1)
 	if line, _ := cluster.AskLine(c.plan.Addrs[1], "SHARDS"); !strings.Contains(line, `"differs"`) {
-		t.Errorf("the dispute does not survive a restart: %s", line)
+		t.Errorf("the report that the replicas differ did not survive a restart: %s", line)
 	}
 	c.settle()
 
 	c.stop(0)
 	if out, err := discard("--shards", "0,2"); err == nil || !strings.Contains(out, "shard 2") {
-		t.Fatalf("an undisputed replica is discarded: %s", out)
+		t.Fatalf("want node discard to reject shard 2, whose replicas do not differ: %s", out)
 	}
 	if out, err := discard("--shards", "0"); err != nil {
 		t.Fatal(err, out)
@@ -169,7 +169,7 @@ func TestAShortReplicaIsFoundAndDiscarded(t *testing.T) {
 }
 
 // Discarding the only serving replica needs --force. The documented steps then restore the other replica's users.
-func TestAReplicaOutOfSyncIsKept(t *testing.T) {
+func TestOutOfSyncReplicaCanBeKept(t *testing.T) {
 	t.Parallel()
 	c := startScrubbing(t)
 	users := createMany(t, c, 0, 300)

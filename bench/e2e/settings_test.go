@@ -66,7 +66,7 @@ func helpOf(t *testing.T, program string) string {
 }
 
 // helpSettings parses kong's help format: quoted strings, numbers, lists, switches and placeholders.
-func TestHelpIsUnderstood(t *testing.T) {
+func TestHelpOutputIsParsed(t *testing.T) {
 	got := helpSettings("Flags:\n  -h, --help                 Show it.\n" +
 		"      --listen=\"a:1\"         Address\n                             ($TANDEM_LISTEN).\n" +
 		"      --nodes=db-0=host:port,…\n                             All ($TANDEM_NODES).\n" +
@@ -77,6 +77,6 @@ func TestHelpIsUnderstood(t *testing.T) {
 		"--nodes": {"TANDEM_NODES", ""}, "--check": {"T_CHECK", "on"}, "--kinds": {"", "kill,term"},
 		"--sizes": {"", "3,5"}, "--names": {"", ""}, "--wait": {"", "30s"}, "--fault": {"", ""}}
 	if !maps.Equal(got, want) {
-		t.Errorf("found %v", got)
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -36,7 +36,7 @@ func TestStatus(t *testing.T) {
 				return
 			}
 		}
-		t.Fatalf("exit code %d, expected %d and %q in %s", found, code, words, text)
+		t.Fatalf("got exit code %d, want %d and %q in %s", found, code, words, text)
 	}
 	becomes(0, "WELL", "1 users in 24 shards: 24 with two copies", "db-2", "live")
 	_, text := askStatusOf(t, c.plan.HTTP, "-o", "json")
@@ -44,7 +44,7 @@ func TestStatus(t *testing.T) {
 		Nodes []struct{ Name, State, Build string }
 	}
 	if err := json.Unmarshal([]byte(text), &o); err != nil || len(o.Nodes) != 3 || o.Nodes[0].Build == "" {
-		t.Errorf("%v: %s", err, text)
+		t.Errorf("JSON status: got error %v, want 3 nodes with their builds: %s", err, text)
 	}
 	c.kill(1)
 	becomes(1, "DEGRADED", "db-1 is dead", "start it again", "continues without db-1", "over from db-1")
@@ -60,11 +60,12 @@ func TestStatus(t *testing.T) {
 	_, text = askStatusOf(t, c.plan.HTTP, "-o", "json")
 	err := json.Unmarshal([]byte(text), &counted)
 	if one := counted.OneReplica; err != nil || one.Seconds <= 0 || one.Seconds >= one.ObservedSeconds {
-		t.Errorf("time on one replica after two kills: %+v, %v", one, err)
+		t.Errorf("time on one replica after two kills: got %+v, %v; want more than 0 and less than the observed time",
+			one, err)
 	}
 
 	if code, text := askStatusOf(t, "127.0.0.1:1"); code != 3 || !strings.Contains(text, "cannot query") {
-		t.Errorf("without a gateway: exit code %d: %s", code, text)
+		t.Errorf("without a gateway: got exit code %d, want 3 and an error message: %s", code, text)
 	}
 }
 

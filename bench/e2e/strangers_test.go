@@ -22,7 +22,7 @@ import (
 
 const (
 	strangers     = 2000 // concurrent connections from unauthenticated clients
-	strangerMost  = 128  // KiB that each may use, including what its handshake leaves allocated
+	strangerMost  = 128  // the memory that each may use, in KiB, including what its handshake leaves allocated
 	halfRequest   = "GET /api/user HTTP/1.1\r\nHost: x\r\nX: "
 	halfHandshake = "\x16\x03\x01\x02\x00\x01"
 )
@@ -30,8 +30,8 @@ const (
 // halfGreeting is the start of a 4 KiB frame, the maximum size of a handshake.
 var halfGreeting = string([]byte{wire.Uint32Byte, 0, 0, 0x10, 0}) + strings.Repeat("x", 4000)
 
-// visited describes a process that runs without its peers, and what an unauthenticated client sends it. If handshake is
-// set, the client sends it over TLS.
+// visited describes a process that runs without its peers, and the data (says) that an unauthenticated client sends it.
+// If handshake is set, the client sends the data over TLS.
 type visited struct {
 	program   string
 	certified bool
@@ -96,7 +96,7 @@ func TestMemoryOfStrangers(t *testing.T) {
 		{"gateway", true, "", false}, {"gateway", true, halfHandshake, false}, {"gateway", true, halfRequest, true},
 		{"node", false, "", false}, {"node", false, halfGreeting, false},
 		{"node", true, "", false}, {"node", true, halfHandshake, false}, {"node", true, "", true}} {
-		t.Run(fmt.Sprintf("%s, TLS %t, says %.6q", v.program, v.certified, v.says), func(t *testing.T) {
+		t.Run(fmt.Sprintf("%s, TLS %t, sends %.6q", v.program, v.certified, v.says), func(t *testing.T) {
 			addresses, p := startAlone(t, v)
 			time.Sleep(time.Second) // let its startup work finish
 			before, open, lock, all := resident(t, p), []net.Conn{}, sync.Mutex{}, sync.WaitGroup{}
@@ -121,7 +121,7 @@ func TestMemoryOfStrangers(t *testing.T) {
 				conn.Close()
 			}
 			if t.Logf("%.1f KiB each", each); each > strangerMost {
-				t.Errorf("a connection takes %.0f KiB, at most %d are expected", each, strangerMost)
+				t.Errorf("got %.0f KiB per connection, want at most %d", each, strangerMost)
 			}
 		})
 	}
@@ -156,7 +156,7 @@ func TestGarbageAtEveryPort(t *testing.T) {
 				}
 			}
 			if after := resident(t, p); after-before > 32<<10 {
-				t.Errorf("it grew from %d KiB to %d", before, after)
+				t.Errorf("memory grew from %d KiB to %d KiB, want at most 32 MiB more", before, after)
 			}
 			for _, at := range addresses {
 				awaitPort(t, at) // the process is still running
@@ -217,7 +217,7 @@ func latencies(c *testCluster, clients int, every, during time.Duration) []time.
 				time.Sleep(time.Until(due))
 				got, err := c.ask("GET", "/api/user/13AE742", "")
 				if mine = append(mine, time.Since(due)); err != nil || got.status != http.StatusOK {
-					c.t.Errorf("%v, status %d", err, got.status)
+					c.t.Errorf("got error %v and status %d, want 200", err, got.status)
 				}
 			}
 			lock.Lock()
@@ -230,9 +230,9 @@ func latencies(c *testCluster, clients int, every, during time.Duration) []time.
 	return took
 }
 
-// TestSlowClientsBesideALoad runs 5,000 clients that send a header or a body at one byte per second, or never read
+// TestSlowClientsDoNotBlockOthers runs 5,000 clients that send a header or a body at one byte per second, or never read
 // their response. All other clients must be served. The test logs their latency with and without the slow clients.
-func TestSlowClientsBesideALoad(t *testing.T) {
+func TestSlowClientsDoNotBlockOthers(t *testing.T) {
 	c := startPatient(t, 3)
 	c.must(201, "POST", "/api/user/", ada)
 	alone := latencies(c, 20, 40*time.Millisecond, 5*time.Second)
@@ -248,10 +248,11 @@ func TestSlowClientsBesideALoad(t *testing.T) {
 	defer func() { input.Close(); _ = others.Wait() }()
 	for end, open := time.Now().Add(patience), []os.DirEntry(nil); len(open) < 5000; time.Sleep(time.Second) {
 		if open, err = os.ReadDir(fmt.Sprintf("/proc/%d/fd", others.Process.Pid)); err != nil || time.Now().After(end) {
-			t.Fatalf("%d slow clients are connected: %v", len(open), err)
+			t.Fatalf("got %d connected slow clients (error: %v), want 5000", len(open), err)
 		}
 	}
 	beside := latencies(c, 20, 40*time.Millisecond, 5*time.Second)
-	t.Logf("median %v alone, %v beside; p99 %v alone, %v beside", alone[len(alone)/2], beside[len(beside)/2],
+	t.Logf("median %v without slow clients, %v with them; p99 %v without, %v with them",
+		alone[len(alone)/2], beside[len(beside)/2],
 		alone[len(alone)*99/100], beside[len(beside)*99/100])
 }

@@ -43,7 +43,7 @@ func TestNodesTouched(t *testing.T) {
 			c.touches(t, "whole list", 1, half, 200, "GET", "/api/user?limit=1000", "")
 			c.touches(t, "missing", 1, 1, 404, "GET", "/api/user/nobody", "")
 			if c.measured < 150 { // out of about 212
-				t.Errorf("only %d requests were answered without another try", c.measured)
+				t.Errorf("got %d requests that needed no retry, want at least 150", c.measured)
 			}
 		})
 	}
@@ -57,7 +57,7 @@ func TestMicroCountsNodes(t *testing.T) {
 	}
 	code, out := runBench(t, "micro", "--bin", binaries, "--nodes", "3", "--operations", "200")
 	if code != verdict.ExitPass {
-		t.Fatalf("code %d: %s", code, out)
+		t.Fatalf("got exit code %d, want ExitPass: %s", code, out)
 	}
 	for kind, want := range map[string]string{
 		workload.OpGet: `  1: \d\d.*`, workload.OpCount: `  [12]: \d.*`, workload.OpList: `  [12]: \d.*`,
@@ -65,7 +65,7 @@ func TestMicroCountsNodes(t *testing.T) {
 		workload.OpCreate: `(  1: \d\d?)?  2: \d.*`, // none of the load phase's 100 creates is rejected
 	} {
 		if line := regexp.MustCompile(`(?m)^    3  ` + kind + ` *` + want + `$`); !line.MatchString(out) {
-			t.Errorf("no line %v in %s", line, out)
+			t.Errorf("no line matches %v in %s", line, out)
 		}
 	}
 }
@@ -102,9 +102,9 @@ func (c *testCluster) touches(t *testing.T, what string, least, most, want int, 
 	}
 	asked = slices.Compact(asked)
 	if len(asked) < least || len(asked) > most {
-		t.Errorf("%s needed %v, expected %d to %d nodes", what, asked, least, most)
+		t.Errorf("%s: got the nodes %v, want %d to %d nodes", what, asked, least, most)
 	}
 	if n := got.touched(); n != len(asked) {
-		t.Errorf("%s: the header says %d nodes, %v were asked", what, n, asked)
+		t.Errorf("%s: the header reports %d nodes, but %v received requests", what, n, asked)
 	}
 }

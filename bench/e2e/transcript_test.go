@@ -61,15 +61,15 @@ func TestTranscripts(t *testing.T) {
 			pushed = len(body) > 2 && body[2] == 0
 		}
 		got := fmt.Sprintf("ce%08x%x", len(body), body)
-		t.Logf("answer %d is %s", seen["<"], got)
+		t.Logf("response %d is %s", seen["<"], got)
 		said := changing.ReplaceAllString(runWire(t, got+"\n", "dec"), `"$1":…`)
 		if want := changing.ReplaceAllString(runWire(t, m[2]+"\n", "dec"), `"$1":…`); said != want ||
 			strings.Contains(said, "malformed") {
-			t.Errorf("it is\n%sexpected\n%s", said, want)
+			t.Errorf("got\n%swant\n%s", said, want)
 		}
 	}
 	if seen[">"] < 4 || seen["<"] != seen[">"] {
-		t.Errorf("the page has %v frames", seen)
+		t.Errorf("got the frame counts %v in docs/wire.md, want at least 4 requests, each with a response", seen)
 	}
 }
 
@@ -79,7 +79,7 @@ func TestDissectorReadsARealRun(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"tshark", "dumpcap"} {
 		if _, err := exec.LookPath(name); err != nil || os.Getuid() != 0 {
-			t.Skip("it takes root and tshark: apt-get install tshark")
+			t.Skip("this test needs root and tshark: apt-get install tshark")
 		}
 	}
 	plan, dir := planTest(t, 3), t.TempDir()
@@ -103,7 +103,7 @@ func TestDissectorReadsARealRun(t *testing.T) {
 			break
 		}
 		if time.Now().After(end) {
-			t.Fatal("dumpcap does not begin")
+			t.Fatal("dumpcap did not create its capture file")
 		}
 	}
 	c := startPlan(t, plan)
@@ -121,7 +121,7 @@ func TestDissectorReadsARealRun(t *testing.T) {
 			break
 		}
 		if time.Now().After(end) {
-			t.Fatal("dumpcap does not write what it sees")
+			t.Fatal("dumpcap did not write the last request to its capture file")
 		}
 	}
 	_ = dump.Process.Signal(syscall.SIGINT)
@@ -150,23 +150,23 @@ func TestDissectorReadsARealRun(t *testing.T) {
 	for _, kind := range strings.FieldsFunc(read("-T", "fields", "-e", "tandem.kind"), func(r rune) bool { return r < '0' }) {
 		n := 0
 		if _, err := fmt.Sscan(kind, &n); err != nil || n >= len(table) {
-			t.Fatalf("kind %q", kind)
+			t.Fatalf("tshark printed the invalid frame kind %q", kind)
 		}
 		dissected[table[n].Name]++
 	}
 	for _, kind := range []string{"hello", "welcome", "write", "append", "stored", "outcome", "get", "page", "counts", "raft"} {
 		if dissected[kind] == 0 {
-			t.Errorf("no %s was seen", kind)
+			t.Errorf("tshark found no %s frame", kind)
 		}
 	}
 	if fmt.Sprint(dissected) != fmt.Sprint(tapped) {
-		t.Errorf("tshark reads %v, the tap %v", dissected, tapped)
+		t.Errorf("frames by kind: tshark found %v, but the tap found %v", dissected, tapped)
 	}
 	if odd := read("-Y", "_ws.malformed || _ws.lua.error || tandem.expert.malformed"); odd != "" {
-		t.Errorf("tshark says\n%.3000s", odd)
+		t.Errorf("tshark reports malformed frames or Lua errors:\n%.3000s", odd)
 	}
 	late := read("-Y", "tandem.kind == 7 && tandem.time", "-T", "fields", "-e", "tandem.time")
 	if strings.Count(late, "\n") < 10 {
-		t.Errorf("outcomes have no time since their request: %q", late)
+		t.Errorf("got the response times %q, want one for at least 10 outcomes", late)
 	}
 }

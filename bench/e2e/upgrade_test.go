@@ -30,10 +30,10 @@ func TestUpgradeFailsIfTheNewBinaryRejectsTheData(t *testing.T) {
 	code, text := runBench(t, "upgrade", "--from", binaries, "--bin", broken, "--out", out, "--records", "50",
 		"--rate", "50", "--settle", "3s", "--quiet")
 	if code != verdict.ExitWrong || !strings.Contains(text, "unknown data format") {
-		t.Errorf("code %d: %s", code, text)
+		t.Errorf("got exit code %d, want ExitWrong and the new binary's error: %s", code, text)
 	}
 	if left := cluster.Running(filepath.Join(out, "cluster")); len(left) > 0 {
-		t.Errorf("left behind: %v", left)
+		t.Errorf("processes still running: %v", left)
 	}
 }
 
@@ -43,6 +43,6 @@ func TestUpgradeFromTheFirstReleaseNamesTheMigration(t *testing.T) {
 
 	code, text := runBench(t, "upgrade", "--from", first, "--out", t.TempDir())
 	if code != verdict.ExitUsage || !strings.Contains(text, "node migrate") {
-		t.Errorf("code %d: %s", code, text)
+		t.Errorf("got exit code %d, want ExitUsage and a mention of node migrate: %s", code, text)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 // Invalid settings are rejected with their name and what is expected, before anything else happens: bench neither
 // starts a cluster nor waits for a target.
-func TestSettingsAreRefusedByName(t *testing.T) {
+func TestInvalidSettingsAreRejectedByName(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "file")
@@ -169,28 +169,28 @@ func TestSettingsAreRefusedByName(t *testing.T) {
 		}
 		code, text := runBench(t, args...)
 		if code != verdict.ExitUsage {
-			t.Errorf("%s: code %d: %s", c.args, code, text)
+			t.Errorf("%s: got exit code %d, want ExitUsage: %s", c.args, code, text)
 		}
 		last := text[strings.LastIndex(strings.TrimSpace(text), "\n")+1:]
 		for _, want := range c.want {
 			if !strings.Contains(last, want) {
-				t.Errorf("%s: %q is not in %q", c.args, want, last)
+				t.Errorf("%s: want %q in the error %q", c.args, want, last)
 			}
 		}
 	}
 	if _, err := os.Stat(filepath.Join(out, "cluster")); err == nil {
-		t.Error("a cluster was made for settings that are refused")
+		t.Error("a cluster was created although the settings are invalid")
 	}
 }
 
 // An unresponsive target is retried for the duration of --settle, and bench reports that immediately.
-func TestATargetThatDoesNotAnswerIsNamedAtOnce(t *testing.T) {
+func TestUnresponsiveTargetIsReportedImmediately(t *testing.T) {
 	t.Parallel()
 	args := []string{"run", "--target", "http://127.0.0.1:1", "--settle", "1200ms", "--out", t.TempDir()}
 	code, text := runBench(t, args...)
 	first, rest, _ := strings.Cut(text, "\n")
 	if code != verdict.ExitUsage || !strings.Contains(first, "no valid response from http://127.0.0.1:1 (dial: ") ||
 		!strings.Contains(first, "retrying for 1s (--settle)") || strings.Contains(rest, "retrying") {
-		t.Errorf("code %d: %s", code, text)
+		t.Errorf("got exit code %d, want ExitUsage and one notice of the retries, on the first line: %s", code, text)
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 // A node that cannot start because of its disk keeps retrying in the same process, and serves once the disk recovers.
 // It still stops on SIGTERM while it waits.
-func TestAStartWaitsForItsDisk(t *testing.T) {
+func TestStartupWaitsForAFailingDisk(t *testing.T) {
 	t.Parallel()
 	c, control := startOverShims(t)
 	for i, r := range []cluster.Rule{
@@ -46,11 +46,11 @@ func TestAStartWaitsForItsDisk(t *testing.T) {
 			}
 			select {
 			case <-c.processes[0].Gone:
-				t.Fatalf("%s: it ended: %s", cluster.RuleText(r), cluster.DescribeEnd(c.processes[0]))
+				t.Fatalf("%s: the node exited: %s", cluster.RuleText(r), cluster.DescribeEnd(c.processes[0]))
 			default:
 			}
 			if time.Now().After(end) {
-				t.Fatalf("%s: it does not try again", cluster.RuleText(r))
+				t.Fatalf("%s: the node does not retry its start", cluster.RuleText(r))
 			}
 		}
 		if r.Error == syscall.ENOSPC {
@@ -68,7 +68,7 @@ func TestAStartWaitsForItsDisk(t *testing.T) {
 	select {
 	case <-c.processes[0].Gone:
 	case <-time.After(patience):
-		t.Fatal("it waits for its disk although it was told to stop")
+		t.Fatal("the node did not exit on SIGTERM while waiting for its disk")
 	}
 }
 
@@ -80,13 +80,13 @@ func awaitChange(t *testing.T, path string, before []byte) []byte {
 			return now
 		}
 	}
-	t.Fatalf("%s does not change", path)
+	t.Fatalf("%s did not change", path)
 	return nil
 }
 
 // A WAL write that fails with ENOSPC may have been partly written. The node waits for space and restarts. It must not
 // treat the partial write as corruption, even though the machine did not crash.
-func TestALogWithoutSpaceIsNotDamaged(t *testing.T) {
+func TestFullDiskDoesNotCorruptTheWAL(t *testing.T) {
 	t.Parallel()
 	c, control := startOverShims(t)
 	folder := filepath.Join(c.plan.Dir, c.plan.Names[0])
@@ -112,7 +112,7 @@ func TestALogWithoutSpaceIsNotDamaged(t *testing.T) {
 	}
 	for state, end := (cluster.ShimState{}), time.Now().Add(patience); state.Hits == 0; create(1) {
 		if state, err = cluster.ReadShim(control); err != nil || time.Now().After(end) {
-			t.Fatalf("no write failed: %v", err)
+			t.Fatalf("the injected fault made no write fail (error: %v)", err)
 		}
 	}
 	awaitChange(t, filepath.Join(folder, "synced-to"), note)
@@ -124,7 +124,7 @@ func TestALogWithoutSpaceIsNotDamaged(t *testing.T) {
 	c.settle()
 	text, err := os.ReadFile(log)
 	if line := fault.CorruptionPattern.Find(text); err != nil || line != nil {
-		t.Errorf("nothing was damaged: %s %v", line, err)
+		t.Errorf("the node reports corruption, but there is none: %s (read error: %v)", line, err)
 	}
 }
 
@@ -142,7 +142,7 @@ func startOverShims(t *testing.T) (c *testCluster, control string) {
 
 // RocksDB's own calls go through the shim. In a node that starts and writes, every kind of operation matches its rule,
 // and the shim tracks what has been synced.
-func TestShimMeetsRocksDB(t *testing.T) {
+func TestShimInterceptsRocksDB(t *testing.T) {
 	t.Parallel()
 	c, control := startOverShims(t)
 	if err := cluster.CheckShims(c.plan); err != nil {
@@ -158,7 +158,7 @@ func TestShimMeetsRocksDB(t *testing.T) {
 			_, _ = c.ask("POST", "/api/user/", userJSON(workload.User{ID: fmt.Sprintf("u%d-%d", ops, i), Name: "n", Email: "e", Group: 1}))
 			s, err := cluster.ReadShim(control)
 			if err != nil || time.Now().After(end) {
-				t.Fatalf("no call of kind %d met the shim: %v", ops, err)
+				t.Fatalf("the shim intercepted no call of kind %d (error: %v)", ops, err)
 			}
 			if s.Hits > 0 {
 				break
@@ -176,6 +176,6 @@ func TestShimMeetsRocksDB(t *testing.T) {
 		}
 	}
 	if logs == 0 {
-		t.Errorf("no log of a node is known to be synced: %v", err)
+		t.Errorf("the shim has recorded no synced WAL segment (error: %v)", err)
 	}
 }

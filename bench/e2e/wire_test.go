@@ -63,16 +63,16 @@ func beginWire(t *testing.T, args ...string) (end func() string) {
 	return end
 }
 
-func TestFramesAndLinesOfJSON(t *testing.T) {
+func TestWireEncodesAndDecodesJSON(t *testing.T) {
 	t.Parallel()
 	const line = `{"kind":"get","requestid":2,"shard":3,"id":"13AE742"}` + "\n"
 	frame := runWire(t, line, "enc")
 	if frame != "ce0000000c94050203a731334145373432\n" {
-		t.Errorf("the frame is %q", frame)
+		t.Errorf("got frame %q, want the encoding of the get", frame)
 	}
 	for _, form := range []string{frame, strings.ReplaceAll(frame, "0", " 0"), runWire(t, line, "enc", "--raw")} {
 		if got := runWire(t, form+form, "dec"); got != line+line {
-			t.Errorf("%q is shown as %q", form, got)
+			t.Errorf("decoding %q twice: got %q, want %q", form, got, line+line)
 		}
 	}
 	for args, want := range map[string]string{"replay /gone": "/gone", "proxy 7400": "host:port=host:port",
@@ -80,7 +80,7 @@ func TestFramesAndLinesOfJSON(t *testing.T) {
 		"tap --capture /gone": "/gone"} {
 		code, text := runBench(t, append([]string{"wire"}, strings.Fields(args)...)...)
 		if code != verdict.ExitUsage || !strings.Contains(text, want) {
-			t.Errorf("%s: code %d, %s", args, code, text)
+			t.Errorf("%s: got exit code %d, want ExitUsage and %q: %s", args, code, want, text)
 		}
 	}
 }
@@ -113,7 +113,7 @@ func TestWireTools(t *testing.T) {
 		tap = beginWire(t, "tap", "--ports", port, "--id", "13AE742")
 		time.Sleep(300 * time.Millisecond) // the tap prints nothing until it sees a frame
 	}
-	script := `# a create, sent to whoever it is
+	script := `# a create, sent to any node
 help get
 write op=create id=13AE742 name=Ada email=ada@example.org group=7
 write op=update id=13AE742 name=Countess
@@ -126,7 +126,7 @@ PING
 	for i, want := range []string{"shard id", `"result":"created"`, `"result":"updated"`, `"name":"Countess","email":"ada@`,
 		`"result":"missing"`, "expected one of error hello", "PONG"} {
 		if i >= len(answers) || !strings.Contains(answers[i], want) {
-			t.Errorf("answer %d should have %s in\n%s", i, want, strings.Join(answers, "\n"))
+			t.Errorf("response %d: want %s in\n%s", i, want, strings.Join(answers, "\n"))
 		}
 	}
 	seen, kinds := proxy(), map[string]int{}
@@ -135,22 +135,22 @@ PING
 		if json.Unmarshal([]byte(line), &frame) == nil {
 			kinds[frame.Kind]++
 			if frame.Malformed != "" || frame.Kind == "outcome" && (frame.Took == "" || frame.Sender != "db-0") {
-				t.Errorf("the proxy shows %s", line)
+				t.Errorf("the proxy printed a malformed frame, or an outcome without its latency or sender: %s", line)
 			}
 		}
 	}
 	if kinds["write"] != 2 || kinds["get"] != 2 || kinds["outcome"] != 4 || kinds["hello"] != 1 {
-		t.Errorf("the proxy has seen %v", kinds)
+		t.Errorf("got the frame counts %v from the proxy, want 2 writes, 2 gets, 4 outcomes and 1 hello", kinds)
 	}
 	if text := tap(); os.Getuid() == 0 && (strings.Count(text, `"kind":"outcome","requestid":2,"result":"created"`) != 1 ||
 		!strings.Contains(text, "gateway bench-wire → db-0") || strings.Contains(text, "u7")) {
-		t.Errorf("the tap has seen\n%s", text)
+		t.Errorf("got this output from the tap, want only the frames of user 13AE742:\n%s", text)
 	}
 	capture := seen[:strings.LastIndex(seen, "}\n")+2] // drop the message that bench prints when it is stopped
 	nodes := fmt.Sprintf("db-0=%s,db-1=%s,db-2=%s", c.plan.Addrs[0], c.plan.Addrs[1], c.plan.Addrs[2])
 	again := runWire(t, capture, "replay", "-", "--nodes", nodes, "--speed", "10")
 	if !strings.Contains(again, "db-0: got outcome exists, but the capture has outcome created") ||
 		!strings.Contains(again, "4 requests: 3 matched the capture, 1 differed") {
-		t.Errorf("the replay says\n%s", again)
+		t.Errorf("got this output from the replay, want 3 matches and 1 difference:\n%s", again)
 	}
 }

@@ -17,7 +17,7 @@ func TestDiskTrials(t *testing.T) {
 	names := []string{"db-0", "db-1", "db-2"}
 	list := PlanTrials(7, diskKinds, 60, names)
 	if len(list) != 60*len(diskKinds) {
-		t.Fatalf("%d trials", len(list))
+		t.Fatalf("got %d trials, want %d", len(list), 60*len(diskKinds))
 	}
 	ways := map[string]map[string]bool{}
 	for _, one := range list {
@@ -30,14 +30,15 @@ func TestDiskTrials(t *testing.T) {
 		for _, now := range stages {
 			for _, s := range now.Steps {
 				if s.Node != "" && s.Node != "gateway" && !slices.Contains(names, s.Node) || now.Wait < 0 {
-					t.Fatalf("%+v: %+v", one, s)
+					t.Fatalf("trial %+v: step %+v has an unknown node or a negative wait", one, s)
 				}
 				way += s.Kind + " "
 				switch s.Kind {
 				case cluster.FaultKill, cluster.FaultTerm:
 					down[s.Node] = true
 					if hurt[s.Node] && flippedFiles[one.Kind] != "" && !now.InSync {
-						t.Errorf("%s: a damaged node is stopped that may lead alone: %+v", one.Kind, stages)
+						t.Errorf("%s: a corrupted node is stopped while it may be leading without a backup: %+v",
+							one.Kind, stages)
 					}
 				case cluster.FaultStart, cluster.FaultLaunch, cluster.FaultRevive:
 					down[s.Node] = false
@@ -53,24 +54,26 @@ func TestDiskTrials(t *testing.T) {
 				case cluster.FaultLose:
 					delete(ill, s.Node)
 					if !down[s.Node] {
-						t.Errorf("%s: power is lost of a node that runs: %+v", one.Kind, stages)
+						t.Errorf("%s: a power loss is simulated on a running node: %+v", one.Kind, stages)
 					}
 				}
 				if s.Kind == cluster.FaultPutBack && !down[s.Node] {
-					t.Errorf("%s: a folder is replaced under a node that runs: %+v", one.Kind, stages)
+					t.Errorf("%s: the data directory of a running node is replaced: %+v", one.Kind, stages)
 				}
 				if s.Kind == cluster.FaultScrub && down[s.Node] {
-					t.Errorf("%s: a node that is down is to read: %+v", one.Kind, stages)
+					t.Errorf("%s: a stopped node is scrubbed: %+v", one.Kind, stages)
 				}
 			}
 		}
 		if slices.Contains([]bool{down["db-0"], down["db-1"], down["db-2"]}, true) || len(ill) > 0 || len(hurt) > 1 ||
 			len(hurt) == 1 && !hurt[one.Node] {
-			t.Errorf("%s: down %v, ill %v, hurt %v: %+v", one.Kind, down, ill, hurt, stages)
+			t.Errorf("%s: got stopped nodes %v, active rules %v and corrupted nodes %v; want all running, no rules, and at most the trial's node corrupted: %+v",
+				one.Kind, down, ill, hurt, stages)
 		}
 		if !stages[0].InSync || stages[0].Wait == 0 || len(hurt) == 0 && one.Kind != trialTorn &&
 			one.Kind != trialLoneTorn {
-			t.Errorf("%s hurts nothing: %+v", one.Kind, stages)
+			t.Errorf("%s: the trial injects no fault, or does not first wait for the cluster to be in sync: %+v",
+				one.Kind, stages)
 		}
 		if ways[one.Kind] == nil {
 			ways[one.Kind] = map[string]bool{}
@@ -80,7 +83,7 @@ func TestDiskTrials(t *testing.T) {
 	for kind, least := range map[string]int{trialFlipLog: 4, trialFlipTable: 4, trialFlipCurrent: 4, trialOldCopy: 3,
 		trialTorn: 2, trialSyncError: 3, trialWriteError: 2, trialLoneLog: 2} {
 		if len(ways[kind]) < least {
-			t.Errorf("%s goes in %d ways only: %v", kind, len(ways[kind]), ways[kind])
+			t.Errorf("%s: got %d variants, want at least %d: %v", kind, len(ways[kind]), least, ways[kind])
 		}
 	}
 	again := PlanTrials(7, diskKinds, 60, names)
@@ -88,7 +91,7 @@ func TestDiskTrials(t *testing.T) {
 		return a.Kind == b.Kind && a.Node == b.Node && a.Quiet == b.Quiet && a.Lasts == b.Lasts && a.Draw == b.Draw &&
 			slices.Equal(a.Order, b.Order)
 	}) {
-		t.Error("the same seed makes other trials")
+		t.Error("the same seed produced different trials")
 	}
 }
 
@@ -100,7 +103,7 @@ func TestDiskKinds(t *testing.T) {
 		{"kill,hang,disk-full", 4}} {
 		got, err := ExpandKinds(strings.Split(c.words, ","))
 		if err != nil || len(got) != c.want {
-			t.Errorf("%s: %v, %v", c.words, got, err)
+			t.Errorf("ExpandKinds(%s) = %v, %v; want %d kinds", c.words, got, err, c.want)
 		}
 		for _, kind := range got {
 			if _, longest := durationRange(kind); longest == 0 || IsDisk(kind) != (diskPlanners[kind] != nil) {
@@ -110,7 +113,7 @@ func TestDiskKinds(t *testing.T) {
 	}
 	for _, bad := range []string{"", "dis", "disk-", "flood", "disk-flip-"} {
 		if got, err := ExpandKinds([]string{bad}); !errors.Is(err, limits.ErrSettings) {
-			t.Errorf("%q: %v, %v", bad, got, err)
+			t.Errorf("ExpandKinds(%q) = %v, %v; want ErrSettings", bad, got, err)
 		}
 	}
 }
@@ -137,7 +140,7 @@ func TestDiskViolations(t *testing.T) {
 		{trialFull, load.DiskResult{MustReport: true, Reported: "level=ERROR", FalseReport: "level=ERROR"}, 1},
 	} {
 		if got := diskViolations(c.kind, c.f); len(got) != c.want {
-			t.Errorf("%s %+v: %v", c.kind, c.f, got)
+			t.Errorf("%s %+v: got violations %v, want %d", c.kind, c.f, got, c.want)
 		}
 	}
 }
@@ -146,10 +149,10 @@ func TestFindAbort(t *testing.T) {
 	abort := "node: ./file/writable_file_writer.h:312: rocksdb::IOStatus rocksdb::WritableFileWriter::" +
 		"AssertFalseAndGetStatusForPrevError(): Assertion `sync_without_flush_called_' failed."
 	if got := findAbort([]byte("level=INFO\n" + abort + "\nSIGABRT: abort\n")); got != abort {
-		t.Errorf("found %q", got)
+		t.Errorf("got %q, want the line with the RocksDB assertion", got)
 	}
 	if got := findAbort([]byte("level=ERROR msg=\"rocksdb::\"\npanic: Assertion `x' failed\n")); got != "" {
-		t.Errorf("found %q", got)
+		t.Errorf("got %q, want no line", got)
 	}
 }
 
@@ -162,7 +165,7 @@ level=ERROR msg="the store cannot be used; it is set aside" reason="the store is
 	for kind, want := range map[string]string{trialFlipTable: "CURRENT", trialLoneLog: "CURRENT", trialFull: "No space",
 		trialSyncError: "IO error", trialOldCopy: "old copy", trialLoneCopy: "old copy", trialKill: ""} {
 		if got := findReport([]byte(log), kind); want == "" && got != "" || !strings.Contains(got, want) {
-			t.Errorf("%s: %q", kind, got)
+			t.Errorf("%s: got line %q, want %q", kind, got, want)
 		}
 	}
 	for _, line := range []string{"the WAL is damaged: writes", "the data of a shard is damaged",
@@ -170,13 +173,13 @@ level=ERROR msg="the store cannot be used; it is set aside" reason="the store is
 		"the store cannot be opened as it is", "the store cannot be used; it is set aside, and a new one begins",
 		`a shard cannot be read" error="store: Corruption: block`} {
 		if findReport([]byte(line+"\n"), trialFlipLog) == "" {
-			t.Errorf("not told by %q", line)
+			t.Errorf("%q was not recognized as a report of corruption", line)
 		}
 	}
 	for _, line := range []string{`a user cannot be read" error="IO error"`, "cannot reach a node",
 		"the disk refuses writes"} {
 		if got := findReport([]byte(line+"\n"), trialFlipLog); got != "" {
-			t.Errorf("told by %q", got)
+			t.Errorf("%q was mistaken for a report of corruption", got)
 		}
 	}
 }
@@ -188,23 +191,23 @@ func TestFindFalseReport(t *testing.T) {
 		trialFull: "the WAL", trialTorn: "the WAL", trialReadError: "the WAL",
 		trialLoneTorn: "the WAL", trialFlipLog: "", trialLoneTable: "", trialOldCopy: "", trialLoneCopy: ""} {
 		if got := findFalseReport([]byte(log), kind); want == "" && got != "" || !strings.Contains(got, want) {
-			t.Errorf("%s: %q", kind, got)
+			t.Errorf("%s: got line %q, want %q", kind, got, want)
 		}
 	}
 }
 
 func TestAddStepResult(t *testing.T) {
 	f := load.DiskResult{}
-	for _, n := range []cluster.Note{{Text: "EIO of all"}, {Text: "3 calls met it", Hits: 3},
+	for _, n := range []cluster.Note{{Text: "EIO of all"}, {Text: "3 calls affected", Hits: 3},
 		{Text: cluster.EndedMark + "meanwhile: killed"}, {}} {
 		f = addStepResult(f, trialWriteError, n)
 	}
 	if !f.MustReport || f.Hits != 3 || f.Exits != 1 || len(f.Notes) != 3 {
-		t.Errorf("%+v", f)
+		t.Errorf("got %+v, want MustReport, 3 hits, 1 exit and 3 notes", f)
 	}
 	for _, kind := range []string{trialSlowSync, trialTorn, trialLoneTorn} {
 		if f = addStepResult(load.DiskResult{}, kind, cluster.Note{Hits: 3}); f.MustReport {
-			t.Errorf("%s: a disk that was slow is nothing that a node must tell of", kind)
+			t.Errorf("%s: got MustReport for calls that were only delayed, want false", kind)
 		}
 	}
 }
@@ -217,7 +220,7 @@ func TestTheOnlyCopyIsSpared(t *testing.T) {
 			for _, now := range diskPlanners[kind](one, []string{"db-0", "db-1", "db-2"}) {
 				for _, s := range now.Steps {
 					if hurts := s.Kind == cluster.FaultFlip || s.Kind == cluster.FaultPutBack; hurts && s.Spare == IsSoleCopy(kind) {
-						t.Fatalf("%s, draw %d: %+v", kind, draw, s)
+						t.Fatalf("%s, draw %d: got step %+v, want Spare set except in sole-copy trials", kind, draw, s)
 					}
 				}
 			}
@@ -225,7 +228,7 @@ func TestTheOnlyCopyIsSpared(t *testing.T) {
 	}
 	f := addStepResult(load.DiskResult{MustReport: true}, trialOldCopy, cluster.Note{Text: "why", Spared: "why"})
 	if f.Skipped != "why" || f.MustReport || len(diskViolations(trialOldCopy, f)) > 0 {
-		t.Errorf("%+v", f)
+		t.Errorf("got %+v, want a skipped trial without violations", f)
 	}
 }
 
@@ -236,7 +239,7 @@ func TestLastLine(t *testing.T) {
 		"it does not serve": "it does not serve",
 		"process db-1: died by itself: db-1 (exit status 2; the end of x:\n  panic\n)": "panic"} {
 		if got := cluster.LastLine(errors.New(text)); got != want {
-			t.Errorf("%q: %q", text, got)
+			t.Errorf("LastLine(%q) = %q, want %q", text, got, want)
 		}
 	}
 }

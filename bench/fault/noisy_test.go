@@ -28,7 +28,7 @@ func TestUnreadableUsersAreCounted(t *testing.T) {
 	defer c.Close()
 
 	if probed, unreadable := probeUsers(c, w); probed != 5 || unreadable != 1 {
-		t.Errorf("%d of %d unreadable, want 1 of 5", unreadable, probed)
+		t.Errorf("got %d of %d users unreadable, want 1 of 5", unreadable, probed)
 	}
 }
 
@@ -38,13 +38,14 @@ func TestBriefTrialsOutlastTheBudget(t *testing.T) {
 
 	for _, one := range ShortenTrials(PlanTrials(1, kinds, 50, cluster.NodeNames(3)), budget) {
 		if brief := one.Lasts <= 2*budget; one.Lasts <= budget || brief == isNoisy(one.Kind) {
-			t.Errorf("%s lasts %v", one.Kind, one.Lasts)
+			t.Errorf("%s: got duration %v, want more than the budget, and more than twice the budget only for a noisy trial",
+				one.Kind, one.Lasts)
 		}
 		if one.Kind != trialLagSync {
 			continue
 		}
 		if delay := diskRule(one).Slow; delay < 100*time.Millisecond || delay > 300*time.Millisecond {
-			t.Errorf("%s delays syncs by %v", one.Kind, delay)
+			t.Errorf("%s: got a sync delay of %v, want 100 to 300 ms", one.Kind, delay)
 		}
 	}
 }

@@ -33,18 +33,19 @@ func TestTimelineUndoesActiveFaults(t *testing.T) {
 	slices.Sort(got)
 	close(quit)
 	if resumed := <-begun; resumed != "resume db-0" {
-		t.Errorf("%s came while db-1 was still being ended", resumed)
+		t.Errorf("got step %s while db-1 was still stopping, want resume db-0", resumed)
 	}
 	close(release)
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
 	if last := <-begun; last != "start db-1" || got[0] != "pause db-0" || got[1] != "term db-1" || len(begun) != 0 {
-		t.Errorf("%v, %s, and %d more", got, last, len(begun))
+		t.Errorf("got steps %v, then %s, then %d more; want pause db-0 and term db-1, then only start db-1",
+			got, last, len(begun))
 	}
 }
 
-func TestFaultsByCommands(t *testing.T) {
+func TestFaultsAreInjectedByShellCommands(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "done")
 	steps, err := ParseTimeline("kill db-1 at 1ms; start db-1 at 2ms; pause db-0 at 3ms", 1, []string{"db-0", "db-1"},
 		time.Second)
@@ -55,11 +56,12 @@ func TestFaultsByCommands(t *testing.T) {
 	events, ended, begin := make(chan load.Event, 9), make(chan error, 1), time.Now()
 	go TimelineScript(steps, do)(begin, begin, events, make(chan struct{}), ended)
 	if err = <-ended; err == nil || !strings.Contains(err.Error(), "--fault-command pause") {
-		t.Errorf("a fault without a command: %v", err)
+		t.Errorf("fault without a command: got error %v, want it to name --fault-command pause", err)
 	}
 	text, err := os.ReadFile(file)
 	if err != nil || !strings.Contains(string(text), "kill db-1\n") ||
 		!strings.Contains(string(text), "start db-1\n") || len(events) != 3 {
-		t.Errorf("%v: %q, %d events", err, text, len(events))
+		t.Errorf("got output %q, error %v and %d events; want the kill and the start, and 3 events",
+			text, err, len(events))
 	}
 }

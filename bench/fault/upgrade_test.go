@@ -41,10 +41,10 @@ func TestUpgradePlanKillsInEveryMixedState(t *testing.T) {
 			}
 		}
 		if !maps.Equal(wiped, map[string]bool{"old": true, "new": true}) {
-			t.Errorf("%d nodes: rebuilt across versions: %v", size, wiped)
+			t.Errorf("%d nodes: got wipes %v, want a node of each version wiped while the versions are mixed", size, wiped)
 		}
 		if state := fmt.Sprint(runs); strings.Contains(state, "old") {
-			t.Errorf("%d nodes: the upgrade ends with %s", size, state)
+			t.Errorf("%d nodes: got final state %s, want every process upgraded", size, state)
 		}
 	}
 }

@@ -119,16 +119,16 @@ func TestDissectorReadsEveryKind(t *testing.T) {
 	}
 	kinds := strings.Fields(tshark(t, "-r", path, "-T", "fields", "-e", "tandem.kind"))
 	if len(kinds) != len(want) {
-		t.Errorf("%d frames of %d are read: %v", len(kinds), len(want), kinds)
+		t.Errorf("got %d dissected frames, want %d: %v", len(kinds), len(want), kinds)
 	}
 	text := tshark(t, "-r", path, "-V")
 	for _, part := range []string{"kind: write (6)", "op: update (2)", "name: Ada", "code: notleader (11)", "group: -7",
 		"email: ada@example.org", "insync: False", "error frame", "retried write", "retry of the write in"} {
 		if !strings.Contains(text, part) {
-			t.Errorf("%q is not in what tshark shows", part)
+			t.Errorf("tshark's output does not contain %q", part)
 		}
 	}
 	if strings.Contains(text, "Lua Error") || strings.Contains(text, "Malformed") {
-		t.Errorf("tshark says\n%s", text)
+		t.Errorf("tshark reports an error:\n%s", text)
 	}
 }

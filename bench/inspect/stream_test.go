@@ -46,7 +46,7 @@ func TestReassembly(t *testing.T) {
 			got, at = append(got, more...), end
 		}
 		if len(got) != len(want) || !bytes.Equal(bytes.Join(got, nil), bytes.Join(want, nil)) || f.missed != 0 {
-			t.Fatalf("seed %d: %d frames of %d, %d bytes missed", seed, len(got), len(want), f.missed)
+			t.Fatalf("seed %d: got %d frames, want %d; got %d missed bytes, want 0", seed, len(got), len(want), f.missed)
 		}
 	}
 }
@@ -57,17 +57,17 @@ func TestReassemblyAfterGap(t *testing.T) {
 	second := wire.HeadSize + len(want[0])
 	f, got := reassemble(flow{}, segment{Seq: 0, Data: all[:second+3]})
 	if len(got) != 1 || !bytes.Equal(got[0], want[0]) {
-		t.Errorf("the first frame is %x", got)
+		t.Errorf("got frames %x, want only %x", got, want[0])
 	}
 	if f, got = reassemble(f, segment{Seq: uint32(second + 8), Data: []byte("rest")}); len(got) != 0 || f.missed != 3+5+4 {
-		t.Errorf("%d frames, %d bytes missed", len(got), f.missed)
+		t.Errorf("got %d frames and %d missed bytes, want 0 and 12", len(got), f.missed)
 	}
 	third := second + wire.HeadSize + len(want[1])
 	if f, got = reassemble(f, segment{Seq: uint32(third), Data: all[third:]}); len(got) != 1 || !bytes.Equal(got[0], want[2]) {
-		t.Errorf("after a gap there are %x, %d bytes missed", got, f.missed)
+		t.Errorf("after a gap: got frames %x with %d missed bytes, want only the third frame", got, f.missed)
 	}
 	if _, got = reassemble(flow{}, segment{Data: []byte("STATUS\nand so on\n")}); len(got) != 0 {
-		t.Errorf("text is taken for %d frames", len(got))
+		t.Errorf("text commands: got %d frames, want 0", len(got))
 	}
 }
 
@@ -110,13 +110,14 @@ func TestResponsesShowHopLatency(t *testing.T) {
 		"00:00:00.007000  db-0 → gateway g  5.000 ms  {\"kind\":\"outcome\",\"requestid\":2,\"result\":\"created\"",
 	} {
 		if !strings.Contains(all, want) {
-			t.Errorf("%s is not in\n%s", want, all)
+			t.Errorf("got\n%s\nwant it to contain %s", all, want)
 		}
 	}
 	var out bytes.Buffer
 	if err := printSummary(s, &out, "text"); err != nil || len(lines) != 8 ||
 		!strings.Contains(out.String(), "stored    10.0.0.3:7400  10.0.0.2   1      2.000") {
-		t.Errorf("%d lines, %v:\n%s", len(lines), err, out.String())
+		t.Errorf("got %d lines, error %v and this summary; want 8 lines and a row for stored:\n%s",
+			len(lines), err, out.String())
 	}
 }
 
@@ -125,12 +126,12 @@ func TestFilters(t *testing.T) {
 		filter Filter
 		kinds  string
 	}{
-		"kind":             {Filter{Kind: []string{"get"}, Shard: -1, Sample: 1}, "get outcome"},
-		"kind of answer":   {Filter{Kind: []string{"stored"}, Shard: -1, Sample: 1}, "stored"},
-		"shard":            {Filter{Shard: 3, Sample: 1}, "write append stored outcome"},
-		"id":               {Filter{ID: "ada", Shard: -1, Sample: 1}, "write append stored outcome"},
-		"sample":           {Filter{Kind: []string{"get", "write"}, Shard: -1, Sample: 2}, "write outcome"},
-		"all that is said": {Filter{Shard: -1, Sample: 1, Chatter: true}, "hello welcome write get append outcome stored outcome ping"},
+		"kind":                    {Filter{Kind: []string{"get"}, Shard: -1, Sample: 1}, "get outcome"},
+		"kind of response":        {Filter{Kind: []string{"stored"}, Shard: -1, Sample: 1}, "stored"},
+		"shard":                   {Filter{Shard: 3, Sample: 1}, "write append stored outcome"},
+		"id":                      {Filter{ID: "ada", Shard: -1, Sample: 1}, "write append stored outcome"},
+		"sample":                  {Filter{Kind: []string{"get", "write"}, Shard: -1, Sample: 2}, "write outcome"},
+		"with background traffic": {Filter{Shard: -1, Sample: 1, Chatter: true}, "hello welcome write get append outcome stored outcome ping"},
 	} {
 		lines, _ := observeAll(t, c.filter)
 		kinds := []string{}
@@ -140,7 +141,7 @@ func TestFilters(t *testing.T) {
 			kinds = append(kinds, kind)
 		}
 		if got := strings.Join(kinds, " "); got != c.kinds {
-			t.Errorf("%s: %s, expected %s", name, got, c.kinds)
+			t.Errorf("%s: got frames %s, want %s", name, got, c.kinds)
 		}
 	}
 }
@@ -197,7 +198,7 @@ func TestPortFilter(t *testing.T) {
 			{false, 8080, 50000, false}, {true, 7400, 7401, false}} {
 			n, err := filter.Run(packet(t, host, c.udp, c.from, c.to))
 			if err != nil || n > 0 != c.want {
-				t.Errorf("%s %+v: %d, %v", host, c, n, err)
+				t.Errorf("%s %+v: got %d bytes, %v; want accepted = %v", host, c, n, err, c.want)
 			}
 		}
 	}

@@ -25,7 +25,7 @@ func TestConnectionsFitTheLimit(t *testing.T) {
 		n, reduced, err := Connections(c.wanted, c.reserved, c.limit)
 		ok := n == c.n && (reduced != "") == c.reduced && (err != nil) == c.rejected
 		if !ok || err != nil && !errors.Is(err, ErrSettings) {
-			t.Errorf("%+v: %d, %q, %v", c, n, reduced, err)
+			t.Errorf("case %+v: got %d, %q, %v", c, n, reduced, err)
 		}
 	}
 }
@@ -40,7 +40,7 @@ func TestMemoryLimits(t *testing.T) {
 		{info, 1 << 62, 61440}, {info, 4096, 4096}, {"", 4096, 4096}, {"", 1 << 62, 1 << 60},
 	} {
 		if got := freeMemory(c.info, c.limit); got != c.want {
-			t.Errorf("%+v: %v bytes", c, got)
+			t.Errorf("%+v: got %v bytes, want %v", c, got, c.want)
 		}
 	}
 	if CheckMemory(MemoryNeeded(1e6, 1000, true), 1<<30) == nil || CheckMemory(MemoryNeeded(1e6, 1000, false), 1<<30) != nil {

@@ -35,7 +35,7 @@ type function struct {
 	startUp bool // an initializer of a package variable
 
 	calls     []call
-	callbacks map[*types.Var][]*function // the parameters that it calls, each with the functions in between
+	callbacks map[*types.Var][]*function // the function parameters that it calls, each with the functions through which the call passes
 }
 
 // call is an edge of the call graph.

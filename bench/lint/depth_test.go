@@ -37,7 +37,7 @@ func isStep(f *function) bool {
 }
 
 // isDial reports whether a function sets up a connection to a node. That is the start-up of a link, which no handler
-// waits for, so it starts a new count.
+// waits for, so the depth count restarts there.
 func isDial(f *function) bool {
 	return f.object != nil && f.pkg == "wire/peer" && slices.Contains([]string{"Dial", "Reach"}, f.object.Name())
 }
@@ -105,7 +105,7 @@ func (s *depthSearch) follow(f *function, chain []*function, startUp bool) {
 	}
 }
 
-// longestChain continues a chain as far as possible, so that a finding shows how many levels have to go.
+// longestChain extends a chain as far as possible, so that a finding shows how many levels must be removed.
 func longestChain(chain []*function, startUp bool) []*function {
 	last := chain[len(chain)-1]
 	longest := chain

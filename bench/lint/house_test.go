@@ -46,6 +46,6 @@ func TestHouseRules(t *testing.T) {
 		fmt.Println(f) // t.Error would put its own position first
 	}
 	if len(found) > 0 {
-		t.Errorf("%d findings", len(found))
+		t.Errorf("got %d findings, want none", len(found))
 	}
 }

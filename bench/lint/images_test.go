@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The two Dockerfiles share a layer cache only while their build stages are identical.
+// The two Dockerfiles share a layer cache only as long as their build stages are identical.
 func TestImagesShareTheirBuild(t *testing.T) {
 	builds := [2][]string{}
 	for i, name := range []string{"Dockerfile.gateway", "Dockerfile.db"} {

@@ -262,13 +262,13 @@ func TestServingCodeIsCountedAcrossPackages(t *testing.T) {
 
 	got := checkCode([]sourcePackage{lower, upper})
 	if len(got) != 1 || got[0].String() != "shard/a.go:1: depth: node.serve → node.a → shard.Deep → shard.inner" {
-		t.Fatalf("got %v", got)
+		t.Fatalf("got %v, want one finding for the chain from node.serve to shard.inner", got)
 	}
 
 	for prefixes, want := range map[string]bool{"": true, "shard": true, "./node": true, "node/.": true,
 		"wire,node": true, "node/store": false, "gateway": false} {
 		if got[0].matches(prefixes) != want {
-			t.Errorf("matches(%q) is not %v", prefixes, want)
+			t.Errorf("matches(%q) = %v, want %v", prefixes, !want, want)
 		}
 	}
 }

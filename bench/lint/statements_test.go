@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	maxNestedCalls = 3 // in one expression
-	maxTargets     = 2 // of a parallel assignment
+	maxNestedCalls = 3 // the maximum nesting of calls in one expression
+	maxTargets     = 2 // the maximum number of values in a parallel assignment
 	maxColumns     = 120
 
 	// A string of at least this many bytes may exceed the line length, because a split message is hard to search for.

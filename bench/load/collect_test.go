@@ -11,7 +11,7 @@ import (
 )
 
 // Packing preserves samples and their order.
-func TestPackedSamplesComeBack(t *testing.T) {
+func TestPackedSamplesRoundTrip(t *testing.T) {
 	random, want, packed := rand.New(rand.NewSource(1)), []target.Sample{}, [][]byte{}
 	for range 3 {
 		some := make([]target.Sample, 5)
@@ -30,7 +30,7 @@ func TestPackedSamplesComeBack(t *testing.T) {
 	}
 	got, err := unpack(packed[:2], want[10:])
 	if err != nil || fmt.Sprintf("%+v", got) != fmt.Sprintf("%+v", want) {
-		t.Errorf("%v, got\n%+v, want\n%+v", err, got, want)
+		t.Errorf("error %v, got\n%+v\nwant\n%+v", err, got, want)
 	}
 	if _, err = unpack([][]byte{{0xc1}}, nil); err == nil {
 		t.Error("invalid data was unpacked without an error")

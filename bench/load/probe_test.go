@@ -16,7 +16,7 @@ func TestProbe(t *testing.T) {
 	for range 3 {
 		s := <-syncs
 		if s.From < last.To || s.To <= s.From {
-			t.Errorf("%+v after %+v", s, last)
+			t.Errorf("got stall %+v after %+v, want non-empty stalls in order", s, last)
 		}
 		last = s
 	}
@@ -25,7 +25,7 @@ func TestProbe(t *testing.T) {
 		t.Error(err)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
-		t.Errorf("%v, left: %v", err, left)
+		t.Errorf("got files %v, error %v; want an empty directory", left, err)
 	}
 	if err := probeDisk(probe{filepath.Join(dir, "none"), 0, begin}, syncs, quit); err == nil {
 		t.Error("no error for a missing directory")

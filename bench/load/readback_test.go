@@ -12,7 +12,7 @@ import (
 )
 
 // A run that is interrupted while listing its users reports no mismatch.
-func TestAnInterruptedListProvesNothing(t *testing.T) {
+func TestInterruptedListReportsNoMismatch(t *testing.T) {
 	early := make(chan struct{})
 	empty := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "[]") }))
 	defer empty.Close()
@@ -27,6 +27,6 @@ func TestAnInterruptedListProvesNothing(t *testing.T) {
 
 	close(early)
 	if got := checkLists(c, b, 0); got.ListMismatch != "" || got.Walked {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want no mismatch and Walked = false", got)
 	}
 }

@@ -58,11 +58,11 @@ func TestTimeOnOneReplicaIsCountedOnce(t *testing.T) {
 		}
 
 		if got := ReplicationOf(m); got == nil || *got != c.want {
-			t.Errorf("%s: %v, want %v", name, got, c.want)
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
 
 	if got := ReplicationOf(AddStatus(ReplicationMeter{}, statusAt(t, 0, 1, "0:0"))); got != nil {
-		t.Errorf("one reading gives %v", got)
+		t.Errorf("one reading: got %v, want nil", got)
 	}
 }

@@ -30,13 +30,15 @@ func TestOutagesBelongToOneFault(t *testing.T) {
 		gap, outage := list[i].Gap.Milliseconds(), list[i].Outage.Milliseconds()
 		if gap < int64(want.gap)-50 || gap > int64(want.gap)+50 || outage < int64(want.gap)-50 ||
 			outage > int64(want.gap)+350 || list[i].OverBudget != want.beyond {
-			t.Errorf("fault %d: no answer for %d ms, a part for %d ms, %d beyond; expected about %+v", i, gap, outage,
+			t.Errorf("fault %d: got a total outage of %d ms, a partial outage of %d ms and %d requests over budget; want about %+v",
+				i, gap, outage,
 				list[i].OverBudget, want)
 		}
 	}
 }
 
-// A cell that failed before a fault and is not requested again until long after does not count against that fault.
+// If a cell (a group of users) failed before a fault and gets no further request until long after it, its outage does
+// not count against that fault.
 func TestOutagesBeginWithTheirOwnFault(t *testing.T) {
 	tl, at := load.NewTally(250*time.Millisecond, time.Second),
 		func(s int) time.Duration { return time.Duration(s) * time.Second }
@@ -55,7 +57,7 @@ func TestOutagesBeginWithTheirOwnFault(t *testing.T) {
 		{At: at(8), Kind: cluster.FaultPause}}})
 	for i, want := range []time.Duration{at(3), at(2), 0} {
 		if list[i].Outage != want {
-			t.Errorf("fault %d: a part of the users without a good answer for %v, expected %v", i, list[i].Outage, want)
+			t.Errorf("fault %d: got a partial outage of %v, want %v", i, list[i].Outage, want)
 		}
 	}
 }

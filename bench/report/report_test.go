@@ -29,7 +29,7 @@ func TestFaultsOnTheTimelineShowTheirOutage(t *testing.T) {
 	f := faultsOf(o)
 	if len(f) != 1 || f[0].At != at(100) || f[0].Outage != at(601) || f[0].Gap < at(200) || f[0].Gap > at(230) ||
 		f[0].Failed == 0 {
-		t.Errorf("%+v", f)
+		t.Errorf("got %+v, want one fault at 100 ms with failures, an outage of 601 ms and a gap of 200 to 230 ms", f)
 	}
 }
 
@@ -45,13 +45,13 @@ func TestReadBackOmitsChecksNotMade(t *testing.T) {
 		{load.ReadBack{Attempted: true, Present: 7, Unreadable: 2}, "2 users could not be read back; "},
 	} {
 		if got := describeReadBack(c.back); got != c.want {
-			t.Errorf("%+v: %q, expected %q", c.back, got, c.want)
+			t.Errorf("%+v: got %q, want %q", c.back, got, c.want)
 		}
 	}
 }
 
 func TestNodesTouchedAreTabulated(t *testing.T) {
-	if fmt.Sprint(touchedOf(map[string]map[int]uint64{workload.OpGet: {2: 7}})) != "map[get:[0 0 7]]" {
-		t.Error("the table of nodes is not as it was")
+	if got, want := fmt.Sprint(touchedOf(map[string]map[int]uint64{workload.OpGet: {2: 7}})), "map[get:[0 0 7]]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

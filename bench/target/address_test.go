@@ -18,13 +18,13 @@ func FuzzTarget(f *testing.F) {
 			return
 		}
 		if again, err := parseTarget("--target", target); err != nil || again != target {
-			t.Errorf("%q gives %q, and that %q: %v", text, target, again, err)
+			t.Errorf("parseTarget(%q) = %q, but parsing that again gives %q, %v", text, target, again, err)
 		}
 		if host, port := HostPort(target); host == "" || port == "" {
-			t.Errorf("%q gives host %q and port %q", text, host, port)
+			t.Errorf("%q: got host %q and port %q, want both non-empty", text, host, port)
 		}
 		if _, err = newRequest(t.Context(), target, workload.Operation{Kind: workload.OpCount}, "", 0); err != nil {
-			t.Errorf("%q makes no request: %v", text, err)
+			t.Errorf("%q was accepted, but newRequest fails: %v", text, err)
 		}
 	})
 }

@@ -51,14 +51,14 @@ func TestErrorsAreBlamedOnTheRightParty(t *testing.T) {
 		{errors.New("malformed HTTP response"), cluster.OfTarget},
 	} {
 		if got := cluster.Blame(c.err); got != c.party {
-			t.Errorf("%v is of party %d, expected %d", c.err, got, c.party)
+			t.Errorf("Blame(%v) = %d, want %d", c.err, got, c.party)
 		}
 	}
 	one := &net.OpError{Op: "read", Net: "tcp", Source: &net.TCPAddr{Port: 4711},
 		Err: os.NewSyscallError("read", syscall.ECONNRESET)}
 	got := FailureReason(&url.Error{Op: "Get", URL: "http://x/1", Err: one})
 	if strings.Contains(got, "4711") || !strings.Contains(got, "reset by peer") {
-		t.Errorf("the reason is %q", got)
+		t.Errorf("got reason %q, want the cause without the port", got)
 	}
 }
 
@@ -82,7 +82,7 @@ func TestNamesAreResolvedInTheBackground(t *testing.T) {
 	dial := newDialer("gateway.test", port, time.Second, lookup, quit)
 	conn, err := dial(t.Context(), "tcp", "")
 	if cluster.Blame(err) != cluster.OfNetwork {
-		t.Errorf("a name that is not known: %v", err)
+		t.Errorf("failed lookup: got error %v, want a network error", err)
 	}
 	for end := time.Now().Add(time.Minute); err != nil && time.Now().Before(end); {
 		conn, err = dial(t.Context(), "tcp", "")
@@ -94,7 +94,7 @@ func TestNamesAreResolvedInTheBackground(t *testing.T) {
 	cache := make(chan lookupResult)
 	go cacheAddresses(lookup, "gateway.test", cache, quit) // every lookup fails from now on
 	if got := <-cache; got.Err == nil {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want a lookup error", got)
 	}
 	if conn, err = dial(t.Context(), "tcp", ""); err != nil {
 		t.Errorf("dial during a DNS outage: %v", err)
@@ -109,7 +109,7 @@ func TestImplausibleNodesTouchedIsIgnored(t *testing.T) {
 		response := Response{Header: http.Header{"Tandem-Nodes-Touched": {text}}}
 		s := ParseResponse(Sample{Op: workload.Operation{Kind: workload.OpGet}, Status: 404}, response, "404 Not Found")
 		if s.Touched != want {
-			t.Errorf("%q: %d nodes", text, s.Touched)
+			t.Errorf("header %q: got %d nodes, want %d", text, s.Touched, want)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func TestAssertions(t *testing.T) {
 			continue
 		}
 		if got := CheckAssertions(list, all, 10); len(got) != 1 || got[0].Passed != holds || got[0].Text != text {
-			t.Errorf("%s: %+v", text, got)
+			t.Errorf("%s: got %+v, want one result with Passed = %v", text, got, holds)
 		}
 	}
 	failed := []AssertionResult{{"p99<1ms", "2ms", false}}
@@ -44,7 +44,7 @@ func TestAssertions(t *testing.T) {
 		{ExitBudget, ExitAssert, failed, false}, {ExitBudget, ExitPass, nil, false}, {ExitWrong, ExitWrong, failed, false},
 		{ExitLagged, ExitLagged, failed, true}} {
 		if v := WithAssertions(Verdict{Code: c.was}, c.results, c.budget); v.Code != c.want {
-			t.Errorf("%+v gives %+v", c, v)
+			t.Errorf("%+v: got %+v, want code %d", c, v, c.want)
 		}
 	}
 }
@@ -53,6 +53,6 @@ func TestAssertions(t *testing.T) {
 func TestAssertionWithoutRequestsFails(t *testing.T) {
 	none := map[string]Measurement{"": {Latency: hdrhistogram.New(load.MinLatency, load.MaxLatency, 3)}}
 	if got := CheckAssertions([]Assertion{{Text: "x", Measure: "max", Compare: "<", Limit: 1e9}}, none, 1); got[0].Passed {
-		t.Error("something holds of no request")
+		t.Error("the assertion passed without any requests")
 	}
 }

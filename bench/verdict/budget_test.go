@@ -41,14 +41,15 @@ func TestLateRequestsAreAttributed(t *testing.T) {
 	}
 	k, p := CheckBudget(o)
 	if k.OverBudget != 3 || k.Failed != 1 || p.Explained != 3 || k.Requests != 7 || p.LongestStall != at(300) || p.Queued != 1 {
-		t.Errorf("%+v, %+v", k, p)
+		t.Errorf("got %+v and %+v; want 7 requests (3 over budget, 1 failed, 3 explained, 1 queued) and a longest stall of 300 ms",
+			k, p)
 	}
 	if v := Conclude(k, p, nil, nil, time.Hour); v.Code != ExitLagged {
-		t.Errorf("expected that nothing is judged when 3 of 7 requests are explained, found %+v", v)
+		t.Errorf("3 of 7 requests explained by stalls: got %+v, want ExitLagged", v)
 	}
 	k.OverBudget = 4
 	if v := Conclude(k, p, nil, nil, time.Hour); v.Code != ExitBudget {
-		t.Errorf("expected a miss where more requests are late than are explained, found %+v", v)
+		t.Errorf("more late requests than stalls explain: got %+v, want ExitBudget", v)
 	}
 	k.OverBudget, k.Requests = 3, 700
 	for _, c := range []struct {
@@ -58,17 +59,17 @@ func TestLateRequestsAreAttributed(t *testing.T) {
 	}{{time.Hour, nil, nil, ExitBudget}, {at(200), nil, nil, ExitLagged}, {at(200), []string{"x"}, nil, ExitWrong},
 		{time.Hour, nil, []string{"x"}, ExitWrong}} {
 		if v := Conclude(k, p, c.wrong, c.unproven, c.limit); v.Code != c.code {
-			t.Errorf("%+v, expected %d", v, c.code)
+			t.Errorf("got %+v, want code %d", v, c.code)
 		}
 	}
 	if v := Conclude(BudgetStats{}, GeneratorStats{}, nil, nil, at(100)); v.Code != ExitPass {
-		t.Errorf("%+v", v)
+		t.Errorf("got %+v, want ExitPass", v)
 	}
 }
 
-// A local resource shortage in any phase voids the run. It counts neither against the budget nor as an unverified
-// response.
-func TestShortagesMakeARunVoid(t *testing.T) {
+// A local resource shortage in any phase makes the run inconclusive. It counts neither against the budget nor as an
+// unverified response.
+func TestShortagesMakeARunInconclusive(t *testing.T) {
 	failed := target.Sample{Op: workload.Operation{Kind: workload.OpGet}, Phase: workload.PhaseRun, Done: time.Second, Failed: true,
 		Blame: cluster.OfGenerator,
 		Err:   "socket: too many open files"}
@@ -83,14 +84,14 @@ func TestShortagesMakeARunVoid(t *testing.T) {
 		code     int
 		beyond   int
 	}{
-		"nothing":                         {[]target.Sample{good}, load.Outcome{}, nil, nil, ExitPass, 0},
-		"no files":                        {[]target.Sample{good, failed}, load.Outcome{}, nil, nil, ExitLagged, 0},
-		"no files to read back":           {[]target.Sample{good, check}, load.Outcome{}, nil, []string{"x"}, ExitLagged, 0},
-		"wrong answers count first":       {[]target.Sample{good, failed}, load.Outcome{}, []string{"x"}, nil, ExitWrong, 0},
-		"fewer connections, none held":    {[]target.Sample{good}, load.Outcome{ConnectionLimit: "16"}, nil, nil, ExitPass, 0},
-		"fewer connections, and one held": {[]target.Sample{good, held}, load.Outcome{ConnectionLimit: "16"}, nil, nil, ExitLagged, 0},
-		"suspended":                       {[]target.Sample{good}, load.Outcome{Suspended: time.Minute}, nil, nil, ExitLagged, 0},
-		"a proxy without files":           {[]target.Sample{good}, load.Outcome{Shortages: []string{"x"}}, nil, nil, ExitLagged, 0},
+		"nothing":                               {[]target.Sample{good}, load.Outcome{}, nil, nil, ExitPass, 0},
+		"out of files":                          {[]target.Sample{good, failed}, load.Outcome{}, nil, nil, ExitLagged, 0},
+		"out of files while reading back":       {[]target.Sample{good, check}, load.Outcome{}, nil, []string{"x"}, ExitLagged, 0},
+		"wrong responses take precedence":       {[]target.Sample{good, failed}, load.Outcome{}, []string{"x"}, nil, ExitWrong, 0},
+		"fewer connections, no request queued":  {[]target.Sample{good}, load.Outcome{ConnectionLimit: "16"}, nil, nil, ExitPass, 0},
+		"fewer connections, one request queued": {[]target.Sample{good, held}, load.Outcome{ConnectionLimit: "16"}, nil, nil, ExitLagged, 0},
+		"suspended":                             {[]target.Sample{good}, load.Outcome{Suspended: time.Minute}, nil, nil, ExitLagged, 0},
+		"a proxy is out of files":               {[]target.Sample{good}, load.Outcome{Shortages: []string{"x"}}, nil, nil, ExitLagged, 0},
 	} {
 		o := c.o
 		o.Tally = load.NewTally(250*time.Millisecond, time.Second)
@@ -100,7 +101,7 @@ func TestShortagesMakeARunVoid(t *testing.T) {
 		k, p := CheckBudget(o)
 		v := Conclude(k, p, c.wrong, c.unproven, time.Hour)
 		if v.Code != c.code || k.OverBudget != c.beyond || c.code == ExitLagged && len(v.Reasons) == 0 {
-			t.Errorf("%s: %+v, %d beyond", name, v, k.OverBudget)
+			t.Errorf("%s: got %+v with %d over budget, want code %d with %d", name, v, k.OverBudget, c.code, c.beyond)
 		}
 	}
 }

@@ -17,13 +17,13 @@ func TestDiskStallsExcuseLateRequests(t *testing.T) {
 		from, to int
 		want     bool
 	}{
-		"before": {500, 999, false}, "into it": {900, 1010, true}, "within": {1100, 1200, true},
-		"out of it":  {1290, 1600, true},
-		"soon after": {1540, 1800, true}, "later": {1551, 1900, false}, "around the second": {4900, 5300, true},
-		"in the end": {6000, 6500, false},
+		"before": {500, 999, false}, "overlaps the start": {900, 1010, true}, "within": {1100, 1200, true},
+		"overlaps the end": {1290, 1600, true},
+		"soon after":       {1540, 1800, true}, "later": {1551, 1900, false}, "around the second": {4900, 5300, true},
+		"after both": {6000, 6500, false},
 	} {
 		if got := explainedByDisk(syncs, target.Sample{Intended: at(c.from), Done: at(c.to)}); got != c.want {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
 	o := load.Outcome{Tally: load.NewTally(at(250), at(100)), DiskStalls: syncs}
@@ -35,6 +35,7 @@ func TestDiskStallsExcuseLateRequests(t *testing.T) {
 		o.Tally = load.AddSample(o.Tally, s)
 	}
 	if k, p := CheckBudget(o); k.OverBudget != 1 || k.Failed != 0 || p.DiskExplained != 1 || p.DiskStalls != 2 || p.LongestDiskStall != at(300) {
-		t.Errorf("%+v, %+v", k, p)
+		t.Errorf("got %+v and %+v; want 1 request over budget, 1 explained by the disk, and 2 disk stalls of at most 300 ms",
+			k, p)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestAWorkloadIsAFunctionOfItsSeed(t *testing.T) {
+func TestWorkloadDependsOnlyOnItsSeed(t *testing.T) {
 	for name, mix := range Mixes {
 		w := Prepare(Workload{Records: 1000, Seed: 5, Users: 9, Size: 40, Mix: mix})
 		other := Prepare(Workload{Records: 1000, Seed: 6, Users: 9, Mix: mix})
@@ -16,7 +16,7 @@ func TestAWorkloadIsAFunctionOfItsSeed(t *testing.T) {
 			var op, twin Operation
 			op, made = RunOperation(w, i, made)
 			if twin, again = RunOperation(w, i, again); op != twin || made != again {
-				t.Fatalf("%s: operation %d is %+v, then %+v", name, i, op, twin)
+				t.Fatalf("%s: operation %d is not deterministic: got %+v, then %+v", name, i, op, twin)
 			}
 			kinds[op.Kind]++
 			if twin, _ = RunOperation(other, i, again); op == twin {
@@ -24,19 +24,19 @@ func TestAWorkloadIsAFunctionOfItsSeed(t *testing.T) {
 			}
 			if about := op.Kind != OpCount && op.Kind != OpList; about &&
 				(op.User.ID != MakeUser(9, op.Key).ID || op.Key >= 1000+made) {
-				t.Fatalf("%s: %+v", name, op)
+				t.Fatalf("%s: got %+v, want an operation on a known user", name, op)
 			}
 			if name := op.User.Name; name != "" && (!strings.Contains(name, fmt.Sprint("#", op.Number)) || len(name) < 40) {
-				t.Fatalf("the name %q of operation %d", name, op.Number)
+				t.Fatalf("got name %q, want at least 40 bytes with the operation's number %d", name, op.Number)
 			}
 		}
 		for _, s := range mix.Shares {
 			if got := float64(kinds[s.kind]) / 200; math.Abs(got-float64(s.percent)) > 2 {
-				t.Errorf("%s: %.1f %% are %s, expected %d", name, got, s.kind, s.percent)
+				t.Errorf("%s: got %.1f %% of kind %s, want %d %%", name, got, s.kind, s.percent)
 			}
 		}
 		if same > 15_000 {
-			t.Errorf("%s: with another seed %d of 20000 operations are the same", name, same)
+			t.Errorf("%s: another seed gives %d of 20000 identical operations, want at most 15000", name, same)
 		}
 	}
 }
@@ -52,10 +52,10 @@ func TestZipf(t *testing.T) {
 	}
 	for _, r := range []int{0, 1} {
 		if want := 200_000 / math.Pow(float64(r+1), theta) / sum; math.Abs(float64(hits[r])-want) > want/10 {
-			t.Errorf("rank %d was hit %d times, expected %.0f", r, hits[r], want)
+			t.Errorf("rank %d: got %d hits, want about %.0f", r, hits[r], want)
 		}
 	}
 	if rank(z, math.MaxUint64) > 9999 {
-		t.Error("a rank out of range")
+		t.Error("the largest random number gives a rank out of range")
 	}
 }

@@ -22,14 +22,14 @@ func TestUsersOfASeed(t *testing.T) {
 			continue
 		}
 		if id, err := uuid.Parse(u.ID); err != nil || id.Version() != 4 || id.Variant() != uuid.RFC4122 {
-			t.Errorf("id %s: %v", u.ID, err)
+			t.Errorf("id %s is not a version 4 UUID (parse error: %v)", u.ID, err)
 		}
 		if u != MakeUser(1, i) || u == MakeUser(2, i) || u.Name == "" || !strings.Contains(u.Email, "@") {
-			t.Errorf("user %d: %+v", i, u)
+			t.Errorf("user %d: got %+v, want a name and an email, determined by the seed", i, u)
 		}
 	}
 	if len(ids) != 100_000 || len(spread) != 24 {
-		t.Errorf("%d distinct ids in %d shards", len(ids), len(spread))
+		t.Errorf("got %d distinct ids in %d shards, want 100000 in 24", len(ids), len(spread))
 	}
 	if got := fmt.Sprint(MakeUser(1, 0)); got != golden {
 		t.Errorf("user 0 of seed 1 is %s, want %s: existing data sets would no longer match", got, golden)

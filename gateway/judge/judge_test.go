@@ -32,7 +32,7 @@ func TestSchemaViolationsAreFound(t *testing.T) {
 		header := http.Header{"Content-Type": {c.kind}}
 		err := Check(j, Exchange{httptest.NewRequest(c.method, c.path, nil), c.sent, http.StatusOK, header, c.body})
 		if (err == nil) != c.valid {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("%+v: got error %v, want valid = %v", c, err, c.valid)
 		}
 	}
 }
@@ -66,7 +66,7 @@ func TestRequestsWithoutAnOperationAreChecked(t *testing.T) {
 		header := http.Header{"Content-Type": {"application/problem+json"}, "Allow": {c.allow}}
 		err := Check(j, Exchange{httptest.NewRequest(c.method, c.path, nil), "", c.status, header, c.body})
 		if (err == nil) != c.valid {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("%+v: got error %v, want valid = %v", c, err, c.valid)
 		}
 	}
 }

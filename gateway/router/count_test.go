@@ -19,16 +19,17 @@ func TestExclude(t *testing.T) {
 	cover, excluded := []int{0, 2, 0, 0, 2, 0}, NewExclusions(l)
 	frames, touched := planCount(l, views, cover, excluded.split)
 	if len(frames) != 2 || touched != 2 || !slices.Equal(frames[0].message.Set, []uint64{0, 2, 3, 5}) {
-		t.Fatalf("%+v", frames)
+		t.Fatalf("got frames %+v for %d nodes, want 2 frames for 2 nodes, the first for shards 0, 2, 3 and 5",
+			frames, touched)
 	}
 	Exclude(excluded, frames[1], classified{ErrNotAttempted, []error{errLink, errPersistent}})
 	Exclude(excluded, frames[0], ErrNotAttempted)
 	if !excluded.unresponsive[2] || !excluded.unreachable[2] || excluded.unresponsive[0] || len(excluded.rejected) > 0 {
-		t.Fatalf("%+v", excluded)
+		t.Fatalf("got %+v, want only node 2 excluded, as unreachable", excluded)
 	}
 	frames, touched = planCount(l, views, []int{0, 1, 0, 0, 1, 0}, excluded.split)
 	if len(frames) != 5 || touched != 2 {
-		t.Fatalf("%+v", frames)
+		t.Fatalf("after the split: got frames %+v for %d nodes, want 5 frames for 2 nodes", frames, touched)
 	}
 	Exclude(excluded, frames[2], classified{ErrNotAttempted, []error{errPersistent}})
 	page := NodeFrame{node: 1, message: &wire.Message{Kind: wire.List, Shard: 4}}
@@ -36,6 +37,6 @@ func TestExclude(t *testing.T) {
 	want := map[[2]int]bool{{0, 2}: true, {1, 4}: true}
 	if !maps.Equal(excluded.rejected, want) || !excluded.stuck[[2]int{0, 2}] || excluded.stuck[[2]int{1, 4}] ||
 		excluded.split[1] {
-		t.Errorf("%+v", excluded)
+		t.Errorf("got %+v, want rejected = %v, only node 0 stuck, and node 1 not split", excluded, want)
 	}
 }

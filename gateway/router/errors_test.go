@@ -29,7 +29,7 @@ func TestFailureMessages(t *testing.T) {
 		{passed, queueFullError("db-1"), "no response within the deadline: too many requests are queued for db-1"},
 	} {
 		if got := FailureError(c.late, c.reason).Error(); got != c.want {
-			t.Errorf("expected %s, found %s", c.want, got)
+			t.Errorf("got %q, want %q", got, c.want)
 		}
 	}
 	if !errors.Is(long, errPersistent) || errors.Is(recent, errPersistent) || !errors.Is(recent, errNotSent) ||
@@ -43,6 +43,6 @@ func TestResolvedAddressIsReported(t *testing.T) {
 		Err: errors.New("connection refused")}
 	got := disconnectedError(proc.Member{Name: "db-2", Address: "db-2:7400"}, cause, false).Error()
 	if got != "db-2 (db-2:7400) cannot be reached: dial tcp 10.0.0.1:7400: connection refused" {
-		t.Error(got)
+		t.Errorf("got %q, want both the name and the resolved address", got)
 	}
 }

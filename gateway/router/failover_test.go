@@ -21,7 +21,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// virtualRig is a router with fake nodes.
+// virtualRig is a router with fake nodes, running in virtual time.
 type virtualRig struct {
 	t      testing.TB
 	router *Router
@@ -226,10 +226,11 @@ func testFailover(t *testing.T, how string, notified bool) {
 	w.Operations[0].Message = wire.Message{Kind: wire.Write, Shard: uint64(s), Request: wire.RequestID{1}, Op: wire.Create,
 		Record: wire.Record{ID: id, Name: "n", Email: "e", Group: 1}}
 	if got := Do(r.router, w, proc.Clock())[0].Outcome; got.Err != nil || got.Message.Result != wire.Created {
-		t.Fatalf("%+v, %v", got.Message, got.Err)
+		t.Fatalf("got %+v, %v; want the result Created", got.Message, got.Err)
 	}
 	toLeader, all := writeIDs(leader), append(writeIDs(leader), writeIDs(backup)...)
 	if len(toLeader) == 0 || len(writeIDs(backup)) < 3 || len(slices.Compact(all)) != 1 {
-		t.Errorf("request ids at the leader: %x; at both replicas: %x", toLeader, all)
+		t.Errorf("got request ids %x at the leader and %x at both replicas; want one id, sent to the leader and at least 3 times to the backup",
+			toLeader, all)
 	}
 }

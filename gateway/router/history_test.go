@@ -24,6 +24,6 @@ func TestViewChangesAreLoggedInGroups(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(log.String()), "\n")
 	if len(lines) != 2 || !strings.Contains(lines[0], `reason=back_in_sync leader=a backup=b shards="[1 4 7]"`) ||
 		!strings.Contains(lines[1], `reason=handed_back leader=b backup=a shards="[1 4 7]"`) {
-		t.Errorf("found\n%s", &log)
+		t.Errorf("got log\n%s\nwant one line per reason, each for shards 1, 4 and 7", &log)
 	}
 }

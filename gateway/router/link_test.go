@@ -32,7 +32,7 @@ func TestWakingAReaderLosesNoData(t *testing.T) {
 	}()
 
 	if got, err := io.ReadAll(wakeableReader{ours, ours}); err != nil || string(got) != smallUser {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("got %q, %v; want %q", got, err, smallUser)
 	}
 }
 
@@ -97,8 +97,8 @@ func readOne(t *testing.T, in *bufio.Reader) *wire.Message {
 	}
 }
 
-// The latest pong sets the clock offset, whether that grows or shrinks. Other responses do not, and a converted deadline
-// is never too late.
+// The latest pong sets the clock offset, whether the offset grows or shrinks. Other responses do not change it, and a
+// deadline converted to the node's clock is never too late.
 func TestLatestPongSetsClockOffset(t *testing.T) {
 	link := testLink()
 	link.tick = time.Hour // no heartbeat
@@ -121,7 +121,8 @@ func TestLatestPongSetsClockOffset(t *testing.T) {
 		link.requests <- r
 		got := readOne(t, in).Deadline - 1000
 		if got > ahead || got < ahead-int64(time.Minute) {
-			t.Errorf("%v ahead: the deadline is shifted by %v", time.Duration(ahead), time.Duration(got))
+			t.Errorf("node's clock %v ahead: got a deadline shifted by %v, want at most that much",
+				time.Duration(ahead), time.Duration(got))
 		}
 	}
 	if shared.ID != 0 || shared.Deadline != 1000 {
@@ -131,7 +132,7 @@ func TestLatestPongSetsClockOffset(t *testing.T) {
 	<-ended
 }
 
-// This runs in virtual time, so that a slow machine does not look like an unresponsive node.
+// This test runs in virtual time, so that a slow machine does not look like an unresponsive node.
 func TestLinkPingsPeriodically(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		link, ended := testLink(), make(chan error, 1)
@@ -145,7 +146,7 @@ func TestLinkPingsPeriodically(t *testing.T) {
 			}
 			m := &wire.Message{}
 			if err = wire.NewCodec().Decode(m, body); err != nil || m.Kind != wire.Ping {
-				t.Fatal(m, err)
+				t.Fatalf("got %+v, %v; want a ping", m, err)
 			}
 			if _, err = theirs.Write(wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Pong})); err != nil {
 				t.Fatal(err)
@@ -155,7 +156,7 @@ func TestLinkPingsPeriodically(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := <-ended; !strings.Contains(err.Error(), "ping timed out") {
-			t.Error(err)
+			t.Errorf("got error %v, want a ping timeout", err)
 		}
 		ours.Close()
 	})
@@ -169,7 +170,7 @@ func TestBrokenConnectionFailsPendingRequests(t *testing.T) {
 	readOne(t, bufio.NewReader(theirs))
 	theirs.Close()
 	if got := <-r.reply; !errors.Is(got.err, errLink) || errors.Is(got.err, errNotSent) {
-		t.Errorf("%+v", got)
+		t.Errorf("got reply %+v, want errLink without errNotSent", got)
 	}
 	<-ended
 }
@@ -198,11 +199,11 @@ func TestPingTimeoutFailsPendingRequests(t *testing.T) {
 	for range cap(replies) {
 		if got := <-replies; !errors.Is(got.err, errLink) || errors.Is(got.err, errNotSent) ||
 			!strings.Contains(got.err.Error(), "db-0") {
-			t.Errorf("%+v", got)
+			t.Errorf("got reply %+v, want errLink without errNotSent, naming db-0", got)
 		}
 	}
 	if err := <-ended; !strings.Contains(err.Error(), "ping timed out") {
-		t.Error(err)
+		t.Errorf("got error %v, want a ping timeout", err)
 	}
 }
 
@@ -218,7 +219,7 @@ func TestNudgeSendsPing(t *testing.T) {
 	}
 	m := &wire.Message{}
 	if err := wire.NewCodec().Decode(m, body); err != nil || m.Kind != wire.Ping {
-		t.Error(m, err)
+		t.Errorf("got %+v, %v; want a ping", m, err)
 	}
 	if len(link.Nudge) != 0 {
 		t.Error("the nudge was not consumed")
@@ -269,23 +270,23 @@ func TestDialDoesNotBlockRequests(t *testing.T) {
 		r, state := request{message: &wire.Message{Kind: wire.Get}, reply: make(chan reply, 1)}, make(chan api.NodeHealth, 1)
 		link.requests <- r
 		if got := <-r.reply; !errors.Is(got.err, errNotSent) || !strings.Contains(got.err.Error(), "db-0") {
-			t.Errorf("%+v", got)
+			t.Errorf("got reply %+v, want errNotSent, naming db-0", got)
 		}
 		link.State <- state
 		if s := <-state; s.Up || s.Reason == "" {
-			t.Errorf("%+v", s)
+			t.Errorf("got state %+v, want down with a reason", s)
 		}
 	}
 }
 
-// Requests keep retrying a link that has only just started.
+// A link that has only just started is not reported as unreachable, so requests keep retrying it.
 func TestNewLinkIsNotUnreachable(t *testing.T) {
 	router, link := loneRouter("127.0.0.1:1", slog.DiscardHandler)
 	go runLink(router, 0, link)
 	state := make(chan api.NodeHealth, 1)
 	link.State <- state
 	if s := <-state; s.Up || strings.Contains(s.Reason, UnreachableText) {
-		t.Errorf("%+v", s)
+		t.Errorf("got state %+v, want down but not yet unreachable", s)
 	}
 }
 
@@ -297,7 +298,8 @@ func TestEndlessListResponseIsCutOff(t *testing.T) {
 		page := &wire.Message{Kind: wire.Page, Shard: 3, More: true, Records: make([]wire.Record, 2)}
 		complete := mergePage(&r, page)
 		if complete != (i == 2) || len(page.Records) != 2*(i+1) {
-			t.Errorf("page %d: complete %v with %d users", i, complete, len(page.Records))
+			t.Errorf("page %d: got complete = %v with %d users, want %v with %d",
+				i, complete, len(page.Records), i == 2, 2*(i+1))
 		}
 	}
 }

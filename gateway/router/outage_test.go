@@ -34,12 +34,12 @@ func TestOutageIsLoggedOnce(t *testing.T) {
 		{at(ms, 0, outageUnresolved, "is being looked up", 0), false}, // db-0 has a name that does not resolve
 		{at(5*ms, 1, outageUndecided, "which cluster", 0), false},     // db-1 connects before a cluster is chosen
 		{at(6*time.Second, 0, outageUnresolved, "no such host", 0), true},
-		{at(60*time.Second, 0, outageUnresolved, "the name server is away", 0), false},
+		{at(60*time.Second, 0, outageUnresolved, "the name server is down", 0), false},
 
 		{at(minute, 1, outageLost, "the connection broke", minute), true}, // db-1 is killed
-		{at(minute+2*ms, 1, outageLost, "it is silent", minute), false},   // the other connection
+		{at(minute+2*ms, 1, outageLost, "ping timed out", minute), false}, // the other connection
 		{at(minute+7*ms, 1, outageLost, "connection refused", 0), false},
-		{at(2*minute, 1, outageLost, "no answer", 0), false},
+		{at(2*minute, 1, outageLost, "no response", 0), false},
 		{at(3*minute, 1, outageLost, "the connection broke", 900*ms), false}, // it closes right after the handshake
 		{at(4*minute, 1, outageLost, "the connection broke", minute), true},  // it was back, and is lost again
 
@@ -49,8 +49,8 @@ func TestOutageIsLoggedOnce(t *testing.T) {
 		{at(4*minute+9*time.Second, 2, ring, "another order", 0), false},
 		{at(4*minute+12*time.Second, 2, ring, "another order", 0), true},            // repeated, because it needs an operator
 		{at(4*minute+14*time.Second, 2, outageLost, "connection refused", 0), true}, // it is stopped
-		{at(4*minute+40*time.Second, 2, outageUndecided, "of no cluster yet", 0), true},
-		{at(5*minute, 2, outageUndecided, "of no cluster yet", 0), false},
+		{at(4*minute+40*time.Second, 2, outageUndecided, "no cluster yet", 0), true},
+		{at(5*minute, 2, outageUndecided, "no cluster yet", 0), false},
 	}
 	want, log := []string{}, bytes.Buffer{}
 	router := &Router{Members: []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}},
@@ -66,7 +66,7 @@ func TestOutageIsLoggedOnce(t *testing.T) {
 	logOutages(router, started)
 	got := strings.Split(strings.TrimSpace(log.String()), "\n")
 	if !slices.EqualFunc(got, want, strings.Contains) {
-		t.Errorf("expected\n%s\nfound\n%s", strings.Join(want, "\n"), log.String())
+		t.Errorf("got log\n%s\nwant\n%s", log.String(), strings.Join(want, "\n"))
 	}
 }
 
@@ -81,13 +81,13 @@ func TestOutageKind(t *testing.T) {
 	} {
 		for _, err := range errs {
 			if got := outageKind(err); got != kind {
-				t.Errorf("%v: %q, expected %q", err, got, kind)
+				t.Errorf("%v: got kind %q, want %q", err, got, kind)
 			}
 		}
 	}
 	early := checkCluster(&ViewSet{}, noCluster)
 	if got := outageKind(early); got != outageUndecided {
-		t.Errorf("%v: %q", early, got)
+		t.Errorf("%v: got kind %q, want %q", early, got, outageUndecided)
 	}
 }
 
@@ -124,7 +124,7 @@ func TestLossOfAllLinksIsLoggedOnce(t *testing.T) {
 		}
 	}
 	if lines != 1 {
-		t.Errorf("%d lines", lines)
+		t.Errorf("got %d log lines, want 1", lines)
 	}
 }
 
@@ -159,13 +159,13 @@ func TestFlappingNodeHasOneKindOfOutage(t *testing.T) {
 		select {
 		case got := <-outages:
 			if got.kind != outageLost {
-				t.Fatalf("%+v", got)
+				t.Fatalf("got outage %+v, want kind %q", got, outageLost)
 			}
 			if got.lifetime > 0 {
 				welcomed++
 			}
 		case <-time.After(fake.Patience):
-			t.Fatalf("it was reached %d times", welcomed)
+			t.Fatalf("got %d handshakes before the timeout, want 12", welcomed)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func TestRequestsAreHeldWhileTheGatewayIsBusy(t *testing.T) {
 			time.AfterFunc(c.responds, func() { _, _ = theirs.Write(response) })
 			link.requests <- r
 			if readOne(t, in); time.Since(began) != c.want {
-				t.Errorf("%+v: sent after %v", c, time.Since(began))
+				t.Errorf("%+v: the second request was sent after %v, want %v", c, time.Since(began), c.want)
 			}
 		})
 	}
@@ -65,7 +65,7 @@ func TestLateResponseDoesNotReachNextRequest(t *testing.T) {
 		last.Operations[0].Message = wire.Message{Kind: wire.Get}
 		got := Do(w, last, proc.Clock())[0].Outcome
 		if got.Err != nil || got.Message.Record.ID != id {
-			t.Errorf("for %s: %+v, %v", id, got.Message, got.Err)
+			t.Errorf("get %s: got %+v, %v; want that user", id, got.Message, got.Err)
 		}
 	}
 }
@@ -80,7 +80,7 @@ func TestEachClusterIsSentOnlyItsOwnTags(t *testing.T) {
 		"": {{Epoch: 1, LSN: 2}}, "-0123abcd": {{Epoch: 3, LSN: 4}}, "-00000000": nil,
 	} {
 		if got := wireCondition(list, suffix); got.Kind != uint8(shard.OneOf) || !slices.Equal(got.Versions, want) {
-			t.Errorf("suffix %q: %v, want %v", suffix, got, want)
+			t.Errorf("suffix %q: got %v, want %v", suffix, got, want)
 		}
 	}
 }

@@ -15,13 +15,13 @@ func TestStalledGatewayDoesNotBlameNode(t *testing.T) {
 		q := &Operation{progress: progress{retry: retryState{waiting: true, due: due}}}
 		got := recordTimeout(q, "db-0", due+int64(lateBy), until)
 		if got != want || strings.Contains(q.timing.LastError.Error(), "gateway stalled") != (want == none) {
-			t.Errorf("late by %v: %q, %v", lateBy, got, q.timing.LastError)
+			t.Errorf("timer late by %v: got failure %q with error %v, want %q", lateBy, got, q.timing.LastError, want)
 		}
 	}
 }
 
-// A negative outcome counts only if no other attempt can still execute the write. Otherwise a client could get 409 for a
-// write that succeeds a moment later (rule R20).
+// A rejection of a write counts only if no other attempt can still execute the write. Otherwise a client could get 409
+// for a write that succeeds a moment later (rule R20).
 func TestAcceptReply(t *testing.T) {
 	early, late := attempt{sent: 10, startBy: 60}, attempt{sent: 61, startBy: 110}
 	response := func(result wire.Result, at attempt) reply {
@@ -34,15 +34,15 @@ func TestAcceptReply(t *testing.T) {
 		want  bool
 		left  int
 	}{
-		"the only attempt":            {[]attempt{early}, response(wire.Exists, early), true, true, 0},
-		"after the first was overdue": {[]attempt{early, late}, response(wire.Exists, late), true, true, 1},
-		"while the first may still follow": {[]attempt{early, {sent: 30, startBy: 80}},
+		"the only attempt":                         {[]attempt{early}, response(wire.Exists, early), true, true, 0},
+		"rejected after the first attempt expired": {[]attempt{early, late}, response(wire.Exists, late), true, true, 1},
+		"rejected while the first attempt may still run": {[]attempt{early, {sent: 30, startBy: 80}},
 			response(wire.Exists, attempt{sent: 30, startBy: 80}), true, false, 1},
-		"of the first, while a second may": {[]attempt{early, late}, response(wire.Missing, early), true, false, 1},
-		"a success":                        {[]attempt{early, late}, response(wire.Created, early), true, true, 1},
-		"a get":                            {[]attempt{early, late}, response(wire.Missing, early), false, true, 1},
-		"a broken connection":              {[]attempt{early}, reply{err: errLink, attempt: early}, true, false, 1},
-		"a frame that did not leave":       {[]attempt{early}, reply{err: errNotSent, attempt: early}, true, false, 0},
+		"first attempt rejected while a second may still run": {[]attempt{early, late}, response(wire.Missing, early), true, false, 1},
+		"a success":                 {[]attempt{early, late}, response(wire.Created, early), true, true, 1},
+		"a get":                     {[]attempt{early, late}, response(wire.Missing, early), false, true, 1},
+		"a broken connection":       {[]attempt{early}, reply{err: errLink, attempt: early}, true, false, 1},
+		"a frame that was not sent": {[]attempt{early}, reply{err: errNotSent, attempt: early}, true, false, 0},
 		"a response that a node has lost": {[]attempt{early}, reply{message: &wire.Message{Kind: wire.Error,
 			Code: wire.AnswerLost}, attempt: early}, true, false, 1},
 		"a busy node": {[]attempt{early}, reply{message: &wire.Message{Kind: wire.Error,
@@ -51,7 +51,8 @@ func TestAcceptReply(t *testing.T) {
 	} {
 		open, accepted := acceptReply(c.open, c.got, c.write)
 		if accepted != c.want || len(open) != c.left {
-			t.Errorf("%s: accepted %v, %d attempts left", name, accepted, len(open))
+			t.Errorf("%s: got accepted = %v with %d open attempts, want %v with %d",
+				name, accepted, len(open), c.want, c.left)
 		}
 	}
 }
@@ -67,7 +68,7 @@ func TestMostInformativeFailureIsReported(t *testing.T) {
 		{stuck, stuck, true}, {unreachable, stuck, true}, {timedOut, notLeader, false}, {timedOut, unreachable, true},
 	} {
 		if got := isMoreInformative(c.failed, c.earlier); got != c.want {
-			t.Errorf("%q after %q: %v", c.failed, c.earlier, got)
+			t.Errorf("isMoreInformative(%q, %q) = %v, want %v", c.failed, c.earlier, got, c.want)
 		}
 	}
 }
@@ -80,13 +81,13 @@ func TestPersistentFailuresAreCounted(t *testing.T) {
 		last     shard.View
 		want     int
 	}{
-		"both":                         {[]failure{stuck, unreachable}, initial, 2},
-		"both, the other way around":   {[]failure{unreachable, stuck}, initial, 2},
-		"one":                          {[]failure{stuck}, initial, 1},
-		"one, and one that may pass":   {[]failure{stuck, unsent}, initial, 0},
-		"one that may pass between":    {[]failure{stuck, notLeader, unreachable}, initial, 1},
-		"the second in a newer view":   {[]failure{stuck, unreachable}, taken, 0},
-		"waiting in between is no end": {[]failure{stuck, none, unreachable}, initial, 2},
+		"both":                           {[]failure{stuck, unreachable}, initial, 2},
+		"both, the other way around":     {[]failure{unreachable, stuck}, initial, 2},
+		"one":                            {[]failure{stuck}, initial, 1},
+		"one, then a transient failure":  {[]failure{stuck, unsent}, initial, 0},
+		"a transient failure in between": {[]failure{stuck, notLeader, unreachable}, initial, 1},
+		"the second in a newer view":     {[]failure{stuck, unreachable}, taken, 0},
+		"a wait in between does not reset the count": {[]failure{stuck, none, unreachable}, initial, 2},
 	} {
 		at := retryState{view: initial, node: 1}
 		for i, failed := range c.failures {
@@ -98,7 +99,7 @@ func TestPersistentFailuresAreCounted(t *testing.T) {
 			at = planRetry(at, view, failed, 0)
 		}
 		if at.persistent != c.want {
-			t.Errorf("%s: %d, expected %d", name, at.persistent, c.want)
+			t.Errorf("%s: got %d persistent failures, want %d", name, at.persistent, c.want)
 		}
 	}
 }
@@ -116,9 +117,9 @@ func TestPlanRetry(t *testing.T) {
 		node   int
 		after  int64 // ms until the next attempt; -1 if the state is unchanged
 	}{
-		"nothing yet":    {waits, initial, none, 1, -1},
+		"still waiting":  {waits, initial, none, 1, -1},
 		"in a pause":     {pauses, initial, none, 1, -1},
-		"silence":        {waits, initial, timedOut, 2, 0},
+		"timeout":        {waits, initial, timedOut, 2, 0},
 		"not the leader": {waits, initial, notLeader, 2, 0},
 		"not the leader again": {retryState{view: initial, node: 2, waiting: true, last: notLeader, fastFailures: 1},
 			initial, notLeader, 1, 5},
@@ -127,7 +128,7 @@ func TestPlanRetry(t *testing.T) {
 		"not the leader for the tenth time": {
 			retryState{view: initial, node: 2, waiting: true, last: notLeader, fastFailures: 9}, initial, notLeader, 1, 15},
 		"cannot serve now": {waits, initial, unavailable, 2, 10},
-		"cannot serve now, long since": {retryState{view: initial, node: 1, waiting: true, last: unavailable, fastFailures: 9},
+		"cannot serve now, after many failures": {retryState{view: initial, node: 1, waiting: true, last: unavailable, fastFailures: 9},
 			initial, unavailable, 2, 15},
 		"a disk error": {waits, initial, diskError, 2, 10},
 		"not here":     {waits, initial, notHere, 2, 10},
@@ -138,15 +139,15 @@ func TestPlanRetry(t *testing.T) {
 			initial, unsent, 2, 0},
 		"no connection to either": {retryState{view: initial, node: 2, waiting: true, last: unsent, fastFailures: 1},
 			initial, unsent, 1, 5},
-		"another leads while it waits":        {waits, taken, none, 2, 0},
-		"another leads, in a pause":           {pauses, taken, none, 2, 0},
-		"the same leads alone, in a pause":    {pauses, alone, none, 1, 0},
-		"the same leads alone while it waits": {waits, alone, none, 1, -1},
-		"not the leader, and the other is":    {waits, taken, notLeader, 2, 0},
-		"cannot serve, and the other does":    {waits, taken, unavailable, 2, 0},
-		"silent, and the other leads":         {waits, taken, timedOut, 2, 0},
-		"stuck":                               {waits, initial, stuck, 2, 0},
-		"unreachable":                         {waits, initial, unreachable, 2, 0},
+		"new leader during an attempt":       {waits, taken, none, 2, 0},
+		"new leader during a pause":          {pauses, taken, none, 2, 0},
+		"backup lost during a pause":         {pauses, alone, none, 1, 0},
+		"backup lost during an attempt":      {waits, alone, none, 1, -1},
+		"not the leader, and a new leader":   {waits, taken, notLeader, 2, 0},
+		"cannot serve now, and a new leader": {waits, taken, unavailable, 2, 0},
+		"timeout, and a new leader":          {waits, taken, timedOut, 2, 0},
+		"stuck":                              {waits, initial, stuck, 2, 0},
+		"unreachable":                        {waits, initial, unreachable, 2, 0},
 		"no connection, and the other stuck": {retryState{view: initial, node: 1, waiting: true, last: stuck, fastFailures: 1},
 			initial, unsent, 2, 5},
 		"no connection, and the other unreachable": {
@@ -166,7 +167,7 @@ func TestPlanRetry(t *testing.T) {
 		if got != want || got.view != c.from.view && got.view.Epoch <= c.from.view.Epoch ||
 			got.fastFailures < c.from.fastFailures {
 
-			t.Errorf("%s: %+v, expected %+v", name, got, want)
+			t.Errorf("%s: got %+v, want %+v", name, got, want)
 		}
 	}
 }

@@ -21,6 +21,6 @@ func TestResponseToEarlierAttemptDropsLaterPhases(t *testing.T) {
 	want := []Phase{{"silence", 50}, {PhaseGateway, 10}, {"queue", 0}, {"read", 0}, {"backup", 0}, {"disk", 1000},
 		{phaseLink, 0}}
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("found %v, expected %v", got, want)
+		t.Errorf("got phases %v, want %v", got, want)
 	}
 }

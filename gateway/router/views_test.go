@@ -46,7 +46,7 @@ func TestViewsOfAnotherClusterAreIgnored(t *testing.T) {
 		}
 	}
 	if views := CurrentViews(router.Views).Views; views[0].Epoch != 2 || views[1].Epoch != 1 {
-		t.Errorf("%+v", views)
+		t.Errorf("got views %+v, want epoch 2 for shard 0 and epoch 1 for shard 1", views)
 	}
 }
 
@@ -60,7 +60,7 @@ func TestMergeViews(t *testing.T) {
 	same := func(what string, views []shard.View, changed []int, err error) {
 		t.Helper()
 		if &views[0] != &old[0] || len(changed) != 0 || !slices.Equal(old, before) {
-			t.Errorf("%s: %v %v %v", what, views, changed, err)
+			t.Errorf("%s: got views %v, changed %v, error %v; want the old views unchanged", what, views, changed, err)
 		}
 	}
 	views, changed, err := mergeViews(l, old, fake.WireViews(old))
@@ -74,20 +74,20 @@ func TestMergeViews(t *testing.T) {
 		Backup: old[2].Backup}) ||
 		views[4] != (shard.View{Epoch: 2, Leader: old[4].Backup, Backup: old[4].Leader, InSync: true}) ||
 		views[5] != old[5] || !slices.Equal(old, before) {
-		t.Errorf("%v %v %v", views, changed, err)
+		t.Errorf("got views %v, changed %v, error %v; want new views for shards 2 and 4 only", views, changed, err)
 	}
 	for what, spoil := range map[string]func(all []wire.View) []wire.View{
-		"too few":      func(all []wire.View) []wire.View { return all[1:] },
-		"too many":     func(all []wire.View) []wire.View { return append(all, all[0]) },
-		"no node":      func(all []wire.View) []wire.View { all[5].Leader = 3; return all },
-		"another pair": func(all []wire.View) []wire.View { all[5].Leader, all[5].Backup = 0, 1; return all },
-		"both":         func(all []wire.View) []wire.View { all[5].Backup = all[5].Leader; return all },
-		"beyond int":   func(all []wire.View) []wire.View { all[5].Leader += 1 << 63; return all },
+		"too few":                  func(all []wire.View) []wire.View { return all[1:] },
+		"too many":                 func(all []wire.View) []wire.View { return append(all, all[0]) },
+		"unknown node":             func(all []wire.View) []wire.View { all[5].Leader = 3; return all },
+		"another pair":             func(all []wire.View) []wire.View { all[5].Leader, all[5].Backup = 0, 1; return all },
+		"leader is also backup":    func(all []wire.View) []wire.View { all[5].Backup = all[5].Leader; return all },
+		"node index overflows int": func(all []wire.View) []wire.View { all[5].Leader += 1 << 63; return all },
 	} {
 		views, changed, err := mergeViews(l, old, spoil(slices.Clone(reported)))
 		same(what, views, changed, err)
 		if !errors.Is(err, errInvalidViews) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got error %v, want errInvalidViews", what, err)
 		}
 	}
 }

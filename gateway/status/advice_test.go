@@ -47,7 +47,7 @@ func TestAdviceMatchesReason(t *testing.T) {
 
 		got := checkAction(&o, "db-0", o.Nodes[0].FailingChecks[0], isMajorityLost(o.Nodes), false)
 		if !strings.Contains(got, want) {
-			t.Errorf("%+v: the advice is %q, want %q", c, got, want)
+			t.Errorf("%+v: got advice %q, want it to contain %q", c, got, want)
 		}
 	}
 }

@@ -47,11 +47,11 @@ func TestDiagnose(t *testing.T) {
 		text := strings.Builder{}
 		cli.PrintStatus(&text, o)
 		if o.Health != c.health || len(o.Findings) == 0 != (c.words == nil) {
-			t.Errorf("%+v: found %s, %+v", c.node, o.Health, o.Findings)
+			t.Errorf("%+v: got health %s with findings %+v, want %s", c.node, o.Health, o.Findings, c.health)
 		}
 		for _, w := range c.words {
 			if !strings.Contains(text.String(), w) {
-				t.Errorf("no %q in %s", w, text.String())
+				t.Errorf("got status\n%s\nwant it to contain %q", text.String(), w)
 			}
 		}
 	}
@@ -71,7 +71,7 @@ func TestLeaderChangeIsNotAFinding(t *testing.T) {
 		unservedSince = markMoving(&o, unservedSince)
 		o.Health, _ = diagnose(&o)
 		if o.Health != c.health {
-			t.Errorf("after %v: found %s, expected %s", c.after, o.Health, c.health)
+			t.Errorf("after %v: got health %s, want %s", c.after, o.Health, c.health)
 		}
 	}
 }
@@ -89,10 +89,10 @@ func TestQuantileIgnoresEarlierValues(t *testing.T) {
 	h := collect(m.Durations)[0].Histogram
 	for q, want := range map[float64]float64{0.5: 0.05, 0.95: 0.095, 0.99: 0.099} {
 		if got := quantile(before, nativeBuckets(h), h.GetSchema(), q); got < want || got > want*metrics.NativeFactor {
-			t.Errorf("%v: found %v, expected %v or a little more", q, got, want)
+			t.Errorf("quantile %v: got %v, want %v or slightly more", q, got, want)
 		}
 	}
 	if got := quantile(before, before, h.GetSchema(), 0.5); got != 0 {
-		t.Errorf("without new values: found %v", got)
+		t.Errorf("without new values: got %v, want 0", got)
 	}
 }

@@ -35,14 +35,14 @@ func TestStatusShowsTheTimeOnOneReplica(t *testing.T) {
 		o := api.Overview{Nodes: describeNodes(members, make([]api.NodeHealth, 3), reports)}
 		o.OneReplica = clusterOneReplica(o.Nodes)
 		if o.Nodes[0].OneReplica != nil {
-			t.Errorf("%s: a node without the counter shows %+v", name, o.Nodes[0].OneReplica)
+			t.Errorf("%s: got %+v for a node without the counter, want nil", name, o.Nodes[0].OneReplica)
 		}
 
 		out := strings.Builder{}
 		cli.PrintStatus(&out, o)
 		for _, want := range c.want {
 			if !strings.Contains(out.String(), want) {
-				t.Errorf("%s: %q is missing in %q", name, want, out.String())
+				t.Errorf("%s: got %q, want it to contain %q", name, out.String(), want)
 			}
 		}
 	}

@@ -24,7 +24,7 @@ func TestStatusMarksAPartialUserCount(t *testing.T) {
 	}{
 		"both leaders report":          {true, leading(1, 5), "  12 users in 2 shards: "},
 		"a leader is down":             {false, silent, "  at least 7 users in 2 shards (1 not counted): "},
-		"a connected leader is silent": {true, silent, "  at least 7 users in 2 shards (1 not counted): "},
+		"a connected leader is silent": {true, silent, "a connected leader does not respond"},
 	} {
 		shards := describeShards(
 			[]proc.Member{{Name: "db-0"}, {Name: "db-1"}},
@@ -36,7 +36,7 @@ func TestStatusMarksAPartialUserCount(t *testing.T) {
 		out := strings.Builder{}
 		cli.PrintStatus(&out, api.Overview{Shards: shards})
 		if !strings.HasPrefix(out.String(), c.want) {
-			t.Errorf("%s: %q, want %q", name, out.String(), c.want)
+			t.Errorf("%s: got %q, want prefix %q", name, out.String(), c.want)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func goldenFrames(t testing.TB) map[string][]byte {
 		frames[strings.TrimSuffix(filepath.Base(file)[3:], ".hex")] = frame
 	}
 	if len(frames) != len(wire.NewCodec().Layouts()) {
-		t.Fatalf("%d golden frames for %d kinds", len(frames), len(wire.NewCodec().Layouts()))
+		t.Fatalf("got %d golden frames, want %d, one per kind", len(frames), len(wire.NewCodec().Layouts()))
 	}
 	return frames
 }
@@ -44,10 +44,10 @@ func TestEveryKindRoundTripsThroughJSON(t *testing.T) {
 		line := Show(codec, frame[wire.HeadSize:])
 		again, err := Make(codec, line, true)
 		if err != nil || !bytes.Equal(again, frame) {
-			t.Errorf("%s: %s\n%x\ncomes back as\n%x, %v", kind, line, frame, again, err)
+			t.Errorf("%s: the JSON %s encodes to\n%x, %v; want\n%x", kind, line, again, err, frame)
 		}
 		if !strings.HasPrefix(string(line), `{"kind":"`+kind+`","requestid":`) || strings.Contains(string(line), "element") {
-			t.Errorf("%s is shown as %s", kind, line)
+			t.Errorf("%s: got %s, want the kind and the request id first, and no unnamed elements", kind, line)
 		}
 	}
 }
@@ -60,7 +60,7 @@ func TestFramesAsJSON(t *testing.T) {
 	} {
 		frame, err := Make(wire.NewCodec(), []byte(line), true)
 		if err != nil || hex.EncodeToString(frame) != want {
-			t.Errorf("%s: %x, %v", line, frame, err)
+			t.Errorf("%s: got %x, %v; want %s", line, frame, err, want)
 		}
 	}
 }
@@ -84,11 +84,11 @@ func TestInvalidLines(t *testing.T) {
 	} {
 		_, err := Make(wire.NewCodec(), []byte(line), true)
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v, expected %q", line, err, want)
+			t.Errorf("%s: got error %v, want it to contain %q", line, err, want)
 		}
 	}
 	if frame, err := Make(wire.NewCodec(), []byte(`{"kind":"raft","data":"00","crc":1}`), false); err != nil || frame == nil {
-		t.Errorf("a wrong frame is not made unchecked: %v", err)
+		t.Errorf("wrong checksum without check: got error %v, want a frame", err)
 	}
 }
 
@@ -96,11 +96,12 @@ func TestNoteKeysDoNotCollideWithFields(t *testing.T) {
 	for _, row := range wire.NewCodec().Layouts() {
 		for _, s := range row.Fields {
 			if slices.Contains(append([]string{KeyKind, KeyID, KeyCRC}, noteKeys...), s.Name) {
-				t.Errorf("%s has a field %s", row.Name, s.Name)
+				t.Errorf("%s has a field %s, which collides with a reserved JSON key", row.Name, s.Name)
 			}
 		}
 		if len(row.Fields) > 12 {
-			t.Errorf("%s has %d fields: Make counts on a short array", row.Name, len(row.Fields))
+			t.Errorf("%s: got %d fields, want at most 12, because Make assumes a one-byte array header",
+				row.Name, len(row.Fields))
 		}
 	}
 }
@@ -122,7 +123,7 @@ func FuzzFrames(f *testing.F) {
 		}
 		frame, err := Make(codec, line, true)
 		if err != nil && !errors.Is(err, wire.ErrFrame) {
-			t.Errorf("%x is shown as %s, which makes %x: %v", body, line, frame, err)
+			t.Errorf("Show(%x) = %s, for which Make returns %x, %v", body, line, frame, err)
 		}
 	})
 }
