@@ -128,10 +128,7 @@ func TestAdviceWhenBothCopiesAreCorrupt(t *testing.T) {
 	c := startSmall(t, 3)
 	createMany(t, c, 0, 40)
 	c.settle()
-	c.killNodes()
-	c.launchNodes() // a restart flushes the WAL to table files
-	c.settle()
-	c.killNodes()
+	c.flushAndKillNodes()
 
 	for _, dir := range c.dataDirs(0, 1) {
 		damageFiles(t, dir, func(int64) int64 { return 20 })
@@ -151,10 +148,7 @@ func TestAdviceWhenTheOtherCopyIsLost(t *testing.T) {
 	c := startSmall(t, 3)
 	users := createMany(t, c, 0, 40)
 	c.settle()
-	c.killNodes()
-	c.launchNodes() // a restart flushes the WAL to table files
-	c.settle()
-	c.killNodes()
+	c.flushAndKillNodes()
 
 	damageFiles(t, c.dataDirs()[0], func(int64) int64 { return 20 })
 	c.wipe(1)

@@ -45,10 +45,7 @@ func TestCorruptDataIsRebuilt(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	users := createMany(t, c, 0, 300)
-	c.stop(1)
-	c.start(1) // a restart flushes the WAL to table files
-	c.settle()
-	c.stop(1)
+	c.flushAndStop(1)
 	damageFiles(t, filepath.Join(c.plan.Dir, "db-1"), func(int64) int64 { return 20 })
 	c.relaunch(1)
 	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
@@ -94,10 +91,7 @@ func TestCorruptionFoundByACompaction(t *testing.T) {
 		users = append(users, more...)
 	}
 	create(0)
-	c.stop(1)
-	c.start(1) // a restart flushes the WAL to table files
-	c.settle()
-	c.stop(1)
+	c.flushAndStop(1)
 	damageFiles(t, filepath.Join(c.plan.Dir, "db-1"), func(size int64) int64 { return size / 2 })
 	c.start(1)
 	// Add table files until a shard has enough to trigger a compaction.

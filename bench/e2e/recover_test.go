@@ -91,6 +91,24 @@ func (c *testCluster) launchNodes() {
 	}
 }
 
+// flushAndKillNodes restarts all nodes, which flushes their WALs to table files, and then kills them.
+func (c *testCluster) flushAndKillNodes() {
+	c.t.Helper()
+	c.killNodes()
+	c.launchNodes()
+	c.settle()
+	c.killNodes()
+}
+
+// flushAndStop restarts node i, which flushes its WAL to table files, and then stops it.
+func (c *testCluster) flushAndStop(i int) {
+	c.t.Helper()
+	c.stop(i)
+	c.start(i)
+	c.settle()
+	c.stop(i)
+}
+
 // wipe removes the data directory of a stopped node.
 func (c *testCluster) wipe(i int) {
 	c.t.Helper()
@@ -298,10 +316,7 @@ func TestRecoverVerifiesCopies(t *testing.T) {
 	c := startSmall(t, 3)
 	users := createMany(t, c, 0, 120)
 	c.settle()
-	c.killNodes()
-	c.launchNodes() // a restart flushes the WAL to table files
-	c.settle()
-	c.killNodes()
+	c.flushAndKillNodes()
 
 	damageFiles(t, c.dataDirs()[0], func(int64) int64 { return 20 })
 	nodeCommand(t, recoverArgs(c.dataDirs(0, 1)), 1, "the shards [2 5] have no complete copy", "--allow-loss")

@@ -129,10 +129,7 @@ func TestReplicaWithMissingUsersIsFoundAndDiscarded(t *testing.T) {
 		return string(out), err
 	}
 
-	c.stop(0)
-	c.start(0) // a restart flushes the WAL to table files
-	c.settle()
-	c.stop(0)
+	c.flushAndStop(0)
 	shorten(t, dir, 10)
 	c.start(0)
 	c.advises("DEGRADED", "the replicas of shard 0 differ", "db-0 has", "node discard")
@@ -175,10 +172,7 @@ func TestOutOfSyncReplicaCanBeKept(t *testing.T) {
 	users := createMany(t, c, 0, 300)
 	short := c.dataDirs()[0]
 
-	c.stop(0)
-	c.start(0) // a restart flushes the WAL to table files
-	c.settle()
-	c.stop(0)
+	c.flushAndStop(0)
 	shorten(t, short, 10)
 	c.start(0)
 	c.advises("DEGRADED", "the replicas of shard 0 differ")

@@ -2,11 +2,9 @@ package inspect
 
 import (
 	"bytes"
-	"encoding/hex"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -15,31 +13,9 @@ import (
 	"github.com/gopacket/gopacket/layers"
 	"github.com/gopacket/gopacket/pcapgo"
 
+	"tandem/bench/inspect/frametest"
 	"tandem/wire"
 )
-
-// goldenFrames returns package wire's golden frame for each kind, by name.
-func goldenFrames(t testing.TB) map[string][]byte {
-	t.Helper()
-	files, _ := filepath.Glob("../../wire/testdata/golden/v*/*.hex") // sorted, so a later version wins
-	frames := map[string][]byte{}
-	for _, file := range files {
-		dump, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		digits := regexp.MustCompile(`(?m)^[0-9a-f]{8}|\|.*$|\s`).ReplaceAllString(string(dump), "")
-		frame, err := hex.DecodeString(digits)
-		if err != nil {
-			t.Fatal(file, err)
-		}
-		frames[strings.TrimSuffix(filepath.Base(file)[3:], ".hex")] = frame
-	}
-	if len(frames) != len(wire.NewCodec().Layouts()) {
-		t.Fatalf("%d golden frames for %d kinds", len(frames), len(wire.NewCodec().Layouts()))
-	}
-	return frames
-}
 
 // needTshark skips a test where tshark is not installed; the project's checks install it.
 func needTshark(t *testing.T) {
@@ -95,7 +71,7 @@ func TestDissectorReadsEveryKind(t *testing.T) {
 	if err = out.WriteFileHeader(maxPacketSize, layers.LinkTypeEthernet); err != nil {
 		t.Fatal(err)
 	}
-	frames, want := goldenFrames(t), []string{}
+	frames, want := frametest.Golden(t, "../.."), []string{}
 	for _, row := range wire.NewCodec().Layouts() {
 		want = append(want, row.Name)
 	}

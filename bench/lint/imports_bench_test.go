@@ -12,6 +12,7 @@ var benchRows = map[string]row{
 
 	"bench/cluster/textport":  {},
 	"bench/inspect/frametext": {imports: []string{"wire"}},
+	"bench/inspect/frametest": {imports: []string{"wire"}},
 
 	"bench":             {imports: with(benchBase, "bench/...")},
 	"bench/e2e":         {},

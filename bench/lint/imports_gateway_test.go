@@ -17,9 +17,10 @@ var gatewayRows = map[string]row{
 	"gateway/rest": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/audit", "gateway/auth",
 		"gateway/admission", "gateway/front", "gateway/router", "gateway/tracing", "gateway/status")},
 
-	"gateway/client":  {tool: true, imports: []string{"gateway/api"}},
-	"gateway/cli":     {tool: true, imports: with(gatewayBase, "gateway/api", "gateway/client")},
-	"gateway/judge":   {tool: true},
-	"gateway/fake":    {imports: gatewayBase},
-	"gateway/apitest": {imports: []string{"gateway/judge"}},
+	"gateway/client":     {tool: true, imports: []string{"gateway/api"}},
+	"gateway/cli":        {tool: true, imports: with(gatewayBase, "gateway/api", "gateway/client")},
+	"gateway/judge":      {tool: true},
+	"gateway/fake":       {imports: gatewayBase},
+	"gateway/apitest":    {imports: []string{"gateway/judge"}},
+	"gateway/routertest": {imports: []string{"gateway/api", "gateway/fake", "gateway/router"}},
 }

@@ -14,6 +14,7 @@ import (
 	"tandem/gateway/metrics"
 	"tandem/gateway/rest"
 	"tandem/gateway/router"
+	"tandem/gateway/routertest"
 	"tandem/wire/certs"
 )
 
@@ -47,11 +48,11 @@ func newRig(t *testing.T, deadline, try time.Duration) *rig {
 		for _, n := range fakes {
 			n.Stop()
 		}
-		parkLinks(nodes)
+		routertest.ParkLinks(nodes)
 	})
 
 	for i := range fakes {
-		awaitLinks(t, nodes, i, true)
+		routertest.AwaitLinks(t, nodes, i, true)
 	}
 
 	return &rig{apitest.Client{T: t, URL: server.URL}, service, store}

@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"tandem/gateway/admission"
-	"tandem/gateway/api"
 	"tandem/gateway/apitest"
 	"tandem/gateway/fake"
 	"tandem/gateway/front"
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
+	"tandem/gateway/routertest"
 	"tandem/gateway/status"
 	"tandem/shard"
 	"tandem/wire/certs"
@@ -72,22 +72,12 @@ func newSilenceRig(t testing.TB, deadline, try, silence time.Duration) *rig {
 		for _, n := range r.nodes {
 			n.Stop()
 		}
-		parkLinks(r.service.Router)
+		routertest.ParkLinks(r.service.Router)
 	})
 	for i := range r.nodes {
 		r.await(i, true)
 	}
 	return r
-}
-
-// parkLinks blocks a gateway's links forever, with a query whose reply is never received. Links end only with the
-// process, so those of earlier tests would keep dialling and starve later tests of CPU.
-func parkLinks(w *router.Router) {
-	for _, links := range w.Links {
-		for _, link := range links {
-			go func() { link.State <- make(chan api.NodeHealth) }()
-		}
-	}
 }
 
 // byLibrary serves all requests through net/http, so that the same tests show that it responds like the front.
@@ -106,7 +96,7 @@ func frontUnlessByLibrary(t testing.TB, handler http.Handler, l net.Listener, st
 // await polls until all connections to a node are up, or all are down.
 func (r *rig) await(node int, up bool) {
 	r.T.Helper()
-	awaitLinks(r.T, r.service.Router, node, up)
+	routertest.AwaitLinks(r.T, r.service.Router, node, up)
 }
 
 // another returns a second gateway for the same nodes. It does not serve HTTP.
@@ -117,26 +107,6 @@ func (r *rig) another(c router.Config, members []proc.Member) *rig {
 	other.service = &w
 
 	return &other
-}
-
-// awaitLinks polls until all connections to a node are up, or all are down.
-func awaitLinks(t testing.TB, nodes *router.Router, node int, up bool) {
-	t.Helper()
-	for end := time.Now().Add(fake.Patience); ; time.Sleep(2 * time.Millisecond) {
-		fit := true
-		for _, link := range nodes.Links[node] {
-			state := make(chan api.NodeHealth, 1)
-			link.State <- state
-			s := <-state
-			fit = fit && s.Up == up
-		}
-		if fit {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("the connections to node %d do not become up=%v", node, up)
-		}
-	}
 }
 
 // idLedBy returns a user id whose shard is led by the given node.

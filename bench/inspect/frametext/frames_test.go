@@ -4,43 +4,18 @@ import (
 	"bytes"
 	"encoding/hex"
 	"errors"
-	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"tandem/bench/inspect/frametest"
 	"tandem/wire"
 )
-
-// goldenFrames returns package wire's golden frame for each kind, by name.
-func goldenFrames(t testing.TB) map[string][]byte {
-	t.Helper()
-	files, _ := filepath.Glob("../../../wire/testdata/golden/v*/*.hex") // sorted, so a later version wins
-	frames := map[string][]byte{}
-	for _, file := range files {
-		dump, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		digits := regexp.MustCompile(`(?m)^[0-9a-f]{8}|\|.*$|\s`).ReplaceAllString(string(dump), "")
-		frame, err := hex.DecodeString(digits)
-		if err != nil {
-			t.Fatal(file, err)
-		}
-		frames[strings.TrimSuffix(filepath.Base(file)[3:], ".hex")] = frame
-	}
-	if len(frames) != len(wire.NewCodec().Layouts()) {
-		t.Fatalf("got %d golden frames, want %d, one per kind", len(frames), len(wire.NewCodec().Layouts()))
-	}
-	return frames
-}
 
 // TestEveryKindRoundTripsThroughJSON also checks that every field has a name.
 func TestEveryKindRoundTripsThroughJSON(t *testing.T) {
 	codec := wire.NewCodec()
-	for kind, frame := range goldenFrames(t) {
+	for kind, frame := range frametest.Golden(t, "../../..") {
 		line := Show(codec, frame[wire.HeadSize:])
 		again, err := Make(codec, line, true)
 		if err != nil || !bytes.Equal(again, frame) {
@@ -108,7 +83,7 @@ func TestNoteKeysDoNotCollideWithFields(t *testing.T) {
 
 // FuzzFrames verifies that Show accepts any bytes, and that Make accepts its output for a valid frame.
 func FuzzFrames(f *testing.F) {
-	for _, frame := range goldenFrames(f) {
+	for _, frame := range frametest.Golden(f, "../../..") {
 		f.Add(frame[wire.HeadSize:])
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
