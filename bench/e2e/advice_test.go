@@ -23,12 +23,12 @@ func (c *testCluster) usersOf(users []workload.User, firsts ...int) []workload.U
 	})
 }
 
-// isWellWith waits until the cluster is healthy, and checks that it has exactly these users.
-func (c *testCluster) isWellWith(users []workload.User) {
+// awaitHealthyWith waits until the cluster is healthy, and checks that it has exactly these users.
+func (c *testCluster) awaitHealthyWith(users []workload.User) {
 	c.t.Helper()
 	c.settle()
-	c.advises("WELL")
-	c.allThere(c.t, users)
+	c.awaitAdvice("WELL")
+	c.checkAllUsers(c.t, users)
 }
 
 func TestAdviceForALostLeaderWithoutBackup(t *testing.T) {
@@ -38,21 +38,21 @@ func TestAdviceForALostLeaderWithoutBackup(t *testing.T) {
 	c.settle()
 
 	c.kill(1)
-	c.advises("db-1 is dead", "start it again", "do not stop db-0")
+	c.awaitAdvice("db-1 is dead", "start it again", "do not stop db-0")
 	lone := c.usersOf(users, 0)[0]
 	lost := c.retag(lone)
 
 	c.kill(0)
 	c.wipe(0)
-	c.advises("start the nodes that are dead", "with an empty directory if its data is lost")
+	c.awaitAdvice("start the nodes that are dead", "with an empty directory if its data is lost")
 	c.relaunch(0)
 	c.relaunch(1)
-	c.advises("only its former store had all writes", "stop db-0, run `node accept-loss")
+	c.awaitAdvice("only its former store had all writes", "stop db-0, run `node accept-loss")
 
 	c.stop(0)
 	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[0]}, 0, "takes the place")
 	c.relaunch(0)
-	c.isWellWith(users)
+	c.awaitHealthyWith(users)
 
 	if again := c.retag(lone); again == lost {
 		t.Errorf("the ETag %s of a lost write was issued again", lost)
@@ -72,19 +72,19 @@ func TestAdviceForTwoLostDirectories(t *testing.T) {
 		c.wipe(0)
 		c.wipe(1)
 		c.launchNodes()
-		c.advises("no node serves shards 0 1 2 3 4 5", "node recover --dry-run")
+		c.awaitAdvice("no node serves shards 0 1 2 3 4 5", "node recover --dry-run")
 
 		c.killNodes()
 		nodeCommand(t, recoverArgs(c.dataDirs(nodes...)), 1, "the shards [0 3] have no complete copy")
 		nodeCommand(t, recoverArgs(c.dataDirs(nodes...), "--allow-loss"), 0, "shard 0 has no copy")
 		c.launchNodes()
 		if len(nodes) == 1 { // two shards have lost the data directories of both their nodes
-			c.advises("stop db-0, run `node accept-loss")
+			c.awaitAdvice("stop db-0, run `node accept-loss")
 			c.stop(0)
 			nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[0]}, 0, "takes the place")
 			c.relaunch(0)
 		}
-		c.isWellWith(users)
+		c.awaitHealthyWith(users)
 	}
 }
 
@@ -107,20 +107,20 @@ func TestAdviceWhenEveryRaftStateIsCorrupt(t *testing.T) {
 		c.markCorrupt(i)
 	}
 	c.launchNodes()
-	c.advises("its log says more")
+	c.awaitAdvice("its log says more")
 	c.awaitLog(t, "db-0", "stop all nodes and run node recover")
 
 	c.killNodes()
 	nodeCommand(t, recoverArgs(c.dataDirs(), "--allow-loss"), 0, "a new incarnation", "node accept-loss --data")
 	c.launchNodes()
-	c.advises("the only whole copy", "To continue with what can be read")
+	c.awaitAdvice("the only whole copy", "To continue with what can be read")
 
 	c.killNodes()
 	for _, dir := range c.dataDirs() {
 		nodeCommand(t, []string{"accept-loss", "--data", dir}, 0, "the loss is accepted")
 	}
 	c.launchNodes()
-	c.isWellWith(users)
+	c.awaitHealthyWith(users)
 }
 
 func TestAdviceWhenBothCopiesAreCorrupt(t *testing.T) {
@@ -131,16 +131,16 @@ func TestAdviceWhenBothCopiesAreCorrupt(t *testing.T) {
 	c.flushAndKillNodes()
 
 	for _, dir := range c.dataDirs(0, 1) {
-		damageFiles(t, dir, func(int64) int64 { return 20 })
+		corruptTables(t, dir, func(int64) int64 { return 20 })
 	}
 	c.launchNodes()
-	c.advises("does not serve them either", "--shards N,...")
+	c.awaitAdvice("does not serve them either", "--shards N,...")
 
 	c.stop(1)
 	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[1], "--shards", "0,3"}, 0, "the loss is accepted")
 	c.relaunch(1)
 	c.settle()
-	c.advises("WELL")
+	c.awaitAdvice("WELL")
 }
 
 func TestAdviceWhenTheOtherCopyIsLost(t *testing.T) {
@@ -150,18 +150,18 @@ func TestAdviceWhenTheOtherCopyIsLost(t *testing.T) {
 	c.settle()
 	c.flushAndKillNodes()
 
-	damageFiles(t, c.dataDirs()[0], func(int64) int64 { return 20 })
+	corruptTables(t, c.dataDirs()[0], func(int64) int64 { return 20 })
 	c.wipe(1)
 	c.relaunch(0)
 	c.relaunch(2)
-	c.advises("shards [0 3] are corrupt on this node", "If that copy is lost", "--shards N,...")
+	c.awaitAdvice("shards [0 3] are corrupt on this node", "If that copy is lost", "--shards N,...")
 
 	c.stop(0)
 	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[0], "--shards", "0,3"}, 0, "the loss is accepted")
 	c.relaunch(0)
 	c.relaunch(1)
 	c.settle()
-	c.advises("WELL")
+	c.awaitAdvice("WELL")
 	c.readAll(t, c.usersOf(users, 1, 2))
 }
 
@@ -174,20 +174,20 @@ func TestAdviceForMismatchedNodes(t *testing.T) {
 
 	c.stop(0)
 	c.relaunchWith(0, "--lease", "1s", "--grace", "1200ms")
-	c.advises("restart the node whose --lease or --grace differs")
+	c.awaitAdvice("restart the node whose --lease or --grace differs")
 
 	c.stop(0)
-	c.putFolderBack(0, other.dataDirs()[0])
+	c.restoreDataDir(0, other.dataDirs()[0])
 	c.relaunch(0)
-	c.advises("restart the node that has another cluster's data")
+	c.awaitAdvice("restart the node that has another cluster's data")
 
 	c.stop(0)
 	c.wipe(0)
 	c.relaunchWith(0, "--cluster", "typo")
-	c.advises("the same --nodes, --shards and --cluster", "also needs an empty directory")
+	c.awaitAdvice("the same --nodes, --shards and --cluster", "also needs an empty directory")
 
 	c.stop(0)
 	c.wipe(0)
 	c.relaunch(0)
-	c.isWellWith(users)
+	c.awaitHealthyWith(users)
 }

@@ -54,17 +54,17 @@ func (c *testCluster) ask(method, path, body string, headers ...string) (reply, 
 	for i := 0; i < len(headers); i += 2 {
 		request.Header.Set(headers[i], headers[i+1])
 	}
-	answer, err := c.client.Do(request)
+	response, err := c.client.Do(request)
 	if err != nil {
 		return reply{}, err
 	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(answer.Body)
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
 	if err == nil {
-		err = judge.Check(c.judge, judge.Exchange{Request: request, Sent: body, Status: answer.StatusCode,
-			Header: answer.Header, Body: string(text)})
+		err = judge.Check(c.judge, judge.Exchange{Request: request, Sent: body, Status: response.StatusCode,
+			Header: response.Header, Body: string(text)})
 	}
-	return reply{answer.StatusCode, answer.Header, string(text), answer.Request.URL}, err
+	return reply{response.StatusCode, response.Header, string(text), response.Request.URL}, err
 }
 
 // must is like ask, but fails the test unless the response has the wanted status.
@@ -85,15 +85,15 @@ func (c *testCluster) must(want int, method, path, body string, headers ...strin
 // counts as success.
 func (c *testCluster) eventually(want int, method, path, body string, headers ...string) reply {
 	c.t.Helper()
-	got, err := c.insist(want, method, path, body, headers...)
+	got, err := c.retryUntil(want, method, path, body, headers...)
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	return got
 }
 
-// insist is like eventually, but returns an error instead of failing the test, so other goroutines can call it.
-func (c *testCluster) insist(want int, method, path, body string, headers ...string) (reply, error) {
+// retryUntil is like eventually, but returns an error instead of failing the test, so other goroutines can call it.
+func (c *testCluster) retryUntil(want int, method, path, body string, headers ...string) (reply, error) {
 	again := false
 	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
 		got, err := c.ask(method, path, body, headers...)
@@ -112,9 +112,9 @@ func (c *testCluster) insist(want int, method, path, body string, headers ...str
 func (c *testCluster) count() uint64 {
 	c.t.Helper()
 	var got struct{ Count uint64 }
-	answer := c.eventually(http.StatusOK, "GET", "/api/user/count", "")
-	if err := json.Unmarshal([]byte(answer.body), &got); err != nil {
-		c.t.Fatalf("decode the count: %v; body %q", err, answer.body)
+	response := c.eventually(http.StatusOK, "GET", "/api/user/count", "")
+	if err := json.Unmarshal([]byte(response.body), &got); err != nil {
+		c.t.Fatalf("decode the count: %v; body %q", err, response.body)
 	}
 	return got.Count
 }

@@ -14,7 +14,7 @@ import (
 
 // Failures and missed targets are reported in formats that a CI system displays.
 func TestVerdictsForCI(t *testing.T) {
-	spoil := func(_ *fakeStore, n int, r *http.Request) string {
+	inject := func(_ *fakeStore, n int, r *http.Request) string {
 		if n > 150 && n%10 == 0 && r.Method == http.MethodGet {
 			return "503"
 		}
@@ -22,7 +22,7 @@ func TestVerdictsForCI(t *testing.T) {
 	}
 	file := filepath.Join(t.TempDir(), "below", "bench.xml")
 	run := func(more ...string) (int, string, report.JUnitSuites) {
-		target := (&fakeStore{spoil: spoil}).serve(t)
+		target := (&fakeStore{inject: inject}).serve(t)
 		code, text := runBench(t, append([]string{"run", "--target", target, "--out", t.TempDir(), "--records", "100",
 			"--rate", "300", "--duration", "1s", "--timeout", "20s", "--max-stall", "1h", "--github", "--junit", file}, more...)...)
 		var suites report.JUnitSuites

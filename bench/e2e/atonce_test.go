@@ -10,14 +10,14 @@ import (
 	"tandem/bench/workload"
 )
 
-// atOnce is the number of requests that a test keeps in flight when their order does not matter.
-const atOnce = 16
+// maxInFlight is the number of requests that a test keeps in flight when their order does not matter.
+const maxInFlight = 16
 
 // forEach calls do concurrently for each number below n. Any error fails the test.
 func forEach(t *testing.T, n int, do func(i int) error) {
 	t.Helper()
-	next, failed := make(chan int), make(chan error, atOnce)
-	for range atOnce {
+	next, failed := make(chan int), make(chan error, maxInFlight)
+	for range maxInFlight {
 		go func() {
 			var err error
 			for i := range next {
@@ -33,7 +33,7 @@ func forEach(t *testing.T, n int, do func(i int) error) {
 	}
 	close(next)
 	var err error
-	for range atOnce {
+	for range maxInFlight {
 		err = errors.Join(err, <-failed)
 	}
 	if err != nil {
@@ -45,7 +45,7 @@ func forEach(t *testing.T, n int, do func(i int) error) {
 func (c *testCluster) createAll(t *testing.T, users []workload.User) {
 	t.Helper()
 	forEach(t, len(users), func(i int) error {
-		_, err := c.insist(http.StatusCreated, "POST", "/api/user/", userJSON(users[i]))
+		_, err := c.retryUntil(http.StatusCreated, "POST", "/api/user/", userJSON(users[i]))
 		return err
 	})
 }
@@ -54,7 +54,7 @@ func (c *testCluster) createAll(t *testing.T, users []workload.User) {
 func (c *testCluster) readAll(t *testing.T, users []workload.User) {
 	t.Helper()
 	forEach(t, len(users), func(i int) error {
-		got, err := c.insist(http.StatusOK, "GET", "/api/user/"+users[i].ID, "")
+		got, err := c.retryUntil(http.StatusOK, "GET", "/api/user/"+users[i].ID, "")
 		var found workload.User
 		if err == nil {
 			err = json.Unmarshal([]byte(got.body), &found)

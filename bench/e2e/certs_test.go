@@ -110,9 +110,9 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 		return strings.SplitN(after, `"`, 2)[0] + " " + conn.ConnectionState().PeerCertificates[0].SerialNumber.Text(16)
 	}
 	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
-		if answer, err := clients[1].http.Get(clients[1].url + "/readyz"); err == nil {
-			answer.Body.Close()
-			if answer.StatusCode == 200 {
+		if response, err := clients[1].http.Get(clients[1].url + "/readyz"); err == nil {
+			response.Body.Close()
+			if response.StatusCode == 200 {
 				break
 			}
 		}
@@ -120,7 +120,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 			t.Fatal("the gateway with HTTPS is not ready")
 		}
 	}
-	if code, text := askStatusOf(t, c.plan.HTTP); code != 0 || strings.Contains(text, "suspect") {
+	if code, text := runGatewayStatus(t, c.plan.HTTP); code != 0 || strings.Contains(text, "suspect") {
 		t.Errorf("gateway status with TLS: got exit code %d, want 0 and no suspect node: %s", code, text)
 	}
 	stop, known := make(chan struct{}), map[string]bool{}

@@ -35,9 +35,10 @@ func gone(t *testing.T, p cluster.Plan) {
 	}
 }
 
-// coarse checks that a process has set the timer slack of all its threads. Only root can read the slack that the kernel
+// checkTimerSlack checks that a process has set the timer slack of all its threads. Only root can read the slack that
+// the kernel
 // reports.
-func coarse(t *testing.T, name string, pid int) {
+func checkTimerSlack(t *testing.T, name string, pid int) {
 	t.Helper()
 	environ, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "environ"))
 	if err != nil || !strings.Contains(string(environ), "TANDEM_TIMER_SLACK_SET=1") {
@@ -68,7 +69,7 @@ func TestBenchCluster(t *testing.T) {
 			t.Fatalf("got %d running processes, want 4", n)
 		}
 		for _, f := range cluster.Running(plan.Dir) {
-			coarse(t, f.Name, f.PID)
+			checkTimerSlack(t, f.Name, f.PID)
 		}
 		out, err = benchCluster(plan).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), "still running") || len(cluster.Running(plan.Dir)) != 4 {
@@ -87,7 +88,7 @@ func TestBenchCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer stderr.Close()
-		said := func() string {
+		output := func() string {
 			text, _ := os.ReadFile(complaints) // created above
 			return string(text)
 		}
@@ -103,7 +104,7 @@ func TestBenchCluster(t *testing.T) {
 		for line := ""; !strings.Contains(line, "Ctrl-C"); {
 			if line, err = in.ReadString('\n'); err != nil {
 				_ = command.Wait()
-				t.Fatalf("read the output of bench cluster: %v: %s", err, said())
+				t.Fatalf("read the output of bench cluster: %v: %s", err, output())
 			}
 		}
 		killed := 0
@@ -114,10 +115,10 @@ func TestBenchCluster(t *testing.T) {
 			}
 		}
 		isBack := func(f cluster.Child) bool { return f.Name == "db-1" && f.PID != killed }
-		for end := time.Now().Add(patience); !strings.Contains(said(), "process exited: db-1 (signal: killed)") ||
+		for end := time.Now().Add(patience); !strings.Contains(output(), "process exited: db-1 (signal: killed)") ||
 			!slices.ContainsFunc(cluster.Running(plan.Dir), isBack); {
 			if time.Sleep(10 * time.Millisecond); time.Now().After(end) {
-				t.Fatalf("the exit of db-1 was not reported, or it was not restarted: %s", said())
+				t.Fatalf("the exit of db-1 was not reported, or it was not restarted: %s", output())
 			}
 		}
 		if err = command.Process.Signal(os.Interrupt); err != nil {
@@ -125,7 +126,7 @@ func TestBenchCluster(t *testing.T) {
 		}
 		_, _ = io.Copy(io.Discard, in)
 		if err = command.Wait(); err != nil {
-			t.Errorf("bench cluster after Ctrl-C: got %v, want a clean exit: %s", err, said())
+			t.Errorf("bench cluster after Ctrl-C: got %v, want a clean exit: %s", err, output())
 		}
 		gone(t, plan)
 	})
@@ -142,9 +143,9 @@ func TestBenchCluster(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if said, err := exec.Command(filepath.Join(binaries, "bench"), "stop", "--dir",
+		if output, err := exec.Command(filepath.Join(binaries, "bench"), "stop", "--dir",
 			plan.Dir).CombinedOutput(); err != nil {
-			t.Errorf("stop: %v: %s", err, said)
+			t.Errorf("stop: %v: %s", err, output)
 		}
 		last, _ := io.ReadAll(in)
 		if err = command.Wait(); err != nil || !strings.Contains(string(last), "is stopped") {

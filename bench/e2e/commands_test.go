@@ -94,7 +94,7 @@ func TestExitCodeOfIncorrectResults(t *testing.T) {
 	t.Parallel()
 	t.Run("a server that loses updates", func(t *testing.T) {
 		store, forget := &fakeStore{}, map[string]string{"PUT": "lost"}
-		store.spoil = func(_ *fakeStore, _ int, r *http.Request) string { return forget[r.Method] }
+		store.inject = func(_ *fakeStore, _ int, r *http.Request) string { return forget[r.Method] }
 		code, out := runBench(t, "run", "--target", store.serve(t), "--out", t.TempDir(),
 			"--rate", "100", "--duration", "1s", "--records", "20", "--quiet")
 		if code != verdict.ExitWrong || !strings.Contains(out, "FAIL: ") {
@@ -117,10 +117,10 @@ func TestExitCodeOfIncorrectResults(t *testing.T) {
 	})
 }
 
-// fakeNode starts a text protocol server that looks up its responses in answers, and returns its address.
-func fakeNode(t *testing.T, answers map[string]string) string {
+// fakeNode starts a text protocol server that looks up its responses in a map, and returns its address.
+func fakeNode(t *testing.T, responses map[string]string) string {
 	t.Helper()
-	return listenNode(t, func(line string) string { return answers[line] })
+	return listenNode(t, func(line string) string { return responses[line] })
 }
 
 // emptyNode starts a text protocol server that calls told for each request and responds with an empty line.
@@ -130,7 +130,7 @@ func emptyNode(t *testing.T, told func()) string {
 }
 
 // listenNode starts a server that responds to one line of text per connection, and returns its address.
-func listenNode(t *testing.T, answer func(line string) string) string {
+func listenNode(t *testing.T, response func(line string) string) string {
 	t.Helper()
 	listen, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -144,7 +144,7 @@ func listenNode(t *testing.T, answer func(line string) string) string {
 				return
 			}
 			line, _ := bufio.NewReader(conn).ReadString('\n')
-			fmt.Fprintln(conn, answer(strings.TrimSpace(line)))
+			fmt.Fprintln(conn, response(strings.TrimSpace(line)))
 			conn.Close()
 		}
 	}()

@@ -18,14 +18,14 @@ func TestUsersThroughREST(t *testing.T) {
 	t.Run("create", c.createUsers)
 	t.Run("read", c.readUsers)
 	t.Run("update", c.updateUsers)
-	t.Run("reject", c.refuseRequests)
+	t.Run("reject", c.invalidRequests)
 	t.Run("delete", c.deleteUsers)
-	t.Run("ids", c.strangeIDs)
-	t.Run("many", c.manyAtOnce)
+	t.Run("ids", c.unusualIDs)
+	t.Run("many", c.batchRequests)
 }
 
-// manyAtOnce writes many users in one request, and reads several in another.
-func (c *testCluster) manyAtOnce(t *testing.T) {
+// batchRequests writes many users in one request, and reads several in another.
+func (c *testCluster) batchRequests(t *testing.T) {
 	lines := ""
 	for i := range 500 {
 		lines += `{"op":"create","user":` + userJSON(workload.User{ID: "many-" + strconv.Itoa(i), Name: "n", Email: "e", Group: int64(i)}) + "}\n"
@@ -120,7 +120,7 @@ func checkProblem(t *testing.T, r reply) map[string]any {
 	return got
 }
 
-func (c *testCluster) refuseRequests(t *testing.T) {
+func (c *testCluster) invalidRequests(t *testing.T) {
 	cases := []struct {
 		status                   int
 		method, path, body, says string
@@ -189,8 +189,8 @@ func (c *testCluster) deleteUsers(t *testing.T) {
 	}
 }
 
-// strangeIDs tests ids at the edges of what is allowed. Ids are case-sensitive.
-func (c *testCluster) strangeIDs(t *testing.T) {
+// unusualIDs tests ids at the edges of what is allowed. Ids are case-sensitive.
+func (c *testCluster) unusualIDs(t *testing.T) {
 	ids := []string{"a", "A", "~", ".hidden", "-", "_", "Count", "counts", strings.Repeat("x", 128),
 		"6ba7b810-9dad-11d1-80b4-00c04fd430c8", "6BA7B810-9DAD-11D1-80B4-00C04FD430C8"}
 	before := c.count()

@@ -21,8 +21,8 @@ import (
 // dropped is what a node logs when it discards a corrupt replica of a shard.
 const dropped = "dropping it and rebuilding it from the other replica"
 
-// damageFiles corrupts 16 bytes in every shard table file, at an offset that place computes from the file's size.
-func damageFiles(t *testing.T, dir string, place func(size int64) int64) {
+// corruptTables corrupts 16 bytes in every shard table file, at an offset that place computes from the file's size.
+func corruptTables(t *testing.T, dir string, place func(size int64) int64) {
 	t.Helper()
 	for _, path := range shardTables(t, dir) {
 		text, err := os.ReadFile(path)
@@ -46,7 +46,7 @@ func TestCorruptDataIsRebuilt(t *testing.T) {
 	c := startTest(t, 3)
 	users := createMany(t, c, 0, 300)
 	c.flushAndStop(1)
-	damageFiles(t, filepath.Join(c.plan.Dir, "db-1"), func(int64) int64 { return 20 })
+	corruptTables(t, filepath.Join(c.plan.Dir, "db-1"), func(int64) int64 { return 20 })
 	c.relaunch(1)
 	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
 		c.readAll(t, users[:20])
@@ -62,7 +62,7 @@ func TestCorruptDataIsRebuilt(t *testing.T) {
 		}
 	}
 	c.settle()
-	c.allThere(t, users)
+	c.checkAllUsers(t, users)
 	log, err := os.ReadFile(filepath.Join(c.plan.Dir, "db-1.log"))
 	if err != nil || strings.Count(string(log), "msg=serving") != 3 {
 		t.Errorf("want exactly three starts in the log of db-1, with no restart of its own (read error: %v)", err)
@@ -77,13 +77,13 @@ func TestCorruptDataIsRebuilt(t *testing.T) {
 func TestCorruptionFoundByACompaction(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
-	chance, users := rand.New(rand.NewPCG(1, 2)), []workload.User{}
+	random, users := rand.New(rand.NewPCG(1, 2)), []workload.User{}
 	create := func(round int) {
 		more := make([]workload.User, 150)
 		for i := range more {
 			name := make([]byte, 6000) // so that a file has several blocks
 			for k := range name {
-				name[k] = 'a' + byte(chance.IntN(26))
+				name[k] = 'a' + byte(random.IntN(26))
 			}
 			more[i] = workload.User{ID: fmt.Sprintf("u%d-%d", round, i), Name: string(name), Email: "e", Group: 1}
 		}
@@ -92,7 +92,7 @@ func TestCorruptionFoundByACompaction(t *testing.T) {
 	}
 	create(0)
 	c.flushAndStop(1)
-	damageFiles(t, filepath.Join(c.plan.Dir, "db-1"), func(size int64) int64 { return size / 2 })
+	corruptTables(t, filepath.Join(c.plan.Dir, "db-1"), func(size int64) int64 { return size / 2 })
 	c.start(1)
 	// Add table files until a shard has enough to trigger a compaction.
 	for round := 1; round < 10 && !c.hasLogged(t, "db-1", dropped); round++ {
@@ -114,7 +114,7 @@ func TestCorruptionFoundByACompaction(t *testing.T) {
 		}
 	}
 	c.settle()
-	c.allThere(t, users)
+	c.checkAllUsers(t, users)
 	if _, err := os.Stat(filepath.Join(c.plan.Dir, "db-1", "damaged.json")); !os.IsNotExist(err) {
 		t.Errorf("damaged.json still exists after the repair (stat error: %v)", err)
 	}
@@ -139,10 +139,10 @@ func flip(t *testing.T, path string, place func(size int) int) {
 // segments is the glob pattern for a node's WAL files.
 const segments = "wal/0*.wal"
 
-// inTheLog returns an offset in a node's newest WAL segment, inside a batch that is not the last.
-func inTheLog(t *testing.T, dir string) int {
+// offsetInWAL returns an offset in a node's newest WAL segment, inside a batch that is not the last.
+func offsetInWAL(t *testing.T, dir string) int {
 	t.Helper()
-	segment, err := os.ReadFile(theFile(t, dir, segments))
+	segment, err := os.ReadFile(newestFile(t, dir, segments))
 	h, ok := wal.ReadHeader(segment)
 	batches := wal.Scan(segment, wal.Classify(segment, h.LogID, h.Segment, 0)).Pieces
 	if err != nil || !ok || len(batches) < 3 {
@@ -152,8 +152,8 @@ func inTheLog(t *testing.T, dir string) int {
 	return batches[len(batches)/2].Block*wal.BlockSize + 100
 }
 
-// theFile returns the newest file in dir that matches pattern.
-func theFile(t *testing.T, dir, pattern string) string {
+// newestFile returns the newest file in dir that matches pattern.
+func newestFile(t *testing.T, dir, pattern string) string {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join(dir, pattern))
 	if err != nil || len(paths) == 0 {
@@ -172,7 +172,7 @@ func TestNodeSurvivesCorruptionOfAnyFile(t *testing.T) {
 	end := func(k int) func(int) int { return func(size int) int { return size - k } }
 	tables := func(place func(int) int) func(*testing.T) {
 		return func(t *testing.T) {
-			damageFiles(t, dir, func(size int64) int64 { return min(int64(place(int(size))), size-16) })
+			corruptTables(t, dir, func(size int64) int64 { return min(int64(place(int(size))), size-16) })
 		}
 	}
 	for _, hit := range []struct {
@@ -190,10 +190,10 @@ func TestNodeSurvivesCorruptionOfAnyFile(t *testing.T) {
 			}
 		}},
 		{"the log", "the WAL is damaged", false, func(t *testing.T) {
-			flip(t, theFile(t, dir, segments), func(int) int { return inTheLog(t, dir) })
+			flip(t, newestFile(t, dir, segments), func(int) int { return offsetInWAL(t, dir) })
 		}},
 		{"the end of the log is missing", "the WAL is damaged", false, func(t *testing.T) {
-			if err := os.Remove(theFile(t, dir, segments)); err != nil {
+			if err := os.Remove(newestFile(t, dir, segments)); err != nil {
 				t.Fatal(err)
 			}
 		}},
@@ -211,9 +211,9 @@ func TestNodeSurvivesCorruptionOfAnyFile(t *testing.T) {
 			}
 		}},
 		{"MANIFEST", "it is set aside, and a new one begins", false, func(t *testing.T) {
-			flip(t, theFile(t, dir, "MANIFEST-*"), middle)
+			flip(t, newestFile(t, dir, "MANIFEST-*"), middle)
 		}},
-		{"OPTIONS", "", false, func(t *testing.T) { flip(t, theFile(t, dir, "OPTIONS-*"), middle) }},
+		{"OPTIONS", "", false, func(t *testing.T) { flip(t, newestFile(t, dir, "OPTIONS-*"), middle) }},
 	} {
 		t.Run(hit.name, func(t *testing.T) {
 			if hit.tables {
@@ -233,7 +233,7 @@ func TestNodeSurvivesCorruptionOfAnyFile(t *testing.T) {
 			users = append(users, createMany(t, c, len(users), 40)...)
 			c.start(1)
 			c.settle()
-			c.allThere(t, users)
+			c.checkAllUsers(t, users)
 			after, err := os.ReadFile(filepath.Join(c.plan.Dir, "db-1.log"))
 			if err != nil || !strings.Contains(string(after[len(before):]), hit.says) {
 				t.Errorf("the log of db-1 does not contain %q (read error: %v)", hit.says, err)
@@ -262,12 +262,12 @@ func shardTables(t *testing.T, dir string) []string {
 // the status code other.
 func (c *testCluster) sort(t *testing.T, users []workload.User, other int) (served []workload.User, rest []string) {
 	t.Helper()
-	answers := make([]reply, len(users))
+	responses := make([]reply, len(users))
 	forEach(t, len(users), func(i int) (err error) {
-		answers[i], err = c.ask("GET", "/api/user/"+users[i].ID, "")
+		responses[i], err = c.ask("GET", "/api/user/"+users[i].ID, "")
 		return err
 	})
-	for i, got := range answers {
+	for i, got := range responses {
 		switch got.status {
 		case 200:
 			served = append(served, users[i])
@@ -291,7 +291,7 @@ func TestCorruptWALOfALeaderWithoutBackup(t *testing.T) {
 	c.kill(1)
 	users = append(users, createMany(t, c, 100, 600)...)
 	c.kill(0)
-	log := theFile(t, dir, segments)
+	log := newestFile(t, dir, segments)
 	text, err := os.ReadFile(log)
 	if err != nil {
 		t.Fatal(err)
@@ -345,14 +345,14 @@ func TestCorruptWALOfALeaderWithoutBackup(t *testing.T) {
 		}
 		return string(out)
 	}
-	said := accept("--dry-run")
+	output := accept("--dry-run")
 	for _, want := range []string{"dry run: nothing was changed", "the WAL is damaged"} {
-		if !strings.Contains(said, want) {
-			t.Errorf("the dry run does not print %q: %s", want, said)
+		if !strings.Contains(output, want) {
+			t.Errorf("the dry run does not print %q: %s", want, output)
 		}
 	}
-	if said = accept(); !strings.Contains(said, "the loss is accepted") {
-		t.Errorf("accept-loss: got %s, want a confirmation", said)
+	if output = accept(); !strings.Contains(output, "the loss is accepted") {
+		t.Errorf("accept-loss: got %s, want a confirmation", output)
 	}
 	c.start(0)
 	c.settle()
@@ -360,5 +360,5 @@ func TestCorruptWALOfALeaderWithoutBackup(t *testing.T) {
 	if len(left) < len(users)-100 {
 		t.Errorf("got %d of %d users after accept-loss, want at most 100 lost", len(left), len(users))
 	}
-	c.allThere(t, left)
+	c.checkAllUsers(t, left)
 }

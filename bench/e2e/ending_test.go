@@ -33,11 +33,11 @@ type started struct {
 // startBench starts bench with its output in a pipe.
 func startBench(t *testing.T, root string, command ...string) started {
 	t.Helper()
-	return startSaying(t, root, nil, command...)
+	return startBenchWithStderr(t, root, nil, command...)
 }
 
-// startSaying starts bench with its standard error going to errors, or to the output pipe if errors is nil.
-func startSaying(t *testing.T, root string, errors *os.File, command ...string) started {
+// startBenchWithStderr starts bench with its standard error going to errors, or to the output pipe if errors is nil.
+func startBenchWithStderr(t *testing.T, root string, errors *os.File, command ...string) started {
 	t.Helper()
 	if err := buildAll(); err != nil {
 		t.Fatal(err)
@@ -79,11 +79,11 @@ func (s started) children() []int {
 // until reads the output up to the first line that contains word.
 func (s started) until(t *testing.T, word string) {
 	t.Helper()
-	said := ""
-	for !strings.Contains(said, word) {
+	output := ""
+	for !strings.Contains(output, word) {
 		line, err := s.lines.ReadString('\n')
-		if said += line; err != nil {
-			t.Fatalf("%q did not appear in the output (read error: %v): %s", word, err, said)
+		if output += line; err != nil {
+			t.Fatalf("%q did not appear in the output (read error: %v): %s", word, err, output)
 		}
 	}
 }
@@ -260,7 +260,7 @@ func TestStalledStderrReaderDoesNotBlockARun(t *testing.T) {
 	reader, writer := fullPipe(t)
 	defer reader.Close()
 	dir := t.TempDir()
-	s := startSaying(t, dir, writer, filepath.Join(binaries, "bench"), "run", "--target", store.serve(t), "--out", dir,
+	s := startBenchWithStderr(t, dir, writer, filepath.Join(binaries, "bench"), "run", "--target", store.serve(t), "--out", dir,
 		"--rate", "50", "--duration", "10m", "--records", "10")
 	writer.Close()
 	<-asked

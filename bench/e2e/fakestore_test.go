@@ -21,7 +21,8 @@ import (
 	"tandem/bench/workload"
 )
 
-// fakeStore is an in-memory REST server for users. It behaves correctly except for the faults that spoil injects.
+// fakeStore is an in-memory REST server for users. It behaves correctly except for the faults that the field inject
+// chooses.
 type fakeStore struct {
 	lock    sync.Mutex
 	users   map[string]workload.User
@@ -31,7 +32,7 @@ type fakeStore struct {
 	order   []string
 	writes  int
 	asked   int
-	spoil   func(f *fakeStore, n int, r *http.Request) string // the fault to inject, or "" for none
+	inject  func(f *fakeStore, n int, r *http.Request) string // the fault to inject, or "" for none
 	wait    func(n int)                                       // called before a request is handled
 }
 
@@ -46,14 +47,14 @@ func (f *fakeStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.lock.Lock()
 	defer f.lock.Unlock()
 	wrong := ""
-	if f.spoil != nil {
-		wrong = f.spoil(f, n, r)
+	if f.inject != nil {
+		wrong = f.inject(f, n, r)
 	}
 	if wrong == "503" {
 		w.WriteHeader(503)
 		return
 	}
-	status, body := f.answer(r, wrong)
+	status, body := f.respond(r, wrong)
 	if wrong == "503 done" {
 		status, body = 503, nil
 	}
@@ -67,7 +68,7 @@ func (f *fakeStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (f *fakeStore) answer(r *http.Request, wrong string) (int, any) {
+func (f *fakeStore) respond(r *http.Request, wrong string) (int, any) {
 	id := strings.TrimPrefix(r.URL.Path, "/api/user/")
 	var sent workload.User
 	_ = json.NewDecoder(r.Body).Decode(&sent)
@@ -274,8 +275,8 @@ func TestWrongAnswersAreFound(t *testing.T) {
 		}
 	}
 	cases := []struct {
-		name  string
-		spoil func(*fakeStore, int, *http.Request) string
+		name   string
+		inject func(*fakeStore, int, *http.Request) string
 	}{
 		{"a lost create", every(3, "lost", "POST")},
 		{"a lost update", every(3, "lost", "PUT")},
@@ -288,7 +289,7 @@ func TestWrongAnswersAreFound(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			r := against(t, &fakeStore{spoil: c.spoil}, func(j *load.Job) { j.Duration = 600 * time.Millisecond })
+			r := against(t, &fakeStore{inject: c.inject}, func(j *load.Job) { j.Duration = 600 * time.Millisecond })
 			if r.Verdict.Code != verdict.ExitWrong || len(r.Verdict.Reasons) == 0 {
 				t.Errorf("got %+v and %+v, want ExitWrong with a reason", r.Verdict, r.Histories)
 			}
@@ -303,13 +304,13 @@ func TestWrongAnswersAreFound(t *testing.T) {
 // TestUnknownOutcomeIsNotIncorrect checks that a write that got 503 is accepted whether or not it was applied. It
 // counts only against the latency budget.
 func TestUnknownOutcomeIsNotIncorrect(t *testing.T) {
-	spoil := func(f *fakeStore, n int, r *http.Request) string {
+	inject := func(f *fakeStore, n int, r *http.Request) string {
 		if f.writes++; r.Method == "GET" || n < 150 || f.writes%4 > 0 {
 			return ""
 		}
 		return []string{"503", "503 done"}[f.writes/4%2]
 	}
-	r := against(t, &fakeStore{spoil: spoil}, nil)
+	r := against(t, &fakeStore{inject: inject}, nil)
 	if r.Verdict.Code != verdict.ExitBudget || r.Budget.Failed < 10 || r.Histories.Open < 10 {
 		t.Errorf("got %+v, %+v and %+v; want ExitBudget, with at least 10 failed writes of unknown outcome",
 			r.Verdict, r.Budget, r.Histories)

@@ -14,8 +14,8 @@ import (
 )
 
 // flood opens conns connections to the first node, and keeps the maximum number of gets in flight on each until stop is
-// closed. It counts the responses in answered.
-func (c *testCluster) flood(conns int, stop chan struct{}, answered *atomic.Int64) {
+// closed. It adds the number of responses to its last argument.
+func (c *testCluster) flood(conns int, stop chan struct{}, responses *atomic.Int64) {
 	layout, burst := shard.Layout{Nodes: c.plan.Nodes, Shards: c.plan.Shards}, []byte(nil)
 	for i := uint64(0); len(burst) < 32<<10; i++ {
 		id := fmt.Sprint("u", i)
@@ -47,7 +47,7 @@ func (c *testCluster) flood(conns int, stop chan struct{}, answered *atomic.Int6
 					return
 				}
 				scratch = body
-				answered.Add(1)
+				responses.Add(1)
 			}
 		}()
 	}
@@ -60,9 +60,9 @@ func TestFloodOfGetsCausesNoViewChange(t *testing.T) {
 	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, patientSettings...)}, plan.Nodes)
 	c := startPlan(t, plan)
 	_, _, before := c.ledBy("")
-	stop, answered := make(chan struct{}), &atomic.Int64{}
+	stop, responses := make(chan struct{}), &atomic.Int64{}
 	defer close(stop)
-	c.flood(64, stop, answered)
+	c.flood(64, stop, responses)
 	good, asked := 0, 0
 	for end := time.Now().Add(patience); good < 100 && time.Now().Before(end); asked++ {
 		if got, err := c.ask("GET", fmt.Sprint("/api/user/u", asked), ""); err == nil && got.status == 404 {
@@ -70,9 +70,9 @@ func TestFloodOfGetsCausesNoViewChange(t *testing.T) {
 		}
 	}
 	_, _, after := c.ledBy("")
-	if good < 100 || after != before || answered.Load() < 1000 {
+	if good < 100 || after != before || responses.Load() < 1000 {
 		t.Errorf("got %d responses to the flood, %d of %d other gets served, and %d view changes; want at least 1000, 100 served, and none",
-			answered.Load(), good,
+			responses.Load(), good,
 			asked, after-before)
 	}
 }

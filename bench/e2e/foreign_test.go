@@ -41,8 +41,8 @@ func foreign(f *fakeStore) http.Handler {
 		defer f.lock.Unlock()
 		f.asked++
 		wrong := ""
-		if f.spoil != nil {
-			wrong = f.spoil(f, f.asked, r)
+		if f.inject != nil {
+			wrong = f.inject(f, f.asked, r)
 		}
 		r.Header.Del("If-Match")
 		var sent foreignUser
@@ -58,28 +58,28 @@ func foreign(f *fakeStore) http.Handler {
 		}
 		body := fmt.Sprintf(`{"id":%q,"name":%q,"email":%q,"group":%d}`, sent.UserID, sent.FullName, sent.Mail, sent.GroupID)
 		plain := httptest.NewRequest(r.Method, path+"?"+r.URL.RawQuery, strings.NewReader(body))
-		status, answer := f.answer(plain, wrong)
+		status, result := f.respond(plain, wrong)
 		toTheirs := func(u workload.User) foreignUser { return foreignUser{u.ID, u.Name, u.Email, u.Group, "login"} }
-		switch got := answer.(type) {
+		switch got := result.(type) {
 		case workload.User:
-			if answer = toTheirs(got); r.Method != http.MethodGet {
-				status, answer = http.StatusOK, map[string]bool{"ok": true}
+			if result = toTheirs(got); r.Method != http.MethodGet {
+				status, result = http.StatusOK, map[string]bool{"ok": true}
 			}
 		case []workload.User:
 			page := []foreignUser{}
 			for _, u := range got {
 				page = append(page, toTheirs(u))
 			}
-			answer = map[string]any{"items": page}
+			result = map[string]any{"items": page}
 		case map[string]int:
-			answer = got["count"]
+			result = got["count"]
 		}
 		if status == http.StatusNoContent {
 			status = http.StatusOK
 		}
 		w.WriteHeader(status)
-		if answer != nil {
-			_ = json.NewEncoder(w).Encode(answer)
+		if result != nil {
+			_ = json.NewEncoder(w).Encode(result)
 		}
 	})
 }
@@ -114,11 +114,11 @@ func TestThirdPartyService(t *testing.T) {
 	}
 	without := []string{"--without", "etag,total,after,conflict,codes,body"}
 	for _, c := range []struct {
-		name  string
-		spoil func(*fakeStore, int, *http.Request) string
-		more  []string
-		code  int
-		want  []string
+		name   string
+		inject func(*fakeStore, int, *http.Request) string
+		more   []string
+		code   int
+		want   []string
 	}{
 		{"unsupported features are skipped", nil, without, verdict.ExitPass, []string{"PASS", "each is listed once", "not judged  totals of lists",
 			"not judged  ETag"}},
@@ -129,7 +129,7 @@ func TestThirdPartyService(t *testing.T) {
 		{"wrong token", nil, []string{"--token", "other"}, verdict.ExitUsage, []string{"401"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			code, text := runBench(t, append(serveForeign(t, &fakeStore{spoil: c.spoil}), c.more...)...)
+			code, text := runBench(t, append(serveForeign(t, &fakeStore{inject: c.inject}), c.more...)...)
 			if code != c.code || strings.Contains(text, "s3cret") {
 				t.Errorf("got exit code %d, want %d and no token in the output: %s", code, c.code, text)
 			}

@@ -118,9 +118,9 @@ func (c *testCluster) awaitReady(i int) {
 	}
 }
 
-// throw sends data over a new connection and returns everything received until the peer closes it. If half is set,
-// throw closes its write side after sending.
-func throw(t *testing.T, addr string, data []byte, half bool) []byte {
+// sendRaw sends data over a new connection and returns everything received until the peer closes it. If half is set,
+// sendRaw closes its write side after sending.
+func sendRaw(t *testing.T, addr string, data []byte, half bool) []byte {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -133,16 +133,16 @@ func throw(t *testing.T, addr string, data []byte, half bool) []byte {
 	if half {
 		_ = conn.(*net.TCPConn).CloseWrite()
 	}
-	answer, err := io.ReadAll(conn)
+	response, err := io.ReadAll(conn)
 	if ne, ok := err.(net.Error); ok && ne.Timeout() {
 		t.Errorf("after sending % x: the connection was not closed", data[:min(len(data), 40)])
 	}
-	return answer
+	return response
 }
 
 // lastFrame decodes the last frame of a response.
-func lastFrame(answer []byte) *wire.Message {
-	in := bufio.NewReader(bytes.NewReader(answer))
+func lastFrame(response []byte) *wire.Message {
+	in := bufio.NewReader(bytes.NewReader(response))
 	var last *wire.Message
 	for {
 		body, err := wire.ReadFrame(in, nil)
@@ -199,11 +199,11 @@ func (c *testCluster) hostileFrames(t *testing.T) {
 			if greeted {
 				data = append(c.hello(), data...)
 			}
-			answer := throw(t, c.plan.Addrs[0], data, false)
-			m := lastFrame(answer)
+			response := sendRaw(t, c.plan.Addrs[0], data, false)
+			m := lastFrame(response)
 			if m == nil || m.Kind != wire.Error || m.Code != wire.BadFrame || !strings.Contains(m.Text, "expected") {
 				t.Errorf("%s, after a handshake = %v: got %+v (% x), want a BadFrame error that says what was expected",
-					name, greeted, m, answer[:min(len(answer), 64)])
+					name, greeted, m, response[:min(len(response), 64)])
 			}
 		}
 	}
@@ -211,7 +211,7 @@ func (c *testCluster) hostileFrames(t *testing.T) {
 	create := wire.Message{Kind: wire.Write, ID: 9, Op: wire.Create, Record: wire.Record{ID: "x", Name: "n"}}
 	write := wire.NewCodec().AppendFrame(nil, &create)
 	write[len(write)-8] ^= 1
-	if m := lastFrame(throw(t, c.plan.Addrs[0], append(c.hello(), write...), false)); m == nil || m.Kind != wire.Error {
+	if m := lastFrame(sendRaw(t, c.plan.Addrs[0], append(c.hello(), write...), false)); m == nil || m.Kind != wire.Error {
 		t.Errorf("wrong checksum: got %+v, want an error frame", m)
 	}
 	for want, change := range map[wire.Code]func(g wire.Greeting) wire.Greeting{
@@ -228,7 +228,7 @@ func (c *testCluster) hostileFrames(t *testing.T) {
 	} {
 		g := change(c.greeting())
 		hello := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Hello, ID: 1, Greeting: g})
-		m := lastFrame(throw(t, c.plan.Addrs[0], hello, true))
+		m := lastFrame(sendRaw(t, c.plan.Addrs[0], hello, true))
 		if m == nil || m.Kind != wire.Error || m.Code != want {
 			t.Errorf("hello %+v: got %+v, want error code %v", g, m, want)
 		}
@@ -240,36 +240,36 @@ func (c *testCluster) hostileFrames(t *testing.T) {
 		{Kind: wire.Count, ID: 4, Set: []uint64{1 << 62}}, {Kind: wire.SnapBegin, Shard: 1, Epoch: 1},
 		{Kind: wire.LeasePing, Claims: []wire.Claim{{Shard: 1 << 40, Epoch: 9}}}, {Kind: wire.Raft, Data: []byte{8}}} {
 		for _, addr := range c.plan.Addrs {
-			throw(t, addr, append(c.hello(), wire.NewCodec().AppendFrame(nil, m)...), true)
+			sendRaw(t, addr, append(c.hello(), wire.NewCodec().AppendFrame(nil, m)...), true)
 		}
 	}
 }
 
 // noise sends random bytes, randomly truncated frames and endless lines to the nodes and the gateway.
 func (c *testCluster) noise(t *testing.T) {
-	chance := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(1, 2))
 	message := wire.Message{Kind: wire.Get, ID: 2, Record: wire.Record{ID: "x"}}
 	get := append(c.hello(), wire.NewCodec().AppendFrame(nil, &message)...)
 	post := "POST /api/user/ HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 500\r\n\r\n" + ada
 	for i := range 300 {
-		junk := make([]byte, chance.IntN(5000)+1)
+		junk := make([]byte, random.IntN(5000)+1)
 		for k := range junk {
-			junk[k] = byte(chance.Uint32())
+			junk[k] = byte(random.Uint32())
 		}
 		if i%2 == 0 {
 			junk[0] = wire.Uint32Byte
 		}
 		addr := c.plan.Addrs[i%c.plan.Nodes]
-		throw(t, addr, junk, true)
-		throw(t, addr, append(c.hello(), junk...), true)
-		throw(t, addr, get[:chance.IntN(len(get))], true)
-		throw(t, c.plan.HTTP, junk, true)
-		throw(t, c.plan.HTTP, []byte(post[:chance.IntN(len(post))]), true)
+		sendRaw(t, addr, junk, true)
+		sendRaw(t, addr, append(c.hello(), junk...), true)
+		sendRaw(t, addr, get[:random.IntN(len(get))], true)
+		sendRaw(t, c.plan.HTTP, junk, true)
+		sendRaw(t, c.plan.HTTP, []byte(post[:random.IntN(len(post))]), true)
 	}
 	long := bytes.Repeat([]byte("x"), 8<<20)
-	throw(t, c.plan.Addrs[0], long, true)
-	throw(t, c.plan.HTTP, append([]byte("GET /"), long...), true)
-	throw(t, c.plan.HTTP, append([]byte("GET / HTTP/1.1\r\nHost: x\r\nX-Long: "), long...), true)
+	sendRaw(t, c.plan.Addrs[0], long, true)
+	sendRaw(t, c.plan.HTTP, append([]byte("GET /"), long...), true)
+	sendRaw(t, c.plan.HTTP, append([]byte("GET / HTTP/1.1\r\nHost: x\r\nX-Long: "), long...), true)
 	claims := []net.Conn{} // each announces a 1 MiB frame and never sends it
 	for range 500 {
 		if conn, err := net.Dial("tcp", c.plan.Addrs[1]); err == nil {
@@ -310,10 +310,10 @@ func (c *testCluster) slowClients(t *testing.T) {
 			}
 			_ = conn.(*net.TCPConn).CloseWrite()
 			_ = conn.SetDeadline(time.Now().Add(patience))
-			answer, err := io.ReadAll(conn)
-			refused := strings.HasPrefix(string(answer), "HTTP/1.1 503") && strings.Contains(string(answer), "Retry-After")
-			if err != nil || !strings.HasPrefix(string(answer), to.want) && !refused {
-				ended <- fmt.Sprintf("%s: %v after %.80q", to.addr, err, answer)
+			response, err := io.ReadAll(conn)
+			refused := strings.HasPrefix(string(response), "HTTP/1.1 503") && strings.Contains(string(response), "Retry-After")
+			if err != nil || !strings.HasPrefix(string(response), to.want) && !refused {
+				ended <- fmt.Sprintf("%s: %v after %.80q", to.addr, err, response)
 				return
 			}
 			ended <- ""
@@ -353,12 +353,12 @@ func (c *testCluster) idleClients(t *testing.T) {
 		fresh := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
 		status := http.StatusServiceUnavailable
 		for end := time.Now().Add(patience); status == http.StatusServiceUnavailable && time.Now().Before(end); {
-			answer, err := fresh.Get("http://" + c.plan.HTTP + "/api/user/count")
+			response, err := fresh.Get("http://" + c.plan.HTTP + "/api/user/count")
 			if err != nil {
 				t.Fatal(err)
 			}
-			status = answer.StatusCode
-			answer.Body.Close()
+			status = response.StatusCode
+			response.Body.Close()
 		}
 		if s := c.status(0); status != http.StatusOK || s.Node != c.plan.Names[0] {
 			t.Errorf("got HTTP status %d and node status %+v, want 200 and the status of db-0", status, s)

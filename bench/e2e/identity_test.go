@@ -27,27 +27,27 @@ func (c *testCluster) relaunchWith(i int, settings ...string) {
 func awaitText(t *testing.T, what string, ask func() (string, error), texts ...string) {
 	t.Helper()
 	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
-		said, err := ask()
-		isSaid := func(text string) bool { return strings.Contains(said, text) }
+		output, err := ask()
+		isSaid := func(text string) bool { return strings.Contains(output, text) }
 		missing := slices.DeleteFunc(slices.Clone(texts), isSaid)
 		if err == nil && len(missing) == 0 {
 			return
 		}
 		if time.Now().After(end) {
-			t.Fatalf("%s does not contain %q: error %v, text %s", what, missing, err, said)
+			t.Fatalf("%s does not contain %q: error %v, text %s", what, missing, err, output)
 		}
 	}
 }
 
-// statusSays waits until the STATUS of node i contains all texts.
-func (c *testCluster) statusSays(i int, texts ...string) {
+// awaitNodeStatus waits until the STATUS of node i contains all texts.
+func (c *testCluster) awaitNodeStatus(i int, texts ...string) {
 	c.t.Helper()
 	awaitText(c.t, c.plan.Names[i], func() (string, error) { return cluster.AskLine(c.plan.Addrs[i], "STATUS") },
 		texts...)
 }
 
-// gatewaySays waits until the gateway's response for path contains all texts.
-func (c *testCluster) gatewaySays(path string, texts ...string) {
+// awaitGatewayResponse waits until the gateway's response for path contains all texts.
+func (c *testCluster) awaitGatewayResponse(path string, texts ...string) {
 	c.t.Helper()
 	ask := func() (string, error) {
 		got, err := c.ask("GET", path, "")
@@ -103,10 +103,10 @@ func TestNodeOfAnotherClusterGetsNoRequests(t *testing.T) {
 		b.await(i)
 	}
 	b.settle()
-	a.gatewaySays("/healthz", `"refused":"incarnation"`)
-	a.gatewaySays("/metrics", `tandem_links_refused{node="db-1",reason="incarnation"} 2`)
-	a.statusSays(0, `node db-1":"incarnation: `)
-	b.statusSays(1, `"gateway `+a.plan.HTTP+`":"incarnation: `)
+	a.awaitGatewayResponse("/healthz", `"refused":"incarnation"`)
+	a.awaitGatewayResponse("/metrics", `tandem_links_refused{node="db-1",reason="incarnation"} 2`)
+	a.awaitNodeStatus(0, `node db-1":"incarnation: `)
+	b.awaitNodeStatus(1, `"gateway `+a.plan.HTTP+`":"incarnation: `)
 	a.readNamed("u", "ofA", 50)
 	a.createNamed("new", "ofA", 20)
 	b.readNamed("u", "ofB", 50)
@@ -140,15 +140,15 @@ func TestDifferentNodeOrderIsRejected(t *testing.T) {
 	c.stop(3)
 	c.plan.Lists = []string{right, right, right, other}
 	c.relaunch(3)
-	c.gatewaySays("/healthz", `"refused":"ring"`, "db-0,db-1,db-2")
-	c.statusSays(2, `"gateway `+c.plan.HTTP+`":"ring: `)
+	c.awaitGatewayResponse("/healthz", `"refused":"ring"`, "db-0,db-1,db-2")
+	c.awaitNodeStatus(2, `"gateway `+c.plan.HTTP+`":"ring: `)
 	c.stop(0)
 	c.plan.Lists[0] = other
 	c.relaunch(0)
 	<-c.processes[0].Gone
 	c.awaitLog(t, "db-0", "it was created for node db-0 in the ring db-0,db-1,db-2 (")
-	if said := cluster.DescribeEnd(c.processes[0]); !strings.Contains(said, "db-1,db-0,db-2") {
-		t.Errorf("the node's error does not name the order that it was given: %s", said)
+	if output := cluster.DescribeEnd(c.processes[0]); !strings.Contains(output, "db-1,db-0,db-2") {
+		t.Errorf("the node's error does not name the order that it was given: %s", output)
 	}
 	c.stop(3)
 	c.plan.Lists = nil
@@ -165,8 +165,8 @@ func TestMismatchedLeaseTimesAreRejected(t *testing.T) {
 	c := startTest(t, 3)
 	c.stop(0)
 	c.relaunchWith(0, "--lease", "1s", "--grace", "1200ms")
-	c.statusSays(0, `node db-1":"lease: `, `node db-2":"lease: `, "120 ms")
-	c.statusSays(1, `node db-0":"lease: `, "1000 ms")
+	c.awaitNodeStatus(0, `node db-1":"lease: `, `node db-2":"lease: `, "120 ms")
+	c.awaitNodeStatus(1, `node db-0":"lease: `, "1000 ms")
 	c.createNamed("u", "x", 30)
 	c.stop(0)
 	c.start(0)

@@ -43,7 +43,7 @@ func TestIdempotencyKeySurvivesLeaderAndGateway(t *testing.T) {
 	c.start(c.plan.Nodes)
 
 	again := func(w keyedWrite, status int) reply {
-		got, err := c.insist(status, w.method, w.path, w.body, "Idempotency-Key", w.key, "Content-Type", typeFor(w.method))
+		got, err := c.retryUntil(status, w.method, w.path, w.body, "Idempotency-Key", w.key, "Content-Type", typeFor(w.method))
 		if time.Since(began) >= shard.RememberFor && got.status != 0 && got.status < http.StatusInternalServerError {
 			t.Skip("the idempotency keys expired, because this machine is too slow")
 		}

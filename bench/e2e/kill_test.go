@@ -45,13 +45,13 @@ func startLoad(c *testCluster, round, writers int) *writeLoad {
 		l.writers = append(l.writers, w)
 		go func() {
 			defer func() { l.ended <- struct{}{} }()
-			chance := rand.New(rand.NewPCG(uint64(w.name), 1))
+			random := rand.New(rand.NewPCG(uint64(w.name), 1))
 			for {
 				select {
 				case <-l.stop:
 					return
 				case <-time.After(2 * time.Millisecond):
-					w.write(chance, l)
+					w.write(random, l)
 				}
 			}
 		}()
@@ -60,11 +60,11 @@ func startLoad(c *testCluster, round, writers int) *writeLoad {
 }
 
 // write performs one random write and records the user's possible states.
-func (w *writer) write(chance *rand.Rand, l *writeLoad) {
+func (w *writer) write(random *rand.Rand, l *writeLoad) {
 	n := len(w.records)
 	at := n
-	if n > 0 && chance.IntN(3) > 0 {
-		at = chance.IntN(n)
+	if n > 0 && random.IntN(3) > 0 {
+		at = random.IntN(n)
 	}
 	if at == n {
 		w.records = append(w.records, record{fmt.Sprintf("w%d-%d", w.name, n), []workload.User{{}}})
@@ -74,10 +74,11 @@ func (w *writer) write(chance *rand.Rand, l *writeLoad) {
 		return
 	}
 	now := r.maybe[0]
-	next := workload.User{ID: r.id, Name: fmt.Sprintf("name %d", chance.IntN(1e9)), Email: "e@example.org", Group: int64(chance.IntN(100))}
+	next := workload.User{ID: r.id, Name: fmt.Sprintf("name %d",
+		random.IntN(1e9)), Email: "e@example.org", Group: int64(random.IntN(100))}
 	method, path, body, want := "POST", "/api/user/", userJSON(next), http.StatusCreated
 	switch {
-	case now.ID != "" && chance.IntN(4) == 0:
+	case now.ID != "" && random.IntN(4) == 0:
 		next, method, path, body, want = workload.User{}, "DELETE", "/api/user/"+r.id, "", http.StatusNoContent
 	case now.ID != "":
 		next.Email, next.Group = now.Email, now.Group

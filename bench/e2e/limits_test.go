@@ -12,8 +12,8 @@ import (
 	"tandem/bench/verdict"
 )
 
-// slowly starts a server that delays every response, and returns its URL.
-func slowly(t *testing.T, after time.Duration) string {
+// startSlowServer starts a server that delays every response, and returns its URL.
+func startSlowServer(t *testing.T, after time.Duration) string {
 	t.Helper()
 	f := &fakeStore{wait: func(int) { time.Sleep(after) }}
 	return f.serve(t)
@@ -23,7 +23,7 @@ func TestOwnFileLimitIsNotBlamedOnTheTarget(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	run := []string{"sh", "-c", `ulimit -n 32; exec "$@"`, "sh", filepath.Join(binaries, "bench"), "run",
-		"--target", slowly(t, 100*time.Millisecond), "--out", dir}
+		"--target", startSlowServer(t, 100*time.Millisecond), "--out", dir}
 	short := []string{"--rate", "300", "--duration", "2s", "--records", "20", "--quiet"}
 	s := startBench(t, dir, slices.Concat(run, short)...)
 	if code, text := s.end(t); code != verdict.ExitLagged || !strings.Contains(text, "ulimit -n") {
@@ -42,7 +42,7 @@ func TestProxyInEnvironmentIsIgnored(t *testing.T) {
 		w.WriteHeader(http.StatusBadGateway)
 	}))
 	defer proxy.Close()
-	target := strings.Replace(slowly(t, 0), "127.0.0.1", "0.0.0.0", 1)
+	target := strings.Replace(startSlowServer(t, 0), "127.0.0.1", "0.0.0.0", 1)
 	t.Setenv("HTTP_PROXY", proxy.URL)
 	for _, args := range [][]string{{"fill", "--users", "100"}, {"pages", "--samples", "3"}} {
 		code, out := runBench(t, append(args, "--target", target)...)

@@ -24,11 +24,11 @@ func netcat(t *testing.T, addr, text string) string {
 	if err = conn.(*net.TCPConn).CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
-	answer, err := io.ReadAll(conn)
+	response, err := io.ReadAll(conn)
 	if err != nil {
-		t.Fatalf("send %q: got error %v after receiving %q", text, err, answer)
+		t.Fatalf("send %q: got error %v after receiving %q", text, err, response)
 	}
-	return string(answer)
+	return string(response)
 }
 
 func TestTextPortCommands(t *testing.T) {
@@ -38,15 +38,15 @@ func TestTextPortCommands(t *testing.T) {
 	t.Run("one response per line", func(t *testing.T) {
 		for _, line := range []string{"PING", "ping", "HELP", "STATUS", "COUNT", "SHARDS", "LIST 0 10", "GET nobody",
 			"NONSENSE", "GET", "LIST x y"} {
-			answer := netcat(t, c.plan.Addrs[0], line+"\n")
-			if strings.Count(answer, "\n") != 1 || !json.Valid([]byte(answer)) {
-				t.Errorf("%s: got %q, want one line of JSON", line, answer)
+			response := netcat(t, c.plan.Addrs[0], line+"\n")
+			if strings.Count(response, "\n") != 1 || !json.Valid([]byte(response)) {
+				t.Errorf("%s: got %q, want one line of JSON", line, response)
 			}
 		}
 	})
 	t.Run("several lines", func(t *testing.T) {
-		if answer := netcat(t, c.plan.Addrs[1], "PING\r\nSTATUS\nPING\n"); strings.Count(answer, "\n") != 3 {
-			t.Errorf("three commands: got %q, want three lines", answer)
+		if response := netcat(t, c.plan.Addrs[1], "PING\r\nSTATUS\nPING\n"); strings.Count(response, "\n") != 3 {
+			t.Errorf("three commands: got %q, want three lines", response)
 		}
 	})
 	t.Run("status", func(t *testing.T) {
@@ -68,20 +68,20 @@ func TestTextPortCommands(t *testing.T) {
 		}
 	})
 	t.Run("unknown", func(t *testing.T) {
-		if answer := netcat(t, c.plan.Addrs[0], "NONSENSE\n"); !strings.Contains(answer, "HELP") {
-			t.Errorf("unknown command: got %q, want a mention of HELP", answer)
+		if response := netcat(t, c.plan.Addrs[0], "NONSENSE\n"); !strings.Contains(response, "HELP") {
+			t.Errorf("unknown command: got %q, want a mention of HELP", response)
 		}
 	})
 	t.Run("no newline at the end", func(t *testing.T) {
-		if answer := netcat(t, c.plan.Addrs[0], "PING"); strings.Count(answer, "\n") != 1 {
-			t.Errorf("got %q, want one line", answer)
+		if response := netcat(t, c.plan.Addrs[0], "PING"); strings.Count(response, "\n") != 1 {
+			t.Errorf("got %q, want one line", response)
 		}
 	})
 	t.Run("http", func(t *testing.T) {
 		for _, head := range []string{"GET /api/user/count HTTP/1.1", "POST /api/user/ HTTP/1.1", "HEAD / HTTP/1.0"} {
-			answer := netcat(t, c.plan.Addrs[0], head+"\r\nHost: x\r\n\r\n")
-			if !strings.HasPrefix(answer, "HTTP/1.1 400 ") || !strings.Contains(answer, "gateway") {
-				t.Errorf("%s: got %q, want a 400 that points to the gateway", head, answer)
+			response := netcat(t, c.plan.Addrs[0], head+"\r\nHost: x\r\n\r\n")
+			if !strings.HasPrefix(response, "HTTP/1.1 400 ") || !strings.Contains(response, "gateway") {
+				t.Errorf("%s: got %q, want a 400 that points to the gateway", head, response)
 			}
 		}
 	})

@@ -47,8 +47,8 @@ func nameServer(t *testing.T, takes time.Duration) (server net.PacketConn, at st
 				m.Answers = []dnsmessage.Resource{{Header: dnsmessage.ResourceHeader{Name: q.Name, Class: q.Class, TTL: 1},
 					Body: &dnsmessage.AResource{A: [4]byte{127, 0, 0, 1}}}}
 			}
-			if answer, err := m.Pack(); err == nil {
-				time.AfterFunc(takes, func() { _, _ = server.WriteTo(answer, from) })
+			if response, err := m.Pack(); err == nil {
+				time.AfterFunc(takes, func() { _, _ = server.WriteTo(response, from) })
 			}
 		}
 	}()

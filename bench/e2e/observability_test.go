@@ -74,13 +74,13 @@ func alertQueries(t *testing.T) []string {
 
 // fetchText returns the body at a URL, or "" unless the request succeeds with 200.
 func fetchText(c *http.Client, at string) string {
-	answer, err := c.Get(at)
+	response, err := c.Get(at)
 	if err != nil {
 		return ""
 	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(answer.Body)
-	if err != nil || answer.StatusCode != http.StatusOK {
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	if err != nil || response.StatusCode != http.StatusOK {
 		return ""
 	}
 	return string(text)
@@ -194,21 +194,21 @@ func askPrometheus(t *testing.T, c *testCluster, nodes []string) {
 	const twice = `count(rate(process_cpu_seconds_total[30s])) == 4` // each process was scraped at least twice
 	for end := time.Now().Add(patience); !strings.Contains(ask(twice), `"value"`); time.Sleep(200 * time.Millisecond) {
 		if time.Now().After(end) {
-			said, _ := os.ReadFile(log.Name())
-			t.Fatalf("Prometheus has not scraped every process twice: %s\n%s", ask("up"), said)
+			output, _ := os.ReadFile(log.Name())
+			t.Fatalf("Prometheus has not scraped every process twice: %s\n%s", ask("up"), output)
 		}
 		c.must(200, "PUT", "/api/user/", `{"id":"o1","group":2}`)
 	}
 	for title, queries := range dashboardQueries(t) {
 		for _, query := range queries {
-			if answer := ask(query); !strings.Contains(answer, `"value"`) {
-				t.Errorf("panel %s, query %s: got %q, want a value", title, query, answer)
+			if response := ask(query); !strings.Contains(response, `"value"`) {
+				t.Errorf("panel %s, query %s: got %q, want a value", title, query, response)
 			}
 		}
 	}
 	for _, query := range alertQueries(t) {
-		if answer := ask(query); !strings.Contains(answer, `"status":"success"`) {
-			t.Errorf("alert query %s: got %q, want success", query, answer)
+		if response := ask(query); !strings.Contains(response, `"status":"success"`) {
+			t.Errorf("alert query %s: got %q, want success", query, response)
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"tandem/bench/cluster"
 )
 
-// copyFolder copies the data directory of process i, and returns the path of the copy.
-func (c *testCluster) copyFolder(i int) string {
+// copyDataDir copies the data directory of process i, and returns the path of the copy.
+func (c *testCluster) copyDataDir(i int) string {
 	c.t.Helper()
 	to := filepath.Join(c.t.TempDir(), "copy")
 	if err := os.CopyFS(to, os.DirFS(filepath.Join(c.plan.Dir, c.plan.Names[i]))); err != nil {
@@ -21,14 +21,14 @@ func (c *testCluster) copyFolder(i int) string {
 	return to
 }
 
-// putFolderBack replaces the data directory of process i with a copy.
-func (c *testCluster) putFolderBack(i int, from string) {
+// restoreDataDir replaces the data directory of process i with a copy.
+func (c *testCluster) restoreDataDir(i int, from string) {
 	c.t.Helper()
-	folder := filepath.Join(c.plan.Dir, c.plan.Names[i])
-	if err := os.RemoveAll(folder); err != nil {
+	dir := filepath.Join(c.plan.Dir, c.plan.Names[i])
+	if err := os.RemoveAll(dir); err != nil {
 		c.t.Fatal(err)
 	}
-	if err := os.CopyFS(folder, os.DirFS(from)); err != nil {
+	if err := os.CopyFS(dir, os.DirFS(from)); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -40,14 +40,14 @@ func TestStaleCopyOfADataDirectoryIsSetAside(t *testing.T) {
 	c := startTest(t, 3)
 	users := createMany(t, c, 0, 200)
 	c.stop(0)
-	old := c.copyFolder(0)
+	old := c.copyDataDir(0)
 	c.start(0)
 	c.settle()
 	users = append(users, createMany(t, c, 200, 200)...)
 	for i := range 3 {
 		c.kill(i)
 	}
-	c.putFolderBack(0, old)
+	c.restoreDataDir(0, old)
 	for i := range 3 {
 		c.relaunch(i)
 	}
@@ -56,7 +56,7 @@ func TestStaleCopyOfADataDirectoryIsSetAside(t *testing.T) {
 	}
 	c.awaitLog(t, "db-0", "the store is an old copy of itself")
 	c.settle()
-	c.allThere(t, users)
+	c.checkAllUsers(t, users)
 	if aside, err := filepath.Glob(filepath.Join(c.plan.Dir, "db-0", cluster.AsideMark+"*")); err != nil ||
 		len(aside) != 1 {
 		t.Errorf("got set-aside stores %v, error %v; want one, the stale copy", aside, err)
@@ -73,7 +73,7 @@ func TestStaleCopyOfARunningNodeIsDetected(t *testing.T) {
 	if err := node.Signal(syscall.SIGSTOP); err != nil { // so that the copy is consistent
 		t.Fatal(err)
 	}
-	old := c.copyFolder(0)
+	old := c.copyDataDir(0)
 	if err := node.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +85,7 @@ func TestStaleCopyOfARunningNodeIsDetected(t *testing.T) {
 	for i := range 3 {
 		c.kill(i)
 	}
-	c.putFolderBack(0, old)
+	c.restoreDataDir(0, old)
 	for _, i := range []int{1, 2} { // these must be reachable when db-0 starts
 		c.relaunch(i)
 	}
@@ -93,7 +93,7 @@ func TestStaleCopyOfARunningNodeIsDetected(t *testing.T) {
 	c.await(2)
 	c.start(0)
 	c.settle()
-	c.allThere(t, users)
+	c.checkAllUsers(t, users)
 }
 
 // A node starts once with an empty directory, as if its volume were not mounted, and the new store replaces the old
@@ -102,14 +102,14 @@ func TestStaleCopyOfARunningNodeIsDetected(t *testing.T) {
 func TestReplacedStoreThatReturnsIsRejected(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
-	users, folder := createMany(t, c, 0, 100), filepath.Join(c.plan.Dir, "db-0")
+	users, dir := createMany(t, c, 0, 100), filepath.Join(c.plan.Dir, "db-0")
 	c.stop(0)
-	err := os.Rename(folder, folder+".former")
+	err := os.Rename(dir, dir+".former")
 	c.start(0)
 	c.settle()
 	users = append(users, createMany(t, c, 100, 50)...)
 	c.stop(0)
-	if err = errors.Join(err, os.Rename(folder, folder+".new"), os.Rename(folder+".former", folder)); err != nil {
+	if err = errors.Join(err, os.Rename(dir, dir+".new"), os.Rename(dir+".former", dir)); err != nil {
 		t.Fatal(err)
 	}
 	c.relaunch(0)
@@ -122,10 +122,10 @@ func TestReplacedStoreThatReturnsIsRejected(t *testing.T) {
 	}
 	c.readAll(t, users)
 	c.stop(0)
-	if err = os.Rename(folder, folder+".old"); err != nil {
+	if err = os.Rename(dir, dir+".old"); err != nil {
 		t.Fatal(err)
 	}
 	c.start(0)
 	c.settle()
-	c.allThere(t, users)
+	c.checkAllUsers(t, users)
 }

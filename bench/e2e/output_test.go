@@ -109,13 +109,13 @@ func TestUnreadLogDoesNotBlockServing(t *testing.T) {
 	c.settle()
 	look()
 	for i, reader := range readers {
-		said := make(chan string, 1)
+		output := make(chan string, 1)
 		go func() {
 			text, _ := io.ReadAll(reader)
-			said <- string(text)
+			output <- string(text)
 		}()
 		c.leave([]int{0, c.plan.Nodes}[i])
-		text := <-said
+		text := <-output
 		for _, want := range []string{"msg=serving", "msg=\"serving REST\"", "msg=stopping"} {
 			if (i == 0) == strings.Contains(want, "REST") {
 				continue
@@ -229,9 +229,9 @@ func TestLoggingToATerminalFromTheBackground(t *testing.T) {
 	}()
 	client := http.Client{Timeout: time.Second}
 	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
-		answer, err := client.Get("http://" + address + "/healthz")
+		response, err := client.Get("http://" + address + "/healthz")
 		if err == nil {
-			answer.Body.Close()
+			response.Body.Close()
 			return
 		}
 		if time.Now().After(end) {

@@ -14,7 +14,7 @@ import (
 // applied.
 func TestFailedCreatesOfTheLoadPhaseAreRetried(t *testing.T) {
 	creates := 0
-	store := &fakeStore{spoil: func(_ *fakeStore, _ int, r *http.Request) string {
+	store := &fakeStore{inject: func(_ *fakeStore, _ int, r *http.Request) string {
 		if r.Method == "POST" {
 			creates++
 		}

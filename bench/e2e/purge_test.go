@@ -101,7 +101,7 @@ func (c *testCluster) deleteMarked(prefix string) {
 	c.t.Helper()
 	for i := range markedUsers {
 		// A retry gets 404 if the attempt that got 503 was applied.
-		if got, err := c.insist(204, "DELETE", fmt.Sprint("/api/user/", prefix, i), ""); err != nil && got.status != 404 {
+		if got, err := c.retryUntil(204, "DELETE", fmt.Sprint("/api/user/", prefix, i), ""); err != nil && got.status != 404 {
 			c.t.Fatal(err)
 		}
 	}
@@ -114,7 +114,7 @@ func (c *testCluster) lose(i int) {
 	c.kill(i)
 
 	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
-		_, text := askStatusOf(c.t, c.plan.HTTP)
+		_, text := runGatewayStatus(c.t, c.plan.HTTP)
 		if strings.Contains(text, "16 with one, 0 not served") {
 			return
 		}

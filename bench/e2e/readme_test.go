@@ -45,9 +45,9 @@ func TestREADMEExamples(t *testing.T) {
 	for _, example := range examples {
 		run := exec.CommandContext(t.Context(), "sh", "-c", here.Replace(example))
 		run.Dir = dir
-		said, err := run.CombinedOutput()
-		if all += string(said); err != nil {
-			t.Errorf("%s: %v\n%s", example, err, said)
+		output, err := run.CombinedOutput()
+		if all += string(output); err != nil {
+			t.Errorf("%s: %v\n%s", example, err, output)
 		}
 	}
 	wanted := []string{"201 Created", `[{"id":"13AE742","name":"Ada Lovelace","email":"ada@lovelace.example","group":7}]`,
@@ -76,13 +76,13 @@ func TestREADMEStatus(t *testing.T) {
 	if shown == nil {
 		t.Fatal("docs/operations.md shows no status")
 	}
-	c, said := startPatient(t, 3), ""
+	c, output := startPatient(t, 3), ""
 	c.must(200, "GET", "/status", "")
 	c.kill(1)
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-		if _, said = askStatusOf(t, c.plan.HTTP); containsAll(strings.Join(statusLines(said), "\n"), statusLines(shown[1])) {
+		if _, output = runGatewayStatus(t, c.plan.HTTP); containsAll(strings.Join(statusLines(output), "\n"), statusLines(shown[1])) {
 			return
 		}
 	}
-	t.Errorf("docs/operations.md shows\n%s\nbut gateway status prints\n%s", shown[1], said)
+	t.Errorf("docs/operations.md shows\n%s\nbut gateway status prints\n%s", shown[1], output)
 }

@@ -14,19 +14,19 @@ import (
 
 // largeUsers returns users that are too large to all fit in a node's cache.
 func largeUsers(n int) []workload.User {
-	chance, users := rand.New(rand.NewPCG(1, 2)), make([]workload.User, n)
+	random, users := rand.New(rand.NewPCG(1, 2)), make([]workload.User, n)
 	for i := range users {
 		name := make([]byte, 12_000)
 		for k := range name {
-			name[k] = 'a' + byte(chance.IntN(26))
+			name[k] = 'a' + byte(random.IntN(26))
 		}
 		users[i] = workload.User{ID: fmt.Sprint("u", i), Name: string(name), Email: "e", Group: int64(i)}
 	}
 	return users
 }
 
-// spoilReads applies a fault rule to reads of the nodes' table files.
-func (c *testCluster) spoilReads(nodes []string, r cluster.Rule) {
+// injectReadFault applies a fault rule to reads of the nodes' table files.
+func (c *testCluster) injectReadFault(nodes []string, r cluster.Rule) {
 	c.t.Helper()
 	r.Ops, r.Files = cluster.OpsRead, cluster.FilesTable
 	for _, name := range nodes {
@@ -79,16 +79,16 @@ func TestSlowHangingAndFailingDiskReads(t *testing.T) {
 	}
 	c.settle()
 	_, _, before := c.ledBy("")
-	c.spoilReads(plan.Names, cluster.Rule{Action: cluster.ActSlow, Slow: 5 * time.Millisecond})
+	c.injectReadFault(plan.Names, cluster.Rule{Action: cluster.ActSlow, Slow: 5 * time.Millisecond})
 	c.readAll(t, users)
 	if _, _, after := c.ledBy(""); after != before {
 		t.Errorf("slow reads caused %d view changes, want none", after-before)
 	}
-	c.spoilReads(plan.Names, cluster.Rule{})
+	c.injectReadFault(plan.Names, cluster.Rule{})
 	for name, rule := range map[string]cluster.Rule{
 		"hang": {Action: cluster.ActHang}, "fail": {Action: cluster.ActFail, Error: syscall.EIO}} {
 		_, _, before = c.ledBy("")
-		c.spoilReads(plan.Names[:1], rule)
+		c.injectReadFault(plan.Names[:1], rule)
 		leads, inSync, after := 1, 0, uint64(0)
 		for end := time.Now().Add(patience); leads > 0 && time.Now().Before(end); {
 			c.readAll(t, users)
@@ -102,8 +102,8 @@ func TestSlowHangingAndFailingDiskReads(t *testing.T) {
 		if state, err := cluster.ReadShim(cluster.ControlFile(plan, plan.Names[0])); err != nil || state.Hits == 0 {
 			t.Errorf("reads that %s: the fault affected no read (error: %v)", name, err)
 		}
-		c.spoilReads(plan.Names[:1], cluster.Rule{})
+		c.injectReadFault(plan.Names[:1], cluster.Rule{})
 		c.settle()
 	}
-	c.allThere(t, users)
+	c.checkAllUsers(t, users)
 }

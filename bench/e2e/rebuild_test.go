@@ -38,9 +38,10 @@ func epochsOf(t *testing.T, c *testCluster, node int) (epochs uint64, inSync int
 	return epochs, inSync
 }
 
-// fillAnew creates users, deletes the first node's data directory, calls slow to throttle the rebuild, and restarts the
+// wipeAndRebuild creates users, deletes the first node's data directory, calls slow to throttle the rebuild, and
+// restarts the
 // node. The argument changes is the maximum number of view changes per shard until the node is in sync.
-func (c *testCluster) fillAnew(t *testing.T, users []workload.User, changes int, slow func()) {
+func (c *testCluster) wipeAndRebuild(t *testing.T, users []workload.User, changes int, slow func()) {
 	t.Helper()
 	c.createAll(t, users)
 	c.settle()
@@ -66,12 +67,12 @@ func (c *testCluster) fillAnew(t *testing.T, users []workload.User, changes int,
 // the node to rejoin.
 func TestNodeWithASlowDiskIsRebuilt(t *testing.T) {
 	t.Parallel()
-	c, control := startOverShims(t)
+	c, control := startWithShims(t)
 	users := make([]workload.User, 3000)
 	for i := range users {
 		users[i] = workload.User{ID: fmt.Sprint("big", i), Name: strings.Repeat("n", 15000), Email: "e", Group: 1}
 	}
-	c.fillAnew(t, users, 6, func() {
+	c.wipeAndRebuild(t, users, 6, func() {
 		err := cluster.SetRule(control, cluster.Rule{Ops: cluster.OpsWrite, Files: cluster.FilesLog, Action: cluster.ActSlow,
 			Rate: 8 << 20})
 		if err != nil {
@@ -140,5 +141,5 @@ func TestNodeIsRebuiltOverASlowLink(t *testing.T) {
 	for i := range users {
 		users[i] = workload.User{ID: fmt.Sprint("u", i), Name: strings.Repeat("n", 100), Email: "e", Group: 1}
 	}
-	c.fillAnew(t, users, 3, func() { rate.Store(600 << 10) })
+	c.wipeAndRebuild(t, users, 3, func() { rate.Store(600 << 10) })
 }

@@ -61,11 +61,11 @@ func recoverArgs(dirs []string, flags ...string) []string {
 	return append(append([]string{"recover"}, flags...), dirs...)
 }
 
-// advises waits until the output of "gateway status" contains all words.
-func (c *testCluster) advises(words ...string) {
+// awaitAdvice waits until the output of "gateway status" contains all words.
+func (c *testCluster) awaitAdvice(words ...string) {
 	c.t.Helper()
 	awaitText(c.t, "gateway status", func() (string, error) {
-		_, text := askStatusOf(c.t, c.plan.HTTP)
+		_, text := runGatewayStatus(c.t, c.plan.HTTP)
 		return text, nil
 	}, words...)
 }
@@ -121,7 +121,7 @@ func (c *testCluster) wipe(i int) {
 func (c *testCluster) coldCopy(i int) string {
 	c.t.Helper()
 	c.stop(i)
-	copied := c.copyFolder(i)
+	copied := c.copyDataDir(i)
 	c.start(i)
 	c.settle()
 
@@ -133,7 +133,7 @@ func (c *testCluster) restore(copies []string) {
 	c.t.Helper()
 	c.killNodes()
 	for i, copied := range copies {
-		c.putFolderBack(i, copied)
+		c.restoreDataDir(i, copied)
 	}
 }
 
@@ -180,7 +180,7 @@ func TestRecoverAfterAFailedStart(t *testing.T) {
 
 	c.restore(copies)
 	c.launchNodes()
-	c.advises("DOWN", "half of the nodes or more", "node recover --dry-run")
+	c.awaitAdvice("DOWN", "half of the nodes or more", "node recover --dry-run")
 	c.awaitLog(t, "db-0", "stop all nodes and run node recover")
 	nodeCommand(t, recoverArgs(c.dataDirs()), 1, c.dataDirs()[0]+" is in use")
 
@@ -202,8 +202,8 @@ func TestRecoverAfterAFailedStart(t *testing.T) {
 	}
 	c.launchNodes()
 	c.settle()
-	c.allThere(t, users)
-	c.advises("WELL")
+	c.checkAllUsers(t, users)
+	c.awaitAdvice("WELL")
 
 	c.eventually(304, "GET", path, "", "If-None-Match", kept)
 	if again := c.retag(users[0]); again == lost {
@@ -235,7 +235,7 @@ func TestRecoverFiveNodes(t *testing.T) {
 		nodeCommand(t, recoverArgs(c.dataDirs(nodes...)), 0, "10 complete shards of 10")
 		c.launchNodes()
 		c.settle()
-		c.allThere(t, c.inCopies(batches, nodes))
+		c.checkAllUsers(t, c.inCopies(batches, nodes))
 
 		tag := c.retag(batches[0][0])
 		if tags[tag] {
@@ -306,7 +306,7 @@ func TestRecoverKilledNodes(t *testing.T) {
 	nodeCommand(t, recoverArgs(dirs), 0, "120 users in 6 complete shards")
 	c.launchNodes()
 	c.settle()
-	c.allThere(t, users)
+	c.checkAllUsers(t, users)
 }
 
 // TestRecoverVerifiesCopies checks that a copy with a flipped bit is not chosen and is rebuilt, and that a shard
@@ -318,14 +318,14 @@ func TestRecoverVerifiesCopies(t *testing.T) {
 	c.settle()
 	c.flushAndKillNodes()
 
-	damageFiles(t, c.dataDirs()[0], func(int64) int64 { return 20 })
+	corruptTables(t, c.dataDirs()[0], func(int64) int64 { return 20 })
 	nodeCommand(t, recoverArgs(c.dataDirs(0, 1)), 1, "the shards [2 5] have no complete copy", "--allow-loss")
 	nodeCommand(t, recoverArgs(c.dataDirs()), 0, "shard 0 is corrupt in "+c.dataDirs()[0], "120 users in 6 complete")
 
 	c.launchNodes()
 	c.awaitLog(t, "db-0", dropped)
 	c.settle()
-	c.allThere(t, users)
+	c.checkAllUsers(t, users)
 }
 
 // TestRecoverPastACorruptWAL removes the WAL of the newest copy, so the recovery must fall back to the older ones.
@@ -335,7 +335,7 @@ func TestRecoverPastACorruptWAL(t *testing.T) {
 	users := createMany(t, c, 0, 40)
 	c.settle()
 	c.killNodes()
-	older := []string{c.copyFolder(0), c.copyFolder(1)}
+	older := []string{c.copyDataDir(0), c.copyDataDir(1)}
 
 	c.launchNodes()
 	createMany(t, c, 100, 40)
@@ -353,7 +353,7 @@ func TestRecoverPastACorruptWAL(t *testing.T) {
 
 	c.launchNodes()
 	c.settle()
-	c.allThere(t, users)
+	c.checkAllUsers(t, users)
 }
 
 // TestNewClusterRepeatsNoETag recreates a cluster behind a running gateway and repeats the first write, which must get
@@ -392,7 +392,7 @@ func TestRecoverRejectsWrongDirectories(t *testing.T) {
 	c.killNodes()
 	other.killNodes()
 
-	dirs, foreign, twin, empty := c.dataDirs(), other.dataDirs()[2], c.copyFolder(1), t.TempDir()
+	dirs, foreign, twin, empty := c.dataDirs(), other.dataDirs()[2], c.copyDataDir(1), t.TempDir()
 	before := checksums(t, append(c.dataDirs(), foreign))
 
 	for want, given := range map[string][]string{

@@ -26,8 +26,8 @@ func createMany(t *testing.T, c *testCluster, first, n int) []workload.User {
 	return users
 }
 
-// allThere checks that every user reads back as written, and that both replicas of every shard are equal.
-func (c *testCluster) allThere(t *testing.T, users []workload.User) {
+// checkAllUsers checks that every user reads back as written, and that both replicas of every shard are equal.
+func (c *testCluster) checkAllUsers(t *testing.T, users []workload.User) {
 	t.Helper()
 	c.readAll(t, users)
 	if n := c.count(); n != uint64(len(users)) {
@@ -70,12 +70,12 @@ func TestWipedNodeIsRebuilt(t *testing.T) {
 	c.start(1)
 	users = append(users, createMany(t, c, 400, 100)...)
 	c.settle()
-	c.allThere(t, users)
+	c.checkAllUsers(t, users)
 	c.kill(0) // the rebuilt replicas must serve as well as the originals
 	c.readAll(t, users)
 	c.start(0)
 	c.settle()
-	c.allThere(t, users)
+	c.checkAllUsers(t, users)
 }
 
 // stop sends SIGTERM to process i and waits for it to exit.

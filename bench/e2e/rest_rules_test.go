@@ -29,12 +29,12 @@ func TestRESTRules(t *testing.T) {
 	go slowUpload(c.plan.HTTP, upload)
 	t.Run("preconditions", c.preconditions)
 	t.Run("read and written back", c.putBack)
-	t.Run("net/http errors", c.cannedAnswers)
+	t.Run("net/http errors", c.libraryErrors)
 	t.Run("prefix", c.behindAPrefix)
-	answer := <-upload
-	isProblem, closes := strings.Contains(answer, "problem+json"), strings.Contains(answer, "\r\nConnection: close\r\n")
-	if !strings.HasPrefix(answer, "HTTP/1.1 408 ") || !isProblem || !closes {
-		t.Errorf("slow upload: got %q, want a 408 problem that closes the connection", answer)
+	response := <-upload
+	isProblem, closes := strings.Contains(response, "problem+json"), strings.Contains(response, "\r\nConnection: close\r\n")
+	if !strings.HasPrefix(response, "HTTP/1.1 408 ") || !isProblem || !closes {
+		t.Errorf("slow upload: got %q, want a 408 problem that closes the connection", response)
 	}
 }
 
@@ -48,8 +48,8 @@ func slowUpload(address string, out chan<- string) {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(patience))
 	_, _ = io.WriteString(conn, "POST /api/user/ HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\n{")
-	answer, _ := io.ReadAll(conn)
-	out <- string(answer)
+	response, _ := io.ReadAll(conn)
+	out <- string(response)
 }
 
 // preconditions tests conditional requests. The leader evaluates them, so a stale client's request is not applied.
@@ -111,8 +111,8 @@ func (c *testCluster) putBack(t *testing.T) {
 	c.must(204, "DELETE", "/api/user/large", "")
 }
 
-// cannedAnswers checks that the error responses that net/http generates look like all the others.
-func (c *testCluster) cannedAnswers(t *testing.T) {
+// libraryErrors checks that the error responses that net/http generates look like all the others.
+func (c *testCluster) libraryErrors(t *testing.T) {
 	for request, status := range map[string]int{
 		"GET /api/user HTTP/1.1\r\n\r\n":    400,
 		"nonsense\r\n\r\n":                  400,
@@ -121,18 +121,18 @@ func (c *testCluster) cannedAnswers(t *testing.T) {
 		"PUT /api/user HTTP/1.1\r\nHost: x\r\nExpect: miracles\r\n\r\n":               417,
 		"PUT /api/user HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: x\r\n\r\n":           501,
 	} {
-		said := bytes.NewReader(throw(t, c.plan.HTTP, []byte(request), false))
-		answer, err := http.ReadResponse(bufio.NewReader(said), nil)
+		output := bytes.NewReader(sendRaw(t, c.plan.HTTP, []byte(request), false))
+		response, err := http.ReadResponse(bufio.NewReader(output), nil)
 		if err != nil {
 			t.Errorf("%.50q: %v", request, err)
 			continue
 		}
-		text, err := io.ReadAll(answer.Body)
-		if err != nil || answer.StatusCode != status || !answer.Close {
+		text, err := io.ReadAll(response.Body)
+		if err != nil || response.StatusCode != status || !response.Close {
 			t.Errorf("%.50q: got %s (error: %v), want status %d and a closed connection",
-				request, answer.Status, err, status)
+				request, response.Status, err, status)
 		}
-		checkProblem(t, reply{answer.StatusCode, answer.Header, string(text), nil})
+		checkProblem(t, reply{response.StatusCode, response.Header, string(text), nil})
 	}
 }
 
@@ -162,12 +162,12 @@ func (c *testCluster) behindAPrefix(t *testing.T) {
 	}
 	for _, path := range []string{"/api/user", "/api/user/"} {
 		nameless := strings.NewReader(`{"name":"n","email":"e","group":1}`)
-		answer, err := http.Post(baseURL+path, "application/json", nameless)
+		response, err := http.Post(baseURL+path, "application/json", nameless)
 		if err != nil {
 			t.Fatal(err)
 		}
-		answer.Body.Close()
-		at, err := answer.Location() // resolved against the request URL, as for any net/http client
+		response.Body.Close()
+		at, err := response.Location() // resolved against the request URL, as for any net/http client
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -176,7 +176,7 @@ func (c *testCluster) behindAPrefix(t *testing.T) {
 			t.Fatal(err)
 		}
 		got.Body.Close()
-		if got.StatusCode != 200 || got.Header.Get("ETag") != answer.Header.Get("ETag") {
+		if got.StatusCode != 200 || got.Header.Get("ETag") != response.Header.Get("ETag") {
 			t.Errorf("POST %s: a get of its Location %s returned %s, want 200 with the same ETag", path, at, got.Status)
 		}
 	}

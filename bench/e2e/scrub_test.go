@@ -39,7 +39,7 @@ func (c *testCluster) scrubbedSince(since time.Time) bool {
 			Differs  string
 		}
 	}
-	_, text := askStatusOf(c.t, c.plan.HTTP, "-o", "json")
+	_, text := runGatewayStatus(c.t, c.plan.HTTP, "-o", "json")
 	if err := json.Unmarshal([]byte(text), &status); err != nil {
 		c.t.Fatal(err, text)
 	}
@@ -66,12 +66,12 @@ func TestScrubsUnderWrites(t *testing.T) {
 		}
 		forEach(t, 200, func(i int) error {
 			id := fmt.Sprint("u", round, "-", i)
-			_, err := c.insist(201, "POST", "/api/user/", userJSON(workload.User{ID: id, Name: "n", Email: "e", Group: 1}))
+			_, err := c.retryUntil(201, "POST", "/api/user/", userJSON(workload.User{ID: id, Name: "n", Email: "e", Group: 1}))
 			if err == nil {
-				_, err = c.insist(200, "PUT", "/api/user/", userJSON(workload.User{ID: id, Name: "other", Email: "e", Group: 2}))
+				_, err = c.retryUntil(200, "PUT", "/api/user/", userJSON(workload.User{ID: id, Name: "other", Email: "e", Group: 2}))
 			}
 			if err == nil && i%2 == 0 {
-				_, err = c.insist(204, "DELETE", "/api/user/"+id, "")
+				_, err = c.retryUntil(204, "DELETE", "/api/user/"+id, "")
 			}
 			return err
 		})
@@ -132,7 +132,7 @@ func TestReplicaWithMissingUsersIsFoundAndDiscarded(t *testing.T) {
 	c.flushAndStop(0)
 	shorten(t, dir, 10)
 	c.start(0)
-	c.advises("DEGRADED", "the replicas of shard 0 differ", "db-0 has", "node discard")
+	c.awaitAdvice("DEGRADED", "the replicas of shard 0 differ", "db-0 has", "node discard")
 
 	for _, name := range []string{"db-0", "db-1"} {
 		awaitText(t, "the verdicts of "+name, func() (string, error) {
@@ -160,9 +160,9 @@ func TestReplicaWithMissingUsersIsFoundAndDiscarded(t *testing.T) {
 		t.Fatal(err, out)
 	}
 	c.relaunch(0)
-	c.advises("WELL")
+	c.awaitAdvice("WELL")
 	c.settle()
-	c.allThere(t, users)
+	c.checkAllUsers(t, users)
 }
 
 // Discarding the only serving replica needs --force. The documented steps then restore the other replica's users.
@@ -175,12 +175,12 @@ func TestOutOfSyncReplicaCanBeKept(t *testing.T) {
 	c.flushAndStop(0)
 	shorten(t, short, 10)
 	c.start(0)
-	c.advises("DEGRADED", "the replicas of shard 0 differ")
+	c.awaitAdvice("DEGRADED", "the replicas of shard 0 differ")
 	c.settle()
 
 	c.stop(1)
 	createMany(t, c, 300, 20)
-	c.advises("db-0 leads it without a backup", "Keep a replica that is out of sync")
+	c.awaitAdvice("db-0 leads it without a backup", "Keep a replica that is out of sync")
 	awaitText(t, "the verdict of db-0", func() (string, error) {
 		verdicts, err := store.ReadVerdicts(short)
 		return fmt.Sprint(verdicts[0].Alone), err
@@ -194,6 +194,6 @@ func TestOutOfSyncReplicaCanBeKept(t *testing.T) {
 	nodeCommand(t, append(discard, "0", "--force"), 0, "discarded")
 	nodeCommand(t, recoverArgs(c.dataDirs(), "--allow-loss"), 0, "start all nodes")
 	c.launchNodes()
-	c.advises("WELL")
+	c.awaitAdvice("WELL")
 	c.readAll(t, users)
 }

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// askStatusOf runs "gateway status" and returns its exit code and what it prints.
-func askStatusOf(t *testing.T, address string, flags ...string) (int, string) {
+// runGatewayStatus runs "gateway status" and returns its exit code and what it prints.
+func runGatewayStatus(t *testing.T, address string, flags ...string) (int, string) {
 	t.Helper()
 	out := bytes.Buffer{}
 	ask := exec.Command(filepath.Join(binaries, "gateway"), append([]string{"status", "--gateway", "http://" + address},
@@ -32,14 +32,14 @@ func TestStatus(t *testing.T) {
 		t.Helper()
 		found, text := -1, ""
 		for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-			if found, text = askStatusOf(t, c.plan.HTTP); found == code && containsAll(text, words) {
+			if found, text = runGatewayStatus(t, c.plan.HTTP); found == code && containsAll(text, words) {
 				return
 			}
 		}
 		t.Fatalf("got exit code %d, want %d and %q in %s", found, code, words, text)
 	}
 	becomes(0, "WELL", "1 users in 24 shards: 24 with two copies", "db-2", "live")
-	_, text := askStatusOf(t, c.plan.HTTP, "-o", "json")
+	_, text := runGatewayStatus(t, c.plan.HTTP, "-o", "json")
 	var o struct {
 		Nodes []struct{ Name, State, Build string }
 	}
@@ -57,14 +57,14 @@ func TestStatus(t *testing.T) {
 	var counted struct {
 		OneReplica struct{ Seconds, ObservedSeconds float64 }
 	}
-	_, text = askStatusOf(t, c.plan.HTTP, "-o", "json")
+	_, text = runGatewayStatus(t, c.plan.HTTP, "-o", "json")
 	err := json.Unmarshal([]byte(text), &counted)
 	if one := counted.OneReplica; err != nil || one.Seconds <= 0 || one.Seconds >= one.ObservedSeconds {
 		t.Errorf("time on one replica after two kills: got %+v, %v; want more than 0 and less than the observed time",
 			one, err)
 	}
 
-	if code, text := askStatusOf(t, "127.0.0.1:1"); code != 3 || !strings.Contains(text, "cannot query") {
+	if code, text := runGatewayStatus(t, "127.0.0.1:1"); code != 3 || !strings.Contains(text, "cannot query") {
 		t.Errorf("without a gateway: got exit code %d, want 3 and an error message: %s", code, text)
 	}
 }

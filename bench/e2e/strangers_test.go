@@ -21,18 +21,19 @@ import (
 )
 
 const (
-	strangers     = 2000 // concurrent connections from unauthenticated clients
-	strangerMost  = 128  // the memory that each may use, in KiB, including what its handshake leaves allocated
-	halfRequest   = "GET /api/user HTTP/1.1\r\nHost: x\r\nX: "
-	halfHandshake = "\x16\x03\x01\x02\x00\x01"
+	unauthenticatedClients = 2000 // concurrent connections from unauthenticated clients
+	maxKiBPerClient        = 128  // the memory that each may use, in KiB, including what its handshake leaves allocated
+	halfRequest            = "GET /api/user HTTP/1.1\r\nHost: x\r\nX: "
+	halfHandshake          = "\x16\x03\x01\x02\x00\x01"
 )
 
 // halfGreeting is the start of a 4 KiB frame, the maximum size of a handshake.
 var halfGreeting = string([]byte{wire.Uint32Byte, 0, 0, 0x10, 0}) + strings.Repeat("x", 4000)
 
-// visited describes a process that runs without its peers, and the data (says) that an unauthenticated client sends it.
+// exposedProcess describes a process that runs without its peers, and the data (says) that an unauthenticated client
+// sends it.
 // If handshake is set, the client sends the data over TLS.
-type visited struct {
+type exposedProcess struct {
 	program   string
 	certified bool
 	says      string
@@ -40,7 +41,7 @@ type visited struct {
 }
 
 // startAlone starts a node or a gateway and returns its addresses: first for requests, then, for a node, for metrics.
-func startAlone(t *testing.T, v visited) (addresses []string, p cluster.Process) {
+func startAlone(t *testing.T, v exposedProcess) (addresses []string, p cluster.Process) {
 	t.Helper()
 	if err := buildAll(); err != nil {
 		t.Fatal(err)
@@ -50,10 +51,10 @@ func startAlone(t *testing.T, v visited) (addresses []string, p cluster.Process)
 	addresses = []string{address}
 	args := []string{"--listen", address, "--nodes",
 		fmt.Sprintf("db-0=%s,db-1=127.0.0.1:%d,db-2=127.0.0.1:%d", address, port+1, port+2)}
-	folder, rest := "gateway", filepath.Join(dir, "rest")
+	certDir, rest := "gateway", filepath.Join(dir, "rest")
 	if v.program == "node" {
 		addresses = append(addresses, fmt.Sprint("127.0.0.1:", port+3))
-		folder, args = "db-0", append(args, "--name", "db-0", "--data", filepath.Join(dir, "data"), "--metrics-listen",
+		certDir, args = "db-0", append(args, "--name", "db-0", "--data", filepath.Join(dir, "data"), "--metrics-listen",
 			addresses[1])
 	}
 	if v.certified {
@@ -61,7 +62,7 @@ func startAlone(t *testing.T, v visited) (addresses []string, p cluster.Process)
 		if out, err := init.CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
-		args = append(args, "--certs", filepath.Join(dir, folder))
+		args = append(args, "--certs", filepath.Join(dir, certDir))
 	}
 	if v.certified && v.program == "gateway" {
 		args = append(args, "--https-cert", filepath.Join(rest, "tls.crt"), "--https-key", filepath.Join(rest, "tls.key"))
@@ -78,7 +79,7 @@ func startAlone(t *testing.T, v visited) (addresses []string, p cluster.Process)
 }
 
 // visit connects without a client certificate and sends v.says.
-func visit(address string, v visited) (net.Conn, error) {
+func visit(address string, v exposedProcess) (net.Conn, error) {
 	conn, err := net.Dial("tcp", address)
 	if err == nil && v.handshake {
 		secured := tls.Client(conn, &tls.Config{InsecureSkipVerify: true})
@@ -92,7 +93,7 @@ func visit(address string, v visited) (net.Conn, error) {
 
 // TestMemoryOfStrangers measures the memory used by an unauthenticated connection. SECURITY.md has the figures.
 func TestMemoryOfStrangers(t *testing.T) {
-	for _, v := range []visited{{"gateway", false, "", false}, {"gateway", false, halfRequest, false},
+	for _, v := range []exposedProcess{{"gateway", false, "", false}, {"gateway", false, halfRequest, false},
 		{"gateway", true, "", false}, {"gateway", true, halfHandshake, false}, {"gateway", true, halfRequest, true},
 		{"node", false, "", false}, {"node", false, halfGreeting, false},
 		{"node", true, "", false}, {"node", true, halfHandshake, false}, {"node", true, "", true}} {
@@ -102,7 +103,7 @@ func TestMemoryOfStrangers(t *testing.T) {
 			before, open, lock, all := resident(t, p), []net.Conn{}, sync.Mutex{}, sync.WaitGroup{}
 			for range 20 {
 				all.Go(func() {
-					for range strangers / 20 {
+					for range unauthenticatedClients / 20 {
 						conn, err := visit(addresses[0], v)
 						if err != nil {
 							t.Error(err)
@@ -116,12 +117,12 @@ func TestMemoryOfStrangers(t *testing.T) {
 			}
 			all.Wait()
 			time.Sleep(200 * time.Millisecond)
-			each := float64(resident(t, p)-before) / strangers
+			each := float64(resident(t, p)-before) / unauthenticatedClients
 			for _, conn := range open {
 				conn.Close()
 			}
-			if t.Logf("%.1f KiB each", each); each > strangerMost {
-				t.Errorf("got %.0f KiB per connection, want at most %d", each, strangerMost)
+			if t.Logf("%.1f KiB each", each); each > maxKiBPerClient {
+				t.Errorf("got %.0f KiB per connection, want at most %d", each, maxKiBPerClient)
 			}
 		})
 	}
@@ -131,26 +132,26 @@ func TestMemoryOfStrangers(t *testing.T) {
 // running, and its memory must not grow.
 func TestGarbageAtEveryPort(t *testing.T) {
 	hello := halfHandshake + strings.Repeat("\x00", 0x1fb) // complete according to its length field
-	for _, v := range []visited{{program: "gateway"}, {program: "gateway", certified: true}, {program: "node"},
+	for _, v := range []exposedProcess{{program: "gateway"}, {program: "gateway", certified: true}, {program: "node"},
 		{program: "node", certified: true}} {
 		t.Run(fmt.Sprintf("%s, TLS %t", v.program, v.certified), func(t *testing.T) {
 			addresses, p := startAlone(t, v)
-			chance, before := rand.New(rand.NewPCG(3, 4)), 0
+			random, before := rand.New(rand.NewPCG(3, 4)), 0
 			for i := range 2000 {
 				if i == 200 { // by now the process has seen every kind of input
 					before = resident(t, p)
 				}
-				junk := make([]byte, 1+chance.IntN(3000))
+				junk := make([]byte, 1+random.IntN(3000))
 				for k := range junk {
-					junk[k] = byte(chance.Uint32())
+					junk[k] = byte(random.Uint32())
 				}
-				said := []string{string(junk), hello, halfHandshake + string(junk), halfRequest + "\r\n\r\n", "STATUS\n",
+				output := []string{string(junk), hello, halfHandshake + string(junk), halfRequest + "\r\n\r\n", "STATUS\n",
 					halfGreeting + string(junk), "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + string(junk)}[i%7]
 				for _, at := range addresses {
-					throw(t, at, []byte(said), true)
+					sendRaw(t, at, []byte(output), true)
 				}
 				if v.certified && i%10 == 0 { // also send it over TLS
-					if conn, err := visit(addresses[0], visited{says: said, handshake: true}); err == nil {
+					if conn, err := visit(addresses[0], exposedProcess{says: output, handshake: true}); err == nil {
 						conn.Close()
 					}
 				}

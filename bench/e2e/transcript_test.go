@@ -62,10 +62,10 @@ func TestTranscripts(t *testing.T) {
 		}
 		got := fmt.Sprintf("ce%08x%x", len(body), body)
 		t.Logf("response %d is %s", seen["<"], got)
-		said := changing.ReplaceAllString(runWire(t, got+"\n", "dec"), `"$1":…`)
-		if want := changing.ReplaceAllString(runWire(t, m[2]+"\n", "dec"), `"$1":…`); said != want ||
-			strings.Contains(said, "malformed") {
-			t.Errorf("got\n%swant\n%s", said, want)
+		output := changing.ReplaceAllString(runWire(t, got+"\n", "dec"), `"$1":…`)
+		if want := changing.ReplaceAllString(runWire(t, m[2]+"\n", "dec"), `"$1":…`); output != want ||
+			strings.Contains(output, "malformed") {
+			t.Errorf("got\n%swant\n%s", output, want)
 		}
 	}
 	if seen[">"] < 4 || seen["<"] != seen[">"] {
@@ -137,12 +137,12 @@ func TestDissectorReadsARealRun(t *testing.T) {
 		}
 	}
 	read := func(args ...string) string {
-		var complaints bytes.Buffer
+		var stderr bytes.Buffer
 		shark := exec.Command("tshark", append(append([]string{"-r", capture, "-X", "lua_script:" + script}, as...), args...)...)
-		shark.Stderr = &complaints
+		shark.Stderr = &stderr
 		out, err := shark.Output()
-		if err != nil || strings.Contains(complaints.String(), "Lua") {
-			t.Fatalf("tshark: %v\n%s", err, complaints.String())
+		if err != nil || strings.Contains(stderr.String(), "Lua") {
+			t.Fatalf("tshark: %v\n%s", err, stderr.String())
 		}
 		return string(out)
 	}

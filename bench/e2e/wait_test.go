@@ -18,7 +18,7 @@ import (
 // It still stops on SIGTERM while it waits.
 func TestStartupWaitsForAFailingDisk(t *testing.T) {
 	t.Parallel()
-	c, control := startOverShims(t)
+	c, control := startWithShims(t)
 	for i, r := range []cluster.Rule{
 		{Ops: cluster.OpsRead, Files: cluster.FilesLog, Action: cluster.ActFail, Error: syscall.EIO},
 		{Ops: cluster.OpsRead, Files: cluster.FilesManifest | cluster.FilesCurrent, Action: cluster.ActFail,
@@ -88,9 +88,9 @@ func awaitChange(t *testing.T, path string, before []byte) []byte {
 // treat the partial write as corruption, even though the machine did not crash.
 func TestFullDiskDoesNotCorruptTheWAL(t *testing.T) {
 	t.Parallel()
-	c, control := startOverShims(t)
-	folder := filepath.Join(c.plan.Dir, c.plan.Names[0])
-	probe, log, number := filepath.Join(folder, "probe"), folder+".log", 0
+	c, control := startWithShims(t)
+	dir := filepath.Join(c.plan.Dir, c.plan.Names[0])
+	probe, log, number := filepath.Join(dir, "probe"), dir+".log", 0
 	create := func(n int) {
 		for range n {
 			number++ // the outcome of the create does not matter
@@ -98,9 +98,9 @@ func TestFullDiskDoesNotCorruptTheWAL(t *testing.T) {
 		}
 	}
 	create(20)
-	note := awaitChange(t, filepath.Join(folder, "synced-to"), nil)
+	note := awaitChange(t, filepath.Join(dir, "synced-to"), nil)
 	create(20)
-	note = awaitChange(t, filepath.Join(folder, "synced-to"), note)
+	note = awaitChange(t, filepath.Join(dir, "synced-to"), note)
 	create(20)                    // the next update of synced-to covers these
 	err := os.Mkdir(probe, 0o755) // makes the node's disk probe fail to create its file
 	if err == nil {
@@ -115,7 +115,7 @@ func TestFullDiskDoesNotCorruptTheWAL(t *testing.T) {
 			t.Fatalf("the injected fault made no write fail (error: %v)", err)
 		}
 	}
-	awaitChange(t, filepath.Join(folder, "synced-to"), note)
+	awaitChange(t, filepath.Join(dir, "synced-to"), note)
 	if err = os.Remove(probe); err != nil {
 		t.Fatal(err)
 	}
@@ -128,8 +128,8 @@ func TestFullDiskDoesNotCorruptTheWAL(t *testing.T) {
 	}
 }
 
-// startOverShims starts a cluster with disk fault injection. It returns the cluster and the first node's control file.
-func startOverShims(t *testing.T) (c *testCluster, control string) {
+// startWithShims starts a cluster with disk fault injection. It returns the cluster and the first node's control file.
+func startWithShims(t *testing.T) (c *testCluster, control string) {
 	t.Helper()
 	plan := planTest(t, 3)
 	wraps, err := cluster.Shims(plan)
@@ -144,7 +144,7 @@ func startOverShims(t *testing.T) (c *testCluster, control string) {
 // and the shim tracks what has been synced.
 func TestShimInterceptsRocksDB(t *testing.T) {
 	t.Parallel()
-	c, control := startOverShims(t)
+	c, control := startWithShims(t)
 	if err := cluster.CheckShims(c.plan); err != nil {
 		t.Fatal(err)
 	}
@@ -167,9 +167,9 @@ func TestShimInterceptsRocksDB(t *testing.T) {
 	}
 	state, err := cluster.ReadShim(control)
 	logs := 0
-	folder := filepath.Join(c.plan.Dir, c.plan.Names[0])
-	for _, f := range cluster.FilesIn(folder) {
-		inode, gone := cluster.InodeOf(filepath.Join(folder, f.Name))
+	dir := filepath.Join(c.plan.Dir, c.plan.Names[0])
+	for _, f := range cluster.FilesIn(dir) {
+		inode, gone := cluster.InodeOf(filepath.Join(dir, f.Name))
 		at := state.Synced[inode]
 		if err == nil && gone == nil && cluster.FileKind(f.Name) == cluster.FileLog && at.Known && at.Bytes > 0 {
 			logs++

@@ -23,11 +23,11 @@ func runWire(t *testing.T, input string, args ...string) string {
 		t.Fatal(err)
 	}
 	command := exec.Command(filepath.Join(binaries, "bench"), append([]string{"wire"}, args...)...)
-	var complaints bytes.Buffer
-	command.Stdin, command.Stderr = strings.NewReader(input), &complaints
+	var stderr bytes.Buffer
+	command.Stdin, command.Stderr = strings.NewReader(input), &stderr
 	out, err := command.Output()
 	if err != nil {
-		t.Fatalf("bench wire %s: %v\n%s", strings.Join(args, " "), err, complaints.String())
+		t.Fatalf("bench wire %s: %v\n%s", strings.Join(args, " "), err, stderr.String())
 	}
 	return string(out)
 }
@@ -122,11 +122,11 @@ get 13AE742
 gett x
 PING
 `
-	answers := strings.Split(strings.TrimSpace(runWire(t, script, "nc", way)), "\n")
+	responses := strings.Split(strings.TrimSpace(runWire(t, script, "nc", way)), "\n")
 	for i, want := range []string{"shard id", `"result":"created"`, `"result":"updated"`, `"name":"Countess","email":"ada@`,
 		`"result":"missing"`, "expected one of error hello", "PONG"} {
-		if i >= len(answers) || !strings.Contains(answers[i], want) {
-			t.Errorf("response %d: want %s in\n%s", i, want, strings.Join(answers, "\n"))
+		if i >= len(responses) || !strings.Contains(responses[i], want) {
+			t.Errorf("response %d: want %s in\n%s", i, want, strings.Join(responses, "\n"))
 		}
 	}
 	seen, kinds := proxy(), map[string]int{}
