@@ -29,7 +29,7 @@ func TestRESTRules(t *testing.T) {
 	go slowUpload(c.plan.HTTP, upload)
 	t.Run("preconditions", c.preconditions)
 	t.Run("read and written back", c.putBack)
-	t.Run("net/http errors", c.libraryErrors)
+	t.Run("errors from the HTTP library", c.libraryErrors)
 	t.Run("prefix", c.behindAPrefix)
 	response := <-upload
 	isProblem, closes := strings.Contains(response, "problem+json"), strings.Contains(response, "\r\nConnection: close\r\n")

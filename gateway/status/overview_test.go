@@ -22,9 +22,9 @@ func TestStatusMarksAPartialUserCount(t *testing.T) {
 		report nodeReport
 		want   string
 	}{
-		"both leaders report":          {true, leading(1, 5), "  12 users in 2 shards: "},
-		"a leader is down":             {false, silent, "  at least 7 users in 2 shards (1 not counted): "},
-		"a connected leader is silent": {true, silent, "a connected leader does not respond"},
+		"both leaders report":                 {true, leading(1, 5), "  12 users in 2 shards: "},
+		"a leader is down":                    {false, silent, "  at least 7 users in 2 shards (1 not counted): "},
+		"a connected leader does not respond": {true, silent, "  at least 7 users in 2 shards (1 not counted): "},
 	} {
 		shards := describeShards(
 			[]proc.Member{{Name: "db-0"}, {Name: "db-1"}},
