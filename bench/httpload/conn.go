@@ -9,27 +9,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// connState is what a connection is waiting for.
+// connState is the state of a connection.
 type connState uint8
 
 const (
-	closed  connState = iota // its turn to be dialed
-	refused                  // the next sweep, so that a server that is down is not dialed in a tight loop
+	closed  connState = iota // waiting to be dialed
+	refused                  // its dial failed; it waits for the next sweep, to avoid redialing in a tight loop
 	dialing
 	idle
-	writing // room for the rest of its request
+	writing // waiting for room in the socket for the rest of its request
 	reading
-	ended // the end of this iteration, when it is closed
+	ended // to be closed at the end of this loop iteration
 )
 
 // conn is one connection. It has at most one request in flight.
 type conn struct {
 	fd        int
 	state     connState
-	due, sent time.Duration
-	written   int    // bytes of the request written so far
-	received  []byte // the start of an incomplete response
-	failure   string // why its request failed
+	due, sent time.Duration // when its request was scheduled to be sent, and when it was
+	written   int           // bytes of the request written so far
+	received  []byte        // the start of an incomplete response
+	failure   string        // why its request failed
 }
 
 // dialSome starts to establish some of the missing connections. An error means that this machine is out of resources.
@@ -87,7 +87,7 @@ func finishDial(l *loop, i int) {
 		err = unix.EpollCtl(l.epoll, unix.EPOLL_CTL_MOD, c.fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(i)})
 	}
 	if err != nil {
-		_ = unix.EpollCtl(l.epoll, unix.EPOLL_CTL_DEL, c.fd, nil) // see closeEnded
+		_ = unix.EpollCtl(l.epoll, unix.EPOLL_CTL_DEL, c.fd, nil) // closeEnded explains why Close is not enough
 		_ = unix.Close(c.fd)
 		c.state = refused
 		recordFailure(l, err.Error())
@@ -98,7 +98,7 @@ func finishDial(l *loop, i int) {
 	l.idle = append(l.idle, i)
 }
 
-// takeIdle returns the connection that became idle last, or -1.
+// takeIdle removes the most recently idle connection from the idle stack and returns its index, or -1 if there is none.
 func takeIdle(l *loop) int {
 	for len(l.idle) > 0 {
 		i := l.idle[len(l.idle)-1]
@@ -177,7 +177,7 @@ func read(l *loop, i int) {
 	now := time.Since(l.begin)
 	outcome := classify(l, c, r.status, now)
 	if count(l, c.due, outcome) && outcome.Good > 0 {
-		_ = l.result.Latency.RecordValue((now - c.due).Microseconds()) // timeouts keep it in range
+		_ = l.result.Latency.RecordValue((now - c.due).Microseconds()) // Load.Timeout keeps the value in range
 	}
 	if outcome.Failed > 0 {
 		recordFailure(l, "status "+strconv.Itoa(r.status))
@@ -211,7 +211,8 @@ func classify(l *loop, c *conn, status int, now time.Duration) Counts {
 	return Counts{Good: 1}
 }
 
-// count adds a request to the result, and reports whether it belongs to Load.Duration.
+// count adds a request's outcome to the result. It reports whether the request falls in the measured period,
+// Load.Duration, rather than after it.
 func count(l *loop, due time.Duration, outcome Counts) bool {
 	slot := &l.result.Slots[min(int(due/SlotWidth), len(l.result.Slots)-1)]
 	*slot = add(*slot, outcome)
@@ -248,7 +249,8 @@ func closeEnded(l *loop) {
 			l.inFlight--
 		}
 
-		// Close does not remove it from the epoll set while a child process that has not yet called exec holds a copy.
+		// Remove the socket from the epoll set explicitly. Close alone does not while a forked child process that has
+		// not yet called exec holds a copy of the descriptor.
 		_ = unix.EpollCtl(l.epoll, unix.EPOLL_CTL_DEL, c.fd, nil)
 		_ = unix.Close(c.fd)
 

@@ -22,18 +22,18 @@ func TestResponsesAreParsedFromPartialReads(t *testing.T) {
 	} {
 		for n := range len(text) {
 			if r, err := parseResponse([]byte(text[:n])); r.status != 0 || err != nil {
-				t.Errorf("%q is incomplete, but gives %+v, %v", text[:n], r, err)
+				t.Errorf("incomplete response %q: got %+v, %v; want status 0 and no error", text[:n], r, err)
 			}
 		}
 		if r, err := parseResponse([]byte(text)); r != want || err != nil {
-			t.Errorf("%q: %+v, %v; want %+v", text, r, err, want)
+			t.Errorf("%q: got %+v, %v; want %+v", text, r, err, want)
 		}
 	}
 
 	for _, text := range []string{"\r\n\r\n", "SSH-2.0\r\n\r\n", "HTTP/1.1 \r\n\r\n",
 		"HTTP/1.1 200 OK\r\nContent-Length: -1\r\n\r\n", "HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\nab"} {
 		if r, err := parseResponse([]byte(text)); !errors.Is(err, errResponse) {
-			t.Errorf("%q: %+v, %v", text, r, err)
+			t.Errorf("%q: got %+v, %v; want errResponse", text, r, err)
 		}
 	}
 }
@@ -64,7 +64,7 @@ func TestCountsAgreeWithTheServer(t *testing.T) {
 		var requests, good, rejected, failed atomic.Uint64
 		load := loadOn(t, c.size, func(w http.ResponseWriter, r *http.Request) {
 			if n, _ := io.Copy(io.Discard, r.Body); n != int64(c.size) {
-				t.Errorf("%s: a body of %d bytes", name, n)
+				t.Errorf("%s: got a body of %d bytes, want %d", name, n, c.size)
 			}
 
 			switch requests.Add(1) % 5 {
@@ -91,22 +91,22 @@ func TestCountsAgreeWithTheServer(t *testing.T) {
 		got := allSlots(r)
 		if err != nil || got.Sent() == 0 || got.Good != good.Load() || got.Rejected != rejected.Load() ||
 			got.Failed != failed.Load() || r.Acknowledged != got.Good {
-			t.Errorf("%s: %+v, %v; the server counted %d, %d and %d", name, got, err, good.Load(), rejected.Load(), failed.Load())
+			t.Errorf("%s: got %+v, %v; want the server's counts: %d good, %d rejected, %d failed", name, got, err, good.Load(), rejected.Load(), failed.Load())
 		}
 
 		if c.rate > 0 && (got.Sent()+got.Blocked+got.Skipped != 310 || r.Sent()+r.Blocked+r.Skipped != 300) {
-			t.Errorf("%s: %+v, with the tail %+v; 300 and 310 were due", name, r.Counts, got)
+			t.Errorf("%s: got %+v without the tail and %+v with it, want totals of 300 and 310", name, r.Counts, got)
 		}
 	}
 }
 
-func TestAnOpenLoopDoesNotWaitForAnUnresponsiveServer(t *testing.T) {
+func TestOpenLoopDoesNotWaitForUnresponsiveServer(t *testing.T) {
 	load := loadOn(t, 0, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	load.Rate, load.Timeout = 1000, 400*time.Millisecond
 
 	r, err := Run(load)
 	if err != nil || r.Good != 0 || r.Failed > 8 || r.Failed+r.Blocked+r.Skipped != 300 {
-		t.Errorf("%+v, %v; want at most 8 timeouts, and the rest of 300 not sent", r.Counts, err)
+		t.Errorf("got %+v, %v; want at most 8 timeouts, and the rest of the 300 requests not sent", r.Counts, err)
 	}
 }
 
@@ -117,13 +117,13 @@ func TestLatenessIsBlamedOnTheServerOnlyIfCertain(t *testing.T) {
 		sent, drained time.Duration
 		want          Counts
 	}{
-		"the server was slow":     {0, 990 * ms, Counts{Good: 1, Late: 1}},
-		"it was sent late":        {900 * ms, 990 * ms, Counts{Good: 1, Delayed: 1}},
-		"the response was unread": {0, 100 * ms, Counts{Good: 1, Delayed: 1}},
+		"the server was slow":        {0, 990 * ms, Counts{Good: 1, Late: 1}},
+		"the request was sent late":  {900 * ms, 990 * ms, Counts{Good: 1, Delayed: 1}},
+		"the response was read late": {0, 100 * ms, Counts{Good: 1, Delayed: 1}},
 	} {
 		l := &loop{load: Load{Budget: 250 * ms}, drained: c.drained}
 		if got := classify(l, &conn{sent: c.sent}, http.StatusCreated, time.Second); got != c.want {
-			t.Errorf("%s: %+v, want %+v", name, got, c.want)
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
 	}
 }

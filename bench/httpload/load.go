@@ -20,11 +20,12 @@ type Load struct {
 	Timeout     time.Duration // a request that takes longer fails, and its connection is replaced
 	Stop        <-chan struct{}
 
-	// Rate is the requests per second of an open loop. With 0 the loop is closed: each connection sends its next
-	// request as soon as it has a response, even after a rejection.
+	// Rate is the number of requests per second, sent on a fixed schedule (an open loop). With 0 the loop is closed:
+	// each connection sends its next request as soon as it has a response, even after a rejection.
 	Rate float64
 
-	// An open loop continues at TailRate for Tail, on the same connections. The tail appears only in Result.Slots.
+	// After Duration, an open loop continues at TailRate for the time Tail, on the same connections. The requests of
+	// this tail are counted in Result.Slots, but not in Result.Counts.
 	TailRate float64
 	Tail     time.Duration
 }
@@ -40,7 +41,8 @@ type Counts struct {
 	Late    uint64 `json:"late"`
 	Delayed uint64 `json:"delayed"`
 
-	// Requests of an open loop that were not sent: no connection was free, or the generator was too far behind.
+	// Requests of an open loop that were not sent: blocked because no connection was free, or skipped because the
+	// generator was too far behind its schedule.
 	Blocked uint64 `json:"blocked"`
 	Skipped uint64 `json:"skipped"`
 }
@@ -50,18 +52,18 @@ func (c Counts) Sent() uint64 { return c.Good + c.Rejected + c.Failed }
 
 // Result is the outcome of a run.
 type Result struct {
-	// Counts covers Load.Duration: the responses that arrived during it in a closed loop, and the requests that were due
-	// during it in an open one.
+	// Counts covers Load.Duration: the responses that arrived during it in a closed loop, and the requests that were
+	// due during it in an open one.
 	Counts
-	Latency *hdrhistogram.Histogram // of those good responses, in microseconds from the intended send time
+	Latency *hdrhistogram.Histogram // of the good responses in Counts, in microseconds from the intended send time
 	Slots   []Counts                // all requests, by intended send time
 
-	Acknowledged uint64 // all good responses
+	Acknowledged uint64 // all good responses, including those after Load.Duration
 	Connected    int    // connections that were established when the load began
 	Failure      string // the first failure; empty if there was none
 
 	Busy float64 // the share of Load.Duration in which the generator was not waiting for responses
-	CPU  float64 // the share of one CPU that it used during Load.Duration
+	CPU  float64 // the share of one CPU that the generator used during Load.Duration
 }
 
 // dueAt returns the intended send time of request n of an open loop, and false if the load is over by then.

@@ -27,17 +27,18 @@ type loop struct {
 	begin time.Time
 
 	conns    []conn
-	idle     []int // connections without a request, as a stack; it may have stale entries
+	idle     []int // stack of connections without a request; takeIdle skips those that have since closed
 	undialed []int
-	ended    []int // to be closed at the end of this iteration
+	ended    []int // connections to be closed at the end of this iteration
 	inFlight int
 
 	next     uint64        // the next request in an open loop's schedule
-	finished bool          // nothing more is sent
+	finished bool          // no more requests will be sent
 	swept    time.Duration // when sweep last ran
 	waited   time.Duration // total time blocked in epoll_wait
 
-	// drained is the last time at which epoll had no more events. Anything that it reports later arrived after that.
+	// drained is the last time at which epoll had no more events. A response that is read later must have arrived after
+	// this time, which gives a lower bound on the server's latency.
 	drained time.Duration
 
 	events []unix.EpollEvent
@@ -136,7 +137,7 @@ func newLoop(load Load, epoll int) *loop {
 	return l
 }
 
-// startLoad restarts the clock.
+// startLoad resets the run's clock, so that the time spent connecting is not measured.
 func startLoad(l *loop) {
 	l.begin = time.Now()
 	l.swept = 0
@@ -169,7 +170,7 @@ func poll(l *loop, loading bool) ([]unix.EpollEvent, time.Duration, error) {
 	polledAt := time.Since(l.begin)
 	behind := loading && more && due <= polledAt
 
-	// Only the second call can block, so its time is idle time.
+	// Poll without blocking first, so that only time spent blocked in the second call counts as idle.
 	n, err := unix.EpollWait(l.epoll, l.events, 0)
 	if n == 0 && !behind && len(l.undialed) == 0 {
 		n, err = unix.EpollWait(l.epoll, l.events, 1)

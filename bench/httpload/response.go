@@ -65,13 +65,13 @@ func parseResponse(b []byte) (response, error) {
 			return response{}, fmt.Errorf("%w: %w", errResponse, err)
 		}
 		if _, err = io.Copy(io.Discard, full.Body); err != nil {
-			return response{}, nil // a corrupt body ends in a timeout
+			return response{}, nil // treat it as incomplete; if the body is malformed, the request times out
 		}
 		r.closes = full.Close
 	case len(body) < length:
 		return response{}, nil
 	case len(body) > length:
-		return response{}, fmt.Errorf("%w: %d bytes after its end", errResponse, len(body)-length)
+		return response{}, fmt.Errorf("%w: %d extra bytes after the body", errResponse, len(body)-length)
 	}
 
 	return r, nil

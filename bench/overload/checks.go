@@ -24,8 +24,8 @@ const (
 
 const (
 	maxRecovery    = time.Second // from the end of the overload to full service
-	fullServiceFor = time.Second // how long no request may be rejected, fail or be late
-	minOffered     = 0.9         // share of the open loop's rate that must be sent for a pass
+	fullServiceFor = time.Second // full service means no rejected, failed or late request for this long
+	minOffered     = 0.9         // share of the open loop's rate that must be sent for a conclusive result
 	saturated      = 0.9         // a generator that is busy for more than this share of the time is saturated
 	negligible     = 0.01        // a share of the requests that is small enough to ignore
 )
@@ -39,19 +39,19 @@ type Report struct {
 	Steps     []overloadStep    `json:"steps"`
 	Memory    map[string]uint64 `json:"peakMemory,omitempty"` // resident bytes by process
 	MaxMemory uint64            `json:"maxMemory"`
-	Wrong     []string          `json:"wrong,omitempty"`
-	Notes     []string          `json:"notes,omitempty"` // what limits the meaning of the figures
+	Wrong     []string          `json:"wrong,omitempty"` // failed correctness checks
+	Notes     []string          `json:"notes,omitempty"` // caveats for interpreting the figures
 	Checks    []overloadCheck   `json:"checks"`
 	Verdict   verdict.Verdict   `json:"verdict"`
 }
 
-// overloadStep is one load and its results.
+// overloadStep is one phase of a run: the load that was applied, and its results.
 type overloadStep struct {
 	Name        string  `json:"name"`
 	Kind        string  `json:"kind"`
 	Connections int     `json:"connections"`
 	Rate        float64 `json:"rate,omitempty"`     // of the open loop
-	TailRate    float64 `json:"tailRate,omitempty"` // of the normal load after it
+	TailRate    float64 `json:"tailRate,omitempty"` // of the normal load that follows the open loop
 
 	httpload.Counts
 	Connected       int               `json:"connected"`
@@ -62,10 +62,10 @@ type overloadStep struct {
 	Failure         string            `json:"firstFailure,omitempty"`
 	Replication     *load.Replication `json:"replication,omitempty"`
 	GeneratorCPU    float64           `json:"generatorCPU"`  // share of one CPU
-	Busy            float64           `json:"generatorBusy"` // share of the time
+	Busy            float64           `json:"generatorBusy"` // share of the time in which the generator was not waiting
 	Bottleneck      string            `json:"generatorBottleneck,omitempty"`
 
-	Recovery *time.Duration    `json:"recovery,omitempty"` // of the open loop; nil if full service did not return
+	Recovery *time.Duration    `json:"recovery,omitempty"` // open loop: time to full service; nil if never reached
 	Timeline []httpload.Counts `json:"timeline,omitempty"` // of the open loop, in slots of 50 ms
 }
 
@@ -73,7 +73,7 @@ type overloadStep struct {
 type overloadCheck struct {
 	Target string `json:"target"`
 	Found  string `json:"found"`
-	Code   int    `json:"code"` // the exit code that it calls for
+	Code   int    `json:"code"` // bench's exit code for this result
 }
 
 // Outcome is the check's result in a word.
@@ -88,7 +88,7 @@ func (c overloadCheck) Outcome() string {
 	return "FAILED"
 }
 
-// measuredStep adds the counts and rates of its load to a step.
+// measuredStep returns step s with the counts and rates from its load result filled in.
 func measuredStep(s overloadStep, load httpload.Load, r httpload.Result) overloadStep {
 	s.Counts = r.Counts
 	s.Connected = r.Connected
@@ -122,7 +122,8 @@ func bottleneckOf(s overloadStep) string {
 	return ""
 }
 
-// recoveryOf returns when the first period of full service begins in the slots after an overload, or nil.
+// recoveryOf returns the time from the end of an overload until full service resumed, or nil if it did not. tail holds
+// the counts for each time slot after the overload.
 func recoveryOf(tail []httpload.Counts) *time.Duration {
 	start, good := 0, uint64(0)
 
@@ -227,7 +228,7 @@ func checkAdmitted(s overloadStep, budget time.Duration) overloadCheck {
 			s.Latency.Max.Round(time.Millisecond), s.RejectedPercent),
 	}
 	if s.Delayed > 0 {
-		c.Found += fmt.Sprintf("; %d more within the generator's own lag", s.Delayed)
+		c.Found += fmt.Sprintf("; %d more were late, possibly because of the generator's own lag", s.Delayed)
 	}
 
 	switch {
@@ -275,7 +276,7 @@ func checkViewChanges(steps []overloadStep) []overloadCheck {
 	case changes > 0:
 		c.Code = verdict.ExitAssert
 	case unknown > 0:
-		c.Code, c.Found = verdict.ExitLagged, fmt.Sprintf("/status could not be read for %d loads", unknown)
+		c.Code, c.Found = verdict.ExitLagged, fmt.Sprintf("/status could not be read for %d steps", unknown)
 	}
 
 	return []overloadCheck{c}

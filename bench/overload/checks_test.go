@@ -26,15 +26,15 @@ func passingOverload() Report {
 		step(stepCold, 8000, 600), open}}
 }
 
-func TestOverloadIsJudged(t *testing.T) {
+func TestOverloadVerdict(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(r *Report, s []overloadStep)
 		want   int
 	}{
 		"all targets are met":  {func(*Report, []overloadStep) {}, verdict.ExitPass},
-		"4,000 are too slow":   {func(_ *Report, s []overloadStep) { s[1].Goodput-- }, verdict.ExitAssert},
-		"8,000 are too slow":   {func(_ *Report, s []overloadStep) { s[2].Goodput-- }, verdict.ExitAssert},
-		"a cold start is":      {func(_ *Report, s []overloadStep) { s[3].Goodput-- }, verdict.ExitAssert},
+		"low goodput at 4,000": {func(_ *Report, s []overloadStep) { s[1].Goodput-- }, verdict.ExitAssert},
+		"low goodput at 8,000": {func(_ *Report, s []overloadStep) { s[2].Goodput-- }, verdict.ExitAssert},
+		"low cold goodput":     {func(_ *Report, s []overloadStep) { s[3].Goodput-- }, verdict.ExitAssert},
 		"a request is late":    {func(_ *Report, s []overloadStep) { s[4].Late = 1 }, verdict.ExitBudget},
 		"a request times out":  {func(_ *Report, s []overloadStep) { s[4].Failed = 1 }, verdict.ExitBudget},
 		"no recovery":          {func(_ *Report, s []overloadStep) { s[4].Recovery = nil }, verdict.ExitAssert},
@@ -43,8 +43,8 @@ func TestOverloadIsJudged(t *testing.T) {
 		"views are unknown":    {func(_ *Report, s []overloadStep) { s[2].Replication = nil }, verdict.ExitLagged},
 		"too much memory":      {func(r *Report, _ []overloadStep) { r.Memory["db-0"] = 101 }, verdict.ExitAssert},
 		"a user is lost":       {func(r *Report, _ []overloadStep) { r.Wrong = []string{"lost"} }, verdict.ExitWrong},
-		"a limited baseline":   {func(_ *Report, s []overloadStep) { s[0].Busy = 1 }, verdict.ExitLagged},
-		"a limited step":       {func(_ *Report, s []overloadStep) { s[1].Busy, s[1].Goodput = 1, 5 }, verdict.ExitLagged},
+		"busy in the baseline": {func(_ *Report, s []overloadStep) { s[0].Busy = 1 }, verdict.ExitLagged},
+		"busy in a later step": {func(_ *Report, s []overloadStep) { s[1].Busy, s[1].Goodput = 1, 5 }, verdict.ExitLagged},
 		"too little is sent":   {func(_ *Report, s []overloadStep) { s[4].Offered = 1700 }, verdict.ExitLagged},
 		"late at a lower rate": {func(_ *Report, s []overloadStep) { s[4].Offered, s[4].Late = 1700, 1 }, verdict.ExitBudget},
 		"the generator lags":   {func(_ *Report, s []overloadStep) { s[4].Delayed = 10 }, verdict.ExitLagged},
@@ -60,7 +60,7 @@ func TestOverloadIsJudged(t *testing.T) {
 		r.Checks = checkTargets(r)
 
 		if v := overloadVerdict(r, nil); v.Code != c.want {
-			t.Errorf("%s: %+v, want code %d", name, v, c.want)
+			t.Errorf("%s: got %+v, want code %d", name, v, c.want)
 		}
 	}
 }
@@ -70,11 +70,11 @@ func TestRecoveryNeedsASecondOfFullService(t *testing.T) {
 	bad := []httpload.Counts{{Good: 4, Rejected: 1}}
 
 	if got := recoveryOf(slices.Concat(bad, good(19), bad, good(20), bad)); got == nil || *got != 21*httpload.SlotWidth {
-		t.Errorf("recovery after %v, want 21 slots", got)
+		t.Errorf("got recovery after %v, want 21 slots", got)
 	}
 	for _, tail := range [][]httpload.Counts{slices.Concat(good(19), bad, good(19)), make([]httpload.Counts, 60)} {
 		if got := recoveryOf(tail); got != nil {
-			t.Errorf("recovery after %v in %v", *got, tail)
+			t.Errorf("got recovery after %v for slots %v, want none", *got, tail)
 		}
 	}
 }

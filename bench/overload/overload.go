@@ -33,15 +33,15 @@ type Command struct {
 	Target          string        `help:"http:// URL of a gateway (default: start a local cluster). Created users are not deleted."`
 	Header          []string      `short:"H" help:"Header to send with every request; repeatable." sep:"none" placeholder:"'NAME: VALUE'"`
 	Token           string        `help:"Bearer token to send with every request." placeholder:"TOKEN"`
-	Connections     []int         `help:"Connections of each closed loop, ascending; the first is the baseline." default:"256,1000,2000,4000,8000"`
-	Duration        time.Duration `help:"Length of each load." default:"10s"`
+	Connections     []int         `help:"Connection count of each closed-loop step, ascending; the first is the baseline." default:"256,1000,2000,4000,8000"`
+	Duration        time.Duration `help:"Duration of each step." default:"10s"`
 	Rate            float64       `help:"Requests per second of the open loop (default: twice the highest goodput)."`
 	OpenConnections int           `help:"Connections of the open loop (default: 16000, or what the limit of open files allows)."`
 	Size            int           `help:"Length of a user's name in bytes." default:"10"`
 	Budget          time.Duration `help:"Max latency of an admitted request in the open loop." default:"250ms"`
-	Timeout         time.Duration `help:"A request without a response for this long has failed." default:"8s"`
+	Timeout         time.Duration `help:"Time after which a request without a response counts as failed." default:"8s"`
 	MaxMemoryMB     uint64        `name:"max-memory-mb" help:"Max peak memory of each process of the local cluster, in MiB." default:"1024"`
-	Cold            bool          `help:"Also load a cluster that has just started, for each count from 4000 connections on; not with --target." default:"true" negatable:""`
+	Cold            bool          `help:"Also test a newly started cluster at each connection count of 4000 or more; ignored with --target." default:"true" negatable:""`
 	Nodes           int           `help:"Number of nodes of the local cluster (default: 3)."`
 	Bin             string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
 	Out             string        `help:"Directory for the results." default:"results" type:"path"`
@@ -51,7 +51,7 @@ const (
 	coldFrom        = 4000  // fewest connections for which a newly started cluster is tested
 	openConnections = 16000 // just below a gateway's default --max-connections
 	maxWarmUp       = time.Second
-	recoveryTail    = 3 * time.Second // of normal load after the overload
+	recoveryTail    = 3 * time.Second // how long normal load continues after the overload
 	settleWithin    = 30 * time.Second
 	maxOverloadTime = time.Hour
 )
@@ -59,8 +59,8 @@ const (
 // overloadTarget is a gateway under test.
 type overloadTarget struct {
 	client target.Client
-	load   httpload.Load // without connections and rates
-	own    cluster.Own   // its plan is empty with --target
+	load   httpload.Load // a template; each step sets the connections and rates
+	own    cluster.Own   // the local cluster that bench started; its Plan is empty with --target
 }
 
 // Run measures, prints and writes the report, and returns the verdict.
@@ -199,7 +199,7 @@ func createLoad(c Command, at target.Service, stop <-chan struct{}) (httpload.Lo
 	ctx, cancel := context.WithTimeout(context.Background(), target.LookupTimeout)
 	defer cancel()
 	host, port := target.HostPort(at.URL)
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(host, port)) // finds an address that works
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(host, port)) // finds a reachable address
 	if err != nil {
 		return load, fmt.Errorf("%w: %w", target.ErrUnreachable, err)
 	}
@@ -229,7 +229,8 @@ func createLoad(c Command, at target.Service, stop <-chan struct{}) (httpload.Lo
 	return load, err
 }
 
-// runOverloadSteps runs some loads and adds them to a report. It also returns how many creates were acknowledged.
+// runOverloadSteps runs the steps against one cluster and adds their results to r. It also returns how many creates
+// were acknowledged.
 func runOverloadSteps(t overloadTarget, steps []overloadStep, r Report) (Report, uint64, error) {
 	if ready := load.AwaitCount(t.client, time.Now().Add(settleWithin)); ready.Err != nil {
 		return r, 0, ready.Err
@@ -251,8 +252,8 @@ func runOverloadSteps(t overloadTarget, steps []overloadStep, r Report) (Report,
 		spec.Rate = step.Rate
 		spec.TailRate = step.TailRate
 
-		// Wait for the replica repairs that the previous step caused, so that they do not affect this one. If they never
-		// finish, this step's time without an in-sync backup shows it.
+		// Wait for the replica repairs that the previous step caused, so that they do not affect this one. A timeout
+		// can be ignored: the step's replication figures then show the time spent without an in-sync backup.
 		if len(t.own.Plan.Addrs) > 0 && step.Kind != stepCold {
 			_ = cluster.AwaitSync(t.own.Plan.Addrs, settleWithin)
 		}
@@ -283,7 +284,7 @@ func runOverloadSteps(t overloadTarget, steps []overloadStep, r Report) (Report,
 	return r, acknowledged, nil
 }
 
-// loadError returns why a run cannot continue after a load, or nil.
+// loadError returns the error that must end the run after a step, or nil if the run can continue.
 func loadError(step overloadStep, load httpload.Load, result httpload.Result, err error) error {
 	switch {
 	case shutdown.Requested(load.Stop):

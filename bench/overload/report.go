@@ -22,7 +22,8 @@ import (
 //go:embed overload.html.tmpl
 var overloadTemplate string
 
-// publishOverload writes the reports, prints the text, and returns the verdict unless it is a pass.
+// publishOverload writes the JSON and HTML reports and prints the summary. Unless the run passed, it returns the
+// verdict as an error.
 func publishOverload(r Report, charts []template.HTML, summary, dir string) error {
 	pagePath := filepath.Join(dir, "overload.html")
 
@@ -82,7 +83,7 @@ func overloadText(r Report) string {
 	return b.String()
 }
 
-// overloadNotes lists what limits the meaning of the figures.
+// overloadNotes returns the caveats that a reader needs to interpret the figures.
 func overloadNotes(r Report) []string {
 	var notes []string
 	views := false
@@ -93,7 +94,7 @@ func overloadNotes(r Report) []string {
 			notes = append(notes, s.Name+": "+s.Bottleneck)
 		}
 		if s.Connected < s.Connections {
-			notes = append(notes, fmt.Sprintf("%s: only %d of %d were connected at the start", s.Name, s.Connected,
+			notes = append(notes, fmt.Sprintf("%s: only %d of %d connections were established at the start", s.Name, s.Connected,
 				s.Connections))
 		}
 		if s.Failure != "" {
@@ -111,7 +112,8 @@ func overloadNotes(r Report) []string {
 	return notes
 }
 
-// overloadCharts are the goodput curve, the latencies along it, and the open loop over time.
+// overloadCharts returns the charts of a report: goodput and latency by number of connections, and the open loop over
+// time.
 func overloadCharts(r Report) []chart.Chart {
 	var charts []chart.Chart
 	if curve := stepsOfKind(r, stepClosed); len(curve) > 1 && curve[0].Connections < curve[len(curve)-1].Connections {
@@ -157,7 +159,8 @@ func curveCharts(curve []overloadStep) []chart.Chart {
 	}
 }
 
-// openLoopChart draws the overload, which lasts until the time end, and the normal load after it.
+// openLoopChart draws the open-loop step over time: the overload, which lasts for end seconds, and the normal load
+// after it.
 func openLoopChart(s overloadStep, end float64) chart.Chart {
 	width := httpload.SlotWidth.Seconds()
 	var x, inTime, rejected, other []float64

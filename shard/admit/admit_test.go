@@ -22,7 +22,7 @@ type job struct {
 	started, startBy int64
 }
 
-// model is a gate and what it should contain.
+// model runs a Gate, and tracks independently what the gate should contain.
 type model struct {
 	t                *testing.T
 	gate             Gate
@@ -37,11 +37,11 @@ func sameLane(a, b *job) bool { return a.Class == b.Class && a.Node == b.Node }
 
 func (m *model) start(j *job) {
 	if left := j.Deadline - m.now; left < 0 || j.Class != Lines && left < deadline/4 {
-		m.t.Fatalf("%+v starts with %d ms left", j, left/ms)
+		m.t.Fatalf("job %+v started with only %d ms left until its deadline, want it rejected", j, left/ms)
 	}
 	for _, w := range m.waiting {
 		if sameLane(w, j) && w.number < j.number {
-			m.t.Fatalf("%+v overtakes %+v", j, w)
+			m.t.Fatalf("job %+v started before %+v, want arrival order within a lane", j, w)
 		}
 	}
 
@@ -63,7 +63,7 @@ func (m *model) arrive(t Ticket) {
 		m.waiting = append(m.waiting, j)
 	case Hold:
 		if !t.Impatient && (t.Class == Lines || m.rejected < rejectionBurst) {
-			m.t.Fatalf("%+v is held", j)
+			m.t.Fatalf("job %+v had its rejection delayed (Hold), want that only for an immediate retry or after the rejection budget is used up", j)
 		}
 		m.gate, _ = EnqueueHeld(m.gate, j, m.now)
 		m.held++
@@ -101,7 +101,7 @@ func (m *model) finish(done func(*job) bool) {
 func (m *model) withdraw(j *job) {
 	var found bool
 	if m.gate, found = Withdraw(m.gate, j.Ticket, j); found != slices.Contains(m.waiting, j) {
-		m.t.Fatalf("%+v withdrawn: %v", j, found)
+		m.t.Fatalf("Withdraw(%+v) reported found = %v, want %v", j, found, !found)
 	}
 	m.waiting = slices.DeleteFunc(m.waiting, func(other *job) bool { return other == j })
 }
@@ -122,10 +122,10 @@ func (m *model) check() {
 
 	g := m.gate
 	if g.InFlight != inFlight || g.Queued != queued || g.Held != m.held || g.queuedBytes != bytes {
-		m.t.Fatalf("%+v, expected %d in flight, %v queued, %d held, %d bytes", g, inFlight, queued, m.held, bytes)
+		m.t.Fatalf("got gate %+v, want %d in flight, %v queued, %d held, %d queued bytes", g, inFlight, queued, m.held, bytes)
 	}
 	if inFlight > g.Limits.InFlight || bytes > g.Limits.Bytes || m.held > g.Limits.Held {
-		m.t.Fatalf("beyond a limit: %d in flight, %d bytes, %d held", inFlight, bytes, m.held)
+		m.t.Fatalf("got %d in flight, %d queued bytes and %d held, want all within %+v", inFlight, bytes, m.held, g.Limits)
 	}
 }
 
@@ -143,7 +143,8 @@ func ticket(class Class, node int, arrived int64) Ticket {
 	return t
 }
 
-// In any order of events the limits hold, lanes keep their order, nothing starts too late, and nothing is lost.
+// For any order of events, the gate stays within its limits, starts the jobs of each lane (a class and a node) in
+// order, starts no job too close to its deadline, and loses none.
 func TestRandomEvents(t *testing.T) {
 	for seed := range uint64(100) {
 		random := rand.New(rand.NewPCG(seed, 0))
@@ -173,12 +174,13 @@ func TestRandomEvents(t *testing.T) {
 			m.finish(func(*job) bool { return true })
 		}
 		if m.check(); len(m.waiting) > 0 {
-			t.Fatalf("seed %d: %d wait at an idle gate", seed, len(m.waiting))
+			t.Fatalf("seed %d: %d jobs are still queued although none is running, want 0", seed, len(m.waiting))
 		}
 	}
 }
 
-// run offers work each ms for a time. Nodes finish it after 20 ms, but a stuck one after the deadline.
+// run advances the model by millis ms, and calls offer every ms. A job finishes after 20 ms, except on the node stuck
+// (-1 for none), where it runs until the deadline.
 func (m *model) run(millis, stuck int, offer func()) {
 	for range millis {
 		m.now += ms
@@ -195,39 +197,40 @@ func (m *model) offerWrites(each int) {
 	}
 }
 
-// 100 slots let each of three lanes run 20 writes, so each finishes one a ms.
+// With 100 slots, each of the three nodes' lanes runs 20 writes at a time and so finishes one per ms. The test offers
+// twice that rate, and then checks that the sustainable rate is served without rejections.
 func TestOverloadKeepsGoodputAndEnds(t *testing.T) {
 	m := &model{t: t, gate: newGate(100)}
 	m.run(2000, -1, func() { m.offerWrites(2) })
 	if m.started[Write] < 5900 || len(m.waiting) > 3*200 {
-		t.Errorf("%d started, %d wait", m.started[Write], len(m.waiting))
+		t.Errorf("under overload: got %d writes started and %d queued, want at least 5900 and at most 600", m.started[Write], len(m.waiting))
 	}
 
 	m.run(250, -1, func() {})
 	before := m.rejected
 	m.run(500, -1, func() { m.offerWrites(1) })
 	if m.rejected != before {
-		t.Errorf("%d rejected after the overload", m.rejected-before)
+		t.Errorf("got %d rejections after the overload, want none", m.rejected-before)
 	}
 }
 
-func TestABurstThatFitsTheDeadlineIsQueued(t *testing.T) {
+func TestBurstThatFitsDeadlineIsQueued(t *testing.T) {
 	m := &model{t: t, gate: newGate(100)}
 	m.run(500, -1, func() { m.offerWrites(1) })
 
 	m.offerWrites(150)
 	m.run(250, -1, func() {})
 	if m.rejected > 0 || m.started[Write] != 3*650 {
-		t.Errorf("%d rejected, %d started", m.rejected, m.started[Write])
+		t.Errorf("got %d writes rejected and %d started, want 0 and 1950", m.rejected, m.started[Write])
 	}
 
 	m.offerWrites(400)
 	if m.rejected < 3*150 {
-		t.Errorf("only %d of a burst that cannot fit were rejected on arrival", m.rejected)
+		t.Errorf("a burst too large for the deadline: got %d rejections on arrival, want at least 450", m.rejected)
 	}
 }
 
-func TestAStuckNodeDelaysNoOtherNode(t *testing.T) {
+func TestStuckNodeDelaysNoOtherNode(t *testing.T) {
 	m := &model{t: t, gate: newGate(200)}
 	m.run(600, 0, func() {
 		for class := range List {
@@ -237,7 +240,7 @@ func TestAStuckNodeDelaysNoOtherNode(t *testing.T) {
 			m.arrive(ticket(Write, 1, m.now))
 		}
 		if slices.ContainsFunc(m.waiting, func(j *job) bool { return j.Node == 1 }) {
-			t.Fatalf("a write for a healthy node waits at %d ms", m.now/ms)
+			t.Fatalf("a write for a healthy node is queued at %d ms, want it started immediately", m.now/ms)
 		}
 	})
 }
@@ -254,7 +257,9 @@ func TestBulkWorkYieldsWithoutStarving(t *testing.T) {
 		})
 
 		if got := m.started[class]; got < 40 || got > alone.started[class]/3 || m.started[Write] < 2700 {
-			t.Errorf("class %d: %d started beside %d writes, %d alone", class, got, m.started[Write], alone.started[class])
+			t.Errorf("class %d: got %d jobs started alongside %d writes, and %d without writes; "+
+				"want from 40 jobs to a third of those without writes, and at least 2700 writes",
+				class, got, m.started[Write], alone.started[class])
 		}
 	}
 }
@@ -271,12 +276,12 @@ func TestRetriesAreATenthOfFinishedWork(t *testing.T) {
 	})
 
 	if finished := m.started[Write] - len(m.running); retries != 100+finished/10 {
-		t.Errorf("%d retries for %d requests", retries, finished)
+		t.Errorf("got %d retries for %d finished requests, want 100 plus a tenth of the requests", retries, finished)
 	}
 }
 
-// releaseAll holds n requests and offers a load before each call of Release. It returns when the first and the last
-// were released, and how many of them with room.
+// releaseAll makes a gate hold n requests, and calls Release under the given load until none is left. It returns the
+// times of the first and the last release, and how many requests were released while the gate had room for them.
 func releaseAll(t *testing.T, n int, load loadSample) (first, last int64, withRoom int) {
 	g := newGate(2000)
 	g.Held = n
@@ -293,7 +298,7 @@ func releaseAll(t *testing.T, n int, load loadSample) (first, last int64, withRo
 		g, r = Release(g, last)
 		for _, who := range r.Who {
 			if who != next {
-				t.Fatalf("%v is released before %d", who, next)
+				t.Fatalf("got request %v released, want %d (arrival order)", who, next)
 			}
 			next++
 		}
@@ -305,14 +310,14 @@ func releaseAll(t *testing.T, n int, load loadSample) (first, last int64, withRo
 			withRoom += len(r.Who)
 		}
 		if r.Last != (g.Held == 0) {
-			t.Fatalf("last: %v with %d held", r.Last, g.Held)
+			t.Fatalf("got Last = %v with %d requests still held, want true only when none is left", r.Last, g.Held)
 		}
 	}
 
 	return first, last, withRoom
 }
 
-func TestHoldsGrowWithTheCrowdAndEndWithTheOverload(t *testing.T) {
+func TestHoldTimeGrowsWithHeldRequestsAndEndsWithOverload(t *testing.T) {
 	saturated := loadSample{arrivals: 200, inFlight: 200 * 600}
 	for name, c := range map[string]struct {
 		held        int
@@ -329,7 +334,8 @@ func TestHoldsGrowWithTheCrowdAndEndWithTheOverload(t *testing.T) {
 	} {
 		first, last, withRoom := releaseAll(t, c.held, c.load)
 		if first != c.first*ms || last != c.last*ms || withRoom != c.withRoom {
-			t.Errorf("%s: released from %d to %d ms, %d with room", name, first/ms, last/ms, withRoom)
+			t.Errorf("%s: got releases from %d to %d ms, %d of them with room; want %d to %d ms, %d with room",
+				name, first/ms, last/ms, withRoom, c.first, c.last, c.withRoom)
 		}
 	}
 }
@@ -347,48 +353,48 @@ func TestRejectionsBeyondTheBudgetAreHeld(t *testing.T) {
 	offer(rejectionBurst+30, deadline)
 	offer(30, deadline+10*rejectionEvery)
 	if verdicts[Late] != rejectionBurst+10 || verdicts[Hold] != 50 || g.Held != 50 {
-		t.Errorf("%v, %d held", verdicts, g.Held)
+		t.Errorf("got verdicts %v and %d held, want rejectionBurst+10 Late, 50 Hold and 50 held", verdicts, g.Held)
 	}
 }
 
-func TestACrowdGetsInOnlyByRelease(t *testing.T) {
+func TestImmediateRetryIsHeldWhileManyAreHeld(t *testing.T) {
 	g := New(Limits{Nodes: 3, InFlight: 10, Held: 2 * crowd, Deadline: deadline})
 	g.Held = crowd
 	retry := ticket(Read, 0, 0)
 	retry.Impatient = true
 
 	if _, verdict, _ := Arrive(g, retry, 0); verdict != Hold {
-		t.Errorf("verdict %d for an immediate retry", verdict)
+		t.Errorf("got verdict %d for an immediate retry, want Hold", verdict)
 	}
 	if _, verdict, _ := Arrive(g, ticket(Read, 0, 0), 0); verdict != Start {
-		t.Errorf("verdict %d for a new request", verdict)
+		t.Errorf("got verdict %d for a new request, want Start", verdict)
 	}
 
 	g.holds.roomShare = minRoomShare
 	if _, verdict, _ := Arrive(g, retry, 0); verdict != Start {
-		t.Errorf("verdict %d for an immediate retry after the overload", verdict)
+		t.Errorf("got verdict %d for an immediate retry after the overload, want Start", verdict)
 	}
 }
 
-func TestAnImmediateRetryIsServedIfThereIsRoom(t *testing.T) {
+func TestImmediateRetryIsServedIfThereIsRoom(t *testing.T) {
 	retry := ticket(Read, 0, 0)
 	retry.Impatient = true
 
 	if _, verdict, _ := Arrive(newGate(10), retry, ms); verdict != Start {
-		t.Errorf("verdict %d at an idle gate", verdict)
+		t.Errorf("got verdict %d at an idle gate, want Start", verdict)
 	}
 	if _, verdict, _ := Arrive(newGate(10), retry, 150*ms); verdict != Hold {
-		t.Errorf("verdict %d after a long wait", verdict)
+		t.Errorf("got verdict %d for a retry that has already waited 150 ms, want Hold", verdict)
 	}
 }
 
-func TestAStandingOverloadShortensTheQueue(t *testing.T) {
+func TestSustainedOverloadShortensQueue(t *testing.T) {
 	const now = 1000 * ms
 	for rejectedAt, want := range map[int64]Verdict{0: Start, now - deadline: Start, now - ms: Late} {
 		g := newGate(10)
 		g.lastRejected = rejectedAt
 		if _, verdict, _ := Arrive(g, ticket(Write, 0, now-150*ms), now); verdict != want {
-			t.Errorf("last rejection at %d ms: verdict %d, expected %d", rejectedAt/ms, verdict, want)
+			t.Errorf("last rejection at %d ms: got verdict %d, want %d", rejectedAt/ms, verdict, want)
 		}
 	}
 }

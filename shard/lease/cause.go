@@ -1,9 +1,9 @@
 package lease
 
-// Cause is the reason, for the log, why a node proposes to lead a shard without its peer.
+// Cause is the reason why a node proposes to lead a shard without its peer. It is only logged.
 type Cause string
 
-// The causes. "It" is the peer.
+// The causes. In their texts, "it" is the peer.
 const (
 	NoPings     Cause = "its pings have stopped"
 	NoLease     Cause = "it pings, but leases are not renewed"

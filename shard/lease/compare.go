@@ -8,18 +8,19 @@ type Comparison struct {
 	Since     int64 // when the peer became late
 	ProbeAt   int64 // start of the probe in flight
 	ProbedAt  int64 // end of the last probe
-	FastSince int64 // end of the first of an unbroken series of fast probes that began after Since
-	Faster    bool  // the series has lasted for the margin: the peer is the only slow one
+	FastSince int64 // end of the first probe in the current run of fast ones; that probe began after Since
+	Faster    bool  // probes have been fast for at least margin, so only the peer is slow
 }
 
 // The durations of a comparison, in ns.
 const (
 	fastProbe = 20 * 1000 * 1000 // a probe up to this long always counts as fast
-	// Writes that a shared stall has blocked finish in any order, so a peer gets this long after the first fast probe.
+	// After a stall of both disks, the blocked writes finish in any order. The peer therefore gets this long after this
+	// node's first fast probe before it counts as slower.
 	margin      = 30 * 1000 * 1000
 	minProbeGap = 5 * 1000 * 1000
 	maxProbeGap = 1000 * 1000 * 1000
-	// A replica repeats BackupLate every 10 ms. After this long without one, the backup has caught up.
+	// A replica repeats its BackupLate notice every 10 ms. After this long without one, the backup has caught up.
 	lateNoticeFor = 30 * 1000 * 1000
 )
 
@@ -27,7 +28,8 @@ const (
 func compareDisks(p *Session, e *Event, out []Effect) (Comparison, []Effect) {
 	c := p.Comparison
 
-	// A backup whose own pings do not arrive may still respond to ours, and so remain in the view.
+	// A backup whose own pings do not arrive may still respond to ours. It then stays in sync, so it must be compared
+	// too.
 	responds := p.PeerThere || e.Now-p.LastHeard <= p.Timing.Silent/2+p.Slack
 	late := p.PeerThere && p.PeerStalled || responds && p.LateAt > 0 && e.Now-p.LateAt <= lateNoticeFor
 	c.Since = shard.Since(c.Since, late, e.Now)
@@ -62,8 +64,8 @@ func compareDisks(p *Session, e *Event, out []Effect) (Comparison, []Effect) {
 	return c, out
 }
 
-// peerIsFaster reports whether a ping is evidence that only this node's disk is slow. A peer of an earlier release
-// cannot compare, so with it the timeout alone decides.
+// peerIsFaster reports whether a ping is evidence that only this node's disk is slow. A peer that runs an earlier
+// release cannot compare disks, so it always counts as faster.
 func peerIsFaster(p *Session, e *Event) bool {
 	return p.Disk != shard.DiskHealthy && e.Store == p.Store && (e.Faster || !e.Compares)
 }
@@ -74,8 +76,8 @@ func sharesStall(p *Session) bool {
 	return p.PeerThere && p.PeerUnhealthy && p.PeerStalled && !p.Comparison.Faster
 }
 
-// isLate reports whether a shard's backup is late with an ack, and has not reported a stalled disk. A backup
-// whose disk stalls suspends itself once it is shown to be the only slow one.
+// isLate reports whether a shard's backup is currently late with an ack. A backup that has reported a stalled disk does
+// not count as late: it suspends itself once the comparison shows that only its disk is slow.
 func isLate(s *Share, now int64) bool {
 	return s.LateSince > 0 && now-s.LateAt <= lateNoticeFor
 }
@@ -101,8 +103,9 @@ func recordLateBackup(p Session, e *Event) Session {
 	return p
 }
 
-// isOverdue reports whether a leader should continue without a late backup. The leader has granted no lease since the
-// backup became late, and cannot serve without it until its earlier promises expire, so it uses that time to wait.
+// isOverdue reports whether a leader should continue without a late backup. The leader first waits for most of a grace
+// period. That costs nothing: it has granted no lease since the backup became late, and cannot serve without the backup
+// until its earlier promises expire.
 //
 // The wait is measured up to the last notice rather than to now, because the backup may have caught up since then.
 func isOverdue(p *Session, s *Share, now int64) bool {

@@ -6,7 +6,8 @@ import (
 	"tandem/shard"
 )
 
-// scene describes how node 0's peer and disk behave from 1000 ms on. Its functions take the ms elapsed since then.
+// scene describes how node 0's disk and its peer behave in a test, which starts at 1000 ms. The function fields take
+// the time since that start, in ms.
 type scene struct {
 	view      shard.View
 	probe     func(began int64) int64 // duration of a probe, in ms
@@ -14,12 +15,12 @@ type scene struct {
 	suspended func(at int64) bool     // the peer reports a suspension, requests no leases and sends no pongs
 	silent    func(at int64) bool     // the peer sends nothing
 	pingless  bool                    // the peer responds to pings, but its own do not arrive
-	notice    shard.Notice            // sent repeatedly by the replica
+	notice    shard.Notice            // the notice that node 0's replica sends every 10 ms
 	caughtUp  func(at int64) bool     // the replica sends no more notices
 	trip      int64                   // round-trip time of a ping, in ms
 }
 
-// outcome is what node 0 did, in ms since the scene began; 0 for never.
+// outcome is what node 0 did during a scene. Times are in ms since the scene began; 0 means never.
 type outcome struct {
 	faster, lastPromise, proposed int64
 	probes                        int
@@ -86,87 +87,87 @@ func play(s scene, length int64) (o outcome) {
 func TestDisksAreCompared(t *testing.T) {
 	for name, c := range map[string]struct {
 		probe    func(int64) int64
-		from, to int64 // when the peer is told that this disk is faster
+		from, to int64 // ms: the range in which a ping must first report that this disk is faster
 	}{
-		"this disk is fast":            {takes(1), 30, 40},
-		"both hang":                    {takes(5000), 0, 0},
-		"this one is slow, that hangs": {takes(40), 150, 250},
-		"a stall of both has ended":    {func(began int64) int64 { return max(1, 300-began) }, 330, 420},
+		"this disk is fast":                   {takes(1), 30, 40},
+		"both disks hang":                     {takes(5000), 0, 0},
+		"this disk is slow, the peer's hangs": {takes(40), 150, 250},
+		"a stall of both disks has ended":     {func(began int64) int64 { return max(1, 300-began) }, 330, 420},
 	} {
 		o := play(scene{view: inSync, probe: c.probe, stalled: always}, 1000)
 		if o.faster < c.from || o.faster > c.to || o.proposed > 0 {
-			t.Errorf("%s: %+v", name, o)
+			t.Errorf("%s: got %+v, want faster between %d and %d ms and no proposal", name, o, c.from, c.to)
 		}
 	}
 
 	if o := play(scene{view: inSync}, 1000); o.probes > 0 {
-		t.Errorf("%d probes beside a healthy peer", o.probes)
+		t.Errorf("got %d probes with a healthy peer, want none", o.probes)
 	}
 	if o := play(scene{view: alone, probe: takes(1), stalled: always}, 60_000); o.probes > 100 {
-		t.Errorf("%d probes in a minute beside a broken disk", o.probes)
+		t.Errorf("got %d probes in a minute while the peer's disk was stalled, want at most 100", o.probes)
 	}
 }
 
-func TestASuspendedPeerIsReplacedOnlyByAFasterNode(t *testing.T) {
+func TestSuspendedPeerIsReplacedOnlyByFasterNode(t *testing.T) {
 	for _, view := range []shard.View{inSync, {Epoch: 1, Leader: 1, Backup: 0, InSync: true}} {
 		s := scene{view: view, probe: takes(1), stalled: always, suspended: after(50)}
 		if o := play(s, 1000); o.proposed < 130 || o.proposed > 170 || o.cause != Suspended {
-			t.Errorf("%+v, with a fast disk: %+v", view, o)
+			t.Errorf("view %+v, fast local disk: got %+v, want a proposal between 130 and 170 ms with cause Suspended", view, o)
 		}
 
 		s.suspended = func(at int64) bool { return at >= 50 && at < 130 }
 		if o := play(s, 1000); o.proposed > 0 {
-			t.Errorf("%+v, after the peer has resumed: %+v", view, o)
+			t.Errorf("view %+v, the peer resumes in time: got %+v, want no proposal", view, o)
 		}
 
 		s.suspended = after(50)
 		s.probe = func(began int64) int64 { return 1 + began/60*5000 }
 		if o := play(s, 1000); o.faster == 0 || o.proposed > 0 {
-			t.Errorf("%+v, when the stall has reached this disk: %+v", view, o)
+			t.Errorf("view %+v, the local disk stalls too: got %+v, want a report of a faster disk but no proposal", view, o)
 		}
 	}
 }
 
-func TestALateBackupGetsTheTimeOfItsPromise(t *testing.T) {
+func TestLateBackupIsKeptUntilPromiseExpires(t *testing.T) {
 	late := scene{view: inSync, probe: takes(1), notice: shard.BackupLate}
 	grace := DefaultTiming().Grace / ms
 	if o := play(late, 1000); o.cause != LateAck || o.proposed < 90 || o.proposed > o.lastPromise+grace || o.lastPromise > 10 {
-		t.Errorf("beside a fast disk: %+v", o)
+		t.Errorf("fast local disk: got %+v, want no grant after 10 ms, and a LateAck proposal from 90 ms until the last promise ends", o)
 	}
 
 	if o := play(scene{view: inSync, probe: takes(1), notice: shard.BackupLate, pingless: true}, 1000); o.cause != LateAck {
-		t.Errorf("a backup that cannot dial: %+v", o)
+		t.Errorf("the backup's pings do not arrive: got %+v, want cause LateAck", o)
 	}
 
 	late.stalled = always
 	if o := play(late, 1000); o.proposed > 0 {
-		t.Errorf("a backup that compares its own disk: %+v", o)
+		t.Errorf("the backup reports a stalled disk: got %+v, want no proposal", o)
 	}
 
 	late.notice = shard.BackupCutOff
 	if o := play(late, 1000); o.cause != LateAck {
-		t.Errorf("a busy disk excuses a missing connection: %+v", o)
+		t.Errorf("the backup reports a stalled disk but is also disconnected: got %+v, want cause LateAck", o)
 	}
 
 	late.stalled, late.probe = nil, takes(5000)
 	if o := play(late, 1000); o.proposed > 0 {
-		t.Errorf("beside a slow disk: %+v", o)
+		t.Errorf("slow local disk: got %+v, want no proposal", o)
 	}
 }
 
-func TestABackupThatHasCaughtUpIsNotDropped(t *testing.T) {
+func TestCaughtUpBackupIsNotDropped(t *testing.T) {
 	s := scene{view: inSync, probe: takes(1), notice: shard.BackupLate, caughtUp: after(75)}
 	if o := play(s, 1000); o.proposed > 0 {
 		t.Errorf("got %+v, want no proposal", o)
 	}
 }
 
-func TestAPeerOfAnEarlierReleaseCountsAsFaster(t *testing.T) {
+func TestPeerOfEarlierReleaseCountsAsFaster(t *testing.T) {
 	for _, compares := range []bool{false, true} {
 		_, out := stepAll(sessionAt(0, inSync, 1000*ms), Event{Kind: DiskChanged, Disk: shard.DiskStalled, Now: 1000 * ms},
 			Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Compares: compares, Now: 1001 * ms})
 		if n, _ := countEffects(out, Outrun); n > 0 == compares {
-			t.Errorf("compares %v: %+v", compares, out)
+			t.Errorf("peer compares disks: %v: got %+v, want an Outrun effect only if it does not", compares, out)
 		}
 	}
 }
@@ -177,15 +178,15 @@ func TestTimeoutsGrowWithRoundTrips(t *testing.T) {
 		busy := play(scene{view: view, silent: after(1000), trip: 40}, 2000)
 
 		if longer := busy.proposed - idle.proposed; idle.proposed == 0 || longer < 100 || longer > maxSlack/ms {
-			t.Errorf("%+v: a silent peer on an idle machine: %+v; on a saturated one: %+v", view, idle, busy)
+			t.Errorf("view %+v, unresponsive peer: got %+v when idle and %+v when saturated, want the second proposal 100 ms to maxSlack later", view, idle, busy)
 		}
 	}
 }
 
-func TestAPauseIsNotSustainedLoad(t *testing.T) {
+func TestPauseIsNotSustainedLoad(t *testing.T) {
 	p := sessionAt(0, inSync, 1000*ms)
 
-	// Twice, the pongs for 100 ms of pings arrive together.
+	// Simulate two pauses of 100 ms. After each, the pongs for all pings sent during it arrive together.
 	for _, end := range []int64{1100, 1200} {
 		for sent := end - 100; sent < end; sent += 10 {
 			p, _ = stepAll(p, Event{Kind: PongReceived, Store: 7, At: sent * ms, Now: end * ms})
@@ -197,7 +198,7 @@ func TestAPauseIsNotSustainedLoad(t *testing.T) {
 	}
 }
 
-func TestAClosedConnectionEndsTheSlack(t *testing.T) {
+func TestClosedConnectionResetsSlack(t *testing.T) {
 	for _, timedOut := range []bool{false, true} {
 		p := sessionAt(0, inSync, 1000*ms)
 		p.Slack, p.LastHeard, p.Shares[0].Since = maxSlack, 1000*ms, 500*ms
@@ -205,12 +206,12 @@ func TestAClosedConnectionEndsTheSlack(t *testing.T) {
 
 		_, out := stepAll(p, Event{Kind: LinkBroken, TimedOut: timedOut, Now: 1001 * ms}, Event{Kind: Ticked, Now: 1005 * ms})
 		if n, _ := countEffects(out, Propose); n > 0 == timedOut {
-			t.Errorf("timed out %v: %+v", timedOut, out)
+			t.Errorf("connection timed out: %v: got %+v, want a proposal only if the peer closed the connection", timedOut, out)
 		}
 	}
 }
 
-func TestAFailedBackupIsDroppedOnceTheLeaderMay(t *testing.T) {
+func TestFailedBackupIsDroppedAfterSuspensionEnds(t *testing.T) {
 	p := sessionAt(0, inSync, 1000*ms)
 	p.LastHeard, p.Shares[0].Heard = 1000*ms, 1000*ms
 
@@ -223,6 +224,6 @@ func TestAFailedBackupIsDroppedOnceTheLeaderMay(t *testing.T) {
 	_, out = stepAll(p, Event{Kind: DiskChanged, Disk: shard.DiskHealthy, Now: 1003 * ms},
 		Event{Kind: Ticked, Now: 1045 * ms})
 	if n, fx := countEffects(out, DropsPeer); n != 1 || fx.Cause != CannotStore {
-		t.Errorf("after the suspension: %+v", out)
+		t.Errorf("after the suspension: got %+v, want one DropsPeer effect with cause CannotStore", out)
 	}
 }

@@ -4,6 +4,9 @@
 // A node requests leases in a ping, and its peer grants them in a pong. Each grant is a promise: for a grace period,
 // which outlasts the lease, the granting node does not serve the shard without the other.
 //
+// A node that is about to exit sends a final ping, its goodbye, which releases the peer from its promises. A node is
+// suspended while its disk is slow or a replica loop hangs; it then lets its peer take over.
+//
 // The package is pure. Step applies an event to a Session and returns the effects for the node to carry out. Rule
 // numbers refer to docs/protocol.md.
 package lease

@@ -22,16 +22,16 @@ type EventKind uint8
 // The kinds of event. Each comment names the fields that the kind uses.
 const (
 	Ticked       EventKind = iota + 1 // the time that TickAfter returned has passed
-	PingReceived                      // process Start of the peer's Store requests Claims, in a ping sent at At
+	PingReceived                      // the peer (Store, process Start) requests Claims, in a ping sent at time At
 	PongReceived                      // the peer's Store grants Claims, in response to the ping sent at At
 	ViewsLearnt                       // the view service reports the Views, and the peer's current Store
 	LinkBroken                        // the connection to the peer broke
-	NoticeGiven                       // the local replica of Shard gives a Notice in Epoch
+	NoticeGiven                       // the local replica of Shard reports Notice, in Epoch
 	RaftElected                       // Raft has a new leader, so open proposals are repeated immediately
 	DiskChanged                       // Disk is the new state of this node's disk
 	ReadsChanged                      // Disk is the new state of this node's disk, measured by file reads only
 	LeaveAsked                        // the node is about to stop and should hand its shards over
-	GoodbyeAsked                      // the node has stopped serving, so the peer can be released from its promises
+	GoodbyeAsked                      // the node has stopped serving; a final ping ends the peer's promises to it
 	Probed                            // the write that Probe requested is synced
 )
 
@@ -50,11 +50,11 @@ type Event struct {
 	Epoch       uint64
 	Notice      shard.Notice
 	Lacked      shard.Position // NoticeGiven with BackupLacks: the write that the backup is missing
-	Unhealthy   bool           // PingReceived: the peer is suspended
+	Unhealthy   bool           // PingReceived: the peer is suspended (slow disk or hung replica loop)
 	Leaving     bool           // PingReceived: the peer is about to stop
 	Unanswered  bool           // PongReceived: the peer gets no responses from this node
 	Disk        shard.DiskState
-	Held        int64 // every kind: since when a replica loop has not accepted a message; 0 if none is blocked
+	Held        int64 // every kind: since when a replica loop has been blocked; 0 if none is
 	Elsewhere   int64 // every kind: the latest AnsweredAt of this node's other sessions; 0 if there are none
 	TimedOut    bool  // LinkBroken: the connection timed out, rather than being closed by the peer
 
@@ -75,10 +75,10 @@ const (
 	TellLease                       // send LeaseCame to the replica of Shard, with Epoch and Until
 	TellDrain                       // send DrainAsked in Epoch to the replica of Shard, or DrainOff if Until is 0
 	Propose                         // submit Proposals to the view service, which decides each independently
-	TooLong                         // log that the peer gets no leases, because its Lease is too long for our grace
+	TooLong                         // log that the peer gets no leases, because its Lease could outlast our promise
 	LogBehind                       // log that this node cannot take over Shard, because it is missing LastEntry
 	Probe                           // sync a write to the WAL, then report Probed
-	Outrun                          // tell shard.JudgeWrites that the peer's disk is faster
+	Outrun                          // report to shard.JudgeWrites that the peer's disk is faster than this node's
 	DropsPeer                       // log that this node proposes to lead Shard without the peer, and the Cause
 )
 

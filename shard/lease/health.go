@@ -30,13 +30,15 @@ func recordEvent(p Session, e *Event) Session {
 		}
 
 	case LinkBroken:
-		// Unless pings have been slow, this counts as a timeout, so a leader drops its backup immediately.
+		// A broken connection counts as a timeout, so that a leader drops its backup immediately. The exception is when
+		// recent pings were slow (Slack > 0), since load may be the cause.
 		if p.Slack == 0 {
 			p.LastHeard = min(p.LastHeard, e.Now-p.Timing.Silent-1)
 			p.Pinged = min(p.Pinged, e.Now-p.Timing.Silent-1)
 		}
 
-		// The next connection may be to another process. If that one is leaving, its pings will say so.
+		// The next connection may reach a new process of the peer. If that process is leaving too, its pings will
+		// report it.
 		p.PeerLeaves = false
 
 	case DiskChanged:
@@ -46,8 +48,9 @@ func recordEvent(p Session, e *Event) Session {
 		p.Unreadable = shard.Since(p.Unreadable, e.Disk != shard.DiskHealthy, e.Now)
 
 	case Ticked:
-		// After this process was paused, the peer's pings may be queued here. Once this node responds to them, it must wait a
-		// full grace period to continue without the peer, so it is better to wait for the peer's responses.
+		// A long gap between ticks means that this process was paused, and the peer's messages may still be queued
+		// here. Extend the peer's timeout: responding to a queued ping makes a new promise, so dropping the peer now
+		// would block the shard for a full grace period.
 		if e.Now-p.LastTick > shard.PauseGap {
 			if p.Pinged >= p.ResumedAt { // repeated pauses must not postpone a takeover forever
 				p.ResumedAt = e.Now
@@ -60,9 +63,9 @@ func recordEvent(p Session, e *Event) Session {
 	return p
 }
 
-// updateHealth decides whether the peer's pings are arriving, allowing for those that queued up during a pause, and
-// whether this node is suspended. A slow disk suspends it (rule R12). So does a hung replica loop, which serves nothing
-// (rule R26).
+// updateHealth sets PeerThere and Unhealthy. The peer counts as present while its pings arrive, with extra time after a
+// pause of this process. This node suspends itself if its disk is slow (rule R12), or if a replica loop hangs and so
+// cannot serve requests (rule R26).
 func updateHealth(p Session, now int64) Session {
 	p.PeerThere = now-max(p.Pinged, p.ResumedAt-p.Timing.Silent/2) <= p.Timing.Silent+p.Slack
 

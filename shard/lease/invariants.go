@@ -5,19 +5,19 @@ import (
 	"fmt"
 )
 
-// CheckStep asserts the protocol's invariants for one call of Step, and returns the first violation. before is a copy
-// of the session that went in, with its own copy of Shares, because Step updates those in place. after and effects are
-// what Step returned for e.
+// CheckStep checks the protocol's invariants for one call of Step, and returns the first violation. before is the
+// session that was passed to Step; it needs its own copy of Shares, because Step updates them in place. after and
+// effects are what Step returned for e.
 //
-// The simulator calls it after every step. A node does not.
+// Only the simulator calls CheckStep, after every step. Production nodes do not.
 func CheckStep(before, after *Session, e *Event, effects []Effect) error {
 	switch {
 	case before.Stopped && !after.Stopped:
-		return errors.New("the session resumed after its goodbye")
+		return errors.New("the session resumed after its goodbye (final ping), want it to stay stopped")
 	case after.Store == before.Store && after.PeerStart < before.PeerStart:
-		return fmt.Errorf("the peer's start number decreased from %d to %d", before.PeerStart, after.PeerStart)
+		return fmt.Errorf("the peer's start number decreased from %d to %d, want it never to decrease for the same store", before.PeerStart, after.PeerStart)
 	case after.Slack < 0 || after.Slack > maxSlack:
-		return fmt.Errorf("R30: the slack is %d ns, max %d", after.Slack, maxSlack)
+		return fmt.Errorf("R30: timeouts are extended by a slack of %d ns, want 0 to %d ns", after.Slack, maxSlack)
 	}
 
 	peerRestarted := before.PeerStart > 0 && after.PeerStart > before.PeerStart
@@ -40,46 +40,49 @@ func CheckStep(before, after *Session, e *Event, effects []Effect) error {
 	return nil
 }
 
-// checkTransition asserts that views only advance, and that promises, proposals and barriers last as long as they must.
+// checkTransition checks that a shard's view only advances, and that a promise, an open proposal or a readmission
+// barrier is never given up early.
 func checkTransition(before, after *Share, peerRestarted bool) error {
 	changed := after.View != before.View
 
 	switch {
 	case before.Known && !after.Known:
-		return errors.New("the view is no longer known")
+		return errors.New("the view is no longer known, want a learned view to stay known")
 	case changed && before.Known && after.View.Epoch <= before.View.Epoch:
-		return fmt.Errorf("view changed from %+v to %+v without a later epoch", before.View, after.View)
+		return fmt.Errorf("the view changed from %+v to %+v, want a higher epoch with every change", before.View, after.View)
 	case after.Answered < before.Answered && !peerRestarted:
-		return errors.New("R3: a promise was shortened although the peer did not restart")
+		return fmt.Errorf("R3: a promise was shortened: the last lease grant moved back from %d to %d ns, "+
+			"which is allowed only after the peer restarts", before.Answered, after.Answered)
 	case !changed && before.Proposed.Epoch > 0 && after.Proposed.Epoch == 0:
-		return fmt.Errorf("R6: a proposal was withdrawn within epoch %d", after.View.Epoch)
+		return fmt.Errorf("R6: a proposal was withdrawn in epoch %d, want it to stay open until the view changes", after.View.Epoch)
 	case !changed && before.AckRequired && !after.AckRequired:
-		return fmt.Errorf("R7: the backup's ack is no longer required, without a view change after epoch %d", after.View.Epoch)
+		return fmt.Errorf("R7: the backup's ack is no longer required in epoch %d, want it required until the view changes", after.View.Epoch)
 	}
 
 	return nil
 }
 
-// checkRole asserts that a share's state fits this node's role in the view.
+// checkRole checks that a shard's lease state is consistent with this node's role in the view.
 func checkRole(p *Session, s *Share) error {
 	leads := s.View.Leader == p.Self
 	proposes := s.Proposed.Epoch > 0
 
 	switch {
 	case proposes && s.Proposed.Epoch != s.View.Epoch+1:
-		return fmt.Errorf("R6: epoch %d is proposed in epoch %d", s.Proposed.Epoch, s.View.Epoch)
+		return fmt.Errorf("R6: epoch %d is proposed in epoch %d, want the next epoch", s.Proposed.Epoch, s.View.Epoch)
 	case proposes && s.Proposed.Leader != s.View.Leader && !s.View.InSync:
-		return errors.New("R6: an out-of-sync replica is proposed as leader")
+		return errors.New("R6: an out-of-sync replica is proposed as leader, want only an in-sync backup to take over")
 	case !leads && (s.Restarted || s.AckRequired || s.Drain > 0):
-		return errors.New("a backup has a leader's state")
+		return errors.New("Restarted, AckRequired or Drain is set on a backup, want them set only on a leader")
 	case (leads || !s.View.InSync) && (s.LeaderRestarted || s.Unverified || s.Behind):
-		return errors.New("a replica that is not an in-sync backup has the state of one")
+		return errors.New("LeaderRestarted, Unverified or Behind is set on a replica that is not an in-sync backup, " +
+			"want them unset")
 	}
 
 	return nil
 }
 
-// checkEffect asserts that an effect requests, grants and passes on a share's leases only as the rules allow.
+// checkEffect checks that an effect requests, grants or delivers a shard's lease only as the rules allow.
 func checkEffect(p *Session, s *Share, e *Event, fx *Effect) error {
 	for _, claim := range fx.Claims {
 		if claim.Shard != s.Shard {
@@ -89,24 +92,30 @@ func checkEffect(p *Session, s *Share, e *Event, fx *Effect) error {
 		grant := fx.Kind == SendPong
 		switch {
 		case !s.Known || claim.Epoch != s.View.Epoch:
-			return fmt.Errorf("R3: a lease for epoch %d was requested or granted in epoch %d", claim.Epoch, s.View.Epoch)
+			return fmt.Errorf("R3: a lease for epoch %d was requested or granted, want only the known view's epoch, %d",
+				claim.Epoch, s.View.Epoch)
 		case p.Stopped || s.Damaged || s.Proposed.Epoch > 0:
-			return errors.New("R3: a lease was requested or granted after a goodbye, corruption or a proposal")
+			return errors.New("R3: a lease was requested or granted, want none after a goodbye (final ping), " +
+				"corruption of the replica or a proposal to change the view")
 		case !grant && s.Restarted:
-			return errors.New("R9: a restarted leader requested a lease")
+			return errors.New("R9: a restarted leader requested a lease, want no request until the view changes")
 		case grant && s.Answered != e.Now:
-			return errors.New("R3: a lease was granted without recording the promise")
+			return fmt.Errorf("R3: a lease was granted without recording the promise: Answered is %d ns, want %d ns (now)",
+				s.Answered, e.Now)
 		case grant && e.Lease > p.Timing.Grace:
-			return fmt.Errorf("R25: a lease of %d ns was granted with a grace period of %d", e.Lease, p.Timing.Grace)
+			return fmt.Errorf("R25: a lease of %d ns was granted, want at most this node's grace period of %d ns",
+				e.Lease, p.Timing.Grace)
 		}
 	}
 
 	switch {
 	case fx.Shard != s.Shard:
 	case fx.Kind == TellLease && fx.Until > e.At+p.Timing.Lease:
-		return errors.New("R3: a lease runs from later than its ping")
+		return fmt.Errorf("R3: a lease ends at %d ns, want at most %d ns, one lease time after its ping was sent",
+			fx.Until, e.At+p.Timing.Lease)
 	case fx.Kind == TellView && fx.FreeFrom < s.Answered+p.Timing.Grace:
-		return errors.New("R5: the replica may serve alone before the last promise ends")
+		return fmt.Errorf("R5: the replica may serve without its peer from %d ns, want no earlier than %d ns, "+
+			"when this node's last promise ends", fx.FreeFrom, s.Answered+p.Timing.Grace)
 	}
 
 	return nil

@@ -21,7 +21,7 @@ func onNotice(p Session, e *Event, out []Effect) (Session, []Effect) {
 			s.Unreadable = shard.Since(s.Unreadable, e.Notice == shard.ReadsFail, e.Now)
 		}
 
-		// The others apply only to the leader of the current view.
+		// The remaining notices apply only if this node leads the current view.
 		if e.Epoch != s.View.Epoch || s.View.Leader != p.Self || s.Restarted {
 			continue
 		}
@@ -31,12 +31,13 @@ func onNotice(p Session, e *Event, out []Effect) (Session, []Effect) {
 			s.Lacked = e.Lacked
 
 		case shard.AckRequired:
-			// The backup must grant leases from now on (rule R7). Give it half a timeout for the first.
+			// From now on the leader needs leases from this backup (rule R7). Allow half a timeout for the first one.
 			s.AckRequired = true
 			s.Heard = max(s.Heard, e.Now-p.Timing.Silent/2)
 
 		case shard.BackupTimedOut:
-			// The replica may not report it again, so a drop that is not allowed now is left to onTick.
+			// The replica may not repeat this notice. Record it, so that onTick drops the backup later if that is not
+			// allowed yet.
 			s.BackupFailed = true
 			if mayDropBackup(&p, s, e.Now) {
 				s.Proposed = nextView(s, p.Self, p.Peer, false)
@@ -45,7 +46,8 @@ func onNotice(p Session, e *Event, out []Effect) (Session, []Effect) {
 			}
 
 		case shard.CaughtUp:
-			// A suspended leader delays readmission, because an in-sync backup would time it out and take over.
+			// A suspended leader postpones readmitting its backup: once in sync, the backup would get no lease requests
+			// and take over.
 			delays := p.Unhealthy && e.Now-p.TurnedAt <= 2*p.Timing.FreshFor
 			if s.AckRequired && s.Proposed.Epoch == 0 && !delays {
 				readmit := shard.Proposal{Shard: s.Shard, Epoch: s.View.Epoch, View: nextView(s, p.Self, p.Peer, true)}
@@ -68,7 +70,7 @@ func mayDropBackup(p *Session, s *Share, now int64) bool {
 	needsBackup := s.View.InSync || s.AckRequired
 	alreadyProposed := s.Proposed.Epoch > 0 && !s.Proposed.InSync
 
-	// Just after this node's own suspension, a backup that still pings is not to blame for the delay.
+	// If this node's own suspension has just ended, it may have caused the delay, so keep a backup that still pings.
 	justResumed := !p.Unhealthy && p.PeerThere && now-p.TurnedAt <= p.Timing.Silent/2
 
 	return needsBackup && !alreadyProposed && !justResumed && !abstains(p, s) && !yields(p, s, now)

@@ -5,8 +5,8 @@ import "tandem/shard"
 // sendPing sends a ping if one is due. Pings fall on multiples of their interval, so that those to all neighbours go
 // out together.
 //
-// A leader requests a lease for every shard, so that it already has one when it sets the readmission barrier (rule R7).
-// A backup requests one only if it is in sync and can read the shard (rule R26).
+// A leader requests a lease even for a shard whose backup is out of sync, so that it already has one when it starts to
+// readmit that backup (rule R7). A backup requests one only if it is in sync and can read the shard (rule R26).
 func sendPing(p Session, now int64, out []Effect) (Session, []Effect) {
 	interval := pingInterval(&p, now)
 	if p.Stopped || now/interval == p.LastPing/interval {
@@ -14,8 +14,9 @@ func sendPing(p Session, now int64, out []Effect) (Session, []Effect) {
 	}
 	p.LastPing = now
 
-	// A suspended node lets its leases on in-sync shards expire. So does an isolated node, which would not receive the
-	// grants anyway. The exception is when the peer is suspended, since it could not take over (rules R3, R12).
+	// A suspended node lets its leases on in-sync shards expire, so that the peer takes over. So does an isolated node,
+	// which would not receive the grants anyway. Both keep renewing if the peer is suspended, since such a peer cannot
+	// take over (rules R3, R12).
 	renews := !p.Unhealthy && !p.Unheard || p.PeerUnhealthy
 
 	claims := make([]Claim, 0, len(p.Shares))
@@ -55,13 +56,13 @@ func sendPing(p Session, now int64, out []Effect) (Session, []Effect) {
 	})
 }
 
-// ignoresPing reports whether a ping comes from another store (rule R13), from an earlier process, or after this node's
-// goodbye.
+// ignoresPing reports whether a ping must be ignored: it comes from a store other than the peer's current one
+// (rule R13) or from an earlier process of the peer, or this node has already sent its goodbye.
 func ignoresPing(p *Session, e *Event) bool {
 	return e.Store != p.Store || e.Start < p.PeerStart || p.Stopped
 }
 
-// onPing responds with a pong that grants those of the requested leases that this node can promise (rule R3).
+// onPing responds to a ping with a pong, which grants each requested lease that this node can safely promise (rule R3).
 func onPing(p Session, e *Event, out []Effect) (Session, []Effect) {
 	if ignoresPing(&p, e) {
 		return p, out
@@ -72,10 +73,11 @@ func onPing(p Session, e *Event, out []Effect) (Session, []Effect) {
 		return p, out
 	}
 
-	// A peer that does not respond gets no leases, unless this node is the isolated one.
+	// Grant no leases to a peer that does not respond to our pings, unless this node is the isolated one.
 	unanswered := e.Now-AnsweredAt(&p) > p.Timing.Silent/2+p.Slack && !p.Unheard
 
-	// Nor does a peer whose lease, allowing for clock drift, could outlast the promise (rule R25). Log that once.
+	// Grant no leases to a peer whose lease time, allowing for clock drift, could outlast our promise (rule R25). Log
+	// that once per lease time.
 	covered := e.Lease > 0 && shard.Covers(p.Timing.Grace, e.Lease)
 	switch {
 	case covered:
@@ -104,8 +106,8 @@ func onPing(p Session, e *Event, out []Effect) (Session, []Effect) {
 			}
 		}
 
-		// Grant nothing after proposing a view change (rule R3). A healthy node also grants a suspended peer nothing
-		// for an in-sync shard (rule R12).
+		// Grant no lease after proposing a view change (rule R3). A healthy node also grants none to a suspended peer
+		// while the shard is in sync, so that it can replace that peer (rule R12).
 		if s.Proposed.Epoch > 0 || e.Unhealthy && !p.Unhealthy && s.View.InSync {
 			continue
 		}
@@ -130,8 +132,9 @@ func onPing(p Session, e *Event, out []Effect) (Session, []Effect) {
 	return p, append(out, Effect{Kind: SendPong, At: e.At, Claims: granted, Unanswered: unanswered})
 }
 
-// checkLastEntries compares an unverified backup's log with the write that its leader's ping requires. The leader's log
-// has every write that was acknowledged in the view, so a backup whose log ends earlier may have lost some (rule R24).
+// checkLastEntries checks whether a restarted backup's log contains the write that its leader's ping names. The
+// leader's log has every write that was acknowledged in the view, so a backup whose log ends earlier may have lost some
+// and must not take over (rule R24).
 func checkLastEntries(p Session, e *Event, out []Effect) (Session, []Effect) {
 	if e.Store != p.Store || e.Start != p.PeerStart || p.Stopped {
 		return p, out

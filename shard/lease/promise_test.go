@@ -13,7 +13,7 @@ func TestLeaseLongerThanGraceIsNotGranted(t *testing.T) {
 	for i, c := range []struct {
 		process, lease int64
 		promised       bool
-		notes          int // so far
+		notes          int // total number of TooLong effects so far
 	}{{1, 100 * ms, true, 0}, {1, 109 * ms, true, 0}, {1, 110 * ms, false, 1}, {1, 110 * ms, false, 1},
 		{2, 1000 * ms, false, 2}, {2, 0, false, 3}, {2, 1<<63 - 1, false, 4}, {3, 100 * ms, true, 4},
 		{3, 110 * ms, false, 5}} {
@@ -34,22 +34,23 @@ func TestLeaseLongerThanGraceIsNotGranted(t *testing.T) {
 		}
 		if c.process == 1 && (claims == 1) != c.promised || claims > 0 && !c.promised || answered != (claims == 1) ||
 			noted != c.notes {
-			t.Errorf("lease %d of process %d: %d promises, answered %v, %d notes; want %+v",
+			t.Errorf("lease time %d, process %d: got %d grants, promise recorded: %v, %d TooLong effects; want %+v",
 				c.lease, c.process, claims, answered, noted, c)
 		}
 	}
 }
 
-// Otherwise a leader that can send but not receive would keep its shards forever. A suspended leader need not respond.
+// A backup grants no lease to a leader that does not respond to its pings. Otherwise a leader that can send but not
+// receive would keep its shards forever. A suspended leader is exempt, because it need not respond.
 func TestUnresponsivePeerGetsNoLease(t *testing.T) {
 	for name, c := range map[string]struct {
 		answered  int64 // ms: send time of the last ping that the leader responded to
 		unhealthy bool  // the leader's previous ping reported a suspension
 		promised  bool
 	}{
-		"it answers":                    {1990, false, true},
-		"it has not for two pings":      {1959, false, false},
-		"it has not, and was unhealthy": {1000, true, true},
+		"the leader responds":                   {1990, false, true},
+		"the leader has missed two pings":       {1959, false, false},
+		"the leader was silent while suspended": {1000, true, true},
 	} {
 		p := sessionAt(1, inSync, 1000*ms)
 		p.LastHeard = c.answered * ms
@@ -59,21 +60,21 @@ func TestUnresponsivePeerGetsNoLease(t *testing.T) {
 		ping.At, ping.Now, ping.Unhealthy = 2000*ms, 2000*ms, false
 		_, out := stepAll(p, ping)
 		if n, pong := countEffects(out, SendPong); n != 1 || len(pong.Claims) > 0 != c.promised || pong.Unanswered == c.promised {
-			t.Errorf("%s: %+v", name, pong)
+			t.Errorf("%s: got %d pongs, the last %+v; want one, with a lease granted: %v", name, n, pong, c.promised)
 		}
 	}
 }
 
-// A leader without leases continues without its backup. But if the backup reports it as unresponsive, it first gives
-// the backup time to take over.
+// A leader that gets no leases continues without its backup. But if the backup reports that the leader does not
+// respond, the leader first gives the backup time to take over.
 func TestLeaderReportedAsUnresponsiveYields(t *testing.T) {
 	for name, c := range map[string]struct {
-		silent, unanswered bool  // the backup sends nothing; it reports this node as unresponsive
+		silent, unanswered bool  // the backup sends nothing; the backup reports this node as unresponsive
 		after              int64 // ms from the last lease to the proposal
 	}{
-		"the backup is silent":         {silent: true, after: 85},
-		"it answers, without promises": {after: 85},
-		"it gets no answers":           {unanswered: true, after: 205},
+		"the backup is silent":                     {silent: true, after: 85},
+		"the backup responds but grants no leases": {after: 85},
+		"the backup gets no responses":             {unanswered: true, after: 205},
 	} {
 		p, _ := stepAll(sessionAt(0, inSync, 1000*ms),
 			Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: []Claim{{0, 1}}, Now: 1000 * ms})
@@ -93,7 +94,7 @@ func TestLeaderReportedAsUnresponsiveYields(t *testing.T) {
 			}
 		}
 		if asked != c.after {
-			t.Errorf("%s: alone is proposed %d ms after the last lease, expected %d", name, asked, c.after)
+			t.Errorf("%s: the leader proposed to drop its backup %d ms after the last lease, want %d ms", name, asked, c.after)
 		}
 	}
 }
@@ -116,7 +117,7 @@ func TestIsolatedNode(t *testing.T) {
 			p, out = stepAll(p, ping, Event{Kind: Ticked, Now: now, Elsewhere: elsewhere})
 			_, pong := countEffects(out, SendPong)
 			if late := now > 1040*ms; alone == 0 && pong.Unanswered != (late && !unheard) {
-				t.Errorf("unheard %v: %d ms after the last answer: %+v", unheard, now/ms-1000, pong)
+				t.Errorf("isolated: %v: %d ms after the last response, got pong %+v, want Unanswered only after 40 ms and if not isolated", unheard, now/ms-1000, pong)
 			}
 			if n, sent := countEffects(out, SendPing); n > 0 && len(sent.Claims) > 0 {
 				asked = now/ms - 1000
@@ -126,10 +127,10 @@ func TestIsolatedNode(t *testing.T) {
 			}
 		}
 		if want := [2]int64{140, 140}; !unheard && (asked != want[0] || alone != want[1]) {
-			t.Errorf("another neighbour answers: asks until %d ms, drops the backup at %d, expected %v", asked, alone, want)
+			t.Errorf("another neighbour responds: got lease requests until %d ms and the backup dropped at %d ms, want %v", asked, alone, want)
 		}
 		if want := [2]int64{40, 285}; unheard && (asked != want[0] || alone != want[1]) {
-			t.Errorf("nobody answers: asks until %d ms, drops the backup at %d, expected %v", asked, alone, want)
+			t.Errorf("no neighbour responds: got lease requests until %d ms and the backup dropped at %d ms, want %v", asked, alone, want)
 		}
 	}
 }
@@ -137,7 +138,7 @@ func TestIsolatedNode(t *testing.T) {
 func TestLongerPreviousGraceIsWaitedOut(t *testing.T) {
 	for _, c := range [][3]int64{{0, 120, 0}, {120, 120, 0}, {120, 1200, 0}, {1200, 120, 1200}} {
 		if got := WaitOut(c[0], c[1]); got != c[2] {
-			t.Errorf("former %d, now %d: %d, want %d", c[0], c[1], got, c[2])
+			t.Errorf("WaitOut(%d, %d) = %d, want %d", c[0], c[1], got, c[2])
 		}
 	}
 }

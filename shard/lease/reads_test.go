@@ -6,16 +6,16 @@ import (
 	"tandem/shard"
 )
 
-// A leader that cannot read its data hands over to a backup that requests leases. A backup that cannot read requests
-// none.
+// A leader that cannot read its data hands the shard over, provided that its backup requests leases. A backup that
+// cannot read its own data requests no leases.
 func TestLeaderThatCannotReadHandsOver(t *testing.T) {
 	for name, c := range map[string]struct {
 		trouble Event
 		asks    bool // the backup requests leases
 	}{
-		"a read hangs":                {Event{Kind: ReadsChanged, Disk: shard.DiskSlow}, true},
-		"a read fails":                {Event{Kind: NoticeGiven, Notice: shard.ReadsFail}, true},
-		"the backup cannot read also": {Event{Kind: ReadsChanged, Disk: shard.DiskSlow}, false},
+		"a read hangs":                  {Event{Kind: ReadsChanged, Disk: shard.DiskSlow}, true},
+		"a read fails":                  {Event{Kind: NoticeGiven, Notice: shard.ReadsFail}, true},
+		"the backup cannot read either": {Event{Kind: ReadsChanged, Disk: shard.DiskSlow}, false},
 	} {
 		p, claims := sessionAt(0, inSync, 1000*ms), []Claim{{0, inSync.Epoch}}
 		pass := func(from, to int64, asked []Claim) (drains int) {
@@ -30,7 +30,7 @@ func TestLeaderThatCannotReadHandsOver(t *testing.T) {
 			return drains
 		}
 		if n := pass(1000*ms, 1100*ms, claims); n != 0 {
-			t.Errorf("%s: handed over before", name)
+			t.Errorf("%s: got %d handovers before any read problem, want none", name, n)
 		}
 		c.trouble.Now = 1101 * ms
 		p, _ = stepAll(p, c.trouble)
@@ -39,12 +39,12 @@ func TestLeaderThatCannotReadHandsOver(t *testing.T) {
 			asked = nil
 		}
 		if n := pass(1110*ms, 1150*ms, asked); n > 0 != c.asks {
-			t.Errorf("%s: told to hand over %d times", name, n)
+			t.Errorf("%s: got %d TellDrain effects, want a handover: %v", name, n, c.asks)
 		}
 		backup, _ := stepAll(sessionAt(1, inSync, 1000*ms), c.trouble)
 		_, out := stepAll(backup, Event{Kind: Ticked, Now: 1120 * ms})
 		if n, ping := countEffects(out, SendPing); n != 1 || len(ping.Claims) > 0 {
-			t.Errorf("%s: as a backup it asks for %+v", name, ping.Claims)
+			t.Errorf("%s: a backup that cannot read requested leases %+v, want one ping without requests", name, ping.Claims)
 		}
 	}
 }

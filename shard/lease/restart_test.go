@@ -6,8 +6,9 @@ import (
 	"tandem/shard"
 )
 
-// A backup that restarted together with its leader never takes over with a shorter log. With a complete log it takes
-// over once the leader has reported its position. A backup that did not restart need not wait (rule R24).
+// A backup that restarted together with its leader never takes over if its log is shorter than the leader's. With a
+// complete log, it takes over once the leader has reported where its own log ends. A backup that did not restart need
+// not wait for that report (rule R24).
 func TestRestartedBackupWaitsForLeadersPosition(t *testing.T) {
 	ping := func(at int64, ends ...LastEntry) Event {
 		return Event{Kind: PingReceived, Store: 7, Start: 4, At: at, Lease: 100 * ms, LastEntries: ends, Now: at}
@@ -21,14 +22,14 @@ func TestRestartedBackupWaitsForLeadersPosition(t *testing.T) {
 		compared bool       // the leader has compared the logs in this process
 		by       int64      // ms: deadline for the proposal, which must follow the leader's report; 0: never
 	}{
-		{"level", &LastEntry{0, 1, shard.Position{Epoch: 1, LSN: 9}}, false, false, 710},
-		{"the leader has less", &LastEntry{0, 1, shard.Position{Epoch: 1, LSN: 8}}, false, false, 710},
+		{"the logs are equal", &LastEntry{0, 1, shard.Position{Epoch: 1, LSN: 9}}, false, false, 710},
+		{"the leader's log is shorter", &LastEntry{0, 1, shard.Position{Epoch: 1, LSN: 8}}, false, false, 710},
 		{"behind in LSN", &LastEntry{0, 1, shard.Position{Epoch: 1, LSN: 10}}, false, false, 0},
 		{"behind in epoch", &LastEntry{0, 1, shard.Position{Epoch: 2, LSN: 9}}, false, false, 0},
-		{"told of another view", &LastEntry{0, 2, shard.Position{Epoch: 1, LSN: 9}}, false, false, 1520},
-		{"never told", nil, false, false, 1520},
-		{"no leader is there", nil, true, false, 640},
-		{"compared before", nil, false, true, 640},
+		{"the report is for another view", &LastEntry{0, 2, shard.Position{Epoch: 1, LSN: 9}}, false, false, 1520},
+		{"the leader never reports", nil, false, false, 1520},
+		{"the leader is down", nil, true, false, 640},
+		{"the logs were already compared", nil, false, true, 640},
 	}
 	for _, c := range cases {
 		p := New(Config{Nodes: 3, Self: 1, Peer: 0, Shards: []int{0}, Number: 2,
@@ -57,7 +58,7 @@ func TestRestartedBackupWaitsForLeadersPosition(t *testing.T) {
 		}
 		told := c.end != nil && c.by > 0 && c.by < 1000 && first < 700
 		if (first > 0) != (c.by > 0) || first > c.by || told || (lacks > 0) != (c.by == 0) || lacks > 1 {
-			t.Errorf("%s: proposed at %d ms, expected by %d; %d LogBehind effects", c.name, first, c.by, lacks)
+			t.Errorf("%s: got a proposal at %d ms, want one by %d ms (0 means none); got %d LogBehind effects, want one only without a proposal", c.name, first, c.by, lacks)
 		}
 	}
 	// A backup that did not restart takes over without waiting.
@@ -67,21 +68,21 @@ func TestRestartedBackupWaitsForLeadersPosition(t *testing.T) {
 	restart := Event{Kind: PingReceived, Store: 7, Start: 2, At: 2, Lease: 100 * ms, Now: 1001 * ms}
 	restart.LastEntries = []LastEntry{end(5, 99)}
 	if _, out := stepAll(p, restart, Event{Kind: Ticked, Now: 1002 * ms}); len(out) == 0 {
-		t.Error("no effects")
+		t.Error("got no effects after the leader restarted, want a proposal")
 	} else if n, _ := countEffects(out, Propose); n != 1 {
-		t.Errorf("a backup that did not restart waited for the leader: %+v", out)
+		t.Errorf("a backup that did not restart: got %+v, want one immediate proposal", out)
 	}
 }
 
-// A backup stops repeating an earlier proposal once its leader reports a write that it is missing, and still grants no
-// leases.
+// Once its leader reports a write that the backup is missing, the backup stops repeating its proposal to take over. It
+// still grants no leases, because the proposal may have been accepted.
 func TestBackupMissingWritesStopsProposing(t *testing.T) {
 	p := New(Config{Nodes: 3, Self: 1, Peer: 0, Shards: []int{0}, Number: 2,
 		LastEntries: []shard.Position{{Epoch: 1, LSN: 9}, {}, {}}, Timing: DefaultTiming()}, 500*ms)
 	p, _ = stepAll(p, Event{Kind: ViewsLearnt, Store: 7, Now: 510 * ms, Views: []shard.View{inSync, {}, {}}})
 	p, out := stepAll(p, ticksOf(515*ms, 700*ms)...)
 	if n, _ := countEffects(out, Propose); n < 2 {
-		t.Fatalf("%+v", out)
+		t.Fatalf("before the leader's report: got %+v, want repeated proposals", out)
 	}
 	ping := Event{Kind: PingReceived, Store: 7, Start: 4, At: 1,
 		LastEntries: []LastEntry{{0, 1, shard.Position{Epoch: 1, LSN: 10}}},
@@ -89,10 +90,10 @@ func TestBackupMissingWritesStopsProposing(t *testing.T) {
 	_, out = stepAll(p, append(append([]Event{ping}, ticksOf(705*ms, 1000*ms)...),
 		Event{Kind: RaftElected, Now: 1001 * ms})...)
 	if n, _ := countEffects(out, Propose); n > 0 {
-		t.Errorf("still proposing: %+v", out)
+		t.Errorf("after the leader's report: got %+v, want no proposal", out)
 	}
 	if n, pong := countEffects(out, SendPong); n != 1 || len(pong.Claims) > 0 {
-		t.Errorf("granted a lease: %+v", out)
+		t.Errorf("got %+v, want one pong that grants no lease", out)
 	}
 }
 
@@ -105,13 +106,13 @@ func TestRestartedLeaderReportsItsPosition(t *testing.T) {
 	if n, fx := countEffects(out, SendPing); n == 0 || len(fx.LastEntries) != 1 ||
 		fx.LastEntries[0] != (LastEntry{0, 1, shard.Position{Epoch: 1, LSN: 9}}) ||
 		len(fx.Claims) > 0 {
-		t.Errorf("%+v", out)
+		t.Errorf("got %+v, want pings that report LSN 9 of epoch 1 and request no lease", out)
 	}
 	learnt := Event{Kind: ViewsLearnt, Store: 7, Now: 550 * ms,
 		Views: []shard.View{{Epoch: 2, Leader: 1, Backup: 0, InSync: false}, {}, {}}}
 	_, out = stepAll(p, append([]Event{learnt}, ticksOf(570*ms, 580*ms)...)...)
 	if n, fx := countEffects(out, SendPing); n == 0 || len(fx.LastEntries) != 0 {
-		t.Errorf("in another view: %+v", out)
+		t.Errorf("after a view change: got %+v, want pings without LastEntries", out)
 	}
 }
 
@@ -123,7 +124,7 @@ func TestLeaderReportsMissingWrite(t *testing.T) {
 		Epoch: 1, Lacked: lacked, Now: 1001 * ms}}, ticksOf(1002*ms, 1025*ms)...)...)
 	n, ping := countEffects(out, SendPing)
 	if n == 0 || len(ping.LastEntries) != 1 || ping.LastEntries[0] != (LastEntry{0, 1, lacked}) {
-		t.Fatalf("%+v", out)
+		t.Fatalf("got %+v, want a ping that names the missing write", out)
 	}
 	for lsn, takesOver := range map[uint64]bool{8: false, 9: true} {
 		p := New(Config{Nodes: 3, Self: 1, Peer: 0, Shards: []int{0}, Number: 2,
@@ -131,11 +132,11 @@ func TestLeaderReportsMissingWrite(t *testing.T) {
 		p, out := stepAll(p, Event{Kind: ViewsLearnt, Store: 7, Now: 510 * ms, Views: []shard.View{inSync, {}, {}}},
 			Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Now: 511 * ms, LastEntries: ping.LastEntries})
 		if n, _ := countEffects(out, LogBehind); (n == 0) != takesOver {
-			t.Errorf("its log ends at %d: %+v", lsn, out)
+			t.Errorf("the backup's log ends at LSN %d: got %+v, want a LogBehind effect only below LSN 9", lsn, out)
 		}
 		_, out = stepAll(p, ticksOf(520*ms, 3000*ms)...)
 		if n, _ := countEffects(out, Propose); (n > 0) != takesOver {
-			t.Errorf("its log ends at %d: it takes over: %v", lsn, n > 0)
+			t.Errorf("the backup's log ends at LSN %d: got takeover %v, want %v", lsn, n > 0, takesOver)
 		}
 	}
 }
@@ -144,7 +145,7 @@ func TestLeaderReportsMissingWrite(t *testing.T) {
 // counts as restarted (rule R8).
 func TestFirstLeadersLeadImmediately(t *testing.T) {
 	for _, c := range []struct {
-		number    uint64 // of the process
+		number    uint64 // the start number of the process
 		epoch     uint64
 		restarted bool
 	}{{1, 1, false}, {1, 2, true}, {2, 1, true}} {
@@ -153,7 +154,7 @@ func TestFirstLeadersLeadImmediately(t *testing.T) {
 		p, out := stepAll(p, Event{Kind: ViewsLearnt, Store: 7, Now: ms, Views: []shard.View{view}})
 		told, said := countEffects(out, TellView)
 		if told != 1 || said.Restarted != c.restarted || p.Shares[0].Restarted != c.restarted {
-			t.Errorf("%+v: %+v", c, out)
+			t.Errorf("%+v: got %+v, want one TellView effect with Restarted %v", c, out, c.restarted)
 		}
 	}
 }

@@ -17,14 +17,14 @@ type Session struct {
 	First     bool  // it is its store's first process, so no earlier one has led a shard
 	LastPing  int64 // when it last sent a ping; 0 sends the next one immediately
 	LastTick  int64
-	ResumedAt int64 // when its last pause ended; of several pauses with no ping between them, the first
+	ResumedAt int64 // when its last pause ended; if no ping arrived between several pauses, when the first ended
 	Leaving   bool  // it is handing its shards over before it stops
-	Stopped   bool  // it has said goodbye and grants no more leases
+	Stopped   bool  // it has sent its goodbye (final) ping and grants no more leases
 
 	// This node's health.
 	Disk       shard.DiskState
 	Unreadable int64 // since when file reads have been too slow; 0 if they are not
-	Held       int64 // since when a replica loop has not accepted a message; 0 if none is blocked
+	Held       int64 // since when a replica loop has been blocked; 0 if none is
 	Unhealthy  bool  // the node is suspended: its disk is slow or a replica loop hangs (rules R12, R26)
 	TurnedAt   int64 // when Unhealthy last changed
 	Unheard    bool  // the node is isolated: no neighbour responds, so it assumes that the fault is its own (rule R3)
@@ -37,21 +37,21 @@ type Session struct {
 	PeerThere       bool   // its pings are arriving
 	PeerLeaves      bool   // it is about to stop
 	PeerUnhealthy   bool   // it is suspended
-	PeerUnhealthyAt int64  // when it last reported a suspension, which excuses it from responding
+	PeerUnhealthyAt int64  // when it last reported a suspension, during which it need not respond
 	PeerStalled     bool   // its disk is stalled (rule R29)
 	PeerStalledAt   int64  // when it last reported a stall
 	Uncovered       int64  // its lease time if that is too long for this node's grace period, otherwise 0 (rule R25)
 
 	// The peer, according to its pongs.
-	LastHeard      int64 // when the last ping that it answered was sent
-	PeerUnanswered int64 // when it last reported that this node does not respond
+	LastHeard      int64 // when this node sent the latest ping that got a pong
+	PeerUnanswered int64 // when the peer last reported that this node does not respond
 
 	// Adjustments to the peer's timeouts.
 	ExcusedAt  int64 // when its silence was last attributed to a shared stall or a finished suspension
-	LateAt     int64 // the latest LateAt of the shares
+	LateAt     int64 // when a backup was last reported late, for any shard
 	Comparison Comparison
 	Load       Load
-	Slack      int64 // added to timeouts while pings are slow; at most maxSlack (rule R30)
+	Slack      int64 // extra time added to timeouts while pings are slow; at most maxSlack (rule R30)
 }
 
 // Share is the lease state of a shard that both neighbours hold.
@@ -63,9 +63,9 @@ type Share struct {
 	PeerPreferred int64      // since when the peer has been the preferred leader; 0 if it is not
 
 	// Leases.
-	Answered int64 // when this node last granted one, in any epoch; initially the start of the process (rule R3)
-	Asked    int64 // when the peer last requested one
-	Heard    int64 // when this node sent the last ping for which it was granted a lease
+	Answered int64 // when this node last granted a lease, in any epoch; initially the start of the process (rule R3)
+	Asked    int64 // when the peer last requested a lease
+	Heard    int64 // when this node sent the latest ping that was granted a lease
 	Steady   int64 // since when the view has been in sync with leases arriving; 0 if it has not
 
 	// The open proposal. It is for the next epoch, and stays open until a later view is learned (rule R6).
@@ -74,7 +74,7 @@ type Share struct {
 
 	// This node's copy of the shard.
 	Last       shard.Position // where its log ended when the process started
-	Damaged    bool           // it is corrupt, so for this shard the node acts as if it were down
+	Damaged    bool           // the copy is corrupt, so for this shard the node acts as if it were down
 	DamagedIn  uint64         // the epoch in which the corruption was found
 	Unreadable int64          // since when one of its files has been unreadable; 0 if none is
 
@@ -88,9 +88,9 @@ type Share struct {
 
 	// Set only on an in-sync backup.
 	LeaderRestarted bool // the process that led in this view is gone (rule R9)
-	Unverified      bool // this process started in that role, and the leader has not compared the logs yet (rule R24)
+	Unverified      bool // this process started as backup, and the leader has not compared logs yet (rule R24)
 	LeaderLastKnown bool // while this backup was unverified, the leader reported a write that it must have
-	Behind          bool // this node's log ends before that write
+	Behind          bool // this node's log ends before the write that the leader reported
 }
 
 // Config holds the parameters of a new session.
@@ -127,8 +127,8 @@ func New(c Config, now int64) Session {
 	return p
 }
 
-// AnsweredAt returns the time up to which the peer counts as responsive: when the last ping that it answered was sent,
-// or when it last reported a suspension, during which it need not answer.
+// AnsweredAt returns the latest time at which the peer is known to have been responsive: when this node sent the latest
+// ping that got a pong, or when the peer last reported a suspension, during which it need not respond.
 func AnsweredAt(p *Session) int64 {
 	return max(p.LastHeard, p.PeerUnhealthyAt)
 }

@@ -50,18 +50,18 @@ func countEffects(effects []Effect, kind EffectKind) (n int, last Effect) {
 	return n, last
 }
 
-// A goodbye is a ping with the next start number. The node neither grants nor requests leases afterwards, and the
-// peer's promises end immediately.
+// A stopping node's goodbye is a ping with the next start number. The node neither grants nor requests leases
+// afterwards, and the peer's promises to it end immediately.
 func TestGoodbyeFreesThePeer(t *testing.T) {
 	leaver, out := stepAll(sessionAt(1, inSync, 1000*ms), Event{Kind: GoodbyeAsked, Now: 1000 * ms})
 	_, bye := countEffects(out, SendPing)
 	if bye.Start != leaver.Start+1 {
-		t.Fatalf("%+v", out)
+		t.Fatalf("got %+v, want a goodbye ping with the next start number", out)
 	}
 	_, out = stepAll(leaver, append(ticksOf(1005*ms, 1300*ms),
 		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: []Claim{{0, 1}}, Now: 1300 * ms})...)
 	if len(out) != 0 {
-		t.Errorf("after the goodbye: %+v", out)
+		t.Errorf("after the goodbye: got %+v, want no effects", out)
 	}
 	stayer, _ := stepAll(sessionAt(0, inSync, 1000*ms),
 		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: []Claim{{0, 1}}, Now: 1000 * ms})
@@ -69,7 +69,7 @@ func TestGoodbyeFreesThePeer(t *testing.T) {
 		Event{Kind: PingReceived, Store: 7, Start: bye.Start, At: 2, Lease: bye.Lease, Now: 1001 * ms},
 		Event{Kind: ViewsLearnt, Store: 7, Now: 1002 * ms, Views: []shard.View{alone, {}, {}}})
 	if n, told := countEffects(out, TellView); n != 1 || told.FreeFrom > 1002*ms {
-		t.Errorf("the leader that stays is free from %d: %+v", told.FreeFrom, out)
+		t.Errorf("the remaining leader may serve alone from %d ns, want 1002 ms at the latest; effects: %+v", told.FreeFrom, out)
 	}
 }
 
@@ -84,7 +84,7 @@ func TestBackupOfARestartedLeader(t *testing.T) {
 	n, asked := countEffects(out, Propose)
 	if len(pong.Claims) != 0 || n != 1 || asked.Proposals[0].View != (shard.View{Epoch: 2, Leader: 1, Backup: 0,
 		InSync: false}) {
-		t.Errorf("%+v", out)
+		t.Errorf("got %+v, want no lease granted and one proposal that node 1 leads alone", out)
 	}
 }
 
@@ -94,19 +94,19 @@ func TestSlowHandoverIsCancelled(t *testing.T) {
 		Event{Kind: LeaveAsked, Now: 1002 * ms})
 	p, out := stepAll(p, Event{Kind: Ticked, Now: 1005 * ms})
 	if n, told := countEffects(out, TellDrain); n != 1 || told.Until == 0 {
-		t.Fatalf("%+v", out)
+		t.Fatalf("got %+v, want one TellDrain effect that starts the handover", out)
 	}
 	p, out = stepAll(p, ticksOf(1010*ms, 1055*ms)...)
 	if n, _ := countEffects(out, TellDrain); n != 0 {
-		t.Errorf("cancelled too early: %+v", out)
+		t.Errorf("before DrainFor has passed: got %+v, want the handover to continue", out)
 	}
 	p, out = stepAll(p, Event{Kind: Ticked, Now: 1060 * ms})
 	if n, told := countEffects(out, TellDrain); n != 1 || told.Until != 0 {
-		t.Errorf("not cancelled: %+v", out)
+		t.Errorf("after DrainFor has passed: got %+v, want the handover cancelled", out)
 	}
 	_, out = stepAll(p, Event{Kind: NoticeGiven, Notice: shard.Drained, Epoch: 1, Now: 1061 * ms})
 	if n, _ := countEffects(out, Propose); n != 0 {
-		t.Errorf("handed over after it was cancelled: %+v", out)
+		t.Errorf("after the handover was cancelled: got %+v, want no proposal", out)
 	}
 }
 
@@ -124,45 +124,46 @@ func TestHandoverIsNotReversed(t *testing.T) {
 		}
 		p, out := stepAll(p, append(learnt, ticksOf(1501*ms, 1615*ms)...)...)
 		if n, _ := countEffects(out, Propose); n != 0 {
-			t.Errorf("leaves %v: taken back immediately", leaves)
+			t.Errorf("leaving: %v: the former leader proposed to take the shard back within a grace period, want it to wait", leaves)
 		}
 		_, out = stepAll(p, ticksOf(1620*ms, 3000*ms)...)
 		if n, _ := countEffects(out, Propose); leaves != (n == 0) {
-			t.Errorf("leaves %v: proposed %d times after a grace in which the new leader said nothing", leaves, n)
+			t.Errorf("leaving: %v: got %d proposals after the new leader was silent for a grace period, want some only if not leaving", leaves, n)
 		}
 	}
 }
 
-// A leaving leader without a backup drains once, so that its replica readmits a backup to hand over to.
+// A leader that is about to stop and has no in-sync backup drains its writes once. That lets the backup get back in
+// sync, so that the shard can be handed over.
 func TestLeavingLeaderWithoutBackup(t *testing.T) {
 	p := sessionAt(0, shard.View{Epoch: 1, Leader: 0, Backup: 1}, 1000*ms)
 	_, out := stepAll(p, ticksOf(1001*ms, 1100*ms)...)
 	if n, _ := countEffects(out, TellDrain); n != 0 {
-		t.Errorf("asked %d times without leaving", n)
+		t.Errorf("got %d TellDrain effects from a leader that is not leaving, want none", n)
 	}
 	_, out = stepAll(p, append([]Event{{Kind: LeaveAsked, Now: 1000 * ms}}, ticksOf(1001*ms, 1100*ms)...)...)
 	if n, _ := countEffects(out, TellDrain); n != 1 {
-		t.Errorf("asked %d times, expected once", n)
+		t.Errorf("got %d TellDrain effects from a leaving leader, want 1", n)
 	}
 }
 
-// A leader that resumes after a pause waits for responses before it times out its backup. One that was not paused does
-// not.
+// A leader that resumes after a pause waits for responses before it drops its backup. A leader that was not paused
+// drops a silent backup after the normal timeout.
 func TestPauseDoesNotTimeOutTheBackup(t *testing.T) {
 	p := sessionAt(0, inSync, 1000*ms)
 	p, _ = stepAll(p, Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: []Claim{{0, 1}}, Now: 1001 * ms},
 		Event{Kind: Ticked, Now: 1001 * ms})
 	paused, out := stepAll(p, Event{Kind: Ticked, Now: 1120 * ms})
 	if n, _ := countEffects(out, Propose); n != 0 {
-		t.Errorf("dropped the backup immediately: %+v", out)
+		t.Errorf("right after the pause: got %+v, want no proposal", out)
 	}
 	_, out = stepAll(paused, ticksOf(1125*ms, 1170*ms)...)
 	if n, _ := countEffects(out, Propose); n != 1 {
-		t.Errorf("still silent: %+v", out)
+		t.Errorf("the backup is still silent 50 ms after the pause: got %+v, want one proposal", out)
 	}
 	_, out = stepAll(sessionAt(0, inSync, 1000*ms), ticksOf(1005*ms, 1085*ms)...)
 	if n, _ := countEffects(out, Propose); n != 1 {
-		t.Errorf("silent all the time: %+v", out)
+		t.Errorf("a silent backup and no pause: got %+v, want one proposal", out)
 	}
 }
 
@@ -175,22 +176,22 @@ func TestBackupAfterAPause(t *testing.T) {
 		{Kind: Ticked, Now: 1205 * ms}}
 	p, out := stepAll(sessionAt(1, inSync, 1000*ms), wake...)
 	if n, _ := countEffects(out, Propose); n != 0 {
-		t.Errorf("took over immediately: %+v", out)
+		t.Errorf("right after the pause: got %+v, want no proposal", out)
 	}
 	pong := Event{Kind: PongReceived, Store: 7, At: 1205 * ms, Now: 1209 * ms}
 	_, out = stepAll(p, append([]Event{pong, ping(1210 * ms)}, ticksOf(1215*ms, 1300*ms)...)...)
 	if n, _ := countEffects(out, Propose); n != 0 {
-		t.Errorf("taken from a leader that is there: %+v", out)
+		t.Errorf("the leader pings after the pause: got %+v, want no proposal", out)
 	}
 	p, _ = stepAll(sessionAt(1, inSync, 1000*ms), wake...)
 	_, out = stepAll(p, ticksOf(1210*ms, 1225*ms)...)
 	if n, _ := countEffects(out, Propose); n != 1 {
-		t.Errorf("not taken: %+v", out)
+		t.Errorf("the leader is silent after the pause: got %+v, want one proposal", out)
 	}
 	p, _ = stepAll(sessionAt(1, inSync, 1000*ms), wake[:3]...)
 	_, out = stepAll(p, Event{Kind: Ticked, Now: 1260 * ms}) // another late tick, and still no ping
 	if n, _ := countEffects(out, Propose); n != 1 {
-		t.Errorf("not taken between pauses: %+v", out)
+		t.Errorf("the leader is silent across two pauses: got %+v, want one proposal", out)
 	}
 }
 
@@ -200,7 +201,7 @@ func TestCorruptBackupProposesAnEpoch(t *testing.T) {
 		Now: 1000 * ms}, Event{Kind: Ticked, Now: 1001 * ms}, Event{Kind: Ticked, Now: 1002 * ms})
 	if n, asked := countEffects(out, Propose); n != 1 || asked.Proposals[0] != (shard.Proposal{Shard: 0, Epoch: 2,
 		View: shard.View{Epoch: 3, Leader: 0, Backup: 1, InSync: false}}) {
-		t.Errorf("%+v", out)
+		t.Errorf("got %+v, want one proposal for epoch 3 with unchanged roles", out)
 	}
 }
 
@@ -211,20 +212,20 @@ func TestStartCountsAsAPromise(t *testing.T) {
 		Timing: DefaultTiming()}, 500*ms)
 	p, out := stepAll(p, Event{Kind: ViewsLearnt, Store: 7, Now: 510 * ms, Views: []shard.View{inSync, {}, {}}})
 	if n, told := countEffects(out, TellView); n != 1 || told.FreeFrom != 620*ms {
-		t.Errorf("%+v", out)
+		t.Errorf("got %+v, want one TellView effect with FreeFrom at 620 ms", out)
 	}
 	p, out = stepAll(p, ticksOf(515*ms, 630*ms)...)
 	if n, _ := countEffects(out, Propose); n != 0 {
-		t.Errorf("it takes over before: %+v", out)
+		t.Errorf("within a grace period of learning the view: got %+v, want no proposal", out)
 	}
 	_, out = stepAll(p, Event{Kind: Ticked, Now: 631 * ms})
 	if n, _ := countEffects(out, Propose); n != 1 {
-		t.Errorf("it does not take over after: %+v", out)
+		t.Errorf("after the grace period: got %+v, want one proposal", out)
 	}
 }
 
-// A process ignores pings until it learns its views. However late that is, its leader then gets a full grace period
-// (rule R24).
+// A process ignores pings until it learns its views. However late it learns them, a backup then gives its leader a full
+// grace period before it takes over (rule R24).
 func TestLateViewsGiveTheLeaderTime(t *testing.T) {
 	p := New(Config{Nodes: 3, Self: 1, Peer: 0, Shards: []int{0}, Number: 2,
 		LastEntries: []shard.Position{{Epoch: 1, LSN: 9}, {}, {}}, Timing: DefaultTiming()}, 500*ms)
@@ -234,7 +235,7 @@ func TestLateViewsGiveTheLeaderTime(t *testing.T) {
 		var out []Effect
 		p, out = stepAll(p, Event{Kind: Ticked, Now: now})
 		if n, _ := countEffects(out, Propose); n != 0 {
-			t.Fatalf("it takes over at %d ms, though its leader is there", now/ms)
+			t.Fatalf("got a takeover at %d ms, want none while the leader pings", now/ms)
 		}
 		if now >= 920*ms && now%(10*ms) == 0 {
 			p, _ = stepAll(p, Event{Kind: PingReceived, Store: 7, Start: 4, At: now, Lease: 100 * ms,
@@ -251,7 +252,7 @@ func TestAnotherStoreIsIgnored(t *testing.T) {
 	} {
 		p, _ := stepAll(sessionAt(0, inSync, 1000*ms), Event{Kind: Ticked, Now: 1000 * ms})
 		if next, out := stepAll(p, e); len(out) != 0 || next.LastHeard != p.LastHeard {
-			t.Errorf("%+v is answered: %+v", e, out)
+			t.Errorf("event %+v from another store: got effects %+v, want it ignored", e, out)
 		}
 	}
 }
@@ -263,10 +264,10 @@ func TestUnhealthyNodesTogether(t *testing.T) {
 		Now: 1000 * ms}
 	p, out := stepAll(sessionAt(0, inSync, 1000*ms), Event{Kind: DiskChanged, Disk: shard.DiskSlow, Now: 1000 * ms}, ping)
 	if n, fx := countEffects(out, SendPing); n != 1 || !fx.Unhealthy || len(fx.Claims) > 0 {
-		t.Fatalf("on suspension: %+v", out)
+		t.Fatalf("on suspension: got %+v, want one ping that reports it and requests no lease", out)
 	}
 	if n, _ := countEffects(out, SendPong); n != 0 {
-		t.Fatalf("responded to a healthy peer: %+v", out)
+		t.Fatalf("suspended, with a healthy peer: got %+v, want no pong", out)
 	}
 	ping.Unhealthy, ping.At, ping.Now = true, 1010*ms, 1010*ms
 	p, out = stepAll(p, ping, Event{Kind: NoticeGiven, Notice: shard.BackupTimedOut, Epoch: 1, Now: 1010 * ms},
@@ -274,22 +275,22 @@ func TestUnhealthyNodesTogether(t *testing.T) {
 	_, pong := countEffects(out, SendPong)
 	_, asks := countEffects(out, SendPing)
 	if len(pong.Claims) != 1 || len(asks.Claims) != 1 || !asks.Unhealthy {
-		t.Errorf("both are unhealthy: %+v", out)
+		t.Errorf("both nodes suspended: got %+v, want one lease granted and one requested", out)
 	}
 	if n, _ := countEffects(out, Propose); n != 0 {
-		t.Errorf("dropped a backup that shares the slow disk: %+v", out)
+		t.Errorf("both nodes suspended: got %+v, want no proposal to drop the backup", out)
 	}
-	ping.Unhealthy, ping.At, ping.Now = false, 1015*ms, 1025*ms // a ping that is older than the newest would not count
+	ping.Unhealthy, ping.At, ping.Now = false, 1015*ms, 1025*ms // At must increase, or the ping's status is ignored
 	p, out = stepAll(p, ping)
 	if n, _ := countEffects(out, SendPong); n != 0 {
-		t.Errorf("after the peer recovered: %+v", out)
+		t.Errorf("after the peer recovered: got %+v, want no pong", out)
 	}
 	_, out = stepAll(p, append([]Event{{Kind: DiskChanged, Now: 1150 * ms}}, ticksOf(1150*ms, 1180*ms)...)...)
 	if n, _ := countEffects(out, Propose); n != 0 {
-		t.Errorf("blamed the peer for its own suspension: %+v", out)
+		t.Errorf("right after this node's own suspension: got %+v, want no proposal", out)
 	}
 	if n, fx := countEffects(out, SendPing); n == 0 || fx.Unhealthy || len(fx.Claims) != 1 {
-		t.Errorf("after recovery: %+v", out)
+		t.Errorf("after recovery: got %+v, want a healthy ping that requests a lease", out)
 	}
 }
 
@@ -297,7 +298,7 @@ func TestUnhealthyNodesTogether(t *testing.T) {
 func TestNoHandoverToALeavingPeer(t *testing.T) {
 	led := shard.View{Epoch: 2, Leader: 1, Backup: 0, InSync: true} // node 0 is the preferred leader
 	for name, c := range map[string]struct{ leaves, peerLeaves, handed bool }{
-		"placement wants it": {false, false, true}, "the peer leaves": {false, true, false},
+		"the peer is preferred": {false, false, true}, "the peer leaves": {false, true, false},
 		"this node leaves": {true, false, true}, "both leave": {true, true, false},
 	} {
 		p := sessionAt(1, led, 1000*ms)
@@ -311,12 +312,13 @@ func TestNoHandoverToALeavingPeer(t *testing.T) {
 		p.Timing.Silent = 1 << 40 // disable timeouts
 		_, out := stepAll(p, ticksOf(1005*ms, 2100*ms)...)
 		if n, _ := countEffects(out, TellDrain); n > 0 != c.handed {
-			t.Errorf("%s: %d times", name, n)
+			t.Errorf("%s: got %d TellDrain effects, want a handover: %v", name, n, c.handed)
 		}
 	}
 }
 
-// A node that has taken over its predecessor's shards hands half of its own to its successor, after a delay.
+// A node that has taken over the shards of the previous node in the ring spreads the load: after a delay, it hands half
+// of its own shards to the next node.
 func TestLoadOfALostNodeIsShared(t *testing.T) {
 	own, lost := shard.View{Epoch: 1, Leader: 1, Backup: 2, InSync: true}, shard.View{Epoch: 2, Leader: 1, Backup: 0}
 	views := []shard.View{inSync, own, {}, inSync, own, {}}
@@ -327,37 +329,37 @@ func TestLoadOfALostNodeIsShared(t *testing.T) {
 	p.Timing.Silent = 1 << 40 // disable timeouts
 	p, out := stepAll(p, ticksOf(5*ms, 3000*ms)...)
 	if n, _ := countEffects(out, TellDrain); n > 0 {
-		t.Fatalf("no node is lost, and %d shards are handed over", n)
+		t.Fatalf("got %d handovers while all nodes are up, want none", n)
 	}
 	views = []shard.View{lost, own, {}, lost, own, {}}
 	p, _ = stepAll(p, Event{Kind: ViewsLearnt, Store: 7, Views: views, Now: 3000 * ms})
 	p, out = stepAll(p, ticksOf(3005*ms, 3995*ms)...)
 	if n, _ := countEffects(out, TellDrain); n > 0 {
-		t.Errorf("after less than a second %d shards are handed over", n)
+		t.Errorf("got %d handovers within a second of the takeover, want none", n)
 	}
 	_, out = stepAll(p, ticksOf(4000*ms, 4050*ms)...)
 	if n, fx := countEffects(out, TellDrain); n != 1 || fx.Shard != 4 {
-		t.Errorf("%d shards are handed over, the last is %d; want shard 4 alone", n, fx.Shard)
+		t.Errorf("got %d handovers, the last of shard %d; want only one, of shard 4", n, fx.Shard)
 	}
 }
 
-// The peer's status is forgotten when its store is replaced. That it is leaving is also forgotten when the connection
-// breaks, so that a leaving node waits for the next process.
+// A session forgets the peer's status when the peer's store is replaced. It also forgets that the peer is leaving when
+// the connection breaks, so that this node can hand shards to the peer's next process.
 func TestStalePeerStatusIsForgotten(t *testing.T) {
 	said := Event{Kind: PingReceived, Store: 7, Start: 9, At: 5000 * ms, Lease: 1 << 40, Unhealthy: true, Leaving: true,
 		Now: 1000 * ms}
 	p, _ := stepAll(sessionAt(0, inSync, 1000*ms), said)
 	if !p.PeerLeaves || !p.PeerUnhealthy || p.PeerStart != 9 || p.Uncovered == 0 {
-		t.Fatalf("%+v", p)
+		t.Fatalf("got session %+v, want the status from the peer's ping recorded", p)
 	}
 	other, _ := stepAll(p, Event{Kind: ViewsLearnt, Store: 8, Now: 1001 * ms, Views: []shard.View{inSync, {}, {}}})
 	if other.PeerLeaves || other.PeerUnhealthy || other.PeerStart != 0 || other.PeerAt != 0 || other.Pinged != 0 ||
 		other.Uncovered != 0 {
-		t.Errorf("of another store: %+v", other)
+		t.Errorf("after the peer's store was replaced: got %+v, want the peer's status reset", other)
 	}
 	p, _ = stepAll(sessionAt(0, inSync, 1000*ms), said, Event{Kind: LinkBroken, Now: 1002 * ms})
 	if p.PeerLeaves || p.PeerStart != 9 {
-		t.Errorf("the connection broke: %+v", p)
+		t.Errorf("after the connection broke: got %+v, want PeerLeaves reset and PeerStart kept", p)
 	}
 	said.At, said.Now = 5001*ms, 1003*ms
 	if p, _ = stepAll(p, said); !p.PeerLeaves {

@@ -1,16 +1,16 @@
 package lease
 
-// The limits of a session's slack, in ns.
+// Slack is the extra time that a session adds to its timeouts while pings are slow. The durations here are in ns.
 const (
 	idleRoundTrip = 5 * 1000 * 1000   // round trips up to this long add no slack
-	slackFactor   = 6                 // multiplies the part of a round trip above idleRoundTrip
-	briefSlack    = 30 * 1000 * 1000  // the max without sustained load: what the latency bound can spare for a takeover
+	slackFactor   = 6                 // the slack per ns by which a round trip exceeds idleRoundTrip
+	briefSlack    = 30 * 1000 * 1000  // the max without sustained load; more would make takeovers too slow
 	maxSlack      = 240 * 1000 * 1000 // the max under sustained load
-	slackDecay    = 50                // the slack shrinks by 1 ns in this many ns
+	slackDecay    = 50                // the slack shrinks by 1 ns for every slackDecay ns that pass
 )
 
-// The load counts as sustained once this fraction of about the last loadWindow round trips was slow. During an import a
-// third of them are. A single pause makes only one or two slow.
+// The load counts as sustained once the fraction sustainedLoad of roughly the last loadWindow round trips was slow. For
+// comparison, a third of the round trips are slow during an import, while a single pause makes only one or two slow.
 const (
 	sustainedLoad = 0.2
 	loadWindow    = 32
@@ -22,7 +22,8 @@ type Load struct {
 	SampledAt int64   // when the last round trip that was counted ended, in ns
 }
 
-// nextLoad counts the round trip of a pong. Round trips that overlap count once, because one pause delays them all.
+// nextLoad returns the load estimate after an event. A pong adds its round trip, but round trips that overlap count
+// only once, because a single pause delays them all.
 func nextLoad(p *Session, e *Event) Load {
 	if e.Kind == LinkBroken && !e.TimedOut {
 		return Load{}
@@ -39,9 +40,9 @@ func nextLoad(p *Session, e *Event) Load {
 	return Load{SlowShare: p.Load.SlowShare + (slow-p.Load.SlowShare)/loadWindow, SampledAt: e.Now}
 }
 
-// nextSlack returns by how many ns the peer's timeouts are extended (rule R30). On a saturated machine pings are slow
-// long before one is slow enough for a timeout, so the slack follows their round trips, as TCP's retransmission timeout
-// does.
+// nextSlack returns the time, in ns, to add to the timeouts for the peer (rule R30). On a saturated machine, pings slow
+// down well before any of them times out. The slack therefore follows their round-trip times, as TCP's retransmission
+// timeout does.
 func nextSlack(p *Session, e *Event) int64 {
 	switch {
 	case e.Kind == LinkBroken && !e.TimedOut: // the peer's process has ended
@@ -53,7 +54,7 @@ func nextSlack(p *Session, e *Event) int64 {
 	}
 
 	trip := e.Now - e.At
-	if trip > p.Timing.Grace+p.Slack { // an outage, which says nothing about load
+	if trip > p.Timing.Grace+p.Slack { // this long a delay is an outage, not a sign of load
 		return p.Slack
 	}
 

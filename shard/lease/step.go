@@ -28,14 +28,14 @@ func Step(p Session, e *Event, out []Effect) (Session, []Effect) {
 		p.LastPing = 0
 	}
 
-	// When this node's isolation ends, the peer's leases need time to arrive.
+	// When this node stops being isolated, extend the peer's timeout, because its lease grants need time to arrive.
 	isolated := e.Elsewhere > 0 && e.Now-max(AnsweredAt(&p), e.Elsewhere) > p.Timing.Silent/2+p.Slack
 	if p.Unheard && !isolated {
 		p = extendTimeout(p, e.Now)
 	}
 	p.Unheard = isolated
 
-	// Report a suspension immediately too. If both nodes are suspended they continue, since neither could take over.
+	// Ping immediately when this node's suspension begins or ends, so that the peer can react without delay.
 	if p.Unhealthy != wasSuspended {
 		p.LastPing = 0
 		p.TurnedAt = e.Now

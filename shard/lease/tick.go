@@ -18,12 +18,13 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 
 		switch {
 		case s.Known && s.Damaged && !leads && !s.View.InSync && s.DamagedIn == s.View.Epoch && s.Proposed.Epoch == 0:
-			// A corrupt backup's earlier reports about its log are no longer valid. It proposes a new epoch, so that no proposal
-			// to readmit it can be accepted after it has dropped its data.
+			// This node is a corrupt, out-of-sync backup, so what it reported about its log is no longer valid. It
+			// proposes a new epoch, so that an earlier proposal to readmit it cannot be accepted after it has dropped
+			// its data.
 			s.Proposed = nextView(s, p.Peer, p.Self, false)
 			s.AskedAt = 0
 		case !s.Known || s.Damaged || s.Proposed.Epoch > 0 && !s.Proposed.InSync:
-			// This node cannot lead, or has already proposed to.
+			// This node cannot lead the shard, or has already proposed a view without a backup.
 		case leads && s.Restarted:
 			// A restarted leader needs a new epoch, but first lets an in-sync backup take over (rules R8, R9).
 			due = !s.View.InSync || now-s.Since > p.Timing.FreshFor
@@ -80,8 +81,8 @@ func shouldDropBackup(p *Session, s *Share, now int64) (bool, Cause) {
 	silence := now - max(min(s.Heard, p.LastHeard), s.Since)
 	timedOut := silence > timeout
 
-	// The leader cannot serve without the backup until its own promise ends, so it waits that long for a backup that still
-	// pings (rule R29).
+	// The leader cannot serve without the backup until its own promise ends. If the backup still pings, the leader
+	// therefore waits until then before dropping it (rule R29).
 	promiseEnds := s.Answered + p.Timing.Grace
 	early := p.PeerThere && now < promiseEnds-p.Timing.AskEvery && silence < timeout+p.Timing.Grace/2
 
@@ -94,8 +95,8 @@ func shouldDropBackup(p *Session, s *Share, now int64) (bool, Cause) {
 	return due, LateAck
 }
 
-// yields reports whether a leader without a lease should wait for its backup to take over (rule R3). It does if the
-// backup reports it as unresponsive or if it is isolated, since gateways may not get its responses either. The wait is
+// yields reports whether a leader without a lease should wait for its backup to take over (rule R3). It should if it is
+// isolated or the backup reports it as unresponsive, since gateways may not get its responses either. The wait is
 // limited, because the backup may be unable to take over.
 func yields(p *Session, s *Share, now int64) bool {
 	reported := p.PeerUnanswered > 0 && now-p.PeerUnanswered <= p.Timing.Silent
@@ -107,16 +108,18 @@ func yields(p *Session, s *Share, now int64) bool {
 // shouldTakeOver reports whether an in-sync backup should replace its leader: the leader has restarted (rule R9), or
 // the backup's promise has ended (rule R5).
 func shouldTakeOver(p *Session, s *Share, now int64) bool {
-	// Count from when the view was learned at the earliest. Before that the leader had no reason to request a lease.
+	// The timeout starts no earlier than when the view was learned. Before that, the leader had no reason to request a
+	// lease.
 	timeout := p.Timing.Silent + p.Slack
 	expiry := max(s.Answered, s.Since) + max(p.Timing.Grace, timeout)
 
-	// Wait a little after a pause or an excused silence, because the leader's pings may be queued here.
+	// Wait a little longer after a pause of this process, a shared disk stall or the end of a suspension, because the
+	// leader's pings may still be queued here.
 	deadline := max(expiry, p.ResumedAt+p.Timing.Silent/4, p.ExcusedAt+p.Timing.Silent/2)
 	due := s.LeaderRestarted || now > deadline
 
-	// An unverified backup gives a live leader time to report where its log ends, and never takes over with a shorter
-	// log (rule R24).
+	// A restarted backup whose log has not been compared yet gives a live leader time to report where the leader's log
+	// ends. It never takes over if its own log is shorter (rule R24).
 	if s.Unverified {
 		mayReport := now-p.Pinged <= p.Timing.Grace && now-s.Since <= p.Timing.FreshFor
 		return due && !s.Behind && (s.LeaderLastKnown || !mayReport)
@@ -128,7 +131,8 @@ func shouldTakeOver(p *Session, s *Share, now int64) bool {
 // shouldHandOver reports whether a leader should hand a shard to its in-sync backup: this node is leaving, only the
 // backup can read the shard (rule R26), or the backup is the preferred leader.
 func shouldHandOver(p *Session, s *Share, now int64) bool {
-	// A backup that cannot read the shard requests no lease. Allow it one ping interval to notice a shared failure.
+	// A backup that cannot read the shard requests no lease, so a request shows that it can. Ignore requests in the
+	// first ping interval, when the backup may not have noticed yet that the failure affects it too.
 	unreadable := max(p.Unreadable, s.Unreadable)
 	onlyPeerReads := unreadable > 0 && s.Asked > unreadable+p.Timing.PingEvery
 

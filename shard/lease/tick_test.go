@@ -11,7 +11,7 @@ import (
 func TestTicksAndPingsAreAligned(t *testing.T) {
 	p := sessionAt(0, inSync, 1000*ms)
 	if TickAfter(&p, 1001*ms) != 4*ms {
-		t.Errorf("a leader without a promise in its view: the next tick after %d", TickAfter(&p, 1001*ms))
+		t.Errorf("a leader without a lease in its view: got the next tick after %d ns, want 4 ms", TickAfter(&p, 1001*ms))
 	}
 	p.Shares[0].Heard = 1000 * ms
 	for _, c := range []struct{ now, after, pings int64 }{{1000, 20, 0}, {1013, 7, 0}, {1020, 20, 1}, {1029, 11, 0},
@@ -19,7 +19,8 @@ func TestTicksAndPingsAreAligned(t *testing.T) {
 		var out []Effect
 		p, out = stepAll(p, Event{Kind: Ticked, Now: c.now * ms})
 		if n, _ := countEffects(out, SendPing); int64(n) != c.pings || TickAfter(&p, c.now*ms) != c.after*ms {
-			t.Errorf("at %d ms: %d pings, the next tick after %d", c.now, n, TickAfter(&p, c.now*ms))
+			t.Errorf("at %d ms: got %d pings and the next tick after %d ns, want %d and %d ms",
+				c.now, n, TickAfter(&p, c.now*ms), c.pings, c.after)
 		}
 	}
 	pong := Event{Kind: PongReceived, Store: 7, At: 1050 * ms, Claims: []Claim{{0, 1}}, Now: 1051 * ms}
@@ -29,24 +30,24 @@ func TestTicksAndPingsAreAligned(t *testing.T) {
 		event Event
 		after int64
 	}{
-		"a leader that was answered": {0, inSync, pong, 9},
-		"a leader alone":             {0, alone, Event{Kind: NoticeGiven}, 9},
-		"a backup that has promised": {1, inSync, Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms,
+		"a leader with a lease":     {0, inSync, pong, 9},
+		"a leader without a backup": {0, alone, Event{Kind: NoticeGiven}, 9},
+		"a backup with a recent grant": {1, inSync, Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms,
 			Claims: []Claim{{0, 1}}}, 9},
-		"a backup that has not for long": {1, inSync, Event{Kind: RaftElected}, 4},
-		"an open proposal":               {0, inSync, Event{Kind: NoticeGiven, Notice: shard.BackupTimedOut, Epoch: 1}, 4},
-		"a slow disk":                    {0, alone, Event{Kind: DiskChanged, Disk: shard.DiskSlow}, 4},
-		"a node that leaves":             {0, alone, Event{Kind: LeaveAsked}, 4},
-		"a broken connection":            {0, inSync, Event{Kind: LinkBroken}, 4},
+		"a backup with no recent grant": {1, inSync, Event{Kind: RaftElected}, 4},
+		"an open proposal":              {0, inSync, Event{Kind: NoticeGiven, Notice: shard.BackupTimedOut, Epoch: 1}, 4},
+		"a slow disk":                   {0, alone, Event{Kind: DiskChanged, Disk: shard.DiskSlow}, 4},
+		"a leaving node":                {0, alone, Event{Kind: LeaveAsked}, 4},
+		"a broken connection":           {0, inSync, Event{Kind: LinkBroken}, 4},
 	} {
 		from := 1000 * ms
-		if name == "a backup that has not for long" {
+		if name == "a backup with no recent grant" {
 			from = 980 * ms
 		}
 		p := sessionAt(c.self, c.view, from)
 		c.event.Now = 1051 * ms
 		if p, _ = stepAll(p, c.event); TickAfter(&p, 1051*ms) != c.after*ms {
-			t.Errorf("%s: the next tick after %d ns", name, TickAfter(&p, 1051*ms))
+			t.Errorf("%s: got the next tick after %d ns, want %d ms", name, TickAfter(&p, 1051*ms), c.after)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import "tandem/shard"
 type Timing struct {
 	PingEvery int64 // the interval between pings
 	Lease     int64 // how long a lease lasts, from when the ping was sent
-	Grace     int64 // how long a promise lasts, from when the ping was answered; exceeds Lease by more than clock drift
+	Grace     int64 // how long a promise lasts, from when the pong was sent; exceeds Lease by more than clock drift
 	Silent    int64 // how long a leader waits for a response before continuing without its backup
 	AskEvery  int64 // the interval at which an open proposal is repeated
 	FreshFor  int64 // how long a restarted leader waits for its backup to take over
@@ -30,9 +30,9 @@ func DefaultTiming() Timing {
 	}
 }
 
-// WaitOut returns how long a starting process must wait before it sends anything, given the previous process's grace
-// period and its own. A neighbour may still rely on a promise of the previous process (rule R25). The start already
-// counts as a promise for the new grace period, so only a longer one needs a wait.
+// WaitOut returns how long a starting process must wait before it sends anything, because a neighbour may still rely on
+// a promise of the previous process (rule R25). former is the previous process's grace period, and grace the new one.
+// New already treats the start as a promise that lasts for grace, so a wait is needed only if former is longer.
 func WaitOut(former, grace int64) int64 {
 	if former > grace {
 		return former

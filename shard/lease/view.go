@@ -4,7 +4,7 @@ import "tandem/shard"
 
 // onViews adopts every view that is later than the known one, and passes it to the replica.
 func onViews(p Session, e *Event, out []Effect) (Session, []Effect) {
-	// If the peer's store was replaced, nothing that the old one reported still applies.
+	// If the peer's store was replaced, forget everything that the old store reported.
 	if e.Store != p.Store {
 		p.Store = e.Store
 		p.PeerStart = 0
@@ -29,8 +29,8 @@ func onViews(p Session, e *Event, out []Effect) (Session, []Effect) {
 		}
 
 		// The first view that a process learns is inherited from the previous process, unless this is the store's first
-		// process and the view is the initial one. The process must not lead in an inherited view, or in the in-sync views
-		// that follow it (rules R8, R9).
+		// process and the view is the initial one. The process must not lead in an inherited view, or in the in-sync
+		// views that follow it (rules R8, R9).
 		inherited := !s.Known && !(p.First && v.Epoch == shard.InitialEpoch)
 		s.Restarted = v.Leader == p.Self && (inherited || s.Restarted && v.InSync)
 		s.Unverified = v.Backup == p.Self && v.InSync && (!s.Known || s.Unverified)
@@ -68,8 +68,9 @@ func nextView(s *Share, leader, backup int, inSync bool) shard.View {
 	return shard.View{Epoch: s.View.Epoch + 1, Leader: leader, Backup: backup, InSync: inSync}
 }
 
-// abstains reports whether this node is too unhealthy to propose a view of a shard. With a slow disk a proposal would
-// achieve nothing, and while a replica loop hangs an in-sync peer should take over (rule R12).
+// abstains reports whether this node is too unhealthy to propose a view of a shard. With a slow disk, it could not
+// serve the shard even if its proposal won. With a hung replica loop, it leaves an in-sync shard for the peer to take
+// over (rule R12).
 func abstains(p *Session, s *Share) bool {
 	return p.Disk == shard.DiskSlow || p.Unhealthy && s.View.InSync
 }

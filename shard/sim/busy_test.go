@@ -2,7 +2,7 @@ package sim
 
 import "tandem/shard"
 
-// planBusy reserves some single-fault seeds for busy disks and CPUs (rules R29, R30).
+// planBusy changes the plan of some single-fault seeds, so that they test busy disks and CPUs (rules R29, R30).
 func planBusy(seed uint64, p plan) plan {
 	switch seed % 64 {
 	case 7, 39:
@@ -20,8 +20,8 @@ func planBusy(seed uint64, p plan) plan {
 	return p
 }
 
-// makeNoise stalls all disks repeatedly, with slightly different start and end times. No view may change. It then kills
-// victim, whose shards must be served without it.
+// makeNoise stalls all disks repeatedly, with slightly different start and end times, and checks that this causes no
+// view change. It then kills victim, whose shards the other nodes must take over in time.
 func (w *simWorld) makeNoise(victim *simNode) {
 	views := len(w.epochs)
 	at := int64(1)
@@ -32,7 +32,7 @@ func (w *simWorld) makeNoise(victim *simNode) {
 			until := w.now + at + lasts + w.delay(90*ms)
 			w.after(at+w.delay(90*ms), func() {
 				n.disk.hungUntil = until
-				w.stalled = max(w.stalled, until+tryFor)
+				w.stalled = max(w.stalled, until+attemptTimeout)
 			})
 		}
 		at += lasts + 90*ms + w.delay(300*ms)
@@ -40,21 +40,24 @@ func (w *simWorld) makeNoise(victim *simNode) {
 
 	w.after(at, func() {
 		if len(w.epochs) > views {
-			w.fail("%d views changed while all disks were slow together", len(w.epochs)-views)
+			w.fail("got %d view changes while all disks were slow together, want none", len(w.epochs)-views)
 		}
-		w.stalled = max(w.stalled, w.now+w.plan.budget-tryFor) // excuses requests delayed by the last stall
+
+		// Requests that the last stall delayed may miss their budget.
+		w.stalled = max(w.stalled, w.now+w.plan.budget-attemptTimeout)
 		w.kill(victim, 1000*ms)
 	})
 }
 
-// slowDown delays every sync of one disk, by anything from an unnoticeable time to more than the request budget.
+// slowDown adds a fixed delay to every sync of one disk for 2 s. The delay ranges from barely noticeable to more than a
+// request's latency budget.
 func (w *simWorld) slowDown(n *simNode) {
 	n.disk.extra = 10*ms + w.delay(290*ms)
 	w.after(2000*ms, func() { n.disk.extra = 0 })
 }
 
-// delayData delays a leader's data connection to its backup, but not their pings. A delay within the budget must not
-// drop the backup, and after a longer one the backup must be in sync again promptly.
+// delayData delays a leader's data connection to its backup, but not the pings between them. After a short delay the
+// leader must keep its backup. After a longer one it may drop the backup, which must then get back in sync promptly.
 func (w *simWorld) delayData(n *simNode) {
 	_, backup := shard.Pair(w.plan.layout, n.number)
 	views, lasts := len(w.epochs), 60*ms+w.delay(340*ms)
@@ -64,23 +67,24 @@ func (w *simWorld) delayData(n *simNode) {
 
 	w.after(lasts+150*ms, func() {
 		if lasts < 140*ms && len(w.epochs) > views {
-			w.fail("a backup that was %d ms late was dropped", lasts/ms)
+			w.fail("the leader dropped a backup that was only %d ms late, want no view change", lasts/ms)
 		}
-		if !w.quiet() {
-			w.fail("a backup that was late once is not back in sync")
+		if !w.healthy() {
+			w.fail("the cluster is still unhealthy 150 ms after a backup's delay ended, want all replicas in sync")
 		}
 	})
 }
 
-// pauseTwice pauses a node too briefly for a timeout, and soon afterwards for longer. The slow pings of the first pause
-// are not sustained load, so they must not make the takeover late.
+// pauseTwice pauses a node twice: first too briefly for a timeout, and soon afterwards for the given time. The other
+// nodes must not mistake the slow pings of the first pause for sustained load, which would extend their timeouts and
+// delay the takeover during the second.
 func (w *simWorld) pauseTwice(n *simNode, lasts int64) {
 	w.pause(n, 40*ms+w.delay(15*ms))
 	w.after(300*ms, func() { w.pause(n, lasts) })
 }
 
-// saturate delays all frames between nodes by increasing amounts, as saturated CPUs do, and at one point by more than
-// a timeout. No view may change.
+// saturate delays all frames between nodes by increasing amounts, as saturated CPUs do, and at one point by more than a
+// timeout. It checks that this causes no view change.
 func (w *simWorld) saturate() {
 	views := len(w.epochs)
 	delayAll := func(by int64) {
@@ -98,7 +102,7 @@ func (w *simWorld) saturate() {
 	w.after(1800*ms, func() {
 		delayAll(0)
 		if len(w.epochs) > views {
-			w.fail("%d views changed on a saturated machine", len(w.epochs)-views)
+			w.fail("got %d view changes while the CPUs were saturated, want none", len(w.epochs)-views)
 		}
 	})
 	w.stalled = w.now + 1800*ms + w.plan.budget

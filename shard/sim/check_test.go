@@ -23,25 +23,25 @@ func (w *simWorld) settled() string {
 		a, b := w.nodes[first].replicas[s], w.nodes[second].replicas[s]
 		switch {
 		case w.orphaned(s):
-		case w.nodes[first].disk.shards[s].rotten || w.nodes[second].disk.shards[s].rotten || w.marked(first, s) ||
+		case w.nodes[first].disk.shards[s].corrupt || w.nodes[second].disk.shards[s].corrupt || w.marked(first, s) ||
 			w.marked(second, s):
-			return fmt.Sprintf("shard %d is still damaged", s)
+			return fmt.Sprintf("shard %d is still corrupt", s)
 		case !a.Known || !b.Known || a.View != b.View || !a.View.InSync:
-			return fmt.Sprintf("shard %d: views %+v (%+v) and %+v", s, a.View, a.Repair, b.View)
+			return fmt.Sprintf("shard %d: got views %+v (repair %+v) and %+v, want the same in-sync view on both replicas", s, a.View, a.Repair, b.View)
 		case a.Log.Applied != b.Log.Applied || a.Log.Submitted != a.Log.Applied || b.Log.Submitted != b.Log.Applied ||
 			len(a.Leading.Pending)+len(b.Leading.Pending) > 0:
-			return fmt.Sprintf("shard %d: applied %d and %d, submitted %d and %d", s, a.Log.Applied, b.Log.Applied, a.Log.Submitted,
+			return fmt.Sprintf("shard %d: the replicas have applied LSNs %d and %d and submitted %d and %d, want all equal and no pending write", s, a.Log.Applied, b.Log.Applied, a.Log.Submitted,
 				b.Log.Submitted)
 		case len(a.Waiting)+len(b.Waiting) > 0 || a.Log.Wiping+b.Log.Wiping > 0:
-			return fmt.Sprintf("shard %d: %d and %d answers wait, %d and %d wipes", s, len(a.Waiting), len(b.Waiting),
+			return fmt.Sprintf("shard %d: the replicas have %d and %d waiting responses and %d and %d unfinished wipes, want none", s, len(a.Waiting), len(b.Waiting),
 				a.Log.Wiping, b.Log.Wiping)
 		case a.View.Leader != shard.PreferredLeader(w.plan.layout, views, s):
-			return fmt.Sprintf("shard %d is led by node %d, not as placement wants", s, a.View.Leader)
+			return fmt.Sprintf("shard %d is led by node %d, want its preferred leader", s, a.View.Leader)
 		}
 	}
 	for _, op := range w.ops {
-		if op.answered == 0 && w.now < op.invoked+w.plan.budget {
-			return "requests are open"
+		if op.respondedAt == 0 && w.now < op.invoked+w.plan.budget {
+			return "some requests are still waiting for a response"
 		}
 	}
 	return ""
@@ -58,8 +58,9 @@ func (w *simWorld) checkBounds(n *simNode, r *replica.State) {
 	if len(r.Leading.Pending) > replica.MaxPending || r.View.Leader != r.Self && len(r.Leading.Pending) > 0 ||
 		r.Log.Applied > r.Log.Submitted ||
 		r.Known && r.View.Leader == r.Self && r.Log.Submitted > r.Leading.Next {
-		w.fail("node %d shard %d: %d pending, applied %d, submitted %d, next %d", n.number, r.Shard, len(r.Leading.Pending),
-			r.Log.Applied, r.Log.Submitted, r.Leading.Next)
+		w.fail("node %d shard %d: got %d pending writes and LSNs applied %d, submitted %d, next %d; "+
+			"want the LSNs in that order, and at most %d pending writes on a leader and none on a backup",
+			n.number, r.Shard, len(r.Leading.Pending), r.Log.Applied, r.Log.Submitted, r.Leading.Next, replica.MaxPending)
 	}
 }
 
@@ -74,7 +75,7 @@ func (w *simWorld) orphaned(s int) bool {
 		}
 		lost++
 		if r.View.Leader == n.number && !r.View.InSync || lost == 2 {
-			w.seen["damaged: the only whole copy, or both"]++
+			w.counters["corruption: both replicas, or the only complete one"]++
 			return true
 		}
 	}
@@ -84,7 +85,7 @@ func (w *simWorld) orphaned(s int) bool {
 // verify replays each shard's log and checks every response against it.
 func (w *simWorld) verify() {
 	if w.dispute != "" {
-		w.fail("a scrub found equal replicas to differ: %s", w.dispute)
+		w.fail("a scrub reported a difference between identical replicas: %s", w.dispute)
 	}
 	for s := range w.plan.layout.Shards {
 		if w.orphaned(s) {
@@ -93,18 +94,18 @@ func (w *simWorld) verify() {
 		states, byRequest := w.replay(s)
 		var ops []*simOp
 		for _, op := range w.ops {
-			if op.shard == s && op.answered != 0 && op.former == nil {
+			if op.shard == s && op.respondedAt != 0 && op.former == nil {
 				ops = append(ops, op)
 			}
 		}
-		slices.SortStableFunc(ops, func(a, b *simOp) int { return cmp.Compare(a.answered, b.answered) })
+		slices.SortStableFunc(ops, func(a, b *simOp) int { return cmp.Compare(a.respondedAt, b.respondedAt) })
 		shown := make([]uint64, 0, len(ops)) // per response: the LSN that later requests must observe
 		for _, op := range ops {
-			before := sort.Search(len(shown), func(i int) bool { return ops[i].answered >= op.invoked })
+			before := sort.Search(len(shown), func(i int) bool { return ops[i].respondedAt >= op.invoked })
 			if before > 0 {
 				op.floor = max(op.floor, shown[before-1])
 			}
-			at := w.judge(op, states, byRequest)
+			at := w.checkResponse(op, states, byRequest)
 			if w.failure != "" {
 				return
 			}
@@ -123,11 +124,11 @@ func (w *simWorld) replay(s int) ([]map[string]shard.Record, map[shard.RequestID
 	first, second := shard.Pair(w.plan.layout, s)
 	a, b := w.nodes[first].disk.shards[s], w.nodes[second].disk.shards[s]
 	if a.last != b.last || !reflect.DeepEqual(a.records, b.records) || fmt.Sprint(a.history) != fmt.Sprint(b.history) {
-		w.fail("shard %d differs: %d %v %+v and %d %v %+v", s, a.last, a.history, a.records, b.last, b.history, b.records)
+		w.fail("shard %d: the replicas differ: one has LSN %d, history %v, users %+v; the other LSN %d, history %v, users %+v", s, a.last, a.history, a.records, b.last, b.history, b.records)
 	}
 	for _, n := range []int{first, second} {
 		if n := w.nodes[n]; n.users[s] != len(a.records) || n.counts[s].users != countRows(inOrder(a.records)).users {
-			w.fail("node %d counts %d users of shard %d, %d are there", n.number, n.users[s], s, len(a.records))
+			w.fail("node %d: got a user count of %d for shard %d, want %d, with matching counts per bucket", n.number, n.users[s], s, len(a.records))
 		}
 	}
 	byRequest, states := map[shard.RequestID]uint64{}, []map[string]shard.Record{{}}
@@ -144,7 +145,7 @@ func (w *simWorld) replay(s int) ([]map[string]shard.Record, map[shard.RequestID
 			break
 		}
 		if at := byRequest[n.Request]; at != 0 {
-			w.fail("shard %d: request %x was done twice, at LSN %d and %d", s, n.Request[:4], at, lsn)
+			w.fail("shard %d: request %x was applied twice, at LSNs %d and %d", s, n.Request[:4], at, lsn)
 		}
 		byRequest[n.Request] = lsn
 		next := make(map[string]shard.Record, len(states[lsn-1])+1)
@@ -158,46 +159,47 @@ func (w *simWorld) replay(s int) ([]map[string]shard.Record, map[shard.RequestID
 		states = append(states, next)
 	}
 	if w.failure == "" && !reflect.DeepEqual(states[a.last], a.records) {
-		w.fail("shard %d: the log gives %+v, the disk holds %+v", s, states[a.last], a.records)
+		w.fail("shard %d: replaying the log gives %+v, but the disk has %+v", s, states[a.last], a.records)
 	}
 	return states, byRequest
 }
 
-// judge checks one response: a successful write against its position in the log, anything else against the states
-// between its invocation and its response. It returns the first LSN that explains the response, which later requests
-// must observe.
-func (w *simWorld) judge(op *simOp, states []map[string]shard.Record, byRequest map[shard.RequestID]uint64) uint64 {
+// checkResponse checks one response against the shard's log. A successful write must be in the log at the LSN that it
+// returned. Any other response must match a state that the shard had while the request was in flight. The result is the
+// lowest LSN that is consistent with the response; later requests must observe at least that LSN.
+func (w *simWorld) checkResponse(op *simOp, states []map[string]shard.Record,
+	byRequest map[shard.RequestID]uint64) uint64 {
 	at := op.reply.Record.LSN
 	if op.kind == opWrite && op.reply.Result <= shard.Deleted {
 		if byRequest[op.change.Request] != at || at == 0 || at >= uint64(len(states)) {
 			w.fail("shard %d: an acknowledged write is not in the log at LSN %d: %+v", op.shard, at, op.change)
 		} else if result := outcome(&op.change, states[at-1][op.change.ID]); result != op.reply.Result {
-			w.fail("shard %d: LSN %d answered %d, the log before it gives %d", op.shard, at, op.reply.Result, result)
+			w.fail("shard %d: the write at LSN %d got result %d, want %d according to the log before it", op.shard, at, op.reply.Result, result)
 		} else if at <= op.floor {
-			w.fail("shard %d: LSN %d was given to a write that began after LSN %d was known", op.shard, at, op.floor)
+			w.fail("shard %d: a write got LSN %d, want more than LSN %d, which clients had seen before the write began", op.shard, at, op.floor)
 		}
 		return at
 	}
 	for at := op.floor; at <= op.ceil && at < uint64(len(states)); at++ {
-		if w.explains(op, states[at]) {
+		if w.matchesState(op, states[at]) {
 			return at
 		}
 	}
-	w.fail("shard %d: client %d at %.3f ms: %+v (kind %d) answered %+v %+v, which no state from LSN %d to %d gives",
+	w.fail("shard %d: client %d at %.3f ms: request %+v (kind %d) got response %+v %+v, which matches no state from LSN %d to %d",
 		op.shard, op.client,
-		float64(op.answered)/float64(ms), op.change, op.kind, op.reply, op.page, op.floor,
+		float64(op.respondedAt)/float64(ms), op.change, op.kind, op.reply, op.page, op.floor,
 		min(op.ceil, uint64(len(states))-1))
 	return 0
 }
 
-// explains reports whether state would produce the response to op, which changed nothing.
-func (w *simWorld) explains(op *simOp, state map[string]shard.Record) bool {
+// matchesState reports whether state would produce the response to op, which changed nothing.
+func (w *simWorld) matchesState(op *simOp, state map[string]shard.Record) bool {
 	current, exists := state[op.change.ID]
 	switch op.kind {
 	case opCount:
 		return op.reply.Users == uint64(len(state))
 	case opList:
-		return explainsList(op, state)
+		return listMatchesState(op, state)
 	case opGet:
 		return exists == (op.reply.Result == shard.Found) && (!exists || current == op.reply.Record)
 	}

@@ -8,7 +8,8 @@ import (
 	"tandem/shard/replica"
 )
 
-const tryFor = 50 * ms
+// attemptTimeout is how long a gateway waits for the response to one attempt before it retries.
+const attemptTimeout = 50 * ms
 
 type opKind uint8
 
@@ -21,47 +22,47 @@ const (
 
 // simOp is a client request, across all its attempts.
 type simOp struct {
-	abandoned bool // no further attempts are made
-	refused   bool // a rejection arrived but was not accepted as final
-	client    int
-	kind      opKind
-	shard     int
-	change    shard.Change
-	invoked   int64
-	answered  int64 // 0 while open
-	reply     shard.Reply
-	offset    uint64 // list only
-	limit     uint64
-	page      []shard.Record // list only
-	users     uint64         // the shard's user count, as reported by a list
-	floor     uint64         // highest LSN in any response before the invocation
-	ceil      uint64         // highest LSN on any disk at the time of the response
-	tries     int
-	owed      [8]int // by node: outstanding attempts, at most two
-	overdue   int64  // when the last abandoned attempt can no longer be sequenced
-	former    *simOp // the earlier request whose id this one reuses, or nil
+	abandoned   bool // no further attempts are made
+	rejected    bool // a rejection arrived but was not accepted as final
+	client      int
+	kind        opKind
+	shard       int
+	change      shard.Change
+	invoked     int64
+	respondedAt int64 // when the final response arrived; 0 until then
+	reply       shard.Reply
+	offset      uint64 // list only
+	limit       uint64
+	page        []shard.Record // list only
+	users       uint64         // the shard's user count, as reported by a list
+	floor       uint64         // highest LSN in any response before the invocation
+	ceil        uint64         // highest LSN on any disk at the time of the response
+	attempts    int
+	outstanding [8]int // by node: outstanding attempts, at most two
+	overdue     int64  // after this time, no leader can still execute an attempt that timed out
+	former      *simOp // the earlier request whose id this one reuses, or nil
 }
 
-// simTry is one attempt of a request, at one node.
-type simTry struct {
-	op    *simOp
-	gate  *simGate
-	node  int
-	done  bool
-	asked bool // it was sent to the node
-	owes  bool // the node has not responded yet
-	sent  int64
-	page  []shard.Record
-	users uint64
+// simAttempt is one attempt of a request, at one node.
+type simAttempt struct {
+	op      *simOp
+	gate    *simGateway
+	node    int
+	done    bool
+	wasSent bool // it was sent to the node
+	pending bool // the node has not responded yet
+	sent    int64
+	page    []shard.Record
+	users   uint64
 }
 
-// simGate is a gateway: it tracks views and retries requests until their deadline.
-type simGate struct {
+// simGateway is a gateway: it tracks views and retries requests until their deadline.
+type simGateway struct {
 	number int
 	views  []shard.View
 }
 
-func (g *simGate) learn(views []shard.View) {
+func (g *simGateway) learn(views []shard.View) {
 	for s, v := range views {
 		if v.Epoch > g.views[s].Epoch {
 			g.views[s] = v
@@ -71,7 +72,7 @@ func (g *simGate) learn(views []shard.View) {
 
 // client issues random requests, one at a time, until the load ends.
 func (w *simWorld) client(number, count int) {
-	if w.calm {
+	if w.loadEnded {
 		return
 	}
 	op := &simOp{client: number, shard: w.rng.IntN(w.plan.layout.Shards), invoked: w.now}
@@ -90,63 +91,64 @@ func (w *simWorld) client(number, count int) {
 		w.repeat(op)
 	}
 	w.ops = append(w.ops, op)
-	gate := w.gates[w.rng.IntN(len(w.gates))]
+	gate := w.gateways[w.rng.IntN(len(w.gateways))]
 	view := gate.views[op.shard]
 	first := view.Leader
 	if op.kind >= opCount && view.InSync && w.chance(50) {
 		first = view.Backup
 	}
-	if w.chance(w.plan.stray) {
+	if w.chance(w.plan.misrouted) {
 		first = w.other(op, first)
-		w.seen["request: first to the other replica"]++
+		w.counters["request: sent to the non-leader first"]++
 	}
-	w.try(op, gate, first)
+	w.attempt(op, gate, first)
 	var watch func()
 	watch = func() {
-		if op.answered == 0 && w.now < op.invoked+w.plan.budget {
+		if op.respondedAt == 0 && w.now < op.invoked+w.plan.budget {
 			w.after(2*ms, watch)
 			return
 		}
-		// Requests delayed by a stall of all disks get extra time. So do rejected writes on a slow disk (rule R20): a
-		// real gateway accepts a rejection once all attempts have a response, but this one waits until they are
-		// overdue, and a persistently slow disk makes it wait again and again.
-		excused := op.refused && w.plan.single && w.plan.faults[0] == slowDisk
-		if op.answered == 0 && !excused && w.plan.single && w.now > w.stalled+tryFor+10*ms {
-			w.fail("request %+v of client %d was not answered in time", op.change, number)
+		// In a single-fault run, every request must get a response within its budget, with two exceptions. The first is
+		// a request delayed by a stall of all disks. The second is a rejected write on a slow disk (rule R20): a real
+		// gateway accepts a rejection once all attempts have a response, but the simulated one waits until their
+		// deadlines have passed, and on a disk that stays slow it has to do so repeatedly.
+		excused := op.rejected && w.plan.single && w.plan.faults[0] == slowDisk
+		if op.respondedAt == 0 && !excused && w.plan.single && w.now > w.stalled+attemptTimeout+10*ms {
+			w.fail("request %+v of client %d got no response within its latency budget", op.change, number)
 		}
 		w.client(number, count+1)
 	}
 	w.after(w.plan.think/4+w.delay(w.plan.think), watch)
 }
 
-// try sends one attempt of a request to a node, and schedules a retry at the other replica in case it times out.
-func (w *simWorld) try(op *simOp, gate *simGate, node int) {
-	if op.answered != 0 || op.abandoned || w.now > op.invoked+w.plan.budget {
+// attempt sends one attempt of a request to a node, and schedules a retry at the other replica in case it times out.
+func (w *simWorld) attempt(op *simOp, gate *simGateway, node int) {
+	if op.respondedAt != 0 || op.abandoned || w.now > op.invoked+w.plan.budget {
 		return
 	}
-	op.tries++
-	t := &simTry{op: op, gate: gate, node: node, sent: w.now}
+	op.attempts++
+	t := &simAttempt{op: op, gate: gate, node: node, sent: w.now}
 	n, g := w.nodes[node], len(w.nodes)+gate.number
-	patience := tryFor
-	if op.owed[node] > 0 {
-		patience = 15 * ms
+	timeout := attemptTimeout
+	if op.outstanding[node] > 0 {
+		timeout = 15 * ms
 	}
-	w.after(patience, func() {
+	w.after(timeout, func() {
 		if !t.done {
-			if t.done = true; t.asked {
-				op.overdue = max(op.overdue, t.sent+tryFor)
+			if t.done = true; t.wasSent {
+				op.overdue = max(op.overdue, t.sent+attemptTimeout)
 			}
-			w.try(op, gate, w.other(op, node))
+			w.attempt(op, gate, w.other(op, node))
 		}
 	})
 	if w.trace != nil && (w.only < 0 || w.only == op.shard) {
-		w.note("gateway %d: try %d of request %x (kind %d) at node %d", gate.number, op.tries, op.change.Request[:3],
+		w.tracef("gateway %d: attempt %d of request %x (kind %d) at node %d", gate.number, op.attempts, op.change.Request[:3],
 			op.kind, node)
 	}
-	if op.owed[node] == 2 {
+	if op.outstanding[node] == 2 {
 		return
 	}
-	op.owed[node], t.asked, t.owes = op.owed[node]+1, true, true
+	op.outstanding[node], t.wasSent, t.pending = op.outstanding[node]+1, true, true
 	process, lost := n.process, w.cut[g][node]
 	w.after(100*ms, func() { // give up on a broken or unresponsive connection
 		if n.process != process || n.paused || lost || w.cut[g][node] || w.cut[node][g] {
@@ -158,62 +160,64 @@ func (w *simWorld) try(op *simOp, gate *simGate, node int) {
 	}
 	if !n.up {
 		w.free(t)
-		w.again(t, 2*ms)
+		w.retry(t, 2*ms)
 		return
 	}
-	deadline := n.skew + int64(float64(w.now+tryFor-2*ms)*n.rate)
+	deadline := n.skew + int64(float64(w.now+attemptTimeout-2*ms)*n.rate)
 	late := ms
 	if w.chance(2) && !w.plan.single {
 		late = w.plan.stuck
 	}
-	if op.kind == opWrite && w.chance(w.plan.twice) { // a duplicate: rejections wait until both are overdue
-		w.seen["request: sent twice at once"]++
-		op.overdue = max(op.overdue, w.now+tryFor)
-		w.on(n, w.delay(w.plan.stuck), func() { w.ask(n, t, t, deadline) })
+	if op.kind == opWrite && w.chance(w.plan.duplicates) {
+		// Send a duplicate. A rejection is not final until both copies have expired.
+		w.counters["request: duplicate attempt"]++
+		op.overdue = max(op.overdue, w.now+attemptTimeout)
+		w.on(n, w.delay(w.plan.stuck), func() { w.handleRequest(n, t, t, deadline) })
 	}
-	w.on(n, w.delay(late), func() { w.ask(n, t, t, deadline) })
+	w.on(n, w.delay(late), func() { w.handleRequest(n, t, t, deadline) })
 }
 
+// other returns the node that stores the other replica of op's shard.
 func (w *simWorld) other(op *simOp, node int) int {
 	first, second := shard.Pair(w.plan.layout, op.shard)
 	return first + second - node
 }
 
-// again retries after a pause: at the leader known by then or, if that node has just failed the attempt, at the other
-// replica.
-func (w *simWorld) again(t *simTry, pause int64) {
+// retry retries a request after a pause. The retry goes to the leader that the gateway knows by then, unless that is
+// the node at which attempt t failed; in that case it goes to the other replica.
+func (w *simWorld) retry(t *simAttempt, pause int64) {
 	t.done = true
 	w.after(w.delay(pause), func() {
 		next := t.gate.views[t.op.shard].Leader
 		if next == t.node {
 			next = w.other(t.op, t.node)
 		}
-		w.try(t.op, t.gate, next)
+		w.attempt(t.op, t.gate, next)
 	})
 }
 
 // simRelay is an attempt that a node has forwarded to the leader over a stream.
 type simRelay struct {
-	try    *simTry
-	stream *simStream
-	asked  *replica.Event
-	over   bool
+	attempt *simAttempt
+	stream  *simStream
+	request *replica.Event
+	over    bool
 }
 
 // relay forwards a request to the leader. The deadline is converted to the leader's clock, and never extended.
 func (w *simWorld) relay(n *simNode, peer int, fx *replica.Effect) {
-	t, s := fx.Asked.Caller.(*simTry), n.links[peer]
+	t, s := fx.Asked.Caller.(*simAttempt), n.links[peer]
 	if s == nil || s.broken || s.number != fx.Stream {
 		w.reply(n, t, shard.Reply{Refusal: shard.NotLeader})
 		return
 	}
-	w.seen["request: passed on to the leader"]++
-	r := &simRelay{try: t, stream: s}
+	w.counters["request: forwarded to the leader"]++
+	r := &simRelay{attempt: t, stream: s}
 	s.relays = append(s.relays, r)
 	deadline := fx.Asked.Deadline + w.clock(s.to) - w.clock(n) - w.delay(2*ms)
-	w.carry(s, 0, func() { w.ask(s.to, t, r, deadline) })
-	if r.asked = fx.Asked; r.asked.Kind == replica.WriteAsked {
-		w.on(n, max(0, r.asked.Deadline-w.clock(n))+w.delay(20*ms), func() { w.lost(n, r) })
+	w.transmit(s, 0, func() { w.handleRequest(s.to, t, r, deadline) })
+	if r.request = fx.Asked; r.request.Kind == replica.WriteAsked {
+		w.on(n, max(0, r.request.Deadline-w.clock(n))+w.delay(20*ms), func() { w.loseRelay(n, r) })
 	}
 }
 
@@ -223,74 +227,74 @@ func (w *simWorld) reclaim(n *simNode, peer, s int) {
 		return
 	}
 	for _, r := range n.links[peer].relays {
-		if !r.over && r.asked.Shard == s {
+		if !r.over && r.request.Shard == s {
 			r.over = true
-			w.seen["request: taken back by the new leader"]++
-			again := *r.asked
+			w.counters["request: reclaimed by the new leader after forwarding"]++
+			again := *r.request
 			w.on(n, w.delay(ms/5), func() { w.step(n, &again) })
 		}
 	}
 }
 
 // free stops counting an attempt as outstanding at its node.
-func (w *simWorld) free(t *simTry) {
-	if t.owes {
-		t.owes = false
-		t.op.owed[t.node]--
+func (w *simWorld) free(t *simAttempt) {
+	if t.pending {
+		t.pending = false
+		t.op.outstanding[t.node]--
 	}
 }
 
-// lose reports a lost response for every request that was forwarded over a broken stream.
-func (w *simWorld) lose(s *simStream) {
+// loseRelays reports a lost response for every request that was forwarded over a broken stream.
+func (w *simWorld) loseRelays(s *simStream) {
 	for _, r := range s.relays {
-		w.lost(s.from, r)
+		w.loseRelay(s.from, r)
 	}
 }
 
-// lost notifies the gateway that the response to a forwarded attempt was lost.
-func (w *simWorld) lost(n *simNode, r *simRelay) {
+// loseRelay notifies the gateway that the response to a forwarded attempt was lost.
+func (w *simWorld) loseRelay(n *simNode, r *simRelay) {
 	if r.over {
 		return
 	}
 	r.over = true
-	t := r.try
+	t := r.attempt
 	if w.cut[n.number][len(w.nodes)+t.gate.number] {
 		return
 	}
-	w.seen["request: passed on, the answer lost"]++
+	w.counters["request: forwarded, response lost"]++
 	w.after(w.delay(ms), func() {
 		w.free(t)
-		if t.op.answered == 0 && !t.done {
-			t.op.overdue = max(t.op.overdue, t.sent+tryFor) // it may yet be done
-			w.again(t, ms)
+		if t.op.respondedAt == 0 && !t.done {
+			t.op.overdue = max(t.op.overdue, t.sent+attemptTimeout) // the leader may still execute it
+			w.retry(t, ms)
 		}
 	})
 }
 
-// answer delivers a reply to its caller, through the forwarding node if there is one.
-func (w *simWorld) answer(n *simNode, caller shard.Caller, reply shard.Reply) {
+// respond delivers a reply to its caller, through the forwarding node if there is one.
+func (w *simWorld) respond(n *simNode, caller shard.Caller, reply shard.Reply) {
 	switch c := caller.(type) {
-	case *simTry:
+	case *simAttempt:
 		w.reply(n, c, reply)
 	case *simList:
-		w.agree(n, c, reply)
+		w.onListReply(n, c, reply)
 	case *simRelay:
-		w.carry(c.stream, 1, func() {
+		w.transmit(c.stream, 1, func() {
 			if !c.over {
 				c.over = true
-				w.reply(c.stream.from, c.try, reply)
+				w.reply(c.stream.from, c.attempt, reply)
 			}
 		})
 	}
 }
 
-// ask handles a request as a node's connection loop does. A read fetches its data before the event is delivered, so the
-// clock is sampled after the data is read.
-func (w *simWorld) ask(n *simNode, t *simTry, caller shard.Caller, deadline int64) {
+// handleRequest handles a request as a node's connection loop does. A read fetches its data before the event is
+// delivered, so the clock is sampled after the data is read.
+func (w *simWorld) handleRequest(n *simNode, t *simAttempt, caller shard.Caller, deadline int64) {
 	op := t.op
 	disk := n.disk.shards[op.shard]
-	if disk.rotten && op.kind != opWrite { // the read hits the corruption
-		w.feelRot(n, op.shard)
+	if disk.corrupt && op.kind != opWrite { // the read hits the corruption
+		w.detectCorruption(n, op.shard)
 	}
 	e := &replica.Event{Shard: op.shard, Caller: caller, Relayed: caller != shard.Caller(t), Change: op.change,
 		Deadline: deadline,
@@ -322,34 +326,35 @@ func (w *simWorld) ask(n *simNode, t *simTry, caller shard.Caller, deadline int6
 }
 
 // reply delivers a response to the gateway, which completes or retries the request.
-func (w *simWorld) reply(n *simNode, t *simTry, reply shard.Reply) {
+func (w *simWorld) reply(n *simNode, t *simAttempt, reply shard.Reply) {
 	g := len(w.nodes) + t.gate.number
 	if w.cut[n.number][g] {
 		return
 	}
-	if w.chance(w.plan.mute) {
-		w.seen["request: answer lost"]++
+	if w.chance(w.plan.lostResponses) {
+		w.counters["request: response lost"]++
 		return
 	}
 	w.after(w.delay(ms), func() {
 		op := t.op
 		w.free(t)
 		switch {
-		case op.answered != 0:
-		case w.plan.outage > 0 && w.now > t.sent+w.plan.outage/2: // the client has retried since
+		case op.respondedAt != 0:
+		case w.plan.outage > 0 && w.now > t.sent+w.plan.outage/2: // too late: the client has retried since
 		case op.kind == opWrite && reply.Result >= shard.Missing && (t.done || t.sent < op.overdue):
-			// Another attempt may have been applied since, or may still be (rule R20).
-			op.refused = true
+			// Do not accept the rejection yet: another attempt of this write may have been applied, or may still be
+			// (rule R20).
+			op.rejected = true
 			if !t.done {
 				t.done = true
-				w.after(10*ms, func() { w.try(op, t.gate, t.node) })
+				w.after(10*ms, func() { w.attempt(op, t.gate, t.node) })
 			}
 		case reply.Refusal == 0:
 			t.done = true
-			op.answered, op.reply, op.page, op.users = w.now, reply, t.page, t.users
-			w.noteShown(op)
-			if w.struck > 0 && op.answered > w.struck {
-				w.slowest = max(w.slowest, op.answered-op.invoked)
+			op.respondedAt, op.reply, op.page, op.users = w.now, reply, t.page, t.users
+			w.recordVersion(op)
+			if w.injectedAt > 0 && op.respondedAt > w.injectedAt {
+				w.slowest = max(w.slowest, op.respondedAt-op.invoked)
 			}
 			for _, m := range w.nodes {
 				op.ceil = max(op.ceil, m.disk.shards[op.shard].last)
@@ -358,9 +363,9 @@ func (w *simWorld) reply(n *simNode, t *simTry, reply shard.Reply) {
 				w.acked[op.shard] = max(w.acked[op.shard], reply.Record.LSN)
 			}
 		case !t.done && reply.Refusal == shard.NotLeader:
-			w.again(t, ms)
+			w.retry(t, ms)
 		case !t.done:
-			w.again(t, 10*ms)
+			w.retry(t, 10*ms)
 		}
 	})
 }

@@ -7,10 +7,11 @@ import (
 	"tandem/shard"
 )
 
-// drawConditions adds preconditions to a write. It uses no randomness: draw and earlier responses determine them.
+// drawConditions adds preconditions to a write. It uses no randomness: draw selects the combination, and the versions
+// come from earlier responses.
 func (w *simWorld) drawConditions(op *simOp, draw int) {
 	c := &op.change
-	shown := []shard.Position{w.shown[nameOf(op)], {Epoch: 1, LSN: w.acked[op.shard]}}
+	shown := []shard.Position{w.versions[nameOf(op)], {Epoch: 1, LSN: w.acked[op.shard]}}
 	switch draw % 8 {
 	case 0:
 		c.Match = shard.Condition{Kind: shard.OneOf, Versions: shown[1:]}
@@ -25,27 +26,27 @@ func (w *simWorld) drawConditions(op *simOp, draw int) {
 	case 5:
 		c.Match, c.Unless = shard.Condition{Kind: shard.OneOf, Versions: shown}, shard.Condition{Kind: shard.OneOf,
 			Versions: shown[1:]}
-	case 6: // only tags that match no version
+	case 6: // an empty list of versions, which matches nothing
 		c.Match, c.Unless = shard.Condition{Kind: shard.OneOf}, shard.Condition{Kind: shard.AnyVersion}
 	case 7:
 		c.Match, c.Unless = shard.Condition{Kind: shard.AnyVersion}, shard.Condition{Kind: shard.OneOf}
 	}
-	w.seen[fmt.Sprint("write: preconditions ", draw%8)]++
+	w.counters[fmt.Sprint("write: preconditions ", draw%8)]++
 }
 
 // nameOf returns a key for the user of op that is unique across shards.
 func nameOf(op *simOp) string { return fmt.Sprint(op.shard, op.change.ID) }
 
-// noteShown records the version of a user that the latest response returned.
-func (w *simWorld) noteShown(op *simOp) {
+// recordVersion records the version of a user that the latest response returned.
+func (w *simWorld) recordVersion(op *simOp) {
 	if r := op.reply.Record; op.kind <= opGet && r.ID != "" {
-		w.shown[nameOf(op)] = shard.Position{Epoch: r.Epoch, LSN: r.LSN}
+		w.versions[nameOf(op)] = shard.Position{Epoch: r.Epoch, LSN: r.LSN}
 	}
 }
 
-// mayMeet reports whether a state may satisfy a write's preconditions, and whether it certainly does. The two differ
-// after a write that got no response, because the resulting version is unknown.
-func mayMeet(c *shard.Change, s known) (may, surely bool) {
+// mayMeet reports whether state s may satisfy a write's preconditions, and whether it certainly does. The two results
+// differ after a write that got no response, because the user's version is then unknown.
+func mayMeet(c *shard.Change, s modelState) (may, surely bool) {
 	may, surely = true, true
 	for i, cond := range []shard.Condition{c.Match, c.Unless} {
 		if cond.Kind == 0 {

@@ -12,60 +12,62 @@ import (
 
 // simDisk is a node's disk: the synced data, and the writes waiting for the next sync.
 type simDisk struct {
-	grace     int64 // the last process's grace period, in ns
-	layout    shard.Layout
-	shards    []*simShard
-	start     uint64            // number of the last start
-	nonces    []uint64          // of recent starts, newest first
-	entries   map[string][]byte // the view service's saved entries
-	ahead     simLog
-	marks     map[int]shard.Mark // corruption marks, by shard
-	queue     []simPart
-	writing   bool
-	hungUntil int64           // no sync completes before this time
-	full      bool            // writes are rejected
-	told      shard.DiskState // the state last reported to the node's loops
-	began     int64           // when the sync in flight began
-	health    shard.DiskHealth
-	outrunAt  int64   // when a neighbour last reported a faster disk
-	slow      int64   // maximum duration of a sync, in ns
-	extra     int64   // fixed delay added to every sync
-	lanes     []int64 // by peer: arrival time of the last event from its lease session to a replica
-	wants     []int64 // by peer: arrival time of the last event from a replica to its lease session
-	reads     simReads
+	grace       int64 // the last process's grace period, in ns
+	layout      shard.Layout
+	shards      []*simShard
+	start       uint64            // number of the last start
+	nonces      []uint64          // of recent starts, newest first
+	entries     map[string][]byte // random numbers that identify the recent starts, newest first
+	writeAhead  simLog
+	marks       map[int]shard.Mark // corruption marks, by shard
+	queue       []simPart
+	writing     bool
+	hungUntil   int64           // no sync completes before this time
+	full        bool            // writes are rejected
+	lastState   shard.DiskState // the state last reported to the node's loops
+	began       int64           // when the sync in flight began
+	health      shard.DiskHealth
+	outrunAt    int64   // when a neighbour last reported a faster disk
+	slow        int64   // maximum duration of a sync, in ns
+	extra       int64   // fixed delay added to every sync
+	toReplicaAt []int64 // by peer: arrival time of the last event from its lease session to a replica
+	toSessionAt []int64 // by peer: arrival time of the last event from a replica to its lease session
+	reads       simReads
 }
 
-// simShard is a shard's data on disk: the users, the metadata and the WAL, which keeps entries from before the last
-// wipe.
+// simShard is a shard's data on disk: the users, the metadata and the WAL. Wiping the shard does not remove its entries
+// from the WAL.
 type simShard struct {
 	records map[string]shard.Record
 	last    uint64
 	history []shard.Position
-	filled  []shard.Entry // request id window received with a snapshot
+	filled  []shard.Entry // the entries whose request ids arrived with a snapshot
 	wal     []shard.Entry // in write order
 	purged  int           // number of purged entries at the start of wal
-	rotten  bool          // reads fail their checksum
-	copied  uint32        // how often the copy was dropped together with its files
+	corrupt bool          // reads fail their checksum
+	copied  uint32        // how many times this replica was dropped together with its files
 }
 
+// simPart is one write to a node's disk: an effect of a replica, or entries of the view service. The parts that are
+// synced together form a WAL batch.
 type simPart struct {
 	shard   int // -1 for the view service
 	effect  replica.Effect
 	entries []views.SavedEntry
-	probed  func() // set for a probe, which counts as an empty view service write
+	probed  func() // set for a probe (a timed, empty write); called when it is synced
 }
 
 func newSimDisk(l shard.Layout, slow int64) simDisk {
 	d := simDisk{layout: l, entries: map[string][]byte{}, marks: map[int]shard.Mark{}, slow: slow,
-		lanes: make([]int64, l.Nodes), wants: make([]int64, l.Nodes)}
+		toReplicaAt: make([]int64, l.Nodes), toSessionAt: make([]int64, l.Nodes)}
 	for range l.Shards {
 		d.shards = append(d.shards, &simShard{records: map[string]shard.Record{}})
 	}
 	return d
 }
 
-// bear writes the view service's initial entries, as bootstrap does.
-func (d *simDisk) bear(l shard.Layout, members []uint64) {
+// bootstrap writes the view service's initial entries, as bootstrap does.
+func (d *simDisk) bootstrap(l shard.Layout, members []uint64) {
 	for _, f := range views.InitialEntries(l, members) {
 		d.entries[f.Key] = f.Value
 	}
@@ -81,7 +83,7 @@ func (d *simDisk) savedEntries() []views.SavedEntry {
 }
 
 func (s *simShard) wipe() {
-	s.records, s.last, s.history, s.filled, s.rotten = map[string]shard.Record{}, 0, nil, nil, false
+	s.records, s.last, s.history, s.filled, s.corrupt = map[string]shard.Record{}, 0, nil, nil, false
 }
 
 // window returns the entries whose request ids are remembered: those received with a snapshot, followed by the logged
@@ -136,11 +138,11 @@ func (d *simDisk) apply(w *simWorld, n *simNode, p *simPart) {
 		for i := range p.effect.Entries {
 			e := &p.effect.Entries[i]
 			if e.LSN != s.last+uint64(i)+1 {
-				w.fail("node %d shard %d stores LSN %d after %d", n.number, p.shard, e.LSN, s.last)
+				w.fail("node %d shard %d: got LSN %d to store, want consecutive LSNs after %d", n.number, p.shard, e.LSN, s.last)
 			}
 			at := [3]uint64{uint64(p.shard), e.Epoch, e.LSN}
 			if old, seen := w.written[at]; seen && old != *e {
-				w.fail("shard %d has two writes at epoch %d, LSN %d: %+v and %+v", p.shard, e.Epoch, e.LSN, old, *e)
+				w.fail("shard %d has two different writes at epoch %d, LSN %d: %+v and %+v", p.shard, e.Epoch, e.LSN, old, *e)
 			}
 			w.written[at] = *e
 			s.wal = append(s.wal, *e)
@@ -151,7 +153,7 @@ func (d *simDisk) apply(w *simWorld, n *simNode, p *simPart) {
 	}
 	s.take(&p.effect)
 	if p.effect.Kind == replica.Persist {
-		w.behind(n, p.shard, p.effect.Entries)
+		w.queueForRocksDB(n, p.shard, p.effect.Entries)
 	} else {
 		n.tables[p.shard] = tablesOf(s)
 	}
@@ -171,34 +173,34 @@ func (w *simWorld) flush(n *simNode) {
 	process, group, began := n.process, len(n.disk.queue), w.now
 	n.disk.began = began
 	takes := ms/2 + w.delay(n.disk.slow) + n.disk.extra
-	var try func()
-	try = func() {
+	var poll func()
+	poll = func() {
 		if !n.up || n.process != process {
 			return
 		}
 		if n.disk.full || w.now-began < takes || w.now < n.disk.hungUntil {
-			w.after(min(5*ms, max(takes-(w.now-began), ms)), try)
+			w.after(min(5*ms, max(takes-(w.now-began), ms)), poll)
 			return
 		}
 		done := n.disk.queue[:group:group]
 		for i := range done {
 			n.disk.apply(w, n, &done[i])
 		}
-		w.noteBatch(n, done)
+		w.appendBatch(n, done)
 		n.disk.queue = append([]simPart(nil), n.disk.queue[group:]...)
 		w.report(n, func() { w.stored(n, done) })
 		if n.disk.writing = len(n.disk.queue) > 0; n.disk.writing {
 			w.flush(n)
 		}
-		if n.disk.told == shard.DiskSlow || n.disk.told == shard.DiskStalled {
-			w.on(n, 1, func() { w.judgeDisk(n) })
+		if n.disk.lastState == shard.DiskSlow || n.disk.lastState == shard.DiskStalled {
+			w.on(n, 1, func() { w.checkDisk(n) })
 		}
 	}
-	w.after(min(takes, 5*ms), try)
+	w.after(min(takes, 5*ms), poll)
 }
 
-// judgeDisk checks write latency and reports changes: a node with a slow disk suspends its leases (rules R12, R29).
-func (w *simWorld) judgeDisk(n *simNode) {
+// checkDisk checks write latency and reports changes: a node with a slow disk suspends its leases (rules R12, R29).
+func (w *simWorld) checkDisk(n *simNode) {
 	write := int64(0)
 	if n.disk.writing && slices.ContainsFunc(n.disk.queue, func(p simPart) bool { return p.probed == nil }) {
 		write = n.disk.began
@@ -208,15 +210,15 @@ func (w *simWorld) judgeDisk(n *simNode) {
 	if n.disk.full {
 		state = shard.DiskSlow
 	}
-	w.judgeReads(n)
-	if state == n.disk.told {
+	w.checkReads(n)
+	if state == n.disk.lastState {
 		return
 	}
-	if slow := state == shard.DiskSlow; slow != (n.disk.told == shard.DiskSlow) {
+	if slow := state == shard.DiskSlow; slow != (n.disk.lastState == shard.DiskSlow) {
 		w.stepService(n, &views.Event{Kind: views.DiskChanged, Unhealthy: slow})
 	}
-	n.disk.told = state
-	w.note("node %d: the disk is %d (0 healthy, 2 slow, 3 stalled)", n.number, state)
+	n.disk.lastState = state
+	w.tracef("node %d: disk state is now %d (0 healthy, 2 slow, 3 stalled)", n.number, state)
 	for peer := range n.sessions {
 		w.stepSession(n, peer, &lease.Event{Kind: lease.DiskChanged, Disk: state})
 	}
@@ -245,9 +247,10 @@ func (w *simWorld) stored(n *simNode, group []simPart) {
 	}
 }
 
-// feelRot makes a node detect that its copy of a shard is corrupt, if it is and the node does not know yet.
-func (w *simWorld) feelRot(n *simNode, s int) {
-	if n.disk.shards[s].rotten && n.replicas[s].Damage.Reason == "" {
+// detectCorruption makes a node detect that its replica of shard s is corrupt. It does nothing if the replica is intact
+// or the corruption is already known.
+func (w *simWorld) detectCorruption(n *simNode, s int) {
+	if n.disk.shards[s].corrupt && n.replicas[s].Damage.Reason == "" {
 		n.disk.marks[s] = shard.Mark{Store: n.member, Copy: n.disk.copyOf(s), Reason: "found by a read"}
 		w.step(n, &replica.Event{Kind: replica.DataDamaged, Shard: s, Reason: fmt.Sprint("block of shard ", s)})
 	}

@@ -6,108 +6,110 @@ import (
 	"tandem/shard/lease"
 )
 
-// fault is a kind of fault that a seed may draw.
+// fault is a kind of fault that the simulator can inject. Its value is the name used in reports and by -sim.fault.
 type fault string
 
 const (
-	crash          fault = "crash"
-	shortCrash     fault = "crash with a quick restart"
-	pause          fault = "pause"
-	justTooLong    fault = "pause just longer than a lease"
-	isolate        fault = "cut off from both peers"
-	cutPair        fault = "cut between two nodes"
-	cutOneWay      fault = "one-way cut"
-	cutGate        fault = "cut between a gateway and a node"
-	breakLink      fault = "broken connection"
-	slowLink       fault = "slow in one direction"
-	stall          fault = "disk stall"
-	fullDisk       fault = "full disk"
-	purge          fault = "purged WAL"
-	term           fault = "planned stop"
-	wipe           fault = "wiped folder"
-	rot            fault = "damaged data"
-	logRot         fault = "damaged log"
-	killAll        fault = "all nodes killed"
-	standstill     fault = "all nodes stand still for a moment"
-	sharedStall    fault = "all disks stall for a moment"
-	awayStalls     fault = "all disks stall once a second while one node is away"
-	noisyDisks     fault = "a neighbour keeps the shared disk busy, then a node is killed"
-	slowDisk       fault = "every write of one disk is slow"
-	slowData       fault = "a connection for data is slow, and pings are not"
-	saturated      fault = "all CPUs are saturated"
-	twoPauses      fault = "a brief pause, then a long one"
-	hungReads      fault = "reads of files hang"
-	failedReads    fault = "reads of files fail"
-	slowReads      fault = "reads of files are slow on all nodes"
-	heldLoop       fault = "a loop of replicas hangs"
-	deaf           fault = "a node hears nobody"
-	undialled      fault = "a node is dialled by nobody"
-	unanswering    fault = "a node's answers are lost"
-	unanswered     fault = "a node is answered by nobody"
-	unasking       fault = "a node's questions are lost"
-	pairUnanswered fault = "a node is not answered by another"
-	pairUnasking   fault = "a node's questions to another are lost"
-	oldStore       fault = "old copy of a folder"
-	oldAll         fault = "old copy of a folder, with all nodes killed"
-	oldVote        fault = "old copy of a folder, beside a node that has missed something"
+	crash             fault = "crash"
+	shortCrash        fault = "crash with a quick restart"
+	pause             fault = "pause"
+	justTooLong       fault = "pause slightly longer than a lease"
+	isolate           fault = "node partitioned from all other nodes"
+	cutPair           fault = "partition between two nodes"
+	cutOneWay         fault = "one-way partition between two nodes"
+	cutGateway        fault = "partition between a gateway and a node"
+	breakLink         fault = "broken connection"
+	slowLink          fault = "slow network in one direction"
+	stall             fault = "disk stall"
+	fullDisk          fault = "full disk"
+	purge             fault = "purged WAL"
+	gracefulStop      fault = "graceful stop"
+	wipe              fault = "wiped data directory"
+	corruptData       fault = "corrupt data"
+	corruptWAL        fault = "corrupt WAL"
+	killAll           fault = "all nodes killed"
+	pauseAll          fault = "all nodes pause briefly"
+	sharedStall       fault = "all disks stall briefly"
+	awayStalls        fault = "all disks stall once a second while one node is down"
+	noisyDisks        fault = "another workload keeps the shared disk busy, then a node is killed"
+	slowDisk          fault = "every write to one disk is slow"
+	slowData          fault = "slow data connection with fast pings"
+	saturated         fault = "all CPUs are saturated"
+	twoPauses         fault = "a brief pause, then a long one"
+	hungReads         fault = "file reads hang"
+	failedReads       fault = "file reads fail"
+	slowReads         fault = "file reads are slow on all nodes"
+	hungLoop          fault = "a replica loop hangs"
+	noInbound         fault = "a node receives nothing"
+	noIncomingConns   fault = "a node's incoming connections fail"
+	responsesFromLost fault = "responses from a node are lost"
+	responsesToLost   fault = "responses to a node are lost"
+	requestsLost      fault = "requests from a node are lost"
+	pairResponsesLost fault = "responses to a node from one peer are lost"
+	pairRequestsLost  fault = "requests from a node to one peer are lost"
+	staleCopy         fault = "stale copy of a data directory"
+	staleCopyKillAll  fault = "stale copy of a data directory, with all nodes killed"
+	staleCopyVote     fault = "stale copy of a data directory, while another node has missed Raft entries"
 )
 
-var allFaults = []fault{crash, shortCrash, pause, justTooLong, isolate, cutPair, cutOneWay, cutGate, breakLink,
-	slowLink, stall, fullDisk, purge, term, wipe, rot, logRot, killAll, standstill, sharedStall, oldStore, oldAll,
-	oldVote}
+var allFaults = []fault{crash, shortCrash, pause, justTooLong, isolate, cutPair, cutOneWay, cutGateway, breakLink,
+	slowLink, stall, fullDisk, purge, gracefulStop, wipe, corruptData, corruptWAL, killAll, pauseAll, sharedStall,
+	staleCopy, staleCopyKillAll, staleCopyVote}
 
-// singleFaults are the faults of which any one must not make a request miss its budget. Nodes that share a machine or a
-// disk stall together.
-var singleFaults = []fault{crash, shortCrash, pause, justTooLong, isolate, cutPair, cutOneWay, cutGate, breakLink,
-	stall, fullDisk, term, rot, standstill, sharedStall}
+// singleFaults are the faults that, on their own, must not make any request miss its latency budget. Pauses and stalls
+// of the whole cluster are included, because nodes that share a machine or a disk stall together.
+var singleFaults = []fault{crash, shortCrash, pause, justTooLong, isolate, cutPair, cutOneWay, cutGateway, breakLink,
+	stall, fullDisk, gracefulStop, corruptData, pauseAll, sharedStall}
 
 // readFaults are disk reads that hang, fail or are slow, and replica loops that hang.
-var readFaults = []fault{hungReads, failedReads, slowReads, heldLoop}
+var readFaults = []fault{hungReads, failedReads, slowReads, hungLoop}
 
-// halfFaults are network faults in which a node's connections work in one direction only.
-var halfFaults = []fault{deaf, undialled, unanswering, unanswered, unasking, pairUnanswered, pairUnasking}
+// oneWayFaults are network faults in which a node's connections work in one direction only.
+var oneWayFaults = []fault{noInbound, noIncomingConns, responsesFromLost, responsesToLost, requestsLost,
+	pairResponsesLost, pairRequestsLost}
 
-// aim is a protocol step at which faults are injected deliberately, because random timing rarely hits it.
-type aim string
+// trigger is a protocol step at which faults are injected deliberately, because random timing rarely hits it.
+type trigger string
 
 const (
-	flipped   aim = "a leader requires acks again"
-	wished    aim = "a backup is to be in sync"
-	drained   aim = "a leadership is handed over"
-	feeding   aim = "a backup is fed from the WAL"
-	snapshots aim = "a backup is fed a snapshot"
-	filling   aim = "a snapshot is being stored"
-	proposing aim = "a view is proposed"
-	restarted aim = "a node has started"
-	leaving   aim = "a node says good-bye"
+	barrierSet      trigger = "a leader starts to require its backup's acks again"
+	caughtUp        trigger = "a backup has caught up"
+	drained         trigger = "a leader has drained its writes for a handover"
+	catchingUp      trigger = "a backup is catching up from the WAL"
+	snapshotQueued  trigger = "a backup is about to get a snapshot"
+	storingSnapshot trigger = "a snapshot is being stored"
+	proposing       trigger = "a view is proposed"
+	restarted       trigger = "a node has started"
+	leaving         trigger = "a node sends its goodbye"
 )
 
-var allAims = []aim{flipped, wished, drained, feeding, snapshots, filling, proposing, restarted, leaving}
+var allTriggers = []trigger{barrierSet, caughtUp, drained, catchingUp, snapshotQueued, storingSnapshot,
+	proposing, restarted, leaving}
 
 // chaos injects faults at random intervals until the load ends.
 func (w *simWorld) chaos() {
-	if w.calm {
+	if w.loadEnded {
 		return
 	}
 	if w.chance(20) {
 		w.backUp(w.nodes[w.rng.IntN(len(w.nodes))])
 	}
-	w.strikeAnywhere("")
+	w.injectRandom("")
 	if w.chance(15) {
-		w.strikeAnywhere(", right after another")
+		w.injectRandom(", right after another")
 	}
 	w.after(w.delay(w.plan.every), w.chaos)
 }
 
-func (w *simWorld) strikeAnywhere(when string) {
+func (w *simWorld) injectRandom(when string) {
 	n := w.rng.IntN(len(w.nodes))
-	w.strike(w.plan.faults[w.rng.IntN(len(w.plan.faults))], n, (n+1+w.rng.IntN(len(w.nodes)-1))%len(w.nodes), when)
+	w.inject(w.plan.faults[w.rng.IntN(len(w.plan.faults))], n, (n+1+w.rng.IntN(len(w.nodes)-1))%len(w.nodes), when)
 }
 
-// moment is called at protocol step a. If the plan targets that step, it may inject a fault into one of the two nodes
-// shortly afterwards.
-func (w *simWorld) moment(a aim, n, peer int) {
-	if w.calm || len(w.plan.faults) == 0 || !slices.Contains(w.plan.aims, a) || !w.chance(35) {
+// atTrigger is called when the protocol reaches step a between nodes n and peer. If the plan targets that step, a fault
+// may be injected into one of the two nodes shortly afterwards.
+func (w *simWorld) atTrigger(a trigger, n, peer int) {
+	if w.loadEnded || len(w.plan.faults) == 0 || !slices.Contains(w.plan.triggers, a) || !w.chance(35) {
 		return
 	}
 	if w.chance(50) {
@@ -118,39 +120,40 @@ func (w *simWorld) moment(a aim, n, peer int) {
 		late = w.delay(20 * ms)
 	}
 	w.after(late, func() {
-		if !w.calm {
-			w.strike(f, n, peer, ", just when "+string(a))
+		if !w.loadEnded {
+			w.inject(f, n, peer, ", just when "+string(a))
 		}
 	})
 }
 
-// strikeOnce injects the fault of a single-fault run as soon as the cluster is healthy.
-func (w *simWorld) strikeOnce() {
-	if !w.quiet() {
-		w.after(10*ms, w.strikeOnce)
+// injectOnce injects the fault of a single-fault run as soon as the cluster is healthy.
+func (w *simWorld) injectOnce() {
+	if !w.healthy() {
+		w.after(10*ms, w.injectOnce)
 		return
 	}
-	w.struck = w.now
-	w.strikeAnywhere("")
+	w.injectedAt = w.now
+	w.injectRandom("")
 }
 
-// stallWhileAway stops a node, and stalls all disks once a second until some time after it has restarted. No stall
-// begins during the takeover, since the two together would delay requests for too long. In half of the runs the stop is
-// preceded by stalls of all disks and then of other's disk alone. Requests that began before the stop may miss their
-// budget.
+// stallWhileAway stops node n, and stalls all disks once a second until some time after n has restarted. No stall
+// begins during the takeover, since the two together would delay requests for too long.
+//
+// In half of the runs, all disks and then only other's disk also stall before the stop. Requests that began before the
+// stop are allowed to miss their latency budget.
 func (w *simWorld) stallWhileAway(n, other *simNode) {
-	goes, down := w.kill, 2000*ms+w.delay(1500*ms)
+	stop, down := w.kill, 2000*ms+w.delay(1500*ms)
 	if w.chance(50) {
-		goes = w.term
+		stop = w.stopGracefully
 	}
 	var leave func()
 	leave = func() {
-		if !w.quiet() {
+		if !w.healthy() {
 			w.after(5*ms, leave)
 			return
 		}
-		w.stalled = w.now + w.plan.budget - tryFor
-		goes(n, down)
+		w.stalled = w.now + w.plan.budget - attemptTimeout
+		stop(n, down)
 		for i := range int64(4) {
 			w.after((400+1000*i)*ms+w.delay(200*ms), func() { w.stallAll(60*ms + w.delay(140*ms)) })
 		}
@@ -173,12 +176,12 @@ func (w *simWorld) stallAll(lasts int64) {
 		m.disk.hungUntil = until
 	}
 	w.stalled = max(w.stalled, until)
-	w.note("all disks stall until %.3f ms", float64(until)/float64(ms))
+	w.tracef("all disks stall until %.3f ms", float64(until)/float64(ms))
 }
 
-// quiet reports whether the cluster is healthy: every replica is in sync in the latest view, and every store is a
-// member.
-func (w *simWorld) quiet() bool {
+// healthy reports whether the cluster is healthy: every node is running, every replica is in sync in the latest view,
+// and every node's store is a member of the cluster.
+func (w *simWorld) healthy() bool {
 	for _, n := range w.nodes {
 		if !n.up || n.paused || n.leaving || n.disk.full {
 			return false
@@ -189,7 +192,7 @@ func (w *simWorld) quiet() bool {
 			}
 		}
 		for s, r := range n.replicas {
-			if r != nil && (!r.Known || !r.View.InSync || r.Damage.Reason != "" || n.disk.shards[s].rotten ||
+			if r != nil && (!r.Known || !r.View.InSync || r.Damage.Reason != "" || n.disk.shards[s].corrupt ||
 				r.View.Leader != n.number && !r.Backing.Compared || r.View != w.nodes[w.peerOf(n, s)].replicas[s].View ||
 				n.service.State.Members[n.number] != n.member) {
 				return false
@@ -199,51 +202,52 @@ func (w *simWorld) quiet() bool {
 	return true
 }
 
-// halve makes connections work in one direction only: all those of n, or the ones that n dialled to a. A connection
-// that loses one direction soon loses the other too, because a sender stops when its data is not acknowledged.
-func (w *simWorld) halve(f fault, n, a *simNode, lasts int64) {
+// injectOneWay makes connections work in one direction only: all those of n, or the ones that n dialled to a. A
+// connection that loses one direction soon loses the other too, because a sender stops when its data is not
+// acknowledged.
+func (w *simWorld) injectOneWay(f fault, n, a *simNode, lasts int64) {
 	for i := range w.cut {
 		gate := i >= len(w.nodes)
-		w.cut[i][n.number] = f == deaf || f == undialled && gate
-		w.cut[n.number][i] = f == unanswering && gate
+		w.cut[i][n.number] = f == noInbound || f == noIncomingConns && gate
+		w.cut[n.number][i] = f == responsesFromLost && gate
 	}
 	full, at := w.delay(150*ms), w.now
 	for i := range w.nodes {
 		dials, accepts := &w.drops[n.number][i], &w.drops[i][n.number]
 		switch {
-		case f == undialled:
+		case f == noIncomingConns:
 			*accepts = [2]bool{true, true}
-		case f == unanswering:
+		case f == responsesFromLost:
 			accepts[1] = true
-		case f == unanswered || f == pairUnanswered && i == a.number:
+		case f == responsesToLost || f == pairResponsesLost && i == a.number:
 			dials[1] = true
-		case f == unasking || f == pairUnasking && i == a.number:
+		case f == requestsLost || f == pairRequestsLost && i == a.number:
 			dials[0] = true
 		}
 	}
-	if !w.plan.single || !slices.Contains([]fault{pairUnanswered, pairUnasking}, f) && w.chance(50) {
+	if !w.plan.single || !slices.Contains([]fault{pairResponsesLost, pairRequestsLost}, f) && w.chance(50) {
 		lasts = max(lasts, 700*ms) // kill the node once its neighbours have had time to take over
 		w.after(300*ms+w.delay(300*ms), func() {
-			if w.halved == at {
+			if w.oneWaySince == at {
 				w.kill(n, lasts)
 			}
 		})
 	}
-	w.halved = at
+	w.oneWaySince = at
 	w.after(full, func() {
 		for i := range w.drops {
 			for j, lost := range w.drops[i] {
-				if w.halved == at && lost != [2]bool{} {
+				if w.oneWaySince == at && lost != [2]bool{} {
 					w.drops[i][j] = [2]bool{true, true}
 				}
 			}
 		}
 	})
-	w.after(lasts, w.mend)
+	w.after(lasts, w.endPartitions)
 }
 
-// strike injects a fault into a node, or between it and another node. The fault ends by itself.
-func (w *simWorld) strike(f fault, number, other int, when string) {
+// inject injects a fault into a node, or between it and another node. The fault ends by itself.
+func (w *simWorld) inject(f fault, number, other int, when string) {
 	n, a := w.nodes[number], w.nodes[other]
 	lasts := w.delay(80 * ms)
 	switch chance := w.rng.IntN(100); {
@@ -252,11 +256,11 @@ func (w *simWorld) strike(f fault, number, other int, when string) {
 	case chance < 35:
 		lasts = w.delay(2000 * ms)
 	}
-	if f == wipe && !w.quiet() || w.frail() {
-		return // the only complete copy could be lost
+	if f == wipe && !w.healthy() || w.atFaultLimit() {
+		return // another fault now could destroy the only complete copy of a shard
 	}
-	w.seen["fault: "+string(f)+when]++
-	w.note("FAULT %s: node %d (and %d), for %.1f ms", f, n.number, a.number, float64(lasts)/float64(ms))
+	w.counters["fault: "+string(f)+when]++
+	w.tracef("FAULT %s: node %d (and %d), for %.1f ms", f, n.number, a.number, float64(lasts)/float64(ms))
 	switch f {
 	case crash, shortCrash:
 		if f == shortCrash {
@@ -269,7 +273,7 @@ func (w *simWorld) strike(f fault, number, other int, when string) {
 		}
 	case pause:
 		w.pause(n, lasts)
-	case standstill:
+	case pauseAll:
 		for _, m := range w.nodes {
 			w.pause(m, 40*ms+w.delay(60*ms))
 		}
@@ -286,23 +290,24 @@ func (w *simWorld) strike(f fault, number, other int, when string) {
 		for _, m := range w.nodes {
 			w.cut[n.number][m.number], w.cut[m.number][n.number] = true, true
 		}
-		w.after(lasts, w.mend)
+		w.after(lasts, w.endPartitions)
 	case cutPair:
 		w.cut[n.number][a.number], w.cut[a.number][n.number] = true, true
-		w.after(lasts, w.mend)
+		w.after(lasts, w.endPartitions)
 	case cutOneWay:
 		w.cut[n.number][a.number] = true
-		w.after(lasts, w.mend)
-	case deaf, undialled, unanswering, unanswered, unasking, pairUnanswered, pairUnasking:
-		w.halve(f, n, a, lasts)
-	case cutGate:
-		g := len(w.nodes) + w.rng.IntN(len(w.gates))
+		w.after(lasts, w.endPartitions)
+	case noInbound, noIncomingConns, responsesFromLost, responsesToLost, requestsLost,
+		pairResponsesLost, pairRequestsLost:
+		w.injectOneWay(f, n, a, lasts)
+	case cutGateway:
+		g := len(w.nodes) + w.rng.IntN(len(w.gateways))
 		w.cut[g][n.number], w.cut[n.number][g] = true, true
-		w.after(lasts, w.mend)
+		w.after(lasts, w.endPartitions)
 	case breakLink:
 		for _, s := range [...]*simStream{n.links[a.number], n.controls[a.number]} {
 			if s != nil && w.chance(70) { // breaks one, both or neither
-				w.sever(s)
+				w.disconnect(s)
 			}
 		}
 	case slowLink:
@@ -325,27 +330,27 @@ func (w *simWorld) strike(f fault, number, other int, when string) {
 	case slowData:
 		w.delayData(n)
 	case fullDisk:
-		w.fill(n, lasts)
-	case heldLoop:
+		w.fillDisk(n, lasts)
+	case hungLoop:
 		if w.now >= n.held[1] {
 			n.held[0] = w.now
 		}
 		n.held[1] = max(n.held[1], w.now+lasts)
 	case hungReads, failedReads, slowReads:
-		w.spoilReads(f, n, lasts)
+		w.injectReadFault(f, n, lasts)
 	case purge:
 		for _, s := range n.disk.shards {
 			s.purged = len(s.wal)
 		}
-	case term:
-		w.term(n, lasts)
+	case gracefulStop:
+		w.stopGracefully(n, lasts)
 	case wipe:
 		w.wipe(n, lasts)
-	case rot:
-		w.rot(n)
-	case logRot:
-		w.damageLog(n, lasts)
-	case oldStore, oldAll, oldVote:
+	case corruptData:
+		w.corruptReplica(n)
+	case corruptWAL:
+		w.corruptLog(n, lasts)
+	case staleCopy, staleCopyKillAll, staleCopyVote:
 		w.restore(f, n, a, lasts)
 	}
 }

@@ -40,13 +40,13 @@ func readWords() (traceWords, error) {
 		kind := reflect.TypeOf(list.kind)
 		all[kind] = constants(file, strings.TrimPrefix(kind.Name(), "trace"))
 		if len(all[kind]) < 3 {
-			return nil, fmt.Errorf("%s has no constants of type %s", list.file, kind.Name())
+			return nil, fmt.Errorf("found too few constants in %s for type %s, want at least 2", list.file, kind.Name())
 		}
 	}
 	for _, name := range slices.Concat(hiddenFields, timeFields) {
 		if !slices.ContainsFunc([]any{replica.Event{}, replica.Effect{}, lease.Event{}, lease.Effect{}, views.Event{},
 			views.Effect{}}, func(x any) bool { return reflect.ValueOf(x).FieldByName(name).IsValid() }) {
-			return nil, fmt.Errorf("no event and no effect has a field %s", name)
+			return nil, fmt.Errorf("hiddenFields or timeFields lists %s, but no event or effect has that field", name)
 		}
 	}
 	return all, nil
@@ -88,8 +88,8 @@ func splitWords(name string) string {
 	return strings.ReplaceAll(b.String(), "lsn", "LSN")
 }
 
-// A trace omits hiddenFields, which are constant or of no interest to a reader. The timeFields are times on a node's
-// clock.
+// hiddenFields are the fields of events and effects that a trace omits, because they are constant or of no interest to
+// a reader. timeFields are those that hold a time on a node's clock.
 var (
 	hiddenFields = strings.Fields("Compares Kind Now Shard Caller Stream Store Lease At Wall Began Current Exists Version " +
 		"Data To History Records Deadline Text Ages")
@@ -101,36 +101,36 @@ var (
 func (words traceWords) describe(x any, clock func(int64) string) string {
 	v := reflect.Indirect(reflect.ValueOf(x))
 	kind := words.describeValue(v.FieldByName("Kind"))
-	said := []string{}
+	parts := []string{}
 	for i := range v.NumField() {
 		f, name := v.Field(i), v.Type().Field(i).Name
 		switch {
 		case name == "Data" && f.Len() > 0:
-			said = append(said, describeMessage(f.Bytes(), v.Type().Name() == "Event"))
+			parts = append(parts, describeMessage(f.Bytes(), v.Type().Name() == "Event"))
 		case name == "To" && v.FieldByName("Data").Len() == 0 && strings.HasPrefix(kind, "peer"):
-			said = append(said, fmt.Sprint("db-", f.Int()))
+			parts = append(parts, fmt.Sprint("db-", f.Int()))
 		case f.IsZero() || f.Kind() == reflect.Slice && f.Len() == 0 || slices.Contains(hiddenFields, name):
 		case slices.Contains(timeFields, name):
-			said = append(said, splitWords(name)+" "+clock(f.Int()))
+			parts = append(parts, splitWords(name)+" "+clock(f.Int()))
 		case f.Kind() == reflect.Struct && name == "Start": // part of the handshake
 		case f.Kind() == reflect.Bool:
-			said = append(said, splitWords(name))
+			parts = append(parts, splitWords(name))
 		case f.CanInt(), f.CanUint() && f.Kind() == reflect.Uint64 && name != "Member":
-			said = append(said, fmt.Sprint(splitWords(name), " ", f.Interface()))
+			parts = append(parts, fmt.Sprint(splitWords(name), " ", f.Interface()))
 		default:
-			said = append(said, words.describeValue(f))
+			parts = append(parts, words.describeValue(f))
 		}
 	}
-	said = slices.DeleteFunc(said, func(s string) bool { return s == "" })
-	if len(said) == 0 {
+	parts = slices.DeleteFunc(parts, func(s string) bool { return s == "" })
+	if len(parts) == 0 {
 		return kind
 	}
-	return kind + " (" + strings.Join(said, ", ") + ")"
+	return kind + " (" + strings.Join(parts, ", ") + ")"
 }
 
 // describeValue formats a field that is not a plain number.
 func (words traceWords) describeValue(v reflect.Value) string {
-	said := []string{}
+	parts := []string{}
 	switch x := v.Interface().(type) {
 	case uint64:
 		return fmt.Sprint("db-", shard.NodeOf(x))
@@ -152,20 +152,20 @@ func (words traceWords) describeValue(v reflect.Value) string {
 			return fmt.Sprintf("LSN %d to %d: %d writes", x[0].LSN, x[n-1].LSN, n)
 		}
 		for _, n := range x {
-			said = append(said, fmt.Sprintf("LSN %d of epoch %d: %s %s", n.LSN, n.Epoch,
+			parts = append(parts, fmt.Sprintf("LSN %d of epoch %d: %s %s", n.LSN, n.Epoch,
 				words[reflect.TypeFor[traceResult]()][n.Result], n.ID))
 		}
 	case []shard.Proposal:
 		for _, p := range x {
-			said = append(said, fmt.Sprintf("if the epoch is %d then %s", p.Epoch, describeView(p.View)))
+			parts = append(parts, fmt.Sprintf("if the epoch is %d then %s", p.Epoch, describeView(p.View)))
 		}
 	case []lease.Claim:
 		for _, c := range x {
-			said = append(said, fmt.Sprintf("shard %d in epoch %d", c.Shard, c.Epoch))
+			parts = append(parts, fmt.Sprintf("shard %d in epoch %d", c.Shard, c.Epoch))
 		}
 	case []lease.LastEntry:
 		for _, e := range x {
-			said = append(said, fmt.Sprintf("the log ends at LSN %d of epoch %d", e.At.LSN, e.At.Epoch))
+			parts = append(parts, fmt.Sprintf("the log ends at LSN %d of epoch %d", e.At.LSN, e.At.Epoch))
 		}
 	case []shard.View:
 		return describeView(x[0])
@@ -177,7 +177,7 @@ func (words traceWords) describeValue(v reflect.Value) string {
 		}
 		return fmt.Sprint(x)
 	}
-	return strings.Join(said, ", ")
+	return strings.Join(parts, ", ")
 }
 
 func describeView(v shard.View) string {
@@ -193,23 +193,23 @@ func describeMessage(data []byte, came bool) string {
 	if proto.Unmarshal(data, &m) != nil {
 		return "unreadable"
 	}
-	said := []string{fmt.Sprintf("%v to db-%d", m.GetType(), shard.NodeOf(m.GetTo()))}
+	parts := []string{fmt.Sprintf("%v to db-%d", m.GetType(), shard.NodeOf(m.GetTo()))}
 	if came {
-		said[0] = fmt.Sprintf("%v from db-%d", m.GetType(), shard.NodeOf(m.GetFrom()))
+		parts[0] = fmt.Sprintf("%v from db-%d", m.GetType(), shard.NodeOf(m.GetFrom()))
 	}
 	switch n := len(m.GetEntries()); {
 	case m.GetReject():
-		said = append(said, "refused")
+		parts = append(parts, "refused")
 	case m.GetType() == raftpb.MsgAppResp:
-		said = append(said, fmt.Sprint("stored up to ", m.GetIndex()))
+		parts = append(parts, fmt.Sprint("stored up to ", m.GetIndex()))
 	case m.GetType() == raftpb.MsgProp:
-		said = append(said, count(n, "entry"))
+		parts = append(parts, count(n, "entry"))
 	case m.GetType() == raftpb.MsgApp && n > 0:
-		said = append(said, count(n, "entry"), fmt.Sprint("up to ", m.GetEntries()[n-1].GetIndex()))
+		parts = append(parts, count(n, "entry"), fmt.Sprint("up to ", m.GetEntries()[n-1].GetIndex()))
 	case m.GetType() == raftpb.MsgApp:
-		said = append(said, fmt.Sprint("committed up to ", m.GetCommit()))
+		parts = append(parts, fmt.Sprint("committed up to ", m.GetCommit()))
 	}
-	return strings.Join(said, ", ")
+	return strings.Join(parts, ", ")
 }
 
 func count(n int, what string) string {

@@ -19,7 +19,7 @@ import (
 	"tandem/shard/views"
 )
 
-var update = flag.Bool("update", false, "write the golden traces instead of comparing with them")
+var update = flag.Bool("update", false, "rewrite the golden traces instead of comparing against them")
 
 // constantSource is a random source that always returns the same number: every delay is half its maximum, and nothing
 // with a probability of 50% or less happens. The low bits keep rand from rejecting the number and drawing again.
@@ -30,11 +30,11 @@ func (constantSource) Uint64() uint64 { return 0x8000_1357_9bdf_0246 }
 // scene is one step of a script: a text for the reader, an action, and the strings that a trace line must contain for
 // the scene to end.
 type scene struct {
-	says  string
-	does  func(*goldenTrace)
-	until []string
-	brief bool // print only the view service's proposals and new states
-	mute  bool // print nothing
+	text   string
+	action func(*goldenTrace)
+	until  []string
+	brief  bool // print only the view service's proposals and new states
+	mute   bool // print nothing
 }
 
 // goldenTrace is a simulator run without randomness, rendered as readable text: each event that a state machine
@@ -61,20 +61,21 @@ func newGoldenTrace(t *testing.T) *goldenTrace {
 	}
 	w := &simWorld{rng: rand.New(constantSource{}), times: rand.New(constantSource{}), only: -1,
 		epochs: map[[2]uint64]shard.View{}, states: map[uint64]string{},
-		written: map[[3]uint64]shard.Entry{}, seen: map[string]int{},
-		shown: map[string]shard.Position{},
+		written: map[[3]uint64]shard.Entry{}, counters: map[string]int{},
+		versions: map[string]shard.Position{},
 		plan: plan{layout: shard.Layout{Nodes: 3, Shards: 1}, gateways: 1, slow: []int64{ms, ms, ms}, late: ms,
 			stuck: ms, read: ms / 5, tables: 100_000 * ms, budget: 240 * ms, single: true}}
 	w.open()
 	return &goldenTrace{w: w, words: words, seen: map[string]bool{}}
 }
 
-// widest is the maximum width of a line in columns, unless the line is a single effect.
-const widest = 132
+// maxLineWidth is the maximum width of a trace line, in columns. A single event or effect is never split, so it may be
+// wider.
+const maxLineWidth = 132
 
 // line prints a trace line. If it is too long, each effect goes on its own line.
-func (g *goldenTrace) line(who, part, text string, effects ...string) {
-	g.last = fmt.Sprintf("%-5s %-15s %s", who, part, strings.Join(append([]string{text}, effects...), " → "))
+func (g *goldenTrace) line(node, part, text string, effects ...string) {
+	g.last = fmt.Sprintf("%-5s %-15s %s", node, part, strings.Join(append([]string{text}, effects...), " → "))
 	if g.mute {
 		return
 	}
@@ -83,25 +84,25 @@ func (g *goldenTrace) line(who, part, text string, effects ...string) {
 	}
 	g.omitted, g.writtenAt = 0, g.w.now
 	fmt.Fprintf(&g.out, "%8s ", g.time(g.w.now))
-	if len([]rune(g.last)) <= widest-9 {
+	if len([]rune(g.last)) <= maxLineWidth-9 {
 		fmt.Fprintln(&g.out, g.last)
 		return
 	}
-	fmt.Fprintf(&g.out, "%-5s %-15s %s\n", who, part, text)
+	fmt.Fprintf(&g.out, "%-5s %-15s %s\n", node, part, text)
 	for _, fx := range effects {
 		fmt.Fprintf(&g.out, "%30s → %s\n", "", fx)
 	}
 }
 
 // routine prints a line unless the same one, apart from its times, was printed before.
-func (g *goldenTrace) routine(who, part, text string, effects ...string) {
-	key := times.ReplaceAllString(fmt.Sprint(who, part, text, effects), "")
+func (g *goldenTrace) routine(node, part, text string, effects ...string) {
+	key := times.ReplaceAllString(fmt.Sprint(node, part, text, effects), "")
 	if g.seen[key] && !g.mute {
 		g.omitted++
 		return
 	}
 	g.seen[key] = !g.mute || g.seen[key]
-	g.line(who, part, text, effects...)
+	g.line(node, part, text, effects...)
 }
 
 func (g *goldenTrace) time(virtual int64) string {
@@ -113,7 +114,7 @@ var times = regexp.MustCompile(`[0-9-]+\.[0-9]\b`)
 // observe prints a step of a state machine, unless it is routine and adds nothing new.
 func (g *goldenTrace) observe(n *simNode, part string, event, effects any) {
 	clock := func(at int64) string { return g.time(at-n.skew) + " ms" }
-	said := []string{}
+	parts := []string{}
 	for list, i := reflect.ValueOf(effects), 0; i < list.Len(); i++ {
 		fx := list.Index(i).Interface()
 		text := g.words.describe(fx, clock)
@@ -123,10 +124,10 @@ func (g *goldenTrace) observe(n *simNode, part string, event, effects any) {
 			ofViews && g.brief && v.Kind != views.StateChanged {
 			continue
 		}
-		said = append(said, text)
+		parts = append(parts, text)
 	}
-	who, text := fmt.Sprint("db-", n.number), g.words.describe(event, clock)
-	routine, quiet := false, false // routine: printed once; quiet: omitted if it has no effects
+	node, text := fmt.Sprint("db-", n.number), g.words.describe(event, clock)
+	routine, quiet := false, false // a routine line is printed only once; a quiet one only if it has effects
 	switch e := event.(type) {
 	case *replica.Event:
 		routine, quiet = e.Kind <= replica.PageAsked || e.Kind == replica.LeaseCame, e.Kind == replica.Ticked
@@ -137,27 +138,28 @@ func (g *goldenTrace) observe(n *simNode, part string, event, effects any) {
 			strings.Contains(text, "MsgHeartbeat")
 	}
 	switch {
-	case quiet && len(said) == 0:
+	case quiet && len(parts) == 0:
 		g.omitted++
 	case routine:
-		g.routine(who, part, text, said...)
+		g.routine(node, part, text, parts...)
 	default:
-		g.line(who, part, text, said...)
+		g.line(node, part, text, parts...)
 	}
 }
 
-// Write receives the simulator's own trace, and keeps only the gateway's attempts.
+// Write implements io.Writer for the simulator's debug trace. It copies only the gateway's attempts to the golden
+// trace.
 func (g *goldenTrace) Write(text []byte) (int, error) {
-	var gate, try, request, kind, node int
-	if n, _ := fmt.Sscanf(string(text[10:]), "gateway %d: try %d of request %x (kind %d) at node %d", &gate, &try,
+	var gate, attempt, request, kind, node int
+	if n, _ := fmt.Sscanf(string(text[10:]), "gateway %d: attempt %d of request %x (kind %d) at node %d", &gate, &attempt,
 		&request, &kind, &node); n == 5 {
 		g.routine("", "gateway", fmt.Sprintf("request %d goes to db-%d", request, node))
 	}
 	return len(text), nil
 }
 
-// ask sends a client request, and prints the response when it arrives. An op of 0 is a get.
-func (g *goldenTrace) ask(op shard.Op, id string) {
+// request sends a client request, and prints the response when it arrives. An op of 0 is a get.
+func (g *goldenTrace) request(op shard.Op, id string) {
 	w := g.w
 	change := shard.Change{Request: shard.RequestID{0, 0, byte(len(w.ops) + 1)}, Op: op, ID: id, Name: id,
 		Fields: shard.HasName}
@@ -168,17 +170,17 @@ func (g *goldenTrace) ask(op shard.Op, id string) {
 	}
 	g.line("", "client", fmt.Sprintf("asks: %s (request %d)", asked, change.Request[2]))
 	w.ops = append(w.ops, o)
-	w.try(o, w.gates[0], w.gates[0].views[0].Leader)
-	var look func()
-	look = func() {
-		if o.answered == 0 {
-			w.after(ms/10, look)
+	w.attempt(o, w.gateways[0], w.gateways[0].views[0].Leader)
+	var poll func()
+	poll = func() {
+		if o.respondedAt == 0 {
+			w.after(ms/10, poll)
 			return
 		}
 		g.line("", "client", fmt.Sprintf("is answered (request %d), %s ms after it asked: %s", change.Request[2],
 			g.time(g.began+w.now-o.invoked), g.words.describeValue(reflect.ValueOf(o.reply))))
 	}
-	look()
+	poll()
 }
 
 // kill kills a node's process and restarts it after down.
@@ -195,16 +197,16 @@ func (g *goldenTrace) play(t *testing.T, script []scene) []byte {
 	w.until(3000 * ms)
 	g.began, w.trace, w.observer = w.now, g, g.observe
 	for _, s := range script {
-		for _, text := range strings.Split(strings.TrimSpace(s.says), "\n") {
+		for _, text := range strings.Split(strings.TrimSpace(s.text), "\n") {
 			fmt.Fprintln(&g.out, strings.TrimSpace("# "+strings.TrimSpace(text)))
 		}
 		g.brief, g.mute, g.last = s.brief, s.mute, ""
-		if s.does != nil {
-			s.does(g)
+		if s.action != nil {
+			s.action(g)
 		}
 		for end := w.now + 3000*ms; !hasAll(g.last, s.until); {
 			if w.failure != "" || w.now > end {
-				t.Fatalf("no line has %q: %s\n%s", s.until, w.failure, g.out.Bytes())
+				t.Fatalf("the scene did not end: want a trace line containing %q; simulator failure: %q; trace so far:\n%s", s.until, w.failure, g.out.Bytes())
 			}
 			next := heap.Pop(&w.queue).(task)
 			w.now = next.at
@@ -246,7 +248,7 @@ func TestTraces(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !bytes.Equal(got, want) {
-				t.Errorf("%s is not what happens now; -update writes it anew. Now:\n%s", file, got)
+				t.Errorf("the trace differs from %s (run with -update to rewrite the file); got:\n%s", file, got)
 			}
 		})
 	}

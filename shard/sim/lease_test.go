@@ -9,8 +9,8 @@ import (
 func (w *simWorld) drawTiming(n *simNode) lease.Timing {
 	t := lease.DefaultTiming()
 	if w.plan.unequal && !n.shortens && w.times.IntN(3) > 0 {
-		most := []int64{300, 900}[w.times.IntN(2)]
-		t.Lease = (40 + w.times.Int64N(most)) * ms
+		limit := []int64{300, 900}[w.times.IntN(2)]
+		t.Lease = (40 + w.times.Int64N(limit)) * ms
 		t.Grace = t.Lease + t.Lease/shard.Drift + w.times.Int64N(100)*ms
 	}
 	return t
@@ -25,7 +25,7 @@ func (w *simWorld) waitsOut(n *simNode) bool {
 		n.disk.grace, n.shortens = n.timing.Grace, false
 		return false
 	}
-	w.seen["lease times: a longer grace is waited out"]++
+	w.counters["lease times: a start waits for the previous, longer grace period"]++
 	w.after(int64(float64(wait)/n.rate), func() {
 		if !n.up && n.process == process {
 			n.disk.grace = 0 // the previous grace period has ended
@@ -35,14 +35,14 @@ func (w *simWorld) waitsOut(n *simNode) bool {
 	return true
 }
 
-// shorten partitions a node from the other nodes, but not from the gateways, when its lease time exceeds a neighbour's
-// grace period. Either that grace period was always shorter, or the neighbour is now restarted with the default times.
-// It repeats until the load ends.
-func (w *simWorld) shorten() {
-	if w.calm {
+// partitionLongLease tests unequal lease times. It picks a node whose lease time exceeds another node's grace period,
+// and partitions it from all nodes, but not from the gateways. If the other node's grace period is longer than the
+// default, that node is restarted with the default times to shorten it. It repeats until the load ends.
+func (w *simWorld) partitionLongLease() {
+	if w.loadEnded {
 		return
 	}
-	w.after(1+w.times.Int64N(300*ms), w.shorten)
+	w.after(1+w.times.Int64N(300*ms), w.partitionLongLease)
 	n := w.nodes[w.times.IntN(len(w.nodes))]
 	a := w.nodes[(n.number+1+w.times.IntN(len(w.nodes)-1))%len(w.nodes)]
 	grace := lease.DefaultTiming().Grace
@@ -50,28 +50,28 @@ func (w *simWorld) shorten() {
 	if !n.up || a.timing.Lease <= min(n.timing.Grace, grace) {
 		return
 	}
-	w.seen["lease times: a node that takes promises for long is cut off"]++
-	w.note("FAULT node %d, which takes promises for %d ms, is cut off beside node %d, which keeps them for %d ms",
+	w.counters["lease times: a node with a long lease time is partitioned"]++
+	w.tracef("FAULT node %d (lease time %d ms) is partitioned; node %d has a grace period of %d ms",
 		a.number, a.timing.Lease/ms, n.number, n.timing.Grace/ms)
 	for _, m := range w.nodes {
 		w.cut[a.number][m.number], w.cut[m.number][a.number] = true, true
 	}
-	w.after(1+w.times.Int64N(1200*ms), w.mend)
+	w.after(1+w.times.Int64N(1200*ms), w.endPartitions)
 	if lowers {
-		w.seen["lease times: a grace is shortened"]++
+		w.counters["lease times: a grace period is shortened"]++
 		n.shortens = true
 		w.kill(n, 1+w.times.Int64N(20*ms))
 	}
 }
 
-// fit reports whether the handshake accepts the lease times of two nodes as compatible. Blind runs connect them
-// regardless, as if the handshake did not carry the times.
-func (w *simWorld) fit(n, p *simNode) bool {
-	says := func(n *simNode) shard.Greeting {
+// timingsCompatible reports whether the handshake accepts the lease times of two nodes as compatible. It always does if
+// the plan skips that check, as if the handshake did not carry the times.
+func (w *simWorld) timingsCompatible(n, p *simNode) bool {
+	handshake := func(n *simNode) shard.Greeting {
 		return shard.Greeting{Role: shard.RoleNode, Name: string(rune('a' + n.number)), Names: []string{"a", "b", "c", "d",
 			"e"},
 			Lease: n.timing.Lease, Grace: n.timing.Grace}
 	}
-	misfit, _ := shard.Fits(says(n), says(p), "")
-	return w.plan.blind || misfit == ""
+	mismatch, _ := shard.Fits(handshake(n), handshake(p), "")
+	return w.plan.skipTimingCheck || mismatch == ""
 }

@@ -39,8 +39,8 @@ func countRows(rows []shard.Record) (c simCounts) {
 	return c
 }
 
-// handed returns the counters after an effect is submitted to the disk, updated as a real node does.
-func (c simCounts) handed(fx *replica.Effect) simCounts {
+// afterSubmit returns the counters after an effect is submitted to the disk. It updates them as a real node does.
+func (c simCounts) afterSubmit(fx *replica.Effect) simCounts {
 	switch fx.Kind {
 	case replica.Persist:
 		for i := range fx.Entries {
@@ -81,22 +81,22 @@ func all(lsn uint64) (last [256]uint64) {
 // simList is a list request in progress at a node: its read view, the position of the next page, and the replica's
 // reply.
 type simList struct {
-	try   *simTry
-	view  []shard.Record
-	from  string
-	skip  int
-	whole bool
-	reply *shard.Reply
+	attempt  *simAttempt
+	view     []shard.Record
+	from     string
+	skip     int
+	complete bool
+	reply    *shard.Reply
 }
 
 // list waits until RocksDB has everything that was stored when the request arrived. It then opens a read view and, in
 // the same loop iteration, asks the replica whether the view may be served. Pages are read from the view one by one.
-func (w *simWorld) list(n *simNode, t *simTry, e *replica.Event) {
+func (w *simWorld) list(n *simNode, t *simAttempt, e *replica.Event) {
 	from := replica.ScanFrom(n.replicas[t.op.shard])
 	var open func()
 	open = func() {
 		if replica.LacksForScan(n.replicas[t.op.shard], from) {
-			w.seen["list: it waits for RocksDB"]++
+			w.counters["list: waits for RocksDB"]++
 			w.writeTables(n, t.op.shard) // a waiting list triggers the write early
 			w.on(n, ms, open)
 			return
@@ -107,9 +107,9 @@ func (w *simWorld) list(n *simNode, t *simTry, e *replica.Event) {
 	open()
 }
 
-func (w *simWorld) openList(n *simNode, t *simTry, e *replica.Event) {
+func (w *simWorld) openList(n *simNode, t *simAttempt, e *replica.Event) {
 	s := t.op.shard
-	c := &simList{try: t, view: inOrder(n.tables[s].records)}
+	c := &simList{attempt: t, view: inOrder(n.tables[s].records)}
 	counts, stored := n.counts[s].users, countRows(c.view).users
 	for _, bucket := range replica.BucketsAhead(n.replicas[s], &n.counts[s].last) {
 		counts[bucket] = stored[bucket]
@@ -123,36 +123,36 @@ func (w *simWorld) openList(n *simNode, t *simTry, e *replica.Event) {
 
 // readPage reads the next page of a list. The response is sent once all pages are read and the replica has replied.
 func (w *simWorld) readPage(n *simNode, c *simList) {
-	rows, op := c.view, c.try.op
+	rows, op := c.view, c.attempt.op
 	at := c.skip + sort.Search(len(rows), func(i int) bool { return listKey(rows[i].ID) >= c.from })
 	rows = rows[min(at, len(rows)):]
-	page := rows[:min(len(rows), frameUsers, int(op.limit)-len(c.try.page))]
-	c.try.page = append(c.try.page, page...)
-	if c.whole = len(page) == len(rows) || len(c.try.page) == int(op.limit); !c.whole {
-		w.seen["list: several pages"]++
+	page := rows[:min(len(rows), frameUsers, int(op.limit)-len(c.attempt.page))]
+	c.attempt.page = append(c.attempt.page, page...)
+	if c.complete = len(page) == len(rows) || len(c.attempt.page) == int(op.limit); !c.complete {
+		w.counters["list: several pages"]++
 		c.from, c.skip = listKey(page[len(page)-1].ID)+"\x00", 0
 	}
 	w.on(n, w.delay(w.plan.read), func() {
 		switch {
-		case !c.whole:
+		case !c.complete:
 			w.readPage(n, c)
 		case c.reply != nil:
-			w.reply(n, c.try, *c.reply)
+			w.reply(n, c.attempt, *c.reply)
 		default:
 			c.view = nil
 		}
 	})
 }
 
-// agree receives the replica's reply to a list request, and responds if all pages have been read.
-func (w *simWorld) agree(n *simNode, c *simList, reply shard.Reply) {
-	if c.reply = &reply; c.whole && c.view == nil {
-		w.reply(n, c.try, reply)
+// onListReply receives the replica's reply to a list request, and responds if all pages have been read.
+func (w *simWorld) onListReply(n *simNode, c *simList, reply shard.Reply) {
+	if c.reply = &reply; c.complete && c.view == nil {
+		w.reply(n, c.attempt, reply)
 	}
 }
 
-// explainsList reports whether state would produce a list response: the same page of users and the same total.
-func explainsList(op *simOp, state map[string]shard.Record) bool {
+// listMatchesState reports whether state would produce a list response: the same page of users and the same total.
+func listMatchesState(op *simOp, state map[string]shard.Record) bool {
 	rows := inOrder(state)
 	rows = rows[min(int(op.offset), len(rows)):]
 	return op.users == uint64(len(state)) && slices.Equal(op.page, rows[:min(len(rows), int(op.limit))])

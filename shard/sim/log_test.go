@@ -18,19 +18,19 @@ type simBatch struct {
 
 // simLog is a node's WAL as the next start will find it: the base state, the batches on top of it, and any corruption.
 type simLog struct {
-	shards  []*simShard       // base state: as at the start, plus the batches checkpointed since
-	entries map[string][]byte // base state of the view service
-	log     []simBatch
-	number  uint64
-	totals  []uint64
-	noted   shard.BatchHead // the last batch recorded as synced
-	hit     []int           // unreadable batches, by index in log
-	passed  []int           // batches that the store skips as a result
-	cut     int             // number of batches missing from the end
+	shards     []*simShard       // base state: as at the start, plus the batches checkpointed since
+	entries    map[string][]byte // base state of the view service
+	log        []simBatch
+	number     uint64
+	totals     []uint64
+	synced     shard.BatchHead // the last batch that the node has recorded as synced
+	unreadable []int           // unreadable batches, by index in log
+	skipped    []int           // readable batches that recovery skips because they follow an unreadable one
+	cut        int             // number of batches missing from the end
 }
 
-// mostLogged is the number of batches in a log above which the older ones are checkpointed into the base state.
-const mostLogged = 60
+// maxLogBatches limits the length of a simulated log. Above it, the older batches are checkpointed into the base state.
+const maxLogBatches = 60
 
 func copyShards(list []*simShard) []*simShard {
 	all := make([]*simShard, len(list))
@@ -44,13 +44,13 @@ func copyShards(list []*simShard) []*simShard {
 
 // begin checkpoints the entire log, as a starting node does once its store is open.
 func (d *simDisk) begin() {
-	d.ahead = simLog{shards: copyShards(d.shards), entries: maps.Clone(d.entries), totals: make([]uint64,
+	d.writeAhead = simLog{shards: copyShards(d.shards), entries: maps.Clone(d.entries), totals: make([]uint64,
 		shard.RaftShard+1)}
 }
 
-// noteBatch appends parts that were synced together to the log, as one batch.
-func (w *simWorld) noteBatch(n *simNode, parts []simPart) {
-	l := &n.disk.ahead
+// appendBatch appends parts that were synced together to the log, as one batch.
+func (w *simWorld) appendBatch(n *simNode, parts []simPart) {
+	l := &n.disk.writeAhead
 	if len(parts) == 0 {
 		return
 	}
@@ -66,16 +66,17 @@ func (w *simWorld) noteBatch(n *simNode, parts []simPart) {
 	head := shard.CountParts(n.start.Number, l.number, shards, held, l.totals)
 	l.log = append(l.log, simBatch{head, slices.Clone(parts)})
 	if w.chance(30) {
-		l.noted = shard.BatchHead{Start: head.Start, Number: head.Number}
+		l.synced = shard.BatchHead{Start: head.Start, Number: head.Number}
 	}
-	if len(l.log) > mostLogged {
-		for _, b := range l.log[:mostLogged/2] {
+	if len(l.log) > maxLogBatches {
+		for _, b := range l.log[:maxLogBatches/2] {
 			takeParts(l.shards, l.entries, b.parts)
 		}
-		l.log = append([]simBatch(nil), l.log[mostLogged/2:]...)
+		l.log = append([]simBatch(nil), l.log[maxLogBatches/2:]...)
 	}
 }
 
+// heldBy returns the shards of which a node stores a replica.
 func (w *simWorld) heldBy(n *simNode) []int {
 	held := []int{}
 	for s := range w.plan.layout.Shards {
@@ -133,32 +134,32 @@ func (s *simShard) take(fx *replica.Effect) {
 	}
 }
 
-// damageLog kills a node and makes one batch of its log unreadable, or truncates the log. If the node may have the only
-// copy of some data, only detectable corruption is injected.
-func (w *simWorld) damageLog(n *simNode, down int64) {
-	l, spare := &n.disk.ahead, w.quiet()
+// corruptLog kills a node and makes one batch of its log unreadable, or truncates the log. If the node may have the
+// only copy of some data, only detectable corruption is injected.
+func (w *simWorld) corruptLog(n *simNode, down int64) {
+	l, spare := &n.disk.writeAhead, w.healthy()
 	if len(l.log) == 0 {
 		return
 	}
 	at := w.rng.IntN(len(l.log))
-	known := at+1 < len(l.log) || l.log[at].head.Number <= l.noted.Number
+	known := at+1 < len(l.log) || l.log[at].head.Number <= l.synced.Number
 	ofRaft := slices.ContainsFunc(l.log[at].parts, func(p simPart) bool { return p.shard < 0 })
-	w.unknown = w.unknown && !spare
-	if !known && (ofRaft || !spare) || n.up && n.disk.writing || w.unknown || !w.allMembers() {
+	w.silentTruncation = w.silentTruncation && !spare
+	if !known && (ofRaft || !spare) || n.up && n.disk.writing || w.silentTruncation || !w.allMembers() {
 		return
 	}
-	w.unknown = !known
+	w.silentTruncation = !known
 	w.kill(n, down)
-	w.note("batch %d of the log of node %d is damaged", l.log[at].head.Number, n.number)
-	if l.log[at].head.Number <= l.noted.Number && w.chance(30) {
-		w.seen["damaged: the log's end is missing"]++
+	w.tracef("batch %d in the WAL of node %d is now corrupt", l.log[at].head.Number, n.number)
+	if l.log[at].head.Number <= l.synced.Number && w.chance(30) {
+		w.counters["corruption: the WAL is truncated"]++
 		l.cut = len(l.log) - at
 		return
 	}
-	w.seen["damaged: a batch of the log"]++
-	l.hit = append(l.hit, at)
+	w.counters["corruption: a WAL batch"]++
+	l.unreadable = append(l.unreadable, at)
 	for next := at + 1; next < len(l.log) && w.chance(40); next++ {
-		l.passed = append(l.passed, next)
+		l.skipped = append(l.skipped, next)
 	}
 }
 
@@ -170,55 +171,56 @@ func (w *simWorld) allMembers() bool {
 			b.service.State.Index)
 	}).service.State
 	return !slices.ContainsFunc(w.nodes, func(n *simNode) bool {
-		return len(n.disk.ahead.hit)+n.disk.ahead.cut > 0 || newest.Members[n.number] != n.member || n.doomed ||
-			n.rolled && (!n.up || newest.Starts[n.number] != n.start) || len(n.service.Conf.VotersOutgoing) > 0
+		return len(n.disk.writeAhead.unreadable)+n.disk.writeAhead.cut > 0 ||
+			newest.Members[n.number] != n.member || n.rollbackPending ||
+			n.rolledBack && (!n.up || newest.Starts[n.number] != n.start) || len(n.service.Conf.VotersOutgoing) > 0
 	})
 }
 
 // recover opens a node's store as a real node does: it verifies the log before replaying it, and marks corrupt shards.
 func (w *simWorld) recover(n *simNode) {
 	d := &n.disk
-	l := &d.ahead
+	l := &d.writeAhead
 	w.checkReplay(n)
-	if len(l.hit)+l.cut > 0 {
+	if len(l.unreadable)+l.cut > 0 {
 		pieces, shards, entries := []shard.LogPiece{}, copyShards(l.shards), maps.Clone(l.entries)
 		for i, b := range l.log[:len(l.log)-l.cut] {
 			piece := shard.LogPiece{Kind: shard.WholeBatch, Head: b.head}
 			switch {
-			case slices.Contains(l.hit, i):
+			case slices.Contains(l.unreadable, i):
 				if w.chance(30) {
 					pieces = append(pieces, shard.LogPiece{Kind: shard.BegunBatch})
 				}
 				piece = shard.LogPiece{Kind: shard.BadPlace}
-			case slices.Contains(l.passed, i):
+			case slices.Contains(l.skipped, i):
 				piece.Kind = shard.PassedBatch
 			default:
 				takeParts(shards, entries, b.parts)
 			}
 			pieces = append(pieces, piece)
 		}
-		verdict := shard.JudgeLog(pieces, w.heldBy(n), shard.LogKnown{Synced: l.noted, SameBoot: n.lost < n.process-1})
-		w.note("node %d: its log: %+v", n.number, verdict)
+		verdict := shard.JudgeLog(pieces, w.heldBy(n), shard.LogKnown{Synced: l.synced, SameBoot: n.lost < n.process-1})
+		w.tracef("node %d: WAL check result: %+v", n.number, verdict)
 		for s, found := range shards {
 			before := d.shards[s]
-			if before.rotten { // unrelated corruption, which persists
+			if before.corrupt { // unrelated corruption, which persists
 				continue
 			}
 			same := found.last == before.last && reflect.DeepEqual(found.records, before.records) &&
 				reflect.DeepEqual(found.history, before.history)
 			if !same && !slices.Contains(verdict.Missing, s) && verdict.End == shard.DamagedEnd {
-				w.fail("node %d: shard %d lost writes with its log, and that is not known: LSN %d, %d before", n.number,
+				w.fail("node %d: shard %d lost writes to WAL corruption, but recovery did not report it: got LSN %d, want %d", n.number,
 					s, found.last, before.last)
 			}
 			before.records, before.last, before.history, before.filled = found.records, found.last, found.history, found.filled
 		}
 		d.entries = entries
 		for _, s := range verdict.Missing {
-			d.marks[s] = shard.Mark{Store: n.member, Copy: d.copyOf(s), Reason: "the log is damaged"}
+			d.marks[s] = shard.Mark{Store: n.member, Copy: d.copyOf(s), Reason: "the WAL is corrupt"}
 		}
 	}
 	if shard.MarkHolds(d.marks[shard.RaftShard], n.member, 0) {
-		w.seen["damaged: Raft's part"]++
+		w.counters["corruption: the Raft state"]++
 		delete(d.marks, shard.RaftShard)
 		n.member, d.entries = shard.MemberOf(n.member, 1), map[string][]byte{}
 	}

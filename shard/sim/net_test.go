@@ -11,17 +11,17 @@ import (
 
 // simStream is a connection that one node dialled to another. Each direction delivers in order.
 type simStream struct {
-	number    uint64
-	from, to  *simNode
-	control   bool // carries pings, pongs and Raft messages rather than data
-	processes [2]int
-	broken    bool
-	lastWord  bool     // frames in flight to the dialler survive a break
-	limbo     int64    // after a break, nothing arrives before this time
-	due       [2]int64 // by direction: when the last frame arrives
-	held      [2][]func()
-	relays    []*simRelay
-	heard     bool // the dialler has sent a ping or a Raft message on it
+	number       uint64
+	from, to     *simNode
+	control      bool // carries pings, pongs and Raft messages rather than data
+	processes    [2]int
+	broken       bool
+	lateFrames   bool     // frames in flight to the dialler survive a break
+	delayedUntil int64    // after a break, nothing arrives before this time
+	due          [2]int64 // by direction: when the last frame arrives
+	held         [2][]func()
+	relays       []*simRelay
+	heard        bool // the dialler has sent a ping or a Raft message on it
 }
 
 // dial maintains a node's data or control connection to a peer. It periodically connects if there is no connection, and
@@ -30,12 +30,12 @@ func (w *simWorld) dial(n *simNode, peer int, control bool) {
 	p, s := w.nodes[peer], *n.connTo(peer, control)
 	cut := w.cut[n.number][peer] || w.cut[peer][n.number] || w.drops[n.number][peer] != [2]bool{}
 	switch {
-	case s == nil && !cut && p.up && !p.paused && !w.fit(n, p):
-		w.seen["lease times: a greeting is refused"]++
+	case s == nil && !cut && p.up && !p.paused && !w.timingsCompatible(n, p):
+		w.counters["lease times: a handshake is rejected"]++
 	case s == nil && !cut && p.up && !p.paused:
 		w.streams++
 		s = &simStream{number: w.streams, from: n, to: p, control: control, processes: [2]int{n.process, p.process},
-			lastWord: w.chance(w.plan.lastWord)}
+			lateFrames: w.chance(w.plan.lateFrames)}
 		*n.connTo(peer, control) = s
 		if control {
 			w.stepService(n, &views.Event{Kind: views.PeerGreeted, To: peer, Start: views.KnownStart(p.service,
@@ -44,12 +44,12 @@ func (w *simWorld) dial(n *simNode, peer int, control bool) {
 			w.streamEvent(n, peer, replica.StreamUp, s.number)
 		}
 		w.join(s)
-	case s != nil && cut && w.halved > 0: // only a timeout reveals the fault
-		if w.now-w.halved > 80*ms {
-			w.sever(s)
+	case s != nil && cut && w.oneWaySince > 0: // only a timeout reveals the fault
+		if w.now-w.oneWaySince > 80*ms {
+			w.disconnect(s)
 		}
-	case s != nil && (cut || !p.up || p.paused) && w.chance(25): // after 60 ms or so
-		w.sever(s)
+	case s != nil && (cut || !p.up || p.paused) && w.chance(25): // the connection times out, after about 60 ms
+		w.disconnect(s)
 	}
 	w.on(n, 5*ms+w.delay(15*ms), func() { w.dial(n, peer, control) })
 }
@@ -69,7 +69,7 @@ func (w *simWorld) join(s *simStream) {
 		return
 	}
 	member := s.from.member
-	w.carry(s, 0, func() {
+	w.transmit(s, 0, func() {
 		w.stepService(s.to, &views.Event{Kind: views.JoinAsked, Member: member, Start: s.from.start})
 	})
 	if s.from.stores > 1 || shard.GenerationOf(s.from.member) > 0 {
@@ -86,16 +86,17 @@ func (w *simWorld) streamEvent(n *simNode, peer int, kind replica.EventKind, num
 	}
 }
 
-// sever breaks a connection. Frames in flight to the acceptor still arrive, and sometimes so do those to the dialler.
-func (w *simWorld) sever(s *simStream) {
+// disconnect breaks a connection. Frames in flight to the acceptor still arrive, and sometimes so do those to the
+// dialler.
+func (w *simWorld) disconnect(s *simStream) {
 	if s.broken {
 		return
 	}
 	s.broken = true
-	if w.chance(w.plan.lastWord) {
-		s.limbo = w.now + w.delay(1000*ms)
+	if w.chance(w.plan.lateFrames) {
+		s.delayedUntil = w.now + w.delay(1000*ms)
 	}
-	w.note("stream %d from node %d to node %d breaks", s.number, s.from.number, s.to.number)
+	w.tracef("stream %d from node %d to node %d breaks", s.number, s.from.number, s.to.number)
 	n, peer := s.from, s.to.number
 	w.on(n, w.delay(ms), func() {
 		at := n.connTo(peer, s.control)
@@ -107,27 +108,27 @@ func (w *simWorld) sever(s *simStream) {
 			w.stepService(n, &views.Event{Kind: views.PeerParted, To: peer})
 			w.stepSession(n, peer, &lease.Event{Kind: lease.LinkBroken, TimedOut: s.to.up && s.to.process == s.processes[1]})
 		} else {
-			w.lose(s)
+			w.loseRelays(s)
 			w.streamEvent(n, peer, replica.StreamDown, s.number)
 		}
 	})
 }
 
-// carry delivers a frame over a stream: direction 0 is to the acceptor, 1 to the dialler. The frame is held back while
-// that direction is partitioned.
-func (w *simWorld) carry(s *simStream, direction int, run func()) {
+// transmit delivers a frame over a stream: direction 0 is to the acceptor, 1 to the dialler. The frame is held back
+// while that direction is partitioned.
+func (w *simWorld) transmit(s *simStream, direction int, run func()) {
 	ends := [2]*simNode{s.from, s.to}
 	sender, receiver := ends[direction], ends[1-direction]
 	process := s.processes[1-direction]
 	deliver := func() {
 		switch {
 		case receiver.process != process, sender.lost > 0 && s.processes[direction] <= sender.lost, direction == 1 && s.broken &&
-			!s.lastWord:
+			!s.lateFrames:
 			return
 		case s.broken:
-			w.seen["network: frame of a broken connection"]++
-			if w.now < s.limbo { // frames in flight arrive very late, but in order
-				w.on(receiver, s.limbo-w.now, run)
+			w.counters["network: frame in flight on a broken connection"]++
+			if w.now < s.delayedUntil { // frames in flight arrive very late, but in order
+				w.on(receiver, s.delayedUntil-w.now, run)
 				return
 			}
 		}
@@ -145,9 +146,10 @@ func (w *simWorld) carry(s *simStream, direction int, run func()) {
 	w.on(receiver, s.due[direction]-w.now, deliver)
 }
 
-// mend ends all partitions. Frames that were held back arrive in order, unless their connection has broken meanwhile.
-func (w *simWorld) mend() {
-	w.halved = 0
+// endPartitions ends all partitions. Frames that were held back arrive in order, unless their connection has broken
+// meanwhile.
+func (w *simWorld) endPartitions() {
+	w.oneWaySince = 0
 	for i := range w.cut {
 		clear(w.cut[i])
 	}
@@ -162,7 +164,7 @@ func (w *simWorld) mend() {
 			for direction, list := range s.held {
 				s.held[direction] = nil
 				for _, deliver := range list {
-					w.carry(s, direction, deliver)
+					w.transmit(s, direction, deliver)
 				}
 			}
 		}
@@ -174,7 +176,7 @@ func (w *simWorld) toBackup(n *simNode, peer int, number uint64, events ...repli
 	if s == nil || s.number != number || s.broken {
 		return
 	}
-	w.carry(s, 0, func() {
+	w.transmit(s, 0, func() {
 		for _, e := range events {
 			e.Caller = s
 			w.step(s.to, &e)
@@ -184,7 +186,7 @@ func (w *simWorld) toBackup(n *simNode, peer int, number uint64, events ...repli
 
 func (w *simWorld) toLeader(s *simStream, e replica.Event) {
 	e.Stream = s.number
-	w.carry(s, 1, func() { w.step(s.from, &e) })
+	w.transmit(s, 1, func() { w.step(s.from, &e) })
 }
 
 // lossy sends a message over a control connection, which may drop or duplicate it.
@@ -192,9 +194,9 @@ func (w *simWorld) lossy(s *simStream, direction int, run func()) {
 	if w.plan.lossy > 0 && w.chance(w.plan.lossy) {
 		return
 	}
-	w.carry(s, direction, run)
+	w.transmit(s, direction, run)
 	if w.plan.lossy > 0 && w.chance(w.plan.lossy) {
-		w.carry(s, direction, run)
+		w.transmit(s, direction, run)
 	}
 }
 
@@ -205,14 +207,15 @@ func (w *simWorld) ping(n *simNode, peer int, e lease.Event) {
 	}
 	member, start := n.member, n.start
 	w.lossy(s, 0, func() {
-		w.hear(s, member, start)
+		w.reportStart(s, member, start)
 		p := e
 		w.stepSessionOn(s.to, n.number, s, &p)
 	})
 }
 
-// hear notifies the acceptor's view service, once per connection, that the dialling process is participating.
-func (w *simWorld) hear(s *simStream, member uint64, start views.Start) {
+// reportStart tells the accepting node's view service which process (member and start) is sending on a connection. It
+// does so once per connection.
+func (w *simWorld) reportStart(s *simStream, member uint64, start views.Start) {
 	if !s.heard {
 		s.heard = true
 		w.stepService(s.to, &views.Event{Kind: views.StartHeard, Member: member, Start: start})
@@ -223,14 +226,15 @@ func (w *simWorld) pong(n *simNode, s *simStream, e lease.Event) {
 	w.lossy(s, 1, func() { p := e; w.stepSession(s.from, n.number, &p) })
 }
 
-func (w *simWorld) mail(n *simNode, peer int, data []byte) {
+// sendRaft sends a Raft message to a peer over the control connection.
+func (w *simWorld) sendRaft(n *simNode, peer int, data []byte) {
 	s := n.controls[peer]
 	if s == nil || s.broken {
 		return
 	}
 	member, start := n.member, n.start
 	w.lossy(s, 0, func() {
-		w.hear(s, member, start)
+		w.reportStart(s, member, start)
 		w.stepService(s.to, &views.Event{Kind: views.MessageReceived, Data: data})
 	})
 }

@@ -17,7 +17,7 @@ import (
 type simNode struct {
 	number   int
 	member   uint64
-	start    views.Start // of this process
+	start    views.Start // identifies the current process
 	former   []uint64    // nonces of earlier starts
 	stores   int         // how many stores this node has had
 	up       bool
@@ -26,32 +26,32 @@ type simNode struct {
 	process  int
 	timing   lease.Timing
 	shortens bool // its next process uses the default lease times
-	lost     int  // last process that died with its machine; frames in flight up to it are lost
+	lost     int  // the last process that died in a power loss; frames in flight from it and earlier ones are lost
 	backlog  []func()
-	rate     float64
-	skew     int64
+	rate     float64          // speed of its clock relative to virtual time
+	skew     int64            // offset of its clock, in ns
 	replicas []*replica.State // by shard
 	repairs  []shard.Repairs  // by peer
 	// by shard: the repair being sent to its backup
-	repairing []simRepair
-	users     []int // by shard: user count, including writes submitted to the disk
-	counts    []simCounts
-	sessions  []*lease.Session // by peer
-	learnt    []views.State    // by peer: the latest state given to its lease session
-	tickAt    []int64          // by peer: time of its lease session's next tick
-	service   views.Service
-	disk      simDisk
-	tables    []simTables      // by shard
-	reported  int64            // arrival time of the last notification from the WAL or RocksDB
-	links     []*simStream     // by peer: data connections dialled by this node
-	controls  []*simStream     // by peer: control connections dialled by this node
-	copies    []simCopy        // of its data directory, oldest first
-	rolled    bool             // its store was replaced by a stale copy
-	doomed    bool             // rolled, and the outcome is not known yet
-	old       bool             // rolled, and the store had not restarted since the copy was made
-	most      uint64           // the highest protocol version that its binary supports
-	held      [2]int64         // start and end of a hang of its replica loop
-	queued    []*replica.Event // events waiting for that loop
+	repairing       []simRepair
+	users           []int // by shard: user count, including writes submitted to the disk
+	counts          []simCounts
+	sessions        []*lease.Session // by peer
+	learnt          []views.State    // by peer: the latest state given to its lease session
+	tickAt          []int64          // by peer: time of its lease session's next tick
+	service         views.Service
+	disk            simDisk
+	tables          []simTables      // by shard
+	reported        int64            // arrival time of the last notification from the WAL or RocksDB
+	links           []*simStream     // by peer: data connections dialled by this node
+	controls        []*simStream     // by peer: control connections dialled by this node
+	copies          []simCopy        // saved copies of its data directory, oldest first
+	rolledBack      bool             // its store was replaced by a stale copy
+	rollbackPending bool             // it was rolled back, and the cluster has not been healthy since
+	undetectable    bool             // the stale copy is from its latest start, so start numbers cannot reveal it
+	maxVersion      uint64           // the highest protocol version that its binary supports
+	held            [2]int64         // start and end of a hang of its replica loop
+	queued          []*replica.Event // events waiting for that loop
 }
 
 func newSimNode(w *simWorld, number int) *simNode {
@@ -59,7 +59,8 @@ func newSimNode(w *simWorld, number int) *simNode {
 	if w.plan.extreme {
 		drift = math.Copysign(1, drift)
 	}
-	n := &simNode{number: number, most: views.InitialVersion, rate: 1 + w.plan.drift*drift, skew: w.rng.Int64N(1 << 40),
+	n := &simNode{number: number, maxVersion: views.InitialVersion, rate: 1 + w.plan.drift*drift,
+		skew:     w.rng.Int64N(1 << 40),
 		links:    make([]*simStream, w.plan.layout.Nodes),
 		controls: make([]*simStream, w.plan.layout.Nodes)}
 	n.disk = newSimDisk(w.plan.layout, w.plan.slow[number])
@@ -69,7 +70,7 @@ func newSimNode(w *simWorld, number int) *simNode {
 
 func (w *simWorld) newStore(n *simNode) {
 	n.stores++
-	n.rolled, n.old, n.doomed = false, false, false
+	n.rolledBack, n.undetectable, n.rollbackPending = false, false, false
 	var store [16]byte
 	binary.BigEndian.PutUint64(store[:], w.rng.Uint64())
 	n.member = shard.MemberID(n.number, store)
@@ -103,9 +104,9 @@ func (w *simWorld) boot(number int) {
 	n.disk.start++ // synced before any message is sent
 	n.start, n.former = views.Start{Number: n.disk.start, Nonce: w.rng.Uint64()}, n.disk.nonces
 	n.disk.nonces = append([]uint64{n.start.Nonce}, n.former[:min(len(n.former), views.FormerStarts-1)]...)
-	n.disk.queue, n.disk.writing, n.disk.full, n.disk.told, n.disk.health = nil, false, false, 0,
+	n.disk.queue, n.disk.writing, n.disk.full, n.disk.lastState, n.disk.health = nil, false, false, 0,
 		shard.DiskHealth{SlowAfter: 70 * ms, LookedAt: w.now}
-	n.disk.reads, n.held, n.queued = n.disk.reads.anew(w.now), [2]int64{}, nil
+	n.disk.reads, n.held, n.queued = n.disk.reads.forNewProcess(w.now), [2]int64{}, nil
 	w.recover(n)
 	n.replicas, n.users, n.counts, n.sessions = make([]*replica.State, w.plan.layout.Shards), make([]int,
 		w.plan.layout.Shards), make([]simCounts, w.plan.layout.Shards), make([]*lease.Session, w.plan.layout.Nodes)
@@ -121,10 +122,10 @@ func (w *simWorld) boot(number int) {
 		peer := first + second - number
 		shared[peer] = append(shared[peer], s)
 		d := n.disk.shards[s]
-		damaged := shard.MarkHolds(n.disk.marks[s], n.member, n.disk.copyOf(s))
-		if d.last == 0 && !damaged {
+		corrupt := shard.MarkHolds(n.disk.marks[s], n.member, n.disk.copyOf(s))
+		if d.last == 0 && !corrupt {
 			d.wipe()
-			n.disk.ahead.shards[s].wipe() // the base state for later starts must match
+			n.disk.writeAhead.shards[s].wipe() // the base state for later starts must match
 		}
 		n.tables[s] = tablesOf(d)
 		r := replica.New(replica.Config{Shard: s, Self: number, Name: fmt.Sprint("db-", number),
@@ -138,7 +139,7 @@ func (w *simWorld) boot(number int) {
 		if h := len(d.history); h > 0 {
 			ends[s] = shard.Position{Epoch: d.history[h-1].Epoch, LSN: d.last}
 		}
-		if damaged { // ignore the stored data
+		if corrupt { // ignore the stored data
 			r = replica.New(replica.Config{Shard: s, Self: number, Peer: fmt.Sprint("db-", peer)}, w.clock(n))
 			w.on(n, 1, func() { w.step(n, &replica.Event{Kind: replica.DataDamaged, Shard: s, Reason: n.disk.marks[s].Reason}) })
 		}
@@ -152,11 +153,11 @@ func (w *simWorld) boot(number int) {
 		}
 	}
 	w.load(n)
-	w.note("node %d starts, process %d, member %x", number, n.process, n.member)
-	w.moment(restarted, number, (number+1+w.rng.IntN(len(w.nodes)-1))%len(w.nodes))
+	w.tracef("node %d starts, process %d, member %x", number, n.process, n.member)
+	w.atTrigger(restarted, number, (number+1+w.rng.IntN(len(w.nodes)-1))%len(w.nodes))
 	for s := range n.replicas {
-		if n.replicas[s] != nil && n.disk.shards[s].rotten {
-			w.on(n, w.delay(20*ms), func() { w.feelRot(n, s) })
+		if n.replicas[s] != nil && n.disk.shards[s].corrupt {
+			w.on(n, w.delay(20*ms), func() { w.detectCorruption(n, s) })
 		}
 	}
 	w.ticks(n)
@@ -201,7 +202,7 @@ func (w *simWorld) ticks(n *simNode) {
 		w.arm(n, peer)
 	}
 	disk = func() {
-		w.judgeDisk(n)
+		w.checkDisk(n)
 		w.on(n, 5*ms, disk)
 	}
 	w.on(n, w.delay(5*ms), disk)
@@ -220,7 +221,7 @@ func (w *simWorld) stepService(n *simNode, e *views.Event) {
 	}
 	if n.service.State.Version > views.InitialVersion && !w.raised {
 		w.raised = true
-		w.seen["versions: the next one is in force"]++
+		w.counters["versions: the next version is active"]++
 	}
 	w.actService(n, out)
 }
@@ -232,7 +233,7 @@ func (w *simWorld) actService(n *simNode, out []views.Effect) {
 		case views.Save:
 			w.write(n, simPart{shard: -1, entries: fx.Entries})
 		case views.SendMessage:
-			w.mail(n, fx.To, fx.Data)
+			w.sendRaft(n, fx.To, fx.Data)
 		case views.StateChanged:
 			w.learnState(n, fx.State)
 		case views.Elected:
@@ -242,14 +243,14 @@ func (w *simWorld) actService(n *simNode, out []views.Effect) {
 		case views.Halt:
 			w.halted(n, fx.Text)
 		case views.Outdated:
-			w.setAside(n, fx.Text)
+			w.discardStaleStore(n, fx.Text)
 		case views.Note:
 			if strings.Contains(fx.Text, "may not join") &&
-				!w.beyond { // it was wiped while its proposal to lead without a backup was being committed
-				w.beyond = true
-				w.seen["wiped: the only whole copy"]++
+				!w.beyondTolerance { // the node was wiped while its proposal to lead without a backup was being committed
+				w.beyondTolerance = true
+				w.counters["wipe: the only complete replica"]++
 			}
-			w.note("node %d service: %s", n.number, fx.Text)
+			w.tracef("node %d view service: %s", n.number, fx.Text)
 		}
 	}
 }
@@ -258,29 +259,29 @@ func (w *simWorld) actService(n *simNode, out []views.Effect) {
 func (w *simWorld) learnState(n *simNode, b views.State) {
 	text := fmt.Sprint(b)
 	if first, seen := w.states[b.Index]; seen && first != text {
-		w.fail("node %d has another state at index %d: %s, not %s", n.number, b.Index, text, first)
+		w.fail("node %d: cluster state at index %d: got %s, want %s as seen before", n.number, b.Index, text, first)
 	}
 	w.states[b.Index] = text
 	for s, v := range b.Views {
 		if known, seen := w.epochs[[2]uint64{uint64(s), v.Epoch}]; seen && known != v {
-			w.fail("shard %d has two views in epoch %d: %+v and %+v", s, v.Epoch, known, v)
+			w.fail("shard %d has two different views in epoch %d: %+v and %+v", s, v.Epoch, known, v)
 		} else if !seen {
 			w.epochs[[2]uint64{uint64(s), v.Epoch}] = v
-			w.note("shard %d: view %+v", s, v)
+			w.tracef("shard %d: view %+v", s, v)
 		}
 	}
 	for peer := range n.sessions {
 		peer := peer
 		w.on(n, w.delay(ms/5), func() {
-			if b.Index > n.learnt[peer].Index { // the newest wins
+			if b.Index > n.learnt[peer].Index { // states may arrive out of order; keep the newest
 				n.learnt[peer] = b
 			}
 			now := n.learnt[peer]
 			w.stepSession(n, peer, &lease.Event{Kind: lease.ViewsLearnt, Views: now.Views, Store: now.Members[peer]})
 		})
 	}
-	for _, g := range w.gates {
-		if !w.cut[n.number][len(w.nodes)+g.number] && !w.chance(w.plan.deaf) {
+	for _, g := range w.gateways {
+		if !w.cut[n.number][len(w.nodes)+g.number] && !w.chance(w.plan.lostViews) {
 			w.after(w.delay(2*ms), func() { g.learn(b.Views) })
 		}
 	}
@@ -332,31 +333,32 @@ func (w *simWorld) stepSessionOn(n *simNode, peer int, from *simStream, e *lease
 				Unanswered: fx.Unanswered}
 			w.pong(n, from, pong)
 		case lease.Probe:
-			w.seen["busy disks: a probe"]++
+			w.counters["busy disks: a probe"]++
 			w.write(n, simPart{shard: -1, probed: func() { w.stepSession(n, peer, &lease.Event{Kind: lease.Probed}) }})
 		case lease.Outrun:
 			n.disk.outrunAt = w.now
 		case lease.LogBehind:
-			w.seen["old copy: a backup lacks what its leader has"]++
-			w.note("node %d: shard %d lacks writes up to %v", n.number, fx.Shard, fx.LastEntry.At)
+			w.counters["stale copy: a backup is missing writes that its leader has"]++
+			w.tracef("node %d: shard %d is missing writes up to %v", n.number, fx.Shard, fx.LastEntry.At)
 		case lease.TellView:
-			w.tell(n, peer, &replica.Event{Kind: replica.ViewLearnt, Shard: fx.Shard, View: fx.View, FreeFrom: fx.FreeFrom,
-				Restarted: fx.Restarted})
+			w.sendToReplica(n, peer, &replica.Event{Kind: replica.ViewLearnt, Shard: fx.Shard, View: fx.View,
+				FreeFrom: fx.FreeFrom, Restarted: fx.Restarted})
 		case lease.TellLease:
-			w.tell(n, peer, &replica.Event{Kind: replica.LeaseCame, Shard: fx.Shard, Epoch: fx.Epoch, Until: fx.Until})
+			w.sendToReplica(n, peer, &replica.Event{Kind: replica.LeaseCame, Shard: fx.Shard, Epoch: fx.Epoch,
+				Until: fx.Until})
 		case lease.TellDrain:
 			kind := replica.DrainAsked
 			if fx.Until == 0 {
 				kind = replica.DrainOff
 			}
-			w.tell(n, peer, &replica.Event{Kind: kind, Shard: fx.Shard, Epoch: fx.Epoch})
+			w.sendToReplica(n, peer, &replica.Event{Kind: kind, Shard: fx.Shard, Epoch: fx.Epoch})
 		case lease.TooLong:
-			w.seen["lease times: a lease that the grace does not cover"]++
+			w.counters["lease times: a lease is too long for the grace period"]++
 		case lease.Propose:
 			proposals := append([]shard.Proposal(nil), fx.Proposals...)
-			w.moment(proposing, n.number, peer)
-			w.overtakes(n, peer, proposals)
-			w.note("node %d proposes %+v", n.number, proposals)
+			w.atTrigger(proposing, n.number, peer)
+			w.checkStaleTakeover(n, peer, proposals)
+			w.tracef("node %d proposes %+v", n.number, proposals)
 			w.on(n, w.delay(ms/5), func() {
 				w.stepService(n, &views.Event{Kind: views.ProposalAsked,
 					Proposals: proposals})

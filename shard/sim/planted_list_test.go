@@ -33,7 +33,7 @@ var plantedBugs = []planted{
 		{"../replica/view.go", "\tcase wasLeader && !isLeader:\n", "\tcase wasLeader && isLeader && !v.InSync:\n\t\tr.Leading.Pending, r.Leading.Next = nil, r.Log.Submitted\n\tcase wasLeader && !isLeader:\n"}}},
 	{rule: "R1", name: "a get reads its user after the lease check", seed: 4, slow: true, edits: []edit{
 		{"client_test.go", "		e.Current, e.Exists = w.lookUp(n, op.shard, op.change.ID)\n", "		w.step(n, e)\n		return\n"},
-		{"replica_test.go", "		w.answer(n, fx.Caller, fx.Reply)\n", "		reply := fx.Reply\n		try, direct := fx.Caller.(*simTry)\n		if !direct || try.op.kind != opGet || reply.Refusal != 0 {\n			w.answer(n, fx.Caller, reply)\n			break\n		}\n		w.on(n, w.delay(40*ms), func() {\n			reply.Result = shard.Missing\n			if current, exists := w.lookUp(n, s, try.op.change.ID); exists {\n				reply.Result, reply.Record = shard.Found, current\n			}\n			w.reply(n, try, reply)\n		})\n"}}},
+		{"replica_test.go", "		w.respond(n, fx.Caller, fx.Reply)\n", "		reply := fx.Reply\n		attempt, direct := fx.Caller.(*simAttempt)\n		if !direct || attempt.op.kind != opGet || reply.Refusal != 0 {\n			w.respond(n, fx.Caller, reply)\n			break\n		}\n		w.on(n, w.delay(40*ms), func() {\n			reply.Result = shard.Missing\n			if current, exists := w.lookUp(n, s, attempt.op.change.ID); exists {\n				reply.Result, reply.Record = shard.Found, current\n			}\n			w.reply(n, attempt, reply)\n		})\n"}}},
 	{rule: "R1", name: "a get checks the lease against a stale clock reading", seed: 2574, slow: true, edits: []edit{
 		{"replica_test.go", "	var out []replica.Effect\n	*r, out = replica.Step(*r, e, nil)\n", "	if e.Kind == replica.GetAsked {\n		e.Now -= 50 * ms\n	}\n	var out []replica.Effect\n	*r, out = replica.Step(*r, e, nil)\n"}}},
 	{rule: "R1", name: "a read from before the replica had all acknowledged writes is served", unreached: "only one run in many thousands hits it; TestPageThatIsOlderThanThePart covers it", edits: []edit{
@@ -41,7 +41,7 @@ var plantedBugs = []planted{
 	{rule: "R1", name: "a page is located by counts that are ahead of its scan", seed: 44, edits: []edit{
 		{"../replica/read.go", "if lsn > r.Log.Overlay.Written || r.Log.Wiping > 0 {", "if lsn == shard.Unsettled {"}}},
 	{rule: "R1", name: "a list continues from a later scan", seed: 1562, slow: true, edits: []edit{
-		{"list_test.go", "	rows, op := c.view, c.try.op\n", "	rows, op := inOrder(n.tables[c.try.op.shard].records), c.try.op\n"}}},
+		{"list_test.go", "	rows, op := c.view, c.attempt.op\n", "	rows, op := inOrder(n.tables[c.attempt.op.shard].records), c.attempt.op\n"}}},
 	{rule: "R2", name: "a count at a backup does not wait for its leader", seed: 126, edits: []edit{
 		{"../replica/serve.go", "committed := r.Backing.LeaderApplied", "committed := r.Log.Applied"}}},
 	{rule: "R2", name: "a count at a backup needs no lease", seed: 102, edits: []edit{
@@ -190,10 +190,10 @@ var plantedBugs = []planted{
 	{rule: "R20", name: "a negative result is trusted while another attempt may still succeed", seed: 4, edits: []edit{
 		{"client_test.go", "(t.done || t.sent < op.overdue)", "t.done"}}},
 	{rule: "R21", name: "a relayed write whose response was lost counts as rejected", unreached: "only one run in many thousands hits it; TestRelayReportsLostResponse checks that the caller is told that the write may have succeeded", edits: []edit{
-		{"client_test.go", "			t.op.overdue = max(t.op.overdue, t.sent+tryFor) // it may yet be done\n", ""}}},
+		{"client_test.go", "			t.op.overdue = max(t.op.overdue, t.sent+attemptTimeout) // the leader may still execute it\n", ""}}},
 	{rule: "R21", name: "relayed requests are left with a hung leader", seed: 37, single: true, slow: true, edits: []edit{
 		{"../replica/view.go", "\t\tout = append(out, Effect{Kind: TakeBackRelayed})\n", ""},
-		{"client_test.go", "r.asked.Kind == replica.WriteAsked {\n", "r.asked.Kind == replica.WriteAsked && w.now < 0 {\n"}}},
+		{"client_test.go", "r.request.Kind == replica.WriteAsked {\n", "r.request.Kind == replica.WriteAsked && w.now < 0 {\n"}}},
 	{rule: "R21", name: "a relayed write has no deadline", seed: 4503599627371580, edits: []edit{
 		{"client_test.go", "w.clock(s.to) - w.clock(n) - w.delay(2*ms)", "w.clock(s.to) - w.clock(n) + 1000*ms"}}},
 	{rule: "R21", name: "the backup serves a get itself", seed: 14, slow: true, edits: []edit{
@@ -271,7 +271,7 @@ var plantedBugs = []planted{
 	{rule: "R30", name: "a single pause counts as sustained load", seed: 4503599627370543, single: true, edits: []edit{
 		{"../lease/slack.go", "p.Load.SlowShare >= sustainedLoad", "p.Load.SlowShare >= 0"}}},
 	{rule: "stop", name: "a node says goodbye while it still serves requests", unreached: "not hit in thousands of seeds: the stopping node's last lease ends within 20 ms of its peer continuing without it; the node, not the protocol, sets that order", edits: []edit{
-		{"deeds_test.go", "			w.step(n, &replica.Event{Kind: replica.NodeStopping, Shard: s})\n", "			_ = s\n"}}},
+		{"node_faults_test.go", "			w.step(n, &replica.Event{Kind: replica.NodeStopping, Shard: s})\n", "			_ = s\n"}}},
 	{rule: "stop", name: "a leader keeps serving during a handover", seed: 5956, slow: true, edits: []edit{
 		{"../replica/serve.go", "case isLeader && r.Leading.Draining:", "case isLeader && r.Leading.Draining && now < 0:"}}},
 	{rule: "stop", name: "a stopping leader keeps its backup's backoff", unreached: "only one run in many thousands hits it; TestLeaverLetsItsBackupInAtOnce covers it", edits: []edit{

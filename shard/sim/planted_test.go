@@ -16,10 +16,10 @@ import (
 )
 
 var (
-	plantedShort = flag.Bool("planted.short", false, "only the bugs that are caught within a second or two")
-	plantedOnly  = flag.String("planted.only", "", "only the bugs whose name matches")
-	plantedFrom  = flag.Uint64("planted.from", 0, "the seed from which the simulator looks for a bug")
-	plantedFor   = flag.Duration("planted.for", 40*time.Second, "how long the simulator may look for a bug")
+	plantedShort = flag.Bool("planted.short", false, "plant only the bugs that are caught within a second or two")
+	plantedOnly  = flag.String("planted.only", "", "plant only the bugs whose rule and name match this regular expression")
+	plantedFrom  = flag.Uint64("planted.from", 0, "first seed to try when searching for a bug")
+	plantedFor   = flag.Duration("planted.for", 40*time.Second, "time limit of each search for a bug")
 )
 
 // edit replaces a text that must occur exactly once in the file.
@@ -28,8 +28,8 @@ type edit struct{ file, old, new string }
 // planted is a deliberate bug, with the rule in docs/protocol.md that it breaks.
 type planted struct {
 	rule, name string
-	seed       int64  // a seed that caught it, tried first; 0 for any. Simulator changes may invalidate it
-	single     bool   // single-fault runs catch it, as a request that misses its budget
+	seed       int64  // a seed that caught the bug, tried first; 0 for none. Simulator changes may invalidate it
+	single     bool   // search with single-fault runs, in which the bug makes a request miss its budget
 	slow       bool   // catching it takes more than a second or two
 	unreached  string // why the simulator cannot catch it; "" if it can
 	edits      []edit
@@ -48,13 +48,13 @@ func TestPlanted(t *testing.T) {
 		t.Run(bug.rule+" "+bug.name, func(t *testing.T) {
 			t.Parallel()
 			began := time.Now()
-			output := hunt(t, bug)
+			output := runWithBug(t, bug)
 			found := plantedFailure.FindStringSubmatch(output)
 			switch {
 			case strings.Contains(output, "panic:"):
-				t.Errorf("the process panics, which does not count:\n%.2000s", output)
+				t.Errorf("got a panic, want a failed simulator check:\n%.2000s", output)
 			case found == nil:
-				t.Errorf("not caught: %s %s\n%.300s", bug.rule, bug.name, output)
+				t.Errorf("the simulator did not catch the bug %s %s\n%.300s", bug.rule, bug.name, output)
 			default:
 				t.Logf("caught after %.1f s by seed %s: %s %s: %.120s", time.Since(began).Seconds(), found[1], bug.rule,
 					bug.name, found[3])
@@ -63,7 +63,7 @@ func TestPlanted(t *testing.T) {
 	}
 }
 
-// The text that each edit replaces occurs exactly once.
+// The source text that each planted bug replaces must occur exactly once in its file.
 func TestPlantedTexts(t *testing.T) {
 	for _, bug := range plantedBugs {
 		texts := map[string]string{}
@@ -73,15 +73,15 @@ func TestPlantedTexts(t *testing.T) {
 				texts[e.file] = string(text)
 			}
 			if n := strings.Count(texts[e.file], e.old); n != 1 {
-				t.Errorf("%s %s: %s has the text %d times: %s", bug.rule, bug.name, e.file, n, e.old)
+				t.Errorf("%s %s: %s contains the text to replace %d times, want once: %s", bug.rule, bug.name, e.file, n, e.old)
 			}
 			texts[e.file] = strings.Replace(texts[e.file], e.old, e.new, 1)
 		}
 	}
 }
 
-// hunt builds the simulator with a bug, runs it, and returns what it printed.
-func hunt(t *testing.T, bug planted) string {
+// runWithBug builds the simulator with a bug, runs it, and returns what it printed.
+func runWithBug(t *testing.T, bug planted) string {
 	t.Helper()
 	overlay, binary := map[string]string{}, filepath.Join(t.TempDir(), "sim.test")
 	for _, e := range bug.edits {
@@ -92,7 +92,7 @@ func hunt(t *testing.T, bug planted) string {
 		}
 		text, err := os.ReadFile(from)
 		if err != nil || strings.Count(string(text), e.old) != 1 {
-			t.Fatalf("%s has the text to replace %d times: %s (%v)", e.file, strings.Count(string(text), e.old), e.old, err)
+			t.Fatalf("%s contains the text to replace %d times, want once: %s (read error: %v)", e.file, strings.Count(string(text), e.old), e.old, err)
 		}
 		overlay[path] = filepath.Join(t.TempDir(), filepath.Base(e.file))
 		if err := os.WriteFile(overlay[path], []byte(strings.Replace(string(text), e.old, e.new, 1)), 0o600); err != nil {
@@ -106,7 +106,7 @@ func hunt(t *testing.T, bug planted) string {
 	}
 	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay="+config, "-o", binary,
 		".").CombinedOutput(); err != nil {
-		t.Fatalf("does not compile: %s", out)
+		t.Fatalf("the sources do not compile with the planted bug: %s", out)
 	}
 	run := func(seeds ...string) string {
 		out, _ := exec.Command(binary, append([]string{"-test.run=^TestSimMany$", "-test.v", "-sim.failures=1"},
@@ -118,7 +118,7 @@ func hunt(t *testing.T, bug planted) string {
 			return out
 		}
 
-		// A protocol change alters a seed's run, but the seed's plan still suits the bug.
+		// After a protocol change the seed may no longer catch the bug. Try its variants, which have the same plan.
 		if out := run("-sim.variants", "-sim.seeds=2000", fmt.Sprint("-sim.from=", bug.seed%variantStride),
 			fmt.Sprint("-sim.seconds=", plantedFor.Seconds())); strings.Contains(out, "FAIL") {
 			return out
@@ -136,7 +136,7 @@ func hunt(t *testing.T, bug planted) string {
 func TestPlantedSeeds(t *testing.T) {
 	for _, bug := range plantedBugs {
 		if w := runSim(uint64(bug.seed), nil, -1); w.failure != "" {
-			t.Errorf("seed %d fails without a bug: %s", bug.seed, w.failure)
+			t.Errorf("seed %d fails without any planted bug: %s", bug.seed, w.failure)
 		}
 	}
 }

@@ -10,16 +10,17 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// known is the model's state for one key: whether the user exists, its content, and its version if a response has
+// modelState is the model's state for one key: whether the user exists, its content, and its version if a response has
 // revealed it.
-type known struct {
+type modelState struct {
 	exists bool
 	text   string
 	at     shard.Position
 }
 
-// asked is an operation for the checker: a request and its result. The open field is set if there was no response.
-type asked struct {
+// modelOp is an operation for the linearizability checker: a request and its result. The open field is set if the
+// request got no response.
+type modelOp struct {
 	change shard.Change
 	get    bool
 	open   bool
@@ -68,15 +69,15 @@ func splitText(text string) [3]string {
 // stepModel reports whether an operation is legal in a state, and returns the next state. An operation without a
 // response may or may not have taken effect.
 func stepModel(state, input, _ any) (bool, any) {
-	s, a := state.(known), input.(asked)
-	done := known{exists: true, at: a.at}
+	s, a := state.(modelState), input.(modelOp)
+	done := modelState{exists: true, at: a.at}
 	switch {
 	case a.get && a.result == shard.Found:
-		return s.exists && s.text == a.text && (s.at == shard.Position{} || s.at == a.at), known{true, a.text, a.at}
+		return s.exists && s.text == a.text && (s.at == shard.Position{} || s.at == a.at), modelState{true, a.text, a.at}
 	case a.get:
 		return !s.exists, s
 	case a.change.Op == shard.Delete:
-		done = known{}
+		done = modelState{}
 	case a.change.Op == shard.Create || s.exists:
 		done.text = afterChange(&a.change, s.text)
 	}
@@ -87,7 +88,7 @@ func stepModel(state, input, _ any) (bool, any) {
 		return !surely, s
 	case !may:
 		return a.open, s
-	case a.open && able: // never taking effect is equivalent to taking effect last
+	case a.open && able: // the checker can order an operation that never took effect after all others
 		return true, done
 	case a.open:
 		return true, s
@@ -101,19 +102,19 @@ func stepModel(state, input, _ any) (bool, any) {
 
 // checkHistories uses porcupine to check that each user's requests are linearizable (Herlihy and Wing, TOPLAS 1990).
 func (w *simWorld) checkHistories() {
-	model := porcupine.Model{Init: func() any { return known{} }, Step: stepModel}
+	model := porcupine.Model{Init: func() any { return modelState{} }, Step: stepModel}
 	history := map[string][]porcupine.Operation{}
 	for _, op := range w.ops {
 		if op.kind >= opCount || op.former != nil { // a repeated request belongs to the original operation
 			continue
 		}
 		key := nameOf(op)
-		a := asked{change: op.change, get: op.kind == opGet, open: op.answered == 0, result: op.reply.Result}
+		a := modelOp{change: op.change, get: op.kind == opGet, open: op.respondedAt == 0, result: op.reply.Result}
 		a.text = textOf(op.reply.Record.Name, op.reply.Record.Email, op.reply.Record.Group)
 		if a.result <= shard.Updated {
 			a.at = shard.Position{Epoch: op.reply.Record.Epoch, LSN: op.reply.Record.LSN}
 		}
-		until := op.answered
+		until := op.respondedAt
 		if a.open {
 			until = math.MaxInt64
 			if a.get {

@@ -33,35 +33,35 @@ func (r *simReads) oldest() int64 {
 	return r.began[0]
 }
 
-// anew returns the read state for a new process. Injected faults carry over.
-func (r *simReads) anew(now int64) simReads {
+// forNewProcess returns the read state for a new process. Injected faults carry over.
+func (r *simReads) forNewProcess(now int64) simReads {
 	return simReads{hungUntil: r.hungUntil, failUntil: r.failUntil, slow: r.slow,
 		health: shard.DiskHealth{SlowAfter: 70 * ms, LookedAt: now}}
 }
 
-// judgeReads checks read latency and reports changes to the lease sessions.
-func (w *simWorld) judgeReads(n *simNode) {
+// checkReads checks read latency and reports changes to the lease sessions.
+func (w *simWorld) checkReads(n *simNode) {
 	w.nextRead(n)
 	d := &n.disk.reads
-	told := d.health.State
-	if d.health = shard.JudgeDisk(d.health, d.oldest(), w.now); d.health.State == told {
+	lastState := d.health.State
+	if d.health = shard.JudgeDisk(d.health, d.oldest(), w.now); d.health.State == lastState {
 		return
 	}
-	w.note("node %d: reads of files are %d (0 healthy, 1 distrusted, 2 slow)", n.number, d.health.State)
+	w.tracef("node %d: file read state is now %d (0 healthy, 1 distrusted, 2 slow)", n.number, d.health.State)
 	for peer := range n.sessions {
 		w.stepSession(n, peer, &lease.Event{Kind: lease.ReadsChanged, Disk: d.health.State})
 	}
 }
 
-// misses decides whether a lookup misses all caches and needs a file read. A user with a write that has not reached
-// RocksDB never does.
+// misses decides whether a lookup misses all caches and needs a file read. It never does for a user whose latest write
+// has not reached RocksDB yet, because that write is still in memory.
 func (w *simWorld) misses(n *simNode, s int, id string) bool {
 	_, _, known := replica.Unwritten(n.replicas[s], id)
 	return w.plan.miss > 0 && w.files.IntN(100) < w.plan.miss && !known
 }
 
-// readsAtOnce is the maximum number of concurrent reads on a simulated disk.
-const readsAtOnce = 2
+// maxConcurrentReads is the maximum number of concurrent reads on a simulated disk.
+const maxConcurrentReads = 2
 
 // readUser queues a file read of a user, as a real node does. The read returns what the file contained when it began.
 // It is rejected if it is unlikely to start in time.
@@ -76,11 +76,12 @@ func (w *simWorld) readUser(n *simNode, fx *replica.Effect) {
 		within = 1 << 60
 	}
 	one := simRead{&e, w.now + within}
-	d.pool.Places, d.pool.Busy, d.pool.Waiting, d.pool.Oldest = readsAtOnce, len(d.began), len(d.waiting), d.oldest()
+	d.pool.Places, d.pool.Busy = maxConcurrentReads, len(d.began)
+	d.pool.Waiting, d.pool.Oldest = len(d.waiting), d.oldest()
 	if !shard.AdmitRead(d.pool, one.until, w.now) {
 		one.until = 0
 	}
-	w.seen["read: from a file"]++
+	w.counters["read: from a file"]++
 	d.waiting = append(d.waiting, one)
 	w.nextRead(n)
 }
@@ -92,11 +93,11 @@ func (w *simWorld) nextRead(n *simNode) {
 		if one.until >= w.now {
 			return false
 		}
-		w.seen["read: refused, as its turn would come too late"]++
-		w.answer(n, one.event.Caller, shard.Reply{Refusal: shard.Busy})
+		w.counters["read: rejected because it would start too late"]++
+		w.respond(n, one.event.Caller, shard.Reply{Refusal: shard.Busy})
 		return true
 	})
-	for len(d.began) < readsAtOnce && len(d.waiting) > 0 {
+	for len(d.began) < maxConcurrentReads && len(d.waiting) > 0 {
 		next := d.waiting[0].event
 		d.waiting = d.waiting[1:]
 		w.readFile(n, next)
@@ -106,8 +107,8 @@ func (w *simWorld) nextRead(n *simNode) {
 // readFile reads the user that an event refers to, and then returns the event to its replica.
 func (w *simWorld) readFile(n *simNode, e *replica.Event) {
 	d, began := &n.disk.reads, w.now
-	if n.disk.shards[e.Shard].rotten {
-		w.feelRot(n, e.Shard)
+	if n.disk.shards[e.Shard].corrupt {
+		w.detectCorruption(n, e.Shard)
 	}
 	e.Current, e.Exists = n.tables[e.Shard].records[e.Change.ID]
 	d.began = append(d.began, began)
@@ -123,7 +124,7 @@ func (w *simWorld) readFile(n *simNode, e *replica.Event) {
 		d.pool = shard.NoteRead(d.pool, w.now-began)
 		switch {
 		case w.now < d.failUntil:
-			w.seen["read: failed"]++
+			w.counters["read: failed"]++
 			e.Kind, e.Reason = replica.ReadFailed, "input/output error"
 		case e.Kind == replica.ReadDue:
 			e.Kind = replica.ReadsWell
@@ -134,8 +135,8 @@ func (w *simWorld) readFile(n *simNode, e *replica.Event) {
 	w.on(n, takes, end)
 }
 
-// spoilReads temporarily makes one node's reads hang or fail, or slows down the reads of all nodes.
-func (w *simWorld) spoilReads(f fault, n *simNode, lasts int64) {
+// injectReadFault temporarily makes one node's reads hang or fail, or slows down the reads of all nodes.
+func (w *simWorld) injectReadFault(f fault, n *simNode, lasts int64) {
 	switch f {
 	case hungReads:
 		n.disk.reads.hungUntil = w.now + lasts

@@ -43,11 +43,11 @@ func (w *simWorld) addRepair(n *simNode, peer int, r simRepair) {
 	n.repairing[r.shard] = r
 	n.repairs[peer] = shard.AddRepair(n.repairs[peer], shard.Repair{Shard: r.shard, Stream: r.effect.Stream,
 		Whole: r.effect.Kind == replica.FeedSnapshot, AtOnce: r.effect.AtOnce, Urgent: r.effect.Urgent})
-	w.feedOn(n, peer)
+	w.runRepairs(n, peer)
 }
 
-// feedOn runs the queued repairs that are due.
-func (w *simWorld) feedOn(n *simNode, peer int) {
+// runRepairs runs the queued repairs that are due.
+func (w *simWorld) runRepairs(n *simNode, peer int) {
 	for {
 		all, next, due := shard.NextRepair(n.repairs[peer], true)
 		if n.repairs[peer] = all; !due {
@@ -56,24 +56,24 @@ func (w *simWorld) feedOn(n *simNode, peer int) {
 		r := n.repairing[next.Shard]
 		w.on(n, w.delay(ms), func() {
 			if r.effect.Kind == replica.Feed {
-				w.feed(n, r.shard, peer, &r.effect, r.ages)
+				w.sendCatchUp(n, r.shard, peer, &r.effect, r.ages)
 				return
 			}
-			w.feedPiece(n, peer, r)
+			w.sendSnapshotChunk(n, peer, r)
 		})
 	}
 }
 
-// feed sends the backup its missing entries from the WAL, up to 20 at a time.
-func (w *simWorld) feed(n *simNode, s, peer int, fx *replica.Effect, ages []uint64) {
-	if n.disk.shards[s].rotten {
-		w.feelRot(n, s)
+// sendCatchUp sends the backup its missing entries from the WAL, up to 20 at a time.
+func (w *simWorld) sendCatchUp(n *simNode, s, peer int, fx *replica.Effect, ages []uint64) {
+	if n.disk.shards[s].corrupt {
+		w.detectCorruption(n, s)
 		return
 	}
 	entries := n.disk.shards[s].collect(fx.History, fx.LSN, min(fx.Applied, fx.LSN+19))
 	if len(entries) == 0 {
-		w.seen["repair: the WAL does not reach back"]++
-		w.note("node %d: shard %d cannot be fed from LSN %d on", n.number, s, fx.LSN)
+		w.counters["repair: the WAL no longer has the missing entries"]++
+		w.tracef("node %d: shard %d: the WAL no longer has LSN %d for a catch-up", n.number, s, fx.LSN)
 		w.step(n, &replica.Event{Kind: replica.FeedFailed, Shard: s, Stream: fx.Stream, Epoch: fx.Epoch})
 		return
 	}
@@ -83,12 +83,12 @@ func (w *simWorld) feed(n *simNode, s, peer int, fx *replica.Effect, ages []uint
 		LSN: entries[len(entries)-1].LSN})
 }
 
-// feedPiece sends the next chunk of a snapshot: one record or, after the last record, the request ids and the metadata
-// that complete it.
-func (w *simWorld) feedPiece(n *simNode, peer int, r simRepair) {
+// sendSnapshotChunk sends the next chunk of a snapshot: one record or, after the last record, the request ids and the
+// metadata that complete it.
+func (w *simWorld) sendSnapshotChunk(n *simNode, peer int, r simRepair) {
 	fx, s := &r.effect, r.shard
-	if n.disk.shards[s].rotten {
-		w.feelRot(n, s)
+	if n.disk.shards[s].corrupt {
+		w.detectCorruption(n, s)
 		return
 	}
 	send := func(e replica.Event) { e.Shard, e.Epoch = s, fx.Epoch; w.toBackup(n, peer, fx.Stream, e) }
@@ -97,17 +97,17 @@ func (w *simWorld) feedPiece(n *simNode, peer int, r simRepair) {
 	}
 	if !r.begun { // the snapshot is taken when the repair starts, not when it is queued
 		r = w.openSnapshot(n, s, fx)
-		w.note("node %d: shard %d sends a snapshot as of LSN %d", n.number, s, r.last)
+		w.tracef("node %d: shard %d sends a snapshot as of LSN %d", n.number, s, r.last)
 		send(replica.Event{Kind: replica.SnapshotBegun, LSN: r.last})
 		r.begun = true
 	}
 	if len(r.records) > 0 {
-		piece := r.records[:1]
+		chunk := r.records[:1]
 		r.records = r.records[1:]
 		if n.repairing[s].effect.Stream == fx.Stream && n.repairing[s].effect.Epoch == fx.Epoch {
 			n.repairing[s] = r
 		}
-		send(replica.Event{Kind: replica.SnapshotCame, Records: w.alter(piece)})
+		send(replica.Event{Kind: replica.SnapshotCame, Records: w.alter(chunk)})
 		return
 	}
 	if r.last == 0 {
@@ -120,11 +120,11 @@ func (w *simWorld) feedPiece(n *simNode, peer int, r simRepair) {
 			replica.Event{Kind: replica.SnapshotSummed, Shard: s, Epoch: fx.Epoch, Digest: r.digest}, e)
 	}
 	if some := len(r.window) / 2; some > 0 {
-		piece := r.window[:some]
+		chunk := r.window[:some]
 		if r.window = r.window[some:]; n.repairing[s].effect.Stream == fx.Stream && n.repairing[s].effect.Epoch == fx.Epoch {
 			n.repairing[s] = r
 		}
-		end(replica.Event{Entries: piece})
+		end(replica.Event{Entries: chunk})
 		return
 	}
 	end(replica.Event{LSN: r.last, History: r.history, Entries: r.window})
@@ -138,9 +138,9 @@ func (w *simWorld) checkSnapshotWindow(n *simNode, s int) {
 	log := &n.replicas[s].Log
 
 	for _, op := range w.ops {
-		acked := op.kind == opWrite && op.shard == s && op.answered > 0 && op.reply.Result <= shard.Deleted
+		acked := op.kind == opWrite && op.shard == s && op.respondedAt > 0 && op.reply.Result <= shard.Deleted
 		recent := w.now-op.invoked < shard.RememberFor/2
-		if w.beyond || !acked || !recent || op.former != nil || op.reply.Record.LSN > log.Submitted {
+		if w.beyondTolerance || !acked || !recent || op.former != nil || op.reply.Record.LSN > log.Submitted {
 			continue
 		}
 

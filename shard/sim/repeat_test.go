@@ -11,7 +11,7 @@ import (
 func (w *simWorld) repeat(op *simOp) {
 	for i := len(w.ops) - 1; i >= 0 && len(w.ops)%3 == 0; i-- {
 		former := w.ops[i]
-		if former.client != op.client || former.kind != opWrite || former.former != nil || former.answered == 0 ||
+		if former.client != op.client || former.kind != opWrite || former.former != nil || former.respondedAt == 0 ||
 			former.reply.Result > shard.Deleted {
 			continue
 		}
@@ -30,14 +30,14 @@ func (w *simWorld) repeat(op *simOp) {
 func (w *simWorld) checkRepeats() (same, others int) {
 	for _, op := range w.ops {
 		switch {
-		case op.former == nil || op.answered == 0:
+		case op.former == nil || op.respondedAt == 0:
 		case op.change.Name != op.former.change.Name:
 			if others++; op.reply.Result != shard.Reused {
-				w.fail("another write under the id of %+v was answered %+v", op.former.change, op.reply)
+				w.fail("a different write that reused the request id of %+v got %+v, want result Reused", op.former.change, op.reply)
 			}
 		default:
 			if same++; op.reply.Result != op.former.reply.Result || op.reply.Record != op.former.reply.Record {
-				w.fail("%+v was answered %+v, and later %+v", op.change, op.former.reply, op.reply)
+				w.fail("write %+v first got response %+v, but its repeat got %+v, want the same", op.change, op.former.reply, op.reply)
 			}
 		}
 	}
@@ -52,7 +52,7 @@ func TestSimRepeats(t *testing.T) {
 		w := newSim(seed, nil, -1)
 		w.repeats = true
 		w.run()
-		if w.beyond { // the faults exceeded what the protocol tolerates
+		if w.beyondTolerance { // the faults exceeded what the protocol tolerates
 			continue
 		}
 		a, b := w.checkRepeats()
@@ -61,7 +61,7 @@ func TestSimRepeats(t *testing.T) {
 			t.Errorf("seed %d %s", seed, w.failure)
 		}
 	}
-	if t.Logf("%d came again, %d others", same, others); same < 200 || others < 200 {
-		t.Error("too few to say anything")
+	if t.Logf("checked %d repeated writes and %d different writes with a reused id", same, others); same < 200 || others < 200 {
+		t.Error("too few writes were checked, want at least 200 of each kind")
 	}
 }

@@ -11,7 +11,7 @@ import (
 // flushed up to a different batch, the log is pruned as early as allowed, and the rest is replayed. It uses its own
 // random generator so that it does not alter the seed's run.
 func (w *simWorld) checkReplay(n *simNode) {
-	l := &n.disk.ahead
+	l := &n.disk.writeAhead
 	if len(l.log) == 0 {
 		return
 	}
@@ -42,7 +42,7 @@ func (w *simWorld) checkReplay(n *simNode) {
 		take(found[s], func(sequence uint64) bool { return sequence <= applied })
 		take(found[s], func(sequence uint64) bool { return sequence > pruned && shard.Replays(applied, sequence) })
 		if found[s].last != given[s].last || !maps.Equal(found[s].records, given[s].records) {
-			w.fail("node %d: shard %d lacks writes after a replay: its files go to batch %d, the log is pruned to %d",
+			w.fail("node %d: shard %d is missing writes after WAL replay: RocksDB had batches up to %d, the WAL was pruned up to %d",
 				n.number, s, applied, pruned)
 		}
 	}

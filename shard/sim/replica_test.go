@@ -9,9 +9,9 @@ import (
 	"tandem/shard/replica"
 )
 
-// tell delivers an event from a lease session to a replica. Events from one session arrive in order.
-func (w *simWorld) tell(n *simNode, peer int, e *replica.Event) {
-	p := &n.disk.lanes[peer]
+// sendToReplica delivers an event from a lease session to a replica. Events from one session arrive in order.
+func (w *simWorld) sendToReplica(n *simNode, peer int, e *replica.Event) {
+	p := &n.disk.toReplicaAt[peer]
 	*p = max(*p+1, w.now+w.delay(ms/5))
 	w.on(n, *p-w.now, func() { w.step(n, e) })
 }
@@ -22,10 +22,10 @@ func (w *simWorld) hold(n *simNode, e *replica.Event) {
 	if len(n.queued) > 1 {
 		return
 	}
-	var goOn func()
-	goOn = func() {
+	var resume func()
+	resume = func() {
 		if w.now < n.held[1] {
-			w.on(n, n.held[1]-w.now, goOn)
+			w.on(n, n.held[1]-w.now, resume)
 			return
 		}
 		queued := n.queued
@@ -34,7 +34,7 @@ func (w *simWorld) hold(n *simNode, e *replica.Event) {
 			w.step(n, e)
 		}
 	}
-	w.on(n, n.held[1]-w.now, goOn)
+	w.on(n, n.held[1]-w.now, resume)
 }
 
 // step delivers an event to a replica. A get or a write reads its data before the clock is sampled (rule R1).
@@ -50,8 +50,8 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 	}
 	e.Now = w.clock(n)
 	if e.Kind == replica.WriteAsked && e.Began == 0 {
-		if n.disk.shards[e.Shard].rotten {
-			w.feelRot(n, e.Shard)
+		if n.disk.shards[e.Shard].corrupt {
+			w.detectCorruption(n, e.Shard)
 		}
 		e.Current, e.Exists = w.lookUp(n, e.Shard, e.Change.ID)
 		e.Unread = w.misses(n, e.Shard, e.Change.ID)
@@ -73,7 +73,7 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 		w.observer(n, fmt.Sprint("replica ", e.Shard), e, out)
 	}
 	if w.trace != nil && (w.only < 0 || w.only == e.Shard) {
-		w.note("node %d shard %d %s", n.number, e.Shard, tellStep(r, e, out))
+		w.tracef("node %d shard %d %s", n.number, e.Shard, formatStep(r, e, out))
 	}
 	w.dispute = cmp.Or(w.dispute, r.Scrub.Dispute)
 	w.checkBounds(n, r)
@@ -89,7 +89,7 @@ func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 	peer := w.peerOf(n, s)
 	switch fx.Kind {
 	case replica.Answer:
-		w.answer(n, fx.Caller, fx.Reply)
+		w.respond(n, fx.Caller, fx.Reply)
 	case replica.Relay:
 		w.relay(n, peer, fx)
 	case replica.TakeBackRelayed:
@@ -124,24 +124,24 @@ func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 		w.toLeader(fx.Caller.(*simStream), replica.Event{Kind: replica.PeerStreamError, Shard: s, Epoch: fx.Epoch,
 			Reason: fx.Reply.Reason, Broken: fx.Reply.Refusal == shard.Unavailable})
 	case replica.Feed:
-		w.seen["repair: fed from the WAL"]++
-		w.moment(feeding, n.number, peer)
+		w.counters["repair: catch-up from the WAL"]++
+		w.atTrigger(catchingUp, n.number, peer)
 		r := n.replicas[s]
 		w.addRepair(n, peer, simRepair{shard: s, effect: *fx,
 			ages: replica.AgesOf(r.Log.Window.Chunks, r.Log.Applied, w.clock(n))})
 	case replica.FeedSnapshot:
-		w.seen["repair: snapshot"]++
-		w.moment(snapshots, n.number, peer)
+		w.counters["repair: snapshot"]++
+		w.atTrigger(snapshotQueued, n.number, peer)
 		w.addRepair(n, peer, simRepair{shard: s, effect: *fx})
 	case replica.FeedNext:
 		w.addRepair(n, peer, n.repairing[s])
 	case replica.FeedOver:
 		n.repairs[peer] = shard.EndRepair(n.repairs[peer], s)
-		w.feedOn(n, peer)
+		w.runRepairs(n, peer)
 	case replica.BreakStream:
-		w.seen["repair: stream begins anew"]++
+		w.counters["repair: the stream is restarted"]++
 		if s := n.links[peer]; s != nil && s.number == fx.Stream {
-			w.sever(s)
+			w.disconnect(s)
 		}
 	case replica.SendScrub:
 		w.sendScrub(n, s, fx)
@@ -150,16 +150,16 @@ func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 	case replica.SetAlarm:
 		w.on(n, replica.TellEvery, func() { w.step(n, &replica.Event{Kind: replica.Ticked, Shard: s}) })
 	case replica.Notify:
-		notice, epoch, lacked := fx.Notice, fx.Epoch, shard.Position{Epoch: fx.LastEpoch, LSN: fx.LSN}
-		if a, aimed := map[shard.Notice]aim{shard.AckRequired: flipped, shard.CaughtUp: wished,
-			shard.Drained: drained}[notice]; aimed {
-			w.moment(a, n.number, peer)
+		notice, epoch, missing := fx.Notice, fx.Epoch, shard.Position{Epoch: fx.LastEpoch, LSN: fx.LSN}
+		if a, isTrigger := map[shard.Notice]trigger{shard.AckRequired: barrierSet, shard.CaughtUp: caughtUp,
+			shard.Drained: drained}[notice]; isTrigger {
+			w.atTrigger(a, n.number, peer)
 		}
-		at := &n.disk.wants[peer] // notices from replicas to a lease session arrive in order
+		at := &n.disk.toSessionAt[peer] // notices from replicas to a lease session arrive in order
 		*at = max(*at+1, w.now+w.delay(ms/5))
 		w.on(n, *at-w.now, func() {
 			w.stepSession(n, peer, &lease.Event{Kind: lease.NoticeGiven, Shard: s, Epoch: epoch, Notice: notice,
-				Lacked: lacked})
+				Lacked: missing})
 		})
 	}
 }
@@ -172,7 +172,7 @@ func (w *simWorld) peerOf(n *simNode, s int) int {
 // persist submits a replica's effect to the disk, and updates the user counts as a real node does.
 func (w *simWorld) persist(n *simNode, s int, fx *replica.Effect) {
 	part := simPart{shard: s, effect: *fx}
-	n.counts[s] = n.counts[s].handed(fx)
+	n.counts[s] = n.counts[s].afterSubmit(fx)
 	switch fx.Kind {
 	case replica.Persist:
 		for i := range fx.Entries {
@@ -185,7 +185,7 @@ func (w *simWorld) persist(n *simNode, s int, fx *replica.Effect) {
 		}
 	case replica.Wipe, replica.Drop:
 		n.users[s] = 0
-		w.moment(filling, n.number, w.peerOf(n, s))
+		w.atTrigger(storingSnapshot, n.number, w.peerOf(n, s))
 	case replica.PersistRecords:
 		n.users[s] += len(fx.Records)
 	}

@@ -17,39 +17,39 @@ import (
 
 var (
 	simSeed     = flag.Int64("sim.seed", 1795560086, "the seed that TestSimReplay runs")
-	simTrace    = flag.Bool("sim.trace", false, "TestSimReplay prints every step")
-	simOnly     = flag.Int("sim.shard", -1, "TestSimReplay prints the steps of this shard's replicas only")
+	simTrace    = flag.Bool("sim.trace", false, "make TestSimReplay print every step")
+	simOnly     = flag.Int("sim.shard", -1, "make TestSimReplay print only the steps of this shard's replicas")
 	simSeeds    = flag.Uint64("sim.seeds", 20, "how many seeds TestSimMany runs")
-	simFrom     = flag.Uint64("sim.from", 0, "the first of them")
-	simFailures = flag.Int("sim.failures", 5, "TestSimMany ends after so many failures")
-	simSingle   = flag.Bool("sim.single", false, "only seeds of a single fault")
-	simMany     = flag.Bool("sim.many", false, "only seeds of many faults")
-	simVariants = flag.Bool("sim.variants", false, "the variants of the first seed, which have its plan")
-	simFault    = flag.String("sim.fault", "", "only seeds of this single fault")
-	simSeconds  = flag.Float64("sim.seconds", 0, "TestSimMany starts no run after so many seconds; 0 for no limit")
+	simFrom     = flag.Uint64("sim.from", 0, "the first seed that TestSimMany runs")
+	simFailures = flag.Int("sim.failures", 5, "stop TestSimMany after this many failures")
+	simSingle   = flag.Bool("sim.single", false, "run only seeds that inject a single fault")
+	simMany     = flag.Bool("sim.many", false, "run only seeds that inject many faults")
+	simVariants = flag.Bool("sim.variants", false, "run the variants of the first seed: the same plan with different random draws")
+	simFault    = flag.String("sim.fault", "", "run only single-fault seeds that inject the fault with this name")
+	simSeconds  = flag.Float64("sim.seconds", 0, "stop starting runs in TestSimMany after this many seconds; 0 for no limit")
 )
 
 // simReport summarises a set of runs.
 type simReport struct {
-	runs, asked, open int
-	virtual           int64
-	seen              map[string]int
-	slowest           map[string]int64 // by the fault of a single-fault run
-	failures          []string
+	runs, requests, open int
+	virtual              int64
+	counters             map[string]int
+	slowest              map[string]int64 // by fault: the highest request latency in its single-fault runs, in ns
+	failures             []string
 }
 
 // add records a finished run.
 func (r *simReport) add(w *simWorld) {
 	r.runs++
 	r.virtual += w.now
-	r.asked += len(w.ops)
+	r.requests += len(w.ops)
 	for _, op := range w.ops {
-		if op.answered == 0 {
+		if op.respondedAt == 0 {
 			r.open++
 		}
 	}
-	for what, n := range w.seen {
-		r.seen[what] += n
+	for what, n := range w.counters {
+		r.counters[what] += n
 	}
 	if w.plan.single {
 		f := string(w.plan.faults[0])
@@ -57,13 +57,13 @@ func (r *simReport) add(w *simWorld) {
 	}
 	if w.failure != "" {
 		r.failures = append(r.failures,
-			fmt.Sprintf("seed %d %s\n    step by step: go test ./shard/sim -v -run 'TestSimReplay$' "+
+			fmt.Sprintf("seed %d %s\n    to replay it step by step: go test ./shard/sim -v -run 'TestSimReplay$' "+
 				"-sim.seed=%d -sim.trace", w.seed, w.failure, w.seed))
 	}
 }
 
-// meets reports whether seed is a single-fault run of f. Every seed matches an empty f.
-func meets(seed uint64, f fault) bool {
+// matchesFault reports whether seed is a single-fault run of f. Every seed matches an empty f.
+func matchesFault(seed uint64, f fault) bool {
 	if f == "" {
 		return true
 	}
@@ -71,9 +71,9 @@ func meets(seed uint64, f fault) bool {
 	return p.single && p.faults[0] == f
 }
 
-// runSeeds runs seeds on two goroutines until all are done, the time limit expires, or mostFailures have failed.
-func runSeeds(from, count, stride uint64, limit time.Duration, mostFailures int) simReport {
-	report := simReport{seen: map[string]int{}, slowest: map[string]int64{}}
+// runSeeds runs seeds on two goroutines until all are done, the time limit expires, or maxFailures have failed.
+func runSeeds(from, count, stride uint64, limit time.Duration, maxFailures int) simReport {
+	report := simReport{counters: map[string]int{}, slowest: map[string]int64{}}
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // runs allocate a lot of short-lived garbage
 	began := time.Now()
 	next := uint64(0)
@@ -83,10 +83,10 @@ func runSeeds(from, count, stride uint64, limit time.Duration, mostFailures int)
 		workers.Go(func() {
 			lock.Lock()
 			defer lock.Unlock()
-			for next < count && len(report.failures) < mostFailures && (limit == 0 || time.Since(began) < limit) {
+			for next < count && len(report.failures) < maxFailures && (limit == 0 || time.Since(began) < limit) {
 				seed := from + next*stride
 				next++
-				if !meets(seed, fault(*simFault)) {
+				if !matchesFault(seed, fault(*simFault)) {
 					continue
 				}
 				lock.Unlock()
@@ -100,19 +100,20 @@ func runSeeds(from, count, stride uint64, limit time.Duration, mostFailures int)
 	return report
 }
 
-// tell logs a report, and fails the test if a run failed.
-func (r *simReport) tell(t *testing.T, took time.Duration, kinds bool) {
+// log logs the report, and fails the test if any run failed. If kinds is set, it also logs how often each situation
+// occurred.
+func (r *simReport) log(t *testing.T, took time.Duration, kinds bool) {
 	t.Helper()
 	rate, virtual := float64(r.runs)/took.Seconds(), time.Duration(r.virtual)
-	t.Logf("%d seeds in %.1f s: %.0f seeds/s; %v of simulated time (%.0f times real time), %d requests, %d of them never answered", r.runs, took.Seconds(), rate,
-		virtual.Round(time.Second), virtual.Seconds()/took.Seconds(), r.asked, r.open)
+	t.Logf("%d seeds in %.1f s: %.0f seeds/s; %v of simulated time (%.0f times real time), %d requests, %d of them without a response", r.runs, took.Seconds(), rate,
+		virtual.Round(time.Second), virtual.Seconds()/took.Seconds(), r.requests, r.open)
 	if kinds {
-		for _, what := range sortedKeys(r.seen) {
-			t.Logf("  %8d × %s", r.seen[what], what)
+		for _, what := range sortedKeys(r.counters) {
+			t.Logf("  %8d × %s", r.counters[what], what)
 		}
 	}
 	for _, f := range sortedKeys(r.slowest) {
-		t.Logf("  slowest request around a single fault, %s: %d ms", f, r.slowest[f]/ms)
+		t.Logf("  slowest request with the single fault %q: %d ms", f, r.slowest[f]/ms)
 	}
 	for _, f := range r.failures {
 		t.Error(f)
@@ -127,12 +128,12 @@ func TestSim(t *testing.T) {
 	}
 	began := time.Now()
 	report := runSeeds(0, fixed, 1, 0, 1)
-	report.tell(t, time.Since(began), false)
+	report.log(t, time.Since(began), false)
 	from := uint64(time.Now().UnixMilli()) * 1000
-	t.Logf("fresh seeds, from %d on", from)
+	t.Logf("new seeds, starting at %d", from)
 	began = time.Now()
 	report = runSeeds(from, 1000, 1, fresh, 1)
-	report.tell(t, time.Since(began), false)
+	report.log(t, time.Since(began), false)
 }
 
 // TestSimMany is the test that "make sim" runs. Without flags it runs only a few seeds.
@@ -148,7 +149,7 @@ func TestSimMany(t *testing.T) {
 	}
 	began := time.Now()
 	report := runSeeds(from, *simSeeds, stride, time.Duration(*simSeconds*float64(time.Second)), *simFailures)
-	report.tell(t, time.Since(began), true)
+	report.log(t, time.Since(began), true)
 }
 
 // TestSimReplay runs one seed and prints what happens. The default seed once caused a false failure.
@@ -157,10 +158,10 @@ func TestSimReplay(t *testing.T) {
 	if *simTrace {
 		trace = os.Stdout
 	}
-	report := simReport{seen: map[string]int{}, slowest: map[string]int64{}}
+	report := simReport{counters: map[string]int{}, slowest: map[string]int64{}}
 	began := time.Now()
 	report.add(runSim(uint64(*simSeed), trace, *simOnly))
-	report.tell(t, time.Since(began), true)
+	report.log(t, time.Since(began), true)
 }
 
 // A seed produces the same trace twice in this process, and once more in another process.
@@ -170,7 +171,7 @@ func TestSimSameTrace(t *testing.T) {
 		runSim(seed, first, -1)
 		runSim(seed, second, -1)
 		if first.Sum64() != second.Sum64() {
-			t.Fatalf("seed %d has two traces in one process", seed)
+			t.Fatalf("seed %d: two runs in one process produced different traces", seed)
 		}
 		if seed > 3 {
 			continue
@@ -178,7 +179,7 @@ func TestSimSameTrace(t *testing.T) {
 		out, err := exec.Command(os.Args[0], "-test.run=^TestSimReplay$", fmt.Sprint("-sim.seed=", seed),
 			"-sim.trace").Output()
 		if err != nil {
-			t.Fatalf("seed %d in a process of its own: %v", seed, err)
+			t.Fatalf("run seed %d in a separate process: %v", seed, err)
 		}
 		third := fnv.New64a()
 		for _, line := range strings.SplitAfter(string(out), "\n") {
@@ -187,7 +188,7 @@ func TestSimSameTrace(t *testing.T) {
 			}
 		}
 		if first.Sum64() != third.Sum64() {
-			t.Errorf("seed %d has another trace in another process", seed)
+			t.Errorf("seed %d: a run in a separate process produced a different trace", seed)
 		}
 	}
 }

@@ -15,22 +15,22 @@ func planStorage(seed uint64, p plan) plan {
 		p.scrubs = true
 	case 52:
 		p.scrubs, p.shortLog, p.altered = true, true, 30
-		p.faults, p.aims, p.unequal = []fault{crash, pause, wipe}, nil, false
+		p.faults, p.triggers, p.unequal = []fault{crash, pause, wipe}, nil, false
 		p.every, p.length, p.reads = 700*ms, 3000*ms, 0.2
 	case 46:
 		p.scrubs, p.shortLog, p.diverges = true, true, true
-		p.faults, p.aims, p.unequal, p.raise = nil, nil, false, 0
+		p.faults, p.triggers, p.unequal, p.raise = nil, nil, false, 0
 		p.reads, p.stuck = 0.2, ms
 	case 60:
 		p.outage = shard.RememberFor + 1000*ms
-		p.faults, p.aims, p.unequal = nil, nil, false
-		p.reads, p.budget, p.mute = 0.1, p.outage+2000*ms, 0
-		p.twice = 0 // duplicate attempts could postpone a rejection for this entire budget
+		p.faults, p.triggers, p.unequal = nil, nil, false
+		p.reads, p.budget, p.lostResponses = 0.1, p.outage+2000*ms, 0
+		p.duplicates = 0 // duplicate attempts could postpone a rejection for this entire budget
 	}
 
 	if seed%256 == 62 {
 		p.diverges, p.oldPeers = true, true
-		p.faults, p.aims, p.unequal, p.raise = nil, nil, false, 0
+		p.faults, p.triggers, p.unequal, p.raise = nil, nil, false, 0
 		p.reads, p.stuck = 0.2, ms
 	}
 
@@ -53,7 +53,7 @@ func (w *simWorld) scrub() {
 		}
 	}
 
-	if !w.calm {
+	if !w.loadEnded {
 		w.after(w.delay(40*ms), w.scrub)
 	}
 }
@@ -77,28 +77,28 @@ func (w *simWorld) scanShard(n *simNode, s int, fx *replica.Effect) {
 
 	e := &replica.Event{Kind: replica.ShardScanned, Shard: s, Phase: replica.ScrubResult, Epoch: fx.Epoch, LSN: fx.LSN,
 		Digest: shard.DigestOf(append(users, recent...))}
-	if n.disk.shards[s].rotten {
+	if n.disk.shards[s].corrupt {
 		e.Phase = replica.ScrubFailed
 	}
-	w.seen["scrub: a replica is scanned"]++
+	w.counters["scrub: a replica is scanned"]++
 
 	w.on(n, w.delay(20*ms), func() {
-		w.feelRot(n, s)
+		w.detectCorruption(n, s)
 		w.step(n, e)
 	})
 }
 
 // alter sometimes drops or modifies a snapshot chunk after the leader has read it.
-func (w *simWorld) alter(piece []shard.Record) []shard.Record {
-	if w.plan.altered == 0 || w.calm || !w.chance(w.plan.altered) {
-		return piece
+func (w *simWorld) alter(chunk []shard.Record) []shard.Record {
+	if w.plan.altered == 0 || w.loadEnded || !w.chance(w.plan.altered) {
+		return chunk
 	}
 
-	w.seen["repair: a piece of a snapshot is altered"]++
+	w.counters["repair: a snapshot chunk is dropped or modified"]++
 	if w.chance(50) {
 		return nil
 	}
-	changed := piece[0]
+	changed := chunk[0]
 	changed.Group++
 
 	return []shard.Record{changed}
@@ -133,27 +133,27 @@ func (w *simWorld) diverge() {
 		w.until(w.now + 10*ms)
 	}
 	if !disputed() {
-		w.fail("the replicas of shard 0 differ, and that is not found")
+		w.fail("the replicas of shard 0 differ, but no scrub reported it on both within 5 s")
 	}
-	w.seen["scrub: replicas differ"]++
+	w.counters["scrub: replicas differ"]++
 
 	if w.chance(50) && !w.plan.oldPeers {
 		w.pause(fuller, 700*ms)
 	} else {
-		fuller.disk.shards[0].rotten = true
-		w.feelRot(fuller, 0)
+		fuller.disk.shards[0].corrupt = true
+		w.detectCorruption(fuller, 0)
 	}
 	w.until(w.now + 2500*ms)
 
 	if _, kept := fuller.disk.shards[0].records["only"]; !kept {
-		w.fail("a disputed replica of shard 0 was overwritten")
+		w.fail("a replica of shard 0 was overwritten although it was known to differ from the other")
 	}
 }
 
 // longOutage pauses all nodes but one for longer than request ids are kept, while clients repeat their writes.
 func (w *simWorld) longOutage() {
 	w.until(w.now + 100*ms + w.delay(50*ms))
-	w.seen["fault: an outage that outlasts request ids"]++
+	w.counters["fault: an outage longer than request ids are kept"]++
 
 	stays := w.rng.IntN(len(w.nodes))
 	for _, n := range w.nodes {
@@ -166,7 +166,7 @@ func (w *simWorld) longOutage() {
 }
 
 // abandonCommitted stops the retries of writes that are committed, but whose response was lost. Their request ids
-// expire during the outage, as promised, so a retry after it would be a new write.
+// legitimately expire during the outage, so a later retry would be executed as a new write.
 func (w *simWorld) abandonCommitted() {
 	for _, op := range w.ops {
 		for _, n := range w.nodes {

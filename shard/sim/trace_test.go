@@ -17,8 +17,8 @@ var (
 	noticeNames = strings.Fields("- BackupTimedOut BackupLacks AckRequired CaughtUp Drained LogsCompared CopyDamaged CopyRestored ReadsFail ReadsWork BackupLate BackupCutOff")
 )
 
-// tellStep formats a trace line: the event, the replica's state, and the effects.
-func tellStep(r *replica.State, e *replica.Event, out []replica.Effect) string {
+// formatStep formats a trace line: the event, the replica's state, and the effects.
+func formatStep(r *replica.State, e *replica.Event, out []replica.Effect) string {
 	var b strings.Builder
 	b.WriteString(eventNames[e.Kind])
 	if e.Kind <= replica.PageAsked {

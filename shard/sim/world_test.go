@@ -42,83 +42,84 @@ func (t *tasks) Pop() any {
 // plan is the configuration drawn from a seed: the shape of the cluster, the load and the kinds of faults. Durations
 // are in nanoseconds.
 type plan struct {
-	layout   shard.Layout
-	gateways int
-	clients  int
-	keys     int     // per shard
-	reads    float64 // fraction of requests that are gets, counts or lists
-	faults   []fault // kinds to inject; empty for a run without faults
-	aims     []aim   // protocol steps at which faults are likely
-	every    int64   // maximum time between two faults
-	lossy    int     // percentage of pings and Raft messages that are lost, and that are duplicated
-	late     int64   // maximum delay of a late frame; 1% are late
-	stuck    int64   // maximum delay of a late request; 2% are late
-	stray    int     // percentage of requests sent to the non-leader first, as with a stale view
-	deaf     int     // percentage of new views that do not reach a gateway
-	mute     int     // percentage of responses lost on the way to the gateway
-	twice    int     // percentage of attempts that are sent twice
-	lastWord int     // percentage of broken connections that still deliver in-flight frames to the dialler
-	drift    float64 // maximum relative drift of a node's clock
-	extreme  bool    // every clock drifts by the maximum
-	read     int64   // maximum duration of a read
-	miss     int     // percentage of lookups that need a file read
-	tables   int64   // maximum lag of RocksDB behind the log
-	near     uint64  // writes that a backup may be missing when the barrier is set; the rest come from the WAL
-	inFlight int     // the replicas' MaxInFlight; 0 for the default
-	joined   bool    // half of the writes wait briefly to be batched, as within one loop iteration
-	shortLog bool    // the WAL keeps only three entries per shard
-	think    int64   // maximum pause between a client's requests
-	slow     []int64 // by node: maximum duration of a sync
-	budget   int64   // time after which a client gives up
-	unequal  bool    // each process has its own lease times
-	blind    bool    // handshakes ignore lease times, so only the lease sessions check them
-	raise    int64   // delay before activating the next version once all nodes support it; 0 for no upgrades
-	single   bool    // one fault only, and every request must get a response
-	length   int64   // duration of the load
-	scrubs   bool    // leaders scrub continuously
-	altered  int     // percentage of snapshot chunks that are lost or modified
-	diverges bool    // one shard's replicas diverge, and only the handling of that is checked
-	oldPeers bool    // each node treats its peers as running a release without scrubs
-	outage   int64   // how long all nodes but one are paused
+	layout          shard.Layout
+	gateways        int
+	clients         int
+	keys            int       // per shard
+	reads           float64   // fraction of requests that are gets, counts or lists
+	faults          []fault   // kinds to inject; empty for a run without faults
+	triggers        []trigger // protocol steps at which faults are likely
+	every           int64     // maximum time between two faults
+	lossy           int       // percentage of pings and Raft messages that are lost, and that are duplicated
+	late            int64     // maximum delay of a late frame; 1% are late
+	stuck           int64     // maximum delay of a late request; 2% are late
+	misrouted       int       // percentage of requests sent to the non-leader first, as with a stale view
+	lostViews       int       // percentage of new views that do not reach a gateway
+	lostResponses   int       // percentage of responses lost on the way to the gateway
+	duplicates      int       // percentage of attempts that are sent twice
+	lateFrames      int       // percentage of broken connections that still deliver in-flight frames to the dialler
+	drift           float64   // maximum relative drift of a node's clock
+	extreme         bool      // every clock drifts by the maximum
+	read            int64     // maximum duration of a read
+	miss            int       // percentage of lookups that need a file read
+	tables          int64     // maximum lag of RocksDB behind the log
+	near            uint64    // how many writes a backup may still be missing when its readmission begins
+	inFlight        int       // the replicas' MaxInFlight; 0 for the default
+	joined          bool      // half of the writes wait briefly, so that later writes join their batch
+	shortLog        bool      // the WAL keeps only three entries per shard
+	think           int64     // maximum pause between a client's requests
+	slow            []int64   // by node: maximum duration of a sync
+	budget          int64     // time after which a client gives up
+	unequal         bool      // each process has its own lease times
+	skipTimingCheck bool      // handshakes ignore lease times, so only the lease sessions check them
+	raise           int64     // delay before a version that all nodes support is activated; 0 for no upgrades
+	single          bool      // one fault only, and every request must get a response
+	length          int64     // duration of the load
+	scrubs          bool      // leaders scrub continuously
+	altered         int       // percentage of snapshot chunks that are lost or modified
+	diverges        bool      // one shard's replicas diverge, and only the handling of that is checked
+	oldPeers        bool      // each node treats its peers as running a release without scrubs
+	outage          int64     // how long all nodes but one are paused
 }
 
+// simWorld is the state of one run: the cluster, its clients, the event queue and what the checks have recorded.
 type simWorld struct {
-	seed    uint64
-	plan    plan
-	rng     *rand.Rand
-	times   *rand.Rand // draws lease times; separate so that it does not alter other runs
-	files   *rand.Rand // likewise for file reads
-	now     int64
-	turns   int // events in the current 100 ms interval
-	queue   tasks
-	seq     int
-	nodes   []*simNode
-	gates   []*simGate
-	streams uint64
-	slow    [][]int64   // by sender and receiver: maximum extra delay of a frame, in ns
-	cut     [][]bool    // by sender and receiver (nodes, then gateways): frames are held back
-	drops   [][][2]bool // by dialler, acceptor and direction: frames do not get through
-	ops     []*simOp
-	acked   []uint64                  // by shard: highest LSN in any response
-	shown   map[string]shard.Position // by shard and user: the version in the latest response
-	epochs  map[[2]uint64]shard.View  // by shard and epoch
-	states  map[uint64]string         // by index: the views as first seen
-	written map[[3]uint64]shard.Entry // by shard, epoch and LSN: every entry that ever reached a disk
-	halved  int64                     // when the current one-way network fault began; 0 for none
-	calm    bool                      // no further faults
-	hush    int64                     // no faults before this time
-	raised  bool                      // the next protocol version is active
-	failure string
-	dispute string    // the first scrub dispute that any replica reported
-	unknown bool      // a log may be truncated undetectably; spare the other copies until recovery
-	beyond  bool      // faults exceeded what is tolerated: an operator must decide, so skip the final checks
-	trace   io.Writer // nil for none
-	only    int       // the shard whose replicas' events are traced; -1 for all
-	seen    map[string]int
-	struck  int64 // when the fault of a single-fault run was injected
-	stalled int64 // end of the last cluster-wide stall, which excuses late requests
-	repeats bool  // clients reuse the request ids of their earlier writes
-	slowest int64 // highest latency, in ns, of the requests that completed after struck
+	seed             uint64
+	plan             plan
+	rng              *rand.Rand
+	times            *rand.Rand // draws lease times; separate so that it does not alter other runs
+	files            *rand.Rand // draws the behaviour of file reads; separate for the same reason
+	now              int64
+	events           int // events in the current 100 ms interval
+	queue            tasks
+	seq              int
+	nodes            []*simNode
+	gateways         []*simGateway
+	streams          uint64
+	slow             [][]int64   // by sender and receiver: maximum extra delay of a frame, in ns
+	cut              [][]bool    // by sender and receiver (nodes, then gateways): frames are held back
+	drops            [][][2]bool // by dialler, acceptor and direction: frames do not get through
+	ops              []*simOp
+	acked            []uint64                  // by shard: highest LSN in any response
+	versions         map[string]shard.Position // by shard and user: the version in the latest response
+	epochs           map[[2]uint64]shard.View  // by shard and epoch
+	states           map[uint64]string         // by Raft index: the cluster state, as first seen by any node
+	written          map[[3]uint64]shard.Entry // by shard, epoch and LSN: every entry that ever reached a disk
+	oneWaySince      int64                     // when the current one-way network fault began; 0 for none
+	loadEnded        bool                      // the load has ended, so no further faults are injected
+	noFaultsUntil    int64                     // no faults before this time
+	raised           bool                      // the next protocol version is active
+	failure          string
+	dispute          string         // the first scrub dispute that any replica reported
+	silentTruncation bool           // a WAL may be truncated undetectably, so corrupt no other until recovery
+	beyondTolerance  bool           // the faults exceeded what the protocol tolerates, so skip the final checks
+	trace            io.Writer      // nil for none
+	only             int            // the shard whose replicas' events are traced; -1 for all
+	counters         map[string]int // how often each situation occurred, for the report
+	injectedAt       int64          // when the fault of a single-fault run was injected
+	stalled          int64          // end of the last cluster-wide stall; requests may miss their budget until then
+	repeats          bool           // clients reuse the request ids of their earlier writes
+	slowest          int64          // highest latency, in ns, of the requests that completed after injectedAt
 
 	// observer, if not nil, is called for every step before its effects are carried out.
 	observer func(n *simNode, part string, event, effects any)
@@ -129,18 +130,19 @@ func (w *simWorld) after(d int64, run func()) {
 	heap.Push(&w.queue, task{w.now + d, w.seq, run})
 }
 
-func (w *simWorld) delay(most int64) int64 { return 1 + w.rng.Int64N(most) }
+// delay returns a random duration from 1 ns to limit.
+func (w *simWorld) delay(limit int64) int64 { return 1 + w.rng.Int64N(limit) }
 
 func (w *simWorld) chance(percent int) bool { return w.rng.IntN(100) < percent }
 
 func (w *simWorld) fail(format string, args ...any) {
 	if w.failure == "" {
 		w.failure = fmt.Sprintf("at %.3f ms: ", float64(w.now)/float64(ms)) + fmt.Sprintf(format, args...)
-		w.note("FAILURE %s", w.failure)
+		w.tracef("FAILURE %s", w.failure)
 	}
 }
 
-func (w *simWorld) note(format string, args ...any) {
+func (w *simWorld) tracef(format string, args ...any) {
 	if w.trace != nil {
 		fmt.Fprintf(w.trace, "%9.3f %s\n", float64(w.now)/float64(ms), fmt.Sprintf(format, args...))
 	}
@@ -174,9 +176,9 @@ func drawPlan(rng *rand.Rand, single bool) plan {
 			p.faults = append(p.faults, f)
 		}
 	}
-	for _, a := range allAims {
+	for _, a := range allTriggers {
 		if rng.IntN(3) == 0 {
-			p.aims = append(p.aims, a)
+			p.triggers = append(p.triggers, a)
 		}
 	}
 	for _, knob := range []struct {
@@ -188,7 +190,7 @@ func drawPlan(rng *rand.Rand, single bool) plan {
 			*knob.value = knob.other
 		}
 	}
-	for _, share := range []*int{&p.stray, &p.deaf, &p.twice, &p.lastWord, &p.mute} {
+	for _, share := range []*int{&p.misrouted, &p.lostViews, &p.duplicates, &p.lateFrames, &p.lostResponses} {
 		if rng.IntN(2) == 0 {
 			*share = 5 + rng.IntN(60)
 		}
@@ -213,7 +215,7 @@ func planOf(seed uint64, rng, times *rand.Rand) plan {
 	if p.single && rand.New(rand.NewPCG(seed, 29)).IntN(16) == 0 {
 		p.faults, p.length = []fault{awayStalls}, 7000*ms
 	}
-	if seed%32 == 20 { // neighbours share several shards, whose repairs take turns
+	if seed%32 == 20 { // give neighbours several shards in common, whose repairs must take turns
 		p.layout.Shards *= 2
 	}
 	if files := rand.New(rand.NewPCG(seed, 31)); files.IntN(4) == 0 {
@@ -226,12 +228,12 @@ func planOf(seed uint64, rng, times *rand.Rand) plan {
 	}
 	if half := rand.New(rand.NewPCG(seed, 41)); half.IntN(12) == 0 {
 		if p.single {
-			p.faults = []fault{halfFaults[half.IntN(len(halfFaults))]}
+			p.faults = []fault{oneWayFaults[half.IntN(len(oneWayFaults))]}
 		} else {
-			p.faults = append(p.faults, halfFaults...)
+			p.faults = append(p.faults, oneWayFaults...)
 		}
 	}
-	if seed%16 == 8 { // simulated users are small, so lower the limit to reach it
+	if seed%16 == 8 { // simulated users are small, so only a lower MaxInFlight is ever reached
 		p.inFlight = 1 + int(seed/16%24)
 	}
 	p.joined = seed/2%3 == 0
@@ -239,9 +241,9 @@ func planOf(seed uint64, rng, times *rand.Rand) plan {
 		p.near = 1 + seed/4%8
 	}
 	p.unequal = !p.single && times.IntN(6) == 0
-	p.blind = p.unequal && times.IntN(2) == 0
+	p.skipTimingCheck = p.unequal && times.IntN(2) == 0
 	if p.unequal && times.IntN(2) == 0 { // other faults would mostly mask the effect of unequal lease times
-		p.faults, p.aims = nil, nil
+		p.faults, p.triggers = nil, nil
 	}
 	return planBusy(seed, planStorage(seed, p))
 }
@@ -260,7 +262,7 @@ func newSim(seed uint64, trace io.Writer, only int) *simWorld {
 
 	w := &simWorld{seed: seed, rng: rng, times: times, files: rand.New(rand.NewPCG(seed, 37)), plan: plan, trace: trace, only: only,
 		epochs: map[[2]uint64]shard.View{}, states: map[uint64]string{}, written: map[[3]uint64]shard.Entry{},
-		seen: map[string]int{}, shown: map[string]shard.Position{}}
+		counters: map[string]int{}, versions: map[string]shard.Position{}}
 	w.open()
 	return w
 }
@@ -281,13 +283,13 @@ func (w *simWorld) open() {
 		members[i] = w.nodes[i].member
 	}
 	for i := range n {
-		w.nodes[i].disk.bear(w.plan.layout, members)
+		w.nodes[i].disk.bootstrap(w.plan.layout, members)
 		w.boot(i)
 	}
 	for g := range w.plan.gateways {
-		w.gates = append(w.gates, &simGate{number: g})
+		w.gateways = append(w.gateways, &simGateway{number: g})
 		for s := range w.plan.layout.Shards {
-			w.gates[g].views = append(w.gates[g].views, shard.InitialView(w.plan.layout, s))
+			w.gateways[g].views = append(w.gateways[g].views, shard.InitialView(w.plan.layout, s))
 		}
 	}
 }
@@ -298,7 +300,7 @@ func runSim(seed uint64, trace io.Writer, only int) *simWorld {
 }
 
 func (w *simWorld) run() *simWorld {
-	w.note("plan %+v", w.plan)
+	w.tracef("plan %+v", w.plan)
 	w.until(400 * ms) // wait for the cluster to start serving
 	for c := range w.plan.clients {
 		w.client(c, 0)
@@ -308,7 +310,7 @@ func (w *simWorld) run() *simWorld {
 	}
 	if w.plan.diverges {
 		w.diverge()
-		w.beyond = true
+		w.beyondTolerance = true
 		return w
 	}
 	if w.plan.outage > 0 {
@@ -317,37 +319,37 @@ func (w *simWorld) run() *simWorld {
 	end := w.now + w.plan.length
 	switch {
 	case w.plan.single:
-		w.after(200*ms+w.delay(200*ms), w.strikeOnce)
+		w.after(200*ms+w.delay(200*ms), w.injectOnce)
 	case len(w.plan.faults) > 0:
 		w.after(w.delay(50*ms), w.chaos)
 	}
 	if w.plan.unequal {
-		w.after(50*ms, w.shorten)
+		w.after(50*ms, w.partitionLongLease)
 	}
 	w.until(end)
-	w.calm = true
+	w.loadEnded = true
 	w.heal()
 	w.settle()
-	if w.failure == "" && !w.beyond {
+	if w.failure == "" && !w.beyondTolerance {
 		w.verify()
 	}
 	return w
 }
 
-// mostTurns is the maximum number of events in 100 ms of virtual time. The busiest of 2,000 seeds reached a tenth of
-// it.
-const mostTurns = 200_000
+// maxEvents is the maximum number of events in 100 ms of virtual time; more indicates a message loop. The busiest of
+// 2,000 seeds reached a tenth of this limit.
+const maxEvents = 200_000
 
 // until runs all tasks that are due by end, or until the run fails.
 func (w *simWorld) until(end int64) {
 	for w.failure == "" && len(w.queue) > 0 && w.queue[0].at <= end {
 		next := heap.Pop(&w.queue).(task)
 		if next.at/(100*ms) != w.now/(100*ms) {
-			w.turns = 0
+			w.events = 0
 		}
-		w.turns++
-		if w.turns > mostTurns {
-			w.fail("%d events within a tenth of a second: messages beget messages", w.turns)
+		w.events++
+		if w.events > maxEvents {
+			w.fail("got %d events within 100 ms, want at most %d: probably a message loop", w.events, maxEvents)
 		}
 		w.now = next.at
 		next.run()
@@ -359,9 +361,9 @@ func (w *simWorld) until(end int64) {
 func (w *simWorld) settle() {
 	for range 60 {
 		w.until(w.now + 100*ms)
-		if w.failure != "" || w.beyond || w.settled() == "" {
+		if w.failure != "" || w.beyondTolerance || w.settled() == "" {
 			return
 		}
 	}
-	w.fail("not healed: %s", w.settled())
+	w.fail("the cluster did not recover within 6 s after the faults ended: %s", w.settled())
 }

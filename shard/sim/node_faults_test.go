@@ -19,7 +19,7 @@ func (w *simWorld) kill(n *simNode, down int64) {
 		for i := range group {
 			n.disk.apply(w, n, &group[i])
 		}
-		w.noteBatch(n, group)
+		w.appendBatch(n, group)
 	}
 	n.up, n.disk.queue = false, nil
 	if w.chance(50) {
@@ -29,7 +29,7 @@ func (w *simWorld) kill(n *simNode, down int64) {
 	for _, m := range w.nodes {
 		for _, s := range [...]*simStream{m.links[n.number], m.controls[n.number]} {
 			if s != nil {
-				w.sever(s)
+				w.disconnect(s)
 			}
 		}
 	}
@@ -74,10 +74,10 @@ func (w *simWorld) resume(n *simNode) {
 	}
 }
 
-// fill makes a disk reject writes for a while, and notifies the replicas as a real node does.
-func (w *simWorld) fill(n *simNode, lasts int64) {
+// fillDisk makes a disk reject writes for a while, and notifies the replicas as a real node does.
+func (w *simWorld) fillDisk(n *simNode, lasts int64) {
 	process := n.process
-	say := func(full bool, reason string) {
+	setFull := func(full bool, reason string) {
 		n.disk.full = full
 		for s := range n.replicas {
 			if n.replicas[s] != nil {
@@ -86,18 +86,19 @@ func (w *simWorld) fill(n *simNode, lasts int64) {
 		}
 	}
 	w.on(n, 0, func() {
-		say(true, "full")
+		setFull(true, "full")
 		w.after(lasts, func() {
 			if n.up && n.process == process {
 				n.disk.full = false
-				w.on(n, 0, func() { say(false, "") })
+				w.on(n, 0, func() { setFull(false, "") })
 			}
 		})
 	})
 }
 
-// term stops a node gracefully: it hands over the shards that it leads, says goodbye, and exits.
-func (w *simWorld) term(n *simNode, down int64) {
+// stopGracefully stops a node gracefully and restarts it after down. The node hands over the shards that it leads,
+// sends its final ping (the goodbye), and exits.
+func (w *simWorld) stopGracefully(n *simNode, down int64) {
 	if !n.up || n.leaving {
 		return
 	}
@@ -108,14 +109,14 @@ func (w *simWorld) term(n *simNode, down int64) {
 			w.stepSession(n, peer, &lease.Event{Kind: lease.LeaveAsked})
 		}
 	})
-	var look func()
-	look = func() {
+	var poll func()
+	poll = func() {
 		leads := false
 		for s, r := range n.replicas {
 			leads = leads || r != nil && r.Known && r.View.Leader == n.number && !n.sessions[w.peerOf(n, s)].PeerLeaves
 		}
 		if leads && w.now-began < 1500*ms {
-			w.on(n, 5*ms, look)
+			w.on(n, 5*ms, poll)
 			return
 		}
 		for s := range n.replicas {
@@ -124,7 +125,7 @@ func (w *simWorld) term(n *simNode, down int64) {
 		for peer := range n.sessions {
 			w.stepSession(n, peer, &lease.Event{Kind: lease.GoodbyeAsked})
 		}
-		w.moment(leaving, n.number, (n.number+1+w.rng.IntN(len(w.nodes)-1))%len(w.nodes))
+		w.atTrigger(leaving, n.number, (n.number+1+w.rng.IntN(len(w.nodes)-1))%len(w.nodes))
 		linger := 3 * ms
 		if w.chance(50) {
 			linger = w.delay(150 * ms)
@@ -135,7 +136,7 @@ func (w *simWorld) term(n *simNode, down int64) {
 			}
 		})
 	}
-	w.on(n, 5*ms, look)
+	w.on(n, 5*ms, poll)
 }
 
 // wipe deletes a node's data directory. The node restarts with a new store.
@@ -145,9 +146,9 @@ func (w *simWorld) wipe(n *simNode, down int64) {
 	w.newStore(n)
 }
 
-// rot corrupts one of a node's replicas, so that every read of it fails its checksum. It does so only while the cluster
-// is healthy, or to an out-of-sync backup that nothing depends on.
-func (w *simWorld) rot(n *simNode) {
+// corruptReplica corrupts one of a node's replicas, so that every read of it fails its checksum. To keep an intact copy
+// of the shard, it picks a replica only if the cluster is healthy, or if the replica is an out-of-sync backup.
+func (w *simWorld) corruptReplica(n *simNode) {
 	held := []int{}
 	for s, r := range n.replicas {
 		if r == nil {
@@ -155,8 +156,8 @@ func (w *simWorld) rot(n *simNode) {
 		}
 		peer := w.nodes[w.peerOf(n, s)]
 		spare := n.up && r.Known && r.View.Leader != n.number && !r.View.InSync && peer.replicas[s].Known &&
-			peer.replicas[s].View.Leader == peer.number && !peer.disk.shards[s].rotten
-		if spare || w.quiet() {
+			peer.replicas[s].View.Leader == peer.number && !peer.disk.shards[s].corrupt
+		if spare || w.healthy() {
 			held = append(held, s)
 		}
 	}
@@ -164,25 +165,25 @@ func (w *simWorld) rot(n *simNode) {
 		return
 	}
 	s := held[w.rng.IntN(len(held))]
-	w.seen["damaged: a replica"]++
-	w.note("shard %d of node %d is damaged", s, n.number)
-	n.disk.shards[s].rotten = true
+	w.counters["corruption: a replica"]++
+	w.tracef("shard %d of node %d is now corrupt", s, n.number)
+	n.disk.shards[s].corrupt = true
 	for id, r := range n.disk.shards[s].records {
-		r.Name = "damaged"
+		r.Name = "corrupt"
 		n.disk.shards[s].records[id] = r
 	}
-	late := 20 * ms // a read may detect it earlier
+	late := 20 * ms // the node detects the corruption within this time, or earlier if a read hits it
 	if w.chance(50) && !w.plan.single {
 		late = 400 * ms
 	}
-	w.on(n, w.delay(late), func() { w.feelRot(n, s) })
+	w.on(n, w.delay(late), func() { w.detectCorruption(n, s) })
 }
 
 // heal ends all faults.
 func (w *simWorld) heal() {
-	w.note("healing")
-	w.mend()
-	w.plan.lossy, w.plan.deaf, w.plan.mute, w.plan.late = 0, 0, 0, 2*ms
+	w.tracef("ending all faults")
+	w.endPartitions()
+	w.plan.lossy, w.plan.lostViews, w.plan.lostResponses, w.plan.late = 0, 0, 0, 2*ms
 	for _, n := range w.nodes {
 		if w.plan.unequal { // restart with the default lease times
 			w.kill(n, 1)
@@ -195,7 +196,7 @@ func (w *simWorld) heal() {
 		n.held = [2]int64{}
 		n.disk.reads.hungUntil, n.disk.reads.failUntil, n.disk.reads.slow = 0, 0, 0
 		if n.disk.full {
-			w.fill(n, 1)
+			w.fillDisk(n, 1)
 		}
 		if n.paused {
 			w.resume(n)
@@ -204,8 +205,8 @@ func (w *simWorld) heal() {
 			w.boot(n.number)
 		}
 		for s := range n.disk.shards {
-			if n.disk.shards[s].rotten {
-				w.feelRot(n, s)
+			if n.disk.shards[s].corrupt {
+				w.detectCorruption(n, s)
 			}
 		}
 	}

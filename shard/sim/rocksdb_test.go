@@ -9,21 +9,21 @@ import (
 
 // simTables is a shard's data in RocksDB. It lags behind the log, and catches up when a process starts.
 type simTables struct {
-	records map[string]shard.Record
-	last    uint64
-	lacking []shard.Entry // logged entries after last
+	records   map[string]shard.Record
+	last      uint64
+	unwritten []shard.Entry // logged entries after last
 }
 
-// tablesOf returns RocksDB's contents when it is up to date: after a start, or after a part that is written
-// immediately.
+// tablesOf returns RocksDB's contents when it has caught up with the log. That is the case after a start, and after any
+// write other than log entries, since those go to RocksDB immediately.
 func tablesOf(s *simShard) simTables { return simTables{records: maps.Clone(s.records), last: s.last} }
 
-// behind records logged entries that have not reached RocksDB. After a delay they are written, together with any that
-// have arrived since, and the replica is notified.
-func (w *simWorld) behind(n *simNode, s int, entries []shard.Entry) {
+// queueForRocksDB records logged entries that have not reached RocksDB. After a delay they are written, together with
+// any that have arrived since, and the replica is notified.
+func (w *simWorld) queueForRocksDB(n *simNode, s int, entries []shard.Entry) {
 	t := &n.tables[s]
-	first := len(t.lacking) == 0
-	t.lacking = append(t.lacking, entries...)
+	first := len(t.unwritten) == 0
+	t.unwritten = append(t.unwritten, entries...)
 	if first {
 		w.on(n, w.delay(w.plan.tables), func() { w.writeTables(n, s) })
 	}
@@ -31,18 +31,18 @@ func (w *simWorld) behind(n *simNode, s int, entries []shard.Entry) {
 
 func (w *simWorld) writeTables(n *simNode, s int) {
 	t := &n.tables[s]
-	if len(t.lacking) == 0 { // a later part that was written immediately included them
+	if len(t.unwritten) == 0 { // a later immediate write has already brought RocksDB up to date
 		return
 	}
-	for i := range t.lacking {
-		e := &t.lacking[i]
+	for i := range t.unwritten {
+		e := &t.unwritten[i]
 		delete(t.records, e.ID)
 		if e.Result != shard.Deleted {
 			t.records[e.ID] = shard.Record{ID: e.ID, Name: e.Name, Email: e.Email, Group: e.Group, Epoch: e.Epoch, LSN: e.LSN}
 		}
 		t.last = e.LSN
 	}
-	t.lacking = nil
+	t.unwritten = nil
 	w.report(n, func() { w.step(n, &replica.Event{Kind: replica.TablesWritten, Shard: s, Written: t.last}) })
 }
 
@@ -56,7 +56,7 @@ func (w *simWorld) report(n *simNode, run func()) {
 // RocksDB, and finally from RocksDB.
 func (w *simWorld) lookUp(n *simNode, s int, id string) (shard.Record, bool) {
 	if row := replica.Cached(n.replicas[s], id); row != nil {
-		w.seen["read: from the row cache"]++
+		w.counters["read: from the row cache"]++
 		return *row, true
 	}
 	if current, exists, known := replica.Unwritten(n.replicas[s], id); known {

@@ -1,0 +1,76 @@
+package sim
+
+import (
+	"errors"
+	"maps"
+	"slices"
+
+	"tandem/shard/views"
+)
+
+// entryRenew is an entry kind of the next protocol version, which exists only in the simulator. It increments a shard's
+// epoch if the epoch still has the given value.
+const entryRenew = 50
+
+func applyRenew(b views.State, numbers []uint64) (views.State, error) {
+	if len(numbers) != 2 || numbers[0] >= uint64(len(b.Views)) {
+		return b, views.ErrState
+	}
+	if v := b.Views[numbers[0]]; v.Epoch == numbers[1] {
+		v.Epoch++
+		b.Views = slices.Clone(b.Views)
+		b.Views[numbers[0]] = v
+	}
+	return b, nil
+}
+
+// load creates a node's view service for the binary that the node now runs. If that binary is too old, it is upgraded,
+// as an operator would do.
+func (w *simWorld) load(n *simNode) {
+	if w.plan.raise > 0 && w.chance(60) && !w.loadEnded {
+		n.maxVersion = views.InitialVersion + min(uint64(w.rng.IntN(4)), 1)
+	}
+	timing := views.DefaultTiming
+	timing.RaiseAfter = max(w.plan.raise, ms)
+	for {
+		p := views.Process{Member: n.member, Start: n.start, Former: n.former, Least: views.InitialVersion,
+			Most: n.maxVersion, Rules: views.EntryRules}
+		if n.maxVersion > views.InitialVersion {
+			p.Rules = maps.Clone(views.EntryRules)
+			p.Rules[entryRenew] = views.EntryRule{Since: views.InitialVersion + 1, Apply: applyRenew}
+		}
+		service, err := views.Load(p, w.plan.layout, timing, n.disk.savedEntries(), w.clock(n))
+		n.service = service
+		if errors.Is(err, views.ErrVersion) && w.raised && n.maxVersion == views.InitialVersion {
+			w.counters["versions: a binary is too old to start"]++
+			n.maxVersion++
+			continue
+		}
+		if err != nil {
+			w.fail("node %d: load the view service: %v", n.number, err)
+		}
+		return
+	}
+}
+
+// halted upgrades and restarts a node that stopped because its binary is too old for the cluster.
+func (w *simWorld) halted(n *simNode, why string) {
+	w.counters["versions: a running binary is too old and stops"]++
+	if !w.raised || n.maxVersion > views.InitialVersion {
+		w.fail("node %d halted although its binary is new enough: %s", n.number, why)
+	}
+	n.maxVersion++
+	w.on(n, 0, func() { w.kill(n, w.delay(20*ms)) })
+}
+
+// renew occasionally makes an upgraded node propose an entry of the next version, whichever version is active.
+func (w *simWorld) renew(n *simNode) {
+	if w.plan.raise == 0 || n.maxVersion == views.InitialVersion || !w.chance(3) || w.loadEnded {
+		return
+	}
+	s := w.rng.IntN(w.plan.layout.Shards)
+	if s < len(n.service.State.Views) {
+		w.stepService(n, &views.Event{Kind: views.ProposalAsked, Entry: views.EncodeEntry(entryRenew, uint64(s),
+			n.service.State.Views[s].Epoch)})
+	}
+}
