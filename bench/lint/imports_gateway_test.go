@@ -17,8 +17,15 @@ var gatewayRows = map[string]row{
 	"gateway/rest": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/audit", "gateway/auth",
 		"gateway/admission", "gateway/front", "gateway/router", "gateway/tracing", "gateway/status")},
 
+	"gateway/userfile":           {tool: true, imports: []string{"gateway/api", "gateway/userfile/..."}},
+	"gateway/userfile/source":    {tool: true},
+	"gateway/userfile/fields":    {tool: true},
+	"gateway/userfile/xlsx":      {tool: true},
+	"gateway/userfile/delimited": {tool: true, imports: []string{"gateway/userfile/source"}},
+	"gateway/userfile/object":    {tool: true, imports: []string{"gateway/userfile/fields"}},
+
 	"gateway/client":     {tool: true, imports: []string{"gateway/api"}},
-	"gateway/cli":        {tool: true, imports: with(gatewayBase, "gateway/api", "gateway/client")},
+	"gateway/cli":        {tool: true, imports: with(gatewayBase, "gateway/api", "gateway/client", "gateway/userfile/...")},
 	"gateway/judge":      {tool: true},
 	"gateway/fake":       {imports: gatewayBase},
 	"gateway/apitest":    {imports: []string{"gateway/judge"}},

@@ -1,45 +1,46 @@
 package cli
 
 import (
-	"bytes"
 	"context"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"net/url"
 	"os"
 	"strconv"
 	"time"
 
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
-
-	"tandem/gateway/api"
 	"tandem/gateway/client"
+	"tandem/gateway/userfile"
 )
 
 // exportFlags are the flags of "gateway export".
 type exportFlags struct {
 	client.Flags
 	File   string `arg:"" optional:"" help:"File to write, or - for standard output." default:"-"`
-	Format string `help:"ndjson or csv. The default is csv for a .csv file, otherwise ndjson." enum:",ndjson,csv" default:""`
+	Format string `help:"ndjson, csv, tsv or xlsx. The default follows the file's extension, and is otherwise ndjson." enum:",ndjson,csv,tsv,xlsx" default:""`
+	Raw    bool   `help:"Write CSV and TSV without the apostrophes that keep a spreadsheet from running values as formulas."`
 	After  string `help:"Checkpoint to resume at, as printed by an interrupted export."`
 }
+
+// maxPageUsers is the largest page that a gateway returns.
+const maxPageUsers = 1000
 
 // errOutput marks a failed write, which may have left a partial line.
 var errOutput = errors.New("write the output")
 
 // Help returns the details that kong prints for the command.
 func (exportFlags) Help() string {
-	return "Writes all users as one JSON object per line, or as CSV. It reads them from a gateway page by page, so " +
-		"the result is not a point-in-time snapshot. It writes FILE.part and renames it to FILE when complete. " +
+	return "Writes all users as one JSON object per line, or as CSV, TSV or xlsx, and compresses a .gz file. It " +
+		"reads them from a gateway page by page, so the result is not a point-in-time snapshot. It writes FILE.part " +
+		"and renames it to FILE when complete. " +
 		"Exit code: 0 complete, 2 incomplete (the output shows how to resume)."
 }
 
 // Run runs "gateway export".
 func (flags exportFlags) Run(std streams) error {
-	gateway, err := client.New(flags.Flags, requestTimeout)
+	gateway, err := client.NewBulk(flags.Flags, requestTimeout)
 	if err != nil {
 		return exitError{ExitIncomplete, err}
 	}
@@ -47,6 +48,11 @@ func (flags exportFlags) Run(std streams) error {
 	at, err := parseCheckpoint(flags.After)
 	if err != nil {
 		return exitError{ExitIncomplete, err}
+	}
+
+	form := userfile.FormOf(flags.File, flags.Format, flags.Raw)
+	if form.Format == userfile.XLSX && at.cursor != "" {
+		return exitError{ExitIncomplete, errors.New("--after: a workbook cannot be resumed; start again without it")}
 	}
 
 	var file *os.File
@@ -60,7 +66,7 @@ func (flags exportFlags) Run(std streams) error {
 	}
 	isPart := file != nil && file.Name() != flags.File
 
-	at, err = exportUsers(gateway, isCSV(flags.Format, flags.File), at, std)
+	at, err = exportUsers(gateway, form, at, std)
 	if err == nil && isPart {
 		err = publishExport(file)
 	}
@@ -69,6 +75,10 @@ func (flags exportFlags) Run(std streams) error {
 	}
 
 	fmt.Fprintln(std.log, "gateway: export incomplete:", err)
+	if form.Format == userfile.XLSX {
+		at = checkpoint{}
+	}
+
 	switch {
 	case at.cursor == "" && isPart:
 		_ = os.Remove(file.Name()) // there is nothing to resume
@@ -80,7 +90,7 @@ func (flags exportFlags) Run(std streams) error {
 }
 
 // exportUsers writes the users after a checkpoint, page by page. It returns the last checkpoint that has a next page.
-func exportUsers(gateway client.Client, asCSV bool, at checkpoint, std streams) (checkpoint, error) {
+func exportUsers(gateway client.Client, form userfile.Form, at checkpoint, std streams) (checkpoint, error) {
 	// A context cannot interrupt a blocked write, so if the output can block, signals keep their default action.
 	ctx := context.Background()
 	if !mayBlock(std.out) {
@@ -92,19 +102,21 @@ func exportUsers(gateway client.Client, asCSV bool, at checkpoint, std streams) 
 	start := time.Now()
 	resumedAt := at.users
 	nextReport := start.Add(progressInterval)
+	encode := userfile.NewEncoder(form)
 
-	for retries := 0; ctx.Err() == nil; retries++ {
-		page, err := client.ListUsers(gateway, url.Values{"limit": {"1000"}, "after": {at.cursor}})
+	for limit := maxPageUsers; ; {
+		page, nextLimit, err := fetchPage(ctx, gateway, at.cursor, limit, std.log)
 		if err != nil {
-			if retries >= maxRetries || errors.Is(err, client.ErrPermanent) {
-				return at, err
-			}
-			time.Sleep(retryDelay)
-			continue
+			return at, err
 		}
-		retries = 0
+		limit = nextLimit
 
-		text, err := encodeUsers(page.Users, asCSV, at.cursor == "")
+		if form.Format == userfile.XLSX && page.Total > userfile.MaxWorkbookUsers {
+			return at, fmt.Errorf("a workbook holds at most %d users, found %d; export as CSV or NDJSON",
+				userfile.MaxWorkbookUsers, page.Total)
+		}
+
+		text, err := encode(page.Users, at.cursor == "", page.Next == "")
 		if err == nil {
 			_, err = std.out.Write(text)
 		}
@@ -126,33 +138,38 @@ func exportUsers(gateway client.Client, asCSV bool, at checkpoint, std streams) 
 			nextReport = now.Add(progressInterval)
 		}
 	}
-
-	return at, errInterrupted
 }
 
-// encodeUsers encodes a page as NDJSON or CSV. The first CSV page starts with the header.
-func encodeUsers(users []jsontext.Value, asCSV, isFirst bool) ([]byte, error) {
-	var out bytes.Buffer
-	if !asCSV {
-		for _, text := range users {
-			out.Write(text)
-			out.WriteByte('\n')
+// fetchPage returns the page after a cursor, and the limit for the next one. It retries temporary failures, with
+// smaller pages if the path is slow.
+func fetchPage(ctx context.Context, gateway client.Client, cursor string, limit int, log io.Writer) (
+	client.Page, int, error) {
+	reached := time.Now()
+	noted := false
+
+	for retries := 0; ctx.Err() == nil; retries++ {
+		start := time.Now()
+		page, err := client.ListUsers(gateway, url.Values{"limit": {strconv.Itoa(limit)}, "after": {cursor}})
+
+		switch {
+		case err == nil && retries == 0 && time.Since(start) < quickRequest:
+			return page, min(2*limit, maxPageUsers), nil
+		case err == nil || retries >= maxRetries || errors.Is(err, client.ErrPermanent):
+			return page, limit, err
+		case !errors.Is(err, client.ErrUnreachable):
+			reached = time.Now()
+		case time.Since(reached) > requestTimeout:
+			return page, limit, err
+		case !noted:
+			fmt.Fprintln(log, "note:", unreachableNote(err))
+			noted = true
 		}
-		return out.Bytes(), nil
+
+		if client.MayBeTooSlow(err) {
+			limit = max(limit/4, 1)
+		}
+		time.Sleep(retryDelay)
 	}
 
-	var rows [][]string
-	if isFirst {
-		rows = append(rows, []string{"id", "name", "email", "group"})
-	}
-	for _, text := range users {
-		var user api.User
-		if err := json.Unmarshal(text, &user); err != nil {
-			return nil, err
-		}
-		rows = append(rows, []string{user.ID, user.Name, user.Email, strconv.FormatInt(user.Group, 10)})
-	}
-	err := csv.NewWriter(&out).WriteAll(rows)
-
-	return out.Bytes(), err
+	return client.Page{}, limit, errInterrupted
 }

@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"crypto/rand"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 
 	"tandem/gateway/client"
 )
@@ -11,11 +13,16 @@ import (
 // importFlags are the flags of "gateway import".
 type importFlags struct {
 	client.Flags
-	File       string `arg:"" help:"File to read, or - for standard input."`
-	Format     string `help:"ndjson or csv. The default is csv for a .csv file, otherwise ndjson." enum:",ndjson,csv" default:""`
-	OnConflict string `help:"What to do if a user exists: fail rejects the line, skip keeps the user, replace overwrites it." enum:"fail,skip,replace" default:"fail"`
-	First      int    `help:"Line number to start at. An interrupted import prints the value to resume with." default:"1"`
-	Rejected   string `help:"File to which rejected lines are appended, with the reasons." default:"rejected.ndjson"`
+	File       string   `arg:"" help:"File to read, or - for standard input."`
+	Format     string   `help:"ndjson, json, csv, tsv or xlsx. The default is detected from the content." enum:",ndjson,json,csv,tsv,xlsx" default:""`
+	Encoding   string   `help:"Encoding of the file, such as windows-1251. UTF-8, UTF-16 and Windows-1252 are detected." placeholder:"NAME"`
+	Map        []string `help:"Column or JSON field that has the id, name, email or group, such as 'name=Full name'. Repeatable." placeholder:"FIELD=COLUMN"`
+	Decimal    string   `help:"Decimal mark, point or comma, for groups such as 1,200." enum:",point,comma" default:""`
+	Sheet      string   `help:"Sheet of a workbook. The default is the only one with users." placeholder:"NAME"`
+	DryRun     bool     `name:"dry-run" help:"Check the file and show its first users, without contacting the gateway."`
+	OnConflict string   `help:"What to do if a user exists: fail rejects the line, skip keeps the user, replace overwrites it." enum:"fail,skip,replace" default:"fail"`
+	First      int      `help:"Line number to start at. An interrupted import prints the value to resume with." default:"1"`
+	Rejected   string   `help:"File to which rejected lines are appended, with the reasons." default:"rejected.ndjson"`
 }
 
 const (
@@ -23,16 +30,22 @@ const (
 	exitRejected  = 1
 )
 
+// importEvents are what the goroutines of an import send to the one that prints.
+type importEvents struct {
+	results chan *importBatch
+	notes   chan string
+}
+
 // Help returns the details that kong prints for the command.
 func (importFlags) Help() string {
-	return "Creates users through a gateway. The file has one JSON object per line, or is CSV with the header id, " +
-		"name, email, group. Exit code: 0 all lines imported, 1 some lines rejected, 2 incomplete (the output shows " +
-		"how to resume)."
+	return "Creates users through a gateway. The file is JSON, CSV, TSV or xlsx, also compressed with gzip, and has " +
+		"the fields name, email, group and optionally id. Exit code: 0 all lines imported, 1 some lines rejected, " +
+		"2 incomplete (the output shows how to resume)."
 }
 
 // Run runs "gateway import".
 func (flags importFlags) Run(std streams) error {
-	gateway, err := client.New(flags.Flags, requestTimeout)
+	gateway, err := client.NewBulk(flags.Flags, requestTimeout)
 	if err != nil {
 		return exitError{ExitIncomplete, err}
 	}
@@ -52,22 +65,21 @@ func (flags importFlags) Run(std streams) error {
 		return exitError{ExitIncomplete, err}
 	}
 
-	next := readNDJSON(in)
-	if isCSV(flags.Format, flags.File) {
-		next = readCSV(in)
-	}
+	// The directory is removed here, because an interrupted import does not wait for its reader.
+	tempDir := filepath.Join(os.TempDir(), "tandem-import-"+rand.Text())
+	defer os.RemoveAll(tempDir)
 
 	ctx, cancel := cancelOnSignal()
 	defer cancel()
 
 	batches := make(chan importBatch)
-	results := make(chan *importBatch)
-	go cutBatches(ctx, next, flags, batches)
+	events := importEvents{make(chan *importBatch), make(chan string)}
+	go cutBatches(ctx, readInput(ctx, in, flags, tempDir, events.notes), flags, batches)
 	for range importSenders {
-		go sendBatches(ctx, gateway, flags, batches, results)
+		go sendBatches(ctx, gateway, flags, batches, events)
 	}
 
-	return collectResults(flags, size, results, cancel, std.log)
+	return collectResults(flags, size, events, cancel, std.log)
 }
 
 // checkInput returns the size of the input, or 0 if it is not a regular file. It rejects the --rejected file, which

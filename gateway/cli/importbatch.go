@@ -1,19 +1,11 @@
 package cli
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"io"
 	"net/http"
 	"slices"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
-	"github.com/google/uuid"
-
-	"tandem/gateway/api"
 )
 
 // A batch is full when it reaches either limit.
@@ -46,8 +38,8 @@ func newImportBatch(number int) importBatch {
 	return importBatch{number: number, ids: map[string]bool{}, done: make(chan struct{})}
 }
 
-// cutBatches groups the input into batches, starting at --first. Lines about the same user are applied in file order:
-// a batch has at most one of them, and waits for the batch with the previous one.
+// cutBatches groups the input into batches. Lines about the same user are applied in file order: a batch has at most
+// one of them, and waits for the batch with the previous one.
 func cutBatches(ctx context.Context, next userReader, flags importFlags, batches chan<- importBatch) {
 	defer close(batches)
 
@@ -58,10 +50,7 @@ func cutBatches(ctx context.Context, next userReader, flags importFlags, batches
 
 	for {
 		user, err := next()
-		if err == nil && user.line < flags.First {
-			continue
-		}
-		user, id := withID(user)
+		id := user.ID
 
 		if err != nil || len(batch.lines) == maxBatchLines || batch.bytes >= maxBatchBytes || batch.ids[id] {
 			if !submit(ctx, batches, batch) {
@@ -85,12 +74,13 @@ func cutBatches(ctx context.Context, next userReader, flags importFlags, batches
 		}
 
 		line := importLine{fileUser: user, op: "create", maybeCreated: resumed}
-		if user.malformed != nil {
-			line.status = http.StatusBadRequest
-			line.reason = user.malformed.Error()
+		if user.Malformed != nil {
+			line.status, line.reason = http.StatusBadRequest, user.Malformed.Error()
+		} else if user.Invalid != nil {
+			line.status, line.reason = http.StatusUnprocessableEntity, user.Invalid.Error()
 		}
 		batch.lines = append(batch.lines, line)
-		batch.bytes += len(user.text)
+		batch.bytes += max(len(user.Text), len(user.Original))
 		batch.ids[id] = id != ""
 	}
 }
@@ -129,32 +119,4 @@ func awaitUser(ctx context.Context, inFlight []importBatch, id string) bool {
 	}
 
 	return true
-}
-
-// withID returns a user and its id, which is empty for an invalid line. A missing id is derived from the line's number
-// and text, so that retries and repeated imports create the user only once.
-func withID(user fileUser) (fileUser, string) {
-	var fields struct {
-		ID jsontext.Value `json:"id"`
-	}
-	if user.malformed != nil || user.text.Kind() != '{' || json.Unmarshal(user.text, &fields) != nil {
-		return user, ""
-	}
-
-	if fields.ID != nil {
-		id, _ := jsontext.AppendUnquote(nil, fields.ID)
-		return user, string(id)
-	}
-
-	// An Idempotency-Key cannot contain a space, so no client's key yields the same id.
-	seed := fmt.Appendf(nil, "%d %s", user.line, user.text)
-	id := uuid.NewHash(sha256.New(), api.IDNamespace, seed, 8).String()
-
-	separator := ","
-	if rest := bytes.TrimSpace(user.text[1:]); rest[0] == '}' {
-		separator = ""
-	}
-	user.text = append(fmt.Appendf(nil, "{\"id\":%q%s", id, separator), user.text[1:]...)
-
-	return user, id
 }

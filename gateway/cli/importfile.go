@@ -1,163 +1,98 @@
 package cli
 
 import (
-	"bufio"
-	"bytes"
-	"cmp"
-	"encoding/csv"
+	"context"
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
-	"unicode/utf8"
 
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
+	"tandem/gateway/api"
+	"tandem/gateway/userfile"
+	"tandem/gateway/userfile/source"
+	"tandem/wire"
 )
 
-// The limits of a line, in bytes.
-const (
-	maxImportLine = 1 << 20  // a line with longer JSON is rejected
-	maxReadLine   = 64 << 20 // a file with a longer one is not NDJSON, and the import ends
-)
-
-// byteOrderMark is written by spreadsheets at the start of a UTF-8 file.
-const byteOrderMark = "\uFEFF"
+// maxInvalidStart is how many invalid lines a file may start with before the import gives up on it.
+const maxInvalidStart = 1000
 
 // fileUser is one user read from the input.
 type fileUser struct {
-	text      jsontext.Value // JSON, or the raw input if malformed
-	malformed error
-	line      int   // where it begins
-	offset    int64 // where the next user begins
+	userfile.Record
+	offset int64 // about how much of the input has been read, or 0 if that says nothing about the progress
 }
 
 // userReader returns the next user, or io.EOF at the end. Any error is final.
 type userReader func() (fileUser, error)
 
-// isCSV reports whether a file is CSV, by --format or else by its extension.
-func isCSV(format, file string) bool {
-	return format == "csv" || format == "" && strings.EqualFold(filepath.Ext(file), ".csv")
-}
-
-// checkLine rejects text that would break a batch request. The gateway validates the rest.
-func checkLine(text jsontext.Value) error {
-	if len(text) > maxImportLine {
-		return fmt.Errorf("expected at most %d bytes, found %d", maxImportLine, len(text))
-	}
-	if text.IsValid() {
-		return nil
-	}
-	return fmt.Errorf("expected a JSON object: %w", json.Unmarshal(text, new(jsontext.Value)))
-}
-
-// readNDJSON reads one JSON value per line and skips blank lines.
-func readNDJSON(in io.Reader) userReader {
-	var user fileUser
-	lines := bufio.NewScanner(in)
-	lines.Buffer(nil, maxReadLine)
-
-	return func() (fileUser, error) {
-		for lines.Scan() && lines.Err() == nil { // skip a line that a read error cut short
-			user.line++
-			user.offset += int64(len(lines.Bytes()) + 1)
-
-			text := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte(byteOrderMark)))
-			if len(text) > 0 {
-				user.text = bytes.Clone(text)
-				user.malformed = checkLine(text)
-				return user, nil
-			}
+// readInput returns a reader of the users from --first on. It opens the input at the first call, which may block.
+func readInput(ctx context.Context, in io.Reader, flags importFlags, tempDir string, notes chan<- string) userReader {
+	options := userfile.Options{Format: flags.Format, Encoding: flags.Encoding, Decimal: flags.Decimal,
+		Sheet: flags.Sheet, Map: flags.Map, TempDir: tempDir}
+	options.Note = func(note string) {
+		select {
+		case notes <- note:
+		case <-ctx.Done():
 		}
-
-		if errors.Is(lines.Err(), bufio.ErrTooLong) {
-			return fileUser{}, fmt.Errorf("line %d is longer than %d bytes", user.line+1, maxReadLine)
-		}
-		return fileUser{}, cmp.Or(lines.Err(), io.EOF)
 	}
-}
 
-// readCSV reads CSV (RFC 4180) whose first line names the columns.
-func readCSV(in io.Reader) userReader {
-	var names []string
-	var raw bytes.Buffer // input that the CSV reader has consumed, kept to report rejected rows
-	buffered := bufio.NewReader(in)
-	rows := csv.NewReader(io.TeeReader(buffered, &raw))
+	var offset int64
+	counted := source.ReaderFunc(func(p []byte) (int, error) {
+		n, err := in.Read(p)
+		offset += int64(n)
+		return n, err
+	})
+
+	var next userfile.Reader
+	var decoder api.UserDecoder
+	var opened int64            // what opening has read: all of a workbook
+	anyValid := flags.First > 1 // a resumed import does not give up again
+	invalid := 0
 
 	return func() (user fileUser, err error) {
-		if names == nil {
-			if first, _ := buffered.Peek(len(byteOrderMark)); string(first) == byteOrderMark {
-				_, _ = buffered.Discard(len(first))
-			}
-
-			names, err = readHeader(rows)
-			if err != nil {
-				return user, err
-			}
-			raw.Next(int(rows.InputOffset()))
+		if next == nil {
+			next, err = userfile.Open(counted, options)
+			opened = offset
+		}
+		if invalid == maxInvalidStart {
+			err = fmt.Errorf("none of the first %d users is valid; see the reasons above", invalid)
 		}
 
-		from := rows.InputOffset()
-		row, err := rows.Read()
-		user.offset = rows.InputOffset()
-		user.text = bytes.Clone(bytes.Trim(raw.Next(int(user.offset-from)), "\r\n"))
-		if malformed, is := errors.AsType[*csv.ParseError](err); is {
-			user.line, user.malformed = malformed.StartLine, err
-			return user, nil
+		for err == nil {
+			user.Record, err = next()
+			if user.Line >= flags.First {
+				break
+			}
 		}
 		if err != nil {
 			return fileUser{}, err
 		}
-
-		user.line, _ = rows.FieldPos(0)
-		text, err := rowToJSON(names, row, user.text)
-		user.malformed = cmp.Or(err, checkLine(text))
-		if user.malformed == nil {
-			user.text = text
+		if offset > opened {
+			user.offset = offset
 		}
+
+		if user.Malformed == nil && user.Invalid == nil && (flags.DryRun || !anyValid) {
+			user.Invalid = validateUser(&decoder, user.Text)
+		}
+		anyValid = anyValid || user.Malformed == nil && user.Invalid == nil
+		if !anyValid {
+			invalid++
+		}
+
 		return user, nil
 	}
 }
 
-// readHeader reads and checks the column names. It returns io.EOF for an empty file.
-func readHeader(rows *csv.Reader) ([]string, error) {
-	names, err := rows.Read()
-	sorted := strings.Join(slices.Sorted(slices.Values(names)), ",")
-	if err == nil && sorted != "email,group,id,name" && sorted != "email,group,name" {
-		err = fmt.Errorf("expected a header with the columns name, email, group and optionally id, found %.40q", names)
-	}
-	return names, err
-}
-
-// rowToJSON converts a CSV row to a JSON user. raw is the row's text in the file.
-func rowToJSON(names, row []string, raw []byte) (text []byte, err error) {
-	if !utf8.Valid(raw) {
-		return nil, errors.New("expected UTF-8, found another encoding")
+// validateUser applies a gateway's rules for a new user.
+func validateUser(decoder *api.UserDecoder, text []byte) error {
+	_, _, bad, err := api.DecodeUser(decoder, text, wire.HasName|wire.HasEmail|wire.HasGroup)
+	if err != nil || len(bad) == 0 {
+		return err
 	}
 
-	if bytes.Contains(raw, []byte("\r\n")) { // encoding/csv drops one CR before each LF, even inside quotes
-		doubled := strings.ReplaceAll(string(raw), "\r\n", "\r\r\n")
-		row, err = csv.NewReader(strings.NewReader(doubled)).Read()
-		if err != nil {
-			return nil, err
-		}
+	var reasons []string
+	for _, field := range bad {
+		reasons = append(reasons, strings.TrimPrefix(field.Field+": "+field.Detail, ": "))
 	}
-
-	text = []byte{'{'}
-	for i, name := range names {
-		if i > 0 {
-			text = append(text, ',')
-		}
-		text = append(strconv.AppendQuote(text, name), ':')
-		if group, err := strconv.ParseInt(row[i], 10, 64); name == "group" && err == nil {
-			text = strconv.AppendInt(text, group, 10)
-		} else {
-			text, _ = jsontext.AppendQuote(text, row[i]) // fails only on invalid UTF-8
-		}
-	}
-
-	return append(text, '}'), nil
+	return errors.New(strings.Join(reasons, "; "))
 }

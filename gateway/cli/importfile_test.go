@@ -12,14 +12,14 @@ import (
 func TestMalformedLineDoesNotAffectOthers(t *testing.T) {
 	const header, last = "name,email,group\r\n", `{"name":"n","email":"e","group":1}`
 	for _, c := range []struct{ format, text, rejected string }{
-		{"csv", byteOrderMark + header + "n,e\r\nn,e,007\r\n", `wrong number of fields","user":"n,e"`},
-		{"csv", header + "a\"b,e,1\nn,e,+7", `"line":2`},
-		{"csv", header + "\xfc,e,1\nn,e,1", `"base64":"/CxlLDE="`},
-		{"ndjson", strings.Repeat("1", maxImportLine+1) + "\n" + last, "expected at most"},
+		{"csv", "\uFEFF" + header + "n,e\r\nn,e,007\r\n", `wrong number of fields","user":"n,e"`},
+		{"csv", header + "\"ab,e,1\nn,e,+7", `"line":2`},
+		{"csv", header + "\xfc,e,1\né,e,1", `"base64":"/CxlLDE="`},
+		{"ndjson", strings.Repeat("1", 1<<20+1) + "\n" + last, "expected at most"},
 		{"ndjson", last + `,"if_none_match":"*"` + "\n" + last, "expected a JSON object"},
 	} {
 		code, output, rejected := newRig(t, ample, ample/2).runImport(c.text, "--format", c.format)
-		if code != exitRejected || !strings.HasPrefix(output, "1 created") || !strings.Contains(rejected, c.rejected) {
+		if code != exitRejected || !strings.Contains(output, "\n1 created") || !strings.Contains(rejected, c.rejected) {
 			t.Errorf("%.80q: %d %s%.200s", c.text, code, output, rejected)
 		}
 	}
@@ -44,13 +44,14 @@ func TestUsersWithoutAnIDAreCreatedOnce(t *testing.T) {
 func TestLinesForOneUserKeepTheirOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		text, batches := `{"id":"a"}`+"\n"+`{"id":"b"}`+"\n"+`{"id":"\u0061"}`, make(chan importBatch, 10)
-		go cutBatches(t.Context(), readNDJSON(strings.NewReader(text)), importFlags{}, batches)
+		next := readInput(t.Context(), strings.NewReader(text), importFlags{}, "", nil)
+		go cutBatches(t.Context(), next, importFlags{}, batches)
 		first := <-batches
 		if synctest.Wait(); len(first.lines) != 2 || len(batches) > 0 {
 			t.Fatalf("a batch of %d lines, and %d more before it is done", len(first.lines), len(batches))
 		}
 		close(first.done)
-		if second := <-batches; len(second.lines) != 1 || second.lines[0].line != 3 {
+		if second := <-batches; len(second.lines) != 1 || second.lines[0].Line != 3 {
 			t.Errorf("then %+v", second)
 		}
 	})
@@ -61,7 +62,7 @@ func TestImportStopsWhileInputIsIdle(t *testing.T) {
 		stop, end := context.WithCancel(t.Context())
 		results := make(chan *importBatch)
 		for range importSenders {
-			go sendBatches(stop, client.Client{}, importFlags{}, make(chan importBatch), results)
+			go sendBatches(stop, client.Client{}, importFlags{}, make(chan importBatch), importEvents{results: results})
 		}
 		end()
 		for range importSenders {

@@ -7,11 +7,18 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"strings"
 	"time"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
+)
+
+const (
+	linesShown    = 5   // rejected lines, and users of a dry run
+	excerptLength = 250 // characters
 )
 
 // importProgress is the state of an import. Batches can finish out of order.
@@ -23,7 +30,7 @@ type importProgress struct {
 	finished  map[int]position // the ends of later batches that are finished, by number
 }
 
-// position is a line of the input and the offset at which the next one begins.
+// position is a line of the input and about how many bytes have been read up to it.
 type position struct {
 	line   int
 	offset int64
@@ -41,11 +48,12 @@ type rejectedLine struct {
 
 // collectResults counts finished batches, prints progress and saves rejected lines until all senders have ended. It
 // cancels the import at the first failure.
-func collectResults(flags importFlags, size int64, results <-chan *importBatch, cancel func(), log io.Writer) error {
+func collectResults(flags importFlags, size int64, events importEvents, cancel func(), log io.Writer) error {
 	start := time.Now()
 	progress := importProgress{done: position{line: flags.First - 1}, finished: map[int]position{}}
 	var failure, saveErr error
 	reachedEOF := false
+	noted := map[string]bool{}
 
 	tick := time.NewTicker(progressInterval)
 	defer tick.Stop()
@@ -55,19 +63,28 @@ func collectResults(flags importFlags, size int64, results <-chan *importBatch, 
 		savedLine := progress.done.line
 
 		select {
-		case batch := <-results:
+		case batch := <-events.results:
 			if batch == nil {
 				senders--
 				continue
 			}
 			progress, rejected = countBatch(progress, *batch, flags)
+			printRejected(rejected, progress.rejected-len(rejected), log)
+			if flags.DryRun && batch.number == 0 {
+				printAccepted(batch.lines, log)
+			}
 			failure = cmp.Or(failure, batch.err)
 			reachedEOF = reachedEOF || batch.last
+		case note := <-events.notes:
+			if !noted[note] {
+				fmt.Fprintln(log, "note:", note)
+			}
+			noted[note] = true
 		case <-tick.C:
 			printProgress(progress, size, time.Since(start), log)
 		}
 
-		if len(rejected) > 0 && saveErr == nil {
+		if len(rejected) > 0 && saveErr == nil && !flags.DryRun {
 			saveErr = saveRejected(flags.Rejected, rejected)
 		}
 		if saveErr != nil { // a rejected line is finished only once it is saved
@@ -79,12 +96,14 @@ func collectResults(flags importFlags, size int64, results <-chan *importBatch, 
 		}
 	}
 
-	fmt.Fprintf(log, "%d created, %d changed, %d skipped, %d rejected in %v\n", progress.created, progress.changed,
-		progress.skipped, progress.rejected, time.Since(start).Round(time.Millisecond))
-	if progress.rejected > 0 && saveErr == nil {
+	printTotals(progress, flags.DryRun, time.Since(start), log)
+	if progress.rejected > 0 && saveErr == nil && !flags.DryRun {
 		fmt.Fprintf(log, "rejected lines and the reasons were appended to %s\n", flags.Rejected)
 	}
 
+	if flags.DryRun && (failure != nil || !reachedEOF) {
+		return exitError{ExitIncomplete, cmp.Or(failure, errInterrupted)}
+	}
 	if failure != nil || !reachedEOF {
 		next := progress.done.line + 1
 		err := fmt.Errorf("import incomplete: %w; all lines before %d are done, resume with --first %d",
@@ -104,7 +123,7 @@ func countBatch(p importProgress, batch importBatch, flags importFlags) (importP
 	var end position
 
 	for _, line := range batch.lines {
-		end = position{line.line, line.offset}
+		end = position{line.Line, line.offset}
 
 		switch {
 		case line.status == http.StatusCreated:
@@ -115,12 +134,12 @@ func countBatch(p importProgress, batch importBatch, flags importFlags) (importP
 			p.skipped++
 		case line.status != 0:
 			p.rejected++
-			entry := rejectedLine{line.line, line.status, line.reason, line.text, flags.File, nil}
-			if !utf8.Valid(line.text) {
-				entry.Bytes = line.text
+			entry := rejectedLine{line.Line, line.status, line.reason, line.Text, flags.File, nil}
+			if line.Original != nil {
+				entry.User = line.Original
 			}
-			if !line.text.IsValid() { // quoted, so that the file stays valid NDJSON
-				entry.User, _ = jsontext.AppendQuote(nil, string(line.text))
+			if !utf8.Valid(line.Text) {
+				entry.Bytes = line.Text
 			}
 			rejected = append(rejected, entry)
 		}
@@ -147,6 +166,11 @@ func countBatch(p importProgress, batch importBatch, flags importFlags) (importP
 func saveRejected(path string, lines []rejectedLine) error {
 	var text []byte
 	for _, line := range lines {
+		// Anything that is malformed, or nested too deeply to be a member, is quoted to keep the file valid NDJSON.
+		if !line.User.IsValid() || !jsontext.Value("["+string(line.User)+"]").IsValid() {
+			line.User, _ = jsontext.AppendQuote(nil, line.User)
+		}
+
 		one, err := json.Marshal(line, jsontext.AllowInvalidUTF8(true)) // a file's name may be any bytes
 		if err != nil {
 			return err
@@ -161,6 +185,47 @@ func saveRejected(path string, lines []rejectedLine) error {
 	_, err = file.Write(text)
 
 	return errors.Join(err, file.Close())
+}
+
+// printRejected prints the first rejected lines of an import. earlier is how many came before these.
+func printRejected(lines []rejectedLine, earlier int, log io.Writer) {
+	for _, line := range lines[:min(len(lines), max(linesShown-earlier, 0))] {
+		fmt.Fprintf(log, "line %d rejected: %s\n    %s\n", line.Line, excerpt([]byte(line.Reason)), excerpt(line.User))
+	}
+}
+
+// printAccepted shows how the first users were read.
+func printAccepted(lines []importLine, log io.Writer) {
+	for _, line := range lines[:min(len(lines), linesShown)] {
+		if line.status == http.StatusCreated {
+			fmt.Fprintf(log, "line %d: %s\n", line.Line, excerpt(line.Text))
+		}
+	}
+}
+
+// excerpt shortens text from a file, and replaces the characters that would control a terminal.
+func excerpt(text []byte) string {
+	short := fmt.Sprintf("%.*s", excerptLength, text)
+	if len(short) < len(text) {
+		short += "…"
+	}
+
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) && r != '\t' {
+			return unicode.ReplacementChar
+		}
+		return r
+	}, short)
+}
+
+func printTotals(p importProgress, isDryRun bool, elapsed time.Duration, log io.Writer) {
+	if isDryRun {
+		fmt.Fprintf(log, "dry run: %d valid, %d rejected; conflicts were not checked\n", p.created, p.rejected)
+		return
+	}
+
+	fmt.Fprintf(log, "%d created, %d changed, %d skipped, %d rejected in %v\n", p.created, p.changed, p.skipped,
+		p.rejected, elapsed.Round(time.Millisecond))
 }
 
 // printProgress prints the counts and, if the input's size is known, an estimate of the remaining time.

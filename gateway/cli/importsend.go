@@ -20,9 +20,23 @@ import (
 // errNoProgress ends an import whose lines keep failing although the gateway responds.
 var errNoProgress = errors.New("requests keep timing out")
 
-// sendBatches imports one batch after another and passes each to results. It sends nil when it ends.
+// maxLookup is how many users one request looks up. With the longest ids, its URL fits in the 8 KiB that proxies allow.
+const maxLookup = 50
+
+// quickRequest is the duration below which a request shows that the next one may be larger.
+const quickRequest = requestTimeout / 5
+
+// requestSize is how many bytes of users a request may carry. It follows what the path to the gateway can take.
+type requestSize struct {
+	current int
+	ceiling int // lowered by a 413
+}
+
+// sendBatches imports one batch after another and reports each. It sends nil when it ends.
 func sendBatches(ctx context.Context, gateway client.Client, flags importFlags, batches <-chan importBatch,
-	results chan<- *importBatch) {
+	events importEvents) {
+	size := requestSize{maxBatchBytes, maxBatchBytes}
+
 	for {
 		var batch importBatch
 		var more bool
@@ -31,28 +45,39 @@ func sendBatches(ctx context.Context, gateway client.Client, flags importFlags, 
 		case <-ctx.Done(): // the input may be an idle pipe
 		}
 		if !more {
-			results <- nil
+			events.results <- nil
 			return
 		}
 
-		if err := sendLines(gateway, batch.lines, flags.OnConflict); err != nil {
+		if flags.DryRun {
+			acceptLines(batch.lines)
+		} else if err := sendLines(gateway, batch.lines, flags.OnConflict, &size, events.notes); err != nil {
 			batch.err = err
 		}
 		if batch.err == nil {
 			close(batch.done)
 		}
-		results <- &batch
+		events.results <- &batch
+	}
+}
+
+// acceptLines counts the valid lines of a dry run as created.
+func acceptLines(lines []importLine) {
+	for i := range lines {
+		lines[i].status = cmp.Or(lines[i].status, http.StatusCreated)
 	}
 }
 
 // sendLines sends lines until each has a final status. Under overload this can take many attempts, so only attempts
 // that finish no line count toward maxRetries.
-func sendLines(gateway client.Client, lines []importLine, onConflict string) error {
+func sendLines(gateway client.Client, lines []importLine, onConflict string, size *requestSize,
+	notes chan<- string) error {
 	remaining := len(lines)
 	stalled := 0
+	reached := time.Now()
 
-	for attempt := 0; ; attempt++ {
-		pending, uncertain := pendingLines(lines)
+	for {
+		pending := pendingLines(lines)
 		if len(pending) == 0 {
 			return nil
 		}
@@ -60,15 +85,35 @@ func sendLines(gateway client.Client, lines []importLine, onConflict string) err
 			remaining = len(pending)
 			stalled = 0
 		}
-		if attempt > 0 && uncertain {
-			time.Sleep(retryDelay)
+
+		pending, sent := takeLines(pending, size.current)
+		start := time.Now()
+		err := postLines(gateway, pending)
+		*size = resize(*size, sent, time.Since(start), err)
+
+		switch {
+		case errors.Is(err, client.ErrTooLarge) && len(pending) > 1:
+			notes <- "a request was too large for the gateway or its proxy, so batches are now smaller"
+			continue
+		case errors.Is(err, client.ErrTooLarge):
+			pending[0].status, pending[0].reason = http.StatusRequestEntityTooLarge, err.Error()
+			continue
+		case !errors.Is(err, client.ErrUnreachable):
+			reached = time.Now()
+		case time.Since(reached) > requestTimeout:
+			return err
+		default:
+			notes <- unreachableNote(err)
 		}
 
-		err := postLines(gateway, pending)
 		if stalled == maxRetries || errors.Is(err, client.ErrPermanent) {
 			return cmp.Or(err, errNoProgress)
 		}
 		stalled++
+
+		if slices.ContainsFunc(pending, isUncertain) {
+			time.Sleep(retryDelay)
+		}
 
 		var conflicts []*importLine
 		for _, line := range pending {
@@ -81,23 +126,58 @@ func sendLines(gateway client.Client, lines []importLine, onConflict string) err
 	}
 }
 
-// pendingLines returns the lines without a final status, and whether any of them may already have been applied.
-func pendingLines(lines []importLine) (pending []*importLine, uncertain bool) {
+// unreachableNote describes a gateway that does not accept connections. It may be starting, so commands wait for it.
+func unreachableNote(err error) string {
+	return fmt.Sprintf("%v; check --gateway (retrying for %v)", err, requestTimeout)
+}
+
+// pendingLines returns the lines without a final status.
+func pendingLines(lines []importLine) (pending []*importLine) {
 	for i := range lines {
 		if line := &lines[i]; line.status == 0 {
 			pending = append(pending, line)
-			uncertain = uncertain || line.maybeCreated
 		}
 	}
 
-	return pending, uncertain
+	return pending
+}
+
+// takeLines returns the first lines that fit in limit bytes, but at least one, and their size.
+func takeLines(lines []*importLine, limit int) (taken []*importLine, size int) {
+	for i, line := range lines {
+		if i > 0 && size+len(line.Text) > limit {
+			return lines[:i], size
+		}
+		size += len(line.Text)
+	}
+
+	return lines, size
+}
+
+// resize adapts the size of requests to the outcome of one that carried sent bytes.
+func resize(size requestSize, sent int, took time.Duration, err error) requestSize {
+	switch {
+	case errors.Is(err, client.ErrTooLarge):
+		return requestSize{sent / 2, sent / 2}
+	case client.MayBeTooSlow(err):
+		size.current = sent / 4
+	case err == nil && took < quickRequest:
+		size.current = min(2*max(size.current, sent), size.ceiling)
+	}
+
+	return size
+}
+
+// isUncertain reports whether the last attempt left it open if a line was applied.
+func isUncertain(line *importLine) bool {
+	return line.status == 0 || line.status == http.StatusServiceUnavailable
 }
 
 // postLines sends lines as one batch request and records the response to each.
 func postLines(gateway client.Client, lines []*importLine) error {
 	var body bytes.Buffer
 	for _, line := range lines {
-		fmt.Fprintf(&body, "{\"op\":%q,\"user\":%s}\n", line.op, line.text)
+		fmt.Fprintf(&body, "{\"op\":%q,\"user\":%s}\n", line.op, line.Text)
 	}
 
 	results, err := client.PostBatch(gateway, &body, len(lines))
@@ -116,7 +196,7 @@ func postLines(gateway client.Client, lines []*importLine) error {
 // planRetry resets the status of a line that must be sent again, and chooses its next operation.
 func planRetry(line *importLine, onConflict string) {
 	switch {
-	case line.status == 0 || line.status == http.StatusServiceUnavailable:
+	case isUncertain(line):
 		line.maybeCreated = true
 	case line.status == http.StatusConflict && onConflict == "replace":
 		line.op = "update"
@@ -132,11 +212,11 @@ func planRetry(line *importLine, onConflict string) {
 // resolveConflicts handles conflicts that an earlier attempt may have caused. A line counts as created if the stored
 // user equals it, and stays rejected if not. If the user cannot be read, the line is sent again.
 func resolveConflicts(gateway client.Client, lines []*importLine) {
-	for chunk := range slices.Chunk(lines, api.MaxIDs) {
+	for chunk := range slices.Chunk(lines, maxLookup) {
 		wanted := make([]api.User, len(chunk))
 		query := url.Values{}
 		for i, line := range chunk {
-			_ = json.Unmarshal(line.text, &wanted[i]) // the gateway has already validated it
+			_ = json.Unmarshal(line.Text, &wanted[i]) // the gateway has already validated it
 			query.Add("id", wanted[i].ID)
 		}
 

@@ -32,12 +32,19 @@ const localGateway = "http://127.0.0.1:8080"
 // ErrPermanent marks failures that a retry cannot fix, such as a wrong URL, token or certificate.
 var ErrPermanent = errors.New("permanent")
 
-// permanentError marks an error as ErrPermanent and leaves its text as it is.
-type permanentError struct{ error }
+// ErrTooLarge marks a request whose body exceeds a limit of the gateway or of a proxy. It is also ErrPermanent.
+var ErrTooLarge = errors.New("request too large")
 
-func (permanentError) Is(class error) bool { return class == ErrPermanent }
+// ErrBusy marks a response that asks for a later attempt, whatever the size of the request.
+var ErrBusy = errors.New("busy")
 
-func (e permanentError) Unwrap() error { return e.error }
+// classifiedError marks an error as one of the classes above and leaves its text as it is.
+type classifiedError struct {
+	error
+	class error
+}
+
+func (e classifiedError) Unwrap() []error { return []error{e.error, e.class} }
 
 // Client sends requests to one gateway. A response with an error status is returned as an error.
 type Client struct {
@@ -102,7 +109,7 @@ func (t gatewayTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
 	if untrusted || notTLS {
-		return nil, permanentError{err}
+		return nil, classifiedError{err, ErrPermanent}
 	}
 	if err != nil || response.StatusCode < http.StatusBadRequest {
 		return response, err
@@ -123,9 +130,13 @@ func responseError(response *http.Response) error {
 		err = fmt.Errorf("a token with a sufficient role is required (--token): %w", err)
 	}
 
-	temporary := status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
-	if status < http.StatusInternalServerError && !temporary {
-		return permanentError{err}
+	switch {
+	case status == http.StatusRequestEntityTooLarge:
+		return classifiedError{err, errors.Join(ErrTooLarge, ErrPermanent)}
+	case status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable:
+		return classifiedError{err, ErrBusy}
+	case status < http.StatusInternalServerError && status != http.StatusRequestTimeout:
+		return classifiedError{err, ErrPermanent}
 	}
 
 	return err

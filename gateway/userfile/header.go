@@ -1,0 +1,76 @@
+package userfile
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"tandem/gateway/userfile/fields"
+)
+
+const (
+	maxTitleRows  = 100 // above the header
+	maxNamesShown = 20  // in a message
+)
+
+// candidate is a row that may be the header.
+type candidate struct {
+	line   int
+	titles []string
+}
+
+// header describes the columns of a table.
+type header struct {
+	candidate
+	columns fields.Columns
+	named   int // the number of columns, without trailing ones that have no title
+
+	// The titles are exactly those of an export, so nothing that an export can contain is trimmed or rejected. Earlier
+	// releases exported trailing spaces without quotes.
+	mayBeExport bool
+}
+
+// findHeader returns the first candidate that has all required columns, and its index. With an error, the index is -1
+// unless that candidate is ambiguous.
+func findHeader(candidates []candidate, mapping fields.Mapping) (header, int, error) {
+	var closest candidate
+	var missing []string
+
+	for i, row := range candidates {
+		columns, err := fields.Match(row.titles, mapping)
+		absent := fields.Missing(columns, mapping)
+		if len(absent) == 0 {
+			named := len(row.titles)
+			for strings.TrimSpace(row.titles[named-1]) == "" && !slices.Contains(columns[:], named-1) {
+				named--
+			}
+			return header{row, columns, named, slices.Equal(row.titles, fields.Names[:])}, i, err
+		}
+
+		if i == 0 || cmp.Or(len(absent)-len(missing), len(closest.titles)-len(row.titles)) < 0 {
+			closest, missing = row, absent
+		}
+	}
+
+	return header{}, -1, fmt.Errorf("expected a header with the columns name, email, group and optionally id, but "+
+		"line %d has %.40q and lacks %q; name other columns with --map, as in --map 'name=Full name'",
+		closest.line, closest.titles[:min(len(closest.titles), maxNamesShown)], missing)
+}
+
+// noteHeader reports the rows and columns that are left out.
+func noteHeader(r reading, h header) {
+	if h.line > 1 {
+		note(r, "found the header on line %d, and skipped the lines above it", h.line)
+	}
+
+	var ignored []string
+	for i, title := range h.titles[:h.named] {
+		if !slices.Contains(h.columns[:], i) && len(ignored) < maxNamesShown {
+			ignored = append(ignored, cmp.Or(strings.TrimSpace(title), fmt.Sprint("column ", i+1)))
+		}
+	}
+	if len(ignored) > 0 {
+		note(r, "ignoring the columns %.40q; --map FIELD=COLUMN uses one", ignored)
+	}
+}

@@ -1,0 +1,210 @@
+package userfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"tandem/gateway/userfile/fields"
+	"tandem/gateway/userfile/object"
+	"tandem/gateway/userfile/source"
+)
+
+// lenient leaves the validation of a user to object.Convert, so that one bad user does not end a document.
+var lenient = []jsontext.Options{jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true)}
+
+// inspectJSON reports whether a file needs to be read as a document instead of line by line. If the users are wrapped,
+// as in {"users": […]}, list is the name of their array.
+func inspectJSON(sample []byte, mapping fields.Mapping) (isDocument bool, list string) {
+	decoder := jsontext.NewDecoder(bytes.NewReader(sample), lenient...)
+	first, err := decoder.ReadToken()
+	if err != nil || first.Kind() != '{' {
+		return startsAsJSON.Match(sample) && bytes.TrimSpace(sample)[0] == '[', ""
+	}
+
+	var names []string
+	for err == nil && decoder.PeekKind() == '"' {
+		name, _ := decoder.ReadToken()
+		names = append(names, name.String())
+
+		value := bytes.TrimLeft(sample[decoder.InputOffset():], ": \t\r\n")
+		if list == "" && bytes.HasPrefix(value, []byte("[")) && hasEmail(value, mapping) {
+			list = names[len(names)-1]
+		}
+		err = decoder.SkipValue()
+	}
+
+	if columns, _ := fields.Match(names, mapping); list != "" && columns[fields.Email] < 0 {
+		return true, list
+	}
+	if _, err = decoder.ReadToken(); err != nil || decoder.StackDepth() > 0 {
+		firstLine, _, _ := bytes.Cut(bytes.TrimSpace(sample), []byte("\n"))
+		return string(bytes.TrimSpace(firstLine)) == "{", ""
+	}
+
+	end := decoder.InputOffset()
+	spansLines := bytes.ContainsAny(bytes.TrimSpace(sample[:end]), "\r\n")
+	sharesLine := bytes.HasPrefix(bytes.TrimLeft(sample[end:], " \t"), []byte("{"))
+
+	return spansLines || sharesLine, ""
+}
+
+// hasEmail reports whether an array starts with an object that has an email.
+func hasEmail(array []byte, mapping fields.Mapping) bool {
+	decoder := jsontext.NewDecoder(bytes.NewReader(array[1:]), lenient...)
+	if start, err := decoder.ReadToken(); err != nil || start.Kind() != '{' {
+		return false
+	}
+
+	var names []string
+	for decoder.PeekKind() == '"' {
+		name, _ := decoder.ReadToken()
+		names = append(names, name.String())
+		if decoder.SkipValue() != nil {
+			break
+		}
+	}
+
+	columns, _ := fields.Match(names, mapping)
+	return columns[fields.Email] >= 0
+}
+
+// readLines reads one JSON value per line. A malformed line does not affect the others.
+func readLines(r reading, text source.Text) Reader {
+	var scratch object.Scratch
+	line := 0
+	isEmpty := true
+
+	return func() (Record, error) {
+		for {
+			raw, err := source.ReadLine(text)
+			line++
+			if err == io.EOF && isEmpty {
+				note(r, noteEmpty)
+			}
+			if err == source.ErrGap {
+				err = fmt.Errorf("line %d: %w", line, err)
+			}
+			if err != nil {
+				return Record{}, err
+			}
+
+			raw = bytes.TrimSpace(bytes.TrimPrefix(raw, []byte(source.ByteOrderMark)))
+			raw = bytes.TrimPrefix(raw, []byte("\x1e")) // RFC 7464
+			if bytes.HasSuffix(raw, []byte("},")) {
+				raw = raw[:len(raw)-1]
+			}
+
+			if len(raw) > 0 {
+				isEmpty = false
+				return objectRecord(r, text, &scratch, line, raw), nil
+			}
+		}
+	}
+}
+
+// readDocument reads a sequence of objects and arrays of objects, however it is indented. If list is set, each object
+// wraps an array of that name. A syntax error ends the reading, because nothing marks the start of the next user.
+func readDocument(r reading, text source.Text, list string) Reader {
+	var scratch object.Scratch
+	var unread bytes.Buffer // what the decoder has read beyond offset
+	decoder := jsontext.NewDecoder(io.TeeReader(text.Reader, &unread), lenient...)
+	var offset int64
+	line, previous := 1, 0
+
+	return func() (Record, error) {
+		value, err := nextElement(decoder, list)
+		if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+			line += source.CountLines(unread.Next(int(max(syntax.ByteOffset-offset, 0))), text.CREndings)
+			return Record{}, fmt.Errorf("line %d: malformed JSON: %w", line, syntax.Err)
+		}
+		if err == io.EOF && previous == 0 {
+			note(r, noteEmpty)
+		}
+		if err != nil {
+			return Record{}, err
+		}
+		if list != "" {
+			note(r, "reading the users in %.40q, and nothing else", list)
+		}
+
+		start := decoder.InputOffset() - int64(len(value))
+		line += source.CountLines(unread.Next(int(start-offset)), text.CREndings)
+		offset = start
+
+		// Users that share a line are numbered consecutively, so that an import can resume between them.
+		previous = max(line, previous+1)
+
+		return objectRecord(r, text, &scratch, previous, value), nil
+	}
+}
+
+// nextElement returns the next value in the place of a user.
+func nextElement(decoder *jsontext.Decoder, list string) (jsontext.Value, error) {
+	for {
+		kind := decoder.PeekKind()
+		depth := decoder.StackDepth()
+		container, _ := decoder.StackIndex(depth)
+
+		switch {
+		case kind == '"' && container == '{':
+			name, err := decoder.ReadToken()
+			if err == nil && name.String() == list && decoder.PeekKind() == '[' {
+				_, err = decoder.ReadToken()
+			} else if err == nil {
+				err = decoder.SkipValue()
+			}
+			if err != nil {
+				return nil, err
+			}
+		case kind == ']', kind == '}', depth == 0 && (kind == '[' || kind == '{' && list != ""):
+			if _, err := decoder.ReadToken(); err != nil {
+				return nil, err
+			}
+		default:
+			return decoder.ReadValue()
+		}
+	}
+}
+
+// objectRecord converts a JSON value to a record.
+func objectRecord(r reading, text source.Text, scratch *object.Scratch, line int, raw []byte) Record {
+	source.ResetGap(text)
+	if len(raw) > source.MaxRecord {
+		err := fmt.Errorf("expected at most %d bytes, found %d", source.MaxRecord, len(raw))
+		return Record{Line: line, Text: bytes.Clone(raw), Malformed: err}
+	}
+
+	decoded, err := source.Decode(text.Charset, raw)
+	if err != nil {
+		return Record{Line: line, Text: bytes.Clone(raw), Malformed: err}
+	}
+	if len(decoded) != len(raw) {
+		note(r, noteWindows1252, line, decoded)
+	}
+
+	user, err := object.Convert(scratch, decoded, r.mapping, r.Decimal)
+	if err != nil {
+		return Record{Line: line, Text: bytes.Clone(raw), Malformed: fmt.Errorf("expected a JSON object: %w", err)}
+	}
+
+	var original []byte
+	if len(user.Ignored) > 0 {
+		original = bytes.Clone(decoded)
+		note(r, "line %d: ignoring the fields %.40q, and any other unknown ones; --map FIELD=NAME uses one",
+			line, user.Ignored[:min(len(user.Ignored), maxNamesShown)])
+	}
+	if user.Padded != "" {
+		note(r, noteSpacesKept, line, user.Padded)
+	}
+	if user.NeedsID {
+		note(r, noteDerivedID, line)
+		user.ID = deriveID(line, decoded)
+		user.Values[fields.ID], _ = jsontext.AppendQuote(nil, user.ID)
+	}
+
+	return Record{Line: line, Text: object.Encode(user, decoded), ID: user.ID, Original: original, Invalid: user.Invalid}
+}

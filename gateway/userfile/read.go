@@ -1,0 +1,128 @@
+// Package userfile reads users from files as people save them, and writes them for programs and spreadsheets.
+//
+// Reading is tolerant but never silent: what it skips, trims or assumes is reported in a note, and a row with two
+// readings is rejected. Its errors and notes name the flags of the import command.
+package userfile
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"regexp"
+
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/google/uuid"
+
+	"tandem/gateway/api"
+	"tandem/gateway/userfile/fields"
+	"tandem/gateway/userfile/source"
+)
+
+// The formats, as --format names them.
+const (
+	NDJSON = "ndjson"
+	JSON   = "json" // arrays and indented objects; only for reading
+	CSV    = "csv"
+	TSV    = "tsv"
+	XLSX   = "xlsx"
+)
+
+// Options control how a file is read. What they leave empty is detected.
+type Options struct {
+	Format   string
+	Encoding string
+	Decimal  string   // fields.Point or fields.Comma
+	Sheet    string   // of a workbook
+	Map      []string // FIELD=COLUMN
+	TempDir  string   // a directory that Open may create, and that the caller removes
+	Note     func(string)
+}
+
+// Record is one user of a file.
+type Record struct {
+	Line int            // where it begins; it increases with every record
+	Text jsontext.Value // the user for the API, or the raw input if Malformed is set
+	ID   string         // empty if there is no usable one
+
+	Original jsontext.Value // the object in the file, if Text leaves out some of its fields
+
+	Malformed error // the input is not a user at all
+	Invalid   error // a field has no safe reading; all other validation is left to the gateway
+}
+
+// Reader returns the next record, or io.EOF at the end. Any error is final.
+type Reader func() (Record, error)
+
+// reading is what the readers of all formats share.
+type reading struct {
+	Options
+	mapping fields.Mapping
+	noted   map[string]bool // the notes that have been given, by their format strings
+}
+
+var (
+	startsAsJSON = regexp.MustCompile(`^\s*(\x1e?\{|\[\s*[\]{])`)
+	hasJSONLine  = regexp.MustCompile(`(^|[\r\n])\s*\[?\s*\{\s*"`)
+)
+
+// Open detects the format of a file and returns a reader of its users. For an empty file it may return io.EOF.
+func Open(in io.Reader, options Options) (Reader, error) {
+	mapping, err := fields.ParseMapping(options.Map)
+	if err != nil {
+		return nil, err
+	}
+	r := reading{options, mapping, map[string]bool{}}
+
+	text, err := source.Open(in, options.Encoding)
+	switch {
+	case err != nil:
+		return nil, err
+	case text.IsZip:
+		return openWorkbook(r, text.Reader)
+	case options.Format == XLSX:
+		return nil, fmt.Errorf("--format %s: the file is not a workbook", XLSX)
+	case len(bytes.TrimSpace(text.Sample)) == 0 && options.Format != JSON:
+		return readLines(r, text), nil
+	}
+
+	isJSON := options.Format == NDJSON || options.Format == JSON
+	if !isJSON && (options.Format != "" || !startsAsJSON.Match(text.Sample)) {
+		next, err := openDelimited(r, text)
+		if err == nil || options.Format != "" || !hasJSONLine.Match(text.Sample) {
+			return next, err
+		}
+	}
+
+	isDocument, list := inspectJSON(text.Sample, mapping)
+	if options.Format == JSON || options.Format == "" && isDocument {
+		return readDocument(r, text, list), nil
+	}
+	return readLines(r, text), nil
+}
+
+// note tells the user something, once for each format string.
+func note(r reading, format string, args ...any) {
+	if !r.noted[format] {
+		r.noted[format] = true
+		r.Note(fmt.Sprintf(format, args...))
+	}
+}
+
+// Notes that several formats give.
+const (
+	noteEmpty      = "the file has no users"
+	noteSpacesKept = "line %d: kept the spaces around %.60q, and around any later values like it"
+	noteDerivedID  = "line %d has no id: such ids are made from the line number and text, so importing an edited " +
+		"file can duplicate users; --map id=COLUMN names a column of ids"
+	noteWindows1252 = "line %d is not UTF-8, so the file is read as Windows-1252: %.80q; " +
+		"if that looks wrong, use --encoding"
+)
+
+// deriveID returns the id of a user that has none, so that retries and repeated imports create it only once. text must
+// stay what earlier releases passed for the same file, or an import after an upgrade would duplicate users.
+func deriveID(line int, text []byte) string {
+	// An Idempotency-Key cannot contain a space, so no client's key yields the same id.
+	seed := fmt.Appendf(nil, "%d %s", line, text)
+	return uuid.NewHash(sha256.New(), api.IDNamespace, seed, 8).String()
+}

@@ -1,0 +1,143 @@
+// Package source turns the bytes of a file into lines of UTF-8. It detects compression, the encoding and the line
+// ending from the content, and never holds more than one line.
+package source
+
+import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+
+	"golang.org/x/text/transform"
+)
+
+// Limits, in bytes.
+const (
+	MaxRecord  = 1 << 20  // a longer record is rejected
+	MaxGap     = 64 << 20 // reading ends if this much text passes without a record
+	SampleSize = 64 << 10 // how much of the text detection looks at
+)
+
+// ByteOrderMark starts many files that were saved on Windows.
+const ByteOrderMark = "\uFEFF"
+
+// ErrGap ends a file that exceeds MaxGap.
+var ErrGap = fmt.Errorf("a line, or the space between two users, is longer than %d bytes", MaxGap)
+
+// unsupported describes the files that are recognized but not read, by their first bytes.
+var unsupported = map[string]string{
+	"\xd0\xcf\x11\xe0": "an .xls or password-protected workbook; save it as .xlsx without a password, or as CSV",
+	"\x28\xb5\x2f\xfd": "compressed with zstd; pipe it through zstdcat",
+	"\xfd7zXZ":         "compressed with xz; pipe it through xzcat",
+	"BZh91AY":          "compressed with bzip2; pipe it through bzcat",
+	"\x1f\x8b":         "compressed twice; pipe it through zcat",
+	"7z\xbc\xaf":       "a 7z archive; unpack it first",
+	"PAR1\x15":         "a Parquet file; convert it to CSV or JSON",
+	"%PDF-":            "a PDF document; export the data as CSV or JSON",
+}
+
+// Text is an open file. Unless Charset says otherwise, Reader returns UTF-8.
+type Text struct {
+	Reader    *bufio.Reader
+	Sample    []byte // the start of the text
+	IsZip     bool   // Reader returns a zip archive instead, and no other field is set
+	CREndings bool   // a carriage return ends a line by itself
+	Charset   *Charset
+	gap       *int // bytes read since the last record
+}
+
+// ReaderFunc adapts a function to io.Reader.
+type ReaderFunc func([]byte) (int, error)
+
+func (f ReaderFunc) Read(p []byte) (int, error) { return f(p) }
+
+// Open detects how a file is stored. encoding names its encoding, or is empty.
+func Open(in io.Reader, encoding string) (Text, error) {
+	sample, in := peek(in)
+	if bytes.HasPrefix(sample, []byte("\x1f\x8b")) {
+		unzipped, err := gunzip(in)
+		if err != nil {
+			return Text{}, err
+		}
+		sample, in = peek(unzipped)
+	}
+
+	if bytes.HasPrefix(sample, []byte("PK\x03\x04")) {
+		return Text{Reader: bufio.NewReader(in), IsZip: true}, nil
+	}
+	for magic, what := range unsupported {
+		if bytes.HasPrefix(sample, []byte(magic)) {
+			return Text{}, errors.New("the file is " + what)
+		}
+	}
+	if len(sample) > 262 && string(sample[257:262]) == "ustar" && sample[99] == 0 {
+		return Text{}, errors.New("the file is a tar archive; unpack it first")
+	}
+
+	decoder, charset, err := chooseEncoding(sample, encoding)
+	if err != nil {
+		return Text{}, err
+	}
+	if decoder != nil {
+		sample, in = peek(transform.NewReader(in, decoder))
+	}
+
+	text := Text{Sample: bytes.TrimPrefix(sample, []byte(ByteOrderMark)), Charset: &charset, gap: new(int)}
+	text.CREndings = hasCREndings(text.Sample)
+	text.Reader = bufio.NewReaderSize(limitGap(in, text.gap), MaxRecord+len("\r\n"))
+	_, err = text.Reader.Discard(len(sample) - len(text.Sample))
+
+	return text, err
+}
+
+// peek returns the start of a stream, and a reader of the whole stream. That reader reports any error.
+func peek(in io.Reader) ([]byte, io.Reader) {
+	sample, err := io.ReadAll(io.LimitReader(in, SampleSize))
+	if err == nil && len(sample) < SampleSize {
+		err = io.EOF
+	}
+	if err != nil {
+		in = ReaderFunc(func([]byte) (int, error) { return 0, err })
+	}
+
+	return sample, io.MultiReader(bytes.NewReader(sample), in)
+}
+
+// gunzip decompresses a stream. Its errors name gzip, because "unexpected EOF" alone would point to the text.
+func gunzip(in io.Reader) (io.Reader, error) {
+	unzipped, err := gzip.NewReader(in)
+	if err != nil {
+		return nil, fmt.Errorf("decompress gzip: %w", err)
+	}
+
+	return ReaderFunc(func(p []byte) (int, error) {
+		n, err := unzipped.Read(p)
+		if err != nil && err != io.EOF {
+			err = fmt.Errorf("decompress gzip: %w", err)
+		}
+		return n, err
+	}), nil
+}
+
+// limitGap counts the bytes read in gap, and fails beyond MaxGap. It repeats an error, which bufio reports only once.
+func limitGap(in io.Reader, gap *int) io.Reader {
+	var err error
+
+	return ReaderFunc(func(p []byte) (n int, _ error) {
+		if err == nil && *gap > MaxGap {
+			err = ErrGap
+		}
+		if err == nil {
+			n, err = in.Read(p)
+			*gap += n
+		}
+		return n, err
+	})
+}
+
+// ResetGap records that a record has been read.
+func ResetGap(text Text) {
+	*text.gap = 0
+}

@@ -1,0 +1,109 @@
+package userfile
+
+import (
+	"archive/zip"
+	"bytes"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/xuri/excelize/v2"
+
+	"tandem/gateway/api"
+)
+
+// typedWorkbook returns a workbook as a person would make it, with a copy of its table on each of the given sheets.
+func typedWorkbook(t *testing.T, sheets ...string) string {
+	t.Helper()
+	must := func(err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	file := excelize.NewFile()
+	padded, err := file.NewStyle(&excelize.Style{CustomNumFmt: new("00000")})
+	must(err)
+	thousands, err := file.NewStyle(&excelize.Style{NumFmt: 3})
+	must(err)
+
+	for _, sheet := range sheets {
+		_, err = file.NewSheet(sheet)
+		must(err)
+		must(file.SetSheetRow(sheet, "A1", &[]any{"Staff"}))
+		must(file.SetSheetRow(sheet, "B3", &[]any{"ID", "Name", "E-mail", "Group"}))
+		must(file.SetSheetRow(sheet, "B4", &[]any{42, sheet, "e", 4500}))
+		must(file.SetSheetRow(sheet, "B6", &[]any{43, "n", "e", 2.5}))
+		must(file.SetCellStyle(sheet, "B4", "B6", padded))
+		must(file.SetCellStyle(sheet, "E4", "E6", thousands))
+	}
+
+	out, err := file.WriteToBuffer()
+	must(err)
+	return out.String()
+}
+
+// edited returns a workbook in which the first old of a part is replaced.
+func edited(t *testing.T, book, part, old, replacement string) string {
+	t.Helper()
+	in, err := zip.NewReader(strings.NewReader(book), int64(len(book)))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var out bytes.Buffer
+	archive := zip.NewWriter(&out)
+	for _, file := range in.File {
+		from, _ := file.Open()
+		content, _ := io.ReadAll(from)
+		if strings.HasSuffix(file.Name, part) {
+			content = bytes.Replace(content, []byte(old), []byte(replacement), 1)
+		}
+		to, _ := archive.Create(file.Name)
+		_, _ = to.Write(content)
+	}
+	_ = archive.Close()
+
+	return out.String()
+}
+
+func TestWorkbookIsReadAsDisplayed(t *testing.T) {
+	got := readText(t, typedWorkbook(t, "North"), Options{})
+	want := []api.User{{ID: "00042", Name: "North", Email: "e", Group: 4500}}
+	if !slices.Equal(got.users, want) || !strings.Contains(got.said, `rejected 6: group: expected an integer of 64 bits, found "2.5"`) {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestSheetMustBeChosenAmongSeveral(t *testing.T) {
+	book := typedWorkbook(t, "North", "South")
+	if got := readText(t, book, Options{}); len(got.users) > 0 || !strings.Contains(got.said, "--sheet") {
+		t.Errorf("%+v", got)
+	}
+	if got := readText(t, book, Options{Sheet: "South"}); len(got.users) != 1 || got.users[0].Name != "South" {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestCorruptOrOversizedWorkbookIsRefused(t *testing.T) {
+	book := typedWorkbook(t, "North")
+
+	var bomb bytes.Buffer
+	archive := zip.NewWriter(&bomb)
+	_, _ = archive.CreateRaw(&zip.FileHeader{Name: "xl/workbook.xml", UncompressedSize64: 1 << 40})
+	_ = archive.Close()
+
+	for said, text := range map[string]string{
+		"not a valid zip": book[:len(book)/2],
+		"unpacks to more": bomb.String(),
+		"syntax error":    edited(t, book, "sheet2.xml", `<row r="6"`, `<<row r="6"`),
+		"missing string":  edited(t, book, "sheet2.xml", `t="s"><v>`, `t="s"><v>99`),
+		"a row is larger": edited(t, book, "sharedStrings.xml", "North", strings.Repeat("a", 5<<20)),
+		"too deeply":      edited(t, book, "styles.xml", "<fonts", strings.Repeat("<a>", 200)+"<fonts"),
+	} {
+		if got := readText(t, text, Options{}); len(got.users) > 0 || !strings.Contains(got.said, said) {
+			t.Errorf("%s: %+v", said, got)
+		}
+	}
+}

@@ -1,0 +1,181 @@
+package userfile
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"encoding/csv"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"tandem/gateway/api"
+	"tandem/gateway/userfile/delimited"
+	"tandem/gateway/userfile/fields"
+	"tandem/gateway/userfile/xlsx"
+)
+
+// guard keeps a spreadsheet from taking a value for a formula.
+//
+// A row with such a value also has the guard before its group. That marks the row as one whose leading guards are not
+// data: no earlier export has such a group, earlier releases reject the row instead of misreading it, and the mark
+// survives when a spreadsheet saves the file again. All other rows stay plain CSV.
+const guard = "'"
+
+// MaxWorkbookUsers is how many users fit below the header of a sheet.
+const MaxWorkbookUsers = xlsx.MaxRows - 1
+
+// Form is the form of an export.
+type Form struct {
+	Format string
+	Gzip   bool
+	Raw    bool // CSV and TSV without guards
+}
+
+// FormOf returns the form that a file's name asks for. format overrides the name, unless it is empty.
+func FormOf(name, format string, raw bool) Form {
+	name, isGzip := strings.CutSuffix(strings.ToLower(name), ".gz")
+	extension := strings.TrimPrefix(filepath.Ext(name), ".")
+	if !slices.Contains([]string{CSV, TSV, XLSX}, extension) {
+		extension = NDJSON
+	}
+
+	return Form{cmp.Or(format, extension), isGzip, raw}
+}
+
+// Encoder returns the bytes to append to a file for its next page of users. Except in a workbook, the pages are
+// independent of each other, so that an export can resume after any of them.
+type Encoder func(users []jsontext.Value, isFirst, isLast bool) ([]byte, error)
+
+// NewEncoder returns an encoder for one file.
+func NewEncoder(form Form) Encoder {
+	var archive bytes.Buffer
+	book := workbook{out: &archive}
+
+	return func(users []jsontext.Value, isFirst, isLast bool) (page []byte, err error) {
+		switch form.Format {
+		case XLSX:
+			err = writeWorkbook(&book, users, isFirst, isLast)
+			page = archive.Next(archive.Len())
+		case CSV, TSV:
+			page, err = encodeDelimited(form, users, isFirst)
+		default:
+			for _, text := range users {
+				page = append(append(page, text...), '\n')
+			}
+		}
+
+		if err != nil || !form.Gzip {
+			return page, err
+		}
+		return compress(page)
+	}
+}
+
+// toRows returns users as rows. The first page starts with the header.
+func toRows(users []jsontext.Value, isFirst bool) ([][]string, error) {
+	var rows [][]string
+	if isFirst {
+		header := fields.Names
+		rows = append(rows, header[:])
+	}
+
+	for _, text := range users {
+		var user api.User
+		if err := json.Unmarshal(text, &user); err != nil {
+			return nil, err
+		}
+		rows = append(rows, []string{user.ID, user.Name, user.Email, strconv.FormatInt(user.Group, 10)})
+	}
+
+	return rows, nil
+}
+
+func encodeDelimited(form Form, users []jsontext.Value, isFirst bool) ([]byte, error) {
+	rows, err := toRows(users, isFirst)
+	if err != nil {
+		return nil, err
+	}
+
+	separator := byte(',')
+	if form.Format == TSV {
+		separator = '\t'
+	}
+
+	if form.Raw {
+		var out bytes.Buffer
+		writer := csv.NewWriter(&out)
+		writer.Comma = rune(separator)
+		err = writer.WriteAll(rows)
+		return out.Bytes(), err
+	}
+
+	var page []byte
+	for _, row := range rows {
+		if slices.ContainsFunc(row[:fields.Group], needsGuard) {
+			for field, value := range row {
+				if field == fields.Group || needsGuard(value) || strings.HasPrefix(value, guard) {
+					row[field] = guard + value
+				}
+			}
+		}
+		page = delimited.AppendRow(page, row, separator)
+	}
+
+	return page, nil
+}
+
+// needsGuard reports whether a value starts like a formula, or with something that a spreadsheet may skip before one.
+func needsGuard(value string) bool {
+	first, _ := utf8.DecodeRuneInString(value)
+	return strings.ContainsRune("=+-@＝＋－＠", first) || unicode.IsSpace(first) || unicode.IsControl(first)
+}
+
+// workbook is the state of an export as xlsx.
+type workbook struct {
+	out    io.Writer
+	writer xlsx.Writer
+	rows   int
+}
+
+func writeWorkbook(book *workbook, users []jsontext.Value, isFirst, isLast bool) error {
+	rows, err := toRows(users, isFirst)
+	if err == nil && isFirst {
+		book.writer, err = xlsx.Create(book.out)
+	}
+	if err != nil {
+		return err
+	}
+
+	for _, row := range rows {
+		book.rows++
+		if err := xlsx.WriteRow(book.writer, book.rows, row); err != nil {
+			return fmt.Errorf("user %q does not fit in a workbook: %w; export as CSV or NDJSON", row[fields.ID], err)
+		}
+	}
+
+	if isLast {
+		return xlsx.Close(book.writer)
+	}
+	return nil
+}
+
+// compress returns a page as one gzip member. A gzip file may have any number of them.
+func compress(page []byte) ([]byte, error) {
+	var out bytes.Buffer
+	writer := gzip.NewWriter(&out)
+	if _, err := writer.Write(page); err != nil {
+		return nil, err
+	}
+	err := writer.Close()
+
+	return out.Bytes(), err
+}

@@ -1,0 +1,153 @@
+package xlsx
+
+import (
+	"archive/zip"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"strconv"
+	"strings"
+)
+
+// Limits of a workbook, in bytes unless named otherwise.
+const (
+	maxZipped        = 256 << 20
+	maxUnzipped      = 1 << 30
+	maxInMemory      = 32 << 20 // all parts except large sheets and shared strings, which excelize keeps in files
+	maxSheetInMemory = 1 << 20
+	maxRow           = 4 << 20 // of XML, also for a shared string
+	maxDepth         = 100     // nested elements
+	maxStrings       = 8 << 20 // shared strings, for each of which excelize keeps an offset in memory
+	maxElements      = 500_000 // in the parts that excelize decodes as a whole
+)
+
+// tally counts what checkPart has seen in a workbook.
+type tally struct {
+	elements   int
+	strings    int
+	usedString int // one more than the highest index that a cell refers to
+}
+
+// checkArchive verifies that excelize can read a workbook completely and in bounded memory. By itself it takes a
+// syntax error for the end of a sheet and a missing shared string for an empty cell, and it does not limit a row.
+func checkArchive(name string) error {
+	archive, err := zip.OpenReader(name)
+	if err != nil {
+		return fmt.Errorf("open the workbook: %w", err)
+	}
+	defer archive.Close()
+
+	// archive/zip fails if a part is larger than it declares.
+	var unzipped, inMemory uint64
+	isWorkbook := false
+	for _, part := range archive.File {
+		size := min(part.UncompressedSize64, maxUnzipped+1)
+		unzipped += size
+		if size <= maxSheetInMemory || !isStreamed(part.Name) {
+			inMemory += size
+		}
+		isWorkbook = isWorkbook || strings.HasPrefix(path.Base(part.Name), "workbook") && path.Ext(part.Name) == ".xml"
+	}
+
+	switch {
+	case !isWorkbook:
+		return errors.New("the file is a zip archive but no .xlsx workbook; unpack it, or save it as .xlsx or CSV")
+	case unzipped > maxUnzipped:
+		return fmt.Errorf("the workbook unpacks to more than %d bytes; save it as CSV", maxUnzipped)
+	case inMemory > maxInMemory:
+		return fmt.Errorf("the workbook has more than %d bytes besides its cells; save it as CSV", maxInMemory)
+	}
+
+	var seen tally
+	for _, part := range archive.File {
+		if err := checkPart(part, &seen); err != nil {
+			return fmt.Errorf("check %.60q in the workbook: %w", part.Name, err)
+		}
+	}
+	if seen.usedString > seen.strings {
+		return errors.New("the workbook is corrupt: a cell refers to a missing string")
+	}
+
+	return nil
+}
+
+// isStreamed reports whether excelize reads a part piece by piece, if it is large.
+func isStreamed(name string) bool {
+	name = strings.ToLower(name)
+	return strings.HasPrefix(name, "xl/worksheets/sheet") || name == "xl/sharedstrings.xml"
+}
+
+// checkPart verifies that a part is well-formed and within the limits.
+func checkPart(part *zip.File, seen *tally) error {
+	streamed := isStreamed(part.Name)
+	isSheet := streamed || strings.HasPrefix(part.Name, "xl/worksheets/") && path.Ext(part.Name) == ".xml"
+
+	content, err := part.Open()
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+
+	limited := &io.LimitedReader{R: content, N: maxInMemory + 1}
+	if streamed {
+		limited.N = maxRow
+	}
+	decoder := xml.NewDecoder(limited)
+
+	depth := 0
+	isShared := false // the current cell
+	element := ""
+	for {
+		token, err := decoder.Token()
+		switch {
+		case limited.N == 0:
+			return fmt.Errorf("a row is larger than %d bytes", maxRow)
+		case err == io.EOF || err != nil && !isSheet: // such as an image; excelize checks the parts it needs
+			return nil
+		case err != nil:
+			return err
+		case depth > maxDepth || seen.elements > maxElements || seen.strings > maxStrings:
+			return errors.New("too many or too deeply nested elements; save the workbook as CSV")
+		}
+
+		switch token := token.(type) {
+		case xml.StartElement:
+			depth++
+			element = token.Name.Local
+			if !streamed {
+				seen.elements++
+			}
+			if element == "si" {
+				seen.strings++
+			}
+			if element == "c" {
+				isShared = hasAttribute(token, "t", "s")
+			}
+		case xml.CharData:
+			if isShared && element == "v" {
+				index, err := strconv.ParseUint(strings.TrimSpace(string(token)), 10, 31)
+				if err != nil {
+					return errors.New("a cell has an invalid string index")
+				}
+				seen.usedString = max(seen.usedString, int(index)+1)
+			}
+		case xml.EndElement:
+			depth--
+			element = ""
+			if streamed && depth <= 2 && (token.Name.Local == "row" || token.Name.Local == "si" && depth == 1) {
+				limited.N = maxRow
+			}
+		}
+	}
+}
+
+func hasAttribute(element xml.StartElement, name, value string) bool {
+	for _, attribute := range element.Attr {
+		if attribute.Name.Local == name {
+			return attribute.Value == value
+		}
+	}
+	return false
+}
