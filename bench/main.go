@@ -59,10 +59,10 @@ func main() {
 	case errors.As(err, &failed):
 		os.Exit(failed.Code) // the command has printed it
 	case errors.Is(err, cluster.ErrOwn):
-		cluster.Tell("bench: %v\n", err)
+		cluster.Warn("%v\n", err)
 		os.Exit(verdict.ExitLagged)
 	case err != nil:
-		cluster.Tell("bench: %v\n", err)
+		cluster.Warn("%v\n", err)
 		os.Exit(verdict.ExitUsage)
 	}
 }
@@ -79,6 +79,6 @@ func newParser(set *settings) *kong.Kong {
 		"version":     "bench " + proc.Build(),
 	}
 
-	return kong.Must(set, kong.Name("bench"), proc.Envars("TANDEM_BENCH"), kong.UsageOnError(), vars,
+	return kong.Must(set, kong.Name(proc.Program()), proc.Envars("TANDEM_BENCH"), kong.UsageOnError(), vars,
 		kong.Description("Runs and measures Tandem from the outside. "+verdict.ExitHelp))
 }

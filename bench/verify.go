@@ -38,7 +38,7 @@ func (c verifyCommand) Run(notice shutdown.Notice) error {
 	done := make(chan digest.Result, 1)
 	go func() {
 		if _, err := digest.ShardLocations(addrs); err != nil {
-			cluster.Tell("bench: %v; waiting up to %v (--wait)\n", err, c.Wait)
+			cluster.Warn("%v; waiting up to %v (--wait)\n", err, c.Wait)
 		}
 		done <- digest.Compare(addrs, c.Wait)
 	}()

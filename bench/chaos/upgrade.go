@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/shutdown"
 	"tandem/shard"
+	"tandem/wire/proc"
 )
 
 // UpgradeCommand is "bench upgrade": it upgrades a cluster under load, one process at a time.
@@ -51,11 +51,9 @@ func (c UpgradeCommand) Run(notice shutdown.Notice) error {
 
 	bin := c.Bin
 	if bin == "" {
-		self, err := os.Executable()
-		if err != nil {
-			return fmt.Errorf("%w: --bin is not set and the directory of bench is unknown: %w", limits.ErrSettings, err)
+		if bin, err = proc.OwnDir(); err != nil {
+			return fmt.Errorf("%w: --bin is not set: %w", limits.ErrSettings, err)
 		}
-		bin = filepath.Dir(self)
 	}
 	from, err := binaryVersion("--from", c.From)
 	if err != nil {
@@ -103,7 +101,7 @@ func binaryVersion(flag, dir string) (string, error) {
 
 	version := ""
 	for _, program := range []string{fault.GatewayName, "node"} {
-		out, err := exec.CommandContext(ctx, filepath.Join(dir, program), "--version").CombinedOutput()
+		out, err := exec.CommandContext(ctx, proc.Binary(dir, program), "--version").CombinedOutput()
 		if strings.Contains(string(out), "unknown flag --version") {
 			return "", fmt.Errorf("%w: %s: the %s in %s predates rolling upgrades; its data needs node migrate",
 				limits.ErrSettings, flag, program, dir)

@@ -97,12 +97,12 @@ func Hold(p Plan, processes []Process, pause time.Duration, early <-chan struct{
 				next = fmt.Sprintf("restarting it in %v", pause)
 				time.AfterFunc(pause, func() { restart <- i })
 			}
-			Tell("bench: process exited: %s; its data is kept, %s\n", DescribeEnd(processes[i]), next)
+			Warn("process exited: %s; its data is kept, %s\n", DescribeEnd(processes[i]), next)
 
 		case i := <-restart:
 			child, err := Launch(p.Dir, processes[i].Name, Commands(p)[i])
 			if err != nil { // the binary may be in the middle of a rebuild
-				Tell("bench: %v; retrying in %v\n", err, pause)
+				Warn("%v; retrying in %v\n", err, pause)
 				time.AfterFunc(pause, func() { restart <- i })
 				continue
 			}
@@ -129,7 +129,7 @@ func StopProcesses(started []Process, grace time.Duration) {
 			select {
 			case <-p.Gone:
 			case <-timeout:
-				Tell("bench: %s did not stop within %v; killing it\n", p.Name, grace)
+				Warn("%s did not stop within %v; killing it\n", p.Name, grace)
 				_ = p.Cmd.Process.Kill()
 				<-p.Gone
 				timeout = time.After(0) // the grace period has also expired for the remaining processes

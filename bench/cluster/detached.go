@@ -86,7 +86,8 @@ func supervisorOf(processes []Child) int {
 
 		name, _ := os.ReadFile("/proc/" + fields[1] + "/comm")
 		parent, _ := strconv.Atoi(fields[1])
-		if strings.TrimSpace(string(name)) == "bench" && parent != os.Getpid() {
+		isBench := slices.Contains([]string{"bench\n", "tandem-bench\n"}, string(name))
+		if isBench && parent != os.Getpid() {
 			return parent
 		}
 	}
@@ -141,7 +142,7 @@ func stopChildren(dir string, grace time.Duration, skip func(Child) bool) {
 		}
 		for _, child := range group {
 			if attempts == 1 {
-				Tell("bench: %s did not stop within %v; killing it\n", child.Name, grace)
+				Warn("%s did not stop within %v; killing it\n", child.Name, grace)
 			}
 			_ = syscall.Kill(child.PID, signal) // it may have exited already
 		}

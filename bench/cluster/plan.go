@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"tandem/shard"
+	"tandem/wire/proc"
 )
 
 // ErrPlan marks errors that prevent a cluster from starting as planned.
@@ -57,15 +58,15 @@ func Settle(p Plan) (Plan, error) {
 	}
 
 	if p.Bin == "" {
-		self, err := os.Executable()
+		own, err := proc.OwnDir()
 		if err != nil {
-			return p, fmt.Errorf("%w: --bin is not set and the directory of bench is unknown: %w", ErrPlan, err)
+			return p, fmt.Errorf("%w: --bin is not set: %w", ErrPlan, err)
 		}
-		p.Bin = filepath.Dir(self)
+		p.Bin = own
 	}
 	for _, name := range []string{"node", "gateway"} {
-		if _, err := os.Stat(filepath.Join(p.Bin, name)); err != nil {
-			return p, fmt.Errorf("%w: no binary %s in %s (run make build): %w", ErrPlan, name, p.Bin, err)
+		if _, err := os.Stat(proc.Binary(p.Bin, name)); err != nil {
+			return p, fmt.Errorf("%w: no binary %s in %s (run make build, or reinstall): %w", ErrPlan, name, p.Bin, err)
 		}
 	}
 
@@ -128,14 +129,14 @@ func Commands(p Plan) [][]string {
 	shards := strconv.Itoa(p.Shards)
 	commands := make([][]string, 0, p.Nodes+1)
 	for i, name := range p.Names {
-		argv := []string{filepath.Join(p.Bin, "node"), "--name", name, "--listen", p.Addrs[i],
+		argv := []string{proc.Binary(p.Bin, "node"), "--name", name, "--listen", p.Addrs[i],
 			"--data", dataDir(p, name), "--nodes", lists[i], "--shards", shards}
 		if len(p.Metrics) > 0 {
 			argv = append(argv, "--metrics-listen", p.Metrics[i])
 		}
 		commands = append(commands, argv)
 	}
-	commands = append(commands, []string{filepath.Join(p.Bin, "gateway"), "--listen", p.HTTP, "--nodes", lists[p.Nodes],
+	commands = append(commands, []string{proc.Binary(p.Bin, "gateway"), "--listen", p.HTTP, "--nodes", lists[p.Nodes],
 		"--shards", shards})
 
 	if dir := os.Getenv(CertsVariable); dir != "" {
@@ -152,6 +153,10 @@ func Commands(p Plan) [][]string {
 // Welcome returns the text shown once a cluster is running: its addresses, some commands to try, and how to stop it. A
 // cluster in the foreground restarts processes after the delay restart, unless that is 0.
 func Welcome(p Plan, detached bool, restart time.Duration) string {
+	own, _ := proc.OwnDir() // if it is unknown, the hints have bare names
+	bench := proc.Typed(proc.Binary(own, "bench"))
+	tandem := proc.Typed(filepath.Join(own, "tandem"))
+
 	var b strings.Builder
 	fmt.Fprintf(&b, "Tandem is running. REST: http://%s/api/user/\n", p.HTTP)
 	for i, name := range p.Names {
@@ -166,13 +171,14 @@ func Welcome(p Plan, detached bool, restart time.Duration) string {
 	fmt.Fprintf(&b, "  curl -i http://%s/api/user/ -H 'Content-Type: application/json' \\\n", p.HTTP)
 	fmt.Fprintf(&b, "    -d '{\"id\":\"13AE742\",\"name\":\"Ada Lovelace\",\"email\":\"ada@example.org\",\"group\":1}'\n")
 	fmt.Fprintf(&b, "  curl -i http://%s/api/user/13AE742\n", p.HTTP)
-	fmt.Fprintf(&b, "  export TANDEM_GATEWAY=http://%s   # for bin/gateway and bench run\n", p.HTTP)
-	fmt.Fprintf(&b, "  bin/gateway status\n")
+	fmt.Fprintf(&b, "  export TANDEM_GATEWAY=http://%s   # for %s and %s run\n", p.HTTP, tandem, bench)
+	fmt.Fprintf(&b, "  %s user list\n", tandem)
+	fmt.Fprintf(&b, "  %s status\n", tandem)
 	fmt.Fprintf(&b, "  printf 'STATUS\\n' | nc -N 127.0.0.1 %d\n\n", p.Port)
 
 	switch {
 	case detached:
-		fmt.Fprintf(&b, "The cluster keeps running in the background. To stop it: bin/bench stop --dir %s\n", p.Dir)
+		fmt.Fprintf(&b, "The cluster keeps running in the background. To stop it: %s stop --dir %s\n", bench, p.Dir)
 	case restart > 0:
 		fmt.Fprintf(&b, "A killed node is restarted after %v. Ctrl-C stops all processes.\n", restart)
 	default:

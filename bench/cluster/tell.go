@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"time"
+
+	"tandem/wire/proc"
 )
 
 // ErrInterrupted marks work that was aborted by a signal, or because nothing reads the output any more.
@@ -27,3 +29,6 @@ func Tell(format string, a ...any) {
 	case <-time.After(TellFor):
 	}
 }
+
+// Warn is like Tell, but starts with the program's name.
+func Warn(format string, a ...any) { Tell("%s: %s", proc.Program(), fmt.Sprintf(format, a...)) }

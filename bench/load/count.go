@@ -46,7 +46,7 @@ func AwaitCount(c target.Client, deadline time.Time) CountResult {
 
 		if attempt == 1 {
 			left := time.Until(deadline).Round(time.Second)
-			cluster.Tell("bench: no valid response from %s (%s); retrying for %v (--settle)\n", c.URL, reason, left)
+			cluster.Warn("no valid response from %s (%s); retrying for %v (--settle)\n", c.URL, reason, left)
 		}
 		time.Sleep(RetryPause)
 	}

@@ -42,7 +42,7 @@ func Publish(r Report, dir, text string, failed error) error {
 		return result
 	}
 
-	cluster.Tell("bench: writing the reports: %v\n", failed)
+	cluster.Warn("writing the reports: %v\n", failed)
 	if r.Verdict.Code == verdict.ExitWrong {
 		return r.Verdict
 	}

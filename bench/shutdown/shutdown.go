@@ -63,7 +63,7 @@ func Watch(signals <-chan os.Signal, early chan<- struct{}, clusters <-chan stri
 		reason = name + " was closed"
 	}
 	close(early)
-	cluster.Tell("bench: %s: stopping; press Ctrl-C once more to exit immediately\n", reason)
+	cluster.Warn("%s: stopping; press Ctrl-C once more to exit immediately\n", reason)
 
 	for s := range signals {
 		// A second SIGHUP does not force an exit: when a terminal closes, both the kernel and the shell may send one.
