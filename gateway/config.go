@@ -134,7 +134,7 @@ const gatewayHelp = "The gateway of a Tandem cluster: serves users over REST and
 
 // parserOptions configures the flag parser. Help goes to out and errors go to log.
 func parserOptions(out, log io.Writer, exit func(int)) []kong.Option {
-	return []kong.Option{kong.Name("gateway"), proc.Envars("TANDEM"), kong.Writers(out, log), kong.Exit(exit),
+	return []kong.Option{kong.Name(proc.Program()), proc.Envars("TANDEM"), kong.Writers(out, log), kong.Exit(exit),
 		proc.ReadFile(), kong.Vars{"version": "gateway " + proc.Build()}, kong.Description(gatewayHelp),
 		kong.Help(cli.PrintHelp)}
 }

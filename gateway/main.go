@@ -42,7 +42,7 @@ func main() {
 		os.Exit(cli.Run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 	}
 
-	output := proc.Start("gateway")
+	output := proc.Start(proc.Program())
 	reloads := proc.Reloads() // early, because SIGHUP kills the process until then
 
 	var c config

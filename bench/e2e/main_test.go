@@ -73,10 +73,10 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// buildAll builds the three binaries, once for all tests.
+// buildAll builds the binaries, once for all tests.
 var buildAll = sync.OnceValue(func() error {
 	out, err := exec.Command("go", "build", "-o", binaries, "tandem/node", "tandem/gateway",
-		"tandem/bench").CombinedOutput()
+		"tandem/gateway/tandem", "tandem/bench").CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("go build: %w\n%s", err, out)
 	}

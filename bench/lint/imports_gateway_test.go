@@ -26,6 +26,7 @@ var gatewayRows = map[string]row{
 
 	"gateway/client":     {tool: true, imports: []string{"gateway/api"}},
 	"gateway/cli":        {tool: true, imports: with(gatewayBase, "gateway/api", "gateway/client", "gateway/userfile/...")},
+	"gateway/tandem":     {tool: true, imports: []string{"gateway/cli"}},
 	"gateway/judge":      {tool: true},
 	"gateway/fake":       {imports: gatewayBase},
 	"gateway/apitest":    {imports: []string{"gateway/judge"}},

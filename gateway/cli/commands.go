@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -25,8 +26,11 @@ const (
 // Exit codes that several commands share.
 const (
 	ExitIncomplete  = 2 // import and export
-	ExitUnreachable = 3 // status and purge
+	ExitUnreachable = 3 // user, status and purge
 )
+
+// exitFailed is the exit code of a failure that has no code of its own.
+const exitFailed = 1
 
 // errInterrupted ends an import or an export after a signal.
 var errInterrupted = errors.New("interrupted by a signal")
@@ -47,18 +51,29 @@ func (e exitError) Error() string { return fmt.Sprintf("exit code %d: %v", e.cod
 
 // commands is the grammar of the subcommands.
 type commands struct {
-	Status statusFlags `cmd:"" help:"Show the state of the cluster."`
-	Import importFlags `cmd:"" help:"Create users from a file."`
-	Export exportFlags `cmd:"" help:"Write all users to a file."`
-	Purge  purgeFlags  `cmd:"" help:"Erase deleted data from the files of all nodes."`
+	Dev        devFlags        `cmd:"" help:"Run a cluster on this machine."`
+	Status     statusFlags     `cmd:"" help:"Show the state of the cluster."`
+	Import     importFlags     `cmd:"" help:"Create users from a file."`
+	Export     exportFlags     `cmd:"" help:"Write all users to a file."`
+	Purge      purgeFlags      `cmd:"" help:"Erase deleted data from the files of all nodes."`
+	Version    versionFlags    `cmd:"" help:"Print the version."`
+	Completion completionFlags `cmd:"" help:"Print a script that completes commands in a shell."`
+
+	VersionFlag kong.VersionFlag `name:"version" help:"Print the version and exit." env:"-" hidden:""`
 }
+
+const description = "Works with a Tandem cluster through one of its gateways, or runs a cluster on this machine."
 
 // Run runs the subcommand that args name and returns its exit code. Like any kong program it exits by itself after
 // --help or a usage error.
 func Run(args []string, in io.Reader, out, log io.Writer) int {
 	var flags commands
-	parser := kong.Must(&flags, kong.Name("gateway"), proc.Envars("TANDEM"), kong.Writers(out, log))
-	parsed, err := parser.Parse(args)
+	parser := kong.Must(&flags, grammarOptions(out, log)...)
+	if isCompletionRequest(args) {
+		return complete(parser.Model, args, out)
+	}
+
+	parsed, err := parser.Parse(withHelpFlag(args))
 	parser.FatalIfErrorf(err)
 
 	err = parsed.Run(streams{in, out, log})
@@ -67,10 +82,25 @@ func Run(args []string, in io.Reader, out, log io.Writer) int {
 		parser.FatalIfErrorf(err)
 	}
 	if exit.cause != nil {
-		fmt.Fprintln(log, "gateway:", exit.cause)
+		fmt.Fprintf(log, "%s: %v\n", proc.Program(), exit.cause)
 	}
 
 	return exit.code
+}
+
+// grammarOptions configures the parser of the subcommands.
+func grammarOptions(out, log io.Writer) []kong.Option {
+	return []kong.Option{kong.Name(proc.Program()), kong.Description(description), proc.Envars("TANDEM"),
+		kong.Writers(out, log), kong.Vars{"version": versionLine()}}
+}
+
+// withHelpFlag turns an empty command line, and "help COMMAND", into a request for --help.
+func withHelpFlag(args []string) []string {
+	if len(args) > 0 && args[0] != "help" {
+		return args
+	}
+
+	return slices.Concat(args[min(1, len(args)):], []string{"--help"})
 }
 
 // cancelOnSignal returns a context that the first SIGINT or SIGTERM cancels. A second signal kills the process.
@@ -89,10 +119,12 @@ func PrintHelp(options kong.HelpOptions, ctx *kong.Context) error {
 	}
 
 	text := "\nCommands:\n"
-	for _, command := range kong.Must(&commands{}).Model.Children {
+	grammar := kong.Must(&commands{}, grammarOptions(ctx.Stdout, ctx.Stderr)...)
+	for _, command := range grammar.Model.Leaves(true) {
 		text += fmt.Sprintf("  %s\n    %s\n\n", command.Summary(), command.Help)
 	}
-	_, err := fmt.Fprintln(ctx.Stdout, text+`Run "gateway <command> --help" for more information on a command.`)
+	_, err := fmt.Fprintf(ctx.Stdout, "%sRun \"%s <command> --help\" for more information on a command.\n", text,
+		ctx.Model.Name)
 
 	return err
 }

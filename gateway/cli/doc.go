@@ -1,2 +1,2 @@
-// Package cli implements the subcommands status, import, export and purge, and the probe behind --health.
+// Package cli implements the subcommands of tandem and gateway, and the probe behind the gateway's --health.
 package cli

@@ -48,12 +48,12 @@ func Probe(listen string, secure bool) (api.Readiness, error) {
 // ReportProbe prints the failing checks and returns the exit code of --health: 0 if the gateway is ready.
 func ReportProbe(r api.Readiness, err error, out io.Writer) int {
 	if err != nil {
-		fmt.Fprintln(out, "gateway: health check failed:", err)
+		fmt.Fprintf(out, "%s: health check failed: %v\n", proc.Program(), err)
 		return 1
 	}
 
 	for _, c := range r.Checks {
-		fmt.Fprintf(out, "gateway: %s: %s\n", c.Name, c.Reason)
+		fmt.Fprintf(out, "%s: %s: %s\n", proc.Program(), c.Name, c.Reason)
 	}
 	if !r.Ready {
 		return 1

@@ -17,14 +17,14 @@ import (
 	"tandem/shard"
 )
 
-// purgeFlags are the flags of "gateway purge".
+// purgeFlags are the flags of "tandem purge".
 type purgeFlags struct {
 	client.Flags
 	Wait   time.Duration `help:"How long to wait for the nodes. They continue after that, but count as not purged." default:"1h"`
 	Output string        `help:"Output format: table or json." default:"table" enum:"table,json" short:"o"`
 }
 
-// The exit codes of "gateway purge", beside 0 and ExitUnreachable.
+// The exit codes of "tandem purge", beside 0 and ExitUnreachable.
 const (
 	exitNotPurged  = 1
 	exitNotCovered = 2
@@ -42,7 +42,7 @@ func (purgeFlags) Help() string {
 		"2 all purged but a node has files that purges do not cover, 3 the gateway cannot be queried."
 }
 
-// Run runs "gateway purge".
+// Run runs "tandem purge".
 func (flags purgeFlags) Run(std streams) error {
 	gateway, err := client.New(flags.Flags, requestTimeout)
 	if err != nil {

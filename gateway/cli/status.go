@@ -10,9 +10,10 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/client"
 	"tandem/shard"
+	"tandem/wire/proc"
 )
 
-// statusFlags are the flags of "gateway status".
+// statusFlags are the flags of "tandem status".
 type statusFlags struct {
 	client.Flags
 	Watch  bool   `help:"Refresh every second until interrupted."`
@@ -37,7 +38,7 @@ func (statusFlags) Help() string {
 		"problem. Exit code: 0 healthy, 1 degraded, 2 some users are unavailable, 3 the gateway cannot be queried."
 }
 
-// Run runs "gateway status".
+// Run runs "tandem status".
 func (flags statusFlags) Run(std streams) error {
 	gateway, err := client.New(flags.Flags, statusTimeout)
 	if err != nil {
@@ -57,7 +58,7 @@ func (flags statusFlags) Run(std streams) error {
 
 		switch {
 		case err != nil:
-			fmt.Fprintf(std.log, "gateway: cannot query %s: %v\n", flags.Gateway, err)
+			fmt.Fprintf(std.log, "%s: cannot query %s: %v\n", proc.Program(), flags.Gateway, err)
 			code = ExitUnreachable
 		case flags.Output == "json":
 			fmt.Fprint(std.out, text)

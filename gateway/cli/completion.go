@@ -1,0 +1,112 @@
+package cli
+
+import (
+	"io"
+	"slices"
+
+	"github.com/alecthomas/kong"
+	"github.com/spf13/cobra"
+)
+
+// Kong has no completion, so cobra provides it, for a copy of kong's grammar. Its scripts call the program back for
+// each word, and therefore stay valid across upgrades.
+
+// completionFlags are the flags of "tandem completion".
+type completionFlags struct {
+	Shell string `arg:"" help:"bash, zsh or fish." enum:"bash,zsh,fish"`
+}
+
+// Help returns the details that kong prints for the command.
+func (completionFlags) Help() string {
+	return "Load the output in the shell's start-up file: with source <(…) in bash, which needs the package " +
+		"bash-completion, and in zsh after compinit; with … | source in fish."
+}
+
+// Run runs "tandem completion".
+func (flags completionFlags) Run(std streams, parsed *kong.Context) error {
+	root := &cobra.Command{Use: parsed.Model.Name}
+
+	switch flags.Shell {
+	case "bash":
+		return root.GenBashCompletionV2(std.out, true)
+	case "zsh":
+		return root.GenZshCompletion(std.out)
+	default:
+		return root.GenFishCompletion(std.out, true)
+	}
+}
+
+// isCompletionRequest reports whether a completion script is calling.
+func isCompletionRequest(args []string) bool {
+	return len(args) > 0 && (args[0] == cobra.ShellCompRequestCmd || args[0] == cobra.ShellCompNoDescRequestCmd)
+}
+
+// complete prints the candidates for the last of args, and returns the exit code.
+func complete(grammar *kong.Application, args []string, out io.Writer) int {
+	root := &cobra.Command{Use: grammar.Name}
+	copies := map[*kong.Node]*cobra.Command{grammar.Node: root}
+
+	for pending := slices.Clone(grammar.Children); len(pending) > 0; {
+		node := pending[0]
+		pending = append(pending[1:], node.Children...)
+		copies[node] = copyCommand(node)
+		copies[node.Parent].AddCommand(copies[node])
+	}
+
+	root.SetArgs(args)
+	root.SetOut(out)
+	root.SetErr(io.Discard)
+	if root.Execute() != nil {
+		return exitFailed
+	}
+
+	return 0
+}
+
+// copyCommand describes a command, its flags and its first argument to cobra.
+func copyCommand(node *kong.Node) *cobra.Command {
+	command := &cobra.Command{Use: node.Name, Short: node.Help, Hidden: node.Hidden,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		Run:               func(*cobra.Command, []string) {}} // cobra omits a command that cannot run
+	if len(node.Positional) > 0 {
+		command.ValidArgsFunction = cobra.FixedCompletions(candidates(node.Positional[0]))
+	}
+
+	flags := command.PersistentFlags()
+	for _, flag := range node.Flags {
+		short := ""
+		if flag.Short != 0 {
+			short = string(flag.Short)
+		}
+
+		switch {
+		case flag.IsBool():
+			flags.BoolP(flag.Name, short, false, flag.Help)
+		case flag.IsCumulative():
+			flags.StringArrayP(flag.Name, short, nil, flag.Help)
+		default:
+			flags.StringP(flag.Name, short, "", flag.Help)
+		}
+		flags.Lookup(flag.Name).Hidden = flag.Hidden
+
+		values := cobra.FixedCompletions(candidates(flag.Value))
+		_ = command.RegisterFlagCompletionFunc(flag.Name, values) // fails only for an unknown or repeated flag
+	}
+
+	return command
+}
+
+// candidates returns the words that a flag or an argument may be, and whether the shell should offer paths.
+func candidates(value *kong.Value) ([]string, cobra.ShellCompDirective) {
+	switch {
+	case value.Enum != "":
+		words := slices.DeleteFunc(value.EnumSlice(), func(word string) bool { return word == "" })
+		return words, cobra.ShellCompDirectiveNoFileComp
+	case value.Tag.PlaceHolder == "DIR":
+		return nil, cobra.ShellCompDirectiveFilterDirs
+	case value.Tag.PlaceHolder == "FILE", value.Name == "file", value.Name == "rejected":
+		return nil, cobra.ShellCompDirectiveDefault
+	}
+
+	return nil, cobra.ShellCompDirectiveNoFileComp
+}

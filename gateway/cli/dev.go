@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"syscall"
+
+	"tandem/wire/proc"
+)
+
+// devFlags are the flags of "tandem dev". They ignore the usual variables, because TANDEM_NODES and TANDEM_SHARDS
+// configure servers.
+type devFlags struct {
+	Dir    string `help:"Directory for data and logs. The default is tandem/dev in XDG_DATA_HOME, or in ~/.local/share." type:"path" env:"TANDEM_DEV_DIR" placeholder:"DIR"`
+	HTTP   string `name:"http" help:"Address on which the gateway serves REST." default:"127.0.0.1:8080" env:"-"`
+	Nodes  int    `help:"Number of nodes, at least 3. Fixed at the first start." default:"3" env:"-"`
+	Port   int    `help:"Port of the first node. The others use the following ports." default:"7400" env:"-"`
+	Detach bool   `help:"Exit once the cluster is ready, and leave it running." xor:"mode" env:"-"`
+	Stop   bool   `help:"Stop the cluster that runs in the directory." xor:"mode" env:"-"`
+}
+
+// Help returns the details that kong prints for the command.
+func (devFlags) Help() string {
+	return "Runs nodes and a gateway until Ctrl-C, and restarts any that exit. The data is kept for the next start; " +
+		"delete the directory to start empty."
+}
+
+// Run runs "tandem dev". The process becomes bench, which then gets its signals and sets its exit code.
+func (flags devFlags) Run() error {
+	bench, err := findBench()
+	if err != nil {
+		return exitError{exitFailed, err}
+	}
+
+	dir, err := devDir(flags.Dir)
+	if err != nil {
+		return exitError{exitFailed, err}
+	}
+
+	args := []string{os.Args[0], "cluster", "--dir=" + dir, "--http=" + flags.HTTP, "--nodes=" + strconv.Itoa(flags.Nodes),
+		"--port=" + strconv.Itoa(flags.Port), "--detach=" + strconv.FormatBool(flags.Detach)}
+	if flags.Stop {
+		args = []string{os.Args[0], "stop", "--dir=" + dir}
+	}
+	err = syscall.Exec(bench, args, os.Environ())
+
+	return exitError{exitFailed, fmt.Errorf("run %s: %w", bench, err)}
+}
+
+// findBench returns the path of the bench next to this program. The servers must be there too, which also keeps an
+// unrelated program named bench from being run.
+func findBench() (string, error) {
+	dir, err := proc.OwnDir()
+	if err != nil {
+		return "", err
+	}
+
+	for _, program := range []string{"node", "gateway", "bench"} {
+		if _, err := os.Stat(proc.Binary(dir, program)); err != nil {
+			return "", fmt.Errorf("a local cluster needs tandem-node, tandem-gateway and tandem-bench in %s (in a "+
+				"checkout, run make build): %w", dir, err)
+		}
+	}
+
+	return proc.Binary(dir, "bench"), nil
+}
+
+// devDir returns the chosen directory, or else one in the user's data directory (XDG Base Directory Specification).
+func devDir(chosen string) (string, error) {
+	if chosen != "" {
+		return chosen, nil
+	}
+	if data := os.Getenv("XDG_DATA_HOME"); filepath.IsAbs(data) {
+		return filepath.Join(data, "tandem", "dev"), nil
+	}
+
+	home, err := os.UserHomeDir()
+	if err != nil {
+		return "", fmt.Errorf("choose a directory with --dir: %w", err)
+	}
+
+	return filepath.Join(home, ".local", "share", "tandem", "dev"), nil
+}
