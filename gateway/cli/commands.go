@@ -52,6 +52,7 @@ func (e exitError) Error() string { return fmt.Sprintf("exit code %d: %v", e.cod
 // commands is the grammar of the subcommands.
 type commands struct {
 	Dev        devFlags        `cmd:"" help:"Run a cluster on this machine."`
+	User       userCommands    `cmd:"" help:"Read and change users."`
 	Status     statusFlags     `cmd:"" help:"Show the state of the cluster."`
 	Import     importFlags     `cmd:"" help:"Create users from a file."`
 	Export     exportFlags     `cmd:"" help:"Write all users to a file."`
@@ -91,7 +92,8 @@ func Run(args []string, in io.Reader, out, log io.Writer) int {
 // grammarOptions configures the parser of the subcommands.
 func grammarOptions(out, log io.Writer) []kong.Option {
 	return []kong.Option{kong.Name(proc.Program()), kong.Description(description), proc.Envars("TANDEM"),
-		kong.Writers(out, log), kong.Vars{"version": versionLine()}}
+		kong.Writers(out, log), kong.Vars{"version": versionLine()}, valueDecoder(parseUserID),
+		valueDecoder(parseExactText), valueDecoder(parseDecimal), valueDecoder(parseEntityTag)}
 }
 
 // withHelpFlag turns an empty command line, and "help COMMAND", into a request for --help.

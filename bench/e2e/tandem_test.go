@@ -1,0 +1,63 @@
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"tandem/bench/cluster"
+)
+
+// TestInstalledTandem runs a cluster from binaries with their installed names, through a link in another directory.
+func TestInstalledTandem(t *testing.T) {
+	t.Parallel()
+	plan := planTest(t, 3)
+
+	// Below binaries, where hard links work and the watchdog looks for processes.
+	installed, err := os.MkdirTemp(binaries, "installed")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for built, name := range map[string]string{"node": "tandem-node", "gateway": "tandem-gateway",
+		"bench": "tandem-bench", "tandem": "tandem"} {
+		if err := os.Link(filepath.Join(binaries, built), filepath.Join(installed, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	link := filepath.Join(t.TempDir(), "td")
+	if err := os.Symlink(filepath.Join(installed, "tandem"), link); err != nil {
+		t.Fatal(err)
+	}
+
+	command := func(args string) *exec.Cmd {
+		run := exec.Command(link, strings.Fields(args)...)
+		run.Env = append(os.Environ(), "XDG_DATA_HOME="+plan.Dir, "TANDEM_DEV_DIR=", "TANDEM_GATEWAY=http://"+plan.HTTP)
+		run.Env = append(run.Env, patientSettings...)
+		return run
+	}
+	dir := filepath.Join(plan.Dir, "tandem", "dev")
+	t.Cleanup(func() { _ = cluster.Stop(dir, cluster.StopGrace) })
+
+	for _, step := range []struct {
+		args string
+		code int
+		says string
+	}{
+		{"dev --detach --http " + plan.HTTP + " --port " + strconv.Itoa(plan.Port), 0, "tandem-bench stop --dir " + dir},
+		{"user create ada --name Ada --email ada@example.org --group 7", 0, "ada  Ada   ada@example.org  7"},
+		{"user list -o json", 0, `{"id":"ada","name":"Ada","email":"ada@example.org","group":7}`},
+		{"user get grace", 4, "td: user grace not found"},
+		{"help user", 0, "Usage: td user"},
+		{"dev --stop", 0, ""},
+		{"user count", 3, "td: cannot reach the gateway"},
+	} {
+		run := command(step.args)
+		said, err := run.CombinedOutput()
+		if run.ProcessState.ExitCode() != step.code || !strings.Contains(string(said), step.says) {
+			t.Fatalf("%s: %v, want exit code %d and %q:\n%s", step.args, err, step.code, step.says, said)
+		}
+	}
+}

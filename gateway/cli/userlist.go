@@ -1,0 +1,137 @@
+package cli
+
+import (
+	"errors"
+	"io"
+	"math"
+	"net/url"
+	"strconv"
+
+	"tandem/gateway/api"
+	"tandem/gateway/client"
+)
+
+// listFlags are the flags of "tandem user list".
+type listFlags struct {
+	IDs    []userID `arg:"" name:"id" optional:"" help:"List only these users, in this order. Missing ones are omitted."`
+	Limit  *decimal `help:"Stop after this many users. The default is to list all." env:"-"`
+	Offset decimal  `help:"Skip this many users." env:"-"`
+}
+
+// The most users that the API returns for one request.
+const (
+	maxListed = 1000
+	maxNamed  = 100
+)
+
+// Help returns the details that kong prints for the command.
+func (listFlags) Help() string {
+	return "Prints users as they arrive, in the cluster's order. The result is not a point-in-time snapshot."
+}
+
+// Validate rejects flags that select nothing sensible.
+func (flags listFlags) Validate() error {
+	switch {
+	case flags.Limit != nil && *flags.Limit < 1:
+		return errors.New("--limit: expected at least 1")
+	case flags.Offset < 0:
+		return errors.New("--offset: expected at least 0")
+	case len(flags.IDs) > 0 && (flags.Limit != nil || flags.Offset > 0):
+		return errors.New("ids cannot be combined with --limit or --offset")
+	}
+
+	return nil
+}
+
+// Run runs "tandem user list". After a failure the JSON array stays open, so that no parser takes it for complete.
+func (flags listFlags) Run(std streams, user *userCommands) error {
+	gateway, err := client.New(user.Flags, requestTimeout)
+	if err != nil {
+		return exitError{ExitUnreachable, err}
+	}
+
+	var widths []int
+	listed := 0
+
+	for at := startOfList(flags); at.left > 0; {
+		users, next, err := client.ReadUsers(gateway, pageQuery(at))
+		if err != nil {
+			return requestFailure(err)
+		}
+		at = advance(at, users, next)
+
+		page := ""
+		if user.Output == "json" {
+			page = arrayElements(users, listed == 0)
+		} else {
+			rows := userRows(users, widths == nil)
+			widths = columnWidths(widths, rows)
+			page = alignRows(rows, widths)
+		}
+		if _, err = io.WriteString(std.out, page); err != nil {
+			return outputFailure(err)
+		}
+		listed += len(users)
+	}
+
+	switch {
+	case user.Output == "json" && listed == 0:
+		_, err = io.WriteString(std.out, "[]\n")
+	case user.Output == "json":
+		_, err = io.WriteString(std.out, "\n]\n")
+	}
+
+	return outputFailure(err)
+}
+
+// listPosition is what remains of a list: some named users, or up to left users from an offset or a cursor.
+type listPosition struct {
+	ids    []userID
+	offset int64
+	cursor string
+	left   int64
+}
+
+func startOfList(flags listFlags) listPosition {
+	at := listPosition{ids: flags.IDs, offset: int64(flags.Offset), left: math.MaxInt64}
+	if flags.Limit != nil {
+		at.left = int64(*flags.Limit)
+	}
+
+	return at
+}
+
+// pageQuery returns the query for the next page.
+func pageQuery(at listPosition) url.Values {
+	query := url.Values{}
+	limit := strconv.FormatInt(min(at.left, maxListed), 10)
+
+	switch {
+	case len(at.ids) > 0:
+		for _, id := range at.ids[:min(len(at.ids), maxNamed)] {
+			query.Add("id", string(id))
+		}
+	case at.offset > 0:
+		query = url.Values{"offset": {strconv.FormatInt(at.offset, 10)}, "limit": {limit}}
+	default:
+		query = url.Values{"after": {at.cursor}, "limit": {limit}}
+	}
+
+	return query
+}
+
+// advance returns the position after a page. An offset is followed by cursors, which concurrent writes do not shift.
+func advance(at listPosition, users []api.User, cursor string) listPosition {
+	left := at.left - int64(len(users))
+
+	switch {
+	case len(at.ids) > maxNamed:
+		return listPosition{ids: at.ids[maxNamed:], left: left}
+	case at.offset > 0 && len(users) > 0:
+		return listPosition{cursor: api.EncodeCursor(users[len(users)-1].ID), left: left}
+	case cursor != "":
+		return listPosition{cursor: cursor, left: left}
+	}
+
+	return listPosition{}
+}

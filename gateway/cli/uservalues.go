@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"fmt"
+	"reflect"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/alecthomas/kong"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+)
+
+// The types of the values that "tandem user" takes. Kong's own decoders would misread some of them.
+type (
+	userID    string // checked here, because an id such as "count" or "" would address another route
+	exactText string // kong replaces invalid UTF-8
+	decimal   int64  // kong reads 010 as 8
+	entityTag string // in quotes, as If-Match needs it
+)
+
+// valueDecoder returns the option that makes kong decode the type T with a function.
+func valueDecoder[T any](parse func(string) (T, error)) kong.Option {
+	return kong.TypeMapper(reflect.TypeFor[T](), kong.MapperFunc(func(ctx *kong.DecodeContext, to reflect.Value) error {
+		token, err := ctx.Scan.PopValue("a")
+		if err != nil {
+			return err
+		}
+
+		value, err := parse(token.String())
+		to.Set(reflect.ValueOf(value))
+
+		return err
+	}))
+}
+
+func parseUserID(id string) (userID, error) {
+	if shard.IsLegacyID(id) {
+		return userID(id), nil
+	}
+
+	return userID(id), shard.CheckID(id)
+}
+
+func parseExactText(text string) (exactText, error) {
+	if !utf8.ValidString(text) {
+		return "", fmt.Errorf("expected UTF-8, found %.80q", text)
+	}
+
+	return exactText(text), nil
+}
+
+func parseDecimal(text string) (decimal, error) {
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("expected a 64-bit decimal integer, found %.80q", text)
+	}
+
+	return decimal(n), nil
+}
+
+// parseEntityTag accepts a tag with or without its quotes, which a shell removes. It rejects an empty one, so that an
+// unset variable does not make a write unconditional.
+func parseEntityTag(text string) (entityTag, error) {
+	bare := bareTag(text)
+	list, err := api.ParseTags(`"`+bare+`"`, false)
+	if err != nil || len(list.Tags) != 1 {
+		return "", fmt.Errorf("expected an ETag such as 1-7-5f3a9c01, found %.80q", text)
+	}
+
+	return entityTag(`"` + bare + `"`), nil
+}
+
+// bareTag returns an ETag without its quotes, and without the marks of compression by a gateway or a proxy.
+func bareTag(tag string) string {
+	unquoted := strings.Trim(strings.TrimPrefix(tag, "W/"), `"`)
+
+	return strings.TrimSuffix(unquoted, api.GzipSuffix)
+}

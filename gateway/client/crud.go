@@ -1,0 +1,109 @@
+package client
+
+import (
+	"errors"
+	"net/http"
+	"net/url"
+
+	"github.com/go-json-experiment/json"
+
+	"tandem/gateway/api"
+)
+
+const usersPath = "/api/user"
+
+var errNotGateway = errors.New("the response is not that of a gateway (--gateway)")
+
+// TaggedUser is one version of a user.
+type TaggedUser struct {
+	api.User
+	ETag string `json:"etag"`
+}
+
+// Fields are the fields of a user that a write sends. Nil ones are left out.
+type Fields struct {
+	ID    *string `json:"id,omitzero"`
+	Name  *string `json:"name,omitzero"`
+	Email *string `json:"email,omitzero"`
+	Group *int64  `json:"group,omitzero"`
+}
+
+// GetUser returns a user.
+func GetUser(c Client, id string) (TaggedUser, error) {
+	path := usersPath + "/" + url.PathEscape(id)
+
+	return decodeUser(send(c, request{method: http.MethodGet, path: path, success: http.StatusOK}))
+}
+
+// CreateUser creates a user. Without an id, the gateway chooses one.
+func CreateUser(c Client, user Fields) (TaggedUser, error) {
+	return decodeUser(send(c, request{method: http.MethodPost, path: usersPath, body: user, success: http.StatusCreated}))
+}
+
+// UpdateUser changes a user, provided that it has the tag ifMatch or that is empty.
+func UpdateUser(c Client, user Fields, ifMatch string) (TaggedUser, error) {
+	return decodeUser(send(c, request{http.MethodPut, usersPath, user, ifMatch, http.StatusOK}))
+}
+
+// DeleteUser deletes a user, provided that it has the tag ifMatch or that is empty.
+func DeleteUser(c Client, id, ifMatch string) error {
+	path := usersPath + "/" + url.PathEscape(id)
+	_, err := send(c, request{method: http.MethodDelete, path: path, ifMatch: ifMatch, success: http.StatusNoContent})
+
+	return err
+}
+
+// CountUsers returns the number of users.
+func CountUsers(c Client) (uint64, error) {
+	answer, err := send(c, request{method: http.MethodGet, path: usersPath + "/count", success: http.StatusOK})
+	if err != nil {
+		return 0, err
+	}
+
+	var result struct {
+		Count *uint64 `json:"count"`
+	}
+	if json.Unmarshal(answer.body, &result) != nil || result.Count == nil {
+		return 0, errNotGateway
+	}
+
+	return *result.Count, nil
+}
+
+// ReadUsers returns the users that a query selects, and the cursor of the next page if there is one. Unlike ListUsers,
+// it decodes them, and retries.
+func ReadUsers(c Client, query url.Values) (users []api.User, next string, err error) {
+	answer, err := send(c, request{method: http.MethodGet, path: usersPath + "?" + query.Encode(), success: http.StatusOK})
+	if err != nil {
+		return nil, "", err
+	}
+	if json.Unmarshal(answer.body, &users) != nil {
+		return nil, "", errNotGateway
+	}
+
+	link := nextLink.FindStringSubmatch(answer.header.Get("Link"))
+	if link == nil {
+		return users, "", nil
+	}
+
+	target, err := url.Parse(link[1])
+	if err != nil {
+		return nil, "", errNotGateway
+	}
+
+	return users, target.Query().Get("after"), nil
+}
+
+// decodeUser returns the user in the result of send.
+func decodeUser(answer reply, err error) (TaggedUser, error) {
+	if err != nil {
+		return TaggedUser{}, err
+	}
+
+	user := TaggedUser{ETag: answer.header.Get("ETag")}
+	if json.Unmarshal(answer.body, &user.User) != nil || user.ID == "" {
+		return TaggedUser{}, errNotGateway
+	}
+
+	return user, nil
+}

@@ -1,0 +1,208 @@
+package client
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/google/uuid"
+
+	"tandem/gateway/api"
+)
+
+const (
+	// retryWindow is how long after the first attempt another may start. It is well within the 10 s for which the nodes
+	// remember an Idempotency-Key.
+	retryWindow = 4 * time.Second
+
+	retryPause = 250 * time.Millisecond // unless Retry-After asks for more
+
+	// maxPageBytes fits 1,000 users of the largest size, even if every byte is escaped.
+	maxPageBytes = 128 << 20
+)
+
+// temporaryStatuses are those of a gateway or a proxy that may serve the same request a moment later.
+var temporaryStatuses = []int{http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusBadGateway,
+	http.StatusServiceUnavailable, http.StatusGatewayTimeout}
+
+// request is a request about users.
+type request struct {
+	method, path string
+	body         any    // sent as JSON, unless it is nil
+	ifMatch      string // optional
+	success      int    // the expected status
+}
+
+// reply is a successful response.
+type reply struct {
+	header http.Header
+	body   []byte
+}
+
+// refusal is a response with an error status.
+type refusal struct {
+	status     int
+	retryAfter time.Duration
+	text       string
+}
+
+func (r refusal) Error() string { return r.text }
+
+// StatusOf returns the HTTP status with which a request about users was refused, or 0 for any other error.
+func StatusOf(err error) int {
+	refused, _ := errors.AsType[refusal](err)
+	return refused.status
+}
+
+// send sends a request, and repeats it after temporary failures. All attempts at a write have the same Idempotency-Key,
+// so it is applied at most once. If the first attempt cannot connect, there is no other.
+func send(c Client, r request) (reply, error) {
+	prepared, err := prepare(c, r)
+	if err != nil {
+		return reply{}, err
+	}
+
+	start := time.Now()
+	mayBeApplied := false
+
+	for attempt := 0; ; attempt++ {
+		answer, err := sendOnce(c, prepared, r.success)
+		if err == nil {
+			return answer, nil
+		}
+
+		refused, isRefusal := errors.AsType[refusal](err)
+		failed, isNetwork := errors.AsType[*net.OpError](err)
+		notConnected := isNetwork && (failed.Op == "dial" || failed.Op == "proxyconnect")
+		isFinal := errors.Is(err, ErrPermanent) || isRefusal && !slices.Contains(temporaryStatuses, refused.status)
+		if !isFinal && !notConnected && refused.status != http.StatusTooManyRequests {
+			mayBeApplied = r.method != http.MethodGet
+		}
+
+		pause := max(retryPause, refused.retryAfter)
+		if !isFinal && !(notConnected && attempt == 0) && time.Since(start)+pause < retryWindow {
+			time.Sleep(pause)
+			continue
+		}
+
+		if notConnected {
+			err = fmt.Errorf("cannot reach the gateway at %s (--gateway): %w", prepared.URL.Host, failed)
+		}
+		if mayBeApplied {
+			err = fmt.Errorf("%w; the write may have been applied", err)
+		}
+
+		return reply{}, err
+	}
+}
+
+// prepare returns the HTTP request that every attempt copies.
+func prepare(c Client, r request) (*http.Request, error) {
+	var body []byte
+	header := http.Header{}
+
+	if r.body != nil {
+		encoded, err := json.Marshal(r.body)
+		if err != nil {
+			return nil, err
+		}
+		body = encoded
+		header.Set("Content-Type", "application/json")
+	}
+	if r.method != http.MethodGet {
+		header.Set("Idempotency-Key", uuid.NewString())
+	}
+	if r.ifMatch != "" {
+		header.Set("If-Match", r.ifMatch)
+	}
+
+	prepared, err := http.NewRequest(r.method, c.base+r.path, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	prepared.Header = header
+
+	return prepared, nil
+}
+
+// sendOnce makes one attempt.
+func sendOnce(c Client, prepared *http.Request, success int) (reply, error) {
+	transport := c.http.Transport.(gatewayTransport)
+	transport.RoundTripper = refusalTransport{transport.RoundTripper}
+	sender := http.Client{Timeout: c.http.Timeout, Transport: transport}
+
+	attempt := prepared.Clone(prepared.Context())
+	attempt.Body, _ = prepared.GetBody() // it reads from memory
+	response, err := sender.Do(attempt)
+	if refused, isRefusal := errors.AsType[refusal](err); isRefusal {
+		return reply{}, refused // without the method and the URL
+	}
+	if err != nil {
+		return reply{}, err
+	}
+	defer response.Body.Close()
+
+	// A redirect with 301 or 302 turns a write into a GET, which then succeeds.
+	if response.Request.Method != prepared.Method {
+		return reply{}, refusal{text: "the request was redirected to " + response.Request.URL.Redacted() +
+			"; give the gateway's final URL (--gateway)"}
+	}
+	if response.StatusCode != success {
+		return reply{}, refusal{text: "the server is not a gateway (--gateway): it returned " + response.Status}
+	}
+
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxPageBytes))
+
+	return reply{response.Header, body}, err
+}
+
+// refusalTransport turns error responses into refusals, before gatewayTransport would reduce them to a text.
+type refusalTransport struct{ http.RoundTripper }
+
+func (t refusalTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := t.RoundTripper.RoundTrip(r)
+	if err != nil || response.StatusCode < http.StatusBadRequest {
+		return response, err
+	}
+	defer response.Body.Close()
+
+	return nil, readRefusal(response)
+}
+
+// readRefusal describes a response with an error status.
+func readRefusal(response *http.Response) refusal {
+	var problem struct {
+		Detail string
+		Errors []api.FieldError
+	}
+	body := io.LimitReader(response.Body, MaxResponseBytes)
+	_ = json.UnmarshalRead(body, &problem, json.MatchCaseInsensitiveNames(true)) // a proxy may send no JSON
+
+	text := problem.Detail
+	for _, field := range problem.Errors {
+		text += "; " + field.Field + ": " + field.Detail
+	}
+	if text == "" {
+		text = "the server returned " + response.Status
+	}
+
+	status := response.StatusCode
+	switch {
+	case status == http.StatusUnauthorized || status == http.StatusForbidden:
+		text = "a token with a sufficient role is required (--token-file or TANDEM_TOKEN): " + text
+	case status == http.StatusNotFound && !strings.HasPrefix(text, "user "): // a script must not take it for a user's
+		return refusal{text: "no gateway at " + response.Request.URL.Redacted() + " (--gateway): " + text}
+	}
+
+	seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16) // 0 for a date
+
+	return refusal{status, time.Duration(seconds) * time.Second, text}
+}
