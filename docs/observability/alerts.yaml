@@ -40,7 +40,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "shard {{ $labels.shard }} is unavailable"
-          action: "Run gateway status. If two nodes are down, start one. If a replica is corrupt, see node accept-loss."
+          action: "Run tandem status. If two nodes are down, start one. If a replica is corrupt, see node accept-loss."
       - alert: TandemUnderReplicated
         expr: max by (node) (tandem_shards_under_replicated) > 0
         for: 5m
@@ -54,7 +54,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.node }} fails the health check {{ $labels.check }}"
-          action: "Run gateway status for the reason."
+          action: "Run tandem status for the reason."
       - alert: TandemRequestsFail
         expr: >
           sum(rate(tandem_requests_total{operation!~"health|live",status=~"5.."}[2m]))
@@ -63,7 +63,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "more than 0.1% of requests fail"
-          action: "Check gateway status, and tandem_retries_total by reason."
+          action: "Check tandem status, and tandem_retries_total by reason."
       - alert: TandemRequestsLate
         expr: >
           sum(rate(tandem_request_seconds_count{operation=~"create|get|update|delete|list|count"}[2m]))
@@ -113,7 +113,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "the two replicas of shard {{ $labels.shard }} differ"
-          action: "gateway status shows the difference. Discard the wrong replica with node discard."
+          action: "tandem status shows the difference. Discard the wrong replica with node discard."
       - alert: TandemScrubOverdue
         expr: time() - max by (shard) (tandem_scrub_timestamp_seconds) > 2 * 86400
         for: 1d

@@ -370,7 +370,7 @@ paths:
       summary: Remove deleted users from the files of all nodes
       description: |
         Each node starts a purge when it first sees the id. Repeat the request until no node is `running`, which takes
-        at least 20 s; `gateway purge` does that. The files of a `purged` node contain nothing that was deleted or
+        at least 20 s; `tandem purge` does that. The files of a `purged` node contain nothing that was deleted or
         overwritten before the first request. Requires the `admin` role.
       responses:
         "200":
