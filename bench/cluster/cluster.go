@@ -20,8 +20,8 @@ const StopGrace = 15 * time.Second
 // caller must stop.
 func Start(p Plan) ([]Process, error) {
 	if old := Running(p.Dir); len(old) > 0 {
-		return nil, fmt.Errorf("%w: %s from an earlier start is still running (stop it with bin/bench stop --dir %s)",
-			ErrPlan, old[0].Name, p.Dir)
+		return nil, fmt.Errorf("%w: %s from an earlier start is still running (stop it with %s stop --dir %s)",
+			ErrPlan, old[0].Name, typedBench(), p.Dir)
 	}
 
 	names := processNames(p)

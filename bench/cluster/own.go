@@ -120,8 +120,8 @@ func resetDir(dir string) error {
 			ErrPlan, dir)
 	}
 	if running := Running(dir); len(running) > 0 {
-		return fmt.Errorf("%w: a cluster is running in %s (%s, pid %d); stop it with bin/bench stop --dir", ErrPlan, dir,
-			running[0].Name, running[0].PID)
+		return fmt.Errorf("%w: a cluster is running in %s (%s, pid %d); stop it with %s stop --dir", ErrPlan, dir,
+			running[0].Name, running[0].PID, typedBench())
 	}
 
 	if err := os.RemoveAll(dir); err != nil {

@@ -150,11 +150,17 @@ func Commands(p Plan) [][]string {
 	return commands
 }
 
+// typedBench returns what a user types to run this bench.
+func typedBench() string {
+	own, _ := proc.OwnDir() // if it is unknown, the hint has a bare name
+	return proc.Typed(proc.Binary(own, "bench"))
+}
+
 // Welcome returns the text shown once a cluster is running: its addresses, some commands to try, and how to stop it. A
 // cluster in the foreground restarts processes after the delay restart, unless that is 0.
 func Welcome(p Plan, detached bool, restart time.Duration) string {
-	own, _ := proc.OwnDir() // if it is unknown, the hints have bare names
-	bench := proc.Typed(proc.Binary(own, "bench"))
+	own, _ := proc.OwnDir() // if it is unknown, the hint has a bare name
+	bench := typedBench()
 	tandem := proc.Typed(filepath.Join(own, "tandem"))
 
 	var b strings.Builder
