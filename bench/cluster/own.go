@@ -14,7 +14,7 @@ type OwnSettings struct {
 	Disks         bool            // preload the shim library into the nodes, so that disk faults can be injected
 	Direct        bool            // omit the proxies, which saves CPU time but rules out network faults
 	Early         <-chan struct{} // closing it aborts the start
-	Running       chan string     // OpenOwn sends the cluster's directory here and End removes it; see shutdown.Notice.Clusters
+	Running       chan string     // buffers the cluster's directory until End; see shutdown.Notice.Clusters
 }
 
 // Own is a disposable cluster that bench started for one run. Its data stays available for inspection until the next
