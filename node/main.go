@@ -75,7 +75,7 @@ func main() {
 	if err == nil {
 		startLoops(loaded)
 	}
-	started <- struct{}{} // blocks if that goroutine has begun to exit
+	started <- struct{}{} // blocks forever if exitOnSignal is already ending the process
 
 	err = startup.RetryAfterFailure(early, err, stop)
 	proc.StopAs(output, err, startup.ExitCode(err))

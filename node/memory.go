@@ -18,8 +18,8 @@ const (
 	rocksOverhead = 96 << 20
 )
 
-// heapLimit returns the soft heap limit in bytes for a node with the given number of replicas. It exceeds the largest
-// possible live heap, or the collector would run continuously. GOMEMLIMIT overrides it.
+// heapLimit returns the soft heap limit in bytes for a node with the given number of replicas. The limit exceeds the
+// largest possible live heap; otherwise the collector could run continuously. GOMEMLIMIT overrides it.
 func heapLimit(c *config.Config, shards int) int64 {
 	perShard := int64(replica.MaxWindow + config.RowCacheSize(c, shards)*replica.RowBytes)
 	return heapBase + int64(c.BufferedMB)<<20 + int64(shards)*perShard

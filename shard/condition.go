@@ -27,8 +27,9 @@ const (
 	UnlessUnmet                  // If-None-Match
 )
 
-// Weigh evaluates If-Match and If-None-Match against a record, whose id is empty if the user does not exist. It returns
-// the first that fails, in the order of RFC 9110, section 13.2.2.
+// Weigh evaluates the preconditions If-Match (match) and If-None-Match (unless) against the current record, whose id is
+// empty if the user does not exist. It returns the first precondition that fails, in the order of RFC 9110, section
+// 13.2.2, or 0 if both hold.
 func Weigh(match, unless Condition, current Record) Unmet {
 	version := Position{Epoch: current.Epoch, LSN: current.LSN}
 	matches := func(c Condition) bool {

@@ -41,7 +41,8 @@ func Cover(l Layout, views []View, down []bool, rejected map[[2]int]bool, turn i
 			}
 		}
 
-		// Each pair of neighbours needs one chosen node. Prefer the far one, because it is also in the next pair.
+		// Each pair of neighbours needs one chosen node. Prefer the pair's second node, because it also covers the next
+		// pair.
 		for step := range l.Nodes {
 			near := (start + step) % l.Nodes
 			far := (near + 1) % l.Nodes

@@ -18,9 +18,10 @@ func BirthView(l Layout, s int) View {
 	return InitialView(l, s)
 }
 
-// Abstains reports whether a node of the second release suspends its leases with a neighbour because of its disk.
+// Abstains reports whether a node suspends its leases with a neighbour because of its disk, by the rule of an earlier
+// release.
 //
-// Deprecated: a node now suspends them exactly while JudgeWrites finds its disk slow.
+// Deprecated: a node now suspends its leases only while JudgeWrites finds its disk slow.
 func Abstains(disk DiskState, there, shared bool) bool {
 	return disk == DiskSlow || disk == DiskDistrusted && there && !shared
 }

@@ -7,8 +7,9 @@ type DiskTurn struct {
 	Blocking int64 // since when a request has been waiting for this iteration; 0 if none is
 }
 
-// WatchTurn updates a turn. queued means that a request is waiting in the loop's queue. Background work counts against
-// the disk only from then on: work that delays no request is no reason for a takeover, however long it takes.
+// WatchTurn records when a turn begins to block a request. queued means that a request is waiting in the loop's queue.
+// The turn's duration counts against the disk only from then on: background work that delays no request is no reason
+// for a takeover, however long it takes.
 func WatchTurn(turn DiskTurn, queued bool, now int64) DiskTurn {
 	if turn.Began > 0 && turn.Blocking == 0 && queued {
 		turn.Blocking = now

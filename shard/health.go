@@ -17,7 +17,7 @@ type Check struct {
 // NodeCheckNames lists the checks of a node, in order. The table never changes.
 var NodeCheckNames = [...]string{"data", "views", "disk", "shards", "copies", "peers"}
 
-// NodeStatus is the input of a node's readiness checks.
+// NodeStatus is the input of a node's readiness checks. In the comments on its fields, "it" is the node.
 type NodeStatus struct {
 	Waiting    string            // why its loops are not running yet; "" once they are
 	Learnt     bool              // it is a member, and has learned the views since it started
@@ -46,9 +46,10 @@ type DamagedCopy struct {
 	For           int64  // ns since the corruption was found
 }
 
-// describeUnrepairable describes the corrupt replicas that cannot be rebuilt automatically. An out-of-sync backup is
-// simply rebuilt by its leader. If the shard is in sync, a peer with an intact replica drops this one from the view
-// long before StuckFor has passed. So a shard that is still in sync after that has no intact replica.
+// describeUnrepairable describes the corrupt replicas that cannot be rebuilt automatically. A corrupt out-of-sync
+// backup is not among them, because its leader rebuilds it. If the shard is in sync and the peer's replica is intact,
+// the peer drops the corrupt replica from the view long before StuckFor has passed. So a shard that is still in sync
+// after that time has no intact replica.
 func describeUnrepairable(copies []DamagedCopy) string {
 	var onlyCopy []int
 	peerDown := map[string][]int{}
@@ -196,8 +197,9 @@ func UnderReplicated(views []View, node int) int {
 	return n
 }
 
-// Ready reports whether all required checks pass. Three checks are only warnings, because a rejected peer, an
-// unrepairable replica or another node's failing check does not stop this process from serving the rest.
+// Ready reports whether all required checks pass. The checks "peers", "copies" and "nodes" are only warnings: a
+// rejected peer, an unrepairable replica or another node's failing check does not stop this process from serving other
+// shards.
 func Ready(checks []Check) bool {
 	for _, c := range checks {
 		warning := c.Name == "peers" || c.Name == "copies" || c.Name == "nodes"

@@ -49,9 +49,9 @@ func ReadIdentity(uris []string) (Identity, error) {
 	return id, nil
 }
 
-// Unentitled returns why the owner of a certificate may not act in a cluster, or "" if it may. role is the role in its
-// handshake, or RoleDebug for text commands. name is the node that it claims to be or that was dialled, and matters
-// only for RoleNode.
+// Unentitled returns why the owner of a certificate may not act in a cluster, or "" if it may. role is the role that
+// the owner claims in its handshake, or RoleDebug for text commands. name matters only for RoleNode: it is the node
+// that the owner claims to be, or the node that was dialled.
 //
 // A gateway may read and write users. A node may also replicate, but only under its own name. Text commands are for
 // people, and for a node's own health check.

@@ -11,7 +11,8 @@ const incarnationNamespace = "\x6f\x0d\x6a\x1c\x2a\x52\x4b\x7e\x9b\x0e\x5d\x1f\x
 
 // Incarnation returns the permanent id of a cluster, or zero if there are no founders (the stores that bootstrapped
 // it). It is a version 5 UUID (RFC 9562 section 5.5) of the founders' member ids and the initial views. Each node
-// computes the views itself, so including them keeps binaries that disagree on them from founding a cluster together.
+// computes those views itself. Including them ensures that binaries that compute different views cannot found a cluster
+// together.
 func Incarnation(founders []uint64, views []View) (id [16]byte) {
 	if len(founders) == 0 {
 		return id
@@ -55,8 +56,9 @@ func TaggedIncarnation(founders []uint64, views []View) [16]byte {
 func IsTagged(incarnation [16]byte) bool { return incarnation[6]>>4 == taggedVersion }
 
 // TagSuffix returns what follows "epoch-lsn" in a cluster's entity tags: a hyphen and the first eight hex digits of its
-// incarnation. Every cluster counts epochs and LSNs from 1, so without it a new cluster would repeat the tags of an
-// earlier one. Clusters founded before TaggedSince have no suffix, which keeps the tags that their clients hold valid.
+// incarnation. Every cluster counts epochs and LSNs from 1, so without the suffix a new cluster would repeat the tags
+// of an earlier one. Clusters founded before TaggedSince have no suffix, so that their clients' existing tags stay
+// valid.
 func TagSuffix(incarnation [16]byte) string {
 	if !IsTagged(incarnation) {
 		return ""

@@ -55,7 +55,7 @@ func CheckID(id string) error {
 		letter := (c|0x20) >= 'a' && (c|0x20) <= 'z'
 		digit := c >= '0' && c <= '9'
 		if !letter && !digit && c != '.' && c != '_' && c != '~' && c != '-' {
-			return fmt.Errorf("%w: expected only letters, digits and . _ ~ -, found %q at %d", ErrID, c, i)
+			return fmt.Errorf("%w: expected only letters, digits and . _ ~ -, found %q at offset %d", ErrID, c, i)
 		}
 	}
 

@@ -24,15 +24,17 @@ func MemberOf(member uint64, generation uint8) uint64 {
 	return member + uint64(generation)<<generationShift
 }
 
-// PlaceholderMember returns the member id that stands for a node without a store in the recovery with this epoch.
+// PlaceholderMember returns a made-up member id for a node that has no store when the cluster is recovered. epoch is
+// the epoch of that recovery.
 func PlaceholderMember(node int, epoch uint64) uint64 { return epoch<<storeShift | uint64(node+1) }
 
 // Displaces is a reserved generation number. It marks a new store that an operator allows to replace a lost one, even
 // though the lost one led shards without a backup. The other replicas of those shards then become authoritative.
 const Displaces = 255
 
-// NextGeneration returns the generation in which a store rejoins. before is its generation before the current one,
-// which matters if the current one is Displaces. ok is false if the generations are used up.
+// NextGeneration returns the generation in which a store rejoins Raft, given its current one. If the current one is
+// Displaces, counting resumes from before, the generation that the store had until then. ok is false if the generations
+// are used up.
 func NextGeneration(generation, before uint8) (next uint8, ok bool) {
 	if generation == Displaces { // the operator's permission is valid only once
 		generation = before

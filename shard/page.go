@@ -2,8 +2,8 @@ package shard
 
 import "math"
 
-// Unsettled takes the place of the LSN of a bucket's last write while a snapshot is being received. The in-memory count
-// of such a bucket does not match the disk.
+// Unsettled is a special value for the LSN of a bucket's last write. It is used while a snapshot is being received, and
+// means that the bucket's user count in memory does not match the disk.
 const Unsettled = math.MaxUint64
 
 // SkipBuckets locates the user at an offset in a shard, ordered by (bucket, id). counts has the number of users in each
@@ -51,8 +51,9 @@ func PlanOffset(counts []uint64, offset, limit uint64) []Segment {
 	return plan
 }
 
-// PlanAfter splits a page of limit users that starts after a cursor in shard first. The number of users left in that
-// shard is unknown, so the plan adds enough later shards to fill the page without them.
+// PlanAfter splits a page of limit users into one segment per shard. The page starts after a cursor in shard first. It
+// is unknown how many users follow the cursor in that shard, so the plan includes enough later shards to fill the page
+// even if there are none.
 func PlanAfter(counts []uint64, first int, limit uint64) []Segment {
 	plan := []Segment{{Shard: first, Limit: limit}}
 	for s := first + 1; s < len(counts) && limit > 0; s++ {

@@ -75,9 +75,9 @@ func InitialView(l Layout, s int) View {
 }
 
 // PreferredLeader returns the node that should lead shard s, given the current views. That is normally the first node
-// of its pair. While that node also leads the shards of its failed predecessor in the ring, it leaves every second one
-// of its own shards to the second node. If each pair has several shards, no node's load then grows by more than about
-// half (chained declustering, ICDE 1990).
+// of the shard's pair. But if that node has taken over from its failed predecessor in the ring, it hands every other
+// one of its own shards to the second node. If each pair has several shards, no node's load then grows by more than
+// about half (chained declustering, ICDE 1990).
 func PreferredLeader(l Layout, views []View, s int) int {
 	first := s % l.Nodes // as in Pair
 	if s/l.Nodes%2 == 0 {

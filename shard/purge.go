@@ -21,9 +21,10 @@ type PurgeSchedule struct {
 	InSync      bool  // all shards held here have both replicas in sync
 }
 
-// PurgeDue reports whether a purge must start now so that no deleted data outlives the limit. A purge drops the WAL
-// that is kept for an absent backup, and that backup then needs a snapshot. So the node delays the purge for a while in
-// case the backup returns. The last eighth of the limit is left for the purge itself, and for a few retries.
+// PurgeDue reports whether a purge must start now, so that no deleted data outlives the limit s.Within. Normally a
+// purge is due after three quarters of the limit. While a backup is out of sync it is delayed until seven eighths, in
+// case the backup returns: a purge drops the WAL that is kept for the backup, which then needs a snapshot. The last
+// eighth is left for the purge itself, and for a few retries.
 func PurgeDue(s PurgeSchedule) bool {
 	switch {
 	case s.Within == 0, s.Failed && s.SinceFailed < s.Within/32:

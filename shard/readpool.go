@@ -10,7 +10,8 @@ type ReadPool struct {
 }
 
 const (
-	// ReadWithin is the time in ns within which the read for a get must begin. Soon after, the gateway tries elsewhere.
+	// ReadWithin is the time in ns within which the disk read for a get must begin. Soon after that, the gateway gives
+	// up on the attempt.
 	ReadWithin = 45 * 1000 * 1000
 
 	readAverageOver = 8 // the latest read has a weight of 1/readAverageOver in ReadPool.Takes
@@ -18,7 +19,8 @@ const (
 )
 
 // AdmitRead reports whether to accept a read that must begin by the time until. A read that is unlikely to begin in
-// time is better rejected immediately. While reads hang, each is expected to take as long as the oldest has so far.
+// time is better rejected immediately. If reads hang, the estimate assumes that each will take as long as the oldest
+// one has taken so far.
 func AdmitRead(p ReadPool, until, now int64) bool {
 	takes := p.Takes
 	if p.Oldest > 0 {

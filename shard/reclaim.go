@@ -10,11 +10,12 @@ const (
 	ReclaimEvery = 20 * 1000 * 1000 * 1000
 
 	// SampleUsers is the min number of live users in a sample. A sample reads whole buckets, which are representative
-	// because users are assigned to them by hash. Reading less would not do: the first users of a bucket have similar ids,
+	// because users are assigned to them by hash. A part of a bucket would not be: its first users have similar ids,
 	// and may be unlike the rest.
 	SampleUsers = 1000
 
-	// SampleRun is how many live users a sample steps over at the start of each other bucket, to find gaps.
+	// SampleRun is how many live users a sample reads at the start of each bucket that it does not measure, to find
+	// long runs of dead entries.
 	SampleRun = 4
 
 	// HollowGap is how many dead entries between two live users make a bucket count as hollow, that is, slow to scan. A
@@ -70,7 +71,7 @@ const (
 )
 
 // NextReclaim decides what to do about the garbage of one replica. shards is the cluster's number of shards. While
-// deletes continue it waits, for ReclaimEvery at most, because a later compaction has less to rewrite.
+// deletes continue, it postpones the decision for up to ReclaimEvery, because a later compaction has less to rewrite.
 func NextReclaim(r Reclaiming, g Garbage, shards int, now int64) (Reclaiming, ReclaimAction) {
 	r.BusySince = Since(r.BusySince, g.Deletes > r.Deletes, now)
 	r.Deletes = g.Deletes
@@ -94,12 +95,14 @@ func NextReclaim(r Reclaiming, g Garbage, shards int, now int64) (Reclaiming, Re
 	return r, SampleShard
 }
 
-// ReclaimSampled decides which buckets to compact when only a small share of a shard's users is deleted. That still
-// matters if the deleted users were much larger than the others, or adjacent in the list order.
+// ReclaimSampled decides from a sample whether to compact a shard, and which buckets. It is used when only a small
+// share of the shard's users is deleted. Compaction is still worthwhile then if the deleted users were much larger than
+// the others, or adjacent in the list order.
 func ReclaimSampled(g Garbage, s Sample, shards int) (buckets BucketRange, due bool) {
 	live := g.Users * s.Bytes / max(1, s.Users)
 
-	// A sample can miss a few large live users, so the deletes must be able to account for the garbage.
+	// A sample can miss a few large live users and so overestimate the garbage. Limit the estimate to what the deletes
+	// can account for.
 	dead := min(g.Bytes-min(g.Bytes, live), g.Deletes*MaxText)
 	if dead >= toleratedBytes && 3*dead >= g.Bytes {
 		return AllBuckets(), true
@@ -116,8 +119,9 @@ func ReclaimSampled(g Garbage, s Sample, shards int) (buckets BucketRange, due b
 // deletesFloor returns one shard's share of toleratedDeletes.
 func deletesFloor(shards int) uint64 { return uint64(toleratedDeletes / shards) }
 
-// CompactionRoom returns how many free bytes the compaction of a replica with files of that size needs. The new files
-// exist beside the old ones for a while, but deleted users are not in them: a full disk can be freed by deleting.
+// CompactionRoom returns how many free bytes are needed to compact a replica whose files take fileBytes. The new files
+// exist beside the old ones for a while. They do not include deleted users, so the estimate shrinks with the deletes,
+// and a nearly full disk can be freed by deleting users.
 func CompactionRoom(g Garbage, fileBytes uint64) uint64 {
 	liveShare := float64(g.Users+1) / float64(g.Users+g.Deletes+1)
 

@@ -205,16 +205,16 @@ type Mark struct {
 }
 
 // MarkHolds reports whether a mark applies to a copy of a shard. at is the copy's number, and self is the member id of
-// its store. A mark for a copy that was dropped does not, and nor does one from another store, as in a restored
-// directory.
+// its store. A mark does not apply if it is for a copy that has been dropped, or for another store, as can happen in a
+// restored directory.
 func MarkHolds(m Mark, self uint64, at uint32) bool {
 	return StoreOf(m.Store) == StoreOf(self) && (m.Copy == at || m.Accepting) && m.Reason != ""
 }
 
-// NextOpen says how to open a store after the given number of attempts have failed on corruption. A strict open fails
-// on any unreadable file. A lenient one reports each such file only when it is read. ok is false if nothing can be
-// read, so a new store must replace this one. Other failures, such as a locked directory or an unresponsive disk, say
-// nothing about the data and must not be counted.
+// NextOpen says how to open a store after the given number of attempts have failed on corruption. The first attempt is
+// strict, and fails on any unreadable file. The second is lenient, and reports such a file only when it is read. After
+// that ok is false, and a new store must replace this one. Other failures, such as a locked directory or an
+// unresponsive disk, do not mean corruption and must not be counted.
 func NextOpen(failed int) (lenient, ok bool) { return failed > 0, failed < 2 }
 
 // WAL retention, and when RocksDB is flushed.

@@ -2,9 +2,9 @@ package shard
 
 import "slices"
 
-// RepairWindow is the max bytes of repair data in flight from a node to one neighbour, give or take one user. That is
-// one chunk of one shard, until the neighbour has stored it (rule R17). So a node under repair needs little memory, and
-// a chunk barely delays the next write of a slow disk: at 8 MiB/s it takes 16 ms.
+// RepairWindow is the max bytes of repair data in flight from a node to one neighbour; one user may exceed it. Only one
+// chunk of one shard is in flight, until the neighbour has stored it (rule R17). So a node under repair needs little
+// memory, and a chunk barely delays the next write even on a slow disk: at 8 MiB/s it takes 16 ms.
 const RepairWindow = 128 << 10
 
 const (
@@ -45,9 +45,9 @@ type Repairs struct {
 	Under   Repair   // the repair whose chunk is in flight
 }
 
-// AddRepair queues a repair. It replaces any earlier one for the same shard, and forgets a chunk in flight on an older
-// stream. A repair whose chunk was just in flight goes to the front. Snapshots thus finish one at a time, and a broken
-// stream loses only one of them.
+// AddRepair queues a repair, replacing any earlier one for the same shard. A chunk that is in flight on an older stream
+// is forgotten. If the repair continues the one whose chunk was just in flight, it goes to the front of the queue.
+// Snapshots thus finish one at a time, and a broken stream interrupts only one of them.
 func AddRepair(all Repairs, r Repair) Repairs {
 	continues := all.Under == r
 	if all.Under.Shard == r.Shard || all.Under.Stream < r.Stream {
@@ -64,7 +64,7 @@ func AddRepair(all Repairs, r Repair) Repairs {
 	return all
 }
 
-// EndRepair removes the repair of shard s, so that others may use the window.
+// EndRepair removes the repair of shard s, so that another shard's repair can send its next chunk.
 func EndRepair(all Repairs, s int) Repairs {
 	if all.Under.Shard == s {
 		all.Under = Repair{}
@@ -82,7 +82,8 @@ func NextRepair(all Repairs, rested bool) (rest Repairs, next Repair, due bool) 
 		return all, Repair{}, false
 	}
 
-	// Urgent repairs neither pause nor take turns: the lowest shard gets every chunk until it is in sync.
+	// Urgent repairs neither pause nor take turns: the one with the lowest shard number sends every chunk until its
+	// backup is in sync.
 	if at < 0 {
 		for i, r := range all.Waiting {
 			if r.Urgent && (at < 0 || r.Shard < all.Waiting[at].Shard) {

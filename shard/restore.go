@@ -22,8 +22,8 @@ type ColdStore struct {
 type ColdReplica struct {
 	At     Position // position of its last write; zero if it is empty, or was still being rebuilt
 	Users  uint64
-	InSync bool   // by the store's own last view it led the shard, or was its in-sync backup
-	Defect string // why it cannot be shown to be complete; "" if it was verified
+	InSync bool   // according to the store's last view, it led the shard or was its in-sync backup
+	Defect string // why the copy failed verification; "" if it passed
 }
 
 // ShardSource says where the data of a recovered shard comes from.
@@ -48,16 +48,18 @@ func ComparePositions(a, b Position) int {
 	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.LSN, b.LSN))
 }
 
-// ChooseStores returns, by node, the index of the store that the node continues with; -1 for a node without one. A node
-// has several stores if it has set an old one aside at start-up. On a tie, the first store wins. It returns ErrRestore
-// if the newest copies that only one node has are spread over several of its stores.
+// ChooseStores returns, for each node, the index of the store that the node continues with, or -1 if it has none. A
+// node has several stores if it has set an old one aside at start-up. On a tie, the first store wins. It returns
+// ErrRestore if any choice would lose data, because two stores of one node each have the only newest copy of some
+// shard.
 func ChooseStores(l Layout, stores []ColdStore) ([]int, error) {
 	holders := make([][]int, l.Shards)
 	for s := range holders {
 		holders[s] = newestHolders(stores, s)
 	}
 
-	// Stores are ranked by the newest copies that no other node has, then by all newest copies, then by their writes.
+	// Score each store by three numbers, in order of importance: the shards of which no other node has the newest copy,
+	// all shards of which it has the newest copy, and its number of writes.
 	scores := make([][3]uint64, len(stores))
 	for i, store := range stores {
 		for _, r := range store.Replicas {
@@ -119,9 +121,10 @@ func newestHolders(stores []ColdStore, s int) []int {
 	return holders
 }
 
-// PickWinner decides which replica of shard s a recovered cluster continues with. stores is by node, with a zero value
-// for a node that has none. The winner is the complete copy with the later position. At the same position it is the one
-// with more users, since the other may come from an incomplete snapshot, and then the preferred leader.
+// PickWinner decides which replica of shard s a recovered cluster continues with. stores is indexed by node, with a
+// zero value for a node that has none. The winner is the complete copy with the later position. At the same position,
+// the copy with more users wins, since the other may come from an incomplete snapshot. If they are still tied, the
+// first node of the pair wins.
 //
 // An empty copy is ambiguous: the shard may have no writes, or the copy may not have been rebuilt yet. It counts as
 // complete if it was in sync, or if the other member's copy is empty too.
@@ -160,23 +163,24 @@ func PickWinner(l Layout, s int, stores []ColdStore) Winner {
 	return best
 }
 
-// earliestRecovery is 2025-01-01 in ms since 1970. A clock that shows less was never set.
+// earliestRecovery is 2025-01-01 in ms since 1970. A clock that shows an earlier time is assumed not to be set.
 const earliestRecovery = 1_735_689_600_000
 
 // RecoveryEpoch returns the epoch in which a recovered cluster continues, given the highest epoch that its stores know
 // and the wall time in ms since 1970.
 //
-// It must be above every epoch that was ever used, or an entity tag would be issued again for other content. The
-// restored copies do not show which epochs were used: the cluster ran on after they were taken, and may have been
-// recovered from them before. But a view change takes a synced Raft commit, so epochs grow more slowly than one per ms,
-// and the wall time is above them all. It returns ErrRestore if the clock is not set.
+// The result must be above every epoch that was ever used, or an entity tag could be issued again for other content.
+// The restored copies do not show which epochs were used: the cluster kept running after they were taken, and may have
+// been recovered from them before. But each view change takes a synced Raft commit, so epochs grow by less than one per
+// ms, and the wall time in ms is above them all. It returns ErrRestore if the clock is not set.
 func RecoveryEpoch(highest uint64, now int64) (uint64, error) {
 	if now < earliestRecovery {
 		return 0, fmt.Errorf("%w: the system clock shows a time before 2025, and the new epochs are taken from it: "+
 			"set the clock", ErrRestore)
 	}
 
-	// An earlier recovery had a clock that was ahead. The sum still grows from one recovery of these copies to the next.
+	// An earlier recovery used a clock that was ahead of this one. Adding the two exceeds highest, and still gives a
+	// higher epoch each time that these copies are recovered.
 	if uint64(now) <= highest {
 		return highest + uint64(now), nil
 	}

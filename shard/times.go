@@ -15,7 +15,8 @@ const (
 	StuckFor = 1500 * 1000 * 1000
 )
 
-// Since tracks when a condition became true. before is its previous result. It returns 0 while the condition is false.
+// Since returns the time at which a condition became true, or 0 while it is false. The caller passes the previous
+// result as before.
 func Since(before int64, condition bool, now int64) int64 {
 	switch {
 	case !condition:

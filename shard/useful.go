@@ -6,8 +6,9 @@ import (
 )
 
 // GatewayUseful reports whether a load balancer should send requests to a gateway with these checks. Unlike Ready, it
-// tolerates unreachable leaders as long as a connected node serves some shard. Failed nodes look the same from every
-// gateway, so the strict check would turn the loss of a few shards into the loss of all.
+// tolerates unreachable leaders as long as a connected node serves some shard. A failed node affects all gateways
+// alike, so with the strict check the load balancer would drop all of them, and the loss of a few shards would become a
+// total outage.
 func GatewayUseful(p GatewayStatus, checks []Check) bool {
 	if Ready(checks) {
 		return true

@@ -11,8 +11,9 @@ import (
 // ErrScan means that a scan disagrees with the shard's bucket counts. It counts as corruption (rule R27).
 var ErrScan = errors.New("corrupt shard")
 
-// CheckScan compares the users that a scan found with the stored counts, in the buckets from first up to but not
-// including end. The write path keeps the counts, so they do not depend on the iterator. A mismatch is an ErrScan.
+// CheckScan compares the number of users that a scan found with the stored counts, in the buckets from first up to but
+// not including end. The stored counts are maintained by writes, so they are independent of the scan. A mismatch is an
+// ErrScan.
 func CheckScan(stored, found *[256]uint64, first, end int) error {
 	for bucket := first; bucket < end; bucket++ {
 		if found[bucket] != stored[bucket] {

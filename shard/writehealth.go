@@ -3,13 +3,13 @@ package shard
 // Intervals of the write latency check, in ns.
 const (
 	comparisonTakes = 50 * 1000 * 1000  // report a stall this long before SlowAfter, so neighbours can compare disks
-	outrunFor       = 50 * 1000 * 1000  // how long a neighbour's report is valid; each ping repeats it
+	outrunFor       = 50 * 1000 * 1000  // how long a neighbour's report that its disk is faster stays valid
 	nextWriteWithin = 2 * DiskLookEvery // a write that starts so soon after a slow one has queued behind it
 )
 
-// JudgeWrites is JudgeDisk for writes: a disk is slow only while a neighbour's is faster (rule R29). write is when the
-// write in flight began, 0 if none is. outrunAt is when a neighbour last reported that its disk is faster, 0 if none
-// has.
+// JudgeWrites assesses a disk by its writes. Unlike in JudgeDisk, the disk counts as slow only while a neighbour's disk
+// is faster (rule R29). write is when the write in flight began, or 0 if there is none. outrunAt is when a neighbour
+// last reported that its disk is faster, or 0 if none has.
 func JudgeWrites(p DiskHealth, write, outrunAt, now int64) DiskHealth {
 	p = timeOperation(p, write, now)
 
@@ -19,7 +19,8 @@ func JudgeWrites(p DiskHealth, write, outrunAt, now int64) DiskHealth {
 		p.SlowAt = now
 	}
 
-	// Requests that queued behind a slow write cannot wait for another, so the disk is slow until their write is done.
+	// Requests that queued behind a slow write cannot afford to wait for another one, so the disk stays slow until
+	// their write is done too.
 	next := p.SlowAt + nextWriteWithin
 	unproven := outrun && p.State == DiskSlow && (now < next || write > 0 && write < next)
 

@@ -60,7 +60,7 @@ func Check(body []byte) error {
 		}
 		remaining[depth]--
 		if pos >= len(body) {
-			return fmt.Errorf("%w: byte %d: expected %d more elements, found the end", ErrFrame, pos, remaining[depth]+1)
+			return fmt.Errorf("%w: byte %d: expected %d more elements, found the end of the frame", ErrFrame, pos, remaining[depth]+1)
 		}
 
 		begin := pos

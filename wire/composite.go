@@ -314,8 +314,8 @@ func readGroupCount(d *decoder, maxGroups int, names string) (int, error) {
 	return n / 4, nil
 }
 
-// firstError returns the first non-nil error, prefixed with the name of its element. A rejected element is not
-// consumed, so any later errors concern the same bytes and add nothing.
+// firstError returns the first non-nil error, prefixed with the name of its element. Later errors add nothing: a
+// rejected element is not consumed, so they concern the same bytes.
 func firstError(errs []error, elements []Shape) error {
 	for i, err := range errs {
 		if err != nil {

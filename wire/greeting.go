@@ -45,7 +45,8 @@ func greetingField(elements []field, minVersion, maxVersion uint64) field {
 		func(d *decoder, m *Message) error { return readGreeting(d, m, elements, minVersion, maxVersion) })
 }
 
-// greetingLen returns how many of the elements a version has. Every version has the range, even an unsupported one.
+// greetingLen returns how many greeting elements a version has. Every version, even an unsupported one, has at least
+// the two that give the version range.
 func greetingLen(elements []field, version uint64) int {
 	n := rangeElements
 	for n < len(elements) && elements[n].since <= version {
@@ -85,7 +86,7 @@ func readGreeting(d *decoder, m *Message, elements []field, minVersion, maxVersi
 	}
 	g := &m.Greeting
 	if g.Least > g.Most {
-		return fmt.Errorf("most: expected at least %d, found %d", g.Least, g.Most)
+		return fmt.Errorf("most: the highest version must be at least the lowest, %d, found %d", g.Least, g.Most)
 	}
 
 	want := rangeElements

@@ -29,7 +29,7 @@ const help = "Accepts the loss of data that has no other copy. There are two cas
 	"unless --shards names it. Stop the node, and try --dry-run first. For directories restored from copies, use " +
 	"node recover."
 
-// recoverHint is printed when the cluster may be down for another reason.
+// recoverHint points to "node recover", for an operator whose problem this command may not solve.
 const recoverHint = "If the data directories were restored from copies, or half of them or more are lost, this " +
 	"command does not help: run `node recover --dry-run` on the directories of all nodes. It also uses stores that " +
 	"were set aside."
@@ -94,8 +94,8 @@ func (c Command) Run(out io.Writer) error {
 		reportSkipped(out, skipped, ledAlone != nil)
 	}
 
-	// An unreadable file that spans a whole shard would hide the other files and expose wiped data, so such a shard is
-	// read from a copy without that file.
+	// A table file that cannot be opened may span a whole shard. It would then hide the shard's other files and expose
+	// wiped data, so such a shard is read from a copy of the store that omits the file.
 	var salvaged store.DB
 	if slices.ContainsFunc(shards, func(s int) bool { return unreadable[s] != "" }) {
 		salvageDir, err := os.MkdirTemp(c.Data, "salvage-")
@@ -160,7 +160,8 @@ func openSalvaged(from, to string) (store.DB, error) {
 	return store.Open(store.Options{Data: to, Shards: shard.MaxShards, CacheMB: 64}, false, false, false)
 }
 
-// replayWAL verifies and replays the WAL, as a start would. It rejects corruption that no start has recorded yet.
+// replayWAL verifies and replays the WAL, as the node does at start-up. It fails if the WAL is corrupt and the node has
+// not been started since, because only start-up marks the affected shards.
 func replayWAL(d dataDir) error {
 	recovery, _, err := store.RecoverLog(d.db, d.path, struct{}{}, nil)
 	if err != nil {
@@ -193,8 +194,8 @@ func checkMarksFile(db store.DB, names []string) error {
 	return err
 }
 
-// readViews reports whether the store has joined the cluster and, by shard, whether the node last led it without a
-// backup. ledAlone is nil if that is unknown.
+// readViews reports whether the store has joined the cluster. ledAlone tells, for each shard, whether the node last led
+// it without a backup; it is nil if that is unknown.
 func readViews(d dataDir, out io.Writer) (joined bool, ledAlone []bool, err error) {
 	if !store.HasRaft(d.db) {
 		return false, nil, nil
@@ -220,8 +221,9 @@ func readViews(d dataDir, out io.Writer) (joined bool, ledAlone []bool, err erro
 	return true, ledAlone, nil
 }
 
-// chooseShards returns the named shards, which must be corrupt. If none is named, it chooses the corrupt shards that
-// this node led without a backup. It skips the others, because their remains must not replace an intact replica.
+// chooseShards returns the shards whose loss to accept. These are the named shards, which must be corrupt, or by
+// default the corrupt shards that this node led without a backup. Other corrupt shards are skipped, because their
+// readable part must not replace an intact replica on the other node.
 func chooseShards(d dataDir, named []int, ledAlone []bool) (chosen, skipped []int, err error) {
 	var corrupt []int
 	for s, mark := range d.marks {

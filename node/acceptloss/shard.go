@@ -17,19 +17,20 @@ import (
 	"tandem/shard/replica"
 )
 
-// lsnJump is the minimum by which an accepted loss advances the shard's LSN. No other replica's log then matches, so
-// that replica is sent a snapshot.
+// lsnJump is the minimum by which an accepted loss advances the shard's LSN. After the jump the other replica's log
+// cannot match this one, so the other replica is rebuilt from a snapshot.
 const lsnJump = 1 << 20
 
-// acceptShards replaces each replica with its readable part, and prints a table. A dry run only reads. Shards in
-// unreadable are read from salvaged.
+// acceptShards replaces the replica of each shard with its readable part, and prints a table of the results. A dry run
+// changes nothing. The shards listed in unreadable are read from salvaged, a copy of the store without its unreadable
+// files.
 func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged store.DB, dryRun bool,
 	out io.Writer) error {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "shard\tusers\tlast write\tunreadable buckets\tcorruption")
 
 	var warnings strings.Builder
-	finish := func(err error) error { // also after an error, to report the shards that are done
+	finish := func(err error) error { // also called after an error, to report the shards that are done
 		err = errors.Join(err, table.Flush())
 		fmt.Fprint(out, warnings.String())
 		return err
@@ -124,7 +125,7 @@ func saveLeftover(d dataDir, s int, left store.Leftover, path string, out io.Wri
 		return nil
 	}
 
-	if !left.Kept { // never overwrite a file that was not read
+	if !left.Kept { // the file at path, if any, has other data and must not be overwritten
 		aside := path + "." + time.Now().UTC().Format("20060102T150405.000Z")
 		if err := os.Rename(path, aside); err == nil {
 			fmt.Fprintln(out, "a file from an earlier corruption was renamed to", aside)
@@ -154,7 +155,8 @@ func emptyReplica(db store.DB, s int) (store.DB, error) {
 	return store.SwitchFamily(db, family, s), nil
 }
 
-// writeReplica fills the empty replica with left. Its history begins at an LSN that no other replica has.
+// writeReplica fills the empty replica of shard s with the users in left. The replica's new history begins at an LSN
+// that no other replica has.
 func writeReplica(d dataDir, s int, left store.Leftover) error {
 	ring := strings.Split(d.identity.Ring, ",")
 	layout := shard.Layout{Nodes: len(ring), Shards: d.identity.Shards}
@@ -180,7 +182,7 @@ func writeReplica(d dataDir, s int, left store.Leftover) error {
 	return store.FlushShard(d.db, s)
 }
 
-// unmark removes the shard's mark, and then the file saved at path.
+// unmark removes the shard's corruption mark, and then the file that saveLeftover wrote to path.
 func unmark(d dataDir, s int, path string) error {
 	delete(d.marks, s)
 	if err := store.SaveMarks(d.db, d.path, d.marks); err != nil {

@@ -134,7 +134,7 @@ func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, hol
 			"one of PING, READY, STATUS, VIEW, SHARDS, GET, COUNT, LIST, WAL, REPAIR, CONNS, DIGEST, WATCH, PURGE, " +
 				"HELP"}, false
 	case name == "PURGE" && wiring.Certs.On() && !isGateway:
-		return ErrorResponse{"only a certificate of the role gateway allows PURGE", "the command gateway purge"}, false
+		return ErrorResponse{"PURGE requires a certificate with the role gateway", "the command gateway purge"}, false
 	case isGateway && !c.health && name != "PURGE":
 		return ErrorResponse{"a certificate of the role gateway does not allow " + name,
 			"PING, READY, STATUS, SHARDS, REPAIR or PURGE, or a certificate of the role debug"}, false

@@ -21,7 +21,7 @@ import (
 	"tandem/wire"
 )
 
-// maxResults limits the users of LIST, the entries of WAL and the connections of CONNS.
+// maxResults is the max number of users, WAL entries or connections in a response to LIST, WAL or CONNS.
 const maxResults = 1000
 
 // userResponse is a user, with the log position of its last write and this node's role in its shard.

@@ -28,7 +28,8 @@ const (
 	// MaxPageBytes bounds a page's frame. A page ends after the user that takes it past wire.PageBytes.
 	MaxPageBytes = wire.PageBytes + 64<<10
 
-	// BufferUnit is the step in which connections draw on the shared budget for unsent responses.
+	// BufferUnit is the unit, in bytes, in which connections reserve memory for unsent responses from the shared
+	// budget.
 	BufferUnit = 64 << 10
 
 	// IdleTimeout is how long a connection may send nothing before it is closed.
@@ -45,8 +46,8 @@ type Conn struct {
 	Codec wire.Codec // for the negotiated protocol version
 	Peer  int        // number of the node that dialled, or -1 for a gateway
 	Store uint64     // member id of that node's store
-	// Unconfirmed holds the peer's process until its first Raft message or lease ping, which shows that it has verified
-	// that its store is not a stale copy.
+	// Unconfirmed holds the peer's process until that process sends its first Raft message or lease ping. A peer sends
+	// those only after it has verified that its store is not a stale copy (one restored to an earlier state).
 	Unconfirmed chan PeerProcess
 	Out         chan Responses
 	Slots       chan struct{} // semaphore: requests in flight
@@ -54,7 +55,8 @@ type Conn struct {
 	Done        chan struct{} // closed when the sender has exited
 }
 
-// Responses is a message, or encoded frames that complete Count requests.
+// Responses is an item in a connection's send queue: either one message, or encoded frames that complete Count
+// requests.
 type Responses struct {
 	Message *wire.Message
 	Frames  []byte
@@ -71,7 +73,7 @@ func Deliver(conn *Conn, r Responses) {
 	}
 }
 
-// Caller identifies the client of a get or write.
+// Caller identifies a client's get or write request, so that the response can be sent to it.
 type Caller struct {
 	Conn       *Conn
 	ID         uint64

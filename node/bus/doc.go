@@ -19,7 +19,8 @@
 //
 //	replicas         Link.CatchUps                  catch-up
 //	replicas         Link.Relays                    relay
-//	all three        Link.Out                       link
+//	replicas         Link.Out                       link
+//	catch-up, relay  Link.Out                       link
 //	link             ReplicaLoop.In                 replicas
 //	link             Link.RelayEvents               relay
 //	relay            Conn.Out                       connection

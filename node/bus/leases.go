@@ -12,7 +12,7 @@ const leaseQueue = 256
 
 // LeaseLoop holds the channels of the lease session with one neighbour.
 type LeaseLoop struct {
-	In          chan LeaseEvent      // pings and pongs (dropped when full), and broken links
+	In          chan LeaseEvent      // pings and pongs (dropped when full), and reports of broken connections
 	Notices     chan []lease.Event   // from the replicas
 	Disk        chan shard.DiskState // one slot, newest wins: state of disk writes
 	Reads       chan shard.DiskState // one slot, newest wins: state of file reads
@@ -42,8 +42,8 @@ func NewLeaseLoop(service *ViewService, peer int) *LeaseLoop {
 
 // PeerContact describes how promptly a neighbour has been responding to pings.
 type PeerContact struct {
-	RespondedAt int64         // see lease.AnsweredAt
-	Slack       time.Duration // extends timeouts under load
+	RespondedAt int64         // when the neighbour last responded; see lease.AnsweredAt
+	Slack       time.Duration // extra time that is added to timeouts under load
 }
 
 // TimeoutSlack returns how much to extend the timeouts for a peer. The loop is nil if the peer is not a neighbour.

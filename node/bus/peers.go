@@ -22,18 +22,18 @@ type Peers struct {
 const (
 	linkQueue        = 1 << 13
 	urgentQueue      = 256
-	CatchUpQueueSize = 4 * shard.MaxShards // room for all replicas' requests and repair reports on two streams
+	CatchUpQueueSize = 4 * shard.MaxShards // room for the requests and progress reports of all replicas, on two streams
 )
 
-// MaxRelayed limits the pending requests relayed to a peer. It is below MaxInFlight, so the peer always reads the
-// replication frames behind them.
+// MaxRelayed limits the pending requests that are relayed to a peer. It is below MaxInFlight, so that the peer never
+// stops reading the connection, which also carries replication frames.
 const MaxRelayed = MaxInFlight / 2
 
 // Link holds the channels of the connections to one peer.
 type Link struct {
 	Out         chan []Outbound
 	Urgent      chan *wire.Message // lease pings; dropped when full
-	Break       chan uint64        // one slot: number of a stream that must end
+	Break       chan uint64        // one slot: number of the stream (data connection) to close
 	Opened      chan struct{}      // one slot: the data connection was established
 	Connected   chan struct{}      // one slot, full while the data connection is up
 	CatchUps    chan CatchUp       // requests to the catch-up loop
@@ -57,7 +57,7 @@ func NewLink() *Link {
 	}
 }
 
-// BreakLink asks the link to end a stream.
+// BreakLink asks the link to close the data connection with the given stream number. The link then reconnects.
 func BreakLink(link *Link, stream uint64) {
 	select {
 	case link.Break <- stream:
@@ -65,7 +65,8 @@ func BreakLink(link *Link, stream uint64) {
 	}
 }
 
-// Outbound is a message or encoded frames for one stream. It is dropped if that stream has ended.
+// Outbound is a message, or encoded frames, to send on one stream (one data connection to a peer). It is dropped if
+// that connection has been closed.
 type Outbound struct {
 	Stream  uint64
 	Message *wire.Message
@@ -78,10 +79,11 @@ type CatchUp struct {
 	Effect   replica.Effect
 	Version  uint64   // protocol version of the stream
 	Ages     []uint64 // ages of the request ids; see replica.AgesOf
-	MaxBytes int      // size of the next chunk, which one user may exceed; see shard.NextPiece
+	MaxBytes int      // size limit of the next chunk, unless a single user is larger; see shard.NextPiece
 }
 
-// Relay is a request to forward on a stream, because the peer leads its shard.
+// Relay is a client's request that is forwarded to the peer on the given stream, because the peer leads the request's
+// shard.
 type Relay struct {
 	Stream  uint64
 	Request *replica.Event
@@ -121,7 +123,7 @@ type Rejection struct {
 // Rejections lists the current rejections.
 type Rejections struct {
 	Reasons  map[string]string // mismatch and detail, by peer
-	Replaced string            // a peer's report that this store was replaced, or empty
+	Replaced string            // set if a peer reports that this node's store was replaced by another one
 }
 
 // RecordRejection reports a rejection without blocking. It may be dropped, since rejected peers retry.

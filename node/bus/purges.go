@@ -8,8 +8,8 @@ import (
 type Purges struct {
 	Requests chan PurgeRequest
 	Status   chan PurgeStatus   // a cell, so that STATUS never waits for the disk
-	Retire   chan chan<- error  // to the pruning loop: reuse no segment until the WAL is sealed
-	Seal     chan chan<- uint64 // to the WAL loop; see SealWAL
+	Retire   chan chan<- error  // tells the pruning loop to reuse no segment until the WAL is sealed
+	Seal     chan chan<- uint64 // tells the WAL loop to close its current segment; see SealWAL
 }
 
 // NewPurges creates the channels for purges.
@@ -54,8 +54,9 @@ func QueryPurgeStatus(storage *Storage) PurgeStatus {
 	return status
 }
 
-// SealWAL closes the current WAL segment, requests a flush of everything up to it, and returns its number. No segment
-// up to that one will be reused, or kept for an absent backup. An error means that the spare segment was not removed.
+// SealWAL closes the current WAL segment, waits until RocksDB has flushed all of it, and returns its number. That
+// segment and all earlier ones will be neither reused nor kept for an absent backup. An error means that the spare
+// segment (an old file kept for reuse) could not be removed.
 func SealWAL(storage *Storage) (uint64, error) {
 	retired := make(chan error, 1)
 	storage.Purges.Retire <- retired

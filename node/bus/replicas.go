@@ -22,7 +22,8 @@ const (
 type ReplicaLoop struct {
 	// Leases carries views and leases from the lease sessions. The loop reads it first.
 	Leases chan []*replica.Event
-	// In carries events from peers and local loops. The loop always empties it, because it blocks only on the disk.
+	// In carries events from peers and local loops. It is always drained eventually, because the replica loop blocks
+	// only on the disk.
 	In chan []*replica.Event
 	// Requests carries client requests. It is short, so that clients take turns when the loop is overloaded.
 	Requests  chan []*replica.Event
@@ -83,8 +84,8 @@ func EventsFor(replicas *Replicas, loop *ReplicaLoop, events []*replica.Event) (
 	return batch
 }
 
-// ScanRequest asks a replica loop to open a scan, which the caller must close. Opened and Confirmed need one slot each.
-// Confirmed, which may be nil, reports whether the scan may be served.
+// ScanRequest asks a replica loop to open a scan, which the caller must close. Opened and Confirmed must each have a
+// buffer of one. Confirmed may be nil; otherwise it receives whether the scan may be served to a client.
 type ScanRequest struct {
 	Shard     int
 	Opened    chan<- ShardScan
@@ -98,10 +99,10 @@ type ShardScan struct {
 	Scan             store.Scan
 	Counts           store.Buckets // users per bucket; not valid for UncertainBuckets
 	UncertainBuckets []byte        // buckets that must be counted by scanning
-	Leads            bool          // this node led the shard
+	Leads            bool          // this node was the shard's leader when the scan was opened
 	View             shard.View
 	Window           []replica.Chunk // request-id window; snapshots only
-	Corruption       string          // why the copy cannot be trusted, or empty
+	Corruption       string          // why the replica is corrupt, or empty
 }
 
 // OpenScan opens a scan of a shard, which may include uncommitted writes. The caller must close it.
@@ -126,13 +127,13 @@ type StoredPosition struct {
 	LSN             uint64
 	Wiped           bool
 	InRocksDB       bool      // the entry has reached RocksDB
-	AlreadyReported bool      // with InRocksDB: it was reported as stored earlier
-	DB              *store.DB // after a copy was dropped with its files: the store with the new copy
+	AlreadyReported bool      // with InRocksDB: the entry was already reported as stored in the WAL
+	DB              *store.DB // set if the replica was dropped: the store with its new column family
 }
 
 // ReplicaInfo is a loop's report on one of its replicas.
 type ReplicaInfo struct {
-	State      replica.State // without its slices and its map
+	State      replica.State // a copy, with its large slices and its maps cleared
 	Users      uint64
 	Requests   RequestCounts
 	ViewCounts ViewCounts

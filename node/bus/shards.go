@@ -26,6 +26,6 @@ func PeerOf(l shard.Layout, s, self int) int {
 	return first + (first+1)%l.Nodes - self
 }
 
-// InRequestWindow reports whether a request id stamped at stamp, in ns on the node's clock, may still be retried. A
-// stamp after now predates a reboot, so its deadline has passed.
+// InRequestWindow reports whether a request that was recorded at time stamp (ns on the node's clock) may still be
+// retried. A stamp later than now was taken before a reboot, so that request has expired.
 func InRequestWindow(stamp, now int64) bool { return stamp <= now && stamp > now-shard.RememberFor }

@@ -21,7 +21,7 @@ type Storage struct {
 
 	RocksDB       chan RocksDBWork      // WAL batches to apply to RocksDB
 	Priority      chan int              // shards whose writes to apply first
-	Written       chan []StoredPosition // one slot: how far RocksDB has each shard
+	Written       chan []StoredPosition // one slot: each shard's last position written to RocksDB
 	Flushed       chan uint64           // one slot: the last batch that RocksDB has flushed to files
 	RocksDBFailed chan error            // one slot: a write error, after which this process writes no more
 
@@ -29,7 +29,7 @@ type Storage struct {
 	ClosedSegments chan Segment        // WAL segments that are complete
 
 	DiskHealth chan DiskReport
-	Probes     chan chan<- struct{}  // requests to sync an empty batch and signal; one slot per neighbour
+	Probes     chan chan<- struct{}  // requests to sync an empty batch and then signal; one slot per neighbour
 	PeerFaster chan struct{}         // one slot: a neighbour's disk is faster than this one
 	DiskStats  chan chan<- DiskStats // queries the write statistics
 
@@ -53,7 +53,7 @@ type Fetch struct {
 
 // RocksDBWork is a WAL batch to apply to RocksDB, or a request to flush its memtables.
 type RocksDBWork struct {
-	DB       store.DB     // the store to use from now on
+	DB       store.DB     // the store handle for this and all later work
 	Parts    []store.Part // writes that may be applied later
 	Batch    []byte       // applied immediately, after all queued writes
 	Sequence uint64       // WAL sequence of the batch
@@ -61,7 +61,8 @@ type RocksDBWork struct {
 	Flush    bool
 }
 
-// AwaitRocksDB applies a batch after all queued ones, or announces a recreated column family, and waits for the result.
+// AwaitRocksDB sends work to the RocksDB loop and waits for the result. The loop first applies all queued writes. The
+// work is either a batch to apply, or a new store handle after a column family was recreated.
 func AwaitRocksDB(storage *Storage, work RocksDBWork) error {
 	done := make(chan error, 1)
 	work.Done = done
@@ -78,7 +79,8 @@ func PrioritizeShard(storage *Storage, s int) {
 	}
 }
 
-// CorruptionReport reports that a shard's copy is corrupt, or that it was dropped with its files.
+// CorruptionReport reports that a replica is corrupt or, if Dropped is set, that it was deleted together with its
+// files.
 type CorruptionReport struct {
 	Shard   int
 	Mark    shard.Mark
@@ -105,7 +107,7 @@ func NotifySegmentClosed(storage *Storage, before, after store.LogState, now int
 	}
 }
 
-// WALHold is the part of the WAL that the repairs of a node's replicas need.
+// WALHold names the part of the WAL that must not be pruned, because the repair of a peer's replicas needs it.
 type WALHold struct {
 	Peer int
 	Hold shard.LogHold
@@ -129,18 +131,19 @@ type IndexLookup struct {
 type DiskLoop int
 
 const (
-	WALLoop     DiskLoop = iota // writes wait for it, in storage.Disk
-	RocksDBLoop                 // scans wait for it, in storage.Priority
+	WALLoop     DiskLoop = iota // writes wait for this loop, in Storage.Disk
+	RocksDBLoop                 // scans wait for this loop, in Storage.Priority
 	NumDiskLoops
 )
 
-// DiskReport reports that a loop starts a turn of work, that it is idle (the zero Turn), or why writes are rejected.
+// DiskReport is what a disk loop tells the disk health loop: that it starts a turn (one iteration of work), that it is
+// idle (the zero Turn), or why the disk rejects writes.
 type DiskReport struct {
 	Loop        DiskLoop
 	Turn        shard.DiskTurn
 	Took        int64 // duration in ns of the previous turn's write, or 0 if it wrote nothing
-	Entries     int   // user writes in that write
-	Bytes       int64 // WAL bytes
+	Entries     int   // number of user writes in the previous turn's write
+	Bytes       int64 // size of that write in the WAL
 	FullChanged bool  // if set, Full (why writes are rejected) is the only valid field
 	Full        string
 }

@@ -7,13 +7,13 @@ import (
 
 const raftQueue = 1 << 10 // Raft messages queued in each direction
 
-// ViewService holds the channels of the view service. Except on Connections and Inspect, senders never block: Raft
-// messages, proposals and joins are dropped when a queue is full, and repeated.
+// ViewService holds the channels of the view service. Senders never block, except on Connections and Inspect: when a
+// queue is full, Raft messages, proposals and joins are dropped, and their senders repeat them later.
 type ViewService struct {
 	In chan []byte // Raft messages from other nodes
 	// Proposals are repeated every 20 ms, and after an election, until the cluster state shows the outcome.
 	Proposals chan []shard.Proposal
-	Joins     chan PeerProcess // from members and from stores that are not members
+	Joins     chan PeerProcess // processes that have contacted this node, whether or not they are members
 	// Connections is unbuffered, because nothing may be sent on a connection before the service knows of it.
 	Connections chan PeerConnection
 	Unhealthy   chan string // one slot, newest wins: why the disk is slow or full, or ""
@@ -51,17 +51,18 @@ func NewViewService(initial views.Service, subscribers int) *ViewService {
 	return service
 }
 
-// PeerProcess is a peer's process that has contacted this node. Without a Start, it only shows that the store exists.
-// Participates means that the process has verified that its store is not a stale copy, by checking it against the
-// latest start (process run) of that store that this node knows.
+// PeerProcess describes a peer's process that has contacted this node. If Start is zero, it shows only that the peer's
+// store exists. Participates means that the peer has verified that its store is not a stale copy. The peer does so by
+// checking its store against the last run of that store that this node knows of.
 type PeerProcess struct {
 	Member       uint64
 	Start        views.Start
 	Participates bool
 }
 
-// PeerConnection reports that a control connection is up or down. Known is the latest start of this store that the peer
-// knows. Checked is closed once that is verified, and never if this store is a stale copy.
+// PeerConnection reports that a control connection is up or down. Known is the last start (process run) of this node's
+// store that the peer knows of. The view service closes Checked once it has verified that the store remembers that
+// start. It never does if the store is a stale copy.
 type PeerConnection struct {
 	Node    int
 	Known   views.Start

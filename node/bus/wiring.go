@@ -44,7 +44,7 @@ type Node struct {
 	Stopping      chan struct{}  // closed when this node begins to stop
 	FailingChecks chan string    // a cell: the failing readiness checks
 	Restart       chan string    // why this process must re-execute itself
-	Fatal         chan Fatal     // one slot: why it must exit, or set its store aside
+	Fatal         chan Fatal     // one slot: why this process must exit, or set its store aside
 	Log           *slog.Logger
 	Output        proc.Output        // where the log goes
 	SlowRequest   chan time.Duration // a cell: the current --slow-request; nil if it is never reloaded
@@ -57,8 +57,8 @@ type Node struct {
 	OneReplica chan chan<- OneReplicaStatus // queries the loop that broadcasts views
 }
 
-// Fatal is why this process must stop: its binary is incompatible with the cluster, or its store is a stale copy that
-// must be replaced.
+// Fatal describes why this process must stop: its binary is incompatible with the cluster, or its store is a stale copy
+// that must be replaced.
 type Fatal struct {
 	Incompatible, StaleCopy error
 }
@@ -80,7 +80,7 @@ func NewWiring(node Node) *Wiring {
 	node.Origin = make(chan Origin, 1)
 	node.Origin <- Origin{Known: make(chan struct{})}
 	node.FailingChecks = make(chan string, 1)
-	node.FailingChecks <- "data: it has not opened its data yet, or waits for the other nodes of a new cluster"
+	node.FailingChecks <- "data: the node has not opened its data yet, or is waiting for the other nodes of a new cluster"
 	node.SlowRequest = make(chan time.Duration, 1)
 	node.SlowRequest <- c.SlowRequest
 

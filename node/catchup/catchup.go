@@ -20,7 +20,7 @@ const (
 // session is the state of all catch-ups of one peer.
 type session struct {
 	repairs   shard.Repairs
-	requests  []bus.CatchUp          // by shard: the current one, if any
+	requests  []bus.CatchUp          // by shard: the catch-up in progress, if any
 	snapshots []snapshot             // by shard
 	reader    chan walreader.Request // nil while the WAL reader is closed
 
@@ -31,9 +31,9 @@ type session struct {
 	holdRenewedAt int64
 }
 
-// Run sends one chunk of WAL entries or of a snapshot at a time to a peer, in the order that shard.Repairs decides.
-// Once the peer has stored a chunk, it pauses for as long as that took, or longer if the rate limit requires, so that
-// requests go first (rule R17).
+// Run sends WAL entries or snapshots to a peer, one chunk at a time, in the order that shard.Repairs decides. After the
+// peer has stored a chunk, Run pauses for as long as the chunk took, or longer if the rate limit requires it. This
+// leaves capacity for client requests (rule R17).
 func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers, peer int) {
 	link := peers.Links[peer]
 	c := session{
@@ -159,8 +159,8 @@ func handleRequest(node *bus.Node, storage *bus.Storage, c session, request bus.
 	return c
 }
 
-// adjustChunkSize limits the next chunk by how long the last one delayed the traffic behind it. A new stream starts
-// with the minimum.
+// adjustChunkSize sets the size limit of the next chunk, based on how long the last chunk delayed other traffic on the
+// connection. A new connection starts with the minimum size.
 func adjustChunkSize(c session, link *bus.Link, stream uint64) session {
 	if c.stream != stream {
 		c.stream = stream

@@ -16,8 +16,8 @@ const (
 	sendTimeout     = 5 * time.Second
 )
 
-// sendWALChunk sends the next entries that a backup is missing, from the request's LSN up to at most its Applied, and
-// reports the outcome to the replica. It returns the chunk's size in bytes.
+// sendWALChunk sends the next entries that a backup is missing, from request.Effect.LSN up to at most
+// request.Effect.Applied, and reports the outcome to the replica. It returns the chunk's size in bytes.
 func sendWALChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, reader chan<- walreader.Request,
 	request bus.CatchUp) int {
 	s := request.Shard
@@ -69,7 +69,7 @@ func outcome(request bus.CatchUp, kind replica.EventKind, lsn uint64) []*replica
 	return []*replica.Event{{Kind: kind, Shard: request.Shard, Stream: fx.Stream, Epoch: fx.Epoch, LSN: lsn}}
 }
 
-// agesFrame tells a backup when the request ids of the following entries expire.
+// agesFrame returns the frame that tells a backup when the request ids of the following entries expire.
 func agesFrame(request bus.CatchUp) *wire.Message {
 	m := newFrame(wire.Ages, request)
 	m.Expiry = request.Ages
@@ -83,8 +83,8 @@ func newFrame(kind wire.Kind, request bus.CatchUp) *wire.Message {
 }
 
 // send queues the frames of a chunk, followed by a ping that measures how long they delay other traffic. It returns
-// their approximate size in bytes. If the peer does not read, it breaks the stream; the next one starts by comparing
-// positions.
+// their approximate size in bytes. If the peer does not read them in time, send closes the connection. After
+// reconnecting, the replicas compare their log positions and continue from there.
 func send(link *bus.Link, stream uint64, frames []*wire.Message) int {
 	timeout := time.NewTimer(sendTimeout)
 	defer timeout.Stop()

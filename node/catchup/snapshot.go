@@ -31,9 +31,9 @@ type snapshot struct {
 	ends   []*wire.Message // the remaining frames, once all users are sent; nil before that
 }
 
-// openSnapshot has the replica's loop open a scan, now that the first chunk is due. A scan that was opened when the
-// snapshot was requested could be older than the WAL by now (rule R17). No scan is returned if the epoch has changed or
-// the replica is corrupt.
+// openSnapshot asks the replica's loop to open a scan. It is called only when the first chunk is due: a scan opened at
+// the time of the request could by then be older than the oldest WAL entry (rule R17). The result has no scan if the
+// epoch has changed or the replica is corrupt.
 func openSnapshot(loops *bus.Replicas, request bus.CatchUp) snapshot {
 	opened := make(chan bus.ShardScan, 1)
 	loops.ByShard[request.Shard].Scans <- bus.ScanRequest{Shard: request.Shard, Opened: opened, Snapshot: true}
@@ -48,7 +48,7 @@ func openSnapshot(loops *bus.Replicas, request bus.CatchUp) snapshot {
 }
 
 // reportSnapshotError tells the replica that its shard could not be read. Unless the cause is corruption, the report is
-// delayed, so that the retry gives the disk time to recover. This delays the other shards too.
+// delayed, so that the disk has time to recover before the retry. The catch-ups of other shards wait meanwhile.
 func reportSnapshotError(node *bus.Node, loops *bus.Replicas, request bus.CatchUp, snap snapshot) {
 	s := request.Shard
 	inbox := loops.ByShard[s].In
@@ -64,8 +64,9 @@ func reportSnapshotError(node *bus.Node, loops *bus.Replicas, request bus.CatchU
 	time.AfterFunc(bus.DiskRetryInterval, func() { inbox <- failed })
 }
 
-// sendSnapshotChunk sends users, and returns the chunk's size in bytes. Once there are no more users, the following
-// calls send their digest, the request ids and the history, and the last one reports the snapshot's LSN to the replica.
+// sendSnapshotChunk sends a chunk of users, and returns its size in bytes. When no users are left, each further call
+// sends one of the closing frames: the users' digest, the request ids and the epoch history. The last call reports the
+// snapshot's LSN to the replica.
 func sendSnapshotChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, request bus.CatchUp, snap snapshot,
 	users []shard.Record) (snapshot, int) {
 	last := snap.cursor.Last
@@ -112,8 +113,8 @@ func sendSnapshotChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, requ
 	return snap, size
 }
 
-// endFrames returns the last frames of a snapshot. Those with LSN 0 carry the request ids that have not expired, and
-// the last one completes the snapshot.
+// endFrames returns the closing frames of a snapshot. All but the last have LSN 0 and carry the request ids that have
+// not expired. The last one carries the LSN and the epoch history, and completes the snapshot.
 func endFrames(request bus.CatchUp, window []shard.Entry, last uint64, history []shard.Position) []*wire.Message {
 	var frames []*wire.Message
 	var m *wire.Message

@@ -221,7 +221,7 @@ func listCerts(dir string) ([]issuedCert, error) {
 	}
 
 	if len(found) == 0 {
-		return nil, fmt.Errorf("%w: none in %s; node certs init creates them", errCerts, dir)
+		return nil, fmt.Errorf("%w: no certificate found in %s; create them with node certs init", errCerts, dir)
 	}
 	return found, nil
 }

@@ -99,7 +99,7 @@ func renewOne(f issuedCert, ca certs.Pair, life time.Duration) (err error) {
 		return err
 	}
 
-	// A process that reads between these two steps finds a mismatch, and retries.
+	// A process that reloads between these two writes finds that the key does not match the certificate, and retries.
 	if err = replaceFile(filepath.Join(f.dir, certs.KeyName), pair.Key); err != nil {
 		return err
 	}

@@ -11,10 +11,10 @@ import (
 // shardDueBytes is the size at which a shard's backlog becomes due to be written to RocksDB.
 const shardDueBytes = 192 << 10
 
-// flushMarker takes the place of a shard in backlog.due: RocksDB is flushed once the shards before it are written.
+// flushMarker is a special entry in the queue backlog.due. When it reaches the front, RocksDB's memtables are flushed.
 const flushMarker = -1
 
-// backlog holds the parts of batches (store.Part) that are in the WAL but not yet in RocksDB.
+// backlog holds the writes that are in the WAL but not yet in RocksDB, grouped by shard.
 type backlog struct {
 	shards          map[int]shardBacklog // Raft's parts are under shard.RaftShard
 	bytes           int
@@ -64,8 +64,9 @@ func allDue(b backlog) []int {
 	return b.due
 }
 
-// takeNext removes the next shard to write from the backlog, alternating between the two queues. A priority shard is
-// preferred only if the loop's input is empty, because its scan may be waiting for parts that are still in there.
+// takeNext removes the next shard to write from the backlog, alternating between the priority queue and the due queue.
+// The priority queue gets its turn only if inputEmpty is true: otherwise the writes that a scan waits for may still be
+// in the RocksDB loop's input channel.
 func takeNext(b backlog, inputEmpty bool) (rest backlog, s int, taken shardBacklog) {
 	b.lastWasPriority = len(b.due) == 0 || inputEmpty && len(b.priority) > 0 && !b.lastWasPriority
 	if b.lastWasPriority {

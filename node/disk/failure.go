@@ -66,8 +66,8 @@ func restartAfterFailure(node *bus.Node, replicas *bus.Replicas, storage *bus.St
 	proc.StopIf(node.Output, proc.StartAnew(node.Output))
 }
 
-// publishDiskError tells RunHealth and all replica loops why the disk rejects writes, or "" if it accepts them again.
-// RunHealth suspends the node's leases in between.
+// publishDiskError tells RunHealth and all replica loops why the disk rejects writes. An empty reason means that the
+// disk accepts writes again. RunHealth suspends the node's leases for as long as writes are rejected.
 func publishDiskError(replicas *bus.Replicas, storage *bus.Storage, reason string) {
 	storage.DiskHealth <- bus.DiskReport{FullChanged: true, Full: reason}
 

@@ -46,7 +46,8 @@ func RunHealth(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 				timer.Reset(shard.DiskLookEvery)
 			}
 
-			// A slow or stalled disk is checked immediately, because this report may end the write that held it up.
+			// If the disk is slow or stalled, check it again now, because this report may mean that the slow write has
+			// finished.
 			if published != shard.DiskSlow && published != shard.DiskStalled {
 				continue
 			}
@@ -86,8 +87,8 @@ func RunHealth(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 	}
 }
 
-// beginTurn has RunHealth time a loop from now until its next report, and returns the current time. blocking says
-// whether a request is already waiting for this turn.
+// beginTurn tells RunHealth that a loop starts a turn of work, which lasts until the loop's next report. It returns the
+// current time. blocking tells whether a request is already waiting for this turn.
 func beginTurn(storage *bus.Storage, loop bus.DiskLoop, blocking bool) int64 {
 	turn := shard.DiskTurn{Began: proc.Clock()}
 	if blocking {

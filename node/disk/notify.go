@@ -7,8 +7,8 @@ import (
 	"tandem/node/store"
 )
 
-// storedPositions returns the position of each shard's part in a committed group. db includes the column families that
-// were recreated for this group.
+// storedPositions returns the log position that each shard has reached with a committed group of writes. db must
+// include any column family that was recreated for this group.
 //
 // A snapshot chunk has no LSN but is included, because its sender waits for the acknowledgement (shard.RepairWindow).
 func storedPositions(group []store.Part, db *store.DB) []bus.StoredPosition {
@@ -69,7 +69,7 @@ func notifyWaiters(group []store.Part) {
 	for i := range group {
 		select {
 		case group[i].Done <- struct{}{}:
-		default: // a shard's part has no channel
+		default: // Done is nil: only Raft's parts and probes have a waiter
 		}
 	}
 }

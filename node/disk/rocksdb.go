@@ -14,11 +14,12 @@ const (
 	flushPollInterval = 20 * time.Millisecond  // one poll costs as much as several writes
 )
 
-// RunRocksDB writes committed parts to RocksDB. It lags behind the WAL, and writes one shard at a time so that a scan
-// waits for little more than its own shard. Meanwhile the replicas keep those writes in memory (replica.Overlay). They
-// learn of its progress through the WAL loop, which keeps that in order with its own notifications.
+// RunRocksDB writes committed parts to RocksDB. It lags behind the WAL, and writes one shard at a time, so that a scan
+// waits for little more than its own shard. Meanwhile the replicas keep the unwritten entries in memory
+// (replica.Overlay). Progress is reported to them through the WAL loop, so that it arrives in order with that loop's
+// own notifications.
 //
-// After an error it writes nothing more. RunHealth times everything outside the select.
+// After an error, it writes nothing more. RunHealth times all of its work except the wait in the select.
 func RunRocksDB(storage *bus.Storage) {
 	var (
 		db       store.DB

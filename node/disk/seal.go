@@ -5,17 +5,18 @@ import (
 	"tandem/node/store"
 )
 
-// seal is the WAL loop's part of a purge. A segment can be pruned once it is closed and the header of a later one
-// records that RocksDB has flushed all of it. So the loop closes the current segment, requests a flush, and then starts
-// another segment.
+// seal tracks the WAL loop's part of a purge, which is to make all existing segments prunable. A segment can be pruned
+// once it is closed and a later segment's header records that RocksDB has flushed all of it. The loop therefore takes
+// three steps: it closes the current segment, has RocksDB flush, and starts yet another segment to record that flush.
 type seal struct {
-	reply    chan<- uint64 // receives segment after those steps; nil if no purge is waiting
+	reply    chan<- uint64 // receives the segment number after the last step; nil if no purge is waiting
 	segment  uint64        // the last segment that the purge removes
 	sequence uint64        // sequence number of that segment's last batch
 	flushed  bool          // RocksDB has flushed that batch
 }
 
-// beginSeal tells RunPruning that a segment was closed for a purge, and returns the pending seal.
+// beginSeal is the first step of a seal: it tells RunPruning that a purge has closed a WAL segment. It returns the
+// state that the WAL loop keeps until the seal is complete.
 func beginSeal(storage *bus.Storage, closed, next store.LogState, reply chan<- uint64, now int64) seal {
 	storage.ClosedSegments <- bus.Segment{
 		Number:   closed.Segment,

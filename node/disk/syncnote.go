@@ -13,8 +13,8 @@ import (
 
 const syncNoteInterval = time.Second
 
-// RunSyncNotes records once a second how far the WAL is synced, so that VerifyWAL can detect a WAL that has lost its
-// end. A failed write does no harm by itself, and is ignored: the next note replaces it.
+// RunSyncNotes writes a sync note once a second: a small file that records how far the WAL is synced. With it,
+// VerifyWAL can detect a WAL that has lost its end. A failed write is ignored, because the next note replaces it.
 func RunSyncNotes(node *bus.Node, storage *bus.Storage) {
 	ticker := time.NewTicker(syncNoteInterval)
 	slot := int64(0) // alternates, so that a torn write leaves the previous note intact

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	maxGroupBytes      = 1 << 20                // a group commit is closed at this size, so the next need not wait long
+	maxGroupBytes      = 1 << 20                // max size of a group commit, so that the next one need not wait long
 	flushCheckInterval = 500 * time.Millisecond // how often an idle WAL loop checks whether a flush is due
 	spaceCheckInterval = int64(5 * time.Millisecond)
 )
@@ -24,12 +24,12 @@ type flushState struct {
 	lastWrite int64 // ns on the node's clock
 }
 
-// RunWAL owns all writes of the shards and the view service, starting from the log that start-up has prepared. It
-// appends all waiting parts as one synced batch, and passes them on to RunRocksDB. While the disk is full, the group
-// waits instead of failing, because its entries are already promised to the peer. After a failed write, the loop ends
+// RunWAL performs all writes of the shards and the view service, to the log that start-up has prepared. It appends all
+// waiting parts as one synced batch (a group), and passes them on to RunRocksDB. While the disk is full, the group
+// waits instead of failing, because the peer has already been promised its entries. After a failed write, the loop ends
 // and the process restarts.
 //
-// RunHealth times everything outside awaitWork.
+// RunHealth times all of its work except the wait in awaitWork.
 func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log store.Log) {
 	var (
 		work           walWork
@@ -130,7 +130,8 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 		now := proc.Clock()
 		report = bus.DiskReport{Took: now - work.began, Entries: countEntries(group), Bytes: store.LogBytes(batch)}
 
-		// Announce the commit. Pending positions from RocksDB go first, because this group may have wiped their shards.
+		// Announce the commit. Positions that the RocksDB loop published earlier are sent first, because this group may
+		// have wiped their shards since.
 		positions := storedPositions(group, &db)
 		notifyReplicas(replicas, append(takeWritten(storage), positions...))
 		storage.IndexUpdates <- bus.IndexUpdate{Sequence: after.Sequence, Positions: positions}
@@ -157,8 +158,8 @@ type walWork struct {
 	seal       chan<- uint64 // a purge requests a seal
 }
 
-// awaitWork reports the end of the previous turn, waits for work, and reports the start of the next turn. It collects a
-// group in buffer. RunHealth does not time it, so it must not touch a file.
+// awaitWork reports the end of the previous turn to RunHealth, waits for work, and reports the start of the next turn.
+// A group of writes is collected in buffer. RunHealth does not time this function, so it must not touch a file.
 func awaitWork(storage *bus.Storage, ticks <-chan time.Time, previous bus.DiskReport, buffer []store.Part) walWork {
 	storage.DiskHealth <- previous
 
@@ -171,7 +172,7 @@ func awaitWork(storage *bus.Storage, ticks <-chan time.Time, previous bus.DiskRe
 		blocking = true
 	case done := <-storage.Probes:
 		work.group = collectGroup(buffer, []store.Part{store.ProbePart(done)}, storage.Disk)
-		blocking = len(work.group) > 1 // if a lone probe were blocking, two slow nodes would probe each other forever
+		blocking = len(work.group) > 1 // a probe alone must not count, or two slow nodes would probe each other forever
 	case work.flushedTo = <-storage.Flushed:
 		work.flushed = true
 	case work.written = <-storage.Written:

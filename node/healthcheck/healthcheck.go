@@ -88,8 +88,8 @@ func query(c config.Config, line string) (string, error) {
 	return bufio.NewReader(raw).ReadString('\n')
 }
 
-// checkCaughtUp returns the exit code of "node --caught-up" for a node that is ready. Serving one shard is enough to be
-// ready, but its neighbours may stop only when it can take over all of them.
+// checkCaughtUp returns the exit code of "node --caught-up" for a node that is ready. A node is ready as soon as it
+// serves one shard. It is caught up, so that its neighbours may stop, only when it could take over all of its shards.
 func checkCaughtUp(c config.Config, name string, out io.Writer) int {
 	replicas := []status.Replica{}
 	text, err := query(c, "SHARDS")
@@ -103,7 +103,7 @@ func checkCaughtUp(c config.Config, name string, out io.Writer) int {
 
 	code := 0
 	for _, r := range replicas {
-		if r.NotServing { // which includes every backup that is not in sync
+		if r.NotServing { // true for every backup that is not in sync, too
 			fmt.Fprintf(out, "node: %s: shard %d: %s\n", name, r.Shard, r.Error)
 			code = 1
 		}

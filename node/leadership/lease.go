@@ -14,9 +14,9 @@ import (
 	"tandem/wire/proc"
 )
 
-// RunLease owns the lease session with one neighbour: the promises that the two exchange, and the views that this node
-// proposes. Replicas learn of views and leases only through this loop, so its promises are accounted for before they
-// act (rules R3, R5).
+// RunLease owns the lease session with one neighbour: the promises that the two nodes exchange, and the views that this
+// node proposes. Replicas learn of views and leases only through this loop, so a replica never acts on a view before
+// this node's outstanding promises are taken into account (rules R3, R5).
 func RunLease(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers, peer int,
 	session lease.Session) {
 	loop := peers.Leases[peer]
@@ -25,7 +25,7 @@ func RunLease(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *
 	var (
 		effects      []lease.Effect
 		nextTick     int64 // when the timer fires
-		backlogSince int64 // since when a replica loop has had unread events from a lease loop
+		backlogSince int64 // since when a replica loop has had unread lease events; 0 if none has
 	)
 	timer := time.NewTimer(0)
 
@@ -86,7 +86,8 @@ func RunLease(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *
 // hasLeaseBacklog reports whether a replica loop has unread events from a lease loop.
 func hasLeaseBacklog(loop *bus.ReplicaLoop) bool { return len(loop.Leases) > 0 }
 
-// lastResponseElsewhere returns the latest lease.AnsweredAt among the sessions of all lease loops except own.
+// lastResponseElsewhere returns when any other neighbour last responded: the latest lease.AnsweredAt of all lease loops
+// except own.
 func lastResponseElsewhere(peers *bus.Peers, own *bus.LeaseLoop) int64 {
 	var latest int64
 	for _, other := range peers.Leases {
@@ -100,9 +101,9 @@ func lastResponseElsewhere(peers *bus.Peers, own *bus.LeaseLoop) int64 {
 	return latest
 }
 
-// applyLeaseEffects carries out a session's effects, and returns those for the replicas as events. conn is the
-// connection of the ping that caused them, if any. Pings and proposals are dropped if their queue is full, because the
-// session repeats them.
+// applyLeaseEffects carries out a session's effects. Effects that are addressed to the replicas are returned as events
+// instead. If a ping caused the effects, conn is the connection on which it arrived. Pings and proposals are dropped if
+// their queue is full, because the session repeats them.
 func applyLeaseEffects(node *bus.Node, storage *bus.Storage, peers *bus.Peers, peer int, conn *bus.Conn,
 	effects []lease.Effect) []*replica.Event {
 	var events []*replica.Event

@@ -41,9 +41,9 @@ func runControl(node *bus.Node, peers *bus.Peers, other int) {
 	}
 }
 
-// beginControl reports a new control connection to the view service, with the latest start of this store that the peer
-// knows. It returns once that start is checked, because a node whose store is a stale copy must send nothing
-// (rule R23). Raft messages queued earlier predate the check and are dropped.
+// beginControl reports a new control connection to the view service. known is the last start (process run) of this
+// node's store that the peer knows of. beginControl blocks until the view service has checked it, because a node whose
+// store is a stale copy must send nothing (rule R23). Raft messages that were queued before the check are dropped.
 func beginControl(peers *bus.Peers, other int, known views.Start) {
 	for queue := peers.Views.Out[other]; len(queue) > 0; {
 		<-queue
@@ -64,8 +64,8 @@ func endControl(peers *bus.Peers, other int, cause error) {
 	}
 }
 
-// sendControl writes to a control connection until it fails, and starts its reader. Its own pings keep the connection
-// alive when there is no lease session, or that session's pings get no response.
+// sendControl starts the reader of a control connection, and writes to the connection until it fails. It also sends
+// plain pings, which keep the connection alive when there is no lease session or lease pings get no response.
 func sendControl(e endpoint) error {
 	urgent := e.peers.Links[e.other].Urgent
 	raft := e.peers.Views.Out[e.other]

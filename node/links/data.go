@@ -10,7 +10,8 @@ import (
 	"tandem/wire/peer"
 )
 
-// runData maintains the data connection to another node. Each connection is one stream.
+// runData maintains the data connection to another node. Each successive connection is called a stream, and has its own
+// number.
 func runData(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, other int, shards []int) {
 	e := &endpoint{node: node, replicas: replicas, peers: peers, other: other, purpose: "data", shards: shards,
 		delay: minRedialDelay}

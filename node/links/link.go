@@ -29,12 +29,13 @@ const (
 const (
 	stableAfter      = time.Second           // a connection that breaks sooner does not reset the backoff
 	logInterval      = 10 * time.Second      // minimum time between log lines about the same failure
-	deadlineInterval = 20 * time.Millisecond // limits deadline updates, as each costs more than a frame
-	pingInterval     = 2 * deadlineInterval  // data and lease pings keep a connection alive, too
+	deadlineInterval = 20 * time.Millisecond // min time between deadline updates, which cost more than a frame
+	pingInterval     = 2 * deadlineInterval  // time between keep-alive pings
 )
 
-// IdleTimeout returns how long a connection between nodes may be idle before it is redialled. Waiting for TCP to
-// retransmit would miss a request's deadline (rule R19). Readers split this timeout in two: see awaitFrame.
+// IdleTimeout returns how long a connection between nodes may be idle before it is redialled. Redialling is faster than
+// waiting for TCP to retransmit, which would miss a request's deadline (rule R19). Readers spend this timeout in two
+// steps; see awaitFrame.
 func IdleTimeout(c config.Config) time.Duration { return c.PeerTimeout * 5 / 4 }
 
 // endpoint is this node's end of the data or control connection to a peer. It lasts across reconnections.
@@ -73,8 +74,8 @@ func logUnreachable(e *endpoint, err error) {
 		"peer", e.node.Members[e.other].Name, "for", e.purpose, "error", err)
 }
 
-// trackConn prepares a new connection. If this node does not know its cluster yet, the connection is closed once it
-// does, to force a new handshake.
+// trackConn prepares a new connection. If this node does not know yet which cluster it belongs to, the connection is
+// closed as soon as it learns that, so that a new handshake can verify the cluster.
 func trackConn(e *endpoint) {
 	e.closed = make(chan struct{})
 	if len(e.conn.Mine.Founders) == 0 {
@@ -96,7 +97,7 @@ func peerError(m *wire.Message) error {
 	if m.Code == wire.Unavailable {
 		return fmt.Errorf("%w: %s", errNotYet, m.Text)
 	}
-	return fmt.Errorf("%w: it reports: %s", errPeer, m.Text)
+	return fmt.Errorf("%w: the peer reports: %s", errPeer, m.Text)
 }
 
 // lossLevel returns the log level for a failed connection. The failure is expected if the peer is not ready, or if this

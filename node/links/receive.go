@@ -98,8 +98,8 @@ func readData(e endpoint, failed chan<- error) {
 	}
 }
 
-// reportQueueDelay tells the catch-up loop how long, in ns, a ping queued behind data. The maximum is kept until that
-// loop reads it.
+// reportQueueDelay tells the catch-up loop how long, in ns, a ping was queued behind data. If that loop has not read
+// the previous value yet, the larger of the two is kept.
 func reportQueueDelay(link *bus.Link, queued int64) {
 	select {
 	case before := <-link.QueueDelay:
@@ -113,9 +113,10 @@ func reportQueueDelay(link *bus.Link, queued int64) {
 	}
 }
 
-// awaitFrame waits for the first byte of a frame, and returns when the read deadline was last set. The deadline can
-// expire while this process or the whole machine is paused: data may then be waiting, or a peer that was paused too may
-// need a moment. It therefore allows a second, short deadline, which grows with the load (rule R30).
+// awaitFrame waits for the first byte of a frame. armed is the time at which the read deadline was last set, and its
+// new value is returned. The deadline can expire merely because this process or the whole machine was paused: data may
+// be waiting, or a peer that was paused too may need a moment. So after a timeout, awaitFrame waits once more for a
+// short time, which grows with the load (rule R30).
 func awaitFrame(e *endpoint, armed time.Time) (time.Time, error) {
 	raw, in := e.conn.Raw, e.conn.In
 	timeout := e.node.Config.PeerTimeout

@@ -73,7 +73,7 @@ func currentRejections(known map[string]bus.Rejection) bus.Rejections {
 		}
 
 		list.Reasons[name] = string(r.Mismatch) + ": " + r.Text
-		if r.ByPeer && r.Mismatch == shard.OtherStore { // only a peer's rejection is about this store
+		if r.ByPeer && r.Mismatch == shard.OtherStore { // the peer says that this node's store was replaced
 			list.Replaced = r.Text
 		}
 	}

@@ -18,16 +18,16 @@ type Cursor struct {
 	Remaining uint64 // users still to return; 0 when the list is complete
 
 	next  []byte // key at which reading continues
-	after []byte // users up to this key are not returned; nil for none
-	skip  uint64 // how many more users to skip after that
+	after []byte // users up to and including this key are not returned; nil for none
+	skip  uint64 // number of further users to skip, for an offset
 
 	firstBucket   int
 	counts, found *[256]uint64 // users in each bucket: expected, and read so far
 }
 
-// Start returns the number of users in the shard, and a cursor for the list that m requests: after the id m.After or at
-// m.Offset, in the order (bucket, id). Buckets before the offset are skipped by their counts. Counts that may be ahead
-// of the scan are read from the scan itself.
+// Start returns the number of users in the shard, and a cursor for the list that m requests. The list is ordered by
+// (bucket, id), and begins after the id m.After or at m.Offset. Whole buckets before the offset are skipped by their
+// counts. If a bucket's count in memory may be newer than the scan, the count stored in the scan is used.
 func Start(l shard.Layout, scanned bus.ShardScan, m *wire.Message) (users uint64, cursor Cursor, err error) {
 	counts := [256]uint64(scanned.Counts)
 	for _, bucket := range scanned.UncertainBuckets {
@@ -111,8 +111,8 @@ func Read(scan store.Scan, cursor Cursor, maxBytes int) ([]wire.Record, Cursor, 
 	return records, Cursor{}, shard.CheckScan(cursor.counts, cursor.found, cursor.firstBucket, endBucket)
 }
 
-// IsCorrupt reports whether an error from a scan means that the replica is corrupt. On an out-of-sync backup, wrong
-// counts are not corruption: it may be receiving a snapshot, whose users arrive before their counts.
+// IsCorrupt reports whether an error from a scan means that the replica is corrupt. Wrong counts on an out-of-sync
+// backup do not: the backup may be receiving a snapshot, whose users arrive before their counts.
 func IsCorrupt(scanned bus.ShardScan, err error) bool {
 	if errors.Is(err, shard.ErrScan) {
 		return scanned.Leads || scanned.View.InSync

@@ -221,8 +221,9 @@ func queueLengths(s *scrape) []sample {
 		{float64(peers), []string{"peers"}}}
 }
 
-// withUnreachableShards adds a 0 to a metric for each shard whose two nodes are both unreachable from here. Nodes that
-// are down export nothing, and an alert that compares with 0 does not match an absent series.
+// withUnreachableShards extends a metric with a sample of 0 for each shard whose two nodes are both unreachable from
+// this one. Without it the series would be absent, because nodes that are down export nothing, and an alert that tests
+// for 0 would not fire.
 func withUnreachableShards(read func(s *scrape) []sample) func(s *scrape) []sample {
 	return func(s *scrape) []sample {
 		all := read(s)

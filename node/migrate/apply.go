@@ -19,7 +19,8 @@ const archiveName = "archive"
 // Apply carries out a plan from Prepare. After an error or an interruption, the directory is intact in one of the two
 // formats.
 func Apply(plan Plan) error {
-	// This goes first: it frees up to a GiB, and nothing would remove it after the commit.
+	// Remove the archive first: that frees up to a GiB, and nothing would remove it if the run were interrupted after
+	// the commit.
 	if err := removeArchive(plan.dir); err != nil {
 		return err
 	}
@@ -34,7 +35,7 @@ func Apply(plan Plan) error {
 	}
 	defer closeDatabase(db)
 
-	// Prepare could not take the lock, since a read-only database has none.
+	// Prepare opened the database read-only, which takes no lock, so a node may have written to it since.
 	if db.rocks.GetLatestSequenceNumber() != plan.sequence {
 		return fmt.Errorf("%w: %s was written to while it was being verified", store.ErrDataDir, plan.dir)
 	}
@@ -48,8 +49,8 @@ func Apply(plan Plan) error {
 		return fmt.Errorf("writing the migration: %w", err)
 	}
 
-	// The commit is durable in RocksDB's WAL, which a node would replay. But format 5 does not otherwise use that
-	// file and never verifies it, so flush now.
+	// The commit is already durable in RocksDB's own WAL. Flush it to table files anyway, because format 5 does not
+	// otherwise use that WAL and never verifies it.
 	flush := grocksdb.NewDefaultFlushOptions()
 	defer flush.Destroy()
 	for name, family := range db.families {
@@ -80,8 +81,9 @@ func commit(db database, changes []change) error {
 	return db.rocks.Write(options, batch)
 }
 
-// removeArchive removes the archived WAL files, which may contain deleted users. All their writes are in table
-// files, and the older program falls back to a snapshot when its archive is too short, so format 2 stays usable.
+// removeArchive removes the archived WAL files, which may contain deleted users. The directory stays usable in format
+// 2: all archived writes are also in table files, and the older program sends a snapshot when its archive is too short
+// for a repair.
 func removeArchive(dir string) error {
 	archive := filepath.Join(dir, archiveName)
 	files, err := os.ReadDir(archive)
@@ -92,7 +94,7 @@ func removeArchive(dir string) error {
 		return err
 	}
 
-	// Sorted by name is oldest first, so an interruption leaves no gap.
+	// ReadDir sorts by name, so the oldest file is removed first and an interruption leaves no gap.
 	remaining := len(files)
 	for _, file := range files {
 		if !strings.HasSuffix(file.Name(), ".log") {

@@ -25,7 +25,8 @@ type database struct {
 	read     *grocksdb.ReadOptions
 }
 
-// openDatabase opens the database in a directory. Read-only, it replays RocksDB's WAL into memory and changes no file.
+// openDatabase opens the database in a directory. If readOnly is set, RocksDB replays its WAL into memory and changes
+// no file.
 func openDatabase(dir string, readOnly bool) (database, error) {
 	table := grocksdb.NewDefaultBlockBasedTableOptions()
 	table.SetFilterPolicy(grocksdb.NewBloomFilterFull(10))
@@ -39,14 +40,14 @@ func openDatabase(dir string, readOnly bool) (database, error) {
 	options.SetManifestPreallocationSize(64 << 10)
 	options.SetWriteBufferSize(4 << 20) // RocksDB preallocates this much for its WAL
 
-	// Compaction would rewrite users, which a migration has no need to risk.
+	// A compaction would rewrite the users' files, which is a needless risk during a migration.
 	options.SetDisableAutoCompactions(true)
 
-	// The default stops silently at a corrupt record and drops the acknowledged writes after it. This mode accepts
-	// only an incomplete last record, which is what a killed process leaves.
+	// The default recovery mode stops silently at a corrupt record and drops the acknowledged writes after it. This
+	// mode tolerates only an incomplete last record, which is what a killed process leaves.
 	options.SetWALRecoveryMode(grocksdb.TolerateCorruptedTailRecordsRecovery)
 
-	// RocksDB fails an assertion if a full disk truncates a line of its log.
+	// Log as little as possible: RocksDB fails an assertion if a full disk truncates a line of its info log.
 	options.SetInfoLogLevel(grocksdb.FatalInfoLogLevel)
 	options.SetKeepLogFileNum(4)
 
@@ -105,9 +106,9 @@ func get(db database, family, key string) ([]byte, error) {
 
 // scan calls visit with every key and value of a column family, both valid during the call only.
 //
-// An iterator of RocksDB 7.8 that applies range deletions skips the rest of a level, without an error, when the first
-// block of a file is unreadable. With raw set it ignores range deletions: it then reports every error, but also
-// returns keys that such a deletion covers.
+// In RocksDB 7.8, an iterator that applies range deletions silently skips the rest of a level when the first block of a
+// file is unreadable. If raw is set, scan ignores range deletions. It then reports every error, but also returns keys
+// that a range deletion has deleted.
 func scan(db database, family string, raw bool, visit func(key, value []byte) error) error {
 	options := grocksdb.NewDefaultReadOptions()
 	defer options.Destroy()

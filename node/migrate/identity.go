@@ -69,7 +69,8 @@ func findPosition(db database, layout shard.Layout) (position int, held []int, e
 		"interrupted: start and stop the older program on it once, then migrate it", store.ErrDataDir, layout.Nodes)
 }
 
-// convertIdentity returns the identity of format 5. Format 2 accepted names that a node can no longer be started with.
+// convertIdentity returns the identity in format 5. It rejects node and cluster names that were valid in format 2 but
+// no longer are; the options can replace them.
 func convertIdentity(old oldIdentity, position int, o Options) (store.Identity, error) {
 	node := cmp.Or(o.Node, old.Node)
 	cluster := cmp.Or(o.Cluster, old.Cluster)

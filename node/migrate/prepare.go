@@ -30,7 +30,7 @@ type Plan struct {
 	Shards   []Shard
 
 	dir      string
-	sequence uint64 // of RocksDB's last write when the plan was made
+	sequence uint64 // RocksDB's last sequence number when the plan was made
 	changes  []change
 }
 
@@ -100,7 +100,7 @@ func Prepare(o Options) (Plan, error) {
 		case errors.Is(err, errMismatch) || store.IsCorruption(err):
 			s = Shard{Number: number, Corruption: err.Error()}
 			failures = append(failures, fmt.Sprintf("shard %d: %v", number, err))
-		case err != nil: // a failed read says nothing about the data
+		case err != nil: // an I/O error does not mean that the data is corrupt
 			return Plan{}, err
 		}
 

@@ -129,8 +129,8 @@ func convertSnapshot(value []byte, layout shard.Layout) ([]byte, error) {
 		}
 	}
 
-	// The founders and their first views are the same in every node's snapshot, however old it is. Only an
-	// incarnation derived from them keeps ETags in the form "epoch-lsn".
+	// Derive the cluster's incarnation from the founding members and their first views, which are the same in every
+	// node's snapshot, however old. Only an incarnation derived this way keeps ETags in the form "epoch-lsn".
 	founders := views.Founders(views.State{Members: members, Replaced: replaced})
 	incarnation := shard.Incarnation(founders, firstViews(layout))
 
@@ -148,7 +148,8 @@ func convertSnapshot(value []byte, layout shard.Layout) ([]byte, error) {
 	return proto.MarshalOptions{Deterministic: true}.Marshal(snapshot)
 }
 
-// firstViews returns the views that a cluster of format 2 began with: the nodes of a pair led alternate shards.
+// firstViews returns the views that a cluster of format 2 began with. The two nodes of each pair took turns in leading
+// that pair's shards.
 func firstViews(layout shard.Layout) []shard.View {
 	first := make([]shard.View, layout.Shards)
 	for s := range first {

@@ -16,7 +16,8 @@ const (
 	epochKey  = "mh" // + epoch, 8 bytes → the LSN of its first write, 8 bytes
 	windowKey = "mw" // the request ids received with a snapshot
 
-	// Format 2 still read these two, in directories that began in format 1. A bucketKey overrides an oldBucketKey.
+	// These two keys are from format 1, and format 2 still read them. If a bucket has both keys, bucketKey overrides
+	// oldBucketKey.
 	oldBucketKey   = "mb" // + bucket → its number of users, 8 bytes
 	oldPositionKey = "mp" // epoch and LSN of the last write, 8 bytes each
 )
@@ -32,7 +33,7 @@ type Shard struct {
 
 	last    uint64 // LSN of its last write; 0 if it has none, or if the snapshot that filled it is incomplete
 	counts  store.Buckets
-	oldKeys []string // its keys of format 1
+	oldKeys []string // the keys of format 1 that the shard still has
 }
 
 // verifyShard reads a whole shard, and checks its users against the stored count of each bucket.
@@ -65,7 +66,8 @@ func verifyShard(db database, number int) (Shard, error) {
 		}
 	}
 
-	// Any users are from an incomplete snapshot, and the node drops them when it starts.
+	// The shard has no completed write. If it has users, they are from an incomplete snapshot, and the node drops them
+	// when it starts.
 	if s.last == 0 {
 		return s, nil
 	}

@@ -57,7 +57,8 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 	progress <- purgeProgress{step: "waiting for scans to release replaced files"}
 	errs = append(errs, awaitReleased(storage.DB))
 
-	// A snapshot's request-id window contains recent writes, so it can bring deleted users back into the files.
+	// Check that no replica fell behind or was rebuilt meanwhile. A rebuild can bring deleted users back into the
+	// files, because a snapshot includes recent writes (its request-id window).
 	if behind == nil {
 		behind = awaitCurrent(handles)
 	}
@@ -123,8 +124,8 @@ func refillStamps(handles *bus.Replicas) map[int]int64 {
 	return stamps
 }
 
-// purgeShard compacts a replica unless its files have no dead entries, and then pauses. It fails with
-// store.ErrStore, with store.ErrFull, or because the replica is corrupt.
+// purgeShard compacts a replica, unless its files contain no deleted or overwritten entries. After a compaction it
+// pauses, to leave the disk to requests. It fails with store.ErrStore or store.ErrFull, or if the replica is corrupt.
 func purgeShard(handles *bus.Replicas, s int) error {
 	all := bus.InspectReplicas(handles)
 	info := all[slices.IndexFunc(all, func(i bus.ReplicaInfo) bool { return i.State.Shard == s })]
@@ -173,7 +174,7 @@ func purgeShard(handles *bus.Replicas, s int) error {
 		}
 	}
 
-	return fmt.Errorf("%w: %d compactions did not rewrite all its files", store.ErrStore, maxCompactions)
+	return fmt.Errorf("%w: %d compactions did not rewrite all files of the shard", store.ErrStore, maxCompactions)
 }
 
 // awaitPruned waits until the WAL segments up to last have been removed.

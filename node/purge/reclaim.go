@@ -24,8 +24,8 @@ type reclaimState struct {
 }
 
 // RunReclaim is the loop that compacts replicas whose deleted users cost too much space or scan time
-// (shard.NextReclaim). The tombstones are counted in RocksDB, so a restart forgets nothing that matters. It compacts
-// one replica at a time and then pauses, so that requests and RocksDB's own compactions get their turn.
+// (shard.NextReclaim). It reads the tombstone counts from RocksDB, so they survive a restart. It compacts one replica
+// at a time and then pauses, so that requests and RocksDB's own compactions get their turn.
 func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 	replicas := make([]reclaimState, node.Layout.Shards)
 	started := proc.Clock()
@@ -60,9 +60,9 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 	}
 }
 
-// settleRefill erases the request-id window of a replica's last snapshot once that has expired. Until then it
-// returns false, so that a single compaction drops both the window and the data that the snapshot replaced. It fails
-// with store.ErrStore.
+// settleRefill cleans up after a replica was rebuilt from a snapshot: it erases the snapshot's request-id window once
+// the window has expired. Until then it returns false to delay compaction, so that a single compaction drops both the
+// window and the data that the snapshot replaced. It fails with store.ErrStore.
 func settleRefill(r *reclaimState, info bus.ReplicaInfo, started int64) (settled bool, err error) {
 	stamp, err := store.SnapshotTime(info.DB, info.State.Shard)
 	if err != nil || stamp == 0 || stamp == r.stamp {
@@ -79,15 +79,16 @@ func settleRefill(r *reclaimState, info bus.ReplicaInfo, started int64) (settled
 		return false, err
 	}
 
-	// If the snapshot arrived since start-up, its range delete may still be in a memtable, where no counter shows it.
+	// A snapshot that arrived after start-up needs a compaction in any case: its range deletion may still be in a
+	// memtable, where the tombstone counts do not include it.
 	r.refilled = r.refilled || erased || started < stamp && stamp <= now
 	r.stamp = stamp
 
 	return true, nil
 }
 
-// reclaim compacts a replica if its garbage calls for it, and returns how long that took. Errors: store.ErrStore,
-// store.ErrFull.
+// reclaim compacts a replica if it has enough garbage, and returns how long the compaction took. It fails with
+// store.ErrStore or store.ErrFull.
 func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Duration, error) {
 	db := info.DB
 	s := info.State.Shard

@@ -113,7 +113,8 @@ func LoadRecord(node *bus.Node, db store.DB) (record store.PurgeRecord, recorded
 	return record, true
 }
 
-// admitPurge returns the report for an id. A new id is assigned to the next purge.
+// admitPurge returns the report for the purge request with the given id. An id that is new is added to requested, and
+// assigned to the next purge.
 func admitPurge(requested []requestedPurge, id string, round int, step string) ([]requestedPurge, bus.PurgeReport) {
 	at := slices.IndexFunc(requested, func(r requestedPurge) bool { return r.id == id })
 	if at < 0 {

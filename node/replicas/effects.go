@@ -14,8 +14,9 @@ import (
 	"tandem/wire/proc"
 )
 
-// dispatch carries out an effect that is addressed to another loop of this node. It returns false if fx is for
-// queueFrames instead. That includes a request that cannot be relayed, which it turns into a rejection.
+// dispatch carries out an effect that is addressed to another loop of this node. It returns false if fx is a message
+// for the network, which the caller must pass to queueFrames. If a request cannot be relayed, dispatch replaces fx with
+// a rejection and returns false.
 func dispatch(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, box *outbox, r *Replica, fx *replica.Effect) bool {
 	s := r.state.Shard
 
@@ -40,7 +41,7 @@ func dispatch(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, box *outbox
 
 		select {
 		case peers.Links[r.peer].CatchUps <- catchUp:
-		default: // the catch-up loop is stuck; a new stream releases what this one has in flight
+		default: // the catch-up loop is stuck; reconnecting cancels the chunks in flight
 			bus.BreakLink(peers.Links[r.peer], r.state.Stream.Number)
 		}
 
@@ -83,16 +84,16 @@ func fetchDeadline(request *replica.Event) int64 {
 	switch request.Kind {
 	case replica.WriteAsked:
 		return request.Deadline
-	case replica.ReadDue: // a retry, which no client waits for
+	case replica.ReadDue: // a background retry of a failed read; no client waits for it
 		return math.MaxInt64
 	default:
 		return request.Now + shard.ReadWithin
 	}
 }
 
-// queueFrames encodes the message of an effect of event e into the outbox. The effect's caller decides where it goes: a
-// *bus.Caller is a client's request, a *bus.Conn is the leader's connection, and without either it goes on the stream
-// to the peer. A caller that is a channel, which collects the replies of several shards, gets its reply immediately.
+// queueFrames encodes the message of effect fx, which event e caused, into the outbox. The type of fx.Caller decides
+// where it goes: a *bus.Caller is a client, a *bus.Conn is the connection from the leader, and nil is this node's
+// stream to the peer. If fx.Caller is a channel, the reply is sent on it immediately instead.
 func queueFrames(box *outbox, r *Replica, fx *replica.Effect, e *replica.Event) {
 	m := box.scratch
 	*m = wire.Message{Shard: uint64(r.state.Shard), Epoch: fx.Epoch, LSN: fx.LSN, Entries: m.Entries[:0]}

@@ -135,8 +135,8 @@ func takeEvents(events []*replica.Event, queues ...chan []*replica.Event) []*rep
 	return events
 }
 
-// appendStoredEvents appends an event for each position, using buffer as their memory. It also switches a replica that
-// was dropped to its new column family.
+// appendStoredEvents appends an event for each position. The events are allocated in buffer, which must be as long as
+// positions. If a replica was dropped, it is also switched to its new column family.
 func appendStoredEvents(events []*replica.Event, buffer []replica.Event, byShard []*Replica,
 	positions []bus.StoredPosition) []*replica.Event {
 	for i, position := range positions {
@@ -163,7 +163,8 @@ func appendStoredEvents(events []*replica.Event, buffer []replica.Event, byShard
 	return events
 }
 
-// appendDiskErrorEvents appends an event for each replica, with why the disk rejects writes, or "" if it accepts them.
+// appendDiskErrorEvents appends an event for each replica that tells it why the disk rejects writes. An empty reason
+// means that the disk accepts writes again.
 func appendDiskErrorEvents(events []*replica.Event, replicas []Replica, reason string) []*replica.Event {
 	for i := range replicas {
 		s := replicas[i].state.Shard

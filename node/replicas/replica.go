@@ -51,8 +51,8 @@ func New(state replica.State, db store.DB, peer int, counts store.Buckets, epoch
 	}
 }
 
-// inspect returns copies of the replicas' states that other goroutines may read. It clears the slices and maps that the
-// loop goes on modifying.
+// inspect returns copies of the replicas' states that other goroutines may read. In the copies it clears the slices and
+// maps that the loop continues to modify.
 func inspect(replicas []Replica) []bus.ReplicaInfo {
 	infos := make([]bus.ReplicaInfo, len(replicas))
 	for i := range replicas {
@@ -113,8 +113,9 @@ func countEvent(layout shard.Layout, r *Replica, e *replica.Event, now int64) {
 // lookUp adds the current user to a get or a write on the leader, or sets e.Unread if that needs a disk read. It skips
 // requests that are back from such a read, and corrupt replicas, which serve nothing.
 //
-// It returns the time for the event, which must not be earlier than the lookup (rule R1). Only this loop changes the
-// row cache and the overlay, so their contents were the same at now. After a lookup in RocksDB it reads the clock.
+// It returns the time to record for the event, which must not be earlier than the lookup (rule R1). After a lookup in
+// RocksDB, that is a fresh clock reading. After a hit in the row cache or the overlay it is still now, because only
+// this loop changes those.
 func lookUp(node *bus.Node, r *Replica, e *replica.Event, now int64) int64 {
 	needsUser := e.Kind == replica.WriteAsked || e.Kind == replica.GetAsked
 	if !needsUser || e.Began > 0 || r.state.View.Leader != node.Self || r.state.Damage.Reason != "" {
@@ -148,7 +149,7 @@ func lookUp(node *bus.Node, r *Replica, e *replica.Event, now int64) int64 {
 	return now
 }
 
-// saveCorruptionMark asks for a persistent mark that records that a replica has just been found corrupt.
+// saveCorruptionMark asks the corruption marks loop to record on disk that a replica is corrupt.
 func saveCorruptionMark(node *bus.Node, storage *bus.Storage, r *Replica, reason string) {
 	s := r.state.Shard
 	mark := shard.Mark{Store: node.Member, Copy: store.FamilyID(r.db, s), Reason: reason}

@@ -6,8 +6,8 @@ import (
 	"tandem/shard/replica"
 )
 
-// openScan opens the requested scan, or queues the request if RocksDB does not have all stored writes yet. If the
-// requester wants confirmation that the scan may be served, it appends the event that asks the replica.
+// openScan opens the requested scan, or queues the request if RocksDB does not have all stored writes yet. If
+// request.Confirmed is set, it also appends an event that asks the replica whether the scan may be served.
 func openScan(storage *bus.Storage, r *Replica, request bus.ScanRequest, events []*replica.Event) []*replica.Event {
 	if request.MinLSN == 0 && !request.Snapshot {
 		request.MinLSN = replica.ScanFrom(&r.state)

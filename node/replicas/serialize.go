@@ -108,8 +108,9 @@ func resetContents(r *Replica) {
 	r.epoch = 0
 }
 
-// requestIDStamp returns the time from which a restarted node counts the age of the request ids up to an LSN. For those
-// received in a catch-up, that is earlier than their arrival (rule R18).
+// requestIDStamp returns the timestamp to store with the request ids up to an LSN. After a restart, the node computes
+// their age from it. For ids received in a catch-up, the timestamp is earlier than their arrival, because they had
+// already aged on the leader (rule R18).
 func requestIDStamp(r *Replica, lsn uint64, now int64) int64 {
 	return replica.ExpiresAt(&r.state.Log.Ages, lsn, now) - shard.RememberFor
 }

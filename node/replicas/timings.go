@@ -26,8 +26,8 @@ type writeTimings struct {
 }
 
 // recordTimings records the progress of a leader's writes, and must be called before the event is passed to
-// replica.Step. If the oldest pending write is stored late, it logs where the time went; the others waited for the same
-// cause.
+// replica.Step. If the oldest pending write was slow, it logs how long each stage took. Later pending writes are not
+// logged, because they waited for the same cause.
 func recordTimings(node *bus.Node, r *Replica, e *replica.Event, now int64) {
 	t := r.timings
 	state := &r.state
@@ -65,16 +65,18 @@ func recordTimings(node *bus.Node, r *Replica, e *replica.Event, now int64) {
 			return
 		}
 
-		replicated := max(t.replicatedAt[slot], sequenced) // the slot is stale if there is no backup
+		// Without a backup nothing updates replicatedAt, so the slot may hold the time of an earlier write.
+		replicated := max(t.replicatedAt[slot], sequenced)
 		t.loggedAt = now
 		node.Log.Warn("a write was slow", "write", uuid.UUID(oldest.Request), "shard", state.Shard, "took", took,
 			"backup", time.Duration(replicated-sequenced), "disk", time.Duration(now-replicated))
 	}
 }
 
-// responseTimes breaks the time since a request was received down into the stages of wire.Message.Times, in µs. lsn is
-// that of the user in the response, and e is the event that produced the response. A slot may be left over from an
-// earlier write or leadership, so its times are clamped to the request's.
+// responseTimes splits the time since a request was received into the stages of wire.Message.Times, in µs: queueing,
+// reading the user, waiting for the backup, and writing to disk. e is the event that produced the response. For a
+// write, lsn is its LSN, which selects its slot in r.timings. That slot may still hold the times of an earlier write,
+// so they are clamped to the interval from received to e.Now.
 func responseTimes(r *Replica, result shard.Result, lsn uint64, e *replica.Event, received int64) []uint64 {
 	sequenced, replicated := e.Now, e.Now
 	var read int64

@@ -31,8 +31,8 @@ func Resume(dir string) error {
 	return store.FinishSwap(dir, swap)
 }
 
-// Apply carries out a plan. Nodes are locked out of all directories until the last one is changed, so old and new
-// states never run together. An interruption changes no user, and the whole recovery can then be repeated.
+// Apply carries out a plan. No node can start on any of the directories until the last one is changed, so old and new
+// Raft states never run together. If Apply is interrupted, no user has changed, and the whole recovery can be repeated.
 func Apply(p Plan, now time.Time) error {
 	recovery := views.Recovery{Known: p.Known, Winners: p.Winners, Epoch: p.Epoch}
 	var stores []Found
@@ -76,7 +76,7 @@ func Apply(p Plan, now time.Time) error {
 }
 
 // rewrite gives the current store of a directory a new Raft state, and marks the replicas that failed verification so
-// that they are rebuilt. In the WAL, this counts as one more start of the store.
+// that they are rebuilt. Like a node that starts, it records a new start of the store and begins a new WAL.
 func rewrite(f Found, entries []views.SavedEntry) error {
 	db, err := openDatabase(f.Dir)
 	if err != nil {
@@ -143,8 +143,8 @@ func rewrite(f Found, entries []views.SavedEntry) error {
 	return errors.Join(store.SaveMarks(db, f.Dir, o.marks), forgetComparisons(f.Dir))
 }
 
-// forgetComparisons drops the scrubber's verdicts that replicas are equal, since the copies may be from different
-// times. Recorded mismatches are kept, because the later copy can be the wrong one.
+// forgetComparisons drops the scrubber's records of replicas that it found equal, since the restored copies may be from
+// different times. Records of replicas that differ are kept, because the newer copy may be the wrong one.
 func forgetComparisons(dir string) error {
 	verdicts, _ := store.ReadVerdicts(dir) // like a node, ignore an unreadable file
 	maps.DeleteFunc(verdicts, func(_ int, v store.Verdict) bool { return v.Dispute == "" })

@@ -29,7 +29,7 @@ type Found struct {
 	Identity store.Identity
 	Layout   shard.Layout
 	Member   uint64
-	State    views.State // the last cluster state that it knows; has no members if there is none
+	State    views.State // the last cluster state that the store knows; has no members if there is none
 	Term     uint64
 }
 

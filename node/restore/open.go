@@ -23,7 +23,7 @@ type openStore struct {
 	layout   shard.Layout
 	node     int
 	member   uint64
-	held     []int // the shards of its node
+	held     []int // the shards that the store's node has replicas of
 
 	recovery wal.Recovery
 	badFiles map[int]string     // by shard: why one of its files cannot be opened; nothing may read such a shard
@@ -78,8 +78,8 @@ func identify(db store.DB) (openStore, error) {
 	return o, err
 }
 
-// replay does what a node's start does before it loads its replicas: it replays the WAL in dir, and
-// collects what is known to be corrupt. It writes only to the database, which may be a linked copy of dir's.
+// replay does what a node does at start-up before it loads its replicas: it replays the WAL in dir, and collects what
+// is known to be corrupt. It writes only to o.db, which may be a copy of the database in dir.
 func replay(o openStore, dir string) (openStore, error) {
 	var err error
 	o.recovery, _, err = store.RecoverLog(o.db, dir, 0, nil)

@@ -102,9 +102,9 @@ func hasHistory(f Found) bool {
 	return f.Joined
 }
 
-// partitionStores separates the stores that can be used for the reference's cluster from the others. A set-aside store
-// may come from anything that once ran in its directory, so it is only skipped. A current store that does not match is
-// an error.
+// partitionStores separates the stores that belong to the same cluster as reference from the others. A current store
+// that does not belong is an error. A set-aside store that does not belong is only skipped, because it may come from
+// any cluster that once ran in that directory.
 func partitionStores(all []Found, reference Found, known []views.State) (usable, unusable []Found, err error) {
 	for _, f := range all {
 		if f.Unusable != "" {

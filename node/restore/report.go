@@ -72,7 +72,8 @@ func Report(out io.Writer, p Plan) error {
 	return table.Flush()
 }
 
-// nodeNames returns the names by node. A store names all nodes, unless it was migrated and has not started since.
+// nodeNames returns the node names in ring order. Every store records all names, except a store that was migrated and
+// has not started since, which records only its own.
 func nodeNames(p Plan) []string {
 	var names []string
 	for _, f := range p.Stores {
@@ -118,7 +119,7 @@ func shardNotes(p Plan, s, leader, other int) []string {
 
 	var note string
 	switch {
-	case p.Winners[s].Node < 0: // its leader is a placeholder, which a new store replaces only with consent (rule R13)
+	case p.Winners[s].Node < 0: // no store has the shard, and a new store may lead it only after accept-loss (rule R13)
 		note = "has no copy; with --allow-loss it starts empty after `node accept-loss` on its first node's new store"
 	case source == shard.FromNothing:
 		note = "has no copy; with --allow-loss it starts empty"

@@ -16,7 +16,7 @@ const (
 	pollInterval = 500 * time.Millisecond
 	batchUsers   = 256      // max users read between two pauses
 	batchBytes   = 64 << 10 // max bytes read between two pauses
-	pauseRatio   = 9        // ratio of pause to read time, so that a scan slows down on a busy node
+	pauseRatio   = 9        // pause this many times as long as a read took, so that scans slow down on a busy node
 )
 
 // attempt is the last scan that this process began for a shard.
@@ -25,9 +25,9 @@ type attempt struct {
 	epoch uint64
 }
 
-// Run schedules comparisons of the two replicas of each shard that this node leads (rule R28). User counts are
-// compared once per view, and contents when shard.NextScrub picks the shard, one shard at a time. Run also logs and
-// saves the verdicts.
+// Run schedules comparisons of the two replicas of each shard that this node leads (rule R28). User counts are compared
+// once per view. Contents are compared one shard at a time, when shard.NextScrub picks the shard. Run also logs and
+// saves the results (verdicts).
 func Run(node *bus.Node, handles *bus.Replicas, saved map[int]store.Verdict) {
 	attempts := map[int]attempt{}
 	logged := saved
@@ -119,7 +119,7 @@ func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, 
 		paced := time.Duration(size) * time.Second / time.Duration(node.Config.ScrubMB<<20)
 		time.Sleep(max(min(pauseRatio*took, time.Second), paced-took))
 
-		// An open scan keeps obsolete files on the disk, so stop if its round has ended.
+		// An open scan keeps obsolete files on the disk, so stop if the comparison that it belongs to has ended.
 		if time.Since(checked) > time.Second {
 			checked = time.Now()
 			if !inRound(bus.InspectReplicas(handles), s, &fx) {

@@ -10,8 +10,8 @@ import (
 	"tandem/wire/proc"
 )
 
-// admitFrame waits for a slot if the frame is a request, sends the rejection if there is one, and reports whether to
-// dispatch the frame.
+// admitFrame reports whether a frame should be dispatched. A request first waits for one of the connection's slots. If
+// rejection is not nil, admitFrame sends it and returns false.
 func admitFrame(conn *bus.Conn, m, rejection *wire.Message) bool {
 	if m.Kind == wire.Get || m.Kind == wire.Write || m.Kind == wire.Count || m.Kind == wire.List {
 		select { // back-pressure: stop reading while too many requests are in flight
@@ -27,7 +27,8 @@ func admitFrame(conn *bus.Conn, m, rejection *wire.Message) bool {
 	return rejection == nil
 }
 
-// dispatch converts a frame to an event for a replica. It returns nil for frames that are handled without one.
+// dispatch converts a frame to an event for a replica. It returns nil for a frame that needs no event, because it is
+// handled here or by forwardControl.
 func dispatch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, from bus.Caller,
 	m *wire.Message) *replica.Event {
 	conn := from.Conn
@@ -103,8 +104,8 @@ func dispatch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, from
 	return e
 }
 
-// forwardControl passes a peer's control frames to the lease session and the view service. They are dropped if a queue
-// is full; the peer repeats them.
+// forwardControl passes a peer's control frames to the lease session and the view service. A frame is dropped if the
+// receiver's queue is full, because the peer repeats it.
 func forwardControl(node *bus.Node, peers *bus.Peers, conn *bus.Conn, m *wire.Message) {
 	if m.Kind == wire.Raft || m.Kind == wire.LeasePing {
 		select {

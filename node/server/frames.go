@@ -16,7 +16,7 @@ const (
 	drainTimeout     = 5 * time.Second  // time allowed for a half-closed client to read its responses
 	maxHelloBytes    = 4 << 10          // limit for the first frame
 	maxRequestBytes  = 64 << 10         // limit for a gateway's frames
-	maxRequestBatch  = 32               // requests per batch, so that other connections get a turn
+	maxRequestBatch  = 32               // max requests passed on at once, so that other connections get a turn
 	deadlineInterval = time.Second      // minimum time between updates of the read deadline
 	frameTimeout     = 30 * time.Second // maximum wait for a frame, after the handshake
 )
@@ -116,7 +116,8 @@ func maxFrameBytes(peer int) int {
 	return wire.MaxFrame
 }
 
-// awaitResponses waits until all requests of a half-closed connection have been served, which frees all slots.
+// awaitResponses waits, for at most drainTimeout, until all requests of a half-closed connection have been served. It
+// detects that by acquiring all of the connection's slots.
 func awaitResponses(conn *bus.Conn) {
 	timeout := time.NewTimer(drainTimeout)
 	defer timeout.Stop()

@@ -40,9 +40,9 @@ func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message, err error) *w
 	return &wire.Message{Kind: wire.Error, ID: m.ID, Code: peer.CodeOf(mismatch), Text: text}
 }
 
-// welcome responds to an accepted hello. It subscribes a gateway to the views and returns the function that
-// unsubscribes it. A client that connects before the node has opened its data, or knows its cluster, is disconnected
-// when that happens, so that it repeats the handshake.
+// welcome responds to an accepted hello. If the client is a gateway, welcome subscribes it to the views and returns the
+// function that unsubscribes it. If the node has not opened its data yet, or does not know its cluster yet, the client
+// is disconnected as soon as that changes, so that it repeats the handshake.
 func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.Conn, hello *wire.Message) func() {
 	name := hello.Greeting.Role + " " + hello.Greeting.Name
 	info := bus.ConnInfo{Remote: conn.Raw.RemoteAddr().String(), Protocol: "frames", Caller: name}

@@ -15,8 +15,8 @@ import (
 // pageTimeout is how long a client may take to read a page, other than the last one.
 const pageTimeout = time.Second
 
-// serveList serves a list from one snapshot of its shard. Each page is read while the previous one is sent, and none is
-// sent before the replica confirms that the scan is committed (rules R1, R2).
+// serveList serves a list from one scan of its shard. Each page is read while the previous one is sent. No page is sent
+// before the replica has confirmed that the scan contains only committed writes (rules R1, R2).
 func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
 	if rejection := reservePage(clients, conn, m.ID); rejection != nil {
 		bus.Deliver(conn, bus.Responses{Message: rejection})
@@ -97,8 +97,8 @@ func encodePage(codec wire.Codec, page *wire.Message) []byte {
 	return codec.AppendFrame(make([]byte, 0, size), page)
 }
 
-// reservePage takes a page slot of the connection and one of the node, which bound the pages in memory. It returns an
-// error frame on timeout.
+// reservePage takes one page slot of the connection and one of the node. These slots limit the number of pages in
+// memory. It returns an error frame on timeout.
 func reservePage(clients *bus.Clients, conn *bus.Conn, id uint64) *wire.Message {
 	timeout := time.NewTimer(replicaTimeout)
 	defer timeout.Stop()
@@ -121,8 +121,8 @@ func reservePage(clients *bus.Clients, conn *bus.Conn, id uint64) *wire.Message 
 	}
 }
 
-// reserveScan takes a slot for reading a scan. It returns an error frame on timeout, as reads may hang, or if the
-// replica has already rejected the scan.
+// reserveScan takes a slot for reading from a scan. It returns an error frame if no slot becomes free in time, which
+// happens when disk reads hang, or if the replica has already rejected the scan.
 func reserveScan(clients *bus.Clients, id uint64, confirmed chan shard.Reply) *wire.Message {
 	timeout := time.NewTimer(replicaTimeout)
 	defer timeout.Stop()

@@ -20,7 +20,7 @@ const freeBufferBytes = 64 << 10
 // batch is the content of one write.
 type batch struct {
 	frames    []byte
-	unread    int               // bytes that count against the buffer limits; pages have limits of their own
+	unread    int               // bytes that count against the buffer limits; list pages are limited separately
 	slots     int               // number of requests that this batch completes
 	pagesSent []chan<- struct{} // closed once this batch is written
 }
@@ -49,9 +49,9 @@ func newConn(node *bus.Node, raw net.Conn, codec wire.Codec, hello *wire.Greetin
 }
 
 // sendResponses owns the sending side of a connection, and writes all queued responses in one system call. If the
-// kernel does not take them all, a goroutine writes the rest while this loop keeps counting unread bytes; over the
-// limit, the connection is closed. A request's slot is freed only once its response is sent. After finished is closed,
-// the loop sends what is left and returns.
+// kernel does not take them all, a goroutine writes the rest. Meanwhile this loop counts the unsent bytes, and closes
+// the connection if they exceed the limit. A request's slot is freed only once its response is sent. After finished is
+// closed, the loop sends what is left and returns.
 func sendResponses(node *bus.Node, clients *bus.Clients, conn *bus.Conn, finished <-chan struct{}) {
 	defer close(conn.Done)
 
@@ -62,7 +62,7 @@ func sendResponses(node *bus.Node, clients *bus.Clients, conn *bus.Conn, finishe
 	var waiting []bus.Responses
 	var writing batch     // has frames while finishWrite is writing them
 	var unread, added int // bytes
-	var taken int         // units of clients.Buffered
+	var taken int         // units of clients.Buffered that this connection holds
 	var last bool         // the reader has finished
 	var err error
 	for err == nil && (!last || len(waiting)+len(writing.frames) > 0) {
@@ -113,8 +113,9 @@ func sendResponses(node *bus.Node, clients *bus.Clients, conn *bus.Conn, finishe
 // errSlowClient ends a connection whose client leaves too much unread, or reads nothing for too long.
 var errSlowClient = errors.New("client is not reading")
 
-// reserveBuffer takes or frees units of the shared budget to cover bytes, and returns how many the connection holds. It
-// returns errSlowClient if the connection's limit or the budget is exceeded.
+// reserveBuffer adjusts the connection's share of the node's response memory to cover the given bytes. taken is the
+// number of units that the connection holds, and the new number is returned. It returns errSlowClient if the
+// connection's limit or the node's limit is exceeded.
 func reserveBuffer(node *bus.Node, clients *bus.Clients, taken, bytes int) (int, error) {
 	limit := max(freeBufferBytes, int(node.Config.BufferedPerConnMB<<20))
 	if bytes > limit {
@@ -138,8 +139,8 @@ func reserveBuffer(node *bus.Node, clients *bus.Clients, taken, bytes int) (int,
 	return taken, nil
 }
 
-// queueResponses appends a response and any others that are queued, up to about a page, and returns how many bytes
-// count as unread.
+// queueResponses appends r to waiting, followed by the responses queued in more, up to about a page. It also returns
+// how many of the appended bytes count against the buffer limits.
 func queueResponses(codec wire.Codec, waiting []bus.Responses, more <-chan bus.Responses,
 	r bus.Responses) (queue []bus.Responses, unread int) {
 	for size := 0; ; {
@@ -199,7 +200,8 @@ func fillBatch(b batch, waiting []bus.Responses) (batch, []bus.Responses) {
 	return b, rest
 }
 
-// release frees a sent batch's slots and returns it empty. Only small buffers are kept.
+// release frees the request slots of a batch that was sent, and returns the batch emptied for reuse. A large buffer is
+// not kept.
 func release(conn *bus.Conn, b batch) batch {
 	for range b.slots {
 		select {

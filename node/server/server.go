@@ -20,8 +20,8 @@ const (
 	readBuffer       = 32 << 10         // bytes per connection
 )
 
-// Serve accepts connections until the listener is closed. The capacity of slots limits how many are open. wirings is a
-// cell that holds the current wiring.
+// Serve accepts connections until the listener is closed. The capacity of slots limits how many are open. Each
+// connection uses the wiring that wirings points to when it is accepted.
 func Serve(wirings chan *bus.Wiring, listener net.Listener, slots chan struct{}) {
 	for {
 		slots <- struct{}{}

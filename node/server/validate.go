@@ -40,22 +40,22 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, pee
 	switch {
 	case !node.Started && m.Kind != wire.Ping:
 		code = wire.Unavailable
-		text = node.Config.Name + " has not opened its data yet, or waits for the other nodes of a new cluster"
+		text = node.Config.Name + " has not opened its data yet, or is waiting for the other nodes of a new cluster"
 	case absent >= 0:
 		code = wire.NotHere
 		text = fmt.Sprintf("%s holds no replica of shard %d", node.Config.Name, shards[absent])
 	case !hasShard && m.Kind != wire.Count && m.Kind != wire.Ping && !isLease && !isRaft:
-		text = fmt.Sprintf("kind %d is not a request", m.Kind)
+		text = fmt.Sprintf("frame kind %d is not a request", m.Kind)
 	case idErr != nil:
 		text = idErr.Error()
 	case isStream && peer != bus.PeerOf(node.Layout, int(m.Shard), node.Self):
 		text = fmt.Sprintf("the sender holds no replica of shard %d", m.Shard)
 	case isRaft && (peer < 0 || peer == node.Self), isLease && (peer < 0 || peers.Leases[peer] == nil):
-		text = fmt.Sprintf("kind %d is only valid between nodes", m.Kind)
+		text = fmt.Sprintf("frame kind %d is only valid between nodes", m.Kind)
 	case m.Kind == wire.SnapEnd && (m.LSN > 0) != (len(m.History) > 0):
-		text = "expected a history at the end of a snapshot if and only if the snapshot is not empty"
+		text = "the last frame of a snapshot must have an epoch history if and only if the snapshot is not empty"
 	case m.Kind == wire.Write && (m.Op < wire.Create || m.Op > wire.Delete):
-		text = fmt.Sprintf("expected op 1 to 3, found %d", m.Op)
+		text = fmt.Sprintf("expected a write operation from 1 to 3, found %d", m.Op)
 	case textErr != nil:
 		text = textErr.Error()
 	case m.Kind == wire.List && (m.Limit < 1 || m.Limit > 1000):

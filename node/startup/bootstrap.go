@@ -22,7 +22,8 @@ type peerHandshake struct {
 	greeting shard.Greeting
 }
 
-// bootstrap polls the other nodes until awaitBootstrap has a result. It is for a store without Raft state.
+// bootstrap is used by a store that has no Raft state yet. It polls the other nodes for their handshakes until
+// awaitBootstrap can decide whether the store founds the cluster or joins it.
 func bootstrap(wiring *bus.Wiring, log store.Log) ([]views.SavedEntry, store.Log, error) {
 	handshakes := make(chan peerHandshake)
 	done := make(chan struct{})

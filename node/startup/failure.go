@@ -77,8 +77,8 @@ func RetryAfterFailure(wiring *bus.Wiring, cause error, stop <-chan os.Signal) e
 	}
 }
 
-// restartWithMarks marks the shards that cause refers to as corrupt and restarts the process, which then runs without
-// compactions. It returns if cause refers to no shard or the marks cannot be saved.
+// restartWithMarks marks the shards that the error cause refers to as corrupt, and restarts the process, which then
+// runs without compactions. It returns without restarting if cause refers to no shard or the marks cannot be saved.
 func restartWithMarks(wiring *bus.Wiring, cause error) {
 	corrupt := store.Suspects(wiring.DB, wiring.Member, cause)
 	marks, err := store.ReadMarks(wiring.Config.Data)

@@ -18,8 +18,8 @@ type Loaded struct {
 }
 
 // Load waits until the cluster is bootstrapped, and loads the views and the replicas. The node must already accept
-// connections, because the other nodes need its handshake. Those connections are using the wiring passed as early, so
-// Load returns a copy instead of modifying it.
+// connections, because the other nodes need its handshake. Those connections are using the early wiring, so Load
+// returns a modified copy of it.
 func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	raft := recovered.raft
 	log := recovered.log

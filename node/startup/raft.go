@@ -12,8 +12,8 @@ import (
 	"tandem/wire/proc"
 )
 
-// loadRaft returns Raft's saved state. A node must not vote with corrupt state, so loadRaft discards that and returns
-// none; the store keeps its data and rejoins.
+// loadRaft returns Raft's saved state. A node must not vote with corrupt state, so loadRaft discards a corrupt state
+// and returns no entries. The store then keeps its users and rejoins the cluster.
 func loadRaft(wiring *bus.Wiring) ([]views.SavedEntry, error) {
 	saved, err := store.ReadRaftState(wiring.DB)
 	if err == nil && len(saved) > 0 {

@@ -46,8 +46,8 @@ func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, s
 	return replicas, log, nil
 }
 
-// readReplica reads the metadata of shard s. A corrupt replica is returned without an error and without data to wipe:
-// it may be the only copy, so the views decide whether to drop it.
+// readReplica reads the metadata of shard s. For a corrupt replica it returns no error, and hasData is false so that
+// the caller does not wipe it. That replica may be the only copy, so the views decide later whether to drop it.
 func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool, err error) {
 	if mark, marked := wiring.Marks[s]; marked { // a normal scan of it is unsafe; see store.UnreadableShards
 		wiring.Log.Error("the data of a shard is damaged", "shard", s, "error", mark.Reason)
@@ -70,7 +70,7 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 			r.Last = max(r.Last, lsn)
 			if !ok {
 				malformed = append(malformed,
-					fmt.Errorf("%w: bucket %d of shard %d has %d bytes", store.ErrStore, key[2], s, len(value)))
+					fmt.Errorf("%w: the count of bucket %d in shard %d is malformed (%d bytes)", store.ErrStore, key[2], s, len(value)))
 			}
 
 		case name == store.MetaEpoch && len(key) == 10 && len(value) == 8:
@@ -87,7 +87,7 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 
 		case name != store.MetaApplied:
 			malformed = append(malformed,
-				fmt.Errorf("%w: meta key %q of shard %d with %d bytes", store.ErrStore, key, s, len(value)))
+				fmt.Errorf("%w: unknown or malformed metadata key %q in shard %d (value of %d bytes)", store.ErrStore, key, s, len(value)))
 		}
 		return true
 	})

@@ -120,7 +120,8 @@ func recordStart(wiring *bus.Wiring) error {
 	return err
 }
 
-// asUnusable wraps corruption of the store's own keys in store.ErrUnreadable: no replica can restore those.
+// asUnusable wraps an error in store.ErrUnreadable if it means corruption. It is for errors on the store's local keys,
+// such as its identity, which cannot be restored from another node.
 func asUnusable(err error) error {
 	if store.IsCorruption(err) {
 		return fmt.Errorf("%w: %w", store.ErrUnreadable, err)

@@ -97,7 +97,7 @@ func newWALSummary(shards int, now int64) walSummary {
 // summarizeBatch adds one batch to the summary.
 func summarizeBatch(summary walSummary, batch []byte) walSummary {
 	parts, err := store.ReadBatch(batch, nil)
-	if err != nil { // not fatal: corruption is detected elsewhere, and repairs can do without the batch
+	if err != nil { // not fatal: corruption is detected elsewhere, and a repair can use a snapshot instead
 		summary.unreadable = append(summary.unreadable, err)
 	}
 

@@ -30,8 +30,8 @@ func QueryDisk(storage *bus.Storage) Disk {
 	return Disk{DiskStateNames[(<-reply).State], free, size}
 }
 
-// DiskHang returns why the node is not ready if a disk write hangs, and "" otherwise. This check matters when the
-// neighbours' disks are no faster, because the node then does not suspend its leases.
+// DiskHang returns why the node is not ready if a disk write hangs, and "" otherwise. It covers the case in which the
+// neighbours' disks are no faster, so that the node does not report its disk as slow.
 func DiskHang(storage *bus.Storage) string {
 	reply := make(chan bus.DiskStats, 1)
 	storage.DiskStats <- reply

@@ -72,8 +72,8 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 	return list
 }
 
-// backupLag returns how many writes a leader's backup has not stored, as far as the leader knows. Until their logs are
-// compared, it counts the writes since the backup's last report, or since this node became the leader.
+// backupLag returns how many writes a leader's backup has not stored, as far as the leader knows. Until the two logs
+// have been compared, it counts the writes since the backup's last report, or since this node became the leader.
 func backupLag(r *replica.State, lastReported uint64) uint64 {
 	stored := r.Stream.PeerStored
 	if !r.Stream.Agreed && !r.Repair.Compared {

@@ -20,7 +20,8 @@ const (
 // contains only part of a store and must not be opened; SetAside continues the move.
 const UnfinishedAside = asidePrefix + "unfinished"
 
-// maxAsideStores is how many unusable stores are kept. With that many, the disk needs attention.
+// maxAsideStores is how many unusable stores are kept. Beyond that SetAside fails, because the disk needs an operator's
+// attention.
 const maxAsideStores = 3
 
 // SetAside moves the contents of a data directory into a subdirectory, making room for a new store, and returns the
@@ -64,8 +65,9 @@ func SetAside(dir string, now time.Time) (string, error) {
 	return aside, SyncDir(dir)
 }
 
-// moveInto moves the named files from one directory into another. If a name exists in both, the files belong to two
-// different stores and nothing is moved. CURRENT is exempt, because RepairCurrent recreates it at start-up.
+// moveInto moves the named files from one directory into another. If a name exists in both, nothing is moved, because
+// the files must belong to two different stores. CURRENT may exist in both, because RepairCurrent recreates it at
+// start-up.
 func moveInto(to, from string, names []string) error {
 	moved, err := ListDir(to)
 	if err != nil {

@@ -37,8 +37,8 @@ const (
 	MetaBucket = "mc"
 	// MetaEpoch is followed by an epoch. Its value is the LSN of the epoch's first write.
 	MetaEpoch = "mh"
-	// MetaWindow stores the request-id window received with a snapshot, in chunks. Except for the last chunk, it is
-	// followed by the chunk's first LSN.
+	// MetaWindow is the key prefix of the request-id window that was received with a snapshot. The window is stored in
+	// chunks. The key of each chunk but the last continues with the chunk's first LSN.
 	MetaWindow = "mw"
 	// MetaApplied stores the sequence number of the last WAL batch applied to the shard.
 	MetaApplied = "ma"
@@ -80,7 +80,7 @@ type Part struct {
 	Renewed bool            // also drops the shard's files, which a batch cannot express (see RecreateFamily)
 	AtOnce  bool            // must be in RocksDB, not only in the WAL, before it is reported as stored
 	Raft    bool            // belongs to Raft's saved state, not to a shard
-	Done    chan<- struct{} // notified when a Raft part is stored, with a buffer of one; nil for a shard's part
+	Done    chan<- struct{} // notified when a Raft part is stored; needs a buffer of one; nil for a shard's part
 }
 
 // appendBytes appends a value prefixed with its length.
@@ -223,8 +223,8 @@ func ProbePart(done chan<- struct{}) Part {
 	return Part{Raft: true, Done: done}
 }
 
-// AppliedPart returns a part that sets the applied sequence number in each column family that parts write to. Replay
-// resumes from that number.
+// AppliedPart returns a part that records sequence as the last applied WAL batch, in each column family that parts
+// write to. After a restart, Replay resumes from that number.
 func AppliedPart(db DB, parts []Part, sequence uint64) Part {
 	p := Part{Bytes: make([]byte, 0, 16*len(parts))}
 

@@ -12,8 +12,9 @@ import (
 // a part header, and doubles as its version.
 const batchHeadMagic = 0x83
 
-// appendBatchHead appends h as a LogData record of varints: the store's start number, the batch number and the number
-// of counts. Each count follows as the shard, its number of parts in this batch, and its total number of parts.
+// appendBatchHead appends h as a LogData record that consists of varints: the store's start number, the batch number,
+// and len(h.Counts). Three more follow for each count: the shard, its number of parts in this batch, and its number of
+// parts since the start.
 func appendBatchHead(b []byte, h shard.BatchHead) []byte {
 	body := make([]byte, 0, 16+8*len(h.Counts))
 	body = append(body, batchHeadMagic)
@@ -52,7 +53,7 @@ func readBatchHead(batch []byte) (h shard.BatchHead, found bool, err error) {
 		body = body[n:]
 	}
 	if len(numbers) < 3 || numbers[2] > math.MaxInt16 || uint64(len(numbers)) != 3+3*numbers[2] {
-		return h, true, fmt.Errorf("%w: malformed batch head with %d fields", ErrBatch, len(numbers))
+		return h, true, fmt.Errorf("%w: batch head has %d fields, which does not match the number of counts that it declares", ErrBatch, len(numbers))
 	}
 
 	h.Start = numbers[0]

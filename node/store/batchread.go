@@ -14,7 +14,7 @@ var ErrBatch = errors.New("unknown WAL record")
 // Logged is a shard's part of a batch, decoded from the WAL.
 type Logged struct {
 	Shard    int
-	Sequence uint64 // of the batch
+	Sequence uint64 // sequence number of the batch
 	Stamp    int64  // when it was stored, in ns on the boot-time clock
 	Entries  []shard.Entry
 	Err      error // why the WAL could not be read further
@@ -26,11 +26,12 @@ func NextSequence(b []byte) uint64 { return binary.LittleEndian.Uint64(b) + 1 }
 // ReadBatch decodes the entries in a WAL batch. wanted selects shards by number; nil selects all. It returns ErrBatch
 // or ErrValue if the batch is malformed.
 //
-// Each user record completes the next entry of the last part header before it. All other records are skipped by their
-// key, wherever they are: neither metadata nor Raft's state has keys that look like a user's.
+// A part header announces entries, and the user records after it supply their ids and fields, in order. All other
+// records are recognized by their keys and skipped: neither metadata nor Raft's state has a key that looks like a
+// user's.
 func ReadBatch(b []byte, wanted []bool) ([]Logged, error) {
 	if len(b) < batchPrefixSize {
-		return nil, fmt.Errorf("%w: batch of only %d bytes", ErrBatch, len(b))
+		return nil, fmt.Errorf("%w: batch has only %d bytes, too few for its prefix", ErrBatch, len(b))
 	}
 
 	sequence := binary.LittleEndian.Uint64(b)
@@ -72,7 +73,7 @@ func ReadBatch(b []byte, wanted []bool) ([]Logged, error) {
 			}
 		case tagFamilyDelete, tagDelete:
 		default:
-			return nil, fmt.Errorf("%w: tag 0x%02x", ErrBatch, tag)
+			return nil, fmt.Errorf("%w: unexpected record tag 0x%02x", ErrBatch, tag)
 		}
 
 		if len(pending) == 0 || tag != tagFamilyPut && tag != tagFamilyDelete {
@@ -107,7 +108,7 @@ func ReadBatch(b []byte, wanted []bool) ([]Logged, error) {
 // It returns ErrBatch if the batch is malformed.
 func filterBatch(b []byte, keep func(family uint32) bool) ([]byte, error) {
 	if len(b) < batchPrefixSize {
-		return nil, fmt.Errorf("%w: batch of only %d bytes", ErrBatch, len(b))
+		return nil, fmt.Errorf("%w: batch has only %d bytes, too few for its prefix", ErrBatch, len(b))
 	}
 
 	kept := make([]byte, batchPrefixSize, len(b))
@@ -157,7 +158,7 @@ func hasFamily(tag byte) bool {
 func cutBytes(b []byte) (value, rest []byte, err error) {
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size > uint64(len(b)-n) {
-		return nil, nil, fmt.Errorf("%w: invalid length with %d bytes remaining", ErrBatch, len(b))
+		return nil, nil, fmt.Errorf("%w: a length prefix is malformed or exceeds the remaining %d bytes", ErrBatch, len(b))
 	}
 
 	return b[n : n+int(size)], b[n+int(size):], nil
@@ -172,12 +173,12 @@ func checkPartHeader(header []byte) (int, error) {
 	case len(header) > 0 && header[0] != partHeaderVersion:
 		return 0, fmt.Errorf("%w: header has version %d, expected version %d", ErrBatch, header[0], partHeaderVersion)
 	case len(header) < partHeaderSize:
-		return 0, fmt.Errorf("%w: header of only %d bytes", ErrBatch, len(header))
+		return 0, fmt.Errorf("%w: part header is truncated to %d bytes", ErrBatch, len(header))
 	}
 
 	count := int(binary.BigEndian.Uint32(header[29:]))
 	if len(header) != partHeaderSize+partEntrySize*count {
-		return 0, fmt.Errorf("%w: header of %d bytes claims %d entries", ErrBatch, len(header), count)
+		return 0, fmt.Errorf("%w: part header has %d bytes, the wrong size for its %d entries", ErrBatch, len(header), count)
 	}
 
 	return int(binary.BigEndian.Uint32(header[1:])), nil

@@ -106,7 +106,8 @@ func TablesOf(db DB, s int) Tables {
 			continue
 		}
 
-		// Except on level 0, a level has each key at most once, because RocksDB snapshots are not used.
+		// The files have no duplicate keys if they are all on one level other than 0: within such a level each key
+		// occurs once, because RocksDB snapshots are not used.
 		sameLevel := len(tables.Names) == 0 || f.Level == tables.Deepest
 		tables.Clean = tables.Clean && sameLevel && f.Level > 0 && f.Deletions == 0
 		tables.Names = append(tables.Names, f.Name)
@@ -153,9 +154,9 @@ func Compact(db DB, s int, buckets shard.BucketRange) {
 	runtime.KeepAlive(db.families[s])
 }
 
-// Rewritten reports whether compacting a whole shard dropped all dead entries that its files had before. That is not
-// certain if the shard gained a level, because an automatic compaction may have moved old values to a level that the
-// manual compaction did not cover.
+// Rewritten reports whether a compaction of a whole shard dropped all dead entries, given the shard's files before and
+// after it. It returns false if the shard gained a level meanwhile, because an automatic compaction may then have moved
+// old values to a level that the manual compaction did not cover.
 func Rewritten(before, after Tables) bool {
 	survives := func(name string) bool { return slices.Contains(before.Names, name) }
 
@@ -185,8 +186,9 @@ func StrayTables(db DB) ([]string, error) {
 	return stray, nil
 }
 
-// CheckCompactionSpace returns ErrFull unless the disk has room for need bytes of new files. Only a small compaction
-// may use part of the Reserve, because writes wait while less than the Reserve is free.
+// CheckCompactionSpace returns ErrFull unless the disk has room for need bytes of new files, plus a margin. The margin
+// is need again, but at most the Reserve. So a large compaction cannot use up the Reserve, which would make writes
+// wait.
 func CheckCompactionSpace(db DB, need uint64) error {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(db.dir, &disk); err != nil {

@@ -24,8 +24,8 @@ func IsCorruption(err error) bool {
 	return strings.Contains(text, "Corruption: ") || strings.Contains(text, "No such file or directory")
 }
 
-// UnreadableShards returns the shards that have an unreadable table file, each with the reason. It reads only the
-// index and the first block of each file. A disk error says nothing about the data, and is returned as an error
+// UnreadableShards returns the shards that have an unreadable table file, each with the reason. It reads only the index
+// and the first block of each file. An I/O error does not mean that the data is corrupt, so it is returned as an error
 // instead.
 //
 // It ignores range deletions. When a file cannot be opened, a RocksDB 7.8 iterator that applies them either drops the
@@ -61,8 +61,8 @@ func UnreadableShards(db DB) (map[int]string, error) {
 	return reasons, diskErr
 }
 
-// Suspects returns a corruption mark for each shard that has a table file named in cause, the error of a failed write,
-// compaction or start. It returns none unless cause means corruption.
+// Suspects returns a corruption mark for each shard whose table file is named in the text of cause, which is the error
+// of a failed write, compaction or start-up. It returns no marks unless cause means corruption.
 func Suspects(db DB, member uint64, cause error) map[int]shard.Mark {
 	marks := map[int]shard.Mark{}
 	if !IsCorruption(cause) || db.rocks == nil {

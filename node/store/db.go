@@ -61,7 +61,8 @@ func CachedUser(db DB, s int, key []byte) (value []byte, known bool) {
 		return nil, true
 	}
 
-	// No user is empty. RocksDB returns an empty value for a table file that is not open (see rocksbugs.go).
+	// A stored user is never empty, so an empty value is the RocksDB bug for table files that are not open (see
+	// rocksbugs.go).
 	if found.Size() == 0 {
 		return nil, false
 	}

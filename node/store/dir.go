@@ -30,9 +30,9 @@ var (
 // together with this file.
 const UnusableName = "void.txt"
 
-// storeFile matches the names of a store's own files. No new store is created in a directory that has one. It matches
-// only numbered *.log files, which are RocksDB's, so that a directory is not mistaken for a store because it contains a
-// program's log, as the parent of a data directory may.
+// storeFile matches the names of a store's own files. No new store is created in a directory that has such a file.
+// Among *.log files it matches only numbered ones, which are RocksDB's, so that an ordinary log file does not make a
+// directory look like a store.
 var storeFile = regexp.MustCompile(`^(CURRENT|MANIFEST-|IDENTITY|OPTIONS-)|\.sst$|^(\d+\.log|` + logDirName + `)$`)
 
 // ContainsStore reports whether a directory with these entries contains a store, or the remains of one.

@@ -90,8 +90,9 @@ func RecreateFamily(db DB, s int) (DB, error) {
 		return db, fmt.Errorf("%w: dropping column family %s: %w", ErrStore, name, err)
 	}
 
-	// RocksDB would keep the files until the last DB with the old handle is gone, which may be never, and they would
-	// retain users that are deleted later. A file that cannot be removed now is removed at the next start.
+	// Remove the files now. RocksDB would keep them until the last DB with the old handle is gone, which may be never,
+	// and they would retain users that are deleted later. A file that cannot be removed now is removed at the next
+	// start.
 	for _, f := range files {
 		if f.ColumnFamilyName == name {
 			_ = os.Remove(filepath.Join(db.dir, f.Name))

@@ -16,9 +16,9 @@ const Format = 5
 // MigratableFormat is the earlier released format, which "node migrate" converts to Format.
 const MigratableFormat = 2
 
-// CheckFormat returns the format of a data directory, with ErrDataDir unless it is Format. It changes no file, and must
-// precede every write to the directory: opening a RocksDB database for writing already replaces its manifest and its
-// log.
+// CheckFormat returns the format of a data directory. If that is not Format, it also returns ErrDataDir. It changes no
+// file, and must be called before any write to the directory: merely opening a RocksDB database for writing replaces
+// its manifest and its log.
 //
 // The format is 0, without an error, if the directory has no database yet or is too corrupt to tell. The caller
 // handles both.
@@ -35,7 +35,7 @@ func CheckFormat(dir string) (format int, err error) {
 		return 0, nil
 	}
 
-	// Other formats may have other fields.
+	// Decode only the format number, because the other fields may differ between formats.
 	var stated struct {
 		Format int `json:"format"`
 	}

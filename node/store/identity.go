@@ -32,8 +32,8 @@ type Identity struct {
 	Store   string `json:"store"` // the store id, a random UUID
 	// Generation counts how often the store has rejoined Raft because its Raft state could no longer be trusted.
 	Generation uint8 `json:"generation"`
-	// Before is the value that Generation had when an operator allowed this store to replace a lost one. Generation later
-	// resumes counting from this value.
+	// Before saves the previous value of Generation while Generation is shard.Displaces, which marks a store that an
+	// operator has allowed to replace a lost one. The next generation is counted from this value.
 	Before uint8 `json:"before,omitempty"`
 }
 
@@ -78,8 +78,9 @@ func Claim(db DB, want Identity) (Identity, error) {
 		want.Node, want.Ring, want.Cluster, want.Shards, want.Format)
 }
 
-// PartialRing returns the Ring of a migrated directory, such as "?,db-1,?": format 2 did not record the names of the
-// other nodes. The first start whose ring has this size, and this node at this position, fills them in.
+// PartialRing returns the Ring to record in a migrated directory, such as "?,db-1,?". Format 2 did not record the names
+// of the other nodes. They are filled in at the first start with a ring of the same size that has this node at the same
+// position.
 func PartialRing(names []string, node string) string {
 	partial := make([]string, len(names))
 	for i, name := range names {

@@ -18,8 +18,8 @@ type Leftover struct {
 
 // ReadLeftover reads as much of corrupt shard s as possible. hasHistory reports whether any epoch is recorded for it.
 //
-// An error means that the metadata is unreadable. left is still valid then, but its position may come from the users
-// alone, and they are not checked against the counts.
+// An error means that the metadata is unreadable. left is still usable then, but its position may be derived from the
+// users' versions alone, and the users have not been checked against the bucket counts.
 func ReadLeftover(db DB, s int) (left Leftover, hasHistory bool, err error) {
 	scan := OpenScan(db, s)
 	defer func() { CloseScan(scan) }()

@@ -62,8 +62,8 @@ func deleteLocal(db DB, key string) error {
 	return nil
 }
 
-// CheckLocal reads all files of the local keys, including overwritten values. Corruption in those would otherwise be
-// found only by a compaction, which would stop all writes, and do so again after every restart.
+// CheckLocal reads all files of the local keys, including overwritten values, to find corruption at start-up. Otherwise
+// only a compaction would find it. That would stop all writes, and do so again after every restart.
 func CheckLocal(db DB) error {
 	it := db.rocks.NewIterator(db.rawRead) // local keys have no range deletions
 	defer it.Close()

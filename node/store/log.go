@@ -36,9 +36,10 @@ type Log struct {
 	totals  []uint64 // number of parts, by shard up to shard.RaftShard
 }
 
-// BeginLog prepares the WAL for writing, given the store's start number (see RecordStart) and the shards that it holds.
-// The recovery must have been replayed. BeginLog records in the database that all existing segments are obsolete, so
-// that later recoveries ignore whatever is torn or corrupt in them. The first batch goes into a new segment.
+// BeginLog prepares the WAL for writing. start is the store's start number (see RecordStart), and held lists its
+// shards. The recovery r must have been replayed. BeginLog records in the database that all existing segments are
+// obsolete, so that later recoveries ignore whatever is torn or corrupt in them. The first batch goes into a new
+// segment.
 func BeginLog(db DB, r wal.Recovery, start uint64, held []int) (Log, error) {
 	lastSegment := max(r.Note.Begun, r.Note.Void)
 	if n := len(r.Segments); n > 0 {
@@ -67,7 +68,8 @@ func BeginLog(db DB, r wal.Recovery, start uint64, held []int) (Log, error) {
 		return l, err
 	}
 
-	// The previous process may have been killed between a rename and its sync. This one relies on the names it found.
+	// Sync the directories, because this process relies on the file names that it found, and the previous one may have
+	// been killed between a rename and its sync.
 	if err := errors.Join(SyncDir(logDir), SyncDir(db.dir)); err != nil {
 		return l, err
 	}

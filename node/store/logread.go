@@ -30,8 +30,8 @@ type LogReader struct {
 	last   uint64 // sequence number of the last batch read
 }
 
-// OpenLog opens the WAL at the first batch with a sequence number of at least from that is intact and not yet pruned.
-// If there is none, the reader is at the end of the log.
+// OpenLog opens the WAL for reading at the first intact, unpruned batch whose sequence number is at least from. If
+// there is none, the reader is at the end of the log.
 func OpenLog(db DB, from uint64) (LogReader, error) {
 	r := LogReader{dir: db.dir, number: 1}
 	fail := func(err error) (LogReader, error) {
@@ -57,7 +57,8 @@ func OpenLog(db DB, from uint64) (LogReader, error) {
 	}
 	r.logID = note.LogID
 
-	// Find the last segment whose first batch is not after from. If a segment's first batch is unknown, look before it.
+	// Find the last segment whose first batch is not after from. If a segment's first batch cannot be read, the search
+	// continues among the earlier segments.
 	block := make([]byte, wal.BlockSize)
 	tooNew := sort.Search(len(numbers), func(i int) bool {
 		f, openErr := openFile(SegmentPath(db.dir, numbers[i]), os.O_RDONLY)
@@ -116,8 +117,9 @@ func OpenLog(db DB, from uint64) (LogReader, error) {
 			return r, nil
 		}
 
-		// The batch is not intact or not in this segment, or corruption misled the search. Read the whole segment. If
-		// no batch qualifies, this leaves the reader after the last intact one, where the next will be appended.
+		// The binary search failed: the batch is not intact or not in this segment, or corruption misled the search.
+		// Read the whole segment instead. If no batch qualifies, the reader ends up after the last intact batch, where
+		// the next one will be appended.
 		data, err := readFile(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -175,8 +177,8 @@ func NextBatch(r LogReader) (LogReader, []byte, error) {
 			r.window = nil
 		}
 
-		// Read more unless the window starts with an intact batch. Check for the next segment before reading: if it
-		// exists, nothing more is appended to this one.
+		// Read more, unless the window starts with an intact batch. Before reading, check whether the next segment
+		// exists: if it does, this segment is complete and nothing more will be appended to it.
 		first := wal.First(r.window, r.logID, r.number)
 		complete := false
 		if first.Blocks == 0 {
@@ -210,11 +212,11 @@ func NextBatch(r LogReader) (LogReader, []byte, error) {
 			return r, first.Batch, nil
 		}
 
-		// There is no batch here. Without a footer, this is either the end of the segment's data or corruption, which
-		// shows as later batches beyond this point.
+		// There is no batch here. Without a footer, this is either the end of the segment's data or corruption. It is
+		// corruption if later batches exist beyond this point.
 		if !first.Closed {
 			path := SegmentPath(r.dir, r.number)
-			rest := r.window // enough for the segment being written
+			rest := r.window // if the segment is still being written, checking the window is enough
 			if complete {
 				data, err := readFile(path)
 				if errors.Is(err, fs.ErrNotExist) {
@@ -231,8 +233,9 @@ func NextBatch(r LogReader) (LogReader, []byte, error) {
 				continue
 			}
 
-			// Part of the next batch is expected while it is being appended. In a complete segment, it is acceptable
-			// only as the torn append of an earlier process, which the next segment's header then shows to be obsolete.
+			// Finding only a part of the next batch is normal while that batch is being appended. In a complete segment
+			// it is corruption, unless it is the torn append of an earlier process. The next segment's header then
+			// shows that the batch is obsolete.
 			newest := wal.LastSequence(rest, r.logID, r.number)
 			corrupt := newest > r.last+1
 			if complete && newest == r.last+1 {

@@ -67,9 +67,9 @@ func AddMark(marks map[int]shard.Mark, s int, m shard.Mark) map[int]shard.Mark {
 	return marks
 }
 
-// ReconcileMarks reconciles marks with the open store, given its member id and its column family ids by shard. It drops
-// marks of other stores and of replicas that no longer exist, and adds one for each shard in badFiles, a result of
-// UnreadableShards.
+// ReconcileMarks returns the marks that apply to the open store, which has the given member id and column family ids
+// (by shard). It drops the marks of other stores and of replicas that no longer exist. It adds a mark for each shard in
+// badFiles, a result of UnreadableShards.
 func ReconcileMarks(marks map[int]shard.Mark, badFiles map[int]string, member uint64, ids []uint32) map[int]shard.Mark {
 	settled := map[int]shard.Mark{}
 	for s, m := range marks {

@@ -16,7 +16,8 @@ type Options struct {
 }
 
 const (
-	// Memtables are flushed regularly so that the WAL can be pruned, and seldom reach this size before.
+	// memtableMB is the size limit of a memtable. It is seldom reached, because memtables are flushed regularly so that
+	// the WAL can be pruned.
 	memtableMB = 4
 	// maxMemtables is how many memtables of one shard may wait for a flush.
 	maxMemtables = 16
@@ -44,8 +45,8 @@ func Open(c Options, lenient, compactions, create bool) (DB, error) {
 	base.SetParanoidChecks(!lenient)
 	base.SetDisableAutoCompactions(!compactions)
 
-	// The keys of a batch are sorted, so a memtable insert can search from the previous key with the same prefix. The
-	// binding has no setter for this option.
+	// Enable insert hints. The keys of a batch are sorted, so a memtable insert can start its search at the previous
+	// key with the same prefix. grocksdb has no setter for this option.
 	hints := fmt.Sprintf("memtable_insert_with_hint_prefix_extractor=capped:%d", hintPrefixSize)
 	options, err := grocksdb.GetOptionsFromString(base, hints)
 	if err != nil {
@@ -114,7 +115,8 @@ func databaseOptions(c Options) *grocksdb.Options {
 	o.SetMemTablePrefixBloomSizeRatio(memtableFilterRatio)
 	o.SetMemtableWholeKeyFiltering(true)
 
-	// RocksDB logs to the data directory, and fails an assertion if a full disk truncates a line.
+	// Log as little as possible: RocksDB's log is in the data directory, and RocksDB fails an assertion if a full disk
+	// truncates a line.
 	o.SetInfoLogLevel(grocksdb.FatalInfoLogLevel)
 	o.SetKeepLogFileNum(4)
 	o.SetMaxLogFileSize(16 << 20)
@@ -153,7 +155,7 @@ func newDB(c Options, o *grocksdb.Options, rocks *grocksdb.DB, names []string,
 			db.raft = handle
 			db.raftID = handle.ID()
 		case name == "default":
-			handle.Destroy() // not needed to access it, and an open handle would fail an assertion in Close
+			handle.Destroy() // the default family is accessed without it, and Close asserts that no handle is open
 		}
 	}
 

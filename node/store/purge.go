@@ -13,8 +13,8 @@ const PurgeKey = "purge"
 
 // PurgeRecord is the state of purging that survives restarts.
 type PurgeRecord struct {
-	// Since is when the last complete purge started: no file contains data deleted before then. Before the first purge,
-	// it is when the store was first seen without a record.
+	// Since is when the last complete purge started: no file contains data that was deleted before then. If there has
+	// been no purge yet, it is when the record was created.
 	Since  time.Time
 	Purged bool // there has been a complete purge
 }

@@ -24,7 +24,7 @@ func decodeLogNote(value []byte) (wal.Note, error) {
 		return wal.Note{}, nil
 	}
 	if len(value) != 32 {
-		return wal.Note{}, fmt.Errorf("%w: its WAL state has %d bytes, expected 32", ErrDataDir, len(value))
+		return wal.Note{}, fmt.Errorf("%w: its record of the WAL has %d bytes, expected 32", ErrDataDir, len(value))
 	}
 
 	return wal.Note{

@@ -90,8 +90,8 @@ func BeginRecovery(dir string, swap Swap) error {
 	return SyncDir(dir)
 }
 
-// FinishSwap makes the recorded moves. It can be interrupted and repeated at any point, because each half is recorded
-// as done before the next begins.
+// FinishSwap makes the recorded moves: first the current store out, then the set-aside store in. It can be interrupted
+// and repeated at any point, because the first move is recorded as done before the second begins.
 func FinishSwap(dir string, swap Swap) error {
 	if swap.Out != "" {
 		if err := moveStore(dir, filepath.Join(dir, swap.Out)); err != nil {
@@ -139,8 +139,8 @@ func moveStore(from, to string) error {
 	return errors.Join(SyncDir(to), SyncDir(from))
 }
 
-// EndRecovery lets nodes start in a data directory again, even if its store was marked as an old copy. It also
-// removes any LinkedCopy left by an interrupted inspection.
+// EndRecovery lets nodes start in a data directory again, even if its store was marked as a stale copy. It also removes
+// any LinkedCopy left by an interrupted inspection.
 func EndRecovery(dir string) error {
 	files, err := os.ReadDir(dir)
 	if err != nil {

@@ -84,8 +84,9 @@ func listTables(dir string, options *grocksdb.Options) ([]grocksdb.LiveFileMetad
 	return db.GetLiveFilesMetaData(), ids, nil
 }
 
-// isReadable reports whether RocksDB can read a table file of a directory. Its C interface has no reader for a single
-// file, so this repairs a scratch store that has only this one: a repair moves what it cannot read out of the way.
+// isReadable reports whether RocksDB can read a table file of a directory. RocksDB's C interface cannot read a single
+// file, so isReadable runs a repair on a scratch store that has only this file. The repair moves the file away if it
+// cannot read it.
 func isReadable(dir, name string, options *grocksdb.Options) (bool, error) {
 	scratch, err := os.MkdirTemp(dir, "check-")
 	if err != nil {
@@ -109,8 +110,8 @@ func isReadable(dir, name string, options *grocksdb.Options) (bool, error) {
 	return err == nil, err
 }
 
-// The format of a manifest, from db/log_format.h, db/version_edit.h and util/crc32c.h of RocksDB. It is a log of edits
-// in blocks, and a record header of zeros makes a reader skip to the next block.
+// Constants of the manifest format, from db/log_format.h, db/version_edit.h and util/crc32c.h of RocksDB. A manifest is
+// a log of edits, split into blocks. A record header of zeros makes a reader skip to the next block.
 const (
 	manifestBlock    = 32 << 10
 	manifestRecord   = 1 // the type of a record that is not fragmented

@@ -9,12 +9,12 @@ import (
 
 // Scan reads a shard as it was when the scan was opened. One goroutine uses it at a time, and must close it.
 //
-// It has two iterators, because neither is enough with RocksDB before 8.7. An iterator that applies range deletions
-// drops a whole level without an error if it cannot read the first block of the level's next file
-// (facebook/rocksdb#11782). Keys are then missing, and older values and deleted keys from lower levels appear, which no
-// count would reveal. An iterator that ignores range deletions does not take that path, but returns keys that a wipe
-// has deleted. So keys and values come from the iterator that ignores range deletions, and the other only shows whether
-// a key was wiped (see WipePart).
+// It has two iterators, because with RocksDB before 8.7 neither is correct by itself. An iterator that applies range
+// deletions silently drops a whole level if it cannot read the first block of the level's next file
+// (facebook/rocksdb#11782). Keys are then missing, and older values and deleted keys from lower levels appear, which
+// the bucket counts may not reveal. An iterator that ignores range deletions does not have that bug, but returns keys
+// that a wipe has deleted. So keys and values come from the iterator that ignores range deletions, and the other one
+// only shows whether a key was wiped (see WipePart).
 type Scan struct {
 	all     *grocksdb.Iterator // ignores range deletions
 	live    *grocksdb.Iterator // applies them; nil in a scan from OpenRawScan
@@ -29,11 +29,12 @@ func OpenScan(db DB, s int) Scan {
 	all.SetIgnoreRangeDeletions(true)
 	all.SetReadaheadSize(scanReadahead)
 
-	live := grocksdb.NewDefaultReadOptions() // no readahead: it finds in the block cache what the other has just read
+	live := grocksdb.NewDefaultReadOptions() // no readahead: the other iterator has already cached the blocks
 
-	// Both iterators must see the same writes, so they are reopened if a batch was written in between, which is rare. A
-	// RocksDB snapshot would have to live as long as the scan, because an iterator reads it at each file with a range
-	// deletion, and would keep compactions from dropping deleted users meanwhile.
+	// Both iterators must see the same writes, so they are reopened in the rare case that a batch was written in
+	// between. A RocksDB snapshot would avoid that, but it would have to stay open as long as the scan, because an
+	// iterator consults it at each file with a range deletion. Meanwhile it would keep compactions from dropping
+	// deleted users.
 	for {
 		sequence := db.rocks.GetLatestSequenceNumber()
 		scan := Scan{
@@ -106,7 +107,7 @@ func Advance(w *Walk) bool {
 		}
 
 		if live != nil && !w.aligned {
-			live.Seek(key) // brings a dropped level back, or reports why it cannot be read
+			live.Seek(key) // a seek restores a level that RocksDB dropped, or reports why it is unreadable
 			if !live.Valid() {
 				break
 			}

@@ -44,8 +44,8 @@ func SegmentPath(dir string, number uint64) string {
 // NextSegment closes the current segment and starts the next, with at least the given number of blocks. After an error
 // the log must not be written again.
 //
-// Recovery depends on the order of the steps. The new segment has its header before it has its name, and its existence
-// is recorded elsewhere before it receives a batch, so that its loss is noticed.
+// Recovery depends on the order of the steps. The new file gets its header before it is renamed to its segment name.
+// Its existence is then recorded elsewhere before it receives a batch, so that recovery notices if the file is lost.
 func NextSegment(previous Log, blocks int) (Log, error) {
 	if previous.open {
 		defer closeFile(previous.file)
@@ -151,8 +151,8 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 	return l, nil
 }
 
-// takeSpare moves the spare, if any, to path, out of the pruner's reach. It reports whether path is then a regular file
-// of the given size.
+// takeSpare renames the spare file, if there is one, to path, where the pruning loop does not touch it. It reports
+// whether path is then a regular file of the given size.
 func takeSpare(logDir, path string, size int64) bool {
 	if err := os.Rename(filepath.Join(logDir, spareName), path); err != nil {
 		return false
@@ -216,9 +216,9 @@ func DropSpare(dir string) error {
 
 // PruneSegment removes a segment, or keeps its file as the spare. A segment that is already gone is not an error.
 //
-// The segment's name is durably gone before its file becomes the spare, which the writer may overwrite at any moment.
-// Otherwise a power loss could bring the name back with another segment's header. Syncing each removal also means that
-// a power loss never leaves a gap between the remaining segments.
+// The segment's name is removed durably before its file becomes the spare, which the writer may overwrite at any
+// moment. Otherwise a power loss could bring back the old name with another segment's header. Syncing each removal also
+// ensures that a power loss never leaves a gap between the remaining segments.
 func PruneSegment(path string, spare bool) error {
 	dir, err := os.Open(filepath.Dir(path))
 	if err != nil {

@@ -97,7 +97,7 @@ func encodeWindow(entries []shard.Entry, now int64) []byte {
 // ReadWindow decodes the value of a MetaWindow key.
 func ReadWindow(value []byte) (entries []shard.Entry, stamp int64, err error) {
 	if len(value) < 8 {
-		return nil, 0, fmt.Errorf("%w: decoding the request-id window: only %d bytes", ErrStore, len(value))
+		return nil, 0, fmt.Errorf("%w: decoding the request-id window: %d bytes, expected at least 8", ErrStore, len(value))
 	}
 	if err := msgpack.Unmarshal(value[8:], &entries); err != nil {
 		return nil, 0, fmt.Errorf("%w: decoding the request-id window: %w", ErrStore, err)

@@ -14,8 +14,8 @@ import (
 // ErrFull reports a disk that has no room for another write.
 var ErrFull = errors.New("cannot write to the disk")
 
-// diskErrors mean that the disk failed an operation. They say nothing about the data, and a retry may succeed. EROFS is
-// included because a file system may remount itself read-only after errors.
+// diskErrors are the errors with which the disk fails an operation. They do not mean that the data is corrupt, and a
+// retry may succeed. EROFS is included because a file system may remount itself read-only after errors.
 var diskErrors = [...]error{unix.EIO, unix.ENOSPC, unix.EDQUOT, unix.EROFS}
 
 // IsDiskError reports whether err is an I/O error or means a full or read-only disk, as opposed to corrupt data.
@@ -48,7 +48,7 @@ var (
 )
 
 // fileSystemBytes returns the free and the total bytes of a file system. Blocks are counted in units of Frsize
-// (statvfs(3)); Bsize is only the preferred size of a transfer, and 256 times larger on virtiofs.
+// (statvfs(3)). Bsize must not be used: it is only the preferred transfer size, and is 256 times larger on virtiofs.
 func fileSystemBytes(fs *unix.Statfs_t) (free, size uint64) {
 	return fs.Bavail * uint64(fs.Frsize), fs.Blocks * uint64(fs.Frsize)
 }

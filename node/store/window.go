@@ -9,9 +9,9 @@ import (
 	"github.com/linxGnu/grocksdb"
 )
 
-// A snapshot stores the sender's request-id window in the shard's metadata, in case the node restarts within the next
-// few seconds. The window's entries contain names and emails, which deleting a user does not remove, so the entries are
-// erased once they have expired.
+// A replica that receives a snapshot stores the sender's request-id window in the shard's metadata, in case the node
+// restarts within the next few seconds. The window's entries contain names and emails, which deleting a user does not
+// remove. They are therefore erased once they have expired.
 
 // SnapshotTime returns when shard s last finished receiving a snapshot, in ns on the node's clock. It is 0 if there was
 // none, or if one is in progress.
@@ -30,9 +30,9 @@ func SnapshotTime(db DB, s int) (int64, error) {
 	return int64(binary.BigEndian.Uint64(value.Data())), nil
 }
 
-// EraseWindow removes the entries of the request-id window stored in shard s, provided that it still has the given
-// timestamp, which the caller has found to be expired. The timestamp is kept. It reports whether it removed anything.
-// The change bypasses the WAL, so it is repeated after a crash.
+// EraseWindow removes the entries of the request-id window that is stored in shard s, but keeps the window's timestamp.
+// stamp is the timestamp that the caller has found to be expired; a window with another timestamp is left alone. It
+// reports whether it removed anything. The change bypasses the WAL, so it may have to be repeated after a crash.
 func EraseWindow(db DB, s int, stamp int64) (erased bool, err error) {
 	options := grocksdb.NewDefaultReadOptions()
 	defer options.Destroy()

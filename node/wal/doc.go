@@ -33,6 +33,6 @@
 // acknowledged. Anything unreadable that is followed by something readable is corruption.
 //
 // One case is ambiguous: after the machine went down, a block in or next to the last append fails its CRC. The disk may
-// have torn that block, or corrupted an acknowledged one. Scan reports it as Bad, and shard.JudgeLog decides from other
-// evidence.
+// have torn that block, or corrupted an acknowledged one. Scan reports the block as Bad, and shard.JudgeLog decides
+// which it was from other evidence.
 package wal

@@ -11,7 +11,7 @@ type Note struct {
 	LogID   uint64 // 0 if the database never had a log
 	Flushed uint64 // the database has durably flushed all batches up to this one
 	Void    uint64 // segments up to this one are from earlier starts and obsolete, even if they are torn or corrupt
-	Begun   uint64 // this segment was created; later ones are recorded by footers
+	Begun   uint64 // a segment that is known to exist; the existence of later ones is recorded by footers
 }
 
 // Segment is a segment file as recovery finds it.
@@ -55,10 +55,11 @@ func Read(logID, number uint64, data []byte) Segment {
 	return s
 }
 
-// onlyHeaderRecycled reports whether a file with a later segment's header is otherwise still the pruned segment that it
-// is named after. Earlier versions wrote that header before the file's rename was synced, so a power loss could restore
-// the old name. Nothing is lost then: every batch up to the footer is intact, and the header shows that the database
-// has flushed them all. The first batch of the later segment would have overwritten the first of these.
+// onlyHeaderRecycled reports whether the file s has the header h of a later segment, but is otherwise still the pruned
+// segment that it is named after. Earlier releases wrote the new header before the file's rename was synced, so a power
+// loss could restore the old name. Nothing is lost in that case: the header shows that the database has flushed all of
+// the old batches. These are still intact, so the later segment had not received a batch, which would have overwritten
+// the first of them.
 func onlyHeaderRecycled(s Segment, h Header) bool {
 	hasDefect := slices.ContainsFunc(s.Pieces, func(p Piece) bool { return p.Kind != Whole })
 
@@ -68,7 +69,7 @@ func onlyHeaderRecycled(s Segment, h Header) bool {
 // Found summarizes a segment that recovery has read.
 type Found struct {
 	Number uint64
-	Last   uint64 // the segment has no batch after this one
+	Last   uint64 // upper bound on the sequence numbers of its batches
 	Bytes  int64
 }
 
@@ -132,9 +133,9 @@ func checkFile(r Recovery, s Segment) Recovery {
 	return r
 }
 
-// addPieces adds the pieces of a segment. One process wrote all segments that are not obsolete, so their sequence
-// numbers are consecutive. A defect is therefore dropped if no unflushed batch is missing at its position, and a
-// missing batch or segment adds a Bad piece.
+// addPieces adds the pieces of a segment to the recovery. All segments that are not obsolete were written by one
+// process, so their batches have consecutive sequence numbers. A defect is therefore ignored if no unflushed batch is
+// missing at its position. A missing batch or segment adds a Bad piece.
 func addPieces(r Recovery, s Segment) Recovery {
 	if n := len(r.Segments); n > 0 && r.Segments[n-1].Number+1 != s.Number {
 		r.Pieces = append(r.Pieces, Piece{Kind: Bad})
@@ -169,7 +170,8 @@ func checkEnd(r Recovery, s Segment) Recovery {
 		return r
 	}
 
-	// Everything before a footer was durable. And a torn append cannot destroy the header.
+	// The defect is not a torn append if a footer follows it, because everything before a footer was durable. Nor is it
+	// if the segment has neither a header nor a batch, because a torn append cannot destroy the header.
 	hasBatch := slices.ContainsFunc(s.Pieces, func(p Piece) bool { return p.Kind == Whole })
 	if s.Closed || s.Header.LogID == 0 && !hasBatch {
 		return withDamage(r, "the end of segment %d is unreadable", s.Number)
@@ -180,7 +182,7 @@ func checkEnd(r Recovery, s Segment) Recovery {
 
 // Tables holds the facts from the database that End checks the log against.
 type Tables struct {
-	Last   uint64 // the newest batch of which the database has any data; the log must have had it first
+	Last   uint64 // the newest batch of which the database has any data; the log must reach at least this far
 	Lacked bool   // the log refers to something that the database never had, such as a newer replica of a shard
 }
 

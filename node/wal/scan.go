@@ -145,8 +145,8 @@ func joinPayloads(blocks []byte, size int) []byte {
 	return batch
 }
 
-// defectsAt examines the blocks from at, where no intact batch starts. It returns the defects, none at a clean end of
-// the log, and the block at which the next batch may start.
+// defectsAt examines the blocks from index at, where no intact batch starts. It returns the defects that it finds, and
+// the block at which the next batch may start. At a clean end of the log there are no defects.
 //
 // A block that a batch is missing is Cut if it was never written, and Bad if it is unreadable. A block in the unknown
 // state may be garbage beyond the end of the log, so it is Bad only where something must have been written: at the

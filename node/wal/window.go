@@ -10,7 +10,7 @@ type Next struct {
 	Sequence uint64
 	Batch    []byte
 	Blocks   int  // size of the batch; 0 if the window does not start with an intact batch
-	Want     int  // if the window has fewer blocks than this, a longer one may give another result
+	Want     int  // blocks needed to decide; if the window has fewer, retry with a longer one
 	Closed   bool // the window starts with the footer, so the log continues in the next segment
 }
 

@@ -6,8 +6,8 @@ import (
 	"tandem/node/bus"
 )
 
-// An index point is kept if it is at least this far from the previous one, by either measure. The second is for rarely
-// written shards, where most of the WAL between two entries belongs to other shards.
+// An index point is kept only if it is at least this far from the previous one, by either measure. The second measure
+// matters for rarely written shards, where most of the WAL between two entries belongs to other shards.
 const (
 	IndexStep        = 32 // LSNs of the shard
 	indexStepBatches = 64 // WAL batches
@@ -42,9 +42,9 @@ func sequenceBefore(points []IndexPoint, lsn uint64) uint64 {
 	return points[i-1].sequence
 }
 
-// AddPoints adds a batch to the index. It must be called for every batch with entries, because a shard's last point is
-// always its newest entry, and is moved up to just before the batch with the next one. A shard that is wiped, or whose
-// LSN goes back, loses its points.
+// AddPoints adds a batch to the index. It must be called for every batch with entries, because it relies on a shard's
+// last point being that shard's newest entry. When the next entry arrives, that point is moved forward to just before
+// the new batch. A shard that is wiped, or whose LSN decreases, loses its points.
 func AddPoints(points [][]IndexPoint, update bus.IndexUpdate) [][]IndexPoint {
 	for _, position := range update.Positions {
 		list := points[position.Shard]

@@ -18,37 +18,39 @@ var errNotInWAL = errors.New("not in the WAL")
 
 const (
 	maxReadaheadBytes = 2 << 20                       // per shard; may be exceeded by one batch
-	readaheadFor      = int64(500 * time.Millisecond) // how long a shard is read ahead after its last request
-	maxRewindBatches  = uint64(1 << 11)               // how much earlier a pass may start to include another shard
+	readaheadFor      = int64(500 * time.Millisecond) // a pass includes a shard for this long after its last request
+	maxRewindBatches  = uint64(1 << 11)               // a pass may start this many batches earlier to include another shard
 )
 
 // Request asks for a shard's entries from LSN First up to at most Last, in order.
 type Request struct {
 	Shard       int
-	History     []shard.Position // entries of any other history are ignored
+	History     []shard.Position // the shard's epoch history; entries that do not match it are ignored
 	First, Last uint64
 	MaxEntries  int
 	MaxBytes    int             // the response ends with the entry that reaches this size; 0 for no limit
-	Reply       chan<- Response // if nil, the request only announces that the shard will be read from First
+	Reply       chan<- Response // if nil, nothing is read; the request announces a later one from First
 }
 
-// Response has at least one entry, or the reason why there is none.
+// Response is the result of a Request. It has either at least one entry, or an error.
 type Response struct {
 	Entries []shard.Entry
 	Err     error
 }
 
-// readahead holds the entries of a shard that were read before they were requested. They may be of any history.
+// readahead buffers the entries of one shard that a pass over the WAL has read before they were requested. They have
+// not been checked against the shard's epoch history yet, so some may be obsolete writes of a former leader.
 type readahead struct {
-	next        uint64 // the LSN that the shard's next request is expected to start with
-	requestedAt int64  // ns on the node's clock
-	contiguous  bool   // the current pass has skipped no entry from next on
-	bytes       int
+	next        uint64 // the LSN at which the shard's next request is expected to start
+	requestedAt int64  // time of the shard's last request, in ns on the node's clock
+	contiguous  bool   // the current pass has read all of the shard's entries since next
+	bytes       int    // total size of entries
 	entries     []shard.Entry
 }
 
-// Run serves requests until the channel is closed. The WAL interleaves the shards, so it reads it once for all recently
-// requested ones, and buffers each shard's entries until they are requested.
+// Run serves requests until the channel is closed. The WAL interleaves the entries of all shards. To avoid reading it
+// once per shard, Run makes one sequential read (a pass) for all recently requested shards, and buffers each shard's
+// entries until they are requested.
 func Run(node *bus.Node, storage *bus.Storage, requests <-chan Request) {
 	var reader store.LogReader
 	defer func() { store.CloseLog(reader) }()
@@ -96,7 +98,7 @@ func Run(node *bus.Node, storage *bus.Storage, requests <-chan Request) {
 			// This pass has nothing more for the shard.
 			switch {
 			case len(response.Entries) > 0: // the next request will start a new pass
-			case !reopened: // a reader that was opened earlier may miss newer batches
+			case !reopened: // start a new pass, because the old one may have gone past the entry or missed it
 				reopened = true
 				own.next = request.First
 				store.CloseLog(reader)
@@ -122,7 +124,7 @@ func Run(node *bus.Node, storage *bus.Storage, requests <-chan Request) {
 	}
 }
 
-// remaining returns how many more entries a response with the given ones may take.
+// remaining returns how many more entries may be added to a response that already has the given ones.
 func remaining(request Request, entries []shard.Entry) uint64 {
 	next := request.First + uint64(len(entries))
 	if next > request.Last || request.MaxBytes > 0 && framing.EntriesSize(entries) >= request.MaxBytes {
@@ -132,11 +134,12 @@ func remaining(request Request, entries []shard.Entry) uint64 {
 	return min(request.Last-next+1, uint64(request.MaxEntries-len(entries)))
 }
 
-// takeEntries moves entries from a readahead to those of a response.
+// takeEntries moves entries from a shard's readahead buffer to the entries of a response.
 //
-// The WAL reader skips pruned segments silently, and the WAL may contain entries of an earlier history. So an entry is
-// taken only if it has the next LSN, and the epoch that the history gives that LSN (rule R16). Others are dropped. ok
-// is false if a later entry of this history shows that the next one is missing.
+// The WAL reader silently skips pruned segments, and the WAL may contain obsolete writes of a former leader. So an
+// entry is taken only if it has the next LSN, and the epoch that request.History gives for that LSN (rule R16). Other
+// entries are dropped. ok is false if the next entry is missing, which shows when a valid entry with a later LSN comes
+// first.
 func takeEntries(entries []shard.Entry, ahead readahead, request Request) (_ []shard.Entry, rest readahead, ok bool) {
 	size := framing.EntriesSize(entries)
 
@@ -164,8 +167,9 @@ func takeEntries(entries []shard.Entry, ahead readahead, request Request) (_ []s
 	return entries, ahead, true
 }
 
-// planPass sets inPass for a new pass, and returns the batch to start from. The pass includes the requested shard, and
-// other recently requested ones unless they are much further back in the WAL.
+// planPass plans a new pass over the WAL: it sets inPass for the shards to decode, and returns the batch to start from.
+// The pass includes the requested shard. It also includes other recently requested shards, unless their entries begin
+// much earlier in the WAL.
 func planPass(storage *bus.Storage, readaheads []readahead, inPass []bool, requested int) uint64 {
 	now := proc.Clock()
 
@@ -198,8 +202,8 @@ func resetReadaheads(readaheads []readahead, inPass []bool, opened bool) {
 	}
 }
 
-// addToReadaheads buffers the entries of a batch. A shard other than the requested one leaves the pass if its buffer
-// overflows, and its next request starts a new one.
+// addToReadaheads buffers the entries of a batch. If the buffer of a shard other than the requested one overflows, that
+// shard is dropped from the pass, and its next request starts a new pass.
 func addToReadaheads(readaheads []readahead, inPass []bool, parts []store.Logged, requested int) {
 	for i := range parts {
 		s := parts[i].Shard

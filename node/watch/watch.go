@@ -99,8 +99,8 @@ func PublishWrites(hub *Hub, s int, fx *replica.Effect) {
 	Publish(hub, events...)
 }
 
-// Run distributes events and never blocks on a subscriber. One that is too slow, or exceeds the rate limit, loses lines
-// until the end of the second and is then told how many.
+// Run distributes events and never blocks on a subscriber. A subscriber that is too slow, or exceeds the rate limit,
+// loses lines until the end of the current second, and is then told how many it lost.
 func Run(hub *Hub) {
 	var subscribers []Subscriber
 	seconds := time.NewTicker(time.Second)
@@ -154,8 +154,8 @@ func deliver(sub Subscriber, events []Event) Subscriber {
 	return sub
 }
 
-// reportLost starts a new second and reports lost lines if the queue has room. missed counts the events that were
-// dropped before they reached Run.
+// reportLost is called once a second. It resets a subscriber's rate limit and, if its queue has room, tells it how many
+// lines it has lost. missed counts the events that were dropped before they reached Run.
 func reportLost(sub Subscriber, missed int) Subscriber {
 	sub.delivered = 0
 	sub.lost += missed

@@ -13,14 +13,16 @@ const (
 	uncommitted = math.MaxInt64
 )
 
-// Ages is the leader's report on when the request ids of its committed writes expire: those up to LSNs[k] expire within
-// k seconds of At. Without it, a backup under repair would treat old writes as new ones (rule R18).
+// Ages is the leader's report on when the request ids of its committed writes expire: the ids of the writes up to
+// LSNs[k] expire within k seconds of At. Without this report, a backup under repair would keep the ids of old writes as
+// long as those of new ones (rule R18).
 type Ages struct {
 	At   int64 // ns on this node's clock
 	LSNs []uint64
 }
 
-// AgesOf computes Ages.LSNs for the chunks of a window at time now. applied is the last applied LSN.
+// AgesOf computes the value of Ages.LSNs at time now, from the chunks of a request-id window. applied is the last
+// applied LSN.
 func AgesOf(chunks []Chunk, applied uint64, now int64) []uint64 {
 	lsns := make([]uint64, 0, shard.RememberFor/second+1)
 
@@ -71,8 +73,8 @@ func receiveAges(r *State, e *Event) Ages {
 	return Ages{At: e.Now, LSNs: e.Ages}
 }
 
-// startAging sets the expiry of the writes that are now known to be committed. A client may retry a pending write for
-// as long as an outage lasts, so its request id must not age before the commit (rule R18).
+// startAging sets the expiry time of the request ids whose writes are now known to be committed. A client may retry a
+// pending write for as long as an outage lasts, so its request id must not age before the commit (rule R18).
 func startAging(r *State, now int64) Window {
 	w := r.Log.Window
 

@@ -38,8 +38,8 @@ func onPositionRequest(r *State, e *Event) Backing {
 	return b
 }
 
-// reportPosition responds to a position request once everything submitted to the disk is stored. It first wipes the
-// remains of an interrupted snapshot, because no part of one may be used.
+// reportPosition responds to the leader's position request, once the disk has stored everything that was submitted to
+// it. If a snapshot was interrupted, it first wipes the partial data, which must not be used.
 func reportPosition(r State, out []Effect) (State, []Effect) {
 	if r.Backing.Filling {
 		r.Backing.Filling = false
@@ -124,8 +124,9 @@ func receiveEntries(r State, e *Event, out []Effect) (State, []shard.Entry, []Ef
 }
 
 // receiveSnapshot rebuilds a backup from the leader's snapshot. It wipes the replica and stores the records as they
-// arrive. The log position is written last, so an interrupted snapshot is recognizable, and only if the records match
-// the leader's count and checksum (rule R27). At the end it returns the entries of the snapshot's request-id window.
+// arrive. The log position is written last, so that an interrupted snapshot can be recognized, and only if the records
+// match the leader's count and checksum (rule R27). When the snapshot is complete, it returns the entries of the
+// snapshot's request-id window.
 func receiveSnapshot(r State, e *Event, out []Effect) (State, []shard.Entry, []Effect) {
 	if !fromLeader(&r, e) || !r.Known || r.View.InSync || e.Kind != SnapshotBegun && !r.Backing.Filling {
 		return r, nil, out
@@ -148,7 +149,8 @@ func receiveSnapshot(r State, e *Event, out []Effect) (State, []shard.Entry, []E
 		return r, nil, out
 	}
 
-	// The event is SnapshotEnded. After a mismatch the leader opens a new stream, which wipes the partial copy.
+	// The event is SnapshotEnded. If the digests differ, the leader will open a new stream, and the partial copy is
+	// wiped then.
 	got, want := r.Backing.Received, r.Backing.Sent
 	if e.Summed && got != want {
 		r.Backing.Upstream = nil

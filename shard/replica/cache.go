@@ -61,8 +61,8 @@ func Cached(r *State, id string) *shard.Record {
 	return row
 }
 
-// cacheUser caches the user that a serving leader has just looked up for a request. It skips a user that was read
-// before other events were handled, because that one may be stale (rule R1).
+// cacheUser caches the user that a serving leader has just looked up for a request. It does not cache a user that came
+// from a disk read, because a write may have changed the user during the read (rule R1).
 func cacheUser(r *State, e *Event, serving bool) Cache {
 	c := r.Cache
 	if !e.Exists || e.Unread || e.Began > 0 || !serving || r.View.Leader != r.Self || c.Size == 0 {

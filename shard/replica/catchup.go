@@ -10,7 +10,7 @@ type CatchUp struct {
 	Urgent        bool   // the repair has priority over others and runs without pauses
 	Throttled     bool   // in addition, new writes go to the disk only every ThrottleFor
 	Holds         bool   // new writes are being held back right now
-	NextAdmission int64  // ns; when they are let through next
+	NextAdmission int64  // when held-back writes are next let through, in ns
 }
 
 const (
@@ -18,12 +18,13 @@ const (
 	urgentAfter   = 2 // lost rounds
 	throttleAfter = 5 // lost rounds
 
-	// ThrottleFor is the time in ns between two admissions of a throttled shard's writes. Each admits at most
-	// MaxPending writes, which fit in a few chunks.
+	// ThrottleFor is the interval in ns at which a throttled shard lets its new writes through. Each time it admits at
+	// most MaxPending writes, which fit in a few chunks.
 	ThrottleFor = 20 * 1000 * 1000
 )
 
-// trackCatchUp counts a chunk that was sent, and scores the round if it is over.
+// trackCatchUp counts a repair chunk that was sent. At the end of a round of chunks, it records whether the repair
+// gained on the new writes, and raises the repair's priority after too many lost rounds.
 func trackCatchUp(r *State) CatchUp {
 	c := r.Repair.CatchUp
 	if r.Repair.Fed < c.Fed { // the repair has fallen back to a snapshot
@@ -49,7 +50,8 @@ func trackCatchUp(r *State) CatchUp {
 	return c
 }
 
-// throttle decides whether new writes must wait now. They never wait for a backup that could not be readmitted anyway.
+// throttle decides whether new writes must be held back now, so that a repair can catch up. They are never held back
+// for a backup that could not be readmitted at present anyway.
 func throttle(r *State, now int64) CatchUp {
 	c := r.Repair.CatchUp
 

@@ -2,8 +2,8 @@ package replica
 
 import "tandem/shard"
 
-// onDiskStored handles the completion of a write or a wipe. A backup sends the ack on the stream on which its log was
-// compared (rule R15).
+// onDiskStored handles the completion of a disk write or a wipe. A backup then acknowledges it to the leader, but only
+// on the stream on which the two logs were compared (rule R15).
 func onDiskStored(r State, e *Event, out []Effect) (State, []Effect) {
 	if e.Kind == DiskWiped {
 		r.Log.Wiping--
@@ -60,8 +60,9 @@ func onCorruption(r State, e *Event, out []Effect) (State, []Effect) {
 	return r, out
 }
 
-// dropCorruptCopy deletes a corrupt replica's data once nothing depends on it, so that the leader can rebuild it. That
-// is when the replica is an out-of-sync backup in a later epoch than Damage.Epoch.
+// dropCorruptCopy deletes a corrupt replica's data, so that the leader can rebuild it. It waits until nothing depends
+// on the data: the replica must be an out-of-sync backup, in a later epoch than the one in which the corruption was
+// found.
 func dropCorruptCopy(r State, out []Effect) (State, []Effect) {
 	if !r.Known {
 		return r, out
@@ -75,8 +76,9 @@ func dropCorruptCopy(r State, out []Effect) (State, []Effect) {
 		return r, out
 	}
 
-	// A disputed replica may hold the only copy of some users, so it is kept. The same goes for one that was never
-	// compared with a peer of an earlier release, whose own rebuild may have lost users (rule R28).
+	// Keep a replica that is known to differ from its peer (a dispute), because it may hold the only copy of some
+	// users. Also keep one that was never compared with its peer if the peer runs an earlier release, whose rebuilds
+	// could lose users (rule R28).
 	unverified := r.Scrub.Compared == 0 && r.Damage.Reason != shard.Discarded
 	if unverified && r.Scrub.OldPeer && r.Scrub.Dispute == "" {
 		r.Scrub.Dispute = "the replica on " + r.Name + " is corrupt, and the one on " + r.Peer +
@@ -86,7 +88,7 @@ func dropCorruptCopy(r State, out []Effect) (State, []Effect) {
 		return r, out
 	}
 
-	// The peer's release is not known until there is a stream.
+	// The peer's release is not known until it has connected.
 	if unverified && r.Stream.Number == 0 {
 		return r, out
 	}

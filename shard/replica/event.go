@@ -5,24 +5,26 @@ import "tandem/shard"
 // EventKind identifies what happened to a replica.
 type EventKind uint8
 
-// The events. Each comment names the fields of Event that are set. "Leader:" and "backup:" name the receiver.
+// The events. Each comment names the fields of Event that are set. A prefix "leader:" or "backup:" names the role that
+// receives the event.
 const (
-	// Client requests. The node looks the user up before it samples Now: in Cached, in Unwritten, then in RocksDB.
+	// Client requests. The node looks the user up (in Cached, then Unwritten, then RocksDB) before it sets Now.
 
 	WriteAsked EventKind = iota + 1 // a write: Change, with the lookup's result in Current and Exists
 	GetAsked                        // a get, with the lookup's result in Current and Exists
 	CountAsked                      // a count: Users includes every write that was submitted to the disk
 	PageAsked                       // a list page, which is read from a scan that was opened before Now
 
-	// The disk. DiskStored and TablesWritten are reported in order with DiskWiped, so each refers to one copy of the data.
+	// Disk events. DiskStored, TablesWritten and DiskWiped are reported in order, so it is always clear whether an
+	// event refers to the data from before or after a wipe.
 
-	DiskStored    // the log is synced up to LSN, or a snapshot chunk is if LSN is 0; RocksDB has up to Written
+	DiskStored    // the log is synced up to LSN (0 for a snapshot chunk); RocksDB has it up to Written
 	TablesWritten // RocksDB has all writes up to Written
 	DiskWiped     // all data of the shard is deleted, and the deletion is synced
 	DiskRefuses   // writes fail because of Reason; an empty Reason means that they work again
 	DataDamaged   // this replica's data is corrupt; Reason says where
 
-	// The lease session and the node.
+	// Events from the lease session and from the node.
 
 	ViewLearnt   // a new View, with FreeFrom and Restarted
 	LeaseCame    // a lease for Epoch that is valid until Until
@@ -30,7 +32,7 @@ const (
 	DrainOff     // leader: cancel the handover
 	NodeStopping // the node is about to stop, so nothing more is served
 
-	// The stream to the peer, and repairs.
+	// Events of the stream to the peer, and of repairs.
 
 	StreamUp        // the connection to the peer with the number Stream is established
 	StreamDown      // that connection broke
@@ -59,7 +61,7 @@ const (
 
 	AgesCame       // backup: the Ages of the leader's request ids
 	SnapshotSummed // backup: the Digest of the snapshot's users as the leader read them
-	ScrubDue       // leader: begin a round with Phase ScrubCount or ScrubStart; Users is as for CountAsked
+	ScrubDue       // leader: begin a scrub with Phase ScrubCount or ScrubStart; Users is the user count
 	ScrubCame      // a scrub message from the peer, with its dispute in Reason; on a backup, with Caller and Users
 	ShardScanned   // the outcome of ScanShard: Phase ScrubResult with Digest, or ScrubFailed
 )
@@ -77,11 +79,11 @@ type Event struct {
 	// Wall is the wall clock in ms since 1970. It is recorded with writes and scrub results, and decides nothing.
 	Wall int64
 
-	// Began is a time just before the read of a WriteAsked, GetAsked or PageAsked began. It is 0 if no other event was
-	// handled between the read and this step.
+	// Began is set on a WriteAsked, GetAsked or PageAsked if other events may have been handled since its data was
+	// read. It is then a time just before that read began, and otherwise 0.
 	Began int64
 
-	// Seen is set on a WriteAsked with Began: the read reflects all writes up to this LSN.
+	// Seen is set on a WriteAsked that has Began. The user that was read reflects all writes up to this LSN.
 	Seen uint64
 
 	// Unread is set on a WriteAsked or GetAsked whose user is not in memory. Current and Exists are meaningless until a
@@ -98,7 +100,7 @@ type Event struct {
 	Phase     Phase
 	Users     uint64
 	Version   uint64 // StreamUp: the protocol version negotiated with the peer; Step ignores it
-	OldPeer   bool   // StreamUp: that version has no scrubs
+	OldPeer   bool   // StreamUp: the peer's protocol version does not support scrubs
 	Stream    uint64
 	Epoch     uint64
 	LSN       uint64
@@ -123,7 +125,7 @@ type EffectKind uint8
 const (
 	Answer EffectKind = iota + 1 // send Reply to Caller
 
-	// The disk. These take effect in order.
+	// Disk effects. They take effect in order.
 
 	Persist        // store Entries and sync; report DiskStored
 	Wipe           // delete all data of the shard; report DiskWiped
@@ -145,7 +147,7 @@ const (
 	SendPosition    // the backup's log ends at LSN, in LastEpoch
 	SendStreamError // the backup failed with Reply.Refusal and Reply.Reason
 
-	// Repairs, on Stream. The shards of a node take turns to send repair data.
+	// Repair effects, on Stream. The shards of a node take turns to send repair data.
 
 	Feed         // send WAL entries that match History, from LSN up to Applied at most; report FeedDone or FeedFailed
 	FeedSnapshot // send a snapshot, taken when its turn comes, one chunk per FeedNext; report FeedDone
@@ -158,9 +160,9 @@ const (
 	Relay           // relay the request Asked to the leader on Stream, and its response back to the caller
 	TakeBackRelayed // this replica now leads: resubmit to it the relayed requests that have no response yet
 
-	// ReadUser reads the user that Asked refers to from RocksDB's files, which have all writes up to LSN. The node then
-	// reports Asked again, with Began and Seen set, or ReadFailed. If Asked is a ReadDue, it reports ReadsWell or
-	// ReadFailed.
+	// ReadUser reads the user that the event Asked refers to from RocksDB's files, which have all writes up to LSN. On
+	// success the node reports Asked again, with Began and Seen set; if Asked is a ReadDue, it reports ReadsWell
+	// instead. On failure it reports ReadFailed.
 	ReadUser
 	TryReading // after ReadAgainAfter, report ReadDue for the user of Asked
 
@@ -168,8 +170,8 @@ const (
 	// that is set, and otherwise on Stream.
 	SendScrub
 
-	// ScanShard opens a scan immediately and digests its users with Entries applied (see Overlaid). Report ShardScanned
-	// with Epoch and LSN.
+	// ScanShard opens a scan immediately, and computes the digest of its users after applying Entries to them (see
+	// Overlaid). The node then reports ShardScanned with Epoch and LSN.
 	ScanShard
 )
 

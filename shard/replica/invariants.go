@@ -6,9 +6,10 @@ import (
 	"fmt"
 )
 
-// CheckStep asserts the invariants that are stated at the fields of State, and returns the first violation. before is a
-// shallow copy of the state that went into Step, and after is the state that Step returned. Step reuses slices and
-// maps, so only the scalar fields of before are read.
+// CheckStep checks the invariants that are documented at the fields of State, and returns the first violation. before
+// is a shallow copy of the state that went into Step, and after is the state that Step returned. Step reuses slices and
+// maps, so only the scalar fields of before are read. An error names the rule (R) or invariant (I) of docs/protocol.md
+// that was violated, if there is one.
 //
 // The simulator calls it after every step. A node does not.
 func CheckStep(before, after *State) error {
@@ -21,30 +22,32 @@ func CheckStep(before, after *State) error {
 	)
 }
 
-// checkView asserts the invariants of the view, and of what is tied to it.
+// checkView checks the invariants of the view, and of the state that lasts for one view: the lease and the readmission
+// barrier.
 func checkView(before, after *State) error {
 	v := after.View
 	changed := v != before.View
 
 	switch {
 	case before.Known && !after.Known:
-		return errors.New("the view is no longer known")
+		return errors.New("the replica forgot its view: Known changed from true to false")
 	case before.Stopping && !after.Stopping:
-		return errors.New("the replica is no longer stopping")
+		return errors.New("the replica resumed after it began to stop: Stopping changed from true to false")
 	case after.Known && (v.Leader == v.Backup || v.Leader != after.Self && v.Backup != after.Self):
-		return fmt.Errorf("view %+v does not pair node %d with another node", v, after.Self)
+		return fmt.Errorf("view %+v is invalid on node %d: it must name two different nodes, one of which is this node", v, after.Self)
 	case changed && v.Epoch <= before.View.Epoch:
-		return fmt.Errorf("view changed from %+v to %+v without a later epoch", before.View, v)
+		return fmt.Errorf("the view changed from %+v to %+v, but a new view must have a higher epoch", before.View, v)
 	case changed && after.LeaseUntil != 0:
-		return fmt.Errorf("R3: a lease was carried into epoch %d", v.Epoch)
+		return fmt.Errorf("R3: the replica kept its lease when it entered epoch %d, but a lease is valid for one epoch only", v.Epoch)
 	case !changed && before.Repair.AckRequired && !after.Repair.AckRequired:
-		return fmt.Errorf("R7: the barrier was lifted within epoch %d", v.Epoch)
+		return fmt.Errorf("R7: the leader stopped requiring its backup's acks within epoch %d, but only a new view may end that", v.Epoch)
 	}
 
 	return nil
 }
 
-// checkLog asserts the order of the log's LSNs, and that they only advance.
+// checkLog checks that no LSN of the log exceeds the last one submitted to the disk, and that none decreases except
+// through a wipe.
 func checkLog(before, after *State) error {
 	old, log := &before.Log, &after.Log
 	wiped := log.Wiping > 0 && log.Submitted == 0
@@ -52,49 +55,50 @@ func checkLog(before, after *State) error {
 
 	switch {
 	case log.Overlay.Written > log.Submitted || log.Applied > log.Submitted:
-		return fmt.Errorf("LSNs out of order: written %d, applied %d, submitted %d",
+		return fmt.Errorf("the log is ahead of what was submitted to the disk: in RocksDB up to LSN %d, applied up to %d, submitted up to %d",
 			log.Overlay.Written, log.Applied, log.Submitted)
 	case regressed && !wiped:
-		return fmt.Errorf("LSNs went back without a wipe: written %d to %d, applied %d to %d, submitted %d to %d",
+		return fmt.Errorf("an LSN decreased although the replica was not wiped: in RocksDB %d to %d, applied %d to %d, submitted %d to %d",
 			old.Overlay.Written, log.Overlay.Written, old.Applied, log.Applied, old.Submitted, log.Submitted)
 	case log.Wiping < 0:
-		return fmt.Errorf("%d wipes in flight", log.Wiping)
+		return fmt.Errorf("the number of wipes in flight is %d, but must not be negative", log.Wiping)
 	case after.Backing.Filling && log.Submitted > 0:
-		return fmt.Errorf("R15: the log ends at LSN %d while a snapshot is being received", log.Submitted)
+		return fmt.Errorf("R15: the log ends at LSN %d, but must be empty while a snapshot is being received", log.Submitted)
 	}
 
 	return nil
 }
 
-// checkLogIndexes asserts that the history and the overlay agree with the log.
+// checkLogIndexes checks that the epoch history and the overlay (the writes that RocksDB does not have yet) agree with
+// the log.
 func checkLogIndexes(log *Log) error {
 	for i, h := range log.History {
 		if i > 0 && (h.Epoch <= log.History[i-1].Epoch || h.LSN <= log.History[i-1].LSN) {
-			return fmt.Errorf("R11: history %v is not strictly increasing", log.History)
+			return fmt.Errorf("R11: the epochs and LSNs of the epoch history %v must be strictly increasing", log.History)
 		}
 		if h.LSN > log.Submitted {
-			return fmt.Errorf("R11: history %v goes past the submitted LSN %d", log.History, log.Submitted)
+			return fmt.Errorf("R11: the epoch history %v goes past the last submitted LSN, %d", log.History, log.Submitted)
 		}
 	}
 
 	if n := len(log.Overlay.Stored); n > 0 {
 		batch := log.Overlay.Stored[n-1]
 		if last := batch[len(batch)-1].LSN; last != log.Applied {
-			return fmt.Errorf("I3: the overlay's stored entries end at LSN %d, but %d is applied", last, log.Applied)
+			return fmt.Errorf("I3: the overlay's stored entries end at LSN %d, but must end at the last applied LSN, %d", last, log.Applied)
 		}
 	}
 
 	if n := len(log.Overlay.Storing); n > 0 {
 		batch := log.Overlay.Storing[n-1]
 		if last := batch[len(batch)-1].LSN; last != log.Submitted {
-			return fmt.Errorf("I3: the overlay's unstored entries end at LSN %d, but %d is submitted", last, log.Submitted)
+			return fmt.Errorf("I3: the overlay's unstored entries end at LSN %d, but must end at the last submitted LSN, %d", last, log.Submitted)
 		}
 	}
 
 	return nil
 }
 
-// checkLeader asserts the invariants of a leader.
+// checkLeader checks the invariants of a leader. "Sequenced" means that a write was given its LSN.
 func checkLeader(before, after *State) error {
 	if !after.Known || after.View.Leader != after.Self {
 		return nil
@@ -106,26 +110,26 @@ func checkLeader(before, after *State) error {
 
 	switch {
 	case leading.Next < submitted:
-		return fmt.Errorf("LSN %d is submitted, but only %d is sequenced", submitted, leading.Next)
+		return fmt.Errorf("the leader submitted LSN %d to its disk, but has assigned LSNs only up to %d", submitted, leading.Next)
 	case wasLeader && leading.Next < before.Leading.Next:
-		return fmt.Errorf("I5: the last sequenced LSN went back from %d to %d", before.Leading.Next, leading.Next)
+		return fmt.Errorf("I5: the last LSN that the leader has assigned decreased from %d to %d", before.Leading.Next, leading.Next)
 	case after.Stream.Agreed && after.Stream.Sent > leading.Next:
-		return fmt.Errorf("LSN %d was sent, but only %d is sequenced", after.Stream.Sent, leading.Next)
+		return fmt.Errorf("the leader sent LSN %d to its backup, but has assigned LSNs only up to %d", after.Stream.Sent, leading.Next)
 	case after.Repair.AckRequired && after.View.InSync:
-		return errors.New("R7: the barrier is set although the backup is in sync")
+		return errors.New("R7: the leader has set the barrier for readmitting its backup, although the backup is already in sync")
 	case len(leading.Pending) > MaxPending:
-		return fmt.Errorf("I6: %d writes are pending, max %d", len(leading.Pending), MaxPending)
+		return fmt.Errorf("I6: %d writes are pending, but at most %d are allowed", len(leading.Pending), MaxPending)
 	}
 
 	last := max(leading.Takeover, after.Log.Applied)
 	for _, p := range leading.Pending {
 		if p.Entry.LSN != last+1 {
-			return fmt.Errorf("I2: pending LSN %d follows LSN %d", p.Entry.LSN, last)
+			return fmt.Errorf("I2: pending LSN %d follows LSN %d, but LSNs must be consecutive", p.Entry.LSN, last)
 		}
 		last++
 	}
 	if last != leading.Next {
-		return fmt.Errorf("I5: the pending writes end at LSN %d, but %d is sequenced", last, leading.Next)
+		return fmt.Errorf("I5: the pending writes end at LSN %d, but must end at the last assigned LSN, %d", last, leading.Next)
 	}
 
 	acked := uint64(0)
@@ -136,16 +140,16 @@ func checkLeader(before, after *State) error {
 
 	switch {
 	case unacked && after.View.InSync:
-		return fmt.Errorf("I1: LSN %d was submitted, but the backup has acked only %d", submitted, acked)
+		return fmt.Errorf("I1: the leader submitted LSN %d to its disk, but its in-sync backup has acked only up to LSN %d", submitted, acked)
 	case unacked && after.Repair.AckRequired && submitted > after.Repair.Barrier:
-		return fmt.Errorf("R7: LSN %d was submitted past the barrier at %d, but the backup has acked only %d",
+		return fmt.Errorf("R7: the leader submitted LSN %d, past the readmission barrier at LSN %d, but its backup has acked only up to LSN %d",
 			submitted, after.Repair.Barrier, acked)
 	}
 
 	return nil
 }
 
-// checkBackup asserts that a replica that does not lead has none of a leader's state.
+// checkBackup checks that a replica that does not lead has none of a leader's state.
 func checkBackup(r *State) error {
 	if r.Known && r.View.Leader == r.Self {
 		return nil
@@ -153,13 +157,13 @@ func checkBackup(r *State) error {
 
 	switch {
 	case len(r.Leading.Pending) > 0:
-		return fmt.Errorf("a backup has %d pending writes", len(r.Leading.Pending))
+		return fmt.Errorf("a backup has %d pending writes, but only a leader may have any", len(r.Leading.Pending))
 	case r.Stream.Agreed:
-		return errors.New("a backup has an agreed stream")
+		return errors.New("a backup has Stream.Agreed set, but only a leader may send writes")
 	case r.Repair.AckRequired:
-		return errors.New("R7: a backup has set the barrier")
+		return errors.New("R7: a backup has set the readmission barrier, but only a leader may")
 	case r.Cache.Rows != nil:
-		return errors.New("R1: a backup has a row cache")
+		return errors.New("R1: a backup has a row cache, but only a leader may have one")
 	}
 
 	return nil

@@ -18,7 +18,7 @@ func extendHistory(history []shard.Position, entry *shard.Entry) []shard.Positio
 	return append(history, shard.Position{Epoch: entry.Epoch, LSN: entry.LSN})
 }
 
-// sendEntries sends the backup the sequenced entries that this stream has not carried yet. It limits the bytes in
+// sendEntries sends the backup the sequenced entries that were not yet sent on this stream. It limits the bytes in
 // flight, because a burst of large users would keep a healthy backup from acking in time (rule R26).
 func sendEntries(r *State, out []Effect) (Stream, []Effect) {
 	stream := r.Stream
@@ -61,7 +61,7 @@ func submit(r *State, now int64, out []Effect) (Log, []Effect) {
 	until := uint64(0)
 	switch {
 	case !r.Known || r.View.Leader != r.Self || r.Restarted:
-		// This process may not lead.
+		// This process is not allowed to act as leader.
 	case r.View.InSync:
 		// The backup stores first (invariant I1).
 		until = min(acked, r.Leading.Next)
@@ -96,9 +96,9 @@ func resetStream(r State, e *Event) State {
 		r.Scrub.OldPeer = e.OldPeer
 	}
 
-	// A leader that requires acks keeps requiring them: its proposal to readmit the backup may have been accepted
-	// without its knowledge (rule R7). The barrier moves past everything submitted since, so that a backup that returns
-	// without those entries receives them again.
+	// A leader that requires acks keeps requiring them, because its proposal to readmit the backup may have been
+	// accepted without its knowledge (rule R7). The readmission barrier moves up to the last submitted entry, so that a
+	// backup that returns without the recent entries receives them again.
 	r.Repair = Repair{AckRequired: r.Repair.AckRequired, Barrier: max(r.Repair.Barrier, r.Log.Submitted)}
 
 	return r
@@ -151,8 +151,8 @@ func onTick(r State, out []Effect) (State, []Effect) {
 	return r, append(out, Effect{Kind: SendApplied, Stream: r.Stream.Number, Epoch: r.View.Epoch, LSN: r.Log.Applied})
 }
 
-// watchBackup does the leader's periodic work. It reports an overdue ack, asks where the backup's log ends, reports
-// that a handover can proceed, and keeps a timer running while any of these may become due.
+// watchBackup does the leader's periodic work. It reports an overdue ack to the lease session, asks where the backup's
+// log ends, and reports when a handover can proceed. It keeps a timer running while any of these may become due.
 func watchBackup(r *State, now int64, out []Effect) (Leading, Stream, []Effect) {
 	leading := r.Leading
 	stream := r.Stream

@@ -6,8 +6,8 @@ import (
 	"tandem/shard"
 )
 
-// onGet responds to a get with the user that the node has looked up. That is safe because a leader's RocksDB holds only
-// committed writes. reason is the result of NotServing.
+// onGet responds to a get with the user that the node has looked up. No further check is needed, because a leader's
+// RocksDB holds only committed writes. reason is the result of NotServing.
 func onGet(r *State, e *Event, reason string, out []Effect) ([]Waiting, []Effect) {
 	if diverted := rejectOrRelay(r, e, reason); diverted != nil {
 		return r.Waiting, append(out, *diverted)
@@ -25,8 +25,8 @@ func onGet(r *State, e *Event, reason string, out []Effect) ([]Waiting, []Effect
 		}
 	}
 
-	// RocksDB may have a write before DiskStored reports it. The response waits for that event, or the next get could
-	// return an older version from memory (rule R1).
+	// RocksDB may have a write before DiskStored reports it. Hold the response back until that event: otherwise the
+	// next get could return an older version from memory (rule R1).
 	if shown > r.Log.Applied {
 		return append(r.Waiting, Waiting{LSN: shown, Until: e.Now + WaitFor, Caller: e.Caller, Reply: reply}), out
 	}
@@ -46,9 +46,9 @@ func onCountOrPage(r *State, e *Event, reason string, out []Effect) ([]Waiting, 
 	return append(r.Waiting, Waiting{LSN: r.Log.Submitted, Until: e.Now + WaitFor, Caller: e.Caller, Reply: reply}), out
 }
 
-// needsFileRead reports whether a request must wait until its user has been read from a file (rule R26). It need not if
-// it will be rejected or relayed, or if it is a write that can be decided from memory: a retry, a write to a user with
-// a pending write, or a write that is past its deadline.
+// needsFileRead reports whether a request must wait until its user has been read from a file (rule R26). No read is
+// needed for a request that will be rejected or relayed. Nor is one needed for a write that can be decided from memory:
+// a retry, a write to a user with a pending write, or a write that is past its deadline.
 func needsFileRead(r *State, e *Event, reason string) bool {
 	if !e.Unread || reason != "" || r.View.Leader != r.Self {
 		return false
@@ -97,9 +97,9 @@ func onFileRead(r State, e *Event, out []Effect) (State, []Effect) {
 	return r, out
 }
 
-// BucketsAhead lists the buckets whose in-memory count may include writes that a scan opened now would not show. last
-// holds, for each bucket, the LSN of the last write submitted to the disk. The count of every other bucket matches the
-// scan (rule R1).
+// BucketsAhead lists the buckets whose user count in memory may include writes that a scan opened now would not show.
+// last holds, for each bucket, the LSN of the last write submitted to the disk. The count of every other bucket matches
+// the scan (rule R1).
 func BucketsAhead(r *State, last *[256]uint64) []byte {
 	var buckets []byte
 	for bucket, lsn := range last {

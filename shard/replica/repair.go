@@ -2,9 +2,10 @@ package replica
 
 import "tandem/shard"
 
-// compareLogs handles the backup's report of where its log ends (rule R15). A backup that is in sync must have a prefix
-// of the leader's log with every write that may have been acknowledged, or it is dropped (rule R24). One that is out of
-// sync is repaired from the WAL if its log is a prefix, and from a snapshot otherwise.
+// compareLogs handles the backup's report of where its log ends (rule R15). The log of an in-sync backup must be a
+// prefix of the leader's, and contain every write that may have been acknowledged; otherwise the backup is dropped from
+// the view (rule R24). An out-of-sync backup is repaired from the WAL if its log is a prefix, and from a snapshot
+// otherwise.
 func compareLogs(r State, e *Event, out []Effect) (State, []Effect) {
 	current := e.Stream == r.Stream.Number && e.Epoch == r.View.Epoch && r.View.Leader == r.Self
 	if !current || r.Stream.Agreed || r.Repair.Compared || r.Damage.Reason != "" {
@@ -70,7 +71,8 @@ func epochOf(r *State, lsn uint64) (epoch uint64) {
 	return epoch
 }
 
-// startSnapshot begins to send a snapshot. Whatever the backup stored before no longer counts.
+// startSnapshot begins to send a snapshot. The backup's earlier acks are forgotten, because the snapshot replaces its
+// data.
 func startSnapshot(r State, out []Effect) (State, []Effect) {
 	r.Repair.Busy = true
 	r.Repair.Snapshot = true
@@ -109,8 +111,8 @@ func onRepairSent(r State, e *Event, out []Effect) (State, []Effect) {
 	return r, out
 }
 
-// releaseRepairTurn lets other shards take their turn once this one has no repair data in flight (rule R17). The cause
-// may be an ack, a broken stream, a new view or local corruption. It returns the new value of Leading.Feeding.
+// releaseRepairTurn lets other shards send repair data once this shard has none in flight (rule R17). That can be the
+// result of an ack, a broken stream, a new view or local corruption. It returns the new value of Leading.Feeding.
 func releaseRepairTurn(r *State, out []Effect) (bool, []Effect) {
 	unacked := r.Repair.Compared && (r.Repair.Owed || r.Stream.PeerStored < r.Repair.Fed)
 	inFlight := r.Damage.Reason == "" && (r.Repair.Busy || unacked)
@@ -140,8 +142,8 @@ func advanceRepair(r State, now int64, out []Effect) (State, []Effect) {
 		return r, out
 	}
 
-	// The final entries (the tail) are sent without waiting for this shard's turn, so there must be no more of them than
-	// in the last chunk that did wait (rule R17).
+	// The last entries of a repair are sent without waiting for this shard's turn. To keep that burst small, there must
+	// be no more of them than in the last regular chunk (rule R17).
 	maxTail := min(r.Leading.NearEnd, repair.Piece)
 	lag := r.Log.Applied - min(repair.Fed, r.Log.Applied)
 	if lag <= maxTail {
@@ -183,8 +185,9 @@ func advanceRepair(r State, now int64, out []Effect) (State, []Effect) {
 	return r, out
 }
 
-// sendRepairTail sends the entries up to the barrier that the backup is missing. The shard stalls until the backup has
-// them, and a search of the WAL may take too long. So they come from the request-id window if it still has them all.
+// sendRepairTail sends the entries up to the readmission barrier that the backup is missing. The shard accepts no
+// writes until the backup has them, and a search of the WAL may take too long. So the entries are taken from the
+// request-id window in memory, if it still has them all.
 func sendRepairTail(r State, out []Effect) (State, []Effect) {
 	repair := &r.Repair
 	repair.LastDue = false
@@ -218,9 +221,9 @@ func sendRepairTail(r State, out []Effect) (State, []Effect) {
 		Applied: r.Log.Applied})
 }
 
-// Follows reports whether an entry read from the WAL has the wanted LSN, and the epoch that the history gives that LSN.
-// The WAL also holds entries of dropped copies of the shard, and entries that were rewritten after a torn tail (rule
-// R16).
+// Follows reports whether an entry read from the WAL has the wanted LSN, and the epoch that the history gives for that
+// LSN. The epoch must be checked because the WAL also holds obsolete entries: those of dropped copies of the shard, and
+// those that were rewritten after a torn tail (rule R16).
 func Follows(history []shard.Position, want uint64, entry *shard.Entry) bool {
 	epoch := uint64(0)
 	for _, h := range history {

@@ -19,9 +19,10 @@ const (
 	ScrubFailed                  // the sender cannot take part in this round
 )
 
-// Scrub is the state of the comparison of a shard's two replicas. A round compares them at one LSN. The leader
-// announces it right after the append of that LSN, when neither replica's RocksDB can be past it. Each replica then
-// scans its RocksDB and adds the writes that it has in memory, so no write waits for a scrub.
+// Scrub is the state of the comparison of a shard's two replicas. Each comparison, called a round, is made at one LSN.
+// The leader announces the round right after it has sent the entry with that LSN, when neither replica's RocksDB can be
+// past it. Each replica then scans its RocksDB and adds the writes that it has in memory, so no write waits for a
+// scrub.
 type Scrub struct {
 	// Dispute describes how the replicas differ, or is "" if no difference is known. While it is set, neither replica
 	// is overwritten.

@@ -6,8 +6,8 @@ import (
 	"tandem/shard"
 )
 
-// NotServing returns why a replica may not serve requests at time now, or "" if it may. Read the data first, then
-// sample the clock, then call it (rule R1).
+// NotServing returns why a replica may not serve requests at time now, or "" if it may. A caller must first read the
+// data, then read the clock, and then call NotServing, so that the lease is known to cover the read (rule R1).
 func NotServing(r *State, now int64) string {
 	isLeader := r.View.Leader == r.Self
 
@@ -40,9 +40,9 @@ func NotServing(r *State, now int64) string {
 	return ""
 }
 
-// rejectOrRelay returns the effect that disposes of a request that this replica may not serve, or nil if it may serve
-// it. reason is the result of NotServing. A backup relays gets and writes to the leader, at most once, so that a client
-// that cannot reach the leader is still served (rule R21).
+// rejectOrRelay returns the effect that rejects or relays a request that this replica may not serve, or nil if it may
+// serve it. reason is the result of NotServing. A backup relays gets and writes to the leader, so that a client that
+// cannot reach the leader is still served. A request is relayed at most once (rule R21).
 func rejectOrRelay(r *State, e *Event, reason string) *Effect {
 	// A read that began before the replica took its role may have missed acknowledged writes (rule R1).
 	if reason == "" && e.Began > 0 && e.Began < r.CompleteSince {
@@ -77,8 +77,9 @@ func rejectOrRelay(r *State, e *Event, reason string) *Effect {
 	return &Effect{Kind: Answer, Caller: e.Caller, Reply: shard.Reply{Refusal: refusal, Reason: reason}}
 }
 
-// releaseResponses responds to the pending writes that are applied, in LSN order. If the replica is serving, it also
-// sends the responses that waited for them. It returns what remains of both lists.
+// releaseResponses responds to the pending writes that are now applied, in LSN order. If the replica is serving, it
+// also sends the held-back responses that waited for those writes. It returns the pending writes and held-back
+// responses that remain.
 func releaseResponses(r *State, now int64, serving bool, out []Effect) ([]Pending, []Waiting, []Effect) {
 	n := 0
 	for n < len(r.Leading.Pending) && r.Leading.Pending[n].Entry.LSN <= r.Log.Applied {

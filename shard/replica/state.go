@@ -19,7 +19,7 @@ type State struct {
 	Restarted       bool  // the leader restarted during this view, so it may not serve in it (rules R8, R9)
 	FreeFrom        int64 // when a leader without a backup may begin to serve (rule R5)
 	LeaseUntil      int64 // when the lease expires; invariant: a new epoch begins without one (rule R3)
-	NotServingSince int64 // time of the first event that found the replica not serving; 0 while it serves
+	NotServingSince int64 // when the replica was first found not serving; 0 while it serves
 
 	// CompleteSince is the time since which this node's disk has held every acknowledged write. A read that began earlier
 	// may be stale.
@@ -58,8 +58,8 @@ type Damage struct {
 	Reason string // "" if the data is intact
 	At     int64  // when the corruption was found
 
-	// Epoch is the epoch in which it was found, or 0 while no view is known. A proposal from that epoch to readmit this
-	// replica may still be accepted, so the data is dropped only in a later one.
+	// Epoch is the epoch in which the corruption was found, or 0 while no view is known. A proposal from that epoch to
+	// readmit this replica may still be accepted, so the data is dropped only in a later epoch.
 	Epoch uint64
 }
 
@@ -117,10 +117,11 @@ type Stream struct {
 
 // Leading is the state that only a leader uses.
 type Leading struct {
-	// Takeover is Log.Submitted at the time this replica became leader. It serves only once that is stored (rule R10).
+	// Takeover is the value of Log.Submitted when this replica became leader. The replica serves only once its log is
+	// stored up to that LSN (rule R10).
 	Takeover uint64
 
-	// Next is the last LSN sequenced.
+	// Next is the LSN of the last write that was sequenced. Despite the name, the next write gets Next+1.
 	//
 	// Invariant: on a leader it is at least Log.Submitted, and it does not decrease while the replica leads (I5).
 	Next uint64
@@ -134,27 +135,27 @@ type Leading struct {
 	Newest      []shard.Entry // the latest entries, consecutive: all of Pending, and possibly some before
 	Draining    bool          // the leadership is being handed over, so new requests are rejected
 	BackupError string        // why the backup cannot store; "" if it can
-	Feeding     bool          // repair data is in flight, so this shard has the node's turn for repairs
+	Feeding     bool          // repair data is in flight, so other shards' repairs must wait
 	StoredFor   int64         // how long an ack may take before the backup is late
-	NearEnd     uint64        // max writes that the backup may be missing when the barrier is set
+	NearEnd     uint64        // max writes that the backup may be missing when the readmission barrier is set
 	MaxInFlight int           // unacked bytes of names and emails at which the leader stops sending
 	LateFrom    int64         // when the wait for an ack began, not counting pauses of this process; 0 if none is due
 	LookedAt    int64         // time of the previous event; ticks keep it recent while an ack is due
 	Alarm       bool          // a timer is running
 	SyncedAt    int64         // when the backup last came in sync
 
-	// The leader delays the readmission of a backup that it keeps dropping, for longer each time, so that a flapping
+	// If the backup is dropped repeatedly, the leader delays its readmission, for longer each time, so that a flapping
 	// backup does not keep stalling the shard (rule R17).
 
 	BackoffLeast int64 // the first delay
 	Backoff      int64 // the current delay
 	BackoffUntil int64 // when it ends
-	Drops        int   // how often the backup was dropped since it was last in sync for CalmFor
+	Drops        int   // how often the backup was dropped; reset once it has stayed in sync for CalmFor
 }
 
-// Repair is the leader's progress in repairing a backup that is out of sync. A repair ends at the re-admission barrier.
-// Entries up to the barrier are sent as repair data, and later ones as ordinary appends. The backup is readmitted once
-// it has stored everything up to the barrier.
+// Repair is the leader's progress in repairing a backup that is out of sync. When the backup has nearly caught up, the
+// leader fixes an LSN at which the repair ends, the readmission barrier. Entries up to the barrier are sent as repair
+// data, and later ones as ordinary appends. The backup is readmitted once it has stored everything up to the barrier.
 type Repair struct {
 	Compared bool   // the logs were compared, so it is known where the repair starts
 	Busy     bool   // the node is sending repair data
@@ -188,8 +189,8 @@ type Backing struct {
 	Newest        Question     // the latest position request
 	Upstream      shard.Caller // the current stream from the leader; nil if there is none
 	UpstreamEpoch uint64       // epoch in which it was opened; messages of older epochs are ignored
-	Asked         shard.Caller // a stream that waits for the position of this log; nil if none does
-	Later         shard.Caller // a stream that waits until this replica learns LaterEpoch; nil if none does
+	Asked         shard.Caller // a stream whose position request awaits a response; nil if there is none
+	Later         shard.Caller // a stream whose position request is deferred until LaterEpoch; nil if there is none
 	LaterEpoch    uint64
 
 	// Filling means that a snapshot is being received.
@@ -213,12 +214,12 @@ const (
 
 // Intervals and timeouts, in ns.
 const (
-	TellEvery      = 10 * 1000 * 1000   // between two ticks, and so between two reports of the applied LSN
-	AskEvery       = 40 * 1000 * 1000   // between two position requests
-	CaughtUpEvery  = 20 * 1000 * 1000   // between two CaughtUp notices
+	TellEvery      = 10 * 1000 * 1000   // time between ticks, and so between reports of the applied LSN
+	AskEvery       = 40 * 1000 * 1000   // time between position requests
+	CaughtUpEvery  = 20 * 1000 * 1000   // time between CaughtUp notices
 	StoredFor      = 80 * 1000 * 1000   // default of Leading.StoredFor
 	WaitFor        = 1000 * 1000 * 1000 // max time that a response is held back; its caller has given up by then
-	ReadAgainAfter = 1000 * 1000 * 1000 // between two retries of a failed file read
+	ReadAgainAfter = 1000 * 1000 * 1000 // time between retries of a failed file read
 )
 
 // The backoff of a backup that is dropped repeatedly.

@@ -21,7 +21,8 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 		r.Leading = backOff(r.Leading, r.View.InSync, e.Now)
 	}
 
-	// The stream survives only the view change that readmits the backup. After any other, the logs are compared again.
+	// The state of the stream is kept only if the view change readmits the backup. After any other change, the logs
+	// must be compared again.
 	readmitted := r.Known && wasLeader == isLeader && !r.View.InSync && v.InSync
 	if !readmitted {
 		r.Stream = Stream{Number: r.Stream.Number, AskedIn: r.Stream.AskedIn, Sent: r.Stream.Sent}
@@ -79,8 +80,8 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 	return r, out
 }
 
-// backOff records that the backup was dropped from the view. It may be readmitted immediately unless it is dropped
-// repeatedly, because each drop stalls the shard for a moment (rule R17).
+// backOff records that the backup was dropped from the view. The first few times, the backup may be readmitted
+// immediately. After that its readmission is delayed, because each drop stalls the shard for a moment (rule R17).
 func backOff(l Leading, wasInSync bool, now int64) Leading {
 	if wasInSync && now-l.SyncedAt > CalmFor {
 		l.Drops = 0

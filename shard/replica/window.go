@@ -14,7 +14,7 @@ type Window struct {
 	Places map[shard.RequestID]uint64 // serial number of the last write with each request id
 	Chunks []Chunk                    // in log order; none is empty
 	Bytes  int                        // memory that the chunks take
-	Aging  uint64                     // the writes up to this LSN have an expiry
+	Aging  uint64                     // the writes up to this LSN are committed, so their expiry time is set
 }
 
 // Chunk is a run of consecutive writes in a window.
@@ -56,7 +56,7 @@ func isFull(w *Window, large bool) bool {
 	return w.Bytes >= MaxWindow || w.Bytes >= MaxWindow/4*3 && large
 }
 
-// recordOf returns the user as an entry leaves it. After a delete, only the id and the version are meaningful.
+// recordOf returns the state of the user after an entry. After a delete, only the id and the version are meaningful.
 func recordOf(e *shard.Entry) shard.Record {
 	return shard.Record{ID: e.ID, Name: e.Name, Email: e.Email, Group: e.Group, Epoch: e.Epoch, LSN: e.LSN}
 }

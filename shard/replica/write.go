@@ -25,8 +25,8 @@ func onWrite(r State, e *Event, reason string, out []Effect) (State, []shard.Ent
 	unmet := shard.Weigh(e.Change.Match, e.Change.Unless, current)
 	result, record := decide(&e.Change, current, unmet)
 
-	// The response to a write that changes nothing waits for the write on which its result is based, because that write
-	// may still be lost (invariant I4).
+	// A write that fails changes nothing, but its result may be based on a pending write, which may still be lost. So
+	// the response waits until that write is applied (invariant I4).
 	if result >= shard.Missing {
 		reply := shard.Reply{Result: result, Record: record, Touched: 1}
 		r.Waiting = append(r.Waiting, Waiting{LSN: basedOn, Until: e.Now + WaitFor, Caller: e.Caller, Reply: reply})
@@ -65,8 +65,8 @@ func onWrite(r State, e *Event, reason string, out []Effect) (State, []shard.Ent
 	return r, added, out
 }
 
-// replyToRetry returns the response to a change whose request id belongs to the earlier write original. The result is
-// Reused unless the change asks for what that write did (rule R18).
+// replyToRetry returns the response to a change whose request id was already used by the write original. If the change
+// asks for what that write did, it is a retry and gets the original result. Otherwise the result is Reused (rule R18).
 func replyToRetry(c *shard.Change, original shard.Entry, touched int) shard.Reply {
 	same := original.Result == resultOf(c.Op) && original.ID == c.ID &&
 		(!setsField(c, shard.HasName) || original.Name == c.Name) &&
@@ -87,8 +87,9 @@ func setsField(c *shard.Change, field uint8) bool {
 	return c.Op == shard.Create || c.Op == shard.Update && c.Fields&field != 0
 }
 
-// latestRecord returns the latest sequenced state of the user that a write targets (invariant I3). Its id is empty if
-// the user does not exist. lsn identifies the write that the state comes from, and is 0 if the event's lookup is used.
+// latestRecord returns the state of the user that a write targets, including all writes that were sequenced before it
+// (invariant I3). The record's id is empty if the user does not exist. lsn is the LSN of the write that the state comes
+// from, or 0 if the state comes from the lookup in the event.
 func latestRecord(r *State, e *Event) (current shard.Record, lsn uint64) {
 	var last *shard.Entry
 	for i := len(r.Leading.Pending) - 1; i >= 0; i-- {
@@ -98,7 +99,8 @@ func latestRecord(r *State, e *Event) (current shard.Record, lsn uint64) {
 		}
 	}
 
-	// A file read misses the writes that were made while it ran. The request-id window has them (rule R26).
+	// If the user was read from a file, the read missed any writes that were made while it ran. Look for those in the
+	// request-id window (rule R26).
 	if last == nil && e.Began > 0 {
 		for done, text := range newestFirst(r.Log.Window.Chunks) {
 			if done.LSN <= e.Seen {
@@ -154,8 +156,8 @@ func decide(c *shard.Change, current shard.Record, unmet shard.Unmet) (shard.Res
 		next.Group = c.Group
 	}
 
-	// An update carries only some fields, so only the leader can check the size. A migrated user may be over the limit
-	// already, and then must not grow.
+	// An update carries only some fields, so only the leader can check the resulting size. A migrated user may already
+	// be over the limit; it may then keep its size, but not grow.
 	if len(next.Name)+len(next.Email) > max(shard.MaxText, len(current.Name)+len(current.Email)) {
 		return shard.Oversized, current
 	}

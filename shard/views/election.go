@@ -16,7 +16,8 @@ func TickAfter(c *Service, now int64) int64 {
 	return interval - now%interval
 }
 
-// tick advances the timers. A pause of this process, or an unhealthy disk, does not count as a failure of other nodes.
+// tick advances the timers. Time during which this process was paused, or its disk was unhealthy, does not count as
+// time without contact with other nodes.
 func tick(c Service, now int64) Service {
 	paused := now-c.tickedAt > c.Timing.Gap
 	raftTicks := min(now/raftTick-c.tickedAt/raftTick, heartbeatTicks)
@@ -52,8 +53,8 @@ func tickLeader(c Service, raftTicks, now int64) Service {
 		c.Raft.Tick()
 	}
 
-	// A leader that steps down for lack of a quorum would be the last node to campaign (see electionTimeoutOf), so its
-	// election timeout is treated as already expired (rule R12).
+	// If this leader has just stepped down for lack of a quorum, it would be the last node to campaign (see
+	// electionTimeoutOf). Treat its election timeout as already expired instead (rule R12).
 	c.leaderHeardAt = now
 	if c.Raft.BasicStatus().RaftState != raft.StateLeader {
 		c.leaderHeardAt -= c.electionTimeout
@@ -64,7 +65,8 @@ func tickLeader(c Service, raftTicks, now int64) Service {
 	}
 	c.nextSnapshotRetry = now + retrySnapshot
 
-	// Raft itself would wait for the outcome of a snapshot forever.
+	// Report each snapshot in flight as failed, so that it is resent. Otherwise Raft would wait forever for the outcome
+	// of a lost one.
 	var waiting []uint64
 	c.Raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if p.State == tracker.StateSnapshot {
@@ -106,10 +108,10 @@ func tickFollower(c Service, now int64) Service {
 	return c
 }
 
-// electionTimeoutOf returns how long after losing the leader this node campaigns. Nodes are ranked around the ring,
-// starting after the last leader, so that two seldom campaign at the same time; PreVote makes it harmless if they do.
-// The first ranks are spaced further apart, because two candidates within one round of voting can split an even number
-// of votes.
+// electionTimeoutOf returns how long after losing the leader this node campaigns. The delay grows with the node's rank,
+// which is its distance in the ring after the last leader. Two nodes therefore seldom campaign at the same time, and
+// PreVote makes it harmless if they do. The first ranks are spaced further apart, because two candidates within one
+// round of voting can split the vote evenly.
 func electionTimeoutOf(c Service) int64 {
 	rank := int64((c.Node - c.lastLeader - 1 + c.Layout.Nodes) % c.Layout.Nodes)
 
@@ -119,8 +121,9 @@ func electionTimeoutOf(c Service) int64 {
 // hasContact reports whether this node has recently heard from enough nodes to learn what Raft commits. A Raft leader
 // must have heard from a majority, counting itself. Any other node must have heard from its leader.
 //
-// A node without contact proposes nothing. Its proposal might still arrive, and be committed under another leader. The
-// node would then be the sole leader of its shards without ever learning it, and nobody could serve them (rule R6).
+// A node without contact proposes nothing, because its proposal might still arrive and be committed under another
+// leader. The node would then be the sole leader of its shards without ever learning it, and nobody could serve them
+// (rule R6).
 func hasContact(c Service, now int64) bool {
 	if c.Raft.BasicStatus().RaftState != raft.StateLeader {
 		return now-c.leaderHeardAt < c.Timing.Forget
@@ -136,8 +139,9 @@ func hasContact(c Service, now int64) bool {
 	return 2*reachable > len(c.Conf.Voters) // after a recovery, nodes without a store have no vote
 }
 
-// onDiskChanged takes this node out of Raft, or brings it back. It received nothing while it was out, so all timers
-// restart. If it is still the leader, it sends a heartbeat immediately.
+// onDiskChanged takes this node out of Raft when its disk becomes unhealthy, and brings it back when the disk recovers.
+// The node received nothing while it was out, so all timers restart. If it is still the leader, it sends a heartbeat
+// immediately.
 func onDiskChanged(c Service, e *Event) Service {
 	c.Unhealthy = e.Unhealthy
 

@@ -167,7 +167,8 @@ func applyEntry(c Service, entry *raftpb.Entry, out []Effect) (Service, []Effect
 	return c, out, nil
 }
 
-// hasPayload reports whether a Raft log entry is one of ours, rather than Raft's empty entry or a membership change.
+// hasPayload reports whether a Raft log entry carries data of this package, rather than being Raft's empty entry or a
+// membership change.
 func hasPayload(entry *raftpb.Entry) bool {
 	return entry.GetType() == raftpb.EntryNormal && len(entry.GetData()) > 0
 }

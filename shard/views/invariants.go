@@ -9,13 +9,14 @@ import (
 	"tandem/shard"
 )
 
-// CheckStep asserts the invariants that are stated at the fields of Service and State, and returns the first violation.
-// before is a shallow copy of the service that went into Step, and after is the service that Step returned. Only the
-// scalar fields of before and its immutable State are read.
+// CheckStep checks the invariants that are documented at the fields of Service and State, and returns the first
+// violation. before is a shallow copy of the service that went into Step, and after is the service that Step returned.
+// Only the scalar fields of before and its immutable State are read. An error names the rule of docs/protocol.md that
+// was violated, if there is one.
 //
 // The simulator calls it after every step. A node does not.
 func CheckStep(before, after *Service) error {
-	// The other checks index the state's slices.
+	// Check the shape first, because the other checks index the state's slices.
 	if err := checkShape(&after.State, after.Layout); err != nil {
 		return err
 	}
@@ -23,7 +24,7 @@ func CheckStep(before, after *Service) error {
 	return cmp.Or(checkStateChange(&before.State, &after.State), checkService(before, after))
 }
 
-// checkShape asserts that a cluster state fits the cluster's layout.
+// checkShape checks that a cluster state fits the cluster's layout.
 func checkShape(state *State, l shard.Layout) error {
 	if state.Index == 0 { // the store has not joined yet
 		return nil
@@ -31,7 +32,7 @@ func checkShape(state *State, l shard.Layout) error {
 
 	if len(state.Views) != l.Shards || len(state.Members) != l.Nodes || len(state.Starts) != l.Nodes ||
 		len(state.Speaks) != l.Nodes {
-		return fmt.Errorf("the state has %d views, %d members, %d starts and %d versions for %d shards on %d nodes",
+		return fmt.Errorf("the cluster state has %d views, %d members, %d starts and %d versions, but needs a view for each of %d shards and the rest for each of %d nodes",
 			len(state.Views), len(state.Members), len(state.Starts), len(state.Speaks), l.Shards, l.Nodes)
 	}
 
@@ -39,23 +40,23 @@ func checkShape(state *State, l shard.Layout) error {
 		first, second := shard.Pair(l, s)
 		inPair := v.Leader == first && v.Backup == second || v.Leader == second && v.Backup == first
 		if !inPair {
-			return fmt.Errorf("shard %d: view %+v does not pair nodes %d and %d", s, v, first, second)
+			return fmt.Errorf("shard %d has view %+v, but its leader and backup must be nodes %d and %d", s, v, first, second)
 		}
 	}
 
 	for node, id := range state.Members {
 		if shard.NodeOf(id) != node {
-			return fmt.Errorf("member %x of node %d belongs to node %d", id, node, shard.NodeOf(id))
+			return fmt.Errorf("member id %x is listed for node %d, but belongs to node %d", id, node, shard.NodeOf(id))
 		}
 		if slices.Contains(state.Replaced, id) {
-			return fmt.Errorf("R13: replaced store %x is a member", id)
+			return fmt.Errorf("R13: store %x is listed both as a member and as replaced", id)
 		}
 	}
 
 	return nil
 }
 
-// checkStateChange asserts that a cluster state only moves forward. One step may apply many entries, or a snapshot.
+// checkStateChange checks that a cluster state only moves forward. One step may apply many entries, or a snapshot.
 func checkStateChange(old, state *State) error {
 	if old.Index == 0 {
 		return nil
@@ -63,15 +64,15 @@ func checkStateChange(old, state *State) error {
 
 	switch {
 	case state.Index < old.Index:
-		return fmt.Errorf("the state's index went back from %d to %d", old.Index, state.Index)
+		return fmt.Errorf("the Raft index of the cluster state decreased from %d to %d", old.Index, state.Index)
 	case state.Index == old.Index && !sameContent(old, state):
-		return fmt.Errorf("the state changed at index %d", state.Index)
+		return fmt.Errorf("the cluster state changed although its Raft index stayed at %d", state.Index)
 	case state.Version < old.Version:
-		return fmt.Errorf("R22: the version went back from %d to %d", old.Version, state.Version)
+		return fmt.Errorf("R22: the cluster's protocol version decreased from %d to %d", old.Version, state.Version)
 	case state.Incarnation != old.Incarnation:
-		return fmt.Errorf("R14: the incarnation changed from %x to %x", old.Incarnation, state.Incarnation)
+		return fmt.Errorf("R14: the cluster's incarnation changed from %x to %x, but must never change", old.Incarnation, state.Incarnation)
 	case len(state.Replaced) < len(old.Replaced) || !slices.Equal(state.Replaced[:len(old.Replaced)], old.Replaced):
-		return fmt.Errorf("R13: the replaced stores changed from %x to %x", old.Replaced, state.Replaced)
+		return fmt.Errorf("R13: the list of replaced stores changed from %x to %x, but may only be appended to", old.Replaced, state.Replaced)
 	}
 
 	for node, id := range old.Members {
@@ -80,7 +81,7 @@ func checkStateChange(old, state *State) error {
 			return fmt.Errorf("R13: member %x left without being recorded as replaced", id)
 		}
 		if stays && state.Starts[node].Number < old.Starts[node].Number {
-			return fmt.Errorf("R23: the start of member %x went back from %d to %d",
+			return fmt.Errorf("R23: the start number of member %x decreased from %d to %d",
 				id, old.Starts[node].Number, state.Starts[node].Number)
 		}
 	}
@@ -88,7 +89,7 @@ func checkStateChange(old, state *State) error {
 	for s, was := range old.Views {
 		v := state.Views[s]
 		if v != was && v.Epoch <= was.Epoch {
-			return fmt.Errorf("R6: shard %d: view changed from %+v to %+v without a later epoch", s, was, v)
+			return fmt.Errorf("R6: shard %d: the view changed from %+v to %+v, but a new view must have a higher epoch", s, was, v)
 		}
 
 		leaderReplaced := state.Members[was.Leader] != old.Members[was.Leader]
@@ -107,7 +108,7 @@ func sameContent(a, b *State) bool {
 		slices.Equal(a.Replaced, b.Replaced)
 }
 
-// checkService asserts the invariants of a node's own part of the service.
+// checkService checks the invariants of a node's own part of the service.
 func checkService(before, after *Service) error {
 	state := &after.State
 	startMissing := isMember(state.Members, after.Node, after.Self) &&
@@ -115,21 +116,21 @@ func checkService(before, after *Service) error {
 
 	switch {
 	case after.Term < before.Term:
-		return fmt.Errorf("the Raft term went back from %d to %d", before.Term, after.Term)
+		return fmt.Errorf("the Raft term decreased from %d to %d", before.Term, after.Term)
 	case before.Over && (!after.Over || state.Index != before.State.Index):
-		return errors.New("R22: the service continued after it had stopped")
+		return errors.New("R22: the view service resumed or changed its state after it had stopped")
 	case after.CatchingUp && !before.CatchingUp:
-		return errors.New("R8: the service is catching up again")
+		return errors.New("R8: CatchingUp was set again after the view service had caught up")
 	case !after.CatchingUp && startMissing:
-		return fmt.Errorf("R8: the service has caught up, but the state does not have start %d", after.Mine.Start.Number)
+		return fmt.Errorf("R8: the view service has finished catching up, but the cluster state does not record this process's start, number %d", after.Mine.Start.Number)
 	case after.CatchingUp && after.published != 0:
-		return fmt.Errorf("R8: state %d was published while catching up", after.published)
+		return fmt.Errorf("R8: the cluster state at Raft index %d was published while the view service was still catching up", after.published)
 	case after.published < before.published || after.published > state.Index:
-		return fmt.Errorf("state %d was published after state %d, at index %d", after.published, before.published, state.Index)
+		return fmt.Errorf("the published Raft index is %d, but must be between the previous one, %d, and that of the cluster state, %d", after.published, before.published, state.Index)
 	case after.saving > len(after.queue):
 		return fmt.Errorf("%d writes are being saved, but only %d are queued", after.saving, len(after.queue))
 	case after.snapshotIndex < before.snapshotIndex || after.snapshotIndex > after.lastIndex:
-		return fmt.Errorf("the snapshot moved from index %d to %d, and the log ends at %d",
+		return fmt.Errorf("the snapshot index changed from %d to %d, but must neither decrease nor exceed the last log index, %d",
 			before.snapshotIndex, after.snapshotIndex, after.lastIndex)
 	}
 

@@ -63,7 +63,7 @@ func Load(mine Process, l shard.Layout, t Timing, saved []SavedEntry, now int64)
 	snapshotMissing := c.snapshotIndex == 0 && (len(entries) > 0 || commit > 0)
 	if snapshotMissing || commit < c.snapshotIndex || commit > c.lastIndex ||
 		hardState.GetTerm() < snapshot.GetMetadata().GetTerm() {
-		return c, fmt.Errorf("%w: snapshot at %d, log up to %d and commit index %d are inconsistent", ErrSaved,
+		return c, fmt.Errorf("%w: the snapshot index %d, the last log index %d and the commit index %d are inconsistent", ErrSaved,
 			c.snapshotIndex, c.lastIndex, commit)
 	}
 
@@ -121,16 +121,16 @@ func checkContiguous(entries []*raftpb.Entry, snapshotIndex uint64) error {
 		}
 
 		if !follows {
-			return fmt.Errorf("log entry %d of term %d does not follow its predecessor", entry.GetIndex(), entry.GetTerm())
+			return fmt.Errorf("Raft log entry %d of term %d leaves a gap in the log, or has a lower term than the entry before it", entry.GetIndex(), entry.GetTerm())
 		}
 	}
 
 	return nil
 }
 
-// LedAlone reports, by shard, whether a node led it without a backup according to its saved state. That must be true
-// both after the last committed entry and after the last entry of the log, which may have been committed since. It
-// returns ErrSaved, ErrState or ErrVersion.
+// LedAlone reports, for each shard, whether a node led it without a backup according to the node's saved state. A shard
+// counts only if that is true both after the last committed entry and after the last entry of the log, because the
+// entries in between may have been committed since. It returns ErrSaved, ErrState or ErrVersion.
 func LedAlone(saved []SavedEntry, l shard.Layout, node int, rules map[uint64]EntryRule) ([]bool, error) {
 	alone := make([]bool, l.Shards)
 

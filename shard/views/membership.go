@@ -29,9 +29,9 @@ func lastLedAlone(views []shard.View, node int) int {
 	return last
 }
 
-// onJoin handles, on the Raft leader, a store that connects but is not a member. The store becomes a learner, unless
-// its node's current store is still responding, or was the only one with all writes of some shard (rule R13). The event
-// is repeated for as long as the store is not a member.
+// onJoin handles, on the Raft leader, a store that connects but is not a member. The store becomes a Raft learner,
+// except in two cases (rule R13): its node's current store is still responding, or that store was the only one with all
+// writes of some shard. The event is repeated for as long as the store is not a member.
 func onJoin(c Service, e *Event, out []Effect) (Service, []Effect) {
 	node := shard.NodeOf(e.Member)
 	if c.Unhealthy || c.Raft.BasicStatus().RaftState != raft.StateLeader {
@@ -80,8 +80,8 @@ func onJoin(c Service, e *Event, out []Effect) (Service, []Effect) {
 		Text: fmt.Sprintf("store %x of node %d %s", shard.StoreOf(change.GetNodeId()), node, action)})
 }
 
-// mayInherit reports whether a member may replace one that leads shards without a backup. It must be the same store,
-// which has their data, or an operator must have accepted the loss.
+// mayInherit reports whether member may replace previous, a member that leads shards without a backup. That is allowed
+// if both are the same store, which has the shards' data, or if an operator has accepted the loss.
 func mayInherit(member, previous uint64) bool {
 	return shard.StoreOf(member) == shard.StoreOf(previous) || shard.GenerationOf(member) == shard.Displaces
 }
@@ -182,9 +182,9 @@ func validConfChange(c Service, entry *raftpb.Entry) *raftpb.ConfChangeV2 {
 }
 
 // replaceMember makes member the store of its node, and returns a log message. In the same step every shard of the node
-// goes out of sync and the peer leads it, because nothing that the previous store promised is valid any more (rule
-// R13). The exception is a store that rejoins with its data: it keeps the shards that it led without a backup, since no
-// other store has all their writes.
+// goes out of sync and is led by its other node, because the previous store's promises are no longer valid (rule R13).
+// The exception is a store that rejoins with its data: it keeps the shards that it led without a backup, since no other
+// store has all their writes.
 func replaceMember(state State, member uint64) (State, string) {
 	node := shard.NodeOf(member)
 	previous := state.Members[node]

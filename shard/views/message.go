@@ -18,9 +18,9 @@ const maxNumber = 1 << 62
 
 // Values of a Raft message's Context.
 const (
-	// noQuorumContext marks the messages of a leader that has lost contact with the majority. Followers respond, so
-	// that the leader can regain contact. But they do not reset their election timers, so a new leader is elected in
-	// time (rule R6).
+	// noQuorumContext marks the messages of a leader that has lost contact with the majority. Followers respond to
+	// them, so that the leader can regain contact. But they do not reset their election timers, so a new leader is
+	// still elected in time (rule R6).
 	noQuorumContext = "HearsNobody"
 
 	// campaignTransfer makes Raft consider a vote request even though it has recently heard from its leader.
@@ -132,9 +132,9 @@ func proposalMessage(self uint64, e *Event) *raftpb.Message {
 	return &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: proto.Uint64(self), Entries: []*raftpb.Entry{{Data: data}}}
 }
 
-// allowsMessage reports whether a message may be passed to Raft. It rejects two kinds of proposal. One is this node's
-// own while it is out of contact (rule R6). The other has an entry that the cluster's version does not allow, which
-// would stop every member that cannot read it (rule R22).
+// allowsMessage reports whether a message may be passed to Raft. It rejects two kinds of proposal: this node's own
+// while it is out of contact with the cluster (rule R6), and one with an entry that the cluster's version does not
+// allow. Such an entry would stop every member that cannot read it (rule R22).
 func allowsMessage(c Service, m *raftpb.Message) bool {
 	if m.GetType() != raftpb.MsgProp {
 		return true
@@ -172,8 +172,9 @@ func stepRaft(c Service, m *raftpb.Message, now int64) Service {
 	node := shard.NodeOf(m.GetFrom())
 	member := isMember(c.State.Members, node, m.GetFrom())
 
-	// A heartbeat's commit index never exceeds what this very store has acked. If it does, the store has lost entries
-	// (rule R23). That holds even if the store does not know the leader as a member: then it has lost even more.
+	// A leader never sends a commit index above what this store has acked. If the index is above the end of this log,
+	// the store must have lost entries, so it is a stale copy (rule R23). That holds even if the store does not know
+	// the leader as a member, which only means that it has lost even more.
 	if stored, _ := c.Log.LastIndex(); m.GetType() == raftpb.MsgHeartbeat && m.GetCommit() > stored {
 		c.staleReason = fmt.Sprintf("node %d knows that this store had the Raft log up to %d, but its log ends at %d",
 			node, m.GetCommit(), stored)
@@ -192,7 +193,8 @@ func stepRaft(c Service, m *raftpb.Message, now int64) Service {
 		m.Context = nil
 	}
 
-	// The heartbeat of such a leader would end this node's campaign before the votes arrive.
+	// Ignore a heartbeat from an unusable leader during a campaign, because it would end the campaign before the votes
+	// arrive.
 	campaigning := now-c.campaignedAt < raftTick && before.RaftState != raft.StateFollower
 	if !usable && campaigning && m.GetType() == raftpb.MsgHeartbeat {
 		return c
@@ -207,8 +209,9 @@ func stepRaft(c Service, m *raftpb.Message, now int64) Service {
 		c.lastContact[node] = now
 	}
 
-	// If this node was the leader and has been deposed without voting for the candidate, that candidate may not win. So
-	// this node campaigns immediately. Otherwise the cluster would have no leader until the next timeout (rule R12).
+	// If this node was the leader and has been deposed without voting for the candidate, that candidate may not win.
+	// This node therefore campaigns immediately, so that the cluster is not left without a leader until the next
+	// timeout (rule R12).
 	status := c.Raft.BasicStatus()
 	deposed := before.RaftState == raft.StateLeader && status.RaftState != raft.StateLeader
 	if deposed && status.GetVote() == 0 {
@@ -246,10 +249,10 @@ func stepRaft(c Service, m *raftpb.Message, now int64) Service {
 	return c
 }
 
-// overridesLeader reports whether a member's vote request is considered even though this node is in contact with a
-// leader (rule R12). A real vote request has passed the pre-vote, so a majority had lost the leader: a stall of all
-// disks may have delayed the request until the leader was back. And a pre-vote from the leader itself shows that it no
-// longer leads.
+// overridesLeader reports whether a member's vote request must be considered even though this node is in contact with a
+// leader (rule R12). There are two cases. A real vote request has passed the pre-vote, so a majority had lost the
+// leader, even if a stall of all disks has delayed the request until the leader was back. And a pre-vote request from
+// the leader itself shows that it no longer leads.
 func overridesLeader(m *raftpb.Message, lead uint64) bool {
 	return m.GetType() == raftpb.MsgVote || m.GetType() == raftpb.MsgPreVote && m.GetFrom() == lead
 }

@@ -45,8 +45,9 @@ type Recovery struct {
 // start is recorded, so no store is mistaken for a stale copy (rule R23). Raft's index and term are both set to the
 // recovery epoch, so a store that was left out of the recovery can never win an election with the abandoned history.
 //
-// A node without a store gets a placeholder member, which does not vote and which a new store replaces like a lost one
-// (rule R13). Its former store counts as replaced. If it turns up, it is rejected rather than overwritten.
+// A node without a store gets a placeholder member, which does not vote. A new store later replaces the placeholder as
+// it would a lost store (rule R13). The node's former store is listed as replaced, so if it turns up again it is
+// rejected rather than overwritten.
 func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
 	state := State{
 		Index:   r.Epoch,

@@ -78,7 +78,7 @@ type Service struct {
 	// Invariant: once it is set, it stays set and State does not change.
 	Over bool
 
-	// Heard holds, by node, the latest start of a process that was seen taking part; see StartHeard.
+	// Heard holds, for each node, the latest process that was seen taking part in the cluster; see StartHeard.
 	Heard []Heard
 
 	// Elections.
@@ -104,8 +104,9 @@ type Service struct {
 	nextStartProposal int64   // startEntry is not proposed before then
 	staleReason       string  // the evidence that this store is a stale copy of itself; "" if there is none
 
-	// greeted tells, by node, whether that node has reported on the current connection which start of this store it
-	// knows. Nothing is sent to it until then.
+	// greeted tells, for each node, whether that node has reported on the current connection the last start of this
+	// store that it knows of. Nothing is sent to a node until it has, because the report may reveal that this store is
+	// a stale copy.
 	greeted []bool
 
 	// published is the index of the last State that StateChanged reported.
@@ -143,8 +144,9 @@ const (
 	PeerGreeted                          // node To is connected, and the latest start of this store that it knows is Start
 	PeerParted                           // the connection to node To broke
 
-	// StartHeard reports that the process Start of the store Member takes part in the cluster. A process does so only
-	// after it has checked the start that this node reported to it, so it is not a stale copy (rule R23).
+	// StartHeard reports that the process identified by Start, on the store Member, takes part in the cluster. A
+	// process does so only after it has checked its store against the last start that this node knows of, so its store
+	// is not a stale copy (rule R23).
 	StartHeard
 )
 

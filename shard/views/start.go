@@ -10,9 +10,9 @@ import (
 // Start identifies one process that ran on a store: Number counts the store's starts, and Nonce is random. The zero
 // value means none.
 //
-// A store remembers the nonces of its recent starts. If the cluster knows a start that the store does not remember, the
-// store is a stale copy of itself, however often the copy has been started since (rule R23). That includes a start that
-// is too old to be remembered, even though it may have been the store's own.
+// A store remembers the nonces of its recent starts. If the cluster knows of a start that the store does not remember,
+// the store is a stale copy of itself, no matter how often the copy has been started since (rule R23). A start that is
+// too old to be remembered has the same effect, even if it was the store's own.
 type Start struct{ Number, Nonce uint64 }
 
 // FormerStarts is how many starts before the current one a store remembers.
@@ -35,8 +35,9 @@ func isStaleCopy(remembered []Start, known Start) bool {
 	return known.Number > 0 && !slices.Contains(remembered, known)
 }
 
-// onStartHeard records the start of a member's process that takes part in the cluster. The start in a JoinAsked event
-// is never recorded: that process may be a stale copy, and must first be checked against the start that is known.
+// onStartHeard records the start of a member's process that takes part in the cluster. In contrast, the start in a
+// JoinAsked event is never recorded: that process may run on a stale copy, and must first be checked against the last
+// known start.
 func onStartHeard(c Service, e *Event) Service {
 	node := shard.NodeOf(e.Member)
 	if !isMember(c.State.Members, node, e.Member) {
@@ -51,7 +52,7 @@ func onStartHeard(c Service, e *Event) Service {
 }
 
 // onConnection handles a connection to another node that opens or breaks. Raft sends nothing to a node until that node
-// has reported which start of this store it knows, and the store remembers that start (rule R23).
+// has reported the last start of this store that it knows of, and this store remembers that start (rule R23).
 func onConnection(c Service, e *Event) Service {
 	if e.To < 0 || e.To >= len(c.greeted) {
 		return c

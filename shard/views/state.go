@@ -39,7 +39,7 @@ type State struct {
 	// Invariant: a member's start number never decreases (rule R23).
 	Starts []Start
 
-	Speaks   []uint64 // by node: the max version that the binary of that start supports
+	Speaks   []uint64 // by node: the max protocol version that its latest process supports
 	Replaced []uint64 // former members, oldest first, which may never return; invariant: it is append-only
 }
 
@@ -186,7 +186,7 @@ func readState(data []byte, l shard.Layout) (State, error) {
 			l.Nodes, l.Shards)
 	}
 	if replaced > uint64(len(numbers)) || uint64(len(numbers)) != stateHeader+4*nodes+replaced+4*shards {
-		return State{}, fmt.Errorf("%w: %d numbers is the wrong length for a state with %d replaced stores", ErrState,
+		return State{}, fmt.Errorf("%w: the encoded state has %d numbers, the wrong length for a state with %d replaced stores", ErrState,
 			len(numbers), replaced)
 	}
 

@@ -104,9 +104,9 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 	return publish(c, out)
 }
 
-// publish reports a new state and a new Raft leader. It reports no state until that is known to include every decision
-// from before this process started. To find out, it proposes the process's own start: once that entry is applied, so
-// are all earlier ones (rule R8).
+// publish reports a new cluster state and a new Raft leader. It reports no state until the state is known to include
+// every decision from before this process started. To find that out, it proposes an entry that records this process's
+// start: once that entry is applied, so are all earlier ones (rule R8).
 func publish(c Service, out []Effect) (Service, []Effect) {
 	if c.Over {
 		return c, out

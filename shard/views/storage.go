@@ -96,7 +96,8 @@ func isGreeted(greeted []bool, node int) bool {
 }
 
 // buildBatch turns the whole queue into one batch of changes to the saved state, and compacts the log when that is due.
-// The batch is empty if nothing must be stored. A new commit index alone need not be, because the leader repeats it.
+// The batch is empty if nothing must be stored. A change of only the commit index need not be stored, because the
+// leader sends it again.
 func buildBatch(c Service) (Service, []SavedEntry) {
 	var batch []SavedEntry
 	installed := false // the batch installs a snapshot from the leader

@@ -29,9 +29,9 @@ type Conn struct {
 
 // Dial connects to the node called nodeName and performs the handshake, over mutual TLS if source is enabled.
 //
-// It gets the address from names and reports the result back to it. timeout applies separately to each step: the DNS
-// lookup, the TCP connection, the TLS handshake, and hello and welcome. greeting is called only once the connection is
-// established, so that its result is current.
+// It gets the address from names, and tells names whether the connection succeeded. timeout applies separately to each
+// step: the DNS lookup, the TCP connection, the TLS handshake, and the exchange of hello and welcome. greeting is
+// called only once the connection is established, so that its result is current.
 //
 // Conn.Err is proc.ErrName if no address is known yet, and a MisfitError if either side rejects the other or the
 // response is not a welcome. It may also be wire.ErrFrame, wire.ErrChecksum or an I/O error.
