@@ -104,8 +104,7 @@ func startLoops(loaded startup.Loaded) {
 	}
 	go leadership.RunViewService(node, storage, wiring.Views)
 
-	<-wiring.Current
-	wiring.Current <- wiring
+	wiring.Current.Store(wiring)
 	close(wiring.Serving)
 }
 

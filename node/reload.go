@@ -36,8 +36,7 @@ func runReload(node *bus.Node, current *kong.Application, signals <-chan os.Sign
 		current = parser.Model
 
 		if slices.Contains(applied, "slow-request") {
-			<-node.SlowRequest
-			node.SlowRequest <- next.SlowRequest
+			node.SlowRequest.Store(new(next.SlowRequest))
 		}
 		proc.SetLog(node.Output, next.LogSettings)
 		node.Log.Info("settings reloaded", "taken", applied, "after a restart", needRestart)

@@ -76,7 +76,7 @@ func Serve(wiring *bus.Wiring, raw net.Conn, in *bufio.Reader, isGateway bool) {
 	for {
 		_ = raw.SetReadDeadline(time.Now().Add(bus.IdleTimeout))
 		line, err := in.ReadSlice('\n')
-		wiring = bus.CurrentWiring(wiring.Current) // the node may have opened its data since the last line
+		wiring = wiring.Current.Load() // the node may have opened its data since the last line
 		text := strings.TrimSpace(string(line))
 
 		var response any
@@ -134,7 +134,7 @@ func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, hol
 			"one of PING, READY, STATUS, VIEW, SHARDS, GET, COUNT, LIST, WAL, REPAIR, CONNS, DIGEST, WATCH, PURGE, " +
 				"HELP"}, false
 	case name == "PURGE" && wiring.Certs.On() && !isGateway:
-		return ErrorResponse{"PURGE requires a certificate with the role gateway", "the command gateway purge"}, false
+		return ErrorResponse{"only a certificate of the role gateway allows PURGE", "the command gateway purge"}, false
 	case isGateway && !c.health && name != "PURGE":
 		return ErrorResponse{"a certificate of the role gateway does not allow " + name,
 			"PING, READY, STATUS, SHARDS, REPAIR or PURGE, or a certificate of the role debug"}, false

@@ -4,8 +4,6 @@
 //
 // # Channels
 //
-// A cell is a one-slot channel that holds a current value: a reader takes the value and puts it back.
-//
 // Each row gives a sender, the field that holds the channel, and the receiver. Client requests and writes:
 //
 //	connection       ReplicaLoop.Requests, In       replicas

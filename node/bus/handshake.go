@@ -1,6 +1,8 @@
 package bus
 
 import (
+	"sync/atomic"
+
 	"tandem/shard"
 	"tandem/shard/views"
 )
@@ -13,30 +15,22 @@ type Origin struct {
 	Known       chan struct{}
 }
 
-// LoadOrigin returns the current origin from its cell.
-func LoadOrigin(cell chan Origin) Origin {
-	origin := <-cell
-	cell <- origin
-	return origin
-}
-
-// RecordOrigin stores the origin from a cluster state, unless one is already known.
-func RecordOrigin(cell chan Origin, state views.State) {
-	origin := <-cell
-	if len(origin.Founders) == 0 {
-		origin.Founders = views.Founders(state)
-		origin.Incarnation = state.Incarnation
-		if len(origin.Founders) > 0 {
-			close(origin.Known)
-		}
+// RecordOrigin publishes the origin from a cluster state, unless one is already known.
+func RecordOrigin(current *atomic.Pointer[Origin], state views.State) {
+	old := current.Load()
+	if len(old.Founders) > 0 || len(state.Members) == 0 {
+		return
 	}
-	cell <- origin
+
+	origin := &Origin{Founders: views.Founders(state), Incarnation: state.Incarnation, Known: old.Known}
+	if current.CompareAndSwap(old, origin) {
+		close(origin.Known)
+	}
 }
 
 // Handshake returns this node's current handshake.
 func Handshake(node *Node) shard.Greeting {
-	origin := <-node.Origin
-	node.Origin <- origin
+	origin := node.Origin.Load()
 
 	g := node.Handshake
 	g.Incarnation = origin.Incarnation

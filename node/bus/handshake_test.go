@@ -14,7 +14,7 @@ func TestHandshakeGainsOrigin(t *testing.T) {
 	members := []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}
 	wiring := NewWiring(Node{Config: config.Config{Name: "db-0"}, Layout: shard.Layout{Nodes: 3, Shards: 24},
 		Members: members})
-	before, early := Handshake(&wiring.Node), LoadOrigin(wiring.Origin)
+	before, early := Handshake(&wiring.Node), wiring.Origin.Load()
 	stores := []uint64{1<<16 | 1, 1<<16 | 2, 1<<16 | 3}
 	RecordOrigin(wiring.Origin, views.State{})
 	select {
@@ -29,11 +29,11 @@ func TestHandshakeGainsOrigin(t *testing.T) {
 	RecordOrigin(wiring.Origin, views.State{Members: []uint64{9<<16 | 1, 9<<16 | 2, 9<<16 | 3}, Incarnation: [16]byte{9}})
 	after := Handshake(&wiring.Node)
 	if before.Incarnation != [16]byte{} || after.Incarnation != state.Incarnation || len(after.Founders) != 3 {
-		t.Errorf("before %v, after %v", before.Incarnation, after.Incarnation)
+		t.Errorf("got incarnation %v before and %v after; want zero before and the cluster's after", before.Incarnation, after.Incarnation)
 	}
 	// A handshake without an origin is compatible with one that has it. Only the name check fails, because both
 	// handshakes come from this node.
 	if in, text := shard.Fits(before, after, ""); in != shard.OtherName {
-		t.Error(in, text)
+		t.Errorf("got mismatch %q (%s), want %q", in, text, shard.OtherName)
 	}
 }

@@ -1,11 +1,13 @@
 package bus
 
 import (
+	"sync/atomic"
 	"time"
 
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/views"
+	"tandem/wire/proc"
 )
 
 const leaseQueue = 256
@@ -18,10 +20,12 @@ type LeaseLoop struct {
 	Reads       chan shard.DiskState // one slot, newest wins: state of file reads
 	Commands    chan lease.EventKind // shutdown steps: lease.LeaveAsked, then lease.GoodbyeAsked
 	PeerLeaving chan chan<- bool     // queries whether the peer is leaving, too
-	Contact     chan PeerContact     // a cell, read by the other lease sessions and by the links
 	States      <-chan views.State   // from the view service
 	Elected     <-chan struct{}      // from the view service
 	Probed      chan struct{}        // one slot: a disk probe has completed
+
+	// Contact is published by the lease loop, for the other lease loops and the links.
+	Contact *atomic.Pointer[PeerContact]
 }
 
 // NewLeaseLoop creates the channels of the lease session with a peer.
@@ -33,7 +37,7 @@ func NewLeaseLoop(service *ViewService, peer int) *LeaseLoop {
 		Reads:       make(chan shard.DiskState, 1),
 		Commands:    make(chan lease.EventKind, 4),
 		PeerLeaving: make(chan chan<- bool),
-		Contact:     make(chan PeerContact, 1),
+		Contact:     published(&PeerContact{RespondedAt: proc.Clock()}),
 		States:      service.States[peer],
 		Elected:     service.Elected[peer],
 		Probed:      make(chan struct{}, 1),
@@ -52,10 +56,7 @@ func TimeoutSlack(loop *LeaseLoop) time.Duration {
 		return 0
 	}
 
-	contact := <-loop.Contact
-	loop.Contact <- contact
-
-	return contact.Slack
+	return loop.Contact.Load().Slack
 }
 
 // LeaseEvent is an event for a lease session. For a ping, Conn is the connection to respond on.

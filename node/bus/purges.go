@@ -1,25 +1,23 @@
 package bus
 
 import (
+	"sync/atomic"
 	"time"
 )
 
 // Purges holds the channels of the loops that take part in a purge. Reply channels need one slot.
 type Purges struct {
 	Requests chan PurgeRequest
-	Status   chan PurgeStatus   // a cell, so that STATUS never waits for the disk
-	Retire   chan chan<- error  // tells the pruning loop to reuse no segment until the WAL is sealed
-	Seal     chan chan<- uint64 // tells the WAL loop to close its current segment; see SealWAL
+	Status   *atomic.Pointer[PurgeStatus] // published by the purge loop, so STATUS never waits for the disk
+	Retire   chan chan<- error            // tells the pruning loop to reuse no segment until the WAL is sealed
+	Seal     chan chan<- uint64           // tells the WAL loop to close its current segment; see SealWAL
 }
 
 // NewPurges creates the channels for purges.
 func NewPurges() Purges {
-	status := make(chan PurgeStatus, 1)
-	status <- PurgeStatus{}
-
 	return Purges{
 		Requests: make(chan PurgeRequest),
-		Status:   status,
+		Status:   published(&PurgeStatus{}),
 		Retire:   make(chan chan<- error),
 		Seal:     make(chan chan<- uint64),
 	}
@@ -48,10 +46,7 @@ type PurgeStatus struct {
 
 // QueryPurgeStatus returns the current purge status.
 func QueryPurgeStatus(storage *Storage) PurgeStatus {
-	status := <-storage.Purges.Status
-	storage.Purges.Status <- status
-
-	return status
+	return *storage.Purges.Status.Load()
 }
 
 // SealWAL closes the current WAL segment, waits until RocksDB has flushed all of it, and returns its number. That

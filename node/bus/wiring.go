@@ -3,6 +3,7 @@ package bus
 import (
 	"log/slog"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"tandem/node/config"
@@ -29,32 +30,34 @@ type Wiring struct {
 // Node describes this process: its settings, its place in the ring, its store's identity, its log, and the channels
 // that stop or restart it.
 type Node struct {
-	Config        config.Config
-	Layout        shard.Layout
-	Members       []proc.Member
-	Self          int // the number of this node
-	Identity      store.Identity
-	Member        uint64         // member id of this node's store
-	Start         views.Start    // identifies this run of the process
-	FormerStarts  []uint64       // nonces of the store's earlier starts, newest first
-	Handshake     shard.Greeting // the constant part of the handshake; see Handshake
-	Origin        chan Origin    // a cell: this store's cluster; see LoadOrigin
-	Started       bool           // the loops are running; until then only handshakes are served
-	Serving       chan struct{}  // closed when the loops are running
-	Stopping      chan struct{}  // closed when this node begins to stop
-	FailingChecks chan string    // a cell: the failing readiness checks
-	Restart       chan string    // why this process must re-execute itself
-	Fatal         chan Fatal     // one slot: why this process must exit, or set its store aside
-	Log           *slog.Logger
-	Output        proc.Output        // where the log goes
-	SlowRequest   chan time.Duration // a cell: the current --slow-request; nil if it is never reloaded
-	Certs         certs.Source
+	Config       config.Config
+	Layout       shard.Layout
+	Members      []proc.Member
+	Self         int // the number of this node
+	Identity     store.Identity
+	Member       uint64         // member id of this node's store
+	Start        views.Start    // identifies this run of the process
+	FormerStarts []uint64       // nonces of the store's earlier starts, newest first
+	Handshake    shard.Greeting // the constant part of the handshake; see Handshake
+	Started      bool           // the loops are running; until then only handshakes are served
+	Serving      chan struct{}  // closed when the loops are running
+	Stopping     chan struct{}  // closed when this node begins to stop
+	Restart      chan string    // why this process must re-execute itself
+	Fatal        chan Fatal     // one slot: why this process must exit, or set its store aside
+	Log          *slog.Logger
+	Output       proc.Output // where the log goes
+	Certs        certs.Source
 	// InsecureReason describes what unauthenticated clients could do. It is empty if no risk is known, or with --insecure.
 	InsecureReason string
-	Current        chan *Wiring // a cell: the wiring for new connections
-	Events         watch.Hub    // events for WATCH clients
+	Events         watch.Hub // events for WATCH clients
 
 	OneReplica chan chan<- OneReplicaStatus // queries the loop that broadcasts views
+
+	// Values that change while the node runs. Each is immutable, and is replaced as a whole.
+	Current       *atomic.Pointer[Wiring]        // the wiring for new connections
+	Origin        *atomic.Pointer[Origin]        // this store's cluster; see RecordOrigin
+	FailingChecks *atomic.Pointer[string]        // the readiness checks that failed at the last poll, or ""
+	SlowRequest   *atomic.Pointer[time.Duration] // the current --slow-request; nil if it is never reloaded
 }
 
 // Fatal describes why this process must stop: its binary is incompatible with the cluster, or its store is a stale copy
@@ -77,12 +80,10 @@ func NewWiring(node Node) *Wiring {
 	hello.Build = proc.Build()
 	node.Handshake = hello
 
-	node.Origin = make(chan Origin, 1)
-	node.Origin <- Origin{Known: make(chan struct{})}
-	node.FailingChecks = make(chan string, 1)
-	node.FailingChecks <- "data: the node has not opened its data yet, or is waiting for the other nodes of a new cluster"
-	node.SlowRequest = make(chan time.Duration, 1)
-	node.SlowRequest <- c.SlowRequest
+	failing := "data: the node has not opened its data yet, or is waiting for the other nodes of a new cluster"
+	node.FailingChecks = published(&failing)
+	node.Origin = published(&Origin{Known: make(chan struct{})})
+	node.SlowRequest = published(new(c.SlowRequest))
 
 	node.OneReplica = make(chan chan<- OneReplicaStatus)
 	node.Serving = make(chan struct{})
@@ -90,7 +91,7 @@ func NewWiring(node Node) *Wiring {
 	node.Events = watch.NewHub()
 	node.Restart = make(chan string, 1)
 	node.Fatal = make(chan Fatal, 1)
-	node.Current = make(chan *Wiring, 1)
+	node.Current = &atomic.Pointer[Wiring]{}
 
 	w := &Wiring{
 		Node:     node,
@@ -133,16 +134,16 @@ func NewWiring(node Node) *Wiring {
 			Buffered: make(chan struct{}, max(1, c.BufferedMB<<19/BufferUnit)),
 		},
 	}
-	w.Current <- w
+	w.Current.Store(w)
 
 	return w
 }
 
-// CurrentWiring returns the wiring from its cell.
-func CurrentWiring(cell chan *Wiring) *Wiring {
-	w := <-cell
-	cell <- w
-	return w
+// published returns an atomic pointer with an initial value.
+func published[T any](value *T) *atomic.Pointer[T] {
+	p := &atomic.Pointer[T]{}
+	p.Store(value)
+	return p
 }
 
 // NodeName returns the name of node n, or "" if there is no such node.
@@ -153,23 +154,13 @@ func NodeName(node *Node, n int) string {
 	return node.Members[n].Name
 }
 
-// FailingChecks returns the readiness checks that failed at the last poll, or "".
-func FailingChecks(node *Node) string {
-	text := <-node.FailingChecks
-	node.FailingChecks <- text
-	return text
-}
-
 // SlowRequestThreshold returns the current value of --slow-request.
 func SlowRequestThreshold(node *Node) time.Duration {
 	if node.SlowRequest == nil {
 		return node.Config.SlowRequest
 	}
 
-	threshold := <-node.SlowRequest
-	node.SlowRequest <- threshold
-
-	return threshold
+	return *node.SlowRequest.Load()
 }
 
 // OneReplicaStatus reports, for STATUS and the metrics, how long shards have run on one replica; see shard.OneReplica.

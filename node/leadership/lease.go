@@ -20,7 +20,7 @@ import (
 func RunLease(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers, peer int,
 	session lease.Session) {
 	loop := peers.Leases[peer]
-	loop.Contact <- bus.PeerContact{RespondedAt: session.LastHeard}
+	loop.Contact.Store(&bus.PeerContact{RespondedAt: session.LastHeard})
 
 	var (
 		effects      []lease.Effect
@@ -66,11 +66,10 @@ func RunLease(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *
 
 			session, effects = lease.Step(session, e, effects[:0])
 
-			<-loop.Contact
-			loop.Contact <- bus.PeerContact{
+			loop.Contact.Store(&bus.PeerContact{
 				RespondedAt: lease.AnsweredAt(&session),
 				Slack:       time.Duration(session.Slack),
-			}
+			})
 
 			notifyReplicas(loops, applyLeaseEffects(node, storage, peers, peer, conn, effects))
 			clear(effects)
@@ -92,9 +91,7 @@ func lastResponseElsewhere(peers *bus.Peers, own *bus.LeaseLoop) int64 {
 	var latest int64
 	for _, other := range peers.Leases {
 		if other != nil && other != own {
-			contact := <-other.Contact
-			other.Contact <- contact
-			latest = max(latest, contact.RespondedAt)
+			latest = max(latest, other.Contact.Load().RespondedAt)
 		}
 	}
 

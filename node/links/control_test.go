@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"net"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,8 +18,8 @@ import (
 // TestLeasePingsPassData checks that lease pings and pongs get through while the data connection is blocked.
 func TestLeasePingsPassData(t *testing.T) {
 	link := &bus.Link{Out: make(chan []bus.Outbound, 1), Urgent: make(chan *wire.Message, 1), Break: make(chan uint64, 1)}
-	session := &bus.LeaseLoop{In: make(chan bus.LeaseEvent, 1), Contact: make(chan bus.PeerContact, 1)}
-	session.Contact <- bus.PeerContact{}
+	session := &bus.LeaseLoop{In: make(chan bus.LeaseEvent, 1), Contact: &atomic.Pointer[bus.PeerContact]{}}
+	session.Contact.Store(&bus.PeerContact{})
 	timeout := time.Minute
 	e := endpoint{node: &bus.Node{Config: config.Config{PeerTimeout: timeout}}, replicas: &bus.Replicas{}, stream: 1,
 		peers: &bus.Peers{Links: []*bus.Link{link}, Leases: []*bus.LeaseLoop{session},
@@ -59,6 +60,6 @@ func TestLeasePingsPassData(t *testing.T) {
 	promise := (<-session.In).Event
 	if promise.Kind != lease.PongReceived || promise.At != 7 || !slices.Equal(promise.Claims, []lease.Claim{{Shard: 3,
 		Epoch: 2}}) {
-		t.Errorf("%+v", promise)
+		t.Errorf("got %+v, want a pong at 7 for shard 3 in epoch 2", promise)
 	}
 }

@@ -79,7 +79,7 @@ func logUnreachable(e *endpoint, err error) {
 func trackConn(e *endpoint) {
 	e.closed = make(chan struct{})
 	if len(e.conn.Mine.Founders) == 0 {
-		go closeOn(bus.LoadOrigin(e.node.Origin).Known, e.closed, e.conn.Raw)
+		go closeOn(e.node.Origin.Load().Known, e.closed, e.conn.Raw)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -50,7 +51,7 @@ type metric struct {
 
 // nodeCollector queries the loops on each scrape. Between scrapes, they only keep counts.
 type nodeCollector struct {
-	current      chan *bus.Wiring
+	current      *atomic.Pointer[bus.Wiring]
 	descriptions []*prometheus.Desc // parallel to nodeMetrics
 	seconds      *prometheus.Desc
 	entries      *prometheus.Desc
@@ -58,7 +59,7 @@ type nodeCollector struct {
 }
 
 // newCollector returns a collector that reads the node's wiring from current on each scrape.
-func newCollector(current chan *bus.Wiring) nodeCollector {
+func newCollector(current *atomic.Pointer[bus.Wiring]) nodeCollector {
 	c := nodeCollector{current: current, created: time.Now(),
 		seconds: prometheus.NewDesc("tandem_commit_seconds",
 			"Duration of a synced WAL write, which batches all shards.", nil, nil),
@@ -76,7 +77,7 @@ func (c nodeCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect queries the loops and emits all metrics.
 func (c nodeCollector) Collect(out chan<- prometheus.Metric) {
-	wiring := bus.CurrentWiring(c.current)
+	wiring := c.current.Load()
 	s := scrape{wiring: wiring}
 	health := shard.NodeStatus{Waiting: "not serving yet"}
 
@@ -114,7 +115,7 @@ const (
 )
 
 // Serve serves the metrics on listen, unless that is empty. It returns proc.ErrSettings if it cannot listen.
-func Serve(listen string, current chan *bus.Wiring, output proc.Output, log *slog.Logger) error {
+func Serve(listen string, current *atomic.Pointer[bus.Wiring], output proc.Output, log *slog.Logger) error {
 	if listen == "" {
 		return nil
 	}

@@ -42,8 +42,7 @@ func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 		if record.Purged {
 			status.PurgedUpTo = record.Since.UTC()
 		}
-		<-purges.Status
-		purges.Status <- status
+		purges.Status.Store(new(status)) // a copy, because this loop keeps changing status
 
 		due := false
 		select {

@@ -33,7 +33,7 @@ func TestSlowWritesAreLogged(t *testing.T) {
 	text := log.String()
 	if strings.Count(text, "\n") != 1 || !strings.Contains(text, "write=01000000-0000") ||
 		!strings.Contains(text, "took=120ms backup=90ms disk=30ms") {
-		t.Errorf("found %s", text)
+		t.Errorf("got log %s, want one line with took=120ms backup=90ms disk=30ms", text)
 	}
 }
 
@@ -63,7 +63,7 @@ func TestSlowResponsesCarryTimings(t *testing.T) {
 		"a rejection that waited for a write":      {shard.Exists, 1, stored, [4]uint64{100000, 0, 0, 0}},
 	} {
 		if got := responseTimes(r, c.result, c.lsn, c.event, 1000*ms); [4]uint64(got) != c.want {
-			t.Errorf("%s: found %v, expected %v", what, got, c.want)
+			t.Errorf("%s: got %v, want %v", what, got, c.want)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func dispatch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, from
 	switch m.Kind {
 	case wire.Ping:
 		bus.Deliver(conn, bus.Responses{Message: &wire.Message{Kind: wire.Pong, ID: m.ID, Clock: proc.Clock(),
-			Text: bus.FailingChecks(node)}})
+			Text: *node.FailingChecks.Load()}})
 		return nil
 	case wire.LeasePing, wire.Raft: // handled by forwardControl
 		return nil

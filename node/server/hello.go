@@ -49,7 +49,7 @@ func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.C
 	clients.ConnEvents <- bus.ConnEvent{Raw: conn.Raw, Info: info}
 
 	mine := bus.Handshake(node)
-	origin := bus.LoadOrigin(node.Origin)
+	origin := node.Origin.Load()
 
 	known := wire.StoreStart{}
 	other := conn.Peer

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"tandem/node/admin"
@@ -22,11 +23,11 @@ const (
 
 // Serve accepts connections until the listener is closed. The capacity of slots limits how many are open. Each
 // connection uses the wiring that wirings points to when it is accepted.
-func Serve(wirings chan *bus.Wiring, listener net.Listener, slots chan struct{}) {
+func Serve(wirings *atomic.Pointer[bus.Wiring], listener net.Listener, slots chan struct{}) {
 	for {
 		slots <- struct{}{}
 		raw, err := listener.Accept()
-		wiring := bus.CurrentWiring(wirings)
+		wiring := wirings.Load()
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}

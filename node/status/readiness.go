@@ -81,8 +81,7 @@ func RunReadiness(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, p
 			}
 		}
 		failing := strings.Join(reasons, "; ")
-		<-node.FailingChecks
-		node.FailingChecks <- failing
+		node.FailingChecks.Store(&failing)
 
 		settled := failing == previous
 		previous = failing
