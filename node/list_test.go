@@ -14,7 +14,7 @@ import (
 )
 
 // A list that exceeds one page arrives in several pages. All show the same point in time, despite concurrent writes.
-func TestAListInSeveralPages(t *testing.T) {
+func TestLargeListArrivesInSeveralPages(t *testing.T) {
 	wirings := startCluster(t)
 	s := 2
 	lead := wirings[shard.InitialView(nodetest.Layout, s).Leader]
@@ -27,7 +27,7 @@ func TestAListInSeveralPages(t *testing.T) {
 	}
 	for i := range 80 {
 		if a := c.ask(big(i, wire.Create)); a.Result != wire.Created {
-			t.Fatalf("%+v", a)
+			t.Fatalf("got %+v, want Created", a)
 		}
 	}
 	other := connect(t, lead)
@@ -35,13 +35,13 @@ func TestAListInSeveralPages(t *testing.T) {
 	page := c.ask(&wire.Message{Kind: wire.List, ID: 7, Shard: uint64(s), After: []byte{}, Limit: 1000})
 	for _, n := range []int{79, 0} {
 		if a := other.ask(big(n, wire.Delete)); a.Result != wire.Deleted {
-			t.Fatalf("%+v", a)
+			t.Fatalf("got %+v, want Deleted", a)
 		}
 	}
 	got, pages := []string{}, 1
 	for ; ; pages++ {
 		if page.Kind != wire.Page || page.ID != 7 || page.Users != 80 {
-			t.Fatalf("page %d: %+v", pages, page)
+			t.Fatalf("page %d: got %+v, want a page of request 7 with a total of 80 users", pages, page)
 		}
 		for _, r := range page.Records {
 			got = append(got, r.ID)
@@ -52,16 +52,16 @@ func TestAListInSeveralPages(t *testing.T) {
 		page = c.hear()
 	}
 	if pages < 3 || !slices.Equal(got, ids[:80]) {
-		t.Errorf("%d users in %d pages", len(got), pages)
+		t.Errorf("got %d users in %d pages, want the 80 initial users in at least 3", len(got), pages)
 	}
 	if text := line(t, lead, "LIST 0 1000"); !strings.Contains(text, "a smaller limit") {
-		t.Errorf("a list of text of a megabyte: %.200s", text)
+		t.Errorf("LIST of over a megabyte: got %.200s, want an error that asks for a smaller limit", text)
 	}
 }
 
 // A client that requests lists but never reads them is limited to its share of pages and then disconnected, which frees
 // its pages and buffers. Other clients are served in the meantime.
-func TestAClientThatDoesNotReadIsBounded(t *testing.T) {
+func TestClientThatDoesNotReadIsDisconnected(t *testing.T) {
 	wirings := startCluster(t)
 	s := 2
 	lead := wirings[shard.InitialView(nodetest.Layout, s).Leader]
@@ -90,7 +90,7 @@ func TestAClientThatDoesNotReadIsBounded(t *testing.T) {
 		case a.Code != wire.Unavailable:
 			// Unavailable is tolerated: a lease expires if the whole machine stalls, which is not the slow client's
 			// fault.
-			t.Fatalf("another client: %+v", a)
+			t.Fatalf("other client: got %+v, want Found", a)
 		}
 		most = max(most, len(lead.Pages))
 		counted := make(chan bus.ConnStats, 1)
@@ -98,12 +98,12 @@ func TestAClientThatDoesNotReadIsBounded(t *testing.T) {
 		closed = (<-counted).ClosedSlow
 	}
 	if most != share || served == 0 {
-		t.Errorf("it held %d pages, expected %d; another client was served %d times", most, share, served)
+		t.Errorf("the slow client held %d pages, want %d; the other client was served %d times, want at least once", most, share, served)
 	}
 	for len(lead.Pages)+len(lead.Buffered) > 0 { // a leak makes the test hang here
 		runtime.Gosched()
 	}
 	if text := line(t, lead, "STATUS"); !strings.Contains(text, `"closedUnread":1`) {
-		t.Errorf("%s", text)
+		t.Errorf("got STATUS %s, want closedUnread 1", text)
 	}
 }

@@ -42,7 +42,7 @@ func connect(t testing.TB, wiring *bus.Wiring) client {
 	g.Role, g.Name = "gateway", "test"
 	if m := c.ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(g)}); m.Kind != wire.Welcome ||
 		m.Greeting.Name != wiring.Config.Name || m.Clock == 0 {
-		t.Fatalf("no welcome: %+v", m)
+		t.Fatalf("got %+v, want a welcome", m)
 	}
 	return c
 }
@@ -108,47 +108,47 @@ func TestWritesReadsCountsAndPages(t *testing.T) {
 		m.Request[2], m.Request[3] = byte(i>>8), 1
 		if a := clients[leaderOf(id)].ask(m); a.Result != wire.Created || a.Touched != 2 || a.Record.ID != id ||
 			a.Record.LSN == 0 {
-			t.Fatalf("create %s: %+v", id, a)
+			t.Fatalf("create %s: got %+v, want Created on 2 nodes", id, a)
 		}
 	}
 	lead := clients[leaderOf("user-7")]
 	first := lead.ask(write("user-7", wire.Update, 200))
 	again := lead.ask(write("user-7", wire.Update, 200))
 	if first.Result != wire.Updated || first.Record.Email != "e" || again.Record != first.Record {
-		t.Errorf("a repeated request: %+v and then %+v", first, again)
+		t.Errorf("repeated update: got %+v and then %+v, want the same Updated response", first, again)
 	}
 	if a := lead.ask(write("user-7", wire.Create, 201)); a.Result != wire.Exists || a.Touched != 1 {
-		t.Errorf("create of an existing user: %+v", a)
+		t.Errorf("create of an existing user: got %+v, want Exists from 1 node", a)
 	}
 	stale := write("user-7", wire.Delete, 202)
 	stale.Match = wire.Condition{Kind: wire.OneOf, Versions: []wire.LogPosition{{Epoch: 1, LSN: 1 << 40}}}
 	if a := lead.ask(stale); a.Result != wire.Mismatch {
-		t.Errorf("delete of another version: %+v", a)
+		t.Errorf("delete of another version: got %+v, want Mismatch", a)
 	}
 	overdue := write("user-7", wire.Delete, 203)
 	overdue.Deadline = proc.Clock() - 1
 	if a := lead.ask(overdue); a.Code != wire.Overdue {
-		t.Errorf("an overdue write: %+v", a)
+		t.Errorf("overdue write: got %+v, want Overdue", a)
 	}
 	s, _ := shard.ShardOf(nodetest.Layout, "user-7")
 	if a := lead.ask(&wire.Message{Kind: wire.Get, ID: 9, Shard: uint64(s),
 		Record: wire.Record{ID: "user-7"}}); a.Result != wire.Found || a.Record != first.Record {
-		t.Errorf("get: %+v", a)
+		t.Errorf("get: got %+v, want the updated user", a)
 	}
 	backup := clients[shard.InitialView(nodetest.Layout, s).Backup] // relays requests (rule R21)
 	if a := backup.ask(&wire.Message{Kind: wire.Get, ID: 9, Shard: uint64(s),
 		Record: wire.Record{ID: "user-7"}}); a.ID != 9 || a.Result != wire.Found || a.Record != first.Record ||
 		a.Touched != 2 {
-		t.Errorf("get at the backup: %+v", a)
+		t.Errorf("get at the backup: got %+v, want the updated user from 2 nodes", a)
 	}
 	if a := backup.ask(write("user-7", wire.Update, 200)); a.ID != 200 || a.Record != first.Record || a.Touched != 2 {
-		t.Errorf("a repeated request at the backup: %+v", a)
+		t.Errorf("repeated update at the backup: got %+v, want the original response", a)
 	}
 	if a := backup.ask(stale); a.Result != wire.Mismatch {
-		t.Errorf("delete of another version at the backup: %+v", a)
+		t.Errorf("delete of another version at the backup: got %+v, want Mismatch", a)
 	}
 	if a := backup.ask(overdue); a.Code != wire.Overdue {
-		t.Errorf("an overdue write at the backup: %+v", a)
+		t.Errorf("overdue write at the backup: got %+v, want Overdue", a)
 	}
 	seen := map[string]bool{}
 	sum := uint64(0)
@@ -166,21 +166,21 @@ func TestWritesReadsCountsAndPages(t *testing.T) {
 			page := back.ask(&wire.Message{Kind: wire.List, ID: 2, Shard: uint64(s), Offset: offset, Limit: 3})
 			chained := lead.ask(&wire.Message{Kind: wire.List, ID: 2, Shard: uint64(s), After: after, Limit: 3})
 			if offset > 0 && fmt.Sprint(chained.Records) != fmt.Sprint(page.Records) || len(page.Records) == 0 {
-				t.Fatalf("shard %d offset %d: %v by offset, %v behind %q", s, offset, page.Records, chained.Records, after)
+				t.Fatalf("shard %d offset %d: got %v by offset and %v after %q, want the same users", s, offset, page.Records, chained.Records, after)
 			}
 			for _, r := range page.Records {
 				if seen[r.ID] {
-					t.Fatalf("%s twice", r.ID)
+					t.Fatalf("%s is listed twice", r.ID)
 				}
 				seen[r.ID], after = true, []byte(r.ID)
 			}
 		}
 		if past := lead.ask(&wire.Message{Kind: wire.List, ID: 2, Shard: uint64(s), Offset: counts[0].Users + 2,
 			Limit: 3}); past.Kind != wire.Page || len(past.Records) != 0 {
-			t.Fatalf("shard %d past its end: %+v", s, past)
+			t.Fatalf("shard %d, offset past the end: got %+v, want an empty page", s, past)
 		}
 		if a, b := digest(t, wirings[v.Leader], s), digest(t, wirings[v.Backup], s); a != b {
-			t.Errorf("shard %d: digests %s and %s", s, a, b)
+			t.Errorf("shard %d: the replicas have different digests, %s and %s", s, a, b)
 		}
 	}
 	if sum != users || len(seen) != users {
@@ -198,11 +198,11 @@ func line(t *testing.T, wiring *bus.Wiring, text string) string {
 	_ = raw.SetDeadline(time.Now().Add(20 * time.Second))
 	fmt.Fprintln(raw, text)
 	_ = raw.(*net.TCPConn).CloseWrite()
-	answer, err := bufio.NewReader(raw).ReadString('\n')
+	response, err := bufio.NewReader(raw).ReadString('\n')
 	if err != nil {
 		t.Fatalf("%s: %v", text, err)
 	}
-	return answer
+	return response
 }
 
 func digest(t *testing.T, wiring *bus.Wiring, s int) string {
@@ -213,7 +213,7 @@ func digest(t *testing.T, wiring *bus.Wiring, s int) string {
 	return fmt.Sprint(fields["digest"], fields["users"], fields["lsn"])
 }
 
-func TestLinesOfText(t *testing.T) {
+func TestTextCommands(t *testing.T) {
 	wirings := startCluster(t)
 	id := "13AE742"
 	connect(t, wirings[leaderOf(id)]).ask(write(id, wire.Create, 1))
@@ -244,12 +244,12 @@ func TestLinesOfText(t *testing.T) {
 		strings.Repeat("B", 50000):               "line is longer than 1024 bytes",
 	} {
 		if got := line(t, lead, text); !strings.Contains(got, want) {
-			t.Errorf("%.40q answered %.200q, expected %q in it", text, got, want)
+			t.Errorf("%.40q: got %.200q, want it to contain %q", text, got, want)
 		}
 	}
 }
 
-func TestBrokenFramesGetAnErrorAndNothingElseSuffers(t *testing.T) {
+func TestMalformedFramesGetAnErrorAndAffectNoOtherClient(t *testing.T) {
 	wirings := startCluster(t)
 	good := connect(t, wirings[0])
 	right := bus.Handshake(&wirings[0].Node)
@@ -265,16 +265,16 @@ func TestBrokenFramesGetAnErrorAndNothingElseSuffers(t *testing.T) {
 		"no frame":      {[]byte{0x00, 1, 2, 3, 4, 5}, "byte 0: expected 0xce"},
 		"too long":      {[]byte{0xce, 0x7f, 0, 0, 0}, "expected a length of at most"},
 		"claims 32 GiB": {[]byte{0xce, 0, 0, 0, 6, 0x91, 0xdd, 0x7f, 0xff, 0xff, 0xff}, "bytes left"},
-		"no greeting":   {wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Ping}), "expected hello"},
+		"no handshake":  {wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Ping}), "expected hello"},
 		"another cluster": {wire.NewCodec().AppendFrame(nil,
 			&wire.Message{Kind: wire.Hello, Greeting: peer.Say(wrong)}), `belongs to cluster "test", but test belongs to "other"`},
 		"append by a client": {append(hello, wire.NewCodec().AppendFrame(nil,
 			&wire.Message{Kind: wire.Append, Shard: 2})...), "holds no replica of shard 2"},
-		"unheld shard": {append(hello, wire.NewCodec().AppendFrame(nil,
+		"shard of another node": {append(hello, wire.NewCodec().AppendFrame(nil,
 			&wire.Message{Kind: wire.Get, Shard: 1})...), "holds no replica of shard 1"},
 		"unknown shard": {append(hello, wire.NewCodec().AppendFrame(nil,
 			&wire.Message{Kind: wire.Get, Shard: 1 << 60})...), "holds no replica"},
-		"an answer": {append(hello, wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Page})...),
+		"a response frame": {append(hello, wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Page})...),
 			"is not a request"},
 	} {
 		raw, err := net.Dial("tcp", wirings[0].Config.Listen)
@@ -296,18 +296,18 @@ func TestBrokenFramesGetAnErrorAndNothingElseSuffers(t *testing.T) {
 			}
 		}
 		if !strings.Contains(text, c.want) {
-			t.Errorf("%s: answered %q, expected %q in it", name, text, c.want)
+			t.Errorf("%s: got error %q, want it to contain %q", name, text, c.want)
 		}
 		raw.Close()
 	}
 	if m := good.ask(&wire.Message{Kind: wire.Ping, ID: 77}); m.Kind != wire.Pong || m.ID != 77 {
-		t.Errorf("another client: %+v", m)
+		t.Errorf("other client: got %+v, want a pong for request 77", m)
 	}
 }
 
 // Reading a value that cannot be decoded returns an error until the neighbour, whose replica is intact, takes over the
 // shard.
-func TestDamagedUserIsServedByTheNeighbour(t *testing.T) {
+func TestCorruptUserIsServedByTheNeighbour(t *testing.T) {
 	wirings := startCluster(t)
 	lead := wirings[leaderOf("13AE742")]
 	s, bucket := shard.ShardOf(nodetest.Layout, "13AE742")
@@ -318,26 +318,26 @@ func TestDamagedUserIsServedByTheNeighbour(t *testing.T) {
 	// A put to a column family, in RocksDB's batch format.
 	put := []byte{5, byte(store.FamilyID(lead.DB, s)), byte(len(key))}
 	put = append(append(append(put, key...), byte(len(value))), value...)
-	damage := store.Part{Records: 1, Bytes: put}
-	if err := store.WriteBatch(lead.DB, store.JoinParts(nil, []store.Part{damage})); err != nil {
+	corruption := store.Part{Records: 1, Bytes: put}
+	if err := store.WriteBatch(lead.DB, store.JoinParts(nil, []store.Part{corruption})); err != nil {
 		t.Fatal(err)
 	}
 	get := &wire.Message{Kind: wire.Get, ID: 5, Shard: uint64(s), Record: wire.Record{ID: "13AE742"}}
 	a := c.ask(get)
 	if a.Code != wire.Disk || !strings.Contains(a.Text, "corrupt value") {
-		t.Errorf("a damaged user: %+v", a)
+		t.Errorf("corrupt user: got %+v, want a disk error", a)
 	}
 	for end := time.Now().Add(20 * time.Second); a.Code == wire.Disk && time.Now().Before(end); a = c.askServed(get) {
 		time.Sleep(5 * time.Millisecond)
 	}
 	if a.Result != wire.Found { // relayed to the neighbour, which now leads
-		t.Errorf("a user that the neighbour can read: %+v", a)
+		t.Errorf("get after the takeover: got %+v, want Found", a)
 	}
 	if a := c.askServed(write("13AE742", wire.Update, 2)); a.Result != wire.Updated {
-		t.Errorf("an update of a user that the neighbour can read: %+v", a)
+		t.Errorf("update after the takeover: got %+v, want Updated", a)
 	}
 	other := &wire.Message{Kind: wire.Get, ID: 6, Shard: uint64(s), Record: wire.Record{ID: "nobody"}}
 	if a := c.askServed(other); a.Result != wire.Missing { // leadership may be moving back
-		t.Errorf("another user of the shard: %+v", a)
+		t.Errorf("get of another user of the shard: got %+v, want Missing", a)
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"tandem/wire"
 )
 
-// eventually polls until a condition is true. The limit only ends a test that would hang.
+// eventually polls until a condition is true. Its timeout only keeps a failing test from hanging.
 func eventually(t *testing.T, what string, condition func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(3 * time.Minute); !condition(); time.Sleep(20 * time.Millisecond) {
@@ -49,7 +49,7 @@ func writeAll(t *testing.T, c client, ids []string, op wire.Op, name string) {
 		_, _ = rand.Read(m.Request[:])
 
 		if a := c.askServed(m); !slices.Contains([]wire.Result{wire.Created, wire.Updated, wire.Deleted}, a.Result) {
-			t.Fatalf("%s: %+v", id, a)
+			t.Fatalf("%s: got %+v, want a successful write", id, a)
 		}
 	}
 }
@@ -79,7 +79,7 @@ func TestBothReplicasCompactAfterAMassDelete(t *testing.T) {
 		})
 
 		if text := line(t, w, "DIGEST 0"); !strings.Contains(text, `"users":20`) {
-			t.Errorf("%s: %s", w.Config.Name, text)
+			t.Errorf("%s: got %s, want 20 users", w.Config.Name, text)
 		}
 	}
 }
@@ -100,7 +100,7 @@ func TestAPurgeStartsByItselfAndWaitsForScans(t *testing.T) {
 	writeAll(t, leader, ids, wire.Delete, "")
 
 	if found := fmt.Sprint(nodetest.FilesContaining(w.Config.Data, marker)); !strings.Contains(found, ".sst") || !strings.Contains(found, ".wal") {
-		t.Fatalf("before the purge the name is in %s", found)
+		t.Fatalf("before the purge: got the name in %s, want it in a table file and in the WAL", found)
 	}
 
 	// Start the purge loop as a restart would, 23 hours after the last purge.
@@ -114,26 +114,26 @@ func TestAPurgeStartsByItselfAndWaitsForScans(t *testing.T) {
 	deleted := time.Now().Truncate(time.Millisecond)
 	go purge.Run(&restarted, &w.Replicas, &own)
 
-	eventually(t, "it waits for the scan", func() bool { return strings.Contains(bus.QueryPurgeStatus(&own).Step, "scans") })
+	eventually(t, "the purge waits for the scan", func() bool { return strings.Contains(bus.QueryPurgeStatus(&own).Step, "scans") })
 	time.Sleep(300 * time.Millisecond)
 	if found := nodetest.FilesContaining(w.Config.Data, marker); len(found) != 1 || !bus.QueryPurgeStatus(&own).PurgedUpTo.IsZero() {
-		t.Errorf("while the scan is open: %+v, and the name is in %v", bus.QueryPurgeStatus(&own), found)
+		t.Errorf("while the scan is open: got status %+v and the name in %v; want an unfinished purge and one file", bus.QueryPurgeStatus(&own), found)
 	}
 
 	store.CloseScan(scan.Scan)
-	eventually(t, "it ends", func() bool { return !bus.QueryPurgeStatus(&own).PurgedUpTo.IsZero() })
+	eventually(t, "the purge ends", func() bool { return !bus.QueryPurgeStatus(&own).PurgedUpTo.IsZero() })
 
 	if found := nodetest.FilesContaining(w.Config.Data, marker); len(found) > 0 || !store.TablesOf(w.DB, 0).Clean {
-		t.Errorf("after the purge the name is in %v", found)
+		t.Errorf("after the purge: got the name in %v, want no file and clean tables", found)
 	}
 	if record, recorded := purge.LoadRecord(&w.Node, w.DB); !recorded || !record.Purged || record.Since.Before(deleted) {
-		t.Errorf("the next start reads %+v", record)
+		t.Errorf("got purge record %+v, want one of this purge", record)
 	}
 }
 
 // Sealing the WAL must remove the spare. It is a pruned segment that still contains its batches, and a segment that
 // reuses it keeps them past its own end.
-func TestTheSpareDoesNotOutliveASeal(t *testing.T) {
+func TestSealRemovesTheSpareSegment(t *testing.T) {
 	w := startCluster(t)[0]
 	marker := rand.Text()
 
@@ -161,6 +161,6 @@ func TestTheSpareDoesNotOutliveASeal(t *testing.T) {
 		t.Fatal(err)
 	}
 	if found := nodetest.FilesContaining(w.Config.Data, marker); len(found) > 0 {
-		t.Errorf("the old spare lives on as %v", found)
+		t.Errorf("the old spare's content is still in %v", found)
 	}
 }

@@ -12,9 +12,9 @@ import (
 	"tandem/wire/peer"
 )
 
-// FuzzStranger sends arbitrary text or frames on a new connection, before any handshake. The node must respond or close
-// the connection, and keep running.
-func FuzzStranger(f *testing.F) {
+// FuzzUnauthenticatedClient sends arbitrary text or frames on a new connection, before any handshake. The node must
+// respond or close the connection, and keep running.
+func FuzzUnauthenticatedClient(f *testing.F) {
 	configs, listeners := configsOf(f)
 	wirings := startConfigured(f, configs, listeners)
 	at := configs[0].Listen
@@ -35,7 +35,7 @@ func FuzzStranger(f *testing.F) {
 		_ = raw.(*net.TCPConn).CloseWrite()
 		if _, err = io.Copy(io.Discard, raw); err != nil {
 			if late, is := err.(net.Error); is && late.Timeout() {
-				t.Errorf("%.80q is neither answered nor closed", text)
+				t.Errorf("input %.80q: the node neither responded nor closed the connection", text)
 			}
 		}
 	})

@@ -10,7 +10,7 @@ import (
 )
 
 // After start-up, only package replicas uses a shard's column family. Other readers get a scan that its loop opened.
-func TestWhoReadsByAColumnFamily(t *testing.T) {
+func TestOnlyReplicaLoopsUseColumnFamilies(t *testing.T) {
 	allowed := map[string][]string{
 		"store.OpenScan":     {"startup/replicas.go", "replicas/effects.go", "replicas/scan.go"},
 		"store.OpenRawScan":  {"replicas/scan.go"},
@@ -21,7 +21,7 @@ func TestWhoReadsByAColumnFamily(t *testing.T) {
 	for name, text := range sources(t) {
 		for what, files := range allowed {
 			if strings.Contains(text, what) && !slices.Contains(files, name) {
-				t.Errorf("%s has %s", name, what)
+				t.Errorf("%s calls %s, but is not among the files that may", name, what)
 			}
 		}
 	}

@@ -108,7 +108,7 @@ func startNode(t testing.TB, c config.Config, l net.Listener) *bus.Wiring {
 	return loaded.Wiring
 }
 
-func TestWhoGreetsTooEarlyComesAgainWhenTheNodeOpens(t *testing.T) {
+func TestEarlyClientMustReconnectWhenTheNodeOpens(t *testing.T) {
 	configs, listeners := configsOf(t)
 	started := make(chan *bus.Wiring)
 	go func() { started <- startNode(t, configs[0], listeners[0]) }()
@@ -119,16 +119,16 @@ func TestWhoGreetsTooEarlyComesAgainWhenTheNodeOpens(t *testing.T) {
 	early := connect(t, bus.NewWiring(bus.Node{Config: configs[0], Layout: nodetest.Layout, Members: members, Self: self}))
 	if m := early.ask(&wire.Message{Kind: wire.Get, ID: 2, Record: wire.Record{ID: "13AE742"}}); m.Kind != wire.Error ||
 		m.Code != wire.Unavailable {
-		t.Fatalf("expected that a node that waits for the others serves nothing, found %+v", m)
+		t.Fatalf("before the node has started: got %+v, want Unavailable", m)
 	}
 	for i := 1; i < 3; i++ {
 		go func() { started <- startNode(t, configs[i], listeners[i]) }()
 	}
 	if m := early.hear(); m.Kind != wire.Error || m.Code != wire.Unavailable || !strings.Contains(m.Text, "reconnect") {
-		t.Errorf("expected to be told to greet again, found %+v", m)
+		t.Errorf("got %+v, want a request to reconnect", m)
 	}
 	if _, err := wire.ReadFrame(early.in, nil); !errors.Is(err, io.EOF) {
-		t.Errorf("expected the end of a connection that was greeted before the node opened, found %v", err)
+		t.Errorf("got %v, want EOF on a connection from before the node opened its data", err)
 	}
 	for range configs {
 		if <-started == nil {
@@ -139,7 +139,7 @@ func TestWhoGreetsTooEarlyComesAgainWhenTheNodeOpens(t *testing.T) {
 
 // A text connection that was opened before the node opened its data does not crash the node, and is served from that
 // data once it is open.
-func TestLinesOfWhoCameTooEarly(t *testing.T) {
+func TestEarlyTextConnectionIsServedOnceTheNodeOpens(t *testing.T) {
 	configs, listeners := configsOf(t)
 	started := make(chan *bus.Wiring)
 	go func() { started <- startNode(t, configs[0], listeners[0]) }()
@@ -154,7 +154,7 @@ func TestLinesOfWhoCameTooEarly(t *testing.T) {
 		t.Helper()
 		fmt.Fprintln(early, line)
 		if got, err := in.ReadString('\n'); err != nil || !strings.Contains(got, want) {
-			t.Errorf("%s answered %s, %v, expected %s in it", line, got, err, want)
+			t.Errorf("%s: got %s, error %v; want it to contain %s", line, got, err, want)
 		}
 	}
 	lines := []string{"WAL 0 1 5", "DIGEST 0", "GET 13AE742", "COUNT", "LIST 0 1", "VIEW", "WATCH"}

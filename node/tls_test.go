@@ -87,9 +87,9 @@ func greetAs(t *testing.T, conn net.Conn, wiring *bus.Wiring, role, name string)
 	return newClient(t, conn).ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(g)})
 }
 
-// TestWhoMaySpeak checks each cell of the table in SECURITY.md by connecting to a node of a TLS cluster. It also checks
-// that the cluster works.
-func TestWhoMaySpeak(t *testing.T) {
+// TestCertificateRolesAreEnforced checks each cell of the table in SECURITY.md by connecting to a node of a TLS
+// cluster. It also checks that the cluster works.
+func TestCertificateRolesAreEnforced(t *testing.T) {
 	ca, other, now := authorityFor(t), authorityFor(t), time.Now()
 	configs, listeners := configsOf(t)
 	for i := range configs {
@@ -107,7 +107,7 @@ func TestWhoMaySpeak(t *testing.T) {
 	}{
 		{"a gateway", gateway, shard.RoleGateway, "gw", ""},
 		{"no certificate", certs.Pair{}, shard.RoleGateway, "gw", "no certificate was presented"},
-		{"another authority", issued(t, other, "test/gateway/gw", now, aYear), shard.RoleGateway, "gw",
+		{"another CA", issued(t, other, "test/gateway/gw", now, aYear), shard.RoleGateway, "gw",
 			"unknown authority"},
 		{"expired", issued(t, ca, "test/gateway/gw", now.Add(-time.Hour), time.Minute), shard.RoleGateway, "gw",
 			"it expired at"},
@@ -122,7 +122,7 @@ func TestWhoMaySpeak(t *testing.T) {
 		m := greetAs(t, callWith(t, at, c.shown), wirings[0], c.role, c.name)
 		if c.want == "" && m.Kind != wire.Welcome || c.want != "" && (m.Code != wire.WrongCertificate ||
 			!strings.Contains(m.Text, c.want)) {
-			t.Errorf("%s: %+v, expected %q", c.what, m, c.want)
+			t.Errorf("%s: got %+v, want rejection %q (empty for a welcome)", c.what, m, c.want)
 		}
 	}
 	for _, c := range []struct {
@@ -143,20 +143,20 @@ func TestWhoMaySpeak(t *testing.T) {
 		{"a gateway of another cluster", issued(t, ca, "else/gateway/gw", now, aYear), "STATUS", "is for cluster"},
 		{"expired", issued(t, ca, "test/debug/ada", now.Add(-time.Hour), time.Minute), "STATUS", "it expired at"},
 		{"not yet valid", issued(t, ca, "test/debug/ada", now.Add(time.Hour), aYear), "STATUS", "it is not valid before"},
-		{"another authority", issued(t, other, "test/debug/ada", now, aYear), "STATUS", "unknown authority"},
-		{"nobody", certs.Pair{}, "STATUS", "no certificate was presented"},
+		{"another CA", issued(t, other, "test/debug/ada", now, aYear), "STATUS", "unknown authority"},
+		{"no certificate", certs.Pair{}, "STATUS", "no certificate was presented"},
 	} {
 		conn := callWith(t, at, c.shown)
 		fmt.Fprintln(conn, c.line)
 		if text, err := bufio.NewReader(conn).ReadString('\n'); err != nil || !strings.Contains(text, c.want) {
-			t.Errorf("a line by %s: %q, %v", c.what, text, err)
+			t.Errorf("%s, %s: got %q, error %v; want it to contain %q", c.what, c.line, text, err, c.want)
 		}
 	}
 	if text := line(t, wirings[0], "STATUS"); !strings.Contains(text, "TLS only") {
-		t.Errorf("a line without TLS: %s", text)
+		t.Errorf("text command without TLS: got %s, want an error that TLS is required", text)
 	}
 	if r, err := healthcheck.QueryReadiness(configs[0]); err != nil || !r.Ready {
-		t.Errorf("the health check: %+v, %v", r, err)
+		t.Errorf("health check: got %+v, error %v; want ready", r, err)
 	}
 	testRevocation(t, wirings[0], gateway)
 }
@@ -166,11 +166,11 @@ func TestWhoMaySpeak(t *testing.T) {
 func testRevocation(t *testing.T, node *bus.Wiring, gateway certs.Pair) {
 	conn := callWith(t, node.Config.Listen, gateway)
 	if m := greetAs(t, conn, node, shard.RoleGateway, "gw"); m.Kind != wire.Welcome {
-		t.Fatalf("%+v", m)
+		t.Fatalf("got %+v, want a welcome", m)
 	}
 	c := newClient(t, conn)
 	if m := c.ask(&wire.Message{Kind: wire.Append, Shard: 2}); m.Kind != wire.Error {
-		t.Errorf("an append by a gateway: %+v", m)
+		t.Errorf("append by a gateway: got %+v, want an error", m)
 	}
 	pair, err := tls.X509KeyPair(gateway.Cert, gateway.Key)
 	if err != nil {
@@ -184,16 +184,16 @@ func testRevocation(t *testing.T, node *bus.Wiring, gateway certs.Pair) {
 		_, err = wire.ReadFrame(c.in, nil)
 	}
 	if late, is := err.(net.Error); is && late.Timeout() {
-		t.Error("a connection stands by a revoked certificate")
+		t.Error("the connection stayed open after its certificate was revoked")
 	}
 	if m := greetAs(t, callWith(t, node.Config.Listen, gateway), node, shard.RoleGateway, "gw"); !strings.Contains(m.Text,
 		"it is revoked") {
-		t.Errorf("a revoked certificate: %+v", m)
+		t.Errorf("revoked certificate: got %+v, want a rejection", m)
 	}
 }
 
 // If a dial reaches the wrong node, both sides report which certificate was wrong.
-func TestADialToWhoIsNotMeant(t *testing.T) {
+func TestDialToTheWrongNodeIsReportedOnBothSides(t *testing.T) {
 	ca, now := authorityFor(t), time.Now()
 	configs, listeners := configsOf(t)
 	for i := range configs {
@@ -203,7 +203,7 @@ func TestADialToWhoIsNotMeant(t *testing.T) {
 	mine := func() shard.Greeting { return bus.Handshake(&wirings[1].Node) }
 	c := peer.Dial(proc.NewNames(configs[0].Listen, nil), 20*time.Second, mine, "db-2", wirings[1].Certs)
 	if c.Err == nil || !strings.Contains(c.Err.Error(), "for node db-0, not db-2") {
-		t.Errorf("%v", c.Err)
+		t.Errorf("got %v, want an error that names both nodes", c.Err)
 	}
 	text := ""
 	for range 2000 {
@@ -214,5 +214,5 @@ func TestADialToWhoIsNotMeant(t *testing.T) {
 		}
 		time.Sleep(time.Millisecond)
 	}
-	t.Errorf("who was refused does not know: %s", text)
+	t.Errorf("the dialled node does not report the rejection: %s", text)
 }

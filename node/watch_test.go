@@ -39,7 +39,7 @@ func TestWatchShowsWrites(t *testing.T) {
 		}
 	}
 	if text := hear(); !strings.Contains(text, `"event":"watching"`) {
-		t.Fatalf("it begins with %s", text)
+		t.Fatalf("got first line %s, want the event watching", text)
 	}
 	other := 0 // another user with the same leader
 	for leaderOf(fmt.Sprint(other)) != leaderOf(id) {
@@ -50,13 +50,13 @@ func TestWatchShowsWrites(t *testing.T) {
 	client.ask(write(id, wire.Update, 3))
 	for _, op := range []string{"create", "update"} {
 		if text := hear(); !strings.Contains(text, `"op":"`+op+`","id":"`+id+`"`) {
-			t.Errorf("expected a %s, found %s", op, text)
+			t.Errorf("got %s, want a %s", text, op)
 		}
 	}
 	raw.Close()
 	for n := byte(4); len(lead.Events.Slots)+len(lead.Events.Writes) > 0; n++ {
 		if n == 255 {
-			t.Fatal("its place is not free")
+			t.Fatal("the subscriber's slot was not freed after it disconnected")
 		}
 		client.ask(write(id, wire.Update, n))
 		time.Sleep(10 * time.Millisecond)
@@ -64,7 +64,7 @@ func TestWatchShowsWrites(t *testing.T) {
 	for text, want := range map[string]string{"WATCH all": admin.WatchUsage, "WATCH shard 99": "from 0 to 23",
 		"WATCH id": admin.WatchUsage, "WATCH shard x": "from 0 to 23", "WATCH id " + strings.Repeat("x", 200): "1 to 128"} {
 		if got := line(t, lead, text); !strings.Contains(got, want) {
-			t.Errorf("%s answers %s", text, got)
+			t.Errorf("%s: got %s, want it to contain %q", text, got, want)
 		}
 	}
 }

@@ -15,10 +15,10 @@ func TestChangeOf(t *testing.T) {
 		{home, View{2, 1, 0, true}, HandedOver},
 		{away, View{2, 0, 1, true}, HandedBack},
 		{View{2, 0, 1, false}, View{3, 0, 1, false}, Renewed},
-		{home, View{5, 0, 1, true}, Renewed}, // alone meanwhile, and back
+		{home, View{5, 0, 1, true}, Renewed}, // the backup was dropped and readmitted in between
 	} {
 		if got := ChangeOf(l, 0, c.before, c.after); got != c.want {
-			t.Errorf("%v to %v is %s, expected %s", c.before, c.after, ChangeNames[got], ChangeNames[c.want])
+			t.Errorf("%v to %v: got %s, want %s", c.before, c.after, ChangeNames[got], ChangeNames[c.want])
 		}
 	}
 }

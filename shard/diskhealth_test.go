@@ -23,14 +23,14 @@ func feel(p DiskHealth, write, from, to int64) (after DiskHealth, unhealthyAt, w
 
 // A write that takes too long makes the disk unhealthy. It must then be fast for a while, and for longer after each
 // relapse.
-func TestSlowDiskIsTrustedEverLater(t *testing.T) {
+func TestRepeatedlySlowDiskIsDistrustedForLonger(t *testing.T) {
 	p, now := DiskHealth{SlowAfter: 80 * ms, LookedAt: 1000 * ms}, int64(1000*ms)
 	trust := int64(minTrustAfter)
 	for range 8 {
 		var unhealthyAt, wellAt int64
 		p, unhealthyAt, _ = feel(p, now, now, now+80*ms)
 		if unhealthyAt >= 0 {
-			t.Fatalf("unhealthy after %d ms", (unhealthyAt-now)/ms)
+			t.Fatalf("unhealthy after %d ms, want healthy for 80 ms", (unhealthyAt-now)/ms)
 		}
 		p, unhealthyAt, _ = feel(p, now, now+85*ms, now+150*ms)
 		if unhealthyAt != now+85*ms {
@@ -39,7 +39,7 @@ func TestSlowDiskIsTrustedEverLater(t *testing.T) {
 		now += 150 * ms // the write is done
 		p, _, wellAt = feel(p, 0, now+DiskLookEvery, now+2*maxTrustAfter)
 		if wellAt != now+trust {
-			t.Fatalf("well again after %d ms, expected %d", (wellAt-now)/ms, trust/ms)
+			t.Fatalf("healthy again after %d ms, want %d", (wellAt-now)/ms, trust/ms)
 		}
 		now, trust = wellAt, min(2*trust, maxTrustAfter)
 		p.LookedAt = now
@@ -48,12 +48,12 @@ func TestSlowDiskIsTrustedEverLater(t *testing.T) {
 	p, _, _ = feel(p, 0, p.LookedAt, now)
 	p, _, _ = feel(p, now, now, now+100*ms)
 	if _, _, wellAt := feel(p, 0, now+105*ms, now+2*maxTrustAfter); wellAt != now+100*ms+minTrustAfter {
-		t.Errorf("after a long quiet time well again after %d ms", (wellAt-now)/ms-100)
+		t.Errorf("after a long time without slow writes: healthy again after %d ms, want minTrustAfter", (wellAt-now)/ms-100)
 	}
 }
 
 // Neither back-to-back short writes nor a pause of the process during a write count as a slow write.
-func TestWhatIsNoSlowDisk(t *testing.T) {
+func TestShortWritesAndPausesAreNotSlow(t *testing.T) {
 	p := DiskHealth{SlowAfter: 80 * ms, LookedAt: 1000 * ms}
 	now := int64(1000 * ms)
 	for range 10 {
@@ -61,12 +61,12 @@ func TestWhatIsNoSlowDisk(t *testing.T) {
 		now += 71 * ms
 	}
 	if p.SlowAt != 0 {
-		t.Errorf("short writes: %+v", p)
+		t.Errorf("short writes: got %+v, want the disk never slow", p)
 	}
 	p, _, _ = feel(p, now, now, now+20*ms)
 	p = JudgeDisk(p, now, now+2000*ms)
 	p = JudgeDisk(p, now, now+2005*ms)
 	if p.SlowAt != 0 {
-		t.Errorf("a pause: %+v", p)
+		t.Errorf("pause of the process: got %+v, want the disk never slow", p)
 	}
 }

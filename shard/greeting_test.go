@@ -18,7 +18,7 @@ func atGreeting(role, name string) Greeting {
 }
 
 // Each mismatch is reported as the same kind on both sides, and its text gives both sides' values.
-func TestWhoFits(t *testing.T) {
+func TestHandshakeMismatches(t *testing.T) {
 	ring := func(names ...string) func(g Greeting) Greeting {
 		return func(g Greeting) Greeting { g.Names, g.Ring = names, RingHash(names); return g }
 	}
@@ -30,7 +30,7 @@ func TestWhoFits(t *testing.T) {
 		theirs func(g Greeting) Greeting
 		role   string
 		in     Misfit
-		names  []string // what the text has
+		names  []string // substrings that the text must contain
 	}{
 		{"a neighbour", func(g Greeting) Greeting { return g }, RoleNode, "", nil},
 		{"a gateway", func(g Greeting) Greeting { return g }, RoleGateway, "", nil},
@@ -46,10 +46,10 @@ func TestWhoFits(t *testing.T) {
 			OtherIncarnation, []string{"07000000-0000-0000-0000-000000000000", "07010000-"}},
 		{"another incarnation, of a gateway", func(g Greeting) Greeting { g.Incarnation[1] = 1; return g }, RoleGateway,
 			OtherIncarnation, []string{"07000000-0000-0000-0000-000000000000", "07010000-"}},
-		{"one that knows none", func(g Greeting) Greeting { g.Incarnation = [16]byte{}; return g }, RoleNode, "", nil},
+		{"no incarnation yet", func(g Greeting) Greeting { g.Incarnation = [16]byte{}; return g }, RoleNode, "", nil},
 		{"another order", ring("b", "a", "c"), RoleNode, OtherRing, []string{"a,b,c"}},
 		{"another order, of a gateway", ring("b", "a", "c"), RoleGateway, OtherRing, []string{"a,b,c"}},
-		{"a node more", ring("a", "b", "c", "d"), RoleNode, OtherRing, nil},
+		{"an extra node", ring("a", "b", "c", "d"), RoleNode, OtherRing, nil},
 		{"a gateway with fewer nodes", ring("a", "b"), RoleGateway, OtherRing, nil},
 		{"other shards", func(g Greeting) Greeting { g.Shards = 48; return g }, RoleGateway, OtherShards,
 			[]string{"24", "48"}},
@@ -60,21 +60,22 @@ func TestWhoFits(t *testing.T) {
 			[]string{"--grace of 100 ms", "--lease of 100 ms of a"}},
 		{"a grace that just fits", times(10, 110), RoleNode, "", nil},
 		{"a lease below zero", times(-1, 120), RoleNode, OtherLease, nil},
-		{"a lease beyond all", func(g Greeting) Greeting { g.Lease = 1<<63 - 1; return g }, RoleNode, OtherLease, nil},
+		{"the max lease", func(g Greeting) Greeting { g.Lease = 1<<63 - 1; return g }, RoleNode, OtherLease, nil},
 		{"a gateway has no lease", times(0, 0), RoleGateway, "", nil},
-		{"no role", func(g Greeting) Greeting { g.Role = "king"; return g }, RoleNode, OtherName, []string{"king"}},
-		{"a stranger", func(g Greeting) Greeting { g.Name = "d"; return g }, RoleNode, OtherName, []string{"a,b,c", "d"}},
+		{"an unknown role", func(g Greeting) Greeting { g.Role = "king"; return g }, RoleNode, OtherName, []string{"king"}},
+		{"a node that is not in the ring", func(g Greeting) Greeting { g.Name = "d"; return g }, RoleNode, OtherName,
+			[]string{"a,b,c", "d"}},
 		{"itself", func(g Greeting) Greeting { g.Name = "a"; return g }, RoleNode, OtherName, []string{"node a"}},
-		{"a gateway of a node's name", func(g Greeting) Greeting { g.Name = "a"; return g }, RoleGateway, "", nil},
+		{"a gateway with a node's name", func(g Greeting) Greeting { g.Name = "a"; return g }, RoleGateway, "", nil},
 	} {
 		mine, theirs := atGreeting(RoleNode, "a"), c.theirs(atGreeting(c.role, "b"))
 		in, text := Fits(mine, theirs, "")
 		back, backText := Fits(theirs, mine, "")
 		if in != c.in || (text == "") != (in == "") {
-			t.Errorf("%s: misfit %q: %s; want %q", c.what, in, text, c.in)
+			t.Errorf("%s: got mismatch %q (%s), want %q", c.what, in, text, c.in)
 		}
 		if c.in != OtherName && back != c.in {
-			t.Errorf("%s, seen from there: misfit %q: %s; want %q", c.what, back, backText, c.in)
+			t.Errorf("%s, on the other side: got mismatch %q (%s), want %q", c.what, back, backText, c.in)
 		}
 		for _, want := range c.names {
 			if !strings.Contains(text+backText, want) {
@@ -85,17 +86,17 @@ func TestWhoFits(t *testing.T) {
 }
 
 // The process at a dialled address must be the configured node, not another node or a gateway.
-func TestWhoAnswersAtAnAddress(t *testing.T) {
+func TestDialledProcessMustBeTheConfiguredNode(t *testing.T) {
 	for _, mine := range []Greeting{atGreeting(RoleNode, "a"), atGreeting(RoleGateway, "127.0.0.1:8080")} {
 		if in, text := Fits(mine, atGreeting(RoleNode, "b"), "b"); in != "" {
-			t.Error(in, text)
+			t.Errorf("the configured node: got mismatch %q (%s), want none", in, text)
 		}
 		if in, text := Fits(mine, atGreeting(RoleNode, "c"), "b"); in != OtherName ||
 			!strings.Contains(text, "expected the node b at that address, found the node c") {
-			t.Error(in, text)
+			t.Errorf("another node: got mismatch %q (%s), want OtherName with both names", in, text)
 		}
 		if in, _ := Fits(mine, atGreeting(RoleGateway, "b"), "b"); in != OtherName {
-			t.Error(in)
+			t.Errorf("a gateway: got mismatch %q, want OtherName", in)
 		}
 	}
 }
@@ -104,33 +105,33 @@ func TestWhoAnswersAtAnAddress(t *testing.T) {
 func TestIncarnation(t *testing.T) {
 	one := Incarnation([]uint64{1<<16 | 1, 1<<16 | 2, 1<<16 | 3}, nil)
 	if got := hex.EncodeToString(one[:]); got != "e81b49f627925bf8887c13302040e055" {
-		t.Errorf("%s", got)
+		t.Errorf("got incarnation %s, want the one that earlier releases compute", got)
 	}
 	if one[6]>>4 != 5 || one[8]>>6 != 2 {
-		t.Errorf("%x is no UUID of version 5", one)
+		t.Errorf("%x is not a version 5 UUID", one)
 	}
 	for _, other := range [][]uint64{{1<<16 | 2, 1<<16 | 1, 1<<16 | 3}, {1<<16 | 1, 1<<16 | 2},
 		{2<<16 | 1, 1<<16 | 2, 1<<16 | 3}, nil} {
 		if Incarnation(other, nil) == one {
-			t.Errorf("%v has the same", other)
+			t.Errorf("the different founders %v give the same incarnation", other)
 		}
 	}
 	led := Incarnation([]uint64{1, 2, 3}, []View{{Epoch: 1, Leader: 0, Backup: 1, InSync: true}})
 	if led == Incarnation([]uint64{1, 2, 3}, []View{{Epoch: 1, Leader: 1, Backup: 0, InSync: true}}) {
-		t.Error("clusters that begin with other leaders have the same")
+		t.Error("different initial leaders give the same incarnation")
 	}
 	if Incarnation(nil, nil) != [16]byte{} {
-		t.Error("none has one")
+		t.Error("got an incarnation without founders, want zero")
 	}
 }
 
 // The ring hash depends on the order of the names.
-func TestRingHashKnowsTheOrder(t *testing.T) {
-	if RingHash([]string{"db-0", "db-1", "db-2"}) != 0xf32a345b60dc6f57 { // as the example in package wire has it
-		t.Errorf("%x", RingHash([]string{"db-0", "db-1", "db-2"}))
+func TestRingHashDependsOnOrder(t *testing.T) {
+	if RingHash([]string{"db-0", "db-1", "db-2"}) != 0xf32a345b60dc6f57 { // the value in the example of package wire
+		t.Errorf("got hash %x, want f32a345b60dc6f57", RingHash([]string{"db-0", "db-1", "db-2"}))
 	}
 	if RingHash([]string{"a", "b"}) == RingHash([]string{"b", "a"}) {
-		t.Error("the order does not count")
+		t.Error("two orders of the same names have the same hash")
 	}
 }
 
@@ -143,24 +144,24 @@ func TestChooseCluster(t *testing.T) {
 		waited bool
 		want   [16]byte
 	}{
-		{"nobody has answered", [][16]byte{none, none, none}, none, true, none},
-		{"all say so", [][16]byte{x, x, x}, none, false, x},
-		{"one has answered", [][16]byte{none, x, none}, none, false, none},
-		{"one has answered in time", [][16]byte{none, x, none}, none, true, x},
+		{"no node has responded", [][16]byte{none, none, none}, none, true, none},
+		{"all agree", [][16]byte{x, x, x}, none, false, x},
+		{"one has responded", [][16]byte{none, x, none}, none, false, none},
+		{"one has responded, after the wait", [][16]byte{none, x, none}, none, true, x},
 		{"two of three", [][16]byte{none, x, x}, none, false, x},
 		{"two of four are no majority", [][16]byte{none, x, x, none}, none, false, none},
 		{"a foreign node among them", [][16]byte{x, y, x}, none, false, x},
-		{"a foreign node is the first to answer", [][16]byte{none, y, none}, none, false, none},
-		{"as many of one as of the other", [][16]byte{none, y, x}, none, true, none},
+		{"a foreign node is the first to respond", [][16]byte{none, y, none}, none, false, none},
+		{"a tie", [][16]byte{none, y, x}, none, true, none},
 		{"all different", [][16]byte{z, y, x}, none, true, none},
-		{"the most of five", [][16]byte{z, y, x, x, none}, none, true, x},
+		{"a plurality of five", [][16]byte{z, y, x, x, none}, none, true, x},
 		{"two and two of five", [][16]byte{y, y, x, x, z}, none, true, none},
 		{"the first two are beaten", [][16]byte{y, z, x, x, none}, none, true, x},
 		{"a choice stays", [][16]byte{y, y, x, x, z}, z, true, z},
 		{"a choice stays when all are gone", [][16]byte{none, none, none}, x, true, x},
 		{"a choice stays against one", [][16]byte{none, none, y}, x, true, x},
-		{"made anew", [][16]byte{y, y, x}, x, true, y},
-		{"made anew, half of them so far", [][16]byte{y, y, x, x}, x, true, x},
+		{"recreated", [][16]byte{y, y, x}, x, true, y},
+		{"recreated, on half of the nodes so far", [][16]byte{y, y, x, x}, x, true, x},
 	} {
 		if got := ChooseCluster(c.said, c.chosen, c.waited); got != c.want {
 			t.Errorf("%s: chosen %v, want %v", c.what, got[0], c.want[0])

@@ -22,7 +22,7 @@ func TestNodeChecks(t *testing.T) {
 		check, reason string
 		ready         bool
 	}{
-		{"well", func(*NodeStatus) {}, "", "", true},
+		{"healthy", func(*NodeStatus) {}, "", "", true},
 		{"not open", func(p *NodeStatus) { *p = NodeStatus{Waiting: "it waits"} }, "data", "it waits", false},
 		{"no view", func(p *NodeStatus) { p.Learnt = false }, "views", "has not learned", false},
 		{"no view and no Raft leader", func(p *NodeStatus) { p.Learnt, p.Leader = false, false }, "views",
@@ -36,7 +36,7 @@ func TestNodeChecks(t *testing.T) {
 			"no member of the cluster yet", false},
 		{"the only copy", func(p *NodeStatus) { p.Damaged = copiesOf(DamagedCopy{Leads: true}, 3, 9) }, "copies",
 			"[3 9] is on this node and is corrupt", true},
-		{"filled by the leader", func(p *NodeStatus) { p.Damaged = copiesOf(DamagedCopy{For: 1 << 60}, 3) }, "copies", "",
+		{"rebuilt by the leader", func(p *NodeStatus) { p.Damaged = copiesOf(DamagedCopy{For: 1 << 60}, 3) }, "copies", "",
 			true},
 		{"taken over by the backup", func(p *NodeStatus) {
 			p.Damaged = copiesOf(DamagedCopy{Leads: true, InSync: true, PeerUp: true, For: StuckFor}, 3)
@@ -45,10 +45,10 @@ func TestNodeChecks(t *testing.T) {
 			"copies", "[3] are corrupt on this node, and db-1, which", true},
 		{"the leader is down", func(p *NodeStatus) { p.Damaged = copiesOf(DamagedCopy{InSync: true}, 3) }, "copies",
 			"cannot be reached", true},
-		{"damaged on both", func(p *NodeStatus) {
+		{"corrupt on both nodes", func(p *NodeStatus) {
 			p.Damaged = copiesOf(DamagedCopy{InSync: true, PeerUp: true, For: StuckFor + 1}, 3)
 		}, "copies", "db-1 does not serve them either", true},
-		{"a peer that is refused",
+		{"a rejected peer",
 			func(p *NodeStatus) { p.Refused = map[string]string{"node db-1": "ring: another order"} }, "peers",
 			"node db-1: ring", true},
 	} {
@@ -57,15 +57,15 @@ func TestNodeChecks(t *testing.T) {
 		c.strike(&p)
 		checks := NodeChecks(p)
 		if waits := c.check == "copies" && c.reason != ""; AwaitsOperator(checks) != waits {
-			t.Errorf("%s: waits for an operator: %v", c.name, !waits)
+			t.Errorf("%s: got AwaitsOperator %v, want %v", c.name, !waits, waits)
 		}
 		if Ready(checks) != c.ready {
-			t.Errorf("%s: ready is %v: %+v", c.name, !c.ready, checks)
+			t.Errorf("%s: got ready %v, want %v; checks %+v", c.name, !c.ready, c.ready, checks)
 		}
 		for _, check := range checks {
 			if said := check.Reason != ""; check.Name == c.check && !strings.Contains(check.Reason, c.reason) || said &&
 				c.reason == "" {
-				t.Errorf("%s: %+v, expected %q", c.name, check, c.reason)
+				t.Errorf("%s: got check %+v, want reason %q", c.name, check, c.reason)
 			}
 		}
 	}
@@ -75,29 +75,29 @@ func TestGatewayChecks(t *testing.T) {
 	names := []string{"db-0", "db-1"}
 	p := GatewayStatus{Up: []bool{true, true}, Refused: []string{"", ""}, Lacks: []string{"", ""}}
 	if checks := GatewayChecks(p, names, 0); !Ready(checks) {
-		t.Errorf("well: %+v", checks)
+		t.Errorf("healthy cluster: got %+v, want ready", checks)
 	}
 	p.Lacks[1], p.Refused[0] = "disk: no space left", "its ring has another order"
 	checks := GatewayChecks(p, names, 0)
 	if text := checks[2].Reason + checks[3].Reason; !Ready(checks) || !strings.Contains(text, "db-0: its ring") ||
 		!strings.Contains(text, "db-1: disk: no space") {
-		t.Errorf("what only warns: %+v", checks)
+		t.Errorf("with warnings only: got %+v, want ready with both warnings", checks)
 	}
 	away := GatewayStatus{Up: []bool{true, false}, Refused: []string{"", ""}, Lacks: []string{"", ""}}
 	if checks = GatewayChecks(away, names, 0); !Ready(checks) || checks[3].Reason != "db-1 cannot be reached" {
-		t.Errorf("a node is away: %+v", checks)
+		t.Errorf("unreachable node: got %+v, want ready with a warning", checks)
 	}
 	if checks = GatewayChecks(p, names, 4); Ready(checks) {
-		t.Errorf("4 shards without a leader: %+v", checks)
+		t.Errorf("4 shards without a leader: got %+v, want not ready", checks)
 	}
-	p.Unknown = "no node has told"
+	p.Unknown = "no node has responded"
 	if checks = GatewayChecks(p, names, 0); Ready(checks) {
-		t.Errorf("no cluster is known: %+v", checks)
+		t.Errorf("unknown cluster: got %+v, want not ready", checks)
 	}
 	if n := UnderReplicated([]View{{Leader: 1}, {Leader: 1, InSync: true}, {Leader: 0}}, 1); n != 1 {
-		t.Errorf("%d shards without a backup in sync", n)
+		t.Errorf("got %d shards without a backup in sync, want 1", n)
 	}
 	if n := Leaderless([]View{{Leader: 0}, {Leader: 1}, {Leader: 1}}, []bool{true, false}); n != 2 {
-		t.Errorf("%d shards without a leader", n)
+		t.Errorf("got %d shards without a leader, want 2", n)
 	}
 }

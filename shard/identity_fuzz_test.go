@@ -16,7 +16,7 @@ func FuzzReadIdentity(f *testing.F) {
 		who, err := ReadIdentity([]string{first, second})
 		if err != nil {
 			if !errors.Is(err, ErrIdentity) || who != (Identity{}) {
-				t.Errorf("%q, %q: %v, %v", first, second, who, err)
+				t.Errorf("%q, %q: got %v, error %v; want no identity and ErrIdentity", first, second, who, err)
 			}
 			return
 		}

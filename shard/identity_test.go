@@ -6,13 +6,13 @@ import (
 	"testing"
 )
 
-// TestWhoMayDoWhat checks the table in SECURITY.md of the roles that each certificate allows.
-func TestWhoMayDoWhat(t *testing.T) {
+// TestRolesAllowedByCertificate checks the table in SECURITY.md of the roles that each certificate allows.
+func TestRolesAllowedByCertificate(t *testing.T) {
 	node, gateway, debug := Identity{"c", RoleNode, "db-1"}, Identity{"c", RoleGateway, "gw"}, Identity{"c", RoleDebug, "ada"}
 	for _, c := range []struct {
 		who        Identity
 		role, name string
-		want       string // in the reason; "" where it may
+		want       string // substring of the reason; "" if the role is allowed
 	}{
 		{node, RoleNode, "db-1", ""},
 		{node, RoleNode, "db-2", "for node db-1, not db-2"},
@@ -31,7 +31,7 @@ func TestWhoMayDoWhat(t *testing.T) {
 	} {
 		got := Unentitled(c.who, "c", c.role, c.name)
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
-			t.Errorf("%v as %s %s: %q, expected %q", c.who, c.role, c.name, got, c.want)
+			t.Errorf("%v as %s %s: got %q, want %q", c.who, c.role, c.name, got, c.want)
 		}
 	}
 }
@@ -53,10 +53,10 @@ func TestIdentitiesAreRead(t *testing.T) {
 	} {
 		got, err := ReadIdentity(c.uris)
 		if got != c.want || errors.Is(err, ErrIdentity) != (c.want == Identity{}) {
-			t.Errorf("%q: %v, %v", c.uris, got, err)
+			t.Errorf("%q: got %v, error %v; want %v", c.uris, got, err, c.want)
 		}
 		if err == nil && got.String() != c.uris[len(c.uris)-1] {
-			t.Errorf("%v is written otherwise", got)
+			t.Errorf("%v does not format as the URI that it was read from", got)
 		}
 	}
 }

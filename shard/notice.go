@@ -7,7 +7,7 @@ type Notice uint8
 const (
 	BackupTimedOut Notice = iota + 1 // the backup cannot store writes, so the leader wants to continue without it
 	BackupLacks                      // the in-sync backup is missing a write that it has acked, or that is applied
-	AckRequired                      // the leader has set the readmission barrier, so writes now need the backup's ack (rule R7)
+	AckRequired                      // readmission has begun, so writes now need the backup's ack (rule R7)
 	CaughtUp                         // the backup has every write, so the leader wants it readmitted
 	Drained                          // no write is pending, so the leadership can be handed over
 	LogsCompared                     // the leader has found that this backup's log matches its own

@@ -28,7 +28,7 @@ func TestOneReplicaCountsFromViewChanges(t *testing.T) {
 
 		c = OneReplicaAt(c, 120*second)
 		if c.Observed != 20*second || c.Any != 6*second || c.Led != wantLed {
-			t.Errorf("node %d: %+v, want 20 s observed, 6 s on one replica, %v shard-seconds", node, c, wantLed)
+			t.Errorf("node %d: got %+v, want 20 s observed, 6 s on one replica, %v shard-seconds", node, c, wantLed)
 		}
 		if earlier := OneReplicaAt(c, 119*second); earlier != c {
 			t.Errorf("node %d: an earlier time changed the counters to %+v", node, earlier)
@@ -41,6 +41,6 @@ func TestOneReplicaStartsWithTheFirstViews(t *testing.T) {
 	c = OneReplicaAfter(c, []View{{Leader: 0}}, 0, 1000)
 
 	if c = OneReplicaAt(c, 1030); c.Observed != 30 || c.Any != 30 {
-		t.Errorf("%+v, want 30 ns observed and on one replica", c)
+		t.Errorf("got %+v, want 30 ns observed and on one replica", c)
 	}
 }

@@ -27,12 +27,12 @@ func TestEachNodeLeadsAndBacksItsShare(t *testing.T) {
 			leads[v.Leader]++
 			backs[v.Backup]++
 			if a, b := Pair(l, s); v.Leader+v.Backup != a+b || (a+1)%nodes != b || !v.InSync || v.Epoch != 1 {
-				t.Errorf("shard %d of %+v: view %+v, pair %d and %d", s, l, v, a, b)
+				t.Errorf("shard %d of %+v: got view %+v, want nodes %d and %d in sync in epoch 1", s, l, v, a, b)
 			}
 		}
 		for i := range nodes {
 			if leads[i] != 24 || backs[i] != 24 {
-				t.Errorf("%d nodes: node %d leads %d and backs %d of %d shards", nodes, i, leads[i], backs[i], l.Shards)
+				t.Errorf("%d nodes: node %d leads %d and backs %d of %d shards, want 24 each", nodes, i, leads[i], backs[i], l.Shards)
 			}
 		}
 	}
@@ -46,7 +46,7 @@ func TestLossIsSharedByTwoNodes(t *testing.T) {
 		views, initial := initialViews(l), initialViews(l)
 		for s := range views {
 			if PreferredLeader(l, views, s) != views[s].Leader {
-				t.Fatalf("%d nodes: shard %d is to be led by another node though none is lost", nodes, s)
+				t.Fatalf("%d nodes: the preferred leader of shard %d changed although no node has failed", nodes, s)
 			}
 		}
 		for s := range views {
@@ -62,14 +62,14 @@ func TestLossIsSharedByTwoNodes(t *testing.T) {
 			leads[views[s].Leader]++
 		}
 		if want := slices.Concat([]int{0, 36, 36}, slices.Repeat([]int{24}, nodes-3)); !slices.Equal(leads, want) {
-			t.Errorf("%d nodes without the first: they lead %v, want %v", nodes, leads, want)
+			t.Errorf("%d nodes, node 0 failed: got shards led by node %v, want %v", nodes, leads, want)
 		}
-		for s := range views { // the lost one is in sync again
+		for s := range views { // the failed node is in sync again
 			views[s].InSync = true
 		}
 		for s := range views {
 			if leader := PreferredLeader(l, views, s); leader != initial[s].Leader {
-				t.Errorf("%d nodes: shard %d is to go to node %d, not back to %d", nodes, s, leader, initial[s].Leader)
+				t.Errorf("%d nodes: shard %d has preferred leader %d, want its initial leader %d", nodes, s, leader, initial[s].Leader)
 			}
 		}
 	}
@@ -93,25 +93,25 @@ func TestCoverIsSmallAndComplete(t *testing.T) {
 				for s, node := range cover {
 					asked[node] = true
 					if a, b := Pair(l, s); node != a && node != b || down[node] {
-						t.Fatalf("%d nodes, %d down: shard %d is asked of node %d", nodes, dead, s, node)
+						t.Fatalf("%d nodes, node %d down: shard %d is assigned to node %d, which cannot serve it", nodes, dead, s, node)
 					}
 				}
 				if len(asked) > nodes/2+1 {
-					t.Errorf("%d nodes, %d down, turn %d: %d are asked", nodes, dead, turn, len(asked))
+					t.Errorf("%d nodes, node %d down, turn %d: the cover has %d nodes, want at most N/2+1", nodes, dead, turn, len(asked))
 				}
 			}
 		}
 		down := make([]bool, nodes)
 		down[0], down[nodes-1] = true, true
 		if _, err := Cover(l, views, down, nil, 0); !errors.Is(err, ErrUncovered) {
-			t.Errorf("%d nodes, two neighbours down: %v", nodes, err)
+			t.Errorf("%d nodes, two neighbours down: got %v, want ErrUncovered", nodes, err)
 		}
 	}
 }
 
 // A cover exists whenever every shard has a replica that can serve. It never uses a replica that is out of sync or has
 // rejected the shard. A node that rejects one shard is avoided altogether if possible.
-func TestCoversOfWhatIsRefused(t *testing.T) {
+func TestCoverAvoidsReplicasThatReject(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	uncovered := 0
 	for range 5000 {
@@ -130,26 +130,26 @@ func TestCoversOfWhatIsRefused(t *testing.T) {
 		}
 		cover, err := Cover(l, views, down, refused, rng.IntN(2*l.Nodes))
 		if covers != (err == nil) || err != nil && !errors.Is(err, ErrUncovered) {
-			t.Fatalf("a cover: %v, found: %v", covers, err)
+			t.Fatalf("a cover exists: %v, but got error %v", covers, err)
 		}
 		if err != nil {
 			uncovered++
 		}
 		for s, node := range cover {
 			if down[node] || refused[[2]int{node, s}] || node != views[s].Leader && (node != views[s].Backup || !views[s].InSync) {
-				t.Fatalf("shard %d is asked of node %d: %+v, down %v, refused %v", s, node, views[s], down, refused)
+				t.Fatalf("shard %d is assigned to node %d, which cannot serve it: view %+v, down %v, rejected %v", s, node, views[s], down, refused)
 			}
 		}
 	}
 	if uncovered == 0 || uncovered == 5000 {
-		t.Errorf("%d of 5000 have no cover", uncovered)
+		t.Errorf("%d of 5000 cases have no cover, want some but not all", uncovered)
 	}
 	l := Layout{3, 6}
 	views := initialViews(l)
 	for turn := range 3 {
 		if cover, err := Cover(l, views, make([]bool, 3), map[[2]int]bool{{1, 0}: true}, turn); err != nil ||
 			slices.Contains(cover, 1) {
-			t.Errorf("node 1 refuses a shard: %v, %v", cover, err)
+			t.Errorf("node 1 rejects a shard: got cover %v, error %v; want one without node 1", cover, err)
 		}
 	}
 }
@@ -199,7 +199,7 @@ func TestPlansTakeEachUserOnce(t *testing.T) {
 	}
 }
 
-func TestKeysGiveTheirIDsBack(t *testing.T) {
+func TestKeysRoundTrip(t *testing.T) {
 	for id, size := range map[string]int{
 		"13AE742":                              10,
 		"0b3c1a52-8a4e-4c5e-9d6f-0123456789ab": 19, // canonical: 16 bytes
@@ -209,25 +209,25 @@ func TestKeysGiveTheirIDsBack(t *testing.T) {
 	} {
 		key := AppendKey([]byte("x"), 7, id)[1:]
 		if back, ok := KeyID(key); !ok || back != id || len(key) != size || key[1] != 7 {
-			t.Errorf("%s has the key %q (%d bytes), which gives %q back", id, key, len(key), back)
+			t.Errorf("id %s: got key %q (%d bytes), which decodes to %q; want the same id", id, key, len(key), back)
 		}
 	}
 	for _, key := range []string{"", "u", "mp", "u\x01\x03abc", "u\x01\x01short"} {
 		if id, ok := KeyID([]byte(key)); ok {
-			t.Errorf("%q gives the id %q", key, id)
+			t.Errorf("invalid key %q: got id %q, want none", key, id)
 		}
 	}
 }
 
-func TestIDsAndLayoutsThatCannotBe(t *testing.T) {
+func TestInvalidIDsAndLayouts(t *testing.T) {
 	for id, want := range map[string]string{
 		"": "1 to 128 characters, found 0", strings.Repeat("a", 129): "found 129", "count": "path of the user count",
 		"changes": "reserved for another route",
 		".":       "cannot be a segment of a URL path", "..": "cannot be a segment of a URL path",
-		"a/b": `'/' at 1`, "é": "at 0", "a b": `' ' at 1`,
+		"a/b": `'/' at offset 1`, "é": "at offset 0", "a b": `' ' at offset 1`,
 	} {
 		if err := CheckID(id); !errors.Is(err, ErrID) || !strings.Contains(err.Error(), want) {
-			t.Errorf("%.20q: %v, want %q in it", id, err, want)
+			t.Errorf("%.20q: got %v, want an error with %q", id, err, want)
 		}
 	}
 	for _, id := range []string{"13AE742", "Count", "a.b_c~d-e", "...", ".a", "Changes", strings.Repeat("9", 128)} {
@@ -238,7 +238,7 @@ func TestIDsAndLayoutsThatCannotBe(t *testing.T) {
 	for l, fine := range map[Layout]bool{{3, 24}: true, {9, 9}: true, {2, 24}: false, {0, 0}: false, {5, 4}: false,
 		{3, MaxShards + 1}: false} {
 		if err := CheckLayout(l); (err == nil) != fine || err != nil && !errors.Is(err, ErrLayout) {
-			t.Errorf("%+v: %v", l, err)
+			t.Errorf("%+v: got error %v, want valid: %v", l, err, fine)
 		}
 	}
 }
@@ -254,12 +254,12 @@ func TestUsersSpreadOverShardsAndBuckets(t *testing.T) {
 	}
 	for s, n := range shards {
 		if n < users/24*9/10 || n > users/24*11/10 {
-			t.Errorf("shard %d has %d of %d users", s, n, users)
+			t.Errorf("shard %d has %d of %d users, want within a tenth of the mean", s, n, users)
 		}
 	}
 	for b, n := range buckets {
 		if n < users/256*7/10 || n > users/256*13/10 {
-			t.Errorf("bucket %d has %d of %d users", b, n, users)
+			t.Errorf("bucket %d has %d of %d users, want within three tenths of the mean", b, n, users)
 		}
 	}
 }

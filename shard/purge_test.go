@@ -19,7 +19,7 @@ func TestPurgeDue(t *testing.T) {
 		"is retried":             {PurgeSchedule{Within: 24 * hour, SinceLast: 30 * hour, Failed: true, SinceFailed: hour}, true},
 	} {
 		if got := PurgeDue(c.schedule); got != c.want {
-			t.Errorf("%s: due is %v", name, got)
+			t.Errorf("%s: got due %v, want %v", name, got, c.want)
 		}
 	}
 }

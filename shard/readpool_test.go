@@ -2,7 +2,7 @@ package shard
 
 import "testing"
 
-// A read is queued only if it is likely to begin in time. While reads hang, hardly any is.
+// A read is queued only if it is likely to begin in time. While reads hang, hardly any read is queued.
 func TestWhichReadsWait(t *testing.T) {
 	pool := ReadPool{Places: 32}
 	for range 100 {
@@ -17,10 +17,10 @@ func TestWhichReadsWait(t *testing.T) {
 		{32, 320, now - 3*ms, false}, {32, 0, now - 900*ms, true}, {32, 2, now - 900*ms, false}} {
 		pool.Busy, pool.Waiting, pool.Oldest = one.busy, one.waiting, one.oldest
 		if AdmitRead(pool, now+ReadWithin, now) != one.admitted {
-			t.Errorf("%+v: not as expected", one)
+			t.Errorf("%+v: got admitted %v, want %v", one, !one.admitted, one.admitted)
 		}
 	}
 	if pool.Busy, pool.Waiting = 32, 10; AdmitRead(pool, now-1, now) {
-		t.Error("a read waits whose time is over")
+		t.Error("a read past its deadline was queued")
 	}
 }

@@ -33,7 +33,7 @@ func TestAMassDeleteIsCompactedOnceWhenItEnds(t *testing.T) {
 	})
 
 	if at := taken[CompactShard]; len(at) != 1 || at[0] != 11 || len(taken[SampleShard]) > 0 {
-		t.Errorf("compacted at %v, sampled at %v", at, taken[SampleShard])
+		t.Errorf("compacted at seconds %v, sampled at %v; want one compaction at 11 and no sample", at, taken[SampleShard])
 	}
 }
 
@@ -41,7 +41,7 @@ func TestEndlessDeletesAreCompactedRegularly(t *testing.T) {
 	at := reclaimActions(70, 1000, func(int) uint64 { return 1000 })[CompactShard]
 
 	if len(at) != 3 || at[0] != 21 || at[1] != 42 {
-		t.Errorf("compacted at %v", at)
+		t.Errorf("compacted at seconds %v, want three times, first at 21 and 42", at)
 	}
 }
 
@@ -49,10 +49,10 @@ func TestAHugeShardIsNotCompactedForAFewDeletes(t *testing.T) {
 	taken := reclaimActions(1000, 10_000_000, func(second int) uint64 { return uint64(second%2) * 1000 })
 
 	if at := taken[CompactShard]; len(at) > 0 {
-		t.Errorf("compacted at %v", at)
+		t.Errorf("compacted at seconds %v, want never", at)
 	}
 	if n := len(taken[SampleShard]); n == 0 || n > 50 {
-		t.Errorf("%d samples in 1000 s", n)
+		t.Errorf("got %d samples in 1000 s, want 1 to 50", n)
 	}
 }
 
@@ -65,7 +65,7 @@ func TestUnchangedGarbageIsSampledOnce(t *testing.T) {
 	})
 
 	if len(taken[SampleShard]) != 1 || len(taken[CompactShard]) > 0 {
-		t.Errorf("sampled at %v, compacted at %v", taken[SampleShard], taken[CompactShard])
+		t.Errorf("sampled at seconds %v, compacted at %v; want one sample and no compaction", taken[SampleShard], taken[CompactShard])
 	}
 }
 
@@ -85,7 +85,7 @@ func TestNextReclaimByCounts(t *testing.T) {
 		"refilled":               {Garbage{Users: 1 << 20, Refilled: true}, 24, CompactShard},
 	} {
 		if _, got := NextReclaim(Reclaiming{Deletes: c.garbage.Deletes}, c.garbage, c.shards, oneSecond); got != c.want {
-			t.Errorf("%s: action %d, expected %d", name, got, c.want)
+			t.Errorf("%s: got action %d, want %d", name, got, c.want)
 		}
 	}
 }
@@ -103,23 +103,23 @@ func TestReclaimSampled(t *testing.T) {
 		"scattered small users":     {Garbage{Users: 1e6, Deletes: 1e5, Bytes: 112e6}, small, BucketRange{}, false},
 		"a few large users":         {Garbage{Users: 1e5, Deletes: 1000, Bytes: 26e6}, small, AllBuckets(), true},
 		"no users left":             {Garbage{Deletes: 100, Bytes: 1e6}, Sample{}, AllBuckets(), true},
-		"little in all":             {Garbage{Users: 10, Deletes: 100, Bytes: 1e5}, small, BucketRange{}, false},
+		"little garbage in total":   {Garbage{Users: 10, Deletes: 100, Bytes: 1e5}, small, BucketRange{}, false},
 		"large live users missed":   {Garbage{Users: 1e6, Deletes: 100, Bytes: 1e9}, small, BucketRange{}, false},
 		"nearly all of them missed": {Garbage{Users: 1e5, Deletes: 610, Bytes: 120e6}, small, BucketRange{}, false},
-		"neighbours":                {Garbage{Users: 1e6, Deletes: 12e3, Bytes: 102e6}, hollow, BucketRange{7, 9}, true},
-		"short gaps in a huge pile": {Garbage{Users: 1e7, Deletes: 1000, Bytes: 1e9}, hollow, BucketRange{}, false},
+		"adjacent users":            {Garbage{Users: 1e6, Deletes: 12e3, Bytes: 102e6}, hollow, BucketRange{7, 9}, true},
+		"short gaps, huge shard":    {Garbage{Users: 1e7, Deletes: 1000, Bytes: 1e9}, hollow, BucketRange{}, false},
 	} {
 		if got, due := ReclaimSampled(c.garbage, c.sample, 24); got != c.want || due != c.due {
-			t.Errorf("%s: %v, %v; expected %v, %v", name, got, due, c.want, c.due)
+			t.Errorf("%s: got buckets %v, due %v; want %v, %v", name, got, due, c.want, c.due)
 		}
 	}
 }
 
 func TestCompactionRoomShrinksWithTheLiveShare(t *testing.T) {
 	if got := CompactionRoom(Garbage{Users: 1000, Deletes: 10}, 1e9); got != 1e9 {
-		t.Errorf("a shard of live users needs %d bytes", got)
+		t.Errorf("a shard of live users needs %d bytes, want 1e9", got)
 	}
 	if got := CompactionRoom(Garbage{Users: 1000, Deletes: 1e6}, 1e9); got < 1e6 || got > 3e6 {
-		t.Errorf("a shard of deleted users needs %d bytes", got)
+		t.Errorf("a shard of deleted users needs %d bytes, want 1e6 to 3e6", got)
 	}
 }

@@ -33,47 +33,47 @@ func TestJudgeLog(t *testing.T) {
 		want   LogVerdict
 	}{
 		{"nothing", nil, LogKnown{}, LogVerdict{}},
-		{"whole", six, LogKnown{Synced: BatchHead{Start: 7, Number: 6}}, LogVerdict{}},
-		{"the first ones are in files", six[3:], LogKnown{}, LogVerdict{}},
+		{"intact", six, LogKnown{Synced: BatchHead{Start: 7, Number: 6}}, LogVerdict{}},
+		{"the first batches are pruned", six[3:], LogKnown{}, LogVerdict{}},
 		{"torn", with(six, 5, bad), LogKnown{}, LogVerdict{End: TornEnd}},
-		{"torn behind its beginning", with(six, 5, begun, bad), LogKnown{}, LogVerdict{End: TornEnd}},
+		{"torn after its beginning", with(six, 5, begun, bad), LogKnown{}, LogVerdict{End: TornEnd}},
 		{"cut off by the end of its process", with(six, 5, begun, LogPiece{Kind: CutPlace}), LogKnown{SameBoot: true},
 			LogVerdict{End: TornEnd}},
 		{"garbled, though only the process ended", with(six, 5, bad), LogKnown{SameBoot: true}, LogVerdict{DamagedEnd, all}},
 		{"bad in the middle", with(six, 2, bad), LogKnown{}, LogVerdict{DamagedEnd, []int{0}}},
 		{"bad in the middle, Raft's", with(six, 4, begun, bad), LogKnown{}, LogVerdict{DamagedEnd, []int{RaftShard}}},
 		{"missing in the middle", slices.Delete(slices.Clone(six), 1, 3), LogKnown{}, LogVerdict{DamagedEnd, []int{0, 3}}},
-		{"passed over behind a bad place", with(passed, 2, bad), LogKnown{}, LogVerdict{DamagedEnd, []int{0, 5}}},
-		{"another batch begins behind a bad place", slices.Concat(six[:3], []LogPiece{bad, begun, bad}), LogKnown{},
+		{"skipped after corrupt bytes", with(passed, 2, bad), LogKnown{}, LogVerdict{DamagedEnd, []int{0, 5}}},
+		{"another batch begins after corrupt bytes", slices.Concat(six[:3], []LogPiece{bad, begun, bad}), LogKnown{},
 			LogVerdict{DamagedEnd, all}},
 		{"bad at the beginning", with(six, 0, bad), LogKnown{}, LogVerdict{DamagedEnd, all}},
 		{"shorter than is known to be synced", six[:4], LogKnown{Synced: BatchHead{Start: 7, Number: 5}},
 			LogVerdict{DamagedEnd, all}},
 		{"gone, though it is known to be synced", nil, LogKnown{Synced: BatchHead{Start: 7, Number: 1}},
 			LogVerdict{DamagedEnd, all}},
-		{"whole, and not the one that belongs to the data", six, LogKnown{Broken: true}, LogVerdict{DamagedEnd, all}},
+		{"intact, but of another database", six, LogKnown{Broken: true}, LogVerdict{DamagedEnd, all}},
 		{"known to be synced by an older start", six, LogKnown{Synced: BatchHead{Start: 6, Number: 99}}, LogVerdict{}},
 	}
 	for _, c := range cases {
 		if got := JudgeLog(c.pieces, held, c.known); fmt.Sprint(got) != fmt.Sprint(c.want) {
-			t.Errorf("%s: %+v, expected %+v", c.name, got, c.want)
+			t.Errorf("%s: got %+v, want %+v", c.name, got, c.want)
 		}
 	}
 }
 
 // A start flushes the whole WAL before it writes, so the batches of earlier starts do not matter.
-func TestALaterStartMakesWhatWasBeforeVoid(t *testing.T) {
+func TestBatchesOfEarlierStartsAreIgnored(t *testing.T) {
 	held := []int{0, 3}
 	first := logged(held, 0, 3, 0)
 	first[1] = LogPiece{Kind: BadPlace}
 	later := []LogPiece{{WholeBatch, CountParts(8, 1, []int{3}, held, make([]uint64, RaftShard+1))}}
 	if v := JudgeLog(slices.Concat(first, later), held, LogKnown{}); v.End != CleanEnd {
-		t.Errorf("%+v", v)
+		t.Errorf("got %+v, want CleanEnd", v)
 	}
 }
 
-// If there are more shards than a batch counts, exactly those that no batch after a bad place counts are treated as
-// corrupt.
+// If there are more shards than one batch has counts for, a lost batch makes only those shards suspect that no later
+// batch counts.
 func TestManyShardsAreCountedInTurn(t *testing.T) {
 	held, totals, pieces := []int{}, make([]uint64, RaftShard+1), []LogPiece{}
 	for s := range 5 * CountedShards {
@@ -86,7 +86,7 @@ func TestManyShardsAreCountedInTurn(t *testing.T) {
 		v := JudgeLog(slices.Concat(pieces[:at], []LogPiece{{Kind: BadPlace}}, pieces[at+1:]), held, LogKnown{})
 		behind := len(pieces) - 1 - at
 		if !slices.Contains(v.Missing, at) || behind >= 6 && len(v.Missing) != 1 {
-			t.Errorf("batch %d is bad, %d are behind it: %v are lost", at, behind, v.Missing)
+			t.Errorf("batch %d is corrupt and %d follow it: got lost shards %v, want its shard, and only that once 6 follow", at, behind, v.Missing)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func TestMarksSpeakOfOneCopy(t *testing.T) {
 		want bool
 	}{{m.Store, 5, true}, {MemberOf(m.Store, 3), 5, true}, {m.Store, 6, false}, {MemberID(1, [16]byte{2}), 5, false}} {
 		if got := MarkHolds(m, c.self, c.at); got != c.want {
-			t.Errorf("store %x, copy %d: %v", c.self, c.at, got)
+			t.Errorf("store %x, copy %d: got %v, want %v", c.self, c.at, got, c.want)
 		}
 	}
 }
@@ -107,7 +107,7 @@ func TestMarksSpeakOfOneCopy(t *testing.T) {
 func TestNextOpen(t *testing.T) {
 	for failed, want := range []struct{ lenient, ok bool }{{false, true}, {true, true}, {true, false}} {
 		if lenient, ok := NextOpen(failed); ok != want.ok || ok && lenient != want.lenient {
-			t.Errorf("after %d tries: %v %v", failed, lenient, ok)
+			t.Errorf("after %d failures: got lenient %v, ok %v; want %+v", failed, lenient, ok, want)
 		}
 	}
 }
@@ -123,23 +123,23 @@ func TestPruneLog(t *testing.T) {
 		keep    int64 // MiB
 		want    int
 	}{
-		{"nobody needs any", 40, 100, true, 1024, 4},
-		{"what is not flushed", 29, 100, true, 0, 2},
+		{"no segment is needed", 40, 100, true, 1024, 4},
+		{"unflushed segments stay", 29, 100, true, 0, 2},
 		{"nothing is flushed", 9, 100, true, 0, 0},
-		{"request ids that may be asked for", 40, 22, true, 0, 2},
+		{"unexpired request ids stay", 40, 22, true, 0, 2},
 		{"a backup is away, and all of it is kept", 40, 100, false, 16, 0},
-		{"a backup is away, and some of it is too much", 40, 100, false, 15, 1},
+		{"a backup is away, and the WAL exceeds the limit", 40, 100, false, 15, 1},
 		{"a backup is away, and nothing is kept", 40, 100, false, 0, 4},
 		{"a backup is away, and nothing is flushed", 0, 100, false, 0, 0},
 	} {
 		if got := PruneLog(segments, c.flushed, c.now*sec, c.inSync, c.keep*mb); got != c.want {
-			t.Errorf("%s: %d segments are pruned, expected %d", c.name, got, c.want)
+			t.Errorf("%s: %d segments are pruned, want %d", c.name, got, c.want)
 		}
 	}
 }
 
 func TestFlushDue(t *testing.T) {
 	if FlushDue(0, 10*FlushIdle) || FlushDue(1, FlushIdle-1) || !FlushDue(1, FlushIdle) || !FlushDue(FlushBytes, 0) {
-		t.Error("memory is flushed by size, or when nobody writes any more")
+		t.Error("a flush must be due exactly at FlushBytes, or after FlushIdle with unflushed data")
 	}
 }

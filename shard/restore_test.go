@@ -39,7 +39,7 @@ func TestPickWinner(t *testing.T) {
 		"a new store and a corrupt":   {fresh, corrupt, Winner{1, FromCorrupt}},
 	} {
 		if got := PickWinner(Layout{3, 3}, 0, []ColdStore{c.first, c.second, {}}); got != c.want {
-			t.Errorf("%s: %+v, want %+v", name, got, c.want)
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
 	}
 }
@@ -63,7 +63,7 @@ func TestChooseStores(t *testing.T) {
 	} {
 		got, err := ChooseStores(Layout{3, 3}, []ColdStore{c.current, c.aside, peer})
 		if err != nil || !slices.Equal(got, []int{c.want, 2, -1}) {
-			t.Errorf("%s: %v, %v; want store %d for node 0", name, got, err, c.want)
+			t.Errorf("%s: got %v, %v; want store %d for node 0", name, got, err, c.want)
 		}
 	}
 
@@ -71,12 +71,12 @@ func TestChooseStores(t *testing.T) {
 	third := ColdStore{Node: 2, Joined: true, Replicas: map[int]ColdReplica{2: coldAt(1, 5)}}
 	got, err := ChooseStores(Layout{3, 3}, []ColdStore{store("current", 0, 0), store("aside", 4, 4), peer, third})
 	if err != nil || !slices.Equal(got, []int{1, 2, 3}) {
-		t.Errorf("both other nodes have newer copies: %v, %v", got, err)
+		t.Errorf("both other nodes have newer copies: got %v, %v; want [1 2 3]", got, err)
 	}
 
 	_, err = ChooseStores(Layout{3, 3}, []ColdStore{store("current", 6, 0), store("aside", 4, 4), peer})
 	if !errors.Is(err, ErrRestore) || !strings.Contains(err.Error(), "current has the newest copy of shard 0, and aside") {
-		t.Errorf("two stores that are both needed: %v", err)
+		t.Errorf("two stores that are both needed: got %v, want ErrRestore naming both", err)
 	}
 }
 
@@ -87,16 +87,16 @@ func TestRecoveryEpoch(t *testing.T) {
 	for _, highest := range []uint64{7, now - 1, 2 * now} {
 		first, err := RecoveryEpoch(highest, now)
 		if err != nil || first <= highest {
-			t.Errorf("after epoch %d: %d, %v", highest, first, err)
+			t.Errorf("after epoch %d: got %d, %v; want a higher epoch", highest, first, err)
 		}
 
 		second, err := RecoveryEpoch(highest, now+1000)
 		if err != nil || second < first+1000 {
-			t.Errorf("after epoch %d and a recovery in %d a second ago: %d, %v", highest, first, second, err)
+			t.Errorf("after epoch %d and a recovery to epoch %d a second ago: got %d, %v; want at least 1000 more", highest, first, second, err)
 		}
 	}
 
 	if _, err := RecoveryEpoch(7, 60_000); !errors.Is(err, ErrRestore) {
-		t.Errorf("a clock that was never set: %v", err)
+		t.Errorf("clock that was never set: got %v, want ErrRestore", err)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestWhichShardIsScrubbedNext(t *testing.T) {
+func TestNextScrub(t *testing.T) {
 	const now, day, none = 1000 * 86400e3, 86400e3, -1
 
 	for name, c := range map[string]struct {
@@ -30,7 +30,7 @@ func TestWhichShardIsScrubbedNext(t *testing.T) {
 			got = none
 		}
 		if got != c.want {
-			t.Errorf("%s: shard %d, expected %d", name, got, c.want)
+			t.Errorf("%s: got shard %d, want %d", name, got, c.want)
 		}
 	}
 }
@@ -49,7 +49,7 @@ func TestRepairsHoldTheWAL(t *testing.T) {
 		"a disk nearly full":   {LogHold{Until: 1001}, 9, 3},
 	} {
 		if got := Unheld(segments, []LogHold{{}, GrantHold(c.hold, c.free, 100)}, 1000); got != c.want {
-			t.Errorf("%s: %d segments may go, expected %d", name, got, c.want)
+			t.Errorf("%s: got %d deletable segments, want %d", name, got, c.want)
 		}
 	}
 }
@@ -63,18 +63,18 @@ func TestAnUrgentRepairKeepsItsTurn(t *testing.T) {
 	for range 3 {
 		rest, next, due := NextRepair(all, false)
 		if _, _, another := NextRepair(rest, true); !due || next.Shard != 3 || another {
-			t.Fatalf("next is %+v (%v); a second piece at the same time: %v", next, due, another)
+			t.Fatalf("got next repair %+v (due: %v, a second one due: %v), want only shard 3", next, due, another)
 		}
 		all = AddRepair(rest, next)
 	}
 }
 
-// The checksum is part of protocol 4.
+// Nodes of different builds compare this checksum (protocol version 4), so it must not change.
 func TestTheDigestIsStable(t *testing.T) {
 	a, b := Record{"a", "Ada", "ada@example.org", -7, 1, 42}, Record{ID: "b", Epoch: 2, LSN: 43}
 	want := Digest{2, 0x353f515ad3694f10}
 
 	if got := DigestOf([]Record{a, b}); got != want || AddDigests(DigestOf([]Record{b}), DigestOf([]Record{a})) != want {
-		t.Errorf("%#x, expected %#x in any order", got, want)
+		t.Errorf("got digest %#x, want %#x in any order", got, want)
 	}
 }

@@ -27,7 +27,7 @@ func TestGatewayUseful(t *testing.T) {
 		checks := append(GatewayChecks(p, []string{"db-0", "db-1"}, c.leaderless), c.more...)
 
 		if got := GatewayUseful(p, checks); got != c.want {
-			t.Errorf("%s: useful %t, want %t", name, got, c.want)
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
 		}
 	}
 }

@@ -2,8 +2,9 @@ package shard
 
 import "testing"
 
-// watchWrites checks a disk every DiskLookEvery, and returns its states as one letter for each 10 ms: healthy, stalled
-// or slow (S). writes has the start and end of each write. A neighbour is faster from outrunFrom to outrunTo.
+// watchWrites checks a disk every DiskLookEvery, and returns its states as one character per 10 ms: healthy (.),
+// stalled (s) or slow (S). writes has the start and end of each write, in ms. A neighbour's disk is faster from
+// outrunFrom to outrunTo.
 func watchWrites(writes [][2]int64, outrunFrom, outrunTo int64) string {
 	const start = 1000 * ms
 	health, outrunAt, states := DiskHealth{SlowAfter: 70 * ms, LookedAt: start}, int64(0), ""
@@ -28,7 +29,7 @@ func watchWrites(writes [][2]int64, outrunFrom, outrunTo int64) string {
 	return states
 }
 
-func TestADiskIsSlowOnlyBesideAFasterOne(t *testing.T) {
+func TestDiskIsSlowOnlyIfNeighbourIsFaster(t *testing.T) {
 	for name, c := range map[string]struct {
 		writes   [][2]int64
 		from, to int64

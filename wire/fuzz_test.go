@@ -32,12 +32,12 @@ func FuzzCheck(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		err := Check(body)
 		if err != nil && !errors.Is(err, ErrFrame) {
-			t.Fatalf("%v wraps no sentinel error", err)
+			t.Fatalf("got %v, want it to wrap ErrFrame", err)
 		}
 		rest, ok := walk(body, 0)
 		isArray := ok && (body[0]&0xf0 == fixArray || body[0] == array16 || body[0] == array32)
 		if want := isArray && len(rest) == 0; want != (err == nil) {
-			t.Fatalf("% x: %v, the walk says %v", body, err, want)
+			t.Fatalf("% x: got %v, but the reference implementation says valid = %v", body, err, want)
 		}
 	})
 }
@@ -99,7 +99,7 @@ func FuzzDecode(f *testing.F) {
 			t.Fatalf("%d bytes allocated for a body of %d", spent, len(body))
 		}
 		if err != nil && !errors.Is(err, ErrFrame) && !errors.Is(err, ErrChecksum) {
-			t.Fatalf("%v wraps no sentinel error", err)
+			t.Fatalf("got %v, want it to wrap ErrFrame or ErrChecksum", err)
 		}
 		if errors.Is(err, ErrChecksum) {
 			m, err = decoded(withValidChecksum(body))
@@ -110,10 +110,10 @@ func FuzzDecode(f *testing.F) {
 		frame := NewCodec().AppendFrame(nil, m)
 		again, err := decoded(frame[HeadSize:])
 		if err != nil || !reflect.DeepEqual(again, m) {
-			t.Fatalf("%+v was written and read as %+v, %v", m, again, err)
+			t.Fatalf("round trip of %+v: got %+v, %v", m, again, err)
 		}
 		if !bytes.Equal(NewCodec().AppendFrame(nil, again), frame) {
-			t.Fatalf("%+v is written in two ways", m)
+			t.Fatalf("%+v has two different encodings", m)
 		}
 	})
 }
@@ -151,13 +151,13 @@ func FuzzReadFrame(f *testing.F) {
 				continue
 			}
 			if (err == io.EOF) != (len(rest) == 0) {
-				t.Fatalf("%v with %d bytes left", err, len(rest))
+				t.Fatalf("got %v with %d bytes left, want io.EOF exactly when none are left", err, len(rest))
 			}
 			if err != io.EOF && err != io.ErrUnexpectedEOF && !errors.Is(err, ErrFrame) {
-				t.Fatalf("%v wraps no sentinel error", err)
+				t.Fatalf("got %v, want an EOF or ErrFrame", err)
 			}
 			if cap(scratch) > 4*len(stream)+8192 {
-				t.Fatalf("a buffer of %d bytes for a stream of %d", cap(scratch), len(stream))
+				t.Fatalf("got a buffer of %d bytes for a stream of %d bytes, want it proportional", cap(scratch), len(stream))
 			}
 			return
 		}

@@ -88,12 +88,12 @@ func TestExamplesInDocAreFrames(t *testing.T) {
 			t.Fatalf("%s: %v", line[1], err)
 		}
 		if !bytes.Equal(NewCodec().AppendFrame(nil, m), frame) {
-			t.Errorf("%s is not how kind %d is written", line[1], m.Kind)
+			t.Errorf("%s differs from the encoder's output for kind %d", line[1], m.Kind)
 		}
 		kinds = append(kinds, m.Kind)
 	}
 	if !slices.Equal(kinds, []Kind{Get, Outcome, Hello, Ping}) {
-		t.Errorf("the examples are of kinds %v", kinds)
+		t.Errorf("got examples of the kinds %v, want get, outcome, hello and ping", kinds)
 	}
 }
 
@@ -117,7 +117,7 @@ func TestGoldenBytes(t *testing.T) {
 				continue
 			}
 			if err != nil || !reflect.DeepEqual(got, m) {
-				t.Errorf("%s in version %d: read as %+v, %v", all[i], version, got, err)
+				t.Errorf("%s in version %d: the round trip returned %+v, %v", all[i], version, got, err)
 			}
 			if hex.Dump(frame) == before {
 				continue

@@ -112,7 +112,7 @@ func TestHostileBodies(t *testing.T) {
 		"greeting least nil": {"\x93\x01\x01\x92\xc0\xa0",
 			"byte 3: field greeting: least: expected an unsigned integer, found 0xc0"},
 		"greeting no range": {"\x93\x01\x01\x92\x05\x03",
-			"byte 3: field greeting: most: expected at least 5, found 3"},
+			"byte 3: field greeting: most: the highest version must be at least the lowest, 5, found 3"},
 		"greeting role nil": {strings.Replace(greetingBytes("\x9e", ""), "\xa0\xa0\xa0\xa0", "\xa0\xc0\xa0\xa0", 1),
 			"byte 3: field greeting: role: expected a string, found 0xc0"},
 		"greeting incarnation": {strings.Replace(greetingBytes("\x9e", ""), "\xc4\x00", "\xc4\x011", 1),
@@ -188,7 +188,7 @@ func TestHostileBodies(t *testing.T) {
 	} {
 		_, err := decoded([]byte(c.body))
 		if !errors.Is(err, ErrFrame) || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want a bad frame with %q", name, err, c.want)
+			t.Errorf("%s: got %v, want ErrFrame with %q", name, err, c.want)
 		}
 	}
 }
@@ -201,11 +201,11 @@ func TestIntegersInAnyFormat(t *testing.T) {
 	} {
 		m, err := decoded([]byte("\x94\x05\x01" + six + "\xa1a"))
 		if err != nil || m.Shard != 6 {
-			t.Errorf("% x: %+v, %v", six, m, err)
+			t.Errorf("% x: got %+v, %v; want shard 6", six, m, err)
 		}
 		m, err = decoded([]byte("\x94\x04\x01" + six + "\xa0"))
 		if err != nil || m.Clock != 6 {
-			t.Errorf("% x: %+v, %v", six, m, err)
+			t.Errorf("% x: got %+v, %v; want clock 6", six, m, err)
 		}
 	}
 }
@@ -220,7 +220,7 @@ func TestWrongChecksum(t *testing.T) {
 		_, err := decoded(body)
 		want := fmt.Sprintf("over bytes 0 to %d, found 0x%x", len(body)-6, body[len(body)-4:])
 		if !errors.Is(err, ErrChecksum) || errors.Is(err, ErrFrame) || !strings.Contains(err.Error(), want) {
-			t.Errorf("kind %d: %v, want a bad checksum with %q", m.Kind, err, want)
+			t.Errorf("kind %d: got %v, want ErrChecksum with %q", m.Kind, err, want)
 		}
 	}
 }
@@ -245,7 +245,7 @@ func TestHostileHeaders(t *testing.T) {
 	} {
 		_, err := ReadFrame(bufio.NewReader(strings.NewReader(c.in)), nil)
 		if !errors.Is(err, c.class) || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
+			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}
 	}
 }
@@ -273,12 +273,12 @@ func TestHostileFramesAllocateLittle(t *testing.T) {
 		spent := allocated(func() {
 			for range frames {
 				if _, err := decoded(in); err == nil {
-					t.Errorf("%s: no error", name)
+					t.Errorf("%s: got no error", name)
 				}
 			}
 		})
 		if spent > frames*4096 {
-			t.Errorf("%s: %d bytes allocated a frame", name, spent/frames)
+			t.Errorf("%s: got %d bytes allocated per frame, want at most 4096", name, spent/frames)
 		}
 	}
 }
@@ -289,7 +289,7 @@ func TestClaimedLengthAllocatesNothing(t *testing.T) {
 	var err error
 	spent := allocated(func() { _, err = ReadFrame(in, nil) })
 	if !errors.Is(err, io.ErrUnexpectedEOF) || spent > 64<<10 {
-		t.Errorf("%d bytes allocated, %v", spent, err)
+		t.Errorf("got %d bytes allocated and %v, want at most 64 KiB and io.ErrUnexpectedEOF", spent, err)
 	}
 }
 
@@ -299,18 +299,18 @@ func TestLargestFrame(t *testing.T) {
 	text := strings.Repeat("x", MaxFrame-len("\x94\x00\x01\x0a\xdb1234"))
 	frame := NewCodec().AppendFrame(nil, &Message{Kind: Error, ID: 1, Code: Disk, Text: text})
 	if size := binary.BigEndian.Uint32(frame[1:]); size != MaxFrame {
-		t.Fatalf("%d bytes", size)
+		t.Fatalf("got a body of %d bytes, want MaxFrame", size)
 	}
 	body, err := ReadFrame(bufio.NewReaderSize(bytes.NewReader(frame), 16), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if m, err := decoded(body); err != nil || m.Text != text {
-		t.Errorf("%v", err)
+		t.Errorf("the largest frame did not survive a round trip: %v", err)
 	}
 	defer func() {
 		if recover() == nil {
-			t.Error("a frame that is too long was written")
+			t.Error("encoding a frame above MaxFrame did not panic")
 		}
 	}()
 	NewCodec().AppendFrame(nil, &Message{Kind: Error, ID: 1, Code: Disk, Text: text + "x"})
@@ -328,7 +328,7 @@ func TestDecodedValuesAreCopies(t *testing.T) {
 			body[at] = 0xff
 		}
 		if again := NewCodec().AppendFrame(nil, got); !bytes.Equal(again, NewCodec().AppendFrame(nil, samples()[i])) {
-			t.Errorf("kind %d changed with the buffer", m.Kind)
+			t.Errorf("kind %d: the decoded message changed when the buffer was overwritten", m.Kind)
 		}
 	}
 }
@@ -337,7 +337,7 @@ func TestCheckAllocatesNothing(t *testing.T) {
 	for _, m := range samples() {
 		body := NewCodec().AppendFrame(nil, m)[HeadSize:]
 		if n := testing.AllocsPerRun(100, func() { _ = Check(body) }); n != 0 {
-			t.Errorf("kind %d: %v allocations", m.Kind, n)
+			t.Errorf("kind %d: got %v allocations, want 0", m.Kind, n)
 		}
 	}
 }
@@ -353,6 +353,6 @@ func TestScratchIsReused(t *testing.T) {
 		}
 	})
 	if n != 0 {
-		t.Errorf("%v allocations a frame", n)
+		t.Errorf("got %v allocations per frame, want 0", n)
 	}
 }

@@ -50,7 +50,7 @@ func TestNamesMatchConstants(t *testing.T) {
 		{"result", resultNames[1:], constants(t, "Result")},
 	} {
 		if len(c.want) == 0 || !slices.Equal(c.words, c.want) {
-			t.Errorf("the words of %s are %q, the constants %q", c.name, c.words, c.want)
+			t.Errorf("names of %s: got %q, want the constants %q", c.name, c.words, c.want)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func TestShapesMatchEncoding(t *testing.T) {
 			want++
 		}
 		if err != nil || len(elements) != want {
-			t.Fatalf("%s: %d elements, %v; the table has %d", row.Name, len(elements), err, want)
+			t.Fatalf("%s: got %d elements, %v; want %d", row.Name, len(elements), err, want)
 		}
 		for i, s := range row.Fields {
 			if why := shapeMismatch(s, elements[2+i]); why != "" {

@@ -38,16 +38,16 @@ func TestVersionNegotiation(t *testing.T) {
 	for _, c := range []struct {
 		name               string
 		dialer, listener   Codec
-		version            uint64 // the agreed one; 0 if there is none
-		atListener, atDial uint64 // the greeting's new field, where it is read
+		version            uint64 // the negotiated version; 0 if there is none
+		atListener, atDial uint64 // the greeting's new field as the listener and the dialer decode it
 	}{
 		{"the same", testCodec(3, 3), testCodec(3, 3), 3, 0, 0},
-		{"a newer node answers", testCodec(3, 3), testCodec(3, 4), 3, 0, 0},
+		{"a newer node listens", testCodec(3, 3), testCodec(3, 4), 3, 0, 0},
 		{"a newer node dials", testCodec(3, 4), testCodec(3, 3), 3, 0, 0},
 		{"both are newer", testCodec(3, 4), testCodec(3, 4), 4, 7, 7},
-		{"the old one is given up", testCodec(4, 4), testCodec(3, 4), 4, 7, 7},
-		{"too new an listener", testCodec(3, 3), testCodec(4, 5), 0, 0, 0},
-		{"too new a dialer", testCodec(4, 5), testCodec(3, 3), 0, 0, 0},
+		{"the dialer has dropped version 3", testCodec(4, 4), testCodec(3, 4), 4, 7, 7},
+		{"the listener is too new", testCodec(3, 3), testCodec(4, 5), 0, 0, 0},
+		{"the dialer is too new", testCodec(4, 5), testCodec(3, 3), 0, 0, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			say := func(from Codec, kind Kind) *Message {
@@ -63,7 +63,7 @@ func TestVersionNegotiation(t *testing.T) {
 			there, meets := c.listener.Agree(heard.Greeting)
 			if meets != (c.version > 0) || meets && there.Version() != c.version ||
 				heard.Greeting.Most != c.dialer.maxVersion {
-				t.Fatalf("the listener agrees on %d, %v", there.Version(), meets)
+				t.Fatalf("listener: got the wrong version %d, compatible = %v", there.Version(), meets)
 			}
 			if !meets {
 				// An error frame is understood in every version.
@@ -75,7 +75,7 @@ func TestVersionNegotiation(t *testing.T) {
 				return
 			}
 			if heard.Epoch != c.atListener || heard.Greeting.Shards != 24 {
-				t.Errorf("the listener heard %+v", heard)
+				t.Errorf("the listener decoded the wrong hello: %+v", heard)
 			}
 			if err := c.dialer.Decode(heard, there.AppendFrame(nil, say(c.listener, Welcome))[HeadSize:]); err != nil {
 				t.Fatal(err)
@@ -83,7 +83,7 @@ func TestVersionNegotiation(t *testing.T) {
 			here, meets := c.dialer.Agree(heard.Greeting)
 			if !meets || here.Version() != c.version || heard.Epoch != c.atDial || heard.Clock != 5 ||
 				(heard.LSN == 9) != (c.version == 4) {
-				t.Errorf("the dialer agrees on %d, %v, and heard %+v", here.Version(), meets, heard)
+				t.Errorf("dialer: got the wrong version %d, compatible = %v, or the wrong welcome %+v", here.Version(), meets, heard)
 			}
 			for _, m := range []*Message{{Kind: Get, ID: 2, Shard: 1, Record: Record{ID: "a"}, Limit: 6},
 				{Kind: Pong, Touched: 3, Clock: 1}, {Kind: LeasePing, Start: 1, At: 2, Lease: 3, State: 1}} {
@@ -93,7 +93,7 @@ func TestVersionNegotiation(t *testing.T) {
 					}
 					if (heard.Limit == 6 || heard.Touched == 3) != (c.version == 4 && m.Kind != LeasePing) ||
 						(heard.State == 1) != (c.version == 3 && m.Kind == LeasePing) {
-						t.Errorf("version %d: %+v", c.version, heard)
+						t.Errorf("version %d: got %+v, want only the fields of that version", c.version, heard)
 					}
 				}
 			}
@@ -123,12 +123,12 @@ func TestNewerCodecSpeaksOlderVersion(t *testing.T) {
 	for _, m := range samples()[:kindCount(3)] {
 		m.Greeting.Most = min(m.Greeting.Most, 3)
 		if got, want := later.AppendFrame(nil, m), NewCodec().AppendFrame(nil, m); !slices.Equal(got, want) {
-			t.Errorf("kind %d: % x, want % x", m.Kind, got, want)
+			t.Errorf("kind %d: got % x, want % x", m.Kind, got, want)
 		}
 		got := &Message{}
 		if err := later.Decode(got, NewCodec().AppendFrame(nil, m)[HeadSize:]); err != nil ||
 			!reflect.DeepEqual(got, m) {
-			t.Errorf("kind %d: %+v, %v", m.Kind, got, err)
+			t.Errorf("kind %d: the round trip returned %+v, %v", m.Kind, got, err)
 		}
 	}
 }
@@ -145,10 +145,10 @@ func TestUnsupportedVersionRangeIsDecoded(t *testing.T) {
 	} {
 		m, err := decoded([]byte(body))
 		if err != nil || m.Greeting != want {
-			t.Errorf("% x: %+v, %v", body, m, err)
+			t.Errorf("% x: got %+v, %v; want only the version range", body, m, err)
 		}
 		if _, meets := NewCodec().Agree(m.Greeting); meets {
-			t.Errorf("% x fits", body)
+			t.Errorf("% x: got a common version, want none", body)
 		}
 	}
 }
@@ -160,6 +160,6 @@ func TestNegotiationDoesNotAllocate(t *testing.T) {
 	before := testing.AllocsPerRun(100, func() { buffer = buffered.AppendFrame(buffer[:0], m) })
 	g, c := samples()[Hello].Greeting, NewCodec()
 	if n := testing.AllocsPerRun(100, func() { c, _ = c.Agree(g) }); n != 0 || before > 0 {
-		t.Errorf("%v allocations to agree, %v to write a frame", n, before)
+		t.Errorf("got %v allocations to negotiate and %v to encode a frame, want 0", n, before)
 	}
 }

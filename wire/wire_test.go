@@ -20,7 +20,7 @@ func TestPreconditions(t *testing.T) {
 			m := &Message{Kind: Write, Op: Delete, Match: match, Unless: unless}
 			if got, err := decoded(NewCodec().AppendFrame(nil, m)[HeadSize:]); err != nil ||
 				!reflect.DeepEqual(got, m) {
-				t.Errorf("%+v: %v", got, err)
+				t.Errorf("the round trip returned %+v, %v", got, err)
 			}
 		}
 	}
@@ -104,7 +104,7 @@ func TestTruncationAndBitFlipsAreDetected(t *testing.T) {
 		body := NewCodec().AppendFrame(nil, m)[HeadSize:]
 		for cut := range body {
 			if _, err := decoded(body[:cut]); !errors.Is(err, ErrFrame) {
-				t.Errorf("kind %d cut at %d: %v", m.Kind, cut, err)
+				t.Errorf("kind %d truncated at byte %d: got %v, want ErrFrame", m.Kind, cut, err)
 			}
 		}
 		for at := 0; hasChecksum[m.Kind] && at < len(body); at++ {

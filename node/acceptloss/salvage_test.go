@@ -15,7 +15,7 @@ import (
 
 // If one of a shard's SST files cannot be opened, accept-loss reads the shard from a copy without that file, which
 // recovers the users in the other files.
-func TestAShardIsReadPastAFileThatCannotBeOpened(t *testing.T) {
+func TestUnreadableFileDoesNotHideOtherFiles(t *testing.T) {
 	c := config.Config{Data: t.TempDir(), Shards: nodetest.Layout.Shards, CacheMB: 1}
 	db, err := nodetest.OpenStore(config.StoreOptions(c))
 	if err == nil {
@@ -43,11 +43,11 @@ func TestAShardIsReadPastAFileThatCannotBeOpened(t *testing.T) {
 	}
 	from := c.Data
 	if c.Data = filepath.Join(t.TempDir(), "copy"); os.CopyFS(c.Data, os.DirFS(from)) != nil {
-		t.Fatal("the folder cannot be copied")
+		t.Fatal("cannot copy the directory")
 	}
 	files, err := filepath.Glob(filepath.Join(c.Data, "*.sst"))
 	if err != nil || len(files) != 3 { // two for the shard, and one with the store's identity
-		t.Fatalf("%v, %v", files, err)
+		t.Fatalf("got table files %v, error %v; want 3 files", files, err)
 	}
 	newest := slices.Max(files)
 	text, err := os.ReadFile(newest)
@@ -63,7 +63,7 @@ func TestAShardIsReadPastAFileThatCannotBeOpened(t *testing.T) {
 		t.Fatal(err)
 	}
 	if bad, err := store.UnreadableShards(db); err != nil || !strings.Contains(bad[2], "Corruption") {
-		t.Fatalf("%v, %v", bad, err)
+		t.Fatalf("got unreadable shards %v, error %v; want corruption in shard 2", bad, err)
 	}
 	salvaged, err := openSalvaged(c.Data, t.TempDir())
 	if err != nil {
@@ -72,6 +72,6 @@ func TestAShardIsReadPastAFileThatCannotBeOpened(t *testing.T) {
 
 	left, err := readLeftover(dataDir{db: db}, salvaged, 2, filepath.Join(c.Data, "none"))
 	if err != nil || len(left.Users) != 100 || left.Last != 100 {
-		t.Errorf("%d users up to LSN %d are left: %v", len(left.Users), left.Last, err)
+		t.Errorf("got %d users up to LSN %d, error %v; want 100 users up to LSN 100", len(left.Users), left.Last, err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 // If an earlier run had begun to replace the replica, the users that it saved to a file are used, whether the marks
 // still record the replacement or were lost. The file is never deleted without being read.
-func TestWhatAnEarlierRunHasKept(t *testing.T) {
+func TestInterruptedRunResumesFromSavedFile(t *testing.T) {
 	saved := store.Leftover{Users: []shard.Record{{ID: "a", Name: "Ada", Email: "a@x", Epoch: 3, LSN: 9}}, Epoch: 3,
 		Last: 9}
 	text, err := store.Seal(saved)
@@ -32,12 +32,12 @@ func TestWhatAnEarlierRunHasKept(t *testing.T) {
 		aside     bool   // the old file is kept next to the new one
 	}{
 		{"a first run", "", false, true, 2, false},
-		{"a file of an earlier damage", string(text), false, true, 2, true},
-		{"broken off, and the mark says so", string(text), true, true, 1, false},
-		{"broken off, and the marks are lost", string(text), false, false, 1, false},
-		{"the mark speaks of a file that is gone", "", true, true, -1, false},
-		{"the marks are lost, and the file is no file", "x", false, false, -1, false},
-		{"a bit of the file is another one", strings.Replace(string(text), `Ada`, `Adb`, 1), true, true, -1, false},
+		{"a file from an earlier corruption", string(text), false, true, 2, true},
+		{"interrupted, as the mark records", string(text), true, true, 1, false},
+		{"interrupted, and the marks are lost", string(text), false, false, 1, false},
+		{"the mark refers to a missing file", "", true, true, -1, false},
+		{"the marks are lost, and the file is malformed", "x", false, false, -1, false},
+		{"the file is corrupt", strings.Replace(string(text), `Ada`, `Adb`, 1), true, true, -1, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
@@ -53,22 +53,22 @@ func TestWhatAnEarlierRunHasKept(t *testing.T) {
 			}
 			path := filepath.Join(wiring.Config.Data, "left-of-02.json")
 			if c.text != "" && os.WriteFile(path, []byte(c.text), 0o600) != nil {
-				t.Fatal("cannot write")
+				t.Fatal("cannot write the saved file")
 			}
 			d := dataDir{path: wiring.Config.Data, db: db,
 				marks: map[int]shard.Mark{2: {Store: 1 << 16, Copy: 1, Reason: "r", Accepting: c.accepting}}}
 			left, err := readLeftover(d, db, 2, path)
 			if (err != nil) != (c.users < 0) || err == nil && len(left.Users) != c.users {
-				t.Fatalf("%d users, %v", len(left.Users), err)
+				t.Fatalf("got %d users, error %v; want %d users (-1 for an error)", len(left.Users), err, c.users)
 			}
 			if err != nil {
 				if now, err := os.ReadFile(path); c.text != "" && (err != nil || string(now) != c.text) {
-					t.Error("the file was touched")
+					t.Error("the saved file was changed although it could not be read")
 				}
 				return
 			}
 			if err = saveLeftover(d, 2, left, path, &bytes.Buffer{}); err != nil || !d.marks[2].Accepting {
-				t.Fatalf("%+v, %v", d.marks, err)
+				t.Fatalf("got marks %+v, error %v; want Accepting set for shard 2", d.marks, err)
 			}
 			names, _ := store.ListDir(wiring.Config.Data)
 			aside := 0
@@ -81,26 +81,28 @@ func TestWhatAnEarlierRunHasKept(t *testing.T) {
 			text, err := os.ReadFile(path)
 			err = errors.Join(err, store.Unseal(text, &kept))
 			if err != nil || len(kept.Users) != c.users || (aside == 1) != c.aside {
-				t.Errorf("kept %d, %v; %d beside it", len(kept.Users), err, aside)
+				t.Errorf("got %d saved users, %d renamed files, error %v; want %d users, renamed file: %v",
+					len(kept.Users), aside, err, c.users, c.aside)
 			}
 		})
 	}
 }
 
 // An empty directory does not count as in use, and the command rejects it because it is not a node's data directory.
-func TestAFolderInUse(t *testing.T) {
+func TestEmptyDirectoryIsRejected(t *testing.T) {
 	dir := t.TempDir()
 	if err := store.InUse(dir); err != nil {
 		t.Error(err)
 	}
 	err := Command{Data: dir, DryRun: true}.Run(&bytes.Buffer{})
 	if !errors.Is(err, store.ErrDataDir) || !strings.Contains(err.Error(), "a node's data directory") {
-		t.Error(err)
+		t.Errorf("got %v, want ErrDataDir that asks for a node's data directory", err)
 	}
 }
 
-// If both replicas of a shard end at the same position, they count as equal and are never compared again. What is left
-// of two corrupt copies differs, although they had the same last write.
+// If both replicas of a shard end at the same position, they count as equal and are never compared again. But the
+// readable parts of two corrupt replicas differ even if they had the same last write, so they must get different
+// positions.
 func TestBothNodesAcceptALossAtDifferentPositions(t *testing.T) {
 	ends := map[uint64]bool{}
 	for _, name := range []string{"db-2", "db-0"} {

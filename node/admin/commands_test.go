@@ -41,7 +41,7 @@ func TestGetFromCorruptReplicaReportsCorruption(t *testing.T) {
 			want = "replica of shard 5 is corrupt: " + reason
 		}
 		if got := fmt.Sprint(handleGet(wiring, []string{id})); !strings.Contains(got, want) {
-			t.Errorf("corruption %q: got %s", reason, got)
+			t.Errorf("corruption %q: got %s, want it to contain %q", reason, got, want)
 		}
 	}
 }

@@ -27,42 +27,42 @@ func madeCerts(t *testing.T) (initCerts, string) {
 }
 
 // One command creates all of a cluster's certificates. It never overwrites them, and only the owner can read the keys.
-func TestCertificatesOfACluster(t *testing.T) {
+func TestInitCreatesAllCertificates(t *testing.T) {
 	c, dir := madeCerts(t)
 	keys, _ := filepath.Glob(filepath.Join(dir, "*", certs.KeyName))
 	if len(keys) != 5 {
-		t.Errorf("%v", keys)
+		t.Errorf("got keys %v, want 5", keys)
 	}
 	for _, key := range keys {
 		if info, err := os.Stat(key); err != nil || info.Mode().Perm() != 0o600 {
-			t.Errorf("%s: %v, %v", key, info.Mode(), err)
+			t.Errorf("%s: got mode %v, error %v; want 0600", key, info.Mode(), err)
 		}
 	}
 	if err := c.Run(); !errors.Is(err, errCerts) || !strings.Contains(err.Error(), "already exists") {
-		t.Errorf("a second time: %v", err)
+		t.Errorf("second init: got %v, want an error that the files already exist", err)
 	}
 	if c.IfMissing = true; c.Run() != nil {
-		t.Error("a second time, if missing")
+		t.Error("second init with --if-missing failed")
 	}
 	more := issueCerts{issueFlags{Dir: dir, Days: 1000000}, "test", shard.RoleDebug, "ada"}
 	if err := more.Run(); err != nil {
 		t.Error(err)
 	}
 	if err := more.Run(); !errors.Is(err, errCerts) {
-		t.Errorf("one more, twice: %v", err)
+		t.Errorf("issuing the same certificate twice: got %v, want errCerts", err)
 	}
 	for _, name := range []string{caDirName, restDirName, "a/b", ""} {
 		if more.Name = name; more.Run() == nil {
-			t.Errorf("%q is a name", name)
+			t.Errorf("the invalid name %q was accepted", name)
 		}
 	}
 	found, err := listCerts(dir)
 	if err != nil || len(found) != 6 {
-		t.Fatalf("%v, %v", found, err)
+		t.Fatalf("got certificates %v, error %v; want 6", found, err)
 	}
 	for _, f := range found {
 		if f.leaf.NotAfter.After(found[1].leaf.NotAfter) && f.dir != found[1].dir {
-			t.Errorf("%s outlives the authority", f.dir)
+			t.Errorf("%s expires after the CA", f.dir)
 		}
 	}
 }
@@ -71,10 +71,10 @@ func TestFormerFlagNamesStillWork(t *testing.T) {
 	var c Command
 	parser := kong.Must(&c)
 	if _, err := parser.Parse([]string{"init", "--authority-days=7"}); err != nil || c.Init.CADays != 7 {
-		t.Errorf("got %+v, %v", c.Init, err)
+		t.Errorf("got %+v, error %v; want CADays 7", c.Init, err)
 	}
 	if _, err := parser.Parse([]string{"renew", "--authority"}); err != nil || !c.Renew.NewCA {
-		t.Errorf("got %+v, %v", c.Renew, err)
+		t.Errorf("got %+v, error %v; want NewCA set", c.Renew, err)
 	}
 }
 
@@ -114,11 +114,11 @@ func TestRenewingInSteps(t *testing.T) {
 		}
 		after := now()
 		if err := errors.Join(fits(before, after), fits(after, before), fits(after, after)); err != nil {
-			t.Errorf("%+v: %v", step, err)
+			t.Errorf("after step %+v: %v", step, err)
 		}
 		before = after
 	}
 	if fits(before, first) == nil {
-		t.Error("a certificate of the old authority still holds")
+		t.Error("a certificate from the old CA is still trusted")
 	}
 }

@@ -39,10 +39,10 @@ func expectStalledOnlyAfter(t *testing.T, states <-chan shard.DiskState, request
 	select {
 	case state := <-states:
 		if state != shard.DiskStalled {
-			t.Fatalf("the disk is in state %d, expected it to be stalled", state)
+			t.Fatalf("got disk state %d, want DiskStalled", state)
 		}
 	case <-time.After(30 * time.Second):
-		t.Fatal("a request waits for a loop that hangs, and the disk counts as healthy")
+		t.Fatal("the disk still counts as healthy although a request waits for a hung loop")
 	}
 }
 
@@ -56,7 +56,7 @@ func TestHungDiskSuspendsLeasesOnlyIfANeighbourIsFaster(t *testing.T) {
 		}
 	}
 	if state, shown := <-states, status.QueryDisk(&w.Storage).State; state != shard.DiskStalled || shown != "slow" {
-		t.Fatalf("without a faster neighbour the disk is in state %d, shown as %s", state, shown)
+		t.Fatalf("without a faster neighbour: got disk state %d, shown as %s; want DiskStalled, shown as slow", state, shown)
 	}
 
 	for {
@@ -64,7 +64,7 @@ func TestHungDiskSuspendsLeasesOnlyIfANeighbourIsFaster(t *testing.T) {
 		case w.PeerFaster <- struct{}{}:
 		case state := <-states:
 			if state != shard.DiskSlow {
-				t.Fatalf("with a faster neighbour the disk is in state %d", state)
+				t.Fatalf("with a faster neighbour: got disk state %d, want DiskSlow", state)
 			}
 			return
 		}

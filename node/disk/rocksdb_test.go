@@ -35,7 +35,7 @@ func TestPriorityCoversQueuedBatches(t *testing.T) {
 	bus.PrioritizeShard(s, 2)
 	go RunRocksDB(s)
 	if written := <-s.Written; written[0].Shard != 2 || written[0].LSN != 10 {
-		t.Errorf("the first write has %+v", written)
+		t.Errorf("first write: got %+v, want shard 2 up to LSN 10", written)
 	}
 	if err := bus.AwaitRocksDB(s, bus.RocksDBWork{DB: s.DB}); err != nil {
 		t.Error(err)
@@ -50,6 +50,6 @@ func TestFlushCoversTheWholeBacklog(t *testing.T) {
 	flushed := <-s.Flushed
 	applied, err := store.Applied(s.DB)
 	if err != nil || flushed != 10 || applied[store.FamilyID(s.DB, 0)] != 10 || applied[store.FamilyID(s.DB, 2)] != 10 {
-		t.Errorf("flushed up to %d, but RocksDB has applied %v: %v", flushed, applied, err)
+		t.Errorf("got flushed up to %d, applied %v, error %v; want 10 for both", flushed, applied, err)
 	}
 }

@@ -18,6 +18,6 @@ func TestStoredPositions(t *testing.T) {
 	}
 	positions := storedPositions(group, &store.DB{})
 	if len(positions) != 2 || positions[0].LSN != 5 || !positions[0].InRocksDB || !positions[1].Wiped || positions[1].DB == nil {
-		t.Errorf("positions: %+v", positions)
+		t.Errorf("got positions %+v, want shard 1 at LSN 5 in RocksDB, and shard 2 wiped with a new DB", positions)
 	}
 }

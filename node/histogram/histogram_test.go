@@ -22,7 +22,7 @@ func TestHistogramBuckets(t *testing.T) {
 		t.Fatal(err)
 	}
 	if m.Histogram.GetSampleCount() != uint64(len(values)) || len(m.Histogram.PositiveSpan) == 0 {
-		t.Errorf("found %v", m.Histogram)
+		t.Errorf("got %v, want all values counted and native buckets", m.Histogram)
 	}
 
 	for _, b := range m.Histogram.Bucket {
@@ -33,7 +33,7 @@ func TestHistogramBuckets(t *testing.T) {
 			}
 		}
 		if bound := b.GetUpperBound(); b.GetCumulativeCount() != want && bound > math.Ldexp(1, minPower) {
-			t.Errorf("up to %v: found %d, expected %d", bound, b.GetCumulativeCount(), want)
+			t.Errorf("up to %v: got %d, want %d", bound, b.GetCumulativeCount(), want)
 		}
 	}
 }

@@ -15,10 +15,10 @@ func TestViewEvents(t *testing.T) {
 	after := []shard.View{{Epoch: 2, Leader: 1, Backup: 0}, before[1]}
 	list := viewEvents(node, before, after)
 	if len(list) != 1 || len(viewEvents(node, nil, after)) != 0 {
-		t.Fatalf("%+v", list)
+		t.Fatalf("got events %+v, want one for the changed view and none for first views", list)
 	}
 	got := list[0].Line.(viewEvent)
 	if got.Change != "takeover" || got.Leader != "db-1" || got.Backup != "db-0" || got.Role != "leader" || got.Was != "backup" {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want a takeover by this node, db-1, from db-0", got)
 	}
 }

@@ -27,10 +27,10 @@ func TestHandoverWaitsForARedial(t *testing.T) {
 	} {
 		r := &replica.State{Known: true, View: c.view}
 		if got := shouldWait(r, 1, c.peerLeaving, c.disconnectedFor); got != c.want {
-			t.Errorf("%s: found %v, expected %v", name, got, c.want)
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 		if shouldWait(&replica.State{View: c.view}, 1, c.peerLeaving, c.disconnectedFor) {
-			t.Errorf("%s: it waits before it knows a view", name)
+			t.Errorf("%s: shouldWait is true although no view is known", name)
 		}
 	}
 }

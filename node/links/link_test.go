@@ -48,11 +48,11 @@ func TestPauseDoesNotTimeOutConnection(t *testing.T) {
 		_, err := awaitFrame(&endpoint{node: &bus.Node{Config: config.Config{PeerTimeout: time.Second}},
 			peers: &bus.Peers{Leases: []*bus.LeaseLoop{nil}}, conn: peer.Conn{Raw: raw, In: in}}, time.Time{})
 		if alive != (err == nil) || err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("%d deadlines passed: %v", late, err)
+			t.Errorf("after %d expired deadlines: got error %v, want connection alive: %v", late, err, alive)
 		}
 		if body, bad := wire.ReadFrame(in, nil); alive &&
 			(bad != nil || wire.NewCodec().Decode(&wire.Message{}, body) != nil) {
-			t.Errorf("the frame after it: %v", bad)
+			t.Errorf("reading the frame after the timeout: %v", bad)
 		}
 	}
 }
@@ -72,7 +72,7 @@ func TestLossWhileStoppingIsNotAWarning(t *testing.T) {
 		}
 		closeConn(&endpoint{node: &node, conn: peer.Conn{Raw: raw}, closed: make(chan struct{})}, c.err)
 		if !strings.Contains(logged.String(), c.want) {
-			t.Errorf("leaving: %v, %v: %q, expected %s", c.leaving, c.err, logged.String(), c.want)
+			t.Errorf("stopping %v, error %v: got log %q, want %s", c.leaving, c.err, logged.String(), c.want)
 		}
 	}
 }
@@ -94,7 +94,7 @@ func TestPongsReportQueueDelay(t *testing.T) {
 		t.Fatal(err)
 	}
 	if queued := time.Duration(<-link.QueueDelay).Round(time.Minute); queued != time.Hour-time.Minute {
-		t.Errorf("queue delay is %v", queued)
+		t.Errorf("got queue delay %v, want 59m", queued)
 	}
 }
 
@@ -109,6 +109,6 @@ func TestDataConnectionEndsControlBackoff(t *testing.T) {
 	e := &endpoint{delay: time.Hour, opened: link.Opened}
 	backOff(e, 0)
 	if e.delay != MaxRedialDelay {
-		t.Errorf("the next delay is %v", e.delay)
+		t.Errorf("got next delay %v, want MaxRedialDelay", e.delay)
 	}
 }

@@ -46,27 +46,27 @@ func TestRejectionsAreReportedAndBounded(t *testing.T) {
 	wiring.Rejected <- bus.Rejection{Peer: "gateway x", Mismatch: shard.OtherIncarnation, Text: "foreign"}
 	if got := query(); len(got) != 2 || got["node db-1"] != "ring: another order" ||
 		got["gateway x"] != "incarnation: foreign" {
-		t.Errorf("%v", got)
+		t.Errorf("got rejections %v, want db-1 for its ring and gateway x for its incarnation", got)
 	}
 	if n := lines.n.Load(); n != 2 {
-		t.Errorf("%d lines", n)
+		t.Errorf("got %d log lines, want 2", n)
 	}
 	wiring.Rejected <- bus.Rejection{Peer: "node db-1", Mismatch: shard.OtherLease, Text: "too long"}
 	wiring.Rejected <- bus.Rejection{Peer: "gateway x"}
 	if got := query(); len(got) != 1 || !strings.HasPrefix(got["node db-1"], "lease: ") {
-		t.Errorf("%v", got)
+		t.Errorf("got rejections %v, want only db-1, for its lease", got)
 	}
 	for _, byPeer := range []bool{false, true} { // rejecting a peer's store does not mean ours was replaced
 		wiring.Rejected <- bus.Rejection{Peer: "node db-2", Mismatch: shard.OtherStore, Text: "replaced", ByPeer: byPeer}
 		if query(); (known.Replaced == "replaced") != byPeer {
-			t.Errorf("refused by the other node %v: replaced %q", byPeer, known.Replaced)
+			t.Errorf("rejected by the peer: %v; got Replaced %q, want it set only for a rejection by the peer", byPeer, known.Replaced)
 		}
 	}
 	for i := range 1000 {
 		wiring.Rejected <- bus.Rejection{Peer: fmt.Sprint("gateway ", i), Mismatch: shard.OtherName, Text: "?"}
 	}
 	if got := query(); len(got) != maxRejections || got["node db-1"] == "" {
-		t.Errorf("%d are kept", len(got))
+		t.Errorf("got %d rejections, want maxRejections, including db-1", len(got))
 	}
 }
 
@@ -96,17 +96,17 @@ func TestRecordDial(t *testing.T) {
 	} {
 		err := RecordDial(&wiring.Node, &wiring.Peers, 0, c.dialErr)
 		if text := fmt.Sprint(err); (err != nil || c.text != "") && text != c.text {
-			t.Errorf("%v: %v, expected %q", c.dialErr, err, c.text)
+			t.Errorf("%v: got %v, want %q", c.dialErr, err, c.text)
 		}
 		if errors.Is(err, errPeer) != (err != nil && c.dialErr != broken) {
-			t.Errorf("%v is of the wrong class: %v", c.dialErr, err)
+			t.Errorf("%v: got %v, want errPeer for all but network errors", c.dialErr, err)
 		}
 		if n := len(wiring.Rejected); c.known != (n == 1) || n > 1 {
-			t.Fatalf("%v: %d rejections", c.dialErr, n)
+			t.Fatalf("%v: got %d rejections, want one: %v", c.dialErr, n, c.known)
 		}
 		if c.known {
 			if got := <-wiring.Rejected; got != c.want {
-				t.Errorf("%v: %+v, expected %+v", c.dialErr, got, c.want)
+				t.Errorf("%v: got %+v, want %+v", c.dialErr, got, c.want)
 			}
 		}
 	}

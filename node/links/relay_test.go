@@ -47,7 +47,7 @@ func TestRelayForwardsRequest(t *testing.T) {
 				Versions: []shard.Position{{Epoch: 1, LSN: 2}}}, Unless: shard.Condition{Kind: shard.AnyVersion}}}
 	link.Relays <- bus.Relay{Stream: 1, Request: request}
 	if m := nextResponse(t, conn); m.Kind != wire.Error || m.Code != wire.NotLeader || m.ID != 77 || len(link.Out) != 0 {
-		t.Fatalf("without a stream: %+v", m)
+		t.Fatalf("without a connection: got %+v, want NotLeader for request 77", m)
 	}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 1, Offset: 5000}
 	link.Relays <- bus.Relay{Stream: 1, Request: request}
@@ -55,7 +55,7 @@ func TestRelayForwardsRequest(t *testing.T) {
 	m := sent.Message
 	if sent.Stream != 1 || m.Kind != wire.Write || m.ID == 0 || m.Shard != 3 || m.Deadline != 6000 ||
 		m.Request != request.Change.Request || !reflect.DeepEqual(framing.Change(m), request.Change) {
-		t.Fatalf("sent: %+v", sent)
+		t.Fatalf("relayed frame: got %+v, want the same write with deadline 6000", sent)
 	}
 	// This response matches no request.
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.ResponseReceived,
@@ -64,7 +64,7 @@ func TestRelayForwardsRequest(t *testing.T) {
 		Result:  wire.Found,
 		Touched: 1}}
 	if a := nextResponse(t, conn); a.ID != 77 || a.Result != wire.Found || a.Touched != 2 {
-		t.Errorf("response: %+v", a)
+		t.Errorf("got response %+v, want Found for request 77 with 2 nodes touched", a)
 	}
 }
 
@@ -78,12 +78,12 @@ func TestRelayReportsLostResponse(t *testing.T) {
 	<-link.Out
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamDown}
 	if m := nextResponse(t, conn); m.Kind != wire.Error || m.Code != wire.AnswerLost || m.ID != 5 {
-		t.Errorf("%+v", m)
+		t.Errorf("got %+v, want AnswerLost for request 5", m)
 	}
 	link.Relays <- bus.Relay{Stream: 4,
 		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 6, ReceivedAt: 0}}}
 	if m := nextResponse(t, conn); m.Code != wire.NotLeader || m.ID != 6 || len(link.Out) != 0 {
-		t.Errorf("on an ended stream: %+v", m)
+		t.Errorf("on a closed connection: got %+v, want NotLeader for request 6", m)
 	}
 }
 
@@ -99,7 +99,7 @@ func TestRelayIsBounded(t *testing.T) {
 	link.Relays <- bus.Relay{Stream: 1,
 		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 2, ReceivedAt: 0}}}
 	if m := nextResponse(t, conn); m.Code != wire.Busy || m.ID != 2 {
-		t.Fatalf("a full queue: %+v", m)
+		t.Fatalf("with a full queue: got %+v, want Busy for request 2", m)
 	}
 	for n := cap(link.Out); n < bus.MaxRelayed; n++ {
 		<-link.Out
@@ -110,7 +110,7 @@ func TestRelayIsBounded(t *testing.T) {
 	link.Relays <- bus.Relay{Stream: 1,
 		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 3, ReceivedAt: 0}}}
 	if m := nextResponse(t, conn); m.Code != wire.Busy || m.ID != 3 {
-		t.Errorf("too many wait: %+v", m)
+		t.Errorf("with too many waiting requests: got %+v, want Busy for request 3", m)
 	}
 }
 
@@ -129,19 +129,19 @@ func TestRelayExpiresWrites(t *testing.T) {
 		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 7, ReceivedAt: 0}}}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.ClockSampled, Stream: 1, Offset: 1}
 	if m := nextResponse(t, conn); m.Code != wire.AnswerLost || m.ID != 6 {
-		t.Errorf("%+v", m)
+		t.Errorf("got %+v, want AnswerLost for the overdue request 6", m)
 	}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamDown}
 	for range 2 {
 		if m := nextResponse(t, conn); m.Code != wire.AnswerLost || m.ID == 6 {
-			t.Errorf("%+v", m)
+			t.Errorf("got %+v, want AnswerLost for request 5 or 7", m)
 		}
 	}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.ClockSampled, Stream: 1, Offset: 1}
 	link.Relays <- bus.Relay{Stream: 1,
 		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 8, ReceivedAt: 0}}}
 	if m := nextResponse(t, conn); m.Code != wire.NotLeader || m.ID != 8 {
-		t.Errorf("%+v", m)
+		t.Errorf("got %+v, want NotLeader for request 8", m)
 	}
 }
 
@@ -157,10 +157,10 @@ func TestNewLeaderTakesBackRequests(t *testing.T) {
 		Caller: &bus.Caller{Conn: conn, ID: 6, ReceivedAt: 0}}}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.BecameLeader, Shard: 1}
 	if events := <-loop.In; len(events) != 1 || events[0] != mine {
-		t.Errorf("%+v", events)
+		t.Errorf("got events %+v, want only the request for shard 1", events)
 	}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamDown}
 	if m := nextResponse(t, conn); m.Code != wire.AnswerLost || m.ID != 6 || len(conn.Out) != 0 {
-		t.Errorf("%+v", m)
+		t.Errorf("got %+v, want only AnswerLost for request 6", m)
 	}
 }

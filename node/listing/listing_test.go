@@ -12,7 +12,7 @@ import (
 )
 
 // A page fails if a bucket that it touches has lost a user, even if that user would not have been on the page.
-func TestAPageIsCheckedAgainstTheCounts(t *testing.T) {
+func TestPageIsCheckedAgainstCounts(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	db, err := store.AddFamilies(wiring.DB, []int{2})
 	if err != nil {
@@ -45,11 +45,11 @@ func TestAPageIsCheckedAgainstTheCounts(t *testing.T) {
 		list  wire.Message
 		fails bool
 	}{
-		"before it":        {wire.Message{Limit: uint64(first)}, false},
-		"ending in it":     {wire.Message{Limit: uint64(first + 1)}, true},
-		"across it":        {wire.Message{Offset: uint64(first - 5), Limit: 100}, true},
-		"from a cursor":    {wire.Message{After: []byte(ids[end-1]), Limit: 1}, true},
-		"beginning beyond": {wire.Message{After: []byte(ids[end]), Limit: 1000}, false},
+		"before the bucket":    {wire.Message{Limit: uint64(first)}, false},
+		"ending in the bucket": {wire.Message{Limit: uint64(first + 1)}, true},
+		"across the bucket":    {wire.Message{Offset: uint64(first - 5), Limit: 100}, true},
+		"from a cursor":        {wire.Message{After: []byte(ids[end-1]), Limit: 1}, true},
+		"after the bucket":     {wire.Message{After: []byte(ids[end]), Limit: 1000}, false},
 	} {
 		scanned := bus.ShardScan{Scan: store.OpenScan(db, 2), Counts: *stored.Counts, Leads: true}
 		_, at, err := Start(nodetest.Layout, scanned, &c.list)
@@ -59,7 +59,7 @@ func TestAPageIsCheckedAgainstTheCounts(t *testing.T) {
 		store.CloseScan(scanned.Scan)
 
 		if errors.Is(err, shard.ErrScan) != c.fails || IsCorrupt(scanned, err) != c.fails || !c.fails && err != nil {
-			t.Errorf("%s: error %v", name, err)
+			t.Errorf("%s: got error %v, want ErrScan: %v", name, err, c.fails)
 		}
 	}
 }

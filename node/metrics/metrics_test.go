@@ -12,7 +12,7 @@ func TestInvalidListenAddressNamesTheFlag(t *testing.T) {
 	for _, address := range []string{"7500", "nowhere.invalid:1", "127.0.0.1:99999"} {
 		err := Serve(address, nil, proc.Output{}, nil)
 		if err == nil || !strings.Contains(err.Error(), "--metrics-listen") {
-			t.Errorf("%s: found %v", address, err)
+			t.Errorf("%s: got %v, want an error that names --metrics-listen", address, err)
 		}
 	}
 }

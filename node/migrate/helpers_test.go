@@ -107,10 +107,10 @@ func wantRejected(t *testing.T, o Options, text string) {
 	t.Helper()
 	before := files(t, o.Dir)
 	if err := run(o); err == nil || !strings.Contains(err.Error(), text) {
-		t.Errorf("expected an error with %q, found %v", text, err)
+		t.Errorf("got %v, want an error with %q", err, text)
 	}
 	if !maps.Equal(before, files(t, o.Dir)) {
-		t.Error("the refusal changed the directory")
+		t.Error("the rejected migration changed the directory")
 	}
 }
 

@@ -34,7 +34,7 @@ func TestShardsKeepEverythingButRequestIDs(t *testing.T) {
 	must(t, run(Options{Dir: dir}))
 
 	if got := shardData(t, dir); len(want) < 50 || !maps.Equal(got, want) {
-		t.Errorf("the shards have %d keys, expected the same %d as before", len(got), len(want))
+		t.Errorf("the shards have %d keys, want the same %d as before", len(got), len(want))
 	}
 	if _, err := os.Stat(filepath.Join(dir, archiveName)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the archive of WAL files is still there: %v", err)
@@ -71,7 +71,7 @@ func TestAnInterruptedCommitIsAllOrNothing(t *testing.T) {
 
 		must(t, run(Options{Dir: dir}))
 		if !maps.Equal(dump(t, dir), migrated) {
-			t.Errorf("%d of %d bytes written: a second run has another result", size, info.Size())
+			t.Errorf("%d of %d bytes written: a second run gives a different result", size, info.Size())
 		}
 	}
 }
@@ -83,11 +83,11 @@ func TestAWriteAfterVerificationStopsTheMigration(t *testing.T) {
 	edit(t, dir, change{defaultFamily, startCounterKey, make([]byte, 8)})
 
 	if err := Apply(plan); !errors.Is(err, store.ErrDataDir) {
-		t.Errorf("expected a refusal, found %v", err)
+		t.Errorf("got %v, want ErrDataDir", err)
 	}
 }
 
-// RocksDB's default would drop the acknowledged writes after the corrupt record.
+// RocksDB's default recovery mode would silently drop the acknowledged writes after the corrupt record.
 func TestACorruptWALIsRejected(t *testing.T) {
 	dir := savedNode(t, "db-0")
 	flipBit(t, walFile(t, dir), 1000)
@@ -109,7 +109,7 @@ func TestCountsAreVerified(t *testing.T) {
 	must(t, run(Options{Dir: dir, MarkCorrupt: true}))
 	marks, err := store.ReadMarks(dir)
 	if err != nil || len(marks) != 1 || !strings.Contains(marks[2].Reason, "stored count") {
-		t.Errorf("expected a mark for shard 2, found %v, %v", marks, err)
+		t.Errorf("got marks %v, error %v; want one for shard 2", marks, err)
 	}
 }
 
@@ -137,12 +137,12 @@ func TestAnUnreadableBlockInALaterFileIsFound(t *testing.T) {
 	})
 	closeDatabase(db)
 	if len(live) != 3 {
-		t.Fatalf("expected three files on one level, found %+v", live)
+		t.Fatalf("got files %+v, want three on one level", live)
 	}
 
 	plan, err := Prepare(Options{Dir: dir})
 	if err != nil || plan.Shards[2].Users != uint64(len(keys)+2) {
-		t.Fatalf("before the corruption: %+v, %v", plan.Shards, err)
+		t.Fatalf("before the corruption: got %+v, error %v; want all users verified", plan.Shards, err)
 	}
 
 	flipBit(t, filepath.Join(dir, live[1].Name), 5)
@@ -161,7 +161,7 @@ func TestKnownCorruptionIsCarriedOver(t *testing.T) {
 
 	marks, err := store.ReadMarks(dir)
 	if err != nil || !maps.Equal(marks, map[int]shard.Mark{3: {Reason: "bad block"}}) {
-		t.Errorf("expected a mark for shard 3, found %v, %v", marks, err)
+		t.Errorf("got marks %v, error %v; want one for shard 3", marks, err)
 	}
 }
 
@@ -192,7 +192,7 @@ func TestKeysOfFormat1AreConverted(t *testing.T) {
 	defer closeDatabase(db)
 	got, err := verifyShard(db, 0)
 	if err != nil || len(got.oldKeys) > 0 || got.last != want.last || got.counts != want.counts {
-		t.Errorf("%d old keys, LSN %d, %d users, expected LSN %d and %d users: %v", len(got.oldKeys), got.last,
+		t.Errorf("got %d old keys, LSN %d, %d users; want no old keys, LSN %d, %d users; error %v", len(got.oldKeys), got.last,
 			got.Users, want.last, want.Users, err)
 	}
 }
@@ -219,7 +219,7 @@ func TestTheFirstStartCompletesTheRing(t *testing.T) {
 		_, err := store.Claim(db, store.Identity{Format: store.Format, Cluster: "tandem", Node: start.node,
 			Ring: start.ring, Shards: start.shards})
 		if (err == nil) != start.accepted {
-			t.Errorf("%+v: %v", start, err)
+			t.Errorf("start %+v: got error %v", start, err)
 		}
 	}
 }
@@ -234,7 +234,7 @@ func TestNamesThatAreNoLongerValidMustBeReplaced(t *testing.T) {
 
 	plan, err := Prepare(Options{Dir: dir, Node: "a", Cluster: "prod"})
 	if got := plan.Identity; err != nil || got.Node != "a" || got.Cluster != "prod" || got.Ring != "a,?,?" {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("got identity %+v, error %v; want node a of cluster prod", got, err)
 	}
 }
 
@@ -255,7 +255,7 @@ func TestOtherFormatsAreRejectedUnchanged(t *testing.T) {
 		_, copyErr := store.LinkedCopy(dir)
 		for _, err := range []error{openErr, copyErr} {
 			if !errors.Is(err, store.ErrDataDir) || !strings.Contains(err.Error(), text) {
-				t.Errorf("identity %q: %v", identity, err)
+				t.Errorf("identity %q: got %v, want ErrDataDir with %q", identity, err, text)
 			}
 		}
 		if !maps.Equal(before, files(t, dir)) {
@@ -277,6 +277,6 @@ func TestAnotherProgramsDatabaseIsRejectedUnchanged(t *testing.T) {
 
 	wantRejected(t, Options{Dir: dir}, "unknown format")
 	if _, err := store.CheckFormat(dir); !errors.Is(err, store.ErrDataDir) {
-		t.Errorf("a node would start on it: %v", err)
+		t.Errorf("CheckFormat: got %v, want ErrDataDir", err)
 	}
 }

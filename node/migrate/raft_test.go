@@ -53,7 +53,7 @@ func TestSnapshotsOfAnyAgeGiveTheSameIncarnation(t *testing.T) {
 	const want = "b2726753-ebf2-56d7-9022-c190cbbd0b28"
 	for _, state := range []views.State{first, later} {
 		if got := uuid.UUID(state.Incarnation).String(); got != want {
-			t.Errorf("the snapshot at %d has the incarnation %s, expected %s", state.Index, got, want)
+			t.Errorf("the snapshot at %d has the incarnation %s, want %s", state.Index, got, want)
 		}
 	}
 
@@ -61,7 +61,7 @@ func TestSnapshotsOfAnyAgeGiveTheSameIncarnation(t *testing.T) {
 		{Epoch: 7, Leader: 0, Backup: 2}}
 	if later.Index != 700 || !slices.Equal(later.Views, wantViews) || later.Members[1] != 0xe0002 ||
 		!slices.Equal(later.Replaced, []uint64{0xb0002, 0xd0002}) {
-		t.Errorf("the later state is %+v", later)
+		t.Errorf("got state %+v, want the index, views, members and replaced stores of the later snapshot", later)
 	}
 }
 
@@ -98,6 +98,6 @@ func TestAStoreThatNeverJoinedGetsANewID(t *testing.T) {
 	must(t, err)
 	must(t, Apply(plan))
 	if left := dump(t, dir); plan.Identity.Store == member.Identity.Store || len(left) != 1 {
-		t.Errorf("expected nothing but a new identity, found %q", left)
+		t.Errorf("got keys %q, want only a new identity", left)
 	}
 }

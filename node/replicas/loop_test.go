@@ -19,10 +19,10 @@ func TestCorruptReplicaIsNotRead(t *testing.T) {
 		r.state.View, r.state.Damage.Reason = shard.View{Leader: 0, Epoch: 1}, "a test"
 		event := &replica.Event{Kind: kind, Shard: 5, Change: shard.Change{ID: "x"}}
 		if now := lookUp(node, r, event, 7); now != 7 || event.Exists || event.Unread {
-			t.Errorf("kind %d: %d, %+v", kind, now, event)
+			t.Errorf("kind %d: got time %d and event %+v, want both unchanged", kind, now, event)
 		}
 		if replica.NotServing(&r.state, 8) == "" {
-			t.Error("the replica is serving")
+			t.Error("the corrupt replica is serving")
 		}
 	}
 }
@@ -39,7 +39,7 @@ func TestMarkBatchedWrites(t *testing.T) {
 		markBatchedWrites(byShard, events)
 		for i, want := range []bool{true, false, false, true, false, false} {
 			if events[i].More != want {
-				t.Errorf("event %d: %t", i, events[i].More)
+				t.Errorf("event %d: got More %t, want %t", i, events[i].More, want)
 			}
 		}
 	}
@@ -62,6 +62,6 @@ func TestExpiredLeasesAreCounted(t *testing.T) {
 	}
 	alone := &replica.Event{Kind: replica.ViewLearnt, View: shard.View{Epoch: 2}}
 	if got := count(alone, 90); got.Changes[shard.WentAlone] != 1 {
-		t.Errorf("a leader continued without its backup, but the counts are %v", got)
+		t.Errorf("got counts %v, want one WentAlone change", got)
 	}
 }

@@ -53,7 +53,7 @@ func TestASnapshotIsOpenedWhenItsTurnComes(t *testing.T) {
 
 	awaitBegin(0)
 	if held := (<-wiring.WALHolds).Hold; held.Since == math.MaxInt64 {
-		t.Errorf("the snapshot holds no WAL: %+v", held)
+		t.Errorf("got WAL hold %+v, want the snapshot to hold a part of the WAL", held)
 	}
 
 	entries := []shard.Entry{{Result: shard.Created, ID: nodetest.IDs(3, 1)[0], Epoch: 1, LSN: 1}}
@@ -64,7 +64,7 @@ func TestASnapshotIsOpenedWhenItsTurnComes(t *testing.T) {
 	link.CatchUps <- bus.CatchUp{Shard: 0, Effect: replica.Effect{Kind: replica.FeedOver}}
 
 	if lsn := awaitBegin(3); lsn != 1 {
-		t.Errorf("the second snapshot is as of LSN %d, before its turn", lsn)
+		t.Errorf("the second snapshot is as of LSN %d, want 1: its scan was opened before its turn", lsn)
 	}
 }
 
@@ -100,7 +100,7 @@ func TestPageIsConsistent(t *testing.T) {
 		opened := make(chan bus.ShardScan, 1)
 		request := bus.ScanRequest{Shard: 2, Opened: opened, Confirmed: make(chan shard.Reply, 1)}
 		if events := openScan(nil, r, request, nil); len(events) != 1 || events[0].Kind != replica.PageAsked {
-			t.Fatalf("events for the replica: %v", events)
+			t.Fatalf("got events %v, want one PageAsked", events)
 		}
 		scanned := <-opened
 		if !stored {
@@ -124,7 +124,7 @@ func TestPageIsConsistent(t *testing.T) {
 			from := min(offset, len(want))
 			if err != nil || users != uint64(len(want)) || !slices.Equal(got, want[from:min(from+10, len(want))]) ||
 				offset == 0 && pages < 2 {
-				t.Errorf("stored %v, offset %d: %d users, %v in %d pages, expected %d, %v (%v)", stored, offset, users,
+				t.Errorf("stored %v, offset %d: got total %d and users %v in %d pages; want %d and %v; error %v", stored, offset, users,
 					got, pages, len(want), want[from:min(from+10, len(want))], err)
 			}
 		}

@@ -49,17 +49,17 @@ func TestSnapshotsAreStored(t *testing.T) {
 	if at := all[held[0]]; at.Last != 9 || len(at.History) != 2 ||
 		at.History[1] != (shard.Position{Epoch: 4, LSN: 8}) || store.Total(at.Counts) != 2 || len(at.Window) != 2 ||
 		at.Window[0] != window[0] || at.Window[1] != earlier[0] {
-		t.Errorf("the complete snapshot: %+v", at)
+		t.Errorf("complete snapshot: got %+v, want LSN 9, 2 epochs, 2 users and 2 request ids", at)
 	}
 	if at := all[held[1]]; at.Last != 0 || store.Total(at.Counts) != 0 {
-		t.Errorf("the interrupted snapshot: %+v", at)
+		t.Errorf("interrupted snapshot: got %+v, want an empty replica", at)
 	}
 	for _, s := range held[:2] {
 		users := 0
 		count := func(_, _ []byte) bool { users++; return true }
 		err = store.WalkScan(store.OpenScan(wiring.DB, s), []byte{shard.UserPrefix}, count)
 		if err != nil || users != map[bool]int{true: 2}[s == held[0]] {
-			t.Errorf("shard %d holds %d users, %v", s, users, err)
+			t.Errorf("shard %d: got %d users, error %v; want 2 after a complete snapshot and 0 otherwise", s, users, err)
 		}
 	}
 }

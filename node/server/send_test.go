@@ -44,7 +44,7 @@ func TestConnectionBufferLimit(t *testing.T) {
 		}
 	}
 	if d := <-wiring.ConnEvents; !strings.Contains(d.SlowReason, "--buffered-per-conn-mb") || len(wiring.Buffered) != 0 {
-		t.Errorf("closed after %d bytes as %q, %d units are still taken", sent, d.SlowReason, len(wiring.Buffered))
+		t.Errorf("after %d bytes: got reason %q and %d units still taken; want --buffered-per-conn-mb and 0", sent, d.SlowReason, len(wiring.Buffered))
 	}
 }
 
@@ -55,14 +55,14 @@ func TestSharedBufferLimit(t *testing.T) {
 	first, err := reserveBuffer(&wiring.Node, &wiring.Clients, 0, freeBufferBytes+2*bus.BufferUnit)
 	second, secondErr := reserveBuffer(&wiring.Node, &wiring.Clients, 0, freeBufferBytes)
 	if first != 2 || err != nil || second != 0 || secondErr != nil {
-		t.Fatal(first, err, second, secondErr)
+		t.Fatalf("got %d units (%v) and %d units (%v), want 2 and 0", first, err, second, secondErr)
 	}
 	second, err = reserveBuffer(&wiring.Node, &wiring.Clients, second, freeBufferBytes+bus.BufferUnit+1)
 	if second != 1 || err == nil || !strings.Contains(err.Error(), "--buffered-mb") {
-		t.Errorf("%d units, %v", second, err)
+		t.Errorf("over the shared limit: got %d units, error %v; want 1 and an error that names --buffered-mb", second, err)
 	}
 	if first, err = reserveBuffer(&wiring.Node, &wiring.Clients, first, 0); first != 0 || err != nil ||
 		len(wiring.Buffered) != second {
-		t.Errorf("%d units, %v", first, err)
+		t.Errorf("with an empty buffer: got %d units, error %v; want 0", first, err)
 	}
 }

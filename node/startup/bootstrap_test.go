@@ -51,7 +51,7 @@ func TestViewServicesAgree(t *testing.T) {
 	for i := 1; i < 3; i++ {
 		heard[i] <- peerHandshake{0, shard.Greeting{Member: members[0], Founders: members}}
 		if again := <-founded; !reflect.DeepEqual(again, saved) {
-			t.Fatal("two bootstraps differ")
+			t.Fatal("two nodes bootstrapped with different states")
 		}
 	}
 	start := func(i int, member uint64) {
@@ -109,7 +109,7 @@ func TestViewServicesAgree(t *testing.T) {
 	for i, d := range handles {
 		if s := ask(d); s.Member != members[i] || s.Lead == 0 || s.Term < 2 || s.Unhealthy != "" ||
 			!slices.Equal(s.State.Members, members) {
-			t.Errorf("node %d says %+v", i, s)
+			t.Errorf("node %d: got status %+v, want a healthy member that knows a leader", i, s)
 		}
 	}
 	await := func(what string, is func() bool) {
@@ -123,15 +123,15 @@ func TestViewServicesAgree(t *testing.T) {
 	lead := shard.NodeOf(ask(handles[0]).Lead)
 	other := handles[(lead+1)%3]
 	handles[lead].Unhealthy <- "no space"
-	await("an unhealthy leader leads on", func() bool {
+	await("the unhealthy leader was not replaced", func() bool {
 		s := ask(other)
 		return s.Lead != 0 && s.Lead != members[lead]
 	})
 	if s := ask(handles[lead]); s.Unhealthy != "no space" {
-		t.Errorf("the unhealthy node says %+v", s)
+		t.Errorf("unhealthy node: got status %+v, want it to report its disk", s)
 	}
 	handles[lead].Unhealthy <- ""
-	await("a node that is healthy again does not follow",
+	await("the recovered node does not follow the new leader",
 		func() bool { s := ask(handles[lead]); return s.Lead == ask(other).Lead && s.Unhealthy == "" })
 	for i, d := range handles {
 		nodetest.AwaitRocksDB(t, &wirings[i].Storage)
@@ -147,7 +147,7 @@ func TestViewServicesAgree(t *testing.T) {
 		}
 		c, _ = views.Step(c, &views.Event{Kind: views.Ticked, Now: proc.Clock()}, nil)
 		if state := ask(d).State; c.State.Index < 2 || c.State.Index > state.Index {
-			t.Errorf("node %d would start with state %d of %d", i, c.State.Index, state.Index)
+			t.Errorf("node %d would restart at Raft index %d, want 2 to %d", i, c.State.Index, state.Index)
 		}
 	}
 }

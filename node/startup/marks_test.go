@@ -19,7 +19,7 @@ import (
 
 // If the store records that a marks file exists but the file is missing, everything in the store is marked corrupt.
 // Once nothing is marked, the store no longer records a marks file.
-func TestMarksThatAreGone(t *testing.T) {
+func TestMissingMarksFileMarksEverything(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	var err error
 	if wiring.DB, err = store.AddFamilies(wiring.DB, []int{2, 5}); err != nil {
@@ -34,34 +34,34 @@ func TestMarksThatAreGone(t *testing.T) {
 		return wiring.Marks
 	}
 	if marks := settle(nil, nil); len(marks) != 0 {
-		t.Errorf("a store that never had marks: %v", marks)
+		t.Errorf("store that never had marks: got %v, want none", marks)
 	}
 	if marks := settle(nil, map[int]shard.Mark{2: {Reason: "a test"}}); len(marks) != 1 {
-		t.Errorf("one is marked, and yet: %v", marks)
+		t.Errorf("one marked shard: got marks %v, want 1", marks)
 	}
 	if err = os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
 	// Three marks: the two shards and the Raft state.
 	if marks := settle(nil, nil); len(marks) != 3 || !strings.Contains(marks[5].Reason, "is gone") {
-		t.Errorf("the file is gone, and yet: %v", marks)
+		t.Errorf("missing file: got marks %v, want 3", marks)
 	}
 	if marks, err := store.ReadMarks(wiring.Config.Data); err != nil || len(marks) != 3 {
-		t.Errorf("the file is not there again: %v, %v", marks, err)
+		t.Errorf("rewritten file: got marks %v, error %v; want 3", marks, err)
 	}
 	settle([]string{store.MarksName}, nil)
 	if _, err = os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("nothing is marked, and there is a file: %v", err)
+		t.Errorf("without marks: got %v from Stat, want the file to be removed", err)
 	}
 	if marks := settle(nil, nil); len(marks) != 0 {
-		t.Errorf("the store still notes a file: %v", marks)
+		t.Errorf("after the file was removed on purpose: got marks %v, want none", marks)
 	}
 }
 
 // accept-loss checks the WAL, including its end, as start-up does. It rejects corruption that no start-up has seen yet,
 // and reports why. Once a start-up has seen the corruption it is not reported again, even if that start-up wrote
 // nothing, as happens when a node finds none of its peers.
-func TestADamagedLogIsNotAcceptedUnread(t *testing.T) {
+func TestAcceptLossRejectsUnseenWALCorruption(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	_, err := store.Claim(wiring.DB, store.Identity{Format: store.Format, Node: "db-0", Ring: "db-0,db-1,db-2",
 		Shards: nodetest.Layout.Shards})
@@ -72,24 +72,24 @@ func TestADamagedLogIsNotAcceptedUnread(t *testing.T) {
 		l, bad = store.NextSegment(l, 1)
 		err = errors.Join(err, bad)
 	}
-	folder := t.TempDir()
-	err = errors.Join(err, os.CopyFS(folder, os.DirFS(wiring.Config.Data)), os.Remove(store.SegmentPath(folder, 3)))
+	dataDir := t.TempDir()
+	err = errors.Join(err, os.CopyFS(dataDir, os.DirFS(wiring.Config.Data)), os.Remove(store.SegmentPath(dataDir, 3)))
 	if err != nil {
 		t.Fatal(err)
 	}
 	out := &bytes.Buffer{}
 	for _, dry := range []bool{true, false} {
-		if err = (acceptloss.Command{Data: folder, DryRun: dry}).Run(out); err == nil ||
+		if err = (acceptloss.Command{Data: dataDir, DryRun: dry}).Run(out); err == nil ||
 			!strings.Contains(err.Error(), "segment 3 is missing") {
-			t.Fatalf("a segment is missing: %v, %s", err, out)
+			t.Fatalf("got error %v and output %s, want an error that segment 3 is missing", err, out)
 		}
-		from := folder // the previous run's database is still open
-		if folder = t.TempDir(); os.CopyFS(folder, os.DirFS(from)) != nil {
-			t.Fatal("the folder cannot be copied")
+		from := dataDir // the previous run's database is still open
+		if dataDir = t.TempDir(); os.CopyFS(dataDir, os.DirFS(from)) != nil {
+			t.Fatal("cannot copy the directory")
 		}
 	}
 	started := *wiring
-	started.Config.Data = folder
+	started.Config.Data = dataDir
 	if started.DB, err = nodetest.OpenStore(config.StoreOptions(started.Config)); err != nil {
 		t.Fatal(err)
 	}
@@ -97,14 +97,14 @@ func TestADamagedLogIsNotAcceptedUnread(t *testing.T) {
 	found := mustReadWAL(t, &started, 2)
 	marks, err := markLostWrites(&started.Node, found, map[int]shard.Mark{})
 	if err != nil || len(marks) == 0 {
-		t.Fatalf("a start: %v, %v", marks, err)
+		t.Fatalf("start-up: got marks %v, error %v; want some marks", marks, err)
 	}
 	replayAndBegin(t, &started, found, 2)
-	from := folder
-	if folder = t.TempDir(); os.CopyFS(folder, os.DirFS(from)) != nil {
-		t.Fatal("the folder cannot be copied")
+	from := dataDir
+	if dataDir = t.TempDir(); os.CopyFS(dataDir, os.DirFS(from)) != nil {
+		t.Fatal("cannot copy the directory")
 	}
-	if err = (acceptloss.Command{Data: folder, DryRun: true}).Run(out); err != nil {
-		t.Errorf("after a start: %v", err)
+	if err = (acceptloss.Command{Data: dataDir, DryRun: true}).Run(out); err != nil {
+		t.Errorf("accept-loss after a start-up: %v", err)
 	}
 }

@@ -39,7 +39,7 @@ func replayAndBegin(t *testing.T, wiring *bus.Wiring, found walContents, shards 
 }
 
 // After the WAL is lost, a new one continues from RocksDB's position, so the next start does not find it too short.
-func TestTheLogGoesOnBehindTheData(t *testing.T) {
+func TestNewWALContinuesFromRocksDB(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	l := nodetest.BeginWAL(t, wiring)
 	for range 5 {
@@ -53,25 +53,25 @@ func TestTheLogGoesOnBehindTheData(t *testing.T) {
 		}
 		lost := mustReadWAL(t, wiring)
 		if lost.verdict.End != shard.DamagedEnd {
-			t.Fatalf("without its log: %+v", lost.verdict)
+			t.Fatalf("without the WAL: got %+v, want DamagedEnd", lost.verdict)
 		}
 		log, _ := replayAndBegin(t, wiring, lost)
 		if at := store.StateOf(log).Sequence; at < found.Last {
-			t.Errorf("the log goes on behind batch %d, and the data has %d", at, found.Last)
+			t.Errorf("the new WAL continues after batch %d, want at least %d", at, found.Last)
 		}
 		if again := mustReadWAL(t, wiring); again.verdict.End != shard.CleanEnd {
-			t.Errorf("at the next start, which comes before anything is written: %+v", again.verdict)
+			t.Errorf("restart before any write: got %+v, want CleanEnd", again.verdict)
 		}
 		nodetest.Store(t, wiring, log, store.RaftPart(store.RaftFamilyID(wiring.DB), nil, nil))
 		if again := mustReadWAL(t, wiring); again.verdict.End == shard.DamagedEnd {
-			t.Errorf("at the next start: %+v", again.verdict)
+			t.Errorf("restart after a write: got %+v, want no corruption", again.verdict)
 		}
 	}
 }
 
 // Segments from before a restart are pruned as soon as the node writes, not only once its first segment is full,
 // because RocksDB already has all their writes.
-func TestSegmentsOfBeforeTheStartArePruned(t *testing.T) {
+func TestSegmentsFromBeforeARestartArePruned(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	part, l := store.RaftPart(store.RaftFamilyID(wiring.DB), nil, nil), nodetest.BeginWAL(t, wiring)
 	for range 3 {
@@ -84,7 +84,7 @@ func TestSegmentsOfBeforeTheStartArePruned(t *testing.T) {
 	wiring.Log = slog.New(slog.DiscardHandler)
 	log, segments := replayAndBegin(t, wiring, mustReadWAL(t, wiring))
 	if len(segments) != 4 {
-		t.Fatalf("%+v", segments)
+		t.Fatalf("got segments %+v, want 4", segments)
 	}
 	before := store.StateOf(log)
 	bus.NotifySegmentClosed(&wiring.Storage, before, store.StateOf(nodetest.Store(t, wiring, log, part)), proc.Clock())
@@ -93,6 +93,6 @@ func TestSegmentsOfBeforeTheStartArePruned(t *testing.T) {
 	}
 	node := &bus.Node{Config: wiring.Config, Log: wiring.Log}
 	if left := disk.Prune(node, segments, (<-wiring.ClosedSegments).Flushed, true, false); len(left) > 0 {
-		t.Errorf("left: %+v", left)
+		t.Errorf("got remaining segments %+v, want none", left)
 	}
 }

@@ -29,7 +29,7 @@ func TestCountsAndPositionAreReadBack(t *testing.T) {
 	}
 	for i, want := range []struct{ users, last uint64 }{{1, 10}, {0, 0}} {
 		if at := all[held[i]]; store.Total(at.Counts) != want.users || at.Last != want.last {
-			t.Errorf("shard %d: %d users up to LSN %d, expected %d up to %d", held[i], store.Total(at.Counts), at.Last,
+			t.Errorf("shard %d: got %d users up to LSN %d, want %d up to %d", held[i], store.Total(at.Counts), at.Last,
 				want.users, want.last)
 		}
 	}
@@ -37,7 +37,7 @@ func TestCountsAndPositionAreReadBack(t *testing.T) {
 
 // From the WAL, start-up keeps the location of each shard's entries and the recent request ids. An unreadable batch is
 // reported and does not affect the others.
-func TestAStartKeepsWhatItNeedsOfTheLog(t *testing.T) {
+func TestStartupSummarizesTheWAL(t *testing.T) {
 	const now = 100 * shard.RememberFor
 	l := newWALSummary(nodetest.Layout.Shards, now)
 	for n, stamp := range []int64{now - 2*shard.RememberFor, now - 1, now + 1} {
@@ -46,7 +46,7 @@ func TestAStartKeepsWhatItNeedsOfTheLog(t *testing.T) {
 		l = summarizeBatch(summarizeBatch(l, store.JoinParts(nil, []store.Part{part})), []byte("no batch"))
 	}
 	if len(l.recent[5]) != 1 || l.recent[5][0].LSN != 2*walreader.IndexStep || len(l.points[5]) != 4 || len(l.unreadable) != 3 {
-		t.Errorf("%d entries, %+v, %v", len(l.recent[5]), l.points[5], l.unreadable)
+		t.Errorf("got %d recent entries, index points %+v and errors %v; want 1, 4 and 3", len(l.recent[5]), l.points[5], l.unreadable)
 	}
 
 	replicas := make([]Replica, nodetest.Layout.Shards)
@@ -59,6 +59,6 @@ func TestAStartKeepsWhatItNeedsOfTheLog(t *testing.T) {
 	replicas[5].Last = 3 * walreader.IndexStep
 	restoreWindows(replicas, l.recent)
 	if len(replicas[5].Window) != 1 {
-		t.Errorf("%+v", replicas[5].Window)
+		t.Errorf("got window %+v, want 1 entry", replicas[5].Window)
 	}
 }

@@ -43,7 +43,7 @@ func TestAStartFinishesSettingAStoreAside(t *testing.T) {
 
 // A failure that is not a disk error, such as a wrong setting, ends start-up immediately with its cause. Only a disk
 // error makes the node wait and retry, and it can be stopped while it waits.
-func TestAStartThatIsNotTheDisksEndsAtOnce(t *testing.T) {
+func TestStartupRetriesOnlyDiskErrors(t *testing.T) {
 	waited, stop := make(chan error, 1), make(chan os.Signal)
 	for _, cause := range []error{nil, store.ErrDataDir, fmt.Errorf("%w: opening: Corruption: no CURRENT",
 		store.ErrUnreadable)} {
@@ -54,10 +54,10 @@ func TestAStartThatIsNotTheDisksEndsAtOnce(t *testing.T) {
 		select {
 		case err := <-waited:
 			if !errors.Is(err, cause) {
-				t.Errorf("%v, not %v", err, cause)
+				t.Errorf("got %v, want %v", err, cause)
 			}
 		case <-time.After(time.Minute):
-			t.Fatalf("%v: it waits", cause)
+			t.Fatalf("%v: RetryAfterFailure blocks, want it to return immediately", cause)
 		}
 	}
 }
@@ -80,23 +80,23 @@ func TestSignalInterruptsOpen(t *testing.T) {
 	_, err := Open(wiring, stop)
 	_, statErr := os.Stat(c.Data)
 	if wiring.InsecureReason == "" || statErr == nil || !errors.Is(err, ErrStopped) || ExitCode(err) != 0 {
-		t.Errorf("Open: %v, exit code %d; data directory: %v", err, ExitCode(err), statErr)
+		t.Errorf("Open: got %v, exit code %d, data directory %v; want ErrStopped, 0 and no directory", err, ExitCode(err), statErr)
 	}
 
 	err = ReplaceUnusableStore(&wiring.Node, err, stop)
 	if err = RetryAfterFailure(wiring, err, stop); !errors.Is(err, ErrStopped) {
-		t.Errorf("after the failure handlers: %v", err)
+		t.Errorf("after the failure handlers: got %v, want ErrStopped", err)
 	}
 }
 
 // If the data directory is a dangling symbolic link, the error names the link and its target.
-func TestADataFolderThatIsALinkToNothing(t *testing.T) {
+func TestDataDirectoryIsADanglingLink(t *testing.T) {
 	link := filepath.Join(t.TempDir(), "data")
 	if err := os.Symlink("/nowhere", link); err != nil {
 		t.Fatal(err)
 	}
 	_, _, err := readDataDir(link, nil)
 	if err == nil || !strings.Contains(err.Error(), link+" is a symbolic link to /nowhere") {
-		t.Error(err)
+		t.Errorf("got %v, want an error that names the link and its target", err)
 	}
 }

@@ -14,6 +14,6 @@ func TestReadinessListsEveryCheck(t *testing.T) {
 	want := `{"node":"db-0","ready":false,"checks":[{"name":"data","ok":true},` +
 		`{"name":"disk","ok":false,"reason":"it is full"}]}`
 	if err != nil || string(got) != want {
-		t.Errorf("found %s, %v; expected %s", got, err, want)
+		t.Errorf("got %s, %v; want %s", got, err, want)
 	}
 }

@@ -25,7 +25,7 @@ func TestRoleIsUnknownUntilViewsAreLearned(t *testing.T) {
 
 	for i, h := range Replicas(&bus.Node{}, &bus.Replicas{Loops: []*bus.ReplicaLoop{handle}}) {
 		if want := []string{unknownRole, "leader", "backup"}[i]; h.Role != want {
-			t.Errorf("shard %d: the role is %s, expected %s", h.Shard, h.Role, want)
+			t.Errorf("shard %d: the role is %s, want %s", h.Shard, h.Role, want)
 		}
 	}
 }
@@ -33,11 +33,11 @@ func TestRoleIsUnknownUntilViewsAreLearned(t *testing.T) {
 func TestLagOfDisconnectedBackup(t *testing.T) {
 	r := replica.State{Leading: replica.Leading{Next: 1000, Takeover: 900}}
 	if got := backupLag(&r, 990); got != 10 {
-		t.Errorf("found %d, expected the writes since the backup's last report", got)
+		t.Errorf("got lag %d, want 10, the writes since the backup's last report", got)
 	}
 
 	r.Stream = replica.Stream{Agreed: true, PeerStored: 400} // it has since lost writes
 	if got := backupLag(&r, 990); got != 600 {
-		t.Errorf("found %d, expected the lag that the backup reports", got)
+		t.Errorf("got lag %d, want 600, the lag that the backup reports", got)
 	}
 }

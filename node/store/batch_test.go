@@ -39,7 +39,7 @@ func TestTruncatedBatchIsRejected(t *testing.T) {
 	}
 	// A batch truncated between two records is well-formed. The WAL's checksums detect that.
 	if rejected < len(whole)*3/4 {
-		t.Errorf("%d of %d cuts were rejected", rejected, len(whole))
+		t.Errorf("%d of %d truncated batches were rejected, want at least three quarters", rejected, len(whole))
 	}
 }
 
@@ -50,7 +50,7 @@ func FuzzReadBatch(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		parts, err := ReadBatch(bytes.Clone(b), nil)
 		if err == nil && len(b) < batchPrefixSize && len(parts) > 0 {
-			t.Error("entries without bytes")
+			t.Error("got entries from a batch that is shorter than its prefix")
 		}
 	})
 }
@@ -80,7 +80,7 @@ func BenchmarkBuildPart(b *testing.B) {
 
 func TestBucketsAreReadBack(t *testing.T) {
 	if s, _, ok := ReadBucket(appendBucket(nil, 300, 1<<40)); s != 300 || !ok {
-		t.Errorf("%d users read back, %v", s, ok)
+		t.Errorf("got %d users, ok %v; want 300", s, ok)
 	}
 	if _, _, ok := ReadBucket([]byte{1, 2, 3}); ok {
 		t.Error("a value with trailing bytes was accepted")
@@ -100,6 +100,6 @@ func TestSavedEntriesShareABatchWithShards(t *testing.T) {
 		}
 	}
 	if got, err := ReadBatch(JoinParts(nil, []Part{part}), nil); err != nil || len(got) != 0 {
-		t.Errorf("%v %v", got, err)
+		t.Errorf("Raft part alone: got %v, error %v; want no entries", got, err)
 	}
 }

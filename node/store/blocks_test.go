@@ -10,6 +10,6 @@ import (
 func TestBlocksAreCountedInFragments(t *testing.T) {
 	free, size := fileSystemBytes(&unix.Statfs_t{Bsize: 1 << 20, Frsize: 4096, Blocks: 1000, Bfree: 30, Bavail: 10})
 	if free != 10*4096 || size != 1000*4096 {
-		t.Errorf("%d of %d bytes are free, expected 10 of 1000 blocks of 4096", free, size)
+		t.Errorf("%d of %d bytes are free, want 10 of 1000 blocks of 4096", free, size)
 	}
 }

@@ -42,7 +42,7 @@ func TestCachedUserReadsNoFile(t *testing.T) {
 		t.Error("the filter does not rule out a missing user")
 	}
 	if value, err := GetUser(db, 0, keyOf("u7")); value == nil || err != nil {
-		t.Fatal(value, err)
+		t.Fatalf("GetUser: got %q, error %v; want the user", value, err)
 	}
 	if value, known := CachedUser(db, 0, keyOf("u7")); value == nil || !known {
 		t.Error("a user that was read is not cached")

@@ -24,7 +24,7 @@ func garbageKey(n int) []byte {
 	return binary.BigEndian.AppendUint32([]byte{shard.UserPrefix, byte(n / 40), 2}, uint32(n))
 }
 
-// noise returns bytes that no compression shortens, so that a table file has them as they are.
+// noise returns incompressible bytes, so that they appear unchanged in a table file.
 func noise(seed, size int) []byte {
 	b := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8), byte(seed >> 16)}).Read(b)
@@ -61,7 +61,7 @@ func layeredShard(t *testing.T) (DB, Options) {
 	db.rocks.CompactRangeCFOpt(db.families[0], grocksdb.Range{}, options)
 
 	if tables := TablesOf(db, 0); len(tables.Names) < 10 || tables.Deepest != 3 || !tables.Clean {
-		t.Fatalf("the shard is not layered: %+v", tables)
+		t.Fatalf("got tables %+v, want at least 10 clean files down to level 3", tables)
 	}
 
 	return db, c
@@ -97,14 +97,14 @@ func countUsers(t *testing.T, db DB) (users int) {
 	return users
 }
 
-func TestGarbageIsCountedAcrossARestartAndCompactedAway(t *testing.T) {
+func TestGarbageIsCountedAcrossARestartAndCompacted(t *testing.T) {
 	db, c := layeredShard(t)
 	deleteUsers(t, db, 0, 6000, 1)
 	mustDo(t, FlushShard(db, 0))
 	deleteUsers(t, db, 6000, 10000, 1)
 
 	if g, err := GarbageOf(db, 0, 240); err != nil || g.Deletes != 10000 || g.Bytes < 100*garbageUsers || g.Refilled {
-		t.Fatalf("in files and memory: %+v, %v", g, err)
+		t.Fatalf("in files and memory: got %+v, error %v; want 10000 deletes", g, err)
 	}
 
 	mustDo(t, FlushShard(db, 0))
@@ -115,17 +115,17 @@ func TestGarbageIsCountedAcrossARestartAndCompactedAway(t *testing.T) {
 
 	before := TablesOf(db, 0)
 	if g, err := GarbageOf(db, 0, 240); err != nil || g.Deletes != 10000 || before.Clean || !inTables(t, db, noise(5, 100)) {
-		t.Fatalf("after a restart: %+v, %+v, %v", g, before, err)
+		t.Fatalf("after a restart: got %+v, tables %+v, error %v; want 10000 deletes", g, before, err)
 	}
 
 	Compact(db, 0, shard.AllBuckets())
 
 	after := TablesOf(db, 0)
 	if !Rewritten(before, after) || !after.Clean || after.Bytes > 2*240*100 || inTables(t, db, noise(5, 100)) {
-		t.Errorf("after the compaction: %+v", after)
+		t.Errorf("after the compaction: got tables %+v, want only rewritten, clean files", after)
 	}
 	if g, err := GarbageOf(db, 0, 240); err != nil || g.Deletes != 0 || countUsers(t, db) != 240 {
-		t.Errorf("after the compaction: %+v, %v", g, err)
+		t.Errorf("after the compaction: got %+v, error %v; want no deletes and 240 users", g, err)
 	}
 }
 
@@ -135,7 +135,7 @@ func TestOnlyTheFilesOfHollowBucketsAreRewritten(t *testing.T) {
 	deleteUsers(t, db, 0, garbageUsers, 50)
 	sample, err := SampleShard(db, 0)
 	if err != nil || len(sample.Hollow) > 0 || sample.Users < shard.SampleUsers || sample.Bytes != 107*sample.Users {
-		t.Fatalf("with scattered deletes: %+v, %v", sample, err)
+		t.Fatalf("with scattered deletes: got sample %+v, error %v; want no hollow buckets", sample, err)
 	}
 
 	Compact(db, 0, shard.AllBuckets())
@@ -146,7 +146,7 @@ func TestOnlyTheFilesOfHollowBucketsAreRewritten(t *testing.T) {
 	mustDo(t, err, bad)
 	buckets, due := shard.ReclaimSampled(garbage, sample, 24)
 	if !due || buckets != (shard.BucketRange{First: 100, Last: 119}) {
-		t.Fatalf("buckets %v, due %v, of %+v", buckets, due, sample)
+		t.Fatalf("got buckets %v, due %v from sample %+v; want buckets 100 to 119 due", buckets, due, sample)
 	}
 
 	before := TablesOf(db, 0)
@@ -155,7 +155,7 @@ func TestOnlyTheFilesOfHollowBucketsAreRewritten(t *testing.T) {
 
 	kept := slices.DeleteFunc(before.Names, func(name string) bool { return !slices.Contains(after.Names, name) })
 	if sample, err = SampleShard(db, 0); err != nil || len(sample.Hollow) > 0 || len(kept) < len(after.Names)/2 {
-		t.Errorf("%d of %d files were kept; %+v, %v", len(kept), len(after.Names), sample, err)
+		t.Errorf("%d of %d files were kept, want at least half; sample %+v, error %v", len(kept), len(after.Names), sample, err)
 	}
 }
 
@@ -172,29 +172,29 @@ func TestASampleIsNotMisledByTheFirstIDs(t *testing.T) {
 	mustDo(t, err, bad)
 
 	if _, due := shard.ReclaimSampled(garbage, sample, 24); due {
-		t.Errorf("a compaction is due for %+v, %+v", garbage, sample)
+		t.Errorf("got a compaction for %+v and %+v, want none", garbage, sample)
 	}
 }
 
-func TestFilesThatAScanHoldsAreStrayUntilItIsClosed(t *testing.T) {
+func TestReplacedFilesStayUntilTheScanIsClosed(t *testing.T) {
 	db, _ := layeredShard(t)
 	scan := OpenScan(db, 0)
 	deleteUsers(t, db, 5, 6, 1)
 	Compact(db, 0, shard.AllBuckets())
 
 	if stray, err := StrayTables(db); err != nil || len(stray) == 0 || !inTables(t, db, noise(5, 100)) {
-		t.Errorf("with an open scan: %v, %v", stray, err)
+		t.Errorf("with an open scan: got stray files %v, error %v; want some", stray, err)
 	}
 
 	CloseScan(scan)
 
 	if stray, err := StrayTables(db); err != nil || len(stray) > 0 || inTables(t, db, noise(5, 100)) {
-		t.Errorf("without: %v, %v", stray, err)
+		t.Errorf("after closing the scan: got stray files %v, error %v; want none", stray, err)
 	}
 }
 
 // RocksDB's scans can lose the error of a level's second file. Its compactions must not.
-func TestACompactionThatMeetsCorruptionDropsNoFile(t *testing.T) {
+func TestCompactionKeepsACorruptFile(t *testing.T) {
 	db, _ := layeredShard(t)
 	deleteUsers(t, db, 0, garbageUsers, 7)
 	mustDo(t, FlushShard(db, 0))
@@ -209,7 +209,7 @@ func TestACompactionThatMeetsCorruptionDropsNoFile(t *testing.T) {
 	Compact(db, 0, shard.AllBuckets())
 
 	if after := TablesOf(db, 0); Rewritten(before, after) || !slices.Contains(after.Names, victim) {
-		t.Errorf("before %+v, after %+v", before, after)
+		t.Errorf("got tables %+v before and %+v after, want the corrupt file to be kept", before, after)
 	}
 }
 
@@ -225,15 +225,15 @@ func TestWipedDataAndAStoredWindowAreCompactedAway(t *testing.T) {
 	garbage, bad := GarbageOf(db, 0, 0)
 	mustDo(t, err, bad)
 	if stamp != 77 || !garbage.Refilled || !inTables(t, db, name[100:200]) || !inTables(t, db, noise(5, 100)) {
-		t.Fatalf("stamp %d, %+v", stamp, garbage)
+		t.Fatalf("got stamp %d and %+v, want 77 and Refilled", stamp, garbage)
 	}
 
 	for _, c := range []struct {
 		stamp int64
 		want  bool
-	}{{50, false}, {77, true}, {77, false}} { // the first is of an earlier snapshot
+	}{{50, false}, {77, true}, {77, false}} { // the first stamp is that of an earlier snapshot
 		if erased, err := EraseWindow(db, 0, c.stamp); erased != c.want || err != nil {
-			t.Fatalf("%+v: erased %v, %v", c, erased, err)
+			t.Fatalf("case %+v: got erased %v, error %v", c, erased, err)
 		}
 	}
 
@@ -241,13 +241,13 @@ func TestWipedDataAndAStoredWindowAreCompactedAway(t *testing.T) {
 
 	garbage, err = GarbageOf(db, 0, 0)
 	if err != nil || garbage.Refilled || inTables(t, db, name[100:200]) || inTables(t, db, noise(5, 100)) {
-		t.Errorf("after the compaction: %+v, %v", garbage, err)
+		t.Errorf("after the compaction: got %+v, error %v; want the wiped data and the window gone", garbage, err)
 	}
 
 	value, err := GetUser(db, 0, []byte(MetaWindow))
 	left, stamp, bad := ReadWindow(value)
 	if err != nil || bad != nil || len(left) > 0 || stamp != 77 {
-		t.Errorf("what a start reads of the window: %v, %d, %v, %v", left, stamp, err, bad)
+		t.Errorf("stored window: got entries %v, stamp %d, errors %v, %v; want no entries and stamp 77", left, stamp, err, bad)
 	}
 }
 
@@ -257,10 +257,10 @@ func TestADroppedCopyLeavesNoFiles(t *testing.T) {
 	mustDo(t, err)
 
 	if stray, err := StrayTables(renewed); err != nil || len(stray) > 0 {
-		t.Errorf("left: %v, %v", stray, err)
+		t.Errorf("got stray files %v, error %v; want none", stray, err)
 	}
 	if users := countUsers(t, db); users != garbageUsers {
-		t.Errorf("a reader of the old copy finds %d users", users)
+		t.Errorf("a reader of the dropped replica got %d users, want all of them", users)
 	}
 
 	// A compaction that was decided before the drop does no harm.

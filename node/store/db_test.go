@@ -38,7 +38,7 @@ func TestSmallStorePreallocatesLittle(t *testing.T) {
 		t.Fatal(err)
 	}
 	if most := int64(6 << 20); taken > most {
-		t.Errorf("a store with next to nothing in it takes %d bytes of disk, expected at most %d", taken, most)
+		t.Errorf("a nearly empty store takes %d bytes of disk, want at most %d", taken, most)
 	}
 }
 

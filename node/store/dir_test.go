@@ -40,7 +40,7 @@ func TestCurrentIsRepairedIfThereIsOneManifest(t *testing.T) {
 		changed := RepairCurrent(dir, names)
 		text, _ := os.ReadFile(filepath.Join(dir, "CURRENT"))
 		if changed != (c.want != "") || changed && string(text) != c.want {
-			t.Errorf("%+v: %v, %q", c, changed, text)
+			t.Errorf("case %+v: got changed %v, CURRENT %q", c, changed, text)
 		}
 	}
 }
@@ -57,7 +57,7 @@ func TestStoresAreSetAside(t *testing.T) {
 		aside, err := SetAside(dir, time.Date(2026, 1, 2, 3, 4, 5+round, 0, time.UTC))
 		if round == maxAsideStores {
 			if !errors.Is(err, ErrUnreadable) || !strings.Contains(err.Error(), "set aside") {
-				t.Errorf("the store after %d: %v", maxAsideStores, err)
+				t.Errorf("after %d stores were set aside: got %v, want ErrUnreadable", maxAsideStores, err)
 			}
 			continue
 		}
@@ -66,11 +66,11 @@ func TestStoresAreSetAside(t *testing.T) {
 		}
 		names, err := ListDir(dir)
 		if err != nil || len(names) != round+1 || ContainsStore(names) {
-			t.Errorf("left: %v, %v", names, err)
+			t.Errorf("got entries %v, error %v; want only set-aside stores", names, err)
 		}
 		if text, err := os.ReadFile(filepath.Join(aside, "000001.log")); err != nil ||
 			string(text) != fmt.Sprint(round) {
-			t.Errorf("%s: %q, %v", aside, text, err)
+			t.Errorf("%s: got content %q, error %v; want this round's number", aside, text, err)
 		}
 	}
 }
@@ -85,13 +85,13 @@ func TestRemainsOfAStoreAreNotOverwritten(t *testing.T) {
 		}
 		names, err := ListDir(c.Data)
 		if err != nil || !ContainsStore(names) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("a directory with %s does not count as a store: %v", name, err)
 		}
 		if _, err := Open(c, false, true, !ContainsStore(names)); err == nil {
-			t.Errorf("a directory with %s was opened as if it were whole", name)
+			t.Errorf("a directory with only %s was opened as a complete store", name)
 		}
 	}
 	if ContainsStore([]string{MarksName, syncNoteName, asidePrefix + "x", "lost+found", "db-0.log", "wallet"}) {
-		t.Error("a directory without a database is taken for one")
+		t.Error("a directory without a database counts as a store")
 	}
 }

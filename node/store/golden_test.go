@@ -32,7 +32,7 @@ func golden(t *testing.T, name string, got []byte) {
 	}
 	want, err := os.ReadFile(path)
 	if err != nil || hex.Dump(got) != string(want) {
-		t.Errorf("%s: written as\n%swant\n%s(%v)", path, hex.Dump(got), want, err)
+		t.Errorf("%s: got\n%swant\n%s(%v)", path, hex.Dump(got), want, err)
 	}
 }
 
@@ -66,7 +66,7 @@ func TestGoldenBytes(t *testing.T) {
 	golden(t, "batch-part", part.Bytes)
 	if read, err := ReadBatch(JoinParts(nil, []Part{part}), nil); err != nil ||
 		!reflect.DeepEqual(read, []Logged{{Shard: 5, Stamp: 1234, Entries: entries}}) {
-		t.Errorf("a part is read as %+v, %v", read, err)
+		t.Errorf("reading the part: got %+v, error %v; want the entries that were written", read, err)
 	}
 	keys, values := splitRecords(t, part.Bytes)
 	golden(t, "logdata-header", keys[0])
@@ -74,7 +74,7 @@ func TestGoldenBytes(t *testing.T) {
 	golden(t, "user-value", values[1])
 	ada := shard.Record{Name: "Ada", Email: "ada@example.org", Group: -5, Epoch: 3, LSN: 7}
 	if r, err := DecodeValue(values[1]); err != nil || r != ada {
-		t.Errorf("a value is read as %+v, %v", r, err)
+		t.Errorf("reading the value: got %+v, error %v; want the user that was written", r, err)
 	}
 	last := len(keys) - 1
 	golden(t, "meta-bucket", append(append(bytes.Clone(keys[last-1]), ' '), values[last-1]...))
@@ -88,7 +88,7 @@ func TestGoldenBytes(t *testing.T) {
 	window := values[len(values)-1]
 	golden(t, "meta-window", append([]byte(MetaWindow+" "), window...))
 	if read, at, err := ReadWindow(window); err != nil || at != 77 || !reflect.DeepEqual(read, entries) {
-		t.Errorf("a window is read as %+v of %d, %v", read, at, err)
+		t.Errorf("reading the window: got %+v with stamp %d, error %v; want the entries with stamp 77", read, at, err)
 	}
 	golden(t, "raft-part", RaftPart(7, []views.SavedEntry{{Key: "e\x00\x01", Value: []byte("entry")},
 		{Key: "e\x00\x02", Delete: true}}, nil).Bytes)
@@ -102,7 +102,7 @@ func TestGoldenBytes(t *testing.T) {
 	golden(t, "identity", text)
 	read := Identity{}
 	if err = json.Unmarshal(text, &read); err != nil || read != identity {
-		t.Errorf("an identity is read as %+v, %v", read, err)
+		t.Errorf("reading the identity: got %+v, error %v; want the one that was written", read, err)
 	}
 }
 
@@ -114,7 +114,7 @@ func TestHeadersOfOtherVersionsAreRejected(t *testing.T) {
 		part.Bytes[1+n] = version
 		if _, err := ReadBatch(JoinParts(nil, []Part{part}), nil); !errors.Is(err, ErrBatch) ||
 			!strings.Contains(err.Error(), "expected version 3") {
-			t.Errorf("version %d: %v", version, err)
+			t.Errorf("version %d: got %v, want ErrBatch that names version 3", version, err)
 		}
 	}
 }

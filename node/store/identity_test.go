@@ -26,7 +26,7 @@ func TestStartCountSurvivesLossOfTheWAL(t *testing.T) {
 	}
 	for nonce := range uint64(3) {
 		if start, _, err := RecordStart(db, 100+nonce); err != nil || start.Number != nonce+1 {
-			t.Fatalf("%+v, %v", start, err)
+			t.Fatalf("got start %+v, error %v; want consecutive start numbers", start, err)
 		}
 	}
 	names, err := ListDir(dir)
@@ -51,7 +51,7 @@ func TestStartCountSurvivesLossOfTheWAL(t *testing.T) {
 	}
 	start, former, err := RecordStart(db, 200)
 	if err != nil || start.Number != 4 || !slices.Equal(former, []uint64{102, 101, 100}) {
-		t.Errorf("start %d, former nonces %d, %v", start.Number, former, err)
+		t.Errorf("got start %d, former nonces %d, error %v; want 4 and [102 101 100]", start.Number, former, err)
 	}
 }
 
@@ -87,10 +87,10 @@ func TestCorruptLocalKeyIsDetected(t *testing.T) {
 		t.Fatal(err)
 	}
 	if value, err := GetLocal(db, "x"); err != nil || string(value) != "a newer one" {
-		t.Errorf("%q, %v", value, err)
+		t.Errorf("got %q, error %v; want the newer value", value, err)
 	}
 	if err = CheckLocal(db); !IsCorruption(err) {
-		t.Errorf("a corrupt value: %v", err)
+		t.Errorf("corrupt overwritten value: got %v, want corruption", err)
 	}
 }
 
@@ -119,7 +119,7 @@ func TestTruncatedFileOfLocalKeysIsDetected(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err = CheckLocal(db); !IsCorruption(err) {
-		t.Errorf("a truncated file: %v", err)
+		t.Errorf("truncated file: got %v, want corruption", err)
 	}
 }
 
@@ -134,7 +134,7 @@ func TestDirectoryOfAnotherNodeIsRejected(t *testing.T) {
 		t.Fatal(first, err)
 	}
 	if again, err := Claim(db, mine); err != nil || again != first {
-		t.Errorf("claimed again: %+v, %v", again, err)
+		t.Errorf("second claim: got %+v, error %v; want the same identity", again, err)
 	}
 
 	// A directory of another format is rejected unchanged.
@@ -146,7 +146,7 @@ func TestDirectoryOfAnotherNodeIsRejected(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err = Claim(db, mine); !errors.Is(err, ErrDataDir) || !strings.Contains(err.Error(), says) {
-			t.Errorf("a directory of format %d: %v", format, err)
+			t.Errorf("format %d: got %v, want ErrDataDir with %q", format, err, says)
 		}
 		if kept, err := GetLocal(db, identityKey); err != nil || !bytes.Equal(kept, value) {
 			t.Errorf("a directory of format %d was changed: %s, %v", format, kept, err)
@@ -163,7 +163,7 @@ func TestDirectoryOfAnotherNodeIsRejected(t *testing.T) {
 		{Format, "test", "db-0", "db-0,db-1,db-2", 48, "", 0, 0}} {
 		if _, err := Claim(db, other); err == nil || !strings.Contains(err.Error(),
 			"was created for node db-0 in the ring db-0,db-1,db-2 (") {
-			t.Errorf("%+v: %v", other, err)
+			t.Errorf("claim as %+v: got %v, want an error that names the stored identity", other, err)
 		}
 	}
 }

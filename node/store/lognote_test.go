@@ -77,11 +77,11 @@ func TestMismatchOfDatabaseAndWALIsDetected(t *testing.T) {
 	for i, dir := range dirs {
 		r, err := recoverIn(t, copyOf(t, dir))
 		if err != nil || r.Damage != "" || r.Last != uint64(i+1) {
-			t.Fatalf("after %d batches: %+v, %v", i+1, r, err)
+			t.Fatalf("after %d batches: got %+v, error %v; want all of them intact", i+1, r, err)
 		}
 		gone := copyOf(t, dir, filepath.Join(logDirName, filepath.Base(SegmentPath("", uint64(i+1)))))
 		if r, err = recoverIn(t, gone); err != nil || !strings.Contains(r.Damage, "is missing") {
-			t.Errorf("the newest segment of %d is gone: %+v, %v", i+1, r, err)
+			t.Errorf("without the newest of %d segments: got %+v, error %v; want a missing segment", i+1, r, err)
 		}
 	}
 	for _, c := range []struct{ tables, log int }{{1, 4}, {2, 5}, {4, 1}, {5, 2}} {
@@ -91,7 +91,7 @@ func TestMismatchOfDatabaseAndWALIsDetected(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r, err := recoverIn(t, mixed); err != nil || r.Damage == "" {
-			t.Errorf("tables as of batch %d, and a log as of %d: %+v, %v", c.tables, c.log, r, err)
+			t.Errorf("database as of batch %d, WAL as of batch %d: got %+v, error %v; want corruption", c.tables, c.log, r, err)
 		}
 	}
 }
@@ -113,9 +113,9 @@ func TestDatabaseFromBeforeARenewedReplicaIsDetected(t *testing.T) {
 	if err = os.CopyFS(filepath.Join(before, logDirName), os.DirFS(filepath.Join(now, logDirName))); err != nil {
 		t.Fatal(err)
 	}
-	for dir, damaged := range map[string]bool{before: true, now: false} {
-		if r, err := recoverIn(t, dir); err != nil || (r.Damage != "") != damaged {
-			t.Errorf("the tables are older: %v; %+v, %v", damaged, r, err)
+	for dir, corrupt := range map[string]bool{before: true, now: false} {
+		if r, err := recoverIn(t, dir); err != nil || (r.Damage != "") != corrupt {
+			t.Errorf("want corruption: %v; got %+v, error %v", corrupt, r, err)
 		}
 	}
 }
@@ -137,7 +137,7 @@ func TestSegmentThatCannotBeOpenedIsReported(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r, err := recoverIn(t, linked); err != nil || !strings.Contains(r.Damage, "broken symbolic link") {
-			t.Errorf("%s is a broken link: %+v, %v", name, r, err)
+			t.Errorf("%s is a broken link: got %+v, error %v; want that reported", name, r, err)
 		}
 	}
 	blocked := copyOf(t, dir, filepath.Join(logDirName, second))
@@ -145,14 +145,14 @@ func TestSegmentThatCannotBeOpenedIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := recoverIn(t, blocked); err == nil || !strings.Contains(err.Error(), path(blocked, second)) {
-		t.Errorf("expected an error that names the directory in place of a segment: %v", err)
+		t.Errorf("got %v, want an error that names the directory in place of a segment", err)
 	}
 	renamed := copyOf(t, dir)
 	if err := os.Rename(path(renamed, second), path(renamed, "2.wal")); err != nil {
 		t.Fatal(err)
 	}
 	if r, err := recoverIn(t, renamed); err != nil || r.Last != 4 || len(r.Pieces) != 4 || r.Pieces[1].Kind != wal.Bad {
-		t.Errorf("a segment has an unexpected name: %+v, %v", r, err)
+		t.Errorf("renamed segment: got %+v, error %v; want a Bad piece in its place", r, err)
 	}
 	if odd, err := UnexpectedFiles(renamed); err != nil || len(odd) != 1 || odd[0] != path(renamed, "2.wal") {
 		t.Errorf("the renamed segment is not reported: %v, %v", odd, err)
@@ -174,7 +174,7 @@ func TestCompactionsAreTurnedOffAndOn(t *testing.T) {
 		}
 		text, bad := os.ReadFile(paths[len(paths)-1])
 		if n := strings.Count(string(text), "disable_auto_compactions=true"); bad != nil || n != families {
-			t.Errorf("%d column families are not compacted, expected %d, %v", n, families, bad)
+			t.Errorf("got %d column families without compactions, want %d; error %v", n, families, bad)
 		}
 	}
 }

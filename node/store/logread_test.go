@@ -51,14 +51,14 @@ func TestReadingContinuesAfterATornAppend(t *testing.T) {
 		t.Fatal(err)
 	}
 	if last, err := readAll(db); err != nil || last != 3 {
-		t.Fatalf("an intact log: batch %d, %v", last, err)
+		t.Fatalf("intact WAL: got last batch %d, error %v; want 3", last, err)
 	}
 	text[(end+1)*wal.BlockSize+100] ^= 1 // in the second block of the second batch
 	if err = os.WriteFile(path, text, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if last, err := readAll(db); !errors.Is(err, ErrLogCorrupt) || last != 1 {
-		t.Errorf("an unreadable batch before an intact one: batch %d, %v", last, err)
+		t.Errorf("unreadable batch before an intact one: got last batch %d, error %v; want 1 and ErrLogCorrupt", last, err)
 	}
 	clear(text[(end+1)*wal.BlockSize:]) // the second batch was the last, and is torn
 	if err = os.WriteFile(path, text, 0o644); err != nil {
@@ -71,7 +71,7 @@ func TestReadingContinuesAfterATornAppend(t *testing.T) {
 	}
 	store(next, 100)
 	if last, bad := readAll(db); bad != nil || err != nil || last != found.Last+1 {
-		t.Errorf("after a torn append: batch %d, expected %d, %v", last, found.Last+1, errors.Join(bad, err))
+		t.Errorf("after a torn append: got last batch %d, want %d; error %v", last, found.Last+1, errors.Join(bad, err))
 	}
 }
 
@@ -105,7 +105,7 @@ func firstFrom(t *testing.T, db DB, from uint64) uint64 {
 		r, batch, err = NextBatch(r)
 	}
 	if CloseLog(r); err != nil {
-		t.Fatalf("from %d on: %v", from, err)
+		t.Fatalf("reading from batch %d: %v", from, err)
 	}
 	if batch == nil {
 		return 0
@@ -121,15 +121,15 @@ func TestABatchIsFoundWithoutReadingItsSegment(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	for from := uint64(1); from <= batches; from++ {
 		if first := firstFrom(t, db, from); first != from {
-			t.Fatalf("opened at %d, the log begins with %d", from, first)
+			t.Fatalf("opened at batch %d, got batch %d first", from, first)
 		}
 	}
 	runtime.ReadMemStats(&after)
 	if each := (after.TotalAlloc - before.TotalAlloc) / batches; each > SegmentBytes/4 {
-		t.Errorf("%d bytes to find a batch", each)
+		t.Errorf("finding a batch allocates %d bytes, want at most a quarter of a segment", each)
 	}
 	if first := firstFrom(t, db, batches+1); first != 0 {
-		t.Errorf("after the end of the log there is batch %d", first)
+		t.Errorf("after the end of the WAL: got batch %d, want none", first)
 	}
 }
 
@@ -144,8 +144,8 @@ func TestOpenLogSkipsOnlyTheCorruptBatch(t *testing.T) {
 	}
 	header, _ := wal.ReadHeader(segment)
 	for at := wal.BlockSize; ; at += wal.BlockSize {
-		damaged := wal.SequenceOf(segment[at:], header.LogID, 1)
-		if damaged == 0 {
+		corrupt := wal.SequenceOf(segment[at:], header.LogID, 1)
+		if corrupt == 0 {
 			return
 		}
 		segment[at+100] ^= 1
@@ -155,11 +155,11 @@ func TestOpenLogSkipsOnlyTheCorruptBatch(t *testing.T) {
 		segment[at+100] ^= 1
 		for from := uint64(1); from <= batches; from++ {
 			want := from
-			if from == damaged {
+			if from == corrupt {
 				want = (from + 1) % (batches + 1) // none follows the last
 			}
 			if first := firstFrom(t, db, from); first != want {
-				t.Errorf("batch %d is damaged; opened at %d, the log begins with %d", damaged, from, first)
+				t.Errorf("batch %d is corrupt: opened at %d, got batch %d first, want %d", corrupt, from, first, want)
 			}
 		}
 	}
@@ -173,12 +173,12 @@ func TestFailedOpenLogLeaksNoFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := OpenLog(db, 2); !errors.Is(err, syscall.EISDIR) {
-		t.Fatalf("found %v", err)
+		t.Fatalf("got %v, want EISDIR", err)
 	}
 	open, _ := filepath.Glob("/proc/self/fd/*")
 	for _, link := range open {
 		if path, _ := os.Readlink(link); path == unreadable {
-			t.Errorf("%s is open", path)
+			t.Errorf("%s is still open", path)
 		}
 	}
 }

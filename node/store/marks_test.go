@@ -18,7 +18,7 @@ func TestCorruptMarksFileMarksAllShards(t *testing.T) {
 	}
 	whole, err := ReadMarks(dir)
 	if err != nil || len(whole) != 2 || whole[3] != mark || whole[shard.RaftShard] != mark {
-		t.Fatalf("%v, %v", whole, err)
+		t.Fatalf("got marks %v, error %v; want the two that were written", whole, err)
 	}
 	text, err := os.ReadFile(filepath.Join(dir, MarksName))
 	if err != nil {
@@ -33,13 +33,14 @@ func TestCorruptMarksFileMarksAllShards(t *testing.T) {
 		}
 		if marks, err := ReadMarks(dir); err != nil || len(marks) != shard.RaftShard+1 || marks[3].Accepting ||
 			!strings.Contains(marks[0].Reason, MarksName) {
-			t.Errorf("%s: %d marks, %v", name, len(marks), err)
+			t.Errorf("%s: got %d marks, error %v; want all shards marked", name, len(marks), err)
 		}
 	}
 }
 
-// A mark normally applies to one replica. That of an interrupted accept-loss applies to whichever replica exists.
-func TestSettleMarksKeepsUnfinishedAcceptLoss(t *testing.T) {
+// A mark normally applies to one particular replica. The mark of an interrupted accept-loss applies to whichever
+// replica of the shard exists.
+func TestReconcileMarksKeepsUnfinishedAcceptLoss(t *testing.T) {
 	copies := []uint32{5, 6, 7, 0}
 	marks := map[int]shard.Mark{0: {Store: 1 << 16, Copy: 5, Reason: "r"}, 1: {Store: 1 << 16, Copy: 4, Reason: "r"},
 		2: {Store: 1 << 16, Copy: 4, Reason: "r", Accepting: true}, 3: {Reason: "no such shard here"},
@@ -48,13 +49,13 @@ func TestSettleMarksKeepsUnfinishedAcceptLoss(t *testing.T) {
 	got := ReconcileMarks(marks, bad, 1<<16, copies)
 	if len(got) != 3 || got[0] != (shard.Mark{Store: 1 << 16, Copy: 5, Reason: "a file"}) || got[2].Copy != 7 ||
 		!got[2].Accepting || got[shard.RaftShard].Store != 1<<16 {
-		t.Errorf("%v", got)
+		t.Errorf("got marks %v, want those of shard 0, shard 2 (on its new replica) and Raft", got)
 	}
 }
 
 // Marks made before the store was open apply to its current replicas. Marks of another store or of a dropped replica
 // are discarded.
-func TestMarksAreSettled(t *testing.T) {
+func TestReconcileMarks(t *testing.T) {
 	member := shard.MemberID(0, [16]byte{7})
 	other := shard.MemberID(0, [16]byte{8})
 	marks := map[int]shard.Mark{0: {Reason: "the log"}, 1: {Store: member, Copy: 9, Reason: "block"},
@@ -64,6 +65,6 @@ func TestMarksAreSettled(t *testing.T) {
 	want := map[int]shard.Mark{0: {Store: member, Copy: 3, Reason: "the log"}, 1: marks[1],
 		4: {Store: member, Copy: 8, Reason: "a file"}, shard.RaftShard: {Store: member, Reason: "the log"}}
 	if fmt.Sprint(got) != fmt.Sprint(want) {
-		t.Errorf("%+v, expected %+v", got, want)
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -44,7 +44,7 @@ func applyToMap(t *testing.T, into map[string]string, batch []byte) bool {
 		}
 	}
 	if count != binary.LittleEndian.Uint32(batch[8:]) {
-		t.Errorf("a batch of %d records says that it has %d", count, binary.LittleEndian.Uint32(batch[8:]))
+		t.Errorf("the batch has %d records, but its header counts %d", count, binary.LittleEndian.Uint32(batch[8:]))
 	}
 	return ordered
 }
@@ -78,7 +78,7 @@ func TestMergedBatches(t *testing.T) {
 			t.Errorf("seed %d: the keys are not in order: %q", seed, merged)
 		}
 		if !reflect.DeepEqual(got, want) {
-			t.Fatalf("seed %d: merged: %q, one after another: %q", seed, got, want)
+			t.Fatalf("seed %d: got %q from the merged batch, want %q as from the separate ones", seed, got, want)
 		}
 	}
 }
@@ -86,7 +86,7 @@ func TestMergedBatches(t *testing.T) {
 // A range deletion cannot be sorted among keys.
 func TestRangesAreNotMerged(t *testing.T) {
 	if _, err := MergeParts([]Part{WipePart(1, 2)}); !errors.Is(err, ErrBatch) {
-		t.Errorf("a batch that drops a shard is merged: %v", err)
+		t.Errorf("merging a range deletion: got %v, want ErrBatch", err)
 	}
 }
 

@@ -18,10 +18,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file models what a power loss does to names. A script runs in a child process under ptrace(2), so the model
+// This file models what a power loss does to file names. A script runs in a child process under ptrace(2), so the model
 // sees the real system calls and the store needs no hooks. After each call, every change of a directory that was not
 // followed by an fsync of that directory may be lost, in any combination. That is all POSIX promises; ext4 keeps more
-// order. File contents are taken as written: TestPowerLoss loses those.
+// order. File contents are assumed to survive: TestPowerLoss covers their loss.
 
 // The environment of a traced child: the name of its script, and the directory to run it in.
 const (
@@ -36,13 +36,13 @@ func init() {
 	}
 }
 
-// entry is a name in the directory with an inode.
+// entry identifies a directory entry by the inode of its directory and its name.
 type entry struct {
 	dir  uint64
 	name string
 }
 
-// tree maps entries to inodes. As a change to a tree, inode 0 removes the entry.
+// tree maps directory entries to inodes. In a change, inode 0 means that the entry is removed.
 type tree map[entry]uint64
 
 // change is what one system call did to names. It survives a power loss completely or not at all.
@@ -53,7 +53,7 @@ type change struct {
 
 // history is what the tracer knows of a directory tree.
 type history struct {
-	pins    string // has a hard link to every file seen, so that a lost unlink can bring it back
+	pins    string // directory with a hard link to every file seen, so that a lost unlink can be modelled
 	top     uint64
 	dirs    map[uint64]bool
 	open    []*os.File // every directory seen, so that its inode is not reused
@@ -62,7 +62,7 @@ type history struct {
 	changes []change
 }
 
-// maxUnsynced bounds the changes that can be lost at one time: n of them make 2^n outcomes.
+// maxUnsynced limits the changes that can be unsynced at one time, because n of them have 2^n outcomes.
 const maxUnsynced = 8
 
 func inodeOf(info fs.FileInfo) uint64 {
@@ -312,7 +312,7 @@ func checkOutcomes(t *testing.T, h *history, dir, printed string, check func(dir
 		built := buildTree(t, h, names, h.top, dir)
 		if err := check(dir, printed); err != nil {
 			slices.Sort(built)
-			t.Fatalf("a power loss after %q: %v; it left%s", printed, err,
+			t.Fatalf("power loss after %q: %v; the remaining files are%s", printed, err,
 				strings.ReplaceAll(" "+strings.Join(built, " "), dir+"/", ""))
 		}
 		if err := os.RemoveAll(dir); err != nil {

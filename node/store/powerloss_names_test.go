@@ -16,7 +16,8 @@ import (
 	"tandem/shard/views"
 )
 
-// scripts are what losePower can run, by name. Each prints a line when it has promised something.
+// scripts are the functions that losePower can run, by name. Each prints a line whenever something must have become
+// durable.
 var scripts = map[string]func(root string) error{"wal": walScript, "aside": asideScript, "files": filesScript}
 
 // runScript runs a script in the child process of losePower, and exits.
@@ -34,8 +35,8 @@ const (
 	scriptBatches = 6
 )
 
-// walScript writes one batch to each segment of a new store and prints its sequence. It gets its segments in every way
-// that a node does: filled on demand, filled ahead, and recycled.
+// walScript writes one batch to each segment of a new store, and prints its sequence number. It gets its segment files
+// in every way that a node does: zeroed on demand, zeroed in advance, and recycled.
 func walScript(root string) error {
 	dir := filepath.Join(root, scriptData)
 	db, err := openForTest(Options{Data: dir, Shards: 1, CacheMB: 1})
@@ -100,7 +101,7 @@ func TestPowerLossKeepsTheWALWithoutUnsyncedNames(t *testing.T) {
 	root := t.TempDir()
 	ours := func(name string) bool { return name == "volume" || name == "data" || strings.HasSuffix(name, "wal") }
 
-	// RocksDB's files are taken as they are. They change rarely, so one copy serves many states.
+	// RocksDB's files are not modelled. They change rarely, so one copy serves many states.
 	var db DB
 	var opened []string
 	losePower(t, "wal", root, ours, func(dir, printed string) error {
@@ -180,7 +181,7 @@ func TestPowerLossNeverSplitsAStoreThatIsSetAside(t *testing.T) {
 	})
 }
 
-// The files of a store that was put beside an unfinished move do not replace those that were moved.
+// If a new store appears next to an unfinished move, its files do not replace those that were already moved.
 func TestSetAsideNeverMixesTwoStores(t *testing.T) {
 	dir := t.TempDir()
 	moved := filepath.Join(dir, UnfinishedAside, "000004.sst")
@@ -191,10 +192,10 @@ func TestSetAsideNeverMixesTwoStores(t *testing.T) {
 	}
 
 	if _, err = SetAside(dir, time.Unix(0, 0)); err == nil || !strings.Contains(err.Error(), UnfinishedAside) {
-		t.Errorf("error %v, expected one that names %s", err, UnfinishedAside)
+		t.Errorf("got %v, want an error that names %s", err, UnfinishedAside)
 	}
 	if text, err := os.ReadFile(moved); string(text) != "first" {
-		t.Errorf("the moved file has %q: %v", text, err)
+		t.Errorf("the moved file contains %q, want \"first\"; error %v", text, err)
 	}
 }
 
@@ -245,9 +246,9 @@ func TestRecycledHeaderUnderTheOldNameIsNotCorruption(t *testing.T) {
 		corrupt bool
 	}{
 		{"a pruned segment", 1, header(2), false},
-		{"a segment that the tables lack", 3, header(2), true},
+		{"a segment that is not flushed", 3, header(2), true},
 		{"the open segment", 4, header(2), true},
-		{"tables older than the header", 1, header(3), true},
+		{"a database older than the header", 1, header(3), true},
 		{"a batch of the later segment", 1, wal.AppendBatch(header(2), l.note.LogID, 5, 5, []byte("batch")), true},
 	} {
 		dir := copyOf(t, l.db.dir)
@@ -262,7 +263,8 @@ func TestRecycledHeaderUnderTheOldNameIsNotCorruption(t *testing.T) {
 
 		r, err := recoverIn(t, dir)
 		if err != nil || (r.Damage != "") != c.corrupt || r.Last != 4 {
-			t.Errorf("%s: ends at batch %d, corruption %q, error %v", c.name, r.Last, r.Damage, err)
+			t.Errorf("%s: got last batch %d, corruption %q, error %v; want batch 4, corrupt: %v",
+				c.name, r.Last, r.Damage, err, c.corrupt)
 		}
 	}
 }

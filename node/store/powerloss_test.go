@@ -180,7 +180,7 @@ func readStore(dir string) (users map[string]uint64, r wal.Recovery, err error) 
 	}
 	v := shard.JudgeLog(LogPieces(r.Pieces), held, shard.LogKnown{Broken: r.Damage != ""})
 	if v.End == shard.DamagedEnd {
-		return nil, r, fmt.Errorf("the log is damaged: %+v, %s", v, r.Damage)
+		return nil, r, fmt.Errorf("the WAL is corrupt: %+v, %s", v, r.Damage)
 	}
 	users = map[string]uint64{}
 	if err = Replay(db, r); err != nil {
@@ -285,7 +285,7 @@ func TestPowerLoss(t *testing.T) {
 		}
 		for sequence := uint64(max(1, int(last)-writerUsers)); sequence <= last; sequence++ {
 			if entry := writerEntry(sequence, 0); found.Users[entry.ID] < sequence {
-				t.Fatalf("image %d, %d batches acknowledged: %s is as of %d, expected %d", n, last, entry.ID,
+				t.Fatalf("image %d, %d batches acknowledged: user %s is as of batch %d, want at least %d", n, last, entry.ID,
 					found.Users[entry.ID], sequence)
 			}
 		}
@@ -295,7 +295,7 @@ func TestPowerLoss(t *testing.T) {
 		behind += int(max(found.Last, last) - last)
 	}
 	last := <-acknowledged
-	t.Logf("%d images, %d batches in all; %d ends were torn, %d batches were there that were not acknowledged yet",
+	t.Logf("%d images, %d batches in total; %d torn ends, %d batches present but not yet acknowledged",
 		*powerLosses, last, torn, behind)
 	if last == 0 {
 		t.Error("nothing was written")

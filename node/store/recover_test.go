@@ -98,7 +98,7 @@ func numbersIn(file []byte) []uint64 {
 func TestTornAppendIsNotCorruption(t *testing.T) {
 	_, file, parts, ends := loggedBatches(t, 60)
 	if whole := numbersIn(file); len(whole) != len(parts) {
-		t.Fatalf("%d batches of %d are found", len(whole), len(parts))
+		t.Fatalf("got %d intact batches, want %d", len(whole), len(parts))
 	}
 	rng := rand.New(rand.NewPCG(5, 6))
 	for n := len(ends); n > 0; n-- {
@@ -111,21 +111,21 @@ func TestTornAppendIsNotCorruption(t *testing.T) {
 		gone := begin + rng.IntN(ends[n-1]-begin)
 		clear(torn[gone*wal.BlockSize : (gone+1)*wal.BlockSize])
 		if left := numbersIn(torn); len(left) != n-1 {
-			t.Fatalf("batch %d is torn, and %d are left", n, len(left))
+			t.Fatalf("batch %d is torn: got %d intact batches, want all earlier ones", n, len(left))
 		}
 		if v := judged(torn, shard.LogKnown{SameBoot: true}); v.End == shard.DamagedEnd {
-			t.Fatalf("batch %d is torn: %+v", n, v)
+			t.Fatalf("batch %d is torn: got %+v, want no corruption", n, v)
 		}
 		v := judged(torn, shard.LogKnown{Synced: shard.BatchHead{Start: 1, Number: uint64(n)}})
 		if v.End != shard.DamagedEnd || len(v.Missing) != len(heldBy(testLayout, 0))+1 {
-			t.Fatalf("batch %d is torn, though it is known to be synced: %+v", n, v)
+			t.Fatalf("batch %d is torn but known to be synced: got %+v, want all shards corrupt", n, v)
 		}
 	}
 }
 
-// Wherever a bit flips, the verdict lists every shard that lost a part, and Raft likewise. It lists others only if no
-// later batch has their counts. After a reboot, only the last batch may be lost unreported, since it may never have
-// been stored.
+// Wherever a bit flips, the verdict lists every shard that lost a part, and Raft if it lost one. It lists other shards
+// only if no later batch has their counts. After a reboot, the last batch may be lost without a report, since it may
+// never have been stored.
 func TestFlippedBitInTheWALIsCorruption(t *testing.T) {
 	_, file, parts, ends := loggedBatches(t, 60)
 	last := uint64(len(parts))
@@ -146,7 +146,7 @@ func TestFlippedBitInTheWALIsCorruption(t *testing.T) {
 		if len(left) == len(parts)-1 && !slices.Contains(left, last) {
 			if same := judged(bad, shard.LogKnown{SameBoot: true}); v.End == shard.CleanEnd ||
 				same.End != shard.DamagedEnd {
-				t.Fatalf("bit %d of byte %d, in the last batch: %+v, %+v", at%8, at, v, same)
+				t.Fatalf("bit %d of byte %d, in the last batch: got %+v after a reboot and %+v without; want an unclean end and corruption", at%8, at, v, same)
 			}
 			continue
 		}
@@ -161,7 +161,7 @@ func TestFlippedBitInTheWALIsCorruption(t *testing.T) {
 		}
 	}
 	if precise < flips/2 {
-		t.Errorf("of %d flips %d are judged precisely", flips, precise)
+		t.Errorf("of %d flipped bits, %d led to exactly the affected shards; want at least half", flips, precise)
 	}
 }
 
@@ -204,7 +204,7 @@ func TestReplayMatchesTheVerdict(t *testing.T) {
 			err = WalkScan(scan, []byte{shard.UserPrefix}, func(_, _ []byte) bool { users++; return true })
 			CloseScan(scan)
 			if err != nil || !slices.Contains(v.Missing, s) && v.End == shard.DamagedEnd && users != wants[s] {
-				t.Errorf("byte %d: shard %d has %d users of %d, and the verdict is %+v (%v)", at, s, users, wants[s], v,
+				t.Errorf("byte %d: shard %d has %d users, want %d; verdict %+v, error %v", at, s, users, wants[s], v,
 					err)
 			}
 		}

@@ -19,11 +19,12 @@ func TestASwapIsFinishedFromAnyPoint(t *testing.T) {
 		swap  Swap
 		files map[string]string
 	}{
-		"not begun":  {both, map[string]string{"a": "new", "b": "new", in + "/a": "old", in + "/b": "old"}},
-		"half out":   {both, map[string]string{out + "/a": "new", "b": "new", in + "/a": "old", in + "/b": "old"}},
-		"all out":    {both, map[string]string{out + "/a": "new", out + "/b": "new", in + "/a": "old", in + "/b": "old"}},
-		"half in":    {Swap{In: in}, map[string]string{out + "/a": "new", out + "/b": "new", "a": "old", in + "/b": "old"}},
-		"void is in": {Swap{}, map[string]string{out + "/a": "new", out + "/b": "new", "a": "old", "b": "old", UnusableName: ""}},
+		"not begun": {both, map[string]string{"a": "new", "b": "new", in + "/a": "old", in + "/b": "old"}},
+		"half out":  {both, map[string]string{out + "/a": "new", "b": "new", in + "/a": "old", in + "/b": "old"}},
+		"all out":   {both, map[string]string{out + "/a": "new", out + "/b": "new", in + "/a": "old", in + "/b": "old"}},
+		"half in":   {Swap{In: in}, map[string]string{out + "/a": "new", out + "/b": "new", "a": "old", in + "/b": "old"}},
+		"unusable": {Swap{}, map[string]string{out + "/a": "new", out + "/b": "new",
+			"a": "old", "b": "old", UnusableName: ""}},
 	} {
 		dir, files := t.TempDir(), fstest.MapFS{}
 		for path, text := range c.files {
@@ -57,7 +58,7 @@ func TestASwapIsFinishedFromAnyPoint(t *testing.T) {
 		})
 		want := map[string]string{"a": "old", "b": "old", out + "/a": "new", out + "/b": "new"}
 		if err != nil || !maps.Equal(got, want) {
-			t.Errorf("%s: the directory has %v, %v", name, got, err)
+			t.Errorf("%s: got files %v, error %v; want %v", name, got, err, want)
 		}
 	}
 }

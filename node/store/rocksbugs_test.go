@@ -19,7 +19,7 @@ import (
 
 // The tests in this file corrupt table files and check what rocksbugs.go says about the linked RocksDB.
 
-// smallTables makes a column family cut its files at a few blocks.
+// smallTables limits the table files of a column family to a few blocks each.
 func smallTables(t *testing.T, db DB, family *grocksdb.ColumnFamilyHandle) {
 	t.Helper()
 	if err := db.rocks.SetOptionsCF(family, []string{"target_file_size_base"}, []string{"40000"}); err != nil {
@@ -57,8 +57,8 @@ func userKey(id string) []byte {
 	return shard.AppendKey(nil, bucket, id)
 }
 
-// leveledStore builds a shard as a refill and later writes leave it. Level 3 has users that were wiped. Level 1 has the
-// wipe and the users written since, in several files. Level 0 has some updates.
+// leveledStore builds a shard as a rebuild from a snapshot and later writes would leave it. Level 3 has users that were
+// wiped. Level 1 has the wipe and the users written since, in several files. Level 0 has some updates.
 func leveledStore(t *testing.T) leveled {
 	t.Helper()
 	db, err := Open(Options{Data: t.TempDir(), Shards: 1, CacheMB: 1}, false, false, true)
@@ -106,7 +106,7 @@ func leveledStore(t *testing.T) leveled {
 	write(l.ids[:100], WipePart(0, FamilyID(db, 0)))
 	write(l.ids[100:200])
 	write(l.ids[200:300])
-	write(l.ids[50:150]) // with four files, level 0 is due
+	write(l.ids[50:150]) // the fourth file makes a compaction of level 0 due
 	compactLevel0(t, db)
 	write(l.ids[:10])
 
@@ -171,14 +171,15 @@ func corruptCopy(t *testing.T, db DB, name string, at int) DB {
 	return copied
 }
 
-// checkGets fails if a point read of a user returns anything but the truth or an error. It returns how many failed.
+// checkGets fails the test if a point read returns anything but the correct user or a corruption error. It returns how
+// many reads failed.
 func checkGets(t *testing.T, db DB, l leveled) (failed int) {
 	t.Helper()
 	check := func(how, id string, value []byte) {
 		t.Helper()
 		r, err := DecodeValue(value)
 		if value != nil && err != nil || r.LSN != l.live[id] {
-			t.Fatalf("%s: %s is at LSN %d, expected %d: %v", how, id, r.LSN, l.live[id], err)
+			t.Fatalf("%s: %s is at LSN %d, want %d: %v", how, id, r.LSN, l.live[id], err)
 		}
 	}
 
@@ -242,7 +243,8 @@ func TestACompactionNeverDropsKeysAfterAReadError(t *testing.T) {
 	}
 }
 
-// A scan crosses files below level 0 that each hold a piece of a wipe, which RocksDB opens only when it gets there.
+// A scan correctly crosses files below level 0 that each hold a part of a wipe. RocksDB opens each file only when the
+// scan reaches it.
 func TestAScanCrossesFilesWithAWipe(t *testing.T) {
 	t.Parallel()
 	l := leveledStore(t)
@@ -257,12 +259,12 @@ func TestAScanCrossesFilesWithAWipe(t *testing.T) {
 		return true
 	})
 	if err != nil || !maps.Equal(found, l.live) {
-		t.Errorf("found %d users, expected %d, or other versions of them: %v", len(found), len(l.live), err)
+		t.Errorf("got %d users, want %d at their latest versions; error %v", len(found), len(l.live), err)
 	}
 }
 
 // UnreadableShards finds a corrupt file at any position of any level, also below a wipe.
-func TestBadFilesFindsEveryFile(t *testing.T) {
+func TestUnreadableShardsFindsEveryFile(t *testing.T) {
 	t.Parallel()
 	l := leveledStore(t)
 
@@ -270,7 +272,7 @@ func TestBadFilesFindsEveryFile(t *testing.T) {
 		files := tablesAt(l.db, familyName(0), level)
 		for _, file := range files[:min(len(files), 3)] {
 			if bad, err := UnreadableShards(corruptCopy(t, l.db, file.Name, metaIndex)); err != nil || bad[0] == "" {
-				t.Errorf("%s on level %d cannot be opened: %v, %v", file.Name, level, bad, err)
+				t.Errorf("%s on level %d is corrupt: got unreadable shards %v, error %v; want shard 0", file.Name, level, bad, err)
 			}
 		}
 	}
@@ -311,14 +313,14 @@ func TestOtherIteratorsReportAnUnreadableFile(t *testing.T) {
 				met = CheckLocal(corrupt)
 			}
 			if !IsCorruption(met) {
-				t.Errorf("%s, corrupt at %d: error %v", name, at, met)
+				t.Errorf("%s, corrupt at offset %d: got %v, want corruption", name, at, met)
 			}
 		}
 	}
 }
 
-// Salvage changes nothing outside the keys of the file that cannot be opened: there every user is left at its newest
-// version, and no wiped user comes back. Nor does it change the store that it copies.
+// Salvage affects only the key range of the file that cannot be opened. Outside that range, every user keeps its newest
+// version, and no wiped user comes back. The original store is not changed.
 func TestSalvageKeepsTheOrderOfLevels(t *testing.T) {
 	t.Parallel()
 	l := leveledStore(t)
@@ -348,13 +350,13 @@ func TestSalvageKeepsTheOrderOfLevels(t *testing.T) {
 			key := userKey(id)
 			inLost := level == 1 && bytes.Compare(key, lost.SmallestKey) >= 0 && bytes.Compare(key, lost.LargestKey) <= 0
 			if !inLost && found[id] != l.live[id] {
-				t.Fatalf("level %d: %s is left at LSN %d, expected %d", level, id, found[id], l.live[id])
+				t.Fatalf("level %d: %s is left at LSN %d, want %d", level, id, found[id], l.live[id])
 			}
 		}
 
 		tables, _, err := listTables(corrupt.dir, corrupt.options)
 		if err != nil || len(tables) != len(db.rocks.GetLiveFilesMetaData())+1 {
-			t.Errorf("level %d: the store has %d files, expected one more than its copy: %v", level, len(tables), err)
+			t.Errorf("level %d: the store has %d files, want one more than its copy: %v", level, len(tables), err)
 		}
 	}
 }

@@ -90,7 +90,7 @@ func TestFilesThatCannotBeOpened(t *testing.T) {
 			}
 			bad, err := UnreadableShards(db)
 			if err != nil || !strings.Contains(bad[2], "Corruption") {
-				t.Fatalf("%v, %v", bad, err)
+				t.Fatalf("got unreadable shards %v, error %v; want corruption in shard 2", bad, err)
 			}
 			without := t.TempDir()
 			if err = Salvage(c.Data, without); err != nil {
@@ -110,11 +110,11 @@ func TestFilesThatCannotBeOpened(t *testing.T) {
 				least, most = 500, 1500
 			}
 			if n := len(left.Users); n < least || n > most || left.Unread == 0 && below {
-				t.Errorf("%d users are left, %d buckets cannot be read", n, left.Unread)
+				t.Errorf("got %d users and %d unreadable buckets, want %d to %d users", n, left.Unread, least, most)
 			}
 			for _, u := range left.Users {
 				if u.LSN <= 1500 {
-					t.Fatalf("%s, which was wiped, is back", u.ID)
+					t.Fatalf("the wiped user %s has reappeared", u.ID)
 				}
 			}
 		})

@@ -45,7 +45,7 @@ func TestPruningDoesNotDisturbNextSegment(t *testing.T) {
 			break
 		}
 		if info, bad := os.Stat(SegmentPath(dir, l.segment)); bad != nil || info.Size() != int64(blocks)*wal.BlockSize {
-			t.Errorf("segment %d of %d blocks: %v, %v", n+1, blocks, info, bad)
+			t.Errorf("segment %d: want %d blocks, got file %v, error %v", n+1, blocks, info, bad)
 		}
 	}
 	close(over)
@@ -83,7 +83,7 @@ func TestInvalidSpareIsNotUsed(t *testing.T) {
 	bad := os.WriteFile(making, []byte("short"), 0o600)
 	odd, err := UnexpectedFiles(dir)
 	if err = errors.Join(err, bad); err != nil || len(odd) != 2 {
-		t.Fatalf("expected both directories to be kept, found: %v, %v", odd, err)
+		t.Fatalf("got unexpected files %v, error %v; want both directories to be kept", odd, err)
 	}
 	for _, path := range odd {
 		if _, err = os.Stat(filepath.Join(path, "x")); err != nil {
@@ -107,7 +107,7 @@ func TestNextSegmentNeverReplacesAFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err = NextSegment(l, 1); err == nil || !strings.Contains(err.Error(), path) {
-		t.Errorf("expected an error that names the existing file: %v", err)
+		t.Errorf("got %v, want an error that names the existing file", err)
 	}
 	if text, err := os.ReadFile(path); err != nil || string(text) != "x" {
 		t.Errorf("the file was changed: %d bytes, %v", len(text), err)
@@ -122,6 +122,6 @@ func TestNextSegmentNeverReplacesAFile(t *testing.T) {
 		l, err = NextSegment(l, 1)
 	}
 	if err != nil || StateOf(l).Segment != 3 {
-		t.Errorf("segment %d, %v", StateOf(l).Segment, err)
+		t.Errorf("got segment %d, error %v; want 3", StateOf(l).Segment, err)
 	}
 }

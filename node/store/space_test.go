@@ -29,7 +29,7 @@ func TestIsDiskError(t *testing.T) {
 		{fmt.Errorf("%w: it was made as another node", ErrDataDir), false},
 	} {
 		if got := IsDiskError(c.err); got != c.want {
-			t.Errorf("%v: %v", c.err, got)
+			t.Errorf("IsDiskError(%v) = %v, want %v", c.err, got, c.want)
 		}
 	}
 }

@@ -14,19 +14,19 @@ func TestSyncNoteSurvivesATornWrite(t *testing.T) {
 	newer := SyncNote{shard.BatchHead{Start: 3, Number: 71}, 13, 99}
 	file := appendSyncNote(appendSyncNote(nil, newer), older)
 	if got := newestSyncNote(file); fmt.Sprint(got) != fmt.Sprint(newer) {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want the newer note", got)
 	}
 	for at := range syncNoteSize {
 		torn := slices.Clone(file)
 		torn[at] ^= 1
 		if got := newestSyncNote(torn); fmt.Sprint(got) != fmt.Sprint(older) {
-			t.Errorf("byte %d is torn: %+v", at, got)
+			t.Errorf("byte %d of the newer note is corrupt: got %+v, want the older note", at, got)
 		}
 	}
 	if got := newestSyncNote(file[:20]); got.Head.Number != 0 {
-		t.Errorf("a short file: %+v", got)
+		t.Errorf("truncated file: got %+v, want no note", got)
 	}
 	if got := newestSyncNote(nil); got.Head.Number != 0 {
-		t.Errorf("no file: %+v", got)
+		t.Errorf("no file: got %+v, want no note", got)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"tandem/shard"
 )
 
-// readShard returns the LSN of each user of shard 0, read in small pieces.
+// readShard returns the LSN of each user of shard 0, reading them in small chunks.
 func readShard(db DB) (map[string]uint64, error) {
 	scan := OpenScan(db, 0)
 	defer CloseScan(scan)
@@ -37,20 +37,21 @@ func TestAScanNeverHidesAnUnreadableFile(t *testing.T) {
 		for _, file := range tablesAt(l.db, familyName(0), level) {
 			found, err := readShard(corruptCopy(t, l.db, file.Name, firstBlock))
 			if err == nil && !maps.Equal(found, l.live) || err != nil && !IsCorruption(err) || level == 1 && err == nil {
-				t.Errorf("%s on level %d: %d of %d users, error %v", file.Name, level, len(found), len(l.live), err)
+				t.Errorf("%s on level %d: got %d of %d users, error %v; want all users or corruption", file.Name, level, len(found), len(l.live), err)
 			}
 		}
 	}
 }
 
-// A level that has only updates can be dropped without changing any count. Its users' older versions must not appear.
+// If a scan silently dropped a level that has only updates, no count would change. The older versions of those users
+// must still not appear.
 func TestAScanNeverReturnsOlderVersions(t *testing.T) {
 	t.Parallel()
 	l := leveledStore(t)
 	family := l.db.families[0]
 	l.db.rocks.CompactRangeCF(family, grocksdb.Range{})
 
-	for round := range uint64(4) { // with four files, level 0 is due
+	for round := range uint64(4) { // the fourth file makes a compaction of level 0 due
 		var err error
 		for id := range l.live {
 			value, bad := GetUser(l.db, 0, userKey(id))
@@ -67,16 +68,16 @@ func TestAScanNeverReturnsOlderVersions(t *testing.T) {
 	err := WalkScan(scan, []byte{shard.UserPrefix}, func(_, value []byte) bool {
 		user, _ := DecodeValue(value)
 		if user.LSN != 1003 {
-			t.Errorf("a user at LSN %d", user.LSN)
+			t.Errorf("got a user at LSN %d, want 1003", user.LSN)
 		}
 		return user.LSN == 1003
 	})
 	if !IsCorruption(err) {
-		t.Errorf("error %v", err)
+		t.Errorf("got %v, want corruption", err)
 	}
 }
 
-// A user that is lost or gained beside the write path is corruption, wherever it is.
+// A user that appears or disappears without going through the write path is corruption, in any bucket.
 func TestAScanIsCheckedAgainstTheCounts(t *testing.T) {
 	t.Parallel()
 	l := leveledStore(t)
@@ -86,17 +87,17 @@ func TestAScanIsCheckedAgainstTheCounts(t *testing.T) {
 	for _, key := range [][]byte{shard.AppendKey(nil, 0, "first"), shard.AppendKey(nil, 255, "last")} {
 		mustDo(t, l.db.rocks.PutCF(l.db.write, family, key, value))
 		if _, err := readShard(l.db); !errors.Is(err, shard.ErrScan) || !IsCorruption(err) {
-			t.Errorf("with a user too many: %v", err)
+			t.Errorf("with an extra user: got %v, want ErrScan", err)
 		}
 		mustDo(t, l.db.rocks.DeleteCF(l.db.write, family, key))
 	}
 
 	if found, err := readShard(l.db); err != nil || !maps.Equal(found, l.live) {
-		t.Errorf("intact: %d of %d users, error %v", len(found), len(l.live), err)
+		t.Errorf("intact shard: got %d users, want %d; error %v", len(found), len(l.live), err)
 	}
 
 	mustDo(t, l.db.rocks.DeleteCF(l.db.write, family, userKey("u7")))
 	if _, err := readShard(l.db); !errors.Is(err, shard.ErrScan) {
-		t.Errorf("without a user: %v", err)
+		t.Errorf("with a missing user: got %v, want ErrScan", err)
 	}
 }

@@ -8,16 +8,16 @@ import (
 	"testing"
 )
 
-// wantDamage fails the test unless the recovery reports damage to the log as a whole.
+// wantDamage fails the test unless the recovery reports corruption of the log as a whole.
 func wantDamage(t *testing.T, r Recovery, format string, args ...any) {
 	t.Helper()
 	if r.Damage == "" {
-		t.Errorf("%d batches up to %d, %v, but no damage is reported although: "+format, append([]any{len(wholeOf(t, r)), r.Last,
+		t.Errorf("got %d batches up to %d and defects %v, but no corruption, although: "+format, append([]any{len(wholeOf(t, r)), r.Last,
 			kindsOf(r)}, args...)...)
 	}
 }
 
-// Segments never shrink, so a truncation anywhere is damage. All batches before it are still recovered.
+// Segments never shrink, so a truncation anywhere is corruption. All batches before it are still recovered.
 func TestEveryTruncationIsDetected(t *testing.T) {
 	log, ends := testLogOf(rand.New(rand.NewPCG(6, 6)), 70, nothingFlushed)
 	rng := rand.New(rand.NewPCG(6, 7))
@@ -33,15 +33,15 @@ func TestEveryTruncationIsDetected(t *testing.T) {
 			}
 			r := recoverLog(short)
 			if got := wholeOf(t, r); !slices.Equal(got, want) {
-				t.Fatalf("cut in block %d of segment %d: read %v, expected %v", block, segment+1, got, want)
+				t.Fatalf("truncated in block %d of segment %d: got batches %v, want %v", block, segment+1, got, want)
 			}
-			wantDamage(t, r, "segment %d is cut in block %d", segment+1, block)
+			wantDamage(t, r, "segment %d is truncated in block %d", segment+1, block)
 		}
 	}
 }
 
-// Any missing segment is noticed: the newest by the previous footer or the note, the oldest if the database has not
-// flushed its batches, and those in between by the gap.
+// Any missing segment is detected: the newest through the previous footer or the database's note, the oldest if the
+// database has not flushed its batches, and those in between through the gap.
 func TestMissingSegmentsAreDetected(t *testing.T) {
 	log, _ := testLogOf(rand.New(rand.NewPCG(8, 8)), 200, nothingFlushed)
 	for from := range log {
@@ -50,7 +50,7 @@ func TestMissingSegmentsAreDetected(t *testing.T) {
 			if to == len(log) {
 				wantDamage(t, r, "the segments from %d on are missing", from+1)
 			} else if !slices.Contains(kindsOf(r), Bad) {
-				t.Errorf("segments %d to %d of %d are missing: %v", from+1, to, len(log), kindsOf(r))
+				t.Errorf("segments %d to %d of %d are missing: got defects %v, want a Bad piece", from+1, to, len(log), kindsOf(r))
 			}
 		}
 	}
@@ -83,13 +83,13 @@ func TestMisplacedSegmentsAreDetected(t *testing.T) {
 		for _, other := range [][]byte{foreign[i].bytes, make([]byte, testBlocks*BlockSize)} {
 			replaced := slices.Clone(log)
 			replaced[i].bytes = other
-			wantDamage(t, recoverLog(replaced), "segment %d is another's, or was never written", i+1)
+			wantDamage(t, recoverLog(replaced), "segment %d belongs to another log, or was never written", i+1)
 		}
 		added := append(slices.Clone(log), testSegment{uint64(len(log) + 1), log[i].bytes})
-		wantDamage(t, recoverLog(added), "a copy of segment %d lies behind the newest one", i+1)
+		wantDamage(t, recoverLog(added), "a copy of segment %d follows the newest one", i+1)
 	}
-	wantDamage(t, recoverLog(foreign), "the whole log is another's")
-	wantDamage(t, recoverBy(Note{}, log), "the tables know of no log")
+	wantDamage(t, recoverLog(foreign), "the whole log belongs to another database")
+	wantDamage(t, recoverBy(Note{}, log), "the database has no record of a log")
 }
 
 func TestRollbackOfDatabaseOrLogIsDetected(t *testing.T) {
@@ -98,11 +98,11 @@ func TestRollbackOfDatabaseOrLogIsDetected(t *testing.T) {
 	for flushed := range now.Flushed {
 		note := now
 		note.Flushed = flushed
-		wantDamage(t, recoverBy(note, log), "the tables have %d batches, and had %d", flushed, now.Flushed)
+		wantDamage(t, recoverBy(note, log), "the database was rolled back to batch %d from batch %d", flushed, now.Flushed)
 	}
 	for n := range log[1:] {
 		before := log[:n+1]
-		wantDamage(t, recoverBy(now, before), "the log is one of segments up to %d", n+1)
+		wantDamage(t, recoverBy(now, before), "the log was rolled back to segment %d", n+1)
 		// At that time the segment had no footer yet.
 		open := slices.Clone(before)
 		open[n].bytes = slices.Clone(log[n].bytes)
@@ -113,11 +113,11 @@ func TestRollbackOfDatabaseOrLogIsDetected(t *testing.T) {
 		}
 		note := now
 		note.Begun = uint64(n + 2)
-		wantDamage(t, recoverBy(note, open), "the log is one of segments up to %d, of which the last was open", n+1)
+		wantDamage(t, recoverBy(note, open), "the log was rolled back to when segment %d was open", n+1)
 	}
-	wantDamage(t, End(Begin(Note{LogID: testLog}), Tables{Lacked: true}), "the log has what the tables never had")
+	wantDamage(t, End(Begin(Note{LogID: testLog}), Tables{Lacked: true}), "the log refers to a replica that the database never had")
 	if r := End(Begin(Note{LogID: testLog, Flushed: 7}), Tables{Last: 8}); r.Damage == "" || r.Last != 8 {
-		t.Errorf("the tables have a batch that the log has not: %+v", r)
+		t.Errorf("the database is ahead of the log: got %+v, want corruption and last batch 8", r)
 	}
 }
 
@@ -131,20 +131,20 @@ func TestObsoleteSegmentsAreIgnored(t *testing.T) {
 	behind := testSegment{next.Segment, append(file, make([]byte, (testBlocks-2)*BlockSize)...)}
 	clean := func(what string, files []testSegment) {
 		if r := recoverBy(note, files); len(r.Pieces) > 0 || r.Damage != "" || r.Last != 100 {
-			t.Errorf("%s: %v %s, last %d", what, kindsOf(r), r.Damage, r.Last)
+			t.Errorf("%s: got unexpected findings %v (%s) with last sequence number %d", what, kindsOf(r), r.Damage, r.Last)
 		}
 		note := note
 		note.Begun++
 		if r := recoverBy(note, append(slices.Clone(files), behind)); len(r.Pieces) != 1 || r.Damage != "" || r.Last != 101 {
-			t.Errorf("%s, and a batch behind it: %v %s, last %d", what, kindsOf(r), r.Damage, r.Last)
+			t.Errorf("%s, followed by a new batch: got defects %v %s, last batch %d; want an intact log up to 101", what, kindsOf(r), r.Damage, r.Last)
 		}
 	}
-	clean("whole", log)
+	clean("intact", log)
 	clean("pruned", nil)
 	for i := range log {
 		bad := slices.Clone(log)
 		bad[i].bytes = log[i].bytes[:5*BlockSize+1]
-		clean("cut", bad)
+		clean("truncated", bad)
 		bad[i].bytes = slices.Clone(log[i].bytes)
 		for block := range testBlocks {
 			bad[i].bytes[block*BlockSize+77] ^= 1
@@ -155,7 +155,7 @@ func TestObsoleteSegmentsAreIgnored(t *testing.T) {
 }
 
 // A process may die after creating a segment and before writing a batch to it, whether or not the footer was written.
-func TestNewEmptySegmentIsNotDamage(t *testing.T) {
+func TestNewEmptySegmentIsNotCorruption(t *testing.T) {
 	log, ends := testLogOf(rand.New(rand.NewPCG(3, 9)), 100, lagging)
 	last, end := len(log)-1, ends[99][1]
 	file := slices.Clone(log[last-2].bytes)
@@ -168,11 +168,11 @@ func TestNewEmptySegmentIsNotDamage(t *testing.T) {
 		}
 		r := recoverLog(begun)
 		if got := wholeOf(t, r); r.Damage != "" || len(kindsOf(r)) > 0 || r.Last != 100 || got[len(got)-1] != 100 {
-			t.Errorf("noted: %v: %v %s, last %d", noted, kindsOf(r), r.Damage, r.Last)
+			t.Errorf("footer written: %v; got defects %v %s, last batch %d; want an intact log up to 100", noted, kindsOf(r), r.Damage, r.Last)
 		}
 	}
 
 	// Everything before a footer was durable, so it cannot be torn.
 	begun[last].bytes[(end-1)*BlockSize+99] ^= 1
-	wantDamage(t, recoverLog(begun), "the last batch is bad, and a segment was begun behind it")
+	wantDamage(t, recoverLog(begun), "the last batch before a footer is corrupt")
 }

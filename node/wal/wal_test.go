@@ -10,7 +10,7 @@ import (
 
 const (
 	testLog    = 0x1122334455667788
-	testBlocks = 24 // of a segment
+	testBlocks = 24 // blocks per segment
 )
 
 // testSegment is a segment with its bytes.
@@ -82,7 +82,7 @@ func wholeOf(t *testing.T, r Recovery) (sequences []uint64) {
 		}
 		sequences = append(sequences, p.Sequence)
 		if len(bytes.Trim(p.Batch, string([]byte{byte(p.Sequence)}))) > 0 || len(p.Batch) == 0 {
-			t.Fatalf("batch %d has other bytes than were written", p.Sequence)
+			t.Fatalf("batch %d differs from what was written", p.Sequence)
 		}
 	}
 	return sequences
@@ -109,10 +109,10 @@ func TestIntactLogIsRead(t *testing.T) {
 	log, _ := testLogOf(rand.New(rand.NewPCG(1, 1)), 200, nothingFlushed)
 	r := recoverLog(log)
 	if got := wholeOf(t, r); !slices.Equal(got, upTo(1, 200)) || len(kindsOf(r)) > 0 || r.Last != 200 {
-		t.Errorf("read %v, beside them %v, the last one is %d", got, kindsOf(r), r.Last)
+		t.Errorf("got batches %v, defects %v, last batch %d; want 1 to 200 and no defects", got, kindsOf(r), r.Last)
 	}
 	if r.Damage != "" || len(r.Segments) != len(log) {
-		t.Errorf("%s, %d segments, expected %d", r.Damage, len(r.Segments), len(log))
+		t.Errorf("got corruption %q and %d segments, want none and %d", r.Damage, len(r.Segments), len(log))
 	}
 }
 
@@ -152,10 +152,10 @@ func TestTheLastAppendIsTorn(t *testing.T) {
 				want--
 			}
 			if got := wholeOf(t, r); !slices.Equal(got, upTo(1, want)) {
-				t.Fatalf("%d batches, %d blocks of the last not written: read %v", batches, lost, got)
+				t.Fatalf("%d batches, %d blocks of the last one unwritten: got batches %v, want all complete ones", batches, lost, got)
 			}
 			if r.Damage != "" || slices.Contains(kinds, Bad) || len(kinds) > 2 || len(kinds) == 2 && kinds[0] != Begun {
-				t.Fatalf("%d batches, %d of %d blocks of the last not written: it says %v %s", batches, lost, end[1]-begin, kinds,
+				t.Fatalf("%d batches, %d of %d blocks of the last one unwritten: got %v %s, want only a torn end", batches, lost, end[1]-begin, kinds,
 					r.Damage)
 			}
 		}
@@ -180,11 +180,11 @@ func TestEveryFlippedBitIsDetected(t *testing.T) {
 				live := block > 0 && (segment < tail[0] || block < tail[1])
 				if len(got) < 90 && (len(got) != 89 || !slices.Contains(kinds, Bad)) ||
 					len(got) == 90 && r.Damage != "" {
-					t.Fatalf("segment %d, block %d: %d batches are read, and it says %v %s", segment, block, len(got), kinds,
+					t.Fatalf("segment %d, block %d: got %d batches and defects %v %s; want all 90, or 89 and a Bad piece", segment, block, len(got), kinds,
 						r.Damage)
 				}
 				if live && len(got) == 90 && block < lastWritten(ends, segment) {
-					t.Fatalf("segment %d, block %d: a batch with a flipped bit is taken for whole", segment, block)
+					t.Fatalf("segment %d, block %d: a batch with a flipped bit counts as intact", segment, block)
 				}
 				unread += 90 - len(got)
 			}
@@ -210,7 +210,7 @@ func TestFlushedBatchesAreSkipped(t *testing.T) {
 	log, ends := testLogOf(rand.New(rand.NewPCG(9, 9)), 200, lagging)
 	r := recoverLog(log)
 	if got := wholeOf(t, r); r.Note.Flushed == 0 || !slices.Equal(got, upTo(r.Note.Flushed+1, 200)) || len(kindsOf(r)) > 0 {
-		t.Fatalf("flushed up to %d: read %v, beside them %v", r.Note.Flushed, got, kindsOf(r))
+		t.Fatalf("flushed up to %d: got batches %v and defects %v, want only the later batches", r.Note.Flushed, got, kindsOf(r))
 	}
 	for n := 0; n < int(r.Note.Flushed)-1; n += 3 {
 		end := ends[n]
@@ -219,7 +219,7 @@ func TestFlushedBatchesAreSkipped(t *testing.T) {
 		file[(end[1]-1)*BlockSize+100] ^= 1
 		bad[end[0]].bytes = file
 		if got := recoverLog(bad); len(kindsOf(got)) > 0 || len(wholeOf(t, got)) != 200-int(r.Note.Flushed) {
-			t.Fatalf("batch %d is bad, which is flushed: %v", n+1, kindsOf(got))
+			t.Fatalf("flushed batch %d is corrupt: got defects %v, want none", n+1, kindsOf(got))
 		}
 	}
 	for cut := range len(log) {
@@ -231,7 +231,7 @@ func TestFlushedBatchesAreSkipped(t *testing.T) {
 			}
 		}
 		if gone := first > r.Note.Flushed+1; gone != slices.Contains(kindsOf(rest), Bad) {
-			t.Errorf("the log begins with batch %d, up to %d is flushed: %v", first, r.Note.Flushed, kindsOf(rest))
+			t.Errorf("the log begins with batch %d and is flushed up to %d: got defects %v, want Bad only for a gap", first, r.Note.Flushed, kindsOf(rest))
 		}
 	}
 }
@@ -247,19 +247,19 @@ func TestFirstBatchOfAWindow(t *testing.T) {
 			next = First(file[at:at+next.Want*BlockSize], testLog, 1)
 		}
 		if next.Sequence != n || len(next.Batch) == 0 || at/BlockSize+next.Blocks != ends[n-1][1] {
-			t.Fatalf("batch %d: %+v", n, next)
+			t.Fatalf("got, in place of batch %d, %+v", n, next)
 		}
 		at += next.Blocks * BlockSize
 	}
 	if next := First(file[at:], testLog, 1); next.Blocks != 0 || next.Closed {
-		t.Error("a batch behind the last one, or a footer")
+		t.Error("got a batch or a footer after the last batch, want neither")
 	}
 	copy(file[at:], AppendFooter(nil, testLog, 1))
 	if next := First(file[at:], testLog, 1); next.Blocks != 0 || !next.Closed {
-		t.Error("no footer behind the last batch")
+		t.Error("the footer after the last batch was not found")
 	}
 	if first := SequenceOf(file[BlockSize:], testLog, 1); first != 1 {
-		t.Errorf("the segment begins with batch %d", first)
+		t.Errorf("got first batch %d, want 1", first)
 	}
 }
 
@@ -280,10 +280,10 @@ func TestGoldenBlocks(t *testing.T) {
 		block := b[i*BlockSize : (i+1)*BlockSize]
 		if got := fmt.Sprintf("%x", block[:blockHeaderSize+16]); got != want || !bytes.Equal(block[blockHeaderSize+16:],
 			zeros[:maxPayload-16]) {
-			t.Errorf("block %d begins with %s, expected %s", i, got, want)
+			t.Errorf("block %d begins with %s, want %s", i, got, want)
 		}
 	}
 	if h, ok := ReadHeader(b); !ok || h != (Header{0x0102030405060708, 9, 10, 1024}) {
-		t.Errorf("%+v", h)
+		t.Errorf("got header %+v, want the one that was written", h)
 	}
 }

@@ -20,7 +20,7 @@ func TestIndexPointsJustBeforeEachEntry(t *testing.T) {
 			}
 		}
 		if len(points[0]) > batches/IndexStep+2 {
-			t.Errorf("a write every %d batches: %d points", every, len(points[0]))
+			t.Errorf("with a write every %d batches: got %d index points, want about one per IndexStep batches at most", every, len(points[0]))
 		}
 	}
 }
@@ -31,7 +31,7 @@ func TestIndexFollowsAnLSNThatGoesBack(t *testing.T) {
 		points = AddPoints(points, bus.IndexUpdate{Sequence: uint64(i+1) * 1000, Positions: []bus.StoredPosition{{LSN: lsn}}})
 	}
 	if first, second := sequenceBefore(points[0], 50), sequenceBefore(points[0], 100); first != 2999 || second != 3999 {
-		t.Errorf("the searches for batches 3000 and 4000 start at %d and %d", first, second)
+		t.Errorf("the searches for batches 3000 and 4000 start at %d and %d, want 2999 and 3999", first, second)
 	}
 }
 
@@ -39,7 +39,7 @@ func TestTheIndexForgetsAShardThatIsWiped(t *testing.T) {
 	points := AddPoints(make([][]IndexPoint, 1), bus.IndexUpdate{Sequence: 1000, Positions: []bus.StoredPosition{{LSN: 100}}})
 	points = AddPoints(points, bus.IndexUpdate{Sequence: 2000, Positions: []bus.StoredPosition{{LSN: 200, Wiped: true}}})
 	if from := sequenceBefore(points[0], 100); from != 1999 {
-		t.Errorf("after a wipe in batch 2000, the search starts at %d", from)
+		t.Errorf("after a wipe in batch 2000, the search starts at %d, want 1999", from)
 	}
 }
 

@@ -19,7 +19,7 @@ var errNotInWAL = errors.New("not in the WAL")
 const (
 	maxReadaheadBytes = 2 << 20                       // per shard; may be exceeded by one batch
 	readaheadFor      = int64(500 * time.Millisecond) // a pass includes a shard for this long after its last request
-	maxRewindBatches  = uint64(1 << 11)               // a pass may start this many batches earlier to include another shard
+	maxRewindBatches  = uint64(1 << 11)               // how far back a pass may start to include another shard
 )
 
 // Request asks for a shard's entries from LSN First up to at most Last, in order.

@@ -55,15 +55,15 @@ func expectEntries(t *testing.T, requests chan<- Request, s int, first, count, l
 	requests <- Request{s, []shard.Position{{Epoch: 1, LSN: 1}}, first, 1 << 20, int(count), 0, found}
 	response := <-found
 	if response.Err != nil || len(response.Entries) == 0 {
-		t.Fatalf("shard %d from %d: %d entries, %v", s, first, len(response.Entries), response.Err)
+		t.Fatalf("shard %d from LSN %d: got %d entries, error %v; want some entries", s, first, len(response.Entries), response.Err)
 	}
 	for i, n := range response.Entries {
 		if want := nodetest.Entry(s, first+uint64(i), 1); n != want {
-			t.Fatalf("shard %d: expected %+v, found %+v", s, want, n)
+			t.Fatalf("shard %d: got %+v, want %+v", s, n, want)
 		}
 	}
 	if end := response.Entries[len(response.Entries)-1].LSN; end != last {
-		t.Errorf("shard %d from %d: expected entries up to %d, found them up to %d", s, first, last, end)
+		t.Errorf("shard %d from LSN %d: got entries up to %d, want up to %d", s, first, end, last)
 	}
 }
 
@@ -103,7 +103,8 @@ func TestReaderHandlesALargeBatch(t *testing.T) {
 	}
 }
 
-// An entry that is missing, or exists only in another history, gives an error instead of a gap.
+// An entry that is missing, or exists only with an epoch that the request's history does not have, gives an error
+// instead of a gap.
 func TestReaderIgnoresOtherHistories(t *testing.T) {
 	_, requests := startReader(t, 20)
 	for _, c := range []struct {
@@ -118,13 +119,13 @@ func TestReaderIgnoresOtherHistories(t *testing.T) {
 		found := make(chan Response, 1)
 		requests <- Request{2, c.history, c.first, c.last, 100, 0, found}
 		if response := <-found; !errors.Is(response.Err, errNotInWAL) {
-			t.Errorf("%s: expected errNotInWAL, found %d entries, %v", c.name, len(response.Entries), response.Err)
+			t.Errorf("%s: got %d entries, error %v; want errNotInWAL", c.name, len(response.Entries), response.Err)
 		}
 	}
 	found := make(chan Response, 1)
 	requests <- Request{2, []shard.Position{{Epoch: 1, LSN: 1}, {Epoch: 3, LSN: 8}}, 5, 10, 100, 0, found}
 	if response := <-found; response.Err != nil || len(response.Entries) != 3 {
-		t.Errorf("expected the 3 entries before the other epoch, found %d, %v", len(response.Entries), response.Err)
+		t.Errorf("got %d entries, error %v; want the 3 before the other epoch", len(response.Entries), response.Err)
 	}
 }
 
@@ -149,14 +150,14 @@ func TestReaderContinuesInNewSegments(t *testing.T) {
 		requests <- Request{2, []shard.Position{{Epoch: 1, LSN: 1}}, first, lsn - 1, 40, 0, found}
 		response := <-found
 		if response.Err != nil || len(response.Entries) == 0 || response.Entries[0].LSN != first {
-			t.Fatalf("from %d: %d entries, %v", first, len(response.Entries), response.Err)
+			t.Fatalf("from LSN %d: got %d entries, error %v; want entries from that LSN", first, len(response.Entries), response.Err)
 		}
 		first += uint64(len(response.Entries))
 	}
 }
 
 // If the WAL cannot be opened, the following requests fail for every shard.
-func TestReaderOfALogThatCannotBeOpened(t *testing.T) {
+func TestReaderFailsIfTheWALCannotBeOpened(t *testing.T) {
 	wiring := *logWiring(t, 60)
 	behind := bus.IndexUpdate{Sequence: 1000, Positions: []bus.StoredPosition{{Shard: 2, LSN: 800},
 		{Shard: 5, LSN: 800}}}
@@ -170,7 +171,7 @@ func TestReaderOfALogThatCannotBeOpened(t *testing.T) {
 		found := make(chan Response, 1)
 		requests <- Request{s, []shard.Position{{Epoch: 1, LSN: 1}}, 900, 1000, 10, 0, found}
 		if response := <-found; response.Err == nil {
-			t.Errorf("shard %d: %d entries", s, len(response.Entries))
+			t.Errorf("shard %d: got %d entries, want an error", s, len(response.Entries))
 		}
 	}
 }
@@ -196,11 +197,11 @@ func TestLocalKeysAndWipesAreSkipped(t *testing.T) {
 		return append(all, parts...)
 	})
 	if err != nil || len(logged) != 2 {
-		t.Errorf("%d parts found, expected 2, %v", len(logged), err)
+		t.Errorf("got %d parts, error %v; want 2", len(logged), err)
 	}
 	for _, p := range logged {
 		if len(p.Entries) != len(nodetest.Entries()) || p.Entries[0] != nodetest.Entries()[0] {
-			t.Errorf("%+v", p)
+			t.Errorf("got part %+v, want the entries that were written", p)
 		}
 	}
 }
@@ -214,9 +215,9 @@ func TestResponseEndsAtMaxBytes(t *testing.T) {
 	request := Request{History: []shard.Position{{Epoch: 1, LSN: 1}}, First: 1, Last: 10, MaxEntries: 8, MaxBytes: 2500}
 	taken, rest, more := takeEntries(nil, readahead{entries: log, bytes: framing.EntriesSize(log)}, request)
 	if len(taken) != 3 || len(rest.entries) != 7 || !more || remaining(request, taken) != 0 {
-		t.Errorf("%d entries taken, %d left, %v, %d missing", len(taken), len(rest.entries), more, remaining(request, taken))
+		t.Errorf("got %d entries taken, %d left, ok %v, %d remaining; want 3, 7, true, 0", len(taken), len(rest.entries), more, remaining(request, taken))
 	}
 	if request.MaxBytes = 0; remaining(request, taken) != 5 {
-		t.Errorf("without a limit in bytes %d are missing, expected 5", remaining(request, taken))
+		t.Errorf("without a byte limit: got %d remaining, want 5", remaining(request, taken))
 	}
 }

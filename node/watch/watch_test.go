@@ -10,7 +10,7 @@ func TestSlowSubscriberIsToldOfLostLines(t *testing.T) {
 	list := []Event{{Line: 1}, {Line: 2}, {Line: 3}, {Line: 4}, {Line: 5}}
 	sub = deliver(sub, list)
 	if len(sub.Lines) != 3 || sub.lost != 2 {
-		t.Fatalf("%d lines queued, %d lost", len(sub.Lines), sub.lost)
+		t.Fatalf("got %d lines queued and %d lost, want 3 and 2", len(sub.Lines), sub.lost)
 	}
 
 	sub = reportLost(sub, 0)
@@ -29,7 +29,7 @@ func TestSlowSubscriberIsToldOfLostLines(t *testing.T) {
 		<-sub.Lines
 	}
 	if last, isLost := (<-sub.Lines).(lostEvent); !isLost || last.Lines != 7 || sub.lost != 0 {
-		t.Errorf("last line: %+v", last)
+		t.Errorf("got last line %+v, want a report of 7 lost lines", last)
 	}
 
 	sub = Subscriber{Shard: 3, Lines: make(chan any, 2*maxLinesPerSecond)}
@@ -37,6 +37,6 @@ func TestSlowSubscriberIsToldOfLostLines(t *testing.T) {
 		sub = deliver(sub, []Event{{Shard: 3}, {Shard: 4}, {Shard: 3, ID: "x"}})
 	}
 	if len(sub.Lines) != maxLinesPerSecond || sub.lost != 5 {
-		t.Errorf("%d lines in a second, %d are lost", len(sub.Lines), sub.lost)
+		t.Errorf("got %d lines in a second and %d lost, want maxLinesPerSecond and 5", len(sub.Lines), sub.lost)
 	}
 }

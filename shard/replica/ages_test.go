@@ -22,7 +22,7 @@ func TestAPendingWriteKeepsItsRequestID(t *testing.T) {
 	r, _ = drive(r, keyedWrite(1), keyedWrite(late), Event{Kind: DiskStored, Now: late, LSN: 8},
 		keyedWrite(late+shard.RememberFor))
 	if r.Leading.Next != 8 {
-		t.Errorf("one write took the LSNs 8 to %d", r.Leading.Next)
+		t.Errorf("a retried write took the LSNs 8 to %d, want only 8", r.Leading.Next)
 	}
 
 	if r, _ = drive(r, keyedWrite(late+shard.RememberFor+1)); r.Leading.Next != 9 {
@@ -39,7 +39,7 @@ func TestABackupKeepsTheRequestIDOfAnUncommittedWrite(t *testing.T) {
 		Event{Kind: DiskStored, LSN: 8},
 		Event{Kind: ViewLearnt, Now: late, View: shard.View{Epoch: 2, Leader: 1}}, keyedWrite(late+1))
 	if r.Leading.Next != 8 {
-		t.Errorf("after the takeover the write was done again, at LSN %d", r.Leading.Next)
+		t.Errorf("after the takeover the write was applied again, at LSN %d", r.Leading.Next)
 	}
 }
 
@@ -85,10 +85,10 @@ func TestAGetThatIsAheadOfTheLogWaits(t *testing.T) {
 
 		r, out := drive(replicaAt(0, shard.View{Epoch: 1, Backup: 1}, 0), write, get)
 		if count(out, Answer) != 0 {
-			t.Errorf("op %d: the get is answered while the next one would return the older version", op)
+			t.Errorf("op %d: the get was served although the next one would return the older version", op)
 		}
 		if _, out = drive(r, Event{Kind: DiskStored, Now: 3, LSN: 8}); count(out, Answer) != 2 {
-			t.Errorf("op %d: %d responses once the write is stored, expected 2", op, count(out, Answer))
+			t.Errorf("op %d: got %d responses once the write is stored, want 2", op, count(out, Answer))
 		}
 	}
 }

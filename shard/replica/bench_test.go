@@ -26,18 +26,18 @@ func BenchmarkWrite(b *testing.B) {
 		binary.BigEndian.PutUint64(change.Request[:], lsn)
 		leader, out = Step(leader, &Event{Kind: WriteAsked, Now: now, Deadline: now + 1, Change: change, Caller: 1}, out[:0])
 		if len(out) == 0 || out[0].Kind != SendAppend {
-			b.Fatalf("%+v", out)
+			b.Fatalf("got effects %+v, want SendAppend", out)
 		}
 		backup, out = Step(backup, &Event{Kind: EntriesCame, Now: now, Epoch: 1, LSN: lsn, Applied: lsn - 1,
 			Entries: out[0].Entries, Caller: 1}, out[:0])
 		backup, out = Step(backup, &Event{Kind: DiskStored, Now: now, LSN: lsn}, out[:0])
 		if len(out) == 0 || out[0].Kind != SendStored {
-			b.Fatalf("%+v", out)
+			b.Fatalf("got effects %+v, want SendStored", out)
 		}
 		leader, out = Step(leader, &Event{Kind: PeerStored, Now: now, Stream: 1, Epoch: 1, LSN: lsn}, out[:0])
 		leader, out = Step(leader, &Event{Kind: DiskStored, Now: now, LSN: lsn}, out[:0])
 		if len(out) == 0 || out[0].Kind != Answer || out[0].Reply.Result != shard.Created {
-			b.Fatalf("%+v", out)
+			b.Fatalf("got effects %+v, want the response Created", out)
 		}
 	}
 	b.ReportMetric(float64(unsafe.Sizeof(leader)), "bytes/state")
@@ -53,7 +53,7 @@ func BenchmarkRead(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		if leader, out = Step(leader, e, out[:0]); out[0].Reply.Result != shard.Found {
-			b.Fatalf("%+v", out)
+			b.Fatalf("got effects %+v, want the response Found", out)
 		}
 	}
 }

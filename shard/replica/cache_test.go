@@ -32,7 +32,7 @@ func TestTheRowCacheHasWhatIsStored(t *testing.T) {
 		r.Cache.Size = 1
 		r, _ = drive(r, c.events...)
 		if row := Cached(&r, "a"); (row == nil) != (c.want == "") || row != nil && row.Name != c.want || Cached(&r, "b") != nil {
-			t.Errorf("%s: %+v", name, row)
+			t.Errorf("%s: got cached row %+v, want name %q (empty for no row)", name, row, c.want)
 		}
 	}
 }

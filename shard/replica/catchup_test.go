@@ -66,7 +66,7 @@ func TestARepairOvertakesAnyWriter(t *testing.T) {
 	}{{1, false}, {8, false}, {30, true}} {
 		admitted, throttled, held := repairUnder(c.perMS)
 		if !admitted || throttled != c.throttled || held > ThrottleFor/1e6 {
-			t.Errorf("%d writes a ms: admitted %v, throttled %v, a write was held for %d ms", c.perMS, admitted, throttled,
+			t.Errorf("%d writes per ms: got readmitted %v, throttled %v, a write held for %d ms; want readmission within the hold limit", c.perMS, admitted, throttled,
 				held)
 		}
 	}

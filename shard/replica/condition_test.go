@@ -20,7 +20,7 @@ func TestPreconditionsOfWrites(t *testing.T) {
 	for _, k := range []struct {
 		name           string
 		match, unless  shard.Condition
-		there, missing bool // whether the write goes on
+		there, missing bool // whether the write proceeds for an existing and for a missing user
 	}{
 		{"none", none, none, true, true},
 		{"if-match *", any, none, true, false},
@@ -48,15 +48,15 @@ func TestPreconditionsOfWrites(t *testing.T) {
 				}
 				got, record := outcome(c, current)
 				if got != want || got == shard.Mismatch && record != current {
-					t.Errorf("%s, op %d, user %q: result %d and %+v, expected %d", k.name, op, current.ID, got, record, want)
+					t.Errorf("%s, op %d, user %q: got result %d and %+v, want result %d", k.name, op, current.ID, got, record, want)
 				}
 			}
 		}
 	}
 }
 
-// If-Match is evaluated first.
-func TestWhichPreconditionIsUnmet(t *testing.T) {
+// If both preconditions fail, If-Match is the one that is reported.
+func TestIfMatchIsEvaluatedFirst(t *testing.T) {
 	here, one, other := shard.Record{ID: "a", Epoch: 1, LSN: 2}, shard.Condition{Kind: shard.OneOf,
 		Versions: []shard.Position{{Epoch: 1, LSN: 2}}},
 		shard.Condition{Kind: shard.OneOf, Versions: []shard.Position{{Epoch: 1, LSN: 1}}}
@@ -66,7 +66,7 @@ func TestWhichPreconditionIsUnmet(t *testing.T) {
 	}{{one, other, 0}, {other, one, shard.MatchUnmet}, {other, other, shard.MatchUnmet}, {one, one, shard.UnlessUnmet},
 		{shard.Condition{}, one, shard.UnlessUnmet}, {shard.Condition{}, shard.Condition{}, 0}} {
 		if got := shard.Weigh(k.match, k.unless, here); got != k.want {
-			t.Errorf("%v %v: %d, expected %d", k.match, k.unless, got, k.want)
+			t.Errorf("match %v, unless %v: got %d, want %d", k.match, k.unless, got, k.want)
 		}
 	}
 }
@@ -88,18 +88,19 @@ func TestNoWriteMakesAUserTooLarge(t *testing.T) {
 		{shard.Change{Op: shard.Delete}, shard.Deleted},
 	} {
 		if got, record := outcome(&k.c, here); got != k.want || got == shard.Oversized && record != here {
-			t.Errorf("op %d, fields %b, %d and %d bytes: result %d", k.c.Op, k.c.Fields, len(k.c.Name), len(k.c.Email), got)
+			t.Errorf("op %d, fields %b, name of %d and email of %d bytes: got result %d, want %d",
+				k.c.Op, k.c.Fields, len(k.c.Name), len(k.c.Email), got, k.want)
 		}
 	}
 	for extra, want := range map[string]shard.Result{"": shard.Created, "x": shard.Oversized} {
 		if got, _ := outcome(&shard.Change{Op: shard.Create, ID: "b", Name: half, Email: half + extra},
 			shard.Record{}); got != want {
-			t.Errorf("a create of %d bytes: %d", shard.MaxText+len(extra), got)
+			t.Errorf("create of %d bytes: got result %d, want %d", shard.MaxText+len(extra), got, want)
 		}
 	}
 }
 
-func TestTextsThatCannotBe(t *testing.T) {
+func TestInvalidNamesAndEmails(t *testing.T) {
 	most := strings.Repeat("x", shard.MaxText)
 	for _, k := range []struct{ name, email, says string }{
 		{most, "", ""}, {"", most, ""}, {most[1:], "e", ""}, {most, "e",
@@ -109,7 +110,7 @@ func TestTextsThatCannotBe(t *testing.T) {
 		err := shard.CheckText(k.name, k.email)
 		if (err == nil) != (k.says == "") || err != nil && (!errors.Is(err, shard.ErrText) ||
 			!strings.Contains(err.Error(), k.says)) {
-			t.Errorf("%.20q %.20q: %v, expected %q", k.name, k.email, err, k.says)
+			t.Errorf("%.20q %.20q: got %v, want error %q", k.name, k.email, err, k.says)
 		}
 	}
 }
@@ -121,7 +122,7 @@ func outcome(c *shard.Change, current shard.Record) (shard.Result, shard.Record)
 
 // A retry always gets the original response. A different write with the same request id is rejected once the original
 // is applied (invariant I4, rule R18).
-func TestARequestIDIsOneWrites(t *testing.T) {
+func TestRequestIDBelongsToOneWrite(t *testing.T) {
 	r := replicaAt(0, shard.View{Epoch: 1, Leader: 0, Backup: 1}, 1000)
 	id := shard.RequestID{1}
 	ask := func(c shard.Change) Event {
@@ -131,11 +132,11 @@ func TestARequestIDIsOneWrites(t *testing.T) {
 	made := shard.Change{Op: shard.Create, ID: "a", Name: "n", Email: "e", Group: 1}
 	r, effects := drive(r, ask(made), ask(shard.Change{Op: shard.Create, ID: "a", Name: "m", Email: "e", Group: 1}))
 	if count(effects, Answer) != 0 {
-		t.Fatalf("answered before it is applied: %+v", effects)
+		t.Fatalf("got effects %+v, want no response before the write is applied", effects)
 	}
 	r, effects = drive(r, Event{Kind: DiskStored, LSN: 8})
 	if count(effects, Answer) != 2 {
-		t.Fatalf("%+v", effects)
+		t.Fatalf("got effects %+v, want 2 responses", effects)
 	}
 	for _, k := range []struct {
 		c    shard.Change
@@ -150,7 +151,7 @@ func TestARequestIDIsOneWrites(t *testing.T) {
 	} {
 		again, effects := drive(r, ask(k.c))
 		if count(effects, Answer) != 1 || effects[0].Reply.Result != k.want || again.Leading.Next != 8 {
-			t.Errorf("%+v: %+v, expected %d", k.c, effects, k.want)
+			t.Errorf("%+v: got effects %+v, want result %d", k.c, effects, k.want)
 		}
 	}
 }

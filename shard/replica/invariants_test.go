@@ -23,7 +23,8 @@ func busyLeader() State {
 
 func idleBackup() State { return replicaAt(1, inSync, 1000) }
 
-// Each case tampers with a step that changed nothing. It must violate the invariant that want names, or none.
+// Each case modifies a step that changed nothing. CheckStep must report an error that contains want, or no error if
+// want is empty.
 func TestCheckStep(t *testing.T) {
 	setBarrier := func(before, after *State) {
 		before.View.InSync = false
@@ -41,38 +42,38 @@ func TestCheckStep(t *testing.T) {
 		{"", busyLeader, func(b, _ *State) { b.Log.Submitted = 8 }},
 		{"", idleBackup, func(_, a *State) { a.Log = Log{Wiping: 1} }},
 
-		{"no longer known", idleBackup, func(_, a *State) { a.Known = false }},
-		{"no longer stopping", idleBackup, func(b, _ *State) { b.Stopping = true }},
-		{"does not pair", idleBackup, func(_, a *State) { a.View.Backup = 2 }},
-		{"does not pair", idleBackup, func(_, a *State) { a.View.Leader = 1 }},
-		{"without a later epoch", idleBackup, func(_, a *State) { a.View.InSync = false }},
-		{"without a later epoch", idleBackup, func(b, _ *State) { b.View.Epoch = 2 }},
-		{"lease was carried", idleBackup, func(_, a *State) { a.View.Epoch = 2 }},
-		{"barrier was lifted", busyLeader, func(b, _ *State) { b.Repair.AckRequired = true }},
+		{"forgot its view", idleBackup, func(_, a *State) { a.Known = false }},
+		{"resumed after it began to stop", idleBackup, func(b, _ *State) { b.Stopping = true }},
+		{"must name two different nodes", idleBackup, func(_, a *State) { a.View.Backup = 2 }},
+		{"must name two different nodes", idleBackup, func(_, a *State) { a.View.Leader = 1 }},
+		{"must have a higher epoch", idleBackup, func(_, a *State) { a.View.InSync = false }},
+		{"must have a higher epoch", idleBackup, func(b, _ *State) { b.View.Epoch = 2 }},
+		{"kept its lease", idleBackup, func(_, a *State) { a.View.Epoch = 2 }},
+		{"stopped requiring its backup's acks", busyLeader, func(b, _ *State) { b.Repair.AckRequired = true }},
 
-		{"out of order", idleBackup, func(_, a *State) { a.Log.Overlay.Written = 8 }},
-		{"out of order", idleBackup, func(_, a *State) { a.Log.Applied = 8 }},
-		{"without a wipe", idleBackup, func(_, a *State) { a.Log.Overlay.Written = 6 }},
-		{"without a wipe", idleBackup, func(b, _ *State) { b.Log.Applied = 8 }},
-		{"without a wipe", idleBackup, func(b, _ *State) { b.Log.Submitted = 8 }},
-		{"without a wipe", idleBackup, func(_, a *State) { a.Log = Log{} }},
+		{"ahead of what was submitted", idleBackup, func(_, a *State) { a.Log.Overlay.Written = 8 }},
+		{"ahead of what was submitted", idleBackup, func(_, a *State) { a.Log.Applied = 8 }},
+		{"was not wiped", idleBackup, func(_, a *State) { a.Log.Overlay.Written = 6 }},
+		{"was not wiped", idleBackup, func(b, _ *State) { b.Log.Applied = 8 }},
+		{"was not wiped", idleBackup, func(b, _ *State) { b.Log.Submitted = 8 }},
+		{"was not wiped", idleBackup, func(_, a *State) { a.Log = Log{} }},
 		{"wipes in flight", idleBackup, func(_, a *State) { a.Log.Wiping = -1 }},
 		{"while a snapshot", idleBackup, func(_, a *State) { a.Backing.Filling = true }},
 
-		{"not strictly increasing", idleBackup, func(_, a *State) {
+		{"must be strictly increasing", idleBackup, func(_, a *State) {
 			a.Log.History = append(a.Log.History, shard.Position{Epoch: 1, LSN: 5})
 		}},
-		{"not strictly increasing", idleBackup, func(_, a *State) {
+		{"must be strictly increasing", idleBackup, func(_, a *State) {
 			a.Log.History = append(a.Log.History, shard.Position{Epoch: 2, LSN: 1})
 		}},
-		{"past the submitted LSN", idleBackup, func(_, a *State) { a.Log.History[0].LSN = 8 }},
+		{"past the last submitted LSN", idleBackup, func(_, a *State) { a.Log.History[0].LSN = 8 }},
 		{"overlay's stored entries", busyLeader, func(_, a *State) { a.Log.Applied = 9 }},
 		{"overlay's unstored entries", busyLeader, func(_, a *State) { a.Log.Submitted = 10 }},
 
-		{"is submitted, but only", busyLeader, func(_, a *State) { a.Leading.Next = 8 }},
-		{"sequenced LSN went back", busyLeader, func(b, _ *State) { b.Leading.Next = 11 }},
-		{"was sent, but only", busyLeader, func(_, a *State) { a.Stream.Sent = 11 }},
-		{"although the backup is in sync", busyLeader, func(_, a *State) { a.Repair.AckRequired = true }},
+		{"to its disk, but has assigned", busyLeader, func(_, a *State) { a.Leading.Next = 8 }},
+		{"has assigned decreased", busyLeader, func(b, _ *State) { b.Leading.Next = 11 }},
+		{"to its backup, but has assigned", busyLeader, func(_, a *State) { a.Stream.Sent = 11 }},
+		{"already in sync", busyLeader, func(_, a *State) { a.Repair.AckRequired = true }},
 		{"I6", busyLeader, func(_, a *State) { a.Leading.Pending = make([]Pending, MaxPending+1) }},
 		{"I2", busyLeader, func(_, a *State) { a.Leading.Pending = a.Leading.Pending[1:] }},
 		{"pending writes end at", busyLeader, func(_, a *State) { a.Leading.Pending = a.Leading.Pending[:1] }},
@@ -80,15 +81,15 @@ func TestCheckStep(t *testing.T) {
 			b.Log.Submitted = 8
 			a.Stream.PeerStored = 8
 		}},
-		{"past the barrier", busyLeader, func(b, a *State) {
+		{"past the readmission barrier", busyLeader, func(b, a *State) {
 			setBarrier(b, a)
 			b.Log.Submitted = 8
 			a.Stream.Agreed = false
 		}},
 
 		{"backup has 1 pending", idleBackup, func(_, a *State) { a.Leading.Pending = make([]Pending, 1) }},
-		{"backup has an agreed stream", idleBackup, func(_, a *State) { a.Stream.Agreed = true }},
-		{"backup has set the barrier", idleBackup, setBarrier},
+		{"backup has Stream.Agreed set", idleBackup, func(_, a *State) { a.Stream.Agreed = true }},
+		{"backup has set the readmission barrier", idleBackup, setBarrier},
 		{"backup has a row cache", idleBackup, func(_, a *State) { a.Cache.Rows = make([]*shard.Record, 1) }},
 	} {
 		before, after := c.start(), c.start()

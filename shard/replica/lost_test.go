@@ -7,9 +7,9 @@ import (
 	"tandem/shard"
 )
 
-// A backup that returns without entries that it had acked after the barrier receives them again, before new writes
-// follow and before it counts as caught up.
-func TestBackupThatLosesWhatCameBehindTheBarrier(t *testing.T) {
+// A backup may reconnect without entries that it acked after the readmission barrier. The leader resends them before
+// any new write, and before it reports the backup as caught up.
+func TestBackupLosesEntriesAfterBarrier(t *testing.T) {
 	r, effects := leaderAlone(1000), []Effect(nil)
 	r, _ = drive(r, position(7, 1))
 	write := func(n uint64) Event {
@@ -27,25 +27,25 @@ func TestBackupThatLosesWhatCameBehindTheBarrier(t *testing.T) {
 	for _, fx := range effects {
 		for i := range fx.Entries {
 			if lsn++; fx.Kind != SendAppend || fx.Entries[i].LSN != lsn {
-				t.Fatalf("LSN %d instead of %d", fx.Entries[i].LSN, lsn)
+				t.Fatalf("sent LSN %d, want %d", fx.Entries[i].LSN, lsn)
 			}
 		}
 	}
 	if lsn != applied+1 {
-		t.Errorf("sent up to %d, not %d", lsn, applied+1)
+		t.Errorf("sent up to LSN %d, want %d", lsn, applied+1)
 	}
 	for lsn, caughtUp := range map[uint64]int{applied - 1: 0, applied: 1} {
 		stored := Event{Kind: PeerStored, Stream: 2, Epoch: 2, LSN: lsn, Now: CaughtUpEvery}
 		next := r
 		next.LeaseUntil = 2 * CaughtUpEvery
 		if _, effects = drive(next, stored); notices(effects, shard.CaughtUp) != caughtUp {
-			t.Errorf("stored up to %d of %d: %+v", lsn, applied, effects)
+			t.Errorf("backup stored LSN %d of %d: got effects %+v, want CaughtUp only for the last LSN", lsn, applied, effects)
 		}
 	}
 }
 
-// A replica that takes over in sync cannot resend its earlier entries, so the other replica must already have them.
-func TestTakingOverInSync(t *testing.T) {
+// A backup that takes over while in sync cannot resend entries of earlier epochs, so it reports a peer that lacks them.
+func TestTakeoverWhileInSync(t *testing.T) {
 	r := replicaAt(1, inSync, 1000)
 	r, _ = drive(r, Event{Kind: PositionAsked, Caller: "stream", Stream: 1, Epoch: 1},
 		Event{Kind: EntriesCame, Caller: "stream", Epoch: 1, Entries: []shard.Entry{{ID: "a", Epoch: 1, LSN: 8}}},
@@ -54,7 +54,7 @@ func TestTakingOverInSync(t *testing.T) {
 	for lsn, complains := range map[uint64]int{7: 1, 8: 0} {
 		next, effects := drive(r, Event{Kind: PeerPosition, Stream: 1, Epoch: 2, LSN: lsn, LastEpoch: 1})
 		if notices(effects, shard.BackupTimedOut) != complains || next.Stream.Agreed == (complains == 1) {
-			t.Errorf("the other one's log ends at %d: %+v", lsn, effects)
+			t.Errorf("peer's log ends at LSN %d: got effects %+v, want BackupTimedOut only if it lacks an entry", lsn, effects)
 		}
 	}
 }

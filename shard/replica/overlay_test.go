@@ -6,8 +6,9 @@ import (
 	"tandem/shard"
 )
 
-// RocksDB is written later than the WAL. Until it has a write, readers get the stored state, and never an unstored one.
-func TestStoredWritesAreReadBeforeRocksDBHasThem(t *testing.T) {
+// RocksDB is written later than the WAL. Until RocksDB has a write, readers get it from the overlay, but only once it
+// is durable in the WAL.
+func TestOverlayServesDurableWrites(t *testing.T) {
 	entry := func(lsn uint64, id string, result shard.Result) shard.Entry {
 		return shard.Entry{LSN: lsn, ID: id, Result: result, Epoch: 1}
 	}
@@ -15,8 +16,8 @@ func TestStoredWritesAreReadBeforeRocksDBHasThem(t *testing.T) {
 		entry(2, "bob", shard.Created), entry(3, "ada", shard.Updated), entry(4, "bob", shard.Deleted)})}}
 	steps := []struct {
 		event    Event
-		ada, bob uint64 // LSN of what is given, 0 if RocksDB has it
-		gone     bool   // bob is
+		ada, bob uint64 // LSN of the version that the overlay returns, 0 if it returns none
+		gone     bool   // the overlay reports bob as deleted
 	}{
 		{Event{Kind: DiskStored, LSN: 2}, 1, 2, false},
 		{Event{Kind: DiskStored, LSN: 4}, 3, 0, true},
@@ -30,11 +31,11 @@ func TestStoredWritesAreReadBeforeRocksDBHasThem(t *testing.T) {
 		ada, _, _ := Unwritten(&r, "ada")
 		bob, exists, known := Unwritten(&r, "bob")
 		if ada.LSN != c.ada || bob.LSN != c.bob || c.gone != (known && !exists) {
-			t.Errorf("step %d: ada %+v, bob %+v (there: %v, known: %v)", i, ada, bob, exists, known)
+			t.Errorf("step %d: got wrong versions: ada %+v, bob %+v (exists: %v, known: %v)", i, ada, bob, exists, known)
 		}
 	}
 	if o := r.Log.Overlay; len(o.Newest)+len(o.Stored)+len(o.Storing) > 0 || o.Written != 4 {
-		t.Errorf("RocksDB has everything, and this is kept: %+v", o)
+		t.Errorf("RocksDB has all writes: got overlay %+v, want it empty", o)
 	}
 }
 
@@ -43,12 +44,12 @@ func TestScansWaitForRocksDB(t *testing.T) {
 	r := State{Log: Log{Applied: 7, Overlay: Overlay{Written: 5}}}
 	from := ScanFrom(&r)
 	if r.Log.Applied = 9; !LacksForScan(&r, from) {
-		t.Error("a scan is opened that lacks stored writes")
+		t.Error("the scan does not wait for writes that were stored before it was requested")
 	}
 	if r.Log.Overlay.Written = 7; LacksForScan(&r, from) {
-		t.Error("a scan waits for writes that came behind it")
+		t.Error("the scan waits for writes that were stored after it was requested")
 	}
 	if r.Log = (Log{}); LacksForScan(&r, from) {
-		t.Error("a scan waits for what was dropped")
+		t.Error("the scan waits for writes that were wiped")
 	}
 }

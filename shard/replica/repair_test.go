@@ -21,15 +21,16 @@ func position(lsn, ends uint64) Event {
 	return Event{Kind: PeerPosition, Stream: 1, Epoch: 2, LSN: lsn, LastEpoch: ends}
 }
 
-// fed returns a chunk of the WAL for a backup whose log ends at from.
+// fed returns the events of one catch-up round: the backup reports LSN from, then receives and acks entries up to LSN
+// to.
 func fed(from, to uint64) []Event {
 	return []Event{position(from, 1), {Kind: FeedDone, Stream: 1, Epoch: 2, LSN: to},
 		{Kind: PeerStored, Stream: 1, Epoch: 2, LSN: to}}
 }
 
-// A log that is a prefix is repaired from its end. Even a short gap waits for its turn, because the entries may be
-// large. A log that is ahead, or of another epoch, gets a snapshot.
-func TestWhereFeedingBegins(t *testing.T) {
+// A backup whose log is a prefix of the leader's is caught up from the WAL. Even a short gap waits for its turn,
+// because the entries may be large. A backup whose log is ahead, or ends in another epoch, gets a snapshot.
+func TestChoiceOfCatchUpOrSnapshot(t *testing.T) {
 	for name, c := range map[string]struct {
 		at           Event
 		feeds, snaps int
@@ -43,7 +44,7 @@ func TestWhereFeedingBegins(t *testing.T) {
 		_, effects := drive(leaderAlone(1000), c.at)
 		if count(effects, Feed) != c.feeds || count(effects, FeedSnapshot) != c.snaps ||
 			notices(effects, shard.AckRequired) != 1-c.feeds-c.snaps {
-			t.Errorf("%s: %+v", name, effects)
+			t.Errorf("%s: got unexpected effects %+v", name, effects)
 		}
 	}
 }
@@ -56,44 +57,44 @@ func TestSnapshotIsOwedUntilStored(t *testing.T) {
 		Event{Kind: StreamUp, Stream: 1})
 	r, effects := drive(r, position(3, 1), Event{Kind: FeedDone, Stream: 1, Epoch: 2, LSN: 0}, Event{Kind: Ticked})
 	if count(effects, FeedSnapshot) != 1 || notices(effects, shard.AckRequired) != 0 || !r.Repair.Owed {
-		t.Fatalf("before stored: %+v", effects)
+		t.Fatalf("before the ack: got effects %+v, want 1 FeedSnapshot and no AckRequired", effects)
 	}
 	if r, effects = drive(r, Event{Kind: PeerStored, Stream: 1, Epoch: 2, LSN: 0}); notices(effects,
 		shard.AckRequired) != 1 ||
 		r.Repair.Owed {
-		t.Errorf("after stored: %+v", effects)
+		t.Errorf("after the ack: got effects %+v, want AckRequired", effects)
 	}
 }
 
 // If the WAL is too short, a snapshot is sent, and the backup's earlier acks no longer count.
-func TestFeedThatFailsBecomesASnapshot(t *testing.T) {
+func TestFailedCatchUpFallsBackToSnapshot(t *testing.T) {
 	r := leaderAlone(0)
 	r.Log.Applied, r.Log.Submitted, r.Leading.Next = 200, 200, 200
 	r, effects := drive(r, position(7, 1))
 	if count(effects, Feed) != 1 || r.Stream.PeerStored != 7 {
-		t.Fatalf("fed: %+v", effects)
+		t.Fatalf("got effects %+v, want 1 Feed", effects)
 	}
 	r, effects = drive(r, Event{Kind: FeedFailed, Stream: 1, Epoch: 2})
 	if count(effects, FeedSnapshot) != 1 || r.Stream.PeerStored != 0 || !r.Repair.Snapshot || !r.Repair.Owed {
-		t.Errorf("%+v, %+v", effects, r.Repair)
+		t.Errorf("got effects %+v and repair state %+v, want a snapshot", effects, r.Repair)
 	}
 	if r, effects = drive(r, Event{Kind: FeedDone, Stream: 2, Epoch: 2, LSN: 200}); !r.Repair.Busy || len(effects) > 0 {
-		t.Errorf("what another stream was fed counts: %+v", effects)
+		t.Errorf("FeedDone of another stream: got effects %+v, want it ignored", effects)
 	}
 }
 
 // A backup that reports a gap gets a new stream. A slow backup does not, because other shards share the stream.
-func TestStreamsThatBeginAnew(t *testing.T) {
+func TestStreamRestartsOnlyAfterGap(t *testing.T) {
 	r := leaderAlone(0)
 	if _, effects := drive(r, Event{Kind: PeerStreamError, Stream: 1, Epoch: 2, Broken: true}); count(effects,
 		BreakStream) != 1 {
-		t.Errorf("a gap: %+v", effects)
+		t.Errorf("gap: got effects %+v, want BreakStream", effects)
 	}
 	r.Log.Applied, r.Log.Submitted, r.Leading.Next = 200, 200, 200
 	r, effects := drive(r, position(7, 1), Event{Kind: FeedDone, Stream: 1, Epoch: 2, LSN: 27, Now: 5},
 		Event{Kind: Ticked, Now: 3600e9})
 	if count(effects, BreakStream) != 0 || !r.Leading.Feeding {
-		t.Fatalf("standing still: %+v", effects)
+		t.Fatalf("stalled backup: got effects %+v, want no BreakStream", effects)
 	}
 }
 
@@ -106,43 +107,44 @@ func TestRepairsGiveTheirPlaceBack(t *testing.T) {
 		return r
 	}
 	for name, e := range map[string]Event{
-		"the stream breaks": {Kind: StreamDown, Stream: 1},
-		"another begins":    {Kind: StreamUp, Stream: 2},
-		"a later view":      {Kind: ViewLearnt, View: shard.View{Epoch: 3, Leader: 0, Backup: 1}},
-		"it is damaged":     {Kind: DataDamaged, Reason: "a block"},
-		"its backup leads":  {Kind: ViewLearnt, View: shard.View{Epoch: 3, Leader: 1, Backup: 0}},
+		"the stream breaks":   {Kind: StreamDown, Stream: 1},
+		"a new stream starts": {Kind: StreamUp, Stream: 2},
+		"a later view":        {Kind: ViewLearnt, View: shard.View{Epoch: 3, Leader: 0, Backup: 1}},
+		"the data is corrupt": {Kind: DataDamaged, Reason: "a block"},
+		"its backup leads":    {Kind: ViewLearnt, View: shard.View{Epoch: 3, Leader: 1, Backup: 0}},
 	} {
 		if _, effects := drive(fed(), e); count(effects, FeedOver) != 1 {
-			t.Errorf("%s: %+v", name, effects)
+			t.Errorf("%s: got effects %+v, want 1 FeedOver", name, effects)
 		}
 	}
 	r, effects := drive(fed(), Event{Kind: PeerStoredPiece, Stream: 1, Epoch: 2})
 	if count(effects, FeedNext) != 1 || count(effects, FeedOver) != 0 {
-		t.Errorf("a piece is stored: %+v", effects)
+		t.Errorf("chunk acked: got effects %+v, want FeedNext and no FeedOver", effects)
 	}
 	r, effects = drive(r, Event{Kind: FeedDone, Stream: 1, Epoch: 2, LSN: 200})
 	if count(effects, FeedOver) != 0 {
-		t.Errorf("sent: %+v", effects)
+		t.Errorf("snapshot sent: got effects %+v, want no FeedOver", effects)
 	}
 	if _, effects = drive(r, Event{Kind: PeerStored, Stream: 1, Epoch: 2, LSN: 200}); count(effects, FeedOver) != 1 {
-		t.Errorf("stored: %+v", effects)
+		t.Errorf("snapshot acked: got effects %+v, want 1 FeedOver", effects)
 	}
 }
 
 // A backup acks each chunk of a snapshot, but not the writes from before the snapshot.
-func TestPiecesAreAcknowledged(t *testing.T) {
+func TestSnapshotChunksAreAcked(t *testing.T) {
 	r, _ := drive(replicaAt(1, alone, 0), Event{Kind: PositionAsked, Epoch: 2, Caller: "stream"})
 	r, effects := drive(r, Event{Kind: SnapshotBegun, Epoch: 2, Caller: "stream"}, Event{Kind: DiskStored, LSN: 7},
 		Event{Kind: DiskWiped})
 	if count(effects, SendStoredPiece)+count(effects, SendStored) != 0 {
-		t.Errorf("before a piece is stored: %+v", effects)
+		t.Errorf("before a chunk is stored: got effects %+v, want no ack", effects)
 	}
 	if _, effects = drive(r, Event{Kind: DiskStored}); count(effects, SendStoredPiece) != 1 || len(effects) != 1 {
-		t.Errorf("a piece is stored: %+v", effects)
+		t.Errorf("chunk stored: got effects %+v, want only SendStoredPiece", effects)
 	}
 }
 
-// A backup is readmitted immediately, but later each time if it is dropped repeatedly. A long time in sync resets that.
+// A dropped backup is readmitted immediately at first, and after a growing backoff if it is dropped repeatedly. A long
+// time in sync resets the backoff.
 func TestFlappingBackupWaitsLonger(t *testing.T) {
 	r, now, epoch := replicaAt(0, inSync, 1), int64(1), uint64(1)
 	var holds []int64
@@ -157,7 +159,7 @@ func TestFlappingBackupWaitsLonger(t *testing.T) {
 	}
 	for i, want := range []int64{0, 0, 1, 2, 4, 8, 8} {
 		if holds[i] != want {
-			t.Errorf("it waits %v times HoldFor", holds)
+			t.Errorf("got backoffs %v in units of BackoffFor, want [0 0 1 2 4 8 8]", holds)
 			break
 		}
 	}
@@ -168,10 +170,10 @@ func TestFlappingBackupWaitsLonger(t *testing.T) {
 			Event{Kind: LeaseCame, Epoch: epoch + 1, Until: at + 2*CalmFor, Now: at}, Event{Kind: StreamUp, Stream: 1, Now: at},
 			Event{Kind: PeerPosition, Stream: 1, Epoch: epoch + 1, LSN: 7, LastEpoch: 1, Now: at})
 		if atOnce := notices(effects, shard.AckRequired) == 1; atOnce != (calm > 0) {
-			t.Errorf("after %d ns in sync, readmitted at once: %v", calm, atOnce)
+			t.Errorf("after %d ns in sync: readmitted immediately = %v, want the opposite", calm, atOnce)
 		}
 		if dropped, _ = drive(dropped, Event{Kind: Ticked, Now: at + BackoffTimes*BackoffFor}); !dropped.Repair.AckRequired {
-			t.Error("it is not readmitted after the backoff")
+			t.Error("the backup is not readmitted after the backoff")
 		}
 	}
 }
@@ -190,43 +192,44 @@ func TestLeaverLetsItsBackupInAtOnce(t *testing.T) {
 		}
 		r, effects := drive(r, events...)
 		if let := notices(effects, shard.AckRequired) == 1; let != leaves || r.Leading.Draining {
-			t.Errorf("leaves %v: its backup is let in %v, it hands over alone %v", leaves, let, r.Leading.Draining)
+			t.Errorf("handover requested: %v; got readmitted = %v, draining = %v; want readmission only if requested, and no draining", leaves, let, r.Leading.Draining)
 		}
 	}
 }
 
 // A corrupt replica serves nothing. It drops its data once it is out of sync, but not in the epoch in which the
 // corruption was found: in that epoch it may have acked everything.
-func TestDamagedReplicaBeginsAnew(t *testing.T) {
+func TestCorruptReplicaDropsItsData(t *testing.T) {
 	r, effects := drive(replicaAt(1, inSync, 1000), Event{Kind: StreamUp, Stream: 1},
 		Event{Kind: DataDamaged, Reason: "block 5"}, Event{Kind: CountAsked, Caller: "x"})
 	if notices(effects, shard.CopyDamaged) == 0 || count(effects, Answer) != 1 ||
 		effects[len(effects)-1].Reply.Refusal != shard.Unavailable {
-		t.Fatalf("in sync: %+v", effects)
+		t.Fatalf("in sync: got effects %+v, want CopyDamaged and the count rejected", effects)
 	}
 	r, effects = drive(r, Event{Kind: ViewLearnt, View: alone})
 	if count(effects, Drop) != 1 || notices(effects, shard.CopyRestored) != 1 || r.Log.Submitted != 0 ||
 		r.Log.Wiping != 1 {
-		t.Errorf("out of sync in a later epoch: %+v", effects)
+		t.Errorf("out of sync in a later epoch: got effects %+v, want Drop and CopyRestored", effects)
 	}
 	r = replicaAt(1, alone, 0)
 	r, effects = drive(r, Event{Kind: StreamUp, Stream: 1}, Event{Kind: PositionAsked, Epoch: 2, Caller: "stream"},
 		Event{Kind: DataDamaged, Reason: "block 5"})
 	if count(effects, SendPosition) != 1 || notices(effects, shard.CopyDamaged) == 0 || count(effects, Drop) != 0 {
-		t.Fatalf("out of sync: %+v", effects)
+		t.Fatalf("out of sync in the same epoch: got effects %+v, want CopyDamaged and no Drop", effects)
 	}
 	granted, effects := drive(r, Event{Kind: ViewLearnt, View: shard.View{Epoch: 3, Leader: 0, Backup: 1, InSync: true}})
 	if count(effects, Drop) != 0 || granted.Damage.Reason == "" {
-		t.Errorf("the proposal of that epoch was accepted: %+v", effects)
+		t.Errorf("back in sync: got effects %+v, want no Drop and the replica still marked corrupt", effects)
 	}
 	again := New(Config{Shard: 0, Self: 1, Peer: "db-0", LSN: 7, History: []shard.Position{{Epoch: 1, LSN: 1}}}, 0)
 	again, effects = drive(again, Event{Kind: DataDamaged, Reason: "block 5"}, Event{Kind: ViewLearnt, View: alone})
 	if count(effects, Drop) != 0 || again.Damage.Epoch != 2 {
-		t.Errorf("found before a view was known: %+v", effects)
+		t.Errorf("corruption found before the first view: got effects %+v, want no Drop", effects)
 	}
 }
 
-// An in-sync backup that returns with less than it has acked is detected, whether or not the leader has applied that.
+// The leader detects an in-sync backup that reconnects without entries that it had acked, whether or not the leader has
+// applied those entries.
 func TestBackupThatComesBackWithLess(t *testing.T) {
 	r := replicaAt(0, inSync, 1000)
 	write := Event{Kind: WriteAsked, Caller: "x", Change: shard.Change{Op: shard.Create, ID: "a",
@@ -236,7 +239,7 @@ func TestBackupThatComesBackWithLess(t *testing.T) {
 		Event{Kind: PeerPosition, Stream: 1, Epoch: 1, LSN: 7, LastEpoch: 1}, write,
 		Event{Kind: PeerStored, Stream: 1, Epoch: 1, LSN: 8})
 	if count(effects, Persist) != 1 {
-		t.Fatalf("%+v", effects)
+		t.Fatalf("got effects %+v, want 1 Persist", effects)
 	}
 	r, _ = drive(r, Event{Kind: StreamDown, Stream: 1}, Event{Kind: StreamUp, Stream: 2})
 	for lsn, complains := range map[uint64]int{6: 1, 7: 1, 8: 0} {
@@ -244,10 +247,10 @@ func TestBackupThatComesBackWithLess(t *testing.T) {
 		next.Log.Window, next.Waiting = Window{}, nil
 		next, effects = drive(next, Event{Kind: PeerPosition, Stream: 2, Epoch: 1, LSN: lsn, LastEpoch: 1})
 		if notices(effects, shard.BackupTimedOut) != complains || next.Stream.Agreed == (complains == 1) {
-			t.Errorf("its log ends at %d: %+v", lsn, effects)
+			t.Errorf("backup's log ends at LSN %d: got effects %+v, want BackupTimedOut only below LSN 8", lsn, effects)
 		}
 		if complains == 1 && (effects[0].Notice != shard.BackupLacks || effects[0].LSN != 8 || effects[0].LastEpoch != 1) {
-			t.Errorf("its log ends at %d: the backup is not to be told: %+v", lsn, effects)
+			t.Errorf("backup's log ends at LSN %d: got effects %+v, want BackupLacks first", lsn, effects)
 		}
 	}
 }
@@ -263,7 +266,7 @@ func TestPageThatIsOlderThanThePart(t *testing.T) {
 	for began, want := range map[int64]shard.Refusal{49: shard.Unavailable, 50: 0, 60: 0} {
 		_, effects := drive(r, Event{Kind: PageAsked, Caller: "x", Began: began, Now: 70})
 		if count(effects, Answer) != 1 || effects[0].Reply.Refusal != want {
-			t.Errorf("read from %d on: %+v", began, effects)
+			t.Errorf("read that began at %d: got effects %+v, want a rejection only before time 50", began, effects)
 		}
 	}
 }
@@ -274,22 +277,22 @@ func TestHandingOver(t *testing.T) {
 	get := Event{Kind: GetAsked, Caller: "x", Exists: true, Now: 1}
 	r := replicaAt(0, inSync, 1000)
 	if _, effects := drive(r, Event{Kind: DrainAsked, Epoch: 1}); notices(effects, shard.Drained) != 0 {
-		t.Errorf("it hands over to a backup whose log it has not compared since that came back: %+v", effects)
+		t.Errorf("got effects %+v, want no Drained before the logs have been compared", effects)
 	}
 	r = replicaAt(0, inSync, 1000)
 	r, effects := drive(r, Event{Kind: StreamUp, Stream: 1},
 		Event{Kind: PeerPosition, Stream: 1, Epoch: 1, LSN: 7, LastEpoch: 1}, Event{Kind: DrainAsked, Epoch: 1}, get)
 	if notices(effects, shard.Drained) == 0 || count(effects, Answer) != 1 {
-		t.Fatalf("%+v", effects)
+		t.Fatalf("got effects %+v, want Drained and 1 response", effects)
 	}
 	for _, fx := range effects {
 		if fx.Kind == Answer && fx.Reply.Refusal != shard.Unavailable {
-			t.Errorf("it serves on: %+v", fx)
+			t.Errorf("during the handover: got %+v, want Unavailable", fx)
 		}
 	}
 	if _, effects = drive(r, Event{Kind: DrainOff, Epoch: 1}, get); count(effects, Answer) != 1 ||
 		effects[0].Reply.Refusal != 0 {
-		t.Errorf("called off: %+v", effects)
+		t.Errorf("after the cancellation: got effects %+v, want the get served", effects)
 	}
 }
 
@@ -301,12 +304,12 @@ func TestStoredOfAnotherStream(t *testing.T) {
 	for _, e := range []Event{{Kind: PeerStored, Stream: 2, Epoch: 2, LSN: 200},
 		{Kind: PeerStored, Stream: 1, Epoch: 1, LSN: 200}} {
 		if next, _ := drive(r, e); next.Stream.PeerStored != 0 || !next.Repair.Owed {
-			t.Errorf("%+v counts", e)
+			t.Errorf("the stale ack %+v was not ignored", e)
 		}
 	}
 	if next, _ := drive(r, Event{Kind: PeerStored, Stream: 1, Epoch: 2, LSN: 200}); next.Stream.PeerStored != 200 ||
 		next.Repair.Owed {
-		t.Errorf("that of the present stream does not")
+		t.Errorf("the ack on the current stream was ignored")
 	}
 }
 
@@ -318,11 +321,11 @@ func TestNothingIsStoredBeforeTheWipe(t *testing.T) {
 		Event{Kind: SnapshotEnded, Epoch: 2, Caller: "stream", LSN: 5, History: []shard.Position{{Epoch: 2, LSN: 1}}},
 		Event{Kind: DiskStored, LSN: 7})
 	if count(effects, SendStored) != 0 || r.Log.Applied != 0 {
-		t.Fatalf("what was there before counts: %+v", effects)
+		t.Fatalf("during the wipe: got effects %+v, want no ack", effects)
 	}
 	if r, effects = drive(r, Event{Kind: DiskWiped}, Event{Kind: DiskStored, LSN: 5}); count(effects,
 		SendStored) == 0 || r.Log.Applied != 5 {
-		t.Errorf("%+v", effects)
+		t.Errorf("after the wipe: got effects %+v, want an ack", effects)
 	}
 }
 
@@ -334,18 +337,18 @@ func TestCaughtUpWaitsForTheBarrier(t *testing.T) {
 		Event{Kind: FeedDone, Stream: 1, Epoch: 2, LSN: 9, Now: 2})...)
 	if notices(effects, shard.AckRequired) != 1 || count(effects, Feed) != 2 || notices(effects, shard.CaughtUp) != 0 ||
 		r.Repair.Barrier != 9 {
-		t.Fatalf("%+v", effects)
+		t.Fatalf("before the backup reaches the barrier: got effects %+v, want AckRequired, 2 Feeds and no CaughtUp", effects)
 	}
 	r.LeaseUntil = 2 * CaughtUpEvery
 	if _, effects = drive(r, Event{Kind: PeerStored, Stream: 1, Epoch: 2, LSN: 8, Now: CaughtUpEvery + 2},
 		Event{Kind: PeerStored, Stream: 1, Epoch: 2, LSN: 9, Now: CaughtUpEvery + 3}); notices(effects, shard.CaughtUp) != 1 {
-		t.Errorf("%+v", effects)
+		t.Errorf("backup at the barrier: got effects %+v, want 1 CaughtUp", effects)
 	}
 }
 
 // The entries up to the barrier come from the request-id window, because a search of the WAL might stall the shard for
 // too long. Only those that have left the window are read from the WAL.
-func TestLastWritesAreFedFromTheWindow(t *testing.T) {
+func TestLastEntriesAreSentFromTheWindow(t *testing.T) {
 	r := leaderAlone(2 * CaughtUpEvery)
 	for _, id := range []string{"a", "b"} {
 		r, _ = drive(r, Event{Kind: WriteAsked, Deadline: 1, Wall: 5, Exists: id == "b", Current: shard.Record{ID: "b"},
@@ -355,11 +358,11 @@ func TestLastWritesAreFedFromTheWindow(t *testing.T) {
 	r, _ = drive(r, Event{Kind: DiskStored, LSN: 9})
 	_, effects := drive(r, fed(3, 6)...)
 	if count(effects, SendAppend) != 0 || count(effects, Feed) != 2 {
-		t.Errorf("LSN 7 is not in the window: %+v", effects)
+		t.Errorf("LSN 7 is not in the window: got effects %+v, want a second Feed and no SendAppend", effects)
 	}
 	r, effects = drive(r, fed(5, 7)...)
 	if count(effects, Feed) != 1 || count(effects, SendAppend) != 1 || notices(effects, shard.CaughtUp) != 0 {
-		t.Fatalf("%+v", effects)
+		t.Fatalf("LSNs 8 and 9 are in the window: got effects %+v, want 1 Feed, 1 SendAppend and no CaughtUp", effects)
 	}
 	sent := effects[slices.IndexFunc(effects, func(fx Effect) bool { return fx.Kind == SendAppend })].Entries
 	want := []shard.Entry{
@@ -370,7 +373,7 @@ func TestLastWritesAreFedFromTheWindow(t *testing.T) {
 	}
 	if _, effects = drive(r, Event{Kind: PeerStored, Stream: 1, Epoch: 2, LSN: 9, Now: CaughtUpEvery}); notices(effects,
 		shard.CaughtUp) != 1 {
-		t.Errorf("stored: %+v", effects)
+		t.Errorf("after the ack: got effects %+v, want 1 CaughtUp", effects)
 	}
 }
 
@@ -379,11 +382,11 @@ func TestDamagedBackupIsNotFed(t *testing.T) {
 	r := replicaAt(1, alone, 0)
 	r, _ = drive(r, Event{Kind: DataDamaged, Reason: "block 5"})
 	if _, effects := drive(r, Event{Kind: PositionAsked, Epoch: 2, Caller: "stream"}); count(effects, SendPosition) != 0 {
-		t.Errorf("damaged: %+v", effects)
+		t.Errorf("corrupt backup: got effects %+v, want no SendPosition", effects)
 	}
 	whole := replicaAt(1, alone, 0)
 	if _, effects := drive(whole, Event{Kind: PositionAsked, Epoch: 2, Caller: "stream"}); count(effects,
 		SendPosition) != 1 {
-		t.Errorf("whole: %+v", effects)
+		t.Errorf("intact backup: got effects %+v, want 1 SendPosition", effects)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"tandem/shard"
 )
 
-func TestASnapshotCountsOnlyWithItsDigest(t *testing.T) {
+func TestSnapshotMustMatchItsDigest(t *testing.T) {
 	users := []shard.Record{{ID: "a", Name: "Ada", Epoch: 1, LSN: 1}, {ID: "b", Epoch: 1, LSN: 2}}
 	renamed := []shard.Record{{ID: "a", Name: "Ad", Email: "a", Epoch: 1, LSN: 1}, users[1]}
 
@@ -33,12 +33,12 @@ func TestASnapshotCountsOnlyWithItsDigest(t *testing.T) {
 
 		_, out := drive(replicaAt(1, shard.View{Epoch: 1, Backup: 1}, 0), events...)
 		if (count(out, PersistHistory) == 1) != c.whole || (count(out, SendStreamError) == 0) != c.whole {
-			t.Errorf("%s: %d positions stored, %d errors", name, count(out, PersistHistory), count(out, SendStreamError))
+			t.Errorf("%s: got %d PersistHistory and %d SendStreamError effects, want only the first if the snapshot is intact, else only the second", name, count(out, PersistHistory), count(out, SendStreamError))
 		}
 	}
 }
 
-func TestADisputeSparesOnlyABackupWithData(t *testing.T) {
+func TestDisputeBlocksSnapshotUnlessBackupIsEmpty(t *testing.T) {
 	for name, c := range map[string]struct {
 		position  Event
 		snapshots int
@@ -53,13 +53,13 @@ func TestADisputeSparesOnlyABackupWithData(t *testing.T) {
 
 		r, out := drive(r, Event{Kind: StreamUp, Stream: 1}, c.position, Event{Kind: FeedFailed, Stream: 1, Epoch: 1})
 		if count(out, FeedSnapshot) != c.snapshots || r.Leading.Feeding != (c.snapshots > 0) {
-			t.Errorf("%s: %d snapshots; it keeps other repairs waiting: %v", name, count(out, FeedSnapshot),
+			t.Errorf("%s: unexpected result: %d snapshots, holds the repair turn: %v", name, count(out, FeedSnapshot),
 				r.Leading.Feeding)
 		}
 	}
 }
 
-func TestACorruptReplicaIsKeptWhileItsPeerIsUnproven(t *testing.T) {
+func TestCorruptReplicaIsKeptUntilPeerIsVerified(t *testing.T) {
 	current, old := Event{Kind: StreamUp, Stream: 1}, Event{Kind: StreamUp, Stream: 1, OldPeer: true}
 
 	for name, c := range map[string]struct {
@@ -79,7 +79,7 @@ func TestACorruptReplicaIsKeptWhileItsPeerIsUnproven(t *testing.T) {
 
 		r, out := drive(r, c.stream, Event{Kind: DataDamaged, Reason: c.reason}, Event{Kind: ViewLearnt, View: alone})
 		if (count(out, Drop) > 0) != c.dropped || (r.Scrub.Dispute != "") != c.disputed {
-			t.Errorf("%s: %d drops, dispute %q", name, count(out, Drop), r.Scrub.Dispute)
+			t.Errorf("%s: unexpected result: %d drops, dispute %q", name, count(out, Drop), r.Scrub.Dispute)
 		}
 	}
 }
@@ -105,7 +105,7 @@ func TestOnlyEqualScansEndADispute(t *testing.T) {
 	} {
 		r, _ = drive(r, c.events...)
 		if got := r.Scrub.Dispute; !strings.HasSuffix(got, c.dispute) || (got == "") != (c.dispute == "") || Scrubbing(&r) {
-			t.Errorf("round %d: dispute %q, expected %q; still scrubbing: %v", i, got, c.dispute, Scrubbing(&r))
+			t.Errorf("round %d: got dispute %q, want %q; still scrubbing: %v", i, got, c.dispute, Scrubbing(&r))
 		}
 	}
 }

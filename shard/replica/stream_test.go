@@ -11,14 +11,14 @@ func TestStreamOfALaterEpochWaits(t *testing.T) {
 	stream := new(int)
 	r, effects := drive(replicaAt(1, inSync, 1000), Event{Kind: PositionAsked, Epoch: 2, Caller: stream})
 	if len(effects) != 0 {
-		t.Fatalf("answered in an epoch that is not known: %+v", effects)
+		t.Fatalf("unknown epoch: got effects %+v, want none", effects)
 	}
 	r, effects = drive(r, Event{Kind: ViewLearnt, View: alone})
 	if count(effects, SendPosition) != 1 || effects[0].Epoch != 2 || effects[0].LSN != 7 || effects[0].LastEpoch != 1 {
-		t.Errorf("%+v", effects)
+		t.Errorf("got effects %+v, want SendPosition in epoch 2 with LSN 7 of epoch 1", effects)
 	}
 	if _, effects = drive(r, Event{Kind: PositionAsked, Epoch: 1, Caller: new(int)}); len(effects) != 0 {
-		t.Errorf("an older epoch: %+v", effects)
+		t.Errorf("older epoch: got effects %+v, want none", effects)
 	}
 }
 
@@ -34,12 +34,12 @@ func TestABrokenOffSnapshotIsDropped(t *testing.T) {
 			Event{Kind: SnapshotBegun, Epoch: 2, Caller: "stream"}, Event{Kind: DiskWiped})
 		r, effects := drive(r, begins...)
 		if count(effects, Wipe) != 1 || count(effects, SendPosition) != 0 {
-			t.Errorf("%s: %+v", name, effects)
+			t.Errorf("%s: got effects %+v, want Wipe and no SendPosition", name, effects)
 		}
 		_, effects = drive(r, Event{Kind: DiskWiped}, Event{Kind: EntriesCame, Epoch: 3, Caller: "next",
 			Entries: []shard.Entry{{Epoch: 1, LSN: 1}}})
 		if count(effects, SendPosition) != 1 || count(effects, Persist) != 1 {
-			t.Errorf("%s, after the wipe: %+v", name, effects)
+			t.Errorf("%s, after the wipe: got effects %+v, want SendPosition and Persist", name, effects)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // The window behaves like a plain list of its writes, across chunks, as writes are added, expire and are abandoned.
-func TestTheWindowIsAListOfWrites(t *testing.T) {
+func TestWindowMatchesListModel(t *testing.T) {
 	rng, w, list := rand.New(rand.NewPCG(1, 2)), Window{}, []shard.Entry(nil)
 	now, lsn := int64(0), uint64(0)
 	for round := range 300 {
@@ -26,25 +26,25 @@ func TestTheWindowIsAListOfWrites(t *testing.T) {
 			lsn -= min(lsn, rng.Uint64N(100))
 		}
 		w = forgetAfter(forgetExpired(w, now, 0), lsn)
-		w.Aging = lsn // a replica loses no committed write, as this list does
+		w.Aging = lsn // committed writes are never lost in a real replica, only in this test
 		list = slices.DeleteFunc(list, func(n shard.Entry) bool { return n.LSN > lsn || n.Wall+shard.RememberFor < now })
 		bytes := 0
 		for _, c := range w.Chunks {
 			bytes += chunkBytes + cap(c.Text)
 		}
 		if !slices.Equal(EntriesOf(CopyChunks(&w)), list) || len(w.Places) != len(list) || w.Bytes != bytes {
-			t.Fatalf("round %d: %d request ids in %d bytes, expected %d in %d", round, len(w.Places), w.Bytes, len(list), bytes)
+			t.Fatalf("round %d: got %d request ids in %d bytes, want %d in %d", round, len(w.Places), w.Bytes, len(list), bytes)
 		}
 		for _, n := range list {
 			if got := entryOf(findRequest(&w, n.Request)); got != n {
-				t.Fatalf("found %+v, expected %+v", got, n)
+				t.Fatalf("got %+v, want %+v", got, n)
 			}
 		}
 	}
 }
 
 // A leader with a full window rejects new writes until some expire, but still responds to retries.
-func TestAFullWindowRefusesWrites(t *testing.T) {
+func TestFullWindowRejectsWrites(t *testing.T) {
 	r, name := replicaAt(0, shard.View{Epoch: 1, Backup: 1}, 0), strings.Repeat("n", shard.MaxText)
 	write := func(i int, now int64) shard.Reply {
 		var out []Effect
@@ -58,14 +58,14 @@ func TestAFullWindowRefusesWrites(t *testing.T) {
 		n++
 	}
 	if n < most/2 || write(n, 1).Refusal != shard.Busy || write(0, 1).Result != shard.Created {
-		t.Errorf("after %d writes: %v", n, write(n, 1).Refusal)
+		t.Errorf("after %d writes: got refusal %v, want Busy", n, write(n, 1).Refusal)
 	}
 	large := name
 	if name = "small"; write(n+1, 1).Result != shard.Created {
-		t.Error("large users keep a small one out")
+		t.Error("a small user is rejected because large users fill the window")
 	}
 	name = large
 	if got := write(n, 2+shard.RememberFor); got.Result != shard.Created {
-		t.Errorf("later: %s", got.Reason)
+		t.Errorf("after the window expired: got the refusal %q, want Created", got.Reason)
 	}
 }

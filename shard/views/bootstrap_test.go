@@ -7,7 +7,7 @@ import (
 	"tandem/shard"
 )
 
-func TestBootstrapIsDecided(t *testing.T) {
+func TestDecideBootstrap(t *testing.T) {
 	l := shard.Layout{Nodes: 3, Shards: 6}
 	store := func(node int, n byte) uint64 { return shard.MemberID(node, [16]byte{n}) }
 	a, b, c := store(0, 1), store(1, 2), store(2, 3)
@@ -18,14 +18,14 @@ func TestBootstrapIsDecided(t *testing.T) {
 		heard []shard.Greeting
 		want  Bootstrap
 	}{
-		{"nobody answers", a, []shard.Greeting{silent, silent, silent},
+		{"no node responds", a, []shard.Greeting{silent, silent, silent},
 			Bootstrap{Reason: "a new cluster needs all 3 nodes; waiting for nodes [1 2]"}},
 		{"one is missing", a, []shard.Greeting{{Member: a}, {Member: b}, silent},
 			Bootstrap{Reason: "a new cluster needs all 3 nodes; waiting for nodes [2]"}},
-		{"another node answers", a, []shard.Greeting{silent, {Member: c}, {Member: c}},
+		{"the wrong node responds", a, []shard.Greeting{silent, {Member: c}, {Member: c}},
 			Bootstrap{Reason: "a new cluster needs all 3 nodes; waiting for nodes [1]"}},
-		{"all are there", a, []shard.Greeting{silent, {Member: b}, {Member: c}}, Bootstrap{Members: founders}},
-		{"all are there, another decides", b, []shard.Greeting{{Member: a}, silent, {Member: c}},
+		{"all respond", a, []shard.Greeting{silent, {Member: b}, {Member: c}}, Bootstrap{Members: founders}},
+		{"all respond, but node 0 decides", b, []shard.Greeting{{Member: a}, silent, {Member: c}},
 			Bootstrap{Reason: "all nodes have responded; waiting for node 0 to bootstrap the cluster"}},
 		{"bootstrapped while it was away", c, []shard.Greeting{{Member: a, Founders: founders}, silent, silent},
 			Bootstrap{Members: founders}},
@@ -43,12 +43,12 @@ func TestBootstrapIsDecided(t *testing.T) {
 	for _, k := range cases {
 		got := DecideBootstrap(l, k.self, k.heard)
 		if !slices.Equal(got.Members, k.want.Members) || got.Join != k.want.Join || got.Reason != k.want.Reason {
-			t.Errorf("%s: %+v, expected %+v", k.name, got, k.want)
+			t.Errorf("%s: got %+v, want %+v", k.name, got, k.want)
 		}
 	}
 }
 
-// TestFoundersAgreeOnTheKindOfIncarnation covers old and new binaries that found a cluster together.
+// TestFoundersAgreeOnTheKindOfIncarnation covers old and new binaries that bootstrap a cluster together.
 func TestFoundersAgreeOnTheKindOfIncarnation(t *testing.T) {
 	l := shard.Layout{Nodes: 3, Shards: 6}
 	a, b, c := shard.MemberID(0, [16]byte{1}), shard.MemberID(1, [16]byte{2}), shard.MemberID(2, [16]byte{3})
@@ -63,28 +63,28 @@ func TestFoundersAgreeOnTheKindOfIncarnation(t *testing.T) {
 
 		allNew := most >= shard.TaggedSince
 		if got := shard.TagSuffix(service.State.Incarnation); (got != "") != allNew {
-			t.Errorf("with a node of version %d the tag suffix is %q", most, got)
+			t.Errorf("with a node of version %d: got tag suffix %q, want one only if all nodes support it", most, got)
 		}
 		if !allNew && !sameEntries(entries, InitialEntries(l, first.Members)) {
-			t.Error("the first state differs from the one that the old binary makes")
+			t.Error("the initial state differs from the one that the old binary creates")
 		}
 
 		founder := shard.Greeting{Member: a, Founders: first.Members, Incarnation: service.State.Incarnation}
 		follower := DecideBootstrap(l, b, []shard.Greeting{founder, {}, {}})
 		if !sameEntries(entries, FoundingEntries(l, follower)) {
-			t.Errorf("with a node of version %d a follower makes another first state than node 0", most)
+			t.Errorf("with a node of version %d: a follower's initial state differs from node 0's", most)
 		}
 	}
 }
 
-func TestBootstrapIsRemembered(t *testing.T) {
+func TestFoundersAreOriginalMembers(t *testing.T) {
 	one, two, three := shard.MemberID(1, [16]byte{1}), shard.MemberID(1, [16]byte{2}), shard.MemberID(1, [16]byte{3})
 	zero, other := shard.MemberID(0, [16]byte{1}), shard.MemberID(2, [16]byte{1})
 	b := State{Members: []uint64{zero, three, other}, Replaced: []uint64{one, two}}
 	if got := Founders(b); !slices.Equal(got, []uint64{zero, one, other}) || b.Members[1] != three {
-		t.Errorf("%x", got)
+		t.Errorf("got founders %x, want the first store of each node", got)
 	}
 	if got := Founders(State{}); len(got) > 0 {
-		t.Errorf("%x", got)
+		t.Errorf("empty state: got founders %x, want none", got)
 	}
 }

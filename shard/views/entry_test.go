@@ -51,21 +51,21 @@ func TestGoldenBytes(t *testing.T) {
 	}
 	list, err := filepath.Glob("testdata/golden/*.hex")
 	if err != nil || len(list) != len(files) || len(EntryRules) != 3 {
-		t.Errorf("%d golden files for %d formats and %d kinds of entry", len(list), len(files), len(EntryRules))
+		t.Errorf("got %d golden files for %d formats and %d kinds of entry, want one file per format and 3 kinds", len(list), len(files), len(EntryRules))
 	}
 	if b, err := readState(files["state"], shard.Layout{Nodes: 3, Shards: 6}); err != nil ||
 		fmt.Sprint(b) != fmt.Sprint(someState()) {
-		t.Errorf("the state is read as %v, %v", b, err)
+		t.Errorf("decoding the state: got %v, %v; want the state that was encoded", b, err)
 	}
 	c, err := Load(Process{Member: members[0], Most: InitialVersion, Rules: EntryRules}, shard.Layout{Nodes: 3, Shards: 6},
 		DefaultTiming, initial, 0)
 	if err != nil || c.State.Incarnation != shard.Incarnation(members, c.State.Views) || c.State.Version != InitialVersion ||
 		!slices.Equal(c.State.Members, members) {
-		t.Errorf("the bootstrap is read as %+v, %v", c.State, err)
+		t.Errorf("loading the initial entries: got %+v, %v; want the initial state", c.State, err)
 	}
 }
 
-func TestEntriesAreFollowed(t *testing.T) {
+func TestEntriesAreApplied(t *testing.T) {
 	b := State{Version: 3, Views: []shard.View{{Epoch: 1, Leader: 0, Backup: 1, InSync: true}}, Members: []uint64{1, 2, 3},
 		Starts: []Start{{5, 50}, {1, 10}, {1, 11}}, Speaks: []uint64{4, 4, 3}}
 	cases := []struct {
@@ -89,9 +89,9 @@ func TestEntriesAreFollowed(t *testing.T) {
 		{"a later start of an old copy", entryNumbers(EntryStart, 1, 7, 70, 3, 61, 51), func(*State) {}},
 		{"a start so late that it cannot remember the known one", entryNumbers(EntryStart,
 			append([]uint64{1, 6 + FormerStarts, 70, 3}, make([]uint64, FormerStarts)...)...), func(*State) {}},
-		{"a start of no member", entryNumbers(EntryStart, 1+1<<16, 9, 9, 9), func(*State) {}},
-		{"a start of no node", entryNumbers(EntryStart, 9, 9, 9, 9), func(*State) {}},
-		{"a version that not all speak", entryNumbers(EntryVersion, 4), func(*State) {}},
+		{"a start of a non-member", entryNumbers(EntryStart, 1+1<<16, 9, 9, 9), func(*State) {}},
+		{"a start of an unknown node", entryNumbers(EntryStart, 9, 9, 9, 9), func(*State) {}},
+		{"a version that not all support", entryNumbers(EntryVersion, 4), func(*State) {}},
 		{"two versions at a time", entryNumbers(EntryVersion, 5), func(*State) {}},
 	}
 	for _, c := range cases {
@@ -100,12 +100,12 @@ func TestEntriesAreFollowed(t *testing.T) {
 		before := fmt.Sprint(b)
 		if got, err := nextState(EntryRules, b, packNumbers(c.numbers)); err != nil ||
 			fmt.Sprint(got) != fmt.Sprint(want) || fmt.Sprint(b) != before {
-			t.Errorf("%s: %v, %v", c.name, got, err)
+			t.Errorf("%s: got unexpected state %v, error %v", c.name, got, err)
 		}
 	}
 	b.Speaks = []uint64{4, 4, 5}
 	if got, err := nextState(EntryRules, b, packNumbers(entryNumbers(EntryVersion, 4))); err != nil || got.Version != 4 {
-		t.Errorf("a version that all speak: %v, %v", got, err)
+		t.Errorf("a version that all support: got %v, %v; want version 4", got, err)
 	}
 	for name, data := range map[string][]byte{"another kind": packNumbers([]uint64{1, 99, 1}),
 		"another format": packNumbers([]uint64{2, 1}), "no kind": packNumbers([]uint64{1}), "nothing": {0xc0},
@@ -113,9 +113,9 @@ func TestEntriesAreFollowed(t *testing.T) {
 		"half a proposal": packNumbers(entryNumbers(EntryViews, 1, 2)),
 		"half a start":    packNumbers(entryNumbers(EntryStart, 1)),
 		"no version":      packNumbers(entryNumbers(EntryVersion)),
-		"more behind":     append(packNumbers(entryNumbers(EntryVersion, 4)), 0)} {
+		"trailing data":   append(packNumbers(entryNumbers(EntryVersion, 4)), 0)} {
 		if got, err := nextState(EntryRules, b, data); !errors.Is(err, ErrVersion) || fmt.Sprint(got) != fmt.Sprint(b) {
-			t.Errorf("%s: %v, %v", name, got, err)
+			t.Errorf("%s: got %v, %v; want the state unchanged and ErrVersion", name, got, err)
 		}
 	}
 }
@@ -137,7 +137,7 @@ func TestUnknownEntriesStopANode(t *testing.T) {
 		n := newServiceNet(t, 3, 21)
 		n.run(1000*msec, nil)
 		n.same()
-		for _, at := range n.nodes[1:] { // they know everything: nothing is void
+		for _, at := range n.nodes[1:] { // only node 0 does not know entry kind 99
 			at.service.Mine.Rules = map[uint64]EntryRule{}
 			for kind, rule := range EntryRules {
 				at.service.Mine.Rules[kind] = rule
@@ -150,10 +150,10 @@ func TestUnknownEntriesStopANode(t *testing.T) {
 		at := n.nodes[0]
 		if !at.service.Over || at.service.State.Index > before || len(at.notes) == 0 ||
 			!strings.Contains(at.notes[len(at.notes)-1], "older than the cluster") {
-			t.Fatalf("%s: over %v, index %d after %d, says %q", name, at.service.Over, at.service.State.Index, before, at.notes)
+			t.Fatalf("%s: got stopped = %v, index %d (was %d), log %q; want the node stopped before the entry", name, at.service.Over, at.service.State.Index, before, at.notes)
 		}
 		if name == "kind" && n.nodes[1].service.Over {
-			t.Errorf("%s: a node that knows it stops: %q", name, n.nodes[1].notes)
+			t.Errorf("%s: a node that knows the entry kind stopped: %q", name, n.nodes[1].notes)
 		}
 		entries := []SavedEntry{}
 		for key, value := range at.disk {
@@ -163,16 +163,16 @@ func TestUnknownEntriesStopANode(t *testing.T) {
 		if err == nil { // the commit was not stored yet
 			_, said := Step(c, &Event{Kind: Ticked, Now: n.now}, nil)
 			if len(said) > 0 && said[len(said)-1].Kind != Halt {
-				t.Errorf("%s: started again: %v", name, said)
+				t.Errorf("%s: after a restart: got effects %v, want Halt", name, said)
 			}
 		} else if !errors.Is(err, ErrVersion) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrVersion", name, err)
 		}
 	}
 }
 
 // A proposal that some member could not read is dropped, both by the proposer and by the leader.
-func TestUnreadableProposalsAreRefused(t *testing.T) {
+func TestUnreadableProposalsAreDropped(t *testing.T) {
 	n := newServiceNet(t, 3, 22)
 	n.same()
 	lead := n.mustLead()
@@ -194,7 +194,7 @@ func TestUnreadableProposalsAreRefused(t *testing.T) {
 			next, out := Step(c, &e, nil)
 			for _, fx := range out {
 				if fx.Kind == Save {
-					t.Errorf("%s: it is stored after %d", name, was)
+					t.Errorf("%s: the proposal was appended after index %d, want it dropped", name, was)
 				}
 			}
 			c = next
@@ -214,7 +214,7 @@ func TestVersionsAreRaised(t *testing.T) {
 	n.run(5000*msec, nil)
 	n.same()
 	if v := n.nodes[0].state.Version; v != InitialVersion {
-		t.Fatalf("version %d, which not all speak", v)
+		t.Fatalf("got version %d, which not all nodes support", v)
 	}
 	n.kill(0)
 	n.most[0]++
@@ -222,18 +222,18 @@ func TestVersionsAreRaised(t *testing.T) {
 	n.same()
 	n.run(700*msec, nil)
 	if v := n.nodes[1].state.Version; v != InitialVersion {
-		t.Fatalf("version %d, too early", v)
+		t.Fatalf("got version %d before the delay had passed", v)
 	}
 	n.run(1500*msec, nil)
 	n.same()
 	if v := n.nodes[1].state.Version; v != InitialVersion+1 {
-		t.Fatalf("version %d, expected %d", v, InitialVersion+1)
+		t.Fatalf("got version %d, want %d", v, InitialVersion+1)
 	}
 	n.kill(2)
 	n.most[2]--
 	n.start(2)
 	if !n.run(1000*msec, func() bool { return n.nodes[2].service.Over }) ||
 		!strings.Contains(n.nodes[2].notes[0], "older than the cluster: the cluster runs version 4, the binary supports 3 to 3") {
-		t.Errorf("says %q", n.nodes[2].notes)
+		t.Errorf("got log %q, want the node to stop because its binary is too old", n.nodes[2].notes)
 	}
 }

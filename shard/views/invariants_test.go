@@ -26,7 +26,8 @@ func runningService() Service {
 
 func memberID(node int, store byte) uint64 { return shard.MemberID(node, [16]byte{store}) }
 
-// Each case tampers with a step that only advanced the index. It must violate the invariant that want names, or none.
+// Each case modifies a step that only advanced the index. CheckStep must report an error that contains want, or no
+// error if want is empty.
 func TestCheckStep(t *testing.T) {
 	for _, c := range []struct {
 		want   string
@@ -41,28 +42,28 @@ func TestCheckStep(t *testing.T) {
 		{"2 members", func(_, a *Service) { a.State.Members = a.State.Members[:2] }},
 		{"2 starts", func(_, a *Service) { a.State.Starts = a.State.Starts[:2] }},
 		{"2 versions", func(_, a *Service) { a.State.Speaks = a.State.Speaks[:2] }},
-		{"does not pair", func(_, a *Service) { a.State.Views[0].Backup = 2 }},
+		{"must be nodes 0 and 1", func(_, a *Service) { a.State.Views[0].Backup = 2 }},
 		{"belongs to node 2", func(_, a *Service) { a.State.Members[1] = memberID(2, 3) }},
-		{"is a member", func(_, a *Service) { a.State.Members[2] = memberID(2, 1) }},
+		{"both as a member and as replaced", func(_, a *Service) { a.State.Members[2] = memberID(2, 1) }},
 
-		{"index went back", func(_, a *Service) { a.State.Index = 9 }},
-		{"changed at index 11", func(b, a *Service) {
+		{"index of the cluster state decreased", func(_, a *Service) { a.State.Index = 9 }},
+		{"index stayed at 11", func(b, a *Service) {
 			b.State.Index = 11
 			a.State.Speaks[0]++
 		}},
-		{"version went back", func(_, a *Service) { a.State.Version-- }},
+		{"version decreased", func(_, a *Service) { a.State.Version-- }},
 		{"incarnation changed", func(_, a *Service) { a.State.Incarnation[0]++ }},
 		{"replaced stores changed", func(_, a *Service) { a.State.Replaced = nil }},
 		{"replaced stores changed", func(_, a *Service) { a.State.Replaced[0] = memberID(2, 9) }},
 		{"left without being recorded", func(_, a *Service) { a.State.Members[1] = memberID(1, 2) }},
-		{"went back from 5 to 4", func(_, a *Service) { a.State.Starts[1].Number = 4 }},
-		{"without a later epoch", func(_, a *Service) { a.State.Views[1].InSync = true }},
-		{"without a later epoch", func(_, a *Service) { a.State.Views[1].Epoch = 1 }},
+		{"decreased from 5 to 4", func(_, a *Service) { a.State.Starts[1].Number = 4 }},
+		{"must have a higher epoch", func(_, a *Service) { a.State.Views[1].InSync = true }},
+		{"must have a higher epoch", func(_, a *Service) { a.State.Views[1].Epoch = 1 }},
 		{"out-of-sync backup became leader", func(_, a *Service) {
 			a.State.Views[1] = shard.View{Epoch: 3, Leader: 2, Backup: 1}
 		}},
 
-		{"term went back", func(_, a *Service) { a.Term-- }},
+		{"term decreased", func(_, a *Service) { a.Term-- }},
 		{"after it had stopped", func(b, _ *Service) {
 			b.State.Index = 11
 			b.Over = true
@@ -71,17 +72,17 @@ func TestCheckStep(t *testing.T) {
 			b.Over = true
 			a.Over = true
 		}},
-		{"catching up again", func(_, a *Service) { a.CatchingUp = true }},
-		{"does not have start 3", func(_, a *Service) { a.Mine.Start.Number = 3 }},
-		{"published while catching up", func(b, a *Service) {
+		{"CatchingUp was set again", func(_, a *Service) { a.CatchingUp = true }},
+		{"start, number 3", func(_, a *Service) { a.Mine.Start.Number = 3 }},
+		{"still catching up", func(b, a *Service) {
 			b.CatchingUp = true
 			a.CatchingUp = true
 		}},
-		{"state 9 was published", func(_, a *Service) { a.published = 9 }},
-		{"state 12 was published", func(_, a *Service) { a.published = 12 }},
+		{"published Raft index is 9", func(_, a *Service) { a.published = 9 }},
+		{"published Raft index is 12", func(_, a *Service) { a.published = 12 }},
 		{"are being saved", func(_, a *Service) { a.saving = 1 }},
-		{"from index 4 to 3", func(_, a *Service) { a.snapshotIndex = 3 }},
-		{"from index 4 to 13", func(_, a *Service) { a.snapshotIndex = 13 }},
+		{"from 4 to 3", func(_, a *Service) { a.snapshotIndex = 3 }},
+		{"from 4 to 13", func(_, a *Service) { a.snapshotIndex = 13 }},
 	} {
 		before, after := runningService(), runningService()
 		after.State.Index++

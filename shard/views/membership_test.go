@@ -75,16 +75,16 @@ func TestServiceWipedNodeJoins(t *testing.T) {
 					Backup: i, InSync: false}
 			}
 			if v != want {
-				t.Errorf("seed %d: shard %d has %v after %v", seed, s, v, was)
+				t.Errorf("seed %d: shard %d: got view %v after %v, want the new store as an out-of-sync backup", seed, s, v, was)
 			}
 		}
 		// The new store votes, so one of the other nodes may fail.
 		n.kill((i + 1) % n.l.Nodes)
-		s := i // its view is alone now
+		s := i // this shard's backup is now out of sync
 		epoch := n.nodes[i].state.Views[s].Epoch + 1
 		n.propose(i, s, flip)
 		if !n.run(1000*msec, n.agreed(s, epoch)) {
-			t.Fatalf("seed %d: no agreement with the new member", seed)
+			t.Fatalf("seed %d: no proposal commits with the new member's vote", seed)
 		}
 		n.start((i + 1) % n.l.Nodes)
 		n.same()
@@ -99,7 +99,7 @@ func TestServiceWipedNodeJoins(t *testing.T) {
 			n.run(100*msec, nil)
 		}
 		if at := n.nodes[n.mustLead()]; at.service.Term != term && seed%5 != 2 || at.state.Members[i] == old {
-			t.Errorf("seed %d: the old store disturbs: term %d after %d", seed, at.service.Term, term)
+			t.Errorf("seed %d: the old store disrupted the cluster: term is %d, was %d", seed, at.service.Term, term)
 		}
 		n.kill(i)
 		n.nodes[i].member, n.nodes[i].disk = slices.Max([]uint64{n.nodes[(i+1)%n.l.Nodes].state.Members[i]}), newest
@@ -110,7 +110,7 @@ func TestServiceWipedNodeJoins(t *testing.T) {
 
 // A completed membership change stays completed after a restart of all nodes, even if nothing was stored since. In the
 // middle of the change, the lost store's vote would count.
-func TestServiceKeepsThatAChangeIsOver(t *testing.T) {
+func TestCompletedMembershipChangeSurvivesRestart(t *testing.T) {
 	n := newServiceNet(t, 3, 31)
 	n.mustLead()
 	n.run(300*msec, nil)
@@ -121,18 +121,18 @@ func TestServiceKeepsThatAChangeIsOver(t *testing.T) {
 		n.run(80*msec, n.joined(1))
 	}
 	if !n.joined(1)() {
-		t.Fatal("not joined")
+		t.Fatal("the new store did not join")
 	}
-	n.run(50*msec, nil) // for what was decided to be stored
+	n.run(50*msec, nil) // let the nodes persist the change
 	for i := range n.nodes {
 		n.kill(i)
 	}
 	n.kill(0)
-	n.nodes[0].disk = map[string][]byte{} // what node 0 could say of it is lost
+	n.nodes[0].disk = map[string][]byte{} // node 0 cannot tell the others about the change
 	n.start(1)
 	n.start(2)
 	if !n.run(2000*msec, func() bool { return n.nodes[1].state.Index > 0 && n.nodes[2].state.Index > 0 }) {
-		t.Errorf("the two others do not agree: %v and %v", n.nodes[1].service.Conf, n.nodes[2].service.Conf)
+		t.Errorf("the other two nodes reach no quorum; their configurations are %v and %v", n.nodes[1].service.Conf, n.nodes[2].service.Conf)
 	}
 }
 
@@ -151,12 +151,12 @@ func TestServiceRefusesToLoseTheOnlyCopy(t *testing.T) {
 		t.Error("the new store became a member")
 	}
 	if notes := slices.Concat(n.nodes[0].notes, n.nodes[2].notes); len(notes) != 1 {
-		t.Errorf("noted: %q", notes)
+		t.Errorf("got log lines %q, want exactly one", notes)
 	}
 }
 
-// TestServiceHearsOnlyItsOwn sends well-formed messages that are for another store, or come from a non-member.
-func TestServiceHearsOnlyItsOwn(t *testing.T) {
+// TestServiceIgnoresForeignMessages sends well-formed messages that are for another store, or come from a non-member.
+func TestServiceIgnoresForeignMessages(t *testing.T) {
 	n := newServiceNet(t, 3, 13)
 	n.mustLead()
 	n.run(300*msec, nil)
@@ -165,12 +165,12 @@ func TestServiceHearsOnlyItsOwn(t *testing.T) {
 	other := n.nodes[1].member + 1<<16
 	for range 3 {
 		n.hello(1)
-		n.add(0, happening{node: 0, event: Event{Kind: JoinAsked, Member: other - 1}}) // node 0 has its store
+		n.add(0, happening{node: 0, event: Event{Kind: JoinAsked, Member: other - 1}}) // node 0 already has a store
 		n.run(400*msec, nil)
 	}
 	n.same()
 	if !n.joined(1)() || n.joined(0)() != n.joined(1)() {
-		t.Fatal("not joined")
+		t.Fatal("the new store did not join")
 	}
 	to := n.nodes[0]
 	ask := func(self, from uint64) int {
@@ -183,12 +183,12 @@ func TestServiceHearsOnlyItsOwn(t *testing.T) {
 	}
 	n.kill(1)
 	n.kill(2)
-	n.run(70*msec, nil) // node 0 has forgotten the leader or leads no more
+	n.run(70*msec, nil) // node 0 no longer knows a leader, or has stepped down
 	n.run(400*msec, nil)
 	old := to.state.Replaced[0]
 	if got := []int{ask(to.member, n.nodes[2].member), ask(to.member, old),
 		ask(to.member+1<<16, n.nodes[2].member)}; !slices.Equal(got, []int{1, 0, 0}) {
-		t.Errorf("answers: %d", got)
+		t.Errorf("got %d responses to a member, a replaced store and a misaddressed message; want [1 0 0]", got)
 	}
 	fresh, err := Load(Process{Member: shard.MemberID(0, [16]byte{99}), Most: InitialVersion}, n.l, DefaultTiming, nil, 0)
 	if err != nil {
@@ -196,11 +196,11 @@ func TestServiceHearsOnlyItsOwn(t *testing.T) {
 	}
 	to.service = fresh
 	if got := ask(fresh.Self, n.nodes[2].member); got != 0 {
-		t.Error("a new store votes")
+		t.Error("a store that is not a member yet voted")
 	}
 }
 
-func TestServiceKeepsAStoreThatIsThere(t *testing.T) {
+func TestServiceDoesNotReplaceLiveStore(t *testing.T) {
 	n := newServiceNet(t, 3, 14)
 	lead := n.mustLead()
 	for range 10 {
@@ -210,12 +210,12 @@ func TestServiceKeepsAStoreThatIsThere(t *testing.T) {
 		n.run(100*msec, nil)
 	}
 	if at := n.nodes[lead]; len(at.service.Conf.Learners) > 0 || len(at.state.Replaced) > 0 {
-		t.Errorf("%v %v", at.service.Conf, at.state)
+		t.Errorf("got configuration %v and state %v, want no learner and no replaced store", at.service.Conf, at.state)
 	}
 }
 
-// TestServiceHostileMail sends invented and randomly mutated messages. None of them may stop a node.
-func TestServiceHostileMail(t *testing.T) {
+// TestServiceSurvivesMalformedMessages sends invented and randomly mutated messages. None of them may stop a node.
+func TestServiceSurvivesMalformedMessages(t *testing.T) {
 	n := newServiceNet(t, 3, 9)
 	n.mustLead()
 	chance := rand.New(rand.NewPCG(2, 2))
@@ -260,14 +260,14 @@ func TestServiceHostileMail(t *testing.T) {
 	n.run(1000*msec, nil)
 	for i, at := range n.nodes {
 		if at.service.Over {
-			t.Errorf("node %d: %q", i, at.notes)
+			t.Errorf("node %d stopped: %q", i, at.notes)
 		}
 	}
 	n.same()
 }
 
 // A store that rejoins in its next generation replaces no other store, and the log must not say that it does.
-func TestAStoreThatJoinsAnewTakesNobodysPlace(t *testing.T) {
+func TestRejoiningStoreIsNotLoggedAsReplacement(t *testing.T) {
 	n := newServiceNet(t, 3, 5)
 	n.same()
 	at := n.nodes[2]
@@ -275,7 +275,7 @@ func TestAStoreThatJoinsAnewTakesNobodysPlace(t *testing.T) {
 	n.run(800*msec, nil)
 	at.member, at.disk = shard.MemberOf(at.member, 1), map[string][]byte{}
 	n.start(2)
-	for range 40 { // it says hello until it is a member
+	for range 40 { // repeat the join request until the store is a member
 		for i := range 2 {
 			n.add(0, happening{node: i, event: Event{Kind: JoinAsked, Member: at.member, Start: at.service.Mine.Start}})
 		}
@@ -284,6 +284,6 @@ func TestAStoreThatJoinsAnewTakesNobodysPlace(t *testing.T) {
 	notes := strings.Join(slices.Concat(n.nodes[0].notes, n.nodes[1].notes), "\n")
 	if n.nodes[0].state.Members[2] != at.member || strings.Contains(notes, "the place of") ||
 		!strings.Contains(notes, "will rejoin with its data") || !strings.Contains(notes, "has rejoined with its data") {
-		t.Errorf("members %x: %s", n.nodes[0].state.Members, notes)
+		t.Errorf("got members %x and log %s, want the store to rejoin with its data", n.nodes[0].state.Members, notes)
 	}
 }

@@ -21,12 +21,13 @@ import (
 
 const msec = 1_000_000
 
-// happening is an event that reaches a node at some time. process distinguishes the processes of a node.
+// happening is a scheduled event for a node. process identifies the run of the node that it is meant for, so that
+// events for a killed process are dropped.
 type happening struct {
 	at, seq       int64
 	node, process int
 	event         Event
-	ask           bool // repeat the open proposals
+	ask           bool // instead of event, repeat the node's open proposals
 }
 
 type happenings []happening
@@ -39,19 +40,19 @@ func (h happenings) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
 func (h *happenings) Push(x any)   { *h = append(*h, x.(happening)) }
 func (h *happenings) Pop() any     { last := (*h)[len(*h)-1]; *h = (*h)[:len(*h)-1]; return last }
 
-// serviceNode is a node: its process, if there is one, and its disk.
+// serviceNode is a simulated node: its process, if one is running, and its disk.
 type serviceNode struct {
 	member  uint64
 	process int
 	alive   bool
 	service Service
 	disk    map[string][]byte
-	nonces  []uint64 // of the store's starts, the newest first
+	nonces  []uint64 // one per start of the store, newest first
 	saving  []SavedEntry
 	state   State
 	open    []shard.Proposal
 	notes   []string
-	paused  int64 // no event is handled before; ticks are lost
+	paused  int64 // the node handles no event before this time, and loses its ticks
 }
 
 type serviceNet struct {
@@ -63,16 +64,16 @@ type serviceNet struct {
 	nodes   []*serviceNode
 	chance  *rand.Rand
 	loss    float64
-	disk    int64 // longest sync
-	stalled int64 // no sync is done before
+	disk    int64 // longest duration of a sync
+	stalled int64 // no sync completes before this time
 	cut     func(from, to int) bool
-	states  map[uint64]string // by index: what the first node gave out
+	states  map[uint64]string // by Raft index: the state that was published first
 	leads   map[uint64]uint64 // by term: the leader
 	trace   uint64
 	elected int
 	stores  byte
-	most    []uint64 // by node: the newest version that its binary speaks; nil: that of the bootstrap
-	raise   int64    // RaiseAfter; 0: as it is by default
+	most    []uint64 // by node: the highest version that its binary supports; nil means InitialVersion
+	raise   int64    // Timing.RaiseAfter; 0 means the default
 }
 
 // process returns a new process on node i's store.
@@ -149,8 +150,8 @@ func (n *serviceNet) wipe(i int) {
 	n.nodes[i].member, n.nodes[i].disk = shard.MemberID(i, [16]byte{n.stores, 0xaa}), map[string][]byte{}
 }
 
-// joinAnew gives node i a new store, and waits until that is a member.
-func (n *serviceNet) joinAnew(i int) {
+// replaceStore gives node i a new store, and waits until that is a member.
+func (n *serviceNet) replaceStore(i int) {
 	n.wipe(i)
 	n.start(i)
 	for tries := 0; !n.joined(i)() && tries < 60; tries++ {
@@ -207,7 +208,7 @@ func (n *serviceNet) carry(i int, e Effect) {
 	switch e.Kind {
 	case Save:
 		if at.saving != nil {
-			n.t.Fatal("two saves at a time")
+			n.t.Fatal("got a Save while another is in progress")
 		}
 		at.saving = e.Entries
 		n.add(max(0, n.stalled-n.now)+n.disk/2+n.chance.Int64N(n.disk/2+1), happening{node: i, event: Event{Kind: Saved}})
@@ -220,10 +221,10 @@ func (n *serviceNet) carry(i int, e Effect) {
 	case StateChanged:
 		is := fmt.Sprint(e.State)
 		if was := n.states[e.State.Index]; was != "" && was != is {
-			n.t.Fatalf("node %d has at index %d\n%s, another had\n%s", i, e.State.Index, is, was)
+			n.t.Fatalf("node %d at index %d: got state\n%s, but another node had\n%s", i, e.State.Index, is, was)
 		}
 		if e.State.Members[i] != at.member || e.State.Index <= at.state.Index {
-			n.t.Fatalf("node %d, store %x, is given state %d of %x after %d", i, at.member, e.State.Index, e.State.Members,
+			n.t.Fatalf("node %d (store %x) published state %d with members %x after state %d, want a newer state with the store as a member", i, at.member, e.State.Index, e.State.Members,
 				at.state.Index)
 		}
 		n.states[e.State.Index], at.state = is, e.State
@@ -250,17 +251,17 @@ func (n *serviceNet) promised(i int, data []byte) {
 	if at.service.Unhealthy {
 		n.t.Fatalf("node %d sends %v while its disk is unhealthy", i, kind)
 	}
-	if hard.GetTerm() > m.GetTerm() { // it was superseded before it was stored, and both were in one write
+	if hard.GetTerm() > m.GetTerm() { // the message's term was superseded within the same disk write
 		return
 	}
 	if kind == raftpb.MsgVote && (hard.GetTerm() != m.GetTerm() || hard.GetVote() != at.member) ||
 		kind == raftpb.MsgVoteResp && !m.GetReject() && (hard.GetTerm() != m.GetTerm() || hard.GetVote() != m.GetTo()) ||
 		kind == raftpb.MsgApp && hard.GetTerm() != m.GetTerm() {
-		n.t.Fatalf("node %d sends %v without having stored it; stored: %v", i, m, hard)
+		n.t.Fatalf("node %d sent %v before persisting it; persisted state: %v", i, m, hard)
 	}
 	if kind == raftpb.MsgAppResp && !m.GetReject() && m.GetIndex() > snapshot.GetMetadata().GetIndex() {
 		if at.disk[keyEntry+string(binary.BigEndian.AppendUint64(nil, m.GetIndex()))] == nil {
-			n.t.Fatalf("node %d sends %v without having stored it", i, m)
+			n.t.Fatalf("node %d sent %v before persisting the entry", i, m)
 		}
 	}
 	if kind == raftpb.MsgApp || kind == raftpb.MsgHeartbeat {
@@ -271,7 +272,8 @@ func (n *serviceNet) promised(i int, data []byte) {
 	}
 }
 
-// run advances virtual time until done returns true or the time limit is reached. It reports whether done did.
+// run advances virtual time until done returns true or the time limit is reached. It reports whether done returned
+// true.
 func (n *serviceNet) run(most int64, done func() bool) bool {
 	end := n.now + most
 	for n.queue.Len() > 0 && n.queue[0].at <= end {
@@ -286,7 +288,7 @@ func (n *serviceNet) run(most int64, done func() bool) bool {
 	return done != nil && done()
 }
 
-// leader returns the leader that most live nodes know, or -1 if there is none.
+// leader returns the live node that leads in the highest term, or -1 if there is none.
 func (n *serviceNet) leader() int {
 	best, term := -1, uint64(0)
 	for i, at := range n.nodes {
@@ -320,7 +322,7 @@ func (n *serviceNet) propose(i, s int, change func(shard.View) shard.View) {
 
 func flip(v shard.View) shard.View { v.InSync = !v.InSync; return v }
 
-// replaced reports whether the successor of a former leader knows a new leader.
+// replaced returns a condition that holds once the node after lead in the ring knows a different leader.
 func (n *serviceNet) replaced(lead int) func() bool {
 	next := n.nodes[(lead+1)%len(n.nodes)]
 	return func() bool { return next.service.Lead != 0 && next.service.Lead != n.nodes[lead].member }
@@ -358,7 +360,7 @@ func (n *serviceNet) same() {
 		for i, at := range n.nodes {
 			n.t.Logf("node %d: lead %x term %d state %v", i, at.service.Lead, at.service.Term, at.state)
 		}
-		n.t.Fatal("the nodes do not come to one state")
+		n.t.Fatal("the nodes did not converge on one state")
 	}
 }
 

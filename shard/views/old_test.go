@@ -9,9 +9,9 @@ import (
 	"tandem/shard"
 )
 
-// A stale copy of a store is detected before it sends anything, by any node that knows a later start. It is also
-// detected when its own start entry has no effect.
-func TestOldCopiesAreFoundOut(t *testing.T) {
+// A stale copy of a store stops before it sends anything if a peer reports a later start of that store. If no peer
+// does, it stops when its own start entry in the Raft log is ignored.
+func TestStaleCopyIsDetected(t *testing.T) {
 	for _, told := range []bool{true, false} {
 		n := newServiceNet(t, 3, 23)
 		n.same()
@@ -27,9 +27,9 @@ func TestOldCopiesAreFoundOut(t *testing.T) {
 		n.same()
 		known := n.nodes[i].service.Mine.Start
 		n.kill(i)
-		n.nodes[i].disk, n.nodes[i].nonces = copied, nonces // the copy counts on from what it knows
+		n.nodes[i].disk, n.nodes[i].nonces = copied, nonces // the copy continues from its own start number
 		n.start(i)
-		if !told { // nobody says what it knows
+		if !told { // no peer reports the start that it knows
 			for k := range n.queue {
 				if h := &n.queue[k]; h.node == i && h.event.Kind == PeerGreeted {
 					h.event.Start = Start{}
@@ -39,14 +39,14 @@ func TestOldCopiesAreFoundOut(t *testing.T) {
 		n.run(1000*msec, func() bool { return n.nodes[i].service.Over })
 		at := n.nodes[i]
 		if at.state.Index > 0 || !at.service.Over || !strings.Contains(strings.Join(at.notes, " "), "and this is start") {
-			t.Errorf("told %v: %q, state %d", told, at.notes, at.state.Index)
+			t.Errorf("told by a peer: %v; got log %q and state index %d, want the node stopped without a state", told, at.notes, at.state.Index)
 		}
 		if told && !strings.Contains(at.notes[0], fmt.Sprintf("node %d knows start", (i+1)%3)) &&
 			!strings.Contains(at.notes[0], fmt.Sprintf("node %d knows start", (i+2)%3)) {
-			t.Errorf("it was not told: %q", at.notes)
+			t.Errorf("got log %q, want it to name the peer that knows a later start", at.notes)
 		}
 		if last := n.nodes[(i+1)%3].service.State.Starts[i]; last != known {
-			t.Errorf("the others know start %v, not %v", last, known)
+			t.Errorf("the other nodes have recorded start %v, want %v", last, known)
 		}
 	}
 }
@@ -62,12 +62,12 @@ func TestAGreetingAloneDoesNotCount(t *testing.T) {
 	for range 2 {
 		c, _ = Step(c, &Event{Kind: JoinAsked, Member: member, Start: copied, Now: n.now}, nil)
 		if got := KnownStart(c, member); got != known || known == (Start{}) {
-			t.Errorf("it is told start %v, expected %v", got, known)
+			t.Errorf("after a join request: got known start %v, want %v", got, known)
 		}
 	}
 	c, _ = Step(c, &Event{Kind: StartHeard, Member: member, Start: copied, Now: n.now}, nil)
 	if got := KnownStart(c, member); got != copied {
-		t.Errorf("of a process that takes part start %v is known, expected %v", got, copied)
+		t.Errorf("after StartHeard: got known start %v, want %v", got, copied)
 	}
 }
 
@@ -82,12 +82,12 @@ func TestAReplacedStoreIsForgotten(t *testing.T) {
 	c.State.Members, c.State.Starts = slices.Clone(c.State.Members), slices.Clone(c.State.Starts)
 	c.State.Members[1], c.State.Starts[1] = next, Start{}
 	if got := KnownStart(c, next); got != (Start{}) {
-		t.Errorf("the new store is told start %v", got)
+		t.Errorf("new store: got known start %v, want none", got)
 	}
 }
 
 // Nothing is sent to a node until it has reported which start of this store it knows.
-func TestNothingIsSaidBeforeTheGreeting(t *testing.T) {
+func TestNothingIsSentBeforeHandshake(t *testing.T) {
 	members := []uint64{shard.MemberID(0, [16]byte{1}), shard.MemberID(1, [16]byte{2}), shard.MemberID(2, [16]byte{3})}
 	c, err := Load(Process{members[0], Start{1, 1}, nil, InitialVersion, InitialVersion, EntryRules},
 		shard.Layout{Nodes: 3, Shards: 3},
@@ -119,15 +119,15 @@ func TestNothingIsSaidBeforeTheGreeting(t *testing.T) {
 		return slices.Compact(sent)
 	}
 	if to := run(0, 500*msec); len(to) > 0 {
-		t.Errorf("before any greeting it sends to %v", to)
+		t.Errorf("before any handshake: sent to %v, want no node", to)
 	}
 	feed(PeerGreeted, 2, 500*msec)
 	if to := run(500*msec, 1500*msec); !slices.Equal(to, []int{2}) {
-		t.Errorf("greeted by node 2 it sends to %v", to)
+		t.Errorf("after the handshake with node 2: sent to %v, want [2]", to)
 	}
 	feed(PeerParted, 2, 1500*msec)
 	if to := run(1510*msec, 2500*msec); len(to) > 0 {
-		t.Errorf("parted it sends to %v", to)
+		t.Errorf("after node 2 disconnected: sent to %v, want no node", to)
 	}
 }
 
@@ -151,11 +151,12 @@ func TestServiceLostItsLog(t *testing.T) {
 	n.start(i)
 	if !n.run(1000*msec, func() bool { return n.nodes[i].service.Over }) ||
 		!strings.Contains(n.nodes[i].notes[0], "this store had the Raft log up to") {
-		t.Errorf("says %q", n.nodes[i].notes)
+		t.Errorf("got log %q, want the node to stop because its Raft log is too short", n.nodes[i].notes)
 	}
 }
 
-// The same holds if the leader joined after the copy was made, so that the copy does not know it as a member.
+// A copy with a short Raft log is also detected if the leader joined after the copy was made, so that the copy does not
+// know it as a member.
 func TestServiceLostItsLogBeforeTheLeaderJoined(t *testing.T) {
 	n := newServiceNet(t, 3, 28)
 	n.same()
@@ -165,7 +166,7 @@ func TestServiceLostItsLogBeforeTheLeaderJoined(t *testing.T) {
 	for key, value := range n.nodes[i].disk {
 		copied[key] = value
 	}
-	n.joinAnew(j)
+	n.replaceStore(j)
 	for tries := 0; n.mustLead() != j && tries < 60; tries++ {
 		lead := n.mustLead()
 		n.kill(lead)
@@ -174,7 +175,7 @@ func TestServiceLostItsLogBeforeTheLeaderJoined(t *testing.T) {
 		n.same()
 	}
 	if n.mustLead() != j {
-		t.Fatalf("node %d leads, expected %d", n.mustLead(), j)
+		t.Fatalf("got leader %d, want %d", n.mustLead(), j)
 	}
 	n.propose(j, 0, flip)
 	n.same()
@@ -183,7 +184,7 @@ func TestServiceLostItsLogBeforeTheLeaderJoined(t *testing.T) {
 	n.start(i)
 	if !n.run(1000*msec, func() bool { return n.nodes[i].service.Over }) ||
 		!strings.Contains(n.nodes[i].notes[len(n.nodes[i].notes)-1], "this store had the Raft log up to") {
-		t.Errorf("says %q", n.nodes[i].notes)
+		t.Errorf("got log %q, want the node to stop because its Raft log is too short", n.nodes[i].notes)
 	}
 }
 
@@ -193,13 +194,13 @@ func TestServiceLostAllOfItsState(t *testing.T) {
 	n := newServiceNet(t, 3, 27)
 	n.same()
 	i := (n.mustLead() + 1) % 3
-	n.joinAnew(i)
+	n.replaceStore(i)
 	n.kill(i)
 	n.nodes[i].disk = map[string][]byte{}
 	n.start(i)
 	n.hello(i)
 	if !n.run(2000*msec, func() bool { return n.nodes[i].service.Over }) || len(n.nodes[i].notes) == 0 ||
 		!strings.Contains(n.nodes[i].notes[len(n.nodes[i].notes)-1], "this store had the Raft log up to") {
-		t.Errorf("over %v, says %q", n.nodes[i].service.Over, n.nodes[i].notes)
+		t.Errorf("got stopped = %v and log %q, want the node to stop because its Raft log is too short", n.nodes[i].service.Over, n.nodes[i].notes)
 	}
 }

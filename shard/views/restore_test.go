@@ -33,16 +33,16 @@ func TestRecoveredState(t *testing.T) {
 	wantViews := []shard.View{{Epoch: epoch, Leader: 1, Backup: 0}, {Epoch: epoch, Leader: 1, Backup: 2},
 		{Epoch: epoch, Leader: 0, Backup: 2}}
 	if !slices.Equal(state.Views, wantViews) || state.Index != epoch || term != epoch {
-		t.Errorf("views %v at index %d, term %d", state.Views, state.Index, term)
+		t.Errorf("got views %v at index %d, term %d; want the winners as leaders, and the recovery epoch throughout", state.Views, state.Index, term)
 	}
 	if state.Incarnation != early.Incarnation || state.Version != late.Version {
-		t.Errorf("incarnation %x, version %d", state.Incarnation, state.Version)
+		t.Errorf("got incarnation %x and version %d, want the old incarnation and the latest version", state.Incarnation, state.Version)
 	}
 	if !slices.Equal(service.Conf.Voters, []uint64{a, b}) || !slices.Equal(state.Replaced, []uint64{c, successor}) {
-		t.Errorf("voters %x, replaced %x", service.Conf.Voters, state.Replaced)
+		t.Errorf("got voters %x and replaced stores %x, want the two recovered stores as voters and the others replaced", service.Conf.Voters, state.Replaced)
 	}
 	if placeholder := state.Members[2]; placeholder == c || shard.NodeOf(placeholder) != 2 {
-		t.Errorf("the node without a store has the member %x", placeholder)
+		t.Errorf("node without a store: got member %x, want a new placeholder id of node 2", placeholder)
 	}
 }
 
@@ -68,6 +68,6 @@ func TestRecoveredVotersAreTheirOwnMajority(t *testing.T) {
 	}
 
 	if c.Lead != self || !hasContact(c, now) {
-		t.Errorf("the leader is %x, and it hears a majority: %v", c.Lead, hasContact(c, now))
+		t.Errorf("got leader %x and contact to a majority = %v, want the only voter and true", c.Lead, hasContact(c, now))
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"tandem/shard"
 )
 
-func TestServiceBootstrapsAlikeEverywhere(t *testing.T) {
+func TestBootstrapIsDeterministic(t *testing.T) {
 	l := shard.Layout{Nodes: 3, Shards: 24}
 	members := []uint64{shard.MemberID(0, [16]byte{3}), shard.MemberID(1, [16]byte{2}), shard.MemberID(2, [16]byte{1})}
 	if !sameEntries(InitialEntries(l, members), InitialEntries(l, slices.Clone(members))) {
@@ -17,7 +17,7 @@ func TestServiceBootstrapsAlikeEverywhere(t *testing.T) {
 	c, err := Load(Process{Member: members[1], Most: InitialVersion}, l, DefaultTiming, InitialEntries(l, members), 0)
 	if err != nil || c.State.Index != 1 || c.State.Views[4] != shard.InitialView(l, 4) || !slices.Equal(c.State.Members,
 		members) {
-		t.Errorf("%v %v", c.State, err)
+		t.Errorf("got state %v, %v; want the initial state", c.State, err)
 	}
 }
 
@@ -34,7 +34,7 @@ func TestServiceLeaderKilled(t *testing.T) {
 				lead := n.mustLead()
 				n.run(n.chance.Int64N(60*msec), nil)
 				if lead != n.leader() {
-					t.Fatal("the leader changed without a cause")
+					t.Fatal("the leader changed although nothing failed")
 				}
 				n.kill(lead)
 				killed := n.now
@@ -42,7 +42,7 @@ func TestServiceLeaderKilled(t *testing.T) {
 				epoch := n.nodes[survivor].state.Views[s].Epoch + 1
 				n.propose(survivor, s, flip)
 				if !n.run(1000*msec, n.agreed(s, epoch)) {
-					t.Fatal("no agreement")
+					t.Fatal("the proposal was not committed")
 				}
 				longest, sum = max(longest, n.now-killed), sum+n.now-killed
 				n.start(lead)
@@ -50,15 +50,15 @@ func TestServiceLeaderKilled(t *testing.T) {
 			}
 			t.Logf("%d nodes, %d kills: agreed again after %.1f ms on average, %.1f ms at the latest", nodes, kills,
 				float64(sum)/kills/msec, float64(longest)/msec)
-			if longest > 200*msec { // of the 200 ms that the budget has for it
-				t.Errorf("%d ms are too long", longest/msec)
+			if longest > 200*msec { // the part of the failover budget that is allowed for this
+				t.Errorf("the slowest commit took %d ms, want at most 200", longest/msec)
 			}
 		})
 	}
 }
 
-func TestServiceIsCalm(t *testing.T) {
-	for _, disk := range []int64{4 * msec, 70 * msec} { // a slow disk alone unseats no leader
+func TestNoElectionsWithoutFaults(t *testing.T) {
+	for _, disk := range []int64{4 * msec, 70 * msec} { // a slow disk alone must not cause an election
 		n := newServiceNet(t, 3, 1)
 		n.disk = disk
 		n.same()
@@ -71,14 +71,14 @@ func TestServiceIsCalm(t *testing.T) {
 		}
 		n.same()
 		if n.elected != elected {
-			t.Errorf("disk of %d ms: %d elections without a cause", disk/msec, n.elected-elected)
+			t.Errorf("syncs of up to %d ms: got %d elections, want 0", disk/msec, n.elected-elected)
 		}
 	}
 }
 
-// TestServiceThroughFaults loses messages, and kills, pauses and partitions nodes at random. The test network checks
-// that the states agree.
-func TestServiceThroughFaults(t *testing.T) {
+// TestServiceUnderRandomFaults loses messages, and kills, pauses and partitions nodes at random. The test network
+// checks that the states agree.
+func TestServiceUnderRandomFaults(t *testing.T) {
 	for seed := range uint64(12) {
 		nodes := 3 + 2*int(seed%2)
 		n := newServiceNet(t, nodes, seed)
@@ -120,7 +120,7 @@ func TestServiceThroughFaults(t *testing.T) {
 		epoch := n.nodes[0].state.Views[s].Epoch + 1
 		n.propose(0, s, flip)
 		if !n.run(1000*msec, n.agreed(s, epoch)) {
-			t.Errorf("seed %d: no agreement after all is well again", seed)
+			t.Errorf("seed %d: the proposal was not committed after the faults ended", seed)
 		}
 	}
 }
@@ -140,11 +140,11 @@ func TestServiceSameSeedSameTrace(t *testing.T) {
 		return n.trace
 	}
 	if a, b := trace(), trace(); a != b {
-		t.Errorf("%x and %x", a, b)
+		t.Errorf("got traces %x and %x from one seed, want them equal", a, b)
 	}
 }
 
-func TestServiceLogIsCutShort(t *testing.T) {
+func TestServiceCompactsItsLog(t *testing.T) {
 	n := newServiceNet(t, 3, 3)
 	n.mustLead()
 	for i := range 3 * compactEvery {
@@ -157,7 +157,7 @@ func TestServiceLogIsCutShort(t *testing.T) {
 	n.same()
 	for i, at := range n.nodes[:2] {
 		if at.state.Index < 3*compactEvery/2 || len(at.disk) > compactEvery+keepEntries+100 {
-			t.Errorf("node %d keeps %d entries at index %d", i, len(at.disk), at.state.Index)
+			t.Errorf("node %d: got %d entries on disk at index %d, want the log compacted", i, len(at.disk), at.state.Index)
 		}
 	}
 	n.loss = 0.3 // snapshots that are lost are sent again
@@ -178,13 +178,13 @@ func TestServiceUnhealthyDiskLooksDead(t *testing.T) {
 	n := newServiceNet(t, 3, 6)
 	lead := n.mustLead()
 	n.propose(lead, 0, flip)
-	n.run(2*msec, nil) // a write is under way
+	n.run(2*msec, nil) // a write is in progress
 	n.add(0, happening{node: lead, event: Event{Kind: DiskChanged, Unhealthy: true}})
 	if !n.run(200*msec, func() bool {
 		return n.leader() >= 0 && n.leader() != lead &&
 			n.nodes[n.leader()].state.Index > 0
 	}) {
-		t.Fatal("nobody took over")
+		t.Fatal("no other node became leader")
 	}
 	n.run(300*msec, nil)
 	n.add(0, happening{node: lead, event: Event{Kind: DiskChanged}})
@@ -192,7 +192,7 @@ func TestServiceUnhealthyDiskLooksDead(t *testing.T) {
 	n.run(500*msec, nil)
 	n.same()
 	if n.nodes[lead].service.Term != term {
-		t.Error("a node that is well again unseats the leader")
+		t.Error("the recovered node disrupted the new leader")
 	}
 }
 
@@ -212,14 +212,14 @@ func TestServiceTailIsOverwritten(t *testing.T) {
 	n.cut = nil
 	n.same()
 	if now := n.nodes[lead].service.lastIndex; now >= long {
-		t.Fatalf("nothing was overwritten: the log went up to %d and does to %d", long, now)
+		t.Fatalf("got a log that ended at %d and now ends at %d, want it shorter", long, now)
 	}
 	n.kill(lead)
-	n.start(lead) // refuses a log in which terms go back
+	n.start(lead) // Load would reject a log in which the terms decrease
 	n.same()
 }
 
-func TestServicePausedFollowerDisturbsNobody(t *testing.T) {
+func TestPausedFollowerCausesNoElection(t *testing.T) {
 	n := newServiceNet(t, 3, 8)
 	lead := n.mustLead()
 	n.run(200*msec, nil)
@@ -229,11 +229,11 @@ func TestServicePausedFollowerDisturbsNobody(t *testing.T) {
 		n.run(600*msec, nil)
 	}
 	if n.leader() != lead || n.elected != elected {
-		t.Errorf("%d elections", n.elected-elected)
+		t.Errorf("got %d elections, want 0", n.elected-elected)
 	}
 }
 
-func TestServiceRefusesDamage(t *testing.T) {
+func TestLoadRejectsCorruptState(t *testing.T) {
 	n := newServiceNet(t, 3, 10)
 	n.mustLead()
 	for range 5 {
@@ -259,7 +259,7 @@ func TestServiceRefusesDamage(t *testing.T) {
 		change func(map[string][]byte)
 		fine   bool
 	}{
-		{"whole", func(map[string][]byte) {}, true},
+		{"intact", func(map[string][]byte) {}, true},
 		{"gap", func(d map[string][]byte) { delete(d, entry(4)) }, false},
 		{"no beginning", func(d map[string][]byte) { delete(d, entry(2)) }, false},
 		{"committed tail lost", func(d map[string][]byte) {
@@ -275,18 +275,18 @@ func TestServiceRefusesDamage(t *testing.T) {
 	}
 	for _, c := range cases {
 		if err := load(c.change); (err == nil) != c.fine {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: got %v, want an error for all but the intact state", c.name, err)
 		}
 	}
 	if _, err := Load(n.process(0), shard.Layout{Nodes: 3, Shards: 30}, DefaultTiming, InitialEntries(n.l,
 		[]uint64{1, 2, 3}), 0); err == nil {
-		t.Error("another layout is taken")
+		t.Error("a state of another layout was accepted")
 	}
 }
 
 // Two nodes that campaign within one round of voting may split the remaining votes, which doubles the time without a
 // leader.
-func TestTurnsLieApart(t *testing.T) {
+func TestElectionTimeoutsAreStaggered(t *testing.T) {
 	for _, nodes := range []int{3, 5, 9} {
 		c := Service{Layout: shard.Layout{Nodes: nodes, Shards: nodes}, Timing: DefaultTiming, lastLeader: 1}
 		before := int64(0)
@@ -294,7 +294,7 @@ func TestTurnsLieApart(t *testing.T) {
 			c.Node = (c.lastLeader + 1 + rank) % nodes
 			turn := electionTimeoutOf(c)
 			if rank > 0 && rank < 4 && turn < before+c.Timing.Rank || turn > 200e6 {
-				t.Errorf("%d nodes: rank %d stands after %d ms, the one before after %d ms", nodes, rank, turn/1e6, before/1e6)
+				t.Errorf("%d nodes: rank %d campaigns after %d ms and the previous rank after %d ms, want Timing.Rank between them and at most 200 ms", nodes, rank, turn/1e6, before/1e6)
 			}
 			before = turn
 		}

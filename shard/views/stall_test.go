@@ -29,20 +29,20 @@ func TestServiceAfterAStallOfACandidate(t *testing.T) {
 			n.propose(i, s, flip)
 			n.run(10*msec, nil)
 			if over := n.now; !n.run(1000*msec, n.agreed(s, epoch)) {
-				t.Fatalf("%d nodes, seed %d: no agreement", nodes, seed)
+				t.Fatalf("%d nodes, seed %d: the proposal was not committed", nodes, seed)
 			} else {
 				longest = max(longest, n.now-over)
 			}
 		}
 		t.Logf("%d nodes: agreed %.1f ms after the stall at the latest", nodes, float64(longest)/msec)
-		if longest > 40*msec { // a turn is 60 ms and more
-			t.Errorf("%d nodes: %d ms are too long", nodes, longest/msec)
+		if longest > 40*msec { // an election timeout is at least 60 ms
+			t.Errorf("%d nodes: the slowest commit took %d ms after the stall, want at most 40", nodes, longest/msec)
 		}
 	}
 }
 
 // A pre-vote from the leader shows that it no longer leads, however recent its last heartbeat (rule R12).
-func TestServiceHearsALeaderThatWasDeposed(t *testing.T) {
+func TestPreVoteFromDeposedLeaderIsGranted(t *testing.T) {
 	n := newServiceNet(t, 3, 1)
 	n.same()
 	lead := n.mustLead()
@@ -55,8 +55,8 @@ func TestServiceHearsALeaderThatWasDeposed(t *testing.T) {
 			LogTerm: proto.Uint64(last)})
 		service, out := Step(at.service, &Event{Kind: MessageReceived, Now: n.now, Data: data}, nil)
 		at.service = service
-		if answered := slices.ContainsFunc(out, func(e Effect) bool { return e.Kind == SendMessage }); answered != granted {
-			t.Errorf("a pre-vote of node %d while node %d leads: answered %v, expected %v", from, lead, answered, granted)
+		if got := slices.ContainsFunc(out, func(e Effect) bool { return e.Kind == SendMessage }); got != granted {
+			t.Errorf("pre-vote from node %d while node %d leads: got a response = %v, want %v", from, lead, got, granted)
 		}
 	}
 }
@@ -73,22 +73,22 @@ func TestServiceLeaderThatHearsNobody(t *testing.T) {
 		n.propose(lead, 0, flip)
 		other := n.nodes[(lead+1)%3]
 		if !n.run(100*msec, n.replaced(lead)) {
-			t.Fatalf("seed %d: no other leader 180 ms after the old one has heard its last word", seed)
+			t.Fatalf("seed %d: no new leader 180 ms after the old one received its last message", seed)
 		}
 		n.run(1000*msec, nil)
 		if other.state.Views[0].Epoch >= epoch {
-			t.Fatalf("seed %d: decided, and node %d, which asked, cannot know", seed, lead)
+			t.Fatalf("seed %d: the proposal was committed although node %d, which made it, cannot learn that", seed, lead)
 		}
 		n.cut = nil
 		if !n.run(1000*msec, n.agreed(0, epoch)) {
-			t.Fatalf("seed %d: not decided once it hears the others again", seed)
+			t.Fatalf("seed %d: the proposal was not committed after the partition healed", seed)
 		}
 	}
 }
 
 // If no node can send to the leader, the others elect a new one immediately, although its heartbeats still arrive. They
 // do not wait for it to notice.
-func TestServiceLeaderThatCannotBeTold(t *testing.T) {
+func TestUnreachableLeaderIsReplaced(t *testing.T) {
 	for seed := range uint64(50) {
 		n := newServiceNet(t, 3, seed)
 		n.same()
@@ -113,7 +113,7 @@ func TestServiceSplitVotes(t *testing.T) {
 		n.same()
 		lead := n.mustLead()
 		n.kill(lead)
-		n.run(5*msec, nil) // what it has sent arrives
+		n.run(5*msec, nil) // deliver the messages that the leader had already sent
 		for _, node := range n.nodes {
 			node.service.leaderHeardAt, node.service.nextCampaign = n.now-100*msec, 0
 		}
@@ -131,11 +131,11 @@ func TestServiceLeaderThatStepsDownStandsAgain(t *testing.T) {
 
 	n.cut = func(_, _ int) bool { return true }
 	if !n.run(1000*msec, func() bool { return leader.service.Lead == 0 }) {
-		t.Fatal("it leads on without a quorum")
+		t.Fatal("the leader did not step down without a quorum")
 	}
 
 	steppedDown := n.now
 	if !n.run(30*msec, func() bool { return leader.service.campaignedAt >= steppedDown }) {
-		t.Error("it waits for its turn to stand again")
+		t.Error("the former leader did not campaign within 30 ms")
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"tandem/shard"
 )
 
-func TestServiceDecides(t *testing.T) {
+func TestDecide(t *testing.T) {
 	old := []shard.View{{Epoch: 1, Leader: 0, Backup: 1, InSync: true}, {Epoch: 4, Leader: 1, Backup: 2, InSync: false}}
 	cases := []struct {
 		name string
@@ -42,7 +42,7 @@ func TestServiceDecides(t *testing.T) {
 		got := Decide(old, []shard.Proposal{{Shard: -1, Epoch: 1, View: shard.View{}}, {Shard: 2, Epoch: 1,
 			View: shard.View{}}, c.p})
 		if got[c.p.Shard] != c.want || !slices.Equal(old, kept) {
-			t.Errorf("%s: %v, expected %v", c.name, got[c.p.Shard], c.want)
+			t.Errorf("%s: got %v, want %v", c.name, got[c.p.Shard], c.want)
 		}
 	}
 	both := Decide(old, []shard.Proposal{{Shard: 0, Epoch: 1, View: shard.View{Epoch: 2, Leader: 0, Backup: 1,
@@ -50,7 +50,7 @@ func TestServiceDecides(t *testing.T) {
 		{Shard: 1, Epoch: 4, View: shard.View{Epoch: 5, Leader: 1, Backup: 2, InSync: false}}})
 	if both[0] != (shard.View{Epoch: 2, Leader: 0, Backup: 1, InSync: false}) ||
 		both[1] != (shard.View{Epoch: 5, Leader: 1, Backup: 2, InSync: false}) {
-		t.Errorf("each proposal decides by itself and the first wins: %v", both)
+		t.Errorf("got views %v, want the first proposal for each shard accepted", both)
 	}
 }
 
@@ -68,24 +68,24 @@ func TestServiceRecordsRoundTrip(t *testing.T) {
 	state := someState()
 	whole := packNumbers(stateNumbers(state))
 	if got, err := readState(whole, l); err != nil || fmt.Sprint(got) != fmt.Sprint(state) {
-		t.Errorf("%v %v", got, err)
+		t.Errorf("state round trip: got %v, %v", got, err)
 	}
 	if _, err := readState(whole, shard.Layout{Nodes: 5, Shards: 6}); !errors.Is(err, ErrState) || errors.Is(err,
 		ErrVersion) {
-		t.Errorf("a state of another layout: %v", err)
+		t.Errorf("state of another layout: got %v, want ErrState", err)
 	}
 	later := stateNumbers(state)
 	later[0]++
 	if _, err := readState(packNumbers(later), l); !errors.Is(err, ErrVersion) {
-		t.Errorf("a state of a later format: %v", err)
+		t.Errorf("state of a later format: got %v, want ErrVersion", err)
 	}
 	proposals := []shard.Proposal{{Shard: 3, Epoch: 4, View: shard.View{Epoch: 5, Leader: 1, Backup: 2, InSync: true}},
 		{Shard: 0, Epoch: 1, View: shard.View{Epoch: 2, Leader: 0, Backup: 1, InSync: false}}}
 	if got, err := proposalsOf(proposalNumbers(proposals)); err != nil || !slices.Equal(got, proposals) {
-		t.Errorf("%v %v", got, err)
+		t.Errorf("proposals round trip: got %v, %v", got, err)
 	}
 	chance := rand.New(rand.NewPCG(1, 1))
-	for range 20000 { // garbled bytes are an error or other numbers, never a panic
+	for range 20000 { // corrupt bytes may decode or fail, but must never panic
 		data := slices.Clone(whole[:1+chance.IntN(len(whole))])
 		data[chance.IntN(len(data))] = byte(chance.Uint32())
 		_, _ = readState(data, l)
@@ -93,7 +93,7 @@ func TestServiceRecordsRoundTrip(t *testing.T) {
 	}
 	if id := shard.MemberID(4, [16]byte{1, 2, 3, 4, 5, 6, 7}); shard.NodeOf(id) != 4 || id != 0x0102030405060005 ||
 		shard.NodeOf(0) != -1 {
-		t.Errorf("%x", id)
+		t.Errorf("got member id %x, want 102030405060005, which belongs to node 4", id)
 	}
 }
 
@@ -106,7 +106,7 @@ func TestNextGeneration(t *testing.T) {
 	}{{0, 0, 1, true}, {1, 1, 2, true}, {253, 253, 254, true}, {254, 254, 254, false}, {shard.Displaces, 0, 1, true},
 		{shard.Displaces, 7, 8, true}, {shard.Displaces, 254, 254, false}} {
 		if next, ok := shard.NextGeneration(c.generation, c.before); next != c.next || ok != c.ok {
-			t.Errorf("after %d (before it %d): %d, %v", c.generation, c.before, next, ok)
+			t.Errorf("NextGeneration(%d, %d): got the wrong result %d, %v", c.generation, c.before, next, ok)
 		}
 	}
 }

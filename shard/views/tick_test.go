@@ -8,7 +8,7 @@ import (
 )
 
 // A service that leads or hears from its leader is ticked once per heartbeat, and otherwise twice as often.
-func TestTicksGoByTheBeat(t *testing.T) {
+func TestTickInterval(t *testing.T) {
 	for name, c := range map[string]struct {
 		lead        uint64
 		heard       int64
@@ -24,14 +24,14 @@ func TestTicksGoByTheBeat(t *testing.T) {
 	} {
 		s := Service{Lead: c.lead, leaderHeardAt: c.heard, CatchingUp: c.catching, Unhealthy: c.unhealthy}
 		if got := TickAfter(&s, c.now); got != c.expect {
-			t.Errorf("%s: the next tick after %d ns", name, got)
+			t.Errorf("%s: got the wrong interval, %d ns", name, got)
 		}
 	}
 }
 
 // A leader sends heartbeats at the same rate however often it is ticked, because the same ticks measure when it must
 // step down.
-func TestHeartbeatsGoByTheClock(t *testing.T) {
+func TestHeartbeatRateIsIndependentOfTicks(t *testing.T) {
 	for _, beat := range []int64{5 * msec, 10 * msec, 20 * msec} {
 		n := newServiceNet(t, 3, 31)
 		leader := n.nodes[n.mustLead()]
@@ -50,13 +50,13 @@ func TestHeartbeatsGoByTheClock(t *testing.T) {
 			}
 		}
 		if heartbeats != 2*6 {
-			t.Errorf("ticked every %d ms: %d heartbeats to two followers in 120 ms", beat/msec, heartbeats)
+			t.Errorf("ticked every %d ms: got %d heartbeats to two followers in 120 ms, want 12", beat/msec, heartbeats)
 		}
 	}
 }
 
 // A leader's first heartbeat after its disk was slow is valid, although it could receive nothing meanwhile.
-func TestALeaderThatWasAwaySaysSoAtOnce(t *testing.T) {
+func TestLeaderSendsHeartbeatsWhenItsDiskRecovers(t *testing.T) {
 	n := newServiceNet(t, 3, 33)
 	leader := n.nodes[n.mustLead()]
 	service, _ := Step(leader.service, &Event{Kind: DiskChanged, Unhealthy: true, Now: n.now}, nil)
@@ -72,6 +72,6 @@ func TestALeaderThatWasAwaySaysSoAtOnce(t *testing.T) {
 		}
 	}
 	if heartbeats != 2 {
-		t.Errorf("%d heartbeats that count, of %+v", heartbeats, out)
+		t.Errorf("got %d valid heartbeats, want 2; effects: %+v", heartbeats, out)
 	}
 }

@@ -24,7 +24,7 @@ func greetingOf(name string) shard.Greeting {
 
 // dialOne dials a listener that reads one hello, responds with the given bytes and closes. It returns the result and
 // the hello.
-func dialOne(t *testing.T, mine func() shard.Greeting, expected string, answer []byte) (Conn, *wire.Message) {
+func dialOne(t *testing.T, mine func() shard.Greeting, expected string, response []byte) (Conn, *wire.Message) {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -43,7 +43,7 @@ func dialOne(t *testing.T, mine func() shard.Greeting, expected string, answer [
 		if body, err := wire.ReadFrame(bufio.NewReader(conn), nil); err == nil {
 			_ = wire.NewCodec().Decode(hello, body)
 		}
-		_, _ = conn.Write(answer)
+		_, _ = conn.Write(response)
 	}()
 	c := Dial(proc.NewNames(listener.Addr().String(), nil), time.Minute, mine, expected, certs.Source{})
 	if c.Err == nil {
@@ -62,27 +62,27 @@ func TestWelcome(t *testing.T) {
 	mine.Member, mine.Start, mine.Nonce = 1<<16|1, 7, 8
 	theirs.Incarnation, theirs.Member, theirs.Founders = [16]byte{5}, 1<<16|2, []uint64{1, 2, 3}
 	before := proc.Clock()
-	answer := frame(&wire.Message{Kind: wire.Welcome, ID: 1, Greeting: Say(theirs), Founders: theirs.Founders,
+	response := frame(&wire.Message{Kind: wire.Welcome, ID: 1, Greeting: Say(theirs), Founders: theirs.Founders,
 		Clock: before + ahead, Known: wire.StoreStart{Number: 6, Nonce: 9}})
-	answer = append(answer, frame(&wire.Message{Kind: wire.Pong, ID: 3})...)
-	c, hello := dialOne(t, func() shard.Greeting { return mine }, "db-0", answer)
+	response = append(response, frame(&wire.Message{Kind: wire.Pong, ID: 3})...)
+	c, hello := dialOne(t, func() shard.Greeting { return mine }, "db-0", response)
 	if c.Err != nil {
 		t.Fatal(c.Err)
 	}
 	if hello.Kind != wire.Hello || hello.ID != 1 || hello.Greeting != Say(mine) {
-		t.Errorf("hello: %+v", hello)
+		t.Errorf("got hello %+v, want the dialer's greeting", hello)
 	}
 	theirs.Names = nil // not sent
 	if !reflect.DeepEqual(c.Mine, mine) || !reflect.DeepEqual(c.Theirs, theirs) ||
 		c.Known != (wire.StoreStart{Number: 6, Nonce: 9}) || c.Codec.Version() != wire.Most {
-		t.Errorf("%+v", c)
+		t.Errorf("got connection %+v, want both greetings, the known start and the highest version", c)
 	}
 	if c.Offset > ahead || c.Offset < ahead-(proc.Clock()-before) {
-		t.Errorf("%d ns ahead, said as %d", ahead, c.Offset)
+		t.Errorf("the peer's clock is %d ns ahead, got offset %d", ahead, c.Offset)
 	}
 	m := &wire.Message{}
 	if body, err := wire.ReadFrame(c.In, nil); err != nil || c.Codec.Decode(m, body) != nil || m.ID != 3 {
-		t.Errorf("what follows the welcome: %+v, %v", m, err)
+		t.Errorf("frame after the welcome: got %+v, %v; want the pong", m, err)
 	}
 }
 
@@ -91,18 +91,18 @@ func TestMismatchErrors(t *testing.T) {
 	misfits := []shard.Misfit{shard.OtherVersion, shard.OtherCluster, shard.OtherIncarnation, shard.OtherRing,
 		shard.OtherShards, shard.OtherLease, shard.OtherName, shard.OtherStore}
 	for _, in := range misfits {
-		answer := frame(&wire.Message{Kind: wire.Error, ID: 1, Code: CodeOf(in), Text: "because of " + string(in)})
-		c, _ := dialOne(t, func() shard.Greeting { return greetingOf("db-1") }, "db-0", answer)
+		response := frame(&wire.Message{Kind: wire.Error, ID: 1, Code: CodeOf(in), Text: "because of " + string(in)})
+		c, _ := dialOne(t, func() shard.Greeting { return greetingOf("db-1") }, "db-0", response)
 		if want := (MisfitError{in, "because of " + string(in), true}); c.Err != want || c.Raw != nil {
-			t.Errorf("%s: %+v", in, c.Err)
+			t.Errorf("%s: got %+v, want a MisfitError from the peer", in, c.Err)
 		}
 	}
 	others := map[string]*wire.Message{"busy": {Kind: wire.Error, ID: 1, Code: wire.Busy, Text: "busy"},
 		"": {Kind: wire.Pong, ID: 1}}
-	for text, answer := range others {
-		c, _ := dialOne(t, func() shard.Greeting { return greetingOf("db-1") }, "db-0", frame(answer))
+	for text, response := range others {
+		c, _ := dialOne(t, func() shard.Greeting { return greetingOf("db-1") }, "db-0", frame(response))
 		if want := (MisfitError{"", text, true}); c.Err != want {
-			t.Errorf("%q: %+v", text, c.Err)
+			t.Errorf("%q: got %+v, want a MisfitError with that text", text, c.Err)
 		}
 	}
 	theirs := greetingOf("db-0")
@@ -110,14 +110,14 @@ func TestMismatchErrors(t *testing.T) {
 	c, _ := dialOne(t, func() shard.Greeting { return greetingOf("db-1") }, "db-0",
 		frame(&wire.Message{Kind: wire.Welcome, ID: 1, Greeting: Say(theirs)}))
 	if want := (MisfitError{shard.OtherShards, "db-1 has 24 shards, but db-0 has 12", false}); c.Err != want {
-		t.Errorf("a welcome that does not fit: %+v", c.Err)
+		t.Errorf("mismatched welcome: got %+v, want a MisfitError about the number of shards", c.Err)
 	}
 }
 
 // TestInvalidWelcome checks that the dial ends with a helpful error whatever the response is.
 func TestInvalidWelcome(t *testing.T) {
 	welcome := frame(&wire.Message{Kind: wire.Welcome, ID: 1, Greeting: Say(greetingOf("db-9"))})
-	for _, answer := range []struct {
+	for _, response := range []struct {
 		name, want string
 		bytes      []byte
 	}{
@@ -126,12 +126,12 @@ func TestInvalidWelcome(t *testing.T) {
 		{"half a frame", "EOF", welcome[:len(welcome)/2]},
 		{"another node", "expected the node db-0 at that address, found the node db-9", welcome},
 	} {
-		c, _ := dialOne(t, func() shard.Greeting { return greetingOf("db-1") }, "db-0", answer.bytes)
-		if c.Err == nil || !strings.Contains(c.Err.Error(), answer.want) {
-			t.Errorf("%s: %v, expected %q in it", answer.name, c.Err, answer.want)
+		c, _ := dialOne(t, func() shard.Greeting { return greetingOf("db-1") }, "db-0", response.bytes)
+		if c.Err == nil || !strings.Contains(c.Err.Error(), response.want) {
+			t.Errorf("%s: got %v, want it to contain %q", response.name, c.Err, response.want)
 		}
 		if c.Raw != nil {
-			t.Errorf("%s: the connection is handed over", answer.name)
+			t.Errorf("%s: got a connection, want none", response.name)
 		}
 	}
 }
@@ -147,6 +147,6 @@ func TestUnreachableNode(t *testing.T) {
 	mine := func() shard.Greeting { asked <- struct{}{}; return greetingOf("db-1") }
 	c := Dial(proc.NewNames(listener.Addr().String(), nil), time.Minute, mine, "db-0", certs.Source{})
 	if dial := (&net.OpError{}); !errors.As(c.Err, &dial) || errors.As(c.Err, &MisfitError{}) || len(asked) != 0 {
-		t.Errorf("%v, asked %d times", c.Err, len(asked))
+		t.Errorf("got %v and %d greetings computed, want a net.OpError and 0", c.Err, len(asked))
 	}
 }

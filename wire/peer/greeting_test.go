@@ -22,7 +22,7 @@ func TestGreetingRoundTrips(t *testing.T) {
 	heard := Hear(&wire.Message{Greeting: Say(said), Founders: said.Founders})
 	said.Names, said.Replaced = nil, nil // not sent
 	if !reflect.DeepEqual(heard, said) {
-		t.Errorf("said %+v, heard %+v", said, heard)
+		t.Errorf("sent %+v, received %+v", said, heard)
 	}
 }
 
@@ -31,7 +31,7 @@ func TestFirstGreeting(t *testing.T) {
 	want := shard.Greeting{Least: wire.Least, Most: wire.Most, Cluster: "c", Role: shard.RoleGateway, Name: "n",
 		Names: []string{"b", "a"}, Shards: 24}
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want the greeting built from the arguments", got)
 	}
 }
 
@@ -42,13 +42,13 @@ func TestEachMismatchHasItsOwnCode(t *testing.T) {
 		shard.OtherStore: wire.WrongStore, shard.OtherCertificate: wire.WrongCertificate}
 	for misfit, code := range all {
 		if got := CodeOf(misfit); got != code || mismatches[got] != misfit {
-			t.Errorf("%s: code %d, which stands for %q", misfit, got, mismatches[got])
+			t.Errorf("%s: got the wrong code %d, which maps back to %q", misfit, got, mismatches[got])
 		}
 	}
 	if len(mismatches) != len(all) {
-		t.Errorf("%d codes for %d misfits", len(mismatches), len(all))
+		t.Errorf("got %d codes, want %d", len(mismatches), len(all))
 	}
 	if CodeOf("") != wire.BadRequest {
-		t.Errorf("no misfit: %d", CodeOf(""))
+		t.Errorf("no mismatch: got code %d, want BadRequest", CodeOf(""))
 	}
 }

@@ -35,10 +35,10 @@ func welcomeAll(listener net.Listener) {
 // TestDialByHostName checks that dials fail until a slow lookup finishes, that hanging lookups do not block dials to
 // the last good address, and that dials follow the name to a new address.
 func TestDialByHostName(t *testing.T) {
-	answers := make(chan netip.Addr)
+	addresses := make(chan netip.Addr)
 	lookup := func(ctx context.Context, _ string) ([]netip.Addr, error) {
 		select {
-		case at := <-answers:
+		case at := <-addresses:
 			return []netip.Addr{at}, nil
 		case <-ctx.Done():
 			return nil, ctx.Err()
@@ -76,12 +76,12 @@ func TestDialByHostName(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	answers <- netip.MustParseAddr("127.0.0.1")
+	addresses <- netip.MustParseAddr("127.0.0.1")
 	reached()
 	listener.Close()
 	for range 3 { // these failures start new lookups
 		if err = try(); err == nil {
-			t.Fatal("nobody is there, and yet somebody answers")
+			t.Fatal("the dial succeeded although nothing listens")
 		}
 	}
 	if listener, err = net.Listen("tcp", "127.0.0.1:"+port); err != nil {
@@ -99,7 +99,7 @@ func TestDialByHostName(t *testing.T) {
 	go welcomeAll(moved)
 	looked := make(chan struct{})
 	go func() {
-		answers <- netip.MustParseAddr("127.0.0.2")
+		addresses <- netip.MustParseAddr("127.0.0.2")
 		close(looked)
 	}()
 	reached()
