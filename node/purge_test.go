@@ -29,17 +29,6 @@ func eventually(t *testing.T, what string, condition func() bool) {
 	}
 }
 
-// idsInShard returns n ids of users in shard 0.
-func idsInShard(n int) (ids []string) {
-	for i := 0; len(ids) < n; i++ {
-		id := fmt.Sprint("user-", i)
-		if s, _ := shard.ShardOf(nodetest.Layout, id); s == 0 {
-			ids = append(ids, id)
-		}
-	}
-	return ids
-}
-
 // writeAll applies the same write to each user.
 func writeAll(t *testing.T, c client, ids []string, op wire.Op, name string) {
 	t.Helper()
@@ -56,7 +45,7 @@ func writeAll(t *testing.T, c client, ids []string, op wire.Op, name string) {
 
 func TestBothReplicasCompactAfterAMassDelete(t *testing.T) {
 	t.Parallel()
-	wirings, view, ids := startCluster(t), shard.InitialView(nodetest.Layout, 0), idsInShard(520)
+	wirings, view, ids := startCluster(t), shard.InitialView(nodetest.Layout, 0), nodetest.IDs(0, 520)
 	replicas := []*bus.Wiring{wirings[view.Leader], wirings[view.Backup]}
 	leader := connect(t, replicas[0])
 
@@ -89,7 +78,7 @@ func TestBothReplicasCompactAfterAMassDelete(t *testing.T) {
 func TestAPurgeStartsByItselfAndWaitsForScans(t *testing.T) {
 	t.Parallel()
 	w := startCluster(t)[shard.InitialView(nodetest.Layout, 0).Leader]
-	leader, ids, marker := connect(t, w), idsInShard(1), rand.Text()
+	leader, ids, marker := connect(t, w), nodetest.IDs(0, 1), rand.Text()
 
 	writeAll(t, leader, ids, wire.Create, marker)
 	nodetest.AwaitRocksDB(t, &w.Storage)
@@ -114,7 +103,9 @@ func TestAPurgeStartsByItselfAndWaitsForScans(t *testing.T) {
 	deleted := time.Now().Truncate(time.Millisecond)
 	go purge.Run(&restarted, &w.Replicas, &own)
 
-	eventually(t, "the purge waits for the scan", func() bool { return strings.Contains(bus.QueryPurgeStatus(&own).Step, "scans") })
+	eventually(t, "the purge waits for the scan", func() bool {
+		return strings.Contains(bus.QueryPurgeStatus(&own).Step, "scans")
+	})
 	time.Sleep(300 * time.Millisecond)
 	if found := nodetest.FilesContaining(w.Config.Data, marker); len(found) != 1 || !bus.QueryPurgeStatus(&own).PurgedUpTo.IsZero() {
 		t.Errorf("while the scan is open: got status %+v and the name in %v; want an unfinished purge and one file", bus.QueryPurgeStatus(&own), found)

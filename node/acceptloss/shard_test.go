@@ -40,14 +40,11 @@ func TestInterruptedRunResumesFromSavedFile(t *testing.T) {
 		{"the file is corrupt", strings.Replace(string(text), `Ada`, `Adb`, 1), true, true, -1, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
-			db, err := store.AddFamilies(wiring.DB, []int{2})
-			if err != nil {
-				t.Fatal(err)
-			}
+			wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 2)
+			db := wiring.DB
 			if c.begun {
 				part := store.EntriesPart(nodetest.EmptyCopy(db, 2), entries, true, 1)
-				if err = store.WriteBatch(db, store.JoinParts(nil, []store.Part{part})); err != nil {
+				if err := store.WriteBatch(db, store.JoinParts(nil, []store.Part{part})); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -106,11 +103,7 @@ func TestEmptyDirectoryIsRejected(t *testing.T) {
 func TestBothNodesAcceptALossAtDifferentPositions(t *testing.T) {
 	ends := map[uint64]bool{}
 	for _, name := range []string{"db-2", "db-0"} {
-		db, err := store.AddFamilies(nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0).DB, []int{2})
-		if err != nil {
-			t.Fatal(err)
-		}
-
+		db := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 2).DB
 		identity := store.Identity{Node: name, Ring: "db-0,db-1,db-2", Shards: nodetest.Layout.Shards}
 		writeErr := writeReplica(dataDir{db: db, identity: identity}, 2, store.Leftover{Epoch: 3, Last: 9})
 		stored, _, err := store.ReadLeftover(db, 2)

@@ -15,11 +15,8 @@ import (
 
 // A corrupt replica must not report a user as missing, because the user may be in the corrupt part.
 func TestGetFromCorruptReplicaReportsCorruption(t *testing.T) {
-	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
-	db, err := store.AddFamilies(wiring.DB, []int{5})
-	if err != nil {
-		t.Fatal(err)
-	}
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 5)
+	db := wiring.DB
 
 	id := ""
 	wiring.ByShard = make([]*bus.ReplicaLoop, nodetest.Layout.Shards)

@@ -13,11 +13,8 @@ import (
 
 // A page fails if a bucket that it touches has lost a user, even if that user would not have been on the page.
 func TestPageIsCheckedAgainstCounts(t *testing.T) {
-	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
-	db, err := store.AddFamilies(wiring.DB, []int{2})
-	if err != nil {
-		t.Fatal(err)
-	}
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 2)
+	db := wiring.DB
 
 	ids := nodetest.SortByKey(nodetest.IDs(2, 2000))
 	entries := []shard.Entry{}
@@ -26,7 +23,7 @@ func TestPageIsCheckedAgainstCounts(t *testing.T) {
 	}
 	stored := nodetest.EmptyCopy(db, 2)
 	parts := []store.Part{store.EntriesPart(stored, entries, true, 1)}
-	if err = store.WriteBatch(db, store.JoinParts(nil, parts)); err != nil {
+	if err := store.WriteBatch(db, store.JoinParts(nil, parts)); err != nil {
 		t.Fatal(err)
 	}
 

@@ -83,8 +83,9 @@ func OpenStore(c store.Options) (store.DB, error) {
 	return store.Open(c, false, true, !store.ContainsStore(names))
 }
 
-// Wiring returns the wiring of node self with a store in dir. The node's loops are not started.
-func Wiring(t *testing.T, dir string, l shard.Layout, self int) *bus.Wiring {
+// Wiring returns the wiring of node self with a store in dir, which has a column family for each of the given shards.
+// The node's loops are not started.
+func Wiring(t *testing.T, dir string, l shard.Layout, self int, shards ...int) *bus.Wiring {
 	t.Helper()
 
 	c := config.Config{Data: dir, Shards: l.Shards, CacheMB: 1}
@@ -93,7 +94,7 @@ func Wiring(t *testing.T, dir string, l shard.Layout, self int) *bus.Wiring {
 
 	db, err := OpenStore(config.StoreOptions(c))
 	if err == nil {
-		db, err = store.AddFamilies(db, nil)
+		db, err = store.AddFamilies(db, shards)
 	}
 	if err != nil {
 		t.Fatal(err)

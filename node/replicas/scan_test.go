@@ -18,11 +18,8 @@ import (
 
 // A queued snapshot has no scan yet, and the one that is being sent keeps the WAL from being pruned.
 func TestASnapshotIsOpenedWhenItsTurnComes(t *testing.T) {
-	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
-	db, err := store.AddFamilies(wiring.DB, []int{0, 3})
-	if err != nil {
-		t.Fatal(err)
-	}
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0, 3)
+	db := wiring.DB
 	loop, link := bus.NewReplicaLoop(), bus.NewLink()
 	wiring.ByShard = []*bus.ReplicaLoop{0: loop, 3: loop}
 	wiring.Links = []*bus.Link{1: link}
@@ -58,7 +55,7 @@ func TestASnapshotIsOpenedWhenItsTurnComes(t *testing.T) {
 
 	entries := []shard.Entry{{Result: shard.Created, ID: nodetest.IDs(3, 1)[0], Epoch: 1, LSN: 1}}
 	parts := serializeEntries(nil, nodetest.Layout, replicas[3], &replica.Effect{Entries: entries}, 1)
-	if err = store.WriteBatch(db, store.JoinParts(nil, parts)); err != nil {
+	if err := store.WriteBatch(db, store.JoinParts(nil, parts)); err != nil {
 		t.Fatal(err)
 	}
 	link.CatchUps <- bus.CatchUp{Shard: 0, Effect: replica.Effect{Kind: replica.FeedOver}}
@@ -71,11 +68,7 @@ func TestASnapshotIsOpenedWhenItsTurnComes(t *testing.T) {
 // A page shows one point in time. Writes that are not stored yet, or are stored while it is read, affect neither its
 // offset, nor its users, nor the total.
 func TestPageIsConsistent(t *testing.T) {
-	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
-	var err error
-	if wiring.DB, err = store.AddFamilies(wiring.DB, []int{2}); err != nil {
-		t.Fatal(err)
-	}
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 2)
 	r := &Replica{state: replica.State{Shard: 2, View: shard.View{Leader: 0}}, db: wiring.DB}
 	all := nodetest.SortByKey(nodetest.IDs(2, 40))
 	initial, lsn := all[:30], uint64(0)

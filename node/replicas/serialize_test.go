@@ -14,12 +14,8 @@ import (
 
 // A restart loads a complete snapshot with its counts, history and unexpired request ids, and drops an interrupted one.
 func TestSnapshotsAreStored(t *testing.T) {
-	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	held := bus.ShardsOf(nodetest.Layout, 0)
-	var err error
-	if wiring.DB, err = store.AddFamilies(wiring.DB, held); err != nil {
-		t.Fatal(err)
-	}
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, held...)
 	records := []shard.Record{{ID: "a", Name: "Ada", Epoch: 3, LSN: 7}, {ID: "b", Name: "Bob", Epoch: 4, LSN: 9}}
 	window := []shard.Entry{{Request: shard.RequestID{1}, Result: shard.Updated, ID: "b", Name: "Bob", Epoch: 4, LSN: 9}}
 	earlier := []shard.Entry{{Request: shard.RequestID{2}, Result: shard.Created, ID: "a", Name: "Ada", Epoch: 3, LSN: 7}}
@@ -38,7 +34,7 @@ func TestSnapshotsAreStored(t *testing.T) {
 			parts = append(parts, serializeSnapshotEnd(nil, wiring.Layout, r, &replica.Effect{LSN: 9, LastEpoch: 4,
 				History: []shard.Position{{Epoch: 3, LSN: 1}, {Epoch: 4, LSN: 8}}, Entries: window}, now)...)
 		}
-		if err = store.WriteBatch(wiring.DB, store.JoinParts(nil, parts)); err != nil {
+		if err := store.WriteBatch(wiring.DB, store.JoinParts(nil, parts)); err != nil {
 			t.Fatal(err)
 		}
 	}

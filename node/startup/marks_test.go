@@ -20,11 +20,7 @@ import (
 // If the store records that a marks file exists but the file is missing, everything in the store is marked corrupt.
 // Once nothing is marked, the store no longer records a marks file.
 func TestMissingMarksFileMarksEverything(t *testing.T) {
-	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
-	var err error
-	if wiring.DB, err = store.AddFamilies(wiring.DB, []int{2, 5}); err != nil {
-		t.Fatal(err)
-	}
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 2, 5)
 	wiring.Member = 1 << 16
 	path := filepath.Join(wiring.Config.Data, store.MarksName)
 	settle := func(names []string, marks map[int]shard.Mark) map[int]shard.Mark {
@@ -39,7 +35,7 @@ func TestMissingMarksFileMarksEverything(t *testing.T) {
 	if marks := settle(nil, map[int]shard.Mark{2: {Reason: "a test"}}); len(marks) != 1 {
 		t.Errorf("one marked shard: got marks %v, want 1", marks)
 	}
-	if err = os.Remove(path); err != nil {
+	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
 	// Three marks: the two shards and the Raft state.
@@ -50,7 +46,7 @@ func TestMissingMarksFileMarksEverything(t *testing.T) {
 		t.Errorf("rewritten file: got marks %v, error %v; want 3", marks, err)
 	}
 	settle([]string{store.MarksName}, nil)
-	if _, err = os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("without marks: got %v from Stat, want the file to be removed", err)
 	}
 	if marks := settle(nil, nil); len(marks) != 0 {

@@ -13,11 +13,7 @@ import (
 // A shard's counts and position are restored after a restart.
 func TestCountsAndPositionAreReadBack(t *testing.T) {
 	held := bus.ShardsOf(nodetest.Layout, 0)
-	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
-	var err error
-	if wiring.DB, err = store.AddFamilies(wiring.DB, held); err != nil {
-		t.Fatal(err)
-	}
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, held...)
 	entries := nodetest.Entries()
 	part := store.EntriesPart(nodetest.EmptyCopy(wiring.DB, held[0]), entries, true, 1)
 	if err := store.WriteBatch(wiring.DB, store.JoinParts(nil, []store.Part{part})); err != nil {

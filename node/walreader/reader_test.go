@@ -15,11 +15,7 @@ import (
 // logWiring returns a node whose WAL interleaves count entries of each of two shards, with a running index.
 func logWiring(t *testing.T, count uint64) *bus.Wiring {
 	t.Helper()
-	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
-	var err error
-	if wiring.DB, err = store.AddFamilies(wiring.DB, []int{2, 5}); err != nil {
-		t.Fatal(err)
-	}
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 2, 5)
 	points, l := make([][]IndexPoint, wiring.Layout.Shards), nodetest.BeginWAL(t, wiring)
 	for first := uint64(1); first <= count; first += 30 {
 		parts, last := []store.Part{}, min(first+29, count)
@@ -178,11 +174,7 @@ func TestReaderFailsIfTheWALCannotBeOpened(t *testing.T) {
 
 // Wipes are in the WAL with the shards' entries, and local keys are not. Neither is returned as an entry.
 func TestLocalKeysAndWipesAreSkipped(t *testing.T) {
-	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
-	var err error
-	if wiring.DB, err = store.AddFamilies(wiring.DB, []int{5}); err != nil {
-		t.Fatal(err)
-	}
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 5)
 	part := store.EntriesPart(nodetest.EmptyCopy(wiring.DB, 5), nodetest.Entries(), true, 1)
 	if err := store.PutLocal(wiring.DB, "x", []byte("y")); err != nil {
 		t.Fatal(err)
