@@ -34,7 +34,7 @@ var nodeRows = map[string]row{
 	"node/server":  {imports: with(nodeBase, "node/admin", "node/bus", "node/framing", "node/listing")},
 	"node/startup": {imports: with(nodeBase, "node/bus", "node/config", "node/disk", "node/links", "node/walreader")},
 
-	"node/acceptloss":  {tool: true, imports: with(nodeBase, "node/disk")},
+	"node/acceptloss":  {tool: true, imports: nodeBase},
 	"node/offline":     {tool: true, imports: with(nodeBase, "node/migrate", "node/restore")},
 	"node/healthcheck": {tool: true, imports: with(nodeBase, "node/config", "node/status")},
 	"node/nodetest":    {tool: true, imports: with(nodeBase, "node/bus", "node/config")},

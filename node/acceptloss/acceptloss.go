@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/node/disk"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/views"
@@ -172,7 +171,7 @@ func replayWAL(d dataDir) error {
 	for s := range all {
 		all[s] = s
 	}
-	verdict, err := disk.VerifyWAL(d.path, recovery, all)
+	verdict, err := store.VerifyWAL(d.path, recovery, all)
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 
@@ -87,20 +86,10 @@ func replay(o openStore, dir string) (openStore, error) {
 		return o, err
 	}
 
-	synced, err := store.ReadSyncNote(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	verdict, err := store.VerifyWAL(dir, o.recovery, o.held)
+	if err != nil {
 		return o, err
 	}
-	if synced.Sequence <= o.recovery.Note.Flushed { // the log may have been pruned up to there
-		synced.Head = shard.BatchHead{}
-	}
-
-	boot := store.BootID()
-	verdict := shard.JudgeLog(store.LogPieces(o.recovery.Pieces), o.held, shard.LogKnown{
-		Synced:   synced.Head,
-		SameBoot: synced.Boot == boot && boot != 0,
-		Broken:   o.recovery.Damage != "",
-	})
 
 	marks, err := store.ReadMarks(dir)
 	if err != nil {

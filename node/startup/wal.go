@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"tandem/node/bus"
-	"tandem/node/disk"
 	"tandem/node/store"
 	"tandem/node/wal"
 	"tandem/node/walreader"
@@ -30,7 +29,7 @@ func readWAL(wiring *bus.Wiring, shards []int) (walContents, error) {
 		return walContents{}, err
 	}
 
-	verdict, err := disk.VerifyWAL(dir, recovery, shards)
+	verdict, err := store.VerifyWAL(dir, recovery, shards)
 	return walContents{recovery, verdict, summary}, err
 }
 

@@ -4,12 +4,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"io/fs"
 	"os"
 	"path/filepath"
 
 	"github.com/cespare/xxhash/v2"
 	"golang.org/x/sys/unix"
 
+	"tandem/node/wal"
 	"tandem/shard"
 )
 
@@ -107,4 +109,21 @@ func WriteSyncNote(dir string, note SyncNote, slot int64) error {
 	}
 
 	return SyncDir(dir)
+}
+
+// VerifyWAL compares the WAL that was recovered from a data directory with the sync note. It reports how the WAL ends,
+// and which of the given shards have lost writes.
+func VerifyWAL(dir string, found wal.Recovery, shards []int) (shard.LogVerdict, error) {
+	note, err := ReadSyncNote(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return shard.LogVerdict{}, err
+	}
+	if note.Sequence <= found.Note.Flushed { // the WAL may have been pruned up to there
+		note.Head = shard.BatchHead{}
+	}
+
+	boot := BootID()
+	known := shard.LogKnown{Synced: note.Head, SameBoot: note.Boot == boot && boot != 0, Broken: found.Damage != ""}
+
+	return shard.JudgeLog(LogPieces(found.Pieces), shards, known), nil
 }
