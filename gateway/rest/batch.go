@@ -129,6 +129,7 @@ func splitLines(body []byte, capacity int) ([]batchLine, *response) {
 	lines := make([]batchLine, 0, capacity)
 	count := 0
 	for text := range bytes.Lines(body) {
+		text = bytes.TrimPrefix(text, []byte(byteOrderMark)) // where files were concatenated
 		text = bytes.TrimSpace(text)
 		if len(text) == 0 {
 			continue

@@ -12,6 +12,10 @@ import (
 	"tandem/gateway/api"
 )
 
+// byteOrderMark is what Windows programs write at the start of UTF-8. A JSON parser may ignore it (RFC 8259, section
+// 8.1).
+const byteOrderMark = "\ufeff"
+
 // bodyLimits describes the request bodies that a route accepts.
 type bodyLimits struct {
 	mediaType string
@@ -68,7 +72,15 @@ func readBody(limits bodyLimits, r *http.Request) ([]byte, *response) {
 		return nil, bodyProblem(limits, r, http.StatusRequestEntityTooLarge, detail)
 	}
 
-	return body.Bytes(), nil
+	text := body.Bytes()
+	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
+		return nil, newProblem(http.StatusBadRequest, "expected a body in UTF-8, found the byte order mark of UTF-16")
+	}
+	if bytes.HasPrefix(text, []byte(byteOrderMark)) {
+		copy(text, "   ") // spaces keep the byte offsets in errors true
+	}
+
+	return text, nil
 }
 
 // checkBodyHeaders returns the status and detail with which to reject a body because of its headers. The status is 0 if
