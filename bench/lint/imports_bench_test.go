@@ -20,7 +20,7 @@ var benchRows = map[string]row{
 	"bench/shutdown":    {imports: benchBase},
 	"bench/workload":    {imports: benchBase},
 	"bench/chart":       {imports: benchBase},
-	"bench/target":      {imports: with(benchBase, "bench/limits", "bench/shutdown", "bench/workload")},
+	"bench/target":      {imports: with(benchBase, "wire/textfile", "bench/limits", "bench/shutdown", "bench/workload")},
 	"bench/load":        {imports: with(benchBase, "bench/limits", "bench/shutdown", "bench/workload", "bench/target")},
 	"bench/consistency": {imports: with(benchBase, "bench/shutdown", "bench/workload", "bench/target")},
 	"bench/verdict":     {imports: with(benchBase, "bench/limits", "bench/workload", "bench/target", "bench/load")},

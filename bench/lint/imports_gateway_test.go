@@ -24,7 +24,7 @@ var gatewayRows = map[string]row{
 	"gateway/userfile/delimited": {tool: true, imports: []string{"gateway/userfile/source"}},
 	"gateway/userfile/object":    {tool: true, imports: []string{"gateway/userfile/fields"}},
 
-	"gateway/client":     {tool: true, imports: []string{"gateway/api"}},
+	"gateway/client":     {tool: true, imports: []string{"wire/textfile", "gateway/api"}},
 	"gateway/cli":        {tool: true, imports: with(gatewayBase, "gateway/api", "gateway/client", "gateway/userfile/...")},
 	"gateway/tandem":     {tool: true, imports: []string{"gateway/cli"}},
 	"gateway/judge":      {tool: true},

@@ -2,10 +2,11 @@ package lint
 
 // sharedRows describes the packages that all programs build on.
 var sharedRows = map[string]row{
-	"wire":       {},
-	"wire/proc":  {},
-	"wire/certs": {imports: []string{"shard"}},
-	"wire/peer":  {imports: []string{"wire", "wire/proc", "wire/certs", "shard"}},
+	"wire":          {},
+	"wire/textfile": {},
+	"wire/proc":     {imports: []string{"wire/textfile"}},
+	"wire/certs":    {imports: []string{"wire/textfile", "shard"}},
+	"wire/peer":     {imports: []string{"wire", "wire/proc", "wire/certs", "shard"}},
 
 	"shard":         {pure: true},
 	"shard/admit":   {pure: true},

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
 
 	"tandem/bench/limits"
+	"tandem/wire/textfile"
 )
 
 // AccessFlags configure authentication and TLS for a service.
@@ -100,7 +100,7 @@ func readRoots(path string) (*x509.CertPool, error) {
 		return nil, nil
 	}
 
-	pem, err := os.ReadFile(path)
+	pem, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}

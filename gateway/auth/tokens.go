@@ -6,11 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"tandem/wire/textfile"
 )
 
 // tokens maps the SHA-256 of each token to its entry. A token has 256 random bits and cannot be guessed, so a fast
@@ -33,7 +34,7 @@ func openTokens(path string, log *slog.Logger) (*atomic.Pointer[tokens], error) 
 		return current, nil
 	}
 
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errTokens, err)
 	}
@@ -136,7 +137,7 @@ func watchTokens(path, initial string, current *atomic.Pointer[tokens], log *slo
 
 	for range time.Tick(pollInterval) {
 		var next tokens
-		text, err := os.ReadFile(path)
+		text, err := textfile.Read(path)
 		if err == nil {
 			file, next, err = changedTokens(file, string(text))
 		}

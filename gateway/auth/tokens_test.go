@@ -4,6 +4,9 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -56,6 +59,23 @@ func TestHalfWrittenTokenFileIsIgnored(t *testing.T) {
 		}
 		if got != poll.want {
 			t.Errorf("poll %d finds %q: %d, expected %d", i, poll.text, got, poll.want)
+		}
+	}
+}
+
+func TestTokenFileAsWindowsSavesIt(t *testing.T) {
+	line := hashed("w") + " write shop\r\n"
+	for _, text := range []string{"\ufeff" + line, "\xff\xfe" + strings.Join(strings.Split(line, ""), "\x00") + "\x00"} {
+		path := filepath.Join(t.TempDir(), "tokens")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		find, err := Open(Config{Tokens: path}, nil, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := find("w"); got.Name != "shop" || err != nil {
+			t.Errorf("%q: %+v, %v", text, got, err)
 		}
 	}
 }

@@ -10,9 +10,10 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"time"
+
+	"tandem/wire/textfile"
 )
 
 // Flags specify how to reach a gateway.
@@ -63,7 +64,7 @@ func New(flags Flags, timeout time.Duration) (Client, error) {
 
 	token := flags.Token
 	if flags.TokenFile != "" {
-		text, err := os.ReadFile(flags.TokenFile)
+		text, err := textfile.Read(flags.TokenFile)
 		if err != nil {
 			return Client{}, err
 		}
@@ -72,7 +73,7 @@ func New(flags Flags, timeout time.Duration) (Client, error) {
 
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	if flags.CA != "" {
-		text, err := os.ReadFile(flags.CA)
+		text, err := textfile.Read(flags.CA)
 		if err != nil {
 			return Client{}, err
 		}

@@ -17,6 +17,7 @@ import (
 	"tandem/shard"
 	"tandem/wire/certs"
 	"tandem/wire/proc"
+	"tandem/wire/textfile"
 )
 
 const help = "Creates and renews the certificates of a cluster, with one directory for each process's --certs. " +
@@ -188,8 +189,8 @@ func writeNew(dir string, pair certs.Pair, ca []byte, owner string) error {
 
 // readPair reads a certificate and its key.
 func readPair(dir string) (certs.Pair, error) {
-	cert, err := os.ReadFile(filepath.Join(dir, certs.CertName))
-	key, keyErr := os.ReadFile(filepath.Join(dir, certs.KeyName))
+	cert, err := textfile.Read(filepath.Join(dir, certs.CertName))
+	key, keyErr := textfile.Read(filepath.Join(dir, certs.KeyName))
 	return certs.Pair{Cert: cert, Key: key}, errors.Join(err, keyErr)
 }
 
@@ -204,7 +205,7 @@ func listCerts(dir string) ([]issuedCert, error) {
 	paths, _ := filepath.Glob(filepath.Join(dir, "*", certs.CertName)) // the pattern is well-formed
 	found := []issuedCert{}
 	for _, path := range slices.Sorted(slices.Values(paths)) {
-		text, err := os.ReadFile(path)
+		text, err := textfile.Read(path)
 		if err != nil {
 			return nil, err
 		}

@@ -22,7 +22,7 @@ type Config struct {
 	Name              string           `help:"Name of this node; one of those in --nodes." placeholder:"db-0"`
 	Listen            string           `help:"Address for the wire protocol and text commands." default:"127.0.0.1:7400"`
 	Data              string           `help:"Data directory; created if it does not exist." default:"data"`
-	Nodes             string           `help:"All nodes in ring order, as comma-separated name=host:port; the same on every node." placeholder:"db-0=host:port,…"`
+	Nodes             string           `help:"All nodes in ring order, as comma-separated name=host:port; the same on every node." placeholder:"db-0=host:port,…" sep:","`
 	Cluster           string           `help:"Name of the cluster; saved in the data directory and checked on every connection." default:"tandem"`
 	Shards            int              `help:"Number of shards; fixed when the cluster is first started." default:"24"`
 	CacheMB           uint64           `name:"cache-mb" help:"Size of RocksDB's block cache in MiB. Row caches use up to a quarter more." default:"128"`

@@ -347,3 +347,22 @@ func TestSessionsAreResumed(t *testing.T) {
 		c.Close()
 	}
 }
+
+func TestFilesAsWindowsSavesThem(t *testing.T) {
+	now := time.Now()
+	ca := authority(t, now)
+	good := issue(t, ca, nodeID, now, year)
+	saved := func(text []byte) []byte { return []byte("\ufeff" + strings.ReplaceAll(string(text), "\n", "\r\n")) }
+
+	bundle := append(saved(authority(t, now).Cert), saved(ca.Cert)...)
+	dir := certDir(t, bundle, Pair{Cert: saved(good.Cert), Key: saved(good.Key)})
+	put(t, dir, RevokedName, saved([]byte("1f\n")))
+
+	log := slog.New(slog.DiscardHandler)
+	if _, err := Start(Settings{Certs: dir}, nodeID, log); err != nil {
+		t.Errorf("between processes: %v", err)
+	}
+	if _, err := Server(filepath.Join(dir, CertName), filepath.Join(dir, KeyName), log); err != nil {
+		t.Errorf("HTTPS: %v", err)
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"tandem/shard"
+	"tandem/wire/textfile"
 )
 
 // ErrFiles means that a certificate, key or revocation file is missing or malformed.
@@ -54,9 +55,9 @@ func resolvePaths(s Settings) (Settings, error) {
 
 // readFiles reads the files at the paths filled in by resolvePaths. The revocation file is optional.
 func readFiles(paths Settings) (contents, error) {
-	ca, caErr := os.ReadFile(paths.TLSCA)
-	cert, certErr := os.ReadFile(paths.TLSCert)
-	key, keyErr := os.ReadFile(paths.TLSKey)
+	ca, caErr := textfile.Read(paths.TLSCA)
+	cert, certErr := textfile.Read(paths.TLSCert)
+	key, keyErr := textfile.Read(paths.TLSKey)
 	if err := cmp.Or(caErr, certErr, keyErr); err != nil {
 		return contents{}, fmt.Errorf("%w: %w", ErrFiles, err)
 	}
@@ -66,7 +67,7 @@ func readFiles(paths Settings) (contents, error) {
 		return files, nil
 	}
 
-	revoked, err := os.ReadFile(paths.TLSRevoked)
+	revoked, err := textfile.Read(paths.TLSRevoked)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return contents{}, fmt.Errorf("%w: %w", ErrFiles, err)
 	}

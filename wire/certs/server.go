@@ -6,10 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"tandem/wire/textfile"
 )
 
 // Server returns the TLS configuration for an HTTPS server, and starts a goroutine that reloads the certificate and key
@@ -34,8 +35,8 @@ func Server(certFile, keyFile string, log *slog.Logger) (*tls.Config, error) {
 // loadKeyPair loads a certificate and its key. Even on error it returns the bytes of both files, so that the caller can
 // detect changes.
 func loadKeyPair(certFile, keyFile string) (*tls.Certificate, []byte, error) {
-	cert, certErr := os.ReadFile(certFile)
-	key, keyErr := os.ReadFile(keyFile)
+	cert, certErr := textfile.Read(certFile)
+	key, keyErr := textfile.Read(keyFile)
 	text := slices.Concat(cert, key)
 	if err := errors.Join(certErr, keyErr); err != nil {
 		return nil, text, fmt.Errorf("%w: %s and %s: %w", ErrFiles, certFile, keyFile, err)

@@ -17,9 +17,12 @@ import (
 
 	"github.com/alecthomas/kong"
 	"sigs.k8s.io/yaml"
+
+	"tandem/wire/textfile"
 )
 
 // FileSettings are the flags for a configuration file. A program that embeds them must pass ReadFile to kong.
+// The file may give a list for a slice, a map, or a string with the tag sep:",".
 type FileSettings struct {
 	Config      kong.ConfigFlag `help:"YAML configuration file, with flag names as keys. Flags and environment variables override it. Reloaded on SIGHUP." placeholder:"FILE"`
 	PrintConfig printFlag       `name:"print-config" help:"Print the effective settings as a configuration file and exit." env:"-"`
@@ -41,6 +44,9 @@ type configFile struct {
 // secondDocument matches YAML with more than one document. The parser would silently ignore all but the first.
 var secondDocument = regexp.MustCompile(`(?m)^[^#%\s].*\n(.*\n)*---(\s|$)`)
 
+// notUTF8 replaces the bytes of a file that are not UTF-8.
+const notUTF8 = "\ufffd"
+
 func loadConfigFile(r io.Reader) (kong.Resolver, error) {
 	path := "--config file"
 	if file, ok := r.(*os.File); ok {
@@ -50,7 +56,12 @@ func loadConfigFile(r io.Reader) (kong.Resolver, error) {
 		}
 	}
 
-	values, err := parseYAML(r)
+	text, err := textfile.Decode(path, r)
+	if err != nil {
+		return nil, err
+	}
+
+	values, err := parseYAML(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: expected settings, one per line, such as \"listen: 127.0.0.1:7400\": %w", path, err)
 	}
@@ -58,16 +69,13 @@ func loadConfigFile(r io.Reader) (kong.Resolver, error) {
 }
 
 // parseYAML parses a single YAML mapping. It returns numbers as json.Number, so that the flag's own parser checks them.
-func parseYAML(r io.Reader) (map[string]any, error) {
-	text, err := io.ReadAll(r)
-	if err != nil {
-		return nil, err
-	}
+func parseYAML(text []byte) (map[string]any, error) {
 	if secondDocument.Match(text) {
 		return nil, errors.New("a --- line starts another document, but only one is allowed")
 	}
 
-	text, err = yaml.YAMLToJSONStrict(text)
+	// A comment may be in any encoding. flagValue rejects a value that is not in UTF-8.
+	text, err := yaml.YAMLToJSONStrict(bytes.ToValidUTF8(text, []byte(notUTF8)))
 	if err != nil {
 		return nil, err
 	}
@@ -79,10 +87,9 @@ func parseYAML(r io.Reader) (map[string]any, error) {
 	return values, err
 }
 
-// Validate rejects unknown keys, keys without a value, a setting given under two names, and numbers given for string
-// settings. YAML would silently turn 1.10 into 1.1 and 010 into 8.
+// Validate rejects unknown keys, and a setting given under two names.
 func (f configFile) Validate(app *kong.Application) error {
-	for name, value := range f.values {
+	for name := range f.values {
 		i := slices.IndexFunc(app.Flags, func(flag *kong.Flag) bool {
 			return isSetting(flag) && (flag.Name == name || slices.Contains(flag.Aliases, name))
 		})
@@ -90,14 +97,11 @@ func (f configFile) Validate(app *kong.Application) error {
 			return fmt.Errorf("%s: unknown setting %q; --print-config lists the valid ones", f.path, name)
 		}
 
-		_, isNumber := value.(json.Number)
-		switch {
-		case value == nil:
+		if f.values[name] == nil {
 			return fmt.Errorf("%s: %q has no value", f.path, name)
-		case name != app.Flags[i].Name && f.values[app.Flags[i].Name] != nil:
+		}
+		if name != app.Flags[i].Name && f.values[app.Flags[i].Name] != nil {
 			return fmt.Errorf("%s: %q is the former name of %q; set only one", f.path, name, app.Flags[i].Name)
-		case isNumber && app.Flags[i].Target.Kind() == reflect.String:
-			return fmt.Errorf("%s: %q: expected a string, found a number; put it in quotes", f.path, name)
 		}
 	}
 	return nil
@@ -111,22 +115,68 @@ func (f configFile) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any
 		}
 	}
 
-	found := f.values[flag.Name]
+	name := flag.Name
 	for _, alias := range flag.Aliases {
-		if found == nil {
-			found = f.values[alias]
+		if f.values[name] == nil {
+			name = alias
 		}
 	}
 
-	switch value := found.(type) {
-	case json.Number:
-		return value.String(), nil
-	case []any:
-		if len(value) == 0 { // an empty list is the same as no value
-			return nil, nil
+	value, err := flagValue(flag, f.values[name])
+	if err != nil {
+		return nil, fmt.Errorf("%s: %q: %w", f.path, name, err)
+	}
+	return value, nil
+}
+
+// flagValue converts a value of the file to what the flag's own parser takes. It rejects a number or a boolean for a
+// string setting, because YAML has already turned 1.10 into 1.1, 010 into 8 and no into false.
+func flagValue(flag *kong.Flag, value any) (any, error) {
+	if strings.Contains(fmt.Sprint(value), notUTF8) {
+		return nil, errors.New("the value is not in UTF-8, perhaps in Windows-1252; save the file as UTF-8")
+	}
+
+	kind := flag.Target.Kind()
+	list, isList := value.([]any)
+	_, isString := value.(string)
+	_, isMapping := value.(map[string]any)
+	takesList := kind == reflect.Slice || kind == reflect.Map || flag.Tag.Has("sep")
+
+	switch {
+	case value == nil, isList && len(list) == 0: // an empty list is the same as no value
+		return nil, nil
+	case isMapping && kind == reflect.Map:
+		return value, nil
+	case takesList:
+		return joinItems(value)
+	case isList, isMapping:
+		return nil, errors.New("expected a single value, found several")
+	case kind == reflect.String && !isString:
+		return nil, fmt.Errorf("expected a string, found what YAML reads as %v; put it in quotes", value)
+	}
+	return fmt.Sprint(value), nil
+}
+
+// joinItems returns a list, or a string with spaces around its commas, in the comma-separated form of a flag.
+func joinItems(value any) (string, error) {
+	list, isList := value.([]any)
+	if !isList {
+		list = []any{value}
+	}
+
+	var items []string
+	for _, entry := range list {
+		text, isString := entry.(string)
+		if !isString {
+			found, _ := json.Marshal(entry) // it was decoded from JSON
+			return "", fmt.Errorf("expected a list of strings or a comma-separated string, found %.80s", found)
+		}
+
+		for item := range strings.SplitSeq(text, ",") {
+			items = append(items, strings.TrimSpace(item))
 		}
 	}
-	return found, nil
+	return strings.Join(items, ","), nil
 }
 
 // printFlag implements --print-config.

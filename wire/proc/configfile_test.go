@@ -72,6 +72,8 @@ func TestInvalidConfigFiles(t *testing.T) {
 		"nmae: a": `unknown setting "nmae"`, "ask: true": `unknown setting "ask"`, "config: x": `unknown setting "config"`,
 		"- a": "expected settings", "name: a\nname: b": "already set", "size: 1.5": "--size", "wait: 3": "--wait", "size: [1]": "--size",
 		"size: 1\n---\nsize: 2": "another document", "name:": `"name" has no value`, "name: 1.10": `"name": expected a string`,
+		"name: no": "put it in quotes", "name: [a, b]": "expected a single value", "name: Zo\xeb": "not in UTF-8",
+		"places:\n- a: b":      `expected a list of strings or a comma-separated string, found {"a":"b"}`,
 		"wait: 1s\nlinger: 2s": `"linger" is the former name of "wait"`,
 	} {
 		path := write(t, text)
@@ -98,6 +100,27 @@ func TestRenewResetsSettingsThatNeedRestart(t *testing.T) {
 		}
 		if now = next; got.Name != "db-0" || got.Wait != time.Second {
 			t.Errorf("runs with %+v", got)
+		}
+	}
+}
+
+// TestConfigFilesAsPeopleSaveThem checks encodings, and the forms of a setting with several items.
+func TestConfigFilesAsPeopleSaveThem(t *testing.T) {
+	for _, text := range []string{
+		"ring: a,b\nplaces: x,z\nroles: k=v\n",
+		"\ufeff# mine\r\n---\r\nring: a, b\r\nplaces: x, z\r\nroles: {k: v}\r\n",
+		"# Zo\xeb\nring:\n  - a\n  - b\nplaces:\n- x\n- z\nroles: [k=v]",
+		"\xff\xfe" + strings.Join(strings.Split("ring: [a, b]\r\nplaces: [x, z]\r\nroles: k=v\r\n", ""), "\x00") + "\x00",
+	} {
+		var got struct {
+			Ring   string `sep:","`
+			Places []string
+			Roles  map[string]string `mapsep:","`
+			FileSettings
+		}
+		_, err := kong.Must(&got, Envars("PROCTEST"), ReadFile()).Parse([]string{"--config", write(t, text)})
+		if err != nil || got.Ring != "a,b" || !slices.Equal(got.Places, []string{"x", "z"}) || got.Roles["k"] != "v" {
+			t.Errorf("%q: found %+v, %v", text, got, err)
 		}
 	}
 }
