@@ -45,16 +45,17 @@ type config struct {
 	Health            bool             `help:"Query /readyz of the gateway at --listen, and exit with 0 if it is ready or 1 if not." env:"-"`
 	Version           kong.VersionFlag `help:"Print the version and exit." env:"-"`
 
-	HTTPSCert   string `name:"https-cert" help:"Certificate file; enables HTTPS. Reloaded when it changes." placeholder:"FILE"`
-	HTTPSKey    string `name:"https-key" help:"Private key file for --https-cert." placeholder:"FILE"`
-	Tokens      string `help:"File of accepted tokens, one HASH ROLE NAME [DATE] per line. Reloaded when it changes." placeholder:"FILE"`
-	JWTKeys     string `name:"jwt-jwks" help:"File or URL of a JWK Set. JWTs signed with its keys are accepted as tokens." placeholder:"FILE|URL"`
-	JWTAudience string `name:"jwt-audience" help:"Required JWT audience (aud)." placeholder:"TEXT"`
-	JWTIssuer   string `name:"jwt-issuer" help:"Required JWT issuer (iss)." placeholder:"TEXT"`
-	JWTRoles    string `name:"jwt-roles" help:"JWT claim that contains the role: read, write or admin." default:"roles"`
-	AuditLog    string `name:"audit-log" help:"File that receives a JSON line for each write and each rejected request. Reopened on SIGHUP." placeholder:"FILE"`
-	OpenMetrics bool   `name:"open-metrics" help:"Serve /metrics without a token."`
-	OpenConsole bool   `name:"open-console" help:"Serve the console and /status without a token. User data still requires one."`
+	HTTPSCert   string            `name:"https-cert" help:"Certificate file; enables HTTPS. Reloaded when it changes." placeholder:"FILE"`
+	HTTPSKey    string            `name:"https-key" help:"Private key file for --https-cert." placeholder:"FILE"`
+	Tokens      string            `help:"File of accepted tokens, one HASH ROLE NAME [DATE] per line. Reloaded when it changes." placeholder:"FILE"`
+	JWTKeys     string            `name:"jwt-jwks" help:"File or URL of a JWK Set. JWTs signed with its keys are accepted as tokens." placeholder:"FILE|URL"`
+	JWTAudience string            `name:"jwt-audience" help:"Required JWT audience (aud)." placeholder:"TEXT"`
+	JWTIssuer   string            `name:"jwt-issuer" help:"Required JWT issuer (iss)." placeholder:"TEXT"`
+	JWTRoles    string            `name:"jwt-roles" help:"JWT claim that contains the role: read, write or admin." default:"roles"`
+	JWTRoleMap  map[string]string `name:"jwt-role-map" help:"Comma-separated values of that claim and the roles they grant, such as read:users=read. If set, other values grant none." placeholder:"VALUE=ROLE" mapsep:","`
+	AuditLog    string            `name:"audit-log" help:"File that receives a JSON line for each write and each rejected request. Reopened on SIGHUP." placeholder:"FILE"`
+	OpenMetrics bool              `name:"open-metrics" help:"Serve /metrics without a token."`
+	OpenConsole bool              `name:"open-console" help:"Serve the console and /status without a token. User data still requires one."`
 	certs.Settings
 	proc.LogSettings
 	proc.FileSettings
@@ -86,6 +87,7 @@ func check(c config) ([]proc.Member, shard.Layout, error) {
 
 	err = cmp.Or(
 		proc.CheckName("--cluster", c.Cluster),
+		auth.CheckRoleMap(c.JWTRoleMap),
 		proc.Within("--links", c.Links, 1, 64),
 		proc.Within("--max-connections", c.MaxConnections, 1, proc.MaxConnections),
 		proc.Within("--max-requests", c.MaxRequests, 0, proc.MaxConnections),
@@ -155,7 +157,7 @@ func restConfigOf(c config) rest.Config {
 // authConfigOf returns the settings that name the sources of tokens.
 func authConfigOf(c config) auth.Config {
 	return auth.Config{Tokens: c.Tokens, JWTKeys: c.JWTKeys, JWTAudience: c.JWTAudience, JWTIssuer: c.JWTIssuer,
-		JWTRoles: c.JWTRoles}
+		JWTRoles: c.JWTRoles, JWTRoleMap: c.JWTRoleMap}
 }
 
 // exposure describes what the settings leave unprotected. It is empty if the gateway is secured, listens on loopback

@@ -17,6 +17,8 @@ var Roles = []string{"read", "write", "admin"}
 type Token struct {
 	role    int // index into Roles, or -1 for none
 	Name    string
+	Caller  string    // the same for all tokens of one holder, and at every gateway
+	Waited  bool      // its lookup waited for the JWT keys
 	expires time.Time // zero for never
 }
 
@@ -26,10 +28,12 @@ type Config struct {
 	JWTKeys     string // path or URL of a JWK Set
 	JWTAudience string
 	JWTIssuer   string
-	JWTRoles    string // the claim that holds the role
+	JWTRoles    string            // the claim that holds the role
+	JWTRoleMap  map[string]string // from that claim's values to roles
 }
 
-// Lookup authenticates the token that a client sent. Its error is safe to show to the client.
+// Lookup authenticates the token that a client sent. Its error is safe to show to the client. It may wait
+// several seconds for the key of a JWT.
 type Lookup func(sent string) (Token, error)
 
 // Open loads the token file and the JWT keys, and keeps reloading them. It returns nil if neither is configured. It
@@ -46,18 +50,23 @@ func Open(c Config, hasKeys chan struct{}, log *slog.Logger) (Lookup, error) {
 
 	var verifyJWT Lookup
 	if c.JWTKeys != "" {
-		keys, err := parseKeys(readKeys(c.JWTKeys))
+		if isExposed(c.JWTKeys) {
+			log.Warn("--jwt-jwks is not an https URL: anyone on the network path can substitute keys and forge JWTs")
+		}
+
+		set, err := parseKeys(readKeys(c.JWTKeys))
 		if err != nil && !isURL(c.JWTKeys) {
 			return nil, fmt.Errorf("%s: %w", c.JWTKeys, err)
 		}
 		if err == nil {
 			close(hasKeys)
 		}
+		logSkipped(log, set.skipped, nil)
 
 		// An unreachable key server may come back soon. Until then only the token file applies.
-		set := newKeySet(keys)
-		go watchKeys(c.JWTKeys, err, set, hasKeys, log)
-		verifyJWT = newJWTLookup(c, set, log)
+		keys := newKeySource(set)
+		go watchKeys(c.JWTKeys, err, keys, hasKeys, log)
+		verifyJWT = newJWTLookup(c, keys, log)
 	}
 
 	return func(sent string) (Token, error) {

@@ -1,92 +1,50 @@
 package auth
 
 import (
+	"crypto/ecdsa"
+	"crypto/ed25519"
+	"crypto/rsa"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"log/slog"
+	"net"
 	"net/http"
-	"os"
+	"net/url"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
-	"github.com/MicahParks/keyfunc/v3"
+	"github.com/MicahParks/jwkset"
+
+	"tandem/wire/proc"
+	"tandem/wire/textfile"
 )
 
 const (
-	refreshInterval    = 5 * time.Minute  // between fetches of a key URL
-	minRefreshInterval = 10 * time.Second // after a failed fetch, or when a JWT names an unknown key
-	fetchTimeout       = 5 * time.Second
-	maxKeySetBytes     = 1 << 20
+	fetchTimeout   = 5 * time.Second
+	maxKeySetBytes = 1 << 20
 )
 
-// keySet holds the current JWT keys.
+// key is a public key that verifies JWTs.
+type key struct {
+	id, alg string // "" if the set does not state them
+	public  any
+}
+
+// keySet is the content of a JWK Set.
 type keySet struct {
-	current *atomic.Pointer[keyfunc.Keyfunc]
-	unknown chan struct{} // signaled when a JWT names a key that is not in the set
+	keys    []key    // several may have the same id
+	skipped []string // names each key that verifies no JWTs, and why
 }
 
-// newKeySet returns a set with the given keys, or an empty one for nil.
-func newKeySet(keys keyfunc.Keyfunc) keySet {
-	if keys == nil {
-		keys, _ = keyfunc.NewJWKSetJSON([]byte(`{"keys":[]}`))
-	}
-
-	set := keySet{new(atomic.Pointer[keyfunc.Keyfunc]), make(chan struct{}, 1)}
-	set.current.Store(&keys)
-
-	return set
-}
-
-// watchKeys is the loop that reloads the JWT keys, periodically and soon after a JWT names an unknown key. A failure
-// keeps the previous keys. It closes hasKeys at the first success, and retries sooner until then, because the gateway
-// is not ready without keys. err is the result of the initial load.
-func watchKeys(source string, err error, set keySet, hasKeys chan struct{}, log *slog.Logger) {
-	loaded := err == nil
-	lastError := ""
-
-	for {
-		if err == nil {
-			lastError = ""
-		} else if err.Error() != lastError {
-			lastError = err.Error()
-			log.Error("cannot load the JWT keys; keeping the previous ones", "from", source, "error", err)
-		}
-
-		minWait, maxWait := minRefreshInterval, refreshInterval
-		if !isURL(source) || !loaded {
-			minWait, maxWait = pollInterval, pollInterval
-		} else if err != nil {
-			maxWait = minRefreshInterval
-		}
-
-		time.Sleep(minWait)
-		select {
-		case <-set.unknown:
-		case <-time.After(maxWait - minWait):
-		}
-
-		var keys keyfunc.Keyfunc
-		keys, err = parseKeys(readKeys(source))
-		if err != nil {
-			continue
-		}
-
-		set.current.Store(&keys)
-		if !loaded {
-			loaded = true
-			close(hasKeys)
-		}
-	}
-}
+// jwk holds the members of a JWK that verification needs. Certificates and their thumbprints are left out: the set
+// itself is what is trusted, and Auth0 and WSO2 publish thumbprints that a strict parser rejects.
+type jwk struct{ Kty, Kid, Use, Alg, Crv, N, E, X, Y string }
 
 // readKeys reads a JWK Set from a file or URL.
 func readKeys(source string) ([]byte, error) {
 	if !isURL(source) {
-		return os.ReadFile(source)
+		return textfile.Read(source)
 	}
 
 	client := http.Client{Timeout: fetchTimeout, CheckRedirect: checkRedirect}
@@ -100,7 +58,7 @@ func readKeys(source string) ([]byte, error) {
 		return nil, fmt.Errorf("the server returned %s", response.Status)
 	}
 
-	return io.ReadAll(io.LimitReader(response.Body, maxKeySetBytes))
+	return textfile.Decode("the response", http.MaxBytesReader(nil, response.Body, maxKeySetBytes))
 }
 
 // checkRedirect limits redirects and rejects those from https to http, where an attacker could substitute keys.
@@ -111,42 +69,82 @@ func checkRedirect(next *http.Request, before []*http.Request) error {
 	return nil
 }
 
-// parseKeys parses the result of readKeys as a JWK Set (RFC 7517). It skips keys of unknown types, as section 5
-// recommends. It fails if no signature key remains, so that a JSON error page does not replace good keys.
-func parseKeys(text []byte, err error) (keyfunc.Keyfunc, error) {
+// parseKeys parses the result of readKeys as a JWK Set (RFC 7517). It skips the keys that it cannot use, as section 5
+// recommends. It fails if none remains, so that a JSON error page does not replace good keys.
+func parseKeys(text []byte, err error) (keySet, error) {
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errTokens, err)
+		return keySet{}, fmt.Errorf("%w: %w", errTokens, err)
 	}
 
-	set := struct {
-		Keys []json.RawMessage `json:"keys"`
-	}{}
-	if err = json.Unmarshal(text, &set); err != nil {
-		return nil, fmt.Errorf("%w: invalid JWK Set: %w", errTokens, err)
+	var document struct {
+		Keys    []json.RawMessage `json:"keys"`
+		KeysURL string            `json:"jwks_uri"`
+	}
+	if err = json.Unmarshal(text, &document); err != nil {
+		return keySet{}, fmt.Errorf("%w: invalid JWK Set: %w", errTokens, err)
+	}
+	if len(document.Keys) == 0 && document.KeysURL != "" {
+		return keySet{}, fmt.Errorf("%w: this is a discovery document; set --jwt-jwks to its jwks_uri, %.200q",
+			errTokens, document.KeysURL)
 	}
 
-	problems := []error{fmt.Errorf("%w: the JWK Set has no key for verifying signatures", errTokens)}
-	set.Keys = slices.DeleteFunc(set.Keys, func(key json.RawMessage) bool {
-		meta := struct{ Kty, Use string }{}
-		_ = json.Unmarshal(key, &meta) // NewJWKJSON reports a malformed key
-		_, err := keyfunc.NewJWKJSON(key)
+	var set keySet
+	for i, raw := range document.Keys {
+		k, err := parseKey(raw)
 		if err != nil {
-			problems = append(problems, err)
+			set.skipped = append(set.skipped, fmt.Sprintf("key %d (kid %.100q): %v", i+1, k.id, err))
+		} else {
+			set.keys = append(set.keys, k)
 		}
-		return err != nil || meta.Kty == "oct" || meta.Use == "enc"
-	})
-	if len(set.Keys) == 0 {
-		return nil, errors.Join(problems...)
 	}
 
-	usable, err := json.Marshal(set)
+	if len(set.keys) == 0 {
+		reasons := append([]string{"the JWK Set has no key for verifying signatures"}, set.skipped...)
+		return keySet{}, fmt.Errorf("%w: %s", errTokens, strings.Join(reasons, "; "))
+	}
+
+	return set, nil
+}
+
+// parseKey parses a JWK. With an error it still returns the id.
+func parseKey(raw json.RawMessage) (key, error) {
+	var j jwk
+	err := json.Unmarshal(raw, &j)
+	k := key{id: j.Kid, alg: j.Alg}
+
+	switch {
+	case err != nil:
+		return k, errors.New("expected an object whose key parameters are strings")
+	case j.Use == "enc":
+		return k, errors.New("it is for encryption")
+	case j.Kty == "oct":
+		return k, errors.New("it is a shared secret")
+	case j.Alg != "" && !slices.Contains(jwtMethods, j.Alg):
+		return k, fmt.Errorf("its algorithm %.40q is not accepted for signatures", j.Alg)
+	}
+
+	toURL := strings.NewReplacer("+", "-", "/", "_").Replace // both base64 alphabets occur
+	numbers := jwkset.JWKMarshal{KTY: jwkset.KTY(j.Kty), CRV: jwkset.CRV(j.Crv),
+		N: toURL(j.N), E: toURL(j.E), X: toURL(j.X), Y: toURL(j.Y)}
+	parsed, err := jwkset.NewJWKFromMarshal(numbers, jwkset.JWKMarshalOptions{}, jwkset.JWKValidateOptions{})
 	if err != nil {
-		return nil, err
+		return k, err
 	}
 
-	return keyfunc.NewJWKSetJSON(usable)
+	k.public = parsed.Key()
+	switch k.public.(type) {
+	case *rsa.PublicKey, *ecdsa.PublicKey, ed25519.PublicKey:
+		return k, nil
+	}
+	return k, errors.New("it is for key agreement")
 }
 
 func isURL(source string) bool {
 	return strings.HasPrefix(source, "https://") || strings.HasPrefix(source, "http://")
+}
+
+// isExposed reports whether keys would cross a network without TLS.
+func isExposed(source string) bool {
+	u, err := url.Parse(source)
+	return err == nil && u.Scheme == "http" && !proc.OnLoopback(net.JoinHostPort(u.Hostname(), "80"))
 }

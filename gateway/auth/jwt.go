@@ -1,12 +1,10 @@
 package auth
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -22,12 +20,20 @@ const (
 // jwtMethods are the accepted algorithms. All are asymmetric, so a verification key cannot sign.
 var jwtMethods = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"}
 
+var (
+	errNoKey = errors.New("the JWK Set has no key")
+
+	// errCritical rejects every extension that a JWT marks as critical, since we implement none (RFC 7515, 4.1.11).
+	errCritical = errors.New("the header crit names an extension")
+)
+
 // jwtReasons describe JWT errors for the log and the client. The first match applies.
 var jwtReasons = []struct {
 	err  error
 	text string
 }{
 	{jwt.ErrTokenMalformed, "malformed"},
+	{errCritical, "unsupported crit header"},
 	{jwt.ErrTokenUnverifiable, "unknown key"},
 	{jwt.ErrTokenSignatureInvalid, "wrong signature"},
 	{jwt.ErrTokenExpired, "expired"},
@@ -37,35 +43,71 @@ var jwtReasons = []struct {
 	{jwt.ErrTokenRequiredClaimMissing, "a claim is missing"},
 }
 
-// newJWTLookup returns a Lookup that verifies JWTs against the current keys.
-func newJWTLookup(c Config, set keySet, log *slog.Logger) Lookup {
-	parser := jwt.NewParser(jwt.WithValidMethods(jwtMethods), jwt.WithAudience(c.JWTAudience),
-		jwt.WithIssuer(c.JWTIssuer), jwt.WithExpirationRequired(), jwt.WithLeeway(jwtLeeway))
+// newJWTLookup returns a Lookup that verifies JWTs. One that no current key verifies waits until the keys have been
+// fetched again, because its key may have just been published.
+func newJWTLookup(c Config, keys keySource, log *slog.Logger) Lookup {
+	options := []jwt.ParserOption{jwt.WithValidMethods(jwtMethods), jwt.WithAudience(c.JWTAudience),
+		jwt.WithIssuer(c.JWTIssuer), jwt.WithExpirationRequired(), jwt.WithLeeway(jwtLeeway)}
+	parser := jwt.NewParser(options...)
+	validator := jwt.NewValidator(options...)
 	logLimit := rate.NewLimiter(1, jwtLogBurst)
 
 	return func(sent string) (Token, error) {
-		keys := *set.current.Load()
-		claims := jwt.MapClaims{}
-		_, err := parser.ParseWithClaims(sent, claims, keys.KeyfuncCtx(context.Background()))
-		if err == nil {
-			subject, _ := claims.GetSubject()
-			return Token{role: roleOf(claims, c.JWTRoles), Name: subject[:min(len(subject), maxSubjectBytes)]}, nil
-		}
+		arrived := time.Now()
 
-		if errors.Is(err, jwt.ErrTokenUnverifiable) {
-			select {
-			case set.unknown <- struct{}{}:
-			default:
+		for waited := false; ; waited = true {
+			seen := keys.current.Load()
+			claims := jwt.MapClaims{}
+			parsed, err := parser.ParseWithClaims(sent, claims, seen.keysFor)
+			if err == nil {
+				subject, _ := claims.GetSubject()
+				return Token{role: roleOf(claims, c.JWTRoles, c.JWTRoleMap), Name: subject[:min(len(subject), maxSubjectBytes)],
+					Caller: callerOf(claims), Waited: waited}, nil
 			}
-		}
 
-		reason := rejectionReason(err)
-		if logLimit.Allow() {
-			log.Warn("rejected a JWT", "reason", reason, "error", err)
-		}
+			// A JWT that has expired, or is meant for another service, is not worth a fetch.
+			mayBeNew := seen.began.Before(arrived) && needsOtherKey(parsed, err) && validator.Validate(claims) == nil
+			if mayBeNew && awaitFetch(keys, seen, arrived.Add(maxKeyWait)) {
+				continue
+			}
 
-		return Token{}, fmt.Errorf("invalid JWT: %s", reason)
+			reason := rejectionReason(err)
+			if logLimit.Allow() {
+				log.Warn("rejected a JWT", "reason", reason, "error", err)
+			}
+
+			return Token{}, fmt.Errorf("invalid JWT: %s", reason)
+		}
 	}
+}
+
+// keysFor returns the keys that may have signed a JWT. It is a jwt.Keyfunc, which the parser calls with a checked
+// algorithm.
+func (s keySet) keysFor(token *jwt.Token) (any, error) {
+	if _, found := token.Header["crit"]; found {
+		return nil, errCritical
+	}
+
+	id, hasID := token.Header["kid"]
+	var matching jwt.VerificationKeySet
+	for _, k := range s.keys {
+		if (!hasID || id == k.id) && (k.alg == "" || k.alg == token.Method.Alg()) {
+			matching.Keys = append(matching.Keys, k.public)
+		}
+	}
+
+	if len(matching.Keys) == 0 {
+		name, _ := id.(string)
+		return nil, fmt.Errorf("%w with the kid %.100q for %s", errNoKey, name, token.Method.Alg())
+	}
+	return matching, nil
+}
+
+// needsOtherKey reports whether a key that is not in the set could verify a rejected JWT. A wrong signature counts,
+// because some providers name no key, or keep the id when they replace one.
+func needsOtherKey(token *jwt.Token, err error) bool {
+	return errors.Is(err, errNoKey) ||
+		errors.Is(err, jwt.ErrTokenSignatureInvalid) && slices.Contains(jwtMethods, token.Method.Alg())
 }
 
 func rejectionReason(err error) string {
@@ -76,35 +118,4 @@ func rejectionReason(err error) string {
 	}
 
 	return "not valid"
-}
-
-// roleOf returns the highest role in a claim, or -1 for none. The claim is a list or a space-separated string. name is
-// the claim's name, or a dotted path to a nested claim.
-func roleOf(claims map[string]any, name string) int {
-	value, found := claims[name]
-	if !found {
-		value = claims
-		for part := range strings.SplitSeq(name, ".") {
-			within, _ := value.(map[string]any)
-			value = within[part]
-		}
-	}
-
-	var words []string
-	switch named := value.(type) {
-	case string:
-		words = strings.Fields(named)
-	case []any:
-		for _, word := range named {
-			text, _ := word.(string)
-			words = append(words, text)
-		}
-	}
-
-	role := -1
-	for _, word := range words {
-		role = max(role, slices.Index(Roles, word))
-	}
-
-	return role
 }

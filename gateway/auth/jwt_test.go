@@ -97,7 +97,7 @@ func TestParseKeys(t *testing.T) {
 			continue
 		}
 		if err == nil {
-			_, err = jwt.Parse(issue(t, key, "k1", jwt.SigningMethodES256, nil), keys.Keyfunc)
+			_, err = jwt.Parse(issue(t, key, "k1", jwt.SigningMethodES256, nil), keys.keysFor)
 		}
 		if valid && err != nil {
 			t.Errorf("%s: %v", text, err)
@@ -119,29 +119,13 @@ func TestNoRedirectFromHTTPSToHTTP(t *testing.T) {
 	}
 }
 
-func TestUnknownKeyTriggersRefresh(t *testing.T) {
-	key, set := signer(t, "k1")
-	keys, err := parseKeys([]byte(set), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	k := newKeySet(keys)
-	find := newJWTLookup(Config{JWTAudience: "tandem", JWTIssuer: "https://login.example"}, k, slog.New(slog.DiscardHandler))
-	for _, id := range []string{"k1", "k2", "k2"} {
-		_, err = find(issue(t, key, id, jwt.SigningMethodES256, nil))
-		if isKnown := id == "k1"; (err == nil) != isKnown || len(k.unknown) == 1 == isKnown {
-			t.Errorf("%s: %v, asked %d", id, err, len(k.unknown))
-		}
-	}
-}
-
 func TestRolesOfClaims(t *testing.T) {
 	claims := map[string]any{"scope": "openid read write", "https://x.y/roles": []any{"admin", 7}, "odd": 7.0,
 		"realm_access": map[string]any{"roles": []any{"other", "read"}}}
 	for name, want := range map[string]int{"scope": 1, "https://x.y/roles": 2, "realm_access.roles": 0, "odd": -1,
 		"none":    -1,
 		"scope.x": -1, "realm_access": -1} {
-		if got := roleOf(claims, name); got != want {
+		if got := roleOf(claims, name, nil); got != want {
 			t.Errorf("%s: role %d, expected %d", name, got, want)
 		}
 	}
@@ -154,7 +138,8 @@ func FuzzAuthorization(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	k := newKeySet(keys)
+	k := newKeySource(keys)
+	k.current.Store(&fetched{keySet: keys, began: time.Now().AddDate(1, 0, 0)}) // so that no JWT waits for a fetch
 	byJWT := newJWTLookup(Config{JWTAudience: "tandem", JWTIssuer: "https://login.example", JWTRoles: "roles"}, k,
 		slog.New(slog.DiscardHandler))
 	all, err := parseTokens(hashed("secret") + " read reader\n")

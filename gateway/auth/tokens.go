@@ -79,7 +79,7 @@ func parseTokens(text string) (tokens, error) {
 			return nil, invalid("duplicate token")
 		}
 
-		token := Token{role: slices.Index(Roles, fields[1]), Name: fields[2]}
+		token := Token{role: slices.Index(Roles, fields[1]), Name: fields[2], Caller: "token " + fields[2]}
 		if token.role < 0 {
 			return nil, invalid("expected the role read, write or admin after the hash")
 		}

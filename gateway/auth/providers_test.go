@@ -1,0 +1,210 @@
+package auth
+
+import (
+	"bytes"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/sha1"
+	"crypto/x509"
+	"encoding/base64"
+	"fmt"
+	"log/slog"
+	"math/big"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+)
+
+// openKeys returns a Lookup for the JWTs that issue makes.
+func openKeys(t *testing.T, source string, log *slog.Logger) Lookup {
+	t.Helper()
+	c := Config{JWTKeys: source, JWTAudience: "tandem", JWTIssuer: "https://login.example", JWTRoles: "roles"}
+	find, err := Open(c, make(chan struct{}), log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return find
+}
+
+// keyFile saves a JWK Set with a byte order mark.
+func keyFile(t *testing.T, set string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "keys.json")
+	if err := os.WriteFile(path, []byte("\ufeff"+set), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestKeysAsProvidersPublishThem(t *testing.T) {
+	private, err := rsa.GenerateKey(rand.Reader, 1024)
+	if err != nil {
+		t.Fatal(err)
+	}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1)}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, &private.PublicKey, private)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	text, padded := base64.RawURLEncoding.EncodeToString, base64.StdEncoding.EncodeToString
+	sum := sha1.Sum(der)
+	start := `{"kty":"RSA","kid":"k/1=","e":"AQAB",`
+	plain := start + `"n":"` + text(private.N.Bytes()) + `"`
+	certified := plain + `,"x5c":["` + padded(der) + `"]`
+	sent := issue(t, private, "k/1=", jwt.SigningMethodRS256, nil)
+
+	for form, keys := range map[string]string{
+		"no certificate":             plain + `,"use":"sig","alg":"RS256"}`,
+		"a thumbprint of hex digits": certified + `,"x5t":"` + text(fmt.Appendf(nil, "%X", sum)) + `"}`,
+		"a wrong SHA-256 thumbprint": certified + `,"x5t#S256":"` + text(sum[:]) + `"}`,
+		"no alg, and an issuer":      certified + `,"x5t":"` + text(sum[:]) + `","issuer":"https://login.example"}`,
+		"a sign byte and padding":    start + `"n":"` + padded(append([]byte{0}, private.N.Bytes()...)) + `"}`,
+		"an encryption key first":    plain + `,"use":"enc","alg":"RSA-OAEP"},` + certified + `}`,
+		"one id for each algorithm":  plain + `,"alg":"PS256"},` + plain + `,"alg":"RS256"},` + plain + `,"alg":"RS512"}`,
+	} {
+		find := openKeys(t, keyFile(t, `{"keys":[`+keys+`]}`), slog.New(slog.DiscardHandler))
+		if _, err := find(sent); err != nil {
+			t.Errorf("%s: %v", form, err)
+		}
+	}
+}
+
+func TestSkippedKeysAreLoggedOnce(t *testing.T) {
+	private, set := signer(t, "k1")
+	unusable := `[{"kty":"AKP","kid":"future"},{"kty":"RSA","kid":"sealing","use":"enc"},{"kty":"RSA","kid":"broken"},`
+	var log bytes.Buffer
+	find := openKeys(t, keyFile(t, strings.Replace(set, "[", unusable, 1)), slog.New(slog.NewTextHandler(&log, nil)))
+
+	if _, err := find(issue(t, private, "k2", jwt.SigningMethodES256, nil)); err == nil { // reads the file again
+		t.Error("a JWT with an unknown key id was accepted")
+	}
+	for _, id := range []string{"future", "sealing", "broken"} {
+		if strings.Count(log.String(), id) != 1 {
+			t.Errorf("expected %s once in:\n%s", id, &log)
+		}
+	}
+}
+
+// A new key works at once, even among JWTs whose keys do not exist, and those cannot make fetches more frequent.
+func TestNewKeyWorksAtOnce(t *testing.T) {
+	t.Parallel()
+	_, oldSet := signer(t, "old")
+	private, newSet := signer(t, "new")
+	var fetches atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if fetches.Add(1) == 1 {
+			fmt.Fprint(w, oldSet)
+		} else {
+			fmt.Fprint(w, newSet)
+		}
+	}))
+	defer server.Close()
+
+	began := time.Now()
+	find := openKeys(t, server.URL, slog.New(slog.DiscardHandler))
+
+	_, err := find(issue(t, private, "new", jwt.SigningMethodES256, jwt.MapClaims{"aud": "shop"}))
+	if err == nil || fetches.Load() != 1 {
+		t.Errorf("a JWT for another service: %v, %d fetches", err, fetches.Load())
+	}
+
+	const count = 40
+	wrong := make(chan bool)
+	for i := range count {
+		id := []string{"new", fmt.Sprint(i)}[i%2]
+		sent := issue(t, private, id, jwt.SigningMethodES256, nil)
+		go func() {
+			_, err := find(sent)
+			wrong <- (err == nil) != (id == "new")
+		}()
+	}
+	for range count {
+		if <-wrong {
+			t.Error("expected only the JWTs of the new key to be accepted")
+		}
+	}
+
+	if n, most := fetches.Load(), 1+int64(time.Since(began)/minFetchInterval); n > most {
+		t.Errorf("%d fetches, expected at most %d", n, most)
+	}
+}
+
+func TestKeyReplacedUnderItsID(t *testing.T) {
+	_, oldSet := signer(t, "k1")
+	private, newSet := signer(t, "k1")
+	path := keyFile(t, oldSet)
+	find := openKeys(t, path, slog.New(slog.DiscardHandler))
+
+	if err := os.WriteFile(path, []byte(newSet), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := find(issue(t, private, "k1", jwt.SigningMethodES256, nil)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestCriticalExtensionsAreRejected(t *testing.T) {
+	private, set := signer(t, "k1")
+	find := openKeys(t, keyFile(t, set), slog.New(slog.DiscardHandler))
+
+	for _, critical := range []any{[]string{"x"}, []string{}, "x", nil} {
+		token, _, _ := jwt.NewParser().ParseUnverified(issue(t, private, "k1", jwt.SigningMethodES256, nil), jwt.MapClaims{})
+		token.Header["crit"] = critical
+		sent, _ := token.SignedString(private)
+		if _, err := find(sent); err == nil || !strings.Contains(err.Error(), "crit") {
+			t.Errorf("%v: %v", critical, err)
+		}
+	}
+}
+
+func TestScopesMapToRoles(t *testing.T) {
+	roleMap := map[string]string{"read:users": "read", "write:users": "write", "User Admins": "admin"}
+	claims := map[string]any{"scope": "openid write:users read:users", "permissions": []any{"read:users", "read:orders"},
+		"groups": []any{"User Admins"}, "roles": []any{"admin", 7.0}}
+	for name, want := range map[string]int{"scope": 1, "permissions": 0, "groups": 2, "roles": -1} {
+		if got := roleOf(claims, name, roleMap); got != want {
+			t.Errorf("%s: role %d, expected %d", name, got, want)
+		}
+	}
+
+	if CheckRoleMap(roleMap) != nil || CheckRoleMap(map[string]string{"read": "read:users"}) == nil {
+		t.Error("expected a role after the equals sign, and only there")
+	}
+}
+
+func TestCallerSurvivesARefresh(t *testing.T) {
+	type claims = map[string]any
+	callers := map[string]bool{}
+	for _, pair := range [][2]claims{
+		{{"sub": "ada", "exp": 1.0, "jti": "a"}, {"sub": "ada", "exp": 2.0, "uti": "b", "scope": "read"}},
+		{{"sub": "bob"}, {"sub": "bob"}},
+		{{"sub": "ada", "iss": "other"}, {"sub": "ada", "iss": "other"}},
+		{{"sub": "ada", "azp": "shop"}, {"sub": "ada", "client_id": "shop"}},
+		{{"client_id": "shop", "exp": 1.0, "jti": "a"}, {"client_id": "shop", "exp": 2.0, "jti": "b"}},
+		{{"email": "ada@example.org", "iat": 1.0}, {"email": "ada@example.org", "iat": 2.0}},
+	} {
+		caller := callerOf(pair[0])
+		if caller != callerOf(pair[1]) || callers[caller] {
+			t.Errorf("%v: %s, then %s", pair, caller, callerOf(pair[1]))
+		}
+		callers[caller] = true
+	}
+}
+
+func TestPlainHTTPIsExposedBeyondLoopback(t *testing.T) {
+	for source, want := range map[string]bool{"http://login.example/keys": true, "http://192.0.2.1:81/": true,
+		"http://localhost.example/": true, "http://localhost/keys": false, "http://127.0.0.1:81/": false,
+		"http://[::1]/": false, "https://login.example/keys": false, "keys.json": false} {
+		if isExposed(source) != want {
+			t.Errorf("%s: expected %t", source, want)
+		}
+	}
+}
