@@ -9,8 +9,11 @@ import (
 
 	"github.com/google/uuid"
 
+	"tandem/gateway/admission"
 	"tandem/gateway/audit"
 	"tandem/gateway/auth"
+	"tandem/gateway/front"
+	"tandem/wire/proc"
 )
 
 // Roles, as indexes into auth.Roles. Each includes the ones before it.
@@ -86,6 +89,12 @@ func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Han
 			if service.Audit != nil {
 				r = r.WithContext(context.WithValue(r.Context(), tokenNameKey{}, token.Name))
 			}
+			if r.Header["Idempotency-Key"] != nil {
+				r = r.WithContext(context.WithValue(r.Context(), callerKey{}, token.Caller))
+			}
+			if token.Waited {
+				restartDeadline(w, r)
+			}
 			if r.URL.Path == eventsPath { // a stream can outlive its token
 				ctx, cancel := context.WithCancel(r.Context())
 				go auth.CancelWhenInvalid(ctx, cancel, lookup, secret, role)
@@ -110,4 +119,17 @@ func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Han
 		writeResponse(w, id, &resp)
 		audit.RecordRejected(service.Audit, audit.NewEntry(r, token.Name, id, resp.status))
 	})
+}
+
+// restartDeadline makes a request's deadline begin now instead of at its arrival, as for a pipelined request. After a
+// wait for the login service it would otherwise be rejected as late.
+func restartDeadline(w http.ResponseWriter, r *http.Request) {
+	peer := admission.PeerOfRequest(r)
+	if writer, ok := w.(front.Writer); ok {
+		peer = admission.PeerOfConn(writer.Conn)
+	}
+
+	if peer != nil {
+		peer.RespondedAt = proc.Clock()
+	}
 }

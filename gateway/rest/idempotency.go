@@ -16,9 +16,13 @@ import (
 
 const maxKeyBytes = 255
 
-// parseIdempotencyKey returns the Idempotency-Key without its optional quotes, or "" if the header is absent.
-func parseIdempotencyKey(header http.Header) (string, *response) {
-	values := header["Idempotency-Key"]
+// callerKey is the context key for the auth.Token.Caller of a request with an Idempotency-Key.
+type callerKey struct{}
+
+// parseIdempotencyKey returns the Idempotency-Key without its optional quotes, or "" if the header is absent. If the
+// request is authenticated, the caller is appended, so that the keys of different callers never meet.
+func parseIdempotencyKey(r *http.Request) (string, *response) {
+	values := r.Header["Idempotency-Key"]
 	if values == nil {
 		return "", nil
 	}
@@ -31,6 +35,10 @@ func parseIdempotencyKey(header http.Header) (string, *response) {
 	if len(values) > 1 || !isVisibleASCII(key, maxKeyBytes) {
 		const detail = "Idempotency-Key: expected a single value of 1 to 255 visible ASCII characters"
 		return "", newProblem(http.StatusBadRequest, detail)
+	}
+
+	if caller, ok := r.Context().Value(callerKey{}).(string); ok {
+		key += "\x00" + caller // unambiguous, because no key contains a NUL
 	}
 	return key, nil
 }

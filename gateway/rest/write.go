@@ -83,7 +83,7 @@ func writeUser(service *Service, c *call) response {
 	if invalid != nil {
 		return *invalid
 	}
-	key, invalid := parseIdempotencyKey(c.req.Header)
+	key, invalid := parseIdempotencyKey(c.req)
 	if invalid != nil {
 		return *invalid
 	}
