@@ -134,7 +134,10 @@ func parseStep(words []string) (step, undo cluster.Step, err error) {
 	}
 
 	length, rest := cutOption(rest, "for")
-	if length != "" && undoKind != "" {
+	if length != "" && undoKind == "" {
+		return step, undo, fmt.Errorf("%s takes no 'for': only kill, term, pause, cut and refuse have a duration", step.Kind)
+	}
+	if length != "" {
 		d, err := time.ParseDuration(length)
 		if err != nil || d <= 0 {
 			return step, undo, fmt.Errorf("expected a positive duration, found %q", length)

@@ -30,3 +30,11 @@ func FuzzFaults(f *testing.F) {
 		}
 	})
 }
+
+func TestARecoveryHasNoDuration(t *testing.T) {
+	for _, text := range []string{"start db-1 at 5s for 2s", "resume db-1 at 5s for 2s", "heal at 5s for 2s"} {
+		if _, err := ParseTimeline(text, 1, nil, time.Minute); err == nil || !strings.Contains(err.Error(), "takes no 'for'") {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
