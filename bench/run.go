@@ -44,12 +44,13 @@ func (flags runCommand) Run(notice shutdown.Notice) error {
 	var own cluster.Own
 	inject := fault.ShellCommands(c.FaultCommand)
 	if c.Cluster {
+		began := time.Now()
 		own = openCluster(filepath.Join(c.Out, "cluster"), c.Bin, c.Nodes, notice)
 		defer own.End()
 
 		plan.target.URL = "http://" + own.Plan.HTTP
 		if own.Err != nil {
-			return reportToCI(c, plan, runResult{}, own.Err)
+			return reportToCI(c, plan, runResult{began: began}, own.Err)
 		}
 		inject = cluster.PerformBy(own.Orders)
 	}

@@ -56,3 +56,18 @@ func TestVerdictsForCI(t *testing.T) {
 			code, got, text)
 	}
 }
+
+func TestJUnitOfAClusterThatDoesNotStart(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(dir, "junit.xml")
+	_, text := runBench(t, "run", "--cluster", "--bin", standIns(t, "exit 1"), "--out", dir, "--junit", file)
+
+	var got report.JUnitSuites
+	xmlText, err := os.ReadFile(file)
+	if err == nil {
+		err = xml.Unmarshal(xmlText, &got)
+	}
+	if err != nil || got.Suite.Errors != 1 || strings.HasPrefix(got.Suite.Began, "0001") {
+		t.Errorf("%v, %+v: %s", err, got, text)
+	}
+}
