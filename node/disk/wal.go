@@ -58,7 +58,9 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 			// If writes have stopped, record the flush in a new segment's header, so that all others can be pruned.
 			if work.began-flush.lastWrite >= shard.FlushIdle && !before.Unused && flush.bytes == 0 {
 				log, err = store.NextSegment(log, 1)
-				bus.NotifySegmentClosed(storage, before, store.StateOf(log), work.began)
+				if err == nil { // without that header, the last segment must stay
+					bus.NotifySegmentClosed(storage, before, store.StateOf(log), work.began)
+				}
 			}
 
 		case work.tick:

@@ -1,9 +1,12 @@
 package disk
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 
 	"tandem/node/bus"
+	"tandem/node/nodetest"
 	"tandem/node/store"
 )
 
@@ -19,5 +22,28 @@ func TestStoredPositions(t *testing.T) {
 	positions := storedPositions(group, &store.DB{})
 	if len(positions) != 2 || positions[0].LSN != 5 || !positions[0].InRocksDB || !positions[1].Wiped || positions[1].DB == nil {
 		t.Errorf("got positions %+v, want shard 1 at LSN 5 in RocksDB, and shard 2 wiped with a new DB", positions)
+	}
+}
+
+// If the next segment cannot be started, the current one is still the end of the WAL, and must not be pruned.
+func TestFailedIdleRotationClosesNoSegment(t *testing.T) {
+	dir := t.TempDir()
+	wiring := nodetest.Wiring(t, dir, nodetest.Layout, 0)
+	log, err := store.Commit(wiring.DB, nodetest.BeginWAL(t, wiring), store.ProbePart(make(chan struct{}, 1)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	state := store.StateOf(log)
+	if err = os.Mkdir(store.SegmentPath(dir, state.Segment+1), 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	wiring.Config.Data = filepath.Join(dir, "missing") // the disk never recovers, which would restart this process
+	wiring.ClosedSegments = make(chan bus.Segment, 1)
+	wiring.Flushed <- state.Sequence
+	RunWAL(&wiring.Node, &wiring.Replicas, &wiring.Storage, log)
+
+	if len(wiring.ClosedSegments) > 0 {
+		t.Errorf("reported as closed: %+v", <-wiring.ClosedSegments)
 	}
 }
