@@ -87,6 +87,8 @@ func check(c config) ([]proc.Member, shard.Layout, error) {
 
 	err = cmp.Or(
 		proc.CheckName("--cluster", c.Cluster),
+		proc.CheckListen("--listen", c.Listen),
+		certs.Check(c.Settings),
 		auth.CheckRoleMap(c.JWTRoleMap),
 		proc.Within("--links", c.Links, 1, 64),
 		proc.Within("--max-connections", c.MaxConnections, 1, proc.MaxConnections),

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/alecthomas/kong"
 	"github.com/google/uuid"
 	"golang.org/x/net/netutil"
 
@@ -47,7 +46,7 @@ func main() {
 
 	var c config
 	exit := func(code int) { proc.Exit(output, code) }
-	parsed := kong.Parse(&c, parserOptions(proc.Piped{To: os.Stdout}, output, exit)...)
+	parsed := proc.Parse(&c, os.Args[1:], parserOptions(proc.Piped{To: os.Stdout}, output, exit)...)
 	if c.Health {
 		readiness, err := cli.Probe(c.Listen, c.HTTPSCert != "")
 		os.Exit(cli.ReportProbe(readiness, err, os.Stderr))
@@ -65,7 +64,7 @@ func main() {
 	uuid.EnableRandPool()
 
 	members, layout, err := check(c)
-	proc.StopIf(output, err)
+	proc.StopAs(output, err, proc.ExitCode(c.FileSettings, err))
 
 	source, err := certs.Start(c.Settings, shard.Identity{Cluster: c.Cluster, Role: shard.RoleGateway}, log)
 	proc.StopIf(output, err)
@@ -74,7 +73,7 @@ func main() {
 	proc.StopIf(output, err)
 
 	service, err := startGateway(c, members, layout, source, log)
-	proc.StopIf(output, err)
+	proc.StopAs(output, err, proc.ExitCode(c.FileSettings, err))
 	metrics.RegisterDroppedLogs(service.Metrics, output)
 	metrics.RegisterCertificate(service.Metrics, source)
 
@@ -130,7 +129,7 @@ func startGateway(c config, members []proc.Member, layout shard.Layout, source c
 	*rest.Service, error) {
 	m := metrics.New()
 
-	traces, err := tracing.Open(members, layout, proc.Build())
+	traces, err := tracing.Open(members, layout, proc.Build(), log)
 	if err != nil {
 		return nil, err
 	}

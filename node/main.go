@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"io"
 	"log/slog"
 	"net"
@@ -36,7 +37,7 @@ func main() {
 
 	var settings config.Config
 	exit := func(code int) { proc.Exit(output, code) }
-	parsed := kong.Parse(&settings, parserOptions(proc.Piped{To: os.Stdout}, output, exit)...)
+	parsed := proc.Parse(&settings, os.Args[1:], parserOptions(proc.Piped{To: os.Stdout}, output, exit)...)
 	if settings.Health || settings.CaughtUp {
 		os.Exit(healthcheck.Run(settings, os.Stderr))
 	}
@@ -47,7 +48,7 @@ func main() {
 
 	log := slog.Default().With("node", settings.Name)
 	members, self, err := config.Check(settings)
-	proc.StopIf(output, err)
+	proc.StopAs(output, err, proc.ExitCode(settings.FileSettings, err))
 
 	layout := shard.Layout{Nodes: len(members), Shards: settings.Shards}
 	shards := bus.ShardsOf(layout, self)
@@ -63,7 +64,7 @@ func main() {
 	recovered, err := startup.Open(early, stop)
 	err = startup.ReplaceUnusableStore(&early.Node, err, stop)
 	err = startup.RetryAfterFailure(early, err, stop)
-	proc.StopAs(output, err, startup.ExitCode(err))
+	proc.StopAs(output, err, exitCode(settings, err))
 
 	startEarlyLoops(early, listener)
 	go runReload(&early.Node, parsed.Model, reloads)
@@ -78,7 +79,7 @@ func main() {
 	started <- struct{}{} // blocks forever if exitOnSignal is already ending the process
 
 	err = startup.RetryAfterFailure(early, err, stop)
-	proc.StopAs(output, err, startup.ExitCode(err))
+	proc.StopAs(output, err, exitCode(settings, err))
 
 	wiring := loaded.Wiring
 	log.Info("serving", "listen", listener.Addr(), "data", settings.Data, "store", wiring.Identity.Store,
@@ -89,6 +90,14 @@ func main() {
 	listener.Close()
 	log.Info("stopped")
 	proc.Exit(output, 0)
+}
+
+// exitCode returns the exit code for an error of start-up. Settings that contradict the data directory are invalid.
+func exitCode(settings config.Config, err error) int {
+	if errors.Is(err, store.ErrOtherSettings) {
+		return proc.ExitCode(settings.FileSettings, proc.ErrSettings)
+	}
+	return startup.ExitCode(err)
 }
 
 // exitOnSignal ends the process if a signal arrives before start-up is over. There are no shards to hand over yet.

@@ -103,8 +103,8 @@ func TestSIGHUPDuringStartupIsNotFatal(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer writer.Close()
-		if err = command.Wait(); command.ProcessState.ExitCode() != 1 || !strings.Contains(says.String(), pipe+" is not a regular file") {
-			t.Errorf("%s: got %v with output %s, want exit code 1 and an error about the settings file",
+		if err = command.Wait(); command.ProcessState.ExitCode() != 80 || !strings.Contains(says.String(), pipe+" is not a regular file") {
+			t.Errorf("%s: got %v with output %s, want exit code 80 and an error about the settings file",
 				program, err, says.String())
 		}
 	}

@@ -5,7 +5,7 @@ var sharedRows = map[string]row{
 	"wire":          {},
 	"wire/textfile": {},
 	"wire/proc":     {imports: []string{"wire/textfile"}},
-	"wire/certs":    {imports: []string{"wire/textfile", "shard"}},
+	"wire/certs":    {imports: []string{"wire/proc", "wire/textfile", "shard"}},
 	"wire/peer":     {imports: []string{"wire", "wire/proc", "wire/certs", "shard"}},
 
 	"shard":         {pure: true},

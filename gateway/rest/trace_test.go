@@ -54,7 +54,7 @@ func TestTracesReachACollector(t *testing.T) {
 	defer server.Close()
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", server.URL)
 	r := newRig(t, ample, ample)
-	traces, err := tracing.Open(r.service.Router.Members, r.service.Router.Layout, "")
+	traces, err := tracing.Open(r.service.Router.Members, r.service.Router.Layout, "", r.service.Log)
 	if err != nil || traces == nil {
 		t.Fatal(traces, err)
 	}

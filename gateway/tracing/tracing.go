@@ -2,15 +2,13 @@ package tracing
 
 import (
 	"context"
-	"fmt"
+	"log/slog"
 	"net/http"
 	"os"
-	"strings"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
-	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
@@ -36,27 +34,11 @@ type Tracer struct {
 	layout  shard.Layout
 }
 
-// endpointVariables name the collector, as in the OTLP exporter specification. One of them enables tracing.
-var endpointVariables = [...]string{"OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"}
-
-// Open returns a Tracer, or nil if the environment names no collector. The tracing library reads the other
-// OTEL_* variables. Errors wrap proc.ErrSettings.
-func Open(members []proc.Member, layout shard.Layout, build string) (*Tracer, error) {
-	hasEndpoint := os.Getenv(endpointVariables[0]) != "" || os.Getenv(endpointVariables[1]) != ""
-	disabled := os.Getenv("OTEL_TRACES_EXPORTER") == "none" || strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true")
-	if !hasEndpoint || disabled {
-		return nil, nil
-	}
-
-	for _, name := range [...]string{"OTEL_EXPORTER_OTLP_PROTOCOL", "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"} {
-		if protocol := os.Getenv(name); protocol != "" && protocol != "http/protobuf" {
-			return nil, fmt.Errorf("%w: %s: expected http/protobuf, found %q", proc.ErrSettings, name, protocol)
-		}
-	}
-
-	exporter, err := otlptracehttp.New(context.Background())
-	if err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", proc.ErrSettings, strings.Join(endpointVariables[:], ", "), err)
+// Open returns a Tracer, or nil if the environment names no collector. Errors wrap proc.ErrSettings.
+func Open(members []proc.Member, layout shard.Layout, build string, log *slog.Logger) (*Tracer, error) {
+	exporter, err := openExporter(log)
+	if exporter == nil {
+		return nil, err
 	}
 
 	batches := sdk.NewBatchSpanProcessor(exporter)

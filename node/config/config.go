@@ -74,6 +74,9 @@ func Check(c Config) ([]proc.Member, int, error) {
 	}
 
 	err = cmp.Or(proc.CheckName("--cluster", c.Cluster),
+		proc.CheckListen("--listen", c.Listen),
+		proc.CheckListen("--metrics-listen", c.MetricsListen),
+		certs.Check(c.Settings),
 		proc.Within("--cache-mb", c.CacheMB, 1, maxMB),
 		proc.Within("--wal-keep-mb", c.WalKeepMB, 0, maxMB),
 		proc.Within("--repair-mb", c.RepairMB, 1, maxMB),

@@ -17,6 +17,9 @@ var (
 	// or cluster. Such a directory is rejected, never wiped.
 	ErrDataDir = errors.New("cannot use the data directory")
 
+	// ErrOtherSettings is the ErrDataDir for a directory of another node, ring, cluster or number of shards.
+	ErrOtherSettings = fmt.Errorf("%w with these settings", ErrDataDir)
+
 	// ErrUnreadable reports a data directory from which nothing can be recovered.
 	ErrUnreadable = errors.New("the data directory is unreadable")
 

@@ -38,7 +38,7 @@ type Identity struct {
 }
 
 // Claim checks that the data directory belongs to the node described by want, and returns the stored identity. A new
-// directory gets that identity, with a new store id. It returns ErrDataDir if the identities differ.
+// directory gets that identity, with a new store id. It returns ErrOtherSettings if the identities differ.
 func Claim(db DB, want Identity) (Identity, error) {
 	value, err := GetLocal(db, identityKey)
 	if err != nil {
@@ -73,7 +73,7 @@ func Claim(db DB, want Identity) (Identity, error) {
 	}
 
 	return have, fmt.Errorf("%w: it was created for node %s in the ring %s (cluster %s, %d shards, format %d), "+
-		"but is being started as node %s in the ring %s (cluster %s, %d shards, format %d)", ErrDataDir,
+		"but is being started as node %s in the ring %s (cluster %s, %d shards, format %d)", ErrOtherSettings,
 		have.Node, have.Ring, have.Cluster, have.Shards, have.Format,
 		want.Node, want.Ring, want.Cluster, want.Shards, want.Format)
 }

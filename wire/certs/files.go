@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"tandem/shard"
+	"tandem/wire/proc"
 	"tandem/wire/textfile"
 )
 
@@ -51,6 +52,14 @@ func resolvePaths(s Settings) (Settings, error) {
 			ErrFiles, s.TLSCA, s.TLSCert, s.TLSKey)
 	}
 	return s, nil
+}
+
+// Check validates the settings without reading a file. The error wraps proc.ErrSettings.
+func Check(s Settings) error {
+	if _, err := resolvePaths(s); err != nil && s != (Settings{Insecure: s.Insecure}) {
+		return fmt.Errorf("%w: %w", proc.ErrSettings, err)
+	}
+	return nil
 }
 
 // readFiles reads the files at the paths filled in by resolvePaths. The revocation file is optional.

@@ -1,6 +1,7 @@
 package proc
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -10,6 +11,20 @@ import (
 
 // flushTimeout is how long a process waits for its log to be written before it exits or restarts.
 const flushTimeout = 200 * time.Millisecond
+
+// ExitUsage is the exit code for flags that cannot be parsed, and for any invalid setting of a process that has a
+// --config file. A supervisor should not restart such a process.
+const ExitUsage = 80
+
+// ExitCode returns the exit code for a failure to start. Without a file, invalid settings exit with 1, as scripts for
+// earlier releases expect. So does whatever the system refused, such as a port or a file, which may be free later.
+func ExitCode(files FileSettings, err error) int {
+	var refused syscall.Errno
+	if files.Config != "" && errors.Is(err, ErrSettings) && !errors.As(err, &refused) {
+		return ExitUsage
+	}
+	return 1
+}
 
 // Exit flushes the log and exits with code.
 func Exit(o Output, code int) {

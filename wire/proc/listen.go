@@ -24,6 +24,20 @@ func Reach(listen string) (string, error) {
 	return net.JoinHostPort(host, port), nil
 }
 
+// CheckListen validates the form of a listen address, unless it is empty. The error wraps ErrSettings and names the
+// flag.
+func CheckListen(flag, address string) error {
+	_, port, err := net.SplitHostPort(address)
+	if err == nil {
+		_, err = net.LookupPort("tcp", port)
+	}
+
+	if err != nil && address != "" {
+		return fmt.Errorf("%w: %s: expected host:port with a port up to 65535, found %q", ErrSettings, flag, address)
+	}
+	return nil
+}
+
 // Listen opens a TCP listener on host:port. Its error suggests the usual cause.
 func Listen(address string) (net.Listener, error) {
 	listener, err := net.Listen("tcp", address)

@@ -1,0 +1,61 @@
+package tracing
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
+	sdk "go.opentelemetry.io/otel/sdk/trace"
+
+	"tandem/wire/proc"
+)
+
+// encodings maps the supported values of the protocol variables to their payloads.
+var encodings = map[string]otlptracehttp.Encoding{"": otlptracehttp.EncodingProtobuf,
+	"http/protobuf": otlptracehttp.EncodingProtobuf, "http/json": otlptracehttp.EncodingJSON}
+
+// openExporter returns the exporter that the OTEL_* variables describe, or nil if they name no collector or turn
+// tracing off. The library reads the variables that do not appear here. Errors wrap proc.ErrSettings.
+func openExporter(log *slog.Logger) (sdk.SpanExporter, error) {
+	exporters := strings.Fields(strings.ReplaceAll(strings.ToLower(os.Getenv("OTEL_TRACES_EXPORTER")), ",", " "))
+	disabled := slices.Equal(exporters, []string{"none"}) || strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true")
+	endpointName, endpoint := otlpVariable("ENDPOINT")
+	if endpoint == "" || disabled {
+		return nil, nil
+	}
+
+	// The specification asks to log and ignore a value that is not understood.
+	if slices.ContainsFunc(exporters, func(name string) bool { return name != "otlp" }) {
+		log.Warn("OTEL_TRACES_EXPORTER: expected otlp or none; using otlp", "found", exporters)
+	}
+	if u, err := url.Parse(endpoint); err != nil || u.Host == "" {
+		log.Warn(endpointName + ": expected a URL such as http://host:4318; traces will not reach the collector")
+	}
+
+	protocolName, protocol := otlpVariable("PROTOCOL")
+	encoding, isSupported := encodings[strings.ToLower(protocol)]
+	if !isSupported {
+		return nil, fmt.Errorf("%w: %s: expected http/protobuf or http/json, found %q",
+			proc.ErrSettings, protocolName, protocol)
+	}
+
+	exporter, err := otlptracehttp.New(context.Background(), otlptracehttp.WithEncoding(encoding))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s: %w", proc.ErrSettings, endpointName, err)
+	}
+	return exporter, nil
+}
+
+// otlpVariable returns the variable in effect for an option: the one for traces, or the general one if that is empty.
+func otlpVariable(option string) (name, value string) {
+	name = "OTEL_EXPORTER_OTLP_TRACES_" + option
+	if strings.TrimSpace(os.Getenv(name)) == "" {
+		name = "OTEL_EXPORTER_OTLP_" + option
+	}
+	return name, strings.TrimSpace(os.Getenv(name))
+}
