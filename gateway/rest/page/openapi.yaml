@@ -606,6 +606,7 @@ components:
       description: |
         A unique value of your choice, such as a UUID. For 10 s, repeating a write with the same key returns the original
         response without applying it again. A different write of that user with the same key is rejected with 422.
+        Each authenticated caller has its own keys.
       schema: {type: string, minLength: 1, maxLength: 257}
     Prefer:
       name: Prefer
