@@ -62,6 +62,10 @@ func loadConfigFile(r io.Reader) (kong.Resolver, error) {
 	}
 
 	values, err := parseYAML(text)
+	if before, _, found := bytes.Cut(text, []byte("\u00a0")); err != nil && found { // as copied from a web page
+		line := 1 + bytes.Count(before, []byte("\n"))
+		err = fmt.Errorf("line %d has a no-break space, which YAML does not count as a space: %w", line, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: expected settings, one per line, such as \"listen: 127.0.0.1:7400\": %w", path, err)
 	}
@@ -153,6 +157,12 @@ func flagValue(flag *kong.Flag, value any) (any, error) {
 		return nil, errors.New("expected a single value, found several")
 	case kind == reflect.String && !isString:
 		return nil, fmt.Errorf("expected a string, found what YAML reads as %v; put it in quotes", value)
+	}
+
+	for _, choice := range flag.EnumSlice() {
+		if strings.EqualFold(choice, fmt.Sprint(value)) { // logs write levels in capitals
+			return choice, nil
+		}
 	}
 	return fmt.Sprint(value), nil
 }

@@ -73,8 +73,9 @@ func TestInvalidConfigFiles(t *testing.T) {
 		"- a": "expected settings", "name: a\nname: b": "already set", "size: 1.5": "--size", "wait: 3": "--wait", "size: [1]": "--size",
 		"size: 1\n---\nsize: 2": "another document", "name:": `"name" has no value`, "name: 1.10": `"name": expected a string`,
 		"name: no": "put it in quotes", "name: [a, b]": "expected a single value", "name: Zo\xeb": "not in UTF-8",
-		"places:\n- a: b":      `expected a list of strings or a comma-separated string, found {"a":"b"}`,
-		"wait: 1s\nlinger: 2s": `"linger" is the former name of "wait"`,
+		"size: 1\nname:\u00a0a\nwait: 1s": "line 2 has a no-break space",
+		"places:\n- a: b":                 `expected a list of strings or a comma-separated string, found {"a":"b"}`,
+		"wait: 1s\nlinger: 2s":            `"linger" is the former name of "wait"`,
 	} {
 		path := write(t, text)
 		if _, _, _, err := read(t, "--config", path); err == nil || !strings.Contains(err.Error(), want) {
@@ -107,7 +108,7 @@ func TestRenewResetsSettingsThatNeedRestart(t *testing.T) {
 // TestConfigFilesAsPeopleSaveThem checks encodings, and the forms of a setting with several items.
 func TestConfigFilesAsPeopleSaveThem(t *testing.T) {
 	for _, text := range []string{
-		"ring: a,b\nplaces: x,z\nroles: k=v\n",
+		"ring: a,b\nplaces: x,z\nroles: k=v\nlog-level: WARN\n",
 		"\ufeff# mine\r\n---\r\nring: a, b\r\nplaces: x, z\r\nroles: {k: v}\r\n",
 		"# Zo\xeb\nring:\n  - a\n  - b\nplaces:\n- x\n- z\nroles: [k=v]",
 		"\xff\xfe" + strings.Join(strings.Split("ring: [a, b]\r\nplaces: [x, z]\r\nroles: k=v\r\n", ""), "\x00") + "\x00",
@@ -116,6 +117,7 @@ func TestConfigFilesAsPeopleSaveThem(t *testing.T) {
 			Ring   string `sep:","`
 			Places []string
 			Roles  map[string]string `mapsep:","`
+			LogSettings
 			FileSettings
 		}
 		_, err := kong.Must(&got, Envars("PROCTEST"), ReadFile()).Parse([]string{"--config", write(t, text)})
