@@ -26,7 +26,9 @@ func callerOf(claims map[string]any) string {
 	var identity any = []any{claims["iss"], subject, cmp.Or(client[:]...)}
 	if subject == "" {
 		lasting := maps.Clone(claims)
-		maps.DeleteFunc(lasting, func(name string, _ any) bool { return slices.Contains(renewedClaims, name) })
+		for _, name := range renewedClaims {
+			delete(lasting, name)
+		}
 		identity = lasting
 	}
 

@@ -1,12 +1,14 @@
 package auth
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/rsa"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -58,7 +60,11 @@ func readKeys(source string) ([]byte, error) {
 		return nil, fmt.Errorf("the server returned %s", response.Status)
 	}
 
-	return textfile.Decode("the response", http.MaxBytesReader(nil, response.Body, maxKeySetBytes))
+	text, err := io.ReadAll(io.LimitReader(response.Body, maxKeySetBytes+1))
+	if len(text) > maxKeySetBytes {
+		return nil, fmt.Errorf("expected a JWK Set of at most %d bytes", maxKeySetBytes)
+	}
+	return bytes.TrimPrefix(text, []byte("\ufeff")), err
 }
 
 // checkRedirect limits redirects and rejects those from https to http, where an attacker could substitute keys.

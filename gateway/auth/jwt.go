@@ -61,8 +61,9 @@ func newJWTLookup(c Config, keys keySource, log *slog.Logger) Lookup {
 			parsed, err := parser.ParseWithClaims(sent, claims, seen.keysFor)
 			if err == nil {
 				subject, _ := claims.GetSubject()
-				return Token{role: roleOf(claims, c.JWTRoles, c.JWTRoleMap), Name: subject[:min(len(subject), maxSubjectBytes)],
-					Caller: callerOf(claims), Waited: waited}, nil
+				name := subject[:min(len(subject), maxSubjectBytes)]
+				role := roleOf(claims, c.JWTRoles, c.JWTRoleMap)
+				return Token{role: role, Name: name, Caller: callerOf(claims), Waited: waited}, nil
 			}
 
 			// A JWT that has expired, or is meant for another service, is not worth a fetch.

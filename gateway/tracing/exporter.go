@@ -22,7 +22,8 @@ var encodings = map[string]otlptracehttp.Encoding{"": otlptracehttp.EncodingProt
 // openExporter returns the exporter that the OTEL_* variables describe, or nil if they name no collector or turn
 // tracing off. The library reads the variables that do not appear here. Errors wrap proc.ErrSettings.
 func openExporter(log *slog.Logger) (sdk.SpanExporter, error) {
-	exporters := strings.Fields(strings.ReplaceAll(strings.ToLower(os.Getenv("OTEL_TRACES_EXPORTER")), ",", " "))
+	named := strings.ToLower(os.Getenv("OTEL_TRACES_EXPORTER"))
+	exporters := strings.Fields(strings.ReplaceAll(named, ",", " "))
 	disabled := slices.Equal(exporters, []string{"none"}) || strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true")
 	endpointName, endpoint := otlpVariable("ENDPOINT")
 	if endpoint == "" || disabled {

@@ -47,19 +47,18 @@ func resolvePaths(s Settings) (Settings, error) {
 		s.TLSRevoked = cmp.Or(s.TLSRevoked, filepath.Join(s.Certs, RevokedName))
 	}
 
-	if s.TLSCA == "" || s.TLSCert == "" || s.TLSKey == "" {
-		return s, fmt.Errorf("%w: expected --certs, or all of --tls-ca, --tls-cert and --tls-key; found %q, %q and %q",
-			ErrFiles, s.TLSCA, s.TLSCert, s.TLSKey)
-	}
-	return s, nil
+	return s, Check(s)
 }
 
-// Check validates the settings without reading a file. The error wraps proc.ErrSettings.
+// Check rejects settings that name only some of the files. The error wraps proc.ErrSettings and ErrFiles.
 func Check(s Settings) error {
-	if _, err := resolvePaths(s); err != nil && s != (Settings{Insecure: s.Insecure}) {
-		return fmt.Errorf("%w: %w", proc.ErrSettings, err)
+	isOff := s == Settings{Insecure: s.Insecure}
+	if isOff || s.Certs != "" || s.TLSCA != "" && s.TLSCert != "" && s.TLSKey != "" {
+		return nil
 	}
-	return nil
+
+	return fmt.Errorf("%w: %w: expected --certs, or all of --tls-ca, --tls-cert and --tls-key; found %q, %q and %q",
+		proc.ErrSettings, ErrFiles, s.TLSCA, s.TLSCert, s.TLSKey)
 }
 
 // readFiles reads the files at the paths filled in by resolvePaths. The revocation file is optional.

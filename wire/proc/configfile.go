@@ -48,15 +48,17 @@ var secondDocument = regexp.MustCompile(`(?m)^[^#%\s].*\n(.*\n)*---(\s|$)`)
 const notUTF8 = "\ufffd"
 
 func loadConfigFile(r io.Reader) (kong.Resolver, error) {
-	path := "--config file"
-	if file, ok := r.(*os.File); ok {
-		path = file.Name()
-		if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() {
-			return nil, fmt.Errorf("--config: %s is not a regular file, so it could not be reloaded", path)
-		}
+	file, ok := r.(*os.File)
+	if !ok {
+		return nil, errors.New("--config: expected a file")
 	}
 
-	text, err := textfile.Decode(path, r)
+	path := file.Name()
+	if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("--config: %s is not a regular file, so it could not be reloaded", path)
+	}
+
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}

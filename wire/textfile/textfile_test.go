@@ -1,6 +1,8 @@
 package textfile
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -8,6 +10,15 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/encoding/unicode/utf32"
 )
+
+func save(t *testing.T, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "f")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
 
 func TestEveryEncodingAndLineEndingGivesTheSameText(t *testing.T) {
 	const want = "# Zoë 🚲\nname: a\n"
@@ -22,7 +33,7 @@ func TestEveryEncodingAndLineEndingGivesTheSameText(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got, err := Decode("f", strings.NewReader(saved)); string(got) != want || err != nil {
+			if got, err := Read(save(t, saved)); string(got) != want || err != nil {
 				t.Errorf("%q: found %q, %v", saved, got, err)
 			}
 		}
@@ -31,14 +42,14 @@ func TestEveryEncodingAndLineEndingGivesTheSameText(t *testing.T) {
 
 func TestShortTextAndOtherEncodingsStayAsTheyAre(t *testing.T) {
 	for _, text := range []string{"", "a", "ab", "abc", "# Zo\xeb\n"} {
-		if got, err := Decode("f", strings.NewReader(text)); string(got) != text || err != nil {
+		if got, err := Read(save(t, text)); string(got) != text || err != nil {
 			t.Errorf("%q: found %q, %v", text, got, err)
 		}
 	}
 }
 
 func TestWhatIsNoTextIsRefused(t *testing.T) {
-	_, err := Decode("f", strings.NewReader("first\ns\x00e\x00"))
+	_, err := Read(save(t, "first\ns\x00e\x00"))
 	if err == nil || !strings.Contains(err.Error(), "f: line 2 is binary or in another encoding") {
 		t.Errorf("mixed encodings: %v", err)
 	}
