@@ -167,7 +167,8 @@ func checkUndocumented(j Judge, e Exchange, methods []string) error {
 // normalizeRequest returns a copy of an exchange's request in the form that the validator understands.
 func normalizeRequest(e Exchange) *http.Request {
 	request := e.Request.Clone(context.Background())
-	request.Body = io.NopCloser(strings.NewReader(e.Sent))
+	sent := strings.TrimPrefix(e.Sent, "\ufeff") // RFC 8259 lets a parser ignore a byte order mark
+	request.Body = io.NopCloser(strings.NewReader(sent))
 	if request.Method == http.MethodHead {
 		request.Method = http.MethodGet
 	}
