@@ -87,7 +87,7 @@ func databaseOptions(c Options) *grocksdb.Options {
 	table.SetBlockCache(grocksdb.NewLRUCache(c.CacheMB << 20))
 	table.SetFilterPolicy(grocksdb.NewBloomFilterFull(10))
 	table.SetBlockSize(16 << 10)
-	table.SetFormatVersion(5)
+	table.SetFormatVersion(5) // RocksDB 7.8 cannot read the default of 9.0 and later
 
 	o := grocksdb.NewDefaultOptions()
 	if size := c.TableKB << 10; size > 0 {
@@ -101,6 +101,9 @@ func databaseOptions(c Options) *grocksdb.Options {
 	o.SetCreateIfMissing(true)
 	o.SetCompression(grocksdb.LZ4Compression)
 	o.SetBottommostCompression(grocksdb.ZSTDCompression)
+
+	// The default changed in RocksDB 8.4. Rewritten expects levels to fill from the top.
+	o.SetLevelCompactionDynamicLevelBytes(false)
 
 	o.SetWriteBufferSize(memtableMB << 20)
 	o.SetMaxWriteBufferNumber(maxMemtables)

@@ -214,6 +214,9 @@ func TestPowerLoss(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("mounting a file system requires root")
 	}
+	if _, err := exec.LookPath("mkfs.ext4"); err != nil {
+		t.Skip("mkfs.ext4 is not installed, as in a container")
+	}
 	dir := t.TempDir()
 	image, live, dead := filepath.Join(dir, "image"), filepath.Join(dir, "live"), filepath.Join(dir, "dead")
 	if err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, imageBytes), os.Mkdir(live, 0o700),

@@ -67,3 +67,11 @@ package store
 //
 // Writes can stay stalled because no compaction is scheduled (#11764, 8.7). The node sees that as a slow disk, and its
 // neighbours take over.
+//
+// # Between versions
+//
+// Tandem also runs on 8.9 and 9.10 (binding.sh), where the guards stay in place. A store moves in both directions
+// because databaseOptions fixes the table format, and OPTIONS files are never read; TestAcrossVersions checks that.
+//
+// A compaction of 9.10 that ends a file exactly where a piece of a range deletion starts records a key type that
+// earlier versions reject (fixed in 10.9). Such a file can exist only until the compaction that follows a refill.

@@ -1,0 +1,54 @@
+#!/usr/bin/env bash
+# usage: binding.sh modfile NAME.mod   writes NAME.mod and NAME.sum, for "go build -modfile=NAME.mod"
+#        binding.sh check VERSION      fails unless there is a binding for that version of RocksDB
+#
+# A release of grocksdb, the Go binding, compiles against one version of RocksDB. go.mod names the one for Debian 12.
+# The modfile is a copy of go.mod with the binding for the RocksDB that the C++ compiler finds.
+set -euo pipefail
+
+module=github.com/linxGnu/grocksdb
+
+# binding VERSION: prints the binding's version and its two checksums, or nothing for the binding in go.mod.
+binding() {
+  case $1 in
+    7.8.*) ;;
+    8.9.*) echo v1.8.12 h1:1/pCztQUOa3BX/1gR3jSZDoaKFpeHFvQ1XrqZpSvZVo= h1:xZCIb5Muw+nhbDK4Y5UJuOrin5MceOuiXkVUR7vp4WY= ;;
+    9.10.*) echo v1.9.8 h1:vOIKv9/+HKiqJAElJIEYv3ZLcihRxyP7Suu/Mu8Dxjs= h1:C3CNe9UYc9hlEM2pC82AqiGS3LRW537u9LFV4wIZuHk= ;;
+    *)
+      echo "Tandem builds with RocksDB 7.8 (Debian 12), 9.10 (Debian 13) or 8.9 (Ubuntu 24.04); this system has ${1:-none}."
+      echo "Run it in containers instead: docker compose up --build"
+      return 1
+      ;;
+  esac
+}
+
+# installed: prints the version in RocksDB's headers, or nothing without them.
+installed() {
+  # The flags are split into words, as cgo does.
+  { ${CXX:-g++} ${CGO_CPPFLAGS:-} ${CGO_CFLAGS:-} -x c++ -E -dM -include rocksdb/version.h /dev/null 2>/dev/null || true; } |
+    awk '{v[$2] = $3} END {if (NR && v["ROCKSDB_MAJOR"]) print v["ROCKSDB_MAJOR"] "." v["ROCKSDB_MINOR"] "." v["ROCKSDB_PATCH"]}'
+}
+
+# modfile NAME: replaces both files by renaming, because another make may be reading them.
+modfile() {
+  local name=$1 new=$1.$$ row version sum mod_sum
+  row=$(binding "$(installed)") || { echo "$row" >&2; exit 1; }
+  read -r version sum mod_sum <<<"$row"
+
+  mkdir -p "$(dirname "$name")"
+  cat go.mod >"$new.mod"
+  cat go.sum >"$new.sum"
+  if [ -n "$version" ]; then
+    go mod edit -modfile="$new.mod" -replace="$module=$module@$version"
+    printf '%s\n' "$module $version $sum" "$module $version/go.mod $mod_sum" >>"$new.sum"
+  fi
+
+  mv -f "$new.sum" "$name.sum"
+  mv -f "$new.mod" "$name.mod"
+}
+
+case ${1:-} in
+  modfile) modfile "${2%.mod}" ;;
+  check) row=$(binding "${2:-}") || { echo "$row" >&2; exit 1; } ;;
+  *) sed -n '2,3s/^# //p' "$0" >&2; exit 2 ;;
+esac
