@@ -12,14 +12,14 @@ x-secured: &secured
 
 services:
   certs:
-    image: tandem-db
+    image: tandem-certs # the nodes' image, under a tag of its own because it is needed before db-0 builds theirs
     build:
       context: .
       dockerfile: Dockerfile.db
-      args: # must match the nodes, which share this image
+      args: # must match db-0's, to share its build cache
         COMMIT: ${COMMIT:-}
-        GOLANG_IMAGE: ${GOLANG_IMAGE:-golang:1.26-bookworm}
-        DEBIAN_IMAGE: ${DEBIAN_IMAGE:-debian:bookworm-slim}
+        GOLANG_IMAGE: ${GOLANG_IMAGE:-golang:1.26-trixie}
+        DEBIAN_IMAGE: ${DEBIAN_IMAGE:-debian:trixie-slim}
     restart: "no"
     # Root, to chown the files to the other containers' user and overwrite them on renewal.
     user: "0:0"

@@ -35,17 +35,12 @@ x-settings: &settings
 
 x-build-args: &build-args
   COMMIT: ${COMMIT:-}
-  GOLANG_IMAGE: ${GOLANG_IMAGE:-golang:1.26-bookworm}
+  GOLANG_IMAGE: ${GOLANG_IMAGE:-golang:1.26-trixie}
 
 x-node: &node
   <<: *container
   image: tandem-db
-  build:
-    context: .
-    dockerfile: Dockerfile.db
-    args:
-      <<: *build-args
-      DEBIAN_IMAGE: ${DEBIAN_IMAGE:-debian:bookworm-slim}
+  pull_policy: never
   healthcheck:
     test: ["CMD", "node", "--health"]
     interval: 3s
@@ -141,6 +136,13 @@ services:
   db-0:
     <<: *node
     container_name: ${TANDEM_PREFIX:-}db-0
+    # For all nodes: parallel builds of one tag fail with the containerd image store.
+    build:
+      context: .
+      dockerfile: Dockerfile.db
+      args:
+        <<: *build-args
+        DEBIAN_IMAGE: ${DEBIAN_IMAGE:-debian:trixie-slim}
     environment:
       <<: *node-settings
       TANDEM_NAME: db-0
@@ -150,6 +152,8 @@ services:
   db-1:
     <<: *node
     container_name: ${TANDEM_PREFIX:-}db-1
+    depends_on:
+      - db-0 # only for its image
     environment:
       <<: *node-settings
       TANDEM_NAME: db-1
@@ -159,6 +163,8 @@ services:
   db-2:
     <<: *node
     container_name: ${TANDEM_PREFIX:-}db-2
+    depends_on:
+      - db-0 # only for its image
     environment:
       <<: *node-settings
       TANDEM_NAME: db-2

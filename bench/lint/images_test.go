@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"sigs.k8s.io/yaml"
 )
 
 // The two Dockerfiles share a layer cache only as long as their build stages are identical.
@@ -24,5 +26,40 @@ func TestImagesShareTheirBuild(t *testing.T) {
 	}
 	if !slices.Equal(builds[0], builds[1]) {
 		t.Errorf("the build stages differ:\n%s\n---\n%s", builds[0], builds[1])
+	}
+}
+
+// Compose builds services in parallel, and two builds of one tag fail with the containerd image store.
+func TestComposeBuildsEachTagOnce(t *testing.T) {
+	builders := map[string]string{}
+	for _, name := range []string{"docker-compose.yaml", "docker-compose.tls.yaml"} {
+		text, err := os.ReadFile(filepath.Join(root, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		var file struct {
+			Services map[string]struct {
+				Image string
+				Build any
+			}
+		}
+		if err := yaml.Unmarshal(text, &file); err != nil {
+			t.Fatal(err)
+		}
+
+		for service, s := range file.Services {
+			if s.Build == nil {
+				continue
+			}
+			if other, isBuilt := builders[s.Image]; isBuilt {
+				t.Errorf("%s and %s both build %q", other, service, s.Image)
+			}
+			builders[s.Image] = service
+		}
+	}
+
+	if builders["tandem-db"] == "" {
+		t.Errorf("no service builds the nodes' image: %v", builders)
 	}
 }
