@@ -4,13 +4,17 @@ SHELL := bash
 .DEFAULT_GOAL := help
 MAKEFLAGS += --no-print-directory
 
+# A copy of go.mod with the binding for the installed RocksDB. "make deps" writes it.
+MODFILE := $(CURDIR)/bin/build.mod
+# Extra flags for every go command, such as -trimpath.
+BUILDFLAGS :=
+
 # The caller's Go environment must not affect the build.
-export GOFLAGS := -buildvcs=false
+export GOFLAGS := -buildvcs=false "-modfile=$(MODFILE)" $(BUILDFLAGS)
 export GOWORK := off
 export CGO_ENABLED := 1
 unexport GOOS GOARCH
 
-ROCKSDB := 7.8
 PROC := tandem/wire/proc
 COMMIT := $(shell git describe --always --dirty 2>/dev/null)
 SYFT := github.com/anchore/syft/cmd/syft@v1.57.2
@@ -18,8 +22,11 @@ PACKAGES := g++ librocksdb-dev
 SOURCES := bench gateway node shard wire
 # shard and its subpackages start no goroutines (bench/lint enforces this), so they cannot race.
 RACE := ./wire/... ./node/... ./gateway/...
+RACEFLAGS := -race -gcflags=all=-dwarf=false
 # The end-to-end tests that "make test" includes.
 SMOKE := TestUsersThroughREST|TestARunOnAClusterOfItsOwn|TestSettingsPage|TestARightServerPasses|TestWrongAnswersAreFound
+# The packages that call RocksDB, or read its files or errors.
+STORAGE := ./node/store ./node/migrate ./node/acceptloss ./node/startup ./node/disk
 FUZZTIME := 10s
 DATA := data
 ARGS :=
@@ -39,46 +46,55 @@ TLS :=
 RESULTS := results
 # The oldest release that supports a rolling upgrade to this build.
 RELEASE := ad09b6c
+PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build run bench overload chaos build-release upgrade test e2e nethttp-test console-test race lint fuzz sim planted images sbom compose-test clean
+.PHONY: help deps test-deps build install uninstall deb run bench overload chaos build-release upgrade test unit-test storage-test e2e nethttp-test console-test race race-build lint fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' Makefile
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' Makefile
 
 # Checks before installing, so a machine that has everything needs neither root nor a network.
 deps: ## install the build dependencies that are missing: g++ and librocksdb-dev
-	@command -v go >/dev/null || { echo "Go is not installed, or not in PATH; see go.mod for the required version"; exit 1; }
+	@command -v go >/dev/null || { echo "Go is not installed, or not in PATH; see go.mod for the required version."; \
+	  echo "Without Go, run Tandem in containers: docker compose up --build"; exit 1; }
 	@installed() { [ "$$(dpkg-query -W -f '$${db:Status-Status}' "$$1" 2>/dev/null)" = installed ]; }; \
-	if ! command -v dpkg-query >/dev/null; then \
-	  echo "not a Debian system: install a C++ compiler and RocksDB $(ROCKSDB) with its headers manually"; exit 0; fi; \
+	command -v apt-get >/dev/null || exit 0; \
 	missing=; for p in $(PACKAGES); do installed $$p || missing="$$missing $$p"; done; \
 	[ -e /etc/ssl/certs/ca-certificates.crt ] || missing="$$missing ca-certificates"; \
-	if [ -n "$$missing" ]; then \
-	  echo "installing:$$missing"; \
-	  export DEBIAN_FRONTEND=noninteractive; \
-	  if [ -n "$(SUDO)" ] && ! command -v sudo >/dev/null; then echo "run as root: apt-get install$$missing"; exit 1; fi; \
-	  $(SUDO) apt-get update -qq; \
-	  wanted=$${missing/librocksdb-dev/librocksdb-dev=$(ROCKSDB).*}; \
-	  if ! $(SUDO) apt-get install -y -qq --no-install-recommends $$wanted >/dev/null; then \
-	    found=$$(apt-cache policy librocksdb-dev | awk '/Candidate/{print $$2}'); \
-	    echo "could not install:$$missing. Tandem builds against librocksdb-dev $(ROCKSDB).3 (Debian 12); this system offers $${found:-none}"; exit 1; fi; \
-	fi; \
-	found=$$(dpkg-query -W -f '$${Version}' librocksdb-dev); \
-	case $$found in $(ROCKSDB).*) ;; *) \
-	  echo "librocksdb-dev $$found found; Tandem builds against $(ROCKSDB).3 (Debian 12): the Go binding does not support other versions"; exit 1;; esac
+	[ -n "$$missing" ] || exit 0; \
+	if [ -n "$(SUDO)" ] && ! command -v sudo >/dev/null; then echo "run as root: apt-get install$$missing"; exit 1; fi; \
+	$(SUDO) apt-get update -qq; \
+	installed librocksdb-dev || \
+	  node/store/binding.sh check "$$(LC_ALL=C apt-cache policy librocksdb-dev | awk '/Candidate: [0-9]/{print $$2}')"; \
+	echo "installing:$$missing"; \
+	$(SUDO) env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $$missing >/dev/null
+	@node/store/binding.sh modfile "$(MODFILE)"
 
 test-deps: deps ## install tshark, Prometheus and Chromium; a few tests are skipped without them
 	@missing=; for p in tshark prometheus chromium; do command -v $$p >/dev/null || missing="$$missing $$p"; done; \
 	[ -z "$$missing" ] || { echo "installing:$$missing"; $(SUDO) apt-get update -qq; \
 	  $(SUDO) env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $$missing fonts-liberation >/dev/null; }
 
-build: deps ## build bin/node, bin/gateway and bin/bench
-	@echo "building bin/node, bin/gateway, bin/bench (the first time takes about a minute)"
-	@mkdir -p bin
-	@go build -ldflags "-X $(PROC).commit=$(COMMIT)" -o bin/ ./gateway ./bench
+build: deps ## build bin/node, bin/gateway, bin/bench and bin/tandem
+	@echo "building bin/node, bin/gateway, bin/bench, bin/tandem (the first time takes a few minutes)"
+	@go build -ldflags "-X $(PROC).commit=$(COMMIT)" -o bin/ ./gateway ./gateway/tandem ./bench
 	@go build -ldflags "-X $(PROC).commit=$(COMMIT) -X $(PROC).rocksDB=$$(dpkg-query -W -f '$${Version}' librocksdb-dev 2>/dev/null)" -o bin/ ./node
+
+# Builds only if a source has changed, so that "sudo make install" after "make build" needs no Go in root's PATH.
+bin/node: go.mod go.sum $(shell find $(SOURCES) -type f ! -name '*_test.go' ! -path '*/testdata/*' ! -name '* *')
+	@$(MAKE) build
+
+install: bin/node ## install the programs, systemd units, example configs and shell completion; PREFIX=/usr/local, DESTDIR=staging directory
+	@docs/deploy/install.sh install "$(PREFIX)" "$(DESTDIR)"
+
+uninstall: ## remove what "make install" installed, but no data or configuration; PREFIX, DESTDIR
+	@docs/deploy/install.sh uninstall "$(PREFIX)" "$(DESTDIR)"
+
+deb: PACKAGES += dpkg-dev
+deb: deps build ## build a Debian package for this system's release, as bin/tandem_VERSION_ARCH.deb
+	@docs/deploy/debian/build.sh
 
 run: build ## build, then run three nodes and a gateway locally; DATA=directory, ARGS=extra flags
 	@exec bin/bench cluster --dir $(DATA) $(ARGS)
@@ -95,19 +111,26 @@ chaos: build ## kill, pause and partition nodes under load 200 times each, then 
 	@$(if $(KINDS),,$(if $(TLS),TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench chaos --each $(or $(EACH),10) --kinds noisy --out $(RESULTS)/chaos-noisy $(ARGS))
 
 # Keeps the sources next to the binaries, because the list of released interfaces is generated from both.
-build-release: ## build a released commit into bin/release-COMMIT; RELEASE=commit
+build-release: ## build a released commit into bin/release-COMMIT, on Debian 12; RELEASE=commit
 	@commit=$$(git rev-parse --verify --quiet --short '$(RELEASE)^{commit}') || { \
 	  echo "$(RELEASE) is not in this repository's history; a shallow clone needs: git fetch --unshallow"; exit 1; }; \
-	dir=bin/release-$(RELEASE); rm -rf "$$dir"; mkdir -p "$$dir"; \
+	dir=bin/release-$(RELEASE); \
+	if "$$dir/bin/node" --version 2>/dev/null | grep -F "$$commit" >/dev/null; then exit 0; fi; \
+	rm -rf "$$dir"; mkdir -p "$$dir"; \
 	git archive "$$commit" | tar -x -C "$$dir"; \
 	$(MAKE) -C "$$dir" build COMMIT="$$commit"
 
 upgrade: build build-release ## test a rolling upgrade from a release to this build, under load and with kills; RELEASE=commit, ARGS=extra flags
 	@bin/bench upgrade --from bin/release-$(RELEASE)/bin --out $(RESULTS)/upgrade $(ARGS)
 
-test: deps ## run the unit tests and an end-to-end smoke test; TESTFLAGS=go test flags
-	@go test -timeout 20m $(TESTFLAGS) $$(go list ./... | grep -Ev '/bench/(lint|e2e)$$')
+test: unit-test ## run the unit tests and an end-to-end smoke test; TESTFLAGS=go test flags
 	@go test -count=1 -run '^($(SMOKE))$$' $(TESTFLAGS) ./bench/e2e
+
+unit-test: deps
+	@go test -timeout 20m $(TESTFLAGS) $$(go list ./... | grep -Ev '/bench/(lint|e2e)$$')
+
+storage-test: deps ## run the tests that depend on RocksDB's version; TESTFLAGS=go test flags
+	@go test -timeout 20m $(TESTFLAGS) $(STORAGE)
 
 # -count=1 because go test's cache does not see the sources of the binaries that these tests build.
 e2e: deps ## run all end-to-end tests, which start real processes and take minutes; TESTFLAGS=go test flags
@@ -121,50 +144,83 @@ nethttp-test: deps ## run the gateway's tests with net/http serving every reques
 console-test: test-deps ## test the gateway's console and an HTML report in headless Chromium; SHOTS=directory for screenshots
 	@go test -count=1 -tags console ./bench/e2e -run 'TestConsole$$|InBrowser$$' $(if $(SHOTS),-console.shots $(abspath $(SHOTS)))
 
+# Every dependency is compiled again for the race detector. Vetting that copy too would only repeat "make lint".
 race: deps ## run the tests under the race detector; RACE=packages
-	@go test -race -timeout 20m $(RACE)
+	@go test $(RACEFLAGS) -vet=off -timeout 20m $(RACE)
+
+# Only compiles, so that CI can do it while other tests wait.
+race-build: deps
+	@GOGC=400 go list $(RACEFLAGS) -export -test -deps $(RACE) >/dev/null
 
 lint: deps ## run gofmt, go vet, staticcheck and the project's own rules (bench/lint)
 	@odd=$$(gofmt -l $(SOURCES)); if [ -n "$$odd" ]; then echo "not formatted (gofmt -w): $$odd"; exit 1; fi
 	@go vet ./...
+	@go vet -tags unjudged ./gateway/judge
 	@go tool staticcheck ./...
 	@go test -count=1 ./bench/lint
 	@echo "lint: no findings"
 
 # A package's fuzz targets share one binary, which runs in the package's directory, as under "go test".
-# When -fuzztime expires, Go's fuzzer can report its own deadline as a failure: its coordinator compares the error with
-# that of a child context, which may not be canceled yet. A run that ends so, without a failing input, is retried once.
-fuzz: deps ## run each fuzz target; FUZZTIME=duration per target
+# Only Tandem's packages are instrumented for coverage: "go test -fuzz" would compile every dependency again.
+# An interrupt ends each run, because Go's fuzzer sometimes reports the expiry of -fuzztime as a failure.
+fuzz: deps ## run each fuzz target; FUZZTIME=duration per target, such as 10s or 5m
 	@dirs=$$(grep -rl --include='*_test.go' '^func Fuzz' $(SOURCES) | xargs -r dirname | sort -u) || true; \
 	[ -n "$$dirs" ] || { echo "no fuzz targets found"; exit 1; }; \
-	tmp=$$(mktemp -d); trap 'rm -rf "$$tmp"' EXIT; binary=$$tmp/fuzz log=$$tmp/log; \
+	tmp=$$(mktemp -d); binary=$$tmp/fuzz log=$$tmp/log fuzzer=; \
+	trap '[ -z "$$fuzzer" ] || kill "$$fuzzer" 2>/dev/null; rm -rf "$$tmp"' EXIT; \
 	for dir in $$dirs; do \
-	  go test -c -tags unjudged -fuzz=. -o "$$binary" "./$$dir"; \
+	  GOGC=400 go test -c -vet=off -tags unjudged -gcflags='tandem/...=-d=libfuzzer -dwarf=false' -ldflags='-s -w' -o "$$binary" "./$$dir"; \
 	  cache=$$(go env GOCACHE)/fuzz/$$(go list "./$$dir"); \
 	  targets=$$(cd "$$dir" && "$$binary" -test.list '^Fuzz'); \
 	  [ -n "$$targets" ] || { echo "$$dir has no fuzz targets"; exit 1; }; \
 	  for target in $$targets; do \
 	    echo "fuzzing $$dir $$target for $(FUZZTIME)"; \
-	    one() { (cd "$$dir" && "$$binary" -test.run '^$$' -test.fuzz "^$$target\$$" -test.fuzztime $(FUZZTIME) -test.fuzzcachedir "$$cache") >"$$log" 2>&1; }; \
-	    one || { ! grep -q 'Failing input' "$$log" && grep -q 'context deadline exceeded' "$$log" && one; } || { cat "$$log"; exit 1; }; \
-	    grep '^fuzz: elapsed' "$$log" | tail -n 1; \
+	    : >"$$log"; \
+	    (cd "$$dir" && exec "$$binary" -test.run '^$$' -test.fuzz "^$$target\$$" -test.fuzzcachedir "$$cache") >>"$$log" 2>&1 & fuzzer=$$!; \
+	    while kill -0 $$fuzzer 2>/dev/null && ! grep -q 'now fuzzing' "$$log"; do sleep 0.05; done; \
+	    timeout --foreground $(FUZZTIME) tail --pid=$$fuzzer -s 0.1 -f /dev/null || kill -INT $$fuzzer || true; \
+	    wait $$fuzzer || { fuzzer=; cat "$$log"; exit 1; }; fuzzer=; \
+	    ! grep 'without coverage guidance' "$$log" || exit 1; \
+	    grep '^fuzz: elapsed.*execs' "$$log" | tail -n 1; \
 	  done; \
 	done
+
+# These need no RocksDB, and so no modfile.
+sim planted sbom: GOFLAGS := -buildvcs=false
 
 # A failing seed is printed with the command that replays it step by step.
 sim: ## run the simulator; SEEDS=count, FROM=first seed, SINGLE=1 for one fault per run, SECONDS=time limit
 	@go test ./shard/sim -count=1 -timeout 12h -v -run 'TestSimMany$$' -sim.seeds=$(SEEDS) -sim.from=$(FROM) $(if $(SINGLE),-sim.single) $(if $(SECONDS),-sim.seconds=$(SECONDS)) | grep -v '^=== '
 
 planted: ## plant bugs in copies of the protocol and check that the simulator finds each; PLANTED=short for the quick ones
-	@go test ./shard/sim -count=1 -timeout 1h -v -tags planted -parallel 2 -run 'TestPlanted' $(if $(filter short,$(PLANTED)),-planted.short) | grep -E 'caught|FAIL|^ok|fails without'
+	@GOGC=400 go test ./shard/sim -count=1 -timeout 1h -v -tags planted -parallel 2 -run 'TestPlanted' $(if $(filter short,$(PLANTED)),-planted.short) | grep -E 'caught|FAIL|^ok|fails without'
+
+base-images: ## without a registry, create the images that the others start from; BASE=command that takes a Debian release's name
+	@$(if $(BASE),docker image inspect golang:1.26-trixie debian:trixie-slim >/dev/null 2>&1 || $(SUDO) $(BASE) trixie,:)
 
 # A --build-arg without a value comes from the environment, or else from the Dockerfile's default.
-images: export COMMIT := $(COMMIT)
-images: ## build the container images tandem-gateway, tandem-db and tandem-load; BASE=command that creates the base images when no registry is reachable
-	@$(if $(BASE),docker image inspect golang:1.26-bookworm debian:bookworm-slim >/dev/null 2>&1 || $(SUDO) $(BASE))
+images build-image: export COMMIT := $(COMMIT)
+images: base-images ## build the container images tandem-gateway, tandem-db and tandem-load; BASE=as for base-images
 	docker build -q --build-arg COMMIT --build-arg GOLANG_IMAGE -f Dockerfile.gateway -t tandem-gateway .
 	docker build -q --build-arg COMMIT --build-arg GOLANG_IMAGE -f Dockerfile.gateway --target load -t tandem-load .
 	docker build -q --build-arg COMMIT --build-arg GOLANG_IMAGE --build-arg DEBIAN_IMAGE -f Dockerfile.db -t tandem-db .
+
+# The stage that compiles the images' binaries. Tests in it reuse its compiled packages.
+build-image: base-images
+	docker build -q --build-arg COMMIT --build-arg GOLANG_IMAGE -f Dockerfile.db --target build -t tandem-build .
+
+# On Debian 12, "make build-release" stands in for the Dockerfile's build stages, which would compile everything again.
+release-image: dir := bin/release-$(RELEASE)
+release-image: ## build a released commit's node image as tandem-db-released; RELEASE=commit, BASE=as for base-images
+	@$(if $(BASE),docker image inspect debian:bookworm-slim >/dev/null 2>&1 || $(SUDO) $(BASE) bookworm)
+	@if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then \
+	  $(MAKE) build-release; \
+	  { grep '^ARG DEBIAN_IMAGE' $(dir)/Dockerfile.db; printf 'FROM scratch AS build\nCOPY node /out/\n'; \
+	    sed -n '/^FROM $$DEBIAN_IMAGE/,$$p' $(dir)/Dockerfile.db; } >$(dir)/bin/Dockerfile; \
+	  tar -c -C $(dir)/bin Dockerfile node | docker build -q -t tandem-db-released -; \
+	else \
+	  git archive '$(RELEASE)' | docker build -q -f Dockerfile.db -t tandem-db-released -; \
+	fi
 
 # Syft has more dependencies than Tandem, so it is not a tool in go.mod. Its first build takes minutes.
 sbom: images ## write a CycloneDX SBOM (Go modules and Debian packages) of each image to results
@@ -176,8 +232,14 @@ sbom: images ## write a CycloneDX SBOM (Go modules and Debian packages) of each 
 	  rm $(RESULTS)/$$image.tar; echo "$(RESULTS)/$$image.cdx.json"; \
 	done
 
-compose-test: build images ## run the cluster in containers and test it from outside
+compose-test: build images release-image ## run the cluster in containers and test it from outside, also on volumes that a release wrote
 	@COMMIT=$(COMMIT) COMPOSE="$(COMPOSE)" .ci/compose
+
+images-storage-test: deps build-image ## run the storage tests with the images' RocksDB, and pass a store to it and back
+	@.ci/storage
+
+install-test: images build-image ## install the last commit into a prefix and as a package, in containers, and use each
+	@.ci/install
 
 # "bench space --users" leaves its cluster in $TMPDIR. The marker file shows that bench created the directory.
 clean: ## remove bin, results, and the data of "make run" and "bench space"

@@ -39,7 +39,7 @@ func TestUnits(t *testing.T) {
 			t.Fatal(err)
 		}
 		at := filepath.Join(t.TempDir(), filepath.Base(unit))
-		if err = os.WriteFile(at, bytes.ReplaceAll(text, []byte("/usr/local/lib/tandem"), []byte(binaries)), 0o644); err != nil {
+		if err = os.WriteFile(at, bytes.ReplaceAll(text, []byte("/usr/local/bin/tandem-"), []byte(binaries+"/")), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		if out, err := exec.Command(verify, "verify", "--man=no", at).CombinedOutput(); err != nil || len(out) > 0 {

@@ -1,0 +1,58 @@
+#!/usr/bin/env bash
+# Packs the binaries in bin as a Debian package for this system's release. It runs in the repository's root.
+set -euo pipefail
+umask 022
+
+here=docs/deploy/debian
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+root=$work/debian/tandem
+doc=$root/usr/share/doc/tandem
+
+# last FORMAT: prints a field of the last commit, or nothing outside a git checkout.
+last() { git log -1 --format="$1" 2>/dev/null || true; }
+
+export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(last %ct)}
+: "${SOURCE_DATE_EPOCH:=$(date +%s)}"
+maintainer=${DEBEMAIL:+${DEBFULLNAME:-$DEBEMAIL} <$DEBEMAIL>}
+: "${maintainer:=$(last '%an <%ae>')}"
+: "${maintainer:=$(id -un) <$(id -un)@localhost>}"
+
+# A development version such as v0.1.0-dev sorts before its release, and by the time of its commit. The suffix names the
+# system, so that the package of a newer one is an upgrade.
+version=$(bin/tandem version | sed -n '1s/.*\bv\([0-9][-0-9a-z.]*\).*/\1/p')
+[ -n "$version" ] || { echo 'bin/tandem does not report its version' >&2; exit 1; }
+version=${version/%-dev/-dev$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S)}
+version=${version//-/\~}+$(. /etc/os-release && echo "$ID${VERSION_ID:-}")
+
+docs/deploy/install.sh install /usr "$root" >/dev/null
+strip --remove-section=.comment "$root"/usr/bin/*
+install -d "$root/etc/tandem"
+install -D -m 755 -t "$root/DEBIAN" "$here"/{postinst,prerm,postrm}
+install -m 644 "$here/copyright" "$doc"
+
+# The programs contain their Go modules, whose licences must accompany them.
+go list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}} {{.Dir}}{{end}}{{end}}' ./node ./gateway ./gateway/tandem ./bench |
+  sort -u | while read -r module dir; do
+    printf '\n== %s\n\n' "$module"
+    find "$dir" -maxdepth 1 -type f -iregex '.*/\(un\)?\(licen[cs]e\|copying\|notice\)[^/]*' -print0 | sort -z | xargs -0r cat
+  done | gzip -9n >"$doc/module-licenses.gz"
+gzip -9n <CHANGELOG.md >"$doc/NEWS.gz"
+
+printf 'tandem (%s) unstable; urgency=medium\n\n  * See NEWS.gz for the changes.\n\n -- %s  %s\n' \
+  "$version" "$maintainer" "$(date -uR -d "@$SOURCE_DATE_EPOCH")" >"$work/debian/changelog"
+gzip -9n <"$work/debian/changelog" >"$doc/changelog.gz"
+{ printf 'Source: tandem\nMaintainer: %s\n' "$maintainer"; cat "$here/control"; } >"$work/debian/control"
+
+(
+  cd "$work"
+  dpkg-shlibdeps debian/tandem/usr/bin/* 2>log || { cat log >&2; exit 1; }
+  dpkg-gencontrol -Pdebian/tandem
+  cd "$root"
+  find usr -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums
+)
+
+package=bin/tandem_${version}_$(dpkg --print-architecture).deb
+rm -f bin/tandem_*.deb
+dpkg-deb --root-owner-group -Zxz -z1 --build "$root" "$package" >/dev/null
+echo "$package"

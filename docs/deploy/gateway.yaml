@@ -1,0 +1,14 @@
+# An example of /etc/tandem/gateway.yaml. The keys are the flags in "tandem-gateway --help".
+
+# The same list, in the same order, on every node and gateway.
+nodes: db-0=10.0.0.1:7400,db-1=10.0.0.2:7400,db-2=10.0.0.3:7400
+
+# Set tokens and HTTPS before serving other machines on 0.0.0.0:8080.
+listen: 127.0.0.1:8080
+
+# tokens: /etc/tandem/tokens
+# https-cert: /etc/tandem/certs/rest/tls.crt
+# https-key: /etc/tandem/certs/rest/tls.key
+
+# For TLS to the nodes.
+# certs: /etc/tandem/certs/gateway

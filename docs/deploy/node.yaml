@@ -1,0 +1,15 @@
+# An example of /etc/tandem/node.yaml. The keys are the flags in "tandem-node --help".
+
+# This node's name in "nodes".
+name: db-0
+
+# The same list, in the same order, on every node and gateway. It is fixed at the first start.
+nodes: db-0=10.0.0.1:7400,db-1=10.0.0.2:7400,db-2=10.0.0.3:7400
+
+listen: 0.0.0.0:7400
+data: /var/lib/tandem
+
+# Without certificates, anyone who reaches the port can read and change all users. See "tandem-node certs --help".
+# certs: /etc/tandem/certs/db-0
+
+# metrics-listen: 0.0.0.0:7500
