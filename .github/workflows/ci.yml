@@ -15,7 +15,7 @@ concurrency:
 
 jobs:
   all:
-    # The Go binding fits RocksDB 7.8 only, which is Debian 12's. The runner's own Ubuntu has another one.
+    # The released commits, which the rolling upgrade needs, build only on Debian 12.
     runs-on: ubuntu-24.04
     container: debian:bookworm
     timeout-minutes: 90
@@ -40,17 +40,20 @@ jobs:
         run: .ci/run
 
   containers:
-    # A container has no Docker engine, so .ci/run leaves the images out there. None of this needs RocksDB on the runner.
+    # A container has no Docker engine, so .ci/run leaves these out there. Here the runner has Ubuntu's RocksDB, and
+    # the images have Debian 13's.
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: 45
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the released image is built from its commit
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - name: Container images
-        run: make images
+      - name: Storage tests on the runner and in a container
+        run: make storage-test images-storage-test
       - name: Cluster in containers
-        run: |
-          CGO_ENABLED=0 go build -o bin/ ./bench
-          COMPOSE='docker compose' .ci/compose
+        run: make compose-test
+      - name: Installation
+        run: make install-test
