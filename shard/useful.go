@@ -19,13 +19,17 @@ func GatewayUseful(p GatewayStatus, checks []Check) bool {
 		return false
 	}
 
+	return slices.Contains(Serving(p), true)
+}
+
+// Serving reports for each node whether it is connected and serves any shard. One that has lost all its leases does not.
+func Serving(p GatewayStatus) []bool {
+	serving := make([]bool, len(p.Up))
 	for node, up := range p.Up {
-		if up && !FailsCheck(p.Lacks[node], "data") && !FailsCheck(p.Lacks[node], "shards") {
-			return true
-		}
+		serving[node] = up && !FailsCheck(p.Lacks[node], "data") && !FailsCheck(p.Lacks[node], "shards")
 	}
 
-	return false
+	return serving
 }
 
 // FailsCheck reports whether a check is among the failing ones that a node reports as "name: reason; name: reason".

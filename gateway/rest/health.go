@@ -49,9 +49,11 @@ func serveHealth(service *Service, c *call) response {
 		state.Lacks = append(state.Lacks, node.FailingChecks)
 		state.Refused = append(state.Refused, mismatch)
 	}
-	readiness.Leaderless = shard.Leaderless(views.Views, state.Up)
+	readiness.Leaderless = shard.Leaderless(views.Views, shard.Serving(state))
 
-	checks := append(shard.GatewayChecks(state, names, readiness.Leaderless), processChecks(service)...)
+	// A node's own report is a sample that can be half a second old, so it does not fail the check of the shards.
+	unreachable := shard.Leaderless(views.Views, state.Up)
+	checks := append(shard.GatewayChecks(state, names, unreachable), processChecks(service)...)
 	for _, check := range checks {
 		if c.query.Has("verbose") || check.Reason != "" {
 			result := api.CheckResult{Name: check.Name, OK: check.Reason == "", Reason: check.Reason}

@@ -136,3 +136,31 @@ func TestReadyWhileSomeShardsAreServed(t *testing.T) {
 		t.Error("without any node: ", got)
 	}
 }
+
+// The last node of three is reachable, but has no lease for the shards that it leads.
+func TestALeaderWithoutALeaseCountsAsNone(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	for _, node := range []int{1, 2} {
+		r.nodes[node].Stop()
+		r.await(node, false)
+	}
+	r.nodes[0].Mutex.Lock()
+	r.nodes[0].FailingChecks = "shards: it serves none of its 16 shards: no lease from db-1 (8)"
+	r.nodes[0].Mutex.Unlock()
+
+	for end := time.Now().Add(fake.Patience); ; time.Sleep(2 * time.Millisecond) {
+		select {
+		case r.service.Router.Links[0][0].Nudge <- struct{}{}: // the next pong carries the node's new state
+		default:
+		}
+
+		all, text := r.readyz()
+		if all.Nodes["db-0"].FailingChecks == "" && time.Now().Before(end) {
+			continue
+		}
+		if all.Ready || all.Leaderless != 24 || !all.Nodes["db-0"].Up {
+			t.Error(text)
+		}
+		return
+	}
+}
