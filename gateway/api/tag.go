@@ -39,6 +39,8 @@ type EntityTag struct {
 type TagList struct {
 	Kind shard.ConditionKind // 0 without the header
 	Tags []EntityTag
+
+	OmitsWeak bool // a valid tag is not in Tags because it was weak
 }
 
 // AppendTag appends a quoted entity tag: "epoch-lsn" and the cluster's suffix.
@@ -84,7 +86,9 @@ func ParseTags(text string, allowWeak bool) (TagList, error) {
 		// A version has only one spelling, and no LSN is 0.
 		canonical := strconv.FormatUint(tag.Position.Epoch, 10) == epoch && strconv.FormatUint(tag.Position.LSN, 10) == lsn
 		valid := canonical && tag.Position.LSN > 0 && (tag.Suffix == "" || len(tag.Suffix) == suffixBytes)
-		if valid && (allowWeak || !isWeak) && !slices.Contains(list.Tags, tag) {
+		if valid && isWeak && !allowWeak {
+			list.OmitsWeak = true
+		} else if valid && !slices.Contains(list.Tags, tag) {
 			list.Tags = append(list.Tags, tag)
 		}
 	}

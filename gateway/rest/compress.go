@@ -16,6 +16,15 @@ const (
 	maxGzipBytes = 4 << 20 // compressing this much takes about 15 ms
 )
 
+// isWorthCompressing reports whether a response should be compressed for a client that accepts that.
+//
+// A proxy that compresses a response weakens its ETag, which If-Match then rejects. nginx ignores no-transform, but
+// leaves a compressed response alone. By default it speaks HTTP/1.0, so a tagged response to that is always compressed.
+func isWorthCompressing(r *http.Request, resp *response) bool {
+	mayBeWeakened := resp.etag != "" && resp.status == http.StatusOK && r.ProtoMajor == 1 && r.ProtoMinor == 0
+	return resp.vary == "" && (len(resp.body) > minGzipBytes || len(resp.body) > 0 && mayBeWeakened)
+}
+
 // compress gzips the body of a response if the client accepts that. If compression fails, the body stays as it is.
 func compress(r *http.Request, resp *response) {
 	resp.vary = "Accept-Encoding"

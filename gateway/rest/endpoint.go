@@ -67,7 +67,7 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 		if isUnencodedProblem(&resp) {
 			resp.body = api.EncodeProblem(resp.status, resp.detail, resp.fields)
 		}
-		if len(resp.body) > minGzipBytes && resp.vary == "" {
+		if isWorthCompressing(r, &resp) {
 			compress(r, &resp)
 		}
 		if readsResource {

@@ -97,6 +97,8 @@ func unmetDetail(unmet shard.Unmet, conditions *api.Preconditions, current *shar
 		return "If-Match: no such user"
 	case current.LSN == 0:
 		return "If-Match: this resource has no versions"
+	case conditions.IfMatch.OmitsWeak:
+		return "If-Match: a weak tag never matches; remove the W/, which a proxy adds when it compresses a response"
 	}
 	return "If-Match does not match the user's current version, which is in ETag"
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // hinder puts the gateway behind a proxy that drops the first response to each request. For updates, it lets another
-// client win the first attempt, and drops the second response.
+// client win the first attempt, and drops the second response. It weakens ETags, as if it compressed the responses.
 func (r *rig) hinder(t *testing.T) string {
 	lock, seen := sync.Mutex{}, map[string]int{}
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
@@ -41,6 +41,10 @@ func (r *rig) hinder(t *testing.T) string {
 			return
 		}
 		defer answer.Body.Close()
+		if lost && q.Method == http.MethodPost {
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
 		if lost {
 			w.Header().Set("Retry-After", "0")
 			w.WriteHeader(http.StatusServiceUnavailable)
@@ -48,6 +52,9 @@ func (r *rig) hinder(t *testing.T) string {
 		}
 		for name, values := range answer.Header {
 			w.Header()[name] = values
+		}
+		if tag := answer.Header.Get("ETag"); tag != "" {
+			w.Header().Set("ETag", "W/"+tag)
 		}
 		w.WriteHeader(answer.StatusCode)
 		_, _ = io.Copy(w, answer.Body)

@@ -104,6 +104,10 @@ func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
 		basic = basicChallenge // in a separate header, because some browsers miss it after another challenge
 	}
 
+	if resp.etag != "" { // a proxy that compresses the body would weaken the tag
+		cache = "no-cache, no-transform"
+	}
+
 	var connection string
 	if resp.closeConn {
 		front.MarkLast(w.Header())

@@ -31,7 +31,7 @@ func TestOneUser(t *testing.T) {
 	r.Must(409, "POST", "/api/user", ada)
 	read := r.Must(200, "GET", "/api/user/13AE742", "")
 	if read.Body != ada+"\n" || read.Header.Get("ETag") != `"1-1"` || read.Header.Get("Tandem-Nodes-Touched") != "1" ||
-		read.Header.Get("Cache-Control") != "no-cache" {
+		read.Header.Get("Cache-Control") != "no-cache, no-transform" {
 		t.Errorf("read: %q, %v", read.Body, read.Header)
 	}
 	changed := r.Must(200, "PUT", "/api/user", `{"id":"13AE742","name":"Ada King"}`)

@@ -584,7 +584,10 @@ components:
             type: object
             required: [up]
             properties: {up: {type: boolean}, reason: {type: string}, refused: {type: string}, lacks: {type: string}}
-        shards_without_leader: {type: integer, minimum: 0}
+        shards_without_leader:
+          description: The shards whose leader cannot be reached, or reports that it serves none of its shards.
+          type: integer
+          minimum: 0
       additionalProperties: false
   headers:
     ETag: {description: The user's version. It is opaque and is never reused by another version or a newer cluster., schema: {type: string}}
@@ -593,7 +596,7 @@ components:
     IfMatch:
       name: If-Match
       in: header
-      description: "Proceed only if the user has one of these versions. `*` matches any version."
+      description: "Proceed only if the user has one of these versions. `*` matches any version. A weak tag never matches: remove the `W/` that a compressing proxy adds."
       schema: {type: string}
     IfNoneMatch:
       name: If-None-Match
