@@ -3,6 +3,9 @@
 
 const $ = id => document.getElementById(id);
 
+// urlOf resolves a path. fetch would use the page's own URL, and reject it if it contains credentials.
+const urlOf = path => new URL(path, location.origin + location.pathname).href;
+
 // make creates an HTML element.
 const make = (name, attributes = {}, ...children) => {
   const element = document.createElement(name);
@@ -37,6 +40,7 @@ const fill = (id, from, children) => {
 
 const integer = new Intl.NumberFormat('en', {maximumFractionDigits: 0});
 const short = new Intl.NumberFormat('en', {notation: 'compact', maximumFractionDigits: 1});
+const percent = new Intl.NumberFormat('en', {style: 'percent'});
 const count = (n, what) => `${integer.format(n)} ${what}${n === 1 ? '' : 's'}`;
 const clock = at => new Date(at).toLocaleTimeString('en-GB');
 const gib = bytes => `${(bytes / 2 ** 30).toFixed(1)} GiB`;
@@ -105,18 +109,24 @@ const showRing = o => {
   });
 };
 
-const showNodes = o => fill('nodes', o.nodes.map(n => ({...n, disk: [n.disk.state, gib(n.disk.free)]})), () =>
+// bar creates a progress bar under its label.
+const bar = (label, attributes) => make('label', {}, label, make('progress', attributes));
+
+const diskUsed = disk => disk.size ? Math.round(100 * (1 - disk.free / disk.size)) / 100 : 0;
+const showNodes = o => fill('nodes', o.nodes.map(n => ({...n, disk: [n.disk.state, diskUsed(n.disk), gib(n.disk.free)]})), () =>
   o.nodes.map((n, i) => {
-    const used = n.disk.size ? 1 - n.disk.free / n.disk.size : 0, node = make('article', {class: 'node', hue: hueOf(i)},
-      make('h3', {}, n.name), make('span', {class: 'state ' + n.state}, n.state));
-    if (n.state === 'dead') node.append(make('p', {}, n.reason));
-    else node.append(make('p', {}, `leads ${n.leads}, backs ${n.backs} · disk ${n.disk.state || 'unknown'}, ${gib(n.disk.free)} free`),
-      make('progress', {value: used, 'aria-label': `disk usage of ${n.name}`}));
+    const node = make('article', {class: 'node', hue: hueOf(i), 'aria-label': n.name},
+      make('h3', {}, n.name), make('span', {class: 'state ' + n.state}, n.state),
+      make('p', {}, n.state === 'dead' ? n.reason : `leads ${n.leads}, backs ${n.backs} · disk ${n.disk.state || 'unknown'}`));
+    if (n.state !== 'dead' && n.disk.size) {
+      const used = diskUsed(n.disk);
+      node.append(bar(`Disk space: ${percent.format(used)} used, ${gib(n.disk.free)} free`, {value: used}));
+    }
     if (n.repair.shards > 0) {
       const left = n.repair.secondsLeft > 0 ? `, ${Math.ceil(n.repair.secondsLeft)} s left` : '';
       const what = n.state === 'dead' ? 'waiting for this node' : 'catching up';
-      node.append(make('p', {}, `${count(n.repair.shards, 'shard')} ${what}: ${count(n.repair.toGo, 'write')} behind${left}`),
-        make('progress', {class: 'repairing', value: n.repair.done, 'aria-label': `catch-up progress of ${n.name}`}));
+      node.append(bar(`Repair: ${percent.format(n.repair.done)} done · ${count(n.repair.shards, 'shard')} ${what}, `
+        + `${count(n.repair.toGo, 'write')} behind${left}`, {class: 'repairing', value: n.repair.done}));
     }
     return node;
   }));
@@ -154,35 +164,151 @@ const showShards = o => fill('shards', o.shards, () => o.shards.map(s => make('t
   ...[s.shard, s.leader, s.backup, unavailable(s) ? 'unavailable' : s.inSync ? 'two' : 'one', s.epoch, s.lsn, s.lag, s.usersUnknown ? 'unknown' : s.users, s.reason ?? '']
     .map((v, i) => make('td', {class: [0, 4, 5, 6, 7].includes(i) ? 'number' : 'text'}, typeof v === 'number' ? integer.format(v) : v)))));
 
-const events = new EventSource('status/events');
-events.onmessage = e => {
-  const o = JSON.parse(e.data);
-  for (const show of [showHealth, showFigures, showRing, showNodes, showOperations, showChanges, showShards]) show(o);
+let shownAt = '';
+const showOverview = o => {
+  showHealth(o);
+  if (o.at === shownAt) return; // a new stream can repeat the last overview
+  shownAt = o.at;
+  for (const show of [showFigures, showRing, showNodes, showOperations, showChanges, showShards]) show(o);
 };
-events.onerror = () => {
-  $('health').textContent = events.readyState === EventSource.CLOSED
-    ? 'The gateway rejected the connection; reload the page' : 'The gateway is not responding; reconnecting';
+
+const showLost = text => {
+  if ($('health').textContent !== text) $('health').textContent = text;
   $('health').dataset.health = 'lost';
 };
+
+// ---- the status stream -------------------------------------------------------------------------------------------
+
+// A browser opens at most six HTTP/1 connections to a host, so all tabs share one stream. The tab that connected last
+// owns it, and passes its news on. Any tab connects when it comes into view, or when news is overdue.
+
+const tabs = new BroadcastChannel(urlOf('status/events'));
+const retryMillis = 1000, silenceMillis = 10000;
+const notResponding = 'The gateway is not responding; reconnecting';
+let stream = null, overdue = 0; // this tab's stream, if it has one; the timer that connects
+
+// receive handles news of the stream: an overview, or that it was lost, rejected or left by its owner. News without any
+// of these means that a tab is connecting.
+const receive = ({overview, lost, rejected, left}) => {
+  clearTimeout(overdue);
+  if (rejected) return showLost('The gateway rejected the token; reload the page');
+
+  // The random part lets one tab go first, whose news then stops the others.
+  overdue = setTimeout(() => {
+    if (!left) showLost(notResponding);
+    connect();
+  }, (lost || left ? retryMillis : silenceMillis) + Math.random() * retryMillis);
+  if (lost) showLost(notResponding);
+  if (!overview) return;
+  if (pageFailed && overview.health !== 'down' && overview.health !== $('health').dataset.health) showPage(offset);
+  showOverview(overview);
+};
+
+const disconnect = () => {
+  stream?.controller.abort();
+  stream = null;
+};
+
+// overviews yields the events of a response. EventSource would not tell a proxy's 502 from a rejected token.
+async function* overviews(response) {
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  for (let rest = '', chunk; !(chunk = await reader.read()).done;) {
+    const events = (rest + chunk.value).split('\n\n');
+    rest = events.pop();
+    yield* events.map(event => JSON.parse(event.slice('data: '.length)));
+  }
+}
+
+const connect = async () => {
+  disconnect();
+  const own = stream = {since: Date.now() + Math.random(), controller: new AbortController()};
+  const publish = news => {
+    if (stream !== own) return;
+    tabs.postMessage({since: own.since, ...news});
+    receive(news);
+  };
+
+  publish({});
+  let response;
+  try {
+    response = await fetch(urlOf('status/events'), {cache: 'no-store', signal: own.controller.signal});
+    if (response.ok) for await (const overview of overviews(response)) publish({overview});
+  } catch (e) {
+    if (stream === own) console.warn(e);
+  }
+  publish([401, 403].includes(response?.status) ? {rejected: true} : {lost: true});
+  if (stream === own) disconnect();
+};
+
+// leave gives up the stream before the browser closes or suspends this tab.
+const leave = () => {
+  if (!stream) return;
+  tabs.postMessage({since: stream.since, left: true});
+  disconnect();
+  receive({left: true}); // in case this tab is resumed
+};
+
+tabs.onmessage = ({data: news}) => {
+  if (stream && stream.since > news.since) return;
+  disconnect();
+  receive(news);
+};
+addEventListener('pagehide', leave);
+document.addEventListener('freeze', leave);
+document.addEventListener('visibilitychange', () => { if (!document.hidden && !stream) connect(); });
+connect();
 
 // ---- users -------------------------------------------------------------------------------------------------------
 
 const pageSize = 10;
-let offset = 0, total = 0;
+let offset = 0, total = 0, pageFailed = false;
 
-// exact is a JSON reviver that uses BigInt for groups too large for a JavaScript number.
-const exact = (key, value, context) => typeof value === 'number' && !Number.isSafeInteger(value) && context?.source
-  ? BigInt(context.source) : value;
+// parse reads JSON, but keeps groups as text, because a JavaScript number loses digits beyond 2^53. The pattern cannot
+// occur inside a string, where quotes are escaped.
+const parse = text => JSON.parse(text.replace(/"group":(-?\d+)/g, '"group":"$1"'));
 
-// request calls the REST API. On an error response, it throws the problem's details.
+// stringify is the reverse of parse.
+const stringify = user => JSON.stringify(user).replace(/"group":"(-?\d+)"/, '"group":$1');
+
+// failure returns the error for a problem response.
+const failure = problem => Object.assign(
+  new Error([problem.detail, ...(problem.errors ?? []).map(e => `${e.field}: ${e.detail}`)].join('; ')), {status: problem.status});
+
+// request calls the REST API, and throws on an error response. Tandem-Page shows the gateway that the request is not from
+// another site, whatever Host a proxy sends.
 const request = async (method, path, body, headers = {}) => {
-  const response = await fetch('api/user/' + path, {method, headers: body ? {'Content-Type': 'application/json', ...headers} : headers,
-    body: body && JSON.stringify(body)});
-  const text = await response.text(), read = text ? JSON.parse(text, exact) : null;
-  if (!response.ok) throw new Error([read?.detail ?? response.statusText, ...(read?.errors ?? []).map(e => `${e.field}: ${e.detail}`)].join('; '));
-  return {body: read, headers: response.headers};
+  const response = await fetch(urlOf('api/user/' + path), {method, body, cache: 'no-store',
+    headers: {'Tandem-Page': 'console', ...body && {'Content-Type': 'application/json'}, ...headers}})
+    .catch(() => { throw new Error('The gateway is not responding'); });
+  const text = await response.text();
+  if (response.ok) return {body: text ? parse(text) : null, headers: response.headers};
+  if (response.headers.get('Content-Type')?.startsWith('application/problem+json')) throw failure(parse(text));
+  throw new Error(`A proxy responded ${response.status} ${response.statusText}`);
 };
 const showMessage = text => { $('said').textContent = text; };
+
+// Migrated users can have these ids, which do not work in a path.
+const legacyIDs = ['.', '..', 'changes'];
+
+const readByQuery = async id => {
+  const [user] = (await request('GET', '?id=' + encodeURIComponent(id))).body;
+  if (!user) throw new Error(`user ${id} not found`);
+  return user;
+};
+
+// readVersion returns a user and the value for If-Match. A proxy that compresses a response marks its ETag as weak,
+// which If-Match would never accept, although it still names the same version.
+const readVersion = async id => {
+  if (legacyIDs.includes(id)) return {user: await readByQuery(id), tag: '*'};
+  const {body, headers} = await request('GET', encodeURIComponent(id));
+  return {user: body, tag: headers.get('ETag')?.replace(/^W\//, '') ?? '*'};
+};
+
+const deleteUser = async id => {
+  if (!legacyIDs.includes(id)) return request('DELETE', encodeURIComponent(id));
+  const {body} = await request('POST', 'batch', JSON.stringify({op: 'delete', user: {id}}), {'Content-Type': 'application/x-ndjson'});
+  if (body.problem) throw failure(body.problem);
+};
 
 const showUsers = users => $('list').replaceChildren(...users.map(u => make('tr', {'data-id': u.id},
   ...[u.id, u.name, u.email].map(v => make('td', {class: 'text', title: v}, v)), make('td', {class: 'number'}, u.group),
@@ -190,55 +316,104 @@ const showUsers = users => $('list').replaceChildren(...users.map(u => make('tr'
     make('button', {type: 'button', 'aria-label': `Delete ${u.id}`, onclick: () => remove(u)}, 'Delete')))));
 
 const showPage = async to => {
+  if (pageFailed) showMessage('');
+  pageFailed = false;
   try {
     const {body, headers} = await request('GET', `?offset=${to}&limit=${pageSize}`);
-    offset = to;
     total = Number(headers.get('X-Total-Count'));
+    if (to > 0 && to >= total) return showPage(Math.max(0, Math.ceil(total / pageSize) - 1) * pageSize); // after deletes
+    offset = to;
     showUsers(body);
     $('page').textContent = total === 0 ? 'no users yet' : `${integer.format(to + 1)} to ${integer.format(to + body.length)} of ${integer.format(total)}`;
-  } catch (e) { showMessage(e.message); }
+  } catch (e) {
+    pageFailed = true;
+    showMessage(e.message);
+  }
   $('before').disabled = offset === 0;
   $('after').disabled = offset + pageSize >= total;
 };
 
-const find = async id => {
-  try {
-    showUsers([(await request('GET', encodeURIComponent(id))).body]);
-    showMessage('');
-  } catch (e) {
-    showUsers([]);
-    showMessage(e.message);
-  }
+// showOnly replaces the page of users.
+const showOnly = (users, message) => {
+  showUsers(users);
+  showMessage(message);
+  pageFailed = false;
   $('page').textContent = '';
   $('before').disabled = $('after').disabled = true;
 };
 
-let tag = ''; // the ETag of the user being edited, for If-Match
+const find = id => readByQuery(id).then(user => showOnly([user], ''), e => showOnly([], e.message));
+
+const fields = ['name', 'email', 'group'], inputs = $('user').elements;
+const refuse = text => { $('user').querySelector('.refused').textContent = text; };
+let editing = null; // the result of readVersion; null for a new user
+
+// A textarea turns every line end into \n.
+const lineEnds = /\r\n?|\n/g;
+
+// typed returns the value of a field in the form, with the line ends that the stored value has.
+const typed = field => {
+  if (field === 'group') return BigInt(inputs.group.value).toString();
+  const ends = editing?.user[field].match(lineEnds) ?? ['\n'];
+  return inputs[field].value.replace(lineEnds, () => ends.length > 1 ? ends.shift() : ends[0]);
+};
+const editedFields = () => fields.filter(field => typed(field) !== editing?.user[field]);
+
+const fitHeight = area => { area.rows = Math.min(6, area.value.split('\n').length); };
+const areas = $('user').querySelectorAll('textarea');
+
+// load fills the form with a version of the user, except for the fields to keep.
+const load = (version, keep = []) => {
+  editing = version;
+  for (const field of ['id', ...fields]) if (version && !keep.includes(field)) inputs[field].value = version.user[field];
+  areas.forEach(fitHeight);
+};
+
 const change = async id => {
-  const form = $('user'), u = id && await request('GET', encodeURIComponent(id)).catch(e => showMessage(e.message));
-  if (id && !u) return;
-  form.reset();
-  tag = u ? u.headers.get('ETag') : '';
-  for (const name of ['id', 'name', 'email', 'group']) if (u) form.elements[name].value = u.body[name];
-  form.elements.id.readOnly = Boolean(u);
-  $('edit-title').textContent = u ? 'Change user' : 'New user';
-  form.querySelector('.refused').textContent = '';
+  const version = id ? await readVersion(id).catch(e => showMessage(e.message)) : null;
+  if (id && !version) return;
+  $('user').reset();
+  load(version);
+  inputs.id.readOnly = Boolean(version);
+  $('edit-title').textContent = version ? 'Change user' : 'New user';
+  refuse('');
   $('edit').showModal();
 };
 
+// save sends the edited fields. After a conflict, it loads the others again and throws.
+const save = async () => {
+  const edited = editedFields(), id = inputs.id.value.trim();
+  if (edited.length === 0) return showOnly([editing.user], `${id} is unchanged`);
+
+  const body = stringify({...id && {id}, ...Object.fromEntries(edited.map(field => [field, typed(field)]))});
+  try {
+    const {body: user} = await (editing ? request('PUT', '', body, {'If-Match': editing.tag}) : request('POST', '', body));
+    showOnly([user], `${user.id} saved`);
+  } catch (e) {
+    if (e.status !== 412) throw e;
+    load(await readVersion(id), edited);
+    throw new Error('This user was changed meanwhile. The fields that you did not edit are now current; save again to apply your edits.');
+  }
+};
+
+const saveButton = $('user').querySelector('[type=submit]');
 $('user').addEventListener('submit', async e => {
   e.preventDefault();
-  const f = $('user').elements, group = f.group.value;
-  const body = {name: f.name.value, email: f.email.value, group: JSON.rawJSON ? JSON.rawJSON(BigInt(group).toString()) : Number(group)};
-  if (f.id.value) body.id = f.id.value;
-  try {
-    const {body: user} = await request(tag ? 'PUT' : 'POST', '', body, tag ? {'If-Match': tag} : {});
-    $('edit').close();
-    await find(user.id);
-    showMessage(`${user.id} saved`);
-  } catch (problem) { $('user').querySelector('.refused').textContent = problem.message; }
+  refuse('');
+  saveButton.disabled = true; // a second click could create a second user
+  await save().then(() => $('edit').close(), problem => refuse(problem.message));
+  saveButton.disabled = false;
 });
 $('user').querySelector('[value=cancel]').addEventListener('click', () => $('edit').close());
+
+for (const area of areas) {
+  area.addEventListener('input', () => fitHeight(area));
+  area.addEventListener('keypress', e => {
+    if (e.key !== 'Enter' || e.shiftKey) return;
+    e.preventDefault();
+    saveButton.click();
+  });
+}
 
 const remove = u => {
   const dialog = $('remove');
@@ -247,7 +422,7 @@ const remove = u => {
   dialog.onclose = async () => {
     if (dialog.returnValue !== 'delete') return;
     try {
-      await request('DELETE', encodeURIComponent(u.id));
+      await deleteUser(u.id);
       await showPage(offset);
       showMessage(`${u.id} deleted`);
     } catch (e) { showMessage(e.message); }

@@ -9,4 +9,8 @@ SwaggerUIBundle({
   tryItOutEnabled: true,
   validatorUrl: null,
   withCredentials: false,
+  requestInterceptor: request => { // shows the gateway that a write is not from another site, whatever Host a proxy sends
+    request.headers['Tandem-Page'] = 'docs';
+    return request;
+  },
 });
