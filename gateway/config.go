@@ -40,6 +40,7 @@ type config struct {
 	ClientConnections int              `name:"client-connections" help:"Maximum number of open connections per client address; 0 for no limit." default:"0"`
 	ClientRate        int              `name:"client-rate" help:"Maximum requests per second per client address; 0 for no limit." default:"0"`
 	ClientBurst       int              `name:"client-burst" help:"Burst size for --client-rate; 0 for one second's worth of requests." default:"0"`
+	TrustedProxies    []string         `name:"trusted-proxies" help:"Comma-separated networks or addresses of proxies whose X-Forwarded-For names the client, for the audit log and client limits. The default is none." placeholder:"CIDR"`
 	SlowRequest       time.Duration    `name:"slow-request" help:"Log requests that take longer than this, with a breakdown of their time." default:"200ms"`
 	Drain             time.Duration    `help:"How long to keep serving after SIGTERM while /readyz fails, so that load balancers can move away." default:"5s"`
 	Health            bool             `help:"Query /readyz of the gateway at --listen, and exit with 0 if it is ready or 1 if not." env:"-"`
@@ -116,6 +117,10 @@ func check(c config) ([]proc.Member, shard.Layout, error) {
 		}
 	}
 
+	if _, err := rest.ParseProxies(c.TrustedProxies); err != nil {
+		return nil, layout, fmt.Errorf("%w: --trusted-proxies: %w", proc.ErrSettings, err)
+	}
+
 	if (c.HTTPSCert == "") != (c.HTTPSKey == "") {
 		return nil, layout, fmt.Errorf("%w: expected --https-cert and --https-key together, found %q and %q",
 			proc.ErrSettings, c.HTTPSCert, c.HTTPSKey)
@@ -151,9 +156,11 @@ func routerConfigOf(c config, traced bool) router.Config {
 
 // restConfigOf returns the REST service's share of the settings.
 func restConfigOf(c config) rest.Config {
+	proxies, _ := rest.ParseProxies(c.TrustedProxies) // check has validated them
+
 	return rest.Config{Deadline: c.Deadline, SlowRequest: c.SlowRequest, SlowKB: c.SlowKB, Lists: c.Lists,
 		UnreadMB: c.BufferedMB, ClientConnections: c.ClientConnections, ClientRate: c.ClientRate,
-		ClientBurst: c.ClientBurst, OpenMetrics: c.OpenMetrics, OpenConsole: c.OpenConsole}
+		ClientBurst: c.ClientBurst, TrustedProxies: proxies, OpenMetrics: c.OpenMetrics, OpenConsole: c.OpenConsole}
 }
 
 // authConfigOf returns the settings that name the sources of tokens.

@@ -28,7 +28,8 @@ type handlers struct {
 func newHandlers(c config, service *rest.Service, lookup auth.Lookup) handlers {
 	h := handlers{withCORS: new(atomic.Pointer[http.Handler]), routes: new(atomic.Pointer[http.Handler])}
 	h.routes.Store(new(rest.Routes(service)))
-	h.api = rest.LimitRequests(service, rest.Authorize(service, lookup, delegate(h.routes)))
+	limited := rest.LimitRequests(service, rest.Authorize(service, lookup, delegate(h.routes)))
+	h.api = rest.TrustProxies(service.Config.TrustedProxies, limited)
 	h.withCORS.Store(new(rest.AllowOrigins(c.CorsOrigins, h.api)))
 
 	return h

@@ -81,7 +81,7 @@ func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Han
 		}
 
 		// A browser sends Basic credentials by itself, even for a request from another site's page.
-		if decision.Status == 0 && isBasic && origins.Check(r) != nil {
+		if decision.Status == 0 && isBasic && isCrossOriginWrite(origins, r) {
 			decision = crossOriginWrite
 		}
 

@@ -19,7 +19,7 @@ type clientTable struct {
 	rates       *simplelru.LRU[netip.Addr, int64] // when each client's next request is due; see pace
 }
 
-// clientConnections are the open connections of one client.
+// clientConnections are the open connections of one client. Behind a trusted proxy, each request in flight is one.
 type clientConnections struct {
 	regular int              // how many are within the limit
 	excess  []netip.AddrPort // the remote addresses of those beyond it, oldest first

@@ -10,8 +10,8 @@ import (
 // the client about the limit with a 429. Any more are closed immediately.
 const maxExcessConnections = 4
 
-// LimitConnections returns a listener that limits the open connections of each client. Without a limit, it returns
-// listener itself.
+// LimitConnections returns a listener that limits the open connections of each client. Trusted proxies are exempt,
+// because their clients share their connections. Without a limit, it returns listener itself.
 func LimitConnections(service *Service, listener net.Listener) net.Listener {
 	if service.Config.ClientConnections == 0 {
 		return listener
@@ -33,6 +33,9 @@ func (l limitedListener) Accept() (net.Conn, error) {
 		}
 
 		remote := parseRemoteAddr(conn.RemoteAddr().String())
+		if isTrusted(l.service.Config.TrustedProxies, remote.Addr()) {
+			return conn, nil
+		}
 		if addConnection(l.service.clients, remote, l.limit) {
 			open := make(chan struct{}, 1)
 			open <- struct{}{}
@@ -81,7 +84,22 @@ func addConnection(clients chan clientTable, remote netip.AddrPort, limit int) b
 	return true
 }
 
-// removeConnection stops counting a closed connection.
+// addForwarded counts a request from a trusted proxy as a connection of its client, if that is within the limit.
+func addForwarded(clients chan clientTable, client netip.Addr, limit int) bool {
+	table := <-clients
+	defer func() { clients <- table }()
+
+	conns := table.connections[client]
+	if conns.regular >= limit {
+		return false
+	}
+
+	conns.regular++
+	table.connections[client] = conns
+	return true
+}
+
+// removeConnection stops counting a closed connection, or a finished request from a trusted proxy.
 func removeConnection(clients chan clientTable, remote netip.AddrPort) {
 	client := clientKey(remote)
 	table := <-clients

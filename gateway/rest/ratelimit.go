@@ -37,8 +37,16 @@ func LimitRequests(service *Service, next http.Handler) http.Handler {
 		client := clientKey(remote)
 		var wait int64
 
+		isExcess := false
+		if config.ClientConnections > 0 && isForwarded(remote) {
+			isExcess = !addForwarded(clients, client, config.ClientConnections)
+			if !isExcess {
+				defer removeConnection(clients, remote)
+			}
+		}
+
 		table := <-clients
-		isExcess := slices.Contains(table.connections[client].excess, remote)
+		isExcess = isExcess || slices.Contains(table.connections[client].excess, remote)
 		if interval > 0 && !isExcess {
 			due, _ := table.rates.Get(client)
 			due, wait = pace(due, proc.Clock(), interval, burst)
@@ -62,7 +70,7 @@ func LimitRequests(service *Service, next http.Handler) http.Handler {
 
 		id := publicRequestID(r, uuid.New())
 		resp := problem(http.StatusTooManyRequests, detail)
-		resp.closeConn = isExcess || r.ContentLength != 0
+		resp.closeConn = isExcess && !isForwarded(remote) || r.ContentLength != 0
 		writeResponse(w, id, &resp)
 		audit.RecordRejected(service.Audit, audit.NewEntry(r, "", id, resp.status))
 	})

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"log/slog"
+	"net/netip"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -33,6 +34,7 @@ type Config struct {
 	ClientConnections int
 	ClientRate        int
 	ClientBurst       int
+	TrustedProxies    []netip.Prefix
 
 	OpenMetrics bool // serve /metrics without a token
 	OpenConsole bool // serve the console and /status without a token

@@ -34,7 +34,8 @@ func serveStatus(service *Service, c *call) response {
 func eventsHandler(service *Service) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")
-		w.Header().Set("Cache-Control", "no-store")
+		w.Header().Set("Cache-Control", "no-store, no-transform")
+		w.Header().Set("X-Accel-Buffering", "no") // otherwise nginx holds events back until its buffer is full
 		if r.Method == http.MethodHead {
 			return
 		}

@@ -1,0 +1,99 @@
+package rest
+
+import (
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// forwardedPort is the port of every client behind a trusted proxy. No connection has it.
+const forwardedPort = 0
+
+// mappedBits is the length of the prefix that maps IPv4 addresses into IPv6.
+const mappedBits = 96
+
+// ParseProxies parses networks in CIDR notation and single addresses.
+func ParseProxies(texts []string) ([]netip.Prefix, error) {
+	var proxies []netip.Prefix
+	for _, text := range texts {
+		text = strings.TrimSpace(text)
+
+		network, err := netip.ParsePrefix(text)
+		if addr, addrErr := netip.ParseAddr(text); addrErr == nil {
+			network, err = addr.Prefix(addr.BitLen())
+		}
+		if err != nil {
+			return nil, fmt.Errorf("expected networks like 10.0.0.0/8 or IP addresses, found %q", text)
+		}
+
+		if network.Addr().Is4In6() && network.Bits() >= mappedBits { // peers are compared as IPv4 addresses
+			network = netip.PrefixFrom(network.Addr().Unmap(), network.Bits()-mappedBits)
+		}
+		proxies = append(proxies, network)
+	}
+
+	return proxies, nil
+}
+
+// TrustProxies is middleware that replaces the RemoteAddr of a request from a trusted proxy with the address of the
+// proxy's client. Without proxies, it returns next itself.
+func TrustProxies(proxies []netip.Prefix, next http.Handler) http.Handler {
+	if len(proxies) == 0 {
+		return next
+	}
+
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		peer := parseRemoteAddr(r.RemoteAddr).Addr()
+		if client := forwardedClient(proxies, peer, r.Header["X-Forwarded-For"]); client.IsValid() {
+			forwarded := *r
+			forwarded.RemoteAddr = netip.AddrPortFrom(client, forwardedPort).String()
+			r = &forwarded
+		}
+
+		next.ServeHTTP(w, r)
+	})
+}
+
+// forwardedClient returns the client that the lines of X-Forwarded-For name, or the zero value if they name none that
+// can be believed. Each proxy appends its peer, and a client can write anything before that. So it reads from the
+// right, and only as long as the entry was written by a trusted proxy.
+func forwardedClient(proxies []netip.Prefix, peer netip.Addr, lines []string) (client netip.Addr) {
+	writer := peer
+	for rest := strings.Join(lines, ","); rest != "" && isTrusted(proxies, writer); {
+		comma := strings.LastIndexByte(rest, ',')
+		entry := strings.TrimSpace(rest[comma+1:])
+		rest = rest[:max(comma, 0)]
+		if entry == "" { // lists may have empty elements (RFC 9110, section 5.6.1)
+			continue
+		}
+
+		addr, err := parseForwardedAddr(entry)
+		if err != nil {
+			break
+		}
+		client = addr.Unmap().WithZone("")
+		writer = client
+	}
+
+	return client
+}
+
+// parseForwardedAddr parses an entry of X-Forwarded-For. Some proxies add the port, or brackets around an IPv6 address.
+func parseForwardedAddr(entry string) (netip.Addr, error) {
+	if withPort, err := netip.ParseAddrPort(entry); err == nil {
+		return withPort.Addr(), nil
+	}
+	return netip.ParseAddr(strings.Trim(entry, "[]"))
+}
+
+// isTrusted reports whether an address belongs to a trusted proxy.
+func isTrusted(proxies []netip.Prefix, addr netip.Addr) bool {
+	return slices.ContainsFunc(proxies, func(network netip.Prefix) bool { return network.Contains(addr.WithZone("")) })
+}
+
+// isForwarded reports whether TrustProxies has set a remote address.
+func isForwarded(remote netip.AddrPort) bool {
+	return remote.IsValid() && remote.Port() == forwardedPort
+}
