@@ -72,10 +72,15 @@ deps: ## install the build dependencies that are missing: g++ and librocksdb-dev
 	$(SUDO) env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $$missing >/dev/null
 	@node/store/binding.sh modfile "$(MODFILE)"
 
-test-deps: deps ## install tshark, Prometheus and Chromium; a few tests are skipped without them
-	@missing=; for p in tshark prometheus chromium; do command -v $$p >/dev/null || missing="$$missing $$p"; done; \
-	[ -z "$$missing" ] || { echo "installing:$$missing"; $(SUDO) apt-get update -qq; \
-	  $(SUDO) env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $$missing fonts-liberation >/dev/null; }
+# Debian starts the service of a package that it installs, so the new ones are stopped and disabled.
+test-deps: deps ## install tshark, Prometheus, Chromium, nginx and HAProxy; a few tests are skipped without them
+	@missing=; for p in tshark prometheus chromium nginx haproxy; do \
+	  PATH=$$PATH:/usr/sbin command -v $$p >/dev/null || missing="$$missing $$p"; done; \
+	[ -n "$$missing" ] || exit 0; \
+	echo "installing:$$missing"; $(SUDO) apt-get update -qq; \
+	$(SUDO) env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $$missing fonts-liberation >/dev/null; \
+	for p in $$missing; do [ ! -e /etc/init.d/$$p ] || { \
+	  $(SUDO) invoke-rc.d --quiet $$p stop >/dev/null; $(SUDO) update-rc.d $$p disable >/dev/null; }; done
 
 build: deps ## build bin/node, bin/gateway, bin/bench and bin/tandem
 	@echo "building bin/node, bin/gateway, bin/bench, bin/tandem (the first time takes a few minutes)"

@@ -30,9 +30,11 @@ const accessible = `(() => {
     return 0.2126 * r + 0.7152 * g + 0.0722 * b; };
   const behind = e => { for (; e; e = e.parentElement) { const c = channels(getComputedStyle(e).backgroundColor);
     if (c.length < 4 || c[3] === 1) return c; } return [255, 255, 255]; };
-  for (const e of document.querySelectorAll('button, a, input, progress, [tabindex], [role]'))
+  for (const e of document.querySelectorAll('button, a, input, textarea, progress, [tabindex], [role]'))
     if (e.checkVisibility() && !e.computedName && e.computedRole !== 'status' && e.computedRole !== 'alert')
       faults.push('no name: ' + e.outerHTML.slice(0, 100));
+  for (const e of document.querySelectorAll('progress'))
+    if (!e.labels[0]?.innerText.trim()) faults.push('no visible label: ' + e.outerHTML.slice(0, 100));
   for (const e of document.querySelectorAll('body *')) {
     const own = [...e.childNodes].some(n => n.nodeType === 3 && n.data.trim()), style = getComputedStyle(e);
     if (!own || !e.checkVisibility() || e.disabled || e.closest('title')) continue;
@@ -43,6 +45,9 @@ const accessible = `(() => {
   }
   return faults;
 })()`
+
+// browserHost is a name for 127.0.0.1 that the browser does not treat as secure.
+const browserHost = "console.test"
 
 // browser is a page in headless Chromium, with the errors from its script console.
 type browser struct {
@@ -60,6 +65,7 @@ func openBrowser(t *testing.T, address string) browser {
 	}
 	flags := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]), chromedp.ExecPath(program), chromedp.NoSandbox,
 		chromedp.WindowSize(1280, 1400), chromedp.Flag("enable-blink-features", "ComputedAccessibilityInfo"),
+		chromedp.Flag("host-resolver-rules", "MAP "+browserHost+" 127.0.0.1"), chromedp.Flag("no-proxy-server", true),
 		chromedp.WSURLReadTimeout(patience))
 	process, end := chromedp.NewExecAllocator(t.Context(), flags...)
 	t.Cleanup(end)
@@ -180,15 +186,13 @@ func TestConsole(t *testing.T) {
 	plan.Wraps = slices.Repeat([][]string{{"env", "TANDEM_REPAIR_MB=1"}}, 4) // slow enough to be seen
 	c := startPlan(t, plan)
 	b := openBrowser(t, "http://"+plan.HTTP+"/")
-	const text = "document.getElementById('%s').innerText.includes('%s')"
-	says := func(id, words string) { t.Helper(); b.becomes(fmt.Sprintf(text, id, words)) }
-	says("health", "Healthy")
+	b.says("health", "Healthy")
 	b.becomes("document.querySelectorAll('#ring .shard').length === 24")
 
 	b.run(chromedp.Click("#new"), chromedp.SendKeys("#user [name=id]", "13AE742"),
 		chromedp.SendKeys("#user [name=name]", "Ada <b>Lovelace</b>"), chromedp.SendKeys("#user [name=email]", "ada@example.org\r"))
-	says("said", "13AE742 saved")
-	says("list", "<b>Lovelace</b>")
+	b.says("said", "13AE742 saved")
+	b.says("list", "<b>Lovelace</b>")
 	b.run(chromedp.Click("[aria-label='Change 13AE742']"), chromedp.WaitVisible("#edit"),
 		chromedp.SetValue("#user [name=group]", "9007199254740993"), chromedp.Click("#user [type=submit]"))
 	b.becomes("!document.getElementById('edit').open")
@@ -199,15 +203,15 @@ func TestConsole(t *testing.T) {
 		c.must(201, "POST", "/api/user/", fmt.Sprintf(`{"id":"page-%d","name":"n","email":"e","group":1}`, i))
 	}
 	b.run(chromedp.Click("#all"))
-	says("page", "1 to 10 of 25")
+	b.says("page", "1 to 10 of 25")
 	b.run(chromedp.Click("#after"))
-	says("page", "11 to 20 of 25")
+	b.says("page", "11 to 20 of 25")
 	load := startLoad(c, 1, 6)
 	load.more(t, 60)
 	b.run(chromedp.SendKeys("#id", "13AE742\r"))
 	b.becomes("document.querySelectorAll('#list tr').length === 1")
 	b.run(chromedp.Click("[aria-label='Delete 13AE742']"), chromedp.Click("#remove .danger"))
-	says("said", "13AE742 deleted")
+	b.says("said", "13AE742 deleted")
 	c.must(404, "GET", "/api/user/13AE742", "")
 	b.becomes("document.querySelectorAll('#operations tr:not(.idle)').length >= 3")
 
@@ -223,7 +227,7 @@ func TestConsole(t *testing.T) {
 		t.Errorf("a dead node is shown after %v; this machine was away for %v of that", took, excused)
 	}
 	t.Logf("a dead node is shown after %v", took)
-	says("changes", "took")
+	b.says("changes", "took")
 	long := "Grace Hopper" + strings.Repeat(" ", 4000)
 	for i := range 2500 {
 		until := time.Now().Add(patience)
@@ -240,7 +244,7 @@ func TestConsole(t *testing.T) {
 	b.run(chromedp.Evaluate(`window.bars = []; setInterval(() => { const bar = document.querySelector('progress.repairing');
 	  if (bar) bars.push(bar.value); }, 20); 0`, nil))
 	c.start(1)
-	says("health", "Healthy")
+	b.says("health", "Healthy")
 	b.becomes("document.querySelector('progress.repairing') === null")
 	bars := []float64{}
 	b.run(chromedp.Evaluate("bars", &bars))
@@ -249,12 +253,12 @@ func TestConsole(t *testing.T) {
 	}
 	load.finish(t)
 	b.run(chromedp.Click("#theme"), chromedp.Click("#all"))
-	says("page", "1 to 10 of")
+	b.says("page", "1 to 10 of")
 	b.shoot("console-light")
 	b.run(chromedp.EmulateViewport(390, 844))
 	b.becomes("document.documentElement.scrollWidth <= 390")
 	b.shoot("console-phone")
-	b.run(chromedp.EmulateViewport(1280, 1100), chromedp.Navigate("http://"+plan.HTTP+"/docs"), chromedp.WaitVisible(".opblock"))
+	b.run(chromedp.EmulateViewport(1280, 1100), chromedp.Click("#docs"), chromedp.WaitVisible(".opblock"))
 	b.keep("docs", chromedp.CaptureScreenshot)
 	for len(b.errors) > 0 {
 		t.Errorf("the browser's console has an error: %s", <-b.errors)

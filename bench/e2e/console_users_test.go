@@ -1,0 +1,150 @@
+//go:build console
+
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"tandem/bench/cluster"
+	"tandem/gateway/fake"
+	"tandem/wire"
+)
+
+// says waits until an element contains a text.
+func (b browser) says(id, words string) {
+	b.t.Helper()
+	b.becomes(fmt.Sprintf("document.getElementById(%q).textContent.includes(%q)", id, words))
+}
+
+// press clicks an element as soon as it exists.
+func (b browser) press(selector string) {
+	b.t.Helper()
+	b.becomes(fmt.Sprintf("(e => { e?.click(); return e !== null; })(document.querySelector(%q))", selector))
+}
+
+// find shows only one user.
+func (b browser) find(id string) {
+	b.t.Helper()
+	b.run(chromedp.Evaluate(fmt.Sprintf(`document.getElementById('list').replaceChildren();
+	  document.getElementById('id').value = %q`, id), nil))
+	b.press("#find [type=submit]")
+}
+
+// submit fills in fields of the form once it is open, and saves it.
+func (b browser) submit(fields map[string]string) {
+	b.t.Helper()
+	b.becomes("document.getElementById('edit').open")
+	text, _ := json.Marshal(fields) // cannot fail for strings
+	b.run(chromedp.Evaluate(fmt.Sprintf(`for (const [name, value] of Object.entries(%s ?? {}))
+	  document.getElementById('user').elements[name].value = value; 0`, text), nil))
+	b.press("#user [type=submit]")
+}
+
+// edit changes fields of a listed user.
+func (b browser) edit(id string, fields map[string]string) {
+	b.t.Helper()
+	b.press("[aria-label='Change " + id + "']")
+	b.submit(fields)
+}
+
+// TestUnusualUsersInBrowser edits users through a real gateway. The nodes are fakes, which can hold the ids that only
+// a migration brings in.
+func TestUnusualUsersInBrowser(t *testing.T) {
+	store, _, members := fake.StartCluster(t)
+	users := []wire.Record{
+		{ID: "breaks", Name: "one\r\ntwo\nthree\r", Email: "\na@example.org", Group: math.MinInt64},
+		{ID: "empty", Group: math.MaxInt64},
+		{ID: "spaces", Name: "  Ada\t", Email: " ", Group: 1<<53 + 1},
+		{ID: "batch", Name: `{"group":12,"group":"3"}`, Email: "\x00\u2028\ufeff😀"},
+		{ID: ".", Name: "dot"}, {ID: "..", Name: "dots"}, {ID: "changes", Name: "reserved"},
+	}
+	put := func(u wire.Record) {
+		store.Mutex.Lock()
+		defer store.Mutex.Unlock()
+		store.Last++
+		u.Epoch, u.LSN = 1, store.Last
+		store.Users[u.ID], store.Order = u, nil
+	}
+	expect := func(want wire.Record) {
+		t.Helper()
+		store.Mutex.Lock()
+		defer store.Mutex.Unlock()
+		if got := store.Users[want.ID]; got.Name != want.Name || got.Email != want.Email || got.Group != want.Group {
+			t.Errorf("%s: found %q %q %d, expected %q %q %d", want.ID, got.Name, got.Email, got.Group, want.Name,
+				want.Email, want.Group)
+		}
+	}
+
+	var nodes []string
+	for _, m := range members {
+		nodes = append(nodes, m.Name+"="+m.Address)
+	}
+	plan := planTest(t, 3)
+	gateway, err := cluster.Launch(plan.Dir, "gateway", []string{filepath.Join(binaries, "gateway"), "--listen", plan.HTTP,
+		"--nodes", strings.Join(nodes, ","), "--deadline", "8s", "--attempt-timeout", "8s", "--node-timeout", "8s"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.StopProcesses([]cluster.Process{gateway}, cluster.StopGrace)
+	ready := make(chan error, 1)
+	cluster.AwaitGateway(gateway, plan.HTTP, ready)
+	if err := <-ready; err != nil {
+		t.Fatal(err)
+	}
+
+	b := openBrowser(t, "http://"+plan.HTTP+"/")
+	b.says("page", "no users yet")
+	b.run(chromedp.Evaluate(`const send = fetch;
+	  window.fetch = (url, options) => { window.sent = options.body ?? window.sent; return send(url, options); }; 0`, nil))
+
+	for _, u := range users {
+		put(u)
+		b.find(u.ID)
+		b.edit(u.ID, nil)
+		b.says("said", u.ID+" is unchanged")
+
+		u.Group = -(1<<53 + 3)
+		b.edit(u.ID, map[string]string{"group": fmt.Sprint(u.Group)})
+		b.says("said", u.ID+" saved")
+		b.says("list", fmt.Sprint(u.Group))
+		b.becomes(fmt.Sprintf("sent === %q", fmt.Sprintf(`{"id":%q,"group":%d}`, u.ID, u.Group)))
+		expect(u)
+
+		b.press("[aria-label='Delete " + u.ID + "']")
+		b.press("#remove .danger")
+		b.says("said", u.ID+" deleted")
+		expect(wire.Record{ID: u.ID})
+	}
+
+	// An edited text keeps its line ends and spaces, and an edit does not undo someone else's.
+	u := users[0]
+	put(u)
+	b.find(u.ID)
+	b.press("[aria-label='Change breaks']")
+	b.becomes("document.getElementById('edit').open")
+	u.Group = 5
+	put(u)
+	b.submit(map[string]string{"name": " 1\ntwo\nthree\n ", "email": ""})
+	b.says("edit", "changed meanwhile")
+	expect(u)
+	b.submit(nil)
+	b.says("said", "breaks saved")
+	expect(wire.Record{ID: u.ID, Name: " 1\r\ntwo\nthree\r ", Group: 5})
+
+	b.press("#new")
+	b.submit(map[string]string{"id": "a/b"})
+	b.says("edit", "expected only letters")
+	b.submit(map[string]string{"id": "blank", "group": "9223372036854775807"})
+	b.says("said", "blank saved")
+	expect(wire.Record{ID: "blank", Group: math.MaxInt64})
+
+	b.find("count")
+	b.says("said", "reserved")
+}

@@ -1,0 +1,186 @@
+package e2e
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"tandem/bench/cluster"
+)
+
+// Configurations that leave everything to the proxy's defaults, except that they compress JSON. They have the addresses
+// of the files in deployFolder.
+const (
+	plainNginx = `server { listen 80; gzip on; gzip_types application/json;
+	location / { proxy_pass http://10.0.0.1:8080; } }`
+
+	plainHAProxy = `listen tandem
+	mode http
+	bind :80
+	compression algo gzip
+	compression offload
+	server a 10.0.0.1:8080
+`
+)
+
+// nginxMain is what nginx needs around a site to run without root.
+const nginxMain = `daemon off; master_process off; pid nginx.pid; events {}
+http { access_log off; client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi;
+uwsgi_temp_path uwsgi; scgi_temp_path scgi;
+%s
+}`
+
+// proxyToken may write on a gateway with guardedSettings.
+const proxyToken = "made-up"
+
+// guardedSettings returns the environment of a gateway that needs proxyToken, and trusts 127.0.0.1 as a proxy.
+func guardedSettings(t *testing.T) []string {
+	t.Helper()
+	tokens := filepath.Join(t.TempDir(), "tokens")
+	if err := os.WriteFile(tokens, fmt.Appendf(nil, "%x write desk\n", sha256.Sum256([]byte(proxyToken))), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return []string{"TANDEM_TOKENS=" + tokens, "TANDEM_TRUSTED_PROXIES=127.0.0.1/32"}
+}
+
+// startGuarded is like startPatient, but the gateway has guardedSettings and more.
+func startGuarded(t *testing.T, more ...string) *testCluster {
+	t.Helper()
+	plan := planTest(t, 3)
+	plan.Wraps = slices.Repeat([][]string{slices.Concat([]string{"env"}, patientSettings)}, 4)
+	plan.Wraps[3] = slices.Concat(plan.Wraps[3], guardedSettings(t), more)
+	return startPlan(t, plan)
+}
+
+// startProxy runs nginx or haproxy in front of a gateway until the test ends, and returns its address. The second
+// gateway of the configuration is down.
+func startProxy(t *testing.T, program, config, gateway string) string {
+	t.Helper()
+	path, err := exec.LookPath(program)
+	if err != nil {
+		path, err = exec.LookPath("/usr/sbin/" + program)
+	}
+	if err != nil {
+		t.Skip(program + " is not installed; run make test-deps")
+	}
+
+	port, dir := freePorts(t, 2), t.TempDir()
+	address, file := fmt.Sprint("127.0.0.1:", port), filepath.Join(dir, "config")
+	config = strings.NewReplacer("listen 80;", "listen "+address+";", "bind :80\n", "bind "+address+"\n",
+		"10.0.0.1:8080", gateway, "10.0.0.2:8080", fmt.Sprint("127.0.0.1:", port+1)).Replace(config)
+	if !strings.Contains(config, address) || strings.Contains(config, "10.0.0.") {
+		t.Fatalf("the addresses were not replaced:\n%s", config)
+	}
+
+	argv := []string{"-db", "-f", file}
+	if program == "nginx" {
+		argv, config = []string{"-e", "stderr", "-p", dir, "-c", file}, fmt.Sprintf(nginxMain, config)
+	}
+	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	proxy := exec.CommandContext(t.Context(), path, argv...)
+	proxy.Stderr, proxy.SysProcAttr = t.Output(), &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := proxy.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = proxy.Wait() })
+
+	for end := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+		conn, err := net.Dial("tcp", address)
+		if err == nil {
+			conn.Close()
+			return address
+		}
+		if time.Now().After(end) {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestProxies runs the documented configurations, and the proxies' defaults with compression.
+func TestProxies(t *testing.T) {
+	audit := filepath.Join(t.TempDir(), "audit")
+	c := startGuarded(t, "TANDEM_AUDIT_LOG="+audit)
+	documented := func(name string) string {
+		text, err := os.ReadFile(filepath.Join(deployFolder, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+
+	for _, p := range []struct {
+		name, program, config string
+		isDocumented          bool
+	}{
+		{"nginx", "nginx", documented("nginx.conf"), true},
+		{"haproxy", "haproxy", documented("haproxy.cfg"), true},
+		{"plain-nginx", "nginx", plainNginx, false},
+		{"plain-haproxy", "haproxy", plainHAProxy, false},
+	} {
+		t.Run(p.name, func(t *testing.T) {
+			// The client has another address than the proxy, and accepts gzip.
+			dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 7)}}
+			via := &testCluster{t: t, plan: cluster.Plan{HTTP: startProxy(t, p.program, p.config, c.plan.HTTP)},
+				client: &http.Client{Timeout: patience, Transport: &http.Transport{DialContext: dialer.DialContext}}}
+			const auth, bearer = "Authorization", "Bearer " + proxyToken
+			const basic = "Basic Om1hZGUtdXA=" // no name, and proxyToken
+			path := "/api/user/" + p.name
+
+			via.must(201, "POST", "/api/user", `{"id":"`+p.name+`","name":"Ada","email":"ada@example.org","group":7}`, auth, bearer)
+			tag := via.must(200, "GET", path, "", auth, bearer).header.Get("ETag")
+			via.must(304, "GET", path, "", auth, bearer, "If-None-Match", tag)
+			update := `{"id":"` + p.name + `","group":8}`
+			via.must(200, "PUT", "/api/user", update, auth, bearer, "If-Match", tag)
+			via.must(412, "PUT", "/api/user", update, auth, bearer, "If-Match", tag)
+
+			own := "http://" + via.plan.HTTP
+			via.must(200, "PUT", "/api/user", update, auth, basic, "Origin", own, "Tandem-Page", "console")
+			via.must(403, "PUT", "/api/user", update, auth, basic, "Origin", "http://other.example")
+			checkEventsArrive(via)
+			if !p.isDocumented {
+				return
+			}
+
+			via.must(200, "PUT", "/api/user", update, auth, basic, "Origin", own)
+			largest := `{"op":"update","user":` + update + "}"
+			largest += strings.Repeat("\n", 4<<20-len(largest))
+			via.must(200, "POST", "/api/user/batch", largest, auth, bearer, "Content-Type", "application/x-ndjson")
+
+			via.must(204, "DELETE", path, "", auth, bearer, "X-Forwarded-For", "198.51.100.1")
+			awaitText(t, "the audit log", func() (string, error) {
+				text, err := os.ReadFile(audit)
+				return string(text), err
+			}, `"from":"127.0.0.7:0","method":"DELETE","path":"`+path+`"`)
+		})
+	}
+}
+
+// checkEventsArrive expects a whole event. A proxy that buffers the stream would pass on only full buffers.
+func checkEventsArrive(via *testCluster) {
+	via.t.Helper()
+	answer, err := via.client.Get("http://:" + proxyToken + "@" + via.plan.HTTP + "/status/events")
+	if err != nil {
+		via.t.Fatal(err)
+	}
+	defer answer.Body.Close()
+
+	for text, buffer := "", make([]byte, 64<<10); !strings.HasSuffix(text, "}\n\n"); {
+		n, err := io.ReadAtLeast(answer.Body, buffer, 1)
+		if text += string(buffer[:n]); err != nil {
+			via.t.Fatalf("%v after %.200q", err, text)
+		}
+	}
+}
