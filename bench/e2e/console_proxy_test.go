@@ -72,6 +72,15 @@ func TestConsoleBehindProxyInBrowser(t *testing.T) {
 	for _, tab := range tabs {
 		tab.says("health", "not responding")
 	}
+	awaitText(t, "a tab's status stream", func() (statuses string, _ error) {
+		for _, tab := range tabs {
+			seen := ""
+			tab.run(chromedp.Evaluate(`performance.getEntriesByType('resource')
+			  .filter(e => e.name.endsWith('events')).map(e => e.responseStatus).join()`, &seen))
+			statuses += seen + ","
+		}
+		return statuses, nil
+	}, "502")
 	last := tabs[len(tabs)-1]
 	last.run(chromedp.Evaluate("document.getElementById('all').click()", nil))
 	last.says("said", "502")

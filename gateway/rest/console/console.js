@@ -233,6 +233,7 @@ const connect = async () => {
   try {
     response = await fetch(urlOf('status/events'), {cache: 'no-store', signal: own.controller.signal});
     if (response.ok) for await (const overview of overviews(response)) publish({overview});
+    else await response.text(); // frees the connection for the next attempt
   } catch (e) {
     if (stream === own) console.warn(e);
   }
