@@ -156,11 +156,9 @@ func routerConfigOf(c config, traced bool) router.Config {
 
 // restConfigOf returns the REST service's share of the settings.
 func restConfigOf(c config) rest.Config {
-	proxies, _ := rest.ParseProxies(c.TrustedProxies) // check has validated them
-
 	return rest.Config{Deadline: c.Deadline, SlowRequest: c.SlowRequest, SlowKB: c.SlowKB, Lists: c.Lists,
 		UnreadMB: c.BufferedMB, ClientConnections: c.ClientConnections, ClientRate: c.ClientRate,
-		ClientBurst: c.ClientBurst, TrustedProxies: proxies, OpenMetrics: c.OpenMetrics, OpenConsole: c.OpenConsole}
+		ClientBurst: c.ClientBurst, OpenMetrics: c.OpenMetrics, OpenConsole: c.OpenConsole}
 }
 
 // authConfigOf returns the settings that name the sources of tokens.

@@ -113,7 +113,7 @@ func TestMalformedOrigins(t *testing.T) {
 }
 
 func TestTrustedProxies(t *testing.T) {
-	for value, want := range map[string]int{"10.0.0.0/8, ::1": 2, "": 0, "10.0.0.0/8,proxy.example": -1} {
+	for value, valid := range map[string]bool{"10.0.0.0/8, ::1": true, "": true, "10.0.0.0/8,proxy.example": false} {
 		var c config
 		parser := kong.Must(&c, parserOptions(t.Output(), t.Output(), func(int) {})...)
 		if _, err := parser.Parse([]string{"--nodes=a=x:1,b=x:2,c=x:3", "--trusted-proxies=" + value}); err != nil {
@@ -121,9 +121,9 @@ func TestTrustedProxies(t *testing.T) {
 		}
 
 		_, _, err := check(c)
-		if want < 0 && (!errors.Is(err, proc.ErrSettings) || !strings.Contains(err.Error(), "--trusted-proxies")) ||
-			want >= 0 && (err != nil || len(restConfigOf(c).TrustedProxies) != want) {
-			t.Errorf("%q: %v, %v", value, restConfigOf(c).TrustedProxies, err)
+		isNamed := errors.Is(err, proc.ErrSettings) && strings.Contains(err.Error(), "--trusted-proxies")
+		if valid && err != nil || !valid && !isNamed {
+			t.Errorf("%q: %v", value, err)
 		}
 	}
 }

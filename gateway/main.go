@@ -156,8 +156,11 @@ func startGateway(c config, members []proc.Member, layout shard.Layout, source c
 		hasKeys = make(chan struct{})
 	}
 
+	restConfig := restConfigOf(c)
+	restConfig.TrustedProxies, _ = rest.ParseProxies(c.TrustedProxies) // check has validated them
+
 	return rest.Start(rest.Service{
-		Config:   restConfigOf(c),
+		Config:   restConfig,
 		Router:   nodes,
 		Monitor:  status.Start(nodes, source, exposure(c), m, log),
 		Gate:     gate,

@@ -19,10 +19,16 @@ func GatewayUseful(p GatewayStatus, checks []Check) bool {
 		return false
 	}
 
-	return slices.Contains(Serving(p), true)
+	for node, up := range p.Up {
+		if up && !FailsCheck(p.Lacks[node], "data") && !FailsCheck(p.Lacks[node], "shards") {
+			return true
+		}
+	}
+
+	return false
 }
 
-// Serving reports for each node whether it is connected and serves any shard. One that has lost all its leases does not.
+// Serving reports for each node whether it is connected and serves any shard. Without a lease, it serves none.
 func Serving(p GatewayStatus) []bool {
 	serving := make([]bool, len(p.Up))
 	for node, up := range p.Up {
