@@ -28,7 +28,7 @@ func GatewayUseful(p GatewayStatus, checks []Check) bool {
 	return false
 }
 
-// Serving reports for each node whether it is connected and serves any shard. Without a lease, it serves none.
+// Serving reports for each node whether it is connected and serves any shard, which takes a lease.
 func Serving(p GatewayStatus) []bool {
 	serving := make([]bool, len(p.Up))
 	for node, up := range p.Up {

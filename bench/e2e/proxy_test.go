@@ -19,7 +19,7 @@ import (
 )
 
 // Configurations that leave everything to the proxy's defaults, except that they compress JSON. They have the addresses
-// of the files in deployFolder.
+// of the files in deployDir.
 const (
 	plainNginx = `server { listen 80; gzip on; gzip_types application/json;
 	location / { proxy_pass http://10.0.0.1:8080; } }`
@@ -114,7 +114,7 @@ func TestProxies(t *testing.T) {
 	audit := filepath.Join(t.TempDir(), "audit")
 	c := startGuarded(t, "TANDEM_AUDIT_LOG="+audit)
 	documented := func(name string) string {
-		text, err := os.ReadFile(filepath.Join(deployFolder, name))
+		text, err := os.ReadFile(filepath.Join(deployDir, name))
 		if err != nil {
 			t.Fatal(err)
 		}
