@@ -121,7 +121,7 @@ func checkContiguous(entries []*raftpb.Entry, snapshotIndex uint64) error {
 		}
 
 		if !follows {
-			return fmt.Errorf("Raft log entry %d of term %d leaves a gap in the log, or has a lower term than the entry before it", entry.GetIndex(), entry.GetTerm())
+			return fmt.Errorf("the Raft log entry at index %d, term %d, leaves a gap in the log, or has a lower term than the entry before it", entry.GetIndex(), entry.GetTerm())
 		}
 	}
 
