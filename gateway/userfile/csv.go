@@ -73,7 +73,7 @@ func readDelimited(r reading, text source.Text, dialect delimited.Dialect, t tab
 	isEmpty := true
 
 	return func() (Record, error) {
-		for {
+		for range maxEmptyLines + 1 {
 			line := next
 			row, err := delimited.Read(text, dialect)
 			if err == io.EOF && isEmpty {
@@ -104,6 +104,8 @@ func readDelimited(r reading, text source.Text, dialect delimited.Dialect, t tab
 			noteSyntax(r, dialect, line, raw)
 			return rowRecord(r, &t, line, row.Cells), nil
 		}
+
+		return Record{}, errEmptyLines
 	}
 }
 

@@ -79,7 +79,7 @@ func readLines(r reading, text source.Text) Reader {
 	isEmpty := true
 
 	return func() (Record, error) {
-		for {
+		for range maxEmptyLines + 1 {
 			raw, err := source.ReadLine(text)
 			line++
 			if err == io.EOF && isEmpty {
@@ -103,6 +103,8 @@ func readLines(r reading, text source.Text) Reader {
 				return objectRecord(r, text, &scratch, line, raw), nil
 			}
 		}
+
+		return Record{}, errEmptyLines
 	}
 }
 
@@ -117,6 +119,9 @@ func readDocument(r reading, text source.Text, list string) Reader {
 
 	return func() (Record, error) {
 		value, err := nextElement(decoder, list)
+		if errors.Is(err, source.ErrGap) {
+			return Record{}, fmt.Errorf("after line %d: %w", line, source.ErrGap)
+		}
 		if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 			line += source.CountLines(unread.Next(int(max(syntax.ByteOffset-offset, 0))), text.CREndings)
 			return Record{}, fmt.Errorf("line %d: malformed JSON: %w", line, syntax.Err)

@@ -28,6 +28,11 @@ const (
 	XLSX   = "xlsx"
 )
 
+// maxEmptyLines is how many empty lines may follow each other. A spreadsheet saves at most half as many.
+const maxEmptyLines = 1 << 21
+
+var errEmptyLines = fmt.Errorf("more than %d empty lines in a row", maxEmptyLines)
+
 // Options control how a file is read. What they leave empty is detected.
 type Options struct {
 	Format   string

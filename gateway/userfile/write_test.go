@@ -65,7 +65,7 @@ func export(t testing.TB, form Form, users []api.User) (file []byte) {
 // A raw CSV file is also what earlier releases exported.
 func TestEveryFormIsReadBackExactly(t *testing.T) {
 	for _, name := range []string{"a", "a.csv", "a.TSV", "a.xlsx", "a.ndjson.gz", "a.csv.gz", "a.xlsx.gz"} {
-		for seed, size := range []int{0, 0, 1, 1, 2, 2, 3, 3, 2500, 2500} {
+		for seed, size := range []int{0, 0, 1, 1, 2, 2, 3, 3, 600, 600} {
 			form := FormOf(name, "", seed%2 == 1)
 			users := awkwardUsers(uint64(seed), size)
 

@@ -96,7 +96,7 @@ func checkPart(part *zip.File, seen *tally) error {
 	}
 	decoder := xml.NewDecoder(limited)
 
-	depth := 0
+	depth, rows := 0, 0
 	isShared := false // the current cell
 	element := ""
 	for {
@@ -108,6 +108,8 @@ func checkPart(part *zip.File, seen *tally) error {
 			return nil
 		case err != nil:
 			return err
+		case rows > MaxRows:
+			return fmt.Errorf("a sheet has at most %d rows", MaxRows)
 		case depth > maxDepth || seen.elements > maxElements || seen.strings > maxStrings:
 			return errors.New("too many or too deeply nested elements; save the workbook as CSV")
 		}
@@ -119,10 +121,13 @@ func checkPart(part *zip.File, seen *tally) error {
 			if !streamed {
 				seen.elements++
 			}
-			if element == "si" {
+
+			switch element {
+			case "row":
+				rows++
+			case "si":
 				seen.strings++
-			}
-			if element == "c" {
+			case "c":
 				isShared = hasAttribute(token, "t", "s")
 			}
 		case xml.CharData:

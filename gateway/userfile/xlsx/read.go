@@ -90,10 +90,6 @@ func Rows(book Workbook, sheet string) (func() (Row, error), error) {
 		}
 
 		number++
-		if number > MaxRows {
-			return Row{}, excelize.ErrMaxRows
-		}
-
 		formatted, shownErr := shown.Columns()
 		raw, err := values.Columns(excelize.Options{RawCellValue: true})
 
