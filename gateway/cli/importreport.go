@@ -69,9 +69,9 @@ func collectResults(flags importFlags, size int64, events importEvents, cancel f
 				continue
 			}
 			progress, rejected = countBatch(progress, *batch, flags)
-			printRejected(rejected, progress.rejected-len(rejected), log)
+			printExcerpts(describeRejected(rejected, progress.rejected-len(rejected)), log)
 			if flags.DryRun && batch.number == 0 {
-				printAccepted(batch.lines, log)
+				printExcerpts(describeAccepted(batch.lines), log)
 			}
 			failure = cmp.Or(failure, batch.err)
 			reachedEOF = reachedEOF || batch.last
@@ -187,35 +187,39 @@ func saveRejected(path string, lines []rejectedLine) error {
 	return errors.Join(err, file.Close())
 }
 
-// printRejected prints the first rejected lines of an import. earlier is how many came before these.
-func printRejected(lines []rejectedLine, earlier int, log io.Writer) {
+// describeRejected describes the first rejected lines of an import. earlier is how many came before these.
+func describeRejected(lines []rejectedLine, earlier int) (messages []string) {
 	for _, line := range lines[:min(len(lines), max(linesShown-earlier, 0))] {
-		fmt.Fprintf(log, "line %d rejected: %s\n    %s\n", line.Line, excerpt([]byte(line.Reason)), excerpt(line.User))
+		messages = append(messages, fmt.Sprintf("line %d rejected: %s", line.Line, line.Reason), "    "+string(line.User))
 	}
+	return messages
 }
 
-// printAccepted shows how the first users were read.
-func printAccepted(lines []importLine, log io.Writer) {
+// describeAccepted shows how the first users were read.
+func describeAccepted(lines []importLine) (messages []string) {
 	for _, line := range lines[:min(len(lines), linesShown)] {
 		if line.status == http.StatusCreated {
-			fmt.Fprintf(log, "line %d: %s\n", line.Line, excerpt(line.Text))
+			messages = append(messages, fmt.Sprintf("line %d: %s", line.Line, line.Text))
 		}
 	}
+	return messages
 }
 
-// excerpt shortens text from a file, and replaces the characters that would control a terminal.
-func excerpt(text []byte) string {
-	short := fmt.Sprintf("%.*s", excerptLength, text)
-	if len(short) < len(text) {
-		short += "…"
-	}
-
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) && r != '\t' {
-			return unicode.ReplacementChar
+// printExcerpts prints messages that quote a file, shortened and without characters that would control a terminal.
+func printExcerpts(messages []string, log io.Writer) {
+	for _, message := range messages {
+		short := fmt.Sprintf("%.*s", excerptLength, message)
+		if len(short) < len(message) {
+			short += "…"
 		}
-		return r
-	}, short)
+
+		fmt.Fprintln(log, strings.Map(func(r rune) rune {
+			if unicode.IsControl(r) && r != '\t' {
+				return unicode.ReplacementChar
+			}
+			return r
+		}, short))
+	}
 }
 
 func printTotals(p importProgress, isDryRun bool, elapsed time.Duration, log io.Writer) {

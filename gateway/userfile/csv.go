@@ -102,7 +102,9 @@ func readDelimited(r reading, text source.Text, dialect delimited.Dialect, t tab
 			}
 
 			noteSyntax(r, dialect, line, raw)
-			return rowRecord(r, &t, line, row.Cells), nil
+			values := rowValues(r, t.header, line, row.Cells)
+
+			return rowRecord(r, &t, line, row.Cells, values), nil
 		}
 
 		return Record{}, errEmptyLines

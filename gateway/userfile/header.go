@@ -61,7 +61,7 @@ func findHeader(candidates []candidate, mapping fields.Mapping) (header, int, er
 // noteHeader reports the rows and columns that are left out.
 func noteHeader(r reading, h header) {
 	if h.line > 1 {
-		note(r, "found the header on line %d, and skipped the lines above it", h.line)
+		r.Note(fmt.Sprintf("found the header on line %d, and skipped the lines above it", h.line))
 	}
 
 	var ignored []string
@@ -71,6 +71,6 @@ func noteHeader(r reading, h header) {
 		}
 	}
 	if len(ignored) > 0 {
-		note(r, "ignoring the columns %.40q; --map FIELD=COLUMN uses one", ignored)
+		r.Note(fmt.Sprintf("ignoring the columns %.40q; --map FIELD=COLUMN uses one", ignored))
 	}
 }

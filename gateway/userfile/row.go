@@ -26,9 +26,8 @@ var totalLabel = regexp.MustCompile(`(?i)^(grand |sub)?(totals?|sum|summe|gesamt
 
 var errTotals = errors.New("this is a row of totals, not a user")
 
-// rowRecord converts a row that has all the columns of its table.
-func rowRecord(r reading, t *table, line int, cells []delimited.Cell) Record {
-	values := rowValues(r, t.header, line, cells)
+// rowRecord converts a row, given its rowValues.
+func rowRecord(r reading, t *table, line int, cells []delimited.Cell, values [4]string) Record {
 	record := Record{Line: line, ID: values[fields.ID]}
 
 	group, err := fields.ParseInteger(values[fields.Group], t.decimal)

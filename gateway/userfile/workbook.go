@@ -112,7 +112,8 @@ func readSheet(r reading, h header, next func() (xlsx.Row, error)) Reader {
 				cells[column].Text = row.Values[column]
 			}
 
-			return rowRecord(r, &t, row.Number, cells), nil
+			values := rowValues(r, h, row.Number, cells)
+			return rowRecord(r, &t, row.Number, cells, values), nil
 		}
 	}
 }

@@ -127,7 +127,7 @@ func readMembers(s *Scratch, text []byte) error {
 	return nil
 }
 
-// unwrap returns the content of the objects in which MongoDB exports ids and integers, and any other value as it is.
+// unwrap returns the content of the objects in which mongoexport writes ids and integers, and any other value as it is.
 func unwrap(value jsontext.Value) jsontext.Value {
 	if value.Kind() != '{' {
 		return value

@@ -70,7 +70,7 @@ func chooseEncoding(sample []byte, name string) (*encoding.Decoder, Charset, err
 	case zeros[0] > len(sample)/16 && zeros[0] > 4*zeros[1]:
 		named = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
 	default:
-		return nil, guessCharset(sample), nil
+		return nil, Undecided, nil
 	}
 
 	return named.NewDecoder(), Converted, nil

@@ -80,6 +80,9 @@ func Open(in io.Reader, encoding string) (Text, error) {
 	if err != nil {
 		return Text{}, err
 	}
+	if charset == Undecided {
+		charset = guessCharset(sample)
+	}
 	if decoder != nil {
 		sample, in = peek(transform.NewReader(in, decoder))
 	}

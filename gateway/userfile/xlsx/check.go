@@ -62,7 +62,7 @@ func checkArchive(name string) error {
 
 	var seen tally
 	for _, part := range archive.File {
-		if err := checkPart(part, &seen); err != nil {
+		if err := checkPart(part, isStreamed(part.Name), &seen); err != nil {
 			return fmt.Errorf("check %.60q in the workbook: %w", part.Name, err)
 		}
 	}
@@ -80,8 +80,7 @@ func isStreamed(name string) bool {
 }
 
 // checkPart verifies that a part is well-formed and within the limits.
-func checkPart(part *zip.File, seen *tally) error {
-	streamed := isStreamed(part.Name)
+func checkPart(part *zip.File, streamed bool, seen *tally) error {
 	isSheet := streamed || strings.HasPrefix(part.Name, "xl/worksheets/") && path.Ext(part.Name) == ".xml"
 
 	content, err := part.Open()
