@@ -203,13 +203,14 @@ func TestNothingIsMisreadSilently(t *testing.T) {
 
 func TestValuesAreKept(t *testing.T) {
 	for cell, want := range map[string]string{
-		`Ann "Nan" Ode`: `Ann "Nan" Ode`,
-		`"Nan" Ode`:     `"Nan" Ode`,
-		`'t Hart`:       `'t Hart`,
-		`'=1+1`:         `'=1+1`,
-		`" a "`:         " a ",
-		`a `:            "a ",
-		"\"a\r\nb\"":    "a\r\nb",
+		`Ann "Nan" Ode`:   `Ann "Nan" Ode`,
+		`"Nan" Ode`:       `"Nan" Ode`,
+		`'t Hart`:         `'t Hart`,
+		`'=1+1`:           `'=1+1`,
+		`" a "`:           " a ",
+		"\x00a\x00a\x00a": "\x00a\x00a\x00a",
+		`a `:              "a ",
+		"\"a\r\nb\"":      "a\r\nb",
 	} {
 		if got := readText(t, titles+"a,"+cell+",e,1\n", Options{}); len(got.users) != 1 || got.users[0].Name != want {
 			t.Errorf("%q: %+v", cell, got)

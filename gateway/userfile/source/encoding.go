@@ -65,6 +65,8 @@ func chooseEncoding(sample []byte, name string) (*encoding.Decoder, Charset, err
 	case bytes.HasPrefix(sample, []byte(ByteOrderMark)), named == unicode.UTF8:
 		return nil, UTF8, nil
 	case named != nil:
+	case !bytes.Contains(sample[:min(len(sample), 16)], []byte{0}): // later zeros may be data
+		return nil, Undecided, nil
 	case zeros[1] > len(sample)/16 && zeros[1] > 4*zeros[0]:
 		named = unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
 	case zeros[0] > len(sample)/16 && zeros[0] > 4*zeros[1]:
