@@ -45,10 +45,10 @@ func TestANodeOfAnotherClusterGetsNoRequest(t *testing.T) {
 	}
 	r.nodes[1].SendViews(nil)
 	before := router.CurrentViews(r.service.Router.Views).Views
+	r.nodes[1].SetIncarnation([16]byte{9}) // first, or a link that happens to reconnect would rightly accept the views
 	r.nodes[1].Mutex.Lock()
 	r.nodes[1].Views = foreign // after each handshake
 	r.nodes[1].Mutex.Unlock()
-	r.nodes[1].SetIncarnation([16]byte{9})
 	state := r.refusedAs(1, shard.OtherIncarnation)
 	if !strings.Contains(state.Reason, "incarnation") {
 		t.Errorf("%+v", state)

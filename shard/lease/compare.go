@@ -109,5 +109,6 @@ func recordLateBackup(p Session, e *Event) Session {
 //
 // The wait is measured up to the last notice rather than to now, because the backup may have caught up since then.
 func isOverdue(p *Session, s *Share, now int64) bool {
-	return isLate(s, now) && s.LateAt-s.LateSince >= p.Timing.Grace*2/3+p.Slack && p.Comparison.Faster
+	return s.LateSince > 0 && now-s.LateAt <= lateNoticeFor && s.LateAt-s.LateSince >= p.Timing.Grace*2/3+p.Slack &&
+		p.Comparison.Faster
 }
