@@ -12,6 +12,7 @@ import (
 	"tandem/node/acceptloss"
 	"tandem/node/certtool"
 	"tandem/node/offline"
+	"tandem/wire/proc"
 )
 
 // subcommands are what the program can do instead of serving. They have a parser of their own: kong would pass the
@@ -26,7 +27,7 @@ type subcommands struct {
 
 // commandParser returns the parser of the commands.
 func commandParser() *kong.Kong {
-	return kong.Must(&subcommands{}, kong.Name("node"), kong.BindTo(os.Stdout, (*io.Writer)(nil)))
+	return kong.Must(&subcommands{}, kong.Name(proc.Program()), kong.BindTo(os.Stdout, (*io.Writer)(nil)))
 }
 
 // namesCommand reports whether the arguments begin with a command. The server takes only flags.

@@ -32,7 +32,7 @@ func main() {
 		return
 	}
 
-	output := proc.Start("node")
+	output := proc.Start(proc.Program())
 	reloads := proc.Reloads() // as early as possible: until then SIGHUP kills the process
 
 	var settings config.Config
@@ -139,7 +139,7 @@ func awaitShutdown(wiring *bus.Wiring, stop <-chan os.Signal) {
 // parserOptions configures how settings are read from flags, the environment and a file. Help goes to out and errors
 // go to log.
 func parserOptions(out, log io.Writer, exit func(int)) []kong.Option {
-	return []kong.Option{kong.Name("node"), proc.Envars("TANDEM"), kong.Writers(out, log), kong.Exit(exit),
+	return []kong.Option{kong.Name(proc.Program()), proc.Envars("TANDEM"), kong.Writers(out, log), kong.Exit(exit),
 		proc.ReadFile(), kong.Vars{"version": "node " + proc.Build()}, kong.Description(nodeHelp),
 		kong.Help(printHelp)}
 }

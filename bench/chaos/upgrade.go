@@ -51,7 +51,8 @@ func (c UpgradeCommand) Run(notice shutdown.Notice) error {
 
 	bin := c.Bin
 	if bin == "" {
-		if bin, err = proc.OwnDir(); err != nil {
+		bin, err = proc.OwnDir()
+		if err != nil {
 			return fmt.Errorf("%w: --bin is not set: %w", limits.ErrSettings, err)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"tandem/wire/proc"
 )
 
 // This file finds and stops clusters that another bench process started, using their pid files.
@@ -142,7 +144,7 @@ func stopChildren(dir string, grace time.Duration, skip func(Child) bool) {
 		}
 		for _, child := range group {
 			if attempts == 1 {
-				Warn("%s did not stop within %v; killing it\n", child.Name, grace)
+				Tell("%s: %s did not stop within %v; killing it\n", proc.Program(), child.Name, grace)
 			}
 			_ = syscall.Kill(child.PID, signal) // it may have exited already
 		}

@@ -49,8 +49,17 @@ func complete(grammar *kong.Application, args []string, out io.Writer) int {
 	for pending := slices.Clone(grammar.Children); len(pending) > 0; {
 		node := pending[0]
 		pending = append(pending[1:], node.Children...)
-		copies[node] = copyCommand(node)
-		copies[node.Parent].AddCommand(copies[node])
+		command := copyCommand(node)
+		copies[node] = command
+		copies[node.Parent].AddCommand(command)
+
+		if len(node.Positional) > 0 {
+			command.ValidArgsFunction = cobra.FixedCompletions(candidates(node.Positional[0]))
+		}
+		for _, flag := range node.Flags {
+			values := cobra.FixedCompletions(candidates(flag.Value))
+			_ = command.RegisterFlagCompletionFunc(flag.Name, values) // fails only for an unknown or repeated flag
+		}
 	}
 
 	root.SetArgs(args)
@@ -63,14 +72,11 @@ func complete(grammar *kong.Application, args []string, out io.Writer) int {
 	return 0
 }
 
-// copyCommand describes a command, its flags and its first argument to cobra.
+// copyCommand describes a command and its flags to cobra.
 func copyCommand(node *kong.Node) *cobra.Command {
 	command := &cobra.Command{Use: node.Name, Short: node.Help, Hidden: node.Hidden,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		Run:               func(*cobra.Command, []string) {}} // cobra omits a command that cannot run
-	if len(node.Positional) > 0 {
-		command.ValidArgsFunction = cobra.FixedCompletions(candidates(node.Positional[0]))
-	}
 
 	flags := command.PersistentFlags()
 	for _, flag := range node.Flags {
@@ -88,9 +94,6 @@ func copyCommand(node *kong.Node) *cobra.Command {
 			flags.StringP(flag.Name, short, "", flag.Help)
 		}
 		flags.Lookup(flag.Name).Hidden = flag.Hidden
-
-		values := cobra.FixedCompletions(candidates(flag.Value))
-		_ = command.RegisterFlagCompletionFunc(flag.Name, values) // fails only for an unknown or repeated flag
 	}
 
 	return command

@@ -13,9 +13,10 @@ import (
 
 	"tandem/gateway/client"
 	"tandem/gateway/userfile"
+	"tandem/wire/proc"
 )
 
-// exportFlags are the flags of "gateway export".
+// exportFlags are the flags of "tandem export".
 type exportFlags struct {
 	client.Flags
 	File   string `arg:"" optional:"" help:"File to write, or - for standard output." default:"-"`
@@ -74,7 +75,7 @@ func (flags exportFlags) Run(std streams) error {
 		return nil
 	}
 
-	fmt.Fprintln(std.log, "gateway: export incomplete:", err)
+	fmt.Fprintln(std.log, proc.Program()+": export incomplete:", err)
 	if form.Format == userfile.XLSX {
 		at = checkpoint{}
 	}
