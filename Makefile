@@ -157,11 +157,13 @@ race: deps ## run the tests under the race detector; RACE=packages
 race-build: deps
 	@GOGC=400 go list $(RACEFLAGS) -export -test -deps $(RACE) >/dev/null
 
+# staticcheck also runs go without modules, which rejects -modfile. An overlay gives it the same files.
 lint: deps ## run gofmt, go vet, staticcheck and the project's own rules (bench/lint)
 	@odd=$$(gofmt -l $(SOURCES)); if [ -n "$$odd" ]; then echo "not formatted (gofmt -w): $$odd"; exit 1; fi
 	@go vet ./...
 	@go vet -tags unjudged ./gateway/judge
-	@go tool staticcheck ./...
+	@echo '{"Replace": {"go.mod": "bin/build.mod", "go.sum": "bin/build.sum"}}' >bin/overlay.json
+	@GOFLAGS='-buildvcs=false -overlay=bin/overlay.json $(BUILDFLAGS)' go tool staticcheck ./...
 	@go test -count=1 ./bench/lint
 	@echo "lint: no findings"
 
