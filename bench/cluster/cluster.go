@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"tandem/wire/proc"
 )
 
 var errAllExited = errors.New("all processes of the cluster have exited")
@@ -129,7 +131,7 @@ func StopProcesses(started []Process, grace time.Duration) {
 			select {
 			case <-p.Gone:
 			case <-timeout:
-				Warn("%s did not stop within %v; killing it\n", p.Name, grace)
+				Tell("%s: %s did not stop within %v; killing it\n", proc.Program(), p.Name, grace)
 				_ = p.Cmd.Process.Kill()
 				<-p.Gone
 				timeout = time.After(0) // the grace period has also expired for the remaining processes
