@@ -46,6 +46,7 @@ func admitted(h handler) handler {
 		remember := c.pass.Verdict > admit.Wait
 		if c.pass.Verdict == admit.Hold {
 			hasRoom := admission.Hold(service.Gate)
+			admission.AwaitIntake(service.Intake) // thousands of rejections at once must not delay admitted requests
 			remember = !hasRoom && !admit.IsPardoned(c.requestID[1])
 		}
 
