@@ -184,7 +184,7 @@ func chaosText(r chaosReport) string {
 
 	h := r.Histories
 	fmt.Fprintf(&b, "histories   %d users, %d operations, %d writes without a response: %d not linearizable, "+
-		"%d undecided; %d counts within bounds\n", h.Users, h.Operations, h.Open, h.Illegal, h.Unknown, r.Counts)
+		"%d undecided; %d counts checked\n", h.Users, h.Operations, h.Open, h.Illegal, h.Unknown, r.Counts)
 	if r.Replication != nil {
 		fmt.Fprintf(&b, "replicas    %v\n", r.Replication)
 	}

@@ -109,7 +109,7 @@ func writeChecks(w io.Writer, r Report) {
 	h := r.Histories
 	if h.Users > 0 {
 		fmt.Fprintf(w, "histories   %d users, %d operations, %d writes without a response: "+
-			"%d not linearizable, %d not decided; %d counts within bounds\n",
+			"%d not linearizable, %d not decided; %d counts checked\n",
 			h.Users, h.Operations, h.Open, h.Illegal, h.Unknown, r.Counts)
 	}
 	if r.ReadBack != "" {

@@ -3,6 +3,7 @@ package store
 import (
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/linxGnu/grocksdb"
 	"golang.org/x/sys/unix"
@@ -61,7 +62,7 @@ func ReadStats(db DB) Figures {
 		info, err := entry.Info()
 		switch {
 		case err != nil: // pruned since the directory was read
-		case entry.Name() == spareName || entry.Name() == newSegmentName:
+		case slices.Contains(scratchNames[:], entry.Name()):
 			f.LogSpare += info.Size()
 		default:
 			f.LogSegments++
