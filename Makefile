@@ -50,7 +50,7 @@ PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build install uninstall deb run bench overload chaos build-release upgrade test unit-test storage-test e2e nethttp-test console-test race race-build lint fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
+.PHONY: help deps test-deps build install uninstall deb run bench overload chaos build-release upgrade test storage-test e2e nethttp-test console-test race race-build lint fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' Makefile
@@ -128,11 +128,9 @@ build-release: ## build a released commit into bin/release-COMMIT, on Debian 12;
 upgrade: build build-release ## test a rolling upgrade from a release to this build, under load and with kills; RELEASE=commit, ARGS=extra flags
 	@bin/bench upgrade --from bin/release-$(RELEASE)/bin --out $(RESULTS)/upgrade $(ARGS)
 
-test: unit-test ## run the unit tests and an end-to-end smoke test; TESTFLAGS=go test flags
-	@go test -count=1 -run '^($(SMOKE))$$' $(TESTFLAGS) ./bench/e2e
-
-unit-test: deps
+test: deps ## run the unit tests and an end-to-end smoke test; TESTFLAGS=go test flags
 	@go test -timeout 20m $(TESTFLAGS) $$(go list ./... | grep -Ev '/bench/(lint|e2e)$$')
+	@go test -count=1 -run '^($(SMOKE))$$' $(TESTFLAGS) ./bench/e2e
 
 storage-test: deps ## run the tests that depend on RocksDB's version; TESTFLAGS=go test flags
 	@go test -timeout 20m $(TESTFLAGS) $(STORAGE)
