@@ -67,6 +67,16 @@ func (flags exportFlags) Run(std streams) error {
 	}
 	isPart := file != nil && file.Name() != flags.File
 
+	// The flags may differ from those of the interrupted export, and earlier releases ignored .gz and .tsv.
+	if isPart && at.cursor != "" {
+		begun := userfile.FormOfPart(file, form)
+		if begun != form {
+			fmt.Fprintf(std.log, "note: continuing as %s was begun: format %s, gzip %t\n",
+				file.Name(), begun.Format, begun.Gzip)
+		}
+		form = begun
+	}
+
 	at, err = exportUsers(gateway, form, at, std)
 	if err == nil && isPart {
 		err = publishExport(file)

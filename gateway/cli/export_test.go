@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"tandem/gateway/rest"
@@ -83,5 +84,28 @@ func TestExportAppendsToDescriptor(t *testing.T) {
 	runCommand("export", []string{fmt.Sprint("/dev/fd/", file.Fd()), "--gateway", r.URL}, nil, nil, &log)
 	if text, _ := os.ReadFile(file.Name()); string(text) != "before\n"+ada+"\n" {
 		t.Errorf("%s, the file has %q", &log, text)
+	}
+}
+
+func TestResumedExportKeepsItsForm(t *testing.T) {
+	r := newRig(t, ample, ample/2)
+	r.store.Fill(1100)
+	onePage := r.behind(func(q *http.Request) int {
+		if q.URL.Query().Get("after") != "" {
+			return http.StatusUnauthorized
+		}
+		return 0
+	})
+
+	for name, format := range map[string]string{"users.txt": "csv", "users.gz": "tsv", "users.csv": "ndjson"} {
+		file, log := filepath.Join(t.TempDir(), name), bytes.Buffer{}
+		runCommand("export", []string{file, "--gateway", onePage, "--format", format}, nil, nil, &log)
+		_, after, _ := strings.Cut(strings.TrimSuffix(log.String(), "'\n"), "--after '")
+
+		runCommand("export", []string{file, "--gateway", r.URL, "--after", after}, nil, nil, &log)
+		runCommand("import", []string{file, "--dry-run"}, nil, nil, &log)
+		if !strings.Contains(log.String(), "format "+format) || !strings.Contains(log.String(), "1100 valid, 0 rejected") {
+			t.Errorf("%s: %s", name, &log)
+		}
 	}
 }

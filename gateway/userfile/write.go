@@ -7,6 +7,7 @@ import (
 	"encoding/csv"
 	"fmt"
 	"io"
+	"math"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -49,6 +50,25 @@ func FormOf(name, format string, raw bool) Form {
 	}
 
 	return Form{cmp.Or(format, extension), isGzip, raw}
+}
+
+// FormOfPart returns the form in which an unfinished export was begun, or else the given one.
+func FormOfPart(part io.ReaderAt, form Form) Form {
+	start := make([]byte, len("id,"))
+	if _, err := part.ReadAt(start, 0); err != nil {
+		return form
+	}
+
+	unzipped, err := gzip.NewReader(io.NewSectionReader(part, 0, math.MaxInt64))
+	form.Gzip = err == nil
+	if form.Gzip {
+		_, _ = io.ReadFull(unzipped, start) // the first pages may be empty
+	}
+
+	formats := map[string]string{"id,": CSV, "id\t": TSV, `{"i`: NDJSON}
+	form.Format = cmp.Or(formats[string(start)], form.Format)
+
+	return form
 }
 
 // Encoder returns the bytes to append to a file for its next page of users. Except in a workbook, the pages are
