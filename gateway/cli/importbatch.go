@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +14,9 @@ const (
 	maxBatchLines = 500
 	maxBatchBytes = 2 << 20
 )
+
+// errInput marks an input that cannot be read any further.
+var errInput = errors.New("read the input")
 
 // importLine is a user and the state of its import.
 type importLine struct {
@@ -63,7 +67,7 @@ func cutBatches(ctx context.Context, next userReader, flags importFlags, batches
 		if err != nil {
 			batch.last = err == io.EOF
 			if !batch.last {
-				batch.err = fmt.Errorf("read the input: %w", err)
+				batch.err = fmt.Errorf("%w: %w", errInput, err)
 			}
 			submit(ctx, batches, batch)
 			return

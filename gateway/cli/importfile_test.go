@@ -16,6 +16,7 @@ func TestMalformedLineDoesNotAffectOthers(t *testing.T) {
 		{"csv", header + "\"ab,e,1\nn,e,+7", `"line":2`},
 		{"csv", header + "\xfc,e,1\né,e,1", `"base64":"/CxlLDE="`},
 		{"ndjson", strings.Repeat("1", 1<<20+1) + "\n" + last, "expected at most"},
+		{"ndjson", last + "\n7", "fields; expected an object"},
 		{"ndjson", last + `,"if_none_match":"*"` + "\n" + last, "expected a JSON object"},
 	} {
 		code, output, rejected := newRig(t, ample, ample/2).runImport(c.text, "--format", c.format)
@@ -27,7 +28,7 @@ func TestMalformedLineDoesNotAffectOthers(t *testing.T) {
 
 func TestCSVWithoutAHeaderIsRefused(t *testing.T) {
 	code, output, _ := newRig(t, ample, ample/2).runImport("a,n,e,1\n", "--format", "csv")
-	if code != ExitIncomplete || !strings.Contains(output, "expected a header") {
+	if code != ExitIncomplete || !strings.Contains(output, "expected a header") || strings.Contains(output, "--first") {
 		t.Errorf("%d %s", code, output)
 	}
 }

@@ -52,7 +52,7 @@ func collectResults(flags importFlags, size int64, events importEvents, cancel f
 	start := time.Now()
 	progress := importProgress{done: position{line: flags.First - 1}, finished: map[int]position{}}
 	var failure, saveErr error
-	reachedEOF := false
+	reachedEOF, anyLines := false, false
 	noted := map[string]bool{}
 
 	tick := time.NewTicker(progressInterval)
@@ -75,6 +75,7 @@ func collectResults(flags importFlags, size int64, events importEvents, cancel f
 			}
 			failure = cmp.Or(failure, batch.err)
 			reachedEOF = reachedEOF || batch.last
+			anyLines = anyLines || len(batch.lines) > 0
 		case note := <-events.notes:
 			if !noted[note] {
 				fmt.Fprintln(log, "note:", note)
@@ -103,6 +104,9 @@ func collectResults(flags importFlags, size int64, events importEvents, cancel f
 
 	if flags.DryRun && (failure != nil || !reachedEOF) {
 		return exitError{ExitIncomplete, cmp.Or(failure, errInterrupted)}
+	}
+	if errors.Is(failure, errInput) && progress.done.line == 0 && !anyLines {
+		return exitError{ExitIncomplete, fmt.Errorf("nothing imported: %w", failure)}
 	}
 	if failure != nil || !reachedEOF {
 		next := progress.done.line + 1

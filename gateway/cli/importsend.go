@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -186,7 +187,7 @@ func postLines(gateway client.Client, lines []*importLine) error {
 		line.status = result.Status
 		line.reason = result.Problem.Detail
 		for _, e := range result.Problem.Errors {
-			line.reason += "; " + e.Field + ": " + e.Detail
+			line.reason += "; " + strings.TrimPrefix(e.Field+": "+e.Detail, ": ")
 		}
 	}
 

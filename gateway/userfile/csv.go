@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"tandem/gateway/userfile/delimited"
@@ -14,9 +15,12 @@ import (
 // separators are tried on each line until one yields the header.
 const separators = ",;\t|"
 
+// dosEndOfFile is what the Windows command "copy a.csv+b.csv" appends.
+const dosEndOfFile = "\x1a"
+
 // openDelimited reads a CSV or TSV file up to its header. If it fails, it has consumed nothing.
 func openDelimited(r reading, text source.Text) (Reader, error) {
-	candidates, starts := headerCandidates(text)
+	candidates, starts := headerCandidates(text, 1+maxTitleRows)
 	h, i, err := findHeader(candidates, r.mapping)
 	if err != nil {
 		return nil, err
@@ -26,10 +30,14 @@ func openDelimited(r reading, text source.Text) (Reader, error) {
 	start := starts[i]
 	line := 1 + source.CountLines(text.Sample[:start.offset], text.CREndings)
 	_, _ = text.Reader.Discard(start.offset)
-	dialect := delimited.Dialect{Separator: start.separator, CREndings: text.CREndings, Columns: len(h.titles),
-		MinColumns: h.named}
 
-	return readDelimited(r, text, dialect, table{header: h, decimal: r.Decimal}, line), nil
+	return readDelimited(r, text, dialectOf(text, h, start), table{header: h, decimal: r.Decimal}, line), nil
+}
+
+// dialectOf returns the dialect of the rows below a header.
+func dialectOf(text source.Text, h header, start rowsStart) delimited.Dialect {
+	return delimited.Dialect{Separator: start.separator, CREndings: text.CREndings, Columns: len(h.titles),
+		MinColumns: h.named}
 }
 
 // rowsStart says how to read the rows below a candidate.
@@ -39,10 +47,10 @@ type rowsStart struct {
 }
 
 // headerCandidates splits the first lines of a file with each separator.
-func headerCandidates(text source.Text) (candidates []candidate, starts []rowsStart) {
+func headerCandidates(text source.Text, lines int) (candidates []candidate, starts []rowsStart) {
 	offset := 0
 
-	for line := 1; line <= 1+maxTitleRows && offset < len(text.Sample); line++ {
+	for line := 1; line <= lines && offset < len(text.Sample); line++ {
 		rest := text.Sample[offset:]
 		if line > 1 && bytes.HasPrefix(rest, []byte(`{"`)) { // JSON, whose strings may contain anything
 			break
@@ -71,6 +79,7 @@ func headerCandidates(text source.Text) (candidates []candidate, starts []rowsSt
 // readDelimited reads the rows below the header, which start at line next.
 func readDelimited(r reading, text source.Text, dialect delimited.Dialect, t table, next int) Reader {
 	isEmpty := true
+	width := 0 // of the previous user's row
 
 	return func() (Record, error) {
 		for range maxEmptyLines + 1 {
@@ -87,13 +96,34 @@ func readDelimited(r reading, text source.Text, dialect delimited.Dialect, t tab
 			}
 
 			next += source.CountLines(row.Raw, text.CREndings)
-			if row.Malformed == nil && (delimited.IsBlank(row.Cells) || repeatsHeader(r, t.header, line, row.Cells)) {
+			raw := bytes.Trim(row.Raw, "\r\n")
+			if row.Malformed == nil && delimited.IsBlank(row.Cells) || string(raw) == dosEndOfFile {
 				continue
+			}
+
+			// Files that were concatenated each have a header, and their columns may differ.
+			if len(raw) <= source.SampleSize && (row.Malformed != nil || !hasGroup(t, row.Cells)) {
+				part := text
+				part.Sample = bytes.TrimPrefix(row.Raw, []byte(source.ByteOrderMark))
+				candidates, starts := headerCandidates(part, 1)
+
+				h, i, err := findHeader(candidates, r.mapping)
+				if i >= 0 && err != nil {
+					return Record{}, fmt.Errorf("line %d: %w", line, err)
+				}
+				if i >= 0 {
+					noteLaterHeader(r, t.header, h, line)
+					t.header, dialect = h, dialectOf(text, h, starts[i])
+					width = 0
+					continue
+				}
 			}
 			source.ResetGap(text)
 			isEmpty = false
 
-			raw := bytes.Trim(row.Raw, "\r\n")
+			if row.Malformed == nil {
+				row.Malformed = checkWidth(r, t.header, line, len(row.Cells), width)
+			}
 			if row.Malformed == nil {
 				row.Cells, row.Malformed = decodeRow(r, text, dialect, line, row)
 			}
@@ -103,6 +133,8 @@ func readDelimited(r reading, text source.Text, dialect delimited.Dialect, t tab
 
 			noteSyntax(r, dialect, line, raw)
 			values := rowValues(r, t.header, line, row.Cells)
+			noteDumpedValues(r, line, values)
+			width = len(row.Cells)
 
 			return rowRecord(r, &t, line, row.Cells, values), nil
 		}
@@ -134,20 +166,37 @@ func noteSyntax(r reading, dialect delimited.Dialect, line int, raw []byte) {
 				line, line+more)
 		}
 	}
-
-	if dialect.Separator == '\t' && bytes.IndexByte(raw, '\\') >= 0 {
-		note(r, `line %d: backslashes are kept, so \N or \t is not an escape; export from a database as CSV`, line)
-	}
 }
 
-// repeatsHeader reports whether a row is the header again, as in files that were concatenated.
-func repeatsHeader(r reading, h header, line int, cells []delimited.Cell) bool {
-	for _, column := range h.columns[fields.Name:] {
-		if column >= len(cells) || strings.TrimPrefix(cells[column].Text, source.ByteOrderMark) != h.titles[column] {
-			return false
+// checkWidth checks a row that ends with more empty cells than the header has. Some programs end every row with a
+// separator, but an unquoted one inside a value has the same effect, and shifts the values after it.
+func checkWidth(r reading, h header, line, width, previous int) error {
+	switch {
+	case width <= len(h.titles):
+	case h.columns[fields.Group] == slices.Max(h.columns[:]): // a shifted group is no number, which rejects the row
+	case previous == len(h.titles):
+		return fmt.Errorf("expected %d values, found %d: wrong number of fields", len(h.titles), width)
+	default:
+		note(r, "line %d has more values than the header; check that values with a separator are in quotes", line)
+	}
+
+	return nil
+}
+
+// noteDumpedValues reports the notations of databases and data frames. They are kept, because each is also a valid
+// value, which an export writes in the same way.
+func noteDumpedValues(r reading, line int, values [4]string) {
+	for _, value := range values[:fields.Group] {
+		if strings.Contains(value, `\`) {
+			note(r, `line %d: backslashes are kept, so \N or \t is not an escape; export from a database as CSV `+
+				"without escapes", line)
+		}
+		if value == "NULL" {
+			note(r, "line %d: NULL is kept as text; leave the cell empty if it has no value", line)
 		}
 	}
 
-	note(r, "line %d: skipped a repeated header", line)
-	return true
+	if whole, found := strings.CutSuffix(values[fields.ID], ".0"); found && strings.Trim(whole, "0123456789") == "" {
+		note(r, "line %d: the id %.40q is kept with its .0, as are later ids like it", line, values[fields.ID])
+	}
 }

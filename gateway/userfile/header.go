@@ -74,3 +74,15 @@ func noteHeader(r reading, h header) {
 		r.Note(fmt.Sprintf("ignoring the columns %.40q; --map FIELD=COLUMN uses one", ignored))
 	}
 }
+
+// noteLaterHeader reports a header that replaces the previous one for the rows below it.
+func noteLaterHeader(r reading, previous, h header, line int) {
+	if slices.Equal(previous.titles, h.titles) {
+		note(r, "line %d: skipped a repeated header", line)
+		return
+	}
+
+	note(r, "line %d: found another header, and read the rows below it by its columns", line)
+	h.line = 1 // no lines above it are skipped
+	noteHeader(r, h)
+}

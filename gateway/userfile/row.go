@@ -26,6 +26,12 @@ var totalLabel = regexp.MustCompile(`(?i)^(grand |sub)?(totals?|sum|summe|gesamt
 
 var errTotals = errors.New("this is a row of totals, not a user")
 
+// hasGroup reports whether a row has a number as its group, and so is no header.
+func hasGroup(t table, cells []delimited.Cell) bool {
+	group := cells[t.columns[fields.Group]].Text
+	return strings.ContainsAny(group, "0123456789") && !strings.ContainsFunc(group, unicode.IsLetter)
+}
+
 // rowRecord converts a row, given its rowValues.
 func rowRecord(r reading, t *table, line int, cells []delimited.Cell, values [4]string) Record {
 	record := Record{Line: line, ID: values[fields.ID]}

@@ -95,16 +95,28 @@ func readSheet(r reading, h header, next func() (xlsx.Row, error)) Reader {
 				return Record{}, err
 			}
 
-			cells := slices.Repeat([]delimited.Cell{{Quoted: true}}, max(len(row.Shown), h.named))
+			cells := slices.Repeat([]delimited.Cell{{Quoted: true}}, max(len(row.Shown), t.named))
 			for i, text := range row.Shown {
 				cells[i].Text = text
 			}
-			if row.Number <= h.line || delimited.IsBlank(cells) || repeatsHeader(r, h, row.Number, cells) {
+			if row.Number <= h.line || delimited.IsBlank(cells) {
 				continue
+			}
+
+			if !hasGroup(t, cells) {
+				later, i, err := findHeader([]candidate{{row.Number, row.Shown}}, r.mapping)
+				if i >= 0 && err != nil {
+					return Record{}, fmt.Errorf("line %d: %w", row.Number, err)
+				}
+				if i >= 0 {
+					noteLaterHeader(r, t.header, later, row.Number)
+					t.header = later
+					continue
+				}
 			}
 			isEmpty = false
 
-			if column := h.columns[fields.Group]; column < len(row.Values) {
+			if column := t.columns[fields.Group]; column < len(row.Values) {
 				t.decimal = r.Decimal
 				if cells[column].Text != row.Values[column] { // only a number has a format
 					t.decimal = fields.Point
@@ -112,7 +124,7 @@ func readSheet(r reading, h header, next func() (xlsx.Row, error)) Reader {
 				cells[column].Text = row.Values[column]
 			}
 
-			values := rowValues(r, h, row.Number, cells)
+			values := rowValues(r, t.header, row.Number, cells)
 			return rowRecord(r, &t, row.Number, cells, values), nil
 		}
 	}

@@ -68,6 +68,29 @@ func edited(t *testing.T, book, part, old, replacement string) string {
 	return out.String()
 }
 
+func TestLaterHeaderInASheetApplies(t *testing.T) {
+	file := excelize.NewFile()
+	for cell, row := range map[string][]any{
+		"A1": {"id", "name", "email", "group"},
+		"A2": {"a", "n", "e", 1},
+		"A3": {"id", "email", "name", "group"},
+		"A4": {"b", "e", "n", 2},
+	} {
+		if err := file.SetSheetRow("Sheet1", cell, &row); err != nil {
+			t.Fatal(err)
+		}
+	}
+	book, err := file.WriteToBuffer()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	want := []api.User{{ID: "a", Name: "n", Email: "e", Group: 1}, {ID: "b", Name: "n", Email: "e", Group: 2}}
+	if got := readAll(t, book, Options{}); !slices.Equal(got.users, want) {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestWorkbookIsReadAsDisplayed(t *testing.T) {
 	got := readText(t, typedWorkbook(t, "North"), Options{})
 	want := []api.User{{ID: "00042", Name: "North", Email: "e", Group: 4500}}

@@ -29,7 +29,7 @@ type Columns [4]int
 func ParseMapping(pairs []string) (Mapping, error) {
 	mapping := Mapping(Names)
 
-	for _, pair := range pairs {
+	for _, pair := range rejoin(pairs) {
 		name, title, _ := strings.Cut(pair, "=")
 		if !slices.Contains(Names[:], name) && slices.Contains(Names[:], title) {
 			name, title = title, name
@@ -43,6 +43,18 @@ func ParseMapping(pairs []string) (Mapping, error) {
 	}
 
 	return mapping, nil
+}
+
+// rejoin restores titles such as "Last, First", which the command line splits at the comma like a list of pairs.
+func rejoin(pieces []string) (pairs []string) {
+	for i, piece := range pieces {
+		if i > 0 && !strings.Contains(piece, "=") {
+			pairs[len(pairs)-1] += "," + piece
+		} else {
+			pairs = append(pairs, piece)
+		}
+	}
+	return pairs
 }
 
 // Match finds the fields' columns, regardless of case, spaces and punctuation. Of several candidates it takes the one

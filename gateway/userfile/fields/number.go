@@ -31,7 +31,7 @@ var notations = map[string]*regexp.Regexp{
 // ParseInteger parses a whole number, also in forms such as 3.0, 1 200 and 1.2E+03. decimal is Point, Comma, or empty
 // if unknown. It refuses numbers that have two readings, or that a spreadsheet has probably rounded.
 func ParseInteger(text, decimal string) (int64, error) {
-	text = strings.TrimSpace(text)
+	text = strings.Replace(strings.TrimSpace(text), "\u2212", "-", 1) // the minus sign of Nordic locales
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return n, nil
 	}
