@@ -20,7 +20,7 @@ import (
 type subcommands struct {
 	AcceptLoss acceptloss.Command `cmd:"" help:"Accept the loss of corrupt data that has no other copy."`
 	Certs      certtool.Command   `cmd:"" help:"Create, renew and list the certificates of a cluster."`
-	Discard    offline.Discard    `cmd:"" help:"Discard a replica that differs from the other one."`
+	Discard    offline.Discard    `cmd:"" help:"Discard one of a shard's two replicas when they differ."`
 	Migrate    offline.Migrate    `cmd:"" help:"Convert a data directory of an earlier format."`
 	Recover    offline.Recover    `cmd:"" help:"Rebuild a cluster from data directories restored from copies."`
 }
@@ -35,7 +35,7 @@ func namesCommand(args []string) bool {
 	return len(args) > 0 && !strings.HasPrefix(args[0], "-")
 }
 
-// runCommand runs the command that the arguments name, and exits if it fails.
+// runCommand runs the command given in args. If the command fails, the process exits.
 func runCommand(args []string) {
 	parser := commandParser()
 	command, err := parser.Parse(args)

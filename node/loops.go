@@ -40,7 +40,7 @@ func startEarlyLoops(wiring *bus.Wiring, listener net.Listener) {
 	go server.Serve(wiring.Current, listener, make(chan struct{}, wiring.Config.MaxConnections))
 }
 
-// startLoops starts the remaining loops, and then lets connections use them.
+// startLoops starts the remaining loops, and then publishes the wiring, so that new connections can use the loops.
 func startLoops(loaded startup.Loaded) {
 	wiring := loaded.Wiring
 	node := &wiring.Node
@@ -54,7 +54,7 @@ func startLoops(loaded startup.Loaded) {
 	}
 	shares := assignReplicas(wiring, loaded.Replicas, verdicts)
 
-	shared := make([][]int, wiring.Layout.Nodes) // by peer: the shards that both nodes have
+	shared := make([][]int, wiring.Layout.Nodes) // by peer: the shards shared with that peer
 	ends := make([]shard.Position, wiring.Layout.Shards)
 	for _, s := range bus.ShardsOf(wiring.Layout, wiring.Self) {
 		peer := bus.PeerOf(wiring.Layout, s, wiring.Self)

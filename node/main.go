@@ -24,7 +24,7 @@ import (
 
 // nodeHelp is the description in --help.
 const nodeHelp = "A database node of a Tandem cluster: stores shards of users and serves the wire protocol. " +
-	"It serves unless its first argument is one of the commands below."
+	"If the first argument is one of the commands below, the program runs that command instead."
 
 func main() {
 	if namesCommand(os.Args[1:]) {
@@ -33,7 +33,7 @@ func main() {
 	}
 
 	output := proc.Start(proc.Program())
-	reloads := proc.Reloads() // as early as possible: until then SIGHUP kills the process
+	reloads := proc.Reloads() // called early, because SIGHUP kills the process until this call
 
 	var settings config.Config
 	exit := func(code int) { proc.Exit(output, code) }
@@ -92,7 +92,8 @@ func main() {
 	proc.Exit(output, 0)
 }
 
-// exitCode returns the exit code for an error of start-up. Settings that contradict the data directory are invalid.
+// exitCode returns the exit code for an error of start-up. Settings that contradict those saved in the data directory
+// get the exit code of invalid settings.
 func exitCode(settings config.Config, err error) int {
 	if errors.Is(err, store.ErrOtherSettings) {
 		return proc.ExitCode(settings.FileSettings, proc.ErrSettings)
@@ -100,7 +101,8 @@ func exitCode(settings config.Config, err error) int {
 	return startup.ExitCode(err)
 }
 
-// exitOnSignal ends the process if a signal arrives before start-up is over. There are no shards to hand over yet.
+// exitOnSignal ends the process if a signal arrives before start-up is over. It skips the handover, because the node
+// leads no shards yet.
 func exitOnSignal(node *bus.Node, listener net.Listener, stop <-chan os.Signal, started <-chan struct{}) {
 	select {
 	case <-started:

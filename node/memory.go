@@ -6,11 +6,11 @@ import (
 )
 
 const (
-	// gcPercent is the node's GOGC. The live heap holds all writes of the last 10 s, and with a higher value the page
-	// faults on new memory cost more than the collector saves.
+	// gcPercent is the node's GOGC. The live heap holds all writes of the last 10 s, so it is large. A higher GOGC
+	// would cost more in page faults on new memory than it would save in garbage collection.
 	gcPercent = 100
 
-	// heapBase is the heap allowed in addition to response buffers and shards, in bytes.
+	// heapBase is the part of the heap limit, in bytes, for everything except response buffers and per-shard state.
 	heapBase = 256 << 20
 
 	// rocksOverhead is RocksDB's memory besides its block cache: 64 MiB of memtables, and 32 MiB for compactions and

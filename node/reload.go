@@ -15,8 +15,8 @@ import (
 // reloadable lists the flags that take effect without a restart.
 var reloadable = []string{"slow-request", "log-format", "log-level"}
 
-// runReload rereads the flags, the environment and the configuration file on each SIGHUP. Invalid settings change
-// nothing.
+// runReload rereads the flags, the environment and the configuration file on each SIGHUP. If the new settings are
+// invalid, the node keeps the current ones.
 func runReload(node *bus.Node, current *kong.Application, signals <-chan os.Signal) {
 	for range signals {
 		var next config.Config

@@ -12,7 +12,7 @@ type Codec struct {
 	minVersion, maxVersion uint64    // the versions that this side supports
 	version                uint64    // the version in use
 	layouts                [][]field // indexed by kind; includes the fields of all versions
-	buffers                *buffers  // nil if each frame allocates its own
+	buffers                *buffers  // scratch memory for all frames; nil to allocate it for each frame
 }
 
 // buffers is the scratch memory of a codec. It carries no state from one frame to the next.
@@ -22,8 +22,9 @@ type buffers struct {
 	decoder decoder
 }
 
-// NewCodec returns the codec to use until the handshake is complete. Hello, error and the greeting in welcome are the
-// same in every version, except that later versions may append elements to the greeting.
+// NewCodec returns the codec to use until the handshake is complete. It works with any peer, because the Hello and
+// Error frames and the greeting in a Welcome frame are the same in every version. Later versions may only append
+// elements to the greeting.
 func NewCodec() Codec {
 	return Codec{minVersion: Least, maxVersion: Most, version: Most, layouts: layouts}
 }

@@ -94,8 +94,8 @@ func conditionField(name string, ptr func(*Message) *Condition) field {
 		func(d *decoder, m *Message) error { return readCondition(d, ptr(m)) })
 }
 
-// writeCondition writes an empty array if there is no precondition, otherwise its kind and then the epoch and LSN of
-// each version.
+// writeCondition writes an empty array if there is no precondition, and otherwise the precondition's kind followed by
+// the epoch and LSN of each version.
 func writeCondition(e *msgpack.Encoder, c *Condition) error {
 	if c.Kind == 0 {
 		return e.EncodeArrayLen(0)
@@ -314,8 +314,8 @@ func readGroupCount(d *decoder, maxGroups int, names string) (int, error) {
 	return n / 4, nil
 }
 
-// firstError returns the first non-nil error, prefixed with the name of its element. Later errors add nothing: a
-// rejected element is not consumed, so they concern the same bytes.
+// firstError returns the first non-nil error, prefixed with the name of its element. Later errors are ignored: the
+// decoder does not advance past a rejected element, so they are about that same element.
 func firstError(errs []error, elements []Shape) error {
 	for i, err := range errs {
 		if err != nil {

@@ -12,8 +12,8 @@ import (
 // Strings and byte slices in m are copies, so body may be reused. The strings share one allocation: clone any that you
 // keep for long. The backing array of m.Entries is reused: copy the entries before you pass them on.
 //
-// The fields after the greeting of a welcome are decoded in the highest version common to both sides. If there is none,
-// only the version range is decoded.
+// In a Welcome frame, the fields after the greeting are decoded in the highest version common to both sides. If there
+// is no common version, only the version range is decoded.
 //
 // Errors wrap ErrFrame or ErrChecksum. After either, the connection must be closed.
 func (c Codec) Decode(m *Message, body []byte) error {

@@ -3,7 +3,9 @@
 // detail to implement it in another language.
 //
 // To add a frame kind, add its constant in message.go, its name in shape.go, its row in layout.go and in the frame
-// table below, and a sample in wire_test.go. Changing the frames of a released version requires a new version.
+// table below, and a sample in wire_test.go. In layout.go, also list it in hasChecksum if it needs a checksum, and
+// check that kindCount excludes it from earlier versions. Changing the frames of a released version requires a new
+// version.
 //
 // # Frame format
 //
@@ -62,8 +64,8 @@
 // # Requests, responses and streams
 //
 // The dialer chooses request ids, which must be unique among its in-flight requests on the connection. Responses arrive
-// in any order. Every request except list gets exactly one: the kind named below, or an error. Replication frames (ask
-// to snapend, and storedpiece onwards) have request id 0, belong to the stream of the shard that they name, and are
+// in any order. Every request except list gets exactly one response: the kind named below, or an error. Replication
+// frames (kinds 12 to 20, and 25 onwards) have request id 0, belong to the stream of the shard that they name, and are
 // ordered. Unsolicited frames (leases, Raft messages, views) also have request id 0.
 //
 // The response to a list is one or more pages with its request id; all but the last have the "more" field set.
@@ -134,7 +136,7 @@
 //	storedpiece  the latest chunk is stored and synced; the leader waits for this before it sends more
 //	snapend      the snapshot is complete; with lsn 0 and entries, more of the request-id window follows
 //	leaseping    requests leases and reports the sender's health
-//	leasepong    echoes the ping's at, grants leases, and reports whether the sender's own pings are unanswered
+//	leasepong    repeats the ping's "at" field, grants leases, and says if the sender's own pings are unanswered
 //	raft         a Raft message
 //	views        the views of all shards; sent after welcome and whenever one changes
 //	ages         precedes the entries of a repair, and gives the expiry times of their request ids
@@ -230,8 +232,8 @@
 // A node that has certificates requires TLS 1.3 on every connection; the frames inside are the same. Each side presents
 // a certificate with the URI tandem://CLUSTER/ROLE/NAME. The role must match the greeting, and so must the name of a
 // node. The TLS handshake itself accepts any certificate. A node that rejects the dialer's certificate responds to
-// hello with an error frame that has a dedicated code; a dialer that rejects the node's sends such a frame instead of
-// hello. A dialer that does not use TLS gets the error in plaintext.
+// hello with an error frame that has a dedicated code. A dialer that rejects the node's certificate sends such a frame
+// instead of hello. A dialer that does not use TLS gets the error in plaintext.
 //
 // # Text commands on the same port
 //

@@ -32,7 +32,7 @@ func (c Codec) AppendFrame(b []byte, m *Message) []byte {
 		b = slices.Grow(b, reserve)
 	}
 
-	// Point the encoder at b, after a header whose length is filled in last.
+	// Append a frame header to b, and make the encoder write after it. The header's length field is filled in last.
 	scratch := buffersOrNew(c.buffers)
 	if scratch.encoder == nil {
 		scratch.encoder = msgpack.NewEncoder(&scratch.out)

@@ -8,7 +8,7 @@ import (
 
 // field describes one element of a frame body.
 type field struct {
-	name   string // as in errors and in the frame table
+	name   string // the field's name in error messages and in the frame table
 	encode func(*msgpack.Encoder, *Message) error
 	decode func(*decoder, *Message) error
 	since  uint64 // first version with this field

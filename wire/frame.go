@@ -25,8 +25,8 @@ const (
 	HeadSize = 5
 	// MaxFrame is the maximum size of a body in bytes.
 	MaxFrame = 1 << 20
-	// PageBytes is the size at which a sender continues a list of records or entries in another frame. It leaves room
-	// below MaxFrame for the largest record.
+	// PageBytes is the frame size at which a sender starts a new frame for its remaining records or entries. It leaves
+	// room below MaxFrame for the largest record.
 	PageBytes = MaxFrame / 2
 )
 

@@ -13,8 +13,8 @@ const (
 	rangeElements = 2
 )
 
-// greetingElements lists the elements of a greeting in order. The first two never change, so that any unsupported
-// version can be recognized and rejected. New versions may only append.
+// greetingElements lists the elements of a greeting in order. The first two, the version range, never change, so that
+// any unsupported version can be recognized and rejected. New versions may only append elements.
 var greetingElements = []field{
 	uintField("least", func(m *Message) *uint64 { return &m.Greeting.Least }),
 	uintField("most", func(m *Message) *uint64 { return &m.Greeting.Most }),

@@ -9,7 +9,7 @@ const (
 	Hello                   // opens the handshake; sent by the dialer
 	Welcome                 // response to Hello
 	Ping                    // requests a Pong
-	Pong                    // the node's clock and its failing health checks
+	Pong                    // response to Ping: the node's clock and its failing health checks
 	Get                     // reads one user
 	Write                   // creates, updates or deletes one user
 	Outcome                 // response to Get and Write
@@ -59,7 +59,7 @@ const (
 	Busy                             // too many requests are waiting
 	Disk                             // this node cannot write to its disk
 	Stuck                            // the shard has been unavailable so long that retrying at this node is pointless
-	AnswerLost                       // the leader's response to a forwarded request was lost; a write may still apply
+	AnswerLost                       // the leader's response to a relayed request was lost; a write may take effect
 	WrongCertificate                 // handshake: a certificate is missing, invalid, or for another role or name
 )
 
@@ -82,14 +82,14 @@ const (
 
 // Bits of Message.State: the health of the node that sends a lease ping or pong.
 const (
-	IsUnhealthy  = 1 << iota // its disk is unhealthy
-	IsLeaving                // it is shutting down and handing over the shards that it leads
-	IsUnanswered             // the receiver does not respond to its lease pings
+	IsUnhealthy  = 1 << iota // the sender's disk is unhealthy
+	IsLeaving                // the sender is shutting down and handing over the shards that it leads
+	IsUnanswered             // the receiver does not respond to the sender's lease pings
 
 	// The remaining bits let two nodes compare their disks. Earlier releases neither set nor read them.
-	IsComparing // it is probing its own disk because the receiver's has stalled
-	IsStalled   // its disk is not keeping up
-	IsFaster    // its disk probes are fast while the receiver is late
+	IsComparing // the sender supports the comparison: it probes its own disk whenever the receiver's stalls
+	IsStalled   // the sender's disk is stalled or slow
+	IsFaster    // the sender's test writes are fast while the receiver is slow to store writes
 )
 
 // Result is the outcome of a get or a write.
@@ -158,8 +158,9 @@ type ShardCount struct{ Shard, Users uint64 }
 // Claim identifies a requested or granted lease.
 type Claim struct{ Shard, Epoch uint64 }
 
-// LastEntry reports the end of a shard's log on a leader that has restarted. The last entry has LSN and was written in
-// LastEpoch. Epoch is the view that the node led before the restart, and in which it may no longer serve.
+// LastEntry reports the end of a shard's log on a leader that has restarted. LSN and LastEpoch are the position of the
+// log's last entry. Epoch identifies the view that the node led before the restart; the node must not serve in that
+// view again.
 type LastEntry struct{ Shard, Epoch, LastEpoch, LSN uint64 }
 
 // View gives a shard's leader and backup, as indexes into the ring, and whether the backup is in sync.
@@ -179,13 +180,14 @@ type Greeting struct {
 	Incarnation [16]byte   // the cluster's UUID; zero until the sender knows it
 	Ring        uint64     // xxhash64 of the node names in ring order, joined by ","
 	Shards      uint64     // number of shards
-	Lease       int64      // ns; a gateway leaves this and the following fields zero
-	Grace       int64      // ns
-	Store       uint64     // member id of the sender's store
+	Lease       int64      // the sender's --lease in ns; a gateway leaves Lease and all later fields zero
+	Grace       int64      // the sender's --grace in ns
+	Store       uint64     // Raft member id of the sender's store
 	Start       StoreStart // identifies the sending process
 }
 
-// StoreStart identifies a process by a number that increases each time its store is started, and a random nonce.
+// StoreStart identifies one run of a node's process. Number increases each time a process starts on the store, and
+// Nonce is random.
 type StoreStart struct{ Number, Nonce uint64 }
 
 // Message is a decoded frame of any kind. The frame table in the package comment lists the fields that each kind uses.
@@ -206,13 +208,13 @@ type Message struct {
 	Applied   uint64 // the leader's applied LSN
 	LastEpoch uint64 // epoch of the last write in the backup's log; 0 if the log is empty
 	Touched   uint64 // number of nodes involved in the response
-	Clock     int64  // ns on the sender's boot-time clock
-	Deadline  int64  // ns on the receiver's boot-time clock
+	Clock     int64  // when the frame was sent, in ns on the sender's boot-time clock
+	Deadline  int64  // when the write expires, in ns on the receiver's boot-time clock
 	Start     int64  // the sender's start number; see StoreStart
 	Lease     int64  // how long the pinging node relies on a granted lease, in ns
 
-	// At is when the lease ping was sent, in ns on the pinging node's boot-time clock. The gateway also sets it locally
-	// on a response, to the time at which it sent the request.
+	// At is when the lease ping was sent, in ns on the pinging node's boot-time clock. A gateway also uses the field,
+	// without transmitting it: in a response, it stores when the request was sent.
 	At int64
 
 	Users       uint64 // number of users in the shard, at the same point in time as the page
@@ -223,19 +225,19 @@ type Message struct {
 	After       []byte // the list starts after this id; nil to use Offset instead
 	Greeting    Greeting
 	Record      Record
-	Match       Condition // the user must satisfy this
-	Unless      Condition // the user must not satisfy this
-	Set         []uint64  // in Count: the shards
+	Match       Condition // precondition that the user must satisfy
+	Unless      Condition // precondition that the user must not satisfy
+	Set         []uint64  // in Count: the shards whose users to count
 	Counts      []ShardCount
 	Records     []Record
 	Entries     []Entry
-	Founders    []uint64      // by node, the member ids of the stores that bootstrapped the cluster; empty until then
+	Founders    []uint64      // member ids of the stores that bootstrapped the cluster, by node; empty before bootstrap
 	Known       StoreStart    // the latest start of the dialer's store known to the cluster; zero if none
 	History     []LogPosition // the first LSN of each epoch in the log
 	Claims      []Claim
 	Views       []View      // indexed by shard
 	Data        []byte      // a Raft message
-	LastEntries []LastEntry // sent by a leader that has restarted
+	LastEntries []LastEntry // where each shard's log ends; sent by a leader that has restarted
 	Times       []uint64    // µs spent at the node, indexed by TimeOfQueue etc.; nil for a fast request
 	Checksum    uint64      // checksum of a set of users
 	Expiry      []uint64    // element k is the last LSN whose request id expires within k seconds

@@ -17,7 +17,9 @@ type decoder struct {
 	msgpack.Decoder
 	in   bytes.Reader
 	body []byte
-	tail string // a copy of the body from its first string on, which all strings are sliced from; "" until then
+	// tail is a copy of the body from its first string to its end. All decoded strings are slices of it. It is "" until
+	// the first string is read.
+	tail string
 }
 
 // peek returns the format byte of the next element, or neverUsed at the end of the body.

@@ -12,8 +12,8 @@ const (
 	String
 	Bytes
 	Boolean
-	Tuple    // an array of the elements, in order
-	Repeated // a flat array that repeats the elements: [shard epoch shard epoch …]
+	Tuple    // an array that has each of Shape.Elements once, in order
+	Repeated // a flat array that repeats Shape.Elements: [shard epoch shard epoch …]
 )
 
 // Shape describes a frame element for tools that display or build frames. Shapes come from the same table that the
@@ -22,7 +22,7 @@ type Shape struct {
 	Name     string
 	Type     Type
 	Words    []string // for an enumeration, the name of each value; "" if a value has none
-	Elements []Shape  // for Tuple and Repeated
+	Elements []Shape  // for Tuple and Repeated, the shapes of the array's elements
 }
 
 // Layout is a row of the frame table.

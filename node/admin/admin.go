@@ -17,7 +17,7 @@ import (
 // maxLine is the max length of a command line in bytes.
 const maxLine = 1024
 
-// anyArgs marks a command that validates its own arguments.
+// anyArgs, as the value of command.args, means that the handler checks the number of arguments itself.
 const anyArgs = -1
 
 // command describes a text command.
@@ -25,11 +25,12 @@ type command struct {
 	usage, help string
 	args        int  // number of arguments, or anyArgs
 	long        bool // the response may be large, so it occupies a slot of Wiring.LongResponses until it is written
-	health      bool // exposes no user data, so gateways may run it; also works before the node has started
-	run         func(wiring *bus.Wiring, args []string) any
+	// health marks a command that exposes no user data. Gateways may run it, and it works before the node has started.
+	health bool
+	run    func(wiring *bus.Wiring, args []string) any
 }
 
-// commands are the text commands by name, except HELP. Only PURGE changes anything. The table never changes.
+// commands are the text commands by name, except HELP. All but PURGE are read-only. The map is never modified.
 var commands = map[string]command{
 	"PING":  {usage: "PING", help: "PONG once this node is serving", health: true, run: handlePing},
 	"READY": {usage: "READY", help: "readiness, and any failing checks", health: true, run: handleReady},
@@ -76,7 +77,7 @@ func Serve(wiring *bus.Wiring, raw net.Conn, in *bufio.Reader, isGateway bool) {
 	for {
 		_ = raw.SetReadDeadline(time.Now().Add(bus.IdleTimeout))
 		line, err := in.ReadSlice('\n')
-		wiring = wiring.Current.Load() // the node may have opened its data since the last line
+		wiring = wiring.Current.Load() // start-up may have published new wiring since the last command
 		text := strings.TrimSpace(string(line))
 
 		var response any

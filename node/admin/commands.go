@@ -361,7 +361,7 @@ func handleReady(wiring *bus.Wiring, _ []string) any {
 	return status.Readiness{Node: wiring.Config.Name, Ready: shard.Ready(checks), Checks: status.CheckResults(checks)}
 }
 
-// handlePurge starts a purge, or reports the progress of the one with the same id.
+// handlePurge starts a purge, or reports its progress if a purge with the given id was already requested.
 func handlePurge(wiring *bus.Wiring, args []string) any {
 	if err := shard.CheckPurgeID(args[0]); err != nil {
 		return ErrorResponse{err.Error(), "PURGE id"}

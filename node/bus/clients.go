@@ -13,9 +13,11 @@ type Clients struct {
 	ConnEvents        chan ConnEvent
 	ConnStats         chan chan<- ConnStats
 	Scans             chan struct{} // semaphore: pages being read from RocksDB
-	Pages             chan struct{} // semaphore: lists that may hold a page in memory
-	Buffered          chan struct{} // semaphore: one slot per BufferUnit of unsent data over a connection's quota
-	LongResponses     chan struct{} // semaphore: running text commands whose response may be long
+	Pages             chan struct{} // semaphore: list requests that may hold a page in memory
+	// Buffered is a semaphore for the memory of unsent responses. A connection takes one slot for each BufferUnit that
+	// it buffers beyond a small free allowance.
+	Buffered      chan struct{}
+	LongResponses chan struct{} // semaphore: running text commands whose response may be long
 }
 
 const (
@@ -25,7 +27,7 @@ const (
 	// MaxInFlight limits the requests of one connection that await a response.
 	MaxInFlight = 1024
 
-	// MaxPageBytes bounds a page's frame. A page ends after the user that takes it past wire.PageBytes.
+	// MaxPageBytes is the max size of the frame of one list page: wire.PageBytes, plus room for one more user.
 	MaxPageBytes = wire.PageBytes + 64<<10
 
 	// BufferUnit is the unit, in bytes, in which connections reserve memory for unsent responses from the shared
@@ -45,23 +47,24 @@ type Conn struct {
 	Raw   net.Conn
 	Codec wire.Codec // for the negotiated protocol version
 	Peer  int        // number of the node that dialled, or -1 for a gateway
-	Store uint64     // member id of that node's store
-	// Unconfirmed holds the peer's process until that process sends its first Raft message or lease ping. A peer sends
-	// those only after it has verified that its store is not a stale copy (one restored to an earlier state).
+	Store uint64     // Raft member id of the dialling node's store; 0 for a gateway
+	// Unconfirmed holds the identity of the dialling process. The identity is passed to the view service when the peer
+	// sends its first Raft message or lease ping, which the peer does only after it has verified that its store is not
+	// a stale copy (one restored to an earlier state).
 	Unconfirmed chan PeerProcess
 	Out         chan Responses
 	Slots       chan struct{} // semaphore: requests in flight
-	Pages       chan struct{} // like Clients.Pages, for this connection only
-	Done        chan struct{} // closed when the sender has exited
+	Pages       chan struct{} // semaphore: this connection's list requests that may hold a page in memory
+	Done        chan struct{} // closed when the goroutine that writes the responses has exited
 }
 
-// Responses is an item in a connection's send queue: either one message, or encoded frames that complete Count
-// requests.
+// Responses is an item in a connection's send queue: either one message, or already encoded frames. Count is the number
+// of requests that those frames complete.
 type Responses struct {
 	Message *wire.Message
 	Frames  []byte
 	Count   int
-	Sent    chan<- struct{} // list pages only: closed once the page is written
+	Sent    chan<- struct{} // optional, used for list pages: closed once the item is written to the socket
 }
 
 // Deliver queues responses without blocking. If the queue is full, it closes the connection.
@@ -77,10 +80,10 @@ func Deliver(conn *Conn, r Responses) {
 type Caller struct {
 	Conn       *Conn
 	ID         uint64
-	ReceivedAt int64 // ns on the node's clock
+	ReceivedAt int64 // when the request arrived, in ns on the node's clock
 }
 
-// ViewSubscription subscribes a gateway's connection to view changes, or cancels that.
+// ViewSubscription subscribes a gateway's connection to view changes, or cancels the subscription.
 type ViewSubscription struct {
 	Conn   *Conn
 	Cancel bool
@@ -98,7 +101,7 @@ type ConnEvent struct {
 	Raw        net.Conn
 	Info       ConnInfo
 	Closed     bool
-	SlowReason string // set if the connection is closed because its client does not read
+	SlowReason string // if set, the connection is being closed for not reading its responses; gives the details
 }
 
 // ConnStats lists the open connections, and counts those closed for not reading their responses.

@@ -1,10 +1,11 @@
-// Package bus declares the channels between a node's loops, the messages on them, and the functions that send those.
-// It runs no loop. The packages that run loops communicate through it, and a loop takes only the parts of [Wiring] that
-// it uses.
+// Package bus declares the channels between a node's loops, the messages on them, and the functions that send the
+// messages. It runs no loop. The packages that run loops communicate through it, and a loop takes only the parts of
+// [Wiring] that it uses.
 //
 // # Channels
 //
-// Each row gives a sender, the field that holds the channel, and the receiver. Client requests and writes:
+// Each row gives a sender, the field that holds the channel, and the receiver. These channels carry client requests and
+// disk writes:
 //
 //	connection       ReplicaLoop.Requests, In       replicas
 //	replicas         Storage.Disk                   WAL loop
@@ -62,9 +63,10 @@
 //
 // # Batching
 //
-// A reader passes on all requests that have arrived. A loop handles all that are waiting, and then sends one list to
-// each receiver. A writer makes one system call. Each of them first yields with runtime.Gosched, which makes batches
-// large under load and costs nothing when idle. Pings, pongs and Raft messages are never delayed.
+// A connection's reader passes on all requests that have arrived as one batch. A loop handles all waiting events, and
+// then sends one batch to each receiver. A connection's writer sends all queued frames in one system call. The loops
+// and writers first yield with runtime.Gosched, which makes batches large under load and costs nothing when idle.
+// Pings, pongs and Raft messages are never delayed.
 //
 // # Deadlock freedom
 //

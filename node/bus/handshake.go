@@ -7,15 +7,15 @@ import (
 	"tandem/shard/views"
 )
 
-// Origin identifies the cluster that this node's store belongs to: its founding member ids, by node, and its
-// incarnation. Both are empty until Known is closed, and never change afterwards.
+// Origin identifies the cluster that this node's store belongs to. Founders has the member ids of the stores that
+// created the cluster, by node. Founders and Incarnation are empty until Known is closed, and never change afterwards.
 type Origin struct {
 	Founders    []uint64
 	Incarnation [16]byte
 	Known       chan struct{}
 }
 
-// RecordOrigin publishes the origin from a cluster state, unless one is already known.
+// RecordOrigin copies the Origin from a cluster state into current, unless current already has a known Origin.
 func RecordOrigin(current *atomic.Pointer[Origin], state views.State) {
 	old := current.Load()
 	if len(old.Founders) > 0 || len(state.Members) == 0 {

@@ -15,16 +15,16 @@ const leaseQueue = 256
 // LeaseLoop holds the channels of the lease session with one neighbour.
 type LeaseLoop struct {
 	In          chan LeaseEvent      // pings and pongs (dropped when full), and reports of broken connections
-	Notices     chan []lease.Event   // from the replicas
+	Notices     chan []lease.Event   // the replicas' reports about their shards
 	Disk        chan shard.DiskState // one slot, newest wins: state of disk writes
 	Reads       chan shard.DiskState // one slot, newest wins: state of file reads
 	Commands    chan lease.EventKind // shutdown steps: lease.LeaveAsked, then lease.GoodbyeAsked
-	PeerLeaving chan chan<- bool     // queries whether the peer is leaving, too
-	States      <-chan views.State   // from the view service
-	Elected     <-chan struct{}      // from the view service
+	PeerLeaving chan chan<- bool     // queries whether the peer is shutting down
+	States      <-chan views.State   // new cluster states, from the view service
+	Elected     <-chan struct{}      // the view service signals that there is a new Raft leader
 	Probed      chan struct{}        // one slot: a disk probe has completed
 
-	// Contact is published by the lease loop, for the other lease loops and the links.
+	// Contact says how promptly the neighbour responds. This loop publishes it for the other lease loops and the links.
 	Contact *atomic.Pointer[PeerContact]
 }
 
@@ -46,11 +46,12 @@ func NewLeaseLoop(service *ViewService, peer int) *LeaseLoop {
 
 // PeerContact describes how promptly a neighbour has been responding to pings.
 type PeerContact struct {
-	RespondedAt int64         // when the neighbour last responded; see lease.AnsweredAt
+	RespondedAt int64         // when the neighbour last responded, in ns on the node's clock; see lease.AnsweredAt
 	Slack       time.Duration // extra time that is added to timeouts under load
 }
 
-// TimeoutSlack returns how much to extend the timeouts for a peer. The loop is nil if the peer is not a neighbour.
+// TimeoutSlack returns how much to extend the timeouts for a peer. loop is that peer's lease loop, or nil if the peer
+// is not a neighbour.
 func TimeoutSlack(loop *LeaseLoop) time.Duration {
 	if loop == nil {
 		return 0

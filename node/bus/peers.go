@@ -14,19 +14,21 @@ type Peers struct {
 	Links      []*Link      // nil for this node
 	Leases     []*LeaseLoop // nil for nodes that share no shard with this one
 	Views      *ViewService
-	Names      []proc.Names // addresses to dial
+	Names      []proc.Names // resolves each node's host name to the addresses to dial
 	Rejected   chan Rejection
 	Rejections chan chan<- Rejections // queries the current rejections
 }
 
 const (
-	linkQueue        = 1 << 13
-	urgentQueue      = 256
-	CatchUpQueueSize = 4 * shard.MaxShards // room for the requests and progress reports of all replicas, on two streams
+	linkQueue   = 1 << 13
+	urgentQueue = 256
+	// CatchUpQueueSize has room for a request and a progress report from every replica, for both an old data connection
+	// and its replacement.
+	CatchUpQueueSize = 4 * shard.MaxShards
 )
 
-// MaxRelayed limits the pending requests that are relayed to a peer. It is below MaxInFlight, so that the peer never
-// stops reading the connection, which also carries replication frames.
+// MaxRelayed limits the pending requests that are relayed to a peer. It must stay below MaxInFlight: at that limit the
+// peer would stop reading the connection, which also carries replication frames.
 const MaxRelayed = MaxInFlight / 2
 
 // Link holds the channels of the connections to one peer.
@@ -78,7 +80,7 @@ type CatchUp struct {
 	Shard    int
 	Effect   replica.Effect
 	Version  uint64   // protocol version of the stream
-	Ages     []uint64 // ages of the request ids; see replica.AgesOf
+	Ages     []uint64 // when the request ids of the shard's recent writes expire; see replica.AgesOf
 	MaxBytes int      // size limit of the next chunk, unless a single user is larger; see shard.NextPiece
 }
 
@@ -93,14 +95,14 @@ type Relay struct {
 type RelayEventKind uint8
 
 const (
-	StreamUp RelayEventKind = iota + 1 // sets Stream and Offset
+	StreamUp RelayEventKind = iota + 1 // the data connection is up; uses the fields Stream and Offset
 	StreamDown
-	ClockSampled     // sets Stream and Offset
-	ResponseReceived // sets Response
+	ClockSampled     // a pong reported the peer's clock; uses the fields Stream and Offset
+	ResponseReceived // the peer responded to a relayed request; uses the field Response
 	BecameLeader     // this node has become the leader of Shard
 )
 
-// RelayEvent is an event for the relay loop. Offset is a lower bound, in ns, on how far the peer's clock is ahead.
+// RelayEvent is an event for the relay loop. Offset is a lower bound, in ns, on the peer's clock minus this node's.
 type RelayEvent struct {
 	Kind     RelayEventKind
 	Stream   uint64
@@ -120,13 +122,14 @@ type Rejection struct {
 	SinceLogged int // rejections of this peer since LoggedAt
 }
 
-// Rejections lists the current rejections.
+// Rejections lists the peers whose handshakes are currently being rejected, in either direction.
 type Rejections struct {
-	Reasons  map[string]string // mismatch and detail, by peer
-	Replaced string            // set if a peer reports that this node's store was replaced by another one
+	Reasons  map[string]string // why the handshake was rejected, by peer
+	Replaced string            // a peer's message that another store has replaced this node's store; "" if none
 }
 
-// RecordRejection reports a rejection without blocking. It may be dropped, since rejected peers retry.
+// RecordRejection reports a rejection without blocking. The report is dropped if the queue is full, which is harmless
+// because a rejected peer retries.
 func RecordRejection(peers *Peers, r Rejection) {
 	select {
 	case peers.Rejected <- r:

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Purges holds the channels of the loops that take part in a purge. Reply channels need one slot.
+// Purges holds the channels of the loops that take part in a purge. Each reply channel that is sent on them must have a
+// buffer of one.
 type Purges struct {
 	Requests chan PurgeRequest
 	Status   *atomic.Pointer[PurgeStatus] // published by the purge loop, so STATUS never waits for the disk
@@ -23,8 +24,8 @@ func NewPurges() Purges {
 	}
 }
 
-// PurgeRequest asks for a purge. Only a purge that starts after the first request with this ID satisfies it. Reply must
-// have a buffer of one.
+// PurgeRequest asks for a purge. Requests with the same ID share one purge, which starts after the first of them
+// arrives. Reply must have a buffer of one.
 type PurgeRequest struct {
 	ID    string
 	Reply chan<- PurgeReport
@@ -34,7 +35,7 @@ type PurgeRequest struct {
 type PurgeReport struct {
 	State      string   `json:"state"`
 	Detail     string   `json:"detail,omitempty"`     // the current step, or why it failed
-	NotCovered []string `json:"notCovered,omitempty"` // paths that may hold deleted users
+	NotCovered []string `json:"notCovered,omitempty"` // paths that purges skip; they may hold deleted users
 }
 
 // PurgeStatus is the purge section of STATUS.
@@ -49,9 +50,9 @@ func QueryPurgeStatus(storage *Storage) PurgeStatus {
 	return *storage.Purges.Status.Load()
 }
 
-// SealWAL closes the current WAL segment, waits until RocksDB has flushed all of it, and returns its number. That
-// segment and all earlier ones will be neither reused nor kept for an absent backup. An error means that the spare
-// segment (an old file kept for reuse) could not be removed.
+// SealWAL closes the current WAL segment, waits until RocksDB has flushed all of it, and returns the segment's number.
+// That segment and all earlier ones will then be deleted: their files are not reused, and they are not kept to catch up
+// a backup that is down. An error means that the spare segment (an old file kept for reuse) could not be removed.
 func SealWAL(storage *Storage) (uint64, error) {
 	retired := make(chan error, 1)
 	storage.Purges.Retire <- retired

@@ -14,18 +14,18 @@ type Replicas struct {
 
 const (
 	eventQueue    = 1 << 10 // batches of events queued for a replica loop
-	requestQueue  = 8       // batches of client requests queued for it
-	MaxEventBatch = 256     // events that a replica loop handles before it sends their effects
+	requestQueue  = 8       // batches of client requests queued for a replica loop
+	MaxEventBatch = 256     // max events that a replica loop handles before it sends their effects
 )
 
 // ReplicaLoop holds the channels of one replica loop.
 type ReplicaLoop struct {
-	// Leases carries views and leases from the lease sessions. The loop reads it first.
+	// Leases carries views and leases from the lease sessions. The loop gives it priority over In and Requests.
 	Leases chan []*replica.Event
 	// In carries events from peers and local loops. It is always drained eventually, because the replica loop blocks
 	// only on the disk.
 	In chan []*replica.Event
-	// Requests carries client requests. It is short, so that clients take turns when the loop is overloaded.
+	// Requests carries client requests. Its buffer is small, so that clients take turns when the loop is overloaded.
 	Requests  chan []*replica.Event
 	Stored    chan []StoredPosition // one slot: the latest stored LSN of each replica
 	DiskError chan string           // one slot: why the disk rejects writes, or "" once it recovers
@@ -58,7 +58,8 @@ func SendEvents(replicas *Replicas, events []*replica.Event) []*replica.Event {
 	return events[:0]
 }
 
-// SendRequests is SendEvents for client requests. It blocks while a loop is overloaded.
+// SendRequests sends each client request to the loop that owns its shard, and returns the slice emptied for reuse. It
+// blocks while a loop is overloaded.
 func SendRequests(replicas *Replicas, requests []*replica.Event) []*replica.Event {
 	for _, loop := range replicas.Loops {
 		if batch := EventsFor(replicas, loop, requests); len(batch) > 0 {
@@ -70,7 +71,7 @@ func SendRequests(replicas *Replicas, requests []*replica.Event) []*replica.Even
 	return requests[:0]
 }
 
-// EventsFor returns the events whose shards a loop owns.
+// EventsFor returns the events for the shards that the given loop owns.
 func EventsFor(replicas *Replicas, loop *ReplicaLoop, events []*replica.Event) (batch []*replica.Event) {
 	for _, e := range events {
 		if replicas.ByShard[e.Shard] == loop {
@@ -90,22 +91,24 @@ type ScanRequest struct {
 	Shard     int
 	Opened    chan<- ShardScan
 	Confirmed chan shard.Reply
-	MinLSN    uint64 // the scan opens once RocksDB has this LSN
-	Snapshot  bool   // include the request-id window, and do not wait for RocksDB: the WAL has the rest
+	MinLSN    uint64 // LSN that RocksDB must have before the scan opens; 0 for the last stored LSN
+	// Snapshot marks a scan for a snapshot, which includes the request-id window. It does not wait for RocksDB, because
+	// the backup later gets the newer writes from the WAL.
+	Snapshot bool
 }
 
-// ShardScan is a consistent view of a shard, taken when the scan was opened.
+// ShardScan gives read access to a shard's data as of the moment when the scan was opened.
 type ShardScan struct {
 	Scan             store.Scan
 	Counts           store.Buckets // users per bucket; not valid for UncertainBuckets
-	UncertainBuckets []byte        // buckets that must be counted by scanning
+	UncertainBuckets []byte        // buckets whose entry in Counts may include writes that Scan does not show
 	Leads            bool          // this node was the shard's leader when the scan was opened
 	View             shard.View
 	Window           []replica.Chunk // request-id window; snapshots only
 	Corruption       string          // why the replica is corrupt, or empty
 }
 
-// OpenScan opens a scan of a shard, which may include uncommitted writes. The caller must close it.
+// OpenScan opens a scan of a shard. The scan may include uncommitted writes, and the caller must close it.
 func OpenScan(replicas *Replicas, s int) ShardScan {
 	opened := make(chan ShardScan, 1)
 	replicas.ByShard[s].Scans <- ScanRequest{Shard: s, Opened: opened}
@@ -126,19 +129,19 @@ type StoredPosition struct {
 	Shard           int
 	LSN             uint64
 	Wiped           bool
-	InRocksDB       bool      // the entry has reached RocksDB
-	AlreadyReported bool      // with InRocksDB: the entry was already reported as stored in the WAL
-	DB              *store.DB // set if the replica was dropped: the store with its new column family
+	InRocksDB       bool      // the log up to LSN is in RocksDB too, not only in the WAL
+	AlreadyReported bool      // an earlier report said that LSN is in the WAL; this one adds InRocksDB
+	DB              *store.DB // if the replica was dropped, a store handle with its new column family; else nil
 }
 
 // ReplicaInfo is a loop's report on one of its replicas.
 type ReplicaInfo struct {
-	State      replica.State // a copy, with its large slices and its maps cleared
+	State      replica.State // a copy of the replica's state, without its large slices and its maps
 	Users      uint64
 	Requests   RequestCounts
 	ViewCounts ViewCounts
-	Now        int64    // ns on the node's clock
-	DB         store.DB // includes the shard's current column family
+	Now        int64    // when the report was made, in ns on the node's clock
+	DB         store.DB // a store handle with the shard's current column family
 	Version    uint64   // protocol version of the stream to the peer
 }
 
@@ -154,7 +157,8 @@ func InspectReplicas(replicas *Replicas) []ReplicaInfo {
 	return list
 }
 
-// RequestCounts counts the requests that a replica has served since start-up. A count or list adds one per shard.
+// RequestCounts counts the requests that a replica has served since start-up. A count or list request is counted once
+// by each replica that it queries.
 type RequestCounts struct {
 	Get    uint64 `json:"get"`
 	Write  uint64 `json:"write"`
@@ -167,5 +171,5 @@ type RequestCounts struct {
 type ViewCounts struct {
 	LeasesLost uint64 // leases that expired before they were renewed
 	Changes    [len(shard.ChangeNames)]uint64
-	PeerStored uint64 // last LSN that the backup stored in the previous view
+	PeerStored uint64 // highest LSN that the backup reported as stored in an earlier view
 }

@@ -4,7 +4,7 @@ import (
 	"tandem/shard"
 )
 
-// RoleNames maps whether a node leads a shard to the name of its replica's role.
+// RoleNames gives the name of a replica's role. The key is whether the replica leads its shard.
 var RoleNames = map[bool]string{true: "leader", false: "backup"}
 
 // ShardsOf returns the shards of which a node holds a replica.

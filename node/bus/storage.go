@@ -11,26 +11,32 @@ import (
 
 // Storage holds the store and the channels of the loops that write to it.
 type Storage struct {
-	DB      store.DB
-	Marks   map[int]shard.Mark // corruption marks at start-up, by shard
-	Lenient bool               // the store was opened despite unreadable files; reopen it once they are gone
+	DB    store.DB
+	Marks map[int]shard.Mark // records of the replicas known to be corrupt at start-up, by shard
+	// Lenient means that the store was opened although some of its files are unreadable. It must be reopened normally
+	// once those files are gone.
+	Lenient bool
 
-	Corruption chan CorruptionReport // has room for every shard, so a replica never waits for the marks file
-	Disk       chan []store.Part     // writes for the WAL
-	Fetches    chan []Fetch          // users to read from files
+	// Corruption carries reports to the loop that records corrupt replicas in a file. It has room for a report from
+	// every shard, so a replica never waits for that file.
+	Corruption chan CorruptionReport
+	Disk       chan []store.Part // writes for the WAL
+	Fetches    chan []Fetch      // users to read from files
 
 	RocksDB       chan RocksDBWork      // WAL batches to apply to RocksDB
-	Priority      chan int              // shards whose writes to apply first
+	Priority      chan int              // shards whose queued writes RocksDB should apply first
 	Written       chan []StoredPosition // one slot: each shard's last position written to RocksDB
-	Flushed       chan uint64           // one slot: the last batch that RocksDB has flushed to files
-	RocksDBFailed chan error            // one slot: a write error, after which this process writes no more
+	Flushed       chan uint64           // one slot: number of the last WAL batch that RocksDB has flushed to files
+	RocksDBFailed chan error            // one slot: a RocksDB write error; the process then stops writing
 
 	Synced         chan store.SyncNote // one slot, newest wins: the last synced batch
 	ClosedSegments chan Segment        // WAL segments that are complete
 
 	DiskHealth chan DiskReport
-	Probes     chan chan<- struct{}  // requests to sync an empty batch and then signal; one slot per neighbour
-	PeerFaster chan struct{}         // one slot: a neighbour's disk is faster than this one
+	// Probes asks the WAL loop to test the disk by syncing an empty batch, and then to signal on the channel that was
+	// sent. It has room for a request from every lease loop.
+	Probes     chan chan<- struct{}
+	PeerFaster chan struct{}         // one slot: a neighbour's disk is faster than this node's
 	DiskStats  chan chan<- DiskStats // queries the write statistics
 
 	IndexUpdates chan IndexUpdate
@@ -40,24 +46,24 @@ type Storage struct {
 }
 
 const (
-	DiskRetryInterval = 250 * time.Millisecond // between retries on a disk that rejects writes
-	RocksDBQueueSize  = 16                     // batches queued for RocksDB
+	DiskRetryInterval = 250 * time.Millisecond // time between retries on a disk that rejects writes
+	RocksDBQueueSize  = 16                     // max WAL batches queued for RocksDB
 )
 
 // Fetch is a request whose user must be read from a file. DB is the replica loop's current store.
 type Fetch struct {
 	Event    *replica.Event
 	DB       store.DB
-	Deadline int64 // the read must start by then, in ns on the node's clock
+	Deadline int64 // latest time at which the read may start, in ns on the node's clock
 }
 
 // RocksDBWork is a WAL batch to apply to RocksDB, or a request to flush its memtables.
 type RocksDBWork struct {
-	DB       store.DB     // the store handle for this and all later work
-	Parts    []store.Part // writes that may be applied later
-	Batch    []byte       // applied immediately, after all queued writes
-	Sequence uint64       // WAL sequence of the batch
-	Done     chan<- error // optional: receives the result of the immediate work
+	DB       store.DB     // the store handle that the RocksDB loop uses from now on
+	Parts    []store.Part // writes that the loop may queue and apply later
+	Batch    []byte       // an encoded batch to apply without delay, after all queued writes
+	Sequence uint64       // sequence number of the batch in the WAL
+	Done     chan<- error // optional: receives the result once Batch and all queued writes are applied
 	Flush    bool
 }
 
@@ -75,7 +81,7 @@ func AwaitRocksDB(storage *Storage, work RocksDBWork) error {
 func PrioritizeShard(storage *Storage, s int) {
 	select {
 	case storage.Priority <- s:
-	default: // the RocksDB loop applies them after its usual delay
+	default: // the queue is full; the RocksDB loop applies the writes after its usual delay
 	}
 }
 
@@ -85,21 +91,22 @@ type CorruptionReport struct {
 	Shard   int
 	Mark    shard.Mark
 	Dropped bool
-	Done    chan<- int // optional: receives the number of remaining marks once the file is written
+	Done    chan<- int // optional: receives how many replicas are still marked corrupt, once the marks are saved
 }
 
-// Segment describes a closed WAL segment, partly from the next segment's header.
+// Segment describes a closed WAL segment (one file of the WAL). Some fields come from the next segment's header.
 type Segment struct {
 	Number   uint64
-	Last     uint64 // sequence of its last batch
+	Last     uint64 // sequence number of the segment's last batch
 	Bytes    int64
 	ClosedAt int64  // when the next segment was started, in ns on the node's clock
-	Flushed  uint64 // RocksDB has flushed all batches up to this sequence
-	Sealed   bool   // a purge closed it
-	Retired  bool   // a purge removes it: its file is not reused, and it is not kept for an absent backup
+	Flushed  uint64 // sequence number up to which RocksDB had flushed all batches at ClosedAt
+	Sealed   bool   // a purge closed the segment
+	Retired  bool   // a purge needs the segment deleted: it is neither reused nor kept for a backup that is down
 }
 
-// NotifySegmentClosed reports a closed segment if the WAL moved to a new one between before and after.
+// NotifySegmentClosed compares two states of the WAL. If the WAL has moved on to a new segment, it reports the old
+// segment to the pruning loop.
 func NotifySegmentClosed(storage *Storage, before, after store.LogState, now int64) {
 	if before.Segment != after.Segment {
 		storage.ClosedSegments <- Segment{Number: before.Segment, Last: before.Sequence, Bytes: before.Bytes,
@@ -113,26 +120,27 @@ type WALHold struct {
 	Hold shard.LogHold
 }
 
-// IndexUpdate records the log positions of some shards at a WAL sequence.
+// IndexUpdate tells the WAL index which log positions some shards had reached at the WAL batch numbered Sequence.
 type IndexUpdate struct {
 	Sequence  uint64
 	Positions []StoredPosition
 }
 
-// IndexLookup asks for the WAL sequence from which to read to find a shard's LSN. A reply of 0 means the beginning.
+// IndexLookup asks where in the WAL to start reading in order to find a shard's write with the given LSN. The reply is
+// a batch's sequence number, or 0 for the beginning of the WAL.
 type IndexLookup struct {
 	Shard int
 	LSN   uint64
 	Reply chan<- uint64
 }
 
-// DiskLoop identifies a loop whose file I/O blocks requests. The loops for pruning, sync notes and marks are not
-// included: they delay a request only through the WAL loop.
+// DiskLoop identifies a loop whose file I/O blocks requests. The loops for pruning, sync notes and corruption marks are
+// not included: they delay a request only through the WAL loop.
 type DiskLoop int
 
 const (
-	WALLoop     DiskLoop = iota // writes wait for this loop, in Storage.Disk
-	RocksDBLoop                 // scans wait for this loop, in Storage.Priority
+	WALLoop     DiskLoop = iota // appends to the WAL; pending writes wait for it in Storage.Disk
+	RocksDBLoop                 // updates RocksDB; scan requests wait for it in Storage.Priority
 	NumDiskLoops
 )
 
@@ -143,14 +151,16 @@ type DiskReport struct {
 	Turn        shard.DiskTurn
 	Took        int64 // duration in ns of the previous turn's write, or 0 if it wrote nothing
 	Entries     int   // number of user writes in the previous turn's write
-	Bytes       int64 // size of that write in the WAL
+	Bytes       int64 // size in the WAL of the previous turn's write
 	FullChanged bool  // if set, Full (why writes are rejected) is the only valid field
 	Full        string
 }
 
 // DiskStats holds the statistics of disk writes since start-up.
 type DiskStats struct {
-	Seconds, Entries histogram.Histogram // per synced WAL write, including the memtable update
+	// Seconds has the duration of each synced WAL write, including the memtable update. Entries has the number of user
+	// writes in each.
+	Seconds, Entries histogram.Histogram
 	Bytes            int64
 	State            shard.DiskState
 	Full             string

@@ -5,23 +5,25 @@ import (
 	"tandem/shard/views"
 )
 
-const raftQueue = 1 << 10 // Raft messages queued in each direction
+const raftQueue = 1 << 10 // max Raft messages queued in each direction
 
 // ViewService holds the channels of the view service. Senders never block, except on Connections and Inspect: when a
 // queue is full, Raft messages, proposals and joins are dropped, and their senders repeat them later.
 type ViewService struct {
 	In chan []byte // Raft messages from other nodes
-	// Proposals are repeated every 20 ms, and after an election, until the cluster state shows the outcome.
+	// Proposals carries proposed view changes. A lease loop repeats them every 20 ms, and after a Raft election, until
+	// the cluster state shows the outcome.
 	Proposals chan []shard.Proposal
-	Joins     chan PeerProcess // processes that have contacted this node, whether or not they are members
-	// Connections is unbuffered, because nothing may be sent on a connection before the service knows of it.
+	Joins     chan PeerProcess // processes that have contacted this node, whether or not they are Raft members
+	// Connections reports control connections that go up or down. It is unbuffered, because nothing may be sent on a
+	// connection before the service knows of it.
 	Connections chan PeerConnection
 	Unhealthy   chan string // one slot, newest wins: why the disk is slow or full, or ""
 	Inspect     chan chan<- ViewsReport
 
 	Out     []chan []byte      // Raft messages by destination, drained by the control connection
-	States  []chan views.State // one per subscribing loop; one slot, newest wins
-	Elected []chan struct{}    // one slot each: there is a new Raft leader
+	States  []chan views.State // new cluster states, by subscribing loop; one slot, newest wins
+	Elected []chan struct{}    // signals of a new Raft leader, by subscribing loop; one slot each
 	Saved   chan struct{}      // one slot: the WAL loop has saved the Raft state
 	Initial views.Service      // the loop's initial state
 }
@@ -51,9 +53,9 @@ func NewViewService(initial views.Service, subscribers int) *ViewService {
 	return service
 }
 
-// PeerProcess describes a peer's process that has contacted this node. If Start is zero, it shows only that the peer's
-// store exists. Participates means that the peer has verified that its store is not a stale copy. The peer does so by
-// checking its store against the last run of that store that this node knows of.
+// PeerProcess describes a peer's process that has contacted this node. Member identifies the peer's store, and Start
+// the run of the process; Start is zero if only the store is being reported. Participates means that the peer has
+// verified that its store is not a stale copy: the store remembers the last run that this node knows of.
 type PeerProcess struct {
 	Member       uint64
 	Start        views.Start
@@ -62,7 +64,7 @@ type PeerProcess struct {
 
 // PeerConnection reports that a control connection is up or down. Known is the last start (process run) of this node's
 // store that the peer knows of. The view service closes Checked once it has verified that the store remembers that
-// start. It never does if the store is a stale copy.
+// start. If the store is a stale copy, Checked stays open.
 type PeerConnection struct {
 	Node    int
 	Known   views.Start
@@ -73,11 +75,11 @@ type PeerConnection struct {
 // ViewsReport is the status of the view service.
 type ViewsReport struct {
 	State     views.State
-	Member    uint64 // this node's store
+	Member    uint64 // Raft member id of this node's store
 	Lead      uint64 // member id of the Raft leader, 0 while none is known
 	Term      uint64
-	Unhealthy string        // why the node stays out of Raft, or empty
-	Known     []views.Start // by node: the latest known start of its store
+	Unhealthy string        // the disk problem that keeps the node out of Raft, or empty
+	Known     []views.Start // by node: the latest known start (process run) of that node's store
 }
 
 // InspectViews returns the status of the view service.

@@ -35,10 +35,10 @@ type Node struct {
 	Members      []proc.Member
 	Self         int // the number of this node
 	Identity     store.Identity
-	Member       uint64         // member id of this node's store
+	Member       uint64         // Raft member id of this node's store
 	Start        views.Start    // identifies this run of the process
-	FormerStarts []uint64       // nonces of the store's earlier starts, newest first
-	Handshake    shard.Greeting // the constant part of the handshake; see Handshake
+	FormerStarts []uint64       // random ids of the earlier process runs on this store, newest first
+	Handshake    shard.Greeting // the constant part of the handshake; the function Handshake adds the rest
 	Started      bool           // the loops are running; until then only handshakes are served
 	Serving      chan struct{}  // closed when the loops are running
 	Stopping     chan struct{}  // closed when this node begins to stop
@@ -51,13 +51,13 @@ type Node struct {
 	InsecureReason string
 	Events         watch.Hub // events for WATCH clients
 
-	OneReplica chan chan<- OneReplicaStatus // queries the loop that broadcasts views
+	OneReplica chan chan<- OneReplicaStatus // queries how long shards have had no in-sync backup
 
 	// Values that change while the node runs. Each is immutable, and is replaced as a whole.
 	Current       *atomic.Pointer[Wiring]        // the wiring for new connections
 	Origin        *atomic.Pointer[Origin]        // this store's cluster; see RecordOrigin
 	FailingChecks *atomic.Pointer[string]        // the readiness checks that failed at the last poll, or ""
-	SlowRequest   *atomic.Pointer[time.Duration] // the current --slow-request; nil if it is never reloaded
+	SlowRequest   *atomic.Pointer[time.Duration] // the current --slow-request; if nil, Config.SlowRequest applies
 }
 
 // Fatal describes why this process must stop: its binary is incompatible with the cluster, or its store is a stale copy
@@ -129,7 +129,7 @@ func NewWiring(node Node) *Wiring {
 			Scans:             make(chan struct{}, maxScans),
 			LongResponses:     make(chan struct{}, maxLongResponses),
 
-			// Pages and other responses each get half of --buffered-mb.
+			// List pages and all other responses each get half of --buffered-mb.
 			Pages:    make(chan struct{}, max(1, c.BufferedMB<<19/MaxPageBytes)),
 			Buffered: make(chan struct{}, max(1, c.BufferedMB<<19/BufferUnit)),
 		},
@@ -163,7 +163,8 @@ func SlowRequestThreshold(node *Node) time.Duration {
 	return *node.SlowRequest.Load()
 }
 
-// OneReplicaStatus reports, for STATUS and the metrics, how long shards have run on one replica; see shard.OneReplica.
+// OneReplicaStatus reports, for STATUS and the metrics, how long shards have had no in-sync backup; see
+// shard.OneReplica.
 type OneReplicaStatus struct {
 	Since           time.Time `json:"since"` // when counting began; it changes when the node restarts
 	ObservedSeconds float64   `json:"observedSeconds"`
@@ -171,7 +172,8 @@ type OneReplicaStatus struct {
 	LedShardSeconds float64   `json:"ledShardSeconds"`
 }
 
-// QueryOneReplica queries leadership.RunBroadcast, which owns the counters.
+// QueryOneReplica returns how long shards have had no in-sync backup. It asks leadership.RunBroadcast, which owns the
+// counters.
 func QueryOneReplica(node *Node) OneReplicaStatus {
 	reply := make(chan OneReplicaStatus, 1)
 	node.OneReplica <- reply

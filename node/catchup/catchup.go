@@ -25,14 +25,14 @@ type session struct {
 	reader    chan walreader.Request // nil while the WAL reader is closed
 
 	stream        uint64 // the stream on which the last chunk was sent
-	lastSentAt    int64  // ns on the node's clock
+	lastSentAt    int64  // when the last chunk was sent, in ns on the node's clock
 	lastBytes     int
 	maxChunkBytes int // size limit of the next chunk
 	holdRenewedAt int64
 }
 
 // Run sends WAL entries or snapshots to a peer, one chunk at a time, in the order that shard.Repairs decides. After the
-// peer has stored a chunk, Run pauses for as long as the chunk took, or longer if the rate limit requires it. This
+// peer has stored a chunk, Run pauses for as long as the chunk took, or longer if the rate limit requires it. The pause
 // leaves capacity for client requests (rule R17).
 func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers, peer int) {
 	link := peers.Links[peer]
@@ -87,7 +87,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 			if snap.scan == nil {
 				snap = openSnapshot(loops, request)
 				if snap.scan == nil {
-					continue // the replica is about to end this catch-up
+					continue // the epoch changed or the replica is corrupt; the replica will cancel this catch-up
 				}
 				snap.cursor, snap.err = store.NewCursor(*snap.scan)
 			}
@@ -123,7 +123,7 @@ func handleRequest(node *bus.Node, storage *bus.Storage, c session, request bus.
 	s := request.Shard
 	fx := &request.Effect
 
-	if fx.Kind != replica.FeedNext { // supersedes the previous request
+	if fx.Kind != replica.FeedNext { // every other kind of request replaces the shard's previous request
 		if scan := c.snapshots[s].scan; scan != nil {
 			store.CloseScan(*scan)
 		}
@@ -149,7 +149,7 @@ func handleRequest(node *bus.Node, storage *bus.Storage, c session, request bus.
 	}
 
 	isSnapshot := fx.Kind != replica.Feed
-	if isSnapshot && c.requests[s].Effect.Kind != replica.FeedSnapshot { // no snapshot is left to continue
+	if isSnapshot && c.requests[s].Effect.Kind != replica.FeedSnapshot { // the snapshot was already cancelled
 		return c
 	}
 
@@ -183,7 +183,7 @@ func renewHold(storage *bus.Storage, c session, peer int, now int64) {
 
 	for s, request := range c.requests {
 		switch {
-		case c.snapshots[s].scan != nil: // RocksDB was a little behind the WAL when the scan was opened
+		case c.snapshots[s].scan != nil: // the scan may lack the writes just before openedAt, so keep those too
 			hold.Since = min(hold.Since, c.snapshots[s].openedAt-shard.KeepLogFor)
 		case request.Effect.Kind == replica.Feed:
 			reply := make(chan uint64, 1)

@@ -62,14 +62,14 @@ func sendWALChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, reader ch
 	return size
 }
 
-// outcome returns the event that tells a replica how its request ended.
+// outcome returns the event that tells a replica how its catch-up request ended.
 func outcome(request bus.CatchUp, kind replica.EventKind, lsn uint64) []*replica.Event {
 	fx := &request.Effect
 
 	return []*replica.Event{{Kind: kind, Shard: request.Shard, Stream: fx.Stream, Epoch: fx.Epoch, LSN: lsn}}
 }
 
-// agesFrame returns the frame that tells a backup when the request ids of the following entries expire.
+// agesFrame returns the frame that tells a backup the expiry times of the request ids in the entries sent next.
 func agesFrame(request bus.CatchUp) *wire.Message {
 	m := newFrame(wire.Ages, request)
 	m.Expiry = request.Ages
@@ -82,9 +82,9 @@ func newFrame(kind wire.Kind, request bus.CatchUp) *wire.Message {
 	return &wire.Message{Kind: kind, Shard: uint64(request.Shard), Epoch: request.Effect.Epoch}
 }
 
-// send queues the frames of a chunk, followed by a ping that measures how long they delay other traffic. It returns
-// their approximate size in bytes. If the peer does not read them in time, send closes the connection. After
-// reconnecting, the replicas compare their log positions and continue from there.
+// send queues the frames of a chunk, followed by a ping that measures how long the chunk delays other traffic. It
+// returns the frames' approximate size in bytes. If the peer does not read them in time, send closes the connection.
+// After reconnecting, the replicas compare their log positions and continue from there.
 func send(link *bus.Link, stream uint64, frames []*wire.Message) int {
 	timeout := time.NewTimer(sendTimeout)
 	defer timeout.Stop()

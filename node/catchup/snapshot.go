@@ -14,26 +14,26 @@ import (
 
 const (
 	maxChunkUsers    = 1000
-	maxHistoryEpochs = 4000 // only the newest are sent
-	maxWindowEntries = 256  // entries of the request-id window in one frame
+	maxHistoryEpochs = 4000 // max epochs in a snapshot's history; older epochs are left out
+	maxWindowEntries = 256  // max entries of the request-id window in one frame
 )
 
-// snapshot is a shard that is being sent to its backup.
+// snapshot is the progress of sending a whole shard to its backup.
 type snapshot struct {
 	scan     *store.Scan // nil until the first chunk is due
-	openedAt int64       // ns on the node's clock
+	openedAt int64       // when the scan was opened, in ns on the node's clock
 	window   []replica.Chunk
 	cursor   store.Cursor
 	err      error // the error from reading the scan
 
 	begun  bool            // wire.SnapBegin was sent
-	digest shard.Digest    // of the users sent so far
-	ends   []*wire.Message // the remaining frames, once all users are sent; nil before that
+	digest shard.Digest    // count and checksum of the users sent so far
+	ends   []*wire.Message // closing frames still to be sent; nil until all users are sent
 }
 
-// openSnapshot asks the replica's loop to open a scan. It is called only when the first chunk is due: a scan opened at
-// the time of the request could by then be older than the oldest WAL entry (rule R17). The result has no scan if the
-// epoch has changed or the replica is corrupt.
+// openSnapshot asks the replica's loop to open a scan. It is called only when the first chunk is due. If the scan were
+// opened when the snapshot is requested, the WAL could drop the writes that follow the scan while the snapshot waits
+// for its turn (rule R17). The result has no scan if the epoch has changed or the replica is corrupt.
 func openSnapshot(loops *bus.Replicas, request bus.CatchUp) snapshot {
 	opened := make(chan bus.ShardScan, 1)
 	loops.ByShard[request.Shard].Scans <- bus.ScanRequest{Shard: request.Shard, Opened: opened, Snapshot: true}

@@ -35,10 +35,10 @@ type Command struct {
 type issueFlags struct {
 	Dir   string `help:"Directory of all certificates." default:"certs"`
 	Days  int    `help:"Validity of new certificates in days." default:"365"`
-	Owner string `help:"Owner of the processes' files; changing it requires root." placeholder:"UID:GID"`
+	Owner string `help:"Owner of the issued key and certificate files; changing the owner requires root." placeholder:"UID:GID"`
 }
 
-// Reserved directory names.
+// Directory names for the CA and for the REST API's certificate. No process or person may have these names.
 const (
 	caDirName   = "authority"
 	restDirName = "rest"
@@ -54,8 +54,8 @@ func (Command) Help() string { return help }
 type initCerts struct {
 	issueFlags
 	Cluster   string   `help:"Name of the cluster." default:"tandem"`
-	Nodes     []string `help:"Names of its nodes." default:"db-0,db-1,db-2"`
-	Gateways  []string `help:"Names of its gateways." default:"gateway"`
+	Nodes     []string `help:"Names of the cluster's nodes." default:"db-0,db-1,db-2"`
+	Gateways  []string `help:"Names of the cluster's gateways." default:"gateway"`
 	Debug     []string `help:"Names of people who may use text commands." default:"debug"`
 	Hosts     []string `help:"Host names and IP addresses of the REST API." default:"localhost,127.0.0.1,gateway"`
 	CADays    int      `name:"ca-days" aliases:"authority-days" help:"Validity of the CA in days." default:"3650"`
@@ -105,7 +105,7 @@ func (c initCerts) Run() error {
 type issueCerts struct {
 	issueFlags
 	Cluster string `help:"Name of the cluster." default:"tandem"`
-	Role    string `arg:"" help:"node, gateway or debug." enum:"node,gateway,debug"`
+	Role    string `arg:"" help:"Role of the certificate: node, gateway or debug." enum:"node,gateway,debug"`
 	Name    string `arg:"" help:"Name of the process or person."`
 }
 
@@ -141,7 +141,8 @@ func issueNew(c issueFlags, ca certs.Pair, want certs.Wanted) error {
 	return writeNew(filepath.Join(c.Dir, name), pair, ca.Cert, c.Owner)
 }
 
-// writeNew writes a process's files, and fails if one exists. Only the owner can read the key.
+// writeNew writes a key, its certificate and the CA's certificate to dir. It fails if any of the files exists. Only the
+// owner can read the key.
 func writeNew(dir string, pair certs.Pair, ca []byte, owner string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err

@@ -18,12 +18,12 @@ import (
 type renewCerts struct {
 	Dir     string `help:"Directory of all certificates." default:"certs"`
 	Days    int    `help:"Validity of new certificates in days." default:"365"`
-	NewCA   bool   `name:"new-ca" aliases:"authority" help:"Create a new CA, trusted alongside the old one, and keep the certificates. Renew them next."`
-	DropOld bool   `name:"drop-old" help:"Trust only the newest CA, and keep the certificates. Use it after all are renewed."`
+	NewCA   bool   `name:"new-ca" aliases:"authority" help:"Create a new CA, trusted alongside the old one, without renewing any certificate. Then run renew again without this flag."`
+	DropOld bool   `name:"drop-old" help:"Trust only the newest CA, without renewing any certificate. Use it once the new CA has renewed all certificates."`
 }
 
-// Run renews every certificate. With --new-ca or --drop-old it changes only the trusted CAs, so that each step of a
-// rotation can reach all processes before the next.
+// Run renews every certificate. With --new-ca or --drop-old it changes only the trusted CAs instead. Replacing a CA
+// thus takes separate runs, and the operator can distribute the files to all processes between them.
 func (c renewCerts) Run() error {
 	caDir := filepath.Join(c.Dir, caDirName)
 	found, listErr := listCerts(c.Dir)

@@ -25,29 +25,29 @@ type Config struct {
 	Nodes             string           `help:"All nodes in ring order, as comma-separated name=host:port; the same on every node." placeholder:"db-0=host:port,…" sep:","`
 	Cluster           string           `help:"Name of the cluster; saved in the data directory and checked on every connection." default:"tandem"`
 	Shards            int              `help:"Number of shards; fixed when the cluster is first started." default:"24"`
-	CacheMB           uint64           `name:"cache-mb" help:"Size of RocksDB's block cache in MiB. Row caches use up to a quarter more." default:"128"`
+	CacheMB           uint64           `name:"cache-mb" help:"Size of RocksDB's block cache in MiB. The caches of recently used users take up to a quarter of this size in addition." default:"128"`
 	TableKB           uint64           `name:"table-kb" hidden:"" help:"Size of RocksDB's table files in KiB, so that tests get many files and levels from little data."`
 	WalKeepMB         uint64           `name:"wal-keep-mb" help:"Max WAL to retain for a peer that is down, in MiB. The last few seconds are always retained." default:"1024"`
 	PurgeWithin       time.Duration    `name:"purge-within" help:"How long a deleted user's name and email may stay in this node's files; 0 for no limit." default:"24h"`
-	RepairMB          uint64           `name:"repair-mb" help:"Rate limit for repairing one node, in MiB per second. Requests have priority. A repair exceeds it if it cannot keep up with new writes." default:"16"`
+	RepairMB          uint64           `name:"repair-mb" help:"Rate limit for repairing one node, in MiB per second. Client requests have priority over repairs. A repair exceeds the limit if new writes would otherwise outpace it." default:"16"`
 	ScrubEvery        time.Duration    `name:"scrub-every" help:"How often the two replicas of each shard are read and compared; with 0 only their user counts are compared." default:"24h"`
 	ScrubMB           uint64           `name:"scrub-mb" help:"Max rate at which the scrubber reads a shard, in MiB per second." default:"8"`
 	Lease             time.Duration    `help:"How long a lease is valid after it was requested. Must be shorter than --grace by more than the clock drift." default:"100ms"`
-	Grace             time.Duration    `help:"How long a node honours a lease that it granted; at most 10s." default:"120ms"`
-	PeerTimeout       time.Duration    `aliases:"silent" help:"How long a leader waits for its backup to respond. A backup that takes this long to store a write is dropped soon after, if the leader's disk is faster." default:"80ms"`
+	Grace             time.Duration    `help:"How long a node honours a lease that it granted, by not acting without the other replica; at most 10s." default:"120ms"`
+	PeerTimeout       time.Duration    `aliases:"silent" help:"How long a leader waits for its backup to respond. If a backup takes this long to store a write and the leader's disk is faster, the leader soon continues without it." default:"80ms"`
 	SlowDisk          time.Duration    `name:"slow-disk" help:"Latency above which the disk counts as slow. After a slow write the node suspends its leases, if a neighbour's disk is faster; after a slow read it hands its shards over." default:"70ms"`
 	HandoverTimeout   time.Duration    `aliases:"leave-for" help:"How long a stopping node may take to hand over the shards that it leads." default:"20s"`
 	Loops             int              `help:"Number of event loops for the replicas; 0 means one for every two CPUs." default:"0"`
 	MaxConnections    int              `name:"max-connections" help:"Max open connections; further ones wait to be accepted." default:"16384"`
-	BufferedMB        uint64           `name:"buffered-mb" aliases:"unread-mb" help:"Max responses buffered for slow clients in total, in MiB. Half is for list pages." default:"256"`
-	BufferedPerConnMB uint64           `name:"buffered-per-conn-mb" aliases:"unread-each-mb" help:"Max responses buffered for one connection, in MiB. A connection that exceeds it is closed." default:"8"`
+	BufferedMB        uint64           `name:"buffered-mb" aliases:"unread-mb" help:"Max total size of the responses buffered for slow clients, in MiB. Half is for list pages." default:"256"`
+	BufferedPerConnMB uint64           `name:"buffered-per-conn-mb" aliases:"unread-each-mb" help:"Max size of the responses buffered for one connection, in MiB. A connection that exceeds it is closed." default:"8"`
 	SlowRequest       time.Duration    `name:"slow-request" help:"Log writes that take longer than this, with a breakdown of the time." default:"100ms"`
 	MetricsListen     string           `name:"metrics-listen" help:"Address for Prometheus metrics at /metrics; off by default." placeholder:"host:port"`
 	Version           kong.VersionFlag `help:"Print the version and exit." env:"-"`
 	Health            bool             `help:"Exit with 0 if the node at --listen is ready, and with 1 otherwise." env:"-"`
 	CaughtUp          bool             `name:"caught-up" help:"Like --health, but also exit with 1 while a replica on that node is being repaired or cannot serve." env:"-"`
 
-	// Pace has no effect: group commit needs no delay. Command lines written for earlier releases still set it.
+	// Pace is ignored. The flag is accepted only so that command lines written for earlier releases still work.
 	Pace time.Duration `hidden:"" help:"Ignored."`
 
 	certs.Settings
@@ -56,7 +56,8 @@ type Config struct {
 }
 
 const (
-	// maxGrace limits --grace, because failover waits that long, and so does a restart with a shorter --grace.
+	// maxGrace limits --grace, because a takeover waits for the whole grace period. A node that restarts with a shorter
+	// --grace also waits for the old period.
 	maxGrace = 10 * time.Second
 
 	// maxMB limits every size setting: 1 TiB.
@@ -97,7 +98,7 @@ func Check(c Config) ([]proc.Member, int, error) {
 
 	if c.BufferedPerConnMB < 1 || c.BufferedMB < 2*c.BufferedPerConnMB || c.BufferedMB > maxMB {
 		return nil, 0, fmt.Errorf("%w: expected --buffered-per-conn-mb of at least 1, and --buffered-mb from twice "+
-			"that to %d; found %d and %d",
+			"that to %d; found %d per connection and %d in total",
 			proc.ErrSettings, maxMB, c.BufferedPerConnMB, c.BufferedMB)
 	}
 	if c.Data == "" {
@@ -112,15 +113,17 @@ func Check(c Config) ([]proc.Member, int, error) {
 	return members, self, nil
 }
 
-// LoopCount returns how many loops share the node's replicas. GOMAXPROCS follows a cgroup's CPU quota.
+// LoopCount returns how many loops share the node's replicas. The default is half of GOMAXPROCS, which respects a
+// container's CPU quota.
 func LoopCount(c *Config) int {
 	return cmp.Or(c.Loops, max(1, runtime.GOMAXPROCS(0)/2))
 }
 
-// minPurgeWithin is the shortest limit a node can meet: a purge gets an eighth of it, and takes over 20 s.
+// minPurgeWithin is the shortest --purge-within that a node can meet. The schedule allows an eighth of that time for
+// the purge itself, which takes more than 20 s.
 const minPurgeWithin = 5 * time.Minute
 
-// checkPurgeWithin rejects a limit that a node cannot meet.
+// checkPurgeWithin rejects a --purge-within that is too short for a node to meet.
 func checkPurgeWithin(limit time.Duration) error {
 	if limit != 0 && limit < minPurgeWithin {
 		return fmt.Errorf("%w: --purge-within: expected 0 or at least %v, found %v", proc.ErrSettings, minPurgeWithin, limit)
@@ -129,7 +132,7 @@ func checkPurgeWithin(limit time.Duration) error {
 	return nil
 }
 
-// StoreOptions returns the store's share of the settings.
+// StoreOptions returns the settings that package store needs.
 func StoreOptions(c Config) store.Options {
 	return store.Options{Data: c.Data, Shards: c.Shards, CacheMB: c.CacheMB, TableKB: c.TableKB}
 }

@@ -57,7 +57,7 @@ func Records(m *wire.Message) []shard.Record {
 	return records
 }
 
-// History converts the history in a snapshot's last frame.
+// History converts the epoch history in a snapshot's last frame.
 func History(m *wire.Message) []shard.Position {
 	history := make([]shard.Position, len(m.History))
 	for i := range m.History {
@@ -66,7 +66,7 @@ func History(m *wire.Message) []shard.Position {
 	return history
 }
 
-// Change converts a write frame to a change.
+// Change returns the create, update or delete that a write frame requests.
 func Change(m *wire.Message) shard.Change {
 	c := shard.Change{Request: m.Request, Op: m.Op, Fields: m.Fields, ID: m.Record.ID, Name: m.Record.Name,
 		Email: m.Record.Email, Group: m.Record.Group}

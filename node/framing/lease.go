@@ -30,7 +30,7 @@ func LeaseState(fx *lease.Effect) (state uint8) {
 	return state
 }
 
-// WireClaims converts lease claims to their wire form.
+// WireClaims converts claims (requested or granted leases) to their wire form.
 func WireClaims(claims []lease.Claim) []wire.Claim {
 	list := make([]wire.Claim, len(claims))
 	for i, v := range claims {

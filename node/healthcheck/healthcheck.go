@@ -89,7 +89,8 @@ func query(c config.Config, line string) (string, error) {
 }
 
 // checkCaughtUp returns the exit code of "node --caught-up" for a node that is ready. A node is ready as soon as it
-// serves one shard. It is caught up, so that its neighbours may stop, only when it could take over all of its shards.
+// serves one shard. It is caught up only when it could take over all of its shards; only then is it safe to stop a
+// neighbour.
 func checkCaughtUp(c config.Config, name string, out io.Writer) int {
 	replicas := []status.Replica{}
 	text, err := query(c, "SHARDS")
@@ -103,7 +104,7 @@ func checkCaughtUp(c config.Config, name string, out io.Writer) int {
 
 	code := 0
 	for _, r := range replicas {
-		if r.NotServing { // true for every backup that is not in sync, too
+		if r.NotServing { // a backup that is out of sync also counts as not serving
 			fmt.Fprintf(out, "node: %s: shard %d: %s\n", name, r.Shard, r.Error)
 			code = 1
 		}

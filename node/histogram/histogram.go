@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Each power of two from 2^-20 (about a microsecond, in seconds) to 2^12 has eight buckets, as in a Prometheus native
-// histogram of schema 3.
+// The buckets range from 2^-20 (about a microsecond, if values are seconds) to 2^12. There are eight per power of two,
+// as in a Prometheus native histogram of schema 3.
 const (
 	schema     = 3
 	perPower   = 1 << schema

@@ -13,11 +13,11 @@ import (
 )
 
 // RunBroadcast sends the views to each gateway when it subscribes, and after every change. It also publishes the
-// changes as watch events, and counts the time that shards spend on one replica.
+// changes as watch events, and counts the time that shards spend without an in-sync backup.
 func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.State) {
 	var (
 		current    []shard.View
-		frame      *wire.Message // has the current views; nil until they are known
+		frame      *wire.Message // the frame with the current views; nil until they are known
 		oneReplica shard.OneReplica
 	)
 	subscribers := map[*bus.Conn]bool{}
@@ -48,7 +48,7 @@ func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.Stat
 
 			watch.Publish(&node.Events, viewEvents(node, current, state.Views)...)
 			current = slices.Clone(state.Views)
-			bus.RecordOrigin(node.Origin, state) // a store that has joined learns its origin from the first state
+			bus.RecordOrigin(node.Origin, state) // a newly joined store learns here which cluster it belongs to
 
 			frame = viewsFrame(state.Views)
 			for conn := range subscribers {
@@ -86,8 +86,8 @@ type viewEvent struct {
 	Leader string `json:"leader"`
 	Backup string `json:"backup"`
 	InSync bool   `json:"inSync"`
-	Role   string `json:"role,omitempty"` // of this node
-	Was    string `json:"was,omitempty"`  // its role in the previous view
+	Role   string `json:"role,omitempty"` // this node's role in the new view
+	Was    string `json:"was,omitempty"`  // this node's role in the previous view
 }
 
 // viewEvents returns an event for each shard whose view has changed. A shard's first view is not a change.

@@ -10,12 +10,12 @@ import (
 	"tandem/shard/replica"
 )
 
-// unreachableAfter is how long a disconnected peer still counts as reachable. It is enough for a redial.
+// unreachableAfter is how long a disconnected peer still counts as reachable. It leaves time to reconnect.
 const unreachableAfter = 4 * links.MaxRedialDelay
 
 // HandOver prepares a graceful shutdown. It transfers leadership to the backups, waiting for those that are catching
-// up. Then it stops serving, and releases the neighbours from their lease promises, so that they need not wait for
-// those to expire.
+// up. Then it stops serving, and releases the neighbours from their lease promises, so that they can continue without
+// this node at once.
 func HandOver(node *bus.Node, loops *bus.Replicas, peers *bus.Peers) {
 	close(node.Stopping)
 	commandLeaseLoops(peers, lease.LeaveAsked)
@@ -34,7 +34,8 @@ func HandOver(node *bus.Node, loops *bus.Replicas, peers *bus.Peers) {
 	node.Log.Info("handover complete")
 }
 
-// awaitTransfers returns when no shard is left that a peer could take over, or after the handover timeout.
+// awaitTransfers waits until this node leads no shard that a peer could take over, or until --handover-timeout has
+// passed.
 func awaitTransfers(node *bus.Node, loops *bus.Replicas, peers *bus.Peers) {
 	started := time.Now()
 	lastConnected := slices.Repeat([]time.Time{started}, node.Layout.Nodes)
@@ -78,7 +79,7 @@ func stopReplicas(node *bus.Node, loops *bus.Replicas) {
 	}
 }
 
-// ledShards returns the shards that this node leads according to its replicas, in order.
+// ledShards returns the shards that this node leads according to infos, in ascending order.
 func ledShards(infos []bus.ReplicaInfo, self int) []int {
 	var led []int
 	for _, info := range infos {

@@ -24,14 +24,14 @@ func RunLease(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *
 
 	var (
 		effects      []lease.Effect
-		nextTick     int64 // when the timer fires
-		backlogSince int64 // since when a replica loop has had unread lease events; 0 if none has
+		nextTick     int64 // when the timer will fire, in ns on the node's clock
+		backlogSince int64 // time at which lease events began to queue at a replica loop; 0 if none are queued
 	)
 	timer := time.NewTimer(0)
 
 	for {
 		events := []lease.Event{{Kind: lease.Ticked}}
-		var conn *bus.Conn // on which a ping arrived
+		var conn *bus.Conn // if the event is a ping, the connection on which it arrived
 
 		select {
 		case <-timer.C:
@@ -85,8 +85,7 @@ func RunLease(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *
 // hasLeaseBacklog reports whether a replica loop has unread events from a lease loop.
 func hasLeaseBacklog(loop *bus.ReplicaLoop) bool { return len(loop.Leases) > 0 }
 
-// lastResponseElsewhere returns when any other neighbour last responded: the latest lease.AnsweredAt of all lease loops
-// except own.
+// lastResponseElsewhere returns the latest time at which a neighbour responded to any lease loop except own.
 func lastResponseElsewhere(peers *bus.Peers, own *bus.LeaseLoop) int64 {
 	var latest int64
 	for _, other := range peers.Leases {
@@ -133,7 +132,7 @@ func applyLeaseEffects(node *bus.Node, storage *bus.Storage, peers *bus.Peers, p
 			}
 
 		case lease.DropsPeer:
-			node.Log.Info("proposing to continue without a peer",
+			node.Log.Info("proposing to lead a shard without its other replica",
 				"peer", node.Members[peer].Name, "shard", fx.Shard, "cause", string(fx.Cause))
 
 		case lease.TooLong:

@@ -15,13 +15,13 @@ import (
 // loop's queue always has room for its writes. While the disk is unhealthy, the node stays out of Raft (rule R12).
 func RunViewService(node *bus.Node, storage *bus.Storage, loop *bus.ViewService) {
 	var effects []views.Effect
-	var unhealthy string // why the node stays out of Raft
+	var unhealthy string // the disk problem that keeps the node out of Raft, or empty
 	service := loop.Initial
 	timer := time.NewTimer(0)
 
 	for {
 		e := views.Event{Kind: views.Ticked}
-		var checked chan<- struct{} // a link waits to hear that this store is not a stale copy
+		var checked chan<- struct{} // closed to tell a waiting control connection that this store is not a stale copy
 
 		select {
 		case <-timer.C:
@@ -52,7 +52,8 @@ func RunViewService(node *bus.Node, storage *bus.Storage, loop *bus.ViewService)
 		e.Now = proc.Clock()
 		service, effects = views.Step(service, &e, effects[:0])
 
-		// Unblock the waiting link before any disk write starts, because the write may occupy the only CPU.
+		// Unblock the waiting control connection before any disk write starts, because the write may occupy the only
+		// CPU.
 		if checked != nil && !service.Over {
 			close(checked)
 		}
@@ -88,7 +89,7 @@ func viewsReport(service views.Service, unhealthy string) bus.ViewsReport {
 }
 
 // applyViewEffects carries out all effects except views.Save. A Raft message is dropped if its queue is full, and a new
-// cluster state replaces one that has not been received.
+// cluster state replaces any that a subscriber has not read yet.
 func applyViewEffects(node *bus.Node, loop *bus.ViewService, effects []views.Effect) {
 	for i := range effects {
 		switch fx := &effects[i]; fx.Kind {
@@ -123,7 +124,7 @@ func applyViewEffects(node *bus.Node, loop *bus.ViewService, effects []views.Eff
 		case views.Note:
 			node.Log.Warn(fx.Text)
 
-		case views.Halt: // always the service's last effect
+		case views.Halt: // the cluster is incompatible with this binary; no further effects follow
 			node.Fatal <- bus.Fatal{Incompatible: fmt.Errorf("%w: %s", views.ErrVersion, fx.Text)}
 
 		case views.Outdated:

@@ -42,8 +42,9 @@ func runControl(node *bus.Node, peers *bus.Peers, other int) {
 }
 
 // beginControl reports a new control connection to the view service. known is the last start (process run) of this
-// node's store that the peer knows of. beginControl blocks until the view service has checked it, because a node whose
-// store is a stale copy must send nothing (rule R23). Raft messages that were queued before the check are dropped.
+// node's store that the peer knows of. beginControl blocks until the view service has verified that the store remembers
+// that start, because a node whose store is a stale copy must send nothing (rule R23). Raft messages that were queued
+// before the check are dropped.
 func beginControl(peers *bus.Peers, other int, known views.Start) {
 	for queue := peers.Views.Out[other]; len(queue) > 0; {
 		<-queue

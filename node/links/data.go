@@ -40,7 +40,8 @@ func beginStream(e *endpoint) {
 	e.node.Log.Info("connected to a node", "peer", e.node.Members[e.other].Name, "stream", e.stream)
 	trackConn(e)
 
-	// A peer drops its connections when it opens its store. Let the control loop redial at once (rule R19).
+	// The peer is reachable again. If the control connection is down too, as it is after the peer has opened its store,
+	// let the control loop redial without waiting for its backoff (rule R19).
 	link := e.peers.Links[e.other]
 	select {
 	case link.Opened <- struct{}{}:

@@ -27,15 +27,17 @@ const (
 )
 
 const (
-	stableAfter      = time.Second           // a connection that breaks sooner does not reset the backoff
-	logInterval      = 10 * time.Second      // minimum time between log lines about the same failure
-	deadlineInterval = 20 * time.Millisecond // min time between deadline updates, which cost more than a frame
-	pingInterval     = 2 * deadlineInterval  // time between keep-alive pings
+	stableAfter = time.Second      // a connection that breaks sooner does not reset the backoff
+	logInterval = 10 * time.Second // minimum time between log lines about the same failure
+	// deadlineInterval is the minimum time between updates of a socket's deadline. An update costs more than handling a
+	// frame.
+	deadlineInterval = 20 * time.Millisecond
+	pingInterval     = 2 * deadlineInterval // time between keep-alive pings
 )
 
 // IdleTimeout returns how long a connection between nodes may be idle before it is redialled. Redialling is faster than
-// waiting for TCP to retransmit, which would miss a request's deadline (rule R19). Readers spend this timeout in two
-// steps; see awaitFrame.
+// waiting for TCP to retransmit, which would miss a request's deadline (rule R19). A reader splits this timeout into
+// two waits; see awaitFrame.
 func IdleTimeout(c config.Config) time.Duration { return c.PeerTimeout * 5 / 4 }
 
 // endpoint is this node's end of the data or control connection to a peer. It lasts across reconnections.
@@ -53,7 +55,9 @@ type endpoint struct {
 
 	delay    time.Duration // backoff before the next dial
 	loggedAt time.Time     // when a failed dial was last logged
-	opened   chan struct{} // control only: signals that the data connection is back, which ends the backoff
+	// opened ends the backoff of a control connection early, when the data connection has been reestablished. It is nil
+	// for a data connection.
+	opened chan struct{}
 }
 
 // Start starts the loops that maintain the connections to another node.
@@ -100,8 +104,8 @@ func peerError(m *wire.Message) error {
 	return fmt.Errorf("%w: the peer reports: %s", errPeer, m.Text)
 }
 
-// lossLevel returns the log level for a failed connection. The failure is expected if the peer is not ready, or if this
-// node is stopping, because the other nodes are then usually stopping too.
+// lossLevel returns the log level for a failed connection. The level is Info for an expected failure: either the peer
+// is not ready, or this node is stopping, in which case the other nodes are usually stopping too.
 func lossLevel(node *bus.Node, err error) slog.Level {
 	select {
 	case <-node.Stopping:
@@ -115,7 +119,8 @@ func lossLevel(node *bus.Node, err error) slog.Level {
 	return slog.LevelWarn
 }
 
-// backOff waits before the next dial, twice as long each time. A stable connection resets the delay instead.
+// backOff waits before the next dial, twice as long each time. If the last connection stayed up for longer than
+// stableAfter, backOff resets the delay and returns at once.
 func backOff(e *endpoint, uptime time.Duration) {
 	if uptime > stableAfter {
 		e.delay = minRedialDelay
@@ -130,7 +135,8 @@ func backOff(e *endpoint, uptime time.Duration) {
 	e.delay = min(2*e.delay, MaxRedialDelay)
 }
 
-// closeOn closes a connection when trigger is closed, unless it has already ended. This forces a new handshake.
+// closeOn closes a connection when trigger is closed, which forces a new handshake. It returns early if the connection
+// ends.
 func closeOn(trigger, ended <-chan struct{}, raw net.Conn) {
 	select {
 	case <-trigger:

@@ -32,8 +32,8 @@ func readData(e endpoint, failed chan<- error) {
 	var scratch []byte
 	var armed time.Time
 	m := &wire.Message{}        // reused for every frame
-	var events []*replica.Event // forwarded when the read buffer is drained
-	minTrip := int64(0)         // ns: the round trip of a ping without queueing
+	var events []*replica.Event // collected for the replicas, and sent when no further frame is buffered
+	minTrip := int64(0)         // shortest recent round trip of a ping, in ns; taken as free of queueing
 	for {
 		if len(events) > 0 && (len(events) == bus.MaxEventBatch || !framing.FrameBuffered(c.In)) {
 			events = bus.SendEvents(e.replicas, events)
@@ -59,7 +59,7 @@ func readData(e endpoint, failed chan<- error) {
 			link.RelayEvents <- bus.RelayEvent{Kind: bus.ClockSampled, Stream: e.stream, Offset: m.Clock - now}
 
 			trip := now - int64(m.ID) // a ping's id is its send time
-			minTrip += minTrip / 100  // drifts up, in case the route gets slower
+			minTrip += minTrip / 100  // let the minimum rise slowly, in case the network has become slower
 			if minTrip == 0 || trip < minTrip {
 				minTrip = trip
 			}

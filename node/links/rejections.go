@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	rejectionTTL  = 5 * time.Second // a rejected peer keeps retrying, which renews its entry
-	maxRejections = 64              // bounds memory: callers can claim any name
+	rejectionTTL  = 5 * time.Second // how long STATUS lists a rejection; each retry by the peer renews it
+	maxRejections = 64              // max peers tracked; needed because a client can claim any name
 )
 
 // RunRejections tracks rejected handshakes in both directions, for STATUS. It logs each peer at most once per
@@ -81,8 +81,8 @@ func currentRejections(known map[string]bus.Rejection) bus.Rejections {
 	return list
 }
 
-// RecordDial reports the outcome of a dial to RunRejections and returns its error, as errPeer if the nodes are
-// incompatible. Network errors are not rejections and are returned unchanged.
+// RecordDial reports the outcome of a dial to RunRejections and returns the dial's error. The error wraps errPeer if
+// the nodes are incompatible. Network errors are not rejections and are returned unchanged.
 func RecordDial(node *bus.Node, peers *bus.Peers, other int, err error) error {
 	var mismatch peer.MisfitError
 	if err != nil && !errors.As(err, &mismatch) {

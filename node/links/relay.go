@@ -14,9 +14,9 @@ func runRelay(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, peer int
 	link := peers.Links[peer]
 	name := node.Members[peer].Name
 
-	waiting := map[uint64]bus.Relay{} // by request id on the link
-	var stream uint64                 // 0 while disconnected
-	var offset int64                  // lower bound on how far the peer's clock is ahead, in ns
+	waiting := map[uint64]bus.Relay{} // requests that await the peer's response, by the id that they were sent with
+	var stream uint64                 // number of the current data connection; 0 while disconnected
+	var offset int64                  // lower bound on the peer's clock minus this node's, in ns
 	var lastID uint64
 
 	for {
@@ -33,7 +33,7 @@ func runRelay(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, peer int
 			}
 
 		case e := <-link.RelayEvents:
-			cutoff := int64(0) // see takeExpired
+			cutoff := int64(0) // relayed writes with an earlier deadline are given up; 0 gives up none
 			switch {
 			case e.Kind == bus.StreamUp:
 				stream = e.Stream
@@ -130,8 +130,8 @@ func takeExpired(waiting map[uint64]bus.Relay, cutoff int64) (expired []bus.Rela
 	return expired
 }
 
-// takeBack removes and returns the requests for a shard that this node now leads. Writes that the former leader has
-// sequenced are recognized by their request ids (rules R10, R18).
+// takeBack removes and returns the requests for a shard that this node now leads. Executing them here is safe: a write
+// that the former leader has already sequenced is recognized by its request id and not repeated (rules R10, R18).
 func takeBack(waiting map[uint64]bus.Relay, s int) (events []*replica.Event) {
 	for id, r := range waiting {
 		if r.Request.Shard == s {

@@ -10,8 +10,8 @@ import (
 	"tandem/wire/proc"
 )
 
-// sendData writes a stream's frames until it fails, batching all that are queued into one system call. It starts the
-// stream's reader.
+// sendData starts the reader of a data connection, and writes to the connection until it fails. Queued frames are
+// batched into one system call.
 func sendData(e endpoint) error {
 	link := e.peers.Links[e.other]
 	codec := e.conn.Codec.WithBuffers()
@@ -42,7 +42,7 @@ func sendData(e endpoint) error {
 		}
 
 		if batch != nil || len(link.Out) == 0 {
-			runtime.Gosched() // lets other senders join this system call
+			runtime.Gosched() // lets other senders queue frames, so that one socket write carries them all
 		}
 
 		for more := batch != nil; more; {

@@ -12,14 +12,14 @@ import (
 	"tandem/wire"
 )
 
-// Cursor is the state of a list in progress. A list reads whole buckets, even if it returns only some of their users,
+// Cursor is the progress of a list request. A list reads whole buckets, even if it returns only some of their users,
 // so that each bucket can be verified against its count (rule R27).
 type Cursor struct {
 	Remaining uint64 // users still to return; 0 when the list is complete
 
 	next  []byte // key at which reading continues
-	after []byte // users up to and including this key are not returned; nil for none
-	skip  uint64 // number of further users to skip, for an offset
+	after []byte // key after which users are returned; nil if the list starts at an offset
+	skip  uint64 // number of users still to skip before the requested offset is reached
 
 	firstBucket   int
 	counts, found *[256]uint64 // users in each bucket: expected, and read so far
@@ -61,7 +61,7 @@ func Start(l shard.Layout, scanned bus.ShardScan, m *wire.Message) (users uint64
 }
 
 // Read returns the next users of a list, up to about maxBytes, and the advanced cursor. The call that completes the
-// list also verifies it.
+// list also checks the number of users read from each bucket against the bucket's count.
 func Read(scan store.Scan, cursor Cursor, maxBytes int) ([]wire.Record, Cursor, error) {
 	if cursor.Remaining == 0 {
 		return nil, cursor, nil
@@ -80,7 +80,7 @@ func Read(scan store.Scan, cursor Cursor, maxBytes int) ([]wire.Record, Cursor, 
 		bucket := key[1]
 
 		switch {
-		case cursor.Remaining == 0 || bytes.Compare(key, cursor.after) <= 0: // outside the list, so only counted
+		case cursor.Remaining == 0 || bytes.Compare(key, cursor.after) <= 0: // out of range: only count the user
 		case cursor.skip > 0:
 			cursor.skip--
 		default:
@@ -111,8 +111,9 @@ func Read(scan store.Scan, cursor Cursor, maxBytes int) ([]wire.Record, Cursor, 
 	return records, Cursor{}, shard.CheckScan(cursor.counts, cursor.found, cursor.firstBucket, endBucket)
 }
 
-// IsCorrupt reports whether an error from a scan means that the replica is corrupt. Wrong counts on an out-of-sync
-// backup do not: the backup may be receiving a snapshot, whose users arrive before their counts.
+// IsCorrupt reports whether an error from a scan means that the replica is corrupt. Wrong bucket counts on an
+// out-of-sync backup are not corruption, because the backup may be receiving a snapshot, whose users arrive before
+// their counts.
 func IsCorrupt(scanned bus.ShardScan, err error) bool {
 	if errors.Is(err, shard.ErrScan) {
 		return scanned.Leads || scanned.View.InSync

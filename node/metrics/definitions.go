@@ -29,7 +29,7 @@ var nodeMetrics = [...]metric{
 	{"tandem_node_ready", "1 while the node is ready.", gauge, nil, func(s *scrape) []sample {
 		return []sample{{value: oneIf(shard.Ready(s.checks))}}
 	}},
-	{"tandem_operations_total", "Requests to this node's replicas; count and list once per shard.", counter,
+	{"tandem_operations_total", "Requests to this node's replicas; a count or list adds 1 per shard.", counter,
 		[]string{"operation"}, func(s *scrape) []sample {
 			n := bus.RequestCounts{}
 			for _, r := range s.replicas {
@@ -46,7 +46,7 @@ var nodeMetrics = [...]metric{
 	{"tandem_shard_in_sync", "1 if the shard's backup is in sync in the current view.", gauge, []string{"shard"},
 		byShard(func(r *status.Replica) float64 { return oneIf(r.InSync) })},
 	{"tandem_one_replica_seconds_total",
-		"Time during which any shard of the cluster had no backup in sync. Every node counts it: take the max.",
+		"Time during which any shard of the cluster had no backup in sync. Aggregate nodes with max, not sum.",
 		counter, nil, whenServing(func(s *scrape) float64 { return s.oneReplica.Seconds })},
 	{"tandem_one_replica_shard_seconds_total",
 		"Time without a backup in sync, added up over the shards that the node led. Sum it over nodes.",
@@ -151,7 +151,7 @@ func oneIf(condition bool) float64 {
 	return 0
 }
 
-// whenServing yields one sample, or none until the node is serving.
+// whenServing yields one sample once the node is serving, and no sample before that.
 func whenServing(value func(s *scrape) float64) func(s *scrape) []sample {
 	return func(s *scrape) []sample {
 		if !s.wiring.Started {

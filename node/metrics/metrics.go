@@ -41,7 +41,7 @@ type sample struct {
 	labels []string
 }
 
-// metric defines a metric. It is omitted if read returns no samples.
+// metric defines a Prometheus metric. A scrape omits the metric if read returns no samples.
 type metric struct {
 	name, help string
 	kind       prometheus.ValueType
@@ -49,10 +49,10 @@ type metric struct {
 	read       func(s *scrape) []sample
 }
 
-// nodeCollector queries the loops on each scrape. Between scrapes, they only keep counts.
+// nodeCollector queries the loops on each scrape. Between scrapes, the loops only update their own counters.
 type nodeCollector struct {
 	current      *atomic.Pointer[bus.Wiring]
-	descriptions []*prometheus.Desc // parallel to nodeMetrics
+	descriptions []*prometheus.Desc // one for each element of nodeMetrics, in the same order
 	seconds      *prometheus.Desc
 	entries      *prometheus.Desc
 	created      time.Time
@@ -62,7 +62,7 @@ type nodeCollector struct {
 func newCollector(current *atomic.Pointer[bus.Wiring]) nodeCollector {
 	c := nodeCollector{current: current, created: time.Now(),
 		seconds: prometheus.NewDesc("tandem_commit_seconds",
-			"Duration of a synced WAL write, which batches all shards.", nil, nil),
+			"Duration of a synced WAL write; one write carries the changes of all shards.", nil, nil),
 		entries: prometheus.NewDesc("tandem_commit_writes", "User writes per synced WAL write.", nil, nil)}
 
 	for _, m := range nodeMetrics {
@@ -72,7 +72,8 @@ func newCollector(current *atomic.Pointer[bus.Wiring]) nodeCollector {
 	return c
 }
 
-// Describe sends nothing, which makes the collector unchecked: its metrics depend on the node's state.
+// Describe sends nothing, so that the registry does not check the collector's output. The set of metrics varies with
+// the node's state.
 func (c nodeCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect queries the loops and emits all metrics.
@@ -114,7 +115,8 @@ const (
 	scrapeTimeout        = 5 * time.Second
 )
 
-// Serve serves the metrics on listen, unless that is empty. It returns proc.ErrSettings if it cannot listen.
+// Serve serves the metrics on the address listen, or does nothing if listen is empty. It returns proc.ErrSettings if it
+// cannot listen.
 func Serve(listen string, current *atomic.Pointer[bus.Wiring], output proc.Output, log *slog.Logger) error {
 	if listen == "" {
 		return nil

@@ -35,7 +35,7 @@ func Entries() []shard.Entry {
 	}
 }
 
-// Entry returns a create of about 1 kB with the given log position.
+// Entry returns a log entry that creates a user of about 1 kB, at the given log position.
 func Entry(s int, lsn, epoch uint64) shard.Entry {
 	return shard.Entry{Request: [16]byte{byte(s), byte(lsn)}, Result: shard.Created, ID: fmt.Sprintf("%d-%d", s, lsn),
 		Name: strings.Repeat("n", 1000), Email: "e", Epoch: epoch, LSN: lsn}
@@ -101,7 +101,7 @@ func Wiring(t *testing.T, dir string, l shard.Layout, self int, shards ...int) *
 	}
 	wiring.DB = db
 
-	// The loops that read these channels are not running, so senders must not block.
+	// The loops that read the next two channels are not running. Replace the channels, so that senders do not block.
 	wiring.DiskHealth = DiscardDiskReports()
 	wiring.IndexUpdates = make(chan bus.IndexUpdate, 1<<16)
 
@@ -156,7 +156,7 @@ func AwaitRocksDB(t *testing.T, storage *bus.Storage) {
 // FilesContaining returns the files below a directory that contain the marker uncompressed.
 func FilesContaining(dir, marker string) (paths []string) {
 	_ = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || entry.Name() == "LOCK" { // closing that file would release RocksDB's lock
+		if err != nil || entry.IsDir() || entry.Name() == "LOCK" { // reading LOCK would release RocksDB's lock on it
 			return nil
 		}
 		if content, _ := os.ReadFile(path); bytes.Contains(content, []byte(marker)) {

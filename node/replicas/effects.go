@@ -41,7 +41,7 @@ func dispatch(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, box *outbox
 
 		select {
 		case peers.Links[r.peer].CatchUps <- catchUp:
-		default: // the catch-up loop is stuck; reconnecting cancels the chunks in flight
+		default: // the catch-up loop's queue is full; reconnect, which cancels the peer's catch-ups
 			bus.BreakLink(peers.Links[r.peer], r.state.Stream.Number)
 		}
 

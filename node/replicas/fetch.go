@@ -18,15 +18,15 @@ const maxConcurrentReads = 32
 // readDone reports the end of a disk read.
 type readDone struct {
 	slot int
-	took int64 // ns
+	took int64 // duration of the read, in ns
 }
 
 // RunFetches reads users from disk, a few at a time, and queues the other requests (rule R26). A request that is
-// unlikely to start by its deadline is rejected immediately as busy. If a read takes too long, it notifies the lease
-// loops, so that a neighbour with a working disk can take over.
+// unlikely to start by its deadline is rejected immediately as busy. If a read takes too long, RunFetches notifies the
+// lease loops, so that a neighbour with a working disk can take over.
 func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers) {
 	var queue []bus.Fetch
-	startedAt := make([]int64, maxConcurrentReads) // by slot; 0 if the slot is free
+	startedAt := make([]int64, maxConcurrentReads) // start time of the read in each slot; 0 if the slot is free
 	done := make(chan readDone, maxConcurrentReads)
 	pool := shard.ReadPool{Places: maxConcurrentReads}
 	health := shard.DiskHealth{SlowAfter: int64(node.Config.SlowDisk)}
@@ -114,7 +114,7 @@ func rejectFetch(e *replica.Event) {
 	}
 }
 
-// readsInFlight returns the number of busy slots, and when the oldest read started, or 0 if there is none.
+// readsInFlight returns the number of busy slots, and the start time of the oldest read (0 if no slot is busy).
 func readsInFlight(startedAt []int64) (count int, oldest int64) {
 	for _, started := range startedAt {
 		if started <= 0 {
@@ -130,7 +130,8 @@ func readsInFlight(startedAt []int64) (count int, oldest int64) {
 	return count, oldest
 }
 
-// publishReadHealth sends the new state of disk reads to the lease loops, replacing any that they have not received.
+// publishReadHealth sends the new state of disk reads to the lease loops, replacing any older state that a loop has not
+// read yet.
 func publishReadHealth(node *bus.Node, peers *bus.Peers, state shard.DiskState) {
 	switch state {
 	case shard.DiskSlow:
@@ -172,7 +173,7 @@ func fetchUser(node *bus.Node, loops *bus.Replicas, fetch bus.Fetch, slot int, d
 
 	isRetry := e.Kind == replica.ReadDue
 	if err != nil {
-		if !isRetry { // retries come every second, and STATUS shows their error
+		if !isRetry { // failed retries are not logged: they recur every second, and STATUS shows the error
 			node.Log.Error("a user cannot be read", "shard", e.Shard, "id", e.Change.ID, "error", err)
 		}
 		e.Kind = replica.ReadFailed

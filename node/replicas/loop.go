@@ -12,7 +12,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// Share is one loop's share of the node's replicas.
+// Share is a replica loop's channels and the replicas that the loop owns.
 type Share struct {
 	Loop     *bus.ReplicaLoop
 	Replicas []Replica
@@ -30,7 +30,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 
 	var (
 		events       []*replica.Event
-		storedBuffer []replica.Event // backs the events made from stored positions
+		storedBuffer []replica.Event // reused memory for the events that appendStoredEvents creates
 		effects      []replica.Effect
 		timerSet     bool
 	)
@@ -42,7 +42,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 		case batch := <-loop.Leases:
 			events = append(events, batch...)
 		case batch := <-loop.In:
-			runtime.Gosched() // lets senders that are about to send join this batch
+			runtime.Gosched() // lets other goroutines queue events, so that one batch handles them all
 			events = append(events, batch...)
 			events = takeEvents(events, loop.Leases, loop.In, loop.Requests)
 		case batch := <-loop.Requests:
@@ -106,7 +106,8 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 				}
 			}
 
-			// These events may have unblocked scans, and opening those may produce more events.
+			// The events just handled may have unblocked scans. Refill events with those that opening the scans
+			// produces.
 			clear(events)
 			events = events[:0]
 			for i := range replicas {
@@ -121,7 +122,8 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 	}
 }
 
-// takeEvents appends the events waiting in the queues, in order of priority, until the batch is full. It never blocks.
+// takeEvents appends the events waiting in the queues, emptying earlier queues first, until the batch is full. It never
+// blocks.
 func takeEvents(events []*replica.Event, queues ...chan []*replica.Event) []*replica.Event {
 	for len(events) < bus.MaxEventBatch && len(queues) > 0 {
 		select {
@@ -163,7 +165,7 @@ func appendStoredEvents(events []*replica.Event, buffer []replica.Event, byShard
 	return events
 }
 
-// appendDiskErrorEvents appends an event for each replica that tells it why the disk rejects writes. An empty reason
+// appendDiskErrorEvents appends one event per replica, with the reason why the disk rejects writes. An empty reason
 // means that the disk accepts writes again.
 func appendDiskErrorEvents(events []*replica.Event, replicas []Replica, reason string) []*replica.Event {
 	for i := range replicas {

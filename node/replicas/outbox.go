@@ -11,11 +11,11 @@ import (
 
 // Sizes of a buffer of frames.
 const (
-	initialBufferBytes = 1 << 10  // enough for most batches of events
-	maxBufferBytes     = 64 << 10 // beyond this, a new buffer is started: growing a large one would copy it
+	initialBufferBytes = 1 << 10  // enough for the frames that most batches of events produce
+	maxBufferBytes     = 64 << 10 // above this size a new buffer is started, to avoid copying a large one
 )
 
-// outbox collects what a batch of events sends, by receiver.
+// outbox collects the output of one batch of events, grouped by receiver.
 type outbox struct {
 	parts     []store.Part
 	fetches   []bus.Fetch
@@ -39,7 +39,7 @@ func newOutbox(nodes int) outbox {
 	}
 }
 
-// connBuffer returns a buffer with room for frames to a connection. It is valid until the next call.
+// connBuffer returns a buffer with room for frames to a connection. The pointer is valid until the next call.
 func connBuffer(box *outbox, conn *bus.Conn) *bus.Responses {
 	for i := len(box.responses) - 1; i >= 0; i-- {
 		if b := &box.responses[i]; b.conn == conn && len(b.responses.Frames) <= maxBufferBytes {
@@ -53,7 +53,7 @@ func connBuffer(box *outbox, conn *bus.Conn) *bus.Responses {
 	return &box.responses[len(box.responses)-1].responses
 }
 
-// streamBuffer returns a buffer with room for frames on a stream to a peer. It is valid until the next call.
+// streamBuffer returns a buffer with room for frames on a stream to a peer. The pointer is valid until the next call.
 func streamBuffer(box *outbox, peer int, stream uint64) *bus.Outbound {
 	queue := box.outbound[peer]
 	if n := len(queue); n == 0 || queue[n-1].Stream != stream || len(queue[n-1].Frames) > maxBufferBytes {
@@ -64,7 +64,7 @@ func streamBuffer(box *outbox, peer int, stream uint64) *bus.Outbound {
 	return &queue[len(queue)-1]
 }
 
-// flushOutbox sends everything in the outbox. It waits only for the disk's queues.
+// flushOutbox sends everything in the outbox. It blocks only if the queue for WAL writes or for disk reads is full.
 func flushOutbox(storage *bus.Storage, peers *bus.Peers, box *outbox) {
 	if len(box.parts) > 0 {
 		storage.Disk <- slices.Clone(box.parts)
@@ -84,7 +84,7 @@ func flushOutbox(storage *bus.Storage, peers *bus.Peers, box *outbox) {
 
 		select {
 		case peers.Links[peer].Out <- batch:
-		default: // the peer is not reading
+		default: // the queue is full because the peer is not reading; drop the batch and reconnect
 			bus.BreakLink(peers.Links[peer], batch[0].Stream)
 		}
 		box.outbound[peer] = nil
@@ -98,7 +98,7 @@ func flushOutbox(storage *bus.Storage, peers *bus.Peers, box *outbox) {
 		select {
 		case peers.Leases[peer].Notices <- notices:
 			box.notices[peer] = nil
-		default: // the lease loop is busy; keep them for the next flush
+		default: // the lease loop is busy; keep the notices for the next flush
 		}
 	}
 

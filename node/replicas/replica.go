@@ -12,19 +12,19 @@ import (
 // Replica is a replica's state machine, with what its loop needs to carry out the effects.
 type Replica struct {
 	state replica.State
-	db    store.DB   // has the shard's current column family
+	db    store.DB   // a store handle with the shard's current column family
 	peer  int        // the node with the other replica
-	codec wire.Codec // for the protocol version of the stream to the peer
+	codec wire.Codec // encodes frames in the protocol version of the stream to the peer
 
-	// The shard's contents, including writes that were sent to the disk but are not stored yet.
+	// Statistics of the shard's contents, including writes that were sent to the disk but are not stored yet.
 	counts   store.Buckets // users in each bucket
 	lastLSNs store.Buckets // LSN of the last write to each bucket
 	users    uint64        // the sum of counts
 	epoch    uint64        // epoch of the last entry
 
-	scans        []bus.ScanRequest // waiting for RocksDB to catch up with the WAL
+	scans        []bus.ScanRequest // scan requests that wait for RocksDB to catch up with the WAL
 	wantsTick    bool
-	hasNextEvent bool // used only within markBatchedWrites
+	hasNextEvent bool // scratch for markBatchedWrites: a later event in the batch is for this replica
 
 	requests   bus.RequestCounts
 	viewCounts bus.ViewCounts
@@ -110,12 +110,13 @@ func countEvent(layout shard.Layout, r *Replica, e *replica.Event, now int64) {
 	}
 }
 
-// lookUp adds the current user to a get or a write on the leader, or sets e.Unread if that needs a disk read. It skips
-// requests that are back from such a read, and corrupt replicas, which serve nothing.
+// lookUp finds the user that a get or a write on the leader refers to, and stores it in e.Current. It sets e.Unread
+// instead if the user must be read from disk. It skips requests that are back from such a read, and corrupt replicas,
+// which serve nothing.
 //
 // It returns the time to record for the event, which must not be earlier than the lookup (rule R1). After a lookup in
-// RocksDB, that is a fresh clock reading. After a hit in the row cache or the overlay it is still now, because only
-// this loop changes those.
+// RocksDB, it reads the clock again. After a hit in the row cache or the overlay, it returns the argument now, because
+// only this loop changes them.
 func lookUp(node *bus.Node, r *Replica, e *replica.Event, now int64) int64 {
 	needsUser := e.Kind == replica.WriteAsked || e.Kind == replica.GetAsked
 	if !needsUser || e.Began > 0 || r.state.View.Leader != node.Self || r.state.Damage.Reason != "" {
@@ -149,7 +150,7 @@ func lookUp(node *bus.Node, r *Replica, e *replica.Event, now int64) int64 {
 	return now
 }
 
-// saveCorruptionMark asks the corruption marks loop to record on disk that a replica is corrupt.
+// saveCorruptionMark asks disk.RunCorruptionMarks to record on disk that a replica is corrupt.
 func saveCorruptionMark(node *bus.Node, storage *bus.Storage, r *Replica, reason string) {
 	s := r.state.Shard
 	mark := shard.Mark{Store: node.Member, Copy: store.FamilyID(r.db, s), Reason: reason}

@@ -27,7 +27,7 @@ func openScan(storage *bus.Storage, r *Replica, request bus.ScanRequest, events 
 	}
 	if opened.Corruption == "" {
 		opened.Scan = store.OpenScan(r.db, request.Shard)
-	} else { // the scan will not be served, and a normal one is unsafe on unreadable files (see store.UnreadableShards)
+	} else { // a corrupt replica may have unreadable files, on which OpenScan is unsafe (see store.UnreadableShards)
 		opened.Scan = store.OpenRawScan(r.db, request.Shard)
 	}
 	if request.Snapshot {

@@ -6,7 +6,8 @@ import (
 	"tandem/shard/replica"
 )
 
-// serializer appends the WAL parts for an effect, and updates the replica's counts.
+// serializer encodes an effect as WAL parts (one shard's records in a WAL batch) and appends them to parts. It also
+// updates the replica's counts.
 type serializer func(parts []store.Part, l shard.Layout, r *Replica, fx *replica.Effect, now int64) []store.Part
 
 // serializers has the handler of each effect that writes to the disk.
@@ -19,7 +20,7 @@ var serializers = map[replica.EffectKind]serializer{
 	replica.PersistHistory: serializeSnapshotEnd,
 }
 
-// serializeEntries appends one part for each epoch of the entries.
+// serializeEntries encodes fx.Entries for the WAL, as one part per epoch.
 func serializeEntries(parts []store.Part, l shard.Layout, r *Replica, fx *replica.Effect, now int64) []store.Part {
 	target := storedCopy(l, r)
 
@@ -93,14 +94,16 @@ func serializeSnapshotEnd(parts []store.Part, _ shard.Layout, r *Replica, fx *re
 	return append(parts, store.SnapshotEndPart(s, store.FamilyID(r.db, s), fx, r.counts, now))
 }
 
-// storedCopy describes a replica to package store, which updates r.counts through it.
+// storedCopy returns the description of a replica that package store needs to encode writes. It points to r.counts,
+// which package store updates.
 func storedCopy(l shard.Layout, r *Replica) store.Copy {
 	s := r.state.Shard
 
 	return store.Copy{Layout: l, Shard: s, Family: store.FamilyID(r.db, s), Counts: &r.counts, Values: r.encoder}
 }
 
-// resetContents records that a replica is empty. Until the disk reports the wipe, scans treat all buckets as uncertain.
+// resetContents records that a replica is empty. Until the disk reports the wipe, scans read every bucket's count from
+// RocksDB instead of using r.counts.
 func resetContents(r *Replica) {
 	r.counts = store.Buckets{}
 	r.lastLSNs = store.Buckets{}

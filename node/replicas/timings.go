@@ -13,7 +13,7 @@ import (
 
 const (
 	slowLogInterval  = int64(time.Second)           // minimum time between a replica's slow-write log messages
-	minTimedResponse = int64(10 * time.Millisecond) // faster responses carry no timings, which keeps them small
+	minTimedResponse = int64(10 * time.Millisecond) // only responses that took this long carry timings, to save space
 )
 
 // writeTimings records the progress of a leader's pending writes, in ns on the node's clock. The arrays are indexed by

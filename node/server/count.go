@@ -11,8 +11,8 @@ import (
 	"tandem/wire"
 )
 
-// replicaTimeout is how long a count or a list waits for the replicas. A backup may have to wait for its leader before
-// it responds (rule R2).
+// replicaTimeout is how long a count or a list waits for the replicas. A backup may need this time, because it responds
+// only once its leader has confirmed that the backup's data is committed (rule R2).
 const replicaTimeout = 200 * time.Millisecond
 
 // countShards queries the replicas of the shards in m.Set and responds with their counts.

@@ -33,7 +33,7 @@ func dispatch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, from
 	m *wire.Message) *replica.Event {
 	conn := from.Conn
 
-	// The event and its caller share one allocation.
+	// One struct holds both the event and its bus.Caller, which saves an allocation.
 	both := &struct {
 		event replica.Event
 		from  bus.Caller
@@ -116,7 +116,7 @@ func forwardControl(node *bus.Node, peers *bus.Peers, conn *bus.Conn, m *wire.Me
 	}
 
 	switch {
-	case m.Kind == wire.Ping && node.Started: // lets the view service detect a new store
+	case m.Kind == wire.Ping && node.Started: // tell the view service the peer's store, which may be new
 		select {
 		case peers.Views.Joins <- bus.PeerProcess{Member: conn.Store}:
 		default:

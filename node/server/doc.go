@@ -9,7 +9,7 @@
 //
 // The memory that clients can make a node use is bounded, per connection and in total:
 //
-//	requests in flight   1,024 per connection, each until its response is sent; then the connection is not read
+//	requests in flight   1,024 per connection, each until its response is sent; at the limit, reading pauses
 //	connections          --max-connections
 //	incoming frames      4 KiB for the handshake, 64 KiB from gateways, 1 MiB from nodes; a 32 KiB read buffer each
 //	buffered responses   64 KiB per connection; beyond that up to --buffered-per-conn-mb, and half of --buffered-mb in
@@ -22,5 +22,5 @@
 //	row caches           a quarter of --cache-mb
 //	relayed requests     512 per peer
 //
-// STATUS shows the current usage. Replica loops and lease loops never wait for any of these.
+// STATUS shows the current usage. None of these limits ever blocks a replica loop or a lease loop.
 package server

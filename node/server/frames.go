@@ -14,8 +14,8 @@ import (
 
 const (
 	drainTimeout     = 5 * time.Second  // time allowed for a half-closed client to read its responses
-	maxHelloBytes    = 4 << 10          // limit for the first frame
-	maxRequestBytes  = 64 << 10         // limit for a gateway's frames
+	maxHelloBytes    = 4 << 10          // max size of a connection's first frame
+	maxRequestBytes  = 64 << 10         // max size of a frame from a gateway
 	maxRequestBatch  = 32               // max requests passed on at once, so that other connections get a turn
 	deadlineInterval = time.Second      // minimum time between updates of the read deadline
 	frameTimeout     = 30 * time.Second // maximum wait for a frame, after the handshake
@@ -39,7 +39,7 @@ func serveFrames(c client) {
 		rejection = checkHello(&wiring.Node, &wiring.Peers, m, err)
 	}
 	if rejection != nil {
-		_, _ = raw.Write(codec.AppendFrame(nil, rejection)) // the first write needs no deadline
+		_, _ = raw.Write(codec.AppendFrame(nil, rejection)) // needs no deadline: the socket's buffer is still empty
 	}
 	if err != nil || rejection != nil {
 		return
@@ -116,8 +116,8 @@ func maxFrameBytes(peer int) int {
 	return wire.MaxFrame
 }
 
-// awaitResponses waits, for at most drainTimeout, until all requests of a half-closed connection have been served. It
-// detects that by acquiring all of the connection's slots.
+// awaitResponses waits, for at most drainTimeout, until all requests of a half-closed connection have been served. Each
+// request in flight holds a slot of conn.Slots, so all are served once awaitResponses has acquired every slot.
 func awaitResponses(conn *bus.Conn) {
 	timeout := time.NewTimer(drainTimeout)
 	defer timeout.Stop()

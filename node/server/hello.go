@@ -53,7 +53,9 @@ func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.C
 
 	known := wire.StoreStart{}
 	other := conn.Peer
-	if node.Started && other >= 0 { // report the peer's previously known start, then record the new one (rule R23)
+	// Tell a dialling node the last known start (process run) of its store, so that it can detect a stale copy. Look
+	// that start up before recording the new one (rule R23).
+	if node.Started && other >= 0 {
 		status := bus.InspectViews(peers)
 		if other < len(status.Known) && status.State.Members[other] == hello.Greeting.Store {
 			known = wire.StoreStart(status.Known[other])

@@ -12,7 +12,7 @@ import (
 	"tandem/wire"
 )
 
-// pageTimeout is how long a client may take to read a page, other than the last one.
+// pageTimeout is how long a client may take to read each page of a list, except the last page.
 const pageTimeout = time.Second
 
 // serveList serves a list from one scan of its shard. Each page is read while the previous one is sent. No page is sent
@@ -77,9 +77,9 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 
 	sent = make(chan struct{})
 	bus.Deliver(conn, bus.Responses{Frames: encodePage(conn.Codec, last), Count: 1, Sent: sent})
-	last.Records = nil // only the frame is kept
+	last.Records = nil // free the records while the encoded frame waits to be sent
 
-	// The page slots stay reserved while the frame is in memory.
+	// Returning releases the page slots, so wait until the frame has been sent and no longer uses memory.
 	select {
 	case <-sent:
 	case <-conn.Done:
@@ -97,7 +97,7 @@ func encodePage(codec wire.Codec, page *wire.Message) []byte {
 	return codec.AppendFrame(make([]byte, 0, size), page)
 }
 
-// reservePage takes one page slot of the connection and one of the node. These slots limit the number of pages in
+// reservePage takes a slot of conn.Pages and a slot of clients.Pages. These slots limit the number of pages in
 // memory. It returns an error frame on timeout.
 func reservePage(clients *bus.Clients, conn *bus.Conn, id uint64) *wire.Message {
 	timeout := time.NewTimer(replicaTimeout)

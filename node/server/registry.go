@@ -9,7 +9,7 @@ import (
 )
 
 // RunRegistry tracks the open connections. It logs connections that were closed because the client did not read its
-// responses, at most one a second.
+// responses, with at most one log line a second.
 func RunRegistry(events <-chan bus.ConnEvent, queries <-chan chan<- bus.ConnStats, log *slog.Logger) {
 	open := map[net.Conn]bus.ConnInfo{}
 	closedSlow := 0

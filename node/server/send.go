@@ -14,10 +14,10 @@ import (
 	"tandem/wire/proc"
 )
 
-// freeBufferBytes is how much a connection may buffer without using the shared budget.
+// freeBufferBytes is how many bytes of responses a connection may buffer without counting against --buffered-mb.
 const freeBufferBytes = 64 << 10
 
-// batch is the content of one write.
+// batch is the responses that are sent in one socket write.
 type batch struct {
 	frames    []byte
 	unread    int               // bytes that count against the buffer limits; list pages are limited separately
@@ -60,8 +60,8 @@ func sendResponses(node *bus.Node, clients *bus.Clients, conn *bus.Conn, finishe
 	written := make(chan error, 1)
 
 	var waiting []bus.Responses
-	var writing batch     // has frames while finishWrite is writing them
-	var unread, added int // bytes
+	var writing batch     // the batch being written; empty unless finishWrite is running
+	var unread, added int // bytes of unsent responses: in total, and just queued
 	var taken int         // units of clients.Buffered that this connection holds
 	var last bool         // the reader has finished
 	var err error
@@ -113,9 +113,9 @@ func sendResponses(node *bus.Node, clients *bus.Clients, conn *bus.Conn, finishe
 // errSlowClient ends a connection whose client leaves too much unread, or reads nothing for too long.
 var errSlowClient = errors.New("client is not reading")
 
-// reserveBuffer adjusts the connection's share of the node's response memory to cover the given bytes. taken is the
-// number of units that the connection holds, and the new number is returned. It returns errSlowClient if the
-// connection's limit or the node's limit is exceeded.
+// reserveBuffer acquires or releases slots of clients.Buffered, so that the connection holds enough for the given bytes
+// of unsent responses. taken is the number of slots that it holds now, and the new number is returned. The error is
+// errSlowClient if the connection's limit or the node's limit is exceeded.
 func reserveBuffer(node *bus.Node, clients *bus.Clients, taken, bytes int) (int, error) {
 	limit := max(freeBufferBytes, int(node.Config.BufferedPerConnMB<<20))
 	if bytes > limit {
@@ -139,8 +139,8 @@ func reserveBuffer(node *bus.Node, clients *bus.Clients, taken, bytes int) (int,
 	return taken, nil
 }
 
-// queueResponses appends r to waiting, followed by the responses queued in more, up to about a page. It also returns
-// how many of the appended bytes count against the buffer limits.
+// queueResponses appends r to waiting, followed by the responses queued in more, up to about wire.PageBytes. It also
+// returns how many of the appended bytes count against the buffer limits.
 func queueResponses(codec wire.Codec, waiting []bus.Responses, more <-chan bus.Responses,
 	r bus.Responses) (queue []bus.Responses, unread int) {
 	for size := 0; ; {
@@ -171,7 +171,8 @@ func queueResponses(codec wire.Codec, waiting []bus.Responses, more <-chan bus.R
 	}
 }
 
-// fillBatch moves waiting responses into an empty batch, up to about a page. A large first response is not copied.
+// fillBatch moves waiting responses into an empty batch, up to about wire.PageBytes. A large first response is not
+// copied.
 func fillBatch(b batch, waiting []bus.Responses) (batch, []bus.Responses) {
 	n := 0
 	for ; n < len(waiting); n++ {
@@ -206,7 +207,7 @@ func release(conn *bus.Conn, b batch) batch {
 	for range b.slots {
 		select {
 		case <-conn.Slots:
-		default: // an error frame that belongs to no request
+		default: // no slot to free: the frame was an error that answered no request
 		}
 	}
 

@@ -18,7 +18,7 @@ import (
 
 const (
 	handshakeTimeout = 10 * time.Second // time allowed to complete a handshake
-	readBuffer       = 32 << 10         // bytes per connection
+	readBuffer       = 32 << 10         // size of each connection's read buffer, in bytes
 )
 
 // Serve accepts connections until the listener is closed. The capacity of slots limits how many are open. Each
@@ -32,7 +32,7 @@ func Serve(wirings *atomic.Pointer[bus.Wiring], listener net.Listener, slots cha
 			return
 		}
 		if err != nil { // for example, out of file descriptors; open connections are unaffected
-			wiring.Log.Warn("accept failed", "error", err)
+			wiring.Log.Warn("cannot accept a connection; retrying", "error", err)
 			time.Sleep(50 * time.Millisecond)
 			<-slots
 			continue
@@ -48,8 +48,8 @@ type client struct {
 	raw       net.Conn
 	in        *bufio.Reader
 	secured   bool           // the connection uses TLS
-	identity  shard.Identity // from its certificate
-	certError string         // why its certificate is rejected; empty if it is accepted
+	identity  shard.Identity // who the client is, according to its certificate
+	certError string         // why the client's certificate is rejected; empty if it is accepted
 }
 
 // protocol is the protocol that a connection uses.

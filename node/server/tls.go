@@ -41,7 +41,7 @@ func recordCertRejection(c client, text string) {
 }
 
 // checkCertificate checks a hello against the client's certificate, and returns the error frame to send, or nil. It
-// replaces the name in the hello with the certificate's.
+// replaces the name in the hello with the name in the certificate.
 func checkCertificate(c client, m *wire.Message, err error) *wire.Message {
 	if !c.secured || err != nil {
 		return nil
@@ -49,7 +49,7 @@ func checkCertificate(c client, m *wire.Message, err error) *wire.Message {
 
 	text := c.certError
 	switch {
-	case text == "" && m.Kind == wire.Error: // the caller rejects this node's certificate
+	case text == "" && m.Kind == wire.Error: // the client rejects this node's certificate
 		bus.RecordRejection(&c.wiring.Peers,
 			bus.Rejection{Peer: c.identity.Role + " " + c.identity.Name, Mismatch: shard.OtherCertificate,
 				Text: m.Text, ByPeer: true})

@@ -32,7 +32,7 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, pee
 		textErr = shard.CheckText(m.Record.Name, m.Record.Email)
 	}
 	if idErr != nil && shard.IsLegacyID(m.Record.ID) && (m.Kind == wire.Get || m.Op != wire.Create) {
-		idErr = nil // existing users with a legacy id stay accessible
+		idErr = nil // an id that only earlier releases allowed stays valid, except in a create
 	}
 
 	code := wire.BadRequest

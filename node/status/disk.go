@@ -30,14 +30,14 @@ func QueryDisk(storage *bus.Storage) Disk {
 	return Disk{DiskStateNames[(<-reply).State], free, size}
 }
 
-// DiskHang returns why the node is not ready if a disk write hangs, and "" otherwise. It covers the case in which the
-// neighbours' disks are no faster, so that the node does not report its disk as slow.
+// DiskHang returns why the node is not ready if a disk write hangs, and "" otherwise. The disk's state does not always
+// show a hang, because a disk counts as slow only if a neighbour's disk is faster.
 func DiskHang(storage *bus.Storage) string {
 	reply := make(chan bus.DiskStats, 1)
 	storage.DiskStats <- reply
 
 	if (<-reply).Blocked > shard.StuckFor {
-		return fmt.Sprintf("a write has taken more than %v, and no neighbour's disk is faster",
+		return fmt.Sprintf("a disk write has taken more than %v, and no neighbour's disk is faster",
 			time.Duration(shard.StuckFor))
 	}
 

@@ -10,22 +10,22 @@ import (
 )
 
 const (
-	progressInterval = time.Second // between polls of the repairs
+	progressInterval = time.Second // time between polls of the repairs
 	pollsPerLogLine  = 5           // polls between log lines about the same repair
 )
 
 // backupRepair sums the repairs of all shards that have the same backup node.
 type backupRepair struct {
-	Polls        int     // polls that have seen it in progress
+	Polls        int     // number of polls that have seen these repairs in progress
 	Since        int64   // time of the first poll, in ns on the node's clock
 	Shards       int     // shards still under repair
 	Remaining    uint64  // writes still to be sent
 	MaxRemaining uint64  // highest Remaining of any poll
 	Rate         float64 // writes per second
-	SecondsLeft  float64 // estimated from Rate
+	SecondsLeft  float64 // time until the repairs end, estimated from Rate
 }
 
-// RunRepairProgress logs the progress and the end of the repairs that this node leads.
+// RunRepairProgress logs the progress and the end of the repairs of the shards that this node leads.
 func RunRepairProgress(node *bus.Node, handles *bus.Replicas) {
 	previous := map[string]backupRepair{} // by backup
 	ticks := time.NewTicker(progressInterval)
@@ -52,7 +52,7 @@ func RunRepairProgress(node *bus.Node, handles *bus.Replicas) {
 
 		for backup, r := range previous {
 			if _, continues := current[backup]; !continues {
-				node.Log.Info("backup repair ended: in sync or disconnected", "backup", backup,
+				node.Log.Info("stopped repairing a backup: it is now in sync, or has disconnected", "backup", backup,
 					"writes", r.MaxRemaining, slog.Duration("took", time.Duration(proc.Clock()-r.Since)))
 			}
 		}
@@ -61,7 +61,7 @@ func RunRepairProgress(node *bus.Node, handles *bus.Replicas) {
 	}
 }
 
-// sumByBackup groups repairs by backup node. It carries over the start time and the maximum from the previous poll.
+// sumByBackup groups repairs by backup node. It carries over Since and MaxRemaining from the previous poll.
 func sumByBackup(before map[string]backupRepair, list []Repair, now int64) map[string]backupRepair {
 	sums := map[string]backupRepair{}
 	for _, repair := range list {

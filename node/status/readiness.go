@@ -64,7 +64,7 @@ func Node(node *bus.Node, storage *bus.Storage, peers *bus.Peers, replicas []Rep
 const readinessInterval = 500 * time.Millisecond
 
 // RunReadiness polls the readiness checks and publishes the result, which the node reports in pong frames. It logs a
-// change once two consecutive polls agree.
+// changed result once two consecutive polls have returned it.
 func RunReadiness(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, peers *bus.Peers) {
 	var logged, previous string // the failing checks as last logged, and at the previous poll
 	ticks := time.NewTicker(readinessInterval)
@@ -110,5 +110,5 @@ func RunReadiness(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, p
 // healthEvent reports a change of the readiness checks to WATCH.
 type healthEvent struct {
 	watch.Header
-	Failing string `json:"lacks"` // "" if all checks pass
+	Failing string `json:"lacks"` // the failing checks and their reasons; "" if all pass
 }

@@ -24,7 +24,7 @@ type Replica struct {
 	Error       string            `json:"error,omitempty"`
 	LegacyError string            `json:"trouble,omitempty"` // the first release's name for Error
 	Scrubbed    time.Time         `json:"scrubbed,omitzero"` // when the two replicas were last compared
-	Differs     string            `json:"differs,omitempty"` // how they differ
+	Differs     string            `json:"differs,omitempty"` // how the two replicas differ; "" if they do not
 	Requests    bus.RequestCounts `json:"-"`
 	ViewCounts  bus.ViewCounts    `json:"-"`
 	State       replica.State     `json:"-"`
@@ -72,8 +72,9 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 	return list
 }
 
-// backupLag returns how many writes a leader's backup has not stored, as far as the leader knows. Until the two logs
-// have been compared, it counts the writes since the backup's last report, or since this node became the leader.
+// backupLag returns how many writes a leader's backup has not stored, as far as the leader knows. Until the leader has
+// compared its log with the backup's, backupLag counts the writes since the backup's last report, or since this node
+// became the leader.
 func backupLag(r *replica.State, lastReported uint64) uint64 {
 	stored := r.Stream.PeerStored
 	if !r.Stream.Agreed && !r.Repair.Compared {
