@@ -9,8 +9,8 @@ const (
 	WentAlone                    // the leader dropped its backup, which was unresponsive, slow or corrupt
 	SyncedBack                   // the backup caught up and is in sync again
 	HandedOver                   // the leader handed the shard over, to shut down or to spread a failed node's load
-	HandedBack                   // the first node of the shard's pair leads it again
-	Renewed                      // only the epoch changed, which invalidates everything from the previous one
+	HandedBack                   // the shard was handed back to its initial leader, the first node of its pair
+	Renewed                      // only the epoch changed, which invalidates messages of the previous epoch
 )
 
 // ChangeNames holds the name of each ViewChange in logs, metrics and status output. The table never changes.
@@ -23,8 +23,8 @@ var ChangeNames = [...]string{
 	Renewed:    "renewed",
 }
 
-// ChangeOf classifies the change between two views of shard s. If views in between were missed, it describes their net
-// effect.
+// ChangeOf classifies the change between two views of shard s. If the two views are not consecutive, the result is the
+// net effect of all changes between them.
 func ChangeOf(l Layout, s int, before, after View) ViewChange {
 	moved := before.Leader != after.Leader
 

@@ -2,12 +2,12 @@ package shard
 
 // ChooseCluster decides which cluster a gateway serves, and returns its incarnation (permanent id), or zero for none.
 // reported holds the incarnation that each configured node last reported, or zero. chosen is the current choice. waited
-// means that the reachable nodes have had time to respond.
+// reports that the reachable nodes have had time to respond.
 //
 // An incarnation that a majority of all nodes reports always wins, since the cluster may have been recreated. Without a
 // majority, the current choice stands. If there is no choice yet, the incarnation with strictly the most votes wins
-// once waited is true. So one configured address that now belongs to another cluster cannot mislead a gateway while
-// more nodes of the right cluster respond.
+// once waited is true. A node of another cluster at one of the configured addresses is thus outvoted, as long as two
+// nodes of the right cluster respond.
 func ChooseCluster(reported [][16]byte, chosen [16]byte, waited bool) [16]byte {
 	var none [16]byte
 

@@ -8,7 +8,7 @@ type ConditionKind uint8
 // The kinds of precondition.
 const (
 	AnyVersion ConditionKind = iota + 1 // matches any user that exists
-	OneOf                               // matches a user with one of Versions, which may be empty
+	OneOf                               // matches a user whose version is in Condition.Versions; none if that is empty
 )
 
 // Condition matches a user by its version. It represents an If-Match or an If-None-Match header (RFC 9110, sections
@@ -21,7 +21,7 @@ type Condition struct {
 // Unmet identifies the precondition that failed. The zero value means that none did.
 type Unmet uint8
 
-// The preconditions.
+// The preconditions that can fail.
 const (
 	MatchUnmet  Unmet = iota + 1 // If-Match
 	UnlessUnmet                  // If-None-Match

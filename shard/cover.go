@@ -10,17 +10,18 @@ import (
 var ErrUncovered = errors.New("no replica can be reached")
 
 // Cover chooses, for each shard, the node that a count or a list queries. The node must be up, must lead the shard or
-// be its in-sync backup, and must not have rejected it. views is indexed by shard, down by node, and rejected by {node,
-// shard}. turn may be any number; varying it spreads the load. The only error is ErrUncovered.
+// be its in-sync backup, and must not have rejected a query for that shard. views is indexed by shard, down by node,
+// and rejected by {node, shard}. turn may be any number; varying it spreads the load. The only error is ErrUncovered.
 //
-// It uses few nodes: at most floor(N/2)+1 if no more than one node is unable to serve all its shards, and at most one
-// more if two non-adjacent nodes are. If both nodes of a shard are in use, it chooses the leader.
+// Cover uses few of the N nodes. Call a node impaired if it cannot serve one of its shards. With at most one impaired
+// node, Cover uses at most floor(N/2)+1; with two that are not neighbours, at most one more. If it uses both nodes of a
+// shard anyway, it assigns the shard to the leader.
 func Cover(l Layout, views []View, down []bool, rejected map[[2]int]bool, turn int) ([]int, error) {
 	canServe := func(node, s int) bool {
 		return !down[node] && (views[s].Leader == node || views[s].InSync) && !rejected[[2]int{node, s}]
 	}
 
-	impaired := slices.Clone(down) // nodes that cannot serve all their shards
+	impaired := slices.Clone(down) // by node: whether it cannot serve at least one of its shards
 	for s, v := range views {
 		impaired[v.Leader] = impaired[v.Leader] || !canServe(v.Leader, s)
 		impaired[v.Backup] = impaired[v.Backup] || !canServe(v.Backup, s)
@@ -49,7 +50,7 @@ func Cover(l Layout, views []View, down []bool, rejected map[[2]int]bool, turn i
 
 			switch {
 			case chosen[near] || chosen[far]:
-				// Already covered.
+				// This pair already has a chosen node.
 			case !excluded[far]:
 				chosen[far] = true
 			case !excluded[near]:

@@ -4,12 +4,12 @@ package shard
 // node's clock. The zero value means that the loop is idle.
 type DiskTurn struct {
 	Began    int64
-	Blocking int64 // since when a request has been waiting for this iteration; 0 if none is
+	Blocking int64 // when a request began to wait for this iteration to end; 0 if none is waiting
 }
 
-// WatchTurn records when a turn begins to block a request. queued means that a request is waiting in the loop's queue.
-// The turn's duration counts against the disk only from then on: background work that delays no request is no reason
-// for a takeover, however long it takes.
+// WatchTurn records when a loop iteration (turn) begins to block a request. queued means that a request is waiting in
+// the loop's queue. Only the time from then on counts towards a slow disk: background work that delays no request is no
+// reason for a takeover, however long it takes.
 func WatchTurn(turn DiskTurn, queued bool, now int64) DiskTurn {
 	if turn.Began > 0 && turn.Blocking == 0 && queued {
 		turn.Blocking = now
@@ -18,8 +18,8 @@ func WatchTurn(turn DiskTurn, queued bool, now int64) DiskTurn {
 	return turn
 }
 
-// BlockingSince returns the earliest time since which one of the turns has blocked a request, or 0 if none does. The
-// result is the start time to pass to JudgeWrites.
+// BlockingSince returns the earliest time at which one of the loop iterations in turns began to block a request, or 0
+// if none is blocking. The result is the start time to pass to JudgeWrites.
 func BlockingSince(turns []DiskTurn) int64 {
 	since := int64(0)
 	for _, turn := range turns {

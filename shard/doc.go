@@ -9,8 +9,8 @@
 //   - views: the Raft-based agreement on the views
 //   - sim: a simulator that runs whole clusters of them in virtual time
 //
-// Each Step function takes a state and returns the next one. The two share slices and maps, so the old state must not
-// be used again. That makes a step as cheap as a mutation.
+// Each Step function takes a state and returns the next one. The two states share slices and maps, so the old state
+// must not be used again. That makes a step as cheap as a mutation.
 //
 // # The protocol
 //
@@ -33,7 +33,7 @@
 //
 // The nodes use Raft to agree on the cluster state: the views, the members, the latest start of each member's store,
 // and the protocol version. A node that cannot read an entry of the Raft log stops. A store that was restored to an
-// older state is detected by its start number, or by the writes that it is missing.
+// older state is detected because its start number is outdated, or because it is missing writes.
 //
 // # Invariants
 //

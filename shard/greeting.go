@@ -9,22 +9,22 @@ import (
 	"github.com/google/uuid"
 )
 
-// Greeting is the handshake with which a process describes itself when a connection opens.
+// Greeting is what a process says about itself in the handshake that opens a connection.
 type Greeting struct {
 	Least, Most  uint64 // min and max supported protocol version
 	Cluster      string
 	Role         string // RoleGateway or RoleNode
 	Name         string
 	Build        string
-	Incarnation  [16]byte // permanent id of its cluster; zero while it knows none
-	Ring         uint64   // RingHash of its node names
-	Names        []string // node names in ring order; not sent, so set only in this process's own handshake
+	Incarnation  [16]byte // permanent id of the sender's cluster; zero until the sender knows it
+	Ring         uint64   // RingHash of the node names that the sender is configured with
+	Names        []string // node names in ring order; not sent, so set only in this process's own greeting
 	Shards       uint64
-	Lease, Grace int64    // its lease duration and grace period, in ns; 0 for a gateway
-	Member       uint64   // member id of its store; 0 if the node has not responded yet
-	Start, Nonce uint64   // start number of its store, and nonce of its process
-	Founders     []uint64 // member ids, by node, with which its cluster was bootstrapped; empty before that
-	Replaced     []uint64 // former members of its cluster; not sent, so set only in this process's own handshake
+	Lease, Grace int64    // the sender's lease duration and grace period, in ns; 0 for a gateway
+	Member       uint64   // member id of the sender's store; 0 for a gateway, or if not known yet
+	Start, Nonce uint64   // start number of the sender's store, and the random number that identifies its process
+	Founders     []uint64 // by node: member id of the store that bootstrapped the cluster; empty until then
+	Replaced     []uint64 // member ids of replaced stores; not sent, so set only in this process's own greeting
 }
 
 // The roles in a handshake.
@@ -36,7 +36,7 @@ const (
 // StoreReplaced begins every message about a store that is no longer a member. Released programs match on it.
 const StoreReplaced = "another store has taken the place"
 
-// Misfit names the mismatch between two handshakes. It is empty if they are compatible.
+// Misfit names the mismatch between the two greetings of a handshake. It is empty if they are compatible.
 type Misfit string
 
 // The mismatches, in the order in which they are checked.
@@ -49,10 +49,11 @@ const (
 	OtherLease       Misfit = "lease"
 	OtherName        Misfit = "name"
 	OtherStore       Misfit = "store"
-	OtherCertificate Misfit = "certificate" // detected before the handshake
+	OtherCertificate Misfit = "certificate" // detected during TLS setup, before the greetings are compared
 )
 
-// Drift sets the allowance for clock drift: two clocks may diverge by 1/Drift of a lease while it lasts.
+// Drift sets the allowance for clock drift: during one lease, two nodes' clocks may diverge by up to the lease's
+// duration divided by Drift.
 const Drift = 10
 
 // Covers reports whether a promise that is kept for grace ns outlasts a lease of lease ns, even if the two nodes'
@@ -65,11 +66,11 @@ func Covers(grace, lease int64) bool {
 // commas, which a name cannot contain.
 func RingHash(names []string) uint64 { return xxhash.Sum64String(strings.Join(names, ",")) }
 
-// Fits checks whether this process, with the handshake mine, may work with the one that sent theirs. expected is the
-// configured name of the node that this process dialled, or "" if it accepted the connection. On a mismatch, text
-// describes both sides.
+// Fits checks whether this process may work with a peer, given its own greeting (mine) and the peer's (theirs).
+// expected is the configured name of the node that this process dialled, or "" if it accepted the connection. On a
+// mismatch, text describes both sides.
 //
-// A process that knows no incarnation is compatible with any. Between two nodes, each one's grace must cover the
+// Incarnations are compared only if both sides know theirs. Between two nodes, each one's grace period must outlast the
 // other's lease (rule R25).
 func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 	const graceTooShort = "%s has a --grace of %g ms, which must cover the --lease of %g ms of %s plus 10%% for clock drift"
@@ -119,7 +120,7 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 			StoreReplaced, StoreOf(theirs.Member), theirs.Name)
 
 	case bothNodes && !slices.Contains(mine.Names, theirs.Name):
-		return OtherName, fmt.Sprintf("%s has the nodes %s, and %s is not one of them",
+		return OtherName, fmt.Sprintf("%s is configured with the nodes %s, and %s is not one of them",
 			mine.Name, strings.Join(mine.Names, ","), theirs.Name)
 	}
 

@@ -17,15 +17,15 @@ type Check struct {
 // NodeCheckNames lists the checks of a node, in order. The table never changes.
 var NodeCheckNames = [...]string{"data", "views", "disk", "shards", "copies", "peers"}
 
-// NodeStatus is the input of a node's readiness checks. In the comments on its fields, "it" is the node.
+// NodeStatus is the input of a node's readiness checks.
 type NodeStatus struct {
-	Waiting    string            // why its loops are not running yet; "" once they are
-	Learnt     bool              // it is a member, and has learned the views since it started
-	Leader     bool              // it knows a Raft leader
-	Silent     string            // why it has suspended its leases, or that its disk hangs; "" if neither
-	NotServing []string          // by replica: why it may not serve its shard; "" if it may
-	Joins      bool              // its store is not a member of the cluster yet
-	Damaged    []DamagedCopy     // its corrupt replicas, of the shards whose views it knows
+	Waiting    string            // why the node's loops are not running yet; "" once they are
+	Learnt     bool              // the node is a Raft member, and has learned the views since it started
+	Leader     bool              // the node knows a Raft leader
+	Silent     string            // why the node has suspended its leases, or a report that its disk hangs; else ""
+	NotServing []string          // for each of the node's replicas: why it may not serve its shard; "" if it may
+	Joins      bool              // the node's store is not a member of the cluster yet
+	Damaged    []DamagedCopy     // the node's corrupt replicas, except those of shards whose view is unknown
 	Refused    map[string]string // by peer: why the handshake with it failed
 	Replaced   string            // a member's report that this store was replaced or is a stale copy; "" if none
 }
@@ -41,15 +41,15 @@ const (
 type DamagedCopy struct {
 	Shard         int
 	Peer          string // the node that holds the other replica
-	PeerUp        bool   // that node is connected
-	Leads, InSync bool   // according to the view: this node leads the shard; the backup is in sync
+	PeerUp        bool   // Peer is connected
+	Leads, InSync bool   // from the view: whether this node leads the shard, and whether the backup is in sync
 	For           int64  // ns since the corruption was found
 }
 
 // describeUnrepairable describes the corrupt replicas that cannot be rebuilt automatically. A corrupt out-of-sync
-// backup is not among them, because its leader rebuilds it. If the shard is in sync and the peer's replica is intact,
-// the peer drops the corrupt replica from the view long before StuckFor has passed. So a shard that is still in sync
-// after that time has no intact replica.
+// backup is not among them, because its leader rebuilds it. A peer with an intact replica starts to lead alone long
+// before StuckFor has passed. So if the view still shows the backup in sync after that time, the peer's replica is
+// presumably corrupt too.
 func describeUnrepairable(copies []DamagedCopy) string {
 	var onlyCopy []int
 	peerDown := map[string][]int{}
@@ -94,7 +94,7 @@ func NodeChecks(p NodeStatus) []Check {
 		views = p.Replaced
 	case p.Joins:
 		views = NoMember + "; if its previous store led shards without a backup, " + AskOperator +
-			"; directories that were restored from copies need node recover"
+			"; if the data directories were restored from copies, use the command node recover"
 	case !p.Learnt && !p.Leader:
 		views = "it has not learned who leads the shards since it started, and knows no Raft leader"
 	case !p.Learnt:
@@ -111,7 +111,8 @@ func NodeChecks(p NodeStatus) []Check {
 
 		reasons := slices.Sorted(maps.Keys(counts))
 		top := slices.MaxFunc(reasons, func(a, b string) int { return cmp.Compare(counts[a], counts[b]) })
-		shards = fmt.Sprintf("it serves none of its %d shards: %s (%d)", len(p.NotServing), top, counts[top])
+		shards = fmt.Sprintf("it serves none of its %d shards: %s (the reason for %d of them)",
+			len(p.NotServing), top, counts[top])
 	}
 
 	copies := describeUnrepairable(p.Damaged)
@@ -132,7 +133,7 @@ func NodeChecks(p NodeStatus) []Check {
 
 // GatewayStatus is the input of a gateway's readiness checks. The slices are indexed by node.
 type GatewayStatus struct {
-	Unknown string   // why it does not know which cluster to serve; "" if it does
+	Unknown string   // why the gateway does not know which cluster to serve; "" if it does
 	Up      []bool   // the node is connected
 	Refused []string // why the handshake with the node failed; "" if it did not
 	Lacks   []string // the node's failing checks, as it reports them
@@ -150,8 +151,9 @@ func Leaderless(views []View, up []bool) int {
 	return n
 }
 
-// GatewayChecks runs a gateway's strict health checks: it must know its cluster and be able to reach the leader
-// of every shard. Failed handshakes and the nodes' own failing checks are reported under the nodes' names.
+// GatewayChecks runs a gateway's health checks. To pass, the gateway must know its cluster and be able to reach the
+// leader of every shard; GatewayUseful is more lenient. Failed handshakes and the nodes' own failing checks are
+// reported under the nodes' names.
 func GatewayChecks(p GatewayStatus, names []string, leaderless int) []Check {
 	shards := ""
 	if leaderless > 0 {
@@ -185,7 +187,8 @@ func AwaitsOperator(checks []Check) bool {
 	return slices.ContainsFunc(checks, func(c Check) bool { return c.Name == "copies" && c.Reason != "" })
 }
 
-// UnderReplicated counts the shards that a node leads without a backup in sync. Losing the node would lose them.
+// UnderReplicated counts the shards that a node leads without a backup in sync. Their latest writes exist only on that
+// node.
 func UnderReplicated(views []View, node int) int {
 	n := 0
 	for _, v := range views {

@@ -11,8 +11,8 @@ const incarnationNamespace = "\x6f\x0d\x6a\x1c\x2a\x52\x4b\x7e\x9b\x0e\x5d\x1f\x
 
 // Incarnation returns the permanent id of a cluster, or zero if there are no founders (the stores that bootstrapped
 // it). It is a version 5 UUID (RFC 9562 section 5.5) of the founders' member ids and the initial views. Each node
-// computes those views itself. Including them ensures that binaries that compute different views cannot found a cluster
-// together.
+// computes the initial views itself, so two binaries that place shards differently get different ids, and cannot form a
+// cluster together.
 func Incarnation(founders []uint64, views []View) (id [16]byte) {
 	if len(founders) == 0 {
 		return id
@@ -28,13 +28,13 @@ func Incarnation(founders []uint64, views []View) (id [16]byte) {
 
 	sum := sha1.Sum(data)
 	copy(id[:], sum[:])
-	id[6] = id[6]&0x0f | 0x50 // version
-	id[8] = id[8]&0x3f | 0x80 // variant
+	id[6] = id[6]&0x0f | 0x50 // UUID version 5
+	id[8] = id[8]&0x3f | 0x80 // UUID variant of RFC 9562
 
 	return id
 }
 
-// TaggedSince is the first protocol version whose binaries can found a cluster with a TaggedIncarnation.
+// TaggedSince is the first protocol version whose binaries can bootstrap a cluster with a TaggedIncarnation.
 const TaggedSince = 4
 
 // taggedVersion is the UUID version of a TaggedIncarnation (RFC 9562 section 5.8).
@@ -52,13 +52,13 @@ func TaggedIncarnation(founders []uint64, views []View) [16]byte {
 	return id
 }
 
-// IsTagged reports whether the entity tags of the cluster with this incarnation name the cluster.
+// IsTagged reports whether a cluster's HTTP entity tags end in a part of its incarnation (see TagSuffix).
 func IsTagged(incarnation [16]byte) bool { return incarnation[6]>>4 == taggedVersion }
 
 // TagSuffix returns what follows "epoch-lsn" in a cluster's entity tags: a hyphen and the first eight hex digits of its
 // incarnation. Every cluster counts epochs and LSNs from 1, so without the suffix a new cluster would repeat the tags
-// of an earlier one. Clusters founded before TaggedSince have no suffix, so that their clients' existing tags stay
-// valid.
+// of an earlier one. Clusters bootstrapped before protocol version TaggedSince have no suffix, so that their clients'
+// existing tags stay valid.
 func TagSuffix(incarnation [16]byte) string {
 	if !IsTagged(incarnation) {
 		return ""

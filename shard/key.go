@@ -62,8 +62,8 @@ func CheckID(id string) error {
 	return nil
 }
 
-// IsLegacyID reports whether id is one that data format 2 allowed and CheckID rejects. A migrated cluster may have such
-// a user: it can be read, updated and deleted, but not created.
+// IsLegacyID reports whether id was valid in the older data format 2, but is rejected by CheckID. A cluster migrated
+// from that format may have a user with such an id, which can be read, updated and deleted, but not created.
 func IsLegacyID(id string) bool { return id == "changes" || id == "." || id == ".." }
 
 // The tag bytes that distinguish the two encodings of an id in a key.
@@ -89,7 +89,7 @@ func AppendKey(b []byte, bucket byte, id string) []byte {
 	return append(append(b, tagText), id...)
 }
 
-// KeyID returns the id in a key that AppendKey made, and false for any other key.
+// KeyID returns the user id in a key that AppendKey made. For any other key, it returns false.
 func KeyID(key []byte) (string, bool) {
 	if len(key) < 4 || key[0] != UserPrefix {
 		return "", false

@@ -28,15 +28,16 @@ func MemberOf(member uint64, generation uint8) uint64 {
 // the epoch of that recovery.
 func PlaceholderMember(node int, epoch uint64) uint64 { return epoch<<storeShift | uint64(node+1) }
 
-// Displaces is a reserved generation number. It marks a new store that an operator allows to replace a lost one, even
-// though the lost one led shards without a backup. The other replicas of those shards then become authoritative.
+// Displaces is a reserved generation number. With it, an operator allows a new store to replace a lost store that led
+// shards without a backup in sync. The out-of-sync backups of those shards then become authoritative, and the writes
+// that they lack are lost.
 const Displaces = 255
 
-// NextGeneration returns the generation in which a store rejoins Raft, given its current one. If the current one is
-// Displaces, counting resumes from before, the generation that the store had until then. ok is false if the generations
-// are used up.
+// NextGeneration returns the generation in which a store rejoins Raft, given its current one. If that is Displaces,
+// counting resumes from the argument before, which is the generation that the store had before it was given Displaces.
+// ok is false if the generations are used up.
 func NextGeneration(generation, before uint8) (next uint8, ok bool) {
-	if generation == Displaces { // the operator's permission is valid only once
+	if generation == Displaces { // an operator's permission to replace a lost store is valid only once
 		generation = before
 	}
 	if generation >= Displaces-1 {

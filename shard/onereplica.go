@@ -2,18 +2,18 @@ package shard
 
 import "slices"
 
-// OneReplica counts the time that shards had no backup in sync, from the views that one process has learned. It starts
-// with the first views after the start of the process, so time during which the process was down is not counted.
-// Times are in nanoseconds.
+// OneReplica measures how long shards had no backup in sync, according to the views that one process has learned.
+// Measuring begins when the process first learns the views, so time during which it was down is not counted. Times are
+// in nanoseconds.
 type OneReplica struct {
-	// Observed is the time since the first views.
+	// Observed is the time since this process first learned the views.
 	Observed int64
 	// Any is the part of Observed in which at least one shard of the cluster had no backup in sync. Every node
 	// measures the same quantity, so it must not be added up over nodes.
 	Any int64
 	// Led is the time without a backup in sync, added up over the shards that this node led. A shard has one leader, so
-	// the sum over nodes counts nothing twice. It is in seconds, because a sum in ns over 1,024 shards would overflow in
-	// 104 days.
+	// the sum over nodes counts nothing twice. Led is in seconds, because a sum in ns over 1,024 shards would overflow
+	// in 104 days.
 	Led float64
 
 	known bool  // whether this process has learned any views yet
@@ -39,7 +39,7 @@ func OneReplicaAt(c OneReplica, now int64) OneReplica {
 	return c
 }
 
-// OneReplicaAfter returns the counters of the node self after it has learned views.
+// OneReplicaAfter advances the counters to now, and records the new views that node number self has just learned.
 func OneReplicaAfter(c OneReplica, views []View, self int, now int64) OneReplica {
 	if !c.known {
 		c.at = now

@@ -2,13 +2,13 @@ package shard
 
 import "math"
 
-// Unsettled is a special value for the LSN of a bucket's last write. It is used while a snapshot is being received, and
-// means that the bucket's user count in memory does not match the disk.
+// Unsettled takes the place of the LSN of a bucket's last write while a snapshot is being received. It means that the
+// bucket's user count in memory may not match the disk.
 const Unsettled = math.MaxUint64
 
 // SkipBuckets locates the user at an offset in a shard, ordered by (bucket, id). counts has the number of users in each
-// bucket. It returns the user's bucket, how many users of that bucket precede it, and the total number of users. The
-// bucket is 256 if the offset is past the end.
+// bucket. It returns the user's bucket, how many users of that bucket precede the user, and the total number of users.
+// The bucket is 256 if the offset is past the end.
 func SkipBuckets(counts *[256]uint64, offset uint64) (bucket int, skip, users uint64) {
 	for _, n := range counts {
 		users += n
@@ -51,9 +51,9 @@ func PlanOffset(counts []uint64, offset, limit uint64) []Segment {
 	return plan
 }
 
-// PlanAfter splits a page of limit users into one segment per shard. The page starts after a cursor in shard first. It
-// is unknown how many users follow the cursor in that shard, so the plan includes enough later shards to fill the page
-// even if there are none.
+// PlanAfter splits a page of limit users into one segment per shard. The page starts after a cursor, which lies in the
+// shard numbered first. The number of users after the cursor in that shard is unknown and may be 0, so the plan
+// includes enough later shards to fill the page on their own.
 func PlanAfter(counts []uint64, first int, limit uint64) []Segment {
 	plan := []Segment{{Shard: first, Limit: limit}}
 	for s := first + 1; s < len(counts) && limit > 0; s++ {

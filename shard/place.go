@@ -18,7 +18,7 @@ const MinNodes = 3
 // most this many founders.
 const MaxNodes = 64
 
-// MaxShards bounds the number of column families on a node.
+// MaxShards is the max number of shards. It is limited because each replica is a RocksDB column family.
 const MaxShards = 1024
 
 // ErrLayout means that the number of nodes or shards is out of range.
@@ -66,8 +66,8 @@ type View struct {
 // InitialEpoch is the epoch of the views of a new cluster.
 const InitialEpoch = 1
 
-// InitialView returns the first view of a shard, in which the first node of its pair leads. Each node thus sends
-// entries to only one neighbour, in fewer and fuller frames.
+// InitialView returns the first view of a shard, in which the first node of its pair leads. Each node thus replicates
+// to only one neighbour, which lets it batch more writes together.
 func InitialView(l Layout, s int) View {
 	first := s % l.Nodes // as in Pair
 
@@ -75,8 +75,8 @@ func InitialView(l Layout, s int) View {
 }
 
 // PreferredLeader returns the node that should lead shard s, given the current views. That is normally the first node
-// of the shard's pair. But if that node has taken over from its failed predecessor in the ring, it hands every other
-// one of its own shards to the second node. If each pair has several shards, no node's load then grows by more than
+// of the shard's pair. But if that node has taken over shards from its failed predecessor in the ring, it hands half of
+// its own shards to the second node. Provided that each pair has several shards, no node's load then grows by more than
 // about half (chained declustering, ICDE 1990).
 func PreferredLeader(l Layout, views []View, s int) int {
 	first := s % l.Nodes // as in Pair
@@ -99,5 +99,5 @@ func PreferredLeader(l Layout, views []View, s int) int {
 type Proposal struct {
 	Shard int
 	Epoch uint64
-	View  View // its epoch must be Epoch+1
+	View  View // the requested view; View.Epoch must be Epoch+1
 }

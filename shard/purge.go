@@ -15,16 +15,16 @@ const (
 // PurgeSchedule is the input of a node's decision to start a purge automatically. Times are in ns.
 type PurgeSchedule struct {
 	Within      int64 // how long deleted data may stay in files; 0 if there is no limit
-	SinceLast   int64 // since the last complete purge started; negative if the clock was set back
-	Failed      bool  // the last attempt did not complete
-	SinceFailed int64 // since that attempt
-	InSync      bool  // all shards held here have both replicas in sync
+	SinceLast   int64 // time since the last complete purge started; negative if the clock was set back
+	Failed      bool  // the last purge did not complete
+	SinceFailed int64 // time since the purge that did not complete
+	InSync      bool  // all shards on this node have both replicas in sync
 }
 
 // PurgeDue reports whether a purge must start now, so that no deleted data outlives the limit s.Within. Normally a
-// purge is due after three quarters of the limit. While a backup is out of sync it is delayed until seven eighths, in
-// case the backup returns: a purge drops the WAL that is kept for the backup, which then needs a snapshot. The last
-// eighth is left for the purge itself, and for a few retries.
+// purge is due after three quarters of the limit. While a backup is out of sync, the purge waits until seven eighths in
+// case the backup returns: a purge deletes the WAL that a catch-up would read, so the backup would need a snapshot. The
+// last eighth is left for the purge itself, and for a few retries.
 func PurgeDue(s PurgeSchedule) bool {
 	switch {
 	case s.Within == 0, s.Failed && s.SinceFailed < s.Within/32:

@@ -10,8 +10,8 @@ type ReadPool struct {
 }
 
 const (
-	// ReadWithin is the time in ns within which the disk read for a get must begin. Soon after that, the gateway gives
-	// up on the attempt.
+	// ReadWithin is the max time in ns that a get may wait for its disk read to begin. It is a little shorter than the
+	// gateway's timeout for one attempt.
 	ReadWithin = 45 * 1000 * 1000
 
 	readAverageOver = 8 // the latest read has a weight of 1/readAverageOver in ReadPool.Takes
@@ -27,7 +27,7 @@ func AdmitRead(p ReadPool, until, now int64) bool {
 		takes = max(takes, now-p.Oldest)
 	}
 
-	ahead := int64(p.Busy + p.Waiting + 1 - p.Places) // reads that must finish first
+	ahead := int64(p.Busy + p.Waiting + 1 - p.Places) // reads that must finish before the new one can begin
 
 	return ahead <= 0 || p.Waiting < maxQueuedReads && takes*ahead/int64(p.Places) <= until-now
 }

@@ -1,38 +1,39 @@
 package shard
 
-// RocksDB compacts a level when it has grown, and deletes hardly make it grow: a delete adds a small tombstone and
-// leaves the user's value in an older file. Both take space, and every scan steps over both. The functions here decide
-// when a node compacts a shard itself. Each rule triggers a compaction only if the garbage is large in proportion to
-// the data that would be rewritten.
+// RocksDB compacts a level only when the level has grown, so deletes rarely trigger a compaction: a delete adds only a
+// small tombstone, and leaves the user's value in an older file. Tombstone and value are garbage that takes space and
+// slows every scan. The functions here decide when a node starts a compaction of a shard itself. Each rule triggers a
+// compaction only if the garbage is large in proportion to the data that would be rewritten.
 
 const (
-	// ReclaimEvery is the time in ns between two checks of a shard whose deletes continue, and between two samples.
+	// ReclaimEvery is how long, in ns, continuing deletes may postpone the decision to compact a shard. It is also the
+	// min time between two samples of a shard (see Sample).
 	ReclaimEvery = 20 * 1000 * 1000 * 1000
 
 	// SampleUsers is the min number of live users in a sample. A sample reads whole buckets, which are representative
-	// because users are assigned to them by hash. A part of a bucket would not be: its first users have similar ids,
-	// and may be unlike the rest.
+	// because users are assigned to them by hash. The first users of a bucket would not be representative, because they
+	// have similar ids.
 	SampleUsers = 1000
 
-	// SampleRun is how many live users a sample reads at the start of each bucket that it does not measure, to find
-	// long runs of dead entries.
+	// SampleRun is how many live users a sample reads at the start of each bucket that it does not read in full. The
+	// purpose is to find long runs of deleted entries.
 	SampleRun = 4
 
 	// HollowGap is how many dead entries between two live users make a bucket count as hollow, that is, slow to scan. A
 	// deleted user leaves two dead entries: its value and a tombstone.
 	HollowGap = 64
 
-	// toleratedDeletes is how many tombstones all shards together may keep, regardless of size. Listing one page may have
-	// to skip all of them, at about 0.3 µs each.
+	// toleratedDeletes is the number of tombstones, over all shards, that is too small to be worth a compaction,
+	// however few users there are. Listing one page may have to skip all those tombstones, at about 0.3 µs each.
 	toleratedDeletes = 12000
 
-	// toleratedBytes is how much garbage one shard may keep, regardless of its size. Exceeding it takes at least
-	// minDeletes deletes.
+	// toleratedBytes is the size of garbage in one shard that is too small to be worth a compaction, however small the
+	// shard is. It takes at least minDeletes deletes to produce that much.
 	toleratedBytes = 256 << 10
 	minDeletes     = toleratedBytes / MaxText
 )
 
-// Garbage is what a node knows about a replica's dead data without reading it.
+// Garbage holds the counts from which a node estimates how much deleted data a replica has, without scanning it.
 type Garbage struct {
 	Users    uint64 // live users
 	Deletes  uint64 // tombstones, in memory and in files
@@ -48,16 +49,16 @@ func AllBuckets() BucketRange { return BucketRange{0, 255} }
 
 // Sample is the result of reading some live users of each bucket.
 type Sample struct {
-	Users, Bytes uint64 // the users measured, and the size of their keys and values
-	Hollow       []byte // the buckets in which a gap of HollowGap was found, in order
+	Users, Bytes uint64 // number of users in the buckets read in full, and the total size of their keys and values
+	Hollow       []byte // the buckets in which a run of HollowGap dead entries was found, in order
 }
 
-// Reclaiming is what a node remembers about one replica between two checks. Times are in ns.
+// Reclaiming is what a node remembers about one replica between two checks of its garbage. Times are in ns.
 type Reclaiming struct {
-	Deletes   uint64 // the tombstones at the last check
-	Sampled   uint64 // the tombstones at the last sample
+	Deletes   uint64 // number of tombstones at the last check
+	Sampled   uint64 // number of tombstones at the last sample
 	SampledAt int64
-	BusySince int64 // since when every check has found new tombstones; 0 if the last one found none
+	BusySince int64 // time of the first of the consecutive checks that found new tombstones; 0 if the last found none
 }
 
 // ReclaimAction is what to do about a replica's garbage.
@@ -96,8 +97,8 @@ func NextReclaim(r Reclaiming, g Garbage, shards int, now int64) (Reclaiming, Re
 }
 
 // ReclaimSampled decides from a sample whether to compact a shard, and which buckets. It is used when only a small
-// share of the shard's users is deleted. Compaction is still worthwhile then if the deleted users were much larger than
-// the others, or adjacent in the list order.
+// share of the shard's users is deleted. Compaction is then worthwhile only if the deleted users were much larger than
+// the live ones, or were adjacent in key order.
 func ReclaimSampled(g Garbage, s Sample, shards int) (buckets BucketRange, due bool) {
 	live := g.Users * s.Bytes / max(1, s.Users)
 
@@ -120,8 +121,8 @@ func ReclaimSampled(g Garbage, s Sample, shards int) (buckets BucketRange, due b
 func deletesFloor(shards int) uint64 { return uint64(toleratedDeletes / shards) }
 
 // CompactionRoom returns how many free bytes are needed to compact a replica whose files take fileBytes. The new files
-// exist beside the old ones for a while. They do not include deleted users, so the estimate shrinks with the deletes,
-// and a nearly full disk can be freed by deleting users.
+// exist beside the old ones for a while. They omit deleted users, so the more users are deleted, the less room is
+// needed. Deleting users can thus free space even on a nearly full disk.
 func CompactionRoom(g Garbage, fileBytes uint64) uint64 {
 	liveShare := float64(g.Users+1) / float64(g.Users+g.Deletes+1)
 

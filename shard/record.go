@@ -36,7 +36,7 @@ const (
 	Reused    // the request id belongs to a different, earlier write
 )
 
-// Refusal is the reason why a request was rejected without a result. The zero value means that it was not.
+// Refusal is the reason why a request was rejected without a result. The zero value means no rejection.
 type Refusal uint8
 
 // The refusals. After any of them, the request may be retried with the same request id.
@@ -67,7 +67,7 @@ type Entry struct {
 	ID, Name, Email string
 	Group           int64
 	Epoch, LSN      uint64
-	Wall            int64 // the leader's wall clock when it was sequenced, in ms since 1970; informational only
+	Wall            int64 // the leader's wall clock when it sequenced the write, in ms since 1970; informational only
 }
 
 // Change is a write as the client requested it. An update sets only the fields that Fields selects. The write takes
@@ -87,7 +87,7 @@ type Reply struct {
 	Reason  string
 	Result  Result
 	Record  Record
-	Touched int    // how many nodes the request needed
+	Touched int    // how many nodes took part in serving the request
 	Users   uint64 // for a count: the number of users in the shard
 }
 

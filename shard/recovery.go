@@ -2,20 +2,22 @@ package shard
 
 import "slices"
 
-// RaftShard is the pseudo shard under which the WAL counts writes to Raft's state. It is above every real shard.
+// RaftShard is the shard number that the WAL uses for writes to Raft's state. It is higher than that of any real shard.
 const RaftShard = MaxShards
 
-// CountedShards is the max number of shards whose counts a batch carries in addition to those that it writes to.
+// CountedShards is the max number of extra PartCount values in a WAL batch's header, for shards that the batch does not
+// write to.
 const CountedShards = 32
 
 // PartCount counts one shard's parts in the WAL. A batch consists of parts, each of which writes to one shard.
 type PartCount struct {
-	Shard       int    // or RaftShard
-	Held, Total uint64 // parts in this batch; parts since the process started, including this batch
+	Shard       int    // a shard number, or RaftShard
+	Held, Total uint64 // the shard's parts in this batch, and in all batches since the process started
 }
 
-// BatchHead is the header of a WAL batch. It has the counts of the shards that the batch writes to, and of some others
-// in rotation. Later batches thus reveal which shards a lost batch wrote to.
+// BatchHead is the header of a WAL batch. It has a PartCount for each shard that the batch writes to, and for some
+// other shards in rotation. If a batch is lost, a jump in a shard's total in a later header shows that the lost batch
+// wrote to that shard.
 type BatchHead struct {
 	Start, Number uint64 // the store's start number, and the batch's number within that start, from 1
 	Counts        []PartCount
@@ -24,7 +26,7 @@ type BatchHead struct {
 // LogPieceKind classifies what recovery finds at one place in the WAL.
 type LogPieceKind uint8
 
-// The kinds of piece.
+// What recovery can find in the WAL.
 const (
 	WholeBatch  LogPieceKind = iota + 1 // an intact batch, which the store applies
 	PassedBatch                         // an intact batch that the store skips, because it follows unreadable bytes
@@ -41,9 +43,9 @@ type LogPiece struct {
 
 // LogKnown is what recovery knows about a WAL from sources other than the WAL itself.
 type LogKnown struct {
-	Synced   BatchHead // the last batch recorded as synced, without counts; Number is 0 if unknown
-	SameBoot bool      // only the process has restarted since then, not the machine
-	Broken   bool      // the WAL does not belong to the data, or has lost its end
+	Synced   BatchHead // header of the last batch known to be synced, without Counts; Number is 0 if unknown
+	SameBoot bool      // the machine has not rebooted since Synced was recorded
+	Broken   bool      // the WAL belongs to another store, or segments of it are missing or truncated
 }
 
 // LogEnd says how a WAL ends.
@@ -59,25 +61,25 @@ const (
 // LogVerdict is the result of checking a WAL.
 type LogVerdict struct {
 	End     LogEnd
-	Missing []int // the shards that have or may have lost parts, in order; may include RaftShard
+	Missing []int // the shards that may have lost writes, in order; may include RaftShard
 }
 
 // JudgeLog distinguishes a torn tail from corruption. pieces describes the WAL in order, and held lists the shards of
 // which the store has replicas.
 //
 // A batch is written only after the previous one is synced. So bytes that fail their checksum are a torn write only if
-// no other batch begins after them. Even then the machine must have gone down: a process that dies can truncate its
-// last batch, but not garble it. The counts in later batches show which shards a lost batch wrote to. If no later batch
-// has a count for some shard, the lost batch may have written to it too.
+// no other batch begins after them. Even then, they are a torn write only if the machine went down: a process that dies
+// can truncate its last batch, but not garble it. The counts in the headers of later batches show which shards a lost
+// batch wrote to. A shard for which no later batch has a count is assumed to have lost writes too.
 func JudgeLog(pieces []LogPiece, held []int, known LogKnown) LogVerdict {
 	all := append(slices.Clone(held), RaftShard)
 
 	// What is known about the latest run of the process on this store.
-	var last BatchHead          // its last readable batch
-	fromFirst := false          // the WAL has its first batch, so a shard that was never counted has no parts
-	totals := map[int]uint64{}  // by shard: the last total seen
+	var last BatchHead          // the run's last readable batch
+	fromFirst := false          // the WAL still has the run's first batch, so all totals start from 0
+	totals := map[int]uint64{}  // by shard: the last PartCount.Total seen
 	lost := map[int]bool{}      // shards that have certainly lost parts
-	uncertain := map[int]bool{} // shards that have not been counted since a gap
+	uncertain := map[int]bool{} // shards for which no header has had a count since the last lost batch
 
 	// What was found since the last readable batch.
 	var bad, garbled, begun, begunAfterBad bool
@@ -96,7 +98,7 @@ func JudgeLog(pieces []LogPiece, held []int, known LogKnown) LogVerdict {
 			continue
 		}
 
-		// At start-up, a process moves the previous run's writes out of the WAL before it writes anything, so batches of
+		// At start-up, a process moves the previous run's writes out of the WAL before it adds any, so batches of
 		// earlier runs do not matter.
 		if p.Head.Start != last.Start {
 			clear(totals)
@@ -176,7 +178,7 @@ func CountParts(start, number uint64, parts, held []int, totals []uint64) BatchH
 	}
 	written := len(h.Counts)
 
-	// Add other shards in rotation. RaftShard has the slot after the last of held.
+	// Add the counts of some shards that this batch does not write to, rotating through held and then RaftShard.
 	for i := range min(CountedShards, len(held)+1) {
 		slot := (int(number%(1<<32))*CountedShards + i) % (len(held) + 1)
 		s := RaftShard
@@ -195,12 +197,12 @@ func CountParts(start, number uint64, parts, held []int, totals []uint64) BatchH
 // Mark records in a data directory that one copy of a shard is corrupt. Each copy that a store creates gets a number
 // that is unique within the store.
 type Mark struct {
-	Store  uint64 `json:"store"` // member id, of any generation
+	Store  uint64 `json:"store"` // member id of the store that has the copy; its generation is ignored
 	Copy   uint32 `json:"copy"`
 	Reason string `json:"reason"`
 
-	// Accepting means that an operator has accepted the loss, and that the copy is being replaced by its readable
-	// remains. Such a mark applies to any copy.
+	// Accepting means that an operator has run "node accept-loss", which is replacing the corrupt copy with the users
+	// that are still readable. Such a mark applies whatever the copy's number is.
 	Accepting bool `json:"accepting,omitempty"`
 }
 
@@ -213,13 +215,13 @@ func MarkHolds(m Mark, self uint64, at uint32) bool {
 
 // NextOpen says how to open a store after the given number of attempts have failed on corruption. The first attempt is
 // strict, and fails on any unreadable file. The second is lenient, and reports such a file only when it is read. After
-// that ok is false, and a new store must replace this one. Other failures, such as a locked directory or an
+// two failures ok is false, and a new store must replace this one. Other failures, such as a locked directory or an
 // unresponsive disk, do not mean corruption and must not be counted.
 func NextOpen(failed int) (lenient, ok bool) { return failed > 0, failed < 2 }
 
 // WAL retention, and when RocksDB is flushed.
 const (
-	KeepLogFor = 2 * RememberFor        // ns to keep a closed segment, since start-up reads its request ids
+	KeepLogFor = 2 * RememberFor        // min ns to keep a closed segment, because start-up reads its request ids
 	FlushBytes = 32 << 20               // unflushed bytes of the WAL that trigger a flush
 	FlushIdle  = 5 * 1000 * 1000 * 1000 // ns without a write that trigger a flush
 )
@@ -235,9 +237,9 @@ type LogSegment struct {
 	Closed int64 // time of its last write, in ns
 }
 
-// PruneLog returns how many of the oldest segments may be deleted (rule R17). A segment must be flushed to RocksDB's
-// files, and its request ids must have expired. While some backup is out of sync, up to keep bytes are also retained
-// for its repair.
+// PruneLog returns how many of the oldest segments may be deleted (rule R17). A segment may be deleted once its writes
+// are in RocksDB's files and its request ids have expired. While some backup is out of sync, up to keep bytes of WAL
+// are also retained for its repair.
 func PruneLog(segments []LogSegment, flushed uint64, now int64, inSync bool, keep int64) (pruned int) {
 	total := int64(0)
 	for _, s := range segments {
@@ -255,6 +257,6 @@ func PruneLog(segments []LogSegment, flushed uint64, now int64, inSync bool, kee
 	return pruned
 }
 
-// Replays reports whether start-up must replay the WAL batch with this sequence number into a column family whose files
-// have everything up to applied.
+// Replays reports whether start-up must replay the WAL batch with this sequence number into a column family. applied is
+// the sequence number of the last batch that the column family's files contain.
 func Replays(applied, sequence uint64) bool { return applied < sequence }

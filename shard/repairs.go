@@ -2,23 +2,24 @@ package shard
 
 import "slices"
 
-// RepairWindow is the max bytes of repair data in flight from a node to one neighbour; one user may exceed it. Only one
-// chunk of one shard is in flight, until the neighbour has stored it (rule R17). So a node under repair needs little
-// memory, and a chunk barely delays the next write even on a slow disk: at 8 MiB/s it takes 16 ms.
+// RepairWindow is the max size in bytes of a chunk of repair data; the chunk's last user may go beyond it. A node sends
+// a neighbour the next chunk, of any shard, only after the neighbour has stored the previous one (rule R17). So a node
+// under repair needs little memory, and a chunk barely delays the next write even on a slow disk: at 8 MiB/s it takes
+// 16 ms.
 const RepairWindow = 128 << 10
 
 const (
-	// PieceLeast is the min size limit of a chunk, in bytes, and the limit for a stream's first chunk.
+	// PieceLeast is the lowest value, in bytes, of the adaptive size limit for repair chunks. A stream starts with it.
 	PieceLeast = 4 << 10
 
-	// QueueMost is the max time in ns for which a chunk may delay other traffic on a slow link.
+	// QueueMost is the max time in ns for which a repair chunk may delay other traffic on a slow network.
 	QueueMost = 10 * 1000 * 1000
 )
 
 // NextPiece returns the size limit of the next repair chunk. size was the limit of the last chunk, and sent its actual
-// size. queued is the extra delay in ns of a ping that was sent behind it. Adapting to that delay keeps a repair from
-// filling the queues that appends and leases share, as in LEDBAT (RFC 6817). The limit grows only after a full chunk,
-// because a smaller one does not show that the link can carry more.
+// size. queued is the extra delay in ns of a ping that was sent right after that chunk. Adapting to that delay keeps a
+// repair from filling network queues, where it would delay writes and lease pings, as in LEDBAT (RFC 6817). The limit
+// grows only after a full chunk, because a smaller chunk does not show that the network can carry more.
 func NextPiece(size, sent int, queued int64) int {
 	switch {
 	case queued > QueueMost:
@@ -30,23 +31,23 @@ func NextPiece(size, sent int, queued int64) int {
 	return min(max(size, PieceLeast), RepairWindow)
 }
 
-// Repair is a request to send repair data for a shard that this node leads to its out-of-sync backup.
+// Repair is a request to send repair data to the out-of-sync backup of a shard that this node leads.
 type Repair struct {
 	Shard  int
 	Stream uint64 // the stream to send on; 0 means that there is no repair
-	Whole  bool   // it sends a snapshot
-	AtOnce bool   // it skips the queue, because the leader holds back new writes until it is sent (rule R7)
+	Whole  bool   // the repair sends a snapshot, not writes from the WAL
+	AtOnce bool   // the repair skips the queue, because the leader holds back new writes until it is sent (rule R7)
 	Urgent bool   // the backup is not catching up, because new writes arrive too fast
 }
 
 // Repairs is the queue of repairs from a node to one neighbour.
 type Repairs struct {
-	Waiting []Repair // in the order of their requests
+	Waiting []Repair // the repairs that wait to send a chunk, oldest request first
 	Under   Repair   // the repair whose chunk is in flight
 }
 
-// AddRepair queues a repair, replacing any earlier one for the same shard. A chunk that is in flight on an older stream
-// is forgotten. If the repair continues the one whose chunk was just in flight, it goes to the front of the queue.
+// AddRepair queues a repair, replacing any earlier one for the same shard. A chunk in flight on a stream older than r's
+// no longer holds up the queue. If r continues the repair that sent the last chunk, r goes to the front of the queue.
 // Snapshots thus finish one at a time, and a broken stream interrupts only one of them.
 func AddRepair(all Repairs, r Repair) Repairs {
 	continues := all.Under == r
@@ -75,7 +76,7 @@ func EndRepair(all Repairs, s int) Repairs {
 }
 
 // NextRepair chooses the repair that sends a chunk now, and returns the queue with that chunk in flight. due is false
-// if none may send. rested means that the pause after the last chunk is over.
+// if none may send. rested means that the pause that the sender makes between two chunks is over.
 func NextRepair(all Repairs, rested bool) (rest Repairs, next Repair, due bool) {
 	at := slices.IndexFunc(all.Waiting, func(r Repair) bool { return r.AtOnce })
 	if at < 0 && (all.Under.Stream > 0 || len(all.Waiting) == 0) {

@@ -12,17 +12,17 @@ var ErrRestore = errors.New("cannot recover")
 
 // ColdStore is a stopped node's store, as "node recover" found it.
 type ColdStore struct {
-	Name     string // for messages
+	Name     string // identifies the store in messages to the operator
 	Node     int
-	Joined   bool                // it was a member of the cluster, not just a new store that waited to join
+	Joined   bool                // the store was a member of the cluster, not a new one waiting to join
 	Replicas map[int]ColdReplica // by shard, for every shard that its node holds
 }
 
 // ColdReplica is a store's copy of one shard.
 type ColdReplica struct {
-	At     Position // position of its last write; zero if it is empty, or was still being rebuilt
+	At     Position // position of the copy's last write; zero if the copy is empty, or was still being rebuilt
 	Users  uint64
-	InSync bool   // according to the store's last view, it led the shard or was its in-sync backup
+	InSync bool   // in the last view that the store knew, this copy was the leader or the in-sync backup
 	Defect string // why the copy failed verification; "" if it passed
 }
 
@@ -42,8 +42,9 @@ type Winner struct {
 	Source ShardSource
 }
 
-// ComparePositions orders two positions in a shard's history. A later epoch wins over a higher LSN: its leader had
-// every acknowledged write of the epochs before, so any further write from an earlier epoch was never acknowledged.
+// ComparePositions orders two positions in a shard's history. It compares epochs before LSNs. The leader of a later
+// epoch had every acknowledged write of earlier epochs, so a write that only the earlier log has was never
+// acknowledged.
 func ComparePositions(a, b Position) int {
 	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.LSN, b.LSN))
 }
@@ -58,8 +59,8 @@ func ChooseStores(l Layout, stores []ColdStore) ([]int, error) {
 		holders[s] = newestHolders(stores, s)
 	}
 
-	// Score each store by three numbers, in order of importance: the shards of which no other node has the newest copy,
-	// all shards of which it has the newest copy, and its number of writes.
+	// Score each store by three counts, in order of importance: shards whose newest copy is in this store and on no
+	// other node, all shards whose newest copy is in this store, and writes in its intact copies.
 	scores := make([][3]uint64, len(stores))
 	for i, store := range stores {
 		for _, r := range store.Replicas {
@@ -97,8 +98,8 @@ func ChooseStores(l Layout, stores []ColdStore) ([]int, error) {
 	return chosen, nil
 }
 
-// newestHolders returns the indexes of the stores that have the newest complete copy of a shard. An empty store that
-// never joined has no copy.
+// newestHolders returns the indexes of the stores that have the newest complete copy of a shard. An empty copy does not
+// count if its store never joined the cluster.
 func newestHolders(stores []ColdStore, s int) []int {
 	var holders []int
 	var newest Position
@@ -123,8 +124,8 @@ func newestHolders(stores []ColdStore, s int) []int {
 
 // PickWinner decides which replica of shard s a recovered cluster continues with. stores is indexed by node, with a
 // zero value for a node that has none. The winner is the complete copy with the later position. At the same position,
-// the copy with more users wins, since the other may come from an incomplete snapshot. If they are still tied, the
-// first node of the pair wins.
+// the copy with more users wins, since the smaller copy may come from an incomplete snapshot. If they are still tied,
+// the first node of the pair wins.
 //
 // An empty copy is ambiguous: the shard may have no writes, or the copy may not have been rebuilt yet. It counts as
 // complete if it was in sync, or if the other member's copy is empty too.
@@ -172,15 +173,16 @@ const earliestRecovery = 1_735_689_600_000
 // The result must be above every epoch that was ever used, or an entity tag could be issued again for other content.
 // The restored copies do not show which epochs were used: the cluster kept running after they were taken, and may have
 // been recovered from them before. But each view change takes a synced Raft commit, so epochs grow by less than one per
-// ms, and the wall time in ms is above them all. It returns ErrRestore if the clock is not set.
+// ms. The wall time in ms is therefore above every epoch used, and becomes the new epoch. RecoveryEpoch returns
+// ErrRestore if the clock is not set.
 func RecoveryEpoch(highest uint64, now int64) (uint64, error) {
 	if now < earliestRecovery {
 		return 0, fmt.Errorf("%w: the system clock shows a time before 2025, and the new epochs are taken from it: "+
 			"set the clock", ErrRestore)
 	}
 
-	// An earlier recovery used a clock that was ahead of this one. Adding the two exceeds highest, and still gives a
-	// higher epoch each time that these copies are recovered.
+	// If highest is not below the current time, an earlier recovery took its epoch from a clock that was ahead. The sum
+	// of highest and now exceeds highest, and still grows each time that the same copies are recovered.
 	if uint64(now) <= highest {
 		return highest + uint64(now), nil
 	}

@@ -3,20 +3,21 @@ package shard
 // Discarded is the Mark.Reason of a replica that an operator has discarded. It is stored on disk.
 const Discarded = "discarded by an operator"
 
-// scrubRetry is the time in ms after which a scrub that reached no verdict is retried.
+// scrubRetry is the time in ms after which a scrub that could not compare the replicas is retried.
 const scrubRetry = 60 * 1000
 
-// ScrubCandidate is a shard that a node leads, with both replicas in sync. Times are in ms since 1970, 0 for never.
+// ScrubCandidate is a shard that a node leads, with its backup in sync. Times are in ms since 1970, 0 for never.
 type ScrubCandidate struct {
 	Shard    int
-	Compared int64 // when a scrub, which compares the two replicas, last reached a verdict
+	Compared int64 // when a scrub last finished comparing the two replicas
 	Tried    int64 // when this process last attempted a scrub
 	Disputed bool  // the replicas were found to differ
 	NewView  bool  // the view has changed since the last attempt, so a replica may have been rebuilt
 }
 
 // NextScrub returns the shard to scrub next. every is the interval between two scrubs of a shard, in ms, and 0 disables
-// periodic scrubs. A disputed shard in a new view always goes first, because only a scrub ends a dispute (rule R28).
+// periodic scrubs. A disputed shard whose view has changed since the last attempt always goes first, because only a
+// scrub ends a dispute (rule R28).
 func NextScrub(candidates []ScrubCandidate, now, every int64) (s int, due bool) {
 	oldest := int64(0)
 

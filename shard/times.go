@@ -2,13 +2,14 @@ package shard
 
 // Durations that several packages share, in ns.
 const (
-	// PauseGap is the gap between two iterations of a loop beyond which this process counts as having been paused.
+	// PauseGap is the longest normal gap between two iterations of a loop. A longer gap means that this process was
+	// paused.
 	PauseGap = 50 * 1000 * 1000
 
-	// HeldFor is how long a replica loop may leave a lease event unread before it counts as hung (rule R26).
+	// HeldFor is how long a replica loop may leave a lease event unread before the loop counts as hung (rule R26).
 	HeldFor = 40 * 1000 * 1000
 
-	// RememberFor is how long a request id stays in the deduplication window. It is far longer than any deadline.
+	// RememberFor is how long a request id stays in the request-id window. It is far longer than any deadline.
 	RememberFor = 10 * 1000 * 1000 * 1000
 
 	// StuckFor is how long a replica must have been unable to serve before it reports that retries are futile.

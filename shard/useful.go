@@ -7,8 +7,8 @@ import (
 
 // GatewayUseful reports whether a load balancer should send requests to a gateway with these checks. Unlike Ready, it
 // tolerates unreachable leaders as long as a connected node serves some shard. A failed node affects all gateways
-// alike, so with the strict check the load balancer would drop all of them, and the loss of a few shards would become a
-// total outage.
+// alike, so with Ready the load balancer would drop all of them, and the loss of a few shards would become a total
+// outage.
 func GatewayUseful(p GatewayStatus, checks []Check) bool {
 	if Ready(checks) {
 		return true
@@ -28,7 +28,7 @@ func GatewayUseful(p GatewayStatus, checks []Check) bool {
 	return false
 }
 
-// Serving reports for each node whether it is connected and serves any shard, which takes a lease.
+// Serving reports for each node whether it is connected and, by its own health checks, serves at least one shard.
 func Serving(p GatewayStatus) []bool {
 	serving := make([]bool, len(p.Up))
 	for node, up := range p.Up {
@@ -38,7 +38,8 @@ func Serving(p GatewayStatus) []bool {
 	return serving
 }
 
-// FailsCheck reports whether a check is among the failing ones that a node reports as "name: reason; name: reason".
+// FailsCheck reports whether the named check occurs in lacks, a node's list of its failing checks in the form "name:
+// reason; name: reason".
 func FailsCheck(lacks, check string) bool {
 	return strings.HasPrefix(lacks, check+": ") || strings.Contains(lacks, "; "+check+": ")
 }

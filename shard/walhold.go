@@ -1,12 +1,12 @@
 package shard
 
-// HoldFor is how long a LogHold lasts, in ns. A repair that makes no progress does not renew it.
+// HoldFor is how long a LogHold lasts, in ns. A repair renews its hold only while it makes progress.
 const HoldFor = 10 * 1000 * 1000 * 1000
 
 // LogHold is the part of the WAL that the repairs of one neighbour still need. Times are in ns on the node's clock.
 type LogHold struct {
-	After uint64 // the batches after this sequence number are needed
-	Since int64  // the segments that were closed at or after this time are needed too
+	After uint64 // a sequence number; the WAL batches after it must be kept
+	Since int64  // a time; the WAL segments that were closed then or later must be kept too
 	Until int64  // when the hold expires
 }
 

@@ -2,9 +2,9 @@ package shard
 
 // Intervals of the write latency check, in ns.
 const (
-	comparisonTakes = 50 * 1000 * 1000  // report a stall this long before SlowAfter, so neighbours can compare disks
+	comparisonTakes = 50 * 1000 * 1000  // how long before SlowAfter a stall is reported, so neighbours can probe
 	outrunFor       = 50 * 1000 * 1000  // how long a neighbour's report that its disk is faster stays valid
-	nextWriteWithin = 2 * DiskLookEvery // a write that starts so soon after a slow one has queued behind it
+	nextWriteWithin = 2 * DiskLookEvery // max gap after a slow write for the next to count as queued behind it
 )
 
 // JudgeWrites assesses a disk by its writes. Unlike in JudgeDisk, the disk counts as slow only while a neighbour's disk
@@ -19,8 +19,8 @@ func JudgeWrites(p DiskHealth, write, outrunAt, now int64) DiskHealth {
 		p.SlowAt = now
 	}
 
-	// Requests that queued behind a slow write cannot afford to wait for another one, so the disk stays slow until
-	// their write is done too.
+	// Requests that queued behind a slow write cannot afford to wait for another one, so the disk keeps counting as
+	// slow until the write for those requests is done too.
 	next := p.SlowAt + nextWriteWithin
 	unproven := outrun && p.State == DiskSlow && (now < next || write > 0 && write < next)
 

@@ -23,7 +23,8 @@ type Conn struct {
 	source Source
 }
 
-// connEvent notifies the watch loop that a connection was verified with chain or, if chain is nil, that it was closed.
+// connEvent tells the watch loop about a connection. chain is the peer's verified certificate chain, or nil if the
+// connection has been closed.
 type connEvent struct {
 	conn  Conn
 	chain []*x509.Certificate

@@ -2,5 +2,6 @@
 // gateways, whose certificates name a process (shard.Identity), and the gateway's HTTPS certificate, which names hosts.
 //
 // Between processes, the TLS handshake accepts any certificate. Each side verifies the other's afterwards, in Meet,
-// before it reads or sends any data. A rejected peer can thus be told why, which a TLS alert cannot do.
+// before it reads or sends any data. A rejected peer can thus be sent the reason as text, which a TLS alert cannot
+// carry.
 package certs

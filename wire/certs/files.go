@@ -25,12 +25,12 @@ var ErrFiles = errors.New("bad certificate files")
 // The file names within a --certs directory. The first three are those of a Kubernetes TLS secret.
 const (
 	CAName      = "ca.crt"  // one or more CA certificates in PEM
-	CertName    = "tls.crt" // PEM
-	KeyName     = "tls.key" // PEM
+	CertName    = "tls.crt" // this process's certificate in PEM
+	KeyName     = "tls.key" // this process's private key in PEM
 	RevokedName = "revoked" // optional: a CRL in PEM, or one hexadecimal serial number per line
 )
 
-// contents holds the bytes of the four files.
+// contents holds the bytes of the CA, certificate, key and revocation files.
 type contents struct{ ca, cert, key, revoked []byte }
 
 func equalContents(a, b contents) bool {
@@ -38,7 +38,7 @@ func equalContents(a, b contents) bool {
 		bytes.Equal(a.revoked, b.revoked)
 }
 
-// resolvePaths fills in each file path that is not set explicitly from the --certs directory.
+// resolvePaths sets each empty file path to the file of the standard name in the --certs directory.
 func resolvePaths(s Settings) (Settings, error) {
 	if s.Certs != "" {
 		s.TLSCA = cmp.Or(s.TLSCA, filepath.Join(s.Certs, CAName))
@@ -50,7 +50,8 @@ func resolvePaths(s Settings) (Settings, error) {
 	return s, Check(s)
 }
 
-// Check rejects settings that name only some of the files. The error wraps proc.ErrSettings and ErrFiles.
+// Check rejects settings that name only some of the CA, certificate and key files. The error wraps proc.ErrSettings and
+// ErrFiles.
 func Check(s Settings) error {
 	isOff := s == Settings{Insecure: s.Insecure}
 	if isOff || s.Certs != "" || s.TLSCA != "" && s.TLSCert != "" && s.TLSKey != "" {

@@ -49,12 +49,12 @@ func loadKeyPair(certFile, keyFile string) (*tls.Certificate, []byte, error) {
 	return &pair, text, nil
 }
 
-// watchKeyPair reloads the HTTPS certificate when the files differ from those loaded, and warns before it expires. It
+// watchKeyPair reloads the HTTPS certificate when its files change, and warns before the certificate expires. It
 // reloads only after two consecutive polls read the same bytes, because a half-written file may lack the intermediate
 // certificates.
 func watchKeyPair(current *atomic.Pointer[tls.Certificate], certFile, keyFile string, loaded []byte, log *slog.Logger) {
 	previous := loaded // what the previous poll read
-	lastError := ""    // so that a persistent error is logged only once
+	lastError := ""    // the error logged last, so that it is not logged on every poll
 	var warned time.Time
 
 	for range time.Tick(pollInterval) {

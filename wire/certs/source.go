@@ -15,7 +15,7 @@ import (
 const (
 	pollInterval      = time.Second         // how often the files are checked for changes
 	expiryLogInterval = 12 * time.Hour      // how often the certificate's expiry date is logged
-	expiryWarning     = 30 * 24 * time.Hour // how long before that date the message becomes a warning
+	expiryWarning     = 30 * 24 * time.Hour // how long before expiry the date is logged as a warning
 )
 
 // Credentials are a process's own certificate and the CAs that it trusts. They are immutable.
@@ -70,13 +70,12 @@ func Start(settings Settings, want shard.Identity, log *slog.Logger) (Source, er
 	return s, nil
 }
 
-// watch reloads the credentials when the files differ from those loaded. If the new files are unusable, the current
-// credentials stay in effect. It also tracks the open connections, and closes those whose peer certificate is no longer
-// valid.
+// watch reloads the credentials when their files change. If the new files are unusable, the current credentials stay in
+// effect. It also tracks the open connections, and closes those whose peer certificate is no longer valid.
 func watch(s Source, paths Settings, want shard.Identity, loaded contents, log *slog.Logger) {
 	conns := map[Conn][]*x509.Certificate{}
 	previous := loaded // what the previous poll read
-	lastError := ""    // so that a persistent error is logged only once
+	lastError := ""    // the error logged last, so that it is not logged on every poll
 	var expiryLogged time.Time
 	ticker := time.NewTicker(pollInterval)
 
@@ -136,8 +135,9 @@ var (
 	errChanging  = errors.New("files are still being written")
 )
 
-// checkSettled returns nil if files should be loaded: they differ from those loaded, and the previous poll read the
-// same bytes. A single poll may catch a half-written file, such as a CA bundle that lacks some of its certificates.
+// checkSettled returns nil if files should be loaded: they differ from the files in use (loaded), and equal what the
+// previous poll read. A single poll may catch a half-written file, such as a CA bundle that lacks some of its
+// certificates.
 func checkSettled(files, loaded, previous contents) error {
 	switch {
 	case equalContents(files, loaded):
@@ -160,8 +160,8 @@ func logExpiry(c Credentials, log *slog.Logger) {
 		"serial", c.Leaf.SerialNumber.Text(16), "days left", int(left/(24*time.Hour)), "expires", c.Leaf.NotAfter.UTC())
 }
 
-// closeInvalid closes the connections whose peer certificate is no longer valid. After a reload it verifies all of
-// them, otherwise only those that have expired.
+// closeInvalid closes the connections whose peer certificate is no longer valid. After a reload it verifies every peer
+// certificate again; otherwise it looks only for expired ones.
 func closeInvalid(t Trust, conns map[Conn][]*x509.Certificate, reloaded bool, log *slog.Logger) {
 	for conn, chain := range conns {
 		now := time.Now()

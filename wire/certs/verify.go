@@ -14,8 +14,8 @@ import (
 // the certificate and give the reason.
 var ErrCertificate = errors.New("certificate rejected")
 
-// Trust determines which certificates are valid. A key of Revoked is a hexadecimal serial number, which applies to
-// every CA, or a CA's public key followed by a serial number.
+// Trust determines which certificates are valid. A key of Revoked is either a hexadecimal serial number alone, which is
+// then revoked for every CA, or the result of revocationKey, which applies to one CA.
 type Trust struct {
 	Roots   *x509.CertPool
 	Revoked map[string]bool

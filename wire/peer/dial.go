@@ -17,12 +17,12 @@ const readBufferSize = 64 << 10
 
 // Conn is the result of dialing a node. If Err is set, nothing is open and the other fields are zero.
 type Conn struct {
-	Raw    net.Conn        // has no deadlines set
+	Raw    net.Conn        // the connection, with no deadlines set
 	In     *bufio.Reader   // reads Raw; may already hold frames that follow the welcome
-	Codec  wire.Codec      // for the negotiated version
+	Codec  wire.Codec      // encodes and decodes the negotiated protocol version
 	Mine   shard.Greeting  // this process's greeting
 	Theirs shard.Greeting  // the node's greeting, including its cluster's Founders
-	Known  wire.StoreStart // the latest start of this process's store known to the node; zero if none
+	Known  wire.StoreStart // the last start of this process's store that the dialed node knows of; zero if none
 	Offset int64           // lower bound, in ns, on how far the node's boot-time clock is ahead of this machine's
 	Err    error
 }
@@ -57,8 +57,8 @@ func Dial(names proc.Names, timeout time.Duration, greeting func() shard.Greetin
 	return conn
 }
 
-// Reach connects to a node for text commands. It is like Dial, but sends no hello and sets only Raw and In. It reports
-// nothing to names, because only a welcome proves that the right node is at an address.
+// Reach connects to a node for text commands. It is like Dial, but sends no hello and sets only Raw and In. It does not
+// call names.Tell, because without a handshake it cannot know that the right node is at the address.
 func Reach(names proc.Names, timeout time.Duration, nodeName string, source certs.Source) Conn {
 	address, err := names.Next(timeout)
 	if err != nil {

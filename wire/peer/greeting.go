@@ -7,7 +7,8 @@ import (
 )
 
 // FirstGreeting returns the part of this process's greeting that follows from its settings. The caller adds
-// Incarnation, Ring and Build, and a node also adds its lease times and store. members must be in ring order.
+// Incarnation, Ring and Build, and a node also adds its lease times and its store's member id and start. members must
+// be in ring order.
 func FirstGreeting(role, cluster, name string, members []proc.Member, shards int) shard.Greeting {
 	names := make([]string, len(members))
 	for i, m := range members {
@@ -45,8 +46,8 @@ func Say(g shard.Greeting) wire.Greeting {
 	}
 }
 
-// Hear returns the greeting in a hello or welcome frame. Names and Replaced are nil, and so is Founders unless the
-// frame has them.
+// Hear returns the greeting in a hello or welcome frame. Names and Replaced are nil, and Founders is set only if the
+// frame lists founders.
 func Hear(m *wire.Message) shard.Greeting {
 	g := &m.Greeting
 	return shard.Greeting{

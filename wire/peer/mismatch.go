@@ -31,7 +31,7 @@ func CodeOf(mismatch shard.Misfit) wire.Code {
 // MisfitError means that the handshake failed because the two processes are incompatible.
 type MisfitError struct {
 	In      shard.Misfit // what differs; "" if the response was neither a welcome nor a handshake error
-	Text    string       // the values of both sides, as worded by the side that found the mismatch
+	Text    string       // the message, which gives both sides' values; written by the side that found the mismatch
 	Refused bool         // the remote side found the mismatch
 }
 

@@ -11,7 +11,8 @@ import (
 // --peer-timeout.
 //
 // A renamed flag lists its former name in kong's aliases tag. That name then still works on the command line, in the
-// environment and in a configuration file, but --help does not show it. If both variables are set, the new one wins.
+// environment and in a configuration file, but --help does not show it. If the environment variables of both names are
+// set, the new name's wins.
 func Envars(prefix string) kong.Option {
 	return kong.OptionFunc(func(k *kong.Kong) error {
 		if err := kong.DefaultEnvars(prefix).Apply(k); err != nil {
@@ -29,8 +30,8 @@ func Envars(prefix string) kong.Option {
 	})
 }
 
-// addAliasEnvars makes a flag read the variables of its aliases. It adds only those that are set, because --help lists
-// every variable of a flag.
+// addAliasEnvars makes a flag also read the environment variables of its former names. It adds only variables that are
+// set, because --help would otherwise list the former names.
 func addAliasEnvars(flag *kong.Flag, prefix string) {
 	if len(flag.Envs) == 0 {
 		return

@@ -5,10 +5,10 @@ import (
 	"runtime/debug"
 )
 
-// version is the next release.
+// version names the upcoming release that this source leads to.
 const version = "v0.1.0-dev"
 
-// The linker sets these, as in -X tandem/wire/proc.commit=…. They are empty otherwise.
+// The linker sets these variables, as in -X tandem/wire/proc.commit=…. They are empty otherwise.
 var (
 	commit  string
 	rocksDB string // the RocksDB version that the node is linked with

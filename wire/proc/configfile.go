@@ -22,7 +22,7 @@ import (
 )
 
 // FileSettings are the flags for a configuration file. A program that embeds them must pass ReadFile to kong.
-// The file may give a list for a slice, a map, or a string with the tag sep:",".
+// The file may give a YAML list for a flag that is a slice, a map, or a string with the struct tag sep:",".
 type FileSettings struct {
 	Config      kong.ConfigFlag `help:"YAML configuration file, with flag names as keys. Flags and environment variables override it. Reloaded on SIGHUP." placeholder:"FILE"`
 	PrintConfig printFlag       `name:"print-config" help:"Print the effective settings as a configuration file and exit." env:"-"`
@@ -31,8 +31,8 @@ type FileSettings struct {
 // ReadFile returns the kong option that loads the --config file. Unknown keys are errors.
 func ReadFile() kong.Option { return kong.Configuration(loadConfigFile) }
 
-// isSetting reports whether a flag may appear in a configuration file. Actions such as --help, which have no
-// environment variable, may not, and neither may --config itself.
+// isSetting reports whether a flag may appear in a configuration file. That excludes --config itself, and actions such
+// as --help, which it recognizes by their lack of an environment variable.
 func isSetting(flag *kong.Flag) bool { return len(flag.Envs) > 0 && flag.Name != "config" }
 
 // configFile is a parsed configuration file. It implements kong.Resolver.
@@ -44,7 +44,7 @@ type configFile struct {
 // secondDocument matches YAML with more than one document. The parser would silently ignore all but the first.
 var secondDocument = regexp.MustCompile(`(?m)^[^#%\s].*\n(.*\n)*---(\s|$)`)
 
-// notUTF8 replaces the bytes of a file that are not UTF-8.
+// notUTF8 is the character that parseYAML substitutes for bytes that are not valid UTF-8.
 const notUTF8 = "\ufffd"
 
 func loadConfigFile(r io.Reader) (kong.Resolver, error) {
@@ -64,7 +64,7 @@ func loadConfigFile(r io.Reader) (kong.Resolver, error) {
 	}
 
 	values, err := parseYAML(text)
-	if before, _, found := bytes.Cut(text, []byte("\u00a0")); err != nil && found { // as copied from a web page
+	if before, _, found := bytes.Cut(text, []byte("\u00a0")); err != nil && found { // common in text from web pages
 		line := 1 + bytes.Count(before, []byte("\n"))
 		err = fmt.Errorf("line %d has a no-break space, which YAML does not count as a space: %w", line, err)
 	}
@@ -80,7 +80,8 @@ func parseYAML(text []byte) (map[string]any, error) {
 		return nil, errors.New("a --- line starts another document, but only one is allowed")
 	}
 
-	// A comment may be in any encoding. flagValue rejects a value that is not in UTF-8.
+	// Replace invalid UTF-8, so that YAML comments may be in any encoding. flagValue rejects a value in which bytes
+	// were replaced.
 	text, err := yaml.YAMLToJSONStrict(bytes.ToValidUTF8(text, []byte(notUTF8)))
 	if err != nil {
 		return nil, err
@@ -135,8 +136,8 @@ func (f configFile) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any
 	return value, nil
 }
 
-// flagValue converts a value of the file to what the flag's own parser takes. It rejects a number or a boolean for a
-// string setting, because YAML has already turned 1.10 into 1.1, 010 into 8 and no into false.
+// flagValue converts a value from the configuration file to what the flag's own parser takes. It rejects a number or a
+// boolean for a string setting, because YAML has already turned 1.10 into 1.1, 010 into 8 and no into false.
 func flagValue(flag *kong.Flag, value any) (any, error) {
 	if strings.Contains(fmt.Sprint(value), notUTF8) {
 		return nil, errors.New("the value is not in UTF-8, perhaps in Windows-1252; save the file as UTF-8")
@@ -162,14 +163,15 @@ func flagValue(flag *kong.Flag, value any) (any, error) {
 	}
 
 	for _, choice := range flag.EnumSlice() {
-		if strings.EqualFold(choice, fmt.Sprint(value)) { // logs write levels in capitals
+		if strings.EqualFold(choice, fmt.Sprint(value)) { // ignore case: users copy levels such as INFO from the log
 			return choice, nil
 		}
 	}
 	return fmt.Sprint(value), nil
 }
 
-// joinItems returns a list, or a string with spaces around its commas, in the comma-separated form of a flag.
+// joinItems converts a YAML list or a comma-separated string to a flag value: items joined by commas, without spaces
+// around them.
 func joinItems(value any) (string, error) {
 	list, isList := value.([]any)
 	if !isList {
@@ -180,7 +182,7 @@ func joinItems(value any) (string, error) {
 	for _, entry := range list {
 		text, isString := entry.(string)
 		if !isString {
-			found, _ := json.Marshal(entry) // it was decoded from JSON
+			found, _ := json.Marshal(entry) // cannot fail: entry was decoded from JSON
 			return "", fmt.Errorf("expected a list of strings or a comma-separated string, found %.80s", found)
 		}
 
@@ -231,9 +233,9 @@ func Reloads() <-chan os.Signal {
 	return signals
 }
 
-// Renew compares reloaded settings with the current ones and returns the names of the flags that changed. Those listed
-// in reloadable are applied. The others need a restart, so Renew resets them in next to their current values.
-// Afterwards next holds the settings in effect.
+// Renew compares reloaded settings with the current ones and returns the names of the flags that changed. Changed flags
+// that are listed in reloadable keep their new values. The others need a restart, so Renew overwrites their values in
+// next with those from current. Afterwards next holds the settings in effect.
 func Renew(current, next *kong.Application, reloadable []string) (applied, needRestart []string) {
 	for i, flag := range next.Flags {
 		old := current.Flags[i]

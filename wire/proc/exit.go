@@ -16,8 +16,9 @@ const flushTimeout = 200 * time.Millisecond
 // --config file. A supervisor should not restart such a process.
 const ExitUsage = 80
 
-// ExitCode returns the exit code for a failure to start. Without a file, invalid settings exit with 1, as scripts for
-// earlier releases expect. So does whatever the system refused, such as a port or a file, which may be free later.
+// ExitCode returns the exit code for a failure to start. It is ExitUsage for invalid settings if there is a --config
+// file. Without that file it is 1, as scripts for earlier releases expect. It is also 1 if a system call failed, for
+// example on a port in use, because a restart may then succeed.
 func ExitCode(files FileSettings, err error) int {
 	var refused syscall.Errno
 	if files.Config != "" && errors.Is(err, ErrSettings) && !errors.As(err, &refused) {
@@ -58,8 +59,8 @@ func StopAs(o Output, err error, code int) {
 func StartAnew(o Output) error {
 	o.Flush(flushTimeout)
 
-	// SIGHUP would kill the new program before it calls Reloads, but an ignored signal stays ignored across exec. No
-	// reload is lost, since the new program reads all settings anyway.
+	// Ignore SIGHUP, which would otherwise kill the new program until it calls Reloads. A signal stays ignored across
+	// exec. No reload is lost, since the new program reads all settings anyway.
 	signal.Ignore(syscall.SIGHUP)
 
 	if err := syscall.Exec("/proc/self/exe", os.Args, os.Environ()); err != nil {

@@ -22,7 +22,7 @@ func fitHeap(wanted, offHeap, limit int64) int64 {
 	// Reserve a tenth for other memory: the binary, C stacks and socket buffers.
 	room := limit - limit/10 - offHeap
 
-	// offHeap is an upper bound that a small database never reaches, and a heap limit near zero would only keep the
-	// collector running.
+	// Allow the heap a quarter of the limit even if room is smaller. A heap limit near zero would keep the garbage
+	// collector running constantly, and a small database never uses all of offHeap.
 	return min(wanted, max(room, limit/4))
 }

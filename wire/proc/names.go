@@ -20,7 +20,7 @@ type Lookup func(ctx context.Context, name string) ([]netip.Addr, error)
 type Names struct {
 	host, port string
 	lookup     Lookup
-	requests   chan chan<- choice // nil if there is no name to resolve; host is then the whole address
+	requests   chan chan<- choice // requests from Next; nil if host is a whole address that needs no lookup
 	dials      chan dialResult
 }
 
@@ -57,9 +57,8 @@ func NewNames(address string, lookup Lookup) Names {
 
 // AskNameServer is the Lookup used in production.
 //
-// Each call has its own resolver. A shared one merges concurrent queries, so a new query would wait behind one that the
-// name server dropped, even though the server would now respond. It uses Go's resolver because the C library's cannot
-// be canceled.
+// Each call has its own resolver. A shared resolver merges concurrent queries, so a new query would wait for an earlier
+// one that the name server dropped. The resolver is Go's own, because a lookup in the C library cannot be canceled.
 func AskNameServer(ctx context.Context, name string) ([]netip.Addr, error) {
 	resolver := net.Resolver{PreferGo: true, Dial: net.DefaultResolver.Dial}
 	return resolver.LookupNetIP(ctx, "ip", name)
@@ -85,7 +84,8 @@ func (n Names) Next(timeout time.Duration) (string, error) {
 	}
 }
 
-// Tell reports the result of dialing an address returned by Next. Pass nil only if the expected peer responded there.
+// Tell reports the result of dialing an address returned by Next. Pass a nil dialErr only if the expected peer
+// responded at that address.
 func (n Names) Tell(address string, dialErr error) {
 	if n.dials == nil {
 		return
@@ -117,7 +117,7 @@ func RunNames(n Names) {
 			go runLookup(n, r.Started, results)
 		}
 
-		// Callers wait only until an address is known or a lookup has failed.
+		// Respond to the waiting callers of Next as soon as an address is known or a lookup has failed.
 		if addr, ok := nextAddr(r); ok || r.Err != nil {
 			c := choice{addr: addr}
 			if !ok {

@@ -17,15 +17,15 @@ import (
 type Output struct {
 	program     string
 	lines       chan []byte
-	jsonReports chan bool               // sets whether dropped lines are reported in JSON
+	jsonReports chan bool               // sets whether the warning about dropped lines is in JSON
 	dropCounts  chan chan<- uint64      // requests for the number of dropped lines
-	flushes     chan chan<- struct{}    // each channel is closed when the queue is empty
+	flushes     chan chan<- struct{}    // requests from Flush; runQueue closes each once the queue is empty
 	format      *atomic.Pointer[string] // "text" or "json"
 	level       *slog.LevelVar          // minimum level to log
 }
 
-// Start returns the program's Output, which writes to standard error. It also becomes the destination of the default
-// slog and log loggers, which libraries use.
+// Start returns the program's Output, which writes to standard error. The Output also becomes the destination of the
+// default slog and log loggers, which libraries use.
 func Start(program string) Output {
 	ignoreWriteSignals()
 

@@ -13,7 +13,7 @@ func Parse(settings any, args []string, options ...kong.Option) *kong.Kong {
 
 	if failed, ok := err.(*kong.ParseError); ok && servesFromFile(failed.Context) {
 		parser.Errorf("%s", err)
-		parser.Exit(ExitUsage) // kong exits with 1 for a file that is missing or has an invalid value
+		parser.Exit(ExitUsage) // kong would exit with 1 if the --config file is missing or has an invalid value
 	} else {
 		parser.FatalIfErrorf(err)
 	}
@@ -21,8 +21,8 @@ func Parse(settings any, args []string, options ...kong.Option) *kong.Kong {
 	return parser
 }
 
-// servesFromFile reports whether a process was started to serve with a --config file. A health probe was not: its exit
-// codes are 0 and 1.
+// servesFromFile reports whether a process was started as a server with a --config file. It is false with --health or
+// --caught-up, because those checks must exit with 0 or 1.
 func servesFromFile(ctx *kong.Context) bool {
 	given := map[string]bool{}
 	for _, element := range ctx.Path {

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// installedPrefix starts the names of the installed node, gateway and bench. In a checkout they have no prefix.
+// installedPrefix starts the file names of the node, gateway and bench binaries once they are installed. Binaries built
+// in a checkout have no prefix.
 const installedPrefix = "tandem-"
 
 // Program returns the name by which this program was invoked.
@@ -25,8 +26,8 @@ func OwnDir() (string, error) {
 	return filepath.Dir(self), nil
 }
 
-// Binary returns the path that node, gateway or bench has in a directory. If any of them is installed there, plain
-// names are not considered: /usr/bin/node is somebody else's program.
+// Binary returns the path in dir of program, which is "node", "gateway" or "bench". If dir has any of the three with
+// installedPrefix, the result has the prefix too, so that an unrelated program such as /usr/bin/node is never chosen.
 func Binary(dir, program string) string {
 	isInstalled := func(name string) bool {
 		_, err := os.Stat(filepath.Join(dir, installedPrefix+name))
@@ -40,10 +41,10 @@ func Binary(dir, program string) string {
 }
 
 // Typed returns what a user types to run the binary at an absolute path: its name if PATH leads to it, or else its
-// path, which is relative if it lies below the working directory.
+// path. The path is made relative if the binary is below the working directory.
 func Typed(binary string) string {
 	name := filepath.Base(binary)
-	found, _ := exec.LookPath(name) // if this or a Stat fails, SameFile is false
+	found, _ := exec.LookPath(name) // errors are ignored here and below, because SameFile is then false
 	inPath, _ := os.Stat(found)
 	wanted, _ := os.Stat(binary)
 	if os.SameFile(inPath, wanted) {

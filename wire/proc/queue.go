@@ -22,7 +22,7 @@ type queue struct {
 	Lines      []line
 	Bytes      int
 	Writing    bool   // Lines[0] is being written
-	Unreported uint64 // dropped lines that no warning covers yet
+	Unreported uint64 // number of dropped lines that no warning has reported yet
 	Dropped    uint64 // total dropped lines
 	JSON       bool   // format the warnings as JSON
 }

@@ -8,16 +8,16 @@ import (
 
 const (
 	lookupTimeout   = 5 * time.Second
-	retryInterval   = 500 * time.Millisecond // between lookups while the peer is unreachable
-	refreshInterval = time.Minute            // between lookups while the peer is reachable
-	maxLookups      = 10                     // concurrent lookups of one name
+	retryInterval   = 500 * time.Millisecond // time between lookups while the peer is unreachable
+	refreshInterval = time.Minute            // time between lookups while the peer is reachable
+	maxLookups      = 10                     // max concurrent lookups of one name
 )
 
 // route is the state of one peer's name resolution. The functions in this file are pure; RunNames does the I/O.
 type route struct {
-	Resolved   []netip.Addr // from the newest successful lookup, in its order
+	Resolved   []netip.Addr // addresses from the newest successful lookup, in the order returned
 	LastGood   netip.Addr   // where the peer was last reached; zero if never
-	Failed     []netip.Addr // addresses that have failed since then, oldest failure first
+	Failed     []netip.Addr // addresses that failed since the last successful dial, oldest failure first
 	LastLookup time.Time    // when the latest lookup started
 	Started    int          // number of lookups started, which is also the sequence number of the latest
 	InFlight   int          // number of lookups still running

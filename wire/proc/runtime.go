@@ -16,7 +16,8 @@ func TuneRuntime(gcPercent int, maxHeap, offHeap int64) {
 		debug.SetGCPercent(gcPercent)
 	}
 
-	// A high percentage suits a small heap. The limit bounds the garbage when buffered responses make the heap large.
+	// A high gcPercent saves CPU while the heap is small, but would waste much memory when buffered responses make the
+	// heap large. The soft limit prevents that.
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(fitHeap(maxHeap, offHeap, MemoryLimit()))
 	}
@@ -26,12 +27,13 @@ const (
 	minYields = 2
 	maxYields = 5
 
-	// fullBatch is the queue length at which LetOthersGo stops yielding. Under overload, yielding takes tens of ms.
+	// fullBatch is the queue length at which LetOthersGo stops yielding. A queue this long suggests overload, under
+	// which a yield takes tens of ms.
 	fullBatch = 16
 )
 
 // LetOthersGo yields to other goroutines a few times, for as long as they keep adding to queue. The queue's consumer
-// calls it before a system call, so that the call covers a larger batch.
+// calls it before a system call, so that one system call handles more of the queued items.
 func LetOthersGo[T any](queue chan T) {
 	previous := 0
 	for yields := range maxYields {

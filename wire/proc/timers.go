@@ -10,18 +10,19 @@ import (
 )
 
 // timerSlack is how late, in ns, the kernel may fire this process's timers. It is small compared with Tandem's tick
-// intervals of 10 ms and more. With half this slack, nodes use 10% more CPU per create.
+// intervals of 10 ms and more. With half this slack, nodes use 10% more CPU per created user.
 const timerSlack = 2e6
 
-// slackEnv is set in the environment of a process that already has the slack.
+// slackEnv is set in the environment of a process whose timer slack CoarseTimers has already raised.
 const slackEnv = "TANDEM_TIMER_SLACK_SET"
 
 // CoarseTimers raises the timer slack (PR_SET_TIMERSLACK in prctl(2)) and re-executes the program in place. If that
 // fails, the program continues unchanged.
 //
 // The Go runtime's monitor thread polls every 20 µs for goroutines blocked in system calls, and backs off only when it
-// finds none. A busy server always has some, so the thread wakes about 4,000 times a second, which costs more than it
-// saves. The thread inherits its slack when it is created, before main runs, so the slack must be set before exec.
+// finds none. A busy server always has some, so the thread wakes about 4,000 times a second and wastes CPU. A larger
+// slack makes it wake less often. The thread inherits its slack when it is created, before main runs, so the slack must
+// be set before exec.
 func CoarseTimers() {
 	if _, ok := os.LookupEnv(slackEnv); ok {
 		return
@@ -40,12 +41,12 @@ func CoarseTimers() {
 		return
 	}
 
-	// /proc/self/exe works even if the binary has been deleted.
+	// Fall back to /proc/self/exe, which works even if the binary has been deleted.
 	path, _ := os.Executable()
 	for _, program := range [...]string{path, "/proc/self/exe"} {
 		_ = syscall.Exec(program, os.Args, os.Environ())
 	}
 
-	// Exec failed, but the attempt has reset the limit on open files that Go raised at start-up.
+	// Exec failed. Restore the limit on open files: Go raises it at start-up, and syscall.Exec has lowered it again.
 	_ = unix.Setrlimit(unix.RLIMIT_NOFILE, &fileLimit)
 }

@@ -1,5 +1,5 @@
-// Package textfile reads the small files that people edit, such as settings, tokens and certificates, as any editor or
-// shell saves them.
+// Package textfile reads the small files that people edit, such as settings, tokens and certificates. It accepts the
+// encodings and line endings that common editors and shells produce.
 package textfile
 
 import (
@@ -13,7 +13,7 @@ import (
 	"golang.org/x/text/encoding/unicode/utf32"
 )
 
-// maxBytes limits a file, so that a wrong path cannot exhaust the memory.
+// maxBytes is the max size of a file, so that reading a huge file by mistake cannot exhaust the memory.
 const maxBytes = 64 << 20
 
 // Read returns the text of a file in UTF-8, with LF line endings and without byte order marks. It converts UTF-16 and
@@ -33,7 +33,8 @@ func Read(path string) ([]byte, error) {
 		return nil, fmt.Errorf("%s: expected a text file of at most %d MiB", path, maxBytes>>20)
 	}
 
-	// As in YAML, the encoding shows in the byte order mark, or in the zero bytes of a first character in ASCII.
+	// Detect the encoding as YAML does: by the byte order mark, or else by the zero bytes that pad the first character,
+	// which is assumed to be ASCII.
 	var head [4]byte
 	size := copy(head[:], text)
 	saved := encoding.Nop
@@ -56,9 +57,10 @@ func Read(path string) ([]byte, error) {
 	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 	text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
 	text = bytes.TrimLeft(text, "\ufeff")
-	text = bytes.ReplaceAll(text, []byte("\n\ufeff"), []byte("\n")) // where files were concatenated
+	text = bytes.ReplaceAll(text, []byte("\n\ufeff"), []byte("\n")) // byte order marks left by concatenating files
 
-	// The >> of Windows PowerShell appends UTF-16 to a file of any encoding.
+	// A remaining zero byte means binary data or mixed encodings. For example, >> in Windows PowerShell appends UTF-16
+	// to a file of any encoding.
 	if before, _, found := bytes.Cut(text, []byte{0}); found {
 		line := 1 + bytes.Count(before, []byte("\n"))
 		return nil, fmt.Errorf("%s: line %d is binary or in another encoding; save the file as UTF-8", path, line)
