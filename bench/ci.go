@@ -10,10 +10,10 @@ import (
 )
 
 // reportToCI writes the outputs that --github and --junit request. runErr is the run's error or failed verdict, and is
-// normally returned unchanged. If the JUnit file cannot be written, that error is returned instead, unless the run
+// normally returned unchanged. If the JUnit file cannot be written, the write error is returned instead, unless the run
 // found incorrect responses.
 func reportToCI(c runCommand, plan runPlan, result runResult, runErr error) error {
-	// If the run has a verdict, it was not aborted, and runErr is only that verdict.
+	// A run that has a verdict was not aborted: runErr then only repeats the verdict.
 	aborted := runErr
 	if result.report.Verdict.Summary != "" {
 		aborted = nil

@@ -19,7 +19,7 @@ import (
 const maxRounds = 1000
 
 // secondFlags configure the second service of a comparison. Nothing is inherited from the first service, so that a
-// token is never sent to the wrong one.
+// token is never sent to the wrong service.
 type secondFlags struct {
 	SecondHeader  []string `name:"second-header" help:"Like --header, for URL2." sep:"none" placeholder:"'NAME: VALUE'"`
 	SecondToken   string   `name:"second-token" help:"Like --token, for URL2." placeholder:"TOKEN"`
@@ -37,23 +37,23 @@ type compareCommand struct {
 	First    string        `arg:"" name:"url1" help:"URL of the first service; --header, --token, --ca, --fields and --without apply to it."`
 	Second   string        `arg:"" name:"url2" help:"URL of the second service."`
 	Rate     float64       `help:"Operations per second." default:"500"`
-	Duration time.Duration `help:"How long the mix runs against each service in each round." default:"10s"`
+	Duration time.Duration `help:"How long the mix of operations runs against each service in each round." default:"10s"`
 	Rounds   int           `help:"Number of rounds; each loads both services once." default:"3"`
 	Mix      string        `help:"Operation mix: crud, or one of YCSB's core workloads a, b, c, d, e, f." enum:"crud,a,b,c,d,e,f" default:"crud"`
 }
 
-// contender is one of the two services, with its results so far.
+// contender is one of the two services being compared, with its results so far.
 type contender struct {
 	plan   runPlan
 	turns  []turn
-	groups map[load.GroupKey]load.Group // merged over all turns
+	groups map[load.GroupKey]load.Group // statistics by phase and kind of operation, merged over all turns
 	total  report.Report                // the latency figures computed from groups; set after the last round
 }
 
 // turn is one service's run in one round.
 type turn struct {
 	report report.Report
-	start  time.Duration // when the run phase began, relative to the start of the comparison
+	start  time.Duration // when the measured operations began, relative to the start of the comparison
 }
 
 // Run loads both services, prints the ratios and writes compare.html.
@@ -68,7 +68,7 @@ func (flags compareCommand) Run(notice shutdown.Notice) error {
 		run := runCommand{Flags: c.Flags, Mix: c.Mix, Duration: c.Duration, Check: true, Phases: bothPhases}
 		run.Seed += uint64(round) // both services get the same operations
 
-		// Alternate the order, because a run is affected by the state in which the previous one left the machine.
+		// Alternate which service goes first, because each run leaves the machine in a state that affects the next run.
 		for _, i := range []int{round % 2, (round + 1) % 2} {
 			plan := both[i].plan
 			result, err := measure(run, plan, newJob(run, plan, notice.Early), cluster.Own{})
@@ -101,8 +101,8 @@ func (flags compareCommand) Run(notice shutdown.Notice) error {
 	return checkComparison(both)
 }
 
-// planComparison validates and parses the flags. It returns a copy of them with Connections resolved, and the two
-// services.
+// planComparison validates and parses the flags. It returns a copy of the flags in which Connections has its final
+// value, and the two services to compare.
 func planComparison(c compareCommand) (compareCommand, [2]contender, error) {
 	first, firstErr := target.NewService("URL1", c.First, c.AccessFlags, c.DialectFlags)
 	second, secondErr := target.NewService("URL2", c.Second,
@@ -154,8 +154,8 @@ func addTurn(c contender, result runResult, began time.Time) contender {
 }
 
 // checkComparison looks for a verdict that makes the comparison meaningless: incorrect responses, an invalid run or a
-// lagging generator, in that order. It prints and returns the first that it finds. A missed latency budget is a valid
-// result.
+// load generator that fell behind its schedule, in that order. It prints and returns the first such verdict. Missing
+// the latency budget does not invalidate a comparison.
 func checkComparison(both [2]contender) error {
 	for _, code := range []int{verdict.ExitWrong, verdict.ExitUsage, verdict.ExitLagged} {
 		for _, one := range both {

@@ -27,7 +27,7 @@ type comparisonPage struct {
 	Began         time.Time
 	Rounds        int
 	Duration      time.Duration
-	First, Second string // URLs
+	First, Second string // the URLs of the two services
 	Charts        []template.HTML
 	Rows          []ratioRow
 }
@@ -35,7 +35,7 @@ type comparisonPage struct {
 // ratioRow compares one latency figure of the two services.
 type ratioRow struct {
 	Name          string
-	First, Second string // in milliseconds
+	First, Second string // the figure for each service, in milliseconds
 	Ratio         string // Second divided by First
 	Min, Max      string // the lowest and highest ratio in a single round
 }

@@ -18,16 +18,17 @@ import (
 // kneeSearch is the result of a search for the knee: the highest rate at which a target meets the latency budget.
 type kneeSearch struct {
 	attempts []report.KneeAttempt
-	err      error // why the search was aborted
+	err      error // why the search was aborted; nil if it was not
 }
 
 const (
 	kneeFirstRate = 500.0
-	kneeMinRate   = 20.0 // the search gives up once a rate below this one fails
-	kneePrecision = 1.1  // the search ends when the failing rate is within this factor of the passing one
+	kneeMinRate   = 20.0 // operations per second; the search gives up once a lower rate fails
+	kneePrecision = 1.1  // the search ends once the lowest failing rate is at most this times the best passing rate
 )
 
-// searchKnee doubles the rate until an attempt fails, then bisects.
+// searchKnee finds the highest rate that meets the latency budget. It doubles the rate until an attempt fails, then
+// bisects.
 func searchKnee(job load.Job, maxStall time.Duration) kneeSearch {
 	var s kneeSearch
 	var passing, failing float64
@@ -36,7 +37,7 @@ func searchKnee(job load.Job, maxStall time.Duration) kneeSearch {
 	for rate := kneeFirstRate; rate <= limits.MaxRate && (failing == 0 || failing > kneePrecision*passing); {
 		job.Rate = rate
 		outcome := runJob(job)
-		job.Workload.Users++ // new users for each attempt, so that all attempts do the same work
+		job.Workload.Users++ // change the seed of the users, so that each attempt starts with new ones
 
 		attempt := kneeAttempt(outcome, rate, maxStall)
 		s.attempts = append(s.attempts, attempt)
@@ -82,7 +83,7 @@ func kneeAttempt(o load.Outcome, rate float64, maxStall time.Duration) report.Kn
 	case len(generator.Shortages) > 0:
 		a.Failure, a.GeneratorLimited = generator.Shortages[0], true
 	case generator.LongestStall > maxStall || generator.MaxLag > maxStall:
-		a.Failure, a.GeneratorLimited = "the generator lagged", true
+		a.Failure, a.GeneratorLimited = "the load generator fell behind", true
 	case budget.OverBudget > 0:
 		a.Failure = fmt.Sprintf("%d requests over budget", budget.OverBudget)
 	case a.Achieved < 0.95*rate:
@@ -121,7 +122,7 @@ func kneeVerdict(s kneeSearch) (best report.KneeAttempt, v verdict.Verdict) {
 		v.Code, v.Summary = verdict.ExitUsage, "NOT JUDGED: "+s.err.Error()
 	case lowestFailed.GeneratorLimited:
 		v.Code = verdict.ExitLagged
-		v.Summary = fmt.Sprintf("NOT JUDGED: %s passed, but the generator lagged at %.0f/s, so the knee may be higher",
+		v.Summary = fmt.Sprintf("NOT JUDGED: %s; the knee may be higher: the load generator fell behind at %.0f/s",
 			v.Summary, lowestFailed.Rate)
 	case best.Rate == 0:
 		v.Code, v.Summary = verdict.ExitBudget, "no rate meets the latency budget"

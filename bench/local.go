@@ -25,7 +25,7 @@ type clusterCommand struct {
 	Restart time.Duration `help:"Delay before a process that exited is restarted; 0 never restarts. Ignored with --detach." default:"5s"`
 }
 
-// Run starts the cluster. Without --detach it then supervises it until Ctrl-C.
+// Run starts the cluster. Without --detach, Run then supervises the processes until Ctrl-C.
 func (c clusterCommand) Run(notice shutdown.Notice) error {
 	err := cmp.Or(limits.CheckAddress("--http", c.HTTP), limits.CheckDuration("--restart", c.Restart, 0, limits.MaxWait))
 	if err != nil {
@@ -88,13 +88,13 @@ func (c stopCommand) Run() error {
 	return cluster.Stop(c.Dir, c.Grace)
 }
 
-// guardCommand is a helper process that bench starts next to a cluster. It stops the cluster if bench dies.
+// guardCommand is a helper process that bench starts next to a cluster. The helper stops the cluster if bench dies.
 type guardCommand struct {
 	Dir  string `arg:"" help:"Directory of the cluster."`
 	Mark string `arg:"" help:"The environment entry that marks the cluster's processes."`
 }
 
-// Run blocks until bench exits or releases the guard.
+// Run blocks until bench exits or tells the guard that it is no longer needed.
 func (c guardCommand) Run() error {
 	cluster.Guard(c.Dir, c.Mark)
 	return nil

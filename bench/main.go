@@ -23,7 +23,7 @@ type settings struct {
 	Run      runCommand           `cmd:"" help:"Load a cluster at a fixed rate, optionally with faults, and check latency and correctness."`
 	Compare  compareCommand       `cmd:"" help:"Load two services alternately and compare their latencies."`
 	Chaos    chaos.Command        `cmd:"" help:"Start a cluster, kill, pause and partition its nodes under load, and check its responses."`
-	Overload overload.Command     `cmd:"" help:"Measure goodput against the number of connections, and latency and recovery at twice the peak."`
+	Overload overload.Command     `cmd:"" help:"Measure successful requests per second at several connection counts, then latency and recovery under twice the peak rate."`
 	Upgrade  chaos.UpgradeCommand `cmd:"" help:"Start a cluster, upgrade it under load one process at a time, and check its responses."`
 	Verify   verifyCommand        `cmd:"" help:"Compare the digests of both replicas of every shard."`
 	Space    spaceCommand         `cmd:"" help:"Measure disk usage relative to the size of the users' JSON."`
@@ -38,7 +38,8 @@ type settings struct {
 }
 
 func main() {
-	// Make a panic end with SIGABRT. Go's default, exit code 2, means a missed latency budget here.
+	// Make a panic end with SIGABRT. By default a panic exits with code 2, which bench uses for a missed latency
+	// budget.
 	debug.SetTraceback("crash")
 
 	parser := newParser(&settings{})
@@ -57,7 +58,7 @@ func main() {
 	var failed verdict.Verdict
 	switch {
 	case errors.As(err, &failed):
-		os.Exit(failed.Code) // the command has printed it
+		os.Exit(failed.Code) // the command has already printed the verdict
 	case errors.Is(err, cluster.ErrOwn):
 		cluster.Warn("%v\n", err)
 		os.Exit(verdict.ExitLagged)
@@ -67,7 +68,7 @@ func main() {
 	}
 }
 
-// newParser returns a parser that fills in set.
+// newParser returns a command-line parser that stores its results in set.
 func newParser(set *settings) *kong.Kong {
 	vars := kong.Vars{
 		"faultHelp":   fault.TimelineHelp,

@@ -26,10 +26,12 @@ type microCommand struct {
 	Bin        string `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
 }
 
-// microRate is in operations per second. It is low in order to avoid retries, which touch more nodes.
+// microRate is the load of "bench micro", in operations per second. It is low to avoid retries, which would contact
+// additional nodes.
 const microRate = 100
 
-// Run prints a table for each cluster size. The counts come from the response header Tandem-Nodes-Touched.
+// Run prints a table for each cluster size. The number of nodes that each request touched comes from the response
+// header Tandem-Nodes-Touched.
 func (c microCommand) Run(notice shutdown.Notice) error {
 	err := limits.CheckRange("--operations", float64(c.Operations), 1, maxSamples)
 	for _, nodes := range c.Nodes {
@@ -45,7 +47,7 @@ func (c microCommand) Run(notice shutdown.Notice) error {
 	}
 	defer os.RemoveAll(dir)
 
-	fmt.Println("nodes  operation  requests by nodes touched (a retry may touch more)")
+	fmt.Println("nodes  operation  nodes touched: number of requests (a retry may touch more nodes)")
 	for _, nodes := range c.Nodes {
 		tally, err := measureMicro(c, nodes, filepath.Join(dir, strconv.Itoa(nodes)), notice)
 		if err != nil {
@@ -73,7 +75,7 @@ func measureMicro(c microCommand, nodes int, dir string, notice shutdown.Notice)
 		return load.Tally{}, own.Err
 	}
 
-	// Until its backup is in sync, a write touches only the leader.
+	// Wait for all backups to be in sync, because until then a write may touch only the leader.
 	synced := make(chan error, 1)
 	go func() { synced <- cluster.AwaitSync(own.Plan.Addrs, cluster.StartLimit) }()
 	select {

@@ -23,9 +23,9 @@ import (
 var errPages = errors.New("cannot measure LIST")
 
 const (
-	maxPageSize = 1000 // the largest limit that the gateway accepts
+	maxPageSize = 1000 // the most users per page that the gateway accepts
 	maxSamples  = 1_000_000
-	cursorPages = 20 // at least this many pages at the end of the list are measured by cursor
+	cursorPages = 20 // paging by cursor is measured on at least this many pages at the end of the list
 )
 
 // pagesCommand is "bench pages": it measures the latency of LIST.
@@ -47,12 +47,12 @@ type page struct {
 type pageKind struct {
 	name    string
 	url     string
-	cursor  bool // each request follows the link to the next page from the previous response
+	cursor  bool // each request follows the next-page link in the previous response
 	latency *hdrhistogram.Histogram
 }
 
-// Run measures LIST at offset 0, at the last offset, and by cursor near the end. It interleaves the three so that they
-// run under the same conditions.
+// Run measures LIST at offset 0, at the last offset, and by cursor near the end. It interleaves the three kinds of
+// request so that they run under the same conditions.
 func (c pagesCommand) Run(notice shutdown.Notice) error {
 	service, err := target.NewService("--target", c.Target, c.AccessFlags, target.DialectFlags{})
 	err = cmp.Or(err,
@@ -99,7 +99,8 @@ func (c pagesCommand) Run(notice shutdown.Notice) error {
 				return err
 			}
 
-			_ = kind.latency.RecordValue(got.took.Microseconds()) // the client's timeout keeps it in range
+			// The client's timeout keeps it within the histogram's range.
+			_ = kind.latency.RecordValue(got.took.Microseconds())
 			if kind.cursor {
 				kinds[i].url = cmp.Or(got.next, cursorURL) // start over after the last page
 			}
@@ -168,7 +169,8 @@ func getPage(client *http.Client, url string, early <-chan struct{}) (page, erro
 	return page{total: total, next: target.NextPage(response), took: took}, nil
 }
 
-// pagesTable formats a line for each kind of page, and the ratio of the second kind's median to the first's.
+// pagesTable formats a line for each kind of page, and the ratio of the median latencies of the last page (kinds[1])
+// and the first (kinds[0]).
 func pagesTable(kinds []pageKind) string {
 	var b strings.Builder
 

@@ -25,8 +25,8 @@ type runResult struct {
 	report  report.Report
 }
 
-// Run validates all settings, loads the target, and prints and writes the reports. It returns the verdict as an error
-// unless that is a pass.
+// Run validates all settings, loads the target, and prints and writes the reports. Unless the run passes, it returns
+// the verdict as an error.
 func (flags runCommand) Run(notice shutdown.Notice) error {
 	c, plan, err := planRun(flags)
 	if err != nil {
@@ -36,7 +36,8 @@ func (flags runCommand) Run(notice shutdown.Notice) error {
 		return err
 	}
 
-	// Remove the violation page of an earlier run, so that it is not mistaken for this run's.
+	// Remove any HTML page that shows an earlier run's linearizability violation, so that it is not mistaken for a
+	// result of this run.
 	if err = os.Remove(filepath.Join(c.Out, report.ViolationFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
@@ -81,7 +82,7 @@ func openCluster(dir, bin string, nodes int, notice shutdown.Notice) cluster.Own
 		Early: notice.Early, Running: notice.Clusters})
 }
 
-// newJob returns the job of a run, without its faults.
+// newJob builds the load.Job for a run. The caller adds the script that injects faults.
 func newJob(c runCommand, plan runPlan, early <-chan struct{}) load.Job {
 	job := load.NewJob(c.Flags, load.NewWorkload(c.Flags, c.Mix), plan.target, plan.rate, c.Duration)
 	job.Load = c.Phases != workload.PhaseRun
@@ -92,8 +93,8 @@ func newJob(c runCommand, plan runPlan, early <-chan struct{}) load.Job {
 	job.ConnectionLimit = plan.connectionLimit
 	job.Workload.Fresh = plan.target.Unsupported.Conflict
 
-	// Without a load phase, earlier runs have written to the same users. A random offset keeps the values that this run
-	// writes distinct from theirs.
+	// A run that creates no users reuses those of earlier runs. Offset the numbers in the values that it writes at
+	// random, so that they differ from the values of earlier runs.
 	if !job.Load {
 		job.Workload.Numbers = rand.Uint64() >> 28
 	}
@@ -114,8 +115,8 @@ func runJob(job load.Job) load.Outcome {
 	return <-done
 }
 
-// measure runs a job and checks its outcome. own is bench's own cluster, or the zero value without --cluster. An error
-// means that the run produced no report.
+// measure runs a job and checks its outcome. own is the cluster that bench started for the run, or the zero value
+// without --cluster. An error means that the run produced no report.
 func measure(c runCommand, plan runPlan, job load.Job, own cluster.Own) (runResult, error) {
 	began := time.Now()
 	outcome := runJob(job)
@@ -146,8 +147,8 @@ func measure(c runCommand, plan runPlan, job load.Job, own cluster.Own) (runResu
 // amendVerdict overrides a verdict if the run was invalid: a process crashed, the run was interrupted, its users could
 // not be loaded, or a fault could not be injected.
 func amendVerdict(v verdict.Verdict, c runCommand, o load.Outcome) verdict.Verdict {
-	// A create that failed may still have been applied, and its retry then gets a 409. Only conflicts beyond the number
-	// of failures show that users existed before the run.
+	// A create that failed may still have been applied, and its retry then gets a 409. So users existed before the run
+	// only if there are more 409s than failed creates.
 	creates := o.Tally.Groups[load.GroupKey{Phase: workload.PhaseLoad, Kind: workload.OpCreate}]
 	conflicts := creates.Outcomes["status 409"]
 

@@ -27,7 +27,7 @@ type runCommand struct {
 	target.DialectFlags
 	Target       string            `help:"URL of the gateway, or of another service with the same REST API (default: TANDEM_GATEWAY, or ${localTarget})."`
 	Rate         string            `help:"Operations per second, or max to search for the highest rate that meets the latency budget." default:"1000"`
-	Duration     time.Duration     `help:"How long the mix runs; with --rate max, the length of each attempt." default:"60s"`
+	Duration     time.Duration     `help:"How long the mix of operations runs; with --rate max, the length of each attempt." default:"60s"`
 	Mix          string            `help:"Operation mix: crud, or one of YCSB's core workloads a, b, c, d, e, f." enum:"crud,a,b,c,d,e,f" default:"crud"`
 	Phases       string            `help:"Phases to execute: load, run, or both. Without load, pass --users-seed and --records of the run that loaded the users." default:"load,run"`
 	Check        bool              `help:"Record and check every user's history, and read all users back." default:"true" negatable:""`
@@ -50,14 +50,14 @@ const bothPhases = workload.PhaseLoad + "," + workload.PhaseRun
 // runPlan holds the parsed settings of a run.
 type runPlan struct {
 	target          target.Service
-	rate            float64 // 0 searches for the highest rate
+	rate            float64 // operations per second; 0 means search for the highest rate
 	faults          []cluster.Step
 	connectionLimit string // why the run has fewer connections than the default; "" if it does not
 	assertions      []verdict.Assertion
 	noBudget        bool // --budget is 0, so only the assertions limit the latency
 }
 
-// planRun validates and parses the flags. It also returns them with their defaults resolved.
+// planRun validates and parses the flags. It returns the flags with their defaults filled in, and the parsed plan.
 func planRun(c runCommand) (runCommand, runPlan, error) {
 	var plan runPlan
 
@@ -115,7 +115,8 @@ func checkRun(c runCommand) (rate float64, err error) {
 	case c.Duration <= 0 || c.Duration > limits.MaxRunTime:
 		problem = fmt.Sprintf("--duration: expected more than 0 and at most %v, found %v", limits.MaxRunTime, c.Duration)
 	case !search && rate*c.Duration.Seconds() < 1:
-		problem = fmt.Sprintf("--rate %s for %v is less than one operation", c.Rate, c.Duration)
+		problem = fmt.Sprintf("--rate %s for %v is less than one operation; raise --rate or --duration",
+			c.Rate, c.Duration)
 	case c.Phases == workload.PhaseRun && c.UsersSeed == 0:
 		problem = "--phases run needs the --users-seed (and --records) of the run that loaded the users; see its report"
 	case search && (len(c.Assert) > 0 || c.JUnit != "" || c.GitHub):
@@ -151,13 +152,13 @@ func checkConflicts(c runCommand) error {
 	case c.Cluster && c.Shared:
 		conflict = "--cluster and --shared: bench's own cluster has no other clients"
 	case !c.Cluster && c.Nodes != 0:
-		conflict = "--nodes without --cluster"
+		conflict = "--nodes requires --cluster"
 	case !c.Cluster && c.Bin != "":
-		conflict = "--bin without --cluster"
+		conflict = "--bin requires --cluster"
 	case c.Phases == workload.PhaseLoad && c.Fault != "":
 		conflict = "--fault and --phases load: faults are injected in the run phase"
 	case len(c.FaultCommand) > 0 && c.Fault == "":
-		conflict = "--fault-command without --fault"
+		conflict = "--fault-command requires --fault"
 	}
 	if conflict != "" {
 		return fmt.Errorf("%w: conflicting flags: %s", limits.ErrSettings, conflict)
@@ -175,8 +176,8 @@ func checkConflicts(c runCommand) error {
 	return nil
 }
 
-// checkCommands rejects a fault that bench cannot inject, because the run has neither --cluster nor a --fault-command
-// for it.
+// checkCommands rejects faults that bench has no way to inject. Each fault needs either --cluster or a --fault-command
+// for its kind.
 func checkCommands(c runCommand, faults []cluster.Step) error {
 	for _, step := range faults {
 		if !c.Cluster && c.FaultCommand[step.Kind] == "" {

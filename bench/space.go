@@ -87,7 +87,7 @@ func (c spaceCommand) Run(notice shutdown.Notice) error {
 	return err
 }
 
-// createUsers fills a service with the same users as "bench fill" does by default.
+// createUsers fills a service with the users that "bench fill" creates by default.
 func createUsers(service target.Service, count uint64, early <-chan struct{}) error {
 	client := target.NewClient(service, load.Workers, true, load.FillTimeout, time.Now())
 	defer client.Close()

@@ -21,7 +21,8 @@ type verifyCommand struct {
 	Wait  time.Duration `help:"How long to wait for both replicas of a shard to reach the same position." default:"30s"`
 }
 
-// Run prints a summary of the digests. Replicas that differ give the same exit code as incorrect responses.
+// Run prints a summary of the digests. If any replicas differ, bench exits with the code that it uses for incorrect
+// responses.
 func (c verifyCommand) Run(notice shutdown.Notice) error {
 	var addrs []string
 	for part := range strings.SplitSeq(c.Nodes, ",") {

@@ -27,8 +27,8 @@ type Command struct {
 	Nodes       int           `help:"Number of nodes." default:"3"`
 	Bin         string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
 	SyncTimeout time.Duration `name:"sync-timeout" aliases:"in-sync" help:"How long to wait after a fault for all shards to be in sync." default:"60s"`
-	Strict      bool          `help:"Also fail if a request exceeds the latency budget. Noisy trials instead fail if more than 5 % of their time is spent on one replica."`
-	Brief       bool          `help:"Shorten each fault to 1.5 times the latency budget, and the pause after it. Does not affect disk-… and noisy kinds."`
+	Strict      bool          `help:"Also fail if a request exceeds the latency budget. The noisy kinds instead fail if some shard has no in-sync backup for more than 5 % of their time."`
+	Brief       bool          `help:"Shorten each fault to 1.5 times the latency budget, and the pauses between faults to a quarter. Does not affect disk-… and noisy kinds."`
 	KeepGoing   bool          `name:"keep-going" aliases:"go-on" help:"After a failed check, continue with a new cluster, to see how often each kind of fault fails."`
 }
 
@@ -106,7 +106,8 @@ func chaosVerdict(r chaosReport, strict bool, planned int) verdict.Verdict {
 	case strict && r.OverBudget > lateUnderNoise(r):
 		return verdict.Verdict{Code: verdict.ExitBudget, Summary: verdict.Summaries[verdict.ExitBudget]}
 	case strict && r.UnderNoise != nil && r.UnderNoise.Percent() > maxOneReplicaPercent:
-		return verdict.Verdict{Code: verdict.ExitAssert, Summary: "FAIL: shards ran on one replica for too long while the disks were slow"}
+		return verdict.Verdict{Code: verdict.ExitAssert,
+			Summary: "FAIL: shards had no in-sync backup for too long while the disks were slow"}
 	}
 
 	return verdict.Verdict{Summary: "PASS: nothing acknowledged was lost, and every history is linearizable"}
@@ -115,7 +116,7 @@ func chaosVerdict(r chaosReport, strict bool, planned int) verdict.Verdict {
 // publishChaos writes a report to a file and prints its summary. Unless the run passed, it returns the verdict as an
 // error.
 func publishChaos(total chaosReport, summary string, v verdict.Verdict, path string) error {
-	// Write the file first, because stdout may have lost its reader.
+	// Write the file first, so that the results are kept even if nothing reads stdout any more.
 	text, err := json.MarshalIndent(total, "", "  ")
 	if err == nil {
 		err = os.WriteFile(path, append(text, '\n'), 0o644)

@@ -12,28 +12,29 @@ import (
 	"tandem/bench/report"
 )
 
-// diskFaultCost counts the results of the disk trials of one kind.
+// diskFaultCost sums up the trials that injected one kind of disk fault.
 type diskFaultCost struct {
 	Tried      int           `json:"tried"`
-	MustReport int           `json:"met"`   // the node had to notice and report the fault
-	Reported   int           `json:"named"` // the node did report the fault
-	Exited     int           `json:"ended"` // the node exited on its own
+	MustReport int           `json:"met"`   // trials in which the node had to report the fault
+	Reported   int           `json:"named"` // trials in which the node reported the fault
+	Exited     int           `json:"ended"` // trials in which the node exited on its own
 	Failed     int           `json:"wrong"`
-	MaxResync  time.Duration `json:"whole"` // longest time until all shards were in sync
+	MaxResync  time.Duration `json:"whole"` // longest time for all shards to get back in sync
 
-	// Skipped counts the trials that left the node's data alone, because it included the only intact replica of a
-	// shard. They are not included in Tried.
+	// Skipped counts the trials that did not damage the node's data, because the node had the only intact replica of a
+	// shard. Tried does not include these trials.
 	Skipped int `json:"spared,omitempty"`
 }
 
-// diskTrial is the result of one disk trial.
+// diskTrial is the result of injecting one disk fault.
 type diskTrial struct {
 	Number int    `json:"number"` // the fault's position in the run, counted from 1
 	Kind   string `json:"kind"`
 	load.DiskResult
 }
 
-// addDisks adds the disk trials of a round to a report. It numbers them from r.Faults, so call it before addFaults.
+// addDisks adds the disk trials of a round to a report. It numbers the trials starting after r.Faults, so call it
+// before addFaults, which advances r.Faults.
 func addDisks(r chaosReport, faults []report.Fault) chaosReport {
 	number := r.Faults
 	for _, f := range faults {

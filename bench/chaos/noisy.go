@@ -10,10 +10,10 @@ import (
 )
 
 // maxOneReplicaPercent limits how long some shard may lack an in-sync backup, as a percentage of the time during which
-// noisy trials slow the disks down.
+// bench slows all disks down.
 const maxOneReplicaPercent = 5.0
 
-// addNoisy adds the noisy trials of a round to a report.
+// addNoisy adds a round's noisy trials, which kill a node while all disks are slow, to a report.
 func addNoisy(r chaosReport, faults []report.Fault) chaosReport {
 	for _, f := range faults {
 		t := f.Noisy
@@ -32,13 +32,13 @@ func addNoisy(r chaosReport, faults []report.Fault) chaosReport {
 	return r
 }
 
-// lateUnderNoise counts the late or failed requests of noisy trials. These are allowed, because a noisy trial slows all
-// disks down.
+// lateUnderNoise counts the requests that failed or exceeded the latency budget during noisy trials. Such requests do
+// not fail the run, because a noisy trial slows all disks down.
 func lateUnderNoise(r chaosReport) int {
 	return r.Kinds[fault.KindNoisy].OverBudget + r.Kinds[fault.KindNoisyStall].OverBudget
 }
 
-// noisyText describes the noisy trials for a terminal.
+// noisyText formats the results of the noisy trials (kills while all disks are slow) for a terminal.
 func noisyText(r chaosReport) string {
 	if len(r.Noisy) == 0 {
 		return ""
@@ -56,7 +56,7 @@ func noisyText(r chaosReport) string {
 	}
 
 	if total := r.UnderNoise; total != nil {
-		fmt.Fprintf(&b, "under noise %v; the target is at most %g %%\n", total, maxOneReplicaPercent)
+		fmt.Fprintf(&b, "slow disks  %v; at most %g %% of the time is allowed\n", total, maxOneReplicaPercent)
 	}
 	fmt.Fprintf(&b, "            %d requests were late or failed, which is allowed while all disks are slow\n",
 		lateUnderNoise(r))

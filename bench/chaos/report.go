@@ -24,8 +24,8 @@ type chaosReport struct {
 	Requests      uint64                   `json:"requests"`
 	OverBudget    int                      `json:"beyond"`
 	Failed        int                      `json:"failed"`
-	Explained     int                      `json:"explained"` // late requests excused by stalls of the generator
-	DiskExplained int                      `json:"struck"`    // late requests excused because the probed disk stalled
+	Explained     int                      `json:"explained"` // slow requests excused by load generator stalls
+	DiskExplained int                      `json:"struck"`    // slow requests excused by stalls of the --probe disk
 	Max           time.Duration            `json:"max"`
 	Stall         time.Duration            `json:"longestStall"`
 	Kinds         map[string]faultCost     `json:"kinds"`
@@ -35,30 +35,31 @@ type chaosReport struct {
 	Digests       string                   `json:"digests"`
 	Wrong         []string                 `json:"wrong"`     // failed correctness checks
 	Shortages     []string                 `json:"shortages"` // resources that this machine ran out of
-	Lagged        []string                 `json:"lagged"`    // why the latencies of some rounds are inconclusive
+	Lagged        []string                 `json:"lagged"`    // why some rounds' latencies could not be judged
 	Stopped       bool                     `json:"stopped"`
 	Missed        []budgetMiss             `json:"missed"`
 	Clusters      int                      `json:"clusters"`
 	Disks         map[string]diskFaultCost `json:"disks,omitempty"`
 	Trials        []diskTrial              `json:"diskTrials,omitempty"`
 
-	Replication *load.Replication  `json:"replication,omitempty"` // of all rounds, faults included
-	UnderNoise  *load.Replication  `json:"underNoise,omitempty"`  // measured during the noisy trials, before each kill
+	Replication *load.Replication  `json:"replication,omitempty"` // measured over all rounds, including faults
+	UnderNoise  *load.Replication  `json:"underNoise,omitempty"`  // measured while all disks were slowed down
 	Noisy       []load.NoisyResult `json:"noisyTrials,omitempty"`
 
-	uncreated int // users of the rounds' load phases that could not be created
+	uncreated int // the number of initial users, over all rounds, that could not be created
 }
 
 // faultCost holds the effects of the faults of one kind. Outages and Gaps have one element per fault.
 type faultCost struct {
 	Outages    []time.Duration `json:"outages"` // longest time in which some users got no successful response
 	Gaps       []time.Duration `json:"gaps"`    // longest time without any successful response
-	Heals      []time.Duration `json:"back"`    // how long each step that ended a fault took
-	OverBudget int             `json:"beyond"`  // late or failed requests
-	Stall      time.Duration   `json:"stall"`   // the generator's longest stall during these faults
+	Heals      []time.Duration `json:"back"`    // the duration of each step that undid a fault
+	OverBudget int             `json:"beyond"`  // the number of requests that failed or exceeded the budget
+	Stall      time.Duration   `json:"stall"`   // the load generator's longest stall during these faults
 }
 
-// budgetMiss is a fault that made requests late or fail. Its times show where to look in the processes' logs.
+// budgetMiss is a fault during which requests failed or exceeded the latency budget. Its times show where to look in
+// the processes' logs.
 type budgetMiss struct {
 	Number     int           `json:"number"` // the fault's position in the run, counted from 1
 	Text       string        `json:"text"`
@@ -100,8 +101,8 @@ func addRound(r chaosReport, round report.Report) chaosReport {
 	return r
 }
 
-// addFaults adds the effects of a round's faults to a report. Each fault is charged with everything that happens until
-// the next one, including the steps that heal it.
+// addFaults adds the effects of a round's faults to a report. Everything that happens between one fault and the next,
+// including the steps that undo the first, is attributed to the first.
 func addFaults(r chaosReport, round report.Report, stalls []load.Stall) chaosReport {
 	for i, f := range round.Faults {
 		if f.Heal {

@@ -24,15 +24,15 @@ import (
 type roundResult struct {
 	outcome load.Outcome
 	report  report.Report
-	wrong   []string // failed checks that report does not already list
-	stopped bool     // ended early by a signal, or because this machine ran short of resources
+	wrong   []string // failed checks, other than those listed in the field report
+	stopped bool     // the round was cut short by a signal, or by a lack of resources on this machine
 }
 
 // runTrials runs trials in rounds against a cluster whose processes are connected through proxies. It returns an error
 // only if the first cluster does not start.
 //
-// A cluster is no longer used once it has failed a check, or may have lost data because a fault hit a shard's only
-// replica. Its files are kept for inspection, and any further rounds use a new cluster.
+// A cluster is abandoned once it fails a check. It is also abandoned after a fault that hit a shard's only replica,
+// because it may have lost data. Its files are kept for inspection, and any further rounds use a new cluster.
 func runTrials(c Command, trials []fault.Trial, notice shutdown.Notice) (chaosReport, error) {
 	w := load.NewWorkload(c.Flags, "crud")
 	total := chaosReport{Began: time.Now(), Seed: c.Seed, UsersSeed: w.Users, Budget: c.Budget,
@@ -44,7 +44,7 @@ func runTrials(c Command, trials []fault.Trial, notice shutdown.Notice) (chaosRe
 	own := cluster.Own{End: func() {}}
 	defer func() { own.End() }()
 	retired := true
-	var users map[string]workload.User // read back from the current cluster
+	var users map[string]workload.User // the users read back from the current cluster, by id
 
 	for total.Faults < len(trials) {
 		if retired {
@@ -61,7 +61,7 @@ func runTrials(c Command, trials []fault.Trial, notice shutdown.Notice) (chaosRe
 		round := nextRound(trials[total.Faults:], c.Round)
 		job := roundJob(c, own, w, round, notice.Early)
 		result := runRound(job, own, c.Flags)
-		w.Users++ // each round has its own users
+		w.Users++ // change the seed of the users, so that each round has its own
 
 		before := total
 		maps.Copy(users, result.outcome.ReadBack.Users)
@@ -100,7 +100,8 @@ func clusterDir(out string, index int) string {
 	return filepath.Join(out, fmt.Sprintf("cluster-%d", index+1))
 }
 
-// addStartFailure records that a replacement cluster did not start. For the first cluster it returns err instead.
+// addStartFailure records that a replacement cluster did not start. If it was the run's first cluster that did not
+// start, addStartFailure returns err instead.
 func addStartFailure(total chaosReport, err error) (chaosReport, error) {
 	reason := "start a replacement cluster: " + err.Error()
 
@@ -148,7 +149,7 @@ func roundJob(c Command, own cluster.Own, w workload.Workload, round []fault.Tri
 	site := cluster.Site{Plan: own.Plan, Do: cluster.PerformBy(own.Orders), Limit: c.SyncTimeout}
 	job.Script = fault.TrialScript(round, site, w)
 
-	// A shard whose only replica is corrupt may stay unavailable.
+	// A shard whose only replica is corrupt may stay unavailable, so accept unreadable users after such a fault.
 	job.Partial = fault.IsSoleCopy(round[0].Kind)
 	if job.Partial {
 		job.Settle = min(job.Settle, fault.SoleCopySettle)

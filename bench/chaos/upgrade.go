@@ -27,13 +27,13 @@ type UpgradeCommand struct {
 	Nodes       int           `help:"Number of nodes." default:"3"`
 	SyncTimeout time.Duration `name:"sync-timeout" aliases:"in-sync" help:"How long to wait after a step for all shards to be in sync." default:"60s"`
 	Wipe        bool          `help:"Also rebuild a wiped node of either version from the other version's snapshots." default:"true" negatable:""`
-	Soak        time.Duration `help:"How long the upgraded cluster runs before the last kill; more than 10m includes the switch to a new protocol version." default:"0s"`
+	Soak        time.Duration `help:"How long the upgraded cluster runs before the last fault. Above 10m, the test also covers the cluster's switch to a new protocol version." default:"0s"`
 }
 
 // versionTimeout is how long a binary may take to print its version.
 const versionTimeout = 30 * time.Second
 
-// Run treats the steps of the upgrade as the faults of a chaos run, so that the same checks apply.
+// Run treats the steps of the upgrade as the faults of a chaos run, so that the checks of "bench chaos" apply.
 func (c UpgradeCommand) Run(notice shutdown.Notice) error {
 	nodes := min(max(c.Nodes, 1), shard.MaxShards)
 	chaos := Command{Flags: c.Flags, Rate: c.Rate, Nodes: c.Nodes, Bin: c.From, SyncTimeout: c.SyncTimeout}
@@ -77,7 +77,8 @@ func (c UpgradeCommand) Run(notice shutdown.Notice) error {
 		return err
 	}
 
-	// A mixed-version cluster that rejects every write would pass the history check, so failed creates are checked too.
+	// A mixed-version cluster that rejects every write would still be linearizable, so also fail the run if users could
+	// not be created.
 	if total.uncreated > 0 && !total.Stopped && len(total.Shortages) == 0 {
 		total.Wrong = append(total.Wrong, fmt.Sprintf("%d users could not be created within %v", total.uncreated, c.Settle))
 	}
@@ -104,7 +105,7 @@ func binaryVersion(flag, dir string) (string, error) {
 	for _, program := range []string{fault.GatewayName, "node"} {
 		out, err := exec.CommandContext(ctx, proc.Binary(dir, program), "--version").CombinedOutput()
 		if strings.Contains(string(out), "unknown flag --version") {
-			return "", fmt.Errorf("%w: %s: the %s in %s predates rolling upgrades; its data needs node migrate",
+			return "", fmt.Errorf("%w: %s: the %s in %s predates rolling upgrades; run 'node migrate' on its data",
 				limits.ErrSettings, flag, program, dir)
 		}
 		if err != nil {

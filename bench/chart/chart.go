@@ -26,7 +26,7 @@ type Tick struct {
 	Text string
 }
 
-// Series is one line. Class is its CSS class.
+// Series is one line in a chart. Class is its CSS class.
 type Series struct {
 	Name, Class string
 	X, Y        []float64
@@ -41,7 +41,7 @@ const (
 	plotBottom              = chartHeight - marginBottom
 )
 
-// yRange returns the range of the y axis; for a logarithmic axis, as powers of ten.
+// yRange returns the range of the y axis. For a logarithmic axis it returns the base-10 logarithms of the bounds.
 func yRange(c Chart) (low, high float64) {
 	low = math.Inf(1)
 	high = max(c.Limit*1.3, 1e-9)

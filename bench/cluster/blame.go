@@ -7,7 +7,8 @@ import (
 	"syscall"
 )
 
-// ErrOwn marks errors caused by a lack of resources on this machine. They say nothing about the system under test.
+// ErrOwn marks errors caused by a lack of resources on this machine. Such errors say nothing about the system under
+// test.
 var ErrOwn = errors.New("local resources exhausted")
 
 // Party identifies what caused a request to get no response.

@@ -17,9 +17,9 @@ var errAllExited = errors.New("all processes of the cluster have exited")
 // StopGrace is how long a process may take to stop before it is killed.
 const StopGrace = 15 * time.Second
 
-// Start launches the nodes of a plan, then its gateway. The plan must come from Settle. Start returns when all
-// processes are ready or Plan.Early is closed. Even on an error it returns the processes that it launched, which the
-// caller must stop.
+// Start launches the nodes of a plan, then its gateway. The plan must have been completed by Settle. Start returns when
+// all processes are ready or Plan.Early is closed. Even on an error it returns the processes that it launched, which
+// the caller must stop.
 func Start(p Plan) ([]Process, error) {
 	if old := Running(p.Dir); len(old) > 0 {
 		return nil, fmt.Errorf("%w: %s from an earlier start is still running (stop it with %s stop --dir %s)",
@@ -72,9 +72,9 @@ func awaitReady(n int, ready <-chan error, cancel <-chan struct{}) error {
 	return nil
 }
 
-// Hold supervises processes until early is closed, and returns the current processes, which may have been restarted.
-// Like an orchestrator, it reports a process that exits and restarts it after a pause. A pause of 0 disables restarts;
-// Hold then fails once no process is left.
+// Hold supervises processes until early is closed, and returns the latest Process for each. Like an orchestrator, Hold
+// reports a process that exits and restarts it after pause. A pause of 0 disables restarts; Hold then fails once no
+// process is left.
 func Hold(p Plan, processes []Process, pause time.Duration, early <-chan struct{}) ([]Process, error) {
 	exited := make(chan int, len(processes))
 	restart := make(chan int, len(processes))
@@ -115,15 +115,15 @@ func Hold(p Plan, processes []Process, pause time.Duration, early <-chan struct{
 	return processes, errAllExited
 }
 
-// StopProcesses stops processes that this bench started: the gateway first, then all nodes concurrently. It kills those
-// that outlast the grace period, and removes the pid files.
+// StopProcesses stops processes that this bench started: the gateway first, then all nodes concurrently. It kills any
+// that take longer than grace to exit, and removes the pid files.
 func StopProcesses(started []Process, grace time.Duration) {
 	gateways := slices.DeleteFunc(slices.Clone(started), func(p Process) bool { return p.Name != gatewayName })
 	nodes := slices.DeleteFunc(slices.Clone(started), func(p Process) bool { return p.Name == gatewayName })
 
 	for _, group := range [][]Process{gateways, nodes} {
 		for _, p := range group {
-			_ = p.Cmd.Process.Signal(syscall.SIGTERM) // it may have exited already
+			_ = p.Cmd.Process.Signal(syscall.SIGTERM) // the process may have exited already
 		}
 
 		timeout := time.After(grace)
@@ -134,7 +134,7 @@ func StopProcesses(started []Process, grace time.Duration) {
 				Tell("%s: %s did not stop within %v; killing it\n", proc.Program(), p.Name, grace)
 				_ = p.Cmd.Process.Kill()
 				<-p.Gone
-				timeout = time.After(0) // the grace period has also expired for the remaining processes
+				timeout = time.After(0) // the remaining processes have used up their time too
 			}
 			_ = os.Remove(strings.TrimSuffix(p.log, ".log") + ".pid")
 		}

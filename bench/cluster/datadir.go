@@ -17,8 +17,8 @@ import (
 // corrupt store.
 const AsideMark = "set-aside-"
 
-// FilesIn lists the regular files below a data directory, except those of stores that were set aside. Files that vanish
-// during the walk are omitted.
+// FilesIn lists the regular files below a data directory, except those in subdirectories of unusable data (see
+// AsideMark). Files that vanish during the walk are omitted.
 func FilesIn(dir string) []StoredFile {
 	files := []StoredFile{}
 	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -55,8 +55,8 @@ func PutByte(path string, at int64, value byte) error {
 	return err
 }
 
-// DropAside deletes the unusable stores that a node has set aside (see AsideMark), as an operator would. It returns one
-// line of text for each.
+// DropAside deletes the unusable stores that a node has set aside (see AsideMark), as an operator would. It returns a
+// line of text for each deleted store.
 func DropAside(dir string) []string {
 	stores, _ := filepath.Glob(filepath.Join(dir, AsideMark+"*")) // the pattern is well-formed
 
@@ -69,7 +69,7 @@ func DropAside(dir string) []string {
 	return lines
 }
 
-// Flipped describes a flipped bit.
+// Flipped describes a bit that bench flipped in a node's file to corrupt it.
 type Flipped struct {
 	Path     string
 	Inode    uint64
@@ -80,7 +80,7 @@ type Flipped struct {
 	Sequence uint64 // for a bit in the WAL, the sequence number of the batch that contains it
 }
 
-// flipBit flips one bit in a node's data directory, as chosen by a step.
+// flipBit flips one bit in a node's data directory, at a place that step s selects.
 func flipBit(at Site, s Step) Note {
 	dir := dataDir(at.Plan, s.Node)
 	file, found := pickFile(FilesIn(dir), s.File, s.Chance)
@@ -115,15 +115,17 @@ func flipBit(at Site, s Step) Note {
 	return Note{Text: text, Flip: flip, Err: err}
 }
 
-// mustBeDetected reports whether a node that starts and reads all its users must detect a flipped bit outside the WAL.
-// RocksDB does not read OPTIONS, and ignores an unreadable filter.
+// mustBeDetected reports whether a node that starts and reads all its users must detect the bit that step s flips in a
+// RocksDB file. The exceptions are the OPTIONS file, which RocksDB does not read, and a table's filter, which RocksDB
+// ignores if it is unreadable.
 func mustBeDetected(s Step) bool {
 	return s.File != FileOptions && s.Section != sectionFilter
 }
 
 // batchAt returns the sequence number of the batch that contains a block of a WAL segment, or 0 if there is none.
-// mustDetect reports whether a starting node must detect corruption in that batch. It must if another batch follows, in
-// this segment or the next; corruption in the last batch looks like a torn write.
+// mustDetect reports whether a starting node must detect corruption in that batch. The node must if another batch
+// follows, in this segment or the next. Corruption in the last batch cannot be told from a write that a crash
+// interrupted.
 func batchAt(content wal.Content, block int) (sequence uint64, mustDetect bool) {
 	for _, p := range content.Pieces {
 		if p.Kind == wal.Whole && p.Block <= block && block < p.Block+wal.BlocksOf(len(p.Batch)) {
@@ -165,8 +167,8 @@ func FlippedFile(dir string, f Flipped) string {
 }
 
 // loseUnsynced simulates a power loss: it truncates each file to a length between what was synced and what was written.
-// It then resets the shim's control file (see shim.go), which ends the disk fault and makes the remaining bytes count
-// as synced.
+// It then resets the control file of the fault injection library (see shim.go), which ends the disk fault and makes the
+// remaining bytes count as synced.
 func loseUnsynced(dir, control string, random uint64) Note {
 	state, err := ReadShim(control)
 
@@ -202,8 +204,8 @@ func saveCopy(dir string) error {
 	return os.CopyFS(dir+copySuffix, os.DirFS(dir))
 }
 
-// restoreCopy replaces a data directory with its copy. It also resets the shim's control file, whose entries describe
-// the replaced files.
+// restoreCopy replaces a data directory with its copy. It also resets the control file of the fault injection library,
+// whose entries describe the replaced files.
 func restoreCopy(dir, control string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return err

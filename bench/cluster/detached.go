@@ -20,8 +20,8 @@ import (
 var errStop = errors.New("cannot stop the cluster")
 
 const (
-	supervisorSlack = time.Second            // the time that a supervising bench may need beyond the grace period
-	minKillInterval = 200 * time.Millisecond // the minimum time between two signals to a process that is still running
+	supervisorSlack = time.Second            // extra time for a foreground bench to stop its cluster
+	minKillInterval = 200 * time.Millisecond // the minimum time between two signals to the same process
 	exitPoll        = 20 * time.Millisecond
 )
 
@@ -32,7 +32,7 @@ type Child struct {
 }
 
 // Running returns the running processes that have a pid file in a directory. Because pids are reused, the process in
-// NAME.pid counts only if its standard output is NAME.log. That also excludes zombies, which have no open files.
+// NAME.pid counts only if its standard output is NAME.log. This test also excludes zombies, which have no open files.
 func Running(dir string) []Child {
 	files, _ := filepath.Glob(filepath.Join(dir, "*.pid")) // the pattern is well-formed
 
@@ -103,7 +103,8 @@ func Stop(dir string, grace time.Duration) error {
 		return fmt.Errorf("%w: no cluster was started in this directory: %w", errStop, err)
 	}
 
-	// A bench that runs the cluster in the foreground would restart the processes, so let it stop them.
+	// A bench that runs the cluster in the foreground would restart the processes, so interrupt that bench and let it
+	// do the stopping.
 	supervisor := supervisorOf(Running(dir))
 	if supervisor > 0 && syscall.Kill(supervisor, syscall.SIGINT) == nil {
 		deadline := time.Now().Add(grace + supervisorSlack)
@@ -125,7 +126,7 @@ func Stop(dir string, grace time.Duration) error {
 }
 
 // stopChildren terminates the processes that have a pid file in dir, except those for which skip returns true, and
-// waits until they have exited. It kills those that outlast the grace period.
+// waits until they have exited. It kills any that take longer than grace to exit.
 func stopChildren(dir string, grace time.Duration, skip func(Child) bool) {
 	var nextSignal time.Time
 	for attempts := 0; ; {
@@ -146,7 +147,7 @@ func stopChildren(dir string, grace time.Duration, skip func(Child) bool) {
 			if attempts == 1 {
 				Tell("%s: %s did not stop within %v; killing it\n", proc.Program(), child.Name, grace)
 			}
-			_ = syscall.Kill(child.PID, signal) // it may have exited already
+			_ = syscall.Kill(child.PID, signal) // the process may have exited already
 		}
 
 		attempts++

@@ -11,29 +11,29 @@ import (
 	"tandem/bench/cluster/textport"
 )
 
-// Site is a running cluster into which trials inject their faults.
+// Site is a running cluster into which faults are injected.
 type Site struct {
 	Plan  Plan
 	Do    Perform
 	Limit time.Duration // how long the cluster may take to get back in sync
 }
 
-// Note is the result of a step in a disk trial.
+// Note is the result of one step of a disk trial, which tests a node's reaction to a disk fault.
 type Note struct {
 	Text   string
 	Flip   Flipped
 	Hits   uint64 // the number of system calls that the injected disk fault affected
-	Spared string // if not empty, the step was skipped to protect the only copy of a shard, as this text explains
+	Spared string // why the step was skipped (to protect a shard's only copy); "" if it ran
 	Err    error
 }
 
-// EndedMark is the prefix of a note about a process that exited unexpectedly.
+// EndedMark is the prefix of Note.Text for a process that exited unexpectedly.
 const EndedMark = "exited unexpectedly "
 
 const (
 	retryPause    = 100 * time.Millisecond
-	hitTimeout    = 20 * time.Second // for awaitHit; an idle node writes to its WAL several times within it
-	startAttempts = 3                // how often to start a process that exits during start-up, as a supervisor would
+	hitTimeout    = 20 * time.Second // how long awaitHit waits; even an idle node writes its WAL sooner
+	startAttempts = 3                // the most attempts to start a process that exits during start-up
 )
 
 // diskStepHandlers holds the handlers for the kinds of step that only disk trials use, or that behave differently in
@@ -114,7 +114,7 @@ func injectRule(at Site, s Step) Note {
 	return Note{Text: RuleText(s.Rule), Err: err}
 }
 
-// clearRule ends a disk fault and reports how many calls it affected.
+// clearRule ends a disk fault and reports how many system calls the fault affected.
 func clearRule(at Site, s Step) Note {
 	control := ControlFile(at.Plan, s.Node)
 	state, err := ReadShim(control)
@@ -173,7 +173,8 @@ func checkForExits(at Site, s Step) Note {
 	return Note{}
 }
 
-// LastLine returns the last line of an error. For a process that exited, that is the last line of its log.
+// LastLine returns the last line of an error. For a process that exited, the error ends with the last line of the
+// process's log.
 func LastLine(err error) string {
 	text := strings.TrimSuffix(err.Error(), " "+errEarlyExit.Error())
 	text = strings.TrimRight(text, " )\n")

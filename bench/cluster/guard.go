@@ -15,21 +15,21 @@ import (
 	"time"
 )
 
-// releaseMessage, sent to a guard's standard input, tells it to exit without killing anything.
+// releaseMessage, sent to a guard's standard input, tells the guard process to exit without killing anything.
 const releaseMessage = "freed"
 
 const runVariable = "TANDEM_BENCH_STARTED_BY"
 
-// runMark is a unique environment entry that this bench gives to every process it starts. The mark distinguishes them
-// from the processes that a later bench starts in the same directory.
+// runMark is a unique environment entry that this bench gives to every process it starts. The mark distinguishes those
+// processes from any that a later bench starts in the same directory.
 var runMark = runVariable + "=" + rand.Text()
 
 // Guard is the main function of the guard process, which cleans up if bench dies. It reads its standard input until the
 // bench that started it exits, for whatever reason. Unless that bench sent releaseMessage, Guard then kills every
 // process that has mark in its environment and logs to dir.
 //
-// PR_SET_PDEATHSIG (see prctl(2)) cannot replace the guard. That signal is tied to the thread that started the child,
-// and is lost when the child calls exec from a thread other than its first, as nodes may.
+// PR_SET_PDEATHSIG (see prctl(2)) cannot replace the guard. The parent-death signal is tied to the thread that started
+// the child, and is lost when the child calls exec from a thread other than its first, as nodes may.
 func Guard(dir, mark string) {
 	signal.Ignore(syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM) // only the end of standard input stops the guard
 
@@ -38,12 +38,12 @@ func Guard(dir, mark string) {
 		return
 	}
 
-	// Scan until several scans in a row find nothing, because a process that was just being started appears a little
-	// later.
+	// Repeat until several scans in a row find no process, because a process that bench was starting when it died may
+	// appear a little later.
 	for emptyScans := 0; emptyScans < 3; emptyScans++ {
 		for _, pid := range LoggingInto(dir) {
 			if hasMark(pid, mark) {
-				_ = syscall.Kill(pid, syscall.SIGKILL) // it may have exited already
+				_ = syscall.Kill(pid, syscall.SIGKILL) // the process may have exited already
 				emptyScans = 0
 			}
 		}
@@ -51,7 +51,8 @@ func Guard(dir, mark string) {
 	}
 }
 
-// hasMark reports whether a process was started with a mark in its environment. The mark survives exec.
+// hasMark reports whether a process was started with the entry mark (see runMark) in its environment. The entry
+// survives exec.
 func hasMark(pid int, mark string) bool {
 	environ, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid)) // it may have exited
 	return slices.Contains(strings.Split(string(environ), "\x00"), mark)
@@ -80,7 +81,7 @@ func LoggingInto(dir string) []int {
 // StartGuard starts a guard process (see Guard) for the cluster in dir, which must be absolute and free of symbolic
 // links. Calling release makes the guard exit without killing anything.
 func StartGuard(dir string) (release func(), err error) {
-	// Neither the guard's path nor its argv[0] contains "bench", so it survives if all processes named bench are
+	// Neither the guard's path nor its argv[0] contains "bench", so the guard survives if all processes named bench are
 	// killed.
 	guard := exec.Command("/proc/self/exe", "guard", dir, runMark)
 	guard.Args[0] = "tandem-guard"
@@ -95,7 +96,7 @@ func StartGuard(dir string) (release func(), err error) {
 	}
 
 	return func() {
-		_, _ = io.WriteString(stdin, releaseMessage) // it may have been killed
+		_, _ = io.WriteString(stdin, releaseMessage) // the guard may have been killed
 		_ = stdin.Close()
 		_ = guard.Wait()
 	}, nil

@@ -9,14 +9,14 @@ import (
 	"time"
 )
 
-// To imitate another program on the same disk, WriteNoise repeatedly writes and syncs a file of noiseMiB, with
-// noisePause in between.
+// To imitate another program on the same disk, WriteNoise repeatedly writes and syncs a file of noiseMiB MiB, and waits
+// for noisePause after each sync.
 const (
 	noiseMiB   = 200
 	noisePause = time.Second
 )
 
-// For StallDisks: the range of a stall's length, and the pause between stalls.
+// StallDisks hangs all syncs for a random time between minStall and maxStall, and waits for stallPause between stalls.
 const (
 	minStall   = 100 * time.Millisecond
 	maxStall   = 300 * time.Millisecond
@@ -31,7 +31,7 @@ func WriteNoise(p Plan, stop <-chan struct{}) error {
 
 	for {
 		if err := writeSynced(path); err != nil {
-			return fmt.Errorf("%w: write noise: %w", ErrOwn, err)
+			return fmt.Errorf("%w: write a large file to keep the disk busy: %w", ErrOwn, err)
 		}
 
 		select {
@@ -42,7 +42,7 @@ func WriteNoise(p Plan, stop <-chan struct{}) error {
 	}
 }
 
-// writeSynced overwrites a file with noiseMiB of zeros and syncs it.
+// writeSynced overwrites a file with noiseMiB MiB of zeros and syncs it.
 func writeSynced(path string) error {
 	file, err := os.Create(path)
 	if err != nil {

@@ -16,7 +16,7 @@ type Order struct {
 	Done chan error
 }
 
-// PerformBy returns a Perform that sends each step as an order and waits for the result.
+// PerformBy returns a Perform that sends each step to orders, wrapped in an Order, and waits for the result.
 func PerformBy(orders chan<- Order) Perform {
 	return func(s Step) error {
 		o := Order{s, make(chan error, 1)}
@@ -25,8 +25,9 @@ func PerformBy(orders chan<- Order) Perform {
 	}
 }
 
-// operate owns the processes of a cluster and executes orders. Waiting happens in other goroutines, so that steps can
-// overlap. When orders is closed it resumes all processes, opens all links, and sends the processes to done.
+// operate owns the processes of a cluster and executes orders. It leaves waiting for a process to other goroutines, so
+// that steps can overlap. When orders is closed, operate resumes all paused processes, ends all network faults, and
+// sends the processes to done.
 func operate(p Plan, processes []Process, links []link, orders <-chan Order, done chan<- []Process) {
 	names := processNames(p)
 	commands := Commands(p)
@@ -129,7 +130,7 @@ var faultSignals = map[string]syscall.Signal{
 	FaultResume: syscall.SIGCONT,
 }
 
-// signalProcess sends the signal for a kind of step. If the signal stops the process, it waits for the exit.
+// signalProcess sends the signal for a kind of step. After SIGKILL or SIGTERM, it waits for the process to exit.
 func signalProcess(p Process, kind string, done chan<- error) {
 	if err := p.Cmd.Process.Signal(faultSignals[kind]); err != nil {
 		done <- fmt.Errorf("%w: %s %s: %w", ErrFault, kind, p.Name, err)

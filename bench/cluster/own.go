@@ -11,10 +11,10 @@ import (
 type OwnSettings struct {
 	Nodes, Shards int
 	Bin, Dir      string
-	Disks         bool            // preload the shim library into the nodes, so that disk faults can be injected
+	Disks         bool            // preload the library that injects disk faults into the nodes
 	Direct        bool            // omit the proxies, which saves CPU time but rules out network faults
-	Early         <-chan struct{} // closing it aborts the start
-	Running       chan string     // buffers the cluster's directory until End; see shutdown.Notice.Clusters
+	Early         <-chan struct{} // closed to abort the start of the cluster
+	Running       chan string     // holds the cluster's directory while it runs; see shutdown.Notice.Clusters
 }
 
 // Own is a disposable cluster that bench started for one run. Its data stays available for inspection until the next
@@ -56,7 +56,7 @@ func OpenOwn(set OwnSettings) Own {
 			return fail(err)
 		}
 		for i, wrap := range own.Plan.Wraps {
-			// Small SST files, so that even small shards have several files and levels.
+			// Make the SST files small, so that even small shards have several files and levels.
 			own.Plan.Wraps[i] = append(wrap, "TANDEM_TABLE_KB=2")
 		}
 	}
@@ -100,7 +100,8 @@ func OpenOwn(set OwnSettings) Own {
 	return own
 }
 
-// markerFile identifies the directory of a disposable cluster, which the next run may delete.
+// markerFile is the file that marks a directory as holding a disposable cluster, so that the next run may delete the
+// directory.
 const markerFile = ".made-by-bench"
 
 // resetDir creates an empty directory, deleting what an earlier disposable cluster left there. It rejects a directory

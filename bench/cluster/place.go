@@ -27,7 +27,7 @@ const (
 	sectionData   = "data"
 	sectionFilter = "filter"
 	sectionIndex  = "index"
-	sectionFooter = "footer" // the handles of the metaindex and the index
+	sectionFooter = "footer" // the locations of the metaindex block and the index block
 	sectionMagic  = "magic"  // the format version and the magic number
 )
 
@@ -59,8 +59,8 @@ type StoredFile struct {
 }
 
 // pickFile chooses a non-empty file of a kind. For tables, every file is equally likely. For the WAL, it chooses the
-// segment being written three times in four, and otherwise any segment. For other kinds it chooses the newest file, the
-// only one in use.
+// segment being written with probability 3/4, and otherwise a random segment. For other kinds it chooses the newest
+// file, the only one in use.
 func pickFile(files []StoredFile, kind string, random uint64) (StoredFile, bool) {
 	candidates := slices.DeleteFunc(slices.Clone(files), func(f StoredFile) bool {
 		return FileKind(f.Name) != kind || f.Size == 0
@@ -87,9 +87,9 @@ type span struct{ from, to int64 }
 // type, two block handles and padding. The format version and a magic number follow.
 const (
 	footerBytes  = 53
-	magicBytes   = 12 // the format version and the magic number
+	magicBytes   = 12 // the combined size of the format version and the magic number
 	tableMagic   = 0x88e241b785f4cff7
-	blockTrailer = 5 // the compression type and checksum after each block
+	blockTrailer = 5 // bytes after each block, for its compression type and checksum
 	filterPrefix = "fullfilter."
 )
 
@@ -130,8 +130,8 @@ func findFilterHandle(metaindex []byte) []byte {
 	return nil
 }
 
-// tableSection locates a section of a table file. If the filter is requested but the table has none, it returns the
-// data section.
+// tableSection locates a section of a table file. If section names the filter and the table has no filter, it returns
+// the data section.
 func tableSection(file []byte, section string) (span, error) {
 	size := int64(len(file))
 	if size < footerBytes || binary.LittleEndian.Uint64(file[size-8:]) != tableMagic {

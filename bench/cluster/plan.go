@@ -22,21 +22,21 @@ var ErrPlan = errors.New("cannot start the cluster")
 // gatewayName is the process name of the gateway, used for its log, pid file and certificate.
 const gatewayName = "gateway"
 
-// Plan describes a local cluster. Fields that are per process list the nodes in order, then the gateway.
+// Plan describes a local cluster. Slices with an element per process list the nodes in order, then the gateway.
 type Plan struct {
 	Dir, Bin    string // Dir holds the data; Bin holds the binaries
 	HTTP        string // the gateway's address
 	Nodes       int
 	Shards      int
 	Port        int // port of the first node; the other nodes use the following ports
-	MetricsPort int // metrics port of the first node, numbered like Port; 0 disables the nodes' metrics
+	MetricsPort int // metrics port of the first node, followed by the others'; 0 disables node metrics
 
-	// Filled in by Settle, per node. Metrics stays empty if MetricsPort is 0.
+	// Each node's name, address and metrics address, filled in by Settle. Metrics stays empty if MetricsPort is 0.
 	Names, Addrs, Metrics []string
 
-	Lists []string        // optional, per process: its --nodes, the addresses at which it reaches the nodes
-	Wraps [][]string      // optional, per process: a prefix for its command line, such as env with variables
-	Early <-chan struct{} // closing it aborts the start
+	Lists []string        // optional: each process's value of --nodes, the addresses at which it dials the nodes
+	Wraps [][]string      // optional: a prefix for each process's command line, such as "env NAME=VALUE"
+	Early <-chan struct{} // closed to abort the start of the cluster
 }
 
 // Settle validates a plan, creates its directory, and fills in the defaults and the nodes' names and addresses. It
@@ -110,12 +110,13 @@ func dataDir(p Plan, name string) string {
 	return filepath.Join(p.Dir, name)
 }
 
-// ControlFile returns the path of the file that controls a node's shim.
+// ControlFile returns the path of the file that controls the fault injection library in a node (see shim.go).
 func ControlFile(p Plan, name string) string {
 	return filepath.Join(p.Dir, name+".disk")
 }
 
-// Commands returns the command line of each process of a settled plan: the nodes in order, then the gateway.
+// Commands returns the command line of each process of a plan that Settle has completed: the nodes in order, then the
+// gateway.
 func Commands(p Plan) [][]string {
 	lists := p.Lists
 	if len(lists) == 0 {
@@ -152,14 +153,14 @@ func Commands(p Plan) [][]string {
 
 // typedBench returns what a user types to run this bench.
 func typedBench() string {
-	own, _ := proc.OwnDir() // if it is unknown, the hint has a bare name
+	own, _ := proc.OwnDir() // on failure, commands are shown without a directory
 	return proc.Typed(proc.Binary(own, "bench"))
 }
 
-// Welcome returns the text shown once a cluster is running: its addresses, some commands to try, and how to stop it. A
-// cluster in the foreground restarts processes after the delay restart, unless that is 0.
+// Welcome returns the text shown once a cluster is running: its addresses, some commands to try, and how to stop it.
+// restart is the delay after which a cluster in the foreground restarts a process that has exited, or 0 for never.
 func Welcome(p Plan, detached bool, restart time.Duration) string {
-	own, _ := proc.OwnDir() // if it is unknown, the hint has a bare name
+	own, _ := proc.OwnDir() // on failure, commands are shown without a directory
 	bench := typedBench()
 	tandem := proc.Typed(filepath.Join(own, "tandem"))
 

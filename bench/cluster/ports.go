@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// The port range of disposable clusters. It lies below the ephemeral ports, because an outgoing connection could
-// otherwise take the port of a process that has not started yet or is down.
+// The port range of disposable clusters. The range lies below the ephemeral ports. Otherwise an outgoing connection
+// could take the port of a process that has not started yet or is down.
 const (
 	minPort  = 15000
 	MostPort = 30000
@@ -39,8 +39,8 @@ func CheckFree(addr string) error {
 	}
 	defer probe.Close()
 
-	// A child process forked since the Listen shares the socket until it calls exec. Shut the socket down, or the port
-	// would stay in use until then.
+	// A child process forked since the Listen shares the socket until it calls exec. Shut the socket down, because
+	// closing it alone would leave the port in use until that exec.
 	socket, err := probe.(*net.TCPListener).SyscallConn()
 	if err != nil {
 		return err

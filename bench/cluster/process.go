@@ -31,11 +31,12 @@ const StartLimit = 60 * time.Second
 const pollInterval = 50 * time.Millisecond
 
 // minProcesses is the number of processes in the smallest cluster: three nodes and a gateway. Each child process gets
-// GOMAXPROCS set to the CPUs divided by this number, because more threads would spend their time waking each other.
+// GOMAXPROCS set to the number of CPUs divided by minProcesses, because more threads would spend their time waking each
+// other.
 const minProcesses = 4
 
-// noDrain makes a gateway stop without waiting for a load balancer to drain it, since a local cluster has none. It is
-// an environment variable because gateways of earlier releases would reject the flag.
+// noDrain makes a gateway stop without waiting for a load balancer to drain it, since a local cluster has none. The
+// setting is passed as an environment variable because gateways of earlier releases would reject an unknown flag.
 const noDrain = "TANDEM_DRAIN=0s"
 
 // logTailLines is how many lines from the log of a failed process go into an error.
@@ -67,7 +68,7 @@ func Launch(dir, name string, argv []string) (Process, error) {
 	p.Cmd.Stdout = log
 	p.Cmd.Stderr = log
 
-	// For a duplicate variable the last entry wins, so bench's own environment overrides the two defaults.
+	// For a duplicate variable the last entry wins, so bench's own environment overrides threads and noDrain.
 	threads := "GOMAXPROCS=" + strconv.Itoa(max(1, runtime.GOMAXPROCS(0)/minProcesses))
 	p.Cmd.Env = slices.Concat([]string{threads, noDrain}, os.Environ(), []string{runMark})
 	p.Cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -76,7 +77,7 @@ func Launch(dir, name string, argv []string) (Process, error) {
 		return p, fmt.Errorf("%w %s: %w", ErrProcess, name, err)
 	}
 	go func() {
-		_ = p.Cmd.Wait() // ProcessState has the outcome
+		_ = p.Cmd.Wait() // p.Cmd.ProcessState records how the process exited
 		close(p.Gone)
 	}()
 
@@ -124,13 +125,13 @@ func AwaitNode(p Process, addr string, ready chan<- error) {
 
 // AwaitGateway waits until a gateway's health check succeeds. It sends nil or the failure to ready.
 func AwaitGateway(p Process, addr string, ready chan<- error) {
-	// Unlike the default transport, this one ignores proxies set in the environment.
+	// Unlike the default transport, this client's transport ignores proxies set in the environment.
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Second}
 
 	last := "no response yet"
 	for deadline := time.Now().Add(StartLimit); time.Now().Before(deadline); time.Sleep(pollInterval) {
 		if hasExited(p) {
-			// %v instead of %w, so that startWithRetries retries only nodes.
+			// Do not wrap errEarlyExit: startWithRetries retries on that error, and should do so only for nodes.
 			ready <- fmt.Errorf("%w %s %v", ErrProcess, DescribeEnd(p), errEarlyExit)
 			return
 		}
@@ -156,7 +157,7 @@ func DescribeEnd(p Process) string {
 	state := p.Cmd.ProcessState
 	status, ok := state.Sys().(syscall.WaitStatus)
 	killed := ok && status.Signaled() && (status.Signal() == syscall.SIGKILL || status.Signal() == syscall.SIGTERM)
-	if killed || state.Success() { // it was stopped from outside, so its log gives no reason
+	if killed || state.Success() { // the process was stopped from outside, so its log gives no reason
 		return fmt.Sprintf("%s (%v)", p.Name, state)
 	}
 

@@ -14,27 +14,27 @@ type link struct {
 	from, to  string // process names
 	listener  net.Listener
 	target    string
-	control   chan gateChange // closing it stops the link
-	shortages chan<- error    // receives errors that match ErrOwn; they are dropped while the channel is full
+	control   chan gateChange // receives changes to the gates; closed to stop the link
+	shortages chan<- error    // receives errors about exhausted local resources (ErrOwn), unless it is full
 }
 
-// gates determines what a link lets through. Bytes at a closed gate are delayed until it opens, which is how TCP
-// behaves on a network that drops packets.
+// gates determines in which directions a proxy (a link) lets bytes through. Bytes at a closed gate are delayed until it
+// opens, which is how TCP behaves on a network that drops packets.
 type gates struct {
 	forward  bool // lets bytes pass from the process that opened the connection
-	backward bool // lets bytes pass back to that process
+	backward bool // lets bytes pass to the process that opened the connection
 	refuse   bool // reset existing and new connections
 }
 
 var openGates = gates{forward: true, backward: true}
 
-// gateChange asks a link to set its gates and then close done.
+// gateChange asks a proxy (a link) to set its gates and then close done.
 type gateChange struct {
 	gates gates
 	done  chan struct{}
 }
 
-// setGates changes a link's gates. They apply to everything sent after it returns.
+// setGates changes what a proxy lets through. The change applies to all bytes sent after setGates returns.
 func setGates(l link, g gates) {
 	done := make(chan struct{})
 	l.control <- gateChange{g, done}
@@ -65,13 +65,14 @@ func addProxies(p Plan, shortages chan<- error) (Plan, []link, error) {
 	return p, links, nil
 }
 
-// tunnel is one connection through a link.
+// tunnel is one connection through a proxy.
 type tunnel struct {
 	client            net.Conn
-	forward, backward chan bool // each holds the gate's new state (true for open) until the tunnel reads it
+	forward, backward chan bool // per direction, the latest unread state of the gate; true for open
 }
 
-// runLink owns the gates and tunnels of a link until its control channel is closed.
+// runLink is the goroutine of one proxy. It accepts connections and applies changes of the gates to them, until
+// l.control is closed.
 func runLink(l link) {
 	accepted := make(chan net.Conn)
 	finished := make(chan tunnel)
@@ -115,7 +116,7 @@ func runLink(l link) {
 }
 
 // applyGates sends the new state of the gates to each tunnel. If g.refuse is set, it resets the connections and opens
-// their gates, so that their goroutines see the reset and exit.
+// their gates, so that the goroutines that copy their bytes see the reset and exit.
 func applyGates(tunnels []tunnel, g gates) {
 	for _, t := range tunnels {
 		if g.refuse {
@@ -138,12 +139,13 @@ func replace(slot chan bool, value bool) {
 // reset closes a connection with a TCP reset.
 func reset(conn net.Conn) {
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // if this fails, it is closed normally
+		_ = tcp.SetLinger(0) // if this fails, the connection is closed without a reset
 	}
 	_ = conn.Close()
 }
 
-// reportShortage sends a proxy's error to shortages if this machine caused it, for example by running out of ports.
+// reportShortage sends a proxy's error to shortages if this machine caused the error, for example by running out of
+// ports.
 func reportShortage(err error, shortages chan<- error) {
 	if Blame(err) != OfGenerator {
 		return
@@ -199,7 +201,8 @@ func runTunnel(t tunnel, target string, finished chan<- tunnel, shortages chan<-
 	}
 }
 
-// pump copies bytes in one direction. While the gate is closed it holds back what it has read.
+// pump copies bytes in one direction. After it receives false on gate, it holds back what it has read until it receives
+// true.
 func pump(from, to net.Conn, gate <-chan bool, done chan<- struct{}) {
 	open := <-gate
 	buffer := make([]byte, 64<<10)
@@ -225,13 +228,13 @@ func pump(from, to net.Conn, gate <-chan bool, done chan<- struct{}) {
 		}
 	}
 
-	// Reset both connections. Any bytes held back at the other direction's gate are lost.
+	// Reset both connections. Any bytes that the pump for the opposite direction is holding back are lost.
 	reset(from)
 	reset(to)
 	done <- struct{}{}
 }
 
-// isCut reports whether any of the cuts blocks the bytes from one process to another.
+// isCut reports whether any of the network faults in cuts blocks the bytes from one process to another.
 func isCut(cuts []Step, from, to string) bool {
 	for _, c := range cuts {
 		isOther := func(name string) bool {
@@ -244,7 +247,7 @@ func isCut(cuts []Step, from, to string) bool {
 	return false
 }
 
-// gatesOf returns the state of a link's gates while the given cuts are in effect.
+// gatesOf returns what a proxy must let through while the network faults in cuts are in effect.
 func gatesOf(l link, cuts []Step) gates {
 	refusals := slices.DeleteFunc(slices.Clone(cuts), func(s Step) bool { return s.Kind != FaultRefuse })
 	return gates{

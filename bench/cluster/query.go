@@ -7,7 +7,7 @@ import (
 )
 
 // CertsVariable is the environment variable that names a certificate directory made by "node certs init". If it is set,
-// queries use TLS, and each process that bench starts gets the certificate in the subdirectory with its name.
+// queries use TLS, and each process that bench starts gets the certificate in the subdirectory named after the process.
 const CertsVariable = textport.CertsVariable
 
 // AskLine sends a one-line command to a node and returns its one-line response.

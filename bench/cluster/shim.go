@@ -42,7 +42,7 @@ const (
 	FilesAll = 1<<iota - 1
 )
 
-// What a Rule does to a matching system call.
+// The actions that a Rule can take on a matching system call.
 const (
 	ActFail  = 1 + iota
 	ActShort // a read or write transfers half its bytes; after a short write, the next write to that file fails
@@ -61,8 +61,8 @@ type Rule struct {
 	Rate       uint64 // limit O_DSYNC writes to this many bytes per second; 0 means no limit
 }
 
-// The layout of the control file in 64-bit words, matching struct control in shim/shim.c. The shim reads its rule from
-// this file and keeps its counters there.
+// The layout of the control file, through which bench passes a Rule to the fault injection library (the shim) and reads
+// its counters. Offsets are in 64-bit words, and match struct control in shim/shim.c.
 const (
 	wordBytes     = 8
 	wordOps       = 0
@@ -72,11 +72,12 @@ const (
 	wordRate      = 10
 	wordTable     = 16
 	tableEntries  = 8192
-	entryWords    = 3 // the inode, its synced size, and whether a rule has failed one of its syncs
+	entryWords    = 3 // words per file: its inode, its synced size, and whether a rule made a sync fail
 	controlLength = wordBytes * (wordTable + tableEntries*entryWords)
 )
 
-// buildShim compiles the shim into a directory with $CC or cc, and returns the path of the library.
+// buildShim compiles the fault injection library (the shim) into a directory with $CC or cc, and returns the path of
+// the library.
 func buildShim(dir string) (string, error) {
 	source := filepath.Join(dir, "shim.c")
 	if err := os.WriteFile(source, shimSource, 0o644); err != nil {
@@ -92,7 +93,7 @@ func buildShim(dir string) (string, error) {
 	return library, nil
 }
 
-// resetControl creates or clears a control file, leaving it without a rule.
+// resetControl creates or clears the control file of the fault injection library, so that no fault is injected.
 func resetControl(path string) error {
 	if err := os.WriteFile(path, nil, 0o644); err != nil {
 		return err
@@ -100,8 +101,8 @@ func resetControl(path string) error {
 	return os.Truncate(path, controlLength)
 }
 
-// Shims builds the shim and returns the command-line prefix that loads it into each node. The prefix also shrinks the
-// node's cache, so that reads reach the disk.
+// Shims builds the fault injection library (the shim), and returns for each node a command-line prefix that loads the
+// library. The prefix also shrinks the node's cache, so that reads reach the disk.
 func Shims(p Plan) ([][]string, error) {
 	library, err := buildShim(p.Dir)
 
@@ -115,8 +116,8 @@ func Shims(p Plan) ([][]string, error) {
 	return wraps, err
 }
 
-// SetRule replaces the rule in a shim's control file and resets the counters of calls and hits. A rule whose Ops is 0
-// ends the fault and leaves the counters as they are.
+// SetRule injects a disk fault by writing rule r to a node's control file. It resets the file's counters of matching
+// and of affected calls. A rule whose Ops is 0 ends the fault and leaves the counters as they are.
 func SetRule(control string, r Rule) error {
 	file, err := os.OpenFile(control, os.O_WRONLY, 0)
 	if err != nil {
@@ -133,7 +134,7 @@ func SetRule(control string, r Rule) error {
 		return err
 	}
 
-	// The operations are cleared first and set last, so that the shim never applies a half-written rule.
+	// Ops is cleared first and set last, so that the shim never applies a half-written rule.
 	if err := put(wordOps, 0); err != nil {
 		return err
 	}
@@ -152,18 +153,18 @@ func SetRule(control string, r Rule) error {
 
 // Synced is the part of a file that survives a power loss.
 type Synced struct {
-	Known bool // the shim tracks the file
+	Known bool // the fault injection library tracks the file, so Bytes is valid
 	Bytes int64
 }
 
-// ShimState is what a shim has recorded.
+// ShimState is what a node's fault injection library (the shim) has recorded.
 type ShimState struct {
-	Hits   uint64            // calls that the current rule has affected
-	Loads  uint64            // processes that have loaded the shim
-	Synced map[uint64]Synced // by inode
+	Hits   uint64            // the number of system calls that the current rule has affected
+	Loads  uint64            // the number of processes that have loaded the shim
+	Synced map[uint64]Synced // the synced part of each file, by inode
 }
 
-// ReadShim reads a shim's state from its control file.
+// ReadShim reads the state of a node's fault injection library from its control file.
 func ReadShim(control string) (ShimState, error) {
 	b, err := os.ReadFile(control)
 	if err == nil && len(b) != controlLength {
@@ -183,7 +184,7 @@ func ReadShim(control string) (ShimState, error) {
 	return s, nil
 }
 
-// CheckShims returns an error if a node has not loaded its shim.
+// CheckShims returns an error if a node has not loaded the fault injection library.
 func CheckShims(p Plan) error {
 	for _, name := range p.Names {
 		s, err := ReadShim(ControlFile(p, name))

@@ -32,11 +32,11 @@ const (
 const (
 	FaultFlip     = "flip"      // flips a bit in a file
 	FaultCopy     = "copy"      // copies the data directory
-	FaultPutBack  = "put-back"  // replaces the data directory with that copy
-	FaultLose     = "lose"      // discards unsynced data and clears the disk rule
-	FaultIll      = "ill"       // sets a disk rule
-	FaultCure     = "cure"      // clears the disk rule
-	FaultAwaitHit = "await-hit" // waits until the disk rule has affected a call
+	FaultPutBack  = "put-back"  // replaces the data directory with the copy that FaultCopy made
+	FaultLose     = "lose"      // discards unsynced data and ends the disk fault
+	FaultIll      = "ill"       // starts the disk fault that Step.Rule describes
+	FaultCure     = "cure"      // ends the disk fault
+	FaultAwaitHit = "await-hit" // waits until the disk fault has affected a system call
 	FaultScrub    = "scrub"     // makes the node read all its users
 )
 
@@ -46,18 +46,18 @@ type Step struct {
 	Kind string
 	Node string
 
-	Other  string // for a cut: the other side, which may be "peers" (all other nodes) or "all" (the gateway too)
+	Other  string // for FaultCut and FaultRefuse: a process, "peers" (all other nodes) or "all" (the gateway too)
 	OneWay bool
-	Bin    string // for a start: the directory of the binary to run from now on; empty keeps the current one
+	Bin    string // for a start: the directory of the binary to run from now on; "" for no change
 
-	File    string // for a flip: the kind of file
-	Section string // for a flip: the section of a table file
+	File    string // for FaultFlip: the kind of file to corrupt
+	Section string // for FaultFlip: the section to corrupt in a table file
 	Chance  uint64 // a random number that chooses the file and bit to flip, or how much unsynced data is lost
-	Rule    Rule   // for FaultIll
+	Rule    Rule   // for FaultIll: the disk fault to inject
 	Spare   bool   // skip the step if it would destroy the only current replica of a shard
 }
 
-// Text formats a step in the syntax of a timeline.
+// Text formats a step in the syntax of --fault, without its time.
 func (s Step) Text() string {
 	words := []string{s.Kind}
 	if s.Node != "" {

@@ -78,7 +78,7 @@ func AwaitSync(addrs []string, limit time.Duration) error {
 }
 
 // findDisagreement describes the first difference between the views of the first node and those of another, or returns
-// "".
+// "" if all nodes have the same views.
 func findDisagreement(addrs []string, all [][]View) string {
 	for i, views := range all {
 		first := all[0]

@@ -30,5 +30,5 @@ func Tell(format string, a ...any) {
 	}
 }
 
-// Warn is like Tell, but starts with the program's name.
+// Warn is like Tell, but prefixes the message with the program's name.
 func Warn(format string, a ...any) { Tell("%s: %s", proc.Program(), fmt.Sprintf(format, a...)) }

@@ -63,7 +63,8 @@ func checkPruned(addr string) error {
 }
 
 // Wipe stops a node and deletes its data directory. On a busy machine the node may have just started leading a shard
-// without a backup. Its data is then the only copy, so Wipe restarts it and retries once the cluster is in sync.
+// without a backup, and then has the only current copy. In that case Wipe restarts the node, and tries again once the
+// cluster is in sync.
 func Wipe(at Site, node string) error {
 	for deadline := time.Now().Add(at.Limit); time.Now().Before(deadline); {
 		if err := at.Do(Step{Kind: FaultTerm, Node: node}); err != nil {

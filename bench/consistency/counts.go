@@ -13,15 +13,16 @@ import (
 // maxViolations is how many wrong counts CheckCounts describes.
 const maxViolations = 10
 
-// writeTimes bounds when the writes of one kind took effect. Both lists are sorted.
+// writeTimes holds the start and end times of the writes of one kind, which bound when those writes took effect. Both
+// lists are sorted.
 type writeTimes struct {
 	certain  []time.Duration // end times of the acknowledged writes
 	possible []time.Duration // start times of the writes that were acknowledged or have an unknown outcome
 }
 
-// CheckCounts checks that every count and list total includes all writes acknowledged before the request started, and
-// none that started after it ended. base is the number of users before the run. It returns the first ten violations and
-// the number of counts checked.
+// CheckCounts checks the number of users that each count or list response reports. The number must reflect every write
+// acknowledged before the request started, and no write that started after the request ended. base is the number of
+// users before the run. It returns the first ten violations and the number of counts checked.
 func CheckCounts(samples []target.Sample, base uint64) (violations []string, checked int) {
 	creates := timesOf(samples, workload.OpCreate, http.StatusCreated)
 	deletes := timesOf(samples, workload.OpDelete, http.StatusNoContent)

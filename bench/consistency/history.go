@@ -21,10 +21,10 @@ type Result struct {
 	Users      int    `json:"users"`
 	Operations int    `json:"operations"`
 	Open       int    `json:"open"`            // the number of writes without a response
-	Unknown    int    `json:"unknown"`         // histories whose check timed out
-	Illegal    int    `json:"illegal"`         // histories that are not linearizable
-	First      string `json:"first,omitempty"` // ID of the user with the shortest illegal history
-	Page       string `json:"page,omitempty"`  // path of that history's visualization
+	Unknown    int    `json:"unknown"`         // the number of histories whose check timed out
+	Illegal    int    `json:"illegal"`         // the number of histories that are not linearizable
+	First      string `json:"first,omitempty"` // ID of the user with the shortest non-linearizable history
+	Page       string `json:"page,omitempty"`  // path of the HTML page that shows the history of First
 }
 
 // Never is the return time of an operation without a response.
@@ -37,8 +37,9 @@ type userHistory struct {
 	Result  porcupine.CheckResult
 }
 
-// CheckHistories checks every user's history for linearizability, and writes a visualization of the shortest illegal
-// one to pagePath. timeout limits the check of each history; once interrupt is closed, the limit is at most one second.
+// CheckHistories checks every user's history for linearizability, and writes a visualization of the shortest
+// non-linearizable history to pagePath. timeout limits the check of each history; once interrupt is closed, the limit
+// is at most one second.
 func CheckHistories(samples []target.Sample, initial State, timeout time.Duration, pagePath string,
 	interrupt <-chan struct{}) Result {
 	histories := groupByUser(samples)
@@ -90,8 +91,8 @@ func CheckHistories(samples []target.Sample, initial State, timeout time.Duratio
 	return result
 }
 
-// groupByUser converts samples into one history per user ID. An item in a list response counts as a get of that user.
-// Listed users that no operation of this run addresses belong to another client, and are ignored.
+// groupByUser converts samples into one history per user ID. An item in a list response counts as a get of that user. A
+// listed user is ignored if this run sent no request for it, because it belongs to another client.
 func groupByUser(samples []target.Sample) map[string][]porcupine.Operation {
 	ours := map[string]bool{}
 	for _, s := range samples {
@@ -146,7 +147,7 @@ func checkWorker(pending <-chan userHistory, checked chan<- userHistory, initial
 	}
 }
 
-// checkHistory checks one user's history, trying the cheapest proofs first.
+// checkHistory checks one user's history, trying the cheapest ways to find a linearization first.
 func checkHistory(history []porcupine.Operation, initial State, timeout time.Duration) porcupine.CheckResult {
 	model := userModel(initial)
 	required, optional := splitOptional(history)
@@ -159,8 +160,9 @@ func checkHistory(history []porcupine.Operation, initial State, timeout time.Dur
 		return porcupine.Ok
 	}
 
-	// If the required operations alone are not linearizable, retry with optional ones added. Creates and deletes come
-	// first, because they can explain a response (such as a 404) even if their value was never read.
+	// If the required operations alone are not linearizable, add optional ones (writes without a response) and retry.
+	// Try creates and deletes first, because they can explain a response, such as a 404, even if no read returned their
+	// value.
 	createsAndDeletes := slices.DeleteFunc(slices.Clone(optional), func(o porcupine.Operation) bool {
 		return o.Input.(input).Kind == workload.OpUpdate
 	})
@@ -176,10 +178,10 @@ func checkHistory(history []porcupine.Operation, initial State, timeout time.Dur
 }
 
 // splitOptional divides a history into required and optional operations, which shrinks the search without changing its
-// result. Operations with a response are required. So is a write without a response whose unique value was read: it
-// took effect before that read returned, which bounds its return time. Any other write without a response is optional:
-// it may never have executed, so the history is linearizable if the required operations are. The required operations
-// are sorted by call time.
+// result. Operations with a response are required. A write without a response is also required if a read returned its
+// unique value; the write must then have taken effect before that read returned. Any other write without a response is
+// optional, because it may never have executed. So if the required operations are linearizable, the whole history is.
+// The required operations are sorted by call time.
 func splitOptional(history []porcupine.Operation) (required, optional []porcupine.Operation) {
 	for _, o := range history {
 		if o.Return != Never {

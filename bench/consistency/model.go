@@ -13,7 +13,7 @@ import (
 type input struct {
 	Kind  string
 	User  workload.User
-	Match string // If-Match
+	Match string // the If-Match header, or ""
 }
 
 // noResponse is the status of a write whose outcome is unknown: it may take effect at any later time, or never.
@@ -23,25 +23,26 @@ const noResponse = 0
 type output struct {
 	Status int
 	User   workload.User
-	Tag    string // ETag
+	Tag    string // the ETag header, or ""
 }
 
 // State is what is known about a user at one point of a linearization. The zero value means that nothing is known, as
 // for a user that an earlier run created.
 type State struct {
-	Known    bool // it is known whether the user exists, so Present is valid
+	Known    bool // Present is valid; false if the user may or may not exist
 	Present  bool
 	Complete bool // every field of User is valid
 	User     workload.User
-	Tag      string // empty if unknown, as after a write without a response
+	Tag      string // the user's ETag; empty if unknown, as after a write without a response
 }
 
-// stored is the state of a user that exists and whose fields are all known.
+// stored returns the state of a user that exists and whose fields are all known.
 func stored(u workload.User, tag string) State {
 	return State{Known: true, Present: true, Complete: true, User: u, Tag: tag}
 }
 
-// userModel specifies one user as a register that can be created, partially updated and deleted.
+// userModel returns the model for the linearizability checker. It treats one user as a register that can be created,
+// partially updated and deleted.
 func userModel(initial State) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return initial },
@@ -102,7 +103,7 @@ func stepUser(s State, in input, out output) (bool, State) {
 		return mayExist && mayMatch, next
 	}
 
-	// What remains is a get or an update that returned the user.
+	// The only remaining cases are a get or an update that returned the user.
 	want := s.User
 	if in.Kind == workload.OpUpdate {
 		want = updated

@@ -58,21 +58,21 @@ func versionOrder(history []porcupine.Operation, versions [][2]uint64) []int {
 	return order
 }
 
-// The priorities by which findWitness chooses the next operation, lowest first.
+// The priorities of the operations that findWitness could place next, in ascending order. It picks the highest.
 const (
 	priorityNone        = iota
 	priorityUnversioned // a legal write that has no ETag to determine its position
 	priorityObserved    // a write without a response whose value appears in the user's next version
 	priorityNextVersion // the operation with the oldest remaining ETag
-	priorityReadOnly    // an operation that changes nothing, so that delaying it cannot help
+	priorityReadOnly    // an operation that changes nothing, and so is always safe to place first
 )
 
 // findWitness greedily tries to build one linearization of a history, guided by the order of the ETags (see
-// versionOrder). The history must be sorted by call time. True proves that the history is linearizable; false is
-// inconclusive. Unlike an exhaustive search, findWitness stays fast when many requests for one user overlap.
+// versionOrder). The history must be sorted by call time. A result of true proves that the history is linearizable;
+// false is inconclusive. Unlike an exhaustive search, findWitness stays fast when many requests for one user overlap.
 func findWitness(history []porcupine.Operation, order []int, model porcupine.Model) bool {
 	placed := make([]bool, len(history))
-	first := 0 // the first operation that is not placed yet
+	first := 0 // index of the first operation that is not yet in the linearization
 	state := model.Init()
 
 	for range history {
@@ -90,7 +90,7 @@ func findWitness(history []porcupine.Operation, order []int, model porcupine.Mod
 			nextUser = history[next].Output.(output).User
 		}
 
-		// An operation is a candidate if no remaining operation returned before it was called.
+		// An operation can come next only if it was called before every other remaining operation returned.
 		best := -1
 		bestPriority := priorityNone
 		earliestReturn := int64(Never)
@@ -133,7 +133,8 @@ func findWitness(history []porcupine.Operation, order []int, model porcupine.Mod
 	return true
 }
 
-// hasValueOf reports whether a user contains the unique value of a write: its name, or else its email.
+// hasValueOf reports whether a user contains the unique value that a write set: the written name or, if the write set
+// no name, the written email.
 func hasValueOf(u, written workload.User) bool {
 	if written.Name != "" {
 		return u.Name == written.Name

@@ -56,8 +56,8 @@ func ShardLocations(addrs []string) (map[int][]string, error) {
 	return locations, nil
 }
 
-// Compare compares the replicas of every shard. Since a node may be starting or catching up, it retries errors and
-// mismatches until the timeout.
+// Compare compares the replicas of every shard. Since a node may be starting or catching up, Compare tries again after
+// an error or a mismatch, until the timeout.
 func Compare(addrs []string, timeout time.Duration) Result {
 	start := time.Now()
 
@@ -93,8 +93,8 @@ func Compare(addrs []string, timeout time.Duration) Result {
 	return result
 }
 
-// compareShard checks that a shard has two replicas, with different roles and the same contents. users is the count
-// on the first replica.
+// compareShard checks that a shard has two replicas, with different roles and the same contents. users is the number of
+// users on the first replica.
 func compareShard(shard int, addrs []string) (users uint64, mismatches []string) {
 	first := cluster.AskDigest(addrs[0], shard)
 

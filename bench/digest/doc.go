@@ -1,2 +1,2 @@
-// Package digest compares the digests of both replicas of every shard, through the nodes' text ports.
+// Package digest compares the digests of both replicas of every shard, using the nodes' text command DIGEST.
 package digest

@@ -12,7 +12,7 @@ import (
 type stage struct {
 	Wait   time.Duration
 	Steps  []cluster.Step
-	InSync bool // also wait until all shards are in sync
+	InSync bool // before running the steps, also wait until all shards are in sync
 }
 
 // diskPlanners maps each disk trial kind to the function that plans its stages.
@@ -46,14 +46,14 @@ var diskPlanners = map[string]func(t Trial, names []string) []stage{
 // stopKinds are the ways to stop a process before its files are modified.
 var stopKinds = []string{cluster.FaultKill, cluster.FaultTerm}
 
-// lateSyncs delays WAL syncs enough that a power loss usually finds unsynced writes, but not enough for the node to
-// consider its disk slow.
+// lateSyncs delays each WAL sync, so that a simulated power loss usually finds unsynced writes. The delay is too short
+// for the node to consider its disk slow.
 var lateSyncs = cluster.Rule{
 	Ops: cluster.OpsSync, Files: cluster.FilesLog, Action: cluster.ActSlow, Slow: 30 * time.Millisecond,
 }
 
-// choose derives a number in [0, n) from t.Draw. slot selects which bits are used, so independent choices must pass
-// different slots.
+// choose derives a number in [0, n) from the trial's random bits, t.Draw. slot selects which bits are used, so
+// independent choices must pass different slots.
 func choose(t Trial, slot, n int) int { return int(t.Draw >> (8 * slot) % uint64(n)) }
 
 // single returns a stage with one step.
@@ -94,7 +94,7 @@ func flipStep(t Trial) cluster.Step {
 	return step
 }
 
-// flushStages restarts a node, which flushes its WAL to SST files and empties its cache.
+// flushStages restarts a node. The restart flushes the node's WAL to SST files and empties its cache.
 func flushStages(t Trial) []stage {
 	return []stage{
 		inSync(single(t.Quiet, cluster.FaultTerm, t.Node)),
@@ -130,8 +130,8 @@ func flipStages(t Trial, _ []string) []stage {
 			single(200*time.Millisecond, cluster.FaultScrub, t.Node))
 	}
 
-	// Stop the node only when the cluster is in sync. If another disk was slow, this node may be leading a shard
-	// without a backup, and the corruption would hit the only complete replica.
+	// Stop the node only when the cluster is in sync. Otherwise, after a slow sync on another node, this node could be
+	// leading a shard without a backup, and the corruption would hit the only complete replica.
 	return append(stages,
 		stage{Wait: t.Quiet, Steps: []cluster.Step{flip}, InSync: true},
 		single(t.Lasts, cluster.FaultScrub, t.Node),
@@ -140,8 +140,8 @@ func flipStages(t Trial, _ []string) []stage {
 		single(200*time.Millisecond, cluster.FaultScrub, t.Node))
 }
 
-// cleanupStages returns the stages that undo a disk trial, wherever it was interrupted. They clear all disk faults and
-// partitions, and start all stopped nodes.
+// cleanupStages returns the stages that undo a disk trial, at whatever stage it was interrupted. The stages clear all
+// disk faults and partitions, and start all stopped nodes.
 func cleanupStages(names []string) []stage {
 	var cure, revive stage
 	for _, name := range names {
@@ -152,8 +152,8 @@ func cleanupStages(names []string) []stage {
 	return []stage{cure, single(0, cluster.FaultHeal, ""), revive}
 }
 
-// oldCopyStages copies a node's data directory, lets the node run for a while, and then restores the stale copy. Half
-// of the trials kill all nodes before the restore.
+// oldCopyStages copies a node's data directory, lets the node run for a while, and then replaces the directory with the
+// now stale copy. Half of the trials kill all nodes before the restore.
 func oldCopyStages(t Trial, names []string) []stage {
 	rejoined := inSync(single(0, cluster.FaultLook, t.Node)) // the copy goes stale from here on
 	restore := stage{Steps: []cluster.Step{{Kind: cluster.FaultPutBack, Node: t.Node, Spare: true}}}
@@ -202,9 +202,9 @@ func tornStages(t Trial, names []string) []stage {
 	return stages
 }
 
-// idleHangStages hangs a leader's disk while the node opens a new WAL segment, which it does after a few idle seconds.
-// To keep the node idle, the gateway is cut off until a sync hangs. Then writes resume, and the node must report its
-// disk as slow.
+// idleHangStages hangs a leader's disk while the node opens a new WAL segment. A node does that after a few idle
+// seconds. To keep the node idle, the gateway is cut off until a sync hangs. Then writes resume, and the node must
+// report its disk as slow.
 func idleHangStages(t Trial, _ []string) []stage {
 	cut := cluster.Step{Kind: cluster.FaultCut, Node: GatewayName, Other: "all"}
 	rule := cluster.Rule{Ops: cluster.OpsSync, Files: cluster.FilesLog, Action: cluster.ActHang}
@@ -212,7 +212,7 @@ func idleHangStages(t Trial, _ []string) []stage {
 
 	return []stage{
 		{Wait: t.Quiet, Steps: []cluster.Step{cut}, InSync: true},
-		{Wait: time.Second, Steps: []cluster.Step{hang}}, // the last writes have completed by then
+		{Wait: time.Second, Steps: []cluster.Step{hang}}, // the wait lets the last writes complete
 		single(0, cluster.FaultAwaitHit, t.Node),
 		single(0, cluster.FaultHeal, ""),
 		single(t.Lasts, cluster.FaultCure, t.Node),
@@ -269,8 +269,8 @@ func diskRule(t Trial) cluster.Rule {
 	}
 }
 
-// needsRestart reports whether a node must be restarted to make sure that it runs into a disk fault. A running node may
-// neither read its WAL nor write SST files, but a starting node always does both.
+// needsRestart reports whether a node must be restarted to make sure that it runs into a disk fault. A running node
+// might never read its WAL or write SST files, but a starting node always does both.
 func needsRestart(r cluster.Rule) bool {
 	readsWAL := r.Ops == cluster.OpsRead && r.Files == cluster.FilesLog
 	writesOtherFiles := r.Ops&(cluster.OpsWrite|cluster.OpsSync) != 0 && r.Files&cluster.FilesLog == 0
@@ -278,8 +278,8 @@ func needsRestart(r cluster.Rule) bool {
 	return readsWAL || writesOtherFiles
 }
 
-// ruleStages injects a disk fault (see diskRule) for a while. At least a quarter of the faults that return errors are
-// injected while the node starts. If the node exits, it is restarted once the fault has ended.
+// ruleStages injects a disk fault (see diskRule) for a while. A fault that makes system calls fail is injected during
+// the node's start-up in at least a quarter of the trials. If the node exits, it is restarted once the fault has ended.
 func ruleStages(t Trial, _ []string) []stage {
 	rule := diskRule(t)
 	injectsErrors := rule.Action != cluster.ActSlow && rule.Action != cluster.ActHang
@@ -305,7 +305,7 @@ func ruleStages(t Trial, _ []string) []stage {
 		stages = flushStages(t)
 	}
 	stages = append(stages, stage{Wait: t.Quiet, Steps: inject, InSync: true})
-	if injectsErrors { // a scrub would not finish on a hanging disk
+	if injectsErrors { // FaultScrub reads all users, and would not finish on a hanging disk
 		stages = append(stages, single(0, cluster.FaultScrub, t.Node))
 	}
 
@@ -321,7 +321,8 @@ func ruleStages(t Trial, _ []string) []stage {
 }
 
 // soleCopyStages corrupts the only current replica of a shard. It kills another node, so that t.Node leads without a
-// backup, and corrupts t.Node's data before the other node returns with its stale replica.
+// backup. It then corrupts t.Node's data, and only afterwards restarts the killed node, whose replica is by then out of
+// date.
 func soleCopyStages(t Trial, names []string) []stage {
 	distance := 1 + choose(t, 0, len(names)-1)
 	other := names[(slices.Index(names, t.Node)+distance)%len(names)]

@@ -15,12 +15,13 @@ import (
 // ErrDisk is wrapped by the error of a disk trial in which the node misbehaved.
 var ErrDisk = errors.New("disk trial failed")
 
-// SoleCopySettle is how long to wait for the cluster to get back in sync after a trial that attacks a shard's only
-// current replica. The cluster may never get back in sync.
+// SoleCopySettle is how long to wait for the cluster to get back in sync after a trial that corrupts a shard's only
+// current replica. The wait is short because after such a trial the cluster may never recover.
 const SoleCopySettle = 10 * time.Second
 
-// mayAbort lists the kinds in which a RocksDB assertion may abort the node. Debian builds RocksDB with assertions, and
-// one fails if the OPTIONS file cannot be written. The node cannot prevent that; its supervisor restarts it.
+// mayAbort lists the kinds of disk fault under which a RocksDB assertion may abort the node. Debian builds RocksDB with
+// assertions, and an assertion fails if the OPTIONS file cannot be written. The node cannot prevent that; its
+// supervisor restarts it.
 var mayAbort = []string{trialWriteError, trialSyncError, trialShort, trialFull}
 
 // runDiskTrial injects a disk fault into a healthy cluster and checks the node's reaction. If the run ends early, it
@@ -40,8 +41,8 @@ func runDiskTrial(r trialRun) error {
 		interrupted bool
 	)
 
-	// A trial that corrupts a shard's only current replica continues after a failed step, to test what the stale
-	// replica serves on its own.
+	// A trial that corrupts a shard's only current replica continues after a failed step, to test what the other,
+	// outdated replica serves while it is alone.
 	for i := 0; i < len(stages) && (stepErr == nil || IsSoleCopy(t.Kind)); i++ {
 		ready, err := awaitStage(stages[i], r.site, quit)
 		if err != nil {
@@ -82,7 +83,7 @@ func runDiskTrial(r trialRun) error {
 	}
 	result.Resync = time.Since(resyncStart)
 
-	// If the flipped bit is still on disk, restore it. Otherwise a later trial on another node could leave both
+	// If the flipped bit is still on disk, flip it back. Otherwise a later trial on another node could leave both
 	// replicas corrupt.
 	if path := cluster.FlippedFile(dataDir, flip); path != "" && flip.Path != "" {
 		result.Notes = append(result.Notes, "the flipped bit was still on disk at the end")
@@ -98,7 +99,7 @@ func runDiskTrial(r trialRun) error {
 		result.Wrong = append(result.Wrong, stepErr.Error())
 	}
 
-	// Delete the unusable stores that the node has set aside, because it exits once it has more than a few.
+	// Delete the unusable stores that the node has set aside, because a node exits once it has more than a few of them.
 	if len(result.Wrong) == 0 {
 		result.Notes = append(result.Notes, cluster.DropAside(dataDir)...)
 	}
@@ -164,7 +165,7 @@ func addStepResult(result load.DiskResult, kind string, note cluster.Note) load.
 		result.MustReport = false
 	}
 
-	// A node must log system calls that failed, but not those that were only delayed.
+	// A node must log system calls that failed. It need not log calls that were only delayed.
 	onlyDelays := kind == trialTorn || kind == trialLoneTorn || !strings.HasPrefix(kind, "disk-")
 	result.Hits += note.Hits
 	if note.Hits > 0 && !onlyDelays {
@@ -191,7 +192,7 @@ func awaitResync(site cluster.Site, t Trial, stepFailed bool) error {
 	return cluster.AwaitSync(site.Plan.Addrs, timeout)
 }
 
-// diskViolations lists what the node did wrong in a disk trial. Its responses to clients are covered separately, by the
+// diskViolations lists what the node did wrong in a disk trial. The responses to clients are checked separately, by the
 // linearizability check.
 func diskViolations(kind string, result load.DiskResult) []string {
 	violations := []string{}

@@ -21,7 +21,7 @@ const (
 	trialAll     = "all"     // SIGKILL to all nodes, then restarts in random order
 )
 
-// Trial kinds in which one node's disk fails. Each affects only one replica of the data.
+// Trial kinds in which one node's disk fails. Each kind leaves every shard with an intact replica.
 const (
 	trialFlipLog      = "disk-flip-wal"
 	trialFlipTable    = "disk-flip-sst"
@@ -38,8 +38,8 @@ const (
 	trialIdleHang     = "disk-idle-hang"
 )
 
-// Sole-copy trial kinds: the disk of a leader fails while its backup is down and out of date. The node must report
-// any loss, and the cluster must not serve stale data.
+// Trial kinds that damage a shard's only current replica (its sole copy): the disk of a leader fails while its backup
+// is down and out of date. The node must report any loss, and the cluster must not serve stale data.
 const (
 	trialLoneLog      = "disk-lone-wal"
 	trialLoneTable    = "disk-lone-sst"
@@ -55,10 +55,10 @@ const (
 	trialSlowSync = "slow-sync"
 	trialHangRead = "hang-read"
 	trialHangSync = "hang-sync"
-	trialLagSync  = "lag-sync" // unlike slow-sync, always slow enough to require a failover
+	trialLagSync  = "lag-sync" // delays syncs like slow-sync, but always enough to require a failover
 )
 
-// diskKinds lists the disk trial kinds in the order in which ExpandKinds returns a group.
+// diskKinds lists the disk trial kinds in the order in which ExpandKinds returns them.
 var diskKinds = []string{
 	trialFlipLog, trialFlipTable, trialFlipManifest, trialFlipCurrent, trialFlipOptions,
 	trialReadError, trialWriteError, trialSyncError, trialShort, trialFull, trialOldCopy, trialTorn, trialIdleHang,
@@ -112,8 +112,8 @@ func durationRange(kind string) (shortest, longest time.Duration) {
 	return 300 * time.Millisecond, 2 * time.Second
 }
 
-// ExpandKinds replaces each group name by its trial kinds. A group is a prefix that ends before a hyphen, such as disk
-// or disk-flip. Sole-copy kinds belong only to the group disk-lone.
+// ExpandKinds replaces each group name by the kinds of trial in the group. A group name is a prefix of kind names that
+// ends before a hyphen, such as disk or disk-flip. As an exception, the group disk excludes the disk-lone-* kinds.
 func ExpandKinds(names []string) ([]string, error) {
 	kinds := []string{}
 	for _, name := range names {

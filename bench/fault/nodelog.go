@@ -56,8 +56,8 @@ func findReport(log []byte, kind string) string {
 	return ""
 }
 
-// findFalseReport returns the first log line that reports data loss in a trial that modifies no file, or "" if there is
-// none.
+// findFalseReport returns the first log line that reports data loss although the trial modified no file. It returns ""
+// if there is no such line, or if trials of this kind do modify files.
 func findFalseReport(log []byte, kind string) string {
 	if flippedFiles[kind] != "" || kind == trialOldCopy || kind == trialLoneCopy {
 		return ""

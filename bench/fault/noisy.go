@@ -14,12 +14,12 @@ import (
 // Trial kinds that slow down all disks at the same time, and then kill one node.
 const (
 	KindNoisy      = "noisy"       // bench writes and syncs large files on the nodes' disk, like a noisy neighbour
-	KindNoisyStall = "noisy-stall" // the preloaded shim repeatedly hangs all syncs, however fast the disk is
+	KindNoisyStall = "noisy-stall" // a preloaded library repeatedly hangs all syncs, however fast the disk is
 )
 
 const (
-	probedUsers      = 200             // the number of users read after the kill; enough to cover every shard
-	NoisyReadTimeout = 2 * time.Second // generous: noisy trials test availability, not latency
+	probedUsers      = 200             // users to read after the kill; enough to include every shard
+	NoisyReadTimeout = 2 * time.Second // limit for each read; long, because only availability is tested
 )
 
 func isNoisy(kind string) bool { return kind == KindNoisy || kind == KindNoisyStall }
@@ -42,8 +42,8 @@ func runNoisyTrial(r trialRun) error {
 	sleepUnless(r.quit, t.Lasts)
 	meter = load.AddStatus(meter, load.ReadStatus(c))
 
-	// Reading /status blocks while disks are slow or shards are changing leaders, so it tends to return when the
-	// cluster is healthy. Pause, so that the kill does not always come at such a moment.
+	// The read of /status above blocks while disks are slow or shards are changing leaders, so it tends to return when
+	// the cluster is healthy. Wait a random time, so that the kill does not always hit a healthy cluster.
 	sleepUnless(r.quit, t.Quiet)
 	if shutdown.Requested(r.quit) {
 		close(stop)
@@ -112,7 +112,7 @@ func probeUsers(c target.Client, w workload.Workload) (probed, unreadable int) {
 }
 
 // probeUser repeats a read until it succeeds or the deadline passes, and sends the result to readable. A 404 counts as
-// success, because the workload deletes users; lost users are found by the history check.
+// success, because the workload deletes users; lost users are found by the linearizability check.
 func probeUser(c target.Client, w workload.Workload, key uint64, deadline time.Time, readable chan<- bool) {
 	id := workload.MakeUser(w.Users, key).ID
 	get := workload.Operation{Kind: workload.OpGet, Key: key, User: workload.User{ID: id}}

@@ -13,13 +13,13 @@ import (
 	"tandem/bench/limits"
 )
 
-// TimelineHelp describes the timeline syntax for --help.
+// TimelineHelp is the help text of --fault.
 const TimelineHelp = "Faults to inject at fixed times, such as 'kill db-1 at 10s; start db-1 at 70s'. " +
 	"Also term, pause, resume, 'pause db-0 at 5s for 800ms', " +
 	"'cut db-0 from db-1 at 5s for 2s' (both ways; also peers, gateway), 'cut db-0 to db-1 at 5s' (one way), " +
 	"'refuse db-0 from gateway at 5s', 'heal at 9s', 'random at 5s', 'random every 10s'."
 
-// minRandomFault is the shortest duration of a random fault. Random faults start at least twice this far apart.
+// minRandomFault is the shortest duration of a random fault. Random faults start at least 2*minRandomFault apart.
 const minRandomFault = 20 * time.Millisecond
 
 // undoKinds maps each kind of step that injects a fault to the kind that undoes it.
@@ -31,8 +31,8 @@ var undoKinds = map[string]string{
 	cluster.FaultRefuse: cluster.FaultHeal,
 }
 
-// ParseTimeline parses the timeline of a run with the given length, and returns its steps sorted by time. Random steps
-// depend only on the seed. If names is empty, any node name is accepted.
+// ParseTimeline parses a fault timeline (the value of --fault) for a run of the given length, and returns its steps
+// sorted by time. Random steps depend only on the seed. If names is empty, any node name is accepted.
 func ParseTimeline(text string, seed uint64, names []string, length time.Duration) ([]cluster.Step, error) {
 	steps := []cluster.Step{}
 	for i, entry := range strings.Split(text, ";") {
@@ -97,7 +97,8 @@ func checkNames(s cluster.Step, names []string) error {
 	return nil
 }
 
-// parseStep parses "KIND [NODE] [from|to OTHER] at TIME [for DURATION]". undo is zero unless there is a duration.
+// parseStep parses "KIND [NODE] [from|to OTHER] at TIME [for DURATION]". undo is the step that ends the fault after
+// DURATION, or the zero Step if there is no "for".
 func parseStep(words []string) (step, undo cluster.Step, err error) {
 	step.Kind = words[0]
 	rest := words[1:]
@@ -120,7 +121,7 @@ func parseStep(words []string) (step, undo cluster.Step, err error) {
 			step.OneWay = true
 		}
 		if step.Other == "" {
-			return step, undo, errors.New("expected 'from' or 'to' and the other side")
+			return step, undo, errors.New("expected 'from' or 'to', followed by a node, gateway, peers or all")
 		}
 	}
 
@@ -156,7 +157,8 @@ func parseStep(words []string) (step, undo cluster.Step, err error) {
 	return step, undo, nil
 }
 
-// cutOption removes a leading keyword and its value from words. The value is "" if they are not there.
+// cutOption removes a leading keyword and its value from words. If words does not start with the keyword and a value,
+// value is "".
 func cutOption(words []string, keyword string) (value string, rest []string) {
 	if len(words) < 2 || words[0] != keyword {
 		return "", words

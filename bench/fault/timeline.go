@@ -11,8 +11,8 @@ import (
 	"tandem/bench/load"
 )
 
-// ShellCommands performs steps by running shell commands. templates maps a step's kind to its command, in which {node}
-// stands for the node's name.
+// ShellCommands returns a function that performs steps by running shell commands. templates maps a step's kind to its
+// command, in which {node} stands for the node's name.
 func ShellCommands(templates map[string]string) cluster.Perform {
 	return func(s cluster.Step) error {
 		template := templates[s.Kind]
@@ -79,7 +79,7 @@ func TimelineScript(steps []cluster.Step, do cluster.Perform) load.Script {
 // undoSteps returns the pending steps that undo a fault that has already been injected.
 func undoSteps(pending []cluster.Step) []cluster.Step {
 	var steps []cluster.Step
-	cancelled := map[string]bool{} // nodes whose next fault will not be injected, so that its undo step is not needed
+	cancelled := map[string]bool{} // nodes with a pending fault, which will be neither injected nor undone
 
 	for _, s := range pending {
 		if undoKinds[s.Kind] != "" {

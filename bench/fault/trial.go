@@ -19,11 +19,11 @@ type Trial struct {
 	Node  string
 	Quiet time.Duration // delay before the fault
 	Lasts time.Duration // duration of the fault
-	Order []int         // node indexes, for faults that affect all nodes
+	Order []int         // node indexes in random order, for faults that affect all nodes
 	Draw  uint64        // random bits that select the variant of a disk or noisy trial
 
-	// Upgrade trials only:
-	Stop     string // kind of the step that stops the process
+	// The remaining fields are set only in a rolling upgrade.
+	Stop     string // how the process is stopped: cluster.FaultKill or cluster.FaultTerm
 	Bin      string // the directory of the binary with which the process is restarted
 	EndRound bool   // the round ends after this trial, and all data is checked
 }
@@ -52,7 +52,7 @@ func PlanTrials(seed uint64, kinds []string, perKind int, names []string) []Tria
 	}
 	random.Shuffle(len(trials), func(i, j int) { trials[i], trials[j] = trials[j], trials[i] })
 
-	// Sole-copy trials come last, because each needs its own cluster.
+	// Trials that corrupt a shard's only replica come last, because the cluster is replaced after each of them.
 	ordered := make([]Trial, 0, len(trials))
 	var soleCopy []Trial
 	for _, t := range trials {
@@ -118,7 +118,7 @@ type trialRun struct {
 	trial    Trial
 	site     cluster.Site
 	workload workload.Workload
-	begin    time.Time // event times are relative to this
+	begin    time.Time // the start of the run, from which event times are measured
 	events   chan<- load.Event
 	quit     <-chan struct{} // closed when the run ends early
 }

@@ -19,7 +19,7 @@ const (
 // GatewayName is the gateway's name among the processes of a cluster.
 const GatewayName = "gateway"
 
-// UpgradeStep is a trial kind applied to one process.
+// UpgradeStep is one step of a rolling upgrade: an action, such as an upgrade or a kill, on one process.
 type UpgradeStep struct{ kind, process string }
 
 // UpgradeRounds returns the steps of a rolling upgrade of the nodes and their gateway, grouped in rounds. All data is
@@ -38,8 +38,8 @@ func UpgradeRounds(nodes []string, wipe bool) [][]UpgradeStep {
 		[]UpgradeStep{{trialRollback, first}, {trialKill, nodes[1]}, {trialKill, first}},
 		[]UpgradeStep{{trialRollback, GatewayName}, {trialKill, last}, {trialUpgrade, first}, {trialKill, first}})
 
-	// Wipe only one node per round. Otherwise the second rebuild would hide any difference between replicas that the first
-	// one left.
+	// Wipe only one node per round. Replicas are compared only after a round, so rebuilding a second node would erase
+	// any difference that the first rebuild caused.
 	if wipe {
 		rounds = append(rounds, []UpgradeStep{{trialWipe, first}}, []UpgradeStep{{trialWipe, last}})
 	}
@@ -79,7 +79,8 @@ func PlanUpgrade(rounds [][]UpgradeStep, from, to string, seed uint64, soak time
 				t.Bin = to
 			}
 
-			// Nothing is served while the only gateway is down, so the report lists these trials separately.
+			// Nothing is served while the only gateway is down, so give trials on the gateway their own kind, which the
+			// report lists separately.
 			if step.process == GatewayName {
 				t.Kind += " " + GatewayName
 				t.Lasts = 0

@@ -14,7 +14,7 @@ type connState uint8
 
 const (
 	closed  connState = iota // waiting to be dialed
-	refused                  // its dial failed; it waits for the next sweep, to avoid redialing in a tight loop
+	refused                  // the dial failed; sweep retries it later, to avoid redialing in a tight loop
 	dialing
 	idle
 	writing // waiting for room in the socket for the rest of its request
@@ -26,10 +26,10 @@ const (
 type conn struct {
 	fd        int
 	state     connState
-	due, sent time.Duration // when its request was scheduled to be sent, and when it was
+	due, sent time.Duration // the scheduled and the actual send time of the current request
 	written   int           // bytes of the request written so far
-	received  []byte        // the start of an incomplete response
-	failure   string        // why its request failed
+	received  []byte        // the bytes received so far of an incomplete response
+	failure   string        // why the current request failed; "" if it has not
 }
 
 // dialSome starts to establish some of the missing connections. An error means that this machine is out of resources.
@@ -98,7 +98,8 @@ func finishDial(l *loop, i int) {
 	l.idle = append(l.idle, i)
 }
 
-// takeIdle removes the most recently idle connection from the idle stack and returns its index, or -1 if there is none.
+// takeIdle removes the connection that became idle last from the idle stack and returns its index, or -1 if there is
+// none.
 func takeIdle(l *loop) int {
 	for len(l.idle) > 0 {
 		i := l.idle[len(l.idle)-1]
@@ -141,7 +142,7 @@ func write(l *loop, i int) {
 	}
 }
 
-// read reads from a connection, and counts the response if it is complete.
+// read reads from a connection, and adds the response to the result if it is complete.
 func read(l *loop, i int) {
 	c := &l.conns[i]
 
@@ -195,7 +196,7 @@ func read(l *loop, i int) {
 	l.idle = append(l.idle, i)
 }
 
-// classify returns the counts for a single response.
+// classify returns a Counts that records one response under its outcome.
 func classify(l *loop, c *conn, status int, now time.Duration) Counts {
 	switch {
 	case status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable:
@@ -225,7 +226,8 @@ func count(l *loop, due time.Duration, outcome Counts) bool {
 	return true
 }
 
-// end marks a connection for replacement. If failure is not empty, its request in flight counts as failed.
+// end marks a connection to be closed and dialed again. If failure is not empty, the connection's request in flight
+// counts as failed.
 func end(l *loop, i int, failure string) {
 	l.conns[i].state = ended
 	l.conns[i].failure = failure
@@ -249,8 +251,8 @@ func closeEnded(l *loop) {
 			l.inFlight--
 		}
 
-		// Remove the socket from the epoll set explicitly. Close alone does not while a forked child process that has
-		// not yet called exec holds a copy of the descriptor.
+		// Remove the socket from the epoll set explicitly. Close alone would leave it in the set if a forked child
+		// process that has not yet called exec holds a copy of the descriptor.
 		_ = unix.EpollCtl(l.epoll, unix.EPOLL_CTL_DEL, c.fd, nil)
 		_ = unix.Close(c.fd)
 
@@ -261,7 +263,7 @@ func closeEnded(l *loop) {
 	l.ended = l.ended[:0]
 }
 
-// closeAll releases the descriptors of a run.
+// closeAll closes the sockets and the epoll instance of a run.
 func closeAll(l *loop) {
 	for _, c := range l.conns {
 		if c.state != closed && c.state != refused {

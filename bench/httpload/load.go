@@ -7,7 +7,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// SlotWidth is the resolution of Result.Slots.
+// SlotWidth is the length of the time interval that each element of Result.Slots covers.
 const SlotWidth = 50 * time.Millisecond
 
 // Load describes a run.
@@ -20,8 +20,8 @@ type Load struct {
 	Timeout     time.Duration // a request that takes longer fails, and its connection is replaced
 	Stop        <-chan struct{}
 
-	// Rate is the number of requests per second, sent on a fixed schedule (an open loop). With 0 the loop is closed:
-	// each connection sends its next request as soon as it has a response, even after a rejection.
+	// Rate is the number of requests per second, sent on a fixed schedule (an open loop). A Rate of 0 selects a closed
+	// loop: each connection sends its next request as soon as it has a response, even after a rejection.
 	Rate float64
 
 	// After Duration, an open loop continues at TailRate for the time Tail, on the same connections. The requests of
@@ -32,17 +32,18 @@ type Load struct {
 
 // Counts tallies the outcomes of requests.
 type Counts struct {
-	Good     uint64 `json:"good"`     // 2xx
-	Rejected uint64 `json:"rejected"` // 429 or 503
-	Failed   uint64 `json:"failed"`   // another status, a timeout or a broken connection
+	Good     uint64 `json:"good"`     // responses with a 2xx status
+	Rejected uint64 `json:"rejected"` // responses with status 429 or 503
+	Failed   uint64 `json:"failed"`   // any other status, a timeout or a broken connection
 
-	// Good responses that exceeded the budget, measured from the intended send time. Late ones were certainly the
-	// server's fault; delayed ones may be due to the generator's own lag.
+	// Late and Delayed count the good responses that exceeded the latency budget, measured from the intended send time.
+	// Late counts those for which the server was certainly too slow. Delayed counts those for which the load generator
+	// may be to blame.
 	Late    uint64 `json:"late"`
 	Delayed uint64 `json:"delayed"`
 
-	// Requests of an open loop that were not sent: blocked because no connection was free, or skipped because the
-	// generator was too far behind its schedule.
+	// Blocked and Skipped count the scheduled requests that were never sent: Blocked because no connection was free,
+	// and Skipped because the load generator was too far behind its schedule.
 	Blocked uint64 `json:"blocked"`
 	Skipped uint64 `json:"skipped"`
 }
@@ -52,15 +53,15 @@ func (c Counts) Sent() uint64 { return c.Good + c.Rejected + c.Failed }
 
 // Result is the outcome of a run.
 type Result struct {
-	// Counts covers Load.Duration: the responses that arrived during it in a closed loop, and the requests that were
-	// due during it in an open one.
+	// Counts covers only the first Load.Duration of the run. In a closed loop it counts the responses that arrived in
+	// that period, and in an open loop the requests that were due in it.
 	Counts
-	Latency *hdrhistogram.Histogram // of the good responses in Counts, in microseconds from the intended send time
-	Slots   []Counts                // all requests, by intended send time
+	Latency *hdrhistogram.Histogram // µs from intended send time to response, for the good responses in Counts
+	Slots   []Counts                // all requests, in intervals of SlotWidth by intended send time
 
 	Acknowledged uint64 // all good responses, including those after Load.Duration
 	Connected    int    // connections that were established when the load began
-	Failure      string // the first failure; empty if there was none
+	Failure      string // the reason for the first failure; empty if there was none
 
 	Busy float64 // the share of Load.Duration in which the generator was not waiting for responses
 	CPU  float64 // the share of one CPU that the generator used during Load.Duration

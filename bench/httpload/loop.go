@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	batchSize      = 256                   // events, sends or dials per iteration, so that none of them starves the others
-	connectTimeout = 3 * time.Second       // after this, the load starts with the connections established so far
+	batchSize      = 256                   // most events, sends or dials per iteration, so none starves the rest
+	connectTimeout = 3 * time.Second       // longest wait for all connections before the load starts anyway
 	sweepInterval  = 50 * time.Millisecond // how often timeouts are checked and failed dials retried
-	maxLag         = 50 * time.Millisecond // a request that is further behind its schedule is skipped
+	maxLag         = 50 * time.Millisecond // a request that is overdue by more than this is skipped
 )
 
 // ErrUnreachable means that no connection could be established.
@@ -27,18 +27,18 @@ type loop struct {
 	begin time.Time
 
 	conns    []conn
-	idle     []int // stack of connections without a request; takeIdle skips those that have since closed
+	idle     []int // stack of indexes of idle connections; takeIdle skips any that have since closed
 	undialed []int
-	ended    []int // connections to be closed at the end of this iteration
+	ended    []int // indexes of the connections to be closed at the end of this iteration
 	inFlight int
 
-	next     uint64        // the next request in an open loop's schedule
+	next     uint64        // index of the next request in an open loop's schedule
 	finished bool          // no more requests will be sent
 	swept    time.Duration // when sweep last ran
 	waited   time.Duration // total time blocked in epoll_wait
 
 	// drained is the last time at which epoll had no more events. A response that is read later must have arrived after
-	// this time, which gives a lower bound on the server's latency.
+	// drained, so the server took at least from the send time until drained.
 	drained time.Duration
 
 	events []unix.EpollEvent
@@ -46,7 +46,8 @@ type loop struct {
 	result Result
 }
 
-// Run connects, sends the load, and waits for the outstanding responses. Closing Stop returns a partial result.
+// Run connects, sends the load, and waits for the outstanding responses. If load.Stop is closed, Run returns early with
+// a partial result.
 func Run(load Load) (Result, error) {
 	runtime.LockOSThread() // so that the thread's CPU time is the generator's
 	defer runtime.UnlockOSThread()
@@ -187,7 +188,7 @@ func poll(l *loop, loading bool) ([]unix.EpollEvent, time.Duration, error) {
 	return l.events[:n], polledAt, nil
 }
 
-// sendOnIdle is the closed loop: every idle connection sends a request.
+// sendOnIdle sends a request on every idle connection. It generates the load when Load.Rate is 0 (a closed loop).
 func sendOnIdle(l *loop) {
 	now := time.Since(l.begin)
 	l.finished = now >= l.load.Duration
@@ -201,8 +202,8 @@ func sendOnIdle(l *loop) {
 	}
 }
 
-// sendDue is the open loop: it sends the requests whose time has come. One that cannot be sent on time is counted and
-// dropped, since a queue in the generator would be measured as the server's latency.
+// sendDue sends the requests whose scheduled time has come (an open loop). A request that cannot be sent on time is
+// counted and dropped, since a queue in the generator would be measured as the server's latency.
 func sendDue(l *loop) {
 	now := time.Since(l.begin)
 

@@ -18,7 +18,7 @@ var errResponse = errors.New("invalid response")
 // response holds the parts of an HTTP response that the generator uses. Its status is 0 while it is incomplete.
 type response struct {
 	status int
-	closes bool // the server closes the connection after it
+	closes bool // the server closes the connection after this response
 }
 
 // parseResponse parses the bytes received for one request.
@@ -65,7 +65,7 @@ func parseResponse(b []byte) (response, error) {
 			return response{}, fmt.Errorf("%w: %w", errResponse, err)
 		}
 		if _, err = io.Copy(io.Discard, full.Body); err != nil {
-			return response{}, nil // treat it as incomplete; if the body is malformed, the request times out
+			return response{}, nil // treat the response as incomplete; if the body is malformed, the request times out
 		}
 		r.closes = full.Close
 	case len(body) < length:

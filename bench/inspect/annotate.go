@@ -11,29 +11,29 @@ type observation struct {
 	At        time.Time
 	From, To  string // addresses
 	Sender    string // the sender's name from its handshake; "" if the handshake was not captured
-	Receiver  string // the receiver's name, on the same terms
-	Body      []byte // nil in the final observation, which only reports Missed
+	Receiver  string // the receiver's name from its handshake; "" if the handshake was not captured
+	Body      []byte // the frame without its header; nil in the final observation, which only reports Missed
 	Message   wire.Message
 	DecodeErr error
 	Kind      string        // the name of the frame's kind
-	Missed    uint64        // the bytes missed so far on all connections (see flow.missed)
+	Missed    uint64        // bytes so far, on all connections, that were not captured or not part of a frame
 	Latency   time.Duration // time since the request; 0 unless this is a response to a captured request
 	Selected  bool          // the frame passed the filter, and is to be printed
-	Line      string        // the output, if Selected
+	Line      string        // the line to print; set only if Selected
 }
 
-// exchangeKey is the same for a request and its response.
+// exchangeKey matches a response with its request: both have the same key.
 type exchangeKey struct {
-	from, to string    // the direction of the request
+	from, to string    // the addresses of the request's sender and receiver
 	kind     wire.Kind // the kind of the request, or byRequestID
-	a, b     uint64    // depends on kind; see exchangeOf
+	a, b     uint64    // identifying numbers, such as a request id, or a shard and an LSN; see exchangeOf
 }
 
 // byRequestID is the exchangeKey.kind of all exchanges that are matched by request id.
 const byRequestID = wire.Get
 
 // exchangeOf returns the key that matches a request with its response. For a frame that is neither, both booleans are
-// false. The response to an Append frame is the Stored frame that acknowledges its last entry.
+// false. The response to an Append frame is the Stored frame that acknowledges the last entry in the Append.
 func exchangeOf(m *wire.Message, from, to string) (key exchangeKey, isRequest, isResponse bool) {
 	switch m.Kind {
 	case wire.Hello, wire.Ping, wire.Get, wire.Write, wire.Count, wire.List:
@@ -73,8 +73,8 @@ type tracker struct {
 	matched int // number of frames that matched the filter, for sampling
 }
 
-// maxTracked bounds the tracker's maps. Some requests never get a response, for example on a broken connection, so all
-// pending requests are forgotten when there are this many.
+// maxTracked is the maximum number of entries in each of the tracker's maps. Some requests never get a response, for
+// example on a broken connection, so all pending requests are forgotten when their number reaches maxTracked.
 const maxTracked = 1 << 16
 
 func newTracker() tracker {

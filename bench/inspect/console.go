@@ -13,8 +13,8 @@ import (
 
 // console is the input and output of an interactive session.
 type console struct {
-	lines   <-chan string // closed at the end of input
-	next    chan<- bool   // a send requests the next line
+	lines   <-chan string // delivers the input lines; closed at the end of input
+	next    chan<- bool   // sending a value asks for the next input line
 	out     io.Writer
 	restore func() // restores the terminal's mode
 }
@@ -51,7 +51,7 @@ func openConsole(prompt string) (console, error) {
 	return console{lines, next, terminal, func() { _ = term.Restore(0, saved) }}, nil
 }
 
-// readLines reads one line for each request on next.
+// readLines reads one line and sends it to lines each time it receives a value on next.
 func readLines(readLine func() (string, error), lines chan<- string, next <-chan bool) {
 	defer close(lines)
 

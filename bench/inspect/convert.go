@@ -34,7 +34,7 @@ type encCommand struct {
 	Unchecked bool `help:"Also encode frames that a node would reject."`
 }
 
-// Run encodes the lines of standard input. It stops at the first invalid one.
+// Run encodes each JSON line of standard input as a frame. It stops at the first invalid line.
 func (c encCommand) Run() error {
 	lines := bufio.NewScanner(os.Stdin)
 	lines.Buffer(nil, 4*wire.MaxFrame)

@@ -2,6 +2,6 @@
 // JSON, an interactive client, a proxy, a packet tap, a Wireshark dissector and a replayer. docs/wire.md shows how to
 // use them.
 //
-// The tools take the names and types of fields from the codec's own frame table, so they all support a new kind or
-// field without changes.
+// The tools take the names and types of fields from wire.Codec.Layouts, so they all support a new frame kind or field
+// without changes.
 package inspect

@@ -8,13 +8,13 @@ import (
 	"tandem/wire"
 )
 
-// Filter selects the frames to print. A response is printed if its request was.
+// Filter selects the frames to print. A response is printed if its request was printed.
 type Filter struct {
 	Kind    []string `help:"Print only these frame kinds and their responses (default: all except background traffic; see --chatter)." placeholder:"KIND"`
 	Shard   int64    `help:"Print only frames for this shard (default: any)." default:"-1"`
 	ID      string   `name:"id" help:"Print only frames for the user with this id."`
 	Sample  int      `help:"Print one in this many requests, with its response." default:"1"`
-	Chatter bool     `help:"Also print background traffic: pings, leases, Raft messages, applied and scrub."`
+	Chatter bool     `help:"Also print background traffic: pings, leases, Raft messages, and the frame kinds applied and scrub."`
 }
 
 // validateFilter rejects unknown kinds and a sample rate below 1. Errors wrap ErrSettings.
@@ -35,7 +35,8 @@ func validateFilter(f Filter) error {
 	return nil
 }
 
-// matches reports whether a frame passes the filter on its own, regardless of sampling and of its request.
+// matches reports whether a frame passes the filters on kind, shard and user id. It does not consider --sample, or
+// whether a response's request was printed.
 func matches(f *Filter, m *wire.Message, kindName string) bool {
 	kindOK := slices.Contains(f.Kind, kindName) || len(f.Kind) == 0 && (f.Chatter || !isBackground(m.Kind))
 

@@ -15,7 +15,7 @@ func recordLatency(h *hdrhistogram.Histogram, latency time.Duration) {
 	_ = h.RecordValue(min(max(1, latency.Microseconds()), maxLatencyMicros))
 }
 
-// millis converts a histogram value to milliseconds.
+// millis converts microseconds, the unit of the histograms, to milliseconds.
 func millis(micros int64) float64 { return float64(micros) / 1000 }
 
 func formatMillis(d time.Duration) string {

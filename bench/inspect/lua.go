@@ -10,7 +10,7 @@ import (
 	"tandem/wire"
 )
 
-// dissectorTemplate is the dissector with placeholders for the frame table.
+// dissectorTemplate is the Lua source of the Wireshark dissector, with placeholders for the frame layouts.
 //
 //go:embed dissector.lua
 var dissectorTemplate string

@@ -101,7 +101,8 @@ func (c ncCommand) Run(interrupted Early) error {
 	}
 }
 
-// interpret returns the frame to send for an input line or, if the line needs none or is invalid, the output to print.
+// interpret returns the frame to send for an input line. For a line that is invalid or sends no frame, it returns text
+// to print instead.
 func interpret(s session, line string, id uint64) (frame []byte, output string) {
 	line = strings.TrimSpace(line)
 	words := strings.Fields(line)

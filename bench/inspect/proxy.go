@@ -99,9 +99,9 @@ func forwardConn(client net.Conn, target string, segments chan<- segment) {
 	<-done
 }
 
-// forwardBytes copies one direction of a connection. It sends each segment to segments before forwarding it, so that a
-// response is never printed before its request. If printing falls behind, segments are left out rather than delaying
-// the connection; the resulting gap in Seq is reported as missed bytes.
+// forwardBytes copies one direction of a connection. It sends each chunk to segments for printing before it forwards
+// the chunk, so that a response is never printed before its request. If segments is full, the chunk is forwarded
+// without being printed, so that the connection is not delayed. The summary counts such chunks as missed bytes.
 func forwardBytes(from, to net.Conn, s segment, segments chan<- segment, done chan<- struct{}) {
 	buffer := make([]byte, 64<<10)
 	for {
@@ -124,7 +124,8 @@ func forwardBytes(from, to net.Conn, s segment, segments chan<- segment, done ch
 		}
 	}
 
-	// Close only this direction, because the other may still carry data, as it does with nc -N.
+	// Close only this direction, because the opposite direction may still carry data. For example, nc -N closes its
+	// side before it reads the response.
 	if conn, ok := to.(interface{ CloseWrite() error }); ok {
 		_ = conn.CloseWrite()
 	}

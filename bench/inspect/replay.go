@@ -65,8 +65,8 @@ func (c replayCommand) Run(interrupted Early) error {
 
 // capturedRequest is a client request in a capture.
 type capturedRequest struct {
-	offset  time.Duration // since the first request
-	node    string        // name or address
+	offset  time.Duration // time since the first request in the capture
+	node    string        // the name or address of the node that received the request
 	object  map[string]any
 	outcome string // the outcome (see outcomeOf) of the captured response; "" if there is none
 }
@@ -88,7 +88,7 @@ func readCapture(in io.Reader) ([]capturedRequest, error) {
 
 	var requests []capturedRequest
 	var start time.Time
-	pending := map[requestKey]int{} // index in requests
+	pending := map[requestKey]int{} // the index in requests of each request that has no response yet
 
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, 4*wire.MaxFrame)
@@ -131,16 +131,18 @@ type replayKey struct {
 	id   uint64
 }
 
-// sentRequest announces a replayed request. If err is set, the request could not be sent and the replay must stop.
+// sentRequest tells compareResponses about a request that is being replayed. If err is set, the request could not be
+// sent and the replay must stop.
 type sentRequest struct {
 	key  replayKey
 	at   time.Time
-	want string // the outcome in the capture
+	want string // the outcome (see outcomeOf) of the captured response; "" if there is none
 	err  error
 }
 
-// resend sends the requests with their original spacing divided by speed. Before it writes a request, it announces it
-// on the channel sent, so that the announcement always precedes the response. It closes sent at the end.
+// resend sends the requests with their original spacing divided by speed. It reports each request on the channel sent
+// before writing it to the node, so that the receiver learns of the request before its response arrives. It closes sent
+// at the end.
 func resend(requests []capturedRequest, sessions map[string]session, speed float64, sent chan<- sentRequest) {
 	defer close(sent)
 

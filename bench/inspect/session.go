@@ -25,7 +25,7 @@ var ErrSession = errors.New("connection failed")
 
 const (
 	responseTimeout  = 5 * time.Second
-	defaultDeadline  = time.Second // for a write that specifies none
+	defaultDeadline  = time.Second // the time allowed for a write that specifies no deadline
 	defaultListLimit = 10
 )
 
@@ -37,7 +37,7 @@ type session struct {
 	Raw         net.Conn
 	In          *bufio.Reader
 	Codec       wire.Codec
-	ClockOffset int64 // ns by which the node's boot-time clock is ahead of this machine's
+	ClockOffset int64 // the node's CLOCK_BOOTTIME minus this machine's, in nanoseconds
 }
 
 // openSession connects to a node and performs the handshake. Errors wrap ErrSession.
@@ -153,7 +153,7 @@ func receiveFrames(s session, out chan<- received) {
 	for {
 		body, err := wire.ReadFrame(s.In, nil)
 		r := received{At: time.Now(), Node: s.Node, Body: body, Err: err}
-		_ = s.Codec.Decode(&r.Message, body) // Show reports the error
+		_ = s.Codec.Decode(&r.Message, body) // frametext.Show reports any error when the frame is printed
 
 		out <- r
 		if err != nil {

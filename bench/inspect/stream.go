@@ -19,11 +19,11 @@ type segment struct {
 type flow struct {
 	synced bool   // a frame boundary has been found
 	next   uint32 // sequence number of the next expected byte
-	buffer []byte // an incomplete frame
-	missed uint64 // bytes that were not captured or were not part of a frame
+	buffer []byte // the bytes received so far of an incomplete frame
+	missed uint64 // the number of bytes that were not captured or were not part of a frame
 }
 
-// minFrameSize is the size of a header plus an array of a kind and a request id.
+// minFrameSize is the size of the smallest frame: a header, and an array of only a kind and a request id.
 const minFrameSize = wire.HeadSize + 3
 
 // frameSize returns the size, including the header, of the frame at the start of b, or false if b does not start with a

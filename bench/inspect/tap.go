@@ -16,7 +16,8 @@ import (
 	"golang.org/x/net/bpf"
 )
 
-// maxPacketSize is the capture length. Loopback delivers packets with up to 64 KiB of payload.
+// maxPacketSize is the maximum number of bytes captured of each packet. Loopback delivers packets with up to 64 KiB of
+// payload.
 const maxPacketSize = 1 << 17
 
 // pcapngMagic starts every pcapng file.
@@ -101,7 +102,8 @@ func openInterface(name string, first, last uint16) (packetSource, error) {
 	return packetSource{handle.ReadPacketData, layers.LayerTypeEthernet}, nil
 }
 
-// portFilter returns a BPF program that accepts TCP over IPv4 or IPv6 on Ethernet if either port is from first to last.
+// portFilter returns a BPF program that accepts TCP over IPv4 or IPv6 on Ethernet if the source or destination port is
+// in the range [first, last].
 func portFilter(first, last uint32) []bpf.Instruction {
 	const (
 		ipv6           = 0x86dd
@@ -161,8 +163,8 @@ func openCapture(path string) (packetSource, error) {
 	return packetSource{reader.ReadPacketData, reader.LinkType()}, nil
 }
 
-// readPackets sends the TCP payloads to and from the ports first to last, and closes segments when the source ends. It
-// reports any error other than io.EOF on readErr.
+// readPackets sends to segments the payload of each TCP packet whose source or destination port is in [first, last]. It
+// closes segments when the source ends. It reports any error other than io.EOF on readErr.
 func readPackets(source packetSource, first, last uint16, segments chan<- segment, readErr chan<- error) {
 	defer close(segments)
 

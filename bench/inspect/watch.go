@@ -22,15 +22,15 @@ type Output struct {
 }
 
 const (
-	// maxFlows limits the number of flows (directions of connections) and the number of hops in the summary. At the
-	// limit, all flows are forgotten, and new hops are left out of the summary.
+	// maxFlows limits two maps: the reassembly state of each direction of each connection, and the rows of the latency
+	// summary. When the first is full, it is cleared. When the second is full, it gets no new rows.
 	maxFlows = 1 << 14
 
 	// drainTimeout is how long watch keeps printing already captured frames after an interrupt.
 	drainTimeout = 200 * time.Millisecond
 )
 
-// watch prints the frames in a stream of segments until it ends or is interrupted, and then a latency summary.
+// watch prints the frames in a stream of segments until it ends or is interrupted, and then prints a latency summary.
 // Decoding, annotating and printing run concurrently as a pipeline.
 func watch(segments <-chan segment, interrupted Early, f Filter, format string, out io.Writer) error {
 	decoded := make(chan observation, 64)
@@ -94,8 +94,8 @@ func decodeFrames(segments <-chan segment, out chan<- observation) {
 	out <- observation{Missed: missed}
 }
 
-// annotateFrames annotates each frame and formats the selected ones. It forwards all of them, because the summary also
-// covers those that are not printed.
+// annotateFrames annotates each frame and formats the selected ones. It forwards every frame, because the summary also
+// covers frames that are not printed.
 func annotateFrames(in <-chan observation, f Filter, format string, out chan<- observation) {
 	defer close(out)
 
@@ -179,8 +179,8 @@ func addToSummary(sum summary, o observation) summary {
 	return sum
 }
 
-// printSummary prints the totals and a table of latencies by hop. In JSON format it prints nothing, so that the output
-// stays parseable.
+// printSummary prints the totals and a table of latencies by kind of response, sender and receiver. In JSON format it
+// prints nothing, so that the output stays parseable.
 func printSummary(sum summary, out io.Writer, format string) error {
 	if format != "text" {
 		return nil

@@ -12,20 +12,20 @@ import (
 	"tandem/wire/proc"
 )
 
-// Open files that a run needs besides its connections.
+// The numbers of open files that a run needs besides its connections.
 const (
-	BaseFiles  = 16 // outputs, reports, DNS lookups and the Go runtime
+	BaseFiles  = 16 // in every run: outputs, reports, DNS lookups and the Go runtime
 	proxyFiles = 13 // per ordered pair of processes in bench's own cluster: a proxy's listener and connections
 	childFiles = 4  // per process in bench's own cluster: logs and text-port connections
 )
 
 const (
-	defaultConnections = 4096 // the default, unless the limit of open files is too low for it
+	defaultConnections = 4096 // used if --connections is 0, unless the limit of open files is too low
 	minConnections     = 8    // a run is rejected if the limit of open files allows fewer connections
 )
 
-// FilesNeeded returns how many files a run opens besides its connections. nodes is the size of bench's own cluster, or
-// 0 if there is none.
+// FilesNeeded returns how many files a run opens besides its connections. nodes is the size of the cluster that bench
+// starts for the run, or 0 if it starts none.
 func FilesNeeded(nodes int) int {
 	if nodes == 0 {
 		return BaseFiles
@@ -82,8 +82,8 @@ func MemoryNeeded(operations float64, users uint64, check bool) float64 {
 	return need
 }
 
-// CheckMemory rejects a run that needs more bytes than are available, since the kernel would kill it before it wrote a
-// report.
+// CheckMemory rejects a run that needs more bytes than are available, since the kernel would kill bench before it wrote
+// a report.
 func CheckMemory(need, available float64) error {
 	if need <= available {
 		return nil

@@ -20,14 +20,15 @@ var RealClock = Clock{time.Now, time.Sleep}
 
 const (
 	stallCheckInterval = time.Millisecond
-	minStall           = 3 * time.Millisecond // shorter delays are ordinary scheduling jitter
+	minStall           = 3 * time.Millisecond // the shortest stall; less is ordinary scheduling jitter
 )
 
-// Stall is an interval without progress, relative to the start of the run.
+// Stall is an interval in which this process, a disk or the target made no progress. Its times are relative to the
+// start of the run.
 type Stall struct{ From, To time.Duration }
 
-// watchStalls detects stalls of this process: it sleeps in a loop until quit is closed, and reports every late wake-up.
-// Whatever delayed a wake-up also delayed this process's requests.
+// watchStalls detects stalls of this process: it sleeps in a loop until quit is closed, and reports every wake-up that
+// comes more than minStall late. Whatever delayed a wake-up also delayed this process's requests.
 func watchStalls(clock Clock, start time.Time, stalls chan<- Stall, quit <-chan struct{}) {
 	for !shutdown.Requested(quit) {
 		due := clock.Now().Add(stallCheckInterval)

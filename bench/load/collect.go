@@ -35,7 +35,7 @@ func newInbox() inbox {
 }
 
 // collect records everything from the inbox and sends a progress update every second. When in.Samples is closed, it
-// closes updates and sends the outcome. It keeps the individual samples only if j.Check is set.
+// closes updates and sends the outcome to result. It keeps the individual samples only if j.Check is set.
 func collect(j Job, start time.Time, in inbox, updates chan<- Progress, result chan<- Outcome) {
 	o := Outcome{Tally: NewTally(j.Budget, j.Width)}
 	var packed [][]byte
@@ -100,7 +100,7 @@ func collect(j Job, start time.Time, in inbox, updates chan<- Progress, result c
 	}
 }
 
-// addToProgress counts a sample. The first sample of a phase resets the counts.
+// addToProgress adds one request to the progress counts. The first request of a phase resets the counts.
 func addToProgress(p Progress, s target.Sample, budget time.Duration) Progress {
 	if s.Phase != p.Phase {
 		p = Progress{Phase: s.Phase, Event: p.Event}
@@ -117,7 +117,7 @@ func addToProgress(p Progress, s target.Sample, budget time.Duration) Progress {
 }
 
 // pack serializes samples to save garbage collection time. As Go values, the samples of a long run are hundreds of MiB
-// with many pointers, and scanning them in every cycle would take CPU time from the system under test.
+// with many pointers, and scanning those in every collection would take CPU time from the system under test.
 func pack(samples []target.Sample) ([]byte, error) {
 	var buffer bytes.Buffer
 	encoder := msgpack.NewEncoder(&buffer)

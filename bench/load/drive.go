@@ -31,14 +31,14 @@ type generator struct {
 type scheduledOp struct {
 	op     workload.Operation
 	due    time.Time
-	queued bool // the start was delayed because this operation, or an earlier one, waited for a connection
+	queued bool // the start was delayed because this or an earlier operation waited for a connection
 }
 
-// stopPollInterval is how often a sleeping schedule checks whether to stop.
+// stopPollInterval is how often drive checks whether to stop while it waits for the next operation to be due.
 const stopPollInterval = 250 * time.Millisecond
 
 // drive starts the operations of a phase on schedule, without waiting for responses, until all have started or stop is
-// closed. It then waits for them to finish, and returns the number of new users that they tried to create.
+// closed. It then waits for the operations to finish, and returns the number of new users that they tried to create.
 func drive(g generator, p phase, stop <-chan struct{}) (created uint64) {
 	inFlight := make(chan struct{}, p.MaxInFlight)
 	queued := false
@@ -73,7 +73,7 @@ func drive(g generator, p phase, stop <-chan struct{}) (created uint64) {
 		go execute(g, p, scheduledOp{op, due, queued}, inFlight)
 	}
 
-	// Acquire every slot, which blocks until all operations in flight have finished.
+	// Fill inFlight completely, which blocks until all operations in flight have finished.
 	for range p.MaxInFlight {
 		inFlight <- struct{}{}
 	}

@@ -13,5 +13,5 @@ func RoundDuration(d time.Duration) time.Duration {
 	return d.Round(10 * time.Microsecond)
 }
 
-// Microseconds converts a histogram value to a duration.
+// Microseconds converts a number of microseconds, the unit of the latency histograms, to a duration.
 func Microseconds(n int64) time.Duration { return time.Duration(n) * time.Microsecond }

@@ -2,7 +2,7 @@ package load
 
 import "time"
 
-// Event is a fault that was injected during a run, or the repair of one.
+// Event is a fault that was injected during a run, or a step that undid a fault.
 type Event struct {
 	At   time.Duration `json:"at"`
 	Took time.Duration `json:"took"`
@@ -12,13 +12,13 @@ type Event struct {
 	Err  string        `json:"error,omitempty"`
 	Heal bool          `json:"heal,omitempty"` // the event undoes an earlier one
 
-	Disk  *DiskResult  `json:"disk,omitempty"`  // set on the last event of a disk trial
-	Noisy *NoisyResult `json:"noisy,omitempty"` // set on the last event of a noisy trial
+	Disk  *DiskResult  `json:"disk,omitempty"`  // set on the last event of a disk fault
+	Noisy *NoisyResult `json:"noisy,omitempty"` // set on the last event of a kill while all disks are slow
 }
 
 // DiskResult is the result of a trial that injects a disk fault into a node.
 type DiskResult struct {
-	Notes       []string      `json:"notes"`            // the exact steps taken
+	Notes       []string      `json:"notes"`            // what each step did, such as which bit it flipped
 	Hits        uint64        `json:"hits,omitempty"`   // the number of system calls that the fault affected
 	Exits       int           `json:"ended,omitempty"`  // how often the node exited and was restarted
 	MustReport  bool          `json:"must"`             // the node ran into the fault, so its log must report it

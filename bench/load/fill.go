@@ -29,25 +29,26 @@ const (
 )
 
 const (
-	maxBatchesInFlight   = 6  // more would add no throughput, and the gateway serves only a few concurrently
+	// Concurrent batch requests; more add no throughput, and the gateway serves only a few at once.
+	maxBatchesInFlight   = 6
 	fillAttempts         = 10 // the maximum number of attempts for a create that gets 503
 	fillRetryDelay       = 200 * time.Millisecond
 	fillProgressInterval = 2 * time.Second
 )
 
-// The outcome of a create is a string: the reason for its failure, or "" on success. The outcomes below get special
-// treatment.
+// The outcome of a create is a string: the reason for its failure, or "" on success. Fill recognizes the following
+// outcomes, to decide whether and how to retry.
 const (
 	outcomeExists      = "status 409 Conflict"
 	outcomeUnavailable = "status 503" // matched as a prefix
 	outcomeNoBatches   = "batches are not supported"
 )
 
-// UserRange is a range of user numbers.
+// UserRange is a range of indexes into the sequence of users that a seed generates.
 type UserRange struct{ First, Count uint64 }
 
 // Fill creates users through the REST API, batchSize per request. The users are a range of those that seed generates.
-// Fill prints its progress, and stops when the client is interrupted.
+// Fill prints its progress, and stops when c.Early is closed.
 func Fill(c target.Client, seed uint64, users UserRange, connections, batchSize int) error {
 	if batchSize > 1 {
 		connections = min(connections, maxBatchesInFlight)
@@ -101,7 +102,8 @@ func Fill(c target.Client, seed uint64, users UserRange, connections, batchSize 
 	return nil
 }
 
-// splitRange sends users in ranges of the given size until quit is closed, and then closes batches.
+// splitRange divides users into ranges of the given size and sends them to batches. It closes batches when it is done
+// or quit is closed.
 func splitRange(users UserRange, size uint64, batches chan<- UserRange, quit <-chan struct{}) {
 	defer close(batches)
 
@@ -114,8 +116,8 @@ func splitRange(users UserRange, size uint64, batches chan<- UserRange, quit <-c
 	}
 }
 
-// fillError returns an error that summarizes the failed creates, which failures counts by outcome. next is the first
-// user number after the range that was filled.
+// fillError returns an error that summarizes the failed creates. failures has their number for each reason. next is the
+// first user number after the range that was filled.
 func fillError(failures map[string]uint64, next uint64) error {
 	kind := errFill
 	var reasons []string

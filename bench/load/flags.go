@@ -13,7 +13,7 @@ import (
 
 // Flags are the settings shared by the commands that generate load.
 type Flags struct {
-	Records      uint64        `help:"Number of users to create before the mix starts." default:"10000"`
+	Records      uint64        `help:"Number of users to create before the mix of operations starts." default:"10000"`
 	Keys         string        `help:"Key distribution: uniform, zipfian or latest (default: that of the mix)." enum:",uniform,zipfian,latest" default:""`
 	Size         int           `help:"Minimum length of a user's name in bytes." default:"0"`
 	Seed         uint64        `help:"Seed of the sequence of operations." default:"1"`
@@ -23,7 +23,7 @@ type Flags struct {
 	Timeout      time.Duration `help:"Request timeout." default:"1s"`
 	Budget       time.Duration `help:"Latency that no request may exceed." default:"250ms"`
 	MaxStall     time.Duration `name:"max-stall" aliases:"most-stall" help:"Longest stall of the load generator that still allows a verdict." default:"100ms"`
-	Probe        string        `help:"Directory on the nodes' disk to probe for stalls. Late requests that overlap a disk stall are excused." type:"existingdir"`
+	Probe        string        `help:"Directory on the nodes' disk to probe for stalls. A request that overlaps a disk stall may exceed --budget without failing the run." type:"existingdir"`
 	MaxSync      time.Duration `name:"max-sync" aliases:"most-sync" help:"A small synced write to the probed disk that takes longer than this counts as a stall." default:"100ms"`
 	Settle       time.Duration `help:"How long to keep retrying when creating the users, and when reading them back at the end." default:"30s"`
 	CheckTimeout time.Duration `name:"check-timeout" help:"Time limit for checking one user's history. A check that takes longer is inconclusive." default:"20s"`
@@ -73,7 +73,7 @@ func NewWorkload(f Flags, mixName string) workload.Workload {
 	})
 }
 
-// NewJob returns a job with all three phases enabled.
+// NewJob returns a job that creates the users, runs the mix of operations, and reads the users back.
 func NewJob(f Flags, w workload.Workload, service target.Service, rate float64, duration time.Duration) Job {
 	const maxSlots = 400
 	width := 100 * time.Millisecond

@@ -15,29 +15,29 @@ type Job struct {
 	Target   target.Service
 	Workload workload.Workload
 	Rate     float64       // operations per second
-	Duration time.Duration // how long the run phase lasts; 0 to run until the script ends
+	Duration time.Duration // how long the mix of operations runs; 0 to run until Script ends
 	Timeout  time.Duration
-	Budget   time.Duration // a slower request is late
+	Budget   time.Duration // the latency budget; a request that takes longer counts as late
 	Width    time.Duration // the length of one time slot in the report's timeline
-	Settle   time.Duration // how long the load and check phases keep retrying
+	Settle   time.Duration // how long to keep retrying when creating the users and when reading them back
 
 	Connections     int
-	ConnectionLimit string // why Connections is lower than usual, or ""
+	ConnectionLimit string // why Connections is below the default; "" if it is not
 	KeepAlive       bool
 
-	Load    bool // run the load phase
+	Load    bool // create the initial users (the load phase)
 	Mixed   bool // run the mix of operations (the run phase)
-	Check   bool // keep all samples and run the check phase
+	Check   bool // keep all samples, and read all users back at the end (the check phase)
 	Shared  bool // other clients may write, so counts and lists are not checked
 	Partial bool // accept that some users may be unreadable at the end
 
 	Probe   string        // a directory on the nodes' disk to probe for stalls, or ""
-	MaxSync time.Duration // a slower write to Probe is a stall
+	MaxSync time.Duration // a synced write in Probe that takes longer counts as a disk stall
 
 	Clock  Clock
 	Early  <-chan struct{} // closed to interrupt the run
 	Script Script
-	Show   func(updates <-chan Progress, done chan<- struct{}) // closes done after updates is closed
+	Show   func(updates <-chan Progress, done chan<- struct{}) // displays progress, then closes done
 }
 
 // Script acts on the cluster, for example by injecting faults, while the mix of operations runs. When it has finished,
@@ -45,26 +45,26 @@ type Job struct {
 // mix began.
 type Script func(start, mixStart time.Time, events chan<- Event, quit <-chan struct{}, result chan<- error)
 
-// Workers is the number of requests in flight during the load and check phases.
+// Workers is the number of requests in flight while the initial users are created and while they are read back.
 const Workers = 64
 
 // Outcome is everything that a run recorded.
 type Outcome struct {
-	Replication *Replication // measured during the run phase; nil if the target does not report it
+	Replication *Replication // time without an in-sync backup during the mix; nil if the target does not report it
 
 	Died            error // set if a process of bench's own cluster exited unexpectedly
 	Tally           Tally
 	Samples         []target.Sample // empty unless Job.Check is set
 	Stalls          []Stall         // the stalls of this process
-	DiskStalls      []Stall         // the stalls of the probed disk
+	DiskStalls      []Stall         // the stalls of the disk that holds Job.Probe
 	Events          []Event
 	From            time.Duration      // when the run phase began, relative to the start of the job
 	Seconds         map[string]float64 // duration of each phase
 	Base            uint64             // number of users before the run
-	ConnectionLimit string             // copied from the job
+	ConnectionLimit string             // copied from Job.ConnectionLimit
 	Suspended       time.Duration      // how long this machine was suspended
 	Shortages       []string           // resources that this machine ran short of
-	Missing         int                // users that the load phase could not create in time
+	Missing         int                // number of initial users that could not be created within Job.Settle
 	ReadBack        ReadBack
 	Err             error
 }
@@ -129,7 +129,8 @@ func Run(j Job, out chan<- Outcome) {
 		}
 	}
 
-	// Stop the observers. Wait only briefly for the progress display, which blocks if nothing reads its output.
+	// Stop the goroutines that observe the run. Wait only briefly for the progress display, which blocks if nothing
+	// reads its output.
 	close(stopWatching)
 	err = errors.Join(err, <-watched)
 	if err == nil && shutdown.Requested(j.Early) {
@@ -154,7 +155,8 @@ func Run(j Job, out chan<- Outcome) {
 	out <- o
 }
 
-// watchHost reports stalls of this process and of the probed disk until quit is closed, then sends the probe's error.
+// watchHost reports stalls of this process and of the disk that holds j.Probe until quit is closed. It then sends
+// probeDisk's error, or nil, to result.
 func watchHost(j Job, start time.Time, in inbox, quit <-chan struct{}, result chan<- error) {
 	probed := make(chan error, 1)
 	if j.Probe == "" {

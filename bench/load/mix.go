@@ -15,11 +15,12 @@ type mixResult struct {
 	ran         bool
 	start       time.Time
 	elapsed     time.Duration
-	created     uint64       // new users that the mix tried to create
-	replication *Replication // nil if the target does not report it
+	created     uint64       // the number of new users that the mix tried to create
+	replication *Replication // time without an in-sync backup; nil if the target does not report it
 }
 
-// runMix runs a job's mix and its script concurrently, unless the job has no mix or was interrupted.
+// runMix runs a job's mix of operations and its fault script concurrently, unless the job has no mix or was
+// interrupted.
 func runMix(g generator, j Job, events chan<- Event) (mixResult, error) {
 	// Poll /status with a separate client, so that polling does not take a connection away from the load.
 	observer := target.NewClient(j.Target, 1, true, StatusTimeout, g.client.Start)
@@ -66,7 +67,7 @@ func runMix(g generator, j Job, events chan<- Event) (mixResult, error) {
 
 // superviseScript runs a job's script and returns when the run phase is over. It closes stopLoad if the job is
 // interrupted, or when the script ends in a job without a duration. In all other cases stopLoad stays open, so that
-// every scheduled operation starts, however late.
+// every scheduled operation is sent, even if the generator has fallen behind.
 func superviseScript(j Job, start, mixStart time.Time, events chan<- Event, stopLoad chan<- struct{}) error {
 	quit := make(chan struct{})
 	result := make(chan error, 1)
@@ -95,7 +96,7 @@ func superviseScript(j Job, start, mixStart time.Time, events chan<- Event, stop
 		return err
 	}
 
-	// The script ended before the run phase did. If the job has a duration, wait until it is over.
+	// The script ended before the run phase did. If the job has a duration, wait until that duration has passed.
 	if j.Duration > 0 {
 		select {
 		case <-timeUp:

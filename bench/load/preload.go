@@ -11,8 +11,8 @@ import (
 	"tandem/bench/workload"
 )
 
-// batchBytes is the approximate size limit of a batch request. It reduces the number of users per batch if they are
-// large.
+// batchBytes is the approximate size limit of a batch request. With large users, a batch holds fewer of them to stay
+// near the limit.
 const batchBytes = 64 << 10
 
 // loadPhase returns the phase that creates a job's initial users.
@@ -78,8 +78,8 @@ func sendBatch(g generator, p phase, keys []uint64) (retry []uint64) {
 	unsupported.Body = true // a batch result does not contain the user
 
 	for i, op := range ops {
-		// Retry a rejected user with a single create. A proxy may have rejected the batch as such; if the user itself
-		// is invalid, the single create will report that.
+		// Retry a rejected user with a single create. A proxy may have rejected the request only because it was a
+		// batch. If the user itself is invalid, the single create will report that.
 		if err == nil && results[i].Status/100 == 4 {
 			retry = append(retry, op.Key)
 			continue

@@ -14,12 +14,12 @@ const (
 // probe configures probeDisk.
 type probe struct {
 	Dir     string
-	MaxSync time.Duration // a slower write is a stall
+	MaxSync time.Duration // a synced write that takes longer counts as a stall
 	Start   time.Time     // stalls are reported relative to this time
 }
 
-// probeDisk repeatedly writes and syncs a small file until quit is closed, and reports every slow write. During such a
-// write the disk stalled for all processes, so the delay is not the fault of a node.
+// probeDisk repeatedly writes and syncs a small file until quit is closed, and reports every slow write as a stall.
+// Such a stall affects all processes that use the disk, so requests that it delays are not the fault of a node.
 func probeDisk(p probe, stalls chan<- Stall, quit <-chan struct{}) error {
 	file, err := os.CreateTemp(p.Dir, "probe-")
 	if err != nil {

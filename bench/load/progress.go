@@ -22,10 +22,10 @@ type Progress struct {
 	Max          time.Duration
 	Late, Failed uint64
 	Stall        time.Duration // the longest stall of this process
-	Event        string        // the events since the previous update
+	Event        string        // the descriptions of the fault events since the previous update
 }
 
-// updatesPerLine is the number of updates for each line that PlainProgress prints.
+// updatesPerLine is how many progress updates pass between the periodic lines of PlainProgress.
 const updatesPerLine = 5
 
 // IsTerminal reports whether a file is a terminal.
@@ -111,7 +111,7 @@ func barProgress(totals map[string]int64) func(updates <-chan Progress, done cha
 	}
 }
 
-// latestText returns a decorator that shows the last text received. Only one goroutine may call it.
+// latestText returns a decorator that shows the last text received. Only one goroutine may call the decorator.
 func latestText(texts <-chan string) func(decor.Statistics) string {
 	latest := ""
 	return func(decor.Statistics) string {

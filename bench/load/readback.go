@@ -11,12 +11,12 @@ import (
 	"tandem/bench/workload"
 )
 
-// ReadBack is the result of the check phase. The count and the lists are only checked if every user could be read and
-// no other client writes.
+// ReadBack is the result of reading all users back at the end of a run (the check phase). The count and the lists are
+// only checked if every user could be read and no other client writes.
 type ReadBack struct {
 	Attempted    bool
-	Unreadable   int    // users that could not be read in time
-	Present      uint64 // users of this run that exist
+	Unreadable   int    // the number of users that could not be read within Job.Settle
+	Present      uint64 // the number of this run's users that exist
 	Counted      bool   // Count is valid
 	Count        uint64
 	CountErr     error
@@ -42,7 +42,7 @@ func checkPhase(j Job) phase {
 	}
 }
 
-// getOperation returns the check phase's operation for a key.
+// getOperation returns the get that reads back the user with the given key.
 func getOperation(w workload.Workload, key, _ uint64) (workload.Operation, uint64) {
 	id := workload.MakeUser(w.Users, key).ID
 	return workload.Operation{Kind: workload.OpGet, Key: key, User: workload.User{ID: id}}, 0
@@ -66,8 +66,8 @@ func countUsers(c target.Client, b ReadBack, base uint64, deadline time.Time) Re
 	return b
 }
 
-// checkLists compares the target's list of users with the users in b. If the count was correct, it first checks a few
-// pages. It then checks the complete list, unless that has more than maxListedUsers.
+// checkLists compares the target's list of users with the users in b. If b.Count is as expected, it first checks a few
+// pages. It then checks the complete list, unless there are more than maxListedUsers users.
 func checkLists(c target.Client, b ReadBack, base uint64) ReadBack {
 	total := base + b.Present
 	if b.CountErr == nil && b.Count == total {
@@ -172,6 +172,6 @@ func VerifyList(c target.Client, users map[string]workload.User, wantOthers uint
 	if missing == 0 && different == 0 && others == wantOthers {
 		return ""
 	}
-	return fmt.Sprintf("of %d users read back, %d are not listed and %d differ; %d other users are listed, expected %d",
+	return fmt.Sprintf("of %d users read by id, the list omits %d and differs for %d; it has %d others, expected %d",
 		len(users), missing, different, others, wantOthers)
 }

@@ -13,7 +13,8 @@ import (
 )
 
 // How often a gateway's /status is read during a run, and how long a read may take. The nodes themselves count the time
-// without an in-sync backup. Polling is needed only because a node's counter is lost when it restarts.
+// without an in-sync backup. Reading at the start and the end would suffice, except that a node's counter is lost when
+// the node restarts.
 const (
 	statusInterval = time.Second
 	StatusTimeout  = 3 * time.Second
@@ -24,7 +25,7 @@ const (
 type Replication struct {
 	Observed    time.Duration `json:"observed"`
 	OneReplica  time.Duration `json:"oneReplica"`
-	Counted     bool          `json:"oneReplicaCounted"` // false if no node reports that time, as in older releases
+	Counted     bool          `json:"oneReplicaCounted"` // OneReplica is valid; older nodes do not report it
 	ViewChanges uint64        `json:"viewChanges"`
 }
 
@@ -36,11 +37,11 @@ func (r Replication) Percent() float64 {
 // String formats the measurement for a report.
 func (r Replication) String() string {
 	if !r.Counted {
-		return fmt.Sprintf("%d view changes; the nodes do not report the time on one replica", r.ViewChanges)
+		return fmt.Sprintf("%d view changes; the nodes do not report the time without an in-sync backup", r.ViewChanges)
 	}
 
-	return fmt.Sprintf("one replica for %.2f s of %.1f s (%.1f %%); %d view changes", r.OneReplica.Seconds(),
-		r.Observed.Seconds(), r.Percent(), r.ViewChanges)
+	return fmt.Sprintf("some shard had no in-sync backup for %.2f s of %.1f s (%.1f %%); %d view changes",
+		r.OneReplica.Seconds(), r.Observed.Seconds(), r.Percent(), r.ViewChanges)
 }
 
 // AddReplication adds up the measurements of two parts of a run. A nil argument means that the part was not measured.
@@ -56,7 +57,7 @@ func AddReplication(a, b *Replication) *Replication {
 		a.ViewChanges + b.ViewChanges}
 }
 
-// ClusterStatus is what bench needs of a gateway's /status. It has no shards if it could not be read.
+// ClusterStatus is what bench needs of a gateway's /status. Shards is empty if /status could not be read.
 type ClusterStatus struct {
 	At    time.Time
 	Nodes []struct {
@@ -98,7 +99,7 @@ func ReadStatus(c target.Client) ClusterStatus {
 	return status
 }
 
-// ReplicationMeter merges successive readings of /status. It is a value: AddStatus returns a new one.
+// ReplicationMeter merges successive readings of /status. It is immutable: AddStatus returns an updated copy.
 type ReplicationMeter struct {
 	readings    int
 	first, last time.Time
@@ -169,15 +170,16 @@ func ReplicationOf(m ReplicationMeter) *Replication {
 	observed := m.last.Sub(m.first)
 	return &Replication{
 		Observed: observed,
-		// Capped, because the nodes' counters are read at slightly different times.
+		// Cap the time at the observed period, which it can exceed because the nodes' counters are read at slightly
+		// different times.
 		OneReplica:  min(observed, time.Duration(m.seconds*float64(time.Second))),
 		Counted:     len(m.nodes) > 0,
 		ViewChanges: m.epochs - m.firstEpochs,
 	}
 }
 
-// watchReplication polls /status, starting from the reading first, until quit is closed. It then sends the measurement
-// to result, or nil if first is empty.
+// watchReplication polls /status until quit is closed; first is the initial reading. It then sends the measurement to
+// result. If first is empty, it sends nil at once.
 func watchReplication(c target.Client, first ClusterStatus, quit <-chan struct{}, result chan<- *Replication) {
 	m := AddStatus(ReplicationMeter{}, first)
 

@@ -22,8 +22,8 @@ func keysBelow(n uint64) []uint64 {
 }
 
 // driveWithRetries performs a phase's operation for each key, and repeats the failed ones in rounds until the deadline.
-// The first round runs regardless of the deadline, unless the client is interrupted. It returns the keys that
-// never succeeded, and the users that were read, by ID.
+// The first round runs even if the deadline has passed. driveWithRetries stops early if the client is interrupted. It
+// returns the keys that never succeeded, and the users that were read, by ID.
 func driveWithRetries(g generator, p phase, keys []uint64, deadline time.Time) ([]uint64, map[string]workload.User) {
 	read := map[string]workload.User{}
 

@@ -18,17 +18,18 @@ const (
 	MaxLatency = 600_000_000
 )
 
-// MinGap is the threshold for recording a gap, which is a period without any successful response.
+// MinGap is how long a period without any successful response must last to be recorded in Tally.Gaps.
 const MinGap = 10 * time.Millisecond
 
-// The maximum numbers of late and of incorrect samples that a Tally keeps.
+// The maximum lengths of Tally.Late and Tally.Wrong.
 const (
 	maxLate  = 1 << 20
 	maxWrong = 1000
 )
 
-// DefaultLayout divides the users into groups, called cells, whose outages are tracked separately. The cells are the
-// shards of a cluster with default settings.
+// DefaultLayout is the numbers of nodes and shards of a cluster with default settings. Whatever the target's real
+// layout, outages are tracked separately for the users of each shard of DefaultLayout. Such a group of users is called
+// a cell.
 var DefaultLayout = shard.Layout{Nodes: 3, Shards: 24}
 
 // cellOf returns the cell (see DefaultLayout) of an operation's user. Counts and lists have no user, and share cell -1.
@@ -49,7 +50,7 @@ type Group struct {
 	Intended         *hdrhistogram.Histogram // latency from the scheduled start
 	Service          *hdrhistogram.Histogram // latency from the actual start
 	Requests, Failed uint64
-	Outcomes         map[string]uint64 // requests by status or failure reason
+	Outcomes         map[string]uint64 // the number of requests by status or failure reason
 }
 
 // slot is the statistics of the requests scheduled in one interval of the timeline.
@@ -62,8 +63,8 @@ type slot struct {
 // outage is a period in which no request for the users of one cell (see DefaultLayout) succeeded.
 type outage struct {
 	From time.Duration // the scheduled start of the first failed request
-	Last time.Duration // the last failure
-	To   time.Duration // the next success, or Last while there is none
+	Last time.Duration // the time of the last failure
+	To   time.Duration // the time of the success that ended the outage; equal to Last until then
 }
 
 // Tally is the statistics of a run. Copies share maps and histograms, so only one goroutine may use it at a time.
@@ -71,24 +72,24 @@ type Tally struct {
 	Width  time.Duration // the length of one time slot
 	Budget time.Duration
 
-	// These cover all phases.
+	// The following fields cover all phases of the run.
 	Groups        map[GroupKey]Group
 	Wrong         []target.Sample
 	LocalFailures map[string]uint64         // failures caused by this machine or the network, by reason
-	Touched       map[string]map[int]uint64 // requests by kind and number of nodes touched
+	Touched       map[string]map[int]uint64 // request counts by operation kind, then by number of nodes touched
 
-	// These cover only the run phase.
+	// The following fields cover only the run phase, which sends the mix of operations.
 	Slots       map[int]slot
 	Late        []target.Sample         // the requests that failed or exceeded the latency budget
-	Dropped     uint64                  // late samples that did not fit into Late
-	Lag         *hdrhistogram.Histogram // how far behind schedule requests started, not counting Queued ones
+	Dropped     uint64                  // the number of requests omitted from Late because it was full
+	Lag         *hdrhistogram.Histogram // µs by which requests started late, except those counted in Queued
 	MaxLag      time.Duration
 	Queued      uint64         // the number of requests that waited for a connection
-	OpenOutages map[int]outage // ongoing outages by cell
+	OpenOutages map[int]outage // ongoing outages, by group of users (see DefaultLayout)
 	Outages     []outage       // outages that have ended
 	Began       time.Duration  // the scheduled start of the first request
-	LastGood    time.Duration  // the last success, or Began while there is none
-	LastDone    time.Duration  // the last success or failure
+	LastGood    time.Duration  // the time of the last success; equal to Began before the first
+	LastDone    time.Duration  // the time of the last success or failure
 	Gaps        []Stall        // periods in which no request at all succeeded
 }
 
@@ -156,7 +157,8 @@ func addToTotals(t Tally, s target.Sample) Tally {
 	return t
 }
 
-// addToTimeline updates the sample's slot, the late requests and the generator's lag.
+// addToTimeline adds a sample to the statistics of its time slot, to t.Late if it failed or exceeded the latency
+// budget, and to the figures on how late requests started.
 func addToTimeline(t Tally, s target.Sample) Tally {
 	index := int(s.Intended / t.Width)
 	current, ok := t.Slots[index]
@@ -193,7 +195,8 @@ func addToTimeline(t Tally, s target.Sample) Tally {
 	return t
 }
 
-// trackOutages updates the outage of the sample's cell, and the gaps in which no cell responded.
+// trackOutages starts, extends or ends the outage of the sample's group of users (its cell). It also records periods in
+// which no request at all succeeded.
 func trackOutages(t Tally, s target.Sample) Tally {
 	open, isOpen := t.OpenOutages[s.Cell]
 	switch {

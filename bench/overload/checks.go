@@ -16,16 +16,16 @@ import (
 
 // The kinds of load in an overload run.
 const (
-	stepCold   = "cold" // a closed loop on a cluster that has just started
+	stepCold   = "cold" // like stepClosed, but on a cluster that has just started
 	stepWarmUp = "warm-up"
-	stepClosed = "closed"
-	stepOpen   = "open"
+	stepClosed = "closed" // each connection sends its next request as soon as it has a response
+	stepOpen   = "open"   // requests are sent at a fixed rate, regardless of responses
 )
 
 const (
-	maxRecovery    = time.Second // from the end of the overload to full service
+	maxRecovery    = time.Second // the time allowed from the end of the overload until full service
 	fullServiceFor = time.Second // full service means no rejected, failed or late request for this long
-	minOffered     = 0.9         // share of the open loop's rate that must be sent for a conclusive result
+	minOffered     = 0.9         // share of the planned requests that must be sent for a conclusive result
 	saturated      = 0.9         // a generator that is busy for more than this share of the time is saturated
 	negligible     = 0.01        // a share of the requests that is small enough to ignore
 )
@@ -34,10 +34,10 @@ const (
 type Report struct {
 	Began     time.Time         `json:"began"`
 	Target    string            `json:"target,omitempty"` // empty for bench's own cluster
-	Duration  time.Duration     `json:"duration"`         // of each step
+	Duration  time.Duration     `json:"duration"`         // the duration of each step
 	Budget    time.Duration     `json:"budget"`
 	Steps     []overloadStep    `json:"steps"`
-	Memory    map[string]uint64 `json:"peakMemory,omitempty"` // resident bytes by process
+	Memory    map[string]uint64 `json:"peakMemory,omitempty"` // peak resident bytes, by process name
 	MaxMemory uint64            `json:"maxMemory"`
 	Wrong     []string          `json:"wrong,omitempty"` // failed correctness checks
 	Notes     []string          `json:"notes,omitempty"` // caveats for interpreting the figures
@@ -50,23 +50,23 @@ type overloadStep struct {
 	Name        string  `json:"name"`
 	Kind        string  `json:"kind"`
 	Connections int     `json:"connections"`
-	Rate        float64 `json:"rate,omitempty"`     // of the open loop
-	TailRate    float64 `json:"tailRate,omitempty"` // of the normal load that follows the open loop
+	Rate        float64 `json:"rate,omitempty"`     // planned requests per second; open loop only
+	TailRate    float64 `json:"tailRate,omitempty"` // requests per second of the normal load after the overload
 
 	httpload.Counts
 	Connected       int               `json:"connected"`
 	Goodput         float64           `json:"goodput"`         // successful requests per second
 	Offered         float64           `json:"offered"`         // requests sent per second
-	RejectedPercent float64           `json:"rejectedPercent"` // of those sent
-	Latency         report.Latency    `json:"latency"`         // of successful requests
+	RejectedPercent float64           `json:"rejectedPercent"` // percentage of the requests sent
+	Latency         report.Latency    `json:"latency"`         // latency of the successful requests
 	Failure         string            `json:"firstFailure,omitempty"`
 	Replication     *load.Replication `json:"replication,omitempty"`
-	GeneratorCPU    float64           `json:"generatorCPU"`  // share of one CPU
+	GeneratorCPU    float64           `json:"generatorCPU"`  // share of one CPU that the load generator used
 	Busy            float64           `json:"generatorBusy"` // share of the time in which the generator was not waiting
 	Bottleneck      string            `json:"generatorBottleneck,omitempty"`
 
-	Recovery *time.Duration    `json:"recovery,omitempty"` // open loop: time to full service; nil if never reached
-	Timeline []httpload.Counts `json:"timeline,omitempty"` // of the open loop, in slots of 50 ms
+	Recovery *time.Duration    `json:"recovery,omitempty"` // time from overload end to full service; nil if never
+	Timeline []httpload.Counts `json:"timeline,omitempty"` // outcomes per 50 ms; open loop only
 }
 
 // overloadCheck is a performance goal and the run's result for it.
@@ -101,7 +101,8 @@ func measuredStep(s overloadStep, load httpload.Load, r httpload.Result) overloa
 	return s
 }
 
-// bottleneckOf explains how the generator limited a step, or returns "" if it did not.
+// bottleneckOf explains how the load generator, rather than the cluster, limited the result of a step, or returns "" if
+// it did not.
 func bottleneckOf(s overloadStep) string {
 	if s.Kind != stepOpen {
 		// If the server rejects requests, it is overloaded, so the generator was not the limit however busy it was.
@@ -159,8 +160,8 @@ func kneeOf(r Report) float64 {
 	return knee
 }
 
-// minGoodputShare returns the goodput required at a number of connections, as a share of the baseline's goodput. There
-// is no requirement above 8,000 connections.
+// minGoodputShare returns the goodput required at a number of connections, as a share of the goodput at the lowest
+// number of connections (the baseline). There is no requirement above 8,000 connections.
 func minGoodputShare(connections int) float64 {
 	switch {
 	case connections <= 4000:
@@ -195,9 +196,9 @@ func checkTargets(r Report) []overloadCheck {
 	return checks
 }
 
-// checkGoodput compares the goodput of a closed-loop step with the baseline. A saturated generator understates goodput,
-// so a failure is inconclusive if the generator limited the step, and a pass is inconclusive if it limited the
-// baseline.
+// checkGoodput compares the goodput of a closed-loop step with the baseline. A saturated load generator makes goodput
+// look too low. So a failure is inconclusive if the generator was saturated during the step, and a pass is inconclusive
+// if it was saturated during the baseline.
 func checkGoodput(s, baseline overloadStep) overloadCheck {
 	want, share := minGoodputShare(s.Connections), s.Goodput/max(1, baseline.Goodput)
 	c := overloadCheck{
@@ -313,8 +314,8 @@ func overloadVerdict(r Report, err error) verdict.Verdict {
 
 	for _, v := range []verdict.Verdict{
 		{Code: verdict.ExitBudget, Summary: verdict.Summaries[verdict.ExitBudget]},
-		{Code: verdict.ExitAssert, Summary: "FAIL: a target was missed"},
-		{Code: verdict.ExitLagged, Summary: "NOT JUDGED: some targets could not be checked"},
+		{Code: verdict.ExitAssert, Summary: "FAIL: a performance target was missed"},
+		{Code: verdict.ExitLagged, Summary: "NOT JUDGED: some performance targets could not be checked"},
 	} {
 		if !slices.ContainsFunc(r.Checks, func(c overloadCheck) bool { return c.Code == v.Code }) {
 			continue

@@ -49,7 +49,7 @@ type Command struct {
 
 const (
 	coldFrom        = 4000  // fewest connections for which a newly started cluster is tested
-	openConnections = 16000 // just below a gateway's default --max-connections
+	openConnections = 16000 // default of --open-connections; just below a gateway's default --max-connections
 	maxWarmUp       = time.Second
 	recoveryTail    = 3 * time.Second // how long normal load continues after the overload
 	settleWithin    = 30 * time.Second
@@ -60,10 +60,11 @@ const (
 type overloadTarget struct {
 	client target.Client
 	load   httpload.Load // a template; each step sets the connections and rates
-	own    cluster.Own   // the local cluster that bench started; its Plan is empty with --target
+	own    cluster.Own   // the local cluster that bench started; its Plan is empty if --target is set
 }
 
-// Run measures, prints and writes the report, and returns the verdict.
+// Run performs the overload test, and prints and writes the report. Unless the test passes, it returns the verdict as
+// an error.
 func (flags Command) Run(notice shutdown.Notice) error {
 	c := flags
 	files, err := limits.MaxOpenFiles()
@@ -175,7 +176,8 @@ func checkOverloadFiles(c Command, limit uint64) error {
 }
 
 // planOverload returns the steps to run, grouped by cluster. Each cold-start step gets a new cluster. The last cluster,
-// or the one given by --target, gets a warm-up, the steps of the goodput curve and the open-loop step.
+// or the one given by --target, gets a warm-up, a step for each value of --connections, and a final step at a fixed
+// rate (the open loop).
 func planOverload(c Command) [][]overloadStep {
 	var plans [][]overloadStep
 	warm := []overloadStep{{Kind: stepWarmUp, Connections: c.Connections[0]}}
@@ -199,7 +201,7 @@ func createLoad(c Command, at target.Service, stop <-chan struct{}) (httpload.Lo
 	ctx, cancel := context.WithTimeout(context.Background(), target.LookupTimeout)
 	defer cancel()
 	host, port := target.HostPort(at.URL)
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(host, port)) // finds a reachable address
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(host, port)) // to find a reachable address
 	if err != nil {
 		return load, fmt.Errorf("%w: %w", target.ErrUnreachable, err)
 	}
@@ -252,8 +254,8 @@ func runOverloadSteps(t overloadTarget, steps []overloadStep, r Report) (Report,
 		spec.Rate = step.Rate
 		spec.TailRate = step.TailRate
 
-		// Wait for the replica repairs that the previous step caused, so that they do not affect this one. A timeout
-		// can be ignored: the step's replication figures then show the time spent without an in-sync backup.
+		// Wait for the replica repairs that the previous step caused, so that they do not affect the next measurement.
+		// A timeout can be ignored: the step's replication figures then show the time spent without an in-sync backup.
 		if len(t.own.Plan.Addrs) > 0 && step.Kind != stepCold {
 			_ = cluster.AwaitSync(t.own.Plan.Addrs, settleWithin)
 		}
@@ -318,7 +320,8 @@ func inspectOwnCluster(t overloadTarget, acknowledged uint64, r Report) Report {
 	case after.Err != nil:
 		r.Wrong = append(r.Wrong, "count the users after the overload: "+after.Err.Error())
 	case after.Count < acknowledged:
-		r.Wrong = append(r.Wrong, fmt.Sprintf("%d creates were acknowledged, but COUNT is %d", acknowledged, after.Count))
+		r.Wrong = append(r.Wrong, fmt.Sprintf("%d creates were acknowledged, but the cluster counts only %d users",
+			acknowledged, after.Count))
 	}
 
 	return r

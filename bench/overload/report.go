@@ -49,7 +49,7 @@ func publishOverload(r Report, charts []template.HTML, summary, dir string) erro
 	return err
 }
 
-// overloadText is the report for a terminal.
+// overloadText formats the report for a terminal.
 func overloadText(r Report) string {
 	var b strings.Builder
 
@@ -128,7 +128,7 @@ func overloadCharts(r Report) []chart.Chart {
 	return charts
 }
 
-// curveCharts draw goodput and latency against the logarithm of the number of connections.
+// curveCharts returns the charts of goodput and latency against the logarithm of the number of connections.
 func curveCharts(curve []overloadStep) []chart.Chart {
 	var x, goodput, rejected, target, p50, p99 []float64
 	var ticks []chart.Tick
@@ -180,7 +180,7 @@ func openLoopChart(s overloadStep, end float64) chart.Chart {
 			{Name: "late, failed or not sent", Class: "b", X: x, Y: other}}}
 }
 
-// overloadPage is the report as a self-contained page.
+// overloadPage renders the report as a self-contained HTML page.
 func overloadPage(r Report, charts []template.HTML) ([]byte, error) {
 	percent := func(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }
 

@@ -1,4 +1,4 @@
-// Package textport sends commands to the text port of a node.
+// Package textport sends one-line text commands, such as STATUS, to a node.
 package textport
 
 import (

@@ -1,4 +1,4 @@
-// Package frametest loads the golden frames of package wire, for the tests of the tools that display frames.
+// Package frametest loads the reference frames in wire/testdata/golden, for the tests of the tools that display frames.
 package frametest
 
 import (
@@ -12,13 +12,14 @@ import (
 	"tandem/wire"
 )
 
-// notData matches what a hex dump has besides the digits of its bytes: offsets, the text column and white space.
+// notData matches the parts of a hex dump that are not data: offsets, the text column and white space.
 var notData = regexp.MustCompile(`(?m)^[0-9a-f]{8}|\|.*$|\s`)
 
 // Golden returns one frame of each kind, by the kind's name. root is the path of the repository.
 func Golden(t testing.TB, root string) map[string][]byte {
 	t.Helper()
-	files, _ := filepath.Glob(filepath.Join(root, "wire/testdata/golden/v*/*.hex")) // sorted, so a later version wins
+	// Sorted, so newer versions come last.
+	files, _ := filepath.Glob(filepath.Join(root, "wire/testdata/golden/v*/*.hex"))
 
 	frames := map[string][]byte{}
 	for _, file := range files {

@@ -23,7 +23,8 @@ import (
 var ErrLine = errors.New("invalid frame description")
 
 // Make is the inverse of Show: it returns the frame, including the header, that a JSON object describes. Omitted fields
-// are zero or empty, and notes are ignored. The checksum is computed unless the object gives one as "crc".
+// are zero or empty, and members that are not part of a frame (see Note) are ignored. The checksum is computed unless
+// the object gives one as "crc".
 //
 // Errors wrap ErrLine. If check is set, Make also decodes the frame and returns any error that a receiver would get.
 func Make(codec wire.Codec, line []byte, check bool) ([]byte, error) {
@@ -37,7 +38,7 @@ func Make(codec wire.Codec, line []byte, check bool) ([]byte, error) {
 		return nil, err
 	}
 
-	// Keep only the members that are encoded as elements of the frame, with the kind as a number.
+	// Replace the kind's name by its number, and remove the members that encodeBody must not encode.
 	object[KeyKind] = json.Number(strconv.Itoa(kind))
 	crc := object[KeyCRC]
 	delete(object, KeyCRC)
@@ -94,7 +95,7 @@ func findKind(table []wire.Layout, value any) (int, error) {
 // appendChecksum appends the checksum element to a frame body. If override is not nil, it is used instead of the
 // computed checksum.
 func appendChecksum(body []byte, override any) ([]byte, error) {
-	body[0]++ // every kind has fewer than 15 fields, so the array's length is in its format byte
+	body[0]++ // add 1 to the array's length, which is in the first byte as every kind has under 15 fields
 	crc := crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli))
 
 	if override != nil {
@@ -109,15 +110,15 @@ func appendChecksum(body []byte, override any) ([]byte, error) {
 
 // element is a JSON value that has yet to be encoded.
 type element struct {
-	path    string // for errors, such as ".entries[0].record"
+	path    string // the value's location, for error messages, such as ".entries[0].record"
 	shape   wire.Shape
-	value   any  // nil if omitted
-	isGroup bool // the value is one group of fields in a repeated array, and is encoded without an array header of its own
+	value   any  // nil if the JSON object omits the value
+	isGroup bool // the value is one item of a wire.Repeated array; its fields are encoded without an array header
 }
 
 // encodeBody encodes an object as msgpack according to shape, depth first.
 func encodeBody(shape wire.Shape, object map[string]any) ([]byte, error) {
-	var out bytes.Buffer // never fails, so errors from writing array headers are ignored
+	var out bytes.Buffer // writes to it never fail, so errors from writing array headers are ignored
 	enc := msgpack.NewEncoder(&out)
 	enc.UseCompactInts(true)
 
@@ -152,7 +153,8 @@ func encodeBody(shape wire.Shape, object map[string]any) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// objectMembers returns the members of a JSON object in the order of its shape. It rejects unknown members.
+// objectMembers returns the members of a JSON object in the order in which e.shape lists them. It rejects unknown
+// members.
 func objectMembers(e element) ([]element, error) {
 	object, ok := e.value.(map[string]any)
 	if !ok && e.value != nil {
@@ -174,7 +176,8 @@ func objectMembers(e element) ([]element, error) {
 	return members, nil
 }
 
-// arrayItems returns the items of a JSON array. If the shape repeats several elements, each item is a group.
+// arrayItems returns the items of a JSON array. If e.shape repeats several fields, each item is an object with those
+// fields, and is marked isGroup.
 func arrayItems(e element) ([]element, error) {
 	values, ok := e.value.([]any)
 	if !ok && e.value != nil {

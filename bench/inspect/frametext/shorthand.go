@@ -9,9 +9,10 @@ import (
 	"tandem/wire"
 )
 
-// ParseRequest parses a typed request into the object that Make expects. The line, which must not be blank, is either a
-// JSON object or shorthand: a kind followed by name=value pairs, as in "get id=13AE742". In shorthand, the fields of a
-// record need no prefix, and a bare word is the id. Errors wrap ErrLine.
+// ParseRequest parses a request that a person typed into the object that Make expects. The line, which must not be
+// blank, is either a JSON object or shorthand: a kind followed by name=value pairs, as in "get id=13AE742". In
+// shorthand, the fields of the frame's user record are written like top-level fields, and a bare word is the id. Errors
+// wrap ErrLine.
 func ParseRequest(table []wire.Layout, line string) (map[string]any, error) {
 	if strings.HasPrefix(line, "{") {
 		return ParseObject([]byte(line))

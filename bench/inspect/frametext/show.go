@@ -13,7 +13,7 @@ import (
 	"tandem/wire"
 )
 
-// JSON keys for the frame elements that are not in the frame table.
+// JSON keys for the frame elements that wire.Codec.Layouts does not list.
 const (
 	KeyKind = "kind"
 	KeyID   = "requestid"
@@ -39,11 +39,11 @@ type Note struct{ Key, Value string }
 // header describes the elements that start every frame.
 var header = []wire.Shape{{Name: KeyKind, Type: wire.Unsigned}, {Name: KeyID, Type: wire.Unsigned}}
 
-// Show returns a frame body as a JSON object: the notes, then the kind, request id and fields under their names in the
-// frame table. Bytes are hexadecimal. A malformed frame is shown as far as it is valid msgpack, including its checksum,
-// followed by the decoding error.
+// Show returns a frame body as a JSON object: the notes, then the kind, request id and fields under the names that
+// wire.Codec.Layouts gives them. Bytes are hexadecimal. For a malformed frame, Show adds the decoding error, and
+// includes the elements and the checksum only if the body is valid msgpack.
 func Show(codec wire.Codec, body []byte, notes ...Note) []byte {
-	var text bytes.Buffer // never fails, so write errors are ignored in this file
+	var text bytes.Buffer // writes to it never fail, so write errors are ignored in this file
 	out := jsontext.NewEncoder(&text, jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
 
 	_ = out.WriteToken(jsontext.BeginObject)
@@ -65,7 +65,8 @@ func Show(codec wire.Codec, body []byte, notes ...Note) []byte {
 	return bytes.TrimSuffix(text.Bytes(), []byte("\n"))
 }
 
-// bodyShape returns the shape of a whole body. For an unknown kind, that is only the header.
+// bodyShape returns the names and types of all elements of a frame body. For an unknown kind, it returns only those of
+// the kind and the request id.
 func bodyShape(table []wire.Layout, body []byte) wire.Shape {
 	dec := msgpack.NewDecoder(bytes.NewReader(body))
 	_, _ = dec.DecodeArrayLen()
@@ -91,8 +92,9 @@ type cursor struct {
 	index, left int // the index of the next element, and the number of elements that remain
 }
 
-// showElements writes a body's elements as members of the open JSON object. Tuples and groups become objects, and other
-// arrays stay arrays. The body must have passed wire.Check, so that decoding it cannot fail.
+// showElements writes a body's elements as members of the open JSON object. A wire.Tuple becomes a JSON object, as does
+// each group of fields in a wire.Repeated array. Other arrays stay arrays. The body must have passed wire.Check, so
+// that decoding it cannot fail.
 func showElements(out *jsontext.Encoder, shape wire.Shape, body []byte, omitChecksum bool) {
 	dec := msgpack.NewDecoder(bytes.NewReader(body))
 	n, _ := dec.DecodeArrayLen()
@@ -104,7 +106,7 @@ func showElements(out *jsontext.Encoder, shape wire.Shape, body []byte, omitChec
 	for {
 		top := &stack[len(stack)-1]
 
-		// Close a finished array. The caller closes the outermost one.
+		// Close the JSON object or array whose elements have all been written. The caller closes the outermost object.
 		if top.left == 0 {
 			switch {
 			case len(stack) == 1:
@@ -153,7 +155,8 @@ func showElements(out *jsontext.Encoder, shape wire.Shape, body []byte, omitChec
 	}
 }
 
-// nextShape returns the shape of the next element. An element that is not in the table is named after its index.
+// nextShape returns the shape of the next element. An element beyond those that the shape lists is named after its
+// index.
 func nextShape(c *cursor) wire.Shape {
 	elements := c.shape.Elements
 	switch {
@@ -178,7 +181,7 @@ func scalarToken(shape wire.Shape, value any) jsontext.Token {
 		return jsontext.String(hex.EncodeToString(v))
 	}
 
-	// What remains is a float or an integer of any size.
+	// Any other value is a float or an integer of any size.
 	var n uint64
 	switch v := reflect.ValueOf(value); {
 	case v.CanFloat():
