@@ -22,13 +22,14 @@ type Command struct {
 }
 
 const help = "Accepts the loss of data that has no other copy. There are two cases. If a shard that this node led " +
-	"without a backup is corrupt (see STATUS or the log), its readable part becomes its data and is sent to the other " +
-	"node. If a new store may not join because its predecessor led shards without a backup, their other replicas " +
-	"become their data, without the last writes. A shard with an in-sync replica repairs itself, and is skipped " +
+	"without a backup is corrupt (see STATUS or the log), the shard keeps what is still readable, and that is sent " +
+	"to the other node. If this node's new store may not join because the lost store led shards without a backup, " +
+	"those shards continue from their other replicas, without the last writes. " +
+	"A shard with an in-sync replica repairs itself, and is skipped " +
 	"unless --shards names it. Stop the node, and try --dry-run first. For directories restored from copies, use " +
 	"node recover."
 
-// recoverHint points to "node recover", for an operator whose problem this command may not solve.
+// recoverHint tells the operator when to use "node recover" instead of "node accept-loss".
 const recoverHint = "If the data directories were restored from copies, or half of them or more are lost, this " +
 	"command does not help: run `node recover --dry-run` on the directories of all nodes. It also uses stores that " +
 	"were set aside."
@@ -36,7 +37,7 @@ const recoverHint = "If the data directories were restored from copies, or half 
 // dataDir is an open data directory.
 type dataDir struct {
 	path     string
-	db       store.DB // in a dry run, a copy of the store
+	db       store.DB // the open store; in a dry run, a temporary copy of it
 	identity store.Identity
 	marks    map[int]shard.Mark
 }
@@ -60,7 +61,7 @@ func (c Command) Run(out io.Writer) error {
 	storeDir := c.Data
 	if c.DryRun {
 		storeDir, err = store.LinkedCopy(c.Data)
-		defer os.RemoveAll(storeDir) // does nothing for ""
+		defer os.RemoveAll(storeDir) // harmless if LinkedCopy failed and storeDir is ""
 		if err != nil {
 			return err
 		}
@@ -93,8 +94,9 @@ func (c Command) Run(out io.Writer) error {
 		reportSkipped(out, skipped, ledAlone != nil)
 	}
 
-	// A table file that cannot be opened may span a whole shard. It would then hide the shard's other files and expose
-	// wiped data, so such a shard is read from a copy of the store that omits the file.
+	// A table file that cannot be opened may span a shard's whole key range. Reads would then miss the users in the
+	// shard's intact files, or return users that a snapshot has replaced. Such a shard is therefore read from a copy of
+	// the store that omits the file.
 	var salvaged store.DB
 	if slices.ContainsFunc(shards, func(s int) bool { return unreadable[s] != "" }) {
 		salvageDir, err := os.MkdirTemp(c.Data, "salvage-")
@@ -176,14 +178,15 @@ func replayWAL(d dataDir) error {
 		return err
 	}
 	if verdict.End == shard.DamagedEnd {
-		return fmt.Errorf("%w: WAL corrupt (%s), affected shards unknown: start the node once, then check STATUS",
-			store.ErrDataDir, cmp.Or(recovery.Damage, "writes cannot be read"))
+		return fmt.Errorf("%w: the WAL is corrupt (%s): start the node once so that it marks the affected shards, "+
+			"then check STATUS", store.ErrDataDir, cmp.Or(recovery.Damage, "writes cannot be read"))
 	}
 
 	return store.Replay(d.db, recovery)
 }
 
-// checkMarksFile returns an error if the store should have a file of corruption marks, but names does not list it.
+// checkMarksFile returns an error if the store should have a file of corruption marks, but that file is not among
+// names, the entries of the data directory.
 func checkMarksFile(db store.DB, names []string) error {
 	hadMarks, err := store.GetLocal(db, store.MarksKey)
 	if err == nil && hadMarks != nil && !slices.Contains(names, store.MarksName) {
@@ -194,7 +197,7 @@ func checkMarksFile(db store.DB, names []string) error {
 }
 
 // readViews reports whether the store has joined the cluster. ledAlone tells, for each shard, whether the node last led
-// it without a backup; it is nil if that is unknown.
+// it without a backup; ledAlone is nil if the views are missing or unreadable.
 func readViews(d dataDir, out io.Writer) (joined bool, ledAlone []bool, err error) {
 	if !store.HasRaft(d.db) {
 		return false, nil, nil
@@ -260,8 +263,8 @@ func reportSkipped(out io.Writer, shards []int, viewsKnown bool) {
 	}
 
 	fmt.Fprintf(out, "skipped the corrupt shards %v: %s. Start the node, and they are rebuilt from the other replica "+
-		"if that is complete. If it is lost, name them in --shards: their readable part then replaces whatever the "+
-		"other node has\n", shards, reason)
+		"if that is complete. If the other replica is lost, name the shards in --shards: their readable part then "+
+		"replaces whatever the other node has\n", shards, reason)
 }
 
 // acceptStore allows a store that has not joined the cluster yet to replace the node's previous store, even if the

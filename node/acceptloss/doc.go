@@ -1,3 +1,4 @@
-// Package acceptloss implements "node accept-loss". On a stopped node, it makes the readable part of a corrupt replica
-// the shard's data, or lets a new store replace one that was lost while it led shards without a backup.
+// Package acceptloss implements "node accept-loss". The command runs on a stopped node and handles two cases. It lets a
+// shard continue from whatever is readable in its corrupt replica. It also lets a new store replace a lost store that
+// led shards without a backup.
 package acceptloss

@@ -30,7 +30,7 @@ func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged s
 	fmt.Fprintln(table, "shard\tusers\tlast write\tunreadable buckets\tcorruption")
 
 	var warnings strings.Builder
-	finish := func(err error) error { // also called after an error, to report the shards that are done
+	finish := func(err error) error { // prints the table; also called after an error, to show the finished shards
 		err = errors.Join(err, table.Flush())
 		fmt.Fprint(out, warnings.String())
 		return err
@@ -98,7 +98,7 @@ func readLeftover(d dataDir, source store.DB, s int, path string) (store.Leftove
 		if !saved {
 			return store.Leftover{}, nil
 		}
-	case !store.HasShard(source, s): // none of its files is readable
+	case !store.HasShard(source, s): // none of the shard's files is readable
 		return store.Leftover{Unread: 256}, nil
 	default:
 		left, hasHistory, metaErr := store.ReadLeftover(source, s)
@@ -112,7 +112,8 @@ func readLeftover(d dataDir, source store.DB, s int, path string) (store.Leftove
 		err = store.Unseal(text, &left)
 	}
 	if err != nil {
-		return left, fmt.Errorf("%w: read the data of shard %d saved by an interrupted run: %w", store.ErrDataDir, s, err)
+		return left, fmt.Errorf("%w: cannot read the data of shard %d that an interrupted run saved: %w",
+			store.ErrDataDir, s, err)
 	}
 	return left, nil
 }
@@ -125,7 +126,7 @@ func saveLeftover(d dataDir, s int, left store.Leftover, path string, out io.Wri
 		return nil
 	}
 
-	if !left.Kept { // the file at path, if any, has other data and must not be overwritten
+	if !left.Kept { // any file at path is from an earlier corruption, and must not be overwritten
 		aside := path + "." + time.Now().UTC().Format("20060102T150405.000Z")
 		if err := os.Rename(path, aside); err == nil {
 			fmt.Fprintln(out, "a file from an earlier corruption was renamed to", aside)
@@ -144,7 +145,7 @@ func saveLeftover(d dataDir, s int, left store.Leftover, path string, out io.Wri
 
 // emptyReplica replaces the column family of shard s with an empty one.
 func emptyReplica(db store.DB, s int) (store.DB, error) {
-	if !store.HasShard(db, s) { // an earlier run was interrupted after dropping it
+	if !store.HasShard(db, s) { // an earlier run was interrupted after dropping the column family
 		return store.AddFamilies(db, []int{s})
 	}
 
@@ -170,7 +171,8 @@ func writeReplica(d dataDir, s int, left store.Leftover) error {
 		}
 	}
 
-	// The jump differs by node: if both accept the loss of one shard, their replicas must not look the same.
+	// Advance the LSN by a different amount on each node. If both nodes of a pair accept the loss of one shard, their
+	// replicas may hold different users, and must not end up at the same position.
 	node := slices.Index(ring, d.identity.Node)
 	last := left.Last + lsnJump*uint64(max(node, 0)+1)
 	end := replica.Effect{LSN: last, History: []shard.Position{{Epoch: max(left.Epoch, 1), LSN: last}}}

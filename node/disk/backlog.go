@@ -8,7 +8,7 @@ import (
 	"tandem/shard"
 )
 
-// shardDueBytes is the size at which a shard's backlog becomes due to be written to RocksDB.
+// shardDueBytes is the size at which a shard's backlog is queued to be written to RocksDB.
 const shardDueBytes = 192 << 10
 
 // flushMarker is a special entry in the queue backlog.due. When it reaches the front, RocksDB's memtables are flushed.
@@ -18,8 +18,8 @@ const flushMarker = -1
 type backlog struct {
 	shards          map[int]shardBacklog // Raft's parts are under shard.RaftShard
 	bytes           int
-	due             []int // queue of shards to write
-	priority        []int // queue of shards that scans wait for
+	due             []int // queue of shards to write to RocksDB
+	priority        []int // queue of shards to write early, because a scan is waiting for their writes
 	lastWasPriority bool
 }
 
@@ -27,7 +27,7 @@ type backlog struct {
 type shardBacklog struct {
 	parts    []store.Part
 	bytes    int
-	sequence uint64 // sequence number of the batch with the last part
+	sequence uint64 // sequence number of the WAL batch that contains the last of the parts
 }
 
 // addParts adds the parts of a batch to the backlog.
@@ -53,7 +53,7 @@ func addParts(b backlog, work bus.RocksDBWork) backlog {
 	return b
 }
 
-// allDue returns the shards that are due, followed by all others that have a backlog.
+// allDue returns the queue b.due, extended by all other shards that have a backlog.
 func allDue(b backlog) []int {
 	for s := range b.shards {
 		if !slices.Contains(b.due, s) {

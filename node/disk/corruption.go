@@ -37,8 +37,8 @@ func RunCorruptionMarks(node *bus.Node, storage *bus.Storage) {
 }
 
 // dropReplica replaces a corrupt replica's column family with an empty one, and removes its corruption mark. It runs in
-// the WAL loop, so the rebuild cannot write anything until both steps are done. When the last mark is removed,
-// compactions are enabled again.
+// the WAL loop, so the snapshot that rebuilds the replica cannot be written until both steps are done. When the last
+// mark is removed, compactions are enabled again.
 func dropReplica(node *bus.Node, storage *bus.Storage, db store.DB, s int) (store.DB, error) {
 	node.Log.Warn("the data of a shard is damaged; dropping it and rebuilding it from the other replica", "shard", s)
 

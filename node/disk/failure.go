@@ -27,9 +27,9 @@ func awaitSpace(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage) {
 	publishDiskError(replicas, storage, "")
 }
 
-// restartAfterFailure takes over from the WAL loop after a failed write. The WAL must not be written again, because any
-// part of that write may be on disk, although none of it was acknowledged. Reads continue. Once the disk accepts writes
-// again, the process restarts in place and replays the WAL. synced is the last batch that was committed.
+// restartAfterFailure runs in place of the WAL loop after a failed write. The WAL must not be written again, because
+// any part of the failed write may be on disk. None of that write was acknowledged. Reads continue. Once the disk
+// accepts writes again, the process restarts in place and replays the WAL. synced is the last batch that was committed.
 func restartAfterFailure(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, db store.DB,
 	synced store.SyncNote, cause error) {
 	node.Log.Error("a write failed; serving only reads until the disk accepts writes again, then restarting",
@@ -54,11 +54,12 @@ func restartAfterFailure(node *bus.Node, replicas *bus.Replicas, storage *bus.St
 		}
 	}
 
-	// The data after the last synced batch may be torn, as after a reboot. Recovery must not take that for corruption.
+	// The failed write may have left garbage after the last synced batch. Recovery tolerates such garbage only after a
+	// reboot, so clear the boot id to make the restart look like one.
 	synced.Boot = 0
 	for slot := range int64(2) {
 		if err := store.WriteSyncNote(node.Config.Data, synced, slot); err != nil {
-			node.Log.Warn("recording how far the WAL is synced failed", "error", err)
+			node.Log.Warn("cannot record how far the WAL is synced", "error", err)
 		}
 	}
 

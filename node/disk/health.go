@@ -10,15 +10,16 @@ import (
 	"tandem/wire/proc"
 )
 
-// RunHealth measures how long requests wait for the WAL and RocksDB loops. A node whose disk is full, or slower than a
-// neighbour's, neither requests nor grants leases, stays out of Raft, and reports that in its pings (rules R12, R29).
+// RunHealth measures how long requests wait for the WAL and RocksDB loops. While the disk is full, or is slow while a
+// neighbour's is faster, the node neither requests nor grants leases, and stays out of Raft. Its pings report the
+// disk's state (rules R12, R29).
 func RunHealth(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 	var (
 		turns        [bus.NumDiskLoops]shard.DiskTurn
 		stats        bus.DiskStats
-		full         string // why the disk rejects writes
-		peerFasterAt int64  // when a neighbour's disk was last found to be faster
-		timerSet     bool   // false while the disk is idle and healthy
+		full         string // why the disk rejects writes; "" if it accepts them
+		peerFasterAt int64  // when a neighbour's disk was last found to be faster, in ns on the node's clock
+		timerSet     bool   // the timer is running; it stays off while the disk is idle and healthy
 	)
 	health := shard.DiskHealth{SlowAfter: int64(node.Config.SlowDisk), LookedAt: proc.Clock()}
 	published := shard.DiskHealthy
@@ -124,12 +125,12 @@ func logStateChange(node *bus.Node, from, to shard.DiskState, reason string) {
 	case to == shard.DiskSlow:
 		node.Log.Warn("disk slow or full; suspending leases", "reason", reason)
 	case from == shard.DiskSlow:
-		node.Log.Info("resuming leases")
+		node.Log.Info("the disk is no longer slow or full; resuming leases")
 	}
 }
 
-// publishState sends the new state to the lease loops, and the reason to the view service if the disk is or was slow.
-// Each replaces any value that has not been received yet.
+// publishState sends the disk's new state to the lease loops. If the disk is or was slow, it also sends the reason to
+// the view service. Each send replaces any value that is still waiting in the channel.
 func publishState(peers *bus.Peers, from, to shard.DiskState, reason string) {
 	for _, loop := range peers.Leases {
 		if loop == nil {

@@ -10,7 +10,8 @@ import (
 // storedPositions returns the log position that each shard has reached with a committed group of writes. db must
 // include any column family that was recreated for this group.
 //
-// A snapshot chunk has no LSN but is included, because its sender waits for the acknowledgement (shard.RepairWindow).
+// A chunk of a snapshot has no LSN, but still gets a position, because its sender waits for the acknowledgement
+// (shard.RepairWindow).
 func storedPositions(group []store.Part, db *store.DB) []bus.StoredPosition {
 	inRocksDB := needsRocksDB(group)
 
@@ -42,8 +43,8 @@ func takeWritten(storage *bus.Storage) []bus.StoredPosition {
 	}
 }
 
-// notifyReplicas sends each replica loop the positions of its shards. They are appended to any that the loop has not
-// received yet, so the WAL loop never waits for it.
+// notifyReplicas sends each replica loop the positions of its shards. The positions are appended to those still waiting
+// in the replica loop's channel, so the WAL loop never blocks on a replica loop.
 func notifyReplicas(replicas *bus.Replicas, positions []bus.StoredPosition) {
 	for _, loop := range replicas.Loops {
 		var pending []bus.StoredPosition
@@ -64,7 +65,7 @@ func notifyReplicas(replicas *bus.Replicas, positions []bus.StoredPosition) {
 	}
 }
 
-// notifyWaiters signals the senders that wait for their part of a committed group.
+// notifyWaiters signals the Done channel of each part in a committed group.
 func notifyWaiters(group []store.Part) {
 	for i := range group {
 		select {
@@ -74,7 +75,7 @@ func notifyWaiters(group []store.Part) {
 	}
 }
 
-// publishSynced passes the last synced batch to RunSyncNotes, replacing any that it has not received.
+// publishSynced passes the last synced batch to RunSyncNotes, replacing any note that is still waiting in the channel.
 func publishSynced(storage *bus.Storage, note store.SyncNote) {
 	select {
 	case <-storage.Synced:

@@ -12,22 +12,23 @@ import (
 
 const (
 	pruneInterval = time.Second
-	keepSpareFor  = int64(10 * time.Second) // after the last segment was started
+	keepSpareFor  = int64(10 * time.Second) // how long a spare file is kept after the last new segment, in ns
 )
 
 // RunPruning removes the WAL segments that are no longer needed (shard.PruneLog), oldest first. While new segments are
-// started often, it keeps one file as the spare, to be overwritten. segments are those found at start-up.
+// started often, it keeps the file of one pruned segment as the spare, for reuse as the next segment. The parameter
+// segments lists the segments found at start-up.
 //
 // A reused file keeps old batches until they are overwritten. A purge, which erases deleted data from disk, therefore
-// drops the spare and retires all closed segments: their files are never reused. It also retires each segment that is
-// closed afterwards, up to the one that it seals (see seal). The files of later segments have only ever held later
-// batches.
+// drops the spare and retires all closed segments: their files are never reused. Segments that are closed afterwards
+// are retired too, up to the last segment that the purge removes (see the type seal). The files of later segments have
+// never held a batch from before the purge.
 func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, states <-chan views.State) {
 	var (
 		inSync       bool   // all of this node's shards are in sync
-		flushed      uint64 // RocksDB has flushed all batches up to this one
-		lastRotation int64  // when the last segment was started
-		retiring     bool   // a purge has begun, and has not sealed a segment yet
+		flushed      uint64 // sequence number up to which RocksDB has flushed all batches
+		lastRotation int64  // when the last segment was started, in ns on the node's clock
+		retiring     bool   // a purge has begun, and the last segment that it removes is not closed yet
 	)
 	shards := bus.ShardsOf(node.Layout, node.Self)
 	holds := make([]shard.LogHold, node.Layout.Nodes)
@@ -65,7 +66,7 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 			closed.Retired = retiring
 			retiring = retiring && !closed.Sealed
 
-			if closed.Bytes > 0 { // otherwise it is from an earlier process, and already listed
+			if closed.Bytes > 0 { // a size of 0 means a segment of an earlier process, which is already listed
 				segments = append(segments, closed)
 			}
 			segments = Prune(node, segments, flushed, inSync, true, holds...)
@@ -94,7 +95,7 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 func Prune(node *bus.Node, segments []bus.Segment, flushed uint64, inSync, keepSpare bool,
 	holds ...shard.LogHold) []bus.Segment {
 	list := make([]shard.LogSegment, len(segments))
-	retired := 0 // always the oldest ones
+	retired := 0 // number of segments that a purge has retired; they are always the oldest
 	for i, s := range segments {
 		list[i] = shard.LogSegment{Last: s.Last, Bytes: s.Bytes, Closed: s.ClosedAt}
 		if s.Retired {

@@ -9,21 +9,22 @@ import (
 )
 
 const (
-	maxBacklogBytes   = 8 << 20                // at this size, no more work is accepted until the backlog is written
-	maxBacklogDelay   = 500 * time.Millisecond // after this delay, the whole backlog is due
-	flushPollInterval = 20 * time.Millisecond  // one poll costs as much as several writes
+	maxBacklogBytes   = 8 << 20                // at this backlog size, new work waits until the backlog is written
+	maxBacklogDelay   = 500 * time.Millisecond // max wait before the whole backlog is queued for writing
+	flushPollInterval = 20 * time.Millisecond  // time between checks for the end of a flush, which are costly
 )
 
-// RunRocksDB writes committed parts to RocksDB. It lags behind the WAL, and writes one shard at a time, so that a scan
-// waits for little more than its own shard. Meanwhile the replicas keep the unwritten entries in memory
-// (replica.Overlay). Progress is reported to them through the WAL loop, so that it arrives in order with that loop's
-// own notifications.
+// RunRocksDB writes committed parts to RocksDB. It lags behind the WAL, and writes one shard at a time, so that a scan,
+// which needs its shard's writes in RocksDB, seldom waits for other shards' writes. Meanwhile the replicas keep the
+// unwritten entries in memory (replica.Overlay). RunRocksDB reports its progress to the replicas through the WAL loop,
+// so that its reports stay in order with the WAL loop's own.
 //
-// After an error, it writes nothing more. RunHealth times all of its work except the wait in the select.
+// After an error, RunRocksDB writes nothing more. RunHealth times everything that this loop does, except waiting for
+// work.
 func RunRocksDB(storage *bus.Storage) {
 	var (
 		db       store.DB
-		flushing uint64 // the last batch that the current flush covers
+		flushing uint64 // sequence number of the last batch in the current flush
 		delaySet bool
 	)
 	pending := backlog{shards: map[int]shardBacklog{}}
@@ -35,7 +36,7 @@ func RunRocksDB(storage *bus.Storage) {
 		poll := false
 
 		storage.DiskHealth <- bus.DiskReport{Loop: bus.RocksDBLoop}
-		select { // not timed, so no case may touch RocksDB or a file
+		select { // RunHealth does not time this select, so no case may touch RocksDB or a file
 		case work = <-storage.RocksDB:
 			db = work.DB
 			pending = addParts(pending, work)
@@ -70,7 +71,8 @@ func RunRocksDB(storage *bus.Storage) {
 
 		var err error
 		for err == nil && shouldWrite(storage, pending, drain) {
-			beginTurn(storage, bus.RocksDBLoop, len(pending.priority) > 0) // a long backlog is not one slow write
+			// Time each shard separately, so that a long backlog does not look like one slow write.
+			beginTurn(storage, bus.RocksDBLoop, len(pending.priority) > 0)
 
 			var s int
 			var next shardBacklog
@@ -105,8 +107,8 @@ func RunRocksDB(storage *bus.Storage) {
 	}
 }
 
-// shouldWrite reports whether to write another shard of the backlog now. Unless the backlog must be drained, receiving
-// new work comes first.
+// shouldWrite reports whether to write another shard of the backlog now. Unless drain is set, it returns false while
+// new work is waiting to be received.
 func shouldWrite(storage *bus.Storage, b backlog, drain bool) bool {
 	if drain && len(b.due) > 0 {
 		return true
@@ -123,7 +125,7 @@ func writeShard(storage *bus.Storage, db store.DB, merged []byte, last store.Par
 		storage.Written <- append(takeWritten(storage), position)
 	}
 
-	runtime.Gosched() // the write may have occupied the only CPU
+	runtime.Gosched() // let other goroutines run: the write may have occupied the only CPU
 
 	return err
 }

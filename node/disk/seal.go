@@ -9,10 +9,10 @@ import (
 // once it is closed and a later segment's header records that RocksDB has flushed all of it. The loop therefore takes
 // three steps: it closes the current segment, has RocksDB flush, and starts yet another segment to record that flush.
 type seal struct {
-	reply    chan<- uint64 // receives the segment number after the last step; nil if no purge is waiting
-	segment  uint64        // the last segment that the purge removes
+	reply    chan<- uint64 // receives the value of segment when the seal is complete; nil if no purge is waiting
+	segment  uint64        // number of the last segment that the purge removes
 	sequence uint64        // sequence number of that segment's last batch
-	flushed  bool          // RocksDB has flushed that batch
+	flushed  bool          // RocksDB has flushed all batches of that segment
 }
 
 // beginSeal is the first step of a seal: it tells RunPruning that a purge has closed a WAL segment. It returns the

@@ -21,7 +21,7 @@ func RunSyncNotes(node *bus.Node, storage *bus.Storage) {
 			if err := store.WriteSyncNote(node.Config.Data, note, slot); err == nil {
 				slot = 1 - slot
 			}
-		default: // no new batch
+		default: // no batch was synced since the last note
 		}
 	}
 }

@@ -12,31 +12,31 @@ import (
 )
 
 const (
-	maxGroupBytes      = 1 << 20                // max size of a group commit, so that the next one need not wait long
+	maxGroupBytes      = 1 << 20                // max size of a group commit; bounds the wait of the next commit
 	flushCheckInterval = 500 * time.Millisecond // how often an idle WAL loop checks whether a flush is due
 	spaceCheckInterval = int64(5 * time.Millisecond)
 )
 
 // flushState tracks how far RocksDB's table files are behind the WAL.
 type flushState struct {
-	bytes     int64 // appended to the WAL since the last flush was requested
+	bytes     int64 // bytes appended to the WAL since the last flush was requested
 	inFlight  bool
-	lastWrite int64 // ns on the node's clock
+	lastWrite int64 // time of the last append, in ns on the node's clock
 }
 
 // RunWAL performs all writes of the shards and the view service, to the log that start-up has prepared. It appends all
 // waiting parts as one synced batch (a group), and passes them on to RunRocksDB. While the disk is full, the group
-// waits instead of failing, because the peer has already been promised its entries. After a failed write, the loop ends
-// and the process restarts.
+// waits instead of failing, because the shard's other replica already relies on the group's entries being stored. After
+// a failed write, the loop ends and the process restarts.
 //
-// RunHealth times all of its work except the wait in awaitWork.
+// RunHealth times everything that this loop does, except waiting in awaitWork.
 func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log store.Log) {
 	var (
 		work           walWork
-		batch          []byte // reused
+		batch          []byte // buffer for the encoded batch, reused across turns
 		flush          flushState
 		sealing        seal
-		report         bus.DiskReport // of the previous turn
+		report         bus.DiskReport // statistics of the previous turn's write, for RunHealth
 		spaceCheckedAt int64
 	)
 	db := storage.DB
@@ -55,10 +55,11 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 			flush.inFlight = false
 			sealing.flushed = work.flushedTo >= sealing.sequence
 
-			// If writes have stopped, record the flush in a new segment's header, so that all others can be pruned.
+			// If writes have stopped, start a new segment. Its header records the flush, which allows all earlier
+			// segments to be pruned.
 			if work.began-flush.lastWrite >= shard.FlushIdle && !before.Unused && flush.bytes == 0 {
 				log, err = store.NextSegment(log, 1)
-				if err == nil { // without that header, the last segment must stay
+				if err == nil { // the old segment may be pruned only if the new segment's header was written
 					bus.NotifySegmentClosed(storage, before, store.StateOf(log), work.began)
 				}
 			}
@@ -76,7 +77,8 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 			}
 
 		case work.seal != nil:
-			// Close even an unused segment: it may be a reused file that still contains old batches.
+			// A purge needs the current segment closed even if it has no batch yet: its file may be a reused one that
+			// still contains old batches.
 			log, err = store.NextSegment(log, 1)
 			if err == nil {
 				sealing = beginSeal(storage, before, store.StateOf(log), work.seal, work.began)
@@ -102,7 +104,7 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 			awaitSpace(node, replicas, storage)
 		}
 
-		// Commit the group.
+		// Append the group of parts to the WAL as one synced batch, and pass it on to RocksDB.
 		log, batch = store.EncodeBatch(db, log, group, batch)
 		if blocks, needed := store.NeedsSegment(log, batch); needed {
 			log, err = store.NextSegment(log, blocks)
@@ -132,8 +134,8 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 		now := proc.Clock()
 		report = bus.DiskReport{Took: now - work.began, Entries: countEntries(group), Bytes: store.LogBytes(batch)}
 
-		// Announce the commit. Positions that the RocksDB loop published earlier are sent first, because this group may
-		// have wiped their shards since.
+		// Tell the replica loops that the group is stored. The positions that the RocksDB loop published earlier go
+		// first: the group may have wiped a shard, and a position from before the wipe must not arrive after it.
 		positions := storedPositions(group, &db)
 		notifyReplicas(replicas, append(takeWritten(storage), positions...))
 		storage.IndexUpdates <- bus.IndexUpdate{Sequence: after.Sequence, Positions: positions}
@@ -150,14 +152,14 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 
 // walWork is the one event that a turn of the WAL loop handles.
 type walWork struct {
-	began      int64        // ns on the node's clock
-	group      []store.Part // to be committed
+	began      int64        // when the turn began, in ns on the node's clock
+	group      []store.Part // the parts to commit as one batch
 	flushed    bool         // RocksDB has flushed all batches up to flushedTo
 	flushedTo  uint64
 	written    []bus.StoredPosition // each shard's last position written to RocksDB
 	rocksDBErr error
 	tick       bool
-	seal       chan<- uint64 // a purge requests a seal
+	seal       chan<- uint64 // set if a purge asks for the current segment to be closed (see the type seal)
 }
 
 // awaitWork reports the end of the previous turn to RunHealth, waits for work, and reports the start of the next turn.
@@ -166,15 +168,19 @@ func awaitWork(storage *bus.Storage, ticks <-chan time.Time, previous bus.DiskRe
 	storage.DiskHealth <- previous
 
 	work := walWork{group: buffer}
-	blocking := false // requests wait for this turn
+	blocking := false // whether requests are waiting for the work of this turn
 	select {
 	case parts := <-storage.Disk:
-		proc.LetOthersGo(storage.Disk) // also lets peer connections send first: the write may occupy the only CPU
+		// Yield so that more parts can queue up, and so that connections to peers can send before the disk write
+		// occupies what may be the only CPU.
+		proc.LetOthersGo(storage.Disk)
 		work.group = collectGroup(buffer, parts, storage.Disk)
 		blocking = true
 	case done := <-storage.Probes:
 		work.group = collectGroup(buffer, []store.Part{store.ProbePart(done)}, storage.Disk)
-		blocking = len(work.group) > 1 // a probe alone must not count, or two slow nodes would probe each other forever
+		// A probe is an empty write with which a neighbour tests this disk's speed. It must not count as a waiting
+		// request, or two nodes with slow disks would keep probing each other forever.
+		blocking = len(work.group) > 1
 	case work.flushedTo = <-storage.Flushed:
 		work.flushed = true
 	case work.written = <-storage.Written:
@@ -235,7 +241,8 @@ func needsRocksDB(group []store.Part) bool {
 	return false
 }
 
-// sendToRocksDB passes a committed group to the RocksDB loop. It waits for the write only if a part requires that.
+// sendToRocksDB passes a committed group to the RocksDB loop. It waits until RocksDB has the group only if some part
+// has AtOnce set.
 func sendToRocksDB(storage *bus.Storage, db store.DB, group []store.Part, batch []byte, sequence uint64) error {
 	if needsRocksDB(group) {
 		return bus.AwaitRocksDB(storage, bus.RocksDBWork{DB: db, Batch: batch})

@@ -19,8 +19,8 @@ const archiveName = "archive"
 // Apply carries out a plan from Prepare. After an error or an interruption, the directory is intact in one of the two
 // formats.
 func Apply(plan Plan) error {
-	// Remove the archive first: that frees up to a GiB, and nothing would remove it if the run were interrupted after
-	// the commit.
+	// Remove the archived WAL files first, which frees as much as 1 GiB. If they were removed last, an interruption
+	// after the commit would leave them on disk forever.
 	if err := removeArchive(plan.dir); err != nil {
 		return err
 	}

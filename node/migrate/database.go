@@ -15,7 +15,8 @@ const (
 	shardFamily   = "shard-%02d"
 )
 
-// maxOpenFiles bounds the memory for indexes and filters, whatever the size of the directory.
+// maxOpenFiles is how many table files RocksDB may keep open. It bounds the memory for their indexes and filters,
+// whatever the size of the directory.
 const maxOpenFiles = 32
 
 // database is an open RocksDB database.
@@ -43,8 +44,8 @@ func openDatabase(dir string, readOnly bool) (database, error) {
 	// A compaction would rewrite the users' files, which is a needless risk during a migration.
 	options.SetDisableAutoCompactions(true)
 
-	// The default recovery mode stops silently at a corrupt record and drops the acknowledged writes after it. This
-	// mode tolerates only an incomplete last record, which is what a killed process leaves.
+	// The default recovery mode stops silently at a corrupt record and drops the acknowledged writes after it. The mode
+	// chosen here tolerates only an incomplete last record, which is what a killed process leaves.
 	options.SetWALRecoveryMode(grocksdb.TolerateCorruptedTailRecordsRecovery)
 
 	// Log as little as possible: RocksDB fails an assertion if a full disk truncates a line of its info log.
@@ -89,7 +90,8 @@ func closeDatabase(db database) {
 	db.read.Destroy()
 }
 
-// get returns the value of a key, or nil if there is none. Unlike an iterator, it never loses a read error.
+// get returns the value of a key, or nil if there is none. It reports every read error, which an iterator does not (see
+// scan).
 func get(db database, family, key string) ([]byte, error) {
 	value, err := db.rocks.GetCF(db.read, db.families[family], []byte(key))
 	if err != nil {

@@ -15,8 +15,8 @@
 //
 // Each node is migrated without knowing the others. Raft's log is translated entry by entry, with its indexes, terms
 // and votes, so the first start is an ordinary restart of the whole cluster: Raft recovers the committed views, and a
-// replica that they do not list as in sync is rebuilt from its leader. No choice between replicas is made here.
+// replica that those views do not list as in sync is rebuilt from its leader. No choice between replicas is made here.
 //
-// The package has its own RocksDB options, key names and encoders. Format 2 no longer changes, and nodes that are
-// migrated by different releases must arrive at the same Raft state.
+// The package has its own RocksDB options, key names and encoders. They must not follow changes in the rest of the
+// code: format 2 is fixed, and nodes that are migrated by different releases must arrive at the same Raft state.
 package migrate

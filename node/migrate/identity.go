@@ -13,7 +13,7 @@ import (
 // Keys of the default column family.
 const (
 	identityKey     = "facts"
-	startCounterKey = "life" // format 5 counts starts under another key
+	startCounterKey = "life" // format 2's count of process starts; format 5 uses another key
 )
 
 // targetFormat is the format that this package writes.
@@ -46,7 +46,7 @@ func readIdentity(db database) (oldIdentity, error) {
 }
 
 // findPosition returns the node's position in the ring and the shards that it holds. Format 2 does not record the
-// position, but no two nodes hold the same set of shards.
+// position, so it is inferred from the shards in the database: each position has a different set of shards.
 func findPosition(db database, layout shard.Layout) (position int, held []int, err error) {
 	for position := range layout.Nodes {
 		held := []int{}
@@ -65,12 +65,13 @@ func findPosition(db database, layout shard.Layout) (position int, held []int, e
 		}
 	}
 
-	return 0, nil, fmt.Errorf("%w: its column families match none of the %d nodes, probably because a start was "+
-		"interrupted: start and stop the older program on it once, then migrate it", store.ErrDataDir, layout.Nodes)
+	return 0, nil, fmt.Errorf("%w: its shards match none of the %d nodes, probably because a start was "+
+		"interrupted: start and stop the older program on this directory once, then migrate it",
+		store.ErrDataDir, layout.Nodes)
 }
 
 // convertIdentity returns the identity in format 5. It rejects node and cluster names that were valid in format 2 but
-// no longer are; the options can replace them.
+// no longer are; o.Node and o.Cluster can supply new names.
 func convertIdentity(old oldIdentity, position int, o Options) (store.Identity, error) {
 	node := cmp.Or(o.Node, old.Node)
 	cluster := cmp.Or(o.Cluster, old.Cluster)

@@ -26,8 +26,8 @@ func readMarks(dir string) (map[int]string, error) {
 	}
 
 	marks := map[int]struct {
-		Why    string `json:"why"`    // format 2
-		Reason string `json:"reason"` // format 5
+		Why    string `json:"why"`    // the reason, in format 2
+		Reason string `json:"reason"` // the reason, in format 5
 	}{}
 	if store.Unseal(text, &marks) != nil {
 		if err := json.Unmarshal(text, &marks); err != nil {
@@ -44,7 +44,7 @@ func readMarks(dir string) (map[int]string, error) {
 	return reasons, nil
 }
 
-// writeMarks records the corrupt shards in format 5. If there are none, it removes the file.
+// writeMarks records the corrupt shards in format 5. If there are none, it removes the file of corruption marks.
 func writeMarks(dir string, shards []Shard) error {
 	marks := map[int]shard.Mark{}
 	for _, s := range shards {

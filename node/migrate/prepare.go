@@ -20,7 +20,7 @@ var ErrCorrupt = errors.New("corrupt data")
 type Options struct {
 	Dir           string
 	MarkCorrupt   bool   // mark shards that fail verification instead of rejecting the directory
-	Node, Cluster string // replace the stored names, unless empty
+	Node, Cluster string // new node and cluster names; "" keeps the stored name
 }
 
 // Plan is a verified migration that has not been written yet.
@@ -118,9 +118,9 @@ func Prepare(o Options) (Plan, error) {
 			return Plan{}, withRemedy(fmt.Errorf("%w: there are users, but no Raft snapshot", ErrCorrupt))
 		}
 
-		// The store never became a Raft member. If the other nodes list it as a founding member, it would create the initial
-		// views itself, and this release's initial views differ from those of format 2. With a new id it joins the cluster
-		// instead, and receives the views from the other nodes.
+		// The store never became a Raft member. Give it a new id, so that it joins the cluster and receives the views
+		// from the other nodes. Under its old id they might list it as a founding member. It would then compute the
+		// initial views itself, and this release computes different ones than format 2 did.
 		plan.Identity.Store = uuid.NewString()
 	}
 

@@ -19,21 +19,23 @@ import (
 // Keys of Raft's saved state, the same in both formats.
 const (
 	snapshotKey = "s"
-	entryKey    = "e" // followed by the index, 8 bytes
+	entryKey    = "e" // prefix of a log entry's key, followed by the entry's index in 8 bytes
 )
 
 const (
-	oldStateFormat = 1 // of the state in a snapshot of format 2
+	oldStateFormat = 1 // version of the cluster state's encoding in a data directory of format 2
 	newStateFormat = 2
 	clusterVersion = 3 // protocol version after a migration; the cluster raises it by itself
-	proposalFields = 6 // numbers in a proposal of a view
+	proposalFields = 6 // how many numbers encode one proposed view
 )
 
-// readRaft returns Raft's saved state by key. It has a few hundred entries at most: snapshots truncate the log.
+// readRaft returns Raft's saved state by key. The state fits in memory: snapshots truncate Raft's log to a few hundred
+// entries.
 func readRaft(db database) (map[string][]byte, error) {
 	saved := map[string][]byte{}
 
-	// A raw scan reports every read error, and this column family never had a range deletion.
+	// Ignore range deletions, so that the scan reports every read error. That is safe because Raft's column family
+	// never had a range deletion.
 	err := scan(db, raftFamily, true, func(key, value []byte) error {
 		saved[string(key)] = bytes.Clone(value)
 		return nil
@@ -43,7 +45,8 @@ func readRaft(db database) (map[string][]byte, error) {
 }
 
 // convertRaft returns the changes that translate Raft's saved state, after checking that a node can start from the
-// result. Indexes, terms, votes and changes of membership stay as they are. Without a snapshot, the state is deleted.
+// result. Indexes, terms, votes and changes of membership stay as they are. If the saved state has no Raft snapshot,
+// the changes delete all of it.
 func convertRaft(saved map[string][]byte, layout shard.Layout, member uint64) ([]change, error) {
 	var changes []change
 	var converted []views.SavedEntry
@@ -75,8 +78,8 @@ func convertRaft(saved map[string][]byte, layout shard.Layout, member uint64) ([
 	return changes, err
 }
 
-// convertEntry translates an entry of Raft's log. Format 2 had bare lists of proposals, and barrier entries, which
-// consist of two numbers and change nothing. A barrier becomes an empty entry.
+// convertEntry translates an entry of Raft's log. Format 2 had two kinds of entry. A list of proposed views gets a tag
+// that names its kind. A no-op entry, which consists of two numbers, becomes an empty entry.
 func convertEntry(value []byte) ([]byte, error) {
 	entry := &raftpb.Entry{}
 	if err := proto.Unmarshal(value, entry); err != nil {
@@ -130,11 +133,13 @@ func convertSnapshot(value []byte, layout shard.Layout) ([]byte, error) {
 	}
 
 	// Derive the cluster's incarnation from the founding members and their first views, which are the same in every
-	// node's snapshot, however old. Only an incarnation derived this way keeps ETags in the form "epoch-lsn".
+	// node's snapshot, however old. With any other incarnation, ETags would lose their form "epoch-lsn", and those that
+	// clients hold would stop matching.
 	founders := views.Founders(views.State{Members: members, Replaced: replaced})
 	incarnation := shard.Incarnation(founders, firstViews(layout))
 
-	// No node's process start is recorded yet. Each node announces its next start, with its protocol version.
+	// Format 2 did not record each node's latest process start and protocol version, so leave them zero. Each node
+	// announces both when it next starts.
 	unknownStarts := make([]uint64, 3*layout.Nodes)
 	numbers := []uint64{newStateFormat, old[1], clusterVersion, binary.BigEndian.Uint64(incarnation[:8]),
 		binary.BigEndian.Uint64(incarnation[8:])}

@@ -16,8 +16,8 @@ const (
 	epochKey  = "mh" // + epoch, 8 bytes → the LSN of its first write, 8 bytes
 	windowKey = "mw" // the request ids received with a snapshot
 
-	// These two keys are from format 1, and format 2 still read them. If a bucket has both keys, bucketKey overrides
-	// oldBucketKey.
+	// oldBucketKey and oldPositionKey are from format 1, and format 2 still read them. If a bucket has both a bucketKey
+	// and an oldBucketKey, the bucketKey wins.
 	oldBucketKey   = "mb" // + bucket → its number of users, 8 bytes
 	oldPositionKey = "mp" // epoch and LSN of the last write, 8 bytes each
 )
@@ -31,7 +31,7 @@ type Shard struct {
 	Users      uint64
 	Corruption string // why the replica must not be served; empty if it is intact
 
-	last    uint64 // LSN of its last write; 0 if it has none, or if the snapshot that filled it is incomplete
+	last    uint64 // LSN of the replica's last write; 0 if it has none, or has only part of a snapshot
 	counts  store.Buckets
 	oldKeys []string // the keys of format 1 that the shard still has
 }
@@ -41,12 +41,13 @@ func verifyShard(db database, number int) (Shard, error) {
 	family := fmt.Sprintf(shardFamily, number)
 	s := Shard{Number: number}
 
-	// Only a raw scan is certain to report an unreadable block.
+	// First read every block with range deletions ignored: only such a scan is certain to report an unreadable block.
 	if err := scan(db, family, true, func(_, _ []byte) error { return nil }); err != nil {
 		return s, err
 	}
 
-	// Read the counts with point lookups, because they are used to check the iterator's results.
+	// Read the bucket counts with point lookups. They serve to check the iterator's results, so they must not come from
+	// the iterator.
 	keys := []string{oldPositionKey}
 	for _, prefix := range []string{oldBucketKey, bucketKey} {
 		for bucket := range len(s.counts) {

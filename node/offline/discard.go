@@ -17,7 +17,7 @@ const discardHelp = "Discards this node's replica of shards that the scrubber ha
 type Discard struct {
 	Data   string `help:"The node's data directory; the node must be stopped." default:"data"`
 	Shards []int  `help:"Shards whose replica is discarded." required:"" placeholder:"N"`
-	Force  bool   `help:"Discard a replica even if it leads alone, or is not known here to differ."`
+	Force  bool   `help:"Discard a replica even if it leads without a backup, or this node has not found it to differ from the other replica."`
 	DryRun bool   `name:"dry-run" help:"Print what would be discarded, and change nothing."`
 }
 
@@ -29,8 +29,9 @@ func (c Discard) Run() error {
 	return discard(c, os.Stdout)
 }
 
-// discard marks disputed replicas (those found to differ from the shard's other replica) as corrupt, which ends the
-// dispute. It deletes nothing: the node drops a corrupt replica only while the other replica is the leader.
+// discard marks disputed replicas (those found to differ from the shard's other replica) as corrupt, so that the other
+// replica wins. It deletes nothing itself: the running node later drops the marked replica, once the other replica
+// leads the shard.
 func discard(flags Discard, out io.Writer) error {
 	names, err := store.ListDir(flags.Data)
 	if err != nil {
@@ -97,9 +98,10 @@ func checkDiscard(flags Discard, s int, verdict store.Verdict, mark shard.Mark) 
 	case flags.Force || mark.Reason == shard.Discarded:
 		return nil
 	case verdict.Dispute == "":
-		return fmt.Errorf("the replicas of shard %d are not known to differ on this node (--force overrides this)", s)
+		return fmt.Errorf("this node has no record that the replicas of shard %d differ (--force discards anyway)", s)
 	case verdict.Alone:
-		return fmt.Errorf("this node leads shard %d alone, so no node could serve it. To keep the other replica, "+
+		return fmt.Errorf("this node leads shard %d alone, so no node could serve the shard after a discard. "+
+			"To keep the other replica, "+
 			`see "Keep a replica that is out of sync" in docs/operations.md`, s)
 	}
 

@@ -1,3 +1,3 @@
 // Package offline implements "node discard", "node migrate" and "node recover", which work on the data directories of
-// stopped nodes. Packages migrate and restore do the work of the last two.
+// stopped nodes. Package migrate does the work of "node migrate", and package restore that of "node recover".
 package offline

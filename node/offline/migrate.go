@@ -9,7 +9,7 @@ import (
 	"tandem/node/store"
 )
 
-// migrateHelp describes "node migrate".
+// migrateHelp is the help text of "node migrate".
 const migrateHelp = "Converts a node's data directory from format 2 to the current format, in place, keeping every " +
 	"user and ETag. Stop the cluster, run it on every node, then start the cluster with the same settings. " +
 	"It verifies the data first, and is safe to interrupt and to repeat. " +

@@ -27,14 +27,14 @@ type purgeProgress struct {
 	step   string
 	ended  bool
 	err    error
-	others []string // paths in the data directory that a purge does not cover
+	others []string // paths in the data directory that a purge leaves untouched, such as set-aside stores
 }
 
-// purge removes from this node's files all data that was deleted or overwritten before the time began. It runs as a
-// goroutine. A failure on one replica does not stop the others from being purged.
+// purge removes from this node's files all data that was deleted or overwritten before the purge's start time, began.
+// It runs as a goroutine. A failure on one replica does not stop the others from being purged.
 func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began time.Time,
 	progress chan<- purgeProgress) {
-	// A replica that is behind still has users that the cluster has deleted.
+	// A replica that is missing recent writes may still have users that the cluster has deleted.
 	progress <- purgeProgress{step: "waiting for the local replicas to be in sync"}
 	behind := awaitCurrent(handles)
 	stamps := refillStamps(handles)
@@ -45,7 +45,7 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 	errs := []error{err}
 	shards := slices.Sorted(maps.Keys(stamps))
 	for i, s := range shards {
-		progress <- purgeProgress{step: fmt.Sprintf("compacting shard %d of %d", i+1, len(shards))}
+		progress <- purgeProgress{step: fmt.Sprintf("compacting replicas (%d of %d)", i+1, len(shards))}
 		if err := purgeShard(handles, s); err != nil {
 			errs = append(errs, fmt.Errorf("shard %d: %w", s, err))
 		}
@@ -57,8 +57,8 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 	progress <- purgeProgress{step: "waiting for scans to release replaced files"}
 	errs = append(errs, awaitReleased(storage.DB))
 
-	// Check that no replica fell behind or was rebuilt meanwhile. A rebuild can bring deleted users back into the
-	// files, because a snapshot includes recent writes (its request-id window).
+	// Check that every replica still has all acknowledged writes, and that none was rebuilt during the purge. A rebuild
+	// can bring deleted users back into the files, because a snapshot includes recent writes (its request-id window).
 	if behind == nil {
 		behind = awaitCurrent(handles)
 	}
@@ -109,14 +109,16 @@ func awaitCurrent(handles *bus.Replicas) error {
 	}
 }
 
-// refillStamps returns, for each local replica, when its last snapshot arrived; 0 if that is not known.
+// refillStamps returns, by shard, when the local replica last received a snapshot, in ns on the node's clock. The time
+// is 0 if there was no snapshot or the replica is unreadable.
 func refillStamps(handles *bus.Replicas) map[int]int64 {
 	stamps := map[int]int64{}
 
 	for _, info := range bus.InspectReplicas(handles) {
 		stamp := int64(0)
 		if info.State.Damage.Reason == "" {
-			stamp, _ = store.SnapshotTime(info.DB, info.State.Shard) // purgeShard reports the error
+			// Ignore a read error: purgeShard makes the same call, and reports it.
+			stamp, _ = store.SnapshotTime(info.DB, info.State.Shard)
 		}
 		stamps[info.State.Shard] = stamp
 	}
@@ -125,7 +127,8 @@ func refillStamps(handles *bus.Replicas) map[int]int64 {
 }
 
 // purgeShard compacts a replica, unless its files contain no deleted or overwritten entries. After a compaction it
-// pauses, to leave the disk to requests. It fails with store.ErrStore or store.ErrFull, or if the replica is corrupt.
+// pauses, so that client requests get their share of the disk. It fails with store.ErrStore or store.ErrFull, or if the
+// replica is corrupt.
 func purgeShard(handles *bus.Replicas, s int) error {
 	all := bus.InspectReplicas(handles)
 	info := all[slices.IndexFunc(all, func(i bus.ReplicaInfo) bool { return i.State.Shard == s })]

@@ -12,35 +12,35 @@ import (
 
 const (
 	reclaimInterval = time.Second      // time between two checks of all replicas
-	reclaimRetry    = 30 * time.Second // delay after a replica's garbage could not be measured or compacted
+	reclaimRetry    = 30 * time.Second // delay before retrying a replica whose check or compaction failed
 )
 
 // reclaimState is what RunReclaim remembers about one replica.
 type reclaimState struct {
 	decision shard.Reclaiming
-	stamp    int64 // arrival time of the last snapshot whose request-id window has been erased
-	refilled bool  // the data that the snapshot replaced still needs a compaction
-	retryAt  int64 // ns on the node's clock
+	stamp    int64 // when the last snapshot arrived (store.SnapshotTime); set once its request ids are erased
+	refilled bool  // the data that a snapshot replaced is still in files, and needs a compaction
+	retryAt  int64 // earliest time of the next attempt after a failure, in ns on the node's clock
 }
 
 // RunReclaim is the loop that compacts replicas whose deleted users cost too much space or scan time
-// (shard.NextReclaim). It reads the tombstone counts from RocksDB, so they survive a restart. It compacts one replica
-// at a time and then pauses, so that requests and RocksDB's own compactions get their turn.
+// (shard.NextReclaim). It reads the tombstone counts from RocksDB, so deletes from before a restart still count. It
+// compacts one replica at a time and then pauses, so that requests and RocksDB's own compactions get their turn.
 func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 	replicas := make([]reclaimState, node.Layout.Shards)
 	started := proc.Clock()
 
 	for {
-		// A ticker is unsuitable here. After a long compaction it would fire twice in quick succession, and the second check
-		// would wrongly conclude that deletes have paused.
+		// A ticker is unsuitable here. After a long compaction it would fire twice in quick succession, and the second
+		// check, seeing no new tombstones, would wrongly conclude that deletes have paused.
 		time.Sleep(reclaimInterval)
 
 		for _, info := range bus.InspectReplicas(handles) {
 			s := info.State.Shard
 			r := &replicas[s]
 
-			// Compacting a corrupt file would make RocksDB reject all writes, and a replica that is being rebuilt is
-			// about to change.
+			// Skip a corrupt replica, because compacting a corrupt file would make RocksDB reject all writes. Also skip
+			// a replica that is being rebuilt, because its data is about to be replaced.
 			if info.State.Damage.Reason != "" || info.State.Backing.Filling || proc.Clock() < r.retryAt {
 				continue
 			}
@@ -87,8 +87,8 @@ func settleRefill(r *reclaimState, info bus.ReplicaInfo, started int64) (settled
 	return true, nil
 }
 
-// reclaim compacts a replica if it has enough garbage, and returns how long the compaction took. It fails with
-// store.ErrStore or store.ErrFull.
+// reclaim compacts a replica if it has enough deleted or overwritten data, and returns how long the compaction took. It
+// fails with store.ErrStore or store.ErrFull.
 func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Duration, error) {
 	db := info.DB
 	s := info.State.Shard
@@ -115,7 +115,7 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 		return 0, nil
 	}
 
-	r.decision.Sampled = 0 // if the attempt fails, the next check decides again whether to compact
+	r.decision.Sampled = 0 // forget the sample, so that the next check takes a new one if this compaction fails
 
 	before := store.TablesOf(db, s)
 	if err := store.CheckCompactionSpace(db, shard.CompactionRoom(garbage, before.Bytes)); err != nil {

@@ -12,7 +12,7 @@ import (
 
 const (
 	scheduleInterval = time.Second // time between two checks of the schedule
-	purgeRecordAge   = time.Minute // uptime after which a store without a purge record gets one
+	purgeRecordAge   = time.Minute // uptime after which a store.PurgeRecord is written if none exists
 	maxPurgeIDs      = 256
 )
 
@@ -23,8 +23,8 @@ type requestedPurge struct {
 	report bus.PurgeReport
 }
 
-// Run is the loop that starts purges, one at a time: on request, and when shard.PurgeDue says so. All requests
-// that arrive during a purge share the next one.
+// Run is the loop that starts purges, one at a time: on request, and when shard.PurgeDue says so. All requests that
+// arrive during a purge are served together by the next purge.
 func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 	purges := storage.Purges
 	progress := make(chan purgeProgress)
@@ -73,7 +73,8 @@ func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 			}
 
 		case <-ticks.C:
-			// Without a stored record, a purge would never become due on a node that restarts often.
+			// Store an initial record. Without one, the time until the first purge would be counted afresh at every
+			// start, and a node that restarts often would never purge.
 			if !recorded && node.Config.PurgeWithin > 0 && time.Since(started) >= purgeRecordAge {
 				recorded = store.PutLocal(storage.DB, store.PurgeKey, store.EncodePurge(record)) == nil
 			}
@@ -94,8 +95,9 @@ func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 	}
 }
 
-// LoadRecord returns the stored record of the last purge. If there is none, it returns an initial record and false. An
-// unreadable record makes a purge due. Records use wall-clock time, because they must remain valid across reboots.
+// LoadRecord returns the stored record of the last purge. If there is none, it returns false and a record that starts
+// at the current time. An unreadable record makes a purge due. Records use wall-clock time, because they must remain
+// valid across reboots.
 func LoadRecord(node *bus.Node, db store.DB) (record store.PurgeRecord, recorded bool) {
 	value, err := store.GetLocal(db, store.PurgeKey)
 	if err == nil && value == nil {
@@ -136,7 +138,8 @@ func admitPurge(requested []requestedPurge, id string, round int, step string) (
 // reportPurge logs the end of a purge and returns its report.
 func reportPurge(node *bus.Node, end purgeProgress, took time.Duration) bus.PurgeReport {
 	if len(end.others) > 0 {
-		node.Log.Warn("purges do not cover these paths, which may contain deleted users", "paths", end.others)
+		node.Log.Warn("the purge did not touch these paths, which may contain deleted users; "+
+			"delete them when they are no longer needed", "paths", end.others)
 	}
 
 	if end.err != nil {

@@ -32,7 +32,8 @@ func Resume(dir string) error {
 }
 
 // Apply carries out a plan. No node can start on any of the directories until the last one is changed, so old and new
-// Raft states never run together. If Apply is interrupted, no user has changed, and the whole recovery can be repeated.
+// Raft states never run together. Apply changes no user record, so if it is interrupted, the whole recovery can be
+// repeated.
 func Apply(p Plan, now time.Time) error {
 	recovery := views.Recovery{Known: p.Known, Winners: p.Winners, Epoch: p.Epoch}
 	var stores []Found
@@ -143,8 +144,9 @@ func rewrite(f Found, entries []views.SavedEntry) error {
 	return errors.Join(store.SaveMarks(db, f.Dir, o.marks), forgetComparisons(f.Dir))
 }
 
-// forgetComparisons drops the scrubber's records of replicas that it found equal, since the restored copies may be from
-// different times. Records of replicas that differ are kept, because the newer copy may be the wrong one.
+// forgetComparisons drops the scrub results that found a shard's replicas equal, since the restored copies may be from
+// different times. Results that found a difference are kept, because the replica that wins the recovery may be the one
+// with the wrong data.
 func forgetComparisons(dir string) error {
 	verdicts, _ := store.ReadVerdicts(dir) // like a node, ignore an unreadable file
 	maps.DeleteFunc(verdicts, func(_ int, v store.Verdict) bool { return v.Dispute == "" })

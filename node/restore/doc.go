@@ -1,8 +1,8 @@
 // Package restore implements "node recover", which turns data directories that were copied at different times into a
 // consistent cluster.
 //
-// Such directories cannot simply be started: a later copy remembers starts of another node that are missing from that
-// node's earlier copy, so they reject each other as rolled back (rule R23).
+// Nodes cannot simply be started on such directories. One node's later copy may record process starts of a second node
+// that the second node's earlier copy lacks. The second store is then rejected as a stale copy (rule R23).
 //
 // Inspect reads all stores without changing them. MakePlan chooses a store for each node and a winning replica for each
 // shard, and Report prints that plan. Apply gives every chosen store the same new Raft state. No user is copied or

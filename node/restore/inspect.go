@@ -14,7 +14,7 @@ import (
 	"tandem/wire"
 )
 
-// Limits for one read of a scan.
+// The most users, and the most bytes, that one call of store.ReadUsers reads.
 const (
 	scanUsers = 4096
 	scanBytes = 4 << 20
@@ -29,11 +29,12 @@ type Found struct {
 	Identity store.Identity
 	Layout   shard.Layout
 	Member   uint64
-	State    views.State // the last cluster state that the store knows; has no members if there is none
+	State    views.State // the last cluster state that the store knows; State.Members is empty if it knows none
 	Term     uint64
 }
 
-// CheckDirectories rejects paths that are not distinct directories, or that a running node uses.
+// CheckDirectories returns an error if a path is not a directory, repeats an earlier directory, or is in use by a
+// running node.
 func CheckDirectories(dirs []string) error {
 	var seen []os.FileInfo
 	for _, dir := range dirs {

@@ -25,7 +25,7 @@ type openStore struct {
 	held     []int // the shards that the store's node has replicas of
 
 	recovery wal.Recovery
-	badFiles map[int]string     // by shard: why one of its files cannot be opened; nothing may read such a shard
+	badFiles map[int]string     // by shard: why one of its files cannot be opened; do not read these shards
 	marks    map[int]shard.Mark // by shard: the corruption marks that a starting node would have
 }
 

@@ -15,7 +15,7 @@ import (
 type Plan struct {
 	Layout  shard.Layout
 	Stores  []Found        // by node: the chosen store; Dir is empty if the node has none
-	Unused  []Found        // the other stores, which are kept
+	Unused  []Found        // the stores that were not chosen; they stay on disk
 	Winners []shard.Winner // by shard
 	Known   []views.State  // the last cluster state of each store that has one
 	Epoch   uint64
@@ -70,8 +70,9 @@ func MakePlan(all []Found, now int64) (Plan, error) {
 	return p, err
 }
 
-// referenceStore returns the store that determines which cluster is recovered. In order of preference, that is a
-// current store with a Raft state, a set-aside store with one, or a store that has lost its Raft state.
+// referenceStore returns the store that determines which cluster is recovered. In order of preference, it picks a
+// directory's current store that has a Raft state, a set-aside store that has a Raft state, or a store that has lost
+// its Raft state.
 func referenceStore(all []Found) (Found, error) {
 	for _, wanted := range []func(Found) bool{
 		func(f Found) bool { return len(f.State.Members) > 0 && f.Name == f.Dir },
@@ -91,7 +92,7 @@ func referenceStore(all []Found) (Found, error) {
 	return Found{}, fmt.Errorf("%w: none of these stores has ever been part of a cluster", shard.ErrRestore)
 }
 
-// hasHistory reports whether a store was a member, or has writes.
+// hasHistory reports whether a store was ever a member of a cluster, or has any writes.
 func hasHistory(f Found) bool {
 	for _, r := range f.Replicas {
 		if r.At.LSN > 0 {
@@ -102,9 +103,9 @@ func hasHistory(f Found) bool {
 	return f.Joined
 }
 
-// partitionStores separates the stores that belong to the same cluster as reference from the others. A current store
-// that does not belong is an error. A set-aside store that does not belong is only skipped, because it may come from
-// any cluster that once ran in that directory.
+// partitionStores separates the stores that belong to the same cluster as reference from the others. It is an error if
+// a directory's current store belongs to another cluster. A set-aside store of another cluster is only skipped, because
+// it may come from any cluster that once ran in that directory.
 func partitionStores(all []Found, reference Found, known []views.State) (usable, unusable []Found, err error) {
 	for _, f := range all {
 		if f.Unusable != "" {
@@ -112,12 +113,14 @@ func partitionStores(all []Found, reference Found, known []views.State) (usable,
 			continue
 		}
 
-		// A store that has lost its Raft state can only be recognized from the states of the others.
+		// A store that has lost its Raft state counts as part of the cluster only if another store's cluster state
+		// lists it as a member.
 		foreign := len(f.State.Members) == 0 && len(known) > 0 && hasHistory(f) && !isKnown(f.Member, known)
 
 		reason := mismatch(f, reference)
 		if reason == "" && foreign {
-			reason = fmt.Sprintf("it has no Raft state, and the cluster of %s does not know it", reference.Name)
+			reason = fmt.Sprintf("it has no Raft state, and the cluster of %s does not list it as a member",
+				reference.Name)
 		}
 		for _, other := range usable {
 			if other.Dir == f.Dir && other.Node != f.Node {
@@ -144,14 +147,14 @@ func partitionStores(all []Found, reference Found, known []views.State) (usable,
 	return usable, unusable, nil
 }
 
-// mismatch explains why a store does not belong to the reference's cluster. It returns "" if there is no sign of that.
+// mismatch explains why a store does not belong to the reference's cluster. It returns "" if it finds no difference.
 func mismatch(f, reference Found) string {
 	bothKnow := len(f.State.Members) > 0 && len(reference.State.Members) > 0
 
 	switch {
 	case f.Identity.Cluster != reference.Identity.Cluster || f.Layout != reference.Layout:
 		return fmt.Sprintf("it belongs to a different cluster than %s: %q with %d nodes and %d shards, "+
-			"not %q with %d and %d", reference.Name, f.Identity.Cluster, f.Layout.Nodes, f.Layout.Shards,
+			"not %q with %d nodes and %d shards", reference.Name, f.Identity.Cluster, f.Layout.Nodes, f.Layout.Shards,
 			reference.Identity.Cluster, reference.Layout.Nodes, reference.Layout.Shards)
 	case bothKnow && f.State.Incarnation != reference.State.Incarnation:
 		return fmt.Sprintf("it belongs to a different cluster than %s: incarnation %s, not %s", reference.Name,
@@ -161,7 +164,8 @@ func mismatch(f, reference Found) string {
 	return ""
 }
 
-// isKnown reports whether any state lists a member's store, as a current or a replaced member.
+// isKnown reports whether any of the known cluster states lists the store with the given member id, as a current or a
+// replaced member.
 func isKnown(member uint64, known []views.State) bool {
 	for _, state := range known {
 		for _, other := range slices.Concat(state.Members, state.Replaced) {
@@ -203,7 +207,7 @@ func Incomplete(p Plan) []int {
 }
 
 // Regressed returns the shards whose winning replica is complete, but is missing writes that the other, corrupt copy is
-// known to have. The recovered cluster drops that copy.
+// known to have. The recovered cluster drops the corrupt copy, so those writes are lost.
 func Regressed(p Plan) []int {
 	var shards []int
 	for s, winner := range p.Winners {

@@ -9,7 +9,7 @@ import (
 	"tandem/shard"
 )
 
-// Report prints a plan: the store of each node, and the winner of each shard.
+// Report prints a plan: the store chosen for each node, and the replica chosen for each shard.
 func Report(out io.Writer, p Plan) error {
 	names := nodeNames(p)
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -53,9 +53,10 @@ func Report(out io.Writer, p Plan) error {
 		case f.Unusable != "":
 			notes = append(notes, fmt.Sprintf("%s is kept but not used: %s", f.Name, f.Unusable))
 		case f.Name == f.Dir:
-			notes = append(notes, fmt.Sprintf("the current store in %s has nothing newer, and is set aside", f.Dir))
+			notes = append(notes, fmt.Sprintf("the current store in %s has nothing newer than the chosen store, "+
+				"and is set aside", f.Dir))
 		default:
-			notes = append(notes, f.Name+" has nothing newer, and stays where it is")
+			notes = append(notes, f.Name+" has nothing newer than the chosen store, and stays where it is")
 		}
 	}
 	if len(p.Known) == 0 {
@@ -89,7 +90,7 @@ func nodeNames(p Plan) []string {
 	return names
 }
 
-// describe returns the two table cells of a store's copy of a shard.
+// describe returns the report's "position" and "users" cells for a store's replica of shard s.
 func describe(f Found, s int) string {
 	r, held := f.Replicas[s]
 	switch {
@@ -119,15 +120,17 @@ func shardNotes(p Plan, s, leader, other int) []string {
 
 	var note string
 	switch {
-	case p.Winners[s].Node < 0: // no store has the shard, and a new store may lead it only after accept-loss (rule R13)
-		note = "has no copy; with --allow-loss it starts empty after `node accept-loss` on its first node's new store"
+	case p.Winners[s].Node < 0: // no store has the shard; a new store needs accept-loss to lead it (rule R13)
+		note = "has no copy; with --allow-loss it starts empty once you run `node accept-loss` on the new store " +
+			"of the first of its two nodes"
 	case source == shard.FromNothing:
 		note = "has no copy; with --allow-loss it starts empty"
 	case source == shard.FromCorrupt:
 		note = fmt.Sprintf("has no complete copy; with --allow-loss it is not served until you run `node accept-loss "+
 			"--data %s`", p.Stores[leader].Dir)
 	case shard.ComparePositions(lost.At, won.At) > 0:
-		note = fmt.Sprintf("loses the writes up to %d-%d, which only the corrupt copy has", lost.At.Epoch, lost.At.LSN)
+		note = fmt.Sprintf("loses the writes up to position %d-%d, which only the corrupt copy has",
+			lost.At.Epoch, lost.At.LSN)
 	case !won.InSync && (!held || lost.Defect != "" || lost.At.LSN == 0) && won.At.LSN > 0:
 		note = "has only a copy that was not in sync, so it may be missing writes from before that copy was taken"
 	case held && lost.Defect == "" && lost.At == won.At && lost.Users != won.Users:

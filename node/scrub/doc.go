@@ -1,2 +1,2 @@
-// Package scrub periodically compares the two replicas of each shard that the node leads, and saves the verdicts.
+// Package scrub periodically compares the two replicas of each shard that the node leads, and saves the results.
 package scrub

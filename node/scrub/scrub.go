@@ -16,12 +16,12 @@ const (
 	pollInterval = 500 * time.Millisecond
 	batchUsers   = 256      // max users read between two pauses
 	batchBytes   = 64 << 10 // max bytes read between two pauses
-	pauseRatio   = 9        // pause this many times as long as a read took, so that scans slow down on a busy node
+	pauseRatio   = 9        // a pause lasts this many times as long as the read before it, to yield to load
 )
 
-// attempt is the last scan that this process began for a shard.
+// attempt records when, and in which epoch, this process last began to compare the contents of a shard's replicas.
 type attempt struct {
-	at    int64 // Unix time in ms
+	at    int64 // when the comparison began, in Unix ms
 	epoch uint64
 }
 
@@ -86,7 +86,7 @@ func logVerdicts(node *bus.Node, before, after map[int]store.Verdict) {
 	for s, v := range after {
 		switch {
 		case v.Dispute != "" && before[s].Dispute == "":
-			node.Log.Error("the replicas of a shard differ; neither is overwritten until one is discarded "+
+			node.Log.Error("the replicas of a shard differ; both are kept until you discard one "+
 				"(node discard)", "shard", s, "difference", v.Dispute)
 		case v.Dispute == "" && before[s].Dispute != "":
 			node.Log.Info("the replicas of a shard are equal again", "shard", s)
@@ -94,7 +94,8 @@ func logVerdicts(node *bus.Node, before, after map[int]store.Verdict) {
 	}
 }
 
-// DigestShard computes the digest of a scan at no more than the configured rate, and sends it to the replica.
+// DigestShard hashes all users in a scan of shard s, reading no faster than the configured rate. It sends the resulting
+// digest to the shard's local replica.
 func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, fx replica.Effect) {
 	defer store.CloseScan(scan)
 
@@ -137,7 +138,7 @@ func DigestShard(node *bus.Node, handles *bus.Replicas, s int, scan store.Scan, 
 	handles.ByShard[s].In <- []*replica.Event{report}
 }
 
-// inRound reports whether the round of comparison for which a scan was opened is still in progress.
+// inRound reports whether the comparison that requested the scan fx of shard s is still in progress.
 func inRound(all []bus.ReplicaInfo, s int, fx *replica.Effect) bool {
 	for i := range all {
 		if r := &all[i].State; r.Shard == s {

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	pollInterval    = 100 * time.Millisecond // between handshakes with a peer
-	waitLogInterval = 5 * time.Second        // between log messages about the wait
+	pollInterval    = 100 * time.Millisecond // time between two handshakes with a peer
+	waitLogInterval = 5 * time.Second        // time between two log messages while waiting for the peers
 )
 
 // peerHandshake is a handshake received from a node.
@@ -22,8 +22,8 @@ type peerHandshake struct {
 	greeting shard.Greeting
 }
 
-// bootstrap is used by a store that has no Raft state yet. It polls the other nodes for their handshakes until
-// awaitBootstrap can decide whether the store founds the cluster or joins it.
+// bootstrap obtains the first Raft state of a store that has none yet. It polls the other nodes for their handshakes
+// until awaitBootstrap can decide whether the store founds the cluster or joins it.
 func bootstrap(wiring *bus.Wiring, log store.Log) ([]views.SavedEntry, store.Log, error) {
 	handshakes := make(chan peerHandshake)
 	done := make(chan struct{})
@@ -37,9 +37,9 @@ func bootstrap(wiring *bus.Wiring, log store.Log) ([]views.SavedEntry, store.Log
 	return awaitBootstrap(wiring, log, handshakes)
 }
 
-// awaitBootstrap waits until the latest handshakes of the other nodes show that the cluster is bootstrapped (rules R13
-// and R14). If this store is a founder (one of the cluster's initial members), it saves and returns the initial entries
-// of the Raft log. Otherwise it returns no entries, and the store joins later.
+// awaitBootstrap waits until the latest handshakes of the other nodes show either that the cluster can be founded now,
+// or that it already exists (rules R13 and R14). If this store is a founder (one of the cluster's initial members), it
+// saves and returns the initial entries of the Raft log. Otherwise it returns no entries, and the store joins later.
 func awaitBootstrap(wiring *bus.Wiring, log store.Log, handshakes <-chan peerHandshake) (
 	[]views.SavedEntry, store.Log, error) {
 	layout := wiring.Layout
@@ -68,7 +68,7 @@ func awaitBootstrap(wiring *bus.Wiring, log store.Log, handshakes <-chan peerHan
 				greetings[h.node] = h.greeting
 			}
 		case <-ticker.C:
-			wiring.Log.Info("waiting", "reason", decision.Reason)
+			wiring.Log.Info("waiting for the other nodes, to found or join the cluster", "reason", decision.Reason)
 		}
 	}
 }

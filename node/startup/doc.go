@@ -4,6 +4,6 @@
 // cluster if the store is new, and loads the views and the replicas. [ReplaceUnusableStore] and [RetryAfterFailure]
 // handle the failures that a restart can fix.
 //
-// Released versions of bench search the log for "is damaged", "was damaged" and "store cannot be …", so the messages
-// about corruption keep those phrases.
+// Released versions of the bench tool search a node's log for "is damaged", "was damaged" and "store cannot be …", so
+// the messages about corruption keep those phrases.
 package startup

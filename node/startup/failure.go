@@ -15,7 +15,8 @@ import (
 	"tandem/wire/proc"
 )
 
-// ExitIncompatible is the exit code of a binary that does not support the cluster's version. Restarting it is useless.
+// ExitIncompatible is the exit code of a binary that does not support the cluster's protocol version. Restarting the
+// same binary cannot help.
 const ExitIncompatible = 3
 
 // diskRetryDelay is the pause before a restart after a disk error.
@@ -32,8 +33,8 @@ func ExitCode(err error) int {
 	return 1
 }
 
-// ReplaceUnusableStore sets the store aside and restarts the process with a new one if cause, the error of Open, means
-// that the store is unusable. Otherwise it returns cause.
+// ReplaceUnusableStore handles cause, an error from Open. If cause means that the store is unusable, it moves the store
+// into a subdirectory and restarts the process, which creates a new store. Otherwise it returns cause.
 func ReplaceUnusableStore(node *bus.Node, cause error, stop <-chan os.Signal) error {
 	if !errors.Is(cause, store.ErrUnreadable) || store.IsDiskError(cause) {
 		return cause
@@ -45,7 +46,7 @@ func ReplaceUnusableStore(node *bus.Node, cause error, stop <-chan os.Signal) er
 	}
 
 	node.Log.Error("the store cannot be used; it is set aside, and a new one begins", "reason", cause, "aside", aside)
-	if strings.Contains(cause.Error(), store.ErrStaleStore.Error()) { // saved as text, so errors.Is cannot match
+	if strings.Contains(cause.Error(), store.ErrStaleStore.Error()) { // cause was read from a file, so errors.Is fails
 		node.Log.Warn("if all data directories were restored from copies, stop all nodes and run node recover")
 	}
 
@@ -55,9 +56,9 @@ func ReplaceUnusableStore(node *bus.Node, cause error, stop <-chan os.Signal) er
 	return fmt.Errorf("%w; cannot start a new store: %w", cause, proc.StartAnew(node.Output))
 }
 
-// RetryAfterFailure restarts the process if cause, the error of Open or Load, is corruption in known shards or a disk
-// error. Otherwise it returns cause. A node with a failing disk thus keeps retrying, and is not ready, until the disk
-// works or a signal arrives.
+// RetryAfterFailure handles cause, an error from Open or Load. It restarts the process if cause is a disk error, or
+// corruption that can be traced to particular shards. Otherwise it returns cause. A node with a failing disk thus keeps
+// retrying, and is not ready, until the disk works or a signal arrives.
 func RetryAfterFailure(wiring *bus.Wiring, cause error, stop <-chan os.Signal) error {
 	if store.IsCorruption(cause) {
 		restartWithMarks(wiring, cause)
@@ -77,8 +78,9 @@ func RetryAfterFailure(wiring *bus.Wiring, cause error, stop <-chan os.Signal) e
 	}
 }
 
-// restartWithMarks marks the shards that the error cause refers to as corrupt, and restarts the process, which then
-// runs without compactions. It returns without restarting if cause refers to no shard or the marks cannot be saved.
+// restartWithMarks marks as corrupt each shard that has a table file named in the error cause. It then restarts the
+// process, which runs without compactions while marks exist. It returns without restarting if cause names no such file
+// or the marks cannot be saved.
 func restartWithMarks(wiring *bus.Wiring, cause error) {
 	corrupt := store.Suspects(wiring.DB, wiring.Member, cause)
 	marks, err := store.ReadMarks(wiring.Config.Data)

@@ -10,16 +10,16 @@ import (
 
 // Loaded is the state that the loops start from.
 type Loaded struct {
-	Wiring      *bus.Wiring // includes the view service; not yet used by any connection
+	Wiring      *bus.Wiring // a copy of Load's argument, plus the view service; no connection uses it yet
 	Replicas    []Replica   // by shard
 	Log         store.Log
 	Segments    []bus.Segment            // WAL segments written before this start
-	IndexPoints [][]walreader.IndexPoint // by shard
+	IndexPoints [][]walreader.IndexPoint // by shard: where its entries are in the WAL
 }
 
 // Load waits until the cluster is bootstrapped, and loads the views and the replicas. The node must already accept
-// connections, because the other nodes need its handshake. Those connections are using the early wiring, so Load
-// returns a modified copy of it.
+// connections, because the other nodes need its handshake. Those connections read the parameter early concurrently, so
+// Load leaves it unchanged and returns a modified copy.
 func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	raft := recovered.raft
 	log := recovered.log
@@ -39,7 +39,8 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	wiring.Started = true
 	bus.RecordOrigin(wiring.Origin, service.State)
 
-	// The views have one subscriber for each node, one for the gateways and one for WAL pruning.
+	// The view service publishes the cluster state to one subscriber per node, one for the gateways and one for WAL
+	// pruning.
 	wiring.Views = bus.NewViewService(service, wiring.Layout.Nodes+2)
 
 	replicas, log, err := LoadReplicas(&wiring, bus.ShardsOf(wiring.Layout, wiring.Self), log)

@@ -21,7 +21,7 @@ type Recovered struct {
 
 	log     store.Log
 	summary walSummary
-	raft    []views.SavedEntry // empty if the store has yet to join the cluster
+	raft    []views.SavedEntry // Raft's saved state; empty if the store has yet to join the cluster
 }
 
 // Open opens and recovers the data directory, and records the certificates, the store and its identity in wiring. If a
@@ -37,7 +37,7 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 		return Recovered{}, err
 	}
 
-	// Check the directory before RocksDB touches it.
+	// Check the data directory before opening RocksDB, which would write to it.
 	if err := orStopped(store.CheckRecovered(dir), stop); err != nil {
 		return Recovered{}, err
 	}
@@ -57,7 +57,8 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 		return Recovered{}, err
 	}
 
-	// Find out which writes are lost, and save that before anything else changes.
+	// Find the shards whose writes the WAL has lost, and save their corruption marks before the WAL is replayed and
+	// becomes obsolete.
 	found, err := readWAL(wiring, shards)
 	if err = orStopped(err, stop); err != nil {
 		return Recovered{}, err
@@ -73,7 +74,7 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 	if err = orStopped(replayWAL(wiring, found.recovery), stop); err != nil {
 		return Recovered{}, err
 	}
-	found.recovery.Pieces = nil // free the batches
+	found.recovery.Pieces = nil // the batches are replayed, so release their memory
 	log, segments, err := beginWAL(wiring, found.recovery, shards)
 	if err = orStopped(err, stop); err != nil {
 		return Recovered{}, err

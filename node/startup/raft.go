@@ -33,7 +33,8 @@ func loadRaft(wiring *bus.Wiring) ([]views.SavedEntry, error) {
 	return nil, resetRaft(wiring, corruption)
 }
 
-// resetRaft discards Raft's saved state and moves the store to its next generation, which gives it a new member id.
+// resetRaft discards Raft's saved state and increments the store's generation. That gives the store a new Raft member
+// id, under which it rejoins the cluster.
 func resetRaft(wiring *bus.Wiring, corruption string) error {
 	next, ok := shard.NextGeneration(wiring.Identity.Generation, wiring.Identity.Before)
 	if !ok {

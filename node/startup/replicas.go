@@ -18,7 +18,7 @@ type Replica struct {
 	History    []shard.Position
 	Counts     store.Buckets
 	Window     []shard.Entry // the request-id window, oldest first
-	Corruption string        // why its data cannot be trusted; "" if it can
+	Corruption string        // why the replica's data cannot be trusted; "" if it is intact
 }
 
 // LoadReplicas reads the metadata of the given shards, and returns it indexed by shard. It wipes a replica that has
@@ -47,9 +47,10 @@ func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, s
 }
 
 // readReplica reads the metadata of shard s. For a corrupt replica it returns no error, and hasData is false so that
-// the caller does not wipe it. That replica may be the only copy, so the views decide later whether to drop it.
+// the caller does not wipe it. That replica may be the only copy, so it is dropped only later, once the shard's view
+// shows that the other replica can rebuild it.
 func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool, err error) {
-	if mark, marked := wiring.Marks[s]; marked { // a normal scan of it is unsafe; see store.UnreadableShards
+	if mark, marked := wiring.Marks[s]; marked { // scanning a corrupt shard is unsafe; see store.UnreadableShards
 		wiring.Log.Error("the data of a shard is damaged", "shard", s, "error", mark.Reason)
 		return Replica{Corruption: mark.Reason}, false, nil
 	}
@@ -77,7 +78,7 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 			r.History = append(r.History,
 				shard.Position{Epoch: binary.BigEndian.Uint64(key[2:]), LSN: binary.BigEndian.Uint64(value)})
 
-		case name == store.MetaWindow: // this window came with a snapshot, and may have expired
+		case name == store.MetaWindow: // a request-id window that came with a snapshot; it may have expired
 			entries, stamp, err := store.ReadWindow(value)
 			if err != nil {
 				malformed = append(malformed, err)

@@ -19,7 +19,7 @@ import (
 // readDataDir creates the data directory if necessary, and returns its file names and its corruption marks.
 func readDataDir(dir string, log *slog.Logger) (names []string, marks map[int]shard.Mark, err error) {
 	if err = os.MkdirAll(dir, 0o755); err != nil {
-		if target, linkErr := os.Readlink(dir); linkErr == nil { // err says only "file exists"
+		if target, linkErr := os.Readlink(dir); linkErr == nil { // for a bad symbolic link, err says only "file exists"
 			err = fmt.Errorf("--data %s is a symbolic link to %s, which is not a directory: %w", dir, target, err)
 		}
 		return nil, nil, err
@@ -41,7 +41,7 @@ func readDataDir(dir string, log *slog.Logger) (names []string, marks map[int]sh
 		log.Warn("CURRENT was damaged or missing; rewrote it to point to the only manifest")
 	}
 
-	// Check the format before any step that could set the store aside.
+	// Check the format now, so that a store of another format is rejected instead of being set aside as corrupt.
 	_, err = store.CheckFormat(dir)
 	return names, marks, err
 }
@@ -65,11 +65,11 @@ func checkUsable(dir string, names []string) error {
 // openMode is how RocksDB was opened.
 type openMode struct {
 	lenient     bool // unreadable table files were tolerated
-	compactions bool // off while corruption is known or suspected
+	compactions bool // automatic compactions are on; false if corruption is known or suspected
 }
 
-// openStore opens wiring.DB, trying the modes of shard.NextOpen in turn. It returns store.ErrUnreadable if they all
-// fail on corruption.
+// openStore opens wiring.DB, trying the modes of shard.NextOpen in turn. It returns store.ErrUnreadable if every mode
+// fails because of corruption.
 func openStore(wiring *bus.Wiring, create, marked bool) (openMode, error) {
 	var err error
 	for failed := 0; ; failed++ {
@@ -145,7 +145,8 @@ func reconcileMarks(wiring *bus.Wiring, names []string, marks map[int]shard.Mark
 		return err
 	}
 	if hadMarks != nil && !slices.Contains(names, store.MarksName) {
-		wiring.Log.Error("the list of corrupt shards is missing; treating all as corrupt", "file", store.MarksName)
+		wiring.Log.Error("the list of corrupt shards is missing; treating all shards as corrupt",
+			"file", store.MarksName)
 		marks = store.MarkAll("is gone")
 	}
 

@@ -33,7 +33,7 @@ func readWAL(wiring *bus.Wiring, shards []int) (walContents, error) {
 	return walContents{recovery, verdict, summary}, err
 }
 
-// markLostWrites marks the shards whose writes the WAL has lost as corrupt, and saves the marks.
+// markLostWrites adds a corruption mark for each shard that has lost writes in the WAL, and saves the marks.
 func markLostWrites(node *bus.Node, found walContents, marks map[int]shard.Mark) (map[int]shard.Mark, error) {
 	if len(found.verdict.Missing) == 0 {
 		return marks, nil
@@ -72,7 +72,8 @@ func beginWAL(wiring *bus.Wiring, recovery wal.Recovery, shards []int) (store.Lo
 	for _, found := range recovery.Segments {
 		segment := bus.Segment{Number: found.Number, Last: found.Last, Bytes: found.Bytes, ClosedAt: proc.Clock()}
 
-		// Take the age from the file. Otherwise a node that keeps restarting would never prune.
+		// Date the segment by its file's modification time. If its age were counted from start-up, a node that keeps
+		// restarting would never prune it.
 		if info, err := os.Stat(store.SegmentPath(wiring.Config.Data, found.Number)); err == nil {
 			segment.ClosedAt -= max(0, int64(time.Since(info.ModTime())))
 		}
@@ -83,7 +84,7 @@ func beginWAL(wiring *bus.Wiring, recovery wal.Recovery, shards []int) (store.Lo
 
 // walSummary is what the loops need to know about the WAL's entries.
 type walSummary struct {
-	now        int64                    // ns on the node's clock
+	now        int64                    // when the WAL was read, in ns on the node's clock
 	recent     [][]shard.Entry          // by shard: entries in the request-id window, oldest first
 	points     [][]walreader.IndexPoint // by shard: where its entries are in the WAL
 	unreadable []error                  // one for each batch that could not be decoded

@@ -10,23 +10,24 @@ import (
 	"time"
 )
 
-// A store that can no longer be used is set aside: moved into a subdirectory named with this prefix and the time.
+// A store that can no longer be used is set aside: moved into a subdirectory whose name is asidePrefix followed by the
+// current time.
 const (
 	asidePrefix     = "set-aside-"
 	asideTimeFormat = "20060102T150405.000Z"
 )
 
-// UnfinishedAside is the directory that a store's files are moved into, one by one. While it exists, the data directory
-// contains only part of a store and must not be opened; SetAside continues the move.
+// UnfinishedAside is the directory that SetAside moves a store's files into, one by one. While it exists, the data
+// directory contains only part of a store and must not be opened; SetAside continues the move.
 const UnfinishedAside = asidePrefix + "unfinished"
 
-// maxAsideStores is how many unusable stores are kept. Beyond that SetAside fails, because the disk needs an operator's
-// attention.
+// maxAsideStores is how many set-aside stores a data directory may hold. SetAside refuses to add more, because so many
+// unusable stores mean that the disk needs an operator's attention.
 const maxAsideStores = 3
 
 // SetAside moves the contents of a data directory into a subdirectory, making room for a new store, and returns the
-// subdirectory's path. Nothing is deleted, because it may be the only copy of some data. After a crash or power loss
-// the store is untouched, completely set aside, or marked by UnfinishedAside.
+// subdirectory's path. Nothing is deleted, because the old store may have the only copy of some data. After a crash or
+// power loss the store is untouched, completely set aside, or marked by UnfinishedAside.
 //
 // It returns ErrUnreadable if too many stores were already set aside.
 func SetAside(dir string, now time.Time) (string, error) {
@@ -75,12 +76,13 @@ func moveInto(to, from string, names []string) error {
 	}
 	for _, name := range names {
 		if name != "CURRENT" && slices.Contains(moved, name) {
-			return fmt.Errorf("%s exists in both %s and %s: move the latter directory elsewhere", name, from, to)
+			return fmt.Errorf("cannot set the store aside: %s exists in both %s and %s: "+
+				"move the latter directory elsewhere", name, from, to)
 		}
 	}
 
 	for _, name := range names {
-		if name == "lost+found" { // belongs to the file system
+		if name == "lost+found" { // this directory belongs to the file system, not to the store
 			continue
 		}
 		if err := os.Rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil {

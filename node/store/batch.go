@@ -15,17 +15,18 @@ const (
 
 	tagDelete       = 0x00
 	tagPut          = 0x01
-	tagLogData      = 0x03 // opaque to RocksDB, and not included in the record count
+	tagLogData      = 0x03 // a record that RocksDB ignores; it is not included in the record count
 	tagFamilyDelete = 0x04
 	tagFamilyPut    = 0x05
 	tagFamilyRange  = 0x0e // deletes the keys in [start, end)
 )
 
-// A part with entries begins with a header in a LogData record. Numbers are big-endian.
+// A Part that holds log entries begins with a header, stored as a LogData record. The sizes below are in bytes. Numbers
+// are big-endian.
 const (
 	partHeaderVersion = 3
 	partHeaderSize    = 1 + 4 + 8 + 8 + 8 + 4 // version, shard, epoch, first LSN, timestamp, entry count
-	partEntrySize     = 16 + 1 + 8            // then, per entry: request id, result, wall time in Unix ms
+	partEntrySize     = 16 + 1 + 8            // per entry: request id, result, wall time in Unix ms
 )
 
 // MetaPrefix is the first byte of every key of a shard's metadata.
@@ -33,12 +34,14 @@ const MetaPrefix = 'm'
 
 // Keys of a shard's metadata. Fixed-size numbers are 8 bytes, big-endian.
 const (
-	// MetaBucket is followed by a bucket. Its value is the bucket's user count and last LSN, as varints.
+	// MetaBucket is a key prefix, followed by a bucket number. The value is the bucket's user count and last LSN, as
+	// varints.
 	MetaBucket = "mc"
-	// MetaEpoch is followed by an epoch. Its value is the LSN of the epoch's first write.
+	// MetaEpoch is a key prefix, followed by an epoch. The value is the LSN of the epoch's first write.
 	MetaEpoch = "mh"
 	// MetaWindow is the key prefix of the request-id window that was received with a snapshot. The window is stored in
-	// chunks. The key of each chunk but the last continues with the chunk's first LSN.
+	// chunks. The last chunk's key is the prefix alone. Every other chunk's key is the prefix followed by the chunk's
+	// first LSN.
 	MetaWindow = "mw"
 	// MetaApplied stores the sequence number of the last WAL batch applied to the shard.
 	MetaApplied = "ma"
@@ -66,20 +69,20 @@ type Copy struct {
 	Shard  int
 	Family uint32   // id of its column family
 	Counts *Buckets // users per bucket; updated when a part is serialized
-	Values *Encoder // may be nil
+	Values *Encoder // reusable buffer for encoding users; if nil, one is allocated per user
 }
 
-// Part is the serialized records that one shard, or the view service, contributes to a batch.
+// Part is the serialized records that one shard, or the view service (Raft), contributes to a WAL batch.
 type Part struct {
 	Shard   int
 	Last    uint64 // LSN of the last entry
 	Entries int    // number of user writes
 	Records uint32 // number of RocksDB records in Bytes
 	Bytes   []byte
-	Wiped   bool            // deletes all data of the shard
-	Renewed bool            // also drops the shard's files, which a batch cannot express (see RecreateFamily)
-	AtOnce  bool            // must be in RocksDB, not only in the WAL, before it is reported as stored
-	Raft    bool            // belongs to Raft's saved state, not to a shard
+	Wiped   bool            // the part deletes all data of the shard
+	Renewed bool            // the shard's files must be dropped too, by a call to RecreateFamily
+	AtOnce  bool            // the part counts as stored only once it is in RocksDB as well as the WAL
+	Raft    bool            // the part belongs to Raft's saved state, not to a shard
 	Done    chan<- struct{} // notified when a Raft part is stored; needs a buffer of one; nil for a shard's part
 }
 
@@ -88,9 +91,9 @@ func appendBytes(b, value []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(value))), value...)
 }
 
-// Size estimates that avoid growing buffers.
+// Size estimates, in bytes, for allocating buffers that seldom need to grow.
 const (
-	maxKeySize    = 160 // of a key, or of a metadata value
+	maxKeySize    = 160 // room for one key or one metadata value
 	entryOverhead = 64  // average size of an entry's records, excluding its strings
 )
 
@@ -106,7 +109,7 @@ func EntriesPart(c Copy, entries []shard.Entry, startsEpoch bool, now int64) Par
 		size += entryOverhead + len(entries[i].ID) + len(entries[i].Name) + len(entries[i].Email)
 	}
 
-	// The header.
+	// Write the part's header.
 	b := append(make([]byte, 0, size), tagLogData)
 	b = binary.AppendUvarint(b, uint64(headerSize))
 	b = append(b, partHeaderVersion)
@@ -127,8 +130,8 @@ func EntriesPart(c Copy, entries []shard.Entry, startsEpoch bool, now int64) Par
 	key := keyBuf[:0]
 	value := valueBuf[:0]
 
-	// One put or delete per entry.
-	var lastLSN Buckets // 0 for buckets that no entry touches
+	// Write one put or delete record per entry.
+	var lastLSN Buckets // by bucket: LSN of its last entry; 0 if no entry is in the bucket
 	for i := range entries {
 		entry := &entries[i]
 		_, bucket := shard.ShardOf(c.Layout, entry.ID)
@@ -151,7 +154,7 @@ func EntriesPart(c Copy, entries []shard.Entry, startsEpoch bool, now int64) Par
 		b = appendBytes(b, encodeValue(c.Values, entry))
 	}
 
-	// The count and last LSN of each bucket that changed.
+	// Write the user count and last LSN of each bucket that changed.
 	for bucket, lsn := range &lastLSN {
 		if lsn == 0 {
 			continue

@@ -8,13 +8,13 @@ import (
 	"tandem/shard"
 )
 
-// batchHeadMagic is the first byte of the LogData record at the start of each batch. It distinguishes that record from
-// a part header, and doubles as its version.
+// batchHeadMagic is the first byte of the LogData record at the start of each batch. It distinguishes that record, the
+// batch head, from a part header. It also serves as the version of the head's format.
 const batchHeadMagic = 0x83
 
 // appendBatchHead appends h as a LogData record that consists of varints: the store's start number, the batch number,
-// and len(h.Counts). Three more follow for each count: the shard, its number of parts in this batch, and its number of
-// parts since the start.
+// and len(h.Counts). Three more varints follow for each element of h.Counts: the shard, the shard's number of parts in
+// this batch, and its number of parts since the process started.
 func appendBatchHead(b []byte, h shard.BatchHead) []byte {
 	body := make([]byte, 0, 16+8*len(h.Counts))
 	body = append(body, batchHeadMagic)
@@ -53,7 +53,8 @@ func readBatchHead(batch []byte) (h shard.BatchHead, found bool, err error) {
 		body = body[n:]
 	}
 	if len(numbers) < 3 || numbers[2] > math.MaxInt16 || uint64(len(numbers)) != 3+3*numbers[2] {
-		return h, true, fmt.Errorf("%w: batch head has %d fields, which does not match the number of counts that it declares", ErrBatch, len(numbers))
+		return h, true, fmt.Errorf("%w: batch head has %d fields, the wrong number for the shards that it declares",
+			ErrBatch, len(numbers))
 	}
 
 	h.Start = numbers[0]

@@ -15,7 +15,7 @@ var ErrBatch = errors.New("unknown WAL record")
 type Logged struct {
 	Shard    int
 	Sequence uint64 // sequence number of the batch
-	Stamp    int64  // when it was stored, in ns on the boot-time clock
+	Stamp    int64  // when the part was serialized, in ns on the boot-time clock
 	Entries  []shard.Entry
 	Err      error // why the WAL could not be read further
 }
@@ -26,9 +26,9 @@ func NextSequence(b []byte) uint64 { return binary.LittleEndian.Uint64(b) + 1 }
 // ReadBatch decodes the entries in a WAL batch. wanted selects shards by number; nil selects all. It returns ErrBatch
 // or ErrValue if the batch is malformed.
 //
-// A part header announces entries, and the user records after it supply their ids and fields, in order. All other
-// records are recognized by their keys and skipped: neither metadata nor Raft's state has a key that looks like a
-// user's.
+// A part header lists the part's entries. Each put or delete of a user that follows supplies the id and fields of the
+// next entry. All other records are recognized by their keys and skipped: neither metadata nor Raft's state has a key
+// that looks like a user's.
 func ReadBatch(b []byte, wanted []bool) ([]Logged, error) {
 	if len(b) < batchPrefixSize {
 		return nil, fmt.Errorf("%w: batch has only %d bytes, too few for its prefix", ErrBatch, len(b))
@@ -184,7 +184,8 @@ func checkPartHeader(header []byte) (int, error) {
 	return int(binary.BigEndian.Uint32(header[1:])), nil
 }
 
-// decodePartHeader decodes a header that passed checkPartHeader. The entries still lack their users' fields.
+// decodePartHeader decodes a header that passed checkPartHeader. The returned entries have no user id, name, email or
+// group yet; ReadBatch fills those in.
 func decodePartHeader(header []byte, sequence uint64) Logged {
 	epoch := binary.BigEndian.Uint64(header[5:])
 	firstLSN := binary.BigEndian.Uint64(header[13:])

@@ -26,7 +26,7 @@ import (
 //
 // Like RocksDB, the WAL does its I/O through the C library instead of Go's direct system calls. A preloaded library,
 // such as bench's fault-injection shim, thus sees all of the node's data I/O. The functions in this file repeat code
-// instead of calling each other, because their callers are already at the project's limit on call depth (see
+// instead of calling each other, because one more level of calls would exceed the project's limit on call depth (see
 // ARCHITECTURE.md).
 type file struct {
 	fd   C.int

@@ -19,7 +19,8 @@ import (
 // tableSuffix is the extension of RocksDB's table files.
 const tableSuffix = ".sst"
 
-// GarbageOf estimates the dead data in shard s from RocksDB's counters and the shard's user count. It reads no file.
+// GarbageOf estimates the dead data (tombstones and obsolete values) in shard s from RocksDB's counters and the shard's
+// user count. It reads no file.
 func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
 	family := db.families[s]
 	g := shard.Garbage{Users: users}
@@ -49,8 +50,9 @@ func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
 	return g, nil
 }
 
-// SampleShard measures the users in the first buckets of shard s, and probes the start of every other bucket for long
-// runs of dead entries. It never skips more than shard.HollowGap dead entries at a time.
+// SampleShard measures the size of the users in the first buckets of shard s. It also reads the start of each remaining
+// bucket, to find long runs of dead entries (tombstones and obsolete values). It gives up on a bucket after
+// shard.HollowGap dead entries in a row.
 func SampleShard(db DB, s int) (shard.Sample, error) {
 	options := grocksdb.NewDefaultReadOptions()
 	defer options.Destroy()
@@ -142,9 +144,9 @@ func Compact(db DB, s int, buckets shard.BucketRange) {
 	options := grocksdb.NewCompactRangeOptions()
 	defer options.Destroy()
 	options.SetExclusiveManualCompaction(false)
-	options.SetBottommostLevelCompaction(grocksdb.KForceOptimized) // otherwise files move down with their tombstones
+	options.SetBottommostLevelCompaction(grocksdb.KForceOptimized) // otherwise the last level would keep its tombstones
 
-	keys := grocksdb.Range{} // all keys, including metadata
+	keys := grocksdb.Range{} // the empty range means all keys, including metadata
 	if buckets != shard.AllBuckets() {
 		keys.Start = []byte{shard.UserPrefix, buckets.First}
 		keys.Limit = []byte{shard.UserPrefix, buckets.Last, 0xff}
@@ -155,8 +157,8 @@ func Compact(db DB, s int, buckets shard.BucketRange) {
 }
 
 // Rewritten reports whether a compaction of a whole shard dropped all dead entries, given the shard's files before and
-// after it. It returns false if the shard gained a level meanwhile, because an automatic compaction may then have moved
-// old values to a level that the manual compaction did not cover.
+// after the compaction. It returns false if the shard's files reached a deeper RocksDB level meanwhile, because an
+// automatic compaction may then have moved old values to a level that the manual compaction did not cover.
 func Rewritten(before, after Tables) bool {
 	survives := func(name string) bool { return slices.Contains(before.Names, name) }
 
@@ -187,8 +189,8 @@ func StrayTables(db DB) ([]string, error) {
 }
 
 // CheckCompactionSpace returns ErrFull unless the disk has room for need bytes of new files, plus a margin. The margin
-// is need again, but at most the Reserve. So a large compaction cannot use up the Reserve, which would make writes
-// wait.
+// is the smaller of need and the maximum size of Reserve. It keeps a large compaction from using up the reserved space,
+// which would make writes wait.
 func CheckCompactionSpace(db DB, need uint64) error {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(db.dir, &disk); err != nil {

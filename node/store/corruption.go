@@ -28,9 +28,9 @@ func IsCorruption(err error) bool {
 // and the first block of each file. An I/O error does not mean that the data is corrupt, so it is returned as an error
 // instead.
 //
-// It ignores range deletions. When a file cannot be opened, a RocksDB 7.8 iterator that applies them either drops the
-// error and continues, or frees an invalid pointer when it is closed. So the shards returned here must only be read
-// with range deletions ignored, as OpenRawScan does.
+// Its iterator ignores range deletions. In RocksDB 7.8, an iterator that applies range deletions mishandles a file that
+// cannot be opened: it either drops the error and continues, or frees an invalid pointer when it is closed. So the
+// shards returned here must only be read with range deletions ignored, as OpenRawScan does.
 func UnreadableShards(db DB) (map[int]string, error) {
 	reasons := map[int]string{}
 	var diskErr error
@@ -44,7 +44,7 @@ func UnreadableShards(db DB) (map[int]string, error) {
 		it := db.rocks.NewIteratorCF(db.rawRead, family)
 		for _, f := range files {
 			if f.ColumnFamilyName == familyName(s) {
-				it.Seek(f.SmallestKey) // opens this file, even if newer files have the key
+				it.Seek(f.SmallestKey) // makes RocksDB open f, even if newer files have the key
 			}
 
 			err := it.Err()
@@ -61,8 +61,8 @@ func UnreadableShards(db DB) (map[int]string, error) {
 	return reasons, diskErr
 }
 
-// Suspects returns a corruption mark for each shard whose table file is named in the text of cause, which is the error
-// of a failed write, compaction or start-up. It returns no marks unless cause means corruption.
+// Suspects returns a corruption mark (see MarksName) for each shard that has a table file named in the text of cause.
+// cause is the error of a failed write, compaction or start-up. If it does not indicate corruption, there are no marks.
 func Suspects(db DB, member uint64, cause error) map[int]shard.Mark {
 	marks := map[int]shard.Mark{}
 	if !IsCorruption(cause) || db.rocks == nil {

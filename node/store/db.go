@@ -18,9 +18,9 @@ var ErrStore = errors.New("store")
 type DB struct {
 	dir        string
 	rocks      *grocksdb.DB
-	families   []*grocksdb.ColumnFamilyHandle // by shard; nil if the node has no replica of it
+	families   []*grocksdb.ColumnFamilyHandle // by shard; nil if the node has no replica of that shard
 	ids        []uint32                       // column family ids, by shard
-	raft       *grocksdb.ColumnFamilyHandle   // the view service's saved state
+	raft       *grocksdb.ColumnFamilyHandle   // the column family of Raft's saved state
 	raftID     uint32
 	options    *grocksdb.Options
 	read       *grocksdb.ReadOptions
@@ -31,8 +31,8 @@ type DB struct {
 
 // GetUser returns a copy of a user's value in shard s, or nil if there is none. key comes from shard.AppendKey.
 //
-// It may read from disk, and is safe to call from any goroutine: a replica that is dropped meanwhile stays readable
-// until the call returns.
+// It may read from disk, and is safe to call from any goroutine: if the shard's column family is dropped during the
+// call, it stays readable until the call returns.
 func GetUser(db DB, s int, key []byte) ([]byte, error) {
 	value, err := db.rocks.GetCF(db.read, db.families[s], key)
 	runtime.KeepAlive(db.families[s]) // see SwitchFamily
@@ -61,8 +61,8 @@ func CachedUser(db DB, s int, key []byte) (value []byte, known bool) {
 		return nil, true
 	}
 
-	// A stored user is never empty, so an empty value is the RocksDB bug for table files that are not open (see
-	// rocksbugs.go).
+	// A stored user is never empty. RocksDB wrongly returns an empty value when the key may be in a table file that is
+	// not open (see rocksbugs.go), so treat that as a cache miss.
 	if found.Size() == 0 {
 		return nil, false
 	}
@@ -89,8 +89,8 @@ func ReadRaftState(db DB) ([]views.SavedEntry, error) {
 	return saved, nil
 }
 
-// WriteBatch applies a batch from JoinParts or MergeParts to the memtables. That is not durable until the next flush,
-// so the batch must already be in the WAL.
+// WriteBatch applies a batch from JoinParts or MergeParts to the memtables. Memtables are not durable until the next
+// flush, so the batch must already be in the WAL.
 func WriteBatch(db DB, data []byte) error {
 	batch := grocksdb.WriteBatchFrom(data)
 	defer batch.Destroy()
@@ -114,7 +114,8 @@ func FlushShard(db DB, s int) error {
 	return nil
 }
 
-// Flush flushes the memtables of all shards and of Raft. If wait is false it only starts the flushes: poll Flushed.
+// Flush flushes the memtables of all shards and of Raft. If wait is false, it only starts the flushes; poll Flushed to
+// learn when they are done.
 func Flush(db DB, wait bool) error {
 	options := grocksdb.NewDefaultFlushOptions()
 	defer options.Destroy()

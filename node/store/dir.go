@@ -13,8 +13,8 @@ import (
 )
 
 var (
-	// ErrDataDir reports a data directory that this process must not use, for example because it belongs to another node
-	// or cluster. Such a directory is rejected, never wiped.
+	// ErrDataDir reports a data directory that this process must not use, for example because it belongs to another
+	// node or cluster. Such a directory is rejected, never wiped.
 	ErrDataDir = errors.New("cannot use the data directory")
 
 	// ErrOtherSettings is the ErrDataDir for a directory of another node, ring, cluster or number of shards.
@@ -23,14 +23,14 @@ var (
 	// ErrUnreadable reports a data directory from which nothing can be recovered.
 	ErrUnreadable = errors.New("the data directory is unreadable")
 
-	// ErrStaleStore reports a store that was rolled back to an earlier state, so it may be missing writes and votes that
-	// were acknowledged under its id. The text must not change: it is stored in UnusableName and matched at the next
-	// start.
+	// ErrStaleStore reports a store that was rolled back to an earlier state, so it may be missing writes and votes
+	// that were acknowledged under its id. The error's text must not change: it is saved in the file UnusableName and
+	// matched at the next start.
 	ErrStaleStore = errors.New("the store is an old copy of itself")
 )
 
-// UnusableName is the file that records why a store must not be used again. The next start sets the store aside,
-// together with this file.
+// UnusableName is the file that records why a store must not be used again. The next start moves the store, including
+// this file, into a subdirectory (see SetAside).
 const UnusableName = "void.txt"
 
 // storeFile matches the names of a store's own files. No new store is created in a directory that has such a file.
@@ -55,8 +55,9 @@ func ListDir(dir string) ([]string, error) {
 	return names, err
 }
 
-// RepairCurrent repairs RocksDB's CURRENT file if it is missing or wrong and there is exactly one manifest for it to
-// name. names are the entries of dir. It reports whether it rewrote the file.
+// RepairCurrent rewrites RocksDB's CURRENT file, which names the manifest in use, if the file is missing or wrong. It
+// does so only if dir has exactly one manifest. names are the entries of dir. The result reports whether CURRENT was
+// rewritten.
 func RepairCurrent(dir string, names []string) bool {
 	path := filepath.Join(dir, "CURRENT")
 	current, err := os.ReadFile(path)
@@ -94,7 +95,7 @@ func MarkUnusable(dir string, reason error) error {
 // InUse returns ErrDataDir if another process has the database in dir open. It tests the record lock that RocksDB takes
 // on the file LOCK.
 //
-// A process must not call it while it has the database open itself: closing any descriptor of that file releases the
+// A process that has the database open itself must not call InUse: closing any descriptor of LOCK releases the
 // process's lock (see fcntl(2)).
 func InUse(dir string) error {
 	f, err := os.OpenFile(filepath.Join(dir, "LOCK"), os.O_RDWR, 0)

@@ -22,10 +22,10 @@
 // # Batches
 //
 // A batch is one append to the WAL, in RocksDB's write batch format, with the next sequence number. RocksDB's own WAL
-// is disabled, and it usually receives many batches merged into one.
+// is disabled. Many WAL batches are usually merged into one write to RocksDB.
 //
 // A batch begins with a shard.BatchHead, followed by its parts. A part with a shard's entries consists of a LogData
-// header, the puts and deletes of the users, and the updated metadata. Users from a snapshot have no header.
+// header, the puts and deletes of the users, and the updated metadata. A part with users from a snapshot has no header.
 //
 // Headers and data directories of other versions are rejected. Opening a directory never converts it.
 package store

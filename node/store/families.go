@@ -12,7 +12,7 @@ import (
 
 // Names of column families.
 const (
-	raftFamily        = "raft" // the view service's saved state
+	raftFamily        = "raft" // holds Raft's saved state
 	shardFamilyFormat = "shard-%02d"
 )
 
@@ -24,7 +24,8 @@ func parseFamilyName(name string) (s int, isShard bool) {
 	return s, n == 1
 }
 
-// familyAt returns the column family of shard i, or Raft's if i is the number of shards. It is nil if there is none.
+// familyAt returns the column family of shard i, or Raft's column family if i equals the number of shards. It returns
+// nil if that column family does not exist.
 func familyAt(db DB, i int) *grocksdb.ColumnFamilyHandle {
 	if i == len(db.families) {
 		return db.raft
@@ -90,9 +91,9 @@ func RecreateFamily(db DB, s int) (DB, error) {
 		return db, fmt.Errorf("%w: dropping column family %s: %w", ErrStore, name, err)
 	}
 
-	// Remove the files now. RocksDB would keep them until the last DB with the old handle is gone, which may be never,
-	// and they would retain users that are deleted later. A file that cannot be removed now is removed at the next
-	// start.
+	// Remove the dropped column family's files now. RocksDB would keep them until no DB value refers to the old handle,
+	// which may be never. Users that are deleted later would then remain on disk in those files. A file that cannot be
+	// removed now is removed at the next start.
 	for _, f := range files {
 		if f.ColumnFamilyName == name {
 			_ = os.Remove(filepath.Join(db.dir, f.Name))
@@ -132,8 +133,8 @@ func RecreateRaft(db DB) (DB, error) {
 
 // SwitchFamily returns db with shard s switched to the column family in renewed, a result of RecreateFamily.
 //
-// A finalizer destroys the old handle, which frees its disk space, once nothing refers to it. Readers on other
-// goroutines must therefore keep their handle alive during each call into RocksDB.
+// Once nothing refers to the old handle, a finalizer destroys it, which frees the old column family's disk space.
+// Readers on other goroutines must therefore keep their handle alive during each call into RocksDB.
 func SwitchFamily(db, renewed DB, s int) DB {
 	runtime.SetFinalizer(db.families[s], (*grocksdb.ColumnFamilyHandle).Destroy)
 

@@ -69,9 +69,9 @@ func SyncDir(dir string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// syncParents makes the path to a new directory durable: syncing a directory covers its entries, but not its own name.
-// Parents that are inaccessible, read-only or cannot be synced are skipped, because this process cannot have created
-// anything in them.
+// syncParents syncs all ancestors of a new directory. Syncing the directory itself makes its entries durable, but not
+// its own entry in its parent. Parents that are inaccessible, read-only or cannot be synced are skipped, because this
+// process cannot have created anything in them.
 func syncParents(dir string) error {
 	path, err := filepath.Abs(dir)
 	if err != nil {

@@ -20,8 +20,8 @@ const MigratableFormat = 2
 // file, and must be called before any write to the directory: merely opening a RocksDB database for writing replaces
 // its manifest and its log.
 //
-// The format is 0, without an error, if the directory has no database yet or is too corrupt to tell. The caller
-// handles both.
+// It returns 0 and no error if the directory has no database yet, or is so corrupt that its format cannot be read. The
+// caller must handle both cases.
 func CheckFormat(dir string) (format int, err error) {
 	identity, foreign, err := peekIdentity(dir)
 	switch {
@@ -63,9 +63,9 @@ func formatError(dir string, format int) error {
 		"open it with the newer program that wrote it", ErrDataDir, dir, format, Format)
 }
 
-// peekIdentity opens the database in dir read-only and returns its identity, or nil if it has none. foreign reports
-// another program's database: it has data, but neither an identity, which a node writes first, nor any of a node's
-// column families.
+// peekIdentity opens the database in dir read-only and returns its identity, or nil if it has none. foreign is true if
+// the database belongs to another program: it has data, but no identity and none of a node's column families. A node
+// writes its identity before any other data.
 func peekIdentity(dir string) (identity []byte, foreign bool, err error) {
 	options := grocksdb.NewDefaultOptions()
 	defer options.Destroy()

@@ -13,10 +13,10 @@ import (
 	"tandem/shard/views"
 )
 
-// Local keys.
+// Local keys, which describe the store itself and are not replicated.
 const (
 	identityKey = "facts" // Identity, as JSON
-	startKey    = "start" // the number of the last start, then the nonces of recent starts, newest first; 8 bytes each
+	startKey    = "start" // 8 bytes each: the start counter, then the nonces of recent starts, newest first
 )
 
 // ErrMember reports a store id that is not a UUID.
@@ -32,8 +32,9 @@ type Identity struct {
 	Store   string `json:"store"` // the store id, a random UUID
 	// Generation counts how often the store has rejoined Raft because its Raft state could no longer be trusted.
 	Generation uint8 `json:"generation"`
-	// Before saves the previous value of Generation while Generation is shard.Displaces, which marks a store that an
-	// operator has allowed to replace a lost one. The next generation is counted from this value.
+	// Before is the value that Generation had before it was set to shard.Displaces. That special value marks a store
+	// that an operator has allowed to replace a lost store. When such a store rejoins Raft, its generation becomes
+	// Before+1.
 	Before uint8 `json:"before,omitempty"`
 }
 
@@ -57,7 +58,7 @@ func Claim(db DB, want Identity) (Identity, error) {
 		return have, formatError(db.dir, have.Format)
 	}
 
-	// These fields do not come from the configuration.
+	// Store, Generation and Before do not come from the configuration, so exclude them from the comparison.
 	want.Store = have.Store
 	want.Generation = have.Generation
 	want.Before = have.Before
@@ -79,8 +80,8 @@ func Claim(db DB, want Identity) (Identity, error) {
 }
 
 // PartialRing returns the Ring to record in a migrated directory, such as "?,db-1,?". Format 2 did not record the names
-// of the other nodes. They are filled in at the first start with a ring of the same size that has this node at the same
-// position.
+// of the other nodes. Claim fills them in at the first start, provided that the configured ring has the same size and
+// has this node at the same position.
 func PartialRing(names []string, node string) string {
 	partial := make([]string, len(names))
 	for i, name := range names {
@@ -93,7 +94,8 @@ func PartialRing(names []string, node string) string {
 	return strings.Join(partial, ",")
 }
 
-// ReadIdentity returns the stored identity. If it is missing or malformed, the error does not wrap ErrStore.
+// ReadIdentity returns the stored identity. A read error wraps ErrStore. The error for a missing or malformed identity
+// does not.
 func ReadIdentity(db DB) (Identity, error) {
 	value, err := GetLocal(db, identityKey)
 	if err != nil {
@@ -116,8 +118,8 @@ func WriteIdentity(db DB, identity Identity) error {
 	return PutLocal(db, identityKey, value)
 }
 
-// RecordStart durably records a new start of the store, with the next start number and this process's nonce. It returns
-// that start and the nonces of recent earlier starts, newest first.
+// RecordStart durably records that a process has started on the store. The record has the next start number and the
+// process's random nonce. It returns that start and the nonces of recent earlier starts, newest first.
 //
 // It must be called before the node sends anything. The nonces distinguish this process from any that ran, or still
 // run, on a copy of the directory (rule R23).

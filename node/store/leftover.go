@@ -10,16 +10,17 @@ import (
 type Leftover struct {
 	Users       []shard.Record
 	Epoch, Last uint64 // epoch and LSN of the last known write
-	Unread      int    // number of buckets that had a read error, or fewer users than their count
+	Unread      int    // number of buckets with a read error, or with fewer users than their stored count
 	Beyond      uint64 // number of users in excess of their buckets' counts, a sign that deleted users reappeared
 
-	Kept bool `json:"-"` // loaded from the file of an earlier run
+	Kept bool `json:"-"` // the data was loaded from a file that an earlier "node accept-loss" saved
 }
 
-// ReadLeftover reads as much of corrupt shard s as possible. hasHistory reports whether any epoch is recorded for it.
+// ReadLeftover reads as much of corrupt shard s as possible. hasHistory reports whether the shard's metadata records
+// any epoch.
 //
-// An error means that the metadata is unreadable. left is still usable then, but its position may be derived from the
-// users' versions alone, and the users have not been checked against the bucket counts.
+// An error means that the metadata is unreadable. left is still usable then, with two caveats: Epoch and Last may
+// reflect only the newest user found, and the users have not been checked against the bucket counts.
 func ReadLeftover(db DB, s int) (left Leftover, hasHistory bool, err error) {
 	scan := OpenScan(db, s)
 	defer func() { CloseScan(scan) }()

@@ -9,8 +9,8 @@ import (
 // Local keys describe the store itself and are not replicated. They are in the default column family and bypass the
 // WAL, so every change is flushed immediately.
 
-// GraceKey is the local key that stores the previous process's grace period, which is how long it honoured the leases
-// it granted. The value is in ns and takes 8 bytes.
+// GraceKey is the local key that stores the grace period of the last process that ran on the store. The next process
+// must wait out leases granted under that period. The value is in ns and takes 8 bytes.
 const GraceKey = "grace"
 
 // GetLocal returns the value of a local key, or nil if it is not set.
@@ -63,7 +63,8 @@ func deleteLocal(db DB, key string) error {
 }
 
 // CheckLocal reads all files of the local keys, including overwritten values, to find corruption at start-up. Otherwise
-// only a compaction would find it. That would stop all writes, and do so again after every restart.
+// a compaction would find the corruption later, and RocksDB would then reject all writes. The same would happen after
+// every restart.
 func CheckLocal(db DB) error {
 	it := db.rocks.NewIterator(db.rawRead) // local keys have no range deletions
 	defer it.Close()

@@ -14,32 +14,32 @@ import (
 // Log is the state of the WAL's single writer. Functions that write take a Log and return the updated one.
 type Log struct {
 	db      DB
-	note    wal.Note // as last stored in db
-	flushed uint64   // db has durably flushed all batches up to this sequence number; may be ahead of note.Flushed
+	note    wal.Note // the database's record of this WAL, as last stored
+	flushed uint64   // sequence number up to which db has flushed all batches; may exceed note.Flushed
 
 	// The current segment.
 	file          file
 	open          bool   // file is valid; otherwise the next batch needs a new segment
 	direct        bool   // file was opened with directFlags; otherwise each write must be followed by a sync
-	segment       uint64 // its number
-	blocks        int    // its size
-	next          int    // the block to write next
-	headerFlushed uint64 // the Flushed field of its header
+	segment       uint64 // the segment's number
+	blocks        int    // the segment's size in blocks
+	next          int    // index of the block to write next
+	headerFlushed uint64 // the Flushed field of the segment's header
 
-	sequence uint64 // of the last batch
-	buffer   []byte // aligned for direct I/O
+	sequence uint64 // sequence number of the last batch
+	buffer   []byte // write buffer, aligned for direct I/O
 
-	// These fields count what was written since the store was last started. They go into each shard.BatchHead.
-	start   uint64   // number of the start
-	batches uint64   // number of batches
-	held    []int    // the node's shards
-	totals  []uint64 // number of parts, by shard up to shard.RaftShard
+	// The fields below describe what this process has written. They go into the shard.BatchHead of each batch.
+	start   uint64   // the store's start number (see RecordStart)
+	batches uint64   // number of batches written
+	held    []int    // the shards that the node has replicas of
+	totals  []uint64 // number of parts written, indexed by shard; Raft's are at shard.RaftShard
 }
 
-// BeginLog prepares the WAL for writing. start is the store's start number (see RecordStart), and held lists its
-// shards. The recovery r must have been replayed. BeginLog records in the database that all existing segments are
-// obsolete, so that later recoveries ignore whatever is torn or corrupt in them. The first batch goes into a new
-// segment.
+// BeginLog prepares the WAL for writing. start is the store's start number (see RecordStart), and held lists the
+// store's shards. Replay must already have been called with r. BeginLog records in the database that all existing
+// segments are obsolete, so that later recoveries ignore whatever is torn or corrupt in them. The first batch goes into
+// a new segment.
 func BeginLog(db DB, r wal.Recovery, start uint64, held []int) (Log, error) {
 	lastSegment := max(r.Note.Begun, r.Note.Void)
 	if n := len(r.Segments); n > 0 {
@@ -68,8 +68,8 @@ func BeginLog(db DB, r wal.Recovery, start uint64, held []int) (Log, error) {
 		return l, err
 	}
 
-	// Sync the directories, because this process relies on the file names that it found, and the previous one may have
-	// been killed between a rename and its sync.
+	// The previous process may have been killed between renaming a file and syncing its directory. Sync the directories
+	// now, because this process relies on the file names that it found.
 	if err := errors.Join(SyncDir(logDir), SyncDir(db.dir)); err != nil {
 		return l, err
 	}
@@ -85,7 +85,8 @@ func BeginLog(db DB, r wal.Recovery, start uint64, held []int) (Log, error) {
 // Commit durably appends parts to the WAL as one batch, then applies the batch to RocksDB. After an error the log must
 // not be written again.
 //
-// It is for start-up code and tools. The WAL loop calls the steps itself, and leaves RocksDB to another loop.
+// Commit is for start-up code and tools. A serving node calls EncodeBatch and Append directly, and writes to RocksDB on
+// another goroutine.
 func Commit(db DB, l Log, parts ...Part) (Log, error) {
 	l, batch := EncodeBatch(db, l, parts, nil)
 
@@ -157,8 +158,8 @@ func Append(l Log, batch []byte) (Log, error) {
 	return l, err
 }
 
-// SetFlushed tells the log that RocksDB has durably flushed all batches up to a sequence number. NextSegment records
-// that in the database, and then in the new segment's header.
+// SetFlushed tells the log that RocksDB has durably flushed all batches up to a sequence number. NextSegment later
+// records that number in the database, and then in the new segment's header.
 func SetFlushed(l Log, sequence uint64) Log {
 	l.flushed = sequence
 	return l
@@ -166,9 +167,9 @@ func SetFlushed(l Log, sequence uint64) Log {
 
 // LogState describes the last batch and the current segment of a Log.
 type LogState struct {
-	Sequence uint64 // of the last batch
+	Sequence uint64 // sequence number of the last batch
 	Segment  uint64 // number of the current segment; 0 if the store never had one
-	Flushed  uint64 // RocksDB has flushed all batches up to this one, according to the segment's header
+	Flushed  uint64 // sequence number up to which RocksDB has flushed, according to the segment's header
 	Bytes    int64  // size of the segment
 	Unused   bool   // the segment has no batch yet
 }
@@ -184,5 +185,5 @@ func StateOf(l Log) LogState {
 	}
 }
 
-// LogBytes returns the space that a batch takes in the WAL.
+// LogBytes returns the number of bytes that a batch takes in the WAL.
 func LogBytes(batch []byte) int64 { return int64(wal.BlocksOf(len(batch))) * wal.BlockSize }

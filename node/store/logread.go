@@ -14,19 +14,21 @@ import (
 // windowBytes is how much of a segment is read at a time.
 const windowBytes = 64 * wal.BlockSize
 
-// ErrLogCorrupt reports an unreadable part of the WAL that is followed by later batches, so it is not a torn append.
+// ErrLogCorrupt reports an unreadable part of the WAL that is followed by later batches. A crash during an append
+// cannot explain that, because it damages only the last batch.
 var ErrLogCorrupt = errors.New("the WAL is damaged")
 
-// LogReader is a position in the WAL, which may be written and pruned concurrently. It must be closed with CloseLog.
+// LogReader is a read position in the WAL. The WAL may be appended to and pruned while it is read. A reader must be
+// closed with CloseLog.
 type LogReader struct {
 	dir    string
 	logID  uint64
-	number uint64 // of the segment being read or, unless open, the one to open next
+	number uint64 // number of the open segment; if none is open, of the segment to open next
 	file   file
 	open   bool
-	next   int    // the block at which the next batch starts
-	window []byte // data already read from that block on
-	buffer []byte // backs window
+	next   int    // index of the block at which the next batch starts
+	window []byte // data that is already read, from the start of the next batch on
+	buffer []byte // the memory that window points into
 	last   uint64 // sequence number of the last batch read
 }
 
@@ -90,14 +92,14 @@ func OpenLog(db DB, from uint64) (LogReader, error) {
 		path := SegmentPath(db.dir, number)
 		r.file, err = openFile(path, os.O_RDONLY)
 		r.open = err == nil
-		if errors.Is(err, fs.ErrNotExist) { // just pruned
+		if errors.Is(err, fs.ErrNotExist) { // the segment was pruned after it was listed
 			continue
 		}
 		if err != nil {
 			return fail(err)
 		}
 
-		// Try a binary search, which reads about ten blocks.
+		// Look for the batch by binary search within the segment, which reads about ten blocks.
 		start := 1 + sort.Search(SegmentBytes/wal.BlockSize, func(i int) bool {
 			n, readErr := readAt(r.file, block, int64(1+i)*wal.BlockSize)
 			err = cmp.Or(err, readErr)
@@ -177,8 +179,8 @@ func NextBatch(r LogReader) (LogReader, []byte, error) {
 			r.window = nil
 		}
 
-		// Read more, unless the window starts with an intact batch. Before reading, check whether the next segment
-		// exists: if it does, this segment is complete and nothing more will be appended to it.
+		// Refill r.window from the file, unless it starts with an intact batch. Before reading, check whether the next
+		// segment exists: if so, the current segment is complete and nothing more will be appended to it.
 		first := wal.First(r.window, r.logID, r.number)
 		complete := false
 		if first.Blocks == 0 {
@@ -212,8 +214,8 @@ func NextBatch(r LogReader) (LogReader, []byte, error) {
 			return r, first.Batch, nil
 		}
 
-		// There is no batch here. Without a footer, this is either the end of the segment's data or corruption. It is
-		// corruption if later batches exist beyond this point.
+		// No intact batch starts at r.next. Unless that block is the segment's footer, the reader has reached either
+		// the end of the segment's data or corruption. It is corruption if later batches follow.
 		if !first.Closed {
 			path := SegmentPath(r.dir, r.number)
 			rest := r.window // if the segment is still being written, checking the window is enough
@@ -228,14 +230,14 @@ func NextBatch(r LogReader) (LogReader, []byte, error) {
 				rest = data[min(r.next*wal.BlockSize, len(data)):]
 			}
 
-			if wal.First(rest, r.logID, r.number).Blocks > 0 { // appended since the window was read
+			if wal.First(rest, r.logID, r.number).Blocks > 0 { // a batch was appended since the window was read
 				r.window = nil
 				continue
 			}
 
-			// Finding only a part of the next batch is normal while that batch is being appended. In a complete segment
-			// it is corruption, unless it is the torn append of an earlier process. The next segment's header then
-			// shows that the batch is obsolete.
+			// Finding only a part of the next batch is normal while that batch is being appended. In a complete
+			// segment, a partial batch is corruption unless an earlier process crashed while appending it. After such a
+			// crash, the next segment's header records the batch's sequence number as flushed.
 			newest := wal.LastSequence(rest, r.logID, r.number)
 			corrupt := newest > r.last+1
 			if complete && newest == r.last+1 {

@@ -10,15 +10,17 @@ import (
 )
 
 // MarksName is the file of corruption marks, which records the replicas that are known to be corrupt. The marks are
-// kept outside RocksDB, because it rejects all writes once a compaction has hit corruption. Compactions stay disabled
-// while the file exists.
+// kept outside RocksDB, because RocksDB rejects all writes once a compaction has hit corruption. Compactions stay
+// disabled while the file exists.
 const MarksName = "damaged.json"
 
-// MarksKey is the local key that is set while the file MarksName should exist, so that its loss can be detected.
+// MarksKey is the local key that is set while the file MarksName should exist, so that the loss of the file can be
+// detected.
 const MarksKey = "marks"
 
-// ReadMarks returns the corruption marks by shard, with Raft's saved state as shard.RaftShard. If the file itself is
-// corrupt, any shard might have been listed in it, so all are marked. Only a disk error is returned as an error.
+// ReadMarks returns the corruption marks by shard, with the mark of Raft's saved state under the key shard.RaftShard.
+// If the file itself is corrupt, any shard might have been listed in it, so all are marked. Only a disk error is
+// returned as an error.
 func ReadMarks(dir string) (map[int]shard.Mark, error) {
 	marks := map[int]shard.Mark{}
 
@@ -57,8 +59,8 @@ func MarkAll(problem string) map[int]shard.Mark {
 	return marks
 }
 
-// AddMark sets the mark of shard s and returns marks. It does not replace the mark of an unfinished "node accept-loss",
-// because that mark indicates that the shard's remaining data was saved to a file.
+// AddMark sets the mark of shard s and returns marks. It keeps an existing mark that an unfinished "node accept-loss"
+// left. That mark tells the next run of the command that the shard's readable data was saved to a file.
 func AddMark(marks map[int]shard.Mark, s int, m shard.Mark) map[int]shard.Mark {
 	if !marks[s].Accepting {
 		marks[s] = m
@@ -78,7 +80,7 @@ func ReconcileMarks(marks map[int]shard.Mark, badFiles map[int]string, member ui
 			id = ids[s]
 		}
 
-		if m.Store == 0 && m.Copy == 0 { // made before the store was open
+		if m.Store == 0 && m.Copy == 0 { // the mark was made before the store was opened, so it has no ids yet
 			m.Store = member
 			m.Copy = id
 		}
@@ -114,11 +116,12 @@ func WriteMarks(dir string, marks map[int]shard.Mark) error {
 func SaveMarks(db DB, dir string, marks map[int]shard.Mark) error {
 	path := filepath.Join(dir, MarksName)
 
-	// If the database rejects the deletion of the key, an empty file is written below instead.
+	// With no marks, remove MarksKey and then the file. If the key cannot be deleted, the file must stay, so it is
+	// rewritten below without marks.
 	if len(marks) == 0 {
 		if err := deleteLocal(db, MarksKey); err == nil {
 			err := os.Remove(path)
-			if errors.Is(err, fs.ErrNotExist) { // an earlier attempt may have removed it and failed to sync
+			if errors.Is(err, fs.ErrNotExist) { // an earlier attempt may have removed the file and failed to sync
 				err = nil
 			}
 

@@ -12,8 +12,8 @@ import (
 type mergeRecord struct {
 	prefix           uint64 // column family and first four bytes of the key; decides most comparisons
 	data             []byte // the complete record
-	keyStart, keyEnd uint16 // offsets into data
-	index            int32  // original position; the last record of a key wins
+	keyStart, keyEnd uint16 // where the key starts and ends in data
+	index            int32  // position before sorting; of several records with one key, the last is kept
 }
 
 func recordKey(r *mergeRecord) []byte { return r.data[r.keyStart:r.keyEnd] }

@@ -16,15 +16,16 @@ type Options struct {
 }
 
 const (
-	// memtableMB is the size limit of a memtable. It is seldom reached, because memtables are flushed regularly so that
-	// the WAL can be pruned.
+	// memtableMB is the size limit of a memtable, in MiB. It is seldom reached, because memtables are flushed regularly
+	// so that the WAL can be pruned.
 	memtableMB = 4
 	// maxMemtables is how many memtables of one shard may wait for a flush.
 	maxMemtables = 16
 	// memtableFilterRatio is the fraction of a memtable used for its Bloom filter.
 	memtableFilterRatio = 0.02
-	// hintPrefixSize is the length of the key prefix that has its own memtable insert hint. One byte separates users
-	// from metadata. A range deletion must not start with the prefix of any key (see WipePart).
+	// hintPrefixSize is a key prefix length in bytes. For each distinct prefix, a memtable remembers the position of
+	// the last insert (an insert hint). One byte is enough to give users and metadata separate hints. A range deletion
+	// must not start with the prefix of any key (see WipePart).
 	hintPrefixSize = 1
 )
 
@@ -70,7 +71,8 @@ func Open(c Options, lenient, compactions, create bool) (DB, error) {
 	return newDB(c, options, rocks, names, handles), nil
 }
 
-// Close closes a database that is no longer in use, and releases its lock. A serving node never calls it: it exits.
+// Close closes a database that is no longer in use, and releases its lock. A serving node never calls Close, and simply
+// exits.
 func Close(db DB) {
 	for _, family := range append(slices.Clone(db.families), db.raft) {
 		if family != nil {
@@ -87,7 +89,7 @@ func databaseOptions(c Options) *grocksdb.Options {
 	table.SetBlockCache(grocksdb.NewLRUCache(c.CacheMB << 20))
 	table.SetFilterPolicy(grocksdb.NewBloomFilterFull(10))
 	table.SetBlockSize(16 << 10)
-	table.SetFormatVersion(5) // RocksDB 7.8 cannot read the default of 9.0 and later
+	table.SetFormatVersion(5) // RocksDB 7.8 cannot read the table format that 9.0 and later default to
 
 	o := grocksdb.NewDefaultOptions()
 	if size := c.TableKB << 10; size > 0 {
@@ -102,24 +104,26 @@ func databaseOptions(c Options) *grocksdb.Options {
 	o.SetCompression(grocksdb.LZ4Compression)
 	o.SetBottommostCompression(grocksdb.ZSTDCompression)
 
-	// The default changed in RocksDB 8.4. Rewritten expects levels to fill from the top.
+	// Dynamic level sizes, the default since RocksDB 8.4, fill the deepest level first. The function Rewritten expects
+	// levels to fill from the top.
 	o.SetLevelCompactionDynamicLevelBytes(false)
 
 	o.SetWriteBufferSize(memtableMB << 20)
 	o.SetMaxWriteBufferNumber(maxMemtables)
 	o.SetDbWriteBufferSize(64 << 20)
 	o.SetManifestPreallocationSize(64 << 10)  // the default reserves 4 MiB
-	o.SetMaxManifestFileSize(16 << 20)        // it grows with every flush, by default to 1 GiB
+	o.SetMaxManifestFileSize(16 << 20)        // the manifest grows with every flush, by default to 1 GiB
 	o.SetAllowConcurrentMemtableWrites(false) // there is only one writer
 	o.SetMaxBackgroundJobs(2)
 	o.SetBytesPerSync(1 << 20) // otherwise syncing a large new file delays the WAL's syncs
 
-	// A create first looks up a user that usually does not exist. The filter avoids searching the memtable for it.
+	// Creating a user begins with a lookup of its id, which usually does not exist. A Bloom filter lets that lookup
+	// skip the memtable.
 	o.SetMemTablePrefixBloomSizeRatio(memtableFilterRatio)
 	o.SetMemtableWholeKeyFiltering(true)
 
-	// Log as little as possible: RocksDB's log is in the data directory, and RocksDB fails an assertion if a full disk
-	// truncates a line.
+	// Log as little as possible: RocksDB's info log is in the data directory, and RocksDB fails an assertion if a full
+	// disk truncates a line.
 	o.SetInfoLogLevel(grocksdb.FatalInfoLogLevel)
 	o.SetKeepLogFileNum(4)
 	o.SetMaxLogFileSize(16 << 20)
@@ -158,7 +162,7 @@ func newDB(c Options, o *grocksdb.Options, rocks *grocksdb.DB, names []string,
 			db.raft = handle
 			db.raftID = handle.ID()
 		case name == "default":
-			handle.Destroy() // the default family is accessed without it, and Close asserts that no handle is open
+			handle.Destroy() // the default family needs no handle, and closing RocksDB with one open would abort
 		}
 	}
 

@@ -16,7 +16,7 @@ type PurgeRecord struct {
 	// Since is when the last complete purge started: no file contains data that was deleted before then. If there has
 	// been no purge yet, it is when the record was created.
 	Since  time.Time
-	Purged bool // there has been a complete purge
+	Purged bool // at least one purge has completed
 }
 
 // EncodePurge encodes the value of PurgeKey: Since in Unix ms (8 bytes, big-endian), then Purged (1 byte).

@@ -15,7 +15,8 @@ import (
 	"tandem/shard"
 )
 
-// logNoteKey is the local key of the wal.Note, which ties the database to its WAL. Each field takes 8 bytes.
+// logNoteKey is the local key that stores a wal.Note, the database's record of its WAL. Each field of the note takes 8
+// bytes.
 const logNoteKey = "log"
 
 // decodeLogNote decodes the value of logNoteKey, which is nil if the database never had a WAL.
@@ -119,8 +120,8 @@ func RecoverLog[T any](db DB, dir string, acc T, fold func(T, []byte) T) (wal.Re
 		}
 	}
 
-	// Compare the log with the database: the database must have no batch that the log never had, and the log must refer to
-	// no column family that the database never had.
+	// Collect what wal.End needs to compare the WAL with the database. The WAL must reach the database's last applied
+	// batch, and may refer only to column families that the database has or once had.
 	applied, err := Applied(db)
 
 	var tables wal.Tables
@@ -135,7 +136,8 @@ func RecoverLog[T any](db DB, dir string, acc T, fold func(T, []byte) T) (wal.Re
 			continue
 		}
 
-		// Column family ids only grow, so a higher one is newer than the database.
+		// Column family ids only grow, so an id above the database's highest means that the WAL is newer than the
+		// database.
 		_, batchErr := filterBatch(piece.Batch, func(family uint32) bool {
 			tables.Lacked = tables.Lacked || family > newestFamily
 			return false
@@ -146,8 +148,8 @@ func RecoverLog[T any](db DB, dir string, acc T, fold func(T, []byte) T) (wal.Re
 	return wal.End(recovery, tables), acc, err
 }
 
-// LogPieces converts the pieces of a recovery for shard.JudgeLog, which needs only their kinds and the heads of intact
-// batches. A batch without a valid head counts as corrupt.
+// LogPieces converts the batches and defects found in the WAL into the input of shard.JudgeLog, which needs only their
+// kinds and the heads of intact batches. A batch without a valid head counts as corrupt.
 func LogPieces(found []wal.Piece) []shard.LogPiece {
 	pieces := make([]shard.LogPiece, len(found))
 	for i, piece := range found {

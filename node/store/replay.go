@@ -8,8 +8,8 @@ import (
 	"tandem/shard"
 )
 
-// Applied returns the sequence number of the last WAL batch applied to each column family, of the shards and of Raft,
-// by column family id. It is 0 if the stored number is missing or corrupt.
+// Applied maps the id of each shard's column family, and of Raft's, to the sequence number of the last WAL batch
+// applied to it. The number is 0 if its stored value is missing or corrupt.
 func Applied(db DB) (map[uint32]uint64, error) {
 	applied := map[uint32]uint64{}
 	for i := range len(db.families) + 1 {
@@ -43,8 +43,8 @@ func Applied(db DB) (map[uint32]uint64, error) {
 	return applied, nil
 }
 
-// Replay applies the recovered batches that RocksDB is missing, each column family from its own position. It flushes
-// before it returns, because BeginLog then makes the recovered segments obsolete.
+// Replay applies the recovered batches that RocksDB is missing. Each column family resumes after its own last applied
+// batch. Replay flushes before it returns, because the next step, BeginLog, makes the recovered segments obsolete.
 func Replay(db DB, r wal.Recovery) error {
 	applied, err := Applied(db)
 	if err != nil {

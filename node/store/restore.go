@@ -14,10 +14,11 @@ import (
 // recoveryName is the file that marks a data directory while "node recover" is changing it.
 const recoveryName = "recovering.json"
 
-// Swap lists the moves that a recovery still has to make in a data directory. The zero value means none.
+// Swap lists the moves of stores that "node recover" still has to make in a data directory, to replace the current
+// store with one that was set aside. The zero value means that no move remains.
 type Swap struct {
 	Out string `json:"out,omitempty"` // the set-aside directory into which the current store is moved first
-	In  string `json:"in,omitempty"`  // the set-aside directory whose store then takes its place
+	In  string `json:"in,omitempty"`  // the set-aside directory whose store then becomes the current one
 }
 
 // SwapFor returns the moves that make the store at path the current one of a data directory.
@@ -43,8 +44,8 @@ func AsideStores(dir string) ([]string, error) {
 	return paths, err
 }
 
-// CheckRecovered returns ErrDataDir if a recovery of the data directory has not finished. Some of the cluster's
-// directories may then have the new state and others the old one.
+// CheckRecovered returns ErrDataDir if a run of "node recover" on the data directory has not finished. Some of the
+// cluster's directories may then have the recovered Raft state, and others the old state.
 func CheckRecovered(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, recoveryName)); err != nil {
 		if IsDiskError(err) {
@@ -76,8 +77,8 @@ func PendingSwap(dir string) (Swap, error) {
 	return swap, nil
 }
 
-// BeginRecovery durably records that a data directory is being recovered, and which moves remain. No node starts in
-// it until EndRecovery.
+// BeginRecovery durably records that a data directory is being recovered, and which moves remain. A node refuses to
+// start on the directory until EndRecovery is called.
 func BeginRecovery(dir string, swap Swap) error {
 	text, err := Seal(swap)
 	if err != nil {
@@ -97,7 +98,7 @@ func FinishSwap(dir string, swap Swap) error {
 		if err := moveStore(dir, filepath.Join(dir, swap.Out)); err != nil {
 			return err
 		}
-		_ = os.Remove(filepath.Join(dir, swap.Out)) // succeeds only if there was no store to move
+		_ = os.Remove(filepath.Join(dir, swap.Out)) // removes the directory only if it is empty: there was no store
 		if err := BeginRecovery(dir, Swap{In: swap.In}); err != nil {
 			return err
 		}

@@ -10,11 +10,11 @@ package store
 // A level is dropped from an iterator (#11782, fixed in 8.7). An iterator that applies range deletions steps from one
 // file of a level to the next without checking the status. If the next file's first block is unreadable, the scan
 // continues without that level. A related bug lets a range deletion reset an error that was already recorded (#11786).
-// Both are in code that only runs when range deletions are applied, so:
+// Both bugs are in code that only runs when range deletions are applied, so:
 //
-//   - A Scan takes keys and values from an iterator that ignores them. That covers ReadLeftover too.
+//   - A Scan takes keys and values from an iterator that ignores range deletions. ReadLeftover uses a Scan.
 //   - ReadRaftState, CheckLocal and UnreadableShards use only such an iterator (DB.rawRead).
-//   - The sample that decides on a compaction can be incomplete, which costs at most an extra or late compaction.
+//   - SampleShard can miss keys, which costs at most an extra or late compaction.
 //
 // A read from memory returns an empty value (#12443, 9.1). With BlockCacheTier, a table file that is not open counts
 // as having the key, with an empty value. That happens after a lenient open, which skips files that it cannot read.
@@ -25,26 +25,28 @@ package store
 // starts with (hintPrefixSize).
 //
 // A repair misorders files (related to #10922, 7.10). RepairDb puts every file on level 0, which 7.8.3 orders by
-// sequence numbers. Those of compacted files overlap, so the repair fails its consistency check, or reads prefer an
-// older file. Salvage repairs only scratch stores of one file, and removes unreadable files from the manifest itself.
+// sequence numbers. The sequence number ranges of compacted files overlap, so the repair fails its consistency check,
+// or reads prefer an older file. Salvage therefore runs RepairDb only on scratch stores of one file, and edits the
+// manifest itself to remove unreadable files.
 //
 // # Cannot occur
 //
 // A compaction loses keys after a read error (also #11782). That needs the compaction iterator of later releases, which
-// merges range deletions as a scan does. In 7.8.3 a compaction keeps them apart (db/version_set.cc), so
-// every step checks the status; it fails and keeps its inputs, also with paranoid checks off. This matters for an
-// upgrade of the library: go to 8.7 or later, not to a release in between. A flush reads no table file.
+// merges range deletions as a scan does. In 7.8.3 a compaction handles range deletions separately (db/version_set.cc),
+// so every step checks the status. After a read error the compaction fails and keeps its input files, even with
+// paranoid checks off. When upgrading RocksDB, go to 8.7 or later, not to a release in between. A flush reads no table
+// file.
 //
 // A point read returns "not found" after an error. Version::Get stops at the first file that fails, a filter that
 // cannot be read counts as a match, and a file whose range deletions cannot be read does not open. The false "not
 // found" that was fixed in 8.7 needs RocksDB's row cache, which is off.
 //
 // Failed flushes reorder updates or delete each other's files (fixed in 7.8.2; #11865, 8.7). Both need two flushes at
-// once, and two background jobs allow one. Raising SetMaxBackgroundJobs to 8 would allow two.
+// once, but with SetMaxBackgroundJobs at 2 RocksDB runs one flush at a time. A value of 8 would allow two.
 //
 // An atomic flush omits a column family while RocksDB's WAL is off (#11148, 8.1). Flushes are not atomic here. Each
-// column family records the last batch that it has, and Replay continues each from its own. The bugs of RocksDB's WAL
-// do not apply, because nothing is written to it.
+// column family records the last batch that it has, and Replay resumes each column family after that batch. The bugs of
+// RocksDB's WAL do not apply, because nothing is written to it.
 //
 // SetOptions is undone by a flush or compaction that was running (#13294, 9.11). Only the copy of the options that
 // serves reads and write stalls is reverted. The one option that is changed here, disable_auto_compactions, is read
@@ -70,8 +72,10 @@ package store
 //
 // # Between versions
 //
-// Tandem also runs on 8.9 and 9.10 (binding.sh), where the guards stay in place. A store moves in both directions
-// because databaseOptions fixes the table format, and OPTIONS files are never read; TestAcrossVersions checks that.
+// Tandem also runs on 8.9 and 9.10 (binding.sh), where the guards stay in place. A store written with any of these
+// versions opens with the others, because databaseOptions fixes the table format, and OPTIONS files are never read;
+// TestAcrossVersions checks that.
 //
 // A compaction of 9.10 that ends a file exactly where a piece of a range deletion starts records a key type that
-// earlier versions reject (fixed in 10.9). Such a file can exist only until the compaction that follows a refill.
+// earlier versions reject (fixed in 10.9). Such a file can exist only until the compaction that follows a rebuild from
+// a snapshot.

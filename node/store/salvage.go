@@ -19,8 +19,8 @@ import (
 // Salvage copies the store in directory from to directory to, leaving out the unreadable table files. The copy
 // consists of hard links, and its manifest keeps every other file on its level.
 //
-// RocksDB's own repair cannot do this. It puts all files on level 0, which is ordered by sequence numbers, and those of
-// compacted files overlap: the repair then fails, or older values hide newer ones.
+// RocksDB's own repair is no substitute. It puts all files on level 0, where files are ordered by their sequence
+// numbers. The sequence number ranges of compacted files overlap, so the repair fails, or older values hide newer ones.
 func Salvage(from, to string) error {
 	if err := linkFiles(from, to); err != nil {
 		return err
@@ -62,7 +62,7 @@ func Salvage(from, to string) error {
 	return WriteFileAtomic(path, manifest) // replaces the hard link, leaving the original manifest unchanged
 }
 
-// listTables returns the table files of a store and the ids of its column families by name, without changing it.
+// listTables returns the table files of a store and the ids of its column families by name, without changing the store.
 func listTables(dir string, options *grocksdb.Options) ([]grocksdb.LiveFileMetadata, map[string]uint32, error) {
 	names, err := grocksdb.ListColumnFamilies(options, dir)
 	if err != nil {
@@ -85,8 +85,8 @@ func listTables(dir string, options *grocksdb.Options) ([]grocksdb.LiveFileMetad
 }
 
 // isReadable reports whether RocksDB can read a table file of a directory. RocksDB's C interface cannot read a single
-// file, so isReadable runs a repair on a scratch store that has only this file. The repair moves the file away if it
-// cannot read it.
+// file, so isReadable runs a repair on a scratch store that has only this file. If the file is unreadable, the repair
+// moves it away.
 func isReadable(dir, name string, options *grocksdb.Options) (bool, error) {
 	scratch, err := os.MkdirTemp(dir, "check-")
 	if err != nil {
@@ -110,8 +110,8 @@ func isReadable(dir, name string, options *grocksdb.Options) (bool, error) {
 	return err == nil, err
 }
 
-// Constants of the manifest format, from db/log_format.h, db/version_edit.h and util/crc32c.h of RocksDB. A manifest is
-// a log of edits, split into blocks. A record header of zeros makes a reader skip to the next block.
+// Constants of RocksDB's manifest format, from db/log_format.h, db/version_edit.h and util/crc32c.h. A manifest is a
+// log of edits, split into blocks. A record header of zeros makes a reader skip to the next block.
 const (
 	manifestBlock    = 32 << 10
 	manifestRecord   = 1 // the type of a record that is not fragmented

@@ -13,11 +13,11 @@ import (
 // deletions silently drops a whole level if it cannot read the first block of the level's next file
 // (facebook/rocksdb#11782). Keys are then missing, and older values and deleted keys from lower levels appear, which
 // the bucket counts may not reveal. An iterator that ignores range deletions does not have that bug, but returns keys
-// that a wipe has deleted. So keys and values come from the iterator that ignores range deletions, and the other one
-// only shows whether a key was wiped (see WipePart).
+// that the range deletion of a WipePart has deleted. So keys and values come from the iterator that ignores range
+// deletions, and the second iterator only shows whether a key was wiped.
 type Scan struct {
 	all     *grocksdb.Iterator // ignores range deletions
-	live    *grocksdb.Iterator // applies them; nil in a scan from OpenRawScan
+	live    *grocksdb.Iterator // applies range deletions; nil in a scan from OpenRawScan
 	options [2]*grocksdb.ReadOptions
 }
 
@@ -29,12 +29,12 @@ func OpenScan(db DB, s int) Scan {
 	all.SetIgnoreRangeDeletions(true)
 	all.SetReadaheadSize(scanReadahead)
 
-	live := grocksdb.NewDefaultReadOptions() // no readahead: the other iterator has already cached the blocks
+	live := grocksdb.NewDefaultReadOptions() // needs no readahead: the iterator scan.all caches the blocks first
 
 	// Both iterators must see the same writes, so they are reopened in the rare case that a batch was written in
 	// between. A RocksDB snapshot would avoid that, but it would have to stay open as long as the scan, because an
-	// iterator consults it at each file with a range deletion. Meanwhile it would keep compactions from dropping
-	// deleted users.
+	// iterator consults it at each file with a range deletion. While open, the snapshot would keep compactions from
+	// dropping deleted users.
 	for {
 		sequence := db.rocks.GetLatestSequenceNumber()
 		scan := Scan{
@@ -51,8 +51,8 @@ func OpenScan(db DB, s int) Scan {
 	}
 }
 
-// OpenRawScan opens a scan that ignores range deletions, for a shard that UnreadableShards has reported. Wiped keys
-// appear if a readable file still has them.
+// OpenRawScan opens a scan that ignores range deletions, for a shard that UnreadableShards has reported. The scan
+// therefore returns keys that a WipePart has deleted, if a readable file still has them.
 func OpenRawScan(db DB, s int) Scan {
 	return Scan{all: db.rocks.NewIteratorCF(db.rawRead, db.families[s])}
 }
@@ -71,7 +71,7 @@ func CloseScan(scan Scan) {
 }
 
 // Walk iterates over the keys of a Scan, in order. A scan supports one walk at a time. Unlike ReadUsers, a walk does
-// not verify the users against their counts.
+// not verify the users against the stored bucket counts.
 type Walk struct {
 	Key, Value []byte // valid until the scan is used again
 	Err        error  // why Advance returned false; nil at the end of the shard
@@ -79,7 +79,7 @@ type Walk struct {
 	scan    Scan
 	start   []byte
 	started bool
-	aligned bool // scan.live is on Key
+	aligned bool // the iterator scan.live is positioned at Key
 }
 
 // NewWalk returns a walk whose first key will be start, or the next one after it.
@@ -107,7 +107,7 @@ func Advance(w *Walk) bool {
 		}
 
 		if live != nil && !w.aligned {
-			live.Seek(key) // a seek restores a level that RocksDB dropped, or reports why it is unreadable
+			live.Seek(key) // if RocksDB silently skipped a level (see Scan), a seek reads it again or fails
 			if !live.Valid() {
 				break
 			}
@@ -136,8 +136,8 @@ func Advance(w *Walk) bool {
 	return false
 }
 
-// WalkScan calls visit with each key and value from start on, until it returns false. Both are valid only during the
-// call.
+// WalkScan calls visit with each key and value from start on, until visit returns false. The key and value are valid
+// only during that call of visit.
 func WalkScan(scan Scan, start []byte, visit func(key, value []byte) bool) error {
 	w := NewWalk(scan, start)
 	for Advance(&w) {
@@ -149,7 +149,7 @@ func WalkScan(scan Scan, start []byte, visit func(key, value []byte) bool) error
 	return w.Err
 }
 
-// GetFrom returns a copy of a key's value as of the scan, or nil if there is none.
+// GetFrom returns a copy of a key's value as of the time when the scan was opened, or nil if there is none.
 func GetFrom(scan Scan, key []byte) ([]byte, error) {
 	for _, it := range [...]*grocksdb.Iterator{scan.all, scan.live} {
 		if it == nil {

@@ -8,14 +8,15 @@ import (
 	"path/filepath"
 )
 
-// ScrubsName is the file in the data directory that keeps the scrubber's verdicts across restarts.
+// ScrubsName is the file in the data directory that keeps the result of each shard's last scrub (a Verdict) across
+// restarts.
 const ScrubsName = "scrub.json"
 
 // Verdict is the outcome of the last comparison of a shard's replicas.
 type Verdict struct {
-	Compared int64  `json:"compared"`          // when, in Unix ms
-	Dispute  string `json:"dispute,omitempty"` // how the replicas differ
-	Alone    bool   `json:"alone,omitempty"`   // they differ, and this replica leads without a backup
+	Compared int64  `json:"compared"`          // time of the comparison, in Unix ms
+	Dispute  string `json:"dispute,omitempty"` // how the replicas differ; "" if they are equal
+	Alone    bool   `json:"alone,omitempty"`   // the replicas differ, and this one leads without a backup
 }
 
 // ReadVerdicts returns the verdicts by shard. The map is empty, and never nil, if there is no file or it is unreadable.

@@ -22,8 +22,8 @@ const (
 	segmentSuffix = ".wal"
 	segmentFormat = "%010d" + segmentSuffix
 
-	spareName      = "spare.wal"   // ready for use as a segment; the pruner may create or remove it at any time
-	stagedName     = "filling.wal" // a future spare that is being zeroed or was just pruned
+	spareName      = "spare.wal"   // a file ready to be the next segment; pruning may add or remove it at any time
+	stagedName     = "filling.wal" // the next spare.wal: a file being zeroed, or a segment just pruned
 	newSegmentName = "new.wal"     // the segment being prepared; only the log's writer touches it
 )
 
@@ -45,7 +45,8 @@ func SegmentPath(dir string, number uint64) string {
 // the log must not be written again.
 //
 // Recovery depends on the order of the steps. The new file gets its header before it is renamed to its segment name.
-// Its existence is then recorded elsewhere before it receives a batch, so that recovery notices if the file is lost.
+// Before the new segment receives a batch, its existence is recorded in the previous segment's footer or in the
+// database, so that recovery notices if the file is lost.
 func NextSegment(previous Log, blocks int) (Log, error) {
 	if previous.open {
 		defer closeFile(previous.file)
@@ -65,7 +66,7 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 	logDir := filepath.Join(l.db.dir, logDirName)
 	temp := filepath.Join(logDir, newSegmentName)
 	size := int64(l.blocks) * wal.BlockSize
-	if err := clearPath(temp); err != nil { // a killed process may have left one
+	if err := clearPath(temp); err != nil { // a killed process may have left a file at this path
 		return fail(err)
 	}
 	if !takeSpare(logDir, temp, size) {
@@ -77,8 +78,8 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 		}
 	}
 
-	// The database must record a flush before a header does. Otherwise recovery would mistake the database for an outdated
-	// copy.
+	// Store the flushed sequence number in the database before writing it into the segment's header. If a header had
+	// the higher number, recovery would mistake the database for an outdated copy.
 	if l.flushed != l.note.Flushed {
 		l.note.Flushed = l.flushed
 		l.note.Begun = previous.segment
@@ -117,7 +118,8 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 	}
 	l.direct = flags == directFlags
 
-	// Give the file its name. Anything that already has that name is not ours, and must not be replaced.
+	// Rename the file to its segment name. An existing file with that name was not created by this WAL, and must not be
+	// replaced.
 	path := SegmentPath(l.db.dir, l.segment)
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 		return fail(fmt.Errorf("%s was not created by this node: %w", path, errors.Join(err, fs.ErrExist)))
@@ -163,8 +165,8 @@ func takeSpare(logDir, path string, size int64) bool {
 	return err == nil && info.Mode().IsRegular() && info.Size() == size
 }
 
-// clearPath removes the file or link at path, if any. The WAL creates no directories there, so a directory is renamed
-// instead, and the next start reports it.
+// clearPath removes the file or link at path, if any. The WAL creates no directories there, so a directory is someone
+// else's: it is renamed instead of removed, and the next start logs it as unexpected.
 func clearPath(path string) error {
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -178,8 +180,9 @@ func clearPath(path string) error {
 	return errors.Join(err, os.Remove(path))
 }
 
-// CreateZeroFile creates a file of zeros and syncs it. An existing file is unlinked, never truncated: it may be a
-// pruned segment that a power loss can still bring back under its old name.
+// CreateZeroFile creates a file of zeros and syncs it. An existing file is unlinked, never truncated. It may be a
+// pruned segment whose rename is not durable yet, and a power loss would then bring the truncated file back as a
+// segment.
 func CreateZeroFile(path string, size int64) error {
 	if err := clearPath(path); err != nil {
 		return err
@@ -188,16 +191,16 @@ func CreateZeroFile(path string, size int64) error {
 	return createZeroFile(path, size)
 }
 
-// NeedsSpare reports whether the WAL has no spare file. A spare saves the writer from zeroing its next segment itself.
-// To create one, call CreateZeroFile with the returned path and SegmentBytes, then KeepSpare.
+// NeedsSpare reports whether the WAL lacks a spare: a preallocated file that saves the writer from zeroing its next
+// segment itself. To create a spare, call CreateZeroFile with the returned path and SegmentBytes, then KeepSpare.
 func NeedsSpare(dir string) (path string, lacks bool) {
 	_, err := os.Lstat(filepath.Join(dir, logDirName, spareName))
 
 	return filepath.Join(dir, logDirName, stagedName), err != nil
 }
 
-// KeepSpare makes the newly filled file the spare. If filling it failed with fillErr, it removes the file, which may be
-// using the last free space, and returns that error.
+// KeepSpare makes the file at the path from NeedsSpare the spare. fillErr is the result of filling that file with
+// zeros. If it is not nil, KeepSpare returns it and removes the file, which may be using the last free space.
 func KeepSpare(dir string, fillErr error) error {
 	staged := filepath.Join(dir, logDirName, stagedName)
 	if fillErr != nil {
@@ -237,7 +240,7 @@ func PruneSegment(path string, spare bool) error {
 		return err
 	}
 
-	// Sync even if it was already gone: an earlier attempt may have failed at this step.
+	// Sync even if the segment was already gone: an earlier attempt may have removed it and then failed to sync.
 	if err := dir.Sync(); err != nil {
 		return err
 	}

@@ -15,8 +15,9 @@ import (
 
 // WipePart serializes the deletion of all data of shard s.
 //
-// The range starts with a byte that no key starts with, because RocksDB 7.8 shares its insert hints (hintPrefixSize)
-// between keys and range deletions, although they are in different skip lists.
+// The deleted range starts with a byte that no key starts with, to avoid a bug in RocksDB 7.8. A key and a range
+// deletion with the same prefix share an insert hint (see hintPrefixSize) although they are in different skip lists,
+// which corrupts the memtable.
 func WipePart(s int, family uint32) Part {
 	b := binary.AppendUvarint([]byte{tagFamilyRange}, uint64(family))
 	b = appendBytes(b, []byte{0})
@@ -25,8 +26,8 @@ func WipePart(s int, family uint32) Part {
 	return Part{Shard: s, Records: 1, Bytes: b, Wiped: true, AtOnce: true}
 }
 
-// RecordsPart serializes users from a snapshot, and adds them to c.Counts. The part has no header, because they are not
-// log entries.
+// RecordsPart serializes users from a snapshot, and adds them to c.Counts. The part has no header, because the users
+// are not log entries.
 func RecordsPart(c Copy, records []shard.Record) Part {
 	put := binary.AppendUvarint([]byte{tagFamilyPut}, uint64(c.Family))
 
@@ -47,8 +48,8 @@ func RecordsPart(c Copy, records []shard.Record) Part {
 }
 
 // SnapshotEndPart serializes the metadata that completes a snapshot: the bucket counts, the epoch history and the last
-// chunk of the request-id window. The counts carry the shard's position, so a shard without them is known to be
-// incomplete.
+// chunk of the request-id window. The shard's last LSN is stored with the counts, so a shard that has no counts is
+// known to be incomplete.
 func SnapshotEndPart(s int, family uint32, fx *replica.Effect, counts Buckets, now int64) Part {
 	p := Part{Shard: s, Last: fx.LSN, AtOnce: true}
 	put := binary.AppendUvarint([]byte{tagFamilyPut}, uint64(family))

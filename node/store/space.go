@@ -14,8 +14,8 @@ import (
 // ErrFull reports a disk that has no room for another write.
 var ErrFull = errors.New("cannot write to the disk")
 
-// diskErrors are the errors with which the disk fails an operation. They do not mean that the data is corrupt, and a
-// retry may succeed. EROFS is included because a file system may remount itself read-only after errors.
+// diskErrors are the errors that a failing or full disk returns. They do not mean that the data is corrupt, and a retry
+// may succeed. EROFS is included because a file system may remount itself read-only after errors.
 var diskErrors = [...]error{unix.EIO, unix.ENOSPC, unix.EDQUOT, unix.EROFS}
 
 // IsDiskError reports whether err is an I/O error or means a full or read-only disk, as opposed to corrupt data.
@@ -33,17 +33,17 @@ func IsDiskError(err error) bool {
 // freeSpace is a requirement for free disk space: maxBytes, or 1/divisor of the file system if that is less.
 type freeSpace struct {
 	maxBytes, divisor uint64
-	purpose           string // completes the error message
+	purpose           string // why the space is needed, as the last words of CheckSpace's error
 }
 
 // Requirements for CheckSpace.
 var (
-	// Reserve must be free before a write. The disk must never fill up, because the WAL cannot be appended to after a
-	// failed write, and compactions need room.
+	// Reserve is the space that must be free before a write. The disk must never fill up, because the WAL cannot be
+	// appended to after a failed write, and compactions need room.
 	Reserve = freeSpace{32 << 20, 8, "must stay free as a reserve"}
 
-	// Opening must be free before Open, and is less than Reserve. RocksDB writes a log, a manifest and an options file
-	// when it opens, and aborts the process with a failed assertion if it cannot.
+	// Opening is the space that must be free before Open. It is less than Reserve. RocksDB writes a log, a manifest and
+	// an options file when it opens, and aborts the process with a failed assertion if it cannot.
 	Opening = freeSpace{4 << 20, 16, "are needed to start"}
 )
 

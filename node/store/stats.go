@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Level sums up the table files on one level of RocksDB.
+// Level has the number and total size of the table files on one level of RocksDB.
 type Level struct {
 	Files int
 	Bytes int64
@@ -17,13 +17,13 @@ type Level struct {
 
 // Figures are statistics of RocksDB, the WAL and the disk. Sizes are in bytes.
 type Figures struct {
-	Memtables, TableReaders, Cache uint64 // memory in use
-	Compactions, Flushes           uint64 // currently running
-	Errors                         uint64 // background errors since the database was opened
+	Memtables, TableReaders, Cache uint64 // memory that each of these uses
+	Compactions, Flushes           uint64 // number currently running
+	Errors                         uint64 // number of background errors since the database was opened
 	Stopped                        bool   // writes are stalled until a compaction finishes
 	Levels                         []Level
 
-	DiskFree, DiskSize uint64 // of the data directory's file system
+	DiskFree, DiskSize uint64 // free and total space of the data directory's file system
 
 	LogBytes, LogSegments int64
 	LogSpare              int64 // size of the WAL files that are waiting to be reused
@@ -61,7 +61,7 @@ func ReadStats(db DB) Figures {
 	for _, entry := range entries {
 		info, err := entry.Info()
 		switch {
-		case err != nil: // pruned since the directory was read
+		case err != nil: // the file was pruned since the directory was read
 		case slices.Contains(scratchNames[:], entry.Name()):
 			f.LogSpare += info.Size()
 		default:

@@ -15,23 +15,23 @@ import (
 	"tandem/shard"
 )
 
-// The sync note's file has two slots that are written alternately, so one stays intact if a write is torn.
+// The file that stores the SyncNote has two slots that are written alternately, so one stays intact if a write is torn.
 const (
 	syncNoteName     = "synced-to"
 	syncNoteSlotSize = 512
-	syncNoteSize     = 4*8 + 4 // start, batch number, sequence number and boot id, then their CRC32C
+	syncNoteSize     = 4*8 + 4 // start number, batch number, sequence number and boot id, then their CRC32C
 )
 
-// SyncNote records the last batch known to be synced to the WAL, so that recovery can tell a lost batch from a torn
-// append. It is obsolete once a segment header shows that RocksDB has flushed that batch.
+// SyncNote records the last batch known to be synced to the WAL, so that recovery can tell the loss of a synced batch
+// from an append that a crash interrupted. The note is obsolete once a segment header shows that RocksDB has flushed
+// that batch.
 type SyncNote struct {
-	Head     shard.BatchHead // without counts
+	Head     shard.BatchHead // the batch's start number and batch number; Counts is empty
 	Sequence uint64
-	Boot     uint64 // from BootID; 0 after a failed write, which may have left garbage after the batch
+	Boot     uint64 // the BootID; 0 if a failed write may have left garbage after the batch
 }
 
-// LastSynced returns the sync note for the last batch of l. It is valid only if the last append to l, if any,
-// succeeded.
+// LastSynced returns the sync note for the last batch of l. Do not use the note if the last append to l failed.
 func LastSynced(l Log, boot uint64) SyncNote {
 	head := shard.BatchHead{Start: l.start, Number: l.batches}
 
@@ -118,7 +118,7 @@ func VerifyWAL(dir string, found wal.Recovery, shards []int) (shard.LogVerdict, 
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return shard.LogVerdict{}, err
 	}
-	if note.Sequence <= found.Note.Flushed { // the WAL may have been pruned up to there
+	if note.Sequence <= found.Note.Flushed { // ignore the note: its batch is flushed, and may have been pruned
 		note.Head = shard.BatchHead{}
 	}
 

@@ -8,15 +8,16 @@ import (
 	"tandem/shard"
 )
 
-// Cursor is a position in a verified read of all users of a shard, with the shard's metadata.
+// Cursor tracks a read of all users of a shard, during which ReadUsers checks the users against the stored bucket
+// counts. It also holds the shard's metadata.
 type Cursor struct {
-	Last    uint64           // LSN of the shard's last write; 0 if it is empty, or a snapshot is incomplete
+	Last    uint64           // LSN of the shard's last write; 0 if it has none, or only part of a snapshot
 	History []shard.Position // first LSN of each epoch that has writes
 	Counts  Buckets          // the stored user count of each bucket
 	Done    bool             // all users were read, and every bucket matched its count
 
 	next  []byte  // key at which the read continues
-	found Buckets // users read so far
+	found Buckets // number of users read so far, by bucket
 }
 
 // NewCursor reads a shard's metadata, and returns a cursor before its first user.

@@ -13,7 +13,8 @@ import (
 // ErrValue reports a stored user that cannot be decoded.
 var ErrValue = errors.New("corrupt value")
 
-// A user is stored as a msgpack array of epoch, LSN, name, email and group. The id is in the key.
+// valueFields is the number of fields of a stored user. A user is stored as a msgpack array of epoch, LSN, name, email
+// and group. The id is in the key.
 const valueFields = 5
 
 // Encoder is a reusable buffer for encoding users. It is not safe for concurrent use.
@@ -22,8 +23,8 @@ type Encoder struct {
 	encoder *msgpack.Encoder // writes to out; nil until first used
 }
 
-// encodeValue returns the stored form of a user. The result is valid until e is used again. If e is nil, it is newly
-// allocated.
+// encodeValue returns the stored form of a user. The result is valid until e is used again. If e is nil, a temporary
+// Encoder is allocated.
 func encodeValue(e *Encoder, user *shard.Entry) []byte {
 	if e == nil {
 		e = &Encoder{}

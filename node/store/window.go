@@ -10,11 +10,11 @@ import (
 )
 
 // A replica that receives a snapshot stores the sender's request-id window in the shard's metadata, in case the node
-// restarts within the next few seconds. The window's entries contain names and emails, which deleting a user does not
-// remove. They are therefore erased once they have expired.
+// restarts within the next few seconds. The window's entries contain names and emails, and deleting a user does not
+// remove those copies. EraseWindow therefore erases the entries once they have expired.
 
-// SnapshotTime returns when shard s last finished receiving a snapshot, in ns on the node's clock. It is 0 if there was
-// none, or if one is in progress.
+// SnapshotTime returns when shard s last finished receiving a snapshot, in ns on the node's clock. It returns 0 if the
+// shard never received a snapshot, or is receiving one now.
 func SnapshotTime(db DB, s int) (int64, error) {
 	value, err := db.rocks.GetCF(db.read, db.families[s], []byte(MetaWindow))
 	runtime.KeepAlive(db.families[s]) // see SwitchFamily
@@ -31,8 +31,8 @@ func SnapshotTime(db DB, s int) (int64, error) {
 }
 
 // EraseWindow removes the entries of the request-id window that is stored in shard s, but keeps the window's timestamp.
-// stamp is the timestamp that the caller has found to be expired; a window with another timestamp is left alone. It
-// reports whether it removed anything. The change bypasses the WAL, so it may have to be repeated after a crash.
+// stamp is the timestamp that the caller has found to be expired; a window with another timestamp is left alone. erased
+// reports whether anything was removed. The change bypasses the WAL, so it may have to be repeated after a crash.
 func EraseWindow(db DB, s int, stamp int64) (erased bool, err error) {
 	options := grocksdb.NewDefaultReadOptions()
 	defer options.Destroy()
@@ -61,7 +61,8 @@ func EraseWindow(db DB, s int, stamp int64) (erased bool, err error) {
 		}
 	}
 
-	// A new snapshot may have replaced the shard meanwhile, and its window must stay.
+	// Check the window's timestamp before writing: a new snapshot may have replaced the shard meanwhile, and the new
+	// window must stay.
 	current, err := db.rocks.GetCF(db.read, family, []byte(MetaWindow))
 	if err == nil {
 		defer current.Free()

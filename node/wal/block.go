@@ -5,7 +5,8 @@ import (
 	"hash/crc32"
 )
 
-// BlockSize is the size of a block in bytes. Disks write it atomically, and direct I/O accepts it as an alignment.
+// BlockSize is the size of a block in bytes. Disks write a block of this size atomically, and the size is a valid
+// alignment for direct I/O.
 const BlockSize = 4096
 
 // A block is a blockHeader, then the payload, padded with zeros.
@@ -15,8 +16,8 @@ const (
 	blockMagic      = 0x314c5754 // "TWL1"; a new block format must change it
 )
 
-// A segment's header and footer are blocks with sequence number 0. The header's payload is Header.Flushed and
-// Header.Blocks, 8 bytes each. The footer has no payload.
+// segmentHeaderSize is the payload size of a segment's header block: Header.Flushed and Header.Blocks, 8 bytes each.
+// The footer block has no payload. Both blocks have sequence number 0.
 const segmentHeaderSize = 16
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -30,9 +31,9 @@ type blockHeader struct {
 	magic    uint32
 	logID    uint64
 	segment  uint64
-	sequence uint64 // of the batch
-	index    uint32 // of this block within the batch
-	size     uint32 // of the batch, in bytes
+	sequence uint64 // the batch's sequence number; 0 in a segment's header and footer
+	index    uint32 // position of this block within the batch, from 0
+	size     uint32 // size of the whole batch, in bytes
 }
 
 // decodeBlockHeader decodes the start of a block without validating it.
@@ -69,8 +70,8 @@ func belongsTo(h blockHeader, logID, segment uint64) bool {
 type Header struct {
 	LogID   uint64 // a random number that identifies the log
 	Segment uint64
-	Flushed uint64 // the database had flushed all batches up to this one when the segment was created
-	Blocks  int    // size of the segment, including the header
+	Flushed uint64 // sequence number up to which the database had flushed when the segment was created
+	Blocks  int    // size of the segment in blocks, including the header
 }
 
 // BlocksOf returns the number of blocks needed for a batch of size bytes.

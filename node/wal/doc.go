@@ -18,21 +18,21 @@
 // # The log and the database
 //
 // The database stores a Note: the log's id, the last batch it has flushed, the last obsolete segment, and a segment
-// that is known to exist. With it, recovery can read a segment whose header is corrupt, notice that even the newest
-// segment is missing, and detect a log that belongs to another database or to another point in time (Recovery.Damage).
-// This relies on the order of writes:
+// that is known to exist. With the Note, recovery can read a segment whose header is corrupt, notice that even the
+// newest segment is missing, and detect a log that belongs to another database or to another point in time
+// (Recovery.Damage). This relies on the order of writes:
 //
 //   - A segment's header is written before the file gets its name.
-//   - The database records a flush before any header does.
+//   - A flushed sequence number is stored in the database before it appears in any segment's header.
 //   - A segment's existence is recorded before it receives a batch: in the previous segment's footer or, for the first
 //     segment after a start, in the Note.
 //
 // # Torn or corrupt
 //
-// An append interrupted by a power loss leaves some of its blocks unchanged. That is a torn tail, and it was never
-// acknowledged. Anything unreadable that is followed by something readable is corruption.
+// An append interrupted by a power loss leaves some of its blocks unwritten. Such a partial batch is a torn tail, and
+// was never acknowledged. Anything unreadable that is followed by something readable is corruption.
 //
 // One case is ambiguous: after the machine went down, a block in or next to the last append fails its CRC. The disk may
-// have torn that block, or corrupted an acknowledged one. Scan reports the block as Bad, and shard.JudgeLog decides
-// which it was from other evidence.
+// have torn that block, or corrupted an acknowledged one. Scan reports the block as Bad, and shard.JudgeLog uses other
+// evidence to decide between the two causes.
 package wal

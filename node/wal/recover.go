@@ -9,16 +9,16 @@ import (
 // header, and before the first segment of a newly started process receives a batch.
 type Note struct {
 	LogID   uint64 // 0 if the database never had a log
-	Flushed uint64 // the database has durably flushed all batches up to this one
-	Void    uint64 // segments up to this one are from earlier starts and obsolete, even if they are torn or corrupt
-	Begun   uint64 // a segment that is known to exist; the existence of later ones is recorded by footers
+	Flushed uint64 // sequence number up to which the database has durably flushed all batches
+	Void    uint64 // number of the last obsolete segment; recovery ignores defects in segments up to it
+	Begun   uint64 // number of a segment known to exist; each later one is recorded by its predecessor's footer
 }
 
 // Segment is a segment file as recovery finds it.
 type Segment struct {
 	Number uint64
 	Bytes  int64
-	Header Header // zero if it is unreadable
+	Header Header // the zero value if the segment's header is unreadable
 	Odd    string // what is wrong with the file as a whole, such as "is empty"; "" if nothing
 	Content
 }
@@ -55,11 +55,11 @@ func Read(logID, number uint64, data []byte) Segment {
 	return s
 }
 
-// onlyHeaderRecycled reports whether the file s has the header h of a later segment, but is otherwise still the pruned
-// segment that it is named after. Earlier releases wrote the new header before the file's rename was synced, so a power
-// loss could restore the old name. Nothing is lost in that case: the header shows that the database has flushed all of
-// the old batches. These are still intact, so the later segment had not received a batch, which would have overwritten
-// the first of them.
+// onlyHeaderRecycled reports whether s is a pruned segment whose file had just begun to be reused: it has the header h
+// of a later segment, but still has its old name and batches. Earlier releases wrote the new header before the file's
+// rename was synced, so a power loss could restore the old name. Nothing is lost in that case. The header shows that
+// the database has flushed all of the old batches. The later segment had no batch yet, or the first old batch would
+// have been overwritten.
 func onlyHeaderRecycled(s Segment, h Header) bool {
 	hasDefect := slices.ContainsFunc(s.Pieces, func(p Piece) bool { return p.Kind != Whole })
 
@@ -69,7 +69,7 @@ func onlyHeaderRecycled(s Segment, h Header) bool {
 // Found summarizes a segment that recovery has read.
 type Found struct {
 	Number uint64
-	Last   uint64 // upper bound on the sequence numbers of its batches
+	Last   uint64 // upper bound on the sequence numbers of the segment's batches
 	Bytes  int64
 }
 
@@ -78,12 +78,12 @@ type Recovery struct {
 	Note     Note
 	Last     uint64  // the highest known sequence number
 	Segments []Found // in order
-	Pieces   []Piece // the batches after Note.Flushed, and the defects that may hide any of them
+	Pieces   []Piece // the batches after Note.Flushed, and the defects where such a batch may have been lost
 	// Damage explains why the log does not match the database, or has lost its end. Any shard may then be missing
-	// writes. It is "" if there is no sign of that.
+	// writes. Damage is "" if there is no sign of either problem.
 	Damage string
 
-	next      uint64 // the next expected sequence number that is not flushed
+	next      uint64 // sequence number that the next unflushed batch should have
 	confirmed int    // length of Pieces up to and including the last intact batch
 	closed    bool   // the last segment has a footer
 }
@@ -93,7 +93,7 @@ func Begin(note Note) Recovery {
 	return Recovery{Note: note, Last: note.Flushed, next: note.Flushed + 1}
 }
 
-// Add adds the next segment. An obsolete segment is listed, but not checked.
+// Add adds the next segment to a recovery. An obsolete segment (see Note.Void) is listed in Segments, but not checked.
 func Add(r Recovery, s Segment) Recovery {
 	r.Last = max(r.Last, s.Last)
 
@@ -133,9 +133,9 @@ func checkFile(r Recovery, s Segment) Recovery {
 	return r
 }
 
-// addPieces adds the pieces of a segment to the recovery. All segments that are not obsolete were written by one
-// process, so their batches have consecutive sequence numbers. A defect is therefore ignored if no unflushed batch is
-// missing at its position. A missing batch or segment adds a Bad piece.
+// addPieces adds the pieces of a segment to the recovery. The segments after Note.Void were all written by one process,
+// so their batches have consecutive sequence numbers. A defect therefore matters only if the number of an unflushed
+// batch is skipped there; other defects are dropped. A missing batch or segment adds a Bad piece.
 func addPieces(r Recovery, s Segment) Recovery {
 	if n := len(r.Segments); n > 0 && r.Segments[n-1].Number+1 != s.Number {
 		r.Pieces = append(r.Pieces, Piece{Kind: Bad})
@@ -148,9 +148,9 @@ func addPieces(r Recovery, s Segment) Recovery {
 		}
 
 		switch {
-		case p.Sequence <= r.next: // nothing is missing, so the defects since the last batch are harmless
+		case p.Sequence <= r.next: // no batch is missing, so the defects since the last batch are harmless
 			r.Pieces = r.Pieces[:r.confirmed]
-		case len(r.Pieces) == r.confirmed: // a gap that no defect accounts for
+		case len(r.Pieces) == r.confirmed: // batches are missing, although no defect was found before p
 			r.Pieces = append(r.Pieces, Piece{Kind: Bad})
 		}
 
@@ -170,8 +170,9 @@ func checkEnd(r Recovery, s Segment) Recovery {
 		return r
 	}
 
-	// The defect is not a torn append if a footer follows it, because everything before a footer was durable. Nor is it
-	// if the segment has neither a header nor a batch, because a torn append cannot destroy the header.
+	// Two cases rule out a torn append. One is a footer after the defect, because everything before a footer was
+	// durable. The other is a segment with no readable header and no batch, because a torn append cannot destroy the
+	// header.
 	hasBatch := slices.ContainsFunc(s.Pieces, func(p Piece) bool { return p.Kind == Whole })
 	if s.Closed || s.Header.LogID == 0 && !hasBatch {
 		return withDamage(r, "the end of segment %d is unreadable", s.Number)
@@ -182,7 +183,7 @@ func checkEnd(r Recovery, s Segment) Recovery {
 
 // Tables holds the facts from the database that End checks the log against.
 type Tables struct {
-	Last   uint64 // the newest batch of which the database has any data; the log must reach at least this far
+	Last   uint64 // sequence number of the newest batch with data in the database; the log must reach it
 	Lacked bool   // the log refers to something that the database never had, such as a newer replica of a shard
 }
 

@@ -11,7 +11,7 @@ type PieceKind uint8
 // The kinds of piece.
 const (
 	Whole PieceKind = iota + 1 // an intact batch
-	Begun                      // the intact blocks of an incomplete batch
+	Begun                      // the intact blocks of a batch that is incomplete
 	Bad                        // a block that was, or may have been, written to this segment and fails its CRC
 	Cut                        // a block that is missing from its batch because it was never written
 )
@@ -19,9 +19,9 @@ const (
 // Piece is a batch, or a defect, that recovery finds in a segment.
 type Piece struct {
 	Kind     PieceKind
-	Block    int    // where it starts
-	Sequence uint64 // only if Kind is Whole
-	Batch    []byte // only if Kind is Whole
+	Block    int    // index of the block at which the piece starts
+	Sequence uint64 // the batch's sequence number; set only if Kind is Whole
+	Batch    []byte // the batch's contents; set only if Kind is Whole
 }
 
 // blockState classifies a block relative to the segment that contains it.
@@ -40,8 +40,8 @@ type Blocks struct {
 	states  []blockState
 }
 
-// Classify checks each block of the segment identified by logID and number. blocks is the segment's expected size, or 0
-// if that is unknown. Blocks missing from the end count as corrupt.
+// Classify checks each block of the segment identified by logID and number. blocks is the segment's expected number of
+// blocks, or 0 if that is unknown. Blocks missing from the end count as corrupt.
 func Classify(segment []byte, logID, number uint64, blocks int) Blocks {
 	blocks = max(blocks, len(segment)/BlockSize)
 	b := Blocks{headers: make([]blockHeader, blocks), states: make([]blockState, blocks)}
@@ -134,7 +134,8 @@ func continues(h, first blockHeader, i int) bool {
 	return h.sequence == first.sequence && h.size == first.size && int(h.index) == i
 }
 
-// joinPayloads copies a batch of size bytes out of the blocks that start with it.
+// joinPayloads reassembles a batch of size bytes from the payloads of its blocks. blocks must start with the batch's
+// first block.
 func joinPayloads(blocks []byte, size int) []byte {
 	batch := make([]byte, 0, size)
 	for ; len(batch) < size; blocks = blocks[BlockSize:] {
@@ -148,16 +149,16 @@ func joinPayloads(blocks []byte, size int) []byte {
 // defectsAt examines the blocks from index at, where no intact batch starts. It returns the defects that it finds, and
 // the block at which the next batch may start. At a clean end of the log there are no defects.
 //
-// A block that a batch is missing is Cut if it was never written, and Bad if it is unreadable. A block in the unknown
-// state may be garbage beyond the end of the log, so it is Bad only where something must have been written: at the
-// first position, within a partly written batch, or before a block of a later batch.
+// If a batch lacks a block, the defect is Cut if the block was never written, and Bad if the block is unreadable. A
+// block in the unknown state may be garbage beyond the end of the log, so it is Bad only where something must have been
+// written: at the first block examined, within a partly written batch, or before a block of a later batch.
 func defectsAt(b Blocks, at int) (pieces []Piece, next int) {
 	var begun, bad, sawUnknown bool
 	end := at + 1 // end of the range of blocks that must have been written
 
 	for next = at; next < len(b.states); next++ {
 		h := b.headers[next]
-		if b.states[next] == written && next-int(h.index) != at { // part of another batch
+		if b.states[next] == written && next-int(h.index) != at { // the block belongs to another batch
 			break
 		}
 

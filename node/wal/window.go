@@ -9,8 +9,8 @@ import "hash/crc32"
 type Next struct {
 	Sequence uint64
 	Batch    []byte
-	Blocks   int  // size of the batch; 0 if the window does not start with an intact batch
-	Want     int  // blocks needed to decide; if the window has fewer, retry with a longer one
+	Blocks   int  // size of the batch in blocks; 0 if the window does not start with an intact batch
+	Want     int  // number of blocks that First needs to see; if the window has fewer, retry with a longer one
 	Closed   bool // the window starts with the footer, so the log continues in the next segment
 }
 

@@ -1,3 +1,3 @@
-// Package walreader reads a shard's entries back from the WAL. A reader makes one pass for all requested shards, and a
-// sparse index tells it where to start.
+// Package walreader reads a shard's entries back from the WAL. One sequential read of the WAL serves all recently
+// requested shards. A sparse index tells the reader where to start.
 package walreader

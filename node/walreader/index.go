@@ -6,21 +6,24 @@ import (
 	"tandem/node/bus"
 )
 
-// An index point is kept only if it is at least this far from the previous one, by either measure. The second measure
-// matters for rarely written shards, where most of the WAL between two entries belongs to other shards.
+// Minimum distances between two index points of a shard. A point is kept if it is at least IndexStep LSNs or
+// indexStepBatches batches after the previous point. The distance in batches matters for rarely written shards, where
+// most of the WAL between two entries belongs to other shards.
 const (
 	IndexStep        = 32 // LSNs of the shard
 	indexStepBatches = 64 // WAL batches
 )
 
-// maxIndexPoints is the size at which the older half of a shard's points is dropped.
+// maxIndexPoints limits the number of index points per shard. At the limit, the older half is dropped.
 const maxIndexPoints = 1 << 14
 
-// IndexPoint says that all entries of a shard after an LSN are in batches after a sequence number.
+// IndexPoint records that all of a shard's entries with an LSN above lsn are in WAL batches with a sequence number
+// above sequence.
 type IndexPoint struct{ lsn, sequence uint64 }
 
 // RunIndex owns the sparse index, which gives the approximate place of each shard's entries in the WAL. Without it,
-// searching the WAL would cost more than the catch-up itself. points holds the start-up index, by shard, in order.
+// searching the WAL would cost more than the catch-up itself. points is the index built at start-up: for each shard,
+// its points in LSN order.
 func RunIndex(storage *bus.Storage, points [][]IndexPoint) {
 	for {
 		select {
@@ -32,7 +35,8 @@ func RunIndex(storage *bus.Storage, points [][]IndexPoint) {
 	}
 }
 
-// sequenceBefore returns the sequence number of a batch before the one with the given LSN, or 0 if none is known.
+// sequenceBefore returns the sequence number of a batch that precedes the batch containing the given LSN, or 0 if none
+// is known.
 func sequenceBefore(points []IndexPoint, lsn uint64) uint64 {
 	i := sort.Search(len(points), func(i int) bool { return points[i].lsn >= lsn })
 	if i == 0 {

@@ -17,19 +17,19 @@ import (
 var errNotInWAL = errors.New("not in the WAL")
 
 const (
-	maxReadaheadBytes = 2 << 20                       // per shard; may be exceeded by one batch
-	readaheadFor      = int64(500 * time.Millisecond) // a pass includes a shard for this long after its last request
-	maxRewindBatches  = uint64(1 << 11)               // how far back a pass may start to include another shard
+	maxReadaheadBytes = 2 << 20                       // limit of a shard's buffer; one batch may exceed it
+	readaheadFor      = int64(500 * time.Millisecond) // ns for which a shard is read ahead after its last request
+	maxRewindBatches  = uint64(1 << 11)               // max extra batches to read so as to include another shard
 )
 
 // Request asks for a shard's entries from LSN First up to at most Last, in order.
 type Request struct {
 	Shard       int
-	History     []shard.Position // the shard's epoch history; entries that do not match it are ignored
+	History     []shard.Position // the shard's epoch history; an entry whose epoch contradicts it is ignored
 	First, Last uint64
 	MaxEntries  int
 	MaxBytes    int             // the response ends with the entry that reaches this size; 0 for no limit
-	Reply       chan<- Response // if nil, nothing is read; the request announces a later one from First
+	Reply       chan<- Response // if nil, nothing is read: this only announces a later request from First
 }
 
 // Response is the result of a Request. It has either at least one entry, or an error.
@@ -43,8 +43,8 @@ type Response struct {
 type readahead struct {
 	next        uint64 // the LSN at which the shard's next request is expected to start
 	requestedAt int64  // time of the shard's last request, in ns on the node's clock
-	contiguous  bool   // the current pass has read all of the shard's entries since next
-	bytes       int    // total size of entries
+	contiguous  bool   // the current pass over the WAL has skipped none of the shard's entries from LSN next on
+	bytes       int    // total size of the buffered entries
 	entries     []shard.Entry
 }
 
@@ -77,7 +77,7 @@ func Run(node *bus.Node, storage *bus.Storage, requests <-chan Request) {
 				break
 			}
 
-			// Continue the current pass by one batch.
+			// Read the next WAL batch of the current pass.
 			var batch []byte
 			var parts []store.Logged
 			var err error
@@ -95,7 +95,7 @@ func Run(node *bus.Node, storage *bus.Storage, requests <-chan Request) {
 				node.Log.Warn("reading the WAL failed", "error", err)
 			}
 
-			// This pass has nothing more for the shard.
+			// The current pass over the WAL has no more entries for the requested shard.
 			switch {
 			case len(response.Entries) > 0: // the next request will start a new pass
 			case !reopened: // start a new pass, because the old one may have gone past the entry or missed it
@@ -138,8 +138,8 @@ func remaining(request Request, entries []shard.Entry) uint64 {
 //
 // The WAL reader silently skips pruned segments, and the WAL may contain obsolete writes of a former leader. So an
 // entry is taken only if it has the next LSN, and the epoch that request.History gives for that LSN (rule R16). Other
-// entries are dropped. ok is false if the next entry is missing, which shows when a valid entry with a later LSN comes
-// first.
+// entries are dropped. ok is false if the entry with the next LSN is missing, that is, if a valid entry with a higher
+// LSN is found first.
 func takeEntries(entries []shard.Entry, ahead readahead, request Request) (_ []shard.Entry, rest readahead, ok bool) {
 	size := framing.EntriesSize(entries)
 

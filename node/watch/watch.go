@@ -11,17 +11,17 @@ import (
 // Limits on the cost of WATCH.
 const (
 	MaxSubscribers    = 16
-	QueueSize         = 1 << 10 // lines queued per subscriber
-	maxLinesPerSecond = 1000    // per subscriber
+	QueueSize         = 1 << 10 // max lines queued per subscriber
+	maxLinesPerSecond = 1000    // max lines sent to one subscriber each second
 )
 
 // Hub holds the channels of the loop that distributes events.
 type Hub struct {
 	Published chan []Event
-	Missed    chan int // always holds one value: the events dropped this second because Published was full
+	Missed    chan int // holds one count: the events dropped this second because Published was full
 	Joins     chan Subscriber
-	Slots     chan struct{} // one element per subscriber
-	Writes    chan struct{} // one element per subscriber that wants writes; if empty, no write events are built
+	Slots     chan struct{} // a semaphore for MaxSubscribers: holds one element per subscriber
+	Writes    chan struct{} // one element per subscriber to write events; while empty, none are built
 }
 
 // NewHub returns a hub without subscribers. Start Run to serve it.
@@ -36,19 +36,19 @@ func NewHub() Hub {
 // Event is a line for WATCH, with the shard and user that subscribers filter on.
 type Event struct {
 	Shard int    // -1 if the event concerns no shard
-	ID    string // the user, for a write
+	ID    string // id of the written user; "" if the event is not a write
 	Line  any
 }
 
 // Subscriber is a watching connection: its filter, its queue and its counts of delivered and lost lines.
 type Subscriber struct {
-	Shard     int // -1 matches all shards
+	Shard     int // the shard to watch; -1 matches all shards
 	Writes    bool
-	ID        string // only this user's writes; "" matches all users
+	ID        string // id of the user whose writes to watch; "" matches all users
 	Lines     chan any
-	delivered int  // lines queued this second
-	lost      int  // lines dropped and not reported yet
-	Cancel    bool // when sent to Hub.Joins: unsubscribe the subscriber with these Lines
+	delivered int  // number of lines queued this second
+	lost      int  // number of dropped lines that the subscriber has not been told about
+	Cancel    bool // set in a value sent to Hub.Joins, to remove the subscriber that has the same Lines channel
 }
 
 // Header holds the fields that all WATCH lines have.
@@ -83,7 +83,8 @@ func Publish(hub *Hub, events ...Event) {
 	}
 }
 
-// PublishWrites publishes the entries of a Persist effect, if any subscriber wants writes.
+// PublishWrites publishes an event for each write that fx, a replica.Persist effect, stores. It does nothing for other
+// effects, or if no subscriber wants writes.
 func PublishWrites(hub *Hub, s int, fx *replica.Effect) {
 	if len(hub.Writes) == 0 || fx.Kind != replica.Persist {
 		return
@@ -172,5 +173,5 @@ func reportLost(sub Subscriber, missed int) Subscriber {
 	return sub
 }
 
-// OpNames names the operation of a log entry. The table never changes.
+// OpNames maps the result of a write to the name of its operation. It must not be modified.
 var OpNames = map[shard.Result]string{shard.Created: "create", shard.Updated: "update", shard.Deleted: "delete"}
