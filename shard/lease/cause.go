@@ -3,13 +3,13 @@ package lease
 // Cause is the reason why a node proposes to lead a shard without its peer. It is only logged.
 type Cause string
 
-// The causes. In their texts, "it" is the peer.
+// The causes. They are logged next to the peer's name.
 const (
 	NoPings     Cause = "its pings have stopped"
-	NoLease     Cause = "it pings, but leases are not renewed"
-	Suspended   Cause = "it has suspended itself: its disk is slow or full, or its replica loop hangs"
-	LateAck     Cause = "it is late to store a write, while this node's disk is fast"
-	CannotStore Cause = "it reports a disk error or is missing writes"
+	NoLease     Cause = "the peer still sends pings, but the shard's leases are not being renewed"
+	Suspended   Cause = "the peer has suspended itself: its disk is slow or full, or its replica loop hangs"
+	LateAck     Cause = "the peer is slow to store a write, while this node's disk is fast"
+	CannotStore Cause = "the peer reports a disk error or is missing writes"
 	Restart     Cause = "this node has restarted"
 )
 

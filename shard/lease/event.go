@@ -9,7 +9,7 @@ type Claim struct {
 }
 
 // LastEntry is a write that a shard's backup must have in order to take over in Epoch (rule R24). It is either the last
-// write of a restarted leader, or one that the leader found its backup to be missing.
+// write of a restarted leader, or a write that the leader has found to be missing from the backup's log.
 type LastEntry struct {
 	Shard int
 	Epoch uint64
@@ -22,17 +22,17 @@ type EventKind uint8
 // The kinds of event. Each comment names the fields that the kind uses.
 const (
 	Ticked       EventKind = iota + 1 // the time that TickAfter returned has passed
-	PingReceived                      // the peer (Store, process Start) requests Claims, in a ping sent at time At
-	PongReceived                      // the peer's Store grants Claims, in response to the ping sent at At
-	ViewsLearnt                       // the view service reports the Views, and the peer's current Store
+	PingReceived                      // a ping sent at time At requests Claims; Store and Start identify the sender
+	PongReceived                      // the peer, identified by Store, grants Claims for the ping sent at time At
+	ViewsLearnt                       // the view service reports all shards' Views, and the peer's current Store
 	LinkBroken                        // the connection to the peer broke
 	NoticeGiven                       // the local replica of Shard reports Notice, in Epoch
 	RaftElected                       // Raft has a new leader, so open proposals are repeated immediately
 	DiskChanged                       // Disk is the new state of this node's disk
-	ReadsChanged                      // Disk is the new state of this node's disk, measured by file reads only
+	ReadsChanged                      // like DiskChanged, but Disk is judged by the speed of file reads only
 	LeaveAsked                        // the node is about to stop and should hand its shards over
-	GoodbyeAsked                      // the node has stopped serving; a final ping ends the peer's promises to it
-	Probed                            // the write that Probe requested is synced
+	GoodbyeAsked                      // the node has stopped serving, so send the final ping (the goodbye)
+	Probed                            // the test write that a Probe effect requested is synced
 )
 
 // Event is an input to Step. Times are in ns.
@@ -41,10 +41,10 @@ type Event struct {
 	Now         int64
 	Store       uint64
 	Start       int64
-	At          int64 // on the clock of the node that sent the ping
-	Lease       int64 // PingReceived: the peer's lease time
+	At          int64 // when the ping was sent, on the clock of the node that sent it
+	Lease       int64 // PingReceived: how long the peer's leases last
 	Claims      []Claim
-	LastEntries []LastEntry  // PingReceived: writes that this node must have as a backup
+	LastEntries []LastEntry  // PingReceived: writes that this node, as backup, must have in order to take over
 	Views       []shard.View // indexed by shard
 	Shard       int
 	Epoch       uint64
@@ -54,14 +54,14 @@ type Event struct {
 	Leaving     bool           // PingReceived: the peer is about to stop
 	Unanswered  bool           // PongReceived: the peer gets no responses from this node
 	Disk        shard.DiskState
-	Held        int64 // every kind: since when a replica loop has been blocked; 0 if none is
-	Elsewhere   int64 // every kind: the latest AnsweredAt of this node's other sessions; 0 if there are none
+	Held        int64 // every kind: time at which a replica loop became blocked; 0 while none is blocked
+	Elsewhere   int64 // every kind: when any other neighbour last responded (see AnsweredAt); 0 if there is none
 	TimedOut    bool  // LinkBroken: the connection timed out, rather than being closed by the peer
 
 	// For PingReceived (rule R29).
 	Stalled  bool // the peer's disk is stalled
-	Compares bool // the peer probes its disk while this node's is stalled; earlier releases do not
-	Faster   bool // the peer's probes are fast
+	Compares bool // the peer's release times its own disk whenever this node's disk stalls
+	Faster   bool // the peer has timed its own disk and found it faster than this node's
 }
 
 // EffectKind is the type of an Effect.
@@ -73,13 +73,17 @@ const (
 	SendPong                        // send the peer a pong, with Claims, At and Unanswered
 	TellView                        // send ViewLearnt to the replica of Shard, with View, FreeFrom and Restarted
 	TellLease                       // send LeaseCame to the replica of Shard, with Epoch and Until
-	TellDrain                       // send DrainAsked in Epoch to the replica of Shard, or DrainOff if Until is 0
-	Propose                         // submit Proposals to the view service, which decides each independently
-	TooLong                         // log that the peer gets no leases, because its Lease could outlast our promise
-	LogBehind                       // log that this node cannot take over Shard, because it is missing LastEntry
-	Probe                           // sync a write to the WAL, then report Probed
-	Outrun                          // report to shard.JudgeWrites that the peer's disk is faster than this node's
-	DropsPeer                       // log that this node proposes to lead Shard without the peer, and the Cause
+
+	// TellDrain starts or cancels a handover. It sends the replica of Shard a DrainAsked event for Epoch, or a DrainOff
+	// event if Until is 0.
+	TellDrain
+
+	Propose   // submit Proposals to the view service; each succeeds or fails by itself
+	TooLong   // log that the peer gets no leases: its Lease could outlast this node's promise
+	LogBehind // log that this node cannot take over Shard, because it is missing LastEntry
+	Probe     // sync a test write to the WAL to time the disk, then report Probed
+	Outrun    // report to shard.JudgeWrites that the peer's disk is faster than this node's
+	DropsPeer // log that this node proposes to lead Shard without the peer, because of Cause
 )
 
 // Effect is an action that Step asks the node to carry out. Times are in ns.

@@ -30,8 +30,8 @@ func recordEvent(p Session, e *Event) Session {
 		}
 
 	case LinkBroken:
-		// A broken connection counts as a timeout, so that a leader drops its backup immediately. The exception is when
-		// recent pings were slow (Slack > 0), since load may be the cause.
+		// A broken connection counts as a timeout, so that a leader drops its backup immediately. But if recent pings
+		// were slow (Slack > 0), load may have broken the connection, so the usual timeout applies.
 		if p.Slack == 0 {
 			p.LastHeard = min(p.LastHeard, e.Now-p.Timing.Silent-1)
 			p.Pinged = min(p.Pinged, e.Now-p.Timing.Silent-1)
@@ -49,8 +49,8 @@ func recordEvent(p Session, e *Event) Session {
 
 	case Ticked:
 		// A long gap between ticks means that this process was paused, and the peer's messages may still be queued
-		// here. Extend the peer's timeout: responding to a queued ping makes a new promise, so dropping the peer now
-		// would block the shard for a full grace period.
+		// here. So extend the peer's timeout. Dropping the peer now would be costly: this node may just have granted a
+		// lease for a queued ping, and could not serve alone until that promise ends a grace period later.
 		if e.Now-p.LastTick > shard.PauseGap {
 			if p.Pinged >= p.ResumedAt { // repeated pauses must not postpone a takeover forever
 				p.ResumedAt = e.Now
@@ -75,7 +75,8 @@ func updateHealth(p Session, now int64) Session {
 	return p
 }
 
-// extendTimeout gives the peer at least half a timeout from now, because its responses may still be in flight.
+// extendTimeout ensures that the peer does not time out for at least half of Timing.Silent from now. It is used when
+// the peer's responses may still be in flight.
 func extendTimeout(p Session, now int64) Session {
 	heard := now - p.Timing.Silent/2
 

@@ -69,7 +69,7 @@ func checkRole(p *Session, s *Share) error {
 
 	switch {
 	case proposes && s.Proposed.Epoch != s.View.Epoch+1:
-		return fmt.Errorf("R6: epoch %d is proposed in epoch %d, want the next epoch", s.Proposed.Epoch, s.View.Epoch)
+		return fmt.Errorf("R6: epoch %d is proposed while the current epoch is %d, want the current epoch plus one", s.Proposed.Epoch, s.View.Epoch)
 	case proposes && s.Proposed.Leader != s.View.Leader && !s.View.InSync:
 		return errors.New("R6: an out-of-sync replica is proposed as leader, want only an in-sync backup to take over")
 	case !leads && (s.Restarted || s.AckRequired || s.Drain > 0):

@@ -10,7 +10,7 @@ func onNotice(p Session, e *Event, out []Effect) (Session, []Effect) {
 			continue
 		}
 
-		// Notices about this node's copy apply in any view.
+		// Notices about the state of this node's own replica apply whatever the view is.
 		switch e.Notice {
 		case shard.LogsCompared:
 			s.Unverified = false
@@ -31,13 +31,14 @@ func onNotice(p Session, e *Event, out []Effect) (Session, []Effect) {
 			s.Lacked = e.Lacked
 
 		case shard.AckRequired:
-			// From now on the leader needs leases from this backup (rule R7). Allow half a timeout for the first one.
+			// From now on the leader needs leases from this backup (rule R7). Allow half of Timing.Silent for the first
+			// lease to arrive.
 			s.AckRequired = true
 			s.Heard = max(s.Heard, e.Now-p.Timing.Silent/2)
 
 		case shard.BackupTimedOut:
-			// The replica may not repeat this notice. Record it, so that onTick drops the backup later if that is not
-			// allowed yet.
+			// The replica might not repeat this notice. Record the failure, so that onTick can drop the backup later if
+			// mayDropBackup forbids that now.
 			s.BackupFailed = true
 			if mayDropBackup(&p, s, e.Now) {
 				s.Proposed = nextView(s, p.Self, p.Peer, false)
@@ -46,8 +47,8 @@ func onNotice(p Session, e *Event, out []Effect) (Session, []Effect) {
 			}
 
 		case shard.CaughtUp:
-			// A suspended leader postpones readmitting its backup: once in sync, the backup would get no lease requests
-			// and take over.
+			// A suspended leader postpones readmitting its backup. Such a leader renews no leases for in-sync shards,
+			// so the backup would take over as soon as it was readmitted.
 			delays := p.Unhealthy && e.Now-p.TurnedAt <= 2*p.Timing.FreshFor
 			if s.AckRequired && s.Proposed.Epoch == 0 && !delays {
 				readmit := shard.Proposal{Shard: s.Shard, Epoch: s.View.Epoch, View: nextView(s, p.Self, p.Peer, true)}
@@ -70,7 +71,8 @@ func mayDropBackup(p *Session, s *Share, now int64) bool {
 	needsBackup := s.View.InSync || s.AckRequired
 	alreadyProposed := s.Proposed.Epoch > 0 && !s.Proposed.InSync
 
-	// If this node's own suspension has just ended, it may have caused the delay, so keep a backup that still pings.
+	// If this node's own suspension has just ended, that suspension may be why the backup seemed to fail. So keep the
+	// backup if it still pings.
 	justResumed := !p.Unhealthy && p.PeerThere && now-p.TurnedAt <= p.Timing.Silent/2
 
 	return needsBackup && !alreadyProposed && !justResumed && !abstains(p, s) && !yields(p, s, now)

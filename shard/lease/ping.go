@@ -2,11 +2,11 @@ package lease
 
 import "tandem/shard"
 
-// sendPing sends a ping if one is due. Pings fall on multiples of their interval, so that those to all neighbours go
-// out together.
+// sendPing sends a ping if one is due. Pings fall on multiples of their interval, so that the pings to all neighbours
+// go out together.
 //
-// A leader requests a lease even for a shard whose backup is out of sync, so that it already has one when it starts to
-// readmit that backup (rule R7). A backup requests one only if it is in sync and can read the shard (rule R26).
+// A leader requests a lease even for a shard whose backup is out of sync, so that it already has a lease when it starts
+// to readmit that backup (rule R7). A backup requests a lease only if it is in sync and can read the shard (rule R26).
 func sendPing(p Session, now int64, out []Effect) (Session, []Effect) {
 	interval := pingInterval(&p, now)
 	if p.Stopped || now/interval == p.LastPing/interval {
@@ -14,9 +14,9 @@ func sendPing(p Session, now int64, out []Effect) (Session, []Effect) {
 	}
 	p.LastPing = now
 
-	// A suspended node lets its leases on in-sync shards expire, so that the peer takes over. So does an isolated node,
-	// which would not receive the grants anyway. Both keep renewing if the peer is suspended, since such a peer cannot
-	// take over (rules R3, R12).
+	// A suspended node lets its leases on in-sync shards expire, so that the peer takes over. So does an isolated node
+	// (one that no neighbour responds to), which would not receive the grants anyway. In both cases the node keeps
+	// renewing if the peer is suspended, since a suspended peer cannot take over (rules R3, R12).
 	renews := !p.Unhealthy && !p.Unheard || p.PeerUnhealthy
 
 	claims := make([]Claim, 0, len(p.Shares))
@@ -57,7 +57,7 @@ func sendPing(p Session, now int64, out []Effect) (Session, []Effect) {
 }
 
 // ignoresPing reports whether a ping must be ignored: it comes from a store other than the peer's current one
-// (rule R13) or from an earlier process of the peer, or this node has already sent its goodbye.
+// (rule R13) or from an earlier process of the peer, or this node has already sent its final ping before exiting.
 func ignoresPing(p *Session, e *Event) bool {
 	return e.Store != p.Store || e.Start < p.PeerStart || p.Stopped
 }
@@ -73,11 +73,12 @@ func onPing(p Session, e *Event, out []Effect) (Session, []Effect) {
 		return p, out
 	}
 
-	// Grant no leases to a peer that does not respond to our pings, unless this node is the isolated one.
+	// Grant no leases to a peer that does not respond to this node's pings. The exception is when no neighbour responds
+	// (Unheard), because the fault is then probably this node's.
 	unanswered := e.Now-AnsweredAt(&p) > p.Timing.Silent/2+p.Slack && !p.Unheard
 
-	// Grant no leases to a peer whose lease time, allowing for clock drift, could outlast our promise (rule R25). Log
-	// that once per lease time.
+	// Grant no leases to a peer whose lease time, allowing for clock drift, could outlast this node's promise
+	// (rule R25). Log the refusal once, and again only if the peer's lease time changes.
 	covered := e.Lease > 0 && shard.Covers(p.Timing.Grace, e.Lease)
 	switch {
 	case covered:
@@ -107,12 +108,13 @@ func onPing(p Session, e *Event, out []Effect) (Session, []Effect) {
 		}
 
 		// Grant no lease after proposing a view change (rule R3). A healthy node also grants none to a suspended peer
-		// while the shard is in sync, so that it can replace that peer (rule R12).
+		// while the shard is in sync, so that its promise expires and it can lead without that peer (rule R12).
 		if s.Proposed.Epoch > 0 || e.Unhealthy && !p.Unhealthy && s.View.InSync {
 			continue
 		}
 
-		// A backup grants leases to its leader in any view, but a leader only to an in-sync backup.
+		// A backup grants leases to its leader whether or not it is in sync. A leader grants leases only to an in-sync
+		// backup.
 		eligible := s.View.Leader != p.Self || s.View.InSync
 		grants := covered && !unanswered && eligible && !s.LeaderRestarted && !s.Damaged && !isLate(s, e.Now)
 
@@ -133,8 +135,8 @@ func onPing(p Session, e *Event, out []Effect) (Session, []Effect) {
 }
 
 // checkLastEntries checks whether a restarted backup's log contains the write that its leader's ping names. The
-// leader's log has every write that was acknowledged in the view, so a backup whose log ends earlier may have lost some
-// and must not take over (rule R24).
+// leader's log has every write that was acknowledged in the view, so a backup whose log ends earlier may have lost
+// acknowledged writes and must not take over (rule R24).
 func checkLastEntries(p Session, e *Event, out []Effect) (Session, []Effect) {
 	if e.Store != p.Store || e.Start != p.PeerStart || p.Stopped {
 		return p, out

@@ -2,95 +2,107 @@ package lease
 
 import "tandem/shard"
 
-// Session is a node's lease state for one neighbour, the peer. A single loop owns it, so granting a lease can never
-// race with proposing a view change (rule R3).
+// Session is a node's lease state for one neighbour, the peer. A single goroutine owns it, so granting a lease can
+// never race with proposing a view change (rule R3).
 //
 // Times are in ns on this node's monotonic clock unless stated otherwise.
 type Session struct {
-	Nodes      int // the size of the ring
+	Nodes      int // the number of nodes in the cluster
 	Self, Peer int
 	Timing     Timing
 	Shares     []Share
 
 	// This process.
-	Start     int64 // identifies the process: twice its start number. Its goodbye (final) ping carries Start+1
-	First     bool  // it is its store's first process, so no earlier one has led a shard
-	LastPing  int64 // when it last sent a ping; 0 sends the next one immediately
-	LastTick  int64
-	ResumedAt int64 // when its last pause ended; if no ping arrived between several pauses, when the first ended
-	Leaving   bool  // it is handing its shards over before it stops
-	Stopped   bool  // it has sent its goodbye (final) ping and grants no more leases
+
+	// Start identifies this process in its pings. It is twice Config.Number. The final ping before the process exits
+	// carries Start+1, which the peer treats like a restart.
+	Start int64
+
+	First    bool  // this is the first process to run on the store, so no earlier one has led a shard
+	LastPing int64 // when this process last sent a ping; 0 makes the next ping due immediately
+	LastTick int64
+
+	// ResumedAt is when this process last resumed after a pause. After several pauses with no ping from the peer in
+	// between, it is when the first of them ended.
+	ResumedAt int64
+
+	Leaving bool // this node is handing its shards over before it stops
+	Stopped bool // this process has sent its final ping (its goodbye) and grants no more leases
 
 	// This node's health.
 	Disk       shard.DiskState
-	Unreadable int64 // since when file reads have been too slow; 0 if they are not
-	Held       int64 // since when a replica loop has been blocked; 0 if none is
+	Unreadable int64 // time at which file reads became too slow; 0 while they are fast enough
+	Held       int64 // time at which a replica loop became blocked; 0 while none is blocked
 	Unhealthy  bool  // the node is suspended: its disk is slow or a replica loop hangs (rules R12, R26)
 	TurnedAt   int64 // when Unhealthy last changed
-	Unheard    bool  // the node is isolated: no neighbour responds, so it assumes that the fault is its own (rule R3)
+	Unheard    bool  // this node assumes that it is isolated, because no neighbour responds (rule R3)
 
 	// The peer, according to its pings.
-	Store           uint64 // the member id of its store; messages from any other store are ignored (rule R13)
-	PeerStart       int64  // the Start of its process; never decreases for one store
-	Pinged          int64  // when its last ping arrived
-	PeerAt          int64  // when its newest ping was sent, on the peer's clock
-	PeerThere       bool   // its pings are arriving
-	PeerLeaves      bool   // it is about to stop
-	PeerUnhealthy   bool   // it is suspended
-	PeerUnhealthyAt int64  // when it last reported a suspension, during which it need not respond
-	PeerStalled     bool   // its disk is stalled (rule R29)
-	PeerStalledAt   int64  // when it last reported a stall
-	Uncovered       int64  // its lease time if that is too long for this node's grace period, otherwise 0 (rule R25)
+	Store           uint64 // member id of the peer's store; other stores' messages are ignored (rule R13)
+	PeerStart       int64  // Session.Start of the peer's process; never decreases for one store
+	Pinged          int64  // when the peer's last ping arrived
+	PeerAt          int64  // when the peer sent its newest ping, on the peer's clock
+	PeerThere       bool   // the peer's pings are arriving
+	PeerLeaves      bool   // the peer is about to stop
+	PeerUnhealthy   bool   // the peer has suspended itself (see Unhealthy)
+	PeerUnhealthyAt int64  // when the peer last reported that it is suspended
+	PeerStalled     bool   // the peer reports that its disk writes are stalled (rule R29)
+	PeerStalledAt   int64  // when the peer last reported a stalled disk
+	Uncovered       int64  // the peer's lease time if it is too long for this node's grace period, else 0 (rule R25)
 
 	// The peer, according to its pongs.
 	LastHeard      int64 // when this node sent the latest ping that got a pong
-	PeerUnanswered int64 // when the peer last reported that this node does not respond
+	PeerUnanswered int64 // when the peer last reported that this node does not respond to pings
 
 	// Adjustments to the peer's timeouts.
-	ExcusedAt  int64 // when its silence was last attributed to a shared stall or a finished suspension
-	LateAt     int64 // when a backup was last reported late, for any shard
+	ExcusedAt  int64 // when the peer last got extra time because both disks stalled or a suspension ended
+	LateAt     int64 // when any local replica last reported that its backup's ack is overdue
 	Comparison Comparison
 	Load       Load
-	Slack      int64 // extra time added to timeouts while pings are slow; at most maxSlack (rule R30)
+	Slack      int64 // ns added to the timeouts while ping round trips are slow; at most maxSlack (rule R30)
 }
 
 // Share is the lease state of a shard that both neighbours hold.
 type Share struct {
 	Shard         int
-	View          shard.View // changes only to a later epoch
+	View          shard.View // the shard's latest known view; changes only to a later epoch
 	Known         bool       // a view has been learned
 	Since         int64      // when View was learned
-	PeerPreferred int64      // since when the peer has been the preferred leader; 0 if it is not
+	PeerPreferred int64      // time at which the peer became the preferred leader; 0 while it is not preferred
 
 	// Leases.
-	Answered int64 // when this node last granted a lease, in any epoch; initially the start of the process (rule R3)
+	Answered int64 // when this node last granted a lease, in any epoch; at first, the process's start time (rule R3)
 	Asked    int64 // when the peer last requested a lease
-	Heard    int64 // when this node sent the latest ping that was granted a lease
-	Steady   int64 // since when the view has been in sync with leases arriving; 0 if it has not
+	Heard    int64 // send time of this node's latest ping for which the peer granted a lease
+	Steady   int64 // time of the first lease in this in-sync view, or of the last cancelled handover; 0 if none
 
-	// The open proposal. It is for the next epoch, and stays open until a later view is learned (rule R6).
-	Proposed shard.View // Epoch is 0 if there is none
-	AskedAt  int64      // when it was last sent; 0 sends it immediately
+	// The view change that this node has proposed, if any. The proposal is for the next epoch, and stays open until a
+	// later view is learned (rule R6).
+	Proposed shard.View // the proposed view; its Epoch is 0 if no proposal is open
+	AskedAt  int64      // when the proposal was last sent; 0 makes it due immediately
 
 	// This node's copy of the shard.
-	Last       shard.Position // where its log ended when the process started
-	Damaged    bool           // the copy is corrupt, so for this shard the node acts as if it were down
+	Last       shard.Position // where the replica's log ended when this process started
+	Damaged    bool           // the replica is corrupt, so for this shard the node acts as if it were down
 	DamagedIn  uint64         // the epoch in which the corruption was found
-	Unreadable int64          // since when one of its files has been unreadable; 0 if none is
+	Unreadable int64          // time at which a file of the replica became unreadable; 0 while all are readable
 
 	// Set only on a leader.
-	Restarted         bool           // the view predates this process, which must not serve in it (rules R8, R9)
-	AckRequired       bool           // the backup is being readmitted and is treated as in sync (rule R7)
-	BackupFailed      bool           // the backup is missing writes or cannot store them, and must be dropped (rule R24)
-	Lacked            shard.Position // an acked or applied write that the in-sync backup is missing, if any (rule R24)
-	Drain             int64          // when the handover began; 0 if there is none
-	LateSince, LateAt int64          // the first and last of a series of notices that the backup is late (rule R29)
+	Restarted    bool           // the view predates this process, which must not serve in it (rules R8, R9)
+	AckRequired  bool           // the backup is being readmitted and is treated as in sync (rule R7)
+	BackupFailed bool           // the backup lacks writes or cannot store them, so must be dropped (rule R24)
+	Lacked       shard.Position // an acked or applied write that the in-sync backup lacks, if any (rule R24)
+	Drain        int64          // when the handover began; 0 if there is none
+
+	// LateSince and LateAt are the times of the first and the latest of consecutive notices that the backup's ack is
+	// overdue. LateSince is 0 if there has been no such notice in this view (rule R29).
+	LateSince, LateAt int64
 
 	// Set only on an in-sync backup.
-	LeaderRestarted bool // the process that led in this view is gone (rule R9)
-	Unverified      bool // this process started as backup, and the leader has not compared logs yet (rule R24)
-	LeaderLastKnown bool // while this backup was unverified, the leader reported a write that it must have
-	Behind          bool // this node's log ends before the write that the leader reported
+	LeaderRestarted bool // the leader's process has restarted or exited during this view (rule R9)
+	Unverified      bool // this process started as backup, and the leader has not checked its log (rule R24)
+	LeaderLastKnown bool // while Unverified was set, the leader's ping named a write that this backup must have
+	Behind          bool // this backup's log ends before the write that the leader's ping named
 }
 
 // Config holds the parameters of a new session.
@@ -99,7 +111,7 @@ type Config struct {
 	Self, Peer  int
 	Shards      []int            // the shards that both nodes hold
 	LastEntries []shard.Position // where this node's logs end, indexed by shard; nil if all are empty
-	Number      uint64           // the start number of this process; a store's first process has 1
+	Number      uint64           // how many times a process has started on this store, counting this one
 	Timing      Timing
 }
 
@@ -127,8 +139,9 @@ func New(c Config, now int64) Session {
 	return p
 }
 
-// AnsweredAt returns the latest time at which the peer is known to have been responsive: when this node sent the latest
-// ping that got a pong, or when the peer last reported a suspension, during which it need not respond.
+// AnsweredAt returns the latest time at which the peer counts as responsive. That is the send time of this node's
+// latest ping that got a pong. If the peer has reported since then that it is suspended, it is the time of that report,
+// because a suspended peer need not respond to pings.
 func AnsweredAt(p *Session) int64 {
 	return max(p.LastHeard, p.PeerUnhealthyAt)
 }

@@ -3,14 +3,15 @@ package lease
 // Slack is the extra time that a session adds to its timeouts while pings are slow. The durations here are in ns.
 const (
 	idleRoundTrip = 5 * 1000 * 1000   // round trips up to this long add no slack
-	slackFactor   = 6                 // the slack per ns by which a round trip exceeds idleRoundTrip
-	briefSlack    = 30 * 1000 * 1000  // the max without sustained load; more would make takeovers too slow
-	maxSlack      = 240 * 1000 * 1000 // the max under sustained load
+	slackFactor   = 6                 // slack = slackFactor * (round trip - idleRoundTrip)
+	briefSlack    = 30 * 1000 * 1000  // max slack without sustained load; more would delay takeovers too much
+	maxSlack      = 240 * 1000 * 1000 // max slack under sustained load
 	slackDecay    = 50                // the slack shrinks by 1 ns for every slackDecay ns that pass
 )
 
-// The load counts as sustained once the fraction sustainedLoad of roughly the last loadWindow round trips was slow. For
-// comparison, a third of the round trips are slow during an import, while a single pause makes only one or two slow.
+// The load counts as sustained when at least the fraction sustainedLoad of the recent ping round trips exceeded
+// idleRoundTrip. "Recent" means roughly the last loadWindow round trips. For comparison, a third of the round trips are
+// slow during an import, while a single pause makes only one or two slow.
 const (
 	sustainedLoad = 0.2
 	loadWindow    = 32
@@ -19,7 +20,7 @@ const (
 // Load estimates from ping round trips how busy the two nodes are (rule R30).
 type Load struct {
 	SlowShare float64 // moving average of the fraction of round trips that exceed idleRoundTrip
-	SampledAt int64   // when the last round trip that was counted ended, in ns
+	SampledAt int64   // arrival time of the last pong that was counted in SlowShare, in ns
 }
 
 // nextLoad returns the load estimate after an event. A pong adds its round trip, but round trips that overlap count
@@ -45,7 +46,7 @@ func nextLoad(p *Session, e *Event) Load {
 // timeout does.
 func nextSlack(p *Session, e *Event) int64 {
 	switch {
-	case e.Kind == LinkBroken && !e.TimedOut: // the peer's process has ended
+	case e.Kind == LinkBroken && !e.TimedOut: // the peer closed the connection, as a process that exits does
 		return 0
 	case e.Kind == Ticked:
 		return max(0, p.Slack-(e.Now-p.LastTick)/slackDecay)
@@ -54,7 +55,7 @@ func nextSlack(p *Session, e *Event) int64 {
 	}
 
 	trip := e.Now - e.At
-	if trip > p.Timing.Grace+p.Slack { // this long a delay is an outage, not a sign of load
+	if trip > p.Timing.Grace+p.Slack { // such a long round trip indicates an outage rather than load
 		return p.Slack
 	}
 

@@ -5,8 +5,8 @@ import "tandem/shard"
 // Step is the lease protocol. It applies an event to a session, appends the resulting effects to out, and returns the
 // next state. The session that was passed in must not be used again.
 //
-// Every event first updates the health of both nodes. Its handler runs next, and then any ping or proposal that has
-// become due is sent.
+// For every event, Step first updates what the session knows about the health of both nodes. It then calls the event's
+// handler, and finally sends any ping or proposal that has become due.
 func Step(p Session, e *Event, out []Effect) (Session, []Effect) {
 	wasSuspended := p.Unhealthy
 	peerWasSuspended := p.PeerUnhealthy
@@ -21,14 +21,16 @@ func Step(p Session, e *Event, out []Effect) (Session, []Effect) {
 		p = recordLateBackup(p, e)
 	}
 
-	// Report a change in the disk comparison immediately. The latency bound leaves no time to wait for the next ping.
+	// Ping immediately if this node's disk has stalled or recovered, or if Comparison.Faster has changed. The latency
+	// bound leaves no time to wait for the next regular ping.
 	p.Comparison, out = compareDisks(&p, e, out)
 	stalled := p.Disk != shard.DiskHealthy
 	if stalled != wasStalled || p.Comparison.Faster != wasFaster {
 		p.LastPing = 0
 	}
 
-	// When this node stops being isolated, extend the peer's timeout, because its lease grants need time to arrive.
+	// This node is isolated while no neighbour responds. When the isolation ends, extend the peer's timeout, because
+	// its lease grants need time to arrive.
 	isolated := e.Elsewhere > 0 && e.Now-max(AnsweredAt(&p), e.Elsewhere) > p.Timing.Silent/2+p.Slack
 	if p.Unheard && !isolated {
 		p = extendTimeout(p, e.Now)
@@ -41,7 +43,8 @@ func Step(p Session, e *Event, out []Effect) (Session, []Effect) {
 		p.TurnedAt = e.Now
 	}
 
-	// Silence does not count against the peer if a finished suspension or a shared stall caused it (rule R29).
+	// Extend the peer's timeout if either node's suspension has just ended, or if both disks are stalled. In those
+	// cases, missing responses do not mean that the peer has failed (rule R29).
 	resumed := wasSuspended && !p.Unhealthy || peerWasSuspended && !p.PeerUnhealthy
 	if p.PeerThere && (resumed || sharesStall(&p)) {
 		p = extendTimeout(p, e.Now)
@@ -66,7 +69,8 @@ func Step(p Session, e *Event, out []Effect) (Session, []Effect) {
 	case LeaveAsked:
 		p.Leaving = true
 	case GoodbyeAsked:
-		// To the peer a goodbye looks like a restart, which releases it from its promises.
+		// The final ping (the goodbye) carries a higher Start, so the peer treats it as a restart of this node. A
+		// restart releases the peer from its promises.
 		p.Stopped = true
 		out = append(out, Effect{Kind: SendPing, Start: p.Start + 1, At: e.Now, Lease: p.Timing.Lease, Leaving: true})
 	case Ticked:

@@ -13,20 +13,21 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 		}
 
 		leads := s.Known && s.View.Leader == p.Self
-		due := false // whether to propose leading without the peer
+		due := false // whether this node should now propose to lead the shard without the peer
 		cause := NoLease
 
 		switch {
 		case s.Known && s.Damaged && !leads && !s.View.InSync && s.DamagedIn == s.View.Epoch && s.Proposed.Epoch == 0:
-			// This node is a corrupt, out-of-sync backup, so what it reported about its log is no longer valid. It
-			// proposes a new epoch, so that an earlier proposal to readmit it cannot be accepted after it has dropped
-			// its data.
+			// This node is a corrupt, out-of-sync backup, and is going to delete its data. The leader may already have
+			// proposed to readmit it. Propose a new epoch with the same roles, so that the leader's proposal can no
+			// longer be accepted.
 			s.Proposed = nextView(s, p.Peer, p.Self, false)
 			s.AskedAt = 0
 		case !s.Known || s.Damaged || s.Proposed.Epoch > 0 && !s.Proposed.InSync:
 			// This node cannot lead the shard, or has already proposed a view without a backup.
 		case leads && s.Restarted:
-			// A restarted leader needs a new epoch, but first lets an in-sync backup take over (rules R8, R9).
+			// A restarted leader may serve only in a new epoch. Before it proposes one, it gives an in-sync backup time
+			// to take over (rules R8, R9).
 			due = !s.View.InSync || now-s.Since > p.Timing.FreshFor
 			cause = Restart
 		case leads && s.BackupFailed && mayDropBackup(&p, s, now):
@@ -51,10 +52,11 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 		drain := false
 		switch {
 		case !s.View.InSync:
-			// Before shutdown, drain writes so that the backup can get back in sync and take over.
+			// If this node is about to stop, ask the replica for a handover. The replica then readmits its backup
+			// without the usual backoff, so that the backup can take over.
 			drain = p.Leaving && s.Drain == 0
 		case s.Restarted || s.Proposed.Epoch > 0:
-			// The view is about to change anyway.
+			// Start no handover, because the view is about to change anyway.
 		case s.Drain == 0:
 			drain = shouldHandOver(&p, s, now)
 		case s.Drain > 0 && now-s.Drain > p.Timing.DrainFor:
@@ -81,8 +83,8 @@ func shouldDropBackup(p *Session, s *Share, now int64) (bool, Cause) {
 	silence := now - max(min(s.Heard, p.LastHeard), s.Since)
 	timedOut := silence > timeout
 
-	// The leader cannot serve without the backup until its own promise ends. If the backup still pings, the leader
-	// therefore waits until then before dropping it (rule R29).
+	// The leader cannot serve alone until its own promise ends, so dropping the backup earlier gains nothing. If the
+	// backup still pings, the leader therefore waits until shortly before the promise ends (rule R29).
 	promiseEnds := s.Answered + p.Timing.Grace
 	early := p.PeerThere && now < promiseEnds-p.Timing.AskEvery && silence < timeout+p.Timing.Grace/2
 
@@ -95,9 +97,9 @@ func shouldDropBackup(p *Session, s *Share, now int64) (bool, Cause) {
 	return due, LateAck
 }
 
-// yields reports whether a leader without a lease should wait for its backup to take over (rule R3). It should if it is
-// isolated or the backup reports it as unresponsive, since gateways may not get its responses either. The wait is
-// limited, because the backup may be unable to take over.
+// yields reports whether a leader without a lease should wait for its backup to take over (rule R3). The leader should
+// wait if no neighbour responds to it, or if the backup reports getting no responses from it. In both cases gateways
+// may be unable to reach the leader too. The wait is limited, because the backup may be unable to take over.
 func yields(p *Session, s *Share, now int64) bool {
 	reported := p.PeerUnanswered > 0 && now-p.PeerUnanswered <= p.Timing.Silent
 	waited := now - max(s.Heard, s.Since) - p.Slack - p.Timing.Grace
@@ -108,18 +110,18 @@ func yields(p *Session, s *Share, now int64) bool {
 // shouldTakeOver reports whether an in-sync backup should replace its leader: the leader has restarted (rule R9), or
 // the backup's promise has ended (rule R5).
 func shouldTakeOver(p *Session, s *Share, now int64) bool {
-	// The timeout starts no earlier than when the view was learned. Before that, the leader had no reason to request a
-	// lease.
+	// The timeout starts no earlier than when the view was learned. Before that view, the leader had no reason to
+	// request a lease.
 	timeout := p.Timing.Silent + p.Slack
 	expiry := max(s.Answered, s.Since) + max(p.Timing.Grace, timeout)
 
-	// Wait a little longer after a pause of this process, a shared disk stall or the end of a suspension, because the
-	// leader's pings may still be queued here.
+	// Wait a little longer after a pause of this process, a stall of both nodes' disks or the end of a suspension,
+	// because the leader's pings may still be queued here.
 	deadline := max(expiry, p.ResumedAt+p.Timing.Silent/4, p.ExcusedAt+p.Timing.Silent/2)
 	due := s.LeaderRestarted || now > deadline
 
-	// A restarted backup whose log has not been compared yet gives a live leader time to report where the leader's log
-	// ends. It never takes over if its own log is shorter (rule R24).
+	// A restarted backup may have lost writes. If its leader still pings, the backup waits for the leader to report
+	// where the leader's log ends. The backup never takes over if its own log is shorter (rule R24).
 	if s.Unverified {
 		mayReport := now-p.Pinged <= p.Timing.Grace && now-s.Since <= p.Timing.FreshFor
 		return due && !s.Behind && (s.LeaderLastKnown || !mayReport)
@@ -128,11 +130,12 @@ func shouldTakeOver(p *Session, s *Share, now int64) bool {
 	return due
 }
 
-// shouldHandOver reports whether a leader should hand a shard to its in-sync backup: this node is leaving, only the
-// backup can read the shard (rule R26), or the backup is the preferred leader.
+// shouldHandOver reports whether a leader should hand a shard to its in-sync backup: this node is about to stop, only
+// the backup can read the shard (rule R26), or the backup is the preferred leader.
 func shouldHandOver(p *Session, s *Share, now int64) bool {
-	// A backup that cannot read the shard requests no lease, so a request shows that it can. Ignore requests in the
-	// first ping interval, when the backup may not have noticed yet that the failure affects it too.
+	// A backup requests leases only while it can read the shard, so a request shows that its files are readable. Ignore
+	// requests from the first ping interval after this node's reads failed: the backup may have the same problem and
+	// not have noticed it yet.
 	unreadable := max(p.Unreadable, s.Unreadable)
 	onlyPeerReads := unreadable > 0 && s.Asked > unreadable+p.Timing.PingEvery
 

@@ -6,11 +6,11 @@ import "tandem/shard"
 type Timing struct {
 	PingEvery int64 // the interval between pings
 	Lease     int64 // how long a lease lasts, from when the ping was sent
-	Grace     int64 // how long a promise lasts, from when the pong was sent; exceeds Lease by more than clock drift
-	Silent    int64 // how long a leader waits for a response before continuing without its backup
-	AskEvery  int64 // the interval at which an open proposal is repeated
+	Grace     int64 // how long a promise lasts, from when the pong was sent; exceeds Lease to allow for clock drift
+	Silent    int64 // how long a leader waits for a pong before it continues without its backup
+	AskEvery  int64 // the interval at which a proposed view change is resent until it is decided
 	FreshFor  int64 // how long a restarted leader waits for its backup to take over
-	DrainFor  int64 // how long a handover waits for pending writes
+	DrainFor  int64 // how long a handover waits for pending writes to finish before it is cancelled
 	SteadyFor int64 // how long a shard must be in sync before it is handed to its preferred leader
 }
 
@@ -32,7 +32,8 @@ func DefaultTiming() Timing {
 
 // WaitOut returns how long a starting process must wait before it sends anything, because a neighbour may still rely on
 // a promise of the previous process (rule R25). former is the previous process's grace period, and grace the new one.
-// New already treats the start as a promise that lasts for grace, so a wait is needed only if former is longer.
+// The function New already treats the process's start as a promise that lasts for grace, so a wait is needed only if
+// former exceeds grace.
 func WaitOut(former, grace int64) int64 {
 	if former > grace {
 		return former
@@ -40,8 +41,9 @@ func WaitOut(former, grace int64) int64 {
 	return 0
 }
 
-// pingInterval returns the current interval between pings. It is shorter while a leader waits for its first lease in a
-// view, which the backup can grant only once it has learned that view too.
+// pingInterval returns the current interval between pings. The interval is shorter while a leader waits for its first
+// lease in a new view. The backup can grant that lease only once it has learned the view too, so the first requests may
+// fail.
 func pingInterval(p *Session, now int64) int64 {
 	for i := range p.Shares {
 		s := &p.Shares[i]
@@ -55,7 +57,7 @@ func pingInterval(p *Session, now int64) int64 {
 }
 
 // TickAfter returns the time from now until the session's next tick. Ticks fall on multiples of the ping interval, or
-// of a quarter of it when something could become due sooner.
+// of a quarter of that interval while a timeout is near, a view is changing or the disk is unhealthy.
 func TickAfter(p *Session, now int64) int64 {
 	urgent := p.Leaving || p.Disk != shard.DiskHealthy || p.Unreadable > 0 || p.Comparison.Since > 0
 

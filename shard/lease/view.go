@@ -29,8 +29,8 @@ func onViews(p Session, e *Event, out []Effect) (Session, []Effect) {
 		}
 
 		// The first view that a process learns is inherited from the previous process, unless this is the store's first
-		// process and the view is the initial one. The process must not lead in an inherited view, or in the in-sync
-		// views that follow it (rules R8, R9).
+		// process and the view is the initial one. A leader must not serve in an inherited view, nor in later views for
+		// as long as they keep it as leader with an in-sync backup (rules R8, R9).
 		inherited := !s.Known && !(p.First && v.Epoch == shard.InitialEpoch)
 		s.Restarted = v.Leader == p.Self && (inherited || s.Restarted && v.InSync)
 		s.Unverified = v.Backup == p.Self && v.InSync && (!s.Known || s.Unverified)
@@ -63,14 +63,14 @@ func onViews(p Session, e *Event, out []Effect) (Session, []Effect) {
 	return p, out
 }
 
-// nextView returns the view that follows a share's current one, with the given roles.
+// nextView returns the view that follows a shard's current view, with the given roles.
 func nextView(s *Share, leader, backup int, inSync bool) shard.View {
 	return shard.View{Epoch: s.View.Epoch + 1, Leader: leader, Backup: backup, InSync: inSync}
 }
 
-// abstains reports whether this node is too unhealthy to propose a view of a shard. With a slow disk, it could not
-// serve the shard even if its proposal won. With a hung replica loop, it leaves an in-sync shard for the peer to take
-// over (rule R12).
+// abstains reports whether this node is too unhealthy to propose a view of a shard. A node with a slow disk could not
+// serve the shard even if its proposal won. A node with a hung replica loop leaves an in-sync shard for the peer to
+// take over (rule R12).
 func abstains(p *Session, s *Share) bool {
 	return p.Disk == shard.DiskSlow || p.Unhealthy && s.View.InSync
 }
@@ -78,8 +78,9 @@ func abstains(p *Session, s *Share) bool {
 // sendProposals sends the open proposals that are due, in one effect. Each is repeated until its outcome is known (rule
 // R6).
 //
-// A backup that has since learned that its log is behind stops repeating its proposal (rule R24). The proposal stays
-// open and so still blocks leases, because it may already have been accepted.
+// A backup stops repeating its proposal to take over if it learns that its log is shorter than the leader's (rule R24).
+// The proposal may already have been accepted, so it stays open, and the backup still grants and requests no leases for
+// the shard.
 func sendProposals(p Session, now int64, out []Effect) (Session, []Effect) {
 	if p.Stopped {
 		return p, out

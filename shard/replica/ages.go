@@ -9,15 +9,15 @@ import (
 const (
 	second = 1000 * 1000 * 1000 // ns
 
-	// uncommitted is the expiry of a write that is not known to be committed. Its request id does not age yet.
+	// uncommitted is the expiry time, meaning "never", of a request id whose write is not yet known to be committed.
 	uncommitted = math.MaxInt64
 )
 
 // Ages is the leader's report on when the request ids of its committed writes expire: the ids of the writes up to
-// LSNs[k] expire within k seconds of At. Without this report, a backup under repair would keep the ids of old writes as
-// long as those of new ones (rule R18).
+// LSNs[k] expire within k seconds of At. Without this report, a backup under repair would keep every id that it
+// receives for the full shard.RememberFor, however old the write is (rule R18).
 type Ages struct {
-	At   int64 // ns on this node's clock
+	At   int64 // when the report arrived, in ns on this node's clock
 	LSNs []uint64
 }
 
@@ -64,7 +64,8 @@ func expiredLSN(ages *Ages) uint64 {
 	return ages.LSNs[0]
 }
 
-// receiveAges accepts the leader's report if it arrived on the current stream.
+// receiveAges returns the expiry times of request ids that the leader reports in an AgesCame event. If the event is not
+// from the current stream, it returns the previous report.
 func receiveAges(r *State, e *Event) Ages {
 	if !fromLeader(r, e) {
 		return r.Log.Ages
@@ -74,7 +75,8 @@ func receiveAges(r *State, e *Event) Ages {
 }
 
 // startAging sets the expiry time of the request ids whose writes are now known to be committed. A client may retry a
-// pending write for as long as an outage lasts, so its request id must not age before the commit (rule R18).
+// pending write for as long as an outage lasts, so its request id must not expire before the write is committed
+// (rule R18).
 func startAging(r *State, now int64) Window {
 	w := r.Log.Window
 

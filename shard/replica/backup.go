@@ -12,8 +12,8 @@ func fromLeader(r *State, e *Event) bool {
 	return e.Caller == r.Backing.Upstream && e.Epoch >= r.Backing.UpstreamEpoch && r.View.Leader != r.Self
 }
 
-// onPositionRequest handles the request with which a leader opens a stream, and stops accepting the previous stream
-// (rule R15). reportPosition sends the response.
+// onPositionRequest handles a leader's question of where the backup's log ends. The question opens a new stream, so the
+// backup ignores the previous stream from then on (rule R15). reportPosition sends the response.
 func onPositionRequest(r *State, e *Event) Backing {
 	b := r.Backing
 
@@ -25,11 +25,11 @@ func onPositionRequest(r *State, e *Event) Backing {
 
 	switch {
 	case !r.Known || e.Epoch > r.View.Epoch:
-		// Defer the request until this replica learns that epoch.
+		// Defer the request until this replica learns the view of the request's epoch.
 		b.Later = e.Caller
 		b.LaterEpoch = e.Epoch
 	case e.Epoch < r.View.Epoch || r.View.Leader == r.Self:
-		// The sender's view is out of date. It will learn the new one.
+		// Ignore the request: the sender's view is out of date, and it will learn the new view through Raft.
 	default:
 		b.Asked = e.Caller
 		b.Upstream = nil
@@ -38,8 +38,8 @@ func onPositionRequest(r *State, e *Event) Backing {
 	return b
 }
 
-// reportPosition responds to the leader's position request, once the disk has stored everything that was submitted to
-// it. If a snapshot was interrupted, it first wipes the partial data, which must not be used.
+// reportPosition tells the leader where the backup's log ends, once the disk has stored every submitted write. If a
+// snapshot was interrupted, reportPosition first wipes the partial data, which must not be used.
 func reportPosition(r State, out []Effect) (State, []Effect) {
 	if r.Backing.Filling {
 		r.Backing.Filling = false
@@ -73,7 +73,8 @@ func receiveEntries(r State, e *Event, out []Effect) (State, []shard.Entry, []Ef
 		return r, nil, out
 	}
 
-	// The leader sends on a stream only after it has compared the logs (rule R24).
+	// The leader sends entries or its applied LSN only after it has compared its log with this backup's. So this event
+	// shows that the logs match (rule R24).
 	if !r.Backing.Compared {
 		r.Backing.Compared = true
 		out = append(out, Effect{Kind: Notify, Notice: shard.LogsCompared, Epoch: r.View.Epoch})
@@ -124,9 +125,9 @@ func receiveEntries(r State, e *Event, out []Effect) (State, []shard.Entry, []Ef
 }
 
 // receiveSnapshot rebuilds a backup from the leader's snapshot. It wipes the replica and stores the records as they
-// arrive. The log position is written last, so that an interrupted snapshot can be recognized, and only if the records
-// match the leader's count and checksum (rule R27). When the snapshot is complete, it returns the entries of the
-// snapshot's request-id window.
+// arrive. The log position is written last, so that an interrupted snapshot can be recognized. The position is written
+// only if the records match the leader's count and checksum (rule R27). When the snapshot is complete, receiveSnapshot
+// returns the entries of the snapshot's request-id window.
 func receiveSnapshot(r State, e *Event, out []Effect) (State, []shard.Entry, []Effect) {
 	if !fromLeader(&r, e) || !r.Known || r.View.InSync || e.Kind != SnapshotBegun && !r.Backing.Filling {
 		return r, nil, out
@@ -149,8 +150,8 @@ func receiveSnapshot(r State, e *Event, out []Effect) (State, []shard.Entry, []E
 		return r, nil, out
 	}
 
-	// The event is SnapshotEnded. If the digests differ, the leader will open a new stream, and the partial copy is
-	// wiped then.
+	// The event is SnapshotEnded. Reject the snapshot if the digest of the received users differs from the leader's.
+	// The leader then opens a new stream, which makes reportPosition wipe the partial copy.
 	got, want := r.Backing.Received, r.Backing.Sent
 	if e.Summed && got != want {
 		r.Backing.Upstream = nil
@@ -161,7 +162,7 @@ func receiveSnapshot(r State, e *Event, out []Effect) (State, []shard.Entry, []E
 			Reply: shard.Reply{Refusal: shard.Unavailable, Reason: reason}})
 	}
 
-	// A large window arrives in several events. Only the last one has an LSN.
+	// A large request-id window arrives in several SnapshotEnded events. Only the last of them has an LSN.
 	r.Backing.Filled = append(r.Backing.Filled, e.Entries...)
 	if e.LSN == 0 && len(e.Entries) > 0 {
 		return r, nil, append(out, Effect{Kind: PersistWindow, Entries: e.Entries})
@@ -171,7 +172,7 @@ func receiveSnapshot(r State, e *Event, out []Effect) (State, []shard.Entry, []E
 	r.Backing.Filling = false
 	r.Backing.Filled = nil
 
-	// An empty shard has no position to store, so the snapshot is complete as soon as the wipe is.
+	// An empty shard has no position to store, so the snapshot is complete as soon as the old data has been wiped.
 	if e.LSN == 0 {
 		if r.Log.Wiping == 0 {
 			out = append(out, Effect{Kind: SendStored, Caller: r.Backing.Upstream, Epoch: r.View.Epoch})

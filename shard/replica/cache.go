@@ -6,22 +6,23 @@ import (
 	"tandem/shard"
 )
 
-// Cache is the leader's row cache of recently requested users, as stored on this node. It exists because a lookup in
-// RocksDB's memory costs as much as all the rest of a get. It is direct-mapped and write-through.
+// Cache is the leader's row cache of recently requested users, as stored on this node. Without the cache, looking a
+// user up in RocksDB would take half the time of a get, even with the data in memory. The cache is direct-mapped and
+// write-through.
 type Cache struct {
 	Size int // number of rows; 0 disables the cache
 
-	// Rows is indexed by the hash of the id, and allocated when the first user is cached.
+	// Rows is indexed by the hash of a user's id. It is allocated when the first user is cached.
 	//
 	// Invariant: it is nil on a backup (rule R1).
 	Rows []*shard.Record
 }
 
 const (
-	// RowBytes is the max memory that one row of the cache takes.
+	// RowBytes is the max number of bytes that one row of the cache takes.
 	RowBytes = 344
 
-	// maxRowText is the part of RowBytes that holds the id, name and email.
+	// maxRowText is the max total length of a cached user's id, name and email, in bytes. RowBytes includes it.
 	maxRowText = 255
 )
 
@@ -30,7 +31,8 @@ func slotOf(rows []*shard.Record, hash uint64) **shard.Record {
 	return &rows[uint32(hash)%uint32(len(rows))]
 }
 
-// newRow returns a copy of a user that keeps no other memory alive, or nil if the user is too large to cache.
+// newRow returns a copy of a user, or nil if the user is too large to cache. The copy has its own strings, so that it
+// does not keep a larger buffer from being garbage-collected.
 func newRow(u shard.Record) *shard.Record {
 	nameAt := len(u.ID)
 	emailAt := nameAt + len(u.Name)
@@ -38,7 +40,8 @@ func newRow(u shard.Record) *shard.Record {
 		return nil
 	}
 
-	// The space forces a copy: Go does not copy if only one operand is non-empty.
+	// The trailing space forces a copy: if only one operand is non-empty, Go's concatenation returns that operand
+	// itself.
 	text := u.ID + u.Name + u.Email + " "
 	u.ID = text[:nameAt]
 	u.Name = text[nameAt:emailAt]

@@ -4,22 +4,22 @@ package replica
 // measured in rounds of roundChunks chunks. A round is lost if the shard accepted more than half as many new writes as
 // the repair sent.
 type CatchUp struct {
-	Pieces        int    // chunks sent in this round
+	Pieces        int    // chunks of repair data that were sent in the current round
 	Fed, Applied  uint64 // Repair.Fed and Log.Applied when this round began
-	Lost          int    // consecutive lost rounds
+	Lost          int    // number of consecutive rounds in which the repair was too slow ("lost" rounds)
 	Urgent        bool   // the repair has priority over others and runs without pauses
-	Throttled     bool   // in addition, new writes go to the disk only every ThrottleFor
+	Throttled     bool   // the shard's new writes go to the disk only every ThrottleFor; implies Urgent
 	Holds         bool   // new writes are being held back right now
 	NextAdmission int64  // when held-back writes are next let through, in ns
 }
 
 const (
 	roundChunks   = 16
-	urgentAfter   = 2 // lost rounds
-	throttleAfter = 5 // lost rounds
+	urgentAfter   = 2 // consecutive lost rounds (see CatchUp) after which a repair gets priority
+	throttleAfter = 5 // consecutive lost rounds after which the shard's new writes are throttled
 
-	// ThrottleFor is the interval in ns at which a throttled shard lets its new writes through. Each time it admits at
-	// most MaxPending writes, which fit in a few chunks.
+	// ThrottleFor is the interval in ns at which a throttled shard lets its new writes through. At most MaxPending
+	// writes pass each time, few enough for the repair to send in a few chunks.
 	ThrottleFor = 20 * 1000 * 1000
 )
 
@@ -50,8 +50,8 @@ func trackCatchUp(r *State) CatchUp {
 	return c
 }
 
-// throttle decides whether new writes must be held back now, so that a repair can catch up. They are never held back
-// for a backup that could not be readmitted at present anyway.
+// throttle decides whether new writes must be held back now, so that a repair can catch up. Writes are held back only
+// if the backup could be readmitted now: it grants leases, and its backoff has ended.
 func throttle(r *State, now int64) CatchUp {
 	c := r.Repair.CatchUp
 

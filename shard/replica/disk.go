@@ -2,12 +2,12 @@ package replica
 
 import "tandem/shard"
 
-// onDiskStored handles the completion of a disk write or a wipe. A backup then acknowledges it to the leader, but only
-// on the stream on which the two logs were compared (rule R15).
+// onDiskStored handles the completion of a disk write or a wipe. A backup then sends the leader an ack, but only on the
+// stream on which it has reported where its log ends (rule R15).
 func onDiskStored(r State, e *Event, out []Effect) (State, []Effect) {
 	if e.Kind == DiskWiped {
 		r.Log.Wiping--
-	} else if r.Log.Wiping > 0 { // the event refers to data from before the wipe
+	} else if r.Log.Wiping > 0 { // the completed write belongs to data that an unfinished wipe is deleting
 		return r, out
 	}
 
@@ -22,7 +22,7 @@ func onDiskStored(r State, e *Event, out []Effect) (State, []Effect) {
 
 	ack := SendStored
 	if r.Backing.Filling {
-		if e.Kind == DiskWiped { // the wipe that begins a snapshot is not one of its chunks
+		if e.Kind == DiskWiped { // send no ack: the leader would take it for the ack of a snapshot chunk
 			return r, out
 		}
 		ack = SendStoredPiece
@@ -47,7 +47,8 @@ func onDiskError(r State, e *Event, out []Effect) (State, []Effect) {
 		Reply: shard.Reply{Refusal: shard.DiskError, Reason: e.Reason}})
 }
 
-// onCorruption marks the replica as corrupt. It serves nothing and accepts no entries until it is dropped and rebuilt.
+// onCorruption marks the replica as corrupt. The replica then serves nothing and accepts no entries until its data has
+// been deleted for a rebuild.
 func onCorruption(r State, e *Event, out []Effect) (State, []Effect) {
 	if r.Damage.Reason == "" {
 		r.Damage.At = e.Now
@@ -76,9 +77,9 @@ func dropCorruptCopy(r State, out []Effect) (State, []Effect) {
 		return r, out
 	}
 
-	// Keep a replica that is known to differ from its peer (a dispute), because it may hold the only copy of some
-	// users. Also keep one that was never compared with its peer if the peer runs an earlier release, whose rebuilds
-	// could lose users (rule R28).
+	// Keep the data if the two replicas are disputed, because this replica may hold the only copy of some users. Also
+	// keep it if the replicas were never compared and the peer runs a release without scrubs. Such a release could lose
+	// users in a rebuild, so the peer's replica may be incomplete (rule R28).
 	unverified := r.Scrub.Compared == 0 && r.Damage.Reason != shard.Discarded
 	if unverified && r.Scrub.OldPeer && r.Scrub.Dispute == "" {
 		r.Scrub.Dispute = "the replica on " + r.Name + " is corrupt, and the one on " + r.Peer +
@@ -88,7 +89,7 @@ func dropCorruptCopy(r State, out []Effect) (State, []Effect) {
 		return r, out
 	}
 
-	// The peer's release is not known until it has connected.
+	// Wait until the peer connects, because only then is it known whether the peer's release supports scrubs.
 	if unverified && r.Stream.Number == 0 {
 		return r, out
 	}

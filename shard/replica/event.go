@@ -8,46 +8,50 @@ type EventKind uint8
 // The events. Each comment names the fields of Event that are set. A prefix "leader:" or "backup:" names the role that
 // receives the event.
 const (
-	// Client requests. The node looks the user up (in Cached, then Unwritten, then RocksDB) before it sets Now.
+	// Client requests. For a write or a get, the node first looks the user up: with Cached, then with Unwritten, then
+	// in RocksDB. Only after the lookup does it read the clock for Event.Now.
 
 	WriteAsked EventKind = iota + 1 // a write: Change, with the lookup's result in Current and Exists
 	GetAsked                        // a get, with the lookup's result in Current and Exists
-	CountAsked                      // a count: Users includes every write that was submitted to the disk
-	PageAsked                       // a list page, which is read from a scan that was opened before Now
+	CountAsked                      // a count: Users is the user count after all writes submitted to the disk
+	PageAsked                       // a page of a list; the node opened the page's scan before the time Now
 
 	// Disk events. DiskStored, TablesWritten and DiskWiped are reported in order, so it is always clear whether an
 	// event refers to the data from before or after a wipe.
 
-	DiskStored    // the log is synced up to LSN (0 for a snapshot chunk); RocksDB has it up to Written
-	TablesWritten // RocksDB has all writes up to Written
+	DiskStored    // the WAL is synced up to LSN (0 for a snapshot chunk), and RocksDB is at LSN Written
+	TablesWritten // RocksDB has all writes up to the LSN in Written
 	DiskWiped     // all data of the shard is deleted, and the deletion is synced
-	DiskRefuses   // writes fail because of Reason; an empty Reason means that they work again
+	DiskRefuses   // disk writes fail because of Reason; an empty Reason means that they work again
 	DataDamaged   // this replica's data is corrupt; Reason says where
 
 	// Events from the lease session and from the node.
 
-	ViewLearnt   // a new View, with FreeFrom and Restarted
-	LeaseCame    // a lease for Epoch that is valid until Until
-	DrainAsked   // leader: hand over the leadership of Epoch
+	ViewLearnt   // this node has learned a new View; FreeFrom and Restarted are as in State
+	LeaseCame    // the peer granted a lease for Epoch, which expires at the time Until
+	DrainAsked   // leader: begin to hand the shard over to the backup, if Epoch is still current
 	DrainOff     // leader: cancel the handover
 	NodeStopping // the node is about to stop, so nothing more is served
 
 	// Events of the stream to the peer, and of repairs.
 
-	StreamUp        // the connection to the peer with the number Stream is established
-	StreamDown      // that connection broke
-	PeerPosition    // leader: the backup's log ends at LSN, in LastEpoch
+	StreamUp        // a connection to the peer is established; Stream is its number
+	StreamDown      // the connection to the peer broke
+	PeerPosition    // leader: the backup's log ends at LSN, with an entry of epoch LastEpoch
 	PeerStored      // leader: the backup has stored up to LSN (an ack)
-	PeerStreamError // leader: the backup cannot store because of Reason
+	PeerStreamError // leader: the backup cannot store writes because of Reason
 	PeerStoredPiece // leader: the backup has stored the snapshot chunk that was in flight
 	FeedDone        // leader: the node has sent repair data up to LSN
 	FeedFailed      // leader: the WAL no longer has the entries that the backup needs, or cannot be read
-	PositionAsked   // backup: the leader opens its stream number Stream in Epoch, and asks where this log ends
-	EntriesCame     // backup: Entries of the leader's log, and its Applied LSN
+	PositionAsked   // backup: the leader opens a Stream in Epoch, and asks where the backup's log ends
+	EntriesCame     // backup: the leader sent Entries of its log, and its Applied LSN
 	LeaderTold      // backup: the leader has applied up to LSN
 	SnapshotBegun   // backup: a snapshot begins, in Epoch
-	SnapshotCame    // backup: a chunk of the snapshot's Records
-	SnapshotEnded   // backup: the snapshot was taken at LSN; with History and the Entries of the request-id window
+	SnapshotCame    // backup: the leader sent a chunk of the snapshot's users, in Records
+
+	// SnapshotEnded tells a backup that all users of the snapshot, which was taken at LSN, have been sent. History is
+	// the history of the leader's log, and Entries is the request-id window or a part of it.
+	SnapshotEnded
 
 	Ticked // the timer that SetAlarm requested has fired
 
@@ -55,15 +59,19 @@ const (
 
 	ReadFailed // a file of the shard could not be read because of Reason; Caller is set if a request needed it
 	ReadDue    // it is time to retry the failed read
-	ReadsWell  // the retry succeeded
+	ReadsWell  // the retry of a failed file read succeeded
 
 	// Verification and request ids.
 
-	AgesCame       // backup: the Ages of the leader's request ids
-	SnapshotSummed // backup: the Digest of the snapshot's users as the leader read them
+	AgesCame       // backup: the leader reported in Ages when its request ids expire
+	SnapshotSummed // backup: the leader sent the Digest (count and checksum) of the snapshot's users
 	ScrubDue       // leader: begin a scrub with Phase ScrubCount or ScrubStart; Users is the user count
-	ScrubCame      // a scrub message from the peer, with its dispute in Reason; on a backup, with Caller and Users
-	ShardScanned   // the outcome of ScanShard: Phase ScrubResult with Digest, or ScrubFailed
+
+	// ScrubCame is a scrub message from the peer. Reason is the peer's Scrub.Dispute. On a backup, Caller is the
+	// leader's stream, and Users is the backup's own user count.
+	ScrubCame
+
+	ShardScanned // a ScanShard effect has finished: Phase is ScrubResult, with Digest, or ScrubFailed
 )
 
 // Event is the input of Step. Step never modifies it, but keeps references to it and to its slices. Times are in ns on
@@ -76,14 +84,15 @@ type Event struct {
 	Change   shard.Change
 	Deadline int64
 
-	// Wall is the wall clock in ms since 1970. It is recorded with writes and scrub results, and decides nothing.
+	// Wall is the wall clock in ms since 1970. It is recorded with writes and scrub results, but no replication
+	// decision depends on it.
 	Wall int64
 
-	// Began is set on a WriteAsked, GetAsked or PageAsked if other events may have been handled since its data was
-	// read. It is then a time just before that read began, and otherwise 0.
+	// Began is a time just before the node began to read the data for a WriteAsked, GetAsked or PageAsked. It is 0 if
+	// the replica cannot have handled another event since that read.
 	Began int64
 
-	// Seen is set on a WriteAsked that has Began. The user that was read reflects all writes up to this LSN.
+	// Seen is an LSN: the user in Current reflects all writes up to it. It is set on a WriteAsked whose Began is not 0.
 	Seen uint64
 
 	// Unread is set on a WriteAsked or GetAsked whose user is not in memory. Current and Exists are meaningless until a
@@ -96,7 +105,7 @@ type Event struct {
 	Relayed   bool // WriteAsked, GetAsked: the other replica relayed the request
 	Restarted bool
 	Broken    bool // PeerStreamError: the stream must be reopened
-	Summed    bool // SnapshotEnded: the leader's version sends SnapshotSummed, so the digest must match
+	Summed    bool // SnapshotEnded: the leader's release sends a digest, so the backup must verify it
 	Phase     Phase
 	Users     uint64
 	Version   uint64 // StreamUp: the protocol version negotiated with the peer; Step ignores it
@@ -129,45 +138,48 @@ const (
 
 	Persist        // store Entries and sync; report DiskStored
 	Wipe           // delete all data of the shard; report DiskWiped
-	Drop           // like Wipe, but also delete the files without reading them, since they may be corrupt
+	Drop           // like Wipe, but delete the shard's files without reading them, since they may be corrupt
 	PersistRecords // store Records of a snapshot
 	PersistWindow  // store Entries of a snapshot's request-id window
-	PersistHistory // complete a snapshot: store LSN, LastEpoch, History and the last Entries, and sync; report DiskStored
+	PersistHistory // finish a snapshot: store and sync LSN, LastEpoch, History and Entries; report DiskStored
 
 	// Messages to the backup, on Stream.
 
-	SendAsk     // ask where its log ends
-	SendAppend  // send Entries and the Applied LSN
-	SendApplied // the leader has applied up to LSN
+	SendAsk     // ask where the backup's log ends
+	SendAppend  // send Entries, and the leader's applied LSN in Applied
+	SendApplied // tell the backup that the leader has applied the writes up to LSN
 
 	// Messages to the leader, through Caller.
 
 	SendStored      // the backup has stored up to LSN (an ack)
 	SendStoredPiece // the backup has stored a snapshot chunk
-	SendPosition    // the backup's log ends at LSN, in LastEpoch
-	SendStreamError // the backup failed with Reply.Refusal and Reply.Reason
+	SendPosition    // the backup's log ends at LSN, with an entry of epoch LastEpoch
+	SendStreamError // the backup cannot store what was sent; Reply.Refusal and Reply.Reason say why
 
 	// Repair effects, on Stream. The shards of a node take turns to send repair data.
 
-	Feed         // send WAL entries that match History, from LSN up to Applied at most; report FeedDone or FeedFailed
-	FeedSnapshot // send a snapshot, taken when its turn comes, one chunk per FeedNext; report FeedDone
-	FeedNext     // the backup has stored the snapshot chunk in flight, so the next one may take its turn
+	// Feed sends the backup entries from the WAL, starting at LSN and ending no later than Applied. Each entry must
+	// have the epoch that History gives for its LSN. The node then reports FeedDone or FeedFailed.
+	Feed
+
+	FeedSnapshot // send a snapshot when it is this shard's turn, one chunk per FeedNext; report FeedDone
+	FeedNext     // the backup has stored the last snapshot chunk sent; send the next on this shard's turn
 	FeedOver     // this shard has no repair data in flight, so other shards may take their turn
 	BreakStream  // close Stream and open a new one
 
-	SetAlarm        // report Ticked after TellEvery
+	SetAlarm        // start a timer, and report Ticked when TellEvery has passed
 	Notify          // pass Notice, for Epoch, to the lease session
 	Relay           // relay the request Asked to the leader on Stream, and its response back to the caller
 	TakeBackRelayed // this replica now leads: resubmit to it the relayed requests that have no response yet
 
-	// ReadUser reads the user that the event Asked refers to from RocksDB's files, which have all writes up to LSN. On
-	// success the node reports Asked again, with Began and Seen set; if Asked is a ReadDue, it reports ReadsWell
-	// instead. On failure it reports ReadFailed.
+	// ReadUser reads a user from RocksDB's files, which have all writes up to LSN. Asked is the event that needs the
+	// user. On success the node passes that event to Step again, with Began and Seen set. If Asked is a ReadDue, the
+	// node reports ReadsWell instead. On failure the node reports ReadFailed.
 	ReadUser
-	TryReading // after ReadAgainAfter, report ReadDue for the user of Asked
+	TryReading // wait for ReadAgainAfter, then report ReadDue for the user that the event Asked names
 
-	// SendScrub sends Phase and Digest at LSN to the peer, with the dispute in Reply.Reason. It goes through Caller if
-	// that is set, and otherwise on Stream.
+	// SendScrub sends the peer a scrub message with Phase, Digest and LSN. Reply.Reason carries this replica's
+	// Scrub.Dispute. The message goes through Caller if Caller is set, and otherwise on Stream.
 	SendScrub
 
 	// ScanShard opens a scan immediately, and computes the digest of its users after applying Entries to them (see
@@ -178,8 +190,8 @@ const (
 // Effect is an action that Step asks of the node. Effects must be carried out in order.
 type Effect struct {
 	Kind      EffectKind
-	AtOnce    bool // Feed: send immediately, because the leader holds back new writes until it is done
-	Urgent    bool // Feed: the repair is not gaining on new writes, so it has priority
+	AtOnce    bool // Feed: do not wait for this shard's turn, because new writes wait for these entries
+	Urgent    bool // Feed: the repair has priority, because it is not catching up with new writes
 	Phase     Phase
 	Caller    shard.Caller
 	Notice    shard.Notice

@@ -11,7 +11,7 @@ import (
 // maps, so only the scalar fields of before are read. An error names the rule (R) or invariant (I) of docs/protocol.md
 // that was violated, if there is one.
 //
-// The simulator calls it after every step. A node does not.
+// Only the simulator calls CheckStep, after every step. Production nodes do not.
 func CheckStep(before, after *State) error {
 	return cmp.Or(
 		checkView(before, after),
@@ -46,8 +46,8 @@ func checkView(before, after *State) error {
 	return nil
 }
 
-// checkLog checks that no LSN of the log exceeds the last one submitted to the disk, and that none decreases except
-// through a wipe.
+// checkLog checks that the log's applied LSN and RocksDB's last LSN do not exceed the last LSN submitted to the disk.
+// It also checks that these three LSNs decrease only when the replica is wiped.
 func checkLog(before, after *State) error {
 	old, log := &before.Log, &after.Log
 	wiped := log.Wiping > 0 && log.Submitted == 0
@@ -58,7 +58,7 @@ func checkLog(before, after *State) error {
 		return fmt.Errorf("the log is ahead of what was submitted to the disk: in RocksDB up to LSN %d, applied up to %d, submitted up to %d",
 			log.Overlay.Written, log.Applied, log.Submitted)
 	case regressed && !wiped:
-		return fmt.Errorf("an LSN decreased although the replica was not wiped: in RocksDB %d to %d, applied %d to %d, submitted %d to %d",
+		return fmt.Errorf("an LSN decreased although the replica was not wiped: RocksDB's LSN went from %d to %d, the applied LSN from %d to %d, the submitted LSN from %d to %d",
 			old.Overlay.Written, log.Overlay.Written, old.Applied, log.Applied, old.Submitted, log.Submitted)
 	case log.Wiping < 0:
 		return fmt.Errorf("the number of wipes in flight is %d, but must not be negative", log.Wiping)

@@ -18,7 +18,7 @@ func extendHistory(history []shard.Position, entry *shard.Entry) []shard.Positio
 	return append(history, shard.Position{Epoch: entry.Epoch, LSN: entry.LSN})
 }
 
-// sendEntries sends the backup the sequenced entries that were not yet sent on this stream. It limits the bytes in
+// sendEntries sends to the backup the sequenced entries that were not yet sent on this stream. It limits the bytes in
 // flight, because a burst of large users would keep a healthy backup from acking in time (rule R26).
 func sendEntries(r *State, out []Effect) (Stream, []Effect) {
 	stream := r.Stream
@@ -49,7 +49,7 @@ func sendEntries(r *State, out []Effect) (Stream, []Effect) {
 	return stream, out
 }
 
-// submit passes to the leader's own disk the sequenced entries that may now be committed.
+// submit passes sequenced entries to the leader's own disk, as far as they may now be committed.
 func submit(r *State, now int64, out []Effect) (Log, []Effect) {
 	log := r.Log
 
@@ -66,7 +66,7 @@ func submit(r *State, now int64, out []Effect) (Log, []Effect) {
 		// The backup stores first (invariant I1).
 		until = min(acked, r.Leading.Next)
 	case r.Repair.AckRequired:
-		// Entries after the re-admission barrier need an ack (rule R7).
+		// Entries after the readmission barrier need the backup's ack (rule R7).
 		until = min(max(acked, r.Repair.Barrier), r.Leading.Next)
 	case r.Repair.CatchUp.Holds:
 		// Writes are throttled so that the backup can catch up (rule R17).
@@ -96,16 +96,16 @@ func resetStream(r State, e *Event) State {
 		r.Scrub.OldPeer = e.OldPeer
 	}
 
-	// A leader that requires acks keeps requiring them, because its proposal to readmit the backup may have been
-	// accepted without its knowledge (rule R7). The readmission barrier moves up to the last submitted entry, so that a
-	// backup that returns without the recent entries receives them again.
+	// If a readmission has begun, the leader keeps requiring the backup's acks. Its proposal to readmit the backup may
+	// have been accepted without its knowledge (rule R7). The barrier moves up to the last submitted entry, so that the
+	// repair resends any recent entries that the backup is missing when it reconnects.
 	r.Repair = Repair{AckRequired: r.Repair.AckRequired, Barrier: max(r.Repair.Barrier, r.Log.Submitted)}
 
 	return r
 }
 
-// onBackupResponse handles an ack or an error from the backup. It ignores responses on another stream, or from an epoch
-// before the last position request (rule R15).
+// onBackupResponse handles an ack or an error from the backup. It ignores a response that is not on the current stream,
+// or whose epoch is older than Stream.AskedIn (rule R15).
 func onBackupResponse(r State, e *Event, out []Effect) (State, []Effect) {
 	if e.Stream != r.Stream.Number || r.View.Leader != r.Self || e.Epoch < r.Stream.AskedIn {
 		return r, out
@@ -116,7 +116,7 @@ func onBackupResponse(r State, e *Event, out []Effect) (State, []Effect) {
 		if e.Broken {
 			return r, append(out, Effect{Kind: BreakStream, Stream: r.Stream.Number})
 		}
-		r.Leading.BackupError = "the backup " + r.Peer + ": " + e.Reason
+		r.Leading.BackupError = "the backup " + r.Peer + " cannot store writes: " + e.Reason
 
 	case PeerStoredPiece:
 		if r.Repair.Busy && r.Repair.Snapshot {
@@ -139,7 +139,8 @@ func onBackupResponse(r State, e *Event, out []Effect) (State, []Effect) {
 	return r, out
 }
 
-// onTick sends the applied LSN to the backup, whose counts and lists wait for it (rule R2).
+// onTick sends the leader's applied LSN to the backup. The backup responds to a count or a list only once it knows that
+// the leader has applied every write in the result (rule R2).
 func onTick(r State, out []Effect) (State, []Effect) {
 	r.Leading.Alarm = false
 	if !r.Stream.Agreed || r.Stream.AppliedSent >= r.Log.Applied {
@@ -152,7 +153,7 @@ func onTick(r State, out []Effect) (State, []Effect) {
 }
 
 // watchBackup does the leader's periodic work. It reports an overdue ack to the lease session, asks where the backup's
-// log ends, and reports when a handover can proceed. It keeps a timer running while any of these may become due.
+// log ends, and reports when a handover can proceed. It keeps a timer running while any of these tasks may become due.
 func watchBackup(r *State, now int64, out []Effect) (Leading, Stream, []Effect) {
 	leading := r.Leading
 	stream := r.Stream
@@ -189,7 +190,8 @@ func watchBackup(r *State, now int64, out []Effect) (Leading, Stream, []Effect) 
 		out = append(out, Effect{Kind: SendAsk, Stream: stream.Number, Epoch: r.View.Epoch})
 	}
 
-	// The leadership goes only to a backup whose log was compared and is complete (rule R24).
+	// Allow the handover only once no write is pending, and the backup's log is known to match the leader's up to the
+	// last write (rule R24).
 	idle := len(leading.Pending) == 0 && r.Log.Applied == leading.Next
 	if leading.Draining && idle && stream.Agreed && stream.PeerStored >= leading.Next {
 		out = append(out, Effect{Kind: Notify, Notice: shard.Drained, Epoch: r.View.Epoch})

@@ -7,7 +7,7 @@ import (
 )
 
 // Unwritten looks a user up among the writes that are stored in the WAL but may not be in RocksDB yet. If known is
-// false, RocksDB has the user's current state. Call it before reading RocksDB (rule R1).
+// false, RocksDB has the user's current state. Call Unwritten before reading RocksDB (rule R1).
 func Unwritten(r *State, id string) (current shard.Record, exists, known bool) {
 	entry := r.Log.Overlay.Newest[id]
 	if entry == nil {
@@ -24,13 +24,15 @@ func Unwritten(r *State, id string) (current shard.Record, exists, known bool) {
 // includes every write that was stored at the time of the request.
 func ScanFrom(r *State) uint64 { return r.Log.Applied }
 
-// LacksForScan reports whether a scan must still wait for RocksDB. from is the result of ScanFrom when the scan was
-// requested. If the replica was wiped since then, the scan does not wait, because it will be rejected.
+// LacksForScan reports whether a scan must still wait for RocksDB to receive earlier writes. from is the result of
+// ScanFrom when the scan was requested. If the replica was wiped since then, the scan does not wait, because it will be
+// rejected.
 func LacksForScan(r *State, from uint64) bool {
 	return r.Log.Overlay.Written < from && from <= r.Log.Applied
 }
 
-// addSubmitted adds entries that were submitted to the disk. They stay in the overlay until RocksDB has them.
+// addSubmitted adds to the overlay entries that were just submitted to the disk. They stay there until RocksDB has
+// them.
 func addSubmitted(o Overlay, entries []shard.Entry) Overlay {
 	o.Storing = append(o.Storing, entries)
 
@@ -61,8 +63,8 @@ func exposeStored(o Overlay, applied uint64) Overlay {
 	return o
 }
 
-// dropWritten removes the entries up to the LSN written, which RocksDB now has. While a wipe is in flight it does
-// nothing, because written then refers to the data from before the wipe.
+// dropWritten removes the entries that RocksDB now has from the overlay. written is RocksDB's last LSN. While the
+// replica is being wiped, dropWritten does nothing, because that LSN belongs to the data that is being deleted.
 func dropWritten(o Overlay, written uint64, wiping int) Overlay {
 	if written <= o.Written || wiping > 0 {
 		return o

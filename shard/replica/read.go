@@ -6,15 +6,15 @@ import (
 	"tandem/shard"
 )
 
-// onGet responds to a get with the user that the node has looked up. No further check is needed, because a leader's
-// RocksDB holds only committed writes. reason is the result of NotServing.
+// onGet responds to a get with the user that the node has looked up. The result cannot include a write that is later
+// lost, because a leader's RocksDB holds only committed writes. reason is the result of NotServing.
 func onGet(r *State, e *Event, reason string, out []Effect) ([]Waiting, []Effect) {
 	if diverted := rejectOrRelay(r, e, reason); diverted != nil {
 		return r.Waiting, append(out, *diverted)
 	}
 
 	reply := shard.Reply{Result: shard.Found, Record: e.Current, Touched: 1}
-	shown := e.Current.LSN // the latest write that the response may reveal
+	shown := e.Current.LSN // LSN of the latest write that the response may reveal
 	if !e.Exists {
 		reply.Result = shard.Missing
 		shown = 0
@@ -25,8 +25,8 @@ func onGet(r *State, e *Event, reason string, out []Effect) ([]Waiting, []Effect
 		}
 	}
 
-	// RocksDB may have a write before DiskStored reports it. Hold the response back until that event: otherwise the
-	// next get could return an older version from memory (rule R1).
+	// The lookup may have found a write in RocksDB that no DiskStored event has reported yet. Hold the response back
+	// until that event arrives. Otherwise the next get could return an older version from memory (rule R1).
 	if shown > r.Log.Applied {
 		return append(r.Waiting, Waiting{LSN: shown, Until: e.Now + WaitFor, Caller: e.Caller, Reply: reply}), out
 	}
@@ -75,12 +75,12 @@ func onFileRead(r State, e *Event, out []Effect) (State, []Effect) {
 		return r, append(out, Effect{Kind: Notify, Notice: shard.ReadsWork, Epoch: r.View.Epoch})
 	}
 
-	// The event is ReadFailed. Without a caller, the read was a retry.
+	// The event is ReadFailed. Caller is set if a request needed the read, and nil if the read was a retry.
 	if e.Caller != nil {
 		reply := shard.Reply{Refusal: shard.DiskError, Reason: "cannot read the user: " + e.Reason}
 		out = append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
 
-		if r.Damage.Reason != "" { // the replica will be dropped and rebuilt anyway
+		if r.Damage.Reason != "" { // no retry: the corrupt replica will be deleted and rebuilt anyway
 			return r, out
 		}
 	}

@@ -3,9 +3,9 @@ package replica
 import "tandem/shard"
 
 // compareLogs handles the backup's report of where its log ends (rule R15). The log of an in-sync backup must be a
-// prefix of the leader's, and contain every write that may have been acknowledged; otherwise the backup is dropped from
-// the view (rule R24). An out-of-sync backup is repaired from the WAL if its log is a prefix, and from a snapshot
-// otherwise.
+// prefix of the leader's, and contain every write that may have been acknowledged. If it fails either test, the backup
+// is dropped from the view (rule R24). An out-of-sync backup is repaired from the WAL if its log is a prefix, and from
+// a snapshot otherwise.
 func compareLogs(r State, e *Event, out []Effect) (State, []Effect) {
 	current := e.Stream == r.Stream.Number && e.Epoch == r.View.Epoch && r.View.Leader == r.Self
 	if !current || r.Stream.Agreed || r.Repair.Compared || r.Damage.Reason != "" {
@@ -13,7 +13,7 @@ func compareLogs(r State, e *Event, out []Effect) (State, []Effect) {
 	}
 
 	isPrefix := e.LSN <= r.Leading.Next && (e.LSN == 0 || epochOf(&r, e.LSN) == e.LastEpoch)
-	required := max(r.Log.Applied, r.Leading.Takeover, r.Stream.PeerStored) // the LSN that an in-sync backup must have
+	required := max(r.Log.Applied, r.Leading.Takeover, r.Stream.PeerStored) // an in-sync backup must have this LSN
 
 	r.Repair.First = e.LSN + 1
 	r.Repair.Since = e.Now
@@ -25,7 +25,7 @@ func compareLogs(r State, e *Event, out []Effect) (State, []Effect) {
 		r.Stream.PeerStored = e.LSN
 		r.Stream.AppliedSent = r.Log.Applied
 
-		// This message also tells the backup that the logs match.
+		// Besides the applied LSN, this message tells the backup that its log matches the leader's.
 		out = append(out, Effect{Kind: SendApplied, Stream: r.Stream.Number, Epoch: r.View.Epoch, LSN: r.Log.Applied})
 
 	case r.View.InSync:
@@ -111,8 +111,9 @@ func onRepairSent(r State, e *Event, out []Effect) (State, []Effect) {
 	return r, out
 }
 
-// releaseRepairTurn lets other shards send repair data once this shard has none in flight (rule R17). That can be the
-// result of an ack, a broken stream, a new view or local corruption. It returns the new value of Leading.Feeding.
+// releaseRepairTurn lets other shards send repair data once this shard has none in flight (rule R17). Data stops being
+// in flight when it is acked, the stream breaks, the view changes or this replica is found corrupt. The function
+// returns the new value of Leading.Feeding.
 func releaseRepairTurn(r *State, out []Effect) (bool, []Effect) {
 	unacked := r.Repair.Compared && (r.Repair.Owed || r.Stream.PeerStored < r.Repair.Fed)
 	inFlight := r.Damage.Reason == "" && (r.Repair.Busy || unacked)
@@ -137,13 +138,14 @@ func advanceRepair(r State, now int64, out []Effect) (State, []Effect) {
 		return r, out
 	}
 
-	// Wait for the ack of the last chunk. That needs no timeout: the connection delivers in order, or it breaks.
+	// Wait until the backup has acked the repair data sent so far. The wait needs no timeout, because the connection
+	// either delivers the data or breaks.
 	if repair.Owed || r.Stream.PeerStored < repair.Fed {
 		return r, out
 	}
 
-	// The last entries of a repair are sent without waiting for this shard's turn. To keep that burst small, there must
-	// be no more of them than in the last regular chunk (rule R17).
+	// Shards take turns to send repair data, but the final entries of a repair are sent out of turn. To keep that burst
+	// small, it may have no more entries than the previous chunk had (rule R17).
 	maxTail := min(r.Leading.NearEnd, repair.Piece)
 	lag := r.Log.Applied - min(repair.Fed, r.Log.Applied)
 	if lag <= maxTail {
@@ -157,7 +159,8 @@ func advanceRepair(r State, now int64, out []Effect) (State, []Effect) {
 				Applied: r.Log.Applied, History: r.Log.History, Urgent: repair.CatchUp.Urgent})
 		}
 
-		// A backup that grants no lease is not healthy enough to be readmitted.
+		// Do not begin the readmission during the backoff, or without a lease: a backup that grants no lease is not
+		// healthy enough.
 		if now < r.Leading.BackoffUntil || now >= r.LeaseUntil {
 			return r, out
 		}
@@ -185,9 +188,9 @@ func advanceRepair(r State, now int64, out []Effect) (State, []Effect) {
 	return r, out
 }
 
-// sendRepairTail sends the entries up to the readmission barrier that the backup is missing. The shard accepts no
-// writes until the backup has them, and a search of the WAL may take too long. So the entries are taken from the
-// request-id window in memory, if it still has them all.
+// sendRepairTail sends the entries up to the readmission barrier that the backup is missing. New writes wait until the
+// backup has those entries, and a search of the WAL could delay them too long. So the entries are taken from the
+// request-id window in memory, if the window still has them all.
 func sendRepairTail(r State, out []Effect) (State, []Effect) {
 	repair := &r.Repair
 	repair.LastDue = false
@@ -206,7 +209,7 @@ func sendRepairTail(r State, out []Effect) (State, []Effect) {
 		wanted--
 	}
 
-	if wanted > repair.Fed { // some have left the window
+	if wanted > repair.Fed { // some entries have expired from the request-id window, so read them from the WAL
 		repair.Busy = true
 		return r, append(out, Effect{Kind: Feed, AtOnce: true, Stream: r.Stream.Number, Epoch: r.View.Epoch,
 			LSN: repair.Fed + 1, Applied: repair.Barrier, History: r.Log.History})
@@ -222,8 +225,8 @@ func sendRepairTail(r State, out []Effect) (State, []Effect) {
 }
 
 // Follows reports whether an entry read from the WAL has the wanted LSN, and the epoch that the history gives for that
-// LSN. The epoch must be checked because the WAL also holds obsolete entries: those of dropped copies of the shard, and
-// those that were rewritten after a torn tail (rule R16).
+// LSN. The epoch must be checked because the WAL also holds obsolete entries: those from before the replica was wiped,
+// and those that were superseded after a crash left the end of the WAL incomplete (rule R16).
 func Follows(history []shard.Position, want uint64, entry *shard.Entry) bool {
 	epoch := uint64(0)
 	for _, h := range history {

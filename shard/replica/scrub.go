@@ -13,49 +13,49 @@ type Phase uint8
 
 // The phases of a scrub (rule R28).
 const (
-	ScrubCount  Phase = iota + 1 // the sender's stored user count
-	ScrubStart                   // leader to backup: like ScrubCount, and both replicas scan the shard
-	ScrubResult                  // the digest of the sender's scan
-	ScrubFailed                  // the sender cannot take part in this round
+	ScrubCount  Phase = iota + 1 // the message carries the user count that the sender has stored
+	ScrubStart                   // leader to backup: like ScrubCount, but also starts a scan on both replicas
+	ScrubResult                  // the message carries the count and checksum from the sender's scan
+	ScrubFailed                  // the sender cannot take part in this comparison
 )
 
 // Scrub is the state of the comparison of a shard's two replicas. Each comparison, called a round, is made at one LSN.
-// The leader announces the round right after it has sent the entry with that LSN, when neither replica's RocksDB can be
-// past it. Each replica then scans its RocksDB and adds the writes that it has in memory, so no write waits for a
-// scrub.
+// The leader announces the round right after it has sent the entry with that LSN, so neither replica's RocksDB can have
+// a later entry yet. Each replica then scans its RocksDB and adds the writes that it has only in memory. New writes
+// continue during the scan.
 type Scrub struct {
 	// Dispute describes how the replicas differ, or is "" if no difference is known. While it is set, neither replica
 	// is overwritten.
 	Dispute string
 
-	Compared int64  // when the last scrub reached a verdict, in ms since 1970; 0 if none has
-	Counted  uint64 // the last epoch in which the counts were compared
-	OldPeer  bool   // on the last stream, the peer ran a release without scrubs
-	Round    *Round // nil if none has begun
+	Compared int64  // when a scrub last found the replicas equal or different, in ms since 1970; 0 if never
+	Counted  uint64 // the last epoch in which the two replicas' user counts were compared
+	OldPeer  bool   // when it last connected, the peer ran a release without scrubs
+	Round    *Round // the comparison in progress; nil if there is none
 }
 
-// Round is one comparison. It is immutable: a step replaces it with a modified copy.
+// Round is one comparison of a shard's two replicas. It is immutable: a step replaces it with a modified copy.
 type Round struct {
 	Epoch, LSN   uint64
 	Stream       uint64 // the leader's stream number
 	Full         bool   // the users are compared, and not only their counts
-	Users        uint64 // this replica's stored count at LSN
+	Users        uint64 // this replica's user count as of LSN
 	Mine, Theirs *shard.Digest
 }
 
-// CanScrub reports whether a replica may begin a round.
+// CanScrub reports whether a replica may begin a scrub.
 func CanScrub(r *State) bool {
 	return r.View.Leader == r.Self && r.View.InSync && r.Stream.Agreed && r.Damage.Reason == ""
 }
 
-// Scrubbing reports whether a round is in progress.
+// Scrubbing reports whether a scrub is in progress.
 func Scrubbing(r *State) bool {
 	round := r.Scrub.Round
 
 	return round != nil && round.Epoch == r.View.Epoch && (r.View.Leader != r.Self || round.Stream == r.Stream.Number)
 }
 
-// beginScrub begins a round at the last LSN that was sent to the backup.
+// beginScrub makes a leader begin a scrub, which compares the replicas as of the last LSN sent to the backup.
 func beginScrub(r *State, e *Event, out []Effect) (Scrub, []Effect) {
 	s := r.Scrub
 	if !CanScrub(r) {
@@ -70,7 +70,7 @@ func beginScrub(r *State, e *Event, out []Effect) (Scrub, []Effect) {
 		Users:  e.Users,
 	}
 
-	// Include the writes that were sent to the backup but are not submitted here yet.
+	// Include the writes that were sent to the backup but are not yet submitted to the leader's own disk.
 	recent := overlayEntries(&r.Log.Overlay)
 	for _, p := range r.Leading.Pending {
 		if p.Entry.LSN <= r.Log.Submitted || p.Entry.LSN > round.LSN {
@@ -101,7 +101,7 @@ func overlayEntries(o *Overlay) []shard.Entry {
 	return slices.Concat(slices.Concat(o.Stored...), slices.Concat(o.Storing...))
 }
 
-// joinScrub makes a backup join the round that its leader announces. It ignores other scrub events.
+// joinScrub makes a backup join the scrub that its leader announces. It ignores other scrub events.
 func joinScrub(r *State, e *Event, out []Effect) (Scrub, []Effect) {
 	s := r.Scrub
 	if e.Kind != ScrubCame || e.Caller == nil || e.Phase > ScrubStart {
@@ -127,8 +127,8 @@ func joinScrub(r *State, e *Event, out []Effect) (Scrub, []Effect) {
 	return s, out
 }
 
-// advanceScrub handles the peer's count or the result of either replica's scan. It ends the round once the outcome is
-// known.
+// advanceScrub handles the peer's user count, or the result of either replica's scan. It ends the scrub once the
+// outcome is known.
 func advanceScrub(r *State, e *Event, out []Effect) (Scrub, []Effect) {
 	s := r.Scrub
 	if s.Round == nil || e.Epoch != s.Round.Epoch || e.LSN != s.Round.LSN || e.Epoch != r.View.Epoch {
@@ -158,7 +158,7 @@ func advanceScrub(r *State, e *Event, out []Effect) (Scrub, []Effect) {
 		s.Compared = e.Wall
 		s.Round = nil
 	default:
-		s.Dispute = cmp.Or(s.Dispute, e.Reason) // both replicas must know of a dispute, since either may lead next
+		s.Dispute = cmp.Or(s.Dispute, e.Reason) // adopt the peer's dispute, since either replica may lead next
 		s.Counted = round.Epoch
 		if !round.Full {
 			s.Round = nil
@@ -178,8 +178,8 @@ func advanceScrub(r *State, e *Event, out []Effect) (Scrub, []Effect) {
 	return s, out
 }
 
-// Overlaid returns how to apply the entries of a ScanShard effect to its scan: the caller skips the scanned users whose
-// ids are in replaced, and adds the records in users.
+// Overlaid tells the caller how to combine a scan of RocksDB with the more recent entries of a ScanShard effect. The
+// caller must skip the scanned users whose ids are in replaced, and add the records in users.
 func Overlaid(recent []shard.Entry) (replaced map[string]bool, users []shard.Record) {
 	replaced = make(map[string]bool, len(recent))
 

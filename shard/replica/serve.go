@@ -7,7 +7,8 @@ import (
 )
 
 // NotServing returns why a replica may not serve requests at time now, or "" if it may. A caller must first read the
-// data, then read the clock, and then call NotServing, so that the lease is known to cover the read (rule R1).
+// data, then read the clock, and then call NotServing, so that a valid lease proves that the data was current when it
+// was read (rule R1).
 func NotServing(r *State, now int64) string {
 	isLeader := r.View.Leader == r.Self
 
@@ -26,7 +27,7 @@ func NotServing(r *State, now int64) string {
 		return "the leadership is being handed to " + r.Peer
 	case isLeader && r.Log.Applied < r.Leading.Takeover: // rule R10
 		return "the new leader is still storing the writes that it received as backup"
-	case !isLeader && !r.Backing.Compared && now < r.LeaseUntil: // it may have lost writes that it acked (rule R24)
+	case !isLeader && !r.Backing.Compared && now < r.LeaseUntil: // a restarted backup may have lost writes (rule R24)
 		return "this node restarted, and the leader " + r.Peer + " has not compared the logs yet"
 	case r.View.InSync || r.Repair.AckRequired: // rule R4
 		if now < r.LeaseUntil {
@@ -40,11 +41,12 @@ func NotServing(r *State, now int64) string {
 	return ""
 }
 
-// rejectOrRelay returns the effect that rejects or relays a request that this replica may not serve, or nil if it may
-// serve it. reason is the result of NotServing. A backup relays gets and writes to the leader, so that a client that
+// rejectOrRelay returns nil if this replica may serve a request. Otherwise it returns the effect that rejects or relays
+// the request. reason is the result of NotServing. A backup relays gets and writes to the leader, so that a client that
 // cannot reach the leader is still served. A request is relayed at most once (rule R21).
 func rejectOrRelay(r *State, e *Event, reason string) *Effect {
-	// A read that began before the replica took its role may have missed acknowledged writes (rule R1).
+	// A read that began before this replica was known to have every acknowledged write may have missed some of them
+	// (rule R1).
 	if reason == "" && e.Began > 0 && e.Began < r.CompleteSince {
 		reason = "the read began before this replica took its role in the current view"
 	}
@@ -55,7 +57,8 @@ func rejectOrRelay(r *State, e *Event, reason string) *Effect {
 	var refusal shard.Refusal
 	switch {
 	case forLeader && e.Kind == WriteAsked && !e.Relayed && e.Now > e.Deadline:
-		// Rejecting it here gives a definite outcome, which a relayed write may not get.
+		// Reject the expired write here, so that the caller knows that it was not executed. Once relayed, its outcome
+		// could remain unknown.
 		refusal = shard.Overdue
 		reason = "deadline passed before the write was relayed"
 	case forLeader && r.Stream.Number != 0 && !e.Relayed:
@@ -104,7 +107,7 @@ func releaseResponses(r *State, now int64, serving bool, out []Effect) ([]Pendin
 			waiting = append(waiting, w)
 		default:
 			// The caller has given up, but its connection expects one response for each request.
-			timeout := shard.Reply{Refusal: shard.Unavailable, Reason: "timed out waiting to confirm the result"}
+			timeout := shard.Reply{Refusal: shard.Unavailable, Reason: "timed out waiting for the shard to confirm that the result is committed"}
 			out = append(out, Effect{Kind: Answer, Caller: w.Caller, Reply: timeout})
 		}
 	}

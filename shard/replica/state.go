@@ -15,14 +15,14 @@ type State struct {
 	// Invariant: once Known, it names two different nodes, one of which is Self. It changes only to a later epoch.
 	View shard.View
 
-	Known           bool  // this process has learned a view (rule R8); invariant: it never reverts to false
-	Restarted       bool  // the leader restarted during this view, so it may not serve in it (rules R8, R9)
+	Known           bool  // a view has been learned since start-up (rule R8); invariant: it stays true
+	Restarted       bool  // this node leads View but restarted in it, so may not serve (rules R8, R9)
 	FreeFrom        int64 // when a leader without a backup may begin to serve (rule R5)
 	LeaseUntil      int64 // when the lease expires; invariant: a new epoch begins without one (rule R3)
-	NotServingSince int64 // when the replica was first found not serving; 0 while it serves
+	NotServingSince int64 // when the replica's current period of not serving began; 0 while it serves
 
-	// CompleteSince is the time since which this node's disk has held every acknowledged write. A read that began earlier
-	// may be stale.
+	// CompleteSince is the time since which this node's disk has held every acknowledged write. A read that began
+	// before that time may return outdated data.
 	CompleteSince int64
 
 	Stopping  bool // the node is about to stop; invariant: it never reverts to false
@@ -41,43 +41,45 @@ type State struct {
 // Pending is a write that the leader has sequenced but not yet applied.
 type Pending struct {
 	Entry   *shard.Entry // immutable
-	Touched int          // how many nodes must store it
+	Touched int          // how many nodes must store the write
 	Caller  shard.Caller
 }
 
 // Waiting is a response that is held back until the log is applied up to LSN.
 type Waiting struct {
 	LSN    uint64
-	Until  int64 // when it times out
+	Until  int64 // when the wait ends with a timeout error, in ns on the node's clock
 	Caller shard.Caller
 	Reply  shard.Reply
 }
 
 // Damage describes the corruption of a replica's data.
 type Damage struct {
-	Reason string // "" if the data is intact
+	Reason string // what is corrupt; "" if the data is intact
 	At     int64  // when the corruption was found
 
-	// Epoch is the epoch in which the corruption was found, or 0 while no view is known. A proposal from that epoch to
-	// readmit this replica may still be accepted, so the data is dropped only in a later epoch.
+	// Epoch is the epoch in which the corruption was found, or 0 while no view is known. The leader may have proposed
+	// in that epoch to readmit this replica, and the proposal may still be accepted. So the corrupt data is deleted
+	// only in a later epoch.
 	Epoch uint64
 }
 
 // Log is this node's log of the shard, and the state of its disk.
 //
-// Invariant: neither Applied nor Overlay.Written exceeds Submitted, and none of the three decreases except through a
-// wipe. Written may exceed Applied, because RocksDB can get a write before DiskStored reports it (rule R1).
+// Invariant: neither Applied nor Overlay.Written exceeds Submitted. None of the three decreases unless the replica's
+// data is wiped. Overlay.Written may exceed Applied, because RocksDB can get a write before the DiskStored event
+// reports that write (rule R1).
 type Log struct {
 	Applied uint64 // last LSN that this node has stored and synced
 
 	// Submitted is the last LSN that was submitted to this node's disk.
 	//
-	// Invariant: a leader whose backup is in sync submits only entries that the backup has acked (I1). So does a leader
-	// that requires acks, for entries after the barrier (rule R7).
+	// Invariant: a leader whose backup is in sync submits only entries that the backup has acked (I1). While a backup
+	// is being readmitted, the same holds for the entries after the barrier (rule R7).
 	Submitted uint64
 
 	DiskError string // why this node's disk fails writes; "" while it is healthy
-	Wiping    int    // wipes in flight; invariant: not negative
+	Wiping    int    // number of unfinished wipes (deletions of the replica's data); invariant: not negative
 
 	// History has the position of the first entry of each epoch that has entries (rule R11).
 	//
@@ -89,13 +91,14 @@ type Log struct {
 	Overlay Overlay
 }
 
-// Overlay holds the entries that RocksDB does not have yet, because it is written later than the WAL.
+// Overlay holds the entries that RocksDB does not have yet, because each entry is written to the WAL first.
 //
-// Invariant: Stored ends at Log.Applied, and Storing ends at Log.Submitted, unless they are empty.
+// Invariant: the last entry in Stored, if any, has the LSN Log.Applied. The last entry in Storing, if any, has the LSN
+// Log.Submitted.
 type Overlay struct {
 	Written uint64                  // last LSN in RocksDB
-	Storing [][]shard.Entry         // batches that are submitted but not stored, in order
-	Stored  [][]shard.Entry         // batches that are stored but not in RocksDB, in order
+	Storing [][]shard.Entry         // batches that are submitted to the disk but not yet synced, in order
+	Stored  [][]shard.Entry         // batches that are synced to the WAL but not yet in RocksDB, in order
 	Newest  map[string]*shard.Entry // each user's last entry in Stored, by id
 }
 
@@ -103,16 +106,16 @@ type Overlay struct {
 type Stream struct {
 	Number uint64 // number of the connection; 0 while there is none
 
-	// Agreed means that the two logs are known to match, so new writes are sent on this stream.
+	// Agreed means that the leader's and the backup's logs are known to match, so new writes are sent on this stream.
 	//
 	// Invariant: it is set only on a leader, and then Sent <= Leading.Next.
 	Agreed bool
 
-	AskedAt     int64  // time of the last position request
-	AskedIn     uint64 // epoch of the last position request
-	Sent        uint64 // last LSN sent
+	AskedAt     int64  // when the leader last asked where the backup's log ends; 0 if it must ask now
+	AskedIn     uint64 // epoch in which the leader last asked where the backup's log ends
+	Sent        uint64 // LSN of the last entry that was sent to the backup
 	PeerStored  uint64 // last LSN that the backup has acked
-	AppliedSent uint64 // last applied LSN that was sent to the backup
+	AppliedSent uint64 // the value of Log.Applied that was last reported to the backup
 }
 
 // Leading is the state that only a leader uses.
@@ -128,78 +131,79 @@ type Leading struct {
 
 	// Pending holds the writes that are sequenced but not applied.
 	//
-	// Invariant: it is empty on a backup. On a leader it has exactly the LSNs after both Takeover and Log.Applied, up to
-	// Next, in order (I2, I5), and no more than MaxPending (I6).
+	// Invariant: it is empty on a backup. On a leader it holds every LSN from max(Takeover, Log.Applied)+1 to Next, in
+	// order (I2, I5). Its length is at most MaxPending (I6).
 	Pending []Pending
 
-	Newest      []shard.Entry // the latest entries, consecutive: all of Pending, and possibly some before
+	Newest      []shard.Entry // the latest entries in LSN order: those of Pending, and possibly earlier ones
 	Draining    bool          // the leadership is being handed over, so new requests are rejected
-	BackupError string        // why the backup cannot store; "" if it can
+	BackupError string        // why the backup cannot store writes; "" if it can
 	Feeding     bool          // repair data is in flight, so other shards' repairs must wait
-	StoredFor   int64         // how long an ack may take before the backup is late
+	StoredFor   int64         // ns that the backup's ack may take before it counts as overdue
 	NearEnd     uint64        // max writes that the backup may be missing when the readmission barrier is set
 	MaxInFlight int           // unacked bytes of names and emails at which the leader stops sending
-	LateFrom    int64         // when the wait for an ack began, not counting pauses of this process; 0 if none is due
-	LookedAt    int64         // time of the previous event; ticks keep it recent while an ack is due
-	Alarm       bool          // a timer is running
-	SyncedAt    int64         // when the backup last came in sync
+	LateFrom    int64         // when the wait for an ack began, moved later by process pauses; 0 if none is due
+	LookedAt    int64         // time of the previous step; a long gap reveals that this process was paused
+	Alarm       bool          // a Ticked event was requested with SetAlarm and has not arrived yet
+	SyncedAt    int64         // when the latest view with an in-sync backup was learned
 
 	// If the backup is dropped repeatedly, the leader delays its readmission, for longer each time, so that a flapping
 	// backup does not keep stalling the shard (rule R17).
 
-	BackoffLeast int64 // the first delay
-	Backoff      int64 // the current delay
-	BackoffUntil int64 // when it ends
-	Drops        int   // how often the backup was dropped; reset once it has stayed in sync for CalmFor
+	BackoffLeast int64 // the first delay of a readmission, in ns
+	Backoff      int64 // the current delay of a readmission, in ns
+	BackoffUntil int64 // the time before which the backup is not readmitted
+	Drops        int   // times that the backup was dropped; reset after it has been in sync for CalmFor
 }
 
 // Repair is the leader's progress in repairing a backup that is out of sync. When the backup has nearly caught up, the
 // leader fixes an LSN at which the repair ends, the readmission barrier. Entries up to the barrier are sent as repair
 // data, and later ones as ordinary appends. The backup is readmitted once it has stored everything up to the barrier.
 type Repair struct {
-	Compared bool   // the logs were compared, so it is known where the repair starts
+	Compared bool   // the leader has compared the backup's log with its own, so it knows what to send
 	Busy     bool   // the node is sending repair data
-	Owed     bool   // a snapshot is not acked yet, so the backup may still have its old data
+	Owed     bool   // the backup has not acked the snapshot yet, so it may still have its old data
 	Fed      uint64 // last LSN sent as repair data
-	Piece    uint64 // number of writes in the last chunk from the WAL; 0 before the first
+	Piece    uint64 // number of writes in the last chunk that was sent from the WAL; 0 before any is sent
 
 	// AckRequired means that the barrier is set, and the leader acts as if the backup were in sync (rule R7).
 	//
 	// Invariant: it is set only on a leader whose backup is out of sync, and only a new view clears it.
 	AckRequired bool
 
-	Barrier  uint64 // last LSN that was sequenced before AckRequired was set
+	Barrier  uint64 // the readmission barrier: the LSN that the backup must store to be readmitted
 	LastDue  bool   // the entries up to the barrier must be sent now
-	AskedAt  int64  // time of the last CaughtUp notice
+	AskedAt  int64  // when the lease session was last told that the backup has caught up
 	Snapshot bool   // a snapshot is being sent
-	First    uint64 // LSN at which the repair started
-	Since    int64  // when it started
-	Blocked  bool   // the backup needs a snapshot, which would overwrite a disputed replica (rule R28)
+	First    uint64 // the LSN after the end of the backup's log when the repair started
+	Since    int64  // when the repair started
+	Blocked  bool   // the repair is on hold: it needs a snapshot, but the replicas are disputed (rule R28)
 	CatchUp  CatchUp
 }
 
-// Question identifies a position request, with which a leader opens a stream. All streams of an epoch come from one
-// process, which numbers them in order.
+// Question identifies a position request: the message with which a leader opens a stream and asks where the backup's
+// log ends. Within an epoch, a later request has a higher Stream, because one leader process numbers all the streams.
 type Question struct{ Epoch, Stream uint64 }
 
 // Backing is the state that only a backup uses.
 type Backing struct {
 	LeaderApplied uint64       // the leader's applied LSN, as last reported
-	Compared      bool         // the leader has found that the logs match since this process started (rule R24)
+	Compared      bool         // since start-up, the leader has found that both logs match (rule R24)
 	Newest        Question     // the latest position request
 	Upstream      shard.Caller // the current stream from the leader; nil if there is none
-	UpstreamEpoch uint64       // epoch in which it was opened; messages of older epochs are ignored
+	UpstreamEpoch uint64       // epoch in which Upstream was opened; messages of older epochs are ignored
 	Asked         shard.Caller // a stream whose position request awaits a response; nil if there is none
 	Later         shard.Caller // a stream whose position request is deferred until LaterEpoch; nil if there is none
 	LaterEpoch    uint64
 
 	// Filling means that a snapshot is being received.
 	//
-	// Invariant: meanwhile the log is empty, so that a partial snapshot has no position (rule R15).
+	// Invariant: while Filling is set the log is empty, so that a partial snapshot is never taken for a complete
+	// replica (rule R15).
 	Filling bool
 
 	Filled         []shard.Entry // the part of the snapshot's request-id window that has arrived
-	Received, Sent shard.Digest  // digests of the snapshot's users as received here, and as the leader read them
+	Received, Sent shard.Digest  // digests of the snapshot's users: as received here, and as sent by the leader
 }
 
 // Limits on sizes.
@@ -208,27 +212,27 @@ const (
 	MaxInFlight = 12 << 10 // default of Leading.MaxInFlight, in bytes
 	NearEnd     = 64       // default of Leading.NearEnd, in writes
 
-	maxPendingText = 512 << 10 // bytes of pending names and emails at which large users are rejected
+	maxPendingText = 512 << 10 // bytes of pending names and emails at which writes of large users are rejected
 	spareEntries   = 32        // extra capacity when Leading.Newest is reallocated
 )
 
 // Intervals and timeouts, in ns.
 const (
-	TellEvery      = 10 * 1000 * 1000   // time between ticks, and so between reports of the applied LSN
-	AskEvery       = 40 * 1000 * 1000   // time between position requests
-	CaughtUpEvery  = 20 * 1000 * 1000   // time between CaughtUp notices
+	TellEvery      = 10 * 1000 * 1000   // time between Ticked events, on which the leader reports its applied LSN
+	AskEvery       = 40 * 1000 * 1000   // time between a leader's requests for the end of its backup's log
+	CaughtUpEvery  = 20 * 1000 * 1000   // time between notices to the lease session that the backup has caught up
 	StoredFor      = 80 * 1000 * 1000   // default of Leading.StoredFor
 	WaitFor        = 1000 * 1000 * 1000 // max time that a response is held back; its caller has given up by then
 	ReadAgainAfter = 1000 * 1000 * 1000 // time between retries of a failed file read
 )
 
-// The backoff of a backup that is dropped repeatedly.
+// The backoff is the delay before a leader readmits a backup that it has dropped from the view repeatedly.
 const (
 	BackoffFor   = 400 * 1000 * 1000  // default of Leading.BackoffLeast, in ns
-	BackoffTimes = 8                  // the max backoff as a multiple of the first
-	CalmFor      = 5000 * 1000 * 1000 // ns in sync after which the backoff is reset
+	BackoffTimes = 8                  // the max backoff, as a multiple of Leading.BackoffLeast
+	CalmFor      = 5000 * 1000 * 1000 // ns that a backup must stay in sync for its backoff to be reset
 
-	freeDrops = 2 // drops before the backoff begins
+	freeDrops = 2 // how many times a backup may be dropped before its readmission is delayed
 )
 
 // Config is what a replica starts with.
@@ -237,14 +241,15 @@ type Config struct {
 	Self      int              // number of this node
 	Peer      string           // name of the node that holds the other replica
 	LSN       uint64           // LSN of the last entry in the log
-	History   []shard.Position // history of the log
+	History   []shard.Position // position of the first entry of each epoch in the log
 	Window    []shard.Entry    // entries of the request-id window, oldest first
 	CacheSize int              // rows in the row cache
 	Name      string           // name of this node
-	Scrub     Scrub            // Dispute and Compared, as the previous process left them
+	Scrub     Scrub            // Scrub.Dispute and Scrub.Compared as the previous process saved them
 }
 
-// New returns the state of a replica at start-up. It knows no view yet. Its request ids begin to age at its first step.
+// New returns the state of a replica at start-up. The replica knows no view yet. The request ids in c.Window have no
+// expiry time until Step sets one.
 func New(c Config, _ int64) State {
 	return State{
 		Shard: c.Shard,

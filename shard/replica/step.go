@@ -76,7 +76,8 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 	r.Log.Overlay = exposeStored(r.Log.Overlay, r.Log.Applied)
 	r.Log.Overlay = dropWritten(r.Log.Overlay, e.Written, r.Log.Wiping)
 
-	// Replicate. If another event follows immediately, that step does it, so that writes are batched.
+	// Replicate. If another event follows immediately (e.More), leave the replication to that event's step, so that
+	// several writes go in one batch.
 	if r.View.Leader == r.Self && !e.More {
 		if !r.View.InSync {
 			r, out = advanceRepair(r, e.Now, out)
@@ -91,7 +92,8 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 	}
 	r.Leading.Feeding, out = releaseRepairTurn(&r, out)
 
-	// Respond. The event may have changed whether the replica is serving.
+	// Send the responses that are ready. First check again whether the replica is serving, because the event may have
+	// changed that.
 	serving := NotServing(&r, e.Now) == ""
 	r.NotServingSince = shard.Since(r.NotServingSince, !serving, e.Now)
 	r.Leading.Pending, r.Waiting, out = releaseResponses(&r, e.Now, serving, out)

@@ -4,7 +4,7 @@ import "tandem/shard"
 
 // applyView moves the replica to a later view. A leader that stays leader keeps its pending writes (invariant I5). A
 // deposed leader drops the writes that it has not submitted to its disk, and their callers retry at the new leader. A
-// new leader continues after the last entry that it submitted as backup (rule R10).
+// new leader assigns LSNs starting after the last entry that it submitted to its disk as backup (rule R10).
 func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 	v := e.View
 	if r.Known && v.Epoch <= r.View.Epoch {
@@ -21,8 +21,8 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 		r.Leading = backOff(r.Leading, r.View.InSync, e.Now)
 	}
 
-	// The state of the stream is kept only if the view change readmits the backup. After any other change, the logs
-	// must be compared again.
+	// The state of the stream is kept only if the view change readmits the backup. After any other change, the two
+	// replicas' logs must be compared again.
 	readmitted := r.Known && wasLeader == isLeader && !r.View.InSync && v.InSync
 	if !readmitted {
 		r.Stream = Stream{Number: r.Stream.Number, AskedIn: r.Stream.AskedIn, Sent: r.Stream.Sent}
@@ -68,7 +68,7 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 		r.Cache.Rows = nil
 	}
 
-	// Resume a position request that was deferred until this epoch.
+	// If the leader asked where this log ends before this replica knew the leader's epoch, respond now.
 	if r.Backing.LaterEpoch == v.Epoch && !isLeader {
 		r.Backing.Asked = r.Backing.Later
 	}
@@ -97,7 +97,8 @@ func backOff(l Leading, wasInSync bool, now int64) Leading {
 	return l
 }
 
-// onLeaseEvent handles a lease, or the start or cancellation of a handover. Each is valid for one epoch.
+// onLeaseEvent handles a lease, or the start or cancellation of a handover. It ignores an event that is not for the
+// current epoch.
 func onLeaseEvent(r State, e *Event) State {
 	if e.Epoch != r.View.Epoch || !r.Known {
 		return r
@@ -107,7 +108,7 @@ func onLeaseEvent(r State, e *Event) State {
 	case e.Kind == LeaseCame:
 		r.LeaseUntil = max(r.LeaseUntil, e.Until)
 	case e.Kind == DrainAsked && !r.View.InSync:
-		// A handover needs a backup in sync, so readmit it without delay.
+		// A handover needs a backup in sync, so cancel the backoff that delays the backup's readmission.
 		r.Leading.BackoffUntil = 0
 	default:
 		r.Leading.Draining = e.Kind == DrainAsked

@@ -8,23 +8,23 @@ import (
 )
 
 // Window is the request-id window. It holds the writes that are pending or were committed within shard.RememberFor, so
-// that a retry gets the same response (rule R18). It is most of a busy node's heap, so its writes contain no pointers
-// for the garbage collector to follow.
+// that a retry gets the same response (rule R18). The windows make up most of a busy node's heap. To keep garbage
+// collection cheap, the writes in them contain no pointers.
 type Window struct {
-	Places map[shard.RequestID]uint64 // serial number of the last write with each request id
-	Chunks []Chunk                    // in log order; none is empty
-	Bytes  int                        // memory that the chunks take
-	Aging  uint64                     // the writes up to this LSN are committed, so their expiry time is set
+	Places map[shard.RequestID]uint64 // for each request id, the serial number (see Chunk.First) of its last write
+	Chunks []Chunk                    // the writes, in log order; no chunk is empty
+	Bytes  int                        // bytes of memory that the chunks take
+	Aging  uint64                     // the writes up to this LSN are committed, and so have an expiry time
 }
 
 // Chunk is a run of consecutive writes in a window.
 type Chunk struct {
 	First  uint64 // serial number of Writes[0] among all writes that were added to the window
 	Writes []Done
-	Text   []byte // their ids, names and emails
+	Text   []byte // the user ids, names and emails of Writes, concatenated
 }
 
-// Done is a write in the window. It is a log entry whose strings are stored in Chunk.Text.
+// Done is a write in the request-id window. It is a log entry whose strings are stored in Chunk.Text.
 type Done struct {
 	Request                    shard.RequestID
 	Group, Wall                int64
@@ -32,7 +32,7 @@ type Done struct {
 	Until                      int64  // when the request id expires, in ns on the node's clock
 	IDAt, NameAt, EmailAt, End uint32 // offsets in Chunk.Text: where each string starts, and where the last one ends
 	Result                     shard.Result
-	Touched                    uint8 // how many nodes had to store it
+	Touched                    uint8 // how many nodes had to store the write
 }
 
 // MaxWindow is the size of a window, in bytes, at which the leader rejects writes.
@@ -41,8 +41,8 @@ const MaxWindow = 64 << 20
 const (
 	chunkWrites      = 64                // max writes in a chunk
 	minChunkText     = 6 << 10           // min capacity of a chunk's text, in bytes
-	chunkLargeWrites = 8                 // a chunk has room for this many writes of the size of its first one
-	chunkBytes       = chunkWrites * 128 // memory of a chunk without its text, including its share of Places
+	chunkLargeWrites = 8                 // a chunk's text holds at least this many times its first write's text
+	chunkBytes       = chunkWrites * 128 // bytes that a chunk takes without its text, including its keys in Places
 
 	// largeText is the size of name and email, in bytes, above which a user counts as large.
 	largeText = 1 << 10
@@ -127,8 +127,9 @@ func remember(w Window, entries []shard.Entry, touched int) Window {
 	return w
 }
 
-// forgetExpired drops the writes that have expired on this node, and those that have expired on the leader (LSN <=
-// expired). A request id stays known if a later write has the same id.
+// forgetExpired drops from the window the writes whose request ids have expired, either by this node's clock or on the
+// leader. expired is the last LSN whose request id the leader has forgotten. A request id stays known if a later write
+// has the same id.
 func forgetExpired(w Window, now int64, expired uint64) Window {
 	for len(w.Chunks) > 0 && (w.Chunks[0].Writes[0].Until < now || w.Chunks[0].Writes[0].LSN <= expired) {
 		c := &w.Chunks[0]
@@ -146,7 +147,7 @@ func forgetExpired(w Window, now int64, expired uint64) Window {
 	}
 
 	if len(w.Chunks) == 0 {
-		return Window{} // frees the map, which never shrinks
+		return Window{} // frees Places, because a Go map keeps its memory after deletions
 	}
 
 	return w
@@ -176,7 +177,8 @@ func forgetAfter(w Window, lsn uint64) Window {
 	return w
 }
 
-// findRequest returns the write with a request id and the text of its chunk, or nil if the window has no such write.
+// findRequest returns the write that has the given request id, and the text of that write's chunk. It returns nil if
+// the window has no such write.
 func findRequest(w *Window, request shard.RequestID) (*Done, []byte) {
 	serial, ok := w.Places[request]
 	if !ok {

@@ -25,8 +25,8 @@ func onWrite(r State, e *Event, reason string, out []Effect) (State, []shard.Ent
 	unmet := shard.Weigh(e.Change.Match, e.Change.Unless, current)
 	result, record := decide(&e.Change, current, unmet)
 
-	// A write that fails changes nothing, but its result may be based on a pending write, which may still be lost. So
-	// the response waits until that write is applied (invariant I4).
+	// A rejected write changes nothing. But the rejection may be caused by a pending write, which could still be lost.
+	// So the response waits until the pending write is applied (invariant I4).
 	if result >= shard.Missing {
 		reply := shard.Reply{Result: result, Record: record, Touched: 1}
 		r.Waiting = append(r.Waiting, Waiting{LSN: basedOn, Until: e.Now + WaitFor, Caller: e.Caller, Reply: reply})
@@ -38,7 +38,8 @@ func onWrite(r State, e *Event, reason string, out []Effect) (State, []shard.Ent
 		return r, nil, append(out, Effect{Kind: Answer, Caller: e.Caller, Reply: reply})
 	}
 
-	// Pending writes and effects point into Newest, so a full slice is replaced and never reused.
+	// Pending writes and effects hold pointers into Newest. So when Newest is full, allocate a new array instead of
+	// overwriting the old one.
 	if len(r.Leading.Newest) == cap(r.Leading.Newest) {
 		r.Leading.Newest = make([]shard.Entry, 0, 2*len(r.Leading.Pending)+spareEntries)
 		for i := range r.Leading.Pending {
@@ -65,8 +66,9 @@ func onWrite(r State, e *Event, reason string, out []Effect) (State, []shard.Ent
 	return r, added, out
 }
 
-// replyToRetry returns the response to a change whose request id was already used by the write original. If the change
-// asks for what that write did, it is a retry and gets the original result. Otherwise the result is Reused (rule R18).
+// replyToRetry returns the response to a change that has the same request id as an earlier write, original. If the
+// change asks for what the earlier write did, it is a retry and gets the same result. Otherwise the result is
+// shard.Reused (rule R18).
 func replyToRetry(c *shard.Change, original shard.Entry, touched int) shard.Reply {
 	same := original.Result == resultOf(c.Op) && original.ID == c.ID &&
 		(!setsField(c, shard.HasName) || original.Name == c.Name) &&
@@ -126,8 +128,8 @@ func latestRecord(r *State, e *Event) (current shard.Record, lsn uint64) {
 }
 
 // decide applies a change to the current record, whose id is empty if the user does not exist. It returns the result
-// and the new record, without its position. If the change fails, it returns the record that made it fail. An unmet
-// precondition takes precedence over other failures (RFC 9110, section 13.2.1).
+// and the new record, without its position. If the change is rejected, the record is the current one, or just the id
+// for shard.Missing. An unmet precondition takes precedence over other failures (RFC 9110, section 13.2.1).
 func decide(c *shard.Change, current shard.Record, unmet shard.Unmet) (shard.Result, shard.Record) {
 	exists := current.ID != ""
 
@@ -156,8 +158,8 @@ func decide(c *shard.Change, current shard.Record, unmet shard.Unmet) (shard.Res
 		next.Group = c.Group
 	}
 
-	// An update carries only some fields, so only the leader can check the resulting size. A migrated user may already
-	// be over the limit; it may then keep its size, but not grow.
+	// An update carries only some fields, so only the leader can check the resulting size. A user that was migrated
+	// from an earlier release may already exceed shard.MaxText. Such a user may keep its size, but not grow.
 	if len(next.Name)+len(next.Email) > max(shard.MaxText, len(current.Name)+len(current.Email)) {
 		return shard.Oversized, current
 	}

@@ -1,5 +1,6 @@
-// Package sim is a deterministic simulator, and consists only of tests. A seed determines a run: a cluster of 3 or 5
-// nodes, in virtual time and on one goroutine, whose networks, disks and clocks fail.
+// Package sim is a deterministic simulator, and consists only of tests. Each run simulates a cluster of 3 or 5 nodes,
+// in virtual time and on one goroutine, and injects network, disk and clock faults. A seed determines the run
+// completely.
 //
 // The nodes run the real state machines (replica.Step, lease.Step and views.Step). The simulator checks their
 // invariants after every step, and the clients' history for linearizability at the end.

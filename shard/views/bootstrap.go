@@ -10,21 +10,21 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Bootstrap says what a store without Raft state must do: found a cluster if Members is set, join an existing one if
-// Join is set, and otherwise wait.
+// Bootstrap says what a store without Raft state must do: create a new cluster if Members is set, join an existing one
+// if Join is set, and otherwise wait.
 type Bootstrap struct {
-	Members []uint64 // the founders' member ids, by node
-	Tagged  bool     // the cluster gets a shard.TaggedIncarnation
+	Members []uint64 // member ids of the stores that create the cluster (its founders), by node
+	Tagged  bool     // the cluster's ETags will include part of its incarnation (see shard.TaggedIncarnation)
 	Join    bool
-	Reason  string // what it is waiting for
+	Reason  string // what the store is waiting for, if it must wait
 }
 
 // DecideBootstrap decides what the store self, which has no Raft state, must do (rule R14). greetings has the latest
 // handshake of each node.
 //
 // A cluster is founded only when all stores have responded and none belongs to a cluster. Node 0 then chooses the
-// founders, so that two nodes can never choose differently, and the others adopt its choice. It chooses a tagged
-// incarnation unless some node's binary is too old for that.
+// founders, so that two nodes can never choose differently, and the others adopt its choice. Node 0 sets
+// Bootstrap.Tagged unless some node's binary is too old to support it.
 func DecideBootstrap(l shard.Layout, self uint64, greetings []shard.Greeting) Bootstrap {
 	members := make([]uint64, l.Nodes)
 	tagged := true
@@ -53,7 +53,8 @@ func DecideBootstrap(l shard.Layout, self uint64, greetings []shard.Greeting) Bo
 		}
 	}
 
-	// A store of a later generation has been in a cluster before. Founding another one would discard its users.
+	// A generation above 0 in a member id means that the store has been in a cluster before. Creating a new cluster
+	// would discard that store's users.
 	rejoining := slices.ContainsFunc(members, func(id uint64) bool { return shard.GenerationOf(id) > 0 })
 
 	switch {
@@ -69,8 +70,8 @@ func DecideBootstrap(l shard.Layout, self uint64, greetings []shard.Greeting) Bo
 	return Bootstrap{Members: members, Tagged: tagged}
 }
 
-// Founders returns the member ids, by node, with which a cluster was bootstrapped. A founder that missed the bootstrap
-// needs them. An empty state has none.
+// Founders returns the member ids, by node, with which a cluster was bootstrapped. A founding node that missed the
+// bootstrap needs these ids to compute the same initial state. For an empty state the result is empty.
 func Founders(state State) []uint64 {
 	members := slices.Clone(state.Members)
 	for _, id := range slices.Backward(state.Replaced) { // newest first, so each node's first store is assigned last
@@ -80,7 +81,7 @@ func Founders(state State) []uint64 {
 	return members
 }
 
-// InitialEntries is FoundingEntries for a cluster without a tagged incarnation.
+// InitialEntries is like FoundingEntries with Bootstrap.Tagged set to false.
 func InitialEntries(l shard.Layout, members []uint64) []SavedEntry {
 	return snapshotEntries(initialState(l, members), members, 1)
 }

@@ -32,7 +32,8 @@ func tick(c Service, now int64) Service {
 		return c
 	}
 
-	// Only a leader measures the absence of members, starting from its election.
+	// Only the Raft leader tracks how long each member has been silent. On other nodes, and after a pause, reset those
+	// times, so that a new leader counts from its election.
 	isLeader := c.Raft.BasicStatus().RaftState == raft.StateLeader
 	if !isLeader || paused {
 		for i := range c.lastContact {
@@ -47,14 +48,15 @@ func tick(c Service, now int64) Service {
 	return tickFollower(c, now)
 }
 
-// tickLeader ticks Raft, and makes it resend snapshots that may have been lost.
+// tickLeader advances the Raft leader's clock, and makes Raft resend snapshots that may have been lost.
 func tickLeader(c Service, raftTicks, now int64) Service {
 	for range raftTicks {
 		c.Raft.Tick()
 	}
 
-	// If this leader has just stepped down for lack of a quorum, it would be the last node to campaign (see
-	// electionTimeoutOf). Treat its election timeout as already expired instead (rule R12).
+	// The ticks may have made this leader step down for lack of a quorum. As the last leader it has the longest
+	// election timeout (see electionTimeoutOf). Treat that timeout as already expired, so that it campaigns immediately
+	// (rule R12).
 	c.leaderHeardAt = now
 	if c.Raft.BasicStatus().RaftState != raft.StateLeader {
 		c.leaderHeardAt -= c.electionTimeout
@@ -66,7 +68,7 @@ func tickLeader(c Service, raftTicks, now int64) Service {
 	c.nextSnapshotRetry = now + retrySnapshot
 
 	// Report each snapshot in flight as failed, so that it is resent. Otherwise Raft would wait forever for the outcome
-	// of a lost one.
+	// of a snapshot that was lost in transit.
 	var waiting []uint64
 	c.Raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if p.State == tracker.StateSnapshot {
@@ -93,7 +95,7 @@ func tickFollower(c Service, now int64) Service {
 		return c
 	}
 
-	// A candidate extends its wait once, because the voters may be storing their votes on slow disks.
+	// A candidate extends its wait for votes once, because the voters may be storing their votes on slow disks.
 	if status.RaftState == raft.StateCandidate && !c.awaitingVotes {
 		c.awaitingVotes = true
 		c.nextCampaign = now + 2*c.electionTimeout
@@ -101,7 +103,7 @@ func tickFollower(c Service, now int64) Service {
 	}
 
 	c.awaitingVotes = false
-	c.nextCampaign = now + 2*raftTick // a pre-vote disturbs nothing, so it can be repeated soon
+	c.nextCampaign = now + 2*raftTick // a campaign begins with a pre-vote, which is safe to repeat soon
 	c.campaignedAt = now
 	_ = c.Raft.Campaign()
 
@@ -110,8 +112,8 @@ func tickFollower(c Service, now int64) Service {
 
 // electionTimeoutOf returns how long after losing the leader this node campaigns. The delay grows with the node's rank,
 // which is its distance in the ring after the last leader. Two nodes therefore seldom campaign at the same time, and
-// PreVote makes it harmless if they do. The first ranks are spaced further apart, because two candidates within one
-// round of voting can split the vote evenly.
+// PreVote makes it harmless if they do. The delays of the first four ranks, which normally decide an election, are
+// twice as far apart as the rest. Two candidates within one round of voting could split the vote evenly.
 func electionTimeoutOf(c Service) int64 {
 	rank := int64((c.Node - c.lastLeader - 1 + c.Layout.Nodes) % c.Layout.Nodes)
 
@@ -121,9 +123,8 @@ func electionTimeoutOf(c Service) int64 {
 // hasContact reports whether this node has recently heard from enough nodes to learn what Raft commits. A Raft leader
 // must have heard from a majority, counting itself. Any other node must have heard from its leader.
 //
-// A node without contact proposes nothing, because its proposal might still arrive and be committed under another
-// leader. The node would then be the sole leader of its shards without ever learning it, and nobody could serve them
-// (rule R6).
+// A node without contact proposes nothing (rule R6). If it can send but not receive, its proposal to lead shards alone
+// could be committed without it ever learning the result. No node would then serve those shards.
 func hasContact(c Service, now int64) bool {
 	if c.Raft.BasicStatus().RaftState != raft.StateLeader {
 		return now-c.leaderHeardAt < c.Timing.Forget
@@ -136,7 +137,7 @@ func hasContact(c Service, now int64) bool {
 		}
 	}
 
-	return 2*reachable > len(c.Conf.Voters) // after a recovery, nodes without a store have no vote
+	return 2*reachable > len(c.Conf.Voters) // count voters: after "node recover", a node without a store has no vote
 }
 
 // onDiskChanged takes this node out of Raft when its disk becomes unhealthy, and brings it back when the disk recovers.

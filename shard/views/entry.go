@@ -13,20 +13,20 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// InitialVersion is the version that a new cluster runs. Cluster versions are versions of the wire protocol.
+// InitialVersion is the version of the wire protocol that a new cluster runs.
 const InitialVersion = 3
 
-// ErrVersion means that this binary may not be in the cluster: it does not support the cluster's version, or cannot
-// read its log.
+// ErrVersion means that this binary must not take part in the cluster: it does not support the cluster's protocol
+// version, or cannot read the Raft log.
 var ErrVersion = errors.New("binary incompatible with the cluster's version")
 
-// entryFormat is the version of the encoding of a Raft log entry: a msgpack array of the format, the kind, and the
-// numbers of that kind. Empty entries and membership changes are encoded by Raft.
+// entryFormat is the version of the encoding of a Raft log entry. An entry is a msgpack array of numbers: entryFormat,
+// the entry's kind, and then its content. Empty entries and membership changes are encoded by Raft.
 const entryFormat = 1
 
 // The kinds of Raft log entry. To add one, give it a number here and a row in EntryRules.
 const (
-	// EntryViews proposes views. It has proposalFields numbers for each shard.Proposal.
+	// EntryViews proposes view changes. Each shard.Proposal in it is encoded as proposalFields numbers.
 	EntryViews uint64 = iota + 1
 
 	// EntryStart records the start of a process: member id, start number, nonce, max supported version, and the nonces
@@ -42,8 +42,9 @@ type EntryRule struct {
 	// Since is the first cluster version in which the entry may be proposed.
 	Since uint64
 
-	// Apply returns the state after the entry, without modifying the state passed in. An entry that does not apply to
-	// the state has no effect. Malformed numbers yield ErrState.
+	// Apply returns the state after the entry, without modifying the state passed in. numbers is the entry's content.
+	// An entry whose conditions the state does not meet, such as a proposal for an old epoch, has no effect. Apply
+	// returns ErrState if numbers is malformed.
 	Apply func(state State, numbers []uint64) (State, error)
 }
 
@@ -68,7 +69,7 @@ func applyViews(state State, numbers []uint64) (State, error) {
 // applyStart records the start of a member's process, unless that process runs on a stale copy of the store.
 func applyStart(state State, numbers []uint64) (State, error) {
 	if len(numbers) < 4 || len(numbers) > 4+FormerStarts {
-		return state, fmt.Errorf("%w: start entry has %d numbers, expected member, start, nonce, version and up to %d nonces",
+		return state, fmt.Errorf("%w: the Raft entry for a process start has %d numbers, expected a member id, start number, nonce, version and up to %d earlier nonces",
 			ErrState, len(numbers), FormerStarts)
 	}
 
@@ -93,7 +94,7 @@ func applyStart(state State, numbers []uint64) (State, error) {
 // applyVersion raises the cluster's version by one, if all members support the new one.
 func applyVersion(state State, numbers []uint64) (State, error) {
 	if len(numbers) != 1 {
-		return state, fmt.Errorf("%w: version entry has %d numbers, expected 1", ErrState, len(numbers))
+		return state, fmt.Errorf("%w: the Raft entry that raises the version has %d numbers, expected 1", ErrState, len(numbers))
 	}
 
 	version := numbers[0]
@@ -104,8 +105,8 @@ func applyVersion(state State, numbers []uint64) (State, error) {
 	return state, nil
 }
 
-// raiseVersion makes the Raft leader propose the next version once all members have supported it for so long that a
-// downgrade is unlikely (rule R22).
+// raiseVersion makes the Raft leader propose the next protocol version once all members have supported it for
+// Timing.RaiseAfter. By then a downgrade is unlikely (rule R22).
 func raiseVersion(c Service, now int64) Service {
 	next := c.State.Version + 1
 	isLeader := c.Raft.BasicStatus().RaftState == raft.StateLeader
@@ -116,7 +117,7 @@ func raiseVersion(c Service, now int64) Service {
 	case c.upgradableSince == 0:
 		c.upgradableSince = max(now, 1)
 	case now-c.upgradableSince >= c.Timing.RaiseAfter:
-		c.upgradableSince = now - c.Timing.RaiseAfter + confChangeEvery // schedules a retry
+		c.upgradableSince = now - c.Timing.RaiseAfter + confChangeEvery // repeat the proposal after confChangeEvery
 		_ = c.Raft.Propose(packNumbers(entryNumbers(EntryVersion, next)))
 	}
 
@@ -162,7 +163,7 @@ func applyEntry(c Service, entry *raftpb.Entry, out []Effect) (Service, []Effect
 
 	c.Conf = c.Raft.ApplyConfChange(change)
 	c.confChanged = true
-	c.queue = append(c.queue, queuedWrite{}) // forces a Save, since the next write may be a long way off
+	c.queue = append(c.queue, queuedWrite{}) // forces a Save now, so that the change's commit index is stored promptly
 
 	return c, out, nil
 }
@@ -199,5 +200,5 @@ func nextState(rules map[uint64]EntryRule, state State, data []byte) (State, err
 	return next, nil
 }
 
-// unreadableEntry begins the format of every error of nextState.
+// unreadableEntry is the common prefix of the format strings of nextState's errors.
 const unreadableEntry = "%w: cannot read a Raft log entry (this binary is older than the cluster, or the log is corrupt): "

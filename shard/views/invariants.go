@@ -14,9 +14,9 @@ import (
 // Only the scalar fields of before and its immutable State are read. An error names the rule of docs/protocol.md that
 // was violated, if there is one.
 //
-// The simulator calls it after every step. A node does not.
+// Only the simulator calls CheckStep, after every step. Production nodes do not.
 func CheckStep(before, after *Service) error {
-	// Check the shape first, because the other checks index the state's slices.
+	// Check the lengths of the state's slices first, because the other checks index them.
 	if err := checkShape(&after.State, after.Layout); err != nil {
 		return err
 	}
@@ -26,7 +26,7 @@ func CheckStep(before, after *Service) error {
 
 // checkShape checks that a cluster state fits the cluster's layout.
 func checkShape(state *State, l shard.Layout) error {
-	if state.Index == 0 { // the store has not joined yet
+	if state.Index == 0 { // the store has not joined the cluster yet, so its state is empty
 		return nil
 	}
 
@@ -108,7 +108,7 @@ func sameContent(a, b *State) bool {
 		slices.Equal(a.Replaced, b.Replaced)
 }
 
-// checkService checks the invariants of a node's own part of the service.
+// checkService checks the invariants of the fields of Service that are local to one node.
 func checkService(before, after *Service) error {
 	state := &after.State
 	startMissing := isMember(state.Members, after.Node, after.Self) &&
@@ -128,7 +128,7 @@ func checkService(before, after *Service) error {
 	case after.published < before.published || after.published > state.Index:
 		return fmt.Errorf("the published Raft index is %d, but must be between the previous one, %d, and that of the cluster state, %d", after.published, before.published, state.Index)
 	case after.saving > len(after.queue):
-		return fmt.Errorf("%d writes are being saved, but only %d are queued", after.saving, len(after.queue))
+		return fmt.Errorf("the Save in flight covers %d queued Raft writes, but the queue holds only %d", after.saving, len(after.queue))
 	case after.snapshotIndex < before.snapshotIndex || after.snapshotIndex > after.lastIndex:
 		return fmt.Errorf("the snapshot index changed from %d to %d, but must neither decrease nor exceed the last log index, %d",
 			before.snapshotIndex, after.snapshotIndex, after.lastIndex)

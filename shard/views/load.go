@@ -15,8 +15,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Load builds a process's view service from its store's saved entries, which may be in any order. Without entries the
-// store is new: it accepts what it is sent, but neither votes nor campaigns until it is a member.
+// Load builds a process's view service from its store's saved entries, which may be in any order. A store without
+// entries is new: it accepts Raft entries and snapshots, but neither votes nor campaigns until it is a member.
 //
 // It returns ErrSaved or ErrState for corrupt data, and ErrVersion if this binary cannot read a committed entry or does
 // not support the cluster's version.
@@ -112,7 +112,8 @@ func Load(mine Process, l shard.Layout, t Timing, saved []SavedEntry, now int64)
 	return c, err
 }
 
-// checkContiguous checks that a log has no gap, neither after its snapshot nor within, and that terms never decrease.
+// checkContiguous checks that a Raft log's entries follow its snapshot and each other without a gap, and that their
+// terms never decrease.
 func checkContiguous(entries []*raftpb.Entry, snapshotIndex uint64) error {
 	for i, entry := range entries {
 		follows := entry.GetIndex() <= snapshotIndex+1
@@ -128,9 +129,9 @@ func checkContiguous(entries []*raftpb.Entry, snapshotIndex uint64) error {
 	return nil
 }
 
-// LedAlone reports, for each shard, whether a node led it without a backup according to the node's saved state. A shard
-// counts only if that is true both after the last committed entry and after the last entry of the log, because the
-// entries in between may have been committed since. It returns ErrSaved, ErrState or ErrVersion.
+// LedAlone reports, for each shard, whether a node led it without a backup according to the node's saved state. The
+// node must lead the shard alone both as of the last committed entry and as of the last entry of the log, because the
+// entries in between may have been committed since. An error wraps ErrSaved, ErrState or ErrVersion.
 func LedAlone(saved []SavedEntry, l shard.Layout, node int, rules map[uint64]EntryRule) ([]bool, error) {
 	alone := make([]bool, l.Shards)
 
@@ -191,11 +192,11 @@ func decodeSaved(saved []SavedEntry) (*raftpb.Snapshot, *raftpb.HardState, []*ra
 			entry := &raftpb.Entry{}
 			err = proto.Unmarshal(s.Value, entry)
 			if err == nil && entry.GetIndex() != index {
-				err = fmt.Errorf("log entry %d is stored under index %d", entry.GetIndex(), index)
+				err = fmt.Errorf("the Raft log entry with index %d is stored under the key for index %d", entry.GetIndex(), index)
 			}
 			entries = append(entries, entry)
 		default:
-			err = fmt.Errorf("unknown key %q", s.Key)
+			err = fmt.Errorf("the saved Raft state has the unknown key %q", s.Key)
 		}
 
 		if err != nil {

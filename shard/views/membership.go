@@ -17,7 +17,7 @@ func isMember(members []uint64, node int, id uint64) bool {
 	return node >= 0 && node < len(members) && members[node] == id
 }
 
-// lastLedAlone returns the last shard that a node leads without a backup in sync, or -1 if there is none.
+// lastLedAlone returns the highest-numbered shard that a node leads without a backup in sync, or -1 if there is none.
 func lastLedAlone(views []shard.View, node int) int {
 	last := -1
 	for s, v := range views {
@@ -29,9 +29,10 @@ func lastLedAlone(views []shard.View, node int) int {
 	return last
 }
 
-// onJoin handles, on the Raft leader, a store that connects but is not a member. The store becomes a Raft learner,
-// except in two cases (rule R13): its node's current store is still responding, or that store was the only one with all
-// writes of some shard. The event is repeated for as long as the store is not a member.
+// onJoin handles, on the Raft leader, a store that connects but is not a member. The store becomes a Raft learner, as
+// the first step towards replacing its node's current store (rule R13). That does not happen while the current store
+// still responds, or if replacing it would lose the only complete replica of a shard. The JoinAsked event is repeated
+// until the store is a member.
 func onJoin(c Service, e *Event, out []Effect) (Service, []Effect) {
 	node := shard.NodeOf(e.Member)
 	if c.Unhealthy || c.Raft.BasicStatus().RaftState != raft.StateLeader {
@@ -65,11 +66,11 @@ func onJoin(c Service, e *Event, out []Effect) (Service, []Effect) {
 
 	// A node has at most one learner, so an earlier one is removed first.
 	change := &raftpb.ConfChangeSingle{Type: raftpb.ConfChangeAddLearnerNode.Enum(), NodeId: proto.Uint64(e.Member)}
-	action := "joins as a learner"
+	action := "joins as a Raft learner, which has no vote until it has caught up"
 	for _, id := range c.Conf.Learners {
 		if shard.NodeOf(id) == node {
 			change = &raftpb.ConfChangeSingle{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: proto.Uint64(id)}
-			action = "is removed as a learner: a newer store of that node wants to join"
+			action = "is removed as a Raft learner: a newer store of that node wants to join"
 		}
 	}
 
@@ -80,14 +81,15 @@ func onJoin(c Service, e *Event, out []Effect) (Service, []Effect) {
 		Text: fmt.Sprintf("store %x of node %d %s", shard.StoreOf(change.GetNodeId()), node, action)})
 }
 
-// mayInherit reports whether member may replace previous, a member that leads shards without a backup. That is allowed
-// if both are the same store, which has the shards' data, or if an operator has accepted the loss.
+// mayInherit reports whether member may replace previous, even though previous leads shards without a backup. That is
+// allowed if both ids belong to the same store, so that no data is lost, or if an operator has accepted the loss.
 func mayInherit(member, previous uint64) bool {
 	return shard.StoreOf(member) == shard.StoreOf(previous) || shard.GenerationOf(member) == shard.Displaces
 }
 
-// promoteLearner proposes that a learner that has caught up replace its node's previous store, in one joint change. It
-// depends only on the Raft configuration, so any later leader can finish what an earlier one began.
+// promoteLearner looks for a Raft learner that has caught up with the log, and proposes that it replace its node's
+// previous store. Both steps form one joint membership change. All progress is recorded in the Raft configuration, so a
+// later Raft leader can finish a replacement that an earlier leader began.
 func promoteLearner(c Service, now int64, out []Effect) (Service, []Effect) {
 	status := c.Raft.BasicStatus()
 	if c.Unhealthy || status.RaftState != raft.StateLeader {
@@ -143,7 +145,8 @@ func validConfChange(c Service, entry *raftpb.Entry) *raftpb.ConfChangeV2 {
 		return nil
 	}
 
-	// Raft leaves a joint configuration with an empty change. No other change is allowed until then.
+	// Raft ends a joint configuration by committing an empty change. While the configuration is joint, no other change
+	// is valid.
 	steps := change.GetChanges()
 	joint := len(c.Conf.VotersOutgoing) > 0
 	if joint && len(steps) == 0 {
@@ -168,7 +171,8 @@ func validConfChange(c Service, entry *raftpb.Entry) *raftpb.ConfChangeV2 {
 		valid = slices.Contains(c.Conf.Learners, id)
 
 	case len(steps) == 2 && kind == raftpb.ConfChangeAddNode && steps[1].GetType() == raftpb.ConfChangeRemoveNode:
-		// This repeats mayInherit, because the views may have changed since the proposal.
+		// Check again, as promoteLearner did with mayInherit, that the replacement is allowed. The views may have
+		// changed since it was proposed.
 		previous := steps[1].GetNodeId()
 		inherits := shard.StoreOf(id) == shard.StoreOf(previous) || shard.GenerationOf(id) == shard.Displaces
 		valid = slices.Contains(c.Conf.Learners, id) && c.State.Members[node] == previous &&
@@ -181,10 +185,10 @@ func validConfChange(c Service, entry *raftpb.Entry) *raftpb.ConfChangeV2 {
 	return change
 }
 
-// replaceMember makes member the store of its node, and returns a log message. In the same step every shard of the node
-// goes out of sync and is led by its other node, because the previous store's promises are no longer valid (rule R13).
-// The exception is a store that rejoins with its data: it keeps the shards that it led without a backup, since no other
-// store has all their writes.
+// replaceMember makes member the store of its node, and returns a log message. Each of the node's shards gets a new
+// view in which the node is an out-of-sync backup, because the previous store's promises are no longer valid
+// (rule R13). The exception is a store that rejoins with its data: it keeps the shards that it led without a backup,
+// since no other store has all their writes.
 func replaceMember(state State, member uint64) (State, string) {
 	node := shard.NodeOf(member)
 	previous := state.Members[node]
@@ -212,6 +216,6 @@ func replaceMember(state State, member uint64) (State, string) {
 		return state, fmt.Sprintf("store %x of node %d has rejoined with its data", shard.StoreOf(member), node)
 	}
 
-	return state, fmt.Sprintf("store %x of node %d has taken the place of %x", shard.StoreOf(member), node,
+	return state, fmt.Sprintf("store %x of node %d has taken the place of store %x", shard.StoreOf(member), node,
 		shard.StoreOf(previous))
 }

@@ -19,8 +19,8 @@ const maxNumber = 1 << 62
 // Values of a Raft message's Context.
 const (
 	// noQuorumContext marks the messages of a leader that has lost contact with the majority. Followers respond to
-	// them, so that the leader can regain contact. But they do not reset their election timers, so a new leader is
-	// still elected in time (rule R6).
+	// them, so that the leader can regain contact. But the followers do not reset their election timers, so they still
+	// elect a new leader in time (rule R6).
 	noQuorumContext = "HearsNobody"
 
 	// campaignTransfer makes Raft consider a vote request even though it has recently heard from its leader.
@@ -28,8 +28,8 @@ const (
 )
 
 // decodeMessage decodes and validates a message from another view service. It returns nil if the message is malformed,
-// is for another store, comes from a replaced store, or is not one that Raft sends to peers. Raft trusts its input, and
-// panics on a message that no correct peer could send.
+// is for another store, comes from a replaced store, or is not one that Raft sends to peers. The checks are needed
+// because Raft trusts its input, and panics on a message that no correct peer could send.
 func decodeMessage(c Service, data []byte) *raftpb.Message {
 	m := &raftpb.Message{}
 	if proto.Unmarshal(data, m) != nil {
@@ -52,7 +52,8 @@ func decodeMessage(c Service, data []byte) *raftpb.Message {
 		return nil
 	}
 
-	// A leader or candidate need not be known here, because it may have joined while this node was away.
+	// Responses and proposals must come from a known voter or learner. Messages from a leader or candidate need not,
+	// because the sender may have joined while this node was down.
 	known := slices.Contains(c.Conf.Voters, from) || slices.Contains(c.Conf.VotersOutgoing, from) ||
 		slices.Contains(c.Conf.Learners, from)
 
@@ -63,7 +64,7 @@ func decodeMessage(c Service, data []byte) *raftpb.Message {
 	case raftpb.MsgSnap:
 		valid = validSnapshot(m.GetSnapshot().GetMetadata(), m.GetTerm())
 	case raftpb.MsgVote, raftpb.MsgPreVote:
-		valid = len(c.Conf.Voters) > 0 // a new store has no log to compare the candidate's with
+		valid = len(c.Conf.Voters) > 0 // a new store must not vote: it has no log to judge the candidate by
 	case raftpb.MsgProp:
 		valid = known && len(m.GetEntries()) > 0
 	case raftpb.MsgAppResp, raftpb.MsgVoteResp, raftpb.MsgPreVoteResp, raftpb.MsgHeartbeatResp:
@@ -76,7 +77,8 @@ func decodeMessage(c Service, data []byte) *raftpb.Message {
 	return m
 }
 
-// validSnapshot reports whether the metadata of a snapshot that was sent in a term is plausible.
+// validSnapshot reports whether a snapshot's metadata is plausible. term is the term of the message that carried the
+// snapshot.
 func validSnapshot(meta *raftpb.SnapshotMetadata, term uint64) bool {
 	if meta.GetIndex() == 0 || meta.GetIndex() >= maxNumber || meta.GetTerm() == 0 || meta.GetTerm() > term {
 		return false
@@ -132,9 +134,9 @@ func proposalMessage(self uint64, e *Event) *raftpb.Message {
 	return &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: proto.Uint64(self), Entries: []*raftpb.Entry{{Data: data}}}
 }
 
-// allowsMessage reports whether a message may be passed to Raft. It rejects two kinds of proposal: this node's own
-// while it is out of contact with the cluster (rule R6), and one with an entry that the cluster's version does not
-// allow. Such an entry would stop every member that cannot read it (rule R22).
+// allowsMessage reports whether a message may be passed to Raft. It rejects this node's own proposals while the node is
+// out of contact with the cluster (rule R6). It also rejects any proposal with an entry that the cluster's protocol
+// version does not allow. Such an entry would stop every member that cannot read it (rule R22).
 func allowsMessage(c Service, m *raftpb.Message) bool {
 	if m.GetType() != raftpb.MsgProp {
 		return true
@@ -173,10 +175,10 @@ func stepRaft(c Service, m *raftpb.Message, now int64) Service {
 	member := isMember(c.State.Members, node, m.GetFrom())
 
 	// A leader never sends a commit index above what this store has acked. If the index is above the end of this log,
-	// the store must have lost entries, so it is a stale copy (rule R23). That holds even if the store does not know
-	// the leader as a member, which only means that it has lost even more.
+	// the store must have lost entries, so it is a stale copy (rule R23). This check also applies if the store does not
+	// know the leader as a member: the store has then lost the entry that added the leader, too.
 	if stored, _ := c.Log.LastIndex(); m.GetType() == raftpb.MsgHeartbeat && m.GetCommit() > stored {
-		c.staleReason = fmt.Sprintf("node %d knows that this store had the Raft log up to %d, but its log ends at %d",
+		c.staleReason = fmt.Sprintf("node %d knows that this store had the Raft log up to index %d, but the store's log ends at index %d",
 			node, m.GetCommit(), stored)
 		m.Commit = proto.Uint64(stored)
 	}
@@ -186,7 +188,7 @@ func stepRaft(c Service, m *raftpb.Message, now int64) Service {
 		m.Context = []byte(campaignTransfer)
 	}
 
-	// A leader is of no use if it has lost its quorum, or if this node cannot send to it (rule R6).
+	// A Raft leader counts as unusable if it has lost its quorum, or if this node cannot send to it (rule R6).
 	usable := !member || c.greeted[node]
 	if string(m.GetContext()) == noQuorumContext {
 		usable = false
@@ -233,14 +235,16 @@ func stepRaft(c Service, m *raftpb.Message, now int64) Service {
 		}
 
 	case raftpb.MsgVoteResp:
-		// The vote may be split between two candidates. Stop waiting for votes, and campaign again in order of rank.
+		// A rejection suggests that the vote is split between two candidates. Stop waiting for votes, and campaign
+		// again after a delay that differs between nodes (see electionTimeoutOf).
 		if m.GetReject() && status.RaftState == raft.StateCandidate && m.GetTerm() == status.GetTerm() {
 			c.awaitingVotes = true
 			c.nextCampaign = now + c.electionTimeout - c.Timing.Campaign
 		}
 
 	case raftpb.MsgVote:
-		// Give the candidate that got this node's vote time to win. The voters' timeouts differ by rank.
+		// Give the candidate that got this node's vote time to win. Each voter waits for a different time, so that they
+		// do not all campaign at once if the candidate fails.
 		if status.GetVote() == m.GetFrom() && status.GetTerm() == m.GetTerm() {
 			c.nextCampaign = max(c.nextCampaign, now+c.electionTimeout)
 		}
@@ -250,9 +254,9 @@ func stepRaft(c Service, m *raftpb.Message, now int64) Service {
 }
 
 // overridesLeader reports whether a member's vote request must be considered even though this node is in contact with a
-// leader (rule R12). There are two cases. A real vote request has passed the pre-vote, so a majority had lost the
-// leader, even if a stall of all disks has delayed the request until the leader was back. And a pre-vote request from
-// the leader itself shows that it no longer leads.
+// leader (rule R12). A real vote request always must: its sender has won a pre-vote, which shows that a majority had
+// lost the leader. The request may merely be late, for example after a stall of all disks. A pre-vote request must be
+// considered only if it comes from the leader itself, which shows that the leader has stepped down.
 func overridesLeader(m *raftpb.Message, lead uint64) bool {
 	return m.GetType() == raftpb.MsgVote || m.GetType() == raftpb.MsgPreVote && m.GetFrom() == lead
 }

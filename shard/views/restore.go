@@ -33,21 +33,22 @@ func LastState(c Service) (State, uint64, error) {
 
 // Recovery is the input from which "node recover" builds the new cluster state.
 type Recovery struct {
-	Known   []State        // the last states of the stores, all of one cluster; none if all have lost theirs
-	Members []uint64       // by node: the member id of the store that it continues with; 0 if it has none
-	Winners []shard.Winner // by shard
-	Epoch   uint64         // shard.RecoveryEpoch
+	Known   []State        // each store's last cluster state, all from one cluster; empty if no store has one
+	Members []uint64       // for each node, the member id of the store that it will use; 0 if it has no store
+	Winners []shard.Winner // for each shard, the node that will lead it
+	Epoch   uint64         // the epoch of all recovered views, from shard.RecoveryEpoch
 }
 
 // RecoveredEntries returns the saved state that every store of a recovered cluster gets.
 //
-// Each shard's winner leads it without a backup, so the other replica is compared and repaired before it is used. No
-// start is recorded, so no store is mistaken for a stale copy (rule R23). Raft's index and term are both set to the
-// recovery epoch, so a store that was left out of the recovery can never win an election with the abandoned history.
+// Each shard is led, without a backup, by the node that r.Winners names. The other replica is therefore compared and
+// repaired before it is used. The state records no process starts, so no store is mistaken for a stale copy (rule R23).
+// Raft's index and term are both set to r.Epoch, which exceeds any earlier value. So a store that was left out of the
+// recovery can never win an election with its outdated log.
 //
-// A node without a store gets a placeholder member, which does not vote. A new store later replaces the placeholder as
-// it would a lost store (rule R13). The node's former store is listed as replaced, so if it turns up again it is
-// rejected rather than overwritten.
+// A node without a store gets a placeholder member, which does not vote. A new store later replaces the placeholder, in
+// the same way that it would replace a lost store (rule R13). The node's former store is listed as replaced, so if it
+// turns up again it is rejected rather than overwritten.
 func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
 	state := State{
 		Index:   r.Epoch,
@@ -75,7 +76,7 @@ func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
 		state.Views[s] = shard.View{Epoch: r.Epoch, Leader: leader, Backup: backup}
 	}
 
-	state.Incarnation = shard.TaggedIncarnation(state.Members, state.Views) // kept only if no store has one
+	state.Incarnation = shard.TaggedIncarnation(state.Members, state.Views) // used only if r.Known is empty
 	for _, known := range slices.SortedFunc(slices.Values(r.Known), byIndex) {
 		state.Incarnation = known.Incarnation
 		state.Version = max(state.Version, known.Version)

@@ -10,14 +10,14 @@ import (
 // Timing holds the timeouts of the view service, in ns. Raft's own election timeouts are random, and too long for the
 // latency budget of a request. So only the Raft leader is ticked, and this package runs the election timers itself.
 type Timing struct {
-	Forget   int64 // time without contact with the leader after which this node may vote for another
-	Campaign int64 // time without contact after which the first node in rank campaigns
-	Rank     int64 // extra delay for each further rank
+	Forget   int64 // time without contact with the Raft leader after which this node may vote for another node
+	Campaign int64 // time without a Raft leader after which the next node in the ring starts an election
+	Rank     int64 // extra delay before an election, per further step in the ring (see electionTimeoutOf)
 	Absent   int64 // time without contact with a member after which another store may replace it
 	Gap      int64 // a longer gap between two ticks means that this process was paused, so the timers restart
 
-	// RaiseAfter is how long all members must have supported the next version before the cluster switches to it. Until
-	// then any node may be downgraded.
+	// RaiseAfter is how long all members must have supported the next protocol version before the cluster switches to
+	// it. Until then any node may be downgraded.
 	RaiseAfter int64
 }
 
@@ -30,15 +30,15 @@ const (
 	electionTicks  = 15   // ticks after which a leader checks its quorum, and steps down without one
 
 	confChangeEvery = 100e6 // min ns between two membership or version changes that one leader proposes
-	startEvery      = 30e6  // ns between two proposals of this process's start
+	startEvery      = 30e6  // ns between two proposals of the entry that records this process's start
 	retrySnapshot   = 200e6 // ns after which a snapshot that was sent counts as lost
 
-	compactEvery = 512 // entries between two snapshots
-	keepEntries  = 64  // entries kept before a snapshot, so that a node that is slightly behind needs no snapshot
+	compactEvery = 512 // Raft log entries between two snapshots of the cluster state
+	keepEntries  = 64  // log entries that compaction keeps, so that a slightly lagging node needs no snapshot
 
-	maxMessageBytes     = 256 << 10 // max size of the entries in one message
-	maxUncommittedBytes = 1 << 20   // max size of the entries that are proposed but not committed
-	maxInflightMessages = 64        // unacked append messages to one node
+	maxMessageBytes     = 256 << 10 // max bytes of Raft entries in one message
+	maxUncommittedBytes = 1 << 20   // max bytes of Raft entries that are proposed but not committed
+	maxInflightMessages = 64        // max number of unacked Raft append messages to one node
 )
 
 // Process identifies one run of a node on its store, and describes what its binary supports.
@@ -46,8 +46,8 @@ type Process struct {
 	Member      uint64
 	Start       Start
 	Former      []uint64             // nonces of the earlier starts that the store remembers, newest first
-	Least, Most uint64               // min and max supported version
-	Rules       map[uint64]EntryRule // the supported kinds of entry
+	Least, Most uint64               // lowest and highest protocol version that the binary supports
+	Rules       map[uint64]EntryRule // the kinds of Raft log entry that the binary supports, by number
 }
 
 // Service is one node's part in the agreement on the cluster state. Step takes it and returns it by value, but it holds
@@ -61,19 +61,20 @@ type Service struct {
 	Layout    shard.Layout
 	Timing    Timing
 	Raft      *raft.RawNode
-	Log       *raft.MemoryStorage // mirrors what is on disk
+	Log       *raft.MemoryStorage // in-memory copy of the Raft log that is on disk
 	State     State
-	Conf      *raftpb.ConfState // voters and learners as of State
+	Conf      *raftpb.ConfState // Raft's voters and learners at the log index State.Index
 	Unhealthy bool              // the disk is unhealthy, so this node takes no part in Raft (rule R12)
 	Lead      uint64            // member id of the Raft leader; 0 while none is known
 	Term      uint64            // the current Raft term; invariant: it never decreases
 
 	// CatchingUp means that State may still be missing decisions from before this process started (rule R8).
 	//
-	// Invariant: it is cleared only once State has this process's start, and is never set again.
+	// Invariant: it is cleared only once State.Starts records this process, and is never set again.
 	CatchingUp bool
 
-	// Over means that the service has stopped, because this binary or store may not be in the cluster (rules R22, R23).
+	// Over means that the service has stopped for good, because this binary is incompatible with the cluster (rule R22)
+	// or this store is a stale copy (rule R23).
 	//
 	// Invariant: once it is set, it stays set and State does not change.
 	Over bool
@@ -82,31 +83,30 @@ type Service struct {
 	Heard []Heard
 
 	// Elections.
-	lastContact     []int64 // by node: time of its last message; on a leader, no earlier than its election
-	lastLeader      int     // node of the latest known leader; -1 before the first
+	lastContact     []int64 // by node: when its last message arrived, or when this node became leader if later
+	lastLeader      int     // node number of the latest known Raft leader; -1 until one is known
 	leaderHeardAt   int64   // time of the last contact with the leader
 	tickedAt        int64   // time of the last tick
-	nextCampaign    int64   // this node does not campaign before then
-	campaignedAt    int64   // time of its last campaign after a timeout
-	electionTimeout int64   // how long after leaderHeardAt it campaigns
-	awaitingVotes   bool    // this election's timeout has already been extended
+	nextCampaign    int64   // earliest time at which this node may campaign (start an election) again
+	campaignedAt    int64   // when this node last campaigned because its election timeout had expired
+	electionTimeout int64   // ns after leaderHeardAt at which this node campaigns
+	awaitingVotes   bool    // this node, as candidate, may not extend its wait for votes again in this election
 	inContact       bool    // the result of hasContact at the start of this step
 
 	// Work of the Raft leader.
-	nextConfChange    int64  // it proposes no membership change before then
-	nextSnapshotRetry int64  // it does not check for lost snapshots before then
-	upgradableSince   int64  // since when all members have supported the next version; 0 if they do not
-	rejectedJoiner    uint64 // the last store whose rejection it logged
+	nextConfChange    int64  // earliest time at which the leader may propose another membership change
+	nextSnapshotRetry int64  // time at which the leader next checks for snapshots that were lost in transit
+	upgradableSince   int64  // time from which all members have supported the next protocol version; 0 if not all do
+	rejectedJoiner    uint64 // member id of the last store that was refused, so that each refusal is logged once
 
 	// Starts and stale copies (rules R8, R23).
 	starts            []Start // this process's start, then the earlier ones that the store remembers
 	startEntry        []byte  // the log entry that announces this process's start
-	nextStartProposal int64   // startEntry is not proposed before then
+	nextStartProposal int64   // earliest time at which startEntry may be proposed again
 	staleReason       string  // the evidence that this store is a stale copy of itself; "" if there is none
 
-	// greeted tells, for each node, whether that node has reported on the current connection the last start of this
-	// store that it knows of. Nothing is sent to a node until it has, because the report may reveal that this store is
-	// a stale copy.
+	// greeted[n] is true once node n has reported, on the current connection, the latest start of this store that n
+	// knows of. Nothing is sent to n before that report, because the report may reveal that this store is a stale copy.
 	greeted []bool
 
 	// published is the index of the last State that StateChanged reported.
@@ -115,16 +115,16 @@ type Service struct {
 	published uint64
 
 	// Storage.
-	queue         []queuedWrite // what must be stored, in order
-	saving        int           // how many of those the Save in flight covers; invariant: at most len(queue)
+	queue         []queuedWrite // the Raft data that must be stored, in order
+	saving        int           // number of queue elements that are being saved; invariant: at most len(queue)
 	confChanged   bool          // a membership change was applied, and its commit index must be stored
 	hardState     *raftpb.HardState
-	firstIndex    uint64 // first log entry on disk
-	lastIndex     uint64 // last log entry on disk
-	snapshotIndex uint64 // latest snapshot on disk; invariant: it never decreases, and is at most lastIndex
+	firstIndex    uint64 // index of the first Raft log entry on disk
+	lastIndex     uint64 // index of the last Raft log entry on disk
+	snapshotIndex uint64 // index of the latest snapshot on disk; invariant: never decreases, at most lastIndex
 }
 
-// Heard is the start of a process that takes part in the cluster, and the member id of its store.
+// Heard identifies a process that was seen taking part in the cluster, by its store's member id and its Start.
 type Heard struct {
 	Member uint64
 	Start  Start
@@ -140,13 +140,13 @@ const (
 	ProposalAsked                        // propose Proposals or Entry; the caller repeats until State shows the outcome
 	Saved                                // the entries of the last Save are synced to disk
 	DiskChanged                          // the disk has become Unhealthy, or healthy again
-	JoinAsked                            // the store Member connected, with Start; only the Raft leader acts on it
-	PeerGreeted                          // node To is connected, and the latest start of this store that it knows is Start
+	JoinAsked                            // store Member connected, as process Start; only the Raft leader acts on it
+	PeerGreeted                          // node To connected; Start is the latest start of this store that it knows of
 	PeerParted                           // the connection to node To broke
 
-	// StartHeard reports that the process identified by Start, on the store Member, takes part in the cluster. A
-	// process does so only after it has checked its store against the last start that this node knows of, so its store
-	// is not a stale copy (rule R23).
+	// StartHeard reports that the process identified by Start, on the store Member, takes part in the cluster. Its
+	// store cannot be a stale copy: before a process takes part, it checks that its store remembers the last start that
+	// this node knows of (rule R23).
 	StartHeard
 )
 
@@ -168,17 +168,17 @@ type EffectKind uint8
 
 // The effects. Each comment names the fields of Effect that are set.
 const (
-	Save         EffectKind = iota + 1 // store Entries in one synced batch, then report Saved; one is in flight at most
-	SendMessage                        // send Data to the view service of node To; it may be lost
-	StateChanged                       // State is the latest state; reported only while this store is a member
+	Save         EffectKind = iota + 1 // store and sync Entries as one batch, then report Saved; one Save at a time
+	SendMessage                        // send Data to the view service of node To; delivery is not guaranteed
+	StateChanged                       // State is the latest cluster state; sent only while this store is a member
 	Elected                            // Member is the new Raft leader: repeat open proposals immediately
 	Note                               // log Text
 
 	// Halt ends the process immediately, because this binary is incompatible with the cluster. Text says why.
 	Halt
 
-	// Outdated reports that this store is a stale copy of itself, with the evidence in Text. Nothing in it may be used,
-	// and a new, empty store must replace it.
+	// Outdated reports that this store is a stale copy of itself, with the evidence in Text. Nothing in the store may
+	// be used, and a new, empty store must replace it.
 	Outdated
 )
 

@@ -11,8 +11,9 @@ import (
 // value means none.
 //
 // A store remembers the nonces of its recent starts. If the cluster knows of a start that the store does not remember,
-// the store is a stale copy of itself, no matter how often the copy has been started since (rule R23). A start that is
-// too old to be remembered has the same effect, even if it was the store's own.
+// the store is a stale copy of itself, no matter how often the copy has been started since (rule R23). The store also
+// counts as a stale copy if the start that the cluster knows is too old to be remembered, even if that start did happen
+// on this store.
 type Start struct{ Number, Nonce uint64 }
 
 // FormerStarts is how many starts before the current one a store remembers.
@@ -36,8 +37,8 @@ func isStaleCopy(remembered []Start, known Start) bool {
 }
 
 // onStartHeard records the start of a member's process that takes part in the cluster. In contrast, the start in a
-// JoinAsked event is never recorded: that process may run on a stale copy, and must first be checked against the last
-// known start.
+// JoinAsked event is never recorded: that process may run on a stale copy, since it has not yet checked that its store
+// remembers the last start that this node knows of.
 func onStartHeard(c Service, e *Event) Service {
 	node := shard.NodeOf(e.Member)
 	if !isMember(c.State.Members, node, e.Member) {
@@ -51,15 +52,16 @@ func onStartHeard(c Service, e *Event) Service {
 	return c
 }
 
-// onConnection handles a connection to another node that opens or breaks. Raft sends nothing to a node until that node
-// has reported the last start of this store that it knows of, and this store remembers that start (rule R23).
+// onConnection handles a connection to another node that opens or breaks. On a new connection, the other node reports
+// the last start of this store that it knows of. Raft sends that node nothing until the report has arrived and names a
+// start that this store remembers (rule R23).
 func onConnection(c Service, e *Event) Service {
 	if e.To < 0 || e.To >= len(c.greeted) {
 		return c
 	}
 
 	if e.Kind == PeerGreeted && isStaleCopy(c.starts, e.Start) {
-		c.staleReason = fmt.Sprintf("node %d knows start %d of this store (process %x)", e.To, e.Start.Number, e.Start.Nonce)
+		c.staleReason = fmt.Sprintf("node %d knows start %d of this store (process nonce %x), which the store does not remember", e.To, e.Start.Number, e.Start.Nonce)
 		return c
 	}
 
@@ -68,8 +70,8 @@ func onConnection(c Service, e *Event) Service {
 	return c
 }
 
-// KnownStart returns the latest start of a member's store that a view service knows, from the cluster state or from a
-// StartHeard event. It returns zero for a store that is not a member.
+// KnownStart returns the latest known process start on a member's store. The start comes from the cluster state or from
+// a StartHeard event. It returns zero for a store that is not a member.
 func KnownStart(c Service, member uint64) Start {
 	node := shard.NodeOf(member)
 	if !isMember(c.State.Members, node, member) {

@@ -18,40 +18,42 @@ import (
 //
 // Invariant: Views has one element for each shard. Members, Starts and Speaks have one for each node.
 type State struct {
-	Index       uint64   // invariant: it never decreases, and nothing else changes unless it increases
-	Version     uint64   // the version that nodes use on the wire and on disk; invariant: it never decreases
+	Index       uint64   // Raft index; invariant: it never decreases, and grows whenever the state changes
+	Version     uint64   // the cluster's active protocol version; invariant: it never decreases
 	Incarnation [16]byte // identifies the cluster; invariant: it never changes
 
 	// Views holds the view of each shard.
 	//
-	// Invariant: its leader and backup are the two nodes of shard.Pair. A view changes only to a later epoch. From one
-	// epoch to the next, a backup that is out of sync becomes leader only if the leader's store is replaced (rules R6,
-	// R13).
+	// Invariant: a view's leader and backup are the two nodes of shard.Pair. A view changes only to a later epoch. From
+	// one epoch to the next, a backup that is out of sync becomes leader only if the leader's store is replaced
+	// (rules R6, R13).
 	Views []shard.View
 
 	// Members holds the member id of each node's store.
 	//
-	// Invariant: each id belongs to its node and is not in Replaced. An id that leaves Members enters Replaced.
+	// Invariant: shard.NodeOf(Members[i]) is i, and no member is also in Replaced. An id that is removed from Members
+	// is added to Replaced.
 	Members []uint64
 
-	// Starts holds the latest start of each node's store, or zero before its first.
+	// Starts identifies, for each node, the latest process that started on the node's store. An element is zero until
+	// the store's first start is recorded.
 	//
 	// Invariant: a member's start number never decreases (rule R23).
 	Starts []Start
 
-	Speaks   []uint64 // by node: the max protocol version that its latest process supports
-	Replaced []uint64 // former members, oldest first, which may never return; invariant: it is append-only
+	Speaks   []uint64 // for each node, the highest protocol version that its latest process supports
+	Replaced []uint64 // ids of former members, oldest first, which may never rejoin; invariant: append-only
 }
 
-// ErrState means that bytes are not a valid encoding of a State or of a log entry's numbers.
+// ErrState means that an encoded State, or the content of a Raft log entry, is malformed.
 var ErrState = errors.New("invalid cluster state record")
 
 // stateFormat is the version of the encoding of a State.
 const stateFormat = 2
 
 // Decide returns the views after some proposals, without modifying the views passed in. Each proposal succeeds or fails
-// by itself (rule R6). It must be for the current epoch and keep the same two nodes, and it must not make an
-// out-of-sync backup the leader.
+// by itself (rule R6). To succeed, a proposal must be based on the shard's current epoch and keep the same two nodes,
+// and it must not make an out-of-sync backup the leader.
 func Decide(views []shard.View, proposals []shard.Proposal) []shard.View {
 	views = slices.Clone(views)
 
@@ -129,10 +131,11 @@ func proposalsOf(numbers []uint64) ([]shard.Proposal, error) {
 	return proposals, nil
 }
 
-// stateHeader is how many numbers of an encoded State precede its lists.
+// stateHeader is how many numbers of an encoded State precede the contents of its slices.
 const stateHeader = 8
 
-// stateNumbers converts a state to numbers: a header, then the lists.
+// stateNumbers flattens a state into numbers for encoding: a header of stateHeader numbers, then the contents of the
+// state's slices.
 func stateNumbers(state State) []uint64 {
 	numbers := []uint64{
 		stateFormat,
@@ -158,8 +161,8 @@ func stateNumbers(state State) []uint64 {
 	return numbers
 }
 
-// readState decodes the state of a cluster with the layout l. Every error is an ErrState. For a newer format it is also
-// an ErrVersion.
+// readState decodes the state of a cluster with the layout l. Every error wraps ErrState. If the data has a newer
+// format than this binary reads, the error also wraps ErrVersion.
 func readState(data []byte, l shard.Layout) (State, error) {
 	var numbers []uint64
 	reader := bytes.NewReader(data)
@@ -182,7 +185,7 @@ func readState(data []byte, l shard.Layout) (State, error) {
 	shards := numbers[6]
 	replaced := numbers[7]
 	if nodes != uint64(l.Nodes) || shards != uint64(l.Shards) {
-		return State{}, fmt.Errorf("%w: the state has %d nodes and %d shards, expected %d and %d", ErrState, nodes, shards,
+		return State{}, fmt.Errorf("%w: the state has %d nodes and %d shards, but this node expects %d nodes and %d shards", ErrState, nodes, shards,
 			l.Nodes, l.Shards)
 	}
 	if replaced > uint64(len(numbers)) || uint64(len(numbers)) != stateHeader+4*nodes+replaced+4*shards {

@@ -13,7 +13,8 @@ import (
 // deterministic.
 //
 // Votes, vote requests and acks are sent only after the data that they depend on is stored. Heartbeats and appends do
-// not wait for this node's disk; DiskChanged takes a node with an unhealthy disk out of Raft instead.
+// not wait for this node's disk. So that a node with an unhealthy disk does not remain the Raft leader, a DiskChanged
+// event makes it stop taking part in Raft.
 func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 	if c.Over {
 		return c, out
@@ -59,7 +60,7 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 		var snapshot *raftpb.Snapshot
 		c, snapshot, out = onSaved(c, out)
 		if snapshot != nil {
-			c.State, _ = readState(snapshot.GetData(), c.Layout) // validated when it was received
+			c.State, _ = readState(snapshot.GetData(), c.Layout) // cannot fail: the snapshot was validated on arrival
 		}
 	}
 	c, out = checkIdentity(c, snapshotErr, out)
@@ -75,7 +76,8 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 				c, out, err = applyEntry(c, entry, out)
 				c, out = checkIdentity(c, err, out)
 
-				// A new member may need a snapshot, and accepts only one that lists it.
+				// Take a snapshot after each membership change. A new member may need a snapshot, and Raft accepts only
+				// one whose configuration includes that member.
 				if entry.GetType() != raftpb.EntryNormal && !c.Over {
 					_, _ = c.Log.CreateSnapshot(c.State.Index, c.Conf, packNumbers(stateNumbers(c.State)))
 				}
@@ -105,8 +107,8 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 }
 
 // publish reports a new cluster state and a new Raft leader. It reports no state until the state is known to include
-// every decision from before this process started. To find that out, it proposes an entry that records this process's
-// start: once that entry is applied, so are all earlier ones (rule R8).
+// every decision from before this process started. To reach that point, publish proposes an entry that records this
+// process's start. Once that entry is applied, so are all earlier entries (rule R8).
 func publish(c Service, out []Effect) (Service, []Effect) {
 	if c.Over {
 		return c, out
@@ -134,10 +136,10 @@ func publish(c Service, out []Effect) (Service, []Effect) {
 	return c, out
 }
 
-// checkIdentity compares this process with the cluster state. It ends CatchingUp once the state has this process's
-// start (rule R8). It stops the service in two cases:
+// checkIdentity compares this process with the cluster state. It clears CatchingUp once the state records this
+// process's start (rule R8). It stops the service in two cases:
 //
-//   - The binary does not support the cluster's version, or readErr shows that it cannot read a decision (rule R22).
+//   - The binary does not support the cluster's version, or readErr shows that it cannot read Raft data (rule R22).
 //   - The store is a stale copy of itself, so it may be missing votes and promises made in its name (rule R23).
 func checkIdentity(c Service, readErr error, out []Effect) (Service, []Effect) {
 	var known Start
@@ -154,7 +156,7 @@ func checkIdentity(c Service, readErr error, out []Effect) (Service, []Effect) {
 
 	stale := c.staleReason
 	if stale == "" && isStaleCopy(c.starts, known) {
-		stale = fmt.Sprintf("the cluster state records start %d of this store (process %x)", known.Number, known.Nonce)
+		stale = fmt.Sprintf("the cluster state records start %d of this store (process nonce %x), which the store does not remember", known.Number, known.Nonce)
 	}
 
 	stop := Effect{Kind: Halt}
@@ -169,7 +171,7 @@ func checkIdentity(c Service, readErr error, out []Effect) (Service, []Effect) {
 			version, c.Mine.Least, c.Mine.Most)
 	case stale != "":
 		stop.Kind = Outdated
-		stop.Text = fmt.Sprintf("%s, and this is start %d (process %x)", stale, c.Mine.Start.Number, c.Mine.Start.Nonce)
+		stop.Text = fmt.Sprintf("%s, and this is start %d (process nonce %x) of the store", stale, c.Mine.Start.Number, c.Mine.Start.Nonce)
 	default:
 		return c, out
 	}

@@ -14,17 +14,17 @@ import (
 // ErrSaved means that a view service cannot start from its saved state.
 var ErrSaved = errors.New("corrupt Raft state")
 
-// SavedEntry is one change to the saved state: it sets Key to Value, or deletes it.
+// SavedEntry is one change to the Raft state on disk: it sets Key to Value, or deletes Key if Delete is set.
 type SavedEntry struct {
 	Key    string
 	Value  []byte
 	Delete bool
 }
 
-// The keys of the saved state.
+// The keys under which the Raft state is saved on disk.
 const (
 	keySnapshot = "s"
-	keyHard     = "h" // Raft's hard state
+	keyHard     = "h" // Raft's hard state: term, vote and commit index
 	keyEntry    = "e" // followed by the index of the log entry, as 8 bytes big-endian
 )
 
@@ -41,7 +41,7 @@ func marshal(m proto.Message) []byte {
 
 // queuedWrite is data that Raft wants stored, with the messages that must wait for it.
 type queuedWrite struct {
-	write *raftpb.Message // entries, hard state, snapshot, and the responses that ack them; may be nil
+	write *raftpb.Message // the entries, hard state or snapshot to store, with their acks; may be nil
 	then  []*raftpb.Message
 }
 
@@ -64,10 +64,12 @@ func drainReady(c Service, out []Effect) (Service, *raftpb.Message, []Effect) {
 			committed = m
 
 		case m.GetTo() != c.Self && !isGreeted(c.greeted, node):
-			// Dropped: the receiver has not yet reported which start of this store it knows (rule R23).
+			// Drop the message. The receiver has not yet reported the last start of this store that it knows of, so
+			// this store might still turn out to be a stale copy (rule R23).
 
 		case fromLeader || kind == raftpb.MsgHeartbeatResp || kind == raftpb.MsgProp:
-			// These promise nothing about this node's disk, so they need not wait for it.
+			// Heartbeats, their responses, appends and proposals make no claim about what this node has stored, so they
+			// are sent without waiting for the disk.
 			if fromLeader && !c.inContact && c.Lead == c.Self {
 				m.Context = []byte(noQuorumContext)
 			}
@@ -80,7 +82,8 @@ func drainReady(c Service, out []Effect) (Service, *raftpb.Message, []Effect) {
 	}
 
 	if len(held) > 0 {
-		// With nothing new to store, the messages still wait for the Save in flight.
+		// The held messages are sent once the last queued write is stored. If every queued write is already being
+		// saved, queue an empty write for the messages to follow.
 		if len(c.queue) == c.saving {
 			c.queue = append(c.queue, queuedWrite{})
 		}
@@ -124,7 +127,7 @@ func buildBatch(c Service) (Service, []SavedEntry) {
 			batch = append(batch, SavedEntry{Key: entryKey(end), Value: marshal(entry)})
 		}
 
-		// New entries that overwrite a part of the log also invalidate everything after them.
+		// If the new entries overwrite part of the log, delete the old entries that follow them.
 		if end > 0 {
 			for i := end + 1; i <= c.lastIndex; i++ {
 				batch = append(batch, SavedEntry{Key: entryKey(i), Delete: true})
@@ -156,7 +159,8 @@ func buildBatch(c Service) (Service, []SavedEntry) {
 	}
 
 	if !installed && c.State.Index >= c.snapshotIndex+compactEvery {
-		// This fails if the last entry was a membership change, in which case the snapshot exists already.
+		// CreateSnapshot fails if the last entry was a membership change. That is harmless: Step has then already
+		// created the snapshot.
 		_, _ = c.Log.CreateSnapshot(c.State.Index, c.Conf, packNumbers(stateNumbers(c.State)))
 		snapshot, _ := c.Log.Snapshot()
 		batch = append(batch, SavedEntry{Key: keySnapshot, Value: marshal(snapshot)})
@@ -174,7 +178,7 @@ func buildBatch(c Service) (Service, []SavedEntry) {
 }
 
 // onSaved tells Raft that the batch in flight is stored, and sends the messages that waited for it. If the batch
-// installed a snapshot, it returns that.
+// installed a snapshot, onSaved returns that snapshot.
 func onSaved(c Service, out []Effect) (Service, *raftpb.Snapshot, []Effect) {
 	var installed *raftpb.Snapshot
 
