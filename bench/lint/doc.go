@@ -5,5 +5,5 @@
 //
 //	go test ./bench/lint -run TestHouseRules -lint.only=gateway/rest,node
 //
-// Every package needs a row in one of the imports_*_test.go files, which lists what it may import.
+// Every package needs a row in one of the imports_*_test.go files, listing what the package may import.
 package lint

@@ -1,6 +1,6 @@
 // Command pgrest serves Tandem's single-user REST endpoints from PostgreSQL, as a minimal custom service would. It is
-// the baseline against which bench/compare.sh measures Tandem. It has no lists, preconditions or deadlines, which can
-// only make it faster.
+// the baseline against which bench/compare.sh measures Tandem. It omits lists, preconditions and deadlines, so any bias
+// in the comparison favors PostgreSQL.
 package main
 
 import (
@@ -75,7 +75,8 @@ func handleID(pool *pgxpool.Pool, query string) httprouter.Handle {
 	}
 }
 
-// respond writes the user in a row with successStatus, or only noRowStatus if the query returned no row.
+// respond sends the user that row contains, with successStatus. If the query returned no row, it sends noRowStatus
+// without a body.
 func respond(w http.ResponseWriter, row pgx.Row, successStatus, noRowStatus int) {
 	u := user{}
 	err := row.Scan(&u.ID, &u.Name, &u.Email, &u.Group)

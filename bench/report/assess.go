@@ -58,7 +58,7 @@ func Assess(o load.Outcome, job load.Job, flags load.Flags, began time.Time) Rep
 type checks struct {
 	histories consistency.Result
 	counts    int      // the number of counts and list totals that were checked
-	badCounts []string // describes those that were out of bounds
+	badCounts []string // one message for each count or total that was out of bounds
 }
 
 // checkConsistency checks the histories and the counts concurrently.
@@ -83,7 +83,7 @@ func checkConsistency(o load.Outcome, job load.Job, flags load.Flags) checks {
 func findWrong(o load.Outcome, job load.Job, checked checks) []string {
 	var wrong []string
 
-	// One example per operation kind is enough: the others usually have the same cause.
+	// Report one incorrect response per operation kind, because further ones usually have the same cause.
 	shown := map[string]bool{}
 	for _, s := range o.Tally.Wrong {
 		if shown[s.Op.Kind] {

@@ -15,7 +15,7 @@ type JUnitSuites struct {
 	Suite   junitSuite `xml:"testsuite"`
 }
 
-// junitSuite is one run. Time is in seconds.
+// junitSuite holds the results of one bench run. Time is in seconds.
 type junitSuite struct {
 	Name     string      `xml:"name,attr"`
 	Tests    int         `xml:"tests,attr"`
@@ -27,7 +27,7 @@ type junitSuite struct {
 	Cases    []JUnitCase `xml:"testcase"`
 }
 
-// JUnitCase is one check. It passed unless Failure, Error or Skipped is set; at most one of them is.
+// JUnitCase is one check. At most one of Failure, Error and Skipped is set; if none is, the check passed.
 type JUnitCase struct {
 	Class   string     `xml:"classname,attr"`
 	Name    string     `xml:"name,attr"`

@@ -23,7 +23,7 @@ var pageTemplate string
 //go:embed style.html.tmpl
 var StyleTemplate string
 
-// maxNines is the end of the percentile axis, whose unit is the number of nines: 2 is 99 %, and 3 is 99.9 %.
+// maxNines is the upper end of the percentile axis, whose unit is the number of nines: 2 is 99 %, and 3 is 99.9 %.
 const maxNines = 5.2
 
 // CurveChart returns an empty chart for percentile curves, with a horizontal line at limit milliseconds.

@@ -15,9 +15,9 @@ import (
 )
 
 // Publish writes a report to dir as JSON, HTML and a percentile curve, and then prints text. The files come first,
-// because stdout may be closed. Publish returns the verdict as an error if the run did not pass. If a file cannot be
-// written, or the caller passes an earlier error as failed, it returns that error instead, unless the verdict is
-// ExitWrong.
+// because stdout may be closed. failed is an earlier error of the caller's, or nil. The result is the first of these
+// that applies: the verdict if it is ExitWrong; failed and any error from writing the files; the verdict if the run did
+// not pass; nil.
 func Publish(r Report, dir, text string, failed error) error {
 	pagePath := filepath.Join(dir, "report.html")
 	page, err := renderPage(r, chartsOf(r))

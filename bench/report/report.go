@@ -30,17 +30,17 @@ type Report struct {
 	Histories  consistency.Result     `json:"histories"`
 	Counts     int                    `json:"countsChecked"`
 	ReadBack   string                 `json:"readBack,omitempty"`
-	Skipped    []string               `json:"notJudged,omitempty"` // checks of features that the target does not support
-	// Touched has, per operation, request counts indexed by the number of nodes involved.
+	Skipped    []string               `json:"notJudged,omitempty"` // checks of features that the target lacks
+	// Touched[kind][n] is the number of requests of that operation kind that involved n nodes.
 	Touched map[string][]uint64 `json:"nodesTouched,omitempty"`
 	Knee    []KneeAttempt       `json:"knee,omitempty"`
 
 	Assertions []verdict.AssertionResult `json:"assertions,omitempty"`
 	From       time.Duration             `json:"from"` // start of the run phase, relative to the whole job
-	// The latencies of the run phase, measured from each request's scheduled start.
+	// Histogram holds the latencies of the run phase, measured from each request's scheduled start.
 	Histogram *hdrhistogram.Snapshot `json:"-"`
 
-	Replication *load.Replication `json:"replication,omitempty"` // nil if the target does not report it
+	Replication *load.Replication `json:"replication,omitempty"` // nil if the target reports no replica state
 }
 
 // Latency summarizes a latency distribution.
@@ -99,7 +99,7 @@ type KneeAttempt struct {
 	P99              time.Duration `json:"p99"`
 	Max              time.Duration `json:"max"`
 	Stall            time.Duration `json:"stall"`
-	Failure          string        `json:"why,omitempty"` // why the rate is not sustainable
+	Failure          string        `json:"why,omitempty"` // why the rate is not sustainable; "" if it is
 	GeneratorLimited bool          `json:"own,omitempty"` // the generator, not the target, was the limit
 	Wrong            string        `json:"wrong,omitempty"`
 }

@@ -28,7 +28,7 @@ func LatencyOf(h *hdrhistogram.Histogram) Latency {
 	}
 }
 
-// OperationsOf returns one row per group, sorted by phase and operation kind.
+// OperationsOf returns the statistics of each phase and operation kind, sorted by phase and then by kind.
 func OperationsOf(groups map[load.GroupKey]load.Group) []Operation {
 	rows := []Operation{}
 	for key, g := range groups {
@@ -52,7 +52,7 @@ func OperationsOf(groups map[load.GroupKey]load.Group) []Operation {
 	return rows
 }
 
-// timelineOf returns the intervals of a tally, with times relative to runStart.
+// timelineOf returns the statistics of each time slot in t, with times relative to runStart.
 func timelineOf(t load.Tally, runStart time.Duration) []Interval {
 	intervals := []Interval{}
 	for _, i := range slices.Sorted(maps.Keys(t.Slots)) {
@@ -104,9 +104,11 @@ func CurveOf(groups map[load.GroupKey]load.Group) []Percentile {
 	return curve
 }
 
-// faultsOf measures the impact of each event on the responses until the next event. It sorts o.Events in place.
+// faultsOf measures how each fault event affected the responses between that event and the next. It sorts o.Events in
+// place.
 func faultsOf(o load.Outcome) []Fault {
-	// If an outage or gap had not ended by the end of the run, count it until the last request.
+	// An outage (some users unavailable) or gap (no successful response at all) that was still going on when the run
+	// ended is counted up to the last request.
 	outages := slices.Clone(o.Tally.Outages)
 	outages = slices.AppendSeq(outages, maps.Values(o.Tally.OpenOutages))
 	gaps := slices.Clone(o.Tally.Gaps)
@@ -128,8 +130,8 @@ func faultsOf(o load.Outcome) []Fault {
 			f.Gap = max(f.Gap, min(gap.To, until)-max(gap.From, e.At))
 		}
 
-		// Ignore an outage whose last failure precedes the event. It extends past the event only because no request for
-		// its users was sent in the meantime.
+		// Ignore an outage whose last failure precedes the event. Such an outage seems to last beyond the event only
+		// because no request for the affected users was sent in the meantime.
 		for _, outage := range outages {
 			if outage.Last > e.At {
 				f.Outage = max(f.Outage, min(outage.To, until)-max(outage.From, e.At))

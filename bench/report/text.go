@@ -58,7 +58,7 @@ func writeLatencies(w io.Writer, operations []Operation) {
 			Millis(o.Service.P50), Millis(o.Service.P99), Millis(o.Service.Max))
 	}
 
-	_ = table.Flush() // w is in memory
+	_ = table.Flush() // cannot fail, because w writes to memory
 }
 
 // writeFailures lists the unexpected outcomes of each operation that had failures.
@@ -86,7 +86,7 @@ func writeFaults(w io.Writer, faults []Fault) {
 	}
 
 	for _, f := range faults {
-		fmt.Fprintf(w, "  %8v  %-24s longest outage: all users %v, some users %v; %d late or failed, longest %v %s\n",
+		fmt.Fprintf(w, "  %8v  %-24s longest outage: all users %v, some users %v; %d requests over budget, max %v %s\n",
 			load.RoundDuration(f.At), f.Text, load.RoundDuration(f.Gap), load.RoundDuration(f.Outage),
 			f.OverBudget, load.RoundDuration(f.Max), f.Err)
 	}
@@ -94,12 +94,12 @@ func writeFaults(w io.Writer, faults []Fault) {
 
 func writeGenerator(w io.Writer, g verdict.GeneratorStats) {
 	fmt.Fprintf(w, "generator   longest stall %v (%d stalls, %v in total); sent behind schedule p99 %v, max %v; "+
-		"%d requests waited for a connection; %d late requests attributed to the generator\n",
+		"%d requests waited for a connection; %d over-budget requests attributed to the generator\n",
 		load.RoundDuration(g.LongestStall), g.Stalls, load.RoundDuration(g.Stalled),
 		load.RoundDuration(g.P99Lag), load.RoundDuration(g.MaxLag), g.Queued, g.Explained)
 
 	if g.DiskStalls > 0 {
-		fmt.Fprintf(w, "disk        %d stalls, longest %v; %d late requests attributed to the disk\n",
+		fmt.Fprintf(w, "disk        %d stalls, longest %v; %d over-budget requests attributed to the disk\n",
 			g.DiskStalls, load.RoundDuration(g.LongestDiskStall), g.DiskExplained)
 	}
 }
@@ -109,7 +109,7 @@ func writeChecks(w io.Writer, r Report) {
 	h := r.Histories
 	if h.Users > 0 {
 		fmt.Fprintf(w, "histories   %d users, %d operations, %d writes without a response: "+
-			"%d not linearizable, %d not decided; %d counts checked\n",
+			"%d not linearizable, %d not checked in time; %d counts checked\n",
 			h.Users, h.Operations, h.Open, h.Illegal, h.Unknown, r.Counts)
 	}
 	if r.ReadBack != "" {

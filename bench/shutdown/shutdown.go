@@ -21,7 +21,7 @@ type Notice struct {
 	Clusters chan string
 }
 
-// Requested reports whether early is closed. A nil channel never is.
+// Requested reports whether the channel early is closed, which asks the command to stop. It is false for nil.
 func Requested(early <-chan struct{}) bool {
 	select {
 	case <-early:
@@ -36,20 +36,20 @@ func Listen() <-chan os.Signal {
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
 
-	// Under nohup(1), SIGHUP stays ignored.
+	// Do not catch SIGHUP if the process was started with it ignored, as under nohup(1).
 	if !signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(signals, syscall.SIGHUP)
 	}
 
-	// Catch and discard these signals, so that a broken pipe or an oversized file fails the write instead of killing
-	// the process before it has written its report.
+	// Catch and discard SIGPIPE and SIGXFSZ, so that a broken pipe or an oversized file fails the write instead of
+	// killing the process before it has written its report.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE, syscall.SIGXFSZ)
 
 	return signals
 }
 
-// Watch closes early at the first signal, or when stdout or stderr loses its reader. At a further SIGINT or SIGTERM it
-// kills the cluster and exits with exitCode. It never returns.
+// Watch closes early (the channel behind Notice.Early) when the first signal arrives, or when stdout or stderr loses
+// its reader. At a further SIGINT or SIGTERM it kills the cluster and exits with exitCode. It never returns.
 func Watch(signals <-chan os.Signal, early chan<- struct{}, clusters <-chan string, exitCode int) {
 	closed := make(chan string, 2)
 	go awaitClosed(1, "standard output", closed)
@@ -73,15 +73,15 @@ func Watch(signals <-chan os.Signal, early chan<- struct{}, clusters <-chan stri
 
 		select {
 		case dir := <-clusters:
-			_ = cluster.Stop(dir, 0) // best effort
+			_ = cluster.Stop(dir, 0) // the process is exiting, so an error cannot be handled
 		default:
 		}
 		os.Exit(exitCode)
 	}
 }
 
-// awaitClosed sends name to closed when fd has no reader left. It uses poll(2) rather than waiting for a write to fail,
-// because the next write may not happen for a long time.
+// awaitClosed sends name on the channel closed when fd has no reader left. It uses poll(2) rather than waiting for a
+// write to fail, because the next write may not happen for a long time.
 func awaitClosed(fd int32, name string, closed chan<- string) {
 	for {
 		polled := []unix.PollFd{{Fd: fd}}

@@ -18,8 +18,8 @@ const LocalURL = "http://127.0.0.1:8080"
 // same default.
 func DefaultURL() string { return cmp.Or(os.Getenv("TANDEM_GATEWAY"), LocalURL) }
 
-// parseTarget validates the base URL given in a flag and returns it without a trailing slash. Its path, if any, is the
-// prefix of /api/user.
+// parseTarget validates the base URL given in a flag and returns it without a trailing slash. The URL may have a path,
+// to which bench appends /api/user.
 func parseTarget(flag, text string) (string, error) {
 	reject := func(reason string) (string, error) {
 		return "", fmt.Errorf("%w: %s %q: %s; expected http://host:port or https://host:port, such as %s",

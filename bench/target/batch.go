@@ -62,12 +62,12 @@ func PostBatch(client *http.Client, baseURL string, users []workload.User) ([]Ba
 		}
 	}
 
-	_, _ = io.Copy(io.Discard, response.Body) // so that the connection can be reused
+	_, _ = io.Copy(io.Discard, response.Body) // drain the body, so that the connection can be reused
 	return results, err
 }
 
 // SupportsBatches reports whether the target is a Tandem gateway that accepts batches. Other services must not be sent
-// one, because they might store it as a user.
+// a batch, because they might store its body as a user.
 func SupportsBatches(c Client) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), c.Timeout)
 	defer cancel()

@@ -23,16 +23,16 @@ const MaxResponseSize = 64 << 20
 // Client sends requests to one service. It is safe for concurrent use.
 type Client struct {
 	HTTP        *http.Client
-	URL         string // without a trailing slash
+	URL         string // the service's base URL, without a trailing slash
 	Unsupported Unsupported
 	Timeout     time.Duration
-	Start       time.Time       // the origin of the times in samples
+	Start       time.Time       // the time that the times in a Sample are measured from
 	Early       <-chan struct{} // closed when the run is interrupted; FetchPage then fails
 	Close       func()          // releases the connections and stops DNS lookups
 }
 
 // NewClient returns a client that opens at most the given number of connections. Without keepAlive, each request uses a
-// new one.
+// new connection.
 //
 // To measure only the target's latency, the client ignores proxy settings in the environment, and does not use HTTP/2,
 // where requests would share a connection.
@@ -47,7 +47,7 @@ func NewClient(service Service, connections int, keepAlive bool, timeout time.Du
 		MaxConnsPerHost:     connections,
 		DisableKeepAlives:   !keepAlive,
 		DisableCompression:  true,
-		// Shorter than the gateway's two minutes, so that no request is sent as the gateway closes the connection.
+		// Close idle connections before the gateway does (after two minutes), so that no request races with its close.
 		IdleConnTimeout: time.Minute,
 		TLSClientConfig: &tls.Config{RootCAs: service.Roots, MinVersion: tls.VersionTLS12},
 	}
@@ -74,7 +74,7 @@ func NewClient(service Service, connections int, keepAlive bool, timeout time.Du
 }
 
 // Send performs an operation and returns its sample; the caller must set Phase and Intended. match is the If-Match
-// header, if any. users is the number of users, which converts a list's fractional Offset into a position.
+// header, if any. users is the current number of users; a list's op.Offset is a fraction of that number.
 func Send(c Client, op workload.Operation, match string, users uint64) Sample {
 	ctx, cancel := context.WithTimeout(context.Background(), c.Timeout)
 	defer cancel()

@@ -67,13 +67,13 @@ func newDialer(host, port string, timeout time.Duration, lookup lookupFunc, quit
 	}
 }
 
-// cacheAddresses resolves host periodically, and sends the latest result to anyone who receives from cache, from the
-// first lookup until quit is closed. A failed lookup does not replace known addresses, so requests are unaffected by a
+// cacheAddresses resolves host periodically until quit is closed. Once the first lookup has finished, every receive
+// from cache gets the latest result. A failed lookup does not replace known addresses, so requests are unaffected by a
 // DNS outage.
 func cacheAddresses(lookup lookupFunc, host string, cache chan<- lookupResult, quit <-chan struct{}) {
 	var (
 		current lookupResult
-		offer   chan<- lookupResult // nil until there is a result
+		offer   chan<- lookupResult // cache, or nil until the first lookup has finished
 		refresh <-chan time.Time
 	)
 

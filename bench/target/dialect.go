@@ -30,7 +30,7 @@ func (d dialect) RoundTrip(r *http.Request) (*http.Response, error) {
 
 	if r.Body != nil && r.Body != http.NoBody {
 		body, err := io.ReadAll(r.Body)
-		_ = r.Body.Close() // an in-memory reader
+		_ = r.Body.Close() // cannot fail, because the body is in memory
 		if err != nil {
 			return nil, err
 		}
@@ -47,7 +47,7 @@ func (d dialect) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 
 	body, err := io.ReadAll(io.LimitReader(response.Body, MaxResponseSize))
-	_ = response.Body.Close() // the read reports any error
+	_ = response.Body.Close() // only the error from ReadAll matters
 	if err != nil {
 		return nil, err
 	}
@@ -70,8 +70,8 @@ func (d dialect) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-// translateCount converts a count response to Tandem's format. A body without a count is left for ParseResponse to
-// report.
+// translateCount converts a count response to Tandem's format. A body without a count is returned unchanged, so that
+// ParseResponse reports it as invalid.
 func translateCount(body []byte, names fieldNames) []byte {
 	count := body
 	if field := names["count"]; field != "" {
@@ -87,7 +87,7 @@ func translateCount(body []byte, names fieldNames) []byte {
 }
 
 // translateList converts a list response to Tandem's format, and extracts the total if the body has one. A body without
-// a list is left for ParseResponse to report.
+// a list is returned unchanged, so that ParseResponse reports it as invalid.
 func translateList(body []byte, names fieldNames) (translated []byte, total string) {
 	list := body
 	if field := names["users"]; field != "" {

@@ -62,7 +62,7 @@ func readFieldNames(path string) (fieldNames, error) {
 	}
 
 	if names["total"] != "" && names["users"] == "" {
-		return nil, errors.New("total can only be set together with users")
+		return nil, errors.New(`the key "total" can only be set together with the key "users"`)
 	}
 	return names, nil
 }

@@ -33,10 +33,11 @@ var expectedStatuses = map[string][]int{
 type Response struct {
 	Header      http.Header
 	Body        []byte
-	Unsupported Unsupported // what the response may omit
+	Unsupported Unsupported // the features that the service lacks, which the response need not have
 }
 
-// ParseResponse completes a sample, whose Op and Status are set, from its response. statusLine is used in messages.
+// ParseResponse fills in a sample from its response. The caller must have set s.Op and s.Status. statusLine is used in
+// messages.
 func ParseResponse(s Sample, r Response, statusLine string) Sample {
 	s.Tag = r.Header.Get("ETag")
 	s.Touched, _ = strconv.Atoi(r.Header.Get("Tandem-Nodes-Touched"))
@@ -107,7 +108,7 @@ func parseUser(s Sample, r Response) (Sample, error) {
 	}
 
 	if err == nil && s.Read.ID != s.Op.User.ID {
-		s.Wrong = fmt.Sprintf("the response contains another user, %q", s.Read.ID)
+		s.Wrong = fmt.Sprintf("the response contains user %q instead of the requested user", s.Read.ID)
 	}
 	return s, err
 }

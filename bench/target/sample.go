@@ -11,16 +11,16 @@ import (
 type Sample struct {
 	Op       workload.Operation
 	Phase    string
-	Intended time.Duration // when it was scheduled to start
-	Sent     time.Duration // when it was handed to the HTTP client
+	Intended time.Duration // when the request was scheduled to start
+	Sent     time.Duration // when the request was handed to the HTTP client
 	Done     time.Duration // when the response was read or the request failed
 	Queued   bool          // the request started late because the limit on requests in flight was reached
 
-	Status  int  // 0 without a response
-	Failed  bool // no response, 5xx or 429
+	Status  int  // the HTTP status, or 0 if there was no response
+	Failed  bool // there was no response, or its status was 5xx or 429
 	Cell    int  // the group of users that the request addresses, for tracking outages; see load.DefaultLayout
 	Timeout bool
-	Blame   cluster.Party // who caused a missing response
+	Blame   cluster.Party // if there was no response: whether the target, the network or the generator is at fault
 	Err     string        // the reason for a failure; equal failures have equal text
 	Detail  string        // the start of a failure's response body, prefixed with ": "
 
@@ -30,6 +30,6 @@ type Sample struct {
 	Match     string          // the request's If-Match
 	Count     uint64          // the result of a count, or a list's X-Total-Count
 	Uncounted bool            // the service reports no total with a list
-	Touched   int             // Tandem-Nodes-Touched, or 0 if absent
-	Wrong     string          // how the response contradicts itself or the request
+	Touched   int             // the response's Tandem-Nodes-Touched header, or 0 if absent
+	Wrong     string          // how the response contradicts itself or the request; "" if it does not
 }

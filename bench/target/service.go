@@ -31,7 +31,7 @@ type Service struct {
 	URL         string
 	Header      http.Header    // sent with every request
 	Roots       *x509.CertPool // trusted CAs; nil for the system's
-	Fields      fieldNames     // nil for Tandem's names
+	Fields      fieldNames     // the service's JSON field names; nil if they are the same as Tandem's
 	Unsupported Unsupported
 }
 

@@ -28,9 +28,9 @@ type Assertion struct {
 	Text    string
 	Kind    string  // operation kind; "" for all
 	Measure string  // errors, rate, mean, max, or a percentile such as p99
-	At      float64 // the percentile, if Measure is one
+	At      float64 // the percentile, from 0 to 100, if Measure names one
 	Compare string  // <, <=, > or >=
-	Limit   float64 // nanoseconds, percent of requests, or requests per second
+	Limit   float64 // the bound: in percent for errors, requests per second for rate, and otherwise nanoseconds
 }
 
 // AssertionResult is the outcome of an assertion.
@@ -58,7 +58,7 @@ func parseAssertion(text string) (Assertion, error) {
 	match := assertionSyntax.FindStringSubmatch(strings.TrimSpace(text))
 	if match == nil {
 		return Assertion{}, errors.New("expected [OPERATION.]MEASURE, one of < <= > >=, and a value, " +
-			"such as get.p99<20ms; a measure is p and a percentile, mean, max, errors or rate")
+			"such as get.p99<20ms; MEASURE is a percentile such as p99, or mean, max, errors or rate")
 	}
 
 	limit, err := parseLimit(match[2], match[4])
@@ -98,7 +98,7 @@ func parseLimit(measure, text string) (float64, error) {
 	default:
 		latency, err := time.ParseDuration(text)
 		if err != nil || latency < 0 {
-			return 0, errors.New("expected a time with its unit, such as 20ms")
+			return 0, errors.New("expected a duration with a unit, such as 20ms")
 		}
 		return float64(latency), nil
 	}
@@ -106,11 +106,11 @@ func parseLimit(measure, text string) (float64, error) {
 
 // Measurement is the data that assertions are evaluated on.
 type Measurement struct {
-	Latency          *hdrhistogram.Histogram // microseconds from the intended start
+	Latency          *hdrhistogram.Histogram // in microseconds, measured from each request's scheduled start
 	Requests, Failed uint64
 }
 
-// MeasureRun sums up the run phase by operation kind. The key "" covers all kinds.
+// MeasureRun returns the run phase's measurements by operation kind. The key "" holds the total of all kinds.
 func MeasureRun(groups map[load.GroupKey]load.Group) map[string]Measurement {
 	byKind := map[string]Measurement{}
 	for key, g := range groups {
@@ -134,13 +134,14 @@ func MeasureRun(groups map[load.GroupKey]load.Group) map[string]Measurement {
 	return byKind
 }
 
-// CheckAssertions evaluates assertions on a run phase of the given length. An assertion without requests fails.
+// CheckAssertions evaluates assertions on a run phase of the given length. An assertion fails if there were no requests
+// of its kind.
 func CheckAssertions(assertions []Assertion, byKind map[string]Measurement, seconds float64) []AssertionResult {
 	results := []AssertionResult{}
 	for _, a := range assertions {
 		m := byKind[a.Kind]
 		if m.Requests == 0 || seconds <= 0 {
-			results = append(results, AssertionResult{Text: a.Text, Found: "no such request"})
+			results = append(results, AssertionResult{Text: a.Text, Found: "no matching requests"})
 			continue
 		}
 
@@ -186,8 +187,8 @@ func satisfies(a Assertion, value float64) bool {
 	return false
 }
 
-// WithAssertions adds the results of assertions to a verdict. If the run has no latency budget, late and failed
-// requests fail the run only through an assertion.
+// WithAssertions adds the results of assertions to a verdict. If the run has no latency budget, slow or failed requests
+// do not by themselves fail the run; only an assertion about them can.
 func WithAssertions(v Verdict, results []AssertionResult, hasBudget bool) Verdict {
 	if v.Code == ExitBudget && !hasBudget {
 		v = Verdict{Summary: Summaries[ExitPass], Reasons: []string{}}

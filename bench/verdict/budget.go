@@ -15,15 +15,15 @@ import (
 type GeneratorStats struct {
 	LongestStall     time.Duration `json:"longestStall"`
 	Stalls           int           `json:"stalls"`
-	Stalled          time.Duration `json:"stalled"` // total of all stalls
+	Stalled          time.Duration `json:"stalled"` // the total duration of the generator's stalls
 	MaxLag           time.Duration `json:"maxLag"`
 	P99Lag           time.Duration `json:"p99Lag"`
 	Queued           uint64        `json:"held"`      // requests that waited for a connection
-	Explained        int           `json:"explained"` // late requests attributed to generator stalls
+	Explained        int           `json:"explained"` // over-budget requests attributed to generator stalls
 	DiskStalls       int           `json:"diskStalls"`
 	LongestDiskStall time.Duration `json:"longestDiskStall"`
-	DiskExplained    int           `json:"struck"`              // late requests attributed to stalls of the probed disk
-	Shortages        []string      `json:"shortages,omitempty"` // resources that the generator or its proxies ran out of
+	DiskExplained    int           `json:"struck"`              // over-budget requests attributed to disk stalls
+	Shortages        []string      `json:"shortages,omitempty"` // what the generator or its proxies ran out of
 }
 
 // BudgetStats compares the run phase with its latency budget.
@@ -31,13 +31,14 @@ type BudgetStats struct {
 	Budget   time.Duration `json:"budget"`
 	Requests uint64        `json:"requests"`
 	Max      time.Duration `json:"max"`
-	// OverBudget counts late and failed requests, except those attributed to generator or disk stalls.
+	// OverBudget counts the requests that exceeded the budget or failed, except those attributed to generator or disk
+	// stalls.
 	OverBudget int `json:"beyond"`
 	Failed     int `json:"failed"`
 }
 
-// CheckBudget attributes each late request of a run to the target, the generator or the disk. It sorts o.Stalls in
-// place.
+// CheckBudget decides whether the target, the generator or the disk is to blame for each request that failed or
+// exceeded the latency budget. It sorts o.Stalls in place.
 func CheckBudget(o load.Outcome) (BudgetStats, GeneratorStats) {
 	slices.SortFunc(o.Stalls, func(a, b load.Stall) int { return cmp.Compare(a.From, b.From) })
 	gen := generatorStats(o)
@@ -83,7 +84,7 @@ func generatorStats(o load.Outcome) GeneratorStats {
 
 	end := o.From + time.Duration(o.Seconds[workload.PhaseRun]*float64(time.Second))
 	for _, s := range o.Stalls {
-		if s.To <= o.From || s.From >= end { // outside the run phase
+		if s.To <= o.From || s.From >= end { // the stall lies outside the run phase
 			continue
 		}
 

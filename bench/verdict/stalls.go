@@ -9,7 +9,7 @@ import (
 	"tandem/bench/target"
 )
 
-// diskStallGrace is how long after a disk stall late requests are still attributed to it.
+// diskStallGrace is how long after a disk stall a request may start and still have its delay attributed to that stall.
 const diskStallGrace = 250 * time.Millisecond
 
 // explainedByGenerator reports whether a late request would have met the budget without the generator's own delays.
@@ -18,8 +18,8 @@ func explainedByGenerator(stalls []load.Stall, s target.Sample, budget time.Dura
 		return false
 	}
 
-	// Do not count the delay before the request was sent, which is the generator's fault, unless the request was
-	// waiting for a connection.
+	// Measure from when the request was sent, because an earlier delay is the generator's fault. The exception is a
+	// request that waited for a connection, since the target's slow responses kept the connections busy.
 	start := s.Sent
 	if s.Queued {
 		start = s.Intended
@@ -28,8 +28,8 @@ func explainedByGenerator(stalls []load.Stall, s target.Sample, budget time.Dura
 	return s.Done-start-overlap(stalls, start, s.Done) <= budget
 }
 
-// explainedByDisk reports whether a request that was late or got a 503 was in flight during a disk stall, or shortly
-// after one.
+// explainedByDisk reports whether a request that exceeded the latency budget or got a 503 was in flight during a disk
+// stall, or shortly after one.
 func explainedByDisk(stalls []load.Stall, s target.Sample) bool {
 	if s.Failed && !s.Timeout && s.Status != http.StatusServiceUnavailable {
 		return false

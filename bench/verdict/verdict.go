@@ -19,7 +19,7 @@ const (
 )
 
 // ExitHelp describes the exit codes for --help.
-const ExitHelp = "Exit codes: 0 pass; 1 usage error, or the run could not be made; 2 latency budget missed; " +
+const ExitHelp = "Exit codes: 0 pass; 1 usage error, or the run could not be completed; 2 latency budget missed; " +
 	"3 incorrect or unverifiable responses; 4 the generator fell behind schedule or ran out of resources; " +
 	"5 an assertion failed."
 
@@ -73,7 +73,7 @@ func Conclude(budget BudgetStats, gen GeneratorStats, wrong, unproven []string, 
 	return Verdict{Code: code, Summary: Summaries[code], Reasons: reasons}
 }
 
-// requestsPerExcuse limits how many late requests may be attributed to stalls of this machine rather than to the
+// requestsPerExcuse limits how many over-budget requests may be attributed to stalls of this machine rather than to the
 // target: at most one for every requestsPerExcuse requests of the run.
 const requestsPerExcuse = 100
 
@@ -92,12 +92,12 @@ func generatorProblems(budget BudgetStats, gen GeneratorStats, maxStall time.Dur
 			lag, maxStall))
 	}
 
-	// Too many excused requests make the run inconclusive. The exception is a run in which most late requests are not
-	// excused: the target then missed the budget regardless of the stalls.
+	// A slow request is excused if it is attributed to a generator or disk stall. Too many excused requests make the
+	// run inconclusive, unless they are outnumbered by the slow requests that are the target's fault.
 	excused := gen.Explained + gen.DiskExplained
 	if uint64(excused)*requestsPerExcuse > budget.Requests && excused >= budget.OverBudget {
 		problems = append(problems,
-			fmt.Sprintf("%d of %d requests were late during generator or disk stalls, more than one in %d",
+			fmt.Sprintf("%d of %d requests missed the budget during generator or disk stalls; at most 1 in %d may",
 				excused, budget.Requests, requestsPerExcuse))
 	}
 

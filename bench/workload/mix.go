@@ -6,7 +6,7 @@ type share struct {
 	percent uint64
 }
 
-// Mix is a weighted set of operations with a default key distribution.
+// Mix is a weighted set of operations with a default distribution for choosing the users that they access.
 type Mix struct {
 	Description string
 	Keys        string

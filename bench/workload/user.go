@@ -37,7 +37,8 @@ func hash(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// MakeUser returns user number i of a seed. The result is deterministic, and distinct numbers have distinct IDs.
+// MakeUser returns user number i of the sequence that seed generates. The result is deterministic, and distinct numbers
+// have distinct IDs.
 func MakeUser(seed, i uint64) User {
 	// Two independent hashes leave 122 bits after the UUID's version and variant are set, enough to avoid collisions.
 	base := hash(seed*golden64 + golden64)
@@ -65,7 +66,7 @@ func MakeUser(seed, i uint64) User {
 	}
 }
 
-// Merge applies a partial update to a user: each non-zero field other than the ID replaces the user's.
+// Merge applies a partial update to a user: each non-zero field of fields, except the ID, replaces that field of u.
 func Merge(u, fields User) User {
 	if fields.Name != "" {
 		u.Name = fields.Name

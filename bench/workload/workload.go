@@ -10,7 +10,7 @@ import (
 // The phases of a run.
 const (
 	PhaseLoad  = "load"  // create the initial users
-	PhaseRun   = "run"   // send and measure the mix
+	PhaseRun   = "run"   // send the mix of operations and measure it
 	PhaseCheck = "check" // read everything back
 )
 
@@ -32,7 +32,7 @@ const maxPageSize = 100
 type Operation struct {
 	Number uint64 // unique within a run, and embedded in the value that the operation writes
 	Kind   string
-	Key    uint64 // the user's number
+	Key    uint64 // the number of the user that the operation addresses; see MakeUser
 	User   User   // create: the complete user; update: the ID and the changed fields; get and delete: the ID
 	Offset uint64 // list: the position among all users, as a fraction of 2^64
 	Limit  uint64 // list: the page size
@@ -40,15 +40,15 @@ type Operation struct {
 
 // Workload defines a sequence of operations. The same settings always produce the same sequence.
 type Workload struct {
-	Seed    uint64 // seed of the operations
-	Users   uint64 // seed of the users
+	Seed    uint64 // the random seed that generates the operations
+	Users   uint64 // the random seed that generates the users
 	Records uint64 // the load phase creates users 0 to Records-1
 	Mix     Mix
 	Keys    string // key distribution: uniform, zipfian or latest
 	Zipf    Zipf
 	Size    int    // minimum length of a name, in bytes
-	First   uint64 // number of the first operation
-	Numbers uint64 // added to operation numbers in the run phase, so that runs that share users write distinct values
+	First   uint64 // the Operation.Number that the sequence starts at
+	Numbers uint64 // an offset to Operation.Number in the run phase, so that runs sharing users write distinct values
 	Fresh   bool   // never create a user that may already exist
 }
 
@@ -64,7 +64,8 @@ func Prepare(w Workload) Workload {
 	return w
 }
 
-// LoadOperation returns operation i of the load phase, which creates user i. It has the signature of RunOperation.
+// LoadOperation returns operation i of the load phase, which creates user i. Its unused argument and result make it
+// interchangeable with RunOperation.
 func LoadOperation(w Workload, i, _ uint64) (Operation, uint64) {
 	op := Operation{Number: w.First + i, Kind: OpCreate, Key: i, User: MakeUser(w.Users, i)}
 	op.User.Name = uniqueName(w, op.User.Name, op.Number)
@@ -94,7 +95,7 @@ func RunOperation(w Workload, i, created uint64) (Operation, uint64) {
 			created++
 		}
 	case OpDelete:
-		op.Key = random % users // always choose uniformly, or the most popular users would soon be deleted
+		op.Key = random % users // choose uniformly; a skewed choice would soon delete all the popular users
 	default:
 		op.Key = chooseKey(w, random, users)
 	}
@@ -129,7 +130,7 @@ func uniqueName(w Workload, name string, number uint64) string {
 // chooseKey maps a random number to a key from 0 to users-1, following the workload's key distribution.
 func chooseKey(w Workload, random, users uint64) uint64 {
 	switch w.Keys {
-	case "zipfian": // hashed, to spread the hot keys over the key space
+	case "zipfian": // hash the rank, to spread the hot keys over the key space
 		return hash(rank(w.Zipf, random)+w.Users) % w.Records
 	case "latest":
 		return users - 1 - min(users-1, rank(w.Zipf, random))

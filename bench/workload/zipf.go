@@ -2,14 +2,14 @@ package workload
 
 import "math"
 
-// theta is YCSB's default skew.
+// theta is the skew of the Zipfian distribution. The value is YCSB's default.
 const theta = 0.99
 
 // Zipf is a Zipfian distribution over the ranks 0 to n-1. Like YCSB, it uses the method of Gray et al., "Quickly
 // generating billion-record synthetic databases" (SIGMOD 1994).
 type Zipf struct {
 	n, zeta, alpha, eta float64
-	zeta2               float64 // the first two terms of zeta
+	zeta2               float64 // the sum of the first two terms of the series zeta
 }
 
 // newZipf precomputes the distribution over n ranks, in time proportional to n.

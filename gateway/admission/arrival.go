@@ -9,15 +9,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Peer is what admission knows of a client's connection. Times are ns on the boot-time clock.
+// Peer is the state that admission control keeps for a client's connection. Times are ns on the boot-time clock.
 type Peer struct {
 	socket      syscall.RawConn
-	RespondedAt int64 // when its last response was written
-	RejectedAt  int64 // when its last response was written, if that was a rejection; otherwise 0
+	RespondedAt int64 // when the connection's last response was written; 0 before the first
+	RejectedAt  int64 // like RespondedAt if that response was a rejection; otherwise 0
 }
 
-// peerAddr is the local address of a client's connection. It carries the connection's state, because an address is all
-// that passes through the wrappers for limits and TLS, and into net/http's requests.
+// peerAddr is the local address of a client's connection. It also carries the connection's Peer, because the address is
+// the only value that survives wrapping the connection (for connection limits and TLS) and that net/http exposes to
+// handlers.
 type peerAddr struct {
 	net.Addr
 	state *Peer
@@ -44,8 +45,8 @@ func (l Listener) Accept() (net.Conn, error) {
 	return peerConn{tcp, peerAddr{tcp.LocalAddr(), &Peer{socket: socket}}}, nil
 }
 
-// PeerOfRequest returns the connection state of a request that net/http serves. It is nil for HTTP/2, whose concurrent
-// requests cannot share it.
+// PeerOfRequest returns the connection state of a request that net/http serves. It returns nil for HTTP/2, where
+// concurrent requests on one connection would race on that state.
 func PeerOfRequest(r *http.Request) *Peer {
 	if r.ProtoMajor != 1 {
 		return nil
@@ -61,15 +62,17 @@ func PeerOfConn(conn net.Conn) *Peer {
 	return local.state
 }
 
-// ArrivalTime returns when a request's deadline begins: when its last byte reached this machine. On a busy gateway it
-// may since have waited in the listener's backlog, the socket's buffer and the runtime's queues.
+// ArrivalTime returns when a request's last byte reached this machine, which is the time that its deadline is counted
+// from. On a busy gateway, the request may since have waited in the listener's backlog, the socket's buffer and the Go
+// runtime's queues.
 func ArrivalTime(peer *Peer, wait IntakeWait, now int64) int64 {
 	atIntake := now - wait.Duration
 	if peer == nil {
 		return atIntake
 	}
 
-	// The system call costs a tenth of a request's CPU time, so skip it if the request cannot have waited elsewhere.
+	// Asking the kernel for the arrival time (below) costs a tenth of a request's CPU time. Skip it if the request
+	// cannot have waited noticeably before it reached the Intake.
 	if last := peer.RespondedAt; last != 0 && (wait.complete || atIntake-last < int64(noticeable)) {
 		return atIntake
 	}
@@ -81,6 +84,6 @@ func ArrivalTime(peer *Peer, wait IntakeWait, now int64) int64 {
 		}
 	})
 
-	// A pipelined request's time begins with the response to the previous one.
+	// A pipelined request counts as arriving only once the previous response has been written.
 	return max(now-int64(waited), peer.RespondedAt)
 }

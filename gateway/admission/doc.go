@@ -2,8 +2,8 @@
 //
 // # Handling overload
 //
-// A request for users passes two queues. At the intake (intake.go) it waits until replies from nodes, dials, health
-// checks and admitted requests have had the CPU. At the gate (gate.go) it waits for a slot in its lane; package
-// shard/admit decides whether it starts or is rejected. Its deadline runs from when its last byte reached the machine
-// (arrival.go), so both waits and the time in the socket count.
+// A request that accesses users passes two queues. The first is the [Intake], where a new request waits until replies
+// from nodes, dials, health checks and admitted requests have had the CPU. The second is the [Gate], where the request
+// waits until package shard/admit either starts or rejects it. The request's deadline is counted from when its last
+// byte reached the machine ([ArrivalTime]), so both waits and the time in the socket buffer count against it.
 package admission

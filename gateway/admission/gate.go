@@ -15,11 +15,11 @@ import (
 const defaultRequestsPerCPU = 1000
 
 const (
-	LargeUserBytes = 1 << 10  // a longer body puts a request in the Large class
-	maxQueuedBytes = 32 << 20 // total size of queued large requests
+	LargeUserBytes = 1 << 10  // a write with a body of more bytes than this is in class admit.Large
+	maxQueuedBytes = 32 << 20 // the limit on the total size of the queued admit.Large writes
 )
 
-// classNames and rejectionNames label the metrics of admission.
+// classNames and rejectionNames are the values of the "class" and "reason" labels of the admission metrics.
 var (
 	classNames = [admit.Classes]string{admit.Read: "read", admit.Write: "write", admit.Large: "large",
 		admit.Lines: "lines", admit.List: "list", admit.Batch: "batch"}
@@ -27,7 +27,7 @@ var (
 		admit.Hold: "held"}
 )
 
-// Config holds the settings that bound admission.
+// Config holds the settings from which a Gate's limits are derived.
 type Config struct {
 	Nodes          int
 	MaxRequests    int // 0 selects a default based on the number of CPUs
@@ -35,14 +35,14 @@ type Config struct {
 	Deadline       time.Duration
 }
 
-// Gate admits or rejects all work before it starts.
+// Gate limits the requests in flight: each request must Enter it, and is started, queued or rejected.
 type Gate struct {
 	State   chan admit.Gate // one-slot channel used as a lock: receive the state, change it, and send it back
 	metrics gateMetrics
 }
 
-// NewGate returns an idle gate and registers its metrics. It limits the requests whose rejection is delayed (see Hold),
-// so that they cannot occupy every connection.
+// NewGate returns an idle gate and registers its metrics. Requests whose rejection is delayed (see Hold) may occupy at
+// most seven eighths of the allowed connections.
 func NewGate(c Config, m metrics.Metrics) *Gate {
 	g := &Gate{State: make(chan admit.Gate, 1), metrics: newGateMetrics(m)}
 	g.State <- admit.New(admit.Limits{
@@ -57,7 +57,7 @@ func NewGate(c Config, m metrics.Metrics) *Gate {
 	return g
 }
 
-// Snapshot returns the gate's state, for its counts only.
+// Snapshot returns a shallow copy of the gate's state. Read only its counters, because its queues are still shared.
 func Snapshot(g *Gate) admit.Gate {
 	gate := <-g.State
 	g.State <- gate
@@ -68,11 +68,11 @@ func Snapshot(g *Gate) admit.Gate {
 type Pass struct {
 	Ticket  admit.Ticket
 	Verdict admit.Verdict
-	Started int64 // ns on the boot-time clock; 0 unless it has started
+	Started int64 // when the work started, in ns on the boot-time clock; 0 if it is not running
 }
 
-// Enter waits until work may start, and reports whether it may. p records the verdict. r is the request that the work
-// belongs to. Each Enter needs a Leave.
+// Enter waits until the work that t describes is started or rejected, and reports whether it was started. It stores the
+// verdict in p, and stops waiting if the request r is canceled. Each Enter needs a Leave.
 func Enter(g *Gate, p *Pass, t admit.Ticket, r *http.Request) bool {
 	now := proc.Clock()
 	gate, verdict, startBy := admit.Arrive(<-g.State, t, now)
@@ -110,7 +110,7 @@ func Enter(g *Gate, p *Pass, t admit.Ticket, r *http.Request) bool {
 	return false
 }
 
-// awaitTurn returns a waiter's verdict, or Wait if it has given up.
+// awaitTurn returns the verdict received from turn, or admit.Wait if maxWait passes or r is canceled first.
 func awaitTurn(turn <-chan admit.Verdict, maxWait time.Duration, r *http.Request) admit.Verdict {
 	timeout := time.NewTimer(maxWait)
 	defer timeout.Stop()
@@ -138,7 +138,8 @@ func countRejection(g *Gate, class admit.Class, verdict admit.Verdict) {
 	}
 }
 
-// Leave ends work that has started, and wakes the waiters whose turn it is. It does nothing for other work.
+// Leave records that the work of p has finished, and wakes the queued requests that can now start or have expired. It
+// does nothing if the work was rejected or has already left.
 func Leave(g *Gate, p *Pass) {
 	if p.Started == 0 {
 		return
@@ -160,7 +161,8 @@ func Leave(g *Gate, p *Pass) {
 	g.State <- gate
 }
 
-// AllowRetry reports whether the budget allows a retry that failover does not need, and charges for it.
+// AllowRetry reports whether the retry budget allows one more retry, and if so deducts it from the budget. Retries that
+// are needed for failover skip this check.
 func AllowRetry(g *Gate) bool {
 	gate, allowed := admit.SpendRetry(<-g.State)
 	g.State <- gate

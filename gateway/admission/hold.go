@@ -7,8 +7,9 @@ import (
 	"tandem/wire/proc"
 )
 
-// Hold delays the rejection of a request with the verdict admit.Hold, and reports whether the gateway then has room for
-// the connection's next request. Holds continue during a drain, and end when it has stopped the load.
+// Hold blocks a request that got the verdict admit.Hold until its rejection may be sent. It reports whether the gateway
+// then has spare capacity for the connection's next request. A graceful shutdown does not itself cut the delay short;
+// held requests are released as the load falls.
 func Hold(g *Gate) (hasRoom bool) {
 	released := make(chan bool, 1)
 	gate, first := admit.EnqueueHeld(<-g.State, released, proc.Clock())
@@ -21,7 +22,7 @@ func Hold(g *Gate) (hasRoom bool) {
 	return <-released
 }
 
-// releaseHeld is the loop that ends holds. It runs only while requests are held.
+// releaseHeld periodically unblocks the calls of Hold that are due. It returns when no held request remains.
 func releaseHeld(g *Gate) {
 	tick := time.NewTicker(admit.ReleaseEvery)
 	defer tick.Stop()

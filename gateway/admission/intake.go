@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	intakeRound = 64 // new requests that may proceed before everything else that is ready has had its turn
+	intakeRound = 64 // tokens per round: how many new requests may proceed before other ready goroutines get to run
 
-	// IntakeThreshold is the number of goroutines (about one per connection) at which the intake becomes worth its cost.
-	// Fewer goroutines cannot delay a connection to a node for long.
+	// IntakeThreshold is the number of goroutines (about one per connection) from which new requests must wait for a
+	// token from the Intake. With fewer goroutines, the run queue is too short to delay the connections to nodes.
 	IntakeThreshold = 512
 
 	// noticeable is the shortest delay that must count against a request's deadline. Shorter delays fit in the margin
@@ -23,8 +23,8 @@ const (
 	noticeable = 8 * time.Millisecond
 )
 
-// Intake gives new requests the lowest priority, since Go has no goroutine priorities. Without it, thousands of new
-// requests fill the run queue, and connections to nodes, admitted requests and health checks wait behind them.
+// Intake gives new requests the lowest priority, since Go has no goroutine priorities. Otherwise thousands of new
+// requests would fill the run queue, ahead of connections to nodes, admitted requests and health checks.
 //
 // A new request needs a token, and tokens are issued in rounds. The request that takes the first token of a round
 // writes to a pipe, and the next round is issued when the runtime reports that pipe readable. The runtime polls when
@@ -32,15 +32,16 @@ const (
 type Intake struct {
 	tokens chan intakeToken
 	signal *os.File
-	from   int // tokens are needed at this many goroutines or more
+	from   int // the number of goroutines from which requests need a token
 }
 
 type intakeToken struct {
 	first  bool  // whether this is the first token of its round
-	lagged int64 // when the runtime last took noticeably long to report the pipe, in ns on the boot-time clock
+	lagged int64 // when the runtime was last slow to poll Intake's pipe, in ns on the boot-time clock
 }
 
-// StartIntake starts the loop that issues tokens.
+// StartIntake returns an Intake and starts the loop that issues its tokens. Requests need a token only while the
+// process has at least as many goroutines as the argument says.
 func StartIntake(from int) (*Intake, error) {
 	signals, signal, err := os.Pipe()
 	if err != nil {
@@ -54,7 +55,7 @@ func StartIntake(from int) (*Intake, error) {
 }
 
 func issueTokens(tokens chan<- intakeToken, signals *os.File) {
-	defer close(tokens) // should the pipe ever fail, requests pass freely
+	defer close(tokens) // once the pipe is closed or fails, requests no longer wait for tokens
 
 	lagged := int64(0)
 	for sent := make([]byte, 8); ; {
@@ -71,13 +72,13 @@ func issueTokens(tokens chan<- intakeToken, signals *os.File) {
 	}
 }
 
-// IntakeWait is a request's wait at the intake.
+// IntakeWait describes how long a request waited for a token from the Intake.
 type IntakeWait struct {
 	Duration int64 // ns
-	complete bool  // the runtime kept up meanwhile, so the request has waited nowhere else
+	complete bool  // Duration is the request's whole wait, since the runtime polled sockets promptly meanwhile
 }
 
-// AwaitIntake waits for a token. Without an intake, or with few connections, it does not wait.
+// AwaitIntake waits for a token. It returns immediately if in is nil or there are few goroutines.
 func AwaitIntake(in *Intake) (wait IntakeWait) {
 	if in == nil || runtime.NumGoroutine() < in.from {
 		return wait
@@ -101,5 +102,5 @@ func AwaitIntake(in *Intake) (wait IntakeWait) {
 	return wait
 }
 
-// StopIntake ends the loop that issues tokens. Requests pass freely after it.
+// StopIntake ends the loop that issues tokens. Afterwards, AwaitIntake no longer blocks.
 func StopIntake(in *Intake) { in.signal.Close() }

@@ -9,8 +9,8 @@ import (
 
 const (
 	connectionBytes     = 32 << 10 // stack and heap per busy connection
-	freeConnections     = 4096     // already covered by the base limit
-	connectionStep      = 512      // the limit changes by this many connections at a time
+	freeConnections     = 4096     // the number of connections that the base memory limit allows for
+	connectionStep      = 512      // the connection count is rounded down to a multiple of this
 	memoryCheckInterval = time.Second / 2
 )
 

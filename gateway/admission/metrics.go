@@ -11,7 +11,7 @@ import (
 type gateMetrics struct {
 	queueTimes      [admit.Classes]prometheus.Observer // seconds
 	rejected        *prometheus.CounterVec             // by class and reason
-	limited         *prometheus.CounterVec             // by limit; shared with the limits on clients
+	limited         *prometheus.CounterVec             // rejections by limit; the per-client limits count here too
 	retriesDeferred prometheus.Counter
 }
 
@@ -19,7 +19,7 @@ type gateMetrics struct {
 func newGateMetrics(shared metrics.Metrics) gateMetrics {
 	m := gateMetrics{limited: shared.Limited}
 	queueTimes := prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "tandem_admission_wait_seconds",
-		Help:    "Time in the queue of work that had to wait, by class.",
+		Help:    "Time that queued requests waited for admission, by class.",
 		Buckets: []float64{.001, .005, .02, .05, .1, .15, .2}}, []string{"class"})
 	m.rejected = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "tandem_admission_rejected_total",
 		Help: "Work that was rejected before it started, by class and reason."}, []string{"class", "reason"})

@@ -13,7 +13,7 @@ import (
 	"tandem/wire"
 )
 
-// HasID is the bit for the id in a set of fields. The others are wire.HasName, wire.HasEmail and wire.HasGroup.
+// HasID is the bit for the id in a set of fields. The other bits are wire.HasName, wire.HasEmail and wire.HasGroup.
 const HasID = 1 << 3
 
 // userFields lists the fields of a user, in the order in which missing ones are reported.
@@ -46,7 +46,7 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 	if isObject {
 		_, err = dec.ReadToken()
 	} else {
-		_, err = dec.ReadValue() // read it all, because a syntax error takes precedence over the wrong type
+		_, err = dec.ReadValue() // read the whole value, because a syntax error takes precedence over the wrong type
 	}
 	if err != nil {
 		return user, 0, nil, syntaxError(err, len(body))
@@ -58,7 +58,7 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 		if err != nil {
 			return user, 0, nil, syntaxError(err, len(body))
 		}
-		name, _ := jsontext.AppendUnquote(nameBuffer[:0], quoted) // the decoder has validated it
+		name, _ := jsontext.AppendUnquote(nameBuffer[:0], quoted) // cannot fail: ReadValue validated the string
 
 		value, err := dec.ReadValue()
 		if err != nil {
@@ -80,7 +80,8 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 		present |= bit
 
 		if bit == HasID && detail == "" {
-			// Updates and deletes, which require an id, may name a migrated user whose id is no longer allowed.
+			// Updates and deletes (the requests that require an id) also accept a legacy id. New users may no longer
+			// have such an id, but users migrated from an older release may.
 			mayExist := required&HasID != 0 && shard.IsLegacyID(user.ID)
 			if err := shard.CheckID(user.ID); err != nil && !mayExist {
 				detail = err.Error()
@@ -147,7 +148,7 @@ func setField(user *wire.Record, bit uint8, value jsontext.Value) string {
 	}
 
 	text := []byte(value[1 : len(value)-1])
-	if bytes.IndexByte(text, '\\') >= 0 { // only escapes need a copy
+	if bytes.IndexByte(text, '\\') >= 0 { // unquote, which copies, only if the string has escapes
 		unquoted, err := jsontext.AppendUnquote(nil, value)
 		if err != nil {
 			return err.Error()

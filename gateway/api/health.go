@@ -7,7 +7,7 @@ type NodeHealth struct {
 	Up            bool         `json:"up"`
 	Reason        string       `json:"reason,omitempty"`
 	Mismatch      shard.Misfit `json:"refused,omitempty"` // the setting on which the handshake failed, if any
-	FailingChecks string       `json:"lacks,omitempty"`   // as reported by the node
+	FailingChecks string       `json:"lacks,omitempty"`   // the failing health checks that the node reports
 }
 
 // CheckResult is the result of one health check. Reason explains a failure.

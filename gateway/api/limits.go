@@ -3,8 +3,9 @@ package api
 import "github.com/google/uuid"
 
 const (
-	// MaxBodyBytes limits the body of a single write. JSON can escape one byte of text or of an id as six (\u0000). Every
-	// valid user fits even then, with a quarter left for field names, the group and white space.
+	// MaxBodyBytes limits the body of a single write. JSON may spell each byte of a name, email or id as six bytes
+	// (\u0000). Even the largest valid user, spelled that way, leaves about a quarter of the limit for field names, the
+	// group and white space.
 	MaxBodyBytes = 128 << 10
 
 	// SmallBodyBytes is the size above which a body counts towards the limit on concurrent large bodies.

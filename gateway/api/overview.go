@@ -26,7 +26,7 @@ type OneReplicaStatus struct {
 
 // OneReplicaOverview is the time during which some shard of the cluster had no backup in sync.
 type OneReplicaOverview struct {
-	Node            string    `json:"node"` // that measured it
+	Node            string    `json:"node"` // the node whose measurement this is
 	Since           time.Time `json:"since"`
 	ObservedSeconds float64   `json:"observedSeconds"`
 	Seconds         float64   `json:"seconds"`
@@ -36,15 +36,15 @@ type OneReplicaOverview struct {
 type Overview struct {
 	At         time.Time       `json:"at"`
 	Health     string          `json:"health"` // well, degraded or down
-	Build      string          `json:"build"`  // of the gateway
+	Build      string          `json:"build"`  // the gateway's build version
 	Findings   []Finding       `json:"wrong"`
-	Exposures  []string        `json:"open"` // unauthenticated access, by process; not a fault
+	Exposures  []string        `json:"open"` // warnings of what unauthenticated clients can do; Health ignores them
 	Nodes      []NodeOverview  `json:"nodes"`
 	Shards     []ShardOverview `json:"shards"`
 	Changes    []ViewChanges   `json:"changes"` // newest first
 	Operations []OperationRate `json:"operations"`
 
-	OneReplica *OneReplicaOverview `json:"oneReplica,omitempty"` // nil if no node reports it
+	OneReplica *OneReplicaOverview `json:"oneReplica,omitempty"` // nil if no node reports this measurement
 }
 
 // NodeOverview combines a node's own report with what the gateway observes.
@@ -59,7 +59,7 @@ type NodeOverview struct {
 	Disk          DiskStatus    `json:"disk"`
 	Repair        RepairStatus  `json:"repair"`
 
-	OneReplica *OneReplicaStatus `json:"oneReplica,omitempty"` // nil if the node does not report it
+	OneReplica *OneReplicaStatus `json:"oneReplica,omitempty"` // nil if the node does not report this measurement
 }
 
 // DiskStatus is a node's report on its disk. Sizes are in bytes.
@@ -71,9 +71,9 @@ type DiskStatus struct {
 
 // RepairStatus is the progress of bringing a node's replicas back in sync. Done runs from 0 to 1.
 type RepairStatus struct {
-	Shards      int     `json:"shards"` // that are not in sync
+	Shards      int     `json:"shards"` // the number of shards whose backup on this node is out of sync
 	Done        float64 `json:"done"`
-	ToGo        uint64  `json:"toGo"` // writes still missing, where known
+	ToGo        uint64  `json:"toGo"` // the number of writes that those backups still lack, as far as is known
 	SecondsLeft float64 `json:"secondsLeft"`
 }
 
@@ -86,9 +86,9 @@ type ShardOverview struct {
 	Epoch  uint64 `json:"epoch"`
 	LSN    uint64 `json:"lsn"`
 	Users  uint64 `json:"users"`
-	Lag    uint64 `json:"lag"` // writes that the backup has not stored
+	Lag    uint64 `json:"lag"` // the number of writes that the backup has not stored yet
 	Served bool   `json:"served"`
-	Reason string `json:"reason,omitempty"` // why it is not served, or why its backup stores no writes
+	Reason string `json:"reason,omitempty"` // why the shard is not served, or why its backup stores no writes
 
 	// UsersUnknown means that the leader did not report the shard, so Users is 0 regardless of its contents.
 	UsersUnknown bool `json:"usersUnknown,omitempty"`
@@ -96,8 +96,8 @@ type ShardOverview struct {
 	// Moving means that the shard has been unavailable so briefly that its leadership may just be changing hands.
 	Moving bool `json:"moving,omitempty"`
 
-	Scrubbed time.Time `json:"scrubbed,omitzero"` // when its two replicas were last compared
-	Differs  string    `json:"differs,omitempty"` // how they differ
+	Scrubbed time.Time `json:"scrubbed,omitzero"` // when the shard's two replicas were last compared
+	Differs  string    `json:"differs,omitempty"` // how the two replicas differ; "" if no difference is known
 }
 
 // ViewChanges is a view change that affected one or more shards together.
@@ -109,7 +109,8 @@ type ViewChanges struct {
 	Backup string    `json:"backup"`
 }
 
-// OperationRate is the recent rate and latency of an operation. Latencies are in seconds, and 0 without requests.
+// OperationRate is the recent rate and latency of an operation. Latencies are in seconds, and are 0 if there were no
+// recent requests.
 type OperationRate struct {
 	Operation string  `json:"operation"`
 	PerSecond float64 `json:"perSecond"`

@@ -12,7 +12,7 @@ import (
 type ListQuery struct {
 	Offset, Limit uint64
 	Walk          bool   // page by cursor instead of by offset
-	After         string // the last id of the walk's previous page; "" for its first page
+	After         string // when paging by cursor, the last id of the previous page; "" for the first page
 }
 
 const (
@@ -51,7 +51,8 @@ func ParseListQuery(values url.Values) (q ListQuery, bad []FieldError) {
 			q.After = string(decoded[1:])
 		}
 
-		// Encoding it again checks the version, and catches the line breaks and trailing bits that the decoder ignores.
+		// Re-encoding the id must reproduce the cursor. That comparison checks the version byte, and catches the line
+		// breaks and trailing bits that the base64 decoder ignores.
 		validID := shard.CheckID(q.After) == nil || shard.IsLegacyID(q.After)
 		if !validID || EncodeCursor(q.After) != cursor {
 			bad = append(bad, FieldError{"after", "expected a cursor from a Link header, or an empty value to start"})
@@ -61,15 +62,16 @@ func ParseListQuery(values url.Values) (q ListQuery, bad []FieldError) {
 	return q, bad
 }
 
-// EncodeCursor returns the opaque cursor for the page after the user id.
+// EncodeCursor returns the opaque cursor for the page that follows the user with the given id.
 func EncodeCursor(id string) string {
 	return base64.RawURLEncoding.EncodeToString(append([]byte{cursorVersion}, id...))
 }
 
-// LinkHeader returns the Link header (RFC 8288) of a page that has count of the total users and ends with lastID. more
-// reports that a walk has non-empty shards left, so that it continues even after a short page.
+// LinkHeader returns the Link header (RFC 8288) for a page of count users, out of total, whose last user is lastID.
+// When paging by cursor, more says that non-empty shards remain, so that even a short page gets a "next" link.
 //
-// Each link is only a query, so it keeps whatever path the client requested (RFC 3986, section 5.2.2).
+// Each link consists of only a query string, so it resolves to whatever path the client requested (RFC 3986, section
+// 5.2.2).
 func LinkHeader(q ListQuery, total, count uint64, lastID string, more bool) string {
 	limit := strconv.FormatUint(q.Limit, 10)
 
@@ -93,7 +95,7 @@ func LinkHeader(q ListQuery, total, count uint64, lastID string, more bool) stri
 	links := link(0, "first")
 	if q.Offset > 0 {
 		previous := q.Offset - min(q.Offset, q.Limit)
-		links += ", " + link(min(previous, lastOffset), "prev") // from beyond the end, go back to the last page
+		links += ", " + link(min(previous, lastOffset), "prev") // past the end, "prev" is the last page
 	}
 	if count > 0 && q.Offset+count < total {
 		links += ", " + link(q.Offset+count, "next")

@@ -13,7 +13,7 @@ import (
 // Preconditions holds the If-Match and If-None-Match headers of a request.
 type Preconditions struct{ IfMatch, IfNoneMatch TagList }
 
-// MaxTags limits the versions in each precondition of a write, so that they fit into its frame.
+// MaxTags limits the entity tags in a write's If-Match or If-None-Match header, so that they fit into one frame.
 const MaxTags = 16
 
 // ErrInvalidTag means that a precondition is not a valid list of entity tags (RFC 9110, section 8.8.3).
@@ -37,10 +37,10 @@ type EntityTag struct {
 
 // TagList is the value of If-Match or If-None-Match. It may name versions of several clusters.
 type TagList struct {
-	Kind shard.ConditionKind // 0 without the header
+	Kind shard.ConditionKind // 0 if the request does not have the header
 	Tags []EntityTag
 
-	OmitsWeak bool // a valid tag is not in Tags because it was weak
+	OmitsWeak bool // the header had a valid weak tag (W/"..."), which was left out of Tags
 }
 
 // AppendTag appends a quoted entity tag: "epoch-lsn" and the cluster's suffix.
@@ -76,14 +76,14 @@ func ParseTags(text string, allowWeak bool) (TagList, error) {
 		}
 		rest = strings.TrimLeft(after, " \t,")
 
-		// The compressed form of a version counts as that version.
+		// Ignore GzipSuffix: the tag of a compressed response names the same version of the user.
 		epoch, tail, _ := strings.Cut(strings.TrimSuffix(value, GzipSuffix), "-")
 		lsn, _, _ := strings.Cut(tail, "-")
 		tag := EntityTag{Suffix: tail[len(lsn):]}
 		tag.Position.Epoch, _ = strconv.ParseUint(epoch, 10, 64)
 		tag.Position.LSN, _ = strconv.ParseUint(lsn, 10, 64)
 
-		// A version has only one spelling, and no LSN is 0.
+		// Accept only tags that a gateway could have issued: numbers without leading zeros, and an LSN above 0.
 		canonical := strconv.FormatUint(tag.Position.Epoch, 10) == epoch && strconv.FormatUint(tag.Position.LSN, 10) == lsn
 		valid := canonical && tag.Position.LSN > 0 && (tag.Suffix == "" || len(tag.Suffix) == suffixBytes)
 		if valid && isWeak && !allowWeak {

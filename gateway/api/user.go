@@ -31,7 +31,7 @@ func AppendUser(b []byte, r *wire.Record) []byte {
 
 // EncodePage returns users as a JSON array, and the id of the last one, which is "" for an empty page.
 func EncodePage(users []wire.Record) (body []byte, lastID string) {
-	const overhead = 80 // per user: field names, punctuation and the group
+	const overhead = 80 // estimated bytes per user for field names, punctuation and the group
 	size := 0
 	for i := range users {
 		size += len(users[i].ID) + len(users[i].Name) + len(users[i].Email) + overhead

@@ -17,13 +17,14 @@ import (
 )
 
 const (
-	// MaxPathBytes truncates paths and ids in the log, since unauthenticated clients choose them.
+	// MaxPathBytes is the length to which logged paths and ids are truncated, since any client can make them long.
 	MaxPathBytes = 256
 
-	queueSize  = 1 << 14 // further entries are dropped, so that no request waits
+	queueSize  = 1 << 14 // the most entries that may wait to be written; more are dropped, so no request blocks
 	flushBytes = 64 << 10
 
-	// Entries about rejected requests are limited, so that they neither fill the disk nor displace those about writes.
+	// Entries about rejected requests are rate-limited and may use only half of the queue, so that they neither fill
+	// the disk nor displace entries about writes.
 	rejectedPerSecond = 100
 	rejectedBurst     = 1000
 	rejectedQueueSize = queueSize / 2
@@ -52,14 +53,14 @@ type Entry struct {
 	From    string        `json:"from"`
 	Method  string        `json:"method"`
 	Path    string        `json:"path"`
-	Op      string        `json:"op,omitempty"` // for a line of a batch
+	Op      string        `json:"op,omitempty"` // the operation, if the entry is for a line of a batch
 	ID      string        `json:"id,omitempty"` // the user's id
 	Status  int           `json:"status"`
 	Request string        `json:"request"`
 	flushed chan struct{} // if set, this is a marker from Flush, closed once earlier entries are written
 }
 
-// Open opens the audit log at path and starts its loop. It returns nil for an empty path. Error: proc.ErrSettings.
+// Open opens the audit log at path and starts its loop. It returns nil for an empty path. Errors wrap proc.ErrSettings.
 func Open(path string, registry prometheus.Registerer, log *slog.Logger) (*Log, error) {
 	if path == "" {
 		return nil, nil
@@ -76,7 +77,7 @@ func Open(path string, registry prometheus.Registerer, log *slog.Logger) (*Log, 
 	return a, nil
 }
 
-// Start starts the loop that writes the audit log to file, and reopens it at each signal.
+// Start starts the loop that writes the audit log to file, and reopens the file whenever reopen delivers a signal.
 func Start(file *os.File, reopen <-chan os.Signal, log *slog.Logger) *Log {
 	a := newLog()
 	go run(a, file, reopen, log)
@@ -133,11 +134,12 @@ func run(a *Log, file *os.File, reopen <-chan os.Signal, log *slog.Logger) {
 	}
 }
 
-// afterWrite handles a possibly short write. It returns the new buffer and the number of lines lost. If the file now
-// ends inside a line, the buffer starts with a newline, so that the next entry is readable.
+// afterWrite handles a write that stored only the first written bytes of pending, or all of them. It returns the buffer
+// for the next write and the number of lines lost. If the file now ends inside a line, that buffer starts with a
+// newline, so that the next entry starts on a line of its own.
 func afterWrite(pending []byte, written int) (next []byte, lost int) {
 	lost = bytes.Count(pending[written:], []byte("\n"))
-	if written == 0 && lost > 0 && pending[0] == '\n' { // it ends a line that was already counted as lost
+	if written == 0 && lost > 0 && pending[0] == '\n' { // the leading newline ends a line already counted as lost
 		return pending[:1], lost - 1
 	}
 	if written > 0 && pending[written-1] != '\n' {
@@ -156,8 +158,8 @@ func Record(a *Log, line Entry) {
 	}
 }
 
-// RecordRejected queues an entry about a rejected request, subject to the rate limit. Metrics count all rejections
-// regardless. a may be nil.
+// RecordRejected queues an entry about a rejected request, subject to the rate limit. It does nothing if the log is
+// nil. The request metrics still count the rejections that are not logged.
 func RecordRejected(a *Log, line Entry) {
 	if a != nil && len(a.lines) < rejectedQueueSize && a.rejected.Allow() {
 		Record(a, line)

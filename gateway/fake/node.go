@@ -30,7 +30,7 @@ const (
 	Reject                 // respond with the hook's message
 )
 
-// Hook intercepts the requests that a node receives. Its message is used only with Reject.
+// Hook intercepts the requests that a node receives. The message that it returns is used only with Reject.
 type Hook func(m *wire.Message) (Verdict, *wire.Message)
 
 // Node is a fake node that speaks the wire protocol.
@@ -175,7 +175,7 @@ func (n *Node) Serve(conn net.Conn) {
 }
 
 // sendPartialPages splits a list response into frames of at most MaxPage records. It sends all but the last frame, and
-// leaves the records of that one in page for the caller to send.
+// leaves the last frame's records in page for the caller to send.
 func (n *Node) sendPartialPages(conn net.Conn, page *wire.Message) error {
 	n.Store.Mutex.Lock()
 	maxRecords := n.Store.MaxPage
@@ -213,7 +213,7 @@ func StartCluster(t testing.TB) (store *Store, nodes []*Node, members []proc.Mem
 	return store, nodes, members
 }
 
-// Leave marks the node as Gone, so that it gets no new connections, but keeps the open ones.
+// Leave marks the node as Gone, so that the test gives it no new connections. Its open connections stay open.
 func (n *Node) Leave() {
 	n.Mutex.Lock()
 	defer n.Mutex.Unlock()

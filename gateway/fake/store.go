@@ -16,11 +16,11 @@ import (
 type Store struct {
 	Mutex   sync.Mutex
 	Layout  shard.Layout
-	Views   []shard.View // by shard: decides which node serves it, even if the nodes announce other views
+	Views   []shard.View // by shard: the views that the nodes obey, whichever views they announce
 	Users   map[string]wire.Record
 	done    map[wire.RequestID]*wire.Message // the response to each write so far, so that a retry gets the same one
 	Last    uint64                           // the log sequence number (LSN) of the last write
-	MaxPage int                              // records per frame of a list
+	MaxPage int                              // the most records in one frame of a list response
 	Pause   time.Duration                    // the delay before each frame of a list response
 	Order   map[int][]wire.Record            // cache for Ordered, by shard; set it to nil after changing Users
 }
@@ -202,7 +202,7 @@ func (s *Store) page(m *wire.Message) *wire.Message {
 	return &wire.Message{Kind: wire.Page, Shard: m.Shard, Users: users, Records: all}
 }
 
-// Fill stores n users, u0 and up, bypassing the gateway.
+// Fill stores n users, with the ids u0, u1 and so on, bypassing the gateway.
 func (s *Store) Fill(n int) {
 	s.Mutex.Lock()
 	defer s.Mutex.Unlock()
@@ -213,7 +213,7 @@ func (s *Store) Fill(n int) {
 	}
 }
 
-// SetViews applies change to the view of each shard, and increments the epoch of those that differ.
+// SetViews applies change to the view of each shard, and increments the epoch of each view that changed.
 func (s *Store) SetViews(change func(s int, v shard.View) shard.View) {
 	s.Mutex.Lock()
 	defer s.Mutex.Unlock()

@@ -7,7 +7,7 @@ import (
 	"tandem/wire"
 )
 
-// Without returns a change for SetViews that fails over from a dead node.
+// Without returns a function for SetViews that changes the views as the death of the given node would.
 func Without(node int) func(s int, v shard.View) shard.View {
 	return func(_ int, v shard.View) shard.View {
 		if v.Leader == node {
@@ -45,7 +45,7 @@ func (n *Node) SendViews(views []wire.View) {
 	defer n.Mutex.Unlock()
 	n.Views = slices.Clone(views)
 	for _, conn := range n.Open {
-		// Some of the connections may be closed.
+		// Ignore write errors, because some of the connections may be closed.
 		_, _ = conn.Write(wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Views, Views: views}))
 	}
 }

@@ -8,16 +8,17 @@ import (
 )
 
 const (
-	handshakeWait  = 5 * time.Millisecond // for TCP handshakes that have begun, on a local network
-	backlogTimeout = time.Second          // for the connections in the backlog to be accepted
+	handshakeWait  = 5 * time.Millisecond // enough time for a TCP handshake to complete on a local network
+	backlogTimeout = time.Second          // the longest wait for the connections in the backlog to be accepted
 )
 
-// EmptyBacklog prepares a listener for being closed. Linux resets the connections that wait in the backlog of a closed
-// listener, and their clients may have sent a request by then, which a proxy must not repeat. So it first drops new
-// SYNs and waits until the backlog is empty. A client whose SYN was dropped sends it again after a second and is then
-// refused, which is safe to retry elsewhere. If the kernel does not support this, the listener stays as it is.
+// EmptyBacklog prepares a listener for being closed, by dropping new SYNs and waiting until its backlog is empty.
+// Closing a listener resets the connections in its backlog, whose clients may already have sent a request and cannot
+// know whether it ran. A client whose SYN was dropped resends it after a second and is refused, so it can safely retry
+// elsewhere. If the kernel cannot filter SYNs, EmptyBacklog does nothing.
 //
-// Multipath TCP sockets take no filter, so the program must be built with multipathtcp=0.
+// Multipath TCP sockets do not support socket filters, so the program must be built with the GODEBUG setting
+// multipathtcp=0.
 func EmptyBacklog(listener net.Listener) {
 	tcp, isTCP := listener.(*net.TCPListener)
 	if !isTCP {
@@ -45,7 +46,8 @@ func EmptyBacklog(listener net.Listener) {
 	})
 }
 
-// dropSYNs attaches a socket filter, which sees each segment from its TCP header on.
+// dropSYNs attaches a socket filter that drops every segment with the SYN flag. The filter's offsets count from the
+// start of the TCP header.
 func dropSYNs(fd int) error {
 	const (
 		flagsOffset = 13

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// resumedConn replays the bytes that the front has already read.
+// resumedConn is a connection handed to net/http. Its Read first returns the bytes that the front has already read.
 type resumedConn struct {
 	net.Conn
 	in io.Reader
@@ -20,7 +20,8 @@ type resumedConn struct {
 
 func (c resumedConn) Read(b []byte) (int, error) { return c.in.Read(b) }
 
-// serveClient serves a connection's plain requests. At the first other request it hands the connection off to net/http.
+// serveClient serves a connection's requests on the fast path. At the first request that does not qualify (see
+// readPlain), it hands the connection off to net/http.
 func serveClient(f front, conn net.Conn) {
 	in := bufio.NewReaderSize(conn, readBufferSize)
 	heads := &headCache{}
@@ -93,9 +94,9 @@ func serveClient(f front, conn net.Conn) {
 		afterPost = request.Method == http.MethodPost
 
 		f.handler.ServeHTTP(w, request)
-		_, _ = in.Discard(in.Buffered() - pipelined) // the unread part of the body
+		_, _ = in.Discard(in.Buffered() - pipelined) // skip any part of the body that the handler did not read
 
-		if IsLast(w.Header()) { // pipelined requests must not be executed (RFC 9112, section 9.6)
+		if IsLast(w.Header()) { // after "Connection: close", execute no more requests (RFC 9112, section 9.6)
 			discardPipelined(conn, in)
 			return
 		}
@@ -113,7 +114,7 @@ func serveClient(f front, conn net.Conn) {
 }
 
 // skipEmptyLines drops the line ends that some clients send after the body of a POST (RFC 9112, section 2.2). Like
-// net/http, it looks at four bytes.
+// net/http, it drops at most four bytes.
 func skipEmptyLines(in *bufio.Reader) {
 	next, _ := in.Peek(4)
 	_, _ = in.Discard(len(next) - len(bytes.TrimLeft(next, "\r\n")))
@@ -130,9 +131,9 @@ func discardPipelined(conn net.Conn, in *bufio.Reader) {
 	_, _ = io.Copy(io.Discard, in)
 }
 
-// yieldIfQuick yields after a quick request. The client's next request has usually arrived by the time this goroutine
-// runs again, which saves an empty read. Yielding under overload would keep the run queue full, so that the runtime
-// would rarely poll for the nodes' responses.
+// yieldIfQuick lets other goroutines run if the last request was served quickly. By the time this goroutine runs again,
+// the client's next request has usually arrived, which saves a read that would find nothing. Slow requests indicate
+// overload, when yielding would keep the run queue full and the runtime would rarely poll for the nodes' responses.
 func yieldIfQuick(state *ConnState) {
 	if state.Quick {
 		state.Quick = false

@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	readBufferSize  = 4 << 10 // per connection; also the size limit of a plain request
-	writeBufferSize = 1 << 10 // enough for most responses
+	readBufferSize  = 4 << 10 // bytes per connection; also the size limit of a request on the fast path
+	writeBufferSize = 1 << 10 // bytes per connection; enough for most responses
 
-	// PartialTimeout is how long the front waits for the rest of a request before it leaves the wait to net/http.
+	// PartialTimeout is how long the front waits for the rest of a request before it hands the connection to net/http.
 	PartialTimeout = 20 * time.Millisecond
 
 	deadlineSlack     = time.Second     // a read deadline is renewed at most this often, and may fire this much late
@@ -25,12 +25,12 @@ const (
 type front struct {
 	handler   http.Handler
 	clients   chan client
-	handedOff chan accepted // to net/http
+	handedOff chan accepted // connections on their way to net/http
 	stopping  chan struct{} // closed at shutdown
 	log       *slog.Logger
 }
 
-// client reports that a connection has entered a state.
+// client is a message that tells trackClients the new state of a connection.
 type client struct {
 	conn  net.Conn
 	state clientState
@@ -40,9 +40,9 @@ type client struct {
 type clientState int
 
 const (
-	clientNew     clientState = iota // its first request is expected
-	clientUsed                       // it may stay idle for long
-	clientHandoff                    // net/http is taking it over, with its deadlines
+	clientNew     clientState = iota // the connection has not completed its first request
+	clientUsed                       // the connection has completed a request, and may now stay idle for long
+	clientHandoff                    // net/http is taking over the connection, and sets its deadlines from now on
 	clientGone
 )
 
@@ -68,8 +68,9 @@ func (l frontListener) Accept() (net.Conn, error) {
 	}
 }
 
-// New starts serving plain requests on a listener, and returns the listener for net/http to serve. Closing stopping
-// ends idle connections. done is closed once the listener is closed and every connection has ended or been handed off.
+// New starts serving the fast path on listener. net/http must serve the returned listener, which yields the connections
+// that the front hands off. Closing the channel stopping ends idle connections. done is closed once listener is closed
+// and every connection has ended or been handed off.
 func New(handler http.Handler, listener net.Listener, log *slog.Logger, stopping chan struct{}) (
 	rest net.Listener, done <-chan struct{}) {
 	f := front{handler, make(chan client), make(chan accepted), stopping, log}
@@ -82,7 +83,7 @@ func New(handler http.Handler, listener net.Listener, log *slog.Logger, stopping
 	return frontListener{listener, f.handedOff, ended}, ended
 }
 
-// acceptClients starts a goroutine for each new connection. It closes closed when the listener is closed.
+// acceptClients starts a goroutine for each new connection. When the listener is closed, it closes the channel closed.
 func acceptClients(f front, listener net.Listener, closed chan<- struct{}) {
 	defer close(closed)
 
@@ -102,14 +103,14 @@ func acceptClients(f front, listener net.Listener, closed chan<- struct{}) {
 		}
 
 		select {
-		case f.handedOff <- accepted{nil, err}: // net/http backs off before it takes the next error
+		case f.handedOff <- accepted{nil, err}: // net/http pauses after an Accept error, which paces this loop
 		case <-f.stopping:
 		}
 	}
 }
 
-// trackClients is the loop that tracks the front's connections. At shutdown it wakes the idle ones, and closes done
-// once the listener is closed and all have ended.
+// trackClients is the loop that tracks the front's connections. At shutdown it shortens their read deadlines, so that
+// idle connections end. It closes done once the listener is closed and all connections have ended.
 func trackClients(f front, closed <-chan struct{}, done chan<- struct{}) {
 	open := map[net.Conn]clientState{}
 	stopping := f.stopping

@@ -9,7 +9,7 @@ import (
 	"strconv"
 )
 
-// Limits on a cached head, so that an idle connection retains little memory.
+// Limits on a cached head (request line and headers), so that an idle connection retains little memory.
 const (
 	maxCachedBytes   = 2 << 10
 	maxCachedHeaders = 16
@@ -21,13 +21,13 @@ const (
 type headCache struct {
 	noBody, withBody cachedHead
 	body             cachedBody
-	raw              []byte // a copy of the head being parsed; net/http changes the case of names in place
+	raw              []byte // a copy of the head being parsed, as net/http recases header names in place
 }
 
 // cachedHead is a parsed request and the bytes of its head after the path, split around the Content-Length value.
 type cachedHead struct {
-	request       *http.Request // nil for none
-	before, after []byte        // without a body, after is empty
+	request       *http.Request // nil if nothing is cached
+	before, after []byte        // the bytes around the Content-Length value; after is empty if there is no body
 }
 
 // cachedBody is the body of a request with a cached head.
@@ -52,7 +52,7 @@ func cacheHead(heads *headCache, r *http.Request) {
 	}
 
 	lower := bytes.Clone(rest)
-	for i, c := range lower { // bytes.ToLower can change the length of non-ASCII text
+	for i, c := range lower { // not bytes.ToLower, which can change the length of non-ASCII text
 		if c >= 'A' && c <= 'Z' {
 			lower[i] = c + 'a' - 'A'
 		}
@@ -102,7 +102,7 @@ func readCached(heads *headCache, in *bufio.Reader, head []byte) *http.Request {
 		r.Body = &heads.body
 	}
 
-	// Comparing first avoids allocating unchanged strings.
+	// Converting bytes to a string allocates, so assign the method and path only if they have changed.
 	if r.Method != string(method) {
 		r.Method = string(method)
 	}
@@ -116,7 +116,7 @@ func readCached(heads *headCache, in *bufio.Reader, head []byte) *http.Request {
 	return r
 }
 
-// isPlainPathChar reports whether c is a slash or unreserved (RFC 3986, section 2.3).
+// isPlainPathChar reports whether c is a slash or an unreserved URI character (RFC 3986, section 2.3).
 func isPlainPathChar(c rune) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '-' && c <= '9' || c == '_' || c == '~'
 }

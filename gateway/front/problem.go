@@ -18,8 +18,9 @@ import (
 	"tandem/gateway/metrics"
 )
 
-// builtinHeaders follow the status line, in the same write, when net/http responds without calling a handler. No
-// handler writes these headers. Only net/http's response to an unknown Expect header uses different ones.
+// builtinHeaders are the headers of the error responses that net/http sends without calling a handler, except for its
+// 417 response to an unknown Expect header. They identify such a response, because no handler writes exactly these
+// headers, and net/http sends them in the same write as the status line.
 const builtinHeaders = "\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n"
 
 // parseBuiltinResponse reports whether b is one of net/http's own error responses, and returns its status and a
@@ -35,7 +36,7 @@ func parseBuiltinResponse(b []byte) (status int, detail string, ok bool) {
 		return 0, "", false
 	}
 	if status == http.StatusExpectationFailed {
-		return status, "expected no Expect, or 100-continue", true
+		return status, "the Expect header must be 100-continue or absent", true
 	}
 
 	end := max(bytes.IndexByte(line, '\r'), 0)

@@ -8,15 +8,16 @@ import (
 	"time"
 )
 
-// plainPrefixes are the possible beginnings of a plain request.
+// plainPrefixes are the possible beginnings of a plain request, that is, one that the fast path serves.
 var plainPrefixes = [...]string{"GET /api/user", "POST /api/user", "PUT /api/user", "PATCH /api/user",
 	"DELETE /api/user"}
 
 // headEnd ends the request line and headers.
 const headEnd = "\r\n\r\n"
 
-// readPlain reads a plain request, waiting up to PartialTimeout each for the rest of its head and body. For any other
-// request it returns nil and the bytes read so far, for net/http to serve.
+// readPlain reads the next request if it is plain, that is, if the fast path can serve it. It waits up to
+// PartialTimeout for the rest of the headers, and as long again for the body. For any other request it returns nil and
+// the bytes read so far, for net/http to serve.
 func readPlain(conn net.Conn, in *bufio.Reader, heads *headCache) (request *http.Request, buffered []byte) {
 	hasPrefix := false
 	end := -1
@@ -42,13 +43,13 @@ func readPlain(conn net.Conn, in *bufio.Reader, heads *headCache) (request *http
 		return r, nil
 	}
 
-	// The whole head is buffered, so ReadRequest does not move the buffer's contents.
+	// All headers have been read already, so ReadRequest does not refill the buffer, which would invalidate buffered.
 	heads.raw = append(heads.raw[:0], head...)
 	r, err := http.ReadRequest(in)
 	if err != nil || !isPlain(r) {
 		return nil, bytes.Clone(buffered)
 	}
-	if len(buffered)-in.Buffered() == len(head) { // otherwise a bare LF ended the head earlier
+	if len(buffered)-in.Buffered() == len(head) { // unequal if a blank line with a bare LF ended the headers early
 		cacheHead(heads, r)
 	}
 
@@ -72,7 +73,8 @@ func peekBriefly(conn net.Conn, in *bufio.Reader, n int) ([]byte, error) {
 	return peeked, err
 }
 
-// specialHeaders change how a request or its connection is handled. Origin needs CORS, which the fast path skips.
+// specialHeaders are the headers that send a request to net/http. Expect and Upgrade affect the connection, and Origin
+// needs CORS handling, which the fast path lacks.
 var specialHeaders = [...]string{"Expect", "Upgrade", "Origin"}
 
 // isPlain reports whether the front may serve a parsed request. It excludes anything that net/http's server might
@@ -80,7 +82,7 @@ var specialHeaders = [...]string{"Expect", "Upgrade", "Origin"}
 func isPlain(r *http.Request) bool {
 	needsBody := r.Method != http.MethodGet && r.Method != http.MethodDelete
 	plain := r.ProtoMajor == 1 && r.ProtoMinor == 1 && !r.Close && r.Host != "" && !hasUnusualChar(r.Host) &&
-		r.ContentLength < readBufferSize && needsBody == (r.ContentLength > 0) // -1 if chunked
+		r.ContentLength < readBufferSize && needsBody == (r.ContentLength > 0) // a chunked body has length -1
 
 	for _, name := range specialHeaders {
 		plain = plain && r.Header[name] == nil
@@ -92,8 +94,8 @@ func isPlain(r *http.Request) bool {
 	return plain
 }
 
-// hasUnusualChar reports whether a host or header name has a character that such names rarely contain. It must stay
-// small enough to inline.
+// hasUnusualChar reports whether a host or header name has a character that such names rarely contain. The function
+// must stay small enough to inline, or it would count towards the limit on call depth.
 func hasUnusualChar(name string) bool {
 	for i := range len(name) {
 		c := name[i]

@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// WriteResponse sends a response through the front or net/http, whichever w belongs to. It omits headers with an empty
-// value; a name may occur twice in a row. If headOnly is set, the caller writes the body.
+// WriteResponse sends a response through the front or net/http, whichever w belongs to. Header names[i] gets values[i],
+// and is omitted if that value is empty. To repeat a header, list its name twice in a row. If headOnly is set, only the
+// status and headers are sent, and the caller writes the body.
 func WriteResponse(w http.ResponseWriter, status int, names, values []string, body []byte, headOnly bool) {
 	client, plain := w.(Writer)
 	if !plain {
@@ -39,7 +40,7 @@ func WriteResponse(w http.ResponseWriter, status int, names, values []string, bo
 	b = append(b, "\r\n\r\n"...)
 
 	if headOnly {
-		client.dates.unix = 0 // the caller sets write deadlines of its own
+		client.dates.unix = 0 // the caller will change the write deadline, so make the next response renew it
 	} else {
 		b = append(b, body...)
 	}
@@ -61,7 +62,7 @@ func setHeaders(h http.Header, names, values []string) {
 	}
 }
 
-// Writer is the response writer of a plain request. Handlers must respond through WriteResponse.
+// Writer is the http.ResponseWriter of a request on the fast path. Handlers must respond through WriteResponse.
 type Writer struct {
 	net.Conn
 	header http.Header // set by handlers
@@ -72,7 +73,7 @@ type Writer struct {
 
 // ConnState is what a handler keeps with a connection from one request to the next.
 type ConnState struct {
-	Workspace any  // the handler's own memory; nil at the first request
+	Workspace any  // memory that the handler reuses between requests; nil at the first request
 	Quick     bool // set by the handler if the last request was served quickly; see yieldIfQuick
 }
 

@@ -21,9 +21,9 @@ func NewHTTPServer(handler http.Handler, log *slog.Logger) *http.Server {
 // maxLingerBytes limits how much of an unread body is discarded. It is the largest body allowed.
 const maxLingerBytes = api.MaxBatchBytes
 
-// Linger drains the unread body of a request with "Connection: close". Otherwise net/http closes immediately, and data
-// that still arrives resets the connection and discards the response (RFC 9112, section 9.6). On persistent connections
-// net/http drains the body itself.
+// Linger drains the unread body of a request with "Connection: close". Otherwise net/http would close the connection
+// immediately, body data that arrived later would cause a TCP reset, and the client could lose the response (RFC 9112,
+// section 9.6). On persistent connections net/http drains the body itself.
 func Linger(handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		handler.ServeHTTP(w, r)
@@ -34,11 +34,11 @@ func Linger(handler http.Handler) http.Handler {
 	})
 }
 
-// maxHeaderBytes limits a request's headers; net/http adds 4 KiB.
+// maxHeaderBytes limits a request's headers; net/http allows 4 KiB more than this.
 const maxHeaderBytes = 16 << 10
 
 const (
-	readTimeout  = 10 * time.Second // for a request to arrive completely
-	WriteTimeout = 15 * time.Second // for the client to read a response
-	idleTimeout  = 2 * time.Minute  // between two requests on a connection
+	readTimeout  = 10 * time.Second // the time allowed for a request to arrive completely
+	WriteTimeout = 15 * time.Second // the time allowed for the client to read a response
+	idleTimeout  = 2 * time.Minute  // the time allowed between two requests on a connection
 )

@@ -13,8 +13,8 @@ import (
 	"tandem/gateway/metrics"
 )
 
-// ShutdownTimeout limits the wait for requests in flight after the drain period. It exceeds readTimeout, so that the
-// last upload can finish.
+// ShutdownTimeout limits the wait for requests in flight after the drain period. It exceeds readTimeout, so that a
+// request whose body is still arriving can finish.
 const ShutdownTimeout = readTimeout + 2*time.Second
 
 // Server is a running front and its net/http server.
@@ -22,11 +22,12 @@ type Server struct {
 	listener    net.Listener
 	server      *http.Server
 	Stopping    chan struct{}   // closing it makes the front end its idle connections
-	Served      chan error      // the result of server.Serve, which returns after the front's last connection
-	openQueries chan chan<- int // queries the number of HTTP/1 connections that server has open
+	Served      chan error      // receives the result of server.Serve once the front has no connections left
+	openQueries chan chan<- int // send a channel to receive the number of HTTP/1 connections open in net/http
 }
 
-// Serve serves a listener. The front calls plain for plain requests, and net/http calls other for the rest.
+// Serve starts serving HTTP on a listener. The handler plain gets the requests on the fast path, and the handler other
+// gets those that net/http serves.
 func Serve(listener net.Listener, plain, other http.Handler, draining <-chan struct{}, m metrics.Metrics,
 	log *slog.Logger) Server {
 	s := Server{listener: listener, server: NewHTTPServer(closeWhenDraining(draining, other), log),
@@ -65,8 +66,9 @@ func countOpen(changes <-chan int, queries <-chan chan<- int) {
 	}
 }
 
-// closeWhenDraining ends each connection after its next response once the gateway drains. That is the only safe way to
-// end a connection: closing an idle one can race with a new request, whose sender cannot tell that it was ignored.
+// closeWhenDraining adds "Connection: close" to every response once the channel draining is closed. That is the only
+// safe way to end a connection: closing an idle one can race with a new request, whose sender cannot tell whether the
+// request was executed.
 func closeWhenDraining(draining <-chan struct{}, handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if signaled(draining) {
@@ -92,7 +94,8 @@ func Shutdown(s Server) bool {
 		return false
 	}
 
-	// net/http's Shutdown drops a request whose head it has not read yet, so use it only to end HTTP/2 connections.
+	// net/http's Shutdown drops a request whose headers it has not read yet. So wait until all HTTP/1 connections have
+	// ended, and call it only to end the HTTP/2 connections.
 	for open := make(chan int, 1); ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
 		s.server.SetKeepAlivesEnabled(false) // also closes the connections that have become idle
 		s.openQueries <- open
@@ -104,8 +107,8 @@ func Shutdown(s Server) bool {
 	return false
 }
 
-// Drain makes the readiness check fail and keeps serving for --drain, so that load balancers can move traffic away.
-// Ctrl-C skips the wait, and a second signal ends it.
+// Drain makes the readiness check fail and keeps serving for --drain, so that load balancers can move traffic away. It
+// waits only if the first signal was SIGTERM, and stops waiting at a second signal.
 func Drain(draining chan<- struct{}, period time.Duration, first os.Signal, signals <-chan os.Signal) {
 	close(draining)
 	if first != syscall.SIGTERM {

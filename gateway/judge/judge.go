@@ -38,7 +38,7 @@ type Exchange struct {
 }
 
 // Check returns an error if the response violates the OpenAPI document, or if the gateway accepted a request that
-// violates it. It checks a batch line by line, because the document's schemas describe single lines.
+// violates the document. A batch is checked line by line, because the document's schemas describe single lines.
 func Check(j Judge, e Exchange) error {
 	if j.validate == nil {
 		return nil
@@ -80,7 +80,7 @@ func Check(j Judge, e Exchange) error {
 
 		e.Sent = lines[i]
 		e.Body = response
-		if result.Status >= http.StatusBadRequest { // a rejected line may be invalid, so check only its response
+		if result.Status >= http.StatusBadRequest { // a rejected line may be invalid, so substitute a valid one
 			e.Sent = `{"op":"delete","user":{"id":"a"}}`
 		}
 		errs = append(errs, checkSchemas(j, e, normalizeRequest(e)))
@@ -106,8 +106,9 @@ func trimSlash(u *url.URL) string {
 	return u.Path
 }
 
-// methodsAt returns the documented status codes of a resource by method, or nil if the URL names no resource. It adds
-// HEAD, which mirrors GET, and OPTIONS, which every resource supports but which is not an operation.
+// methodsAt returns the documented status codes of a resource by method, or nil if the URL names no resource. The
+// result includes HEAD, with the codes of GET. It also includes OPTIONS, with no codes: every resource supports that
+// method, but the document does not describe it.
 func methodsAt(j Judge, u *url.URL) map[string][]string {
 	methods := map[string][]string{}
 	dir, name := path.Split(trimSlash(u))
@@ -136,10 +137,10 @@ func checkUndocumented(j Judge, e Exchange, methods []string) error {
 	switch {
 	case e.Status == http.StatusUnauthorized, e.Status == http.StatusForbidden, e.Status == http.StatusTooManyRequests:
 		want = e.Status
-		methods = nil // rejected before routing
+		methods = nil // the gateway rejects these requests before routing, so it sends no Allow header
 	case isPreflight:
 		want = http.StatusNoContent
-		methods = nil // also handled before routing
+		methods = nil // the gateway responds to a CORS preflight before routing, so it sends no Allow header
 	case len(methods) == 0:
 		want = http.StatusNotFound
 	case isOptions:
@@ -153,7 +154,8 @@ func checkUndocumented(j Judge, e Exchange, methods []string) error {
 		return nil
 	}
 
-	// The validator reaches the problem schema only through an operation, so pretend that /livez responded with 400.
+	// The validator can check a body only as the response to a documented operation. To check the body against the
+	// problem schema, pretend that /livez responded with 400.
 	request := &http.Request{Method: http.MethodGet, URL: &url.URL{Path: "/livez"}, Header: http.Header{}}
 	body := io.NopCloser(strings.NewReader(e.Body))
 	response := &http.Response{StatusCode: http.StatusBadRequest, Header: e.Header, Request: request, Body: body}

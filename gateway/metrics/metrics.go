@@ -19,7 +19,7 @@ const (
 type Metrics struct {
 	Registry *prometheus.Registry // served at GET /metrics
 
-	// Client requests.
+	// Metrics of client requests.
 	Requests     *prometheus.CounterVec
 	Durations    *prometheus.HistogramVec
 	NodesTouched *prometheus.HistogramVec
@@ -27,13 +27,13 @@ type Metrics struct {
 	Limited      *prometheus.CounterVec
 	Panics       prometheus.Counter
 
-	// List responses that are buffered until their clients read them.
+	// Metrics of the list responses that are buffered until their clients read them.
 	Buffered    *prometheus.GaugeVec
 	BufferedMax *prometheus.GaugeVec
 	BufferFull  prometheus.Counter
 	SlowClients prometheus.Counter
 
-	// The nodes, and the requests and connections to them.
+	// Metrics of the nodes, and of the gateway's requests and connections to them.
 	Attempts        prometheus.Histogram
 	Retries         *prometheus.CounterVec
 	ViewChanges     *prometheus.CounterVec
@@ -71,7 +71,7 @@ func New() Metrics {
 			"Unauthorized requests, by status: 401 without a valid token, 403 with the wrong role.", "status"),
 		Limited: counters("tandem_limited_total",
 			"Rejected requests and connections, by limit: --client-rate (requests), --client-connections "+
-				"(connections), overload (active), or large users.", "limit"),
+				"(connections), overload (active), or overload by writes of large users (large).", "limit"),
 		Panics: counter("tandem_panics_total",
 			"Panics in request handlers. Each is a bug in the gateway."),
 
@@ -95,7 +95,7 @@ func New() Metrics {
 		FailingChecks: gauges("tandem_node_lacks",
 			"1 if a node's health check fails, by node and check. /readyz?verbose gives the reason.", "node", "check"),
 		UnderReplicated: gauges("tandem_shards_under_replicated",
-			"Shards that a node leads without a backup in sync. Losing the node would lose them.", "node"),
+			"Shards that a node leads without a backup in sync. Only that node has their latest writes.", "node"),
 	}
 	for _, reason := range shard.ChangeNames {
 		m.ViewChanges.WithLabelValues(reason) // export the series as 0 before the first change
@@ -159,8 +159,8 @@ func RegisterCertificate(m Metrics, source certs.Source) {
 	m.Registry.MustRegister(prometheus.NewGaugeFunc(opts, expiry))
 }
 
-// SetNode updates a node's failing checks and under-replicated shards. While the node is down these are unknown, so
-// their series are removed.
+// SetNode updates the gauges of a node's failing checks and under-replicated shards. While the node is down, their
+// values are unknown, so SetNode removes the node's series.
 func SetNode(m Metrics, name string, up bool, failingChecks string, underReplicated int) {
 	if !up {
 		m.FailingChecks.DeletePartialMatch(prometheus.Labels{"node": name})

@@ -13,8 +13,8 @@ import (
 const MaxAttemptsPerNode = 2
 
 const (
-	attemptMargin = 2 * time.Millisecond  // a node must start an attempt at least this long before it times out
-	shortTimeout  = 15 * time.Millisecond // the attempt timeout at a node that has not yet responded to an earlier attempt
+	attemptMargin = 2 * time.Millisecond  // a node must start an attempt at least this long before its timeout
+	shortTimeout  = 15 * time.Millisecond // replaces Config.Try if an earlier attempt at the node is still pending
 	stalledAfter  = 25 * time.Millisecond // a timer that fires this late shows that the gateway itself has stalled
 )
 
@@ -25,8 +25,8 @@ type attempt struct {
 }
 
 // sendAttempt queues an attempt of operation i on a connection to the node that planRetry chose. If that node already
-// has the maximum number of pending attempts, nothing is sent and the operation keeps waiting for those. sendAttempt
-// never blocks.
+// has the maximum number of pending attempts, nothing is sent and the operation keeps waiting for the pending ones.
+// sendAttempt never blocks.
 func sendAttempt(router *Router, w *Wave, i int, a attempt) {
 	op := &w.Operations[i]
 	side := currentSide(op)
@@ -41,13 +41,13 @@ func sendAttempt(router *Router, w *Wave, i int, a attempt) {
 		return
 	}
 
-	if op.sent != [2]int{} { // a retry
+	if op.sent != [2]int{} { // an earlier attempt was sent, so record this one as a retry
 		t := &op.timing
 		t.Phases = append(t.Phases, Phase{failurePhases[op.retry.last], a.sent - t.Start - TotalTime(t.Phases)})
 		router.metrics.Retries.WithLabelValues(string(op.retry.last)).Inc()
 	}
 
-	// All first attempts use the same link, so that they share its system calls.
+	// All first attempts at a node use the same link (connection), so that one socket write can carry many of them.
 	links := router.Links[op.retry.node]
 	link := links[op.sent[side]%len(links)]
 
@@ -63,8 +63,8 @@ func sendAttempt(router *Router, w *Wave, i int, a attempt) {
 	}
 }
 
-// currentSide returns the side of the current attempt or, during a pause, of the next one. Side 0 is the replica that
-// was the leader when the operation began, and side 1 is the other.
+// currentSide returns which of the shard's two replicas the operation is trying or, during a pause, will try next. The
+// result, called a side, is 0 for the replica that led when the operation began, and 1 for the other replica.
 func currentSide(op *Operation) int {
 	if op.retry.node == op.nodes[0] {
 		return 0
@@ -75,8 +75,8 @@ func currentSide(op *Operation) int {
 // acceptReply reports whether a reply finishes its operation. Any wire.Outcome does, with one exception: a write that
 // was rejected (say, with "not found") is not finished while another attempt may still execute it (rule R20).
 //
-// It also returns the attempts that remain open, meaning that a node may have started them or may still start them. The
-// attempt that this reply belongs to remains open if its connection broke or a node lost its response.
+// acceptReply also returns the attempts that remain open, meaning that a node may have started them or may still start
+// them. The attempt that this reply belongs to remains open if its connection broke or a node lost its response.
 func acceptReply(open []attempt, got reply, write bool) (stillOpen []attempt, accepted bool) {
 	isOutcome := got.err == nil && got.message != nil && got.message.Kind == wire.Outcome
 	accepted = isOutcome
@@ -95,8 +95,8 @@ func acceptReply(open []attempt, got reply, write bool) (stillOpen []attempt, ac
 	return stillOpen, accepted
 }
 
-// classifyReply returns the kind and cause of failure for a reply that was not accepted. The kind is none if a retry
-// would not help.
+// classifyReply returns the kind and cause of failure for a reply that did not finish its operation. The kind is the
+// constant none if a retry would not help.
 func classifyReply(got reply, node string) (failure, error) {
 	switch {
 	case errors.Is(got.err, errPersistent):
@@ -113,9 +113,9 @@ func classifyReply(got reply, node string) (failure, error) {
 	return retryableCodes[got.message.Code], fmt.Errorf("%s: %s", node, got.message.Text)
 }
 
-// recordFailure records the result of classifyReply for an attempt at the given side (see currentSide). If kind is
-// none, a retry would not help, so the operation fails. recordFailure returns kind if the reply belongs to the current
-// attempt, and none if it belongs to an earlier one.
+// recordFailure records the result of classifyReply for an attempt at the given side (see currentSide). A kind of none
+// means that a retry would not help, and fails the operation. recordFailure returns kind if the operation is still
+// waiting for an attempt at that side, and none otherwise.
 func recordFailure(op *Operation, kind failure, cause error, side int) failure {
 	op.uncertain = op.uncertain || !notExecuted[kind]
 
@@ -146,9 +146,9 @@ func isMoreInformative(kind, earlier failure) bool {
 	return kind != notLeader
 }
 
-// isTimedOut reports whether the current attempt has run out of time. If the request's deadline passes before the
-// attempt's own timeout, the node may be healthy, so that counts as a timeout only if there is no better error to
-// report.
+// isTimedOut reports whether the current attempt has run out of time. The request's deadline may pass before the
+// attempt's own timeout, even at a healthy node. That case counts as a timeout only if the operation has no better
+// error to report.
 func isTimedOut(op *Operation, now, deadline int64) bool {
 	noBetterError := op.reported == none || op.reported == notLeader
 	return op.retry.waiting && (now >= op.retry.due || now >= deadline && noBetterError)
@@ -171,8 +171,8 @@ func recordTimeout(op *Operation, node string, now, deadline int64) failure {
 	return none
 }
 
-// uncertainAttempts returns the number of attempts if the operation is a write that a pending or failed attempt may
-// have executed, and 0 otherwise.
+// uncertainAttempts returns 0 unless the operation is a write that a pending or failed attempt may have executed. For
+// such a write, it returns the total number of attempts sent.
 func uncertainAttempts(op *Operation) int {
 	if op.Message.Kind == wire.Write && (op.uncertain || op.pending != [2]int{}) {
 		return op.sent[0] + op.sent[1]

@@ -28,8 +28,8 @@ type clusterReport struct {
 }
 
 // updateCluster chooses the cluster to serve from the incarnations (cluster UUIDs) that the nodes have reported, and
-// publishes the result. late says whether majorityTimeout has passed. If the choice changes, updateCluster wakes all
-// links (see nudge).
+// publishes the result. late says whether majorityTimeout has passed. If the choice changes, updateCluster makes all
+// links ping or dial their nodes immediately.
 func updateCluster(router *Router, reported [][16]byte, late bool) {
 	old := router.Views.Load()
 	set := *old

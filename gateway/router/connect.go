@@ -12,15 +12,16 @@ import (
 )
 
 const (
-	// dialTimeout applies to connecting, and again to the handshake. It is short because TCP would resend a lost SYN
-	// only after a second.
+	// dialTimeout applies to connecting, and again to the handshake. It is short because redialing recovers from a lost
+	// SYN sooner than TCP, which waits a second before resending.
 	dialTimeout = 100 * time.Millisecond
 
 	// The pause between dials doubles from the minimum to the maximum (rule R19).
 	minRedialPause = 5 * time.Millisecond
 	maxRedialPause = 50 * time.Millisecond
 
-	// unreachableAfter is how long a link must be down before requests stop waiting for it.
+	// unreachableAfter is how long a link must be down before its node counts as unreachable. A request fails before
+	// its deadline if both replicas are unreachable.
 	unreachableAfter = 1500 * time.Millisecond
 
 	// undecidedTimeout is how long a connection stays open while the node has not joined a cluster, or the gateway has
@@ -31,11 +32,11 @@ const (
 // downtime is the state of a link between connections.
 type downtime struct {
 	since time.Time     // when the last connection ended
-	pause time.Duration // before the next dial
+	pause time.Duration // how long to wait before the next dial
 	err   error         // the error with which requests fail until the link is connected again
 }
 
-// runLink maintains one connection to a node, forever. While there is none, requests fail immediately.
+// runLink maintains one connection to a node, forever. While disconnected, the link fails its requests immediately.
 func runLink(router *Router, node int, link *Link) {
 	member := router.Members[node]
 	up := router.metrics.LinksUp.WithLabelValues(member.Name)
@@ -53,8 +54,8 @@ func runLink(router *Router, node int, link *Link) {
 		mismatch = recordMismatch(router, member.Name, mismatch, err)
 
 		// A node of another cluster rejects the handshake without revealing its incarnation (cluster UUID), which the
-		// gateway needs in order to choose a cluster. To learn it, the gateway omits its own incarnation from every
-		// second handshake with such a node.
+		// gateway needs in order to choose a cluster. To get past that check, the gateway omits its own incarnation
+		// from every second handshake with such a node.
 		omitIncarnation = mismatch == shard.OtherIncarnation && !omitIncarnation
 
 		var lifetime time.Duration
@@ -118,8 +119,9 @@ func connect(router *Router, node int, link *Link, downErr error, omitIncarnatio
 		return s, nil
 	}
 
-	// If the node has not joined a cluster or the gateway has not chosen one, wait instead of redialing. The node
-	// closes the connection when it joins, and mergeReports wakes the link when the gateway chooses.
+	// If the node has not joined a cluster or the gateway has not chosen one, wait instead of redialing. The wait ends
+	// when the node joins (it then closes the connection) or the gateway chooses (mergeReports then signals
+	// link.Nudge).
 	if s.views.Cluster == noCluster || s.incarnation == noCluster {
 		closed := make(chan struct{})
 		go discardFrames(s, closed)
@@ -143,7 +145,8 @@ func discardFrames(s session, done chan<- struct{}) {
 	}
 }
 
-// recordMismatch updates the gauge of rejected links after a dial. It returns the mismatch in dialErr, or "".
+// recordMismatch updates the gauge of links whose handshake was rejected. previous is the reason for which the link's
+// previous dial was rejected, or "". The result is the same for the dial that returned dialErr.
 func recordMismatch(router *Router, node string, previous shard.Misfit, dialErr error) shard.Misfit {
 	var mismatch peer.MisfitError
 	errors.As(dialErr, &mismatch)
@@ -188,7 +191,7 @@ func rejectUntil[T any](link *Link, err error, done <-chan T, nudged <-chan stru
 		case response := <-link.State:
 			state := api.NodeHealth{Reason: err.Error()}
 			var mismatch peer.MisfitError
-			if errors.As(err, &mismatch) { // report the handshake mismatch alone, without the "cannot be reached" prefix
+			if errors.As(err, &mismatch) { // report only the mismatch, without the "cannot be reached" prefix
 				state = api.NodeHealth{Reason: mismatch.Text, Mismatch: mismatch.In}
 			}
 			response <- state

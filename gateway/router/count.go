@@ -15,8 +15,8 @@ type ShardCounts struct {
 	Total        uint64
 	NodesTouched int
 
-	counts []uint64 // users by shard
-	nodes  []int    // by shard: the node that counted it
+	counts []uint64 // by shard: the number of users
+	nodes  []int    // by shard: the node that reported the count
 }
 
 // CountAll counts the users of all shards by querying a cover: a set of nodes that together can serve every shard.
@@ -28,7 +28,7 @@ func CountAll(router *Router, excluded Exclusions, turn int, deadline int64) (Sh
 
 	for round := 0; proc.Clock() < deadline; round++ {
 		views := router.Views.Load().Views
-		if &views[0] != &previous[0] { // with new views, even a persistent failure may be over
+		if &views[0] != &previous[0] { // the views have changed, so nodes that kept failing may work again
 			previous = views
 			clear(excluded.stuck)
 			clear(excluded.unreachable)
@@ -47,7 +47,7 @@ func CountAll(router *Router, excluded Exclusions, turn int, deadline int64) (Sh
 			}
 			clear(excluded.rejected)
 
-			// Give up now if there is no cover even when only the long-lasting failures are excluded.
+			// Give up before the deadline if the long-lasting failures alone leave some shard without a usable replica.
 			if _, err := shard.Cover(router.Layout, views, excluded.unreachable, excluded.stuck, turn); err != nil {
 				break
 			}
@@ -73,7 +73,8 @@ func CountAll(router *Router, excluded Exclusions, turn int, deadline int64) (Sh
 	return ShardCounts{}, FailureError(proc.Clock() >= deadline, cause)
 }
 
-// planCount returns the frames of a count, and the number of nodes that they go to. cover has the node for each shard.
+// planCount returns the frames of a count, and the number of nodes that they go to. cover[s] is the node that is to
+// count shard s.
 func planCount(l shard.Layout, views []shard.View, cover []int, split []bool) (frames []NodeFrame, touched int) {
 	seen := make([]bool, l.Nodes)
 	for s, node := range cover {
@@ -98,7 +99,7 @@ func planCount(l shard.Layout, views []shard.View, cover []int, split []bool) (f
 }
 
 // addCounts adds the responses to result. Each response must count every shard of its frame exactly once. failed is the
-// index of the first response that does not, or -1.
+// index of the first invalid response, or -1.
 func addCounts(router *Router, result *ShardCounts, frames []NodeFrame, responses []*wire.Message) (
 	failed int, err error) {
 	expected := make([]bool, len(result.counts))

@@ -1,18 +1,20 @@
 // Package router sends reads and writes to the nodes that hold their shards. It maintains the connections (links),
 // tracks the views, and retries until the deadline, by the rules in docs/protocol.md.
 //
-// [Do] runs gets and writes, [CountAll] counts, and [PlanPage] and [ReadPage] list. They run on the caller's goroutine
-// and pass requests to the goroutines of the links. All int64 times are nanoseconds on the boot-time clock.
+// [Do] runs gets and writes, [CountAll] counts users, and [PlanPage] and [ReadPage] list users. These functions run on
+// the caller's goroutine and pass requests to the goroutines of the links. All int64 times are nanoseconds on the
+// boot-time clock.
 //
 // # Choosing the cluster
 //
 // Two clusters can have the same name and settings, and an address can move from one to the other. So each node reports
 // its cluster's incarnation in the handshake, and the gateway serves the incarnation of the majority. If there is no
-// majority after a second, it serves the most common one, unless there is a tie. The choice stands until a majority
-// reports another incarnation; the gateway then discards the old cluster's views. --incarnation overrides all this.
+// majority after a second, the gateway serves the most common incarnation, unless there is a tie. The choice stands
+// until a majority reports another incarnation; the gateway then discards the old cluster's views. --incarnation fixes
+// the choice instead.
 //
-// A node of any other incarnation gets no requests and its views are ignored. The gateway keeps redialing it, and both
-// sides report the mismatch.
+// A node whose incarnation is not the chosen one gets no requests and its views are ignored. The gateway keeps
+// redialing it, and both sides report the mismatch.
 //
 // # Views and failover
 //
@@ -38,9 +40,9 @@
 //
 // # Overload
 //
-// A timer that fires late shows that the gateway itself has stalled, and does not count against the node.
+// If an attempt's timer fires late, the gateway itself has stalled, so the attempt is extended instead of timing out.
 //
 // The retry budget limits the gateway's rate of retries. When it is used up, retries at a slow or busy node are
-// postponed. Failover never depends on the budget: it does not apply after a broken connection, a new view, or a node's
-// response that it cannot serve the shard.
+// postponed. Failover is never postponed, because the budget does not apply after a broken connection, a new view, or a
+// node's response that it cannot serve the shard.
 package router

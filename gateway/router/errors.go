@@ -9,7 +9,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// The error of a failed request wraps one of these errors, followed by the cause.
+// The error of a failed request wraps one of the following errors, and also the cause of the failure.
 var (
 	// ErrDeadline means that the deadline passed.
 	ErrDeadline = errors.New("no response within the deadline")
@@ -21,22 +21,22 @@ var (
 	ErrRejected = errors.New("a node rejected the request")
 )
 
-// ErrNotAttempted is the cause if the deadline passed before the first attempt.
+// ErrNotAttempted is the cause of failure of a request whose deadline passed before the first attempt.
 var ErrNotAttempted = errors.New("the request was not sent to any node")
 
 // Error classes. A classified error (see below) matches one or more of them in errors.Is.
 var (
 	errLink           = errors.New("link failure")       // the node did not respond at all
 	errNotSent        = errors.New("not sent")           // the frame certainly did not leave the gateway
-	errPersistent     = errors.New("persistent failure") // the node has been unreachable or stuck for a long time
+	errPersistent     = errors.New("persistent failure") // the node has long been unreachable or unable to serve
 	errClusterUnknown = errors.New("cluster unknown")    // the node or the gateway has no cluster yet
 )
 
 // UnreachableText describes a node that has had no connection for longer than unreachableAfter.
 var UnreachableText = fmt.Sprintf("has been unreachable for more than %v", unreachableAfter)
 
-// classified is an error that also matches its classes in errors.Is. Clients read the message, so the classes are not
-// part of it.
+// classified is an error that also matches its classes in errors.Is. The classes are left out of the error's text,
+// which REST clients see.
 type classified struct {
 	error
 	classes []error
@@ -56,8 +56,8 @@ func FailureError(expired bool, cause error) error {
 	return fmt.Errorf("%w: %w", ErrUnavailable, cause)
 }
 
-// disconnectedError returns the error for requests to a node that has no connection. persistent says whether that has
-// lasted longer than unreachableAfter.
+// disconnectedError returns the error for requests to a node that has no connection. persistent says whether the node
+// has been disconnected for longer than unreachableAfter.
 func disconnectedError(member proc.Member, cause error, persistent bool) error {
 	var dial *net.OpError
 	if errors.As(cause, &dial) && dial.Addr != nil && dial.Addr.String() == member.Address {
@@ -83,7 +83,7 @@ func timeoutError(node string) error {
 	return classified{errors.New(node + " is not responding"), []error{errLink}}
 }
 
-// stalledError is used instead of timeoutError if the gateway itself stalled, so that the node may not be at fault.
+// stalledError replaces timeoutError when the gateway itself has stalled, because the node may then be healthy.
 func stalledError(node string) error {
 	return classified{errors.New("this gateway stalled while waiting for " + node), []error{errLink}}
 }

@@ -1,21 +1,22 @@
 package router
 
-// A link measures silence in ticks that it has processed, not in time, so that a pause of this process does not count
-// against the node. With the default settings, it closes a connection 80 to 100 ms after a response was due. That is
-// before TCP's first retransmission at 200 ms, which would use up the deadline (rule R19).
+// A link measures how long its node has been silent by counting the heartbeat ticks that it has processed. Unlike
+// elapsed time, that count does not grow while the gateway is paused. With the default settings, the link closes a
+// silent connection 80 to 100 ms after a response was due. Waiting for TCP's first retransmission, at 200 ms, would use
+// up the request's deadline (rule R19).
 const (
-	silenceTicks = 4 // Config.Silence in ticks: quietTicks + pongTicks - 1, because the first tick may be short
+	silenceTicks = 4 // ticks per Config.Silence: quietTicks + pongTicks, less 1 as the first tick may be partial
 
-	pingTicks  = 10 // ping at this interval even when idle, to track the node's clock
-	quietTicks = 2  // also ping if a response is due and nothing has arrived for this long
-	pongTicks  = 3  // close the connection if nothing arrives for this long after a ping
+	pingTicks  = 10 // ticks between pings, even when idle; the pongs report the node's clock
+	quietTicks = 2  // ticks without a frame after which the link pings, if a request is pending
+	pongTicks  = 3  // ticks without a frame after a ping, after which the link closes the connection
 
-	maxSkippedTicks = 3 // at most this many late ticks in a row are ignored
+	maxSkippedTicks = 3 // the most consecutive ticks that are ignored for having been processed late
 )
 
 // heartbeat decides when to ping a node and when to give up on a connection. All fields count ticks.
 type heartbeat struct {
-	sinceFrame int // since the last frame arrived
+	sinceFrame int // ticks since the last frame arrived
 	sincePing  int
 	awaiting   int // ticks since an unanswered ping, counted from 1; 0 if a frame has arrived since the last ping
 	skipped    int

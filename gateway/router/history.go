@@ -11,12 +11,12 @@ import (
 
 const (
 	maxHistory  = 500                    // the number of view changes that the history keeps
-	groupWindow = 500 * time.Millisecond // similar changes this close together are shown as one
+	groupWindow = 500 * time.Millisecond // similar view changes within this time are shown as one group
 )
 
 // ViewChange records a change of one shard's view.
 type ViewChange struct {
-	At     time.Time // when the gateway learned of it
+	At     time.Time // when the gateway learned of the change
 	Shard  int
 	Change shard.ViewChange
 	View   shard.View // the new view

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	maxQueued  = 1024 // requests per link that wait to be written
-	maxPending = 1000 // requests per link that wait for a response; a node reads at most 1,024
+	maxQueued  = 1024 // the most requests that may wait to be written to one link
+	maxPending = 1000 // the most requests that may await a response on one link; below the node's own limit of 1,024
 )
 
 // Link is the handle of a goroutine (runLink) that maintains one connection to a node.
@@ -23,30 +23,31 @@ type Link struct {
 	viewReports chan<- viewReport
 }
 
-// request is a message for a link to send. The link sends exactly one reply.
+// request is a message for a link to send. The link delivers exactly one reply for each request.
 type request struct {
-	message    *wire.Message      // read-only, because attempts share it
+	message    *wire.Message      // read-only, because all attempts of an operation share the message
 	conditions *api.Preconditions // added to the frame of a write; may be nil
-	reply      chan reply         // must have room, so that the link never blocks
+	reply      chan reply         // must have buffer space for the reply, so that the link never blocks
 	attempt    attempt
 	to         replyTo
 	progress   chan<- struct{} // for a list: signaled for each partial response
 
-	// Set by the link.
+	// The link sets the following fields.
 	written int64         // when the frame was encoded
 	records []wire.Record // the records of the partial list responses received so far
 }
 
-// replyTo identifies the operation of a Wave that sent a request, and the replica that it went to (see currentSide).
+// replyTo identifies the operation of a Wave that sent a request, and the replica that the request went to (see
+// currentSide).
 type replyTo struct{ operation, side int }
 
-// reply is a node's response to a request, or the reason why there is none.
+// reply is a node's response to a request, or the error that prevented a response.
 type reply struct {
 	message   *wire.Message
 	tagSuffix string // identifies the responding cluster in entity tags (ETags)
 	err       error
 
-	// Copied from the request.
+	// The following fields are copied from the request.
 	attempt attempt
 	to      replyTo
 }

@@ -10,8 +10,9 @@ import (
 	"tandem/wire/proc"
 )
 
-// PlanPage returns the frames that read one page of a list from the nodes that produced the counts. Paging by cursor
-// starts at shard first. next is the first non-empty shard after the page, or l.Shards.
+// PlanPage returns the frames that read one page of a list from the nodes that produced the counts. When paging by
+// cursor, the page starts in the shard numbered first. next is the first non-empty shard after the page, or l.Shards if
+// there is none.
 func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames []NodeFrame, next int) {
 	var segments []shard.Segment
 	var after []byte
@@ -30,8 +31,9 @@ func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames
 	next = first
 	remaining := q.Limit
 	for i, segment := range segments {
-		// Request a full page from each shard, so that users inserted since the count do not make the list skip others.
-		// When paging by offset, only the last shard is limited to the room that earlier shards leave in the page.
+		// Request a full page from each shard: a shard may have grown since it was counted, and requesting only the
+		// counted number would then skip some of its users. The exception is the last shard of a page by offset, which
+		// is asked only for as many users as the page still has room for.
 		m := &wire.Message{Kind: wire.List, Shard: uint64(segment.Shard), Offset: segment.Offset, Limit: q.Limit}
 		if !q.Walk && i == len(segments)-1 {
 			m.Limit = remaining
@@ -54,8 +56,8 @@ func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames
 // ReadPage sends the frames of a page and returns up to limit users, in frame order. On an error, failed is the index
 // of the frame that caused it.
 //
-// total is the number of users in the cluster. For the shards that were read, it uses the count that the node returned
-// with the page, which is newer than the one in c and consistent with the page.
+// total is the number of users in the cluster. For each shard that was read, total includes the count that came with
+// the page rather than the older count in c, so that total is consistent with the page.
 func ReadPage(router *Router, frames []NodeFrame, c ShardCounts, limit uint64, deadline int64) (
 	users []wire.Record, total uint64, failed int, err error) {
 	responses, failed, err := queryNodes(router, frames, time.Duration(deadline-proc.Clock()))

@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	minLogInterval      = time.Second      // between two warnings about the same subject
-	mismatchLogInterval = 10 * time.Second // a mismatch needs an operator, so its warning is repeated
-	resolveGrace        = 5 * time.Second  // after start-up, names that do not resolve are not logged for this long
-	stableAfter         = time.Second      // a connection that lasts longer than this ends the previous outage
+	minLogInterval      = time.Second      // the minimum time between two warnings on the same subject
+	mismatchLogInterval = 10 * time.Second // how often the warning about a rejected handshake is repeated
+	resolveGrace        = 5 * time.Second  // how long after start-up DNS failures are left out of the log
+	stableAfter         = time.Second      // a connection must last longer than this to count as a recovery
 )
 
-// The kinds of outage other than a mismatch.
+// The kinds of outage, apart from rejected handshakes, whose kind is a shard.Misfit.
 const (
 	outageLost       = "lost"       // the connection broke, or the dial failed
 	outageUndecided  = "undecided"  // the node or the gateway has no cluster yet
@@ -25,7 +25,7 @@ const (
 // outage reports a failed dial or the end of a connection.
 type outage struct {
 	node     int
-	kind     string // one of the constants above, or a shard.Misfit
+	kind     string // outageLost, outageUndecided, outageUnresolved or a shard.Misfit
 	err      error
 	lifetime time.Duration // how long the connection lasted; 0 for a failed dial
 	at       time.Time
@@ -66,7 +66,7 @@ func shouldLog(o, last outage, started time.Time) bool {
 	case sinceLast <= minLogInterval:
 		return false
 	case o.kind == outageUndecided && uptime <= majorityTimeout, o.kind == outageUnresolved && uptime <= resolveGrace:
-		return false // normal during start-up
+		return false // these two kinds of outage are normal during start-up
 	case o.kind != last.kind || o.lifetime > stableAfter:
 		return true
 	}

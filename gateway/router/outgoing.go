@@ -7,12 +7,12 @@ import (
 	"tandem/wire"
 )
 
-// A busy gateway holds requests back until the node starts to respond to the previous write, like Nagle's algorithm
-// (RFC 896). The held requests then share a system call, an iteration of the node's loop and an fsync, which saves more
-// time than they wait.
+// A busy gateway holds requests back until the node starts to respond to the previous socket write, like Nagle's
+// algorithm (RFC 896). The held requests then share one socket write, one iteration of the node's loop and one fsync.
+// The sharing saves more time than the holding costs.
 const (
 	holdMinInFlight = 24                   // the gateway is busy if this many client requests are in flight
-	maxHold         = 2 * time.Millisecond // the longest hold, so that one slow request does not delay the others for long
+	maxHold         = 2 * time.Millisecond // the longest time for which requests are held back
 )
 
 // outgoing tracks the requests that a session has sent.
@@ -20,21 +20,21 @@ type outgoing struct {
 	pending   map[uint64]request // by frame id
 	lastID    uint64
 	scratch   *wire.Message // a copy of the message being encoded, because the original is read-only
-	heldFor   uint64        // further requests are held while this frame id is pending; 0 for none
-	holdTimer *time.Timer   // ends the hold after maxHold
+	heldFor   uint64        // the id of the frame whose response ends the current hold on requests; 0 for none
+	holdTimer *time.Timer   // releases the held requests after maxHold
 }
 
 // addPending assigns a frame id to a request and records it as pending. It returns the message to encode, which is
 // valid until the next call.
 func addPending(out *outgoing, r *request, s *session, now int64) *wire.Message {
 	out.lastID++
-	r.written = max(now, r.attempt.sent) // the request may have been queued after now was read
+	r.written = max(now, r.attempt.sent) // the caller may have read the clock before the request was queued
 	out.pending[out.lastID] = *r
 
 	m := out.scratch
 	*m = *r.message
 	m.ID = out.lastID
-	m.Deadline = r.attempt.startBy + s.clockOffset // encoded only for a write
+	m.Deadline = r.attempt.startBy + s.clockOffset // on the node's clock; only write frames carry this field
 	if r.conditions != nil {
 		m.Match = wireCondition(r.conditions.IfMatch, s.tagSuffix)
 		m.Unless = wireCondition(r.conditions.IfNoneMatch, s.tagSuffix)

@@ -13,7 +13,7 @@ import (
 type NodeFrame struct {
 	node    int
 	message *wire.Message
-	roles   [2]int // the leader and backup of every shard in the frame; set only if Exclusions.split is true for the node
+	roles   [2]int // the leader and backup that all the frame's shards share; set only for nodes in Exclusions.split
 }
 
 // queryNodes sends all frames concurrently and returns their responses in order. On an error, failed is the index of
@@ -74,12 +74,12 @@ func queryNodes(router *Router, frames []NodeFrame, remaining time.Duration) (
 
 // Exclusions records the failures of one count or list, so that its next attempt avoids them. Copies share their state.
 type Exclusions struct {
-	// By node.
+	// The slices are indexed by node.
 	unresponsive []bool
 	unreachable  []bool // the node has been disconnected for so long that waiting for it is pointless
-	split        []bool // the node rejected a count of several shards, so it now gets one frame per (leader, backup) pair
+	split        []bool // the node rejected a count of several shards, so now gets one frame per (leader, backup) pair
 
-	// By node and shard.
+	// The maps are keyed by {node, shard}.
 	rejected map[[2]int]bool
 	stuck    map[[2]int]bool // the node has been rejecting the shard for so long that waiting for it is pointless
 }
@@ -98,9 +98,9 @@ func NewExclusions(l shard.Layout) Exclusions {
 // Exclude records that a frame failed with err. A node that did not respond is excluded for all shards. A node that
 // rejected the frame is excluded only for the frame's shards.
 //
-// The first time that a node rejects several shards at once, it is not excluded but marked as split, so that it is
-// queried for smaller groups of shards. It may still serve the shards that it leads but not those that it backs up, or
-// those that it shares with one neighbor but not with the other.
+// The first time that a node rejects a frame of several shards, the node is not excluded. Instead, later counts query
+// it for smaller groups of shards, some of which it may still serve: for example, the shards that it leads but not
+// those that it backs up.
 func Exclude(excluded Exclusions, f NodeFrame, err error) {
 	persistent := errors.Is(err, errPersistent)
 	shards := f.message.Set

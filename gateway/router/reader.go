@@ -15,9 +15,9 @@ import (
 // maxBatch limits how many responses readLink passes to serveLink at once.
 const maxBatch = 64
 
-// The runtime learns of readable sockets in the order in which they became readable, 128 at a time. A node's response
-// can thus wait behind thousands of new client requests. Timers do not wait in that queue, so a link that expects
-// responses uses one to wake its reader.
+// The Go runtime learns of readable sockets in the order in which they became readable, 128 at a time. A node's
+// response can thus wait behind thousands of new client requests. Timers bypass that queue, so a link that expects
+// responses uses a timer to make its reader goroutine check the socket.
 const (
 	wakeInterval   = 3 * time.Millisecond
 	wakeMinPending = 8 // with fewer pending requests, the reader is woken only on heartbeat ticks
@@ -48,8 +48,8 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, quit <-chan str
 
 			switch m.Kind {
 			case wire.Pong:
-				// Turn the node's time into an offset from ours. Any delay makes the offset too small, never too
-				// large, so a deadline converted with it is never too late (rule R18).
+				// Replace the node's clock reading by its offset from the gateway's clock. Network delay can only make
+				// the offset too small, so a deadline converted to the node's clock errs on the early side (rule R18).
 				m.Clock -= proc.Clock()
 			case wire.Views:
 				select {

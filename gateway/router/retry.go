@@ -19,7 +19,7 @@ const (
 	notLeader   failure = "not_leader"  // the node does not lead the shard
 	notHere     failure = "not_here"    // the node has no replica of the shard
 	unavailable failure = "unavailable" // the node cannot serve the shard at the moment
-	stuck       failure = "stuck"       // like unavailable, but for so long that a retry is pointless
+	stuck       failure = "stuck"       // the node has long been unable to serve the shard; a retry is pointless
 	overdue     failure = "overdue"     // the node could not start the attempt in time
 	busy        failure = "busy"        // the node is overloaded
 	diskError   failure = "disk"        // the node's disk failed
@@ -30,11 +30,11 @@ const (
 	RetryCover failure = "cover"
 )
 
-// retryReasons lists all failures.
+// retryReasons lists every kind of failure that can cause a retry.
 var retryReasons = [...]failure{timedOut, unsent, broken, unreachable, notLeader, notHere, unavailable, stuck, overdue,
 	busy, diskError, ambiguous, outdated, RetryCover}
 
-// retryableCodes has the error codes after which a request is sent again.
+// retryableCodes maps each error code that allows a retry to its kind of failure.
 var retryableCodes = map[wire.Code]failure{
 	wire.NotLeader:   notLeader,
 	wire.NotHere:     notHere,
@@ -46,9 +46,9 @@ var retryableCodes = map[wire.Code]failure{
 	wire.AnswerLost:  broken,
 }
 
-// notExecuted has the failures after which an attempt has certainly not executed its write. notLeader and unavailable
-// are not among them: a leader that is replaced rejects its pending writes, but the new leader may already have stored
-// them.
+// notExecuted is the set of failures that prove that an attempt did not execute its write. It omits notLeader and
+// unavailable: a replaced leader rejects its pending writes, although the new leader may already have stored those
+// writes.
 var notExecuted = map[failure]bool{
 	none:        true,
 	unsent:      true,
@@ -58,33 +58,34 @@ var notExecuted = map[failure]bool{
 	notHere:     true,
 }
 
-// persistent has the failures that will not end within a deadline. If both replicas have one, the request fails early.
+// persistent is the set of failures that are expected to outlast a request's deadline. A request fails early if its
+// attempts at both replicas end in such failures.
 var persistent = map[failure]bool{stuck: true, unreachable: true}
 
 const (
-	pauseStep        = 5 * time.Millisecond  // added to the pause for each of retryState.fastFailures
-	maxPause         = 15 * time.Millisecond // the longest pause that pauseStep can add up to
-	unavailablePause = 10 * time.Millisecond // the minimum pause after a node cannot serve the shard
+	pauseStep        = 5 * time.Millisecond  // the pause before a retry grows by this per retryState.fastFailures
+	maxPause         = 15 * time.Millisecond // the limit on pauseStep times retryState.fastFailures
+	unavailablePause = 10 * time.Millisecond // the minimum pause after a node responds that it cannot serve a shard
 	busyBackoff      = 30 * time.Millisecond // added to the pause if the node is busy and the retry budget is used up
 )
 
 // retryState says which node an operation tries, and when.
 type retryState struct {
 	view    shard.View // the newest view seen
-	waiting bool       // an attempt is in flight; otherwise the operation pauses before the next one
+	waiting bool       // true while an attempt is in flight, false during the pause before the next attempt
 	node    int        // the node of the attempt in flight, or of the next one
 	due     int64      // when the attempt times out, or the pause ends
 
 	last         failure // why the previous attempt failed
-	fastFailures int     // attempts that failed without waiting for a timeout
+	fastFailures int     // the number of attempts that failed with unsent, broken or notLeader
 	persistent   int     // the number of consecutive persistent failures; 2 means that both replicas had one
 }
 
 // planRetry decides which replica to try next, and when. view is the shard's current view. failed is the failure of the
-// current attempt, or none if it is still in flight or the operation is pausing.
+// current attempt, or none if that attempt is still in flight or the operation is pausing.
 //
-// After a failure, the replicas take turns: either the leader is healthy and only the connection failed, or the backup
-// is about to take over.
+// After a failure, attempts usually alternate between the two replicas, because the gateway cannot tell whether only
+// its connection to the leader failed, or the leader is dead and the backup is about to take over.
 func planRetry(retry retryState, view shard.View, failed failure, now int64) retryState {
 	newer := view.Epoch > retry.view.Epoch
 	moved := newer && view.Leader != retry.node
@@ -94,7 +95,8 @@ func planRetry(retry retryState, view shard.View, failed failure, now int64) ret
 	}
 
 	if failed == none {
-		// A new view ends a pause. It ends an attempt only if another node is the leader now.
+		// After a view change, a pausing operation retries immediately. An operation with an attempt in flight does so
+		// only if that attempt went to a node other than the new view's leader.
 		if moved || newer && !retry.waiting {
 			retry.waiting = false
 			retry.node = view.Leader

@@ -21,11 +21,11 @@ type Config struct {
 	Links       int           // connections per node
 	Silence     time.Duration // a connection is closed if a response is overdue and nothing arrives for this long
 
-	// These are read for each request, so a copy of a Router may use different values.
+	// The following fields are read anew for each request, so a copy of a Router may override them.
 	Deadline    time.Duration // timeout of a whole request, including retries
 	Try         time.Duration // timeout of one attempt
-	SlowRequest time.Duration // a request that takes this long returns its Timing
-	Traced      bool          // every request returns its Timing
+	SlowRequest time.Duration // a request that takes at least this long gets a Timing in its Outcome
+	Traced      bool          // if true, every request gets a Timing in its Outcome
 }
 
 // Router holds the connections to a cluster's nodes. No field changes after Start.
@@ -33,11 +33,11 @@ type Router struct {
 	Config  Config
 	Layout  shard.Layout
 	Members []proc.Member
-	Names   []proc.Names             // by node: resolves its address
+	Names   []proc.Names             // by node: the resolver of the node's address
 	Links   [][]*Link                // by node
 	Views   *atomic.Pointer[ViewSet] // written only by mergeReports
 
-	greeting       shard.Greeting // for handshakes; connect adds the incarnation
+	greeting       shard.Greeting // what the gateway sends in handshakes; connect adds the incarnation
 	viewReports    chan viewReport
 	clusterReports chan clusterReport
 	outages        chan outage

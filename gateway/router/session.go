@@ -21,11 +21,11 @@ type session struct {
 	in          *bufio.Reader
 	codec       wire.Codec // for the negotiated protocol version; only serveLink may use its buffers
 	incarnation [16]byte   // the UUID of the node's cluster
-	tagSuffix   string     // identifies that cluster in entity tags (ETags)
-	views       *ViewSet   // the latest view set, reloaded before each write to check that the cluster is still served
+	tagSuffix   string     // identifies the node's cluster in entity tags (ETags)
+	views       *ViewSet   // reloaded before each socket write, to check that the node's cluster is still served
 
-	// Updated by each pong.
-	clockOffset   int64 // the node's clock is ahead of ours by at least this much
+	// Each pong from the node updates the following fields.
+	clockOffset   int64 // a lower bound on the node's clock minus the gateway's, in nanoseconds
 	failingChecks string
 }
 
@@ -42,7 +42,7 @@ func serveLink(router *Router, link *Link, s session) error {
 	out := outgoing{pending: map[uint64]request{}, scratch: &wire.Message{}, holdTimer: time.NewTimer(maxHold)}
 	var frames []byte
 	var beat heartbeat
-	var wakeDue <-chan time.Time // nil while few requests are pending
+	var wakeDue <-chan time.Time // fires when wakeReader is due; nil while few requests are pending
 	var err error
 
 	for err == nil {
@@ -51,7 +51,7 @@ func serveLink(router *Router, link *Link, s session) error {
 
 		select {
 		case r := <-unlessHeld(link.requests, &out):
-			// Encode all queued requests, so that they share one system call.
+			// Encode all queued requests, so that one socket write carries them all.
 			proc.LetOthersGo(link.requests)
 			holdIfBusy(&out, admission.Snapshot(router.gate).InFlight)
 			now := proc.Clock()
@@ -78,7 +78,7 @@ func serveLink(router *Router, link *Link, s session) error {
 		case response := <-link.State:
 			response <- api.NodeHealth{Up: true, FailingChecks: s.failingChecks}
 
-		case <-s.views.Changed: // wake up for the cluster check below
+		case <-s.views.Changed: // the gateway may have switched clusters, which the end of the loop checks
 
 		case <-link.Nudge:
 			ping = beat.awaiting == 0
@@ -108,7 +108,7 @@ func serveLink(router *Router, link *Link, s session) error {
 			wakeDue = time.After(wakeInterval)
 		}
 
-		// Check before every write, so that no request reaches a cluster that is no longer served.
+		// Before every socket write, check that the gateway still serves this node's cluster.
 		s.views = router.Views.Load()
 		if err == nil && s.views.Cluster != s.incarnation {
 			err = errors.New("the gateway switched to another cluster")

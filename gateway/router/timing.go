@@ -26,7 +26,7 @@ type Phase struct {
 
 // A successful attempt has these phases, in order: PhaseGateway, NodePhases, phaseLink.
 const (
-	PhaseGateway = "gateway" // until the frame is written
+	PhaseGateway = "gateway" // the time in the gateway until the request's frame is written
 	phaseLink    = "link"    // the remaining time: the network, plus the node's time if it did not report any phases
 )
 
@@ -38,7 +38,8 @@ var NodePhases = [...]string{
 	wire.TimeOfDisk:   "disk",
 }
 
-// failurePhases names the phase of a failed attempt, which includes the pause after it.
+// failurePhases gives the Phase name for an attempt that failed in each way. The phase includes the pause before the
+// next attempt.
 var failurePhases = map[failure]string{
 	none:        "silence",
 	timedOut:    "silence",
@@ -75,7 +76,7 @@ func finishTiming(router *Router, op *Operation) *Timing {
 		return nil
 	}
 
-	t := op.timing // so far, it has one phase for each attempt that was retried
+	t := op.timing // t.Phases so far has one phase for each attempt that was retried
 	t.Attempts = attempts
 	t.Node = op.Outcome.node
 	t.Responded = response != nil

@@ -21,7 +21,7 @@ type ViewSet struct {
 	History []ViewChange // the view changes since the first report, oldest first
 
 	Cluster  [16]byte // the incarnation (UUID) of the served cluster; zero until one is chosen
-	Reported string   // each node's incarnation, for messages
+	Reported string   // the incarnation that each node reported, as text for logs and errors
 	Late     bool     // majorityTimeout has passed, so the gateway no longer waits for a majority of the nodes
 
 	Changed chan struct{} // closed when a set with different Views, Cluster or Reported has been published
@@ -72,7 +72,8 @@ func mergeReports(router *Router) {
 	majorityTimer := time.NewTimer(majorityTimeout)
 	late := false
 
-	// Shards return to a recovered node one by one, so collect changes briefly and log similar ones in one line.
+	// A recovered node takes back its shards one by one. Collect view changes briefly, so that similar changes can be
+	// logged in one line.
 	var unlogged []ViewChange
 	var logDue <-chan time.Time // nil while unlogged is empty
 	var lastWarning time.Time
@@ -126,7 +127,7 @@ func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
 	}
 
 	var changes []ViewChange
-	if old.Heard { // the changes in the first report happened before this gateway was watching
+	if old.Heard { // skip the first report, whose changes happened before this gateway connected
 		now := time.Now()
 		for _, s := range changed {
 			change := shard.ChangeOf(router.Layout, s, old.Views[s], views[s])
@@ -155,8 +156,8 @@ func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
 }
 
 // mergeViews merges reported into old, keeping the view with the higher epoch for each shard. It returns the result and
-// the shards that changed; if none changed, or on an error, the result is old itself. An outdated reported view is not
-// an error, because nodes learn of changes at different times.
+// the shards that changed; if none changed, or on an error, the result is old itself. A reported view that is older
+// than the known one is not an error, because nodes learn of changes at different times.
 func mergeViews(l shard.Layout, old []shard.View, reported []wire.View) (views []shard.View, changed []int, err error) {
 	if len(reported) != l.Shards {
 		return old, nil, fmt.Errorf("%w: expected %d shards, found %d", errInvalidViews, l.Shards, len(reported))

@@ -19,8 +19,8 @@ type Wave struct {
 	shared  bool // a link or a Timing still refers to this wave, so it must not be reused
 }
 
-// Operation is a get or a write. The caller sets Message and Conditions, and Do sets Outcome. Links read Message and
-// Conditions for as long as an attempt is pending.
+// Operation is a get or a write. The caller sets Message and Conditions, and Do sets Outcome. Message and Conditions
+// must not change while an attempt is pending, because the links' goroutines read them.
 type Operation struct {
 	Message    wire.Message
 	Conditions api.Preconditions // only for a write
@@ -43,10 +43,10 @@ type progress struct {
 	Outcome Outcome
 }
 
-// Outcome is the result of an operation. Once it is finished, either Message or Err is set.
+// Outcome is the result of an operation. Once the operation has finished, either Message or Err is set.
 type Outcome struct {
 	Message   *wire.Message
-	TagSuffix string // for entity tags; identifies the cluster that responded
+	TagSuffix string // the suffix for ETags, which identifies the cluster that responded
 	node      int    // the node that responded
 
 	Err               error // wraps ErrDeadline, ErrUnavailable or ErrRejected
@@ -55,7 +55,8 @@ type Outcome struct {
 	Timing *Timing // nil unless the operation was slow, failed or is traced
 }
 
-// NextWave returns a wave of n operations for the caller to fill in. It reuses last, which may be nil, if that is safe.
+// NextWave returns a wave of n operations for the caller to fill in. It reuses the wave last, which may be nil, if last
+// is large enough and nothing else refers to it.
 func NextWave(last *Wave, n int) *Wave {
 	if last != nil && !last.shared && n <= cap(last.Operations) {
 		last.Operations = last.Operations[:n]
@@ -69,12 +70,12 @@ func NextWave(last *Wave, n int) *Wave {
 	}
 }
 
-// Do runs the operations of a wave and returns them with their outcomes. The deadline counts from began; if it has
-// already passed, nothing is sent.
+// Do runs the operations of a wave and returns them with their outcomes. The deadline is Config.Deadline after the time
+// began; if the deadline has already passed, nothing is sent.
 //
 // Each operation goes to the leader of its shard first. After a broken connection, a timeout or a temporary rejection,
 // it is sent again with the same request id, to the replica that planRetry chooses. A late response to an earlier
-// attempt still counts.
+// attempt can still finish the operation.
 func Do(router *Router, w *Wave, began int64) []Operation {
 	set := router.Views.Load()
 	now := proc.Clock()
@@ -85,7 +86,7 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 
 	var got reply
 	unfinished := len(w.Operations)
-	from, to := 0, len(w.Operations) // the operations that the last event may affect
+	from, to := 0, len(w.Operations) // the index range of the operations that the last event may affect
 	wakeAt := deadline               // the earliest time at which an operation needs attention
 	timerAt := int64(0)              // the time that w.timer is set to
 
@@ -114,8 +115,9 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 				failed = recordTimeout(op, router.Members[op.retry.node].Name, now, deadline)
 			}
 
-			// Plan the next attempt. If the retry budget is used up, give a slow or busy node more time instead. This
-			// does not delay failover, because a dead node is detected by its broken connection.
+			// Plan the next attempt. If the retry budget is used up, give a slow or busy node more time before
+			// retrying. The extra wait does not delay failover, because a dead node is detected by its broken
+			// connection.
 			if failed == timedOut && now < deadline && !admission.AllowRetry(router.gate) {
 				failed = none
 				op.retry.due = now + int64(router.Config.Try)
@@ -127,7 +129,7 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 				op.retry.due += int64(busyBackoff)
 			}
 
-			// Give up at the deadline, or when neither replica will recover before it.
+			// Give up at the deadline, or earlier if both replicas have long been unreachable or unable to serve.
 			if !isFinished(op) && (now >= deadline || op.retry.persistent >= len(op.nodes)) {
 				op.Outcome.Err = FailureError(now >= deadline, op.timing.LastError)
 				op.Outcome.UncertainAttempts = uncertainAttempts(op)

@@ -1,5 +1,5 @@
-// Package routertest has helpers for tests that start a router. The router's own tests cannot import it, because it
-// imports the router.
+// Package routertest has helpers for tests that start a router. The router's own tests cannot use it, because that
+// would be an import cycle.
 package routertest
 
 import (

@@ -19,14 +19,14 @@ const (
 
 	replacedAdvice = "stop the node with that store, move its data directory away, and start it with an empty one"
 
-	layoutAdvice = "give both the same --nodes, --shards and --cluster; a data directory keeps the values from its " +
-		"first start, so a node that started with wrong ones also needs an empty directory"
+	layoutAdvice = "use the same --nodes, --shards and --cluster on both sides; a data directory keeps the values of " +
+		"its first start, so a node that started with wrong ones also needs an empty directory"
 )
 
 // checkActions has the default advice for each failing check of a node.
 var checkActions = map[string]string{
-	"data": "wait while it opens its data; a new cluster needs all its nodes running; otherwise its log says what it " +
-		"is waiting for",
+	"data": "wait while the node opens its data; in a new cluster, start all nodes; if this persists, the node's log " +
+		"says what it is waiting for",
 	"views":  "make sure that more than half of the nodes run and can reach each other",
 	"disk":   "check how full the disk is and what else uses it; replace it if it is failing",
 	"shards": "fix the other problems listed here, then wait for the node to catch up",
@@ -47,12 +47,12 @@ var mismatchActions = []struct {
 		"one; for a gateway, check --incarnation"},
 	{shard.OtherLease, "restart the node whose --lease or --grace differs, using the values of the others"},
 	{shard.OtherName, "check --name, and the addresses in --nodes, on both sides"},
-	{shard.OtherCertificate, "give both a valid certificate of this cluster for their role and name (node certs)"},
+	{shard.OtherCertificate, "give each side a valid certificate for this cluster and its role and name (node certs)"},
 	{shard.OtherStore, replacedAdvice},
 }
 
-// isMajorityLost reports whether so many nodes have a data directory that is not a cluster member that the others
-// cannot elect a Raft leader. Without a Raft leader, those nodes can never rejoin.
+// isMajorityLost reports whether so many nodes have a data directory that is not a cluster member that the remaining
+// nodes cannot elect a Raft leader. Without a Raft leader, the non-members can never rejoin.
 func isMajorityLost(nodes []api.NodeOverview) bool {
 	nonMembers := 0
 	for _, n := range nodes {
@@ -92,7 +92,7 @@ func checkAction(o *api.Overview, node string, c api.CheckResult, majorityLost, 
 	case strings.Contains(c.Reason, shard.OnlyCopy):
 		return "the other replica is missing writes, so it cannot help. To continue with what can be read, " + acceptLoss
 	case strings.Contains(c.Reason, shard.AskOperator):
-		return "bring back the node with the other copy. If that copy is lost, or is corrupt too and has less left, " +
+		return "bring back the node with the other copy. If that copy is lost, or is corrupt too and has less data, " +
 			"stop " + node + ", run `node accept-loss --data DIR --shards N,... --dry-run` with the shards named here, " +
 			"run it again without --dry-run, and start it"
 	}

@@ -67,7 +67,7 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 		findings = append(findings, degraded(what, "finish the upgrade, one node at a time"))
 	}
 
-	// Shards with one copy are listed last, because they are usually a consequence of a problem above.
+	// Shards with one copy are listed last, because they are usually a consequence of another finding.
 	for _, n := range o.Nodes {
 		if shards := oneReplica[n.Name]; len(shards) > 0 {
 			what := fmt.Sprintf("%d shards have one copy, on %s: %s", len(shards), n.Name, strings.Join(shards, " "))

@@ -34,7 +34,7 @@ type Subscription struct {
 }
 
 // Start starts the goroutine that builds overviews. exposure is a security warning for the overview: it describes what
-// unauthenticated clients could do to this gateway, and is empty if they can do nothing.
+// unauthenticated clients could do to this gateway, and is empty if there is nothing to warn about.
 func Start(r *router.Router, source certs.Source, exposure string, m metrics.Metrics, log *slog.Logger) *Monitor {
 	monitor := &Monitor{
 		Subscriptions: make(chan Subscription),
@@ -90,8 +90,8 @@ func runMonitor(monitor *Monitor) {
 		overview.Operations = operationRates(samples[0], samples[len(samples)-1])
 		overview.Health, overview.Findings = diagnose(&overview)
 
-		// Some clients read only one overview. Delay the first one while a shard may be changing leaders, so that they
-		// see each shard as either served or down.
+		// Some clients read only one overview. Delay the first one while a shard may be changing leaders, so that such
+		// clients see each shard as either served or down.
 		if latest == nil && slices.ContainsFunc(overview.Shards, func(s api.ShardOverview) bool { return s.Moving }) {
 			continue
 		}

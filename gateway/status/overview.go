@@ -99,8 +99,8 @@ func describeNodes(members []proc.Member, links []api.NodeHealth, reports []node
 }
 
 // clusterOneReplica returns how long shards have run on a single replica, according to the node that has observed the
-// cluster the longest, or nil if no node reports it. All nodes measure the same time, so a sum would count it several
-// times.
+// cluster the longest, or nil if no node reports that time. Every node measures the whole cluster, so the nodes'
+// figures must not be added up.
 func clusterOneReplica(nodes []api.NodeOverview) *api.OneReplicaOverview {
 	var longest *api.OneReplicaOverview
 	for _, n := range nodes {
@@ -196,7 +196,8 @@ func addRepairProgress(n *api.NodeOverview, shards []api.ShardOverview, reports 
 }
 
 // markMoving marks the shards that have been unserved so briefly that they may just be changing leaders. It returns the
-// time at which each unserved shard became unserved; previous is its result for the previous overview.
+// time at which each unserved shard became unserved. previous is the map that markMoving returned for the previous
+// overview.
 func markMoving(o *api.Overview, previous map[int]time.Time) map[int]time.Time {
 	unservedSince := map[int]time.Time{}
 	for i := range o.Shards {

@@ -29,7 +29,7 @@ type nodeStatus struct {
 	Checks       []api.CheckResult
 	Disk         api.DiskStatus
 	TLS          struct{ Open string } // what unauthenticated clients could do to the node
-	OneReplica   *api.OneReplicaStatus // nil in older releases
+	OneReplica   *api.OneReplicaStatus // nil if the node runs a release that does not report it
 }
 
 // replicaStatus is an element of the SHARDS response.
@@ -38,7 +38,7 @@ type replicaStatus struct {
 	Role            string
 	LSN, Users, Lag uint64
 	Error           string
-	Stalled         bool `json:"stands"` // the replica may not serve its shard
+	Stalled         bool `json:"stands"` // the replica is currently not allowed to serve its shard
 	Scrubbed        time.Time
 	Differs         string
 }

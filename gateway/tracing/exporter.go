@@ -15,12 +15,12 @@ import (
 	"tandem/wire/proc"
 )
 
-// encodings maps the supported values of the protocol variables to their payloads.
+// encodings maps the supported values of OTEL_EXPORTER_OTLP_PROTOCOL to their payload encodings.
 var encodings = map[string]otlptracehttp.Encoding{"": otlptracehttp.EncodingProtobuf,
 	"http/protobuf": otlptracehttp.EncodingProtobuf, "http/json": otlptracehttp.EncodingJSON}
 
 // openExporter returns the exporter that the OTEL_* variables describe, or nil if they name no collector or turn
-// tracing off. The library reads the variables that do not appear here. Errors wrap proc.ErrSettings.
+// tracing off. The OpenTelemetry library itself reads the remaining OTEL_* variables. Errors wrap proc.ErrSettings.
 func openExporter(log *slog.Logger) (sdk.SpanExporter, error) {
 	named := strings.ToLower(os.Getenv("OTEL_TRACES_EXPORTER"))
 	exporters := strings.Fields(strings.ReplaceAll(named, ",", " "))
@@ -30,7 +30,7 @@ func openExporter(log *slog.Logger) (sdk.SpanExporter, error) {
 		return nil, nil
 	}
 
-	// The specification asks to log and ignore a value that is not understood.
+	// The OpenTelemetry specification requires an unknown exporter name to be logged and ignored.
 	if slices.ContainsFunc(exporters, func(name string) bool { return name != "otlp" }) {
 		log.Warn("OTEL_TRACES_EXPORTER: expected otlp or none; using otlp", "found", exporters)
 	}
@@ -52,7 +52,8 @@ func openExporter(log *slog.Logger) (sdk.SpanExporter, error) {
 	return exporter, nil
 }
 
-// otlpVariable returns the variable in effect for an option: the one for traces, or the general one if that is empty.
+// otlpVariable returns the environment variable that sets an exporter option: OTEL_EXPORTER_OTLP_TRACES_<option> if
+// that is not empty, and otherwise OTEL_EXPORTER_OTLP_<option>.
 func otlpVariable(option string) (name, value string) {
 	name = "OTEL_EXPORTER_OTLP_TRACES_" + option
 	if strings.TrimSpace(os.Getenv(name)) == "" {

@@ -20,10 +20,10 @@ import (
 	"tandem/wire/proc"
 )
 
-// queueSize limits the requests that wait to become spans. Further ones are not traced.
+// queueSize is the most finished requests that may wait for Run to create their spans. Any more are not traced.
 const queueSize = 1 << 12
 
-// Tracer creates spans for the gateway, and on behalf of each node from the timing in its responses.
+// Tracer creates the gateway's spans. It also creates the nodes' spans, from the timings in their responses.
 type Tracer struct {
 	gateway trace.Tracer
 	nodes   []trace.Tracer
@@ -66,7 +66,7 @@ type Request struct {
 	Operation, ID        string
 	Start                time.Time
 	Status, NodesTouched int
-	Detail               string         // of an error response
+	Detail               string         // the detail text, if the response is an error
 	Timing               *router.Timing // may be nil
 
 	parent       context.Context // carries the span of the client's traceparent header, if any
@@ -123,8 +123,9 @@ func Run(t *Tracer) {
 	}
 }
 
-// traceAttempt creates the spans of the attempt that got a response. phases are those that the node reported, followed
-// by the network time, half of which is assumed to precede them. A relayed request is attributed to the relaying node.
+// traceAttempt creates the spans of the attempt that got a response. phases holds the phases that the node reported,
+// followed by the network time. Half of the network time is placed before the node's phases. A request that a backup
+// relayed to its leader is attributed to the backup.
 func traceAttempt(ctx context.Context, t *Tracer, timing *router.Timing, phases []router.Phase, sent time.Time) {
 	node := timing.Node
 	attributes := []attribute.KeyValue{attribute.Int64("tandem.shard", int64(timing.Message.Shard)),

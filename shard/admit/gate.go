@@ -3,26 +3,28 @@ package admit
 // Class is a kind of work.
 type Class int
 
-// The classes of work. Those before List have a lane for each node.
+// The classes of work. Read, Write, Large and Lines each have one lane (queue) per node.
 const (
 	Read  Class = iota // a read of one user
 	Write              // a write of one small user
-	Large              // a write of a large user; its cost is its bytes
-	Lines              // lines of an admitted batch; they take no slot, and each short line costs 1
+	Large              // a write of a large user; its Ticket.Cost is its size in bytes
+	Lines              // lines of an admitted batch; not counted in Gate.InFlight; Ticket.Cost is 1 per short line
 	List               // a list or count request
 	Batch
 
 	Classes = iota
 )
 
-// LinesPerNode is the max total cost of the batch lines that may be in flight to one node.
+// LinesPerNode is the maximum total Ticket.Cost of the batch lines that may be in flight to one node.
 const LinesPerNode = 192
 
-// share is the total cost that a lane may have in flight: normally, and while reads or small writes are queued.
+// share limits the total Ticket.Cost that one lane may have in flight. The contended limit applies while any read or
+// small write is queued, and the normal limit otherwise.
 type share struct{ normal, contended int }
 
-// shares holds the share of each class. A gateway's connection to a node carries at most 1,000 requests. Allowing more
-// large writes or batch lines concurrently would delay the node's other work, including its lease renewals.
+// shares holds each class's limits on the cost in flight per lane. 900 stays below the 1,000 requests that a connection
+// to a node can carry. Large and Lines have tight limits, because more of that work at once would delay the node's
+// other work, including its lease renewals.
 var shares = [Classes]share{
 	Read:  {900, 900},
 	Write: {900, 900},
@@ -45,14 +47,14 @@ type Limits struct {
 type Ticket struct {
 	Class     Class
 	Node      int   // the node that leads the request's shard; 0 for a list or a batch
-	Cost      int   // at least 1
-	Deadline  int64 // when it must be finished
+	Cost      int   // how much of its lane's capacity the work takes, in a unit that depends on Class; at least 1
+	Deadline  int64 // the time by which the work must be finished, in ns
 	Impatient bool  // the request immediately followed a rejection on the same connection
 }
 
 // Waiter is a ticket in a queue.
 type Waiter struct {
-	Who     any // the caller's handle, comparable and unique
+	Who     any // the caller's identifier for the waiter; must be comparable and unique
 	Cost    int
 	StartBy int64
 }
@@ -73,11 +75,11 @@ type Gate struct {
 	Held     int
 
 	lanes         []lane // by class, then by node
-	turn          int    // the lane that Next looks at first
+	turn          int    // the index of the lane that Next looks at first
 	queuedBytes   int
 	retryCredit   int
 	holds         holds
-	rejectionsDue int64 // when the budget of immediate rejections is full again
+	rejectionsDue int64 // the time at which the rate limit on immediate rejections allows a full burst again
 	lastRejected  int64 // when Arrive last rejected a ticket
 }
 
@@ -89,26 +91,27 @@ func New(limits Limits) Gate {
 // Verdict is the gate's decision about a ticket.
 type Verdict int
 
-// The verdicts. All after Wait are rejections.
+// The verdicts. Late, Full, Expired and Hold are rejections.
 const (
 	Start   Verdict = iota // the work may start; call Finish when it is done
 	Wait                   // the work must queue; call Enqueue before any other function
-	Late                   // it was too old when the gateway read it
-	Full                   // the queue ahead of it is too long
-	Expired                // its turn did not come in time
-	Hold                   // call EnqueueHeld, and reject it when Release returns it
+	Late                   // the request was already too old when the gateway read it
+	Full                   // the queue ahead of the work is too long
+	Expired                // the work was still queued at its latest start time
+	Hold                   // the rejection must be delayed; call EnqueueHeld, and reject when Release says so
 )
 
-// Arrive decides about a new ticket. startBy is the last moment at which it may start.
+// Arrive decides whether new work starts, queues or is rejected. startBy is the latest time at which the work may
+// start.
 func Arrive(g Gate, t Ticket, now int64) (_ Gate, _ Verdict, startBy int64) {
 	l := laneOf(&g, t)
 	startBy = t.Deadline - reserve(t.Class, l.latency, g.Limits.Deadline)
 	slack := startBy - now
 
-	// By Little's law the lane finishes what it has in flight once per latency.
+	// Predict the time in the queue. By Little's law, the lane completes l.cost worth of work every l.latency.
 	wait := l.latency * int64(l.queuedCost) / int64(max(l.cost, t.Cost))
 
-	delay := now - (t.Deadline - g.Limits.Deadline) + wait // from its arrival to its predicted start
+	delay := now - (t.Deadline - g.Limits.Deadline) + wait // from the request's arrival to its predicted start
 	g.holds.sample.arrivals++
 	g.holds.sample.inFlight += g.InFlight
 	g.holds.sample.delay += delay
@@ -119,7 +122,8 @@ func Arrive(g Gate, t Ticket, now int64) (_ Gate, _ Verdict, startBy int64) {
 		return g, Hold, startBy
 	}
 
-	// Under sustained overload a long queue only adds latency, so the queue is kept shorter than during a burst.
+	// Under sustained overload, a long queue only adds latency. So after a recent rejection, a read or small write is
+	// rejected if it would start more than a third of the allowed time after its arrival.
 	isSingle := t.Class == Read || t.Class == Write
 	overloaded := g.lastRejected != 0 && now-g.lastRejected < g.Limits.Deadline
 	standing := isSingle && overloaded && delay > g.Limits.Deadline/3
@@ -134,7 +138,7 @@ func Arrive(g Gate, t Ticket, now int64) (_ Gate, _ Verdict, startBy int64) {
 	}
 
 	switch {
-	case t.Class == Lines: // this queue is bounded by the number of batches in flight
+	case t.Class == Lines: // lines may always queue, because the limit on batches in flight bounds their number
 		return g, Wait, startBy
 	case wait > slack, standing, t.Class == Large && g.queuedBytes+t.Cost > g.Limits.Bytes:
 		verdict := reject(&g, t.Class, Full, now)
@@ -158,7 +162,7 @@ func Withdraw(g Gate, t Ticket, who any) (Gate, bool) {
 	l := laneOf(&g, t)
 	for i, w := range l.queue {
 		if w.Who == who {
-			copy(l.queue[1:], l.queue[:i]) // it is usually near the head
+			copy(l.queue[1:], l.queue[:i]) // shift the earlier waiters, which are usually few, over the withdrawn one
 			dropHead(l)
 			countQueued(&g, l, t.Class, t.Cost, -1)
 			return g, true
@@ -168,11 +172,12 @@ func Withdraw(g Gate, t Ticket, who any) (Gate, bool) {
 	return g, false
 }
 
-// Finish frees what a started ticket took, and records how long it ran.
+// Finish frees the capacity that a started ticket occupied. took is how long the work ran, in ns.
 func Finish(g Gate, t Ticket, took int64) Gate {
 	l := laneOf(&g, t)
 
-	// The average spans about four times as many requests as are running, so that one stall does not dominate it.
+	// Update the moving average of the latency. It spans about four times as many requests as are running, so that one
+	// stall, which delays all running requests, does not dominate the average.
 	l.latency += (min(took, g.Limits.Deadline) - l.latency) / int64(4*l.running)
 	l.running--
 	l.cost -= t.Cost
@@ -223,18 +228,20 @@ func Next(g Gate, now int64) (Gate, Waiter, Verdict) {
 
 func laneOf(g *Gate, t Ticket) *lane { return &g.lanes[int(t.Class)*g.Limits.Nodes+t.Node] }
 
-// reserve returns how much time must remain before the deadline for work to start. The lower bound covers ordinary
-// jitter. The upper bound lets new requests start after a stall, so that the average latency can recover.
+// reserve returns how much time must remain before the deadline for work to start. The minimum, a quarter of the time
+// allowed, absorbs ordinary jitter. The maximum, a half, lets requests start even after a stall has inflated the
+// average latency, so that the average can recover.
 func reserve(class Class, latency, deadline int64) int64 {
 	floor := deadline / 4
-	if class == Lines { // the reserve was already applied to their batch
+	if class == Lines { // the lines' batch already had to start with the minimum time remaining
 		floor = 0
 	}
 
 	return min(max(2*latency, floor), deadline/2)
 }
 
-// hasSlot reports whether a lane is within its part of the free slots.
+// hasSlot reports whether a lane may start another request: its running requests must number less than half of the
+// gate's unused Limits.InFlight. Batch lines are exempt.
 func hasSlot(g *Gate, l *lane, class Class) bool {
 	return class == Lines || 2*l.running < g.Limits.InFlight-g.InFlight
 }
@@ -248,7 +255,8 @@ func shareOf(g *Gate, class Class) int {
 	return shares[class].normal
 }
 
-// hasShare reports whether a cost fits a lane's share. An idle lane takes any cost.
+// hasShare reports whether a lane can start work of the given cost and keep its total cost in flight within share. An
+// idle lane accepts any cost.
 func hasShare(l *lane, cost, share int) bool { return l.running == 0 || l.cost+cost <= share }
 
 func occupy(g *Gate, l *lane, class Class, cost int) {

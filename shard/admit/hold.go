@@ -1,31 +1,31 @@
 package admit
 
-// ReleaseEvery is how often Release is to be called while requests are held, in ns.
+// ReleaseEvery is the interval, in ns, at which to call Release while any request's rejection is being delayed.
 const ReleaseEvery = 10e6
 
 const (
-	// impatientWithin is how soon after a rejection the next request of a connection counts as an immediate retry, in ns.
+	// impatientWithin is how soon after a rejection a connection's next request counts as an immediate retry, in ns.
 	impatientWithin = 100e6
 
 	// The rate limit on immediate rejections: one per rejectionEvery ns, with bursts of up to rejectionBurst.
 	rejectionEvery = 5e6
 	rejectionBurst = 200
 
-	// Once the number of held requests reaches crowd, every immediate retry is held. Otherwise the retries that happen to
-	// find no queue would refill the gateway faster than Release allows. This ends once the fraction of Release calls that
-	// find spare capacity reaches minRoomShare.
+	// While at least crowd requests are held (their rejections delayed), every immediate retry is held too. Otherwise
+	// the retries that happen to find no queue would add load faster than Release intends. The rule is suspended while
+	// the fraction of recent Release calls that found spare capacity is at least minRoomShare.
 	crowd        = 1000
 	minRoomShare = 0.15
 
 	// Without spare capacity, held requests are released at a steady pace, because thousands of simultaneous rejections
-	// would make all other requests late.
-	minHold      = 1e9   // ns, matching Retry-After; after this long, each call releases minPerCall requests
-	overdueHold  = 3.5e9 // ns; after this long, each call releases 1/overdueCalls of the held requests
-	maxHold      = 6e9   // ns; after this long, a request is always released
+	// would make all other requests miss their deadlines.
+	minHold      = 1e9   // ns, as in Retry-After; Release frees minPerCall requests that were held this long
+	overdueHold  = 3.5e9 // ns; for requests held this long, the pace rises to 1/overdueCalls of all held
+	maxHold      = 6e9   // ns; a request that was held this long is always released
 	minPerCall   = 5
 	overdueCalls = 200
 
-	rampPerCall = 8 // each call that finds spare capacity releases this many more requests than the last
+	rampPerCall = 8 // with spare capacity, each Release call frees this many more requests than the previous call
 )
 
 // heldRequest is a request whose rejection is delayed.
@@ -34,11 +34,11 @@ type heldRequest struct {
 	since int64
 }
 
-// loadSample is what Arrive has seen since the last call of Release.
+// loadSample summarizes the load that Arrive has seen since the last call of Release.
 type loadSample struct {
 	arrivals int
-	inFlight int   // sum over the arrivals
-	delay    int64 // sum over the arrivals
+	inFlight int   // the sum of Gate.InFlight at each arrival
+	delay    int64 // the sum of each request's time from arrival to predicted start, in ns
 }
 
 // holds is the state of the delayed rejections.
@@ -51,25 +51,26 @@ type holds struct {
 }
 
 // IsImpatient reports whether a request is an immediate retry. rejected is when its connection's previous request was
-// rejected, or 0 if it was not.
+// rejected, or 0 if that request was not rejected.
 func IsImpatient(rejected, arrived int64) bool {
 	return rejected != 0 && arrived-rejected < impatientWithin
 }
 
-// IsPardoned reports whether the request that follows a held one is treated as new rather than as a retry, even though
-// the gateway has no spare capacity. One in 16 is, chosen by a random byte, so that no connection is shut out for the
-// whole of a long overload.
+// IsPardoned reports, given a random byte, whether a connection's next request after a delayed rejection is treated as
+// new rather than as an immediate retry. It is true one time in 16, so that no connection is shut out for the whole of
+// a long overload.
 func IsPardoned(random byte) bool { return random%16 == 0 }
 
-// mustHold reports whether an immediate retry is held. delay is the time from its arrival to its predicted start.
+// mustHold reports whether to give an immediate retry the verdict Hold. delay is the time from the retry's arrival to
+// its predicted start.
 func mustHold(g *Gate, delay int64) bool {
 	crowded := g.Held >= crowd && g.holds.roomShare < minRoomShare
 	return g.Held < g.Limits.Held && (crowded || delay > g.Limits.Deadline/4)
 }
 
-// reject returns the verdict for work that is rejected on arrival: the given one, or Hold if the budget of immediate
-// rejections is used up. The budget slows down retries that cannot be recognized by their connection: those that arrive
-// on new connections, on HTTP/2 streams or through proxies.
+// reject returns the verdict for work that is rejected on arrival. That is normally the given verdict, but is Hold if
+// immediate rejections exceed their rate limit. The limit slows down the retries that IsImpatient cannot recognize,
+// because they arrive on new connections, on HTTP/2 streams or through proxies.
 func reject(g *Gate, class Class, verdict Verdict, now int64) Verdict {
 	g.lastRejected = now
 	if class == Lines || g.Held >= g.Limits.Held {
@@ -86,7 +87,8 @@ func reject(g *Gate, class Class, verdict Verdict, now int64) Verdict {
 	return verdict
 }
 
-// EnqueueHeld adds a request with the verdict Hold. If it is the first, the caller must begin to call Release.
+// EnqueueHeld queues a request that got the verdict Hold. If the queue was empty, first is true, and the caller must
+// start calling Release every ReleaseEvery ns.
 func EnqueueHeld(g Gate, who any, now int64) (_ Gate, first bool) {
 	first = len(g.holds.queue) == 0
 	if first {
@@ -104,7 +106,7 @@ type Released struct {
 	Last    bool  // no held requests remain, so the caller stops calling Release
 }
 
-// Release ends the holds that are due, oldest first.
+// Release removes and returns the held requests whose rejection should be sent now, oldest first.
 func Release(g Gate, now int64) (Gate, Released) {
 	h := &g.holds
 	h.rate += (h.sample.arrivals*(1e9/ReleaseEvery) - h.rate) / 8
@@ -151,9 +153,9 @@ func pace(waited int64, held int) int {
 	return 0
 }
 
-// hasRoom reports whether the gateway should take on more connections. A gateway whose CPUs are the bottleneck is
-// fastest with few requests in flight, whose memory stays in the caches. One that mostly waits for slow nodes needs
-// many, and its queues show when it has enough.
+// hasRoom reports whether the gateway has spare capacity for more clients. Its queues must be short. If the request
+// rate is high, the gateway is probably CPU-bound, and must also have few requests in flight, so that their memory
+// stays in the CPU caches. At a low rate it mostly waits for slow nodes, and may have many in flight.
 func hasRoom(g *Gate) bool {
 	s := g.holds.sample
 	if s.arrivals == 0 {

@@ -1,11 +1,11 @@
 package admit
 
 const (
-	retryPrice     = 10 // this many finished requests earn one optional retry
+	retryPrice     = 10 // the credit that one retry costs; each finished request earns 1
 	maxRetryCredit = 100 * retryPrice
 )
 
-// SpendRetry reports whether the budget allows an optional retry, and charges for it.
+// SpendRetry reports whether the retry budget allows one more retry, and if so deducts it from the budget.
 func SpendRetry(g Gate) (Gate, bool) {
 	if g.retryCredit < retryPrice {
 		return g, false
