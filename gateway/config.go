@@ -53,7 +53,7 @@ type config struct {
 	JWTAudience string            `name:"jwt-audience" help:"Required JWT audience (aud)." placeholder:"TEXT"`
 	JWTIssuer   string            `name:"jwt-issuer" help:"Required JWT issuer (iss)." placeholder:"TEXT"`
 	JWTRoles    string            `name:"jwt-roles" help:"JWT claim that contains the role: read, write or admin." default:"roles"`
-	JWTRoleMap  map[string]string `name:"jwt-role-map" help:"Comma-separated values of that claim and the roles they grant, such as read:users=read. If set, other values grant none." placeholder:"VALUE=ROLE" mapsep:","`
+	JWTRoleMap  map[string]string `name:"jwt-role-map" help:"Comma-separated values of the --jwt-roles claim and the roles they grant, such as read:users=read. If set, other values grant none." placeholder:"VALUE=ROLE" mapsep:","`
 	AuditLog    string            `name:"audit-log" help:"File that receives a JSON line for each write and each rejected request. Reopened on SIGHUP." placeholder:"FILE"`
 	OpenMetrics bool              `name:"open-metrics" help:"Serve /metrics without a token."`
 	OpenConsole bool              `name:"open-console" help:"Serve the console and /status without a token. User data still requires one."`
@@ -65,7 +65,7 @@ type config struct {
 // Limits of the settings.
 const (
 	maxLists      = 1 << 16
-	minBufferedMB = 24 // the share for long lists must fit a page of the largest users
+	minBufferedMB = 24 // the 3/4 of --buffered-mb for long lists must fit a page of the largest users
 	maxBufferedMB = 1 << 20
 	maxSlowKB     = 1 << 20
 	maxRate       = 1_000_000

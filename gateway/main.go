@@ -1,4 +1,4 @@
-// Go listens with Multipath TCP by default, whose sockets do not take the filter of front.EmptyBacklog.
+// Go listens with Multipath TCP by default, whose sockets reject the socket filter that front.EmptyBacklog attaches.
 //go:debug multipathtcp=0
 
 package main
@@ -42,7 +42,7 @@ func main() {
 	}
 
 	output := proc.Start(proc.Program())
-	reloads := proc.Reloads() // early, because SIGHUP kills the process until then
+	reloads := proc.Reloads() // called early: until this call, SIGHUP kills the process
 
 	var c config
 	exit := func(code int) { proc.Exit(output, code) }
@@ -157,7 +157,7 @@ func startGateway(c config, members []proc.Member, layout shard.Layout, source c
 	}
 
 	restConfig := restConfigOf(c)
-	restConfig.TrustedProxies, _ = rest.ParseProxies(c.TrustedProxies) // check has validated them
+	restConfig.TrustedProxies, _ = rest.ParseProxies(c.TrustedProxies) // check has already validated the flag
 
 	return rest.Start(rest.Service{
 		Config:   restConfig,

@@ -17,9 +17,9 @@ var Roles = []string{"read", "write", "admin"}
 type Token struct {
 	role    int // index into Roles, or -1 for none
 	Name    string
-	Caller  string    // the same for all tokens of one holder, and at every gateway
-	Waited  bool      // its lookup waited for the JWT keys
-	expires time.Time // zero for never
+	Caller  string    // identifies the holder; the same for all of the holder's tokens and at every gateway
+	Waited  bool      // whether the lookup of this token waited for the JWT keys to be fetched
+	expires time.Time // when the token expires; zero for never
 }
 
 // Config names the sources of tokens.
@@ -28,8 +28,8 @@ type Config struct {
 	JWTKeys     string // path or URL of a JWK Set
 	JWTAudience string
 	JWTIssuer   string
-	JWTRoles    string            // the claim that holds the role
-	JWTRoleMap  map[string]string // from that claim's values to roles
+	JWTRoles    string            // name of the JWT claim that holds the role
+	JWTRoleMap  map[string]string // maps values of the JWTRoles claim to roles
 }
 
 // Lookup authenticates the token that a client sent. Its error is safe to show to the client. It may wait

@@ -11,11 +11,12 @@ import (
 	"tandem/wire/proc"
 )
 
-// renewedClaims differ between the JWTs that one caller is issued.
+// renewedClaims are the claims whose values change each time a caller's JWT is refreshed.
 var renewedClaims = []string{"exp", "iat", "nbf", "jti"}
 
 // callerOf identifies the holder of a JWT in a way that survives a refresh: by the issuer, the subject and the client
-// application, which providers name in different claims. Without a subject, all lasting claims stand in for it.
+// application, which providers name in different claims. A JWT without a subject is identified by all its claims except
+// renewedClaims.
 func callerOf(claims map[string]any) string {
 	subject, _ := claims["sub"].(string)
 	var client [4]string
@@ -32,13 +33,13 @@ func callerOf(claims map[string]any) string {
 		identity = lasting
 	}
 
-	text, _ := json.Marshal(identity) // it was decoded from JSON; members are sorted
+	text, _ := json.Marshal(identity) // cannot fail, as the claims came from JSON; map keys are sorted
 	return "jwt " + string(text)
 }
 
 // roleOf returns the highest role in a claim, or -1 for none. The claim is a list or a space-separated string. name is
-// the claim's name, or a dotted path to a nested claim. If roleMap has entries, only they grant roles: a provider's
-// "admin" may be meant for another service.
+// the claim's name, or a dotted path to a nested claim. If roleMap has entries, only the values that it lists grant
+// roles, because a provider's "admin" may be meant for another service.
 func roleOf(claims map[string]any, name string, roleMap map[string]string) int {
 	value, found := claims[name]
 	if !found {

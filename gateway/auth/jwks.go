@@ -29,14 +29,14 @@ const (
 
 // key is a public key that verifies JWTs.
 type key struct {
-	id, alg string // "" if the set does not state them
+	id, alg string // the key's kid and alg; each is "" if the JWK Set omits it
 	public  any
 }
 
 // keySet is the content of a JWK Set.
 type keySet struct {
 	keys    []key    // several may have the same id
-	skipped []string // names each key that verifies no JWTs, and why
+	skipped []string // one description for each unusable key, with the reason
 }
 
 // jwk holds the members of a JWK that verification needs. Certificates and their thumbprints are left out: the set
@@ -112,7 +112,7 @@ func parseKeys(text []byte, err error) (keySet, error) {
 	return set, nil
 }
 
-// parseKey parses a JWK. With an error it still returns the id.
+// parseKey parses a JWK. Even with an error, the returned key has its id set.
 func parseKey(raw json.RawMessage) (key, error) {
 	var j jwk
 	err := json.Unmarshal(raw, &j)
@@ -129,7 +129,7 @@ func parseKey(raw json.RawMessage) (key, error) {
 		return k, fmt.Errorf("its algorithm %.40q is not accepted for signatures", j.Alg)
 	}
 
-	toURL := strings.NewReplacer("+", "-", "/", "_").Replace // both base64 alphabets occur
+	toURL := strings.NewReplacer("+", "-", "/", "_").Replace // some providers use standard base64, not base64url
 	numbers := jwkset.JWKMarshal{KTY: jwkset.KTY(j.Kty), CRV: jwkset.CRV(j.Crv),
 		N: toURL(j.N), E: toURL(j.E), X: toURL(j.X), Y: toURL(j.Y)}
 	parsed, err := jwkset.NewJWKFromMarshal(numbers, jwkset.JWKMarshalOptions{}, jwkset.JWKValidateOptions{})
@@ -149,7 +149,7 @@ func isURL(source string) bool {
 	return strings.HasPrefix(source, "https://") || strings.HasPrefix(source, "http://")
 }
 
-// isExposed reports whether keys would cross a network without TLS.
+// isExposed reports whether keys fetched from source would cross a network without TLS.
 func isExposed(source string) bool {
 	u, err := url.Parse(source)
 	return err == nil && u.Scheme == "http" && !proc.OnLoopback(net.JoinHostPort(u.Hostname(), "80"))

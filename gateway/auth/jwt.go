@@ -13,8 +13,8 @@ import (
 
 const (
 	jwtLeeway       = 10 * time.Second // tolerated clock skew of the issuer
-	maxSubjectBytes = 128              // kept as the token's name
-	jwtLogBurst     = 10               // log lines about rejected JWTs, before the limit of one a second applies
+	maxSubjectBytes = 128              // how much of a JWT's subject is kept as the token's name
+	jwtLogBurst     = 10               // how many rejected JWTs are logged in a burst; then one per second
 )
 
 // jwtMethods are the accepted algorithms. All are asymmetric, so a verification key cannot sign.
@@ -43,8 +43,8 @@ var jwtReasons = []struct {
 	{jwt.ErrTokenRequiredClaimMissing, "a claim is missing"},
 }
 
-// newJWTLookup returns a Lookup that verifies JWTs. One that no current key verifies waits until the keys have been
-// fetched again, because its key may have just been published.
+// newJWTLookup returns a Lookup that verifies JWTs. If no current key verifies a JWT, the lookup waits until the keys
+// have been fetched again, because the JWT's key may have just been published.
 func newJWTLookup(c Config, keys keySource, log *slog.Logger) Lookup {
 	options := []jwt.ParserOption{jwt.WithValidMethods(jwtMethods), jwt.WithAudience(c.JWTAudience),
 		jwt.WithIssuer(c.JWTIssuer), jwt.WithExpirationRequired(), jwt.WithLeeway(jwtLeeway)}
@@ -66,7 +66,7 @@ func newJWTLookup(c Config, keys keySource, log *slog.Logger) Lookup {
 				return Token{role: role, Name: name, Caller: callerOf(claims), Waited: waited}, nil
 			}
 
-			// A JWT that has expired, or is meant for another service, is not worth a fetch.
+			// A JWT that has expired, or is meant for another service, is not worth fetching the keys again.
 			mayBeNew := seen.began.Before(arrived) && needsOtherKey(parsed, err) && validator.Validate(claims) == nil
 			if mayBeNew && awaitFetch(keys, seen, arrived.Add(maxKeyWait)) {
 				continue
@@ -82,8 +82,8 @@ func newJWTLookup(c Config, keys keySource, log *slog.Logger) Lookup {
 	}
 }
 
-// keysFor returns the keys that may have signed a JWT. It is a jwt.Keyfunc, which the parser calls with a checked
-// algorithm.
+// keysFor returns the keys that may have signed a JWT. It is a jwt.Keyfunc, which the parser calls only after it has
+// accepted the JWT's algorithm.
 func (s keySet) keysFor(token *jwt.Token) (any, error) {
 	if _, found := token.Header["crit"]; found {
 		return nil, errCritical
@@ -105,7 +105,7 @@ func (s keySet) keysFor(token *jwt.Token) (any, error) {
 }
 
 // needsOtherKey reports whether a key that is not in the set could verify a rejected JWT. A wrong signature counts,
-// because some providers name no key, or keep the id when they replace one.
+// because some providers put no key id in their JWTs, or reuse the id when they replace a key.
 func needsOtherKey(token *jwt.Token, err error) bool {
 	return errors.Is(err, errNoKey) ||
 		errors.Is(err, jwt.ErrTokenSignatureInvalid) && slices.Contains(jwtMethods, token.Method.Alg())

@@ -8,22 +8,23 @@ import (
 )
 
 const (
-	refreshInterval = 5 * time.Minute  // between fetches of a key URL
-	retryInterval   = 10 * time.Second // after a failed fetch
+	refreshInterval = 5 * time.Minute  // time between fetches of the JWK Set from a URL
+	retryInterval   = 10 * time.Second // replaces refreshInterval after a failed fetch
 
-	// minFetchInterval is the pause after each fetch, however many JWTs ask for one. It is short because they wait.
+	// minFetchInterval is the shortest time between fetches of the JWK Set from a URL. It is short because requests
+	// with an unknown key wait for the next fetch.
 	minFetchInterval = time.Second
-	minReadInterval  = 50 * time.Millisecond // the same for a file
+	minReadInterval  = 50 * time.Millisecond // shortest time between reads of a JWK Set file
 
-	// maxKeyWait limits how long a JWT waits for its key.
+	// maxKeyWait limits how long a request waits for the key of its JWT to be fetched.
 	maxKeyWait = minFetchInterval + fetchTimeout
 )
 
 // fetched holds the keys in effect after one attempt to load them.
 type fetched struct {
 	keySet
-	began    time.Time     // of that attempt: a key that was published later may be missing
-	replaced chan struct{} // closed when the next attempt has ended
+	began    time.Time     // when the load began; a key published later may be missing
+	replaced chan struct{} // closed when the next load has ended, even in failure
 }
 
 // keySource connects the requests that verify JWTs with watchKeys.
@@ -55,8 +56,8 @@ func awaitFetch(keys keySource, seen *fetched, deadline time.Time) bool {
 }
 
 // watchKeys is the loop that reloads the JWT keys, periodically and when a JWT waits for its key. A failure keeps the
-// previous keys. It closes hasKeys at the first success, and retries sooner until then, because the gateway is not
-// ready without keys. err is the result of the initial load.
+// previous keys. The loop closes hasKeys at the first success, and retries more often until then, because the gateway
+// is not ready without keys. err is the result of the initial load.
 func watchKeys(source string, err error, keys keySource, hasKeys chan struct{}, log *slog.Logger) {
 	loaded := err == nil
 	lastError := ""
@@ -104,7 +105,7 @@ func watchKeys(source string, err error, keys keySource, hasKeys chan struct{}, 
 	}
 }
 
-// logSkipped names the keys that are not used, except those that it has named before.
+// logSkipped logs each unusable key in skipped, unless the key is also in before and so has been logged already.
 func logSkipped(log *slog.Logger, skipped, before []string) {
 	for _, reason := range skipped {
 		if !slices.Contains(before, reason) {

@@ -11,8 +11,8 @@ const (
 	MinDelay = 10 * time.Millisecond
 	MaxDelay = time.Second
 
-	forgetAfter = time.Minute // without a failure from an address
-	maxSites    = 1 << 14     // addresses tracked separately; further ones share one entry
+	forgetAfter = time.Minute // an address is forgotten after this long without a failure
+	maxSites    = 1 << 14     // how many addresses are tracked separately; further ones share one entry
 )
 
 // Failure is a failed authentication from an address. Wait receives the delay for its response.

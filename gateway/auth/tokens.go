@@ -72,7 +72,7 @@ func parseTokens(text string) (tokens, error) {
 		}
 
 		hash := [sha256.Size]byte(decoded)
-		if hash == sha256.Sum256(nil) { // it would admit anyone who sends an empty token
+		if hash == sha256.Sum256(nil) { // this hash would admit anyone who sends an empty token
 			return nil, invalid("this is the SHA-256 of an empty string; generating the token probably failed")
 		}
 		if _, duplicate := all[hash]; duplicate { // deleting one line would not revoke the token

@@ -12,8 +12,8 @@ import (
 // ErrUnreachable marks a request of a bulk client that failed because no connection could be made.
 var ErrUnreachable = errors.New("cannot reach the gateway")
 
-// NewBulk returns a client for large requests and responses. They may take any time on a slow line, and time out only
-// when no byte has moved for the given duration.
+// NewBulk returns a client for large requests and responses. A transfer has no overall time limit: it times out only
+// when no byte has been sent or received for the duration timeout.
 func NewBulk(flags Flags, timeout time.Duration) (Client, error) {
 	c, err := New(flags, 0)
 	if err != nil {
@@ -33,7 +33,7 @@ func NewBulk(flags Flags, timeout time.Duration) (Client, error) {
 	return c, nil
 }
 
-// progressConn extends the deadline of both directions whenever either one is used.
+// progressConn extends both its read and its write deadline on every Read or Write.
 type progressConn struct {
 	net.Conn
 	timeout time.Duration
@@ -49,8 +49,8 @@ func (c progressConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// MayBeTooSlow reports whether a smaller request might succeed where one failed, as after a timeout or a connection
-// that broke halfway.
+// MayBeTooSlow reports whether a smaller request might succeed where a request failed with err, for example after a
+// timeout or a connection that broke halfway.
 func MayBeTooSlow(err error) bool {
 	return err != nil && !errors.Is(err, ErrPermanent) && !errors.Is(err, ErrBusy) && !errors.Is(err, ErrUnreachable)
 }

@@ -33,13 +33,14 @@ const localGateway = "http://127.0.0.1:8080"
 // ErrPermanent marks failures that a retry cannot fix, such as a wrong URL, token or certificate.
 var ErrPermanent = errors.New("permanent")
 
-// ErrTooLarge marks a request whose body exceeds a limit of the gateway or of a proxy. It is also ErrPermanent.
+// ErrTooLarge marks a request whose body exceeds a limit of the gateway or of a proxy. Such an error also matches
+// ErrPermanent.
 var ErrTooLarge = errors.New("request too large")
 
-// ErrBusy marks a response that asks for a later attempt, whatever the size of the request.
+// ErrBusy marks a 429 or 503 response: the client should retry later, and need not make the request smaller.
 var ErrBusy = errors.New("busy")
 
-// classifiedError marks an error as one of the classes above and leaves its text as it is.
+// classifiedError makes an error match a class, such as ErrPermanent or ErrBusy, without changing its text.
 type classifiedError struct {
 	error
 	class error

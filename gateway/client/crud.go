@@ -40,12 +40,12 @@ func CreateUser(c Client, user Fields) (TaggedUser, error) {
 	return decodeUser(send(c, request{method: http.MethodPost, path: usersPath, body: user, success: http.StatusCreated}))
 }
 
-// UpdateUser changes a user, provided that it has the tag ifMatch or that is empty.
+// UpdateUser changes a user. If ifMatch is not empty, the user's current ETag must match it.
 func UpdateUser(c Client, user Fields, ifMatch string) (TaggedUser, error) {
 	return decodeUser(send(c, request{http.MethodPut, usersPath, user, ifMatch, http.StatusOK}))
 }
 
-// DeleteUser deletes a user, provided that it has the tag ifMatch or that is empty.
+// DeleteUser deletes a user. If ifMatch is not empty, the user's current ETag must match it.
 func DeleteUser(c Client, id, ifMatch string) error {
 	path := usersPath + "/" + url.PathEscape(id)
 	_, err := send(c, request{method: http.MethodDelete, path: path, ifMatch: ifMatch, success: http.StatusNoContent})
@@ -71,7 +71,7 @@ func CountUsers(c Client) (uint64, error) {
 }
 
 // ReadUsers returns the users that a query selects, and the cursor of the next page if there is one. Unlike ListUsers,
-// it decodes them, and retries.
+// it decodes the users and retries after temporary failures.
 func ReadUsers(c Client, query url.Values) (users []api.User, next string, err error) {
 	answer, err := send(c, request{method: http.MethodGet, path: usersPath + "?" + query.Encode(), success: http.StatusOK})
 	if err != nil {

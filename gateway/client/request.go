@@ -19,17 +19,18 @@ import (
 )
 
 const (
-	// retryWindow is how long after the first attempt another may start. It is well within the 10 s for which the nodes
-	// remember an Idempotency-Key.
+	// retryWindow is how long after a request's first attempt a retry may still start. It is well within the 10 s for
+	// which the nodes remember an Idempotency-Key.
 	retryWindow = 4 * time.Second
 
-	retryPause = 250 * time.Millisecond // unless Retry-After asks for more
+	retryPause = 250 * time.Millisecond // wait before a retry, unless Retry-After asks for longer
 
-	// maxPageBytes fits 1,000 users of the largest size, even if every byte is escaped.
+	// maxPageBytes limits the size of a response body. It fits 1,000 users of the largest size, even if every byte is
+	// escaped.
 	maxPageBytes = 128 << 20
 )
 
-// temporaryStatuses are those of a gateway or a proxy that may serve the same request a moment later.
+// temporaryStatuses are the HTTP statuses after which the same request may succeed a moment later.
 var temporaryStatuses = []int{http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusBadGateway,
 	http.StatusServiceUnavailable, http.StatusGatewayTimeout}
 
@@ -37,7 +38,7 @@ var temporaryStatuses = []int{http.StatusRequestTimeout, http.StatusTooManyReque
 type request struct {
 	method, path string
 	body         any    // sent as JSON, unless it is nil
-	ifMatch      string // optional
+	ifMatch      string // value of the If-Match header; "" for none
 	success      int    // the expected status
 }
 
@@ -63,7 +64,7 @@ func StatusOf(err error) int {
 }
 
 // send sends a request, and repeats it after temporary failures. All attempts at a write have the same Idempotency-Key,
-// so it is applied at most once. If the first attempt cannot connect, there is no other.
+// so it is applied at most once. If the first attempt cannot connect, send does not retry.
 func send(c Client, r request) (reply, error) {
 	prepared, err := prepare(c, r)
 	if err != nil {
@@ -140,10 +141,10 @@ func sendOnce(c Client, prepared *http.Request, success int) (reply, error) {
 	sender := http.Client{Timeout: c.http.Timeout, Transport: transport}
 
 	attempt := prepared.Clone(prepared.Context())
-	attempt.Body, _ = prepared.GetBody() // it reads from memory
+	attempt.Body, _ = prepared.GetBody() // cannot fail: the body is in memory
 	response, err := sender.Do(attempt)
 	if refused, isRefusal := errors.AsType[refusal](err); isRefusal {
-		return reply{}, refused // without the method and the URL
+		return reply{}, refused // drop the method and URL that http.Client adds to the error
 	}
 	if err != nil {
 		return reply{}, err
@@ -164,7 +165,8 @@ func sendOnce(c Client, prepared *http.Request, success int) (reply, error) {
 	return reply{response.Header, body}, err
 }
 
-// refusalTransport turns error responses into refusals, before gatewayTransport would reduce them to a text.
+// refusalTransport turns error responses into errors of type refusal. These keep the status and Retry-After, which
+// gatewayTransport's own errors would lose.
 type refusalTransport struct{ http.RoundTripper }
 
 func (t refusalTransport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -198,11 +200,11 @@ func readRefusal(response *http.Response) refusal {
 	switch {
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		text = "a token with a sufficient role is required (--token-file or TANDEM_TOKEN): " + text
-	case status == http.StatusNotFound && !strings.HasPrefix(text, "user "): // a script must not take it for a user's
+	case status == http.StatusNotFound && !strings.HasPrefix(text, "user "): // 404, but not for a missing user
 		return refusal{text: "no gateway at " + response.Request.URL.Redacted() + " (--gateway): " + text}
 	}
 
-	seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16) // 0 for a date
+	seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16) // 0 if the header is absent or a date
 
 	return refusal{status, time.Duration(seconds) * time.Second, text}
 }

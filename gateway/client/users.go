@@ -55,7 +55,7 @@ type LineResult struct {
 	}
 }
 
-// PostBatch sends a batch of n lines. With an error it also returns the results that were read before it.
+// PostBatch sends a batch of n lines. On an error, it also returns the results that it has read so far.
 func PostBatch(c Client, body io.Reader, n int) ([]LineResult, error) {
 	response, err := c.http.Post(c.base+"/api/user/batch", api.NDJSON, body)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// noShard is the shard of a request that spans shards: a count, a list or a batch.
+// noShard stands in for the shard number of a request that spans shards: a count, a list or a batch.
 const noShard = -1
 
 // ticketFor returns the admission ticket of a request whose deadline has begun. bytes is the size of the user that it
@@ -35,7 +35,7 @@ func ticketFor(service *Service, c *call, class admit.Class, shard, bytes int) a
 func admitted(h handler) handler {
 	return func(service *Service, c *call) response {
 		c.intakeWait = admission.AwaitIntake(service.Intake)
-		if c.start != 0 { // otherwise the handler sets it after reading the body
+		if c.start != 0 { // if start is 0, the handler sets it after reading the body
 			c.start = admission.ArrivalTime(c.peer, c.intakeWait, c.start+c.intakeWait.Duration)
 		}
 

@@ -11,7 +11,7 @@ import (
 // tokenNameKey is the context key for the name of the token that authorized a request.
 type tokenNameKey struct{}
 
-// opNames are the names of writes, as in the lines of a batch.
+// opNames maps each kind of write to its name in the audit log, which is also its "op" in a batch request.
 var opNames = map[wire.Op]string{wire.Create: "create", wire.Update: "update", wire.Delete: "delete"}
 
 // auditWrite records the result of a write in the audit log, with one entry for each line of a batch. It ignores reads.

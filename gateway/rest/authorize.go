@@ -95,7 +95,7 @@ func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Han
 			if token.Waited {
 				restartDeadline(w, r)
 			}
-			if r.URL.Path == eventsPath { // a stream can outlive its token
+			if r.URL.Path == eventsPath { // end the event stream if its token becomes invalid
 				ctx, cancel := context.WithCancel(r.Context())
 				go auth.CancelWhenInvalid(ctx, cancel, lookup, secret, role)
 				r = r.WithContext(ctx)
@@ -121,8 +121,9 @@ func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Han
 	})
 }
 
-// restartDeadline makes a request's deadline begin now instead of at its arrival, as for a pipelined request. After a
-// wait for the login service it would otherwise be rejected as late.
+// restartDeadline makes a request's deadline begin now instead of at its arrival. Otherwise a request that has waited
+// for the JWT keys would be rejected as too close to its deadline. It sets RespondedAt, so that the request is timed
+// like one pipelined behind a response that was just sent.
 func restartDeadline(w http.ResponseWriter, r *http.Request) {
 	peer := admission.PeerOfRequest(r)
 	if writer, ok := w.(front.Writer); ok {

@@ -20,11 +20,11 @@ import (
 )
 
 const (
-	maxLines   = 1000 // per batch
-	maxBatches = 16   // being read or executed at the same time
+	maxLines   = 1000 // most lines in one batch
+	maxBatches = 16   // most batches being read or executed at the same time
 
-	// resultOverhead is the buffer space reserved for the result of a line, in addition to the length of the line, which
-	// an error may quote.
+	// resultOverhead is the number of bytes reserved for the result of each batch line. The line's own length is
+	// reserved too, because an error may quote the line.
 	resultOverhead = 512
 )
 
@@ -129,14 +129,14 @@ func splitLines(body []byte, capacity int) ([]batchLine, *response) {
 	lines := make([]batchLine, 0, capacity)
 	count := 0
 	for text := range bytes.Lines(body) {
-		text = bytes.TrimPrefix(text, []byte(byteOrderMark)) // where files were concatenated
+		text = bytes.TrimPrefix(text, []byte(byteOrderMark)) // concatenated files can have one on any line
 		text = bytes.TrimSpace(text)
 		if len(text) == 0 {
 			continue
 		}
 
 		count++
-		if count <= maxLines { // only count the excess, which can be millions of short lines
+		if count <= maxLines { // excess lines are counted but not stored: there can be millions
 			lines = append(lines, batchLine{text: text})
 		}
 	}

@@ -23,8 +23,8 @@ type bodyLimits struct {
 	large     chan struct{} // semaphore for reading bodies longer than api.SmallBodyBytes
 }
 
-// readBody returns the body of a request, or a problem. It does not trust Content-Length: beyond api.SmallBodyBytes, it
-// allocates only for bytes that have arrived.
+// readBody returns the body of a request, or an error response. It does not trust Content-Length: beyond
+// api.SmallBodyBytes, it allocates only for bytes that have arrived.
 func readBody(limits bodyLimits, r *http.Request) ([]byte, *response) {
 	if status, detail := checkBodyHeaders(limits, r); status != 0 {
 		return nil, bodyProblem(limits, r, status, detail)
@@ -77,7 +77,7 @@ func readBody(limits bodyLimits, r *http.Request) ([]byte, *response) {
 		return nil, newProblem(http.StatusBadRequest, "expected a body in UTF-8, found the byte order mark of UTF-16")
 	}
 	if bytes.HasPrefix(text, []byte(byteOrderMark)) {
-		copy(text, "   ") // spaces keep the byte offsets in errors true
+		copy(text, "   ") // overwrite the mark instead of cutting it, so byte offsets in errors stay correct
 	}
 
 	return text, nil

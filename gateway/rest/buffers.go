@@ -14,7 +14,7 @@ import (
 )
 
 // The response to a list or a batch stays in memory until the client has read it, so it reserves its size from a budget
-// (--buffered-mb). Small responses have their own budget, which clients that read long ones slowly cannot exhaust.
+// (--buffered-mb). Small responses have their own budget, which slow readers of long responses cannot exhaust.
 
 const (
 	maxSmallResponse = 256 << 10
@@ -33,14 +33,14 @@ type reservation struct {
 // bufferBudget is the buffer space for one size class of responses.
 type bufferBudget struct {
 	limit, used int
-	queue       []reservation // waiting, oldest first
+	queue       []reservation // reservations that wait for space, oldest first
 	gauge       prometheus.Gauge
 }
 
 // longBudgetBytes returns the budget for responses above maxSmallResponse: three quarters of the total.
 func longBudgetBytes(config Config) int { return config.UnreadMB << 20 / 4 * 3 }
 
-// runBudgets is the goroutine that owns both budgets.
+// runBudgets is the goroutine that owns the buffer budgets for small and for long responses.
 func runBudgets(reservations <-chan reservation, small, long bufferBudget) {
 	for r := range reservations {
 		if r.bytes <= maxSmallResponse {
@@ -74,7 +74,7 @@ func applyReservation(budget bufferBudget, r reservation) bufferBudget {
 }
 
 // reserve waits for buffer space until deadline, on the boot-time clock. It returns the message that releases the
-// space, or a problem.
+// space, or an error response.
 func reserve(service *Service, bytes int, deadline int64) (*reservation, *response) {
 	if limit := longBudgetBytes(service.Config); bytes > limit {
 		detail := fmt.Sprintf("use a smaller limit: these users take %d bytes, max %d", bytes, limit)

@@ -9,8 +9,8 @@ import (
 // maxRateEntries limits how many clients the rate limiter tracks. It evicts the least recently seen.
 const maxRateEntries = 1 << 16
 
-// ipv6ClientBits is the prefix length that identifies an IPv6 client, which can choose the other bits freely (RFC
-// 4291).
+// ipv6ClientBits is the prefix length that identifies an IPv6 client, because a client can choose the remaining bits of
+// its address freely (RFC 4291).
 const ipv6ClientBits = 64
 
 // clientTable is the state of the per-client limits, by clientKey.
@@ -19,10 +19,11 @@ type clientTable struct {
 	rates       *simplelru.LRU[netip.Addr, int64] // when each client's next request is due; see pace
 }
 
-// clientConnections are the open connections of one client. Behind a trusted proxy, each request in flight is one.
+// clientConnections are the open connections of one client. Behind a trusted proxy, each request in flight counts as a
+// connection.
 type clientConnections struct {
-	regular int              // how many are within the limit
-	excess  []netip.AddrPort // the remote addresses of those beyond it, oldest first
+	regular int              // number of connections within --client-connections
+	excess  []netip.AddrPort // remote addresses of the connections beyond that limit, oldest first
 }
 
 // newClientTable returns a one-slot channel that holds an empty table, or nil if no per-client limit is configured.

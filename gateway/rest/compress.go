@@ -16,10 +16,11 @@ const (
 	maxGzipBytes = 4 << 20 // compressing this much takes about 15 ms
 )
 
-// isWorthCompressing reports whether a response should be compressed for a client that accepts that.
+// isWorthCompressing reports whether a response should be compressed for a client that accepts gzip.
 //
 // A proxy that compresses a response weakens its ETag, which If-Match then rejects. nginx ignores no-transform, but
-// leaves a compressed response alone. By default it speaks HTTP/1.0, so a tagged response to that is always compressed.
+// leaves a compressed response alone. By default nginx forwards requests as HTTP/1.0, so a 200 with an ETag to an
+// HTTP/1.0 request is worth compressing however small it is.
 func isWorthCompressing(r *http.Request, resp *response) bool {
 	mayBeWeakened := resp.etag != "" && resp.status == http.StatusOK && r.ProtoMajor == 1 && r.ProtoMinor == 0
 	return resp.vary == "" && (len(resp.body) > minGzipBytes || len(resp.body) > 0 && mayBeWeakened)

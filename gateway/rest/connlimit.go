@@ -6,12 +6,12 @@ import (
 	"slices"
 )
 
-// maxExcessConnections is how many connections a client may open beyond its limit. They serve health checks, and tell
-// the client about the limit with a 429. Any more are closed immediately.
+// maxExcessConnections is how many connections a client may open beyond its limit. On these excess connections, health
+// checks are served and other requests get 429. Further connections are closed immediately.
 const maxExcessConnections = 4
 
 // LimitConnections returns a listener that limits the open connections of each client. Trusted proxies are exempt,
-// because their clients share their connections. Without a limit, it returns listener itself.
+// because many clients share a proxy's connections. Without a limit, it returns listener itself.
 func LimitConnections(service *Service, listener net.Listener) net.Listener {
 	if service.Config.ClientConnections == 0 {
 		return listener
@@ -84,7 +84,8 @@ func addConnection(clients chan clientTable, remote netip.AddrPort, limit int) b
 	return true
 }
 
-// addForwarded counts a request from a trusted proxy as a connection of its client, if that is within the limit.
+// addForwarded counts a request from a trusted proxy as a connection of its client. If the client is already at its
+// limit, it counts nothing and returns false.
 func addForwarded(clients chan clientTable, client netip.Addr, limit int) bool {
 	table := <-clients
 	defer func() { clients <- table }()

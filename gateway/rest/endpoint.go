@@ -15,7 +15,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// quickRequest is the longest that a request takes while the gateway keeps up with its load.
+// quickRequest is the duration below which a request counts as quick, a sign that the gateway is not overloaded.
 const quickRequest = 10 * time.Millisecond
 
 // handlerStatuses must list every status that a handler can return. Their counters are created in advance.
@@ -108,7 +108,7 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 		if c.conn != nil {
 			c.conn.Quick = resp.nodesTouched > 0 && elapsed < quickRequest
 		}
-		c.lines = nil // an idle connection must not keep a batch alive
+		c.lines = nil // an idle connection must not keep a batch's lines in memory
 
 		durations.Observe(elapsed.Seconds())
 		nodesTouched.Observe(float64(resp.nodesTouched))

@@ -51,7 +51,8 @@ func serveHealth(service *Service, c *call) response {
 	}
 	readiness.Leaderless = shard.Leaderless(views.Views, shard.Serving(state))
 
-	// A node's own report is a sample that can be half a second old, so it does not fail the check of the shards.
+	// The check of the shards depends only on whether their leaders are reachable. It ignores the failing checks that
+	// nodes report about themselves, because those reports can be half a second old.
 	unreachable := shard.Leaderless(views.Views, state.Up)
 	checks := append(shard.GatewayChecks(state, names, unreachable), processChecks(service)...)
 	for _, check := range checks {
@@ -97,7 +98,7 @@ func processChecks(service *Service) (checks []shard.Check) {
 	return checks
 }
 
-// isClosed reports whether a channel is closed. Nothing may ever be sent on it.
+// isClosed reports whether a channel is closed. The channel must be one on which nothing is ever sent.
 func isClosed(signal <-chan struct{}) bool {
 	select {
 	case <-signal:

@@ -20,7 +20,7 @@ const maxKeyBytes = 255
 type callerKey struct{}
 
 // parseIdempotencyKey returns the Idempotency-Key without its optional quotes, or "" if the header is absent. If the
-// request is authenticated, the caller is appended, so that the keys of different callers never meet.
+// request is authenticated, the caller is appended, so that the keys of different callers never collide.
 func parseIdempotencyKey(r *http.Request) (string, *response) {
 	values := r.Header["Idempotency-Key"]
 	if values == nil {
@@ -59,8 +59,8 @@ func idempotentRequestID(userID, key string) (id wire.RequestID) {
 }
 
 // batchKeyProblem rejects a batch that has an Idempotency-Key, and returns nil for any other. The key could not be
-// honoured: nodes do not remember a line that they rejected, so a retry could apply it after the lines that followed
-// it.
+// honoured: nodes do not remember a line that they rejected, so a retry could apply that line out of order, after later
+// lines of the batch.
 func batchKeyProblem(header http.Header) *response {
 	if header["Idempotency-Key"] == nil {
 		return nil

@@ -13,23 +13,23 @@ import (
 	"tandem/wire"
 )
 
-// The lines of a shard are sent in groups called waves. Admission is first come, first served, so the cost of a wave is
-// limited to let other batches take turns. A line costs 1, plus 1 for every bytesPerCost bytes, because its size is
-// what delays others.
+// The lines of a shard are sent in groups called waves. Admission is first come, first served, so limiting the cost of
+// a wave lets other batches take turns. A line costs 1, plus 1 for every bytesPerCost bytes, because a long line delays
+// other requests more.
 const (
 	maxWaveCost  = 32
 	bytesPerCost = 512
-	maxFreeWaves = 64 // kept for reuse
+	maxFreeWaves = 64 // most finished waves kept for reuse
 )
 
 // timePerLine is the time to parse a line and encode its result on a busy gateway. A batch stops waiting for the nodes
-// that much earlier for each line, so that its response still meets the deadline.
+// timePerLine per line before its deadline, so that its response is still on time.
 const timePerLine = 60 * time.Microsecond
 
 // batchLine is one operation of a request that has many: a write of a batch, or a get of getUsers.
 type batchLine struct {
 	text  []byte
-	valid bool // if not, it is never sent and result holds the problem
+	valid bool // if false, the line is never sent and result holds its error response
 
 	kind       writeKind // kind.op is 0 for a get
 	user       wire.Record
@@ -61,10 +61,10 @@ func chainLinesByUser(lines []batchLine) {
 }
 
 // executeLines executes the valid lines and stores their results. It groups them by shard, because a shard's replicas
-// commit together the writes that arrive together. Shards run concurrently, so an unresponsive one holds up only one
-// wave.
+// commit together the writes that arrive together. Shards run concurrently, so an unresponsive shard does not delay the
+// lines of the others.
 func executeLines(service *Service, c *call, lines []batchLine) {
-	byShard := map[int][]*batchLine{} // its random order keeps batches from all starting with the same shard
+	byShard := map[int][]*batchLine{} // random map order makes batches start with different shards
 	for i := range lines {
 		if line := &lines[i]; line.valid && !line.chained {
 			byShard[line.shard] = append(byShard[line.shard], line)
@@ -81,8 +81,8 @@ func executeLines(service *Service, c *call, lines []batchLine) {
 	}
 }
 
-// executeShard executes the lines of one shard, wave by wave, and signals done. A chained line joins the queue when its
-// predecessor has finished. start is when the deadline began.
+// executeShard executes the lines of one shard, wave by wave, and signals done. A line joins the queue only when the
+// previous line for the same user has finished. start is the time from which the deadline is counted.
 func executeShard(service *Service, r *http.Request, queue []*batchLine, start int64, done chan<- struct{}) {
 	for len(queue) > 0 {
 		n, cost := nextWaveSize(queue)

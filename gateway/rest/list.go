@@ -37,7 +37,7 @@ func countUsers(service *Service, c *call) response {
 }
 
 // listUsers handles GET /api/user. It counts the users of each shard, plans the page from those counts, and reads it
-// from the nodes that supplied them. If a read fails, it starts over without the replica that failed.
+// from the nodes that supplied the counts. If a read fails, it starts over without the replica that failed.
 func listUsers(service *Service, c *call) response {
 	query, badParams := api.ParseListQuery(c.query)
 	if invalid := parameterProblem(append(c.badParams, badParams...)); invalid != nil {
@@ -85,7 +85,7 @@ func listUsers(service *Service, c *call) response {
 			continue
 		}
 
-		// An empty page would end paging by cursor early. If its shards were emptied after the count, skip them.
+		// An empty page would end paging by cursor early. If the page's shards were emptied after the count, skip them.
 		more := nextShard < service.Router.Layout.Shards
 		if query.Walk && len(users) == 0 && more {
 			firstShard = nextShard

@@ -18,7 +18,8 @@ func isCrossOriginWrite(origins *http.CrossOriginProtection, r *http.Request) bo
 		return true
 	}
 
-	// Over plain HTTP, browsers send only Origin. It was compared with Host, which a proxy may have replaced.
+	// Over plain HTTP, browsers send Origin but not Sec-Fetch-Site. origins.Check has then compared Origin with Host,
+	// which a proxy may have replaced, so compare Origin with X-Forwarded-Host too.
 	_, originHost, _ := strings.Cut(r.Header.Get("Origin"), "://")
 	forwardedHost, _, _ := strings.Cut(r.Header.Get("X-Forwarded-Host"), ",")
 	isSameHost := originHost != "" && strings.EqualFold(originHost, strings.TrimSpace(forwardedHost))

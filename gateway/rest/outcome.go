@@ -11,8 +11,9 @@ import (
 	"tandem/wire"
 )
 
-// outcomeResponse returns the response to a finished get or write of the user id. On success it has the status success,
-// and its body is the user appended to buffer, unless buffer is nil or the status is 204.
+// outcomeResponse returns the response to a finished get or write of the user id. If the operation succeeded, the
+// response's status is the argument success, and its body is the user appended to buffer, unless buffer is nil or the
+// status is 204.
 func outcomeResponse(id string, op *router.Operation, success int, buffer []byte) (resp response) {
 	outcome := &op.Outcome
 	if outcome.Err != nil {
@@ -32,7 +33,7 @@ func outcomeResponse(id string, op *router.Operation, success int, buffer []byte
 	switch outcome.Message.Result {
 	case wire.Missing:
 		resp = problem(http.StatusNotFound, "user "+id+" not found")
-		if err := shard.CheckID(id); err != nil { // a legacy id, which only a migrated user could have had
+		if err := shard.CheckID(id); err != nil { // an id in the legacy format is valid only if its user exists
 			resp = *invalidIDProblem(err)
 		}
 
@@ -75,7 +76,8 @@ func outcomeResponse(id string, op *router.Operation, success int, buffer []byte
 	return resp
 }
 
-// uncertaintyNote returns the warning to add to the error of a write that one of its attempts may have applied.
+// uncertaintyNote returns the warning to add to a write's error. attempts is the number of attempts that may have
+// applied the write.
 func uncertaintyNote(attempts int) string {
 	switch attempts {
 	case 0:

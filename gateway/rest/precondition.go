@@ -10,7 +10,8 @@ import (
 	"tandem/shard"
 )
 
-// maxReadTags is effectively no limit. Unlike the tags of a write, those of a read are not sent to a node.
+// maxReadTags is the most ETags in a precondition of a read. It is effectively no limit, because a read's ETags, unlike
+// a write's, are not sent to a node.
 const maxReadTags = http.DefaultMaxHeaderBytes
 
 func hasPreconditions(header http.Header) bool {
@@ -45,8 +46,8 @@ func parsePreconditions(header http.Header, maxTags int) (conditions api.Precond
 	return conditions, nil
 }
 
-// applyPreconditions turns the response to a GET or HEAD into a 412 or 304 if its preconditions require that. They
-// apply to a 200 or a 404; any other status takes precedence (RFC 9110, section 13.2.1).
+// applyPreconditions turns the response to a GET or HEAD into a 412 or 304 if its preconditions require that.
+// Preconditions apply only to a 200 or a 404; any other status takes precedence (RFC 9110, section 13.2.1).
 func applyPreconditions(conditions *api.Preconditions, resp *response) {
 	if resp.status != http.StatusOK && resp.status != http.StatusNotFound {
 		return
@@ -64,7 +65,7 @@ func applyPreconditions(conditions *api.Preconditions, resp *response) {
 		failed := problem(http.StatusPreconditionFailed, unmetDetail(unmet, conditions, &current))
 		failed.etag = resp.etag
 		failed.nodesTouched = resp.nodesTouched
-		failed.reservation = resp.reservation // must still be released
+		failed.reservation = resp.reservation // the buffer space must still be released
 		*resp = failed
 
 	case shard.UnlessUnmet:

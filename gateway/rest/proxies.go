@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// forwardedPort is the port of every client behind a trusted proxy. No connection has it.
+// forwardedPort is the port that TrustProxies puts in the RemoteAddr of a client behind a trusted proxy. No real
+// connection has port 0, so it marks the request as forwarded.
 const forwardedPort = 0
 
 // mappedBits is the length of the prefix that maps IPv4 addresses into IPv6.
@@ -56,9 +57,9 @@ func TrustProxies(proxies []netip.Prefix, next http.Handler) http.Handler {
 	})
 }
 
-// forwardedClient returns the client that the lines of X-Forwarded-For name, or the zero value if they name none that
-// can be believed. Each proxy appends its peer, and a client can write anything before that. So it reads from the
-// right, and only as long as the entry was written by a trusted proxy.
+// forwardedClient returns the client that the lines of X-Forwarded-For name, or the zero value if no trusted proxy
+// names one. Each proxy appends its peer's address, but a client can forge the earlier entries. So the entries are read
+// from the right, and only as long as they were written by a trusted proxy.
 func forwardedClient(proxies []netip.Prefix, peer netip.Addr, lines []string) (client netip.Addr) {
 	writer := peer
 	for rest := strings.Join(lines, ","); rest != "" && isTrusted(proxies, writer); {
@@ -93,7 +94,7 @@ func isTrusted(proxies []netip.Prefix, addr netip.Addr) bool {
 	return slices.ContainsFunc(proxies, func(network netip.Prefix) bool { return network.Contains(addr.WithZone("")) })
 }
 
-// isForwarded reports whether TrustProxies has set a remote address.
+// isForwarded reports whether remote is a client address that TrustProxies took from X-Forwarded-For.
 func isForwarded(remote netip.AddrPort) bool {
 	return remote.IsValid() && remote.Port() == forwardedPort
 }

@@ -8,14 +8,15 @@ import (
 	"tandem/shard"
 )
 
-// servePurge handles PUT /purge/{id}. Each node starts a purge when it first sees the id, and reports its progress
-// after that. So the gateway keeps no state, and a node that restarts starts over with the next request.
+// servePurge handles PUT /purge/{id}. Each node starts a purge when it first sees the id, and answers later requests
+// for that id with its progress. So the gateway keeps no state, and a node that restarts starts over with the next
+// request.
 func servePurge(service *Service, c *call) response {
 	if err := shard.CheckPurgeID(c.pathID); err != nil {
 		return problem(http.StatusBadRequest, err.Error())
 	}
 
-	body, _ := json.Marshal(status.Purge(service.Monitor, c.pathID)) // cannot fail: it contains only strings
+	body, _ := json.Marshal(status.Purge(service.Monitor, c.pathID)) // cannot fail: the result contains only strings
 
 	return response{status: http.StatusOK, body: append(body, '\n')}
 }

@@ -13,8 +13,8 @@ import (
 	"tandem/wire/proc"
 )
 
-// LimitRequests is middleware that responds 429 to a client that exceeds its request rate, and on connections beyond
-// its connection limit. Health checks are exempt. Without limits, it returns next itself.
+// LimitRequests is middleware that responds 429 to a client that exceeds its request rate, and to requests on
+// connections beyond the client's connection limit. Health checks are exempt. Without limits, it returns next itself.
 func LimitRequests(service *Service, next http.Handler) http.Handler {
 	clients, config := service.clients, service.Config
 	if clients == nil {
@@ -77,8 +77,8 @@ func LimitRequests(service *Service, next http.Handler) http.Handler {
 }
 
 // pace implements the generic cell rate algorithm (ITU-T I.371), a token bucket whose state is a single number: due,
-// the time by which a client's past requests would have arrived at one per interval. A request that is more than burst
-// intervals ahead of that gets a positive wait, and leaves due unchanged. All times are in ns.
+// the time by which a client's past requests would have arrived at one per interval. A request that would move due more
+// than burst intervals past now gets a positive wait, and leaves due unchanged. All times are in ns.
 func pace(due, now, interval int64, burst int) (nextDue, wait int64) {
 	nextDue = max(due, now) + interval
 	wait = nextDue - now - interval*int64(burst)

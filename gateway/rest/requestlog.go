@@ -21,7 +21,7 @@ const (
 	phasePages  = "pages"
 )
 
-// endPhase attributes the time since the previous phase of a count or a list to the named one.
+// endPhase attributes the time since the end of the previous phase of a count or a list to the phase called name.
 func endPhase(c *call, name string) {
 	c.phases = append(c.phases, router.Phase{Name: name, Duration: proc.Clock() - c.start - router.TotalTime(c.phases)})
 }
@@ -37,7 +37,8 @@ func timingIfSlow(service *Service, c *call) *router.Timing {
 	return &router.Timing{Start: c.start, Duration: elapsed, Phases: append(c.phases, remainder)}
 }
 
-// logRequest logs a request that failed or was slow, with a breakdown of its time. Each kind is rate-limited.
+// logRequest logs a request that failed or was slow, with a breakdown of its time. Failures and slow requests have
+// separate rate limits in the log.
 func logRequest(service *Service, r *http.Request, requestID string, resp *response) {
 	timing := resp.timing
 
@@ -80,7 +81,7 @@ func attemptAttrs(service *Service, timing *router.Timing) []any {
 	if timing.Responded {
 		attrs = append(attrs, "node", service.Router.Members[timing.Node].Name)
 	}
-	if timing.Message.Kind == wire.Write { // the nodes log a write under this id, not under the client's
+	if timing.Message.Kind == wire.Write { // the nodes log a write under this id, not under X-Request-Id
 		attrs = append(attrs, "write", uuid.UUID(timing.Message.Request))
 	}
 	if timing.LastError != router.ErrNotAttempted {

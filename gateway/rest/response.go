@@ -17,7 +17,7 @@ const (
 )
 
 // retryAfter is the Retry-After header of every 429 and 503, in seconds. A rate limit admits at least one request per
-// second, and no outage is known to last longer.
+// second, and the gateway cannot tell whether an outage will last longer than that.
 const retryAfter = "1"
 
 // response is a response that has not been written yet.
@@ -41,13 +41,13 @@ type response struct {
 	acceptPatch     string
 	challenge       string // WWW-Authenticate
 
-	version      api.EntityTag // of the user in the body; zero for other resources
+	version      api.EntityTag // version of the user in the body; zero for other resources
 	nodesTouched int
 	timing       *router.Timing // nil unless the request was slow, failed or is traced
 	reservation  *reservation   // buffer space to release once the body is written; nil for small responses
 
 	gzipped   bool
-	minimal   bool // the body was omitted because the client prefers that
+	minimal   bool // the body was omitted because the client sent Prefer: return=minimal
 	closeConn bool // close the connection afterwards, instead of waiting for the rest of an unread request body
 }
 
@@ -56,7 +56,7 @@ func problem(status int, detail string, fields ...api.FieldError) response {
 	return response{status: status, contentType: problemType, detail: detail, fields: fields}
 }
 
-// newProblem is like problem, for the functions that return nil on success.
+// newProblem is like problem but returns a pointer, for functions that return nil on success.
 func newProblem(status int, detail string, fields ...api.FieldError) *response {
 	return &response{status: status, contentType: problemType, detail: detail, fields: fields}
 }
@@ -66,7 +66,7 @@ func isUnencodedProblem(resp *response) bool {
 	return resp.body == nil && resp.contentType == problemType
 }
 
-// headerNames are the headers that writeResponse sets, in the order of its values.
+// headerNames are the headers that writeResponse sets, in the order of that function's array of values.
 var headerNames = [...]string{
 	"X-Request-Id", "Tandem-Nodes-Touched", "Etag", "Location", "Content-Location",
 	"Link", "X-Total-Count", "Allow", "Content-Type", "Connection",
@@ -101,7 +101,7 @@ func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
 	case http.StatusServiceUnavailable, http.StatusTooManyRequests:
 		retry = retryAfter
 	case http.StatusUnauthorized:
-		basic = basicChallenge // in a separate header, because some browsers miss it after another challenge
+		basic = basicChallenge // sent as its own header: some browsers miss Basic if it follows Bearer in one header
 	}
 
 	if resp.etag != "" { // a proxy that compresses the body would weaken the tag
@@ -116,7 +116,7 @@ func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
 		connection = "close"
 	}
 
-	// httprouter may have set Allow, and the CORS middleware Vary.
+	// httprouter may have set Allow, and the CORS middleware may have set Vary.
 	allow := cmp.Or(resp.allow, w.Header().Get("Allow"))
 	vary := resp.vary
 	if vary != "" && w.Header().Get("Vary") != "" {

@@ -16,9 +16,9 @@ type handler func(service *Service, c *call) response
 // route is one method of one resource.
 type route struct {
 	method, path string
-	operation    string   // its label in metrics and traces
+	operation    string   // the route's label in metrics and traces
 	handler      handler  // nil for a streamed response, whose handler is in Routes
-	parameters   []string // the query parameters that it accepts
+	parameters   []string // the query parameters that the route accepts
 }
 
 const (
@@ -119,8 +119,8 @@ func withoutParams(handle httprouter.Handle) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handle(w, r, nil) })
 }
 
-// rejectAmbiguousPaths responds 404 to the paths that httprouter would misinterpret. It takes an encoded slash for a
-// separator, although that is data (RFC 3986, section 2.2), and an empty segment for an id.
+// rejectAmbiguousPaths responds 404 to the paths that httprouter would misinterpret. httprouter treats an encoded slash
+// as a separator, although it is data (RFC 3986, section 2.2). It also accepts an empty segment as an id.
 func rejectAmbiguousPaths(mux *httprouter.Router) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(strings.ToLower(r.URL.RawPath), "%2f") || strings.HasSuffix(r.URL.Path, "//") {

@@ -18,7 +18,7 @@ import (
 // maxLargeBodies limits how many large request bodies are read concurrently. Each can use up to 256 KiB of memory.
 const maxLargeBodies = 128
 
-// logBurst is how many failed or slow requests are logged in a burst. After that, one per second is.
+// logBurst is how many failed or slow requests are logged in a burst. After that, the limit is one per second.
 const logBurst = 10
 
 // Config holds the settings of the REST API. Deadline, SlowRequest and SlowKB are read for each request, so a reload
@@ -47,7 +47,7 @@ type Service struct {
 	Router   *router.Router
 	Monitor  *status.Monitor
 	Gate     *admission.Gate
-	Intake   *admission.Intake // nil lets new requests pass freely
+	Intake   *admission.Intake // if nil, new requests skip the intake queue
 	Audit    *audit.Log        // nil without an audit log
 	Traces   *tracing.Tracer   // nil without a trace collector
 	HasKeys  chan struct{}     // closed once the JWT keys have been loaded; nil without JWTs

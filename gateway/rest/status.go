@@ -40,7 +40,8 @@ func eventsHandler(service *Service) http.HandlerFunc {
 			return
 		}
 
-		// If the read timeout expired, the server would assume that the client is gone and cancel the request.
+		// Clear the read deadline. If it expired during the stream, the server would assume that the client is gone and
+		// cancel the request.
 		controller := http.NewResponseController(w)
 		_ = controller.SetReadDeadline(time.Time{})
 

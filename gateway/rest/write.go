@@ -75,7 +75,7 @@ func writeUser(service *Service, c *call) response {
 		}
 	}
 	if kind.op == wire.Update {
-		c.bodyID = user.ID // audited even if a header is invalid; a new user's id is not settled yet
+		c.bodyID = user.ID // set now for the audit log, in case a header is invalid; a create's id is set below
 	}
 
 	// Parse the headers.
@@ -119,7 +119,7 @@ func writeUser(service *Service, c *call) response {
 }
 
 // checkPatchID validates the id in the path of a PATCH. The body may repeat that id, so that a client can send back
-// what GET returned, but it may not change it. A missing or invalid id in the body is left to api.DecodeUser.
+// what GET returned, but may not give a different id. A missing or invalid id in the body is left to api.DecodeUser.
 func checkPatchID(pathID, bodyID string) []api.FieldError {
 	if err := shard.CheckID(pathID); err != nil {
 		return []api.FieldError{{Field: "id", Detail: "invalid id in the URL: " + err.Error()}}
