@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -12,6 +11,7 @@ import (
 	"net/url"
 	"strings"
 	"time"
+	"unicode"
 
 	"tandem/wire/textfile"
 )
@@ -63,20 +63,16 @@ func New(flags Flags, timeout time.Duration) (Client, error) {
 			"https://host:port, such as %s", flags.Gateway, localGateway)
 	}
 
-	token := flags.Token
-	if flags.TokenFile != "" {
-		text, err := textfile.Read(flags.TokenFile)
-		if err != nil {
-			return Client{}, err
-		}
-		token = cmp.Or(token, strings.TrimSpace(string(text)))
+	token, err := readToken(flags)
+	if err != nil {
+		return Client{}, err
 	}
 
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	if flags.CA != "" {
 		text, err := textfile.Read(flags.CA)
 		if err != nil {
-			return Client{}, err
+			return Client{}, fmt.Errorf("--ca: %w", err)
 		}
 
 		roots := x509.NewCertPool()
@@ -90,6 +86,27 @@ func New(flags Flags, timeout time.Duration) (Client, error) {
 		http: &http.Client{Timeout: timeout, Transport: gatewayTransport{transport, token, gateway}},
 		base: strings.TrimSuffix(flags.Gateway, "/"),
 	}, nil
+}
+
+// readToken returns the token, or "" if there is none. Its errors never quote the token.
+func readToken(flags Flags) (string, error) {
+	token, source := strings.TrimSpace(flags.Token), "--token (or TANDEM_TOKEN)"
+
+	if flags.TokenFile != "" {
+		text, err := textfile.Read(flags.TokenFile)
+		if err != nil {
+			return "", fmt.Errorf("--token-file: %w", err)
+		}
+		if token == "" {
+			token, source = strings.TrimSpace(string(text)), "--token-file "+flags.TokenFile
+		}
+	}
+
+	if strings.ContainsFunc(token, func(r rune) bool { return unicode.IsControl(r) && r != '\t' }) {
+		return "", fmt.Errorf("%s: expected only the token, found several lines or a control character", source)
+	}
+
+	return token, nil
 }
 
 // gatewayTransport sends the token to its gateway only, never to the target of a redirect elsewhere. It turns error
@@ -108,28 +125,41 @@ func (t gatewayTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 
 	response, err := t.RoundTripper.RoundTrip(r)
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
-	if untrusted || notTLS {
-		return nil, classifiedError{err, ErrPermanent}
+	if err != nil {
+		return nil, explainTLS(err)
 	}
-	if err != nil || response.StatusCode < http.StatusBadRequest {
-		return response, err
+	if response.StatusCode < http.StatusBadRequest {
+		return response, nil
 	}
 	defer response.Body.Close()
 
 	return nil, responseError(response)
 }
 
+// explainTLS marks a failed handshake as permanent, and names the flag that corrects it. Other errors stay as they are.
+func explainTLS(err error) error {
+	if _, unknownCA := errors.AsType[x509.UnknownAuthorityError](err); unknownCA {
+		return classifiedError{fmt.Errorf("%w; give its CA's certificate with --ca", err), ErrPermanent}
+	}
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
+		return classifiedError{err, ErrPermanent}
+	}
+	if _, notTLS := errors.AsType[tls.RecordHeaderError](err); notTLS {
+		return classifiedError{fmt.Errorf("%w; if this port serves plain HTTP, use http:// in --gateway", err), ErrPermanent}
+	}
+
+	return err
+}
+
 // responseError describes a response with an error status.
 func responseError(response *http.Response) error {
 	var problem struct{ Detail string }
 	_ = json.NewDecoder(io.LimitReader(response.Body, MaxResponseBytes)).Decode(&problem) // a proxy may send no JSON
-	err := errors.New(strings.TrimSpace("the gateway returned " + response.Status + " " + problem.Detail))
+	err := errors.New(strings.TrimSuffix("the gateway returned "+response.Status+": "+problem.Detail, ": "))
 
 	status := response.StatusCode
 	if status == http.StatusUnauthorized || status == http.StatusForbidden {
-		err = fmt.Errorf("a token with a sufficient role is required (--token): %w", err)
+		err = fmt.Errorf("a token with a sufficient role is required (--token-file or TANDEM_TOKEN): %w", err)
 	}
 
 	switch {
