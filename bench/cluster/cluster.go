@@ -22,8 +22,8 @@ const StopGrace = 15 * time.Second
 // the caller must stop.
 func Start(p Plan) ([]Process, error) {
 	if old := Running(p.Dir); len(old) > 0 {
-		return nil, fmt.Errorf("%w: %s from an earlier start is still running (stop it with %s stop --dir %s)",
-			ErrPlan, old[0].Name, typedBench(), p.Dir)
+		return nil, fmt.Errorf("%w: %s from an earlier start is still running (stop it with %s)",
+			ErrPlan, old[0].Name, stopHint(p.Dir))
 	}
 
 	names := processNames(p)

@@ -157,6 +157,17 @@ func typedBench() string {
 	return proc.Typed(proc.Binary(own, "bench"))
 }
 
+// stopHint returns the command that stops the cluster in dir. "tandem dev" runs bench under its own name, and its users
+// need not know bench.
+func stopHint(dir string) string {
+	if strings.HasSuffix(proc.Program(), "bench") {
+		return typedBench() + " stop --dir " + dir
+	}
+
+	own, _ := proc.OwnDir() // if it is unknown, the hint has a bare name
+	return proc.Typed(filepath.Join(own, "tandem")) + " dev --stop --dir " + dir
+}
+
 // Welcome returns the text shown once a cluster is running: its addresses, some commands to try, and how to stop it.
 // restart is the delay after which a cluster in the foreground restarts a process that has exited, or 0 for never.
 func Welcome(p Plan, detached bool, restart time.Duration) string {
@@ -185,7 +196,7 @@ func Welcome(p Plan, detached bool, restart time.Duration) string {
 
 	switch {
 	case detached:
-		fmt.Fprintf(&b, "The cluster keeps running in the background. To stop it: %s stop --dir %s\n", bench, p.Dir)
+		fmt.Fprintf(&b, "The cluster keeps running in the background. To stop it: %s\n", stopHint(p.Dir))
 	case restart > 0:
 		fmt.Fprintf(&b, "A killed node is restarted after %v. Ctrl-C stops all processes.\n", restart)
 	default:
