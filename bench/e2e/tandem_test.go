@@ -46,9 +46,9 @@ func TestInstalledTandem(t *testing.T) {
 		code int
 		says string
 	}{
-		{"dev --detach --http " + plan.HTTP + " --port " + strconv.Itoa(plan.Port), 0, "tandem-bench stop --dir " + dir},
+		{"dev --detach --http " + plan.HTTP + " --port " + strconv.Itoa(plan.Port), 0, "tandem dev --stop --dir " + dir},
 		{"user create ada --name Ada --email ada@example.org --group 7", 0, "ada  Ada   ada@example.org  7"},
-		{"user list -o json", 0, `{"id":"ada","name":"Ada","email":"ada@example.org","group":7}`},
+		{"-o json user list", 0, `{"id":"ada","name":"Ada","email":"ada@example.org","group":7}`},
 		{"user get grace", 4, "td: user grace not found"},
 		{"help user", 0, "Usage: td user"},
 		{"dev --stop", 0, ""},

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os/signal"
-	"slices"
 	"syscall"
 	"time"
 
@@ -74,8 +73,9 @@ func Run(args []string, in io.Reader, out, log io.Writer) int {
 		return complete(parser.Model, args, out)
 	}
 
-	parsed, err := parser.Parse(withHelpFlag(args))
+	parsed, err := parser.Parse(inGrammarOrder(args))
 	parser.FatalIfErrorf(err)
+	preferTokenFile(parsed)
 
 	err = parsed.Run(streams{in, out, log})
 	exit, hasCode := errors.AsType[exitError](err)
@@ -94,15 +94,6 @@ func grammarOptions(out, log io.Writer) []kong.Option {
 	return []kong.Option{kong.Name(proc.Program()), kong.Description(description), proc.Envars("TANDEM"),
 		kong.Writers(out, log), kong.Vars{"version": versionLine()}, valueDecoder(parseUserID),
 		valueDecoder(parseExactText), valueDecoder(parseDecimal), valueDecoder(parseEntityTag)}
-}
-
-// withHelpFlag turns an empty command line, and "help COMMAND", into a request for --help.
-func withHelpFlag(args []string) []string {
-	if len(args) > 0 && args[0] != "help" {
-		return args
-	}
-
-	return slices.Concat(args[min(1, len(args)):], []string{"--help"})
 }
 
 // cancelOnSignal returns a context that the first SIGINT or SIGTERM cancels. A second signal kills the process.

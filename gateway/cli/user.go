@@ -58,9 +58,9 @@ func (flags getFlags) Run(std streams, user *userCommands) error {
 // createFlags are the flags of "tandem user create".
 type createFlags struct {
 	ID    *userID   `arg:"" optional:"" help:"Id of the user. The default is a new UUID."`
-	Name  exactText `help:"Name of the user." required:"" env:"-"`
-	Email exactText `help:"Email address of the user." required:"" env:"-"`
-	Group decimal   `help:"Group of the user, a 64-bit integer." required:"" env:"-"`
+	Name  exactText `help:"Name of the user." required:"" placeholder:"NAME" env:"-"`
+	Email exactText `help:"Email address of the user." required:"" placeholder:"EMAIL" env:"-"`
+	Group decimal   `help:"Group of the user, a 64-bit integer." required:"" placeholder:"N" env:"-"`
 }
 
 // Run runs "tandem user create".
@@ -82,9 +82,9 @@ func (flags createFlags) Run(std streams, user *userCommands) error {
 // updateFlags are the flags of "tandem user update". A nil field keeps its value.
 type updateFlags struct {
 	ID      userID     `arg:"" help:"Id of the user."`
-	Name    *exactText `help:"New name." env:"-"`
-	Email   *exactText `help:"New email address." env:"-"`
-	Group   *decimal   `help:"New group." env:"-"`
+	Name    *exactText `help:"New name." placeholder:"NAME" env:"-"`
+	Email   *exactText `help:"New email address." placeholder:"EMAIL" env:"-"`
+	Group   *decimal   `help:"New group." placeholder:"N" env:"-"`
 	IfMatch entityTag  `help:"Fail unless the user still has this ETag." placeholder:"ETAG" env:"-"`
 }
 

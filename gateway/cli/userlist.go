@@ -14,8 +14,8 @@ import (
 // listFlags are the flags of "tandem user list".
 type listFlags struct {
 	IDs    []userID `arg:"" name:"id" optional:"" help:"List only these users, in this order. Missing ones are omitted."`
-	Limit  *decimal `help:"Stop after this many users. The default is to list all." env:"-"`
-	Offset decimal  `help:"Skip this many users." env:"-"`
+	Limit  *decimal `help:"Stop after this many users. The default is to list all." placeholder:"N" env:"-"`
+	Offset decimal  `help:"Skip this many users." placeholder:"N" env:"-"`
 }
 
 // The most users that the API returns for one request.

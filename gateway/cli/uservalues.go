@@ -24,16 +24,27 @@ type (
 // valueDecoder returns the option that makes kong decode the type T with a function.
 func valueDecoder[T any](parse func(string) (T, error)) kong.Option {
 	return kong.TypeMapper(reflect.TypeFor[T](), kong.MapperFunc(func(ctx *kong.DecodeContext, to reflect.Value) error {
-		token, err := ctx.Scan.PopValue("a")
+		text, err := popValue(ctx.Scan)
 		if err != nil {
 			return err
 		}
 
-		value, err := parse(token.String())
+		value, err := parse(text)
 		to.Set(reflect.ValueOf(value))
 
 		return err
 	}))
+}
+
+// popValue takes the next argument. Kong alone would take a negative number for a short flag.
+func popValue(scan *kong.Scanner) (string, error) {
+	if _, err := strconv.ParseInt(scan.Peek().String(), 10, 64); err == nil {
+		return scan.Pop().String(), nil
+	}
+
+	token, err := scan.PopValue("a")
+
+	return token.String(), err
 }
 
 func parseUserID(id string) (userID, error) {

@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/alecthomas/kong"
+)
+
+// leadingFlags may also precede the command, as in etcdctl and kubectl. Each takes a value, and the server has none of
+// them.
+var leadingFlags = []string{"--gateway", "--token", "--token-file", "--ca", "--output", "-o"}
+
+// IsCommand reports whether the gateway's arguments name a subcommand, and not settings of the server.
+func IsCommand(args []string) bool {
+	_, rest := cutLeadingFlags(args)
+
+	return len(rest) > 0 && !strings.HasPrefix(rest[0], "-")
+}
+
+// inGrammarOrder moves leading flags behind the command that they belong to. It turns a missing command, and
+// "help COMMAND", into a request for --help.
+func inGrammarOrder(args []string) []string {
+	flags, rest := cutLeadingFlags(args)
+
+	switch {
+	case len(rest) == 0 && len(flags) > 0:
+		return nil // a usage error, which lists the commands
+	case len(rest) == 0:
+		return []string{"--help"}
+	case rest[0] == "help":
+		return slices.Concat(rest[1:], []string{"--help"})
+	case rest[0] == "--help", rest[0] == "-h":
+		return rest
+	}
+
+	return slices.Concat(rest[:1], flags, rest[1:])
+}
+
+// cutLeadingFlags splits args after the leadingFlags at their start.
+func cutLeadingFlags(args []string) (flags, rest []string) {
+	end := 0
+
+	for end < len(args) {
+		name, _, hasValue := strings.Cut(args[end], "=")
+
+		switch {
+		case !hasValue && slices.Contains(leadingFlags, name):
+			end = min(end+2, len(args))
+		case slices.Contains(leadingFlags, name), strings.HasPrefix(name, "-o"): // such as -ojson
+			end++
+		default:
+			return args[:end], args[end:]
+		}
+	}
+
+	return args, nil
+}
+
+// preferTokenFile drops the token of TANDEM_TOKEN if the command line names a token file, because flags take precedence
+// over variables.
+func preferTokenFile(parsed *kong.Context) {
+	typed := map[string]bool{}
+	for _, step := range parsed.Path {
+		if step.Flag != nil {
+			typed[step.Flag.Name] = parsed.FlagValue(step.Flag) != ""
+		}
+	}
+
+	for _, flag := range parsed.Flags() {
+		if flag.Name == "token" && typed["token-file"] && !typed["token"] {
+			flag.Target.SetZero()
+		}
+	}
+}
