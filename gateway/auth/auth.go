@@ -110,7 +110,7 @@ func Decide(t Token, lookupErr error, needed int) Decision {
 		return Decision{}
 	}
 
-	has := "no role"
+	has := "no role (see the gateway's --jwt-roles and --jwt-role-map)" // only a JWT can have none
 	if t.role >= 0 {
 		has = "the role " + Roles[t.role]
 	}

@@ -79,3 +79,9 @@ func TestTokenFileAsWindowsSavesIt(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingRoleNamesTheSettings(t *testing.T) {
+	if got := Decide(Token{Name: "ada", role: -1}, nil, 0); !strings.Contains(got.Detail, "--jwt-role-map") {
+		t.Errorf("got %+v", got)
+	}
+}
