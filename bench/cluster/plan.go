@@ -160,11 +160,11 @@ func typedBench() string {
 // stopHint returns the command that stops the cluster in dir. "tandem dev" runs bench under its own name, and its users
 // need not know bench.
 func stopHint(dir string) string {
+	own, _ := proc.OwnDir() // if it is unknown, the hint has a bare name
 	if strings.HasSuffix(proc.Program(), "bench") {
-		return typedBench() + " stop --dir " + dir
+		return proc.Typed(proc.Binary(own, "bench")) + " stop --dir " + dir
 	}
 
-	own, _ := proc.OwnDir() // if it is unknown, the hint has a bare name
 	return proc.Typed(filepath.Join(own, "tandem")) + " dev --stop --dir " + dir
 }
 
