@@ -104,8 +104,8 @@ func cancelOnSignal() (context.Context, context.CancelFunc) {
 	return ctx, cancel
 }
 
-// PrintHelp prints the server's help, followed by the subcommands. They have their own grammar, so that they neither
-// accept nor read the server's settings.
+// PrintHelp prints the gateway server's help, followed by the subcommands. The subcommands have a separate kong
+// grammar, so that they neither accept nor read the server's settings.
 func PrintHelp(options kong.HelpOptions, ctx *kong.Context) error {
 	if err := kong.DefaultHelpPrinter(options, ctx); err != nil {
 		return err

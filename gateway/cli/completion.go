@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Kong has no completion, so cobra provides it, for a copy of kong's grammar. Its scripts call the program back for
-// each word, and therefore stay valid across upgrades.
+// Kong has no shell completion, so we copy its commands and flags into cobra, which has. Cobra's scripts run this
+// program to complete each word, and therefore stay valid across upgrades.
 
 // completionFlags are the flags of "tandem completion".
 type completionFlags struct {
@@ -18,8 +18,8 @@ type completionFlags struct {
 
 // Help returns the details that kong prints for the command.
 func (completionFlags) Help() string {
-	return "Load the output in the shell's start-up file: with source <(…) in bash, which needs the package " +
-		"bash-completion, and in zsh after compinit; with … | source in fish."
+	return "Load the output in the shell's start-up file. In bash, install bash-completion and use source <(…). " +
+		"In zsh, use source <(…) after compinit. In fish, use … | source."
 }
 
 // Run runs "tandem completion".
@@ -36,7 +36,7 @@ func (flags completionFlags) Run(std streams, parsed *kong.Context) error {
 	}
 }
 
-// isCompletionRequest reports whether a completion script is calling.
+// isCompletionRequest reports whether a shell's completion script started the program.
 func isCompletionRequest(args []string) bool {
 	return len(args) > 0 && (args[0] == cobra.ShellCompRequestCmd || args[0] == cobra.ShellCompNoDescRequestCmd)
 }

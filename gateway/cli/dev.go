@@ -10,8 +10,8 @@ import (
 	"tandem/wire/proc"
 )
 
-// devFlags are the flags of "tandem dev". They ignore the usual variables, because TANDEM_NODES and TANDEM_SHARDS
-// configure servers.
+// devFlags are the flags of "tandem dev". They are not read from the usual TANDEM_* environment variables, because
+// variables such as TANDEM_NODES are meant for the servers.
 type devFlags struct {
 	Dir    string `help:"Directory for data and logs. The default is tandem/dev in XDG_DATA_HOME, or in ~/.local/share." env:"TANDEM_DEV_DIR" placeholder:"DIR"`
 	HTTP   string `name:"http" help:"Address on which the gateway serves REST." default:"127.0.0.1:8080" env:"-"`
@@ -27,7 +27,8 @@ func (devFlags) Help() string {
 		"delete the directory to start empty."
 }
 
-// Run runs "tandem dev". The process becomes bench, which then gets its signals and sets its exit code.
+// Run runs "tandem dev". It replaces this process with the bench program, which therefore receives the signals and sets
+// the exit code.
 func (flags devFlags) Run() error {
 	bench, err := findBench()
 	if err != nil {
@@ -49,8 +50,8 @@ func (flags devFlags) Run() error {
 	return exitError{exitFailed, fmt.Errorf("run %s: %w", bench, err)}
 }
 
-// findBench returns the path of the bench next to this program. The servers must be there too, which also keeps an
-// unrelated program named bench from being run.
+// findBench returns the path of the bench program in this program's directory. It requires the node and gateway
+// programs to be there too, which also keeps an unrelated program named bench from being run.
 func findBench() (string, error) {
 	dir, err := proc.OwnDir()
 	if err != nil {

@@ -1,2 +1,2 @@
-// Package cli implements the subcommands of tandem and gateway, and the probe behind the gateway's --health.
+// Package cli implements the subcommands of the tandem and gateway programs, and the check that gateway --health runs.
 package cli

@@ -39,7 +39,7 @@ func (exportFlags) Help() string {
 		"Exit code: 0 complete, 2 incomplete (the output shows how to resume)."
 }
 
-// Run runs "gateway export".
+// Run runs "tandem export".
 func (flags exportFlags) Run(std streams) error {
 	gateway, err := client.NewBulk(flags.Flags, requestTimeout)
 	if err != nil {
@@ -67,11 +67,12 @@ func (flags exportFlags) Run(std streams) error {
 	}
 	isPart := file != nil && file.Name() != flags.File
 
-	// The flags may differ from those of the interrupted export, and earlier releases ignored .gz and .tsv.
+	// Resume in the format that the .part file already has. It can differ from form if the flags have changed, or if
+	// the file was begun by an earlier release, which ignored the extensions .gz and .tsv.
 	if isPart && at.cursor != "" {
 		begun := userfile.FormOfPart(file, form)
 		if begun != form {
-			fmt.Fprintf(std.log, "note: continuing as %s was begun: format %s, gzip %t\n",
+			fmt.Fprintf(std.log, "note: resuming %s in its existing format: %s, gzip %t\n",
 				file.Name(), begun.Format, begun.Gzip)
 		}
 		form = begun
@@ -93,7 +94,8 @@ func (flags exportFlags) Run(std streams) error {
 	switch {
 	case at.cursor == "" && isPart:
 		_ = os.Remove(file.Name()) // there is nothing to resume
-	case at.cursor != "" && (isPart || !errors.Is(err, errOutput)): // only a part file can drop a partial line
+	// After a failed write, only a .part file can be resumed, because resuming truncates its partial last line.
+	case at.cursor != "" && (isPart || !errors.Is(err, errOutput)):
 		fmt.Fprintf(std.log, "resume with --after '"+checkpointFormat+"'\n", at.users, at.bytes, at.crc, at.cursor)
 	}
 
@@ -151,8 +153,8 @@ func exportUsers(gateway client.Client, form userfile.Form, at checkpoint, std s
 	}
 }
 
-// fetchPage returns the page after a cursor, and the limit for the next one. It retries temporary failures, with
-// smaller pages if the path is slow.
+// fetchPage returns the page after a cursor, and how many users to request for the next page. It retries temporary
+// failures, with smaller pages if the connection seems too slow.
 func fetchPage(ctx context.Context, gateway client.Client, cursor string, limit int, log io.Writer) (
 	client.Page, int, error) {
 	reached := time.Now()

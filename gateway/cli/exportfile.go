@@ -12,7 +12,8 @@ import (
 	"syscall"
 )
 
-// partSuffix marks an incomplete export, so that a failed one does not destroy the previous file.
+// partSuffix ends the name of the part file, which an export writes and renames when complete. A failed export
+// therefore does not destroy the previous file.
 const partSuffix = ".part"
 
 // checkpoint is a position in an export. The zero value is the start.
@@ -20,7 +21,7 @@ type checkpoint struct {
 	users  int
 	bytes  int64
 	crc    uint32 // checksum of the bytes written so far
-	cursor string // of the next page
+	cursor string // the API's cursor for the next page
 }
 
 // checkpointFormat is the syntax of --after. Checkpoints printed by earlier releases must stay valid.
@@ -36,11 +37,11 @@ func parseCheckpoint(text string) (c checkpoint, err error) {
 	return c, nil
 }
 
-// descriptorPath matches paths of descriptors that the shell has already opened.
+// descriptorPath matches paths that name an open file descriptor, such as /dev/stdout or /dev/fd/3.
 var descriptorPath = regexp.MustCompile(`^/(dev/std(out|err)|(dev|proc/\w+)/fd/\d+)$`)
 
-// openExport opens the part file for path, with the owner and permissions of the file it will replace. A pipe, device
-// or descriptor is opened directly.
+// openExport opens the temporary file path.part, with the owner and permissions of the file it will replace. If path is
+// a pipe, device or file descriptor, path itself is opened.
 func openExport(path string, at checkpoint) (*os.File, error) {
 	old, statErr := os.Stat(path)
 	exists := statErr == nil
@@ -80,7 +81,7 @@ func openExport(path string, at checkpoint) (*os.File, error) {
 	return file, nil
 }
 
-// reopenPart verifies a part file against a checkpoint and truncates it there.
+// reopenPart opens an interrupted export's .part file, verifies its checksum, and truncates it to the checkpoint.
 func reopenPart(path string, at checkpoint) (*os.File, error) {
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {

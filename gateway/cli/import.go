@@ -10,15 +10,15 @@ import (
 	"tandem/gateway/client"
 )
 
-// importFlags are the flags of "gateway import".
+// importFlags are the flags of "tandem import".
 type importFlags struct {
 	client.Flags
 	File       string   `arg:"" help:"File to read, or - for standard input."`
 	Format     string   `help:"ndjson, json, csv, tsv or xlsx. The default is detected from the content." enum:",ndjson,json,csv,tsv,xlsx" default:""`
 	Encoding   string   `help:"Encoding of the file, such as windows-1251. UTF-8, UTF-16 and Windows-1252 are detected." placeholder:"NAME"`
 	Map        []string `help:"Column or JSON field that has the id, name, email or group, such as 'name=Full name'. Repeatable." placeholder:"FIELD=COLUMN"`
-	Decimal    string   `help:"Decimal mark, point or comma, for groups such as 1,200." enum:",point,comma" default:""`
-	Sheet      string   `help:"Sheet of a workbook. The default is the only one with users." placeholder:"NAME"`
+	Decimal    string   `help:"Decimal mark in the file: point or comma. Needed if a group value is ambiguous, such as 1,200." enum:",point,comma" default:""`
+	Sheet      string   `help:"Sheet to read from an xlsx file. Needed if several sheets have the columns name, email and group." placeholder:"NAME"`
 	DryRun     bool     `name:"dry-run" help:"Check the file and show its first users, without contacting the gateway."`
 	OnConflict string   `help:"What to do if a user exists: fail rejects the line, skip keeps the user, replace overwrites it." enum:"fail,skip,replace" default:"fail"`
 	First      int      `help:"Line number to start at. An interrupted import prints the value to resume with." default:"1"`
@@ -30,7 +30,7 @@ const (
 	exitRejected  = 1
 )
 
-// importEvents are what the goroutines of an import send to the one that prints.
+// importEvents are the channels on which an import's goroutines report to collectResults, which prints.
 type importEvents struct {
 	results chan *importBatch
 	notes   chan string
@@ -43,7 +43,7 @@ func (importFlags) Help() string {
 		"2 incomplete (the output shows how to resume)."
 }
 
-// Run runs "gateway import".
+// Run runs "tandem import".
 func (flags importFlags) Run(std streams) error {
 	gateway, err := client.NewBulk(flags.Flags, requestTimeout)
 	if err != nil {
@@ -65,7 +65,8 @@ func (flags importFlags) Run(std streams) error {
 		return exitError{ExitIncomplete, err}
 	}
 
-	// The directory is removed here, because an interrupted import does not wait for its reader.
+	// Run removes the temporary directory, because an interrupted import exits without waiting for the goroutine that
+	// reads the input and uses the directory.
 	tempDir := filepath.Join(os.TempDir(), "tandem-import-"+rand.Text())
 	defer os.RemoveAll(tempDir)
 
@@ -82,8 +83,8 @@ func (flags importFlags) Run(std streams) error {
 	return collectResults(flags, size, events, cancel, std.log)
 }
 
-// checkInput returns the size of the input, or 0 if it is not a regular file. It rejects the --rejected file, which
-// would grow for as long as it is read.
+// checkInput returns the size of the input, or 0 if it is not a regular file. It fails if the input is also the
+// --rejected file, because the import would then read the lines that it appends, without end.
 func checkInput(in io.Reader, rejected string) (int64, error) {
 	file, isFile := in.(*os.File)
 	if !isFile {

@@ -24,7 +24,7 @@ type importLine struct {
 	op           string
 	maybeCreated bool   // an earlier attempt or an earlier import may have created the user
 	status       int    // the final HTTP status; 0 while pending
-	reason       string // why it was rejected
+	reason       string // why the line was rejected
 }
 
 // importBatch holds the lines of one batch request. The last batch is empty and has last or err set.
@@ -42,12 +42,12 @@ func newImportBatch(number int) importBatch {
 	return importBatch{number: number, ids: map[string]bool{}, done: make(chan struct{})}
 }
 
-// cutBatches groups the input into batches. Lines about the same user are applied in file order: a batch has at most
-// one of them, and waits for the batch with the previous one.
+// cutBatches groups the input into batches. Lines with the same user id must be applied in file order. A batch
+// therefore has at most one line per id, and is sent only after earlier batches with any of its ids have finished.
 func cutBatches(ctx context.Context, next userReader, flags importFlags, batches chan<- importBatch) {
 	defer close(batches)
 
-	// The interrupted import may have completed lines beyond --first.
+	// When resuming, users from line --first on may exist already, because batches finish out of order.
 	resumed := flags.First > 1 && flags.OnConflict == "fail"
 	batch := newImportBatch(0)
 	var inFlight []importBatch
@@ -108,7 +108,7 @@ func isBatchDone(batch importBatch) bool {
 	}
 }
 
-// awaitUser waits for the batches that contain a user. It returns false if the import is canceled first.
+// awaitUser waits until every batch that contains id is done. It returns false if the import is canceled first.
 func awaitUser(ctx context.Context, inFlight []importBatch, id string) bool {
 	for _, batch := range inFlight {
 		if !batch.ids[id] {

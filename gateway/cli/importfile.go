@@ -19,7 +19,7 @@ const maxInvalidStart = 1000
 // fileUser is one user read from the input.
 type fileUser struct {
 	userfile.Record
-	offset int64 // about how much of the input has been read, or 0 if that says nothing about the progress
+	offset int64 // approximate input bytes read so far; 0 if all of them were read while opening the input
 }
 
 // userReader returns the next user, or io.EOF at the end. Any error is final.
@@ -45,8 +45,8 @@ func readInput(ctx context.Context, in io.Reader, flags importFlags, tempDir str
 
 	var next userfile.Reader
 	var decoder api.UserDecoder
-	var opened int64            // what opening has read: all of a workbook
-	anyValid := flags.First > 1 // a resumed import does not give up again
+	var opened int64            // bytes that userfile.Open consumed; for a workbook, the whole file
+	anyValid := flags.First > 1 // true from the start when resuming, so that maxInvalidStart does not apply
 	invalid := 0
 
 	return func() (user fileUser, err error) {

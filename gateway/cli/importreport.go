@@ -17,20 +17,20 @@ import (
 )
 
 const (
-	linesShown    = 5   // rejected lines, and users of a dry run
-	excerptLength = 250 // characters
+	linesShown    = 5   // the most rejected lines that are printed, and the most users that a dry run prints
+	excerptLength = 250 // the most characters printed of a message that quotes the input
 )
 
 // importProgress is the state of an import. Batches can finish out of order.
 type importProgress struct {
 	created, changed, skipped, rejected int
 
-	done      position         // everything up to here is finished
-	nextBatch int              // the first unfinished batch
-	finished  map[int]position // the ends of later batches that are finished, by number
+	done      position         // all input up to this position is finished
+	nextBatch int              // number of the first unfinished batch
+	finished  map[int]position // where each finished batch after nextBatch ends, by batch number
 }
 
-// position is a line of the input and about how many bytes have been read up to it.
+// position is a place in the input: a line number, and the approximate number of bytes up to that line.
 type position struct {
 	line   int
 	offset int64
@@ -165,12 +165,13 @@ func countBatch(p importProgress, batch importBatch, flags importFlags) (importP
 	}
 }
 
-// saveRejected appends lines to a file. It keeps those of earlier imports, which are the only copy if they came from
-// standard input.
+// saveRejected appends rejected lines to the file at path. It never truncates the file, which may hold the only copy of
+// lines that an earlier import read from standard input.
 func saveRejected(path string, lines []rejectedLine) error {
 	var text []byte
 	for _, line := range lines {
-		// Anything that is malformed, or nested too deeply to be a member, is quoted to keep the file valid NDJSON.
+		// To keep the file valid NDJSON, store the user as a string if it is malformed JSON, or if one more level of
+		// nesting would exceed the JSON depth limit.
 		if !line.User.IsValid() || !jsontext.Value("["+string(line.User)+"]").IsValid() {
 			line.User, _ = jsontext.AppendQuote(nil, line.User)
 		}
@@ -191,7 +192,8 @@ func saveRejected(path string, lines []rejectedLine) error {
 	return errors.Join(err, file.Close())
 }
 
-// describeRejected describes the first rejected lines of an import. earlier is how many came before these.
+// describeRejected returns messages for those lines that are among the import's first linesShown rejections. earlier is
+// the number of rejections in previous batches.
 func describeRejected(lines []rejectedLine, earlier int) (messages []string) {
 	for _, line := range lines[:min(len(lines), max(linesShown-earlier, 0))] {
 		messages = append(messages, fmt.Sprintf("line %d rejected: %s", line.Line, line.Reason), "    "+string(line.User))
@@ -199,7 +201,7 @@ func describeRejected(lines []rejectedLine, earlier int) (messages []string) {
 	return messages
 }
 
-// describeAccepted shows how the first users were read.
+// describeAccepted returns messages that show how the valid users among the first linesShown lines were parsed.
 func describeAccepted(lines []importLine) (messages []string) {
 	for _, line := range lines[:min(len(lines), linesShown)] {
 		if line.status == http.StatusCreated {

@@ -21,19 +21,21 @@ import (
 // errNoProgress ends an import whose lines keep failing although the gateway responds.
 var errNoProgress = errors.New("requests keep timing out")
 
-// maxLookup is how many users one request looks up. With the longest ids, its URL fits in the 8 KiB that proxies allow.
+// maxLookup is the most users that one request looks up by id. Even with the longest ids, the request's URL then fits
+// in the 8 KiB that proxies allow.
 const maxLookup = 50
 
-// quickRequest is the duration below which a request shows that the next one may be larger.
+// quickRequest is a duration. If a request succeeds in less, the next request may carry or fetch twice as much.
 const quickRequest = requestTimeout / 5
 
-// requestSize is how many bytes of users a request may carry. It follows what the path to the gateway can take.
+// requestSize is how many bytes of users a request may carry. It adapts to the speed of the network and to the size
+// limits of the gateway and its proxies.
 type requestSize struct {
 	current int
-	ceiling int // lowered by a 413
+	ceiling int // upper limit for current; an HTTP 413 response lowers it
 }
 
-// sendBatches imports one batch after another and reports each. It sends nil when it ends.
+// sendBatches imports one batch after another, and sends each to events.results. It sends nil there when it ends.
 func sendBatches(ctx context.Context, gateway client.Client, flags importFlags, batches <-chan importBatch,
 	events importEvents) {
 	size := requestSize{maxBatchBytes, maxBatchBytes}
@@ -43,7 +45,7 @@ func sendBatches(ctx context.Context, gateway client.Client, flags importFlags, 
 		var more bool
 		select {
 		case batch, more = <-batches:
-		case <-ctx.Done(): // the input may be an idle pipe
+		case <-ctx.Done(): // batches may never be closed, if reading the input blocks on an idle pipe
 		}
 		if !more {
 			events.results <- nil
@@ -127,7 +129,8 @@ func sendLines(gateway client.Client, lines []importLine, onConflict string, siz
 	}
 }
 
-// unreachableNote describes a gateway that does not accept connections. It may be starting, so commands wait for it.
+// unreachableNote returns the message for a gateway that does not accept connections. Import and export keep retrying
+// for a while, because the gateway may be starting.
 func unreachableNote(err error) string {
 	return fmt.Sprintf("%v; check --gateway (retrying for %v)", err, requestTimeout)
 }
@@ -155,7 +158,7 @@ func takeLines(lines []*importLine, limit int) (taken []*importLine, size int) {
 	return lines, size
 }
 
-// resize adapts the size of requests to the outcome of one that carried sent bytes.
+// resize returns the size limit for the next request, given the bytes sent, duration and error of the last request.
 func resize(size requestSize, sent int, took time.Duration, err error) requestSize {
 	switch {
 	case errors.Is(err, client.ErrTooLarge):
@@ -169,7 +172,7 @@ func resize(size requestSize, sent int, took time.Duration, err error) requestSi
 	return size
 }
 
-// isUncertain reports whether the last attempt left it open if a line was applied.
+// isUncertain reports whether it is unknown if the last attempt wrote the line's user.
 func isUncertain(line *importLine) bool {
 	return line.status == 0 || line.status == http.StatusServiceUnavailable
 }
@@ -210,8 +213,9 @@ func planRetry(line *importLine, onConflict string) {
 	line.status = 0
 }
 
-// resolveConflicts handles conflicts that an earlier attempt may have caused. A line counts as created if the stored
-// user equals it, and stays rejected if not. If the user cannot be read, the line is sent again.
+// resolveConflicts rechecks lines that got HTTP 409, because an earlier attempt may itself have created their users. A
+// line counts as created if the stored user equals it, and stays rejected if not. If the user cannot be read, the line
+// is sent again.
 func resolveConflicts(gateway client.Client, lines []*importLine) {
 	for chunk := range slices.Chunk(lines, maxLookup) {
 		wanted := make([]api.User, len(chunk))

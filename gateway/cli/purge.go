@@ -20,7 +20,7 @@ import (
 // purgeFlags are the flags of "tandem purge".
 type purgeFlags struct {
 	client.Flags
-	Wait   time.Duration `help:"How long to wait for the nodes. They continue after that, but count as not purged." default:"1h"`
+	Wait   time.Duration `help:"How long to wait for the nodes. A node that takes longer keeps purging, but is reported as not purged." default:"1h"`
 	Output string        `help:"Output format: table or json." default:"table" enum:"table,json" short:"o"`
 }
 
@@ -39,7 +39,8 @@ const (
 func (purgeFlags) Help() string {
 	return "Removes deleted users, and earlier values of changed ones, from the files of all nodes. It waits for the " +
 		"result, at least 20 s, and reports on each node. Exit code: 0 all nodes purged, 1 a node is not purged, " +
-		"2 all purged but a node has files that purges do not cover, 3 the gateway cannot be queried."
+		"2 all purged, but the listed paths, such as set-aside stores, were not touched (delete them when no longer " +
+		"needed), 3 the gateway cannot be queried."
 }
 
 // Run runs "tandem purge".
@@ -90,8 +91,8 @@ func awaitPurge(gateway client.Client, flags purgeFlags, log io.Writer) (api.Clu
 	}
 }
 
-// mergePurge returns the latest reports, and logs the steps that are new. A node that has finished the purge still
-// counts as purged, even if it has since stopped or forgotten the purge's id.
+// mergePurge returns the nodes' latest purge reports, and logs each node's progress if it has changed. A node that has
+// finished the purge still counts as purged, even if it has since stopped or forgotten the purge's id.
 func mergePurge(known, latest api.ClusterPurge, log io.Writer) api.ClusterPurge {
 	for i, now := range latest.Nodes {
 		before := api.NodePurge{}
@@ -126,7 +127,7 @@ func printPurge(out io.Writer, result api.ClusterPurge) {
 			details = append(details, n.Detail)
 		}
 		if len(n.NotCovered) > 0 {
-			details = append(details, "not covered, remove by hand: "+strings.Join(n.NotCovered, ", "))
+			details = append(details, "not covered by purges, remove by hand: "+strings.Join(n.NotCovered, ", "))
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\n", n.Name, n.State, strings.Join(details, "; "))
 	}

@@ -49,7 +49,7 @@ func (flags statusFlags) Run(std streams) error {
 		text, overview, err := client.Status(gateway)
 		code, known := healthExitCodes[overview.Health]
 		if err == nil && !known {
-			err = fmt.Errorf("unknown health %q", overview.Health)
+			err = fmt.Errorf("the gateway reported the unknown health state %q", overview.Health)
 		}
 
 		if flags.Watch && flags.Output == "table" {
@@ -73,8 +73,8 @@ func (flags statusFlags) Run(std streams) error {
 	}
 }
 
-// changeFormats describe a view change by its reason. The arguments are the new leader, the number of shards and the
-// new backup. The console has a similar table.
+// changeFormats maps the reason for a view change to the format that describes the change. The arguments are the new
+// leader, the number of shards and the new backup. The web console has a similar table.
 var changeFormats = map[string]string{
 	shard.ChangeNames[shard.Takeover]:   "%[1]s took %[2]s over from %[3]s",
 	shard.ChangeNames[shard.WentAlone]:  "%[1]s continues without %[3]s: %[2]s",

@@ -8,8 +8,8 @@ import (
 	"tandem/gateway/client"
 )
 
-// userCommands is the grammar of "tandem user". The flags that choose or describe users read no variables: TANDEM_NAME
-// names a node, and must not rename a user.
+// userCommands is the grammar of "tandem user". The flags that choose or describe users ignore the environment.
+// Otherwise TANDEM_NAME, which names a node, would set --name and rename a user.
 type userCommands struct {
 	client.Flags
 	Output string `help:"Output format: table or json." default:"table" enum:"table,json" short:"o"`
@@ -79,7 +79,7 @@ func (flags createFlags) Run(std streams, user *userCommands) error {
 	return outputFailure(printUser(std.out, user.Output, created))
 }
 
-// updateFlags are the flags of "tandem user update". A nil field keeps its value.
+// updateFlags are the flags of "tandem user update". A nil flag leaves that field of the user unchanged.
 type updateFlags struct {
 	ID      userID     `arg:"" help:"Id of the user."`
 	Name    *exactText `help:"New name." placeholder:"NAME" env:"-"`
@@ -158,7 +158,7 @@ func (countFlags) Run(std streams, user *userCommands) error {
 	return outputFailure(err)
 }
 
-// requestFailure gives the error of a request its exit code.
+// requestFailure wraps a request's error with the exit code for its HTTP status.
 func requestFailure(err error) error {
 	code := ExitUnreachable
 
@@ -176,8 +176,8 @@ func requestFailure(err error) error {
 	return exitError{code, errors.New(printable(err.Error()))}
 }
 
-// outputFailure gives the error of a write to the output, if any, its exit code. A closed pipe does not get here,
-// because SIGPIPE ends the process.
+// outputFailure wraps an error from writing the output with exitFailed, and returns nil for nil. A closed pipe causes
+// no such error, because SIGPIPE ends the process first.
 func outputFailure(err error) error {
 	if err != nil {
 		return exitError{exitFailed, err}

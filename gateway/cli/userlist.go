@@ -18,7 +18,7 @@ type listFlags struct {
 	Offset decimal  `help:"Skip this many users." placeholder:"N" env:"-"`
 }
 
-// The most users that the API returns for one request.
+// The most users that the API returns for one request: in a page (maxListed), and when ids are given (maxNamed).
 const (
 	maxListed = 1000
 	maxNamed  = 100
@@ -29,7 +29,7 @@ func (listFlags) Help() string {
 	return "Prints users as they arrive, in the cluster's order. The result is not a point-in-time snapshot."
 }
 
-// Validate rejects flags that select nothing sensible.
+// Validate rejects a limit or offset that is out of range or combined with ids.
 func (flags listFlags) Validate() error {
 	switch {
 	case flags.Limit != nil && *flags.Limit < 1:
@@ -84,7 +84,7 @@ func (flags listFlags) Run(std streams, user *userCommands) error {
 	return outputFailure(err)
 }
 
-// listPosition is what remains of a list: some named users, or up to left users from an offset or a cursor.
+// listPosition says which users remain to be listed: those in ids, or up to left users from an offset or a cursor.
 type listPosition struct {
 	ids    []userID
 	offset int64
@@ -120,7 +120,8 @@ func pageQuery(at listPosition) url.Values {
 	return query
 }
 
-// advance returns the position after a page. An offset is followed by cursors, which concurrent writes do not shift.
+// advance returns the position after a page. Only the first page uses an offset. Later pages use cursors, which
+// concurrent writes do not shift.
 func advance(at listPosition, users []api.User, cursor string) listPosition {
 	left := at.left - int64(len(users))
 

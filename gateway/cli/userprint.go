@@ -14,8 +14,8 @@ import (
 	"tandem/wire"
 )
 
-// maxAlignedWidth is the width of the widest cell that widens its column. A longer one shifts the rest of its own row,
-// so that one name of 16 KiB does not pad all others.
+// maxAlignedWidth limits a column's width, in terminal cells. A wider value shifts the rest of its own row instead, so
+// that one name of 16 KiB does not pad every other row.
 const maxAlignedWidth = 60
 
 // printUser prints a user and its ETag as a table or as JSON.
@@ -86,7 +86,7 @@ func printable(text string) string {
 	return shown.String()
 }
 
-// columnWidths returns the widths of a table's columns, in terminal cells, after some more rows.
+// columnWidths returns a copy of the column widths, in terminal cells, widened to fit rows. widths is nil at first.
 func columnWidths(widths []int, rows [][]string) []int {
 	widths = slices.Clone(widths)
 
@@ -104,7 +104,8 @@ func columnWidths(widths []int, rows [][]string) []int {
 	return widths
 }
 
-// alignRows returns rows as lines. It replaces text/tabwriter, which takes every character to be one cell wide.
+// alignRows returns rows as lines with aligned columns. text/tabwriter would misalign wide characters, because it
+// counts every character as one terminal cell.
 func alignRows(rows [][]string, widths []int) string {
 	var lines strings.Builder
 

@@ -15,10 +15,10 @@ import (
 
 // The types of the values that "tandem user" takes. Kong's own decoders would misread some of them.
 type (
-	userID    string // checked here, because an id such as "count" or "" would address another route
-	exactText string // kong replaces invalid UTF-8
-	decimal   int64  // kong reads 010 as 8
-	entityTag string // in quotes, as If-Match needs it
+	userID    string // validated locally, because an id such as "count" or "" would address another REST route
+	exactText string // text that must be valid UTF-8; kong would silently replace invalid bytes
+	decimal   int64  // an integer in base 10; kong would read 010 as octal
+	entityTag string // an ETag in quotes, as the If-Match header needs it
 )
 
 // valueDecoder returns the option that makes kong decode the type T with a function.
@@ -72,8 +72,8 @@ func parseDecimal(text string) (decimal, error) {
 	return decimal(n), nil
 }
 
-// parseEntityTag accepts a tag with or without its quotes, which a shell removes. It rejects an empty one, so that an
-// unset variable does not make a write unconditional.
+// parseEntityTag accepts an ETag with or without its quotes, which a shell removes. It rejects an empty ETag, so that
+// an unset shell variable does not make a write unconditional.
 func parseEntityTag(text string) (entityTag, error) {
 	bare := bareTag(text)
 	list, err := api.ParseTags(`"`+bare+`"`, false)
@@ -84,7 +84,7 @@ func parseEntityTag(text string) (entityTag, error) {
 	return entityTag(`"` + bare + `"`), nil
 }
 
-// bareTag returns an ETag without its quotes, and without the marks of compression by a gateway or a proxy.
+// bareTag returns an ETag without its quotes, and without the W/ prefix or gzip suffix that compression adds.
 func bareTag(tag string) string {
 	unquoted := strings.Trim(strings.TrimPrefix(tag, "W/"), `"`)
 

@@ -16,7 +16,7 @@ type versionFlags struct {
 func (flags versionFlags) Run(std streams) error {
 	if flags.Output == "json" {
 		labels := proc.BuildLabels(proc.Program())
-		delete(labels, "rocksdb") // only a node links it
+		delete(labels, "rocksdb") // only the node program is linked with RocksDB
 		return json.NewEncoder(std.out).Encode(labels)
 	}
 

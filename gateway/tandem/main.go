@@ -1,5 +1,5 @@
-// Command tandem is the command line for people: it runs a local cluster, and works with the users and the state of
-// any cluster through a gateway. The subcommands are in cli, and the gateway's binary offers them too.
+// Command tandem is Tandem's command-line tool. It runs a local cluster, and manages the users and shows the status of
+// any cluster through a gateway. The subcommands are in package cli, and the gateway's binary offers them too.
 package main
 
 import (

@@ -12,10 +12,10 @@ import (
 	"tandem/gateway/userfile/source"
 )
 
-// separators are tried on each line until one yields the header.
+// separators are the cell separators that are tried on each line, until the line splits into a valid header.
 const separators = ",;\t|"
 
-// dosEndOfFile is what the Windows command "copy a.csv+b.csv" appends.
+// dosEndOfFile is the Ctrl-Z byte that the Windows command "copy a.csv+b.csv" appends to its output.
 const dosEndOfFile = "\x1a"
 
 // openDelimited reads a CSV or TSV file up to its header. If it fails, it has consumed nothing.
@@ -40,7 +40,7 @@ func dialectOf(text source.Text, h header, start rowsStart) delimited.Dialect {
 		MinColumns: h.named}
 }
 
-// rowsStart says how to read the rows below a candidate.
+// rowsStart holds, for a possible header line, the byte offset of the rows below it and the separator it was split at.
 type rowsStart struct {
 	offset    int
 	separator byte
@@ -52,7 +52,7 @@ func headerCandidates(text source.Text, lines int) (candidates []candidate, star
 
 	for line := 1; line <= lines && offset < len(text.Sample); line++ {
 		rest := text.Sample[offset:]
-		if line > 1 && bytes.HasPrefix(rest, []byte(`{"`)) { // JSON, whose strings may contain anything
+		if line > 1 && bytes.HasPrefix(rest, []byte(`{"`)) { // stop at JSON, whose strings could look like a header
 			break
 		}
 
@@ -62,7 +62,7 @@ func headerCandidates(text source.Text, lines int) (candidates []candidate, star
 
 			row := candidate{line: line}
 			for _, cell := range cells {
-				charset := *text.Charset // a title row must not decide it
+				charset := *text.Charset // a copy, so that decoding a possible header does not set the file's charset
 				title, _ := source.Decode(&charset, []byte(cell.Text))
 				row.titles = append(row.titles, string(title))
 			}
@@ -79,7 +79,7 @@ func headerCandidates(text source.Text, lines int) (candidates []candidate, star
 // readDelimited reads the rows below the header, which start at line next.
 func readDelimited(r reading, text source.Text, dialect delimited.Dialect, t table, next int) Reader {
 	isEmpty := true
-	width := 0 // of the previous user's row
+	width := 0 // number of cells in the previous user's row
 
 	return func() (Record, error) {
 		for range maxEmptyLines + 1 {
@@ -157,7 +157,7 @@ func decodeRow(r reading, text source.Text, dialect delimited.Dialect, line int,
 	return cells, err
 }
 
-// noteSyntax reports a row that is valid, but may have been meant otherwise.
+// noteSyntax warns if quotes join several lines into one row although the first line looks like a complete row.
 func noteSyntax(r reading, dialect delimited.Dialect, line int, raw []byte) {
 	if more := source.CountLines(raw, dialect.CREndings); more > 0 {
 		firstLine := raw[:source.LineLength(raw, dialect.CREndings, true)]
@@ -168,12 +168,14 @@ func noteSyntax(r reading, dialect delimited.Dialect, line int, raw []byte) {
 	}
 }
 
-// checkWidth checks a row that ends with more empty cells than the header has. Some programs end every row with a
-// separator, but an unquoted one inside a value has the same effect, and shifts the values after it.
+// checkWidth rejects or warns about a row that has more cells (width) than the header, the extra cells being empty.
+// That is harmless if a program ends every row with a separator. But it can also mean that a value contains an unquoted
+// separator, which shifts the later values. previous is the width of the previous row.
 func checkWidth(r reading, h header, line, width, previous int) error {
 	switch {
 	case width <= len(h.titles):
-	case h.columns[fields.Group] == slices.Max(h.columns[:]): // a shifted group is no number, which rejects the row
+	// If the group is the last field, a shift puts text in its column, and the row is rejected later.
+	case h.columns[fields.Group] == slices.Max(h.columns[:]):
 	case previous == len(h.titles):
 		return fmt.Errorf("expected %d values, found %d: wrong number of fields", len(h.titles), width)
 	default:
@@ -183,8 +185,8 @@ func checkWidth(r reading, h header, line, width, previous int) error {
 	return nil
 }
 
-// noteDumpedValues reports the notations of databases and data frames. They are kept, because each is also a valid
-// value, which an export writes in the same way.
+// noteDumpedValues warns about values that look like artifacts of a database or data frame dump: backslash escapes,
+// NULL, and ids such as 12.0. They are imported unchanged, because a real user may have such values.
 func noteDumpedValues(r reading, line int, values [4]string) {
 	for _, value := range values[:fields.Group] {
 		if strings.Contains(value, `\`) {

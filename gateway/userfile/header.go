@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	maxTitleRows  = 100 // above the header
-	maxNamesShown = 20  // in a message
+	maxTitleRows  = 100 // the most rows that may precede the header
+	maxNamesShown = 20  // the most column or field names that one message lists
 )
 
 // candidate is a row that may be the header.
@@ -26,13 +26,13 @@ type header struct {
 	columns fields.Columns
 	named   int // the number of columns, without trailing ones that have no title
 
-	// The titles are exactly those of an export, so nothing that an export can contain is trimmed or rejected. Earlier
-	// releases exported trailing spaces without quotes.
+	// mayBeExport is set if the titles are exactly those that "tandem export" writes. Values that an export can contain
+	// are then accepted unchanged. That includes unquoted trailing spaces, which earlier releases wrote.
 	mayBeExport bool
 }
 
-// findHeader returns the first candidate that has all required columns, and its index. With an error, the index is -1
-// unless that candidate is ambiguous.
+// findHeader returns the first candidate that has all required columns, and its index. If there is none, it returns -1
+// and an error. If two of that candidate's columns match one field, it returns the index and an error.
 func findHeader(candidates []candidate, mapping fields.Mapping) (header, int, error) {
 	var closest candidate
 	var missing []string
@@ -58,7 +58,7 @@ func findHeader(candidates []candidate, mapping fields.Mapping) (header, int, er
 		closest.line, closest.titles[:min(len(closest.titles), maxNamesShown)], missing)
 }
 
-// noteHeader reports the rows and columns that are left out.
+// noteHeader tells the user which rows above the header and which columns the import ignores.
 func noteHeader(r reading, h header) {
 	if h.line > 1 {
 		r.Note(fmt.Sprintf("found the header on line %d, and skipped the lines above it", h.line))
@@ -71,7 +71,7 @@ func noteHeader(r reading, h header) {
 		}
 	}
 	if len(ignored) > 0 {
-		r.Note(fmt.Sprintf("ignoring the columns %.40q; --map FIELD=COLUMN uses one", ignored))
+		r.Note(fmt.Sprintf("ignoring the columns %.40q; to import one, use --map FIELD=COLUMN", ignored))
 	}
 }
 
@@ -83,6 +83,6 @@ func noteLaterHeader(r reading, previous, h header, line int) {
 	}
 
 	note(r, "line %d: found another header, and read the rows below it by its columns", line)
-	h.line = 1 // no lines above it are skipped
+	h.line = 1 // keeps noteHeader from reporting the lines above as skipped
 	noteHeader(r, h)
 }

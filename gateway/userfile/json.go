@@ -13,7 +13,8 @@ import (
 	"tandem/gateway/userfile/source"
 )
 
-// lenient leaves the validation of a user to object.Convert, so that one bad user does not end a document.
+// lenient are decoder options that accept invalid UTF-8 and duplicate names. Each user is checked for those later, so
+// that one bad user does not stop the reading of a whole document.
 var lenient = []jsontext.Options{jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true)}
 
 // inspectJSON reports whether a file needs to be read as a document instead of line by line. If the users are wrapped,
@@ -93,7 +94,7 @@ func readLines(r reading, text source.Text) Reader {
 			}
 
 			raw = bytes.TrimSpace(bytes.TrimPrefix(raw, []byte(source.ByteOrderMark)))
-			raw = bytes.TrimPrefix(raw, []byte("\x1e")) // RFC 7464
+			raw = bytes.TrimPrefix(raw, []byte("\x1e")) // the record separator of RFC 7464
 			if bytes.HasSuffix(raw, []byte("},")) {
 				raw = raw[:len(raw)-1]
 			}
@@ -112,7 +113,7 @@ func readLines(r reading, text source.Text) Reader {
 // wraps an array of that name. A syntax error ends the reading, because nothing marks the start of the next user.
 func readDocument(r reading, text source.Text, list string) Reader {
 	var scratch object.Scratch
-	var unread bytes.Buffer // what the decoder has read beyond offset
+	var unread bytes.Buffer // input after offset that the decoder has consumed, kept for counting lines
 	decoder := jsontext.NewDecoder(io.TeeReader(text.Reader, &unread), lenient...)
 	var offset int64
 	line, previous := 1, 0
@@ -147,7 +148,8 @@ func readDocument(r reading, text source.Text, list string) Reader {
 	}
 }
 
-// nextElement returns the next value in the place of a user.
+// nextElement returns the next JSON value that should be a user. It skips enclosing brackets and, in a wrapping object,
+// all members except the array named list.
 func nextElement(decoder *jsontext.Decoder, list string) (jsontext.Value, error) {
 	for {
 		kind := decoder.PeekKind()
@@ -199,7 +201,7 @@ func objectRecord(r reading, text source.Text, scratch *object.Scratch, line int
 	var original []byte
 	if len(user.Ignored) > 0 {
 		original = bytes.Clone(decoded)
-		note(r, "line %d: ignoring the fields %.40q, and any other unknown ones; --map FIELD=NAME uses one",
+		note(r, "line %d: ignoring the fields %.40q, and any other unknown ones; to import one, use --map FIELD=NAME",
 			line, user.Ignored[:min(len(user.Ignored), maxNamesShown)])
 	}
 	if user.Padded != "" {

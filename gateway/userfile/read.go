@@ -1,7 +1,7 @@
-// Package userfile reads users from files as people save them, and writes them for programs and spreadsheets.
+// Package userfile reads users from JSON, CSV, TSV and xlsx files, and writes users to such files.
 //
-// Reading is tolerant but never silent: what it skips, trims or assumes is reported in a note, and a row with two
-// readings is rejected. Its errors and notes name the flags of the import command.
+// Reading is tolerant but never silent: what it skips, trims or assumes is reported in a note, and an ambiguous row is
+// rejected. Its errors and notes name the flags of the import command.
 package userfile
 
 import (
@@ -28,32 +28,33 @@ const (
 	XLSX   = "xlsx"
 )
 
-// maxEmptyLines is how many empty lines may follow each other. A spreadsheet saves at most half as many.
+// maxEmptyLines is the most consecutive empty lines that a file may have. It is twice Excel's row limit, so that the
+// empty rows of a saved sheet never exceed it.
 const maxEmptyLines = 1 << 21
 
 var errEmptyLines = fmt.Errorf("more than %d empty lines in a row", maxEmptyLines)
 
-// Options control how a file is read. What they leave empty is detected.
+// Options control how a file is read. An empty Format, Encoding, Decimal or Sheet is detected from the file.
 type Options struct {
 	Format   string
 	Encoding string
 	Decimal  string   // fields.Point or fields.Comma
-	Sheet    string   // of a workbook
-	Map      []string // FIELD=COLUMN
+	Sheet    string   // name of the sheet to read, if the file is a workbook
+	Map      []string // the values of --map, each FIELD=COLUMN
 	TempDir  string   // a directory that Open may create, and that the caller removes
 	Note     func(string)
 }
 
 // Record is one user of a file.
 type Record struct {
-	Line int            // where it begins; it increases with every record
+	Line int            // the line on which the record begins, raised if needed to exceed the previous record's
 	Text jsontext.Value // the user for the API, or the raw input if Malformed is set
-	ID   string         // empty if there is no usable one
+	ID   string         // the user's id; empty if the record has no usable id
 
 	Original jsontext.Value // the object in the file, if Text leaves out some of its fields
 
 	Malformed error // the input is not a user at all
-	Invalid   error // a field has no safe reading; all other validation is left to the gateway
+	Invalid   error // a field is ambiguous or cannot be converted; all other validation is left to the gateway
 }
 
 // Reader returns the next record, or io.EOF at the end. Any error is final.
@@ -106,7 +107,7 @@ func Open(in io.Reader, options Options) (Reader, error) {
 	return readLines(r, text), nil
 }
 
-// note tells the user something, once for each format string.
+// note passes a message for the user to r.Note, unless a message with the same format string was passed before.
 func note(r reading, format string, args ...any) {
 	if !r.noted[format] {
 		r.noted[format] = true
@@ -114,7 +115,7 @@ func note(r reading, format string, args ...any) {
 	}
 }
 
-// Notes that several formats give.
+// Notes for the user that the readers of several file formats share.
 const (
 	noteEmpty      = "the file has no users"
 	noteSpacesKept = "line %d: kept the spaces around %.60q, and around any later values like it"

@@ -15,11 +15,11 @@ import (
 	"tandem/gateway/userfile/fields"
 )
 
-// table is the state of reading rows.
+// table is the state of reading the rows of a CSV file or a sheet.
 type table struct {
 	header
 	decimal string
-	sum     int64 // of the groups so far, to recognize a row of totals
+	sum     int64 // sum of the group values so far, to recognize a row of totals
 }
 
 var totalLabel = regexp.MustCompile(`(?i)^(grand |sub)?(totals?|sum|summe|gesamt|totale|totaal):?$`)
@@ -32,7 +32,7 @@ func hasGroup(t table, cells []delimited.Cell) bool {
 	return strings.ContainsAny(group, "0123456789") && !strings.ContainsFunc(group, unicode.IsLetter)
 }
 
-// rowRecord converts a row, given its rowValues.
+// rowRecord converts a row to a Record. values is the result of rowValues for the row.
 func rowRecord(r reading, t *table, line int, cells []delimited.Cell, values [4]string) Record {
 	record := Record{Line: line, ID: values[fields.ID]}
 
@@ -71,7 +71,8 @@ func rowRecord(r reading, t *table, line int, cells []delimited.Cell, values [4]
 	return record
 }
 
-// rowValues returns the fields of a row, without padding and without the guards of an export.
+// rowValues returns a row's id, name, email and group. It removes padding spaces, and the apostrophes that an export
+// adds to keep spreadsheets from running formulas.
 func rowValues(r reading, h header, line int, cells []delimited.Cell) (values [4]string) {
 	if len(cells) > h.named && !delimited.IsBlank(cells[h.named:]) {
 		note(r, "line %d: ignoring values in columns without a title", line)

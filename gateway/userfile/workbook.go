@@ -12,7 +12,8 @@ import (
 	"tandem/gateway/userfile/xlsx"
 )
 
-// openWorkbook reads the sheet that the options name, or else the only one with a header of users.
+// openWorkbook returns a reader of the sheet that --sheet names, or else of the only visible sheet whose header has the
+// columns of a user.
 func openWorkbook(r reading, in io.Reader) (Reader, error) {
 	book, err := xlsx.Open(in, r.TempDir)
 	if err != nil {
@@ -80,7 +81,8 @@ func firstRows(book xlsx.Workbook, sheet string) ([]candidate, error) {
 	return candidates, nil
 }
 
-// readSheet reads the rows below the header. Text is taken as it is displayed, and the group by its value.
+// readSheet reads the rows below the header. It takes the id, name and email as a spreadsheet displays them, and the
+// group as stored, without its number format.
 func readSheet(r reading, h header, next func() (xlsx.Row, error)) Reader {
 	t := table{header: h}
 	isEmpty := true
@@ -118,7 +120,8 @@ func readSheet(r reading, h header, next func() (xlsx.Row, error)) Reader {
 
 			if column := t.columns[fields.Group]; column < len(row.Values) {
 				t.decimal = r.Decimal
-				if cells[column].Text != row.Values[column] { // only a number has a format
+				// Only a numeric cell is displayed differently from its stored value, which always has a decimal point.
+				if cells[column].Text != row.Values[column] {
 					t.decimal = fields.Point
 				}
 				cells[column].Text = row.Values[column]

@@ -24,21 +24,22 @@ import (
 	"tandem/gateway/userfile/xlsx"
 )
 
-// guard keeps a spreadsheet from taking a value for a formula.
+// guard is the prefix that keeps a spreadsheet from running an exported value as a formula.
 //
-// A row with such a value also has the guard before its group. That marks the row as one whose leading guards are not
-// data: no earlier export has such a group, earlier releases reject the row instead of misreading it, and the mark
-// survives when a spreadsheet saves the file again. All other rows stay plain CSV.
+// In a row with a guarded value, the group gets the prefix too. That tells an import to strip the row's guards, which
+// it could otherwise not tell from data. The group suits this purpose: no earlier export has an apostrophe there,
+// earlier releases reject such a row instead of misreading it, and the prefix survives when a spreadsheet saves the
+// file again. All other rows stay plain CSV.
 const guard = "'"
 
 // MaxWorkbookUsers is how many users fit below the header of a sheet.
 const MaxWorkbookUsers = xlsx.MaxRows - 1
 
-// Form is the form of an export.
+// Form is the file format of an export, with its options.
 type Form struct {
 	Format string
 	Gzip   bool
-	Raw    bool // CSV and TSV without guards
+	Raw    bool // write CSV and TSV without the apostrophes that keep spreadsheets from running formulas
 }
 
 // FormOf returns the form that a file's name asks for. format overrides the name, unless it is empty.
@@ -52,7 +53,8 @@ func FormOf(name, format string, raw bool) Form {
 	return Form{cmp.Or(format, extension), isGzip, raw}
 }
 
-// FormOfPart returns the form in which an unfinished export was begun, or else the given one.
+// FormOfPart detects the format and compression of an unfinished export from its first bytes. Whatever it cannot detect
+// is taken from form.
 func FormOfPart(part io.ReaderAt, form Form) Form {
 	start := make([]byte, len("id,"))
 	if _, err := part.ReadAt(start, 0); err != nil {
@@ -153,7 +155,8 @@ func encodeDelimited(form Form, users []jsontext.Value, isFirst bool) ([]byte, e
 	return page, nil
 }
 
-// needsGuard reports whether a value starts like a formula, or with something that a spreadsheet may skip before one.
+// needsGuard reports whether a spreadsheet might run a value as a formula: the value starts with a sign such as =, or
+// with a space or control character that the spreadsheet may skip.
 func needsGuard(value string) bool {
 	first, _ := utf8.DecodeRuneInString(value)
 	return strings.ContainsRune("=+-@＝＋－＠", first) || unicode.IsSpace(first) || unicode.IsControl(first)
@@ -188,7 +191,7 @@ func writeWorkbook(book *workbook, users []jsontext.Value, isFirst, isLast bool)
 	return nil
 }
 
-// compress returns a page as one gzip member. A gzip file may have any number of them.
+// compress returns a page as one gzip member. Concatenated members form a valid gzip file.
 func compress(page []byte) ([]byte, error) {
 	var out bytes.Buffer
 	writer := gzip.NewWriter(&out)

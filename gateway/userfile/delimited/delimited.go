@@ -15,7 +15,7 @@ import (
 	"tandem/gateway/userfile/source"
 )
 
-// Cell is a value, without its quotes. An unquoted one includes any spaces around it.
+// Cell is one value of a row. Text omits the quotes of a quoted value, and keeps the spaces around an unquoted value.
 type Cell struct {
 	Text   string
 	Quoted bool
@@ -28,12 +28,13 @@ type Row struct {
 	Malformed error // if set, Raw is one line, and there are no cells
 }
 
-// Dialect describes a file.
+// Dialect describes a file's separator, line ending and number of columns.
 type Dialect struct {
 	Separator byte
 	CREndings bool
 
-	// A row has Columns cells. It may also have any number from MinColumns on, if the further cells are empty.
+	// Columns is the expected number of cells in a row. A row of another length is valid too, if it has at least
+	// MinColumns cells and all cells after the first MinColumns are blank.
 	Columns, MinColumns int
 }
 
@@ -43,7 +44,7 @@ var (
 	errTooLong = fmt.Errorf("expected at most %d bytes in a row", source.MaxRecord)
 )
 
-// Read returns the next row, or io.EOF. Of a malformed row it consumes only the first line.
+// Read returns the next row, or io.EOF. If the row is malformed, Read consumes only its first line.
 func Read(text source.Text, dialect Dialect) (Row, error) {
 	for want := 1; ; {
 		data, err := text.Reader.Peek(max(want, text.Reader.Buffered()))

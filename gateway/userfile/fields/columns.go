@@ -1,4 +1,4 @@
-// Package fields finds the fields of a user among the columns of a file, and reads numbers as people write them.
+// Package fields finds the fields of a user among the columns of a file, and parses integers in local notations.
 package fields
 
 import (
@@ -25,7 +25,7 @@ type Mapping [4]string
 // Columns is the position of each field's column, or -1.
 type Columns [4]int
 
-// ParseMapping parses the values of --map. A field that they do not mention keeps its name.
+// ParseMapping parses the values of --map. A field that --map does not mention maps to the column of its own name.
 func ParseMapping(pairs []string) (Mapping, error) {
 	mapping := Mapping(Names)
 
@@ -57,8 +57,8 @@ func rejoin(pieces []string) (pairs []string) {
 	return pairs
 }
 
-// Match finds the fields' columns, regardless of case, spaces and punctuation. Of several candidates it takes the one
-// that is spelled exactly like the mapping, and fails if that does not decide.
+// Match finds each field's column by its title, regardless of case, spaces and punctuation. If several titles match, it
+// prefers the title that is spelled exactly as in the mapping, and fails if several still remain.
 func Match(titles []string, mapping Mapping) (columns Columns, err error) {
 	normalized := make([]string, len(titles))
 	for i, title := range titles {
@@ -94,7 +94,8 @@ func Match(titles []string, mapping Mapping) (columns Columns, err error) {
 	return columns, err
 }
 
-// Missing returns the titles of the required columns that were not found. The id is required only if it is mapped.
+// Missing returns the titles of the required columns that were not found. The id column is required only if --map gives
+// it another title.
 func Missing(columns Columns, mapping Mapping) []string {
 	var missing []string
 	for field, column := range columns {

@@ -18,8 +18,8 @@ const (
 const (
 	maxNumberLength = 64
 
-	maxFloatDigits = 15 // that a floating-point number is sure to keep
-	maxShownDigits = 11 // that a spreadsheet writes in full; longer numbers become 1.23457E+11
+	maxFloatDigits = 15 // the most decimal digits that a float64 is sure to keep
+	maxShownDigits = 11 // the most digits that a spreadsheet writes in full; longer numbers become 1.23457E+11
 )
 
 // notations match a number's sign, whole part, fraction and exponent, for each decimal mark.
@@ -29,7 +29,8 @@ var notations = map[string]*regexp.Regexp{
 }
 
 // ParseInteger parses a whole number, also in forms such as 3.0, 1 200 and 1.2E+03. decimal is Point, Comma, or empty
-// if unknown. It refuses numbers that have two readings, or that a spreadsheet has probably rounded.
+// if unknown. It refuses numbers whose value depends on the unknown decimal mark, such as 1,200, and numbers that a
+// spreadsheet has probably rounded.
 func ParseInteger(text, decimal string) (int64, error) {
 	text = strings.Replace(strings.TrimSpace(text), "\u2212", "-", 1) // the minus sign of Nordic locales
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
@@ -44,7 +45,8 @@ func ParseInteger(text, decimal string) (int64, error) {
 		}
 
 		parts := notation.FindStringSubmatch(text)
-		if parts == nil || parts[4] != "" && strings.ContainsAny(parts[2], ".,") { // 1.200E+03 has no thousands
+		// A number with an exponent, such as 1.200E+03, never has a thousands separator.
+		if parts == nil || parts[4] != "" && strings.ContainsAny(parts[2], ".,") {
 			continue
 		}
 

@@ -16,16 +16,16 @@ import (
 	"tandem/gateway/userfile/fields"
 )
 
-// User is a converted object. Its values point into the input.
+// User is the result of Convert. Its Values may share memory with the input text.
 type User struct {
-	Values  [4]jsontext.Value // by field; nil if missing
+	Values  [4]jsontext.Value // indexed by fields.ID, fields.Name and so on; nil if missing
 	ID      string
 	NeedsID bool     // the id is missing, null or empty
-	Ignored []string // the names of other members
+	Ignored []string // names of the object's members that are not fields of a user
 	Padded  string   // a name or email with spaces around it
 	Invalid error
 
-	keepInput bool // it is no object, or its members are ambiguous
+	keepInput bool // Encode returns the input unchanged: it is not an object, or two members match one field
 }
 
 // Scratch is memory that Convert reuses.
@@ -35,7 +35,8 @@ type Scratch struct {
 	names   []string
 	values  []jsontext.Value
 
-	// The last match, which holds for as long as the objects have the same members.
+	// A cache of the last call of fields.Match: the member names passed, and its results. It is reused while objects
+	// have the same member names.
 	matched  []string
 	columns  fields.Columns
 	matchErr error
@@ -127,7 +128,7 @@ func readMembers(s *Scratch, text []byte) error {
 	return nil
 }
 
-// unwrap returns the content of the objects in which mongoexport writes ids and integers, and any other value as it is.
+// unwrap returns the value inside a mongoexport wrapper such as {"$oid": …}. It returns any other value unchanged.
 func unwrap(value jsontext.Value) jsontext.Value {
 	if value.Kind() != '{' {
 		return value

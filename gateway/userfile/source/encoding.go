@@ -18,12 +18,13 @@ import (
 // Charset is what is known about the encoding of the records that a Text's reader returns.
 type Charset int
 
-// A file without a byte order mark stays Undecided for as long as it is ASCII, which may be gigabytes.
+// The charsets. Unless a byte order mark or --encoding decides, a file stays Undecided until its first non-ASCII
+// record, which may come gigabytes later.
 const (
 	Undecided Charset = iota
 	UTF8
 	Windows1252
-	Converted // to UTF-8 by the reader, which turns invalid input into U+FFFD
+	Converted // the reader converts the file to UTF-8, and turns invalid input into U+FFFD
 )
 
 var (
@@ -39,11 +40,12 @@ var (
 var notWestern = regexp.MustCompile(
 	`[^\x00-\x7f]{4}|[\x{80}-\x{9f}\x{fffd}]|\p{Ll}[ŠŒŽŸ]|\pL[‚ƒ„†‡ˆ‰¡-©¬¯±-³¶¸¹¼-¿÷]\pL`)
 
-// chooseEncoding returns the decoder that a file needs, if any. A byte order mark overrides the name.
+// chooseEncoding returns the decoder that a file needs, if any. name is the value of --encoding, and a byte order mark
+// overrides it.
 func chooseEncoding(sample []byte, name string) (*encoding.Decoder, Charset, error) {
 	named, err := htmlindex.Get(name)
 	if err != nil {
-		named, _ = ianaindex.IANA.Encoding(name) // has the DOS code pages
+		named, _ = ianaindex.IANA.Encoding(name) // unlike htmlindex, this index has the DOS code pages
 	}
 	if name != "" && named == nil {
 		return nil, 0, fmt.Errorf("--encoding %q: expected a name such as utf-8, utf-16le or windows-1252", name)
@@ -65,7 +67,7 @@ func chooseEncoding(sample []byte, name string) (*encoding.Decoder, Charset, err
 	case bytes.HasPrefix(sample, []byte(ByteOrderMark)), named == unicode.UTF8:
 		return nil, UTF8, nil
 	case named != nil:
-	case !bytes.Contains(sample[:min(len(sample), 16)], []byte{0}): // later zeros may be data
+	case !bytes.Contains(sample[:min(len(sample), 16)], []byte{0}): // UTF-16 would have an early zero byte
 		return nil, Undecided, nil
 	case zeros[1] > len(sample)/16 && zeros[1] > 4*zeros[0]:
 		named = unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
@@ -78,11 +80,12 @@ func chooseEncoding(sample []byte, name string) (*encoding.Decoder, Charset, err
 	return named.NewDecoder(), Converted, nil
 }
 
-// guessCharset decides by the majority of the sample's lines, so that one damaged line does not decide for the file.
+// guessCharset chooses UTF-8 or Windows-1252 by the majority of the sample's non-ASCII lines, so that one damaged line
+// does not decide for the file. It returns Undecided if all lines are ASCII.
 func guessCharset(sample []byte) Charset {
 	lines := bytes.FieldsFunc(sample, func(r rune) bool { return r == '\r' || r == '\n' })
 	if len(sample) == SampleSize && len(lines) > 0 {
-		lines = lines[:len(lines)-1] // it may end inside a character
+		lines = lines[:len(lines)-1] // the last line may be cut off inside a character
 	}
 
 	western, other := 0, 0

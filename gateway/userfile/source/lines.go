@@ -6,8 +6,8 @@ import (
 	"io"
 )
 
-// hasCREndings reports whether the first line ends with a lone carriage return, as on the classic Mac OS. In other
-// files only line feeds count, so that line numbers, and the ids derived from them, stay those of earlier releases.
+// hasCREndings reports whether the first line ends with a lone carriage return, as on the classic Mac OS. If not, only
+// line feeds end lines. Earlier releases numbered lines that way, and ids derived from line numbers must not change.
 func hasCREndings(sample []byte) bool {
 	end := bytes.IndexAny(sample, "\r\n")
 	if end < 0 {
@@ -18,7 +18,7 @@ func hasCREndings(sample []byte) bool {
 	return len(rest) == 0 && len(sample) < SampleSize || len(rest) > 0 && rest[0] != '\n'
 }
 
-// LineLength returns the length of the first line with its ending, or 0 if that needs more data.
+// LineLength returns the length of the first line with its ending, or 0 if more data is needed to find the ending.
 func LineLength(data []byte, crEndings, atEOF bool) int {
 	var end int
 	if crEndings {
@@ -52,7 +52,7 @@ func CountLines(data []byte, crEndings bool) int {
 // ReadLine returns the next line with its ending. The line is valid until the next read. A line that an error has cut
 // short is not returned.
 func ReadLine(text Text) ([]byte, error) {
-	var start []byte // of a line that exceeds the buffer
+	var start []byte // the bytes read so far of a line that exceeds the buffer
 
 	for want := 1; ; {
 		data, err := text.Reader.Peek(max(want, text.Reader.Buffered()))

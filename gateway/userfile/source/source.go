@@ -17,16 +17,16 @@ import (
 const (
 	MaxRecord  = 1 << 20  // a longer record is rejected
 	MaxGap     = 64 << 20 // reading ends if this much text passes without a record
-	SampleSize = 64 << 10 // how much of the text detection looks at
+	SampleSize = 64 << 10 // the format and encoding are detected from this much of the file's start
 )
 
 // ByteOrderMark starts many files that were saved on Windows.
 const ByteOrderMark = "\uFEFF"
 
-// ErrGap ends a file that exceeds MaxGap.
+// ErrGap is the read error after more than MaxGap bytes without a complete record.
 var ErrGap = fmt.Errorf("a line, or the space between two users, is longer than %d bytes", MaxGap)
 
-// unsupported describes the files that are recognized but not read, by their first bytes.
+// unsupported maps the first bytes of file types that cannot be imported to a description and advice for the user.
 var unsupported = map[string]string{
 	"\xd0\xcf\x11\xe0": "an .xls or password-protected workbook; save it as .xlsx without a password, or as CSV",
 	"\x28\xb5\x2f\xfd": "compressed with zstd; pipe it through zstdcat",
@@ -42,7 +42,7 @@ var unsupported = map[string]string{
 type Text struct {
 	Reader    *bufio.Reader
 	Sample    []byte // the start of the text
-	IsZip     bool   // Reader returns a zip archive instead, and no other field is set
+	IsZip     bool   // if true, Reader returns a zip archive, not text, and no other field is set
 	CREndings bool   // a carriage return ends a line by itself
 	Charset   *Charset
 	gap       *int // bytes read since the last record
@@ -53,7 +53,8 @@ type ReaderFunc func([]byte) (int, error)
 
 func (f ReaderFunc) Read(p []byte) (int, error) { return f(p) }
 
-// Open detects how a file is stored. encoding names its encoding, or is empty.
+// Open detects a file's compression, encoding and line ending, and returns its text. encoding names the file's
+// encoding, or is empty to detect it.
 func Open(in io.Reader, encoding string) (Text, error) {
 	sample, in := peek(in)
 	if bytes.HasPrefix(sample, []byte("\x1f\x8b")) {
@@ -95,7 +96,8 @@ func Open(in io.Reader, encoding string) (Text, error) {
 	return text, err
 }
 
-// peek returns the start of a stream, and a reader of the whole stream. That reader reports any error.
+// peek returns the first SampleSize bytes of a stream, and a reader of the whole stream. If reading the sample fails,
+// that reader returns the error after the bytes that were read.
 func peek(in io.Reader) ([]byte, io.Reader) {
 	sample, err := io.ReadAll(io.LimitReader(in, SampleSize))
 	if err == nil && len(sample) < SampleSize {
@@ -108,7 +110,8 @@ func peek(in io.Reader) ([]byte, io.Reader) {
 	return sample, io.MultiReader(bytes.NewReader(sample), in)
 }
 
-// gunzip decompresses a stream. Its errors name gzip, because "unexpected EOF" alone would point to the text.
+// gunzip decompresses a stream. Its errors mention gzip, because "unexpected EOF" alone would suggest a fault in the
+// decompressed text.
 func gunzip(in io.Reader) (io.Reader, error) {
 	unzipped, err := gzip.NewReader(in)
 	if err != nil {
@@ -124,7 +127,8 @@ func gunzip(in io.Reader) (io.Reader, error) {
 	}), nil
 }
 
-// limitGap counts the bytes read in gap, and fails beyond MaxGap. It repeats an error, which bufio reports only once.
+// limitGap returns a reader that adds the bytes it reads to *gap, and fails once *gap exceeds MaxGap. After an error,
+// every read returns that error again, because bufio reports an error only once.
 func limitGap(in io.Reader, gap *int) io.Reader {
 	var err error
 
@@ -140,7 +144,7 @@ func limitGap(in io.Reader, gap *int) io.Reader {
 	})
 }
 
-// ResetGap records that a record has been read.
+// ResetGap restarts the count of bytes toward MaxGap. Call it after each record.
 func ResetGap(text Text) {
 	*text.gap = 0
 }

@@ -11,16 +11,16 @@ import (
 	"strings"
 )
 
-// Limits of a workbook, in bytes unless named otherwise.
+// Limits of a workbook. A part is one file in the workbook's zip archive.
 const (
 	maxZipped        = 256 << 20
 	maxUnzipped      = 1 << 30
-	maxInMemory      = 32 << 20 // all parts except large sheets and shared strings, which excelize keeps in files
+	maxInMemory      = 32 << 20 // bytes of all parts except large sheets and shared strings, which stay on disk
 	maxSheetInMemory = 1 << 20
-	maxRow           = 4 << 20 // of XML, also for a shared string
-	maxDepth         = 100     // nested elements
-	maxStrings       = 8 << 20 // shared strings, for each of which excelize keeps an offset in memory
-	maxElements      = 500_000 // in the parts that excelize decodes as a whole
+	maxRow           = 4 << 20 // bytes of XML in one row or one shared string
+	maxDepth         = 100     // levels of nested XML elements
+	maxStrings       = 8 << 20 // number of shared strings; excelize keeps an offset in memory for each
+	maxElements      = 500_000 // number of XML elements in the parts that excelize decodes as a whole
 )
 
 // tally counts what checkPart has seen in a workbook.
@@ -30,8 +30,9 @@ type tally struct {
 	usedString int // one more than the highest index that a cell refers to
 }
 
-// checkArchive verifies that excelize can read a workbook completely and in bounded memory. By itself it takes a
-// syntax error for the end of a sheet and a missing shared string for an empty cell, and it does not limit a row.
+// checkArchive verifies that excelize can read a workbook completely and in bounded memory. Without this check,
+// excelize would treat a syntax error as the end of a sheet, treat a missing shared string as an empty cell, and read
+// rows of any size.
 func checkArchive(name string) error {
 	archive, err := zip.OpenReader(name)
 	if err != nil {
@@ -39,7 +40,7 @@ func checkArchive(name string) error {
 	}
 	defer archive.Close()
 
-	// archive/zip fails if a part is larger than it declares.
+	// The declared sizes can be trusted, because archive/zip fails when a file unpacks to more than it declares.
 	var unzipped, inMemory uint64
 	isWorkbook := false
 	for _, part := range archive.File {
@@ -57,7 +58,7 @@ func checkArchive(name string) error {
 	case unzipped > maxUnzipped:
 		return fmt.Errorf("the workbook unpacks to more than %d bytes; save it as CSV", maxUnzipped)
 	case inMemory > maxInMemory:
-		return fmt.Errorf("the workbook has more than %d bytes besides its cells; save it as CSV", maxInMemory)
+		return fmt.Errorf("the workbook has more than %d bytes of non-cell data; save it as CSV", maxInMemory)
 	}
 
 	var seen tally
@@ -73,13 +74,14 @@ func checkArchive(name string) error {
 	return nil
 }
 
-// isStreamed reports whether excelize reads a part piece by piece, if it is large.
+// isStreamed reports whether excelize reads the named file of the archive piece by piece when the file is large.
 func isStreamed(name string) bool {
 	name = strings.ToLower(name)
 	return strings.HasPrefix(name, "xl/worksheets/sheet") || name == "xl/sharedstrings.xml"
 }
 
-// checkPart verifies that a part is well-formed and within the limits.
+// checkPart verifies that one file of a workbook's archive is within the limits and, if it holds cells or shared
+// strings, is well-formed XML.
 func checkPart(part *zip.File, streamed bool, seen *tally) error {
 	isSheet := streamed || strings.HasPrefix(part.Name, "xl/worksheets/") && path.Ext(part.Name) == ".xml"
 
@@ -96,14 +98,15 @@ func checkPart(part *zip.File, streamed bool, seen *tally) error {
 	decoder := xml.NewDecoder(limited)
 
 	depth, rows := 0, 0
-	isShared := false // the current cell
+	isShared := false // whether the current cell refers to a shared string
 	element := ""
 	for {
 		token, err := decoder.Token()
 		switch {
 		case limited.N == 0:
 			return fmt.Errorf("a row is larger than %d bytes", maxRow)
-		case err == io.EOF || err != nil && !isSheet: // such as an image; excelize checks the parts it needs
+		// A file that holds no cells, such as an image, need not be XML. excelize checks those that it needs.
+		case err == io.EOF || err != nil && !isSheet:
 			return nil
 		case err != nil:
 			return err

@@ -16,12 +16,12 @@ import (
 type Row struct {
 	Number int
 	Shown  []string // as a spreadsheet displays the cells, such as 00123 for a number with the format 00000
-	Values []string // without number formats
+	Values []string // the cells' stored values, without number formats applied
 }
 
 // Workbook is an open file.
 type Workbook struct {
-	Sheets []string // the visible ones
+	Sheets []string // names of the visible sheets
 	file   *excelize.File
 }
 

@@ -23,8 +23,9 @@ const (
 	typePrefix    = "application/vnd.openxmlformats-officedocument.spreadsheetml."
 )
 
-// parts are the files of a workbook with one sheet, which comes last and stays open. Style 1 has the number format 49,
-// "text", so that a cell also stays text when it is edited.
+// parts are the files in the archive of a workbook with one sheet. The sheet's file comes last, and its XML is left
+// unclosed so that rows can be appended. Cell style 1 has the number format 49, "text", so that a cell also stays text
+// when it is edited.
 var parts = [...]struct{ name, content string }{
 	{"[Content_Types].xml", `<Types xmlns="` + packageSpace + `content-types">` +
 		`<Default Extension="rels" ContentType="application/vnd.openxmlformats-package.relationships+xml"/>` +
@@ -50,7 +51,8 @@ var parts = [...]struct{ name, content string }{
 		`<cols><col min="1" max="4" width="36" customWidth="1" style="1"/></cols><sheetData>`},
 }
 
-// needsEscape matches the characters that XML cannot carry, and the start of what would look like an escape.
+// needsEscape matches the characters that XML cannot carry, and "_x", which Excel would read as the start of an escape
+// such as _x000D_.
 var needsEscape = regexp.MustCompile(`[\x00-\x08\x0b-\x1f\x{fffe}\x{ffff}]|_[xX]`)
 
 // Writer streams a workbook whose cells are all text. excelize's writer is not used, because it silently replaces
