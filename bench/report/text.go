@@ -93,7 +93,7 @@ func writeFaults(w io.Writer, faults []Fault) {
 }
 
 func writeGenerator(w io.Writer, g verdict.GeneratorStats) {
-	fmt.Fprintf(w, "generator   longest stall %v (%d stalls, %v in total); sent behind schedule p99 %v, max %v; "+
+	fmt.Fprintf(w, "generator   longest stall %v (%d stalls, %v in total); delay in sending requests: p99 %v, max %v; "+
 		"%d requests waited for a connection; %d over-budget requests attributed to the generator\n",
 		load.RoundDuration(g.LongestStall), g.Stalls, load.RoundDuration(g.Stalled),
 		load.RoundDuration(g.P99Lag), load.RoundDuration(g.MaxLag), g.Queued, g.Explained)

@@ -17,7 +17,7 @@ import (
 // Command holds the flags of "node accept-loss".
 type Command struct {
 	Data   string `help:"The node's data directory; the node must be stopped." default:"data"`
-	Shards []int  `help:"Corrupt shards whose loss to accept; by default those that this node led without a backup." placeholder:"N,…"`
+	Shards []int  `help:"Accept data loss in these corrupt shards (default: those that this node led without a backup)." placeholder:"N,…"`
 	DryRun bool   `name:"dry-run" help:"Print what would be done and how much data is readable, and change nothing."`
 }
 

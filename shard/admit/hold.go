@@ -19,9 +19,10 @@ const (
 
 	// Without spare capacity, held requests are released at a steady pace, because thousands of simultaneous rejections
 	// would make all other requests miss their deadlines.
-	minHold      = 1e9   // ns, as in Retry-After; Release frees minPerCall requests that were held this long
-	overdueHold  = 3.5e9 // ns; for requests held this long, the pace rises to 1/overdueCalls of all held
-	maxHold      = 6e9   // ns; a request that was held this long is always released
+	// The pace depends on how long the oldest requests have been held. The three times are in ns.
+	minHold      = 1e9   // from this age, which equals Retry-After, each Release call frees minPerCall requests
+	overdueHold  = 3.5e9 // from this age, each call frees at least one in overdueCalls of all held requests
+	maxHold      = 6e9   // from this age, a request is always released
 	minPerCall   = 5
 	overdueCalls = 200
 

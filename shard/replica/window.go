@@ -40,7 +40,7 @@ const MaxWindow = 64 << 20
 
 const (
 	chunkWrites      = 64                // max writes in a chunk
-	minChunkText     = 6 << 10           // min capacity of a chunk's text, in bytes
+	minChunkText     = 6 << 10           // min capacity of Chunk.Text, in bytes
 	chunkLargeWrites = 8                 // a chunk's text holds at least this many times its first write's text
 	chunkBytes       = chunkWrites * 128 // bytes that a chunk takes without its text, including its keys in Places
 
