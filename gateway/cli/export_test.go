@@ -104,7 +104,7 @@ func TestResumedExportKeepsItsForm(t *testing.T) {
 
 		runCommand("export", []string{file, "--gateway", r.URL, "--after", after}, nil, nil, &log)
 		runCommand("import", []string{file, "--dry-run"}, nil, nil, &log)
-		if !strings.Contains(log.String(), "format "+format) || !strings.Contains(log.String(), "1100 valid, 0 rejected") {
+		if !strings.Contains(log.String(), "format: "+format) || !strings.Contains(log.String(), "1100 valid, 0 rejected") {
 			t.Errorf("%s: %s", name, &log)
 		}
 	}

@@ -87,7 +87,8 @@ func TestTheRecipesRun(t *testing.T) {
 				t.Fatal(err)
 			}
 			run := exec.Command(command[0], command[1:]...)
-			run.Dir, run.Env = dir, append(os.Environ(), "TANDEM_GATEWAY="+r.hinder(t))
+			run.Dir = dir
+			run.Env = append(os.Environ(), "TANDEM_GATEWAY="+r.hinder(t), "GOFLAGS=") // make's flags apply to this module only
 			out, err := run.CombinedOutput()
 			if err != nil || !strings.Contains(string(out), "Ada King") {
 				t.Fatalf("%v\n%s", err, out)

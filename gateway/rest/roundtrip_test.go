@@ -104,7 +104,7 @@ func TestInvalidUnicodeIsRejected(t *testing.T) {
 			t.Errorf("%q: %s", name, got.Body)
 		}
 	}
-	for _, body := range []string{"\ufeff" + ada, "\x00" + ada, ada + "\x00", "\xff\xfe{\x00}\x00", ada + "," + ada} {
+	for _, body := range []string{"\ufeff\ufeff" + ada, "\x00" + ada, ada + "\x00", "\xff\xfe{\x00}\x00", ada + "," + ada} {
 		r.Must(400, "POST", "/api/user/", body)
 	}
 	for _, group := range []string{"7.0", "7.5", "1e2", "1E400", "-0.0", "9223372036854775808", "-9223372036854775809",

@@ -73,7 +73,7 @@ func checkRole(p *Session, s *Share) error {
 	case proposes && s.Proposed.Leader != s.View.Leader && !s.View.InSync:
 		return errors.New("R6: an out-of-sync replica is proposed as leader, want only an in-sync backup to take over")
 	case !leads && (s.Restarted || s.AckRequired || s.Drain > 0):
-		return errors.New("Restarted, AckRequired or Drain is set on a backup, want them set only on a leader")
+		return errors.New("a backup has Restarted, AckRequired or Drain set, want them set only on a leader")
 	case (leads || !s.View.InSync) && (s.LeaderRestarted || s.Unverified || s.Behind):
 		return errors.New("LeaderRestarted, Unverified or Behind is set on a replica that is not an in-sync backup, " +
 			"want them unset")

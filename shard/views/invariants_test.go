@@ -80,7 +80,7 @@ func TestCheckStep(t *testing.T) {
 		}},
 		{"published Raft index is 9", func(_, a *Service) { a.published = 9 }},
 		{"published Raft index is 12", func(_, a *Service) { a.published = 12 }},
-		{"are being saved", func(_, a *Service) { a.saving = 1 }},
+		{"the Save in flight covers", func(_, a *Service) { a.saving = 1 }},
 		{"from 4 to 3", func(_, a *Service) { a.snapshotIndex = 3 }},
 		{"from 4 to 13", func(_, a *Service) { a.snapshotIndex = 13 }},
 	} {
