@@ -34,6 +34,10 @@ func TestREADMEExamples(t *testing.T) {
 	if err := os.Symlink(binaries, filepath.Join(dir, "bin")); err != nil {
 		t.Fatal(err)
 	}
+	staff := "Full name;E-Mail;Group\r\nZoë Müller;zoe@example.org;3\r\n"
+	if err := os.WriteFile(filepath.Join(dir, "staff.csv"), []byte(staff), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	pages := readManual(t, "docs/rest.md", "docs/operations.md", "README.md")
 	examples := regexp.MustCompile(`(?m)^(curl|bin/tandem (ex|im)port) .*`).FindAllString(pages, -1)
 	if len(examples) < 10 {
@@ -51,7 +55,8 @@ func TestREADMEExamples(t *testing.T) {
 		}
 	}
 	wanted := []string{"201 Created", `[{"id":"13AE742","name":"Ada Lovelace","email":"ada@lovelace.example","group":7}]`,
-		`{"count":1}`, `{"status":201,`, "204 No Content", `"ready":true`, "0 created, 0 changed, 1 skipped, 0 rejected"}
+		`{"count":1}`, `{"status":201,`, "204 No Content", `"ready":true`, "0 created, 0 changed, 1 skipped, 0 rejected",
+		"1 valid, 0 rejected"}
 	if !containsAll(all, wanted) {
 		t.Errorf("got\n%s\nwant each of %q", all, wanted)
 	}
