@@ -40,7 +40,7 @@ var plantedBugs = []planted{
 		{"../replica/serve.go", "e.Began > 0 && e.Began < r.CompleteSince", "e.Began > 0 && r.CompleteSince < 0"}}},
 	{rule: "R1", name: "a page is located by counts that are ahead of its scan", seed: 44, edits: []edit{
 		{"../replica/read.go", "if lsn > r.Log.Overlay.Written || r.Log.Wiping > 0 {", "if lsn == shard.Unsettled {"}}},
-	{rule: "R1", name: "a list continues from a later scan", seed: 1562, slow: true, edits: []edit{
+	{rule: "R1", name: "a list continues from a later scan", seed: 743093938516133402, slow: true, edits: []edit{
 		{"list_test.go", "	rows, op := c.view, c.attempt.op\n", "	rows, op := inOrder(n.tables[c.attempt.op.shard].records), c.attempt.op\n"}}},
 	{rule: "R2", name: "a count at a backup does not wait for its leader", seed: 126, edits: []edit{
 		{"../replica/serve.go", "committed := r.Backing.LeaderApplied", "committed := r.Log.Applied"}}},

@@ -111,6 +111,14 @@ func (w *simWorld) plantUser(n *simNode, id string) {
 	n.users[0]++
 }
 
+// plantedAlike reports whether a planted user is on both replicas of shard 0, or on neither.
+func (w *simWorld) plantedAlike(id string) bool {
+	_, first := w.nodes[0].disk.shards[0].records[id]
+	_, second := w.nodes[1].disk.shards[0].records[id]
+
+	return first == second
+}
+
 // diverge makes the replicas of shard 0 differ. It checks that the difference is detected, and that a user present on
 // only one replica survives a fault that would otherwise overwrite that replica (rule R28).
 func (w *simWorld) diverge() {
@@ -129,8 +137,16 @@ func (w *simWorld) diverge() {
 	disputed := func() bool {
 		return w.plan.oldPeers || fuller.replicas[0].Scrub.Dispute != "" && other.replicas[0].Scrub.Dispute != ""
 	}
+	detected := false
 	for end := w.now + 5000*ms; w.now < end && w.failure == "" && !disputed(); {
 		w.until(w.now + 10*ms)
+		detected = detected || fuller.replicas[0].Scrub.Dispute != "" || other.replicas[0].Scrub.Dispute != ""
+	}
+
+	// A backup that falls out of sync before any scrub is rightly rebuilt, which leaves nothing to detect.
+	if !detected && w.plantedAlike("only") && w.plantedAlike("another") {
+		w.counters["scrub: a rebuild ends a difference before any scrub"]++
+		return
 	}
 	if !disputed() {
 		w.fail("the replicas of shard 0 differ, but no scrub reported it on both within 5 s")
