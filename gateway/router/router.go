@@ -21,7 +21,7 @@ type Config struct {
 	Links       int           // connections per node
 	Silence     time.Duration // a connection is closed if a response is overdue and nothing arrives for this long
 
-	// The following fields are read anew for each request, so a copy of a Router may override them.
+	// The following fields are read on each request, so a copy of a Router may override them.
 	Deadline    time.Duration // timeout of a whole request, including retries
 	Try         time.Duration // timeout of one attempt
 	SlowRequest time.Duration // a request that takes at least this long gets a Timing in its Outcome
