@@ -9,8 +9,9 @@ const (
 	WentAlone                    // the leader dropped its backup, which was unresponsive, slow or corrupt
 	SyncedBack                   // the backup caught up and is in sync again
 	HandedOver                   // the leader handed the shard over, to shut down or to spread a failed node's load
-	HandedBack                   // the shard was handed back to its initial leader, the first node of its pair
+	HandedBack                   // the shard was handed back to the first node of its target pair
 	Renewed                      // only the epoch changed, which invalidates messages of the previous epoch
+	Moved                        // another node took the place of the backup
 )
 
 // ChangeNames holds the name of each ViewChange in logs, metrics and status output. The table never changes.
@@ -21,17 +22,25 @@ var ChangeNames = [...]string{
 	HandedOver: "handed_over",
 	HandedBack: "handed_back",
 	Renewed:    "renewed",
+	Moved:      "moved",
 }
 
-// ChangeOf classifies the change between two views of shard s. If the two views are not consecutive, the result is the
-// net effect of all changes between them.
+// ChangeOf is ChangeToward for shard s of a cluster whose nodes have never changed.
 func ChangeOf(l Layout, s int, before, after View) ViewChange {
+	return ChangeToward(s%l.Nodes, before, after)
+}
+
+// ChangeToward classifies the change between two views of a shard whose target pair begins with the node first. If the
+// two views are not consecutive, the result is the net effect of all changes between them.
+func ChangeToward(first int, before, after View) ViewChange {
 	moved := before.Leader != after.Leader
 
 	switch {
+	case !HasRole(before, after.Leader) || !HasRole(before, after.Backup):
+		return Moved
 	case moved && !after.InSync:
 		return Takeover
-	case moved && after.Leader == InitialView(l, s).Leader:
+	case moved && after.Leader == first:
 		return HandedBack
 	case moved:
 		return HandedOver

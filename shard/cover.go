@@ -3,7 +3,7 @@ package shard
 import (
 	"errors"
 	"fmt"
-	"slices"
+	"math/bits"
 )
 
 // ErrUncovered means that neither replica of some shard can serve a count or a list.
@@ -13,75 +13,84 @@ var ErrUncovered = errors.New("no replica can be reached")
 // be its in-sync backup, and must not have rejected a query for that shard. views is indexed by shard, down by node,
 // and rejected by {node, shard}. turn may be any number; varying it spreads the load. The only error is ErrUncovered.
 //
-// Cover uses few of the N nodes. Call a node impaired if it cannot serve one of its shards. With at most one impaired
-// node, Cover uses at most floor(N/2)+1; with two that are not neighbours, at most one more. If it uses both nodes of a
-// shard anyway, it assigns the shard to the leader.
-func Cover(l Layout, views []View, down []bool, rejected map[[2]int]bool, turn int) ([]int, error) {
+// Cover uses as few nodes as possible: it finds a minimum vertex cover of the pairs in use. Call a node impaired if it
+// cannot serve one of its shards; such nodes are avoided if possible. With N nodes and at most one of them impaired,
+// Cover uses at most floor(N/2)+1; with two that are not neighbours, at most one more. If it uses both nodes of a shard
+// anyway, it assigns the shard to the leader.
+func Cover(_ Layout, views []View, down []bool, rejected map[[2]int]bool, turn int) ([]int, error) {
 	canServe := func(node, s int) bool {
 		return !down[node] && (views[s].Leader == node || views[s].InSync) && !rejected[[2]int{node, s}]
 	}
 
-	impaired := slices.Clone(down) // by node: whether it cannot serve at least one of its shards
+	// Sets of nodes are bit masks; MaxNodes is 64.
+	var used, impaired, required uint64
+	var neighbours [MaxNodes]uint64
 	for s, v := range views {
-		impaired[v.Leader] = impaired[v.Leader] || !canServe(v.Leader, s)
-		impaired[v.Backup] = impaired[v.Backup] || !canServe(v.Backup, s)
-	}
+		leader, backup := uint64(1)<<v.Leader, uint64(1)<<v.Backup
+		used |= leader | backup
+		neighbours[v.Leader] |= backup
+		neighbours[v.Backup] |= leader
 
-	// First try to cover the ring without the impaired nodes, then with every node that is up.
-	var chosen []bool
-	var err error
-	for _, excluded := range [][]bool{impaired, down} {
-		chosen = make([]bool, l.Nodes)
-		err = nil
-
-		// Starting at an excluded node turns the ring into a path, on which the greedy choice below is optimal.
-		start := turn % l.Nodes
-		for node := range excluded {
-			if excluded[node] {
-				start = node
-			}
-		}
-
-		// Each pair of neighbours needs one chosen node. Prefer the pair's second node, because it also covers the next
-		// pair.
-		for step := range l.Nodes {
-			near := (start + step) % l.Nodes
-			far := (near + 1) % l.Nodes
-
-			switch {
-			case chosen[near] || chosen[far]:
-				// This pair already has a chosen node.
-			case !excluded[far]:
-				chosen[far] = true
-			case !excluded[near]:
-				chosen[near] = true
-			default:
-				err = fmt.Errorf("%w: nodes %d and %d are both down", ErrUncovered, near, far)
-			}
-		}
-		if err == nil {
-			break
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-
-	// If the chosen node cannot serve a shard, use the shard's other node.
-	nodes := make([]int, l.Shards)
-	for s, v := range views {
-		node, other := v.Leader, v.Backup
-		if !chosen[node] {
-			node, other = other, node
-		}
-		if !canServe(node, s) {
-			node = other
-		}
-		if !canServe(node, s) {
+		switch byLeader, byBackup := canServe(v.Leader, s), canServe(v.Backup, s); {
+		case !byLeader && !byBackup:
 			return nil, fmt.Errorf("%w: shard %d: neither node %d nor node %d can serve it", ErrUncovered, s, v.Leader,
 				v.Backup)
+		case !byLeader:
+			impaired |= leader
+			required |= backup
+		case !byBackup:
+			impaired |= backup
+			required |= leader
 		}
-		nodes[s] = node
+	}
+
+	// Avoiding a node requires all its neighbours, so it is possible only if none of them is impaired too.
+	var order []int // the nodes in use
+	for node := range bits.Len64(used) {
+		if used>>node&1 == 1 {
+			order = append(order, node)
+		}
+		if (impaired&^required)>>node&1 == 1 && neighbours[node]&impaired == 0 {
+			required |= neighbours[node]
+		}
+	}
+
+	// Search depth first. The pairs form a ring with few chords, so the search branches only a few times.
+	best := used
+	for partial := []uint64{required}; len(partial) > 0; {
+		chosen := partial[len(partial)-1]
+		partial = partial[:len(partial)-1]
+
+		// Among the nodes with uncovered pairs, find the first, and the last that has only one such pair.
+		first, leaf := NoNode, NoNode
+		for i := range order {
+			node := order[(turn+i)%len(order)]
+			open := bits.OnesCount64(neighbours[node] &^ chosen)
+			if chosen>>node&1 == 0 && open > 0 && first == NoNode {
+				first = node
+			}
+			if chosen>>node&1 == 0 && open == 1 {
+				leaf = node
+			}
+		}
+
+		switch {
+		case bits.OnesCount64(chosen) >= bits.OnesCount64(best):
+		case first == NoNode:
+			best = chosen
+		case leaf != NoNode: // the leaf's neighbour covers that pair too, and possibly others
+			partial = append(partial, chosen|neighbours[leaf])
+		default:
+			partial = append(partial, chosen|neighbours[first], chosen|1<<first)
+		}
+	}
+
+	nodes := make([]int, len(views))
+	for s, v := range views {
+		nodes[s] = v.Backup
+		if best>>v.Leader&1 == 1 && canServe(v.Leader, s) {
+			nodes[s] = v.Leader
+		}
 	}
 
 	return nodes, nil

@@ -25,7 +25,14 @@ type Greeting struct {
 	Start, Nonce uint64   // start number of the sender's store, and the random number that identifies its process
 	Founders     []uint64 // by node: member id of the store that bootstrapped the cluster; empty until then
 	Replaced     []uint64 // member ids of replaced stores; not sent, so set only in this process's own greeting
+
+	// Roster is the latest list of nodes that the sender knows. It is empty until an operator first changes the nodes,
+	// and from then on replaces Ring and Names.
+	Roster Roster
 }
+
+// ResizesSince is the first protocol version in which a cluster's nodes can change.
+const ResizesSince = 4
 
 // The roles in a handshake.
 const (
@@ -66,6 +73,9 @@ func Covers(grace, lease int64) bool {
 // commas, which a name cannot contain.
 func RingHash(names []string) uint64 { return xxhash.Sum64String(strings.Join(names, ",")) }
 
+// JoiningRing is the Greeting.Ring of a node that was started with --join, and so does not know the founders.
+const JoiningRing = 1
+
 // Fits checks whether this process may work with a peer, given its own greeting (mine) and the peer's (theirs).
 // expected is the configured name of the node that this process dialled, or "" if it accepted the connection. On a
 // mismatch, text describes both sides.
@@ -74,10 +84,22 @@ func RingHash(names []string) uint64 { return xxhash.Sum64String(strings.Join(na
 // other's lease (rule R25).
 func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 	const graceTooShort = "%s has a --grace of %g ms, which must cover the --lease of %g ms of %s plus 10%% for clock drift"
+	const notAdded = "%s is not one of the cluster's nodes (%s): it was drained, or \"tandem nodes add\" has not added it yet"
 
 	ms := func(ns int64) float64 { return float64(ns) / 1e6 }
 	bothNodes := mine.Role == RoleNode && theirs.Role == RoleNode
 	bothFounded := mine.Incarnation != [16]byte{} && theirs.Incarnation != [16]byte{}
+
+	// The later roster counts, because a process that was down may not know the nodes that were added meanwhile.
+	roster := mine.Roster
+	if theirs.Roster.Revision > roster.Revision {
+		roster = theirs.Roster
+	}
+	resized := roster.Revision > 0
+	names := mine.Names
+	if resized {
+		names = NamesOf(roster.Slots)
+	}
 
 	switch {
 	case mine.Most < theirs.Least || theirs.Most < mine.Least:
@@ -92,7 +114,14 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 		return OtherIncarnation, fmt.Sprintf("%s belongs to cluster %q with incarnation %s, but %s belongs to another cluster of that name, with incarnation %s",
 			mine.Name, mine.Cluster, uuid.UUID(mine.Incarnation), theirs.Name, uuid.UUID(theirs.Incarnation))
 
-	case mine.Ring != theirs.Ring:
+	case resized && theirs.Most < ResizesSince:
+		return OtherVersion, fmt.Sprintf("the cluster's nodes have changed, which needs protocol version %d, but %s supports %d to %d; upgrade it",
+			ResizesSince, theirs.Name, theirs.Least, theirs.Most)
+
+	case !resized && bothNodes && theirs.Ring == JoiningRing:
+		return OtherName, fmt.Sprintf(notAdded, theirs.Name, strings.Join(names, ","))
+
+	case !resized && mine.Ring != theirs.Ring:
 		return OtherRing, fmt.Sprintf("%s has the nodes %s in this order (hash %x), but %s has other nodes or another order (hash %x)",
 			mine.Name, strings.Join(mine.Names, ","), mine.Ring, theirs.Name, theirs.Ring)
 
@@ -119,7 +148,10 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 		return OtherStore, fmt.Sprintf("%s of store %x of %s, which can no longer be used: stop the node, move its data directory away, and start it with an empty one",
 			StoreReplaced, StoreOf(theirs.Member), theirs.Name)
 
-	case bothNodes && !slices.Contains(mine.Names, theirs.Name):
+	case resized && bothNodes && !slices.Contains(names, theirs.Name):
+		return OtherName, fmt.Sprintf(notAdded, theirs.Name, strings.Join(names, ","))
+
+	case bothNodes && !slices.Contains(names, theirs.Name):
 		return OtherName, fmt.Sprintf("%s is configured with the nodes %s, and %s is not one of them",
 			mine.Name, strings.Join(mine.Names, ","), theirs.Name)
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// Layout is the fixed shape of a cluster: the number of nodes in the ring, and the number of shards.
+// Layout is the shape with which a cluster was founded: the number of nodes, and the number of shards. The shards never
+// change. A Topology records later changes of the nodes.
 type Layout struct{ Nodes, Shards int }
 
 // MinNodes is the min number of nodes. With only two, no third node could break the tie in a partition.
@@ -49,7 +50,7 @@ func ShardOf(l Layout, id string) (shard int, bucket byte) {
 	return int(high), byte(low >> 56)
 }
 
-// Pair returns the two nodes that hold shard s. They are neighbours in the ring.
+// Pair returns the two nodes that hold shard s in a new cluster. They are neighbours in the ring.
 func Pair(l Layout, s int) (first, second int) {
 	first = s % l.Nodes
 
@@ -79,19 +80,7 @@ func InitialView(l Layout, s int) View {
 // its own shards to the second node. Provided that each pair has several shards, no node's load then grows by more than
 // about half (chained declustering, ICDE 1990).
 func PreferredLeader(l Layout, views []View, s int) int {
-	first := s % l.Nodes // as in Pair
-	if s/l.Nodes%2 == 0 {
-		return first
-	}
-
-	predecessor := (first + l.Nodes - 1) % l.Nodes
-	for i := predecessor; i < len(views); i += l.Nodes {
-		if views[i].Leader == first && !views[i].InSync {
-			return (first + 1) % l.Nodes
-		}
-	}
-
-	return first
+	return PreferredLeaders(l, &Topology{}, views)[s]
 }
 
 // Proposal requests a new view of one shard. It is a compare-and-set: it takes effect only if the shard's epoch is

@@ -54,9 +54,10 @@
 // side dials. A new version may:
 //
 //   - add or remove fields after the kind and request id. Each field has a first version and may have a last one.
-//   - add kinds. Version 4 adds ages, snapsum and scrub, and is otherwise identical to version 3.
+//   - add kinds. Version 4 adds ages, snapsum, scrub and cluster.
 //   - append elements to the greeting. A sender writes the greeting of its highest version, because it does not know
-//     the peer's versions yet. An older receiver skips the elements that it does not know.
+//     the peer's versions yet. An older receiver skips the elements that it does not know. Version 4 appends
+//     revision and slots.
 //
 // Some things never change, because they are read before a version is agreed on: the format byte and the length, the
 // kind and request id, the first two elements of the greeting, and the kinds error and hello.
@@ -65,7 +66,7 @@
 //
 // The dialer chooses request ids, which must be unique among its in-flight requests on the connection. Responses arrive
 // in any order. Every request except list gets exactly one response: the kind named below, or an error. Replication
-// frames (kinds 12 to 20, and 25 onwards) have request id 0, belong to the stream of the shard that they name, and are
+// frames (kinds 12 to 20, and 25 to 28) have request id 0, belong to the stream of the shard that they name, and are
 // ordered. Unsolicited frames (leases, Raft messages, views) also have request id 0.
 //
 // The response to a list is one or more pages with its request id; all but the last have the "more" field set.
@@ -110,6 +111,7 @@
 //	26    ages         crc  leader → backup    shard epoch expiry
 //	27    snapsum      crc  leader → backup    shard epoch users checksum
 //	28    scrub        crc  replica → replica  shard epoch lsn phase users checksum text
+//	29    cluster      crc  node → gw          revision slots ring targets learners
 //
 // The purpose of each kind:
 //
@@ -144,6 +146,8 @@
 //	scrub        compares the replicas at lsn. Phase 1 carries the sender's user count and, as text, any known
 //	             difference. Phase 2 carries the same and makes both replicas scan. Phase 3 carries the result of the
 //	             scan. Phase 4 means that the sender cannot take part
+//	cluster      the cluster's nodes, and where each shard belongs; precedes views. Sent only once an operator has
+//	             changed the nodes
 //
 // # Fields
 //
@@ -169,7 +173,7 @@
 //	more                    boolean: another page of the same list follows
 //	data                    bytes; nil is the same as empty
 //	greeting                [least most cluster role name build incarnation ring shards lease grace store start
-//	                        nonce], see below
+//	                        nonce revision slots], see below
 //	known                   [start nonce]: the latest start of the dialer's store known to the cluster; zeros if none
 //	founders                [store store …], at most 64: the stores that bootstrapped the cluster; empty until then
 //	record                  [id name email group epoch lsn]; group is a signed 64-bit integer
@@ -186,6 +190,12 @@
 //	lastentries             [shard epoch lastepoch lsn …], at most 1024 groups: for each shard that the sender led in
 //	                        epoch before it restarted, its last log entry, which has lsn and was written in lastepoch
 //	views                   [epoch leader backup insync …] by shard, at most 1024 groups; insync is a boolean
+//	revision                unsigned integer: increases with each change of slots, ring, targets or learners
+//	slots                   [name address status …] by node number, at most 64 groups; status is 0 for an unused
+//	                        number, 1 for a joining node, 2 for an active one, and 3 for one that is leaving
+//	ring                    in a cluster frame: [node node …], the node numbers in ring order
+//	targets                 [first second …] by shard: the nodes that should hold it, the preferred leader first
+//	learners                [shard node …]: the replicas that are being filled to replace a backup
 //	records                 [record record …], at most 1000
 //	entries                 [request result record wall …], at most 4096 groups; wall is the Unix time in milliseconds
 //	                        at which the leader sequenced the write
@@ -207,6 +217,8 @@
 //	store              unsigned integer: the member id of the sender's store; 0 from a gateway
 //	start nonce        unsigned integers: the start number of the store, and a random number that identifies the
 //	                   process; 0 from a gateway
+//	revision slots     since version 4: the latest list of nodes that the sender knows; 0 and [] until an operator
+//	                   changes the nodes. If either side has one, ring is not compared, and version 3 is rejected
 //
 // If two greetings are incompatible, the handshake fails with an error frame. Each reason has its own code (versions,
 // cluster, incarnation, ring, shards, lease times, name), and the text gives the values of both sides.

@@ -26,6 +26,12 @@ func newField(shape Shape, encode func(*msgpack.Encoder, *Message) error, decode
 	return field{name: shape.Name, encode: encode, decode: decode, since: Least, shape: shape}
 }
 
+// addedIn returns a copy of a field that exists only from the given version on.
+func addedIn(version uint64, f field) field {
+	f.since = version
+	return f
+}
+
 // In the constructors below, ptr returns the address of the field's value within a message.
 
 func uintField(name string, ptr func(*Message) *uint64) field {

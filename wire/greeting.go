@@ -30,6 +30,8 @@ var greetingElements = []field{
 	uintField("store", func(m *Message) *uint64 { return &m.Greeting.Store }),
 	uintField("start", func(m *Message) *uint64 { return &m.Greeting.Start.Number }),
 	uintField("nonce", func(m *Message) *uint64 { return &m.Greeting.Start.Nonce }),
+	addedIn(Resizes, revision),
+	addedIn(Resizes, slots),
 }
 
 // greetingField returns the greeting field for a side that supports minVersion to maxVersion. elements must include the

@@ -34,11 +34,12 @@ var layouts = [][]field{
 	Ages:    {shard, epoch, expiry},
 	SnapSum: {shard, epoch, users, checksum},
 	Scrub:   {shard, epoch, lsn, phase, users, checksum, text},
+	Cluster: {revision, slots, ring, targets, learners},
 }
 
 // hasChecksum marks the kinds whose last element is a CRC32C.
 var hasChecksum = [kindEnd]bool{Write: true, Outcome: true, Page: true, Append: true, SnapData: true, SnapEnd: true,
-	Raft: true, Views: true, Ages: true, SnapSum: true, Scrub: true}
+	Raft: true, Views: true, Ages: true, SnapSum: true, Scrub: true, Cluster: true}
 
 // kindCount returns the number of kinds in a protocol version.
 func kindCount(version uint64) Kind {
@@ -57,6 +58,7 @@ const (
 	maxRecords     = 1000
 	maxEntries     = 4096
 	maxFounders    = 64
+	maxSlots       = 64
 	maxHistory     = 4096
 	maxClaims      = 4096
 	maxViews       = 1024
@@ -75,6 +77,7 @@ var (
 	offset    = uintField("offset", func(m *Message) *uint64 { return &m.Offset })
 	limit     = uintField("limit", func(m *Message) *uint64 { return &m.Limit })
 	users     = uintField("users", func(m *Message) *uint64 { return &m.Users })
+	revision  = uintField("revision", func(m *Message) *uint64 { return &m.Revision })
 	checksum  = uintField("checksum", func(m *Message) *uint64 { return &m.Checksum })
 	clock     = intField("clock", func(m *Message) *int64 { return &m.Clock })
 	deadline  = intField("deadline", func(m *Message) *int64 { return &m.Deadline })
@@ -104,6 +107,7 @@ var (
 	entries     = newField(repeated("entries", entryElements), encodeEntries, decodeEntries)
 	views       = newField(repeated("views", viewElements), encodeViews, decodeViews)
 	lastEntries = newField(repeated("lastentries", lastEntryElements), encodeLastEntries, decodeLastEntries)
+	slots       = newField(repeated("slots", slotElements), encodeSlots, decodeSlots)
 
 	match  = conditionField("match", func(m *Message) *Condition { return &m.Match })
 	unless = conditionField("unless", func(m *Message) *Condition { return &m.Unless })
@@ -112,8 +116,12 @@ var (
 	times    = uintListField("times", maxTimes, func(m *Message) *[]uint64 { return &m.Times })
 	expiry   = uintListField("expiry", maxExpiry, func(m *Message) *[]uint64 { return &m.Expiry })
 	founders = uintListField("founders", maxFounders, func(m *Message) *[]uint64 { return &m.Founders })
+	ring     = uintListField("ring", maxSlots, func(m *Message) *[]uint64 { return &m.Ring })
 
 	history = pairListField("history", maxHistory, positionPair, func(m *Message) *[]LogPosition { return &m.History })
 	claims  = pairListField("claims", maxClaims, claimPair, func(m *Message) *[]Claim { return &m.Claims })
 	counts  = pairListField("counts", maxSet, countPair, func(m *Message) *[]ShardCount { return &m.Counts })
+
+	targets  = pairListField("targets", maxViews, nodePair, func(m *Message) *[]Pair { return &m.Targets })
+	learners = pairListField("learners", maxViews, learnerPair, func(m *Message) *[]Learner { return &m.Learners })
 )

@@ -34,6 +34,7 @@ const (
 	Ages                    // leader to backup, during a repair: the expiry times of the entries' request ids
 	SnapSum                 // leader to backup: the count and checksum of the snapshot's users
 	Scrub                   // between the replicas of a shard: one phase of comparing their data
+	Cluster                 // node to gateway: the cluster's nodes, and where each shard belongs
 	kindEnd
 )
 
@@ -163,11 +164,24 @@ type Claim struct{ Shard, Epoch uint64 }
 // view again.
 type LastEntry struct{ Shard, Epoch, LastEpoch, LSN uint64 }
 
-// View gives a shard's leader and backup, as indexes into the ring, and whether the backup is in sync.
+// View gives a shard's leader and backup, by node number, and whether the backup is in sync.
 type View struct {
 	Epoch, Leader, Backup uint64
 	InSync                bool
 }
+
+// Slot names the node that has a node number. Status is 0 if there is none, 1 for a node that is joining, 2 for an
+// active node, and 3 for one that is leaving.
+type Slot struct {
+	Name, Address string
+	Status        uint8
+}
+
+// Pair gives the two nodes that should hold a shard, by node number. First is the preferred leader.
+type Pair struct{ First, Second uint64 }
+
+// Learner names the node whose replica of a shard is being filled to replace the backup.
+type Learner struct{ Shard, Node uint64 }
 
 // Greeting describes the sender of a hello or a welcome. If its version range does not overlap ours, only Least and
 // Most are decoded.
@@ -241,4 +255,11 @@ type Message struct {
 	Times       []uint64    // µs spent at the node, indexed by TimeOfQueue etc.; nil for a fast request
 	Checksum    uint64      // checksum of a set of users
 	Expiry      []uint64    // element k is the last LSN whose request id expires within k seconds
+
+	// The cluster's nodes. A hello and a welcome carry Revision and Slots at the end of their greeting.
+	Revision uint64   // increases with each change of the following fields; 0 if the nodes have never changed
+	Slots    []Slot   // by node number
+	Ring     []uint64 // node numbers in ring order
+	Targets  []Pair   // by shard
+	Learners []Learner
 }

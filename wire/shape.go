@@ -51,11 +51,12 @@ func (c Codec) Layouts() []Layout {
 var (
 	kindNames = strings.Fields(`error hello welcome ping pong get write outcome count counts list page ask position
 		append stored applied streamerror snapbegin snapdata snapend leaseping leasepong raft views storedpiece
-		ages snapsum scrub`)
+		ages snapsum scrub cluster`)
 	codeNames = append([]string{""}, strings.Fields(`badframe wrongversion wrongcluster wrongincarnation wrongring
 		wrongshards wronglease wrongname wrongstore badrequest notleader nothere unavailable overdue busy disk stuck
 		answerlost wrongcertificate`)...)
 	phaseNames  = []string{"", "count", "start", "result", "failed"}
+	statusNames = []string{"empty", "joining", "active", "leaving"}
 	opNames     = []string{"", "create", "update", "delete"}
 	resultNames = []string{"", "found", "created", "updated", "deleted", "missing", "exists", "mismatch", "oversized",
 		"reused"}
@@ -76,6 +77,11 @@ var (
 		{Name: "result", Type: Unsigned, Words: resultNames},
 		tuple("record", recordElements),
 		{Name: "wall", Type: Signed},
+	}
+	slotElements = []Shape{
+		{Name: "name", Type: String},
+		{Name: "address", Type: String},
+		{Name: "status", Type: Unsigned, Words: statusNames},
 	}
 	viewElements      = append(uintElements("epoch", "leader", "backup"), Shape{Name: "insync", Type: Boolean})
 	startElements     = uintElements("start", "nonce")

@@ -121,7 +121,7 @@ func authenticate(conn certs.Conn, self shard.Identity, nodeName string) error {
 // response as a rejection.
 func handshake(raw net.Conn, timeout time.Duration, mine shard.Greeting, nodeName string) (Conn, error) {
 	codec := wire.NewCodec()
-	hello := codec.AppendFrame(nil, &wire.Message{Kind: wire.Hello, ID: 1, Greeting: Say(mine)})
+	hello := codec.AppendFrame(nil, Introduce(wire.Hello, 1, mine))
 	_ = raw.SetDeadline(time.Now().Add(timeout))
 	if _, err := raw.Write(hello); err != nil {
 		return Conn{}, err

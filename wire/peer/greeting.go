@@ -26,7 +26,7 @@ func FirstGreeting(role, cluster, name string, members []proc.Member, shards int
 	}
 }
 
-// Say converts a greeting to its wire form. It omits three fields: Founders is a separate field of the welcome frame,
+// Say converts a greeting to its wire form. It omits four fields: Founders and Roster are fields of the message,
 // Names is sent only as the hash Ring, and Replaced is never sent.
 func Say(g shard.Greeting) wire.Greeting {
 	return wire.Greeting{
@@ -44,6 +44,12 @@ func Say(g shard.Greeting) wire.Greeting {
 		Store:       g.Member,
 		Start:       wire.StoreStart{Number: g.Start, Nonce: g.Nonce},
 	}
+}
+
+// Introduce returns the hello or welcome frame with a greeting.
+func Introduce(kind wire.Kind, id uint64, g shard.Greeting) *wire.Message {
+	return &wire.Message{Kind: kind, ID: id, Greeting: Say(g), Founders: g.Founders, Revision: g.Roster.Revision,
+		Slots: wireSlots(g.Roster.Slots)}
 }
 
 // Hear returns the greeting in a hello or welcome frame. Names and Replaced are nil, and Founders is set only if the
@@ -66,5 +72,6 @@ func Hear(m *wire.Message) shard.Greeting {
 		Start:       g.Start.Number,
 		Nonce:       g.Start.Nonce,
 		Founders:    m.Founders,
+		Roster:      shard.Roster{Revision: m.Revision, Slots: slotsOf(m.Slots)},
 	}
 }

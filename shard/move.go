@@ -1,0 +1,88 @@
+package shard
+
+import "slices"
+
+// Move transfers one replica of a shard from one node to another.
+type Move struct{ Shard, From, To int }
+
+// NextMove returns the move that brings shard s closer to its target pair. ok is false if the view has that pair.
+//
+// If both replicas must move, a joining node gets the first, and a leaving node gives up the second. The pair in
+// between then includes that node, which keeps covers small. The result does not depend on which node leads.
+func NextMove(t *Topology, v View, s int) (m Move, ok bool) {
+	if t.Targets == nil {
+		return Move{}, false
+	}
+
+	m = Move{Shard: s, From: NoNode, To: NoNode}
+	target := t.Targets[s]
+	for _, node := range [2]int{min(v.Leader, v.Backup), max(v.Leader, v.Backup)} {
+		if node != target[0] && node != target[1] && (m.From == NoNode || t.Slots[m.From].Status == SlotLeaving) {
+			m.From = node
+		}
+	}
+	for _, node := range target {
+		if !HasRole(v, node) && (m.To == NoNode || t.Slots[node].Status == SlotJoining) {
+			m.To = node
+		}
+	}
+
+	return m, m.From != NoNode
+}
+
+// Moves lists the moves that remain, in the order in which they are made. Shards that need only one come first, unless
+// a learner is already being filled.
+func Moves(t *Topology, views []View) []Move {
+	var begun, single, double []Move
+
+	for s, v := range views {
+		first, ok := NextMove(t, v, s)
+		if !ok {
+			continue
+		}
+
+		moves := []Move{first}
+		between := View{Leader: PeerIn(v, first.From), Backup: first.To}
+		if second, ok := NextMove(t, between, s); ok {
+			moves = append(moves, second)
+		}
+
+		switch {
+		case t.Learners[s] != NoNode:
+			begun = append(begun, moves...)
+		case len(moves) == 1:
+			single = append(single, moves...)
+		default:
+			double = append(double, moves...)
+		}
+	}
+
+	return slices.Concat(begun, single, double)
+}
+
+// PreferredLeaders is PreferredLeader for all shards of a cluster with any topology. A shard that has to move prefers
+// the node that keeps its replica, because only a backup can be replaced.
+func PreferredLeaders(l Layout, t *Topology, views []View) []int {
+	var standsIn [MaxNodes]bool // by node: it leads a shard alone, in place of that shard's preferred leader
+	for s, v := range views {
+		standsIn[v.Leader] = standsIn[v.Leader] || !v.InSync && v.Leader == TargetOf(l, t, s)[1]
+	}
+
+	var seen [MaxNodes]int // by node: the number of shards so far whose target pair begins with it
+	leaders := make([]int, len(views))
+	for s, v := range views {
+		target := TargetOf(l, t, s)
+		first := target[0]
+		leaders[s] = first
+		if standsIn[first] && seen[first]%2 == 1 {
+			leaders[s] = target[1]
+		}
+		seen[first]++
+
+		if m, ok := NextMove(t, v, s); ok {
+			leaders[s] = PeerIn(v, m.From)
+		}
+	}
+
+	return leaders
+}

@@ -1,0 +1,169 @@
+package shard
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// MaxGrownNodes is the max number of nodes to which a cluster can grow. All nodes vote in Raft, and the plans are
+// tested up to this size.
+const MaxGrownNodes = 16
+
+// ErrRefused means that a change of the cluster's nodes is not possible.
+var ErrRefused = errors.New("refused")
+
+// Intent is an operator's request for an operation.
+type Intent struct {
+	Kind          OperationKind
+	Leaving       string // DrainNode, ReplaceNode: the name of the node to remove
+	Name, Address string // AddNode, ReplaceNode: the new node
+}
+
+// CheckIntent returns an ErrRefused if an operation cannot begin. t must have its slices filled in.
+func CheckIntent(t *Topology, in Intent) error {
+	nodes := len(t.Ring)
+	limit := min(MaxGrownNodes, len(t.Targets)/2)
+	adds := in.Kind != DrainNode
+	sameAddress := slices.IndexFunc(t.Slots, func(s Slot) bool {
+		return s.Status != SlotEmpty && s.Address == in.Address && s.Name != in.Leaving
+	})
+
+	reason := ""
+	switch {
+	case t.Operation.Kind != NoOperation:
+		reason = fmt.Sprintf("another operation (%s) is running; wait for it or cancel it", OperationNames[t.Operation.Kind])
+	case in.Kind != AddNode && SlotOf(t.Slots, in.Leaving) == NoNode:
+		reason = fmt.Sprintf("the cluster has no node %s; its nodes are %s", in.Leaving,
+			strings.Join(NamesOf(t.Slots), ", "))
+	case adds && SlotOf(t.Slots, in.Name) != NoNode:
+		reason = fmt.Sprintf("the cluster already has a node %s; to move it, set its address", in.Name)
+	case adds && sameAddress >= 0:
+		reason = fmt.Sprintf("%s is the address of %s", in.Address, t.Slots[sameAddress].Name)
+	case in.Kind == DrainNode && nodes <= MinNodes:
+		reason = fmt.Sprintf("a cluster needs at least %d nodes; add one first, or replace %s", MinNodes, in.Leaving)
+	case in.Kind == AddNode && nodes >= limit:
+		reason = fmt.Sprintf("a cluster with %d shards can grow to at most %d nodes, and this one has %d", len(t.Targets),
+			limit, nodes)
+	case adds && nodes >= MaxNodes:
+		reason = fmt.Sprintf("all %d node numbers are in use", MaxNodes)
+	default:
+		return nil
+	}
+
+	return fmt.Errorf("%w: %s", ErrRefused, reason)
+}
+
+// Plan returns the topology with which an operation begins. The intent must have passed CheckIntent.
+//
+// Pairs are the edges of the ring. Adding a node splits an edge, draining one joins two edges, and replacing one
+// substitutes the new node. Plan tries every edge, and every rotation of the even spread of shards over the edges. It
+// keeps the result that copies the fewest replicas.
+func Plan(t Topology, in Intent) Topology {
+	t.Operation = Operation{Kind: in.Kind, FormerRing: t.Ring, FormerTargets: t.Targets}
+	t.Slots = slices.Clone(t.Slots)
+
+	leaving := SlotOf(t.Slots, in.Leaving)
+	if in.Kind != AddNode {
+		t.Slots[leaving].Status = SlotLeaving
+	}
+
+	joining := SlotWith(t.Slots, SlotEmpty)
+	if in.Kind != DrainNode {
+		if joining == NoNode {
+			joining = len(t.Slots)
+			t.Slots = append(t.Slots, Slot{})
+		}
+		t.Slots[joining] = Slot{Name: in.Name, Address: in.Address, Status: SlotJoining}
+	}
+
+	var rings [][]int
+	switch at := slices.Index(t.Ring, leaving); in.Kind {
+	case AddNode:
+		for i := range t.Ring {
+			rings = append(rings, slices.Insert(slices.Clone(t.Ring), i+1, joining))
+		}
+	case DrainNode:
+		rings = append(rings, slices.Delete(slices.Clone(t.Ring), at, at+1))
+	case ReplaceNode:
+		t.Ring = slices.Replace(slices.Clone(t.Ring), at, at+1, joining)
+		t.Targets = slices.Clone(t.Targets)
+		for s := range t.Targets {
+			if side := slices.Index(t.Targets[s][:], leaving); side >= 0 {
+				t.Targets[s][side] = joining
+				t.Operation.Replicas++
+			}
+		}
+	}
+
+	for i, ring := range rings {
+		for rotation := range ring {
+			targets, copies := assignShards(ring, t.Operation.FormerTargets, rotation)
+			if i+rotation == 0 || copies < t.Operation.Replicas {
+				t.Ring = ring
+				t.Targets = targets
+				t.Operation.Replicas = copies
+			}
+		}
+	}
+
+	return t
+}
+
+// assignShards spreads the shards evenly over the edges of a ring, and counts the replicas that must be copied from the
+// current pairs. rotation selects which edges get one shard more than the others. Shards that need no copy are placed
+// first, then those that need one, then the rest; within each round, those with the fewest choices go first.
+func assignShards(ring []int, pairs [][2]int, rotation int) (targets [][2]int, copies int) {
+	n := len(ring)
+	edges := make([][2]int, n)
+	room := make([]int, n)
+	for i := range ring {
+		edges[i] = [2]int{ring[i], ring[(i+1)%n]}
+		place := (i + rotation) % n
+		room[i] = (place+1)*len(pairs)/n - place*len(pairs)/n
+	}
+
+	targets = make([][2]int, len(pairs))
+	placed := make([]bool, len(pairs))
+	for cost := range 3 {
+		var waiting []int
+		choices := make([]int, len(pairs))
+		for s := range pairs {
+			if !placed[s] {
+				waiting = append(waiting, s)
+			}
+			for i := range edges {
+				if room[i] > 0 && copiesFor(pairs[s], edges[i]) == cost {
+					choices[s]++
+				}
+			}
+		}
+		slices.SortStableFunc(waiting, func(a, b int) int { return cmp.Compare(choices[a], choices[b]) })
+
+		for _, s := range waiting {
+			for i := 0; i < n && !placed[s]; i++ {
+				if room[i] > 0 && copiesFor(pairs[s], edges[i]) == cost {
+					targets[s] = edges[i]
+					placed[s] = true
+					room[i]--
+					copies += cost
+				}
+			}
+		}
+	}
+
+	return targets, copies
+}
+
+// copiesFor returns how many nodes of the target pair are not in the current pair.
+func copiesFor(current, target [2]int) (copies int) {
+	for _, node := range target {
+		if node != current[0] && node != current[1] {
+			copies++
+		}
+	}
+
+	return copies
+}

@@ -1,0 +1,76 @@
+package peer
+
+import (
+	"slices"
+
+	"tandem/shard"
+	"tandem/wire/proc"
+)
+
+// Book chooses the address at which to dial a node. A node can have two: the one in this process's settings, and the
+// one in the cluster's roster. They are tried in turn, and the one that last worked is kept. So the settings still work
+// if all addresses change, and the roster still works if the settings are outdated.
+type Book struct {
+	lookups chan addressLookup
+	failed  chan Route
+}
+
+// Route is one way to reach a node.
+type Route struct {
+	Name, Address string
+	Names         proc.Names // resolves Address
+}
+
+type addressLookup struct {
+	slot  shard.Slot
+	reply chan<- Route
+}
+
+// OpenBook returns a book for a process whose settings list the given nodes. Its goroutines run until the process
+// exits. The configured addresses are resolved right away.
+func OpenBook(configured []proc.Member, lookup proc.Lookup) Book {
+	book := Book{lookups: make(chan addressLookup), failed: make(chan Route)}
+	go runBook(book, configured, lookup)
+
+	return book
+}
+
+// RouteTo returns the route to try next for the node in a slot.
+func RouteTo(book Book, slot shard.Slot) Route {
+	reply := make(chan Route, 1)
+	book.lookups <- addressLookup{slot, reply}
+
+	return <-reply
+}
+
+// RouteFailed reports that the expected node did not respond on a route, so that its other address is tried next.
+func RouteFailed(book Book, route Route) { book.failed <- route }
+
+func runBook(book Book, configured []proc.Member, lookup proc.Lookup) {
+	resolvers := map[string]proc.Names{} // by address
+	for _, m := range configured {
+		resolvers[m.Address] = proc.NewNames(m.Address, lookup)
+		go proc.RunNames(resolvers[m.Address])
+	}
+
+	lastFailed := map[string]string{} // by node name: the address that failed most recently
+	for {
+		select {
+		case route := <-book.failed:
+			lastFailed[route.Name] = route.Address
+
+		case request := <-book.lookups:
+			name, address := request.slot.Name, request.slot.Address
+			i := slices.IndexFunc(configured, func(m proc.Member) bool { return m.Name == name })
+			if i >= 0 && (address == "" || lastFailed[name] == "" || lastFailed[name] == address) {
+				address = configured[i].Address
+			}
+
+			if _, known := resolvers[address]; !known {
+				resolvers[address] = proc.NewNames(address, lookup)
+				go proc.RunNames(resolvers[address])
+			}
+			request.reply <- Route{Name: name, Address: address, Names: resolvers[address]}
+		}
+	}
+}

@@ -1,0 +1,91 @@
+// Package resize declares the JSON responses of the text commands with which a gateway inspects and changes a cluster's
+// nodes. Any node that has learned the views responds to them.
+//
+//	NODES                                    Nodes
+//	MOVES                                    a list of Progress
+//	CHANGE [DRYRUN] ADD name host:port       Result
+//	CHANGE [DRYRUN] DRAIN name               Result
+//	CHANGE [DRYRUN] REPLACE old name host:port
+//	CHANGE [DRYRUN] ADDRESS name host:port
+//	CHANGE [DRYRUN] CANCEL
+//
+// CHANGE responds once the change is in the cluster state, or after Timeout. It does not wait for replicas to move.
+package resize
+
+import "time"
+
+// Timeout is how long a node tries to get a change into the cluster state.
+const Timeout = 3 * time.Second
+
+// Nodes is the response to NODES.
+type Nodes struct {
+	Revision  uint64     `json:"revision"` // increases with every change; 0 if the nodes have never changed
+	Index     uint64     `json:"index"`    // Raft index of the state described; a higher one is more recent
+	Nodes     []Node     `json:"nodes"`
+	Ring      []string   `json:"ring"` // as it will be after the operation
+	Operation *Operation `json:"operation,omitempty"`
+}
+
+// Node describes one node of the cluster.
+type Node struct {
+	Name    string `json:"name"`
+	Address string `json:"address"`
+	Status  string `json:"status"` // joining, active or leaving
+	Member  bool   `json:"member"` // false until a joining node's store has a vote in Raft
+	Leads   int    `json:"leads"`
+	Backs   int    `json:"backs"`
+	Target  int    `json:"target"` // how many replicas it will hold after the operation
+}
+
+// Operation describes an operation that is running or planned.
+type Operation struct {
+	Kind      string `json:"kind"`                // add, drain or replace
+	Cancelled bool   `json:"cancelled,omitempty"` // it is being undone, so Joining and Leaving are swapped
+	Joining   string `json:"joining,omitempty"`
+	Leaving   string `json:"leaving,omitempty"`
+	Replicas  int    `json:"replicas"` // how many replicas the operation moves in all
+	Moves     []Move `json:"moves"`    // those that remain, in order; a replica under repair is no longer among them
+
+	// Waiting says what keeps the next step from being taken, if that is known from the cluster state. Short waits are
+	// normal.
+	Waiting string `json:"waiting,omitempty"`
+}
+
+// Move is the transfer of one replica.
+type Move struct {
+	Shard  int    `json:"shard"`
+	From   string `json:"from"`
+	To     string `json:"to"`
+	Active bool   `json:"active,omitempty"` // the learner is being filled
+}
+
+// Progress is a move of a shard that the responding node leads.
+type Progress struct {
+	Move
+	Phase     string  `json:"phase"`             // connecting, snapshot, log or cutover
+	Users     uint64  `json:"users"`             // in the shard
+	SentUsers uint64  `json:"sentUsers"`         // in the phase snapshot: how many the learner has stored
+	Lag       uint64  `json:"lag"`               // writes that the learner has not stored
+	Seconds   float64 `json:"seconds"`           // since the learner was named
+	Stalled   string  `json:"stalled,omitempty"` // why the move makes no progress
+}
+
+// Result is the response to CHANGE. If Error is set, Code is the only other field.
+type Result struct {
+	Error string `json:"error,omitempty"`
+	Code  string `json:"code,omitempty"`
+
+	After   *Nodes `json:"after,omitempty"`   // the cluster right after the change
+	Applied bool   `json:"applied,omitempty"` // false for a dry run
+
+	// Upgrades means that the change activates protocol version 4, after which no node can be downgraded.
+	Upgrades bool `json:"upgrades,omitempty"`
+}
+
+// Values of Result.Code.
+const (
+	Invalid     = "invalid"     // the command is malformed
+	Refused     = "refused"     // the change is impossible now; nothing has changed
+	Unavailable = "unavailable" // this node cannot make the change, but another may; nothing has changed
+	Uncertain   = "uncertain"   // the change was proposed, and may still take effect
+)
