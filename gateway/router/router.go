@@ -33,6 +33,7 @@ type Router struct {
 	Config  Config
 	Layout  shard.Layout
 	Members []proc.Member
+	Book    peer.Book                // chooses the address at which to dial a node
 	Names   []proc.Names             // by node: the resolver of the node's address
 	Links   [][]*Link                // by node
 	Views   *atomic.Pointer[ViewSet] // written only by mergeReports
@@ -50,12 +51,14 @@ type Router struct {
 // Start connects to the nodes in the background. Its goroutines run until the process exits.
 func Start(c Config, members []proc.Member, layout shard.Layout, source certs.Source, gate *admission.Gate,
 	m metrics.Metrics, log *slog.Logger) *Router {
+	topology := shard.FoundingTopology(layout, peer.FoundingRoster(members).Slots)
 	router := &Router{
+		Book:           peer.OpenBook(members, proc.AskNameServer),
 		Config:         c,
 		Layout:         layout,
 		Members:        members,
 		Links:          make([][]*Link, len(members)),
-		Views:          NewViews(ViewSet{Views: initialViews(layout), Changed: make(chan struct{})}),
+		Views:          NewViews(ViewSet{Views: initialViews(layout), Topology: topology, Changed: make(chan struct{})}),
 		greeting:       peer.FirstGreeting(shard.RoleGateway, c.Cluster, c.Listen, members, layout.Shards),
 		viewReports:    make(chan viewReport, len(members)),
 		clusterReports: make(chan clusterReport, len(members)),

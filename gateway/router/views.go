@@ -20,6 +20,9 @@ type ViewSet struct {
 	Heard   bool         // a node has reported views; until then, Views are those of a new cluster
 	History []ViewChange // the view changes since the first report, oldest first
 
+	// Topology is always filled in. It follows from --nodes until a node reports a higher revision.
+	Topology shard.Topology
+
 	Cluster  [16]byte // the incarnation (UUID) of the served cluster; zero until one is chosen
 	Reported string   // the incarnation that each node reported, as text for logs and errors
 	Late     bool     // majorityTimeout has passed, so the gateway no longer waits for a majority of the nodes
