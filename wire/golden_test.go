@@ -66,7 +66,7 @@ func TestLimitsInDoc(t *testing.T) {
 		fmt.Sprintf("[shard epoch shard epoch …], at most %d pairs\n", maxClaims),
 		fmt.Sprintf("at most %d pairs: the first LSN", maxHistory), fmt.Sprintf("at most %d groups; insync", maxViews),
 		fmt.Sprintf("at most %d groups: for each shard", maxLastEntries),
-		fmt.Sprintf("at most %d: the stores that", maxFounders),
+		fmt.Sprintf("at most %d: the stores that", maxFounders), fmt.Sprintf("at most %d groups; status", maxSlots),
 		fmt.Sprintf("at most %d\n", maxRecords), fmt.Sprintf("at most %d groups; wall", maxEntries),
 	} {
 		if !strings.Contains(source(t), want) {
@@ -101,13 +101,10 @@ func TestExamplesInDocAreFrames(t *testing.T) {
 // A later version's directory has only the frames that it adds or changes.
 func TestGoldenBytes(t *testing.T) {
 	all, used := names(t), map[string]bool{}
-	for i, m := range samples() {
+	for i, sample := range samples() {
 		before := ""
 		for version := uint64(Least); version <= Most; version++ {
-			codec := NewCodec().As(version)
-			if m.Kind == Hello || m.Kind == Welcome {
-				m.Greeting.Most = version
-			}
+			codec, m := NewCodec().As(version), sentBy(version, *sample)
 			frame, got := codec.AppendFrame(nil, m), &Message{}
 			err := codec.Decode(got, frame[HeadSize:])
 			if m.Kind >= kindCount(version) {

@@ -61,8 +61,8 @@ func TestHostileBodies(t *testing.T) {
 		"empty array":   {"\x90", "byte 0: expected an array of kind, request id and fields, found 0 elements"},
 		"kind alone": {"\x91\x03",
 			"byte 0: expected an array of kind, request id and fields, found 1 elements"},
-		"unknown kind":      {"\x92\x7f\x01", "byte 1: kind: expected at most 28, found 127"},
-		"kind 256":          {"\x92\xcd\x01\x00\x01", "byte 1: kind: expected at most 28, found 256"},
+		"unknown kind":      {"\x92\x7f\x01", "byte 1: kind: expected at most 29, found 127"},
+		"kind 256":          {"\x92\xcd\x01\x00\x01", "byte 1: kind: expected at most 29, found 256"},
 		"kind below zero":   {"\x92\xff\x01", "byte 1: kind: expected an unsigned integer, found 0xff"},
 		"request id of nil": {"\x92\x03\xc0", "byte 2: request id: expected an unsigned integer, found 0xc0"},
 		"field too few":     {"\x93\x05\x01\x06", "byte 0: expected 4 elements for kind 5, found 3"},
@@ -186,6 +186,52 @@ func TestHostileBodies(t *testing.T) {
 		"last entries of three": {"\x98\x15\x00\x05\x05\x00\x00\x90\x93\x01\x02\x03",
 			"byte 8: field lastentries: expected groups of shard, epoch, lastepoch and lsn, found 3 elements"},
 	} {
+		_, err := decoded([]byte(c.body))
+		if !errors.Is(err, ErrFrame) || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want ErrFrame with %q", name, err, c.want)
+		}
+	}
+}
+
+// TestHostileListsOfNodes is TestHostileBodies for the cluster frame, and for the end of a version 4 greeting.
+func TestHostileListsOfNodes(t *testing.T) {
+	cluster := func(fields string) string { return "\x98\x1d\x00" + fields + "\xce\x00\x00\x00\x00" }
+	hello := func(head, end string) string {
+		return strings.Replace(greetingBytes(head, end), "\x03\x03", "\x03\x04", 1)
+	}
+	ones := func(n int) string { return "\xdc" + string([]byte{byte(n >> 8), byte(n)}) + strings.Repeat("\x01", n) }
+
+	cases := map[string]struct{ body, want string }{
+		"no learners":    {"\x97" + cluster("\x01\x90\x90\x90")[1:], "expected 8 elements for kind 29, found 7"},
+		"ring nil":       {cluster("\x01\x90\xc0\x90\x90"), "field ring: expected an array, found 0xc0"},
+		"ring negative":  {cluster("\x01\x90\x91\xff\x90\x90"), "field ring: expected an unsigned integer, found 0xff"},
+		"long ring":      {cluster("\x01\x90" + ones(65) + "\x90\x90"), "field ring: expected 0 to 64 elements, found 65"},
+		"odd targets":    {cluster("\x01\x90\x90\x91\x01\x90"), "field targets: expected pairs of first and second"},
+		"many targets":   {cluster("\x01\x90\x90" + ones(2050) + "\x90"), "field targets: expected 0 to 2048 elements"},
+		"odd learners":   {cluster("\x01\x90\x90\x90\x91\x01"), "field learners: expected pairs of shard and node"},
+		"many learners":  {cluster("\x01\x90\x90\x90" + ones(2050)), "field learners: expected 0 to 2048 elements"},
+		"no revision":    {hello("\x9e", ""), "field greeting: expected 16 elements, found 14"},
+		"no slots":       {hello("\x9f", "\x01"), "field greeting: expected 16 elements, found 15"},
+		"after slots":    {hello("\xdc\x00\x11", "\x01\x90\x00"), "field greeting: expected 16 elements, found 17"},
+		"slots too soon": {greetingBytes("\xdc\x00\x10", "\x01\x90"), "field greeting: expected 14 elements, found 16"},
+	}
+
+	// Both kinds have a revision, followed by slots.
+	for fields, want := range map[string]string{
+		"\xff\x90":                   "revision: expected an unsigned integer, found 0xff",
+		"\x01\xc0":                   "slots: expected an array, found 0xc0",
+		"\x01\x92\xa1a\xa1b":         "slots: expected groups of name, address and status, found 2 elements",
+		"\x01\x93\x07\xa1b\x02":      "slots: name: expected a string, found 0x07",
+		"\x01\x93\xa1a\xc4\x01b\x02": "slots: address: expected a string, found 0xc4",
+		"\x01\x93\xa1a\xa1b\x04":     "slots: status: expected at most 3, found 4",
+		"\x01\x93\xa1a\xa1b\xff":     "slots: status: expected an unsigned integer, found 0xff",
+		"\x01" + ones(195):           "slots: expected 0 to 192 elements, found 195",
+	} {
+		cases["cluster, "+want] = struct{ body, want string }{cluster(fields + "\x90\x90\x90"), "field " + want}
+		cases["hello, "+want] = struct{ body, want string }{hello("\xdc\x00\x10", fields), "field greeting: " + want}
+	}
+
+	for name, c := range cases {
 		_, err := decoded([]byte(c.body))
 		if !errors.Is(err, ErrFrame) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want ErrFrame with %q", name, err, c.want)

@@ -12,7 +12,7 @@ import (
 // testCodec returns a codec for the versions least to most, with a fictional version 4. In that version the greeting
 // ends in an epoch, welcome ends in an lsn, get ends in a limit, pong starts with touched, and leaseping has no state.
 func testCodec(least, most uint64) Codec {
-	table, fields := slices.Clone(layouts), greetingElements
+	table, fields := slices.Clone(layouts), greetingElements[:greetingLen(greetingElements, 3)]
 	if most > 3 {
 		later, older, between := limit, state, touched
 		later.since, older.until, between.since = 4, 3, 4
@@ -121,7 +121,7 @@ func TestNewerCodecSpeaksOlderVersion(t *testing.T) {
 	later := testCodec(3, 4)
 	later.version = 3
 	for _, m := range samples()[:kindCount(3)] {
-		m.Greeting.Most = min(m.Greeting.Most, 3)
+		m = sentBy(3, *m)
 		if got, want := later.AppendFrame(nil, m), NewCodec().AppendFrame(nil, m); !slices.Equal(got, want) {
 			t.Errorf("kind %d: got % x, want % x", m.Kind, got, want)
 		}
@@ -129,6 +129,19 @@ func TestNewerCodecSpeaksOlderVersion(t *testing.T) {
 		if err := later.Decode(got, NewCodec().AppendFrame(nil, m)[HeadSize:]); err != nil ||
 			!reflect.DeepEqual(got, m) {
 			t.Errorf("kind %d: the round trip returned %+v, %v", m.Kind, got, err)
+		}
+	}
+}
+
+// TestVersion3SkipsTheListOfNodes checks that a released process can read the handshake of this one.
+func TestVersion3SkipsTheListOfNodes(t *testing.T) {
+	for _, kind := range []Kind{Hello, Welcome} {
+		sent, got := samples()[kind], &Message{}
+		err := testCodec(3, 3).Decode(got, NewCodec().As(3).AppendFrame(nil, sent)[HeadSize:])
+
+		sent.Revision, sent.Slots = 0, nil
+		if err != nil || !reflect.DeepEqual(got, sent) {
+			t.Errorf("kind %d: got %+v, %v; want %+v", kind, got, err, sent)
 		}
 	}
 }

@@ -32,11 +32,12 @@ func samples() []*Message {
 	g := Greeting{Least: Least, Most: Most, Cluster: "tandem", Role: "node", Name: "db-0", Build: "v1.0.0",
 		Incarnation: [16]byte{0xa1, 15: 0x0f}, Ring: 1 << 63, Shards: 24,
 		Lease: 100e6, Grace: 120e6, Store: 1 << 40, Start: StoreStart{1 << 60, 1 << 50}}
+	nodes := []Slot{{"db-0", "10.0.0.1:7400", 2}, {}, {"db-2", "db-2:7400", 3}, {"db-3", "[::1]:7400", 1}}
 	return []*Message{
 		{Kind: Error, ID: 1, Code: NotLeader, Text: "db-1 leads"},
-		{Kind: Hello, ID: 1, Greeting: g},
+		{Kind: Hello, ID: 1, Greeting: g, Revision: 300, Slots: nodes},
 		{Kind: Welcome, ID: 1, Greeting: g, Clock: 1 << 40, Founders: []uint64{1 << 40, 7, 9},
-			Known: StoreStart{1 << 60, 3}},
+			Known: StoreStart{1 << 60, 3}, Revision: 300, Slots: nodes},
 		{Kind: Ping, ID: 2},
 		{Kind: Pong, ID: 2, Clock: 5},
 		{Kind: Get, ID: 3, Shard: 23, Record: Record{ID: "13AE742"}},
@@ -69,7 +70,22 @@ func samples() []*Message {
 		{Kind: Ages, Shard: 1, Epoch: 2, Expiry: []uint64{7, 7, 1 << 33}},
 		{Kind: SnapSum, Shard: 1, Epoch: 2, Users: 1000, Checksum: 1<<63 + 5},
 		{Kind: Scrub, Shard: 1, Epoch: 2, LSN: 3, Phase: 1, Users: 1000, Checksum: 9, Text: "they differ"},
+		{Kind: Cluster, Revision: 300, Slots: nodes, Ring: []uint64{0, 3}, Targets: []Pair{{0, 3}, {3, 0}},
+			Learners: []Learner{{1, 3}}},
 	}
+}
+
+// sentBy returns a sample as it is sent by a process whose highest protocol version is the given one.
+func sentBy(version uint64, m Message) *Message {
+	if m.Kind != Hello && m.Kind != Welcome {
+		return &m
+	}
+
+	m.Greeting.Most = version
+	if version < Resizes {
+		m.Revision, m.Slots = 0, nil
+	}
+	return &m
 }
 
 func TestEveryKindRoundTrips(t *testing.T) {

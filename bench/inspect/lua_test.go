@@ -99,10 +99,15 @@ func TestDissectorReadsEveryKind(t *testing.T) {
 	}
 	text := tshark(t, "-r", path, "-V")
 	for _, part := range []string{"kind: write (6)", "op: update (2)", "name: Ada", "code: notleader (11)", "group: -7",
-		"email: ada@example.org", "insync: False", "error frame", "retried write", "retry of the write in"} {
+		"email: ada@example.org", "insync: False", "error frame", "retried write", "retry of the write in",
+		"kind: cluster (29)", "revision: 300", "address: db-2:7400", "status: leaving (3)", "second: 3", "node: 3"} {
 		if !strings.Contains(text, part) {
 			t.Errorf("tshark's output does not contain %q", part)
 		}
+	}
+	joining := tshark(t, "-r", path, "-Y", `tandem.greeting.slots.status == "joining"`, "-T", "fields", "-e", "tandem.kind")
+	if joining != "1\n2\n" {
+		t.Errorf("got the kinds %q with a joining node in their greeting, want hello and welcome", joining)
 	}
 	if strings.Contains(text, "Lua Error") || strings.Contains(text, "Malformed") {
 		t.Errorf("tshark reports an error:\n%s", text)

@@ -86,6 +86,22 @@ func TestWelcome(t *testing.T) {
 	}
 }
 
+// TestHandshakeExchangesRosters also checks that a dialer with an outdated list of nodes accepts one that was added.
+func TestHandshakeExchangesRosters(t *testing.T) {
+	mine, theirs := greetingOf("db-2"), greetingOf("db-4")
+	mine.Roster = FoundingRoster([]proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}})
+	mine.Roster.Revision = 1
+	theirs.Roster, theirs.Ring = growing().Roster, shard.JoiningRing
+
+	c, hello := dialOne(t, func() shard.Greeting { return mine }, "db-4", frame(Introduce(wire.Welcome, 1, theirs)))
+	if c.Err != nil || !reflect.DeepEqual(c.Theirs.Roster, theirs.Roster) {
+		t.Errorf("the dialer got %+v, %v; want %+v", c.Theirs.Roster, c.Err, theirs.Roster)
+	}
+	if got := Hear(hello).Roster; !reflect.DeepEqual(got, mine.Roster) {
+		t.Errorf("the listener got %+v, want %+v", got, mine.Roster)
+	}
+}
+
 // TestMismatchErrors checks that the error says what differs, has the original text, and shows which side found it.
 func TestMismatchErrors(t *testing.T) {
 	misfits := []shard.Misfit{shard.OtherVersion, shard.OtherCluster, shard.OtherIncarnation, shard.OtherRing,

@@ -40,6 +40,26 @@ func TestFramesAsJSON(t *testing.T) {
 	}
 }
 
+// TestListOfNodes also checks that a greeting has the elements of its own version.
+func TestListOfNodes(t *testing.T) {
+	const slots = `"revision":2,"slots":[{"name":"db-3","address":"h:1","status":"joining"}]`
+
+	for line, want := range map[string]string{
+		`{"kind":"hello","greeting":{"least":3,"most":3}}`:               `"nonce":0}}`,
+		`{"kind":"hello","greeting":{"least":3,"most":4}}`:               `"nonce":0,"revision":0,"slots":[]}}`,
+		`{"kind":"hello","greeting":{"least":3,"most":4,` + slots + `}}`: slots + `}}`,
+		`{"kind":"cluster",` + slots + `,"ring":[0],"learners":[{"shard":5}]}`: slots +
+			`,"ring":[0],"targets":[],"learners":[{"shard":5,"node":0}]}`,
+	} {
+		frame, err := Make(wire.NewCodec(), []byte(line), true)
+		if err != nil {
+			t.Errorf("%s: %v", line, err)
+		} else if got := string(Show(wire.NewCodec(), frame[wire.HeadSize:])); !strings.HasSuffix(got, want) {
+			t.Errorf("%s is shown as %s, want it to end in %s", line, got, want)
+		}
+	}
+}
+
 func TestInvalidLines(t *testing.T) {
 	for line, want := range map[string]string{
 		`x`:                                    "expected a JSON object",
@@ -56,6 +76,10 @@ func TestInvalidLines(t *testing.T) {
 		`{"kind":"leasepong","claims":7}`:      "claims: expected an array",
 		`{"kind":"raft","data":"00","crc":-1}`: "crc: expected",
 		`{"kind":"raft","data":"00","crc":1}`:  "bad checksum",
+
+		`{"kind":"cluster","slots":[{"status":"gone"}]}`:                "one of empty joining active leaving",
+		`{"kind":"hello","greeting":{"least":3,"most":3,"revision":1}}`: "expected 14 elements, found 16",
+		`{"kind":"get","greeting":{}}`:                                  `unknown field "greeting"`,
 	} {
 		_, err := Make(wire.NewCodec(), []byte(line), true)
 		if err == nil || !strings.Contains(err.Error(), want) {

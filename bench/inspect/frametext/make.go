@@ -47,6 +47,9 @@ func Make(codec wire.Codec, line []byte, check bool) ([]byte, error) {
 	}
 
 	shape := wire.Shape{Type: wire.Tuple, Elements: slices.Concat(header, table[kind].Fields)}
+	if greeting, ok := object["greeting"].(map[string]any); ok {
+		shape = fitGreeting(shape, greeting)
+	}
 	body, err := encodeBody(shape, object)
 	if err != nil {
 		return nil, err
@@ -90,6 +93,25 @@ func findKind(table []wire.Layout, value any) (int, error) {
 		names = append(names, row.Name)
 	}
 	return 0, fmt.Errorf("%w: kind: expected one of %s; found %v", ErrLine, strings.Join(names, " "), value)
+}
+
+// fitGreeting removes the list of nodes from the shape of a frame whose greeting is from a version without that list.
+// It keeps a list that the greeting gives anyway, so that such an invalid frame can be built.
+func fitGreeting(frame wire.Shape, greeting map[string]any) wire.Shape {
+	most, _ := greeting["most"].(json.Number)
+	version, _ := strconv.ParseUint(most.String(), 10, 64) // encodeBody reports an invalid number
+	if version >= wire.Resizes || greeting["revision"] != nil || greeting["slots"] != nil {
+		return frame
+	}
+
+	frame.Elements = slices.Clone(frame.Elements)
+	for i, field := range frame.Elements {
+		end := slices.IndexFunc(field.Elements, func(s wire.Shape) bool { return s.Name == "revision" })
+		if field.Name == "greeting" {
+			frame.Elements[i].Elements = field.Elements[:end]
+		}
+	}
+	return frame
 }
 
 // appendChecksum appends the checksum element to a frame body. If override is not nil, it is used instead of the
