@@ -146,10 +146,6 @@ func openStore(dir string) (store.DB, store.Identity, error) {
 	}
 
 	identity, err := store.ReadIdentity(db)
-	if err == nil && identity.Format != store.Format {
-		err = fmt.Errorf("%w: it has format %d, and this program reads format %d", store.ErrDataDir, identity.Format,
-			store.Format)
-	}
 	return db, identity, err
 }
 

@@ -145,15 +145,13 @@ func saveLeftover(d dataDir, s int, left store.Leftover, path string, out io.Wri
 
 // emptyReplica replaces the column family of shard s with an empty one.
 func emptyReplica(db store.DB, s int) (store.DB, error) {
-	if !store.HasShard(db, s) { // an earlier run was interrupted after dropping the column family
-		return store.AddFamilies(db, []int{s})
-	}
-
-	family, err := store.RecreateFamily(db, s)
+	released, err := store.RecreateFamily(db, s)
 	if err != nil {
 		return db, err
 	}
-	return store.SwitchFamily(db, family, s), nil
+	store.AwaitRelease(released, 0)
+
+	return db, nil
 }
 
 // writeReplica fills the empty replica of shard s with the users in left. The replica's new history begins at an LSN

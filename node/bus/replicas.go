@@ -129,9 +129,8 @@ type StoredPosition struct {
 	Shard           int
 	LSN             uint64
 	Wiped           bool
-	InRocksDB       bool      // the log up to LSN is in RocksDB too, not only in the WAL
-	AlreadyReported bool      // an earlier report said that LSN is in the WAL; this one adds InRocksDB
-	DB              *store.DB // if the replica was dropped, a store handle with its new column family; else nil
+	InRocksDB       bool // the log up to LSN is in RocksDB too, not only in the WAL
+	AlreadyReported bool // an earlier report said that LSN is in the WAL; this one adds InRocksDB
 }
 
 // ReplicaInfo is a loop's report on one of its replicas.

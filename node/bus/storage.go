@@ -59,16 +59,22 @@ type Fetch struct {
 
 // RocksDBWork is a WAL batch to apply to RocksDB, or a request to flush its memtables.
 type RocksDBWork struct {
-	DB       store.DB     // the store handle that the RocksDB loop uses from now on
 	Parts    []store.Part // writes that the loop may queue and apply later
 	Batch    []byte       // an encoded batch to apply without delay, after all queued writes
 	Sequence uint64       // sequence number of the batch in the WAL
 	Done     chan<- error // optional: receives the result once Batch and all queued writes are applied
 	Flush    bool
+	Pause    *RocksDBPause // if set, no other field is
 }
 
-// AwaitRocksDB sends work to the RocksDB loop and waits for the result. The loop first applies all queued writes. The
-// work is either a batch to apply, or a new store handle after a column family was recreated.
+// RocksDBPause asks the RocksDB loop to apply one shard's queued writes, and then to only queue further work.
+type RocksDBPause struct {
+	Shard  int
+	Paused chan<- error    // receives the result of applying the shard's writes; needs a buffer of one
+	Resume <-chan struct{} // closed to end the pause
+}
+
+// AwaitRocksDB sends work to the RocksDB loop and waits for the result. The loop first applies all queued writes.
 func AwaitRocksDB(storage *Storage, work RocksDBWork) error {
 	done := make(chan error, 1)
 	work.Done = done
@@ -91,7 +97,13 @@ type CorruptionReport struct {
 	Shard   int
 	Mark    shard.Mark
 	Dropped bool
-	Done    chan<- int // optional: receives how many replicas are still marked corrupt, once the marks are saved
+	Done    chan<- MarksSaved // optional: receives the result once the marks are saved
+}
+
+// MarksSaved is the result of a CorruptionReport.
+type MarksSaved struct {
+	WasMarked bool // the replica was marked corrupt before the report
+	Left      int  // number of replicas that are marked corrupt now
 }
 
 // Segment describes a closed WAL segment (one file of the WAL). Some fields come from the next segment's header.

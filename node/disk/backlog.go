@@ -33,6 +33,10 @@ type shardBacklog struct {
 // addParts adds the parts of a batch to the backlog.
 func addParts(b backlog, work bus.RocksDBWork) backlog {
 	for _, part := range work.Parts {
+		if part.Wiped && len(part.Bytes) == 0 { // a completed drop
+			continue
+		}
+
 		s := part.Shard
 		if part.Raft {
 			s = shard.RaftShard
@@ -75,9 +79,16 @@ func takeNext(b backlog, inputEmpty bool) (rest backlog, s int, taken shardBackl
 		s, b.due = b.due[0], b.due[1:]
 	}
 
+	b, taken = takeShard(b, s)
+
+	return b, s, taken
+}
+
+// takeShard removes a shard's parts from the backlog.
+func takeShard(b backlog, s int) (rest backlog, taken shardBacklog) {
 	taken = b.shards[s]
 	delete(b.shards, s)
 	b.bytes -= taken.bytes
 
-	return b, s, taken
+	return b, taken
 }

@@ -13,7 +13,7 @@ func RunCorruptionMarks(node *bus.Node, storage *bus.Storage) {
 	marks := maps.Clone(storage.Marks)
 
 	for report := range storage.Corruption {
-		previous := marks[report.Shard]
+		previous, wasMarked := marks[report.Shard]
 		isNew := previous.Copy != report.Mark.Copy || previous.Reason == ""
 		if report.Dropped {
 			delete(marks, report.Shard)
@@ -21,7 +21,7 @@ func RunCorruptionMarks(node *bus.Node, storage *bus.Storage) {
 			marks[report.Shard] = report.Mark
 		}
 
-		if report.Dropped || isNew {
+		if report.Dropped && wasMarked || !report.Dropped && isNew {
 			err := store.SaveMarks(storage.DB, node.Config.Data, marks)
 			for err != nil {
 				node.Log.Error("saving the corruption marks failed; retrying", "shard", report.Shard, "error", err)
@@ -31,26 +31,25 @@ func RunCorruptionMarks(node *bus.Node, storage *bus.Storage) {
 		}
 
 		if report.Done != nil {
-			report.Done <- len(marks)
+			report.Done <- bus.MarksSaved{WasMarked: wasMarked, Left: len(marks)}
 		}
 	}
 }
 
-// dropReplica replaces a corrupt replica's column family with an empty one, and removes its corruption mark. It runs in
-// the WAL loop, so the snapshot that rebuilds the replica cannot be written until both steps are done. When the last
-// mark is removed, compactions are enabled again.
-func dropReplica(node *bus.Node, storage *bus.Storage, db store.DB, s int) (store.DB, error) {
-	node.Log.Warn("the data of a shard is damaged; dropping it and rebuilding it from the other replica", "shard", s)
+// clearMark removes the corruption mark of a dropped replica, if it has one. When the last mark is removed, compactions
+// are enabled again.
+func clearMark(node *bus.Node, storage *bus.Storage, s int) error {
+	done := make(chan bus.MarksSaved, 1)
+	storage.Corruption <- bus.CorruptionReport{Shard: s, Dropped: true, Done: done}
 
-	db, err := store.RecreateFamily(db, s)
-	if err != nil {
-		return db, err
+	saved := <-done
+	if !saved.WasMarked {
+		return nil
 	}
 
-	marksLeft := make(chan int, 1)
-	storage.Corruption <- bus.CorruptionReport{Shard: s, Dropped: true, Done: marksLeft}
-	if <-marksLeft > 0 {
-		return db, nil
+	node.Log.Warn("the data of a shard is damaged; dropping it and rebuilding it from the other replica", "shard", s)
+	if saved.Left > 0 {
+		return nil
 	}
 
 	if storage.Lenient {
@@ -60,5 +59,5 @@ func dropReplica(node *bus.Node, storage *bus.Storage, db store.DB, s int) (stor
 		}
 	}
 
-	return db, store.SetCompactions(db, true)
+	return store.SetCompactions(storage.DB, true)
 }

@@ -39,7 +39,7 @@ func restartAfterFailure(node *bus.Node, replicas *bus.Replicas, storage *bus.St
 		node.Log.Error("the data of a shard is damaged; it will be rebuilt from an intact replica after the restart",
 			"shard", s)
 
-		saved := make(chan int, 1)
+		saved := make(chan bus.MarksSaved, 1)
 		storage.Corruption <- bus.CorruptionReport{Shard: s, Mark: mark, Done: saved}
 		<-saved
 	}

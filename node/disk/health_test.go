@@ -96,7 +96,7 @@ func TestHangInRocksDBLoopIsDetected(t *testing.T) {
 	w, states := monitoredWiring(t)
 	w.RocksDB = make(chan bus.RocksDBWork)
 	go RunRocksDB(&w.Storage)
-	w.RocksDB <- bus.RocksDBWork{DB: w.DB, Done: make(chan error)} // nobody receives, so the turn never ends
+	w.RocksDB <- bus.RocksDBWork{Done: make(chan error)} // nobody receives, so the turn never ends
 
 	expectStalledOnlyAfter(t, states, func() { bus.PrioritizeShard(&w.Storage, 0) })
 }

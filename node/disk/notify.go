@@ -7,12 +7,11 @@ import (
 	"tandem/node/store"
 )
 
-// storedPositions returns the log position that each shard has reached with a committed group of writes. db must
-// include any column family that was recreated for this group.
+// storedPositions returns the log position that each shard has reached with a committed group of writes.
 //
 // A chunk of a snapshot has no LSN, but still gets a position, because its sender waits for the acknowledgement
 // (shard.RepairWindow).
-func storedPositions(group []store.Part, db *store.DB) []bus.StoredPosition {
+func storedPositions(group []store.Part) []bus.StoredPosition {
 	inRocksDB := needsRocksDB(group)
 
 	positions := make([]bus.StoredPosition, 0, len(group))
@@ -23,10 +22,6 @@ func storedPositions(group []store.Part, db *store.DB) []bus.StoredPosition {
 		}
 
 		position := bus.StoredPosition{Shard: part.Shard, LSN: part.Last, Wiped: part.Wiped, InRocksDB: inRocksDB}
-		if part.Renewed {
-			renewed := *db
-			position.DB = &renewed
-		}
 		positions = append(positions, position)
 	}
 

@@ -23,10 +23,11 @@ const (
 // work.
 func RunRocksDB(storage *bus.Storage) {
 	var (
-		db       store.DB
 		flushing uint64 // sequence number of the last batch in the current flush
 		delaySet bool
+		resume   <-chan struct{} // closed at the end of the current pause; nil if there is no pause
 	)
+	db := storage.DB
 	pending := backlog{shards: map[int]shardBacklog{}}
 	delay := time.NewTimer(time.Hour)
 	flushPoll := time.NewTimer(time.Hour)
@@ -38,7 +39,6 @@ func RunRocksDB(storage *bus.Storage) {
 		storage.DiskHealth <- bus.DiskReport{Loop: bus.RocksDBLoop}
 		select { // RunHealth does not time this select, so no case may touch RocksDB or a file
 		case work = <-storage.RocksDB:
-			db = work.DB
 			pending = addParts(pending, work)
 			if !delaySet {
 				delaySet = true
@@ -51,6 +51,8 @@ func RunRocksDB(storage *bus.Storage) {
 			delaySet = false
 		case <-flushPoll.C:
 			poll = true
+		case <-resume:
+			resume = nil
 		}
 		beginTurn(storage, bus.RocksDBLoop, len(pending.priority) > 0)
 
@@ -69,14 +71,23 @@ func RunRocksDB(storage *bus.Storage) {
 			flushing = work.Sequence
 		}
 
+		if drain && resume != nil { // this work cannot be queued
+			<-resume
+			resume = nil
+		}
+
 		var err error
-		for err == nil && shouldWrite(storage, pending, drain) {
+		for err == nil && (work.Pause != nil || resume == nil && shouldWrite(storage, pending, drain)) {
 			// Time each shard separately, so that a long backlog does not look like one slow write.
 			beginTurn(storage, bus.RocksDBLoop, len(pending.priority) > 0)
 
 			var s int
 			var next shardBacklog
-			pending, s, next = takeNext(pending, len(storage.RocksDB) == 0)
+			if work.Pause != nil {
+				pending, next = takeShard(pending, work.Pause.Shard)
+			} else {
+				pending, s, next = takeNext(pending, len(storage.RocksDB) == 0)
+			}
 
 			switch {
 			case s == flushMarker:
@@ -88,8 +99,14 @@ func RunRocksDB(storage *bus.Storage) {
 				var merged []byte
 				merged, err = store.MergeParts(append(next.parts, applied))
 				if err == nil {
-					err = writeShard(storage, db, merged, next.parts[len(next.parts)-1])
+					err = writeShard(storage, merged, next.parts[len(next.parts)-1])
 				}
+			}
+
+			if work.Pause != nil {
+				work.Pause.Paused <- err
+				resume = work.Pause.Resume
+				work.Pause = nil
 			}
 		}
 		if err == nil && work.Batch != nil {
@@ -118,8 +135,8 @@ func shouldWrite(storage *bus.Storage, b backlog, drain bool) bool {
 }
 
 // writeShard writes a shard's merged parts, and reports the last part's LSN as written to RocksDB.
-func writeShard(storage *bus.Storage, db store.DB, merged []byte, last store.Part) error {
-	err := store.WriteBatch(db, merged)
+func writeShard(storage *bus.Storage, merged []byte, last store.Part) error {
+	err := store.WriteBatch(storage.DB, merged)
 	if err == nil && !last.Raft {
 		position := bus.StoredPosition{Shard: last.Shard, LSN: last.Last, InRocksDB: true, AlreadyReported: true}
 		storage.Written <- append(takeWritten(storage), position)
@@ -133,8 +150,11 @@ func writeShard(storage *bus.Storage, db store.DB, merged []byte, last store.Par
 // rejectAllWork discards all further work, and sends err to whoever waits for it. It never returns.
 func rejectAllWork(storage *bus.Storage, err error) {
 	for {
-		if work := <-storage.RocksDB; work.Done != nil {
+		switch work := <-storage.RocksDB; {
+		case work.Done != nil:
 			work.Done <- err
+		case work.Pause != nil:
+			work.Pause.Paused <- err
 		}
 	}
 }

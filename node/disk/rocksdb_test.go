@@ -19,7 +19,7 @@ func queuedBatches(t *testing.T) *bus.Storage {
 		t.Fatal(err)
 	}
 	for lsn := uint64(1); lsn <= 10; lsn++ {
-		work := bus.RocksDBWork{DB: s.DB, Sequence: lsn}
+		work := bus.RocksDBWork{Sequence: lsn}
 		for _, at := range []int{0, 2} {
 			entries := []shard.Entry{{Result: shard.Created, ID: fmt.Sprint(lsn), Epoch: 1, LSN: lsn}}
 			work.Parts = append(work.Parts, store.EntriesPart(nodetest.EmptyCopy(s.DB, at), entries, true, 1))
@@ -37,7 +37,7 @@ func TestPriorityCoversQueuedBatches(t *testing.T) {
 	if written := <-s.Written; written[0].Shard != 2 || written[0].LSN != 10 {
 		t.Errorf("first write: got %+v, want shard 2 up to LSN 10", written)
 	}
-	if err := bus.AwaitRocksDB(s, bus.RocksDBWork{DB: s.DB}); err != nil {
+	if err := bus.AwaitRocksDB(s, bus.RocksDBWork{}); err != nil {
 		t.Error(err)
 	}
 }
@@ -45,7 +45,7 @@ func TestPriorityCoversQueuedBatches(t *testing.T) {
 // The WAL is pruned up to the batch reported as flushed, so every shard must be written, with its position, by then.
 func TestFlushCoversTheWholeBacklog(t *testing.T) {
 	s := queuedBatches(t)
-	s.RocksDB <- bus.RocksDBWork{DB: s.DB, Sequence: 10, Flush: true}
+	s.RocksDB <- bus.RocksDBWork{Sequence: 10, Flush: true}
 	go RunRocksDB(s)
 	flushed := <-s.Flushed
 	applied, err := store.Applied(s.DB)

@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"errors"
 	"slices"
 	"time"
 
@@ -36,6 +35,7 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 		batch          []byte // buffer for the encoded batch, reused across turns
 		flush          flushState
 		sealing        seal
+		dropping       drop
 		report         bus.DiskReport // statistics of the previous turn's write, for RunHealth
 		spaceCheckedAt int64
 	)
@@ -44,7 +44,14 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 	ticker := time.NewTicker(flushCheckInterval)
 
 	for {
-		work = awaitWork(storage, ticker.C, report, work.group[:0])
+		// Start a drop only now that the shard's earlier parts have been passed on to the RocksDB loop.
+		if len(dropping.deferred) > 0 && dropping.done == nil {
+			awaitSpace(node, replicas, storage)
+			dropping.done = make(chan error, 1)
+			go dropReplica(node, storage, dropping.deferred[0].Shard, dropping.done)
+		}
+
+		work = awaitWork(storage, ticker.C, dropping.done, report, work.group[:0])
 		report = bus.DiskReport{}
 		before := store.StateOf(log)
 
@@ -65,7 +72,7 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 			}
 
 		case work.tick:
-			flush = flushIfDue(storage, db, flush, before.Sequence, work.began)
+			flush = flushIfDue(storage, flush, before.Sequence, work.began)
 
 			if sealing.reply != nil && sealing.flushed {
 				log, err = store.NextSegment(log, 1)
@@ -87,6 +94,10 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 
 		case work.written != nil:
 			notifyReplicas(replicas, work.written)
+
+		case work.dropped:
+			work.group = append(work.group, resumeParts(dropping)...)
+			dropping = drop{}
 		}
 
 		synced := store.LastSynced(log, boot)
@@ -95,7 +106,8 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 			return
 		}
 
-		group := work.group
+		var group []store.Part
+		dropping, group = deferParts(db, dropping, work.group)
 		if len(group) == 0 {
 			continue
 		}
@@ -115,16 +127,7 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 
 		after := store.StateOf(log)
 		if err == nil {
-			err = sendToRocksDB(storage, db, group, batch, after.Sequence)
-		}
-
-		for i := range group {
-			if group[i].Renewed && err == nil {
-				db, err = dropReplica(node, storage, db, group[i].Shard)
-
-				// The RocksDB loop must switch to the new column family before the old handle can be closed.
-				err = errors.Join(err, bus.AwaitRocksDB(storage, bus.RocksDBWork{DB: db}))
-			}
+			err = sendToRocksDB(storage, group, batch, after.Sequence)
 		}
 		if err != nil {
 			go restartAfterFailure(node, replicas, storage, db, synced, err)
@@ -136,7 +139,7 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 
 		// Tell the replica loops that the group is stored. The positions that the RocksDB loop published earlier go
 		// first: the group may have wiped a shard, and a position from before the wipe must not arrive after it.
-		positions := storedPositions(group, &db)
+		positions := storedPositions(group)
 		notifyReplicas(replicas, append(takeWritten(storage), positions...))
 		storage.IndexUpdates <- bus.IndexUpdate{Sequence: after.Sequence, Positions: positions}
 		notifyWaiters(group)
@@ -145,7 +148,7 @@ func RunWAL(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, log st
 
 		flush.bytes += report.Bytes
 		flush.lastWrite = now
-		flush = flushIfDue(storage, db, flush, after.Sequence, now)
+		flush = flushIfDue(storage, flush, after.Sequence, now)
 		clear(group)
 	}
 }
@@ -157,6 +160,7 @@ type walWork struct {
 	flushed    bool         // RocksDB has flushed all batches up to flushedTo
 	flushedTo  uint64
 	written    []bus.StoredPosition // each shard's last position written to RocksDB
+	dropped    bool                 // dropReplica has finished, with the result rocksDBErr
 	rocksDBErr error
 	tick       bool
 	seal       chan<- uint64 // set if a purge asks for the current segment to be closed (see the type seal)
@@ -164,7 +168,8 @@ type walWork struct {
 
 // awaitWork reports the end of the previous turn to RunHealth, waits for work, and reports the start of the next turn.
 // A group of writes is collected in buffer. RunHealth does not time this function, so it must not touch a file.
-func awaitWork(storage *bus.Storage, ticks <-chan time.Time, previous bus.DiskReport, buffer []store.Part) walWork {
+func awaitWork(storage *bus.Storage, ticks <-chan time.Time, dropped <-chan error, previous bus.DiskReport,
+	buffer []store.Part) walWork {
 	storage.DiskHealth <- previous
 
 	work := walWork{group: buffer}
@@ -185,6 +190,8 @@ func awaitWork(storage *bus.Storage, ticks <-chan time.Time, previous bus.DiskRe
 		work.flushed = true
 	case work.written = <-storage.Written:
 	case work.rocksDBErr = <-storage.RocksDBFailed:
+	case work.rocksDBErr = <-dropped:
+		work.dropped = true
 	case work.seal = <-storage.Purges.Seal:
 	case <-ticks:
 		work.tick = true
@@ -243,22 +250,22 @@ func needsRocksDB(group []store.Part) bool {
 
 // sendToRocksDB passes a committed group to the RocksDB loop. It waits until RocksDB has the group only if some part
 // has AtOnce set.
-func sendToRocksDB(storage *bus.Storage, db store.DB, group []store.Part, batch []byte, sequence uint64) error {
+func sendToRocksDB(storage *bus.Storage, group []store.Part, batch []byte, sequence uint64) error {
 	if needsRocksDB(group) {
-		return bus.AwaitRocksDB(storage, bus.RocksDBWork{DB: db, Batch: batch})
+		return bus.AwaitRocksDB(storage, bus.RocksDBWork{Batch: batch})
 	}
 
-	storage.RocksDB <- bus.RocksDBWork{DB: db, Parts: slices.Clone(group), Sequence: sequence}
+	storage.RocksDB <- bus.RocksDBWork{Parts: slices.Clone(group), Sequence: sequence}
 
 	return nil
 }
 
 // flushIfDue asks the RocksDB loop to flush all batches up to sequence, if a flush is due and none is in flight.
-func flushIfDue(storage *bus.Storage, db store.DB, flush flushState, sequence uint64, now int64) flushState {
+func flushIfDue(storage *bus.Storage, flush flushState, sequence uint64, now int64) flushState {
 	if !flush.inFlight && shard.FlushDue(flush.bytes, now-flush.lastWrite) {
 		flush.inFlight = true
 		flush.bytes = 0
-		storage.RocksDB <- bus.RocksDBWork{DB: db, Sequence: sequence, Flush: true}
+		storage.RocksDB <- bus.RocksDBWork{Sequence: sequence, Flush: true}
 	}
 
 	return flush

@@ -148,7 +148,7 @@ func Store(t *testing.T, wiring *bus.Wiring, l store.Log, parts ...store.Part) s
 func AwaitRocksDB(t *testing.T, storage *bus.Storage) {
 	t.Helper()
 
-	if err := bus.AwaitRocksDB(storage, bus.RocksDBWork{DB: storage.DB}); err != nil {
+	if err := bus.AwaitRocksDB(storage, bus.RocksDBWork{}); err != nil {
 		t.Fatal(err)
 	}
 }

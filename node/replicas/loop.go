@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"tandem/node/bus"
-	"tandem/node/store"
 	"tandem/node/watch"
 	"tandem/shard/replica"
 	"tandem/wire/proc"
@@ -52,7 +51,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 			events = takeEvents(events, loop.Requests)
 		case positions := <-loop.Stored:
 			storedBuffer = slices.Grow(storedBuffer[:0], len(positions))[:len(positions)]
-			events = appendStoredEvents(events, storedBuffer, byShard, positions)
+			events = appendStoredEvents(events, storedBuffer, positions)
 		case reason := <-loop.DiskError:
 			events = appendDiskErrorEvents(events, replicas, reason)
 		case <-timer.C:
@@ -138,8 +137,8 @@ func takeEvents(events []*replica.Event, queues ...chan []*replica.Event) []*rep
 }
 
 // appendStoredEvents appends an event for each position. The events are allocated in buffer, which must be as long as
-// positions. If a replica was dropped, it is also switched to its new column family.
-func appendStoredEvents(events []*replica.Event, buffer []replica.Event, byShard []*Replica,
+// positions.
+func appendStoredEvents(events []*replica.Event, buffer []replica.Event,
 	positions []bus.StoredPosition) []*replica.Event {
 	for i, position := range positions {
 		e := &buffer[i]
@@ -155,11 +154,6 @@ func appendStoredEvents(events []*replica.Event, buffer []replica.Event, byShard
 			e.Kind = replica.DiskWiped
 		}
 		events = append(events, e)
-
-		if position.DB != nil {
-			r := byShard[position.Shard]
-			r.db = store.SwitchFamily(r.db, *position.DB, position.Shard)
-		}
 	}
 
 	return events

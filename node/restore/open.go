@@ -3,7 +3,6 @@ package restore
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -52,10 +51,6 @@ func identify(db store.DB) (openStore, error) {
 	}
 	if err != nil {
 		return openStore{}, errNoIdentity
-	}
-	if identity.Format != store.Format {
-		return openStore{}, fmt.Errorf("%w: it has format %d, but this program reads format %d", store.ErrDataDir,
-			identity.Format, store.Format)
 	}
 
 	ring := strings.Split(identity.Ring, ",")

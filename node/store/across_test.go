@@ -102,7 +102,7 @@ func writeAcross(t *testing.T, db DB, s int, state *acrossState, rng *rand.Rand,
 }
 
 func isCompacting(db DB, s int) bool {
-	pending, _ := db.rocks.GetIntPropertyCF("rocksdb.compaction-pending", db.families[s])
+	pending, _ := db.rocks.GetIntPropertyCF("rocksdb.compaction-pending", db.families[s].Load().handle)
 	running, _ := db.rocks.GetIntProperty("rocksdb.num-running-compactions")
 
 	return pending+running > 0

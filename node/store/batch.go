@@ -80,7 +80,7 @@ type Part struct {
 	Records uint32 // number of RocksDB records in Bytes
 	Bytes   []byte
 	Wiped   bool            // the part deletes all data of the shard
-	Renewed bool            // the shard's files must be dropped too, by a call to RecreateFamily
+	Renewed bool            // the shard first needs a new column family, from RecreateFamily
 	AtOnce  bool            // the part counts as stored only once it is in RocksDB as well as the WAL
 	Raft    bool            // the part belongs to Raft's saved state, not to a shard
 	Done    chan<- struct{} // notified when a Raft part is stored; needs a buffer of one; nil for a shard's part
@@ -242,8 +242,8 @@ func AppliedPart(db DB, parts []Part, sequence uint64) Part {
 			s = shard.RaftShard
 			key = raftAppliedKey
 			family = db.raftID
-		case len(parts[i].Bytes) > 0 && db.families[s] != nil:
-			family = db.ids[s]
+		case len(parts[i].Bytes) > 0 && HasShard(db, s):
+			family = FamilyID(db, s)
 		default:
 			continue
 		}

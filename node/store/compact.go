@@ -22,14 +22,17 @@ const tableSuffix = ".sst"
 // GarbageOf estimates the dead data (tombstones and obsolete values) in shard s from RocksDB's counters and the shard's
 // user count. It reads no file.
 func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
-	family := db.families[s]
 	g := shard.Garbage{Users: users}
+	f := db.families[s].Load()
+	if f == nil {
+		return g, nil
+	}
 
 	// Read the memtables' counters first, so that a concurrent flush counts tombstones twice instead of not at all.
-	active, _ := db.rocks.GetIntPropertyCF("rocksdb.num-deletes-active-mem-table", family)
-	immutable, _ := db.rocks.GetIntPropertyCF("rocksdb.num-deletes-imm-mem-tables", family)
-	text := db.rocks.GetPropertyCF("rocksdb.aggregated-table-properties", family)
-	runtime.KeepAlive(family) // see SwitchFamily
+	active, _ := db.rocks.GetIntPropertyCF("rocksdb.num-deletes-active-mem-table", f.handle)
+	immutable, _ := db.rocks.GetIntPropertyCF("rocksdb.num-deletes-imm-mem-tables", f.handle)
+	text := db.rocks.GetPropertyCF("rocksdb.aggregated-table-properties", f.handle)
+	runtime.KeepAlive(f)
 
 	var sums [4]uint64
 	for i, name := range [...]string{"# deletions", "# range deletions", "raw key size", "raw value size"} {
@@ -54,13 +57,18 @@ func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
 // bucket, to find long runs of dead entries (tombstones and obsolete values). It gives up on a bucket after
 // shard.HollowGap dead entries in a row.
 func SampleShard(db DB, s int) (shard.Sample, error) {
+	f := db.families[s].Load()
+	if f == nil {
+		return shard.Sample{}, nil
+	}
+
 	options := grocksdb.NewDefaultReadOptions()
 	defer options.Destroy()
 	options.SetFillCache(false)
 	options.SetMaxSkippableInternalKeys(shard.HollowGap)
 
-	it := db.rocks.NewIteratorCF(options, db.families[s])
-	runtime.KeepAlive(db.families[s])
+	it := db.rocks.NewIteratorCF(options, f.handle)
+	runtime.KeepAlive(f)
 	defer it.Close()
 
 	sample := shard.Sample{}
@@ -120,15 +128,18 @@ func TablesOf(db DB, s int) Tables {
 	return tables
 }
 
-// SetCompactions enables or disables automatic compactions in all column families.
+// SetCompactions enables or disables automatic compactions in all column families, including those created later. It
+// must not run concurrently with RecreateFamily.
 func SetCompactions(db DB, on bool) error {
 	names := []string{"disable_auto_compactions"}
 	values := []string{strconv.FormatBool(!on)}
 
+	db.options.SetDisableAutoCompactions(!on)
+
 	errs := []error{db.rocks.SetOptions(names, values)} // the default column family
-	for _, family := range append(slices.Clone(db.families), db.raft) {
-		if family != nil {
-			errs = append(errs, db.rocks.SetOptionsCF(family, names, values))
+	for i := range len(db.families) + 1 {
+		if family := familyAt(db, i); family != nil {
+			errs = append(errs, db.rocks.SetOptionsCF(family.handle, names, values))
 		}
 	}
 
@@ -141,6 +152,11 @@ func SetCompactions(db DB, on bool) error {
 // RocksDB's C interface returns no status, so use Rewritten to check the result. As with an automatic compaction,
 // corruption or a disk error makes the next write fail.
 func Compact(db DB, s int, buckets shard.BucketRange) {
+	f := db.families[s].Load()
+	if f == nil {
+		return
+	}
+
 	options := grocksdb.NewCompactRangeOptions()
 	defer options.Destroy()
 	options.SetExclusiveManualCompaction(false)
@@ -152,8 +168,8 @@ func Compact(db DB, s int, buckets shard.BucketRange) {
 		keys.Limit = []byte{shard.UserPrefix, buckets.Last, 0xff}
 	}
 
-	db.rocks.CompactRangeCFOpt(db.families[s], keys, options)
-	runtime.KeepAlive(db.families[s])
+	db.rocks.CompactRangeCFOpt(f.handle, keys, options)
+	runtime.KeepAlive(f)
 }
 
 // Rewritten reports whether a compaction of a whole shard dropped all dead entries, given the shard's files before and

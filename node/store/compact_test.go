@@ -47,10 +47,10 @@ func layeredShard(t *testing.T) (DB, Options) {
 	mustDo(t, err)
 	db, err = AddFamilies(db, []int{0})
 	mustDo(t, err)
-	mustDo(t, db.rocks.SetOptionsCF(db.families[0], []string{"target_file_size_base"}, []string{"65536"}))
+	mustDo(t, db.rocks.SetOptionsCF(firstHandle(db), []string{"target_file_size_base"}, []string{"65536"}))
 
 	for n := range garbageUsers {
-		mustDo(t, db.rocks.PutCF(db.write, db.families[0], garbageKey(n), noise(n, 100)))
+		mustDo(t, db.rocks.PutCF(db.write, firstHandle(db), garbageKey(n), noise(n, 100)))
 	}
 
 	options := grocksdb.NewCompactRangeOptions()
@@ -58,7 +58,7 @@ func layeredShard(t *testing.T) (DB, Options) {
 	options.SetBottommostLevelCompaction(grocksdb.KForce)
 	options.SetChangeLevel(true)
 	options.SetTargetLevel(3)
-	db.rocks.CompactRangeCFOpt(db.families[0], grocksdb.Range{}, options)
+	db.rocks.CompactRangeCFOpt(firstHandle(db), grocksdb.Range{}, options)
 
 	if tables := TablesOf(db, 0); len(tables.Names) < 10 || tables.Deepest != 3 || !tables.Clean {
 		t.Fatalf("got tables %+v, want at least 10 clean files down to level 3", tables)
@@ -70,7 +70,7 @@ func layeredShard(t *testing.T) (DB, Options) {
 func deleteUsers(t *testing.T, db DB, from, to, step int) {
 	t.Helper()
 	for n := from; n < to; n += step {
-		mustDo(t, db.rocks.DeleteCF(db.write, db.families[0], garbageKey(n)))
+		mustDo(t, db.rocks.DeleteCF(db.write, firstHandle(db), garbageKey(n)))
 	}
 }
 
@@ -163,7 +163,7 @@ func TestOnlyTheFilesOfHollowBucketsAreRewritten(t *testing.T) {
 func TestASampleIsNotMisledByTheFirstIDs(t *testing.T) {
 	db, _ := layeredShard(t)
 	for n := range 256 * 8 {
-		mustDo(t, db.rocks.PutCF(db.write, db.families[0], []byte{shard.UserPrefix, byte(n / 8), 1, byte(n)}, []byte("x")))
+		mustDo(t, db.rocks.PutCF(db.write, firstHandle(db), []byte{shard.UserPrefix, byte(n / 8), 1, byte(n)}, []byte("x")))
 	}
 	deleteUsers(t, db, 0, garbageUsers, 100)
 
@@ -249,21 +249,4 @@ func TestWipedDataAndAStoredWindowAreCompactedAway(t *testing.T) {
 	if err != nil || bad != nil || len(left) > 0 || stamp != 77 {
 		t.Errorf("stored window: got entries %v, stamp %d, errors %v, %v; want no entries and stamp 77", left, stamp, err, bad)
 	}
-}
-
-func TestADroppedCopyLeavesNoFiles(t *testing.T) {
-	db, _ := layeredShard(t)
-	renewed, err := RecreateFamily(db, 0)
-	mustDo(t, err)
-
-	if stray, err := StrayTables(renewed); err != nil || len(stray) > 0 {
-		t.Errorf("got stray files %v, error %v; want none", stray, err)
-	}
-	if users := countUsers(t, db); users != garbageUsers {
-		t.Errorf("a reader of the dropped replica got %d users, want all of them", users)
-	}
-
-	// A compaction that was decided before the drop does no harm.
-	Compact(db, 0, shard.AllBuckets())
-	mustDo(t, renewed.rocks.PutCF(renewed.write, renewed.families[0], garbageKey(1), nil), FlushShard(renewed, 0))
 }

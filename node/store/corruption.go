@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"strings"
 
 	"tandem/shard"
@@ -36,12 +37,14 @@ func UnreadableShards(db DB) (map[int]string, error) {
 	var diskErr error
 
 	files := db.rocks.GetLiveFilesMetaData()
-	for s, family := range db.families {
+	for s := range db.families {
+		family := db.families[s].Load()
 		if family == nil {
 			continue
 		}
 
-		it := db.rocks.NewIteratorCF(db.rawRead, family)
+		it := db.rocks.NewIteratorCF(db.rawRead, family.handle)
+		runtime.KeepAlive(family)
 		for _, f := range files {
 			if f.ColumnFamilyName == familyName(s) {
 				it.Seek(f.SmallestKey) // makes RocksDB open f, even if newer files have the key
@@ -71,8 +74,8 @@ func Suspects(db DB, member uint64, cause error) map[int]shard.Mark {
 
 	for _, f := range db.rocks.GetLiveFilesMetaData() {
 		s, isShard := parseFamilyName(f.ColumnFamilyName)
-		if isShard && s < len(db.ids) && strings.Contains(cause.Error(), f.Name) {
-			marks[s] = shard.Mark{Store: member, Copy: db.ids[s], Reason: cause.Error()}
+		if isShard && s < len(db.families) && strings.Contains(cause.Error(), f.Name) {
+			marks[s] = shard.Mark{Store: member, Copy: FamilyID(db, s), Reason: cause.Error()}
 		}
 	}
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"sync/atomic"
 
 	"github.com/linxGnu/grocksdb"
 
@@ -14,13 +15,13 @@ import (
 // ErrStore is wrapped by all errors from RocksDB, and by I/O errors of the WAL.
 var ErrStore = errors.New("store")
 
-// DB is an open database: an immutable set of handles that can be copied freely.
+// DB is an open database. It can be copied freely. All copies share the shards' column families, so that no copy keeps
+// the files of a dropped replica open. A shard without a column family reads as empty.
 type DB struct {
 	dir        string
 	rocks      *grocksdb.DB
-	families   []*grocksdb.ColumnFamilyHandle // by shard; nil if the node has no replica of that shard
-	ids        []uint32                       // column family ids, by shard
-	raft       *grocksdb.ColumnFamilyHandle   // the column family of Raft's saved state
+	families   []atomic.Pointer[family] // by shard; nil if the node never had a replica of that shard
+	raft       *family                  // the column family of Raft's saved state
 	raftID     uint32
 	options    *grocksdb.Options
 	read       *grocksdb.ReadOptions
@@ -34,8 +35,13 @@ type DB struct {
 // It may read from disk, and is safe to call from any goroutine: if the shard's column family is dropped during the
 // call, it stays readable until the call returns.
 func GetUser(db DB, s int, key []byte) ([]byte, error) {
-	value, err := db.rocks.GetCF(db.read, db.families[s], key)
-	runtime.KeepAlive(db.families[s]) // see SwitchFamily
+	f := db.families[s].Load()
+	if f == nil {
+		return nil, nil
+	}
+
+	value, err := db.rocks.GetCF(db.read, f.handle, key)
+	runtime.KeepAlive(f)
 	if err != nil {
 		return nil, fmt.Errorf("%w: reading a user of shard %d: %w", ErrStore, s, err)
 	}
@@ -51,7 +57,13 @@ func GetUser(db DB, s int, key []byte) ([]byte, error) {
 // CachedUser is like GetUser, but uses only the memtables, filters and block cache, so it never waits for the disk.
 // known is false if a file would have to be read.
 func CachedUser(db DB, s int, key []byte) (value []byte, known bool) {
-	found, err := db.rocks.GetCF(db.cachedRead, db.families[s], key)
+	f := db.families[s].Load()
+	if f == nil {
+		return nil, true
+	}
+
+	found, err := db.rocks.GetCF(db.cachedRead, f.handle, key)
+	runtime.KeepAlive(f)
 	if err != nil { // a cache miss ("Result incomplete"), or an error that GetUser will report
 		return nil, false
 	}
@@ -72,7 +84,7 @@ func CachedUser(db DB, s int, key []byte) (value []byte, known bool) {
 
 // ReadRaftState returns the view service's saved state in key order. It is empty if the node never joined a cluster.
 func ReadRaftState(db DB) ([]views.SavedEntry, error) {
-	it := db.rocks.NewIteratorCF(db.rawRead, db.raft)
+	it := db.rocks.NewIteratorCF(db.rawRead, db.raft.handle)
 	defer it.Close()
 
 	saved := []views.SavedEntry{}
@@ -104,10 +116,16 @@ func WriteBatch(db DB, data []byte) error {
 
 // FlushShard flushes the memtables of shard s, and waits until that is done.
 func FlushShard(db DB, s int) error {
+	f := db.families[s].Load()
+	if f == nil {
+		return nil
+	}
+	defer runtime.KeepAlive(f)
+
 	options := grocksdb.NewDefaultFlushOptions()
 	defer options.Destroy()
 
-	if err := db.rocks.FlushCF(db.families[s], options); err != nil {
+	if err := db.rocks.FlushCF(f.handle, options); err != nil {
 		return fmt.Errorf("%w: flushing shard %d: %w", ErrStore, s, err)
 	}
 
@@ -126,7 +144,10 @@ func Flush(db DB, wait bool) error {
 		if family == nil {
 			continue
 		}
-		if err := db.rocks.FlushCF(family, options); err != nil {
+
+		err := db.rocks.FlushCF(family.handle, options)
+		runtime.KeepAlive(family)
+		if err != nil {
 			return fmt.Errorf("%w: flushing: %w", ErrStore, err)
 		}
 	}
@@ -143,7 +164,8 @@ func Flushed(db DB) bool {
 			continue
 		}
 
-		pending, ok := db.rocks.GetIntPropertyCF("rocksdb.num-immutable-mem-table", family)
+		pending, ok := db.rocks.GetIntPropertyCF("rocksdb.num-immutable-mem-table", family.handle)
+		runtime.KeepAlive(family)
 		if pending > 0 || !ok {
 			return false
 		}

@@ -2,8 +2,8 @@
 // files next to them. It is the only serving code that calls RocksDB or touches WAL files, whose format is defined in
 // package wal. It starts no goroutines: the node decides when to write, flush and compact.
 //
-// A DB is an immutable set of handles. Functions that replace a handle, such as AddFamilies and RecreateFamily, return
-// a new DB. RocksDB's errors wrap ErrStore; IsCorruption and IsDiskError classify them.
+// A DB is a set of handles. All its copies see the column family that RecreateFamily gives a shard. Functions that
+// replace Raft's handle return a new DB. RocksDB's errors wrap ErrStore; IsCorruption and IsDiskError classify them.
 //
 // # Keys
 //
@@ -17,7 +17,7 @@
 //
 // The column family "raft" has the view service's log, hard state and snapshot, and the key "applied", its equivalent
 // of "ma". The default column family has the local keys, which are not replicated: "facts" (Identity), "start" (recent
-// starts), "log" (wal.Note), "grace", "marks" and "purge" (PurgeRecord).
+// starts), "log" (wal.Note), "grace", "marks", "dropped" and "purge" (PurgeRecord).
 //
 // # Batches
 //

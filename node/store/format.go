@@ -9,16 +9,20 @@ import (
 	"github.com/linxGnu/grocksdb"
 )
 
-// Format is the version of the data directory's layout: the keys and values in RocksDB, and the WAL. A directory of
-// another format is rejected unchanged, so that the release that wrote it can still open it.
+// Format is the version of a new data directory's layout: the keys and values in RocksDB, and the WAL. A directory of
+// an unsupported format is rejected unchanged, so that the release that wrote it can still open it.
 const Format = 5
+
+// ResizedFormat is the format of a directory whose cluster has added, drained or replaced a node (see AssignSlot). It
+// differs from Format in that the identity has a slot, and Raft's state may have a topology.
+const ResizedFormat = 6
 
 // MigratableFormat is the earlier released format, which "node migrate" converts to Format.
 const MigratableFormat = 2
 
-// CheckFormat returns the format of a data directory. If that is not Format, it also returns ErrDataDir. It changes no
-// file, and must be called before any write to the directory: merely opening a RocksDB database for writing replaces
-// its manifest and its log.
+// CheckFormat returns the format of a data directory. Unless that is Format or ResizedFormat, it also returns
+// ErrDataDir. It changes no file, and must be called before any write to the directory: merely opening a RocksDB
+// database for writing replaces its manifest and its log.
 //
 // It returns 0 and no error if the directory has no database yet, or is so corrupt that its format cannot be read. The
 // caller must handle both cases.
@@ -46,10 +50,11 @@ func CheckFormat(dir string) (format int, err error) {
 	return stated.Format, formatError(dir, stated.Format)
 }
 
-// formatError explains why a data directory of the given format is rejected and what to do. It is nil for Format.
+// formatError explains why a data directory of the given format is rejected and what to do. It is nil for a
+// supported format.
 func formatError(dir string, format int) error {
 	switch {
-	case format == Format:
+	case format == Format || format == ResizedFormat:
 		return nil
 	case format == MigratableFormat:
 		return fmt.Errorf("%w: %s has format %d, but this program reads format %d: stop the cluster and run "+
@@ -59,8 +64,8 @@ func formatError(dir string, format int) error {
 			"open it with the older program that wrote it", ErrDataDir, dir, format, Format)
 	}
 
-	return fmt.Errorf("%w: %s has format %d, which this program is too old to read (it reads format %d): "+
-		"open it with the newer program that wrote it", ErrDataDir, dir, format, Format)
+	return fmt.Errorf("%w: %s has format %d, which this program is too old to read (it reads formats %d and %d): "+
+		"open it with the newer program that wrote it", ErrDataDir, dir, format, Format, ResizedFormat)
 }
 
 // peekIdentity opens the database in dir read-only and returns its identity, or nil if it has none. foreign is true if

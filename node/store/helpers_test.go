@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 
+	"github.com/linxGnu/grocksdb"
+
 	"tandem/shard"
 )
 
@@ -49,3 +51,6 @@ func heldBy(l shard.Layout, node int) []int {
 	}
 	return held
 }
+
+// firstHandle returns the column family of shard 0.
+func firstHandle(db DB) *grocksdb.ColumnFamilyHandle { return db.families[0].Load().handle }

@@ -27,7 +27,7 @@ type Identity struct {
 	Format  int    `json:"format"`
 	Cluster string `json:"cluster"`
 	Node    string `json:"node"`
-	Ring    string `json:"ring"` // the nodes' names in order, joined by ","
+	Ring    string `json:"ring"` // the founders' names in order, joined by ","; unreliable if the node joined later
 	Shards  int    `json:"shards"`
 	Store   string `json:"store"` // the store id, a random UUID
 	// Generation counts how often the store has rejoined Raft because its Raft state could no longer be trusted.
@@ -36,10 +36,14 @@ type Identity struct {
 	// that an operator has allowed to replace a lost store. When such a store rejoins Raft, its generation becomes
 	// Before+1.
 	Before uint8 `json:"before,omitempty"`
+	// Slot is the node's number. It is set exactly in ResizedFormat; in Format, the number is the position in Ring.
+	Slot *int `json:"slot,omitempty"`
 }
 
 // Claim checks that the data directory belongs to the node described by want, and returns the stored identity. A new
 // directory gets that identity, with a new store id. It returns ErrOtherSettings if the identities differ.
+//
+// The rings are not compared if the directory has ResizedFormat, or if want has no ring because the node is joining.
 func Claim(db DB, want Identity) (Identity, error) {
 	value, err := GetLocal(db, identityKey)
 	if err != nil {
@@ -50,18 +54,20 @@ func Claim(db DB, want Identity) (Identity, error) {
 		return want, WriteIdentity(db, want)
 	}
 
-	var have Identity
-	if err := json.Unmarshal(value, &have); err != nil {
-		return have, fmt.Errorf("%w: decoding its identity: %w", ErrDataDir, err)
-	}
-	if have.Format != want.Format {
-		return have, formatError(db.dir, have.Format)
+	have, err := decodeIdentity(db.dir, value)
+	if err != nil {
+		return have, err
 	}
 
-	// Store, Generation and Before do not come from the configuration, so exclude them from the comparison.
+	// Exclude from the comparison what does not come from the configuration.
+	want.Format = have.Format
 	want.Store = have.Store
 	want.Generation = have.Generation
 	want.Before = have.Before
+	want.Slot = have.Slot
+	if have.Format == ResizedFormat || want.Ring == "" {
+		want.Ring = have.Ring
+	}
 	if have == want {
 		return have, nil
 	}
@@ -94,18 +100,60 @@ func PartialRing(names []string, node string) string {
 	return strings.Join(partial, ",")
 }
 
-// ReadIdentity returns the stored identity. A read error wraps ErrStore. The error for a missing or malformed identity
-// does not.
+// ReadIdentity returns the stored identity. A read error wraps ErrStore. The error for an identity that is missing,
+// malformed or of an unsupported format wraps ErrDataDir.
 func ReadIdentity(db DB) (Identity, error) {
 	value, err := GetLocal(db, identityKey)
 	if err != nil {
 		return Identity{}, err
 	}
 
-	var identity Identity
-	err = json.Unmarshal(value, &identity)
+	return decodeIdentity(db.dir, value)
+}
 
-	return identity, err
+// decodeIdentity decodes and validates the identity of the data directory dir.
+func decodeIdentity(dir string, value []byte) (Identity, error) {
+	var identity Identity
+	if err := json.Unmarshal(value, &identity); err != nil {
+		return identity, fmt.Errorf("%w: decoding its identity: %w", ErrDataDir, err)
+	}
+	if err := formatError(dir, identity.Format); err != nil {
+		return identity, err
+	}
+
+	slot, hasSlot := SlotOf(identity)
+	if hasSlot != (identity.Format == ResizedFormat) || slot < 0 || slot >= shard.MaxNodes {
+		return identity, fmt.Errorf("%w: its identity must have a slot from 0 to %d in format %d, and none in format %d: %s",
+			ErrDataDir, shard.MaxNodes-1, ResizedFormat, Format, value)
+	}
+
+	return identity, nil
+}
+
+// AssignSlot durably converts the directory to ResizedFormat, with the given node number, and returns the new identity.
+// Earlier releases cannot open the directory afterwards.
+func AssignSlot(db DB, identity Identity, slot int) (Identity, error) {
+	if slot < 0 || slot >= shard.MaxNodes {
+		return identity, fmt.Errorf("assigning slot %d: expected 0 to %d", slot, shard.MaxNodes-1)
+	}
+
+	assigned := identity
+	assigned.Format = ResizedFormat
+	assigned.Slot = &slot
+	if err := WriteIdentity(db, assigned); err != nil {
+		return identity, err
+	}
+
+	return assigned, nil
+}
+
+// SlotOf returns the node number in an identity. ok is false unless the identity has ResizedFormat.
+func SlotOf(identity Identity) (slot int, ok bool) {
+	if identity.Slot == nil {
+		return 0, false
+	}
+
+	return *identity.Slot, true
 }
 
 // WriteIdentity durably stores an identity.
@@ -153,7 +201,7 @@ func RecordStart(db DB, nonce uint64) (start views.Start, former []uint64, err e
 	return start, former, PutLocal(db, startKey, value)
 }
 
-// MemberID returns the Raft member id of a store whose node has position self in the ring.
+// MemberID returns the Raft member id of a store whose node has the number self.
 func MemberID(self int, identity Identity) (uint64, error) {
 	storeID, err := uuid.Parse(identity.Store)
 	if err != nil {

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/linxGnu/grocksdb"
+
+	"tandem/shard"
 )
 
 // The start number and the nonces are flushed immediately, so they do not depend on any log.
@@ -138,7 +140,7 @@ func TestDirectoryOfAnotherNodeIsRejected(t *testing.T) {
 	}
 
 	// A directory of another format is rejected unchanged.
-	for format, says := range map[int]string{Format - 1: "no longer reads", Format + 1: "too old to read"} {
+	for format, says := range map[int]string{Format - 1: "no longer reads", ResizedFormat + 1: "too old to read"} {
 		other := first
 		other.Format = format
 		value, err := json.Marshal(other)
@@ -156,14 +158,72 @@ func TestDirectoryOfAnotherNodeIsRejected(t *testing.T) {
 	if err = errors.Join(err, PutLocal(db, identityKey, value)); err != nil {
 		t.Fatal(err)
 	}
-	for _, other := range []Identity{{Format, "else", "db-0", "db-0,db-1,db-2", 24, "", 0, 0},
-		{Format, "test", "db-1", "db-0,db-1,db-2", 24, "", 0, 0},
-		{Format, "test", "db-0", "db-0,db-1,db-2,db-3", 24, "", 0, 0},
-		{Format, "test", "db-0", "db-1,db-0,db-2", 24, "", 0, 0},
-		{Format, "test", "db-0", "db-0,db-1,db-2", 48, "", 0, 0}} {
+	for _, other := range []Identity{{Format, "else", "db-0", "db-0,db-1,db-2", 24, "", 0, 0, nil},
+		{Format, "test", "db-1", "db-0,db-1,db-2", 24, "", 0, 0, nil},
+		{Format, "test", "db-0", "db-0,db-1,db-2,db-3", 24, "", 0, 0, nil},
+		{Format, "test", "db-0", "db-1,db-0,db-2", 24, "", 0, 0, nil},
+		{Format, "test", "db-0", "db-0,db-1,db-2", 48, "", 0, 0, nil}} {
 		if _, err := Claim(db, other); err == nil || !strings.Contains(err.Error(),
 			"was created for node db-0 in the ring db-0,db-1,db-2 (") {
 			t.Errorf("claim as %+v: got %v, want an error that names the stored identity", other, err)
+		}
+	}
+}
+
+func TestResizedDirectoryKeepsItsSlotAndIgnoresTheRing(t *testing.T) {
+	c := Options{Data: t.TempDir(), Shards: 24, CacheMB: 8}
+	db, err := openForTest(c)
+	mustDo(t, err)
+	mine := Identity{Format: Format, Cluster: "test", Node: "db-0", Ring: "db-0,db-1,db-2", Shards: 24}
+	first, err := Claim(db, mine)
+	mustDo(t, err)
+
+	stored, err := GetLocal(db, identityKey)
+	if _, ok := SlotOf(first); ok || err != nil || bytes.Contains(stored, []byte("slot")) {
+		t.Errorf("a new directory has the identity %s, error %v; want no slot", stored, err)
+	}
+
+	joining := mine
+	joining.Ring = ""
+	if got, err := Claim(db, joining); err != nil || got != first {
+		t.Errorf("claim without a ring: got %+v, error %v; want %+v", got, err, first)
+	}
+
+	for _, slot := range []int{-1, shard.MaxNodes} {
+		if _, err := AssignSlot(db, first, slot); err == nil {
+			t.Errorf("slot %d was accepted", slot)
+		}
+	}
+	_, err = AssignSlot(db, first, 0)
+	mustDo(t, err)
+	Close(db)
+
+	if format, err := CheckFormat(c.Data); format != ResizedFormat || err != nil {
+		t.Fatalf("got format %d, error %v; want %d", format, err, ResizedFormat)
+	}
+	db, err = openForTest(c)
+	mustDo(t, err)
+
+	mine.Ring = "db-3,db-0,db-1,db-2"
+	got, err := Claim(db, mine)
+	if slot, ok := SlotOf(got); err != nil || slot != 0 || !ok || got.Ring != first.Ring || got.Store != first.Store {
+		t.Errorf("claim with another ring: got %+v, error %v; want the stored identity with slot 0", got, err)
+	}
+
+	for _, other := range []Identity{
+		{Format: Format, Cluster: "else", Node: "db-0", Shards: 24},
+		{Format: Format, Cluster: "test", Node: "db-1", Shards: 24},
+		{Format: Format, Cluster: "test", Node: "db-0", Shards: 48},
+	} {
+		if _, err := Claim(db, other); !errors.Is(err, ErrOtherSettings) {
+			t.Errorf("claim as %+v: got %v, want ErrOtherSettings", other, err)
+		}
+	}
+
+	for _, malformed := range []string{`{"format":6}`, `{"format":5,"slot":1}`, `{"format":6,"slot":64}`} {
+		mustDo(t, PutLocal(db, identityKey, []byte(malformed)))
+		if _, err := Claim(db, mine); !errors.Is(err, ErrDataDir) || !strings.Contains(err.Error(), "must have a slot") {
+			t.Errorf("identity %s: got %v, want an error about the slot", malformed, err)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"tandem/node/wal"
 	"tandem/shard"
@@ -32,7 +33,7 @@ type Log struct {
 	// The fields below describe what this process has written. They go into the shard.BatchHead of each batch.
 	start   uint64   // the store's start number (see RecordStart)
 	batches uint64   // number of batches written
-	held    []int    // the shards that the node has replicas of
+	held    []int    // the shards that the store had at start-up, and those written since
 	totals  []uint64 // number of parts written, indexed by shard; Raft's are at shard.RaftShard
 }
 
@@ -117,6 +118,8 @@ func EncodeBatch(db DB, l Log, parts []Part, buffer []byte) (Log, []byte) {
 		shards[i] = parts[i].Shard
 		if parts[i].Raft {
 			shards[i] = shard.RaftShard
+		} else if l.totals[shards[i]] == 0 && !slices.Contains(l.held, shards[i]) {
+			l.held = append(slices.Clip(l.held), shards[i])
 		}
 	}
 	head := shard.CountParts(l.start, l.batches, shards, l.held, l.totals)

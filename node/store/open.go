@@ -3,6 +3,7 @@ package store
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/linxGnu/grocksdb"
 )
@@ -74,9 +75,9 @@ func Open(c Options, lenient, compactions, create bool) (DB, error) {
 // Close closes a database that is no longer in use, and releases its lock. A serving node never calls Close, and simply
 // exits.
 func Close(db DB) {
-	for _, family := range append(slices.Clone(db.families), db.raft) {
-		if family != nil {
-			family.Destroy()
+	for i := range len(db.families) + 1 {
+		if family := familyAt(db, i); family != nil {
+			family.handle.Destroy()
 		}
 	}
 
@@ -137,8 +138,7 @@ func newDB(c Options, o *grocksdb.Options, rocks *grocksdb.DB, names []string,
 	db := DB{
 		dir:        c.Data,
 		rocks:      rocks,
-		families:   make([]*grocksdb.ColumnFamilyHandle, c.Shards),
-		ids:        make([]uint32, c.Shards),
+		families:   make([]atomic.Pointer[family], c.Shards),
 		options:    o,
 		read:       grocksdb.NewDefaultReadOptions(),
 		cachedRead: grocksdb.NewDefaultReadOptions(),
@@ -156,10 +156,9 @@ func newDB(c Options, o *grocksdb.Options, rocks *grocksdb.DB, names []string,
 
 		switch {
 		case isShard && s < c.Shards:
-			db.families[s] = handle
-			db.ids[s] = handle.ID()
+			db.families[s].Store(&family{handle: handle, id: handle.ID()})
 		case name == raftFamily:
-			db.raft = handle
+			db.raft = &family{handle: handle, id: handle.ID()}
 			db.raftID = handle.ID()
 		case name == "default":
 			handle.Destroy() // the default family needs no handle, and closing RocksDB with one open would abort

@@ -122,10 +122,13 @@ func RecoverLog[T any](db DB, dir string, acc T, fold func(T, []byte) T) (wal.Re
 
 	// Collect what wal.End needs to compare the WAL with the database. The WAL must reach the database's last applied
 	// batch, and may refer only to column families that the database has or once had.
+	newestFamily, err := highestDropped(db)
+	if err != nil {
+		return recovery, acc, err
+	}
 	applied, err := Applied(db)
 
 	var tables wal.Tables
-	var newestFamily uint32
 	for family, sequence := range applied {
 		tables.Last = max(tables.Last, sequence)
 		newestFamily = max(newestFamily, family)

@@ -3,6 +3,7 @@ package store
 import (
 	"encoding/binary"
 	"fmt"
+	"runtime"
 
 	"tandem/node/wal"
 	"tandem/shard"
@@ -18,15 +19,14 @@ func Applied(db DB) (map[uint32]uint64, error) {
 			continue
 		}
 
-		id := db.raftID
 		key := raftAppliedKey
 		if i < len(db.families) {
-			id = db.ids[i]
 			key = MetaApplied
 		}
-		applied[id] = 0
+		applied[family.id] = 0
 
-		value, err := db.rocks.GetCF(db.read, family, []byte(key))
+		value, err := db.rocks.GetCF(db.read, family.handle, []byte(key))
+		runtime.KeepAlive(family)
 		if IsCorruption(err) {
 			continue
 		}
@@ -35,7 +35,7 @@ func Applied(db DB) (map[uint32]uint64, error) {
 		}
 
 		if len(value.Data()) == 8 {
-			applied[id] = binary.BigEndian.Uint64(value.Data())
+			applied[family.id] = binary.BigEndian.Uint64(value.Data())
 		}
 		value.Free()
 	}

@@ -68,7 +68,7 @@ func leveledStore(t *testing.T) leveled {
 	if err != nil {
 		t.Fatal(err)
 	}
-	smallTables(t, db, db.families[0])
+	smallTables(t, db, firstHandle(db))
 
 	l := leveled{db: db, live: map[string]uint64{}}
 	for i := range 400 {
@@ -99,7 +99,7 @@ func leveledStore(t *testing.T) leveled {
 	down := grocksdb.NewCompactRangeOptions()
 	down.SetChangeLevel(true)
 	down.SetTargetLevel(3)
-	db.rocks.CompactRangeCFOpt(db.families[0], grocksdb.Range{}, down)
+	db.rocks.CompactRangeCFOpt(firstHandle(db), grocksdb.Range{}, down)
 
 	clear(l.live)
 	*counts = Buckets{}
@@ -228,7 +228,7 @@ func TestACompactionNeverDropsKeysAfterAReadError(t *testing.T) {
 	for _, level := range []int{1, 3} {
 		name := tablesAt(l.db, familyName(0), level)[1].Name
 		db := corruptCopy(t, l.db, name, firstBlock)
-		db.rocks.CompactRangeCF(db.families[0], grocksdb.Range{})
+		db.rocks.CompactRangeCF(firstHandle(db), grocksdb.Range{})
 
 		isCorrupt := func(f grocksdb.LiveFileMetadata) bool { return f.Name == name }
 		if !slices.ContainsFunc(tablesAt(db, familyName(0), level), isCorrupt) {
@@ -236,7 +236,7 @@ func TestACompactionNeverDropsKeysAfterAReadError(t *testing.T) {
 		}
 
 		flipIn(t, filepath.Join(db.dir, name), firstBlock)
-		db.rocks.CompactRangeCF(db.families[0], grocksdb.Range{})
+		db.rocks.CompactRangeCF(firstHandle(db), grocksdb.Range{})
 		if failed := checkGets(t, db, l); failed > 0 || len(tablesAt(db, familyName(0), 1)) > 0 {
 			t.Errorf("level %d: %d reads fail, or the second compaction has failed", level, failed)
 		}

@@ -45,7 +45,7 @@ func TestFilesThatCannotBeOpened(t *testing.T) {
 				db, err = AddFamilies(db, []int{2})
 			}
 			if err == nil {
-				err = db.rocks.SetOptionsCF(db.families[2], []string{"target_file_size_base"}, []string{"262144"})
+				err = db.rocks.SetOptionsCF(db.families[2].Load().handle, []string{"target_file_size_base"}, []string{"262144"})
 			}
 			write := func(parts ...Part) {
 				t.Helper()
@@ -60,11 +60,11 @@ func TestFilesThatCannotBeOpened(t *testing.T) {
 				}
 			}
 			write(someUsers(db, 1, 1500, true)) // wiped below
-			db.rocks.CompactRangeCF(db.families[2], grocksdb.Range{})
+			db.rocks.CompactRangeCF(db.families[2].Load().handle, grocksdb.Range{})
 			write(WipePart(2, FamilyID(db, 2)))
 			write(someUsers(db, 2001, 3500, true))
 			if below {
-				db.rocks.CompactRangeCF(db.families[2], grocksdb.Range{})
+				db.rocks.CompactRangeCF(db.families[2].Load().handle, grocksdb.Range{})
 			}
 			write(someUsers(db, 4001, 4010, false))
 			files := filesOfShard(db, below)

@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"fmt"
+	"runtime"
 
 	"github.com/linxGnu/grocksdb"
 )
@@ -16,7 +17,7 @@ import (
 // that the range deletion of a WipePart has deleted. So keys and values come from the iterator that ignores range
 // deletions, and the second iterator only shows whether a key was wiped.
 type Scan struct {
-	all     *grocksdb.Iterator // ignores range deletions
+	all     *grocksdb.Iterator // ignores range deletions; nil if the shard has no column family
 	live    *grocksdb.Iterator // applies range deletions; nil in a scan from OpenRawScan
 	options [2]*grocksdb.ReadOptions
 }
@@ -25,6 +26,12 @@ const scanReadahead = 256 << 10
 
 // OpenScan opens a scan of shard s, which takes a few microseconds.
 func OpenScan(db DB, s int) Scan {
+	f := db.families[s].Load()
+	if f == nil {
+		return Scan{}
+	}
+	defer runtime.KeepAlive(f) // from then on, the iterators keep the column family's files open
+
 	all := grocksdb.NewDefaultReadOptions()
 	all.SetIgnoreRangeDeletions(true)
 	all.SetReadaheadSize(scanReadahead)
@@ -38,8 +45,8 @@ func OpenScan(db DB, s int) Scan {
 	for {
 		sequence := db.rocks.GetLatestSequenceNumber()
 		scan := Scan{
-			all:     db.rocks.NewIteratorCF(all, db.families[s]),
-			live:    db.rocks.NewIteratorCF(live, db.families[s]),
+			all:     db.rocks.NewIteratorCF(all, f.handle),
+			live:    db.rocks.NewIteratorCF(live, f.handle),
 			options: [2]*grocksdb.ReadOptions{all, live},
 		}
 		if db.rocks.GetLatestSequenceNumber() == sequence {
@@ -54,12 +61,20 @@ func OpenScan(db DB, s int) Scan {
 // OpenRawScan opens a scan that ignores range deletions, for a shard that UnreadableShards has reported. The scan
 // therefore returns keys that a WipePart has deleted, if a readable file still has them.
 func OpenRawScan(db DB, s int) Scan {
-	return Scan{all: db.rocks.NewIteratorCF(db.rawRead, db.families[s])}
+	f := db.families[s].Load()
+	if f == nil {
+		return Scan{}
+	}
+	defer runtime.KeepAlive(f)
+
+	return Scan{all: db.rocks.NewIteratorCF(db.rawRead, f.handle)}
 }
 
 // CloseScan closes a scan.
 func CloseScan(scan Scan) {
-	scan.all.Close()
+	if scan.all != nil {
+		scan.all.Close()
+	}
 	if scan.live == nil {
 		return
 	}
@@ -90,6 +105,9 @@ func NewWalk(scan Scan, start []byte) Walk { return Walk{scan: scan, start: star
 func Advance(w *Walk) bool {
 	all := w.scan.all
 	live := w.scan.live
+	if all == nil {
+		return false
+	}
 
 	if w.started {
 		all.Next()
@@ -151,6 +169,10 @@ func WalkScan(scan Scan, start []byte, visit func(key, value []byte) bool) error
 
 // GetFrom returns a copy of a key's value as of the time when the scan was opened, or nil if there is none.
 func GetFrom(scan Scan, key []byte) ([]byte, error) {
+	if scan.all == nil {
+		return nil, nil
+	}
+
 	for _, it := range [...]*grocksdb.Iterator{scan.all, scan.live} {
 		if it == nil {
 			continue

@@ -3,6 +3,7 @@ package store
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 
 	"github.com/linxGnu/grocksdb"
@@ -71,4 +72,20 @@ func ReadStats(db DB) Figures {
 	}
 
 	return f
+}
+
+// ShardBytes returns the size of the table files and memtables of shard s, or 0 if it has no column family. It reads no
+// file.
+func ShardBytes(db DB, s int) uint64 {
+	f := db.families[s].Load()
+	if f == nil {
+		return 0
+	}
+
+	// Read the memtables' size first, so that a concurrent flush counts its data twice instead of not at all.
+	memtables, _ := db.rocks.GetIntPropertyCF("rocksdb.cur-size-all-mem-tables", f.handle)
+	files, _ := db.rocks.GetIntPropertyCF("rocksdb.live-sst-files-size", f.handle)
+	runtime.KeepAlive(f)
+
+	return memtables + files
 }

@@ -48,7 +48,7 @@ func TestAScanNeverHidesAnUnreadableFile(t *testing.T) {
 func TestAScanNeverReturnsOlderVersions(t *testing.T) {
 	t.Parallel()
 	l := leveledStore(t)
-	family := l.db.families[0]
+	family := firstHandle(l.db)
 	l.db.rocks.CompactRangeCF(family, grocksdb.Range{})
 
 	for round := range uint64(4) { // the fourth file makes a compaction of level 0 due
@@ -81,7 +81,7 @@ func TestAScanNeverReturnsOlderVersions(t *testing.T) {
 func TestAScanIsCheckedAgainstTheCounts(t *testing.T) {
 	t.Parallel()
 	l := leveledStore(t)
-	family := l.db.families[0]
+	family := firstHandle(l.db)
 	value := encodeValue(nil, &shard.Entry{})
 
 	for _, key := range [][]byte{shard.AppendKey(nil, 0, "first"), shard.AppendKey(nil, 255, "last")} {

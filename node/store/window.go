@@ -16,8 +16,13 @@ import (
 // SnapshotTime returns when shard s last finished receiving a snapshot, in ns on the node's clock. It returns 0 if the
 // shard never received a snapshot, or is receiving one now.
 func SnapshotTime(db DB, s int) (int64, error) {
-	value, err := db.rocks.GetCF(db.read, db.families[s], []byte(MetaWindow))
-	runtime.KeepAlive(db.families[s]) // see SwitchFamily
+	f := db.families[s].Load()
+	if f == nil {
+		return 0, nil
+	}
+
+	value, err := db.rocks.GetCF(db.read, f.handle, []byte(MetaWindow))
+	runtime.KeepAlive(f)
 	if err != nil {
 		return 0, fmt.Errorf("%w: reading the request-id window of shard %d: %w", ErrStore, s, err)
 	}
@@ -39,8 +44,12 @@ func EraseWindow(db DB, s int, stamp int64) (erased bool, err error) {
 	options.SetFillCache(false)
 	options.SetIterateUpperBound([]byte{MetaPrefix, MetaWindow[1] + 1})
 
-	family := db.families[s]
-	defer runtime.KeepAlive(family)
+	f := db.families[s].Load()
+	if f == nil {
+		return false, nil
+	}
+	defer runtime.KeepAlive(f)
+	family := f.handle
 
 	it := db.rocks.NewIteratorCF(options, family)
 	defer it.Close()

@@ -1,0 +1,167 @@
+package disk
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/nodetest"
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+// startDisk runs the loops that write to a store, and returns the channel on which they report to the replicas.
+// RunCorruptionMarks is left to the caller.
+func startDisk(t *testing.T, w *bus.Wiring) <-chan []bus.StoredPosition {
+	loop := bus.NewReplicaLoop()
+	w.Loops = []*bus.ReplicaLoop{loop}
+	w.ByShard = slices.Repeat(w.Loops, w.Layout.Shards)
+	w.Marks = map[int]shard.Mark{}
+
+	go RunWAL(&w.Node, &w.Replicas, &w.Storage, nodetest.BeginWAL(t, w))
+	go RunRocksDB(&w.Storage)
+
+	return loop.Stored
+}
+
+// awaitReports returns the next n reports that parts were stored, as "shard:LSN" or "shard:wiped".
+func awaitReports(t *testing.T, stored <-chan []bus.StoredPosition, n int) string {
+	t.Helper()
+
+	var reports []string
+	for len(reports) < n {
+		select {
+		case positions := <-stored:
+			for _, p := range positions {
+				if p.Wiped {
+					reports = append(reports, fmt.Sprintf("%d:wiped", p.Shard))
+				} else if !p.AlreadyReported {
+					reports = append(reports, fmt.Sprintf("%d:%d", p.Shard, p.LSN))
+				}
+			}
+		case <-time.After(time.Minute):
+			t.Fatalf("got reports %v, want %d", reports, n)
+		}
+	}
+	return strings.Join(reports, " ")
+}
+
+func dropPart(s int) store.Part {
+	return store.Part{Shard: s, Wiped: true, Renewed: true, AtOnce: true}
+}
+
+func writePart(db store.DB, s int, lsn uint64) store.Part {
+	return store.EntriesPart(nodetest.EmptyCopy(db, s), []shard.Entry{nodetest.Entry(s, lsn, 1)}, true, 1)
+}
+
+// hasWrite reports whether RocksDB has the user that writePart creates.
+func hasWrite(t *testing.T, db store.DB, s int, lsn uint64) bool {
+	id := nodetest.Entry(s, lsn, 1).ID
+	_, bucket := shard.ShardOf(nodetest.Layout, id)
+	value, err := store.GetUser(db, s, shard.AppendKey(nil, bucket, id))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return value != nil
+}
+
+// The test holds up the drop by not saving the corruption marks.
+func TestOtherShardsAreWrittenDuringADrop(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0, 2, 3)
+	stored := startDisk(t, w)
+
+	w.Disk <- []store.Part{writePart(w.DB, 0, 9), dropPart(0), writePart(w.DB, 0, 1), store.WipePart(3, 0)}
+	if got := awaitReports(t, stored, 1); got != "0:9" {
+		t.Fatalf("before the drop: got %q", got)
+	}
+
+	for lsn := uint64(1); lsn <= 3*bus.RocksDBQueueSize; lsn++ {
+		w.Disk <- []store.Part{writePart(w.DB, 2, lsn)}
+		if got, want := awaitReports(t, stored, 1), fmt.Sprint("2:", lsn); got != want {
+			t.Fatalf("during the drop: got %q, want %q", got, want)
+		}
+	}
+
+	go RunCorruptionMarks(&w.Node, &w.Storage)
+	if got := awaitReports(t, stored, 3); got != "0:wiped 0:1 3:wiped" {
+		t.Fatalf("after the drop: got %q", got)
+	}
+
+	nodetest.AwaitRocksDB(t, &w.Storage)
+	if hasWrite(t, w.DB, 0, 9) || !hasWrite(t, w.DB, 0, 1) || !hasWrite(t, w.DB, 2, 1) {
+		t.Error("want exactly the write before the drop to be gone")
+	}
+}
+
+// These parts are serialized for column family 0, in which a wipe would delete the store's identity.
+func TestFirstPartCreatesTheFamily(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
+	stored := startDisk(t, w)
+	go RunCorruptionMarks(&w.Node, &w.Storage)
+	if err := store.PutLocal(w.DB, store.GraceKey, []byte("kept")); err != nil {
+		t.Fatal(err)
+	}
+
+	w.Disk <- []store.Part{dropPart(4), store.WipePart(4, 0), writePart(w.DB, 4, 1), store.WipePart(5, 0)}
+	if got := awaitReports(t, stored, 4); got != "4:wiped 4:wiped 4:1 5:wiped" {
+		t.Fatalf("got %q", got)
+	}
+
+	local, err := store.GetLocal(w.DB, store.GraceKey)
+	if string(local) != "kept" || !slices.Equal(store.Shards(w.DB), []int{4, 5}) || !hasWrite(t, w.DB, 4, 1) {
+		t.Errorf("got local key %q, error %v, shards %v; want the write in a new family", local, err, store.Shards(w.DB))
+	}
+}
+
+func TestDropFreesTheFilesAndLogsOnlyDamage(t *testing.T) {
+	dir := t.TempDir()
+	w := nodetest.Wiring(t, dir, nodetest.Layout, 0, 0, 2)
+	var log bytes.Buffer
+	w.Log = slog.New(slog.NewTextHandler(&log, nil))
+	stored := startDisk(t, w)
+	go RunCorruptionMarks(&w.Node, &w.Storage)
+
+	w.Disk <- []store.Part{writePart(w.DB, 0, 1)}
+	awaitReports(t, stored, 1)
+	nodetest.AwaitRocksDB(t, &w.Storage)
+	if err := store.FlushShard(w.DB, 0); err != nil {
+		t.Fatal(err)
+	}
+
+	table := filepath.Join(dir, store.TablesOf(w.DB, 0).Names[0])
+	isOpen := func() bool {
+		links, _ := filepath.Glob("/proc/self/fd/*")
+		return slices.ContainsFunc(links, func(link string) bool {
+			path, _ := os.Readlink(link)
+			return strings.HasPrefix(path, table)
+		})
+	}
+	if !isOpen() {
+		t.Fatalf("%s is not open", table)
+	}
+
+	w.Disk <- []store.Part{dropPart(0)}
+	awaitReports(t, stored, 1)
+	if log.Len() > 0 {
+		t.Errorf("dropping an intact replica logged %q", &log)
+	}
+	for deadline := time.Now().Add(time.Minute); isOpen(); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("%s is still open", table)
+		}
+	}
+
+	w.Corruption <- bus.CorruptionReport{Shard: 2, Mark: shard.Mark{Copy: store.FamilyID(w.DB, 2), Reason: "test"}}
+	w.Disk <- []store.Part{dropPart(2)}
+	awaitReports(t, stored, 1)
+	if marks, err := store.ReadMarks(dir); len(marks) > 0 || !strings.Contains(log.String(), "is damaged") {
+		t.Errorf("after dropping a corrupt replica: got marks %v, error %v, log %q", marks, err, &log)
+	}
+}

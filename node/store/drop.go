@@ -1,0 +1,135 @@
+package store
+
+import (
+	"encoding/binary"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"time"
+)
+
+// droppedKey is the local key that stores the highest id of a dropped column family, in 4 bytes. It is written only if
+// no other column family has a higher id. Without it, a crash between dropping that column family and creating its
+// successor would leave a WAL that seems newer than the database (see RecoverLog).
+const droppedKey = "dropped"
+
+// RecreateFamily gives shard s an empty column family, in all copies of db. If the shard had one, its files are
+// deleted without being read. After a crash the shard has the old column family, the new one, or none.
+//
+// It must not run concurrently with itself or with writes to the shard. Writes to other shards wait for it, because
+// RocksDB meanwhile syncs its manifest and rewrites its OPTIONS file.
+//
+// Reads in progress and open scans continue on the old column family, whose files stay open for them. released is
+// closed once only scans can still be using it; pass it to AwaitRelease.
+func RecreateFamily(db DB, s int) (released <-chan struct{}, err error) {
+	name := familyName(s)
+	old := db.families[s].Load()
+
+	if old != nil {
+		if old.id > db.raftID && old.id == slices.Max(FamilyIDs(db)) {
+			if err := PutLocal(db, droppedKey, binary.BigEndian.AppendUint32(nil, old.id)); err != nil {
+				return nil, err
+			}
+		}
+
+		files := db.rocks.GetLiveFilesMetaData()
+		if err := db.rocks.DropColumnFamily(old.handle); err != nil {
+			return nil, fmt.Errorf("%w: dropping column family %s: %w", ErrStore, name, err)
+		}
+
+		// Remove the files now. RocksDB would keep them until the last scan is closed, and users that are deleted later
+		// would remain in them. A file that cannot be removed now is removed then, or at the next start.
+		for _, f := range files {
+			if f.ColumnFamilyName == name {
+				_ = os.Remove(filepath.Join(db.dir, f.Name))
+			}
+		}
+	}
+
+	created, err := createFamily(db, name)
+	if err != nil {
+		return nil, err
+	}
+	db.families[s].Store(created)
+
+	destroyed := make(chan struct{})
+	if old == nil {
+		close(destroyed)
+		return destroyed, nil
+	}
+
+	runtime.SetFinalizer(old, func(f *family) {
+		f.handle.Destroy()
+		close(destroyed)
+	})
+
+	return destroyed, nil
+}
+
+// AwaitRelease waits until the column family that RecreateFamily replaced is released. That frees its disk space, or
+// leaves this to the last open scan. It must precede Close.
+//
+// The release needs a garbage collection, which an idle process runs only every two minutes. So AwaitRelease forces one
+// after the given time, and then at growing intervals.
+func AwaitRelease(released <-chan struct{}, patience time.Duration) {
+	for {
+		select {
+		case <-released:
+			return
+		case <-time.After(patience):
+			runtime.GC()
+			patience = min(2*patience+time.Millisecond, 10*time.Second)
+		}
+	}
+}
+
+// highestDropped returns the value of droppedKey, or 0 if it is not set.
+func highestDropped(db DB) (uint32, error) {
+	value, err := GetLocal(db, droppedKey)
+	if err != nil || value == nil {
+		return 0, err
+	}
+	if len(value) != 4 {
+		return 0, fmt.Errorf("%w: its record of dropped replicas has %d bytes, expected 4", ErrDataDir, len(value))
+	}
+
+	return binary.BigEndian.Uint32(value), nil
+}
+
+// Retarget returns a shard's part with its records addressed to the given column family. A part that was serialized
+// while its shard was being dropped names the old column family, or none (id 0, which is that of the local keys).
+func Retarget(p Part, family uint32) Part {
+	var moved []byte
+	copied := 0 // the bytes of p.Bytes before this offset are in moved
+
+	for rest := p.Bytes; len(rest) > 0; {
+		tag := rest[0]
+		rest = rest[1:]
+
+		if hasFamily(tag) {
+			named, n := binary.Uvarint(rest)
+			if named == uint64(family) { // all records of a part name the same column family
+				return p
+			}
+
+			offset := len(p.Bytes) - len(rest)
+			moved = append(moved, p.Bytes[copied:offset]...)
+			moved = binary.AppendUvarint(moved, uint64(family))
+			copied = offset + n
+			rest = rest[n:]
+		}
+
+		size, n := binary.Uvarint(rest) // of the key, or of the part's header
+		rest = rest[n+int(size):]
+		if tag == tagFamilyPut || tag == tagFamilyRange {
+			size, n = binary.Uvarint(rest)
+			rest = rest[n+int(size):]
+		}
+	}
+
+	p.Bytes = append(moved, p.Bytes[copied:]...)
+
+	return p
+}

@@ -1,0 +1,190 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"tandem/shard"
+	"tandem/shard/replica"
+)
+
+// unlinkedTables counts the table files of a store that are deleted, but still open and therefore on disk.
+func unlinkedTables(t *testing.T, db DB) (count int) {
+	t.Helper()
+	links, err := filepath.Glob("/proc/self/fd/*")
+	mustDo(t, err)
+
+	for _, link := range links {
+		path, _ := os.Readlink(link)
+		if strings.HasPrefix(path, db.dir) && strings.HasSuffix(path, tableSuffix+" (deleted)") {
+			count++
+		}
+	}
+	return count
+}
+
+func TestDropFreesTheFilesAfterTheLastScan(t *testing.T) {
+	db, _ := layeredShard(t)
+	early := db // like the copies that a node makes at start-up
+	scan := OpenScan(db, 0)
+	before := ShardBytes(db, 0)
+	if files := TablesOf(db, 0).Bytes; before < files || before > files+1<<20 {
+		t.Errorf("got a size of %d bytes, want a little more than the files' %d", before, files)
+	}
+
+	released, err := RecreateFamily(db, 0)
+	mustDo(t, err)
+	AwaitRelease(released, 0)
+
+	if stray, err := StrayTables(db); err != nil || len(stray) > 0 {
+		t.Errorf("got stray files %v, error %v; want none", stray, err)
+	}
+	if users, size := countUsers(t, early), ShardBytes(early, 0); users > 0 || size > before/10 {
+		t.Errorf("a new scan got %d users in %d bytes, want an empty shard", users, size)
+	}
+
+	users := 0
+	mustDo(t, WalkScan(scan, []byte{shard.UserPrefix}, func(_, _ []byte) bool {
+		users++
+		return true
+	}))
+	if users != garbageUsers || unlinkedTables(t, db) == 0 {
+		t.Errorf("the open scan got %d users from %d files, want all users", users, unlinkedTables(t, db))
+	}
+
+	CloseScan(scan)
+	if open := unlinkedTables(t, db); open > 0 {
+		t.Errorf("%d deleted files are still open", open)
+	}
+	Close(early)
+}
+
+func TestReadersSurviveDrops(t *testing.T) {
+	db, _ := layeredShard(t)
+	stop := make(chan struct{})
+	result := make(chan error)
+	go func() {
+		var err error
+		for err == nil {
+			select {
+			case <-stop:
+				result <- nil
+				return
+			default:
+			}
+
+			scan := OpenScan(db, 0)
+			_, getErr := GetUser(db, 0, garbageKey(1))
+			_, sampleErr := SampleShard(db, 0)
+			_, scanErr := GetFrom(scan, garbageKey(1))
+			CachedUser(db, 0, garbageKey(1))
+			Compact(db, 0, shard.AllBuckets())
+			CloseScan(scan)
+			err = errors.Join(getErr, sampleErr, scanErr)
+		}
+		result <- err
+	}()
+
+	for range 10 {
+		released, err := RecreateFamily(db, 0)
+		mustDo(t, err, db.rocks.PutCF(db.write, firstHandle(db), garbageKey(1), nil), FlushShard(db, 0))
+		AwaitRelease(released, 0)
+	}
+	close(stop)
+	mustDo(t, <-result)
+}
+
+func TestShardWithoutAFamilyReadsAsEmpty(t *testing.T) {
+	db, err := openForTest(Options{Data: t.TempDir(), Shards: 3, CacheMB: 8})
+	mustDo(t, err)
+	db, err = AddFamilies(db, []int{2})
+	mustDo(t, err)
+
+	value, getErr := GetUser(db, 0, garbageKey(1))
+	cached, known := CachedUser(db, 0, garbageKey(1))
+	scanned, scanErr := GetFrom(OpenRawScan(db, 0), garbageKey(1))
+	stamp, stampErr := SnapshotTime(db, 0)
+	erased, eraseErr := EraseWindow(db, 0, 1)
+	garbage, garbageErr := GarbageOf(db, 0, 0)
+	sample, sampleErr := SampleShard(db, 0)
+	Compact(db, 0, shard.AllBuckets())
+	mustDo(t, getErr, scanErr, stampErr, eraseErr, garbageErr, sampleErr, FlushShard(db, 0))
+
+	if value != nil || cached != nil || !known || scanned != nil || stamp != 0 || erased || garbage.Bytes > 0 ||
+		sample.Users > 0 || countUsers(t, db) > 0 || ShardBytes(db, 0) > 0 || !slices.Equal(Shards(db), []int{2}) {
+		t.Error("a shard without a column family is not empty")
+	}
+
+	released, err := RecreateFamily(db, 0)
+	mustDo(t, err)
+	<-released
+	if got := Shards(db); !slices.Equal(got, []int{0, 2}) || FamilyID(db, 0) <= FamilyID(db, 2) {
+		t.Errorf("got shards %v with ids %v, want a new column family for shard 0", got, FamilyIDs(db))
+	}
+}
+
+// The WAL refers to the newest column family. A crash after it was dropped, and before its successor was created, must
+// not make the database look older than the WAL.
+func TestCrashInTheMiddleOfADropIsNotCorruption(t *testing.T) {
+	db, l := storeWithSegments(t, 1, 0, func(string, int) {})
+	_, err := RecreateFamily(db, 0)
+	mustDo(t, err)
+	_, err = Commit(db, l, EntriesPart(Copy{testLayout, 0, FamilyID(db, 0), &Buckets{}, nil}, someEntries(), true, 1))
+	mustDo(t, err)
+
+	_, err = RecreateFamily(db, 0)
+	mustDo(t, err, db.rocks.DropColumnFamily(firstHandle(db))) // as if it had never been created
+
+	dir := copyOf(t, db.dir)
+	crashed, err := openForTest(Options{Data: dir, Shards: testLayout.Shards, CacheMB: 8})
+	mustDo(t, err)
+	recovery, _, err := RecoverLog(crashed, dir, 0, nil)
+	mustDo(t, err, Replay(crashed, recovery))
+	if recovery.Damage != "" || HasShard(crashed, 0) {
+		t.Errorf("got damage %q and shards %v, want neither", recovery.Damage, Shards(crashed))
+	}
+
+	_, err = RecreateFamily(crashed, 0)
+	if err != nil || FamilyID(crashed, 0) <= FamilyID(db, 0) {
+		t.Errorf("got id %d, error %v; want an id that was never used", FamilyID(crashed, 0), err)
+	}
+}
+
+// Later batches count the parts of a shard that was added after start-up, so a lost batch can be attributed.
+func TestBatchesCountAnAddedShard(t *testing.T) {
+	db, l := storeWithSegments(t, 1, 0, func(string, int) {})
+	l, _ = EncodeBatch(db, l, []Part{{Shard: 7, Wiped: true}}, nil)
+	_, batch := EncodeBatch(db, l, []Part{ProbePart(nil)}, nil)
+
+	head, _, err := readBatchHead(batch)
+	if err != nil || !slices.Contains(head.Counts, shard.PartCount{Shard: 7, Total: 1}) {
+		t.Errorf("got counts %v, error %v; want one for shard 7", head.Counts, err)
+	}
+}
+
+func TestRetargetEqualsSerializingAgain(t *testing.T) {
+	parts := func(family uint32) []Part {
+		return []Part{
+			EntriesPart(Copy{testLayout, 0, family, &Buckets{}, nil}, someEntries(), true, 1),
+			WipePart(0, family),
+			RecordsPart(Copy{testLayout, 0, family, &Buckets{}, nil}, []shard.Record{{ID: "a"}, {ID: "b"}}),
+			WindowPart(0, family, someEntries(), 1),
+			SnapshotEndPart(0, family, &replica.Effect{LSN: 3}, Buckets{}, 1),
+			{Wiped: true},
+		}
+	}
+
+	for _, ids := range [][2]uint32{{0, 5}, {5, 5}, {127, 128}, {300, 2}} {
+		want := parts(ids[1])
+		for i, part := range parts(ids[0]) {
+			if got := Retarget(part, ids[1]); !bytes.Equal(got.Bytes, want[i].Bytes) {
+				t.Errorf("part %d from family %d to %d: got %x, want %x", i, ids[0], ids[1], got.Bytes, want[i].Bytes)
+			}
+		}
+	}
+}
