@@ -162,6 +162,7 @@ func startGateway(c config, members []proc.Member, layout shard.Layout, source c
 		Config:   restConfig,
 		Router:   nodes,
 		Monitor:  status.Start(nodes, source, exposure(c), m, log),
+		Certs:    source,
 		Gate:     gate,
 		Intake:   intake,
 		Audit:    auditLog,

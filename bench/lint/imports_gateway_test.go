@@ -15,7 +15,9 @@ var gatewayRows = map[string]row{
 	"gateway/tracing":   {imports: with(gatewayBase, "gateway/router")},
 	"gateway/status":    {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/router")},
 	"gateway/rest": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/audit", "gateway/auth",
-		"gateway/admission", "gateway/front", "gateway/router", "gateway/tracing", "gateway/status")},
+		"gateway/admission", "gateway/front", "gateway/router", "gateway/tracing", "gateway/status",
+		"gateway/membership")},
+	"gateway/membership": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/router")},
 
 	"gateway/userfile":           {tool: true, imports: []string{"gateway/api", "gateway/userfile/..."}},
 	"gateway/userfile/source":    {tool: true},
@@ -24,11 +26,14 @@ var gatewayRows = map[string]row{
 	"gateway/userfile/delimited": {tool: true, imports: []string{"gateway/userfile/source"}},
 	"gateway/userfile/object":    {tool: true, imports: []string{"gateway/userfile/fields"}},
 
-	"gateway/client":     {tool: true, imports: []string{"wire/textfile", "gateway/api"}},
-	"gateway/cli":        {tool: true, imports: with(gatewayBase, "gateway/api", "gateway/client", "gateway/userfile/...")},
+	"gateway/client": {tool: true, imports: []string{"wire/textfile", "gateway/api"}},
+	"gateway/cli": {tool: true, imports: with(gatewayBase, "gateway/api", "gateway/client", "gateway/userfile/...",
+		"gateway/nodetext")},
+	"gateway/nodetext":   {tool: true, imports: []string{"wire/proc", "gateway/api"}},
 	"gateway/tandem":     {tool: true, imports: []string{"gateway/cli"}},
 	"gateway/judge":      {tool: true},
 	"gateway/fake":       {imports: gatewayBase},
+	"gateway/faketext":   {imports: gatewayBase},
 	"gateway/apitest":    {imports: []string{"gateway/judge"}},
 	"gateway/routertest": {imports: []string{"gateway/api", "gateway/fake", "gateway/router"}},
 }

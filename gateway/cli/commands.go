@@ -25,7 +25,7 @@ const (
 // Exit codes that several commands share.
 const (
 	ExitIncomplete  = 2 // import and export
-	ExitUnreachable = 3 // user, status and purge
+	ExitUnreachable = 3 // user, status, purge and nodes
 )
 
 // exitFailed is the exit code of a failure that has no code of its own.
@@ -56,6 +56,7 @@ type commands struct {
 	Import     importFlags     `cmd:"" help:"Create users from a file."`
 	Export     exportFlags     `cmd:"" help:"Write all users to a file."`
 	Purge      purgeFlags      `cmd:"" help:"Erase deleted data from the files of all nodes."`
+	Nodes      nodesCommands   `cmd:"" help:"List, add, drain and replace nodes."`
 	Version    versionFlags    `cmd:"" help:"Print the version."`
 	Completion completionFlags `cmd:"" help:"Print a script that completes commands in a shell."`
 
@@ -93,7 +94,8 @@ func Run(args []string, in io.Reader, out, log io.Writer) int {
 func grammarOptions(out, log io.Writer) []kong.Option {
 	return []kong.Option{kong.Name(proc.Program()), kong.Description(description), proc.Envars("TANDEM"),
 		kong.Writers(out, log), kong.Vars{"version": versionLine()}, valueDecoder(parseUserID),
-		valueDecoder(parseExactText), valueDecoder(parseDecimal), valueDecoder(parseEntityTag)}
+		valueDecoder(parseExactText), valueDecoder(parseDecimal), valueDecoder(parseEntityTag),
+		valueDecoder(parseNewNode)}
 }
 
 // cancelOnSignal returns a context that the first SIGINT or SIGTERM cancels. A second signal kills the process.

@@ -160,6 +160,11 @@ func (countFlags) Run(std streams, user *userCommands) error {
 
 // requestFailure wraps a request's error with the exit code for its HTTP status.
 func requestFailure(err error) error {
+	return exitError{failureCode(err), errors.New(printable(err.Error()))}
+}
+
+// failureCode returns the exit code for a request's error.
+func failureCode(err error) int {
 	code := ExitUnreachable
 
 	switch client.StatusOf(err) {
@@ -173,7 +178,7 @@ func requestFailure(err error) error {
 		code = exitFailed
 	}
 
-	return exitError{code, errors.New(printable(err.Error()))}
+	return code
 }
 
 // outputFailure wraps an error from writing the output with exitFailed, and returns nil for nil. A closed pipe causes

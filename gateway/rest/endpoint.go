@@ -24,7 +24,7 @@ var handlerStatuses = [...]int{200, 201, 204, 304, 400, 404, 405, 408, 409, 412,
 // newEndpoint wraps a handler in the steps that all routes share: it validates the query, evaluates the preconditions
 // of reads, writes the response, and records the request in logs, traces and metrics.
 func newEndpoint(service *Service, operation string, h handler, parameters []string) httprouter.Handle {
-	readsBody := operation == "create" || operation == "update" || operation == "batch"
+	readsBody := operation == "create" || operation == "update" || operation == "batch" || operation == "change_nodes"
 	hasResource := operation != "none" && operation != "options"
 	spansShards := operation == "list" || operation == "count"
 

@@ -51,6 +51,8 @@ var routes = []route{
 	{http.MethodGet, "/status", "status", serveStatus, nil},
 	{http.MethodGet, eventsPath, "status", nil, nil},
 	{http.MethodPut, "/purge/:id", "purge", servePurge, nil},
+	{http.MethodGet, nodesPath, "nodes", serveNodes, nil},
+	{http.MethodPost, nodesPath, "change_nodes", changeNodes, nil},
 
 	{http.MethodGet, "/", "console", serveFile(consoleFiles, "console/index.html"), nil},
 	{http.MethodGet, "/console.css", "console", serveFile(consoleFiles, "console/console.css"), nil},

@@ -13,6 +13,7 @@ import (
 	"tandem/gateway/router"
 	"tandem/gateway/status"
 	"tandem/gateway/tracing"
+	"tandem/wire/certs"
 )
 
 // maxLargeBodies limits how many large request bodies are read concurrently. Each can use up to 256 KiB of memory.
@@ -46,6 +47,7 @@ type Service struct {
 	Config   Config
 	Router   *router.Router
 	Monitor  *status.Monitor
+	Certs    certs.Source // for connections to the nodes' text ports
 	Gate     *admission.Gate
 	Intake   *admission.Intake // if nil, new requests skip the intake queue
 	Audit    *audit.Log        // nil without an audit log

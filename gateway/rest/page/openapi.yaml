@@ -395,6 +395,60 @@ paths:
         "401": {$ref: "#/components/responses/Unknown"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "429": {$ref: "#/components/responses/TooMany"}
+  /admin/nodes:
+    get:
+      tags: [operators]
+      operationId: listNodes
+      summary: List the nodes and the running operation
+      description: An operation has finished when the response has no `operation`. Requires the `admin` role.
+      responses:
+        "200":
+          description: The most recent state that any node reports.
+          content: {application/json: {schema: {$ref: "#/components/schemas/ClusterNodes"}}}
+        "304": {$ref: "#/components/responses/Same"}
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "412": {$ref: "#/components/responses/Unmet"}
+        "429": {$ref: "#/components/responses/TooMany"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    post:
+      tags: [operators]
+      operationId: changeNodes
+      summary: Add, drain or replace a node, cancel that, or change a node's address
+      description: |
+        Responds once the operation has begun; replicas then move while the cluster serves. One operation runs at a
+        time. Requires the `admin` role.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/NodeChange"}
+            example: {action: add, name: db-3, address: "127.0.0.1:7403", dryRun: true}
+      responses:
+        "200":
+          description: The change was made, or would be made without `dryRun`.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [applied, plan, after]
+                properties:
+                  applied: {type: boolean, description: False for a dry run.}
+                  plan: {$ref: "#/components/schemas/NodePlan"}
+                  after: {$ref: "#/components/schemas/ClusterNodes"}
+                additionalProperties: false
+        "400": {$ref: "#/components/responses/Malformed"}
+        "401": {$ref: "#/components/responses/Unknown"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Slow"}
+        "409":
+          description: The change is impossible now, and nothing has changed. `detail` gives the reason.
+          content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "415": {$ref: "#/components/responses/NotJSON"}
+        "429": {$ref: "#/components/responses/TooMany"}
+        "503": {$ref: "#/components/responses/Unavailable"}
   /:
     get:
       tags: [console]
@@ -588,6 +642,104 @@ components:
           description: The shards whose leader cannot be reached, or reports that it serves none of its shards.
           type: integer
           minimum: 0
+      additionalProperties: false
+    NodeName: {type: string, pattern: "^[A-Za-z0-9._-]{1,64}$"}
+    NodeChange:
+      description: |
+        `add` takes `name` and `address`; `drain` takes `node`; `replace` takes all three; `set-address` takes `node` and
+        `address`; `cancel` takes none. `replace` with `name` equal to `node` is `set-address`.
+      type: object
+      required: [action]
+      properties:
+        action: {enum: [add, drain, replace, cancel, set-address]}
+        node: {type: string, description: The name of an existing node.}
+        name: {type: string, description: "The name of the new node: 1 to 64 letters, digits, `-`, `_` and `.`."}
+        address: {type: string, description: "`host:port`, as nodes and gateways dial it."}
+        dryRun: {type: boolean, description: "Check the change and return its plan, but do not make it."}
+      additionalProperties: false
+    NodePlan:
+      type: object
+      required: [replicas, bytes, seconds, space, endsDowngrade, notes]
+      properties:
+        replicas: {type: integer, description: How many replicas move.}
+        bytes: {type: integer}
+        seconds: {type: number, description: "The estimated duration, with the default `--repair-mb`."}
+        space:
+          description: The nodes that receive replicas.
+          type: array
+          items:
+            type: object
+            required: [node, replicas, bytes, neededBytes]
+            properties:
+              node: {$ref: "#/components/schemas/NodeName"}
+              replicas: {type: integer}
+              bytes: {type: integer}
+              neededBytes: {type: integer, description: "`bytes` plus 20 %."}
+              freeBytes: {type: integer, description: Absent if the node is not reachable.}
+            additionalProperties: false
+        endsDowngrade: {type: boolean, description: Afterwards no process can run a release that cannot change nodes.}
+        notes: {type: array, items: {type: string}, description: "Warnings, such as what could not be checked."}
+      additionalProperties: false
+    ClusterNodes:
+      type: object
+      required: [cluster, shards, tls, revision, nodes, ring]
+      properties:
+        cluster: {type: string}
+        shards: {type: integer}
+        tls: {type: boolean, description: The nodes require certificates.}
+        revision: {type: integer, description: Increases with every change. 0 if the nodes have never changed.}
+        nodes:
+          type: array
+          items:
+            type: object
+            required: [name, address, status, up, member, leads, backs, target, bytes]
+            properties:
+              name: {$ref: "#/components/schemas/NodeName"}
+              address: {type: string}
+              status: {enum: [joining, active, leaving]}
+              up: {type: boolean}
+              reason: {type: string, description: Why the node is not up.}
+              member: {type: boolean, description: False until a joining node has a vote in Raft.}
+              leads: {type: integer}
+              backs: {type: integer}
+              target: {type: integer, description: How many replicas it holds after the operation.}
+              bytes: {type: integer, description: The size of its replicas.}
+              freeBytes: {type: integer}
+            additionalProperties: false
+        ring: {type: array, items: {$ref: "#/components/schemas/NodeName"}, description: As it will be after the operation.}
+        operation: {$ref: "#/components/schemas/NodeOperation"}
+      additionalProperties: false
+    NodeOperation:
+      description: A change of the nodes that has not finished. Bytes and seconds are estimates.
+      type: object
+      required: [kind, movesDone, movesLeft, repairs, bytesDone, bytesLeft, secondsLeft, moves]
+      properties:
+        kind: {enum: [add, drain, replace]}
+        cancelled: {type: boolean, description: "It is being undone, so `joining` and `leaving` are swapped."}
+        joining: {$ref: "#/components/schemas/NodeName"}
+        leaving: {$ref: "#/components/schemas/NodeName"}
+        movesDone: {type: integer}
+        movesLeft: {type: integer}
+        repairs: {type: integer, description: Replicas that are in place but not in sync yet.}
+        bytesDone: {type: integer}
+        bytesLeft: {type: integer}
+        secondsLeft: {type: number}
+        moves:
+          description: The moves that remain, in order.
+          type: array
+          items:
+            type: object
+            required: [shard, from, to, bytes, done]
+            properties:
+              shard: {type: integer}
+              from: {$ref: "#/components/schemas/NodeName"}
+              to: {$ref: "#/components/schemas/NodeName"}
+              bytes: {type: integer}
+              phase: {enum: [connecting, snapshot, log, cutover], description: Absent until the move begins.}
+              done: {type: number, minimum: 0, maximum: 1}
+            additionalProperties: false
+        waiting: {type: string, description: What the next step waits for. Short waits are normal.}
+        stalled: {type: string, description: Why the operation makes no progress.}
       additionalProperties: false
   headers:
     ETag: {description: The user's version. It is opaque and is never reused by another version or a newer cluster., schema: {type: string}}

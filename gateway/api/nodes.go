@@ -1,0 +1,102 @@
+package api
+
+// ClusterNodes is the response to GET /admin/nodes.
+type ClusterNodes struct {
+	Cluster   string         `json:"cluster"`
+	Shards    int            `json:"shards"`
+	TLS       bool           `json:"tls"`      // the nodes require certificates
+	Revision  uint64         `json:"revision"` // increases with every change; 0 if the nodes have never changed
+	Nodes     []ClusterNode  `json:"nodes"`
+	Ring      []string       `json:"ring"` // as it will be after the operation
+	Operation *NodeOperation `json:"operation,omitempty"`
+}
+
+// ClusterNode describes one node.
+type ClusterNode struct {
+	Name      string  `json:"name"`
+	Address   string  `json:"address"`
+	Status    string  `json:"status"` // joining, active or leaving
+	Up        bool    `json:"up"`
+	Reason    string  `json:"reason,omitempty"` // why the node is not up
+	Member    bool    `json:"member"`           // false until a joining node has a vote in Raft
+	Leads     int     `json:"leads"`
+	Backs     int     `json:"backs"`
+	Target    int     `json:"target"` // how many replicas it will hold after the operation
+	Bytes     uint64  `json:"bytes"`  // the size of its replicas; 0 if it is not up
+	FreeBytes *uint64 `json:"freeBytes,omitempty"`
+}
+
+// NodeOperation is a change of the nodes that has not finished. Its bytes and seconds are estimates.
+type NodeOperation struct {
+	Kind      string `json:"kind"`                // add, drain or replace
+	Cancelled bool   `json:"cancelled,omitempty"` // it is being undone, so Joining and Leaving are swapped
+	Joining   string `json:"joining,omitempty"`
+	Leaving   string `json:"leaving,omitempty"`
+
+	MovesDone   int     `json:"movesDone"`
+	MovesLeft   int     `json:"movesLeft"`
+	Repairs     int     `json:"repairs"` // replicas that are in place but not in sync yet
+	BytesDone   uint64  `json:"bytesDone"`
+	BytesLeft   uint64  `json:"bytesLeft"`
+	SecondsLeft float64 `json:"secondsLeft"`
+
+	Moves   []ReplicaMove `json:"moves"`             // those that remain, in order
+	Waiting string        `json:"waiting,omitempty"` // what the next step waits for; short waits are normal
+	Stalled string        `json:"stalled,omitempty"` // why the operation makes no progress
+
+	ReplicasLeft float64 `json:"-"` // MovesLeft and Repairs, less the parts that have been copied
+}
+
+// ReplicaMove is the transfer of one replica.
+type ReplicaMove struct {
+	Shard int     `json:"shard"`
+	From  string  `json:"from"`
+	To    string  `json:"to"`
+	Bytes uint64  `json:"bytes"`
+	Phase string  `json:"phase,omitempty"` // connecting, snapshot, log or cutover; "" until the move begins
+	Done  float64 `json:"done"`            // from 0 to 1
+}
+
+// The values of NodeChange.Action.
+const (
+	ActionAdd        = "add"
+	ActionDrain      = "drain"
+	ActionReplace    = "replace"
+	ActionCancel     = "cancel"
+	ActionSetAddress = "set-address"
+)
+
+// NodeChange is the body of POST /admin/nodes.
+type NodeChange struct {
+	Action  string `json:"action"`
+	Node    string `json:"node,omitempty"` // an existing node
+	Name    string `json:"name,omitempty"` // a new node
+	Address string `json:"address,omitempty"`
+	DryRun  bool   `json:"dryRun,omitzero"`
+}
+
+// NodeChangeResult is the response to POST /admin/nodes.
+type NodeChangeResult struct {
+	Applied bool         `json:"applied"` // false for a dry run
+	Plan    NodePlan     `json:"plan"`
+	After   ClusterNodes `json:"after"` // the cluster right after the change
+}
+
+// NodePlan is what a change costs.
+type NodePlan struct {
+	Replicas      int         `json:"replicas"`
+	Bytes         uint64      `json:"bytes"`
+	Seconds       float64     `json:"seconds"`
+	Space         []NodeSpace `json:"space"`
+	EndsDowngrade bool        `json:"endsDowngrade"` // afterwards no node can run an earlier release
+	Notes         []string    `json:"notes"`
+}
+
+// NodeSpace is the disk space that a change takes on one node.
+type NodeSpace struct {
+	Node        string  `json:"node"`
+	Replicas    int     `json:"replicas"`
+	Bytes       uint64  `json:"bytes"`
+	NeededBytes uint64  `json:"neededBytes"`         // Bytes plus a reserve
+	FreeBytes   *uint64 `json:"freeBytes,omitempty"` // nil if the node is not reachable
+}

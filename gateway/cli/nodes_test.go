@@ -1,0 +1,158 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"tandem/gateway/api"
+)
+
+// hangUp is a response with which the server closes the connection, like a gateway that stops.
+const hangUp = 0
+
+// nodesAgainst runs "tandem nodes" against a server that sends the given responses in order. A number stands for an
+// HTTP status code. sent is the body of the first request.
+func nodesAgainst(t *testing.T, args string, responses ...any) (code int, out, log, sent string) {
+	t.Helper()
+	queue, bodies := make(chan any, len(responses)), make(chan string, 100)
+	for _, r := range responses {
+		queue <- r
+	}
+
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		bodies <- string(body)
+		if len(queue) == 0 {
+			queue <- http.StatusForbidden // ends the command
+		}
+
+		next := <-queue
+		status, isStatus := next.(int)
+		switch {
+		case !isStatus:
+			_ = json.NewEncoder(w).Encode(next)
+		case status == hangUp:
+			panic(http.ErrAbortHandler)
+		default:
+			http.Error(w, `{"detail":"because"}`, status)
+		}
+	}))
+	defer server.Close()
+
+	var stdout, stderr bytes.Buffer
+	code = runCommand("nodes", append(strings.Fields(args), "--gateway", server.URL), nil, &stdout, &stderr)
+	if len(bodies) != len(responses) {
+		t.Errorf("%s: %d requests, want %d", args, len(bodies), len(responses))
+	}
+
+	return code, stdout.String(), stderr.String(), <-bodies
+}
+
+// clusterOf returns a cluster of the named nodes. A joining node has not started.
+func clusterOf(revision uint64, o *api.NodeOperation, names ...string) api.ClusterNodes {
+	c := api.ClusterNodes{Cluster: "tandem", Shards: 24, Revision: revision, Ring: names, Operation: o}
+	for _, name := range names {
+		n := api.ClusterNode{Name: name, Address: "127.0.0.1:740" + name[3:], Status: "active", Up: true, Member: true}
+		if o != nil && o.Joining == name {
+			n = api.ClusterNode{Name: name, Address: n.Address, Status: "joining", Reason: "refused \x1b[2J"}
+		}
+		c.Nodes = append(c.Nodes, n)
+	}
+
+	return c
+}
+
+func applied(after api.ClusterNodes) api.NodeChangeResult {
+	return api.NodeChangeResult{Applied: true, After: after}
+}
+
+func TestNodesCommands(t *testing.T) {
+	three, four := []string{"db-0", "db-1", "db-2"}, []string{"db-0", "db-1", "db-2", "db-3"}
+	adding := clusterOf(1, &api.NodeOperation{Kind: "add", Joining: "db-3", MovesLeft: 12, SecondsLeft: 61}, four...)
+	draining := clusterOf(1, &api.NodeOperation{Kind: "drain", Leaving: "db-3"}, four...)
+	undoing := clusterOf(2, &api.NodeOperation{Kind: "add", Cancelled: true, Leaving: "db-3"}, four...)
+	stalled := clusterOf(1, &api.NodeOperation{Kind: "add", Joining: "db-3", Stalled: "the disk is full"}, four...)
+	unusual := adding
+	unusual.Cluster, unusual.Shards, unusual.TLS = "blue", 48, true
+	plan := api.NodePlan{Replicas: 12, Bytes: 3 << 29, Seconds: 90, EndsDowngrade: true,
+		Space: []api.NodeSpace{{Node: "db-3", Replicas: 12}}}
+
+	const add = "add db-3=127.0.0.1:7403"
+	for name, c := range map[string]struct {
+		args      string
+		responses []any
+		code      int
+		want      []string // in the request's body, the output or the log
+	}{
+		"list": {"list", []any{adding}, 0, []string{"db-3  127.0.0.1:7403  joining  down", "0 of 12", "1m1s left"}},
+		"dry run": {add + " --dry-run", []any{api.NodeChangeResult{Plan: plan, After: adding}}, 0,
+			[]string{`"dryRun":true`, "12 (1.5 GiB), in about 1m30s", "unknown", "downgraded", "Nothing has changed"}},
+		"add": {add, []any{applied(adding)}, 0, []string{`{"action":"add","name":"db-3","address":"127.0.0.1:7403"}`,
+			"node --name db-3 --join db-0=127.0.0.1:7400,db-1=127.0.0.1:7401,db-2=127.0.0.1:7402 " +
+				"--listen 127.0.0.1:7403 --data DIR\n"}},
+		"other settings": {add, []any{applied(unusual)}, 0, []string{"--cluster blue --shards 48 --certs DIR"}},
+		"drain": {"drain db-3", []any{applied(draining)}, 0,
+			[]string{`{"action":"drain","node":"db-3"}`, "Only when it has finished can db-3 be stopped"}},
+		"same name": {"replace db-1 db-1=127.0.0.1:7401", []any{applied(clusterOf(1, nil, three...))}, 0,
+			[]string{"set the address of db-1", "empty data directory", "--join db-0=127.0.0.1:7400,db-2="}},
+		"set-address": {"set-address db-1 localhost:1", []any{applied(clusterOf(1, nil, three...))}, 0,
+			[]string{`{"action":"set-address","node":"db-1","address":"localhost:1"}`, "with its data directory"}},
+
+		"watch a drain": {"drain db-3 --watch", []any{applied(draining), clusterOf(2, nil, three...)}, 0,
+			[]string{"db-3 can be stopped and its data directory deleted"}},
+		"watch past an outdated state": {add + " --watch",
+			[]any{applied(adding), clusterOf(0, nil, three...), stalled, clusterOf(2, nil, four...)}, 0,
+			[]string{"stalled: the disk is full", "Finished: add db-3"}},
+		"watch past a restart": {"list --watch", []any{adding, http.StatusInternalServerError, hangUp,
+			clusterOf(2, nil, four...)}, 0, []string{"retrying", "Finished: add db-3"}},
+		"cancelled": {add + " --watch", []any{applied(adding), undoing, clusterOf(3, nil, three...)}, exitCancelled,
+			[]string{"undo add db-3", "Cancelled: add db-3", "db-3 can be stopped"}},
+		"cancelled between two polls": {"list --watch", []any{adding, clusterOf(3, nil, three...)}, exitCancelled, nil},
+		"watch a cancellation": {"cancel --watch", []any{applied(undoing), clusterOf(3, nil, three...)}, 0,
+			[]string{"Finished: undo add db-3", "db-3 can be stopped"}},
+		"nothing to watch": {"list --watch", []any{clusterOf(0, nil, three...)}, 0, []string{"No operation"}},
+		"token revoked":    {"list --watch", []any{adding, 401}, exitDenied, []string{"continues unwatched"}},
+
+		"invalid":     {add, []any{400}, exitFailed, []string{"because"}},
+		"refused":     {add, []any{409}, exitConflict, []string{"because"}},
+		"wrong role":  {add, []any{403}, exitDenied, []string{"--token"}},
+		"unavailable": {add, []any{503}, ExitUnreachable, []string{"because"}},
+		"no response": {add, []any{hangUp}, ExitUnreachable, []string{"may have been made"}},
+		"no gateway":  {"list", []any{struct{}{}}, ExitUnreachable, []string{"not a gateway"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			code, out, log, sent := nodesAgainst(t, c.args, c.responses...)
+
+			all := sent + "\n" + out + log
+			if code != c.code || strings.Contains(all, "\x1b") || strings.Contains(out, "Cancelled") != (code == 2) {
+				t.Errorf("exit code %d, want %d:\n%s", code, c.code, all)
+			}
+			for _, want := range c.want {
+				if !strings.Contains(all, want) {
+					t.Errorf("want %q in:\n%s", want, all)
+				}
+			}
+		})
+	}
+}
+
+func TestNodesPrintsOnlyJSONToStandardOutput(t *testing.T) {
+	adding := clusterOf(1, &api.NodeOperation{Kind: "add", Joining: "db-3"}, "db-0", "db-3")
+
+	code, out, log, _ := nodesAgainst(t, "add db-3=127.0.0.1:7403 --watch -o json", applied(adding), adding,
+		clusterOf(2, nil, "db-0", "db-3"))
+	if code != 0 || strings.Count(out, "\n") != 3 || !strings.Contains(log, "node --name db-3") {
+		t.Errorf("exit code %d:\n%s%s", code, out, log)
+	}
+	for line := range strings.Lines(out) {
+		if !json.Valid([]byte(line)) {
+			t.Errorf("not JSON: %s", line)
+		}
+	}
+}

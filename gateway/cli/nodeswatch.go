@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"tandem/gateway/api"
+	"tandem/gateway/client"
+	"tandem/gateway/nodetext"
+)
+
+const (
+	watchPollInterval = 500 * time.Millisecond
+	watchPatience     = 5 * time.Minute // how long the gateway or the cluster may be unavailable
+)
+
+// watchOperation prints the progress of a cluster's operation until it has ended. It only appends lines, so the output
+// suits a pipe or a log as well as a terminal.
+func watchOperation(printer nodetext.Printer, gateway client.Client, cluster api.ClusterNodes) error {
+	watched := cluster.Operation
+	shown := ""
+	var shownAt, failingSince time.Time
+
+	for {
+		time.Sleep(watchPollInterval)
+		latest, err := client.Nodes(gateway)
+		status := client.StatusOf(err)
+
+		switch {
+		case err == nil:
+			failingSince = time.Time{}
+		case status == http.StatusUnauthorized || status == http.StatusForbidden:
+			return exitError{exitDenied, fmt.Errorf("the operation continues unwatched: %w", err)}
+		case errors.Is(err, client.ErrPermanent) || !failingSince.IsZero() && time.Since(failingSince) > watchPatience:
+			return exitError{ExitUnreachable, fmt.Errorf("the operation continues unwatched: %w", err)}
+		case failingSince.IsZero():
+			failingSince = time.Now()
+			fmt.Fprintf(printer.Log, "retrying for up to %s: %q\n", watchPatience, err)
+		}
+		if err != nil || latest.Revision < cluster.Revision { // only nodes with an outdated state have responded
+			continue
+		}
+		cluster = latest
+
+		o := cluster.Operation
+		if o == nil || o.Kind != watched.Kind || !involvesSameNodes(o, watched) {
+			advice, reached := nodetext.Outcome(watched, cluster)
+			if err := nodetext.Print(printer, cluster, "", advice); err != nil {
+				return exitError{exitFailed, err}
+			}
+			if !reached {
+				return exitError{exitCancelled, errors.New("the operation was cancelled")}
+			}
+			return nil
+		}
+
+		line := nodetext.Progress(o)
+		if line != shown && time.Since(shownAt) >= progressInterval {
+			shown = line
+			shownAt = time.Now()
+			if err := nodetext.Print(printer, cluster, line, ""); err != nil {
+				return exitError{exitFailed, err}
+			}
+		}
+	}
+}
+
+// involvesSameNodes reports whether two operations add and remove the same nodes, in either direction.
+func involvesSameNodes(a, b *api.NodeOperation) bool {
+	return a.Joining+a.Leaving == b.Joining+b.Leaving || a.Joining+a.Leaving == b.Leaving+b.Joining
+}

@@ -1,0 +1,127 @@
+// Package faketext provides fake text ports of nodes, for tests of the commands that change a cluster's nodes.
+package faketext
+
+import (
+	"bufio"
+	"encoding/json"
+	"maps"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"tandem/shard"
+	"tandem/wire/proc"
+	"tandem/wire/resize"
+)
+
+// Shards is the number of shards of a fake cluster.
+const Shards = 6
+
+// HangUp is a response that closes the connection instead.
+const HangUp = "hang up"
+
+// Script holds the responses of a node by command: "STATUS", "NODES", "CHANGE", "CHANGE DRYRUN" and so on.
+type Script map[string]any
+
+// Node is the text port of a node.
+type Node struct {
+	proc.Member
+	Listener net.Listener
+	Script   *atomic.Pointer[Script]
+	Changes  chan string // the CHANGE lines received
+}
+
+// Start starts a node that responds only to STATUS, like one that waits to be added.
+func Start(t testing.TB, name string) Node {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { listener.Close() })
+
+	n := Node{proc.Member{Name: name, Address: listener.Addr().String()}, listener, &atomic.Pointer[Script]{},
+		make(chan string, 100)}
+	n.Script.Store(&Script{"STATUS": map[string]any{"node": name, "cluster": "tandem", "freeBytes": 1 << 40}})
+
+	go func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			go serve(n, conn)
+		}
+	}()
+
+	return n
+}
+
+// StartCluster starts three nodes at rest, whose replicas have 8 MiB each, and returns their cluster state.
+func StartCluster(t testing.TB) (nodes []Node, state resize.Nodes) {
+	state.Index = 1
+	for _, name := range []string{"db-0", "db-1", "db-2"} {
+		n := Start(t, name)
+		nodes = append(nodes, n)
+		state.Ring = append(state.Ring, name)
+		state.Nodes = append(state.Nodes, resize.Node{Name: name, Address: n.Address, Status: "active", Member: true,
+			Leads: 2, Backs: 2, Target: 4})
+	}
+
+	for i, n := range nodes {
+		var replicas []map[string]any
+		for s := range Shards {
+			if role := [...]string{"leader", "backup", ""}[(i+Shards-s)%len(nodes)]; role != "" {
+				replicas = append(replicas, map[string]any{"shard": s, "role": role, "inSync": true, "bytes": 8 << 20})
+			}
+		}
+		Set(Script{"NODES": state, "SHARDS": replicas, "MOVES": nil, "REPAIR": nil}, n)
+	}
+
+	return nodes, state
+}
+
+// Adding returns the cluster state right after a node was added to one from StartCluster.
+func Adding(state resize.Nodes, m proc.Member) resize.Nodes {
+	joining := resize.Node{Name: m.Name, Address: m.Address, Status: shard.SlotStatusNames[shard.SlotJoining], Target: 3}
+	moves := []resize.Move{{Shard: 0, From: "db-0", To: m.Name}, {Shard: 1, From: "db-1", To: m.Name},
+		{Shard: 2, From: "db-2", To: m.Name}}
+
+	return resize.Nodes{Revision: state.Revision + 1, Index: state.Index + 1,
+		Nodes: append(state.Nodes[:3:3], joining), Ring: append(state.Ring[:3:3], m.Name),
+		Operation: &resize.Operation{Kind: "add", Joining: m.Name, Replicas: len(moves), Moves: moves}}
+}
+
+// Accepting returns the script of a node that accepts a change.
+func Accepting(after resize.Nodes) Script {
+	return Script{"CHANGE DRYRUN": resize.Result{After: &after, Upgrades: true},
+		"CHANGE": resize.Result{After: &after, Upgrades: true, Applied: true}}
+}
+
+// Set changes some responses of the given nodes.
+func Set(changes Script, nodes ...Node) {
+	for _, n := range nodes {
+		script := maps.Clone(*n.Script.Load())
+		maps.Copy(script, changes)
+		n.Script.Store(&script)
+	}
+}
+
+// serve responds to the commands on a connection.
+func serve(n Node, conn net.Conn) {
+	defer conn.Close()
+
+	for lines := bufio.NewScanner(conn); lines.Scan(); {
+		command, _, _ := strings.Cut(lines.Text(), " ")
+		if command == "CHANGE" {
+			n.Changes <- lines.Text()
+		}
+		if strings.HasPrefix(lines.Text(), "CHANGE DRYRUN ") {
+			command = "CHANGE DRYRUN"
+		}
+
+		response, known := (*n.Script.Load())[command]
+		if !known {
+			response = map[string]string{"error": "unknown command"}
+		}
+		if response == HangUp || json.NewEncoder(conn).Encode(response) != nil {
+			return
+		}
+	}
+}

@@ -1,0 +1,239 @@
+package membership
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"tandem/gateway/router"
+	"tandem/shard"
+	"tandem/wire/certs"
+	"tandem/wire/peer"
+	"tandem/wire/proc"
+	"tandem/wire/resize"
+)
+
+const (
+	// queryTimeout is how long a node may take to accept a connection, and then to respond.
+	queryTimeout = time.Second
+
+	// maxResponseBytes limits what is read from a connection, since a new address may belong to anything.
+	maxResponseBytes = 8 << 20
+)
+
+// errNotNode means that a server's response is not that of a node.
+var errNotNode = errors.New("it is not a Tandem node")
+
+// Cluster is what is needed to reach the nodes' text ports.
+type Cluster struct {
+	Router *router.Router
+	Certs  certs.Source
+}
+
+// Survey is what the nodes reported at one time.
+type Survey struct {
+	Latest *resize.Nodes // the most recent response to NODES; nil if there is none
+
+	cluster  Cluster
+	start    time.Time
+	reports  []report
+	newcomer report // from the address in the request, if it has one
+}
+
+// report holds a node's responses. Those that it rejected are empty.
+type report struct {
+	route    peer.Route
+	err      error  // why the node did not respond
+	rejected string // the node's error in response to NODES
+
+	status   nodeStatus
+	nodes    resize.Nodes
+	replicas []replicaStatus
+	moves    []resize.Progress
+	repairs  []repairStatus
+}
+
+// nodeStatus is part of the response to STATUS.
+type nodeStatus struct {
+	Node, Cluster, Incarnation string
+	Shards                     int
+	FreeBytes                  *uint64
+}
+
+// replicaStatus is part of an element of the response to SHARDS.
+type replicaStatus struct {
+	Shard               int
+	Role, Peer, Differs string
+	InSync              bool
+	Bytes               uint64
+}
+
+// repairStatus is part of an element of the response to REPAIR.
+type repairStatus struct {
+	Shard      int
+	Done, ToGo uint64
+}
+
+// TakeSurvey queries all nodes concurrently, and also the address in a request, if it has one.
+func TakeSurvey(cluster Cluster, request Request) Survey {
+	survey := Survey{cluster: cluster, start: time.Now()}
+
+	newcomer := make(chan report, 1)
+	if request.Address == "" {
+		newcomer <- report{}
+	} else {
+		go queryAddress(cluster, cmp.Or(request.Name, request.Node), request.Address, newcomer)
+	}
+
+	var results []chan report
+	for _, slot := range router.CurrentViews(cluster.Router.Views).Topology.Slots {
+		if slot.Status != shard.SlotEmpty {
+			result := make(chan report, 1)
+			results = append(results, result)
+			go queryMember(cluster, slot, result)
+		}
+	}
+
+	for _, result := range results {
+		r := <-result
+		survey.reports = append(survey.reports, r)
+		if r.nodes.Nodes != nil && (survey.Latest == nil || r.nodes.Index > survey.Latest.Index) {
+			survey.Latest = &r.nodes
+		}
+	}
+	survey.newcomer = <-newcomer
+
+	return survey
+}
+
+// queryMember sends the report of a node of the cluster to result. It disregards any other node at that address, whose
+// cluster state could otherwise pass for the latest.
+func queryMember(cluster Cluster, slot shard.Slot, result chan<- report) {
+	r := query(cluster, peer.RouteTo(cluster.Router.Book, slot))
+	if r.err == nil {
+		if reason := shard.WrongOccupant(occupant(r.status), expectedOccupant(cluster, slot.Name)); reason != "" {
+			r = report{route: r.route, err: fmt.Errorf("another process is at %s: %s", r.route.Address, reason)}
+		}
+	}
+
+	result <- r
+}
+
+// queryAddress sends the report of whatever listens on an address to result. It resolves the address itself, because
+// the router's book would keep resolving a mistyped one forever.
+func queryAddress(cluster Cluster, name, address string, result chan<- report) {
+	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
+	defer cancel()
+
+	host, port, _ := net.SplitHostPort(address) // validated
+	ips, err := proc.AskNameServer(ctx, host)
+	r := report{route: peer.Route{Name: name, Address: address}, err: cmp.Or(err, proc.ErrName)}
+
+	for _, ip := range ips {
+		resolved := net.JoinHostPort(ip.Unmap().String(), port)
+		r = query(cluster, peer.Route{Name: name, Address: address, Names: proc.NewNames(resolved, nil)})
+		if !isSilent(r.err) || ctx.Err() != nil {
+			break
+		}
+	}
+
+	result <- r
+}
+
+// query returns the report of one node.
+func query(cluster Cluster, route peer.Route) report {
+	conn := peer.Reach(route.Names, queryTimeout, route.Name, cluster.Certs)
+	if conn.Err != nil {
+		return report{route: route, err: conn.Err}
+	}
+	defer conn.Raw.Close()
+
+	_ = conn.Raw.SetDeadline(time.Now().Add(queryTimeout))
+	lines := bufio.NewReader(io.LimitReader(conn.In, maxResponseBytes))
+	r := report{route: route}
+
+	// STATUS goes first and alone, so that another kind of server gets no more than that.
+	_, _ = io.WriteString(conn.Raw, "STATUS\n") // if this fails, so does the read
+	line, err := lines.ReadBytes('\n')
+	switch {
+	case len(line) > 0 && line[0] != '{', err == nil && json.Unmarshal(line, &r.status) != nil:
+		return report{route: route, err: errNotNode}
+	case err != nil:
+		return report{route: route, err: fmt.Errorf("read response: %w", err)}
+	case r.status.Node == "":
+		var rejection struct{ Error string }
+		if json.Unmarshal(line, &rejection) == nil && rejection.Error != "" { // such as a node at its connection limit
+			return report{route: route, err: fmt.Errorf("STATUS rejected: %.200s", rejection.Error)}
+		}
+		return report{route: route, err: errNotNode}
+	}
+
+	_, _ = io.WriteString(conn.Raw, "NODES\nSHARDS\nMOVES\nREPAIR\n")
+	for i, response := range []any{&r.nodes, &r.replicas, &r.moves, &r.repairs} {
+		line, err := lines.ReadBytes('\n')
+		if err != nil {
+			return report{route: route, err: fmt.Errorf("read response: %w", err)}
+		}
+
+		// A node that is starting, or runs an earlier release, rejects some of the commands.
+		var rejection struct{ Error string }
+		if json.Unmarshal(line, &rejection) != nil || rejection.Error == "" {
+			err = json.Unmarshal(line, response)
+		}
+		if err != nil {
+			return report{route: route, err: fmt.Errorf("decode response: %w", err)}
+		}
+		if i == 0 {
+			r.rejected = rejection.Error
+		}
+	}
+
+	return r
+}
+
+// isSilent reports whether a query failed without showing who is at the address.
+func isSilent(err error) bool {
+	_, isMisfit := errors.AsType[peer.MisfitError](err)
+
+	return err != nil && !isMisfit && !errors.Is(err, errNotNode)
+}
+
+func occupant(s nodeStatus) shard.Occupant {
+	return shard.Occupant{Name: s.Node, Cluster: s.Cluster, Incarnation: s.Incarnation, Shards: s.Shards}
+}
+
+// expectedOccupant returns what the named node of this cluster says about itself.
+func expectedOccupant(cluster Cluster, name string) shard.Occupant {
+	expected := shard.Occupant{Name: name, Cluster: cluster.Router.Config.Cluster, Shards: cluster.Router.Layout.Shards}
+	if id := cluster.Router.Views.Load().Cluster; id != [16]byte{} {
+		expected.Incarnation = uuid.UUID(id).String()
+	}
+
+	return expected
+}
+
+// Silence explains why a survey has no Latest.
+func Silence(survey Survey) string {
+	text := "no node reports the cluster's nodes"
+	for _, r := range survey.reports {
+		reason := r.rejected
+		if r.err != nil {
+			reason = r.err.Error()
+		}
+		if strings.HasPrefix(reason, "unknown command") {
+			reason = "its release cannot change nodes; upgrade it"
+		}
+		text += "; " + r.route.Name + ": " + reason
+	}
+
+	return text
+}

@@ -1,0 +1,37 @@
+package nodetext
+
+import (
+	"encoding/json"
+	"io"
+	"strconv"
+	"strings"
+)
+
+// Printer writes the output of a command.
+type Printer struct {
+	Out, Log io.Writer
+	JSON     bool
+}
+
+// Print writes a result as text, followed by advice. With JSON it writes value as one line instead, and the advice
+// goes to the log.
+func Print(p Printer, value any, text, advice string) error {
+	if !p.JSON {
+		_, err := io.WriteString(p.Out, strings.Map(harmless, text+advice))
+		return err
+	}
+
+	err := json.NewEncoder(p.Out).Encode(value)
+	_, _ = io.WriteString(p.Log, strings.Map(harmless, advice)) // there is nowhere else to report a failure
+
+	return err
+}
+
+// harmless replaces a character on which a terminal would act. Reasons can quote what a remote process sent.
+func harmless(r rune) rune {
+	if r == '\n' || strconv.IsGraphic(r) {
+		return r
+	}
+
+	return '\uFFFD'
+}

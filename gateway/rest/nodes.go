@@ -1,0 +1,100 @@
+package rest
+
+import (
+	"encoding/json"
+	"net/http"
+
+	strictjson "github.com/go-json-experiment/json"
+
+	"tandem/gateway/api"
+	"tandem/gateway/membership"
+	"tandem/wire/resize"
+)
+
+const nodesPath = "/admin/nodes"
+
+// maxChangeBytes limits the body of POST /admin/nodes.
+const maxChangeBytes = api.SmallBodyBytes
+
+// serveNodes handles GET /admin/nodes.
+func serveNodes(service *Service, _ *call) response {
+	survey := membership.TakeSurvey(membership.Cluster{Router: service.Router, Certs: service.Certs}, membership.Request{})
+	if survey.Latest == nil {
+		return problem(http.StatusServiceUnavailable, membership.Silence(survey))
+	}
+
+	return jsonResponse(membership.Describe(survey, survey.Latest))
+}
+
+// changeNodes handles POST /admin/nodes. Every change begins as a dry run, whose plan is checked against the nodes'
+// reports.
+func changeNodes(service *Service, c *call) response {
+	body, rejected := readBody(bodyLimits{jsonType, maxChangeBytes, service.bodies}, c.req)
+	if rejected != nil {
+		return *rejected
+	}
+
+	// Unknown members are rejected, so that a misspelt "dryRun" does not start an operation.
+	var change api.NodeChange
+	if err := strictjson.Unmarshal(body, &change, strictjson.RejectUnknownMembers(true)); err != nil {
+		return problem(http.StatusBadRequest, "expected a JSON object with the strings action, node, name and address, "+
+			"and the boolean dryRun: "+err.Error())
+	}
+	request, invalid := membership.Validate(change)
+	if invalid != nil {
+		return problem(http.StatusBadRequest, "invalid change of nodes", invalid...)
+	}
+
+	c.bodyID = request.Arguments
+	if request.DryRun {
+		c.bodyID = "DRYRUN " + request.Arguments
+	}
+
+	survey := membership.TakeSurvey(membership.Cluster{Router: service.Router, Certs: service.Certs}, request)
+	if survey.Latest == nil {
+		return problem(http.StatusServiceUnavailable, membership.Silence(survey))
+	}
+
+	result := membership.Send(survey, request, true)
+	if result.Code != "" {
+		return changeProblem(result)
+	}
+	if refusal := membership.CheckAddress(survey, request); refusal != "" {
+		return problem(http.StatusConflict, refusal)
+	}
+	plan, refusal := membership.Review(survey, request, result)
+	if refusal != "" {
+		return problem(http.StatusConflict, refusal)
+	}
+
+	if !request.DryRun {
+		result = membership.Send(survey, request, false)
+		if result.Code != "" {
+			return changeProblem(result)
+		}
+	}
+
+	after := membership.Describe(survey, result.After)
+
+	return jsonResponse(api.NodeChangeResult{Applied: result.Applied, Plan: plan, After: after})
+}
+
+// changeProblem returns the response for a CHANGE that failed.
+func changeProblem(result resize.Result) response {
+	status := http.StatusServiceUnavailable
+	switch result.Code {
+	case resize.Invalid:
+		status = http.StatusBadRequest
+	case resize.Refused:
+		status = http.StatusConflict
+	}
+
+	return problem(status, result.Error)
+}
+
+// jsonResponse returns a 200 response with a value that consists of strings, booleans and finite numbers.
+func jsonResponse(value any) response {
+	body, _ := json.Marshal(value) // cannot fail for such a value
+
+	return response{status: http.StatusOK, body: append(body, '\n')}
+}

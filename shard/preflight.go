@@ -1,0 +1,147 @@
+package shard
+
+import "fmt"
+
+const (
+	// spareSpacePercent is the free space that a node needs beyond the replicas that it receives.
+	spareSpacePercent = 20
+
+	// copyBytesPerSecond is the expected speed of a move. A repair sends at most --repair-mb, 16 MiB/s by default, and
+	// rests as long as it works.
+	copyBytesPerSecond = 8 << 20
+
+	// moveOverheadSeconds is the time that a move takes apart from copying: naming the learner, and the cutover.
+	moveOverheadSeconds = 0.3
+)
+
+// Transfer is a planned move, with what is known about its shard.
+type Transfer struct {
+	Shard   int
+	To      string
+	Bytes   uint64
+	Sized   bool   // false if no replica of the shard has reported its size
+	Differs string // how the shard's two replicas differ; "" if no difference is known
+}
+
+// Receiver is a node to which replicas may move.
+type Receiver struct {
+	Name     string
+	Free     uint64 // bytes
+	Measured bool   // false if the node has not reported its free space
+}
+
+// Intake is what an operation copies to one node.
+type Intake struct {
+	Receiver
+	Replicas int
+	Bytes    uint64
+	Needs    uint64 // Bytes plus a reserve
+}
+
+// Preflight is the assessment of an operation that has not begun.
+type Preflight struct {
+	Bytes      uint64
+	Intakes    []Intake // the nodes that receive replicas
+	Objections []string // reasons to refuse the operation
+	Notes      []string // what could not be checked
+}
+
+// AssessTransfers checks that each receiver has room, and that no disputed shard moves: a move would drop one of the
+// two differing replicas, which may be the correct one. Space that the operation frees is not counted, because it may
+// be freed last.
+func AssessTransfers(transfers []Transfer, receivers []Receiver) Preflight {
+	var p Preflight
+
+	seen := map[int]bool{} // a shard is listed twice if both its replicas move
+	var unsized []int
+	for _, t := range transfers {
+		p.Bytes += t.Bytes
+		if t.Differs != "" && !seen[t.Shard] {
+			p.Objections = append(p.Objections, fmt.Sprintf("shard %d would move, but its replicas differ (%s); "+
+				"resolve that first", t.Shard, t.Differs))
+		}
+		if !t.Sized && !seen[t.Shard] {
+			unsized = append(unsized, t.Shard)
+		}
+		seen[t.Shard] = true
+	}
+	if unsized != nil {
+		p.Notes = append(p.Notes, fmt.Sprintf("no node reports the size of shards %v, so they are not counted", unsized))
+	}
+
+	for _, r := range receivers {
+		in := Intake{Receiver: r}
+		for _, t := range transfers {
+			if t.To == r.Name {
+				in.Replicas++
+				in.Bytes += t.Bytes
+			}
+		}
+		in.Needs = in.Bytes + in.Bytes*spareSpacePercent/100
+
+		switch {
+		case in.Replicas == 0:
+			continue
+		case !r.Measured:
+			p.Notes = append(p.Notes, r.Name+" is not reachable, so its free space was not checked")
+		case r.Free < in.Needs:
+			p.Objections = append(p.Objections, fmt.Sprintf("%s needs %.1f MiB for %d replicas and a reserve of %d %%, "+
+				"but has %.1f MiB free", r.Name, float64(in.Needs)/(1<<20), in.Replicas, spareSpacePercent,
+				float64(r.Free)/(1<<20)))
+		}
+		p.Intakes = append(p.Intakes, in)
+	}
+
+	return p
+}
+
+// Occupant is what a node says about itself. Zero values mean that it does not know yet.
+type Occupant struct {
+	Name, Cluster string
+	Incarnation   string
+	Shards        int
+}
+
+// WrongOccupant returns why the node found at an address is not the expected one, or "" if it is.
+func WrongOccupant(found, expected Occupant) string {
+	switch {
+	case found.Name == "":
+		return "it is not a Tandem node"
+	case found.Name != expected.Name:
+		return fmt.Sprintf("it is node %.64q", found.Name)
+	case found.Cluster != "" && found.Cluster != expected.Cluster:
+		return fmt.Sprintf("it runs with --cluster %.64q, expected %q", found.Cluster, expected.Cluster)
+	case found.Shards != 0 && found.Shards != expected.Shards:
+		return fmt.Sprintf("it runs with --shards %d, expected %d", found.Shards, expected.Shards)
+	case found.Incarnation != "" && expected.Incarnation != "" && found.Incarnation != expected.Incarnation:
+		return "its data directory belongs to another cluster of the same name"
+	}
+
+	return ""
+}
+
+// MoveSeconds estimates how long some moves take. bytesPerSecond is the observed speed, or 0 if there is none.
+func MoveSeconds(moves int, bytes uint64, bytesPerSecond float64) float64 {
+	if bytesPerSecond <= 0 {
+		bytesPerSecond = copyBytesPerSecond
+	}
+
+	return float64(bytes)/bytesPerSecond + float64(moves)*moveOverheadSeconds
+}
+
+// Headway records when an operation last made progress.
+type Headway struct {
+	Operation string  // identifies the operation
+	Left      float64 // the fewest replicas, including fractions, that have remained so far
+	At        int64   // ns
+}
+
+// NoteHeadway returns the record after an observation. Only a new minimum counts, so a move that keeps starting over
+// makes no progress.
+func NoteHeadway(h, observed Headway) Headway {
+	if observed.Operation != h.Operation || observed.Left < h.Left {
+		return observed
+	}
+
+	return h
+}
