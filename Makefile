@@ -50,7 +50,7 @@ PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build install uninstall deb run bench overload chaos build-release upgrade test storage-test e2e nethttp-test console-test race race-build lint fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
+.PHONY: help deps test-deps build install uninstall deb run bench overload chaos resize build-release upgrade test storage-test e2e nethttp-test console-test race race-build lint fuzz sim planted base-images images build-image release-image sbom compose-test images-storage-test install-test clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' Makefile
@@ -115,6 +115,9 @@ chaos: build ## kill, pause and partition nodes under load 200 times each, then 
 	@$(if $(TLS),bin/node certs init --if-missing --dir $(RESULTS)/certs && TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench chaos --each $(or $(EACH),$(if $(filter short,$(CHAOS)),2,200)) $(if $(KINDS),--kinds $(KINDS)) --out $(RESULTS)/chaos $(ARGS)
 	@$(if $(KINDS),,$(if $(TLS),TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench chaos --each $(or $(EACH),10) --kinds noisy --out $(RESULTS)/chaos-noisy $(ARGS))
 
+resize: build ## add, drain and replace nodes under load, and check it; TLS=1 for TLS between processes, ARGS=extra flags
+	@$(if $(TLS),bin/node certs init --if-missing --dir $(RESULTS)/certs && TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench resize --out $(RESULTS)/resize $(ARGS)
+
 # Keeps the sources next to the binaries, because the list of released interfaces is generated from both.
 build-release: ## build a released commit into bin/release-COMMIT, on Debian 12; RELEASE=commit
 	@commit=$$(git rev-parse --verify --quiet --short '$(RELEASE)^{commit}') || { \
@@ -125,8 +128,8 @@ build-release: ## build a released commit into bin/release-COMMIT, on Debian 12;
 	git archive "$$commit" | tar -x -C "$$dir"; \
 	$(MAKE) -C "$$dir" build COMMIT="$$commit"
 
-upgrade: build build-release ## test a rolling upgrade from a release to this build, under load and with kills; RELEASE=commit, ARGS=extra flags
-	@bin/bench upgrade --from bin/release-$(RELEASE)/bin --out $(RESULTS)/upgrade $(ARGS)
+upgrade: build build-release ## test a rolling upgrade from a release to this build, under load and with kills, then add a node; RELEASE=commit, ARGS=extra flags
+	@bin/bench upgrade --grow --from bin/release-$(RELEASE)/bin --out $(RESULTS)/upgrade $(ARGS)
 
 test: deps ## run the unit tests and an end-to-end smoke test; TESTFLAGS=go test flags
 	@go test -timeout 20m $(TESTFLAGS) $$(go list ./... | grep -Ev '/bench/(lint|e2e)$$')

@@ -4,6 +4,8 @@
 # The certs service creates a CA and all certificates on first use. Each process sees only its own.
 # To renew them without a restart:
 #   docker-compose -f docker-compose.yaml -f docker-compose.tls.yaml run --rm certs certs renew --dir /certs
+# If the CA was created without a certificate for db-3, run this in the same way before adding that node:
+#   certs issue node db-3 --dir /certs --owner 10001:10001
 
 x-secured: &secured
   depends_on:
@@ -31,12 +33,14 @@ services:
       - DAC_OVERRIDE
     security_opt:
       - no-new-privileges:true
-    command: ["certs", "init", "--if-missing", "--dir", "/certs", "--owner", "10001:10001", "--cluster", "${TANDEM_CLUSTER:-tandem}"]
+    command: ["certs", "init", "--if-missing", "--dir", "/certs", "--owner", "10001:10001", "--cluster", "${TANDEM_CLUSTER:-tandem}",
+      "--nodes", "db-0,db-1,db-2,db-3"]
     volumes:
       - certs-authority:/certs/authority
       - certs-db-0:/certs/db-0
       - certs-db-1:/certs/db-1
       - certs-db-2:/certs/db-2
+      - certs-db-3:/certs/db-3
       - certs-gateway:/certs/gateway
       - certs-debug:/certs/debug
       - certs-rest:/certs/rest
@@ -72,11 +76,19 @@ services:
     volumes:
       - certs-db-2:/certs:ro
 
+  db-3:
+    <<: *secured
+    environment:
+      TANDEM_CERTS: /certs
+    volumes:
+      - certs-db-3:/certs:ro
+
 volumes:
   certs-authority:
   certs-db-0:
   certs-db-1:
   certs-db-2:
+  certs-db-3:
   certs-gateway:
   certs-debug:
   certs-rest:

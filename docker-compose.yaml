@@ -28,8 +28,9 @@ x-container: &container
       max-size: 10m
       max-file: "3"
 
+x-founders: &founders db-0=db-0:7400,db-1=db-1:7400,db-2=db-2:7400
+
 x-settings: &settings
-  TANDEM_NODES: db-0=db-0:7400,db-1=db-1:7400,db-2=db-2:7400
   TANDEM_CLUSTER: ${TANDEM_CLUSTER:-tandem}
   TANDEM_SHARDS: ${TANDEM_SHARDS:-24}
 
@@ -71,6 +72,7 @@ services:
       - "${TANDEM_HTTP_PORT:-8080}:8080"
     environment:
       <<: *settings
+      TANDEM_NODES: *founders
       TANDEM_LISTEN: 0.0.0.0:8080
     healthcheck:
       test: ["CMD", "gateway", "--health"]
@@ -146,6 +148,7 @@ services:
     environment:
       <<: *node-settings
       TANDEM_NAME: db-0
+      TANDEM_NODES: *founders
     volumes:
       - db-0:/var/lib/tandem
 
@@ -157,6 +160,7 @@ services:
     environment:
       <<: *node-settings
       TANDEM_NAME: db-1
+      TANDEM_NODES: *founders
     volumes:
       - db-1:/var/lib/tandem
 
@@ -168,8 +172,27 @@ services:
     environment:
       <<: *node-settings
       TANDEM_NAME: db-2
+      TANDEM_NODES: *founders
     volumes:
       - db-2:/var/lib/tandem
+
+  # A fourth node, which waits until it is added:
+  #   docker-compose --profile grow up -d
+  #   docker-compose exec gateway tandem nodes add db-3=db-3:7400 --watch
+  # From then on it holds data, so pass --profile grow to every command until "tandem nodes drain db-3" has finished.
+  db-3:
+    <<: *node
+    profiles:
+      - grow
+    container_name: ${TANDEM_PREFIX:-}db-3
+    depends_on:
+      - db-0 # only for its image
+    environment:
+      <<: *node-settings
+      TANDEM_NAME: db-3
+      TANDEM_JOIN: *founders
+    volumes:
+      - db-3:/var/lib/tandem
 
 volumes:
   results:
@@ -178,3 +201,4 @@ volumes:
   db-0:
   db-1:
   db-2:
+  db-3:

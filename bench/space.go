@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	"tandem/bench/cluster"
@@ -126,29 +124,17 @@ func diskUsage(dir string) (bytes uint64, files int, err error) {
 		return 0, 0, err
 	}
 
-	add := func(_ string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-
-		info, err := entry.Info()
-		if err != nil {
-			return nil // RocksDB has just deleted the file
-		}
-		if stat, ok := info.Sys().(*syscall.Stat_t); ok {
-			bytes += uint64(stat.Blocks) * 512
-			files++
-		}
-		return nil
-	}
-
 	for _, node := range nodes {
 		if strings.HasSuffix(node, ".log") || strings.HasSuffix(node, ".pid") {
 			continue
 		}
-		if err = filepath.WalkDir(node, add); err != nil {
+
+		nodeBytes, nodeFiles, err := cluster.DiskUsage(node)
+		if err != nil {
 			return 0, 0, err
 		}
+		bytes += nodeBytes
+		files += nodeFiles
 	}
 
 	return bytes, files, nil

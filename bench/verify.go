@@ -17,7 +17,7 @@ const localNodes = "db-0=127.0.0.1:7400,db-1=127.0.0.1:7401,db-2=127.0.0.1:7402"
 
 // verifyCommand is "bench verify": it compares the replicas of every shard.
 type verifyCommand struct {
-	Nodes string        `help:"All nodes, as comma-separated name=host:port." default:"${localNodes}"`
+	Nodes string        `help:"All nodes, as comma-separated name=host:port. Once nodes have been added or drained, any current one is enough." default:"${localNodes}"`
 	Wait  time.Duration `help:"How long to wait for both replicas of a shard to reach the same position." default:"30s"`
 }
 

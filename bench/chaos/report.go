@@ -14,7 +14,8 @@ import (
 	"tandem/bench/verdict"
 )
 
-// chaosReport holds the totals of all rounds of a run. It is written to chaos.json or upgrade.json.
+// chaosReport holds the totals of all rounds of a run. It is written to chaos.json, upgrade.json or
+// resize.json.
 type chaosReport struct {
 	Began         time.Time                `json:"began"`
 	Seed          uint64                   `json:"seed"`
@@ -41,6 +42,7 @@ type chaosReport struct {
 	Clusters      int                      `json:"clusters"`
 	Disks         map[string]diskFaultCost `json:"disks,omitempty"`
 	Trials        []diskTrial              `json:"diskTrials,omitempty"`
+	Resizes       []resizeCost             `json:"resizes,omitempty"`
 
 	Replication *load.Replication  `json:"replication,omitempty"` // measured over all rounds, including faults
 	UnderNoise  *load.Replication  `json:"underNoise,omitempty"`  // measured while all disks were slowed down

@@ -28,8 +28,8 @@ type roundResult struct {
 	stopped bool     // the round was cut short by a signal, or by a lack of resources on this machine
 }
 
-// runTrials runs trials in rounds against a cluster whose processes are connected through proxies. It returns an error
-// only if the first cluster does not start.
+// runTrials runs trials in rounds against a cluster of its own. It returns an error only if the first cluster does
+// not start.
 //
 // A cluster is abandoned once it fails a check. It is also abandoned after a fault that hit a shard's only replica,
 // because it may have lost data. Its files are kept for inspection, and any further rounds use a new cluster.
@@ -40,6 +40,7 @@ func runTrials(c Command, trials []fault.Trial, notice shutdown.Notice) (chaosRe
 	disks := slices.ContainsFunc(trials, func(t fault.Trial) bool {
 		return fault.IsDisk(t.Kind) || t.Kind == fault.KindNoisyStall
 	})
+	direct := fault.IsResize(trials[0].Kind) // "bench resize" cuts no connections
 
 	own := cluster.Own{End: func() {}}
 	defer func() { own.End() }()
@@ -50,7 +51,8 @@ func runTrials(c Command, trials []fault.Trial, notice shutdown.Notice) (chaosRe
 		if retired {
 			own.End()
 			own = cluster.OpenOwn(cluster.OwnSettings{Nodes: c.Nodes, Shards: load.DefaultLayout.Shards, Bin: c.Bin,
-				Dir: clusterDir(c.Out, total.Clusters), Disks: disks, Early: notice.Early, Running: notice.Clusters})
+				Dir: clusterDir(c.Out, total.Clusters), Disks: disks, Direct: direct, Early: notice.Early,
+				Running: notice.Clusters})
 			if own.Err != nil {
 				return addStartFailure(total, own.Err)
 			}
@@ -71,6 +73,7 @@ func runTrials(c Command, trials []fault.Trial, notice shutdown.Notice) (chaosRe
 		total = addRound(total, result.report)
 		total = addDisks(total, result.report.Faults)
 		total = addNoisy(total, result.report.Faults)
+		total = addResizes(total, result.outcome)
 		total = addFaults(total, result.report, result.outcome.Stalls)
 
 		fmt.Printf("%4d of %d faults, %d requests, %d over %v, max %v; %d histories checked, %d failed checks\n",
@@ -195,7 +198,7 @@ func runRound(job load.Job, own cluster.Own, flags load.Flags) roundResult {
 	if diskFailed || unavailable {
 		return result
 	}
-	if d := digest.Compare(own.Plan.Addrs, job.Settle); d.Err != nil || len(d.Unequal) > 0 {
+	if d := digest.Compare(cluster.Addresses(own.Plan), job.Settle); d.Err != nil || len(d.Unequal) > 0 {
 		result.wrong = append(result.wrong, fmt.Sprintf("the replicas' digests differ or cannot be read: mismatches %v, error: %v",
 			d.Unequal, d.Err))
 	}
@@ -216,7 +219,7 @@ func addFinalChecks(total chaosReport, plan cluster.Plan, users map[string]workl
 		}
 	}
 
-	d := digest.Compare(plan.Addrs, target.PageTimeout)
+	d := digest.Compare(cluster.Addresses(plan), target.PageTimeout)
 	total.Digests = digest.Text(d)
 	if d.Err != nil || len(d.Unequal) > 0 {
 		total.Wrong = append(total.Wrong, fmt.Sprintf("final digests differ or cannot be read: mismatches %v, error: %v",

@@ -27,6 +27,7 @@ type UpgradeCommand struct {
 	Nodes       int           `help:"Number of nodes." default:"3"`
 	SyncTimeout time.Duration `name:"sync-timeout" aliases:"in-sync" help:"How long to wait after a step for all shards to be in sync." default:"60s"`
 	Wipe        bool          `help:"Also rebuild a wiped node of either version from the other version's snapshots." default:"true" negatable:""`
+	Grow        bool          `help:"Finally add a node to the upgraded cluster, under the same load."`
 	Soak        time.Duration `help:"How long the upgraded cluster runs before the last fault. Above 10m, the test also covers the cluster's switch to a new protocol version." default:"0s"`
 }
 
@@ -69,6 +70,9 @@ func (c UpgradeCommand) Run(notice shutdown.Notice) error {
 	}
 
 	rounds := fault.UpgradeRounds(cluster.NodeNames(nodes), c.Wipe)
+	if c.Grow {
+		rounds = append(rounds, fault.GrowthRound(nodes))
+	}
 	fmt.Printf("from        %s\nto          %s\n%s\n", from, to, fault.RoundsText(rounds))
 
 	trials := fault.PlanUpgrade(rounds, c.From, bin, c.Seed, c.Soak)
@@ -84,11 +88,15 @@ func (c UpgradeCommand) Run(notice shutdown.Notice) error {
 	}
 
 	v := chaosVerdict(total, false, len(trials))
-	return publishChaos(total, chaosText(total), v, filepath.Join(c.Out, "upgrade.json"))
+	return publishChaos(total, resizesText(total)+chaosText(total), v, filepath.Join(c.Out, "upgrade.json"))
 }
 
 // checkUpgrade validates the settings that are specific to an upgrade.
 func checkUpgrade(c UpgradeCommand) error {
+	if c.Grow && c.Nodes >= maxNodes {
+		return fmt.Errorf("%w: --grow adds a node, but a cluster can grow to at most %d", limits.ErrSettings, maxNodes)
+	}
+
 	return cmp.Or(
 		checkRate(c.Rate),
 		limits.CheckDuration("--sync-timeout", c.SyncTimeout, time.Nanosecond, limits.MaxWait),

@@ -31,13 +31,14 @@ func PerformBy(orders chan<- Order) Perform {
 func operate(p Plan, processes []Process, links []link, orders <-chan Order, done chan<- []Process) {
 	names := processNames(p)
 	commands := Commands(p)
+	addrs := slices.Concat(p.Addrs, []string{p.HTTP})
 	stopped := make([]bool, len(names)) // true for a process that was stopped on purpose, by an Order
 	var cuts []Step
 
 	for o := range orders {
 		s := o.Step
 		i := slices.Index(names, s.Node)
-		if i < 0 && s.Kind != FaultHeal && s.Kind != FaultLook {
+		if i < 0 && s.Kind != FaultHeal && s.Kind != FaultLook && s.Kind != FaultJoin {
 			o.Done <- fmt.Errorf("%w: unknown process %q, expected one of %v", ErrFault, s.Node, names)
 			continue
 		}
@@ -61,8 +62,19 @@ func operate(p Plan, processes []Process, links []link, orders <-chan Order, don
 		case FaultLook:
 			o.Done <- unexpectedExit(processes, stopped)
 
+		case FaultJoin:
+			child, argv, err := launchJoining(p, s)
+			if err == nil {
+				names = append(names, s.Node)
+				commands = append(commands, argv)
+				addrs = append(addrs, s.Address)
+				processes = append(processes, child)
+				stopped = append(stopped, false)
+			}
+			o.Done <- err
+
 		case FaultStart, FaultLaunch, FaultRevive:
-			if s.Bin != "" {
+			if s.Bin != "" && i <= p.Nodes {
 				upgraded := p
 				upgraded.Bin = s.Bin
 				commands[i] = Commands(upgraded)[i]
@@ -79,10 +91,10 @@ func operate(p Plan, processes []Process, links []link, orders <-chan Order, don
 			switch {
 			case s.Kind == FaultLaunch:
 				o.Done <- nil
-			case i < p.Nodes:
-				go AwaitNode(child, p.Addrs[i], o.Done)
+			case s.Node == gatewayName:
+				go AwaitGateway(child, addrs[i], o.Done)
 			default:
-				go AwaitGateway(child, p.HTTP, o.Done)
+				go AwaitNode(child, addrs[i], o.Done)
 			}
 
 		default:

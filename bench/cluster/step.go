@@ -26,6 +26,7 @@ const (
 	FaultLook   = "look"   // injects nothing; fails if a process has exited unexpectedly
 	FaultLaunch = "launch" // starts a stopped process without waiting for it
 	FaultRevive = "revive" // starts a process if it is stopped, and waits until it is ready
+	FaultJoin   = "join"   // starts a node that is not in the plan, without waiting for it
 )
 
 // The kinds of step that disk trials use.
@@ -49,6 +50,8 @@ type Step struct {
 	Other  string // for FaultCut and FaultRefuse: a process, "peers" (all other nodes) or "all" (the gateway too)
 	OneWay bool
 	Bin    string // for a start: the directory of the binary to run from now on; "" for no change
+
+	Address, Seeds string // for FaultJoin: the new node's --listen and --join
 
 	File    string // for FaultFlip: the kind of file to corrupt
 	Section string // for FaultFlip: the section to corrupt in a table file

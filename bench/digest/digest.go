@@ -35,11 +35,15 @@ func Text(r Result) string {
 		len(r.Unequal), r.Shards, strings.Join(r.Unequal, "\n  "))
 }
 
-// ShardLocations returns, for each shard, the addresses of the nodes that have a replica of it.
+// ShardLocations returns, for each shard, the addresses of the nodes that have a replica of it, learners
+// excepted. If the cluster's nodes have changed, addrs need only include one of the current nodes.
 func ShardLocations(addrs []string) (map[int][]string, error) {
 	locations := map[int][]string{}
-	for _, addr := range addrs {
-		var replicas []struct{ Shard int }
+	for _, addr := range cluster.Follow(addrs) {
+		var replicas []struct {
+			Shard int
+			Role  string
+		}
 		line, err := cluster.AskLine(addr, "SHARDS")
 		if err == nil {
 			err = json.Unmarshal([]byte(line), &replicas)
@@ -49,7 +53,9 @@ func ShardLocations(addrs []string) (map[int][]string, error) {
 		}
 
 		for _, replica := range replicas {
-			locations[replica.Shard] = append(locations[replica.Shard], addr)
+			if replica.Role != "learner" {
+				locations[replica.Shard] = append(locations[replica.Shard], addr)
+			}
 		}
 	}
 
@@ -82,6 +88,9 @@ func Compare(addrs []string, timeout time.Duration) Result {
 		users, mismatches := compareShard(shard, locations[shard])
 		for len(mismatches) > 0 && time.Since(start) <= timeout {
 			time.Sleep(load.RetryPause)
+			if current, _ := ShardLocations(addrs); current[shard] != nil { // the shard may have moved
+				locations[shard] = current[shard]
+			}
 			users, mismatches = compareShard(shard, locations[shard])
 		}
 

@@ -20,9 +20,10 @@ type Trial struct {
 	Quiet time.Duration // delay before the fault
 	Lasts time.Duration // duration of the fault
 	Order []int         // node indexes in random order, for faults that affect all nodes
-	Draw  uint64        // random bits that select the variant of a disk or noisy trial
+	Draw  uint64        // random bits that select the variant of a disk, noisy or resize trial
+	Kills int           // for KindKills: how often each role is killed in each phase
 
-	// The remaining fields are set only in a rolling upgrade.
+	// The remaining fields are set only in a rolling upgrade, and EndRound also by PlanResize.
 	Stop     string // how the process is stopped: cluster.FaultKill or cluster.FaultTerm
 	Bin      string // the directory of the binary with which the process is restarted
 	EndRound bool   // the round ends after this trial, and all data is checked
@@ -134,6 +135,8 @@ func TrialScript(trials []Trial, site cluster.Site, w workload.Workload) load.Sc
 				err = runDiskTrial(r)
 			case isNoisy(t.Kind):
 				err = runNoisyTrial(r)
+			case IsResize(t.Kind):
+				err = runResizeTrial(r)
 			case t.Kind == trialWipe:
 				err = runWipeTrial(r)
 			default:

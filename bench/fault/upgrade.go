@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
+	"tandem/bench/membership"
 )
 
 // Trial kinds that occur only in a rolling upgrade.
@@ -49,8 +50,13 @@ func UpgradeRounds(nodes []string, wipe bool) [][]UpgradeStep {
 		[]UpgradeStep{{trialUpgrade, GatewayName}, {trialKill, first}})
 }
 
+// GrowthRound returns the round that adds a node to an upgraded cluster of the given size.
+func GrowthRound(nodes int) []UpgradeStep {
+	return []UpgradeStep{{membership.Add, cluster.NodeNames(nodes + 1)[nodes]}}
+}
+
 // PlanUpgrade turns rounds into the trials of an upgrade. from and to are the directories of the old and new binaries.
-// The timing depends only on the seed. soak is how long the upgraded cluster runs before the last trial.
+// The timing depends only on the seed. soak is how long the upgraded cluster runs before the last kill.
 func PlanUpgrade(rounds [][]UpgradeStep, from, to string, seed uint64, soak time.Duration) []Trial {
 	random := rand.New(rand.NewPCG(seed, 0x0b6d))
 	upgraded := map[string]bool{}
@@ -72,6 +78,8 @@ func PlanUpgrade(rounds [][]UpgradeStep, from, to string, seed uint64, soak time
 			case trialUpgrade:
 				t.Stop = cluster.FaultTerm
 				upgraded[step.process] = true
+			case membership.Add:
+				upgraded[step.process] = true
 			case trialRollback:
 				upgraded[step.process] = false
 			}
@@ -89,7 +97,13 @@ func PlanUpgrade(rounds [][]UpgradeStep, from, to string, seed uint64, soak time
 		}
 	}
 
-	trials[len(trials)-1].Quiet += soak
+	// Adding a node activates the new protocol version at once, so the soak has to precede that.
+	last := len(trials) - 1
+	if trials[last].Kind == membership.Add {
+		last--
+	}
+	trials[last].Quiet += soak
+
 	return trials
 }
 

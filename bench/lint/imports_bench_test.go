@@ -4,7 +4,7 @@ package lint
 var benchBase = []string{"wire", "wire/proc", "shard", "bench/cluster", "bench/httpload"}
 
 var benchRows = map[string]row{
-	"bench/cluster":  {imports: []string{"shard", "wire/proc", "node/wal", "bench/cluster/textport"}},
+	"bench/cluster":  {imports: []string{"shard", "wire/proc", "wire/resize", "node/wal", "bench/cluster/textport"}},
 	"bench/httpload": {},
 	"bench/inspect":  {imports: []string{"wire/...", "shard", "bench/cluster", "bench/inspect/frametext"}},
 	"bench/lint":     {},
@@ -25,12 +25,15 @@ var benchRows = map[string]row{
 	"bench/consistency": {imports: with(benchBase, "bench/shutdown", "bench/workload", "bench/target")},
 	"bench/verdict":     {imports: with(benchBase, "bench/limits", "bench/workload", "bench/target", "bench/load")},
 	"bench/digest":      {imports: with(benchBase, "bench/load")},
-	"bench/fault": {imports: with(benchBase, "bench/limits", "bench/shutdown", "bench/workload", "bench/target",
+	"bench/membership": {imports: with(benchBase, "wire/resize", "bench/cluster/textport", "bench/shutdown",
 		"bench/load")},
+	"bench/fault": {imports: with(benchBase, "bench/limits", "bench/shutdown", "bench/workload", "bench/target",
+		"bench/load", "bench/membership")},
 	"bench/report": {imports: with(benchBase, "bench/limits", "bench/shutdown", "bench/workload", "bench/chart",
 		"bench/target", "bench/load", "bench/consistency", "bench/verdict")},
 	"bench/overload": {imports: with(benchBase, "bench/limits", "bench/shutdown", "bench/chart", "bench/target",
 		"bench/load", "bench/verdict", "bench/report")},
 	"bench/chaos": {imports: with(benchBase, "bench/limits", "bench/shutdown", "bench/workload", "bench/target",
-		"bench/load", "bench/consistency", "bench/verdict", "bench/digest", "bench/fault", "bench/report")},
+		"bench/load", "bench/consistency", "bench/verdict", "bench/digest", "bench/fault", "bench/report",
+		"bench/membership")},
 }

@@ -14,6 +14,24 @@ type Event struct {
 
 	Disk  *DiskResult  `json:"disk,omitempty"`  // set on the last event of a disk fault
 	Noisy *NoisyResult `json:"noisy,omitempty"` // set on the last event of a kill while all disks are slow
+
+	Resize *ResizeResult `json:"resize,omitempty"` // set on the event that ends a change of the cluster's nodes
+}
+
+// ResizeResult is the result of adding, draining or replacing a node.
+type ResizeResult struct {
+	Text    string        `json:"text"`
+	At      time.Duration `json:"at"`      // when the preparations began, such as starting the new node
+	End     time.Duration `json:"end"`     // when the operation had finished
+	Took    time.Duration `json:"took"`    // from the request until the operation had finished
+	Nodes   int           `json:"nodes"`   // including those that joined and left
+	Moved   int           `json:"moved"`   // replicas
+	Minimum float64       `json:"minimum"` // one node's share of the replicas
+	Kills   []string      `json:"kills,omitempty"`
+
+	// The bytes in a drained node's data directory.
+	DiskBefore uint64 `json:"diskBefore,omitempty"`
+	DiskAfter  uint64 `json:"diskAfter,omitempty"`
 }
 
 // DiskResult is the result of a trial that injects a disk fault into a node.

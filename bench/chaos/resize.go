@@ -1,0 +1,94 @@
+package chaos
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"tandem/bench/fault"
+	"tandem/bench/limits"
+	"tandem/bench/load"
+	"tandem/bench/membership"
+	"tandem/bench/shutdown"
+	"tandem/shard"
+)
+
+// maxNodes is the size to which a cluster with the default 24 shards can grow.
+const maxNodes = 12
+
+// ResizeCommand is "bench resize": it adds, drains and replaces nodes under load.
+type ResizeCommand struct {
+	load.Flags
+	Rate        float64       `help:"Operations per second." default:"1000"`
+	Steps       []string      `help:"Operations to run: add, drain, or replace (kill a node for good, and replace it by a new one). The default is add,add,drain,drain,replace, or none with --kills."`
+	Kills       int           `help:"After the steps, keep adding and draining a node until each role has been killed and restarted this many times in each phase." default:"0"`
+	Rest        time.Duration `help:"How long the load runs before each step, to measure the p99 at rest. A drained node gets as long to free its space." default:"10s"`
+	Nodes       int           `help:"Number of nodes at the start." default:"3"`
+	Bin         string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
+	SyncTimeout time.Duration `name:"sync-timeout" help:"How long an operation may make no progress, and how long to wait for all shards to be in sync." default:"60s"`
+	Strict      bool          `help:"Also fail if a request exceeds the latency budget, or if a step misses a target for p99 or nodes touched."`
+}
+
+// Run treats the operations as the faults of a chaos run, so that the checks of "bench chaos" apply.
+func (c ResizeCommand) Run(notice shutdown.Notice) error {
+	steps := c.Steps
+	if len(steps) == 0 && c.Kills == 0 {
+		steps = []string{membership.Add, membership.Add, membership.Drain, membership.Drain, membership.Replace}
+	}
+
+	files, filesErr := limits.MaxOpenFiles()
+	connections, _, connectionsErr := limits.Connections(c.Connections, limits.FilesNeeded(shard.MinNodes), files)
+	if err := cmp.Or(checkResize(c, steps), load.CheckFlags(c.Flags), filesErr, connectionsErr); err != nil {
+		return err
+	}
+	if err := limits.CheckWritableDir("--out", c.Out); err != nil {
+		return err
+	}
+
+	chaos := Command{Flags: c.Flags, Rate: c.Rate, Nodes: c.Nodes, Bin: c.Bin, SyncTimeout: c.SyncTimeout}
+	chaos.Connections = connections
+	trials := fault.PlanResize(steps, c.Kills, c.Rest, c.Seed)
+	total, err := runTrials(chaos, trials, notice)
+	if err != nil {
+		return err
+	}
+
+	v := resizeVerdict(total, c, len(trials))
+	summary := resizesText(total) + killsText(total, c.Kills) + chaosText(total)
+
+	return publishChaos(total, summary, v, filepath.Join(c.Out, "resize.json"))
+}
+
+// checkResize validates the settings that are specific to "bench resize".
+func checkResize(c ResizeCommand, steps []string) error {
+	err := cmp.Or(
+		checkRate(c.Rate),
+		limits.CheckClusterSize("--nodes", c.Nodes, load.DefaultLayout.Shards),
+		limits.CheckRange("--kills", float64(c.Kills), 0, limits.MaxFaults),
+		limits.CheckDuration("--rest", c.Rest, 0, limits.MaxWait),
+		limits.CheckDuration("--sync-timeout", c.SyncTimeout, time.Nanosecond, limits.MaxWait))
+	if err != nil {
+		return err
+	}
+
+	nodes := c.Nodes
+	for i, step := range steps {
+		switch {
+		case step == membership.Add && nodes < maxNodes:
+			nodes++
+		case step == membership.Drain && nodes > shard.MinNodes:
+			nodes--
+		case step == membership.Add, step == membership.Drain:
+			return fmt.Errorf("%w: --steps: step %d cannot %s a node, because the cluster then has %d; expected %d to %d",
+				limits.ErrSettings, i+1, step, nodes, shard.MinNodes, maxNodes)
+		case step != membership.Replace:
+			return fmt.Errorf("%w: --steps: expected add, drain or replace, found %q", limits.ErrSettings, step)
+		}
+	}
+
+	if c.Kills > 0 && nodes >= maxNodes {
+		return fmt.Errorf("%w: --kills adds a node, but a cluster can grow to at most %d", limits.ErrSettings, maxNodes)
+	}
+	return nil
+}

@@ -1,0 +1,132 @@
+package chaos
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"tandem/bench/fault"
+	"tandem/bench/load"
+	"tandem/bench/membership"
+	"tandem/bench/report"
+	"tandem/bench/verdict"
+)
+
+// The targets of an operation.
+const (
+	maxMovedRatio = 1.5 // replicas moved, relative to the minimum
+	maxP99Ratio   = 2   // the p99 during the operation, relative to that before it
+)
+
+// resizeCost is an operation and its effect on requests.
+type resizeCost struct {
+	load.ResizeResult
+	Kind   string        `json:"kind"` // of its trial
+	Before report.Window `json:"before"`
+	During report.Window `json:"during"`
+}
+
+// addResizes adds the operations of a round to a report. The period before an operation begins where the previous one
+// ended.
+func addResizes(r chaosReport, o load.Outcome) chaosReport {
+	quietSince := o.From
+
+	for _, event := range o.Events {
+		if result := event.Resize; result != nil {
+			r.Resizes = append(r.Resizes, resizeCost{ResizeResult: *result, Kind: event.Kind,
+				Before: report.WindowOf(o, quietSince, result.At), During: report.WindowOf(o, result.At, result.End)})
+			quietSince = event.At
+		}
+	}
+
+	return r
+}
+
+// resizeVerdict adds the targets of "bench resize" to the verdict of a chaos run.
+func resizeVerdict(r chaosReport, c ResizeCommand, planned int) verdict.Verdict {
+	v := chaosVerdict(r, c.Strict, planned)
+	if v.Code != verdict.ExitPass {
+		return v
+	}
+
+	var missed []string
+	for _, cost := range r.Resizes {
+		timed := c.Strict && cost.Kind != fault.KindKills
+		if float64(cost.Moved) > maxMovedRatio*cost.Minimum {
+			missed = append(missed, fmt.Sprintf("%s moved over %v times the minimum", cost.Text, maxMovedRatio))
+		}
+		if timed && cost.Before.Requests > 0 && cost.During.P99 > maxP99Ratio*cost.Before.P99 {
+			missed = append(missed, fmt.Sprintf("%s raised the p99 over %v times", cost.Text, maxP99Ratio))
+		}
+		// While a dead node is being replaced, a count may need one node more.
+		if timed && cost.Kind != membership.Replace && cost.During.Touched > cost.Nodes/2+1 {
+			missed = append(missed, fmt.Sprintf("a request touched %d nodes during %s", cost.During.Touched, cost.Text))
+		}
+	}
+	if len(missed) > 0 {
+		return verdict.Verdict{Code: verdict.ExitAssert, Summary: "FAIL: " + strings.Join(missed, "; "), Reasons: missed}
+	}
+
+	kills := countKills(r)
+	missed = slices.DeleteFunc(slices.Clone(membership.Targets), func(t string) bool { return kills[t] >= c.Kills })
+	if len(missed) > 0 {
+		return verdict.Verdict{Code: verdict.ExitUsage, Reasons: missed,
+			Summary: "no check failed, but some phases were too short for their kills; raise --records or --rate"}
+	}
+
+	return v
+}
+
+// countKills returns the number of kills of each of membership.Targets.
+func countKills(r chaosReport) map[string]int {
+	kills := map[string]int{}
+	for _, cost := range r.Resizes {
+		for _, target := range cost.Kills {
+			kills[target]++
+		}
+	}
+
+	return kills
+}
+
+// resizesText formats a table of a run's operations, or returns "" if it had none.
+func resizesText(r chaosReport) string {
+	if len(r.Resizes) == 0 {
+		return ""
+	}
+
+	var b strings.Builder
+	table := tabwriter.NewWriter(&b, 0, 8, 2, ' ', tabwriter.AlignRight)
+	fmt.Fprint(table, "\noperation\tseconds\tkills\t| moved\tminimum\t| failed\tlate\t| max (ms)\tp99\tp99 before\t"+
+		"| touched\tN/2+1\t| drained (MB)\t\n")
+
+	for _, c := range r.Resizes {
+		disk := "-"
+		if c.DiskBefore > 0 {
+			disk = fmt.Sprintf("%.1f to %.1f", float64(c.DiskBefore)/1e6, float64(c.DiskAfter)/1e6)
+		}
+
+		fmt.Fprintf(table, "%s\t%.1f\t%d\t| %d\t%.1f\t| %d\t%d\t| %s\t%s\t%s\t| %d\t%d\t| %s\t\n", c.Text, c.Took.Seconds(),
+			len(c.Kills), c.Moved, c.Minimum, c.During.Failed, c.During.Late, report.Millis(c.During.Max),
+			report.Millis(c.During.P99), report.Millis(c.Before.P99), c.During.Touched, c.Nodes/2+1, disk)
+	}
+	_ = table.Flush() // a strings.Builder never fails
+
+	return b.String()
+}
+
+// killsText lists how many kills hit each role in each phase, or returns "" if none were wanted.
+func killsText(r chaosReport, wanted int) string {
+	if wanted == 0 {
+		return ""
+	}
+
+	text := "\n"
+	kills := countKills(r)
+	for _, target := range membership.Targets {
+		text += fmt.Sprintf("killed      %-22s %d of %d\n", target, kills[target], wanted)
+	}
+
+	return text
+}

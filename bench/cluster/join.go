@@ -1,0 +1,87 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"tandem/bench/cluster/textport"
+	"tandem/wire/proc"
+	"tandem/wire/resize"
+)
+
+// JoinCommand returns the command line of a node that joins a plan's cluster. seeds is its value of --join.
+func JoinCommand(p Plan, name, addr, seeds string) []string {
+	argv := []string{proc.Binary(p.Bin, "node"), "--name", name, "--listen", addr, "--data", dataDir(p, name),
+		"--join", seeds, "--shards", strconv.Itoa(p.Shards)}
+	if dir := os.Getenv(CertsVariable); dir != "" {
+		argv = append(argv, "--certs", filepath.Join(dir, name))
+	}
+
+	return argv
+}
+
+// StartJoining starts a node with a new name at a new address, and waits until it responds. The node then waits to be
+// added to the cluster, whose current nodes are given. bin is the directory of its binary, or "" for the plan's.
+func StartJoining(at Site, bin string, nodes []resize.Node) (name, addr string, err error) {
+	for n := at.Plan.Nodes; err == nil; n++ {
+		name = "db-" + strconv.Itoa(n)
+		_, err = os.Stat(filepath.Join(at.Plan.Dir, name+".log"))
+	}
+	free, err := freeAddresses(1)
+	if err != nil {
+		return "", "", err
+	}
+
+	var seeds []string
+	for _, node := range nodes {
+		seeds = append(seeds, node.Name+"="+node.Address)
+	}
+	step := Step{Kind: FaultJoin, Node: name, Bin: bin, Address: free[0], Seeds: strings.Join(seeds, ",")}
+	if err := at.Do(step); err != nil {
+		return "", "", err
+	}
+
+	return name, step.Address, AwaitResponse(at, step.Address)
+}
+
+// launchJoining executes a FaultJoin step, and also returns the node's command line. If the cluster uses TLS, it first
+// issues the node's certificate, unless an earlier run has done so.
+func launchJoining(p Plan, s Step) (Process, []string, error) {
+	p.Bin = cmp.Or(s.Bin, p.Bin)
+	argv := JoinCommand(p, s.Node, s.Address, s.Seeds)
+
+	dir := os.Getenv(CertsVariable)
+	if _, err := os.Stat(filepath.Join(dir, s.Node)); dir != "" && err != nil {
+		out, err := exec.Command(argv[0], "certs", "issue", "--dir", dir, "node", s.Node).CombinedOutput()
+		if err != nil {
+			return Process{}, nil, fmt.Errorf("%w %s: issue a certificate: %w: %s", ErrProcess, s.Node, err, out)
+		}
+	}
+
+	child, err := Launch(p.Dir, s.Node, argv)
+	return child, argv, err
+}
+
+// AwaitResponse waits until a node responds to text commands. Unlike AwaitNode, it accepts a node that is not a member
+// of the cluster.
+func AwaitResponse(at Site, addr string) error {
+	for deadline := time.Now().Add(StartLimit); ; time.Sleep(pollInterval) {
+		_, err := textport.Query(addr, "PING")
+		if err == nil {
+			return nil
+		}
+
+		if died := at.Do(Step{Kind: FaultLook}); died != nil {
+			return died
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("%w at %s does not respond after %v: %w", ErrProcess, addr, StartLimit, err)
+		}
+	}
+}

@@ -1,0 +1,107 @@
+package cluster
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+
+	"tandem/bench/cluster/textport"
+	"tandem/wire/resize"
+)
+
+// Change is the body of POST /admin/nodes.
+type Change struct {
+	Action  string `json:"action"`
+	Node    string `json:"node,omitempty"` // an existing node
+	Name    string `json:"name,omitempty"` // a new node
+	Address string `json:"address,omitempty"`
+}
+
+// ListNodes returns the nodes of a plan's cluster, as its gateway reports them.
+func ListNodes(p Plan) (resize.Nodes, error) {
+	var nodes resize.Nodes
+	body, err := requestNodes(p, http.MethodGet, nil)
+	if err == nil {
+		err = json.Unmarshal(body, &nodes)
+	}
+
+	return nodes, err
+}
+
+// ChangeNodes begins a change through a plan's gateway.
+func ChangeNodes(p Plan, change Change) error {
+	body, _ := json.Marshal(change) // strings can always be encoded
+	_, err := requestNodes(p, http.MethodPost, body)
+
+	return err
+}
+
+// requestNodes sends a request to /admin/nodes, and returns the body of a successful response.
+func requestNodes(p Plan, method string, body []byte) ([]byte, error) {
+	request, err := http.NewRequest(method, "http://"+p.HTTP+"/admin/nodes", bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	if body != nil {
+		request.Header.Set("Content-Type", "application/json")
+	}
+
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: StartLimit}
+	response, err := client.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+
+	text, err := io.ReadAll(response.Body)
+	if err == nil && response.StatusCode/100 != 2 {
+		err = fmt.Errorf("%s /admin/nodes %s: %s: %s", method, body, response.Status, bytes.TrimSpace(text))
+	}
+	return text, err
+}
+
+// Addresses returns the current addresses of the nodes of a plan's cluster. They are the plan's, unless the gateway
+// reports that the nodes have changed.
+func Addresses(p Plan) []string {
+	listed, err := ListNodes(p)
+	if err != nil || listed.Revision == 0 {
+		return p.Addrs
+	}
+
+	var addrs []string
+	for _, node := range listed.Nodes {
+		addrs = append(addrs, node.Address)
+	}
+	return addrs
+}
+
+// Follow returns the addresses of the nodes that hold replicas now, given a list of addresses that may be outdated. If
+// a node responds at a given address, that one is preferred to the cluster's, which may not be reachable from here.
+func Follow(addrs []string) []string {
+	var latest resize.Nodes
+	for _, addr := range addrs {
+		listed, err := textport.QueryJSON[resize.Nodes](addr, "NODES")
+		if err == nil && listed.Revision > latest.Revision {
+			latest = listed
+		}
+	}
+	if latest.Revision == 0 {
+		return addrs
+	}
+
+	given := map[string]string{} // by name
+	for _, addr := range addrs {
+		status, _ := textport.QueryJSON[struct{ Node string }](addr, "STATUS") // on failure the name is empty
+		given[status.Node] = addr
+	}
+
+	var current []string
+	for _, node := range slices.DeleteFunc(latest.Nodes, func(n resize.Node) bool { return n.Leads+n.Backs == 0 }) {
+		current = append(current, cmp.Or(given[node.Name], node.Address))
+	}
+	return current
+}

@@ -1,0 +1,226 @@
+package e2e
+
+import (
+	"bufio"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/digest"
+	"tandem/bench/verdict"
+	"tandem/bench/workload"
+	"tandem/wire"
+	"tandem/wire/resize"
+)
+
+// TestNodesChangeUnderTLS takes one cluster through every change of its nodes, and restarts its processes with
+// outdated and with updated settings.
+func TestNodesChangeUnderTLS(t *testing.T) {
+	plan, certs := planTest(t, 3), filepath.Join(t.TempDir(), "certs")
+	create := exec.Command(filepath.Join(binaries, "node"), "certs", "init", "--dir", certs, "--nodes", "db-0,db-1,db-2,db-3")
+	if out, err := create.CombinedOutput(); err != nil {
+		t.Fatalf("create certificates: %v: %s", err, out)
+	}
+	t.Setenv(cluster.CertsVariable, certs)
+
+	const gateway, joined = 3, 4 // indexes into c.processes
+	plan.Shards = 8              // the fewest for four nodes
+	c := startPlan(t, plan)
+	users := createMany(t, c, 0, 200)
+	commands := cluster.Commands(plan)
+	addr1, addr3 := fmt.Sprint("127.0.0.1:", freePorts(t, 1)), fmt.Sprint("127.0.0.1:", freePorts(t, 1))
+	add := cluster.Change{Action: "add", Name: "db-3", Address: addr3}
+
+	// verify waits for the given nodes, and checks that the cluster has every user and accepts more.
+	verify := func(step string, names ...string) {
+		t.Log("after:", step)
+		c.awaitNodes(names)
+		users = append(users, createMany(t, c, len(users), 20)...)
+		c.checkReplicas(users)
+	}
+
+	var old []net.Conn
+	for _, addr := range plan.Addrs {
+		old = append(old, c.dialAsVersion3(addr, certs, wire.Welcome))
+	}
+	if refusal := c.must(http.StatusConflict, "POST", "/admin/nodes", changeJSON(add)); !strings.Contains(refusal.body, "gateway") {
+		t.Errorf("got %s, want a refusal that names the old gateway", refusal.body)
+	}
+	for _, conn := range old {
+		conn.Close()
+	}
+
+	c.change(add) // db-3 is not running, so the operation waits for it
+	c.change(cluster.Change{Action: "cancel"})
+	verify("cancel", "db-0", "db-1", "db-2")
+	c.dialAsVersion3(plan.Addrs[0], certs, wire.Error)
+
+	join := cluster.JoinCommand(plan, "db-3", addr3, "db-0="+plan.Addrs[0])
+	c.processes = append(c.processes, c.launch("db-3", join))
+	c.change(add)
+	all := []string{"db-0", "db-1", "db-2", "db-3"}
+	verify("add", all...)
+
+	// In each command line, the last occurrence of a flag wins.
+	c.restartWith(1, append(commands[1], "--listen", addr1))
+	c.change(cluster.Change{Action: "set-address", Node: "db-1", Address: addr1})
+	verify("set-address", all...)
+
+	c.restartWith(2, commands[2])
+	c.restartWith(gateway, commands[gateway])
+	verify("restarts with outdated --nodes", all...)
+
+	updated := fmt.Sprintf("db-3=%s,db-2=%s,db-1=%s,db-0=%s", addr3, plan.Addrs[2], addr1, plan.Addrs[0])
+	c.restartWith(2, append(commands[2], "--nodes", updated))
+	c.restartWith(gateway, append(commands[gateway], "--nodes", updated))
+	verify("restarts with updated --nodes", all...)
+
+	c.stop(joined)
+	if err := os.RemoveAll(filepath.Join(plan.Dir, "db-3")); err != nil {
+		t.Fatal(err)
+	}
+	c.processes[joined] = c.launch("db-3", join)
+	verify("wipe", all...)
+
+	c.change(cluster.Change{Action: "drain", Node: "db-0"})
+	verify("drain", all[1:]...)
+	if c.status(0).Ready {
+		t.Error("the drained node reports that it is ready")
+	}
+	c.stop(0)
+	verify("stop of the drained node", all[1:]...)
+
+	// Of these nodes, one has left and one has moved.
+	founders := fmt.Sprintf("db-0=%s,db-1=%s,db-2=%s", plan.Addrs[0], plan.Addrs[1], plan.Addrs[2])
+	if code, text := runBench(t, "verify", "--nodes", founders); code != 0 || !strings.Contains(text, fmt.Sprint(len(users), " users")) {
+		t.Errorf("bench verify: got exit code %d, want 0 and %d users: %s", code, len(users), text)
+	}
+}
+
+func changeJSON(change cluster.Change) string {
+	text, _ := json.Marshal(change) // strings can always be encoded
+	return string(text)
+}
+
+// change begins a change of the nodes. It retries, because the change may depend on a process that has just started or
+// disconnected.
+func (c *testCluster) change(change cluster.Change) {
+	c.t.Helper()
+	end := time.Now().Add(patience)
+	for err := cluster.ChangeNodes(c.plan, change); err != nil; err = cluster.ChangeNodes(c.plan, change) {
+		if time.Sleep(100 * time.Millisecond); time.Now().After(end) {
+			c.t.Fatal(err)
+		}
+	}
+}
+
+// awaitNodes waits until the gateway lists exactly the given nodes and no operation, and all shards are in sync.
+func (c *testCluster) awaitNodes(names []string) {
+	c.t.Helper()
+	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+		listed, err := cluster.ListNodes(c.plan)
+		same := slices.EqualFunc(listed.Nodes, names, func(n resize.Node, name string) bool {
+			return n.Name == name && n.Status == "active" && n.Leads+n.Backs > 0
+		})
+		if err == nil && same && listed.Operation == nil && cluster.AwaitSync(cluster.Addresses(c.plan), 0) == nil {
+			return
+		}
+
+		if time.Now().After(end) {
+			c.t.Fatalf("got the nodes %+v and the operation %+v, %v; want %v in sync: %v", listed.Nodes, listed.Operation,
+				err, names, cluster.AwaitSync(cluster.Addresses(c.plan), 0))
+		}
+	}
+}
+
+// checkReplicas is checkAllUsers for a cluster whose nodes have changed.
+func (c *testCluster) checkReplicas(users []workload.User) {
+	c.t.Helper()
+	c.readAll(c.t, users)
+
+	d := digest.Compare(cluster.Addresses(c.plan), patience)
+	if n := c.count(); n != uint64(len(users)) || d.Users != n || d.Err != nil || len(d.Unequal) > 0 {
+		c.t.Fatalf("got the count %d and the digests %+v, want %d users on equal replicas", n, d, len(users))
+	}
+}
+
+func (c *testCluster) launch(name string, argv []string) cluster.Process {
+	c.t.Helper()
+	p, err := cluster.Launch(c.plan.Dir, name, argv)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return p
+}
+
+// restartWith stops process i and starts it with a command line. It waits only for a gateway.
+func (c *testCluster) restartWith(i int, argv []string) {
+	c.t.Helper()
+	c.stop(i)
+	c.processes[i] = c.launch(c.processes[i].Name, argv)
+	if i == c.plan.Nodes {
+		c.await(i)
+	}
+}
+
+// dialAsVersion3 connects to a node as a released gateway does, and checks the kind of its response.
+func (c *testCluster) dialAsVersion3(addr, certs string, want wire.Kind) net.Conn {
+	c.t.Helper()
+	pair, err := tls.LoadX509KeyPair(filepath.Join(certs, "gateway", "tls.crt"), filepath.Join(certs, "gateway", "tls.key"))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	conn, err := tls.Dial("tcp", addr, &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(func() { conn.Close() })
+	_ = conn.SetDeadline(time.Now().Add(patience))
+
+	codec, hello, got := wire.NewCodec().As(3), &wire.Message{Kind: wire.Hello, ID: 1, Greeting: c.greeting()}, &wire.Message{}
+	hello.Greeting.Most, hello.Greeting.Name = 3, "gateway"
+	if _, err = conn.Write(codec.AppendFrame(nil, hello)); err != nil {
+		c.t.Fatal(err)
+	}
+	body, err := wire.ReadFrame(bufio.NewReader(conn), nil)
+	if err == nil {
+		err = codec.Decode(got, body)
+	}
+	if err != nil || got.Kind != want || want == wire.Error && got.Code != wire.WrongVersion {
+		c.t.Fatalf("handshake in version 3: got kind %d with %q, %v; want kind %d", got.Kind, got.Text, err, want)
+	}
+	return conn
+}
+
+// TestBenchResizeReplacesADeadNode covers the step that "make upgrade" and TestNodesChangeUnderTLS do not.
+func TestBenchResizeReplacesADeadNode(t *testing.T) {
+	t.Parallel()
+	out := t.TempDir()
+	code, text := runBench(t, "resize", "--steps", "replace", "--records", "300", "--rate", "100", "--rest", "300ms",
+		"--max-stall", "10s", "--out", out, "--quiet")
+	if code != verdict.ExitPass {
+		t.Fatalf("got exit code %d, want ExitPass: %s", code, text)
+	}
+
+	var report struct{ Resizes []struct{ Moved, Nodes int } }
+	saved, err := os.ReadFile(filepath.Join(out, "resize.json"))
+	if err == nil {
+		err = json.Unmarshal(saved, &report)
+	}
+	if err != nil || len(report.Resizes) != 1 || report.Resizes[0].Moved != 16 || report.Resizes[0].Nodes != 4 {
+		t.Errorf("got %+v, %v; want one operation that moved 16 replicas and involved 4 nodes", report, err)
+	}
+	if left := cluster.Running(filepath.Join(out, "cluster")); len(left) > 0 {
+		t.Errorf("processes still running: %v", left)
+	}
+}

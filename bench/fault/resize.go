@@ -1,0 +1,88 @@
+package fault
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/load"
+	"tandem/bench/membership"
+	"tandem/bench/shutdown"
+)
+
+// KindKills is the kind of trial that alternately adds and drains a node, until each of membership.Targets has been
+// killed Trial.Kills times.
+const KindKills = "kills"
+
+// maxMisses is how many consecutive operations without a kill end a trial of KindKills. Some phases are too short to be
+// observed in a cluster with little data.
+const maxMisses = 10
+
+// IsResize reports whether a kind of trial changes the cluster's nodes.
+func IsResize(kind string) bool {
+	return kind == membership.Add || kind == membership.Drain || kind == membership.Replace || kind == KindKills
+}
+
+// PlanResize returns one round with a trial for each kind of operation, followed by one of KindKills if kills is not 0.
+// rest is the time before each operation, and the time that a drained node gets to free its space.
+func PlanResize(kinds []string, kills int, rest time.Duration, seed uint64) []Trial {
+	random := rand.New(rand.NewPCG(seed, 0x2e51))
+
+	var trials []Trial
+	for _, kind := range kinds {
+		trials = append(trials, Trial{Kind: kind, Quiet: rest, Lasts: rest, Draw: random.Uint64()})
+	}
+	if kills > 0 {
+		trials = append(trials, Trial{Kind: KindKills, Quiet: rest, Kills: kills, Draw: random.Uint64()})
+	}
+
+	trials[len(trials)-1].EndRound = true
+	return trials
+}
+
+// runResizeTrial runs a trial's operations. Each of them ends with an event that has its result.
+func runResizeTrial(r trialRun) error {
+	t := r.trial
+	sleepUnless(r.quit, t.Quiet)
+	if shutdown.Requested(r.quit) {
+		return nil
+	}
+	r.events <- load.Event{Kind: t.Kind, Text: t.Kind, At: time.Since(r.begin)}
+
+	o := membership.Operation{Kind: t.Kind, Site: r.site, Bin: t.Bin, Linger: t.Lasts, Kills: map[string]int{},
+		Random: rand.New(rand.NewPCG(t.Draw, 0)), Start: r.begin, Quit: r.quit}
+	if t.Kind == KindKills {
+		o.Kind = membership.Add
+		for _, target := range membership.Targets {
+			o.Kills[target] = t.Kills
+		}
+	}
+
+	for misses := 1; ; misses++ {
+		result, err := membership.Run(o)
+		if errors.Is(err, cluster.ErrInterrupted) {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("%s (kills: %q): %w", result.Text, result.Kills, err)
+		}
+
+		r.events <- load.Event{Kind: t.Kind, Text: result.Text + " finished", Heal: true, At: time.Since(r.begin),
+			Resize: &result}
+
+		for _, target := range result.Kills {
+			misses = 0
+			o.Kills[target]--
+			if o.Kills[target] == 0 {
+				delete(o.Kills, target)
+			}
+		}
+		if len(o.Kills) == 0 || misses == maxMisses {
+			return nil
+		}
+
+		o.Kind = map[string]string{membership.Add: membership.Drain, membership.Drain: membership.Add}[o.Kind]
+	}
+}

@@ -1,0 +1,48 @@
+package membership
+
+import (
+	"testing"
+
+	"tandem/bench/cluster"
+	"tandem/wire/resize"
+)
+
+func TestAStaleListDoesNotEndAnOperation(t *testing.T) {
+	replace := cluster.Change{Action: Replace, Node: "old", Name: "new"}
+	before := resize.Nodes{Nodes: []resize.Node{{Name: "old"}}}
+	after := resize.Nodes{Nodes: []resize.Node{{Name: "new"}}}
+
+	for _, change := range []cluster.Change{replace, {Action: Add, Name: "new"}, {Action: Drain, Node: "old"}} {
+		if hasFinished(before, change) || !hasFinished(after, change) {
+			t.Errorf("%+v: want it finished only in the later list", change)
+		}
+	}
+
+	after.Operation = &resize.Operation{}
+	if hasFinished(after, replace) {
+		t.Error("a running operation counts as finished")
+	}
+}
+
+func TestAHandoverIsNotAMove(t *testing.T) {
+	ab := cluster.View{Leader: "a", Backup: "b"}
+	after := []cluster.View{{Leader: "b", Backup: "a"}, {Leader: "c", Backup: "a"}, {Leader: "c", Backup: "d"}}
+	if got := countMoved([]cluster.View{ab, ab, ab}, after); got != 3 {
+		t.Errorf("got %d moved replicas, want 3", got)
+	}
+}
+
+func TestChooseAimsAtTheTargetThatNeedsMostKills(t *testing.T) {
+	available := map[string]resize.Node{"log: leader": {Name: "p"}, "log: learner": {Name: "x"}, "log: Raft leader": {},
+		"log: old backup": {Name: "q"}}
+	needed := map[string]int{"log: leader": 1, "log: learner": 2, "log: Raft leader": 9, "cutover: leader": 9}
+
+	var killed []string
+	for _, want := range []string{"x", "p", ""} {
+		target, victim := choose(available, needed, killed)
+		if victim.Name != want {
+			t.Fatalf("after %q: got %q as %q, want %q", killed, victim.Name, target, want)
+		}
+		killed = append(killed, target)
+	}
+}
