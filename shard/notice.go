@@ -18,4 +18,7 @@ const (
 	ReadsWork                        // this node can read the shard's files again
 	BackupLate                       // the backup's ack of a write is overdue, although it is connected (rule R29)
 	BackupCutOff                     // the backup's ack of a write is overdue, and the data connection to it is down
+	LearnerReady                     // the learner is nearly caught up, so a cutover may be prepared (rule R32)
+	LearnerDrained                   // no write is pending, and the learner has stored the whole log
+	LearnerFailed                    // the learner cannot store the shard, or has long made no progress
 )

@@ -15,6 +15,12 @@ const MaxGrownNodes = 16
 // ErrRefused means that a change of the cluster's nodes is not possible.
 var ErrRefused = errors.New("refused")
 
+// Formats of the reasons that several changes share.
+const (
+	noSuchNode   = "the cluster has no node %s; its nodes are %s"
+	addressTaken = "%s is the address of %s"
+)
+
 // Intent is an operator's request for an operation.
 type Intent struct {
 	Kind          OperationKind
@@ -36,12 +42,11 @@ func CheckIntent(t *Topology, in Intent) error {
 	case t.Operation.Kind != NoOperation:
 		reason = fmt.Sprintf("another operation (%s) is running; wait for it or cancel it", OperationNames[t.Operation.Kind])
 	case in.Kind != AddNode && SlotOf(t.Slots, in.Leaving) == NoNode:
-		reason = fmt.Sprintf("the cluster has no node %s; its nodes are %s", in.Leaving,
-			strings.Join(NamesOf(t.Slots), ", "))
+		reason = fmt.Sprintf(noSuchNode, in.Leaving, strings.Join(NamesOf(t.Slots), ", "))
 	case adds && SlotOf(t.Slots, in.Name) != NoNode:
 		reason = fmt.Sprintf("the cluster already has a node %s; to move it, set its address", in.Name)
 	case adds && sameAddress >= 0:
-		reason = fmt.Sprintf("%s is the address of %s", in.Address, t.Slots[sameAddress].Name)
+		reason = fmt.Sprintf(addressTaken, in.Address, t.Slots[sameAddress].Name)
 	case in.Kind == DrainNode && nodes <= MinNodes:
 		reason = fmt.Sprintf("a cluster needs at least %d nodes; add one first, or replace %s", MinNodes, in.Leaving)
 	case in.Kind == AddNode && nodes >= limit:

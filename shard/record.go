@@ -47,6 +47,7 @@ const (
 	Busy                           // too many writes are pending
 	DiskError                      // a disk of one of the replicas is failing
 	Stuck                          // the shard has been unavailable for so long that a retry at this replica is futile
+	NotHere                        // this node has no replica of the shard
 )
 
 // Position is a place in a shard's log.

@@ -87,7 +87,7 @@ func Change(m *wire.Message) shard.Change {
 // ErrorCodes maps a replica's rejections to wire error codes.
 var ErrorCodes = [...]wire.Code{
 	shard.NotLeader: wire.NotLeader, shard.Unavailable: wire.Unavailable, shard.Overdue: wire.Overdue,
-	shard.Busy: wire.Busy, shard.DiskError: wire.Disk, shard.Stuck: wire.Stuck,
+	shard.Busy: wire.Busy, shard.DiskError: wire.Disk, shard.Stuck: wire.Stuck, shard.NotHere: wire.NotHere,
 }
 
 // FrameBuffered reports whether a complete frame can be read without blocking.

@@ -41,14 +41,14 @@ type Event struct {
 	Now         int64
 	Store       uint64
 	Start       int64
-	At          int64 // when the ping was sent, on the clock of the node that sent it
+	At          int64 // when the ping was sent, on the clock of the node that sent it; see also Notice
 	Lease       int64 // PingReceived: how long the peer's leases last
 	Claims      []Claim
 	LastEntries []LastEntry  // PingReceived: writes that this node, as backup, must have in order to take over
 	Views       []shard.View // indexed by shard
 	Shard       int
 	Epoch       uint64
-	Notice      shard.Notice
+	Notice      shard.Notice   // with LearnerDrained, At is the Until of the drain
 	Lacked      shard.Position // NoticeGiven with BackupLacks: the write that the backup is missing
 	Unhealthy   bool           // PingReceived: the peer is suspended (slow disk or hung replica loop)
 	Leaving     bool           // PingReceived: the peer is about to stop
@@ -62,6 +62,9 @@ type Event struct {
 	Stalled  bool // the peer's disk is stalled
 	Compares bool // the peer's release times its own disk whenever this node's disk stalls
 	Faster   bool // the peer has timed its own disk and found it faster than this node's
+
+	Topology shard.Topology // ViewsLearnt
+	Fit      uint64         // every kind: bit n is set if another neighbour n responds and is healthy; see Describe
 }
 
 // EffectKind is the type of an Effect.
@@ -74,8 +77,8 @@ const (
 	TellView                        // send ViewLearnt to the replica of Shard, with View, FreeFrom and Restarted
 	TellLease                       // send LeaseCame to the replica of Shard, with Epoch and Until
 
-	// TellDrain starts or cancels a handover. It sends the replica of Shard a DrainAsked event for Epoch, or a DrainOff
-	// event if Until is 0.
+	// TellDrain starts or cancels a drain, for a handover or a Cutover. It sends the replica of Shard a DrainAsked event
+	// for Epoch, or a DrainOff event if Until is 0.
 	TellDrain
 
 	Propose   // submit Proposals to the view service; each succeeds or fails by itself
@@ -84,6 +87,8 @@ const (
 	Probe     // sync a test write to the WAL to time the disk, then report Probed
 	Outrun    // report to shard.JudgeWrites that the peer's disk is faster than this node's
 	DropsPeer // log that this node proposes to lead Shard without the peer, because of Cause
+
+	TellLearner // send LearnerNamed to the replica of Shard, with Epoch and the node Learner
 )
 
 // Effect is an action that Step asks the node to carry out. Times are in ns.
@@ -107,4 +112,7 @@ type Effect struct {
 	Stalled     bool
 	Faster      bool
 	Cause       Cause
+	Learner     int
+	Learning    bool // TellView: this node is the learner, and View shows it as the out-of-sync backup
+	Cutover     bool
 }

@@ -55,8 +55,11 @@ func onNotice(p Session, e *Event, out []Effect) (Session, []Effect) {
 				out = append(out, Effect{Kind: Propose, Proposals: []shard.Proposal{readmit}})
 			}
 
+		case shard.LearnerReady, shard.LearnerDrained, shard.LearnerFailed:
+			onLearnerNotice(&p, s, e)
+
 		case shard.Drained:
-			if !p.Unhealthy && s.Drain > 0 && s.Proposed.Epoch == 0 {
+			if !p.Unhealthy && s.Drain > 0 && !s.Cutover.Draining && s.Proposed.Epoch == 0 {
 				s.Proposed = nextView(s, p.Peer, p.Self, true)
 				s.AskedAt = 0
 			}

@@ -9,7 +9,7 @@ import "tandem/shard"
 // to readmit that backup (rule R7). A backup requests a lease only if it is in sync and can read the shard (rule R26).
 func sendPing(p Session, now int64, out []Effect) (Session, []Effect) {
 	interval := pingInterval(&p, now)
-	if p.Stopped || now/interval == p.LastPing/interval {
+	if p.Stopped || p.Peer == p.Self || now/interval == p.LastPing/interval {
 		return p, out
 	}
 	p.LastPing = now
@@ -114,8 +114,8 @@ func onPing(p Session, e *Event, out []Effect) (Session, []Effect) {
 		}
 
 		// A backup grants leases to its leader whether or not it is in sync. A leader grants leases only to an in-sync
-		// backup.
-		eligible := s.View.Leader != p.Self || s.View.InSync
+		// backup that it is not about to replace.
+		eligible := s.View.Leader != p.Self || s.View.InSync && !withholds(s, e.Now)
 		grants := covered && !unanswered && eligible && !s.LeaderRestarted && !s.Damaged && !isLate(s, e.Now)
 
 		for _, claim := range e.Claims {

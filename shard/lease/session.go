@@ -71,10 +71,11 @@ type Share struct {
 	PeerPreferred int64      // time at which the peer became the preferred leader; 0 while it is not preferred
 
 	// Leases.
-	Answered int64 // when this node last granted a lease, in any epoch; at first, the process's start time (rule R3)
-	Asked    int64 // when the peer last requested a lease
-	Heard    int64 // send time of this node's latest ping for which the peer granted a lease
-	Steady   int64 // time of the first lease in this in-sync view, or of the last cancelled handover; 0 if none
+	Answered  int64 // when this node last granted a lease, in any epoch; at first, the process's start time (rule R3)
+	Inherited int64 // like Answered, but for the nodes that were the shard's other replica earlier (rule R36)
+	Asked     int64 // when the peer last requested a lease
+	Heard     int64 // send time of this node's latest ping for which the peer granted a lease
+	Steady    int64 // time of the first lease in this in-sync view, or of the last cancelled handover; 0 if none
 
 	// The view change that this node has proposed, if any. The proposal is for the next epoch, and stays open until a
 	// later view is learned (rule R6).
@@ -92,7 +93,8 @@ type Share struct {
 	AckRequired  bool           // the backup is being readmitted and is treated as in sync (rule R7)
 	BackupFailed bool           // the backup lacks writes or cannot store them, so must be dropped (rule R24)
 	Lacked       shard.Position // an acked or applied write that the in-sync backup lacks, if any (rule R24)
-	Drain        int64          // when the handover began; 0 if there is none
+	Drain        int64          // when the drain for a handover or a cutover began; 0 if there is none
+	Cutover      Cutover
 
 	// LateSince and LateAt are the times of the first and the latest of consecutive notices that the backup's ack is
 	// overdue. LateSince is 0 if there has been no such notice in this view (rule R29).

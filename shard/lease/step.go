@@ -61,7 +61,8 @@ func Step(p Session, e *Event, out []Effect) (Session, []Effect) {
 	case PongReceived:
 		p, out = onPong(p, e, out)
 	case ViewsLearnt:
-		p, out = onViews(p, e, out)
+		preferred := shard.PreferredLeaders(shard.Layout{Nodes: p.Nodes, Shards: len(e.Views)}, &e.Topology, e.Views)
+		p, out = onViews(p, e, preferred, out)
 	case NoticeGiven:
 		p, out = onNotice(p, e, out)
 	case RaftElected:

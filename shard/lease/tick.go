@@ -1,6 +1,6 @@
 package lease
 
-// onTick starts the view changes that the passage of time calls for: takeovers after a timeout, and handovers.
+// onTick starts the view changes that the passage of time calls for: takeovers after a timeout, handovers, cutovers.
 func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 	if p.Stopped {
 		return p, out
@@ -59,8 +59,13 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 			// Start no handover, because the view is about to change anyway.
 		case s.Drain == 0:
 			drain = shouldHandOver(&p, s, now)
+			if !drain && shouldCutOver(&p, s, now) {
+				drain = true
+				s.Cutover.Draining = true
+			}
 		case s.Drain > 0 && now-s.Drain > p.Timing.DrainFor:
-			// The pending writes took too long. Cancel the handover.
+			// The pending writes took too long. Cancel the handover or the cutover.
+			s.Cutover = Cutover{Named: s.Cutover.Named, Learner: s.Cutover.Learner, RetryAt: now + p.Timing.SteadyFor}
 			s.Drain = 0
 			s.Steady = now
 			out = append(out, Effect{Kind: TellDrain, Shard: s.Shard, Epoch: s.View.Epoch})
@@ -69,7 +74,8 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 		if drain {
 			s.Drain = now
 			until := now + p.Timing.DrainFor
-			out = append(out, Effect{Kind: TellDrain, Shard: s.Shard, Epoch: s.View.Epoch, Until: until})
+			out = append(out, Effect{Kind: TellDrain, Shard: s.Shard, Epoch: s.View.Epoch, Until: until,
+				Cutover: s.Cutover.Draining})
 		}
 	}
 

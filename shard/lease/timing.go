@@ -72,7 +72,7 @@ func TickAfter(p *Session, now int64) int64 {
 			nearTimeout = s.View.InSync && now-max(s.Since, s.Answered) > p.Timing.Grace/2
 		}
 
-		changing := s.Proposed.Epoch > 0 || s.Drain > 0 || s.Restarted || s.LeaderRestarted || s.Damaged
+		changing := s.Proposed.Epoch > 0 || s.Drain > 0 || withholds(s, now) || s.Restarted || s.LeaderRestarted || s.Damaged
 		urgent = urgent || nearTimeout || changing
 	}
 

@@ -2,8 +2,9 @@ package lease
 
 import "tandem/shard"
 
-// onViews adopts every view that is later than the known one, and passes it to the replica.
-func onViews(p Session, e *Event, out []Effect) (Session, []Effect) {
+// onViews adopts every view that is later than the known one, and passes it to the replica. preferred is the result of
+// shard.PreferredLeaders.
+func onViews(p Session, e *Event, preferred []int, out []Effect) (Session, []Effect) {
 	// If the peer's store was replaced, forget everything that the old store reported.
 	if e.Store != p.Store {
 		p.Store = e.Store
@@ -16,15 +17,16 @@ func onViews(p Session, e *Event, out []Effect) (Session, []Effect) {
 		p.Uncovered = 0
 	}
 
-	layout := shard.Layout{Nodes: p.Nodes, Shards: len(e.Views)}
 	for i := range p.Shares {
 		s := &p.Shares[i]
-
-		preferred := shard.PreferredLeader(layout, e.Views, s.Shard)
-		s.PeerPreferred = shard.Since(s.PeerPreferred, preferred == p.Peer, e.Now)
+		s.PeerPreferred = shard.Since(s.PeerPreferred, preferred[s.Shard] == p.Peer, e.Now)
 
 		v := e.Views[s.Shard]
+		learner := shard.LearnerOf(&e.Topology, s.Shard)
 		if s.Known && v.Epoch <= s.View.Epoch {
+			if v.Epoch == s.View.Epoch && !s.Cutover.Named {
+				out = nameLearner(&p, s, learner, out)
+			}
 			continue
 		}
 
@@ -46,21 +48,46 @@ func onViews(p Session, e *Event, out []Effect) (Session, []Effect) {
 		s.Lacked = shard.Position{}
 		s.BackupFailed = false
 		s.Drain = 0
+		s.Cutover = Cutover{}
 		s.LateSince = 0
 		s.LeaderRestarted = false
 		s.LeaderLastKnown = false
 		s.Behind = false
 
-		out = append(out, Effect{
-			Kind:      TellView,
-			Shard:     s.Shard,
-			View:      v,
-			FreeFrom:  s.Answered + p.Timing.Grace,
-			Restarted: s.Restarted,
-		})
+		// A learner must not see a view in which it has no role, or it would drop a copy that its leader counts on.
+		if learner != p.Self {
+			out = append(out, Effect{
+				Kind:      TellView,
+				Shard:     s.Shard,
+				View:      v,
+				FreeFrom:  promiseEnd(&p, s),
+				Restarted: s.Restarted,
+			})
+		}
+		out = nameLearner(&p, s, learner, out)
 	}
 
 	return p, out
+}
+
+// nameLearner records the learner of a shard's current view, if it has one, and tells the leader's replica and the
+// learner's. The learner sees itself as an out-of-sync backup, but this session grants and proposes nothing for it
+// (rule R31).
+func nameLearner(p *Session, s *Share, learner int, out []Effect) []Effect {
+	if learner == shard.NoNode {
+		return out
+	}
+	s.Cutover = Cutover{Named: true, Learner: learner}
+
+	switch p.Self {
+	case s.View.Leader:
+		out = append(out, Effect{Kind: TellLearner, Shard: s.Shard, Epoch: s.View.Epoch, Learner: learner})
+	case learner:
+		seen := shard.View{Epoch: s.View.Epoch, Leader: s.View.Leader, Backup: learner}
+		out = append(out, Effect{Kind: TellView, Shard: s.Shard, View: seen, FreeFrom: promiseEnd(p, s), Learning: true})
+	}
+
+	return out
 }
 
 // nextView returns the view that follows a shard's current view, with the given roles.

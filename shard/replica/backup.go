@@ -24,8 +24,8 @@ func onPositionRequest(r *State, e *Event) Backing {
 	b.Newest = Question{Epoch: e.Epoch, Stream: e.Stream}
 
 	switch {
-	case !r.Known || e.Epoch > r.View.Epoch:
-		// Defer the request until this replica learns the view of the request's epoch.
+	case !r.Known || e.Epoch > r.View.Epoch || e.Epoch == r.View.Epoch && !HasRole(r):
+		// Defer the request until this replica learns the view of the request's epoch, and its role in it.
 		b.Later = e.Caller
 		b.LaterEpoch = e.Epoch
 	case e.Epoch < r.View.Epoch || r.View.Leader == r.Self:

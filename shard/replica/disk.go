@@ -55,6 +55,13 @@ func onCorruption(r State, e *Event, out []Effect) (State, []Effect) {
 		out = append(out, Effect{Kind: Notify, Notice: shard.CopyDamaged, Epoch: r.View.Epoch})
 	}
 
+	// A learner grants no lease that it could withhold, so it must tell its leader not to propose the cutover.
+	if r.Learning && r.Backing.Upstream != nil {
+		out = append(out, Effect{Kind: SendStreamError, Caller: r.Backing.Upstream, Epoch: r.View.Epoch,
+			Reply: shard.Reply{Refusal: shard.DiskError, Reason: "its replica is corrupt: " + e.Reason}})
+	}
+
+	r.Copy = CopyInUse
 	r.Damage.Reason = e.Reason
 	r.Backing.Upstream = nil
 
@@ -67,6 +74,9 @@ func onCorruption(r State, e *Event, out []Effect) (State, []Effect) {
 func dropCorruptCopy(r State, out []Effect) (State, []Effect) {
 	if !r.Known {
 		return r, out
+	}
+	if !HasRole(&r) {
+		return adjustCopy(r, out)
 	}
 
 	if r.Damage.Epoch == 0 {

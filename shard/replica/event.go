@@ -72,6 +72,11 @@ const (
 	ScrubCame
 
 	ShardScanned // a ScanShard effect has finished: Phase is ScrubResult, with Digest, or ScrubFailed
+
+	// Moves.
+
+	LearnerNamed // leader: the node Sender, called Name, is the learner of Epoch
+	FeedProgress // leader: the node has sent Digest.Users users of a snapshot so far
 )
 
 // Event is the input of Step. Step never modifies it, but keeps references to it and to its slices. Times are in ns on
@@ -125,6 +130,13 @@ type Event struct {
 	Reason    string
 	Digest    shard.Digest
 	Ages      []uint64
+
+	// Sender is one plus the number of the node that an event of a stream concerns. 0 means the view's other replica.
+	Sender int
+
+	Name     string // ViewLearnt: name of the other replica's node; "" if it is unchanged
+	Learning bool   // ViewLearnt: this node is the learner
+	Cutover  bool   // DrainAsked: the drain is for a cutover, and Until identifies it
 }
 
 // EffectKind identifies what the node must do.
@@ -138,7 +150,7 @@ const (
 
 	Persist        // store Entries and sync; report DiskStored
 	Wipe           // delete all data of the shard; report DiskWiped
-	Drop           // like Wipe, but delete the shard's files without reading them, since they may be corrupt
+	Drop           // like Wipe, but delete the shard's files without reading them; create a new column family
 	PersistRecords // store Records of a snapshot
 	PersistWindow  // store Entries of a snapshot's request-id window
 	PersistHistory // finish a snapshot: store and sync LSN, LastEpoch, History and Entries; report DiskStored
@@ -206,4 +218,6 @@ type Effect struct {
 	Reply     shard.Reply
 	Asked     *Event
 	Digest    shard.Digest
+	To        int   // one plus the number of the node that Stream leads to; 0 means the view's other replica
+	Drain     int64 // Notify with LearnerDrained: the Until of the DrainAsked event
 }

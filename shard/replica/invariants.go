@@ -33,9 +33,11 @@ func checkView(before, after *State) error {
 		return errors.New("the replica forgot its view: Known changed from true to false")
 	case before.Stopping && !after.Stopping:
 		return errors.New("the replica resumed after it began to stop: Stopping changed from true to false")
-	case after.Known && (v.Leader == v.Backup || v.Leader != after.Self && v.Backup != after.Self):
-		return fmt.Errorf("view %+v is invalid on node %d: it must name two different nodes, one of which is this node", v, after.Self)
-	case changed && v.Epoch <= before.View.Epoch:
+	case after.Known && v.Leader == v.Backup:
+		return fmt.Errorf("view %+v is invalid on node %d: it must name two different nodes", v, after.Self)
+	case after.Learner != nil && (v.Leader != after.Self || !v.InSync):
+		return fmt.Errorf("R31: node %d fills a learner in view %+v, but only a leader with a backup in sync may", after.Self, v)
+	case changed && v.Epoch <= before.View.Epoch && (before.Learning || !after.Learning):
 		return fmt.Errorf("the view changed from %+v to %+v, but a new view must have a higher epoch", before.View, v)
 	case changed && after.LeaseUntil != 0:
 		return fmt.Errorf("R3: the replica kept its lease when it entered epoch %d, but a lease is valid for one epoch only", v.Epoch)

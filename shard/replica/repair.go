@@ -195,21 +195,8 @@ func sendRepairTail(r State, out []Effect) (State, []Effect) {
 	repair := &r.Repair
 	repair.LastDue = false
 
-	entries := make([]shard.Entry, repair.Barrier-repair.Fed)
-	wanted := repair.Barrier
-	for done, text := range newestFirst(r.Log.Window.Chunks) {
-		if done.LSN > wanted {
-			continue
-		}
-		if done.LSN < wanted || wanted == repair.Fed {
-			break
-		}
-
-		entries[wanted-repair.Fed-1] = entryOf(done, text)
-		wanted--
-	}
-
-	if wanted > repair.Fed { // some entries have expired from the request-id window, so read them from the WAL
+	entries := recentEntries(r.Log.Window.Chunks, repair.Fed, repair.Barrier)
+	if entries == nil { // some entries have expired from the request-id window, so read them from the WAL
 		repair.Busy = true
 		return r, append(out, Effect{Kind: Feed, AtOnce: true, Stream: r.Stream.Number, Epoch: r.View.Epoch,
 			LSN: repair.Fed + 1, Applied: repair.Barrier, History: r.Log.History})
@@ -222,6 +209,28 @@ func sendRepairTail(r State, out []Effect) (State, []Effect) {
 
 	return r, append(out, Effect{Kind: SendAppend, Stream: r.Stream.Number, Epoch: r.View.Epoch, Entries: entries,
 		Applied: r.Log.Applied})
+}
+
+// recentEntries returns the entries with from < LSN <= to out of a request-id window, or nil unless it has them all.
+func recentEntries(window []Chunk, from, to uint64) []shard.Entry {
+	entries := make([]shard.Entry, to-from)
+	wanted := to
+	for done, text := range newestFirst(window) {
+		if done.LSN > wanted {
+			continue
+		}
+		if done.LSN < wanted || wanted == from {
+			break
+		}
+
+		entries[wanted-from-1] = entryOf(done, text)
+		wanted--
+	}
+	if wanted > from {
+		return nil
+	}
+
+	return entries
 }
 
 // Follows reports whether an entry read from the WAL has the wanted LSN, and the epoch that the history gives for that

@@ -1,10 +1,14 @@
 package replica
 
 import (
+	"fmt"
 	"slices"
 
 	"tandem/shard"
 )
+
+// noReplica is the result of NotServing on a node that has no role in the shard.
+const noReplica = "this node holds no replica of the shard"
 
 // NotServing returns why a replica may not serve requests at time now, or "" if it may. A caller must first read the
 // data, then read the clock, and then call NotServing, so that a valid lease proves that the data was current when it
@@ -13,6 +17,8 @@ func NotServing(r *State, now int64) string {
 	isLeader := r.View.Leader == r.Self
 
 	switch {
+	case notHere(r):
+		return noReplica
 	case !r.Known:
 		return "this node has not learned the shard's view since it started"
 	case r.Stopping:
@@ -23,6 +29,8 @@ func NotServing(r *State, now int64) string {
 		return "this replica is not in sync"
 	case r.Restarted:
 		return "this node restarted while it was the leader; waiting for the backup " + r.Peer + " to take over"
+	case isLeader && r.Leading.Draining && r.Learner != nil && r.Learner.Drain > 0:
+		return "the shard's backup is being replaced by " + r.Learner.Name
 	case isLeader && r.Leading.Draining:
 		return "the leadership is being handed to " + r.Peer
 	case isLeader && r.Log.Applied < r.Leading.Takeover: // rule R10
@@ -56,6 +64,9 @@ func rejectOrRelay(r *State, e *Event, reason string) *Effect {
 
 	var refusal shard.Refusal
 	switch {
+	case reason == noReplica:
+		refusal = shard.NotHere
+		reason = fmt.Sprintf("%s holds no replica of shard %d", r.Name, r.Shard)
 	case forLeader && e.Kind == WriteAsked && !e.Relayed && e.Now > e.Deadline:
 		// Reject the expired write here, so that the caller knows that it was not executed. Once relayed, its outcome
 		// could remain unknown.

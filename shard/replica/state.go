@@ -12,8 +12,14 @@ type State struct {
 
 	// View is the latest view that this process has learned.
 	//
-	// Invariant: once Known, it names two different nodes, one of which is Self. It changes only to a later epoch.
+	// Invariant: once Known, it names two different nodes. It changes only to a later epoch, except that a node
+	// without a role can become the learner. A learner sees itself as the out-of-sync backup (rule R31).
 	View shard.View
+
+	Learning bool     // this replica is the learner
+	Copy     Copy     // what this node has of the shard on its disk
+	Links    []Link   // by node: the data connections; nil unless stream events have a Sender
+	Learner  *Learner // on a leader, the replica that will replace the backup; nil if there is none
 
 	Known           bool  // a view has been learned since start-up (rule R8); invariant: it stays true
 	Restarted       bool  // this node leads View but restarted in it, so may not serve (rules R8, R9)
@@ -140,6 +146,7 @@ type Leading struct {
 	BackupError string        // why the backup cannot store writes; "" if it can
 	Feeding     bool          // repair data is in flight, so other shards' repairs must wait
 	StoredFor   int64         // ns that the backup's ack may take before it counts as overdue
+	StallFor    int64         // ns without progress after which a learner that is connected counts as failed
 	NearEnd     uint64        // max writes that the backup may be missing when the readmission barrier is set
 	MaxInFlight int           // unacked bytes of names and emails at which the leader stops sending
 	LateFrom    int64         // when the wait for an ack began, moved later by process pauses; 0 if none is due
@@ -246,6 +253,7 @@ type Config struct {
 	CacheSize int              // rows in the row cache
 	Name      string           // name of this node
 	Scrub     Scrub            // Scrub.Dispute and Scrub.Compared as the previous process saved them
+	Copy      Copy
 }
 
 // New returns the state of a replica at start-up. The replica knows no view yet. The request ids in c.Window have no
@@ -257,6 +265,7 @@ func New(c Config, _ int64) State {
 		Name:  c.Name,
 		Peer:  c.Peer,
 		Scrub: c.Scrub,
+		Copy:  c.Copy,
 		Cache: Cache{Size: c.CacheSize},
 		Log: Log{
 			Applied:   c.LSN,
@@ -269,6 +278,7 @@ func New(c Config, _ int64) State {
 			Next:         c.LSN,
 			BackoffLeast: BackoffFor,
 			StoredFor:    StoredFor,
+			StallFor:     StallFor,
 			NearEnd:      NearEnd,
 			MaxInFlight:  MaxInFlight,
 		},

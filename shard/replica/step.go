@@ -20,6 +20,14 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		kind = ReadDue
 	}
 
+	if e.Sender > 0 && (kind == StreamUp || kind == StreamDown) {
+		r.Links = recordLink(r.Links, e)
+	}
+	if e.Sender > 0 && kind != LearnerNamed && (!r.Known || e.Sender-1 != shard.PeerIn(r.View, r.Self)) {
+		out = onLearnerEvent(&r, e, out)
+		kind = 0 // the event is not for any handler below
+	}
+
 	var added []shard.Entry // the entries that this event adds to the log
 	switch kind {
 	case WriteAsked:
@@ -35,8 +43,15 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 	case DataDamaged:
 		r, out = onCorruption(r, e, out)
 	case ViewLearnt:
+		if !isNewView(&r, e) {
+			break
+		}
+		r, out = leaveView(r, e, out)
 		r, out = applyView(r, e, out)
+		r, out = adjustCopy(r, out)
 		r.Log.Window = forgetAfter(r.Log.Window, max(r.Log.Submitted, r.Leading.Next))
+	case LearnerNamed:
+		r.Learner = onLearnerNamed(&r, e)
 	case LeaseCame, DrainAsked, DrainOff:
 		r = onLeaseEvent(r, e)
 	case NodeStopping:
@@ -89,6 +104,13 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 
 		r.Stream, out = sendEntries(&r, out)
 		r.Log, out = submit(&r, e.Now, out)
+
+		if r.Learner != nil {
+			out = feedLearner(&r, e.Now, out)
+			if r.Learner.TailDue {
+				out = sendLearnerTail(&r, out)
+			}
+		}
 	}
 	r.Leading.Feeding, out = releaseRepairTurn(&r, out)
 
@@ -99,6 +121,9 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 	r.Leading.Pending, r.Waiting, out = releaseResponses(&r, e.Now, serving, out)
 
 	r.Leading, r.Stream, out = watchBackup(&r, e.Now, out)
+	if r.Learner != nil {
+		out = watchLearner(&r, e.Now, out)
+	}
 	if r.Damage.Reason != "" {
 		r, out = dropCorruptCopy(r, out)
 	}

@@ -2,15 +2,16 @@ package replica
 
 import "tandem/shard"
 
+// isNewView reports whether the view in an event is later than the replica's. A learner is named without a new epoch.
+func isNewView(r *State, e *Event) bool {
+	return !r.Known || e.View.Epoch > r.View.Epoch || e.View.Epoch == r.View.Epoch && e.Learning && !HasRole(r)
+}
+
 // applyView moves the replica to a later view. A leader that stays leader keeps its pending writes (invariant I5). A
 // deposed leader drops the writes that it has not submitted to its disk, and their callers retry at the new leader. A
 // new leader assigns LSNs starting after the last entry that it submitted to its disk as backup (rule R10).
 func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 	v := e.View
-	if r.Known && v.Epoch <= r.View.Epoch {
-		return r, out
-	}
-
 	wasLeader := r.Known && r.View.Leader == r.Self
 	isLeader := v.Leader == r.Self
 
@@ -23,7 +24,8 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 
 	// The state of the stream is kept only if the view change readmits the backup. After any other change, the two
 	// replicas' logs must be compared again.
-	readmitted := r.Known && wasLeader == isLeader && !r.View.InSync && v.InSync
+	readmitted := r.Known && wasLeader == isLeader && !r.View.InSync && v.InSync && r.View.Backup == v.Backup &&
+		!r.Learning
 	if !readmitted {
 		r.Stream = Stream{Number: r.Stream.Number, AskedIn: r.Stream.AskedIn, Sent: r.Stream.Sent}
 		r.Backing.LeaderApplied = 0
@@ -33,6 +35,7 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 
 	r.View = v
 	r.Known = true
+	r.Learning = e.Learning
 	r.Restarted = e.Restarted
 	r.FreeFrom = e.FreeFrom
 	r.LeaseUntil = 0 // a lease is valid for one epoch (rule R3)
@@ -44,7 +47,10 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 	r.Backing.Compared = r.Backing.Compared || isLeader && !e.Restarted
 
 	rejection := shard.Reply{Refusal: shard.Unavailable, Reason: "the view has changed"}
-	if !isLeader {
+	switch {
+	case !HasRole(&r):
+		rejection.Reason = "the shard has moved"
+	case !isLeader:
 		rejection = shard.Reply{Refusal: shard.NotLeader, Reason: r.Peer + " leads the shard"}
 	}
 	for _, w := range r.Waiting {
@@ -68,11 +74,12 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 		r.Cache.Rows = nil
 	}
 
-	// If the leader asked where this log ends before this replica knew the leader's epoch, respond now.
-	if r.Backing.LaterEpoch == v.Epoch && !isLeader {
+	// If the leader asked where this log ends before this replica knew the leader's epoch, respond now. A replica
+	// without a role keeps the question, because it may yet be named the learner of this epoch.
+	if r.Backing.LaterEpoch == v.Epoch && v.Backup == r.Self {
 		r.Backing.Asked = r.Backing.Later
 	}
-	if r.Backing.LaterEpoch <= v.Epoch {
+	if r.Backing.LaterEpoch < v.Epoch || r.Backing.LaterEpoch == v.Epoch && HasRole(&r) {
 		r.Backing.Later = nil
 		r.Backing.LaterEpoch = 0
 	}
@@ -97,7 +104,7 @@ func backOff(l Leading, wasInSync bool, now int64) Leading {
 	return l
 }
 
-// onLeaseEvent handles a lease, or the start or cancellation of a handover. It ignores an event that is not for the
+// onLeaseEvent handles a lease, or the start or cancellation of a drain. It ignores an event that is not for the
 // current epoch.
 func onLeaseEvent(r State, e *Event) State {
 	if e.Epoch != r.View.Epoch || !r.Known {
@@ -112,6 +119,12 @@ func onLeaseEvent(r State, e *Event) State {
 		r.Leading.BackoffUntil = 0
 	default:
 		r.Leading.Draining = e.Kind == DrainAsked
+		if r.Learner != nil {
+			r.Learner.Drain = 0
+		}
+		if r.Learner != nil && e.Cutover {
+			r.Learner.Drain = e.Until
+		}
 	}
 
 	return r

@@ -13,13 +13,16 @@ import (
 
 // settled returns "" if the cluster has fully recovered from its faults, and otherwise describes what is still wrong.
 func (w *simWorld) settled() string {
+	if w.plan.resizes && w.resized() != "" {
+		return w.resized()
+	}
 	views := make([]shard.View, w.plan.layout.Shards)
 	for s := range views {
-		first, _ := shard.Pair(w.plan.layout, s)
+		first, _ := w.pairOf(s)
 		views[s] = w.nodes[first].replicas[s].View
 	}
 	for s := range views {
-		first, second := shard.Pair(w.plan.layout, s)
+		first, second := w.pairOf(s)
 		a, b := w.nodes[first].replicas[s], w.nodes[second].replicas[s]
 		switch {
 		case w.orphaned(s):
@@ -35,7 +38,7 @@ func (w *simWorld) settled() string {
 		case len(a.Waiting)+len(b.Waiting) > 0 || a.Log.Wiping+b.Log.Wiping > 0:
 			return fmt.Sprintf("shard %d: the replicas have %d and %d waiting responses and %d and %d unfinished wipes, want none", s, len(a.Waiting), len(b.Waiting),
 				a.Log.Wiping, b.Log.Wiping)
-		case a.View.Leader != shard.PreferredLeader(w.plan.layout, views, s):
+		case a.View.Leader != shard.PreferredLeaders(w.plan.layout, &w.newest().Topology, views)[s]:
 			return fmt.Sprintf("shard %d is led by node %d, want its preferred leader", s, a.View.Leader)
 		}
 	}
@@ -70,7 +73,7 @@ func (w *simWorld) orphaned(s int) bool {
 	lost := 0
 	for _, n := range w.nodes {
 		r := n.replicas[s]
-		if !n.up || r == nil || !r.Known || r.Damage.Reason == "" {
+		if !n.up || r == nil || !replica.HasRole(r) || r.Learning || r.Damage.Reason == "" {
 			continue
 		}
 		lost++
@@ -121,7 +124,7 @@ func (w *simWorld) verify() {
 // replay checks that both replicas are equal. It returns the shard's state after each LSN, and the LSN at which each
 // request was applied.
 func (w *simWorld) replay(s int) ([]map[string]shard.Record, map[shard.RequestID]uint64) {
-	first, second := shard.Pair(w.plan.layout, s)
+	first, second := w.pairOf(s)
 	a, b := w.nodes[first].disk.shards[s], w.nodes[second].disk.shards[s]
 	if a.last != b.last || !reflect.DeepEqual(a.records, b.records) || fmt.Sprint(a.history) != fmt.Sprint(b.history) {
 		w.fail("shard %d: the replicas differ: one has LSN %d, history %v, users %+v; the other LSN %d, history %v, users %+v", s, a.last, a.history, a.records, b.last, b.history, b.records)

@@ -75,7 +75,7 @@ func (w *simWorld) client(number, count int) {
 	if w.loadEnded {
 		return
 	}
-	op := &simOp{client: number, shard: w.rng.IntN(w.plan.layout.Shards), invoked: w.now}
+	op := &simOp{client: number, shard: w.drawShard(), invoked: w.now}
 	op.floor = w.acked[op.shard]
 	op.change = shard.Change{ID: fmt.Sprint("u", w.rng.IntN(w.plan.keys)), Op: shard.Op(1 + w.rng.IntN(3)),
 		Fields: uint8(1 + w.rng.IntN(7)),
@@ -98,7 +98,7 @@ func (w *simWorld) client(number, count int) {
 		first = view.Backup
 	}
 	if w.chance(w.plan.misrouted) {
-		first = w.other(op, first)
+		first = w.other(gate, op, first)
 		w.counters["request: sent to the non-leader first"]++
 	}
 	w.attempt(op, gate, first)
@@ -138,7 +138,7 @@ func (w *simWorld) attempt(op *simOp, gate *simGateway, node int) {
 			if t.done = true; t.wasSent {
 				op.overdue = max(op.overdue, t.sent+attemptTimeout)
 			}
-			w.attempt(op, gate, w.other(op, node))
+			w.attempt(op, gate, w.other(gate, op, node))
 		}
 	})
 	if w.trace != nil && (w.only < 0 || w.only == op.shard) {
@@ -177,10 +177,13 @@ func (w *simWorld) attempt(op *simOp, gate *simGateway, node int) {
 	w.on(n, w.delay(late), func() { w.handleRequest(n, t, t, deadline) })
 }
 
-// other returns the node that stores the other replica of op's shard.
-func (w *simWorld) other(op *simOp, node int) int {
-	first, second := shard.Pair(w.plan.layout, op.shard)
-	return first + second - node
+// other returns the node that stores the other replica of op's shard, as far as the gateway knows.
+func (w *simWorld) other(gate *simGateway, op *simOp, node int) int {
+	view := gate.views[op.shard]
+	if node == view.Leader {
+		return view.Backup
+	}
+	return view.Leader
 }
 
 // retry retries a request after a pause. The retry goes to the leader that the gateway knows by then, unless that is
@@ -190,7 +193,7 @@ func (w *simWorld) retry(t *simAttempt, pause int64) {
 	w.after(w.delay(pause), func() {
 		next := t.gate.views[t.op.shard].Leader
 		if next == t.node {
-			next = w.other(t.op, t.node)
+			next = w.other(t.gate, t.op, t.node)
 		}
 		w.attempt(t.op, t.gate, next)
 	})

@@ -46,6 +46,18 @@ type simShard struct {
 	purged  int           // number of purged entries at the start of wal
 	corrupt bool          // reads fail their checksum
 	copied  uint32        // how many times this replica was dropped together with its files
+	family  bool          // it has a column family; tracked only in runs with operations
+}
+
+// copyAtStart returns what a starting process finds of the shard.
+func (s *simShard) copyAtStart() replica.Copy {
+	switch {
+	case !s.family:
+		return replica.CopyMissing
+	case s.last == 0:
+		return replica.CopyEmpty
+	}
+	return replica.CopyInUse
 }
 
 // simPart is one write to a node's disk: an effect of a replica, or entries of the view service. The parts that are
@@ -59,7 +71,7 @@ type simPart struct {
 
 func newSimDisk(l shard.Layout, slow int64) simDisk {
 	d := simDisk{layout: l, entries: map[string][]byte{}, marks: map[int]shard.Mark{}, slow: slow,
-		toReplicaAt: make([]int64, l.Nodes), toSessionAt: make([]int64, l.Nodes)}
+		toReplicaAt: make([]int64, maxSimNodes), toSessionAt: make([]int64, maxSimNodes)}
 	for range l.Shards {
 		d.shards = append(d.shards, &simShard{records: map[string]shard.Record{}})
 	}
@@ -130,6 +142,9 @@ func (d *simDisk) apply(w *simWorld, n *simNode, p *simPart) {
 		return
 	}
 	s := d.shards[p.shard]
+	if s.family = s.family || p.effect.Kind == replica.Drop; w.plan.resizes && !s.family {
+		w.fail("node %d writes to shard %d, which has no column family", n.number, p.shard)
+	}
 	switch p.effect.Kind {
 	case replica.Drop:
 		s.copied++

@@ -3,7 +3,9 @@ package sim
 import (
 	"slices"
 
+	"tandem/shard"
 	"tandem/shard/lease"
+	"tandem/shard/replica"
 )
 
 // fault is a kind of fault that the simulator can inject. Its value is the name used in reports and by -sim.fault.
@@ -103,6 +105,9 @@ func (w *simWorld) chaos() {
 
 func (w *simWorld) injectRandom(when string) {
 	n := w.rng.IntN(len(w.nodes))
+	for w.nodes[n].spare {
+		n = w.rng.IntN(len(w.nodes))
+	}
 	w.inject(w.plan.faults[w.rng.IntN(len(w.plan.faults))], n, (n+1+w.rng.IntN(len(w.nodes)-1))%len(w.nodes), when)
 }
 
@@ -111,6 +116,17 @@ func (w *simWorld) injectRandom(when string) {
 func (w *simWorld) atTrigger(a trigger, n, peer int) {
 	if w.loadEnded || len(w.plan.faults) == 0 || !slices.Contains(w.plan.triggers, a) || !w.chance(35) {
 		return
+	}
+	if w.plan.single {
+		if w.injectedAt > 0 {
+			return
+		}
+		if w.injectedAt = w.now; w.chance(30) { // Raft's leader may be neither of the two
+			peer = shard.NodeOf(w.nodes[n].service.Lead)
+		}
+	}
+	if n == peer || peer < 0 {
+		peer = (n + 1) % len(w.nodes)
 	}
 	if w.chance(50) {
 		n, peer = peer, n
@@ -128,6 +144,9 @@ func (w *simWorld) atTrigger(a trigger, n, peer int) {
 
 // injectOnce injects the fault of a single-fault run as soon as the cluster is healthy.
 func (w *simWorld) injectOnce() {
+	if w.injectedAt > 0 {
+		return
+	}
 	if !w.healthy() {
 		w.after(10*ms, w.injectOnce)
 		return
@@ -183,6 +202,9 @@ func (w *simWorld) stallAll(lasts int64) {
 // and every node's store is a member of the cluster.
 func (w *simWorld) healthy() bool {
 	for _, n := range w.nodes {
+		if n.spare && !n.dead {
+			continue
+		}
 		if !n.up || n.paused || n.leaving || n.disk.full {
 			return false
 		}
@@ -192,9 +214,16 @@ func (w *simWorld) healthy() bool {
 			}
 		}
 		for s, r := range n.replicas {
-			if r != nil && (!r.Known || !r.View.InSync || r.Damage.Reason != "" || n.disk.shards[s].corrupt ||
-				r.View.Leader != n.number && !r.Backing.Compared || r.View != w.nodes[w.peerOf(n, s)].replicas[s].View ||
-				n.service.State.Members[n.number] != n.member) {
+			if r == nil {
+				continue
+			}
+			if !r.Known || r.Damage.Reason != "" || n.disk.shards[s].corrupt || memberOf(&n.service.State, n.number) != n.member {
+				return false
+			}
+
+			other := w.nodes[w.peerOf(n, s)].replicas[s]
+			if replica.HasRole(r) && !r.Learning && (!r.View.InSync || r.View.Leader != n.number && !r.Backing.Compared ||
+				other == nil || r.View != other.View || w.plan.resizes && r.View != w.newest().Views[s]) {
 				return false
 			}
 		}
@@ -256,7 +285,7 @@ func (w *simWorld) inject(f fault, number, other int, when string) {
 	case chance < 35:
 		lasts = w.delay(2000 * ms)
 	}
-	if f == wipe && !w.healthy() || w.atFaultLimit() {
+	if f == wipe && !w.healthy() || w.atFaultLimit() || !w.tolerates(f, n) {
 		return // another fault now could destroy the only complete copy of a shard
 	}
 	w.counters["fault: "+string(f)+when]++
@@ -267,6 +296,8 @@ func (w *simWorld) inject(f fault, number, other int, when string) {
 			lasts = w.delay(20 * ms)
 		}
 		w.kill(n, lasts)
+	case lostNode:
+		w.lose(n)
 	case killAll:
 		for _, m := range w.nodes {
 			w.kill(m, w.delay(lasts))

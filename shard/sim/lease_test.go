@@ -8,6 +8,9 @@ import (
 // drawTiming returns the lease times for a process: the defaults or, if the plan has unequal times, random valid ones.
 func (w *simWorld) drawTiming(n *simNode) lease.Timing {
 	t := lease.DefaultTiming()
+	if w.plan.resizes { // moves wait for handovers
+		t.SteadyFor = 250 * ms
+	}
 	if w.plan.unequal && !n.shortens && w.times.IntN(3) > 0 {
 		limit := []int64{300, 900}[w.times.IntN(2)]
 		t.Lease = (40 + w.times.Int64N(limit)) * ms
@@ -69,7 +72,7 @@ func (w *simWorld) partitionLongLease() {
 func (w *simWorld) timingsCompatible(n, p *simNode) bool {
 	handshake := func(n *simNode) shard.Greeting {
 		return shard.Greeting{Role: shard.RoleNode, Name: string(rune('a' + n.number)), Names: []string{"a", "b", "c", "d",
-			"e"},
+			"e", "f"},
 			Lease: n.timing.Lease, Grace: n.timing.Grace}
 	}
 	mismatch, _ := shard.Fits(handshake(n), handshake(p), "")

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"maps"
 	"reflect"
 	"slices"
@@ -80,7 +79,8 @@ func (w *simWorld) appendBatch(n *simNode, parts []simPart) {
 func (w *simWorld) heldBy(n *simNode) []int {
 	held := []int{}
 	for s := range w.plan.layout.Shards {
-		if first, second := shard.Pair(w.plan.layout, s); first == n.number || second == n.number {
+		if w.plan.resizes && n.disk.shards[s].family ||
+			!w.plan.resizes && shard.HasRole(shard.InitialView(w.plan.layout, s), n.number) {
 			held = append(held, s)
 		}
 	}
@@ -148,7 +148,7 @@ func (w *simWorld) corruptLog(n *simNode, down int64) {
 	if !known && (ofRaft || !spare) || n.up && n.disk.writing || w.silentTruncation || !w.allMembers() {
 		return
 	}
-	w.silentTruncation = !known
+	w.silentTruncation, n.logDamaged = !known, true
 	w.kill(n, down)
 	w.tracef("batch %d in the WAL of node %d is now corrupt", l.log[at].head.Number, n.number)
 	if l.log[at].head.Number <= l.synced.Number && w.chance(30) {
@@ -166,13 +166,13 @@ func (w *simWorld) corruptLog(n *simNode, down int64) {
 // allMembers reports whether every store has its copy of the Raft state. The protocol does not tolerate a second store
 // losing it before the first has been removed from the configuration.
 func (w *simWorld) allMembers() bool {
-	newest := &slices.MaxFunc(w.nodes, func(a, b *simNode) int {
-		return cmp.Compare(a.service.State.Index,
-			b.service.State.Index)
-	}).service.State
+	newest := w.newest()
 	return !slices.ContainsFunc(w.nodes, func(n *simNode) bool {
+		if n.spare {
+			return n.dead
+		}
 		return len(n.disk.writeAhead.unreadable)+n.disk.writeAhead.cut > 0 ||
-			newest.Members[n.number] != n.member || n.rollbackPending ||
+			memberOf(newest, n.number) != n.member || n.rollbackPending ||
 			n.rolledBack && (!n.up || newest.Starts[n.number] != n.start) || len(n.service.Conf.VotersOutgoing) > 0
 	})
 }

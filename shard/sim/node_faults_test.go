@@ -113,7 +113,8 @@ func (w *simWorld) stopGracefully(n *simNode, down int64) {
 	poll = func() {
 		leads := false
 		for s, r := range n.replicas {
-			leads = leads || r != nil && r.Known && r.View.Leader == n.number && !n.sessions[w.peerOf(n, s)].PeerLeaves
+			leads = leads || r != nil && r.Known && r.View.Leader == n.number &&
+				!n.sessions[lease.Holder(n.sessions, s)].PeerLeaves
 		}
 		if leads && w.now-began < 1500*ms {
 			w.on(n, 5*ms, poll)
@@ -151,7 +152,7 @@ func (w *simWorld) wipe(n *simNode, down int64) {
 func (w *simWorld) corruptReplica(n *simNode) {
 	held := []int{}
 	for s, r := range n.replicas {
-		if r == nil {
+		if r == nil || w.plan.resizes && (!replica.HasRole(r) || !n.disk.shards[s].family || w.nodes[w.peerOf(n, s)].spare) {
 			continue
 		}
 		peer := w.nodes[w.peerOf(n, s)]
@@ -183,7 +184,7 @@ func (w *simWorld) corruptReplica(n *simNode) {
 func (w *simWorld) heal() {
 	w.tracef("ending all faults")
 	w.endPartitions()
-	w.plan.lossy, w.plan.lostViews, w.plan.lostResponses, w.plan.late = 0, 0, 0, 2*ms
+	w.plan.lossy, w.plan.lostViews, w.plan.lostResponses, w.plan.late, w.plan.lateStates = 0, 0, 0, 2*ms, 0
 	for _, n := range w.nodes {
 		if w.plan.unequal { // restart with the default lease times
 			w.kill(n, 1)
@@ -200,6 +201,9 @@ func (w *simWorld) heal() {
 		}
 		if n.paused {
 			w.resume(n)
+		}
+		if n.spare {
+			continue
 		}
 		if !n.up {
 			w.boot(n.number)

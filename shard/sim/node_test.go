@@ -52,6 +52,11 @@ type simNode struct {
 	maxVersion      uint64           // the highest protocol version that its binary supports
 	held            [2]int64         // start and end of a hang of its replica loop
 	queued          []*replica.Event // events waiting for that loop
+	name            string           // the name in its slot
+	spare           bool             // the machine is not in use, so it never starts
+	dead            bool             // it is spare because it was lost, and has not been removed yet
+	storesAtStart   int              // the value of stores when its process started as a member
+	logDamaged      bool             // its WAL was corrupted at some time
 }
 
 func newSimNode(w *simWorld, number int) *simNode {
@@ -61,10 +66,20 @@ func newSimNode(w *simWorld, number int) *simNode {
 	}
 	n := &simNode{number: number, maxVersion: views.InitialVersion, rate: 1 + w.plan.drift*drift,
 		skew:     w.rng.Int64N(1 << 40),
-		links:    make([]*simStream, w.plan.layout.Nodes),
-		controls: make([]*simStream, w.plan.layout.Nodes)}
+		links:    make([]*simStream, w.plan.slots),
+		controls: make([]*simStream, w.plan.slots)}
 	n.disk = newSimDisk(w.plan.layout, w.plan.slow[number])
 	w.newStore(n)
+	if n.spare = number >= w.plan.layout.Nodes; n.spare {
+		n.stores++ // like a replacement store, it must ask to join
+		n.replicas = make([]*replica.State, w.plan.layout.Shards)
+		return n
+	}
+
+	n.name = fmt.Sprint("db-", number)
+	for s := range n.disk.shards {
+		n.disk.shards[s].family = shard.HasRole(shard.InitialView(w.plan.layout, s), number)
+	}
 	return n
 }
 
@@ -97,7 +112,7 @@ func (w *simWorld) on(n *simNode, d int64, run func()) {
 // boot starts a node's process from the contents of its disk.
 func (w *simWorld) boot(number int) {
 	n := w.nodes[number]
-	if w.waitsOut(n) {
+	if n.spare || w.waitsOut(n) {
 		return
 	}
 	n.up, n.paused, n.leaving, n.process, n.backlog = true, false, false, n.process+1, nil
@@ -109,17 +124,20 @@ func (w *simWorld) boot(number int) {
 	n.disk.reads, n.held, n.queued = n.disk.reads.forNewProcess(w.now), [2]int64{}, nil
 	w.recover(n)
 	n.replicas, n.users, n.counts, n.sessions = make([]*replica.State, w.plan.layout.Shards), make([]int,
-		w.plan.layout.Shards), make([]simCounts, w.plan.layout.Shards), make([]*lease.Session, w.plan.layout.Nodes)
-	n.tickAt, n.repairs = make([]int64, w.plan.layout.Nodes), make([]shard.Repairs, w.plan.layout.Nodes)
-	n.repairing, n.learnt = make([]simRepair, w.plan.layout.Shards), make([]views.State, w.plan.layout.Nodes)
+		w.plan.layout.Shards), make([]simCounts, w.plan.layout.Shards), make([]*lease.Session, w.plan.slots)
+	n.tickAt, n.repairs = make([]int64, w.plan.slots), make([]shard.Repairs, w.plan.slots)
+	n.repairing, n.learnt = make([]simRepair, w.plan.layout.Shards), make([]views.State, w.plan.slots)
 	n.tables, n.reported = make([]simTables, w.plan.layout.Shards), w.now
-	shared, ends := make([][]int, w.plan.layout.Nodes), make([]shard.Position, w.plan.layout.Shards)
+	shared, ends := make([][]int, w.plan.slots), make([]shard.Position, w.plan.layout.Shards)
 	for s := range w.plan.layout.Shards {
 		first, second := shard.Pair(w.plan.layout, s)
-		if first != number && second != number {
+		peer := first + second - number
+		switch {
+		case w.plan.resizes:
+			peer = number
+		case first != number && second != number:
 			continue
 		}
-		peer := first + second - number
 		shared[peer] = append(shared[peer], s)
 		d := n.disk.shards[s]
 		corrupt := shard.MarkHolds(n.disk.marks[s], n.member, n.disk.copyOf(s))
@@ -133,6 +151,9 @@ func (w *simWorld) boot(number int) {
 			History: append([]shard.Position(nil), d.history...), CacheSize: s % 3, Window: d.window()}, w.clock(n))
 		if !w.plan.single {
 			r.Leading.BackoffLeast, r.Leading.NearEnd = w.delay(40*ms), w.plan.near
+		}
+		if w.plan.resizes {
+			r.Copy, r.Leading.StallFor = d.copyAtStart(), 500*ms
 		}
 		r.Leading.MaxInFlight = cmp.Or(w.plan.inFlight, replica.MaxInFlight)
 		n.replicas[s], n.users[s], n.counts[s] = &r, len(d.records), countRows(inOrder(d.records))
@@ -153,6 +174,9 @@ func (w *simWorld) boot(number int) {
 		}
 	}
 	w.load(n)
+	if saved := n.service.State.Views; w.plan.resizes && len(saved) > 0 {
+		lease.Assign(n.sessions, number, saved, &shard.Topology{}, w.clock(n))
+	}
 	w.tracef("node %d starts, process %d, member %x", number, n.process, n.member)
 	w.atTrigger(restarted, number, (number+1+w.rng.IntN(len(w.nodes)-1))%len(w.nodes))
 	for s := range n.replicas {
@@ -172,7 +196,7 @@ func (w *simWorld) boot(number int) {
 // arm schedules a lease session's next tick, unless an earlier one is already scheduled. As on a real node, ticks fire
 // slightly late.
 func (w *simWorld) arm(n *simNode, peer int) {
-	if n.sessions[peer] == nil {
+	if n.sessions[peer] == nil || peer == n.number {
 		return
 	}
 	at := w.now + lease.TickAfter(n.sessions[peer], w.clock(n))
@@ -268,9 +292,16 @@ func (w *simWorld) learnState(n *simNode, b views.State) {
 		} else if !seen {
 			w.epochs[[2]uint64{uint64(s), v.Epoch}] = v
 			w.tracef("shard %d: view %+v", s, v)
+			w.checkNewView(s, v)
 		}
 	}
+	if n.storesAtStart = n.stores; w.plan.resizes {
+		w.learnTopology(n, b)
+	}
 	for peer := range n.sessions {
+		if w.plan.resizes {
+			break
+		}
 		peer := peer
 		w.on(n, w.delay(ms/5), func() {
 			if b.Index > n.learnt[peer].Index { // states may arrive out of order; keep the newest
@@ -299,11 +330,7 @@ func (w *simWorld) stepSessionOn(n *simNode, peer int, from *simStream, e *lease
 	if e.Now = w.clock(n); w.now < n.held[1] {
 		e.Held = e.Now - (w.now - n.held[0])
 	}
-	for other, p := range n.sessions {
-		if p != nil && other != peer {
-			e.Elsewhere = max(e.Elsewhere, lease.AnsweredAt(p))
-		}
-	}
+	lease.Describe(n.sessions, peer, e)
 
 	var shares [8]lease.Share // keeps the copy off the heap
 	before := *n.sessions[peer]
@@ -342,7 +369,12 @@ func (w *simWorld) stepSessionOn(n *simNode, peer int, from *simStream, e *lease
 			w.tracef("node %d: shard %d is missing writes up to %v", n.number, fx.Shard, fx.LastEntry.At)
 		case lease.TellView:
 			w.sendToReplica(n, peer, &replica.Event{Kind: replica.ViewLearnt, Shard: fx.Shard, View: fx.View,
-				FreeFrom: fx.FreeFrom, Restarted: fx.Restarted})
+				FreeFrom: fx.FreeFrom, Restarted: fx.Restarted, Learning: fx.Learning})
+		case lease.TellLearner:
+			w.moving = fx.Shard
+			w.atTrigger(learnerNamed, n.number, fx.Learner)
+			w.sendToReplica(n, peer, &replica.Event{Kind: replica.LearnerNamed, Shard: fx.Shard, Epoch: fx.Epoch,
+				Sender: fx.Learner + 1})
 		case lease.TellLease:
 			w.sendToReplica(n, peer, &replica.Event{Kind: replica.LeaseCame, Shard: fx.Shard, Epoch: fx.Epoch,
 				Until: fx.Until})
@@ -351,7 +383,8 @@ func (w *simWorld) stepSessionOn(n *simNode, peer int, from *simStream, e *lease
 			if fx.Until == 0 {
 				kind = replica.DrainOff
 			}
-			w.sendToReplica(n, peer, &replica.Event{Kind: kind, Shard: fx.Shard, Epoch: fx.Epoch})
+			w.sendToReplica(n, peer, &replica.Event{Kind: kind, Shard: fx.Shard, Epoch: fx.Epoch, Cutover: fx.Cutover,
+				Until: fx.Until})
 		case lease.TooLong:
 			w.counters["lease times: a lease is too long for the grace period"]++
 		case lease.Propose:
@@ -359,7 +392,11 @@ func (w *simWorld) stepSessionOn(n *simNode, peer int, from *simStream, e *lease
 			w.atTrigger(proposing, n.number, peer)
 			w.checkStaleTakeover(n, peer, proposals)
 			w.tracef("node %d proposes %+v", n.number, proposals)
-			w.on(n, w.delay(ms/5), func() {
+			late := ms / 5
+			if w.plan.lateStates > 0 && w.chance(20) {
+				late = w.plan.lateStates
+			}
+			w.on(n, w.delay(late), func() {
 				w.stepService(n, &views.Event{Kind: views.ProposalAsked,
 					Proposals: proposals})
 			})

@@ -30,6 +30,7 @@ type planted struct {
 	rule, name string
 	seed       int64  // a seed that caught the bug, tried first; 0 for none. Simulator changes may invalidate it
 	single     bool   // search with single-fault runs, in which the bug makes a request miss its budget
+	resize     bool   // search with runs in which nodes are added, drained and replaced
 	slow       bool   // catching it takes more than a second or two
 	unreached  string // why the simulator cannot catch it; "" if it can
 	edits      []edit
@@ -128,7 +129,7 @@ func runWithBug(t *testing.T, bug planted) string {
 	if bug.single {
 		kind = "-sim.single"
 	}
-	return run("-sim.seeds=1000000", kind, fmt.Sprint("-sim.from=", *plantedFrom),
+	return run("-sim.seeds=1000000", kind, fmt.Sprint("-sim.resize=", bug.resize), fmt.Sprint("-sim.from=", *plantedFrom),
 		fmt.Sprint("-sim.seconds=", plantedFor.Seconds()))
 }
 

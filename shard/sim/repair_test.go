@@ -74,12 +74,12 @@ func (w *simWorld) sendCatchUp(n *simNode, s, peer int, fx *replica.Effect, ages
 	if len(entries) == 0 {
 		w.counters["repair: the WAL no longer has the missing entries"]++
 		w.tracef("node %d: shard %d: the WAL no longer has LSN %d for a catch-up", n.number, s, fx.LSN)
-		w.step(n, &replica.Event{Kind: replica.FeedFailed, Shard: s, Stream: fx.Stream, Epoch: fx.Epoch})
+		w.step(n, &replica.Event{Kind: replica.FeedFailed, Shard: s, Sender: peer + 1, Stream: fx.Stream, Epoch: fx.Epoch})
 		return
 	}
 	w.toBackup(n, peer, fx.Stream, replica.Event{Kind: replica.AgesCame, Shard: s, Epoch: fx.Epoch, Ages: ages},
 		replica.Event{Kind: replica.EntriesCame, Shard: s, Epoch: fx.Epoch, Entries: entries})
-	w.step(n, &replica.Event{Kind: replica.FeedDone, Shard: s, Stream: fx.Stream, Epoch: fx.Epoch,
+	w.step(n, &replica.Event{Kind: replica.FeedDone, Shard: s, Sender: peer + 1, Stream: fx.Stream, Epoch: fx.Epoch,
 		LSN: entries[len(entries)-1].LSN})
 }
 
@@ -128,7 +128,7 @@ func (w *simWorld) sendSnapshotChunk(n *simNode, peer int, r simRepair) {
 		return
 	}
 	end(replica.Event{LSN: r.last, History: r.history, Entries: r.window})
-	w.step(n, &replica.Event{Kind: replica.FeedDone, Shard: s, Stream: fx.Stream, Epoch: fx.Epoch, LSN: r.last})
+	w.step(n, &replica.Event{Kind: replica.FeedDone, Shard: s, Sender: peer + 1, Stream: fx.Stream, Epoch: fx.Epoch, LSN: r.last})
 }
 
 // checkSnapshotWindow checks that a replica that has just accepted a snapshot knows the request ids of the recent

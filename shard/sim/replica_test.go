@@ -11,6 +11,9 @@ import (
 
 // sendToReplica delivers an event from a lease session to a replica. Events from one session arrive in order.
 func (w *simWorld) sendToReplica(n *simNode, peer int, e *replica.Event) {
+	if w.plan.resizes { // a shard can change sessions
+		peer = 0
+	}
 	p := &n.disk.toReplicaAt[peer]
 	*p = max(*p+1, w.now+w.delay(ms/5))
 	w.on(n, *p-w.now, func() { w.step(n, e) })
@@ -81,12 +84,18 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 		w.checkSnapshotWindow(n, e.Shard)
 	}
 	for k := range out {
+		if out[k].Kind == replica.Drop && w.plan.resizes {
+			w.checkDrop(n, &before, r)
+		}
 		w.act(n, e.Shard, &out[k])
 	}
 }
 
 func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 	peer := w.peerOf(n, s)
+	if fx.To > 0 {
+		peer = fx.To - 1
+	}
 	switch fx.Kind {
 	case replica.Answer:
 		w.respond(n, fx.Caller, fx.Reply)
@@ -155,16 +164,33 @@ func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 			shard.Drained: drained}[notice]; isTrigger {
 			w.atTrigger(a, n.number, peer)
 		}
+		if a, isTrigger := map[shard.Notice]trigger{shard.LearnerReady: learnerReady,
+			shard.LearnerDrained: cutoverDrain}[notice]; isTrigger && (a == cutoverDrain || w.chance(20)) {
+			w.atTrigger(a, n.number, []int{peer, n.replicas[s].Learner.Node}[w.rng.IntN(2)])
+		}
+		drain, late := fx.Drain, ms/5
+		if w.plan.resizes {
+			peer = 0
+		}
+		if notice == shard.LearnerDrained && w.plan.lateStates > 0 && w.chance(5) {
+			late = 2 * w.plan.lateStates
+		}
 		at := &n.disk.toSessionAt[peer] // notices from replicas to a lease session arrive in order
-		*at = max(*at+1, w.now+w.delay(ms/5))
+		*at = max(*at+1, w.now+w.delay(late))
 		w.on(n, *at-w.now, func() {
-			w.stepSession(n, peer, &lease.Event{Kind: lease.NoticeGiven, Shard: s, Epoch: epoch, Notice: notice,
-				Lacked: missing})
+			w.stepSession(n, lease.Holder(n.sessions, s), &lease.Event{Kind: lease.NoticeGiven, Shard: s, Epoch: epoch,
+				Notice: notice, Lacked: missing, At: drain})
 		})
 	}
 }
 
+// peerOf returns the node of the other replica, as far as n knows, or n itself if there is none.
 func (w *simWorld) peerOf(n *simNode, s int) int {
+	if r := n.replicas[s]; w.plan.resizes && replica.HasRole(r) {
+		return shard.PeerIn(r.View, n.number)
+	} else if w.plan.resizes {
+		return n.number
+	}
 	first, second := shard.Pair(w.plan.layout, s)
 	return first + second - n.number
 }

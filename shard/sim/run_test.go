@@ -24,6 +24,7 @@ var (
 	simFailures = flag.Int("sim.failures", 5, "stop TestSimMany after this many failures")
 	simSingle   = flag.Bool("sim.single", false, "run only seeds that inject a single fault")
 	simMany     = flag.Bool("sim.many", false, "run only seeds that inject many faults")
+	simResize   = flag.Bool("sim.resize", false, "run the seeds in which nodes are added, drained and replaced")
 	simVariants = flag.Bool("sim.variants", false, "run the variants of the first seed: the same plan with different random draws")
 	simFault    = flag.String("sim.fault", "", "run only single-fault seeds that inject the fault with this name")
 	simSeconds  = flag.Float64("sim.seconds", 0, "stop starting runs in TestSimMany after this many seconds; 0 for no limit")
@@ -134,11 +135,17 @@ func TestSim(t *testing.T) {
 	began = time.Now()
 	report = runSeeds(from, 1000, 1, fresh, 1)
 	report.log(t, time.Since(began), false)
+	began = time.Now()
+	report = runSeeds(from|resizeSeeds, 1000, 1, fresh/2, 1)
+	report.log(t, time.Since(began), false)
 }
 
 // TestSimMany is the test that "make sim" runs. Without flags it runs only a few seeds.
 func TestSimMany(t *testing.T) {
 	from, stride := *simFrom, uint64(1)
+	if *simResize {
+		from |= resizeSeeds
+	}
 	switch {
 	case *simVariants:
 		stride = variantStride
@@ -166,7 +173,7 @@ func TestSimReplay(t *testing.T) {
 
 // A seed produces the same trace twice in this process, and once more in another process.
 func TestSimSameTrace(t *testing.T) {
-	for _, seed := range []uint64{2, 3, 4, 14} {
+	for _, seed := range []uint64{2, 3, 4, 14, resizeSeeds + 2} {
 		first, second := fnv.New64a(), fnv.New64a()
 		runSim(seed, first, -1)
 		runSim(seed, second, -1)

@@ -58,7 +58,7 @@ func (w *simWorld) copyOf(n *simNode, running bool) *simCopy {
 		return nil
 	}
 	for _, m := range w.nodes {
-		if m.service.State.Starts[n.number] != n.start || m.service.State.Index != n.service.State.Index {
+		if !m.spare && (m.service.State.Index != n.service.State.Index || m.service.State.Starts[n.number] != n.start) {
 			return nil
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"tandem/shard"
 	"tandem/shard/views"
 )
 
@@ -31,6 +32,9 @@ func (w *simWorld) load(n *simNode) {
 		n.maxVersion = views.InitialVersion + min(uint64(w.rng.IntN(4)), 1)
 	}
 	timing := views.DefaultTiming
+	if w.plan.resizes {
+		n.maxVersion, timing.Gone = shard.ResizesSince, 300*ms
+	}
 	timing.RaiseAfter = max(w.plan.raise, ms)
 	for {
 		p := views.Process{Member: n.member, Start: n.start, Former: n.former, Least: views.InitialVersion,

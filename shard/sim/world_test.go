@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"container/heap"
 	"fmt"
 	"io"
@@ -80,6 +81,10 @@ type plan struct {
 	diverges        bool      // one shard's replicas diverge, and only the handling of that is checked
 	oldPeers        bool      // each node treats its peers as running a release without scrubs
 	outage          int64     // how long all nodes but one are paused
+	slots           int       // number of machines, which exceeds layout.Nodes if nodes can be added
+	resizes         bool      // an operator adds, drains and replaces nodes
+	cancels         int       // roughly the percentage of operations that are cancelled
+	lateStates      int64     // maximum delay of a state on its way to a lease loop, or of a proposal from it
 }
 
 // simWorld is the state of one run: the cluster, its clients, the event queue and what the checks have recorded.
@@ -119,6 +124,7 @@ type simWorld struct {
 	injectedAt       int64          // when the fault of a single-fault run was injected
 	stalled          int64          // end of the last cluster-wide stall; requests may miss their budget until then
 	repeats          bool           // clients reuse the request ids of their earlier writes
+	moving           int            // the shard whose learner was named last
 	slowest          int64          // highest latency, in ns, of the requests that completed after injectedAt
 
 	// observer, if not nil, is called for every step before its effects are carried out.
@@ -245,7 +251,7 @@ func planOf(seed uint64, rng, times *rand.Rand) plan {
 	if p.unequal && times.IntN(2) == 0 { // other faults would mostly mask the effect of unequal lease times
 		p.faults, p.triggers = nil, nil
 	}
-	return planBusy(seed, planStorage(seed, p))
+	return planResize(seed, planBusy(seed, planStorage(seed, p)))
 }
 
 // variantStride separates the variants of a seed: runs with the same plan but different random draws.
@@ -269,7 +275,8 @@ func newSim(seed uint64, trace io.Writer, only int) *simWorld {
 
 // open creates and starts the nodes and gateways that the plan calls for.
 func (w *simWorld) open() {
-	n := w.plan.layout.Nodes
+	n := cmp.Or(w.plan.slots, w.plan.layout.Nodes)
+	w.plan.slots = n
 	w.acked = make([]uint64, w.plan.layout.Shards)
 	w.cut = make([][]bool, n+w.plan.gateways)
 	for i := range w.cut {
@@ -282,8 +289,8 @@ func (w *simWorld) open() {
 		w.nodes = append(w.nodes, newSimNode(w, i))
 		members[i] = w.nodes[i].member
 	}
-	for i := range n {
-		w.nodes[i].disk.bootstrap(w.plan.layout, members)
+	for i := range w.plan.layout.Nodes {
+		w.nodes[i].disk.bootstrap(w.plan.layout, members[:w.plan.layout.Nodes])
 		w.boot(i)
 	}
 	for g := range w.plan.gateways {
@@ -317,7 +324,12 @@ func (w *simWorld) run() *simWorld {
 		w.longOutage()
 	}
 	end := w.now + w.plan.length
+	if w.plan.resizes {
+		w.after(100*ms, w.operate)
+	}
 	switch {
+	case w.plan.single && w.plan.resizes: // a trigger usually injects the fault earlier
+		w.after(500*ms+w.delay(1500*ms), w.injectOnce)
 	case w.plan.single:
 		w.after(200*ms+w.delay(200*ms), w.injectOnce)
 	case len(w.plan.faults) > 0:
@@ -359,11 +371,15 @@ func (w *simWorld) until(end int64) {
 
 // settle waits until both replicas of every shard are in sync and equal, and all requests have completed or timed out.
 func (w *simWorld) settle() {
-	for range 60 {
+	limit := 6
+	if w.plan.resizes {
+		limit = 12
+	}
+	for range 10 * limit {
 		w.until(w.now + 100*ms)
 		if w.failure != "" || w.beyondTolerance || w.settled() == "" {
 			return
 		}
 	}
-	w.fail("the cluster did not recover within 6 s after the faults ended: %s", w.settled())
+	w.fail("the cluster did not recover within %d s after the faults ended: %s", limit, w.settled())
 }

@@ -31,6 +31,10 @@ func DecideBootstrap(l shard.Layout, self uint64, greetings []shard.Greeting) Bo
 	var missing []int
 
 	for node, g := range greetings {
+		if g.Roster.Revision > 0 { // all founders had started before the nodes could change
+			return Bootstrap{Join: true}
+		}
+
 		founded := len(g.Founders) == l.Nodes
 		for i, id := range g.Founders {
 			founded = founded && shard.NodeOf(id) == i
@@ -71,7 +75,8 @@ func DecideBootstrap(l shard.Layout, self uint64, greetings []shard.Greeting) Bo
 }
 
 // Founders returns the member ids, by node, with which a cluster was bootstrapped. A founding node that missed the
-// bootstrap needs these ids to compute the same initial state. For an empty state the result is empty.
+// bootstrap needs these ids to compute the same initial state. For an empty state the result is empty. Once the nodes
+// have changed, the result only shows that the cluster exists.
 func Founders(state State) []uint64 {
 	members := slices.Clone(state.Members)
 	for _, id := range slices.Backward(state.Replaced) { // newest first, so each node's first store is assigned last

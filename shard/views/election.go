@@ -1,6 +1,8 @@
 package views
 
 import (
+	"tandem/shard"
+
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 )
@@ -111,14 +113,22 @@ func tickFollower(c Service, now int64) Service {
 }
 
 // electionTimeoutOf returns how long after losing the leader this node campaigns. The delay grows with the node's rank,
-// which is its distance in the ring after the last leader. Two nodes therefore seldom campaign at the same time, and
+// which is the number of members between the last leader and it. Two nodes therefore seldom campaign at the same time, and
 // PreVote makes it harmless if they do. The delays of the first four ranks, which normally decide an election, are
 // twice as far apart as the rest. Two candidates within one round of voting could split the vote evenly.
 func electionTimeoutOf(c Service) int64 {
-	rank := int64((c.Node - c.lastLeader - 1 + c.Layout.Nodes) % c.Layout.Nodes)
+	rank := int64(0)
+	for node, member := range c.State.Members {
+		if member != 0 && slotsAfter(c.lastLeader, node) < slotsAfter(c.lastLeader, c.Node) {
+			rank++
+		}
+	}
 
 	return c.Timing.Campaign + c.Timing.Rank*min(rank, 3) + c.Timing.Rank/2*max(0, rank-3)
 }
+
+// slotsAfter returns how many node numbers lie between from and node, counting upwards and wrapping around.
+func slotsAfter(from, node int) int { return (node - from - 1 + shard.MaxNodes) % shard.MaxNodes }
 
 // hasContact reports whether this node has recently heard from enough nodes to learn what Raft commits. A Raft leader
 // must have heard from a majority, counting itself. Any other node must have heard from its leader.
@@ -131,8 +141,8 @@ func hasContact(c Service, now int64) bool {
 	}
 
 	reachable := 1
-	for i := range c.State.Members {
-		if i != c.Node && now-c.lastContact[i] < c.Timing.Forget {
+	for i, member := range c.State.Members {
+		if member != 0 && i != c.Node && now-c.lastContact[i] < c.Timing.Forget {
 			reachable++
 		}
 	}

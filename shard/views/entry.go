@@ -35,6 +35,12 @@ const (
 
 	// EntryVersion raises the cluster's version. Its only number is the new version.
 	EntryVersion
+
+	// EntryTopology replaces the cluster's topology; see TopologyEntry.
+	EntryTopology
+
+	// EntryLearner begins a move: shard, expected epoch, and the node that gets a replica.
+	EntryLearner
 )
 
 // EntryRule defines a kind of entry.
@@ -53,6 +59,9 @@ var EntryRules = map[uint64]EntryRule{
 	EntryViews:   {Since: InitialVersion, Apply: applyViews},
 	EntryStart:   {Since: InitialVersion, Apply: applyStart},
 	EntryVersion: {Since: InitialVersion, Apply: applyVersion},
+
+	EntryTopology: {Since: shard.ResizesSince, Apply: applyTopology},
+	EntryLearner:  {Since: shard.ResizesSince, Apply: applyLearner},
 }
 
 func applyViews(state State, numbers []uint64) (State, error) {
@@ -61,7 +70,10 @@ func applyViews(state State, numbers []uint64) (State, error) {
 		return state, err
 	}
 
-	state.Views = Decide(state.Views, proposals)
+	before := state.Views
+	state.Views = Decide(before, proposals)
+	decideCutovers(&state, proposals)
+	state.Topology = clearLearners(state.Topology, before, state.Views)
 
 	return state, nil
 }
@@ -98,11 +110,26 @@ func applyVersion(state State, numbers []uint64) (State, error) {
 	}
 
 	version := numbers[0]
-	if version == state.Version+1 && len(state.Speaks) > 0 && slices.Min(state.Speaks) >= version {
+	if version == state.Version+1 && CommonVersion(&state) >= version {
 		state.Version = version
 	}
 
 	return state, nil
+}
+
+// CommonVersion returns the highest protocol version that all members support, or 0 if that is not known.
+func CommonVersion(state *State) uint64 {
+	var speaks []uint64
+	for node, member := range state.Members {
+		if member != 0 {
+			speaks = append(speaks, state.Speaks[node])
+		}
+	}
+	if len(speaks) == 0 {
+		return 0
+	}
+
+	return slices.Min(speaks)
 }
 
 // raiseVersion makes the Raft leader propose the next protocol version once all members have supported it for
@@ -112,7 +139,7 @@ func raiseVersion(c Service, now int64) Service {
 	isLeader := c.Raft.BasicStatus().RaftState == raft.StateLeader
 
 	switch {
-	case c.Unhealthy || !isLeader || len(c.State.Speaks) == 0 || slices.Min(c.State.Speaks) < next:
+	case c.Unhealthy || !isLeader || CommonVersion(&c.State) < next:
 		c.upgradableSince = 0
 	case c.upgradableSince == 0:
 		c.upgradableSince = max(now, 1)
@@ -155,9 +182,16 @@ func applyEntry(c Service, entry *raftpb.Entry, out []Effect) (Service, []Effect
 		return c, out, nil
 	}
 
-	if steps := change.GetChanges(); len(steps) == 2 {
-		var note string
+	var note string
+	switch steps := change.GetChanges(); len(steps) {
+	case 1:
+		c.State, note = changeMember(c.State, steps[0])
+	case 2:
+		before := c.State.Views
 		c.State, note = replaceMember(c.State, steps[0].GetNodeId())
+		c.State.Topology = clearLearners(c.State.Topology, before, c.State.Views)
+	}
+	if note != "" {
 		out = append(out, Effect{Kind: Note, Text: note})
 	}
 

@@ -30,6 +30,11 @@ func checkShape(state *State, l shard.Layout) error {
 		return nil
 	}
 
+	t := &state.Topology
+	if t.Revision > 0 {
+		l.Nodes = len(t.Slots)
+	}
+
 	if len(state.Views) != l.Shards || len(state.Members) != l.Nodes || len(state.Starts) != l.Nodes ||
 		len(state.Speaks) != l.Nodes {
 		return fmt.Errorf("the cluster state has %d views, %d members, %d starts and %d versions, but needs a view for each of %d shards and the rest for each of %d nodes",
@@ -39,13 +44,22 @@ func checkShape(state *State, l shard.Layout) error {
 	for s, v := range state.Views {
 		first, second := shard.Pair(l, s)
 		inPair := v.Leader == first && v.Backup == second || v.Leader == second && v.Backup == first
-		if !inPair {
+		learner := shard.LearnerOf(t, s)
+		switch {
+		case v.Leader == v.Backup || state.Members[v.Leader] == 0 || state.Members[v.Backup] == 0:
+			return fmt.Errorf("shard %d has view %+v, but needs two nodes that have members", s, v)
+		case learner != shard.NoNode && (!v.InSync || shard.HasRole(v, learner) || state.Members[learner] == 0):
+			return fmt.Errorf("R39: shard %d has view %+v and learner %d, but a learner must be a third member, and the backup in sync", s, v, learner)
+		case !inPair && t.Revision == 0:
 			return fmt.Errorf("shard %d has view %+v, but its leader and backup must be nodes %d and %d", s, v, first, second)
 		}
 	}
 
 	for node, id := range state.Members {
-		if shard.NodeOf(id) != node {
+		if id != 0 && t.Revision > 0 && t.Slots[node].Status == shard.SlotEmpty {
+			return fmt.Errorf("node %d has member %x, but its slot is empty", node, id)
+		}
+		if id != 0 && shard.NodeOf(id) != node {
 			return fmt.Errorf("member id %x is listed for node %d, but belongs to node %d", id, node, shard.NodeOf(id))
 		}
 		if slices.Contains(state.Replaced, id) {
@@ -77,7 +91,7 @@ func checkStateChange(old, state *State) error {
 
 	for node, id := range old.Members {
 		stays := state.Members[node] == id
-		if !stays && !slices.Contains(state.Replaced, id) {
+		if id != 0 && !stays && !slices.Contains(state.Replaced, id) {
 			return fmt.Errorf("R13: member %x left without being recorded as replaced", id)
 		}
 		if stays && state.Starts[node].Number < old.Starts[node].Number {
@@ -90,6 +104,11 @@ func checkStateChange(old, state *State) error {
 		v := state.Views[s]
 		if v != was && v.Epoch <= was.Epoch {
 			return fmt.Errorf("R6: shard %d: the view changed from %+v to %+v, but a new view must have a higher epoch", s, was, v)
+		}
+
+		if learner := shard.LearnerOf(&old.Topology, s); learner != shard.NoNode && v.Epoch == was.Epoch &&
+			learner != shard.LearnerOf(&state.Topology, s) {
+			return fmt.Errorf("R34: shard %d lost its learner within epoch %d", s, v.Epoch)
 		}
 
 		leaderReplaced := state.Members[was.Leader] != old.Members[was.Leader]
@@ -105,7 +124,7 @@ func checkStateChange(old, state *State) error {
 func sameContent(a, b *State) bool {
 	return a.Version == b.Version && a.Incarnation == b.Incarnation && slices.Equal(a.Views, b.Views) &&
 		slices.Equal(a.Members, b.Members) && slices.Equal(a.Starts, b.Starts) && slices.Equal(a.Speaks, b.Speaks) &&
-		slices.Equal(a.Replaced, b.Replaced)
+		slices.Equal(a.Replaced, b.Replaced) && a.Topology.Revision == b.Topology.Revision
 }
 
 // checkService checks the invariants of the fields of Service that are local to one node.

@@ -31,14 +31,14 @@ func Load(mine Process, l shard.Layout, t Timing, saved []SavedEntry, now int64)
 		Log:           raft.NewMemoryStorage(),
 		Conf:          &raftpb.ConfState{},
 		CatchingUp:    true,
-		Heard:         make([]Heard, l.Nodes),
-		lastContact:   make([]int64, l.Nodes),
+		Heard:         make([]Heard, shard.MaxNodes),
+		lastContact:   make([]int64, shard.MaxNodes),
 		lastLeader:    -1,
 		leaderHeardAt: now,
 		tickedAt:      now,
 		starts:        rememberedStarts(mine.Start, mine.Former),
 		startEntry:    EncodeEntry(EntryStart, start...),
-		greeted:       make([]bool, l.Nodes),
+		greeted:       make([]bool, shard.MaxNodes),
 	}
 
 	snapshot, hardState, entries, err := decodeSaved(saved)
@@ -94,8 +94,15 @@ func Load(mine Process, l shard.Layout, t Timing, saved []SavedEntry, now int64)
 	_ = c.Log.Append(entries)
 	_ = c.Log.SetHardState(hardState)
 
-	c.Raft, err = raft.NewRawNode(&raft.Config{
-		ID:                        mine.Member,
+	c.Raft, err = newRaft(&c)
+
+	return c, err
+}
+
+// newRaft creates the Raft core of a service whose log is loaded.
+func newRaft(c *Service) (*raft.RawNode, error) {
+	return raft.NewRawNode(&raft.Config{
+		ID:                        c.Self,
 		ElectionTick:              electionTicks,
 		HeartbeatTick:             heartbeatTicks,
 		Storage:                   c.Log,
@@ -108,8 +115,6 @@ func Load(mine Process, l shard.Layout, t Timing, saved []SavedEntry, now int64)
 		PreVote:                   true,
 		Logger:                    &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
 	})
-
-	return c, err
 }
 
 // checkContiguous checks that a Raft log's entries follow its snapshot and each other without a gap, and that their
@@ -140,26 +145,36 @@ func LedAlone(saved []SavedEntry, l shard.Layout, node int, rules map[uint64]Ent
 		return alone, fmt.Errorf("%w: %w", ErrSaved, err)
 	}
 
-	var latest State
-	if len(snapshot.GetData()) > 0 {
-		latest, err = readState(snapshot.GetData(), l)
-		if err != nil {
-			return alone, err
-		}
+	if len(snapshot.GetData()) == 0 {
+		return alone, nil
 	}
 
-	committed := latest
+	// Only Raft can tell which membership changes are valid, and they change the views too.
+	c := Service{Self: shard.PlaceholderMember(node, 0), Mine: Process{Rules: rules}, Log: raft.NewMemoryStorage(),
+		Conf: snapshot.GetMetadata().GetConfState(), snapshotIndex: snapshot.GetMetadata().GetIndex()}
+	c.State, err = readState(snapshot.GetData(), l)
+	if err != nil {
+		return alone, err
+	}
+
+	_ = c.Log.ApplySnapshot(snapshot) // cannot fail on an empty log
+	c.Raft, err = newRaft(&c)
+	if err != nil {
+		return alone, fmt.Errorf("%w: %w", ErrSaved, err)
+	}
+
+	committed := c.State
 	for _, entry := range entries {
-		if !hasPayload(entry) || entry.GetIndex() <= snapshot.GetMetadata().GetIndex() {
+		if entry.GetIndex() <= c.snapshotIndex {
 			continue
 		}
 
-		latest, err = nextState(rules, latest, entry.GetData())
+		c, _, err = applyEntry(c, entry, nil)
 		if err != nil {
 			return alone, err
 		}
 		if entry.GetIndex() <= hardState.GetCommit() {
-			committed = latest
+			committed = c.State
 		}
 	}
 
@@ -167,7 +182,7 @@ func LedAlone(saved []SavedEntry, l shard.Layout, node int, rules map[uint64]Ent
 		return s < len(views) && views[s].Leader == node && !views[s].InSync
 	}
 	for s := range alone {
-		alone[s] = leadsAlone(committed.Views, s) && leadsAlone(latest.Views, s)
+		alone[s] = leadsAlone(committed.Views, s) && leadsAlone(c.State.Views, s)
 	}
 
 	return alone, nil

@@ -14,7 +14,7 @@ import (
 
 // isMember reports whether id is the current member of a node.
 func isMember(members []uint64, node int, id uint64) bool {
-	return node >= 0 && node < len(members) && members[node] == id
+	return node >= 0 && node < len(members) && members[node] == id && id != 0
 }
 
 // lastLedAlone returns the highest-numbered shard that a node leads without a backup in sync, or -1 if there is none.
@@ -29,8 +29,19 @@ func lastLedAlone(views []shard.View, node int) int {
 	return last
 }
 
+// acceptsStore reports whether a new store may become the member of a node: as its first, or in place of another.
+func acceptsStore(state *State, node int) bool {
+	return node >= 0 && node < len(state.Members) &&
+		(state.Members[node] != 0 || state.Topology.Slots[node].Status == shard.SlotJoining)
+}
+
+// responds reports whether a node has a member from which the Raft leader has heard recently.
+func responds(c *Service, node int, now int64) bool {
+	return c.State.Members[node] != 0 && (node == c.Node || now-c.lastContact[node] < c.Timing.Absent)
+}
+
 // onJoin handles, on the Raft leader, a store that connects but is not a member. The store becomes a Raft learner, as
-// the first step towards replacing its node's current store (rule R13). That does not happen while the current store
+// the first step towards joining, or replacing its node's store (rule R13). That does not happen while the current store
 // still responds, or if replacing it would lose the only complete replica of a shard. The JoinAsked event is repeated
 // until the store is a member.
 func onJoin(c Service, e *Event, out []Effect) (Service, []Effect) {
@@ -38,7 +49,7 @@ func onJoin(c Service, e *Event, out []Effect) (Service, []Effect) {
 	if c.Unhealthy || c.Raft.BasicStatus().RaftState != raft.StateLeader {
 		return c, out
 	}
-	if node < 0 || node >= c.Layout.Nodes || node >= len(c.State.Members) || c.State.Members[node] == e.Member {
+	if !acceptsStore(&c.State, node) || c.State.Members[node] == e.Member {
 		return c, out
 	}
 
@@ -58,9 +69,8 @@ func onJoin(c Service, e *Event, out []Effect) (Service, []Effect) {
 		return c, out
 	}
 
-	responding := node == c.Node || e.Now-c.lastContact[node] < c.Timing.Absent
 	changing := e.Now < c.nextConfChange || len(c.Conf.VotersOutgoing) > 0
-	if responding || changing || slices.Contains(c.Conf.Learners, e.Member) {
+	if responds(&c, node, e.Now) || changing || slices.Contains(c.Conf.Learners, e.Member) {
 		return c, out
 	}
 
@@ -87,9 +97,9 @@ func mayInherit(member, previous uint64) bool {
 	return shard.StoreOf(member) == shard.StoreOf(previous) || shard.GenerationOf(member) == shard.Displaces
 }
 
-// promoteLearner looks for a Raft learner that has caught up with the log, and proposes that it replace its node's
-// previous store. Both steps form one joint membership change. All progress is recorded in the Raft configuration, so a
-// later Raft leader can finish a replacement that an earlier leader began.
+// promoteLearner looks for a Raft learner that has caught up with the log, and proposes that it become a voter. If its
+// node has a previous store, that is removed in the same, joint membership change. All progress is recorded in the Raft
+// configuration, so a later Raft leader can finish a replacement that an earlier leader began.
 func promoteLearner(c Service, now int64, out []Effect) (Service, []Effect) {
 	status := c.Raft.BasicStatus()
 	if c.Unhealthy || status.RaftState != raft.StateLeader {
@@ -108,13 +118,23 @@ func promoteLearner(c Service, now int64, out []Effect) (Service, []Effect) {
 		node := shard.NodeOf(id)
 		previous := c.State.Members[node]
 
+		wanted := acceptsStore(&c.State, node)
 		losesWrites := lastLedAlone(c.State.Views, node) >= 0 && !mayInherit(id, previous)
-		responding := node == c.Node || now-c.lastContact[node] < c.Timing.Absent
-		if losesWrites || responding || !caughtUp[id] {
+		if wanted && (losesWrites || responds(&c, node, now) || !caughtUp[id]) {
 			continue
 		}
 
 		c.nextConfChange = now + confChangeEvery
+		if previous == 0 {
+			step := &raftpb.ConfChangeSingle{Type: raftpb.ConfChangeAddNode.Enum(), NodeId: proto.Uint64(id)}
+			if !wanted { // the operation was cancelled before the store had joined
+				step.Type = raftpb.ConfChangeRemoveNode.Enum()
+			}
+			_ = c.Raft.ProposeConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{step}})
+
+			return c, out
+		}
+
 		_ = c.Raft.ProposeConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{
 			{Type: raftpb.ConfChangeAddNode.Enum(), NodeId: proto.Uint64(id)},
 			{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: proto.Uint64(previous)},
@@ -133,8 +153,8 @@ func promoteLearner(c Service, now int64, out []Effect) (Service, []Effect) {
 }
 
 // validConfChange returns the membership change in a committed entry, or nil if there is none or it does not apply to
-// the current state. Every node reaches the same verdict. Only the changes that onJoin, promoteLearner and Raft itself
-// propose are valid.
+// the current state. Every node reaches the same verdict. Only the changes that onJoin, promoteLearner, the planner and Raft
+// itself propose are valid.
 func validConfChange(c Service, entry *raftpb.Entry) *raftpb.ConfChangeV2 {
 	if entry.GetType() != raftpb.EntryConfChangeV2 {
 		return nil
@@ -167,8 +187,16 @@ func validConfChange(c Service, entry *raftpb.Entry) *raftpb.ConfChangeV2 {
 	case len(steps) == 1 && kind == raftpb.ConfChangeAddLearnerNode:
 		valid = !slices.Contains(c.Conf.Voters, id) && !slices.Contains(c.State.Replaced, id)
 
+	case len(steps) == 1 && kind == raftpb.ConfChangeAddNode:
+		valid = slices.Contains(c.Conf.Learners, id) && c.State.Members[node] == 0 && acceptsStore(&c.State, node)
+
 	case len(steps) == 1 && kind == raftpb.ConfChangeRemoveNode:
-		valid = slices.Contains(c.Conf.Learners, id)
+		// The operation may have been cancelled since the removal of a drained node was proposed.
+		t := &c.State.Topology
+		inUse := slices.Contains(t.Learners, node) ||
+			slices.ContainsFunc(c.State.Views, func(v shard.View) bool { return shard.HasRole(v, node) })
+		drained := c.State.Members[node] == id && shard.SlotAt(t.Slots, node).Status == shard.SlotLeaving && !inUse
+		valid = slices.Contains(c.Conf.Learners, id) || drained
 
 	case len(steps) == 2 && kind == raftpb.ConfChangeAddNode && steps[1].GetType() == raftpb.ConfChangeRemoveNode:
 		// Check again, as promoteLearner did with mayInherit, that the replacement is allowed. The views may have
@@ -183,6 +211,35 @@ func validConfChange(c Service, entry *raftpb.Entry) *raftpb.ConfChangeV2 {
 	}
 
 	return change
+}
+
+// changeMember applies a valid membership change of one step, and returns a log message. Only the first store of a
+// joining node and the removal of a drained one change the state.
+func changeMember(state State, step *raftpb.ConfChangeSingle) (State, string) {
+	id := step.GetNodeId()
+	node := shard.NodeOf(id)
+	joins := step.GetType() == raftpb.ConfChangeAddNode
+	if !joins && state.Members[node] != id {
+		return state, ""
+	}
+
+	state.Members = slices.Clone(state.Members)
+	state.Starts = slices.Clone(state.Starts)
+	state.Starts[node] = Start{}
+	state.Speaks = slices.Clone(state.Speaks)
+	state.Speaks[node] = 0
+	state.Topology.Revision++ // voids a cancellation that was planned before this change
+	name := state.Topology.Slots[node].Name
+
+	if joins {
+		state.Members[node] = id
+		return state, fmt.Sprintf("store %x of %s has joined the cluster", shard.StoreOf(id), name)
+	}
+
+	state.Members[node] = 0
+	state.Replaced = append(slices.Clone(state.Replaced), id)
+
+	return state, fmt.Sprintf("store %x of %s has left the cluster", shard.StoreOf(id), name)
 }
 
 // replaceMember makes member the store of its node, and returns a log message. Each of the node's shards gets a new
@@ -209,6 +266,9 @@ func replaceMember(state State, member uint64) (State, string) {
 		}
 		if v.Leader == node || v.Backup == node {
 			state.Views[s] = shard.View{Epoch: v.Epoch + 1, Leader: v.Leader, Backup: v.Backup}
+		}
+		if shard.LearnerOf(&state.Topology, s) == node { // what the learner has stored is gone (rule R34)
+			state.Views[s].Epoch++
 		}
 	}
 

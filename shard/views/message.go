@@ -38,15 +38,16 @@ func decodeMessage(c Service, data []byte) *raftpb.Message {
 
 	from := m.GetFrom()
 	node := shard.NodeOf(from)
-	if m.GetTo() != c.Self || node < 0 || node >= c.Layout.Nodes || node == c.Node ||
+	if m.GetTo() != c.Self || node < 0 || node >= shard.MaxNodes || node == c.Node ||
 		slices.Contains(c.State.Replaced, from) {
 		return nil
 	}
 
+	transfers := m.GetType() == raftpb.MsgVote && string(m.GetContext()) == campaignTransfer
 	switch {
 	case m.GetTerm() >= maxNumber, m.GetIndex() >= maxNumber, m.GetRejectHint() >= maxNumber:
 		return nil
-	case len(m.GetResponses()) > 0, len(m.GetContext()) > 0 && string(m.GetContext()) != noQuorumContext:
+	case len(m.GetResponses()) > 0, len(m.GetContext()) > 0 && string(m.GetContext()) != noQuorumContext && !transfers:
 		return nil
 	case (m.GetTerm() == 0) != (m.GetType() == raftpb.MsgProp): // proposals, and only proposals, have no term
 		return nil
@@ -65,6 +66,8 @@ func decodeMessage(c Service, data []byte) *raftpb.Message {
 		valid = validSnapshot(m.GetSnapshot().GetMetadata(), m.GetTerm())
 	case raftpb.MsgVote, raftpb.MsgPreVote:
 		valid = len(c.Conf.Voters) > 0 // a new store must not vote: it has no log to judge the candidate by
+	case raftpb.MsgTimeoutNow: // a drained leader hands Raft's leadership over
+		valid = known && c.State.Version >= shard.ResizesSince
 	case raftpb.MsgProp:
 		valid = known && len(m.GetEntries()) > 0
 	case raftpb.MsgAppResp, raftpb.MsgVoteResp, raftpb.MsgPreVoteResp, raftpb.MsgHeartbeatResp:

@@ -19,10 +19,15 @@ type Timing struct {
 	// RaiseAfter is how long all members must have supported the next protocol version before the cluster switches to
 	// it. Until then any node may be downgraded.
 	RaiseAfter int64
+
+	// Gone is the time without contact with a leaving node after which its out-of-sync replicas are replaced instead of
+	// awaited (rule R37).
+	Gone int64
 }
 
 // DefaultTiming suits a network with a latency of a few ms.
-var DefaultTiming = Timing{Forget: 50e6, Campaign: 60e6, Rank: 25e6, Absent: 500e6, Gap: 50e6, RaiseAfter: 600e9}
+var DefaultTiming = Timing{Forget: 50e6, Campaign: 60e6, Rank: 25e6, Absent: 500e6, Gap: 50e6, RaiseAfter: 600e9,
+	Gone: 2e9}
 
 const (
 	raftTick       = 10e6 // ns per Raft tick
@@ -30,6 +35,7 @@ const (
 	electionTicks  = 15   // ticks after which a leader checks its quorum, and steps down without one
 
 	confChangeEvery = 100e6 // min ns between two membership or version changes that one leader proposes
+	plannerEvery    = 40e6  // min ns between two steps of an operation
 	startEvery      = 30e6  // ns between two proposals of the entry that records this process's start
 	retrySnapshot   = 200e6 // ns after which a snapshot that was sent counts as lost
 
@@ -95,6 +101,7 @@ type Service struct {
 
 	// Work of the Raft leader.
 	nextConfChange    int64  // earliest time at which the leader may propose another membership change
+	nextPlannerStep   int64  // earliest time at which the leader may take another step of an operation
 	nextSnapshotRetry int64  // time at which the leader next checks for snapshots that were lost in transit
 	upgradableSince   int64  // time from which all members have supported the next protocol version; 0 if not all do
 	rejectedJoiner    uint64 // member id of the last store that was refused, so that each refusal is logged once
@@ -170,7 +177,7 @@ type EffectKind uint8
 const (
 	Save         EffectKind = iota + 1 // store and sync Entries as one batch, then report Saved; one Save at a time
 	SendMessage                        // send Data to the view service of node To; delivery is not guaranteed
-	StateChanged                       // State is the latest cluster state; sent only while this store is a member
+	StateChanged                       // State is the latest cluster state; a store that was never a member gets none
 	Elected                            // Member is the new Raft leader: repeat open proposals immediately
 	Note                               // log Text
 

@@ -24,15 +24,15 @@ type State struct {
 
 	// Views holds the view of each shard.
 	//
-	// Invariant: a view's leader and backup are the two nodes of shard.Pair. A view changes only to a later epoch. From
+	// Invariant: a view's leader and backup are two nodes that have members. A view changes only to a later epoch. From
 	// one epoch to the next, a backup that is out of sync becomes leader only if the leader's store is replaced
 	// (rules R6, R13).
 	Views []shard.View
 
-	// Members holds the member id of each node's store.
+	// Members holds the member id of each node's store, or 0 for an empty slot or a node that has not joined.
 	//
-	// Invariant: shard.NodeOf(Members[i]) is i, and no member is also in Replaced. An id that is removed from Members
-	// is added to Replaced.
+	// Invariant: shard.NodeOf(Members[i]) is i or -1, and no member is also in Replaced. An id that is removed from
+	// Members is added to Replaced.
 	Members []uint64
 
 	// Starts identifies, for each node, the latest process that started on the node's store. An element is zero until
@@ -43,13 +43,22 @@ type State struct {
 
 	Speaks   []uint64 // for each node, the highest protocol version that its latest process supports
 	Replaced []uint64 // ids of former members, oldest first, which may never rejoin; invariant: append-only
+
+	// Topology is zero until an operator first changes the nodes.
+	//
+	// Invariant: its revision grows whenever it changes. It has a slot for each node. A shard has a learner only while
+	// its backup is in sync, and loses it only in a new epoch (rule R34).
+	Topology shard.Topology
 }
 
 // ErrState means that an encoded State, or the content of a Raft log entry, is malformed.
 var ErrState = errors.New("invalid cluster state record")
 
-// stateFormat is the version of the encoding of a State.
-const stateFormat = 2
+// The versions of the encoding of a State.
+const (
+	stateFormat   = 2
+	resizedFormat = 3 // the same, followed by the topology; used once that is not zero
+)
 
 // Decide returns the views after some proposals, without modifying the views passed in. Each proposal succeeds or fails
 // by itself (rule R6). To succeed, a proposal must be based on the shard's current epoch and keep the same two nodes,
@@ -158,11 +167,16 @@ func stateNumbers(state State) []uint64 {
 		numbers = appendView(numbers, v)
 	}
 
+	if state.Topology.Revision > 0 {
+		numbers[0] = resizedFormat
+		numbers = appendTopology(numbers, &state.Topology)
+	}
+
 	return numbers
 }
 
-// readState decodes the state of a cluster with the layout l. Every error wraps ErrState. If the data has a newer
-// format than this binary reads, the error also wraps ErrVersion.
+// readState decodes the state of a cluster that was founded with the layout l; l.Nodes is ignored if the nodes have
+// changed. Every error wraps ErrState. If the data has a newer format than this binary reads, it also wraps ErrVersion.
 func readState(data []byte, l shard.Layout) (State, error) {
 	var numbers []uint64
 	reader := bytes.NewReader(data)
@@ -173,22 +187,24 @@ func readState(data []byte, l shard.Layout) (State, error) {
 		return State{}, fmt.Errorf("%w: %d trailing bytes after the state", ErrState, reader.Len())
 	}
 
-	if len(numbers) > 0 && numbers[0] > stateFormat {
+	if len(numbers) > 0 && numbers[0] > resizedFormat {
 		return State{}, fmt.Errorf("%w: %w: this binary is older than the cluster: the state has format %d, the binary reads format %d",
-			ErrVersion, ErrState, numbers[0], stateFormat)
+			ErrVersion, ErrState, numbers[0], resizedFormat)
 	}
-	if len(numbers) < stateHeader || numbers[0] != stateFormat {
+	if len(numbers) < stateHeader || numbers[0] < stateFormat {
 		return State{}, fmt.Errorf("%w: expected a state of format %d", ErrState, stateFormat)
 	}
 
 	nodes := numbers[5]
 	shards := numbers[6]
 	replaced := numbers[7]
-	if nodes != uint64(l.Nodes) || shards != uint64(l.Shards) {
+	resized := numbers[0] == resizedFormat
+	if !resized && nodes != uint64(l.Nodes) || nodes > shard.MaxNodes || shards != uint64(l.Shards) {
 		return State{}, fmt.Errorf("%w: the state has %d nodes and %d shards, but this node expects %d nodes and %d shards", ErrState, nodes, shards,
 			l.Nodes, l.Shards)
 	}
-	if replaced > uint64(len(numbers)) || uint64(len(numbers)) != stateHeader+4*nodes+replaced+4*shards {
+	length := stateHeader + 4*nodes + replaced + 4*shards
+	if replaced > uint64(len(numbers)) || uint64(len(numbers)) < length || uint64(len(numbers)) > length && !resized {
 		return State{}, fmt.Errorf("%w: the encoded state has %d numbers, the wrong length for a state with %d replaced stores", ErrState,
 			len(numbers), replaced)
 	}
@@ -217,6 +233,15 @@ func readState(data []byte, l shard.Layout) (State, error) {
 	for i := range state.Views {
 		state.Views[i] = viewOf(rest[4*i:])
 	}
+	if !resized {
+		return state, nil
+	}
 
-	return state, nil
+	var err error
+	state.Topology, err = readTopology(numbers[length:], l.Shards)
+	if err == nil && len(state.Topology.Slots) != len(state.Members) {
+		err = fmt.Errorf("%w: the state has %d slots for %d nodes", ErrState, len(state.Topology.Slots), nodes)
+	}
+
+	return state, err
 }

@@ -29,6 +29,11 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 		c = tick(c, e.Now)
 		c, out = promoteLearner(c, e.Now, out)
 		c = raiseVersion(c, e.Now)
+		if plans(&c, e.Now) {
+			moves := shard.Moves(&c.State.Topology, c.State.Views)
+			step := NextStep(&c.State, moves, presenceOf(&c, e.Now))
+			c = takeStep(c, step, e.Now)
+		}
 
 	case MessageReceived:
 		m := decodeMessage(c, e.Data)
@@ -92,8 +97,13 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 			break
 		}
 
+		var state []uint64
+		if c.State.Index >= c.snapshotIndex+compactEvery {
+			state = stateNumbers(c.State)
+		}
+
 		var batch []SavedEntry
-		c, batch = buildBatch(c)
+		c, batch = buildBatch(c, state)
 		if len(batch) > 0 {
 			out = append(out, Effect{Kind: Save, Entries: batch})
 			break
@@ -120,7 +130,9 @@ func publish(c Service, out []Effect) (Service, []Effect) {
 		_ = c.Raft.Propose(c.startEntry) // fails while there is no leader
 	}
 
-	if active && !c.CatchingUp && c.State.Index > c.published {
+	// A drained store may get its last cutover together with its removal, and must still drop that copy (rule R38).
+	drained := c.Node < len(c.State.Members) && c.State.Members[c.Node] == 0
+	if (active || drained) && !c.CatchingUp && c.State.Index > c.published {
 		c.published = c.State.Index
 		out = append(out, Effect{Kind: StateChanged, State: c.State})
 	}

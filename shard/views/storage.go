@@ -98,10 +98,12 @@ func isGreeted(greeted []bool, node int) bool {
 	return node >= 0 && node < len(greeted) && greeted[node]
 }
 
-// buildBatch turns the whole queue into one batch of changes to the saved state, and compacts the log when that is due.
+// buildBatch turns the whole queue into one batch of changes to the saved state, and compacts the log if state, the result
+// of stateNumbers, is not nil.
+//
 // The batch is empty if nothing must be stored. A change of only the commit index need not be stored, because the
 // leader sends it again.
-func buildBatch(c Service) (Service, []SavedEntry) {
+func buildBatch(c Service, state []uint64) (Service, []SavedEntry) {
 	var batch []SavedEntry
 	installed := false // the batch installs a snapshot from the leader
 	mustSave := false
@@ -158,10 +160,10 @@ func buildBatch(c Service) (Service, []SavedEntry) {
 		return c, nil
 	}
 
-	if !installed && c.State.Index >= c.snapshotIndex+compactEvery {
+	if !installed && state != nil {
 		// CreateSnapshot fails if the last entry was a membership change. That is harmless: Step has then already
 		// created the snapshot.
-		_, _ = c.Log.CreateSnapshot(c.State.Index, c.Conf, packNumbers(stateNumbers(c.State)))
+		_, _ = c.Log.CreateSnapshot(c.State.Index, c.Conf, packNumbers(state))
 		snapshot, _ := c.Log.Snapshot()
 		batch = append(batch, SavedEntry{Key: keySnapshot, Value: marshal(snapshot)})
 		c.snapshotIndex = snapshot.GetMetadata().GetIndex()

@@ -1,0 +1,118 @@
+package lease
+
+import (
+	"cmp"
+	"slices"
+
+	"tandem/shard"
+)
+
+// Sessions holds all lease sessions of a node, by peer; nil where there is none. One goroutine owns them all, so that a
+// shard's promises and restart flags go with it from one session to another (rule R36).
+//
+// The element for the node itself is not a real session: it sends nothing and needs no ticks. It holds the shards in
+// which the node is neither leader nor backup, and passes their views on. It must get all events that are not specific
+// to a peer, because new sessions copy the node's health from it.
+type Sessions []*Session
+
+// NewSessions returns the sessions of a process that started at now, before Assign has given them any shards. c.Peer is
+// ignored, and c.Shards must list all shards.
+func NewSessions(c Config, now int64) Sessions {
+	c.Peer = c.Self
+	own := New(c, now)
+
+	sessions := make(Sessions, shard.MaxNodes)
+	sessions[c.Self] = &own
+
+	return sessions
+}
+
+// Assign moves each shard to the session with its other replica, in place. It opens and closes sessions as needed. A
+// leader and its learner have a session without the shard, because a node that has answered no ping is promised nothing
+// (rule R3), and the cutover must not wait for that.
+//
+// Before any other event, each session must then get the same views in a ViewsLearnt event. Only at start-up may views
+// be a guess instead, so that the pings that announce the restart need not wait for Raft (rule R9).
+func Assign(sessions Sessions, self int, views []shard.View, t *shard.Topology, now int64) {
+	own := sessions[self]
+
+	var needed [shard.MaxNodes]bool
+	needed[self] = true
+	for s, v := range views {
+		if peer := shard.PeerIn(v, self); peer != shard.NoNode {
+			needed[peer] = true
+		}
+		if learner := shard.LearnerOf(t, s); learner != shard.NoNode && (learner == self || v.Leader == self) {
+			needed[v.Leader+learner-self] = true
+		}
+	}
+
+	var moving []Share
+	for peer, p := range sessions {
+		switch {
+		case p != nil:
+			var staying []Share
+			for _, s := range p.Shares {
+				if sessionOf(views[s.Shard], self) == peer {
+					staying = append(staying, s)
+					continue
+				}
+
+				s.Inherited = max(s.Inherited, s.Answered)
+				moving = append(moving, s)
+			}
+			p.Shares = staying
+
+		case needed[peer]:
+			sessions[peer] = &Session{Nodes: own.Nodes, Self: self, Peer: peer, Timing: own.Timing, Start: own.Start,
+				First: own.First, Leaving: own.Leaving, Stopped: own.Stopped, Disk: own.Disk, Unreadable: own.Unreadable,
+				LastHeard: now}
+		}
+
+		if !needed[peer] {
+			sessions[peer] = nil
+		}
+	}
+
+	for _, s := range moving {
+		p := sessions[sessionOf(views[s.Shard], self)]
+		s.PeerPreferred = 0
+		s.Asked = 0
+		p.Shares = append(p.Shares, s)
+		slices.SortFunc(p.Shares, func(a, b Share) int { return cmp.Compare(a.Shard, b.Shard) })
+	}
+}
+
+// sessionOf returns the index in Sessions of the session that must hold a shard with the given view.
+func sessionOf(v shard.View, self int) int {
+	if shard.HasRole(v, self) {
+		return v.Leader + v.Backup - self
+	}
+
+	return self
+}
+
+// Holder returns the index of the session that holds a shard.
+func Holder(sessions Sessions, s int) int {
+	return slices.IndexFunc(sessions, func(p *Session) bool {
+		return p != nil && slices.ContainsFunc(p.Shares, func(share Share) bool { return share.Shard == s })
+	})
+}
+
+// Describe adds to an event for the session with peer what the node's other sessions know.
+func Describe(sessions Sessions, peer int, e *Event) {
+	e.Elsewhere = 0
+	e.Fit = 0
+
+	for other, p := range sessions {
+		if p == nil || other == peer || other == p.Self {
+			continue
+		}
+		e.Elsewhere = max(e.Elsewhere, AnsweredAt(p))
+
+		responds := p.Pinged > 0 && e.Now-min(p.Pinged, p.LastHeard) <= p.Timing.Silent/2+p.Slack
+		if responds && !p.PeerUnhealthy && !p.PeerStalled && !p.PeerLeaves {
+			e.Fit |= 1 << other
+		}
+	}
+}

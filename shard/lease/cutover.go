@@ -1,0 +1,59 @@
+package lease
+
+import "tandem/shard"
+
+// Cutover is a leader's progress towards replacing a shard's backup with its learner. Once the learner is ready, the
+// leader promises the backup nothing more. A grace period later it drains the shard, and proposes the cutover when the
+// learner has stored the whole log. Times are 0 for none.
+type Cutover struct {
+	Named    bool // the view has a learner; set on every node
+	Learner  int
+	ReadyAt  int64 // when the replica last reported that the learner is nearly caught up
+	Draining bool  // Share.Drain is for the cutover, not for a handover
+	RetryAt  int64 // after a drain that took too long: when to try again
+}
+
+// readyFor is how long a LearnerReady notice stays valid, in ns. The replica repeats it every 20 to 30 ms.
+const readyFor = 60 * 1000 * 1000
+
+// withholds reports whether a leader lets its backup's lease expire for a cutover (rule R33). A restarted leader
+// does too, because its previous process may have proposed the cutover.
+func withholds(s *Share, now int64) bool {
+	c := &s.Cutover
+	return c.Draining || c.Named && s.Restarted || c.ReadyAt > 0 && now-c.ReadyAt <= readyFor
+}
+
+// onLearnerNotice handles a leader's notice about the learner of the current view.
+func onLearnerNotice(p *Session, s *Share, e *Event) {
+	if !s.Cutover.Named || s.Proposed.Epoch > 0 || p.Unhealthy {
+		return
+	}
+
+	switch e.Notice {
+	case shard.LearnerReady:
+		if e.Fit>>s.Cutover.Learner&1 == 1 && e.Now >= s.Cutover.RetryAt && !p.Leaving {
+			s.Cutover.ReadyAt = e.Now
+		}
+
+	case shard.LearnerDrained:
+		// The notice of an earlier, cancelled drain must not count: the shard has accepted writes since.
+		if s.Cutover.Draining && e.At == s.Drain+p.Timing.DrainFor {
+			s.Proposed = nextView(s, p.Self, s.Cutover.Learner, true)
+			s.AskedAt = 0
+		}
+
+	case shard.LearnerFailed:
+		// A new epoch removes the learner. The planner then names it again, and a corrupt one drops its copy.
+		s.Proposed = nextView(s, p.Self, p.Peer, true)
+		s.AskedAt = 0
+	}
+}
+
+// shouldCutOver reports whether a leader should drain a shard for a cutover: its last promise to the backup has ended
+// (rule R33). The backup must still grant leases, or else a takeover may be imminent.
+func shouldCutOver(p *Session, s *Share, now int64) bool {
+	return withholds(s, now) && now >= promiseEnd(p, s) && now-s.Heard <= p.Timing.Silent/2+p.Slack
+}
+
+// promiseEnd returns when this node's last promise for a shard ends, to whichever node it was made (rule R36).
+func promiseEnd(p *Session, s *Share) int64 { return max(s.Answered, s.Inherited) + p.Timing.Grace }

@@ -1,0 +1,92 @@
+package shard
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// CheckDeparture returns an ErrRefused if the node that an operation would remove is down and leads a shard without a
+// backup. No other node has that shard's latest writes. up is indexed by node.
+func CheckDeparture(t *Topology, views []View, up []bool, name string) error {
+	node := SlotOf(t.Slots, name)
+	s := slices.IndexFunc(views, func(v View) bool { return v.Leader == node && !v.InSync })
+	if s < 0 || up[node] {
+		return nil
+	}
+
+	return fmt.Errorf("%w: %s is down and has the only complete replica of shard %d; start it again, or else %s",
+		ErrRefused, name, s, AskOperator)
+}
+
+// Cancel returns the topology that undoes the running operation: the replicas move back, a node that was joining is
+// removed, and one that was leaving stays. members and up are indexed by node. The only error is ErrRefused.
+func Cancel(t Topology, views []View, members []uint64, up []bool) (Topology, error) {
+	joining := SlotWith(t.Slots, SlotJoining)
+	leaving := SlotWith(t.Slots, SlotLeaving)
+
+	switch {
+	case t.Operation.Kind == NoOperation:
+		return t, fmt.Errorf("%w: no operation is running", ErrRefused)
+	case t.Operation.Cancelled:
+		return t, fmt.Errorf("%w: the operation is already being undone", ErrRefused)
+	case leaving != NoNode && members[leaving] == 0:
+		return t, fmt.Errorf("%w: %s has already been removed", ErrRefused, t.Slots[leaving].Name)
+	case leaving != NoNode && !up[leaving]:
+		return t, fmt.Errorf("%w: %s is down, so its replicas cannot move back; start it first", ErrRefused,
+			t.Slots[leaving].Name)
+	}
+
+	t.Slots = slices.Clone(t.Slots)
+	if joining != NoNode {
+		t.Slots[joining].Status = SlotLeaving
+	}
+	if leaving != NoNode {
+		t.Slots[leaving].Status = SlotJoining
+	}
+
+	t.Ring = t.Operation.FormerRing
+	t.Targets = t.Operation.FormerTargets
+	t.Operation.Cancelled = true
+	t.Operation.Replicas = 0
+	for s, v := range views {
+		t.Operation.Replicas += copiesFor([2]int{v.Leader, v.Backup}, t.Targets[s])
+	}
+
+	return t, nil
+}
+
+// Finish returns the topology after the running operation.
+func Finish(t Topology) Topology {
+	t.Operation = Operation{}
+	t.Slots = slices.Clone(t.Slots)
+	for node, slot := range t.Slots {
+		switch slot.Status {
+		case SlotJoining:
+			t.Slots[node].Status = SlotActive
+		case SlotLeaving:
+			t.Slots[node] = Slot{}
+		}
+	}
+
+	return t
+}
+
+// SetAddress returns the topology in which a node has a new address. The only error is ErrRefused.
+func SetAddress(t Topology, name, address string) (Topology, error) {
+	node := SlotOf(t.Slots, name)
+	if node == NoNode {
+		return t, fmt.Errorf("%w: "+noSuchNode, ErrRefused, name, strings.Join(NamesOf(t.Slots), ", "))
+	}
+
+	for other, slot := range t.Slots {
+		if other != node && slot.Status != SlotEmpty && slot.Address == address {
+			return t, fmt.Errorf("%w: "+addressTaken, ErrRefused, address, slot.Name)
+		}
+	}
+
+	t.Slots = slices.Clone(t.Slots)
+	t.Slots[node].Address = address
+
+	return t, nil
+}

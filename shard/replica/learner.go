@@ -1,0 +1,233 @@
+package replica
+
+import "tandem/shard"
+
+// Learner is a leader's progress in filling the replica that will replace its backup. The learner is sent only writes
+// that the leader has applied, and no request waits for it (rule R31). It lasts until the end of the epoch.
+type Learner struct {
+	Node       int
+	Name       string
+	Since      int64 // when the learner was named
+	ProgressAt int64 // when it last stored something, connected, or had nothing to store
+	Drain      int64 // identifies the drain for a cutover that is under way; 0 if there is none
+	NoticeAt   int64 // when the lease session was last told that the learner is ready, or has failed
+	Feeding    bool  // repair data is in flight, so other shards' repairs must wait
+	Error      string
+
+	LearnerStream
+}
+
+// LearnerStream is the part of Learner that holds for one connection.
+type LearnerStream struct {
+	AskedAt  int64 // when the leader last asked where the learner's log ends
+	Compared bool  // the leader knows where the learner's log ends
+	Busy     bool  // the node is sending repair data
+	Snapshot bool  // that data is a snapshot
+	Owed     bool  // the learner has not acked the snapshot yet, so it may still have its old data
+	Near     bool  // the learner lacked at most MaxPending writes when it last had stored all that was sent
+	TailDue  bool  // the writes that the learner lacks must be sent from memory now
+
+	Fed, Stored uint64 // last LSN that was sent, and that the learner has acked
+	Users       uint64 // how many users of the snapshot were sent
+
+	// The catch-up is urgent once a round of chunks has ended with more lag than it began with (rule R17).
+	Chunks   int
+	RoundLag uint64
+	Urgent   bool
+}
+
+// StallFor is the default of Leading.StallFor, in ns.
+const StallFor = 30 * second
+
+// onLearnerNamed makes a leader begin to fill a learner.
+func onLearnerNamed(r *State, e *Event) *Learner {
+	if e.Epoch != r.View.Epoch || r.View.Leader != r.Self || r.Learner != nil {
+		return r.Learner
+	}
+
+	return &Learner{Node: e.Sender - 1, Name: e.Name, Since: e.Now, ProgressAt: e.Now}
+}
+
+// onLearnerEvent handles an event of the stream to a node that is not the shard's other replica. Only those of the
+// learner's current stream count (rule R15).
+func onLearnerEvent(r *State, e *Event, out []Effect) []Effect {
+	l := r.Learner
+	if l == nil || l.Node != e.Sender-1 {
+		return out
+	}
+	if e.Kind == StreamUp || e.Kind == StreamDown {
+		l.LearnerStream = LearnerStream{}
+		return out
+	}
+	if e.Stream != linkTo(r, l.Node).Stream || e.Epoch != r.View.Epoch || l.Compared == (e.Kind == PeerPosition) {
+		return out
+	}
+
+	l.ProgressAt = e.Now
+	needsSnapshot := false
+
+	switch e.Kind {
+	case PeerPosition:
+		l.Compared = true
+		l.Fed = e.LSN
+		l.Stored = e.LSN
+		needsSnapshot = e.LSN > r.Log.Applied || e.LSN > 0 && epochOf(r, e.LSN) != e.LastEpoch
+
+	case PeerStored:
+		l.Stored = e.LSN
+		l.Owed = false
+
+	case PeerStoredPiece:
+		if l.Snapshot {
+			l.Owed = true // any earlier ack was for the data that the snapshot replaces
+			out = append(out, Effect{Kind: FeedNext, To: e.Sender, Stream: e.Stream})
+		}
+
+	case PeerStreamError:
+		l.Error = e.Reason
+
+	case FeedDone:
+		l.Busy = false
+		l.Snapshot = false
+		l.Fed = e.LSN
+
+	case FeedFailed:
+		needsSnapshot = true
+
+	case FeedProgress:
+		l.Users = e.Digest.Users
+	}
+
+	if needsSnapshot && r.Damage.Reason == "" {
+		l.LearnerStream = LearnerStream{Compared: true, Busy: true, Snapshot: true, Owed: true}
+		out = append(out, Effect{Kind: FeedSnapshot, To: e.Sender, Stream: e.Stream, Epoch: r.View.Epoch})
+	}
+
+	return out
+}
+
+// LearnerBlocked returns why a leader does not fill its learner, or "" if it does.
+func LearnerBlocked(r *State) string {
+	switch {
+	case r.Restarted:
+		return "its leader has restarted"
+	case r.Damage.Reason != "":
+		return "its leader's replica is corrupt"
+	case r.Scrub.Dispute != "": // the cutover would discard one of the two (rule R28)
+		return "its two replicas differ; discard one of them first"
+	case r.Learner.Error != "":
+		return r.Learner.Name + " cannot store it: " + r.Learner.Error
+	case linkTo(r, r.Learner.Node).Stream == 0:
+		return r.Learner.Name + " cannot be reached from " + r.Name
+	}
+
+	return ""
+}
+
+// feedLearner sends the learner the next writes that it lacks, once it has stored the previous ones.
+func feedLearner(r *State, now int64, out []Effect) []Effect {
+	l := r.Learner
+	if LearnerBlocked(r) != "" {
+		l.ProgressAt = now
+		return out
+	}
+
+	to := Effect{To: l.Node + 1, Stream: linkTo(r, l.Node).Stream, Epoch: r.View.Epoch}
+	if !l.Compared && (l.AskedAt == 0 || now-l.AskedAt >= AskEvery) {
+		l.AskedAt = now
+		to.Kind = SendAsk
+		return append(out, to)
+	}
+	if !hasStoredAll(l) {
+		return out
+	}
+
+	lag := r.Log.Applied - l.Fed
+	l.Near = lag <= MaxPending
+	l.TailDue = lag > 0 && (l.Near || l.Drain > 0)
+	if lag == 0 || l.TailDue {
+		l.ProgressAt = now
+		return out
+	}
+
+	if l.Chunks%roundChunks == 0 {
+		l.Urgent = l.Urgent || l.Chunks > 0 && lag > l.RoundLag
+		l.RoundLag = lag
+	}
+	l.Chunks++
+
+	return append(out, feedFromWAL(r, to))
+}
+
+// sendLearnerTail sends the last writes that a learner lacks from the request-id window, which spares a search of the
+// WAL. Large writes take their turn as repair data instead, unless requests are waiting for the cutover.
+func sendLearnerTail(r *State, out []Effect) []Effect {
+	l := r.Learner
+	l.TailDue = false
+	fx := Effect{To: l.Node + 1, Stream: linkTo(r, l.Node).Stream, Epoch: r.View.Epoch}
+
+	entries := recentEntries(r.Log.Window.Chunks, l.Fed, r.Log.Applied)
+	size := 0
+	for i := range entries {
+		size += len(entries[i].Name) + len(entries[i].Email)
+	}
+	if entries == nil || size > r.Leading.MaxInFlight && l.Drain == 0 {
+		return append(out, feedFromWAL(r, fx))
+	}
+
+	l.Fed = r.Log.Applied
+	fx.Kind = SendAppend
+	fx.Entries = entries
+	fx.Applied = r.Log.Applied
+
+	return append(out, fx)
+}
+
+// feedFromWAL completes an effect for the learner's stream, so that it requests the next chunk from the WAL.
+func feedFromWAL(r *State, fx Effect) Effect {
+	r.Learner.Busy = true
+
+	fx.Kind = Feed
+	fx.LSN = r.Learner.Fed + 1
+	fx.Applied = r.Log.Applied
+	fx.History = r.Log.History
+	fx.Urgent = r.Learner.Urgent
+	fx.AtOnce = r.Learner.Drain > 0
+
+	return fx
+}
+
+// hasStoredAll reports whether a learner has acked everything that it was sent.
+func hasStoredAll(l *Learner) bool { return l.Compared && !l.Busy && !l.Owed && l.Stored == l.Fed }
+
+// watchLearner tells the lease session when a cutover may be prepared or proposed (rule R32), and when the learner must
+// be named afresh. It also passes the repair turn on (rule R17).
+func watchLearner(r *State, now int64, out []Effect) []Effect {
+	l := r.Learner
+	blocked := LearnerBlocked(r) != ""
+
+	inFlight := !blocked && (l.Busy || l.Feeding && l.Compared && !hasStoredAll(l))
+	if l.Feeding && !inFlight {
+		out = append(out, Effect{Kind: FeedOver, To: l.Node + 1})
+	}
+	l.Feeding = inFlight
+
+	notice := Effect{Kind: Notify, Epoch: r.View.Epoch}
+	idle := len(r.Leading.Pending) == 0 && r.Log.Applied == r.Leading.Next
+	switch {
+	case l.Drain > 0 && !blocked && idle && hasStoredAll(l) && l.Stored == r.Log.Applied:
+		notice.Notice = shard.LearnerDrained
+		notice.Drain = l.Drain
+	case now-l.NoticeAt < CaughtUpEvery:
+		return out
+	case l.Error != "" || now-l.ProgressAt > r.Leading.StallFor:
+		notice.Notice = shard.LearnerFailed
+	case l.Near && !blocked && now-l.ProgressAt < r.Leading.StoredFor:
+		notice.Notice = shard.LearnerReady
+	default:
+		return out
+	}
+	l.NoticeAt = now
+
+	return append(out, notice)
+}

@@ -1,0 +1,114 @@
+package replica
+
+import "tandem/shard"
+
+// Copy says what a node has of a shard on its disk.
+type Copy uint8
+
+// The values of Copy.
+const (
+	CopyInUse   Copy = iota // the shard has a column family, which may hold data
+	CopyEmpty               // the column family is empty, and this process has not used it since
+	CopyMissing             // the shard has no column family
+)
+
+// Link is this node's data connection to another node.
+type Link struct {
+	Stream  uint64 // number of the connection; 0 while there is none
+	OldPeer bool   // when it last connected, the node ran a release without scrubs
+}
+
+// linkTo returns the connection to a node, or the zero Link.
+func linkTo(r *State, node int) Link {
+	if node < 0 || node >= len(r.Links) {
+		return Link{}
+	}
+
+	return r.Links[node]
+}
+
+// recordLink records a StreamUp or StreamDown event that names its node. Any node can become the other replica.
+func recordLink(links []Link, e *Event) []Link {
+	if missing := e.Sender - len(links); missing > 0 {
+		links = append(links, make([]Link, missing)...)
+	}
+
+	links[e.Sender-1].Stream = 0
+	if e.Kind == StreamUp {
+		links[e.Sender-1] = Link{Stream: e.Stream, OldPeer: e.OldPeer}
+	}
+
+	return links
+}
+
+// HasRole reports whether a replica is known to be its shard's leader, backup or learner.
+func HasRole(r *State) bool { return r.Known && shard.HasRole(r.View, r.Self) }
+
+// notHere reports whether this node certainly cannot serve the shard.
+func notHere(r *State) bool { return !HasRole(r) && (r.Known || r.Copy == CopyMissing) }
+
+// leaveView ends what a replica was sending to nodes that are not its peer in the next view, and switches its stream to
+// that peer.
+func leaveView(r State, e *Event, out []Effect) (State, []Effect) {
+	if r.Learner != nil && r.Learner.Feeding {
+		out = append(out, Effect{Kind: FeedOver, To: r.Learner.Node + 1})
+	}
+	r.Learner = nil
+
+	before, after := shard.PeerIn(r.View, r.Self), shard.PeerIn(e.View, r.Self)
+	if r.Known && before == after {
+		return r, out
+	}
+
+	if r.Leading.Feeding {
+		r.Leading.Feeding = false
+		out = append(out, Effect{Kind: FeedOver, To: before + 1})
+	}
+	if r.Links != nil {
+		r.Stream = Stream{Number: linkTo(&r, after).Stream}
+		r.Scrub.OldPeer = linkTo(&r, after).OldPeer
+	}
+	if e.Name != "" {
+		r.Peer = e.Name
+	}
+
+	// The backoff was earned by the previous backup.
+	r.Leading.Drops = 0
+	r.Leading.Backoff = 0
+	r.Leading.BackoffUntil = 0
+
+	return r, out
+}
+
+// adjustCopy creates the column family of a replica that has a role, and drops the copy of one that has none. A copy is
+// dropped only while the view shows two other replicas in sync (rule R38), and never while it is disputed (rule R28).
+func adjustCopy(r State, out []Effect) (State, []Effect) {
+	switch {
+	case HasRole(&r):
+		missing := r.Copy == CopyMissing
+		r.Copy = CopyInUse
+		if !missing {
+			return r, out
+		}
+
+	case r.Copy == CopyInUse && r.View.InSync && r.Scrub.Dispute == "":
+		r.Copy = CopyEmpty
+		r.Scrub = Scrub{}
+
+	default:
+		return r, out
+	}
+
+	r.Log = Log{DiskError: r.Log.DiskError, Wiping: r.Log.Wiping + 1}
+	r.Backing.Compared = false
+	r.Backing.Filling = false
+	r.Backing.Filled = nil
+	out = append(out, Effect{Kind: Drop})
+
+	if r.Damage.Reason != "" {
+		r.Damage = Damage{At: r.Damage.At}
+		out = append(out, Effect{Kind: Notify, Notice: shard.CopyRestored, Epoch: r.View.Epoch})
+	}
+
+	return r, out
+}

@@ -1,0 +1,311 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"tandem/shard"
+	"tandem/shard/lease"
+	"tandem/shard/replica"
+	"tandem/shard/views"
+)
+
+// resizeSeeds is the first seed of the runs in which an operator adds, drains and replaces nodes.
+const resizeSeeds = 1 << 51
+
+// maxSimNodes is the max number of nodes in such a run, including joining and leaving ones.
+const maxSimNodes = 6
+
+const lostNode fault = "a node is lost for good, and replaced or drained"
+
+const (
+	learnerNamed trigger = "a learner is named"
+	learnerReady trigger = "a learner is nearly caught up"
+	cutoverDrain trigger = "a leader has drained its writes for a cutover"
+	copyDropped  trigger = "a copy is dropped"
+)
+
+// planResize turns the plan of a seed from resizeSeeds on into one with operations.
+func planResize(seed uint64, p plan) plan {
+	p.slots = p.layout.Nodes
+	if seed < resizeSeeds {
+		return p
+	}
+
+	rng := rand.New(rand.NewPCG(seed, 43))
+	p.resizes, p.slots = true, maxSimNodes
+	p.layout = shard.Layout{Nodes: 3 + rng.IntN(5)/3 + rng.IntN(5)/4, Shards: maxSimNodes}
+	p.slow = append(p.slow, slices.Repeat([]int64{2 * ms}, maxSimNodes)...)[:maxSimNodes]
+	p.unequal, p.skipTimingCheck, p.diverges, p.oldPeers, p.raise, p.outage = false, false, false, false, 0, 0
+	p.length = 2500 * ms
+	p.cancels = []int{0, 30, 90}[rng.IntN(3)]
+
+	if p.single {
+		p.faults = []fault{singleFaults[rng.IntN(len(singleFaults))]}
+		if rng.IntN(5) == 0 {
+			p.faults = []fault{lostNode}
+		}
+		p.triggers = []trigger{[]trigger{learnerNamed, learnerReady, cutoverDrain, cutoverDrain, copyDropped, ""}[rng.IntN(6)]}
+		return p
+	}
+
+	// Moves wait for repairs, so few would be made among frequent faults.
+	p.every = max(p.every, (100+rng.Int64N(700))*ms)
+	if rng.IntN(3) == 0 {
+		p.faults = append(p.faults, lostNode)
+	}
+	if rng.IntN(2) == 0 {
+		p.lateStates = (50 + rng.Int64N(250)) * ms
+	}
+	for _, t := range []trigger{learnerNamed, learnerReady, cutoverDrain, copyDropped} {
+		if rng.IntN(2) == 0 {
+			p.triggers = append(p.triggers, t)
+		}
+	}
+	return p
+}
+
+// newest returns the latest cluster state that any node has applied.
+func (w *simWorld) newest() *views.State {
+	return &slices.MaxFunc(w.nodes, func(a, b *simNode) int {
+		return cmp.Compare(a.service.State.Index, b.service.State.Index)
+	}).service.State
+}
+
+// memberOf returns the member id of a node in a cluster state, or 0.
+func memberOf(state *views.State, node int) uint64 {
+	if node >= len(state.Members) {
+		return 0
+	}
+	return state.Members[node]
+}
+
+// pairOf returns the two nodes that hold shard s.
+func (w *simWorld) pairOf(s int) (first, second int) {
+	if !w.plan.resizes {
+		return shard.Pair(w.plan.layout, s)
+	}
+	v := w.newest().Views[s]
+	return v.Leader, v.Backup
+}
+
+// operate acts as the operator: it begins and cancels operations, and starts and retires their nodes. After the load
+// it only completes what it has begun.
+func (w *simWorld) operate() {
+	w.after(10*ms+w.delay(60*ms), w.operate)
+	state := w.newest()
+	t := state.Topology
+	if t.Revision == 0 {
+		t = shard.FoundingTopology(w.plan.layout, nil)
+		for node := range w.plan.layout.Nodes {
+			t.Slots = append(t.Slots, shard.Slot{Name: fmt.Sprint("db-", node), Status: shard.SlotActive})
+		}
+	}
+
+	up := make([]bool, len(w.nodes))
+	for _, n := range w.nodes {
+		switch slot := shard.SlotAt(t.Slots, n.number); {
+		case n.spare && !n.dead && slot.Status == shard.SlotJoining && slot.Name != n.name:
+			n.spare, n.name = false, slot.Name
+			w.boot(n.number)
+		case (!n.spare || n.dead) && slot.Name != n.name:
+			w.retire(n)
+		}
+		up[n.number] = n.up
+	}
+
+	dead := slices.IndexFunc(w.nodes, func(n *simNode) bool { return n.dead })
+	switch {
+	case t.Operation.Kind == shard.NoOperation && (!w.loadEnded || dead >= 0):
+		w.propose(shard.Plan(t, w.drawIntent(&t, dead)))
+	case dead >= 0 && t.Slots[dead].Status == shard.SlotLeaving:
+	case dead >= 0 && (t.Slots[dead].Status == shard.SlotActive || t.Operation.Cancelled):
+		w.counters["resize: a lost node gets a new machine during an operation"]++
+		n := w.nodes[dead]
+		w.wipe(n, 0)
+		n.spare, n.dead = false, false
+		w.boot(dead)
+	case dead >= 0 || !w.loadEnded && w.chance(w.plan.cancels/6):
+		undone, err := shard.Cancel(t, state.Views, state.Members, up)
+		if err == nil {
+			w.counters["resize: a cancellation is requested"]++
+			w.propose(undone)
+		}
+	}
+}
+
+// drawIntent draws an operation that is possible. It removes the dead node if there is one.
+func (w *simWorld) drawIntent(t *shard.Topology, dead int) shard.Intent {
+	kinds := []shard.OperationKind{}
+	if len(t.Ring) > shard.MinNodes {
+		kinds = append(kinds, shard.DrainNode)
+	}
+	if len(t.Ring) < maxSimNodes {
+		kinds = append(kinds, shard.ReplaceNode)
+	}
+	if len(t.Ring) < maxSimNodes && dead < 0 {
+		kinds = append(kinds, shard.AddNode, shard.AddNode)
+	}
+
+	in := shard.Intent{Kind: kinds[w.rng.IntN(len(kinds))], Name: fmt.Sprint("new-", t.Revision)}
+	if dead >= 0 {
+		in.Leaving = t.Slots[dead].Name
+	} else if in.Kind != shard.AddNode {
+		in.Leaving = t.Slots[t.Ring[w.rng.IntN(len(t.Ring))]].Name
+	}
+	return in
+}
+
+// propose asks a random node to propose a topology.
+func (w *simWorld) propose(t shard.Topology) {
+	n := w.nodes[w.rng.IntN(len(w.nodes))]
+	w.on(n, 1, func() {
+		w.tracef("node %d proposes the topology %+v", n.number, t)
+		w.stepService(n, &views.Event{Kind: views.ProposalAsked, Entry: views.TopologyEntry(&t)})
+	})
+}
+
+// retire stops a node that has left the cluster, and gives its machine an empty disk.
+func (w *simWorld) retire(n *simNode) {
+	w.tracef("node %d is retired", n.number)
+	w.counters["resize: a node has left"]++
+	w.wipe(n, 0)
+	n.spare, n.dead, n.name, n.copies = true, false, "", nil
+	n.service, n.sessions = views.Service{}, nil
+	clear(n.replicas)
+}
+
+// lose kills a node for good, as soon as the cluster is healthy.
+func (w *simWorld) lose(n *simNode) {
+	if w.loadEnded {
+		return
+	}
+	if !w.healthy() || !w.allMembers() {
+		w.after(3*ms, func() { w.lose(n) })
+		return
+	}
+	if n.spare {
+		return
+	}
+	w.tracef("node %d is lost", n.number)
+	w.counters["resize: a node is lost"]++
+	w.kill(n, 0)
+	n.spare, n.dead = true, true
+}
+
+// tolerates reports whether a fault may be injected into a node of a cluster that changes. While a node is lost, any
+// other fault of a disk could destroy the last copy.
+func (w *simWorld) tolerates(f fault, n *simNode) bool {
+	storage := []fault{wipe, corruptData, corruptWAL, staleCopy, staleCopyKillAll, staleCopyVote}
+	anyDead := slices.ContainsFunc(w.nodes, func(m *simNode) bool { return m.dead })
+	return !n.spare && !(anyDead && slices.Contains(storage, f))
+}
+
+// learnTopology passes a cluster state to all lease sessions of a node at once, as the lease loop of a real node does.
+func (w *simWorld) learnTopology(n *simNode, b views.State) {
+	w.checkPlacement(&b)
+	late := ms / 5
+	if w.plan.lateStates > 0 && w.chance(10) {
+		late = w.plan.lateStates
+	}
+
+	w.on(n, w.delay(late), func() {
+		if b.Index <= n.learnt[n.number].Index { // states may arrive out of order, or be skipped
+			return
+		}
+		n.learnt[n.number] = b
+
+		lease.Assign(n.sessions, n.number, b.Views, &b.Topology, w.clock(n))
+		for peer := range w.nodes {
+			w.stepSession(n, peer, &lease.Event{Kind: lease.ViewsLearnt, Views: b.Views, Topology: b.Topology,
+				Store: memberOf(&b, peer)})
+		}
+	})
+}
+
+// checkPlacement checks that at most one learner exists, and that a count needs at most N/2+1 nodes. The bound does not
+// hold while a lost node's replicas are replaced out of order (rule R37), or an operation is undone.
+func (w *simWorld) checkPlacement(b *views.State) {
+	t := &b.Topology
+	if t.Revision == 0 {
+		return
+	}
+	if learners := slices.DeleteFunc(slices.Clone(t.Learners), func(n int) bool { return n < 0 }); len(learners) > 1 {
+		w.fail("R39: got the learners %v, want at most one", t.Learners)
+	}
+	if slices.ContainsFunc(b.Views, func(v shard.View) bool { return !v.InSync }) {
+		return
+	}
+
+	cover, _ := shard.Cover(w.plan.layout, b.Views, make([]bool, len(t.Slots)), nil, 0)
+	slices.Sort(cover)
+	if nodes := len(shard.NamesOf(t.Slots)); len(slices.Compact(cover)) > nodes/2+1 {
+		w.fail("a count needs more than N/2+1 of %d nodes in the views %v", nodes, b.Views)
+	}
+}
+
+// checkNewView checks a view that is seen for the first time against the disks: a replica that a cutover has brought
+// in sync must have every acknowledged write, unless its disk has failed since it stored them.
+func (w *simWorld) checkNewView(s int, v shard.View) {
+	before, known := w.epochs[[2]uint64{uint64(s), v.Epoch - 1}]
+	if !known || shard.HasRole(before, v.Backup) {
+		return
+	}
+	if !v.InSync {
+		w.counters["resize: a backup is replaced without a learner"]++
+		return
+	}
+
+	w.counters["resize: a cutover"]++
+	n := w.nodes[v.Backup]
+	intact := n.stores == n.storesAtStart && !n.rolledBack && !n.logDamaged && !w.beyondTolerance
+	if d := n.disk.shards[s]; intact && d.last < w.acked[s] {
+		w.fail("R32: node %d became the backup of shard %d with LSN %d, but LSN %d was acknowledged", n.number, s, d.last, w.acked[s])
+	}
+}
+
+// checkDrop checks that a replica with a role drops its copy only if it is corrupt or has none yet, and one without a
+// role only if two other replicas were in sync (rule R38).
+func (w *simWorld) checkDrop(n *simNode, before, after *replica.State) {
+	w.atTrigger(copyDropped, n.number, after.View.Leader)
+	if !replica.HasRole(after) && !after.View.InSync {
+		w.fail("R38: node %d dropped its copy of shard %d in the view %+v", n.number, before.Shard, after.View)
+	}
+}
+
+// resized returns "" if the last operation has finished and left no needless copy, and otherwise what is still wrong.
+func (w *simWorld) resized() string {
+	state := w.newest()
+	for s := range state.Views {
+		if w.orphaned(s) {
+			return ""
+		}
+	}
+	if state.Topology.Operation.Kind != shard.NoOperation {
+		moves := shard.Moves(&state.Topology, state.Views)
+		next := views.NextStep(state, moves, make([]views.Presence, len(state.Members)))
+		return fmt.Sprintf("the operation has not finished: %+v; views %v; next step %+v", state.Topology, state.Views, next)
+	}
+
+	for _, n := range w.nodes {
+		if n.dead || n.spare != (memberOf(state, n.number) == 0) {
+			return fmt.Sprintf("node %d has yet to join or leave", n.number)
+		}
+		for s, v := range state.Views {
+			if !n.spare && !shard.HasRole(v, n.number) && n.disk.shards[s].last > 0 {
+				return fmt.Sprintf("node %d still has a copy of shard %d", n.number, s)
+			}
+		}
+	}
+	return ""
+}
+
+// drawShard draws the shard of a request. Most requests go to a shard that is moving or has just moved.
+func (w *simWorld) drawShard() int {
+	if w.plan.resizes && w.chance(70) {
+		return w.moving
+	}
+	return w.rng.IntN(w.plan.layout.Shards)
+}

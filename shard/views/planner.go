@@ -1,0 +1,164 @@
+package views
+
+import (
+	"fmt"
+	"slices"
+
+	"tandem/shard"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+	"google.golang.org/protobuf/proto"
+)
+
+// Presence says how long ago a node was last heard from.
+type Presence uint8
+
+// The values of Presence.
+const (
+	Present Presence = iota
+	Late             // it may have failed just now, so a takeover may be under way
+	Gone             // it has been silent for Timing.Gone
+)
+
+// PlannerStep is the next step of the running operation. At most one field is set.
+type PlannerStep struct {
+	Entry   []uint64 // the numbers of a Raft log entry to propose
+	Remove  uint64   // member id of the drained store to remove from Raft
+	Waiting string   // why no step can be taken now; "" while a learner is being filled
+}
+
+// NextStep decides the next step of the running operation. moves is the result of shard.Moves, and presence is indexed
+// by node. Every step is a compare-and-set, so a new Raft leader simply continues.
+func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep {
+	t := &state.Topology
+	name := func(node int) string { return t.Slots[node].Name }
+	receives := func(node int) bool { return state.Members[node] != 0 && presence[node] == Present }
+
+	// A leaving backup that is gone is replaced without a learner, because its shard has only one replica (rule R37).
+	// One that still responds catches up sooner than a new replica can be filled.
+	for _, m := range moves {
+		v := state.Views[m.Shard]
+		lost := !v.InSync && t.Slots[v.Backup].Status == shard.SlotLeaving && presence[v.Backup] == Gone
+		if lost && receives(m.To) {
+			return PlannerStep{Entry: entryNumbers(EntryLearner, uint64(m.Shard), v.Epoch, uint64(m.To))}
+		}
+	}
+
+	// A new epoch removes the learner of a cancelled move. It would also void a takeover that is under way, and delay
+	// it by a grace period, so both replicas must be present.
+	for s, learner := range t.Learners {
+		v := state.Views[s]
+		switch {
+		case learner == shard.NoNode:
+			continue
+		case slices.Contains(t.Targets[s][:], learner) && presence[learner] == Gone:
+			return PlannerStep{Waiting: fmt.Sprintf("%s, which is receiving shard %d, does not respond", name(learner), s)}
+		case slices.Contains(t.Targets[s][:], learner) || presence[v.Leader] != Present || presence[v.Backup] != Present:
+			return PlannerStep{}
+		}
+
+		renewed := shard.View{Epoch: v.Epoch + 1, Leader: v.Leader, Backup: v.Backup, InSync: true}
+		return PlannerStep{Entry: appendView(entryNumbers(EntryViews, uint64(s), v.Epoch), renewed)}
+	}
+
+	if joining := shard.SlotWith(t.Slots, shard.SlotJoining); joining != shard.NoNode && state.Members[joining] == 0 {
+		return PlannerStep{Waiting: fmt.Sprintf("%s has not joined yet; start it with --join, reachable at %s",
+			name(joining), t.Slots[joining].Address)}
+	}
+
+	// Repairs come before moves (rule R39), and a node is removed only when every shard has two replicas without it.
+	if s := slices.IndexFunc(state.Views, func(v shard.View) bool { return !v.InSync }); s >= 0 {
+		v := state.Views[s]
+		if presence[v.Leader] == Gone {
+			return PlannerStep{Waiting: fmt.Sprintf("%s does not respond, and has the only complete replica of shard %d",
+				name(v.Leader), s)}
+		}
+		if presence[v.Backup] == Gone {
+			return PlannerStep{Waiting: fmt.Sprintf("%s does not respond, so shard %d is on one replica", name(v.Backup), s)}
+		}
+		return PlannerStep{Waiting: fmt.Sprintf("shard %d is being repaired on %s", s, name(v.Backup))}
+	}
+
+	if len(moves) > 0 {
+		m := moves[0]
+		v := state.Views[m.Shard]
+		switch {
+		case !receives(m.To):
+			return PlannerStep{Waiting: fmt.Sprintf("%s does not respond, or its disk is slow or full", name(m.To))}
+		case m.From == v.Leader:
+			return PlannerStep{Waiting: fmt.Sprintf("%s is handing shard %d over to %s", name(v.Leader), m.Shard,
+				name(v.Backup))}
+		}
+		return PlannerStep{Entry: entryNumbers(EntryLearner, uint64(m.Shard), v.Epoch, uint64(m.To))}
+	}
+
+	if leaving := shard.SlotWith(t.Slots, shard.SlotLeaving); leaving != shard.NoNode && state.Members[leaving] != 0 {
+		return PlannerStep{Remove: state.Members[leaving]}
+	}
+
+	finished := shard.Finish(*t)
+
+	return PlannerStep{Entry: appendTopology(entryNumbers(EntryTopology), &finished)}
+}
+
+// plans reports whether this node must take the next step of an operation now.
+func plans(c *Service, now int64) bool {
+	return c.State.Topology.Operation.Kind != shard.NoOperation && !c.Unhealthy && now >= c.nextPlannerStep &&
+		c.Raft.BasicStatus().RaftState == raft.StateLeader
+}
+
+// presenceOf returns each node's presence, as the Raft leader sees it. A node with an unhealthy disk sends no Raft
+// messages, so it is not present either.
+func presenceOf(c *Service, now int64) []Presence {
+	presence := make([]Presence, len(c.State.Members))
+	for node := range presence {
+		switch silence := now - c.lastContact[node]; {
+		case node == c.Node:
+		case silence >= c.Timing.Gone:
+			presence[node] = Gone
+		case silence >= c.Timing.Forget:
+			presence[node] = Late
+		}
+	}
+
+	return presence
+}
+
+// takeStep makes the Raft leader propose a step of the planner.
+func takeStep(c Service, step PlannerStep, now int64) Service {
+	if step.Entry != nil {
+		c.nextPlannerStep = now + plannerEvery
+		_ = c.Raft.Propose(packNumbers(step.Entry))
+	}
+	if step.Remove == 0 || now < c.nextConfChange {
+		return c
+	}
+
+	// Find the voters that have the whole log and respond.
+	commit := c.Raft.BasicStatus().GetCommit()
+	var current []uint64
+	c.Raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		if !p.IsLearner && p.Match >= commit && now-c.lastContact[shard.NodeOf(id)] < c.Timing.Forget {
+			current = append(current, id)
+		}
+	})
+	current = slices.DeleteFunc(current, func(id uint64) bool { return id == c.Self })
+
+	// A drained node that still responds must first get the entry that lets it drop its last copy (rule R38).
+	responds := now-c.lastContact[shard.NodeOf(step.Remove)] < c.Timing.Absent
+	switch {
+	case step.Remove == c.Self && len(current) > 0:
+		c.Raft.TransferLeader(current[0])
+	case step.Remove == c.Self || responds && !slices.Contains(current, step.Remove):
+		return c
+	default:
+		_ = c.Raft.ProposeConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{
+			{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: proto.Uint64(step.Remove)},
+		}})
+	}
+	c.nextConfChange = now + confChangeEvery
+
+	return c
+}
