@@ -19,6 +19,7 @@ import (
 	"tandem/gateway/auth"
 	"tandem/gateway/cli"
 	"tandem/gateway/front"
+	"tandem/gateway/membership"
 	"tandem/gateway/metrics"
 	"tandem/gateway/rest"
 	"tandem/gateway/router"
@@ -150,6 +151,9 @@ func startGateway(c config, members []proc.Member, layout shard.Layout, source c
 		MaxConnections: c.MaxConnections, Deadline: c.Deadline}, m)
 	nodes := router.Start(routerConfigOf(c, traces != nil), members, layout, source, gate, m, log)
 
+	monitor := status.Start(nodes, source, exposure(c), m, log)
+	membership.Follow(membership.Cluster{Router: nodes, Certs: source}, m.Registry, &monitor.NodeOperation)
+
 	var hasKeys chan struct{}
 	if c.JWTKeys != "" {
 		hasKeys = make(chan struct{})
@@ -161,7 +165,7 @@ func startGateway(c config, members []proc.Member, layout shard.Layout, source c
 	return rest.Start(rest.Service{
 		Config:   restConfig,
 		Router:   nodes,
-		Monitor:  status.Start(nodes, source, exposure(c), m, log),
+		Monitor:  monitor,
 		Certs:    source,
 		Gate:     gate,
 		Intake:   intake,

@@ -76,6 +76,12 @@ var alertCases = []alertCase{
 	{"TandemRepairStands", "a repair advances", 15, nil, seriesValues{repairSeries: "_ 1000-10x20"}, 0},
 	{"TandemRepairStands", "a repair has ended", 12, nil, seriesValues{repairSeries: "_ 1000x8 stale"}, 0},
 
+	{"TandemMoveStalled", "a new node is never started", 8, seriesValues{`^tandem_resize_idle`: "0+60x20"}, nil, 1},
+	{"TandemMoveStalled", "a gateway restarts during a stall", 8, seriesValues{
+		`^tandem_resize_idle.*"gateway-0"`: "0+60x20", `^tandem_resize_idle.*"gateway-1"`: "0+60x6 0+60x9"}, nil, 1},
+	{"TandemMoveStalled", "a move waits for a restart", 8,
+		seriesValues{`^tandem_resize_idle`: "0x3 0+60x4 0x9"}, nil, 0},
+
 	{"TandemLeadersUnsteady", "300 takeovers", 15,
 		seriesValues{`^tandem_view_changes_total.*"gateway-.*"takeover"`: "0+20x20"}, nil, 1},
 	{"TandemLeadersUnsteady", "two gateways see the same 150 takeovers", 15,

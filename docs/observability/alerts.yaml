@@ -94,6 +94,13 @@ groups:
         annotations:
           summary: "the repair of shard {{ $labels.shard }} on {{ $labels.backup }} makes no progress"
           action: "Raise --repair-mb, or check the disk of {{ $labels.backup }}."
+      - alert: TandemMoveStalled
+        expr: max(tandem_resize_idle_seconds) > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "adding, draining or replacing a node has made no progress for 5 minutes"
+          action: "tandem nodes list gives the reason. Remove it, or undo the operation with tandem nodes cancel."
       - alert: TandemLeadersUnsteady
         expr: >
           max(sum by (instance) (increase(tandem_view_changes_total{job="tandem-gateway",reason=~"takeover|went_alone"}[15m])))

@@ -45,6 +45,9 @@ type Overview struct {
 	Operations []OperationRate `json:"operations"`
 
 	OneReplica *OneReplicaOverview `json:"oneReplica,omitempty"` // nil if no node reports this measurement
+
+	Ring          []string       `json:"ring"`                    // the nodes in ring order, as it will be after NodeOperation
+	NodeOperation *NodeOperation `json:"nodeOperation,omitempty"` // nil unless the nodes are being changed
 }
 
 // NodeOverview combines a node's own report with what the gateway observes.

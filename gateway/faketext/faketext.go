@@ -29,7 +29,8 @@ type Node struct {
 	proc.Member
 	Listener net.Listener
 	Script   *atomic.Pointer[Script]
-	Changes  chan string // the CHANGE lines received
+	Changes  chan string   // the CHANGE lines received
+	Accepted *atomic.Int64 // the number of connections so far
 }
 
 // Start starts a node that responds only to STATUS, like one that waits to be added.
@@ -41,11 +42,12 @@ func Start(t testing.TB, name string) Node {
 	t.Cleanup(func() { listener.Close() })
 
 	n := Node{proc.Member{Name: name, Address: listener.Addr().String()}, listener, &atomic.Pointer[Script]{},
-		make(chan string, 100)}
+		make(chan string, 100), &atomic.Int64{}}
 	n.Script.Store(&Script{"STATUS": map[string]any{"node": name, "cluster": "tandem", "freeBytes": 1 << 40}})
 
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			n.Accepted.Add(1)
 			go serve(n, conn)
 		}
 	}()

@@ -123,8 +123,8 @@ var leastRoles = map[string]string{
 	"HEAD /api/user/{id}": "read", "GET /console.css": "read", "GET /icon.svg": "read",
 	"POST /api/user": "write", "PUT /api/user": "write", "POST /api/user/batch": "write", "PATCH /api/user/{id}": "write",
 	"DELETE /api/user/{id}": "write",
-	"PUT /purge/{id}":       "admin",
-	"GET /anything":         "admin", "POST /": "admin", "DELETE /status": "admin", "POST /metrics": "admin",
+	"PUT /purge/{id}":       "admin", "GET /admin/nodes": "admin", "POST /admin/nodes": "admin",
+	"GET /anything": "admin", "POST /": "admin", "DELETE /status": "admin", "POST /metrics": "admin",
 }
 
 // opened maps routes to the setting that makes them public.

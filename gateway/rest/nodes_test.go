@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -23,6 +25,9 @@ import (
 	"tandem/wire/proc"
 	"tandem/wire/resize"
 )
+
+// nodesRecipe is the heading of the last section of docs/recipes.md.
+const nodesRecipe = "\n## Add a node"
 
 type script = faketext.Script
 
@@ -269,10 +274,32 @@ func TestTheNodesExampleRuns(t *testing.T) {
 	}
 }
 
-func TestTheNodesRequireTheAdminRole(t *testing.T) {
-	for _, method := range []string{"GET", "HEAD", "POST"} {
-		if role := requiredRole(Config{OpenConsole: true, OpenMetrics: true}, method, nodesPath); role != roleAdmin {
-			t.Errorf("%s requires role %d", method, role)
+// TestTheRecipeAddsANode runs the documented script unchanged. The operation has finished by its first poll.
+func TestTheRecipeAddsANode(t *testing.T) {
+	for _, program := range []string{"bash", "curl", "jq"} {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skip(err)
 		}
+	}
+	page, err := os.ReadFile("../../docs/recipes.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(page), nodesRecipe)
+	_, recipe, _ := strings.Cut(section, "```sh\n")
+	recipe, _, _ = strings.Cut(recipe, "```")
+
+	r := newNodesRig(t)
+	finished := r.after
+	finished.Operation = nil
+	faketext.Set(script{"NODES": finished}, r.nodes...)
+	server := httptest.NewServer(r.Handler)
+	defer server.Close()
+
+	run := exec.Command("bash", "-c", recipe, "recipe", "db-3", r.added.Address)
+	run.Env = append(os.Environ(), "TANDEM_GATEWAY="+server.URL)
+	out, err := run.CombinedOutput()
+	if lines := r.realChanges(); err != nil || len(lines) != 1 || !strings.Contains(string(out), "db-3 was added") {
+		t.Errorf("%v; sent %q\n%s", err, lines, out)
 	}
 }

@@ -71,7 +71,8 @@ func TestTheRecipesRun(t *testing.T) {
 	}
 	runs := map[string][]string{"sh": {"bash", "recipe.sh"}, "python": {"python3", "recipe.py"}, "js": {"node", "recipe.mjs"},
 		"go": {"go", "run", "recipe.go"}}
-	recipes := regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$").FindAllStringSubmatch(string(text), -1)
+	languages, _, _ := strings.Cut(string(text), nodesRecipe)
+	recipes := regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$").FindAllStringSubmatch(languages, -1)
 	if len(recipes) != len(runs) {
 		t.Fatalf("%d recipes", len(recipes))
 	}

@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"tandem/gateway/api"
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
+	"tandem/shard"
 	"tandem/wire/certs"
 )
 
@@ -19,6 +21,7 @@ const refreshInterval = 500 * time.Millisecond
 // Monitor queries the nodes over their text ports.
 type Monitor struct {
 	Subscriptions chan Subscription
+	NodeOperation atomic.Pointer[api.NodeOperation] // written by membership.Follow
 
 	router   *router.Router
 	certs    certs.Source
@@ -85,6 +88,8 @@ func runMonitor(monitor *Monitor) {
 		}
 
 		overview = buildOverview(monitor)
+		overview.Ring = ringNames(&monitor.router.Views.Load().Topology)
+		overview.NodeOperation = monitor.NodeOperation.Load()
 		unservedSince = markMoving(&overview, unservedSince)
 		samples = addSample(samples, monitor.metrics, overview.At)
 		overview.Operations = operationRates(samples[0], samples[len(samples)-1])
@@ -113,4 +118,16 @@ func runMonitor(monitor *Monitor) {
 			out <- latest
 		}
 	}
+}
+
+// ringNames returns the names of the nodes in ring order.
+func ringNames(t *shard.Topology) []string {
+	names := []string{}
+	for _, node := range t.Ring {
+		if slot := shard.SlotAt(t.Slots, node); slot.Status != shard.SlotEmpty {
+			names = append(names, slot.Name)
+		}
+	}
+
+	return names
 }

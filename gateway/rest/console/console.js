@@ -78,32 +78,72 @@ const showFigures = o => {
 const radius = 118;
 const at = (angle, r = radius) => [r * Math.sin(angle), -r * Math.cos(angle)];
 
-// showRing draws the nodes on a circle, and each shard between the two nodes that hold it, nearer to its leader.
-const showRing = o => {
-  const names = o.nodes.map(n => n.name), step = 2 * Math.PI / names.length;
-  const from = [o.nodes.map(n => [n.state, n.repair.done]), o.shards.map(s => [s.leader, s.inSync, unavailable(s)])];
-  fill('ring', from, () => {
-    const dots = names.flatMap((name, i) => {
-      const next = names[(i + 1) % names.length];
-      const between = o.shards.filter(s => [s.leader, s.backup].every(n => n === name || n === next))
-        .sort((a, b) => (a.leader === next) - (b.leader === next));
-      const room = step - 2 * Math.min(0.42, step / 4), size = Math.min(7, radius * room / between.length / 2);
-      return between.map((s, k) => {
-        const [x, y] = at(i * step + step / 2 + ((k + 0.5) / between.length - 0.5) * room);
-        const role = unavailable(s) ? 'unserved' : s.inSync ? '' : 'alone';
-        return draw('circle', {class: 'shard ' + role, cx: x, cy: y, r: size, hue: hueOf(names.indexOf(s.leader))},
-          draw('title', {}, `shard ${s.shard}: led by ${s.leader}, backed by ${s.backup}`));
-      });
+const innerRadius = 68;
+const holds = (s, ...names) => names.includes(s.leader) && names.includes(s.backup);
+
+// ringOrder returns the names of all nodes in the order in which they are drawn. A leaving node is no longer in the ring.
+// It goes where the most of its shards are between neighbours, and stays there while they move away.
+let drawnOrder = [];
+const ringOrder = o => {
+  const names = o.nodes.map(n => n.name), order = (o.ring ?? names).filter(name => names.includes(name));
+  for (const name of names.filter(name => !order.includes(name))) {
+    const before = drawnOrder.includes(name) ? order.indexOf(drawnOrder.at(drawnOrder.indexOf(name) - 1)) : -1;
+    const fits = order.map((a, i) => o.shards.filter(s => holds(s, name, a) || holds(s, name, order[(i + 1) % order.length])).length);
+    order.splice((before >= 0 ? before : fits.indexOf(Math.max(...fits))) + 1, 0, name);
+  }
+  return drawnOrder = order;
+};
+
+// arc draws the part of a circle that shows a progress from 0 to 1.
+const arc = (kind, x, y, r, done) => draw('circle', {class: kind, cx: x, cy: y, r,
+  'stroke-dasharray': `${2 * Math.PI * r * done} ${2 * Math.PI * r}`, transform: `rotate(-90 ${x} ${y})`});
+
+// placeShards returns the position of each shard: between the two nodes that hold it, nearer to its leader. While nodes
+// are being changed, the two may not be neighbours; such shards are on an inner circle.
+const placeShards = (o, order, scale) => {
+  const step = 2 * Math.PI / order.length;
+  const changing = name => o.nodes.some(n => n.name === name && n.membership);
+  return order.flatMap((a, i) => order.slice(i + 1).flatMap((b, k) => {
+    const gap = k + 1, half = order.length / 2;
+    const forward = gap < half || gap === half && order.slice(i + 1, i + gap).some(changing);
+    const [start, span, end] = forward ? [i, gap, b] : [i + gap, order.length - gap, a];
+    const between = o.shards.filter(s => holds(s, a, b)).sort((s, t) => (s.leader === end) - (t.leader === end));
+    const r = span === 1 ? radius : innerRadius;
+    const room = span === 1 ? step - 2 * Math.min(0.42, 0.3 * scale) : Math.min(step, between.length * 0.22);
+    return between.map((s, place) => {
+      const [x, y] = at((start + span / 2) * step + ((place + 0.5) / between.length - 0.5) * room, r);
+      return {s, x, y, size: Math.min(7, r * room / between.length / 2)};
     });
-    const nodes = o.nodes.flatMap((n, i) => {
-      const [x, y] = at(i * step), around = 2 * Math.PI * 33, leads = o.shards.filter(s => s.leader === n.name).length;
-      const repair = n.repair.shards === 0 || n.repair.done === 0 ? [] : [draw('circle', {class: 'repair', cx: x, cy: y, r: 33,
-        'stroke-dasharray': `${around * n.repair.done} ${around}`, transform: `rotate(-90 ${x} ${y})`})];
-      return [draw('circle', {class: 'node ' + n.state, cx: x, cy: y, r: 27, hue: hueOf(i)}), ...repair,
-        draw('text', {x, y: y + 1}, n.name), draw('text', {x, y: y + 14, class: 'soft'}, n.state === 'dead' ? 'dead' : leads)];
+  }));
+};
+
+// showRing draws the nodes on a circle, the shards between them, and a line from a moving shard to its new node.
+const showRing = o => {
+  const order = ringOrder(o), names = o.nodes.map(n => n.name), step = 2 * Math.PI / order.length;
+  const move = o.nodeOperation?.moves.find(m => m.phase);
+  const from = [order, move, o.nodes.map(n => [n.name, n.state, n.membership, n.repair.done]),
+    o.shards.map(s => [s.leader, s.backup, s.inSync, unavailable(s)])];
+  fill('ring', from, () => {
+    const scale = Math.min(1, 6.5 / order.length), places = placeShards(o, order, scale);
+    const dots = places.map(({s, x, y, size}) => {
+      const role = unavailable(s) ? 'unserved' : s.inSync ? '' : 'alone';
+      return draw('circle', {class: 'shard ' + role, cx: x, cy: y, r: size, hue: hueOf(names.indexOf(s.leader))},
+        draw('title', {}, `shard ${s.shard}: led by ${s.leader}, backed by ${s.backup}`));
+    });
+    const moving = places.filter(p => p.s.shard === move?.shard && order.includes(move.to)).flatMap(({x, y, size}) => {
+      const [x2, y2] = at(order.indexOf(move.to) * step);
+      return [draw('line', {class: 'move', x1: x, y1: y, x2, y2}), draw('circle', {class: 'track moving', cx: x, cy: y, r: size + 3}),
+        arc('moved', x, y, size + 3, move.done)];
+    });
+    const nodes = o.nodes.map((n, i) => {
+      const [x, y] = at(order.indexOf(n.name) * step), leads = o.shards.filter(s => s.leader === n.name).length;
+      const repair = n.repair.shards === 0 || n.repair.done === 0 ? [] : [arc('repair', 0, 0, 33, n.repair.done)];
+      return draw('g', {transform: `translate(${x} ${y}) scale(${scale})`}, draw('title', {}, n.name),
+        draw('circle', {class: `node ${n.state} ${n.membership ?? ''}`, r: 27, hue: hueOf(i)}), ...repair,
+        draw('text', {y: 1}, n.name), draw('text', {y: 14, class: 'soft'}, n.state === 'dead' ? 'dead' : n.membership ?? leads));
     });
     const unsafe = o.shards.filter(s => !s.inSync || unavailable(s)).length;
-    return [draw('circle', {class: 'track', r: radius}), ...dots, ...nodes,
+    return [draw('circle', {class: 'track', r: radius}), ...moving, ...dots, ...nodes,
       draw('text', {y: 6, class: 'big'}, unsafe === 0 ? '✓' : unsafe),
       draw('text', {y: 26, class: 'soft'}, unsafe === 0 ? 'fully replicated' : 'under-replicated')];
   });
@@ -112,12 +152,30 @@ const showRing = o => {
 // bar creates a progress bar under its label.
 const bar = (label, attributes) => make('label', {}, label, make('progress', attributes));
 
+const timeLeft = seconds => seconds < 90 ? `${Math.max(1, Math.ceil(seconds))} s` : `${Math.round(seconds / 60)} min`;
+
+// showResize describes the operation that adds, drains or replaces a node, if one is running.
+const showResize = ({nodeOperation: op}) => {
+  $('resize').hidden = !op;
+  fill('resize', op ?? null, () => {
+    if (!op) return [];
+    const what = [op.joining && `${op.joining} is joining`, op.leaving && `${op.leaving} is leaving`].filter(Boolean).join(', ');
+    const total = op.movesDone + op.movesLeft, move = op.moves.find(m => m.phase);
+    const repairs = op.repairs > 0 ? `, ${op.repairs} under repair` : '', left = op.stalled ? '' : `, about ${timeLeft(op.secondsLeft)} left`;
+    const notes = [move && `Shard ${move.shard} from ${move.from} to ${move.to}: ${move.phase}, ${percent.format(move.done)}`,
+      op.waiting && `Waiting: ${op.waiting}`].filter(Boolean);
+    return [bar(`${op.cancelled ? 'Cancelled: ' : ''}${what} · ${op.movesDone} of ${count(total, 'replica')} moved${repairs}${left}`,
+      {value: Math.max(0, op.movesDone - op.repairs + (move?.done ?? 0)) / Math.max(1, total)}),
+    ...notes.map(note => make('p', {}, note)), ...op.stalled ? [make('p', {class: 'stalled'}, `Stalled: ${op.stalled}`)] : []];
+  });
+};
+
 const diskUsed = disk => disk.size ? Math.round(100 * (1 - disk.free / disk.size)) / 100 : 0;
 const showNodes = o => fill('nodes', o.nodes.map(n => ({...n, disk: [n.disk.state, diskUsed(n.disk), gib(n.disk.free)]})), () =>
   o.nodes.map((n, i) => {
     const node = make('article', {class: 'node', hue: hueOf(i), 'aria-label': n.name},
-      make('h3', {}, n.name), make('span', {class: 'state ' + n.state}, n.state),
-      make('p', {}, n.state === 'dead' ? n.reason : `leads ${n.leads}, backs ${n.backs} · disk ${n.disk.state || 'unknown'}`));
+      make('h3', {}, n.name, ...n.membership ? [make('small', {}, n.membership)] : []), make('span', {class: 'state ' + n.state}, n.state),
+      make('p', {}, ['dead', 'standby'].includes(n.state) ? n.reason : `leads ${n.leads}, backs ${n.backs} · disk ${n.disk.state || 'unknown'}`));
     if (n.state !== 'dead' && n.disk.size) {
       const used = diskUsed(n.disk);
       node.append(bar(`Disk space: ${percent.format(used)} used, ${gib(n.disk.free)} free`, {value: used}));
@@ -155,6 +213,7 @@ const changeLabels = {
   handed_over: (c, n) => `${c.backup} handed ${n} over to ${c.leader}`,
   handed_back: (c, n) => `${c.backup} handed ${n} back to ${c.leader}`,
   renewed: (c, n) => `${c.leader} leads ${n} in a new epoch`,
+  moved: (c, n) => `${n} moved, now on ${c.leader} and ${c.backup}`,
 };
 const showChanges = o => fill('changes', o.changes, () => o.changes.length === 0 ? [make('li', {}, 'None since the gateway started')]
   : o.changes.map(c => make('li', {class: c.reason}, changeLabels[c.reason](c, count(c.shards.length, 'shard')),
@@ -169,7 +228,7 @@ const showOverview = o => {
   showHealth(o);
   if (o.at === shownAt) return; // a new stream can repeat the last overview
   shownAt = o.at;
-  for (const show of [showFigures, showRing, showNodes, showOperations, showChanges, showShards]) show(o);
+  for (const show of [showFigures, showRing, showResize, showNodes, showOperations, showChanges, showShards]) show(o);
 };
 
 const showLost = text => {

@@ -1,0 +1,112 @@
+package membership
+
+import (
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+	"tandem/wire/proc"
+)
+
+// pollInterval is the pause between two surveys while an operation runs.
+const pollInterval = 500 * time.Millisecond
+
+// gauges are the metrics of the cluster's nodes and of the operation that changes them.
+type gauges struct {
+	running, remaining, idle prometheus.Gauge
+	nodes                    *prometheus.GaugeVec
+}
+
+// Follow starts a goroutine that keeps the metrics and published up to date, until the process exits. published is nil
+// while no operation runs.
+func Follow(cluster Cluster, registry prometheus.Registerer, published *atomic.Pointer[api.NodeOperation]) {
+	g := gauges{
+		running: prometheus.NewGauge(prometheus.GaugeOpts{Name: "tandem_resize_running",
+			Help: "1 while a node is being added, drained or replaced."}),
+		remaining: prometheus.NewGauge(prometheus.GaugeOpts{Name: "tandem_resize_replicas_remaining",
+			Help: "Replicas that the running operation has yet to move or repair."}),
+		idle: prometheus.NewGauge(prometheus.GaugeOpts{Name: "tandem_resize_idle_seconds",
+			Help: "Time since this gateway saw the running operation make progress."}),
+		nodes: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "tandem_cluster_nodes",
+			Help: "Nodes of the cluster, by status: joining, active or leaving."}, []string{"status"}),
+	}
+	registry.MustRegister(g.running, g.remaining, g.idle, g.nodes)
+
+	go follow(cluster, g, published)
+}
+
+// follow has the nodes polled while the topology has a joining or a leaving node. At rest it only waits for a change.
+func follow(cluster Cluster, g gauges, published *atomic.Pointer[api.NodeOperation]) {
+	var headway shard.Headway
+	var polled chan *api.NodeOperation // nil unless a poll is in flight
+
+	for {
+		set := cluster.Router.Views.Load()
+		slots := set.Topology.Slots
+		countNodes(g, slots)
+
+		joining := shard.SlotAt(slots, shard.SlotWith(slots, shard.SlotJoining)).Name
+		leaving := shard.SlotAt(slots, shard.SlotWith(slots, shard.SlotLeaving)).Name
+		observed := shard.Headway{Operation: joining + "/" + leaving, Left: math.Inf(1), At: proc.Clock()}
+		if observed.Operation != headway.Operation {
+			headway = observed
+			published.Store(nil)
+			g.remaining.Set(0)
+			g.idle.Set(0)
+		}
+
+		running := joining != "" || leaving != ""
+		if running {
+			g.running.Set(1)
+		} else {
+			g.running.Set(0)
+			polled = nil
+		}
+		if running && polled == nil {
+			polled = make(chan *api.NodeOperation, 1)
+			go poll(cluster, polled)
+		}
+
+		select {
+		case <-set.Changed:
+		case o := <-polled:
+			polled = nil
+			observed.At = proc.Clock()
+			if o != nil && o.Joining == joining && o.Leaving == leaving { // otherwise no progress is known
+				observed.Left = o.ReplicasLeft
+				published.Store(o)
+				g.remaining.Set(float64(o.MovesLeft + o.Repairs))
+			}
+			headway = shard.NoteHeadway(headway, observed)
+			g.idle.Set(time.Duration(observed.At - headway.At).Seconds())
+		}
+	}
+}
+
+// poll pauses, and then sends the running operation to result, or nil if no node reports one.
+func poll(cluster Cluster, result chan<- *api.NodeOperation) {
+	time.Sleep(pollInterval)
+
+	survey := TakeSurvey(cluster, Request{})
+	if survey.Latest == nil {
+		result <- nil
+		return
+	}
+
+	result <- Describe(survey, survey.Latest).Operation
+}
+
+func countNodes(g gauges, slots []shard.Slot) {
+	var counts [len(shard.SlotStatusNames)]float64
+	for _, slot := range slots {
+		counts[slot.Status]++
+	}
+
+	for status := shard.SlotJoining; status <= shard.SlotLeaving; status++ {
+		g.nodes.WithLabelValues(shard.SlotStatusNames[status]).Set(counts[status])
+	}
+}
