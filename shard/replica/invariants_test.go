@@ -44,7 +44,8 @@ func TestCheckStep(t *testing.T) {
 
 		{"forgot its view", idleBackup, func(_, a *State) { a.Known = false }},
 		{"resumed after it began to stop", idleBackup, func(b, _ *State) { b.Stopping = true }},
-		{"must name two different nodes", idleBackup, func(_, a *State) { a.View.Backup = 2 }},
+		{"must have a higher epoch", idleBackup, func(_, a *State) { a.View.Backup = 2 }},
+		{"R31", idleBackup, func(_, a *State) { a.Learner = &Learner{Node: 2} }},
 		{"must name two different nodes", idleBackup, func(_, a *State) { a.View.Leader = 1 }},
 		{"must have a higher epoch", idleBackup, func(_, a *State) { a.View.InSync = false }},
 		{"must have a higher epoch", idleBackup, func(b, _ *State) { b.View.Epoch = 2 }},

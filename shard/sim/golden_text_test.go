@@ -92,7 +92,7 @@ func splitWords(name string) string {
 // a reader. timeFields are those that hold a time on a node's clock.
 var (
 	hiddenFields = strings.Fields("Compares Kind Now Shard Caller Stream Store Lease At Wall Began Current Exists Version " +
-		"Data To History Records Deadline Text Ages")
+		"Data To History Records Deadline Text Ages Sender Fit")
 	timeFields = strings.Fields("Until FreeFrom")
 )
 
@@ -107,9 +107,10 @@ func (words traceWords) describe(x any, clock func(int64) string) string {
 		switch {
 		case name == "Data" && f.Len() > 0:
 			parts = append(parts, describeMessage(f.Bytes(), v.Type().Name() == "Event"))
-		case name == "To" && v.FieldByName("Data").Len() == 0 && strings.HasPrefix(kind, "peer"):
+		case name == "To" && strings.HasPrefix(kind, "peer") && v.FieldByName("Data").Len() == 0:
 			parts = append(parts, fmt.Sprint("db-", f.Int()))
 		case f.IsZero() || f.Kind() == reflect.Slice && f.Len() == 0 || slices.Contains(hiddenFields, name):
+		case name == "Until" && v.Type() == reflect.TypeFor[replica.Event]() && kind == "drain asked": // only an id
 		case slices.Contains(timeFields, name):
 			parts = append(parts, splitWords(name)+" "+clock(f.Int()))
 		case f.Kind() == reflect.Struct && name == "Start": // part of the handshake

@@ -84,10 +84,10 @@ var plantedBugs = []planted{
 	{rule: "R4", name: "a leader in sync needs no lease", seed: 194, edits: []edit{
 		{"../replica/serve.go", "if now < r.LeaseUntil {", "if now < r.LeaseUntil || isLeader {"}}},
 	{rule: "R5", name: "a leader without a backup serves immediately", seed: 382805968326492914, edits: []edit{
-		{"../lease/view.go", "FreeFrom:  s.Answered + p.Timing.Grace", "FreeFrom: 0"}}},
+		{"../lease/view.go", "FreeFrom:  promiseEnd(&p, s)", "FreeFrom: 0"}}},
 	{rule: "R5", name: "the backup takes over without waiting for its promise", seed: 67553994410557480, edits: []edit{
 		{"../lease/tick.go", "max(s.Answered, s.Since) + max(p.Timing.Grace, timeout)", "s.Answered + p.Timing.Grace/2 + 0*timeout"},
-		{"../lease/view.go", "FreeFrom:  s.Answered + p.Timing.Grace", "FreeFrom: s.Answered"}}},
+		{"../lease/view.go", "FreeFrom:  promiseEnd(&p, s)", "FreeFrom: s.Answered"}}},
 	{rule: "R6", name: "a proposal wins regardless of its epoch", seed: 206, edits: []edit{
 		{"../views/state.go", "old.Epoch == p.Epoch && p.View.Epoch == p.Epoch+1 &&", "old.Epoch >= p.Epoch &&"},
 		{"../views/state.go", "views[p.Shard] = p.View", "views[p.Shard] = shard.View{old.Epoch + 1, p.View.Leader, p.View.Backup, p.View.InSync}"}}},
@@ -152,7 +152,7 @@ var plantedBugs = []planted{
 	{rule: "R15", name: "entries from an older stream are accepted", unreached: "not hit in thousands of seeds: the checks of LSN and epoch reject them in almost every case; TestBackupRefusesGaps covers it", edits: []edit{
 		{"../replica/backup.go", "if !fromLeader(&r, e) || !r.Known || r.Backing.Filling {", "if r.Backing.Upstream == nil || r.View.Leader == r.Self || !r.Known || r.Backing.Filling {"}}},
 	{rule: "R15", name: "a stream begins before its epoch is known", seed: 4, slow: true, edits: []edit{
-		{"../replica/backup.go", "	case !r.Known || e.Epoch > r.View.Epoch:\n", "	case !r.Known:\n"},
+		{"../replica/backup.go", "	case !r.Known || e.Epoch > r.View.Epoch || ", "	case !r.Known || "},
 		{"../replica/repair.go", "current := e.Stream == r.Stream.Number && e.Epoch == r.View.Epoch &&", "current := e.Stream == r.Stream.Number &&"},
 		{"../replica/leader.go", " || e.Epoch < r.Stream.AskedIn {", " {"}}},
 	{rule: "R15", name: "a late position request from an older connection is accepted", seed: 60592, slow: true, edits: []edit{
@@ -277,7 +277,7 @@ var plantedBugs = []planted{
 	{rule: "stop", name: "a stopping leader keeps its backup's backoff", unreached: "only one run in many thousands hits it; TestLeaverLetsItsBackupInAtOnce covers it", edits: []edit{
 		{"../replica/view.go", "\t\tr.Leading.BackoffUntil = 0\n", ""}}},
 	{rule: "preferred", name: "a node that stops being the preferred leader never becomes it again", seed: 18014398509482068, edits: []edit{
-		{"../lease/view.go", "preferred == p.Peer, e.Now)", "preferred == p.Peer || s.PeerPreferred > 0, e.Now)"}}},
+		{"../lease/view.go", "preferred[s.Shard] == p.Peer, e.Now)", "preferred[s.Shard] == p.Peer || s.PeerPreferred > 0, e.Now)"}}},
 	{rule: "stop", name: "a leadership is handed over with writes pending", seed: 100330, slow: true, edits: []edit{
 		{"../replica/leader.go", "if leading.Draining && idle && stream.Agreed && stream.PeerStored >= leading.Next {", "if _ = idle; leading.Draining {"},
 		{"../replica/serve.go", "case isLeader && r.Leading.Draining:", "case isLeader && r.Leading.Draining && now < 0:"}}},

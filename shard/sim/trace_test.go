@@ -11,10 +11,11 @@ import (
 var (
 	eventNames = strings.Fields("- WriteAsked GetAsked CountAsked PageAsked DiskStored TablesWritten DiskWiped DiskRefuses DataDamaged ViewLearnt LeaseCame DrainAsked DrainOff NodeStopping StreamUp StreamDown " +
 		"PeerPosition PeerStored PeerStreamError PeerStoredPiece FeedDone FeedFailed PositionAsked EntriesCame LeaderTold SnapshotBegun SnapshotCame SnapshotEnded Ticked ReadFailed ReadDue ReadsWell " +
-		"AgesCame SnapshotSummed ScrubDue ScrubCame ShardScanned")
+		"AgesCame SnapshotSummed ScrubDue ScrubCame ShardScanned LearnerNamed FeedProgress")
 	effectNames = strings.Fields("- Answer Persist Wipe Drop PersistRecords PersistWindow PersistHistory SendAsk SendAppend SendApplied SendStored SendStoredPiece SendPosition SendStreamError Feed FeedSnapshot FeedNext FeedOver BreakStream " +
 		"SetAlarm Notify Relay TakeBackRelayed ReadUser TryReading SendScrub ScanShard")
-	noticeNames = strings.Fields("- BackupTimedOut BackupLacks AckRequired CaughtUp Drained LogsCompared CopyDamaged CopyRestored ReadsFail ReadsWork BackupLate BackupCutOff")
+	noticeNames = strings.Fields("- BackupTimedOut BackupLacks AckRequired CaughtUp Drained LogsCompared CopyDamaged CopyRestored ReadsFail ReadsWork BackupLate BackupCutOff " +
+		"LearnerReady LearnerDrained LearnerFailed")
 )
 
 // formatStep formats a trace line: the event, the replica's state, and the effects.
@@ -31,8 +32,13 @@ func formatStep(r *replica.State, e *replica.Event, out []replica.Effect) string
 		fmt.Fprintf(&b, " %d@%d", e.Entries[i].LSN, e.Entries[i].Epoch)
 	}
 	role := "backup"
-	if r.View.Leader == r.Self {
+	switch {
+	case r.View.Leader == r.Self:
 		role = "leader"
+	case r.Learning:
+		role = "learner"
+	case r.Known && !replica.HasRole(r):
+		role = "no role"
 	}
 	fmt.Fprintf(&b, " | %s in epoch %d, in sync %v, applied %d, submitted %d, pending %d |", role, r.View.Epoch,
 		r.View.InSync, r.Log.Applied, r.Log.Submitted, len(r.Leading.Pending))

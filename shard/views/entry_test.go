@@ -27,12 +27,16 @@ func TestGoldenBytes(t *testing.T) {
 	entry, _ := proto.MarshalOptions{Deterministic: true}.Marshal(&raftpb.Entry{Index: proto.Uint64(7),
 		Term: proto.Uint64(3), Data: packNumbers(entryNumbers(EntryVersion, InitialVersion+1))})
 	initial := InitialEntries(shard.Layout{Nodes: 3, Shards: 6}, members)
+	resized := resizedState()
 	files := map[string][]byte{
 		"entry-views": packNumbers(entryNumbers(EntryViews, proposalNumbers([]shard.Proposal{{Shard: 3, Epoch: 4,
 			View: shard.View{Epoch: 5, Leader: 1, Backup: 2, InSync: true}},
 			{Shard: 0, Epoch: 1, View: shard.View{Epoch: 2, Leader: 0, Backup: 1, InSync: false}}})...)),
 		"entry-start":      packNumbers(entryNumbers(EntryStart, members[1], 7, 1<<60, InitialVersion)),
 		"entry-version":    packNumbers(entryNumbers(EntryVersion, InitialVersion+1)),
+		"entry-topology":   TopologyEntry(&resized.Topology),
+		"entry-learner":    packNumbers(entryNumbers(EntryLearner, 2, 9, 3)),
+		"state-resized":    packNumbers(stateNumbers(resized)),
 		"entry-raft":       entry,
 		"state":            packNumbers(stateNumbers(someState())),
 		"initial-snapshot": initial[0].Value,
@@ -50,8 +54,8 @@ func TestGoldenBytes(t *testing.T) {
 		}
 	}
 	list, err := filepath.Glob("testdata/golden/*.hex")
-	if err != nil || len(list) != len(files) || len(EntryRules) != 3 {
-		t.Errorf("got %d golden files for %d formats and %d kinds of entry, want one file per format and 3 kinds", len(list), len(files), len(EntryRules))
+	if err != nil || len(list) != len(files) || len(EntryRules) != 5 {
+		t.Errorf("got %d golden files for %d formats and %d kinds of entry, want one file per format and 5 kinds", len(list), len(files), len(EntryRules))
 	}
 	if b, err := readState(files["state"], shard.Layout{Nodes: 3, Shards: 6}); err != nil ||
 		fmt.Sprint(b) != fmt.Sprint(someState()) {

@@ -289,6 +289,9 @@ func TestLoadRejectsCorruptState(t *testing.T) {
 func TestElectionTimeoutsAreStaggered(t *testing.T) {
 	for _, nodes := range []int{3, 5, 9} {
 		c := Service{Layout: shard.Layout{Nodes: nodes, Shards: nodes}, Timing: DefaultTiming, lastLeader: 1}
+		for node := range nodes {
+			c.State.Members = append(c.State.Members, memberID(node, 1))
+		}
 		before := int64(0)
 		for rank := range nodes - 1 {
 			c.Node = (c.lastLeader + 1 + rank) % nodes
