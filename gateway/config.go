@@ -23,7 +23,7 @@ import (
 // config holds the server's settings, from flags, TANDEM_* environment variables and the --config file.
 type config struct {
 	Listen            string           `help:"Address to serve REST on." default:"127.0.0.1:8080"`
-	Nodes             string           `help:"All nodes in ring order, as comma-separated name=host:port. Must match the nodes' setting." placeholder:"db-0=host:port,…" sep:","`
+	Nodes             string           `help:"All nodes in ring order, as comma-separated name=host:port. Must match the nodes' setting. Once nodes have been added or drained, any three or more, in any order." placeholder:"db-0=host:port,…" sep:","`
 	Cluster           string           `help:"Cluster name." default:"tandem"`
 	Shards            int              `help:"Number of shards. Must match the nodes' setting." default:"24"`
 	Incarnation       string           `help:"Serve only the cluster with this UUID, as shown by a node's STATUS. The default is the cluster that most nodes belong to." placeholder:"UUID"`

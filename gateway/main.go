@@ -129,7 +129,7 @@ func startGateway(c config, members []proc.Member, layout shard.Layout, source c
 	*rest.Service, error) {
 	m := metrics.New()
 
-	traces, err := tracing.Open(members, layout, proc.Build(), log)
+	traces, err := tracing.Open(proc.Build(), log)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tandem/gateway/metrics"
+	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire/proc"
 )
@@ -19,6 +20,11 @@ const (
 	maxQueuedBytes = 32 << 20 // the limit on the total size of the queued admit.Large writes
 )
 
+// minLaneNodes is the least number of nodes that get queues (lanes) of their own, so that the cluster can grow while
+// the gateway runs. Nodes with higher numbers share the queues of the first ones. Queues for all shard.MaxNodes would
+// slow down an overloaded gateway, which scans them whenever a request finishes.
+const minLaneNodes = shard.MaxGrownNodes + 1 // a replacement joins before the old node leaves
+
 // classNames and rejectionNames are the values of the "class" and "reason" labels of the admission metrics.
 var (
 	classNames = [admit.Classes]string{admit.Read: "read", admit.Write: "write", admit.Large: "large",
@@ -29,7 +35,7 @@ var (
 
 // Config holds the settings from which a Gate's limits are derived.
 type Config struct {
-	Nodes          int
+	Nodes          int // at start-up
 	MaxRequests    int // 0 selects a default based on the number of CPUs
 	MaxConnections int
 	Deadline       time.Duration
@@ -37,16 +43,17 @@ type Config struct {
 
 // Gate limits the requests in flight: each request must Enter it, and is started, queued or rejected.
 type Gate struct {
-	State   chan admit.Gate // one-slot channel used as a lock: receive the state, change it, and send it back
-	metrics gateMetrics
+	State     chan admit.Gate // one-slot channel used as a lock: receive the state, change it, and send it back
+	laneNodes int
+	metrics   gateMetrics
 }
 
 // NewGate returns an idle gate and registers its metrics. Requests whose rejection is delayed (see Hold) may occupy at
 // most seven eighths of the allowed connections.
 func NewGate(c Config, m metrics.Metrics) *Gate {
-	g := &Gate{State: make(chan admit.Gate, 1), metrics: newGateMetrics(m)}
+	g := &Gate{State: make(chan admit.Gate, 1), laneNodes: max(c.Nodes, minLaneNodes), metrics: newGateMetrics(m)}
 	g.State <- admit.New(admit.Limits{
-		Nodes:    c.Nodes,
+		Nodes:    g.laneNodes,
 		InFlight: cmp.Or(c.MaxRequests, defaultRequestsPerCPU*runtime.GOMAXPROCS(0)),
 		Held:     c.MaxConnections - c.MaxConnections/8,
 		Bytes:    maxQueuedBytes,
@@ -74,6 +81,7 @@ type Pass struct {
 // Enter waits until the work that t describes is started or rejected, and reports whether it was started. It stores the
 // verdict in p, and stops waiting if the request r is canceled. Each Enter needs a Leave.
 func Enter(g *Gate, p *Pass, t admit.Ticket, r *http.Request) bool {
+	t.Node %= g.laneNodes
 	now := proc.Clock()
 	gate, verdict, startBy := admit.Arrive(<-g.State, t, now)
 

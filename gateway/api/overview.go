@@ -53,7 +53,8 @@ type Overview struct {
 // NodeOverview combines a node's own report with what the gateway observes.
 type NodeOverview struct {
 	Name          string        `json:"name"`
-	State         string        `json:"state"` // live, suspect or dead
+	State         string        `json:"state"`                // live, suspect, dead or standby
+	Membership    string        `json:"membership,omitempty"` // joining or leaving; "" for any other node
 	Reason        string        `json:"reason,omitempty"`
 	Build         string        `json:"build,omitempty"`
 	Leads         int           `json:"leads"`
@@ -82,16 +83,17 @@ type RepairStatus struct {
 
 // ShardOverview combines a shard's view with its leader's report.
 type ShardOverview struct {
-	Shard  int    `json:"shard"`
-	Leader string `json:"leader"`
-	Backup string `json:"backup"`
-	InSync bool   `json:"inSync"`
-	Epoch  uint64 `json:"epoch"`
-	LSN    uint64 `json:"lsn"`
-	Users  uint64 `json:"users"`
-	Lag    uint64 `json:"lag"` // the number of writes that the backup has not stored yet
-	Served bool   `json:"served"`
-	Reason string `json:"reason,omitempty"` // why the shard is not served, or why its backup stores no writes
+	Shard   int    `json:"shard"`
+	Leader  string `json:"leader"`
+	Backup  string `json:"backup"`
+	Learner string `json:"learner,omitempty"` // the node whose replica is being filled to replace the backup
+	InSync  bool   `json:"inSync"`
+	Epoch   uint64 `json:"epoch"`
+	LSN     uint64 `json:"lsn"`
+	Users   uint64 `json:"users"`
+	Lag     uint64 `json:"lag"` // the number of writes that the backup has not stored yet
+	Served  bool   `json:"served"`
+	Reason  string `json:"reason,omitempty"` // why the shard is not served, or why its backup stores no writes
 
 	// UsersUnknown means that the leader did not report the shard, so Users is 0 regardless of its contents.
 	UsersUnknown bool `json:"usersUnknown,omitempty"`

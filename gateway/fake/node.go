@@ -41,13 +41,15 @@ type Node struct {
 
 	Mutex         sync.Mutex // guards the fields below
 	Incarnation   [16]byte
-	FailingChecks string      // the node's failing health checks, sent in each pong
-	Views         []wire.View // sent after each handshake, unless nil
-	Gone          bool        // the node has stopped or left, so the test must not pass more pipes to Serve
+	FailingChecks string        // the node's failing health checks, sent in each pong
+	Views         []wire.View   // sent after each handshake, unless nil
+	Cluster       *wire.Message // if not nil, the cluster frame that precedes Views; welcomes then carry its roster
+	Gone          bool          // the node has stopped or left, so the test must not pass more pipes to Serve
 	Open          []net.Conn
 	hook          Hook
 	deaf          bool
 	received      []*wire.Message
+	hello         *wire.Message
 }
 
 // Listen accepts connections on address in the background.
@@ -123,10 +125,14 @@ func (n *Node) Serve(conn net.Conn) {
 		hook := n.hook
 		deaf := n.deaf
 		views := n.Views
+		cluster := n.Cluster
 		incarnation := n.Incarnation
 		failingChecks := n.FailingChecks
 		if isRequest {
 			n.received = append(n.received, m)
+		}
+		if m.Kind == wire.Hello {
+			n.hello = m
 		}
 		n.Mutex.Unlock()
 
@@ -150,6 +156,9 @@ func (n *Node) Serve(conn net.Conn) {
 		switch m.Kind {
 		case wire.Hello:
 			response.Greeting.Incarnation = incarnation
+			if cluster != nil {
+				response.Revision, response.Slots = cluster.Revision, cluster.Slots
+			}
 			theirs := m.Greeting.Incarnation
 			if theirs != incarnation && theirs != [16]byte{} && incarnation != [16]byte{} {
 				response = &wire.Message{Kind: wire.Error, Code: wire.WrongIncarnation, Text: "another incarnation"}
@@ -165,6 +174,9 @@ func (n *Node) Serve(conn net.Conn) {
 			}
 		}
 		frames := wire.NewCodec().AppendFrame(nil, response)
+		if m.Kind == wire.Hello && response.Kind == wire.Welcome && cluster != nil {
+			frames = wire.NewCodec().AppendFrame(frames, cluster)
+		}
 		if m.Kind == wire.Hello && response.Kind == wire.Welcome && views != nil {
 			frames = wire.NewCodec().AppendFrame(frames, &wire.Message{Kind: wire.Views, Views: views})
 		}

@@ -17,6 +17,7 @@ type Store struct {
 	Mutex   sync.Mutex
 	Layout  shard.Layout
 	Views   []shard.View // by shard: the views that the nodes obey, whichever views they announce
+	Slots   []shard.Slot // the nodes that Views refers to; if nil, node i is db-i
 	Users   map[string]wire.Record
 	done    map[wire.RequestID]*wire.Message // the response to each write so far, so that a retry gets the same one
 	Last    uint64                           // the log sequence number (LSN) of the last write
@@ -97,7 +98,16 @@ func (s *Store) checkRole(name string, m *wire.Message) *wire.Message {
 	for _, at := range set {
 		v := s.Views[at]
 		leads := name == "db-"+strconv.Itoa(v.Leader)
-		backs := name == "db-"+strconv.Itoa(v.Backup) && v.InSync
+		backs := name == "db-"+strconv.Itoa(v.Backup)
+		if s.Slots != nil {
+			leads = name == s.Slots[v.Leader].Name
+			backs = name == s.Slots[v.Backup].Name
+		}
+		if s.Slots != nil && !leads && !backs {
+			return &wire.Message{Kind: wire.Error, Code: wire.NotHere, Text: "this node has no replica of the shard"}
+		}
+
+		backs = backs && v.InSync
 		if m.Kind == wire.Get || m.Kind == wire.Write {
 			backs = false
 		}

@@ -159,6 +159,13 @@ func RegisterCertificate(m Metrics, source certs.Source) {
 	m.Registry.MustRegister(prometheus.NewGaugeFunc(opts, expiry))
 }
 
+// ForgetNode removes all series of a node that has left the cluster.
+func ForgetNode(m Metrics, name string) {
+	for _, gauges := range []*prometheus.GaugeVec{m.LinksUp, m.LinksRejected, m.FailingChecks, m.UnderReplicated} {
+		gauges.DeletePartialMatch(prometheus.Labels{"node": name})
+	}
+}
+
 // SetNode updates the gauges of a node's failing checks and under-replicated shards. While the node is down, their
 // values are unknown, so SetNode removes the node's series.
 func SetNode(m Metrics, name string, up bool, failingChecks string, underReplicated int) {

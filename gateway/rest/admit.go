@@ -5,7 +5,6 @@ import (
 
 	"tandem/gateway/admission"
 	"tandem/gateway/api"
-	"tandem/gateway/router"
 	"tandem/shard/admit"
 	"tandem/wire/proc"
 )
@@ -20,7 +19,7 @@ func ticketFor(service *Service, c *call, class admit.Class, shard, bytes int) a
 	ticket.Impatient = c.peer != nil && admit.IsImpatient(c.peer.RejectedAt, c.start)
 
 	if shard != noShard {
-		ticket.Node = router.CurrentViews(service.Router.Views).Views[shard].Leader
+		ticket.Node = service.Router.Views.Load().Views[shard].Leader
 	}
 	if bytes > admission.LargeUserBytes {
 		ticket.Class = admit.Large

@@ -212,7 +212,7 @@ func TestRejectedHandshakeIsReported(t *testing.T) {
 	service := r.another(r.service.Router.Config, members).service
 	for end := time.Now().Add(fake.Patience); ; time.Sleep(2 * time.Millisecond) {
 		state := make(chan api.NodeHealth, 1)
-		service.Router.Links[1][0].State <- state
+		service.Router.Views.Load().Nodes[1].Links[0].State <- state
 		if s := <-state; strings.Contains(s.Reason, "found the node db-2") {
 			return
 		} else if s.Up || time.Now().After(end) {

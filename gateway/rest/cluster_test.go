@@ -20,7 +20,7 @@ func (r *rig) refusedAs(node int, want shard.Misfit) api.NodeHealth {
 	r.T.Helper()
 	for end := time.Now().Add(fake.Patience); ; time.Sleep(2 * time.Millisecond) {
 		fit, s := true, api.NodeHealth{}
-		for _, link := range r.service.Router.Links[node] {
+		for _, link := range r.service.Router.Views.Load().Nodes[node].Links {
 			state := make(chan api.NodeHealth, 1)
 			link.State <- state
 			s = <-state
@@ -144,7 +144,7 @@ func TestBootstrappingClusterGetsNoRequest(t *testing.T) {
 		unborn.await(node, false)
 	}
 	state := make(chan api.NodeHealth, 1)
-	service.Router.Links[0][0].State <- state
+	service.Router.Views.Load().Nodes[0].Links[0].State <- state
 	if s := <-state; s.Up || s.Mismatch != "" {
 		t.Errorf("%+v", s)
 	}

@@ -24,7 +24,7 @@ func serveLiveness(*Service, *call) response {
 // any users. /healthz also requires the leader of every shard to be reachable. Both list all nodes and the failing
 // checks, or all checks with ?verbose.
 func serveHealth(service *Service, c *call) response {
-	views := router.CurrentViews(service.Router.Views)
+	views := service.Router.Views.Load()
 
 	var state shard.GatewayStatus
 	if views.Cluster == [16]byte{} {
@@ -35,11 +35,23 @@ func serveHealth(service *Service, c *call) response {
 	}
 
 	readiness := api.Readiness{Nodes: map[string]api.NodeHealth{}}
-	var names []string
-	for i, node := range router.NodeStates(service.Router) {
-		name := service.Router.Members[i].Name
-		names = append(names, name)
+	var names []string          // of the nodes in state
+	var all shard.GatewayStatus // by node number
+	for i, node := range router.NodeStates(service.Router, views) {
+		all.Up = append(all.Up, node.Up)
+		all.Lacks = append(all.Lacks, node.FailingChecks)
+		if views.Nodes[i].Links == nil {
+			continue
+		}
+
+		name := views.Nodes[i].Name
 		readiness.Nodes[name] = node
+
+		// A node without replicas neither makes the gateway useful nor is missed, but a rejected handshake needs fixing.
+		if router.IsStandby(views, i) && node.Mismatch == "" {
+			continue
+		}
+		names = append(names, name)
 
 		var mismatch string
 		if node.Mismatch != "" {
@@ -49,11 +61,11 @@ func serveHealth(service *Service, c *call) response {
 		state.Lacks = append(state.Lacks, node.FailingChecks)
 		state.Refused = append(state.Refused, mismatch)
 	}
-	readiness.Leaderless = shard.Leaderless(views.Views, shard.Serving(state))
+	readiness.Leaderless = shard.Leaderless(views.Views, shard.Serving(all))
 
 	// The check of the shards depends only on whether their leaders are reachable. It ignores the failing checks that
 	// nodes report about themselves, because those reports can be half a second old.
-	unreachable := shard.Leaderless(views.Views, state.Up)
+	unreachable := shard.Leaderless(views.Views, all.Up)
 	checks := append(shard.GatewayChecks(state, names, unreachable), processChecks(service)...)
 	for _, check := range checks {
 		if c.query.Has("verbose") || check.Reason != "" {

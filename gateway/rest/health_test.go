@@ -57,7 +57,7 @@ func TestFailingChecksAreExportedWhileConnected(t *testing.T) {
 	shows := func(present bool, want ...string) {
 		t.Helper()
 		for end := time.Now().Add(fake.Patience); ; time.Sleep(2 * time.Millisecond) {
-			for _, link := range r.service.Router.Links[1] { // the next pong carries the node's new state
+			for _, link := range r.service.Router.Views.Load().Nodes[1].Links { // the next pong carries the node's new state
 				select {
 				case link.Nudge <- struct{}{}:
 				default:
@@ -150,7 +150,7 @@ func TestALeaderWithoutALeaseCountsAsNone(t *testing.T) {
 
 	for end := time.Now().Add(fake.Patience); ; time.Sleep(2 * time.Millisecond) {
 		select {
-		case r.service.Router.Links[0][0].Nudge <- struct{}{}: // the next pong carries the node's new state
+		case r.service.Router.Views.Load().Nodes[0].Links[0].Nudge <- struct{}{}: // the next pong carries the node's new state
 		default:
 		}
 

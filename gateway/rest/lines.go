@@ -86,7 +86,7 @@ func executeLines(service *Service, c *call, lines []batchLine) {
 func executeShard(service *Service, r *http.Request, queue []*batchLine, start int64, done chan<- struct{}) {
 	for len(queue) > 0 {
 		n, cost := nextWaveSize(queue)
-		leader := router.CurrentViews(service.Router.Views).Views[queue[0].shard].Leader
+		leader := service.Router.Views.Load().Views[queue[0].shard].Leader
 		ticket := admit.Ticket{Class: admit.Lines, Node: leader, Cost: cost, Deadline: start + int64(service.Config.Deadline)}
 
 		var pass admission.Pass
@@ -164,7 +164,7 @@ func lineMessage(line *batchLine) wire.Message {
 
 // countNodesTouched returns how many distinct nodes executed the lines, assuming that the views have not changed since.
 func countNodesTouched(service *Service, lines []batchLine) int {
-	views := router.CurrentViews(service.Router.Views).Views
+	views := service.Router.Views.Load().Views
 	touched := map[int]bool{}
 	for i := range lines {
 		line := &lines[i]

@@ -25,7 +25,7 @@ func countUsers(service *Service, c *call) response {
 	endPhase(c, router.PhaseGateway)
 
 	deadline := c.start + int64(service.Config.Deadline)
-	excluded := router.NewExclusions(service.Router.Layout)
+	excluded := router.NewExclusions()
 	counts, err := router.CountAll(service.Router, excluded, int(c.requestID[0]), deadline)
 	endPhase(c, phaseCounts)
 	if err != nil {
@@ -66,7 +66,7 @@ func listUsers(service *Service, c *call) response {
 		firstShard, _ = shard.ShardOf(service.Router.Layout, query.After)
 	}
 
-	excluded := router.NewExclusions(service.Router.Layout)
+	excluded := router.NewExclusions()
 	lastErr := errShardsEmptied
 	for proc.Clock() < deadline {
 		counts, err := router.CountAll(service.Router, excluded, int(c.requestID[0]), deadline)

@@ -15,10 +15,26 @@ func metricsHandler(service *Service) http.HandlerFunc {
 	exporter := promhttp.HandlerFor(service.Metrics.Registry, promhttp.HandlerOpts{})
 
 	return func(w http.ResponseWriter, r *http.Request) {
-		views := router.CurrentViews(service.Router.Views).Views
-		for i, node := range router.NodeStates(service.Router) {
-			name := service.Router.Members[i].Name
-			metrics.SetNode(service.Metrics, name, node.Up, node.FailingChecks, shard.UnderReplicated(views, i))
+		set := service.Router.Views.Load()
+		for i, node := range router.NodeStates(service.Router, set) {
+			name := set.Nodes[i].Name
+			switch {
+			case set.Nodes[i].Links == nil:
+				continue
+			case router.IsStandby(set, i):
+				node.FailingChecks = ""
+			default:
+				service.Metrics.LinksUp.WithLabelValues(name) // 0 even for a joining node that has never been connected
+			}
+			metrics.SetNode(service.Metrics, name, node.Up, node.FailingChecks, shard.UnderReplicated(set.Views, i))
+		}
+
+		// The loop may have restored the series of a node that left in the meantime.
+		current := service.Router.Views.Load().Topology.Slots
+		for _, name := range shard.NamesOf(set.Topology.Slots) {
+			if shard.SlotOf(current, name) == shard.NoNode {
+				metrics.ForgetNode(service.Metrics, name)
+			}
 		}
 
 		exporter.ServeHTTP(w, r)

@@ -58,7 +58,7 @@ func (r *rig) awaitUnreachable(node int) {
 	r.T.Helper()
 	for end := time.Now().Add(fake.Patience); ; time.Sleep(10 * time.Millisecond) {
 		reasons := []string{}
-		for _, link := range r.service.Router.Links[node] {
+		for _, link := range r.service.Router.Views.Load().Nodes[node].Links {
 			state := make(chan api.NodeHealth, 1)
 			link.State <- state
 			reasons = append(reasons, (<-state).Reason)

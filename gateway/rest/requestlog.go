@@ -64,7 +64,7 @@ func logRequest(service *Service, r *http.Request, requestID string, resp *respo
 	}
 	if timing != nil {
 		attrs = append(attrs, "took", time.Duration(timing.Duration))
-		attrs = append(attrs, attemptAttrs(service, timing)...)
+		attrs = append(attrs, attemptAttrs(timing)...)
 		attrs = append(attrs, phasesAttr(timing.Phases))
 	}
 
@@ -72,14 +72,14 @@ func logRequest(service *Service, r *http.Request, requestID string, resp *respo
 }
 
 // attemptAttrs returns the log attributes that describe the attempts of a get or a write. A count or a list has none.
-func attemptAttrs(service *Service, timing *router.Timing) []any {
+func attemptAttrs(timing *router.Timing) []any {
 	if timing.Message == nil {
 		return nil
 	}
 
 	attrs := []any{"shard", timing.Message.Shard, "tries", timing.Attempts}
 	if timing.Responded {
-		attrs = append(attrs, "node", service.Router.Members[timing.Node].Name)
+		attrs = append(attrs, "node", timing.Node)
 	}
 	if timing.Message.Kind == wire.Write { // the nodes log a write under this id, not under X-Request-Id
 		attrs = append(attrs, "write", uuid.UUID(timing.Message.Request))

@@ -178,7 +178,9 @@ func TestRequestIDs(t *testing.T) {
 func TestAPanicIsAProblem(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	// Empty views make the next request panic.
-	r.service.Router.Views.Store(&router.ViewSet{Changed: make(chan struct{})})
+	broken := router.CurrentViews(r.service.Router.Views)
+	broken.Views = nil
+	r.service.Router.Views.Store(&broken)
 	got := r.Must(http.StatusInternalServerError, "GET", "/api/user/13AE742", "")
 	if strings.Contains(got.Body, "goroutine") || strings.Contains(got.Body, "index out of range") {
 		t.Errorf("the answer tells of the inside: %s", got.Body)

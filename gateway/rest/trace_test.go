@@ -54,7 +54,7 @@ func TestTracesReachACollector(t *testing.T) {
 	defer server.Close()
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", server.URL)
 	r := newRig(t, ample, ample)
-	traces, err := tracing.Open(r.service.Router.Members, r.service.Router.Layout, "", r.service.Log)
+	traces, err := tracing.Open("", r.service.Log)
 	if err != nil || traces == nil {
 		t.Fatal(traces, err)
 	}
@@ -86,7 +86,7 @@ func TestTracesReachACollector(t *testing.T) {
 		}
 		above = s
 	}
-	if backup := spans["backup"]; backup.service != "db-0" && backup.service != "db-2" || backup.parent != spans["answer"].id {
+	if backup := spans["backup"]; backup.service != "db-2" || backup.parent != spans["answer"].id {
 		t.Errorf("found %+v", backup)
 	}
 }

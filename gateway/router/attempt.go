@@ -12,6 +12,10 @@ import (
 // that hangs. Each of those attempts uses a different connection.
 const MaxAttemptsPerNode = 2
 
+// maxPendingAttempts limits the pending attempts of one operation at all nodes together. It allows for the two replicas
+// of a shard, and a third node that takes the place of one of them.
+const maxPendingAttempts = 3 * MaxAttemptsPerNode
+
 const (
 	attemptMargin = 2 * time.Millisecond  // a node must start an attempt at least this long before its timeout
 	shortTimeout  = 15 * time.Millisecond // replaces Config.Try if an earlier attempt at the node is still pending
@@ -27,49 +31,48 @@ type attempt struct {
 // sendAttempt queues an attempt of operation i on a connection to the node that planRetry chose. If that node already
 // has the maximum number of pending attempts, nothing is sent and the operation keeps waiting for the pending ones.
 // sendAttempt never blocks.
-func sendAttempt(router *Router, w *Wave, i int, a attempt) {
+func sendAttempt(router *Router, set *ViewSet, w *Wave, i int, a attempt) {
 	op := &w.Operations[i]
-	side := currentSide(op)
+	node := op.retry.node
+	tally := &op.byNode[node]
 
 	timeout := router.Config.Try
-	if op.pending[side] > 0 {
+	if tally.pending > 0 {
 		timeout = shortTimeout
 	}
 	op.retry.waiting = true
 	op.retry.due = a.sent + int64(timeout)
-	if op.pending[side] >= min(router.Config.Links, MaxAttemptsPerNode) {
+	if int(tally.pending) >= min(router.Config.Links, MaxAttemptsPerNode) || op.pending >= maxPendingAttempts {
 		return
 	}
 
-	if op.sent != [2]int{} { // an earlier attempt was sent, so record this one as a retry
+	if op.sent > 0 { // an earlier attempt was sent, so record this one as a retry
 		t := &op.timing
 		t.Phases = append(t.Phases, Phase{failurePhases[op.retry.last], a.sent - t.Start - TotalTime(t.Phases)})
 		router.metrics.Retries.WithLabelValues(string(op.retry.last)).Inc()
 	}
 
-	// All first attempts at a node use the same link (connection), so that one socket write can carry many of them.
-	links := router.Links[op.retry.node]
-	link := links[op.sent[side]%len(links)]
-
+	turn := int(tally.sent)
 	op.open = append(op.open, a)
-	op.pending[side]++
-	op.sent[side]++
+	op.pending++
+	op.sent++
+	tally.pending++
+	tally.sent++
 
-	to := replyTo{operation: i, side: side}
+	to := replyTo{operation: i, node: node}
+	links := set.Nodes[node].Links
+	if links == nil {
+		w.replies <- reply{err: notMemberError(set.Nodes[node].Name), attempt: a, to: to}
+		return
+	}
+
+	// All first attempts at a node use the same link (connection), so that one socket write can carry many of them.
+	link := links[turn%len(links)]
 	select {
 	case link.requests <- request{message: &op.Message, conditions: &op.Conditions, reply: w.replies, attempt: a, to: to}:
 	default:
 		w.replies <- reply{err: queueFullError(link.name), attempt: a, to: to}
 	}
-}
-
-// currentSide returns which of the shard's two replicas the operation is trying or, during a pause, will try next. The
-// result, called a side, is 0 for the replica that led when the operation began, and 1 for the other replica.
-func currentSide(op *Operation) int {
-	if op.retry.node == op.nodes[0] {
-		return 0
-	}
-	return 1
 }
 
 // acceptReply reports whether a reply finishes its operation. Any wire.Outcome does, with one exception: a write that
@@ -113,10 +116,10 @@ func classifyReply(got reply, node string) (failure, error) {
 	return retryableCodes[got.message.Code], fmt.Errorf("%s: %s", node, got.message.Text)
 }
 
-// recordFailure records the result of classifyReply for an attempt at the given side (see currentSide). A kind of none
-// means that a retry would not help, and fails the operation. recordFailure returns kind if the operation is still
-// waiting for an attempt at that side, and none otherwise.
-func recordFailure(op *Operation, kind failure, cause error, side int) failure {
+// recordFailure records the result of classifyReply for an attempt at the given node. A kind of none means that a retry
+// would not help, and fails the operation. recordFailure returns kind if the operation is still waiting for an attempt
+// at that node, and none otherwise.
+func recordFailure(op *Operation, kind failure, cause error, node int) failure {
 	op.uncertain = op.uncertain || !notExecuted[kind]
 
 	if kind == none {
@@ -127,7 +130,7 @@ func recordFailure(op *Operation, kind failure, cause error, side int) failure {
 		op.reported = kind
 	}
 
-	if !op.retry.waiting || side != currentSide(op) {
+	if !op.retry.waiting || node != op.retry.node {
 		return none
 	}
 	return kind
@@ -174,8 +177,8 @@ func recordTimeout(op *Operation, node string, now, deadline int64) failure {
 // uncertainAttempts returns 0 unless the operation is a write that a pending or failed attempt may have executed. For
 // such a write, it returns the total number of attempts sent.
 func uncertainAttempts(op *Operation) int {
-	if op.Message.Kind == wire.Write && (op.uncertain || op.pending != [2]int{}) {
-		return op.sent[0] + op.sent[1]
+	if op.Message.Kind == wire.Write && (op.uncertain || op.pending > 0) {
+		return op.sent
 	}
 	return 0
 }

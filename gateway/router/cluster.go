@@ -3,7 +3,6 @@ package router
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -20,59 +19,92 @@ const majorityTimeout = time.Second
 // chooses one.
 var noCluster [16]byte
 
-// clusterReport carries the incarnation from a node's handshake to mergeReports.
+// clusterReport carries the incarnation and the roster from a node's handshake to mergeReports.
 type clusterReport struct {
-	node        int
+	node        string
 	incarnation [16]byte
+	roster      shard.Roster
 	done        chan<- struct{} // signaled once mergeReports has updated the ViewSet with this report
 }
 
-// updateCluster chooses the cluster to serve from the incarnations (cluster UUIDs) that the nodes have reported, and
-// publishes the result. late says whether majorityTimeout has passed. If the choice changes, updateCluster makes all
-// links ping or dial their nodes immediately.
-func updateCluster(router *Router, reported [][16]byte, late bool) {
-	old := router.Views.Load()
-	set := *old
-	set.Reported = formatIncarnations(router, reported)
+// chooseCluster returns a copy of the current set with the cluster to serve, and with the latest roster that a node of
+// that cluster has sent. reports holds each node's last handshake, by name. late says whether majorityTimeout has
+// passed.
+func chooseCluster(router *Router, reports map[string]clusterReport, late bool) ViewSet {
+	set := *router.Views.Load()
 	set.Late = late
-	set.Cluster = shard.ChooseCluster(reported, old.Cluster, late)
+
+	var votes [][16]byte
+	for _, slot := range set.Topology.Slots {
+		// A joining node that has not started must not make a majority harder to reach.
+		vote := reports[slot.Name].incarnation
+		if slot.Status != shard.SlotEmpty && (slot.Status != shard.SlotJoining || vote != noCluster) {
+			votes = append(votes, vote)
+		}
+	}
+	chosen := shard.ChooseCluster(votes, set.Cluster, late)
 	if router.Config.Incarnation != "" {
-		set.Cluster = uuid.MustParse(router.Config.Incarnation) // validated at start-up
+		chosen = uuid.MustParse(router.Config.Incarnation) // validated at start-up
 	}
 
+	if chosen != set.Cluster { // the old cluster's views and nodes say nothing about the new one
+		set = ViewSet{Cluster: chosen, Late: late, Views: initialViews(router.Layout)}
+		set.Topology = shard.FoundingTopology(router.Layout, peer.FoundingRoster(router.Members).Slots)
+	}
+
+	for _, report := range reports {
+		if report.incarnation == chosen && chosen != noCluster && report.roster.Revision > set.Topology.Revision {
+			set.Topology.Roster = report.roster
+			set.rosterOnly = true
+		}
+	}
+
+	set.Reported = formatIncarnations(set.Topology.Slots, reports)
+	return set
+}
+
+// isChoiceChanged reports whether the result of chooseCluster differs from the old set.
+func isChoiceChanged(old, set *ViewSet) bool {
+	return set.Cluster != old.Cluster || set.Reported != old.Reported || set.Topology.Revision != old.Topology.Revision
+}
+
+// announceCluster logs the choice of a cluster, or the lack of one. If the choice differs from that in the old set, it
+// makes all links ping or dial their nodes immediately.
+func announceCluster(router *Router, old *ViewSet, reports map[string]clusterReport) {
+	set := router.Views.Load()
 	switched := set.Cluster != old.Cluster
-	if switched { // the old cluster's views say nothing about the new one
-		set.Views = initialViews(router.Layout)
-		set.History = nil
-		set.Heard = false
-	}
-	publishViews(router, set, switched || set.Reported != old.Reported)
 
-	anyReported := slices.ContainsFunc(reported, func(id [16]byte) bool { return id != noCluster })
+	anyReported := false
+	for _, report := range reports {
+		anyReported = anyReported || report.incarnation != noCluster
+	}
+
 	switch {
 	case switched && old.Cluster != noCluster:
 		router.log.Warn("the nodes now belong to another cluster; switching to it",
 			"incarnation", uuid.UUID(set.Cluster), "before", uuid.UUID(old.Cluster), "nodes", set.Reported)
 	case switched:
 		router.log.Info("serving a cluster", "incarnation", uuid.UUID(set.Cluster), "nodes", set.Reported)
-	case late && set.Cluster == noCluster && set.Reported != old.Reported && anyReported:
+	case set.Late && set.Cluster == noCluster && set.Reported != old.Reported && anyReported:
 		router.log.Warn("cannot determine which cluster to serve; choose one with --incarnation", "nodes", set.Reported)
 	}
 
 	if switched {
-		nudge(slices.Concat(router.Links...))
+		for _, node := range set.Nodes {
+			nudge(node.Links)
+		}
 	}
 }
 
 // formatIncarnations lists each node's name and reported incarnation.
-func formatIncarnations(router *Router, reported [][16]byte) string {
+func formatIncarnations(slots []shard.Slot, reports map[string]clusterReport) string {
 	var parts []string
-	for node, id := range reported {
+	for _, name := range shard.NamesOf(slots) {
 		text := "none"
-		if id != noCluster {
+		if id := reports[name].incarnation; id != noCluster {
 			text = uuid.UUID(id).String()
 		}
-		parts = append(parts, router.Members[node].Name+" "+text)
+		parts = append(parts, name+" "+text)
 	}
 	return strings.Join(parts, ", ")
 }

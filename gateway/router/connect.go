@@ -27,40 +27,63 @@ const (
 	// undecidedTimeout is how long a connection stays open while the node has not joined a cluster, or the gateway has
 	// not chosen one.
 	undecidedTimeout = time.Second
+
+	// retiredLinger is how long a retired link keeps failing requests. Only a caller that loaded the view set before
+	// the link was retired can send one, and an attempt that gets no reply simply times out.
+	retiredLinger = 5 * time.Second
 )
+
+// errRetired ends the connection of a retired link.
+var errRetired = errors.New("the node has left the cluster, or has another number")
 
 // downtime is the state of a link between connections.
 type downtime struct {
 	since time.Time     // when the last connection ended
 	pause time.Duration // how long to wait before the next dial
+	route peer.Route    // the route of the last dial
 	err   error         // the error with which requests fail until the link is connected again
 }
 
-// runLink maintains one connection to a node, forever. While disconnected, the link fails its requests immediately.
-func runLink(router *Router, node int, link *Link) {
-	member := router.Members[node]
-	up := router.metrics.LinksUp.WithLabelValues(member.Name)
-	down := downtime{
-		since: time.Now(),
-		pause: minRedialPause,
-		err:   disconnectedError(member, errors.New("still connecting"), false),
-	}
-
+// runLink maintains one connection to a node until the link is retired. While disconnected, the link fails its requests
+// immediately.
+func runLink(router *Router, link *Link) {
+	down := downtime{since: time.Now(), pause: minRedialPause}
 	var mismatch shard.Misfit // why the last handshake was rejected, if it was
 	omitIncarnation := false
 
 	for {
-		s, err := connect(router, node, link, down.err, omitIncarnation)
-		mismatch = recordMismatch(router, member.Name, mismatch, err)
+		slots := router.Views.Load().Topology.Slots
+		if isRetired(link) {
+			break
+		}
+
+		slot := slots[shard.SlotOf(slots, link.name)]
+		if !omitIncarnation { // otherwise the dial is meant for the address that has just rejected this gateway
+			down.route = peer.RouteTo(router.Book, slot)
+		}
+		if down.err == nil {
+			down.err = disconnectedError(down.route, errors.New("still connecting"), false)
+		}
+		if slot.Status != shard.SlotJoining { // a node that has not started yet must not set off an alert
+			router.metrics.LinksUp.WithLabelValues(link.name)
+		}
+
+		s, err := connect(router, link, down, omitIncarnation)
+		mismatch = recordMismatch(router, link.name, mismatch, err)
 
 		// A node of another cluster rejects the handshake without revealing its incarnation (cluster UUID), which the
 		// gateway needs in order to choose a cluster. To get past that check, the gateway omits its own incarnation
 		// from every second handshake with such a node.
 		omitIncarnation = mismatch == shard.OtherIncarnation && !omitIncarnation
 
+		if err != nil && !omitIncarnation && !errors.Is(err, errClusterUnknown) && !errors.Is(err, errRetired) {
+			peer.RouteFailed(router.Book, down.route)
+		}
+
 		var lifetime time.Duration
 		if err == nil {
 			connected := time.Now()
+			up := router.metrics.LinksUp.WithLabelValues(link.name)
 			up.Inc()
 			err = serveLink(router, link, s)
 			up.Dec()
@@ -70,26 +93,38 @@ func runLink(router *Router, node int, link *Link) {
 			lifetime = down.since.Sub(connected)
 		}
 
-		down = awaitRedial(router, node, link, down, err, lifetime)
+		if !isRetired(link) {
+			down = awaitRedial(router, link, down, err, lifetime)
+		}
 	}
+
+	recordMismatch(router, link.name, mismatch, nil)
+	router.endedLinks <- link.name
+	rejectUntil(link, notMemberError(link.name), time.After(retiredLinger), nil)
 }
 
-// connect dials a node, reports its incarnation to mergeReports, and returns a session if the node belongs to the
-// cluster that the gateway serves. Until it returns, requests fail with downErr.
-func connect(router *Router, node int, link *Link, downErr error, omitIncarnation bool) (session, error) {
+// connect dials a node on down.route, reports its incarnation and roster to mergeReports, and returns a session if the
+// node belongs to the cluster that the gateway serves. Until it returns, requests fail with down.err.
+func connect(router *Router, link *Link, down downtime, omitIncarnation bool) (session, error) {
+	// The roster is omitted together with the incarnation. It says nothing about another cluster, and would keep that
+	// cluster's node from checking --nodes.
 	greeting := func() shard.Greeting {
 		g := router.greeting
+		set := router.Views.Load()
 		if !omitIncarnation {
-			g.Incarnation = router.Views.Load().Cluster
+			g.Incarnation = set.Cluster
+		}
+		if !omitIncarnation && set.Topology.Revision > 0 {
+			g.Roster = set.Topology.Roster
 		}
 		return g
 	}
 
 	dialed := make(chan peer.Conn, 1)
 	go func() {
-		dialed <- peer.Dial(router.Names[node], dialTimeout, greeting, router.Members[node].Name, router.certs)
+		dialed <- peer.Dial(down.route.Names, dialTimeout, greeting, link.name, router.certs)
 	}()
-	c := rejectUntil(link, downErr, dialed, nil)
+	c := rejectUntil(link, down.err, dialed, nil)
 
 	var mismatch peer.MisfitError
 	if errors.As(c.Err, &mismatch) && mismatch.Refused {
@@ -98,6 +133,10 @@ func connect(router *Router, node int, link *Link, downErr error, omitIncarnatio
 	}
 	if c.Err != nil {
 		return session{}, c.Err
+	}
+	if err := checkRoster(c.Theirs.Roster); err != nil {
+		c.Raw.Close()
+		return session{}, err
 	}
 
 	s := session{
@@ -110,10 +149,16 @@ func connect(router *Router, node int, link *Link, downErr error, omitIncarnatio
 	}
 
 	merged := make(chan struct{}, 1)
-	router.clusterReports <- clusterReport{node: node, incarnation: s.incarnation, done: merged}
-	rejectUntil(link, downErr, merged, nil)
+	router.clusterReports <- clusterReport{node: link.name, incarnation: s.incarnation, roster: c.Theirs.Roster,
+		done: merged}
+	rejectUntil(link, down.err, merged, nil)
 
 	s.views = router.Views.Load()
+	if isRetired(link) { // the roster may have shown that --nodes is outdated or in another order
+		s.conn.Close()
+		return session{}, errRetired
+	}
+
 	err := checkCluster(s.views, s.incarnation)
 	if err == nil {
 		return s, nil
@@ -165,15 +210,15 @@ func recordMismatch(router *Router, node string, previous shard.Misfit, dialErr 
 
 // awaitRedial reports to logOutages that a dial failed, or that a connection ended after the given lifetime. It then
 // fails the link's requests until the next dial is due.
-func awaitRedial(router *Router, node int, link *Link, down downtime, cause error, lifetime time.Duration) downtime {
+func awaitRedial(router *Router, link *Link, down downtime, cause error, lifetime time.Duration) downtime {
 	// Reset the backoff only after a stable connection, so that a node that closes each connection right after the
 	// handshake is redialed as slowly as one that is down.
 	if lifetime > stableAfter {
 		down.pause = minRedialPause
 	}
-	down.err = disconnectedError(router.Members[node], cause, time.Since(down.since) > unreachableAfter)
+	down.err = disconnectedError(down.route, cause, time.Since(down.since) > unreachableAfter)
 
-	router.outages <- outage{node: node, kind: outageKind(cause), err: cause, lifetime: lifetime, at: time.Now()}
+	router.outages <- outage{node: link.name, kind: outageKind(cause), err: cause, lifetime: lifetime, at: time.Now()}
 	rejectUntil(link, down.err, time.After(down.pause), link.Nudge)
 
 	down.pause = min(2*down.pause, maxRedialPause)

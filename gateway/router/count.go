@@ -2,6 +2,8 @@ package router
 
 import (
 	"fmt"
+	"maps"
+	"math/bits"
 	"slices"
 	"time"
 
@@ -27,7 +29,8 @@ func CountAll(router *Router, excluded Exclusions, turn int, deadline int64) (Sh
 	previous := router.Views.Load().Views
 
 	for round := 0; proc.Clock() < deadline; round++ {
-		views := router.Views.Load().Views
+		set := router.Views.Load()
+		views := set.Views
 		if &views[0] != &previous[0] { // the views have changed, so nodes that kept failing may work again
 			previous = views
 			clear(excluded.stuck)
@@ -55,11 +58,21 @@ func CountAll(router *Router, excluded Exclusions, turn int, deadline int64) (Sh
 			continue
 		}
 
-		frames, touched := planCount(router.Layout, views, cover, excluded.split)
+		// The backup of a moving shard loses its lease shortly before the cutover (rule R33), so prefer the leader. If
+		// another node is down, that can take too many nodes; the backup is then asked first after all.
+		if avoided := withMovingBackups(set, excluded); avoided != nil {
+			preferred, err := shard.Cover(router.Layout, views, excluded.unresponsive, avoided, turn)
+			majority := len(shard.NamesOf(set.Topology.Slots))/2 + 1
+			if err == nil && countNodes(preferred) <= max(countNodes(cover), majority) {
+				cover = preferred
+			}
+		}
+
+		frames, touched := planCount(views, cover, excluded.split)
 		result := ShardCounts{NodesTouched: touched, counts: make([]uint64, router.Layout.Shards), nodes: cover}
 		responses, failed, err := queryNodes(router, frames, time.Duration(deadline-proc.Clock()))
 		if err == nil {
-			failed, err = addCounts(router, &result, frames, responses)
+			failed, err = addCounts(set, &result, frames, responses)
 		}
 		if err == nil {
 			return result, nil
@@ -73,10 +86,35 @@ func CountAll(router *Router, excluded Exclusions, turn int, deadline int64) (Sh
 	return ShardCounts{}, FailureError(proc.Clock() >= deadline, cause)
 }
 
+// withMovingBackups returns a copy of excluded.rejected that also excludes the backup of each shard that has a learner,
+// unless the shard's leader has failed. It returns nil if there is no such backup.
+func withMovingBackups(set *ViewSet, excluded Exclusions) (avoided map[[2]int]bool) {
+	for s, learner := range set.Topology.Learners {
+		v := set.Views[s]
+		if learner == shard.NoNode || excluded.unresponsive[v.Leader] || excluded.rejected[[2]int{v.Leader, s}] {
+			continue
+		}
+
+		if avoided == nil {
+			avoided = maps.Clone(excluded.rejected)
+		}
+		avoided[[2]int{v.Backup, s}] = true
+	}
+	return avoided
+}
+
+// countNodes returns the number of distinct nodes in a cover.
+func countNodes(cover []int) int {
+	var used uint64
+	for _, node := range cover {
+		used |= 1 << node
+	}
+	return bits.OnesCount64(used)
+}
+
 // planCount returns the frames of a count, and the number of nodes that they go to. cover[s] is the node that is to
 // count shard s.
-func planCount(l shard.Layout, views []shard.View, cover []int, split []bool) (frames []NodeFrame, touched int) {
-	seen := make([]bool, l.Nodes)
+func planCount(views []shard.View, cover []int, split []bool) (frames []NodeFrame, touched int) {
 	for s, node := range cover {
 		var roles [2]int
 		if split[node] {
@@ -89,18 +127,13 @@ func planCount(l shard.Layout, views []shard.View, cover []int, split []bool) (f
 			frames = append(frames, NodeFrame{node: node, message: &wire.Message{Kind: wire.Count}, roles: roles})
 		}
 		frames[i].message.Set = append(frames[i].message.Set, uint64(s))
-
-		if !seen[node] {
-			seen[node] = true
-			touched++
-		}
 	}
-	return frames, touched
+	return frames, countNodes(cover)
 }
 
 // addCounts adds the responses to result. Each response must count every shard of its frame exactly once. failed is the
 // index of the first invalid response, or -1.
-func addCounts(router *Router, result *ShardCounts, frames []NodeFrame, responses []*wire.Message) (
+func addCounts(set *ViewSet, result *ShardCounts, frames []NodeFrame, responses []*wire.Message) (
 	failed int, err error) {
 	expected := make([]bool, len(result.counts))
 	for i, response := range responses {
@@ -121,7 +154,7 @@ func addCounts(router *Router, result *ShardCounts, frames []NodeFrame, response
 			result.Total += c.Users
 		}
 		if !valid {
-			return i, fmt.Errorf("%s did not count each requested shard exactly once", router.Members[frames[i].node].Name)
+			return i, fmt.Errorf("%s did not count each requested shard exactly once", set.Nodes[frames[i].node].Name)
 		}
 	}
 	return -1, nil

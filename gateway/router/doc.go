@@ -10,11 +10,21 @@
 // Two clusters can have the same name and settings, and an address can move from one to the other. So each node reports
 // its cluster's incarnation in the handshake, and the gateway serves the incarnation of the majority. If there is no
 // majority after a second, the gateway serves the most common incarnation, unless there is a tie. The choice stands
-// until a majority reports another incarnation; the gateway then discards the old cluster's views. --incarnation fixes
-// the choice instead.
+// until a majority reports another incarnation; the gateway then discards the old cluster's views and nodes.
+// --incarnation fixes the choice instead.
 //
 // A node whose incarnation is not the chosen one gets no requests and its views are ignored. The gateway keeps
 // redialing it, and both sides report the mismatch.
+//
+// # Following the nodes
+//
+// The gateway numbers the nodes in the order of --nodes until a node of the served cluster sends a roster, in a welcome
+// or a cluster frame. From then on the highest revision wins, the roster's nodes are the ones that vote, and --nodes
+// only supplies addresses. Each occupied slot has its own links. They are retired when the slot is emptied or gets
+// another name, so a request for a node number never reaches a node that has another number.
+//
+// A shard can move to another pair of nodes while a request waits. Attempts are therefore counted by node, and each
+// retry goes to a replica of the current view.
 //
 // # Views and failover
 //

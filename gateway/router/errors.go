@@ -6,7 +6,7 @@ import (
 	"net"
 	"slices"
 
-	"tandem/wire/proc"
+	"tandem/wire/peer"
 )
 
 // The error of a failed request wraps one of the following errors, and also the cause of the failure.
@@ -35,6 +35,9 @@ var (
 // UnreachableText describes a node that has had no connection for longer than unreachableAfter.
 var UnreachableText = fmt.Sprintf("has been unreachable for more than %v", unreachableAfter)
 
+// notMemberText describes a node whose slot is empty, or has passed to another node.
+const notMemberText = "is not one of the cluster's nodes"
+
 // classified is an error that also matches its classes in errors.Is. The classes are left out of the error's text,
 // which REST clients see.
 type classified struct {
@@ -58,9 +61,9 @@ func FailureError(expired bool, cause error) error {
 
 // disconnectedError returns the error for requests to a node that has no connection. persistent says whether the node
 // has been disconnected for longer than unreachableAfter.
-func disconnectedError(member proc.Member, cause error, persistent bool) error {
+func disconnectedError(route peer.Route, cause error, persistent bool) error {
 	var dial *net.OpError
-	if errors.As(cause, &dial) && dial.Addr != nil && dial.Addr.String() == member.Address {
+	if errors.As(cause, &dial) && dial.Addr != nil && dial.Addr.String() == route.Address {
 		cause = dial.Err // do not repeat the address
 	}
 
@@ -70,7 +73,12 @@ func disconnectedError(member proc.Member, cause error, persistent bool) error {
 		state = UnreachableText
 		classes = append(classes, errPersistent)
 	}
-	return classified{fmt.Errorf("%s (%s) %s: %w", member.Name, member.Address, state, cause), classes}
+	return classified{fmt.Errorf("%s (%s) %s: %w", route.Name, route.Address, state, cause), classes}
+}
+
+// notMemberError reports that a request was meant for a node that has left the cluster.
+func notMemberError(node string) error {
+	return classified{errors.New(node + " " + notMemberText), []error{errLink, errNotSent}}
 }
 
 // queueFullError reports that a queue on the way to a node had no room.

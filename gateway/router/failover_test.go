@@ -36,22 +36,24 @@ func newVirtualRig(t *testing.T, deadline, try, silence time.Duration) *virtualR
 	layout := shard.Layout{Nodes: 3, Shards: 24}
 	r, m := &virtualRig{t: t, store: fake.NewStore(layout)}, metrics.New()
 	w := &Router{Config: Config{Deadline: deadline, Try: try, Links: 2}, Layout: layout,
-		Links: make([][]*Link, layout.Nodes), viewReports: make(chan viewReport),
-		outages: make(chan outage), gate: admission.NewGate(admission.Config{Nodes: layout.Nodes, Deadline: deadline}, m), metrics: m,
+		viewReports: make(chan viewReport),
+		outages:     make(chan outage), gate: admission.NewGate(admission.Config{Nodes: layout.Nodes, Deadline: deadline}, m), metrics: m,
 		log: slog.New(slog.DiscardHandler)}
-	w.Views = NewViews(ViewSet{Views: slices.Clone(r.store.Views), Cluster: [16]byte{1}, Changed: make(chan struct{})})
+	nodes := make([]Node, layout.Nodes)
+	w.Views = NewViews(ViewSet{Views: slices.Clone(r.store.Views), Cluster: [16]byte{1}, Nodes: nodes,
+		Changed: make(chan struct{})})
 	r.router = w
 	quit, ended, over := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	for i := range layout.Nodes {
 		r.nodes = append(r.nodes, &fake.Node{Name: "db-" + strconv.Itoa(i), Store: r.store, Incarnation: [16]byte{1}})
-		w.Members = append(w.Members, proc.Member{Name: r.nodes[i].Name})
+		nodes[i].Name = r.nodes[i].Name
 		for range w.Config.Links {
 			link := newLink(r.nodes[i].Name, silence/silenceTicks, w.viewReports)
-			w.Links[i] = append(w.Links[i], link)
+			nodes[i].Links = append(nodes[i].Links, link)
 		}
 	}
-	for i, links := range w.Links {
-		for _, link := range links {
+	for i, node := range nodes {
+		for _, link := range node.Links {
 			go func() {
 				down := downtime{since: time.Now(), pause: minRedialPause, err: errNotSent}
 				for !isClosed(quit) {
@@ -113,7 +115,7 @@ func (r *virtualRig) serveOnce(node int, link *Link, down downtime) downtime {
 		down.since = time.Now()
 		lifetime = down.since.Sub(connected)
 	}
-	return awaitRedial(r.router, node, link, down, err, lifetime)
+	return awaitRedial(r.router, link, down, err, lifetime)
 }
 
 // dialPipe connects to a node over a pipe and performs the handshake.
@@ -163,7 +165,7 @@ func (r *virtualRig) mergeVirtual(over <-chan struct{}) {
 		}
 
 		set := CurrentViews(r.router.Views)
-		views, changed, err := mergeViews(r.router.Layout, set.Views, report.views)
+		views, changed, err := mergeViews(r.router.Layout, &set, report.views)
 		if err != nil {
 			r.t.Error(err)
 		}

@@ -27,8 +27,8 @@ const ample = 20 * time.Second
 // parkLinks blocks a router's links forever, with a state query whose response is never received. Links cannot be
 // stopped, and those of earlier tests would otherwise keep dialing and take most of the CPU.
 func parkLinks(w *Router) {
-	for _, links := range w.Links {
-		for _, link := range links {
+	for _, node := range w.Views.Load().Nodes {
+		for _, link := range node.Links {
 			go func() { link.State <- make(chan api.NodeHealth) }()
 		}
 	}
@@ -38,8 +38,9 @@ func parkLinks(w *Router) {
 func awaitLinks(t testing.TB, nodes *Router, node int, up bool) {
 	t.Helper()
 	for end := time.Now().Add(fake.Patience); ; time.Sleep(2 * time.Millisecond) {
-		reached := true
-		for _, link := range nodes.Links[node] {
+		links := nodes.Views.Load().Nodes[node].Links
+		reached := links != nil || !up
+		for _, link := range links {
 			state := make(chan api.NodeHealth, 1)
 			link.State <- state
 			s := <-state

@@ -6,7 +6,6 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/shard"
-	"tandem/wire/proc"
 )
 
 const (
@@ -19,7 +18,9 @@ type ViewChange struct {
 	At     time.Time // when the gateway learned of the change
 	Shard  int
 	Change shard.ViewChange
-	View   shard.View // the new view
+
+	// The nodes of the new view. They are kept by name, because a number can pass to another node.
+	Leader, Backup string
 }
 
 // extendHistory returns history followed by changes, dropping the oldest entries to stay within maxHistory. It does not
@@ -35,19 +36,16 @@ func extendHistory(history, changes []ViewChange) []ViewChange {
 
 // GroupChanges combines changes that have the same reason, leader and backup and are close in time. It returns the
 // newest group first.
-func GroupChanges(members []proc.Member, history []ViewChange) []api.ViewChanges {
+func GroupChanges(history []ViewChange) []api.ViewChanges {
 	groups := []api.ViewChanges{}
 	for _, c := range slices.Backward(history) {
 		reason := shard.ChangeNames[c.Change]
-		leader := members[c.View.Leader].Name
-		backup := members[c.View.Backup].Name
-
 		i := slices.IndexFunc(groups, func(g api.ViewChanges) bool {
-			return g.Reason == reason && g.Leader == leader && g.Backup == backup && g.At.Sub(c.At) < groupWindow
+			return g.Reason == reason && g.Leader == c.Leader && g.Backup == c.Backup && g.At.Sub(c.At) < groupWindow
 		})
 		if i < 0 {
 			i = len(groups)
-			groups = append(groups, api.ViewChanges{At: c.At, Reason: reason, Leader: leader, Backup: backup})
+			groups = append(groups, api.ViewChanges{At: c.At, Reason: reason, Leader: c.Leader, Backup: c.Backup})
 		}
 		groups[i].Shards = append(groups[i].Shards, c.Shard)
 	}
@@ -56,7 +54,7 @@ func GroupChanges(members []proc.Member, history []ViewChange) []api.ViewChanges
 
 // logChanges logs one line for each group of changes, oldest first.
 func logChanges(router *Router, changes []ViewChange) {
-	for _, g := range slices.Backward(GroupChanges(router.Members, changes)) {
+	for _, g := range slices.Backward(GroupChanges(changes)) {
 		slices.Sort(g.Shards)
 		router.log.Info("shard views changed", "reason", g.Reason, "leader", g.Leader, "backup", g.Backup,
 			"shards", slices.Compact(g.Shards), "at", g.At)

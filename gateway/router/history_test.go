@@ -7,18 +7,17 @@ import (
 	"time"
 
 	"tandem/shard"
-	"tandem/wire/proc"
 )
 
 func TestViewChangesAreLoggedInGroups(t *testing.T) {
 	log, changes := strings.Builder{}, []ViewChange{}
 	for i, s := range []int{7, 1, 4} {
 		at := time.Unix(0, 0).Add(time.Duration(i) * time.Millisecond)
-		changes = append(changes, ViewChange{at, s, shard.SyncedBack, shard.View{Leader: 0, Backup: 1}},
-			ViewChange{at, s, shard.HandedBack, shard.View{Leader: 1, Backup: 0}})
+		changes = append(changes, ViewChange{at, s, shard.SyncedBack, "a", "b"},
+			ViewChange{at, s, shard.HandedBack, "b", "a"})
 	}
 
-	router := &Router{Members: []proc.Member{{Name: "a"}, {Name: "b"}}, log: slog.New(slog.NewTextHandler(&log, nil))}
+	router := &Router{log: slog.New(slog.NewTextHandler(&log, nil))}
 	logChanges(router, changes)
 
 	lines := strings.Split(strings.TrimSpace(log.String()), "\n")

@@ -20,6 +20,7 @@ type Link struct {
 	name        string        // the node's name
 	tick        time.Duration // the interval at which the heartbeat advances
 	requests    chan request
+	retired     chan struct{} // closed when the node no longer has the number for which the link was started
 	viewReports chan<- viewReport
 }
 
@@ -37,9 +38,8 @@ type request struct {
 	records []wire.Record // the records of the partial list responses received so far
 }
 
-// replyTo identifies the operation of a Wave that sent a request, and the replica that the request went to (see
-// currentSide).
-type replyTo struct{ operation, side int }
+// replyTo identifies the operation of a Wave that sent a request, and the node that the request went to.
+type replyTo struct{ operation, node int }
 
 // reply is a node's response to a request, or the error that prevented a response.
 type reply struct {
@@ -59,7 +59,18 @@ func newLink(node string, tick time.Duration, viewReports chan<- viewReport) *Li
 		name:        node,
 		tick:        tick,
 		requests:    make(chan request, maxQueued),
+		retired:     make(chan struct{}),
 		viewReports: viewReports,
+	}
+}
+
+// isRetired reports whether a link must close its connection and stop dialing.
+func isRetired(link *Link) bool {
+	select {
+	case <-link.retired:
+		return true
+	default:
+		return false
 	}
 }
 
@@ -78,11 +89,16 @@ func nudge(links []*Link) {
 	}
 }
 
-// NodeStates returns the state of each node's connections. A node is up if any of its links is.
-func NodeStates(router *Router) []api.NodeHealth {
-	nodes := make([]api.NodeHealth, len(router.Members))
-	for i, links := range router.Links {
-		for _, link := range links {
+// NodeStates returns the state of the connections to each node of a set, for every possible node number. A node is up
+// if any of its links is.
+func NodeStates(router *Router, set *ViewSet) []api.NodeHealth {
+	nodes := make([]api.NodeHealth, len(set.Nodes))
+	for i, node := range set.Nodes {
+		if node.Links == nil {
+			nodes[i].Reason = node.Name + " " + notMemberText
+		}
+
+		for _, link := range node.Links {
 			state := api.NodeHealth{Reason: "its connection is busy"}
 			response := make(chan api.NodeHealth, 1)
 			select {

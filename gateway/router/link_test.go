@@ -232,22 +232,22 @@ func TestNudgeEndsRedialPause(t *testing.T) {
 	rejectUntil(link, errNotSent, over, link.Nudge) // hangs on failure
 }
 
-// loneRouter returns a router with a single link to address. The caller starts runLink.
+// loneRouter returns a router that knows only db-0, at address, and has a single link to it. The caller starts runLink.
 func loneRouter(address string, log slog.Handler) (*Router, *Link) {
 	link := testLink()
+	members := []proc.Member{{Name: "db-0", Address: address}}
 	mine := peer.FirstGreeting(shard.RoleGateway, "tandem", "", []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}},
 		24)
 	mine.Ring = shard.RingHash(mine.Names)
-	names := proc.NewNames(address, proc.AskNameServer)
-	go proc.RunNames(names)
-	router := &Router{greeting: mine, Names: []proc.Names{names},
+	set := ViewSet{Topology: shard.Topology{Roster: peer.FoundingRoster(members)},
+		Nodes: []Node{{Name: "db-0", Links: []*Link{link}}}, Changed: make(chan struct{})}
+	router := &Router{greeting: mine, Book: peer.OpenBook(nil, proc.AskNameServer),
 		Config: Config{Cluster: "tandem"}, Layout: shard.Layout{Nodes: 3, Shards: 24},
-		Members: []proc.Member{{Name: "db-0", Address: address}},
-		Links:   [][]*Link{{link}}, Views: NewViews(ViewSet{Changed: make(chan struct{})}),
+		Members: members, Views: NewViews(set),
 		clusterReports: make(chan clusterReport, 1),
 		viewReports:    make(chan viewReport, 1), outages: make(chan outage, 1),
 		gate: admission.NewGate(admission.Config{Nodes: 3}, metrics.New()), metrics: metrics.New(), log: slog.New(log)}
-	go mergeReports(router)
+	go mergeReports(router, map[string]int{})
 	go logOutages(router, time.Now())
 	return router, link
 }
@@ -260,7 +260,7 @@ func TestDialDoesNotBlockRequests(t *testing.T) {
 	}
 	defer listener.Close()
 	router, link := loneRouter(listener.Addr().String(), slog.DiscardHandler)
-	go runLink(router, 0, link)
+	go runLink(router, link)
 	for range 3 {
 		conn, err := listener.Accept() // a dial is now in progress
 		if err != nil {
@@ -282,7 +282,7 @@ func TestDialDoesNotBlockRequests(t *testing.T) {
 // A link that has only just started is not reported as unreachable, so requests keep retrying it.
 func TestNewLinkIsNotUnreachable(t *testing.T) {
 	router, link := loneRouter("127.0.0.1:1", slog.DiscardHandler)
-	go runLink(router, 0, link)
+	go runLink(router, link)
 	state := make(chan api.NodeHealth, 1)
 	link.State <- state
 	if s := <-state; s.Up || strings.Contains(s.Reason, UnreachableText) {

@@ -70,7 +70,8 @@ func ReadPage(router *Router, frames []NodeFrame, c ShardCounts, limit uint64, d
 		requested := frames[i].message
 		n := uint64(len(page.Records))
 		if page.Kind != wire.Page || page.Shard != requested.Shard || n > requested.Limit || page.Users < n {
-			return nil, 0, i, fmt.Errorf("%s did not return the requested page", router.Members[frames[i].node].Name)
+			node := router.Views.Load().Nodes[frames[i].node].Name
+			return nil, 0, i, fmt.Errorf("%s did not return the requested page", node)
 		}
 
 		total += page.Users - c.counts[requested.Shard]

@@ -13,7 +13,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/fake"
 	"tandem/shard"
-	"tandem/wire/proc"
+	"tandem/wire/peer"
 )
 
 // A link waits for a lookup that takes longer than a dial, reuses the last address while DNS is down, and follows a node
@@ -36,9 +36,8 @@ func TestLinkResolvesNodeName(t *testing.T) {
 	node.Listen(t, "127.0.0.1:0")
 	_, port, _ := net.SplitHostPort(node.Listener.Addr().String())
 	router, link := loneRouter("db-0.test:"+port, slog.DiscardHandler)
-	router.Names = []proc.Names{proc.NewNames("db-0.test:"+port, lookup)}
-	go proc.RunNames(router.Names[0])
-	go runLink(router, 0, link)
+	router.Book = peer.OpenBook(router.Members, lookup)
+	go runLink(router, link)
 	end := time.Now().Add(fake.Patience)
 	for again := 0; again < 3; { // several dials during one lookup
 		if time.Now().After(end) {

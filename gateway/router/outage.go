@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"tandem/shard"
 	"tandem/wire/peer"
 	"tandem/wire/proc"
 )
@@ -24,7 +25,7 @@ const (
 
 // outage reports a failed dial or the end of a connection.
 type outage struct {
-	node     int
+	node     string
 	kind     string // outageLost, outageUndecided, outageUnresolved or a shard.Misfit
 	err      error
 	lifetime time.Duration // how long the connection lasted; 0 for a failed dial
@@ -47,10 +48,14 @@ func outageKind(err error) string {
 
 // logOutages logs the outages that links report, forever. started is when the gateway started.
 func logOutages(router *Router, started time.Time) {
-	lastLogged := make([]outage, len(router.Members))
+	lastLogged := map[string]outage{}
 	for o := range router.outages {
-		if shouldLog(o, lastLogged[o.node], started) {
-			router.log.Warn("no connection to a node; retrying", "peer", router.Members[o.node].Name, "error", o.err)
+		set := router.Views.Load()
+		node := shard.SlotOf(set.Topology.Slots, o.node)
+		expected := node == shard.NoNode || !isMismatch(o) && IsStandby(set, node)
+
+		if !expected && shouldLog(o, lastLogged[o.node], started) {
+			router.log.Warn("no connection to a node; retrying", "peer", o.node, "error", o.err)
 			lastLogged[o.node] = o
 		}
 	}
@@ -71,6 +76,10 @@ func shouldLog(o, last outage, started time.Time) bool {
 		return true
 	}
 
-	isMismatch := o.kind != outageLost && o.kind != outageUndecided && o.kind != outageUnresolved
-	return isMismatch && sinceLast > mismatchLogInterval
+	return isMismatch(o) && sinceLast > mismatchLogInterval
+}
+
+// isMismatch reports whether an outage is a rejected handshake.
+func isMismatch(o outage) bool {
+	return o.kind != outageLost && o.kind != outageUndecided && o.kind != outageUnresolved
 }

@@ -23,7 +23,7 @@ import (
 func TestOutageIsLoggedOnce(t *testing.T) {
 	started := time.Unix(1e9, 0)
 	at := func(after time.Duration, node int, kind, text string, lifetime time.Duration) outage {
-		return outage{node, kind, errors.New(text), lifetime, started.Add(after)}
+		return outage{fmt.Sprint("db-", node), kind, errors.New(text), lifetime, started.Add(after)}
 	}
 	const minute, ms = time.Minute, time.Millisecond
 	ring := string(shard.OtherRing)
@@ -53,13 +53,14 @@ func TestOutageIsLoggedOnce(t *testing.T) {
 		{at(5*minute, 2, outageUndecided, "no cluster yet", 0), false},
 	}
 	want, log := []string{}, bytes.Buffer{}
-	router := &Router{Members: []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}},
+	roster := peer.FoundingRoster([]proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}})
+	router := &Router{Views: NewViews(ViewSet{Topology: shard.Topology{Roster: roster}}),
 		outages: make(chan outage, len(all)),
 		log:     slog.New(slog.NewTextHandler(&log, nil))}
 	for _, c := range all {
 		router.outages <- c.t
 		if c.logged {
-			want = append(want, fmt.Sprintf("peer=db-%d error=%q", c.t.node, c.t.err.Error()))
+			want = append(want, fmt.Sprintf("peer=%s error=%q", c.t.node, c.t.err.Error()))
 		}
 	}
 	close(router.outages)
@@ -98,9 +99,12 @@ func TestLossOfAllLinksIsLoggedOnce(t *testing.T) {
 	node.Listen(t, "127.0.0.1:0")
 	lone, link := loneRouter(node.Listener.Addr().String(), slog.DiscardHandler)
 	other, router, outages := testLink(), *lone, make(chan outage, 10000)
-	router.Links, router.outages = [][]*Link{{link, other}}, outages // bypass logOutages
-	go runLink(&router, 0, link)
-	go runLink(&router, 0, other)
+	router.outages = outages // bypass logOutages
+	set := CurrentViews(router.Views)
+	set.Nodes = []Node{{Name: "db-0", Links: []*Link{link, other}}}
+	router.Views.Store(&set)
+	go runLink(&router, link)
+	go runLink(&router, other)
 	awaitLinks(t, &router, 0, true)
 	for len(outages) > 0 {
 		<-outages // dials may have timed out on a slow machine
@@ -154,7 +158,7 @@ func TestFlappingNodeHasOneKindOfOutage(t *testing.T) {
 	router, link := loneRouter(listener.Addr().String(), slog.DiscardHandler)
 	outages, flapping := make(chan outage), *router
 	flapping.outages = outages // bypass logOutages
-	go runLink(&flapping, 0, link)
+	go runLink(&flapping, link)
 	for welcomed := 0; welcomed < 12; {
 		select {
 		case got := <-outages:

@@ -47,8 +47,9 @@ func TestLateResponseDoesNotReachNextRequest(t *testing.T) {
 	link := testLink()
 	var last *Wave
 	w := &Router{Config: Config{Deadline: ample, Try: time.Millisecond, SlowRequest: ample, Links: 1},
-		Views: NewViews(ViewSet{Views: []shard.View{{Leader: 0, Backup: 1}}}),
-		Links: [][]*Link{{link}, {link}}, Members: make([]proc.Member, 2), metrics: metrics.New()}
+		Views: NewViews(ViewSet{Views: []shard.View{{Leader: 0, Backup: 1}},
+			Nodes: []Node{{Links: []*Link{link}}, {Links: []*Link{link}}}}),
+		metrics: metrics.New()}
 	w.gate = admission.NewGate(admission.Config{Nodes: 2, Deadline: ample}, w.metrics)
 	go func() {
 		give := func(r request, id string) {

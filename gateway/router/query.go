@@ -23,15 +23,21 @@ type NodeFrame struct {
 // of that time, so that the caller can try other nodes twice.
 func queryNodes(router *Router, frames []NodeFrame, remaining time.Duration) (
 	responses []*wire.Message, failed int, err error) {
+	nodes := router.Views.Load().Nodes
 	replies := make([]chan reply, len(frames))
 	progress := make(chan struct{}, 1)
 	for i, f := range frames {
 		replies[i] = make(chan reply, 1)
-		links := router.Links[f.node]
+		links := nodes[f.node].Links
+		if links == nil {
+			replies[i] <- reply{err: notMemberError(nodes[f.node].Name)}
+			continue
+		}
+
 		select {
 		case links[len(links)-1].requests <- request{message: f.message, reply: replies[i], progress: progress}:
 		default:
-			replies[i] <- reply{err: queueFullError(router.Members[f.node].Name)}
+			replies[i] <- reply{err: queueFullError(nodes[f.node].Name)}
 		}
 	}
 
@@ -42,7 +48,7 @@ func queryNodes(router *Router, frames []NodeFrame, remaining time.Duration) (
 	defer deadline.Stop()
 
 	for i, f := range frames {
-		node := router.Members[f.node].Name
+		node := nodes[f.node].Name
 
 		var got reply
 		for !isReply(got) {
@@ -85,11 +91,11 @@ type Exclusions struct {
 }
 
 // NewExclusions returns an empty set of exclusions.
-func NewExclusions(l shard.Layout) Exclusions {
+func NewExclusions() Exclusions {
 	return Exclusions{
-		unresponsive: make([]bool, l.Nodes),
-		unreachable:  make([]bool, l.Nodes),
-		split:        make([]bool, l.Nodes),
+		unresponsive: make([]bool, shard.MaxNodes),
+		unreachable:  make([]bool, shard.MaxNodes),
+		split:        make([]bool, shard.MaxNodes),
 		rejected:     map[[2]int]bool{},
 		stuck:        map[[2]int]bool{},
 	}

@@ -51,9 +51,14 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, quit <-chan str
 				// Replace the node's clock reading by its offset from the gateway's clock. Network delay can only make
 				// the offset too small, so a deadline converted to the node's clock errs on the early side (rule R18).
 				m.Clock -= proc.Clock()
-			case wire.Views:
+			case wire.Views, wire.Cluster: // both use one channel, so that views never overtake their topology
+				report := viewReport{node: link.name, incarnation: s.incarnation, views: m.Views}
+				if m.Kind == wire.Cluster {
+					report.topology = m
+				}
+
 				select {
-				case link.viewReports <- viewReport{node: link.name, incarnation: s.incarnation, views: m.Views}:
+				case link.viewReports <- report:
 				case <-quit:
 					return
 				}

@@ -69,6 +69,8 @@ const (
 	busyBackoff      = 30 * time.Millisecond // added to the pause if the node is busy and the retry budget is used up
 )
 
+const replicasPerShard = 2
+
 // retryState says which node an operation tries, and when.
 type retryState struct {
 	view    shard.View // the newest view seen
@@ -87,7 +89,10 @@ type retryState struct {
 // After a failure, attempts usually alternate between the two replicas, because the gateway cannot tell whether only
 // its connection to the leader failed, or the leader is dead and the backup is about to take over.
 func planRetry(retry retryState, view shard.View, failed failure, now int64) retryState {
-	newer := view.Epoch > retry.view.Epoch
+	// Epochs do not order the views if the operation began with a guess (see mergeViews), or in another cluster. A node
+	// without a replica of the shard is a sign of that.
+	replaced := view != retry.view && (view.Epoch == retry.view.Epoch || failed == notHere)
+	newer := view.Epoch > retry.view.Epoch || replaced
 	moved := newer && view.Leader != retry.node
 	if newer {
 		retry.view = view
@@ -119,8 +124,10 @@ func planRetry(retry retryState, view shard.View, failed failure, now int64) ret
 		retry.node = view.Leader
 	case retry.node == retry.view.Leader && (failed == busy || failed == overdue || failed == ambiguous):
 		pause = unavailablePause // stay with the leader: it is alive, and the backup would only forward to it
+	case retry.node != retry.view.Leader:
+		retry.node = retry.view.Leader
 	case !newer:
-		retry.node = retry.view.Leader + retry.view.Backup - retry.node // the other replica
+		retry.node = retry.view.Backup
 	}
 
 	// Choose the pause.

@@ -32,15 +32,14 @@ type Config struct {
 type Router struct {
 	Config  Config
 	Layout  shard.Layout
-	Members []proc.Member
+	Members []proc.Member            // the --nodes setting; the current nodes are in Views
 	Book    peer.Book                // chooses the address at which to dial a node
-	Names   []proc.Names             // by node: the resolver of the node's address
-	Links   [][]*Link                // by node
 	Views   *atomic.Pointer[ViewSet] // written only by mergeReports
 
-	greeting       shard.Greeting // what the gateway sends in handshakes; connect adds the incarnation
+	greeting       shard.Greeting // what the gateway sends in handshakes; connect adds the incarnation and the roster
 	viewReports    chan viewReport
 	clusterReports chan clusterReport
+	endedLinks     chan string // the node's name, for each retired link that has stopped dialing
 	outages        chan outage
 	certs          certs.Source
 	gate           *admission.Gate // has the retry budget and the number of requests in flight
@@ -51,14 +50,13 @@ type Router struct {
 // Start connects to the nodes in the background. Its goroutines run until the process exits.
 func Start(c Config, members []proc.Member, layout shard.Layout, source certs.Source, gate *admission.Gate,
 	m metrics.Metrics, log *slog.Logger) *Router {
-	topology := shard.FoundingTopology(layout, peer.FoundingRoster(members).Slots)
 	router := &Router{
-		Book:           peer.OpenBook(members, proc.AskNameServer),
 		Config:         c,
 		Layout:         layout,
 		Members:        members,
-		Links:          make([][]*Link, len(members)),
-		Views:          NewViews(ViewSet{Views: initialViews(layout), Topology: topology, Changed: make(chan struct{})}),
+		Book:           peer.OpenBook(members, proc.AskNameServer),
+		Views:          NewViews(ViewSet{Changed: make(chan struct{})}),
+		endedLinks:     make(chan string),
 		greeting:       peer.FirstGreeting(shard.RoleGateway, c.Cluster, c.Listen, members, layout.Shards),
 		viewReports:    make(chan viewReport, len(members)),
 		clusterReports: make(chan clusterReport, len(members)),
@@ -75,24 +73,12 @@ func Start(c Config, members []proc.Member, layout shard.Layout, source certs.So
 		m.Retries.WithLabelValues(string(reason)) // export the series as 0 before the first retry
 	}
 
-	tick := max(c.Silence/silenceTicks, time.Millisecond)
-	for node, member := range members {
-		names := proc.NewNames(member.Address, proc.AskNameServer)
-		router.Names = append(router.Names, names)
-		go proc.RunNames(names)
+	running := map[string]int{}
+	topology := shard.FoundingTopology(layout, peer.FoundingRoster(members).Slots)
+	publishNodes(router, ViewSet{Views: initialViews(layout), Topology: topology}, running)
 
-		for range c.Links {
-			router.Links[node] = append(router.Links[node], newLink(member.Name, tick, router.viewReports))
-		}
-	}
-
-	go mergeReports(router)
+	go mergeReports(router, running)
 	go logOutages(router, time.Now())
-	for node, links := range router.Links {
-		for _, link := range links {
-			go runLink(router, node, link)
-		}
-	}
 
 	return router
 }

@@ -78,7 +78,7 @@ func serveLink(router *Router, link *Link, s session) error {
 		case response := <-link.State:
 			response <- api.NodeHealth{Up: true, FailingChecks: s.failingChecks}
 
-		case <-s.views.Changed: // the gateway may have switched clusters, which the end of the loop checks
+		case <-s.views.Changed: // the end of the loop checks whether the node is still wanted
 
 		case <-link.Nudge:
 			ping = beat.awaiting == 0
@@ -108,10 +108,14 @@ func serveLink(router *Router, link *Link, s session) error {
 			wakeDue = time.After(wakeInterval)
 		}
 
-		// Before every socket write, check that the gateway still serves this node's cluster.
+		// Before every socket write, check that the gateway still serves this node's cluster, and that the node
+		// still has its number.
 		s.views = router.Views.Load()
 		if err == nil && s.views.Cluster != s.incarnation {
 			err = errors.New("the gateway switched to another cluster")
+		}
+		if err == nil && isRetired(link) {
+			err = errRetired
 		}
 
 		if err == nil && len(frames) > 0 {

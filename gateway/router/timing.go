@@ -3,6 +3,7 @@ package router
 import (
 	"time"
 
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -13,7 +14,8 @@ type Timing struct {
 	Duration  int64
 	Attempts  int
 	Responded bool
-	Node      int     // the node that responded, if any
+	Node      string  // the node that responded, if any
+	Peer      string  // the node with the other replica of the shard; "" if Node has lost its own since
 	LastError error   // why earlier attempts failed; ErrNotAttempted if none did
 	Phases    []Phase // in order
 }
@@ -68,9 +70,9 @@ func TotalTime(phases []Phase) int64 {
 
 // finishTiming records the number of attempts of a finished operation. It returns the complete timing if the operation
 // was slow, failed or is traced, and nil otherwise.
-func finishTiming(router *Router, op *Operation) *Timing {
+func finishTiming(router *Router, set *ViewSet, op *Operation) *Timing {
 	response := op.Outcome.Message
-	attempts := op.sent[0] + op.sent[1]
+	attempts := op.sent
 	router.metrics.Attempts.Observe(float64(attempts))
 	if response != nil && op.timing.Duration < int64(router.Config.SlowRequest) && !router.Config.Traced {
 		return nil
@@ -78,7 +80,6 @@ func finishTiming(router *Router, op *Operation) *Timing {
 
 	t := op.timing // t.Phases so far has one phase for each attempt that was retried
 	t.Attempts = attempts
-	t.Node = op.Outcome.node
 	t.Responded = response != nil
 
 	if response == nil {
@@ -91,6 +92,11 @@ func finishTiming(router *Router, op *Operation) *Timing {
 		}
 		t.Phases = append(t.Phases, Phase{name, t.Duration - TotalTime(t.Phases)})
 		return &t
+	}
+
+	t.Node = set.Nodes[op.Outcome.node].Name
+	if other := shard.PeerIn(op.retry.view, op.Outcome.node); other != shard.NoNode {
+		t.Peer = set.Nodes[other].Name
 	}
 
 	// If the response is to an earlier attempt, drop the phases that ended after that attempt was written.

@@ -11,12 +11,12 @@ import (
 
 func TestResponseToEarlierAttemptDropsLaterPhases(t *testing.T) {
 	op := &Operation{progress: progress{
-		sent:    [2]int{2, 1},
+		sent:    3,
 		timing:  Timing{LastError: errors.New("timeout"), Phases: []Phase{{"silence", 50}, {"connection", 20}}},
 		Outcome: Outcome{Message: &wire.Message{At: 60, Times: []uint64{0, 0, 0, 1}}},
 	}}
 
-	got := finishTiming(&Router{metrics: metrics.New()}, op).Phases
+	got := finishTiming(&Router{metrics: metrics.New()}, &ViewSet{Nodes: make([]Node, 1)}, op).Phases
 	got[len(got)-1].Duration = 0 // the remainder
 	want := []Phase{{"silence", 50}, {PhaseGateway, 10}, {"queue", 0}, {"read", 0}, {"backup", 0}, {"disk", 1000},
 		{phaseLink, 0}}

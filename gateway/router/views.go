@@ -1,14 +1,17 @@
 package router
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/peer"
 )
 
 // errInvalidViews marks views that do not fit the cluster's layout.
@@ -21,20 +24,26 @@ type ViewSet struct {
 	History []ViewChange // the view changes since the first report, oldest first
 
 	// Topology is always filled in. It follows from --nodes until a node reports a higher revision.
-	Topology shard.Topology
+	Topology   shard.Topology
+	rosterOnly bool // a handshake has replaced Topology.Roster, and the rest of that revision has not arrived yet
+
+	// Nodes has an element for every possible node number. Views can name an empty slot for a moment, because a node
+	// sends its topology before its views.
+	Nodes []Node
 
 	Cluster  [16]byte // the incarnation (UUID) of the served cluster; zero until one is chosen
 	Reported string   // the incarnation that each node reported, as text for logs and errors
 	Late     bool     // majorityTimeout has passed, so the gateway no longer waits for a majority of the nodes
 
-	Changed chan struct{} // closed when a set with different Views, Cluster or Reported has been published
+	Changed chan struct{} // closed when a set with different Views, Topology, Cluster or Reported has been published
 }
 
-// viewReport passes a node's views from its link to mergeReports.
+// viewReport passes a node's views, or its cluster frame, from its link to mergeReports.
 type viewReport struct {
 	node        string
 	incarnation [16]byte
 	views       []wire.View
+	topology    *wire.Message // a cluster frame; nil in a report of views
 }
 
 // NewViews returns a value for Router.Views that starts with the given set.
@@ -69,9 +78,10 @@ func initialViews(l shard.Layout) []shard.View {
 	return views
 }
 
-// mergeReports merges the incarnations and views that nodes report into the view set, forever.
-func mergeReports(router *Router) {
-	incarnations := make([][16]byte, len(router.Members))
+// mergeReports merges the incarnations, topologies and views that nodes report into the view set, forever. It takes
+// over running from the first call of publishNodes.
+func mergeReports(router *Router, running map[string]int) {
+	handshakes := map[string]clusterReport{}
 	majorityTimer := time.NewTimer(majorityTimeout)
 	late := false
 
@@ -82,18 +92,38 @@ func mergeReports(router *Router) {
 	var lastWarning time.Time
 
 	for {
+		old := router.Views.Load()
+
 		select {
 		case report := <-router.clusterReports:
-			incarnations[report.node] = report.incarnation
-			updateCluster(router, incarnations, late)
+			handshakes[report.node] = report
+			if set := chooseCluster(router, handshakes, late); isChoiceChanged(old, &set) {
+				publishNodes(router, set, running)
+				announceCluster(router, old, handshakes)
+			}
 			report.done <- struct{}{}
 
 		case <-majorityTimer.C:
 			late = true
-			updateCluster(router, incarnations, late)
+			publishNodes(router, chooseCluster(router, handshakes, late), running)
+			announceCluster(router, old, handshakes)
+
+		case name := <-router.endedLinks:
+			countEndedLink(router, running, name)
 
 		case report := <-router.viewReports:
-			changes, err := updateViews(router, report)
+			var changes []ViewChange
+			var err error
+			if report.topology == nil {
+				changes, err = updateViews(router, report)
+			} else if isNewTopology(old, report.incarnation, report.topology) {
+				set := *old
+				set.rosterOnly = false
+				set.Topology, err = peer.TopologyOf(report.topology, router.Layout.Shards)
+				if err = cmp.Or(err, checkRoster(set.Topology.Roster)); err == nil {
+					publishNodes(router, set, running)
+				}
+			}
 			if err != nil && time.Since(lastWarning) > minLogInterval {
 				router.log.Warn("ignoring a node's views", "peer", report.node, "error", err)
 				lastWarning = time.Now()
@@ -112,6 +142,13 @@ func mergeReports(router *Router) {
 			unlogged = nil
 			logDue = nil
 		}
+
+		// A node that has left has no vote, and neither has a later node of the same name until it responds.
+		topology := &router.Views.Load().Topology
+		maps.DeleteFunc(handshakes, func(name string, _ clusterReport) bool {
+			return shard.SlotOf(topology.Slots, name) == shard.NoNode
+		})
+		logNodes(router, &old.Topology, topology)
 	}
 }
 
@@ -124,7 +161,7 @@ func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
 		return nil, nil
 	}
 
-	views, changed, err := mergeViews(router.Layout, old.Views, report.views)
+	views, changed, err := mergeViews(router.Layout, old, report.views)
 	if err != nil {
 		return nil, err
 	}
@@ -133,8 +170,10 @@ func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
 	if old.Heard { // skip the first report, whose changes happened before this gateway connected
 		now := time.Now()
 		for _, s := range changed {
-			change := shard.ChangeOf(router.Layout, s, old.Views[s], views[s])
-			changes = append(changes, ViewChange{At: now, Shard: s, Change: change, View: views[s]})
+			v := views[s]
+			change := shard.ChangeToward(old.Topology.Targets[s][0], old.Views[s], v)
+			changes = append(changes, ViewChange{At: now, Shard: s, Change: change,
+				Leader: old.Nodes[v.Leader].Name, Backup: old.Nodes[v.Backup].Name})
 		}
 	}
 
@@ -144,39 +183,52 @@ func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
 	set.History = extendHistory(old.History, changes)
 	publishViews(router, set, len(changed) > 0)
 
-	involved := make([]bool, router.Layout.Nodes)
+	var involved [shard.MaxNodes]bool
 	for _, s := range changed {
 		involved[views[s].Leader] = true
 		involved[views[s].Backup] = true
 	}
 	for node := range involved {
 		if involved[node] {
-			nudge(router.Links[node])
+			nudge(set.Nodes[node].Links)
 		}
 	}
 
 	return changes, nil
 }
 
-// mergeViews merges reported into old, keeping the view with the higher epoch for each shard. It returns the result and
-// the shards that changed; if none changed, or on an error, the result is old itself. A reported view that is older
-// than the known one is not an error, because nodes learn of changes at different times.
-func mergeViews(l shard.Layout, old []shard.View, reported []wire.View) (views []shard.View, changed []int, err error) {
+// mergeViews merges reported into the views of set, keeping the view with the higher epoch for each shard. It returns
+// the result and the shards that changed; if none changed, or on an error, the result is set.Views itself. A reported
+// view that is older than the known one is not an error, because nodes learn of changes at different times.
+func mergeViews(l shard.Layout, set *ViewSet, reported []wire.View) (views []shard.View, changed []int, err error) {
+	old := set.Views
 	if len(reported) != l.Shards {
 		return old, nil, fmt.Errorf("%w: expected %d shards, found %d", errInvalidViews, l.Shards, len(reported))
 	}
+
+	// Once the nodes have changed, --nodes need not list the founders. The views derived from it are then mere guesses,
+	// which the first report replaces even if the epochs are equal.
+	resized := set.Topology.Revision > 0
+	guessed := resized && !set.Heard
+	slots := set.Topology.Slots
 
 	views = old
 	for s, v := range reported {
 		first, second := shard.Pair(l, s)
 		straight := v.Leader == uint64(first) && v.Backup == uint64(second)
 		swapped := v.Leader == uint64(second) && v.Backup == uint64(first)
-		if !straight && !swapped {
+		if !resized && !straight && !swapped {
 			return old, nil, fmt.Errorf("%w: shard %d: expected nodes %d and %d as its replicas, found leader %d and backup %d",
 				errInvalidViews, s, first, second, v.Leader, v.Backup)
 		}
-		if v.Epoch <= old[s].Epoch {
-			continue
+		if v.Epoch <= old[s].Epoch && !guessed {
+			continue // an old view may name a node that has left since
+		}
+
+		leader, backup := shard.SlotAt(slots, int(v.Leader)), shard.SlotAt(slots, int(v.Backup))
+		if resized && (v.Leader == v.Backup || leader.Status == shard.SlotEmpty || backup.Status == shard.SlotEmpty) {
+			return old, nil, fmt.Errorf("%w: shard %d: expected two of the cluster's nodes, found leader %d and backup %d",
+				errInvalidViews, s, v.Leader, v.Backup)
 		}
 
 		if len(changed) == 0 {

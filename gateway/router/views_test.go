@@ -37,9 +37,9 @@ func TestViewsOfAnotherClusterAreIgnored(t *testing.T) {
 		foreign[s].Epoch = 99
 	}
 	own[0].Epoch = 2
-	router.viewReports <- viewReport{"db-1", [16]byte{9}, foreign}
-	router.viewReports <- viewReport{"db-1", [16]byte{}, foreign}
-	router.viewReports <- viewReport{"db-0", [16]byte{1}, own}
+	router.viewReports <- viewReport{"db-1", [16]byte{9}, foreign, nil}
+	router.viewReports <- viewReport{"db-1", [16]byte{}, foreign, nil}
+	router.viewReports <- viewReport{"db-0", [16]byte{1}, own, nil}
 	for end := time.Now().Add(fake.Patience); CurrentViews(router.Views).Views[0].Epoch < 2; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("the views of the served cluster were not merged")
@@ -63,13 +63,13 @@ func TestMergeViews(t *testing.T) {
 			t.Errorf("%s: got views %v, changed %v, error %v; want the old views unchanged", what, views, changed, err)
 		}
 	}
-	views, changed, err := mergeViews(l, old, fake.WireViews(old))
+	views, changed, err := mergeViews(l, &ViewSet{Views: old}, fake.WireViews(old))
 	same("nothing new", views, changed, err)
 	reported := fake.WireViews(old)
 	reported[2].Epoch, reported[2].InSync = 4, false
 	reported[4].Epoch, reported[4].Leader, reported[4].Backup = 2, reported[4].Backup, reported[4].Leader
 	reported[5].InSync = false // ignored, because the epoch is unchanged
-	views, changed, err = mergeViews(l, old, reported)
+	views, changed, err = mergeViews(l, &ViewSet{Views: old}, reported)
 	if err != nil || !slices.Equal(changed, []int{2, 4}) || views[2] != (shard.View{Epoch: 4, Leader: old[2].Leader,
 		Backup: old[2].Backup}) ||
 		views[4] != (shard.View{Epoch: 2, Leader: old[4].Backup, Backup: old[4].Leader, InSync: true}) ||
@@ -84,7 +84,7 @@ func TestMergeViews(t *testing.T) {
 		"leader is also backup":    func(all []wire.View) []wire.View { all[5].Backup = all[5].Leader; return all },
 		"node index overflows int": func(all []wire.View) []wire.View { all[5].Leader += 1 << 63; return all },
 	} {
-		views, changed, err := mergeViews(l, old, spoil(slices.Clone(reported)))
+		views, changed, err := mergeViews(l, &ViewSet{Views: old}, spoil(slices.Clone(reported)))
 		same(what, views, changed, err)
 		if !errors.Is(err, errInvalidViews) {
 			t.Errorf("%s: got error %v, want errInvalidViews", what, err)

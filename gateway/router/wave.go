@@ -27,12 +27,17 @@ type Operation struct {
 	progress
 }
 
-// progress is the part of an Operation that Do resets and updates. The arrays are indexed by side: 0 for the replica
-// that was the leader at the start, 1 for the other.
+// nodeTally counts an operation's attempts at one node.
+type nodeTally struct {
+	sent    uint8 // only chooses the next link, so it may wrap around
+	pending uint8
+}
+
+// progress is the part of an Operation that Do resets and updates.
 type progress struct {
-	nodes   [2]int
-	sent    [2]int // number of attempts
-	pending [2]int // number of attempts without a reply
+	sent    int                       // number of attempts
+	pending int                       // number of attempts without a reply
+	byNode  [shard.MaxNodes]nodeTally // the shard may move to any node while the operation runs
 
 	retry     retryState
 	open      []attempt // attempts that a node may have started, or may still start
@@ -65,7 +70,7 @@ func NextWave(last *Wave, n int) *Wave {
 
 	return &Wave{
 		Operations: make([]Operation, n),
-		replies:    make(chan reply, 2*MaxAttemptsPerNode*n),
+		replies:    make(chan reply, maxPendingAttempts*n),
 		timer:      time.NewTimer(time.Hour),
 	}
 }
@@ -100,19 +105,20 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 			// Find out whether the current attempt has failed.
 			failed := none
 			if isReply(got) && got.to.operation == i {
-				side := got.to.side
-				op.pending[side]--
+				node := got.to.node
+				op.pending--
+				op.byNode[node].pending--
 
 				var accepted bool
 				op.open, accepted = acceptReply(op.open, got, op.Message.Kind == wire.Write)
 				if accepted {
-					op.Outcome = Outcome{Message: got.message, TagSuffix: got.tagSuffix, node: op.nodes[side]}
+					op.Outcome = Outcome{Message: got.message, TagSuffix: got.tagSuffix, node: node}
 				} else {
-					kind, cause := classifyReply(got, router.Members[op.nodes[side]].Name)
-					failed = recordFailure(op, kind, cause, side)
+					kind, cause := classifyReply(got, set.Nodes[node].Name)
+					failed = recordFailure(op, kind, cause, node)
 				}
 			} else if isTimedOut(op, now, deadline) {
-				failed = recordTimeout(op, router.Members[op.retry.node].Name, now, deadline)
+				failed = recordTimeout(op, set.Nodes[op.retry.node].Name, now, deadline)
 			}
 
 			// Plan the next attempt. If the retry budget is used up, give a slow or busy node more time before
@@ -130,22 +136,22 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 			}
 
 			// Give up at the deadline, or earlier if both replicas have long been unreachable or unable to serve.
-			if !isFinished(op) && (now >= deadline || op.retry.persistent >= len(op.nodes)) {
+			if !isFinished(op) && (now >= deadline || op.retry.persistent >= replicasPerShard) {
 				op.Outcome.Err = FailureError(now >= deadline, op.timing.LastError)
 				op.Outcome.UncertainAttempts = uncertainAttempts(op)
 			}
 
 			if isFinished(op) {
 				op.timing.Duration = now - began
-				op.Outcome.Timing = finishTiming(router, op)
-				w.shared = w.shared || op.pending != [2]int{} || op.Outcome.Timing != nil
+				op.Outcome.Timing = finishTiming(router, set, op)
+				w.shared = w.shared || op.pending > 0 || op.Outcome.Timing != nil
 				unfinished--
 				continue
 			}
 
 			if !op.retry.waiting && op.retry.due <= now {
 				startBy := min(deadline, now+int64(router.Config.Try-attemptMargin))
-				sendAttempt(router, w, i, attempt{sent: now, startBy: startBy})
+				sendAttempt(router, set, w, i, attempt{sent: now, startBy: startBy})
 			}
 			wakeAt = min(wakeAt, op.retry.due)
 		}
@@ -180,7 +186,6 @@ func resetOperations(ops []Operation, views []shard.View, began, now int64) {
 		op := &ops[i]
 		view := views[op.Message.Shard]
 		op.progress = progress{
-			nodes:  [2]int{view.Leader, view.Backup},
 			retry:  retryState{view: view, node: view.Leader, due: now},
 			open:   op.open[:0],
 			timing: Timing{Message: &op.Message, Start: began, LastError: ErrNotAttempted},

@@ -15,7 +15,7 @@ import (
 func AwaitLinks(t testing.TB, r *router.Router, node int, up bool) {
 	t.Helper()
 	deadline := time.Now().Add(fake.Patience)
-	for !allLinksAre(r.Links[node], up) {
+	for !allLinksAre(r.Views.Load().Nodes[node].Links, up) {
 		if time.Now().After(deadline) {
 			t.Fatalf("the connections to node %d did not reach up = %v within %v", node, up, fake.Patience)
 		}
@@ -31,14 +31,14 @@ func allLinksAre(links []*router.Link, up bool) bool {
 			return false
 		}
 	}
-	return true
+	return links != nil || !up
 }
 
 // ParkLinks blocks a router's links forever, with a state query whose response is never received. Links cannot be
 // stopped, so those of a finished test would otherwise keep dialing and take CPU time from later tests.
 func ParkLinks(r *router.Router) {
-	for _, links := range r.Links {
-		for _, link := range links {
+	for _, node := range r.Views.Load().Nodes {
+		for _, link := range node.Links {
 			go func() { link.State <- make(chan api.NodeHealth) }()
 		}
 	}

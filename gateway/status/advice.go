@@ -19,6 +19,10 @@ const (
 
 	replacedAdvice = "stop the node with that store, move its data directory away, and start it with an empty one"
 
+	// notListed is how shard.Fits describes a node that was drained, or was started with --join and not added yet.
+	notListed       = "is not one of the cluster's nodes"
+	notListedAdvice = "if that node was drained, stop it; if it is new, add it with `tandem nodes add`"
+
 	layoutAdvice = "use the same --nodes, --shards and --cluster on both sides; a data directory keeps the values of " +
 		"its first start, so a node that started with wrong ones also needs an empty directory"
 )
@@ -54,8 +58,13 @@ var mismatchActions = []struct {
 // isMajorityLost reports whether so many nodes have a data directory that is not a cluster member that the remaining
 // nodes cannot elect a Raft leader. Without a Raft leader, the non-members can never rejoin.
 func isMajorityLost(nodes []api.NodeOverview) bool {
-	nonMembers := 0
+	voters, nonMembers := 0, 0
 	for _, n := range nodes {
+		if n.State == stateStandby {
+			continue
+		}
+
+		voters++
 		for _, c := range n.FailingChecks {
 			nonMember := strings.Contains(c.Reason, shard.NoMember) || strings.Contains(c.Reason, shard.StoreReplaced)
 			if c.Name == "views" && nonMember {
@@ -64,7 +73,7 @@ func isMajorityLost(nodes []api.NodeOverview) bool {
 		}
 	}
 
-	return nonMembers > 0 && 2*nonMembers >= len(nodes)
+	return nonMembers > 0 && 2*nonMembers >= voters
 }
 
 // checkAction returns the advice for a failing check of a node. down says whether any shard is unserved.
@@ -98,7 +107,14 @@ func checkAction(o *api.Overview, node string, c api.CheckResult, majorityLost, 
 	}
 
 	var actions []string
+	unlisted := strings.Count(c.Reason, notListed)
+	if unlisted > 0 {
+		actions = append(actions, notListedAdvice)
+	}
 	for _, m := range mismatchActions {
+		if m.mismatch == shard.OtherName && strings.Count(c.Reason, ": "+string(m.mismatch)+": ") <= unlisted {
+			continue
+		}
 		if strings.Contains(c.Reason, ": "+string(m.mismatch)+": ") && !slices.Contains(actions, m.action) {
 			actions = append(actions, m.action)
 		}
@@ -121,6 +137,8 @@ func nodeAction(n api.NodeOverview, down bool) string {
 		return "wait a moment; if this persists, its log says more"
 	case down:
 		return restart
+	case n.Membership == shard.SlotStatusNames[shard.SlotLeaving]:
+		return "it is being drained, so wait until its replicas have been rebuilt on other nodes, or start it again"
 	}
 	return restart + "; its shards have one copy until then"
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"tandem/gateway/api"
+	"tandem/shard"
 )
 
 // minFreeDisk is the fraction of a node's disk that must be free; less is reported as a problem.
@@ -46,7 +47,11 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 
 	var builds []string
 	for _, n := range o.Nodes {
-		if n.State != stateLive {
+		if n.State == stateStandby && n.Membership == shard.SlotStatusNames[shard.SlotLeaving] {
+			continue // neither its disk nor its build matters any more
+		}
+
+		if n.State != stateLive && n.State != stateStandby {
 			findings = append(findings, degraded(n.Name+" is "+n.State+": "+n.Reason, nodeAction(n, down)))
 		}
 		for _, check := range n.FailingChecks {

@@ -7,6 +7,9 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/cli"
+	"tandem/gateway/router"
+	"tandem/shard"
+	"tandem/wire/peer"
 	"tandem/wire/proc"
 )
 
@@ -32,7 +35,8 @@ func TestStatusShowsTheTimeOnOneReplica(t *testing.T) {
 			}
 		}
 
-		o := api.Overview{Nodes: describeNodes(members, make([]api.NodeHealth, 3), reports)}
+		set := &router.ViewSet{Topology: shard.Topology{Roster: peer.FoundingRoster(members)}}
+		o := api.Overview{Nodes: describeNodes(set, make([]api.NodeHealth, 3), reports)}
 		o.OneReplica = clusterOneReplica(o.Nodes)
 		if o.Nodes[0].OneReplica != nil {
 			t.Errorf("%s: got %+v for a node without the counter, want nil", name, o.Nodes[0].OneReplica)

@@ -20,52 +20,64 @@ const (
 	stateLive    = "live"
 	stateSuspect = "suspect" // the node is not ready, or either its link or its text port does not work
 	stateDead    = "dead"    // neither the node's link nor its text port works
+
+	// stateStandby replaces the other states for a joining or leaving node that leads and backs no shard, unless
+	// something is wrong that keeps a joining node from receiving replicas.
+	stateStandby = "standby"
 )
 
 // buildOverview queries the nodes and describes the cluster. The caller adds the parts that depend on earlier
 // overviews: request rates, moving shards and findings.
 func buildOverview(monitor *Monitor) api.Overview {
-	members := monitor.router.Members
-	set := router.CurrentViews(monitor.router.Views)
-	links := router.NodeStates(monitor.router)
+	set := monitor.router.Views.Load()
+	links := router.NodeStates(monitor.router, set)
 	o := api.Overview{At: time.Now(), Build: proc.Build()}
-	reports := queryNodes(monitor)
+	reports := queryNodes(monitor, set.Topology.Slots)
 
-	o.Exposures = listExposures(monitor, reports)
-	o.Nodes = describeNodes(members, links, reports)
+	o.Exposures = listExposures(monitor, set.Topology.Slots, reports)
+	o.Nodes = describeNodes(set, links, reports)
 	o.OneReplica = clusterOneReplica(o.Nodes)
-	o.Shards = describeShards(members, set.Views, links, reports)
+	o.Shards = describeShards(set, links, reports)
 	for i := range o.Nodes {
 		addRepairProgress(&o.Nodes[i], o.Shards, reports)
+
+		node := shard.SlotOf(set.Topology.Slots, o.Nodes[i].Name)
+		if router.IsStandby(set, node) {
+			markStandby(&o.Nodes[i], links[node])
+		}
 	}
 
-	changes := router.GroupChanges(members, set.History)
+	changes := router.GroupChanges(set.History)
 	o.Changes = changes[:min(len(changes), maxChanges)]
 
 	return o
 }
 
 // listExposures lists what unauthenticated clients could do to this gateway and to each node.
-func listExposures(monitor *Monitor, reports []nodeReport) []string {
+func listExposures(monitor *Monitor, slots []shard.Slot, reports []nodeReport) []string {
 	exposures := []string{}
 	if monitor.exposure != "" {
 		exposures = append(exposures, "this gateway: "+monitor.exposure)
 	}
-	for i, member := range monitor.router.Members {
+	for i, slot := range slots {
 		if open := reports[i].Status.TLS.Open; open != "" {
-			exposures = append(exposures, member.Name+": "+open)
+			exposures = append(exposures, slot.Name+": "+open)
 		}
 	}
 	return exposures
 }
 
 // describeNodes combines the state of each node's links with its report.
-func describeNodes(members []proc.Member, links []api.NodeHealth, reports []nodeReport) []api.NodeOverview {
+func describeNodes(set *router.ViewSet, links []api.NodeHealth, reports []nodeReport) []api.NodeOverview {
 	var nodes []api.NodeOverview
-	for i, member := range members {
+	for i, slot := range set.Topology.Slots {
+		if slot.Status == shard.SlotEmpty {
+			continue
+		}
+
 		report := reports[i]
 		n := api.NodeOverview{
-			Name:          member.Name,
+			Name:          slot.Name,
 			State:         stateSuspect,
 			Build:         report.Status.Build,
 			Leads:         report.Status.Leads,
@@ -73,6 +85,9 @@ func describeNodes(members []proc.Member, links []api.NodeHealth, reports []node
 			Disk:          report.Status.Disk,
 			FailingChecks: []api.CheckResult{},
 			OneReplica:    report.Status.OneReplica,
+		}
+		if slot.Status != shard.SlotActive {
+			n.Membership = shard.SlotStatusNames[slot.Status]
 		}
 		for _, check := range report.Status.Checks {
 			if !check.OK {
@@ -98,6 +113,27 @@ func describeNodes(members []proc.Member, links []api.NodeHealth, reports []node
 	return nodes
 }
 
+// markStandby removes from the description of a node without replicas what is normal for such a node: it may be
+// stopped, may not be a member, and serves nothing. A leaving node is not needed again, so none of its faults matter.
+func markStandby(n *api.NodeOverview, link api.NodeHealth) {
+	leaving := n.Membership == shard.SlotStatusNames[shard.SlotLeaving]
+	n.FailingChecks = slices.DeleteFunc(n.FailingChecks, func(c api.CheckResult) bool {
+		return leaving || c.Name == "data" || c.Name == "views" || c.Name == "shards"
+	})
+
+	switch {
+	case leaving:
+		n.Reason = "it has no replicas left"
+	case link.Mismatch != "" || len(n.FailingChecks) > 0:
+		return
+	case n.State == stateDead:
+		n.Reason = "waiting for it to start: " + n.Reason
+	default:
+		n.Reason = "it has no replicas yet"
+	}
+	n.State = stateStandby
+}
+
 // clusterOneReplica returns how long shards have run on a single replica, according to the node that has observed the
 // cluster the longest, or nil if no node reports that time. Every node measures the whole cluster, so the nodes'
 // figures must not be added up.
@@ -118,19 +154,21 @@ func clusterOneReplica(nodes []api.NodeOverview) *api.OneReplicaOverview {
 }
 
 // describeShards combines each shard's view with what its replicas report.
-func describeShards(members []proc.Member, views []shard.View, links []api.NodeHealth,
-	reports []nodeReport) []api.ShardOverview {
+func describeShards(set *router.ViewSet, links []api.NodeHealth, reports []nodeReport) []api.ShardOverview {
 	var shards []api.ShardOverview
-	for i, v := range views {
+	for i, v := range set.Views {
 		s := api.ShardOverview{
 			Shard:        i,
-			Leader:       members[v.Leader].Name,
-			Backup:       members[v.Backup].Name,
+			Leader:       set.Nodes[v.Leader].Name,
+			Backup:       set.Nodes[v.Backup].Name,
 			InSync:       v.InSync,
 			Epoch:        v.Epoch,
 			Served:       links[v.Leader].Up,
 			Reason:       links[v.Leader].Reason,
 			UsersUnknown: true,
+		}
+		if learner := shard.LearnerOf(&set.Topology, i); learner != shard.NoNode && !shard.HasRole(v, learner) {
+			s.Learner = set.Nodes[learner].Name
 		}
 
 		for _, replica := range reports[v.Leader].Shards {

@@ -7,8 +7,8 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/cli"
+	"tandem/gateway/router"
 	"tandem/shard"
-	"tandem/wire/proc"
 )
 
 func TestStatusMarksAPartialUserCount(t *testing.T) {
@@ -27,8 +27,8 @@ func TestStatusMarksAPartialUserCount(t *testing.T) {
 		"a connected leader does not respond": {true, silent, "  at least 7 users in 2 shards (1 not counted): "},
 	} {
 		shards := describeShards(
-			[]proc.Member{{Name: "db-0"}, {Name: "db-1"}},
-			[]shard.View{{Leader: 0, Backup: 1}, {Leader: 1, Backup: 0}},
+			&router.ViewSet{Nodes: []router.Node{{Name: "db-0"}, {Name: "db-1"}},
+				Views: []shard.View{{Leader: 0, Backup: 1}, {Leader: 1, Backup: 0}}},
 			[]api.NodeHealth{{Up: true}, {Up: c.up}},
 			[]nodeReport{leading(0, 7), c.report},
 		)

@@ -20,10 +20,13 @@ const (
 
 // Purge sends PURGE to all nodes concurrently, and returns the progress that each reports.
 func Purge(monitor *Monitor, id string) api.ClusterPurge {
-	replies := make([]chan api.NodePurge, len(monitor.router.Members))
-	for i := range replies {
-		replies[i] = make(chan api.NodePurge, 1)
-		go purgeNode(monitor, i, id, replies[i])
+	var replies []chan api.NodePurge
+	for _, slot := range monitor.router.Views.Load().Topology.Slots {
+		if slot.Status != shard.SlotEmpty {
+			reply := make(chan api.NodePurge, 1)
+			replies = append(replies, reply)
+			go purgeNode(monitor, slot, id, reply)
+		}
 	}
 
 	all := api.ClusterPurge{}
@@ -35,12 +38,19 @@ func Purge(monitor *Monitor, id string) api.ClusterPurge {
 }
 
 // purgeNode sends PURGE to one node, and sends the progress that the node reports to reply.
-func purgeNode(monitor *Monitor, node int, id string, reply chan<- api.NodePurge) {
-	name := monitor.router.Members[node].Name
+func purgeNode(monitor *Monitor, slot shard.Slot, id string, reply chan<- api.NodePurge) {
+	name := slot.Name
 
-	conn := peer.Reach(monitor.router.Names[node], purgeTimeout, name, monitor.certs)
+	// The gateway cannot tell a joining node that has never run from one that stopped while it was receiving a replica.
+	// So such a node never counts as purged, but the operator is told.
+	var hint string
+	if slot.Status == shard.SlotJoining {
+		hint = "; the node is joining, and has nothing to purge if it has never received a replica"
+	}
+
+	conn := peer.Reach(peer.RouteTo(monitor.router.Book, slot).Names, purgeTimeout, name, monitor.certs)
 	if conn.Err != nil {
-		reply <- api.NodePurge{Name: name, State: purgeUnreachable, Detail: conn.Err.Error()}
+		reply <- api.NodePurge{Name: name, State: purgeUnreachable, Detail: conn.Err.Error() + hint}
 		return
 	}
 	defer conn.Raw.Close()
@@ -60,7 +70,8 @@ func purgeNode(monitor *Monitor, node int, id string, reply chan<- api.NodePurge
 	case err != nil:
 		reply <- api.NodePurge{Name: name, State: purgeUnreachable, Detail: err.Error()}
 	case line.State == "": // the node has not opened its data yet, or its release has no PURGE
-		reply <- api.NodePurge{Name: name, State: shard.PurgeFailed, Detail: "the node rejects the request: " + line.Error}
+		detail := "the node rejects the request: " + line.Error + hint
+		reply <- api.NodePurge{Name: name, State: shard.PurgeFailed, Detail: detail}
 	default:
 		line.Name = name
 		reply <- line.NodePurge

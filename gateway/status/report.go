@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tandem/gateway/api"
+	"tandem/shard"
 	"tandem/wire/peer"
 )
 
@@ -50,15 +51,18 @@ type repairStatus struct {
 	SecondsLeft float64
 }
 
-// queryNodes queries all nodes concurrently, and returns their reports in node order.
-func queryNodes(monitor *Monitor) []nodeReport {
-	results := make([]chan nodeReport, len(monitor.router.Members))
-	for node := range results {
-		results[node] = make(chan nodeReport, 1)
-		go queryNode(monitor, node, results[node])
+// queryNodes queries all nodes concurrently. It returns a report for every possible node number, which is empty if the
+// slot is.
+func queryNodes(monitor *Monitor, slots []shard.Slot) []nodeReport {
+	results := map[int]chan nodeReport{}
+	for node, slot := range slots {
+		if slot.Status != shard.SlotEmpty {
+			results[node] = make(chan nodeReport, 1)
+			go queryNode(monitor, slot, results[node])
+		}
 	}
 
-	reports := make([]nodeReport, len(results))
+	reports := make([]nodeReport, shard.MaxNodes)
 	for node, result := range results {
 		reports[node] = <-result
 	}
@@ -66,8 +70,8 @@ func queryNodes(monitor *Monitor) []nodeReport {
 }
 
 // queryNode queries one node over a new connection, and sends its report to result.
-func queryNode(monitor *Monitor, node int, result chan<- nodeReport) {
-	conn := peer.Reach(monitor.router.Names[node], queryTimeout, monitor.router.Members[node].Name, monitor.certs)
+func queryNode(monitor *Monitor, slot shard.Slot, result chan<- nodeReport) {
+	conn := peer.Reach(peer.RouteTo(monitor.router.Book, slot).Names, queryTimeout, slot.Name, monitor.certs)
 	if conn.Err != nil {
 		result <- nodeReport{Err: conn.Err}
 		return

@@ -15,7 +15,6 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"tandem/gateway/router"
-	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/proc"
 )
@@ -26,16 +25,14 @@ const queueSize = 1 << 12
 // Tracer creates the gateway's spans. It also creates the nodes' spans, from the timings in their responses.
 type Tracer struct {
 	gateway trace.Tracer
-	nodes   []trace.Tracer
+	newNode func(name string) trace.Tracer
 	Flush   func(context.Context) error // exports the remaining spans and stops the exporter
 
-	Queue   chan Request
-	members []proc.Member
-	layout  shard.Layout
+	Queue chan Request
 }
 
 // Open returns a Tracer, or nil if the environment names no collector. Errors wrap proc.ErrSettings.
-func Open(members []proc.Member, layout shard.Layout, build string, log *slog.Logger) (*Tracer, error) {
+func Open(build string, log *slog.Logger) (*Tracer, error) {
 	exporter, err := openExporter(log)
 	if exporter == nil {
 		return nil, err
@@ -52,13 +49,12 @@ func Open(members []proc.Member, layout shard.Layout, build string, log *slog.Lo
 	}
 
 	host, _ := os.Hostname()
-	t := &Tracer{gateway: newTracer("tandem-gateway", host), Flush: batches.Shutdown,
-		Queue: make(chan Request, queueSize), members: members, layout: layout}
-	for _, m := range members {
-		t.nodes = append(t.nodes, newTracer("tandem-node", m.Name))
-	}
-
-	return t, nil
+	return &Tracer{
+		gateway: newTracer("tandem-gateway", host),
+		newNode: func(name string) trace.Tracer { return newTracer("tandem-node", name) },
+		Flush:   batches.Shutdown,
+		Queue:   make(chan Request, queueSize),
+	}, nil
 }
 
 // Request describes a finished request. The caller of Record fills in the exported fields.
@@ -94,6 +90,7 @@ func Record(t *Tracer, r *http.Request, request Request) {
 // Run is the loop that creates spans: one per request, with a child for each failed attempt and one for the attempt
 // that got a response.
 func Run(t *Tracer) {
+	nodes := map[string]trace.Tracer{} // by name
 	for r := range t.Queue {
 		attributes := trace.WithAttributes(attribute.String("http.request.method", r.method),
 			attribute.String("url.path", r.path), attribute.Int("http.response.status_code", r.Status),
@@ -109,11 +106,17 @@ func Run(t *Tracer) {
 			continue
 		}
 
+		for _, name := range [...]string{r.Timing.Node, r.Timing.Peer} {
+			if name != "" && nodes[name] == nil {
+				nodes[name] = t.newNode(name)
+			}
+		}
+
 		start := r.phasesStart
 		for i, phase := range r.Timing.Phases {
 			end := start.Add(time.Duration(phase.Duration))
-			if phase.Name == router.PhaseGateway {
-				traceAttempt(ctx, t, r.Timing, r.Timing.Phases[i+1:], end)
+			if phase.Name == router.PhaseGateway && r.Timing.Responded {
+				traceAttempt(ctx, t, nodes, r.Timing, r.Timing.Phases[i+1:], end)
 				break
 			}
 
@@ -126,12 +129,13 @@ func Run(t *Tracer) {
 // traceAttempt creates the spans of the attempt that got a response. phases holds the phases that the node reported,
 // followed by the network time. Half of the network time is placed before the node's phases. A request that a backup
 // relayed to its leader is attributed to the backup.
-func traceAttempt(ctx context.Context, t *Tracer, timing *router.Timing, phases []router.Phase, sent time.Time) {
+func traceAttempt(ctx context.Context, t *Tracer, nodes map[string]trace.Tracer, timing *router.Timing,
+	phases []router.Phase, sent time.Time) {
 	node := timing.Node
 	attributes := []attribute.KeyValue{attribute.Int64("tandem.shard", int64(timing.Message.Shard)),
 		attribute.Int("tandem.tries", timing.Attempts)}
 	received := sent.Add(time.Duration(router.TotalTime(phases)))
-	ctx = addSpan(ctx, span{t.gateway, "ask " + t.members[node].Name, trace.SpanKindClient, sent, received, attributes})
+	ctx = addSpan(ctx, span{t.gateway, "ask " + node, trace.SpanKindClient, sent, received, attributes})
 
 	network := time.Duration(phases[len(phases)-1].Duration)
 	phases = phases[:len(phases)-1]
@@ -141,14 +145,13 @@ func traceAttempt(ctx context.Context, t *Tracer, timing *router.Timing, phases 
 
 	start := sent.Add(network / 2)
 	responded := start.Add(time.Duration(router.TotalTime(phases)))
-	ctx = addSpan(ctx, span{t.nodes[node], "answer", trace.SpanKindServer, start, responded, attributes})
+	ctx = addSpan(ctx, span{nodes[node], "answer", trace.SpanKindServer, start, responded, attributes})
 
-	first, second := shard.Pair(t.layout, int(timing.Message.Shard))
 	for _, phase := range phases {
 		end := start.Add(time.Duration(phase.Duration))
-		child := span{t.nodes[node], phase.Name, trace.SpanKindInternal, start, end, nil}
-		if phase.Name == router.NodePhases[wire.TimeOfBackup] {
-			child.tracer = t.nodes[first+second-node]
+		child := span{nodes[node], phase.Name, trace.SpanKindInternal, start, end, nil}
+		if phase.Name == router.NodePhases[wire.TimeOfBackup] && timing.Peer != "" {
+			child.tracer = nodes[timing.Peer]
 			child.kind = trace.SpanKindServer
 		}
 

@@ -6,17 +6,15 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-
-	"tandem/shard"
 )
 
 func TestOpenNeedsCollectorAndSupportedProtocol(t *testing.T) {
-	if traces, err := Open(nil, shard.Layout{}, "", slog.Default()); traces != nil || err != nil {
+	if traces, err := Open("", slog.Default()); traces != nil || err != nil {
 		t.Errorf("found %v, %v", traces, err)
 	}
 	t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "http://127.0.0.1:1")
 	t.Setenv("OTEL_EXPORTER_OTLP_PROTOCOL", "grpc")
-	if _, err := Open(nil, shard.Layout{}, "", slog.Default()); err == nil || !strings.Contains(err.Error(), "OTEL_EXPORTER_OTLP_PROTOCOL: expected http/protobuf") {
+	if _, err := Open("", slog.Default()); err == nil || !strings.Contains(err.Error(), "OTEL_EXPORTER_OTLP_PROTOCOL: expected http/protobuf") {
 		t.Errorf("found %v", err)
 	}
 }
@@ -38,7 +36,7 @@ func TestVariablesForTracesOverrideTheGeneralOnes(t *testing.T) {
 		t.Setenv("OTEL_EXPORTER_OTLP_PROTOCOL", c.general)
 		t.Setenv("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", c.traces)
 		t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", c.endpoint)
-		traces, err := Open(nil, shard.Layout{}, "", slog.Default())
+		traces, err := Open("", slog.Default())
 		if err != nil {
 			t.Fatalf("%+v: %v", c, err)
 		}
@@ -54,7 +52,7 @@ func TestVariablesForTracesOverrideTheGeneralOnes(t *testing.T) {
 	}
 
 	t.Setenv("OTEL_TRACES_EXPORTER", "None")
-	if traces, err := Open(nil, shard.Layout{}, "", slog.Default()); traces != nil || err != nil {
+	if traces, err := Open("", slog.Default()); traces != nil || err != nil {
 		t.Errorf("turned off: found %v, %v", traces, err)
 	}
 }

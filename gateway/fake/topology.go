@@ -1,0 +1,81 @@
+package fake
+
+import (
+	"slices"
+	"testing"
+
+	"tandem/shard"
+	"tandem/wire"
+	"tandem/wire/peer"
+)
+
+// StartNode starts another node of a store's cluster on loopback, and returns it with a slot that has the given status.
+// The node stops when the test ends.
+func StartNode(t testing.TB, store *Store, name string, status shard.SlotStatus) (*Node, shard.Slot) {
+	t.Helper()
+	n := &Node{Name: name, Store: store, Incarnation: [16]byte{1}}
+	n.Listen(t, "127.0.0.1:0")
+	t.Cleanup(n.Stop)
+
+	return n, shard.Slot{Name: name, Address: n.Listener.Addr().String(), Status: status}
+}
+
+// Replacing returns a function for SetViews that gives all replicas of the node from to the node to.
+func Replacing(from, to int) func(s int, v shard.View) shard.View {
+	return func(_ int, v shard.View) shard.View {
+		switch from {
+		case v.Leader:
+			v.Leader = to
+		case v.Backup:
+			v.Backup = to
+		}
+		return v
+	}
+}
+
+// SetSlots changes the store's nodes. It returns a topology without learners in which each shard is where it belongs.
+func (s *Store) SetSlots(revision uint64, slots []shard.Slot) shard.Topology {
+	s.Mutex.Lock()
+	defer s.Mutex.Unlock()
+	s.Slots = slices.Clone(slots)
+
+	t := shard.Topology{Roster: shard.Roster{Revision: revision, Slots: slices.Clone(slots)}}
+	for node, slot := range slots {
+		if slot.Status != shard.SlotEmpty {
+			t.Ring = append(t.Ring, node)
+		}
+	}
+	for _, v := range s.Views {
+		t.Targets = append(t.Targets, [2]int{v.Leader, v.Backup})
+		t.Learners = append(t.Learners, shard.NoNode)
+	}
+	return t
+}
+
+// SendTopology sends a topology and then the store's views on all open connections of a node, and after each later
+// handshake.
+func (n *Node) SendTopology(t shard.Topology) {
+	frame := peer.ClusterFrame(&t)
+	n.Mutex.Lock()
+	n.Cluster = frame
+	n.Mutex.Unlock()
+
+	n.Send(frame)
+	n.SendViews(n.Store.Current())
+}
+
+// Send sends a frame on all open connections of a node.
+func (n *Node) Send(m *wire.Message) {
+	n.Mutex.Lock()
+	defer n.Mutex.Unlock()
+	for _, conn := range n.Open {
+		_, _ = conn.Write(wire.NewCodec().AppendFrame(nil, m)) // some of the connections may be closed
+	}
+}
+
+// LastHello returns the last hello that a node has received, or nil.
+func (n *Node) LastHello() *wire.Message {
+	n.Mutex.Lock()
+	defer n.Mutex.Unlock()
+	return n.hello
+}

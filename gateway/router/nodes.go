@@ -1,0 +1,137 @@
+package router
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"tandem/gateway/metrics"
+	"tandem/shard"
+	"tandem/wire"
+)
+
+// errInvalidRoster marks a list of nodes that no cluster can have.
+var errInvalidRoster = errors.New("invalid list of nodes")
+
+// Node holds the connections to the node that has a certain number.
+type Node struct {
+	Name  string  // for an empty slot, a placeholder that gives the number
+	Links []*Link // nil for an empty slot
+}
+
+// IsStandby reports whether a node is joining or leaving, and is neither the leader nor the backup of any shard. No
+// request needs such a node, and it is normal for it to be stopped or not ready.
+func IsStandby(set *ViewSet, node int) bool {
+	status := shard.SlotAt(set.Topology.Slots, node).Status
+	hasRole := slices.ContainsFunc(set.Views, func(v shard.View) bool { return shard.HasRole(v, node) })
+
+	return !hasRole && (status == shard.SlotJoining || status == shard.SlotLeaving)
+}
+
+// checkRoster returns an error unless a roster that a node has sent is empty, or lists enough nodes with distinct
+// names.
+func checkRoster(roster shard.Roster) error {
+	if roster.Revision == 0 {
+		return nil
+	}
+
+	seen := map[string]bool{}
+	for node, slot := range roster.Slots {
+		switch {
+		case slot.Status == shard.SlotEmpty:
+			continue
+		case slot.Name == "":
+			return fmt.Errorf("%w: node %d has no name", errInvalidRoster, node)
+		case seen[slot.Name]:
+			return fmt.Errorf("%w: two nodes are named %q", errInvalidRoster, slot.Name)
+		}
+		seen[slot.Name] = true
+	}
+
+	if len(seen) < shard.MinNodes {
+		return fmt.Errorf("%w: expected at least %d nodes, found %d", errInvalidRoster, shard.MinNodes, len(seen))
+	}
+	return nil
+}
+
+// isNewTopology reports whether a cluster frame from the served cluster says more than the set does. A frame adds the
+// placement of the shards to a roster of the same revision.
+func isNewTopology(set *ViewSet, incarnation [16]byte, frame *wire.Message) bool {
+	known := set.Topology.Revision
+	return incarnation == set.Cluster && incarnation != noCluster &&
+		(frame.Revision > known || frame.Revision == known && set.rosterOnly)
+}
+
+// publishNodes publishes a set whose topology may have changed, after filling in its Nodes. It retires the links of
+// each slot that has lost its node, and starts links for each slot that has a new one. running counts, by node name,
+// the links that have been started and have not ended.
+func publishNodes(router *Router, set ViewSet, running map[string]int) {
+	old := router.Views.Load()
+	tick := max(router.Config.Silence/silenceTicks, time.Millisecond)
+
+	var started, retired []*Link
+	set.Nodes = make([]Node, shard.MaxNodes)
+	for node := range set.Nodes {
+		var before Node
+		if node < len(old.Nodes) {
+			before = old.Nodes[node]
+		}
+
+		slot := shard.SlotAt(set.Topology.Slots, node)
+		switch {
+		case slot.Status == shard.SlotEmpty:
+			set.Nodes[node].Name = "node " + strconv.Itoa(node)
+		case before.Links != nil && before.Name == slot.Name:
+			set.Nodes[node] = before
+			continue
+		default:
+			set.Nodes[node].Name = slot.Name
+			for range router.Config.Links {
+				set.Nodes[node].Links = append(set.Nodes[node].Links, newLink(slot.Name, tick, router.viewReports))
+			}
+		}
+
+		started = append(started, set.Nodes[node].Links...)
+		retired = append(retired, before.Links...)
+	}
+
+	// A connected link looks at its retired channel when the set changes, so close that channel first.
+	for _, link := range retired {
+		close(link.retired)
+	}
+	set.Changed = make(chan struct{})
+	router.Views.Store(&set)
+	close(old.Changed)
+
+	for _, link := range started {
+		running[link.name]++
+		go runLink(router, link)
+	}
+}
+
+// countEndedLink records that a retired link has stopped, and removes its node's metrics if it was the last one. The
+// node may have new links already, under another number.
+func countEndedLink(router *Router, running map[string]int, name string) {
+	running[name]--
+	if running[name] == 0 {
+		delete(running, name)
+		metrics.ForgetNode(router.metrics, name)
+	}
+}
+
+// logNodes logs the cluster's nodes if they differ from those of an earlier topology.
+func logNodes(router *Router, before, after *shard.Topology) {
+	if slices.Equal(before.Slots, after.Slots) {
+		return
+	}
+
+	var nodes []string
+	for _, slot := range after.Slots {
+		if slot.Status != shard.SlotEmpty {
+			nodes = append(nodes, slot.Name+"="+slot.Address+" ("+shard.SlotStatusNames[slot.Status]+")")
+		}
+	}
+	router.log.Info("the cluster's nodes changed", "revision", after.Revision, "nodes", nodes)
+}

@@ -1,0 +1,140 @@
+package router
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/gateway/admission"
+	"tandem/gateway/fake"
+	"tandem/gateway/metrics"
+	"tandem/shard"
+	"tandem/wire"
+	"tandem/wire/proc"
+)
+
+// resizedSet returns a set in which slot 1 is empty and db-4 is joining. Its only shard is on nodes 0 and 2.
+func resizedSet() ViewSet {
+	slots := []shard.Slot{{Name: "db-0", Status: shard.SlotActive}, {}, {Name: "db-2", Status: shard.SlotActive},
+		{Name: "db-3", Status: shard.SlotActive}, {Name: "db-4", Status: shard.SlotJoining}}
+	return ViewSet{Heard: true, Cluster: [16]byte{1}, Views: []shard.View{{Epoch: 5, Leader: 0, Backup: 2, InSync: true}},
+		Topology: shard.Topology{Roster: shard.Roster{Revision: 3, Slots: slots}}, Changed: make(chan struct{})}
+}
+
+func TestMergeViewsAfterNodesChanged(t *testing.T) {
+	for name, c := range map[string]struct {
+		view             wire.View
+		unheard          bool
+		adopted, invalid bool
+	}{
+		"any pair":                {view: wire.View{Epoch: 6, Leader: 4, Backup: 0}, adopted: true},
+		"an old view":             {view: wire.View{Epoch: 4, Leader: 1, Backup: 0}},
+		"the same epoch":          {view: wire.View{Epoch: 5, Leader: 3, Backup: 0}},
+		"in place of a guess":     {view: wire.View{Epoch: 5, Leader: 3, Backup: 0}, unheard: true, adopted: true},
+		"an empty slot":           {view: wire.View{Epoch: 6, Leader: 0, Backup: 1}, invalid: true},
+		"no such slot":            {view: wire.View{Epoch: 6, Leader: 5, Backup: 0}, invalid: true},
+		"a number that overflows": {view: wire.View{Epoch: 6, Leader: 1 << 63, Backup: 0}, invalid: true},
+		"one node twice":          {view: wire.View{Epoch: 6, Leader: 3, Backup: 3}, invalid: true},
+	} {
+		set := resizedSet()
+		set.Heard = !c.unheard
+		views, _, err := mergeViews(shard.Layout{Nodes: 3, Shards: 1}, &set, []wire.View{c.view})
+		if adopted := fake.WireViews(views)[0] == c.view; adopted != c.adopted || errors.Is(err, errInvalidViews) != c.invalid {
+			t.Errorf("%s: got %v, %v", name, views, err)
+		}
+	}
+}
+
+func TestRetryFollowsTheCurrentPair(t *testing.T) {
+	before := shard.View{Epoch: 5, Leader: 1, Backup: 2, InSync: true}
+	for name, c := range map[string]struct {
+		node   int
+		view   shard.View
+		failed failure
+		want   int
+	}{
+		"the backup has no replica":  {2, before, notHere, 1},
+		"the leader has no replica":  {1, before, notHere, 2},
+		"the backup was replaced":    {2, shard.View{Epoch: 6, Leader: 1, Backup: 7}, none, 1},
+		"both were replaced":         {1, shard.View{Epoch: 9, Leader: 7, Backup: 8}, notHere, 7},
+		"the first view was a guess": {1, shard.View{Epoch: 5, Leader: 7, Backup: 8}, none, 7},
+		"another cluster's view":     {1, shard.View{Epoch: 1, Leader: 7, Backup: 8}, notHere, 7},
+	} {
+		got := planRetry(retryState{view: before, node: c.node, waiting: true}, c.view, c.failed, 0)
+		if got.node != c.want || got.waiting {
+			t.Errorf("%s: got %+v, want a retry at node %d", name, got, c.want)
+		}
+	}
+}
+
+// The rejection by a shard's new leader does not count while the attempt at a former replica may still run (rule R20).
+func TestRejectionAfterAMoveAwaitsTheEarlierAttempt(t *testing.T) {
+	set := resizedSet()
+	former, current := testLink(), testLink()
+	set.Nodes = []Node{0: {Links: []*Link{former}}, 3: {Links: []*Link{current}}, 4: {}}
+	router := &Router{Config: Config{Deadline: ample, Try: ample, SlowRequest: ample, Links: 1}, Views: NewViews(set),
+		metrics: metrics.New()}
+	router.gate = admission.NewGate(admission.Config{Nodes: 3, Deadline: ample}, router.metrics)
+
+	go func() {
+		respond := func(r request, result wire.Result) {
+			r.reply <- reply{message: &wire.Message{Kind: wire.Outcome, Result: result}, attempt: r.attempt, to: r.to}
+		}
+		first := <-former.requests
+		set.Views = []shard.View{{Epoch: 9, Leader: 3, Backup: 4}}
+		publishViews(router, set, true)
+		respond(<-current.requests, wire.Exists)
+		respond(first, wire.Created)
+	}()
+
+	w := NextWave(nil, 1)
+	w.Operations[0].Message = wire.Message{Kind: wire.Write, Op: wire.Create}
+	if got := Do(router, w, proc.Clock())[0].Outcome; got.Err != nil || got.Message.Result != wire.Created {
+		t.Errorf("got %+v, %v; want the result Created", got.Message, got.Err)
+	}
+}
+
+func TestWriteToEmptySlotsIsCertainlyNotExecuted(t *testing.T) {
+	set := resizedSet()
+	set.Nodes = []Node{{Name: "node 0"}, {}, {Name: "node 2"}}
+	router := &Router{Config: Config{Deadline: 200 * time.Millisecond, Try: ample, Links: 1}, Views: NewViews(set),
+		metrics: metrics.New()}
+
+	w := NextWave(nil, 1)
+	w.Operations[0].Message = wire.Message{Kind: wire.Write, Op: wire.Create}
+	got := Do(router, w, proc.Clock())[0]
+	if !errors.Is(got.Outcome.Err, ErrDeadline) || got.uncertain {
+		t.Errorf("got %v, uncertain = %v; want a certain failure at the deadline", got.Outcome.Err, got.uncertain)
+	}
+}
+
+func TestJoiningNodeDoesNotRaiseTheMajority(t *testing.T) {
+	router := &Router{Layout: shard.Layout{Nodes: 3, Shards: 3}, Views: NewViews(resizedSet())}
+	other := clusterReport{incarnation: [16]byte{2}}
+	if got := chooseCluster(router, map[string]clusterReport{"db-0": other, "db-1": other}, true); got.Cluster[0] != 1 {
+		t.Error("a drained node has a vote")
+	}
+	if got := chooseCluster(router, map[string]clusterReport{"db-0": other, "db-3": other}, true); got.Cluster[0] != 2 {
+		t.Error("two of three started nodes are no majority")
+	}
+}
+
+func TestExpectedOutagesAreNotLogged(t *testing.T) {
+	var log strings.Builder
+	router := &Router{Views: NewViews(resizedSet()), outages: make(chan outage, 4),
+		log: slog.New(slog.NewTextHandler(&log, nil))}
+	for _, node := range []string{"db-1", "db-4", "db-0"} {
+		router.outages <- outage{node: node, kind: outageLost, err: errors.New("lost"), at: time.Now()}
+	}
+	router.outages <- outage{node: "db-4", kind: string(shard.OtherShards), err: errors.New("shards"), at: time.Now()}
+	close(router.outages)
+	logOutages(router, time.Now())
+
+	got := strings.Split(strings.TrimSpace(log.String()), "\n")
+	if want := []string{"peer=db-0 error=lost", "peer=db-4 error=shards"}; !slices.EqualFunc(got, want, strings.Contains) {
+		t.Errorf("got log %q, want %q", got, want)
+	}
+}
