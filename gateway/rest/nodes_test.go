@@ -16,6 +16,7 @@ import (
 	"tandem/gateway/admission"
 	"tandem/gateway/api"
 	"tandem/gateway/apitest"
+	"tandem/gateway/audit"
 	"tandem/gateway/faketext"
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
@@ -301,5 +302,21 @@ func TestTheRecipeAddsANode(t *testing.T) {
 	out, err := run.CombinedOutput()
 	if lines := r.realChanges(); err != nil || len(lines) != 1 || !strings.Contains(string(out), "db-3 was added") {
 		t.Errorf("%v; sent %q\n%s", err, lines, out)
+	}
+}
+
+func TestTheAuditLogNamesAChange(t *testing.T) {
+	r := newNodesRig(t)
+	file, err := os.Create(t.TempDir() + "/audit")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.service.Audit = audit.Start(file, nil, r.service.Log)
+
+	r.Must(200, "POST", nodesPath, `{"action":"drain","node":"db-1","dryRun":true}`)
+	r.Must(200, "POST", nodesPath, `{"action":"drain","node":"db-1"}`)
+	got := readAudit(t, r.service.Audit, file.Name())
+	if len(got) != 2 || got[0].ID != "DRYRUN DRAIN db-1" || got[1].ID != "DRAIN db-1" {
+		t.Errorf("got %+v", got)
 	}
 }
