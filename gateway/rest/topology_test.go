@@ -465,3 +465,32 @@ func TestMovingShardIsCountedAtItsLeader(t *testing.T) {
 		t.Error("the backup was not asked in place of the dead leader")
 	}
 }
+
+// With six nodes, a dead node and a moving shard together must not make a count touch more than four.
+func TestCountStaysWithinAMajorityDuringAMove(t *testing.T) {
+	r := newResizingRig(t)
+	r.store.Fill(50)
+	for node := 3; node < 6; node++ {
+		r.start(node, fmt.Sprint("db-", node), shard.SlotActive)
+	}
+	r.store.SetViews(func(s int, v shard.View) shard.View {
+		v.Leader, v.Backup = s%6, (s+1)%6
+		return v
+	})
+	r.announce(nil)
+	for node := range r.slots {
+		r.await(node, true)
+	}
+	r.nodes[0].Stop()
+	r.await(0, false)
+
+	for moving := range 6 {
+		r.announce(map[int]int{moving: (moving + 3) % 6})
+		for turn := range 6 {
+			counts, err := router.CountAll(r.service.Router, router.NewExclusions(), turn, proc.Clock()+int64(ample))
+			if err != nil || counts.Total != 50 || counts.NodesTouched > 4 {
+				t.Errorf("shard %d moving, turn %d: got %+v, %v", moving, turn, counts, err)
+			}
+		}
+	}
+}
