@@ -46,7 +46,7 @@ type Overview struct {
 
 	OneReplica *OneReplicaOverview `json:"oneReplica,omitempty"` // nil if no node reports this measurement
 
-	Ring          []string       `json:"ring"`                    // the nodes in ring order, as it will be after NodeOperation
+	Ring          []string       `json:"ring"`                    // the nodes in ring order after NodeOperation
 	NodeOperation *NodeOperation `json:"nodeOperation,omitempty"` // nil unless the nodes are being changed
 }
 
