@@ -28,6 +28,8 @@ func Cancel(t Topology, views []View, members []uint64, up []bool) (Topology, er
 	switch {
 	case t.Operation.Kind == NoOperation:
 		return t, fmt.Errorf("%w: no operation is running", ErrRefused)
+	case t.Operation.Kind == Rebalance:
+		return t, fmt.Errorf("%w: the rebalancing after a recovery cannot be cancelled", ErrRefused)
 	case t.Operation.Cancelled:
 		return t, fmt.Errorf("%w: the operation is already being undone", ErrRefused)
 	case leaving != NoNode && members[leaving] == 0:

@@ -15,7 +15,7 @@ type ColdStore struct {
 	Name     string // identifies the store in messages to the operator
 	Node     int
 	Joined   bool                // the store was a member of the cluster, not a new one waiting to join
-	Replicas map[int]ColdReplica // by shard, for every shard that its node holds
+	Replicas map[int]ColdReplica // by shard, for every shard of which it has a role or any writes
 }
 
 // ColdReplica is a store's copy of one shard.
@@ -24,6 +24,8 @@ type ColdReplica struct {
 	Users  uint64
 	InSync bool   // in the last view that the store knew, this copy was the leader or the in-sync backup
 	Defect string // why the copy failed verification; "" if it passed
+
+	Learner bool // in that view, this copy was a learner, which may have only the shard's earliest writes
 }
 
 // ShardSource says where the data of a recovered shard comes from.
@@ -38,7 +40,7 @@ const (
 
 // Winner is the node that leads a recovered shard; the other replica is brought to its state.
 type Winner struct {
-	Node   int // -1 if neither node of the shard has a store
+	Node   int // -1 if no store has a copy
 	Source ShardSource
 }
 
@@ -131,18 +133,47 @@ func newestHolders(stores []ColdStore, s int) []int {
 // complete if it was in sync, or if the other member's copy is empty too.
 func PickWinner(l Layout, s int, stores []ColdStore) Winner {
 	first, second := Pair(l, s)
+	return pickAmong([]int{first, second}, s, stores)
+}
 
+// PickMovedWinner is PickWinner for a cluster whose nodes have changed. The directories may have been copied at
+// different moments of a move, so it considers every store. Ties go to pair, the result of LastPair.
+//
+// A learner's copy wins only if it is later than a complete copy, which shows that it is complete too.
+func PickMovedWinner(pair [2]int, s int, stores []ColdStore) Winner {
+	nodes := pair[:]
+	for node := range stores {
+		if !slices.Contains(nodes, node) {
+			nodes = append(nodes, node)
+		}
+	}
+
+	best := pickAmong(nodes, s, stores)
+	for _, node := range nodes {
+		r := stores[node].Replicas[s]
+		if best.Source == FromComplete && r.Learner && r.Defect == "" &&
+			ComparePositions(r.At, stores[best.Node].Replicas[s].At) > 0 {
+			best.Node = node
+		}
+	}
+
+	return best
+}
+
+// pickAmong returns the best copy of shard s that is not a learner's. nodes is in order of preference, and begins with
+// the shard's pair.
+func pickAmong(nodes []int, s int, stores []ColdStore) Winner {
 	bothEmpty := true
-	for _, node := range [...]int{first, second} {
+	for _, node := range nodes[:2] {
 		r, held := stores[node].Replicas[s]
-		bothEmpty = bothEmpty && held && stores[node].Joined && r.Defect == "" && r.At.LSN == 0
+		bothEmpty = bothEmpty && held && stores[node].Joined && r.Defect == "" && r.At.LSN == 0 && !r.Learner
 	}
 
 	best := Winner{Node: -1, Source: FromNothing}
 	var bestCopy ColdReplica
-	for _, node := range [...]int{first, second} {
+	for _, node := range nodes {
 		r, held := stores[node].Replicas[s]
-		if !held {
+		if !held || r.Learner {
 			continue
 		}
 
@@ -162,6 +193,45 @@ func PickWinner(l Layout, s int, stores []ColdStore) Winner {
 	}
 
 	return best
+}
+
+// LastPair returns the nodes of v, the last known view of shard s. First comes the preferred leader or, if the shard
+// has to move, the node that keeps its replica.
+func LastPair(t *Topology, v View, s int) [2]int {
+	first := t.Targets[s][0]
+	if m, ok := NextMove(t, v, s); ok {
+		first = PeerIn(v, m.From)
+	}
+
+	return [2]int{first, PeerIn(v, first)}
+}
+
+// RecoveredPair returns the leader and the backup of a recovered shard, given its pair before the recovery. A winner
+// from outside the pair takes the place of the second node.
+func RecoveredPair(pair [2]int, winner Winner) [2]int {
+	if winner.Node == NoNode || winner.Node == pair[0] {
+		return pair
+	}
+
+	return [2]int{winner.Node, pair[0]}
+}
+
+// RecoveredTopology returns the topology of a recovered cluster, given the last known one and the recovered views. If
+// those views are not in their target pairs, or a node has to leave, an operation is running afterwards.
+//
+// The revision becomes the epoch of the recovery, for the reason given at RecoveryEpoch: a gateway may know a roster
+// that is later than all copies, and must still adopt this one.
+func RecoveredTopology(t Topology, views []View, epoch uint64) Topology {
+	t.Revision = epoch
+	t.Learners = slices.Repeat([]int{NoNode}, len(views))
+
+	moves := len(Moves(&t, views))
+	if t.Operation.Kind == NoOperation && (moves > 0 || SlotWith(t.Slots, SlotLeaving) != NoNode) {
+		t.Operation = Operation{Kind: Rebalance, FormerRing: t.Ring, FormerTargets: t.Targets}
+	}
+	t.Operation.Replicas = max(t.Operation.Replicas, moves)
+
+	return t
 }
 
 // earliestRecovery is 2025-01-01 in ms since 1970. A clock that shows an earlier time is assumed not to be set.

@@ -44,6 +44,32 @@ func TestPickWinner(t *testing.T) {
 	}
 }
 
+func TestPickMovedWinner(t *testing.T) {
+	at := func(lsn uint64) ColdStore { return coldStore(coldAt(2, lsn)) }
+	learner := func(lsn uint64) ColdStore { return coldStore(ColdReplica{At: Position{2, lsn}, Learner: true}) }
+	corrupt := coldStore(ColdReplica{At: Position{2, 1}, Defect: "a bucket is short"})
+	none := ColdStore{}
+
+	// The last known pair is nodes 2 and 1.
+	for name, c := range map[string]struct {
+		stores []ColdStore
+		want   Winner
+	}{
+		"equal":                       {[]ColdStore{at(7), at(7), at(7)}, Winner{2, FromComplete}},
+		"a former replica is later":   {[]ColdStore{at(8), at(7), at(7)}, Winner{0, FromComplete}},
+		"only a former replica":       {[]ColdStore{at(3), none, none}, Winner{0, FromComplete}},
+		"a learner is behind":         {[]ColdStore{at(7), none, learner(6)}, Winner{0, FromComplete}},
+		"a learner is level":          {[]ColdStore{at(7), none, learner(7)}, Winner{0, FromComplete}},
+		"a learner is later":          {[]ColdStore{learner(8), at(7), none}, Winner{0, FromComplete}},
+		"only a learner":              {[]ColdStore{learner(8), none, none}, Winner{NoNode, FromNothing}},
+		"a learner and a corrupt one": {[]ColdStore{learner(8), corrupt, none}, Winner{1, FromCorrupt}},
+	} {
+		if got := PickMovedWinner([2]int{2, 1}, 0, c.stores); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
 func TestChooseStores(t *testing.T) {
 	// Node 0 holds shard 0 with node 1, and shard 2 with node 2, which has no store.
 	store := func(name string, zero, two uint64) ColdStore {

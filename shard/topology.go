@@ -44,10 +44,12 @@ const (
 	AddNode
 	DrainNode
 	ReplaceNode
+	Rebalance // "node recover" has left replicas outside their target pairs
 )
 
 // OperationNames holds the name of each OperationKind in status output. The table never changes.
-var OperationNames = [...]string{NoOperation: "", AddNode: "add", DrainNode: "drain", ReplaceNode: "replace"}
+var OperationNames = [...]string{NoOperation: "", AddNode: "add", DrainNode: "drain", ReplaceNode: "replace",
+	Rebalance: "rebalance"}
 
 // Operation is a change of the cluster's nodes that has begun and not finished. The slots show which node joins and
 // which one leaves.

@@ -28,7 +28,7 @@ type ClusterNode struct {
 
 // NodeOperation is a change of the nodes that has not finished. Its bytes and seconds are estimates.
 type NodeOperation struct {
-	Kind      string `json:"kind"`                // add, drain or replace
+	Kind      string `json:"kind"`                // add, drain, replace or rebalance
 	Cancelled bool   `json:"cancelled,omitempty"` // it is being undone, so Joining and Leaving are swapped
 	Joining   string `json:"joining,omitempty"`
 	Leaving   string `json:"leaving,omitempty"`

@@ -123,6 +123,9 @@ func Title(o *api.NodeOperation) string {
 		undo = "undo "
 		joining, leaving = leaving, joining
 	}
+	if o.Kind == "rebalance" { // begun by "node recover", not for a node
+		return o.Kind
+	}
 	if joining != "" && leaving != "" {
 		return undo + o.Kind + " " + leaving + " with " + joining
 	}

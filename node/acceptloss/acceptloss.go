@@ -11,6 +11,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/views"
+	"tandem/wire"
 	"tandem/wire/proc"
 )
 
@@ -82,16 +83,16 @@ func (c Command) Run(out io.Writer) error {
 		return err
 	}
 
-	joined, ledAlone, err := readViews(d, out)
+	joined, roles, err := readViews(d, out)
 	if err != nil {
 		return err
 	}
-	shards, skipped, err := chooseShards(d, c.Shards, ledAlone)
+	shards, skipped, err := chooseShards(d, c.Shards, roles)
 	if err != nil {
 		return err
 	}
 	if len(skipped) > 0 {
-		reportSkipped(out, skipped, ledAlone != nil)
+		reportSkipped(out, skipped, roles.ledAlone != nil)
 	}
 
 	// A table file that cannot be opened may span a shard's whole key range. Reads would then miss the users in the
@@ -192,37 +193,58 @@ func checkMarksFile(db store.DB, names []string) error {
 	return err
 }
 
-// readViews reports whether the store has joined the cluster. ledAlone tells, for each shard, whether the node last led
-// it without a backup; ledAlone is nil if the views are missing or unreadable.
-func readViews(d dataDir, out io.Writer) (joined bool, ledAlone []bool, err error) {
+// shardRoles holds a node's last known roles, by shard. The slices are nil if the views are missing or unreadable.
+type shardRoles struct {
+	ledAlone []bool // it led the shard without a backup
+	foreign  []bool // it was neither the leader nor the backup, so any copy is a learner's or awaits being dropped
+}
+
+// readViews reports whether the store has joined the cluster, and its node's roles.
+func readViews(d dataDir, out io.Writer) (joined bool, roles shardRoles, err error) {
 	if !store.HasRaft(d.db) {
-		return false, nil, nil
+		return false, roles, nil
 	}
 
 	saved, err := store.ReadRaftState(d.db)
 	switch {
 	case store.IsDiskError(err):
-		return false, nil, err
+		return false, roles, err
 	case err != nil:
 		fmt.Fprintln(out, "Raft's saved state is corrupt; the store will rejoin when it starts:", err)
-		return true, nil, nil
+		return true, roles, nil
 	case len(saved) == 0:
-		return false, nil, nil
+		return false, roles, nil
 	}
 
-	ring := strings.Split(d.identity.Ring, ",")
-	layout := shard.Layout{Nodes: len(ring), Shards: d.identity.Shards}
-	ledAlone, err = views.LedAlone(saved, layout, slices.Index(ring, d.identity.Node), views.EntryRules)
-	if err != nil {
-		return true, nil, nil
+	node := store.NodeNumber(d.identity)
+	if node == shard.NoNode {
+		return true, roles, nil
 	}
-	return true, ledAlone, nil
+	layout := views.SavedLayout(saved, d.identity.Shards)
+	ledAlone, err := views.LedAlone(saved, layout, node, views.EntryRules)
+	if err != nil {
+		return true, roles, nil
+	}
+	roles.ledAlone = ledAlone
+
+	process := views.Process{Member: shard.PlaceholderMember(node, 0), Least: wire.Least, Most: wire.Most,
+		Rules: views.EntryRules}
+	service, err := views.Load(process, layout, views.DefaultTiming, saved, 0)
+	if err != nil {
+		return true, roles, nil
+	}
+
+	state, _, _ := views.LastState(service) // after an error the state has no views
+	for _, v := range state.Views {
+		roles.foreign = append(roles.foreign, !shard.HasRole(v, node))
+	}
+	return true, roles, nil
 }
 
 // chooseShards returns the shards whose loss to accept. These are the named shards, which must be corrupt, or by
 // default the corrupt shards that this node led without a backup. Other corrupt shards are skipped, because their
 // readable part must not replace an intact replica on the other node.
-func chooseShards(d dataDir, named []int, ledAlone []bool) (chosen, skipped []int, err error) {
+func chooseShards(d dataDir, named []int, roles shardRoles) (chosen, skipped []int, err error) {
 	var corrupt []int
 	for s, mark := range d.marks {
 		if s < shard.MaxShards && (store.HasShard(d.db, s) || mark.Accepting) {
@@ -236,13 +258,17 @@ func chooseShards(d dataDir, named []int, ledAlone []bool) (chosen, skipped []in
 			return nil, nil, fmt.Errorf("%w: --shards: expected some of the corrupt shards %v, found %d",
 				proc.ErrSettings, corrupt, s)
 		}
+		if s < len(roles.foreign) && roles.foreign[s] && !d.marks[s].Accepting {
+			return nil, nil, fmt.Errorf("%w: --shards: this node is neither the leader nor the backup of shard %d, so its "+
+				"copy would never be served; start the node, and the copy is dropped", proc.ErrSettings, s)
+		}
 	}
 	if len(named) > 0 {
 		return named, nil, nil
 	}
 
 	for _, s := range corrupt {
-		if d.marks[s].Accepting || s < len(ledAlone) && ledAlone[s] {
+		if d.marks[s].Accepting || s < len(roles.ledAlone) && roles.ledAlone[s] {
 			chosen = append(chosen, s)
 		} else {
 			skipped = append(skipped, s)

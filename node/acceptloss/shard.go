@@ -53,8 +53,7 @@ func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged s
 			if err = saveLeftover(d, s, left, path, out); err != nil {
 				return finish(err)
 			}
-			d.db, err = emptyReplica(d.db, s)
-			if err != nil {
+			if err = emptyReplica(d.db, s); err != nil {
 				return finish(err)
 			}
 			if err = writeReplica(d, s, left); err != nil {
@@ -144,21 +143,18 @@ func saveLeftover(d dataDir, s int, left store.Leftover, path string, out io.Wri
 }
 
 // emptyReplica replaces the column family of shard s with an empty one.
-func emptyReplica(db store.DB, s int) (store.DB, error) {
+func emptyReplica(db store.DB, s int) error {
 	released, err := store.RecreateFamily(db, s)
-	if err != nil {
-		return db, err
+	if err == nil {
+		store.AwaitRelease(released, 0)
 	}
-	store.AwaitRelease(released, 0)
-
-	return db, nil
+	return err
 }
 
 // writeReplica fills the empty replica of shard s with the users in left. The replica's new history begins at an LSN
 // that no other replica has.
 func writeReplica(d dataDir, s int, left store.Leftover) error {
-	ring := strings.Split(d.identity.Ring, ",")
-	layout := shard.Layout{Nodes: len(ring), Shards: d.identity.Shards}
+	layout := shard.Layout{Shards: d.identity.Shards}
 	family := store.FamilyID(d.db, s)
 
 	var counts store.Buckets
@@ -171,7 +167,7 @@ func writeReplica(d dataDir, s int, left store.Leftover) error {
 
 	// Advance the LSN by a different amount on each node. If both nodes of a pair accept the loss of one shard, their
 	// replicas may hold different users, and must not end up at the same position.
-	node := slices.Index(ring, d.identity.Node)
+	node := store.NodeNumber(d.identity)
 	last := left.Last + lsnJump*uint64(max(node, 0)+1)
 	end := replica.Effect{LSN: last, History: []shard.Position{{Epoch: max(left.Epoch, 1), LSN: last}}}
 	part := store.SnapshotEndPart(s, family, &end, counts, 0)

@@ -67,6 +67,39 @@ func TestInitCreatesAllCertificates(t *testing.T) {
 	}
 }
 
+// A node that is added later gets a certificate that the running nodes trust, and their files stay as they are.
+func TestIssuingForANewNodeChangesNoOtherFile(t *testing.T) {
+	_, dir := madeCerts(t)
+	paths, _ := filepath.Glob(filepath.Join(dir, "*", "*"))
+	contents := func() (all string) {
+		for _, path := range paths {
+			text, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			all += string(text)
+		}
+		return all
+	}
+
+	before := contents()
+	if err := (issueCerts{issueFlags{Dir: dir, Days: 10}, "test", shard.RoleNode, "db-3"}).Run(); err != nil {
+		t.Fatal(err)
+	}
+	if contents() != before {
+		t.Error("an existing file was changed")
+	}
+
+	added := filepath.Join(dir, "db-3")
+	if err := os.Rename(filepath.Join(dir, "db-0", certs.CAName), filepath.Join(added, certs.CAName)); err != nil {
+		t.Fatal(err)
+	}
+	who := shard.Identity{Cluster: "test", Role: shard.RoleNode, Name: "db-3"}
+	if _, err := certs.Start(certs.Settings{Certs: added}, who, slog.New(slog.DiscardHandler)); err != nil {
+		t.Errorf("the new certificate fails against another node's CA: %v", err)
+	}
+}
+
 func TestFormerFlagNamesStillWork(t *testing.T) {
 	var c Command
 	parser := kong.Must(&c)

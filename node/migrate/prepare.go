@@ -25,7 +25,8 @@ type Options struct {
 
 // Plan is a verified migration that has not been written yet.
 type Plan struct {
-	Done     bool // the directory already has the current format; the other fields are empty
+	Done     bool // the directory already has a supported format; only Format is set too
+	Format   int  // that format
 	Identity store.Identity
 	Shards   []Shard
 
@@ -48,8 +49,8 @@ func Prepare(o Options) (Plan, error) {
 	}
 
 	format, err := store.CheckFormat(o.Dir)
-	if format == store.Format {
-		return Plan{Done: true}, nil
+	if format == store.Format || format == store.ResizedFormat {
+		return Plan{Done: true, Format: format}, nil
 	}
 	if err != nil && format != store.MigratableFormat {
 		return Plan{}, err

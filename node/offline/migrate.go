@@ -45,7 +45,7 @@ func migrateDirectory(flags Migrate, out io.Writer) error {
 	}
 
 	if plan.Done {
-		fmt.Fprintf(out, "%s already has format %d; nothing to do\n", flags.Data, store.Format)
+		fmt.Fprintf(out, "%s already has format %d; nothing to do\n", flags.Data, plan.Format)
 		return nil
 	}
 

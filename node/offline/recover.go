@@ -64,8 +64,8 @@ func recoverCluster(flags Recover, out io.Writer) error {
 			"directories, or accept the loss with --allow-loss", shard.ErrRestore, shards)
 	}
 	if shards := restore.Regressed(plan); len(shards) > 0 && !flags.AllowLoss {
-		return fmt.Errorf("%w: the newest writes of the shards %v are only in corrupt copies; use other copies, or "+
-			"accept the loss with --allow-loss", shard.ErrRestore, shards)
+		return fmt.Errorf("%w: the newest writes of the shards %v are only in corrupt copies, or on nodes that are "+
+			"not in the cluster; use other copies, or accept the loss with --allow-loss", shard.ErrRestore, shards)
 	}
 
 	if flags.DryRun {

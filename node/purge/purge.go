@@ -3,21 +3,19 @@ package purge
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
-	"tandem/shard/replica"
 	"tandem/wire/proc"
 )
 
 const (
 	pollInterval   = 100 * time.Millisecond
 	maxCompactions = 3                              // max attempts to compact one shard
-	syncTimeout    = 30 * time.Second               // max wait for replicas to be in sync
+	maxPasses      = 3                              // max passes of one purge; an arriving replica causes another
 	pruneTimeout   = shard.KeepLogFor + time.Minute // max wait for the old segments of the WAL to be removed
 	scanTimeout    = 15 * time.Minute               // max wait for scans to release replaced files
 )
@@ -34,36 +32,62 @@ type purgeProgress struct {
 // It runs as a goroutine. A failure on one replica does not stop the others from being purged.
 func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began time.Time,
 	progress chan<- purgeProgress) {
-	// A replica that is missing recent writes may still have users that the cluster has deleted.
-	progress <- purgeProgress{step: "waiting for the local replicas to be in sync"}
-	behind := awaitCurrent(handles)
-	stamps := refillStamps(handles)
+	var errs []error
+	var behind error
 
-	progress <- purgeProgress{step: "starting a new WAL segment"}
-	lastSegment, err := bus.SealWAL(storage)
+	for pass := 1; ; pass++ {
+		progress <- purgeProgress{step: "waiting for the replicas that are moving to this node"}
+		awaitLearners(handles)
 
-	errs := []error{err}
-	shards := slices.Sorted(maps.Keys(stamps))
-	for i, s := range shards {
-		progress <- purgeProgress{step: fmt.Sprintf("compacting replicas (%d of %d)", i+1, len(shards))}
-		if err := purgeShard(handles, s); err != nil {
-			errs = append(errs, fmt.Errorf("shard %d: %w", s, err))
-		}
-	}
-
-	progress <- purgeProgress{step: "waiting for the request ids in the WAL to expire"}
-	errs = append(errs, awaitPruned(node.Config.Data, lastSegment))
-
-	progress <- purgeProgress{step: "waiting for scans to release replaced files"}
-	errs = append(errs, awaitReleased(storage.DB))
-
-	// Check that every replica still has all acknowledged writes, and that none was rebuilt during the purge. A rebuild
-	// can bring deleted users back into the files, because a snapshot includes recent writes (its request-id window).
-	if behind == nil {
+		// A replica that is missing recent writes may still have users that the cluster has deleted.
+		progress <- purgeProgress{step: "waiting for the local replicas to be in sync"}
 		behind = awaitCurrent(handles)
-	}
-	if behind == nil && !maps.Equal(stamps, refillStamps(handles)) {
-		behind = errors.New("a replica was rebuilt from its peer during the purge")
+		before := localCopies(handles)
+
+		progress <- purgeProgress{step: "starting a new WAL segment"}
+		lastSegment, err := bus.SealWAL(storage)
+		errs = []error{err}
+
+		shards := heldShards(before)
+		failed := map[int]error{}
+		for i, s := range shards {
+			progress <- purgeProgress{step: fmt.Sprintf("compacting replicas (%d of %d)", i+1, len(shards))}
+			failed[s] = purgeShard(handles, s)
+		}
+
+		progress <- purgeProgress{step: "waiting for the request ids in the WAL to expire"}
+		errs = append(errs, awaitPruned(node.Config.Data, lastSegment))
+
+		progress <- purgeProgress{step: "waiting for scans to release replaced files"}
+		errs = append(errs, awaitReleased(storage.DB))
+
+		// Check that every replica still has all acknowledged writes, and that none arrived or was rebuilt during the
+		// pass. That can bring deleted users back into the files, because a snapshot includes recent writes (its
+		// request-id window).
+		if behind == nil {
+			behind = awaitCurrent(handles)
+		}
+		after := localCopies(handles)
+		arrived, rebuilt := compareCopies(before, after)
+		if arrived && pass < maxPasses {
+			continue
+		}
+
+		switch {
+		case behind != nil:
+		case arrived:
+			behind = errors.New("replicas kept arriving during the purge; repeat it when the nodes have stopped changing")
+		case rebuilt:
+			behind = errors.New("a replica was rebuilt from its peer during the purge")
+		}
+
+		for _, s := range shards {
+			if failed[s] != nil && after[s].held { // a replica that was dropped meanwhile has left no files
+				errs = append(errs, fmt.Errorf("shard %d: %w", s, failed[s]))
+			}
+		}
+
+		break
 	}
 
 	for _, dir := range store.StoreDirs(node.Config.Data) { // otherwise a power loss could bring removed files back
@@ -73,57 +97,13 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 	dirs, dirsErr := store.ForeignDirs(node.Config.Data)
 	files, filesErr := store.UnexpectedFiles(node.Config.Data)
 
-	if err = errors.Join(behind, errors.Join(errs...), dirsErr, filesErr); err == nil {
+	err := errors.Join(behind, errors.Join(errs...), dirsErr, filesErr)
+	if err == nil {
 		record := store.PurgeRecord{Since: began, Purged: true}
 		err = store.PutLocal(storage.DB, store.PurgeKey, store.EncodePurge(record))
 	}
 
 	progress <- purgeProgress{ended: true, err: err, others: append(dirs, files...)}
-}
-
-// awaitCurrent waits until each replica has been seen serving, which shows that it has all previously acknowledged
-// writes. It skips corrupt replicas, which purgeShard reports.
-func awaitCurrent(handles *bus.Replicas) error {
-	current := map[int]bool{}
-
-	for deadline := time.Now().Add(syncTimeout); ; time.Sleep(pollInterval) {
-		var behind []int
-		reason := ""
-
-		for _, info := range bus.InspectReplicas(handles) {
-			s := info.State.Shard
-			why := replica.NotServing(&info.State, info.Now)
-			current[s] = current[s] || why == "" || info.State.Damage.Reason != ""
-			if !current[s] {
-				behind = append(behind, s)
-				reason = why
-			}
-		}
-
-		if len(behind) == 0 {
-			return nil
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("shards %v may have missed deletes: %s", behind, reason)
-		}
-	}
-}
-
-// refillStamps returns, by shard, when the local replica last received a snapshot, in ns on the node's clock. The time
-// is 0 if there was no snapshot or the replica is unreadable.
-func refillStamps(handles *bus.Replicas) map[int]int64 {
-	stamps := map[int]int64{}
-
-	for _, info := range bus.InspectReplicas(handles) {
-		stamp := int64(0)
-		if info.State.Damage.Reason == "" {
-			// Ignore a read error: purgeShard makes the same call, and reports it.
-			stamp, _ = store.SnapshotTime(info.DB, info.State.Shard)
-		}
-		stamps[info.State.Shard] = stamp
-	}
-
-	return stamps
 }
 
 // purgeShard compacts a replica, unless its files contain no deleted or overwritten entries. After a compaction it

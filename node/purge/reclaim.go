@@ -38,6 +38,10 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 		for _, info := range bus.InspectReplicas(handles) {
 			s := info.State.Shard
 			r := &replicas[s]
+			if !holdsData(&info.State) {
+				*r = reclaimState{}
+				continue
+			}
 
 			// Skip a corrupt replica, because compacting a corrupt file would make RocksDB reject all writes. Also skip
 			// a replica that is being rebuilt, because its data is about to be replaced.

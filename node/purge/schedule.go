@@ -156,6 +156,6 @@ func reportPurge(node *bus.Node, end purgeProgress, took time.Duration) bus.Purg
 
 // allInSync reports whether every local shard has both replicas in sync.
 func allInSync(handles *bus.Replicas) bool {
-	outOfSync := func(r bus.ReplicaInfo) bool { return !r.State.View.InSync }
+	outOfSync := func(r bus.ReplicaInfo) bool { return holdsData(&r.State) && !r.State.View.InSync }
 	return !slices.ContainsFunc(bus.InspectReplicas(handles), outOfSync)
 }

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"tandem/node/store"
@@ -35,15 +36,8 @@ func Resume(dir string) error {
 // Raft states never run together. Apply changes no user record, so if it is interrupted, the whole recovery can be
 // repeated.
 func Apply(p Plan, now time.Time) error {
-	recovery := views.Recovery{Known: p.Known, Winners: p.Winners, Epoch: p.Epoch}
-	var stores []Found
-	for _, f := range p.Stores {
-		recovery.Members = append(recovery.Members, f.Member)
-		if f.Dir != "" {
-			stores = append(stores, f)
-		}
-	}
-	entries := views.RecoveredEntries(p.Layout, recovery)
+	entries := savedState(p)
+	stores := slices.DeleteFunc(slices.Clone(p.Stores), func(f Found) bool { return f.Dir == "" })
 
 	for _, f := range stores {
 		if err := store.BeginRecovery(f.Dir, store.Swap{}); err != nil {
@@ -62,7 +56,7 @@ func Apply(p Plan, now time.Time) error {
 		if err := store.FinishSwap(f.Dir, swap); err != nil {
 			return err
 		}
-		if err := rewrite(f, entries); err != nil {
+		if err := rewrite(f, entries, p.Topology.Revision > 0); err != nil {
 			return fmt.Errorf("%s: %w", f.Dir, err)
 		}
 	}
@@ -76,9 +70,19 @@ func Apply(p Plan, now time.Time) error {
 	return nil
 }
 
+// savedState returns the Raft state that a plan gives every store.
+func savedState(p Plan) []views.SavedEntry {
+	recovery := views.Recovery{Known: p.Known, Winners: p.Winners, Epoch: p.Epoch, Topology: p.Topology, Pairs: p.Pairs}
+	for _, f := range p.Stores {
+		recovery.Members = append(recovery.Members, f.Member)
+	}
+
+	return views.RecoveredEntries(p.Layout, recovery)
+}
+
 // rewrite gives the current store of a directory a new Raft state, and marks the replicas that failed verification so
 // that they are rebuilt. Like a node that starts, it records a new start of the store and begins a new WAL.
-func rewrite(f Found, entries []views.SavedEntry) error {
+func rewrite(f Found, entries []views.SavedEntry, resized bool) error {
 	db, err := openDatabase(f.Dir)
 	if err != nil {
 		return err
@@ -93,9 +97,16 @@ func rewrite(f Found, entries []views.SavedEntry) error {
 	if err != nil {
 		return err
 	}
-	db, err = store.AddFamilies(db, o.held)
+	db, err = store.AddFamilies(db, nil)
 	if err != nil {
 		return err
+	}
+
+	// A directory that was copied before the first change of the nodes is about to get a Raft state with a topology.
+	if resized {
+		if _, err := store.AssignSlot(db, o.identity, o.node); err != nil {
+			return err
+		}
 	}
 
 	// The marks must be on disk before BeginLog makes the old WAL obsolete: that WAL may be the only evidence of the

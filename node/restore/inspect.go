@@ -25,6 +25,7 @@ type Found struct {
 	shard.ColdStore
 	Dir      string // the data directory
 	Unusable string // why the store cannot be used; "" if it can
+	Outside  bool   // the store belongs to the cluster, but its node has left or never joined
 
 	Identity store.Identity
 	Layout   shard.Layout
@@ -143,9 +144,9 @@ func inspectStore(path string) (Found, error) {
 	rejoins := o.identity.Generation > 0 && o.identity.Generation != shard.Displaces
 	found.ColdStore = shard.ColdStore{Node: o.node, Joined: isMember || rejoins, Replicas: map[int]shard.ColdReplica{}}
 
-	for _, s := range o.held {
-		inSync := isMember && (found.State.Views[s].Leader == o.node || found.State.Views[s].InSync)
-		r, err := verifyReplica(o, s, inSync)
+	for s := range o.layout.Shards {
+		hasRole, inSync := roleOf(o, &found.State, s)
+		r, err := verifyReplica(o, s, inSync && isMember)
 		if store.IsDiskError(err) { // a disk error does not mean that the data is corrupt
 			return Found{}, err
 		}
@@ -154,10 +155,25 @@ func inspectStore(path string) (Found, error) {
 		}
 
 		r.Defect = cmp.Or(o.marks[s].Reason, r.Defect)
-		found.Replicas[s] = r
+		r.Learner = o.node != shard.NoNode && shard.LearnerOf(&found.State.Topology, s) == o.node
+		if hasRole || r.At.LSN > 0 { // a dropped replica leaves an empty column family, which is not a copy
+			found.Replicas[s] = r
+		}
 	}
 
 	return found, nil
+}
+
+// roleOf reports whether a store is a replica of shard s in its last cluster state, and whether that is the leader or
+// an in-sync backup. A store without a cluster state may be a replica of any shard that it has a column family for.
+func roleOf(o openStore, state *views.State, s int) (hasRole, inSync bool) {
+	if len(state.Views) == 0 {
+		return store.HasShard(o.db, s), false
+	}
+
+	v := state.Views[s]
+
+	return shard.HasRole(v, o.node), v.Leader == o.node || v.Backup == o.node && v.InSync
 }
 
 // readState returns the last cluster state of a store and its Raft term, or zero values if it has none or a corrupt
@@ -176,7 +192,7 @@ func readState(o openStore) (views.State, uint64, error) {
 	}
 
 	process := views.Process{Member: o.member, Least: wire.Least, Most: wire.Most, Rules: views.EntryRules}
-	service, err := views.Load(process, o.layout, views.DefaultTiming, saved, 0)
+	service, err := views.Load(process, views.SavedLayout(saved, o.layout.Shards), views.DefaultTiming, saved, 0)
 	if errors.Is(err, views.ErrVersion) {
 		return views.State{}, 0, err
 	}

@@ -18,10 +18,10 @@ var errNoIdentity = errors.New("the store has no identity")
 type openStore struct {
 	db       store.DB
 	identity store.Identity
-	layout   shard.Layout
-	node     int
+	layout   shard.Layout // Nodes is the number of founders, and meaningless in store.ResizedFormat
+	node     int          // shard.NoNode if the node was never given a number
 	member   uint64
-	held     []int // the shards that the store's node has replicas of
+	held     []int // the shards that have a column family
 
 	recovery wal.Recovery
 	badFiles map[int]string     // by shard: why one of its files cannot be opened; do not read these shards
@@ -58,13 +58,8 @@ func identify(db store.DB) (openStore, error) {
 		db:       db,
 		identity: identity,
 		layout:   shard.Layout{Nodes: len(ring), Shards: identity.Shards},
-		node:     slices.Index(ring, identity.Node),
-	}
-	for s := range o.layout.Shards {
-		first, second := shard.Pair(o.layout, s)
-		if o.node == first || o.node == second {
-			o.held = append(o.held, s)
-		}
+		node:     store.NodeNumber(identity),
+		held:     store.Shards(db),
 	}
 
 	o.member, err = store.MemberID(o.node, identity)

@@ -13,12 +13,14 @@ import (
 
 // Plan describes a recovery that has not been applied yet.
 type Plan struct {
-	Layout  shard.Layout
-	Stores  []Found        // by node: the chosen store; Dir is empty if the node has none
-	Unused  []Found        // the stores that were not chosen; they stay on disk
-	Winners []shard.Winner // by shard
-	Known   []views.State  // the last cluster state of each store that has one
-	Epoch   uint64
+	Layout   shard.Layout   // Nodes is the number of slots, including empty ones
+	Topology shard.Topology // the last known topology; zero if the nodes have never changed
+	Stores   []Found        // by node: the chosen store; Dir is empty if the node has none
+	Unused   []Found        // the stores that were not chosen; they stay on disk
+	Pairs    [][2]int       // by shard: its nodes before the recovery, in order of preference
+	Winners  []shard.Winner // by shard
+	Known    []views.State  // the last cluster state of each store that has one
+	Epoch    uint64
 }
 
 // MakePlan decides how to recover a cluster from the stores of its directories, at time now in Unix ms. It returns
@@ -29,28 +31,43 @@ func MakePlan(all []Found, now int64) (Plan, error) {
 		return Plan{}, err
 	}
 
-	p := Plan{Layout: reference.Layout, Stores: make([]Found, reference.Layout.Nodes)}
+	p := Plan{Layout: reference.Layout}
 	for _, f := range all {
 		if len(f.State.Members) > 0 && f.State.Incarnation == reference.State.Incarnation {
 			p.Known = append(p.Known, f.State)
 		}
 	}
 
-	usable, unusable, err := partitionStores(all, reference, p.Known)
+	own, unusable, err := partitionStores(all, reference, p.Known)
 	if err != nil {
 		return Plan{}, err
 	}
-
-	candidates := make([]shard.ColdStore, len(usable))
-	for i, f := range usable {
-		candidates[i] = f.ColdStore
+	p, err = placeShards(p, own)
+	if err != nil {
+		return Plan{}, err
 	}
+	p.Topology = reinstate(p, own)
+
+	p.Unused = unusable
+	var usable []Found
+	var candidates []shard.ColdStore
+	for _, f := range own {
+		f.Unusable = whyNoNode(p, f)
+		if f.Unusable != "" {
+			f.Outside = true
+			p.Unused = append(p.Unused, f)
+			continue
+		}
+		usable = append(usable, f)
+		candidates = append(candidates, f.ColdStore)
+	}
+
 	chosen, err := shard.ChooseStores(p.Layout, candidates)
 	if err != nil {
 		return Plan{}, err
 	}
 
-	p.Unused = unusable
+	p.Stores = make([]Found, p.Layout.Nodes)
 	byNode := make([]shard.ColdStore, p.Layout.Nodes)
 	for i, f := range usable {
 		if chosen[f.Node] != i {
@@ -61,11 +78,15 @@ func MakePlan(all []Found, now int64) (Plan, error) {
 		byNode[f.Node] = f.ColdStore
 	}
 
-	for s := range p.Layout.Shards {
-		p.Winners = append(p.Winners, shard.PickWinner(p.Layout, s, byNode))
+	for s, pair := range p.Pairs {
+		if p.Topology.Revision == 0 {
+			p.Winners = append(p.Winners, shard.PickWinner(p.Layout, s, byNode))
+		} else {
+			p.Winners = append(p.Winners, shard.PickMovedWinner(pair, s, byNode))
+		}
 	}
 
-	p.Epoch, err = shard.RecoveryEpoch(highestNumber(usable), now)
+	p.Epoch, err = shard.RecoveryEpoch(highestNumber(own), now)
 
 	return p, err
 }
@@ -117,17 +138,18 @@ func partitionStores(all []Found, reference Found, known []views.State) (usable,
 		// lists it as a member.
 		foreign := len(f.State.Members) == 0 && len(known) > 0 && hasHistory(f) && !isKnown(f.Member, known)
 
-		reason := mismatch(f, reference)
+		reason := mismatch(f, reference, slices.ContainsFunc(all, isResized))
 		if reason == "" && foreign {
 			reason = fmt.Sprintf("it has no Raft state, and the cluster of %s does not list it as a member",
 				reference.Name)
 		}
 		for _, other := range usable {
-			if other.Dir == f.Dir && other.Node != f.Node {
+			sameNode := other.Identity.Node == f.Identity.Node
+			if other.Dir == f.Dir && !sameNode {
 				reason = cmp.Or(reason, fmt.Sprintf("it belongs to node %s, but its directory belongs to node %s",
 					f.Identity.Node, other.Identity.Node))
 			}
-			if other.Dir != f.Dir && other.Node == f.Node && reason == "" {
+			if other.Dir != f.Dir && sameNode && reason == "" {
 				return nil, nil, fmt.Errorf("%w: %s and %s both belong to node %s; pass one directory for each node",
 					shard.ErrRestore, other.Name, f.Name, f.Identity.Node)
 			}
@@ -148,11 +170,16 @@ func partitionStores(all []Found, reference Found, known []views.State) (usable,
 }
 
 // mismatch explains why a store does not belong to the reference's cluster. It returns "" if it finds no difference.
-func mismatch(f, reference Found) string {
+// If the nodes have changed, their number says nothing about the cluster.
+func mismatch(f, reference Found, resized bool) string {
+	otherNodes := !resized && f.Node != shard.NoNode && f.Layout.Nodes != reference.Layout.Nodes
 	bothKnow := len(f.State.Members) > 0 && len(reference.State.Members) > 0
 
 	switch {
-	case f.Identity.Cluster != reference.Identity.Cluster || f.Layout != reference.Layout:
+	case resized && (f.Identity.Cluster != reference.Identity.Cluster || f.Layout.Shards != reference.Layout.Shards):
+		return fmt.Sprintf("it belongs to a different cluster than %s: %q with %d shards, not %q with %d shards",
+			reference.Name, f.Identity.Cluster, f.Layout.Shards, reference.Identity.Cluster, reference.Layout.Shards)
+	case f.Identity.Cluster != reference.Identity.Cluster || f.Layout.Shards != reference.Layout.Shards || otherNodes:
 		return fmt.Sprintf("it belongs to a different cluster than %s: %q with %d nodes and %d shards, "+
 			"not %q with %d nodes and %d shards", reference.Name, f.Identity.Cluster, f.Layout.Nodes, f.Layout.Shards,
 			reference.Identity.Cluster, reference.Layout.Nodes, reference.Layout.Shards)
@@ -169,7 +196,7 @@ func mismatch(f, reference Found) string {
 func isKnown(member uint64, known []views.State) bool {
 	for _, state := range known {
 		for _, other := range slices.Concat(state.Members, state.Replaced) {
-			if shard.StoreOf(other) == shard.StoreOf(member) {
+			if other != 0 && shard.StoreOf(other) == shard.StoreOf(member) {
 				return true
 			}
 		}
@@ -178,11 +205,11 @@ func isKnown(member uint64, known []views.State) bool {
 	return false
 }
 
-// highestNumber returns the highest epoch, Raft index or Raft term that any store knows.
+// highestNumber returns the highest epoch, revision, Raft index or Raft term that any store knows.
 func highestNumber(stores []Found) uint64 {
 	var highest uint64
 	for _, f := range stores {
-		highest = max(highest, f.State.Index, f.Term)
+		highest = max(highest, f.State.Index, f.Term, f.State.Topology.Revision)
 		for _, view := range f.State.Views {
 			highest = max(highest, view.Epoch)
 		}
@@ -206,21 +233,34 @@ func Incomplete(p Plan) []int {
 	return shards
 }
 
-// Regressed returns the shards whose winning replica is complete, but is missing writes that the other, corrupt copy is
-// known to have. The recovered cluster drops the corrupt copy, so those writes are lost.
+// Regressed returns the shards whose winning replica is complete, but is missing writes that another copy is known to
+// have. That copy is corrupt, or its node is not part of the recovered cluster, so those writes are lost.
 func Regressed(p Plan) []int {
 	var shards []int
 	for s, winner := range p.Winners {
-		if winner.Source != shard.FromComplete {
-			continue
-		}
-
-		first, second := shard.Pair(p.Layout, s)
-		other := first + second - winner.Node
-		if shard.ComparePositions(p.Stores[other].Replicas[s].At, p.Stores[winner.Node].Replicas[s].At) > 0 {
+		if _, lost := laterCopy(p, s); lost && winner.Source == shard.FromComplete {
 			shards = append(shards, s)
 		}
 	}
 
 	return shards
+}
+
+// laterCopy returns the store with the latest copy of shard s, if that is later than the winner's. It looks at the
+// chosen stores, and at those whose nodes are not part of the recovered cluster.
+func laterCopy(p Plan, s int) (later Found, ok bool) {
+	var latest shard.Position
+	if winner := p.Winners[s].Node; winner != shard.NoNode {
+		latest = p.Stores[winner].Replicas[s].At
+	}
+
+	for _, f := range slices.Concat(p.Stores, p.Unused) {
+		counts := f.Outside || f.Dir != "" && f.Unusable == "" && f.Name == p.Stores[f.Node].Name
+		if counts && shard.ComparePositions(f.Replicas[s].At, latest) > 0 {
+			latest = f.Replicas[s].At
+			later, ok = f, true
+		}
+	}
+
+	return later, ok
 }

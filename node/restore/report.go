@@ -16,7 +16,12 @@ func Report(out io.Writer, p Plan) error {
 
 	fmt.Fprintln(table, "node\tstore")
 	for node, f := range p.Stores {
-		switch {
+		switch slot := shard.SlotAt(p.Topology.Slots, node); {
+		case p.Topology.Revision > 0 && slot.Status == shard.SlotEmpty:
+		case f.Dir == "" && slot.Status == shard.SlotLeaving:
+			fmt.Fprintf(table, "%s\tnone: it is leaving, and need not be started\n", names[node])
+		case f.Dir == "" && p.Topology.Revision > 0:
+			fmt.Fprintf(table, "%s\tnone: start it with an empty directory and --join\n", names[node])
 		case f.Dir == "":
 			fmt.Fprintf(table, "%s\tnone: start it with an empty directory\n", names[node])
 		case f.Name != f.Dir:
@@ -30,10 +35,8 @@ func Report(out io.Writer, p Plan) error {
 	var users uint64
 	fmt.Fprintln(table, "\nshard\twinner\tposition\tusers\tother\tposition\tusers")
 	for s, winner := range p.Winners {
-		leader, other := shard.Pair(p.Layout, s)
-		if winner.Node == other {
-			leader, other = other, leader
-		}
+		pair := shard.RecoveredPair(p.Pairs[s], winner)
+		leader, other := pair[0], pair[1]
 
 		name := names[leader]
 		if winner.Source == shard.FromNothing {
@@ -59,6 +62,9 @@ func Report(out io.Writer, p Plan) error {
 			notes = append(notes, f.Name+" has nothing newer than the chosen store, and stays where it is")
 		}
 	}
+	if note := operationNote(p); note != "" {
+		notes = append(notes, note)
+	}
 	if len(p.Known) == 0 {
 		notes = append(notes, "no store has a readable Raft state: the cluster gets a new incarnation, and new ETags")
 	}
@@ -73,16 +79,47 @@ func Report(out io.Writer, p Plan) error {
 	return table.Flush()
 }
 
-// nodeNames returns the node names in ring order. Every store records all names, except a store that was migrated and
-// has not started since, which records only its own.
+// operationNote says which operation runs once the recovered cluster has started. It returns "" if none does.
+func operationNote(p Plan) string {
+	if p.Topology.Revision == 0 {
+		return ""
+	}
+
+	views := make([]shard.View, len(p.Winners))
+	for s, winner := range p.Winners {
+		pair := shard.RecoveredPair(p.Pairs[s], winner)
+		views[s] = shard.View{Leader: pair[0], Backup: pair[1]}
+	}
+
+	t := shard.RecoveredTopology(p.Topology, views, p.Epoch)
+	if t.Operation.Kind == shard.NoOperation {
+		return ""
+	}
+
+	note := fmt.Sprintf("the operation %q runs after the start; replicas left to move: %d",
+		shard.OperationNames[t.Operation.Kind], len(shard.Moves(&t, views)))
+	if leaving := shard.SlotWith(t.Slots, shard.SlotLeaving); leaving != shard.NoNode && p.Stores[leaving].Dir != "" {
+		note += fmt.Sprintf("; start %s too, and stop it once it has left", t.Slots[leaving].Name)
+	}
+
+	return note
+}
+
+// nodeNames returns the node names by number. If the nodes have never changed, they come from the stores' identities.
+// Each records all names, except that of a store that was migrated and has not started since.
 func nodeNames(p Plan) []string {
 	var names []string
+	for _, slot := range p.Topology.Slots {
+		names = append(names, slot.Name)
+	}
+
 	for _, f := range p.Stores {
 		if f.Dir == "" {
 			continue
 		}
 		if names == nil {
-			names = strings.Split(f.Identity.Ring, ",")
+			names = make([]string, p.Layout.Nodes)
+			copy(names, strings.Split(f.Identity.Ring, ","))
 		}
 		names[f.Node] = f.Identity.Node
 	}
@@ -108,8 +145,8 @@ func describe(f Found, s int) string {
 // shardNotes returns what an operator should know about a shard before agreeing to the plan.
 func shardNotes(p Plan, s, leader, other int) []string {
 	var notes []string
-	for _, node := range [...]int{leader, other} {
-		if f := p.Stores[node]; f.Replicas[s].Defect != "" {
+	for _, f := range p.Stores {
+		if f.Replicas[s].Defect != "" {
 			notes = append(notes, fmt.Sprintf("shard %d is corrupt in %s: %s", s, f.Name, f.Replicas[s].Defect))
 		}
 	}
@@ -117,9 +154,17 @@ func shardNotes(p Plan, s, leader, other int) []string {
 	won := p.Stores[leader].Replicas[s]
 	lost, held := p.Stores[other].Replicas[s]
 	source := p.Winners[s].Source
+	later, hasLater := laterCopy(p, s)
 
 	var note string
 	switch {
+	case hasLater && later.Outside:
+		at := later.Replicas[s].At
+		note = fmt.Sprintf("loses the writes up to position %d-%d, which only %s has", at.Epoch, at.LSN, later.Name)
+	case hasLater && source == shard.FromNothing && later.Replicas[s].Learner:
+		note = fmt.Sprintf("has only the partial copy of a learner, in %s; with --allow-loss it starts empty", later.Name)
+	case p.Winners[s].Node < 0 && p.Stores[leader].Dir != "":
+		note = "has no copy; with --allow-loss it starts empty"
 	case p.Winners[s].Node < 0: // no store has the shard; a new store needs accept-loss to lead it (rule R13)
 		note = "has no copy; with --allow-loss it starts empty once you run `node accept-loss` on the new store " +
 			"of the first of its two nodes"
@@ -128,10 +173,10 @@ func shardNotes(p Plan, s, leader, other int) []string {
 	case source == shard.FromCorrupt:
 		note = fmt.Sprintf("has no complete copy; with --allow-loss it is not served until you run `node accept-loss "+
 			"--data %s`", p.Stores[leader].Dir)
-	case shard.ComparePositions(lost.At, won.At) > 0:
-		note = fmt.Sprintf("loses the writes up to position %d-%d, which only the corrupt copy has",
-			lost.At.Epoch, lost.At.LSN)
-	case !won.InSync && (!held || lost.Defect != "" || lost.At.LSN == 0) && won.At.LSN > 0:
+	case hasLater:
+		at := later.Replicas[s].At
+		note = fmt.Sprintf("loses the writes up to position %d-%d, which only the corrupt copy has", at.Epoch, at.LSN)
+	case !won.InSync && !won.Learner && (!held || lost.Defect != "" || lost.At.LSN == 0) && won.At.LSN > 0:
 		note = "has only a copy that was not in sync, so it may be missing writes from before that copy was taken"
 	case held && lost.Defect == "" && lost.At == won.At && lost.Users != won.Users:
 		note = "has copies with different users at the same position; check the replicas after the start"

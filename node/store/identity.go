@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
@@ -154,6 +155,16 @@ func SlotOf(identity Identity) (slot int, ok bool) {
 	}
 
 	return *identity.Slot, true
+}
+
+// NodeNumber returns the number of the node that a directory belongs to: its slot or, in Format, its position among the
+// founders. It returns shard.NoNode for a node that was started with --join and has not been given a slot.
+func NodeNumber(identity Identity) int {
+	if slot, ok := SlotOf(identity); ok {
+		return slot
+	}
+
+	return slices.Index(strings.Split(identity.Ring, ","), identity.Node)
 }
 
 // WriteIdentity durably stores an identity.

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"tandem/shard"
+
+	"github.com/vmihailenco/msgpack/v5"
 )
 
 // LastState returns the cluster state after the last entry of a loaded service's log, committed or not, and its Raft
@@ -31,12 +33,36 @@ func LastState(c Service) (State, uint64, error) {
 	return c.State, c.hardState.GetTerm(), nil
 }
 
+// SavedLayout returns the layout with which to load the saved state of a stopped store. A store whose node joined later
+// has no other record of the number of founders. If the saved state is empty or corrupt, Nodes is 0.
+func SavedLayout(saved []SavedEntry, shards int) shard.Layout {
+	l := shard.Layout{Shards: shards}
+
+	snapshot, _, _, err := decodeSaved(saved)
+	if err != nil {
+		return l
+	}
+
+	const nodesField = 5 // see stateNumbers
+	var numbers []uint64
+	err = msgpack.Unmarshal(snapshot.GetData(), &numbers)
+	if err == nil && len(numbers) >= stateHeader && numbers[nodesField] <= shard.MaxNodes {
+		l.Nodes = int(numbers[nodesField])
+	}
+
+	return l
+}
+
 // Recovery is the input from which "node recover" builds the new cluster state.
 type Recovery struct {
 	Known   []State        // each store's last cluster state, all from one cluster; empty if no store has one
 	Members []uint64       // for each node, the member id of the store that it will use; 0 if it has no store
 	Winners []shard.Winner // for each shard, the node that will lead it
 	Epoch   uint64         // the epoch of all recovered views, from shard.RecoveryEpoch
+
+	// These fields may be zero if the cluster's nodes have never changed.
+	Topology shard.Topology // the last known topology, with a slot for each of Members
+	Pairs    [][2]int       // for each shard, the result of shard.LastPair
 }
 
 // RecoveredEntries returns the saved state that every store of a recovered cluster gets.
@@ -48,32 +74,44 @@ type Recovery struct {
 //
 // A node without a store gets a placeholder member, which does not vote. A new store later replaces the placeholder, in
 // the same way that it would replace a lost store (rule R13). The node's former store is listed as replaced, so if it
-// turns up again it is rejected rather than overwritten.
+// turns up again it is rejected rather than overwritten. A joining or leaving node needs a placeholder only if it
+// has a role.
 func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
 	state := State{
 		Index:   r.Epoch,
 		Version: InitialVersion,
 		Members: slices.Clone(r.Members),
-		Starts:  make([]Start, l.Nodes),
-		Speaks:  make([]uint64, l.Nodes),
+		Starts:  make([]Start, len(r.Members)),
+		Speaks:  make([]uint64, len(r.Members)),
 		Views:   make([]shard.View, l.Shards),
+	}
+
+	var hasRole [shard.MaxNodes]bool
+	for s, winner := range r.Winners {
+		var pair [2]int
+		if r.Pairs == nil {
+			pair[0], pair[1] = shard.Pair(l, s)
+		} else {
+			pair = r.Pairs[s]
+		}
+
+		pair = shard.RecoveredPair(pair, winner)
+		state.Views[s] = shard.View{Epoch: r.Epoch, Leader: pair[0], Backup: pair[1]}
+		hasRole[pair[0]], hasRole[pair[1]] = true, true
+	}
+
+	if r.Topology.Revision > 0 {
+		state.Topology = shard.RecoveredTopology(r.Topology, state.Views, r.Epoch)
 	}
 
 	var voters []uint64
 	for node, member := range r.Members {
-		if member == 0 {
-			state.Members[node] = shard.PlaceholderMember(node, r.Epoch)
-		} else {
+		switch {
+		case member != 0:
 			voters = append(voters, member)
+		case r.Topology.Revision == 0 || r.Topology.Slots[node].Status == shard.SlotActive || hasRole[node]:
+			state.Members[node] = shard.PlaceholderMember(node, r.Epoch)
 		}
-	}
-
-	for s, winner := range r.Winners {
-		leader, backup := shard.Pair(l, s)
-		if winner.Node == backup {
-			leader, backup = backup, leader
-		}
-		state.Views[s] = shard.View{Epoch: r.Epoch, Leader: leader, Backup: backup}
 	}
 
 	state.Incarnation = shard.TaggedIncarnation(state.Members, state.Views) // used only if r.Known is empty
@@ -82,7 +120,7 @@ func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
 		state.Version = max(state.Version, known.Version)
 
 		for _, member := range slices.Concat(known.Replaced, known.Members) {
-			if !slices.Contains(state.Members, member) && !slices.Contains(state.Replaced, member) {
+			if member != 0 && !slices.Contains(state.Members, member) && !slices.Contains(state.Replaced, member) {
 				state.Replaced = append(state.Replaced, member)
 			}
 		}

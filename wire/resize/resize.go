@@ -39,7 +39,7 @@ type Node struct {
 
 // Operation describes an operation that is running or planned.
 type Operation struct {
-	Kind      string `json:"kind"`                // add, drain or replace
+	Kind      string `json:"kind"`                // add, drain, replace or rebalance
 	Cancelled bool   `json:"cancelled,omitempty"` // it is being undone, so Joining and Leaving are swapped
 	Joining   string `json:"joining,omitempty"`
 	Leaving   string `json:"leaving,omitempty"`

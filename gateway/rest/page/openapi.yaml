@@ -714,7 +714,7 @@ components:
       type: object
       required: [kind, movesDone, movesLeft, repairs, bytesDone, bytesLeft, secondsLeft, moves]
       properties:
-        kind: {enum: [add, drain, replace]}
+        kind: {enum: [add, drain, replace, rebalance]}
         cancelled: {type: boolean, description: "It is being undone, so `joining` and `leaving` are swapped."}
         joining: {$ref: "#/components/schemas/NodeName"}
         leaving: {$ref: "#/components/schemas/NodeName"}

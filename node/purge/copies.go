@@ -1,0 +1,118 @@
+package purge
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/shard/replica"
+)
+
+const (
+	syncTimeout    = 30 * time.Second // max wait for replicas to be in sync
+	learnerTimeout = 15 * time.Minute // max wait for moves to this node
+	learnerPause   = 3 * time.Second  // time without a learner after which no further move is expected
+)
+
+// localCopy identifies the data that a node has of one shard.
+type localCopy struct {
+	held   bool   // see holdsData
+	family uint32 // id of the column family, or 0
+	stamp  int64  // when the last snapshot arrived, in ns on the node's clock; 0 if none did, or if it is unreadable
+}
+
+// holdsData reports whether a replica may have data on disk: it has a role, or its copy has not been dropped yet.
+func holdsData(r *replica.State) bool { return r.Copy == replica.CopyInUse || r.Log.Wiping > 0 }
+
+// localCopies describes the node's copy of each shard.
+func localCopies(handles *bus.Replicas) map[int]localCopy {
+	copies := map[int]localCopy{}
+
+	for _, info := range bus.InspectReplicas(handles) {
+		s := info.State.Shard
+		c := localCopy{held: holdsData(&info.State), family: store.FamilyID(info.DB, s)}
+		if info.State.Damage.Reason == "" {
+			// Ignore a read error: purgeShard makes the same call, and reports it.
+			c.stamp, _ = store.SnapshotTime(info.DB, s)
+		}
+		copies[s] = c
+	}
+
+	return copies
+}
+
+// heldShards returns the shards of which the node has data, in ascending order.
+func heldShards(copies map[int]localCopy) []int {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(copies)), func(s int) bool { return !copies[s].held })
+}
+
+// compareCopies reports whether a new copy has arrived between two results of localCopies, and whether an existing one
+// has received a snapshot. A copy that arrived and was dropped again counts too, because the WAL still has its data.
+func compareCopies(before, after map[int]localCopy) (arrived, rebuilt bool) {
+	for s, now := range after {
+		switch was := before[s]; {
+		case was.held && !now.held:
+		case now.held != was.held || now.family != was.family:
+			arrived = true
+		case now.stamp != was.stamp:
+			rebuilt = true
+		}
+	}
+
+	return arrived, rebuilt
+}
+
+// awaitLearners waits until replicas have stopped moving to this node. A learner lags behind its leader, so it is known
+// to have all deletes only once it has become the backup. After a timeout, awaitCurrent reports the learner.
+func awaitLearners(handles *bus.Replicas) {
+	var seen time.Time
+
+	for deadline := time.Now().Add(learnerTimeout); time.Now().Before(deadline); time.Sleep(pollInterval) {
+		if slices.ContainsFunc(bus.InspectReplicas(handles), func(i bus.ReplicaInfo) bool { return i.State.Learning }) {
+			seen = time.Now()
+		}
+		if time.Since(seen) > learnerPause {
+			return
+		}
+	}
+}
+
+// awaitCurrent waits until each replica has been seen serving, which shows that it has all previously acknowledged
+// writes, or without data. It skips corrupt replicas, which purgeShard reports.
+func awaitCurrent(handles *bus.Replicas) error {
+	current := map[int]bool{}
+
+	for deadline := time.Now().Add(syncTimeout); ; time.Sleep(pollInterval) {
+		var behind []int
+		reason := ""
+
+		for _, info := range bus.InspectReplicas(handles) {
+			r := &info.State
+			why := replica.NotServing(r, info.Now)
+			current[r.Shard] = current[r.Shard] || why == "" || r.Damage.Reason != "" || !holdsData(r)
+			if current[r.Shard] {
+				continue
+			}
+
+			behind = append(behind, r.Shard)
+			switch {
+			case r.Learning:
+				reason = "this replica is still moving to this node"
+			case r.Known && !replica.HasRole(r):
+				reason = "this node keeps its former replica until the shard has two others in sync"
+			default:
+				reason = why
+			}
+		}
+
+		if len(behind) == 0 {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("shards %v may have missed deletes: %s", behind, reason)
+		}
+	}
+}

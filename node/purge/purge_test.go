@@ -1,0 +1,137 @@
+package purge
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/nodetest"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/replica"
+)
+
+// The states of node 0's replica of a shard.
+var (
+	absent   = replica.State{Known: true, View: shard.View{Leader: 1, Backup: 2, InSync: true}, Copy: replica.CopyMissing}
+	dropped  = replica.State{Known: true, View: absent.View, Copy: replica.CopyEmpty}
+	learning = replica.State{Known: true, View: shard.View{Leader: 1}, Learning: true}
+	serving  = replica.State{Known: true, View: shard.View{Backup: 1}}
+)
+
+// fakeLoops responds to a purge in place of the WAL loop and the replica loops, with the given state of each shard.
+func fakeLoops(t *testing.T, w *bus.Wiring, states *atomic.Pointer[[]replica.State]) {
+	loop := bus.NewReplicaLoop()
+	w.Loops = []*bus.ReplicaLoop{loop}
+	nodetest.BeginWAL(t, w)
+
+	go func() {
+		for {
+			select {
+			case reply := <-loop.Inspect:
+				var infos []bus.ReplicaInfo
+				for s, state := range *states.Load() {
+					state.Shard = s
+					infos = append(infos, bus.ReplicaInfo{State: state, DB: w.DB})
+				}
+				reply <- infos
+			case reply := <-w.Purges.Seal:
+				reply <- 0
+			case reply := <-w.Purges.Retire:
+				reply <- nil
+			case <-t.Context().Done():
+				return
+			}
+		}
+	}()
+}
+
+// storeDeletedUser leaves a deleted user with the given name in a table file of shard s.
+func storeDeletedUser(t *testing.T, db store.DB, s int, name string) {
+	t.Helper()
+	c := nodetest.EmptyCopy(db, s)
+
+	for i, entry := range []shard.Entry{{Result: shard.Created, Name: name}, {Result: shard.Deleted}} {
+		entry.ID, entry.Epoch, entry.LSN = "a", 1, uint64(i+1)
+		part := store.EntriesPart(c, []shard.Entry{entry}, i == 0, 1)
+		if err := errors.Join(store.WriteBatch(db, store.JoinParts(nil, []store.Part{part})), store.FlushShard(db, s)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// Shard 1 is a learner when the purge begins. Shard 2 arrives during the purge, and shard 0 leaves. Shard 3 never has a
+// column family.
+func TestPurgeCoversReplicasThatMove(t *testing.T) {
+	const name = "Qx7vK2mZp9Lw4Rt8"
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0, 1, 2)
+	storeDeletedUser(t, w.DB, 1, name)
+	if len(nodetest.FilesContaining(w.Config.Data, name)) == 0 {
+		t.Fatal("the name is in no file")
+	}
+
+	var states atomic.Pointer[[]replica.State]
+	states.Store(&[]replica.State{serving, learning, dropped, absent})
+	fakeLoops(t, w, &states)
+
+	progress := make(chan purgeProgress)
+	go purge(&w.Node, &w.Replicas, &w.Storage, time.Now(), progress)
+
+	<-progress
+	select {
+	case p := <-progress:
+		t.Fatalf("got step %q, want the purge to wait for the learner", p.step)
+	case <-time.After(3 * pollInterval):
+	}
+	states.Store(&[]replica.State{serving, serving, dropped, absent})
+
+	passes := 0
+	for p := <-progress; ; p = <-progress {
+		if strings.Contains(p.step, "new WAL segment") {
+			passes++
+		}
+		if passes == 1 && strings.Contains(p.step, "1 of 2") {
+			storeDeletedUser(t, w.DB, 2, name)
+			states.Store(&[]replica.State{dropped, serving, serving, absent})
+		}
+		if p.ended {
+			if p.err != nil || passes != 2 {
+				t.Errorf("got error %v after %d passes, want success after 2", p.err, passes)
+			}
+			break
+		}
+	}
+
+	if found := nodetest.FilesContaining(w.Config.Data, name); len(found) > 0 {
+		t.Errorf("the name is still in %v", found)
+	}
+	if shards := store.Shards(w.DB); !slices.Equal(shards, []int{0, 1, 2}) {
+		t.Errorf("got column families for %v, want no new one", shards)
+	}
+}
+
+func TestCompareCopies(t *testing.T) {
+	held := localCopy{held: true, family: 4, stamp: 7}
+
+	for name, c := range map[string]struct {
+		before, after    localCopy
+		arrived, rebuilt bool
+	}{
+		"unchanged":          {held, held, false, false},
+		"never here":         {localCopy{}, localCopy{}, false, false},
+		"dropped":            {held, localCopy{family: 5}, false, false},
+		"arrived":            {localCopy{family: 4}, held, true, false},
+		"arrived, then left": {localCopy{family: 4}, localCopy{family: 5}, true, false},
+		"left, then arrived": {held, localCopy{held: true, family: 5}, true, false},
+		"rebuilt":            {held, localCopy{held: true, family: 4, stamp: 8}, false, true},
+	} {
+		arrived, rebuilt := compareCopies(map[int]localCopy{0: c.before}, map[int]localCopy{0: c.after})
+		if arrived != c.arrived || rebuilt != c.rebuilt {
+			t.Errorf("%s: got arrived %v, rebuilt %v; want %v, %v", name, arrived, rebuilt, c.arrived, c.rebuilt)
+		}
+	}
+}
