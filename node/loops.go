@@ -4,7 +4,6 @@ import (
 	"net"
 
 	"tandem/node/bus"
-	"tandem/node/catchup"
 	"tandem/node/config"
 	"tandem/node/disk"
 	"tandem/node/leadership"
@@ -21,6 +20,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
+	"tandem/wire/peer"
 	"tandem/wire/proc"
 )
 
@@ -31,11 +31,7 @@ func startEarlyLoops(wiring *bus.Wiring, listener net.Listener) {
 	go links.RunRejections(&wiring.Node, &wiring.Peers)
 	go watch.Run(&wiring.Events)
 
-	for _, m := range wiring.Members {
-		names := proc.NewNames(m.Address, proc.AskNameServer)
-		wiring.Names = append(wiring.Names, names)
-		go proc.RunNames(names)
-	}
+	wiring.Book = peer.OpenBook(wiring.Members, proc.AskNameServer)
 
 	go server.Serve(wiring.Current, listener, make(chan struct{}, wiring.Config.MaxConnections))
 }
@@ -54,23 +50,6 @@ func startLoops(loaded startup.Loaded) {
 	}
 	shares := assignReplicas(wiring, loaded.Replicas, verdicts)
 
-	shared := make([][]int, wiring.Layout.Nodes) // by peer: the shards shared with that peer
-	ends := make([]shard.Position, wiring.Layout.Shards)
-	for _, s := range bus.ShardsOf(wiring.Layout, wiring.Self) {
-		peer := bus.PeerOf(wiring.Layout, s, wiring.Self)
-		shared[peer] = append(shared[peer], s)
-		ends[s] = shard.Position{Epoch: newestEpoch(loaded.Replicas[s].History), LSN: loaded.Replicas[s].Last}
-	}
-
-	for peer := range wiring.Members {
-		if peer != wiring.Self {
-			wiring.Links[peer] = bus.NewLink()
-		}
-		if shared[peer] != nil {
-			wiring.Leases[peer] = bus.NewLeaseLoop(wiring.Views, peer)
-		}
-	}
-
 	// The wiring is complete, and read-only from here on.
 	go disk.RunWAL(node, handles, storage, loaded.Log)
 	go disk.RunRocksDB(storage)
@@ -80,55 +59,80 @@ func startLoops(loaded startup.Loaded) {
 	go status.RunReadiness(node, handles, storage, peers)
 	go disk.RunHealth(node, storage, peers)
 	go walreader.RunIndex(storage, loaded.IndexPoints)
-	go leadership.RunBroadcast(node, &wiring.Clients, wiring.Views.States[wiring.Layout.Nodes])
+	go leadership.RunBroadcast(node, &wiring.Clients, wiring.Views.States[bus.ForGateways])
 	go status.RunRepairProgress(node, handles)
 	go scrub.Run(node, handles, verdicts)
 	go purge.RunReclaim(node, handles)
 	go purge.Run(node, handles, storage)
-	go disk.RunPruning(node, storage, loaded.Segments, wiring.Views.States[wiring.Layout.Nodes+1])
+	go disk.RunPruning(node, storage, loaded.Segments, wiring.Views.States[bus.ForPruning])
 
 	for i, loop := range wiring.Loops {
 		go replicas.Run(node, handles, storage, peers, replicas.Share{Loop: loop, Replicas: shares[i]})
 	}
 
-	for peer := range wiring.Members {
-		if wiring.Leases[peer] != nil {
-			session := lease.Config{Nodes: wiring.Layout.Nodes, Self: wiring.Self, Peer: peer, Shards: shared[peer],
-				LastEntries: ends, Number: wiring.Start.Number, Timing: config.LeaseTiming(wiring.Config)}
-			go leadership.RunLease(node, handles, storage, peers, peer, lease.New(session, proc.Clock()))
-		}
-		if peer != wiring.Self {
-			go catchup.Run(node, handles, storage, peers, peer)
-			links.Start(node, handles, peers, peer, shared[peer])
-		}
-	}
-	go leadership.RunViewService(node, storage, wiring.Views)
+	startLinks(wiring)
+	go runRoster(wiring)
+	go leadership.RunLeases(node, handles, storage, peers, newSessions(wiring, loaded.Replicas))
+	go leadership.RunViewService(node, storage, peers)
 
 	wiring.Current.Store(wiring)
 	close(wiring.Serving)
 }
 
-// assignReplicas adds the replica loops to wiring, and returns the replicas of each loop, assigned round-robin.
+// newSessions returns the lease sessions for the saved views.
+func newSessions(wiring *bus.Wiring, stored []startup.Replica) lease.Sessions {
+	c := lease.Config{Nodes: wiring.Layout.Nodes, Self: wiring.Self, Number: wiring.Start.Number,
+		Timing: config.LeaseTiming(wiring.Config)}
+	for s := range stored {
+		c.Shards = append(c.Shards, s)
+		c.LastEntries = append(c.LastEntries, shard.Position{Epoch: newestEpoch(stored[s].History), LSN: stored[s].Last})
+	}
+
+	sessions := lease.NewSessions(c, proc.Clock())
+	if saved := wiring.State.Load().Views; len(saved) > 0 {
+		lease.Assign(sessions, wiring.Self, saved, &shard.Topology{}, proc.Clock())
+	}
+
+	return sessions
+}
+
+// assignReplicas adds the replica loops to wiring, and returns the replicas of each loop. Every shard has a replica,
+// because any may move here. Those that have a column family are assigned round-robin first, to spread the load.
 func assignReplicas(wiring *bus.Wiring, stored []startup.Replica, verdicts map[int]store.Verdict) [][]replicas.Replica {
 	loops := config.LoopCount(&wiring.Config)
 	for range loops {
 		wiring.Loops = append(wiring.Loops, bus.NewReplicaLoop())
 	}
 
+	shards := store.Shards(wiring.DB)
+	cacheSize := config.RowCacheSize(&wiring.Config, max(len(shards), 2*wiring.Layout.Shards/wiring.Layout.Nodes))
+	for s := range stored {
+		if !store.HasShard(wiring.DB, s) {
+			shards = append(shards, s)
+		}
+	}
+
 	shares := make([][]replicas.Replica, loops)
-	shards := bus.ShardsOf(wiring.Layout, wiring.Self)
 	for i, s := range shards {
 		r := &stored[s]
-		peer := bus.PeerOf(wiring.Layout, s, wiring.Self)
-		state := replica.New(replica.Config{Shard: s, Self: wiring.Self, Peer: wiring.Members[peer].Name, LSN: r.Last,
-			History: r.History, Window: r.Window, CacheSize: config.RowCacheSize(&wiring.Config, len(shards)),
-			Name: wiring.Config.Name, Scrub: replica.Scrub{Dispute: verdicts[s].Dispute, Compared: verdicts[s].Compared}},
-			proc.Clock())
+		holders := bus.Holders(&wiring.Node, s)
+		c := replica.Config{Shard: s, Self: wiring.Self, Name: wiring.Config.Name, LSN: r.Last, History: r.History,
+			Peer:   bus.NodeName(&wiring.Node, shard.PeerIn(shard.View{Leader: holders[0], Backup: holders[1]}, wiring.Self)),
+			Window: r.Window, CacheSize: cacheSize,
+			Scrub: replica.Scrub{Dispute: verdicts[s].Dispute, Compared: verdicts[s].Compared}}
+		switch {
+		case !store.HasShard(wiring.DB, s):
+			c.Copy = replica.CopyMissing
+		case r.Last == 0 && r.Corruption == "" && !r.Wiped:
+			c.Copy = replica.CopyEmpty
+		}
+
+		state := replica.New(c, proc.Clock())
 		state.Leading.StoredFor = int64(wiring.Config.PeerTimeout)
 
 		loop := i % loops
 		wiring.ByShard[s] = wiring.Loops[loop]
-		shares[loop] = append(shares[loop], replicas.New(state, wiring.DB, peer, r.Counts, newestEpoch(r.History)))
+		shares[loop] = append(shares[loop], replicas.New(state, wiring.DB, r.Counts, newestEpoch(r.History)))
 
 		if r.Corruption != "" {
 			wiring.ByShard[s].In <- []*replica.Event{{Kind: replica.DataDamaged, Shard: s, Reason: r.Corruption}}

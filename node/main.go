@@ -18,7 +18,6 @@ import (
 	"tandem/node/metrics"
 	"tandem/node/startup"
 	"tandem/node/store"
-	"tandem/shard"
 	"tandem/wire/proc"
 )
 
@@ -50,9 +49,8 @@ func main() {
 	members, self, err := config.Check(settings)
 	proc.StopAs(output, err, proc.ExitCode(settings.FileSettings, err))
 
-	layout := shard.Layout{Nodes: len(members), Shards: settings.Shards}
-	shards := bus.ShardsOf(layout, self)
-	proc.TuneRuntime(gcPercent, heapLimit(&settings, len(shards)), offHeap(&settings))
+	layout := config.LayoutOf(settings, members)
+	proc.TuneRuntime(gcPercent, heapLimit(&settings, config.MaxReplicas(&settings)), offHeap(&settings))
 
 	listener, err := proc.Listen(settings.Listen)
 	proc.StopIf(output, err)

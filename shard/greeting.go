@@ -118,6 +118,10 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 		return OtherVersion, fmt.Sprintf("the cluster's nodes have changed, which needs protocol version %d, but %s supports %d to %d; upgrade it",
 			ResizesSince, theirs.Name, theirs.Least, theirs.Most)
 
+	case !resized && bothNodes && theirs.Ring == JoiningRing && slices.Contains(names, theirs.Name):
+		return OtherRing, fmt.Sprintf("%s is a founder of a cluster whose nodes (%s) have never changed; start it with --nodes instead of --join",
+			theirs.Name, strings.Join(names, ","))
+
 	case !resized && bothNodes && theirs.Ring == JoiningRing:
 		return OtherName, fmt.Sprintf(notAdded, theirs.Name, strings.Join(names, ","))
 

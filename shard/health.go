@@ -28,6 +28,7 @@ type NodeStatus struct {
 	Damaged    []DamagedCopy     // the node's corrupt replicas, except those of shards whose view is unknown
 	Refused    map[string]string // by peer: why the handshake with it failed
 	Replaced   string            // a member's report that this store was replaced or is a stale copy; "" if none
+	Drained    bool              // the node has been removed from the cluster
 }
 
 // Phrases in Check.Reason by which a gateway selects its advice. Released nodes send them, so they must not change.
@@ -90,6 +91,8 @@ func NodeChecks(p NodeStatus) []Check {
 	switch {
 	case p.Waiting != "":
 		views = "it has not opened its data yet"
+	case p.Drained:
+		views = "it has been drained and has left the cluster; stop it and delete its data directory"
 	case p.Replaced != "":
 		views = p.Replaced
 	case p.Joins:

@@ -92,3 +92,18 @@ func SetAddress(t Topology, name, address string) (Topology, error) {
 
 	return t, nil
 }
+
+// Reflects reports whether a topology shows the effect of a planned one. The planned operation may have finished since.
+func Reflects(t, planned *Topology) bool {
+	for node, want := range planned.Slots {
+		got := SlotAt(t.Slots, node)
+		if want.Status == SlotJoining && got.Status == SlotActive {
+			got.Status = SlotJoining
+		}
+		if got != want && (want.Status != SlotLeaving || got.Status != SlotEmpty) {
+			return false
+		}
+	}
+
+	return true
+}

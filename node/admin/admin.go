@@ -30,7 +30,8 @@ type command struct {
 	run    func(wiring *bus.Wiring, args []string) any
 }
 
-// commands are the text commands by name, except HELP. All but PURGE are read-only. The map is never modified.
+// commands are the text commands by name, except HELP. All but PURGE and CHANGE are read-only. The map is never
+// modified.
 var commands = map[string]command{
 	"PING":  {usage: "PING", help: "PONG once this node is serving", health: true, run: handlePing},
 	"READY": {usage: "READY", help: "readiness, and any failing checks", health: true, run: handleReady},
@@ -52,6 +53,12 @@ var commands = map[string]command{
 		args: 1, long: true, run: handleDigest},
 	"PURGE": {usage: "PURGE id", help: "removes deleted users from this node's files; repeat the id to see progress",
 		args: 1, run: handlePurge},
+	"NODES": {usage: "NODES", help: "the cluster's nodes, and any operation that adds, drains or replaces one",
+		long: true, health: true, run: handleNodes},
+	"MOVES": {usage: "MOVES", help: "the replicas that this node is copying to another: phase, progress, why stalled",
+		health: true, run: handleMoves},
+	"CHANGE": {usage: changeUsage, help: "changes the cluster's nodes; \"tandem nodes\" makes further checks first",
+		args: anyArgs, run: handleChange},
 	"WATCH": {usage: WatchUsage, help: "streams events, one per line: views, repairs, health and optionally writes",
 		args: anyArgs, run: handleWatch},
 }
@@ -69,7 +76,7 @@ func (e ErrorResponse) Line() string {
 }
 
 // Serve responds to the commands on a text connection, with one JSON line each, until the client stops sending.
-// isGateway limits the client to health commands and PURGE.
+// isGateway limits the client to health commands, PURGE and CHANGE.
 func Serve(wiring *bus.Wiring, raw net.Conn, in *bufio.Reader, isGateway bool) {
 	wiring.ConnEvents <- bus.ConnEvent{Raw: raw,
 		Info: bus.ConnInfo{Remote: raw.RemoteAddr().String(), Protocol: "lines"}}
@@ -133,19 +140,21 @@ func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, hol
 	case !known:
 		return ErrorResponse{fmt.Sprintf("unknown command %q", words[0]),
 			"one of PING, READY, STATUS, VIEW, SHARDS, GET, COUNT, LIST, WAL, REPAIR, CONNS, DIGEST, WATCH, PURGE, " +
-				"HELP"}, false
+				"NODES, MOVES, CHANGE, HELP"}, false
 	case name == "PURGE" && wiring.Certs.On() && !isGateway:
 		return ErrorResponse{"only a certificate of the role gateway allows PURGE", "the command gateway purge"}, false
-	case isGateway && !c.health && name != "PURGE":
+	case name == "CHANGE" && wiring.Certs.On() && !isGateway:
+		return ErrorResponse{"only a certificate of the role gateway allows CHANGE", "the command tandem nodes"}, false
+	case isGateway && !c.health && name != "PURGE" && name != "CHANGE":
 		return ErrorResponse{"a certificate of the role gateway does not allow " + name,
-			"PING, READY, STATUS, SHARDS, REPAIR or PURGE, or a certificate of the role debug"}, false
+			"PING, READY, STATUS, SHARDS, REPAIR, NODES, MOVES, CHANGE or PURGE, or a certificate of the role debug"}, false
 	case c.args != anyArgs && len(args) != c.args:
 		noun := "arguments"
 		if c.args == 1 {
 			noun = "argument"
 		}
 		return ErrorResponse{fmt.Sprintf("%s takes %d %s, found %d", name, c.args, noun, len(args)), c.usage}, false
-	case !wiring.Started && !c.health && name != "CONNS": // the loops that these commands query are not running yet
+	case !wiring.Started && (!c.health && name != "CONNS" || name == "NODES"): // the loops to query are not running yet
 		return ErrorResponse{
 			Error: "this node has not opened its data yet, or is waiting for the other nodes of a new cluster"}, false
 	case !c.long:

@@ -76,15 +76,19 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	wiring.ConnStats <- connStats
 	conns := <-connStats
 
+	ring := ringNames(&wiring.Node)
+	free, _ := store.DiskSpace(wiring.DB)
+
 	fields := map[string]any{
 		"node":            wiring.Config.Name,
 		"cluster":         wiring.Config.Cluster,
 		"store":           wiring.Identity.Store,
 		"member":          wiring.Member,
 		"started":         wiring.Started,
-		"nodes":           wiring.Layout.Nodes,
+		"nodes":           len(ring),
 		"shards":          wiring.Layout.Shards,
-		"ring":            wiring.Handshake.Names,
+		"ring":            ring,
+		"freeBytes":       free,
 		"build":           wiring.Handshake.Build,
 		"lease":           wiring.Config.Lease.String(),
 		"grace":           wiring.Config.Grace.String(),
@@ -141,7 +145,7 @@ func handleView(wiring *bus.Wiring, _ []string) any {
 
 	list := []viewResponse{}
 	for s, v := range bus.InspectViews(&wiring.Peers).State.Views {
-		leader, backup := wiring.Members[v.Leader].Name, wiring.Members[v.Backup].Name
+		leader, backup := bus.NodeName(&wiring.Node, v.Leader), bus.NodeName(&wiring.Node, v.Backup)
 		list = append(list, viewResponse{s, v.Epoch, leader, backup, v.InSync})
 	}
 
@@ -149,7 +153,12 @@ func handleView(wiring *bus.Wiring, _ []string) any {
 }
 
 func handleShards(wiring *bus.Wiring, _ []string) any {
-	return status.Replicas(&wiring.Node, &wiring.Replicas)
+	list := append(status.Replicas(&wiring.Node, &wiring.Replicas), status.Learners(&wiring.Replicas)...)
+	for i := range list {
+		list[i].Bytes = store.ShardBytes(wiring.DB, list[i].Shard)
+	}
+
+	return list
 }
 
 func handleGet(wiring *bus.Wiring, args []string) any {
@@ -159,10 +168,8 @@ func handleGet(wiring *bus.Wiring, args []string) any {
 	}
 
 	s, bucket := shard.ShardOf(wiring.Layout, id)
-	if wiring.ByShard[s] == nil {
-		first, second := shard.Pair(wiring.Layout, s)
-		return ErrorResponse{fmt.Sprintf("%s holds no replica of shard %d", wiring.Config.Name, s),
-			fmt.Sprintf("the same command on %s or %s", wiring.Members[first].Name, wiring.Members[second].Name)}
+	if !hasReplica(wiring, s) {
+		return ErrorResponse{fmt.Sprintf("%s holds no replica of shard %d", wiring.Config.Name, s), askHolders(&wiring.Node, s)}
 	}
 
 	scanned := bus.OpenScan(&wiring.Replicas, s)
@@ -258,7 +265,12 @@ func handleWAL(wiring *bus.Wiring, args []string) any {
 	}
 
 	replicas := status.Replicas(&wiring.Node, &wiring.Replicas)
-	r := replicas[slices.IndexFunc(replicas, func(r status.Replica) bool { return r.Shard == s })]
+	i := slices.IndexFunc(replicas, func(r status.Replica) bool { return r.Shard == s })
+	if i < 0 {
+		return ErrorResponse{movedAway, askHolders(&wiring.Node, s)}
+	}
+
+	r := replicas[i]
 	if lsn > r.LSN {
 		return ErrorResponse{Error: fmt.Sprintf("shard %d has no write with LSN %d yet: the last local LSN is %d", s,
 			lsn, r.LSN)}
@@ -333,7 +345,12 @@ func handleDigest(wiring *bus.Wiring, args []string) any {
 	}
 
 	replicas := status.Replicas(&wiring.Node, &wiring.Replicas)
-	r := replicas[slices.IndexFunc(replicas, func(r status.Replica) bool { return r.Shard == s })]
+	i := slices.IndexFunc(replicas, func(r status.Replica) bool { return r.Shard == s })
+	if i < 0 {
+		return ErrorResponse{movedAway, askHolders(&wiring.Node, s)}
+	}
+
+	r := replicas[i]
 	return map[string]any{"shard": s, "role": r.Role, "users": store.Total(found), "epoch": r.Epoch, "lsn": meta.Last,
 		"digest": strconv.FormatUint(hash.Sum64(), 16), "seconds": time.Since(began).Seconds()}
 }
@@ -375,5 +392,34 @@ func handlePurge(wiring *bus.Wiring, args []string) any {
 
 // hasReplica reports whether s is a valid shard number and this node has a replica of it.
 func hasReplica(wiring *bus.Wiring, s int) bool {
-	return s >= 0 && s < len(wiring.ByShard) && wiring.ByShard[s] != nil
+	if s < 0 || s >= wiring.Layout.Shards {
+		return false
+	}
+
+	holders := bus.Holders(&wiring.Node, s)
+	return slices.Contains(holders[:], wiring.Self)
+}
+
+// movedAway is the error of a command whose replica has moved to another node while it ran.
+const movedAway = "the replica has moved to another node"
+
+// askHolders tells a client where to repeat a command about shard s.
+func askHolders(node *bus.Node, s int) string {
+	holders := bus.Holders(node, s)
+	return fmt.Sprintf("the same command on %s or %s", bus.NodeName(node, holders[0]), bus.NodeName(node, holders[1]))
+}
+
+// ringNames returns the names of the nodes in ring order, as it will be after any running operation.
+func ringNames(node *bus.Node) []string {
+	t := &node.State.Load().Topology
+	if t.Revision == 0 {
+		return node.Handshake.Names
+	}
+
+	var names []string
+	for _, n := range t.Ring {
+		names = append(names, t.Slots[n].Name)
+	}
+
+	return names
 }

@@ -42,11 +42,9 @@ func handleWatch(wiring *bus.Wiring, args []string) any {
 		return ErrorResponse{"unknown arguments", WatchUsage}
 	}
 
-	if wiring.ByShard[sub.Shard] == nil {
-		first, second := shard.Pair(wiring.Layout, sub.Shard)
+	if !hasReplica(wiring, sub.Shard) {
 		return ErrorResponse{fmt.Sprintf("%s holds no replica of shard %d, so it cannot stream its writes",
-			wiring.Config.Name, sub.Shard),
-			fmt.Sprintf("the same command on %s or %s", wiring.Members[first].Name, wiring.Members[second].Name)}
+			wiring.Config.Name, sub.Shard), askHolders(&wiring.Node, sub.Shard)}
 	}
 
 	return sub

@@ -94,6 +94,8 @@ type ConnInfo struct {
 	Remote   string `json:"remote"`
 	Protocol string `json:"speaks"`
 	Caller   string `json:"caller,omitempty"`
+
+	OldGateway bool `json:"-"` // the caller is a gateway that cannot follow a change of the nodes
 }
 
 // ConnEvent reports that a connection was opened, identified or closed.

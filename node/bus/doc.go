@@ -28,18 +28,18 @@
 // Leases and Raft have a control connection of their own, so that they never queue behind data:
 //
 //	lease loop       Link.Urgent                    control connection
-//	view service     ViewService.Out                control connection
+//	view service     Link.Raft                      control connection
 //	control          ViewService.Connections        view service
 //	control          LeaseLoop.In                   lease loop (pongs)
 //	connection       LeaseLoop.In                   lease loop (pings)
 //	connection       ViewService.In, Joins          view service
 //	lease loop       ViewService.Proposals          view service
-//	view service     ViewService.States, Elected    lease loops; States also to the view broadcast and pruning
+//	view service     ViewService.States, Elected    lease loop; States also to the view broadcast and pruning
 //	view service     Storage.Disk                   WAL loop
 //	lease loop       ReplicaLoop.Leases             replicas
 //	replicas         LeaseLoop.Notices              lease loop
 //
-// Views travel one way: from the view service to the lease loops to the replicas. A lease loop therefore knows what it
+// Views travel one way: from the view service to the lease loop to the replicas. The lease loop therefore knows what it
 // has promised before a replica acts on a view.
 //
 // Storage:
@@ -47,9 +47,9 @@
 //	WAL loop         Storage.RocksDB                RocksDB loop
 //	RocksDB loop     Storage.Written, Flushed       WAL loop
 //	both             Storage.DiskHealth             disk health
-//	disk health      LeaseLoop.Disk                 lease loops
+//	disk health      LeaseLoop.Disk                 lease loop
 //	disk health      ViewService.Unhealthy          view service
-//	file reads       LeaseLoop.Reads                lease loops
+//	file reads       LeaseLoop.Reads                lease loop
 //	WAL loop         Storage.IndexUpdates           WAL index
 //	WAL readers      Storage.IndexLookups           WAL index
 //	WAL loop         Storage.Synced                 sync notes
@@ -74,7 +74,7 @@
 //
 //   - A replica loop blocks only on the WAL loop's queue, which has room for every write that can be pending, and on
 //     the loop for file reads, which never blocks.
-//   - A lease loop blocks only on replica loops.
+//   - The lease loop blocks only on replica loops.
 //   - The WAL loop and the view service publish results on one-slot channels, where the newest value wins.
 //   - Messages that are retried anyway (proposals, pings, Raft messages) are dropped when their queue is full.
 //   - Nothing blocks on a client. A connection whose queue is full is closed.

@@ -37,6 +37,9 @@ func Handshake(node *Node) shard.Greeting {
 	g.Founders = origin.Founders
 	g.Member = node.Member
 	g.Start = node.Start.Number
+	if roster := node.Roster.Load(); roster.Revision > 0 {
+		g.Roster = *roster
+	}
 
 	return g
 }

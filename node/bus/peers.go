@@ -1,20 +1,21 @@
 package bus
 
 import (
+	"sync/atomic"
 	"time"
 
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/proc"
+	"tandem/wire/peer"
 )
 
 // Peers holds the channels of the loops that deal with other nodes. Slices are indexed by node number.
 type Peers struct {
-	Links      []*Link      // nil for this node
-	Leases     []*LeaseLoop // nil for nodes that share no shard with this one
+	Links      []atomic.Pointer[Link] // nil for this node, and until a node number is first used; then constant
+	Leases     *LeaseLoop
 	Views      *ViewService
-	Names      []proc.Names // resolves each node's host name to the addresses to dial
+	Book       peer.Book
 	Rejected   chan Rejection
 	Rejections chan chan<- Rejections // queries the current rejections
 }
@@ -35,6 +36,7 @@ const MaxRelayed = MaxInFlight / 2
 type Link struct {
 	Out         chan []Outbound
 	Urgent      chan *wire.Message // lease pings; dropped when full
+	Raft        chan []byte        // Raft messages; dropped when full
 	Break       chan uint64        // one slot: number of the stream (data connection) to close
 	Opened      chan struct{}      // one slot: the data connection was established
 	Connected   chan struct{}      // one slot, full while the data connection is up
@@ -49,6 +51,7 @@ func NewLink() *Link {
 	return &Link{
 		Out:         make(chan []Outbound, linkQueue),
 		Urgent:      make(chan *wire.Message, urgentQueue),
+		Raft:        make(chan []byte, raftQueue),
 		Break:       make(chan uint64, 1),
 		Opened:      make(chan struct{}, 1),
 		Connected:   make(chan struct{}, 1),
@@ -57,6 +60,12 @@ func NewLink() *Link {
 		Relays:      make(chan Relay, MaxRelayed),
 		RelayEvents: make(chan RelayEvent, MaxRelayed),
 	}
+}
+
+// Connected reports whether the data connection to a node is up.
+func Connected(peers *Peers, node int) bool {
+	link := peers.Links[node].Load()
+	return link != nil && len(link.Connected) > 0
 }
 
 // BreakLink asks the link to close the data connection with the given stream number. The link then reconnects.

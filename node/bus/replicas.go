@@ -9,7 +9,7 @@ import (
 // Replicas holds the channels of all replica loops.
 type Replicas struct {
 	Loops   []*ReplicaLoop
-	ByShard []*ReplicaLoop // the loop that owns each shard's replica; nil if this node has none
+	ByShard []*ReplicaLoop // the loop that owns each shard's replica, whether or not that has a role
 }
 
 const (
@@ -144,7 +144,7 @@ type ReplicaInfo struct {
 	Version    uint64   // protocol version of the stream to the peer
 }
 
-// InspectReplicas returns a report on every replica.
+// InspectReplicas returns a report on every replica that has a role or data, or may turn out to have a role.
 func InspectReplicas(replicas *Replicas) []ReplicaInfo {
 	list := []ReplicaInfo{}
 	for _, loop := range replicas.Loops {

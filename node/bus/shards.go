@@ -7,7 +7,7 @@ import (
 // RoleNames gives the name of a replica's role. The key is whether the replica leads its shard.
 var RoleNames = map[bool]string{true: "leader", false: "backup"}
 
-// ShardsOf returns the shards of which a node holds a replica.
+// ShardsOf returns the shards of which a node holds a replica in a new cluster.
 func ShardsOf(l shard.Layout, node int) []int {
 	held := []int{}
 	for s := range l.Shards {
@@ -18,12 +18,6 @@ func ShardsOf(l shard.Layout, node int) []int {
 	}
 
 	return held
-}
-
-// PeerOf returns the node that holds the other replica of a shard.
-func PeerOf(l shard.Layout, s, self int) int {
-	first := s % l.Nodes // same placement as shard.Pair
-	return first + (first+1)%l.Nodes - self
 }
 
 // InRequestWindow reports whether a request that was recorded at time stamp (ns on the node's clock) may still be

@@ -11,9 +11,10 @@ const raftQueue = 1 << 10 // max Raft messages queued in each direction
 // queue is full, Raft messages, proposals and joins are dropped, and their senders repeat them later.
 type ViewService struct {
 	In chan []byte // Raft messages from other nodes
-	// Proposals carries proposed view changes. A lease loop repeats them every 20 ms, and after a Raft election, until
+	// Proposals carries proposed view changes. The lease loop repeats them every 20 ms, and after a Raft election, until
 	// the cluster state shows the outcome.
 	Proposals chan []shard.Proposal
+	Entries   chan []byte      // other Raft log entries to propose
 	Joins     chan PeerProcess // processes that have contacted this node, whether or not they are Raft members
 	// Connections reports control connections that go up or down. It is unbuffered, because nothing may be sent on a
 	// connection before the service knows of it.
@@ -21,19 +22,27 @@ type ViewService struct {
 	Unhealthy   chan string // one slot, newest wins: why the disk is slow or full, or ""
 	Inspect     chan chan<- ViewsReport
 
-	Out     []chan []byte      // Raft messages by destination, drained by the control connection
-	States  []chan views.State // new cluster states, by subscribing loop; one slot, newest wins
-	Elected []chan struct{}    // signals of a new Raft leader, by subscribing loop; one slot each
-	Saved   chan struct{}      // one slot: the WAL loop has saved the Raft state
-	Initial views.Service      // the loop's initial state
+	States  [subscribers]chan views.State // new cluster states, by subscribing loop; one slot, newest wins
+	Elected chan struct{}                 // one slot: tells the lease loop that there is a new Raft leader
+	Saved   chan struct{}                 // one slot: the WAL loop has saved the Raft state
+	Initial views.Service                 // the loop's initial state
 }
 
-// NewViewService creates the channels of a view service that reports cluster states and elections to a number of
-// subscribing loops.
-func NewViewService(initial views.Service, subscribers int) *ViewService {
+// The loops that subscribe to ViewService.States.
+const (
+	ForLeases = iota
+	ForGateways
+	ForPruning
+	subscribers
+)
+
+// NewViewService creates the channels of a view service.
+func NewViewService(initial views.Service) *ViewService {
 	service := &ViewService{
 		In:          make(chan []byte, raftQueue),
 		Proposals:   make(chan []shard.Proposal, 64),
+		Entries:     make(chan []byte, 4),
+		Elected:     make(chan struct{}, 1),
 		Joins:       make(chan PeerProcess, 16),
 		Connections: make(chan PeerConnection),
 		Unhealthy:   make(chan string, 1),
@@ -42,12 +51,8 @@ func NewViewService(initial views.Service, subscribers int) *ViewService {
 		Initial:     initial,
 	}
 
-	for range initial.Layout.Nodes {
-		service.Out = append(service.Out, make(chan []byte, raftQueue))
-	}
-	for range subscribers {
-		service.States = append(service.States, make(chan views.State, 1))
-		service.Elected = append(service.Elected, make(chan struct{}, 1))
+	for i := range service.States {
+		service.States[i] = make(chan views.State, 1)
 	}
 
 	return service
@@ -75,6 +80,7 @@ type PeerConnection struct {
 // ViewsReport is the status of the view service.
 type ViewsReport struct {
 	State     views.State
+	Learnt    bool   // State includes every decision from before this process started
 	Member    uint64 // Raft member id of this node's store
 	Lead      uint64 // member id of the Raft leader, 0 while none is known
 	Term      uint64

@@ -32,8 +32,9 @@ type Wiring struct {
 type Node struct {
 	Config       config.Config
 	Layout       shard.Layout
-	Members      []proc.Member
-	Self         int // the number of this node
+	Members      []proc.Member // the nodes in the settings; use Roster to look up a node number
+	Founders     []shard.Slot  // the nodes as they are until an operator first changes them
+	Self         int           // the number of this node
 	Identity     store.Identity
 	Member       uint64         // Raft member id of this node's store
 	Start        views.Start    // identifies this run of the process
@@ -53,9 +54,13 @@ type Node struct {
 
 	OneReplica chan chan<- OneReplicaStatus // queries how long shards have had no in-sync backup
 
+	RosterChanged chan struct{} // one slot: Roster has been replaced
+
 	// Values that change while the node runs. Each is immutable, and is replaced as a whole.
 	Current       *atomic.Pointer[Wiring]        // the wiring for new connections
 	Origin        *atomic.Pointer[Origin]        // this store's cluster; see RecordOrigin
+	Roster        *atomic.Pointer[shard.Roster]  // the cluster's nodes; see AdoptRoster
+	State         *atomic.Pointer[views.State]   // the cluster state, which may be outdated; not for decisions
 	FailingChecks *atomic.Pointer[string]        // the readiness checks that failed at the last poll, or ""
 	SlowRequest   *atomic.Pointer[time.Duration] // the current --slow-request; if nil, Config.SlowRequest applies
 }
@@ -77,8 +82,17 @@ func NewWiring(node Node) *Wiring {
 	hello.Grace = int64(c.Grace)
 	hello.Nonce = rand.Uint64()
 	hello.Ring = shard.RingHash(hello.Names)
+	if c.Join != "" {
+		hello.Ring = shard.JoiningRing
+	}
 	hello.Build = proc.Build()
 	node.Handshake = hello
+
+	roster := peer.FoundingRoster(node.Members)
+	node.Founders = roster.Slots
+	node.Roster = published(&roster)
+	node.RosterChanged = make(chan struct{}, 1)
+	node.State = published(&views.State{})
 
 	failing := "data: the node has not opened its data yet, or is waiting for the other nodes of a new cluster"
 	node.FailingChecks = published(&failing)
@@ -108,17 +122,17 @@ func NewWiring(node Node) *Wiring {
 			Synced:         make(chan store.SyncNote, 1),
 			ClosedSegments: make(chan Segment, 1<<10),
 			DiskHealth:     make(chan DiskReport, 64),
-			Probes:         make(chan chan<- struct{}, l.Nodes),
+			Probes:         make(chan chan<- struct{}, shard.MaxNodes),
 			PeerFaster:     make(chan struct{}, 1),
 			DiskStats:      make(chan chan<- DiskStats),
 			IndexUpdates:   make(chan IndexUpdate, 1<<10),
 			IndexLookups:   make(chan IndexLookup),
 			Purges:         NewPurges(),
-			WALHolds:       make(chan WALHold, l.Nodes),
+			WALHolds:       make(chan WALHold, shard.MaxNodes),
 		},
 		Peers: Peers{
-			Links:      make([]*Link, l.Nodes),
-			Leases:     make([]*LeaseLoop, l.Nodes),
+			Links:      make([]atomic.Pointer[Link], shard.MaxNodes),
+			Leases:     NewLeaseLoop(),
 			Rejected:   make(chan Rejection, 64),
 			Rejections: make(chan chan<- Rejections),
 		},
@@ -144,14 +158,6 @@ func published[T any](value *T) *atomic.Pointer[T] {
 	p := &atomic.Pointer[T]{}
 	p.Store(value)
 	return p
-}
-
-// NodeName returns the name of node n, or "" if there is no such node.
-func NodeName(node *Node, n int) string {
-	if n < 0 || n >= len(node.Members) {
-		return ""
-	}
-	return node.Members[n].Name
 }
 
 // SlowRequestThreshold returns the current value of --slow-request.

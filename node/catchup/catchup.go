@@ -35,7 +35,7 @@ type session struct {
 // peer has stored a chunk, Run pauses for as long as the chunk took, or longer if the rate limit requires it. The pause
 // leaves capacity for client requests (rule R17).
 func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers, peer int) {
-	link := peers.Links[peer]
+	link := peers.Links[peer].Load()
 	c := session{
 		requests:  make([]bus.CatchUp, node.Layout.Shards),
 		snapshots: make([]snapshot, node.Layout.Shards),

@@ -66,7 +66,8 @@ func sendWALChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, reader ch
 func outcome(request bus.CatchUp, kind replica.EventKind, lsn uint64) []*replica.Event {
 	fx := &request.Effect
 
-	return []*replica.Event{{Kind: kind, Shard: request.Shard, Stream: fx.Stream, Epoch: fx.Epoch, LSN: lsn}}
+	return []*replica.Event{{Kind: kind, Shard: request.Shard, Sender: fx.To, Stream: fx.Stream, Epoch: fx.Epoch,
+		LSN: lsn}}
 }
 
 // agesFrame returns the frame that tells a backup the expiry times of the request ids in the entries sent next.

@@ -87,6 +87,12 @@ func sendSnapshotChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, requ
 		}
 		snap.digest = shard.AddDigests(snap.digest, shard.DigestOf(users))
 
+		if request.Effect.To > 0 { // the snapshot is for a learner, whose progress MOVES reports
+			progress := outcome(request, replica.FeedProgress, 0)
+			progress[0].Digest = snap.digest
+			loops.ByShard[request.Shard].In <- progress
+		}
+
 		return snap, send(link, request.Effect.Stream, append(frames, data))
 	}
 

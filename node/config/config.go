@@ -19,10 +19,11 @@ import (
 
 // Config holds a node's settings. Aliases are the names that earlier releases used.
 type Config struct {
-	Name              string           `help:"Name of this node; one of those in --nodes." placeholder:"db-0"`
+	Name              string           `help:"Name of this node; one of those in --nodes, or a new one with --join." placeholder:"db-0"`
 	Listen            string           `help:"Address for the wire protocol and text commands." default:"127.0.0.1:7400"`
 	Data              string           `help:"Data directory; created if it does not exist." default:"data"`
-	Nodes             string           `help:"All nodes in ring order, as comma-separated name=host:port; the same on every node." placeholder:"db-0=host:port,…" sep:","`
+	Nodes             string           `help:"All nodes of a new cluster in ring order, as comma-separated name=host:port; the same on every node. Once nodes have been added or drained, the list only supplies addresses." placeholder:"db-0=host:port,…" sep:","`
+	Join              string           `help:"Join a running cluster through these nodes, as comma-separated name=host:port, instead of --nodes. The node waits until \"tandem nodes add\" has added its name." placeholder:"db-0=host:port,…" sep:","`
 	Cluster           string           `help:"Name of the cluster; saved in the data directory and checked on every connection." default:"tandem"`
 	Shards            int              `help:"Number of shards; fixed when the cluster is first started." default:"24"`
 	CacheMB           uint64           `name:"cache-mb" help:"Size of RocksDB's block cache in MiB. The caches of recently used users take up to a quarter of this size in addition." default:"128"`
@@ -66,11 +67,11 @@ const (
 
 // Check validates the settings, and returns the ring and this node's index in it. Errors wrap proc.ErrSettings.
 func Check(c Config) ([]proc.Member, int, error) {
-	members, err := proc.ParseNodes(c.Nodes)
+	members, err := membersOf(c)
 	if err != nil {
 		return nil, 0, err
 	}
-	if err = shard.CheckLayout(shard.Layout{Nodes: len(members), Shards: c.Shards}); err != nil {
+	if err = shard.CheckLayout(LayoutOf(c, members)); err != nil {
 		return nil, 0, fmt.Errorf("%w: %w", proc.ErrSettings, err)
 	}
 
@@ -107,11 +108,43 @@ func Check(c Config) ([]proc.Member, int, error) {
 
 	self := slices.IndexFunc(members, func(m proc.Member) bool { return m.Name == c.Name })
 	if self < 0 {
-		return nil, 0, fmt.Errorf("%w: --name: expected one of the names in --nodes (%s), found %q",
+		return nil, 0, fmt.Errorf("%w: --name: expected one of the names in --nodes (%s), found %q; "+
+			"a node that is added to a running cluster needs --join",
 			proc.ErrSettings, c.Nodes, c.Name)
 	}
 	return members, self, nil
 }
+
+// membersOf returns the nodes that the settings name. A node that joins is the last one, without an address.
+func membersOf(c Config) ([]proc.Member, error) {
+	if c.Join == "" {
+		return proc.ParseNodes(c.Nodes)
+	}
+
+	members, err := proc.ParseMembers("--join", c.Join)
+	if err = cmp.Or(err, proc.CheckName("--name", c.Name)); err != nil {
+		return nil, err
+	}
+
+	members = slices.DeleteFunc(members, func(m proc.Member) bool { return m.Name == c.Name })
+	if len(members) == 0 {
+		return nil, fmt.Errorf("%w: --join: expected a node other than %s itself", proc.ErrSettings, c.Name)
+	}
+
+	return append(members, proc.Member{Name: c.Name}), nil
+}
+
+// LayoutOf returns the layout that the settings describe. A node that joins assumes the smallest cluster.
+func LayoutOf(c Config, members []proc.Member) shard.Layout {
+	if c.Join != "" {
+		return shard.Layout{Nodes: shard.MinNodes, Shards: c.Shards}
+	}
+
+	return shard.Layout{Nodes: len(members), Shards: c.Shards}
+}
+
+// MaxReplicas returns how many replicas a node can come to hold: its share in the smallest cluster.
+func MaxReplicas(c *Config) int { return (2*c.Shards + shard.MinNodes - 1) / shard.MinNodes }
 
 // LoopCount returns how many loops share the node's replicas. The default is half of GOMAXPROCS, which respects a
 // container's CPU quota.

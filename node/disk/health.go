@@ -129,20 +129,14 @@ func logStateChange(node *bus.Node, from, to shard.DiskState, reason string) {
 	}
 }
 
-// publishState sends the disk's new state to the lease loops. If the disk is or was slow, it also sends the reason to
+// publishState sends the disk's new state to the lease loop. If the disk is or was slow, it also sends the reason to
 // the view service. Each send replaces any value that is still waiting in the channel.
 func publishState(peers *bus.Peers, from, to shard.DiskState, reason string) {
-	for _, loop := range peers.Leases {
-		if loop == nil {
-			continue
-		}
-
-		select {
-		case <-loop.Disk:
-		default:
-		}
-		loop.Disk <- to
+	select {
+	case <-peers.Leases.Disk:
+	default:
 	}
+	peers.Leases.Disk <- to
 
 	if from == shard.DiskSlow || to == shard.DiskSlow {
 		select {

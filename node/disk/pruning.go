@@ -30,8 +30,7 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 		lastRotation int64  // when the last segment was started, in ns on the node's clock
 		retiring     bool   // a purge has begun, and the last segment that it removes is not closed yet
 	)
-	shards := bus.ShardsOf(node.Layout, node.Self)
-	holds := make([]shard.LogHold, node.Layout.Nodes)
+	holds := make([]shard.LogHold, shard.MaxNodes)
 	ticker := time.NewTicker(pruneInterval)
 
 	for {
@@ -50,8 +49,8 @@ func RunPruning(node *bus.Node, storage *bus.Storage, segments []bus.Segment, st
 
 		case state := <-states:
 			inSync = true
-			for _, s := range shards {
-				inSync = inSync && state.Views[s].InSync
+			for _, v := range state.Views {
+				inSync = inSync && (v.InSync || !shard.HasRole(v, node.Self))
 			}
 			continue
 

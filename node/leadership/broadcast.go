@@ -9,15 +9,17 @@ import (
 	"tandem/shard"
 	"tandem/shard/views"
 	"tandem/wire"
+	"tandem/wire/peer"
 	"tandem/wire/proc"
 )
 
-// RunBroadcast sends the views to each gateway when it subscribes, and after every change. It also publishes the
-// changes as watch events, and counts the time that shards spend without an in-sync backup.
+// RunBroadcast sends the views and the topology to each gateway when it subscribes, and after every change. It also
+// publishes the changes as watch events, and counts the time that shards spend without an in-sync backup.
 func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.State) {
 	var (
 		current    []shard.View
 		frame      *wire.Message // the frame with the current views; nil until they are known
+		cluster    *wire.Message // the frame with the current topology; nil until the nodes have changed
 		oneReplica shard.OneReplica
 	)
 	subscribers := map[*bus.Conn]bool{}
@@ -36,9 +38,7 @@ func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.Stat
 			}
 
 			subscribers[subscription.Conn] = true
-			if frame != nil {
-				bus.Deliver(subscription.Conn, bus.Responses{Message: frame})
-			}
+			sendViews(subscription.Conn, cluster, frame)
 
 		case state := <-states:
 			if len(current) == 0 {
@@ -46,15 +46,37 @@ func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.Stat
 			}
 			oneReplica = shard.OneReplicaAfter(oneReplica, state.Views, node.Self, proc.Clock())
 
-			watch.Publish(&node.Events, viewEvents(node, current, state.Views)...)
+			watch.Publish(&node.Events, viewEvents(node, current, &state)...)
 			current = slices.Clone(state.Views)
 			bus.RecordOrigin(node.Origin, state) // a newly joined store learns here which cluster it belongs to
 
+			var changed *wire.Message
+			if t := &state.Topology; t.Revision > 0 && (cluster == nil || t.Revision > cluster.Revision) {
+				cluster = peer.ClusterFrame(t)
+				changed = cluster
+			}
+
 			frame = viewsFrame(state.Views)
 			for conn := range subscribers {
-				bus.Deliver(conn, bus.Responses{Message: frame})
+				sendViews(conn, changed, frame)
 			}
 		}
+	}
+}
+
+// sendViews sends a gateway those of the two frames that are not nil. It disconnects a gateway that cannot read the
+// topology; the next handshake tells it why.
+func sendViews(conn *bus.Conn, cluster, views *wire.Message) {
+	if cluster != nil && conn.Codec.Version() < wire.Resizes {
+		conn.Raw.Close()
+		return
+	}
+
+	if cluster != nil {
+		bus.Deliver(conn, bus.Responses{Message: cluster})
+	}
+	if views != nil {
+		bus.Deliver(conn, bus.Responses{Message: views})
 	}
 }
 
@@ -91,21 +113,22 @@ type viewEvent struct {
 }
 
 // viewEvents returns an event for each shard whose view has changed. A shard's first view is not a change.
-func viewEvents(node *bus.Node, before, after []shard.View) []watch.Event {
+func viewEvents(node *bus.Node, before []shard.View, state *views.State) []watch.Event {
 	var events []watch.Event
-	for s := range min(len(before), len(after)) {
-		old, view := before[s], after[s]
+	for s := range min(len(before), len(state.Views)) {
+		old, view := before[s], state.Views[s]
 		if view.Epoch == old.Epoch {
 			continue
 		}
 
+		first := shard.TargetOf(node.Layout, &state.Topology, s)[0]
 		events = append(events, watch.Event{Shard: s, Line: viewEvent{
 			Header: watch.Header{At: time.Now(), Event: "view"},
 			Shard:  s,
-			Change: shard.ChangeNames[shard.ChangeOf(node.Layout, s, old, view)],
+			Change: shard.ChangeNames[shard.ChangeToward(first, old, view)],
 			Epoch:  view.Epoch,
-			Leader: node.Members[view.Leader].Name,
-			Backup: node.Members[view.Backup].Name,
+			Leader: bus.NodeName(node, view.Leader),
+			Backup: bus.NodeName(node, view.Backup),
 			InSync: view.InSync,
 			Role:   roleName(view, node.Self),
 			Was:    roleName(old, node.Self),

@@ -6,6 +6,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/links"
+	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
 )
@@ -18,11 +19,11 @@ const unreachableAfter = 4 * links.MaxRedialDelay
 // this node at once.
 func HandOver(node *bus.Node, loops *bus.Replicas, peers *bus.Peers) {
 	close(node.Stopping)
-	commandLeaseLoops(peers, lease.LeaveAsked)
+	peers.Leases.Commands <- lease.LeaveAsked
 	awaitTransfers(node, loops, peers)
 
 	stopReplicas(node, loops)
-	commandLeaseLoops(peers, lease.GoodbyeAsked)
+	peers.Leases.Commands <- lease.GoodbyeAsked
 	time.Sleep(20 * time.Millisecond) // lets the queued frames go out
 
 	if led := ledShards(bus.InspectReplicas(loops), node.Self); len(led) > 0 {
@@ -38,15 +39,22 @@ func HandOver(node *bus.Node, loops *bus.Replicas, peers *bus.Peers) {
 // passed.
 func awaitTransfers(node *bus.Node, loops *bus.Replicas, peers *bus.Peers) {
 	started := time.Now()
-	lastConnected := slices.Repeat([]time.Time{started}, node.Layout.Nodes)
+	lastConnected := slices.Repeat([]time.Time{started}, shard.MaxNodes)
 
 	for waiting := true; waiting && time.Since(started) < node.Config.HandoverTimeout; {
 		time.Sleep(5 * time.Millisecond)
 
 		waiting = false
-		leaving := leavingPeers(peers)
+		reply := make(chan []bool, 1)
+		peers.Leases.PeersLeaving <- reply
+		leaving := <-reply
+
 		for _, info := range bus.InspectReplicas(loops) {
-			peer := bus.PeerOf(node.Layout, info.State.Shard, node.Self)
+			if !replica.HasRole(&info.State) {
+				continue
+			}
+
+			peer := shard.PeerIn(info.State.View, node.Self)
 			if info.State.Stream.Number != 0 {
 				lastConnected[peer] = time.Now()
 			}
@@ -65,7 +73,7 @@ func shouldWait(state *replica.State, self int, peerLeaving bool, disconnectedFo
 
 // stopReplicas tells all replicas to stop serving, and waits until they have.
 func stopReplicas(node *bus.Node, loops *bus.Replicas) {
-	for _, s := range bus.ShardsOf(node.Layout, node.Self) {
+	for s := range node.Layout.Shards {
 		loops.ByShard[s].In <- []*replica.Event{{Kind: replica.NodeStopping, Shard: s}}
 	}
 
@@ -90,27 +98,4 @@ func ledShards(infos []bus.ReplicaInfo, self int) []int {
 	slices.Sort(led)
 
 	return led
-}
-
-// commandLeaseLoops sends a command to every lease loop.
-func commandLeaseLoops(peers *bus.Peers, command lease.EventKind) {
-	for _, loop := range peers.Leases {
-		if loop != nil {
-			loop.Commands <- command
-		}
-	}
-}
-
-// leavingPeers reports, by node, which neighbours are shutting down too and so cannot take over.
-func leavingPeers(peers *bus.Peers) []bool {
-	leaving := make([]bool, len(peers.Leases))
-	for peer, loop := range peers.Leases {
-		if loop != nil {
-			reply := make(chan bool, 1)
-			loop.PeerLeaving <- reply
-			leaving[peer] = <-reply
-		}
-	}
-
-	return leaving
 }

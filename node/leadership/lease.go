@@ -6,201 +6,162 @@ import (
 	"time"
 
 	"tandem/node/bus"
-	"tandem/node/framing"
 	"tandem/shard"
 	"tandem/shard/lease"
-	"tandem/shard/replica"
-	"tandem/wire"
 	"tandem/wire/proc"
 )
 
-// RunLease owns the lease session with one neighbour: the promises that the two nodes exchange, and the views that this
-// node proposes. Replicas learn of views and leases only through this loop, so a replica never acts on a view before
-// this node's outstanding promises are taken into account (rules R3, R5).
-func RunLease(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers, peer int,
-	session lease.Session) {
-	loop := peers.Leases[peer]
-	loop.Contact.Store(&bus.PeerContact{RespondedAt: session.LastHeard})
+// leaseInput is an event for one lease session, or for all of them.
+type leaseInput struct {
+	peer  int // the session's peer, allSessions or shardsSession
+	event lease.Event
+	conn  *bus.Conn // if the event is a ping, the connection on which it arrived
+}
+
+// Values of leaseInput.peer.
+const (
+	allSessions   = -1
+	shardsSession = -2 // the session that holds the event's shard
+)
+
+// RunLeases owns the lease sessions: the promises that this node exchanges with its neighbours, and the views that it
+// proposes. Replicas learn of views and leases only through this loop, so a replica never acts on a view before this
+// node's outstanding promises are taken into account (rules R3, R5, R36).
+func RunLeases(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers, sessions lease.Sessions) {
+	loop := peers.Leases
 
 	var (
+		inputs       []leaseInput
 		effects      []lease.Effect
-		nextTick     int64 // when the timer will fire, in ns on the node's clock
-		backlogSince int64 // time at which lease events began to queue at a replica loop; 0 if none are queued
+		members      []uint64              // of the latest cluster state
+		probing      []int                 // the peers whose sessions await a probe, oldest request first
+		nextTicks    [shard.MaxNodes]int64 // by peer: when its session needs a tick, in ns on the node's clock
+		timerAt      int64                 // when the timer will fire
+		backlogSince int64                 // time at which events began to queue at a replica loop; 0 if none are queued
 	)
 	timer := time.NewTimer(0)
 
 	for {
-		events := []lease.Event{{Kind: lease.Ticked}}
-		var conn *bus.Conn // if the event is a ping, the connection on which it arrived
+		inputs = inputs[:0]
 
 		select {
 		case <-timer.C:
-			nextTick = math.MaxInt64
+			inputs = appendTicks(inputs, sessions, &nextTicks, max(timerAt, proc.Clock()))
+			timerAt = math.MaxInt64
 		case received := <-loop.In:
-			events[0] = received.Event
-			conn = received.Conn
-		case events = <-loop.Notices:
+			inputs = append(inputs, leaseInput{received.Peer, received.Event, received.Conn})
+		case notices := <-loop.Notices:
+			for _, notice := range notices {
+				inputs = append(inputs, leaseInput{peer: shardsSession, event: notice})
+			}
 		case state := <-loop.Disk:
-			events[0] = lease.Event{Kind: lease.DiskChanged, Disk: state}
+			inputs = append(inputs, leaseInput{peer: allSessions, event: lease.Event{Kind: lease.DiskChanged, Disk: state}})
 		case state := <-loop.Reads:
-			events[0] = lease.Event{Kind: lease.ReadsChanged, Disk: state}
-		case reply := <-loop.PeerLeaving:
-			reply <- session.PeerLeaves
-			continue
+			inputs = append(inputs, leaseInput{peer: allSessions, event: lease.Event{Kind: lease.ReadsChanged, Disk: state}})
 		case command := <-loop.Commands:
-			events[0].Kind = command
-		case state := <-loop.States:
-			events[0] = lease.Event{Kind: lease.ViewsLearnt, Views: state.Views, Store: state.Members[peer]}
-		case <-loop.Elected:
-			events[0].Kind = lease.RaftElected
+			inputs = append(inputs, leaseInput{peer: allSessions, event: lease.Event{Kind: command}})
+		case <-peers.Views.Elected:
+			inputs = append(inputs, leaseInput{peer: allSessions, event: lease.Event{Kind: lease.RaftElected}})
+		case state := <-peers.Views.States[bus.ForLeases]:
+			members = state.Members
+			lease.Assign(sessions, node.Self, state.Views, &state.Topology, proc.Clock())
+			learnt := lease.Event{Kind: lease.ViewsLearnt, Views: state.Views, Topology: state.Topology}
+			inputs = append(inputs, leaseInput{peer: allSessions, event: learnt})
 		case <-loop.Probed:
-			events[0].Kind = lease.Probed
+			inputs = append(inputs, leaseInput{peer: probing[0], event: lease.Event{Kind: lease.Probed}})
+			probing = probing[1:]
+		case reply := <-loop.PeersLeaving:
+			reply <- leavingPeers(sessions)
 		}
 
-		for i := range events {
-			e := &events[i]
-			e.Now = proc.Clock()
-			backlogSince = shard.Since(backlogSince, slices.ContainsFunc(loops.Loops, hasLeaseBacklog), e.Now)
-			e.Held = backlogSince
-			e.Elsewhere = lastResponseElsewhere(peers, loop)
-
-			session, effects = lease.Step(session, e, effects[:0])
-
-			loop.Contact.Store(&bus.PeerContact{
-				RespondedAt: lease.AnsweredAt(&session),
-				Slack:       time.Duration(session.Slack),
-			})
-
-			notifyReplicas(loops, applyLeaseEffects(node, storage, peers, peer, conn, effects))
-			clear(effects)
-
-			if delay := lease.TickAfter(&session, e.Now); e.Now+delay < nextTick {
-				nextTick = e.Now + delay
-				timer.Reset(time.Duration(delay))
+		for i := range inputs {
+			in := &inputs[i]
+			e := &in.event
+			if in.peer == shardsSession {
+				in.peer = lease.Holder(sessions, e.Shard)
 			}
+
+			for peer, session := range sessions {
+				if session == nil || in.peer != peer && in.peer != allSessions {
+					continue
+				}
+
+				e.Now = proc.Clock()
+				backlogSince = shard.Since(backlogSince, slices.ContainsFunc(loops.Loops, hasLeaseBacklog), e.Now)
+				e.Held = backlogSince
+				lease.Describe(sessions, peer, e)
+				if e.Kind == lease.ViewsLearnt {
+					e.Store = members[peer]
+				}
+
+				*session, effects = lease.Step(*session, e, effects[:0])
+
+				if slices.ContainsFunc(effects, isProbe) {
+					probing = append(probing, peer)
+				}
+				publishSlack(loop, peer, time.Duration(session.Slack))
+				notifyReplicas(loops, applyLeaseEffects(node, storage, peers, peer, in.conn, effects))
+				clear(effects)
+
+				due := e.Now + lease.TickAfter(session, e.Now)
+				if nextTicks[peer] == 0 || due < nextTicks[peer] {
+					nextTicks[peer] = due
+				}
+			}
+		}
+
+		if due := earliestTick(sessions, &nextTicks); due < timerAt {
+			timerAt = due
+			timer.Reset(time.Duration(due - proc.Clock()))
 		}
 	}
 }
 
-// hasLeaseBacklog reports whether a replica loop has unread events from a lease loop.
+// appendTicks appends a tick for each session that needs one by now, and clears its time in nextTicks.
+func appendTicks(inputs []leaseInput, sessions lease.Sessions, nextTicks *[shard.MaxNodes]int64,
+	now int64) []leaseInput {
+	for peer, session := range sessions {
+		if session != nil && peer != session.Self && nextTicks[peer] <= now {
+			nextTicks[peer] = 0
+			inputs = append(inputs, leaseInput{peer: peer, event: lease.Event{Kind: lease.Ticked}})
+		}
+	}
+
+	return inputs
+}
+
+// earliestTick returns when the next session needs a tick, or math.MaxInt64 if there is no session.
+func earliestTick(sessions lease.Sessions, nextTicks *[shard.MaxNodes]int64) int64 {
+	earliest := int64(math.MaxInt64)
+	for peer, session := range sessions {
+		if session != nil && peer != session.Self {
+			earliest = min(earliest, nextTicks[peer])
+		}
+	}
+
+	return earliest
+}
+
+// hasLeaseBacklog reports whether a replica loop has unread events from the lease loop.
 func hasLeaseBacklog(loop *bus.ReplicaLoop) bool { return len(loop.Leases) > 0 }
 
-// lastResponseElsewhere returns the latest time at which a neighbour responded to any lease loop except own.
-func lastResponseElsewhere(peers *bus.Peers, own *bus.LeaseLoop) int64 {
-	var latest int64
-	for _, other := range peers.Leases {
-		if other != nil && other != own {
-			latest = max(latest, other.Contact.Load().RespondedAt)
-		}
-	}
+func isProbe(fx lease.Effect) bool { return fx.Kind == lease.Probe }
 
-	return latest
-}
-
-// applyLeaseEffects carries out a session's effects. Effects that are addressed to the replicas are returned as events
-// instead. If a ping caused the effects, conn is the connection on which it arrived. Pings and proposals are dropped if
-// their queue is full, because the session repeats them.
-func applyLeaseEffects(node *bus.Node, storage *bus.Storage, peers *bus.Peers, peer int, conn *bus.Conn,
-	effects []lease.Effect) []*replica.Event {
-	var events []*replica.Event
-
-	for i := range effects {
-		switch fx := &effects[i]; fx.Kind {
-		case lease.SendPing:
-			select {
-			case peers.Links[peer].Urgent <- pingFrame(fx):
-			default:
-			}
-
-		case lease.SendPong:
-			bus.Deliver(conn, bus.Responses{Message: pongFrame(fx)})
-
-		case lease.Propose:
-			node.Log.Debug("proposed", "peer", node.Members[peer].Name, "changes", fx.Proposals)
-			select {
-			case peers.Views.Proposals <- fx.Proposals:
-			default:
-			}
-
-		case lease.Probe:
-			storage.Probes <- peers.Leases[peer].Probed
-
-		case lease.Outrun:
-			select {
-			case storage.PeerFaster <- struct{}{}:
-			default:
-			}
-
-		case lease.DropsPeer:
-			node.Log.Info("proposing to lead a shard without its other replica",
-				"peer", node.Members[peer].Name, "shard", fx.Shard, "cause", string(fx.Cause))
-
-		case lease.TooLong:
-			node.Log.Warn("granting no leases to a peer: its --lease is too long for this node's --grace",
-				"peer", node.Members[peer].Name, "lease", time.Duration(fx.Lease), "grace", node.Config.Grace)
-
-		case lease.LogBehind:
-			node.Log.Error("this backup will not take over: it is missing writes that its leader has, because its "+
-				"data was dropped as corrupt or comes from an old copy of the data directory",
-				"shard", fx.Shard, "leader", node.Members[peer].Name,
-				"epoch", fx.LastEntry.At.Epoch, "lsn", fx.LastEntry.At.LSN)
-
-		case lease.TellView:
-			node.Log.Info("view", "shard", fx.Shard, "epoch", fx.View.Epoch,
-				"leader", node.Members[fx.View.Leader].Name, "in sync", fx.View.InSync)
-
-			e := replicaEvent(replica.ViewLearnt, fx)
-			e.View = fx.View
-			e.FreeFrom = fx.FreeFrom
-			e.Restarted = fx.Restarted
-			events = append(events, e)
-
-		case lease.TellLease:
-			events = append(events, replicaEvent(replica.LeaseCame, fx))
-
-		case lease.TellDrain:
-			kind := replica.DrainAsked
-			if fx.Until == 0 {
-				kind = replica.DrainOff
-			}
-			events = append(events, replicaEvent(kind, fx))
-		}
-	}
-
-	return events
-}
-
-func replicaEvent(kind replica.EventKind, fx *lease.Effect) *replica.Event {
-	return &replica.Event{Kind: kind, Shard: fx.Shard, Epoch: fx.Epoch, Until: fx.Until}
-}
-
-func pingFrame(fx *lease.Effect) *wire.Message {
-	return &wire.Message{
-		Kind:        wire.LeasePing,
-		Start:       fx.Start,
-		At:          fx.At,
-		Lease:       fx.Lease,
-		State:       framing.LeaseState(fx),
-		Claims:      framing.WireClaims(fx.Claims),
-		LastEntries: framing.WireLastEntries(fx.LastEntries),
+// publishSlack tells the links how much to extend their timeouts for a peer.
+func publishSlack(loop *bus.LeaseLoop, peer int, slack time.Duration) {
+	if old := loop.Slack.Load(); old[peer] != slack {
+		all := *old
+		all[peer] = slack
+		loop.Slack.Store(&all)
 	}
 }
 
-func pongFrame(fx *lease.Effect) *wire.Message {
-	return &wire.Message{
-		Kind:   wire.LeasePong,
-		At:     fx.At,
-		State:  framing.LeaseState(fx),
-		Claims: framing.WireClaims(fx.Claims),
+// leavingPeers reports, by node, which neighbours are shutting down and so cannot take over.
+func leavingPeers(sessions lease.Sessions) []bool {
+	leaving := make([]bool, len(sessions))
+	for peer, session := range sessions {
+		leaving[peer] = session != nil && session.PeerLeaves
 	}
-}
 
-// notifyReplicas sends each replica loop its events. Blocking is safe, because replica loops never wait for a lease
-// loop.
-func notifyReplicas(loops *bus.Replicas, events []*replica.Event) {
-	for _, loop := range loops.Loops {
-		if own := bus.EventsFor(loops, loop, events); len(own) > 0 {
-			loop.Leases <- own
-		}
-	}
+	return leaving
 }

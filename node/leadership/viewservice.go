@@ -13,7 +13,9 @@ import (
 
 // RunViewService owns this node's member of the Raft group that stores the views. It waits for no other loop: the WAL
 // loop's queue always has room for its writes. While the disk is unhealthy, the node stays out of Raft (rule R12).
-func RunViewService(node *bus.Node, storage *bus.Storage, loop *bus.ViewService) {
+func RunViewService(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
+	loop := peers.Views
+
 	var effects []views.Effect
 	var unhealthy string // the disk problem that keeps the node out of Raft, or empty
 	service := loop.Initial
@@ -28,6 +30,8 @@ func RunViewService(node *bus.Node, storage *bus.Storage, loop *bus.ViewService)
 		case e.Data = <-loop.In:
 			e.Kind = views.MessageReceived
 		case e.Proposals = <-loop.Proposals:
+			e.Kind = views.ProposalAsked
+		case e.Entry = <-loop.Entries:
 			e.Kind = views.ProposalAsked
 		case process := <-loop.Joins:
 			e = views.Event{Kind: views.JoinAsked, Member: process.Member, Start: process.Start}
@@ -64,7 +68,13 @@ func RunViewService(node *bus.Node, storage *bus.Storage, loop *bus.ViewService)
 				storage.Disk <- []store.Part{part}
 			}
 		}
-		applyViewEffects(node, loop, effects)
+
+		// Publish the nodes' names before any loop learns of views that refer to them.
+		if service.State.Index != node.State.Load().Index {
+			bus.AdoptRoster(node, service.State.Topology.Roster)
+			node.State.Store(new(service.State))
+		}
+		applyViewEffects(node, peers, effects)
 		clear(effects)
 
 		if e.Kind == views.Ticked {
@@ -76,6 +86,7 @@ func RunViewService(node *bus.Node, storage *bus.Storage, loop *bus.ViewService)
 func viewsReport(service views.Service, unhealthy string) bus.ViewsReport {
 	report := bus.ViewsReport{
 		State:     service.State,
+		Learnt:    !service.CatchingUp,
 		Member:    service.Self,
 		Lead:      service.Lead,
 		Term:      service.Term,
@@ -90,21 +101,19 @@ func viewsReport(service views.Service, unhealthy string) bus.ViewsReport {
 
 // applyViewEffects carries out all effects except views.Save. A Raft message is dropped if its queue is full, and a new
 // cluster state replaces any that a subscriber has not read yet.
-func applyViewEffects(node *bus.Node, loop *bus.ViewService, effects []views.Effect) {
+func applyViewEffects(node *bus.Node, peers *bus.Peers, effects []views.Effect) {
 	for i := range effects {
 		switch fx := &effects[i]; fx.Kind {
 		case views.SendMessage:
-			if fx.To < 0 || fx.To >= len(loop.Out) {
-				continue
-			}
-
-			select {
-			case loop.Out[fx.To] <- fx.Data:
-			default:
+			if link := peers.Links[fx.To].Load(); link != nil {
+				select {
+				case link.Raft <- fx.Data:
+				default:
+				}
 			}
 
 		case views.StateChanged:
-			for _, subscriber := range loop.States {
+			for _, subscriber := range peers.Views.States {
 				select {
 				case <-subscriber:
 				default:
@@ -114,11 +123,9 @@ func applyViewEffects(node *bus.Node, loop *bus.ViewService, effects []views.Eff
 
 		case views.Elected:
 			node.Log.Info("a Raft leader was elected", "leader", bus.NodeName(node, shard.NodeOf(fx.Member)))
-			for _, subscriber := range loop.Elected {
-				select {
-				case subscriber <- struct{}{}:
-				default:
-				}
+			select {
+			case peers.Views.Elected <- struct{}{}:
+			default:
 			}
 
 		case views.Note:

@@ -19,13 +19,15 @@ import (
 // queue behind data (rule R19).
 func runControl(node *bus.Node, peers *bus.Peers, other int) {
 	e := &endpoint{node: node, peers: peers, other: other, purpose: "control", delay: minRedialDelay,
-		opened: peers.Links[other].Opened}
+		link: peers.Links[other].Load()}
+	e.opened = e.link.Opened
 	handshake := func() shard.Greeting { return bus.Handshake(node) }
 
 	for {
 		e.stream++
-		e.conn = peer.Dial(peers.Names[other], IdleTimeout(node.Config), handshake, node.Members[other].Name, node.Certs)
-		if err := RecordDial(node, peers, other, e.conn.Err); err != nil {
+		e.route = awaitRoute(e)
+		e.conn = peer.Dial(e.route.Names, IdleTimeout(node.Config), handshake, e.route.Name, node.Certs)
+		if err := RecordDial(node, peers, e.route, e.conn); err != nil {
 			logUnreachable(e, err)
 			backOff(e, 0)
 			continue
@@ -46,7 +48,7 @@ func runControl(node *bus.Node, peers *bus.Peers, other int) {
 // that start, because a node whose store is a stale copy must send nothing (rule R23). Raft messages that were queued
 // before the check are dropped.
 func beginControl(peers *bus.Peers, other int, known views.Start) {
-	for queue := peers.Views.Out[other]; len(queue) > 0; {
+	for queue := peers.Links[other].Load().Raft; len(queue) > 0; {
 		<-queue
 	}
 
@@ -59,17 +61,15 @@ func beginControl(peers *bus.Peers, other int, known views.Start) {
 func endControl(peers *bus.Peers, other int, cause error) {
 	peers.Views.Connections <- bus.PeerConnection{Node: other}
 
-	if session := peers.Leases[other]; session != nil {
-		timedOut := errors.Is(cause, os.ErrDeadlineExceeded)
-		session.In <- bus.LeaseEvent{Event: lease.Event{Kind: lease.LinkBroken, TimedOut: timedOut}}
-	}
+	timedOut := errors.Is(cause, os.ErrDeadlineExceeded)
+	peers.Leases.In <- bus.LeaseEvent{Peer: other, Event: lease.Event{Kind: lease.LinkBroken, TimedOut: timedOut}}
 }
 
 // sendControl starts the reader of a control connection, and writes to the connection until it fails. It also sends
 // plain pings, which keep the connection alive when there is no lease session or lease pings get no response.
 func sendControl(e endpoint) error {
-	urgent := e.peers.Links[e.other].Urgent
-	raft := e.peers.Views.Out[e.other]
+	urgent := e.link.Urgent
+	raft := e.link.Raft
 	codec := e.conn.Codec.WithBuffers()
 
 	failed := make(chan error, 1)
@@ -86,6 +86,9 @@ func sendControl(e endpoint) error {
 		case err := <-failed:
 			return err
 		case <-ping.C:
+			if !isCurrent(&e) {
+				return errRemoved
+			}
 			ping.Reset(proc.UntilBeat(proc.Clock(), pingInterval))
 			frames = codec.AppendFrame(frames, &wire.Message{Kind: wire.Ping})
 		case m := <-urgent:
@@ -116,7 +119,6 @@ func sendControl(e endpoint) error {
 // readControl passes lease pongs to the lease session until the connection ends.
 func readControl(e endpoint, failed chan<- error) {
 	c := e.conn
-	session := e.peers.Leases[e.other]
 	codec := c.Codec.WithBuffers()
 
 	var scratch []byte
@@ -139,14 +141,14 @@ func readControl(e endpoint, failed chan<- error) {
 			return
 		}
 
-		if m.Kind != wire.LeasePong || session == nil {
+		if m.Kind != wire.LeasePong {
 			continue
 		}
 
 		pong := lease.Event{Kind: lease.PongReceived, Store: c.Theirs.Member, At: m.At,
 			Unanswered: m.State&wire.IsUnanswered != 0, Claims: framing.Claims(m.Claims)}
 		select {
-		case session.In <- bus.LeaseEvent{Event: pong}:
+		case e.peers.Leases.In <- bus.LeaseEvent{Peer: e.other, Event: pong}:
 		default:
 		}
 	}

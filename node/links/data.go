@@ -12,15 +12,16 @@ import (
 
 // runData maintains the data connection to another node. Each successive connection is called a stream, and has its own
 // number.
-func runData(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, other int, shards []int) {
-	e := &endpoint{node: node, replicas: replicas, peers: peers, other: other, purpose: "data", shards: shards,
-		delay: minRedialDelay}
+func runData(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, other int) {
+	e := &endpoint{node: node, replicas: replicas, peers: peers, other: other, purpose: "data",
+		link: peers.Links[other].Load(), delay: minRedialDelay}
 	handshake := func() shard.Greeting { return bus.Handshake(node) }
 
 	for {
 		e.stream++
-		e.conn = peer.Dial(peers.Names[other], IdleTimeout(node.Config), handshake, node.Members[other].Name, node.Certs)
-		if err := RecordDial(node, peers, other, e.conn.Err); err != nil {
+		e.route = awaitRoute(e)
+		e.conn = peer.Dial(e.route.Names, IdleTimeout(node.Config), handshake, e.route.Name, node.Certs)
+		if err := RecordDial(node, peers, e.route, e.conn); err != nil {
 			logUnreachable(e, err)
 			backOff(e, 0)
 			continue
@@ -37,12 +38,12 @@ func runData(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, other int
 
 // beginStream announces a new data connection to the control loop, the relay and the replicas.
 func beginStream(e *endpoint) {
-	e.node.Log.Info("connected to a node", "peer", e.node.Members[e.other].Name, "stream", e.stream)
+	e.node.Log.Info("connected to a node", "peer", e.route.Name, "stream", e.stream)
 	trackConn(e)
 
 	// The peer is reachable again. If the control connection is down too, as it is after the peer has opened its store,
 	// let the control loop redial without waiting for its backoff (rule R19).
-	link := e.peers.Links[e.other]
+	link := e.link
 	select {
 	case link.Opened <- struct{}{}:
 	default:
@@ -52,17 +53,17 @@ func beginStream(e *endpoint) {
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: e.stream, Offset: e.conn.Offset}
 
 	version := e.conn.Codec.Version()
-	notify(e.replicas, e.shards,
-		replica.Event{Kind: replica.StreamUp, Stream: e.stream, Version: version, OldPeer: version < wire.Verifies})
+	notify(e.replicas, replica.Event{Kind: replica.StreamUp, Sender: e.other + 1, Stream: e.stream, Version: version,
+		OldPeer: version < wire.Verifies})
 }
 
 // endStream announces the end of the data connection to the relay and the replicas.
 func endStream(e *endpoint) {
-	link := e.peers.Links[e.other]
+	link := e.link
 	setConnected(link, false)
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamDown}
 
-	notify(e.replicas, e.shards, replica.Event{Kind: replica.StreamDown, Stream: e.stream})
+	notify(e.replicas, replica.Event{Kind: replica.StreamDown, Sender: e.other + 1, Stream: e.stream})
 }
 
 // setConnected records whether the data connection of a link is up.
@@ -81,11 +82,16 @@ func setConnected(link *bus.Link, up bool) {
 	}
 }
 
-// notify sends a copy of an event to the replica of each shard.
-func notify(replicas *bus.Replicas, shards []int, e replica.Event) {
-	for _, s := range shards {
-		event := e
-		event.Shard = s
-		replicas.ByShard[s].In <- []*replica.Event{&event}
+// notify sends a copy of an event to every replica, since any may come to share its shard with the peer.
+func notify(replicas *bus.Replicas, e replica.Event) {
+	for _, loop := range replicas.Loops {
+		var events []*replica.Event
+		for s, owner := range replicas.ByShard {
+			if owner == loop {
+				e.Shard = s
+				events = append(events, new(e))
+			}
+		}
+		loop.In <- events
 	}
 }

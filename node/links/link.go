@@ -10,6 +10,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/config"
+	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/peer"
 )
@@ -20,6 +21,9 @@ var errPeer = errors.New("wrong peer")
 // errNotYet means that a peer cannot serve yet. It is dialled again.
 var errNotYet = errors.New("peer not ready")
 
+// errRemoved ends a connection after either node has left the cluster.
+var errRemoved = errors.New("the node has left the cluster")
+
 // Bounds of the backoff between two dials.
 const (
 	minRedialDelay = 5 * time.Millisecond
@@ -27,8 +31,9 @@ const (
 )
 
 const (
-	stableAfter = time.Second      // a connection that breaks sooner does not reset the backoff
-	logInterval = 10 * time.Second // minimum time between log lines about the same failure
+	stableAfter  = time.Second            // a connection that breaks sooner does not reset the backoff
+	logInterval  = 10 * time.Second       // minimum time between log lines about the same failure
+	slotInterval = 200 * time.Millisecond // time between looks at an empty slot
 	// deadlineInterval is the minimum time between updates of a socket's deadline. An update costs more than handling a
 	// frame.
 	deadlineInterval = 20 * time.Millisecond
@@ -47,9 +52,10 @@ type endpoint struct {
 	peers    *bus.Peers
 	other    int    // the peer's node number
 	purpose  string // "data" or "control", for the log
-	shards   []int  // the shards shared with the peer
+	link     *bus.Link
 
-	stream uint64 // number of the current connection
+	route  peer.Route // the peer's name and address for the current connection
+	stream uint64     // number of the current connection
 	conn   peer.Conn
 	closed chan struct{} // closed together with conn
 
@@ -61,10 +67,27 @@ type endpoint struct {
 }
 
 // Start starts the loops that maintain the connections to another node.
-func Start(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, other int, shards []int) {
+func Start(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, other int) {
 	go runRelay(node, replicas, peers, other)
-	go runData(node, replicas, peers, other, shards)
+	go runData(node, replicas, peers, other)
 	go runControl(node, peers, other)
+}
+
+// awaitRoute returns where to dial the peer. It waits while no node has the peer's number, and for ever once this node
+// has been drained.
+func awaitRoute(e *endpoint) peer.Route {
+	for {
+		slot := shard.SlotAt(e.node.Roster.Load().Slots, e.other)
+		if slot.Status != shard.SlotEmpty && !bus.Drained(e.node) {
+			return peer.RouteTo(e.peers.Book, slot)
+		}
+		time.Sleep(slotInterval)
+	}
+}
+
+// isCurrent reports whether both ends of a connection are still nodes of the cluster, with the same numbers.
+func isCurrent(e *endpoint) bool {
+	return bus.NodeName(e.node, e.other) == e.route.Name && !bus.Drained(e.node)
 }
 
 // logUnreachable logs a failed dial, at most once per logInterval.
@@ -75,7 +98,7 @@ func logUnreachable(e *endpoint, err error) {
 
 	e.loggedAt = time.Now()
 	e.node.Log.Log(context.Background(), lossLevel(e.node, err), "cannot reach a node; retrying",
-		"peer", e.node.Members[e.other].Name, "for", e.purpose, "error", err)
+		"peer", e.route.Name, "for", e.purpose, "error", err)
 }
 
 // trackConn prepares a new connection. If this node does not know yet which cluster it belongs to, the connection is
@@ -93,7 +116,7 @@ func closeConn(e *endpoint, cause error) {
 	close(e.closed)
 
 	e.node.Log.Log(context.Background(), lossLevel(e.node, cause), "connection to a node lost",
-		"peer", e.node.Members[e.other].Name, "for", e.purpose, "stream", e.stream, "error", cause)
+		"peer", e.route.Name, "for", e.purpose, "stream", e.stream, "error", cause)
 }
 
 // peerError converts a peer's error frame to an error.
@@ -113,7 +136,7 @@ func lossLevel(node *bus.Node, err error) slog.Level {
 	default:
 	}
 
-	if errors.Is(err, errNotYet) {
+	if errors.Is(err, errNotYet) || errors.Is(err, errRemoved) {
 		return slog.LevelInfo
 	}
 	return slog.LevelWarn

@@ -26,7 +26,7 @@ var eventKinds = map[wire.Kind]replica.EventKind{
 // readData passes the peer's frames to the replicas and the relay until the stream ends.
 func readData(e endpoint, failed chan<- error) {
 	c := e.conn
-	link := e.peers.Links[e.other]
+	link := e.link
 	codec := c.Codec.WithBuffers()
 
 	var scratch []byte
@@ -72,8 +72,7 @@ func readData(e endpoint, failed chan<- error) {
 		case m.Kind == wire.Error:
 			failed <- peerError(m)
 			return
-		case !known || m.Shard >= uint64(len(e.replicas.ByShard)) || e.replicas.ByShard[m.Shard] == nil ||
-			bus.PeerOf(e.node.Layout, int(m.Shard), e.node.Self) != e.other:
+		case !known || m.Shard >= uint64(len(e.replicas.ByShard)):
 			failed <- fmt.Errorf("%w: unexpected frame of kind %d for shard %d: %s", errPeer, m.Kind, m.Shard, m.Text)
 			return
 		}
@@ -86,6 +85,7 @@ func readData(e endpoint, failed chan<- error) {
 		events = append(events, &replica.Event{
 			Kind:      kind,
 			Shard:     int(m.Shard),
+			Sender:    e.other + 1,
 			Stream:    e.stream,
 			Epoch:     m.Epoch,
 			LSN:       m.LSN,
@@ -136,7 +136,7 @@ func awaitFrame(e *endpoint, armed time.Time) (time.Time, error) {
 		return armed, err
 	}
 
-	_ = raw.SetReadDeadline(time.Now().Add(timeout/4 + bus.TimeoutSlack(e.peers.Leases[e.other])))
+	_ = raw.SetReadDeadline(time.Now().Add(timeout/4 + bus.TimeoutSlack(e.peers, e.other)))
 	if _, err = in.Peek(1); err == nil {
 		armed = time.Now()
 		_ = raw.SetReadDeadline(armed.Add(timeout))

@@ -81,15 +81,22 @@ func currentRejections(known map[string]bus.Rejection) bus.Rejections {
 	return list
 }
 
-// RecordDial reports the outcome of a dial to RunRejections and returns the dial's error. The error wraps errPeer if
-// the nodes are incompatible. Network errors are not rejections and are returned unchanged.
-func RecordDial(node *bus.Node, peers *bus.Peers, other int, err error) error {
+// RecordDial reports the outcome of a dial to RunRejections and the address book, adopts the peer's roster, and
+// returns the dial's error. The error wraps errPeer if the nodes are incompatible. Network errors are not rejections
+// and are returned unchanged.
+func RecordDial(node *bus.Node, peers *bus.Peers, member peer.Route, conn peer.Conn) error {
+	err := conn.Err
+	if err != nil {
+		peer.RouteFailed(peers.Book, member)
+	} else if bus.SharesRoster(&conn.Theirs) {
+		bus.AdoptRoster(node, conn.Theirs.Roster)
+	}
+
 	var mismatch peer.MisfitError
 	if err != nil && !errors.As(err, &mismatch) {
 		return err
 	}
 
-	member := node.Members[other]
 	text := mismatch.Text
 	if mismatch.Refused {
 		text = member.Name + " rejected this node: " + text

@@ -11,8 +11,7 @@ import (
 
 // runRelay forwards requests for the shards that a peer leads, and returns its responses (rule R21).
 func runRelay(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, peer int) {
-	link := peers.Links[peer]
-	name := node.Members[peer].Name
+	link := peers.Links[peer].Load()
 
 	waiting := map[uint64]bus.Relay{} // requests that await the peer's response, by the id that they were sent with
 	var stream uint64                 // number of the current data connection; 0 while disconnected
@@ -28,7 +27,7 @@ func runRelay(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, peer int
 				code = forward(link, waiting, r, lastID, offset)
 			}
 			if code != 0 {
-				text := name + " leads the shard, but the request cannot be relayed now"
+				text := bus.NodeName(node, peer) + " leads the shard, but the request cannot be relayed now"
 				respond(r, &wire.Message{Kind: wire.Error, Code: code, Text: text})
 			}
 
@@ -56,7 +55,7 @@ func runRelay(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, peer int
 			}
 
 			for _, r := range takeExpired(waiting, cutoff) {
-				text := "the leader " + name + " did not respond to the relayed request"
+				text := "the leader " + bus.NodeName(node, peer) + " did not respond to the relayed request"
 				respond(r, &wire.Message{Kind: wire.Error, Code: wire.AnswerLost, Text: text})
 			}
 		}

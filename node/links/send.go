@@ -13,7 +13,7 @@ import (
 // sendData starts the reader of a data connection, and writes to the connection until it fails. Queued frames are
 // batched into one system call.
 func sendData(e endpoint) error {
-	link := e.peers.Links[e.other]
+	link := e.link
 	codec := e.conn.Codec.WithBuffers()
 
 	failed := make(chan error, 1)
@@ -36,6 +36,9 @@ func sendData(e endpoint) error {
 				return fmt.Errorf("%w: the peer is too far behind, or its log has a gap", errPeer)
 			}
 		case <-ping.C:
+			if !isCurrent(&e) {
+				return errRemoved
+			}
 			ping.Reset(proc.UntilBeat(proc.Clock(), pingInterval))
 			frames = codec.AppendFrame(frames, &wire.Message{Kind: wire.Ping, ID: uint64(proc.Clock())})
 		case batch = <-link.Out:
@@ -71,7 +74,7 @@ func sendData(e endpoint) error {
 
 		if now := time.Now(); now.Sub(armed) > deadlineInterval {
 			armed = now
-			timeout := IdleTimeout(e.node.Config) + bus.TimeoutSlack(e.peers.Leases[e.other])
+			timeout := IdleTimeout(e.node.Config) + bus.TimeoutSlack(e.peers, e.other)
 			_ = e.conn.Raw.SetWriteDeadline(now.Add(timeout))
 		}
 		if _, err := e.conn.Raw.Write(frames); err != nil {

@@ -211,8 +211,8 @@ func queueLengths(s *scrape) []sample {
 	}
 
 	peers := 0
-	for _, link := range s.wiring.Links {
-		if link != nil {
+	for i := range s.wiring.Links {
+		if link := s.wiring.Links[i].Load(); link != nil {
 			peers += len(link.Out)
 		}
 	}
@@ -227,15 +227,15 @@ func queueLengths(s *scrape) []sample {
 func withUnreachableShards(read func(s *scrape) []sample) func(s *scrape) []sample {
 	return func(s *scrape) []sample {
 		all := read(s)
-		if !s.wiring.Started {
+		if !s.wiring.Started || bus.Drained(&s.wiring.Node) {
 			return all
 		}
 
 		unreachable := func(node int) bool {
-			return node != s.wiring.Self && len(s.wiring.Links[node].Connected) == 0
+			return node != s.wiring.Self && !bus.Connected(&s.wiring.Peers, node)
 		}
 		for number := range s.wiring.Layout.Shards {
-			if first, second := shard.Pair(s.wiring.Layout, number); unreachable(first) && unreachable(second) {
+			if holders := bus.Holders(&s.wiring.Node, number); unreachable(holders[0]) && unreachable(holders[1]) {
 				all = append(all, sample{0, []string{strconv.Itoa(number)}})
 			}
 		}

@@ -19,6 +19,13 @@ import (
 // a rejection and returns false.
 func dispatch(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, box *outbox, r *Replica, fx *replica.Effect) bool {
 	s := r.state.Shard
+	peer := receiverOf(r, fx)
+
+	// A replica sends only on streams that it was told of, so the link exists for all effects that have a stream.
+	var link *bus.Link
+	if peer != shard.NoNode {
+		link = peers.Links[peer].Load()
+	}
 
 	switch fx.Kind {
 	case replica.SetAlarm:
@@ -34,15 +41,15 @@ func dispatch(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, box *outbox
 		go retryRead(loops, fx.Asked)
 
 	case replica.Feed, replica.FeedSnapshot, replica.FeedNext, replica.FeedOver:
-		catchUp := bus.CatchUp{Shard: s, Effect: *fx, Version: r.codec.Version()}
+		catchUp := bus.CatchUp{Shard: s, Effect: *fx, Version: uint64(r.versions[peer])}
 		if fx.Kind == replica.Feed {
 			catchUp.Ages = replica.AgesOf(r.state.Log.Window.Chunks, r.state.Log.Applied, proc.Clock())
 		}
 
 		select {
-		case peers.Links[r.peer].CatchUps <- catchUp:
+		case link.CatchUps <- catchUp:
 		default: // the catch-up loop's queue is full; reconnect, which cancels the peer's catch-ups
-			bus.BreakLink(peers.Links[r.peer], r.state.Stream.Number)
+			bus.BreakLink(link, r.state.Links[peer].Stream)
 		}
 
 	case replica.ScanShard:
@@ -50,7 +57,7 @@ func dispatch(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, box *outbox
 
 	case replica.Relay:
 		select {
-		case peers.Links[r.peer].Relays <- bus.Relay{Stream: fx.Stream, Request: fx.Asked}:
+		case link.Relays <- bus.Relay{Stream: fx.Stream, Request: fx.Asked}:
 		default:
 			busy := shard.Reply{Refusal: shard.Busy, Reason: "too many requests are being relayed to the leader"}
 			*fx = replica.Effect{Kind: replica.Answer, Caller: fx.Asked.Caller, Reply: busy}
@@ -58,18 +65,21 @@ func dispatch(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, box *outbox
 		}
 
 	case replica.TakeBackRelayed:
-		peers.Links[r.peer].RelayEvents <- bus.RelayEvent{Kind: bus.BecameLeader, Shard: s}
+		if link != nil {
+			link.RelayEvents <- bus.RelayEvent{Kind: bus.BecameLeader, Shard: s}
+		}
 
 	case replica.BreakStream:
-		bus.BreakLink(peers.Links[r.peer], fx.Stream)
+		bus.BreakLink(link, fx.Stream)
 
 	case replica.Notify:
-		box.notices[r.peer] = append(box.notices[r.peer], lease.Event{
+		box.notices = append(box.notices, lease.Event{
 			Kind:   lease.NoticeGiven,
 			Shard:  s,
 			Epoch:  fx.Epoch,
 			Notice: fx.Notice,
 			Lacked: shard.Position{Epoch: fx.LastEpoch, LSN: fx.LSN},
+			At:     fx.Drain,
 		})
 
 	default:
@@ -77,6 +87,15 @@ func dispatch(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, box *outbox
 	}
 
 	return true
+}
+
+// receiverOf returns the node that an effect is for if it is for a stream: the learner, or else the other replica.
+func receiverOf(r *Replica, fx *replica.Effect) int {
+	if fx.To > 0 {
+		return fx.To - 1
+	}
+
+	return shard.PeerIn(r.state.View, r.state.Self)
 }
 
 // fetchDeadline returns the time by which the disk read for a request must have started.
@@ -146,10 +165,6 @@ func queueFrames(box *outbox, r *Replica, fx *replica.Effect, e *replica.Event) 
 		m.Kind = wire.Applied
 
 	case replica.SendScrub:
-		if !toLeader && r.codec.Version() < wire.Verifies { // the peer has just been downgraded
-			return
-		}
-
 		m.Kind = wire.Scrub
 		m.Phase = uint8(fx.Phase)
 		m.Text = fx.Reply.Reason
@@ -166,14 +181,20 @@ func queueFrames(box *outbox, r *Replica, fx *replica.Effect, e *replica.Event) 
 		return
 	}
 
-	buffer := streamBuffer(box, r.peer, fx.Stream)
+	peer := receiverOf(r, fx)
+	codec := r.codec.As(uint64(r.versions[peer]))
+	if fx.Kind == replica.SendScrub && codec.Version() < wire.Verifies { // the peer has just been downgraded
+		return
+	}
+
+	buffer := streamBuffer(box, peer, fx.Stream)
 	if fx.Kind != replica.SendAppend {
-		buffer.Frames = r.codec.AppendFrame(buffer.Frames, m)
+		buffer.Frames = codec.AppendFrame(buffer.Frames, m)
 		return
 	}
 
 	for rest := fx.Entries; len(rest) > 0; {
 		rest = framing.NextAppend(m, r.state.Shard, fx.Epoch, fx.Applied, rest)
-		buffer.Frames = r.codec.AppendFrame(buffer.Frames, m)
+		buffer.Frames = codec.AppendFrame(buffer.Frames, m)
 	}
 }

@@ -23,7 +23,7 @@ type readDone struct {
 
 // RunFetches reads users from disk, a few at a time, and queues the other requests (rule R26). A request that is
 // unlikely to start by its deadline is rejected immediately as busy. If a read takes too long, RunFetches notifies the
-// lease loops, so that a neighbour with a working disk can take over.
+// lease loop, so that a neighbour with a working disk can take over.
 func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers) {
 	var queue []bus.Fetch
 	startedAt := make([]int64, maxConcurrentReads) // start time of the read in each slot; 0 if the slot is free
@@ -130,7 +130,7 @@ func readsInFlight(startedAt []int64) (count int, oldest int64) {
 	return count, oldest
 }
 
-// publishReadHealth sends the new state of disk reads to the lease loops, replacing any older state that a loop has not
+// publishReadHealth sends the new state of disk reads to the lease loop, replacing any older state that it has not
 // read yet.
 func publishReadHealth(node *bus.Node, peers *bus.Peers, state shard.DiskState) {
 	switch state {
@@ -141,17 +141,11 @@ func publishReadHealth(node *bus.Node, peers *bus.Peers, state shard.DiskState) 
 		node.Log.Info("disk reads are no longer slow")
 	}
 
-	for _, loop := range peers.Leases {
-		if loop == nil {
-			continue
-		}
-
-		select {
-		case <-loop.Reads:
-		default:
-		}
-		loop.Reads <- state
+	select {
+	case <-peers.Leases.Reads:
+	default:
 	}
+	peers.Leases.Reads <- state
 }
 
 // fetchUser reads a request's user from disk, and returns the request to its replica's loop with the user or the error.

@@ -33,7 +33,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 		effects      []replica.Effect
 		timerSet     bool
 	)
-	box := newOutbox(len(peers.Links))
+	box := newOutbox()
 	timer := time.NewTimer(time.Hour)
 
 	for {
@@ -75,12 +75,12 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 				if r.state.View.Leader == node.Self {
 					recordTimings(node, r, event, now)
 				}
-				countEvent(node.Layout, r, event, now)
+				countEvent(node, r, event, now)
 				now = lookUp(node, r, event, now)
 
 				switch {
 				case event.Kind == replica.StreamUp:
-					r.codec = r.codec.As(event.Version)
+					r.versions[event.Sender-1] = uint8(event.Version)
 				case event.Kind == replica.DataDamaged && r.state.Damage.Reason == "":
 					saveCorruptionMark(node, storage, r, event.Reason)
 				}

@@ -19,8 +19,8 @@ const (
 type outbox struct {
 	parts     []store.Part
 	fetches   []bus.Fetch
-	outbound  [][]bus.Outbound // by node
-	notices   [][]lease.Event  // by node
+	outbound  [][]bus.Outbound // by node, up to the highest that was sent anything
+	notices   []lease.Event
 	responses []connResponses
 	scratch   *wire.Message // reused for each frame
 }
@@ -31,13 +31,7 @@ type connResponses struct {
 	responses bus.Responses
 }
 
-func newOutbox(nodes int) outbox {
-	return outbox{
-		outbound: make([][]bus.Outbound, nodes),
-		notices:  make([][]lease.Event, nodes),
-		scratch:  &wire.Message{},
-	}
-}
+func newOutbox() outbox { return outbox{scratch: &wire.Message{}} }
 
 // connBuffer returns a buffer with room for frames to a connection. The pointer is valid until the next call.
 func connBuffer(box *outbox, conn *bus.Conn) *bus.Responses {
@@ -55,6 +49,10 @@ func connBuffer(box *outbox, conn *bus.Conn) *bus.Responses {
 
 // streamBuffer returns a buffer with room for frames on a stream to a peer. The pointer is valid until the next call.
 func streamBuffer(box *outbox, peer int, stream uint64) *bus.Outbound {
+	for len(box.outbound) <= peer {
+		box.outbound = append(box.outbound, nil)
+	}
+
 	queue := box.outbound[peer]
 	if n := len(queue); n == 0 || queue[n-1].Stream != stream || len(queue[n-1].Frames) > maxBufferBytes {
 		queue = append(queue, bus.Outbound{Stream: stream, Frames: make([]byte, 0, initialBufferBytes)})
@@ -82,22 +80,19 @@ func flushOutbox(storage *bus.Storage, peers *bus.Peers, box *outbox) {
 			continue
 		}
 
+		link := peers.Links[peer].Load()
 		select {
-		case peers.Links[peer].Out <- batch:
+		case link.Out <- batch:
 		default: // the queue is full because the peer is not reading; drop the batch and reconnect
-			bus.BreakLink(peers.Links[peer], batch[0].Stream)
+			bus.BreakLink(link, batch[0].Stream)
 		}
 		box.outbound[peer] = nil
 	}
 
-	for peer, notices := range box.notices {
-		if len(notices) == 0 {
-			continue
-		}
-
+	if len(box.notices) > 0 {
 		select {
-		case peers.Leases[peer].Notices <- notices:
-			box.notices[peer] = nil
+		case peers.Leases.Notices <- box.notices:
+			box.notices = nil
 		default: // the lease loop is busy; keep the notices for the next flush
 		}
 	}

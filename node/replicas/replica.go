@@ -1,6 +1,8 @@
 package replicas
 
 import (
+	"slices"
+
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
@@ -12,9 +14,10 @@ import (
 // Replica is a replica's state machine, with what its loop needs to carry out the effects.
 type Replica struct {
 	state replica.State
-	db    store.DB   // a store handle with the shard's current column family
-	peer  int        // the node with the other replica
-	codec wire.Codec // encodes frames in the protocol version of the stream to the peer
+	db    store.DB // a store handle with the shard's current column family
+	codec wire.Codec
+
+	versions [shard.MaxNodes]uint8 // by node: protocol version of the last stream to it
 
 	// Statistics of the shard's contents, including writes that were sent to the disk but are not stored yet.
 	counts   store.Buckets // users in each bucket
@@ -35,13 +38,11 @@ type Replica struct {
 	key     []byte
 }
 
-// New returns a replica that was loaded from the store. peer is the node with the other replica, and epoch is that of
-// the last stored entry.
-func New(state replica.State, db store.DB, peer int, counts store.Buckets, epoch uint64) Replica {
+// New returns a replica that was loaded from the store. epoch is that of the last stored entry.
+func New(state replica.State, db store.DB, counts store.Buckets, epoch uint64) Replica {
 	return Replica{
 		state:   state,
 		db:      db,
-		peer:    peer,
 		codec:   wire.NewCodec().WithBuffers(),
 		counts:  counts,
 		users:   store.Total(counts),
@@ -54,20 +55,30 @@ func New(state replica.State, db store.DB, peer int, counts store.Buckets, epoch
 // inspect returns copies of the replicas' states that other goroutines may read. In the copies it clears the slices and
 // maps that the loop continues to modify.
 func inspect(replicas []Replica) []bus.ReplicaInfo {
-	infos := make([]bus.ReplicaInfo, len(replicas))
+	var infos []bus.ReplicaInfo
 	for i := range replicas {
 		r := &replicas[i]
-		infos[i] = bus.ReplicaInfo{
+		if r.state.Copy == replica.CopyMissing || r.state.Copy == replica.CopyEmpty && r.state.Known {
+			continue
+		}
+
+		info := bus.ReplicaInfo{
 			State:      r.state,
 			Users:      r.users,
 			Requests:   r.requests,
 			ViewCounts: r.viewCounts,
 			Now:        proc.Clock(),
 			DB:         r.db,
-			Version:    r.codec.Version(),
+		}
+		if replica.HasRole(&r.state) {
+			info.Version = uint64(r.versions[shard.PeerIn(r.state.View, r.state.Self)])
 		}
 
-		state := &infos[i].State
+		state := &info.State
+		state.Links = slices.Clone(state.Links)
+		if state.Learner != nil {
+			state.Learner = new(*state.Learner)
+		}
 		state.Leading.Pending = nil
 		state.Leading.Newest = nil
 		state.Backing.Filled = nil
@@ -75,6 +86,7 @@ func inspect(replicas []Replica) []bus.ReplicaInfo {
 		state.Cache.Rows = nil
 		state.Log.Window = replica.Window{}
 		state.Log.Overlay = replica.Overlay{Written: state.Log.Overlay.Written}
+		infos = append(infos, info)
 	}
 
 	return infos
@@ -82,7 +94,7 @@ func inspect(replicas []Replica) []bus.ReplicaInfo {
 
 // countEvent counts requests, view changes, and leases that expired before they were renewed. It must be called before
 // the event is passed to replica.Step.
-func countEvent(layout shard.Layout, r *Replica, e *replica.Event, now int64) {
+func countEvent(node *bus.Node, r *Replica, e *replica.Event, now int64) {
 	if e.Began > 0 { // the request has returned from a disk read and was already counted
 		return
 	}
@@ -90,12 +102,15 @@ func countEvent(layout shard.Layout, r *Replica, e *replica.Event, now int64) {
 	state := &r.state
 	switch e.Kind {
 	case replica.LeaseCame, replica.ViewLearnt:
-		if state.View.InSync && state.LeaseUntil > 0 && now > state.LeaseUntil {
+		// A backup's lease is meant to expire before its cutover (rule R33).
+		replaced := e.Kind == replica.ViewLearnt && !shard.HasRole(e.View, state.Self)
+		if state.View.InSync && state.LeaseUntil > 0 && now > state.LeaseUntil && !replaced {
 			r.viewCounts.LeasesLost++
 		}
-		if e.Kind == replica.ViewLearnt && state.Known && e.View.Epoch > state.View.Epoch {
+		if e.Kind == replica.ViewLearnt && replica.HasRole(state) && e.View.Epoch > state.View.Epoch {
 			r.viewCounts.PeerStored = max(r.viewCounts.PeerStored, state.Stream.PeerStored)
-			r.viewCounts.Changes[shard.ChangeOf(layout, state.Shard, state.View, e.View)]++
+			first := shard.TargetOf(node.Layout, &node.State.Load().Topology, state.Shard)[0]
+			r.viewCounts.Changes[shard.ChangeToward(first, state.View, e.View)]++
 		}
 	case replica.GetAsked:
 		r.requests.Get++
@@ -119,7 +134,7 @@ func countEvent(layout shard.Layout, r *Replica, e *replica.Event, now int64) {
 // only this loop changes them.
 func lookUp(node *bus.Node, r *Replica, e *replica.Event, now int64) int64 {
 	needsUser := e.Kind == replica.WriteAsked || e.Kind == replica.GetAsked
-	if !needsUser || e.Began > 0 || r.state.View.Leader != node.Self || r.state.Damage.Reason != "" {
+	if !needsUser || e.Began > 0 || !r.state.Known || r.state.View.Leader != node.Self || r.state.Damage.Reason != "" {
 		return now
 	}
 

@@ -137,7 +137,7 @@ func forwardControl(node *bus.Node, peers *bus.Peers, conn *bus.Conn, m *wire.Me
 			Faster:      m.State&wire.IsFaster != 0,
 		}
 		select {
-		case peers.Leases[conn.Peer].In <- bus.LeaseEvent{Event: ping, Conn: conn}:
+		case peers.Leases.In <- bus.LeaseEvent{Peer: conn.Peer, Event: ping, Conn: conn}:
 		default:
 		}
 	case m.Kind == wire.Raft:

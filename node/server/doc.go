@@ -11,7 +11,7 @@
 //
 //	requests in flight   1,024 per connection, each until its response is sent; at the limit, reading pauses
 //	connections          --max-connections
-//	incoming frames      4 KiB for the handshake, 64 KiB from gateways, 1 MiB from nodes; a 32 KiB read buffer each
+//	incoming frames      24 KiB for the handshake, 64 KiB from gateways, 1 MiB from nodes; a 32 KiB read buffer each
 //	buffered responses   64 KiB per connection; beyond that up to --buffered-per-conn-mb, and half of --buffered-mb in
 //	                     total. A connection that exceeds this, or reads nothing for 2 s, is closed
 //	list pages           --buffered-per-conn-mb per connection, and the other half of --buffered-mb in total. A list that

@@ -14,7 +14,7 @@ import (
 
 const (
 	drainTimeout     = 5 * time.Second  // time allowed for a half-closed client to read its responses
-	maxHelloBytes    = 4 << 10          // max size of a connection's first frame
+	maxHelloBytes    = 24 << 10         // max size of a connection's first frame, which may list 64 nodes
 	maxRequestBytes  = 64 << 10         // max size of a frame from a gateway
 	maxRequestBatch  = 32               // max requests passed on at once, so that other connections get a turn
 	deadlineInterval = time.Second      // minimum time between updates of the read deadline
@@ -87,7 +87,7 @@ func serveFrames(c client) {
 			return
 		}
 
-		rejection := validateFrame(&wiring.Node, &wiring.Replicas, &wiring.Peers, conn.Peer, m)
+		rejection := validateFrame(&wiring.Node, &wiring.Replicas, conn.Peer, m)
 		if rejection == nil && conn.Peer >= 0 && conn.Store != 0 {
 			forwardControl(&wiring.Node, &wiring.Peers, conn, m)
 		}

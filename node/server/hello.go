@@ -35,6 +35,9 @@ func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message, err error) *w
 	mismatch, text := shard.Fits(mine, theirs, "")
 	bus.RecordRejection(peers, bus.Rejection{Peer: theirs.Role + " " + theirs.Name, Mismatch: mismatch, Text: text})
 	if mismatch == "" {
+		if bus.SharesRoster(&theirs) {
+			bus.AdoptRoster(node, theirs.Roster)
+		}
 		return nil
 	}
 	return &wire.Message{Kind: wire.Error, ID: m.ID, Code: peer.CodeOf(mismatch), Text: text}
@@ -45,7 +48,8 @@ func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message, err error) *w
 // is disconnected as soon as that changes, so that it repeats the handshake.
 func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.Conn, hello *wire.Message) func() {
 	name := hello.Greeting.Role + " " + hello.Greeting.Name
-	info := bus.ConnInfo{Remote: conn.Raw.RemoteAddr().String(), Protocol: "frames", Caller: name}
+	info := bus.ConnInfo{Remote: conn.Raw.RemoteAddr().String(), Protocol: "frames", Caller: name,
+		OldGateway: conn.Peer < 0 && conn.Codec.Version() < wire.Resizes}
 	clients.ConnEvents <- bus.ConnEvent{Raw: conn.Raw, Info: info}
 
 	mine := bus.Handshake(node)
@@ -57,14 +61,16 @@ func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.C
 	// that start up before recording the new one (rule R23).
 	if node.Started && other >= 0 {
 		status := bus.InspectViews(peers)
-		if other < len(status.Known) && status.State.Members[other] == hello.Greeting.Store {
+		if other < len(status.Known) && status.State.Members[other] == conn.Store {
 			known = wire.StoreStart(status.Known[other])
 		}
-		peers.Views.Joins <- bus.PeerProcess{Member: hello.Greeting.Store, Start: views.Start(hello.Greeting.Start)}
+		peers.Views.Joins <- bus.PeerProcess{Member: conn.Store, Start: views.Start(hello.Greeting.Start)}
 	}
 
-	bus.Deliver(conn, bus.Responses{Message: &wire.Message{Kind: wire.Welcome, ID: hello.ID, Greeting: peer.Say(mine),
-		Clock: proc.Clock(), Founders: mine.Founders, Known: known}})
+	response := peer.Introduce(wire.Welcome, hello.ID, mine)
+	response.Clock = proc.Clock()
+	response.Known = known
+	bus.Deliver(conn, bus.Responses{Message: response})
 
 	switch {
 	case !node.Started:

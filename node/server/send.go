@@ -5,13 +5,11 @@ import (
 	"fmt"
 	"net"
 	"runtime"
-	"slices"
 
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/views"
 	"tandem/wire"
-	"tandem/wire/proc"
 )
 
 // freeBufferBytes is how many bytes of responses a connection may buffer without counting against --buffered-mb.
@@ -29,17 +27,24 @@ type batch struct {
 func newConn(node *bus.Node, raw net.Conn, codec wire.Codec, hello *wire.Greeting) *bus.Conn {
 	other := -1
 	if hello.Role == shard.RoleNode {
-		other = slices.IndexFunc(node.Members, func(n proc.Member) bool { return n.Name == hello.Name })
+		other = shard.SlotOf(node.Roster.Load().Slots, hello.Name)
+	}
+
+	// A new store guesses its node number from its settings until it has seen the roster. With a wrong number it could
+	// be taken for the replacement of another node's store.
+	member := hello.Store
+	if shard.NodeOf(member) != other {
+		member = 0
 	}
 
 	process := make(chan bus.PeerProcess, 1)
-	process <- bus.PeerProcess{Member: hello.Store, Start: views.Start(hello.Start), Participates: true}
+	process <- bus.PeerProcess{Member: member, Start: views.Start(hello.Start), Participates: true}
 
 	return &bus.Conn{
 		Raw:         raw,
 		Codec:       codec,
 		Peer:        other,
-		Store:       hello.Store,
+		Store:       member,
 		Unconfirmed: process,
 		Out:         make(chan bus.Responses, bus.MaxInFlight+bus.MaxInFlight/4),
 		Slots:       make(chan struct{}, bus.MaxInFlight),

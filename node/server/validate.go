@@ -11,7 +11,7 @@ import (
 
 // validateFrame checks the kind, shard and values of a frame from a node, or from a gateway if peer is -1. It returns
 // the error frame to send, or nil.
-func validateFrame(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, peer int, m *wire.Message) *wire.Message {
+func validateFrame(node *bus.Node, replicas *bus.Replicas, peer int, m *wire.Message) *wire.Message {
 	isStream := isReplication(m.Kind)
 	isLease := m.Kind == wire.LeasePing
 	isRaft := m.Kind == wire.Raft
@@ -48,9 +48,9 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, pee
 		text = fmt.Sprintf("frame kind %d is not a request", m.Kind)
 	case idErr != nil:
 		text = idErr.Error()
-	case isStream && peer != bus.PeerOf(node.Layout, int(m.Shard), node.Self):
+	case isStream && peer < 0: // which node may send it depends on the view, so the replica checks that
 		text = fmt.Sprintf("the sender holds no replica of shard %d", m.Shard)
-	case isRaft && (peer < 0 || peer == node.Self), isLease && (peer < 0 || peers.Leases[peer] == nil):
+	case (isRaft || isLease) && (peer < 0 || peer == node.Self):
 		text = fmt.Sprintf("frame kind %d is only valid between nodes", m.Kind)
 	case m.Kind == wire.SnapEnd && (m.LSN > 0) != (len(m.History) > 0):
 		text = "the last frame of a snapshot must have an epoch history if and only if the snapshot is not empty"

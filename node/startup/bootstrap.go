@@ -29,8 +29,8 @@ func bootstrap(wiring *bus.Wiring, log store.Log) ([]views.SavedEntry, store.Log
 	done := make(chan struct{})
 	defer close(done)
 
-	for other := range wiring.Members {
-		if other != wiring.Self {
+	for other, member := range wiring.Members {
+		if member.Name != wiring.Config.Name {
 			go pollPeer(&wiring.Node, &wiring.Peers, other, handshakes, done)
 		}
 	}
@@ -48,8 +48,18 @@ func awaitBootstrap(wiring *bus.Wiring, log store.Log, handshakes <-chan peerHan
 	defer ticker.Stop()
 
 	for {
-		decision := views.DecideBootstrap(layout, wiring.Member, greetings)
+		decision := views.Bootstrap{Reason: "no node in --join has this node's name yet; run: tandem nodes add"}
+		if mayFound(&wiring.Node) {
+			decision = views.DecideBootstrap(layout, wiring.Member, greetings)
+		}
+
+		roster := wiring.Roster.Load()
+		slot := shard.SlotOf(roster.Slots, wiring.Config.Name)
 		switch {
+		case roster.Revision > 0 && slot != shard.NoNode:
+			wiring.Log.Info("joining a cluster whose nodes have changed", "number", slot)
+			return nil, log, claimSlot(wiring, slot)
+
 		case decision.Join:
 			wiring.Log.Info("joining a cluster that was bootstrapped without this store")
 			return nil, log, nil
@@ -67,6 +77,7 @@ func awaitBootstrap(wiring *bus.Wiring, log store.Log, handshakes <-chan peerHan
 			if h.node >= 0 && h.node < layout.Nodes {
 				greetings[h.node] = h.greeting
 			}
+		case <-wiring.RosterChanged:
 		case <-ticker.C:
 			wiring.Log.Info("waiting for the other nodes, to found or join the cluster", "reason", decision.Reason)
 		}
@@ -77,8 +88,9 @@ func awaitBootstrap(wiring *bus.Wiring, log store.Log, handshakes <-chan peerHan
 func pollPeer(node *bus.Node, peers *bus.Peers, other int, handshakes chan<- peerHandshake, done <-chan struct{}) {
 	mine := func() shard.Greeting { return bus.Handshake(node) }
 	for {
-		c := peer.Dial(peers.Names[other], links.IdleTimeout(node.Config), mine, node.Members[other].Name, node.Certs)
-		if links.RecordDial(node, peers, other, c.Err) == nil {
+		route := peer.RouteTo(peers.Book, shard.Slot{Name: node.Members[other].Name})
+		c := peer.Dial(route.Names, links.IdleTimeout(node.Config), mine, route.Name, node.Certs)
+		if links.RecordDial(node, peers, route, c) == nil {
 			c.Raw.Close()
 			select {
 			case handshakes <- peerHandshake{other, c.Theirs}:

@@ -56,10 +56,14 @@ func ReplaceUnusableStore(node *bus.Node, cause error, stop <-chan os.Signal) er
 	return fmt.Errorf("%w; cannot start a new store: %w", cause, proc.StartAnew(node.Output))
 }
 
-// RetryAfterFailure handles cause, an error from Open or Load. It restarts the process if cause is a disk error, or
-// corruption that can be traced to particular shards. Otherwise it returns cause. A node with a failing disk thus keeps
-// retrying, and is not ready, until the disk works or a signal arrives.
+// RetryAfterFailure handles cause, an error from Open or Load. It restarts the process if cause is a disk error,
+// corruption that can be traced to particular shards, or a new node number. Otherwise it returns cause. A node with a
+// failing disk thus keeps retrying, and is not ready, until the disk works or a signal arrives.
 func RetryAfterFailure(wiring *bus.Wiring, cause error, stop <-chan os.Signal) error {
+	if errors.Is(cause, errNewSlot) {
+		wiring.Log.Info("restarting", "reason", cause)
+		return proc.StartAnew(wiring.Output)
+	}
 	if store.IsCorruption(cause) {
 		restartWithMarks(wiring, cause)
 	}

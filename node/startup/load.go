@@ -38,12 +38,11 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	}
 	wiring.Started = true
 	bus.RecordOrigin(wiring.Origin, service.State)
+	bus.AdoptRoster(&wiring.Node, service.State.Topology.Roster)
+	wiring.State.Store(&service.State)
+	wiring.Views = bus.NewViewService(service)
 
-	// The view service publishes the cluster state to one subscriber per node, one for the gateways and one for WAL
-	// pruning.
-	wiring.Views = bus.NewViewService(service, wiring.Layout.Nodes+2)
-
-	replicas, log, err := LoadReplicas(&wiring, bus.ShardsOf(wiring.Layout, wiring.Self), log)
+	replicas, log, err := LoadReplicas(&wiring, store.Shards(wiring.DB), log)
 	if err != nil {
 		return Loaded{}, err
 	}

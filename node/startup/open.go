@@ -28,7 +28,6 @@ type Recovered struct {
 // signal is waiting on stop, it returns ErrStopped after the current step.
 func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 	dir := wiring.Config.Data
-	shards := bus.ShardsOf(wiring.Layout, wiring.Self)
 
 	if len(stop) > 0 {
 		return Recovered{}, ErrStopped
@@ -53,9 +52,10 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 	if err = orStopped(err, stop); err != nil {
 		return Recovered{}, err
 	}
-	if err = orStopped(asUnusable(claimStore(wiring, shards)), stop); err != nil {
+	if err = orStopped(asUnusable(claimStore(wiring)), stop); err != nil {
 		return Recovered{}, err
 	}
+	shards := store.Shards(wiring.DB)
 
 	// Find the shards whose writes the WAL has lost, and save their corruption marks before the WAL is replayed and
 	// becomes obsolete.

@@ -19,6 +19,7 @@ type Replica struct {
 	Counts     store.Buckets
 	Window     []shard.Entry // the request-id window, oldest first
 	Corruption string        // why the replica's data cannot be trusted; "" if it is intact
+	Wiped      bool          // it held an interrupted snapshot, whose files may still take space
 }
 
 // LoadReplicas reads the metadata of the given shards, and returns it indexed by shard. It wipes a replica that has
@@ -39,6 +40,7 @@ func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, s
 			if err != nil {
 				return nil, log, err
 			}
+			replicas[s].Wiped = true
 			continue
 		}
 		replicas[s] = r

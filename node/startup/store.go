@@ -88,7 +88,7 @@ func openStore(wiring *bus.Wiring, create, marked bool) (openMode, error) {
 }
 
 // claimStore checks that the store belongs to this node, and creates the missing column families.
-func claimStore(wiring *bus.Wiring, shards []int) error {
+func claimStore(wiring *bus.Wiring) error {
 	err := store.CheckLocal(wiring.DB)
 	if err != nil {
 		return err
@@ -96,9 +96,21 @@ func claimStore(wiring *bus.Wiring, shards []int) error {
 
 	want := store.Identity{Format: store.Format, Cluster: wiring.Config.Cluster, Node: wiring.Config.Name,
 		Ring: strings.Join(wiring.Handshake.Names, ","), Shards: wiring.Layout.Shards}
+	if wiring.Config.Join != "" {
+		want.Ring = ""
+	}
 	wiring.Identity, err = store.Claim(wiring.DB, want)
 	if err != nil {
 		return err
+	}
+	if err = takePlace(&wiring.Node); err != nil {
+		return err
+	}
+
+	// In a cluster whose nodes have changed, a replica gets its column family when it gets a role.
+	var shards []int
+	if mayFound(&wiring.Node) {
+		shards = bus.ShardsOf(wiring.Layout, wiring.Self)
 	}
 	wiring.DB, err = store.AddFamilies(wiring.DB, shards)
 	if err != nil {

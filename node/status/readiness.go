@@ -45,7 +45,8 @@ func Node(node *bus.Node, storage *bus.Storage, peers *bus.Peers, replicas []Rep
 	rejected := <-reply
 
 	health := shard.NodeStatus{Leader: views.Lead != 0, Joins: !slices.Contains(views.State.Members, node.Member),
-		Silent: cmp.Or(views.Unhealthy, DiskHang(storage)), Refused: rejected.Reasons, Replaced: rejected.Replaced}
+		Silent: cmp.Or(views.Unhealthy, DiskHang(storage)), Refused: rejected.Reasons, Replaced: rejected.Replaced,
+		Drained: bus.Drained(node), Learnt: views.Learnt && len(replicas) == 0}
 
 	for _, h := range replicas {
 		health.Learnt = health.Learnt || h.State.Known

@@ -18,6 +18,7 @@ type Replica struct {
 	InSync     bool   `json:"inSync"`
 	LSN        uint64 `json:"lsn"`
 	Users      uint64 `json:"users"`
+	Bytes      uint64 `json:"bytes"`            // size on disk; set only for SHARDS
 	Lag        uint64 `json:"lag,omitempty"`    // on a leader: writes that its backup has not stored
 	NotServing bool   `json:"stands,omitempty"` // the replica must not serve requests now
 	// Error is why the replica is not serving or cannot be read, or why the shard rejects writes.
@@ -34,11 +35,31 @@ type Replica struct {
 // unknownRole is the role of a replica until the node has learned the views.
 const unknownRole = "unknown"
 
-// Replicas returns the status of every local replica, ordered by shard.
+// LearnerRole is the role of a replica that is being filled to replace a backup.
+const LearnerRole = "learner"
+
+// Learners returns the status of the local learner replicas.
+func Learners(handles *bus.Replicas) []Replica {
+	var list []Replica
+	for _, info := range bus.InspectReplicas(handles) {
+		if r := &info.State; r.Learning {
+			list = append(list, Replica{Shard: r.Shard, Role: LearnerRole, Peer: r.Peer, Epoch: r.View.Epoch,
+				LSN: r.Log.Applied, Users: info.Users, State: *r})
+		}
+	}
+
+	return list
+}
+
+// Replicas returns the status of the local leaders and backups, ordered by shard.
 func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 	list := []Replica{}
 	for _, info := range bus.InspectReplicas(handles) {
 		r := &info.State
+		if r.Learning || r.Known && !replica.HasRole(r) {
+			continue
+		}
+
 		entry := Replica{Shard: r.Shard, Role: bus.RoleNames[r.View.Leader == node.Self], Peer: r.Peer,
 			Epoch: r.View.Epoch, InSync: r.View.InSync, LSN: r.Log.Applied, Users: info.Users, Error: r.Log.DiskError,
 			Requests: info.Requests, ViewCounts: info.ViewCounts, State: *r, now: info.Now}

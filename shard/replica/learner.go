@@ -24,9 +24,10 @@ type LearnerStream struct {
 	Busy     bool  // the node is sending repair data
 	Snapshot bool  // that data is a snapshot
 	Owed     bool  // the learner has not acked the snapshot yet, so it may still have its old data
-	Near     bool  // the learner lacked at most MaxPending writes when it last had stored all that was sent
+	Near     bool  // the learner lacked only a few writes when it last had stored all that was sent
 	TailDue  bool  // the writes that the learner lacks must be sent from memory now
 
+	NearSince   int64  // when Near was last set
 	Fed, Stored uint64 // last LSN that was sent, and that the learner has acked
 	Users       uint64 // how many users of the snapshot were sent
 
@@ -36,8 +37,16 @@ type LearnerStream struct {
 	Urgent   bool
 }
 
-// StallFor is the default of Leading.StallFor, in ns.
-const StallFor = 30 * second
+const (
+	// StallFor is the default of Leading.StallFor, in ns.
+	StallFor = 30 * second
+
+	// nearLearner is the lag at which a cutover is prepared, as a multiple of Leading.NearEnd. A learner of a busy shard
+	// always lacks the writes of one round trip, which can be MaxPending.
+	nearLearner = 4
+
+	delayedAfter = 3 * second // ns after which status output explains a move that does not advance
+)
 
 // onLearnerNamed makes a leader begin to fill a learner.
 func onLearnerNamed(r *State, e *Event) *Learner {
@@ -72,6 +81,9 @@ func onLearnerEvent(r *State, e *Event, out []Effect) []Effect {
 		l.Fed = e.LSN
 		l.Stored = e.LSN
 		needsSnapshot = e.LSN > r.Log.Applied || e.LSN > 0 && epochOf(r, e.LSN) != e.LastEpoch
+
+		// The WAL has the writes of all shards, so for an empty learner a snapshot is less to read.
+		needsSnapshot = needsSnapshot || e.LSN == 0 && r.Log.Applied > r.Leading.NearEnd
 
 	case PeerStored:
 		l.Stored = e.LSN
@@ -124,6 +136,22 @@ func LearnerBlocked(r *State) string {
 	return ""
 }
 
+// LearnerDelay returns why a move that is not blocked has not advanced for some seconds, or "" if it has.
+func LearnerDelay(r *State, now int64) string {
+	l := r.Learner
+
+	switch {
+	case now-l.ProgressAt > delayedAfter:
+		return l.Name + " has stopped storing it; check its disk"
+	case l.Near && now-l.NearSince > delayedAfter:
+		return "the cutover waits for " + l.Name + " and " + r.Peer + " to respond and store writes promptly"
+	case l.Urgent && !l.Near && r.Log.Applied-l.Stored > l.RoundLag:
+		return "new writes arrive faster than " + l.Name + " stores them"
+	}
+
+	return ""
+}
+
 // feedLearner sends the learner the next writes that it lacks, once it has stored the previous ones.
 func feedLearner(r *State, now int64, out []Effect) []Effect {
 	l := r.Learner
@@ -143,7 +171,8 @@ func feedLearner(r *State, now int64, out []Effect) []Effect {
 	}
 
 	lag := r.Log.Applied - l.Fed
-	l.Near = lag <= MaxPending
+	l.Near = lag <= nearLearner*r.Leading.NearEnd
+	l.NearSince = shard.Since(l.NearSince, l.Near, now)
 	l.TailDue = lag > 0 && (l.Near || l.Drain > 0)
 	if lag == 0 || l.TailDue {
 		l.ProgressAt = now

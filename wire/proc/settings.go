@@ -41,28 +41,50 @@ func CheckName(flag, name string) error {
 type Member struct{ Name, Address string }
 
 // ParseNodes parses the value of --nodes: name=host:port,… in ring order. Errors wrap ErrSettings.
-func ParseNodes(text string) ([]Member, error) {
+func ParseNodes(text string) ([]Member, error) { return ParseMembers("--nodes", text) }
+
+// ParseMembers is ParseNodes for any flag.
+func ParseMembers(flag, text string) ([]Member, error) {
 	var members []Member
 	for part := range strings.SplitSeq(text, ",") {
 		name, address, ok := strings.Cut(strings.TrimSpace(part), "=")
 		_, portText, addressErr := net.SplitHostPort(address)
 		port, portErr := strconv.ParseUint(portText, 10, 16)
 		if !ok || addressErr != nil || portErr != nil || port == 0 {
-			return nil, fmt.Errorf("%w: --nodes: expected name=host:port,name=host:port,… with ports from 1 to 65535, "+
-				"found %q", ErrSettings, part)
+			return nil, fmt.Errorf("%w: %s: expected name=host:port,name=host:port,… with ports from 1 to 65535, "+
+				"found %q", ErrSettings, flag, part)
 		}
 
 		if !isValidName(name) {
-			return nil, fmt.Errorf(badNameFormat, ErrSettings, "--nodes", NameMost, name)
+			return nil, fmt.Errorf(badNameFormat, ErrSettings, flag, NameMost, name)
 		}
 		if slices.ContainsFunc(members, func(m Member) bool { return m.Name == name || m.Address == address }) {
-			return nil, fmt.Errorf("%w: --nodes: %q repeats a name or an address", ErrSettings, part)
+			return nil, fmt.Errorf("%w: %s: %q repeats a name or an address", ErrSettings, flag, part)
 		}
 
 		members = append(members, Member{name, address})
 	}
 	return members, nil
 }
+
+// CheckMember checks the name and the address of a node that is to be recorded in the cluster state.
+func CheckMember(m Member) error {
+	host, portText, addressErr := net.SplitHostPort(m.Address)
+	port, portErr := strconv.ParseUint(portText, 10, 16)
+
+	switch {
+	case !isValidName(m.Name):
+		return fmt.Errorf("expected a node name of 1 to %d letters, digits, '.', '-' or '_', found %q", NameMost, m.Name)
+	case addressErr != nil || portErr != nil || port == 0 || host == "" || len(m.Address) > maxAddress:
+		return fmt.Errorf("expected host:port of at most %d bytes, with a port from 1 to 65535, found %q", maxAddress,
+			m.Address)
+	}
+
+	return nil
+}
+
+// maxAddress is the length of the longest host name, with a colon and a port.
+const maxAddress = 253 + 6
 
 // Within checks that a setting is from low to high, inclusive. The error wraps ErrSettings and names the flag.
 func Within[T cmp.Ordered](flag string, value, low, high T) error {

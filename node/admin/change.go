@@ -1,0 +1,151 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/shard"
+	"tandem/shard/views"
+	"tandem/wire/proc"
+	"tandem/wire/resize"
+)
+
+const changeUsage = "CHANGE [DRYRUN] ADD name host:port | DRAIN name | REPLACE old name host:port | " +
+	"ADDRESS name host:port | CANCEL"
+
+// proposeEvery is the time between two proposals of a change, and between two looks at the cluster state.
+const proposeEvery = 20 * time.Millisecond
+
+// change is a parsed CHANGE command. Intent.Kind is shard.NoOperation for CANCEL and ADDRESS.
+type change struct {
+	shard.Intent
+	dryRun, cancel bool
+}
+
+// handleChange plans a change of the cluster's nodes, and proposes it until the cluster state shows it. If another
+// change gets there first, it plans again.
+func handleChange(wiring *bus.Wiring, args []string) any {
+	c, err := parseChange(args)
+	if err != nil {
+		return resize.Result{Code: resize.Invalid, Error: err.Error()}
+	}
+
+	var result resize.Result
+	var proposed *shard.Topology
+	for deadline := time.Now().Add(resize.Timeout); time.Now().Before(deadline); time.Sleep(proposeEvery) {
+		report := bus.InspectViews(&wiring.Peers)
+		state := withTopology(&wiring.Node, report.State)
+		t := state.Topology
+
+		if proposed != nil && t.Revision > proposed.Revision && shard.Reflects(&t, proposed) {
+			result.Applied = true
+			result.After = describeNodes(&state, shard.Moves(&t, state.Views))
+			return result
+		}
+		if proposed == nil && (!report.Learnt || report.Lead == 0 || bus.Drained(&wiring.Node)) {
+			return resize.Result{Code: resize.Unavailable,
+				Error: wiring.Config.Name + " is not in contact with a majority of the nodes"}
+		}
+
+		up := connectedNodes(wiring)
+		switch {
+		case c.cancel:
+			t, err = shard.Cancel(t, state.Views, state.Members, up)
+		case c.Kind == shard.NoOperation:
+			t, err = shard.SetAddress(t, c.Name, c.Address)
+		default:
+			err = cmp.Or(shard.CheckIntent(&t, c.Intent), shard.CheckDeparture(&t, state.Views, up, c.Leaving))
+			if err == nil {
+				t = shard.Plan(t, c.Intent)
+			}
+		}
+		if err == nil && t.Revision == 0 {
+			err = checkReleases(wiring, &state)
+		}
+		if err != nil && proposed != nil && proposed.Revision == state.Topology.Revision {
+			err = nil
+			continue // the earlier proposal can still take effect
+		}
+		if err != nil {
+			return resize.Result{Code: resize.Refused, Error: strings.TrimPrefix(err.Error(), shard.ErrRefused.Error()+": ")}
+		}
+
+		upgrades := state.Version < shard.ResizesSince
+		result.Upgrades = result.Upgrades || upgrades
+		if c.dryRun {
+			state.Topology = t
+			result.After = describeNodes(&state, shard.Moves(&t, state.Views))
+			return result
+		}
+
+		proposed = &t
+		entry := views.TopologyEntry(&t)
+		if upgrades {
+			entry = views.EncodeEntry(views.EntryVersion, shard.ResizesSince)
+		}
+		select {
+		case wiring.Views.Entries <- entry:
+		default:
+		}
+	}
+
+	return resize.Result{Code: resize.Uncertain,
+		Error: fmt.Sprintf("the nodes did not agree on the change within %v; it may still take effect", resize.Timeout)}
+}
+
+// parseChange parses the arguments of CHANGE.
+func parseChange(args []string) (change, error) {
+	var c change
+	if len(args) > 0 && strings.EqualFold(args[0], "DRYRUN") {
+		c.dryRun = true
+		args = args[1:]
+	}
+	if len(args) == 0 {
+		return c, fmt.Errorf("expected %s", changeUsage)
+	}
+
+	switch action := strings.ToUpper(args[0]); {
+	case action == "CANCEL" && len(args) == 1:
+		c.cancel = true
+		return c, nil
+	case action == "DRAIN" && len(args) == 2:
+		c.Intent = shard.Intent{Kind: shard.DrainNode, Leaving: args[1]}
+		return c, nil
+	case action == "ADD" && len(args) == 3:
+		c.Kind = shard.AddNode
+	case action == "REPLACE" && len(args) == 4:
+		c.Intent = shard.Intent{Kind: shard.ReplaceNode, Leaving: args[1]}
+	case action != "ADDRESS" || len(args) != 3:
+		return c, fmt.Errorf("expected %s, found %q", changeUsage, strings.Join(args, " "))
+	}
+
+	c.Name = args[len(args)-2]
+	c.Address = args[len(args)-1]
+
+	return c, proc.CheckMember(proc.Member{Name: c.Name, Address: c.Address})
+}
+
+// checkReleases returns an error if some node, or a gateway that is connected to this one, could not follow a change of
+// the nodes.
+func checkReleases(wiring *bus.Wiring, state *views.State) error {
+	for node, version := range state.Speaks {
+		if state.Version < shard.ResizesSince && version < shard.ResizesSince {
+			return fmt.Errorf("%s last ran a release that cannot change nodes, or has not started yet; upgrade and start "+
+				"every node first", bus.NodeName(&wiring.Node, node))
+		}
+	}
+
+	reply := make(chan bus.ConnStats, 1)
+	wiring.ConnStats <- reply
+	conns := (<-reply).Open
+	if i := slices.IndexFunc(conns, func(c bus.ConnInfo) bool { return c.OldGateway }); i >= 0 {
+		return fmt.Errorf("the %s, connected from %s, runs a release that cannot follow a change of the nodes; upgrade "+
+			"or stop it first", conns[i].Caller, conns[i].Remote)
+	}
+
+	return nil
+}

@@ -1,0 +1,139 @@
+package admin
+
+import (
+	"tandem/node/bus"
+	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/shard/views"
+	"tandem/wire/resize"
+)
+
+// notLearnt is the error of a command that needs the cluster state before the node has it.
+const notLearnt = "this node has not learned the cluster's state since it started"
+
+func handleNodes(wiring *bus.Wiring, _ []string) any {
+	report := bus.InspectViews(&wiring.Peers)
+	if !report.Learnt {
+		return ErrorResponse{notLearnt, "the same command on another node"}
+	}
+
+	state := withTopology(&wiring.Node, report.State)
+	moves := shard.Moves(&state.Topology, state.Views)
+	nodes := describeNodes(&state, moves)
+	if nodes.Operation == nil {
+		return nodes
+	}
+
+	presence := make([]views.Presence, len(state.Members))
+	for node, up := range connectedNodes(wiring) {
+		if !up && node < len(presence) {
+			presence[node] = views.Gone
+		}
+	}
+	nodes.Operation.Waiting = views.NextStep(&state, moves, presence).Waiting
+
+	return nodes
+}
+
+// withTopology fills in the topology of a cluster whose nodes have never changed, from this node's settings.
+func withTopology(node *bus.Node, state views.State) views.State {
+	if state.Topology.Revision == 0 {
+		state.Topology = shard.FoundingTopology(node.Layout, node.Founders)
+	}
+
+	return state
+}
+
+// connectedNodes reports, by node number, whether a node is this one or is connected to it.
+func connectedNodes(wiring *bus.Wiring) []bool {
+	up := make([]bool, shard.MaxNodes)
+	for node := range up {
+		up[node] = node == wiring.Self || bus.Connected(&wiring.Peers, node)
+	}
+
+	return up
+}
+
+// describeNodes describes the nodes and the operation of a cluster state. moves is the result of shard.Moves.
+func describeNodes(state *views.State, moves []shard.Move) *resize.Nodes {
+	t := &state.Topology
+	nodes := &resize.Nodes{Revision: t.Revision, Index: state.Index}
+	for _, node := range t.Ring {
+		nodes.Ring = append(nodes.Ring, t.Slots[node].Name)
+	}
+
+	counts := make([]resize.Node, len(t.Slots))
+	for s, v := range state.Views {
+		counts[v.Leader].Leads++
+		counts[v.Backup].Backs++
+		counts[t.Targets[s][0]].Target++
+		counts[t.Targets[s][1]].Target++
+	}
+	for node, slot := range t.Slots {
+		if slot.Status == shard.SlotEmpty {
+			continue
+		}
+
+		entry := counts[node]
+		entry.Name = slot.Name
+		entry.Address = slot.Address
+		entry.Status = shard.SlotStatusNames[slot.Status]
+		entry.Member = node < len(state.Members) && state.Members[node] != 0
+		nodes.Nodes = append(nodes.Nodes, entry)
+	}
+
+	if t.Operation.Kind == shard.NoOperation {
+		return nodes
+	}
+
+	nodes.Operation = &resize.Operation{
+		Kind:      shard.OperationNames[t.Operation.Kind],
+		Cancelled: t.Operation.Cancelled,
+		Joining:   shard.SlotAt(t.Slots, shard.SlotWith(t.Slots, shard.SlotJoining)).Name,
+		Leaving:   shard.SlotAt(t.Slots, shard.SlotWith(t.Slots, shard.SlotLeaving)).Name,
+		Replicas:  t.Operation.Replicas,
+		Moves:     []resize.Move{},
+	}
+	for _, m := range moves {
+		nodes.Operation.Moves = append(nodes.Operation.Moves, resize.Move{Shard: m.Shard, From: t.Slots[m.From].Name,
+			To: t.Slots[m.To].Name, Active: t.Learners[m.Shard] == m.To})
+	}
+
+	return nodes
+}
+
+func handleMoves(wiring *bus.Wiring, _ []string) any {
+	list := []resize.Progress{}
+	for _, info := range bus.InspectReplicas(&wiring.Replicas) {
+		r := &info.State
+		l := r.Learner
+		if l == nil {
+			continue
+		}
+
+		progress := resize.Progress{
+			Move:      resize.Move{Shard: r.Shard, From: r.Peer, To: l.Name, Active: true},
+			Phase:     "log",
+			Users:     info.Users,
+			SentUsers: l.Users,
+			Lag:       r.Log.Applied - min(r.Log.Applied, l.Stored),
+			Seconds:   float64(info.Now-l.Since) / 1e9,
+			Stalled:   replica.LearnerBlocked(r),
+		}
+		switch {
+		case !l.Compared:
+			progress.Phase = "connecting"
+		case l.Snapshot || l.Owed:
+			progress.Phase = "snapshot"
+		case l.Near:
+			progress.Phase = "cutover"
+		}
+		if progress.Stalled == "" {
+			progress.Stalled = replica.LearnerDelay(r, info.Now)
+		}
+
+		list = append(list, progress)
+	}
+
+	return list
+}

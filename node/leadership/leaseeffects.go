@@ -1,0 +1,133 @@
+package leadership
+
+import (
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/framing"
+	"tandem/shard"
+	"tandem/shard/lease"
+	"tandem/shard/replica"
+	"tandem/wire"
+)
+
+// applyLeaseEffects carries out a session's effects. Effects that are addressed to the replicas are returned as events
+// instead. If a ping caused the effects, conn is the connection on which it arrived. Pings and proposals are dropped if
+// their queue is full, because the session repeats them.
+func applyLeaseEffects(node *bus.Node, storage *bus.Storage, peers *bus.Peers, peer int, conn *bus.Conn,
+	effects []lease.Effect) []*replica.Event {
+	var events []*replica.Event
+
+	for i := range effects {
+		switch fx := &effects[i]; fx.Kind {
+		case lease.SendPing:
+			if link := peers.Links[peer].Load(); link != nil {
+				select {
+				case link.Urgent <- pingFrame(fx):
+				default:
+				}
+			}
+
+		case lease.SendPong:
+			bus.Deliver(conn, bus.Responses{Message: pongFrame(fx)})
+
+		case lease.Propose:
+			node.Log.Debug("proposed", "peer", bus.NodeName(node, peer), "changes", fx.Proposals)
+			select {
+			case peers.Views.Proposals <- fx.Proposals:
+			default:
+			}
+
+		case lease.Probe:
+			storage.Probes <- peers.Leases.Probed
+
+		case lease.Outrun:
+			select {
+			case storage.PeerFaster <- struct{}{}:
+			default:
+			}
+
+		case lease.DropsPeer:
+			node.Log.Info("proposing to lead a shard without its other replica",
+				"peer", bus.NodeName(node, peer), "shard", fx.Shard, "cause", string(fx.Cause))
+
+		case lease.TooLong:
+			node.Log.Warn("granting no leases to a peer: its --lease is too long for this node's --grace",
+				"peer", bus.NodeName(node, peer), "lease", time.Duration(fx.Lease), "grace", node.Config.Grace)
+
+		case lease.LogBehind:
+			node.Log.Error("this backup will not take over: it is missing writes that its leader has, because its "+
+				"data was dropped as corrupt or comes from an old copy of the data directory",
+				"shard", fx.Shard, "leader", bus.NodeName(node, peer),
+				"epoch", fx.LastEntry.At.Epoch, "lsn", fx.LastEntry.At.LSN)
+
+		case lease.TellView:
+			if peer != node.Self {
+				node.Log.Info("view", "shard", fx.Shard, "epoch", fx.View.Epoch,
+					"leader", bus.NodeName(node, fx.View.Leader), "in sync", fx.View.InSync, "peer", bus.NodeName(node, peer))
+			}
+
+			e := replicaEvent(replica.ViewLearnt, fx)
+			e.View = fx.View
+			e.FreeFrom = fx.FreeFrom
+			e.Restarted = fx.Restarted
+			e.Learning = fx.Learning
+			e.Name = bus.NodeName(node, shard.PeerIn(fx.View, node.Self))
+			events = append(events, e)
+
+		case lease.TellLearner:
+			e := replicaEvent(replica.LearnerNamed, fx)
+			e.Sender = fx.Learner + 1
+			e.Name = bus.NodeName(node, fx.Learner)
+			events = append(events, e)
+			node.Log.Info("moving a replica", "shard", fx.Shard, "from", bus.NodeName(node, peer), "to", e.Name)
+
+		case lease.TellLease:
+			events = append(events, replicaEvent(replica.LeaseCame, fx))
+
+		case lease.TellDrain:
+			kind := replica.DrainAsked
+			if fx.Until == 0 {
+				kind = replica.DrainOff
+			}
+			events = append(events, replicaEvent(kind, fx))
+		}
+	}
+
+	return events
+}
+
+func replicaEvent(kind replica.EventKind, fx *lease.Effect) *replica.Event {
+	return &replica.Event{Kind: kind, Shard: fx.Shard, Epoch: fx.Epoch, Until: fx.Until, Cutover: fx.Cutover}
+}
+
+func pingFrame(fx *lease.Effect) *wire.Message {
+	return &wire.Message{
+		Kind:        wire.LeasePing,
+		Start:       fx.Start,
+		At:          fx.At,
+		Lease:       fx.Lease,
+		State:       framing.LeaseState(fx),
+		Claims:      framing.WireClaims(fx.Claims),
+		LastEntries: framing.WireLastEntries(fx.LastEntries),
+	}
+}
+
+func pongFrame(fx *lease.Effect) *wire.Message {
+	return &wire.Message{
+		Kind:   wire.LeasePong,
+		At:     fx.At,
+		State:  framing.LeaseState(fx),
+		Claims: framing.WireClaims(fx.Claims),
+	}
+}
+
+// notifyReplicas sends each replica loop its events. Blocking is safe, because replica loops never wait for the lease
+// loop.
+func notifyReplicas(loops *bus.Replicas, events []*replica.Event) {
+	for _, loop := range loops.Loops {
+		if own := bus.EventsFor(loops, loop, events); len(own) > 0 {
+			loop.Leases <- own
+		}
+	}
+}
