@@ -168,3 +168,42 @@ func TestChooseCluster(t *testing.T) {
 		}
 	}
 }
+
+// Once the nodes have changed, the later of the two rosters replaces the configured names.
+func TestHandshakesWithRosters(t *testing.T) {
+	added := Roster{Revision: 1, Slots: []Slot{{Name: "a", Status: SlotActive}, {Name: "b", Status: SlotActive},
+		{Name: "c", Status: SlotActive}, {Name: "d", Status: SlotJoining}}}
+	drained := Roster{Revision: 9, Slots: []Slot{added.Slots[0], {}, added.Slots[2], added.Slots[3]}}
+
+	for _, c := range []struct {
+		what         string
+		mine, theirs Roster
+		role, name   string
+		ring, most   uint64
+		want         Misfit
+	}{
+		{"a joining node that was added", added, Roster{}, RoleNode, "d", JoiningRing, 4, ""},
+		{"a joining node that was not added", added, Roster{}, RoleNode, "e", JoiningRing, 4, OtherName},
+		{"a joining node before the first change", Roster{}, Roster{}, RoleNode, "d", JoiningRing, 4, OtherName},
+		{"a node that was added while this one was down", Roster{}, added, RoleNode, "d", JoiningRing, 4, ""},
+		{"a drained node with its old roster", drained, added, RoleNode, "b", 7, 4, OtherName},
+		{"a drained node that knows it", added, drained, RoleNode, "b", 7, 4, OtherName},
+		{"a gateway with other nodes", added, Roster{}, RoleGateway, "g", 7, 4, ""},
+		{"the same before the first change", Roster{}, Roster{}, RoleGateway, "g", 7, 4, OtherRing},
+		{"a gateway of the previous version", added, Roster{}, RoleGateway, "g", 7, 3, OtherVersion},
+	} {
+		mine, theirs := atGreeting(RoleNode, "a"), atGreeting(c.role, c.name)
+		mine.Roster = c.mine
+		theirs.Roster, theirs.Ring, theirs.Most = c.theirs, c.ring, c.most
+
+		if got, text := Fits(mine, theirs, ""); got != c.want {
+			t.Errorf("%s: got %q (%s), want %q", c.what, got, text, c.want)
+		}
+	}
+
+	mine, stranger := atGreeting(RoleNode, "a"), atGreeting(RoleNode, "d")
+	stranger.Roster, stranger.Incarnation = added, [16]byte{8}
+	if got, _ := Fits(mine, stranger, ""); got != OtherIncarnation {
+		t.Errorf("the roster of another cluster: got %q, want %q", got, OtherIncarnation)
+	}
+}
