@@ -365,6 +365,9 @@ func (w *simWorld) reply(n *simNode, t *simAttempt, reply shard.Reply) {
 			if op.kind <= opGet && reply.Result <= shard.Deleted {
 				w.acked[op.shard] = max(w.acked[op.shard], reply.Record.LSN)
 			}
+			if w.plan.resizes {
+				w.checkServers(op.shard)
+			}
 		case !t.done && reply.Refusal == shard.NotLeader:
 			w.retry(t, ms)
 		case !t.done:

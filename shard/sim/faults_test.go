@@ -298,6 +298,8 @@ func (w *simWorld) inject(f fault, number, other int, when string) {
 		w.kill(n, lasts)
 	case lostNode:
 		w.lose(n)
+	case unheardBackup:
+		w.dropUnheardBackup(n)
 	case killAll:
 		for _, m := range w.nodes {
 			w.kill(m, w.delay(lasts))

@@ -57,6 +57,7 @@ type simNode struct {
 	dead            bool             // it is spare because it was lost, and has not been removed yet
 	storesAtStart   int              // the value of stores when its process started as a member
 	logDamaged      bool             // its WAL was corrupted at some time
+	heldNotice      *lease.Event     // see holdsNotice
 }
 
 func newSimNode(w *simWorld, number int) *simNode {
@@ -116,6 +117,7 @@ func (w *simWorld) boot(number int) {
 		return
 	}
 	n.up, n.paused, n.leaving, n.process, n.backlog = true, false, false, n.process+1, nil
+	n.heldNotice = nil
 	n.disk.start++ // synced before any message is sent
 	n.start, n.former = views.Start{Number: n.disk.start, Nonce: w.rng.Uint64()}, n.disk.nonces
 	n.disk.nonces = append([]uint64{n.start.Nonce}, n.former[:min(len(n.former), views.FormerStarts-1)]...)
@@ -347,6 +349,7 @@ func (w *simWorld) stepSessionOn(n *simNode, peer int, from *simStream, e *lease
 	}
 	for k := range out {
 		fx := &out[k]
+		w.checkSessionEffect(n, fx)
 		switch fx.Kind {
 		case lease.SendPing:
 			ping := lease.Event{Kind: lease.PingReceived, Store: n.member, Start: fx.Start, At: fx.At, Lease: fx.Lease,
@@ -368,10 +371,14 @@ func (w *simWorld) stepSessionOn(n *simNode, peer int, from *simStream, e *lease
 			w.counters["stale copy: a backup is missing writes that its leader has"]++
 			w.tracef("node %d: shard %d is missing writes up to %v", n.number, fx.Shard, fx.LastEntry.At)
 		case lease.TellView:
+			if fx.Learning {
+				w.leaveCopy(n, fx.Shard, fx.View.Epoch)
+			}
 			w.sendToReplica(n, peer, &replica.Event{Kind: replica.ViewLearnt, Shard: fx.Shard, View: fx.View,
 				FreeFrom: fx.FreeFrom, Restarted: fx.Restarted, Learning: fx.Learning})
 		case lease.TellLearner:
 			w.moving = fx.Shard
+			w.repeatCutovers(n, fx.Shard, fx.Epoch)
 			w.atTrigger(learnerNamed, n.number, fx.Learner)
 			w.sendToReplica(n, peer, &replica.Event{Kind: replica.LearnerNamed, Shard: fx.Shard, Epoch: fx.Epoch,
 				Sender: fx.Learner + 1})
@@ -382,6 +389,9 @@ func (w *simWorld) stepSessionOn(n *simNode, peer int, from *simStream, e *lease
 			kind := replica.DrainAsked
 			if fx.Until == 0 {
 				kind = replica.DrainOff
+			}
+			if fx.Cutover {
+				w.releaseNotice(n)
 			}
 			w.sendToReplica(n, peer, &replica.Event{Kind: kind, Shard: fx.Shard, Epoch: fx.Epoch, Cutover: fx.Cutover,
 				Until: fx.Until})

@@ -83,10 +83,10 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 	if e.Kind == replica.SnapshotEnded && r.Log.Submitted > before.Log.Submitted {
 		w.checkSnapshotWindow(n, e.Shard)
 	}
+	if w.plan.resizes {
+		w.checkReplicaStep(n, &before, r, out)
+	}
 	for k := range out {
-		if out[k].Kind == replica.Drop && w.plan.resizes {
-			w.checkDrop(n, &before, r)
-		}
 		w.act(n, e.Shard, &out[k])
 	}
 }
@@ -168,7 +168,11 @@ func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 			shard.LearnerDrained: cutoverDrain}[notice]; isTrigger && (a == cutoverDrain || w.chance(20)) {
 			w.atTrigger(a, n.number, []int{peer, n.replicas[s].Learner.Node}[w.rng.IntN(2)])
 		}
-		drain, late := fx.Drain, ms/5
+		e := &lease.Event{Kind: lease.NoticeGiven, Shard: s, Epoch: epoch, Notice: notice, Lacked: missing, At: fx.Drain}
+		if w.holdsNotice(n, e) {
+			break
+		}
+		late := ms / 5
 		if w.plan.resizes {
 			peer = 0
 		}
@@ -177,10 +181,7 @@ func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 		}
 		at := &n.disk.toSessionAt[peer] // notices from replicas to a lease session arrive in order
 		*at = max(*at+1, w.now+w.delay(late))
-		w.on(n, *at-w.now, func() {
-			w.stepSession(n, lease.Holder(n.sessions, s), &lease.Event{Kind: lease.NoticeGiven, Shard: s, Epoch: epoch,
-				Notice: notice, Lacked: missing, At: drain})
-		})
+		w.on(n, *at-w.now, func() { w.stepSession(n, lease.Holder(n.sessions, s), e) })
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"tandem/shard"
 	"tandem/shard/lease"
-	"tandem/shard/replica"
 	"tandem/shard/views"
 )
 
@@ -63,6 +62,11 @@ func planResize(seed uint64, p plan) plan {
 		if rng.IntN(2) == 0 {
 			p.triggers = append(p.triggers, t)
 		}
+	}
+
+	if rng.IntN(3) == 0 {
+		p.faults, p.every = []fault{aimedFaults[rng.IntN(len(aimedFaults))]}, 3000*ms
+		p.triggers = []trigger{learnerNamed, cutoverDrain}[rng.IntN(2):]
 	}
 	return p
 }
@@ -206,6 +210,7 @@ func (w *simWorld) tolerates(f fault, n *simNode) bool {
 // learnTopology passes a cluster state to all lease sessions of a node at once, as the lease loop of a real node does.
 func (w *simWorld) learnTopology(n *simNode, b views.State) {
 	w.checkPlacement(&b)
+	w.recordMoves(&b)
 	late := ms / 5
 	if w.plan.lateStates > 0 && w.chance(10) {
 		late = w.plan.lateStates
@@ -243,35 +248,6 @@ func (w *simWorld) checkPlacement(b *views.State) {
 	slices.Sort(cover)
 	if nodes := len(shard.NamesOf(t.Slots)); len(slices.Compact(cover)) > nodes/2+1 {
 		w.fail("a count needs more than N/2+1 of %d nodes in the views %v", nodes, b.Views)
-	}
-}
-
-// checkNewView checks a view that is seen for the first time against the disks: a replica that a cutover has brought
-// in sync must have every acknowledged write, unless its disk has failed since it stored them.
-func (w *simWorld) checkNewView(s int, v shard.View) {
-	before, known := w.epochs[[2]uint64{uint64(s), v.Epoch - 1}]
-	if !known || shard.HasRole(before, v.Backup) {
-		return
-	}
-	if !v.InSync {
-		w.counters["resize: a backup is replaced without a learner"]++
-		return
-	}
-
-	w.counters["resize: a cutover"]++
-	n := w.nodes[v.Backup]
-	intact := n.stores == n.storesAtStart && !n.rolledBack && !n.logDamaged && !w.beyondTolerance
-	if d := n.disk.shards[s]; intact && d.last < w.acked[s] {
-		w.fail("R32: node %d became the backup of shard %d with LSN %d, but LSN %d was acknowledged", n.number, s, d.last, w.acked[s])
-	}
-}
-
-// checkDrop checks that a replica with a role drops its copy only if it is corrupt or has none yet, and one without a
-// role only if two other replicas were in sync (rule R38).
-func (w *simWorld) checkDrop(n *simNode, before, after *replica.State) {
-	w.atTrigger(copyDropped, n.number, after.View.Leader)
-	if !replica.HasRole(after) && !after.View.InSync {
-		w.fail("R38: node %d dropped its copy of shard %d in the view %+v", n.number, before.Shard, after.View)
 	}
 }
 

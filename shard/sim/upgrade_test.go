@@ -33,7 +33,7 @@ func (w *simWorld) load(n *simNode) {
 	}
 	timing := views.DefaultTiming
 	if w.plan.resizes {
-		n.maxVersion, timing.Gone = shard.ResizesSince, 300*ms
+		n.maxVersion, timing.Gone = shard.ResizesSince, goneAfter
 	}
 	timing.RaiseAfter = max(w.plan.raise, ms)
 	for {

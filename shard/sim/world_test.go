@@ -125,6 +125,7 @@ type simWorld struct {
 	stalled          int64          // end of the last cluster-wide stall; requests may miss their budget until then
 	repeats          bool           // clients reuse the request ids of their earlier writes
 	moving           int            // the shard whose learner was named last
+	moves            []*simMove     // every naming of a learner so far
 	slowest          int64          // highest latency, in ns, of the requests that completed after injectedAt
 
 	// observer, if not nil, is called for every step before its effects are carried out.

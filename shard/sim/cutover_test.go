@@ -1,0 +1,163 @@
+package sim
+
+import (
+	"slices"
+
+	"tandem/shard"
+	"tandem/shard/lease"
+	"tandem/shard/replica"
+	"tandem/shard/views"
+)
+
+// This file checks the rules of a move while it happens. A broken rule loses data only if further faults coincide, which
+// few runs would show.
+
+// simMove records one naming of a learner.
+type simMove struct {
+	shard    int
+	view     shard.View // the view in which the learner was named
+	learner  int
+	member   uint64 // the learner's store
+	compared bool   // the learner has told the leader where its log ends
+	proposed bool   // the leader has proposed the cutover, which Raft may commit at any time from now on
+}
+
+// moveIn returns the move of shard s in an epoch, or nil.
+func (w *simWorld) moveIn(s int, epoch uint64) *simMove {
+	for _, m := range slices.Backward(w.moves) {
+		if m.shard == s && m.view.Epoch == epoch {
+			return m
+		}
+	}
+	return nil
+}
+
+// recordMoves records the learners of a cluster state, and checks that each keeps its store throughout the epoch.
+func (w *simWorld) recordMoves(state *views.State) {
+	for s, learner := range state.Topology.Learners {
+		if learner == shard.NoNode {
+			continue
+		}
+
+		switch m := w.moveIn(s, state.Views[s].Epoch); {
+		case m == nil:
+			w.moves = append(w.moves, &simMove{shard: s, view: state.Views[s], learner: learner, member: state.Members[learner]})
+		case m.member != state.Members[learner]:
+			w.fail("R34: the learner of shard %d changed from store %x to %x within epoch %d", s, m.member,
+				state.Members[learner], m.view.Epoch)
+		}
+	}
+}
+
+// serves reports whether a node would serve shard s now, or as soon as its process resumes.
+func (w *simWorld) serves(n *simNode, s int) bool {
+	return n.up && replica.HasRole(n.replicas[s]) && replica.NotServing(n.replicas[s], w.clock(n)) == ""
+}
+
+// intact reports whether a node's disk certainly has everything that the node has stored as a member.
+func (w *simWorld) intact(n *simNode) bool {
+	return n.stores == n.storesAtStart && !n.rolledBack && !n.logDamaged && !w.beyondTolerance
+}
+
+// checkSessionEffect checks a lease session's effect against the moves under way.
+func (w *simWorld) checkSessionEffect(n *simNode, fx *lease.Effect) {
+	for _, p := range fx.Proposals {
+		if m := w.moveIn(p.Shard, p.Epoch); m != nil && !m.proposed && p.View.Backup == m.learner {
+			m.proposed = true
+			w.checkCutover(m)
+		}
+	}
+
+	for _, c := range fx.Claims {
+		if m := w.moveIn(c.Shard, c.Epoch); m != nil && m.proposed && fx.Kind == lease.SendPong && n.number == m.view.Leader {
+			w.fail("R33: node %d granted a lease of shard %d after it had proposed the cutover", n.number, c.Shard)
+		}
+	}
+}
+
+// checkCutover checks that a cutover may be proposed now.
+func (w *simWorld) checkCutover(m *simMove) {
+	leader, learner := w.nodes[m.view.Leader], w.nodes[m.learner]
+	assigned, stored := leader.replicas[m.shard].Leading.Next, learner.disk.shards[m.shard].last
+
+	switch {
+	case w.newest().Views[m.shard] != m.view: // the proposal is void
+	case w.serves(w.nodes[m.view.Backup], m.shard):
+		w.fail("R33: the cutover of shard %d was proposed while its backup had a lease", m.shard)
+	case w.serves(leader, m.shard):
+		w.fail("R32: the cutover of shard %d was proposed while its leader was serving", m.shard)
+	case w.intact(learner) && stored < assigned:
+		w.fail("R32: the cutover of shard %d was proposed with LSN %d on the learner and LSN %d on the leader", m.shard,
+			stored, assigned)
+	}
+}
+
+// checkReplicaStep checks a replica's step against the moves under way.
+func (w *simWorld) checkReplicaStep(n *simNode, before, r *replica.State, out []replica.Effect) {
+	if before.Known && !before.Restarted && r.Restarted {
+		w.fail("R36: node %d considers itself a restarted leader of shard %d, but has not restarted", n.number, r.Shard)
+	}
+	if r.Learner != nil && w.moveIn(r.Shard, r.View.Epoch) == nil {
+		w.fail("R34: node %d fills a learner of shard %d in epoch %d, which has none", n.number, r.Shard, r.View.Epoch)
+		return
+	}
+	if r.Learner != nil && w.moveIn(r.Shard, r.View.Epoch).proposed && w.serves(n, r.Shard) {
+		w.fail("R35: node %d serves shard %d after it has proposed the cutover", n.number, r.Shard)
+	}
+
+	for k := range out {
+		switch {
+		case out[k].Kind == replica.SendPosition && r.Learning:
+			w.moveIn(r.Shard, r.View.Epoch).compared = true
+		case out[k].Kind == replica.Drop:
+			w.atTrigger(copyDropped, n.number, r.View.Leader)
+			w.checkDrop(n, r)
+		}
+	}
+}
+
+// checkDrop checks that a replica without a role drops its copy only if two other replicas were in sync, and no leader
+// counts on it as a learner (rule R38).
+func (w *simWorld) checkDrop(n *simNode, r *replica.State) {
+	m := w.moveIn(r.Shard, r.View.Epoch)
+
+	switch {
+	case replica.HasRole(r):
+	case !r.View.InSync:
+		w.fail("R38: node %d dropped its copy of shard %d in the view %+v", n.number, r.Shard, r.View)
+	case m != nil && m.learner == n.number && m.compared:
+		w.fail("R38: node %d dropped its copy of shard %d while it was the learner", n.number, r.Shard)
+	}
+}
+
+// checkServers checks that every replica that may serve shard s has all its acknowledged writes.
+func (w *simWorld) checkServers(s int) {
+	for _, n := range w.nodes {
+		if w.serves(n, s) && w.intact(n) && n.replicas[s].Log.Submitted < w.acked[s] {
+			w.fail("node %d may serve shard %d with LSN %d, but LSN %d was acknowledged", n.number, s,
+				n.replicas[s].Log.Submitted, w.acked[s])
+		}
+	}
+}
+
+// checkNewView checks a view that is seen for the first time against the disks: a replica that a cutover has brought
+// in sync must have every acknowledged write, unless its disk has failed since it stored them.
+func (w *simWorld) checkNewView(s int, v shard.View) {
+	before, known := w.epochs[[2]uint64{uint64(s), v.Epoch - 1}]
+	if known && !shard.HasRole(before, v.Leader) {
+		w.fail("R31: node %d leads shard %d after the view %+v, in which it was neither leader nor backup", v.Leader, s, before)
+	}
+	if !known || shard.HasRole(before, v.Backup) {
+		return
+	}
+	if !v.InSync {
+		w.counters["resize: a backup is replaced without a learner"]++
+		return
+	}
+
+	w.counters["resize: a cutover"]++
+	n := w.nodes[v.Backup]
+	if d := n.disk.shards[s]; w.intact(n) && d.last < w.acked[s] {
+		w.fail("R32: node %d became the backup of shard %d with LSN %d, but LSN %d was acknowledged", n.number, s, d.last, w.acked[s])
+	}
+}

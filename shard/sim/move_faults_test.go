@@ -1,0 +1,109 @@
+package sim
+
+import (
+	"slices"
+
+	"tandem/shard"
+	"tandem/shard/lease"
+	"tandem/shard/replica"
+	"tandem/shard/views"
+)
+
+// This file has the situations during a move that random faults hardly ever produce.
+
+const (
+	unheardBackup fault = "a leaving node is cut off from Raft's leader, then dropped as a backup"
+	leftoverCopy  fault = "a learner has a copy with a write that its leader never stored"
+)
+
+// aimedFaults are the faults of runs that inject only one kind, mostly at the steps of a move.
+var aimedFaults = []fault{shortCrash, killAll, wipe, isolate, cutPair, breakLink, fullDisk, corruptData, corruptWAL,
+	unheardBackup, unheardBackup, leftoverCopy}
+
+// goneAfter is views.Timing.Gone in runs with operations.
+const goneAfter = 300 * ms
+
+// dropUnheardBackup makes the planner replace a leaving backup that still has a lease (rules R36, R37). The backup
+// cannot learn of that, because it is cut off from Raft's leader.
+func (w *simWorld) dropUnheardBackup(witness *simNode) {
+	node := shard.SlotWith(w.newest().Topology.Slots, shard.SlotLeaving)
+	lead := shard.NodeOf(witness.service.Lead)
+	if node < 0 || lead < 0 || node == lead {
+		return
+	}
+
+	w.cut[node][lead], w.cut[lead][node] = true, true
+	w.noFaultsUntil = w.now + 2*goneAfter
+	w.after(2*goneAfter, w.endPartitions)
+
+	w.after(goneAfter+20*ms, func() {
+		for s, v := range w.newest().Views {
+			if n := w.nodes[v.Leader]; v.Backup == node && v.InSync && v.Leader != lead {
+				w.moving = s
+				w.on(n, 1, func() {
+					w.stepSession(n, lease.Holder(n.sessions, s), &lease.Event{Kind: lease.NoticeGiven, Shard: s,
+						Epoch: v.Epoch, Notice: shard.BackupTimedOut})
+				})
+			}
+		}
+	})
+}
+
+// leaveCopy restarts a node that was just named the learner of shard s, with a log that is no prefix of the leader's. A
+// former backup has such a log if it was down from its replacement until it was named.
+func (w *simWorld) leaveCopy(n *simNode, s int, epoch uint64) {
+	if !slices.Contains(w.plan.faults, leftoverCopy) || w.loadEnded || !w.chance(50) {
+		return
+	}
+
+	w.on(n, 0, func() {
+		if w.moveIn(s, epoch).compared || w.newest().Views[s].Epoch != epoch || n.disk.writing {
+			return
+		}
+		w.counters["resize: a learner has a leftover copy"]++
+
+		stray := shard.Entry{LSN: 1, ID: "stray", Result: shard.Created, Request: shard.RequestID{3: 2}}
+		parts := []simPart{{shard: s, effect: replica.Effect{Kind: replica.Drop}},
+			{shard: s, effect: replica.Effect{Kind: replica.Persist, Entries: []shard.Entry{stray}}}}
+		for i := range parts {
+			n.disk.apply(w, n, &parts[i])
+			w.appendBatch(n, parts[i:i+1])
+		}
+		w.kill(n, w.delay(20*ms))
+	})
+}
+
+// repeatCutovers delivers very late copies of a shard's earlier cutover proposals, just when it has a learner again.
+func (w *simWorld) repeatCutovers(n *simNode, s int, epoch uint64) {
+	for _, m := range w.moves {
+		if w.plan.lateStates == 0 || m.shard != s || !m.proposed || m.view.Epoch >= epoch {
+			continue
+		}
+
+		cutover := shard.View{Epoch: m.view.Epoch + 1, Leader: m.view.Leader, Backup: m.learner, InSync: true}
+		w.on(n, 1, func() {
+			w.stepService(n, &views.Event{Kind: views.ProposalAsked,
+				Proposals: []shard.Proposal{{Shard: s, Epoch: m.view.Epoch, View: cutover}}})
+		})
+	}
+}
+
+// holdsNotice reports whether a notice is kept from the lease session until the node's next drain. That happens to all
+// the notices of one drain in eight, so that the drain is cancelled.
+func (w *simWorld) holdsNotice(n *simNode, e *lease.Event) bool {
+	if e.Notice != shard.LearnerDrained || w.plan.lateStates == 0 || e.At%8 != 0 {
+		return false
+	}
+
+	n.heldNotice = e
+	return true
+}
+
+// releaseNotice delivers the notice that holdsNotice kept, if there is one.
+func (w *simWorld) releaseNotice(n *simNode) {
+	if e := n.heldNotice; e != nil {
+		w.counters["resize: the notice of an earlier drain arrives"]++
+		w.on(n, 0, func() { w.stepSession(n, lease.Holder(n.sessions, e.Shard), e) })
+	}
+	n.heldNotice = nil
+}
