@@ -11,8 +11,8 @@ const raftQueue = 1 << 10 // max Raft messages queued in each direction
 // queue is full, Raft messages, proposals and joins are dropped, and their senders repeat them later.
 type ViewService struct {
 	In chan []byte // Raft messages from other nodes
-	// Proposals carries proposed view changes. The lease loop repeats them every 20 ms, and after a Raft election, until
-	// the cluster state shows the outcome.
+	// Proposals carries proposed view changes. The lease loop repeats them every 20 ms, and after a Raft election,
+	// until the cluster state shows the outcome.
 	Proposals chan []shard.Proposal
 	Entries   chan []byte      // other Raft log entries to propose
 	Joins     chan PeerProcess // processes that have contacted this node, whether or not they are Raft members

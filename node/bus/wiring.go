@@ -48,7 +48,8 @@ type Node struct {
 	Log          *slog.Logger
 	Output       proc.Output // where the log goes
 	Certs        certs.Source
-	// InsecureReason describes what unauthenticated clients could do. It is empty if no risk is known, or with --insecure.
+	// InsecureReason describes what unauthenticated clients could do. It is empty if no risk is known, or with
+	// --insecure.
 	InsecureReason string
 	Events         watch.Hub // events for WATCH clients
 

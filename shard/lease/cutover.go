@@ -6,11 +6,12 @@ import "tandem/shard"
 // leader promises the backup nothing more. A grace period later it drains the shard, and proposes the cutover when the
 // learner has stored the whole log. Times are 0 for none.
 type Cutover struct {
-	Named    bool // the view has a learner; set on every node
-	Learner  int
-	ReadyAt  int64 // when the replica last reported that the learner is nearly caught up
-	Draining bool  // Share.Drain is for the cutover, not for a handover
-	RetryAt  int64 // after a drain that took too long: when to try again
+	Named     bool // the view has a learner; set on every node
+	Learner   int
+	Inherited bool  // this node was the learner before its process started (rule R24)
+	ReadyAt   int64 // when the replica last reported that the learner is nearly caught up
+	Draining  bool  // Share.Drain is for the cutover, not for a handover
+	RetryAt   int64 // after a drain that took too long: when to try again
 }
 
 // readyFor is how long a LearnerReady notice stays valid, in ns. The replica repeats it every 20 to 30 ms.

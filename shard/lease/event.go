@@ -77,8 +77,8 @@ const (
 	TellView                        // send ViewLearnt to the replica of Shard, with View, FreeFrom and Restarted
 	TellLease                       // send LeaseCame to the replica of Shard, with Epoch and Until
 
-	// TellDrain starts or cancels a drain, for a handover or a Cutover. It sends the replica of Shard a DrainAsked event
-	// for Epoch, or a DrainOff event if Until is 0.
+	// TellDrain starts or cancels a drain, for a handover or a Cutover. It sends the replica of Shard a DrainAsked
+	// event for Epoch, or a DrainOff event if Until is 0.
 	TellDrain
 
 	Propose   // submit Proposals to the view service; each succeeds or fails by itself

@@ -101,10 +101,11 @@ type Share struct {
 	LateSince, LateAt int64
 
 	// Set only on an in-sync backup.
-	LeaderRestarted bool // the leader's process has restarted or exited during this view (rule R9)
-	Unverified      bool // this process started as backup, and the leader has not checked its log (rule R24)
-	LeaderLastKnown bool // while Unverified was set, the leader's ping named a write that this backup must have
-	Behind          bool // this backup's log ends before the write that the leader's ping named
+	LeaderRestarted bool  // the leader's process has restarted or exited during this view (rule R9)
+	Unverified      bool  // this process started as backup, and the leader has not checked its log (rule R24)
+	SilentSince     int64 // when the timeout for the leader starts, unless this node has granted it a lease since
+	LeaderLastKnown bool  // while Unverified was set, the leader's ping named a write that this backup must have
+	Behind          bool  // this backup's log ends before the write that the leader's ping named
 }
 
 // Config holds the parameters of a new session.

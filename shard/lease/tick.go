@@ -116,10 +116,10 @@ func yields(p *Session, s *Share, now int64) bool {
 // shouldTakeOver reports whether an in-sync backup should replace its leader: the leader has restarted (rule R9), or
 // the backup's promise has ended (rule R5).
 func shouldTakeOver(p *Session, s *Share, now int64) bool {
-	// The timeout starts no earlier than when the view was learned. Before that view, the leader had no reason to
-	// request a lease.
+	// The timeout normally starts no earlier than when the view was learned. Before that view, the leader had no reason
+	// to request a lease.
 	timeout := p.Timing.Silent + p.Slack
-	expiry := max(s.Answered, s.Since) + max(p.Timing.Grace, timeout)
+	expiry := max(s.Answered, s.SilentSince) + max(p.Timing.Grace, timeout)
 
 	// Wait a little longer after a pause of this process, a stall of both nodes' disks or the end of a suspension,
 	// because the leader's pings may still be queued here.

@@ -35,7 +35,14 @@ func onViews(p Session, e *Event, preferred []int, out []Effect) (Session, []Eff
 		// as long as they keep it as leader with an in-sync backup (rules R8, R9).
 		inherited := !s.Known && !(p.First && v.Epoch == shard.InitialEpoch)
 		s.Restarted = v.Leader == p.Self && (inherited || s.Restarted && v.InSync)
-		s.Unverified = v.Backup == p.Self && v.InSync && (!s.Known || s.Unverified)
+		s.Unverified = v.Backup == p.Self && v.InSync && (!s.Known || s.Unverified || s.Cutover.Inherited)
+
+		// A leader can fail right after it has proposed a cutover, and the proposal be granted only after an election.
+		// That time counts towards the takeover by the former learner, which has promised nothing.
+		s.SilentSince = e.Now
+		if s.Cutover.Named && s.Cutover.Learner == p.Self && v.Leader == s.View.Leader {
+			s.SilentSince = min(e.Now, p.Pinged)
+		}
 
 		s.View = v
 		s.Known = true
@@ -48,7 +55,7 @@ func onViews(p Session, e *Event, preferred []int, out []Effect) (Session, []Eff
 		s.Lacked = shard.Position{}
 		s.BackupFailed = false
 		s.Drain = 0
-		s.Cutover = Cutover{}
+		s.Cutover = Cutover{Inherited: inherited && learner == p.Self}
 		s.LateSince = 0
 		s.LeaderRestarted = false
 		s.LeaderLastKnown = false
@@ -77,7 +84,8 @@ func nameLearner(p *Session, s *Share, learner int, out []Effect) []Effect {
 	if learner == shard.NoNode {
 		return out
 	}
-	s.Cutover = Cutover{Named: true, Learner: learner}
+	s.Cutover.Named = true
+	s.Cutover.Learner = learner
 
 	switch p.Self {
 	case s.View.Leader:

@@ -72,11 +72,8 @@ func onCorruption(r State, e *Event, out []Effect) (State, []Effect) {
 // on the data: the replica must be an out-of-sync backup, in a later epoch than the one in which the corruption was
 // found.
 func dropCorruptCopy(r State, out []Effect) (State, []Effect) {
-	if !r.Known {
-		return r, out
-	}
 	if !HasRole(&r) {
-		return adjustCopy(r, out)
+		return r, out
 	}
 
 	if r.Damage.Epoch == 0 {

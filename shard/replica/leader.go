@@ -198,8 +198,8 @@ func watchBackup(r *State, now int64, out []Effect) (Leading, Stream, []Effect) 
 	}
 
 	appliedUnsent := stream.Agreed && stream.AppliedSent < r.Log.Applied
-	repairing := r.Repair.AckRequired || r.Repair.Compared
-	if !leading.Alarm && (appliedUnsent || awaitsAck || needsPosition || repairing || leading.Draining || r.Learner != nil) {
+	repairing := r.Repair.AckRequired || r.Repair.Compared || r.Learner != nil
+	if !leading.Alarm && (appliedUnsent || awaitsAck || needsPosition || repairing || leading.Draining) {
 		leading.Alarm = true
 		out = append(out, Effect{Kind: SetAlarm})
 	}

@@ -41,8 +41,8 @@ const (
 	// StallFor is the default of Leading.StallFor, in ns.
 	StallFor = 30 * second
 
-	// nearLearner is the lag at which a cutover is prepared, as a multiple of Leading.NearEnd. A learner of a busy shard
-	// always lacks the writes of one round trip, which can be MaxPending.
+	// nearLearner is the lag at which a cutover is prepared, as a multiple of Leading.NearEnd. A learner of a busy
+	// shard always lacks the writes of one round trip, which can be MaxPending.
 	nearLearner = 4
 
 	delayedAfter = 3 * second // ns after which status output explains a move that does not advance
@@ -249,7 +249,8 @@ func watchLearner(r *State, now int64, out []Effect) []Effect {
 		notice.Drain = l.Drain
 	case now-l.NoticeAt < CaughtUpEvery:
 		return out
-	case l.Error != "" || now-l.ProgressAt > r.Leading.StallFor:
+	case l.Error != "" && now-l.Since > r.Leading.StallFor/10, now-l.ProgressAt > r.Leading.StallFor:
+		// Each new attempt pauses the shard briefly, so even a known error waits for a part of StallFor.
 		notice.Notice = shard.LearnerFailed
 	case l.Near && !blocked && now-l.ProgressAt < r.Leading.StoredFor:
 		notice.Notice = shard.LearnerReady

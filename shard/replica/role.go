@@ -42,10 +42,16 @@ func recordLink(links []Link, e *Event) []Link {
 }
 
 // HasRole reports whether a replica is known to be its shard's leader, backup or learner.
-func HasRole(r *State) bool { return r.Known && shard.HasRole(r.View, r.Self) }
+func HasRole(r *State) bool { return r.Known && (r.View.Leader == r.Self || r.View.Backup == r.Self) }
 
 // notHere reports whether this node certainly cannot serve the shard.
-func notHere(r *State) bool { return !HasRole(r) && (r.Known || r.Copy == CopyMissing) }
+func notHere(r *State) bool {
+	if r.Known {
+		return r.View.Leader != r.Self && r.View.Backup != r.Self
+	}
+
+	return r.Copy == CopyMissing
+}
 
 // leaveView ends what a replica was sending to nodes that are not its peer in the next view, and switches its stream to
 // that peer.
@@ -84,7 +90,7 @@ func leaveView(r State, e *Event, out []Effect) (State, []Effect) {
 // dropped only while the view shows two other replicas in sync (rule R38), and never while it is disputed (rule R28).
 func adjustCopy(r State, out []Effect) (State, []Effect) {
 	switch {
-	case HasRole(&r):
+	case r.View.Leader == r.Self || r.View.Backup == r.Self:
 		missing := r.Copy == CopyMissing
 		r.Copy = CopyInUse
 		if !missing {

@@ -124,7 +124,8 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 	if r.Learner != nil {
 		out = watchLearner(&r, e.Now, out)
 	}
-	if r.Damage.Reason != "" {
+	if r.Damage.Reason != "" && r.Known {
+		r, out = adjustCopy(r, out)
 		r, out = dropCorruptCopy(r, out)
 	}
 	if r.Backing.Asked != nil {

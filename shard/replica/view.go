@@ -44,7 +44,7 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 	r.Leading.Draining = false
 	r.Leading.BackupError = ""
 	r.Leading.LateFrom = 0
-	r.Backing.Compared = r.Backing.Compared || isLeader && !e.Restarted
+	r.Backing.Compared = r.Backing.Compared && !e.Learning || isLeader && !e.Restarted
 
 	rejection := shard.Reply{Refusal: shard.Unavailable, Reason: "the view has changed"}
 	switch {

@@ -88,7 +88,9 @@ func Founders(state State) []uint64 {
 
 // InitialEntries is like FoundingEntries with Bootstrap.Tagged set to false.
 func InitialEntries(l shard.Layout, members []uint64) []SavedEntry {
-	return snapshotEntries(initialState(l, members), members, 1)
+	state := initialState(l, members)
+
+	return snapshotEntries(stateNumbers(state), members, 1)
 }
 
 // FoundingEntries returns the saved state that a new cluster starts from: a snapshot with the initial view of every
@@ -99,7 +101,7 @@ func FoundingEntries(l shard.Layout, b Bootstrap) []SavedEntry {
 		state.Incarnation = shard.TaggedIncarnation(b.Members, state.Views)
 	}
 
-	return snapshotEntries(state, b.Members, 1)
+	return snapshotEntries(stateNumbers(state), b.Members, 1)
 }
 
 func initialState(l shard.Layout, members []uint64) State {
@@ -119,17 +121,18 @@ func initialState(l shard.Layout, members []uint64) State {
 	return state
 }
 
-// snapshotEntries returns a saved state that consists of one committed snapshot.
-func snapshotEntries(state State, voters []uint64, term uint64) []SavedEntry {
+// snapshotEntries returns a saved state that consists of one committed snapshot. state is a result of stateNumbers.
+func snapshotEntries(state, voters []uint64, term uint64) []SavedEntry {
+	index := state[1]
 	snapshot := &raftpb.Snapshot{
-		Data: packNumbers(stateNumbers(state)),
+		Data: packNumbers(state),
 		Metadata: &raftpb.SnapshotMetadata{
-			Index:     proto.Uint64(state.Index),
+			Index:     proto.Uint64(index),
 			Term:      proto.Uint64(term),
 			ConfState: &raftpb.ConfState{Voters: slices.Sorted(slices.Values(voters)), AutoLeave: proto.Bool(false)},
 		},
 	}
-	hardState := &raftpb.HardState{Term: proto.Uint64(term), Vote: proto.Uint64(0), Commit: proto.Uint64(state.Index)}
+	hardState := &raftpb.HardState{Term: proto.Uint64(term), Vote: proto.Uint64(0), Commit: proto.Uint64(index)}
 
 	return []SavedEntry{{Key: keySnapshot, Value: marshal(snapshot)}, {Key: keyHard, Value: marshal(hardState)}}
 }

@@ -41,9 +41,9 @@ func responds(c *Service, node int, now int64) bool {
 }
 
 // onJoin handles, on the Raft leader, a store that connects but is not a member. The store becomes a Raft learner, as
-// the first step towards joining, or replacing its node's store (rule R13). That does not happen while the current store
-// still responds, or if replacing it would lose the only complete replica of a shard. The JoinAsked event is repeated
-// until the store is a member.
+// the first step towards joining, or replacing its node's store (rule R13). That does not happen while the current
+// store still responds, or if replacing it would lose the only complete replica of a shard. The JoinAsked event is
+// repeated until the store is a member.
 func onJoin(c Service, e *Event, out []Effect) (Service, []Effect) {
 	node := shard.NodeOf(e.Member)
 	if c.Unhealthy || c.Raft.BasicStatus().RaftState != raft.StateLeader {
@@ -153,8 +153,8 @@ func promoteLearner(c Service, now int64, out []Effect) (Service, []Effect) {
 }
 
 // validConfChange returns the membership change in a committed entry, or nil if there is none or it does not apply to
-// the current state. Every node reaches the same verdict. Only the changes that onJoin, promoteLearner, the planner and Raft
-// itself propose are valid.
+// the current state. Every node reaches the same verdict. Only the changes that onJoin, promoteLearner, the planner and
+// Raft itself propose are valid.
 func validConfChange(c Service, entry *raftpb.Entry) *raftpb.ConfChangeV2 {
 	if entry.GetType() != raftpb.EntryConfChangeV2 {
 		return nil

@@ -38,10 +38,11 @@ func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep
 
 	// A leaving backup that is gone is replaced without a learner, because its shard has only one replica (rule R37).
 	// One that still responds catches up sooner than a new replica can be filled.
-	for _, m := range moves {
+	for i, m := range moves {
 		v := state.Views[m.Shard]
+		first := i == 0 || moves[i-1].Shard != m.Shard
 		lost := !v.InSync && t.Slots[v.Backup].Status == shard.SlotLeaving && presence[v.Backup] == Gone
-		if lost && receives(m.To) {
+		if first && lost && receives(m.To) {
 			return PlannerStep{Entry: entryNumbers(EntryLearner, uint64(m.Shard), v.Epoch, uint64(m.To))}
 		}
 	}

@@ -126,7 +126,7 @@ func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
 		}
 	}
 
-	return snapshotEntries(state, voters, r.Epoch)
+	return snapshotEntries(stateNumbers(state), voters, r.Epoch)
 }
 
 func byIndex(a, b State) int { return cmp.Compare(a.Index, b.Index) }

@@ -98,8 +98,8 @@ func isGreeted(greeted []bool, node int) bool {
 	return node >= 0 && node < len(greeted) && greeted[node]
 }
 
-// buildBatch turns the whole queue into one batch of changes to the saved state, and compacts the log if state, the result
-// of stateNumbers, is not nil.
+// buildBatch turns the whole queue into one batch of changes to the saved state, and compacts the log if state, the
+// result of stateNumbers, is not nil.
 //
 // The batch is empty if nothing must be stored. A change of only the commit index need not be stored, because the
 // leader sends it again.
