@@ -63,7 +63,7 @@ func TestMalformedTopologiesAreRejected(t *testing.T) {
 	with := func(at int, number uint64) []uint64 { return slices.Replace(slices.Clone(whole), at, at+1, number) }
 
 	cases := map[string][]uint64{
-		"an unknown operation":  with(1, uint64(shard.ReplaceNode)+1),
+		"an unknown operation":  with(1, uint64(len(shard.OperationNames))),
 		"too many slots":        with(4, shard.MaxNodes+1),
 		"a missing slot":        with(4, 6),
 		"ring lengths overflow": with(5, 1<<64-1),
