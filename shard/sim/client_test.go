@@ -58,11 +58,15 @@ type simAttempt struct {
 
 // simGateway is a gateway: it tracks views and retries requests until their deadline.
 type simGateway struct {
-	number int
-	views  []shard.View
+	number   int
+	views    []shard.View
+	topology shard.Topology
 }
 
-func (g *simGateway) learn(views []shard.View) {
+func (g *simGateway) learn(views []shard.View, topology shard.Topology) {
+	if topology.Revision > g.topology.Revision {
+		g.topology = topology
+	}
 	for s, v := range views {
 		if v.Epoch > g.views[s].Epoch {
 			g.views[s] = v
@@ -94,7 +98,8 @@ func (w *simWorld) client(number, count int) {
 	gate := w.gateways[w.rng.IntN(len(w.gateways))]
 	view := gate.views[op.shard]
 	first := view.Leader
-	if op.kind >= opCount && view.InSync && w.chance(50) {
+	moving := shard.LearnerOf(&gate.topology, op.shard) != shard.NoNode // the backup is about to lose its lease
+	if op.kind >= opCount && view.InSync && !moving && w.chance(50) {
 		first = view.Backup
 	}
 	if w.chance(w.plan.misrouted) {

@@ -315,7 +315,7 @@ func (w *simWorld) learnState(n *simNode, b views.State) {
 	}
 	for _, g := range w.gateways {
 		if !w.cut[n.number][len(w.nodes)+g.number] && !w.chance(w.plan.lostViews) {
-			w.after(w.delay(2*ms), func() { g.learn(b.Views) })
+			w.after(w.delay(2*ms), func() { g.learn(b.Views, b.Topology) })
 		}
 	}
 }

@@ -86,7 +86,7 @@ var plantedBugs = []planted{
 	{rule: "R5", name: "a leader without a backup serves immediately", seed: 382805968326492914, edits: []edit{
 		{"../lease/view.go", "FreeFrom:  promiseEnd(&p, s)", "FreeFrom: 0"}}},
 	{rule: "R5", name: "the backup takes over without waiting for its promise", seed: 67553994410557480, edits: []edit{
-		{"../lease/tick.go", "max(s.Answered, s.Since) + max(p.Timing.Grace, timeout)", "s.Answered + p.Timing.Grace/2 + 0*timeout"},
+		{"../lease/tick.go", "max(s.Answered, s.SilentSince) + max(p.Timing.Grace, timeout)", "s.Answered + p.Timing.Grace/2 + 0*timeout"},
 		{"../lease/view.go", "FreeFrom:  promiseEnd(&p, s)", "FreeFrom: s.Answered"}}},
 	{rule: "R6", name: "a proposal wins regardless of its epoch", seed: 206, edits: []edit{
 		{"../views/state.go", "old.Epoch == p.Epoch && p.View.Epoch == p.Epoch+1 &&", "old.Epoch >= p.Epoch &&"},
@@ -223,7 +223,7 @@ var plantedBugs = []planted{
 	{rule: "R24", name: "a restarted backup takes over before its leader has reported its position", unreached: "only one run in many thousands hits it; TestRestartedBackupWaitsForLeadersPosition covers it", edits: []edit{
 		{"../lease/tick.go", "return due && !s.Behind && (s.LeaderLastKnown || !mayReport)", "return due && !s.Behind && (s.LeaderLastKnown || !mayReport || s.Unverified)"}}},
 	{rule: "R24", name: "a leader's timeout starts before the views were learned", seed: 304, slow: true, edits: []edit{
-		{"../lease/tick.go", "max(s.Answered, s.Since) + max(p.Timing.Grace, timeout)", "s.Answered + max(p.Timing.Grace, timeout)"}}},
+		{"../lease/tick.go", "max(s.Answered, s.SilentSince) + max(p.Timing.Grace, timeout)", "s.Answered + max(p.Timing.Grace, timeout)"}}},
 	{rule: "R24", name: "a restarted backup serves before the logs were compared", seed: 1870, slow: true, edits: []edit{
 		{"../replica/serve.go", "!r.Backing.Compared && now < r.LeaseUntil:", "!r.Backing.Compared && now < 0:"}}},
 	{rule: "R24", name: "a backup that returns with less than it has acked is accepted", unreached: "not hit in thousands of seeds: the leader must die within the ms that it takes to resend its applied entries; TestBackupThatComesBackWithLess covers it", edits: []edit{

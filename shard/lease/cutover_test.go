@@ -1,0 +1,64 @@
+package lease
+
+import (
+	"testing"
+
+	"tandem/shard"
+)
+
+// learnerTakeover runs node 2, which starts at 0, is the learner of shard 0 from namedAt, and its backup from cutAt.
+// The leader's pings arrive from firstPing to lastPing, and name its last write. The result is when node 2 proposes to
+// take over, or 0. All times are in ms.
+func learnerTakeover(restarted bool, namedAt, cutAt, firstPing, lastPing int64) int64 {
+	sessions := NewSessions(Config{Nodes: 3, Self: 2, Shards: []int{0}, Number: 2, Timing: DefaultTiming(),
+		LastEntries: []shard.Position{{Epoch: 1, LSN: 8}}}, 0)
+	learn := func(v shard.View, learner int, now int64) {
+		views, topology := []shard.View{v}, shard.Topology{Learners: []int{learner}}
+		Assign(sessions, 2, views, &topology, now)
+		for _, p := range sessions {
+			if p != nil {
+				*p, _ = Step(*p, &Event{Kind: ViewsLearnt, Now: now, Store: 7, Views: views, Topology: topology}, nil)
+			}
+		}
+	}
+	if !restarted {
+		learn(inSync, shard.NoNode, ms)
+	}
+	learn(inSync, 2, namedAt*ms)
+
+	for at := namedAt; at < 3000; at += 5 {
+		if at == cutAt {
+			learn(shard.View{Epoch: 2, Leader: 0, Backup: 2, InSync: true}, shard.NoNode, at*ms)
+		}
+
+		events := []Event{{Kind: Ticked, Now: at * ms}}
+		if firstPing <= at && at <= lastPing {
+			events = append(events, Event{Kind: PingReceived, Store: 7, Start: 4, At: at * ms, Lease: 100 * ms, Now: at * ms,
+				LastEntries: []LastEntry{{0, 2, shard.Position{Epoch: 1, LSN: 9}}}})
+		}
+
+		var out []Effect
+		*sessions[0], out = stepAll(*sessions[0], events...)
+		if n, _ := countEffects(out, Propose); n > 0 {
+			return at
+		}
+	}
+
+	return 0
+}
+
+func TestTakeoverAfterACutover(t *testing.T) {
+	for _, c := range []struct {
+		name                                      string
+		restarted                                 bool
+		namedAt, cutAt, firstPing, lastPing, want int64
+	}{
+		{"the leader died before the cutover was granted", false, 500, 1080, 500, 1000, 1125},
+		{"the leader died after it", false, 500, 1080, 500, 1100, 1205},
+		{"a restarted learner lacks a write", true, 500, 1080, 500, 3000, 0},
+	} {
+		if got := learnerTakeover(c.restarted, c.namedAt, c.cutAt, c.firstPing, c.lastPing); got != c.want {
+			t.Errorf("%s: got a takeover at %d ms, want %d (0 for none)", c.name, got, c.want)
+		}
+	}
+}
