@@ -54,7 +54,7 @@ func TestTakeoverAfterACutover(t *testing.T) {
 		namedAt, cutAt, firstPing, lastPing, want int64
 	}{
 		{"the leader died before the cutover was granted", false, 500, 1080, 500, 1000, 1125},
-		{"the leader died after it", false, 500, 1080, 500, 1100, 1205},
+		{"the leader died just as it was granted", false, 500, 1080, 500, 1075, 1200},
 		{"a restarted learner lacks a write", true, 500, 1080, 500, 3000, 0},
 	} {
 		if got := learnerTakeover(c.restarted, c.namedAt, c.cutAt, c.firstPing, c.lastPing); got != c.want {
