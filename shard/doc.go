@@ -1,12 +1,13 @@
 // Package shard holds the data model and the pure decisions that gateways and nodes share: where a user belongs, which
-// processes may connect, whether a process is ready, and what a corrupt log means. Like its subpackages, it has no
-// clock, disk, network or goroutine. Time is an argument, and the caller acts on the result.
+// replicas move when the nodes change, which processes may connect, whether a process is ready, and what a corrupt log
+// means. Like its subpackages, it has no clock, disk, network or goroutine. Time is an argument, and the caller acts on
+// the result.
 //
 // The subpackages hold the state machines of the replication protocol:
 //
 //   - replica: one replica of a shard
 //   - lease: the leases between two neighbours, and when to propose a new view
-//   - views: the Raft-based agreement on the views
+//   - views: the Raft-based agreement on the views, and the planner that moves replicas
 //   - sim: a simulator that runs whole clusters of them in virtual time
 //
 // Each Step function takes a state and returns the next one. The two states share slices and maps, so the old state
@@ -32,8 +33,12 @@
 // repaired until it has every write, and is readmitted by another view.
 //
 // The nodes use Raft to agree on the cluster state: the views, the members, the latest start of each member's store,
-// and the protocol version. A node that cannot read an entry of the Raft log stops. A store that was restored to an
-// older state is detected because its start number is outdated, or because it is missing writes.
+// the Topology, and the protocol version. A node that cannot read an entry of the Raft log stops. A store that was
+// restored to an older state is detected because its start number is outdated, or because it is missing writes.
+//
+// To add, drain or replace a node, Plan gives each shard a target pair, and replicas move one at a time. The leader
+// fills a third replica, the learner, lets the backup's lease expire, drains its writes, and proposes the cutover: a
+// view with the learner as its backup.
 //
 // # Invariants
 //

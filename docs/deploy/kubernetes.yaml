@@ -3,7 +3,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: tandem
-data: # shared by nodes and gateways; fixed at the first start
+data: # shared by nodes and gateways; TANDEM_NODES lists the founders, and the rest is fixed at the first start
   TANDEM_CLUSTER: tandem
   TANDEM_SHARDS: "24"
   TANDEM_NODES: db-0=db-0.db:7400,db-1=db-1.db:7400,db-2=db-2.db:7400

@@ -15,7 +15,7 @@ import (
 type devFlags struct {
 	Dir    string `help:"Directory for data and logs. The default is tandem/dev in XDG_DATA_HOME, or in ~/.local/share." env:"TANDEM_DEV_DIR" placeholder:"DIR"`
 	HTTP   string `name:"http" help:"Address on which the gateway serves REST." default:"127.0.0.1:8080" env:"-"`
-	Nodes  int    `help:"Number of nodes, at least 3. Fixed at the first start." default:"3" env:"-"`
+	Nodes  int    `help:"Number of founding nodes, at least 3; the same at every start." default:"3" env:"-"`
 	Port   int    `help:"Port of the first node. The others use the following ports." default:"7400" env:"-"`
 	Detach bool   `help:"Exit once the cluster is ready, and leave it running." xor:"mode" env:"-"`
 	Stop   bool   `help:"Stop the cluster that runs in the directory." xor:"mode" env:"-"`

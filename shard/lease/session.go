@@ -7,7 +7,7 @@ import "tandem/shard"
 //
 // Times are in ns on this node's monotonic clock unless stated otherwise.
 type Session struct {
-	Nodes      int // the number of nodes in the cluster
+	Nodes      int // the number of founders, as in shard.Layout
 	Self, Peer int
 	Timing     Timing
 	Shares     []Share

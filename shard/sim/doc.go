@@ -1,4 +1,4 @@
-// Package sim is a deterministic simulator, and consists only of tests. Each run simulates a cluster of 3 or 5 nodes,
+// Package sim is a deterministic simulator, and consists only of tests. Each run simulates a cluster of 3 to 6 nodes,
 // in virtual time and on one goroutine, and injects network, disk and clock faults. A seed determines the run
 // completely.
 //
