@@ -1,0 +1,61 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"tandem/bench/cluster"
+)
+
+// TestRecoverDuringAReplacement kills all nodes while db-3 replaces db-1, and recovers them. It then recovers from
+// copies taken before, during and after the operation, without that of db-3. The gateway keeps running throughout.
+func TestRecoverDuringAReplacement(t *testing.T) {
+	t.Parallel()
+	plan := planTest(t, 3)
+	plan.Shards = 12
+	c := startPlan(t, plan)
+
+	users := createMany(t, c, 0, 100)
+	before := c.coldCopy(0)
+	users = append(users, createMany(t, c, 100, 100)...)
+
+	const joined = 4 // index into c.processes
+	addr, joinedDir := fmt.Sprint("127.0.0.1:", freePorts(t, 1)), filepath.Join(plan.Dir, "db-3")
+	join := cluster.JoinCommand(plan, "db-3", addr, "db-0="+plan.Addrs[0])
+
+	startAndVerify := func() {
+		t.Helper()
+		c.launchNodes()
+		c.processes[joined] = c.launch("db-3", join)
+		c.awaitNodes([]string{"db-0", "db-2", "db-3"})
+		c.checkReplicas(users)
+	}
+
+	c.change(cluster.Change{Action: "replace", Node: "db-1", Name: "db-3", Address: addr})
+	c.awaitLog(t, "db-1", "db-3")
+	c.stop(1) // the operation waits for db-3
+	during := c.copyDataDir(1)
+	c.start(1)
+
+	c.processes = append(c.processes, c.launch("db-3", join))
+	c.awaitLog(t, "db-3", `"in sync"=true`)
+	c.killNodes()
+	c.kill(joined)
+
+	t.Log(nodeCommand(t, recoverArgs(append(c.dataDirs(), joinedDir)), 0, "200 users in 12 complete shards"))
+	startAndVerify()
+
+	// The state on db-2 no longer lists db-1, which has the only copy of the second batch in some shards.
+	c.killNodes()
+	c.kill(joined)
+	c.restoreDataDir(0, before)
+	c.restoreDataDir(1, during)
+	if err := os.RemoveAll(joinedDir); err != nil {
+		t.Fatal(err)
+	}
+
+	t.Log(nodeCommand(t, recoverArgs(c.dataDirs()), 0, `"rebalance"`, "start db-1 too"))
+	startAndVerify()
+}
