@@ -141,7 +141,12 @@ func AssignSlot(db DB, identity Identity, slot int) (Identity, error) {
 	assigned := identity
 	assigned.Format = ResizedFormat
 	assigned.Slot = &slot
-	if err := WriteIdentity(db, assigned); err != nil {
+
+	value, err := json.Marshal(assigned)
+	if err == nil {
+		err = PutLocal(db, identityKey, value)
+	}
+	if err != nil {
 		return identity, err
 	}
 
