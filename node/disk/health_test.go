@@ -19,10 +19,10 @@ func monitoredWiring(t *testing.T) (*bus.Wiring, <-chan shard.DiskState) {
 	w.Config.SlowDisk = 10 * time.Millisecond
 	w.DiskHealth = make(chan bus.DiskReport, 64)
 	w.Views = &bus.ViewService{Unhealthy: make(chan string, 1)}
-	w.Leases[1] = &bus.LeaseLoop{Disk: make(chan shard.DiskState, 1)}
+	w.Leases = &bus.LeaseLoop{Disk: make(chan shard.DiskState, 1)}
 
 	go RunHealth(&w.Node, &w.Storage, &w.Peers)
-	return w, w.Leases[1].Disk
+	return w, w.Leases.Disk
 }
 
 // expectStalledOnlyAfter checks, while a loop hangs in background work, that the disk counts as healthy until a request
