@@ -56,6 +56,7 @@ func TestTakeoverAfterACutover(t *testing.T) {
 		{"the leader died before the cutover was granted", false, 500, 1080, 500, 1000, 1125},
 		{"the leader died just as it was granted", false, 500, 1080, 500, 1075, 1200},
 		{"a restarted learner lacks a write", true, 500, 1080, 500, 3000, 0},
+		{"the same, and the cutover precedes the first ping", true, 500, 505, 545, 3000, 0},
 	} {
 		if got := learnerTakeover(c.restarted, c.namedAt, c.cutAt, c.firstPing, c.lastPing); got != c.want {
 			t.Errorf("%s: got a takeover at %d ms, want %d (0 for none)", c.name, got, c.want)

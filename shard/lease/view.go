@@ -41,7 +41,7 @@ func onViews(p Session, e *Event, preferred []int, out []Effect) (Session, []Eff
 		// That time counts towards the takeover by the former learner, which has promised nothing.
 		s.SilentSince = e.Now
 		if s.Cutover.Named && s.Cutover.Learner == p.Self && v.Leader == s.View.Leader {
-			s.SilentSince = min(e.Now, p.Pinged)
+			s.SilentSince = max(s.Since, p.Pinged)
 		}
 
 		s.View = v
