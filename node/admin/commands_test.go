@@ -30,7 +30,7 @@ func TestGetFromCorruptReplicaReportsCorruption(t *testing.T) {
 		state.Damage.Reason = reason
 		wiring.ByShard[5] = bus.NewReplicaLoop()
 		share := replicas.Share{Loop: wiring.ByShard[5],
-			Replicas: []replicas.Replica{replicas.New(state, db, 1, store.Buckets{}, 0)}}
+			Replicas: []replicas.Replica{replicas.New(state, db, store.Buckets{}, 0)}}
 		go replicas.Run(&wiring.Node, &wiring.Replicas, &wiring.Storage, &wiring.Peers, share)
 
 		want := "no user has the id"
@@ -40,5 +40,27 @@ func TestGetFromCorruptReplicaReportsCorruption(t *testing.T) {
 		if got := fmt.Sprint(handleGet(wiring, []string{id})); !strings.Contains(got, want) {
 			t.Errorf("corruption %q: got %s, want it to contain %q", reason, got, want)
 		}
+	}
+}
+
+// A node that does not hold a shard must not report a user as missing, even while its cluster state says that it does.
+func TestGetWithoutARoleReportsNoMissingUser(t *testing.T) {
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
+	id := nodetest.IDs(0, 1)[0]
+
+	state := replica.State{Known: true, View: shard.View{Epoch: 2, Leader: 1, Backup: 3}}
+	wiring.ByShard[0] = bus.NewReplicaLoop()
+	share := replicas.Share{Loop: wiring.ByShard[0],
+		Replicas: []replicas.Replica{replicas.New(state, wiring.DB, store.Buckets{}, 0)}}
+	go replicas.Run(&wiring.Node, &wiring.Replicas, &wiring.Storage, &wiring.Peers, share)
+
+	if got := fmt.Sprint(handleGet(wiring, []string{id})); !strings.Contains(got, movedAway) {
+		t.Errorf("after a cutover: got %s, want %q", got, movedAway)
+	}
+
+	// A node that has taken over a founder's number knows the roster before it knows the views.
+	bus.AdoptRoster(&wiring.Node, shard.Roster{Revision: 5})
+	if got := fmt.Sprint(handleGet(wiring, []string{id})); !strings.Contains(got, "holds no replica of shard 0") {
+		t.Errorf("before the first cluster state: got %s, want no replica", got)
 	}
 }

@@ -3,16 +3,15 @@ package leadership
 import (
 	"testing"
 
-	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/shard"
-	"tandem/wire/proc"
+	"tandem/shard/views"
 )
 
 func TestViewEvents(t *testing.T) {
-	node := &bus.Node{Layout: nodetest.Layout, Self: 1, Members: []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}}
+	node := &nodetest.Unopened(1).Node
 	before := []shard.View{{Epoch: 1, Leader: 0, Backup: 1, InSync: true}, {Epoch: 1, Leader: 1, Backup: 2, InSync: true}}
-	after := []shard.View{{Epoch: 2, Leader: 1, Backup: 0}, before[1]}
+	after := &views.State{Views: []shard.View{{Epoch: 2, Leader: 1, Backup: 0}, before[1]}}
 	list := viewEvents(node, before, after)
 	if len(list) != 1 || len(viewEvents(node, nil, after)) != 0 {
 		t.Fatalf("got events %+v, want one for the changed view and none for first views", list)

@@ -4,12 +4,11 @@ import (
 	"bufio"
 	"net"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"tandem/node/bus"
-	"tandem/node/config"
+	"tandem/node/nodetest"
 	"tandem/shard/lease"
 	"tandem/wire"
 	"tandem/wire/peer"
@@ -18,12 +17,12 @@ import (
 // TestLeasePingsPassData checks that lease pings and pongs get through while the data connection is blocked.
 func TestLeasePingsPassData(t *testing.T) {
 	link := &bus.Link{Out: make(chan []bus.Outbound, 1), Urgent: make(chan *wire.Message, 1), Break: make(chan uint64, 1)}
-	session := &bus.LeaseLoop{In: make(chan bus.LeaseEvent, 1), Contact: &atomic.Pointer[bus.PeerContact]{}}
-	session.Contact.Store(&bus.PeerContact{})
+	wiring := nodetest.Unopened(1)
+	session := wiring.Leases
 	timeout := time.Minute
-	e := endpoint{node: &bus.Node{Config: config.Config{PeerTimeout: timeout}}, replicas: &bus.Replicas{}, stream: 1,
-		peers: &bus.Peers{Links: []*bus.Link{link}, Leases: []*bus.LeaseLoop{session},
-			Views: &bus.ViewService{Out: []chan []byte{make(chan []byte, 1)}}}}
+	wiring.Config.PeerTimeout = timeout
+	e := endpoint{node: &wiring.Node, replicas: &wiring.Replicas, peers: &wiring.Peers, link: link, stream: 1,
+		route: peer.Route{Name: "db-0"}}
 	var far [2]net.Conn
 	for i, carry := range [...]func(endpoint) error{sendData, sendControl} {
 		near, other := net.Pipe() // unbuffered: a write blocks until it is read

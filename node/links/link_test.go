@@ -46,7 +46,7 @@ func TestPauseDoesNotTimeOutConnection(t *testing.T) {
 		raw := lateConn{late: &left, data: frame}
 		in := bufio.NewReader(raw)
 		_, err := awaitFrame(&endpoint{node: &bus.Node{Config: config.Config{PeerTimeout: time.Second}},
-			peers: &bus.Peers{Leases: []*bus.LeaseLoop{nil}}, conn: peer.Conn{Raw: raw, In: in}}, time.Time{})
+			peers: &bus.Peers{Leases: bus.NewLeaseLoop()}, conn: peer.Conn{Raw: raw, In: in}}, time.Time{})
 		if alive != (err == nil) || err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("after %d expired deadlines: got error %v, want connection alive: %v", late, err, alive)
 		}
@@ -88,7 +88,7 @@ func TestPongsReportQueueDelay(t *testing.T) {
 	node := &bus.Node{Config: config.Config{PeerTimeout: time.Second}}
 	raw := lateConn{late: new(int)}
 	failed := make(chan error, 1)
-	readData(endpoint{node: node, replicas: &bus.Replicas{}, peers: &bus.Peers{Links: []*bus.Link{link}},
+	readData(endpoint{node: node, replicas: &bus.Replicas{}, link: link,
 		conn: peer.Conn{Raw: raw, In: bufio.NewReader(bytes.NewReader(pongs)), Codec: wire.NewCodec()}}, failed)
 	if err := <-failed; !errors.Is(err, io.EOF) {
 		t.Fatal(err)
@@ -102,7 +102,7 @@ func TestPongsReportQueueDelay(t *testing.T) {
 func TestDataConnectionEndsControlBackoff(t *testing.T) {
 	link, node := bus.NewLink(), &bus.Node{Log: slog.New(slog.DiscardHandler), Members: []proc.Member{{Name: "db-0"}}}
 	for range 2 { // the second signal must not block on the first
-		e := endpoint{node: node, replicas: &bus.Replicas{}, peers: &bus.Peers{Links: []*bus.Link{link}}}
+		e := endpoint{node: node, replicas: &bus.Replicas{}, link: link}
 		e.conn.Mine.Founders = []uint64{1}
 		beginStream(&e)
 	}

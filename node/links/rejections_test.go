@@ -76,6 +76,7 @@ func TestRecordDial(t *testing.T) {
 	members := []proc.Member{{Name: "db-0", Address: "a:1"}, {Name: "db-1"}, {Name: "db-2"}}
 	wiring := bus.NewWiring(bus.Node{Config: config.Config{Name: "db-1"}, Layout: nodetest.Layout,
 		Members: members, Self: 1})
+	wiring.Book = peer.OpenBook(nil, nil)
 	broken := errors.New("connection refused")
 	for _, c := range []struct {
 		dialErr error
@@ -94,7 +95,7 @@ func TestRecordDial(t *testing.T) {
 		{peer.MisfitError{Text: "too many", Refused: true}, "wrong peer: db-0 rejected this node: too many", false,
 			bus.Rejection{}},
 	} {
-		err := RecordDial(&wiring.Node, &wiring.Peers, 0, c.dialErr)
+		err := RecordDial(&wiring.Node, &wiring.Peers, peer.Route{Name: "db-0", Address: "a:1"}, peer.Conn{Err: c.dialErr})
 		if text := fmt.Sprint(err); (err != nil || c.text != "") && text != c.text {
 			t.Errorf("%v: got %v, want %q", c.dialErr, err, c.text)
 		}

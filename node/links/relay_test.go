@@ -7,6 +7,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/framing"
+	"tandem/node/nodetest"
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire"
@@ -17,8 +18,8 @@ import (
 func relayRig(t *testing.T) (*bus.Wiring, *bus.Conn) {
 	link := &bus.Link{Out: make(chan []bus.Outbound, 4), Relays: make(chan bus.Relay),
 		RelayEvents: make(chan bus.RelayEvent)}
-	wiring := &bus.Wiring{Node: bus.Node{Members: []proc.Member{{Name: "db-0"}, {Name: "db-1"}}},
-		Peers: bus.Peers{Links: []*bus.Link{nil, link}}}
+	wiring := nodetest.Unopened(0)
+	wiring.Links[1].Store(link)
 	go runRelay(&wiring.Node, &wiring.Replicas, &wiring.Peers, 1)
 	return wiring, &bus.Conn{Out: make(chan bus.Responses, 8)}
 }
@@ -39,7 +40,7 @@ func nextResponse(t *testing.T, conn *bus.Conn) *wire.Message {
 // that the client gets the response under its original id.
 func TestRelayForwardsRequest(t *testing.T) {
 	wiring, conn := relayRig(t)
-	link := wiring.Links[1]
+	link := wiring.Links[1].Load()
 	request := &replica.Event{Kind: replica.WriteAsked, Shard: 3,
 		Caller: &bus.Caller{Conn: conn, ID: 77, ReceivedAt: 0}, Deadline: 1000,
 		Change: shard.Change{Op: shard.Update, Request: [16]byte{9}, ID: "a", Name: "n", Email: "e",
@@ -71,7 +72,7 @@ func TestRelayForwardsRequest(t *testing.T) {
 // TestRelayReportsLostResponse checks that a write in flight on a broken connection is reported as lost, not rejected.
 func TestRelayReportsLostResponse(t *testing.T) {
 	wiring, conn := relayRig(t)
-	link := wiring.Links[1]
+	link := wiring.Links[1].Load()
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 4}
 	link.Relays <- bus.Relay{Stream: 4,
 		Request: &replica.Event{Kind: replica.WriteAsked, Caller: &bus.Caller{Conn: conn, ID: 5, ReceivedAt: 0}}}
@@ -90,7 +91,7 @@ func TestRelayReportsLostResponse(t *testing.T) {
 // TestRelayIsBounded checks the limits on waiting requests and on the link's queue.
 func TestRelayIsBounded(t *testing.T) {
 	wiring, conn := relayRig(t)
-	link := wiring.Links[1]
+	link := wiring.Links[1].Load()
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 1}
 	for range cap(link.Out) {
 		link.Relays <- bus.Relay{Stream: 1,
@@ -118,7 +119,7 @@ func TestRelayIsBounded(t *testing.T) {
 // does not revive a closed stream.
 func TestRelayExpiresWrites(t *testing.T) {
 	wiring, conn := relayRig(t)
-	link := wiring.Links[1]
+	link := wiring.Links[1].Load()
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 1}
 	link.Relays <- bus.Relay{Stream: 1,
 		Request: &replica.Event{Kind: replica.WriteAsked, Caller: &bus.Caller{Conn: conn, ID: 5, ReceivedAt: 0},
@@ -148,7 +149,7 @@ func TestRelayExpiresWrites(t *testing.T) {
 // TestNewLeaderTakesBackRequests checks that relayed requests return to the local replica once it leads.
 func TestNewLeaderTakesBackRequests(t *testing.T) {
 	wiring, conn := relayRig(t)
-	link, loop := wiring.Links[1], &bus.ReplicaLoop{In: make(chan []*replica.Event, 1)}
+	link, loop := wiring.Links[1].Load(), &bus.ReplicaLoop{In: make(chan []*replica.Event, 1)}
 	wiring.Loops, wiring.ByShard = []*bus.ReplicaLoop{loop}, []*bus.ReplicaLoop{loop, loop}
 	mine := &replica.Event{Kind: replica.WriteAsked, Shard: 1, Caller: &bus.Caller{Conn: conn, ID: 5, ReceivedAt: 0}}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 1}

@@ -83,6 +83,15 @@ func OpenStore(c store.Options) (store.DB, error) {
 	return store.Open(c, false, true, !store.ContainsStore(names))
 }
 
+// Unopened returns the wiring of node self of the nodes db-0, db-1 and db-2, without a store or any running loop.
+func Unopened(self int) *bus.Wiring {
+	members := []proc.Member{{Name: "db-0", Address: "127.0.0.1:1"}, {Name: "db-1", Address: "127.0.0.1:2"},
+		{Name: "db-2", Address: "127.0.0.1:3"}}
+
+	return bus.NewWiring(bus.Node{Config: config.Config{Name: members[self].Name, Shards: Layout.Shards}, Layout: Layout,
+		Members: members, Self: self, Log: slog.New(slog.DiscardHandler)})
+}
+
 // Wiring returns the wiring of node self with a store in dir, which has a column family for each of the given shards.
 // The node's loops are not started.
 func Wiring(t *testing.T, dir string, l shard.Layout, self int, shards ...int) *bus.Wiring {

@@ -49,7 +49,7 @@ func TestMarkBatchedWrites(t *testing.T) {
 func TestExpiredLeasesAreCounted(t *testing.T) {
 	count := func(e *replica.Event, now int64) bus.ViewCounts {
 		r := Replica{state: replica.State{Known: true, View: shard.View{Epoch: 1, InSync: true}, LeaseUntil: 100}}
-		countEvent(nodetest.Layout, &r, e, now)
+		countEvent(&nodetest.Unopened(0).Node, &r, e, now)
 		return r.viewCounts
 	}
 

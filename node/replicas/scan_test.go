@@ -22,7 +22,7 @@ func TestASnapshotIsOpenedWhenItsTurnComes(t *testing.T) {
 	db := wiring.DB
 	loop, link := bus.NewReplicaLoop(), bus.NewLink()
 	wiring.ByShard = []*bus.ReplicaLoop{0: loop, 3: loop}
-	wiring.Links = []*bus.Link{1: link}
+	wiring.Links[1].Store(link)
 	wiring.Config.RepairMB, wiring.WALHolds = 16, make(chan bus.WALHold, 1)
 
 	replicas := map[int]*Replica{}

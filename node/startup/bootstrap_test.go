@@ -65,16 +65,20 @@ func TestViewServicesAgree(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		handles[i] = bus.NewViewService(c, 1)
+		handles[i] = bus.NewViewService(c)
+		wirings[i].Views = handles[i]
+		for j := range wirings {
+			wirings[i].Links[j].Store(bus.NewLink())
+		}
 		go disk.RunRocksDB(&wirings[i].Storage)
 		go disk.RunWAL(&wirings[i].Node, &wirings[i].Replicas, &wirings[i].Storage, nodetest.BeginWAL(t, wirings[i]))
-		go leadership.RunViewService(&wirings[i].Node, &wirings[i].Storage, handles[i])
+		go leadership.RunViewService(&wirings[i].Node, &wirings[i].Storage, &wirings[i].Peers)
 	}
 	for i := range wirings {
 		start(i, members[i])
 	}
-	link := func(from, to *bus.ViewService, node int) {
-		for data := range from.Out[node] {
+	link := func(from *bus.Link, to *bus.ViewService) {
+		for data := range from.Raft {
 			to.In <- data
 		}
 	}
@@ -82,7 +86,7 @@ func TestViewServicesAgree(t *testing.T) {
 		for j, to := range handles {
 			if i != j {
 				from.Connections <- bus.PeerConnection{Node: j, Up: true}
-				go link(from, to, j)
+				go link(wirings[i].Links[j].Load(), to)
 			}
 		}
 	}
