@@ -76,7 +76,7 @@ const (
 
 // check validates the settings and returns the ring and the shard layout. Errors wrap proc.ErrSettings.
 func check(c config) ([]proc.Member, shard.Layout, error) {
-	members, err := proc.ParseNodes(c.Nodes)
+	members, err := proc.ParseMembers("--nodes", c.Nodes)
 	if err != nil {
 		return nil, shard.Layout{}, err
 	}

@@ -80,7 +80,7 @@ func (c client) hear() *wire.Message {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	if m.Kind == wire.Views { // sent unrequested to every gateway connection
+	if m.Kind == wire.Views || m.Kind == wire.Cluster { // sent unrequested to every gateway connection
 		return c.hear()
 	}
 	return m
@@ -271,7 +271,7 @@ func TestMalformedFramesGetAnErrorAndAffectNoOtherClient(t *testing.T) {
 		"append by a client": {append(hello, wire.NewCodec().AppendFrame(nil,
 			&wire.Message{Kind: wire.Append, Shard: 2})...), "holds no replica of shard 2"},
 		"shard of another node": {append(hello, wire.NewCodec().AppendFrame(nil,
-			&wire.Message{Kind: wire.Get, Shard: 1})...), "holds no replica of shard 1"},
+			&wire.Message{Kind: wire.Get, Shard: 1, Record: wire.Record{ID: "a"}})...), "holds no replica of shard 1"},
 		"unknown shard": {append(hello, wire.NewCodec().AppendFrame(nil,
 			&wire.Message{Kind: wire.Get, Shard: 1 << 60})...), "holds no replica"},
 		"a response frame": {append(hello, wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Page})...),

@@ -28,17 +28,23 @@ func startLinks(wiring *bus.Wiring) {
 // number in the store, so that the order of --nodes no longer matters.
 func runRoster(wiring *bus.Wiring) {
 	_, saved := store.SlotOf(wiring.Identity)
+	var retry <-chan time.Time
 
-	for range wiring.RosterChanged {
-		startLinks(wiring)
+	for {
+		select {
+		case <-wiring.RosterChanged:
+			startLinks(wiring)
+		case <-retry:
+		}
+		if saved {
+			continue
+		}
 
-		for !saved {
-			_, err := store.AssignSlot(wiring.DB, wiring.Identity, wiring.Self)
-			saved = err == nil
-			if !saved {
-				wiring.Log.Error("saving the node's number failed; retrying", "error", err)
-				time.Sleep(time.Second)
-			}
+		_, err := store.AssignSlot(wiring.DB, wiring.Identity, wiring.Self)
+		saved = err == nil
+		if !saved {
+			wiring.Log.Error("saving the node's number failed; retrying", "error", err)
+			retry = time.After(time.Second)
 		}
 	}
 }

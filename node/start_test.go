@@ -88,7 +88,7 @@ func startNode(t testing.TB, c config.Config, l net.Listener) *bus.Wiring {
 		t.Error(err)
 		return nil
 	}
-	layout := shard.Layout{Nodes: len(members), Shards: c.Shards}
+	layout := config.LayoutOf(c, members)
 	early := bus.NewWiring(bus.Node{Config: c, Layout: layout, Members: members, Self: self,
 		Log: slog.New(slog.DiscardHandler)})
 

@@ -140,6 +140,12 @@ func TestCertificateRolesAreEnforced(t *testing.T) {
 		{"a gateway", gateway, "PURGE not/an/id", "invalid purge id"}, // passes the role check
 		{"a person", debug, "PURGE p1", "only a certificate of the role gateway"},
 		{"a node", second, "purge p1", "only a certificate of the role gateway"},
+		{"a gateway", gateway, "NODES", `"revision":0`},
+		{"a gateway", gateway, "MOVES", "[]"},
+		{"a gateway", gateway, "CHANGE CANCEL", "no operation is running"}, // passes the role check
+		{"a person", debug, "NODES", `"revision":0`},
+		{"a person", debug, "CHANGE DRYRUN CANCEL", "only a certificate of the role gateway allows CHANGE"},
+		{"a node", second, "change drain db-2", "only a certificate of the role gateway allows CHANGE"},
 		{"a gateway of another cluster", issued(t, ca, "else/gateway/gw", now, aYear), "STATUS", "is for cluster"},
 		{"expired", issued(t, ca, "test/debug/ada", now.Add(-time.Hour), time.Minute), "STATUS", "it expired at"},
 		{"not yet valid", issued(t, ca, "test/debug/ada", now.Add(time.Hour), aYear), "STATUS", "it is not valid before"},

@@ -48,12 +48,10 @@ func handlePing(wiring *bus.Wiring, _ []string) any {
 func handleStatus(wiring *bus.Wiring, _ []string) any {
 	replicas := status.Replicas(&wiring.Node, &wiring.Replicas)
 
-	var served bus.RequestCounts
 	var leads, backs int
 	var views []shard.View
 	errorCounts := map[string]int{}
 	for _, r := range replicas {
-		served = status.AddCounts(served, r.Requests)
 		if r.Error != "" {
 			errorCounts[r.Error]++
 		}
@@ -76,6 +74,7 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	wiring.ConnStats <- connStats
 	conns := <-connStats
 
+	served, _ := status.Totals(&wiring.Replicas)
 	ring := ringNames(&wiring.Node)
 	free, _ := store.DiskSpace(wiring.DB)
 
@@ -169,11 +168,15 @@ func handleGet(wiring *bus.Wiring, args []string) any {
 
 	s, bucket := shard.ShardOf(wiring.Layout, id)
 	if !hasReplica(wiring, s) {
-		return ErrorResponse{fmt.Sprintf("%s holds no replica of shard %d", wiring.Config.Name, s), askHolders(&wiring.Node, s)}
+		return ErrorResponse{fmt.Sprintf("%s holds no replica of shard %d", wiring.Config.Name, s),
+			askHolders(&wiring.Node, s)}
 	}
 
 	scanned := bus.OpenScan(&wiring.Replicas, s)
 	defer store.CloseScan(scanned.Scan)
+	if scanned.View.Epoch > 0 && !shard.HasRole(scanned.View, wiring.Self) { // the copy may be dropped or incomplete
+		return ErrorResponse{movedAway, askHolders(&wiring.Node, s)}
+	}
 
 	value, err := store.GetFrom(scanned.Scan, shard.AppendKey(nil, bucket, id))
 	role := bus.RoleNames[scanned.Leads]
@@ -392,7 +395,7 @@ func handlePurge(wiring *bus.Wiring, args []string) any {
 
 // hasReplica reports whether s is a valid shard number and this node has a replica of it.
 func hasReplica(wiring *bus.Wiring, s int) bool {
-	if s < 0 || s >= wiring.Layout.Shards {
+	if s < 0 || s >= wiring.Layout.Shards || !bus.KnowsHolders(&wiring.Node) {
 		return false
 	}
 
@@ -405,6 +408,10 @@ const movedAway = "the replica has moved to another node"
 
 // askHolders tells a client where to repeat a command about shard s.
 func askHolders(node *bus.Node, s int) string {
+	if !bus.KnowsHolders(node) {
+		return "the same command on another node"
+	}
+
 	holders := bus.Holders(node, s)
 	return fmt.Sprintf("the same command on %s or %s", bus.NodeName(node, holders[0]), bus.NodeName(node, holders[1]))
 }

@@ -16,6 +16,10 @@ func handleNodes(wiring *bus.Wiring, _ []string) any {
 	if !report.Learnt {
 		return ErrorResponse{notLearnt, "the same command on another node"}
 	}
+	if bus.Drained(&wiring.Node) { // its state ends at its removal, when the operation was still running
+		return ErrorResponse{wiring.Config.Name + " has been drained and has left the cluster",
+			"the same command on another node"}
+	}
 
 	state := withTopology(&wiring.Node, report.State)
 	moves := shard.Moves(&state.Topology, state.Views)

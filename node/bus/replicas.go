@@ -1,6 +1,8 @@
 package bus
 
 import (
+	"slices"
+
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
@@ -142,6 +144,7 @@ type ReplicaInfo struct {
 	Now        int64    // when the report was made, in ns on the node's clock
 	DB         store.DB // a store handle with the shard's current column family
 	Version    uint64   // protocol version of the stream to the peer
+	Absent     bool     // the replica has neither a role nor data; only Requests and ViewCounts are set
 }
 
 // InspectReplicas returns a report on every replica that has a role or data, or may turn out to have a role.
@@ -153,7 +156,7 @@ func InspectReplicas(replicas *Replicas) []ReplicaInfo {
 		list = append(list, <-reply...)
 	}
 
-	return list
+	return slices.DeleteFunc(list, func(info ReplicaInfo) bool { return info.Absent })
 }
 
 // RequestCounts counts the requests that a replica has served since start-up. A count or list request is counted once

@@ -40,6 +40,12 @@ func Drained(node *Node) bool {
 	return node.Self < len(state.Members) && state.Members[node.Self] == 0 && slices.Contains(state.Replaced, node.Member)
 }
 
+// KnowsHolders reports whether Holders can be used. It cannot while the node has heard of a change of the nodes, but
+// has no cluster state that shows one.
+func KnowsHolders(node *Node) bool {
+	return node.Roster.Load().Revision == 0 || node.State.Load().Topology.Revision > 0
+}
+
 // Holders returns the two nodes that hold shard s, in the order of their numbers in a new cluster or else leader first.
 func Holders(node *Node, s int) [2]int {
 	state := node.State.Load()

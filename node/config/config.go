@@ -67,7 +67,16 @@ const (
 
 // Check validates the settings, and returns the ring and this node's index in it. Errors wrap proc.ErrSettings.
 func Check(c Config) ([]proc.Member, int, error) {
-	members, err := membersOf(c)
+	flag, list := "--nodes", c.Nodes
+	if c.Join != "" {
+		flag, list = "--join", c.Join
+	}
+
+	members, err := proc.ParseMembers(flag, list)
+	if err == nil && c.Join != "" {
+		members, err = withJoiner(members, c.Name)
+		err = cmp.Or(proc.CheckName("--name", c.Name), err)
+	}
 	if err != nil {
 		return nil, 0, err
 	}
@@ -115,23 +124,15 @@ func Check(c Config) ([]proc.Member, int, error) {
 	return members, self, nil
 }
 
-// membersOf returns the nodes that the settings name. A node that joins is the last one, without an address.
-func membersOf(c Config) ([]proc.Member, error) {
-	if c.Join == "" {
-		return proc.ParseNodes(c.Nodes)
+// withJoiner returns the nodes in --join, followed by the joining node without an address.
+func withJoiner(seeds []proc.Member, name string) ([]proc.Member, error) {
+	seeds = slices.DeleteFunc(seeds, func(m proc.Member) bool { return m.Name == name })
+	if len(seeds) == 0 || len(seeds) >= shard.MaxNodes {
+		return nil, fmt.Errorf("%w: --join: expected 1 to %d nodes other than %s itself, found %d", proc.ErrSettings,
+			shard.MaxNodes-1, name, len(seeds))
 	}
 
-	members, err := proc.ParseMembers("--join", c.Join)
-	if err = cmp.Or(err, proc.CheckName("--name", c.Name)); err != nil {
-		return nil, err
-	}
-
-	members = slices.DeleteFunc(members, func(m proc.Member) bool { return m.Name == c.Name })
-	if len(members) == 0 {
-		return nil, fmt.Errorf("%w: --join: expected a node other than %s itself", proc.ErrSettings, c.Name)
-	}
-
-	return append(members, proc.Member{Name: c.Name}), nil
+	return append(seeds, proc.Member{Name: name}), nil
 }
 
 // LayoutOf returns the layout that the settings describe. A node that joins assumes the smallest cluster.

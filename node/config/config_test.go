@@ -2,13 +2,16 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/alecthomas/kong"
 
+	"tandem/shard"
 	"tandem/wire/proc"
 )
 
@@ -49,6 +52,15 @@ func TestSettingsAreChecked(t *testing.T) {
 		{"--name", func(c *Config) { c.Name = "db-9" }},
 		{"--data", func(c *Config) { c.Data = "" }},
 		{"--nodes", func(c *Config) { c.Nodes = "db-0" }},
+		{"needs --join", func(c *Config) { c.Name = "db-3" }},
+		{"", func(c *Config) { c.Name, c.Nodes, c.Join = "db-3", "", "db-0=h:1" }},
+		{"--join", func(c *Config) { c.Join = "db-1" }},
+		{"--join", func(c *Config) { c.Join = "db-1=h:1,db-2=h:1" }},
+		{"other than db-0 itself", func(c *Config) { c.Join = "db-0=h:1" }},
+		{"", func(c *Config) { c.Join = seeds(shard.MaxNodes - 1) }},
+		{"--join", func(c *Config) { c.Join = seeds(shard.MaxNodes) }},
+		{"--name", func(c *Config) { c.Name, c.Join = "", "db-0=h:1" }},
+		{"--name", func(c *Config) { c.Name, c.Join = "db,3", "db-0=h:1" }},
 	} {
 		changed := valid
 		c.change(&changed)
@@ -57,6 +69,30 @@ func TestSettingsAreChecked(t *testing.T) {
 		if c.name == "" && err != nil || c.name != "" && !names {
 			t.Errorf("%q with a grace of %v: %v", c.name, time.Duration(changed.Grace), err)
 		}
+	}
+}
+
+// seeds returns a value of --join with n nodes.
+func seeds(n int) string {
+	var list []string
+	for i := range n {
+		list = append(list, fmt.Sprintf("seed-%d=h:%d", i, i+1))
+	}
+	return strings.Join(list, ",")
+}
+
+// All nodes can share their environment: --join overrides --nodes, and may list the node itself.
+func TestJoinReplacesNodes(t *testing.T) {
+	var c Config
+	args := []string{"--name=db-3", "--nodes=a=h:1,b=h:2,c=h:3,d=h:4", "--join=db-3=h:9,db-0=h:5"}
+	if _, err := kong.Must(&c).Parse(args); err != nil {
+		t.Fatal(err)
+	}
+
+	members, self, err := Check(c)
+	want := []proc.Member{{Name: "db-0", Address: "h:5"}, {Name: "db-3"}}
+	if err != nil || self != 1 || !slices.Equal(members, want) || LayoutOf(c, members).Nodes != shard.MinNodes {
+		t.Errorf("got %v, number %d, error %v; want %v in the smallest layout", members, self, err, want)
 	}
 }
 

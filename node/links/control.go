@@ -32,6 +32,10 @@ func runControl(node *bus.Node, peers *bus.Peers, other int) {
 			backOff(e, 0)
 			continue
 		}
+		if !isCurrent(e) { // the handshake has shown that the peer has another number now
+			e.conn.Raw.Close()
+			continue
+		}
 
 		start := time.Now()
 		trackConn(e)

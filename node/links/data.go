@@ -26,6 +26,10 @@ func runData(node *bus.Node, replicas *bus.Replicas, peers *bus.Peers, other int
 			backOff(e, 0)
 			continue
 		}
+		if !isCurrent(e) { // the handshake has shown that the peer has another number now
+			e.conn.Raw.Close()
+			continue
+		}
 
 		start := time.Now()
 		beginStream(e)

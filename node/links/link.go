@@ -87,7 +87,7 @@ func awaitRoute(e *endpoint) peer.Route {
 
 // isCurrent reports whether both ends of a connection are still nodes of the cluster, with the same numbers.
 func isCurrent(e *endpoint) bool {
-	return bus.NodeName(e.node, e.other) == e.route.Name && !bus.Drained(e.node)
+	return shard.SlotAt(e.node.Roster.Load().Slots, e.other).Name == e.route.Name && !bus.Drained(e.node)
 }
 
 // logUnreachable logs a failed dial, at most once per logInterval.

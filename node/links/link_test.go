@@ -14,6 +14,8 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/config"
+	"tandem/node/nodetest"
+	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/peer"
 	"tandem/wire/proc"
@@ -110,5 +112,51 @@ func TestDataConnectionEndsControlBackoff(t *testing.T) {
 	backOff(e, 0)
 	if e.delay != MaxRedialDelay {
 		t.Errorf("got next delay %v, want MaxRedialDelay", e.delay)
+	}
+}
+
+// A node that was down may dial a peer whose number has been given to another node since. The peer's handshake shows
+// that, and the connection must then not be used for that number.
+func TestPeerWithAnotherNumberIsNotConnected(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+
+	wiring := nodetest.Unopened(0)
+	wiring.Config.PeerTimeout = time.Minute
+	wiring.Book = peer.OpenBook([]proc.Member{{Name: "db-1", Address: listener.Addr().String()}}, nil)
+	wiring.Views = &bus.ViewService{Connections: make(chan bus.PeerConnection, 2)}
+	link := bus.NewLink()
+	wiring.Links[1].Store(link)
+	go runData(&wiring.Node, &wiring.Replicas, &wiring.Peers, 1)
+	go runControl(&wiring.Node, &wiring.Peers, 1)
+
+	var conns [2]net.Conn // both loops must have dialled before either learns the roster
+	for i := range conns {
+		if conns[i], err = listener.Accept(); err != nil {
+			t.Fatal(err)
+		}
+		defer conns[i].Close()
+	}
+
+	theirs := bus.Handshake(&nodetest.Unopened(1).Node)
+	theirs.Incarnation = [16]byte{1}
+	theirs.Roster = shard.Roster{Revision: 9, Slots: []shard.Slot{wiring.Founders[0], {}, wiring.Founders[2],
+		wiring.Founders[1]}}
+	for _, conn := range conns {
+		_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
+		if _, err = conn.Write(wire.NewCodec().AppendFrame(nil, peer.Introduce(wire.Welcome, 1, theirs))); err == nil {
+			_, err = io.Copy(io.Discard, conn)
+		}
+		if err != nil {
+			t.Errorf("got %v, want the connection closed", err)
+		}
+	}
+
+	if bus.NodeName(&wiring.Node, 3) != "db-1" || len(link.RelayEvents) > 0 || len(wiring.Views.Connections) > 0 {
+		t.Errorf("got roster %+v, %d stream events and %d control events; want the peer's roster and no events",
+			wiring.Roster.Load(), len(link.RelayEvents), len(wiring.Views.Connections))
 	}
 }

@@ -31,10 +31,7 @@ var nodeMetrics = [...]metric{
 	}},
 	{"tandem_operations_total", "Requests to this node's replicas; a count or list adds 1 per shard.", counter,
 		[]string{"operation"}, func(s *scrape) []sample {
-			n := bus.RequestCounts{}
-			for _, r := range s.replicas {
-				n = status.AddCounts(n, r.Requests)
-			}
+			n := s.requests
 			return []sample{{float64(n.Get), []string{"get"}}, {float64(n.Write), []string{"write"}},
 				{float64(n.Count), []string{"count"}}, {float64(n.List), []string{"list"}},
 				{float64(n.Append), []string{"append"}}}
@@ -70,21 +67,11 @@ var nodeMetrics = [...]metric{
 	{"tandem_scrub_differs", "1 while the shard's two replicas are known to differ.", gauge, []string{"shard"},
 		byShard(func(r *status.Replica) float64 { return oneIf(r.Differs != "") })},
 	{"tandem_leases_lost_total", "Shard leases that expired before they were renewed.", counter, nil,
-		func(s *scrape) []sample {
-			n := uint64(0)
-			for i := range s.replicas {
-				n += s.replicas[i].ViewCounts.LeasesLost
-			}
-			return []sample{{value: float64(n)}}
-		}},
+		func(s *scrape) []sample { return []sample{{value: float64(s.viewCounts.LeasesLost)}} }},
 	{"tandem_view_changes_total", "View changes of this node's shards, by reason.", counter,
 		[]string{"reason"}, func(s *scrape) (all []sample) {
 			for change, name := range shard.ChangeNames {
-				n := uint64(0)
-				for i := range s.replicas {
-					n += s.replicas[i].ViewCounts.Changes[change]
-				}
-				all = append(all, sample{float64(n), []string{name}})
+				all = append(all, sample{float64(s.viewCounts.Changes[change]), []string{name}})
 			}
 			return all
 		}},
@@ -227,7 +214,7 @@ func queueLengths(s *scrape) []sample {
 func withUnreachableShards(read func(s *scrape) []sample) func(s *scrape) []sample {
 	return func(s *scrape) []sample {
 		all := read(s)
-		if !s.wiring.Started || bus.Drained(&s.wiring.Node) {
+		if !s.wiring.Started || bus.Drained(&s.wiring.Node) || !bus.KnowsHolders(&s.wiring.Node) {
 			return all
 		}
 

@@ -33,6 +33,8 @@ type scrape struct {
 	repairs  []status.Repair
 
 	oneReplica bus.OneReplicaStatus
+	requests   bus.RequestCounts
+	viewCounts bus.ViewCounts
 }
 
 // sample is a value with its label values, in the order of the metric's labels.
@@ -84,6 +86,7 @@ func (c nodeCollector) Collect(out chan<- prometheus.Metric) {
 
 	if wiring.Started {
 		s.replicas = status.Replicas(&wiring.Node, &wiring.Replicas)
+		s.requests, s.viewCounts = status.Totals(&wiring.Replicas)
 		s.views = bus.InspectViews(&wiring.Peers)
 		s.repairs = status.Repairs(&wiring.Node, s.replicas)
 		s.oneReplica = bus.QueryOneReplica(&wiring.Node)

@@ -59,6 +59,7 @@ func inspect(replicas []Replica) []bus.ReplicaInfo {
 	for i := range replicas {
 		r := &replicas[i]
 		if r.state.Copy == replica.CopyMissing || r.state.Copy == replica.CopyEmpty && r.state.Known {
+			infos = append(infos, bus.ReplicaInfo{Absent: true, Requests: r.requests, ViewCounts: r.viewCounts})
 			continue
 		}
 
@@ -100,6 +101,10 @@ func countEvent(node *bus.Node, r *Replica, e *replica.Event, now int64) {
 	}
 
 	state := &r.state
+	if state.Known && !shard.HasRole(state.View, state.Self) && !state.Learning {
+		return
+	}
+
 	switch e.Kind {
 	case replica.LeaseCame, replica.ViewLearnt:
 		// A backup's lease is meant to expire before its cutover (rule R33).

@@ -8,6 +8,8 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/config"
+	"tandem/node/nodetest"
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -64,5 +66,23 @@ func TestSharedBufferLimit(t *testing.T) {
 	if first, err = reserveBuffer(&wiring.Node, &wiring.Clients, first, 0); first != 0 || err != nil ||
 		len(wiring.Buffered) != second {
 		t.Errorf("with an empty buffer: got %d units, error %v; want 0", first, err)
+	}
+}
+
+// A store that has guessed another node's number must not be taken for a new store of either node.
+func TestStoreWithTheWrongNodeNumberIsIgnored(t *testing.T) {
+	node := &nodetest.Unopened(0).Node
+	for number, accepted := range []bool{false, true, false, false} {
+		member := shard.MemberID(number, [16]byte{9})
+		conn := newConn(node, nil, wire.NewCodec(), &wire.Greeting{Role: shard.RoleNode, Name: "db-1", Store: member})
+
+		want := uint64(0)
+		if accepted {
+			want = member
+		}
+		if process := <-conn.Unconfirmed; conn.Peer != 1 || conn.Store != want || process.Member != want {
+			t.Errorf("db-1 with number %d: got peer %d and stores %x and %x, want 1 and %x", number, conn.Peer,
+				conn.Store, process.Member, want)
+		}
 	}
 }

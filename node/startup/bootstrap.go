@@ -34,13 +34,20 @@ func bootstrap(wiring *bus.Wiring, log store.Log) ([]views.SavedEntry, store.Log
 			go pollPeer(&wiring.Node, &wiring.Peers, other, handshakes, done)
 		}
 	}
-	return awaitBootstrap(wiring, log, handshakes)
+
+	entries, log, err := awaitBootstrap(wiring, log, mayFound(&wiring.Node), handshakes)
+	if err == nil && entries == nil {
+		err = claimSlot(wiring)
+	}
+
+	return entries, log, err
 }
 
 // awaitBootstrap waits until the latest handshakes of the other nodes show either that the cluster can be founded now,
 // or that it already exists (rules R13 and R14). If this store is a founder (one of the cluster's initial members), it
 // saves and returns the initial entries of the Raft log. Otherwise it returns no entries, and the store joins later.
-func awaitBootstrap(wiring *bus.Wiring, log store.Log, handshakes <-chan peerHandshake) (
+// founder says whether the store may be a founder at all.
+func awaitBootstrap(wiring *bus.Wiring, log store.Log, founder bool, handshakes <-chan peerHandshake) (
 	[]views.SavedEntry, store.Log, error) {
 	layout := wiring.Layout
 	greetings := make([]shard.Greeting, layout.Nodes)
@@ -49,7 +56,7 @@ func awaitBootstrap(wiring *bus.Wiring, log store.Log, handshakes <-chan peerHan
 
 	for {
 		decision := views.Bootstrap{Reason: "no node in --join has this node's name yet; run: tandem nodes add"}
-		if mayFound(&wiring.Node) {
+		if founder {
 			decision = views.DecideBootstrap(layout, wiring.Member, greetings)
 		}
 
@@ -58,7 +65,7 @@ func awaitBootstrap(wiring *bus.Wiring, log store.Log, handshakes <-chan peerHan
 		switch {
 		case roster.Revision > 0 && slot != shard.NoNode:
 			wiring.Log.Info("joining a cluster whose nodes have changed", "number", slot)
-			return nil, log, claimSlot(wiring, slot)
+			return nil, log, nil
 
 		case decision.Join:
 			wiring.Log.Info("joining a cluster that was bootstrapped without this store")

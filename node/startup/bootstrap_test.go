@@ -37,7 +37,7 @@ func TestViewServicesAgree(t *testing.T) {
 	for i, wiring := range wirings {
 		heard[i] = make(chan peerHandshake, 16)
 		go func() {
-			saved, _, err := awaitBootstrap(wiring, nodetest.BeginWAL(t, wiring), heard[i])
+			saved, _, err := awaitBootstrap(wiring, nodetest.BeginWAL(t, wiring), true, heard[i])
 			if err != nil {
 				t.Error(err)
 			}

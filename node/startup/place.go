@@ -12,7 +12,7 @@ import (
 	"tandem/wire/proc"
 )
 
-// errNewSlot means that the store has just been given a node number other than the one that this process assumed.
+// errNewSlot means that the store does not have the node number that this process assumed.
 var errNewSlot = errors.New("the node has learned its number in the cluster")
 
 // takePlace replaces what the settings suggest about this node's place in the cluster with what its store records. Once
@@ -55,8 +55,18 @@ func mayFound(node *bus.Node) bool {
 	return !resized && node.Config.Join == ""
 }
 
-// claimSlot records a joining store's node number. It returns errNewSlot if the process must restart to use it.
-func claimSlot(wiring *bus.Wiring, slot int) error {
+// claimSlot records a joining store's node number, if the cluster's nodes have changed. It returns errNewSlot if the
+// process must restart to use it.
+func claimSlot(wiring *bus.Wiring) error {
+	roster := wiring.Roster.Load()
+	if roster.Revision == 0 {
+		return nil
+	}
+
+	slot := shard.SlotOf(roster.Slots, wiring.Config.Name)
+	if slot == shard.NoNode {
+		return errNewSlot // the node was removed again just now, so it must start over and wait
+	}
 	if saved, ok := store.SlotOf(wiring.Identity); ok && saved == slot {
 		return nil
 	}

@@ -105,6 +105,25 @@ func backupLag(r *replica.State, lastReported uint64) uint64 {
 	return r.Leading.Next - min(r.Leading.Next, stored)
 }
 
+// Totals returns the node's counts since start-up. They include the replicas that have moved away, so that they never
+// decrease.
+func Totals(handles *bus.Replicas) (requests bus.RequestCounts, views bus.ViewCounts) {
+	for _, loop := range handles.Loops {
+		reply := make(chan []bus.ReplicaInfo, 1)
+		loop.Inspect <- reply
+
+		for _, info := range <-reply {
+			requests = AddCounts(requests, info.Requests)
+			views.LeasesLost += info.ViewCounts.LeasesLost
+			for change, n := range info.ViewCounts.Changes {
+				views.Changes[change] += n
+			}
+		}
+	}
+
+	return requests, views
+}
+
 // AddCounts returns the sum of two sets of request counts.
 func AddCounts(a, b bus.RequestCounts) bus.RequestCounts {
 	return bus.RequestCounts{Get: a.Get + b.Get, Write: a.Write + b.Write, Count: a.Count + b.Count,

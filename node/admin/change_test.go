@@ -1,0 +1,56 @@
+package admin
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"tandem/node/nodetest"
+	"tandem/shard"
+)
+
+func TestParseChange(t *testing.T) {
+	for text, want := range map[string]change{
+		"ADD db-3 h:1":         {Intent: shard.Intent{Kind: shard.AddNode, Name: "db-3", Address: "h:1"}},
+		"dryrun drain DB-1":    {Intent: shard.Intent{Kind: shard.DrainNode, Leaving: "DB-1"}, dryRun: true},
+		"REPLACE a b [::1]:7":  {Intent: shard.Intent{Kind: shard.ReplaceNode, Leaving: "a", Name: "b", Address: "[::1]:7"}},
+		"ADDRESS db-1 h:65535": {Intent: shard.Intent{Name: "db-1", Address: "h:65535"}},
+		"Cancel":               {cancel: true},
+	} {
+		if got, err := parseChange(strings.Fields(text)); err != nil || got != want {
+			t.Errorf("%s: got %+v, %v; want %+v", text, got, err, want)
+		}
+	}
+
+	for text, want := range map[string]string{
+		"":                     changeUsage,
+		"DRYRUN":               changeUsage,
+		"DRYRUN DRYRUN CANCEL": `found "DRYRUN CANCEL"`,
+		"GROW db-3 h:1":        `found "GROW db-3 h:1"`,
+		"ADD db-3":             changeUsage,
+		"DRAIN":                changeUsage,
+		"DRAIN db-1 db-2":      changeUsage,
+		"REPLACE db-3 h:1":     changeUsage,
+		"CANCEL now":           changeUsage,
+		"ADD db,3 h:1":         "expected a node name",
+		"ADD db-3 h":           "expected host:port",
+		"ADD db-3 :1":          "expected host:port",
+		"ADDRESS db-3 h:0":     "expected host:port",
+		"REPLACE a b h:65536":  "expected host:port",
+
+		"ADD db-3 " + strings.Repeat("h", 260) + ":1": "at most 259 bytes",
+	} {
+		if _, err := parseChange(strings.Fields(text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.40s: got %v, want an error with %q", text, err, want)
+		}
+	}
+}
+
+// A node that waits to be added has no view service to ask.
+func TestNodesAndChangeNeedAStartedNode(t *testing.T) {
+	for _, text := range []string{"NODES", "CHANGE CANCEL"} {
+		if got, _ := execute(nodetest.Unopened(0), text, false); !strings.Contains(fmt.Sprint(got), "not opened its data") {
+			t.Errorf("%s: got %v, want an error", text, got)
+		}
+	}
+}

@@ -1,0 +1,72 @@
+package bus
+
+import (
+	"sync"
+	"testing"
+
+	"tandem/shard"
+	"tandem/shard/views"
+	"tandem/wire/proc"
+)
+
+func newFounder() *Node {
+	members := []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}
+	return &NewWiring(Node{Layout: shard.Layout{Nodes: 3, Shards: 6}, Members: members, Self: 1, Member: 7}).Node
+}
+
+func TestAdoptRosterKeepsTheLatest(t *testing.T) {
+	node := newFounder()
+	roster := func(revision uint64, name string) shard.Roster {
+		return shard.Roster{Revision: revision, Slots: []shard.Slot{{Name: name, Status: shard.SlotActive}}}
+	}
+
+	AdoptRoster(node, roster(0, "other"))
+	if NodeName(node, 0) != "db-0" || len(node.RosterChanged) > 0 || Handshake(node).Roster.Slots != nil {
+		t.Error("a roster without a revision was adopted or announced")
+	}
+
+	var all sync.WaitGroup
+	for revision := range uint64(50) { // nothing reads RosterChanged, and no call may block on it
+		all.Go(func() { AdoptRoster(node, roster(revision+1, "new")) })
+	}
+	all.Wait()
+	if got := Handshake(node).Roster.Revision; got != 50 || len(node.RosterChanged) != 1 {
+		t.Fatalf("got revision %d and %d signals, want 50 and 1", got, len(node.RosterChanged))
+	}
+
+	<-node.RosterChanged
+	AdoptRoster(node, roster(50, "same"))
+	AdoptRoster(node, roster(49, "older"))
+	if NodeName(node, 0) != "new" || NodeName(node, 1) != "" || NodeName(node, -1) != "" || len(node.RosterChanged) > 0 {
+		t.Errorf("got %+v, want revision 50 unchanged", node.Roster.Load())
+	}
+}
+
+func TestOnlyANodeOfAKnownClusterSharesItsRoster(t *testing.T) {
+	known := [16]byte{1}
+	if !SharesRoster(&shard.Greeting{Role: shard.RoleNode, Incarnation: known}) ||
+		SharesRoster(&shard.Greeting{Role: shard.RoleNode}) ||
+		SharesRoster(&shard.Greeting{Role: shard.RoleGateway, Incarnation: known}) {
+		t.Error("want the roster of a node with an incarnation, and no other")
+	}
+}
+
+func TestDrainedMeansThatThisStoreWasRemoved(t *testing.T) {
+	node := newFounder()
+	for _, c := range []struct {
+		what  string
+		state views.State
+		want  bool
+	}{
+		{"no state", views.State{}, false},
+		{"a member", views.State{Members: []uint64{1, 7, 3}}, false},
+		{"joining in a drained node's slot", views.State{Members: []uint64{1, 0, 3}, Replaced: []uint64{2}}, false},
+		{"replaced by another store", views.State{Members: []uint64{1, 2, 3}, Replaced: []uint64{7}}, false},
+		{"removed", views.State{Members: []uint64{1, 0, 3}, Replaced: []uint64{7}}, true},
+	} {
+		node.State.Store(&c.state)
+		if got := Drained(node); got != c.want {
+			t.Errorf("%s: got %t, want %t", c.what, got, c.want)
+		}
+	}
+}

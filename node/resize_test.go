@@ -1,0 +1,209 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/config"
+	"tandem/node/startup"
+	"tandem/node/status"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/wire"
+	"tandem/wire/peer"
+	"tandem/wire/proc"
+	"tandem/wire/resize"
+)
+
+// query sends a text command to a node, and decodes the response.
+func query[T any](t *testing.T, wiring *bus.Wiring, text string) T {
+	t.Helper()
+
+	var response T
+	if got := line(t, wiring, text); json.Unmarshal([]byte(got), &response) != nil {
+		t.Fatalf("%s: got %s, want a %T", text, got, response)
+	}
+	return response
+}
+
+// awaitChangeable waits until all nodes have announced their protocol versions, which the first change needs.
+func awaitChangeable(t *testing.T, wiring *bus.Wiring) {
+	t.Helper()
+	eventually(t, "the nodes can be changed", func() bool {
+		return query[resize.Result](t, wiring, "CHANGE DRYRUN ADD db-9 127.0.0.1:9").Error == ""
+	})
+}
+
+func listen(t *testing.T) net.Listener {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	return l
+}
+
+func TestChangeIsRefusedWithItsCause(t *testing.T) {
+	node := startCluster(t)[0]
+	awaitChangeable(t, node)
+
+	for text, want := range map[string][2]string{
+		"CHANGE":                                    {resize.Invalid, "expected CHANGE [DRYRUN]"},
+		"CHANGE ADD db-3 nowhere":                   {resize.Invalid, "expected host:port"},
+		"CHANGE ADD db-1 127.0.0.1:9":               {resize.Refused, "already has a node db-1"},
+		"CHANGE ADD db-3 " + node.Config.Listen:     {resize.Refused, "db-0"},
+		"CHANGE DRAIN db-1":                         {resize.Refused, "at least 3 nodes"},
+		"CHANGE REPLACE db-7 db-3 127.0.0.1:9":      {resize.Refused, "db-7"},
+		"CHANGE ADDRESS db-7 127.0.0.1:9":           {resize.Refused, "db-7"},
+		"CHANGE ADDRESS db-1 " + node.Config.Listen: {resize.Refused, "db-0"},
+		"CHANGE CANCEL":                             {resize.Refused, "no operation is running"},
+	} {
+		if got := query[resize.Result](t, node, text); got.Code != want[0] || !strings.Contains(got.Error, want[1]) {
+			t.Errorf("%s: got %+v, want %q", text, got, want)
+		}
+	}
+
+	raw, err := net.Dial("tcp", node.Config.Listen)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer raw.Close()
+	old := bus.Handshake(&node.Node)
+	old.Role, old.Name, old.Most = shard.RoleGateway, "old", wire.Resizes-1
+	newClient(t, raw).ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(old)})
+	eventually(t, "a gateway of an earlier release prevents the change", func() bool {
+		got := query[resize.Result](t, node, "CHANGE DRYRUN ADD db-3 127.0.0.1:9")
+		return got.Code == resize.Refused && strings.Contains(got.Error, "gateway old")
+	})
+
+	nodes := query[resize.Nodes](t, node, "NODES")
+	if nodes.Revision != 0 || nodes.Operation != nil || !slices.Equal(nodes.Ring, []string{"db-0", "db-1", "db-2"}) {
+		t.Errorf("after refusals and dry runs: got %+v, want the founders unchanged", nodes)
+	}
+	want := resize.Node{Name: "db-0", Address: node.Config.Listen, Status: "active", Member: true, Leads: 8, Backs: 8,
+		Target: 16}
+	if nodes.Nodes[0] != want {
+		t.Errorf("got %+v, want %+v", nodes.Nodes[0], want)
+	}
+	if got := line(t, node, "MOVES"); got != "[]\n" {
+		t.Errorf("MOVES: got %q, want an empty list", got)
+	}
+}
+
+func TestAddOfANodeThatNeverStartsCanBeCancelled(t *testing.T) {
+	node := startCluster(t)[0]
+	awaitChangeable(t, node)
+	address := listen(t).Addr().String()
+
+	added := query[resize.Result](t, node, "CHANGE ADD db-3 "+address)
+	if !added.Applied || added.After.Operation.Joining != "db-3" || len(added.After.Operation.Moves) != 12 {
+		t.Fatalf("got %+v, want an operation that moves 12 replicas to db-3", added)
+	}
+	nodes := query[resize.Nodes](t, node, "NODES")
+	if joiner := nodes.Nodes[3]; joiner.Member || joiner.Status != "joining" || nodes.Operation.Waiting == "" {
+		t.Errorf("got %+v and %+v, want an operation that waits for db-3", joiner, nodes.Operation)
+	}
+	if got := query[resize.Result](t, node, "CHANGE DRAIN db-1"); !strings.Contains(got.Error, "another operation") {
+		t.Errorf("a second operation: got %+v, want a refusal", got)
+	}
+
+	if got := query[resize.Result](t, node, "CHANGE CANCEL"); !got.Applied {
+		t.Fatalf("got %+v, want the cancellation applied", got)
+	}
+	eventually(t, "db-3 is gone and the store has its number", func() bool {
+		nodes = query[resize.Nodes](t, node, "NODES")
+		identity, err := store.ReadIdentity(node.DB)
+		return nodes.Operation == nil && len(nodes.Nodes) == 3 && err == nil && identity.Slot != nil
+	})
+}
+
+// startJoiner runs a node with --join in this process. Like main, it starts over once the node has its number.
+func startJoiner(t *testing.T, c config.Config, l net.Listener) *bus.Wiring {
+	members, self, err := config.Check(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	early := bus.NewWiring(bus.Node{Config: c, Layout: config.LayoutOf(c, members), Members: members, Self: self,
+		Log: slog.New(slog.DiscardHandler)})
+
+	recovered, err := startup.Open(early, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	startEarlyLoops(early, listen(t))
+	if _, err = startup.Load(early, recovered); err == nil || !strings.Contains(err.Error(), "learned its number") {
+		t.Fatalf("got %v, want a restart for the node's number", err)
+	}
+	store.Close(early.DB)
+
+	wiring := startNode(t, c, l)
+	if wiring == nil {
+		t.FailNow()
+	}
+	return wiring
+}
+
+// The new node gets the users. The old one serves nothing, says why, and keeps its counters.
+func TestReplacedNodeHandsEverythingOver(t *testing.T) {
+	configs, listeners := configsOf(t)
+	for i := range configs {
+		configs[i].Shards, configs[i].Lease, configs[i].Grace = 8, 500*time.Millisecond, 600*time.Millisecond
+	}
+	wirings := startConfigured(t, configs, listeners)
+	first, old := wirings[0], wirings[2]
+	awaitChangeable(t, first)
+
+	id, s := "", 0
+	for i := 0; s != 2; i++ { // db-2 leads shard 2
+		id = fmt.Sprint("user-", i)
+		s, _ = shard.ShardOf(first.Layout, id)
+	}
+	create := write(id, wire.Create, 1)
+	create.Shard = 2
+	if a := connect(t, old).askServed(create); a.Result != wire.Created {
+		t.Fatalf("got %+v, want Created", a)
+	}
+	before, _ := status.Totals(&old.Replicas)
+
+	l := listen(t)
+	if got := query[resize.Result](t, first, "CHANGE REPLACE db-2 db-3 "+l.Addr().String()); !got.Applied {
+		t.Fatalf("got %+v, want the change applied", got)
+	}
+	c := configs[0]
+	c.Name, c.Listen, c.Data, c.Join = "db-3", l.Addr().String(), c.Data+"-3", "db-0="+c.Listen
+	joiner := startJoiner(t, c, l)
+
+	eventually(t, "the operation is over, and db-2 has dropped its replicas", func() bool {
+		return query[resize.Nodes](t, first, "NODES").Operation == nil && line(t, old, "SHARDS") == "[]\n" &&
+			bus.Drained(&old.Node)
+	})
+	if got := line(t, joiner, "GET "+id); joiner.Self != 3 || !strings.Contains(got, `"name":"name 1"`) {
+		t.Errorf("the new node has number %d and responds %s; want 3, and the user", joiner.Self, got)
+	}
+
+	for text, want := range map[string]string{
+		"READY":             "has been drained",
+		"NODES":             "has been drained",
+		"GET " + id:         "holds no replica of shard 2",
+		"CHANGE DRAIN db-1": resize.Unavailable,
+		"STATUS":            fmt.Sprintf(`"write":%d`, before.Write),
+	} {
+		if got := line(t, old, text); !strings.Contains(got, want) || before.Write == 0 {
+			t.Errorf("%s on the drained node: got %s, want it to contain %q", text, got, want)
+		}
+	}
+
+	gateway := connect(t, old)
+	a := gateway.ask(&wire.Message{Kind: wire.Get, ID: 2, Shard: 2, Deadline: proc.Clock() + int64(time.Minute),
+		Record: wire.Record{ID: id}})
+	if a.Code != wire.NotHere {
+		t.Errorf("get on the drained node: got %+v, want NotHere", a)
+	}
+}
