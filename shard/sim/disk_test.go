@@ -112,7 +112,11 @@ func (s *simShard) window() []shard.Entry {
 	for i := range s.wal { // includes purged entries: request ids are stored separately
 		n := &s.wal[i]
 		if n.LSN >= want && replica.Follows(s.history, n.LSN, n) && n.LSN <= s.last {
-			list, want = append(list, *n), n.LSN+1
+			// Entries from before a wipe may be followed by earlier ones, with which the replica was rebuilt.
+			for len(list) > 0 && list[len(list)-1].LSN >= n.LSN {
+				list = list[:len(list)-1]
+			}
+			list = append(list, *n)
 		}
 	}
 	return list
