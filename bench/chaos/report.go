@@ -48,7 +48,8 @@ type chaosReport struct {
 	UnderNoise  *load.Replication  `json:"underNoise,omitempty"`  // measured while all disks were slowed down
 	Noisy       []load.NoisyResult `json:"noisyTrials,omitempty"`
 
-	uncreated int // the number of initial users, over all rounds, that could not be created
+	uncreated int    // the number of initial users, over all rounds, that could not be created
+	ballast   uint64 // the number of users that are not part of the workload
 }
 
 // faultCost holds the effects of the faults of one kind. Outages and Gaps have one element per fault.

@@ -72,7 +72,7 @@ func resizeVerdict(r chaosReport, c ResizeCommand, planned int) verdict.Verdict 
 	missed = slices.DeleteFunc(slices.Clone(membership.Targets), func(t string) bool { return kills[t] >= c.Kills })
 	if len(missed) > 0 {
 		return verdict.Verdict{Code: verdict.ExitUsage, Reasons: missed,
-			Summary: "no check failed, but some phases were too short for their kills; raise --records or --rate"}
+			Summary: "no check failed, but some phases were too short for their kills; raise --records"}
 	}
 
 	return v
@@ -102,14 +102,17 @@ func resizesText(r chaosReport) string {
 		"| touched\tN/2+1\t| drained (MB)\t\n")
 
 	for _, c := range r.Resizes {
-		disk := "-"
-		if c.DiskBefore > 0 {
+		disk, before := "-", "-"
+		if c.Before.Requests > 0 {
+			before = report.Millis(c.Before.P99)
+		}
+		if c.Kind == membership.Drain {
 			disk = fmt.Sprintf("%.1f to %.1f", float64(c.DiskBefore)/1e6, float64(c.DiskAfter)/1e6)
 		}
 
 		fmt.Fprintf(table, "%s\t%.1f\t%d\t| %d\t%.1f\t| %d\t%d\t| %s\t%s\t%s\t| %d\t%d\t| %s\t\n", c.Text, c.Took.Seconds(),
 			len(c.Kills), c.Moved, c.Minimum, c.During.Failed, c.During.Late, report.Millis(c.During.Max),
-			report.Millis(c.During.P99), report.Millis(c.Before.P99), c.During.Touched, c.Nodes/2+1, disk)
+			report.Millis(c.During.P99), before, c.During.Touched, c.Nodes/2+1, disk)
 	}
 	_ = table.Flush() // a strings.Builder never fails
 

@@ -14,6 +14,7 @@ import (
 	"tandem/bench/digest"
 	"tandem/bench/fault"
 	"tandem/bench/load"
+	"tandem/bench/membership"
 	"tandem/bench/report"
 	"tandem/bench/shutdown"
 	"tandem/bench/target"
@@ -53,6 +54,9 @@ func runTrials(c Command, trials []fault.Trial, notice shutdown.Notice) (chaosRe
 			own = cluster.OpenOwn(cluster.OwnSettings{Nodes: c.Nodes, Shards: load.DefaultLayout.Shards, Bin: c.Bin,
 				Dir: clusterDir(c.Out, total.Clusters), Disks: disks, Direct: direct, Early: notice.Early,
 				Running: notice.Clusters})
+			if own.Err == nil && trials[len(trials)-1].Kind == fault.KindKills {
+				total.ballast, own.Err = membership.CreateBallast(own.Plan, c.Settle)
+			}
 			if own.Err != nil {
 				return addStartFailure(total, own.Err)
 			}
@@ -214,7 +218,7 @@ func addFinalChecks(total chaosReport, plan cluster.Plan, users map[string]workl
 		client := target.NewClient(target.Service{URL: "http://" + plan.HTTP}, 1, true, target.PageTimeout, time.Now())
 		defer client.Close()
 
-		if mismatch := load.VerifyList(client, users, 0); mismatch != "" && len(total.Wrong) == 0 {
+		if mismatch := load.VerifyList(client, users, total.ballast); mismatch != "" && len(total.Wrong) == 0 {
 			total.Wrong = append(total.Wrong, "final list: "+mismatch)
 		}
 	}

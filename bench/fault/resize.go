@@ -55,6 +55,7 @@ func runResizeTrial(r trialRun) error {
 		Random: rand.New(rand.NewPCG(t.Draw, 0)), Start: r.begin, Quit: r.quit}
 	if t.Kind == KindKills {
 		o.Kind = membership.Add
+		o.Ballast = membership.Ballast()
 		for _, target := range membership.Targets {
 			o.Kills[target] = t.Kills
 		}

@@ -26,7 +26,7 @@ var benchRows = map[string]row{
 	"bench/verdict":     {imports: with(benchBase, "bench/limits", "bench/workload", "bench/target", "bench/load")},
 	"bench/digest":      {imports: with(benchBase, "bench/load")},
 	"bench/membership": {imports: with(benchBase, "wire/resize", "bench/cluster/textport", "bench/shutdown",
-		"bench/load")},
+		"bench/workload", "bench/target", "bench/load")},
 	"bench/fault": {imports: with(benchBase, "bench/limits", "bench/shutdown", "bench/workload", "bench/target",
 		"bench/load", "bench/membership")},
 	"bench/report": {imports: with(benchBase, "bench/limits", "bench/shutdown", "bench/workload", "bench/chart",

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"tandem/bench/cluster"
@@ -25,13 +26,13 @@ const (
 )
 
 // observe returns the node that each of Targets refers to right now, as seen from the node at addr. It omits the
-// targets of other phases. A failed query yields no targets.
-func observe(addr string) map[string]resize.Node {
+// targets of other phases. A failed query yields no targets. move is the zero value unless a shard is moving.
+func observe(addr string) (targets map[string]resize.Node, move resize.Progress) {
 	status, _ := textport.QueryJSON[struct{ Raft struct{ Leader string } }](addr, "STATUS")
 	listed, _ := textport.QueryJSON[resize.Nodes](addr, "NODES")
 	op := listed.Operation
 	if op == nil {
-		return nil
+		return nil, move
 	}
 
 	nodes := map[string]resize.Node{}
@@ -41,10 +42,10 @@ func observe(addr string) map[string]resize.Node {
 	raftLeader := nodes[status.Raft.Leader]
 
 	if joining := nodes[op.Joining]; op.Joining != "" && !joining.Member {
-		return map[string]resize.Node{"join: node": joining, "join: Raft leader": raftLeader}
+		return map[string]resize.Node{"join: node": joining, "join: Raft leader": raftLeader}, move
 	}
 	if op.Leaving != "" && len(op.Moves) == 0 {
-		return map[string]resize.Node{"removal: node": nodes[op.Leaving], "removal: Raft leader": raftLeader}
+		return map[string]resize.Node{"removal: node": nodes[op.Leaving], "removal: Raft leader": raftLeader}, move
 	}
 
 	// Only a shard's leader reports its move. The kill follows this query at once.
@@ -53,11 +54,18 @@ func observe(addr string) map[string]resize.Node {
 		if len(moves) > 0 {
 			m := moves[0]
 			return map[string]resize.Node{m.Phase + ": leader": leader, m.Phase + ": old backup": nodes[m.From],
-				m.Phase + ": learner": nodes[m.To], m.Phase + ": Raft leader": raftLeader}
+				m.Phase + ": learner": nodes[m.To], m.Phase + ": Raft leader": raftLeader}, m
 		}
 	}
 
-	return nil
+	return nil, move
+}
+
+// needsLogPhase reports whether a target of the phase "log" needs a kill and is not among those already killed.
+func needsLogPhase(needed map[string]int, killed []string) bool {
+	return slices.ContainsFunc(Targets, func(target string) bool {
+		return strings.HasPrefix(target, "log:") && needed[target] > 0 && !slices.Contains(killed, target)
+	})
 }
 
 // choose returns the available target that needs the most kills, except those already killed, or "" if none needs any.

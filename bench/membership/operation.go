@@ -12,6 +12,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/load"
 	"tandem/bench/shutdown"
+	"tandem/bench/workload"
 	"tandem/wire/resize"
 )
 
@@ -41,6 +42,8 @@ type Operation struct {
 	Random *rand.Rand     // chooses the node to remove, and how long a killed node stays down
 	Start  time.Time      // the origin of the times in the result
 	Quit   <-chan struct{}
+
+	Ballast [][]workload.User // the result of Ballast, if there are Kills; the cluster must have these users
 }
 
 // Run carries out an operation, and returns when the cluster is in sync and a drained node has been stopped.
@@ -146,7 +149,11 @@ func supervise(o Operation, change cluster.Change, former []resize.Node) (killed
 		}
 
 		for until := time.Now().Add(pollInterval); time.Now().Before(until); time.Sleep(aimInterval) {
-			target, victim := choose(observe(staying[0]), o.Kills, killed)
+			available, move := observe(staying[0])
+			target, victim := choose(available, o.Kills, killed)
+			if target == "" && move.Phase == "snapshot" && needsLogPhase(o.Kills, killed) {
+				_, _ = writeBallast(o.Site.Plan, "update", o.Ballast[move.Shard]) // on failure, the next move is tried
+			}
 			if target == "" {
 				continue
 			}

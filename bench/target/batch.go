@@ -35,12 +35,17 @@ func StatusLine(code int) string { return fmt.Sprintf("%d %s", code, http.Status
 // PostBatch creates users in one request and returns a result for each. If the whole batch is rejected, every result
 // has the status of the response. An error means that the connection failed or the response was truncated.
 func PostBatch(client *http.Client, baseURL string, users []workload.User) ([]BatchResult, error) {
+	return PostWrites(client, baseURL, "create", users)
+}
+
+// PostWrites is PostBatch for any kind of write: create, update or delete.
+func PostWrites(client *http.Client, baseURL, op string, users []workload.User) ([]BatchResult, error) {
 	const typicalLineSize = 160
 	buffer := make([]byte, 0, typicalLineSize*len(users))
 	body := bytes.NewBuffer(buffer)
 
 	encoder := jsontext.NewEncoder(body)
-	line := batchLine{Op: "create"}
+	line := batchLine{Op: op}
 	for _, u := range users {
 		line.User = u
 		if err := json.MarshalEncode(encoder, &line); err != nil {

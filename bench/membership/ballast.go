@@ -1,0 +1,70 @@
+package membership
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/load"
+	"tandem/bench/target"
+	"tandem/bench/workload"
+	"tandem/shard"
+)
+
+// A move has a log phase only if its shard takes some hundred writes during the snapshot, which a steady load does not
+// cause. So each shard gets extra users, the ballast, that are all updated at that moment. They are not part of the
+// workload, and updates do not change the count.
+const (
+	ballastPerShard = 600
+	ballastNameSize = 1000
+)
+
+// Ballast returns the extra users of each shard.
+func Ballast() [][]workload.User {
+	layout := load.DefaultLayout
+	name := strings.Repeat("b", ballastNameSize)
+
+	users := make([][]workload.User, layout.Shards)
+	for i, left := 0, layout.Shards*ballastPerShard; left > 0; i++ {
+		id := "ballast-" + strconv.Itoa(i)
+		if s, _ := shard.ShardOf(layout, id); len(users[s]) < ballastPerShard {
+			users[s] = append(users[s], workload.User{ID: id, Name: name, Email: "ballast@example.org"})
+			left--
+		}
+	}
+
+	return users
+}
+
+// CreateBallast creates the users of Ballast, and returns their number.
+func CreateBallast(p cluster.Plan, timeout time.Duration) (created uint64, err error) {
+	absent := func(r target.BatchResult) bool {
+		return r.Status != http.StatusCreated && r.Status != http.StatusConflict
+	}
+	deadline := time.Now().Add(timeout)
+
+	for _, users := range Ballast() {
+		results, err := writeBallast(p, "create", users)
+		for err != nil || slices.ContainsFunc(results, absent) {
+			if time.Now().After(deadline) {
+				return created, fmt.Errorf("%w: extra users not created within %v (--settle), error: %v", cluster.ErrFault,
+					timeout, err)
+			}
+
+			time.Sleep(load.RetryPause)
+			results, err = writeBallast(p, "create", users)
+		}
+		created += uint64(len(users))
+	}
+
+	return created, nil
+}
+
+func writeBallast(p cluster.Plan, op string, users []workload.User) ([]target.BatchResult, error) {
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: target.PageTimeout}
+	return target.PostWrites(client, "http://"+p.HTTP, op, users)
+}
