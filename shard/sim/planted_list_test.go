@@ -324,7 +324,7 @@ var plantedBugs = []planted{
 	{rule: "R28", name: "a corrupt replica is dropped in favour of one from an earlier release", seed: 62, edits: []edit{
 		{"../replica/disk.go", "unverified && r.Scrub.OldPeer &&", "unverified && false &&"}}},
 
-	{rule: "R31", name: "a learner takes over", resize: true, seed: resizeSeeds + 2, slow: true, edits: []edit{
+	{rule: "R31", name: "a learner takes over", resize: true, seed: 6755399441055746, slow: true, edits: []edit{
 		{"../views/topology.go", "\t\tcutover := shard.View{Epoch: p.Epoch + 1,", "\t\tif learner != shard.NoNode && old == p.View && !old.InSync {\n\t\t\tstate.Views[p.Shard].Leader = learner\n\t\t}\n\t\tcutover := shard.View{Epoch: p.Epoch + 1,"}}},
 	{rule: "R31", name: "a learner's old log is not compared", resize: true, seed: resizeSeeds + 82, slow: true, edits: []edit{
 		{"../replica/learner.go", " || e.LSN > 0 && epochOf(r, e.LSN) != e.LastEpoch", ""}}},
@@ -334,27 +334,27 @@ var plantedBugs = []planted{
 		{"../replica/learner.go", "idle := len(r.Leading.Pending) == 0 && r.Log.Applied == r.Leading.Next", "idle := true"}}},
 	{rule: "R32", name: "a cutover is proposed while the learner is behind", resize: true, seed: resizeSeeds + 0, slow: true, edits: []edit{
 		{"../replica/learner.go", "idle && hasStoredAll(l) && l.Stored == r.Log.Applied:", "idle:"}}},
-	{rule: "R32", name: "the notice of an earlier drain counts", resize: true, seed: resizeSeeds + 2, slow: true, edits: []edit{
+	{rule: "R32", name: "the notice of an earlier drain counts", resize: true, seed: 74309393851613186, slow: true, edits: []edit{
 		{"../lease/cutover.go", " && e.At == s.Drain+p.Timing.DrainFor", ""}}},
 	{rule: "R33", name: "a cutover is proposed during the backup's lease", resize: true, seed: resizeSeeds + 0, edits: []edit{
 		{"../lease/cutover.go", " && now >= promiseEnd(p, s)", ""}}},
 	{rule: "R33", name: "the backup is promised leases during the drain", resize: true, seed: resizeSeeds + 0, slow: true, edits: []edit{
 		{"../lease/ping.go", "!withholds(s, e.Now)", "(!withholds(s, e.Now) || s.Cutover.Draining)"}}},
-	{rule: "R33", name: "a restarted leader promises leases while a learner is named", resize: true, seed: resizeSeeds + 130, slow: true, edits: []edit{
+	{rule: "R33", name: "a restarted leader promises leases while a learner is named", resize: true, seed: resizeSeeds + 4, slow: true, edits: []edit{
 		{"../lease/cutover.go", " || c.Named && s.Restarted", ""}}},
 	{rule: "R34", name: "a learner is removed without a new epoch", resize: true, seed: resizeSeeds + 0, slow: true, edits: []edit{
 		{"../operation.go", "\tt.Operation.Cancelled = true\n", "\tt.Operation.Cancelled = true\n\tt.Learners = slices.Repeat([]int{NoNode}, len(views))\n"}}},
 	{rule: "R34", name: "a learner's progress is kept across epochs", resize: true, seed: resizeSeeds + 0, slow: true, edits: []edit{
 		{"../replica/role.go", "\tr.Learner = nil\n", "\tif e.View.Leader != r.View.Leader || e.View.Backup != r.View.Backup || !e.View.InSync {\n\t\tr.Learner = nil\n\t}\n"}}},
-	{rule: "R34", name: "a cutover is granted in another epoch", resize: true, seed: resizeSeeds + 34, edits: []edit{
+	{rule: "R34", name: "a cutover is granted in another epoch", resize: true, seed: 11258999068426274, edits: []edit{
 		{"../views/topology.go", "old.Epoch == p.Epoch && p.View == cutover {\n", "p.View == cutover {\n\t\t\tcutover.Epoch = old.Epoch + 1\n"}}},
-	{rule: "R34", name: "the epoch stays when a learner's store is replaced", resize: true, seed: resizeSeeds + 604, slow: true, edits: []edit{
+	{rule: "R34", name: "the epoch stays when a learner's store is replaced", resize: true, seed: 6755399441056348, slow: true, edits: []edit{
 		{"../views/membership.go", "state.Views[s].Epoch++", "_ = s"}}},
-	{rule: "R35", name: "the drain is cancelled after the cutover was proposed", resize: true, seed: resizeSeeds + 0, edits: []edit{
+	{rule: "R35", name: "the drain is cancelled after the cutover was proposed", resize: true, seed: 6755399441055744, edits: []edit{
 		{"../lease/tick.go", "case s.Restarted || s.Proposed.Epoch > 0:", "case s.Restarted || s.Proposed.Epoch > 0 && !s.Cutover.Draining:"}}},
-	{rule: "R36", name: "only the promise to the present peer is awaited", resize: true, seed: resizeSeeds + 122, edits: []edit{
+	{rule: "R36", name: "only the promise to the present peer is awaited", resize: true, seed: 92323792361095290, edits: []edit{
 		{"../lease/assign.go", "s.Inherited = max(s.Inherited, s.Answered)", "s.Answered = 0"}}},
-	{rule: "R36", name: "the readmission barrier is set before all promises end", resize: true, seed: resizeSeeds + 122, slow: true, edits: []edit{
+	{rule: "R36", name: "the readmission barrier is set before all promises end", resize: true, seed: 92323792361095290, slow: true, edits: []edit{
 		{"../replica/repair.go", " && now >= r.FreeFrom", ""}}},
 	{rule: "R36", name: "a new peer is taken for a restart", resize: true, seed: resizeSeeds + 0, slow: true, edits: []edit{
 		{"../lease/assign.go", "\t\ts.Asked = 0\n", "\t\ts.Asked = 0\n\t\ts.Known = false\n"}}},
@@ -365,7 +365,7 @@ var plantedBugs = []planted{
 		{"../views/membership.go", " && !inUse", " && (inUse || !inUse)"}}},
 	{rule: "R38", name: "a learner drops its copy", resize: true, seed: resizeSeeds + 4, edits: []edit{
 		{"../lease/view.go", "if learner != p.Self {", "if true {"}}},
-	{rule: "R38", name: "a copy is dropped while the shard is out of sync", resize: true, seed: resizeSeeds + 2, slow: true, edits: []edit{
+	{rule: "R38", name: "a copy is dropped while the shard is out of sync", resize: true, seed: 6755399441055746, slow: true, edits: []edit{
 		{"../replica/role.go", " && r.View.InSync && ", " && "}}},
 	{rule: "R39", name: "a learner is named while the shard is out of sync", resize: true, seed: resizeSeeds + 2, slow: true, edits: []edit{
 		{"../views/planner.go", "return !v.InSync }); s >= 0 {", "return false }); s >= 0 {"},
