@@ -121,11 +121,13 @@ func (w *simWorld) operate() {
 	}
 
 	dead := slices.IndexFunc(w.nodes, func(n *simNode) bool { return n.dead })
+	leaver := shard.SlotWith(t.Slots, shard.SlotLeaving)
+	irrevocable := t.Operation.Cancelled || leaver != shard.NoNode && memberOf(state, leaver) == 0
 	switch {
 	case t.Operation.Kind == shard.NoOperation && (!w.loadEnded || dead >= 0):
 		w.propose(shard.Plan(t, w.drawIntent(&t, dead)))
 	case dead >= 0 && t.Slots[dead].Status == shard.SlotLeaving:
-	case dead >= 0 && (t.Slots[dead].Status == shard.SlotActive || t.Operation.Cancelled):
+	case dead >= 0 && (t.Slots[dead].Status == shard.SlotActive || irrevocable):
 		w.counters["resize: a lost node gets a new machine during an operation"]++
 		n := w.nodes[dead]
 		w.wipe(n, 0)
