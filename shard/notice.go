@@ -21,4 +21,9 @@ const (
 	LearnerReady                     // the learner is nearly caught up, so a cutover may be prepared (rule R32)
 	LearnerDrained                   // no write is pending, and the learner has stored the whole log
 	LearnerFailed                    // the learner cannot store the shard, or has long made no progress
+	WitnessLate                      // the witness's ack is overdue (rule R50)
+	WitnessSilent                    // the witness grants no lease
+	WitnessFailed                    // the witness cannot continue its suffix (rule R49)
+	SnapshotNeeded                   // the backup of a view with a witness cannot catch up from the WAL (rule R49)
+	SuffixJoined                     // this backup has stored the sealed witness's suffix, so it may take over (rule R47)
 )

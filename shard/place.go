@@ -62,6 +62,7 @@ type View struct {
 	Epoch          uint64
 	Leader, Backup int
 	InSync         bool
+	Witness        Witness // only while the backup is out of sync
 }
 
 // InitialEpoch is the epoch of the views of a new cluster.

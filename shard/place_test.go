@@ -51,7 +51,7 @@ func TestLossIsSharedByTwoNodes(t *testing.T) {
 		}
 		for s := range views {
 			if v := views[s]; v.Leader == 0 {
-				views[s] = View{2, v.Backup, 0, false}
+				views[s] = View{2, v.Backup, 0, false, Witness{}}
 			}
 		}
 		leads := make([]int, nodes)

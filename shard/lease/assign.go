@@ -11,8 +11,8 @@ import (
 // shard's promises and restart flags go with it from one session to another (rule R36).
 //
 // The element for the node itself is not a real session: it sends nothing and needs no ticks. It holds the shards in
-// which the node is neither leader nor backup, and passes their views on. It must get all events that are not specific
-// to a peer, because new sessions copy the node's health from it.
+// which the node is neither leader, backup nor witness, and passes their views on. It must get all events that are not
+// specific to a peer, because new sessions copy the node's health from it.
 type Sessions []*Session
 
 // NewSessions returns the sessions of a process that started at now, before Assign has given them any shards. c.Peer is
@@ -42,9 +42,16 @@ func Assign(sessions Sessions, self int, views []shard.View, t *shard.Topology, 
 		if peer := shard.PeerIn(v, self); peer != shard.NoNode {
 			needed[peer] = true
 		}
+		if shard.Witnessed(v) && (v.Witness.Node == self || v.Leader == self) {
+			needed[v.Leader+v.Witness.Node-self] = true
+		}
 		if learner := shard.LearnerOf(t, s); learner != shard.NoNode && (learner == self || v.Leader == self) {
 			needed[v.Leader+learner-self] = true
 		}
+	}
+
+	if own.Timing.AloneAfter > 0 {
+		needThirds(&needed, self, views, t)
 	}
 
 	var moving []Share
@@ -89,6 +96,10 @@ func sessionOf(v shard.View, self int) int {
 		return v.Leader + v.Backup - self
 	}
 
+	if shard.IsWitness(v, self) {
+		return v.Leader
+	}
+
 	return self
 }
 
@@ -103,6 +114,8 @@ func Holder(sessions Sessions, s int) int {
 func Describe(sessions Sessions, peer int, e *Event) {
 	e.Elsewhere = 0
 	e.Fit = 0
+	e.Thirds = 0
+	e.Witnessed = nil
 
 	for other, p := range sessions {
 		if p == nil || other == peer || other == p.Self {
@@ -113,6 +126,16 @@ func Describe(sessions Sessions, peer int, e *Event) {
 		responds := p.Pinged > 0 && e.Now-min(p.Pinged, p.LastHeard) <= p.Timing.Silent/2+p.Slack
 		if responds && !p.PeerUnhealthy && !p.PeerStalled && !p.PeerLeaves {
 			e.Fit |= 1 << other
+		}
+		if p.Pinged > 0 && e.Now-min(p.Pinged, p.LastHeard) <= p.Timing.Silent+p.Slack && !p.PeerUnhealthy &&
+			!p.PeerLeaves {
+			e.Thirds |= 1 << other
+		}
+
+		for i := range p.Shares {
+			if s := &p.Shares[i]; shard.IsWitness(s.View, peer) && needsWitnessLease(p, s) {
+				e.Witnessed = append(e.Witnessed, Claim{s.Shard, s.View.Epoch})
+			}
 		}
 	}
 }

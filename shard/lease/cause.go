@@ -11,6 +11,9 @@ const (
 	LateAck     Cause = "the peer is slow to store a write, while this node's disk is fast"
 	CannotStore Cause = "the peer reports a disk error or is missing writes"
 	Restart     Cause = "this node has restarted"
+
+	NoWitness     Cause = "the peer is out of sync, and the witness does not respond or cannot store more"
+	NeedsSnapshot Cause = "the peer needs a snapshot, which a witness's suffix does not survive"
 )
 
 // refineCause replaces NoLease with a more specific cause, if one is known.

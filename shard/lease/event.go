@@ -48,7 +48,7 @@ type Event struct {
 	Views       []shard.View // indexed by shard
 	Shard       int
 	Epoch       uint64
-	Notice      shard.Notice   // with LearnerDrained, At is the Until of the drain
+	Notice      shard.Notice   // At is the Drain of the replica's effect
 	Lacked      shard.Position // NoticeGiven with BackupLacks: the write that the backup is missing
 	Unhealthy   bool           // PingReceived: the peer is suspended (slow disk or hung replica loop)
 	Leaving     bool           // PingReceived: the peer is about to stop
@@ -65,6 +65,10 @@ type Event struct {
 
 	Topology shard.Topology // ViewsLearnt
 	Fit      uint64         // every kind: bit n is set if another neighbour n responds and is healthy; see Describe
+	Thirds   uint64         // every kind: like Fit, for the neighbours that could be a witness
+	Version  uint64         // ViewsLearnt: the cluster's protocol version
+
+	Witnessed []Claim // every kind: the leases that this node needs from the peer as a witness; see Describe
 }
 
 // EffectKind is the type of an Effect.
@@ -89,6 +93,11 @@ const (
 	DropsPeer // log that this node proposes to lead Shard without the peer, because of Cause
 
 	TellLearner // send LearnerNamed to the replica of Shard, with Epoch and the node Learner
+
+	TellWitnessLease // send WitnessLeased to the replica of Shard, with Epoch and Until
+	TellSeal         // send SealAsked to the replica of Shard, with Epoch
+	TellExpected     // send WitnessExpected to the replica of Shard
+	TellFetch        // send FetchDue to the replica of Shard, with Epoch
 )
 
 // Effect is an action that Step asks the node to carry out. Times are in ns.

@@ -3,6 +3,8 @@ package lease
 import (
 	"errors"
 	"fmt"
+
+	"tandem/shard"
 )
 
 // CheckStep checks the protocol's invariants for one call of Step, and returns the first violation. before is the
@@ -70,11 +72,11 @@ func checkRole(p *Session, s *Share) error {
 	switch {
 	case proposes && s.Proposed.Epoch != s.View.Epoch+1:
 		return fmt.Errorf("R6: epoch %d is proposed while the current epoch is %d, want the current epoch plus one", s.Proposed.Epoch, s.View.Epoch)
-	case proposes && s.Proposed.Leader != s.View.Leader && !s.View.InSync:
+	case proposes && s.Proposed.Leader != s.View.Leader && !s.View.InSync && !shard.Witnessed(s.Proposed):
 		return errors.New("R6: an out-of-sync replica is proposed as leader, want only an in-sync backup to take over")
 	case !leads && (s.Restarted || s.AckRequired || s.Drain > 0):
 		return errors.New("a backup has Restarted, AckRequired or Drain set, want them set only on a leader")
-	case (leads || !s.View.InSync) && (s.LeaderRestarted || s.Unverified || s.Behind):
+	case (leads || shard.Alone(s.View)) && s.LeaderRestarted, (leads || !s.View.InSync) && (s.Unverified || s.Behind):
 		return errors.New("LeaderRestarted, Unverified or Behind is set on a replica that is not an in-sync backup, " +
 			"want them unset")
 	}

@@ -21,6 +21,13 @@ func onNotice(p Session, e *Event, out []Effect) (Session, []Effect) {
 			s.Unreadable = shard.Since(s.Unreadable, e.Notice == shard.ReadsFail, e.Now)
 		}
 
+		takesOver := e.Notice == shard.SuffixJoined && e.Epoch == s.View.Epoch && s.Proposed.Epoch == 0
+		if takesOver && !abstains(&p, s) && !p.Leaving && !s.Damaged {
+			s.Proposed, _ = withoutPeer(&p, s, e.Now)
+			s.AskedAt = 0
+			out = append(out, Effect{Kind: DropsPeer, Shard: s.Shard, Cause: refineCause(&p, NoLease)})
+		}
+
 		// The remaining notices apply only if this node leads the current view.
 		if e.Epoch != s.View.Epoch || s.View.Leader != p.Self || s.Restarted {
 			continue
@@ -40,8 +47,11 @@ func onNotice(p Session, e *Event, out []Effect) (Session, []Effect) {
 			// The replica might not repeat this notice. Record the failure, so that onTick can drop the backup later if
 			// mayDropBackup forbids that now.
 			s.BackupFailed = true
-			if mayDropBackup(&p, s, e.Now) {
-				s.Proposed = nextView(s, p.Self, p.Peer, false)
+			if !mayDropBackup(&p, s, e.Now) {
+				break
+			}
+			if next, ok := withoutPeer(&p, s, e.Now); ok {
+				s.Proposed = next
 				s.AskedAt = 0
 				out = append(out, Effect{Kind: DropsPeer, Shard: s.Shard, Cause: CannotStore})
 			}
@@ -57,6 +67,9 @@ func onNotice(p Session, e *Event, out []Effect) (Session, []Effect) {
 
 		case shard.LearnerReady, shard.LearnerDrained, shard.LearnerFailed:
 			onLearnerNotice(&p, s, e)
+
+		case shard.WitnessLate, shard.WitnessSilent, shard.WitnessFailed, shard.SnapshotNeeded:
+			out = onWitnessNotice(&p, s, e, out)
 
 		case shard.Drained:
 			if !p.Unhealthy && s.Drain > 0 && !s.Cutover.Draining && s.Proposed.Epoch == 0 {

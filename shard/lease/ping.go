@@ -1,6 +1,10 @@
 package lease
 
-import "tandem/shard"
+import (
+	"slices"
+
+	"tandem/shard"
+)
 
 // sendPing sends a ping if one is due. Pings fall on multiples of their interval, so that the pings to all neighbours
 // go out together.
@@ -37,10 +41,12 @@ func sendPing(p Session, now int64, out []Effect) (Session, []Effect) {
 
 		readable := max(p.Unreadable, s.Unreadable) == 0
 		wanted := s.View.Leader == p.Self || s.View.InSync && readable
-		if wanted && s.Proposed.Epoch == 0 && !s.Restarted && (renews || !s.View.InSync) {
+		if wanted && s.Proposed.Epoch == 0 && !s.Restarted && (renews || shard.Alone(s.View)) {
 			claims = append(claims, Claim{s.Shard, s.View.Epoch})
 		}
 	}
+
+	claims = append(claims, p.Witnessed...)
 
 	return p, append(out, Effect{
 		Kind:        SendPing,
@@ -101,7 +107,7 @@ func onPing(p Session, e *Event, out []Effect) (Session, []Effect) {
 		// Promises to the peer's previous process are void (rule R9).
 		if peerRestarted {
 			if s.View.Leader == p.Peer {
-				s.LeaderRestarted = s.View.InSync
+				s.LeaderRestarted = !shard.Alone(s.View)
 			} else {
 				s.Answered = e.Now - p.Timing.Grace
 			}
@@ -116,6 +122,7 @@ func onPing(p Session, e *Event, out []Effect) (Session, []Effect) {
 		// A backup grants leases to its leader whether or not it is in sync. A leader grants leases only to an in-sync
 		// backup that it is not about to replace.
 		eligible := s.View.Leader != p.Self || s.View.InSync && !withholds(s, e.Now)
+		eligible = eligible && !s.Sealed && !s.Resealing
 		grants := covered && !unanswered && eligible && !s.LeaderRestarted && !s.Damaged && !isLate(s, e.Now)
 
 		for _, claim := range e.Claims {
@@ -188,6 +195,13 @@ func onPong(p Session, e *Event, out []Effect) (Session, []Effect) {
 				s.Steady = e.Now
 			}
 			out = append(out, Effect{Kind: TellLease, Shard: s.Shard, Epoch: claim.Epoch, Until: e.At + p.Timing.Lease})
+		}
+	}
+
+	for _, claim := range e.Claims {
+		if slices.Contains(p.Witnessed, claim) {
+			out = append(out, Effect{Kind: TellWitnessLease, Shard: claim.Shard, Epoch: claim.Epoch,
+				Until: e.At + p.Timing.Lease})
 		}
 	}
 

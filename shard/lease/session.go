@@ -60,6 +60,12 @@ type Session struct {
 	Comparison Comparison
 	Load       Load
 	Slack      int64 // ns added to the timeouts while ping round trips are slow; at most maxSlack (rule R30)
+
+	// Witnesses.
+	Witnesses   bool    // a witness may be named: the cluster's version and Timing.AloneAfter allow it
+	Thirds      uint64  // see Event.Thirds
+	Witnessed   []Claim // the shards that this node leads with the peer as their witness
+	WitnessedAt int64   // when a claim was last added to Witnessed
 }
 
 // Share is the lease state of a shard that both neighbours hold.
@@ -100,7 +106,13 @@ type Share struct {
 	// overdue. LateSince is 0 if there has been no such notice in this view (rule R29).
 	LateSince, LateAt int64
 
-	// Set only on an in-sync backup.
+	// WaitsSince and WaitedAt are the first and the latest time of a wait for a node that could be the witness.
+	WaitsSince, WaitedAt int64
+
+	Sealed    bool // set only on a witness: it promises nothing more in this view (rule R46)
+	Resealing bool // set only on a witness: it has restarted in this view, so it promises nothing either
+
+	// Set only on an in-sync backup. LeaderRestarted is also set on the backup and the witness of a view that has one.
 	LeaderRestarted bool  // the leader's process has restarted or exited during this view (rule R9)
 	Unverified      bool  // this process started as backup, and the leader has not checked its log (rule R24)
 	SilentSince     int64 // when the timeout for the leader starts, unless this node has granted it a lease since

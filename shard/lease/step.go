@@ -16,6 +16,7 @@ func Step(p Session, e *Event, out []Effect) (Session, []Effect) {
 	p.Load = nextLoad(&p, e)
 	p.Slack = nextSlack(&p, e)
 	p = recordEvent(p, e)
+	p = adoptWitnessed(p, e)
 	p = updateHealth(p, e.Now)
 	if e.Kind == NoticeGiven && (e.Notice == shard.BackupLate || e.Notice == shard.BackupCutOff) {
 		p = recordLateBackup(p, e)

@@ -1,5 +1,7 @@
 package lease
 
+import "tandem/shard"
+
 // onTick starts the view changes that the passage of time calls for: takeovers after a timeout, handovers, cutovers.
 func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 	if p.Stopped {
@@ -8,7 +10,10 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 
 	for i := range p.Shares {
 		s := &p.Shares[i]
-		if abstains(&p, s) {
+		if s.Known && shard.Witnessed(s.View) && s.View.Leader != p.Self {
+			out = watchLeader(&p, s, now, out)
+		}
+		if abstains(&p, s) || shard.IsWitness(s.View, p.Self) {
 			continue
 		}
 
@@ -17,10 +22,11 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 		cause := NoLease
 
 		switch {
-		case s.Known && s.Damaged && !leads && !s.View.InSync && s.DamagedIn == s.View.Epoch && s.Proposed.Epoch == 0:
+		case s.Known && s.Damaged && !leads && !s.View.InSync && s.Proposed.Epoch == 0 &&
+			(s.DamagedIn == s.View.Epoch || shard.Witnessed(s.View)):
 			// This node is a corrupt, out-of-sync backup, and is going to delete its data. The leader may already have
 			// proposed to readmit it. Propose a new epoch with the same roles, so that the leader's proposal can no
-			// longer be accepted.
+			// longer be accepted. That also ends the naming of a witness (rule R49).
 			s.Proposed = nextView(s, p.Peer, p.Self, false)
 			s.AskedAt = 0
 		case !s.Known || s.Damaged || s.Proposed.Epoch > 0 && !s.Proposed.InSync:
@@ -28,7 +34,9 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 		case leads && s.Restarted:
 			// A restarted leader may serve only in a new epoch. Before it proposes one, it gives an in-sync backup time
 			// to take over (rules R8, R9).
-			due = !s.View.InSync || now-s.Since > p.Timing.FreshFor
+			// With a witness it does so only for a backup that responds (rule R47).
+			due = shard.Alone(s.View) || !s.View.InSync && now-max(s.Since, p.Pinged) > p.Timing.Silent ||
+				now-s.Since > p.Timing.FreshFor
 			cause = Restart
 		case leads && s.BackupFailed && mayDropBackup(&p, s, now):
 			due = true
@@ -39,8 +47,12 @@ func onTick(p Session, now int64, out []Effect) (Session, []Effect) {
 			due = shouldTakeOver(&p, s, now)
 		}
 
+		var next shard.View
 		if due {
-			s.Proposed = nextView(s, p.Self, p.Peer, false)
+			next, due = withoutPeer(&p, s, now)
+		}
+		if due {
+			s.Proposed = next
 			s.AskedAt = 0
 			out = append(out, Effect{Kind: DropsPeer, Shard: s.Shard, Cause: refineCause(&p, cause)})
 		}

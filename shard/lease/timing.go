@@ -12,6 +12,10 @@ type Timing struct {
 	FreshFor  int64 // how long a restarted leader waits for its backup to take over
 	DrainFor  int64 // how long a handover waits for pending writes to finish before it is cancelled
 	SteadyFor int64 // how long a shard must be in sync before it is handed to its preferred leader
+
+	// AloneAfter is how long a leader without a backup waits for a witness before it continues on one disk. With 0 it
+	// names no witness (rule R50).
+	AloneAfter int64
 }
 
 // DefaultTiming returns the durations that meet the 250 ms latency bound.
@@ -45,6 +49,10 @@ func WaitOut(former, grace int64) int64 {
 // lease in a new view. The backup can grant that lease only once it has learned the view too, so the first requests may
 // fail.
 func pingInterval(p *Session, now int64) int64 {
+	if len(p.Witnessed) > 0 && now-p.WitnessedAt < p.Timing.Silent/2 {
+		return p.Timing.PingEvery / 4
+	}
+
 	for i := range p.Shares {
 		s := &p.Shares[i]
 		needsLease := s.View.Leader == p.Self && s.View.InSync && !s.Restarted
@@ -69,7 +77,7 @@ func TickAfter(p *Session, now int64) int64 {
 			silence := now - max(s.Since, min(s.Heard, p.LastHeard))
 			nearTimeout = (s.View.InSync || s.AckRequired) && silence > p.Timing.Silent/2
 		} else {
-			nearTimeout = s.View.InSync && now-max(s.Since, s.Answered) > p.Timing.Grace/2
+			nearTimeout = !shard.Alone(s.View) && !s.Sealed && now-max(s.Since, s.Answered) > p.Timing.Grace/2
 		}
 
 		changing := s.Proposed.Epoch > 0 || s.Drain > 0 || withholds(s, now) || s.Restarted || s.LeaderRestarted || s.Damaged

@@ -17,9 +17,16 @@ func onViews(p Session, e *Event, preferred []int, out []Effect) (Session, []Eff
 		p.Uncovered = 0
 	}
 
+	expected := p.Witnesses
+	p.Witnesses = p.Timing.AloneAfter > 0 && e.Version >= shard.WitnessesSince
+
 	for i := range p.Shares {
 		s := &p.Shares[i]
 		s.PeerPreferred = shard.Since(s.PeerPreferred, preferred[s.Shard] == p.Peer, e.Now)
+
+		if p.Witnesses && !expected && p.Peer == p.Self {
+			out = append(out, Effect{Kind: TellExpected, Shard: s.Shard})
+		}
 
 		v := e.Views[s.Shard]
 		learner := shard.LearnerOf(&e.Topology, s.Shard)
@@ -60,6 +67,11 @@ func onViews(p Session, e *Event, preferred []int, out []Effect) (Session, []Eff
 		s.LeaderRestarted = false
 		s.LeaderLastKnown = false
 		s.Behind = false
+		s.Sealed = false
+
+		// Seals are not stored, so a restarted witness assumes that it had sealed. Its start counts as a promise, and
+		// watchLeader tells the replica once that has ended (rule R46).
+		s.Resealing = inherited && shard.IsWitness(v, p.Self)
 
 		// A learner must not see a view in which it has no role, or it would drop a copy that its leader counts on.
 		if learner != p.Self {
@@ -107,7 +119,7 @@ func nextView(s *Share, leader, backup int, inSync bool) shard.View {
 // serve the shard even if its proposal won. A node with a hung replica loop leaves an in-sync shard for the peer to
 // take over (rule R12).
 func abstains(p *Session, s *Share) bool {
-	return p.Disk == shard.DiskSlow || p.Unhealthy && s.View.InSync
+	return p.Disk == shard.DiskSlow || p.Unhealthy && !shard.Alone(s.View)
 }
 
 // sendProposals sends the open proposals that are due, in one effect. Each is repeated until its outcome is known (rule

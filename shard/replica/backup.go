@@ -24,7 +24,7 @@ func onPositionRequest(r *State, e *Event) Backing {
 	b.Newest = Question{Epoch: e.Epoch, Stream: e.Stream}
 
 	switch {
-	case !r.Known || e.Epoch > r.View.Epoch || e.Epoch == r.View.Epoch && !HasRole(r):
+	case !r.Known || e.Epoch > r.View.Epoch || e.Epoch == r.View.Epoch && !HasRole(r) && !keeps(r):
 		// Defer the request until this replica learns the view of the request's epoch, and its role in it.
 		b.Later = e.Caller
 		b.LaterEpoch = e.Epoch

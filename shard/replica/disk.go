@@ -16,7 +16,7 @@ func onDiskStored(r State, e *Event, out []Effect) (State, []Effect) {
 	}
 	r.Log.Applied = min(max(r.Log.Applied, e.LSN), r.Log.Submitted)
 
-	if r.View.Leader == r.Self || r.Backing.Upstream == nil || r.Log.Wiping != 0 {
+	if r.View.Backup != r.Self || r.Backing.Upstream == nil || r.Log.Wiping != 0 {
 		return r, out
 	}
 
@@ -35,7 +35,7 @@ func onDiskStored(r State, e *Event, out []Effect) (State, []Effect) {
 // sequence writes that cannot be stored.
 func onDiskError(r State, e *Event, out []Effect) (State, []Effect) {
 	r.Log.DiskError = e.Reason
-	if r.View.Leader == r.Self || r.Backing.Upstream == nil || r.Backing.Filling {
+	if r.View.Backup != r.Self || r.Backing.Upstream == nil || r.Backing.Filling {
 		return r, out
 	}
 
@@ -63,14 +63,16 @@ func onCorruption(r State, e *Event, out []Effect) (State, []Effect) {
 
 	r.Copy = CopyInUse
 	r.Damage.Reason = e.Reason
-	r.Backing.Upstream = nil
+	if !keeps(&r) { // a witness first reports the loss of its suffix
+		r.Backing.Upstream = nil
+	}
 
 	return r, out
 }
 
 // dropCorruptCopy deletes a corrupt replica's data, so that the leader can rebuild it. It waits until nothing depends
-// on the data: the replica must be an out-of-sync backup, in a later epoch than the one in which the corruption was
-// found.
+// on the data: the replica must be an out-of-sync backup without a witness, in a later epoch than the one in which the
+// corruption was found.
 func dropCorruptCopy(r State, out []Effect) (State, []Effect) {
 	if !HasRole(&r) {
 		return r, out
@@ -80,7 +82,7 @@ func dropCorruptCopy(r State, out []Effect) (State, []Effect) {
 		r.Damage.Epoch = r.View.Epoch
 		out = append(out, Effect{Kind: Notify, Notice: shard.CopyDamaged, Epoch: r.Damage.Epoch})
 	}
-	if r.View.Leader == r.Self || r.View.InSync || r.View.Epoch <= r.Damage.Epoch {
+	if r.View.Leader == r.Self || !shard.Alone(r.View) || r.View.Epoch <= r.Damage.Epoch {
 		return r, out
 	}
 

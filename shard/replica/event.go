@@ -77,6 +77,23 @@ const (
 
 	LearnerNamed // leader: the node Sender, called Name, is the learner of Epoch
 	FeedProgress // leader: the node has sent Digest.Users users of a snapshot so far
+
+	// Witnesses.
+
+	WitnessLeased // leader: the witness granted a lease for Epoch, which expires at the time Until
+
+	// WitnessAsked gives a witness the leader's entries: see SendToWitness. Partial means that the marker must wait for
+	// more of them.
+	WitnessAsked
+
+	SuffixStored // witness: the PersistSuffix numbered Applied is synced; its Suffix has End LSN and Marker Epoch
+	SealAsked    // witness: its promises for Epoch have ended, and the lease session makes no more
+	SuffixFull   // witness: the node's suffixes take too much space, and this one must end; Epoch is the view's
+	FetchAsked   // witness: the backup, whose log ends at LSN, asks for the suffix of Epoch
+	FetchDue     // backup: the leader of Epoch is silent
+	SuffixCame   // backup: the witness's response, with the fields of SendSuffix and possibly Entries
+
+	WitnessExpected // this node may be named as the witness from now on
 )
 
 // Event is the input of Step. Step never modifies it, but keeps references to it and to its slices. Times are in ns on
@@ -137,6 +154,10 @@ type Event struct {
 	Name     string // ViewLearnt: name of the other replica's node; "" if it is unchanged
 	Learning bool   // ViewLearnt: this node is the learner
 	Cutover  bool   // DrainAsked: the drain is for a cutover, and Until identifies it
+
+	WitnessName string // ViewLearnt
+	Partial     bool
+	Suffix      *shard.Suffix
 }
 
 // EffectKind identifies what the node must do.
@@ -197,6 +218,21 @@ const (
 	// ScanShard opens a scan immediately, and computes the digest of its users after applying Entries to them (see
 	// Overlaid). The node then reports ShardScanned with Epoch and LSN.
 	ScanShard
+
+	// SendToWitness sends the witness Entries, which follow LSN and end at Until. If LastEpoch is set, it is the epoch
+	// of LSN. The witness may trim its suffix up to Applied. If the node splits Entries, all parts but the last are
+	// Partial.
+	SendToWitness
+
+	// PersistSuffix changes the stored suffix in one synced batch. It deletes the entries after LSN, stores Entries and
+	// the description Suffix, and deletes the entries up to Suffix.Base. The node then reports SuffixStored.
+	PersistSuffix
+
+	SendFetch // ask the witness, on Stream, for the suffix of Epoch after LSN
+
+	// SendSuffix sends the backup Suffix and Ages, through Caller. If LSN is at least the suffix's base, the node adds
+	// the stored entries after LSN, up to shard.RepairWindow bytes of them.
+	SendSuffix
 )
 
 // Effect is an action that Step asks of the node. Effects must be carried out in order.
@@ -219,5 +255,8 @@ type Effect struct {
 	Asked     *Event
 	Digest    shard.Digest
 	To        int   // one plus the number of the node that Stream leads to; 0 means the view's other replica
-	Drain     int64 // Notify with LearnerDrained: the Until of the DrainAsked event
+	Drain     int64 // Notify: for LearnerDrained, the Until of the DrainAsked event; else Leading.WitnessLateFrom
+	Until     uint64
+	Suffix    *shard.Suffix
+	Ages      []uint64
 }

@@ -140,7 +140,9 @@ func checkLeader(before, after *State) error {
 	}
 	unacked := submitted > before.Log.Submitted && submitted > acked
 
-	switch {
+	switch w := after.Witness; {
+	case w != nil && submitted > before.Log.Submitted && (!w.Level || submitted > w.Stored):
+		return fmt.Errorf("R43: the leader submitted LSN %d to its disk, but its witness has acked only up to LSN %d", submitted, w.Stored)
 	case unacked && after.View.InSync:
 		return fmt.Errorf("I1: the leader submitted LSN %d to its disk, but its in-sync backup has acked only up to LSN %d", submitted, acked)
 	case unacked && after.Repair.AckRequired && submitted > after.Repair.Barrier:

@@ -65,6 +65,11 @@ func submit(r *State, now int64, out []Effect) (Log, []Effect) {
 	case r.View.InSync:
 		// The backup stores first (invariant I1).
 		until = min(acked, r.Leading.Next)
+	case r.Witness != nil:
+		// The witness stores first (rule R43). Nothing is applied while the backup is being readmitted (rule R48).
+		if r.Witness.Level && !r.Repair.AckRequired && !r.Repair.CatchUp.Holds && now >= r.FreeFrom {
+			until = min(r.Witness.Stored, r.Leading.Next)
+		}
 	case r.Repair.AckRequired:
 		// Entries after the readmission barrier need the backup's ack (rule R7).
 		until = min(max(acked, r.Repair.Barrier), r.Leading.Next)
@@ -115,6 +120,9 @@ func onBackupResponse(r State, e *Event, out []Effect) (State, []Effect) {
 	case PeerStreamError:
 		if e.Broken {
 			return r, append(out, Effect{Kind: BreakStream, Stream: r.Stream.Number})
+		}
+		if r.Witness != nil && !r.Repair.AckRequired { // writes do not depend on the backup
+			break
 		}
 		r.Leading.BackupError = "the backup " + r.Peer + " cannot store writes: " + e.Reason
 
@@ -198,7 +206,7 @@ func watchBackup(r *State, now int64, out []Effect) (Leading, Stream, []Effect) 
 	}
 
 	appliedUnsent := stream.Agreed && stream.AppliedSent < r.Log.Applied
-	repairing := r.Repair.AckRequired || r.Repair.Compared || r.Learner != nil
+	repairing := r.Repair.AckRequired || r.Repair.Compared || r.Learner != nil || r.Witness != nil
 	if !leading.Alarm && (appliedUnsent || awaitsAck || needsPosition || repairing || leading.Draining) {
 		leading.Alarm = true
 		out = append(out, Effect{Kind: SetAlarm})

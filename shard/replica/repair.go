@@ -20,6 +20,7 @@ func compareLogs(r State, e *Event, out []Effect) (State, []Effect) {
 
 	switch {
 	case r.View.InSync && isPrefix && e.LSN >= required:
+		r.Leading.Uncompared = false
 		r.Stream.Agreed = true
 		r.Stream.Sent = e.LSN
 		r.Stream.PeerStored = e.LSN
@@ -41,8 +42,8 @@ func compareLogs(r State, e *Event, out []Effect) (State, []Effect) {
 		r.Repair.Fed = e.LSN
 		r.Stream.PeerStored = e.LSN
 
-	case r.Scrub.Dispute != "":
-		// A snapshot must not overwrite a disputed replica (rule R28).
+	case r.Scrub.Dispute != "" || r.Witness != nil:
+		// A snapshot must not overwrite a disputed replica (rule R28), nor one that a suffix continues (rule R49).
 		r.Repair.Compared = true
 		r.Repair.Blocked = true
 
@@ -92,7 +93,7 @@ func onRepairSent(r State, e *Event, out []Effect) (State, []Effect) {
 
 	if e.Kind == FeedFailed {
 		// A snapshot must not overwrite a disputed replica, unless that replica is empty (rule R28).
-		if r.Scrub.Dispute != "" && r.Repair.First > 1 {
+		if r.Scrub.Dispute != "" && r.Repair.First > 1 || r.Witness != nil {
 			r.Repair.Busy = false
 			r.Repair.Blocked = true
 			return r, out
@@ -167,6 +168,9 @@ func advanceRepair(r State, now int64, out []Effect) (State, []Effect) {
 
 		repair.AckRequired = true
 		repair.Barrier = r.Leading.Next
+		if r.Witness != nil { // the pending writes go to the backup only, so they do not wait for the witness (rule R48)
+			repair.Barrier = r.Log.Submitted
+		}
 		out = append(out, Effect{Kind: Notify, Notice: shard.AckRequired, Epoch: r.View.Epoch})
 	}
 
@@ -180,6 +184,9 @@ func advanceRepair(r State, now int64, out []Effect) (State, []Effect) {
 	}
 
 	caughtUp := r.Stream.Agreed && r.Stream.PeerStored >= repair.Barrier
+	if r.Witness != nil {
+		caughtUp = caughtUp && r.Stream.PeerStored >= r.Leading.Next
+	}
 	if caughtUp && now < r.LeaseUntil && now-repair.AskedAt >= CaughtUpEvery {
 		repair.AskedAt = now
 		out = append(out, Effect{Kind: Notify, Notice: shard.CaughtUp, Epoch: r.View.Epoch})

@@ -86,11 +86,12 @@ func leaveView(r State, e *Event, out []Effect) (State, []Effect) {
 	return r, out
 }
 
-// adjustCopy creates the column family of a replica that has a role, and drops the copy of one that has none. A copy is
-// dropped only while the view shows two other replicas in sync (rule R38), and never while it is disputed (rule R28).
+// adjustCopy creates the column family of a replica that has a role or a suffix, and drops the copy of one that has
+// none. A copy is dropped only while the view shows two other replicas in sync (rule R38), and never while it is
+// disputed (rule R28).
 func adjustCopy(r State, out []Effect) (State, []Effect) {
 	switch {
-	case r.View.Leader == r.Self || r.View.Backup == r.Self:
+	case r.View.Leader == r.Self || r.View.Backup == r.Self || keeps(&r):
 		missing := r.Copy == CopyMissing
 		r.Copy = CopyInUse
 		if !missing {
@@ -104,7 +105,13 @@ func adjustCopy(r State, out []Effect) (State, []Effect) {
 	default:
 		return r, out
 	}
+	out = dropCopy(&r, out)
 
+	return r, out
+}
+
+// dropCopy gives the shard an empty column family.
+func dropCopy(r *State, out []Effect) []Effect {
 	r.Log = Log{DiskError: r.Log.DiskError, Wiping: r.Log.Wiping + 1}
 	r.Backing.Compared = false
 	r.Backing.Filling = false
@@ -116,5 +123,5 @@ func adjustCopy(r State, out []Effect) (State, []Effect) {
 		out = append(out, Effect{Kind: Notify, Notice: shard.CopyRestored, Epoch: r.View.Epoch})
 	}
 
-	return r, out
+	return out
 }

@@ -37,6 +37,10 @@ func NotServing(r *State, now int64) string {
 		return "the new leader is still storing the writes that it received as backup"
 	case !isLeader && !r.Backing.Compared && now < r.LeaseUntil: // a restarted backup may have lost writes (rule R24)
 		return "this node restarted, and the leader " + r.Peer + " has not compared the logs yet"
+	case r.Witness != nil && r.Repair.AckRequired, r.Leading.Uncompared: // rule R48
+		return "the backup " + r.Peer + " is being readmitted"
+	case r.Witness != nil && (!r.Witness.Level || now >= r.Witness.LeaseUntil): // rules R43, R45
+		return "the backup " + r.Peer + " is out of sync, and the witness " + r.Witness.Name + " is not ready"
 	case r.View.InSync || r.Repair.AckRequired: // rule R4
 		if now < r.LeaseUntil {
 			return ""

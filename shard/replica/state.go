@@ -21,6 +21,9 @@ type State struct {
 	Links    []Link   // by node: the data connections; nil unless stream events have a Sender
 	Learner  *Learner // on a leader, the replica that will replace the backup; nil if there is none
 
+	Witness *WitnessStream // on a leader whose view has a witness; otherwise nil
+	Keeping *Keeping       // on a node that is the witness, or has been since it started; otherwise nil
+
 	Known           bool  // a view has been learned since start-up (rule R8); invariant: it stays true
 	Restarted       bool  // this node leads View but restarted in it, so may not serve (rules R8, R9)
 	FreeFrom        int64 // when a leader without a backup may begin to serve (rule R5)
@@ -84,6 +87,9 @@ type Log struct {
 	// is being readmitted, the same holds for the entries after the barrier (rule R7).
 	Submitted uint64
 
+	// Shared is the highest LSN that is known to be on the other replica too, or on the view's witness (rule R44).
+	Shared uint64
+
 	DiskError string // why this node's disk fails writes; "" while it is healthy
 	Wiping    int    // number of unfinished wipes (deletions of the replica's data); invariant: not negative
 
@@ -141,18 +147,20 @@ type Leading struct {
 	// order (I2, I5). Its length is at most MaxPending (I6).
 	Pending []Pending
 
-	Newest      []shard.Entry // the latest entries in LSN order: those of Pending, and possibly earlier ones
-	Draining    bool          // the leadership is being handed over, so new requests are rejected
-	BackupError string        // why the backup cannot store writes; "" if it can
-	Feeding     bool          // repair data is in flight, so other shards' repairs must wait
-	StoredFor   int64         // ns that the backup's ack may take before it counts as overdue
-	StallFor    int64         // ns without progress after which a learner that is connected counts as failed
-	NearEnd     uint64        // max writes that the backup may be missing when the readmission barrier is set
-	MaxInFlight int           // unacked bytes of names and emails at which the leader stops sending
-	LateFrom    int64         // when the wait for an ack began, moved later by process pauses; 0 if none is due
-	LookedAt    int64         // time of the previous step; a long gap reveals that this process was paused
-	Alarm       bool          // a Ticked event was requested with SetAlarm and has not arrived yet
-	SyncedAt    int64         // when the latest view with an in-sync backup was learned
+	Newest          []shard.Entry // the latest entries in LSN order: those of Pending, and possibly earlier ones
+	Draining        bool          // the leadership is being handed over, so new requests are rejected
+	BackupError     string        // why the backup cannot store writes; "" if it can
+	Feeding         bool          // repair data is in flight, so other shards' repairs must wait
+	StoredFor       int64         // ns that the backup's ack may take before it counts as overdue
+	StallFor        int64         // ns without progress after which a learner that is connected counts as failed
+	NearEnd         uint64        // max writes that the backup may be missing when the readmission barrier is set
+	MaxInFlight     int           // unacked bytes of names and emails at which the leader stops sending
+	LateFrom        int64         // when the wait for an ack began, moved later by process pauses; 0 if none is due
+	LookedAt        int64         // time of the previous step; a long gap reveals that this process was paused
+	Alarm           bool          // a Ticked event was requested with SetAlarm and has not arrived yet
+	Uncompared      bool          // the backup was readmitted from a witness, and its log not compared yet (rule R48)
+	WitnessLateFrom int64         // when the witness began to owe an ack or a lease; 0 while it owes none
+	SyncedAt        int64         // when the latest view with an in-sync backup was learned
 
 	// If the backup is dropped repeatedly, the leader delays its readmission, for longer each time, so that a flapping
 	// backup does not keep stalling the shard (rule R17).
@@ -184,7 +192,7 @@ type Repair struct {
 	Snapshot bool   // a snapshot is being sent
 	First    uint64 // the LSN after the end of the backup's log when the repair started
 	Since    int64  // when the repair started
-	Blocked  bool   // the repair is on hold: it needs a snapshot, but the replicas are disputed (rule R28)
+	Blocked  bool   // the repair is on hold: it needs a snapshot, which a dispute or a witness forbids (rules R28, R49)
 	CatchUp  CatchUp
 }
 
@@ -202,6 +210,7 @@ type Backing struct {
 	Asked         shard.Caller // a stream whose position request awaits a response; nil if there is none
 	Later         shard.Caller // a stream whose position request is deferred until LaterEpoch; nil if there is none
 	LaterEpoch    uint64
+	Fetch         Fetching
 
 	// Filling means that a snapshot is being received.
 	//
@@ -254,19 +263,26 @@ type Config struct {
 	Name      string           // name of this node
 	Scrub     Scrub            // Scrub.Dispute and Scrub.Compared as the previous process saved them
 	Copy      Copy
+	Suffix    shard.Suffix // what the node has stored as a witness
 }
 
 // New returns the state of a replica at start-up. The replica knows no view yet. The request ids in c.Window have no
 // expiry time until Step sets one.
 func New(c Config, _ int64) State {
+	var keeping *Keeping
+	if c.Suffix.Named > 0 {
+		keeping = &Keeping{Named: c.Suffix.Named, Suffix: c.Suffix}
+	}
+
 	return State{
-		Shard: c.Shard,
-		Self:  c.Self,
-		Name:  c.Name,
-		Peer:  c.Peer,
-		Scrub: c.Scrub,
-		Copy:  c.Copy,
-		Cache: Cache{Size: c.CacheSize},
+		Shard:   c.Shard,
+		Self:    c.Self,
+		Name:    c.Name,
+		Peer:    c.Peer,
+		Scrub:   c.Scrub,
+		Copy:    c.Copy,
+		Keeping: keeping,
+		Cache:   Cache{Size: c.CacheSize},
 		Log: Log{
 			Applied:   c.LSN,
 			Submitted: c.LSN,

@@ -23,12 +23,24 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 	if e.Sender > 0 && (kind == StreamUp || kind == StreamDown) {
 		r.Links = recordLink(r.Links, e)
 	}
+
+	// Only the events of the stream to the other replica are for the handlers of the second switch.
+	var added []shard.Entry // the entries that this event adds to the log
 	if e.Sender > 0 && kind != LearnerNamed && (!r.Known || e.Sender-1 != shard.PeerIn(r.View, r.Self)) {
-		out = onLearnerEvent(&r, e, out)
-		kind = 0 // the event is not for any handler below
+		kind = 0
+		switch {
+		case !shard.IsWitness(r.View, e.Sender-1):
+			out = onLearnerEvent(&r, e, out)
+		case r.Witness != nil:
+			out = onWitnessEvent(&r, e, out)
+			if e.Kind == PeerPosition {
+				fillWitnessFrame(&r, out)
+			}
+		default:
+			added, out = receiveSuffix(&r, e, out)
+		}
 	}
 
-	var added []shard.Entry // the entries that this event adds to the log
 	switch kind {
 	case WriteAsked:
 		r, added, out = onWrite(r, e, reason, out)
@@ -48,11 +60,19 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		}
 		r, out = leaveView(r, e, out)
 		r, out = applyView(r, e, out)
+		r.Witness = witnessOf(&r, e)
+		out = adjustSuffix(&r, out)
 		r, out = adjustCopy(r, out)
 		r.Log.Window = forgetAfter(r.Log.Window, max(r.Log.Submitted, r.Leading.Next))
 	case LearnerNamed:
 		r.Learner = onLearnerNamed(&r, e)
-	case LeaseCame, DrainAsked, DrainOff:
+	case WitnessExpected:
+		out = prepareSuffix(&r, out)
+	case WitnessAsked:
+		out = extendSuffix(&r, e, out)
+	case SuffixStored, SealAsked, SuffixFull, FetchAsked:
+		out = onSuffixEvent(&r, e, out)
+	case WitnessLeased, LeaseCame, DrainAsked, DrainOff:
 		r = onLeaseEvent(r, e)
 	case NodeStopping:
 		r.Stopping = true
@@ -103,6 +123,9 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		}
 
 		r.Stream, out = sendEntries(&r, out)
+		if r.Witness != nil {
+			out = feedWitness(&r, e.Now, out)
+		}
 		r.Log, out = submit(&r, e.Now, out)
 
 		if r.Learner != nil {
@@ -112,6 +135,7 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 			}
 		}
 	}
+	r.Log.Shared = noteShared(&r)
 	r.Leading.Feeding, out = releaseRepairTurn(&r, out)
 
 	// Send the responses that are ready. First check again whether the replica is serving, because the event may have
@@ -128,7 +152,16 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		r, out = adjustCopy(r, out)
 		r, out = dropCorruptCopy(r, out)
 	}
-	if r.Backing.Asked != nil {
+
+	switch {
+	case r.Witness != nil:
+		r.Leading, out = watchWitness(&r, e.Now, out)
+	case keeps(&r):
+		out = serveSuffix(&r, e.Now, out)
+	case shard.Witnessed(r.View) && r.View.Backup == r.Self:
+		r.Backing.Fetch, out = advanceFetch(&r, e, out)
+	}
+	if r.Backing.Asked != nil && !keeps(&r) {
 		r, out = reportPosition(r, out)
 	}
 

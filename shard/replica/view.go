@@ -25,13 +25,20 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 	// The state of the stream is kept only if the view change readmits the backup. After any other change, the two
 	// replicas' logs must be compared again.
 	readmitted := r.Known && wasLeader == isLeader && !r.View.InSync && v.InSync && r.View.Backup == v.Backup &&
-		!r.Learning
+		!r.Learning && !shard.Witnessed(r.View)
 	if !readmitted {
 		r.Stream = Stream{Number: r.Stream.Number, AskedIn: r.Stream.AskedIn, Sent: r.Stream.Sent}
 		r.Backing.LeaderApplied = 0
 		r.Backing.Upstream = nil
 		r.Backing.Asked = nil
 	}
+
+	// The backup may have fetched an abandoned write from the witness since it caught up (rule R48).
+	r.Leading.Uncompared = isLeader && v.InSync && (shard.Witnessed(r.View) || r.Leading.Uncompared)
+	if v.Witness != r.View.Witness || !isLeader {
+		r.Leading.WitnessLateFrom = 0
+	}
+	r.Backing.Fetch = Fetching{}
 
 	r.View = v
 	r.Known = true
@@ -76,10 +83,10 @@ func applyView(r State, e *Event, out []Effect) (State, []Effect) {
 
 	// If the leader asked where this log ends before this replica knew the leader's epoch, respond now. A replica
 	// without a role keeps the question, because it may yet be named the learner of this epoch.
-	if r.Backing.LaterEpoch == v.Epoch && v.Backup == r.Self {
+	if r.Backing.LaterEpoch == v.Epoch && (v.Backup == r.Self || keeps(&r)) {
 		r.Backing.Asked = r.Backing.Later
 	}
-	if r.Backing.LaterEpoch < v.Epoch || r.Backing.LaterEpoch == v.Epoch && HasRole(&r) {
+	if r.Backing.LaterEpoch < v.Epoch || r.Backing.LaterEpoch == v.Epoch && (HasRole(&r) || keeps(&r)) {
 		r.Backing.Later = nil
 		r.Backing.LaterEpoch = 0
 	}
@@ -112,6 +119,8 @@ func onLeaseEvent(r State, e *Event) State {
 	}
 
 	switch {
+	case e.Kind == WitnessLeased:
+		r.Witness.LeaseUntil = max(r.Witness.LeaseUntil, e.Until)
 	case e.Kind == LeaseCame:
 		r.LeaseUntil = max(r.LeaseUntil, e.Until)
 	case e.Kind == DrainAsked && !r.View.InSync:

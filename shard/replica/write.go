@@ -194,7 +194,7 @@ func pendingText(r *State) (bytes int) {
 
 // nodesNeeded returns how many nodes must store a write that enters the log now.
 func nodesNeeded(r *State) int {
-	if r.View.Leader == r.Self && !r.View.InSync && !r.Repair.AckRequired {
+	if r.View.Leader == r.Self && shard.Alone(r.View) && !r.Repair.AckRequired {
 		return 1
 	}
 

@@ -365,7 +365,7 @@ func (w *simWorld) reply(n *simNode, t *simAttempt, reply shard.Reply) {
 				w.slowest = max(w.slowest, op.respondedAt-op.invoked)
 			}
 			for _, m := range w.nodes {
-				op.ceil = max(op.ceil, m.disk.shards[op.shard].last)
+				op.ceil = max(op.ceil, m.disk.shards[op.shard].last, m.disk.shards[op.shard].suffix.End)
 			}
 			if op.kind <= opGet && reply.Result <= shard.Deleted {
 				w.acked[op.shard] = max(w.acked[op.shard], reply.Record.LSN)

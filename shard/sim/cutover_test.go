@@ -122,7 +122,7 @@ func (w *simWorld) checkDrop(n *simNode, r *replica.State) {
 	m := w.moveIn(r.Shard, r.View.Epoch)
 
 	switch {
-	case replica.HasRole(r):
+	case replica.HasRole(r) || w.plan.aloneAfter > 0 && n.disk.shards[r.Shard].last == 0:
 	case !r.View.InSync:
 		w.fail("R38: node %d dropped its copy of shard %d in the view %+v", n.number, r.Shard, r.View)
 	case m != nil && m.learner == n.number && m.compared:

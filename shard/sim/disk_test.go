@@ -46,6 +46,8 @@ type simShard struct {
 	purged  int           // number of purged entries at the start of wal
 	corrupt bool          // reads fail their checksum
 	copied  uint32        // how many times this replica was dropped together with its files
+	suffix  shard.Suffix
+	kept    []shard.Entry // the entries of suffix; immutable
 	family  bool          // it has a column family; tracked only in runs with operations
 }
 
@@ -54,7 +56,7 @@ func (s *simShard) copyAtStart() replica.Copy {
 	switch {
 	case !s.family:
 		return replica.CopyMissing
-	case s.last == 0:
+	case s.last == 0 && s.suffix.Named == 0:
 		return replica.CopyEmpty
 	}
 	return replica.CopyInUse
@@ -173,7 +175,7 @@ func (d *simDisk) apply(w *simWorld, n *simNode, p *simPart) {
 	s.take(&p.effect)
 	if p.effect.Kind == replica.Persist {
 		w.queueForRocksDB(n, p.shard, p.effect.Entries)
-	} else {
+	} else if p.effect.Kind != replica.PersistSuffix {
 		n.tables[p.shard] = tablesOf(s)
 	}
 }
@@ -256,6 +258,9 @@ func (w *simWorld) stored(n *simNode, group []simPart) {
 			w.step(n, &replica.Event{Kind: replica.DiskWiped, Shard: p.shard})
 		case p.effect.Kind == replica.PersistRecords, p.effect.Kind == replica.PersistWindow:
 			w.step(n, &replica.Event{Kind: replica.DiskStored, Shard: p.shard})
+		case p.effect.Kind == replica.PersistSuffix:
+			w.step(n, &replica.Event{Kind: replica.SuffixStored, Shard: p.shard, Applied: p.effect.Applied,
+				LSN: p.effect.Suffix.End, Epoch: p.effect.Suffix.Marker})
 		case p.effect.Kind == replica.PersistHistory:
 			w.step(n, &replica.Event{Kind: replica.DiskStored, Shard: p.shard, LSN: p.effect.LSN,
 				Written: p.effect.LSN})

@@ -300,6 +300,8 @@ func (w *simWorld) inject(f fault, number, other int, when string) {
 		w.lose(n)
 	case unheardBackup:
 		w.dropUnheardBackup(n)
+	case stallThenDeath, lostLeaderDisk, witnessCrash, witnessedCrash, witnessFull, witnessWiped:
+		w.injectWitnessFault(f, n, lasts)
 	case killAll:
 		for _, m := range w.nodes {
 			w.kill(m, w.delay(lasts))

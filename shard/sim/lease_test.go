@@ -8,6 +8,7 @@ import (
 // drawTiming returns the lease times for a process: the defaults or, if the plan has unequal times, random valid ones.
 func (w *simWorld) drawTiming(n *simNode) lease.Timing {
 	t := lease.DefaultTiming()
+	t.AloneAfter = w.plan.aloneAfter
 	if w.plan.resizes { // moves wait for handovers
 		t.SteadyFor = 250 * ms
 	}

@@ -110,6 +110,9 @@ func (s *simShard) take(fx *replica.Effect) {
 	switch fx.Kind {
 	case replica.Wipe, replica.Drop:
 		s.wipe()
+		s.suffix, s.kept = shard.Suffix{}, nil
+	case replica.PersistSuffix:
+		s.takeSuffix(fx)
 	case replica.PersistRecords:
 		for _, r := range fx.Records {
 			s.records[r.ID] = r
@@ -207,12 +210,13 @@ func (w *simWorld) recover(n *simNode) {
 				continue
 			}
 			same := found.last == before.last && reflect.DeepEqual(found.records, before.records) &&
-				reflect.DeepEqual(found.history, before.history)
+				reflect.DeepEqual(found.history, before.history) && reflect.DeepEqual(found.suffix, before.suffix)
 			if !same && !slices.Contains(verdict.Missing, s) && verdict.End == shard.DamagedEnd {
 				w.fail("node %d: shard %d lost writes to WAL corruption, but recovery did not report it: got LSN %d, want %d", n.number,
 					s, found.last, before.last)
 			}
 			before.records, before.last, before.history, before.filled = found.records, found.last, found.history, found.filled
+			before.suffix, before.kept = found.suffix, found.kept
 		}
 		d.entries = entries
 		for _, s := range verdict.Missing {

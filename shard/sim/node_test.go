@@ -150,7 +150,8 @@ func (w *simWorld) boot(number int) {
 		n.tables[s] = tablesOf(d)
 		r := replica.New(replica.Config{Shard: s, Self: number, Name: fmt.Sprint("db-", number),
 			Peer: fmt.Sprint("db-", peer), LSN: d.last,
-			History: append([]shard.Position(nil), d.history...), CacheSize: s % 3, Window: d.window()}, w.clock(n))
+			History: append([]shard.Position(nil), d.history...), CacheSize: s % 3, Window: d.window(),
+			Suffix: d.suffix}, w.clock(n))
 		if !w.plan.single {
 			r.Leading.BackoffLeast, r.Leading.NearEnd = w.delay(40*ms), w.plan.near
 		}
@@ -295,6 +296,15 @@ func (w *simWorld) learnState(n *simNode, b views.State) {
 			w.epochs[[2]uint64{uint64(s), v.Epoch}] = v
 			w.tracef("shard %d: view %+v", s, v)
 			w.checkNewView(s, v)
+			if v.Witness.Named == v.Epoch {
+				w.counters["witness: one is named"]++
+				w.atTrigger(witnessNamed, v.Leader, v.Witness.Node)
+			} else if old := w.epochs[[2]uint64{uint64(s), v.Epoch - 1}]; shard.Witnessed(old) {
+				w.counters["witness: "+nextViewName(old, v)]++
+			}
+			if w.plan.aloneAfter > 0 && w.plan.single && shard.Alone(v) {
+				w.counters["witness: one copy after the single fault: "+string(w.plan.faults[0])]++
+			}
 		}
 	}
 	if n.storesAtStart = n.stores; w.plan.resizes {
@@ -385,6 +395,16 @@ func (w *simWorld) stepSessionOn(n *simNode, peer int, from *simStream, e *lease
 		case lease.TellLease:
 			w.sendToReplica(n, peer, &replica.Event{Kind: replica.LeaseCame, Shard: fx.Shard, Epoch: fx.Epoch,
 				Until: fx.Until})
+		case lease.TellWitnessLease:
+			w.sendToReplica(n, peer, &replica.Event{Kind: replica.WitnessLeased, Shard: fx.Shard, Epoch: fx.Epoch,
+				Until: fx.Until})
+		case lease.TellSeal:
+			w.atTrigger(suffixSealed, n.number, peer)
+			w.sendToReplica(n, peer, &replica.Event{Kind: replica.SealAsked, Shard: fx.Shard, Epoch: fx.Epoch})
+		case lease.TellExpected:
+			w.sendToReplica(n, peer, &replica.Event{Kind: replica.WitnessExpected, Shard: fx.Shard})
+		case lease.TellFetch:
+			w.sendToReplica(n, peer, &replica.Event{Kind: replica.FetchDue, Shard: fx.Shard, Epoch: fx.Epoch})
 		case lease.TellDrain:
 			kind := replica.DrainAsked
 			if fx.Until == 0 {

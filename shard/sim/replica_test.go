@@ -86,6 +86,9 @@ func (w *simWorld) step(n *simNode, e *replica.Event) {
 	if w.plan.resizes {
 		w.checkReplicaStep(n, &before, r, out)
 	}
+	if w.plan.aloneAfter > 0 {
+		w.checkWitnessStep(n, &before, r, out)
+	}
 	for k := range out {
 		w.act(n, e.Shard, &out[k])
 	}
@@ -106,6 +109,8 @@ func (w *simWorld) act(n *simNode, s int, fx *replica.Effect) {
 	case replica.Persist, replica.Wipe, replica.Drop, replica.PersistRecords, replica.PersistWindow,
 		replica.PersistHistory:
 		w.persist(n, s, fx)
+	case replica.SendToWitness, replica.PersistSuffix, replica.SendFetch, replica.SendSuffix:
+		w.actForWitness(n, s, peer, fx)
 	case replica.ReadUser:
 		w.readUser(n, fx)
 	case replica.TryReading:

@@ -121,13 +121,11 @@ func (w *simWorld) operate() {
 	}
 
 	dead := slices.IndexFunc(w.nodes, func(n *simNode) bool { return n.dead })
-	leaver := shard.SlotWith(t.Slots, shard.SlotLeaving)
-	irrevocable := t.Operation.Cancelled || leaver != shard.NoNode && memberOf(state, leaver) == 0
 	switch {
 	case t.Operation.Kind == shard.NoOperation && (!w.loadEnded || dead >= 0):
 		w.propose(shard.Plan(t, w.drawIntent(&t, dead)))
 	case dead >= 0 && t.Slots[dead].Status == shard.SlotLeaving:
-	case dead >= 0 && (t.Slots[dead].Status == shard.SlotActive || irrevocable):
+	case dead >= 0 && (t.Slots[dead].Status == shard.SlotActive || t.Operation.Cancelled):
 		w.counters["resize: a lost node gets a new machine during an operation"]++
 		n := w.nodes[dead]
 		w.wipe(n, 0)
@@ -227,7 +225,7 @@ func (w *simWorld) learnTopology(n *simNode, b views.State) {
 		lease.Assign(n.sessions, n.number, b.Views, &b.Topology, w.clock(n))
 		for peer := range w.nodes {
 			w.stepSession(n, peer, &lease.Event{Kind: lease.ViewsLearnt, Views: b.Views, Topology: b.Topology,
-				Store: memberOf(&b, peer)})
+				Store: memberOf(&b, peer), Version: b.Version})
 		}
 	})
 }

@@ -25,6 +25,7 @@ var (
 	simSingle   = flag.Bool("sim.single", false, "run only seeds that inject a single fault")
 	simMany     = flag.Bool("sim.many", false, "run only seeds that inject many faults")
 	simResize   = flag.Bool("sim.resize", false, "run the seeds in which nodes are added, drained and replaced")
+	simWitness  = flag.Bool("sim.witness", false, "run the seeds in which leaders name witnesses")
 	simVariants = flag.Bool("sim.variants", false, "run the variants of the first seed: the same plan with different random draws")
 	simFault    = flag.String("sim.fault", "", "run only single-fault seeds that inject the fault with this name")
 	simSeconds  = flag.Float64("sim.seconds", 0, "stop starting runs in TestSimMany after this many seconds; 0 for no limit")
@@ -135,9 +136,11 @@ func TestSim(t *testing.T) {
 	began = time.Now()
 	report = runSeeds(from, 1000, 1, fresh, 1)
 	report.log(t, time.Since(began), false)
-	began = time.Now()
-	report = runSeeds(from|resizeSeeds, 1000, 1, fresh/2, 1)
-	report.log(t, time.Since(began), false)
+	for _, first := range []uint64{resizeSeeds, witnessSeeds} {
+		began = time.Now()
+		report = runSeeds(first+from%(witnessSeeds-resizeSeeds), 1000, 1, fresh/2, 1)
+		report.log(t, time.Since(began), false)
+	}
 }
 
 // TestSimMany is the test that "make sim" runs. Without flags it runs only a few seeds.
@@ -145,6 +148,9 @@ func TestSimMany(t *testing.T) {
 	from, stride := *simFrom, uint64(1)
 	if *simResize {
 		from |= resizeSeeds
+	}
+	if *simWitness {
+		from |= witnessSeeds
 	}
 	switch {
 	case *simVariants:

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"tandem/shard"
 	"tandem/shard/replica"
 )
 
@@ -11,11 +12,12 @@ import (
 var (
 	eventNames = strings.Fields("- WriteAsked GetAsked CountAsked PageAsked DiskStored TablesWritten DiskWiped DiskRefuses DataDamaged ViewLearnt LeaseCame DrainAsked DrainOff NodeStopping StreamUp StreamDown " +
 		"PeerPosition PeerStored PeerStreamError PeerStoredPiece FeedDone FeedFailed PositionAsked EntriesCame LeaderTold SnapshotBegun SnapshotCame SnapshotEnded Ticked ReadFailed ReadDue ReadsWell " +
-		"AgesCame SnapshotSummed ScrubDue ScrubCame ShardScanned LearnerNamed FeedProgress")
+		"AgesCame SnapshotSummed ScrubDue ScrubCame ShardScanned LearnerNamed FeedProgress " +
+		"WitnessLeased WitnessAsked SuffixStored SealAsked SuffixFull FetchAsked FetchDue SuffixCame WitnessExpected")
 	effectNames = strings.Fields("- Answer Persist Wipe Drop PersistRecords PersistWindow PersistHistory SendAsk SendAppend SendApplied SendStored SendStoredPiece SendPosition SendStreamError Feed FeedSnapshot FeedNext FeedOver BreakStream " +
-		"SetAlarm Notify Relay TakeBackRelayed ReadUser TryReading SendScrub ScanShard")
+		"SetAlarm Notify Relay TakeBackRelayed ReadUser TryReading SendScrub ScanShard SendToWitness PersistSuffix SendFetch SendSuffix")
 	noticeNames = strings.Fields("- BackupTimedOut BackupLacks AckRequired CaughtUp Drained LogsCompared CopyDamaged CopyRestored ReadsFail ReadsWork BackupLate BackupCutOff " +
-		"LearnerReady LearnerDrained LearnerFailed")
+		"LearnerReady LearnerDrained LearnerFailed WitnessLate WitnessSilent WitnessFailed SnapshotNeeded SuffixJoined")
 )
 
 // formatStep formats a trace line: the event, the replica's state, and the effects.
@@ -37,6 +39,8 @@ func formatStep(r *replica.State, e *replica.Event, out []replica.Effect) string
 		role = "leader"
 	case r.Learning:
 		role = "learner"
+	case shard.IsWitness(r.View, r.Self):
+		role = "witness"
 	case r.Known && !replica.HasRole(r):
 		role = "no role"
 	}

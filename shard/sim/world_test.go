@@ -83,6 +83,8 @@ type plan struct {
 	outage          int64     // how long all nodes but one are paused
 	slots           int       // number of machines, which exceeds layout.Nodes if nodes can be added
 	resizes         bool      // an operator adds, drains and replaces nodes
+	aloneAfter      int64     // lease.Timing.AloneAfter
+	steady          bool      // the operator does nothing, although resizes is set
 	cancels         int       // roughly the percentage of operations that are cancelled
 	lateStates      int64     // maximum delay of a state on its way to a lease loop, or of a proposal from it
 }
@@ -252,7 +254,7 @@ func planOf(seed uint64, rng, times *rand.Rand) plan {
 	if p.unequal && times.IntN(2) == 0 { // other faults would mostly mask the effect of unequal lease times
 		p.faults, p.triggers = nil, nil
 	}
-	return planResize(seed, planBusy(seed, planStorage(seed, p)))
+	return planWitness(seed, planResize(seed, planBusy(seed, planStorage(seed, p))))
 }
 
 // variantStride separates the variants of a seed: runs with the same plan but different random draws.
@@ -325,7 +327,7 @@ func (w *simWorld) run() *simWorld {
 		w.longOutage()
 	}
 	end := w.now + w.plan.length
-	if w.plan.resizes {
+	if w.plan.resizes && !w.plan.steady {
 		w.after(100*ms, w.operate)
 	}
 	switch {

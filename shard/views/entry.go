@@ -41,6 +41,9 @@ const (
 
 	// EntryLearner begins a move: shard, expected epoch, and the node that gets a replica.
 	EntryLearner
+
+	// EntryWitness is like EntryViews, with witnessFields numbers for each proposal.
+	EntryWitness
 )
 
 // EntryRule defines a kind of entry.
@@ -62,6 +65,7 @@ var EntryRules = map[uint64]EntryRule{
 
 	EntryTopology: {Since: shard.ResizesSince, Apply: applyTopology},
 	EntryLearner:  {Since: shard.ResizesSince, Apply: applyLearner},
+	EntryWitness:  {Since: shard.WitnessesSince, Apply: applyWitness},
 }
 
 func applyViews(state State, numbers []uint64) (State, error) {
@@ -143,6 +147,9 @@ func raiseVersion(c Service, now int64) Service {
 		c.upgradableSince = 0
 	case c.upgradableSince == 0:
 		c.upgradableSince = max(now, 1)
+		if c.Timing.RaiseNew && !slices.ContainsFunc(c.State.Starts, func(s Start) bool { return s.Number > 1 }) {
+			c.upgradableSince -= c.Timing.RaiseAfter
+		}
 	case now-c.upgradableSince >= c.Timing.RaiseAfter:
 		c.upgradableSince = now - c.Timing.RaiseAfter + confChangeEvery // repeat the proposal after confChangeEvery
 		_ = c.Raft.Propose(packNumbers(entryNumbers(EntryVersion, next)))

@@ -50,6 +50,8 @@ func checkShape(state *State, l shard.Layout) error {
 			return fmt.Errorf("shard %d has view %+v, but needs two nodes that have members", s, v)
 		case learner != shard.NoNode && (!v.InSync || shard.HasRole(v, learner) || state.Members[learner] == 0):
 			return fmt.Errorf("R39: shard %d has view %+v and learner %d, but a learner must be a third member, and the backup in sync", s, v, learner)
+		case shard.Witnessed(v) && (v.InSync || shard.HasRole(v, v.Witness.Node) || state.Members[v.Witness.Node] == 0):
+			return fmt.Errorf("R42: shard %d has view %+v, but a witness must be a third member, and the backup out of sync", s, v)
 		case !inPair && t.Revision == 0:
 			return fmt.Errorf("shard %d has view %+v, but its leader and backup must be nodes %d and %d", s, v, first, second)
 		}
@@ -112,7 +114,8 @@ func checkStateChange(old, state *State) error {
 		}
 
 		leaderReplaced := state.Members[was.Leader] != old.Members[was.Leader]
-		if v.Epoch == was.Epoch+1 && v.Leader != was.Leader && !was.InSync && !leaderReplaced {
+		if v.Epoch == was.Epoch+1 && v.Leader != was.Leader && !was.InSync && !leaderReplaced &&
+			(!shard.Witnessed(v) || v.Witness != was.Witness) {
 			return fmt.Errorf("R6: shard %d: the out-of-sync backup became leader in epoch %d", s, v.Epoch)
 		}
 	}

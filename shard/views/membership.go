@@ -53,18 +53,24 @@ func onJoin(c Service, e *Event, out []Effect) (Service, []Effect) {
 		return c, out
 	}
 
-	rejection := ""
+	verb, rejection := "may not join", ""
 	if slices.Contains(c.State.Replaced, e.Member) {
 		rejection = shard.StoreReplaced + " of this one; its data directory can no longer be used"
 	} else if s := lastLedAlone(c.State.Views, node); s >= 0 && !mayInherit(e.Member, c.State.Members[node]) {
 		rejection = fmt.Sprintf("the node's previous store led shard %d without a backup, so no other store has all "+
 			"its writes; on that node, %s", s, shard.AskOperator)
+		if shard.Witnessed(c.State.Views[s]) {
+			verb = "must wait"
+			rejection = fmt.Sprintf("the node's previous store led shard %d, which its backup must first take over with "+
+				"the witness's writes (rule R49); if the backup reports that it cannot, then on that node, %s", s,
+				shard.AskOperator)
+		}
 	}
 	if rejection != "" {
 		if c.rejectedJoiner != e.Member {
 			c.rejectedJoiner = e.Member
 			out = append(out, Effect{Kind: Note,
-				Text: fmt.Sprintf("store %x of node %d may not join: %s", shard.StoreOf(e.Member), node, rejection)})
+				Text: fmt.Sprintf("store %x of node %d %s: %s", shard.StoreOf(e.Member), node, verb, rejection)})
 		}
 		return c, out
 	}
@@ -194,7 +200,7 @@ func validConfChange(c Service, entry *raftpb.Entry) *raftpb.ConfChangeV2 {
 		// The operation may have been cancelled since the removal of a drained node was proposed.
 		t := &c.State.Topology
 		inUse := slices.Contains(t.Learners, node) ||
-			slices.ContainsFunc(c.State.Views, func(v shard.View) bool { return shard.HasRole(v, node) })
+			slices.ContainsFunc(c.State.Views, func(v shard.View) bool { return shard.HasRole(v, node) || shard.IsWitness(v, node) })
 		drained := c.State.Members[node] == id && shard.SlotAt(t.Slots, node).Status == shard.SlotLeaving && !inUse
 		valid = slices.Contains(c.Conf.Learners, id) || drained
 
@@ -264,7 +270,7 @@ func replaceMember(state State, member uint64) (State, string) {
 		if v.Leader == node && (v.InSync || !sameStore) {
 			v.Leader, v.Backup = v.Backup, v.Leader
 		}
-		if v.Leader == node || v.Backup == node {
+		if v.Leader == node || v.Backup == node || shard.IsWitness(v, node) { // this ends any naming (rule R49)
 			state.Views[s] = shard.View{Epoch: v.Epoch + 1, Leader: v.Leader, Backup: v.Backup}
 		}
 		if shard.LearnerOf(&state.Topology, s) == node { // what the learner has stored is gone (rule R34)

@@ -129,7 +129,12 @@ func validEntries(m *raftpb.Message) bool {
 // proposalMessage returns the Raft message for a ProposalAsked event.
 func proposalMessage(self uint64, e *Event) *raftpb.Message {
 	data := e.Entry
-	if len(data) == 0 {
+	switch {
+	case len(data) > 0:
+	case slices.ContainsFunc(e.Proposals, func(p shard.Proposal) bool { return shard.Witnessed(p.View) }):
+		numbers := witnessNumbers(e.Proposals)
+		data = packNumbers(entryNumbers(EntryWitness, numbers...))
+	default:
 		numbers := proposalNumbers(e.Proposals)
 		data = packNumbers(entryNumbers(EntryViews, numbers...))
 	}

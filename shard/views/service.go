@@ -20,6 +20,9 @@ type Timing struct {
 	// it. Until then any node may be downgraded.
 	RaiseAfter int64
 
+	// RaiseNew skips that wait in a new cluster, in which no member has restarted, so none has run an earlier release.
+	RaiseNew bool
+
 	// Gone is the time without contact with a leaving node after which its out-of-sync replicas are replaced instead of
 	// awaited (rule R37).
 	Gone int64

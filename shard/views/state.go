@@ -25,7 +25,8 @@ type State struct {
 	// Views holds the view of each shard.
 	//
 	// Invariant: a view's leader and backup are two nodes that have members. A view changes only to a later epoch. From
-	// one epoch to the next, a backup that is out of sync becomes leader only if the leader's store is replaced
+	// one epoch to the next, a backup that is out of sync becomes leader only with the same witness, or if the
+	// leader's store is replaced
 	// (rules R6, R13).
 	Views []shard.View
 
@@ -58,11 +59,12 @@ var ErrState = errors.New("invalid cluster state record")
 const (
 	stateFormat   = 2
 	resizedFormat = 3 // the same, followed by the topology; used once that is not zero
+	witnessFormat = 4 // the same, with each shard's witness before any topology; used while some view has one
 )
 
 // Decide returns the views after some proposals, without modifying the views passed in. Each proposal succeeds or fails
 // by itself (rule R6). To succeed, a proposal must be based on the shard's current epoch and keep the same two nodes,
-// and it must not make an out-of-sync backup the leader.
+// and it must not make an out-of-sync backup the leader, unless the view keeps its witness (rule R47).
 func Decide(views []shard.View, proposals []shard.Proposal) []shard.View {
 	views = slices.Clone(views)
 
@@ -73,8 +75,9 @@ func Decide(views []shard.View, proposals []shard.Proposal) []shard.View {
 
 		old := views[p.Shard]
 		same := p.View.Leader == old.Leader && p.View.Backup == old.Backup
-		swapped := p.View.Leader == old.Backup && p.View.Backup == old.Leader && old.InSync
-		if old.Epoch == p.Epoch && p.View.Epoch == p.Epoch+1 && (same || swapped) {
+		swapped := p.View.Leader == old.Backup && p.View.Backup == old.Leader &&
+			(old.InSync || shard.Witnessed(p.View))
+		if old.Epoch == p.Epoch && p.View.Epoch == p.Epoch+1 && (same || swapped) && mayWitness(old, p.View) {
 			views[p.Shard] = p.View
 		}
 	}
@@ -167,8 +170,15 @@ func stateNumbers(state State) []uint64 {
 		numbers = appendView(numbers, v)
 	}
 
+	if slices.ContainsFunc(state.Views, shard.Witnessed) {
+		numbers[0] = witnessFormat
+		for _, v := range state.Views {
+			numbers = append(numbers, uint64(v.Witness.Node), v.Witness.Named)
+		}
+	}
+
 	if state.Topology.Revision > 0 {
-		numbers[0] = resizedFormat
+		numbers[0] = max(numbers[0], resizedFormat)
 		numbers = appendTopology(numbers, &state.Topology)
 	}
 
@@ -187,9 +197,9 @@ func readState(data []byte, l shard.Layout) (State, error) {
 		return State{}, fmt.Errorf("%w: %d trailing bytes after the state", ErrState, reader.Len())
 	}
 
-	if len(numbers) > 0 && numbers[0] > resizedFormat {
+	if len(numbers) > 0 && numbers[0] > witnessFormat {
 		return State{}, fmt.Errorf("%w: %w: this binary is older than the cluster: the state has format %d, the binary reads format %d",
-			ErrVersion, ErrState, numbers[0], resizedFormat)
+			ErrVersion, ErrState, numbers[0], witnessFormat)
 	}
 	if len(numbers) < stateHeader || numbers[0] < stateFormat {
 		return State{}, fmt.Errorf("%w: expected a state of format %d", ErrState, stateFormat)
@@ -198,12 +208,17 @@ func readState(data []byte, l shard.Layout) (State, error) {
 	nodes := numbers[5]
 	shards := numbers[6]
 	replaced := numbers[7]
-	resized := numbers[0] == resizedFormat
+	length := stateHeader + 4*nodes + replaced + 4*shards
+	witnessed := numbers[0] == witnessFormat
+	if witnessed {
+		length += 2 * shards
+	}
+
+	resized := numbers[0] == resizedFormat || witnessed && uint64(len(numbers)) > length
 	if !resized && nodes != uint64(l.Nodes) || nodes > shard.MaxNodes || shards != uint64(l.Shards) {
 		return State{}, fmt.Errorf("%w: the state has %d nodes and %d shards, but this node expects %d nodes and %d shards", ErrState, nodes, shards,
 			l.Nodes, l.Shards)
 	}
-	length := stateHeader + 4*nodes + replaced + 4*shards
 	if replaced > uint64(len(numbers)) || uint64(len(numbers)) < length || uint64(len(numbers)) > length && !resized {
 		return State{}, fmt.Errorf("%w: the encoded state has %d numbers, the wrong length for a state with %d replaced stores", ErrState,
 			len(numbers), replaced)
@@ -232,6 +247,9 @@ func readState(data []byte, l shard.Layout) (State, error) {
 	state.Views = make([]shard.View, shards)
 	for i := range state.Views {
 		state.Views[i] = viewOf(rest[4*i:])
+		if at := 4*len(state.Views) + 2*i; witnessed {
+			state.Views[i].Witness = shard.Witness{Node: int(rest[at]), Named: rest[at+1]}
+		}
 	}
 	if !resized {
 		return state, nil

@@ -1,0 +1,73 @@
+package replica
+
+import "tandem/shard"
+
+// Fetching is a backup's progress in completing its log from the witness's suffix, so that it can take over (rule R47).
+// It lasts for one epoch.
+type Fetching struct {
+	AskedAt int64           // when the witness was last asked; 0 if it must be asked now
+	Wanted  bool            // the lease session has just asked for a fetch, or the last response left more to fetch
+	Fit     shard.SuffixFit // the result of the last comparison; 0 before the first
+}
+
+// receiveSuffix handles the witness's response to a fetch. It submits the entries that continue this backup's log, and
+// returns them.
+func receiveSuffix(r *State, e *Event, out []Effect) ([]shard.Entry, []Effect) {
+	f := &r.Backing.Fetch
+	if e.Kind != SuffixCame || e.Epoch != r.View.Epoch || r.View.Backup != r.Self || r.Damage.Reason != "" {
+		return nil, out
+	}
+
+	f.AskedAt = 0
+	f.Fit = shard.FitSuffix(e.Suffix, r.Log.History, r.Log.Submitted)
+	f.Wanted = f.Fit == shard.LogShorter
+	if f.Fit == shard.LogComplete {
+		r.Log.Shared = max(r.Log.Shared, e.Suffix.End)
+	}
+	if f.Fit != shard.LogShorter || len(e.Entries) == 0 || e.Entries[0].LSN != r.Log.Submitted+1 {
+		return nil, out
+	}
+
+	for i := range e.Entries {
+		r.Log.History = extendHistory(r.Log.History, &e.Entries[i])
+	}
+	r.Log.Submitted += uint64(len(e.Entries))
+	r.Log.Ages = Ages{At: e.Now, LSNs: e.Ages}
+	r.Log.Overlay = addSubmitted(r.Log.Overlay, e.Entries)
+
+	if r.Log.Submitted == e.Suffix.End {
+		*f = Fetching{Fit: shard.LogComplete}
+		r.Log.Shared = e.Suffix.End
+	}
+
+	return e.Entries, append(out, Effect{Kind: Persist, Entries: e.Entries})
+}
+
+// advanceFetch asks the witness for the next part of its suffix, or reports that this backup may take over. Both wait
+// until the disk has stored everything, so every leader has all acknowledged writes.
+func advanceFetch(r *State, e *Event, out []Effect) (Fetching, []Effect) {
+	f := r.Backing.Fetch
+	asked := e.Kind == FetchDue && e.Epoch == r.View.Epoch
+	if r.Damage.Reason != "" || r.Log.Applied != r.Log.Submitted || r.Log.Wiping > 0 {
+		return f, out
+	}
+
+	if f.Fit == shard.LogComplete {
+		if asked || e.Kind == SuffixCame || e.Kind == DiskStored {
+			out = append(out, Effect{Kind: Notify, Notice: shard.SuffixJoined, Epoch: r.View.Epoch})
+		}
+		return f, out
+	}
+
+	node := r.View.Witness.Node
+	stream := linkTo(r, node).Stream
+	hopeless := f.Fit == shard.LogLacks || f.Fit == shard.LogDiverged
+	due := f.AskedAt == 0 && !hopeless || e.Now-f.AskedAt >= AskEvery
+	if (asked || f.Wanted) && due && stream != 0 {
+		f.AskedAt = e.Now
+		f.Wanted = false
+		out = append(out, Effect{Kind: SendFetch, To: node + 1, Stream: stream, Epoch: r.View.Epoch, LSN: r.Log.Applied})
+	}
+
+	return f, out
+}

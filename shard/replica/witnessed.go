@@ -1,0 +1,209 @@
+package replica
+
+import "tandem/shard"
+
+// WitnessStream is a leader's side of the stream to the witness of its view. It lasts for one epoch.
+type WitnessStream struct {
+	Name       string
+	Since      int64 // when the view was learned
+	LeaseUntil int64 // when the witness's lease expires
+	NoticeAt   int64 // when the lease session was last told that the witness is late
+
+	// Level means that the witness has stored the leader's whole log and the marker of this epoch (rule R45).
+	Level bool
+
+	// Error is why the witness cannot continue the suffix; "" if it can.
+	Error string
+
+	// The following fields hold for one connection.
+	AskedAt      int64
+	Open         bool   // the witness has reported where its suffix ends, so writes are sent to it
+	Sent, Stored uint64 // last LSN that was sent, and that the witness has acked
+	TrimSent     uint64 // the last base that was sent
+}
+
+// witnessOf returns the stream of a leader that has just learned a view, or nil if the view has no witness.
+func witnessOf(r *State, e *Event) *WitnessStream {
+	if !shard.Witnessed(r.View) || r.View.Leader != r.Self {
+		return nil
+	}
+
+	return &WitnessStream{Name: e.WitnessName, Since: e.Now}
+}
+
+// onWitnessEvent handles an event of a leader's stream to its witness.
+func onWitnessEvent(r *State, e *Event, out []Effect) []Effect {
+	w := r.Witness
+	if e.Kind == StreamUp || e.Kind == StreamDown {
+		*w = WitnessStream{Name: w.Name, Since: w.Since, LeaseUntil: w.LeaseUntil, Level: w.Level, Error: w.Error}
+		return out
+	}
+	if e.Stream != linkTo(r, e.Sender-1).Stream || e.Epoch != r.View.Epoch {
+		return out
+	}
+
+	switch {
+	case e.Kind == PeerStreamError:
+		w.Error = e.Reason
+
+	case e.Kind == PeerStored && w.Open:
+		if !w.Level || e.LSN > w.Stored {
+			r.Leading.WitnessLateFrom = 0
+		}
+		w.Level = true // a witness acks only once it has stored the marker
+		w.Stored = max(w.Stored, e.LSN)
+
+	case e.Kind == PeerPosition && !w.Open:
+		return openWitness(r, e, out)
+	}
+
+	return out
+}
+
+// openWitness brings the witness level with the leader's log, once it has reported where its suffix ends (rule R45).
+// The witness cuts off what the leader lacks, and stores what it lacks itself, pending writes included.
+func openWitness(r *State, e *Event, out []Effect) []Effect {
+	w := r.Witness
+
+	// The request-id window has the pending writes, and normally those that the backup may lack.
+	oldest := r.Leading.Next
+	for done := range newestFirst(r.Log.Window.Chunks) {
+		if done.LSN != oldest || r.Leading.Next-oldest == 2*MaxPending {
+			break
+		}
+		oldest--
+	}
+
+	// A new suffix begins at a position that both replicas have stored (rule R44). If the window does not go back that
+	// far, the base is too high, which can only prevent a takeover.
+	from := max(r.Log.Shared, r.Leading.Takeover-min(r.Leading.Takeover, MaxPending), oldest)
+	if e.LSN > 0 {
+		from = min(e.LSN, r.Leading.Next)
+	}
+	if from < oldest {
+		w.Error = "its suffix lacks writes that are no longer in memory"
+		return out
+	}
+
+	w.Open = true
+	w.Sent = r.Leading.Next
+	epoch := shard.EpochAt(r.Log.History, from)
+	if first := r.Log.Submitted + 1; from >= first {
+		epoch = entryRange(r.Leading.Newest, from-1, from)[0].Epoch
+	}
+
+	return append(out, Effect{Kind: SendToWitness, To: e.Sender, Stream: e.Stream, Epoch: r.View.Epoch, LSN: from,
+		LastEpoch: epoch, Until: r.Leading.Next})
+}
+
+// fillWitnessFrame adds the entries to the effect of openWitness, if that is the last of the effects.
+func fillWitnessFrame(r *State, out []Effect) {
+	if n := len(out); n > 0 && out[n-1].Kind == SendToWitness {
+		out[n-1].Entries = recentEntries(r.Log.Window.Chunks, out[n-1].LSN, out[n-1].Until)
+	}
+}
+
+// feedWitness asks the witness where its suffix ends, and then sends it each new write (rule R43). It also lets the
+// witness trim what both replicas have stored (rule R44).
+func feedWitness(r *State, now int64, out []Effect) []Effect {
+	w := r.Witness
+	node := r.View.Witness.Node
+	fx := Effect{To: node + 1, Stream: linkTo(r, node).Stream, Epoch: r.View.Epoch}
+	if r.Restarted || r.Damage.Reason != "" || fx.Stream == 0 || w.Error != "" {
+		return out
+	}
+
+	if !w.Open {
+		if w.AskedAt == 0 || now-w.AskedAt >= AskEvery {
+			w.AskedAt = now
+			fx.Kind = SendAsk
+			out = append(out, fx)
+		}
+		return out
+	}
+
+	// Like sendEntries, limit the bytes in flight (rule R26).
+	until := r.Leading.Next
+	inFlight := 0
+	for _, p := range r.Leading.Pending {
+		if inFlight >= r.Leading.MaxInFlight {
+			until = max(w.Sent, p.Entry.LSN-1)
+			break
+		}
+		if p.Entry.LSN > w.Stored {
+			inFlight += len(p.Entry.Name) + len(p.Entry.Email)
+		}
+	}
+
+	if r.Repair.Compared && w.Level {
+		fx.Applied = min(r.Stream.PeerStored, r.Log.Applied)
+	}
+	if until == w.Sent && fx.Applied < w.TrimSent+trimEvery {
+		return out
+	}
+
+	fx.Kind = SendToWitness
+	fx.LSN = w.Sent
+	fx.Until = until
+	if until > w.Sent {
+		fx.Entries = entryRange(r.Leading.Newest, w.Sent, until)
+	}
+	w.Sent = until
+	w.TrimSent = max(w.TrimSent, fx.Applied)
+
+	return append(out, fx)
+}
+
+// trimEvery is how many writes the backup must catch up before an idle leader tells the witness to trim them.
+const trimEvery = 4096
+
+// watchWitness tells the lease session when the view must change because of the witness or the backup (rules R49,
+// R50). It returns the new value of Leading.
+func watchWitness(r *State, now int64, out []Effect) (Leading, []Effect) {
+	leading := r.Leading
+	w := r.Witness
+
+	leased := now < w.LeaseUntil
+	owesAck := !w.Level || len(leading.Pending) > 0 && w.Stored < leading.Next
+	if r.Restarted || r.Repair.AckRequired || leased && !owesAck {
+		leading.WitnessLateFrom = 0
+	} else if leading.WitnessLateFrom == 0 {
+		leading.WitnessLateFrom = now
+	}
+
+	notice := Effect{Kind: Notify, Epoch: r.View.Epoch, Drain: leading.WitnessLateFrom}
+	switch {
+	case w.Error != "":
+		notice.Notice = shard.WitnessFailed
+	case r.Repair.Blocked:
+		notice.Notice = shard.SnapshotNeeded
+	case leading.WitnessLateFrom == 0:
+		return leading, out
+	case !leased && now-w.Since > leading.StoredFor:
+		notice.Notice = shard.WitnessSilent
+	case now-leading.WitnessLateFrom > leading.StoredFor:
+		notice.Notice = shard.WitnessLate
+	default:
+		return leading, out
+	}
+
+	leading.BackoffUntil = 0 // a backup that flaps is better than none
+	if now-w.NoticeAt >= TellEvery/2 {
+		w.NoticeAt = now
+		out = append(out, notice)
+	}
+
+	return leading, out
+}
+
+// noteShared returns the highest LSN that is known to be on two disks, which is where a new suffix may begin.
+func noteShared(r *State) uint64 {
+	switch {
+	case r.View.Leader != r.Self && r.View.InSync:
+		return max(r.Log.Shared, min(r.Backing.LeaderApplied, r.Log.Submitted))
+	case r.View.InSync && r.Stream.Agreed, r.Witness != nil && r.Witness.Level:
+		return r.Log.Applied
+	}
+
+	return r.Log.Shared
+}

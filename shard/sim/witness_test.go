@@ -1,0 +1,210 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"tandem/shard"
+	"tandem/shard/replica"
+)
+
+// witnessSeeds is the first seed of the runs in which leaders name witnesses.
+const witnessSeeds = 3 << 50
+
+const (
+	stallThenDeath fault = "a backup stalls, and then its leader is killed"
+	lostLeaderDisk fault = "a leader's disk is lost while its backup is away"
+	witnessCrash   fault = "a witness is killed while the backup is away"
+	witnessedCrash fault = "a leader is killed while its backup is away, and the backup returns"
+	witnessFull    fault = "a witness has no space for its suffix"
+	witnessWiped   fault = "the disk of a witness or of its backup is lost"
+)
+
+var witnessFaults = []fault{stallThenDeath, lostLeaderDisk, witnessCrash, witnessedCrash, witnessFull, witnessWiped}
+
+const (
+	witnessNamed  trigger = "a witness is named"
+	suffixSealed  trigger = "a witness seals its suffix"
+	suffixFetched trigger = "a backup has fetched the suffix"
+)
+
+// planWitness turns the plan of a seed from witnessSeeds on into one with witnesses. One in four also has operations.
+func planWitness(seed uint64, p plan) plan {
+	if seed < witnessSeeds {
+		return p
+	}
+
+	rng := rand.New(rand.NewPCG(seed, 47))
+	p.aloneAfter = []int64{300 * ms, 1000 * ms, 1000 * ms, 60_000 * ms}[rng.IntN(4)]
+	if p.steady = rng.IntN(4) > 0; p.steady {
+		p.layout.Shards = p.layout.Nodes
+		p.faults = slices.DeleteFunc(p.faults, func(f fault) bool {
+			return f == lostNode || f == unheardBackup || f == leftoverCopy
+		})
+		p.triggers = nil
+		if len(p.faults) == 0 {
+			p.faults = []fault{singleFaults[rng.IntN(len(singleFaults))]}
+		}
+	}
+	if p.single {
+		return p
+	}
+
+	p.every = (20 + rng.Int64N(400)) * ms
+	if rng.IntN(3) == 0 {
+		p.faults = []fault{[]fault{shortCrash, crash, pause, isolate, cutPair, breakLink, stall}[rng.IntN(7)]}
+	}
+	for _, f := range witnessFaults {
+		if rng.IntN(4) == 0 {
+			p.faults = append(p.faults, f)
+		}
+	}
+	for _, t := range []trigger{witnessNamed, suffixSealed, suffixFetched, barrierSet, caughtUp, proposing} {
+		if rng.IntN(3) == 0 {
+			p.triggers = append(p.triggers, t)
+		}
+	}
+	return p
+}
+
+// injectWitnessFault takes node n away until a shard that it backs has a witness, and then injects the second fault.
+func (w *simWorld) injectWitnessFault(f fault, n *simNode, lasts int64) {
+	if !w.healthy() || !w.allMembers() {
+		return
+	}
+
+	away := 130*ms + w.delay(300*ms)
+	w.noFaultsUntil = w.now + away
+	if f == stallThenDeath {
+		w.pause(n, away)
+	} else {
+		w.kill(n, away+w.delay(50*ms))
+	}
+
+	w.after(away-w.delay(20*ms), func() {
+		views := w.newest().Views
+		s := slices.IndexFunc(views, func(v shard.View) bool { return v.Backup == n.number && shard.Witnessed(v) })
+		if s < 0 || w.loadEnded {
+			return
+		}
+
+		w.moving = s
+		w.counters["witness: "+string(f)]++
+		leader, witness := w.nodes[views[s].Leader], w.nodes[views[s].Witness.Node]
+		switch f {
+		case stallThenDeath, witnessedCrash:
+			w.kill(leader, lasts)
+		case witnessCrash:
+			w.kill(witness, lasts)
+		case witnessFull:
+			w.on(witness, 1, func() { w.step(witness, &replica.Event{Kind: replica.SuffixFull, Shard: s, Epoch: views[s].Epoch}) })
+		case lostLeaderDisk:
+			w.wipeWitnessed(leader, lasts)
+		case witnessWiped:
+			w.wipeWitnessed([]*simNode{witness, n}[w.rng.IntN(2)], lasts)
+		}
+	})
+}
+
+// wipeWitnessed deletes a node's data directory if every shard has two copies. No other fault follows until the new
+// store has joined.
+func (w *simWorld) wipeWitnessed(n *simNode, down int64) {
+	if slices.ContainsFunc(w.newest().Views, shard.Alone) || !w.allMembers() {
+		return
+	}
+	w.tracef("FAULT the disk of node %d is lost", n.number)
+	w.wipe(n, down)
+	n.undetectable = true
+}
+
+// takeSuffix applies a PersistSuffix effect.
+func (s *simShard) takeSuffix(fx *replica.Effect) {
+	kept := slices.DeleteFunc(slices.Clone(s.kept), func(e shard.Entry) bool { return e.LSN > fx.LSN })
+	s.kept = slices.DeleteFunc(append(kept, fx.Entries...), func(e shard.Entry) bool { return e.LSN <= fx.Suffix.Base })
+	s.suffix = *fx.Suffix
+}
+
+// actForWitness carries out the effects that only views with a witness cause.
+func (w *simWorld) actForWitness(n *simNode, s, peer int, fx *replica.Effect) {
+	switch fx.Kind {
+	case replica.SendToWitness:
+		e := replica.Event{Kind: replica.WitnessAsked, Shard: s, Epoch: fx.Epoch, LSN: fx.LSN, LastEpoch: fx.LastEpoch,
+			Applied: fx.Applied, Entries: fx.Entries}
+		if uint64(len(fx.Entries)) != fx.Until-fx.LSN {
+			w.fail("node %d sends %d entries to its witness for LSNs %d to %d", n.number, len(fx.Entries), fx.LSN, fx.Until)
+		}
+		w.toBackup(n, peer, fx.Stream, e)
+
+	case replica.PersistSuffix:
+		w.write(n, simPart{shard: s, effect: *fx})
+
+	case replica.SendFetch:
+		w.toBackup(n, peer, fx.Stream, replica.Event{Kind: replica.FetchAsked, Shard: s, Epoch: fx.Epoch, LSN: fx.LSN})
+
+	case replica.SendSuffix:
+		e := replica.Event{Kind: replica.SuffixCame, Shard: s, Epoch: fx.Epoch, Suffix: fx.Suffix, Ages: fx.Ages}
+		if kept := n.disk.shards[s].kept; fx.LSN >= fx.Suffix.Base && fx.LSN < fx.Suffix.End {
+			e.Entries = slices.Clone(kept[fx.LSN-fx.Suffix.Base:])
+			e.Entries = e.Entries[:min(len(e.Entries), 4+w.rng.IntN(40))]
+		}
+		w.counters["witness: a part of a suffix is fetched"]++
+		w.toLeader(fx.Caller.(*simStream), e)
+	}
+}
+
+// has reports whether a disk has the write at a position, in its replica or in its suffix.
+func (s *simShard) has(epoch, lsn uint64) bool {
+	return lsn <= s.last && shard.EpochAt(s.history, lsn) == epoch ||
+		slices.ContainsFunc(s.kept, func(e shard.Entry) bool { return e.LSN == lsn && e.Epoch == epoch })
+}
+
+// checkWitnessStep checks a replica's step in a run with witnesses.
+func (w *simWorld) checkWitnessStep(n *simNode, before, r *replica.State, out []replica.Effect) {
+	if shard.Witnessed(r.View) && r.View.Leader == n.number && w.serves(n, r.Shard) {
+		w.checkCopies(n, r)
+	}
+
+	if fit := r.Backing.Fetch.Fit; fit != before.Backing.Fetch.Fit && fit >= shard.LogLacks {
+		w.counters[map[shard.SuffixFit]string{shard.LogLacks: "witness: a backup's log ends before the base",
+			shard.LogDiverged: "witness: a backup has an abandoned write"}[fit]]++
+		if leader := w.nodes[r.View.Leader]; leader.dead || memberOf(w.newest(), leader.number) != leader.member ||
+			leader.disk.shards[r.Shard].corrupt {
+			w.beyondTolerance = true
+			w.counters["witness: the only usable copy is lost"]++
+		}
+	}
+
+	for k := range out {
+		if out[k].Kind == replica.Notify && out[k].Notice == shard.SuffixJoined {
+			w.atTrigger(suffixFetched, n.number, []int{r.View.Leader, r.View.Witness.Node}[w.rng.IntN(2)])
+		}
+	}
+}
+
+// checkCopies checks that all writes that a leader with a witness serves are on a second disk.
+func (w *simWorld) checkCopies(n *simNode, r *replica.State) {
+	backup, witness := w.nodes[r.View.Backup], w.nodes[r.View.Witness.Node]
+	if w.newest().Views[r.Shard] != r.View || !w.intact(backup) || !w.intact(witness) {
+		return
+	}
+
+	b, k := backup.disk.shards[r.Shard], witness.disk.shards[r.Shard]
+	for lsn := min(k.suffix.Base, r.Log.Applied); lsn <= r.Log.Applied; lsn = max(lsn+1, r.Log.Applied) {
+		if epoch := shard.EpochAt(r.Log.History, lsn); lsn > 0 && !b.has(epoch, lsn) && !k.has(epoch, lsn) && !b.corrupt {
+			w.fail("R43: node %d serves LSN %d of shard %d, which neither its backup nor its witness has", n.number, lsn, r.Shard)
+		}
+	}
+}
+
+// nextViewName describes the view that follows one with a witness.
+func nextViewName(old, v shard.View) string {
+	switch {
+	case v.InSync:
+		return "the backup is readmitted"
+	case shard.Alone(v):
+		return "the leader goes on alone"
+	case v.Leader != old.Leader:
+		return "the backup takes over"
+	}
+	return "the view is renewed"
+}

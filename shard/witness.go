@@ -1,0 +1,106 @@
+package shard
+
+import (
+	"cmp"
+	"slices"
+)
+
+// WitnessesSince is the first protocol version in which a view can have a witness.
+const WitnessesSince = 4
+
+// Witness names the third node that stores a shard's log suffix while the backup is out of sync. Either replica plus
+// that suffix holds every acknowledged write. The zero value means that the view has no witness.
+type Witness struct {
+	Node  int
+	Named uint64 // the epoch in which the node became the witness; it stays the same through takeovers and renewals
+}
+
+// Witnessed reports whether a view has a witness.
+func Witnessed(v View) bool { return v.Witness.Named > 0 }
+
+// IsWitness reports whether a node is the witness of a view.
+func IsWitness(v View, node int) bool { return v.Witness.Named > 0 && v.Witness.Node == node }
+
+// Alone reports whether a view's leader stores new writes on its own disk only.
+func Alone(v View) bool { return !v.InSync && v.Witness.Named == 0 }
+
+// Suffix describes the part of a shard's log that a witness stores: the entries with Base < LSN <= End. It is stored
+// with them, in the same synced batch. The zero value means that the node stores no suffix.
+type Suffix struct {
+	Named  uint64 // the Witness.Named that the suffix belongs to
+	Marker uint64 // the last epoch whose leader's whole log the witness has stored; 0 if none (rule R45)
+
+	// Base is an LSN that both replicas have stored (rule R44).
+	Base, End uint64
+
+	// History gives the epoch of each LSN from Base to End, like the history of a log. It is immutable.
+	History []Position
+
+	Bytes int64 // approximate size of the entries
+	Wall  int64 // when the first entry was sequenced, in Unix milliseconds; 0 before that
+}
+
+// SuffixOverhead is the approximate size in bytes of an entry in a suffix, without its id, name and email.
+const SuffixOverhead = 56
+
+// SuffixesToEnd returns the indexes of the suffixes that a witness must give up, so that the rest take at most maxBytes
+// and have no entry from before the Unix millisecond oldest. The longest go first (rule R50).
+func SuffixesToEnd(suffixes []Suffix, maxBytes, oldest int64) (ending []int) {
+	order := make([]int, len(suffixes))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(suffixes[a].Bytes, suffixes[b].Bytes) })
+
+	for _, i := range order {
+		if s := &suffixes[i]; s.Bytes > maxBytes || s.Wall > 0 && s.Wall < oldest {
+			ending = append(ending, i)
+		} else {
+			maxBytes -= s.Bytes
+		}
+	}
+
+	return ending
+}
+
+// EpochAt returns the epoch that a history gives for an LSN, or 0 if the LSN precedes the history.
+func EpochAt(history []Position, lsn uint64) (epoch uint64) {
+	for _, h := range history {
+		if h.LSN <= lsn {
+			epoch = h.Epoch
+		}
+	}
+
+	return epoch
+}
+
+// SuffixFit says whether a backup's log can be completed from a witness's suffix (rule R47).
+type SuffixFit uint8
+
+// The values of SuffixFit.
+const (
+	LogComplete SuffixFit = iota + 1 // the log has every acknowledged write, and no abandoned one
+	LogShorter                       // the log is a prefix of the witness's, and needs the entries after its end
+	LogLacks                         // the log ends before the base
+	LogDiverged                      // the log has a write that was abandoned
+)
+
+// FitSuffix compares a backup's log, which has the given history and ends at LSN end, with a sealed witness's suffix.
+func FitSuffix(s *Suffix, history []Position, end uint64) SuffixFit {
+	common := min(end, s.End)
+
+	switch {
+	case s.Named == 0: // nothing was served since the backup was last in sync (rule R42)
+		return LogComplete
+	case end < s.Base:
+		return LogLacks
+	case EpochAt(history, common) != EpochAt(s.History, common):
+		return LogDiverged
+	case end < s.End:
+		return LogShorter
+	case end > s.End && EpochAt(history, end) < s.Marker: // a later leader has served without these writes
+		return LogDiverged
+	}
+
+	return LogComplete
+}
