@@ -54,7 +54,7 @@
 // side dials. A new version may:
 //
 //   - add or remove fields after the kind and request id. Each field has a first version and may have a last one.
-//   - add kinds. Version 4 adds ages, snapsum, scrub and cluster.
+//   - add kinds. Version 4 adds the kinds from 26 on.
 //   - append elements to the greeting. A sender writes the greeting of its highest version, because it does not know
 //     the peer's versions yet. An older receiver skips the elements that it does not know. Version 4 appends
 //     revision and slots.
@@ -66,8 +66,8 @@
 //
 // The dialer chooses request ids, which must be unique among its in-flight requests on the connection. Responses arrive
 // in any order. Every request except list gets exactly one response: the kind named below, or an error. Replication
-// frames (kinds 12 to 20, and 25 to 28) have request id 0, belong to the stream of the shard that they name, and are
-// ordered. Unsolicited frames (leases, Raft messages, views) also have request id 0.
+// frames (kinds 12 to 20, 25 to 28, and 30 to 32) have request id 0, belong to the stream of the shard that they name,
+// and are ordered. Unsolicited frames (leases, Raft messages, views) also have request id 0.
 //
 // The response to a list is one or more pages with its request id; all but the last have the "more" field set.
 // Together they hold at most "limit" records, in order. The records and the "users" field all reflect the shard at a
@@ -112,6 +112,9 @@
 //	27    snapsum      crc  leader → backup    shard epoch users checksum
 //	28    scrub        crc  replica → replica  shard epoch lsn phase users checksum text
 //	29    cluster      crc  node → gw          revision slots ring targets learners
+//	30    witness      crc  leader → witness   shard epoch lsn lastepoch applied more entries
+//	31    fetch        -    backup → witness   shard epoch lsn
+//	32    suffix       crc  witness → backup   shard epoch named marker base lsn history expiry entries
 //
 // The purpose of each kind:
 //
@@ -148,11 +151,19 @@
 //	             scan. Phase 4 means that the sender cannot take part
 //	cluster      the cluster's nodes, and where each shard belongs; precedes views. Sent only once an operator has
 //	             changed the nodes
+//	witness      replaces what the witness's suffix has after lsn with the entries. lastepoch is the epoch of lsn, or 0
+//	             within a stream. The witness may trim up to applied. Unless more is true, the entries reach the end of
+//	             the leader's log. The stream begins with ask and position, and is acked with stored, like a backup's
+//	fetch        requests the suffix after lsn, which is where the backup's log ends
+//	suffix       response to fetch, once the witness has sealed the epoch. The suffix has the entries after base up to
+//	             lsn; entries holds the next ones that the backup lacks
 //
 // # Fields
 //
 //	shard epoch lsn applied touched offset limit
 //	                        unsigned integers
+//	named marker base       unsigned integers: the epoch in which the witness was named (0 if it has stored nothing), the
+//	                        last epoch whose leader's whole log it has stored, and the LSN that its suffix follows
 //	stream                  unsigned integer: the dialer's number for this connection; later connections have higher ones
 //	users                   unsigned integer: the number of users in the whole shard
 //	lastepoch               unsigned integer: the epoch of the last write in the log, 0 if the log is empty
@@ -170,7 +181,7 @@
 //	id text                 strings
 //	request                 16 bytes that identify a write across all its attempts
 //	after                   bytes: the list starts after this position; nil or empty to use offset instead
-//	more                    boolean: another page of the same list follows
+//	more                    boolean: another page of the same list, or another witness frame, follows
 //	data                    bytes; nil is the same as empty
 //	greeting                [least most cluster role name build incarnation ring shards lease grace store start
 //	                        nonce revision slots], see below

@@ -35,11 +35,15 @@ var layouts = [][]field{
 	SnapSum: {shard, epoch, users, checksum},
 	Scrub:   {shard, epoch, lsn, phase, users, checksum, text},
 	Cluster: {revision, slots, ring, targets, learners},
+	Witness: {shard, epoch, lsn, lastEpoch, applied, more, entries},
+	Fetch:   {shard, epoch, lsn},
+	Suffix:  {shard, epoch, named, marker, base, lsn, history, expiry, entries},
 }
 
 // hasChecksum marks the kinds whose last element is a CRC32C.
 var hasChecksum = [kindEnd]bool{Write: true, Outcome: true, Page: true, Append: true, SnapData: true, SnapEnd: true,
-	Raft: true, Views: true, Ages: true, SnapSum: true, Scrub: true, Cluster: true}
+	Raft: true, Views: true, Ages: true, SnapSum: true, Scrub: true, Cluster: true, Witness: true,
+	Suffix: true}
 
 // kindCount returns the number of kinds in a protocol version.
 func kindCount(version uint64) Kind {
@@ -78,6 +82,9 @@ var (
 	limit     = uintField("limit", func(m *Message) *uint64 { return &m.Limit })
 	users     = uintField("users", func(m *Message) *uint64 { return &m.Users })
 	revision  = uintField("revision", func(m *Message) *uint64 { return &m.Revision })
+	named     = uintField("named", func(m *Message) *uint64 { return &m.Named })
+	marker    = uintField("marker", func(m *Message) *uint64 { return &m.Marker })
+	base      = uintField("base", func(m *Message) *uint64 { return &m.Base })
 	checksum  = uintField("checksum", func(m *Message) *uint64 { return &m.Checksum })
 	clock     = intField("clock", func(m *Message) *int64 { return &m.Clock })
 	deadline  = intField("deadline", func(m *Message) *int64 { return &m.Deadline })

@@ -35,6 +35,9 @@ const (
 	SnapSum                 // leader to backup: the count and checksum of the snapshot's users
 	Scrub                   // between the replicas of a shard: one phase of comparing their data
 	Cluster                 // node to gateway: the cluster's nodes, and where each shard belongs
+	Witness                 // leader to witness: log entries that follow LSN, to be stored in its suffix
+	Fetch                   // backup to witness: requests the suffix after LSN
+	Suffix                  // response to Fetch: the suffix's extent, and its next entries
 	kindEnd
 )
 
@@ -262,4 +265,9 @@ type Message struct {
 	Ring     []uint64 // node numbers in ring order
 	Targets  []Pair   // by shard
 	Learners []Learner
+
+	// A witness's suffix, which has the entries after Base up to LSN.
+	Named  uint64 // the epoch in which the witness was named; 0 if it has stored nothing
+	Marker uint64 // the last epoch whose leader's whole log it has stored
+	Base   uint64
 }
