@@ -17,6 +17,7 @@ import (
 	"tandem/node/store"
 	"tandem/node/walreader"
 	"tandem/node/watch"
+	"tandem/node/witness"
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
@@ -62,6 +63,7 @@ func startLoops(loaded startup.Loaded) {
 	go leadership.RunBroadcast(node, &wiring.Clients, wiring.Views.States[bus.ForGateways])
 	go status.RunRepairProgress(node, handles)
 	go scrub.Run(node, handles, verdicts)
+	go witness.RunLimits(node, handles)
 	go purge.RunReclaim(node, handles)
 	go purge.Run(node, handles, storage)
 	go disk.RunPruning(node, storage, loaded.Segments, wiring.Views.States[bus.ForPruning])
@@ -118,7 +120,7 @@ func assignReplicas(wiring *bus.Wiring, stored []startup.Replica, verdicts map[i
 		holders := bus.Holders(&wiring.Node, s)
 		c := replica.Config{Shard: s, Self: wiring.Self, Name: wiring.Config.Name, LSN: r.Last, History: r.History,
 			Peer:   bus.NodeName(&wiring.Node, shard.PeerIn(shard.View{Leader: holders[0], Backup: holders[1]}, wiring.Self)),
-			Window: r.Window, CacheSize: cacheSize,
+			Window: r.Window, Suffix: r.Suffix, CacheSize: cacheSize,
 			Scrub: replica.Scrub{Dispute: verdicts[s].Dispute, Compared: verdicts[s].Compared}}
 		switch {
 		case !store.HasShard(wiring.DB, s):

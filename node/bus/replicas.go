@@ -133,6 +133,8 @@ type StoredPosition struct {
 	Wiped           bool
 	InRocksDB       bool // the log up to LSN is in RocksDB too, not only in the WAL
 	AlreadyReported bool // an earlier report said that LSN is in the WAL; this one adds InRocksDB
+
+	Suffix store.SuffixWrite // set instead of LSN if a change of a witness's suffix was stored
 }
 
 // ReplicaInfo is a loop's report on one of its replicas.

@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"runtime"
 	"slices"
 	"time"
@@ -37,6 +38,8 @@ type Config struct {
 	Grace             time.Duration    `help:"How long a node honours a lease that it granted, by not acting without the other replica; at most 10s." default:"120ms"`
 	PeerTimeout       time.Duration    `aliases:"silent" help:"How long a leader waits for its backup to respond. If a backup takes this long to store a write and the leader's disk is faster, the leader soon continues without it." default:"80ms"`
 	SlowDisk          time.Duration    `name:"slow-disk" help:"Latency above which the disk counts as slow. After a slow write the node suspends its leases, if a neighbour's disk is faster; after a slow read it hands its shards over." default:"70ms"`
+	AloneAfter        string           `name:"alone-after" help:"How long a leader without its backup waits for a witness, a third node that stores the writes meanwhile, before it continues on one disk. \"never\" waits without limit; 0 uses no witness." default:"0" placeholder:"1s"`
+	WitnessMB         uint64           `name:"witness-mb" help:"Max size of the writes that this node stores as a witness, in MiB. Beyond it, the shard with the most continues on one disk." default:"1024"`
 	HandoverTimeout   time.Duration    `aliases:"leave-for" help:"How long a stopping node may take to hand over the shards that it leads." default:"20s"`
 	Loops             int              `help:"Number of event loops for the replicas; 0 means one for every two CPUs." default:"0"`
 	MaxConnections    int              `name:"max-connections" help:"Max open connections; further ones wait to be accepted." default:"16384"`
@@ -84,6 +87,7 @@ func Check(c Config) ([]proc.Member, int, error) {
 		return nil, 0, fmt.Errorf("%w: %w", proc.ErrSettings, err)
 	}
 
+	_, aloneErr := parseAloneAfter(c.AloneAfter)
 	err = cmp.Or(proc.CheckName("--cluster", c.Cluster),
 		proc.CheckListen("--listen", c.Listen),
 		proc.CheckListen("--metrics-listen", c.MetricsListen),
@@ -92,8 +96,10 @@ func Check(c Config) ([]proc.Member, int, error) {
 		proc.Within("--wal-keep-mb", c.WalKeepMB, 0, maxMB),
 		proc.Within("--repair-mb", c.RepairMB, 1, maxMB),
 		checkPurgeWithin(c.PurgeWithin),
+		aloneErr,
 		proc.Within("--scrub-every", c.ScrubEvery, 0, 365*24*time.Hour),
 		proc.Within("--scrub-mb", c.ScrubMB, 1, maxMB),
+		proc.Within("--witness-mb", c.WitnessMB, 1, maxMB),
 		proc.Within("--loops", c.Loops, 0, shard.MaxShards),
 		proc.Within("--max-connections", c.MaxConnections, 1, proc.MaxConnections),
 		proc.Within("--lease", c.Lease, 10*time.Millisecond, maxGrace/11*10),
@@ -166,6 +172,24 @@ func checkPurgeWithin(limit time.Duration) error {
 	return nil
 }
 
+// minAloneAfter is the shortest --alone-after. With less, one lost ping would end a witness's naming.
+const minAloneAfter = 200 * time.Millisecond
+
+// parseAloneAfter returns the value of --alone-after in ns.
+func parseAloneAfter(text string) (int64, error) {
+	if text == "never" {
+		return math.MaxInt64, nil
+	}
+
+	d, err := time.ParseDuration(cmp.Or(text, "0"))
+	if err != nil || d != 0 && d < minAloneAfter {
+		return 0, fmt.Errorf("%w: --alone-after: expected 0, never, or a duration of at least %v, found %q",
+			proc.ErrSettings, minAloneAfter, text)
+	}
+
+	return int64(d), nil
+}
+
 // StoreOptions returns the settings that package store needs.
 func StoreOptions(c Config) store.Options {
 	return store.Options{Data: c.Data, Shards: c.Shards, CacheMB: c.CacheMB, TableKB: c.TableKB}
@@ -184,9 +208,12 @@ func Identity(c Config) shard.Identity {
 
 // LeaseTiming returns the configured timing of lease sessions.
 func LeaseTiming(c Config) lease.Timing {
+	aloneAfter, _ := parseAloneAfter(c.AloneAfter) // Check has rejected an invalid value
+
 	t := lease.DefaultTiming()
 	t.Lease = int64(c.Lease)
 	t.Grace = int64(c.Grace)
 	t.Silent = int64(c.PeerTimeout)
+	t.AloneAfter = aloneAfter
 	return t
 }

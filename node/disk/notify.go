@@ -21,7 +21,8 @@ func storedPositions(group []store.Part) []bus.StoredPosition {
 			continue
 		}
 
-		position := bus.StoredPosition{Shard: part.Shard, LSN: part.Last, Wiped: part.Wiped, InRocksDB: inRocksDB}
+		position := bus.StoredPosition{Shard: part.Shard, LSN: part.Last, Wiped: part.Wiped, InRocksDB: inRocksDB,
+			Suffix: part.Suffix}
 		positions = append(positions, position)
 	}
 

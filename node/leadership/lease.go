@@ -65,7 +65,8 @@ func RunLeases(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers 
 		case state := <-peers.Views.States[bus.ForLeases]:
 			members = state.Members
 			lease.Assign(sessions, node.Self, state.Views, &state.Topology, proc.Clock())
-			learnt := lease.Event{Kind: lease.ViewsLearnt, Views: state.Views, Topology: state.Topology}
+			learnt := lease.Event{Kind: lease.ViewsLearnt, Views: state.Views, Topology: state.Topology,
+				Version: state.Version}
 			inputs = append(inputs, leaseInput{peer: allSessions, event: learnt})
 		case <-loop.Probed:
 			inputs = append(inputs, leaseInput{peer: probing[0], event: lease.Event{Kind: lease.Probed}})

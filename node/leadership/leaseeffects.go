@@ -11,6 +11,15 @@ import (
 	"tandem/wire"
 )
 
+// plainEvents gives the replica event for each effect that needs no further fields. It is never modified.
+var plainEvents = map[lease.EffectKind]replica.EventKind{
+	lease.TellLease:        replica.LeaseCame,
+	lease.TellWitnessLease: replica.WitnessLeased,
+	lease.TellSeal:         replica.SealAsked,
+	lease.TellFetch:        replica.FetchDue,
+	lease.TellExpected:     replica.WitnessExpected,
+}
+
 // applyLeaseEffects carries out a session's effects. Effects that are addressed to the replicas are returned as events
 // instead. If a ping caused the effects, conn is the connection on which it arrived. Pings and proposals are dropped if
 // their queue is full, because the session repeats them.
@@ -62,12 +71,17 @@ func applyLeaseEffects(node *bus.Node, storage *bus.Storage, peers *bus.Peers, p
 				"epoch", fx.LastEntry.At.Epoch, "lsn", fx.LastEntry.At.LSN)
 
 		case lease.TellView:
+			e := replicaEvent(replica.ViewLearnt, fx)
+			fields := []any{"shard", fx.Shard, "epoch", fx.View.Epoch, "leader", bus.NodeName(node, fx.View.Leader),
+				"in sync", fx.View.InSync, "peer", bus.NodeName(node, peer)}
+			if shard.Witnessed(fx.View) {
+				e.WitnessName = bus.NodeName(node, fx.View.Witness.Node)
+				fields = append(fields, "witness", e.WitnessName)
+			}
 			if peer != node.Self {
-				node.Log.Info("view", "shard", fx.Shard, "epoch", fx.View.Epoch,
-					"leader", bus.NodeName(node, fx.View.Leader), "in sync", fx.View.InSync, "peer", bus.NodeName(node, peer))
+				node.Log.Info("view", fields...)
 			}
 
-			e := replicaEvent(replica.ViewLearnt, fx)
 			e.View = fx.View
 			e.FreeFrom = fx.FreeFrom
 			e.Restarted = fx.Restarted
@@ -82,8 +96,8 @@ func applyLeaseEffects(node *bus.Node, storage *bus.Storage, peers *bus.Peers, p
 			events = append(events, e)
 			node.Log.Info("moving a replica", "shard", fx.Shard, "from", bus.NodeName(node, peer), "to", e.Name)
 
-		case lease.TellLease:
-			events = append(events, replicaEvent(replica.LeaseCame, fx))
+		case lease.TellLease, lease.TellWitnessLease, lease.TellSeal, lease.TellFetch, lease.TellExpected:
+			events = append(events, replicaEvent(plainEvents[fx.Kind], fx))
 
 		case lease.TellDrain:
 			kind := replica.DrainAsked

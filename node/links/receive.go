@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"tandem/node/bus"
@@ -14,13 +15,14 @@ import (
 	"tandem/wire/proc"
 )
 
-// eventKinds maps the frames that a backup sends to replica events. It is never modified.
+// eventKinds maps the frames that a backup or a witness sends to replica events. It is never modified.
 var eventKinds = map[wire.Kind]replica.EventKind{
 	wire.Stored:      replica.PeerStored,
 	wire.Position:    replica.PeerPosition,
 	wire.StreamError: replica.PeerStreamError,
 	wire.StoredPiece: replica.PeerStoredPiece,
 	wire.Scrub:       replica.ScrubCame,
+	wire.Suffix:      replica.SuffixCame,
 }
 
 // readData passes the peer's frames to the replicas and the relay until the stream ends.
@@ -82,7 +84,7 @@ func readData(e endpoint, failed chan<- error) {
 			e.node.Log.Warn("backup rejected replicated data; reconnecting", "shard", m.Shard, "reason", m.Text)
 		}
 
-		events = append(events, &replica.Event{
+		event := &replica.Event{
 			Kind:      kind,
 			Shard:     int(m.Shard),
 			Sender:    e.other + 1,
@@ -94,7 +96,14 @@ func readData(e endpoint, failed chan<- error) {
 			Digest:    shard.Digest{Users: m.Users, Checksum: m.Checksum},
 			Reason:    m.Text,
 			Broken:    broken,
-		})
+		}
+		if m.Kind == wire.Suffix {
+			event.Suffix = &shard.Suffix{Named: m.Named, Marker: m.Marker, Base: m.Base, End: m.LSN,
+				History: framing.History(m)}
+			event.Entries = framing.Entries(m)
+			event.Ages = slices.Clone(m.Expiry)
+		}
+		events = append(events, event)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"tandem/node/framing"
 	"tandem/node/scrub"
 	"tandem/node/store"
+	"tandem/node/witness"
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
@@ -17,7 +18,8 @@ import (
 // dispatch carries out an effect that is addressed to another loop of this node. It returns false if fx is a message
 // for the network, which the caller must pass to queueFrames. If a request cannot be relayed, dispatch replaces fx with
 // a rejection and returns false.
-func dispatch(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, box *outbox, r *Replica, fx *replica.Effect) bool {
+func dispatch(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers, box *outbox, r *Replica,
+	fx *replica.Effect) bool {
 	s := r.state.Shard
 	peer := receiverOf(r, fx)
 
@@ -54,6 +56,9 @@ func dispatch(node *bus.Node, loops *bus.Replicas, peers *bus.Peers, box *outbox
 
 	case replica.ScanShard:
 		go scrub.DigestShard(node, loops, s, store.OpenScan(r.db, s), *fx)
+
+	case replica.SendSuffix:
+		go witness.SendSuffix(node, loops, storage, s, *fx)
 
 	case replica.Relay:
 		select {
@@ -164,6 +169,9 @@ func queueFrames(box *outbox, r *Replica, fx *replica.Effect, e *replica.Event) 
 	case replica.SendApplied:
 		m.Kind = wire.Applied
 
+	case replica.SendFetch:
+		m.Kind = wire.Fetch
+
 	case replica.SendScrub:
 		m.Kind = wire.Scrub
 		m.Phase = uint8(fx.Phase)
@@ -188,13 +196,20 @@ func queueFrames(box *outbox, r *Replica, fx *replica.Effect, e *replica.Event) 
 	}
 
 	buffer := streamBuffer(box, peer, fx.Stream)
-	if fx.Kind != replica.SendAppend {
-		buffer.Frames = codec.AppendFrame(buffer.Frames, m)
-		return
-	}
+	switch fx.Kind {
+	case replica.SendAppend:
+		for rest := fx.Entries; len(rest) > 0; {
+			rest = framing.NextAppend(m, r.state.Shard, fx.Epoch, fx.Applied, rest)
+			buffer.Frames = codec.AppendFrame(buffer.Frames, m)
+		}
 
-	for rest := fx.Entries; len(rest) > 0; {
-		rest = framing.NextAppend(m, r.state.Shard, fx.Epoch, fx.Applied, rest)
+	case replica.SendToWitness:
+		for sent, more := 0, true; more; sent, more = sent+len(m.Entries), m.More {
+			framing.FillWitness(m, r.state.Shard, fx, sent)
+			buffer.Frames = codec.AppendFrame(buffer.Frames, m)
+		}
+
+	default:
 		buffer.Frames = codec.AppendFrame(buffer.Frames, m)
 	}
 }

@@ -94,7 +94,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 					if serialize, ok := serializers[fx.Kind]; ok {
 						watch.PublishWrites(&node.Events, r.state.Shard, fx)
 						box.parts = serialize(box.parts, node.Layout, r, fx, event.Now)
-					} else if !dispatch(node, loops, peers, &box, r, fx) {
+					} else if !dispatch(node, loops, storage, peers, &box, r, fx) {
 						queueFrames(&box, r, fx, event)
 					}
 				}
@@ -152,6 +152,10 @@ func appendStoredEvents(events []*replica.Event, buffer []replica.Event,
 		}
 		if position.Wiped {
 			e.Kind = replica.DiskWiped
+		}
+		if w := position.Suffix; w.Number > 0 {
+			*e = replica.Event{Kind: replica.SuffixStored, Shard: position.Shard, Applied: w.Number, LSN: w.End,
+				Epoch: w.Marker}
 		}
 		events = append(events, e)
 	}

@@ -24,6 +24,7 @@ type Replica struct {
 	lastLSNs store.Buckets // LSN of the last write to each bucket
 	users    uint64        // the sum of counts
 	epoch    uint64        // epoch of the last entry
+	suffix   shard.Suffix  // what it stores as a witness
 
 	scans        []bus.ScanRequest // scan requests that wait for RocksDB to catch up with the WAL
 	wantsTick    bool
@@ -40,7 +41,13 @@ type Replica struct {
 
 // New returns a replica that was loaded from the store. epoch is that of the last stored entry.
 func New(state replica.State, db store.DB, counts store.Buckets, epoch uint64) Replica {
+	var suffix shard.Suffix
+	if state.Keeping != nil {
+		suffix = state.Keeping.Suffix
+	}
+
 	return Replica{
+		suffix:  suffix,
 		state:   state,
 		db:      db,
 		codec:   wire.NewCodec().WithBuffers(),
@@ -79,6 +86,13 @@ func inspect(replicas []Replica) []bus.ReplicaInfo {
 		state.Links = slices.Clone(state.Links)
 		if state.Learner != nil {
 			state.Learner = new(*state.Learner)
+		}
+		if state.Witness != nil {
+			state.Witness = new(*state.Witness)
+		}
+		if state.Keeping != nil {
+			state.Keeping = new(*state.Keeping)
+			state.Keeping.Arrivals = nil
 		}
 		state.Leading.Pending = nil
 		state.Leading.Newest = nil

@@ -18,6 +18,7 @@ var serializers = map[replica.EffectKind]serializer{
 	replica.PersistRecords: serializeSnapshotUsers,
 	replica.PersistWindow:  serializeSnapshotWindow,
 	replica.PersistHistory: serializeSnapshotEnd,
+	replica.PersistSuffix:  serializeSuffix,
 }
 
 // serializeEntries encodes fx.Entries for the WAL, as one part per epoch.
@@ -94,6 +95,15 @@ func serializeSnapshotEnd(parts []store.Part, _ shard.Layout, r *Replica, fx *re
 	return append(parts, store.SnapshotEndPart(s, store.FamilyID(r.db, s), fx, r.counts, now))
 }
 
+// serializeSuffix appends the part that changes a witness's suffix.
+func serializeSuffix(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect, _ int64) []store.Part {
+	s := r.state.Shard
+	before := r.suffix
+	r.suffix = *fx.Suffix
+
+	return append(parts, store.SuffixPart(s, store.FamilyID(r.db, s), &before, fx))
+}
+
 // storedCopy returns the description of a replica that package store needs to encode writes. It points to r.counts,
 // which package store updates.
 func storedCopy(l shard.Layout, r *Replica) store.Copy {
@@ -109,6 +119,7 @@ func resetContents(r *Replica) {
 	r.lastLSNs = store.Buckets{}
 	r.users = 0
 	r.epoch = 0
+	r.suffix = shard.Suffix{}
 }
 
 // requestIDStamp returns the timestamp to store with the request ids up to an LSN. After a restart, the node computes

@@ -76,6 +76,14 @@ func dispatch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, from
 		e.Kind = replica.EntriesCame
 		e.Applied = m.Applied
 		e.Entries = framing.Entries(m)
+	case wire.Witness:
+		e.Kind = replica.WitnessAsked
+		e.LastEpoch = m.LastEpoch
+		e.Applied = m.Applied
+		e.Partial = m.More
+		e.Entries = framing.Entries(m)
+	case wire.Fetch:
+		e.Kind = replica.FetchAsked
 	case wire.Applied:
 		e.Kind = replica.LeaderTold
 	case wire.SnapBegin:

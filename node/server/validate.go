@@ -69,10 +69,11 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, peer int, m *wire.Mes
 	return &wire.Message{Kind: wire.Error, ID: m.ID, Code: code, Text: text}
 }
 
-// isReplication reports whether a frame kind is one that a leader sends to its backup.
+// isReplication reports whether a frame kind is one that a leader sends to its backup, or that a witness
+// receives.
 func isReplication(kind wire.Kind) bool {
 	switch kind {
-	case wire.Ages, wire.SnapSum, wire.Scrub:
+	case wire.Ages, wire.SnapSum, wire.Scrub, wire.Witness, wire.Fetch:
 		return true
 	case wire.Position, wire.Stored, wire.StreamError: // the backup's responses
 		return false

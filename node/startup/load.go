@@ -2,6 +2,7 @@ package startup
 
 import (
 	"tandem/node/bus"
+	"tandem/node/config"
 	"tandem/node/store"
 	"tandem/node/walreader"
 	"tandem/shard/views"
@@ -32,7 +33,9 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	}
 
 	wiring := *early
-	service, err := views.Load(processOf(&wiring.Node), wiring.Layout, views.DefaultTiming, raft, proc.Clock())
+	timing := views.DefaultTiming
+	timing.RaiseNew = config.LeaseTiming(wiring.Config).AloneAfter > 0 // witnesses need the new version
+	service, err := views.Load(processOf(&wiring.Node), wiring.Layout, timing, raft, proc.Clock())
 	if err != nil {
 		return Loaded{}, err
 	}

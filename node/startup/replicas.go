@@ -18,6 +18,7 @@ type Replica struct {
 	History    []shard.Position
 	Counts     store.Buckets
 	Window     []shard.Entry // the request-id window, oldest first
+	Suffix     shard.Suffix  // what the node has stored as the shard's witness
 	Corruption string        // why the replica's data cannot be trusted; "" if it is intact
 	Wiped      bool          // it held an interrupted snapshot, whose files may still take space
 }
@@ -34,6 +35,10 @@ func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, s
 			return nil, log, err
 		}
 
+		if r.Suffix.Named > 0 && r.Last == 0 { // any other data is dropped with the suffix
+			replicas[s] = Replica{Suffix: r.Suffix, Wiped: true}
+			continue
+		}
 		if hasData && r.Last == 0 {
 			wipe := store.WipePart(s, store.FamilyID(wiring.DB, s))
 			log, err = store.Commit(wiring.DB, log, wipe)
@@ -64,6 +69,12 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 		hasData = hasData || name != store.MetaApplied
 
 		switch {
+		case string(key) == store.SuffixKey:
+			suffix, err := store.ReadSuffix(value)
+			r.Suffix = suffix
+			malformed = append(malformed, err)
+			return false
+
 		case key[0] != store.MetaPrefix:
 			return false
 

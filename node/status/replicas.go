@@ -56,9 +56,7 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 	list := []Replica{}
 	for _, info := range bus.InspectReplicas(handles) {
 		r := &info.State
-
-		// A drained node that has restarted never learns the views, but has no role in them.
-		if r.Learning || r.Known && !replica.HasRole(r) || !r.Known && bus.Drained(node) {
+		if r.Learning || r.Known && !replica.HasRole(r) {
 			continue
 		}
 

@@ -4,10 +4,8 @@ import (
 	"testing"
 
 	"tandem/node/bus"
-	"tandem/node/nodetest"
 	"tandem/shard"
 	"tandem/shard/replica"
-	"tandem/shard/views"
 )
 
 // Before the views are learned, a replica has no role.
@@ -25,7 +23,7 @@ func TestRoleIsUnknownUntilViewsAreLearned(t *testing.T) {
 		}
 	}()
 
-	for i, h := range Replicas(&nodetest.Unopened(0).Node, &bus.Replicas{Loops: []*bus.ReplicaLoop{handle}}) {
+	for i, h := range Replicas(&bus.Node{}, &bus.Replicas{Loops: []*bus.ReplicaLoop{handle}}) {
 		if want := []string{unknownRole, "leader", "backup"}[i]; h.Role != want {
 			t.Errorf("shard %d: the role is %s, want %s", h.Shard, h.Role, want)
 		}
@@ -41,21 +39,5 @@ func TestLagOfDisconnectedBackup(t *testing.T) {
 	r.Stream = replica.Stream{Agreed: true, PeerStored: 400} // it has since lost writes
 	if got := backupLag(&r, 990); got != 600 {
 		t.Errorf("got lag %d, want 600, the lag that the backup reports", got)
-	}
-}
-
-// Otherwise its metrics would claim that it serves shards.
-func TestRestartedDrainedNodeListsNoReplicas(t *testing.T) {
-	wiring := nodetest.Unopened(1)
-	wiring.Member = 7
-	loop := bus.NewReplicaLoop()
-	wiring.Loops = []*bus.ReplicaLoop{loop}
-
-	for want, state := range []views.State{{Members: []uint64{1, 0, 3}, Replaced: []uint64{7}}, {Members: []uint64{1, 7, 3}}} {
-		wiring.State.Store(&state)
-		go func() { <-loop.Inspect <- []bus.ReplicaInfo{{}} }()
-		if got := Replicas(&wiring.Node, &wiring.Replicas); len(got) != want {
-			t.Errorf("members %v: got %d replicas, want %d", state.Members, len(got), want)
-		}
 	}
 }

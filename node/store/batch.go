@@ -83,6 +83,7 @@ type Part struct {
 	Renewed bool            // the shard first needs a new column family, from RecreateFamily
 	AtOnce  bool            // the part counts as stored only once it is in RocksDB as well as the WAL
 	Raft    bool            // the part belongs to Raft's saved state, not to a shard
+	Suffix  SuffixWrite     // set if the part changes a witness's suffix
 	Done    chan<- struct{} // notified when a Raft part is stored; needs a buffer of one; nil for a shard's part
 }
 

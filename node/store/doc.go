@@ -14,6 +14,8 @@
 //	"mh" + epoch             LSN of the epoch's first write
 //	"mw"                     request ids received with a snapshot
 //	"ma"                     sequence number of the last WAL batch applied to this column family
+//	"s"                      on a witness: the description of its suffix (shard.Suffix), as a msgpack array
+//	's' + LSN                on a witness: an entry of the suffix, as a msgpack array
 //
 // The column family "raft" has the view service's log, hard state and snapshot, and the key "applied", its equivalent
 // of "ma". The default column family has the local keys, which are not replicated: "facts" (Identity), "start" (recent

@@ -51,6 +51,10 @@ func sequenceBefore(points []IndexPoint, lsn uint64) uint64 {
 // the new batch. A shard that is wiped, or whose LSN decreases, loses its points.
 func AddPoints(points [][]IndexPoint, update bus.IndexUpdate) [][]IndexPoint {
 	for _, position := range update.Positions {
+		if position.Suffix.Number > 0 {
+			continue
+		}
+
 		list := points[position.Shard]
 		if len(list) == 0 || position.Wiped || position.LSN < list[len(list)-1].lsn {
 			list = []IndexPoint{{}}

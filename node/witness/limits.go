@@ -1,0 +1,46 @@
+package witness
+
+import (
+	"time"
+
+	"tandem/node/bus"
+	"tandem/shard"
+	"tandem/shard/replica"
+)
+
+// limitInterval is the time between two checks of the limits.
+const limitInterval = 250 * time.Millisecond
+
+// RunLimits ends the suffixes that exceed --witness-mb. It also ends those that have reached half of --purge-within,
+// because they hold the names and emails of users who may have been deleted since.
+func RunLimits(node *bus.Node, loops *bus.Replicas) {
+	for now := range time.Tick(limitInterval) {
+		named := false
+		for _, v := range node.State.Load().Views {
+			named = named || shard.IsWitness(v, node.Self)
+		}
+		if !named {
+			continue
+		}
+
+		var suffixes []shard.Suffix
+		var events []*replica.Event
+		for _, info := range bus.InspectReplicas(loops) {
+			if r := &info.State; r.Keeping != nil && !r.Keeping.Full {
+				suffixes = append(suffixes, r.Keeping.Suffix)
+				events = append(events, &replica.Event{Kind: replica.SuffixFull, Shard: r.Shard, Epoch: r.View.Epoch})
+			}
+		}
+
+		var oldest int64
+		if within := node.Config.PurgeWithin; within > 0 {
+			oldest = now.Add(-within / 2).UnixMilli()
+		}
+
+		for _, i := range shard.SuffixesToEnd(suffixes, int64(node.Config.WitnessMB<<20), oldest) {
+			node.Log.Warn("giving up a suffix that exceeds --witness-mb or half of --purge-within; its shard continues "+
+				"on one disk", "shard", events[i].Shard, "bytes", suffixes[i].Bytes)
+			bus.SendEvents(loops, events[i:i+1])
+		}
+	}
+}
