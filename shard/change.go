@@ -14,8 +14,8 @@ const (
 	Moved                        // another node took the place of the backup
 )
 
-// ChangeNames holds the name of each ViewChange in logs, metrics and status output. The table never changes.
-var ChangeNames = [...]string{
+// ViewChangeNames holds the name of each ViewChange in logs, metrics and status output. The table never changes.
+var ViewChangeNames = [...]string{
 	Takeover:   "takeover",
 	WentAlone:  "went_alone",
 	SyncedBack: "back_in_sync",
@@ -24,6 +24,9 @@ var ChangeNames = [...]string{
 	Renewed:    "renewed",
 	Moved:      "moved",
 }
+
+// ChangeNames holds the names of the changes that ChangeOf returns. Its length is part of a released interface.
+var ChangeNames = [6]string(ViewChangeNames[:Moved])
 
 // ChangeOf is ChangeToward for shard s of a cluster whose nodes have never changed.
 func ChangeOf(l Layout, s int, before, after View) ViewChange {

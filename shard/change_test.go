@@ -18,7 +18,7 @@ func TestChangeOf(t *testing.T) {
 		{home, View{5, 0, 1, true, Witness{}}, Renewed}, // the backup was dropped and readmitted in between
 	} {
 		if got := ChangeOf(l, 0, c.before, c.after); got != c.want {
-			t.Errorf("%v to %v: got %s, want %s", c.before, c.after, ChangeNames[got], ChangeNames[c.want])
+			t.Errorf("%v to %v: got %s, want %s", c.before, c.after, ViewChangeNames[got], ViewChangeNames[c.want])
 		}
 	}
 }

@@ -76,12 +76,12 @@ func (flags statusFlags) Run(std streams) error {
 // changeFormats maps the reason for a view change to the format that describes the change. The arguments are the new
 // leader, the number of shards and the new backup. The web console has a similar table.
 var changeFormats = map[string]string{
-	shard.ChangeNames[shard.Takeover]:   "%[1]s took %[2]s over from %[3]s",
-	shard.ChangeNames[shard.WentAlone]:  "%[1]s continues without %[3]s: %[2]s",
-	shard.ChangeNames[shard.SyncedBack]: "%[3]s is in sync with %[1]s again: %[2]s",
-	shard.ChangeNames[shard.HandedOver]: "%[3]s handed %[2]s over to %[1]s",
-	shard.ChangeNames[shard.HandedBack]: "%[3]s handed %[2]s back to %[1]s",
-	shard.ChangeNames[shard.Renewed]:    "%[1]s leads %[2]s in a new epoch",
+	shard.ViewChangeNames[shard.Takeover]:   "%[1]s took %[2]s over from %[3]s",
+	shard.ViewChangeNames[shard.WentAlone]:  "%[1]s continues without %[3]s: %[2]s",
+	shard.ViewChangeNames[shard.SyncedBack]: "%[3]s is in sync with %[1]s again: %[2]s",
+	shard.ViewChangeNames[shard.HandedOver]: "%[3]s handed %[2]s over to %[1]s",
+	shard.ViewChangeNames[shard.HandedBack]: "%[3]s handed %[2]s back to %[1]s",
+	shard.ViewChangeNames[shard.Renewed]:    "%[1]s leads %[2]s in a new epoch",
 }
 
 // PrintStatus prints an overview as text.

@@ -97,7 +97,7 @@ func New() Metrics {
 		UnderReplicated: gauges("tandem_shards_under_replicated",
 			"Shards that a node leads without a backup in sync. Only that node has their latest writes.", "node"),
 	}
-	for _, reason := range shard.ChangeNames {
+	for _, reason := range shard.ViewChangeNames {
 		m.ViewChanges.WithLabelValues(reason) // export the series as 0 before the first change
 	}
 

@@ -35,7 +35,7 @@ func put(id string) string { return `{"id":"` + id + `","name":"n","email":"e","
 // viewChanges returns how many view changes of any kind the gateway has counted.
 func (r *rig) viewChanges() (n float64) {
 	r.T.Helper()
-	for _, change := range shard.ChangeNames {
+	for _, change := range shard.ViewChangeNames {
 		n += r.metric(`tandem_view_changes_total{reason="` + change + `"} `)
 	}
 	return n

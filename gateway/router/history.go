@@ -39,7 +39,7 @@ func extendHistory(history, changes []ViewChange) []ViewChange {
 func GroupChanges(history []ViewChange) []api.ViewChanges {
 	groups := []api.ViewChanges{}
 	for _, c := range slices.Backward(history) {
-		reason := shard.ChangeNames[c.Change]
+		reason := shard.ViewChangeNames[c.Change]
 		i := slices.IndexFunc(groups, func(g api.ViewChanges) bool {
 			return g.Reason == reason && g.Leader == c.Leader && g.Backup == c.Backup && g.At.Sub(c.At) < groupWindow
 		})

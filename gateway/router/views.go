@@ -130,7 +130,7 @@ func mergeReports(router *Router, running map[string]int) {
 			}
 
 			for _, c := range changes {
-				router.metrics.ViewChanges.WithLabelValues(shard.ChangeNames[c.Change]).Inc()
+				router.metrics.ViewChanges.WithLabelValues(shard.ViewChangeNames[c.Change]).Inc()
 			}
 			unlogged = append(unlogged, changes...)
 			if logDue == nil && len(unlogged) > 0 {

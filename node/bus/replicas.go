@@ -174,6 +174,6 @@ type RequestCounts struct {
 // ViewCounts counts a replica's lost leases and view changes since start-up.
 type ViewCounts struct {
 	LeasesLost uint64 // leases that expired before they were renewed
-	Changes    [len(shard.ChangeNames)]uint64
+	Changes    [len(shard.ViewChangeNames)]uint64
 	PeerStored uint64 // highest LSN that the backup reported as stored in an earlier view
 }

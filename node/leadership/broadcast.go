@@ -125,7 +125,7 @@ func viewEvents(node *bus.Node, before []shard.View, state *views.State) []watch
 		events = append(events, watch.Event{Shard: s, Line: viewEvent{
 			Header: watch.Header{At: time.Now(), Event: "view"},
 			Shard:  s,
-			Change: shard.ChangeNames[shard.ChangeToward(first, old, view)],
+			Change: shard.ViewChangeNames[shard.ChangeToward(first, old, view)],
 			Epoch:  view.Epoch,
 			Leader: bus.NodeName(node, view.Leader),
 			Backup: bus.NodeName(node, view.Backup),

@@ -70,7 +70,7 @@ var nodeMetrics = [...]metric{
 		func(s *scrape) []sample { return []sample{{value: float64(s.viewCounts.LeasesLost)}} }},
 	{"tandem_view_changes_total", "View changes of this node's shards, by reason.", counter,
 		[]string{"reason"}, func(s *scrape) (all []sample) {
-			for change, name := range shard.ChangeNames {
+			for change, name := range shard.ViewChangeNames {
 				all = append(all, sample{float64(s.viewCounts.Changes[change]), []string{name}})
 			}
 			return all
