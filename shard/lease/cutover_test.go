@@ -63,3 +63,23 @@ func TestTakeoverAfterACutover(t *testing.T) {
 		}
 	}
 }
+
+// The planner removes the learner of a cancelled move with a new epoch, possibly after the leader has failed. A
+// leader with a slow disk still pings, but requests no lease.
+func TestRemovingALearnerDoesNotDelayATakeover(t *testing.T) {
+	renewed := inSync
+	renewed.Epoch++
+
+	p, _ := stepAll(sessionAt(1, inSync, 1000*ms),
+		Event{Kind: ViewsLearnt, Store: 7, Now: 1000 * ms, Views: []shard.View{inSync, {}, {}},
+			Topology: shard.Topology{Learners: []int{2, shard.NoNode, shard.NoNode}}},
+		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: []Claim{{0, 1}}, Now: 1000 * ms})
+	p, _ = stepAll(p, ticksOf(1005*ms, 1100*ms)...)
+	p, _ = stepAll(p, Event{Kind: PingReceived, Store: 7, Start: 1, At: 2, Lease: 100 * ms, Unhealthy: true, Now: 1100 * ms},
+		Event{Kind: ViewsLearnt, Store: 7, Now: 1100 * ms, Views: []shard.View{renewed, {}, {}}})
+
+	_, out := stepAll(p, ticksOf(1105*ms, 1125*ms)...)
+	if n, _ := countEffects(out, Propose); n != 1 {
+		t.Errorf("a grace period after the last promise: got %+v, want a takeover", out)
+	}
+}

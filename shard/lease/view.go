@@ -44,11 +44,15 @@ func onViews(p Session, e *Event, preferred []int, out []Effect) (Session, []Eff
 		s.Restarted = v.Leader == p.Self && (inherited || s.Restarted && v.InSync)
 		s.Unverified = v.Backup == p.Self && v.InSync && (!s.Known || s.Unverified || s.Cutover.Inherited)
 
-		// A leader can fail right after it has proposed a cutover, and the proposal be granted only after an election.
-		// That time counts towards the takeover by the former learner, which has promised nothing.
+		// A cutover or the removal of a learner may be granted only after the leader has failed, and after an election.
+		// That time counts towards the takeover. A former learner has granted no leases, so it goes by the leader's
+		// pings, unless the leader is suspended.
 		s.SilentSince = e.Now
-		if s.Cutover.Named && s.Cutover.Learner == p.Self && v.Leader == s.View.Leader {
-			s.SilentSince = max(s.Since, p.Pinged)
+		if s.Cutover.Named && v.Leader == s.View.Leader {
+			s.SilentSince = s.Since
+			if s.Cutover.Learner == p.Self && !p.PeerUnhealthy {
+				s.SilentSince = max(s.Since, p.Pinged)
+			}
 		}
 
 		s.View = v
