@@ -361,7 +361,7 @@ var plantedBugs = []planted{
 	{rule: "R37", name: "a leaving backup that is gone is awaited", resize: true, seed: resizeSeeds + 12, slow: true, edits: []edit{
 		{"../views/planner.go", "presence[v.Backup] == Gone\n", "presence[v.Backup] > Gone\n"}}},
 	{rule: "R37", name: "a slot is emptied while its node has a role", resize: true, seed: resizeSeeds + 4, slow: true, edits: []edit{
-		{"../views/planner.go", "if len(moves) > 0 {", "if len(moves) > 1 {"},
+		{"../views/planner.go", "if len(moves) > 0 {", "if len(moves) > 1 || leaving < 0 {"},
 		{"../views/membership.go", " && !inUse", " && (inUse || !inUse)"}}},
 	{rule: "R38", name: "a learner drops its copy", resize: true, seed: resizeSeeds + 4, edits: []edit{
 		{"../lease/view.go", "if learner != p.Self {", "if true {"}}},

@@ -69,6 +69,13 @@ func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep
 			name(joining), t.Slots[joining].Address)}
 	}
 
+	// Finishing does not wait for repairs: if a node has died for good, only the next operation can replace it.
+	leaving := shard.SlotWith(t.Slots, shard.SlotLeaving)
+	if len(moves) == 0 && (leaving == shard.NoNode || state.Members[leaving] == 0) {
+		finished := shard.Finish(*t)
+		return PlannerStep{Entry: appendTopology(entryNumbers(EntryTopology), &finished)}
+	}
+
 	// Repairs come before moves (rule R39), and a node is removed only when every shard has two replicas without it.
 	if s := slices.IndexFunc(state.Views, func(v shard.View) bool { return !v.InSync }); s >= 0 {
 		v := state.Views[s]
@@ -95,13 +102,7 @@ func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep
 		return PlannerStep{Entry: entryNumbers(EntryLearner, uint64(m.Shard), v.Epoch, uint64(m.To))}
 	}
 
-	if leaving := shard.SlotWith(t.Slots, shard.SlotLeaving); leaving != shard.NoNode && state.Members[leaving] != 0 {
-		return PlannerStep{Remove: state.Members[leaving]}
-	}
-
-	finished := shard.Finish(*t)
-
-	return PlannerStep{Entry: appendTopology(entryNumbers(EntryTopology), &finished)}
+	return PlannerStep{Remove: state.Members[leaving]}
 }
 
 // plans reports whether this node must take the next step of an operation now.

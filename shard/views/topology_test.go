@@ -216,6 +216,11 @@ func TestNextStep(t *testing.T) {
 			moved(s)
 			s.Members[0] = 0
 		}, [5]Presence{}, PlannerStep{Entry: appendTopology(entryNumbers(EntryTopology), &finished)}},
+		{"the new node has died since", func(s *State) {
+			moved(s)
+			s.Members[0] = 0
+			s.Views[0].InSync = false
+		}, [5]Presence{3: Gone}, PlannerStep{Entry: appendTopology(entryNumbers(EntryTopology), &finished)}},
 	} {
 		state := resizedState()
 		c.change(&state)
