@@ -61,8 +61,8 @@ func TestHostileBodies(t *testing.T) {
 		"empty array":   {"\x90", "byte 0: expected an array of kind, request id and fields, found 0 elements"},
 		"kind alone": {"\x91\x03",
 			"byte 0: expected an array of kind, request id and fields, found 1 elements"},
-		"unknown kind":      {"\x92\x7f\x01", "byte 1: kind: expected at most 29, found 127"},
-		"kind 256":          {"\x92\xcd\x01\x00\x01", "byte 1: kind: expected at most 29, found 256"},
+		"unknown kind":      {"\x92\x7f\x01", "byte 1: kind: expected at most 32, found 127"},
+		"kind 256":          {"\x92\xcd\x01\x00\x01", "byte 1: kind: expected at most 32, found 256"},
 		"kind below zero":   {"\x92\xff\x01", "byte 1: kind: expected an unsigned integer, found 0xff"},
 		"request id of nil": {"\x92\x03\xc0", "byte 2: request id: expected an unsigned integer, found 0xc0"},
 		"field too few":     {"\x93\x05\x01\x06", "byte 0: expected 4 elements for kind 5, found 3"},
@@ -235,6 +235,32 @@ func TestHostileListsOfNodes(t *testing.T) {
 		_, err := decoded([]byte(c.body))
 		if !errors.Is(err, ErrFrame) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want ErrFrame with %q", name, err, c.want)
+		}
+	}
+}
+
+// TestHostileWitnessFrames is TestHostileBodies for the frames witness, fetch and suffix.
+func TestHostileWitnessFrames(t *testing.T) {
+	const crc = "\xce\x00\x00\x00\x00"
+	witness := func(end string) string { return "\x9a\x1e\x00\x01\x05\x03\x04\x02" + end + crc }
+	suffix := func(end string) string { return "\x9c\x20\x00\x01\x07" + end + crc }
+	ones := func(n int) string { return "\xdc" + string([]byte{byte(n >> 8), byte(n)}) + strings.Repeat("\x01", n) }
+
+	for _, c := range []struct{ body, want string }{
+		{"\x99" + witness("\xc2")[1:], "expected 10 elements for kind 30, found 9"},
+		{witness("\x01\x90"), "field more: expected a boolean, found 0x01"},
+		{witness("\xc2\xc0"), "field entries: expected an array, found 0xc0"},
+		{witness("\xc2" + ones(4*(maxEntries+1))), "field entries: expected 0 to 16384 elements, found 16388"},
+		{"\x94\x1f\x00\x01\x05", "expected 5 elements for kind 31, found 4"},
+		{"\x95\x1f\x00\x01\x05\xff", "field lsn: expected an unsigned integer, found 0xff"},
+		{suffix("\xff\x06\x02\x04\x90\x90\x90"), "field named: expected an unsigned integer, found 0xff"},
+		{suffix("\x05\xc0\x02\x04\x90\x90\x90"), "field marker: expected an unsigned integer, found 0xc0"},
+		{suffix("\x05\x06\xa0\x04\x90\x90\x90"), "field base: expected an unsigned integer, found 0xa0"},
+		{suffix("\x05\x06\x02\x04\x91\x01\x90\x90"), "field history: expected pairs of epoch and lsn"},
+		{suffix("\x05\x06\x02\x04\x90" + ones(65) + "\x90"), "field expiry: expected 0 to 64 elements, found 65"},
+	} {
+		if _, err := decoded([]byte(c.body)); !errors.Is(err, ErrFrame) || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("got %v, want ErrFrame with %q", err, c.want)
 		}
 	}
 }

@@ -72,6 +72,12 @@ func samples() []*Message {
 		{Kind: Scrub, Shard: 1, Epoch: 2, LSN: 3, Phase: 1, Users: 1000, Checksum: 9, Text: "they differ"},
 		{Kind: Cluster, Revision: 300, Slots: nodes, Ring: []uint64{0, 3}, Targets: []Pair{{0, 3}, {3, 0}},
 			Learners: []Learner{{1, 3}}},
+		{Kind: Witness, Shard: 1, Epoch: 5, LSN: 3, LastEpoch: 4, Applied: 2, More: true,
+			Entries: []Entry{{RequestID{5}, Created, "a", "n", "e", 4, 5, 4, 1790000000123}}},
+		{Kind: Fetch, Shard: 1, Epoch: 5, LSN: 3},
+		{Kind: Suffix, Shard: 1, Epoch: 7, Named: 5, Marker: 6, Base: 2, LSN: 1 << 33,
+			History: []LogPosition{{4, 2}, {5, 4}}, Expiry: []uint64{0, 3},
+			Entries: []Entry{{RequestID{5}, Created, "a", "n", "e", 4, 5, 4, 1790000000123}}},
 	}
 }
 

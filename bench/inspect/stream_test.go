@@ -147,7 +147,8 @@ func TestFilters(t *testing.T) {
 }
 
 func TestShardFilterCoversReplicationFrames(t *testing.T) {
-	for _, kind := range []wire.Kind{wire.Ask, wire.SnapEnd, wire.StoredPiece, wire.Ages, wire.SnapSum, wire.Scrub} {
+	for _, kind := range []wire.Kind{wire.Ask, wire.SnapEnd, wire.StoredPiece, wire.Ages, wire.SnapSum, wire.Scrub,
+		wire.Witness, wire.Fetch, wire.Suffix} {
 		if !hasShard(kind) {
 			t.Errorf("--shard hides frames of kind %d", kind)
 		}
