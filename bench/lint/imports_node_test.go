@@ -13,7 +13,7 @@ var nodeRows = map[string]row{
 		banned: []string{"net"}},
 
 	"node/histogram": {},
-	"node/framing":   {imports: []string{"wire", "shard", "shard/lease"}},
+	"node/framing":   {imports: []string{"wire", "shard", "shard/lease", "shard/replica"}},
 	"node/watch":     {imports: []string{"shard", "shard/replica"}},
 	"node/config":    {imports: nodeBase},
 	"node/bus":       {imports: with(nodeBase, "node/config", "node/histogram", "node/watch")},
@@ -23,7 +23,8 @@ var nodeRows = map[string]row{
 	"node/listing":    {imports: with(nodeBase, "node/bus", "node/framing")},
 	"node/scrub":      {imports: with(nodeBase, "node/bus")},
 	"node/purge":      {imports: with(nodeBase, "node/bus")},
-	"node/replicas":   {imports: with(nodeBase, "node/bus", "node/framing", "node/scrub", "node/watch")},
+	"node/witness":    {imports: with(nodeBase, "node/bus")},
+	"node/replicas":   {imports: with(nodeBase, "node/bus", "node/framing", "node/scrub", "node/watch", "node/witness")},
 	"node/links":      {imports: with(nodeBase, "node/bus", "node/config", "node/framing")},
 	"node/catchup":    {imports: with(nodeBase, "node/bus", "node/config", "node/framing", "node/walreader")},
 	"node/leadership": {imports: with(nodeBase, "node/bus", "node/framing", "node/links", "node/watch")},

@@ -16,7 +16,8 @@ func FillWitness(m *wire.Message, s int, fx *replica.Effect, sent int) {
 
 	for i, size := sent, 0; i < len(fx.Entries); i++ {
 		size += EntrySize(&fx.Entries[i])
-		if m.More = i > sent && size > wire.PageBytes; m.More {
+		if i > sent && size > wire.PageBytes {
+			m.More = true
 			return
 		}
 		m.Entries = append(m.Entries, wire.Entry(fx.Entries[i]))

@@ -123,7 +123,7 @@ func nextView(s *Share, leader, backup int, inSync bool) shard.View {
 // serve the shard even if its proposal won. A node with a hung replica loop leaves an in-sync shard for the peer to
 // take over (rule R12).
 func abstains(p *Session, s *Share) bool {
-	return p.Disk == shard.DiskSlow || p.Unhealthy && !shard.Alone(s.View)
+	return p.Disk == shard.DiskSlow || p.Unhealthy && (s.View.InSync || s.View.Witness.Named > 0)
 }
 
 // sendProposals sends the open proposals that are due, in one effect. Each is repeated until its outcome is known (rule

@@ -199,8 +199,8 @@ func validConfChange(c Service, entry *raftpb.Entry) *raftpb.ConfChangeV2 {
 	case len(steps) == 1 && kind == raftpb.ConfChangeRemoveNode:
 		// The operation may have been cancelled since the removal of a drained node was proposed.
 		t := &c.State.Topology
-		inUse := slices.Contains(t.Learners, node) ||
-			slices.ContainsFunc(c.State.Views, func(v shard.View) bool { return shard.HasRole(v, node) || shard.IsWitness(v, node) })
+		needsNode := func(v shard.View) bool { return shard.HasRole(v, node) || shard.IsWitness(v, node) }
+		inUse := slices.Contains(t.Learners, node) || slices.ContainsFunc(c.State.Views, needsNode)
 		drained := c.State.Members[node] == id && shard.SlotAt(t.Slots, node).Status == shard.SlotLeaving && !inUse
 		valid = slices.Contains(c.Conf.Learners, id) || drained
 
