@@ -55,7 +55,7 @@ var plantedBugs = []planted{
 	{rule: "R3", name: "an isolated leader continues without its backup", seed: 40532396646336245, single: true, edits: []edit{
 		{"../lease/step.go", "p.Unheard = isolated", "p.Unheard = isolated && e.Now < 0"}}},
 	{rule: "R3", name: "a lease starts at the pong instead of the ping", seed: 941252322120434660, edits: []edit{
-		{"../lease/ping.go", "Until: e.At + p.Timing.Lease", "Until: e.Now + p.Timing.Lease"}}},
+		{"../lease/ping.go", "claim.Epoch, Until: e.At + p.Timing.Lease", "claim.Epoch, Until: e.Now + p.Timing.Lease"}}},
 	{rule: "R3", name: "a promise is forgotten at a view change", seed: 382805968326492914, edits: []edit{
 		{"../lease/view.go", "s.Proposed = shard.View{}\n", "s.Proposed = shard.View{}\n\t\ts.Answered = e.Now - p.Timing.Grace\n"}}},
 	{rule: "R3", name: "a promise is forgotten at a restart", unreached: "not hit in thousands of seeds: the backup must restart, learn its view and win within 100 ms, just when its leader is cut off; TestStartCountsAsAPromise covers it", edits: []edit{
@@ -93,7 +93,7 @@ var plantedBugs = []planted{
 		{"../views/state.go", "views[p.Shard] = p.View", "views[p.Shard] = shard.View{old.Epoch + 1, p.View.Leader, p.View.Backup, p.View.InSync}"}}},
 	{rule: "R6", name: "a replica out of sync becomes leader", seed: 4, edits: []edit{
 		{"../lease/tick.go", "\t\tcase s.View.InSync && !p.Leaving:", "\t\tdefault:"},
-		{"../views/state.go", "p.View.Backup == old.Leader && old.InSync", "p.View.Backup == old.Leader"}}},
+		{"../views/state.go", "(old.InSync || shard.Witnessed(p.View))", "true"}}},
 	{rule: "R6", name: "an open proposal is not repeated", seed: 11, single: true, edits: []edit{
 		{"../lease/view.go", "s.AskedAt == 0 || now-s.AskedAt >= p.Timing.AskEvery", "s.AskedAt == 0"},
 		{"../lease/view.go", "\t\tp.Shares[i].AskedAt = 0\n", "\t\t_ = i\n"}}},
@@ -118,10 +118,10 @@ var plantedBugs = []planted{
 	{rule: "R8", name: "a restarted node trusts the views on its disk", seed: 4390, slow: true, edits: []edit{
 		{"../views/load.go", "CatchingUp:    true,", ""}}},
 	{rule: "R9", name: "a restarted leader requests leases, and its backup keeps granting them", seed: 99, single: true, edits: []edit{
-		{"../lease/ping.go", "s.LeaderRestarted = s.View.InSync", "s.LeaderRestarted = false"},
+		{"../lease/ping.go", "s.LeaderRestarted = !shard.Alone(s.View)", "s.LeaderRestarted = false"},
 		{"../lease/ping.go", "s.Proposed.Epoch == 0 && !s.Restarted &&", "s.Proposed.Epoch == 0 &&"}}},
 	{rule: "R9", name: "a restarted leader waits for its backup forever", seed: 112589990684262538, edits: []edit{
-		{"../lease/tick.go", "due = !s.View.InSync || now-s.Since > p.Timing.FreshFor", "due = !s.View.InSync"}}},
+		{"../lease/tick.go", "now-s.Since > p.Timing.FreshFor", "false"}}},
 	{rule: "R10", name: "a new leader serves before its disk has every write", unreached: "a disk that takes as long as a grace is unhealthy by then (R12), and a leadership is handed over only when everything is stored", edits: []edit{
 		{"../replica/view.go", "r.Leading.Takeover = r.Log.Submitted", "r.Leading.Takeover = 0"}}},
 	{rule: "R10", name: "a new leader forgets the request ids that it received as backup", seed: 4, edits: []edit{
@@ -182,7 +182,7 @@ var plantedBugs = []planted{
 	{rule: "R18", name: "request ids are dropped by count", seed: 2, edits: []edit{
 		{"../replica/window.go", "w.Chunks[0].Writes[0].Until < now ||", "w.Chunks[0].Writes[0].Until < now || len(w.Places) > 2 ||"}}},
 	{rule: "R18", name: "request ids are forgotten at a restart", seed: 4, edits: []edit{
-		{"node_test.go", "d.window()}, w.clock(n))\n", "nil}, w.clock(n))\n"}}},
+		{"node_test.go", "Window: d.window(),", ""}}},
 	{rule: "R18", name: "request ids are not sent with a snapshot", seed: 14, edits: []edit{
 		{"repair_test.go", "window: d.window()}", "window: nil}"}}},
 	{rule: "R18", name: "an overdue write is sequenced", seed: 360, edits: []edit{
@@ -318,7 +318,7 @@ var plantedBugs = []planted{
 	{rule: "R28", name: "a scrub compares only counts", seed: 174, edits: []edit{
 		{"../replica/scrub.go", "if *round.Mine != *round.Theirs {", "if round.Mine.Users != round.Theirs.Users {"}}},
 	{rule: "R28", name: "a snapshot overwrites a disputed replica", seed: 4503599627370734, edits: []edit{
-		{"../replica/repair.go", "&& r.Repair.First > 1 {", "&& r.Repair.First == 0 {"}}},
+		{"../replica/repair.go", "&& r.Repair.First > 1 ", "&& r.Repair.First == 0 "}}},
 	{rule: "R28", name: "a disputed replica that is corrupt is dropped", seed: 46, edits: []edit{
 		{"../replica/disk.go", "if r.Scrub.Dispute != \"\" {", "if false {"}}},
 	{rule: "R28", name: "a corrupt replica is dropped in favour of one from an earlier release", seed: 62, edits: []edit{

@@ -32,15 +32,18 @@ func TestGoldenBytes(t *testing.T) {
 		"entry-views": packNumbers(entryNumbers(EntryViews, proposalNumbers([]shard.Proposal{{Shard: 3, Epoch: 4,
 			View: shard.View{Epoch: 5, Leader: 1, Backup: 2, InSync: true}},
 			{Shard: 0, Epoch: 1, View: shard.View{Epoch: 2, Leader: 0, Backup: 1, InSync: false}}})...)),
-		"entry-start":      packNumbers(entryNumbers(EntryStart, members[1], 7, 1<<60, InitialVersion)),
-		"entry-version":    packNumbers(entryNumbers(EntryVersion, InitialVersion+1)),
-		"entry-topology":   TopologyEntry(&resized.Topology),
-		"entry-learner":    packNumbers(entryNumbers(EntryLearner, 2, 9, 3)),
-		"state-resized":    packNumbers(stateNumbers(resized)),
-		"entry-raft":       entry,
-		"state":            packNumbers(stateNumbers(someState())),
-		"initial-snapshot": initial[0].Value,
-		"initial-hard":     initial[1].Value,
+		"entry-start":           packNumbers(entryNumbers(EntryStart, members[1], 7, 1<<60, InitialVersion)),
+		"entry-version":         packNumbers(entryNumbers(EntryVersion, InitialVersion+1)),
+		"entry-topology":        TopologyEntry(&resized.Topology),
+		"entry-learner":         packNumbers(entryNumbers(EntryLearner, 2, 9, 3)),
+		"state-resized":         packNumbers(stateNumbers(resized)),
+		"entry-witness":         packNumbers(entryNumbers(EntryWitness, witnessNumbers(witnessProposals())...)),
+		"state-witness":         packNumbers(stateNumbers(withWitness(someState()))),
+		"state-witness-resized": packNumbers(stateNumbers(withWitness(resized))),
+		"entry-raft":            entry,
+		"state":                 packNumbers(stateNumbers(someState())),
+		"initial-snapshot":      initial[0].Value,
+		"initial-hard":          initial[1].Value,
 	}
 	for name, got := range files {
 		path := filepath.Join("testdata", "golden", name+".hex")
@@ -54,8 +57,8 @@ func TestGoldenBytes(t *testing.T) {
 		}
 	}
 	list, err := filepath.Glob("testdata/golden/*.hex")
-	if err != nil || len(list) != len(files) || len(EntryRules) != 5 {
-		t.Errorf("got %d golden files for %d formats and %d kinds of entry, want one file per format and 5 kinds", len(list), len(files), len(EntryRules))
+	if err != nil || len(list) != len(files) || len(EntryRules) != 6 {
+		t.Errorf("got %d golden files for %d formats and %d kinds of entry, want one file per format and 6 kinds", len(list), len(files), len(EntryRules))
 	}
 	if b, err := readState(files["state"], shard.Layout{Nodes: 3, Shards: 6}); err != nil ||
 		fmt.Sprint(b) != fmt.Sprint(someState()) {
