@@ -58,10 +58,11 @@ func Step(r State, e *Event, out []Effect) (State, []Effect) {
 		if !isNewView(&r, e) {
 			break
 		}
+		first := !r.Known
 		r, out = leaveView(r, e, out)
 		r, out = applyView(r, e, out)
 		r.Witness = witnessOf(&r, e)
-		out = adjustSuffix(&r, out)
+		out = adjustSuffix(&r, first, out)
 		r, out = adjustCopy(r, out)
 		r.Log.Window = forgetAfter(r.Log.Window, max(r.Log.Submitted, r.Leading.Next))
 	case LearnerNamed:

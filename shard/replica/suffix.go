@@ -19,6 +19,10 @@ type Keeping struct {
 	// (rule R46).
 	Sealed bool
 
+	// Closed means that the witness has restarted in this epoch. It may have sealed before, so it stores nothing more.
+	// But a promise may still hold, so it is not Sealed yet.
+	Closed bool
+
 	Full    bool         // the suffix has grown too large, so the leader must continue without it
 	Fetcher shard.Caller // the backup's request that awaits the seal; nil if there is none
 	From    uint64       // where that backup's log ends
@@ -38,8 +42,8 @@ type Arrival struct {
 func keeps(r *State) bool { return r.View.Witness.Named > 0 && r.View.Witness.Node == r.Self }
 
 // adjustSuffix follows a new view. A suffix survives epochs and restarts, and is deleted once the view shows that its
-// naming has ended (rule R42).
-func adjustSuffix(r *State, out []Effect) []Effect {
+// naming has ended (rule R42). first means that this is the first view that the process has learned.
+func adjustSuffix(r *State, first bool, out []Effect) []Effect {
 	if r.Keeping == nil && keeps(r) {
 		r.Keeping = &Keeping{}
 	}
@@ -49,13 +53,14 @@ func adjustSuffix(r *State, out []Effect) []Effect {
 	}
 
 	k.Sealed = false
+	k.Closed = first
 	k.Fetcher = nil
 	if keeps(r) && k.Named == r.View.Witness.Named {
 		return out
 	}
 
 	stored := k.Suffix.Named > 0
-	*k = Keeping{Named: r.View.Witness.Named, Submitted: k.Submitted, Stored: k.Stored}
+	*k = Keeping{Named: r.View.Witness.Named, Submitted: k.Submitted, Stored: k.Stored, Closed: first}
 
 	switch {
 	case !stored:
@@ -115,7 +120,7 @@ func onSuffixEvent(r *State, e *Event, out []Effect) []Effect {
 // the end of the leader's log, it stores the marker with them (rule R45).
 func extendSuffix(r *State, e *Event, out []Effect) []Effect {
 	k := r.Keeping
-	if !keeps(r) || !fromLeader(r, e) || k.Sealed || r.Damage.Reason != "" {
+	if !keeps(r) || !fromLeader(r, e) || k.Sealed || k.Closed || r.Damage.Reason != "" {
 		return out
 	}
 
