@@ -22,13 +22,14 @@ type Command struct {
 	load.Flags
 	Rate        float64       `help:"Operations per second." default:"300"`
 	Each        int           `help:"Number of faults of each kind." default:"200"`
-	Kinds       []string      `help:"Kinds of fault: kill, term, pause, cut (from peers, both ways), oneway, gateway (cut from the gateway), all (kill -9 of all nodes); noisy and noisy-stall (all disks are slow, then a kill); disk-…, slow-…, hang-… and lag-sync (see docs/bench.md). disk selects all disk faults that hit one of two replicas, disk-lone those that hit the only replica." default:"kill,term,pause,cut,oneway,gateway,all"`
+	Kinds       []string      `help:"Kinds of fault: kill, term, pause, cut (from peers, both ways), oneway, gateway (cut from the gateway), all (kill -9 of all nodes); noisy and noisy-stall (all disks are slow, then a kill); double-stall, double-wipe and double-witness, or double for all three (a second fault while a backup is away; they need --alone-after); disk-…, slow-…, hang-… and lag-sync (see docs/bench.md). disk selects all disk faults that hit one of two replicas, disk-lone those that hit the only replica." default:"kill,term,pause,cut,oneway,gateway,all"`
 	Round       int           `help:"Faults per round. After each round, all users are read back and their histories checked." default:"20"`
 	Nodes       int           `help:"Number of nodes." default:"3"`
+	AloneAfter  string        `name:"alone-after" help:"The nodes' --alone-after, such as 1s, which makes them use witnesses (default: that of the nodes)."`
 	Bin         string        `help:"Directory of the binaries node and gateway (default: that of bench)." type:"path"`
 	SyncTimeout time.Duration `name:"sync-timeout" aliases:"in-sync" help:"How long to wait after a fault for all shards to be in sync." default:"60s"`
-	Strict      bool          `help:"Also fail if a request exceeds the latency budget. The noisy kinds instead fail if some shard has no in-sync backup for more than 5 % of their time."`
-	Brief       bool          `help:"Shorten each fault to 1.5 times the latency budget, and the pauses between faults to a quarter. Does not affect disk-… and noisy kinds."`
+	Strict      bool          `help:"Also fail if a request exceeds the latency budget, except in a double fault. The noisy kinds instead fail if some shard has no in-sync backup for more than 5 % of their time."`
+	Brief       bool          `help:"Shorten each fault to 1.5 times the latency budget, and the pauses between faults to a quarter. Does not affect disk-…, double-… and noisy kinds."`
 	KeepGoing   bool          `name:"keep-going" aliases:"go-on" help:"After a failed check, continue with a new cluster, to see how often each kind of fault fails."`
 }
 
@@ -41,7 +42,8 @@ func (flags Command) Run(notice shutdown.Notice) error {
 	kinds, kindsErr := fault.ExpandKinds(c.Kinds)
 	sizeErr := limits.CheckClusterSize("--nodes", c.Nodes, load.DefaultLayout.Shards)
 
-	err := cmp.Or(checkChaos(c), load.CheckFlags(c.Flags), sizeErr, filesErr, connectionsErr, kindsErr)
+	err := cmp.Or(checkChaos(c), load.CheckFlags(c.Flags), sizeErr, filesErr, connectionsErr, kindsErr,
+		checkAloneAfter(c.AloneAfter, kinds))
 	if err != nil {
 		return err
 	}
@@ -103,7 +105,7 @@ func chaosVerdict(r chaosReport, strict bool, planned int) verdict.Verdict {
 	case strict && len(r.Lagged) > 0:
 		summary := verdict.Summaries[verdict.ExitLagged] + ": " + r.Lagged[0]
 		return verdict.Verdict{Code: verdict.ExitLagged, Summary: summary, Reasons: r.Lagged}
-	case strict && r.OverBudget > lateUnderNoise(r):
+	case strict && r.OverBudget > lateUnderNoise(r)+r.lateInDoubles:
 		return verdict.Verdict{Code: verdict.ExitBudget, Summary: verdict.Summaries[verdict.ExitBudget]}
 	case strict && r.UnderNoise != nil && r.UnderNoise.Percent() > maxOneReplicaPercent:
 		return verdict.Verdict{Code: verdict.ExitAssert,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tandem/bench/consistency"
+	"tandem/bench/fault"
 	"tandem/bench/load"
 	"tandem/bench/report"
 	"tandem/bench/verdict"
@@ -50,6 +51,8 @@ type chaosReport struct {
 
 	uncreated int    // the number of initial users, over all rounds, that could not be created
 	ballast   uint64 // the number of users that are not part of the workload
+
+	lateInDoubles int // the part of OverBudget that fell into double faults, to which the budget does not apply
 }
 
 // faultCost holds the effects of the faults of one kind. Outages and Gaps have one element per fault.
@@ -143,7 +146,9 @@ func addFaults(r chaosReport, round report.Report, stalls []load.Stall) chaosRep
 		cost.OverBudget += effect.OverBudget
 		r.Kinds[f.Kind] = cost
 
-		if effect.OverBudget > 0 {
+		if fault.IsDouble(f.Kind) {
+			r.lateInDoubles += effect.OverBudget
+		} else if effect.OverBudget > 0 {
 			r.Missed = append(r.Missed, effect)
 		}
 	}

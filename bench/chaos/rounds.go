@@ -53,7 +53,7 @@ func runTrials(c Command, trials []fault.Trial, notice shutdown.Notice) (chaosRe
 			own.End()
 			own = cluster.OpenOwn(cluster.OwnSettings{Nodes: c.Nodes, Shards: load.DefaultLayout.Shards, Bin: c.Bin,
 				Dir: clusterDir(c.Out, total.Clusters), Disks: disks, Direct: direct, Early: notice.Early,
-				Running: notice.Clusters})
+				Running: notice.Clusters, Flags: nodeFlags(c)})
 			if own.Err == nil && trials[len(trials)-1].Kind == fault.KindKills {
 				total.ballast, own.Err = membership.CreateBallast(own.Plan, c.Settle)
 			}

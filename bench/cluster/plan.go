@@ -36,6 +36,7 @@ type Plan struct {
 
 	Lists []string        // optional: each process's value of --nodes, the addresses at which it dials the nodes
 	Wraps [][]string      // optional: a prefix for each process's command line, such as "env NAME=VALUE"
+	Flags []string        // optional: further flags for each node
 	Early <-chan struct{} // closed to abort the start of the cluster
 }
 
@@ -135,7 +136,7 @@ func Commands(p Plan) [][]string {
 		if len(p.Metrics) > 0 {
 			argv = append(argv, "--metrics-listen", p.Metrics[i])
 		}
-		commands = append(commands, argv)
+		commands = append(commands, append(argv, p.Flags...))
 	}
 	commands = append(commands, []string{proc.Binary(p.Bin, "gateway"), "--listen", p.HTTP, "--nodes", lists[p.Nodes],
 		"--shards", shards})

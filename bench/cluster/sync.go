@@ -18,6 +18,21 @@ type View struct {
 	Leader string
 	Backup string
 	InSync bool
+
+	Witness string // "" if the view has none
+}
+
+// Alone reports whether the leader stores new writes on its own disk only.
+func (v View) Alone() bool { return !v.InSync && v.Witness == "" }
+
+// AskViews returns a node's views of all shards.
+func AskViews(addr string) ([]View, error) {
+	views, err := textport.QueryJSON[[]View](addr, "VIEW")
+	if err != nil {
+		return nil, fmt.Errorf("query VIEW on %s: %w", addr, err)
+	}
+
+	return views, nil
 }
 
 // replicaStatus is one replica's entry in a node's response to SHARDS.

@@ -71,8 +71,8 @@ func Wipe(at Site, node string) error {
 			return err
 		}
 
-		if awaitTakeover(at.Plan, node) {
-			return os.RemoveAll(dataDir(at.Plan, node))
+		if AwaitTakeover(at.Plan, node) {
+			return DeleteData(at.Plan, node)
 		}
 
 		if err := at.Do(Step{Kind: FaultStart, Node: node}); err != nil {
@@ -86,9 +86,9 @@ func Wipe(at Site, node string) error {
 	return fmt.Errorf("%w: the other nodes did not take over from %s within %v", ErrFault, node, at.Limit)
 }
 
-// awaitTakeover waits until all other nodes see that a stopped node is neither the leader nor the in-sync backup of
+// AwaitTakeover waits until all other nodes see that a stopped node is neither the leader nor the in-sync backup of
 // any shard, and reports whether that happened in time. The node then cannot lead again until it has been repaired.
-func awaitTakeover(p Plan, node string) bool {
+func AwaitTakeover(p Plan, node string) bool {
 	deadline := time.Now().Add(takeoverLimit)
 	needed := func(v View) bool { return v.Leader == node || v.Backup == node && v.InSync }
 
@@ -108,3 +108,26 @@ func awaitTakeover(p Plan, node string) bool {
 
 	return true
 }
+
+// CheckNotAlone returns an error if any running node knows a shard that leader leads alone. leader and down are the
+// nodes that are not running.
+func CheckNotAlone(p Plan, leader, down string) error {
+	for i, addr := range p.Addrs {
+		if p.Names[i] == leader || p.Names[i] == down {
+			continue
+		}
+
+		views, err := AskViews(addr)
+		if err != nil {
+			return err
+		}
+		if s := slices.IndexFunc(views, func(v View) bool { return v.Leader == leader && v.Alone() }); s >= 0 {
+			return fmt.Errorf("%s sees %+v", p.Names[i], views[s])
+		}
+	}
+
+	return nil
+}
+
+// DeleteData deletes the data directory of a stopped node.
+func DeleteData(p Plan, node string) error { return os.RemoveAll(dataDir(p, node)) }

@@ -98,6 +98,8 @@ func durationRange(kind string) (shortest, longest time.Duration) {
 		return 10 * time.Second, 12 * time.Second
 	case KindNoisyStall:
 		return 2 * time.Second, 3 * time.Second
+	case trialDoubleStall, trialDoubleWipe, trialDoubleWitness: // how long the backup is away before the second fault
+		return 100 * time.Millisecond, 400 * time.Millisecond
 	case trialIdleHang: // long enough for the gateway to reconnect and write
 		return 2 * time.Second, 3 * time.Second
 	}
@@ -124,7 +126,7 @@ func ExpandKinds(names []string) ([]string, error) {
 
 		before := len(kinds)
 		withSoleCopy := strings.HasPrefix(name, "disk-lone")
-		for _, kind := range diskKinds {
+		for _, kind := range slices.Concat(diskKinds, doubleKinds) {
 			if strings.HasPrefix(kind, name+"-") && (withSoleCopy || !IsSoleCopy(kind)) {
 				kinds = append(kinds, kind)
 			}
@@ -132,7 +134,7 @@ func ExpandKinds(names []string) ([]string, error) {
 		if len(kinds) == before {
 			return nil, fmt.Errorf("%w: --kinds: expected kill, term, pause, cut, oneway, gateway, all, noisy, "+
 				"noisy-stall, or %s, or a group of these such as disk, disk-flip or disk-lone, found %q",
-				limits.ErrSettings, strings.Join(diskKinds, ", "), name)
+				limits.ErrSettings, strings.Join(slices.Concat(doubleKinds, diskKinds), ", "), name)
 		}
 	}
 

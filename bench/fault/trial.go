@@ -20,7 +20,7 @@ type Trial struct {
 	Quiet time.Duration // delay before the fault
 	Lasts time.Duration // duration of the fault
 	Order []int         // node indexes in random order, for faults that affect all nodes
-	Draw  uint64        // random bits that select the variant of a disk, noisy or resize trial
+	Draw  uint64        // random bits that select the variant of a disk, noisy, double or resize trial
 	Kills int           // for KindKills: how often each role is killed in each phase
 
 	// The remaining fields are set only in a rolling upgrade, and EndRound also by PlanResize.
@@ -45,7 +45,7 @@ func PlanTrials(seed uint64, kinds []string, perKind int, names []string) []Tria
 				Lasts: randomDuration(random, shortest, longest),
 				Order: random.Perm(len(names)),
 			}
-			if IsDisk(kind) || isNoisy(kind) {
+			if IsDisk(kind) || isNoisy(kind) || IsDouble(kind) {
 				t.Draw = random.Uint64()
 			}
 			trials = append(trials, t)
@@ -73,11 +73,11 @@ func randomDuration(random *rand.Rand, low, high time.Duration) time.Duration {
 }
 
 // ShortenTrials makes trials as short as a failover test allows. Each fault lasts 1.5 times the latency budget, so that
-// without a failover, a request would miss the budget. Noisy and disk-* trials keep their duration.
+// without a failover, a request would miss the budget. Noisy, double-* and disk-* trials keep their duration.
 func ShortenTrials(trials []Trial, budget time.Duration) []Trial {
 	trials = slices.Clone(trials)
 	for i, t := range trials {
-		if isNoisy(t.Kind) || strings.HasPrefix(t.Kind, "disk-") {
+		if isNoisy(t.Kind) || IsDouble(t.Kind) || strings.HasPrefix(t.Kind, "disk-") {
 			continue
 		}
 
@@ -135,6 +135,8 @@ func TrialScript(trials []Trial, site cluster.Site, w workload.Workload) load.Sc
 				err = runDiskTrial(r)
 			case isNoisy(t.Kind):
 				err = runNoisyTrial(r)
+			case IsDouble(t.Kind):
+				err = runDoubleTrial(r)
 			case IsResize(t.Kind):
 				err = runResizeTrial(r)
 			case t.Kind == trialWipe:

@@ -135,17 +135,22 @@ func handleRepair(wiring *bus.Wiring, _ []string) any {
 
 func handleView(wiring *bus.Wiring, _ []string) any {
 	type viewResponse struct {
-		Shard  int    `json:"shard"`
-		Epoch  uint64 `json:"epoch"`
-		Leader string `json:"leader"`
-		Backup string `json:"backup"`
-		InSync bool   `json:"inSync"`
+		Shard   int    `json:"shard"`
+		Epoch   uint64 `json:"epoch"`
+		Leader  string `json:"leader"`
+		Backup  string `json:"backup"`
+		InSync  bool   `json:"inSync"`
+		Witness string `json:"witness,omitempty"`
 	}
 
 	list := []viewResponse{}
 	for s, v := range bus.InspectViews(&wiring.Peers).State.Views {
 		leader, backup := bus.NodeName(&wiring.Node, v.Leader), bus.NodeName(&wiring.Node, v.Backup)
-		list = append(list, viewResponse{s, v.Epoch, leader, backup, v.InSync})
+		witness := ""
+		if shard.Witnessed(v) {
+			witness = bus.NodeName(&wiring.Node, v.Witness.Node)
+		}
+		list = append(list, viewResponse{s, v.Epoch, leader, backup, v.InSync, witness})
 	}
 
 	return list

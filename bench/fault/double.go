@@ -1,0 +1,197 @@
+package fault
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"tandem/bench/cluster"
+	"tandem/bench/load"
+	"tandem/bench/shutdown"
+	"tandem/bench/target"
+)
+
+// Trial kinds in which a second node fails while a shard's backup is away. They need nodes that name witnesses.
+const (
+	trialDoubleStall   = "double-stall"   // the backup stalls, then its leader is killed
+	trialDoubleWipe    = "double-wipe"    // the backup is down, then its leader loses its disk
+	trialDoubleWitness = "double-witness" // the backup is down, then the witness is killed
+)
+
+var doubleKinds = []string{trialDoubleStall, trialDoubleWipe, trialDoubleWitness}
+
+// doubleFaults maps each double kind to the function that makes two nodes of a view fail, and leaves them down.
+var doubleFaults = map[string]func(r trialRun, v cluster.View) error{
+	trialDoubleStall:   stallThenKill,
+	trialDoubleWipe:    stopThenLose,
+	trialDoubleWitness: stopThenLose,
+}
+
+// doubleAttempts is how often a trial takes the backup down before it fails because shards keep going alone.
+const doubleAttempts = 5
+
+// errAlone marks an attempt that was given up because a shard had no witness. That is legitimate on a machine so busy
+// that the witness is late for --alone-after.
+var errAlone = errors.New("a shard has neither an in-sync backup nor a witness")
+
+// IsDouble reports whether a trial kind makes two nodes fail. The latency budget does not apply to such a trial.
+func IsDouble(kind string) bool { return slices.Contains(doubleKinds, kind) }
+
+// runDoubleTrial makes two nodes of a random shard fail, restarts them, and waits until the cluster is in sync.
+func runDoubleTrial(r trialRun) error {
+	t := r.trial
+	plan := r.site.Plan
+
+	for attempt := 1; ; attempt++ {
+		if ready, err := awaitStage(stage{Wait: t.Quiet / 4, InSync: true}, r.site, r.quit); !ready {
+			return err
+		}
+		views, problem := cluster.AskSync(plan.Addrs[0])
+		if len(views) == 0 {
+			return fmt.Errorf("%w: %s: %s", cluster.ErrFault, t.Kind, problem)
+		}
+		v := views[choose(t, 0, len(views))]
+
+		// A repeated attempt is part of the same fault.
+		text := fmt.Sprintf("%s of shard %d (leader %s, backup %s)", t.Kind, v.Shard, v.Leader, v.Backup)
+		r.events <- load.Event{Kind: t.Kind, Text: text, Heal: attempt > 1, At: time.Since(r.begin)}
+
+		err := doubleFaults[t.Kind](r, v)
+		startErr := reviveNodes(r)
+
+		switch {
+		case startErr == nil && errors.Is(err, errAlone) && attempt < doubleAttempts:
+			continue
+		case err == nil && startErr == nil && !shutdown.Requested(r.quit):
+			err = cluster.AwaitSync(plan.Addrs, r.site.Limit)
+		}
+		if err = cmp.Or(startErr, err); err != nil {
+			return fmt.Errorf("%s: %w", text, err)
+		}
+
+		return nil
+	}
+}
+
+// stallThenKill pauses a shard's backup and kills its leader, then checks that all shards are served without the
+// leader. The backup resumes either just after the kill, or so shortly before it that it is still being readmitted.
+func stallThenKill(r trialRun, v cluster.View) error {
+	t := r.trial
+	if err := r.site.Do(cluster.Step{Kind: cluster.FaultPause, Node: v.Backup}); err != nil {
+		return err
+	}
+	sleepUnless(r.quit, t.Lasts)
+
+	steps := []cluster.Step{{Kind: cluster.FaultKill, Node: v.Leader}, {Kind: cluster.FaultResume, Node: v.Backup}}
+	if choose(t, 1, 2) == 0 {
+		slices.Reverse(steps)
+	}
+	err := r.site.Do(steps[0])
+	time.Sleep(time.Duration(choose(t, 2, 30)) * time.Millisecond)
+	if err = cmp.Or(err, r.site.Do(steps[1])); err != nil {
+		return err
+	}
+
+	killed := time.Now().Format("15:04:05.000")
+	service := target.Service{URL: "http://" + r.site.Plan.HTTP}
+	c := target.NewClient(service, probedUsers, true, NoisyReadTimeout, r.begin)
+	defer c.Close()
+
+	if probed, unreadable := probeUsers(c, r.workload); unreadable > 0 {
+		return fmt.Errorf("%d of %d users were unreadable for %v after the leader was killed at %s", unreadable, probed,
+			NoisyReadTimeout, killed)
+	}
+
+	return nil
+}
+
+// stopThenLose stops a shard's backup, lets the witness store writes, and then kills the witness or destroys the
+// leader's disk. It destroys no shard's only copy: if a shard is alone, it returns errAlone.
+func stopThenLose(r trialRun, v cluster.View) error {
+	t := r.trial
+	plan := r.site.Plan
+	stop := cluster.Step{Kind: stopKinds[choose(t, 1, len(stopKinds))], Node: v.Backup}
+	if err := r.site.Do(stop); err != nil {
+		return err
+	}
+	if !cluster.AwaitTakeover(plan, v.Backup) {
+		return fmt.Errorf("%w: the other nodes did not take over from %s", cluster.ErrFault, v.Backup)
+	}
+	sleepUnless(r.quit, t.Lasts)
+
+	views, err := witnessedViews(plan, v.Backup)
+	if err != nil {
+		return err
+	}
+
+	if t.Kind == trialDoubleWitness {
+		witness := views[v.Shard].Witness
+		if witness == "" { // the shard has moved on since v was read
+			return fmt.Errorf("%w: %+v", errAlone, views[v.Shard])
+		}
+
+		// The longest waits exceed an --alone-after of 1s, so that some leaders give the witness up.
+		err = r.site.Do(cluster.Step{Kind: cluster.FaultKill, Node: witness})
+		sleepUnless(r.quit, time.Duration(choose(t, 2, 14))*100*time.Millisecond)
+		return err
+	}
+
+	if err = r.site.Do(cluster.Step{Kind: cluster.FaultKill, Node: v.Leader}); err != nil {
+		return err
+	}
+
+	// The leader may have gone alone since it was asked. Its neighbours may go alone from now on, but keep their disks.
+	if err = cluster.CheckNotAlone(plan, v.Leader, v.Backup); err != nil {
+		return fmt.Errorf("%w: %w", errAlone, err)
+	}
+
+	return cluster.DeleteData(plan, v.Leader)
+}
+
+// witnessedViews returns the views that a running node knows, or errAlone if any running node knows a shard that is
+// alone. down is the node that is not running.
+func witnessedViews(plan cluster.Plan, down string) (views []cluster.View, err error) {
+	for i, addr := range plan.Addrs {
+		if plan.Names[i] == down {
+			continue
+		}
+
+		views, err = cluster.AskViews(addr)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", cluster.ErrFault, err)
+		}
+		if s := slices.IndexFunc(views, cluster.View.Alone); s >= 0 {
+			return nil, fmt.Errorf("%w: %+v", errAlone, views[s])
+		}
+	}
+
+	return views, nil
+}
+
+// reviveNodes starts the stopped nodes in the trial's random order, up to 150 ms apart, and waits until they are ready.
+func reviveNodes(r trialRun) error {
+	t := r.trial
+	if err := r.site.Do(cluster.Step{Kind: cluster.FaultLook}); err != nil { // a start would hide a crash
+		return err
+	}
+
+	event := load.Event{Kind: t.Kind, Text: "start the stopped nodes", Heal: true, At: time.Since(r.begin)}
+	gap := time.Duration(choose(t, 3, 150)) * time.Millisecond / time.Duration(len(t.Order)-1)
+	results := make(chan error, len(t.Order))
+	for position, i := range t.Order {
+		revive := cluster.Step{Kind: cluster.FaultRevive, Node: r.site.Plan.Names[i]}
+		time.AfterFunc(time.Duration(position)*gap, func() { results <- r.site.Do(revive) })
+	}
+
+	var err error
+	for range t.Order {
+		err = cmp.Or(err, <-results)
+	}
+
+	event.Took = time.Since(r.begin) - event.At
+	r.events <- event
+
+	return err
+}
