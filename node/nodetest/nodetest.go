@@ -2,6 +2,7 @@ package nodetest
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,6 +17,8 @@ import (
 	"tandem/node/config"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/shard/views"
 	"tandem/wire/proc"
 )
 
@@ -151,6 +154,41 @@ func Store(t *testing.T, wiring *bus.Wiring, l store.Log, parts ...store.Part) s
 	}
 
 	return l
+}
+
+// SuffixPart returns a part that gives shard s, which has no suffix yet, one that consists of the entries. The entries
+// and the write before them must be of one epoch.
+func SuffixPart(db store.DB, s int, entries ...shard.Entry) (store.Part, shard.Suffix) {
+	first := entries[0]
+	suffix := shard.Suffix{Named: first.Epoch, Marker: first.Epoch, Base: first.LSN - 1, End: entries[len(entries)-1].LSN,
+		History: []shard.Position{{Epoch: first.Epoch, LSN: max(first.LSN-1, 1)}}}
+	fx := replica.Effect{Suffix: &suffix, LSN: suffix.Base, Entries: entries, Applied: 1}
+
+	return store.SuffixPart(s, store.FamilyID(db, s), &shard.Suffix{}, &fx), suffix
+}
+
+// Log returns the entries of shard s with the LSNs first to last, in one epoch.
+func Log(s int, first, last, epoch uint64) (entries []shard.Entry) {
+	for lsn := first; lsn <= last; lsn++ {
+		entries = append(entries, Entry(s, lsn, epoch))
+	}
+
+	return entries
+}
+
+// SuffixKey returns the key of a suffix's entry.
+func SuffixKey(lsn uint64) string { return string(binary.BigEndian.AppendUint64([]byte(store.SuffixKey), lsn)) }
+
+// Overwrite sets a key of shard s behind the WAL's back, or deletes it if value is empty.
+func Overwrite(t *testing.T, db store.DB, s int, key, value string) {
+	t.Helper()
+
+	// A Raft part takes any key and any column family.
+	entry := views.SavedEntry{Key: key, Value: []byte(value), Delete: value == ""}
+	part := store.RaftPart(store.FamilyID(db, s), []views.SavedEntry{entry}, nil)
+	if err := store.WriteBatch(db, store.JoinParts(nil, []store.Part{part})); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // AwaitRocksDB waits until RocksDB has applied the whole WAL.

@@ -1,6 +1,7 @@
 package startup
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -20,7 +21,7 @@ type Replica struct {
 	Window     []shard.Entry // the request-id window, oldest first
 	Suffix     shard.Suffix  // what the node has stored as the shard's witness
 	Corruption string        // why the replica's data cannot be trusted; "" if it is intact
-	Wiped      bool          // it held an interrupted snapshot, whose files may still take space
+	Wiped      bool          // it held an interrupted snapshot or holds a suffix, so its files may take space
 }
 
 // LoadReplicas reads the metadata of the given shards, and returns it indexed by shard. It wipes a replica that has
@@ -69,12 +70,6 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 		hasData = hasData || name != store.MetaApplied
 
 		switch {
-		case string(key) == store.SuffixKey:
-			suffix, err := store.ReadSuffix(value)
-			r.Suffix = suffix
-			malformed = append(malformed, err)
-			return false
-
 		case key[0] != store.MetaPrefix:
 			return false
 
@@ -105,6 +100,9 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 		}
 		return true
 	})
+	if err == nil {
+		r.Suffix, err = readSuffix(scan)
+	}
 	store.CloseScan(scan)
 
 	if store.IsCorruption(err) {
@@ -112,6 +110,20 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 		return Replica{Corruption: err.Error()}, false, nil
 	}
 	return r, hasData, errors.Join(err, errors.Join(malformed...))
+}
+
+// readSuffix returns the suffix in a scan. It checks only the first and the last entry, because reading up to
+// --witness-mb would delay the start. The others are checked when a backup fetches them.
+func readSuffix(scan store.Scan) (shard.Suffix, error) {
+	suffix, err := store.ReadSuffix(scan)
+	if err != nil || suffix.End == suffix.Base {
+		return suffix, err
+	}
+
+	_, firstErr := store.ReadSuffixEntries(scan, &suffix, suffix.Base, 1, 1)
+	_, lastErr := store.ReadSuffixEntries(scan, &suffix, suffix.End-1, 1, 1)
+
+	return suffix, cmp.Or(firstErr, lastErr)
 }
 
 // restoreWindows adds the WAL's recent entries to the request-id windows, because a gateway may still retry those

@@ -9,13 +9,13 @@ import (
 	"tandem/shard"
 )
 
-// IsCorruption reports whether an error means corruption: a checksum mismatch, a missing file, or users that disagree
-// with their bucket counts.
+// IsCorruption reports whether an error means corruption: a checksum mismatch, a missing file, users that disagree
+// with their bucket counts, or an incomplete suffix.
 func IsCorruption(err error) bool {
 	if err == nil {
 		return false
 	}
-	if errors.Is(err, shard.ErrScan) {
+	if errors.Is(err, shard.ErrScan) || errors.Is(err, ErrSuffix) {
 		return true
 	}
 

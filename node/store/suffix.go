@@ -15,6 +15,9 @@ import (
 // SuffixKey is the key of a witness's shard.Suffix. Followed by an LSN, it is the key of an entry of that suffix.
 const SuffixKey = "s"
 
+// ErrSuffix reports a stored suffix that is incomplete or malformed.
+var ErrSuffix = errors.New("corrupt suffix")
+
 // SuffixWrite identifies a change of a suffix, for the report that it is stored. Number is never 0.
 type SuffixWrite struct{ Number, End, Marker uint64 }
 
@@ -44,6 +47,10 @@ func SuffixPart(s int, family uint32, before *shard.Suffix, fx *replica.Effect) 
 	p.Records++
 
 	for i := range fx.Entries {
+		if fx.Entries[i].LSN <= after.Base { // trimmed on arrival
+			continue
+		}
+
 		value.Reset()
 		err = errors.Join(err, enc.Encode(&fx.Entries[i]))
 		b = appendBytes(appendSuffixKey(append(b, put...), fx.Entries[i].LSN), value.Bytes())
@@ -54,8 +61,8 @@ func SuffixPart(s int, family uint32, before *shard.Suffix, fx *replica.Effect) 
 	}
 
 	// Delete the entries that were trimmed from the start, and those that were cut off the end.
-	for _, gone := range [2][2]uint64{{before.Base, after.Base}, {after.End, before.End}} {
-		for lsn := gone[0] + 1; lsn <= gone[1] && before.End > 0; lsn++ {
+	for _, gone := range [2][2]uint64{{before.Base, min(after.Base, before.End)}, {after.End, before.End}} {
+		for lsn := gone[0] + 1; lsn <= gone[1]; lsn++ {
 			b = appendSuffixKey(binary.AppendUvarint(append(b, tagFamilyDelete), uint64(family)), lsn)
 			p.Records++
 		}
@@ -70,39 +77,59 @@ func appendSuffixKey(b []byte, lsn uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(b, 9, SuffixKey[0]), lsn)
 }
 
-// ReadSuffix decodes the value of SuffixKey.
-func ReadSuffix(value []byte) (shard.Suffix, error) {
-	var suffix shard.Suffix
-	if err := msgpack.Unmarshal(value, &suffix); err != nil {
-		return shard.Suffix{}, fmt.Errorf("%w: decoding a witness's suffix: %w", ErrValue, err)
+// ReadSuffix returns the description of the suffix in a scan, or the zero value if there is none. Entries without a
+// description are corruption (IsCorruption), as is a description that is malformed or ends before the last entry.
+func ReadSuffix(scan Scan) (shard.Suffix, error) {
+	w := NewWalk(scan, []byte(SuffixKey))
+	if !Advance(&w) || w.Key[0] != SuffixKey[0] {
+		return shard.Suffix{}, w.Err
+	}
+	if string(w.Key) != SuffixKey {
+		return shard.Suffix{}, fmt.Errorf("%w: it has entries but no description", ErrSuffix)
 	}
 
-	return suffix, nil
+	var suffix shard.Suffix
+	if err := msgpack.Unmarshal(w.Value, &suffix); err != nil {
+		return shard.Suffix{}, fmt.Errorf("%w: decoding its description: %w", ErrSuffix, err)
+	}
+	if suffix.Named == 0 || suffix.Base > suffix.End {
+		return shard.Suffix{}, fmt.Errorf("%w: its description has the naming %d and the LSNs %d to %d", ErrSuffix,
+			suffix.Named, suffix.Base, suffix.End)
+	}
+
+	w = NewWalk(scan, appendSuffixKey(nil, suffix.End+1)[1:])
+	if Advance(&w) && w.Key[0] == SuffixKey[0] {
+		return suffix, fmt.Errorf("%w: it has entries after its end, LSN %d", ErrSuffix, suffix.End)
+	}
+
+	return suffix, w.Err
 }
 
-// ReadSuffixEntries returns the suffix in a scan, and its entries after an LSN: at most maxEntries, and none after the
-// one that reaches maxBytes. It returns no entries if the suffix does not continue a log that ends at that LSN.
-func ReadSuffixEntries(scan Scan, after uint64, maxEntries, maxBytes int) (shard.Suffix, []shard.Entry, error) {
-	value, err := GetFrom(scan, []byte(SuffixKey))
-	if err != nil || value == nil {
-		return shard.Suffix{}, nil, err
-	}
-	suffix, err := ReadSuffix(value)
-	if err != nil || after < suffix.Base {
-		return suffix, nil, err
+// ReadSuffixEntries returns the entries of the suffix in a scan that follow an LSN: at most maxEntries, and none after
+// the one that reaches maxBytes. It returns none if the suffix does not continue a log that ends at that LSN. A missing
+// or malformed entry is corruption (IsCorruption).
+func ReadSuffixEntries(scan Scan, suffix *shard.Suffix, after uint64, maxEntries, maxBytes int) ([]shard.Entry, error) {
+	if after < suffix.Base {
+		return nil, nil
 	}
 
 	var entries []shard.Entry
 	w := NewWalk(scan, appendSuffixKey(nil, after+1)[1:])
 	for lsn := after + 1; lsn <= suffix.End && len(entries) < maxEntries && maxBytes > 0; lsn++ {
+		found := Advance(&w)
+		if w.Err != nil { // possibly an I/O error, which says nothing about the entry
+			return nil, w.Err
+		}
+
 		var entry shard.Entry
-		if !Advance(&w) || msgpack.Unmarshal(w.Value, &entry) != nil || entry.LSN != lsn {
-			return suffix, nil, errors.Join(w.Err, fmt.Errorf("%w: a witness's suffix lacks LSN %d", ErrValue, lsn))
+		found = found && w.Key[0] == SuffixKey[0] && msgpack.Unmarshal(w.Value, &entry) == nil
+		if !found || entry.LSN != lsn || entry.Epoch != shard.EpochAt(suffix.History, lsn) {
+			return nil, fmt.Errorf("%w: the entry at LSN %d is missing or malformed", ErrSuffix, lsn)
 		}
 
 		entries = append(entries, entry)
 		maxBytes -= len(w.Value)
 	}
 
-	return suffix, entries, nil
+	return entries, nil
 }

@@ -1,10 +1,12 @@
 package witness
 
 import (
-	"errors"
+	"fmt"
+	"slices"
 
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire"
 )
@@ -30,22 +32,49 @@ func SendSuffix(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, s int
 			return
 		}
 
-		scan := store.OpenScan(storage.DB, s)
-		stored, entries, err := store.ReadSuffixEntries(scan, fx.LSN, maxFetchEntries, maxFetchBytes)
-		store.CloseScan(scan)
+		entries, same, err := readEntries(storage.DB, s, sealed, fx.LSN)
+		if err == nil && !same {
+			// A later view may have changed or ended the suffix meanwhile. Within the sealed epoch nothing can.
+			if !inEpoch(loops, s, fx.Epoch) {
+				return
+			}
+			err = fmt.Errorf("%w: the disk does not have the LSNs %d to %d that were stored", store.ErrSuffix,
+				sealed.Base, sealed.End)
+		}
 		if err != nil {
-			bus.ReportReadError(node, loops, s, err, store.IsCorruption(err) || errors.Is(err, store.ErrValue))
+			bus.ReportReadError(node, loops, s, err, store.IsCorruption(err))
 			return
 		}
 
-		// A leader of a later epoch may have changed the suffix meanwhile.
-		if stored.Named != sealed.Named || stored.Marker != sealed.Marker || stored.End != sealed.End {
-			return
-		}
 		for i := range entries {
 			m.Entries = append(m.Entries, wire.Entry(entries[i]))
 		}
 	}
 
 	bus.Deliver(fx.Caller.(*bus.Conn), bus.Responses{Message: m})
+}
+
+// readEntries reads one frame's worth of the entries after an LSN. same is false if the stored suffix is not the sealed
+// one.
+func readEntries(db store.DB, s int, sealed *shard.Suffix, after uint64) (_ []shard.Entry, same bool, _ error) {
+	scan := store.OpenScan(db, s)
+	defer store.CloseScan(scan)
+
+	stored, err := store.ReadSuffix(scan)
+	same = stored.Named == sealed.Named && stored.Marker == sealed.Marker && stored.Base == sealed.Base &&
+		stored.End == sealed.End && slices.Equal(stored.History, sealed.History)
+	if err != nil || !same {
+		return nil, same, err
+	}
+
+	entries, err := store.ReadSuffixEntries(scan, sealed, after, maxFetchEntries, maxFetchBytes)
+
+	return entries, true, err
+}
+
+// inEpoch reports whether the local replica of shard s still has the view of an epoch.
+func inEpoch(loops *bus.Replicas, s int, epoch uint64) bool {
+	return slices.ContainsFunc(bus.InspectReplicas(loops), func(info bus.ReplicaInfo) bool {
+		return info.State.Shard == s && info.State.View.Epoch == epoch
+	})
 }

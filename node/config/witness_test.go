@@ -1,0 +1,39 @@
+package config
+
+import (
+	"errors"
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"tandem/wire/proc"
+)
+
+func TestAloneAfterIsParsed(t *testing.T) {
+	parse := func(text string) (Config, error) {
+		var c Config
+		args := []string{"--name=a", "--nodes=a=h:1,b=h:2,c=h:3", "--alone-after=" + text}
+		if _, err := kong.Must(&c).Parse(args); err != nil {
+			t.Fatal(err)
+		}
+		_, _, err := Check(c)
+		return c, err
+	}
+
+	for text, want := range map[string]time.Duration{"": 0, "0": 0, "0s": 0, "200ms": minAloneAfter, "1s": time.Second,
+		"1h30m": 90 * time.Minute, "never": math.MaxInt64} {
+		if c, err := parse(text); err != nil || LeaseTiming(c).AloneAfter != int64(want) {
+			t.Errorf("%q: got %d ns, %v; want %v", text, LeaseTiming(c).AloneAfter, err, want)
+		}
+	}
+
+	for _, text := range []string{"199ms", "1ns", "-1s", "1", "Never", "off", " 1s", "9999999h"} {
+		_, err := parse(text)
+		if !errors.Is(err, proc.ErrSettings) || !strings.Contains(err.Error(), "--alone-after: expected 0, never, or") {
+			t.Errorf("%q: got %v, want an error that names the flag and its values", text, err)
+		}
+	}
+}

@@ -1,0 +1,127 @@
+package witness
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"tandem/node/bus"
+	"tandem/node/nodetest"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/wire"
+)
+
+// sealedIn is the epoch of the tests' fetches.
+const sealedIn = 9
+
+// newWitness returns a node that stores the entries as the suffix of shard 0, and whose view has the given epoch.
+func newWitness(t *testing.T, epoch uint64, entries []shard.Entry) (*bus.Wiring, shard.Suffix) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 2, 0)
+	part, suffix := nodetest.SuffixPart(w.DB, 0, entries...)
+	nodetest.Store(t, w, nodetest.BeginWAL(t, w), part)
+
+	loop := bus.NewReplicaLoop()
+	w.Loops = []*bus.ReplicaLoop{loop}
+	w.ByShard = w.Loops
+
+	go func() {
+		for {
+			select {
+			case reply := <-loop.Inspect:
+				reply <- []bus.ReplicaInfo{{State: replica.State{View: shard.View{Epoch: epoch}}}}
+			case work := <-w.RocksDB:
+				work.Done <- nil
+			case <-t.Context().Done():
+				return
+			}
+		}
+	}()
+
+	return w, suffix
+}
+
+// fetch returns the response to a fetch as the backup decodes it, or nil, and why the suffix was reported as lost.
+func fetch(t *testing.T, w *bus.Wiring, sealed shard.Suffix, after uint64) (m *wire.Message, lost string) {
+	t.Helper()
+	conn := &bus.Conn{Out: make(chan bus.Responses, 1)}
+	SendSuffix(&w.Node, &w.Replicas, &w.Storage, 0, replica.Effect{Caller: conn, Epoch: sealedIn, LSN: after, Suffix: &sealed})
+
+	if len(conn.Out) > 0 {
+		m = &wire.Message{}
+		body := wire.NewCodec().AppendFrame(nil, (<-conn.Out).Message)[wire.HeadSize:]
+		if err := wire.NewCodec().Decode(m, body); err != nil || len(body) > wire.MaxFrame {
+			t.Fatalf("a frame of %d bytes: %v", len(body), err)
+		}
+	}
+	if in := w.Loops[0].In; len(in) > 0 {
+		if e := (<-in)[0]; e.Kind == replica.DataDamaged {
+			lost = e.Reason
+		}
+	}
+
+	return m, lost
+}
+
+// The largest users reach a frame's limit of bytes, and the smallest its limit of entries.
+func TestSuffixIsFetchedInValidFrames(t *testing.T) {
+	for text, count := range map[int]uint64{0: 9000, 8 << 10: 200, shard.MaxText: 100} {
+		want := nodetest.Log(0, 11, 10+count, 4)
+		for i := range want {
+			want[i].Name, want[i].Email = strings.Repeat("n", text), ""
+		}
+		w, suffix := newWitness(t, sealedIn, want)
+
+		var got []shard.Entry
+		frames := 0
+		for ; len(got) < len(want); frames++ {
+			m, lost := fetch(t, w, suffix, suffix.Base+uint64(len(got)))
+			if m == nil || len(m.Entries) == 0 || m.LSN != suffix.End {
+				t.Fatalf("users of %d bytes: no entries after %d; lost: %q", text, len(got), lost)
+			}
+			for _, entry := range m.Entries {
+				got = append(got, shard.Entry(entry))
+			}
+		}
+		if !slices.Equal(got, want) || frames < 3 {
+			t.Errorf("users of %d bytes: got %d entries in %d frames, want the %d in several", text, len(got), frames, count)
+		}
+
+		for _, after := range []uint64{suffix.Base - 1, suffix.End, suffix.End + 1} {
+			if m, _ := fetch(t, w, suffix, after); m == nil || len(m.Entries) > 0 || m.Base != suffix.Base {
+				t.Errorf("after LSN %d: got %+v, want only the description", after, m)
+			}
+		}
+	}
+}
+
+func TestDamagedSuffixIsReportedAndNotSent(t *testing.T) {
+	for _, c := range []struct{ key, value, want string }{
+		{nodetest.SuffixKey(13), "", "LSN 13"},
+		{nodetest.SuffixKey(13), "\xc0", "LSN 13"},
+		{nodetest.SuffixKey(15), "", "LSN 15"},
+		{store.SuffixKey, "", "no description"},
+		{store.SuffixKey, "\x01", "decoding its description"},
+	} {
+		w, suffix := newWitness(t, sealedIn, nodetest.Log(0, 11, 15, 4))
+		nodetest.Overwrite(t, w.DB, 0, c.key, c.value)
+
+		if m, lost := fetch(t, w, suffix, 10); m != nil || !strings.Contains(lost, c.want) {
+			t.Errorf("%q = %q: got the response %+v and the report %q, want only %q", c.key, c.value, m, lost, c.want)
+		}
+	}
+}
+
+// A suffix that is gone was lost, unless a later view has ended it.
+func TestVanishedSuffixIsLostWithinItsEpoch(t *testing.T) {
+	for _, epoch := range []uint64{sealedIn, sealedIn + 1} {
+		w, suffix := newWitness(t, epoch, nodetest.Log(0, 11, 11, 4))
+		nodetest.Overwrite(t, w.DB, 0, store.SuffixKey, "")
+		nodetest.Overwrite(t, w.DB, 0, nodetest.SuffixKey(11), "")
+
+		if m, lost := fetch(t, w, suffix, 10); m != nil || (lost != "") != (epoch == sealedIn) {
+			t.Errorf("in epoch %d: got the response %+v and the report %q", epoch, m, lost)
+		}
+	}
+}
