@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"sort"
+	"strings"
 
 	"tandem/shard"
 	"tandem/shard/replica"
@@ -24,6 +25,7 @@ const (
 type simOp struct {
 	abandoned   bool // no further attempts are made
 	rejected    bool // a rejection arrived but was not accepted as final
+	drained     bool // the drain for a cutover has rejected it
 	client      int
 	kind        opKind
 	shard       int
@@ -113,11 +115,12 @@ func (w *simWorld) client(number, count int) {
 			w.after(2*ms, watch)
 			return
 		}
-		// In a single-fault run, every request must get a response within its budget, with two exceptions. The first is
-		// a request delayed by a stall of all disks. The second is a rejected write on a slow disk (rule R20): a real
-		// gateway accepts a rejection once all attempts have a response, but the simulated one waits until their
-		// deadlines have passed, and on a disk that stays slow it has to do so repeatedly.
-		excused := op.rejected && w.plan.single && w.plan.faults[0] == slowDisk
+		// In a single-fault run, every request must get a response within its budget, with three exceptions. The first
+		// is a request delayed by a stall of all disks. The second is a rejected write on a slow disk (rule R20): a
+		// real gateway accepts a rejection once all attempts have a response, but the simulated one waits until their
+		// deadlines have passed, and on a disk that stays slow it has to do so repeatedly. The third is a request that
+		// had already waited for a cutover when the fault began (rule R32).
+		excused := op.rejected && w.plan.single && w.plan.faults[0] == slowDisk || op.drained && op.invoked < w.injectedAt
 		if op.respondedAt == 0 && !excused && w.plan.single && w.now > w.stalled+attemptTimeout+10*ms {
 			w.fail("request %+v of client %d got no response within its latency budget", op.change, number)
 		}
@@ -346,6 +349,7 @@ func (w *simWorld) reply(n *simNode, t *simAttempt, reply shard.Reply) {
 	w.after(w.delay(ms), func() {
 		op := t.op
 		w.free(t)
+		op.drained = op.drained || strings.Contains(reply.Reason, "backup is being replaced")
 		switch {
 		case op.respondedAt != 0:
 		case w.plan.outage > 0 && w.now > t.sent+w.plan.outage/2: // too late: the client has retried since
