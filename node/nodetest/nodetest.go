@@ -177,7 +177,9 @@ func Log(s int, first, last, epoch uint64) (entries []shard.Entry) {
 }
 
 // SuffixKey returns the key of a suffix's entry.
-func SuffixKey(lsn uint64) string { return string(binary.BigEndian.AppendUint64([]byte(store.SuffixKey), lsn)) }
+func SuffixKey(lsn uint64) string {
+	return string(binary.BigEndian.AppendUint64([]byte(store.SuffixKey), lsn))
+}
 
 // Overwrite sets a key of shard s behind the WAL's back, or deletes it if value is empty.
 func Overwrite(t *testing.T, db store.DB, s int, key, value string) {

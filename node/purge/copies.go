@@ -8,6 +8,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/shard"
 	"tandem/shard/replica"
 )
 
@@ -24,12 +25,16 @@ type localCopy struct {
 	stamp  int64  // when the last snapshot arrived, in ns on the node's clock; 0 if none did, or if it is unreadable
 }
 
-// holdsData reports whether a replica may have data on disk: it has a role, or its copy has not been dropped yet.
+// holdsData reports whether a replica may have data on disk: it has a role or a suffix, or has not been dropped yet.
 func holdsData(r *replica.State) bool { return r.Copy == replica.CopyInUse || r.Log.Wiping > 0 }
 
 // localCopies describes the node's copy of each shard.
-func localCopies(handles *bus.Replicas) map[int]localCopy {
+func localCopies(handles *bus.Replicas, db store.DB) map[int]localCopy {
+	// The loops do not report an empty column family. Its id shows whether a copy or a suffix has come and gone.
 	copies := map[int]localCopy{}
+	for _, s := range store.Shards(db) {
+		copies[s] = localCopy{family: store.FamilyID(db, s)}
+	}
 
 	for _, info := range bus.InspectReplicas(handles) {
 		s := info.State.Shard
@@ -101,6 +106,8 @@ func awaitCurrent(handles *bus.Replicas) error {
 			switch {
 			case r.Learning:
 				reason = "this replica is still moving to this node"
+			case shard.IsWitness(r.View, r.Self):
+				reason = "this node stores recent writes as a witness until the shard's backup is in sync"
 			case r.Known && !replica.HasRole(r):
 				reason = "this node keeps its former replica until the shard has two others in sync"
 			default:

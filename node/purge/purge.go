@@ -42,7 +42,7 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 		// A replica that is missing recent writes may still have users that the cluster has deleted.
 		progress <- purgeProgress{step: "waiting for the local replicas to be in sync"}
 		behind = awaitCurrent(handles)
-		before := localCopies(handles)
+		before := localCopies(handles, storage.DB)
 
 		progress <- purgeProgress{step: "starting a new WAL segment"}
 		lastSegment, err := bus.SealWAL(storage)
@@ -67,7 +67,7 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 		if behind == nil {
 			behind = awaitCurrent(handles)
 		}
-		after := localCopies(handles)
+		after := localCopies(handles, storage.DB)
 		arrived, rebuilt := compareCopies(before, after)
 		if arrived && pass < maxPasses {
 			continue

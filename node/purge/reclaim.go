@@ -7,6 +7,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/replica"
 	"tandem/wire/proc"
 )
 
@@ -38,7 +39,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 		for _, info := range bus.InspectReplicas(handles) {
 			s := info.State.Shard
 			r := &replicas[s]
-			if !holdsData(&info.State) {
+			if !isReclaimed(&info.State) {
 				*r = reclaimState{}
 				continue
 			}
@@ -63,6 +64,10 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 		}
 	}
 }
+
+// isReclaimed reports whether RunReclaim looks after a replica's space. It leaves a witness's column family alone: all
+// of a suffix would count as dead bytes, because it has no users, and its files are deleted when the naming ends.
+func isReclaimed(r *replica.State) bool { return holdsData(r) && !shard.IsWitness(r.View, r.Self) }
 
 // settleRefill cleans up after a replica was rebuilt from a snapshot: it erases the snapshot's request-id window once
 // the window has expired. Until then it returns false to delay compaction, so that a single compaction drops both the

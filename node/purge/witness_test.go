@@ -1,0 +1,76 @@
+package purge
+
+import (
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"tandem/node/nodetest"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/replica"
+)
+
+// A former witness that has a leftover copy keeps its column family, and deletes only the range of the suffix.
+func TestPurgeRemovesAClearedSuffix(t *testing.T) {
+	const name = "Qx7vK2mZp9Lw4Rt8"
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	storeDeletedUser(t, w.DB, 0, "other")
+
+	part, suffix := nodetest.SuffixPart(w.DB, 0, shard.Entry{Result: shard.Created, ID: "b", Name: name, Epoch: 2, LSN: 9})
+	err := errors.Join(store.WriteBatch(w.DB, store.JoinParts(nil, []store.Part{part})), store.FlushShard(w.DB, 0))
+	store.Compact(w.DB, 0, shard.AllBuckets())
+	part = store.SuffixPart(0, store.FamilyID(w.DB, 0), &suffix, &replica.Effect{Suffix: &shard.Suffix{}})
+	err = errors.Join(err, store.WriteBatch(w.DB, store.JoinParts(nil, []store.Part{part})))
+	if err != nil || len(nodetest.FilesContaining(w.Config.Data, name)) == 0 {
+		t.Fatalf("the name is in no file; error %v", err)
+	}
+
+	var states atomic.Pointer[[]replica.State]
+	states.Store(&[]replica.State{serving})
+	fakeLoops(t, w, &states)
+
+	err = purgeShard(&w.Replicas, 0)
+	if found := nodetest.FilesContaining(w.Config.Data, name); err != nil || len(found) > 0 {
+		t.Errorf("got error %v, and the name in %v", err, found)
+	}
+}
+
+// A suffix that comes and goes during a pass is in WAL segments that the pass does not remove.
+func TestPurgeRepeatsAfterAShortNaming(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0, 1)
+	var states atomic.Pointer[[]replica.State]
+	states.Store(&[]replica.State{serving}) // the loops do not report shard 1, whose column family is empty
+	fakeLoops(t, w, &states)
+
+	progress := make(chan purgeProgress)
+	go purge(&w.Node, &w.Replicas, &w.Storage, time.Now(), progress)
+
+	passes := 0
+	p := <-progress
+	for ; !p.ended; p = <-progress {
+		if !strings.Contains(p.step, "new WAL segment") {
+			continue
+		}
+
+		passes++
+		if passes == 1 {
+			if _, err := store.RecreateFamily(w.DB, 1); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+
+	if p.err != nil || passes != 2 {
+		t.Errorf("got error %v after %d passes, want success after 2", p.err, passes)
+	}
+}
+
+func TestSuffixIsNotReclaimed(t *testing.T) {
+	witness := replica.State{Known: true, View: shard.View{Leader: 1, Backup: 2, Witness: shard.Witness{Named: 2}}}
+	if isReclaimed(&witness) || !isReclaimed(&serving) {
+		t.Errorf("reclaims a witness: %v; a replica: %v", isReclaimed(&witness), isReclaimed(&serving))
+	}
+}
