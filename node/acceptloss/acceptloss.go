@@ -26,7 +26,7 @@ const help = "Accepts the loss of data that has no other copy. There are two cas
 	"without a backup is corrupt (see STATUS or the log), the shard keeps what is still readable, and that is sent " +
 	"to the other node. If this node's new store may not join because the lost store led shards without a backup, " +
 	"those shards continue from their other replicas, without the last writes. " +
-	"A shard with an in-sync replica repairs itself, and is skipped " +
+	"A shard with an in-sync replica or a witness repairs itself, and is skipped " +
 	"unless --shards names it. Stop the node, and try --dry-run first. For directories restored from copies, use " +
 	"node recover."
 
@@ -91,8 +91,12 @@ func (c Command) Run(out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if len(skipped) > 0 {
-		reportSkipped(out, skipped, roles.ledAlone != nil)
+	if err = checkNoSuffix(d, shards, unreadable, roles); err != nil {
+		return err
+	}
+	reportWitnessed(out, shards, skipped, roles)
+	if others := withoutWitnessed(skipped, roles); len(others) > 0 {
+		reportSkipped(out, others, roles.ledAlone != nil)
 	}
 
 	// A table file that cannot be opened may span a shard's whole key range. Reads would then miss the users in the
@@ -195,8 +199,11 @@ func checkMarksFile(db store.DB, names []string) error {
 
 // shardRoles holds a node's last known roles, by shard. The slices are nil if the views are missing or unreadable.
 type shardRoles struct {
-	ledAlone []bool // it led the shard without a backup
+	ledAlone []bool // it led the shard without a backup and without a witness
 	foreign  []bool // it was neither the leader nor the backup, so any copy is a learner's or awaits being dropped
+
+	witness      []int // the shards of which it was the witness
+	ledWitnessed []int // the shards that it led with a witness
 }
 
 // readViews reports whether the store has joined the cluster, and its node's roles.
@@ -235,10 +242,26 @@ func readViews(d dataDir, out io.Writer) (joined bool, roles shardRoles, err err
 	}
 
 	state, _, _ := views.LastState(service) // after an error the state has no views
-	for _, v := range state.Views {
+	return true, rolesIn(state.Views, node, ledAlone), nil
+}
+
+// rolesIn returns a node's roles in its last views. noBackup says by shard whether it led without a backup.
+func rolesIn(last []shard.View, node int, noBackup []bool) shardRoles {
+	roles := shardRoles{ledAlone: noBackup}
+
+	for s, v := range last {
 		roles.foreign = append(roles.foreign, !shard.HasRole(v, node))
+
+		switch {
+		case shard.IsWitness(v, node):
+			roles.witness = append(roles.witness, s)
+		case shard.Witnessed(v) && v.Leader == node:
+			roles.ledWitnessed = append(roles.ledWitnessed, s)
+			roles.ledAlone[s] = false
+		}
 	}
-	return true, roles, nil
+
+	return roles
 }
 
 // chooseShards returns the shards whose loss to accept. These are the named shards, which must be corrupt, or by
@@ -257,6 +280,9 @@ func chooseShards(d dataDir, named []int, roles shardRoles) (chosen, skipped []i
 		if !slices.Contains(corrupt, s) {
 			return nil, nil, fmt.Errorf("%w: --shards: expected some of the corrupt shards %v, found %d",
 				proc.ErrSettings, corrupt, s)
+		}
+		if slices.Contains(roles.witness, s) {
+			return nil, nil, suffixError(s)
 		}
 		if s < len(roles.foreign) && roles.foreign[s] && !d.marks[s].Accepting {
 			return nil, nil, fmt.Errorf("%w: --shards: this node is neither the leader nor the backup of shard %d, so its "+
