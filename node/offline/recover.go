@@ -65,7 +65,8 @@ func recoverCluster(flags Recover, out io.Writer) error {
 	}
 	if shards := restore.Regressed(plan); len(shards) > 0 && !flags.AllowLoss {
 		return fmt.Errorf("%w: the newest writes of the shards %v are only in corrupt copies, or on nodes that are "+
-			"not in the cluster; use other copies, or accept the loss with --allow-loss", shard.ErrRestore, shards)
+			"not in the cluster, or in a witness's suffix that cannot be used; use other copies, or accept the loss with "+
+			"--allow-loss", shard.ErrRestore, shards)
 	}
 
 	if flags.DryRun {

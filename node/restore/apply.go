@@ -33,8 +33,8 @@ func Resume(dir string) error {
 }
 
 // Apply carries out a plan. No node can start on any of the directories until the last one is changed, so old and new
-// Raft states never run together. Apply changes no user record, so if it is interrupted, the whole recovery can be
-// repeated.
+// Raft states never run together. Apply changes users only by continuing a replica's log from a suffix, so if it is
+// interrupted, the whole recovery can be repeated.
 func Apply(p Plan, now time.Time) error {
 	entries := savedState(p)
 	stores := slices.DeleteFunc(slices.Clone(p.Stores), func(f Found) bool { return f.Dir == "" })
@@ -45,6 +45,13 @@ func Apply(p Plan, now time.Time) error {
 		}
 		if err := store.InUse(f.Dir); err != nil { // a node may have started during the inspection
 			return err
+		}
+	}
+
+	// This comes before any store is moved, while the plan's paths hold.
+	for s, c := range p.Completions {
+		if err := complete(p.Stores[p.Winners[s].Node], s, c); err != nil {
+			return fmt.Errorf("appending the suffix of shard %d from %s: %w", s, c.From.Name, err)
 		}
 	}
 

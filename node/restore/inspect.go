@@ -32,6 +32,8 @@ type Found struct {
 	Member   uint64
 	State    views.State // the last cluster state that the store knows; State.Members is empty if it knows none
 	Term     uint64
+
+	Suffixes map[int]Suffix // by shard: what the node stored as a witness
 }
 
 // CheckDirectories returns an error if a path is not a directory, repeats an earlier directory, or is in use by a
@@ -143,6 +145,7 @@ func inspectStore(path string) (Found, error) {
 	isMember := slices.Contains(found.State.Members, o.member)
 	rejoins := o.identity.Generation > 0 && o.identity.Generation != shard.Displaces
 	found.ColdStore = shard.ColdStore{Node: o.node, Joined: isMember || rejoins, Replicas: map[int]shard.ColdReplica{}}
+	found.Suffixes = map[int]Suffix{}
 
 	for s := range o.layout.Shards {
 		hasRole, inSync := roleOf(o, &found.State, s)
@@ -156,6 +159,22 @@ func inspectStore(path string) (Found, error) {
 
 		r.Defect = cmp.Or(o.marks[s].Reason, r.Defect)
 		r.Learner = o.node != shard.NoNode && shard.LearnerOf(&found.State.Topology, s) == o.node
+
+		suffix, err := verifySuffix(o, s)
+		if store.IsDiskError(err) {
+			return Found{}, err
+		}
+		if err != nil {
+			suffix.Defect = err.Error()
+		}
+
+		suffix.Defect = cmp.Or(o.marks[s].Reason, suffix.Defect)
+		named := s < len(found.State.Views) && shard.IsWitness(found.State.Views[s], o.node)
+		if suffix.Named > 0 || named && suffix.Defect != "" {
+			found.Suffixes[s] = suffix
+			hasRole = hasRole && len(found.State.Views) > 0 // the column family was only for the suffix
+		}
+
 		if hasRole || r.At.LSN > 0 { // a dropped replica leaves an empty column family, which is not a copy
 			found.Replicas[s] = r
 		}

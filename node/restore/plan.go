@@ -21,6 +21,8 @@ type Plan struct {
 	Winners  []shard.Winner // by shard
 	Known    []views.State  // the last cluster state of each store that has one
 	Epoch    uint64
+
+	Completions map[int]Completion // by shard: the suffix that is appended to the winner
 }
 
 // MakePlan decides how to recover a cluster from the stores of its directories, at time now in Unix ms. It returns
@@ -86,6 +88,7 @@ func MakePlan(all []Found, now int64) (Plan, error) {
 		}
 	}
 
+	p.Completions = planCompletions(p)
 	p.Epoch, err = shard.RecoveryEpoch(highestNumber(own), now)
 
 	return p, err
@@ -216,6 +219,9 @@ func highestNumber(stores []Found) uint64 {
 		for _, r := range f.Replicas {
 			highest = max(highest, r.At.Epoch)
 		}
+		for _, suffix := range f.Suffixes {
+			highest = max(highest, suffix.Marker, suffix.At.Epoch)
+		}
 	}
 
 	return highest
@@ -234,11 +240,14 @@ func Incomplete(p Plan) []int {
 }
 
 // Regressed returns the shards whose winning replica is complete, but is missing writes that another copy is known to
-// have. That copy is corrupt, or its node is not part of the recovered cluster, so those writes are lost.
+// have. That copy is corrupt, or its node is not part of the recovered cluster, or it is a suffix that cannot be
+// appended, so those writes are lost.
 func Regressed(p Plan) []int {
 	var shards []int
 	for s, winner := range p.Winners {
-		if _, lost := laterCopy(p, s); lost && winner.Source == shard.FromComplete {
+		_, inCopy := laterCopy(p, s)
+		_, inSuffix := laterSuffix(p, s)
+		if (inCopy || inSuffix) && winner.Source == shard.FromComplete {
 			shards = append(shards, s)
 		}
 	}
@@ -252,6 +261,9 @@ func laterCopy(p Plan, s int) (later Found, ok bool) {
 	var latest shard.Position
 	if winner := p.Winners[s].Node; winner != shard.NoNode {
 		latest = p.Stores[winner].Replicas[s].At
+	}
+	if c, completed := p.Completions[s]; completed {
+		latest = c.Suffix.At
 	}
 
 	for _, f := range slices.Concat(p.Stores, p.Unused) {

@@ -49,6 +49,7 @@ func Report(out io.Writer, p Plan) error {
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", s, name, describe(p.Stores[leader], s), names[other],
 			describe(p.Stores[other], s))
 		notes = append(notes, shardNotes(p, s, leader, other)...)
+		notes = append(notes, suffixNotes(p, s)...)
 	}
 
 	for _, f := range p.Unused {
@@ -155,6 +156,7 @@ func shardNotes(p Plan, s, leader, other int) []string {
 	lost, held := p.Stores[other].Replicas[s]
 	source := p.Winners[s].Source
 	later, hasLater := laterCopy(p, s)
+	_, completed := p.Completions[s]
 
 	var note string
 	switch {
@@ -176,7 +178,7 @@ func shardNotes(p Plan, s, leader, other int) []string {
 	case hasLater:
 		at := later.Replicas[s].At
 		note = fmt.Sprintf("loses the writes up to position %d-%d, which only the corrupt copy has", at.Epoch, at.LSN)
-	case !won.InSync && !won.Learner && (!held || lost.Defect != "" || lost.At.LSN == 0) && won.At.LSN > 0:
+	case !completed && !won.InSync && !won.Learner && (!held || lost.Defect != "" || lost.At.LSN == 0) && won.At.LSN > 0:
 		note = "has only a copy that was not in sync, so it may be missing writes from before that copy was taken"
 	case held && lost.Defect == "" && lost.At == won.At && lost.Users != won.Users:
 		note = "has copies with different users at the same position; check the replicas after the start"

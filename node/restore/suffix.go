@@ -1,0 +1,197 @@
+package restore
+
+import (
+	"fmt"
+	"os"
+	"slices"
+
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+// Suffix is the part of a shard's log that a store has as a witness.
+type Suffix struct {
+	shard.Suffix                // zero if the description is unreadable
+	At           shard.Position // the position of its end
+	Defect       string         // why it failed verification; "" if it passed
+}
+
+// Completion is a suffix that continues the log of a shard's winner, and the store that has it.
+type Completion struct {
+	From   Found
+	Suffix Suffix
+}
+
+// verifySuffix reads all entries of the suffix of shard s, if there is one. On error it still returns the description,
+// if that was readable.
+func verifySuffix(o openStore, s int) (Suffix, error) {
+	if o.badFiles[s] != "" {
+		return Suffix{}, nil
+	}
+
+	scan := store.OpenScan(o.db, s)
+	defer store.CloseScan(scan)
+
+	stored, err := store.ReadSuffix(scan)
+	for after := stored.Base; err == nil && after < stored.End; {
+		var entries []shard.Entry
+		entries, err = store.ReadSuffixEntries(scan, &stored, after, scanUsers, scanBytes)
+		after += uint64(len(entries))
+	}
+
+	end := shard.Position{Epoch: shard.EpochAt(stored.History, stored.End), LSN: stored.End}
+
+	return Suffix{Suffix: stored, At: end}, err
+}
+
+// ownStores returns all readable stores of the cluster, whether or not they were chosen.
+func ownStores(p Plan) []Found {
+	return slices.DeleteFunc(slices.Concat(p.Stores, p.Unused), func(f Found) bool { return f.Unusable != "" && !f.Outside })
+}
+
+// planCompletions finds, for each complete winner, the latest intact suffix that continues its log. This is what a
+// backup does before it takes over (rule R47).
+func planCompletions(p Plan) map[int]Completion {
+	completions := map[int]Completion{}
+
+	for _, f := range ownStores(p) {
+		for s, suffix := range f.Suffixes {
+			winner := p.Winners[s]
+			if winner.Source != shard.FromComplete || suffix.Defect != "" {
+				continue
+			}
+
+			at := p.Stores[winner.Node].Replicas[s].At
+			continues := shard.FitSuffix(&suffix.Suffix, []shard.Position{at}, at.LSN) == shard.LogShorter
+			if continues && shard.ComparePositions(suffix.At, completions[s].Suffix.At) > 0 {
+				completions[s] = Completion{From: f, Suffix: suffix}
+			}
+		}
+	}
+
+	return completions
+}
+
+// laterSuffix returns the store with the latest suffix of shard s, if that ends after the recovered shard's log.
+func laterSuffix(p Plan, s int) (later Found, ok bool) {
+	var latest shard.Position
+	if winner := p.Winners[s].Node; winner != shard.NoNode {
+		latest = p.Stores[winner].Replicas[s].At
+	}
+	if c, completed := p.Completions[s]; completed {
+		latest = c.Suffix.At
+	}
+
+	for _, f := range slices.Concat(p.Stores, p.Unused) {
+		if (f.Unusable == "" || f.Outside) && shard.ComparePositions(f.Suffixes[s].At, latest) > 0 {
+			latest = f.Suffixes[s].At
+			later, ok = f, true
+		}
+	}
+
+	return later, ok
+}
+
+// suffixNotes says which suffixes of shard s are corrupt, which is used, and which has writes that are lost.
+func suffixNotes(p Plan, s int) []string {
+	var notes []string
+	for _, f := range ownStores(p) {
+		if defect := f.Suffixes[s].Defect; defect != "" {
+			notes = append(notes, fmt.Sprintf("shard %d has a corrupt suffix in %s: %s", s, f.Name, defect))
+		}
+	}
+
+	var won shard.Position
+	if winner := p.Winners[s].Node; winner != shard.NoNode {
+		won = p.Stores[winner].Replicas[s].At
+	}
+	if c, completed := p.Completions[s]; completed {
+		notes = append(notes, fmt.Sprintf("shard %d gains %d writes, up to position %d-%d, from the witness's suffix in %s; "+
+			"the numbers of users do not include them", s, c.Suffix.End-won.LSN, c.Suffix.At.Epoch, c.Suffix.End, c.From.Name))
+		won = c.Suffix.At
+	}
+
+	if f, lost := laterSuffix(p, s); lost {
+		suffix := f.Suffixes[s]
+		from := suffix.Base
+		if shard.FitSuffix(&suffix.Suffix, []shard.Position{won}, won.LSN) == shard.LogShorter {
+			from = won.LSN
+		}
+
+		notes = append(notes, fmt.Sprintf("shard %d loses the writes up to position %d-%d; the witness's suffix in %s has "+
+			"%d of them, but is corrupt or continues no complete copy", s, suffix.At.Epoch, suffix.End, f.Name, suffix.End-from))
+	}
+
+	return notes
+}
+
+// complete appends a suffix to the winner's replica of shard s. It reads the suffix through a copy made of hard links.
+func complete(winner Found, s int, c Completion) error {
+	linked, err := store.LinkedCopy(c.From.Name)
+	if linked != "" {
+		defer os.RemoveAll(linked)
+	}
+	if err != nil {
+		return err
+	}
+
+	var opened [2]openStore // the witness's store and the winner's
+	for i, at := range [2]struct{ database, wal string }{{linked, c.From.Name}, {winner.Name, winner.Name}} {
+		db, err := openDatabase(at.database)
+		if err != nil {
+			return err
+		}
+		defer store.Close(db)
+
+		opened[i], err = identify(db)
+		if err == nil {
+			opened[i], err = replay(opened[i], at.wal)
+		}
+		if err != nil {
+			return err
+		}
+	}
+
+	return appendSuffix(opened[0].db, opened[1], s, &c.Suffix.Suffix)
+}
+
+// appendSuffix applies the entries of a suffix in from that follow the log of shard s in to. It bypasses the WAL, which
+// has been replayed. Each batch is atomic, so after an interruption the replica has a prefix of the log.
+func appendSuffix(from store.DB, to openStore, s int, suffix *shard.Suffix) error {
+	scan := store.OpenScan(to.db, s)
+	cursor, err := store.NewCursor(scan)
+	store.CloseScan(scan)
+	if err != nil {
+		return err
+	}
+	if shard.FitSuffix(suffix, cursor.History, cursor.Last) != shard.LogShorter {
+		return fmt.Errorf("%w: the replica has changed since it was inspected", shard.ErrRestore)
+	}
+
+	scan = store.OpenScan(from, s)
+	defer store.CloseScan(scan)
+
+	target := store.Copy{Layout: to.layout, Shard: s, Family: store.FamilyID(to.db, s), Counts: &cursor.Counts}
+	epoch := shard.EpochAt(cursor.History, cursor.Last)
+
+	for last := cursor.Last; last < suffix.End; {
+		entries, err := store.ReadSuffixEntries(scan, suffix, last, scanUsers, scanBytes)
+		if err != nil {
+			return err
+		}
+
+		// A part has entries of one epoch. The next round reads the others again.
+		if i := slices.IndexFunc(entries, func(e shard.Entry) bool { return e.Epoch != entries[0].Epoch }); i > 0 {
+			entries = entries[:i]
+		}
+
+		part := store.EntriesPart(target, entries, entries[0].Epoch != epoch, 0)
+		if err := store.WriteBatch(to.db, store.JoinParts(nil, []store.Part{part})); err != nil {
+			return err
+		}
+		epoch = entries[0].Epoch
+		last = part.Last
+	}
+
+	return store.FlushShard(to.db, s)
+}

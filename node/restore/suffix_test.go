@@ -1,0 +1,101 @@
+package restore
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/node/nodetest"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/shard/views"
+)
+
+// witnessedCopies returns the directories of shard 0's backup, which has the LSNs 1 to 5 of epoch 1, and of its witness.
+// The suffix follows the position base. Its entries are of base's epoch up to LSN 7, and of epoch 3 up to LSN 10, which
+// deletes the first user.
+func witnessedCopies(t *testing.T, base shard.Position, missingLSN uint64) []string {
+	const ring = "db-0,db-1,db-2,db-3"
+	dirs := []string{t.TempDir(), t.TempDir()}
+	backup, _, backupMember := newStore(t, dirs[0], 1, ring)
+	witness, _, witnessMember := newStore(t, dirs[1], 2, ring)
+	saved := views.InitialEntries(founders, []uint64{memberOf(0), backupMember, witnessMember, memberOf(3)})
+
+	entries := append(nodetest.Log(0, base.LSN+1, 7, base.Epoch), nodetest.Log(0, 8, 9, 3)...)
+	entries = append(entries, shard.Entry{Result: shard.Deleted, ID: nodetest.Entry(0, 1, 1).ID, Epoch: 3, LSN: 10})
+	suffix := shard.Suffix{Named: 2, Marker: 3, Base: base.LSN, End: 10, History: []shard.Position{base, {Epoch: 3, LSN: 8}}}
+
+	witness, err := store.AddFamilies(witness, []int{0, 3})
+	must(t, err)
+	part := store.SuffixPart(0, store.FamilyID(witness, 0), &shard.Suffix{}, &replica.Effect{Suffix: &suffix, Entries: entries})
+	must(t, store.WriteBatch(witness, store.JoinParts(nil, []store.Part{part})))
+	nodetest.Overwrite(t, witness, 0, nodetest.SuffixKey(missingLSN), "")
+	must(t, store.FlushShard(witness, 0))
+
+	fillStore(t, backup, dirs[0], saved, map[int]int{0: 5})
+	fillStore(t, witness, dirs[1], saved, nil)
+
+	return dirs
+}
+
+// planFor returns the plan for some directories, and its report.
+func planFor(t *testing.T, dirs []string) (Plan, string) {
+	var all []Found
+	for _, dir := range dirs {
+		found, err := Inspect(dir)
+		must(t, err)
+		all = append(all, found...)
+	}
+
+	p, err := MakePlan(all, testNow)
+	must(t, err)
+	var report strings.Builder
+	must(t, Report(&report, p))
+
+	return p, report.String()
+}
+
+func TestRecoverAppendsAWitnessSuffix(t *testing.T) {
+	dirs := witnessedCopies(t, shard.Position{Epoch: 1, LSN: 3}, 0)
+
+	p, report := planFor(t, dirs)
+	if !strings.Contains(report, "shard 0 gains 5 writes, up to position 3-10") || len(Regressed(p)) > 0 {
+		t.Errorf("got the regressed shards %v and the report\n%s", Regressed(p), report)
+	}
+	for _, s := range []int{0, 3} {
+		if r, held := p.Stores[2].Replicas[s]; held {
+			t.Errorf("the witness's column family of shard %d counts as the replica %+v", s, r)
+		}
+	}
+
+	for range 2 { // a recovery can be repeated
+		must(t, Apply(p, time.UnixMilli(testNow)))
+		p, report = planFor(t, dirs)
+
+		want := shard.ColdReplica{At: shard.Position{Epoch: 3, LSN: 10}, Users: 8, InSync: true}
+		if got := p.Stores[1].Replicas[0]; got != want || strings.Contains(report, "suffix") {
+			t.Errorf("got %+v, want %+v and no note on the suffix in\n%s", got, want, report)
+		}
+	}
+}
+
+func TestRecoverReportsASuffixThatItCannotUse(t *testing.T) {
+	for name, c := range map[string]struct {
+		base    shard.Position
+		missing uint64
+		want    string
+	}{
+		"a gap before it": {shard.Position{Epoch: 1, LSN: 6}, 0, "has 4 of them"},
+		"another history": {shard.Position{Epoch: 2, LSN: 3}, 0, "has 7 of them"},
+		"a missing entry": {shard.Position{Epoch: 1, LSN: 3}, 8, "has 5 of them"},
+	} {
+		p, report := planFor(t, witnessedCopies(t, c.base, c.missing))
+
+		reported := strings.Contains(report, "shard 0 loses the writes up to position 3-10") && strings.Contains(report, c.want)
+		if !reported || len(p.Completions) > 0 || !slices.Equal(Regressed(p), []int{0}) {
+			t.Errorf("%s: got the regressed shards %v and the report\n%s", name, Regressed(p), report)
+		}
+	}
+}
