@@ -20,7 +20,7 @@ func TestSettingsAreChecked(t *testing.T) {
 	valid := Config{Name: "db-0", Data: "data", Nodes: "db-0=h:1,db-1=h:2,db-2=h:3", Cluster: "test", Shards: 24,
 		CacheMB: 8, BufferedMB: 64, BufferedPerConnMB: 8, WalKeepMB: 64, RepairMB: 16, ScrubMB: 8, Lease: 2 * time.Second,
 		Grace: 2200 * time.Millisecond, PeerTimeout: 5 * time.Second, SlowDisk: 5 * time.Second, HandoverTimeout: time.Second,
-		MaxConnections: 256}
+		MaxConnections: 256, WitnessMB: 1}
 	for _, c := range []struct {
 		name   string
 		change func(*Config)
@@ -44,6 +44,8 @@ func TestSettingsAreChecked(t *testing.T) {
 		{"--cache-mb", func(c *Config) { c.CacheMB = 1<<64 - 1 }},
 		{"--wal-keep-mb", func(c *Config) { c.WalKeepMB = 1<<64 - 1 }},
 		{"--repair-mb", func(c *Config) { c.RepairMB = 1<<64 - 1 }},
+		{"--witness-mb", func(c *Config) { c.WitnessMB = 0 }},
+		{"--witness-mb", func(c *Config) { c.WitnessMB = maxMB + 1 }},
 		{"--cluster", func(c *Config) { c.Cluster = "" }},
 		{"--cluster", func(c *Config) { c.Cluster = "a\nb" }},
 		{"--nodes", func(c *Config) { c.Nodes = "db-0=h:0,db-1=h:2,db-2=h:3" }},
