@@ -29,13 +29,15 @@ type NodeStatus struct {
 	Refused    map[string]string // by peer: why the handshake with it failed
 	Replaced   string            // a member's report that this store was replaced or is a stale copy; "" if none
 	Drained    bool              // the node has been removed from the cluster
+	Stranded   []StrandedBackup  // the node's backups that cannot take over, although their shards have a witness
 }
 
 // Phrases in Check.Reason by which a gateway selects its advice. Released nodes send them, so they must not change.
 const (
-	AskOperator = "an operator must decide (node accept-loss)"
-	NoMember    = "its store is no member of the cluster yet"
-	OnlyCopy    = "the only whole copy"
+	AskOperator    = "an operator must decide (node accept-loss)"
+	NoMember       = "its store is no member of the cluster yet"
+	OnlyCopy       = "the only whole copy"
+	CannotTakeOver = "cannot take over shards"
 )
 
 // DamagedCopy describes a corrupt replica on this node.
@@ -45,29 +47,56 @@ type DamagedCopy struct {
 	PeerUp        bool   // Peer is connected
 	Leads, InSync bool   // from the view: whether this node leads the shard, and whether the backup is in sync
 	For           int64  // ns since the corruption was found
+	Witnessed     bool   // the view has a witness
+}
+
+// StrandedBackup describes a backup on this node that has tried to take over, and cannot complete its log from the
+// witness's suffix (rule R47).
+type StrandedBackup struct {
+	Shard  int
+	Leader string
+	Reason string // the result of WhyNoTakeover
+}
+
+// describeStranded describes the backups that cannot take over. It avoids the phrase AskOperator, on which released
+// gateways would advise accepting the loss on this node instead of the leader.
+func describeStranded(backups []StrandedBackup) (reasons []string) {
+	shards := map[StrandedBackup][]int{}
+	for _, b := range backups {
+		group := StrandedBackup{Leader: b.Leader, Reason: b.Reason}
+		shards[group] = append(shards[group], b.Shard)
+	}
+
+	for b, list := range shards {
+		reasons = append(reasons, fmt.Sprintf("this backup %s %v from %s: %s; if the data of %[3]s is lost or corrupt, "+
+			"an operator must run node accept-loss there", CannotTakeOver, list, b.Leader, b.Reason))
+	}
+	slices.Sort(reasons)
+
+	return reasons
 }
 
 // describeUnrepairable describes the corrupt replicas that cannot be rebuilt automatically. A corrupt out-of-sync
 // backup is not among them, because its leader rebuilds it. A peer with an intact replica starts to lead alone long
 // before StuckFor has passed. So if the view still shows the backup in sync after that time, the peer's replica is
-// presumably corrupt too.
-func describeUnrepairable(copies []DamagedCopy) string {
+// presumably corrupt too. The backup of a corrupt leader with a witness takes over, however long its fetch takes, or
+// reports that it cannot.
+func describeUnrepairable(copies []DamagedCopy) (reasons []string) {
 	var onlyCopy []int
 	peerDown := map[string][]int{}
 	peerStuck := map[string][]int{}
 
 	for _, c := range copies {
 		switch {
-		case c.Leads && !c.InSync:
+		case c.Leads && !c.InSync && !c.Witnessed:
 			onlyCopy = append(onlyCopy, c.Shard)
-		case c.InSync && !c.PeerUp:
+		case (c.InSync || c.Leads) && !c.PeerUp:
 			peerDown[c.Peer] = append(peerDown[c.Peer], c.Shard)
 		case c.InSync && c.For > StuckFor:
 			peerStuck[c.Peer] = append(peerStuck[c.Peer], c.Shard)
 		}
 	}
 
-	var reasons []string
 	if len(onlyCopy) > 0 {
 		reasons = append(reasons, fmt.Sprintf("%s of shards %v is on this node and is corrupt; %s",
 			OnlyCopy, onlyCopy, AskOperator))
@@ -81,7 +110,7 @@ func describeUnrepairable(copies []DamagedCopy) string {
 			"if its replicas are corrupt too, %s", peerStuck[peer], peer, AskOperator))
 	}
 
-	return strings.Join(reasons, "; ")
+	return reasons
 }
 
 // NodeChecks runs a node's readiness checks. A node is ready if it has opened its data, is a member, has a healthy disk
@@ -96,7 +125,7 @@ func NodeChecks(p NodeStatus) []Check {
 	case p.Replaced != "":
 		views = p.Replaced
 	case p.Joins:
-		views = NoMember + "; if its previous store led shards without a backup, " + AskOperator +
+		views = NoMember + "; if its previous store led shards without a backup or witness, " + AskOperator +
 			"; if the data directories were restored from copies, use the command node recover"
 	case !p.Learnt && !p.Leader:
 		views = "it has not learned who leads the shards since it started, and knows no Raft leader"
@@ -118,7 +147,7 @@ func NodeChecks(p NodeStatus) []Check {
 			len(p.NotServing), top, counts[top])
 	}
 
-	copies := describeUnrepairable(p.Damaged)
+	copies := strings.Join(append(describeUnrepairable(p.Damaged), describeStranded(p.Stranded)...), "; ")
 
 	var peers []string
 	for _, peer := range slices.Sorted(maps.Keys(p.Refused)) {
@@ -185,13 +214,13 @@ func GatewayChecks(p GatewayStatus, names []string, leaderless int) []Check {
 	}
 }
 
-// AwaitsOperator reports whether a node has corrupt replicas that need an operator's decision.
+// AwaitsOperator reports whether a node has corrupt replicas or stranded backups that need an operator's decision.
 func AwaitsOperator(checks []Check) bool {
 	return slices.ContainsFunc(checks, func(c Check) bool { return c.Name == "copies" && c.Reason != "" })
 }
 
 // UnderReplicated counts the shards that a node leads without a backup in sync. Their latest writes exist only on that
-// node.
+// node, and on their witness if they have one.
 func UnderReplicated(views []View, node int) int {
 	n := 0
 	for _, v := range views {

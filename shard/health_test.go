@@ -48,6 +48,15 @@ func TestNodeChecks(t *testing.T) {
 		{"corrupt on both nodes", func(p *NodeStatus) {
 			p.Damaged = copiesOf(DamagedCopy{InSync: true, PeerUp: true, For: StuckFor + 1}, 3)
 		}, "copies", "db-1 does not serve them either", true},
+		{"a leader with a witness", func(p *NodeStatus) {
+			p.Damaged = copiesOf(DamagedCopy{Leads: true, Witnessed: true, PeerUp: true, For: 1 << 60}, 3)
+		}, "copies", "", true},
+		{"a leader with a witness, whose backup is down", func(p *NodeStatus) {
+			p.Damaged = copiesOf(DamagedCopy{Leads: true, Witnessed: true}, 3)
+		}, "copies", "db-1, which has the other replica, cannot be reached", true},
+		{"a backup that cannot take over", func(p *NodeStatus) {
+			p.Stranded = []StrandedBackup{{3, "db-1", "why"}, {9, "db-1", "why"}}
+		}, "copies", "cannot take over shards [3 9] from db-1: why; if the data of db-1 is lost", true},
 		{"a rejected peer",
 			func(p *NodeStatus) { p.Refused = map[string]string{"node db-1": "ring: another order"} }, "peers",
 			"node db-1: ring", true},

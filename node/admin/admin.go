@@ -37,7 +37,7 @@ var commands = map[string]command{
 	"READY": {usage: "READY", help: "readiness, and any failing checks", health: true, run: handleReady},
 	"STATUS": {usage: "STATUS", help: "this node's store, readiness, Raft state, connections and request counts",
 		health: true, run: handleStatus},
-	"VIEW": {usage: "VIEW", help: "leader and backup of every shard", long: true, run: handleView},
+	"VIEW": {usage: "VIEW", help: "leader, backup and witness of every shard", long: true, run: handleView},
 	"SHARDS": {usage: "SHARDS", help: "role, log position and user count of each local replica",
 		long: true, health: true, run: handleShards},
 	"GET":   {usage: "GET id", help: "a user, from the local replica", args: 1, run: handleGet},

@@ -50,6 +50,7 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 
 	var leads, backs int
 	var views []shard.View
+	led := map[string]int{shard.ReplicationInSync: 0, shard.ReplicationWitnessed: 0, shard.ReplicationAlone: 0}
 	errorCounts := map[string]int{}
 	for _, r := range replicas {
 		if r.Error != "" {
@@ -58,6 +59,7 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 		switch r.Role {
 		case "leader":
 			leads++
+			led[r.Replication]++
 		case "backup":
 			backs++
 		}
@@ -94,6 +96,8 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 		"leads":           leads,
 		"backs":           backs,
 		"underReplicated": shard.UnderReplicated(views, wiring.Self),
+		"replication":     led,
+		"witness":         status.Witnessing(&wiring.Node, &wiring.Replicas),
 		"served":          served,
 		"refused":         rejected.Reasons,
 		"errors":          errorCounts,

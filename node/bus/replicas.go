@@ -2,6 +2,7 @@ package bus
 
 import (
 	"slices"
+	"time"
 
 	"tandem/node/store"
 	"tandem/shard"
@@ -147,9 +148,18 @@ type ReplicaInfo struct {
 	DB         store.DB // a store handle with the shard's current column family
 	Version    uint64   // protocol version of the stream to the peer
 	Absent     bool     // the replica has neither a role nor data; only Requests and ViewCounts are set
+
+	Replication Replication
 }
 
-// InspectReplicas returns a report on every replica that has a role or data, or may turn out to have a role.
+// Replication is what a replica has observed of the last change between being in sync, witnessed and alone.
+type Replication struct {
+	Since    time.Time // when this process learned of it
+	WhyAlone string    // why the shard has no witness; "" unless it is alone
+}
+
+// InspectReplicas returns a report on every replica that has a role or data, or may turn out to have a role. That
+// includes witnesses, which have no role and never serve.
 func InspectReplicas(replicas *Replicas) []ReplicaInfo {
 	list := []ReplicaInfo{}
 	for _, loop := range replicas.Loops {
@@ -176,4 +186,6 @@ type ViewCounts struct {
 	LeasesLost uint64 // leases that expired before they were renewed
 	Changes    [len(shard.ViewChangeNames)]uint64
 	PeerStored uint64 // highest LSN that the backup reported as stored in an earlier view
+
+	SingleCopyWrites uint64 // writes that the replica committed as a leader with neither backup nor witness
 }

@@ -45,6 +45,7 @@ type Node struct {
 	Stopping     chan struct{}  // closed when this node begins to stop
 	Restart      chan string    // why this process must re-execute itself
 	Fatal        chan Fatal     // one slot: why this process must exit, or set its store aside
+	Witnesses    bool           // --alone-after lets this node name witnesses
 	Log          *slog.Logger
 	Output       proc.Output // where the log goes
 	Certs        certs.Source
@@ -88,6 +89,7 @@ func NewWiring(node Node) *Wiring {
 	}
 	hello.Build = proc.Build()
 	node.Handshake = hello
+	node.Witnesses = config.LeaseTiming(*c).AloneAfter > 0
 
 	roster := peer.FoundingRoster(node.Members)
 	node.Founders = roster.Slots

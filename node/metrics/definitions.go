@@ -42,6 +42,21 @@ var nodeMetrics = [...]metric{
 		withUnreachableShards(byShard(func(r *status.Replica) float64 { return oneIf(r.State.NotServingSince == 0) }))},
 	{"tandem_shard_in_sync", "1 if the shard's backup is in sync in the current view.", gauge, []string{"shard"},
 		byShard(func(r *status.Replica) float64 { return oneIf(r.InSync) })},
+	{"tandem_shard_copies", "Copies of the shard's latest writes: 2 with a backup in sync or a witness, otherwise 1.",
+		gauge, []string{"shard"}, func(s *scrape) (all []sample) {
+			for i := range s.replicas {
+				if r := &s.replicas[i]; r.Copies > 0 { // unknown until the node has learned the views
+					all = append(all, sample{float64(r.Copies), []string{strconv.Itoa(r.Shard)}})
+				}
+			}
+			return all
+		}},
+	{"tandem_single_copy_writes_total", "Writes that this node committed with neither a backup nor a witness.",
+		counter, nil, whenServing(func(s *scrape) float64 { return float64(s.viewCounts.SingleCopyWrites) })},
+	{"tandem_witness_bytes", "Size of the writes that this node stores as a witness.", gauge, nil,
+		whenServing(func(s *scrape) float64 { return float64(s.witness.Bytes) })},
+	{"tandem_witness_max_bytes", "Limit for the writes that this node stores as a witness (--witness-mb).", gauge, nil,
+		whenServing(func(s *scrape) float64 { return float64(s.witness.MaxBytes) })},
 	{"tandem_one_replica_seconds_total",
 		"Time during which any shard of the cluster had no backup in sync. Aggregate nodes with max, not sum.",
 		counter, nil, whenServing(func(s *scrape) float64 { return s.oneReplica.Seconds })},

@@ -31,6 +31,7 @@ type scrape struct {
 	store    store.Figures
 	conns    bus.ConnStats
 	repairs  []status.Repair
+	witness  status.Witness
 
 	oneReplica bus.OneReplicaStatus
 	requests   bus.RequestCounts
@@ -89,6 +90,7 @@ func (c nodeCollector) Collect(out chan<- prometheus.Metric) {
 		s.requests, s.viewCounts = status.Totals(&wiring.Replicas)
 		s.views = bus.InspectViews(&wiring.Peers)
 		s.repairs = status.Repairs(&wiring.Node, s.replicas)
+		s.witness = status.Witnessing(&wiring.Node, &wiring.Replicas)
 		s.oneReplica = bus.QueryOneReplica(&wiring.Node)
 		health = status.Node(&wiring.Node, &wiring.Storage, &wiring.Peers, s.replicas, s.views)
 

@@ -81,6 +81,8 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 				switch {
 				case event.Kind == replica.StreamUp:
 					r.versions[event.Sender-1] = uint8(event.Version)
+				case event.Kind == replica.ViewLearnt:
+					recordReplication(node, r, event)
 				case event.Kind == replica.DataDamaged && r.state.Damage.Reason == "":
 					saveCorruptionMark(node, storage, r, event.Reason)
 				}

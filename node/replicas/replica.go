@@ -34,6 +34,9 @@ type Replica struct {
 	viewCounts bus.ViewCounts
 	timings    *writeTimings
 
+	replication bus.Replication
+	viewLSN     uint64 // the end of the log when the current view was learned
+
 	// Reused buffers.
 	encoder *store.Encoder
 	key     []byte
@@ -78,6 +81,8 @@ func inspect(replicas []Replica) []bus.ReplicaInfo {
 			Now:        proc.Clock(),
 			DB:         r.db,
 		}
+		info.Replication = r.replication
+		info.ViewCounts.SingleCopyWrites += singleCopyWrites(r)
 		if replica.HasRole(&r.state) {
 			info.Version = uint64(r.versions[shard.PeerIn(r.state.View, r.state.Self)])
 		}

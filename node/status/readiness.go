@@ -54,7 +54,12 @@ func Node(node *bus.Node, storage *bus.Storage, peers *bus.Peers, replicas []Rep
 		if r := &h.State; r.Damage.Reason != "" && r.Known {
 			leads := r.View.Leader == node.Self
 			health.Damaged = append(health.Damaged, shard.DamagedCopy{Shard: h.Shard, Peer: r.Peer,
-				PeerUp: r.Stream.Number != 0, Leads: leads, InSync: r.View.InSync, For: h.now - r.Damage.At})
+				PeerUp: r.Stream.Number != 0, Leads: leads, InSync: r.View.InSync, For: h.now - r.Damage.At,
+				Witnessed: shard.Witnessed(r.View)})
+		}
+		if h.NoTakeover != "" {
+			health.Stranded = append(health.Stranded, shard.StrandedBackup{Shard: h.Shard, Leader: h.Peer,
+				Reason: h.NoTakeover})
 		}
 	}
 

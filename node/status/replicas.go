@@ -22,14 +22,23 @@ type Replica struct {
 	Lag        uint64 `json:"lag,omitempty"`    // on a leader: writes that its backup has not stored
 	NotServing bool   `json:"stands,omitempty"` // the replica must not serve requests now
 	// Error is why the replica is not serving or cannot be read, or why the shard rejects writes.
-	Error       string            `json:"error,omitempty"`
-	LegacyError string            `json:"trouble,omitempty"` // the first release's name for Error
-	Scrubbed    time.Time         `json:"scrubbed,omitzero"` // when the two replicas were last compared
-	Differs     string            `json:"differs,omitempty"` // how the two replicas differ; "" if they do not
-	Requests    bus.RequestCounts `json:"-"`
-	ViewCounts  bus.ViewCounts    `json:"-"`
-	State       replica.State     `json:"-"`
-	now         int64             // when State was taken, in ns on the node's clock
+	Error       string    `json:"error,omitempty"`
+	LegacyError string    `json:"trouble,omitempty"` // the first release's name for Error
+	Scrubbed    time.Time `json:"scrubbed,omitzero"` // when the two replicas were last compared
+	Differs     string    `json:"differs,omitempty"` // how the two replicas differ; "" if they do not
+
+	// These fields are empty on a learner, and until the node has learned the views.
+	Replication string    `json:"replication,omitempty"` // in_sync, witnessed or alone
+	Copies      int       `json:"copies,omitempty"`      // usable copies of the latest writes
+	Witness     string    `json:"witness,omitempty"`
+	Since       time.Time `json:"since,omitzero"`       // when this process learned that the shard is witnessed or alone
+	WhyAlone    string    `json:"whyAlone,omitempty"`   // on a leader
+	NoTakeover  string    `json:"noTakeover,omitempty"` // on a backup: why the witness's writes do not complete its log
+
+	Requests   bus.RequestCounts `json:"-"`
+	ViewCounts bus.ViewCounts    `json:"-"`
+	State      replica.State     `json:"-"`
+	now        int64             // when State was taken, in ns on the node's clock
 }
 
 // unknownRole is the role of a replica until the node has learned the views.
@@ -51,19 +60,23 @@ func Learners(handles *bus.Replicas) []Replica {
 	return list
 }
 
-// Replicas returns the status of the local leaders and backups, ordered by shard.
+// Replicas returns the status of the local leaders and backups, ordered by shard. A witness is not a replica;
+// see Witnessing.
 func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 	list := []Replica{}
 	for _, info := range bus.InspectReplicas(handles) {
 		r := &info.State
-		if r.Learning || r.Known && !replica.HasRole(r) {
+		restartedWitness := !r.Known && r.Keeping != nil && r.Log.Applied == 0
+		if r.Learning || r.Known && !replica.HasRole(r) || restartedWitness {
 			continue
 		}
 
 		entry := Replica{Shard: r.Shard, Role: bus.RoleNames[r.View.Leader == node.Self], Peer: r.Peer,
 			Epoch: r.View.Epoch, InSync: r.View.InSync, LSN: r.Log.Applied, Users: info.Users, Error: r.Log.DiskError,
 			Requests: info.Requests, ViewCounts: info.ViewCounts, State: *r, now: info.Now}
-		if !r.Known {
+		if r.Known {
+			describeReplication(node, &entry, info.Replication)
+		} else {
 			entry.Role = unknownRole
 		}
 		if entry.Role == bus.RoleNames[true] {
@@ -115,6 +128,7 @@ func Totals(handles *bus.Replicas) (requests bus.RequestCounts, views bus.ViewCo
 		for _, info := range <-reply {
 			requests = AddCounts(requests, info.Requests)
 			views.LeasesLost += info.ViewCounts.LeasesLost
+			views.SingleCopyWrites += info.ViewCounts.SingleCopyWrites
 			for change, n := range info.ViewCounts.Changes {
 				views.Changes[change] += n
 			}

@@ -1,0 +1,57 @@
+package replicas
+
+import (
+	"time"
+
+	"tandem/node/bus"
+	"tandem/shard"
+	"tandem/shard/replica"
+)
+
+// recordReplication records when and why a view changes how the shard's writes are stored. It must be called before the
+// ViewLearnt event is passed to replica.Step.
+func recordReplication(node *bus.Node, r *Replica, e *replica.Event) {
+	state := &r.state
+	if state.Known && e.View.Epoch <= state.View.Epoch {
+		return
+	}
+
+	r.viewCounts.SingleCopyWrites += singleCopyWrites(r)
+	r.viewLSN = state.Log.Submitted
+
+	if state.Known && state.View.InSync == e.View.InSync && state.View.Witness == e.View.Witness {
+		return
+	}
+
+	r.replication = bus.Replication{Since: time.Now()}
+	if !shard.Alone(e.View) {
+		return
+	}
+
+	before := shard.BeforeAlone{Enabled: node.Witnesses, Version: node.State.Load().Version, Known: state.Known}
+	if shard.Witnessed(state.View) {
+		before.Witness = bus.NodeName(node, state.View.Witness.Node)
+	}
+	if state.Witness != nil {
+		before.WitnessError = state.Witness.Error
+		before.WitnessLate = state.Leading.WitnessLateFrom != 0
+		before.NeedsSnapshot = state.Repair.Blocked
+	}
+	r.replication.WhyAlone = shard.WhyAlone(before)
+}
+
+// singleCopyWrites returns how many writes the replica has committed without a second node in its current view. It
+// subtracts LSNs, so that the write path counts nothing.
+func singleCopyWrites(r *Replica) uint64 {
+	state := &r.state
+	if !state.Known || state.View.Leader != state.Self || !shard.Alone(state.View) {
+		return 0
+	}
+
+	last := state.Log.Submitted
+	if state.Repair.AckRequired { // later writes wait for the backup (rule R7)
+		last = min(last, state.Repair.Barrier)
+	}
+
+	return last - min(last, r.viewLSN)
+}
