@@ -95,6 +95,14 @@ type ShardOverview struct {
 	Served  bool   `json:"served"`
 	Reason  string `json:"reason,omitempty"` // why the shard is not served, or why its backup stores no writes
 
+	// Replication says where the shard's writes are stored: in_sync, witnessed or alone. It is unknown if the backup is
+	// out of sync and no node has reported on that view.
+	Replication string    `json:"replication"`
+	Witness     string    `json:"witness,omitempty"`    // the node that stores the writes that the backup lacks
+	Since       time.Time `json:"since,omitzero"`       // since when the shard is known to be witnessed or alone
+	WhyAlone    string    `json:"whyAlone,omitempty"`   // why the shard has no witness, if its leader reports that
+	NoTakeover  string    `json:"noTakeover,omitempty"` // why the backup cannot take over despite the witness
+
 	// UsersUnknown means that the leader did not report the shard, so Users is 0 regardless of its contents.
 	UsersUnknown bool `json:"usersUnknown,omitempty"`
 

@@ -86,18 +86,10 @@ var changeFormats = map[string]string{
 
 // PrintStatus prints an overview as text.
 func PrintStatus(out io.Writer, o api.Overview) {
-	single, unserved := 0, 0
-	for _, s := range o.Shards {
-		if !s.Served {
-			unserved++
-		} else if !s.InSync {
-			single++
-		}
-	}
-	fmt.Fprintf(out, "%s  %s: %d with two copies, %d with one, %d not served\n\n",
-		strings.ToUpper(o.Health), usersSummary(o.Shards), len(o.Shards)-single-unserved, single, unserved)
+	fmt.Fprintf(out, "%s  %s: %s\n\n", strings.ToUpper(o.Health), usersSummary(o.Shards), copiesSummary(o.Shards))
 
 	printNodes(out, o)
+	printOutOfSync(out, o.Shards)
 	fmt.Fprintf(out, "\nSCRUB  %s\n", scrubSummary(o.Shards))
 	fmt.Fprintf(out, "\nONE REPLICA  %s\n", oneReplicaSummary(o.OneReplica))
 	printChanges(out, o)

@@ -80,7 +80,10 @@ func isMajorityLost(nodes []api.NodeOverview) bool {
 func checkAction(o *api.Overview, node string, c api.CheckResult, majorityLost, down bool) string {
 	nonMember := strings.Contains(c.Reason, shard.NoMember) || strings.Contains(c.Reason, shard.StoreReplaced)
 	ledWithoutBackup := slices.ContainsFunc(o.Shards, func(s api.ShardOverview) bool {
-		return s.Leader == node && !s.InSync
+		return s.Leader == node && !s.InSync && (s.Witness == "" || s.NoTakeover != "")
+	})
+	ledWithWitness := slices.ContainsFunc(o.Shards, func(s api.ShardOverview) bool {
+		return s.Leader == node && s.Witness != ""
 	})
 	acceptLoss := "stop " + node + ", run `node accept-loss --data DIR --dry-run` on its directory, run it again " +
 		"without --dry-run, and start it"
@@ -96,10 +99,14 @@ func checkAction(o *api.Overview, node string, c api.CheckResult, majorityLost, 
 		return "only its former store had all writes of some shards. If you still have that directory, start the node " +
 			"with it. If it was restored from a copy and set aside, " + recoverAdvice + ". To give up those writes, " +
 			acceptLoss
+	case nonMember && ledWithWitness:
+		return "wait: it joins once its backups have taken over, for which they and their witnesses must run"
 	case nonMember:
 		return "wait: it joins once more than half of the nodes run with their data and can reach each other"
 	case strings.Contains(c.Reason, shard.OnlyCopy):
 		return "the other replica is missing writes, so it cannot help. To continue with what can be read, " + acceptLoss
+	case strings.Contains(c.Reason, shard.CannotTakeOver) && !strings.Contains(c.Reason, shard.AskOperator):
+		return "bring back the leader named here, with its data; do not accept a loss on " + node
 	case strings.Contains(c.Reason, shard.AskOperator):
 		return "bring back the node with the other copy. If that copy is lost, or is corrupt too and has less data, " +
 			"stop " + node + ", run `node accept-loss --data DIR --shards N,... --dry-run` with the shards named here, " +
@@ -140,7 +147,7 @@ func nodeAction(n api.NodeOverview, down bool) string {
 	case n.Membership == shard.SlotStatusNames[shard.SlotLeaving]:
 		return "it is being drained, so wait until its replicas have been rebuilt on other nodes, or start it again"
 	}
-	return restart + "; its shards have one copy until then"
+	return restart + "; its shards have one replica until then"
 }
 
 // unservedAction returns the advice for shards that no node serves.

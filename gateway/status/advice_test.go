@@ -27,6 +27,7 @@ func TestAdviceMatchesReason(t *testing.T) {
 		"half of the nodes or more":       {shard.NodeStatus{Joins: true}, "db-2", 2},
 		"so it cannot help":               {corrupt(shard.DamagedCopy{Leads: true}), "db-0", 1},
 		"--shards N,...":                  {corrupt(shard.DamagedCopy{InSync: true}), "db-2", 1},
+		"do not accept a loss on db-0":    {shard.NodeStatus{Learnt: true, Stranded: []shard.StrandedBackup{{}}}, "db-2", 1},
 		"upgrade the older side":          {rejected(shard.OtherVersion), "db-2", 1},
 		"also needs an empty directory":   {rejected(shard.OtherRing), "db-2", 1},
 		"another cluster's data":          {rejected(shard.OtherIncarnation), "db-2", 1},

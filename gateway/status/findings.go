@@ -20,11 +20,11 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 	majorityLost := isMajorityLost(o.Nodes)
 
 	var unserved []string
-	oneReplica := map[string][]string{} // shards without a backup in sync, by leader
+	oneReplica := map[string][]string{} // shards with neither a backup in sync nor a witness, by leader
 	for _, s := range o.Shards {
 		if !s.Served && !s.Moving {
 			unserved = append(unserved, strconv.Itoa(s.Shard))
-		} else if s.Served && !s.InSync {
+		} else if s.Served && !s.InSync && s.Witness == "" {
 			oneReplica[s.Leader] = append(oneReplica[s.Leader], strconv.Itoa(s.Shard))
 		}
 	}
@@ -36,6 +36,7 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 			What:     "no node serves shards " + strings.Join(unserved, " "),
 			Action:   unservedAction(o.Nodes, majorityLost),
 		})
+		findings = append(findings, unservedWitnessFindings(o.Shards)...)
 	}
 
 	for _, s := range o.Shards {
@@ -79,6 +80,7 @@ func diagnose(o *api.Overview) (health string, findings []api.Finding) {
 			findings = append(findings, degraded(what, "do not stop "+n.Name+" until they have two copies again"))
 		}
 	}
+	findings = append(findings, witnessFindings(o.Shards)...)
 
 	if !down && len(findings) > 0 {
 		health = api.HealthDegraded

@@ -38,6 +38,9 @@ func buildOverview(monitor *Monitor) api.Overview {
 	o.Nodes = describeNodes(set, links, reports)
 	o.OneReplica = clusterOneReplica(o.Nodes)
 	o.Shards = describeShards(set, links, reports)
+	for i, v := range set.Views {
+		addReplication(&o.Shards[i], v, set.Nodes, reports)
+	}
 	for i := range o.Nodes {
 		addRepairProgress(&o.Nodes[i], o.Shards, reports)
 

@@ -31,6 +31,7 @@ type nodeStatus struct {
 	Disk         api.DiskStatus
 	TLS          struct{ Open string } // what unauthenticated clients could do to the node
 	OneReplica   *api.OneReplicaStatus // nil if the node runs a release that does not report it
+	Witness      struct{ Shards []suffixStatus }
 }
 
 // replicaStatus is an element of the SHARDS response.
@@ -42,6 +43,20 @@ type replicaStatus struct {
 	Stalled         bool `json:"stands"` // the replica is currently not allowed to serve its shard
 	Scrubbed        time.Time
 	Differs         string
+	Epoch           uint64
+	InSync          bool
+
+	// Releases without witnesses do not report these fields.
+	Replication, Witness string
+	Since                time.Time
+	WhyAlone, NoTakeover string
+}
+
+// suffixStatus describes a shard of which a node is the witness.
+type suffixStatus struct {
+	Shard int
+	Epoch uint64
+	Since time.Time
 }
 
 // repairStatus is an element of the REPAIR response.

@@ -47,9 +47,18 @@ const gib = bytes => `${(bytes / 2 ** 30).toFixed(1)} GiB`;
 const millis = seconds => seconds === 0 ? '–' : seconds < 0.01 ? `${(seconds * 1000).toFixed(1)} ms`
   : `${Math.round(seconds * 1000)} ms`;
 const unavailable = s => !s.served && !s.moving; // ignore the brief gap while leadership moves
+const witnessed = s => Boolean(s.witness) && !s.noTakeover;
 const hueOf = i => 150 + (0.43 + i * 0.618) % 1 * 180; // distinct from its neighbours, and never an alarm colour
 
 // ---- cluster status ----------------------------------------------------------------------------------------------
+
+// copiesOf describes where a shard's writes are stored.
+const copiesOf = s => {
+  const since = s.since ? ` since ${new Date(s.since).toLocaleString('en-GB')}` : '';
+  if (s.inSync) return 'in sync';
+  if (s.witness) return `witnessed by ${s.witness}${since}${s.noTakeover ? `; ${s.backup} cannot take over: ${s.noTakeover}` : ''}`;
+  return s.replication === 'alone' ? `alone${since}${s.whyAlone ? ': ' + s.whyAlone : ''}` : 'out of sync';
+};
 
 const healthLabels = {well: 'Healthy', degraded: 'Degraded: all users are available', down: 'Some users are unavailable'};
 
@@ -70,8 +79,10 @@ const showFigures = o => {
   const usersLabel = counted.length < o.shards.length ? `users in ${counted.length} of ${o.shards.length} shards` : 'users';
   const slowest = Math.max(0, ...o.operations.map(r => r.p99));
   const copied = o.shards.filter(s => s.inSync && !unavailable(s)).length;
+  const covered = o.shards.filter(s => witnessed(s) && !unavailable(s)).length;
+  const copiedLabel = 'shards with two replicas' + (covered > 0 ? `; ${covered} more with a witness` : '');
   const figures = [[short.format(users), usersLabel], [short.format(rate), 'requests per second'],
-    [millis(slowest), 'latency, 99th percentile'], [`${copied} of ${o.shards.length}`, 'shards with two replicas']];
+    [millis(slowest), 'latency, 99th percentile'], [`${copied} of ${o.shards.length}`, copiedLabel]];
   fill('figures', figures, () => figures.map(([n, what]) => make('div', {}, make('b', {}, n), make('span', {}, what))));
 };
 
@@ -122,13 +133,13 @@ const showRing = o => {
   const order = ringOrder(o), names = o.nodes.map(n => n.name), step = 2 * Math.PI / order.length;
   const move = o.nodeOperation?.moves.find(m => m.phase);
   const from = [order, move, o.nodes.map(n => [n.name, n.state, n.membership, n.repair.done]),
-    o.shards.map(s => [s.leader, s.backup, s.inSync, unavailable(s)])];
+    o.shards.map(s => [s.leader, s.backup, copiesOf(s), unavailable(s)])];
   fill('ring', from, () => {
     const scale = Math.min(1, 6.5 / order.length), places = placeShards(o, order, scale);
     const dots = places.map(({s, x, y, size}) => {
-      const role = unavailable(s) ? 'unserved' : s.inSync ? '' : 'alone';
+      const role = unavailable(s) ? 'unserved' : s.inSync ? '' : witnessed(s) ? 'witnessed' : 'alone';
       return draw('circle', {class: 'shard ' + role, cx: x, cy: y, r: size, hue: hueOf(names.indexOf(s.leader))},
-        draw('title', {}, `shard ${s.shard}: led by ${s.leader}, backed by ${s.backup}`));
+        draw('title', {}, `shard ${s.shard}: led by ${s.leader}, backed by ${s.backup}, ${copiesOf(s)}`));
     });
     const moving = places.filter(p => p.s.shard === move?.shard && order.includes(move.to)).flatMap(({x, y, size}) => {
       const [x2, y2] = at(order.indexOf(move.to) * step);
@@ -171,11 +182,14 @@ const showResize = ({nodeOperation: op}) => {
 };
 
 const diskUsed = disk => disk.size ? Math.round(100 * (1 - disk.free / disk.size)) / 100 : 0;
-const showNodes = o => fill('nodes', o.nodes.map(n => ({...n, disk: [n.disk.state, diskUsed(n.disk), gib(n.disk.free)]})), () =>
+const witnessedBy = (o, n) => o.shards.filter(s => s.witness === n.name).length;
+const showNodes = o => fill('nodes', o.nodes.map(n => ({...n, witnessed: witnessedBy(o, n),
+  disk: [n.disk.state, diskUsed(n.disk), gib(n.disk.free)]})), () =>
   o.nodes.map((n, i) => {
     const node = make('article', {class: 'node', hue: hueOf(i), 'aria-label': n.name},
       make('h3', {}, n.name, ...n.membership ? [make('small', {}, n.membership)] : []), make('span', {class: 'state ' + n.state}, n.state),
       make('p', {}, ['dead', 'standby'].includes(n.state) ? n.reason : `leads ${n.leads}, backs ${n.backs} · disk ${n.disk.state || 'unknown'}`));
+    if (witnessedBy(o, n) > 0) node.append(make('p', {}, `witness of ${count(witnessedBy(o, n), 'shard')}`));
     if (n.state !== 'dead' && n.disk.size) {
       const used = diskUsed(n.disk);
       node.append(bar(`Disk space: ${percent.format(used)} used, ${gib(n.disk.free)} free`, {value: used}));
@@ -220,8 +234,9 @@ const showChanges = o => fill('changes', o.changes, () => o.changes.length === 0
     make('time', {datetime: c.at}, clock(c.at)))));
 
 const showShards = o => fill('shards', o.shards, () => o.shards.map(s => make('tr', {},
-  ...[s.shard, s.leader, s.backup, unavailable(s) ? 'unavailable' : s.inSync ? 'two' : 'one', s.epoch, s.lsn, s.lag, s.usersUnknown ? 'unknown' : s.users, s.reason ?? '']
-    .map((v, i) => make('td', {class: [0, 4, 5, 6, 7].includes(i) ? 'number' : 'text'}, typeof v === 'number' ? integer.format(v) : v)))));
+  ...[s.shard, s.leader, s.backup, unavailable(s) ? 'unavailable' : s.inSync ? 'two' : 'one', s.epoch, s.lsn, s.lag, s.usersUnknown ? 'unknown' : s.users,
+    copiesOf(s), s.reason ?? '']
+    .map((v, i) => make('td', {class: [0, 4, 5, 6, 7].includes(i) ? 'number' : i === 8 ? 'wrap' : 'text'}, typeof v === 'number' ? integer.format(v) : v)))));
 
 let shownAt = '';
 const showOverview = o => {

@@ -1,0 +1,120 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tandem/gateway/api"
+	"tandem/gateway/router"
+	"tandem/shard"
+)
+
+// replicationUnknown is the replication of a shard whose backup is out of sync, if no node reports on that view.
+const replicationUnknown = "unknown"
+
+// addReplication records where a shard's writes are stored. The views that a gateway receives name no witness, so that
+// comes from the nodes' reports. A report on an earlier view is ignored, because its witness may be gone.
+func addReplication(s *api.ShardOverview, v shard.View, nodes []router.Node, reports []nodeReport) {
+	if v.InSync {
+		s.Replication = shard.ReplicationInSync
+		return
+	}
+
+	for _, r := range slices.Concat(reports[v.Leader].Shards, reports[v.Backup].Shards) {
+		if r.Shard != s.Shard || r.Epoch < v.Epoch || r.InSync || r.Role != "leader" && r.Role != "backup" {
+			continue
+		}
+
+		if s.Replication == "" {
+			s.Replication = cmp.Or(r.Replication, shard.ReplicationAlone)
+			s.Witness = r.Witness
+			s.Since = r.Since
+			s.WhyAlone = r.WhyAlone
+		}
+		if r.Replication == "" && s.Replication == shard.ReplicationAlone {
+			s.WhyAlone = cmp.Or(s.WhyAlone, "a replica runs a release without witnesses")
+		}
+		s.NoTakeover = cmp.Or(s.NoTakeover, r.NoTakeover)
+	}
+
+	// If neither replica has reported, a witness still may have.
+	for i := 0; i < len(nodes) && s.Replication == ""; i++ {
+		for _, suffix := range reports[i].Status.Witness.Shards {
+			if suffix.Shard == s.Shard && suffix.Epoch >= v.Epoch {
+				s.Replication = shard.ReplicationWitnessed
+				s.Witness = nodes[i].Name
+				s.Since = suffix.Since
+			}
+		}
+	}
+
+	s.Replication = cmp.Or(s.Replication, replicationUnknown)
+}
+
+// witnessGroup is a list of shards that have the same three nodes and the same problem.
+type witnessGroup struct {
+	api.ShardOverview        // the first of the shards
+	numbers           string // all of them, separated by spaces
+}
+
+// groupWitnessed groups the shards that have a witness, and either are served or have been unserved for some time.
+func groupWitnessed(shards []api.ShardOverview, served bool) (groups []witnessGroup) {
+	for _, s := range shards {
+		if s.Witness == "" || s.Served != served || s.Moving {
+			continue
+		}
+
+		i := slices.IndexFunc(groups, func(g witnessGroup) bool {
+			sameProblem := served || g.Reason == s.Reason && g.NoTakeover == s.NoTakeover
+			return g.Leader == s.Leader && g.Backup == s.Backup && g.Witness == s.Witness && sameProblem
+		})
+		if i < 0 {
+			groups = append(groups, witnessGroup{s, strconv.Itoa(s.Shard)})
+		} else {
+			groups[i].numbers += " " + strconv.Itoa(s.Shard)
+		}
+	}
+
+	return groups
+}
+
+// witnessFindings reports the shards that are served with a witness.
+func witnessFindings(shards []api.ShardOverview) (findings []api.Finding) {
+	for _, g := range groupWitnessed(shards, true) {
+		what := fmt.Sprintf("%s stores the writes that %s lacks, as the witness of shards %s", g.Witness, g.Backup,
+			g.numbers)
+		action := fmt.Sprintf("do not stop %s or %s until %s has caught up", g.Leader, g.Witness, g.Backup)
+		findings = append(findings, degraded(what, action))
+	}
+
+	return findings
+}
+
+// unservedWitnessFindings explains why shards are unserved although they have a witness.
+func unservedWitnessFindings(shards []api.ShardOverview) (findings []api.Finding) {
+	for _, g := range groupWitnessed(shards, false) {
+		f := api.Finding{Severity: api.HealthDown}
+
+		switch {
+		case g.NoTakeover != "":
+			f.What = fmt.Sprintf("%s cannot take over shards %s from %s: %s", g.Backup, g.numbers, g.Leader, g.NoTakeover)
+			f.Action = fmt.Sprintf("start %s with its data. If that is lost or corrupt, stop %[1]s, run `node accept-loss "+
+				"--data DIR --dry-run` on its directory, run it again without --dry-run, and start it", g.Leader)
+		case strings.Contains(g.Reason, "the witness "+g.Witness+" is not ready"): // see replica.NotServing
+			f.What = fmt.Sprintf("%s does not serve shards %s: %s", g.Leader, g.numbers, g.Reason)
+			f.Action = fmt.Sprintf("bring back %s or %s. %s continues on one copy only after --alone-after, and only "+
+				"while more than half of the nodes run", g.Witness, g.Backup, g.Leader)
+		default:
+			f.What = fmt.Sprintf("shards %s wait for their leader %s, or for %s to take over with the writes on the "+
+				"witness %s", g.numbers, g.Leader, g.Backup, g.Witness)
+			f.Action = fmt.Sprintf("make sure that two of %s, %s and %s run with their data; no loss needs to be accepted",
+				g.Leader, g.Backup, g.Witness)
+		}
+		findings = append(findings, f)
+	}
+
+	return findings
+}
