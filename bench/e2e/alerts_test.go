@@ -56,6 +56,14 @@ var alertCases = []alertCase{
 		seriesValues{`^tandem_shards_under_replicated.*"db-2"`: "0 5x9"}, nil, 1},
 	{"TandemUnderReplicated", "a backup returns soon", 4,
 		seriesValues{`^tandem_shards_under_replicated.*"db-2"`: "0 5 5 5 5 0x9"}, nil, 0},
+	{"TandemOneCopy", "a leader continues alone, and its backup knows nothing of it", 4,
+		seriesValues{`^tandem_shard_copies.*"db-2"`: "2 1x9"}, nil, 1},
+	{"TandemOneCopy", "a backup is down, and its shards have a witness", 4,
+		seriesValues{`^tandem_shard_copies.*"db-2"`: "2 stale"}, nil, 0},
+	{"TandemWitnessAlmostFull", "a witness nears its limit", 3,
+		seriesValues{`^tandem_witness_bytes.*"db-2"`: "0 5e8 9e8x9"}, nil, 1},
+	{"TandemWitnessAlmostFull", "a witness is half full", 3,
+		seriesValues{`^tandem_witness_bytes.*"db-2"`: "0 5e8x9"}, nil, 0},
 	{"TandemNodeLacks", "a disk is full", 5, seriesValues{`^tandem_node_lacks.*"disk".*"db-2"`: "0 1x9"}, nil, 1},
 
 	{"TandemRequestsFail", "one read in a hundred fails", 6, seriesValues{

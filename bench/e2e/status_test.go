@@ -3,8 +3,11 @@ package e2e
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +22,45 @@ func runGatewayStatus(t *testing.T, address string, flags ...string) (int, strin
 	ask.Stdout, ask.Stderr = &out, &out
 	_ = ask.Run() // only the exit code matters
 	return ask.ProcessState.ExitCode(), out.String()
+}
+
+// TestWitnessesAreVisible follows the status and the metrics while a node is down: first its shards have witnesses, and
+// then one of those outgrows --witness-mb.
+func TestWitnessesAreVisible(t *testing.T) {
+	t.Parallel()
+	plan := planTest(t, 3)
+	for i, base := 0, freePorts(t, 3); i < 3; i++ {
+		plan.Metrics = append(plan.Metrics, "127.0.0.1:"+strconv.Itoa(base+i))
+	}
+	settings := append([]string{"env", "TANDEM_ALONE_AFTER=never", "TANDEM_WITNESS_MB=1"}, patientSettings...)
+	plan.Wraps = slices.Repeat([][]string{settings}, 4)
+	c := startPlan(t, plan)
+
+	c.awaitAdvice("24 with two copies")
+	c.kill(0)
+	c.awaitAdvice("16 with one and a witness, 0 with one, 0 not served")
+	for i := range 30 {
+		c.must(201, "POST", "/api/user/", fmt.Sprintf(`{"id":"w%d","name":"n","email":"e","group":1}`, i))
+	}
+	c.awaitAdvice("witnessed by db-1")
+	awaitSeries(c, 1, `^tandem_witness_bytes.* [^0]`, 2)
+	awaitSeries(c, 1, `^tandem_node_ready.* 1x`, 2)
+	awaitSeries(c, 1, `^tandem_shard_copies.* 1x|^tandem_single_copy_writes_total.* [^0]`, 0)
+
+	large := strings.Repeat("n", 8000)
+	for i := range 600 {
+		c.must(201, "POST", "/api/user/", fmt.Sprintf(`{"id":"l%d","name":%q,"email":"e","group":1}`, i, large))
+	}
+	c.awaitAdvice("alone: the witness db-2 gave up: ")
+	c.awaitAdvice("alone: the witness db-1 gave up: ")
+	for i := range 200 {
+		c.must(201, "POST", "/api/user/", fmt.Sprintf(`{"id":"s%d","name":"n","email":"e","group":1}`, i))
+	}
+	awaitSeries(c, 1, `^tandem_single_copy_writes_total.* [^0]`, 2)
+
+	c.start(0)
+	c.awaitAdvice("24 with two copies")
+	awaitSeries(c, 0, `^tandem_shard_copies.* 1x|^tandem_witness_bytes.* [^0]`, 0)
 }
 
 // TestStatus checks that the output and exit code of "gateway status" follow the cluster's state while nodes are killed

@@ -48,6 +48,19 @@ groups:
         annotations:
           summary: "{{ $value }} shards led by {{ $labels.node }} have a single replica"
           action: "Start the missing node, and do not stop {{ $labels.node }}."
+      - alert: TandemOneCopy
+        expr: count(min by (shard) (tandem_shard_copies) == 1) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the latest writes of {{ $value }} shards are on one disk only"
+          action: "tandem status says why they have no witness. Bring their backups back, and do not stop their leaders."
+      - alert: TandemWitnessAlmostFull
+        expr: tandem_witness_bytes > 0.8 * tandem_witness_max_bytes
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has used over 80% of --witness-mb"
+          action: "Start the missing node, or reduce the write load. At the limit, shards continue on one disk."
       - alert: TandemNodeLacks
         expr: max by (node, check) (tandem_node_lacks) == 1
         for: 2m
