@@ -46,7 +46,9 @@ func verifySuffix(o openStore, s int) (Suffix, error) {
 
 // ownStores returns all readable stores of the cluster, whether or not they were chosen.
 func ownStores(p Plan) []Found {
-	return slices.DeleteFunc(slices.Concat(p.Stores, p.Unused), func(f Found) bool { return f.Unusable != "" && !f.Outside })
+	isUnusable := func(f Found) bool { return f.Unusable != "" && !f.Outside }
+
+	return slices.DeleteFunc(slices.Concat(p.Stores, p.Unused), isUnusable)
 }
 
 // planCompletions finds, for each complete winner, the latest intact suffix that continues its log. This is what a
@@ -107,7 +109,8 @@ func suffixNotes(p Plan, s int) []string {
 	}
 	if c, completed := p.Completions[s]; completed {
 		notes = append(notes, fmt.Sprintf("shard %d gains %d writes, up to position %d-%d, from the witness's suffix in %s; "+
-			"the numbers of users do not include them", s, c.Suffix.End-won.LSN, c.Suffix.At.Epoch, c.Suffix.End, c.From.Name))
+			"the numbers of users do not include them", s, c.Suffix.End-won.LSN, c.Suffix.At.Epoch, c.Suffix.End,
+			c.From.Name))
 		won = c.Suffix.At
 	}
 
@@ -119,7 +122,8 @@ func suffixNotes(p Plan, s int) []string {
 		}
 
 		notes = append(notes, fmt.Sprintf("shard %d loses the writes up to position %d-%d; the witness's suffix in %s has "+
-			"%d of them, but is corrupt or continues no complete copy", s, suffix.At.Epoch, suffix.End, f.Name, suffix.End-from))
+			"%d of them, but is corrupt or continues no complete copy", s, suffix.At.Epoch, suffix.End, f.Name,
+			suffix.End-from))
 	}
 
 	return notes

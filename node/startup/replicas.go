@@ -1,7 +1,6 @@
 package startup
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -101,7 +100,7 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 		return true
 	})
 	if err == nil {
-		r.Suffix, err = readSuffix(scan)
+		r.Suffix, err = store.LoadSuffix(scan)
 	}
 	store.CloseScan(scan)
 
@@ -110,20 +109,6 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 		return Replica{Corruption: err.Error()}, false, nil
 	}
 	return r, hasData, errors.Join(err, errors.Join(malformed...))
-}
-
-// readSuffix returns the suffix in a scan. It checks only the first and the last entry, because reading up to
-// --witness-mb would delay the start. The others are checked when a backup fetches them.
-func readSuffix(scan store.Scan) (shard.Suffix, error) {
-	suffix, err := store.ReadSuffix(scan)
-	if err != nil || suffix.End == suffix.Base {
-		return suffix, err
-	}
-
-	_, firstErr := store.ReadSuffixEntries(scan, &suffix, suffix.Base, 1, 1)
-	_, lastErr := store.ReadSuffixEntries(scan, &suffix, suffix.End-1, 1, 1)
-
-	return suffix, cmp.Or(firstErr, lastErr)
 }
 
 // restoreWindows adds the WAL's recent entries to the request-id windows, because a gateway may still retry those

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -132,4 +133,18 @@ func ReadSuffixEntries(scan Scan, suffix *shard.Suffix, after uint64, maxEntries
 	}
 
 	return entries, nil
+}
+
+// LoadSuffix is ReadSuffix for start-up. It checks only the first and the last entry, because reading up to
+// --witness-mb would delay the start. The others are checked when a backup fetches them.
+func LoadSuffix(scan Scan) (shard.Suffix, error) {
+	suffix, err := ReadSuffix(scan)
+	if err != nil || suffix.End == suffix.Base {
+		return suffix, err
+	}
+
+	_, firstErr := ReadSuffixEntries(scan, &suffix, suffix.Base, 1, 1)
+	_, lastErr := ReadSuffixEntries(scan, &suffix, suffix.End-1, 1, 1)
+
+	return suffix, cmp.Or(firstErr, lastErr)
 }

@@ -32,7 +32,16 @@ func SendSuffix(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, s int
 			return
 		}
 
-		entries, same, err := readEntries(storage.DB, s, sealed, fx.LSN)
+		var entries []shard.Entry
+		scan := store.OpenScan(storage.DB, s)
+		stored, err := store.ReadSuffix(scan)
+		same := stored.Named == sealed.Named && stored.Marker == sealed.Marker && stored.Base == sealed.Base &&
+			stored.End == sealed.End && slices.Equal(stored.History, sealed.History)
+		if err == nil && same {
+			entries, err = store.ReadSuffixEntries(scan, sealed, fx.LSN, maxFetchEntries, maxFetchBytes)
+		}
+		store.CloseScan(scan)
+
 		if err == nil && !same {
 			// A later view may have changed or ended the suffix meanwhile. Within the sealed epoch nothing can.
 			if !inEpoch(loops, s, fx.Epoch) {
@@ -52,24 +61,6 @@ func SendSuffix(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, s int
 	}
 
 	bus.Deliver(fx.Caller.(*bus.Conn), bus.Responses{Message: m})
-}
-
-// readEntries reads one frame's worth of the entries after an LSN. same is false if the stored suffix is not the sealed
-// one.
-func readEntries(db store.DB, s int, sealed *shard.Suffix, after uint64) (_ []shard.Entry, same bool, _ error) {
-	scan := store.OpenScan(db, s)
-	defer store.CloseScan(scan)
-
-	stored, err := store.ReadSuffix(scan)
-	same = stored.Named == sealed.Named && stored.Marker == sealed.Marker && stored.Base == sealed.Base &&
-		stored.End == sealed.End && slices.Equal(stored.History, sealed.History)
-	if err != nil || !same {
-		return nil, same, err
-	}
-
-	entries, err := store.ReadSuffixEntries(scan, sealed, after, maxFetchEntries, maxFetchBytes)
-
-	return entries, true, err
 }
 
 // inEpoch reports whether the local replica of shard s still has the view of an epoch.
