@@ -2,6 +2,7 @@ package main
 
 import (
 	"net"
+	"slices"
 
 	"tandem/node/bus"
 	"tandem/node/config"
@@ -99,20 +100,23 @@ func newSessions(wiring *bus.Wiring, stored []startup.Replica) lease.Sessions {
 }
 
 // assignReplicas adds the replica loops to wiring, and returns the replicas of each loop. Every shard has a replica,
-// because any may move here. Those that have a column family are assigned round-robin first, to spread the load.
+// because any may move here. Those that the node holds now are assigned round-robin first, to spread the load.
 func assignReplicas(wiring *bus.Wiring, stored []startup.Replica, verdicts map[int]store.Verdict) [][]replicas.Replica {
 	loops := config.LoopCount(&wiring.Config)
 	for range loops {
 		wiring.Loops = append(wiring.Loops, bus.NewReplicaLoop())
 	}
 
-	shards := store.Shards(wiring.DB)
-	cacheSize := config.RowCacheSize(&wiring.Config, max(len(shards), 2*wiring.Layout.Shards/wiring.Layout.Nodes))
+	var held, others []int
 	for s := range stored {
-		if !store.HasShard(wiring.DB, s) {
-			shards = append(shards, s)
+		if holders := bus.Holders(&wiring.Node, s); slices.Contains(holders[:], wiring.Self) {
+			held = append(held, s)
+		} else {
+			others = append(others, s)
 		}
 	}
+	shards := append(held, others...)
+	cacheSize := config.RowCacheSize(&wiring.Config, max(len(held), 2*wiring.Layout.Shards/wiring.Layout.Nodes))
 
 	shares := make([][]replicas.Replica, loops)
 	for i, s := range shards {
