@@ -130,6 +130,9 @@ func onPing(p Session, e *Event, out []Effect) (Session, []Effect) {
 				continue
 			}
 
+			// A restarted leader claims nothing, so this one's restart preceded the view. In a view with a witness, no
+			// takeover would end the mistake.
+			s.LeaderRestarted = s.LeaderRestarted && s.View.InSync
 			s.Asked = e.Now
 			if grants {
 				s.Answered = e.Now
